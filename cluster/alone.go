@@ -19,12 +19,13 @@ func (r *replica) goOnAlone() {
 		r.takeBack()
 		return
 	}
-	if r.leaving || r.busy() || len(cfg.Voters()) != 2 || !slices.Contains(cfg.Voters(), r.node) {
+	voters := cfg.Voters()
+	if r.leaving || r.busy() || len(voters) != 2 || !slices.Contains(voters, r.node) {
 		return
 	}
-	peer := cfg.Voters()[0]
+	peer := voters[0]
 	if peer == r.node {
-		peer = cfg.Voters()[1]
+		peer = voters[1]
 	}
 	if r.log != nil && r.log.soleVoter() && !r.mustHear(peer) {
 		r.endDuel()

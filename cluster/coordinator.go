@@ -308,7 +308,7 @@ func (c *coordinator) takeReport(node string, p *peer, version uint64, rep []Gro
 // heardMajority is when the newest beat was sent that a majority of the voters
 // has answered in this term; zero when there is none.
 func (c *coordinator) heardMajority() Instant {
-	var times []Instant
+	times := make([]Instant, 0, 8) // on the stack: every Step asks
 	for _, id := range c.log.state.Voters {
 		node := c.log.state.nodeByID(id)
 		if node == c.node {

@@ -94,6 +94,9 @@ func (c *Core) leader() string {
 
 // waitingIDs are the orders that wait, in the order in which they were given.
 func (c *Core) waitingIDs() []string {
+	if len(c.waiting) == 0 {
+		return nil // nearly always, and every Step asks
+	}
 	return slices.SortedFunc(maps.Keys(c.waiting), func(a, b string) int {
 		return cmp.Or(cmp.Compare(c.waiting[a].since.Boot, c.waiting[b].since.Boot), strings.Compare(a, b))
 	})

@@ -256,7 +256,7 @@ func (c *Core) surveyChecks(cfg *config.Cluster) []CheckStatus {
 	var all []CheckStatus
 	for _, check := range cfg.Checks {
 		for _, n := range cfg.Nodes {
-			if !slices.ContainsFunc(cfg.ChecksOn(n.Name), func(on config.ServiceCheck) bool { return on.Name == check.Name }) {
+			if !cfg.RunsCheck(n.Name, check.Name) {
 				continue
 			}
 			st := CheckStatus{Name: check.Name, Node: n.Name, State: "unknown"}

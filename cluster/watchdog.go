@@ -40,7 +40,9 @@ func needsWatchdog(g *config.Group, node string, cfg *config.Cluster) bool {
 
 // watchdogFenced reports whether a node is fenced by its own watchdog.
 func watchdogFenced(cfg *config.Cluster, node string) bool {
-	return slices.ContainsFunc(cfg.Devices(node), func(d config.FenceDevice) bool { return d.Agent == config.FenceWatchdog })
+	return slices.ContainsFunc(cfg.Fencing, func(d config.FenceDevice) bool {
+		return d.Agent == config.FenceWatchdog && slices.Contains(d.Targets, node)
+	})
 }
 
 // watchdog arms it before anything exclusive can start here, and says until

@@ -294,7 +294,7 @@ func (c *Cluster) TwoFence() bool { return c.TwoNode == TwoNodeFence && len(c.Vo
 
 // Voters are the names of the nodes that vote, witnesses included, in file order.
 func (c *Cluster) Voters() []string {
-	var names []string
+	names := make([]string, 0, 8) // a fixed size can stay on the caller's stack
 	for _, n := range c.Nodes {
 		if n.Votes > 0 {
 			names = append(names, n.Name)

@@ -52,9 +52,12 @@ func (c *Cluster) ServiceCheck(name string) (ServiceCheck, bool) {
 // ChecksOn are the checks that run on a node: those that a group needs which may
 // run there.
 func (c *Cluster) ChecksOn(node string) []ServiceCheck {
-	return slices.DeleteFunc(slices.Clone(c.Checks), func(s ServiceCheck) bool {
-		return !slices.ContainsFunc(c.Groups, func(g Group) bool {
-			return slices.Contains(g.Nodes, node) && slices.ContainsFunc(g.Needs, func(n Need) bool { return n.Check == s.Name })
-		})
+	return slices.DeleteFunc(slices.Clone(c.Checks), func(s ServiceCheck) bool { return !c.RunsCheck(node, s.Name) })
+}
+
+// RunsCheck reports whether the named check is one of ChecksOn(node).
+func (c *Cluster) RunsCheck(node, check string) bool {
+	return slices.ContainsFunc(c.Groups, func(g Group) bool {
+		return slices.Contains(g.Nodes, node) && slices.ContainsFunc(g.Needs, func(n Need) bool { return n.Check == check })
 	})
 }

@@ -133,7 +133,7 @@ func (n *node) inspect() {
 	if d == nil || len(n.w.ops.newest) < 2 {
 		return
 	}
-	digest := d.core.Status().Digest
+	digest := d.status().Digest
 	if digest == d.inspected {
 		return
 	}
@@ -255,11 +255,11 @@ func (w *World) lasts(since *time.Duration, so bool) time.Duration {
 // nothing is decided about it now.
 func (r *rules) wanted(def *config.Group) (*cluster.Status, *cluster.GroupStatus) {
 	s := r.w.decided()
-	if s == nil || s.Digest != r.w.file.Digest() || s.Undecidable != "" || s.Maintenance {
+	if s == nil || s.Undecidable != "" || s.Maintenance {
 		return nil, nil
 	}
 	i := slices.IndexFunc(s.Groups, func(g cluster.GroupStatus) bool { return g.Name == def.Name })
-	if i < 0 || !s.Groups[i].Wanted || s.Groups[i].Maintenance || s.Groups[i].Unmanaged {
+	if i < 0 || !s.Groups[i].Wanted || s.Groups[i].Maintenance || s.Groups[i].Unmanaged || s.Digest != r.w.digest() {
 		return nil, nil
 	}
 	return s, &s.Groups[i]
@@ -269,7 +269,7 @@ func (r *rules) wanted(def *config.Group) (*cluster.Status, *cluster.GroupStatus
 func (w *World) decided() *cluster.Status {
 	for _, n := range slices.Backward(w.nodes) {
 		if n.awake() {
-			if s := n.daemon.core.Status(); s.Coordinator == n.name && s.Quorum {
+			if s := n.daemon.status(); s.Coordinator == n.name && s.Quorum {
 				return s
 			}
 		}

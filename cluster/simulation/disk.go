@@ -211,7 +211,7 @@ func (n *node) keep() error {
 	if st.Identity.Lineage == "" {
 		return fmt.Errorf("%s has nothing to keep", n.name)
 	}
-	n.disk.backup, n.disk.alone = &st, n.daemon == nil || n.daemon.core.Status().Alone
+	n.disk.backup, n.disk.alone = &st, n.daemon == nil || n.daemon.status().Alone
 	return nil
 }
 
@@ -249,7 +249,7 @@ func (n *node) remembered() bool {
 		if peer.daemon == nil {
 			continue
 		}
-		for _, s := range peer.daemon.core.Status().Nodes {
+		for _, s := range peer.daemon.status().Nodes {
 			if !s.Voter && slices.Contains(voters, n.w.byName[s.Name]) {
 				return false
 			}

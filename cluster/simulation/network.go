@@ -173,7 +173,7 @@ func (w *World) copyMessage(m *cluster.Message) *cluster.Message {
 }
 
 // deepen replaces everything a message points to by a copy, as nothing may be
-// shared between two nodes.
+// shared between two nodes. Only a view is: it is large, and nobody changes one.
 func deepen(m *cluster.Message) {
 	m.Raft = clip(m.Raft)
 	if m.Beat != nil {
@@ -207,7 +207,6 @@ func deepen(m *cluster.Message) {
 	m.Forward = through(m.Forward)
 	m.Refusal = through(m.Refusal)
 	m.Bye = through(m.Bye)
-	m.View = through(m.View)
 	m.Introduction = through(m.Introduction)
 }
 

@@ -3,6 +3,7 @@ package simulation
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"haven/cluster"
@@ -57,6 +58,7 @@ type node struct {
 // daemon is one run of havend: a core and what drives it.
 type daemon struct {
 	core   Core
+	said   *cluster.Status // since the last step; nil: nobody has asked
 	life   uint64
 	start  string
 	begun  time.Duration
@@ -83,7 +85,15 @@ type daemon struct {
 }
 
 // boot ids and daemon starts are counted, so that scripts read well.
-func (n *node) bootID() string { return fmt.Sprintf("%s-b%d", n.name, n.boots) }
+func (n *node) bootID() string { return n.name + "-b" + strconv.Itoa(n.boots) }
+
+// status is what the core says. Only a step changes it. Callers share it and must not change it.
+func (d *daemon) status() *cluster.Status {
+	if d.said == nil {
+		d.said = d.core.Status()
+	}
+	return d.said
+}
 
 // awake reports whether the daemon does its work now.
 func (n *node) awake() bool {
@@ -400,6 +410,7 @@ func (n *node) step(ev cluster.Event) {
 	w.steps++
 	w.rules.before(n, ev)
 	woke := false
+	d.said = nil
 	for _, e := range d.core.Step(ev, n.clocks()) {
 		switch e := e.(type) {
 		case cluster.Send:
@@ -485,7 +496,7 @@ func (n *node) changed() {
 		return
 	}
 	d := n.daemon
-	s := d.core.Status()
+	s := d.status()
 	if s.Coordinator != d.coord {
 		if s.Coordinator == n.name {
 			alone := ""

@@ -30,7 +30,7 @@ func TestRecordedPackets(t *testing.T) {
 			for range 5 {
 				var coordinator *node
 				for _, n := range w.nodes {
-					if n.daemon.core.Status().Coordinator == n.name {
+					if n.daemon.status().Coordinator == n.name {
 						coordinator = n
 					}
 				}
@@ -43,7 +43,7 @@ func TestRecordedPackets(t *testing.T) {
 					if n == coordinator {
 						continue
 					}
-					if c := n.daemon.core.Status().Coordinator; c == "" || c == coordinator.name {
+					if c := n.daemon.status().Coordinator; c == "" || c == coordinator.name {
 						t.Fatalf("%v after its death %s takes %q for the coordinator", 3500*time.Millisecond, n.name, c)
 					}
 				}

@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -48,7 +47,7 @@ type rules struct {
 
 	log     map[string]map[uint64][]byte // lineage, index: committed entries
 	echoed  map[string]uint64            // lineage: newest term echoed
-	speaker map[string]string            // lineage/term: who echoed
+	speaker map[string]string            // lineage: who echoed in that term
 	acked   map[string]uint64            // lineage: newest index of an acknowledged order
 	checked map[*node]*checkedLog
 
@@ -154,7 +153,7 @@ func (r *rules) regranted(o *operation) {
 	if g.version == 1 {
 		return
 	}
-	st := o.n.daemon.core.Status()
+	st := o.n.daemon.status()
 	def, ok := o.n.inForce().Group(g.name)
 	if !ok {
 		return
@@ -370,7 +369,7 @@ func (w *World) alonePossible() bool {
 	if w.anywhere(func(c *config.Cluster) bool { return len(c.Voters()) == 2 && c.TwoNode == config.Takeover }) {
 		return true
 	}
-	if w.file.TwoNode == config.Takeover && slices.ContainsFunc(w.nodes, func(n *node) bool { return n.daemon != nil && n.daemon.core.Status().Alone }) {
+	if w.file.TwoNode == config.Takeover && slices.ContainsFunc(w.nodes, func(n *node) bool { return n.daemon != nil && n.daemon.status().Alone }) {
 		w.rules.aloneAt = w.now
 	}
 	return w.rules.aloneAt > 0 && w.now-w.rules.aloneAt < w.healTime()+w.rules.lease()
@@ -378,7 +377,7 @@ func (w *World) alonePossible() bool {
 
 // votes are the nodes that vote, as far as the node knows: they become fewer with the losses.
 func (n *node) votes() (voters []string) {
-	for _, s := range n.daemon.core.Status().Nodes {
+	for _, s := range n.daemon.status().Nodes {
 		if s.Voter {
 			voters = append(voters, s.Name)
 		}
@@ -396,7 +395,7 @@ func (w *World) anywhere(holds func(*config.Cluster) bool) bool {
 
 // inForce is the configuration that the node's daemon goes by.
 func (n *node) inForce() *config.Cluster {
-	if c, ok := n.w.ops.newest[n.daemon.core.Status().Digest]; ok {
+	if c, ok := n.w.ops.newest[n.daemon.status().Digest]; ok {
 		return &c
 	}
 	return &n.file
@@ -478,7 +477,7 @@ func (r *rules) ordered(o *operation) {
 // ownerOf is the owner of a group as the node knows it, and the entry that says
 // so. What it knows nothing of is its own.
 func (n *node) ownerOf(group string) (owner string, grant uint64) {
-	for _, s := range n.daemon.core.Status().Groups {
+	for _, s := range n.daemon.status().Groups {
 		if s.Name == group {
 			return s.Owner, s.Grant
 		}
@@ -614,7 +613,7 @@ func (r *rules) needless(o *operation) {
 		return
 	case w.now-r.orderedAt < while && r.orderedAt > 0:
 		return
-	case slices.ContainsFunc(n.daemon.core.Status().Groups, func(s cluster.GroupStatus) bool { return s.Name == g.name && s.Home != "" }):
+	case slices.ContainsFunc(n.daemon.status().Groups, func(s cluster.GroupStatus) bool { return s.Name == g.name && s.Home != "" }):
 		return // a move that somebody has ordered ends by itself
 	case g.overlap || g.overlapped > 0 && w.now-g.overlapped < while:
 		return // one of two has to give way
@@ -666,7 +665,7 @@ func (r *rules) needless(o *operation) {
 // back for so long.
 func (r *rules) bereft(n *node, d time.Duration) bool {
 	lineage := n.disk.stored.Identity.Lineage
-	last := r.w.byName[r.speaker[fmt.Sprintf("%s/%d", lineage, r.echoed[lineage])]]
+	last := r.w.byName[r.speaker[lineage]]
 	return last != nil && !last.upFor(d)
 }
 
@@ -861,14 +860,13 @@ func (r *rules) sends(n *node, e *cluster.Send) {
 		r.w.violate("I5", "%s echoes in term %d of lineage %.8s, though term %d has been echoed", n.name, term, m.Lineage, newest)
 		return
 	}
-	key := fmt.Sprintf("%s/%d", m.Lineage, term)
-	if who, ok := r.speaker[key]; ok && who != n.name {
+	if who, ok := r.speaker[m.Lineage]; ok && term == newest && who != n.name {
 		r.w.violate("I5", "%s and %s both echo in term %d of lineage %.8s", who, n.name, term, m.Lineage)
 		return
 	}
 	if term > newest {
 		r.echoed[m.Lineage] = term
-		r.speaker[key] = n.name
+		r.speaker[m.Lineage] = n.name
 		r.elected(n, m.Lineage)
 	}
 }
@@ -880,7 +878,7 @@ func (r *rules) elected(n *node, lineage string) {
 	}
 	if acked := r.acked[lineage]; acked > 0 {
 		// In the same step it may have gone on to another lineage.
-		if s := n.daemon.core.Status(); s.Index < acked && strings.HasPrefix(lineage, s.Lineage) && s.Lineage != "" {
+		if s := n.daemon.status(); s.Index < acked && strings.HasPrefix(lineage, s.Lineage) && s.Lineage != "" {
 			r.w.violate("I6", "%s coordinates with %d entries applied, though an order in entry %d was acknowledged", n.name, s.Index, acked)
 		}
 	}

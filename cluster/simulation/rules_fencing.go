@@ -174,7 +174,7 @@ func (n *node) frozenByItself() bool {
 	if n.daemon == nil {
 		return false
 	}
-	s := n.daemon.core.Status()
+	s := n.daemon.status()
 	return s.Maintenance || slices.ContainsFunc(s.Nodes, func(s cluster.NodeStatus) bool { return s.Maintenance }) ||
 		slices.ContainsFunc(s.Groups, func(g cluster.GroupStatus) bool { return g.Maintenance || g.Unmanaged })
 }
@@ -196,7 +196,7 @@ func (r *rules) froze(n *node, g *given) {
 		}
 	}
 	f.owners = map[string]string{}
-	for _, s := range n.daemon.core.Status().Groups {
+	for _, s := range n.daemon.status().Groups {
 		f.owners[s.Name] = s.Owner
 	}
 	r.frozen = append(r.frozen, f)
@@ -221,7 +221,7 @@ func (f *freeze) leftover(o *operation, g *groupTruth) bool {
 func (r *rules) frozenAt(n *node, g *groupTruth) *freeze {
 	for _, f := range r.frozen {
 		if (f.group == "" || f.group == g.name) && (f.node == "" || f.node == n.name) && g.version == 1 && f.lineage == n.disk.stored.Identity.Lineage &&
-			n.daemon != nil && n.daemon.core.Status().Index >= f.index {
+			n.daemon != nil && n.daemon.status().Index >= f.index {
 			return f
 		}
 	}
@@ -269,7 +269,7 @@ func (r *rules) vanishes(p *resource) {
 	}
 	for _, f := range r.frozen {
 		if (f.group == "" || f.group == g.name) && (f.node == "" || f.node == n.name) && f.owners[g.name] == n.name && p.changed < f.at && f.lineage == n.disk.stored.Identity.Lineage &&
-			(!f.unsure || n.daemon != nil && n.daemon.core.Status().Index >= f.index) {
+			(!f.unsure || n.daemon != nil && n.daemon.status().Index >= f.index) {
 			r.w.violate("I11", "the kernel of %s removes %s, which has been in maintenance for %s", n.name, p.key, r.w.now-f.at)
 			return
 		}

@@ -145,11 +145,11 @@ func (w *World) Endure(away []*node) {
 // has an empty disk, and the other was off as well since that one knew what was decided.
 func (w *World) vouch() {
 	for _, n := range w.nodes {
-		if w.broken != nil || !n.awake() || n.disk.lost == 0 || n.daemon.core.Status().Lineage != "" {
+		if w.broken != nil || !n.awake() || n.disk.lost == 0 || n.daemon.status().Lineage != "" {
 			continue
 		}
 		if !slices.ContainsFunc(w.nodes, func(peer *node) bool {
-			return peer.awake() && peer.daemon.begun >= n.disk.lost && peer.daemon.core.Status().Lineage != "" &&
+			return peer.awake() && peer.daemon.begun >= n.disk.lost && peer.daemon.status().Lineage != "" &&
 				peer.inForce().TwoNode == config.StopAlone && len(peer.inForce().Voters()) == 2
 		}) {
 			continue
@@ -182,6 +182,9 @@ func (w *World) confirm(n *node) {
 
 // unguarded reports whether a group cannot start on a node for want of a watchdog.
 func (w *World) unguarded(n *node, g *config.Group) bool {
+	if !n.dog.none && (n.daemon == nil || n.daemon.feeds) {
+		return false
+	}
 	f := &w.file
 	if n.daemon != nil {
 		f = n.inForce()
@@ -189,7 +192,7 @@ func (w *World) unguarded(n *node, g *config.Group) bool {
 	guarded := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive }) ||
 		g.Requires == config.RequiresFencing && slices.ContainsFunc(f.Devices(n.name), func(d config.FenceDevice) bool { return d.Agent == config.FenceWatchdog })
 	needed := f.Watchdog.Mode == config.WatchdogRequired || f.Watchdog.On() && g.Requires == config.RequiresQuorum
-	return guarded && needed && (n.dog.none || n.daemon != nil && !n.daemon.feeds)
+	return guarded && needed
 }
 
 // release ends all maintenance.
@@ -198,7 +201,7 @@ func (w *World) release() {
 	if n == nil || w.broken != nil {
 		return
 	}
-	s := n.daemon.core.Status()
+	s := n.daemon.status()
 	give := func(o cluster.Order) {
 		if n := w.member(); n != nil && w.broken == nil {
 			w.order(n, o)
@@ -234,7 +237,7 @@ func (w *World) retire() {
 		_ = n.crash()
 		any = true
 		w.Run(2*w.file.Deadtime + 2*time.Second)
-		if at := w.anybody(); at != nil && slices.ContainsFunc(at.daemon.core.Status().Nodes, func(s cluster.NodeStatus) bool { return s.Name == n.name }) {
+		if at := w.anybody(); at != nil && slices.ContainsFunc(at.daemon.status().Nodes, func(s cluster.NodeStatus) bool { return s.Name == n.name }) {
 			w.order(at, cluster.Order{Verb: cluster.OrderConfirm, Node: n.name})
 			w.Run(2*w.file.Deadtime + 2*time.Second)
 		}
@@ -248,8 +251,8 @@ func (w *World) retire() {
 // a losing half has taken is dropped at the heal, and the operator has to give
 // it again.
 func (w *World) reoffer() {
-	if n := w.member(); n != nil && w.broken == nil && w.rules.shots.altered && n.daemon.core.Status().Lineage != "" {
-		if force := n.daemon.core.Status().Digest; force != w.file.Digest() && w.refused() != nil {
+	if n := w.member(); n != nil && w.broken == nil && w.rules.shots.altered && n.daemon.status().Lineage != "" {
+		if force := n.daemon.status().Digest; force != w.file.Digest() && w.refused() != nil {
 			w.undo(w.ops.newest[force])
 		} else if force != w.file.Digest() {
 			w.apply(n, false)
@@ -258,7 +261,7 @@ func (w *World) reoffer() {
 		return
 	}
 	for _, n := range w.nodes {
-		if w.broken == nil && n.awake() && n.daemon.core.Status().Digest != n.file.Digest() {
+		if w.broken == nil && n.awake() && n.daemon.status().Digest != n.file.Digest() {
 			w.reload(n)
 			w.Run(2*w.file.Deadtime + 2*time.Second)
 		}
@@ -354,7 +357,7 @@ func (w *World) anybody() *node {
 func (w *World) member() *node {
 	n := w.anybody()
 	for _, other := range w.nodes {
-		if n != nil && n.daemon.core.Status().Coordinator == "" && other.awake() && other.wanted() {
+		if n != nil && n.daemon.status().Coordinator == "" && other.awake() && other.wanted() {
 			n = other
 		}
 	}
@@ -373,7 +376,7 @@ func (w *World) checkRest() *Violation {
 		if n.daemon == nil || !n.wanted() {
 			continue
 		}
-		s := n.daemon.core.Status()
+		s := n.daemon.status()
 		switch {
 		case s.Coordinator == "":
 			return say("%s knows no coordinator: %s", n.name, s.Waiting)

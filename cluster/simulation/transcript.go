@@ -122,11 +122,11 @@ func (p *player) state(words []string) (*cluster.Status, error) {
 		if n.daemon == nil {
 			return nil, fmt.Errorf("the daemon of %s does not run", n.name)
 		}
-		return n.daemon.core.Status(), nil
+		return n.daemon.status(), nil
 	}
 	for _, n := range p.w.nodes {
 		if n.awake() {
-			return n.daemon.core.Status(), nil
+			return n.daemon.status(), nil
 		}
 	}
 	return nil, fmt.Errorf("no daemon runs")

@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"haven/cluster"
@@ -65,6 +66,7 @@ type World struct {
 	clone uint64     // messages sent, for Options.Codec
 
 	file      config.Cluster // the newest file the operator wrote
+	digest    func() string  // of the file; kept during a Run, since only commands change the file
 	nodes     []*node
 	byName    map[string]*node
 	given     map[string]bool // options of the file that the operator has given
@@ -94,6 +96,7 @@ func NewWorld(opts Options) *World {
 		opts.New = realCore
 	}
 	w := &World{opts: opts, atWrite: func(*node) bool { return false }, byName: map[string]*node{}, given: map[string]bool{}, limited: map[string]bool{}}
+	w.digest = w.file.Digest
 	w.seed()
 	w.rules.init(w)
 	w.ops.init()
@@ -157,6 +160,8 @@ func (w *World) after(d time.Duration, fn func()) { w.push(d, event{fn: fn}) }
 // Run lets the world go on for the duration, or until a rule is broken.
 func (w *World) Run(d time.Duration) {
 	defer w.catch()
+	w.digest = sync.OnceValue(w.file.Digest)
+	defer func() { w.digest = w.file.Digest }()
 	end := w.now + d
 	for w.broken == nil && len(w.queue) > 0 && w.queue[0].at <= end {
 		e := w.queue.pop()

@@ -23,7 +23,7 @@ func main() {
 	stop := flag.Int("stop", 5, "give up after so many failing seeds or scripts; 0: never")
 	flag.Parse()
 	debug.SetGCPercent(-1) // worlds are small; memory is cheaper than time
-	debug.SetMemoryLimit(1 << 30)
+	debug.SetMemoryLimit(256 << 20)
 	if *scripts != "" {
 		os.Exit(play(*scripts, *stop))
 	}
