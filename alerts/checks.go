@@ -23,11 +23,11 @@ func (s *Notices) checked(st *cluster.Status) []Event {
 	}
 	over := maps.Clone(s.failing)
 	for _, c := range st.Checks {
-		if c.Node != s.node || c.State == "ok" {
+		if c.Node != s.node || c.State == cluster.CheckOK {
 			continue
 		}
 		delete(over, c.Name)
-		if c.State != "failed" {
+		if c.State != cluster.CheckFailed {
 			continue
 		}
 		level, stuck := severity(st, c)
@@ -51,7 +51,7 @@ func (s *Notices) checked(st *cluster.Status) []Event {
 // severity is how bad it is that a check fails on its node, and the group that has to
 // stay there all the same.
 func severity(st *cluster.Status, c cluster.CheckStatus) (level config.AlertLevel, stuck string) {
-	if slices.ContainsFunc(st.Nodes, func(n cluster.NodeStatus) bool { return n.Name == c.Node && n.State != "online" }) {
+	if slices.ContainsFunc(st.Nodes, func(n cluster.NodeStatus) bool { return n.Name == c.Node && n.State != cluster.NodeOnline }) {
 		return config.AlertInfo, "" // somebody works on it
 	}
 	for _, g := range st.Groups {

@@ -48,11 +48,11 @@ func (s *Notices) Seen(st *cluster.Status) []Event {
 	for _, n := range st.Nodes {
 		// One that has never been heard is not lost: the cluster is only forming.
 		switch n.State {
-		case "offline", "fenced":
+		case cluster.NodeOffline, cluster.NodeFenced:
 			if n.Boot != "" && st.Quorum {
 				s.lost[n.Name] = true
 			}
-		case "online", "standby", "maintenance":
+		case cluster.NodeOnline, cluster.NodeStandby, cluster.NodeMaintenance:
 			delete(s.lost, n.Name) // told when it came
 		}
 	}

@@ -29,7 +29,7 @@ func status(coordinator string, lost ...string) *cluster.Status {
 		if slices.Contains(lost, n) {
 			state = "offline"
 		}
-		s.Nodes = append(s.Nodes, cluster.NodeStatus{Name: n, State: state, Boot: "b-" + n, Voter: true})
+		s.Nodes = append(s.Nodes, cluster.NodeStatus{Name: n, State: cluster.NodeState(state), Boot: "b-" + n, Voter: true})
 	}
 	return s
 }

@@ -248,7 +248,7 @@ func (c *coordinator) runsNothing(node string) bool {
 		return false
 	}
 	for name, g := range c.log.state.Groups {
-		if r, ok := p.report[name]; ok && (r.State != groupStopped || r.Index < g.Index) || g.Owner == node {
+		if r, ok := p.report[name]; ok && (r.State != GroupStopped || r.Index < g.Index) || g.Owner == node {
 			return false
 		}
 	}
@@ -257,7 +257,7 @@ func (c *coordinator) runsNothing(node string) bool {
 
 // preview says what a configuration would do to the groups, if it were in force
 // now.
-func (c *coordinator) preview(next *config.Cluster, digest string) []Change {
+func (c *coordinator) preview(next *config.Cluster, digest string) []Transition {
 	s, err := unmarshalState(c.log.state.marshal())
 	if err != nil {
 		return nil
@@ -267,7 +267,7 @@ func (c *coordinator) preview(next *config.Cluster, digest string) []Change {
 	if s.Pending != nil {
 		s.activate(c.log.applied + 1)
 	}
-	var changes []Change
+	var changes []Transition
 	for _, g := range s.groups() {
 		name := g.Group.Name
 		old := c.log.state.Groups[name]
@@ -276,22 +276,22 @@ func (c *coordinator) preview(next *config.Cluster, digest string) []Change {
 		if old != nil {
 			from = old.Owner
 		}
-		ch := Change{Group: name, From: from, To: p.Node}
+		ch := Transition{Group: name, From: from, To: p.Node}
 		switch {
 		case g.Removed && from == "":
-			ch.What, ch.Text = "remove", name+" is removed; it does not run"
+			ch.What, ch.Text = TransitionRemove, name+" is removed; it does not run"
 		case g.Removed:
-			ch.What, ch.To, ch.Text = "stop", "", fmt.Sprintf("%s is stopped on %s and removed", name, from)
+			ch.What, ch.To, ch.Text = TransitionStop, "", fmt.Sprintf("%s is stopped on %s and removed", name, from)
 		case from == "" && p.Node != "" && (old == nil || old.Index == 0 || c.placeIn(c.log.state, old).Node == ""):
-			ch.What, ch.Text = "start", fmt.Sprintf("%s starts on %s", name, p.Node)
+			ch.What, ch.Text = TransitionStart, fmt.Sprintf("%s starts on %s", name, p.Node)
 		case from == "" && old == nil && p.Node == "" && p.Wait == "":
-			ch.What, ch.Text = "nowhere", fmt.Sprintf("%s starts nowhere: %s", name, summary(p.Reasons))
+			ch.What, ch.Text = TransitionNowhere, fmt.Sprintf("%s starts nowhere: %s", name, summary(p.Reasons))
 		case from != "" && p.Node == "" && p.Wait == "":
-			ch.What, ch.Text = "stop", fmt.Sprintf("%s stops on %s: %s", name, from, summary(p.Reasons))
+			ch.What, ch.Text = TransitionStop, fmt.Sprintf("%s stops on %s: %s", name, from, summary(p.Reasons))
 		case from != "" && p.Node != "" && p.Node != from:
-			ch.What, ch.Text = "move", fmt.Sprintf("%s goes from %s to %s: %s", name, from, p.Node, reasonFor(p, from))
+			ch.What, ch.Text = TransitionMove, fmt.Sprintf("%s goes from %s to %s: %s", name, from, p.Node, reasonFor(p, from))
 		case from != "" && g.Restart:
-			ch.What, ch.Text = "restart", fmt.Sprintf("%s is stopped on %s and started again: its resources change", name, from)
+			ch.What, ch.Text = TransitionRestart, fmt.Sprintf("%s is stopped on %s and started again: its resources change", name, from)
 		default:
 			continue
 		}
@@ -299,12 +299,12 @@ func (c *coordinator) preview(next *config.Cluster, digest string) []Change {
 	}
 	for _, n := range next.Nodes {
 		if _, known := c.log.state.Config.Node(n.Name); !known {
-			changes = append(changes, Change{What: "join", To: n.Name, Text: fmt.Sprintf("%s joins the cluster as soon as its daemon runs with this file and the key", n.Name)})
+			changes = append(changes, Transition{What: TransitionJoin, To: n.Name, Text: fmt.Sprintf("%s joins the cluster as soon as its daemon runs with this file and the key", n.Name)})
 		}
 	}
 	for _, n := range c.log.state.Config.Nodes {
 		if _, stays := next.Node(n.Name); !stays {
-			changes = append(changes, Change{What: "leave", From: n.Name, Text: fmt.Sprintf("%s leaves the cluster once it has stopped everything, said goodbye or been fenced", n.Name)})
+			changes = append(changes, Transition{What: TransitionLeave, From: n.Name, Text: fmt.Sprintf("%s leaves the cluster once it has stopped everything, said goodbye or been fenced", n.Name)})
 		}
 	}
 	return changes

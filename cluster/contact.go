@@ -55,15 +55,15 @@ func (h *host) echoed(m *Message) {
 		return // a send time of an earlier life
 	}
 	h.spokenTo().told = e.Version
-	index := map[string]uint64{}
+	index := map[Permission]uint64{}
 	for _, g := range e.Grants {
-		index[g.Group] = g.Index
+		index[g.For] = g.Index
 	}
-	h.contacted(e.Sent, func(g string) (uint64, bool) { i, ok := index[g]; return i, ok })
+	h.contacted(e.Sent, func(p Permission) (uint64, bool) { i, ok := index[p]; return i, ok })
 }
 
 // contacted is a confirmed contact with a coordinator at the send time sent.
-func (h *host) contacted(sent Instant, index func(group string) (uint64, bool)) {
+func (h *host) contacted(sent Instant, index func(Permission) (uint64, bool)) {
 	if h.replica.echoed(sent) {
 		until := sent.Add(h.replica.grace())
 		if until.Boot > h.hold.Boot {
@@ -80,13 +80,13 @@ func (h *host) contacted(sent Instant, index func(group string) (uint64, bool)) 
 		if sh.op != 0 || sh.done {
 			continue
 		}
-		if i, ok := index(askShot(target)); ok && sent.Boot >= h.permits[askShot(target)].sent.Boot {
-			h.permits[askShot(target)] = permit{i, sent}
+		if i, ok := index(Permission{Fence: target}); ok && sent.Boot >= h.permits[target].sent.Boot {
+			h.permits[target] = permit{i, sent}
 			h.stale = true
 		}
 	}
 	for _, r := range h.sorted() {
-		if i, ok := index(r.name); ok && sent.Boot >= r.permitted.Boot {
+		if i, ok := index(Permission{Start: r.name}); ok && sent.Boot >= r.permitted.Boot {
 			r.permitIndex, r.permitted = i, sent
 			h.stale = h.stale || r.wanting
 		}

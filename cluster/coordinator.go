@@ -3,7 +3,6 @@ package cluster
 import (
 	"maps"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -291,7 +290,7 @@ func (c *coordinator) takeReport(node string, p *peer, version uint64, rep []Gro
 		}
 		p.report[r.Group] = *r
 		g := c.log.state.Groups[r.Group]
-		if g != nil && g.Owner != "" && g.Owner != node && r.State == groupStopped && known && was.State != groupStopped {
+		if g != nil && g.Owner != "" && g.Owner != node && r.State == GroupStopped && known && was.State != GroupStopped {
 			c.announce[r.Group] = 3
 		}
 		c.touchGroup(r.Group)
@@ -402,10 +401,11 @@ func (c *coordinator) echo(node string, p *peer, a *Answer) {
 // confirm is the newest index about a group's owner. While a newer one is on
 // its way through the log nothing is confirmed: a node whose right is just
 // being given to another must not start on the old one.
-func (c *coordinator) confirm(group string) (uint64, bool) {
-	if target, shot := strings.CutPrefix(group, askShot("")); shot {
-		return c.confirmShot(target)
+func (c *coordinator) confirm(p Permission) (uint64, bool) {
+	if p.Fence != "" {
+		return c.confirmShot(p.Fence)
 	}
+	group := p.Start
 	g := c.log.state.Groups[group]
 	if g == nil || c.pending(aboutGroup(group)) || c.replica.frozen(g) {
 		return 0, false

@@ -183,7 +183,7 @@ func (c *coordinator) decideGroup(name string, g *groupState) {
 	}
 	release := func(why string) {
 		delete(c.released, name)
-		if p := c.peers[g.Owner]; p != nil && p.report[name].State == groupRunning {
+		if p := c.peers[g.Owner]; p != nil && p.report[name].State == GroupRunning {
 			c.released[name] = c.now
 		}
 		c.decided(aboutGroup(name), record{Kind: recordRelease, Group: name, Prev: g.Index, Why: why})
@@ -247,7 +247,7 @@ func (c *coordinator) eyes(g *groupState) eyes {
 		failbackReady: func(node string) bool { return c.failbackReady(g, node) },
 		soft:          func(node string) bool { return c.complains(name, node) },
 		worth:         func(node string) Standing { return c.worth(name, node) },
-		unfit:         func(node string) (string, string) { return c.unfit(g, node) },
+		unfit:         func(node string) (ReasonCode, string) { return c.unfit(g, node) },
 		fitness:       func(node string) fitness { return c.fitness(g, node) },
 		fault:         c.diskFault,
 	}
@@ -326,7 +326,7 @@ func (c *coordinator) staysAsItWas(name string, g *groupState) string {
 // majority of three or more votes decides and no node at all reaches a ping
 // host, it is the host that is down. An owner keeps what runs; but without the
 // watchdog that a new configuration requires it can start nothing of it again.
-func (c *coordinator) unfit(g *groupState, node string) (code, text string) {
+func (c *coordinator) unfit(g *groupState, node string) (code ReasonCode, text string) {
 	p := c.peers[node]
 	if p == nil {
 		return "", ""
@@ -337,12 +337,12 @@ func (c *coordinator) unfit(g *groupState, node string) (code, text string) {
 	if look := c.look(g.Group.Name, node); look != "" && look != fitting && (node != g.Owner || !g.redefined()) {
 		lacks = look
 	}
-	if lacks != "" && (node != g.Owner || state != groupRunning) {
-		return "lacks", fmt.Sprintf("it cannot run on %s: %s", node, lacks)
+	if lacks != "" && (node != g.Owner || state != GroupRunning) {
+		return ReasonLacks, fmt.Sprintf("it cannot run on %s: %s", node, lacks)
 	}
-	runs := node == g.Owner && (!p.Probed || state == groupRunning || state == groupUnknown || state == "")
+	runs := node == g.Owner && (!p.Probed || state == GroupRunning || state == GroupUnknown || state == "")
 	if needsWatchdog(&g.Group, node, cfg) && p.Watchdog == 0 && cfg.Watchdog.Mode == config.WatchdogRequired && !runs {
-		return "no-watchdog", node + " has no armed watchdog (see its log)"
+		return ReasonNoWatchdog, node + " has no armed watchdog (see its log)"
 	}
 	if node == g.Owner || g.Restart && node == g.Last {
 		return "", "" // it has the group, or has stopped it only to start it again
@@ -354,7 +354,7 @@ func (c *coordinator) unfit(g *groupState, node string) (code, text string) {
 			anybody = anybody || q != nil && !n.Witness && !q.NoPing && c.see(n.Name) == present
 		}
 		if anybody {
-			return "no-ping", node + " reaches none of the ping hosts"
+			return ReasonNoPing, node + " reaches none of the ping hosts"
 		}
 	}
 	return "", ""
@@ -432,7 +432,7 @@ func reasonFor(p placement, before string) string {
 			there = r
 		}
 	}
-	if here.Code == "first" && there.Excludes() {
+	if here.Code == ReasonFirst && there.Excludes() {
 		return there.Text
 	}
 	return here.Text

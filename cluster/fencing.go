@@ -409,7 +409,7 @@ func (c *coordinator) executor(target string, tries int) string {
 	return able[tries%len(able)]
 }
 
-// confirmShot is the coordinator's side of askShot.
+// confirmShot answers a request for permission to fence a node.
 func (c *coordinator) confirmShot(target string) (uint64, bool) {
 	ns := c.log.state.Nodes[target]
 	if ns == nil || ns.Shot == nil || c.pending(aboutNode(target)) || c.log.state.Maintenance || ns.Maintenance || !ns.Shot.Live && (target == c.node || !c.isSilent(target)) {

@@ -16,7 +16,7 @@ func (c *coordinator) tryGrant(name string, g *groupState, p placement) {
 	requires := c.required(g)
 	// The node itself must have come to rest under the newest entry, or a
 	// restart would turn round half way down.
-	if r, known := c.peers[p.Node].report[name]; !known || r.State != groupStopped || r.Index < g.Index {
+	if r, known := c.peers[p.Node].report[name]; !known || r.State != GroupStopped || r.Index < g.Index {
 		return
 	}
 	if q := c.peers[p.Node]; q.knows < c.log.state.ConfigIndex && p.Node != c.node {
@@ -126,7 +126,7 @@ func (c *coordinator) notElsewhere(name string, g *groupState, node string, requ
 	if p != nil && (node == c.node || !c.isSilent(node)) {
 		if r, known := p.report[name]; known && !p.contact.IsZero() {
 			// The owner's own "stopped" says nothing: it may be about to start.
-			return p.Probed && r.State == groupStopped && r.Index >= g.Index && node != g.Owner, true
+			return p.Probed && r.State == GroupStopped && r.Index >= g.Index && node != g.Owner, true
 		}
 	}
 	if ns := c.log.state.Nodes[node]; !c.isSilent(node) || c.replica.frozen(g) || ns != nil && (ns.Maintenance || ns.Thaw > 0) {

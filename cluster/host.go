@@ -26,7 +26,7 @@ type host struct {
 	said    spoken
 
 	shots    map[string]*shooting // by target
-	permits  map[string]permit    // for shots, by askShot
+	permits  map[string]permit    // for shots, by target
 	stunned  bool                 // told that it was fenced
 	devices  map[string]DeviceStatus
 	slowShot bool // told that fence_delay is short for a device
@@ -76,7 +76,7 @@ func (h *host) boundHere() []string {
 
 func (h *host) blocked() bool {
 	for _, r := range h.sorted() {
-		if r.any(memberStopFailed) {
+		if r.any(ResourceStopFailed) {
 			return true
 		}
 	}

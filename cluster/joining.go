@@ -64,7 +64,7 @@ func (c *coordinator) decideNode(n config.Node) {
 // allStoppedOn reports whether a node says that it runs nothing.
 func (c *coordinator) allStoppedOn(p *peer) bool {
 	for _, r := range p.report {
-		if r.State != groupStopped {
+		if r.State != GroupStopped {
 			return false
 		}
 	}
@@ -94,14 +94,14 @@ func (c *coordinator) adoptions(node string, p *peer) []adoption {
 	for _, g := range s.groups() {
 		name := g.Group.Name
 		r, here := p.report[name]
-		if !here || r.State == groupStopped || g.Owner == node || !g.Wanted || g.Removed || c.pending(aboutGroup(name)) ||
+		if !here || r.State == GroupStopped || g.Owner == node || !g.Wanted || g.Removed || c.pending(aboutGroup(name)) ||
 			s.node(node).Standby || g.banned(node) {
 			continue
 		}
 		if g.Owner != "" {
 			if other := c.peers[g.Owner]; other != nil {
 				o, ok := other.report[name]
-				if o.Served = c.replica.apart(node, o.Since); ok && o.State != groupStopped && !prefers(g, node, r, g.Owner, o) {
+				if o.Served = c.replica.apart(node, o.Since); ok && o.State != GroupStopped && !prefers(g, node, r, g.Owner, o) {
 					continue
 				}
 			}
@@ -117,7 +117,7 @@ func blocksOf(node string, p *peer) []blockOf {
 	var out []blockOf
 	for _, name := range sortedKeys(p.report) {
 		for _, res := range p.report[name].Resources {
-			if res.State == memberStopFailed || res.State == memberBlocked {
+			if res.State == ResourceStopFailed || res.State == ResourceBlocked {
 				out = append(out, blockOf{Group: name, Block: FailureOn{Node: node, Resource: res.Name, Reason: res.Reason}})
 			}
 		}
@@ -128,7 +128,7 @@ func blocksOf(node string, p *peer) []blockOf {
 // unstoppable reports whether a node cannot stop what it has of the group: that has failed,
 // or the program for it is missing there.
 func (r *GroupReport) unstoppable() bool {
-	return r.State == groupBlocked || slices.ContainsFunc(r.Resources, func(res ResourceStatus) bool { return strings.HasPrefix(res.Reason, unasked) })
+	return r.State == GroupBlocked || slices.ContainsFunc(r.Resources, func(res ResourceStatus) bool { return strings.HasPrefix(res.Reason, unasked) })
 }
 
 // prefers reports whether a group that runs on both a and b stays on a.
@@ -139,14 +139,14 @@ func prefers(g *groupState, a string, ra GroupReport, b string, rb GroupReport) 
 	if x, y := ra.unstoppable(), rb.unstoppable(); x != y {
 		return x
 	}
-	if g.hasData() && ra.Served != rb.Served && ra.State != groupFailed && rb.State != groupFailed {
+	if g.hasData() && ra.Served != rb.Served && ra.State != GroupFailed && rb.State != GroupFailed {
 		return ra.Served > rb.Served
 	}
-	if (ra.State == groupRunning) != (rb.State == groupRunning) {
-		return ra.State == groupRunning
+	if (ra.State == GroupRunning) != (rb.State == GroupRunning) {
+		return ra.State == GroupRunning
 	}
-	if (ra.State == groupStopping) != (rb.State == groupStopping) {
-		return rb.State == groupStopping // that one would have to begin anew
+	if (ra.State == GroupStopping) != (rb.State == GroupStopping) {
+		return rb.State == GroupStopping // that one would have to begin anew
 	}
 	rank := func(n string) int {
 		if i := slices.Index(g.preferred(), n); i >= 0 {

@@ -26,7 +26,7 @@ func (c *Core) startLeaving() {
 		c.note("info", "leaving", "", "", "leaving: groups are stopped and handed over")
 	}
 	for _, id := range c.waitingIDs() {
-		c.reply(id, OrderResult{Code: 75, Text: c.node + " is leaving the cluster: give the order on another node"})
+		c.reply(id, OrderResult{Code: CodeAgain, Text: c.node + " is leaving the cluster: give the order on another node"})
 	}
 	c.nudge(true)
 }

@@ -25,8 +25,8 @@ func (h *host) untouched(r *runner) (untouched, unwatched bool) {
 func (h *host) thaw(r *runner, unwatched bool) {
 	if r.unwatched && !unwatched {
 		for _, m := range r.members {
-			if m.state != memberStopFailed {
-				m.state, m.reason, m.next = memberUnknown, "", Instant{}
+			if m.state != ResourceStopFailed {
+				m.state, m.reason, m.next = ResourceUnknown, "", Instant{}
 			}
 		}
 		h.touchGroup(r.name)
@@ -40,7 +40,7 @@ func (h *host) thaw(r *runner, unwatched bool) {
 func (h *host) unjudged(r *runner) bool {
 	waits := false
 	for _, m := range r.members {
-		if m.unjudged && m.state == memberRunning && !m.mute {
+		if m.unjudged && m.state == ResourceRunning && !m.mute {
 			m.again, waits = m.monitor == 0, true
 		}
 	}

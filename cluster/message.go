@@ -74,7 +74,7 @@ type Answer struct {
 
 	// Ask names the groups for which this node wants to hear the newest grant
 	// index: it has decided to start something of them.
-	Ask []string `json:"q,omitempty"`
+	Ask []Permission `json:"q,omitempty"`
 
 	// Report is what runs here. It is left out when the coordinator has
 	// confirmed this version of it.
@@ -121,8 +121,8 @@ func (m *Message) Replaces(old *Message) bool {
 
 // GroupReport is what a node says of one group.
 type GroupReport struct {
-	Group string `json:"g"`
-	State string `json:"s"` // stopped, starting, running, stopping, failed, blocked, unknown
+	Group string     `json:"g"`
+	State GroupState `json:"s"`
 	// Index is the newest entry about the group's ownership that this node has
 	// applied: it will never begin anything under an older one.
 	Index uint64 `json:"i"`
@@ -176,8 +176,8 @@ type Echo struct {
 
 // GrantIndex names the newest entry about a group's ownership.
 type GrantIndex struct {
-	Group string `json:"g"`
-	Index uint64 `json:"i"`
+	For   Permission `json:"g"`
+	Index uint64     `json:"i"`
 }
 
 // Hello is what a node says each keepalive to the nodes it does not yet share

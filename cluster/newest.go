@@ -147,15 +147,15 @@ func (g *groupState) applyNewest(index uint64, r *record) bool {
 }
 
 // acceptNewest checks the order of a node that is about to go on with its copy alone.
-func (c *coordinator) acceptNewest(o *Order, g *groupState, refuse func(int, string, ...any) *OrderResult) *OrderResult {
+func (c *coordinator) acceptNewest(o *Order, g *groupState) *OrderResult {
 	if _, ok := g.resource(o.Resource); !ok {
-		return refuse(105, "%s has no resource %q", o.Group, o.Resource)
+		return refuse(CodeNoSuch, "%s has no resource %q", o.Group, o.Resource)
 	}
 	if cmp.Or(g.Owner, g.Last) != o.Node { // the last one may still be writing while it stops
-		return refuse(113, "%s does not have %s", o.Node, o.Group)
+		return refuse(CodeNowhere, "%s does not have %s", o.Node, o.Group)
 	}
 	if n := g.newestOf(o.Resource); n != nil && n.Node != o.Node {
-		return refuse(113, "%s alone has the newest data of %s/%s", n.Node, o.Group, o.Resource)
+		return refuse(CodeNowhere, "%s alone has the newest data of %s/%s", n.Node, o.Group, o.Resource)
 	}
 	return nil
 }
@@ -218,6 +218,6 @@ func (h *host) sawCopy(m *member, whole bool) {
 
 // copyOf is the report about the member's copy; ok is false when there is nothing to say.
 func (m *member) copyOf() (r CopyReport, ok bool) {
-	r = CopyReport{Resource: m.res.Name, Sole: m.worth.Sole != "" && m.state == memberRunning, Whole: m.whole}
+	r = CopyReport{Resource: m.res.Name, Sole: m.worth.Sole != "" && m.state == ResourceRunning, Whole: m.whole}
 	return r, r.Sole || r.Whole > 0
 }

@@ -64,12 +64,32 @@ type Order struct {
 	DryRun bool `json:"dry_run,omitempty"`
 }
 
+// Code is the result of an order or a request, and the exit code of the command line.
+type Code int
+
+// The numbers are Pacemaker's (crm_error(8), sysexits(3)).
+const (
+	CodeOK           Code = 0
+	CodeError        Code = 1
+	CodeNotRunning   Code = 7 // as in OCF
+	CodeUsage        Code = 64
+	CodeNoInput      Code = 66
+	CodeUnavailable  Code = 69
+	CodeAgain        Code = 75 // retry, later or on another node
+	CodeNoPermission Code = 77
+	CodeBadConfig    Code = 78
+	CodeDisconnected Code = 102 // the daemon does not answer
+	CodeNoSuch       Code = 105 // no such group, node, resource, director or server
+	CodeNoQuorum     Code = 106
+	CodeUnsafe       Code = 107
+	CodeNowhere      Code = 113 // not possible now; for a group: no node can run it
+	CodeNoDecider    Code = 114 // there is no coordinator
+	CodeTimeout      Code = 124
+)
+
 // OrderResult is the answer to an order.
 type OrderResult struct {
-	// Code is an exit code of the command line: 0 done (stored by a majority),
-	// 1 error, 64 usage, 105 no such group, node, resource, director or server, 106 no quorum,
-	// 107 unsafe, 113 nowhere to run, 114 no coordinator, 124 timed out.
-	Code  int    `json:"code"`
+	Code  Code   `json:"code"`            // CodeOK: a majority has stored the order
 	Text  string `json:"text"`            // a sentence for people
 	Index uint64 `json:"index,omitempty"` // the log entry that holds the order
 	Node  string `json:"node,omitempty"`  // where a move or ban was resolved to
@@ -80,16 +100,33 @@ type OrderResult struct {
 	Unchanged bool `json:"unchanged,omitempty"`
 	// Changes are what a new configuration would do, or does, to the groups, or the loss
 	// of a node.
-	Changes []Change `json:"changes,omitempty"`
+	Changes []Transition `json:"changes,omitempty"`
 }
 
-// Change is what becomes of a group.
-type Change struct {
-	Group string `json:"group"`
-	What  string `json:"what"` // start, stop, restart, move, wait, stay, nowhere
-	From  string `json:"from,omitempty"`
-	To    string `json:"to,omitempty"`
-	Text  string `json:"text"` // a sentence for people
+// Transition is what becomes of a group.
+type Transition struct {
+	Group string         `json:"group"`
+	What  TransitionKind `json:"what"`
+	From  string         `json:"from,omitempty"`
+	To    string         `json:"to,omitempty"`
+	Text  string         `json:"text"` // a sentence for people
 	// After is how long after the loss of From it may start on To.
 	After *config.Wait `json:"after,omitempty"`
 }
+
+// TransitionKind is what happens in a Transition.
+type TransitionKind string
+
+// The kinds of transitions. Join and leave are about a node, the others about a group.
+const (
+	TransitionStart   TransitionKind = "start"
+	TransitionStop    TransitionKind = "stop"
+	TransitionRestart TransitionKind = "restart"
+	TransitionMove    TransitionKind = "move"
+	TransitionWait    TransitionKind = "wait"
+	TransitionStay    TransitionKind = "stay"
+	TransitionNowhere TransitionKind = "nowhere"
+	TransitionRemove  TransitionKind = "remove"
+	TransitionJoin    TransitionKind = "join"
+	TransitionLeave   TransitionKind = "leave"
+)

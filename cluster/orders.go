@@ -28,7 +28,7 @@ type waitingOrder struct {
 // into the log twice, and is carried out once.
 func (c *Core) ordered(o Order) {
 	if c.leaving {
-		c.reply(o.ID, OrderResult{Code: 75, Text: c.node + " is leaving the cluster: give the order on another node"})
+		c.reply(o.ID, OrderResult{Code: CodeAgain, Text: c.node + " is leaving the cluster: give the order on another node"})
 		return
 	}
 	c.waiting[o.ID] = &waitingOrder{order: o, since: c.now}
@@ -104,9 +104,9 @@ func (c *Core) waitingIDs() []string {
 
 func (c *Core) noCoordinator() OrderResult {
 	if c.replica.log == nil {
-		return OrderResult{Code: 114, Text: "there is no cluster yet: " + c.waitingFor()}
+		return OrderResult{Code: CodeNoDecider, Text: "there is no cluster yet: " + c.waitingFor()}
 	}
-	return OrderResult{Code: 106, Text: "no coordinator answered within " + orderPatience.String() + ": " + c.waitingFor() +
+	return OrderResult{Code: CodeNoQuorum, Text: "no coordinator answered within " + orderPatience.String() + ": " + c.waitingFor() +
 		"; the order may still be carried out if it was already stored (see `haven history`)"}
 }
 
@@ -151,7 +151,7 @@ func (r *replica) done(o *Order) *OrderResult {
 	case OrderDrain, OrderDisable, OrderEnable:
 		s := r.log.state
 		if why := s.unknownServer(&s.Config, ServerOrder{Director: o.Director, Server: o.Server}); why != "" {
-			res.Code, res.Text = 105, why // a configuration without it has come between
+			res.Code, res.Text = CodeNoSuch, why // a configuration without it has come between
 			return res
 		}
 		res.Unchanged = s.unchanged == o.ID
@@ -172,7 +172,7 @@ func (c *Core) reload(ev Reload) {
 		return
 	}
 	if why := unchangeable(&c.replica.log.state.Config, &ev.Config, false); why != "" {
-		c.emit(Reply{ID: ev.ID, Result: OrderResult{Code: 78, Text: why}})
+		c.emit(Reply{ID: ev.ID, Result: OrderResult{Code: CodeBadConfig, Text: why}})
 		return
 	}
 	c.replica.digest = ev.Digest
@@ -227,22 +227,22 @@ func unchangeable(old, next *config.Cluster, applied bool) string {
 func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 	node := w.order.Node
 	if c.replica.unsaved() {
-		c.reply(id, OrderResult{Code: 106, Text: c.waitingFor()})
+		c.reply(id, OrderResult{Code: CodeNoQuorum, Text: c.waitingFor()})
 		return true
 	}
 	if c.replica.busy() {
 		return true
 	}
 	if node == c.node {
-		c.reply(id, OrderResult{Code: 107, Text: node + " is this node, and it is not off"})
+		c.reply(id, OrderResult{Code: CodeUnsafe, Text: node + " is this node, and it is not off"})
 		return true
 	}
 	if !c.replica.isMember(node) {
-		c.reply(id, OrderResult{Code: 105, Text: fmt.Sprintf("there is no node %q", node)})
+		c.reply(id, OrderResult{Code: CodeNoSuch, Text: fmt.Sprintf("there is no node %q", node)})
 		return true
 	}
 	if heard, ok := c.replica.heard[node]; ok && c.now.Longest(heard) <= c.replica.deadtime() {
-		c.reply(id, OrderResult{Code: 107, Text: node + " is heard: it is not off"})
+		c.reply(id, OrderResult{Code: CodeUnsafe, Text: node + " is heard: it is not off"})
 		return true
 	}
 	if c.replica.log == nil {
@@ -256,7 +256,7 @@ func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 		case c.replica.id.Lineage != "":
 			c.reply(id, OrderResult{Text: "the cluster is formed without " + node})
 		case len(voters) > 0 && voters[0] != c.node:
-			c.reply(id, OrderResult{Code: 75, Text: fmt.Sprintf("noted; the cluster is formed by %s: give this order there", voters[0])})
+			c.reply(id, OrderResult{Code: CodeAgain, Text: fmt.Sprintf("noted; the cluster is formed by %s: give this order there", voters[0])})
 		default:
 			c.reply(id, OrderResult{Text: "noted; the cluster is formed without " + node + " as soon as the others are there: " + c.waitingFor()})
 		}
@@ -268,7 +268,7 @@ func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 		return false
 	case !slices.Contains(voters, c.node):
 		others := slices.DeleteFunc(voters, func(n string) bool { return n == node })
-		c.reply(id, OrderResult{Code: 113, Text: fmt.Sprintf("%s has no vote: give this order on %s", c.node, strings.Join(others, " or "))})
+		c.reply(id, OrderResult{Code: CodeNowhere, Text: fmt.Sprintf("%s has no vote: give this order on %s", c.node, strings.Join(others, " or "))})
 		return true
 	}
 	if !c.replica.fork(node, c.now.Add(-c.replica.deadtime()), fmt.Sprintf("%s says that %s is off: this node goes on alone", w.order.By, node), true) {
@@ -297,7 +297,7 @@ func (c *Core) permanent(o *Order) (string, bool) {
 		ok := false
 		if c.replica.active() {
 			if p := c.lead.peers[g.Owner]; p != nil {
-				ok = p.report[name].Permanent || p.report[name].State == groupStopped
+				ok = p.report[name].Permanent || p.report[name].State == GroupStopped
 			}
 		} else if v := c.replica.view; v != nil {
 			for _, gs := range v.Groups {

@@ -19,10 +19,10 @@ const (
 type eyes struct {
 	failbackReady func(node string) bool
 	soft          func(node string) bool
-	worth         func(node string) Standing            // of its copy of the group's data
-	unfit         func(node string) (code, text string) // why it must not take the group
-	fitness       func(node string) fitness             // what the group's needs say of it
-	fault         func(node string) string              // why it cannot write the cluster's log
+	worth         func(node string) Standing                       // of its copy of the group's data
+	unfit         func(node string) (code ReasonCode, text string) // why it must not take the group
+	fitness       func(node string) fitness                        // what the group's needs say of it
+	fault         func(node string) string                         // why it cannot write the cluster's log
 }
 
 // placement is where a group ought to run and why.
@@ -56,56 +56,56 @@ func place(s *state, g *groupState, see func(node string) presence, by eyes) pla
 	p := placement{}
 	failbackReady, soft := by.failbackReady, by.soft
 	eligible := func(node string) (Reason, bool) {
-		no := func(code, format string, a ...any) (Reason, bool) {
+		no := func(code ReasonCode, format string, a ...any) (Reason, bool) {
 			return Reason{Node: node, Code: code, Text: fmt.Sprintf(format, a...)}, false
 		}
 		ns := s.Nodes[node]
 		switch see(node) {
 		case silent:
-			return no("silent", "%s has been silent for deadtime", node)
+			return no(ReasonSilent, "%s has been silent for deadtime", node)
 		case absent:
-			return no("not-in", "%s is not here", node)
+			return no(ReasonNotIn, "%s is not here", node)
 		case awaited:
-			return no("awaited", "%s has not answered yet", node)
+			return no(ReasonAwaited, "%s has not answered yet", node)
 		}
 		switch f := g.failedOn(node); {
 		case ns != nil && ns.Maintenance && node != g.Owner:
-			return no("maintenance", "%s is in maintenance (`haven node ready %s`)", node, node)
+			return no(ReasonMaintenance, "%s is in maintenance (`haven node ready %s`)", node, node)
 		case ns != nil && ns.Standby:
-			return no("standby", "%s is in standby (`haven node online %s`)", node, node)
+			return no(ReasonStandby, "%s is in standby (`haven node online %s`)", node, node)
 		case g.banned(node):
-			return no("banned", "banned from %s by hand (`haven resource clear %s %s`)", node, g.Group.Name, node)
+			return no(ReasonBanned, "banned from %s by hand (`haven resource clear %s %s`)", node, g.Group.Name, node)
 		case f != nil && f.Fatal:
-			return no("failed", "%s of %s failed on %s: %s (`haven resource cleanup %s`)", f.Action, f.Resource, node, f.Reason, g.Group.Name)
+			return no(ReasonFailed, "%s of %s failed on %s: %s (`haven resource cleanup %s`)", f.Action, f.Resource, node, f.Reason, g.Group.Name)
 		case f != nil:
-			return no("failed", "%s failed %d times on %s, limit %d: %s (`haven resource cleanup %s`)", f.Resource, f.Count, node, f.Limit, f.Reason, g.Group.Name)
+			return no(ReasonFailed, "%s failed %d times on %s, limit %d: %s (`haven resource cleanup %s`)", f.Resource, f.Count, node, f.Limit, f.Reason, g.Group.Name)
 		}
 		if code, text := by.unfit(node); code != "" {
 			return no(code, "%s", text)
 		}
 		if why := by.worth(node).Unfit; why != "" && node != g.Owner {
-			return no("unfit", "its data on %s: %s", node, why)
+			return no(ReasonUnfit, "its data on %s: %s", node, why)
 		}
 		if n := g.older(node); n != nil && node != g.Owner {
 			why := fmt.Sprintf("%s alone has the newest of %s", n.Node, n.Resource)
 			if n.Presumed {
 				why = fmt.Sprintf("%s may have written %s while %s was off", n.Node, n.Resource, node)
 			}
-			return no("older", "its data on %s may be old: %s (`haven resource move %s %s --force`, only if that is lost for good)",
+			return no(ReasonOlder, "its data on %s may be old: %s (`haven resource move %s %s --force`, only if that is lost for good)",
 				node, why, g.Group.Name, node)
 		}
-		return Reason{Node: node, Code: "ready", Text: node + " could run it"}, true
+		return Reason{Node: node, Code: ReasonReady, Text: node + " could run it"}, true
 	}
 	if g.Removed {
-		p.Reasons = []Reason{{Code: "removed", Text: "it is no longer in the configuration"}}
+		p.Reasons = []Reason{{Code: ReasonRemoved, Text: "it is no longer in the configuration"}}
 		return p
 	}
 	if !g.Wanted {
-		p.Reasons = []Reason{{Code: "stopped", Text: fmt.Sprintf("it is stopped by order (`haven resource start %s`)", g.Group.Name)}}
+		p.Reasons = []Reason{{Code: ReasonStopped, Text: fmt.Sprintf("it is stopped by order (`haven resource start %s`)", g.Group.Name)}}
 		return p
 	}
 	if g.Halted != "" {
-		p.Reasons = []Reason{{Code: "halted", Text: fmt.Sprintf("%s (`haven resource start %s`)", g.Halted, g.Group.Name)}}
+		p.Reasons = []Reason{{Code: ReasonHalted, Text: fmt.Sprintf("%s (`haven resource start %s`)", g.Halted, g.Group.Name)}}
 		return p
 	}
 	// After a release the former owner keeps its claim: a restart starts where
@@ -120,7 +120,7 @@ func place(s *state, g *groupState, see func(node string) presence, by eyes) pla
 		can[node] = ok
 		p.Reasons = append(p.Reasons, r)
 	}
-	choose := func(node, code, text string) placement {
+	choose := func(node string, code ReasonCode, text string) placement {
 		p.Node = node
 		i := slices.IndexFunc(p.Reasons, func(r Reason) bool { return r.Node == node })
 		p.Reasons[i] = Reason{Node: node, Code: code, Text: text}
@@ -143,7 +143,7 @@ func place(s *state, g *groupState, see func(node string) presence, by eyes) pla
 	}
 	heedDisks(&p, g, can, by.fault)
 	if can[g.Moved] {
-		return choose(g.Moved, "moved", fmt.Sprintf("moved to %s by hand (`haven resource clear %s`)", g.Moved, g.Group.Name))
+		return choose(g.Moved, ReasonMoved, fmt.Sprintf("moved to %s by hand (`haven resource clear %s`)", g.Moved, g.Group.Name))
 	}
 	rank := slices.Index(g.Group.Nodes, holder)
 	nodes := slices.Clone(g.Group.Nodes) // the best first
@@ -154,12 +154,12 @@ func place(s *state, g *groupState, see func(node string) presence, by eyes) pla
 	}
 	if can[holder] {
 		if bound != "" {
-			return choose(holder, "bound", "it must stay here just now: "+by.worth(holder).Sole)
+			return choose(holder, ReasonBound, "it must stay here just now: "+by.worth(holder).Sole)
 		}
 		if soft(holder) {
 			for _, node := range nodes {
 				if can[node] && !soft(node) {
-					return choose(node, "link", "its interface is up here, and down on "+holder)
+					return choose(node, ReasonLink, "its interface is up here, and down on "+holder)
 				}
 			}
 		}
@@ -171,23 +171,23 @@ func place(s *state, g *groupState, see func(node string) presence, by eyes) pla
 					continue
 				}
 				if lighter {
-					return choose(node, "failback", fit[holder].lower+", and auto_failback is on")
+					return choose(node, ReasonFailback, fit[holder].lower+", and auto_failback is on")
 				}
-				return choose(node, "failback", "preferred node, and auto_failback is on")
+				return choose(node, ReasonFailback, "preferred node, and auto_failback is on")
 			}
 		}
 		if g.Owner == "" {
-			return choose(holder, "owner", "it ran here last")
+			return choose(holder, ReasonOwner, "it ran here last")
 		}
 		if why := fit[holder].fails; why != "" {
-			return choose(holder, "owner", why+"; and wherever else it could run")
+			return choose(holder, ReasonOwner, why+"; and wherever else it could run")
 		}
-		return choose(holder, "owner", "it runs here and nothing asks for a change")
+		return choose(holder, ReasonOwner, "it runs here and nothing asks for a change")
 	}
 	first, best := "", ""
 	for _, node := range nodes {
 		// Nothing starts on another node for the sake of a moment.
-		soon := g.Owner == "" && fit[node].soon && p.Reasons[slices.Index(g.Group.Nodes, node)].Code == "unproved"
+		soon := g.Owner == "" && fit[node].soon && p.Reasons[slices.Index(g.Group.Nodes, node)].Code == ReasonUnproved
 		if first == "" && (see(node) == awaited || soon) {
 			p.Wait = node
 			return p
@@ -206,12 +206,12 @@ func place(s *state, g *groupState, see func(node string) presence, by eyes) pla
 	case first == "":
 		return p
 	case first != best:
-		return choose(best, "best", "its data is newer there than on "+first)
+		return choose(best, ReasonBest, "its data is newer there than on "+first)
 	}
 	if away != "" {
-		return choose(first, "well", away)
+		return choose(first, ReasonWell, away)
 	}
-	return choose(first, "first", "first of its nodes that can run it")
+	return choose(first, ReasonFirst, "first of its nodes that can run it")
 }
 
 // heedDisks takes the nodes away that cannot write, as long as one is left that can.
@@ -222,7 +222,7 @@ func heedDisks(p *placement, g *groupState, can map[string]bool, fault func(node
 	for i, n := range g.Group.Nodes {
 		if why := fault(n); why != "" && can[n] && n != g.Owner && n != g.Moved {
 			can[n] = false
-			p.Reasons[i] = Reason{Node: n, Code: "disk", Text: fmt.Sprintf("%s cannot write the cluster's log: %s", n, why)}
+			p.Reasons[i] = Reason{Node: n, Code: ReasonDisk, Text: fmt.Sprintf("%s cannot write the cluster's log: %s", n, why)}
 		}
 	}
 }
@@ -242,9 +242,9 @@ func heedNeeds(p *placement, g *groupState, bound string, can map[string]bool, f
 		case !can[n] || well(n):
 			continue
 		case f.fails != "":
-			p.Reasons[i] = Reason{Node: n, Code: "needs", Text: f.fails}
+			p.Reasons[i] = Reason{Node: n, Code: ReasonNeeds, Text: f.fails}
 		default:
-			p.Reasons[i] = Reason{Node: n, Code: "unproved", Text: fmt.Sprintf("check %s has not been decided on %s yet", f.unproved, n)}
+			p.Reasons[i] = Reason{Node: n, Code: ReasonUnproved, Text: fmt.Sprintf("check %s has not been decided on %s yet", f.unproved, n)}
 			if !some && g.Owner == "" {
 				return n, false
 			}

@@ -159,7 +159,7 @@ func TestPlace(t *testing.T) {
 					}
 					return w
 				},
-				unfit: func(string) (string, string) { return "", "" },
+				unfit: func(string) (ReasonCode, string) { return "", "" },
 				fault: func(n string) string {
 					if among(s.full)(n) {
 						return "no space left on device"
@@ -191,7 +191,7 @@ func TestPlace(t *testing.T) {
 			}
 			found := s.code == ""
 			for _, r := range p.Reasons {
-				found = found || r.Code == s.code
+				found = found || r.Code == ReasonCode(s.code)
 				if got == "nowhere" && r.Node != "" && !r.Excludes() {
 					t.Errorf("no node can have it, and %q does not say so of %s", r.Code, r.Node)
 				}
@@ -212,11 +212,11 @@ func TestPrefers(t *testing.T) {
 		moved  string
 		want   string
 	}{
-		{"the preferred one", GroupReport{State: groupRunning, Since: 2}, GroupReport{State: groupRunning, Since: 1}, "", "n1"},
-		{"where it was ordered to", GroupReport{State: groupRunning}, GroupReport{State: groupRunning}, "n2", "n2"},
-		{"what cannot be stopped", GroupReport{State: groupRunning}, GroupReport{State: groupBlocked}, "", "n2"},
-		{"what runs whole", GroupReport{State: groupStarting}, GroupReport{State: groupRunning}, "", "n2"},
-		{"what is not just stopping", GroupReport{State: groupStopping}, GroupReport{State: groupStarting}, "", "n2"},
+		{"the preferred one", GroupReport{State: GroupRunning, Since: 2}, GroupReport{State: GroupRunning, Since: 1}, "", "n1"},
+		{"where it was ordered to", GroupReport{State: GroupRunning}, GroupReport{State: GroupRunning}, "n2", "n2"},
+		{"what cannot be stopped", GroupReport{State: GroupRunning}, GroupReport{State: GroupBlocked}, "", "n2"},
+		{"what runs whole", GroupReport{State: GroupStarting}, GroupReport{State: GroupRunning}, "", "n2"},
+		{"what is not just stopping", GroupReport{State: GroupStopping}, GroupReport{State: GroupStarting}, "", "n2"},
 	} {
 		g.Moved = c.moved
 		got := "n2"

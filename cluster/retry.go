@@ -25,7 +25,7 @@ func (c *coordinator) decideRetry(name string, g *groupState, p placement) {
 			return
 		}
 		a.due = 0
-		if c.peers[g.Owner] == nil || c.peers[g.Owner].report[name].State != groupRunning {
+		if c.peers[g.Owner] == nil || c.peers[g.Owner].report[name].State != GroupRunning {
 			a.since = c.now
 		} else if c.due(a.since, tryPauseMost) {
 			delete(c.retries, name) // it has held
@@ -35,7 +35,7 @@ func (c *coordinator) decideRetry(name string, g *groupState, p placement) {
 	node := ""
 	var last int64
 	for _, r := range p.Reasons {
-		if f := g.failedOn(r.Node); r.Code == "failed" && f != nil && (node == "" || f.Wall < last) {
+		if f := g.failedOn(r.Node); r.Code == ReasonFailed && f != nil && (node == "" || f.Wall < last) {
 			node, last = r.Node, f.Wall
 		}
 	}

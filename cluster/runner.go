@@ -10,26 +10,6 @@ import (
 	"haven/config"
 )
 
-// The states of a group and of a resource, as reported and shown.
-const (
-	groupUnknown  = "unknown"  // not probed yet
-	groupStopped  = "stopped"  // every resource is known to be stopped
-	groupStarting = "starting" //
-	groupRunning  = "running"  // every resource runs
-	groupStopping = "stopping" //
-	groupFailed   = "failed"   // a resource failed and is not being restarted here
-	groupBlocked  = "blocked"  // a resource cannot be stopped
-
-	memberUnknown    = "unknown"
-	memberStopped    = "stopped"
-	memberStarting   = "starting"
-	memberRunning    = "running"
-	memberStopping   = "stopping"
-	memberFailed     = "failed"      // to be stopped before anything else
-	memberBlocked    = "blocked"     // it failed, and on_failure = "block": nothing is touched until cleanup
-	memberStopFailed = "stop-failed" // it, or something it started, may still be running
-)
-
 // runner is this node's side of one group: what of it runs here, and what is
 // to be done about it. It acts on the newest entry about the group and on this
 // node's right to run anything, and has one operation under way at a time.
@@ -77,7 +57,7 @@ type runner struct {
 
 type member struct {
 	res      config.Resource
-	state    string
+	state    ResourceState
 	reason   string
 	soft     string   // a monitor's complaint that changes nothing
 	began    bool     // this daemon has called its start, or a history that it gave up has one on record
@@ -106,7 +86,7 @@ const addressTail = 5 * time.Second
 func newRunner(g config.Group, lapsed bool) *runner {
 	r := &runner{name: g.Name, def: g, lapsed: lapsed}
 	for _, res := range g.Resources {
-		r.members = append(r.members, &member{res: res, state: memberUnknown})
+		r.members = append(r.members, &member{res: res, state: ResourceUnknown})
 	}
 	return r
 }
@@ -171,7 +151,7 @@ func (r *runner) follow(g *groupState, def config.Group, granted bool) {
 		fresh := newRunner(def, false)
 		for _, m := range fresh.members {
 			if old := r.member(m.res.Name); old != nil && sameResources([]config.Resource{old.res}, []config.Resource{m.res}) {
-				m.state = memberStopped
+				m.state = ResourceStopped
 			}
 		}
 		r.def, r.members = fresh.def, fresh.members
@@ -179,8 +159,8 @@ func (r *runner) follow(g *groupState, def config.Group, granted bool) {
 	if g.Cleaned > r.cleaned {
 		r.cleaned = g.Cleaned
 		for _, m := range r.members {
-			if m.state == memberStopFailed || m.state == memberBlocked || m.state == memberFailed {
-				m.state, m.reason, m.cleaned, m.next = memberUnknown, "", true, Instant{}
+			if m.state == ResourceStopFailed || m.state == ResourceBlocked || m.state == ResourceFailed {
+				m.state, m.reason, m.cleaned, m.next = ResourceUnknown, "", true, Instant{}
 			}
 		}
 	}
@@ -195,7 +175,7 @@ func (r *runner) member(name string) *member {
 	return nil
 }
 
-func (r *runner) all(state string) bool {
+func (r *runner) all(state ResourceState) bool {
 	return !slices.ContainsFunc(r.members, func(m *member) bool { return m.state != state })
 }
 
@@ -204,9 +184,9 @@ func (r *runner) idle() bool {
 	return r.op == 0 && !slices.ContainsFunc(r.members, func(m *member) bool { return m.monitor != 0 })
 }
 
-func (r *runner) allStopped() bool { return r.all(memberStopped) }
+func (r *runner) allStopped() bool { return r.all(ResourceStopped) }
 
-func (r *runner) any(state string) bool {
+func (r *runner) any(state ResourceState) bool {
 	return slices.ContainsFunc(r.members, func(m *member) bool { return m.state == state })
 }
 
@@ -229,7 +209,7 @@ func (h *host) probed() bool {
 		return false
 	}
 	for _, r := range h.sorted() {
-		if r.any(memberUnknown) {
+		if r.any(ResourceUnknown) {
 			return false
 		}
 	}
@@ -299,16 +279,16 @@ func (h *host) mayStart(r *runner) bool {
 }
 
 // runnerAsks are the groups for which permission to start is wanted.
-func (h *host) runnerAsks() []string {
-	var ask []string
+func (h *host) runnerAsks() []Permission {
+	var ask []Permission
 	for _, target := range sortedKeys(h.shots) {
 		if sh := h.shots[target]; sh.op == 0 && !sh.done {
-			ask = append(ask, askShot(target))
+			ask = append(ask, Permission{Fence: target})
 		}
 	}
 	for _, r := range h.sorted() {
 		if r.wanting {
-			ask = append(ask, r.name)
+			ask = append(ask, Permission{Start: r.name})
 		}
 	}
 	return ask
@@ -343,7 +323,7 @@ func (h *host) advance(r *runner) {
 	h.rememberStay(r)
 	if r.op != 0 {
 		// Neither a lapse nor another owner waits for a slow start.
-		if (r.lapsed || h.ownedElsewhere(r)) && !r.cancel && r.members[r.at].state == memberStarting {
+		if (r.lapsed || h.ownedElsewhere(r)) && !r.cancel && r.members[r.at].state == ResourceStarting {
 			r.cancel = true
 			h.emit(Cancel{ID: r.op})
 		}
@@ -352,7 +332,7 @@ func (h *host) advance(r *runner) {
 	untouched, unwatched := h.untouched(r)
 	h.thaw(r, unwatched)
 	for i, m := range r.members {
-		if m.state == memberUnknown {
+		if m.state == ResourceUnknown {
 			if wait := m.next.Boot - h.now.Boot; wait > 0 {
 				h.wakeIn(wait)
 			} else if m.monitor == 0 {
@@ -392,7 +372,7 @@ func (h *host) advance(r *runner) {
 func (h *host) cancelStarts() {
 	for _, r := range h.sorted() {
 		r.wanting = false
-		if r.op != 0 && !r.cancel && r.members[r.at].state == memberStarting {
+		if r.op != 0 && !r.cancel && r.members[r.at].state == ResourceStarting {
 			r.cancel = true
 			h.emit(Cancel{ID: r.op})
 		}
@@ -419,10 +399,10 @@ func (h *host) advanceDown(r *runner, first int) {
 	}
 	for _, i := range order {
 		switch m := r.members[i]; m.state {
-		case memberStopped:
-		case memberStopFailed:
+		case ResourceStopped:
+		case ResourceStopFailed:
 			return
-		case memberBlocked:
+		case ResourceBlocked:
 			// No policy lets a node run what it has no right to.
 			if !r.lapsed && !h.leaving && !h.ownedElsewhere(r) {
 				return
@@ -452,17 +432,17 @@ func (h *host) quiet(m *member) bool {
 func (h *host) advanceUp(r *runner) {
 	for i, m := range r.members {
 		switch m.state {
-		case memberRunning:
+		case ResourceRunning:
 			continue
-		case memberStopFailed, memberBlocked:
+		case ResourceStopFailed, ResourceBlocked:
 			return
-		case memberFailed:
+		case ResourceFailed:
 			h.advanceDown(r, i)
 			return
 		}
 		// Stopped. What comes after it stands on it and is stopped before it starts.
 		for _, later := range r.members[i+1:] {
-			if later.state != memberStopped {
+			if later.state != ResourceStopped {
 				h.advanceDown(r, i+1)
 				return
 			}
@@ -540,7 +520,7 @@ func (h *host) run(r *runner, i int, a Action) {
 	case Probe:
 		op.Cleaned = m.cleaned
 	case Start:
-		m.state, m.began = memberStarting, true
+		m.state, m.began = ResourceStarting, true
 		op.Timeout = m.res.StartTimeout
 		op.Before = h.hold
 		if g := h.replica.log.state.Groups[r.name]; g != nil {
@@ -548,7 +528,7 @@ func (h *host) run(r *runner, i int, a Action) {
 			m.under = g.Index
 		}
 	case Stop:
-		m.state = memberStopping
+		m.state = ResourceStopping
 		op.Timeout = m.res.StopTimeout
 		if !h.keeps(r) {
 			r.since = 0
@@ -567,8 +547,8 @@ func (h *host) run(r *runner, i int, a Action) {
 // and then it had better stay where it is; and it may have been put here by
 // hand.
 func (h *host) monitor(r *runner, i int, m *member) {
-	standby := m.state == memberStopped && (m.res.Address || m.lacks != "")
-	if m.state != memberRunning && !standby || m.monitor != 0 || r.op != 0 && (standby || r.at == i) || m.mute {
+	standby := m.state == ResourceStopped && (m.res.Address || m.lacks != "")
+	if m.state != ResourceRunning && !standby || m.monitor != 0 || r.op != 0 && (standby || r.at == i) || m.mute {
 		return
 	}
 	if m.again {
@@ -659,20 +639,20 @@ func (h *host) ended(r *runner, m *member, ev Result) {
 	if ev.Action == Probe && ev.Outcome == Unable && !m.res.Address && !h.opts.Hold.IsZero() && h.mayHaveStarted(r, m) {
 		// A daemon of this boot may have started it, by an entry that this one has not heard is
 		// decided. It is asked again when that is known.
-		m.state, m.next = memberUnknown, h.now.Add(h.replica.keepalive())
+		m.state, m.next = ResourceUnknown, h.now.Add(h.replica.keepalive())
 		return
 	}
 	if ev.Outcome == Unable && (ev.Action == Start || m.lacks != "" || m.res.Address || !h.started(r, m)) {
 		// Nothing of it can be here: nobody has started it, and nobody could have; it did not
 		// run when it was first found missing; or it is an address, of which the kernel knows.
-		m.state, m.reason = memberStopped, ""
+		m.state, m.reason = ResourceStopped, ""
 		h.lack(r, m, ev.Reason)
 		m.next = h.now.Add(m.interval())
 		return
 	}
 	h.lack(r, m, "")
 	if ev.Outcome == Unfinished {
-		m.state = memberStopFailed
+		m.state = ResourceStopFailed
 		h.fail(r, m, FailureReport{Action: ev.Action, Block: true, Reason: ev.Reason})
 		return
 	}
@@ -680,7 +660,7 @@ func (h *host) ended(r *runner, m *member, ev Result) {
 	case Probe:
 		switch ev.Outcome {
 		case Running, Soft, Unmonitored:
-			m.state, m.reason = memberRunning, ""
+			m.state, m.reason = ResourceRunning, ""
 			m.next = h.now
 			if m.mute {
 				h.note("info", "found", r.name, m.res.Name, "%s/%s counts as running here: %s", r.name, m.res.Name, ev.Reason)
@@ -688,40 +668,40 @@ func (h *host) ended(r *runner, m *member, ev Result) {
 			}
 			h.note("info", "found", r.name, m.res.Name, "%s/%s is running here already", r.name, m.res.Name)
 		case Stopped:
-			m.state, m.reason = memberStopped, ""
+			m.state, m.reason = ResourceStopped, ""
 		case Unable: // it was started here, and a doubt ends nothing
-			m.state, m.reason, m.soft, m.unprobed = memberRunning, "", unasked+ev.Reason, true
+			m.state, m.reason, m.soft, m.unprobed = ResourceRunning, "", unasked+ev.Reason, true
 			m.next = h.now.Add(lookAgain)
 			h.note("warn", "soft", r.name, m.res.Name, "%s/%s: %s", r.name, m.res.Name, m.soft)
 		default:
 			// Nobody knows whether it runs: it is stopped before anything else.
-			m.state = memberFailed
+			m.state = ResourceFailed
 			h.note("warn", "probe", r.name, m.res.Name, "%s/%s: the probe failed: %s", r.name, m.res.Name, ev.Reason)
 		}
 	case Start:
 		switch ev.Outcome {
 		case Contested:
-			m.state = memberStopped
+			m.state = ResourceStopped
 			if r.contest.IsZero() {
 				r.contest = h.now
 				h.note("info", "contested", r.name, m.res.Name, "%s/%s: another machine answers for it; it is tried again until the owner before must have let go", r.name, m.res.Name)
 			}
 			r.retry = h.now.Add(h.replica.keepalive() / 4)
 			if h.over(r.contest, h.replica.grace()+addressTail) {
-				m.state = memberFailed
+				m.state = ResourceFailed
 				r.contest = Instant{}
 				h.fail(r, m, FailureReport{Action: Start, Fatal: true, Reason: ev.Reason})
 			}
 		case Late:
-			m.state = memberFailed
+			m.state = ResourceFailed
 			r.retry = h.now.Add(h.replica.keepalive() / 4)
 		case Running, Unmonitored, Soft:
-			m.state, m.reason = memberRunning, ""
+			m.state, m.reason = ResourceRunning, ""
 			r.contest = Instant{}
 			m.next = h.now.Add(m.res.MonitorInterval)
 			h.note("info", "started", r.name, m.res.Name, "%s/%s started", r.name, m.res.Name)
 		default:
-			m.state = memberFailed
+			m.state = ResourceFailed
 			if r.cancel || r.lapsed || h.leaving {
 				return // it was cut short; no failure of the resource
 			}
@@ -730,14 +710,14 @@ func (h *host) ended(r *runner, m *member, ev Result) {
 		}
 	case Stop:
 		if ev.Outcome == Stopped {
-			m.state = memberStopped
+			m.state = ResourceStopped
 			m.reason = ""
 			h.note("info", "stopped", r.name, m.res.Name, "%s/%s stopped", r.name, m.res.Name)
 			return
 		}
 		// A failed stop is never guessed away: nothing of the group starts
 		// anywhere until an operator has looked at it.
-		m.state = memberStopFailed
+		m.state = ResourceStopFailed
 		h.note("error", "stop", r.name, m.res.Name, "%s/%s: stop failed: %s", r.name, m.res.Name, ev.Reason)
 		h.fail(r, m, FailureReport{Action: Stop, Block: true, Reason: ev.Reason})
 	}
@@ -793,13 +773,13 @@ func (h *host) monitored(r *runner, m *member, ev Result) {
 	}
 	if m.unprobed && ev.Outcome != Unable {
 		// Only a probe knows what is remembered of its start, such as that its status is of no use.
-		m.unprobed, m.soft, m.state, m.next = false, "", memberUnknown, Instant{}
+		m.unprobed, m.soft, m.state, m.next = false, "", ResourceUnknown, Instant{}
 		h.touchGroup(r.name)
 		return
 	}
 	soft := ""
 	m.unjudged = false
-	if m.state == memberStopped {
+	if m.state == ResourceStopped {
 		lacks := ""
 		if ev.Outcome == Unable {
 			lacks = ev.Reason
@@ -809,24 +789,24 @@ func (h *host) monitored(r *runner, m *member, ev Result) {
 		}
 	}
 	switch {
-	case ev.Outcome == Unable && m.state == memberRunning && m.res.Address:
+	case ev.Outcome == Unable && m.state == ResourceRunning && m.res.Address:
 		// The kernel knows: it is gone, and cannot be here now. It has not failed.
-		m.state = memberStopped
+		m.state = ResourceStopped
 		h.lack(r, m, ev.Reason)
 		m.next = h.now.Add(m.interval())
 		return
-	case ev.Outcome == Unable && m.state == memberRunning:
+	case ev.Outcome == Unable && m.state == ResourceRunning:
 		soft = unasked + ev.Reason // a doubt ends nothing
-	case m.state == memberStopped:
+	case m.state == ResourceStopped:
 		switch ev.Outcome {
 		case Running, Soft:
-			m.state = memberRunning
+			m.state = ResourceRunning
 			h.touchGroup(r.name)
 			h.note("warn", "found", r.name, m.res.Name, "%s/%s runs here and was not started by Haven", r.name, m.res.Name)
 		case Stopped:
 			soft = ev.Reason
 		}
-	case m.state != memberRunning:
+	case m.state != ResourceRunning:
 		return
 	case ev.Outcome == Running || ev.Outcome == Unmonitored:
 		if m.reason != ev.Reason {
@@ -837,7 +817,7 @@ func (h *host) monitored(r *runner, m *member, ev Result) {
 		soft = ev.Reason
 	case ev.Outcome == Stopped && m.res.Address && h.lifetimeEnded(r, m):
 		// The kernel has taken it away: it is started again, and has not failed.
-		m.state, m.reason = memberFailed, "its kernel lifetime had ended"
+		m.state, m.reason = ResourceFailed, "its kernel lifetime had ended"
 		h.touchGroup(r.name)
 	default:
 		if ev.Reason == "" {
@@ -853,9 +833,9 @@ func (h *host) monitored(r *runner, m *member, ev Result) {
 			return // it is shown, and that is all
 		}
 		h.fail(r, m, FailureReport{Action: Monitor, Reason: ev.Reason})
-		m.state = memberFailed
+		m.state = ResourceFailed
 		if m.res.OnFailure == config.FailBlock || m.res.OnFailure == config.FailFence {
-			m.state = memberBlocked
+			m.state = ResourceBlocked
 		}
 	}
 	if soft != m.soft {
@@ -889,7 +869,7 @@ func (h *host) judged(ev Judged) {
 				h.note("info", kind, r.name, m.res.Name, "%s/%s "+ends, r.name, m.res.Name)
 			}
 		}
-		if m.state == memberRunning {
+		if m.state == ResourceRunning {
 			say("bound", m.worth.Sole, ev.Standing.Sole, "must stay here", "may leave this node again")
 		} else {
 			say("unfit", m.worth.Unfit, ev.Standing.Unfit, "cannot start here", "could start here again")
@@ -920,35 +900,35 @@ func (h *host) fail(r *runner, m *member, f FailureReport) {
 
 // state sums the group up for the report. "stopped" is a promise: everything
 // is known to be stopped and nothing is under way.
-func (r *runner) state(keeps bool) string {
+func (r *runner) state(keeps bool) GroupState {
 	switch {
-	case r.any(memberStopFailed), r.any(memberBlocked):
-		return groupBlocked
-	case r.any(memberUnknown):
-		return groupUnknown
+	case r.any(ResourceStopFailed), r.any(ResourceBlocked):
+		return GroupBlocked
+	case r.any(ResourceUnknown):
+		return GroupUnknown
 	case r.op == 0 && r.allStopped() && !keeps:
-		return groupStopped
-	case r.all(memberRunning):
+		return GroupStopped
+	case r.all(ResourceRunning):
 		if keeps {
-			return groupRunning
+			return GroupRunning
 		}
-		return groupStopping
-	case r.any(memberFailed) && r.op == 0:
-		return groupFailed
+		return GroupStopping
+	case r.any(ResourceFailed) && r.op == 0:
+		return GroupFailed
 	case r.allStopped() && r.op == 0:
-		return groupStopped
+		return GroupStopped
 	case keeps:
-		return groupStarting
+		return GroupStarting
 	}
-	return groupStopping
+	return GroupStopping
 }
 
 // stateOf is the state as reported. A runner that still holds an old definition
 // knows nothing of the resources of the new one.
-func (h *host) stateOf(r *runner) string {
+func (h *host) stateOf(r *runner) GroupState {
 	state := r.state(h.keeps(r))
-	if g := h.replica.log.state.Groups[r.name]; state == groupStopped && g != nil && !sameResources(r.def.Resources, g.Group.Resources) {
-		return groupUnknown
+	if g := h.replica.log.state.Groups[r.name]; state == GroupStopped && g != nil && !sameResources(r.def.Resources, g.Group.Resources) {
+		return GroupUnknown
 	}
 	return state
 }

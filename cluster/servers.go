@@ -234,22 +234,22 @@ func in(director string) string {
 
 // acceptServer checks an order about a real server, and names the server as the
 // log does.
-func (c *coordinator) acceptServer(o *Order, refuse func(code int, format string, a ...any) *OrderResult) *OrderResult {
+func (c *coordinator) acceptServer(o *Order) *OrderResult {
 	if o.Server == "" {
-		return refuse(64, "%s needs a server", o.Verb)
+		return refuse(CodeUsage, "%s needs a server", o.Verb)
 	}
 	server, err := ParseServer(o.Server)
 	if err != nil {
-		return refuse(64, "%v", err)
+		return refuse(CodeUsage, "%v", err)
 	}
 	o.Server = server
 	s := c.log.state
 	want := ServerOrder{Director: o.Director, Server: o.Server, Want: o.Verb}
 	if why := s.unknownServer(&s.Config, want); why != "" {
-		return refuse(105, "%s", why)
+		return refuse(CodeNoSuch, "%s", why)
 	}
 	if len(s.Servers.with(want)) > serverOrdersKept {
-		return refuse(113, "orders about %d servers hold already, and more are not kept: enable some, or take them out of the configuration", serverOrdersKept)
+		return refuse(CodeNowhere, "orders about %d servers hold already, and more are not kept: enable some, or take them out of the configuration", serverOrdersKept)
 	}
 	return nil
 }

@@ -17,10 +17,6 @@ type shooting struct {
 	result  ShotResult
 }
 
-// askShot is the name under which permission for a shot is asked for; no group
-// can have it.
-func askShot(target string) string { return "\x00" + target }
-
 // shoot carries out the shots that the log orders this node to fire. Like a
 // start each needs an echo of a question begun after the decision, naming the
 // very entry: a node that was paused, or follows a deposed coordinator, does
@@ -50,7 +46,7 @@ func (h *host) shoot() {
 		if sh.op != 0 || sh.done || h.replica.duel.op != 0 || h.lapsed || h.leaving || !h.here() {
 			continue
 		}
-		if p := h.permits[askShot(target)]; p.index != sh.index || p.sent.Boot < sh.decided.Boot {
+		if p := h.permits[target]; p.index != sh.index || p.sent.Boot < sh.decided.Boot {
 			h.replica.up.nudge(false)
 			continue
 		}
@@ -137,9 +133,9 @@ func (h *host) heedFencing() {
 // fenceChecked notes how a fence device is.
 func (h *host) fenceChecked(ev FenceHealth) {
 	old, known := h.devices[ev.Device]
-	d := DeviceStatus{Name: ev.Device, State: "ok"}
+	d := DeviceStatus{Name: ev.Device, State: CheckOK}
 	if !ev.OK {
-		d.State, d.Reason = "failed", ev.Reason
+		d.State, d.Reason = CheckFailed, ev.Reason
 	} else if cfg := h.replica.ruling(); cfg.TwoFence() && h.replica.deadtime()+ev.Took > h.replica.duelUnit() && !h.slowShot {
 		h.slowShot = true
 		h.note("warn", "fencing", "", "", "fence device %s takes %v: with fence_delay %v both nodes may be fenced; it should be at least deadtime and what the device takes", ev.Device, ev.Took.Round(time.Millisecond), h.replica.duelUnit())
@@ -159,7 +155,7 @@ func (h *host) fenceChecked(ev FenceHealth) {
 func (h *host) deviceStatus() []DeviceStatus {
 	var out []DeviceStatus
 	for _, d := range h.replica.conf().Fencing {
-		st := DeviceStatus{State: "unknown"}
+		st := DeviceStatus{State: CheckUnknown}
 		if known, ok := h.devices[d.Name]; ok {
 			st = known
 		}

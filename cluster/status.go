@@ -50,22 +50,22 @@ type Status struct {
 
 // CheckStatus is a check on one node.
 type CheckStatus struct {
-	Name   string `json:"name"`
-	Node   string `json:"node"`
-	State  string `json:"state"`            // ok, failed, unknown (not decided yet, or the node is not heard)
-	Reason string `json:"reason,omitempty"` // what failed; of one that is ok its last words, if any
-	Since  int64  `json:"since,omitempty"`  // of the state, in Unix milliseconds by the node's own clock
+	Name   string     `json:"name"`
+	Node   string     `json:"node"`
+	State  CheckState `json:"state"`
+	Reason string     `json:"reason,omitempty"` // what failed; of one that is ok its last words, if any
+	Since  int64      `json:"since,omitempty"`  // of the state, in Unix milliseconds by the node's own clock
 }
 
 // NodeStatus is one node.
 type NodeStatus struct {
-	Name    string `json:"name"`
-	State   string `json:"state"` // online, standby, restarting (again and again), offline (silent), leaving, left (said goodbye), pending (heard, not in yet)
-	Witness bool   `json:"witness,omitempty"`
-	Voter   bool   `json:"voter"`
-	Learner bool   `json:"learner,omitempty"`
-	Standby bool   `json:"standby,omitempty"` // by order, also while it is away
-	Boot    string `json:"boot,omitempty"`
+	Name    string    `json:"name"`
+	State   NodeState `json:"state"`
+	Witness bool      `json:"witness,omitempty"`
+	Voter   bool      `json:"voter"`
+	Learner bool      `json:"learner,omitempty"`
+	Standby bool      `json:"standby,omitempty"` // by order, also while it is away
+	Boot    string    `json:"boot,omitempty"`
 	// SilentSince is when the coordinator last had an answer of a silent node, in
 	// Unix milliseconds by its own clock.
 	SilentSince int64 `json:"silent_since,omitempty"`
@@ -83,42 +83,42 @@ type NodeStatus struct {
 
 	Maintenance bool `json:"maintenance,omitempty"`
 	// Fenced says that it was fenced, or confirmed to be off, and has not come back since.
-	Fenced   bool       `json:"fenced,omitempty"`
-	Shot     *ShotState `json:"shot,omitempty"`        // it is to be fenced
-	Watchdog int64      `json:"watchdog_ms,omitempty"` // armed, with this timeout
-	NoPing   bool       `json:"no_ping,omitempty"`     // it reaches none of the ping hosts
+	Fenced   bool           `json:"fenced,omitempty"`
+	Shot     *FencingStatus `json:"shot,omitempty"`        // it is to be fenced
+	Watchdog int64          `json:"watchdog_ms,omitempty"` // armed, with this timeout
+	NoPing   bool           `json:"no_ping,omitempty"`     // it reaches none of the ping hosts
 	// DiskFault is why the node cannot write its part of the cluster's log; DiskLow how
 	// little room is left for that, where it is little.
 	DiskFault string `json:"disk_fault,omitempty"`
 	DiskLow   string `json:"disk_low,omitempty"`
 }
 
-// ShotState is a shot at a node that has not succeeded yet.
-type ShotState struct {
-	State    string `json:"state"` // wanted, delayed, shooting, failed
-	Why      string `json:"why"`   // why the node has to be fenced
-	Executor string `json:"executor,omitempty"`
-	Tries    int    `json:"tries,omitempty"`  // that failed
-	Reason   string `json:"reason,omitempty"` // of the newest failure, and what to do
-	By       string `json:"by,omitempty"`     // who ordered it
+// FencingStatus is a shot at a node that has not succeeded yet.
+type FencingStatus struct {
+	State    FencingState `json:"state"`
+	Why      string       `json:"why"` // why the node has to be fenced
+	Executor string       `json:"executor,omitempty"`
+	Tries    int          `json:"tries,omitempty"`  // that failed
+	Reason   string       `json:"reason,omitempty"` // of the newest failure, and what to do
+	By       string       `json:"by,omitempty"`     // who ordered it
 }
 
 // DeviceStatus is a fence device.
 type DeviceStatus struct {
-	Name    string   `json:"name"`
-	Agent   string   `json:"agent"`
-	Targets []string `json:"targets"`
-	State   string   `json:"state"` // ok, failed, unknown (not checked yet)
-	Reason  string   `json:"reason,omitempty"`
+	Name    string     `json:"name"`
+	Agent   string     `json:"agent"`
+	Targets []string   `json:"targets"`
+	State   CheckState `json:"state"`
+	Reason  string     `json:"reason,omitempty"`
 }
 
 // GroupStatus is one group.
 type GroupStatus struct {
-	Name  string `json:"name"`
-	Line  string `json:"line"`  // as configured
-	State string `json:"state"` // stopped, starting, running, stopping, failed, blocked, waiting, unknown
-	Owner string `json:"owner,omitempty"`
-	Grant uint64 `json:"grant,omitempty"` // index of the newest entry about its ownership
+	Name  string     `json:"name"`
+	Line  string     `json:"line"` // as configured
+	State GroupState `json:"state"`
+	Owner string     `json:"owner,omitempty"`
+	Grant uint64     `json:"grant,omitempty"` // index of the newest entry about its ownership
 	// Wanted is false after `resource stop`.
 	Wanted   bool   `json:"wanted"`
 	Requires string `json:"requires"`
@@ -168,12 +168,12 @@ func (g GroupStatus) Movable() bool {
 
 // ResourceStatus is one resource on the owner, or where it was last seen.
 type ResourceStatus struct {
-	Name   string `json:"name"`
-	Agent  string `json:"agent"`
-	Node   string `json:"node,omitempty"`
-	State  string `json:"state"` // stopped, starting, running, stopping, failed, stop-failed, unknown
-	Reason string `json:"reason,omitempty"`
-	Detail string `json:"detail,omitempty"` // of Standing
+	Name   string        `json:"name"`
+	Agent  string        `json:"agent"`
+	Node   string        `json:"node,omitempty"`
+	State  ResourceState `json:"state"`
+	Reason string        `json:"reason,omitempty"`
+	Detail string        `json:"detail,omitempty"` // of Standing
 }
 
 // Hand is who ordered something, and when in Unix milliseconds.
@@ -217,22 +217,4 @@ type Failure struct {
 // Excludes reports whether the failure keeps the group off its node until it is forgotten.
 func (f Failure) Excludes() bool {
 	return f.Fatal || f.Limit > 0 && f.Count >= f.Limit
-}
-
-// Reason says why a group runs, or does not run, on a node. Code is for
-// programs, Text for people.
-type Reason struct {
-	Node string `json:"node,omitempty"`
-	Code string `json:"code"` // owner, moved, ready, silent, standby, …: see place (placement.go) and surveyGroup (view.go)
-	Text string `json:"text"`
-}
-
-// Excludes reports whether the reason keeps the group off its node until something
-// happens to that node. One that only waits for an answer (awaited, unproved) does not.
-func (r Reason) Excludes() bool {
-	switch r.Code {
-	case "silent", "not-in", "standby", "banned", "failed", "maintenance", "no-ping", "no-watchdog", "unfit", "older", "lacks", "needs", "disk":
-		return true
-	}
-	return false
 }

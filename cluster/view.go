@@ -120,9 +120,9 @@ func (c *Core) survey() *Status {
 	if c.replica.log == nil || c.replica.log.applied == 0 {
 		s.Waiting = c.waitingFor()
 		for _, n := range cfg.Nodes {
-			state := "offline"
+			state := NodeOffline
 			if _, ok := c.replica.heard[n.Name]; ok || n.Name == c.node {
-				state = "pending"
+				state = NodePending
 			}
 			s.Nodes = append(s.Nodes, NodeStatus{Name: n.Name, State: state, Witness: n.Witness, Voter: n.Votes > 0})
 		}
@@ -166,8 +166,8 @@ func (c *Core) surveyGroups(s *Status) (all []*shown) {
 	switch {
 	case c.replica.log == nil || c.replica.log.applied == 0:
 		for _, g := range c.replica.conf().Groups {
-			s.Groups = append(s.Groups, GroupStatus{Name: g.Name, Line: g.Text, State: "waiting", Wanted: true, Requires: string(g.Requires),
-				Why: []Reason{{Code: "no-cluster", Text: s.Waiting}}})
+			s.Groups = append(s.Groups, GroupStatus{Name: g.Name, Line: g.Text, State: GroupWaiting, Wanted: true, Requires: string(g.Requires),
+				Why: []Reason{{Code: ReasonNoCluster, Text: s.Waiting}}})
 		}
 	case c.replica.active():
 		groups := c.lead.groups()
@@ -194,7 +194,7 @@ func (c *Core) surveyGroups(s *Status) (all []*shown) {
 func (c *Core) surveyNode(n config.Node) NodeStatus {
 	st := c.replica.log.state
 	ns := st.Nodes[n.Name]
-	out := NodeStatus{Name: n.Name, Witness: n.Witness, State: "offline"}
+	out := NodeStatus{Name: n.Name, Witness: n.Witness, State: NodeOffline}
 	if ns != nil {
 		out.Voter, out.Learner = st.isVoter(ns.RaftID), slices.Contains(st.Learners, ns.RaftID)
 		out.Boot, out.Standby, out.Maintenance = ns.Boot, ns.Standby, ns.Maintenance
@@ -217,7 +217,7 @@ func (c *Core) surveyNode(n config.Node) NodeStatus {
 				out.SilentSince = c.lead.silentSince(n.Name).Wall
 			}
 			if q.Leaving && ns != nil && ns.In {
-				out.State = "leaving"
+				out.State = NodeLeaving
 				return out
 			}
 		}
@@ -233,19 +233,19 @@ func (c *Core) surveyNode(n config.Node) NodeStatus {
 	}
 	switch {
 	case out.Fenced:
-		out.State = "fenced"
+		out.State = NodeFenced
 	case unsteady && (p == present || p == awaited):
-		out.State = "restarting"
+		out.State = NodeRestarting
 	case p == present && ns != nil && ns.Maintenance:
-		out.State = "maintenance"
+		out.State = NodeMaintenance
 	case p == present && ns != nil && ns.Standby:
-		out.State = "standby"
+		out.State = NodeStandby
 	case p == present:
-		out.State = "online"
+		out.State = NodeOnline
 	case p == awaited:
-		out.State = "pending"
+		out.State = NodePending
 	case ns != nil && ns.Known && !ns.In:
-		out.State = "left"
+		out.State = NodeLeft
 	}
 	return out
 }
@@ -259,7 +259,7 @@ func (c *Core) surveyChecks(cfg *config.Cluster) []CheckStatus {
 			if !cfg.RunsCheck(n.Name, check.Name) {
 				continue
 			}
-			st := CheckStatus{Name: check.Name, Node: n.Name, State: "unknown"}
+			st := CheckStatus{Name: check.Name, Node: n.Name, State: CheckUnknown}
 			reports := c.host.proved
 			if c.replica.active() {
 				reports = nil
@@ -271,9 +271,9 @@ func (c *Core) surveyChecks(cfg *config.Cluster) []CheckStatus {
 			}
 			for _, r := range reports {
 				if r.Check == check.Name {
-					st.State, st.Reason, st.Since = "failed", r.Reason, r.Since
+					st.State, st.Reason, st.Since = CheckFailed, r.Reason, r.Since
 					if r.OK {
-						st.State = "ok"
+						st.State = CheckOK
 					}
 				}
 			}
@@ -283,24 +283,24 @@ func (c *Core) surveyChecks(cfg *config.Cluster) []CheckStatus {
 	return all
 }
 
-func fencingReason(node string, sh *ShotState) Reason {
+func fencingReason(node string, sh *FencingStatus) Reason {
 	text := fmt.Sprintf("%s has to be fenced first (%s)", node, sh.State)
 	if sh.Reason != "" {
 		text += fmt.Sprintf(": %s; if you have made sure that it is off: `haven node confirm-fenced %s`", sh.Reason, node)
 	}
-	return Reason{Node: node, Code: "waiting-fencing", Text: text}
+	return Reason{Node: node, Code: ReasonWaitingFencing, Text: text}
 }
 
 // surveyShot is the shot at a node that has not succeeded yet.
-func (c *Core) surveyShot(node string, ns *nodeState) *ShotState {
+func (c *Core) surveyShot(node string, ns *nodeState) *FencingStatus {
 	if ns != nil && ns.Shot != nil {
 		sh := ns.Shot
-		out := &ShotState{State: "wanted", Why: sh.Why, Executor: sh.Executor, Tries: sh.Tries, Reason: sh.Reason, By: sh.By}
+		out := &FencingStatus{State: FencingWanted, Why: sh.Why, Executor: sh.Executor, Tries: sh.Tries, Reason: sh.Reason, By: sh.By}
 		switch {
 		case sh.Executor != "":
-			out.State = "shooting"
+			out.State = FencingRunning
 		case sh.Tries > 0:
-			out.State = "failed"
+			out.State = FencingFailed
 		}
 		return out
 	}
@@ -309,12 +309,12 @@ func (c *Core) surveyShot(node string, ns *nodeState) *ShotState {
 	if d.since.IsZero() || node == c.node || c.replica.log.soleVoter() {
 		return nil
 	}
-	out := &ShotState{State: "delayed", Why: "it is silent, and one of two goes on alone only when the other is off", Executor: c.node, Tries: d.tries, Reason: d.reason}
+	out := &FencingStatus{State: FencingDelayed, Why: "it is silent, and one of two goes on alone only when the other is off", Executor: c.node, Tries: d.tries, Reason: d.reason}
 	switch {
 	case d.op != 0:
-		out.State = "shooting"
+		out.State = FencingRunning
 	case d.tries > 0:
-		out.State = "failed"
+		out.State = FencingFailed
 	}
 	return out
 }
@@ -348,11 +348,11 @@ func (c *Core) surveyGroup(name string, g *groupState) GroupStatus {
 	nodes := slices.Sorted(maps.Keys(reports))
 	seen := g.Owner
 	for _, node := range nodes {
-		if r := reports[node]; r.State != groupStopped && (seen == "" || seen != g.Owner || reports[seen].State == "" || r.State == groupBlocked) {
+		if r := reports[node]; r.State != GroupStopped && (seen == "" || seen != g.Owner || reports[seen].State == "" || r.State == GroupBlocked) {
 			seen = node
 		}
 	}
-	out.State = "unknown"
+	out.State = GroupUnknown
 	if r, ok := reports[seen]; ok {
 		out.State = r.State
 		out.Resources = slices.Clone(r.Resources)
@@ -362,27 +362,27 @@ func (c *Core) surveyGroup(name string, g *groupState) GroupStatus {
 			continue
 		}
 		for _, r := range reports[node].Resources {
-			if r.State != memberStopped && r.State != memberUnknown {
+			if r.State != ResourceStopped && r.State != ResourceUnknown {
 				out.Elsewhere = append(out.Elsewhere, r)
 			}
 		}
 	}
 	out.Permanent, out.Bound = reports[g.Owner].Permanent, reports[g.Owner].Worth.Sole
-	if !c.replica.active() && out.State == groupStopped {
-		out.State = groupUnknown // what runs elsewhere is not known here
-	} else if g.Owner == "" && (out.State == groupUnknown || out.State == "" || len(reports) == 0 || out.State == groupStopped) {
-		out.State = groupStopped
+	if !c.replica.active() && out.State == GroupStopped {
+		out.State = GroupUnknown // what runs elsewhere is not known here
+	} else if g.Owner == "" && (out.State == GroupUnknown || out.State == "" || len(reports) == 0 || out.State == GroupStopped) {
+		out.State = GroupStopped
 	}
 	if out.Resources == nil {
 		for _, r := range g.Group.Resources {
-			out.Resources = append(out.Resources, ResourceStatus{Name: r.Name, Agent: r.Agent, State: map[bool]string{true: "unknown", false: "stopped"}[g.Owner != ""]})
+			out.Resources = append(out.Resources, ResourceStatus{Name: r.Name, Agent: r.Agent, State: map[bool]ResourceState{true: ResourceUnknown, false: ResourceStopped}[g.Owner != ""]})
 		}
 	}
 	if c.replica.active() {
 		p := c.lead.place(name)
 		out.Why = p.Reasons
 		if why := c.lead.staysAsItWas(name, g); why != "" {
-			out.Why = append(out.Why, Reason{Code: "as-it-was", Text: "it runs on as it was, because its new definition could run nowhere: " + why})
+			out.Why = append(out.Why, Reason{Code: ReasonAsItWas, Text: "it runs on as it was, because its new definition could run nowhere: " + why})
 		}
 		for _, n := range g.Group.Nodes {
 			if c.lead.see(n) == present && c.lead.look(name, n) == "" {
@@ -398,29 +398,29 @@ func (c *Core) surveyGroup(name string, g *groupState) GroupStatus {
 		switch {
 		case p.Wait != "" && c.lead.see(p.Wait) != awaited: // a check of it has not been decided: the reasons say so
 		case p.Wait != "":
-			out.Why = append(out.Why, Reason{Node: p.Wait, Code: "awaited", Text: "waiting for " + p.Wait + " to answer"})
+			out.Why = append(out.Why, Reason{Node: p.Wait, Code: ReasonAwaited, Text: "waiting for " + p.Wait + " to answer"})
 		case p.Node != "" && p.Node != g.Owner:
 			for _, n := range c.lead.mightRun(name, g) {
 				if n == p.Node {
 					continue
 				}
 				if ok, _ := c.lead.notElsewhere(name, g, n, c.lead.required(g)); !ok {
-					out.Why = append(out.Why, Reason{Node: n, Code: "waiting-stop", Text: fmt.Sprintf("%s is not known to have stopped it", n)})
+					out.Why = append(out.Why, Reason{Node: n, Code: ReasonWaitingStop, Text: fmt.Sprintf("%s is not known to have stopped it", n)})
 				}
 			}
 		}
-		if g.Owner == "" && out.State == groupStopped && out.Wanted {
+		if g.Owner == "" && out.State == GroupStopped && out.Wanted {
 			switch {
 			case c.lead.begins(name, g, p):
-				out.State = groupStarting
+				out.State = GroupStarting
 			case p.Node != "" || p.Wait != "":
-				out.State = "waiting"
+				out.State = GroupWaiting
 			case g.Halted != "":
-				out.State = groupFailed
+				out.State = GroupFailed
 			case slices.ContainsFunc(g.Group.Nodes, func(n string) bool { return g.failedOn(n) != nil }):
-				out.State = groupFailed
+				out.State = GroupFailed
 			default:
-				out.State = "waiting"
+				out.State = GroupWaiting
 			}
 		}
 	} else {
@@ -429,10 +429,10 @@ func (c *Core) surveyGroup(name string, g *groupState) GroupStatus {
 				out.Why = append(out.Why, fencingReason(n.Name, sh))
 			}
 		}
-		out.Why = append(out.Why, Reason{Code: "no-coordinator", Text: "no coordinator is in contact with this node: " + c.waitingFor()})
+		out.Why = append(out.Why, Reason{Code: ReasonNoCoordinator, Text: "no coordinator is in contact with this node: " + c.waitingFor()})
 	}
 	if c.replica.frozen(g) {
-		out.Why = append(out.Why, Reason{Code: "frozen", Text: "it is not touched: " + c.replica.frozenBy(g)})
+		out.Why = append(out.Why, Reason{Code: ReasonFrozen, Text: "it is not touched: " + c.replica.frozenBy(g)})
 	}
 	if c.replica.active() {
 		for _, n := range c.lead.mightRun(name, g) {
@@ -442,19 +442,19 @@ func (c *Core) surveyGroup(name string, g *groupState) GroupStatus {
 		}
 	}
 	if len(g.Blocks) > 0 {
-		out.State = groupBlocked
+		out.State = GroupBlocked
 		for _, b := range g.Blocks {
 			spared := st.spares(g, b.Node)
 			if spared == "" && c.replica.active() && !c.lead.canSpare(b.Node) {
 				spared = "nobody could decide without " + b.Node + ", so it is not fenced"
 			}
 			if b.Fence && spared == "" {
-				out.Why = append(out.Why, Reason{Node: b.Node, Code: "fencing", Text: fmt.Sprintf("%s; %s is fenced for it", b.said(g), b.Node)})
+				out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonFencing, Text: fmt.Sprintf("%s; %s is fenced for it", b.said(g), b.Node)})
 				continue
 			}
-			out.Why = append(out.Why, Reason{Node: b.Node, Code: "blocked", Text: fmt.Sprintf("%s (look there, then `haven resource cleanup %s`)", b.said(g), name)})
+			out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonBlocked, Text: fmt.Sprintf("%s (look there, then `haven resource cleanup %s`)", b.said(g), name)})
 			if b.Fence {
-				out.Why = append(out.Why, Reason{Node: b.Node, Code: "spared", Text: spared})
+				out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonSpared, Text: spared})
 			}
 		}
 	}

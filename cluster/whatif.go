@@ -27,11 +27,11 @@ func (c *coordinator) without(node string) *coordinator {
 func (c *coordinator) whatIf(node string) *OrderResult {
 	s := c.log.state
 	if see := c.see(node); see != present {
-		return &OrderResult{Code: 113, Text: fmt.Sprintf("%s is not here now: haven status --why says where the groups are without it", node)}
+		return &OrderResult{Code: CodeNowhere, Text: fmt.Sprintf("%s is not here now: haven status --why says where the groups are without it", node)}
 	}
 	res := &OrderResult{Text: "nothing has been done: this is what would happen", Node: node}
 	w, decides := c.without(node), !s.isVoter(s.node(node).RaftID) || c.bears() > 0
-	var shot *Change
+	var shot *Transition
 	for _, g := range s.groups() {
 		if ch := w.fate(g, decides, nil); ch.After != nil && ch.After.Shot > 0 {
 			ch.Group, shot = g.Group.Name, &ch
@@ -49,13 +49,13 @@ func (c *coordinator) whatIf(node string) *OrderResult {
 // fate is what becomes of a group without the node that is lost. Decides says whether the
 // others can still decide, shot what becomes of a group for which that node is fenced: then
 // nothing else runs there either.
-func (c *coordinator) fate(g *groupState, decides bool, shot *Change) Change {
+func (c *coordinator) fate(g *groupState, decides bool, shot *Transition) Transition {
 	name, owner := g.Group.Name, g.Owner
-	stays := func(format string, a ...any) Change {
-		return Change{What: "stay", To: owner, Text: name + " " + fmt.Sprintf(format, a...)}
+	stays := func(format string, a ...any) Transition {
+		return Transition{What: TransitionStay, To: owner, Text: name + " " + fmt.Sprintf(format, a...)}
 	}
-	stops := func(format string, a ...any) Change {
-		return Change{What: "stop", Text: name + " " + fmt.Sprintf(format, a...)}
+	stops := func(format string, a ...any) Transition {
+		return Transition{What: TransitionStop, Text: name + " " + fmt.Sprintf(format, a...)}
 	}
 	p := c.place(name)
 	p.Reasons = slices.DeleteFunc(p.Reasons, func(r Reason) bool { return r.Node == c.lost }) // what is asked is no answer
@@ -75,15 +75,15 @@ func (c *coordinator) fate(g *groupState, decides bool, shot *Change) Change {
 	case p.Node == "" && p.Wait == "":
 		return stops("would run nowhere: %s", summary(p.Reasons))
 	case p.Node == "":
-		return Change{What: "wait", Text: fmt.Sprintf("%s would wait for %s: %s", name, p.Wait, summary(p.Reasons))}
+		return Transition{What: TransitionWait, Text: fmt.Sprintf("%s would wait for %s: %s", name, p.Wait, summary(p.Reasons))}
 	}
 	for _, n := range c.mightRun(name, g) {
 		if ok, _ := c.notElsewhere(name, g, n, c.required(g)); !ok && n != c.lost && n != p.Node && n != owner {
-			return Change{What: "wait", To: p.Node, Text: fmt.Sprintf("%s would wait, and then start on %s: %s is not known to have stopped it", name, p.Node, n)}
+			return Transition{What: TransitionWait, To: p.Node, Text: fmt.Sprintf("%s would wait, and then start on %s: %s is not known to have stopped it", name, p.Node, n)}
 		}
 	}
 	if owner != c.lost {
-		return Change{What: "move", To: p.Node, Text: fmt.Sprintf("%s would start on %s: %s", name, p.Node, reasonFor(p, owner))}
+		return Transition{What: TransitionMove, To: p.Node, Text: fmt.Sprintf("%s would start on %s: %s", name, p.Node, reasonFor(p, owner))}
 	}
 	def := g.Group
 	def.Requires = c.required(g)
@@ -97,11 +97,11 @@ func (c *coordinator) fate(g *groupState, decides bool, shot *Change) Change {
 		if after.Never == "" {
 			text += fmt.Sprintf(", or else after %s", after)
 		}
-		return Change{What: "move", To: p.Node, After: shot.After, Text: text}
+		return Transition{What: TransitionMove, To: p.Node, After: shot.After, Text: text}
 	case after.Never != "":
 		return stops("would run nowhere until %s is back: %s", owner, after.Never)
 	case after.Operator:
-		return Change{What: "wait", To: p.Node, After: &after, Text: fmt.Sprintf("%s would wait, and start on %s when you have made sure that %s is off: haven node confirm-fenced %[3]s", name, p.Node, owner)}
+		return Transition{What: TransitionWait, To: p.Node, After: &after, Text: fmt.Sprintf("%s would wait, and start on %s when you have made sure that %s is off: haven node confirm-fenced %[3]s", name, p.Node, owner)}
 	}
-	return Change{What: "move", To: p.Node, After: &after, Text: fmt.Sprintf("%s would start on %s after %s", name, p.Node, after)}
+	return Transition{What: TransitionMove, To: p.Node, After: &after, Text: fmt.Sprintf("%s would start on %s after %s", name, p.Node, after)}
 }

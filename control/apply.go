@@ -21,11 +21,11 @@ type Application struct {
 	DryRun bool `json:"dry_run,omitempty"`
 	// Base is the digest of the configuration that was in force when the
 	// consequences were looked at. When another one is by now, nothing is done
-	// (CodeAgain). Empty: whatever is in force is replaced.
+	// (cluster.CodeAgain). Empty: whatever is in force is replaced.
 	Base string `json:"base,omitempty"`
 }
 
-// Applied is the answer to an Application. Code is CodeBadConfig where the file
+// Applied is the answer to an Application. Code is cluster.CodeBadConfig where the file
 // has Mistakes; then the cluster has not been asked.
 type Applied struct {
 	cluster.OrderResult
@@ -79,7 +79,7 @@ func Missing(s cluster.Status) []string {
 // Present reports whether a node is in contact.
 func Present(n cluster.NodeStatus) bool {
 	switch n.State {
-	case "online", "standby", "maintenance", "leaving":
+	case cluster.NodeOnline, cluster.NodeStandby, cluster.NodeMaintenance, cluster.NodeLeaving:
 		return true
 	}
 	return false

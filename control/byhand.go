@@ -20,7 +20,7 @@ func ByHand(s cluster.Status) []Ordered {
 	}
 	hand := func(v cluster.Verb, group, node string) cluster.Hand { return s.Hands[cluster.HandKey(v, group, node)] }
 	for _, n := range s.Nodes {
-		if n.State == "standby" || n.Standby {
+		if n.State == cluster.NodeStandby || n.Standby {
 			add(hand(cluster.OrderStandby, "", n.Name), "haven node online "+n.Name, "node "+n.Name+" was put in standby")
 		}
 	}

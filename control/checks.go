@@ -12,7 +12,7 @@ import (
 // check judges a check that fails on a node by what follows for the groups that need it.
 // Where nothing does, it is no problem.
 func (a *assessment) check(c cluster.CheckStatus) {
-	if c.State != "failed" || !a.status.Quorum {
+	if c.State != cluster.CheckFailed || !a.status.Quorum {
 		return
 	}
 	level := OK
@@ -50,7 +50,7 @@ func (a *assessment) without(g cluster.GroupStatus, need config.Need, node strin
 	if i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool { return w.Node == node }); i >= 0 {
 		here = g.Why[i]
 	}
-	runs := g.Owner == node && (g.State == "running" || g.State == "starting")
+	runs := g.Owner == node && (g.State == cluster.GroupRunning || g.State == cluster.GroupStarting)
 	untouched, _ := a.untouched(g)
 	switch {
 	case need.Weight > 0 && here.Node != "" && !here.Excludes():
@@ -63,7 +63,7 @@ func (a *assessment) without(g cluster.GroupStatus, need config.Need, node strin
 		return Crit, "%s is the only node left for"
 	case runs:
 		return Crit, "%s still runs"
-	case here.Code == "needs":
+	case here.Code == cluster.ReasonNeeds:
 		return Warn, "%s cannot have"
 	}
 	return OK, ""

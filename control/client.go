@@ -23,8 +23,8 @@ import (
 )
 
 // Client talks to a daemon. It is safe for use by many goroutines. Every error
-// it returns is an *Error: with CodeDisconnected when no daemon answers,
-// CodeNoPermission when the socket is not for this user, CodeTimeout when ctx
+// it returns is an *Error: with cluster.CodeDisconnected when no daemon answers,
+// cluster.CodeNoPermission when the socket is not for this user, cluster.CodeTimeout when ctx
 // or the call's own deadline ended first, and otherwise as the daemon says.
 type Client struct {
 	socket string
@@ -162,13 +162,13 @@ func (c *Client) do(ctx context.Context, method, path string, body any) (*http.R
 	if body != nil {
 		b, err := json.Marshal(body)
 		if err != nil {
-			return nil, &Error{Code: CodeError, Text: fmt.Sprintf("encode the request: %v", err)}
+			return nil, &Error{Code: cluster.CodeError, Text: fmt.Sprintf("encode the request: %v", err)}
 		}
 		reader = bytes.NewReader(b)
 	}
 	request, err := http.NewRequestWithContext(ctx, method, "http://haven"+path, reader)
 	if err != nil {
-		return nil, &Error{Code: CodeError, Text: err.Error()}
+		return nil, &Error{Code: cluster.CodeError, Text: err.Error()}
 	}
 	if body != nil {
 		request.Header.Set("Content-Type", "application/json")
@@ -184,7 +184,7 @@ func (c *Client) do(ctx context.Context, method, path string, body any) (*http.R
 	b, _ := io.ReadAll(io.LimitReader(response.Body, bodyLimit))
 	var e Error
 	if json.Unmarshal(b, &e) != nil || e.Text == "" {
-		e = Error{Code: CodeError, Text: fmt.Sprintf("havend at %s answers %s", c.socket, response.Status)}
+		e = Error{Code: cluster.CodeError, Text: fmt.Sprintf("havend at %s answers %s", c.socket, response.Status)}
 	}
 	return nil, &e
 }
@@ -195,17 +195,17 @@ func (c *Client) explain(ctx context.Context, err error) *Error {
 	cut := !errors.As(err, &op) || op.Op != "dial" // there was a connection
 	switch {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return &Error{Code: CodeTimeout, Text: fmt.Sprintf("havend at %s did not answer in time: journalctl -u havend -n 20; haven status on another node", c.socket)}
+		return &Error{Code: cluster.CodeTimeout, Text: fmt.Sprintf("havend at %s did not answer in time: journalctl -u havend -n 20; haven status on another node", c.socket)}
 	case ctx.Err() != nil:
-		return &Error{Code: CodeError, Text: "interrupted"}
+		return &Error{Code: cluster.CodeError, Text: "interrupted"}
 	case errors.Is(err, fs.ErrPermission):
-		return &Error{Code: CodeNoPermission, Text: fmt.Sprintf("no permission to talk to havend at %s: be root, or a member of group %s", c.socket, group)}
+		return &Error{Code: cluster.CodeNoPermission, Text: fmt.Sprintf("no permission to talk to havend at %s: be root, or a member of group %s", c.socket, group)}
 	case cut && c.lives():
-		return &Error{Code: CodeAgain, busy: true, Text: fmt.Sprintf("havend at %s lives, and had no time to answer: this machine is busy; try again", c.socket)}
+		return &Error{Code: cluster.CodeAgain, busy: true, Text: fmt.Sprintf("havend at %s lives, and had no time to answer: this machine is busy; try again", c.socket)}
 	case cut:
-		return &Error{Code: CodeDisconnected, Text: fmt.Sprintf("havend at %s ended while it was asked: journalctl -u havend -n 20", c.socket)}
+		return &Error{Code: cluster.CodeDisconnected, Text: fmt.Sprintf("havend at %s ended while it was asked: journalctl -u havend -n 20", c.socket)}
 	}
-	return &Error{Code: CodeDisconnected, Text: fmt.Sprintf("havend does not answer at %s: is it running? systemctl status havend; journalctl -u havend -n 20", c.socket)}
+	return &Error{Code: cluster.CodeDisconnected, Text: fmt.Sprintf("havend does not answer at %s: is it running? systemctl status havend; journalctl -u havend -n 20", c.socket)}
 }
 
 // busy reports whether a daemon that lives has broken a connection off: it, or who asked
@@ -276,7 +276,7 @@ func connection[T any](ctx context.Context, c *Client, path string) iter.Seq2[T,
 			}
 			var v T
 			if err := json.Unmarshal([]byte(data), &v); err != nil {
-				yield(none, &Error{Code: CodeError, Text: fmt.Sprintf("havend at %s sent what is not understood: %v", c.socket, err)})
+				yield(none, &Error{Code: cluster.CodeError, Text: fmt.Sprintf("havend at %s sent what is not understood: %v", c.socket, err)})
 				return
 			}
 			if !yield(v, nil) {
@@ -288,7 +288,7 @@ func connection[T any](ctx context.Context, c *Client, path string) iter.Seq2[T,
 
 func (c *Client) ended(ctx context.Context, quiet *time.Timer, err error) *Error {
 	if ctx.Err() != nil && !quiet.Stop() {
-		return &Error{Code: CodeDisconnected, Text: fmt.Sprintf("havend at %s has fallen silent: journalctl -u havend -n 20", c.socket)}
+		return &Error{Code: cluster.CodeDisconnected, Text: fmt.Sprintf("havend at %s has fallen silent: journalctl -u havend -n 20", c.socket)}
 	}
 	return c.explain(ctx, err)
 }

@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"haven/cluster"
 )
 
 // ours answers only who means this daemon. `ssh -L 8080:/run/haven/haven.sock n1` puts the
@@ -24,11 +26,11 @@ func ours(h http.Handler) http.Handler {
 		kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 		switch {
 		case r.Host != "haven" && !meant(r.Host): // with a port it would be a browser's, and a neighbour may call himself so
-			refuse(w, http.StatusMisdirectedRequest, CodeNoPermission, fmt.Sprintf("this daemon is not called %q: ask http://localhost or http://haven", r.Host))
+			refuse(w, http.StatusMisdirectedRequest, cluster.CodeNoPermission, fmt.Sprintf("this daemon is not called %q: ask http://localhost or http://haven", r.Host))
 		case origin.Check(&asks) != nil:
-			refuse(w, http.StatusForbidden, CodeNoPermission, "a web page from elsewhere asks and orders nothing here")
+			refuse(w, http.StatusForbidden, cluster.CodeNoPermission, "a web page from elsewhere asks and orders nothing here")
 		case kind != "" && kind != "application/json":
-			refuse(w, http.StatusUnsupportedMediaType, CodeUsage, fmt.Sprintf("the request has the Content-Type %s, and needs application/json", kind))
+			refuse(w, http.StatusUnsupportedMediaType, cluster.CodeUsage, fmt.Sprintf("the request has the Content-Type %s, and needs application/json", kind))
 		default:
 			h.ServeHTTP(w, r)
 		}

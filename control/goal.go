@@ -14,7 +14,7 @@ import (
 // Wait follows the cluster until an order that was accepted has had its effect,
 // or never will as things are. It answers with the order's result: Code 0 and
 // what is now the case, or why it could not be. When ctx ends first, Code is
-// CodeTimeout and Text what it still waited for.
+// cluster.CodeTimeout and Text what it still waited for.
 //
 // It polls nothing: each change of the status is looked at once. What has just been
 // started has to hold for a moment.
@@ -26,12 +26,12 @@ func (c *Client) Wait(ctx context.Context, o cluster.Order, accepted cluster.Ord
 	var held *time.Timer // ends the watch; nil: it does not run
 	for report, err := range c.Watch(watch) {
 		if err != nil && held != nil && watch.Err() != nil {
-			return goal.result(CodeOK, still), nil
+			return goal.result(cluster.CodeOK, still), nil
 		}
 		if err != nil {
 			var e *Error
-			if errors.As(err, &e) && e.Code == CodeTimeout {
-				return goal.result(CodeTimeout, "timed out: "+still), nil
+			if errors.As(err, &e) && e.Code == cluster.CodeTimeout {
+				return goal.result(cluster.CodeTimeout, "timed out: "+still), nil
 			}
 			if e != nil {
 				err = &Error{Code: e.Code, Text: e.Text + " (the order is stored: " + accepted.Text + ")"}
@@ -51,7 +51,7 @@ func (c *Client) Wait(ctx context.Context, o cluster.Order, accepted cluster.Ord
 			still = v.text
 		}
 	}
-	return accepted, &Error{Code: CodeDisconnected, Text: "the daemon's stream ended"}
+	return accepted, &Error{Code: cluster.CodeDisconnected, Text: "the daemon's stream ended"}
 }
 
 // goal is what an order is to bring about.
@@ -63,7 +63,7 @@ type goal struct {
 	boot     string
 }
 
-func (g *goal) result(code int, text string) cluster.OrderResult {
+func (g *goal) result(code cluster.Code, text string) cluster.OrderResult {
 	r := g.accepted
 	r.Code, r.Text = code, text
 	return r
@@ -77,15 +77,15 @@ const holds = 2 * time.Second
 type verdict struct {
 	final bool
 	fresh bool // it has only just come to that, and has to hold
-	code  int
+	code  cluster.Code
 	text  string
 }
 
 func done(format string, a ...any) verdict {
-	return verdict{final: true, code: CodeOK, text: fmt.Sprintf(format, a...)}
+	return verdict{final: true, code: cluster.CodeOK, text: fmt.Sprintf(format, a...)}
 }
 
-func failed(code int, format string, a ...any) verdict {
+func failed(code cluster.Code, format string, a ...any) verdict {
 	return verdict{final: true, code: code, text: fmt.Sprintf(format, a...)}
 }
 
@@ -121,15 +121,15 @@ func (g *goal) judge(s cluster.Status) verdict {
 	}
 	i := slices.IndexFunc(s.Groups, func(x cluster.GroupStatus) bool { return x.Name == g.order.Group })
 	if i < 0 {
-		return failed(CodeNoSuch, "there is no group %s any longer", g.order.Group)
+		return failed(cluster.CodeNoSuch, "there is no group %s any longer", g.order.Group)
 	}
 	group := s.Groups[i]
 	switch g.order.Verb {
 	case cluster.OrderMaintenance, cluster.OrderReady, cluster.OrderUnmanage, cluster.OrderManage:
 		return g.untouched(group)
 	}
-	if group.State == "blocked" && g.order.Verb != cluster.OrderCleanup && !beingFenced(group) {
-		return failed(CodeError, "group %s is blocked%s%s: remove the cause, then: haven resource cleanup %s",
+	if group.State == cluster.GroupBlocked && g.order.Verb != cluster.OrderCleanup && !beingFenced(group) {
+		return failed(cluster.CodeError, "group %s is blocked%s%s: remove the cause, then: haven resource cleanup %s",
 			group.Name, on(group.Owner), because(group), group.Name)
 	}
 	switch g.order.Verb {
@@ -153,7 +153,7 @@ func (g *goal) running(x cluster.GroupStatus) verdict {
 	switch {
 	case !x.Wanted:
 		return pending("group %s is not ordered to run yet", x.Name)
-	case x.State == "running" && x.Owner != "" && (g.order.Verb == cluster.OrderStart || x.Grant > g.accepted.Index):
+	case x.State == cluster.GroupRunning && x.Owner != "" && (g.order.Verb == cluster.OrderStart || x.Grant > g.accepted.Index):
 		return g.runs(x)
 	}
 	return g.elsewhere(x)
@@ -162,13 +162,13 @@ func (g *goal) running(x cluster.GroupStatus) verdict {
 // elsewhere is a group that does not yet run as it should: is there a node for it?
 func (g *goal) elsewhere(x cluster.GroupStatus) verdict {
 	if nowhere(x) {
-		return failed(CodeNowhere, "group %s does not run: no node can have it%s", x.Name, because(x))
+		return failed(cluster.CodeNowhere, "group %s does not run: no node can have it%s", x.Name, because(x))
 	}
 	return pending("group %s is %s%s%s", x.Name, x.State, on(x.Owner), because(x))
 }
 
 func (g *goal) stopped(x cluster.GroupStatus) verdict {
-	if !x.Wanted && x.State == "stopped" {
+	if !x.Wanted && x.State == cluster.GroupStopped {
 		return done("group %s is stopped", x.Name)
 	}
 	return pending("group %s is %s%s%s", x.Name, x.State, on(x.Owner), because(x))
@@ -184,18 +184,18 @@ func (g *goal) moved(x cluster.GroupStatus) verdict {
 	}
 	before := g.inForce
 	g.inForce = x.Moved == to
-	if x.State == "running" && x.Owner == to {
+	if x.State == cluster.GroupRunning && x.Owner == to {
 		return g.runs(x)
 	}
 	if elsewhere := x.Owner != "" && x.Owner != to && x.Grant > g.accepted.Index; before && !g.inForce || elsewhere {
-		return failed(CodeNowhere, "group %s could not move to %s%s", x.Name, to, because(x))
+		return failed(cluster.CodeNowhere, "group %s could not move to %s%s", x.Name, to, because(x))
 	}
 	if !g.inForce {
 		return pending("the move of group %s to %s is not in force yet", x.Name, to)
 	}
 	for _, w := range x.Why {
 		if w.Node == to && w.Excludes() {
-			return failed(CodeNowhere, "group %s cannot run on %s: %s", x.Name, to, w.Text)
+			return failed(cluster.CodeNowhere, "group %s cannot run on %s: %s", x.Name, to, w.Text)
 		}
 	}
 	return g.elsewhere(x)
@@ -209,11 +209,11 @@ func (g *goal) banned(x cluster.GroupStatus) verdict {
 	switch {
 	case !slices.ContainsFunc(x.Bans, func(b cluster.Ban) bool { return from == "" || b.Node == from }):
 		return pending("the ban of group %s is not in force yet", x.Name)
-	case from != "" && x.Owner == from && x.State != "stopped":
+	case from != "" && x.Owner == from && x.State != cluster.GroupStopped:
 		return pending("group %s is %s%s", x.Name, x.State, on(x.Owner))
-	case !x.Wanted && x.State == "stopped":
+	case !x.Wanted && x.State == cluster.GroupStopped:
 		return done("group %s is banned%s, and stopped by order", x.Name, on(from))
-	case x.State == "running":
+	case x.State == cluster.GroupRunning:
 		return g.runs(x)
 	}
 	if nowhere(x) {
@@ -246,15 +246,15 @@ func (g *goal) cleaned(x cluster.GroupStatus) verdict {
 			again += fmt.Sprintf("; %s of %s failed again on %s: %s", f.Action, f.Resource, f.Node, f.Reason)
 		}
 	}
-	if again != "" && x.State == "failed" {
-		return failed(CodeError, "group %s does not run%s", x.Name, again)
+	if again != "" && x.State == cluster.GroupFailed {
+		return failed(cluster.CodeError, "group %s does not run%s", x.Name, again)
 	}
-	if again != "" && x.State == "running" {
+	if again != "" && x.State == cluster.GroupRunning {
 		v := g.runs(x)
 		v.text += again
 		return v
 	}
-	if x.State == "blocked" || x.State == "failed" || x.State == "unknown" {
+	if x.State == cluster.GroupBlocked || x.State == cluster.GroupFailed || x.State == cluster.GroupUnknown {
 		return pending("group %s is %s%s%s", x.Name, x.State, on(x.Owner), because(x))
 	}
 	return g.settled(x)
@@ -264,9 +264,9 @@ func (g *goal) cleaned(x cluster.GroupStatus) verdict {
 // follows from it has come to rest.
 func (g *goal) settled(x cluster.GroupStatus) verdict {
 	switch {
-	case x.State == "running":
+	case x.State == cluster.GroupRunning:
 		return g.runs(x)
-	case !x.Wanted && x.State == "stopped":
+	case !x.Wanted && x.State == cluster.GroupStopped:
 		return done("group %s is stopped by order", x.Name)
 	}
 	return g.elsewhere(x)
@@ -275,35 +275,35 @@ func (g *goal) settled(x cluster.GroupStatus) verdict {
 func (g *goal) node(s cluster.Status) verdict {
 	i := slices.IndexFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.Name == g.order.Node })
 	if i < 0 {
-		return failed(CodeNoSuch, "there is no node %s any longer", g.order.Node)
+		return failed(cluster.CodeNoSuch, "there is no node %s any longer", g.order.Node)
 	}
 	n := s.Nodes[i]
 	if g.order.Verb == cluster.OrderOnline {
 		switch n.State {
-		case "online":
+		case cluster.NodeOnline:
 			return done("node %s is online", n.Name)
-		case "offline", "left", "leaving", "fenced", "maintenance":
+		case cluster.NodeOffline, cluster.NodeLeft, cluster.NodeLeaving, cluster.NodeFenced, cluster.NodeMaintenance:
 			return done("node %s may run groups again; it is %s", n.Name, n.State)
 		}
 		return pending("node %s is %s", n.Name, n.State)
 	}
-	if n.State == "online" || n.State == "pending" {
+	if n.State == cluster.NodeOnline || n.State == cluster.NodePending {
 		return pending("node %s is %s", n.Name, n.State)
 	}
 	var homeless []string
 	for _, x := range s.Groups {
-		here := x.Owner == n.Name && x.State != "stopped" && x.State != "waiting"
+		here := x.Owner == n.Name && x.State != cluster.GroupStopped && x.State != cluster.GroupWaiting
 		for _, r := range x.Resources {
-			here = here || r.Node == n.Name && r.State != "stopped"
+			here = here || r.Node == n.Name && r.State != cluster.ResourceStopped
 		}
 		switch {
-		case here && x.State == "blocked" && !beingFenced(x):
-			return failed(CodeError, "group %s is blocked on %s%s: remove the cause, then: haven resource cleanup %s", x.Name, n.Name, because(x), x.Name)
+		case here && x.State == cluster.GroupBlocked && !beingFenced(x):
+			return failed(cluster.CodeError, "group %s is blocked on %s%s: remove the cause, then: haven resource cleanup %s", x.Name, n.Name, because(x), x.Name)
 		case here:
 			return pending("group %s is %s on %s%s", x.Name, x.State, n.Name, because(x))
 		case nowhere(x):
 			homeless = append(homeless, x.Name)
-		case x.Wanted && x.State != "running" && x.State != "failed" && x.State != "blocked":
+		case x.Wanted && x.State != cluster.GroupRunning && x.State != cluster.GroupFailed && x.State != cluster.GroupBlocked:
 			return pending("group %s is %s%s%s", x.Name, x.State, on(x.Owner), because(x))
 		}
 	}
@@ -317,7 +317,7 @@ func (g *goal) node(s cluster.Status) verdict {
 func (g *goal) off(s cluster.Status) verdict {
 	n, ok := node(s, g.order.Node)
 	if !ok {
-		return failed(CodeNoSuch, "there is no node %s any longer", g.order.Node)
+		return failed(cluster.CodeNoSuch, "there is no node %s any longer", g.order.Node)
 	}
 	if g.boot == "" {
 		g.boot = n.Boot
@@ -330,11 +330,11 @@ func (g *goal) off(s cluster.Status) verdict {
 	case x == nil && g.order.Verb == cluster.OrderConfirm && !Present(n):
 		return done("node %s counts as off", n.Name)
 	case x == nil && g.shot && Present(n):
-		return failed(CodeError, "node %s was not fenced: it is %s, and no fencing is in progress", n.Name, n.State)
+		return failed(cluster.CodeError, "node %s was not fenced: it is %s, and no fencing is in progress", n.Name, n.State)
 	case x == nil:
 		return pending("node %s is not being fenced yet", n.Name)
 	case x.Tries >= shotPatience:
-		return failed(CodeError, "node %s could not be fenced in %d tries: %s; it is tried again and again; if you have made sure that it is off: haven node confirm-fenced %s", n.Name, x.Tries, x.Reason, n.Name)
+		return failed(cluster.CodeError, "node %s could not be fenced in %d tries: %s; it is tried again and again; if you have made sure that it is off: haven node confirm-fenced %s", n.Name, x.Tries, x.Reason, n.Name)
 	default:
 		g.shot = true
 		return pending("%s", Shot(n))
@@ -350,9 +350,9 @@ func Shot(n cluster.NodeStatus) string {
 	x := n.Shot
 	text := fmt.Sprintf("node %s has to be fenced", n.Name)
 	switch x.State {
-	case "delayed":
+	case cluster.FencingDelayed:
 		text += ", after the delay that lets one of two nodes win"
-	case "shooting":
+	case cluster.FencingRunning:
 		text = fmt.Sprintf("node %s is being fenced", n.Name)
 		if x.Executor != "" {
 			text += " by " + x.Executor
@@ -381,7 +381,7 @@ func (g *goal) maintenance(s cluster.Status) verdict {
 	if g.order.Node != "" {
 		n, ok := node(s, g.order.Node)
 		if !ok {
-			return failed(CodeNoSuch, "there is no node %s any longer", g.order.Node)
+			return failed(cluster.CodeNoSuch, "there is no node %s any longer", g.order.Node)
 		}
 		what, is = "node "+n.Name, n.Maintenance
 	}
@@ -393,7 +393,7 @@ func (g *goal) maintenance(s cluster.Status) verdict {
 		switch concerned := x.Owner != "" && (g.order.Node == "" || x.Owner == g.order.Node); {
 		case concerned && on && !x.Permanent:
 			return pending("group %s: its addresses do not yet outlive the daemon of %s", x.Name, x.Owner)
-		case concerned && !on && x.State == "unknown":
+		case concerned && !on && x.State == cluster.GroupUnknown:
 			return pending("group %s is asked for", x.Name)
 		}
 	}
@@ -416,10 +416,10 @@ func (g *goal) untouched(x cluster.GroupStatus) verdict {
 		return pending("group %s: its addresses do not yet outlive the daemon of %s", x.Name, x.Owner)
 	case on:
 		return done("group %s is %s; undo: %s", x.Name, word, Undo(g.order, g.accepted))
-	case x.State == "unknown":
+	case x.State == cluster.GroupUnknown:
 		return pending("group %s is asked for", x.Name)
 	}
-	return done("group %s is no longer %s; it is %s%s", x.Name, word, x.State, map[bool]string{true: on(x.Owner)}[x.State == "running"])
+	return done("group %s is no longer %s; it is %s%s", x.Name, word, x.State, map[bool]string{true: on(x.Owner)}[x.State == cluster.GroupRunning])
 }
 
 func node(s cluster.Status, name string) (cluster.NodeStatus, bool) {
@@ -433,7 +433,7 @@ func node(s cluster.Status, name string) (cluster.NodeStatus, bool) {
 // nowhere reports whether a group that is to run has no node, and will have
 // none until somebody does something.
 func nowhere(x cluster.GroupStatus) bool {
-	if !x.Wanted || x.State == "running" || x.State == "starting" || x.State == "stopping" {
+	if !x.Wanted || x.State == cluster.GroupRunning || x.State == cluster.GroupStarting || x.State == cluster.GroupStopping {
 		return false
 	}
 	excluded := 0
@@ -452,5 +452,5 @@ func nowhere(x cluster.GroupStatus) bool {
 // beingFenced reports whether what blocks a group ends by itself: its node is
 // shot for it.
 func beingFenced(x cluster.GroupStatus) bool {
-	return slices.ContainsFunc(x.Why, func(r cluster.Reason) bool { return r.Code == "fencing" })
+	return slices.ContainsFunc(x.Why, func(r cluster.Reason) bool { return r.Code == cluster.ReasonFencing })
 }

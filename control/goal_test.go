@@ -14,10 +14,10 @@ func TestGoal(t *testing.T) {
 	type G = cluster.GroupStatus
 	status := func(index uint64, node2 string, groups ...G) cluster.Status {
 		return cluster.Status{Node: "n1", Coordinator: "n1", Quorum: true, Index: index, Groups: groups,
-			Nodes: []cluster.NodeStatus{{Name: "n1", State: "online"}, {Name: "n2", State: node2}}}
+			Nodes: []cluster.NodeStatus{{Name: "n1", State: "online"}, {Name: "n2", State: cluster.NodeState(node2)}}}
 	}
 	web := func(state, owner string, change ...func(*G)) G {
-		g := G{Name: "web", State: state, Owner: owner, Wanted: true, Grant: 12}
+		g := G{Name: "web", State: cluster.GroupState(state), Owner: owner, Wanted: true, Grant: 12}
 		for _, f := range change {
 			f(&g)
 		}
@@ -34,7 +34,7 @@ func TestGoal(t *testing.T) {
 	why := func(reasons ...string) func(*G) {
 		return func(g *G) {
 			for i := 0; i < len(reasons); i += 2 {
-				g.Why = append(g.Why, cluster.Reason{Node: reasons[i], Code: reasons[i+1], Text: reasons[i+1] + " it is"})
+				g.Why = append(g.Why, cluster.Reason{Node: reasons[i], Code: cluster.ReasonCode(reasons[i+1]), Text: reasons[i+1] + " it is"})
 			}
 		}
 	}
@@ -49,7 +49,7 @@ func TestGoal(t *testing.T) {
 	}
 	shot := func(state string, tries int) func(*cluster.NodeStatus) {
 		return func(n *cluster.NodeStatus) {
-			n.Shot = &cluster.ShotState{State: state, Tries: tries, Executor: "n1", Reason: "it timed out"}
+			n.Shot = &cluster.FencingStatus{State: cluster.FencingState(state), Tries: tries, Executor: "n1", Reason: "it timed out"}
 		}
 	}
 	all := func(groups ...G) cluster.Status {
@@ -67,7 +67,7 @@ func TestGoal(t *testing.T) {
 		order    cluster.Order
 		node     string // resolved by the cluster
 		statuses []cluster.Status
-		code     int
+		code     cluster.Code
 		text     string
 	}{
 		{"start", cluster.Order{Verb: cluster.OrderStart, Group: "web"}, "",

@@ -132,7 +132,7 @@ func DownLinks(s cluster.Status, links []Link) []Link {
 	var down []Link
 	for _, l := range links {
 		away := slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool {
-			return n.Name == l.Peer && (n.State == "offline" || n.State == "left" || n.State == "fenced")
+			return n.Name == l.Peer && (n.State == cluster.NodeOffline || n.State == cluster.NodeLeft || n.State == cluster.NodeFenced)
 		})
 		if !l.Up && !away {
 			down = append(down, l)
@@ -194,7 +194,7 @@ func (a *assessment) decider() {
 
 // runsHere says what a node without quorum has of the groups.
 func (a *assessment) runsHere() string {
-	has := func(state func(string) bool) []string {
+	has := func(state func(cluster.ResourceState) bool) []string {
 		var names []string
 		for _, g := range a.status.Groups {
 			if slices.ContainsFunc(g.Resources, func(r cluster.ResourceStatus) bool { return r.Node == a.status.Node && state(r.State) }) {
@@ -203,10 +203,12 @@ func (a *assessment) runsHere() string {
 		}
 		return names
 	}
-	if runs := has(func(s string) bool { return s != "stopped" && s != "unknown" }); len(runs) > 0 {
+	if runs := has(func(s cluster.ResourceState) bool {
+		return s != cluster.ResourceStopped && s != cluster.ResourceUnknown
+	}); len(runs) > 0 {
 		return ", still has " + list(runs)
 	}
-	if len(has(func(s string) bool { return s == "stopped" })) > 0 {
+	if len(has(func(s cluster.ResourceState) bool { return s == cluster.ResourceStopped })) > 0 {
 		return ", runs nothing"
 	}
 	return ""
@@ -291,17 +293,17 @@ func (a *assessment) group(g cluster.GroupStatus) {
 		return
 	}
 	switch {
-	case g.State == "blocked" && a.shot(g.Owner) != nil:
+	case g.State == cluster.GroupBlocked && a.shot(g.Owner) != nil:
 		// Said of the node: the block ends when it has been fenced.
-	case g.State == "blocked":
+	case g.State == cluster.GroupBlocked:
 		text := fmt.Sprintf("group %s is blocked%s%s", g.Name, on(g.Owner), because(g))
 		for _, w := range g.Why {
-			if w.Code == "spared" {
+			if w.Code == cluster.ReasonSpared {
 				text += "; " + w.Text
 			}
 		}
 		a.add(Crit, text, fmt.Sprintf("remove the cause, make sure nothing of it runs, then: haven resource cleanup %s", g.Name))
-	case g.State == "failed":
+	case g.State == cluster.GroupFailed:
 		do := "remove the cause, then: haven resource cleanup " + g.Name
 		if g.NextTry > 0 {
 			do = "remove the cause; it is tried again by itself, and at once with: haven resource cleanup " + g.Name
@@ -309,10 +311,10 @@ func (a *assessment) group(g cluster.GroupStatus) {
 		a.add(Crit, fmt.Sprintf("group %s has failed%s%s", g.Name, on(g.Owner), because(g)), do)
 		a.problems[len(a.problems)-1].Retry = g.NextTry
 	case !g.Wanted:
-	case g.State == "running":
+	case g.State == cluster.GroupRunning:
 		a.lacking(g)
 		for _, r := range g.Resources {
-			if r.State == "failed" || r.Reason != "" {
+			if r.State == cluster.ResourceFailed || r.Reason != "" {
 				do := fmt.Sprintf("remove the cause%s; or: haven resource move %s", on(r.Node), g.Name)
 				if r.Agent == "drbddisk" { // its other copy may not be one to move to
 					do = fmt.Sprintf("haven drbd status%s, and on the other node, says what to do", on(r.Node))
@@ -320,18 +322,18 @@ func (a *assessment) group(g cluster.GroupStatus) {
 				a.add(Warn, fmt.Sprintf("%s/%s%s%s", g.Name, r.Name, on(r.Node), colon(r.Reason)), do)
 			}
 		}
-	case g.State == "starting" || g.State == "stopping":
+	case g.State == cluster.GroupStarting || g.State == cluster.GroupStopping:
 		a.add(Warn, fmt.Sprintf("group %s is %s%s", g.Name, g.State, on(g.Owner)), "")
 	case NotFormed(a.status), !a.status.Quorum:
 		// Said already: nobody here can know.
 	default:
 		do := remedy(g)
-		g.Why = slices.DeleteFunc(slices.Clone(g.Why), func(w cluster.Reason) bool { return w.Code == "waiting-fencing" }) // said of the node
+		g.Why = slices.DeleteFunc(slices.Clone(g.Why), func(w cluster.Reason) bool { return w.Code == cluster.ReasonWaitingFencing }) // said of the node
 		if a.shot(g.Owner) != nil {
 			do = fmt.Sprintf("it starts elsewhere as soon as %s is off", g.Owner)
 		}
 		text := fmt.Sprintf("group %s does not run%s", g.Name, because(g))
-		if owner, ok := node(a.status, g.Owner); ok && g.State == "unknown" && !Present(owner) {
+		if owner, ok := node(a.status, g.Owner); ok && g.State == cluster.GroupUnknown && !Present(owner) {
 			text = fmt.Sprintf("group %s may still run on %s, and runs nowhere else%s", g.Name, g.Owner, because(g))
 		}
 		a.add(Crit, text, do)
@@ -352,11 +354,11 @@ func (a *assessment) parted(g cluster.GroupStatus) {
 // lacking judges where a group that runs could not, for want of something.
 func (a *assessment) lacking(g cluster.GroupStatus) {
 	say := func(text, do string) { a.add(Warn, "group "+g.Name+" "+strings.TrimPrefix(text, "it "), do) }
-	if i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool { return w.Code == "as-it-was" }); i >= 0 {
+	if i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool { return w.Code == cluster.ReasonAsItWas }); i >= 0 {
 		say(g.Why[i].Text, "correct the file, then: haven configure apply FILE; or remove the cause on one of the nodes: that is noticed by itself")
 		return
 	}
-	for _, text := range together(g.Why, "lacks") {
+	for _, text := range together(g.Why, cluster.ReasonLacks) {
 		say(text, "remove the cause: that is noticed by itself")
 	}
 }
@@ -364,7 +366,7 @@ func (a *assessment) lacking(g cluster.GroupStatus) {
 // elsewhere judges what further nodes have of a group. They stop it by
 // themselves, unless an order forbids it: then only whoever gave it can.
 func (a *assessment) elsewhere(g cluster.GroupStatus, untouched, undo string) {
-	if len(g.Elsewhere) == 0 || g.State == "blocked" { // then it is said what could not be stopped
+	if len(g.Elsewhere) == 0 || g.State == cluster.GroupBlocked { // then it is said what could not be stopped
 		return
 	}
 	var parts []string
@@ -406,19 +408,19 @@ func (a *assessment) leftAlone(g cluster.GroupStatus, why, undo string) {
 		a.add(Warn, fmt.Sprintf("group %s is not taken over from %s, which is %s: %s", g.Name, g.Owner, owner.State, why), undo)
 		return
 	}
-	if g.State == "running" || g.State == "unknown" || !g.Wanted {
+	if g.State == cluster.GroupRunning || g.State == cluster.GroupUnknown || !g.Wanted {
 		return
 	}
 	a.add(Warn, fmt.Sprintf("group %s is %s%s%s, and nothing is done about it: %s", g.Name, g.State, on(g.Owner), because(g), why), undo)
 }
 
-func (a *assessment) shot(name string) *cluster.ShotState {
+func (a *assessment) shot(name string) *cluster.FencingStatus {
 	n, _ := node(a.status, name)
 	return n.Shot
 }
 
 func (a *assessment) device(d cluster.DeviceStatus) {
-	if d.State != "failed" {
+	if d.State != cluster.CheckFailed {
 		return
 	}
 	text := fmt.Sprintf("fence device %s (%s) fails", d.Name, d.Agent)
@@ -441,7 +443,7 @@ func (a *assessment) shotAt(n cluster.NodeStatus) {
 	if waiting := a.waitingFor(n.Name); len(waiting) > 0 {
 		text += "; until it is off these start nowhere: " + strings.Join(waiting, ", ")
 	}
-	if n.Shot.Tries == 0 && n.Shot.State != "failed" {
+	if n.Shot.Tries == 0 && n.Shot.State != cluster.FencingFailed {
 		a.add(Warn, text, "")
 		return
 	}
@@ -452,7 +454,7 @@ func (a *assessment) shotAt(n cluster.NodeStatus) {
 func (a *assessment) waitingFor(name string) []string {
 	var names []string
 	for _, g := range a.status.Groups {
-		if g.Wanted && g.State != "running" && (g.Owner == name || slices.ContainsFunc(g.Why, func(w cluster.Reason) bool { return w.Node == name && w.Code == "waiting-fencing" })) {
+		if g.Wanted && g.State != cluster.GroupRunning && (g.Owner == name || slices.ContainsFunc(g.Why, func(w cluster.Reason) bool { return w.Node == name && w.Code == cluster.ReasonWaitingFencing })) {
 			names = append(names, g.Name)
 		}
 	}
@@ -483,13 +485,13 @@ func (a *assessment) node(n cluster.NodeStatus) {
 		return // not known here; said already
 	}
 	switch n.State {
-	case "restarting":
+	case cluster.NodeRestarting:
 		text := fmt.Sprintf("the daemon of node %s ends and starts again, %s within a minute", n.Name, Times(n.Starts))
 		if n.Ended != "" {
 			text += ": " + n.Ended
 		}
 		a.add(Warn, text, "there: journalctl -u havend -n 50; what the node runs goes on")
-	case "offline":
+	case cluster.NodeOffline:
 		text := fmt.Sprintf("node %s is offline", n.Name)
 		if n.Silent > 0 {
 			text += ", silent for " + Span(time.Duration(n.Silent)*time.Millisecond)
@@ -503,11 +505,11 @@ func (a *assessment) node(n cluster.NodeStatus) {
 			return
 		}
 		a.add(Warn, text, "is it powered on? then there: systemctl start havend, which also ends what a dead daemon left running; here: haven link")
-	case "left":
+	case cluster.NodeLeft:
 		a.add(Warn, fmt.Sprintf("node %s has left the cluster", n.Name), "when it is to come back, there: systemctl start havend")
-	case "leaving":
+	case cluster.NodeLeaving:
 		a.add(Warn, fmt.Sprintf("node %s is leaving the cluster", n.Name), "")
-	case "pending":
+	case cluster.NodePending:
 		if NotFormed(a.status) {
 			return // so are all that are heard
 		}
@@ -523,7 +525,7 @@ func (a *assessment) alone() {
 
 // failures are news only while the group runs all the same.
 func (a *assessment) failures(g cluster.GroupStatus) {
-	if g.State != "running" && g.Wanted || g.State == "blocked" || g.State == "failed" {
+	if g.State != cluster.GroupRunning && g.Wanted || g.State == cluster.GroupBlocked || g.State == cluster.GroupFailed {
 		return
 	}
 	for _, f := range g.Failures {
@@ -558,7 +560,7 @@ func Times(n int) string {
 // say, or else why no node may have it.
 func because(g cluster.GroupStatus) string {
 	for _, r := range g.Resources {
-		if r.Reason != "" && r.State != "running" {
+		if r.Reason != "" && r.State != cluster.ResourceRunning {
 			return fmt.Sprintf(": %s: %s", r.Name, r.Reason)
 		}
 	}
@@ -571,7 +573,7 @@ func because(g cluster.GroupStatus) string {
 
 // together are reasons as phrases, those with one of the codes, or all that speak against
 // a node. What is the same on several nodes is said once.
-func together(why []cluster.Reason, codes ...string) []string {
+func together(why []cluster.Reason, codes ...cluster.ReasonCode) []string {
 	type phrase struct {
 		before, after string
 		nodes         []string
@@ -579,9 +581,9 @@ func together(why []cluster.Reason, codes ...string) []string {
 	var phrases []phrase
 	for _, w := range why {
 		switch w.Code {
-		case "ready", "first", "best", "well", "owner", "bound", "link", "moved", "failback": // reasons for a node
+		case cluster.ReasonReady, cluster.ReasonFirst, cluster.ReasonBest, cluster.ReasonWell, cluster.ReasonOwner, cluster.ReasonBound, cluster.ReasonLink, cluster.ReasonMoved, cluster.ReasonFailback: // reasons for a node
 			continue
-		case "frozen", "spared": // said beside it
+		case cluster.ReasonFrozen, cluster.ReasonSpared: // said beside it
 			continue
 		}
 		if len(codes) > 0 && !slices.Contains(codes, w.Code) {
@@ -631,22 +633,22 @@ func Because(w cluster.Reason) string {
 
 // remedy is what makes a node available again for a group that does not run.
 func remedy(g cluster.GroupStatus) string {
-	if i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool { return w.Code == "older" }); i >= 0 {
+	if i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool { return w.Code == cluster.ReasonOlder }); i >= 0 {
 		return fmt.Sprintf("bring the node with the newest data back; only if it is lost for good, and what was written last with it: haven resource move %s %s --force", g.Name, g.Why[i].Node)
 	}
 	var commands []string
 	for _, w := range g.Why {
 		command := ""
 		switch w.Code {
-		case "banned":
+		case cluster.ReasonBanned:
 			command = fmt.Sprintf("haven resource clear %s %s", g.Name, w.Node)
-		case "standby":
+		case cluster.ReasonStandby:
 			command = fmt.Sprintf("haven node online %s", w.Node)
-		case "failed":
+		case cluster.ReasonFailed:
 			command = fmt.Sprintf("haven resource cleanup %s", g.Name)
-		case "needs", "unproved":
+		case cluster.ReasonNeeds, cluster.ReasonUnproved:
 			command = "haven check"
-		case "lacks":
+		case cluster.ReasonLacks:
 			command = "remove the cause: it then starts by itself"
 		}
 		if command != "" && !slices.Contains(commands, command) {
@@ -678,9 +680,9 @@ func summary(s cluster.Status, problems []Problem) string {
 		switch {
 		case n.Witness:
 			witnesses++
-		case n.State == "online", n.State == "maintenance":
+		case n.State == cluster.NodeOnline, n.State == cluster.NodeMaintenance:
 			online++
-		case n.State == "standby":
+		case n.State == cluster.NodeStandby:
 			standby++
 		}
 	}

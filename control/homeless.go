@@ -13,7 +13,7 @@ import (
 // the standby of the last node. It knows only what the status says.
 func Homeless(s cluster.Status, orders []cluster.Order, which int) []string {
 	// Where a check fails is better than nowhere.
-	return nodeless(s, orders, which, func(w cluster.Reason) bool { return w.Code == "needs" || !w.Excludes() })
+	return nodeless(s, orders, which, func(w cluster.Reason) bool { return w.Code == cluster.ReasonNeeds || !w.Excludes() })
 }
 
 // Unwell are the groups that one of some orders leaves only nodes where a check
@@ -32,7 +32,7 @@ func nodeless(s cluster.Status, orders []cluster.Order, which int, will func(clu
 	for _, g := range s.Groups {
 		node := cmp.Or(o.Node, g.Owner)
 		concerns := o.Verb == cluster.OrderStandby || o.Verb == cluster.OrderBan && o.Group == g.Name
-		if !concerns || !g.Wanted || g.Owner == "" || g.Owner != node || g.Maintenance || g.Unmanaged || g.State == "blocked" {
+		if !concerns || !g.Wanted || g.Owner == "" || g.Owner != node || g.Maintenance || g.Unmanaged || g.State == cluster.GroupBlocked {
 			continue
 		}
 		known := false

@@ -10,7 +10,7 @@ import (
 func TestHomeless(t *testing.T) {
 	reasons := func(codes ...string) (why []cluster.Reason) {
 		for i, code := range codes {
-			why = append(why, cluster.Reason{Node: []string{"n1", "n2", "n3"}[i], Code: code})
+			why = append(why, cluster.Reason{Node: []string{"n1", "n2", "n3"}[i], Code: cluster.ReasonCode(code)})
 		}
 		return why
 	}

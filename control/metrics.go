@@ -6,6 +6,8 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"haven/cluster"
 )
 
 // metricsLimit is how many bytes of metrics the client takes: a director with
@@ -15,7 +17,7 @@ const metricsLimit = 64 << 20
 // serveMetrics answers with what Prometheus reads, as plain text.
 func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	if s.metrics == nil {
-		refuse(w, http.StatusNotFound, CodeNoSuch, "this daemon has no metrics")
+		refuse(w, http.StatusNotFound, cluster.CodeNoSuch, "this daemon has no metrics")
 		return
 	}
 	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(lookTime))

@@ -17,7 +17,7 @@ func TestAlertsAndMetrics(t *testing.T) {
 	defer c.Close()
 
 	var e *control.Error
-	if _, err := c.TestAlerts(t.Context(), ""); !errors.As(err, &e) || e.Code != control.CodeError {
+	if _, err := c.TestAlerts(t.Context(), ""); !errors.As(err, &e) || e.Code != cluster.CodeError {
 		t.Errorf("a daemon whose alerts fail: %v", err)
 	}
 	d.TestAlertsFunc = func(_ context.Context, name, by string) ([]control.AlertTested, error) {
@@ -26,7 +26,7 @@ func TestAlertsAndMetrics(t *testing.T) {
 		}
 		return []control.AlertTested{{Alert: name, Via: "exec", To: "/bin/true", Error: by, Took: 5}}, nil
 	}
-	if _, err := c.TestAlerts(t.Context(), "none"); !errors.As(err, &e) || e.Code != control.CodeNoSuch {
+	if _, err := c.TestAlerts(t.Context(), "none"); !errors.As(err, &e) || e.Code != cluster.CodeNoSuch {
 		t.Errorf("an unknown alert: %v", err)
 	}
 	got, err := c.TestAlerts(t.Context(), "ops")

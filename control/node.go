@@ -15,16 +15,16 @@ func NodeState(n cluster.NodeStatus) string {
 	var words []string
 	say := func(format string, a ...any) { words = append(words, fmt.Sprintf(format, a...)) }
 	switch n.State {
-	case "online", "maintenance", "fenced": // below
-	case "restarting":
+	case cluster.NodeOnline, cluster.NodeMaintenance, cluster.NodeFenced: // below
+	case cluster.NodeRestarting:
 		say("RESTARTING again and again")
-	case "pending":
+	case cluster.NodePending:
 		say("pending (heard, not in the cluster yet)")
-	case "left":
+	case cluster.NodeLeft:
 		if !n.Fenced {
 			say("left (said goodbye)")
 		}
-	case "offline":
+	case cluster.NodeOffline:
 		switch {
 		case n.Shot != nil:
 			say("UNCLEAN (offline)")
@@ -40,10 +40,10 @@ func NodeState(n cluster.NodeStatus) string {
 	if n.Fenced && !Present(n) {
 		say("OFF (fenced)")
 	}
-	if n.Silent > 0 && n.State == "offline" {
+	if n.Silent > 0 && n.State == cluster.NodeOffline {
 		say("silent for %s", Span(time.Duration(n.Silent)*time.Millisecond))
 	}
-	if n.Standby && n.State != "standby" {
+	if n.Standby && n.State != cluster.NodeStandby {
 		say("standby by order")
 	}
 	if n.Maintenance {
@@ -55,7 +55,7 @@ func NodeState(n cluster.NodeStatus) string {
 	if n.DiskFault != "" {
 		say("cannot write its disk")
 	}
-	if len(words) > 0 && (n.State == "online" || n.State == "maintenance") {
+	if len(words) > 0 && (n.State == cluster.NodeOnline || n.State == cluster.NodeMaintenance) {
 		words = slices.Insert(words, 0, "online")
 		if n.Maintenance && len(words) == 2 {
 			words = words[1:]
@@ -65,17 +65,17 @@ func NodeState(n cluster.NodeStatus) string {
 }
 
 // ShotWords is how far a shot is, in short; the verdict has the rest.
-func ShotWords(x *cluster.ShotState) string {
+func ShotWords(x *cluster.FencingStatus) string {
 	text := "to be fenced"
 	switch x.State {
-	case "delayed":
+	case cluster.FencingDelayed:
 		text = "to be fenced after the delay"
-	case "shooting":
+	case cluster.FencingRunning:
 		text = "being fenced"
 		if x.Executor != "" {
 			text += " by " + x.Executor
 		}
-	case "failed":
+	case cluster.FencingFailed:
 		text = "fencing FAILED"
 	}
 	if x.Tries > 0 {

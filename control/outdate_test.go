@@ -23,7 +23,7 @@ func (r reaching) Outdate(_ context.Context, o control.Outdating) (control.Outda
 func TestOutdate(t *testing.T) {
 	daemon := reaching{controltest.New(cluster.Status{}), func(o control.Outdating) (control.Outdated, error) {
 		if o.Node != "n2" {
-			return control.Outdated{}, &control.Error{Code: control.CodeTimeout, Text: "node n3 has not answered"}
+			return control.Outdated{}, &control.Error{Code: cluster.CodeTimeout, Text: "node n3 has not answered"}
 		}
 		return control.Outdated{Code: 4, Text: o.Resource + " is outdated now"}, nil
 	}}
@@ -32,7 +32,7 @@ func TestOutdate(t *testing.T) {
 	if got, err := client.Outdate(t.Context(), control.Outdating{Node: "n2", Resource: "r0"}); err != nil || got != (control.Outdated{Code: 4, Text: "r0 is outdated now"}) {
 		t.Errorf("got %+v, %v", got, err)
 	}
-	for o, code := range map[control.Outdating]int{{Node: "n3", Resource: "r0"}: control.CodeTimeout, {Node: "n2"}: control.CodeUsage} {
+	for o, code := range map[control.Outdating]cluster.Code{{Node: "n3", Resource: "r0"}: cluster.CodeTimeout, {Node: "n2"}: cluster.CodeUsage} {
 		var e *control.Error
 		if _, err := client.Outdate(t.Context(), o); !errors.As(err, &e) || e.Code != code {
 			t.Errorf("%+v: %v, want code %d", o, err, code)

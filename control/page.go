@@ -218,11 +218,11 @@ func (o ownedGroup) Last() []owned {
 
 // Words say how the group is.
 func (o ownedGroup) Words() string {
-	words := o.State + on(o.Owner)
+	words := string(o.State) + on(o.Owner)
 	switch {
-	case o.State == "stopped" && !o.Wanted:
+	case o.State == cluster.GroupStopped && !o.Wanted:
 		words = "stopped by order"
-	case o.State == "waiting":
+	case o.State == cluster.GroupWaiting:
 		words = "runs nowhere"
 	}
 	for _, x := range []struct {
@@ -241,8 +241,8 @@ func (o ownedGroup) Parts() string {
 	var parts []string
 	for _, r := range o.Resources {
 		text := r.Name
-		if r.State != o.State && o.State == "running" || r.Reason != "" {
-			text += " (" + strings.TrimSuffix(r.State+": "+r.Reason, ": ") + ")"
+		if r.State != cluster.ResourceRunning && o.State == cluster.GroupRunning || r.Reason != "" {
+			text += " (" + strings.TrimSuffix(string(r.State)+": "+r.Reason, ": ") + ")"
 		}
 		parts = append(parts, text)
 	}

@@ -26,7 +26,7 @@ import (
 func badNight() (*controltest.Daemon, *control.Journal) {
 	at := func(ago time.Duration) int64 { return controltest.Now.Add(-ago).UnixMilli() }
 	resource := func(name, agent, node, state string) cluster.ResourceStatus {
-		return cluster.ResourceStatus{Name: name, Agent: agent, Node: node, State: state}
+		return cluster.ResourceStatus{Name: name, Agent: agent, Node: node, State: cluster.ResourceState(state)}
 	}
 	d := controltest.New(cluster.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 4, Index: 190, Quorum: true,
 		Hands: map[string]cluster.Hand{"stop test": {By: "alice", Wall: at(30 * time.Hour)}},

@@ -95,7 +95,7 @@ func NewServer(o Options) *Server {
 	s.mux.HandleFunc("GET /v1/status/watch", s.watchStatus)
 	s.mux.HandleFunc("GET /v1/events", s.events)
 	s.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		refuse(w, http.StatusNotFound, CodeUsage, fmt.Sprintf("%s %s is not part of this daemon's API", r.Method, r.URL.Path))
+		refuse(w, http.StatusNotFound, cluster.CodeUsage, fmt.Sprintf("%s %s is not part of this daemon's API", r.Method, r.URL.Path))
 	})
 	return s
 }
@@ -177,7 +177,7 @@ func (s *Server) order(w http.ResponseWriter, r *http.Request) {
 		cluster.OrderDrain, cluster.OrderDisable, cluster.OrderEnable:
 	default:
 		// A configuration comes as a file, by its own route: it has to be checked.
-		refuse(w, http.StatusBadRequest, CodeUsage, fmt.Sprintf("there is no order %q", o.Verb))
+		refuse(w, http.StatusBadRequest, cluster.CodeUsage, fmt.Sprintf("there is no order %q", o.Verb))
 		return
 	}
 	o.By, o.Config, o.Digest, o.Source, o.DryRun, o.Ends = by(r.Context()), nil, "", "", false, 0
@@ -212,7 +212,7 @@ func (s *Server) result(w http.ResponseWriter, r *http.Request, result any, err 
 	case err == nil:
 		answer(w, http.StatusOK, result)
 	case errors.Is(err, context.DeadlineExceeded):
-		refuse(w, http.StatusGatewayTimeout, CodeTimeout,
+		refuse(w, http.StatusGatewayTimeout, cluster.CodeTimeout,
 			fmt.Sprintf("%s: not answered within %v: it may still be carried out; see haven history", what, orderTime))
 	default:
 		s.log.Warn("api: "+what, "by", by(r.Context()), "error", err)
@@ -225,7 +225,7 @@ func (s *Server) history(w http.ResponseWriter, r *http.Request) {
 	if text := r.FormValue("limit"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 {
-			refuse(w, http.StatusBadRequest, CodeUsage, fmt.Sprintf("limit %q is not a number from 1", text))
+			refuse(w, http.StatusBadRequest, cluster.CodeUsage, fmt.Sprintf("limit %q is not a number from 1", text))
 			return
 		}
 		limit = n
@@ -272,7 +272,7 @@ func (s *Server) testAgent(w http.ResponseWriter, r *http.Request) {
 	switch call.Action {
 	case cluster.Probe, cluster.Start, cluster.Stop, cluster.Monitor:
 	default:
-		refuse(w, http.StatusBadRequest, CodeUsage, fmt.Sprintf("an agent has no action %q: probe, start, stop or monitor", call.Action))
+		refuse(w, http.StatusBadRequest, cluster.CodeUsage, fmt.Sprintf("an agent has no action %q: probe, start, stop or monitor", call.Action))
 		return
 	}
 	s.log.Info("api: agent run by hand", "agent", r.PathValue("name"), "action", call.Action, "by", by(r.Context()))
@@ -287,13 +287,13 @@ func (s *Server) found(w http.ResponseWriter, v any, err error) {
 	case err == nil:
 		answer(w, http.StatusOK, v)
 	case errors.Is(err, ErrNotFound):
-		refuse(w, http.StatusNotFound, CodeNoSuch, strings.TrimPrefix(err.Error(), ErrNotFound.Error()+": "))
+		refuse(w, http.StatusNotFound, cluster.CodeNoSuch, strings.TrimPrefix(err.Error(), ErrNotFound.Error()+": "))
 	case errors.As(err, &e):
 		refuse(w, http.StatusInternalServerError, e.Code, e.Text)
 	case errors.Is(err, context.DeadlineExceeded):
-		refuse(w, http.StatusGatewayTimeout, CodeTimeout, err.Error())
+		refuse(w, http.StatusGatewayTimeout, cluster.CodeTimeout, err.Error())
 	default:
-		refuse(w, http.StatusInternalServerError, CodeError, err.Error())
+		refuse(w, http.StatusInternalServerError, cluster.CodeError, err.Error())
 	}
 }
 
@@ -307,7 +307,7 @@ func decodeUpTo(w http.ResponseWriter, r *http.Request, v any, limit int64) bool
 	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, limit))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
-		refuse(w, http.StatusBadRequest, CodeUsage, fmt.Sprintf("%s: the request is not what it should be: %v", r.URL.Path, err))
+		refuse(w, http.StatusBadRequest, cluster.CodeUsage, fmt.Sprintf("%s: the request is not what it should be: %v", r.URL.Path, err))
 		return false
 	}
 	control.SetReadDeadline(time.Time{})
@@ -317,13 +317,13 @@ func decodeUpTo(w http.ResponseWriter, r *http.Request, v any, limit int64) bool
 func answer(w http.ResponseWriter, status int, v any) {
 	b, err := json.Marshal(v)
 	if err != nil {
-		refuse(w, http.StatusInternalServerError, CodeError, fmt.Sprintf("encode the answer: %v", err))
+		refuse(w, http.StatusInternalServerError, cluster.CodeError, fmt.Sprintf("encode the answer: %v", err))
 		return
 	}
 	write(w, status, b)
 }
 
-func refuse(w http.ResponseWriter, status, code int, text string) {
+func refuse(w http.ResponseWriter, status int, code cluster.Code, text string) {
 	b, err := json.Marshal(Error{Code: code, Text: text})
 	if err != nil {
 		panic("control: an Error is always marshallable: " + err.Error())

@@ -45,7 +45,7 @@ func wantError(t *testing.T, err error, code int, text string) {
 	if !errors.As(err, &e) {
 		t.Fatalf("the error is %v (%T), want code %d", err, err, code)
 	}
-	if e.Code != code || !strings.Contains(e.Text, text) {
+	if e.Code != cluster.Code(code) || !strings.Contains(e.Text, text) {
 		t.Errorf("the error is %d %q, want %d with %q", e.Code, e.Text, code, text)
 	}
 }
@@ -120,7 +120,7 @@ func TestApply(t *testing.T) {
 	var got control.Application
 	d.ApplyFunc = func(_ context.Context, by string, a control.Application) (control.Applied, error) {
 		got = a
-		return control.Applied{OrderResult: cluster.OrderResult{Text: "by " + by, Changes: []cluster.Change{{Group: "web", What: "stop"}}}, Changed: true,
+		return control.Applied{OrderResult: cluster.OrderResult{Text: "by " + by, Changes: []cluster.Transition{{Group: "web", What: "stop"}}}, Changed: true,
 			Diff: []config.Change{{What: "deadtime"}}, Mistakes: config.Problems{{What: "none"}}}, nil
 	}
 	c := dial(t, controltest.Serve(t, d, control.NewJournal(10)))

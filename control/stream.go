@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+
+	"haven/cluster"
 )
 
 // watchStatus sends the present Report, and a new one after each change. What
@@ -35,7 +37,7 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	if text != "" {
 		n, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
-			refuse(w, http.StatusBadRequest, CodeUsage, fmt.Sprintf("after %q is not the number of a record", text))
+			refuse(w, http.StatusBadRequest, cluster.CodeUsage, fmt.Sprintf("after %q is not the number of a record", text))
 			return
 		}
 		after = n

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"haven/cluster"
 	"haven/control"
 	"haven/director/status"
 )
@@ -202,7 +203,7 @@ func (c *collector) cluster(put putter, links []control.Link, directors []status
 	put(pending, truth(s.Pending != ""))
 	put(differs, truth(s.FileDiffers))
 	for _, n := range s.Nodes {
-		put(nodeState, 1, n.Name, n.State)
+		put(nodeState, 1, n.Name, string(n.State))
 		put(nodeUp, truth(control.Present(n)), n.Name)
 		put(nodeLate, float64(n.Late), n.Name)
 		put(nodeShot, truth(n.Shot != nil), n.Name)
@@ -212,19 +213,19 @@ func (c *collector) cluster(put putter, links []control.Link, directors []status
 		}
 	}
 	for _, d := range s.Devices {
-		if d.State == "ok" || d.State == "failed" {
-			put(deviceUp, truth(d.State == "ok"), d.Name, d.Agent)
+		if d.State == cluster.CheckOK || d.State == cluster.CheckFailed {
+			put(deviceUp, truth(d.State == cluster.CheckOK), d.Name, d.Agent)
 		}
 	}
 	for _, x := range s.Checks {
-		if x.State == "ok" || x.State == "failed" {
-			put(checkOK, truth(x.State == "ok"), x.Name, x.Node)
+		if x.State == cluster.CheckOK || x.State == cluster.CheckFailed {
+			put(checkOK, truth(x.State == cluster.CheckOK), x.Name, x.Node)
 		}
 	}
 	for _, g := range s.Groups {
 		// 0 is shown too: to Prometheus a counter that begins at 1 has not risen.
 		_, _ = c.moves.GetMetricWithLabelValues(g.Name)
-		put(groupState, 1, g.Name, g.State)
+		put(groupState, 1, g.Name, string(g.State))
 		if g.Owner != "" {
 			put(groupOwner, 1, g.Name, g.Owner)
 		}
@@ -232,7 +233,7 @@ func (c *collector) cluster(put putter, links []control.Link, directors []status
 		put(groupWanted, truth(g.Wanted), g.Name)
 		put(groupLeft, truth(g.Maintenance || g.Unmanaged), g.Name)
 		for _, r := range g.Resources {
-			put(resource, 1, g.Name, r.Name, r.State)
+			put(resource, 1, g.Name, r.Name, string(r.State))
 		}
 		for _, f := range g.Failures {
 			put(failures, float64(f.Count), g.Name, f.Resource, f.Node)

@@ -159,7 +159,7 @@ func (n *node) inspect() {
 // ---- I15
 
 // barred are the reasons that keep a group off a node whatever the checks say.
-var barred = []string{"silent", "not-in", "awaited", "maintenance", "standby", "banned", "failed", "no-watchdog", "no-ping", "unfit", "older", "lacks", "waiting-stop", "waiting-fencing", "fencing", "blocked"}
+var barred = []cluster.ReasonCode{cluster.ReasonSilent, cluster.ReasonNotIn, cluster.ReasonAwaited, cluster.ReasonMaintenance, cluster.ReasonStandby, cluster.ReasonBanned, cluster.ReasonFailed, cluster.ReasonNoWatchdog, cluster.ReasonNoPing, cluster.ReasonUnfit, cluster.ReasonOlder, cluster.ReasonLacks, cluster.ReasonWaitingStop, cluster.ReasonWaitingFencing, cluster.ReasonFencing, cluster.ReasonBlocked}
 
 // well reports whether all that the group needs truly works on the node.
 func (n *node) well(def *config.Group) bool {
@@ -217,7 +217,7 @@ func (r *rules) better(def *config.Group) string {
 		return "" // it is being started there, or has failed; or nobody can say whether it still runs there
 	}
 	if slices.ContainsFunc(g.Why, func(why cluster.Reason) bool {
-		return slices.Contains([]string{"waiting-stop", "waiting-fencing", "fencing", "blocked", "halted", "frozen"}, why.Code)
+		return slices.Contains([]cluster.ReasonCode{cluster.ReasonWaitingStop, cluster.ReasonWaitingFencing, cluster.ReasonFencing, cluster.ReasonBlocked, cluster.ReasonHalted, cluster.ReasonFrozen}, why.Code)
 	}) {
 		return "" // it is not known to have stopped elsewhere
 	}

@@ -47,20 +47,20 @@ func (r *rules) free(def *config.Group) string {
 	if g == nil {
 		return ""
 	}
-	if r.w.now-r.electedAt <= r.w.file.Deadtime && slices.ContainsFunc(g.Why, func(why cluster.Reason) bool { return why.Code == "awaited" }) {
+	if r.w.now-r.electedAt <= r.w.file.Deadtime && slices.ContainsFunc(g.Why, func(why cluster.Reason) bool { return why.Code == cluster.ReasonAwaited }) {
 		return "" // a new coordinator gives everybody deadtime to answer
 	}
-	if owner := r.w.byName[g.Owner]; g.State == "running" || owner != nil && owner.troubled(def) {
+	if owner := r.w.byName[g.Owner]; g.State == cluster.GroupRunning || owner != nil && owner.troubled(def) {
 		return "" // its owner has not noticed yet that it has died; or the cause is still there
 	}
 	if g.NextTry > r.w.byName[s.Coordinator].clocks().Wall || slices.ContainsFunc(g.Why, func(why cluster.Reason) bool {
-		return strings.HasPrefix(why.Code, "waiting-") || slices.Contains([]string{"fencing", "blocked", "halted", "frozen"}, why.Code)
+		return strings.HasPrefix(string(why.Code), "waiting-") || slices.Contains([]cluster.ReasonCode{cluster.ReasonFencing, cluster.ReasonBlocked, cluster.ReasonHalted, cluster.ReasonFrozen}, why.Code)
 	}) {
 		return "" // it is tried again later, or is to be down, or another node has to let go of it first
 	}
 	for _, n := range able {
 		if !slices.ContainsFunc(g.Why, func(why cluster.Reason) bool {
-			return why.Node == n.name && why.Excludes() && !slices.Contains([]string{"failed", "lacks", "needs"}, why.Code)
+			return why.Node == n.name && why.Excludes() && !slices.Contains([]cluster.ReasonCode{cluster.ReasonFailed, cluster.ReasonLacks, cluster.ReasonNeeds}, why.Code)
 		}) {
 			return n.name
 		}

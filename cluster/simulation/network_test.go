@@ -25,7 +25,10 @@ func TestCopiesAreWhatTheCodecMakes(t *testing.T) {
 		case 1:
 			m.Beat = &cluster.Beat{Term: 3, Sent: instant.Draw(t, "sent"), Announce: words.Draw(t, "announce")}
 		case 2:
-			a := &cluster.Answer{Term: 4, Beat: instant.Draw(t, "beat"), Ask: words.Draw(t, "ask"), Condition: cluster.Condition{Probed: rapid.Bool().Draw(t, "probed")}}
+			a := &cluster.Answer{Term: 4, Beat: instant.Draw(t, "beat"), Condition: cluster.Condition{Probed: rapid.Bool().Draw(t, "probed")}}
+			for _, name := range words.Draw(t, "ask") {
+				a.Ask = append(a.Ask, cluster.Permission{Start: name}, cluster.Permission{Fence: name})
+			}
 			for _, g := range words.Draw(t, "groups") {
 				a.Report = append(a.Report, cluster.GroupReport{Group: g, State: "running", Index: 7,
 					Resources: []cluster.ResourceStatus{{Name: g, State: "running"}},
@@ -35,7 +38,7 @@ func TestCopiesAreWhatTheCodecMakes(t *testing.T) {
 		case 3:
 			e := &cluster.Echo{Term: 5, Sent: instant.Draw(t, "sent")}
 			for _, g := range words.Draw(t, "grants") {
-				e.Grants = append(e.Grants, cluster.GrantIndex{Group: g, Index: 9})
+				e.Grants = append(e.Grants, cluster.GrantIndex{For: cluster.Permission{Start: g}, Index: 9})
 			}
 			m.Echo = e
 		case 4:

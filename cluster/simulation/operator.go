@@ -39,7 +39,7 @@ type given struct {
 // done says that a majority has stored it, or the one node that went on alone
 // after it had made sure that the other is off.
 func (o *given) done(w *World) bool {
-	return o.answered && o.result.Code == 0 && !o.forgotten && !o.order.DryRun && (!o.result.Alone || w.surelyAlone())
+	return o.answered && o.result.Code == cluster.CodeOK && !o.forgotten && !o.order.DryRun && (!o.result.Alone || w.surelyAlone())
 }
 
 // surelyAlone reports whether a node that goes on alone has always made sure that
@@ -104,7 +104,7 @@ func (ops *operators) reply(w *World, n *node, id string, result cluster.OrderRe
 		return
 	}
 	g.answered, g.result, g.took = true, result, w.now-g.at
-	if g.order.Verb == cluster.OrderCleanup && result.Code != 0 {
+	if g.order.Verb == cluster.OrderCleanup && result.Code != cluster.CodeOK {
 		w.rules.uncleaned(g.order.Group, g.failed)
 	}
 	if w.opts.Trace != nil {
@@ -117,7 +117,7 @@ func (ops *operators) reply(w *World, n *node, id string, result cluster.OrderRe
 			w.tracef("  %s", ch.Text)
 		}
 	}
-	if g.order.Verb == cluster.OrderConfig && !g.order.DryRun && result.Code == 0 && result.Index > 0 {
+	if g.order.Verb == cluster.OrderConfig && !g.order.DryRun && result.Code == cluster.CodeOK && result.Index > 0 {
 		w.rules.offered[g.order.Digest] = result.Index
 	}
 	if g.done(w) && result.Index > 0 {
@@ -135,7 +135,7 @@ func (ops *operators) reply(w *World, n *node, id string, result cluster.OrderRe
 func (ops *operators) vouchedFor(n *node) bool {
 	return slices.ContainsFunc(ops.orders, func(g *given) bool {
 		by := n.w.byName[g.node]
-		return g.order.Verb == cluster.OrderConfirm && g.order.Node == n.name && g.at >= n.ended && g.answered && g.result.Code == 0 && (g.result.Alone || g.result.Index == 0) && // 0: the cluster is formed without it
+		return g.order.Verb == cluster.OrderConfirm && g.order.Node == n.name && g.at >= n.ended && g.answered && g.result.Code == cluster.CodeOK && (g.result.Alone || g.result.Index == 0) && // 0: the cluster is formed without it
 			(n.w.hops(n, by) == 0 || n.w.hops(by, n) == 0 || n.w.net.narrow > 0)
 	})
 }
@@ -264,7 +264,7 @@ func shownBy(s *cluster.Status, w *World) map[string]string {
 		}
 	}
 	for _, n := range s.Nodes {
-		if n.State == "online" || n.State == "standby" {
+		if n.State == cluster.NodeOnline || n.State == cluster.NodeStandby {
 			facts["standby "+n.Name] = fmt.Sprint(n.Standby)
 			facts["maintenance "+n.Name] = fmt.Sprint(n.Maintenance)
 		}

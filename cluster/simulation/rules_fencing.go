@@ -191,7 +191,7 @@ func (r *rules) froze(n *node, g *given) {
 	f := &freeze{group: o.Group, node: o.Node, at: r.w.now, index: g.result.Index, lineage: n.disk.stored.Identity.Lineage,
 		unsure: strings.Contains(g.result.Text, "not known to be permanent")}
 	for _, other := range r.w.ops.orders {
-		if ends := other.order.Verb == cluster.OrderReady || other.order.Verb == cluster.OrderManage; ends && (!other.answered || other.at+other.took >= g.at || other.result.Code != 0 && other.at+time.Minute > g.at) {
+		if ends := other.order.Verb == cluster.OrderReady || other.order.Verb == cluster.OrderManage; ends && (!other.answered || other.at+other.took >= g.at || other.result.Code != cluster.CodeOK && other.at+time.Minute > g.at) {
 			return // nobody knows which of the two came last
 		}
 	}

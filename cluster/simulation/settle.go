@@ -172,7 +172,7 @@ func (w *World) confirm(n *node) {
 			}
 			answer := w.order(at, cluster.Order{Verb: cluster.OrderConfirm, Node: n.name})
 			w.Run(10 * time.Second)
-			if answer.answered && answer.result.Code == 0 {
+			if answer.answered && answer.result.Code == cluster.CodeOK {
 				return
 			}
 		}
@@ -329,7 +329,7 @@ func (w *World) cleanup(group string) {
 		for end := w.now + 5*w.file.Deadtime + 2*time.Second; w.now < end && !answer.answered && w.broken == nil; {
 			w.Run(w.file.Keepalive)
 		}
-		if w.broken != nil || answer.done(w) || w.away != nil && answer.answered && answer.result.Code == 0 || answer.result.Code == 105 {
+		if w.broken != nil || answer.done(w) || w.away != nil && answer.answered && answer.result.Code == cluster.CodeOK || answer.result.Code == cluster.CodeNoSuch {
 			return // 105: it is no longer configured
 		}
 		w.Run(w.file.Deadtime)
@@ -405,7 +405,7 @@ func (w *World) checkRest() *Violation {
 		if n := w.byName[ns.Name]; away(n) {
 			continue
 		}
-		if ns.State != "online" && ns.State != "standby" {
+		if ns.State != cluster.NodeOnline && ns.State != cluster.NodeStandby {
 			return say("%s shows %s as %s", first.Node, ns.Name, ns.State)
 		}
 	}
@@ -455,19 +455,19 @@ func (w *World) checkGroup(first *cluster.Status, gs *cluster.GroupStatus, say f
 	}
 	why := make([]string, 0, len(gs.Why))
 	for _, r := range gs.Why {
-		why = append(why, r.Node+" "+r.Code+": "+r.Text)
+		why = append(why, r.Node+" "+string(r.Code)+": "+r.Text)
 	}
 	reasons := strings.Join(why, "; ")
 	whole := fmt.Sprintf("(%d of %d)", len(def.Resources), len(def.Resources))
 	switch {
-	case !gs.Wanted || len(can) == 0 || slices.ContainsFunc(gs.Why, func(r cluster.Reason) bool { return r.Code == "halted" }):
+	case !gs.Wanted || len(can) == 0 || slices.ContainsFunc(gs.Why, func(r cluster.Reason) bool { return r.Code == cluster.ReasonHalted }):
 		if len(on) > 0 {
 			return say("%s is to run nowhere (wanted %t, possible on %v) but is on %s", gs.Name, gs.Wanted, can, strings.Join(on, ", "))
 		}
 	case len(on) != 1 || !strings.HasSuffix(on[0], whole):
 		return say("%s is to run once, on one of %v, and is on [%s]: %s shows it %s on %q: %s",
 			gs.Name, can, strings.Join(on, ", "), first.Node, gs.State, gs.Owner, reasons)
-	case !strings.HasPrefix(on[0], gs.Owner+" ") || gs.State != "running":
+	case !strings.HasPrefix(on[0], gs.Owner+" ") || gs.State != cluster.GroupRunning:
 		return say("%s runs on %s, and %s shows it %s on %q", gs.Name, on[0], first.Node, gs.State, gs.Owner)
 	case len(gs.Elsewhere) > 0:
 		return say("%s shows %s of %s on %s too", first.Node, gs.Elsewhere[0].Name, gs.Name, gs.Elsewhere[0].Node)

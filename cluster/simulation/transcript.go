@@ -156,7 +156,7 @@ func (p *player) status(words []string) error {
 	p.printf("%s", head)
 	var nodes []string
 	for _, n := range s.Nodes {
-		word := n.Name + " " + n.State
+		word := n.Name + " " + string(n.State)
 		if n.Learner {
 			word += " learner"
 		}
@@ -182,7 +182,7 @@ func (p *player) status(words []string) error {
 		}
 		p.printf("%s", line)
 		for _, r := range g.Resources {
-			line := "  " + r.Name + " " + r.State
+			line := "  " + r.Name + " " + string(r.State)
 			if r.Reason != "" {
 				line += ": " + r.Reason
 			}

@@ -234,7 +234,7 @@ func outcomeCode(action cluster.Action, o cluster.Outcome) error {
 	case o == cluster.Stopped && action == cluster.Stop:
 		return nil
 	case o == cluster.Stopped:
-		return exit(control.CodeNotRunning)
+		return exit(cluster.CodeNotRunning)
 	}
-	return exit(control.CodeError)
+	return exit(cluster.CodeError)
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"haven/cluster"
 	"haven/control"
 )
 
@@ -53,7 +54,7 @@ Exit codes: 0 all have been told, 1 somebody has not, 105 there is no such alert
 				}
 			}
 			if failed > 0 {
-				return fail(control.CodeError, "%d of %d could not be told", failed, len(tested))
+				return fail(cluster.CodeError, "%d of %d could not be told", failed, len(tested))
 			}
 			return nil
 		},

@@ -97,13 +97,13 @@ func (c *cli) apply(ctx context.Context, client *control.Client, a control.Appli
 	if err != nil {
 		return false, err
 	}
-	if seen.Code == control.CodeOK && to != "" && seen.Digest != to {
-		return false, fail(control.CodeAgain, "%s has changed: it is configuration %s now, not %s; look again: haven configure apply --dry-run %[1]s", a.File, seen.Digest, to)
+	if seen.Code == cluster.CodeOK && to != "" && seen.Digest != to {
+		return false, fail(cluster.CodeAgain, "%s has changed: it is configuration %s now, not %s; look again: haven configure apply --dry-run %[1]s", a.File, seen.Digest, to)
 	}
 	if !c.json {
 		c.showApplication(a.File, seen, real.DryRun)
 	}
-	if seen.Code != control.CodeOK || real.DryRun || seen.Unchanged {
+	if seen.Code != cluster.CodeOK || real.DryRun || seen.Unchanged {
 		seen.DryRun = real.DryRun
 		err := c.applied(seen)
 		if err == nil && seen.Changed && !c.json {
@@ -123,8 +123,8 @@ func (c *cli) apply(ctx context.Context, client *control.Client, a control.Appli
 	if err != nil {
 		return false, err
 	}
-	if done.Code == control.CodeOK && !done.Unchanged {
-		if done.OrderResult = c.untilInForce(ctx, client, done, timeout); done.Code == control.CodeOK {
+	if done.Code == cluster.CodeOK && !done.Unchanged {
+		if done.OrderResult = c.untilInForce(ctx, client, done, timeout); done.Code == cluster.CodeOK {
 			done.Lacks = c.lacks(ctx, client, done.Diff)
 		}
 	}
@@ -147,7 +147,7 @@ func word(file string) string {
 func doubtful(file string, a control.Applied) (texts []string) {
 	var stopped []string
 	for _, x := range a.Changes {
-		if x.What == "stop" {
+		if x.What == cluster.TransitionStop {
 			stopped = append(stopped, x.Group)
 			continue
 		}
@@ -183,7 +183,7 @@ func (c *cli) lacks(ctx context.Context, client *control.Client, diff []config.C
 				continue
 			}
 			for _, w := range g.Why {
-				if w.Code == "lacks" || w.Code == "as-it-was" {
+				if w.Code == cluster.ReasonLacks || w.Code == cluster.ReasonAsItWas {
 					lacks = append(lacks, control.Lack{Group: g.Name, Node: w.Node, Text: w.Text})
 				}
 			}
@@ -209,7 +209,7 @@ func (c *cli) showApplication(file string, a control.Applied, dryRun bool) {
 	for _, p := range a.Warnings {
 		fmt.Fprintf(c.err, "warning: %s\n", p)
 	}
-	if a.Code != control.CodeOK || a.Unchanged {
+	if a.Code != cluster.CodeOK || a.Unchanged {
 		return
 	}
 	verb := "changes"
@@ -239,7 +239,7 @@ func (c *cli) applied(a control.Applied) error {
 			a.Diff = []config.Change{}
 		}
 		c.printJSON(a)
-	case a.Code != control.CodeOK:
+	case a.Code != cluster.CodeOK:
 		fmt.Fprintf(c.err, "haven: %s\n", a.Text)
 	case a.Unchanged:
 		c.printf("nothing has changed: configuration %s is in force already\n", a.Digest)
@@ -251,7 +251,7 @@ func (c *cli) applied(a control.Applied) error {
 			fmt.Fprintf(c.err, "warning: %s: %s\n", l.Group, l.Text)
 		}
 	}
-	if a.Code != control.CodeOK {
+	if a.Code != cluster.CodeOK {
 		return exit(a.Code)
 	}
 	return nil
@@ -261,7 +261,7 @@ func (c *cli) applied(a control.Applied) error {
 // what it waits for.
 func (c *cli) untilInForce(ctx context.Context, client *control.Client, a control.Applied, timeout time.Duration) cluster.OrderResult {
 	r := a.OrderResult
-	end := func(code int, format string, args ...any) cluster.OrderResult {
+	end := func(code cluster.Code, format string, args ...any) cluster.OrderResult {
 		r.Code, r.Text = code, fmt.Sprintf(format, args...)
 		return r
 	}
@@ -269,17 +269,17 @@ func (c *cli) untilInForce(ctx context.Context, client *control.Client, a contro
 	for report, err := range client.Watch(ctx) {
 		switch {
 		case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
-			return end(control.CodeTimeout, "configuration %s is not in force after %v: %s; it stays stored, and comes into force by itself; haven status shows it", a.Digest, timeout, waits)
+			return end(cluster.CodeTimeout, "configuration %s is not in force after %v: %s; it stays stored, and comes into force by itself; haven status shows it", a.Digest, timeout, waits)
 		case err != nil:
 			return end(asError(err).Code, "%s (configuration %s is stored: %s)", asError(err).Text, a.Digest, r.Text)
 		case report.Index < a.Index:
 			continue
 		case report.Pending == "" && report.Digest == a.Digest:
-			return end(control.CodeOK, "configuration %s is in force%s", a.Digest, aloneWord(r))
+			return end(cluster.CodeOK, "configuration %s is in force%s", a.Digest, aloneWord(r))
 		case report.Pending == "" && told != "":
-			return end(control.CodeError, "configuration %s has not come into force: %s is", a.Digest, report.Digest)
+			return end(cluster.CodeError, "configuration %s has not come into force: %s is", a.Digest, report.Digest)
 		case report.Pending != "" && report.Pending != a.Digest:
-			return end(control.CodeError, "configuration %s has been replaced by %s, which is pending", a.Digest, report.Pending)
+			return end(cluster.CodeError, "configuration %s has been replaced by %s, which is pending", a.Digest, report.Pending)
 		}
 		waits = "every new voter, and a majority of the old and of all, have to store it"
 		if missing := control.Missing(report.Status); len(missing) > 0 {
@@ -292,7 +292,7 @@ func (c *cli) untilInForce(ctx context.Context, client *control.Client, a contro
 			}
 		}
 	}
-	return end(control.CodeDisconnected, "the daemon's stream ended; configuration %s is stored", a.Digest)
+	return end(cluster.CodeDisconnected, "the daemon's stream ended; configuration %s is stored", a.Digest)
 }
 
 func aloneWord(r cluster.OrderResult) string {

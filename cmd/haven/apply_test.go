@@ -19,7 +19,7 @@ const newDigest = "55aa0c1d22e3f401"
 
 // applying lets the daemon answer applications as one that has checked the file
 // would: a dry run with the consequences, the order itself with seen.
-func (x *scene) applying(changes []cluster.Change, after ...func(s *cluster.Status)) *[]control.Application {
+func (x *scene) applying(changes []cluster.Transition, after ...func(s *cluster.Status)) *[]control.Application {
 	var got []control.Application
 	x.daemon.ApplyFunc = func(_ context.Context, by string, a control.Application) (control.Applied, error) {
 		got = append(got, a)
@@ -28,7 +28,7 @@ func (x *scene) applying(changes []cluster.Change, after ...func(s *cluster.Stat
 		case by == "":
 			return out, fmt.Errorf("nobody gave the order")
 		case strings.Contains(a.Text, "deadtme"):
-			out.Code, out.Text = control.CodeBadConfig, a.File+" has mistakes: nothing has been changed"
+			out.Code, out.Text = cluster.CodeBadConfig, a.File+" has mistakes: nothing has been changed"
 			out.Mistakes = config.Problems{{Place: config.Place{File: a.File, Line: 2, Excerpt: `deadtme = "3s"`, Column: 1, Length: 7}, What: `unknown key "deadtme"`, Fix: "deadtime"}}
 			return out, nil
 		case a.Text == "same":
@@ -77,13 +77,13 @@ func TestApply(t *testing.T) {
 	pending := func(s *cluster.Status) { s.Pending, s.Nodes[1].State = newDigest, "offline" }
 	inForce := func(s *cluster.Status) { s.Digest = newDigest }
 	overtaken := func(s *cluster.Status) { s.Digest = "00000000" }
-	start := []cluster.Change{{Group: "mail", What: "start", To: "n1", Text: "mail starts on n1"}}
-	stop := append([]cluster.Change{{Group: "web", What: "stop", From: "n2", Text: "web is stopped on n2 and removed"}}, start...)
+	start := []cluster.Transition{{Group: "mail", What: "start", To: "n1", Text: "mail starts on n1"}}
+	stop := append([]cluster.Transition{{Group: "web", What: "stop", From: "n2", Text: "web is stopped on n2 and removed"}}, start...)
 
 	var b strings.Builder
 	for _, c := range []struct {
 		command, typed string
-		changes        []cluster.Change
+		changes        []cluster.Transition
 		after          []func(*cluster.Status)
 		code, asked    int
 	}{
@@ -151,11 +151,11 @@ func TestApplyATypingError(t *testing.T) {
 	if err := os.WriteFile(file, []byte("ngnix"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	restart := []cluster.Change{{Group: "web", What: "restart", From: "n2", To: "n2", Text: "web is stopped on n2 and started again: its resources change"}}
+	restart := []cluster.Transition{{Group: "web", What: "restart", From: "n2", To: "n2", Text: "web is stopped on n2 and started again: its resources change"}}
 	x := newScene(t, office())
 	got := x.applying(restart)
 	text, code := x.haven(t, "configure", "apply", file)
-	if code != control.CodeUnsafe || len(*got) != 1 || !strings.Contains(text, "Group web runs, and as "+file+" has it it could not run on n1: ngnix: agent") {
+	if code != int(cluster.CodeUnsafe) || len(*got) != 1 || !strings.Contains(text, "Group web runs, and as "+file+" has it it could not run on n1: ngnix: agent") {
 		t.Errorf("exit code %d after %d questions:\n%s", code, len(*got), text)
 	}
 

@@ -47,8 +47,8 @@ Exit codes: 0 none of them fails, 1 one does, 105 there is no such check.`,
 				}
 				c.printChecks(report.Status, checks)
 			}
-			if slices.ContainsFunc(checks, func(x cluster.CheckStatus) bool { return x.State == "failed" }) {
-				return exit(control.CodeError)
+			if slices.ContainsFunc(checks, func(x cluster.CheckStatus) bool { return x.State == cluster.CheckFailed }) {
+				return exit(cluster.CodeError)
 			}
 			return nil
 		},
@@ -76,9 +76,9 @@ func (c *cli) printChecks(s cluster.Status, checks []cluster.CheckStatus) {
 	for _, x := range checks {
 		state, since, words := x.State, "-", x.Reason
 		switch x.State {
-		case "failed":
+		case cluster.CheckFailed:
 			state = "FAILED"
-		case "unknown":
+		case cluster.CheckUnknown:
 			if words == "" {
 				words = unknownCheck(s, x.Node)
 			}
@@ -86,7 +86,7 @@ func (c *cli) printChecks(s cluster.Status, checks []cluster.CheckStatus) {
 		if x.Since > 0 {
 			since = c.clock(x.Since)
 		}
-		rows = append(rows, []string{x.Name, x.Node, state, since, words})
+		rows = append(rows, []string{x.Name, x.Node, string(state), since, words})
 	}
 	c.table(rows...)
 }
@@ -95,7 +95,7 @@ func (c *cli) printChecks(s cluster.Status, checks []cluster.CheckStatus) {
 func unknownCheck(s cluster.Status, node string) string {
 	for _, n := range s.Nodes {
 		if n.Name == node && !control.Present(n) {
-			return node + " is " + n.State
+			return node + " is " + string(n.State)
 		}
 	}
 	return "not decided yet"
@@ -115,9 +115,9 @@ func checkNames(s cluster.Status) []string {
 func noCheck(s cluster.Status, name string) error {
 	names := checkNames(s)
 	if len(names) == 0 {
-		return fail(control.CodeNoSuch, "there is no check %s: no group needs one", name)
+		return fail(cluster.CodeNoSuch, "there is no check %s: no group needs one", name)
 	}
-	return fail(control.CodeNoSuch, "there is no check %s that a group needs: there is %s", name, strings.Join(names, ", "))
+	return fail(cluster.CodeNoSuch, "there is no check %s that a group needs: there is %s", name, strings.Join(names, ", "))
 }
 
 // completeCheck offers a check as the only argument.

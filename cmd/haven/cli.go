@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents/drbd"
+	"haven/cluster"
 	"haven/control"
 )
 
@@ -62,7 +63,7 @@ func (c *cli) run(ctx context.Context, args []string) int {
 // end reports an error and gives the exit code for it.
 func (c *cli) end(err error) int {
 	if err == nil {
-		return control.CodeOK
+		return int(cluster.CodeOK)
 	}
 	var code exit
 	if errors.As(err, &code) {
@@ -70,9 +71,9 @@ func (c *cli) end(err error) int {
 	}
 	var e *control.Error
 	if !errors.As(err, &e) {
-		e = &control.Error{Code: control.CodeUsage, Text: err.Error()} // cobra's own complaints are about usage
+		e = &control.Error{Code: cluster.CodeUsage, Text: err.Error()} // cobra's own complaints are about usage
 	}
-	if e.Code == control.CodeDisconnected && c.socket == control.DefaultSocket && noCluster() {
+	if e.Code == cluster.CodeDisconnected && c.socket == control.DefaultSocket && noCluster() {
 		e.Text = fmt.Sprintf("havend does not answer, and there is no %s: haven init makes a cluster of this machine, haven join ADDRESS has it join one", defaultConfig)
 	}
 	if c.json {
@@ -80,7 +81,7 @@ func (c *cli) end(err error) int {
 	} else {
 		fmt.Fprintf(c.err, "haven: %s\n", e.Text)
 	}
-	return e.Code
+	return int(e.Code)
 }
 
 // noCluster reports whether this machine has no configuration in the usual places.
@@ -98,11 +99,11 @@ type exit int
 
 func (e exit) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
-func fail(code int, format string, a ...any) error {
+func fail(code cluster.Code, format string, a ...any) error {
 	return &control.Error{Code: code, Text: fmt.Sprintf(format, a...)}
 }
 
-func usage(format string, a ...any) error { return fail(control.CodeUsage, format, a...) }
+func usage(format string, a ...any) error { return fail(cluster.CodeUsage, format, a...) }
 
 func (c *cli) printf(format string, a ...any) { fmt.Fprintf(c.out, format, a...) }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"haven/cluster"
 	"haven/config"
 	"haven/control"
 )
@@ -60,7 +61,7 @@ there are on this machine, and says how long a takeover takes by it. Exit codes:
 				c.printVerification(&s, v, loaded)
 			}
 			if !v.Good {
-				return exit(control.CodeBadConfig)
+				return exit(cluster.CodeBadConfig)
 			}
 			return nil
 		},
@@ -125,7 +126,7 @@ what systemctl reload havend does. A file with a mistake changes nothing.`,
 			switch {
 			case err != nil:
 				return err
-			case r.Code != control.CodeOK:
+			case r.Code != cluster.CodeOK:
 				return fail(r.Code, "%s", r.Text)
 			case c.json:
 				c.printJSON(r)
@@ -167,7 +168,7 @@ node's daemon reads. Exit codes as of diff(1): 0 the same, 1 different; else tro
 				}
 				loaded, _, err := s.load()
 				if mistakes := (config.Problems)(nil); errors.As(err, &mistakes) {
-					return fail(control.CodeBadConfig, "%s cannot be compared, it has mistakes:\n%v", s.path(), mistakes)
+					return fail(cluster.CodeBadConfig, "%s cannot be compared, it has mistakes:\n%v", s.path(), mistakes)
 				}
 				if err != nil {
 					return err
@@ -177,7 +178,7 @@ node's daemon reads. Exit codes as of diff(1): 0 the same, 1 different; else tro
 				}
 			}
 			if file == nil {
-				return fail(control.CodeBadConfig, "%s cannot be compared: %s", d.File, configuration.FileError)
+				return fail(cluster.CodeBadConfig, "%s cannot be compared: %s", d.File, configuration.FileError)
 			}
 			d.Changes = config.Diff(&configuration.InForce, file)
 			if c.json {
@@ -189,7 +190,7 @@ node's daemon reads. Exit codes as of diff(1): 0 the same, 1 different; else tro
 				c.printChanges(d)
 			}
 			if len(d.Changes) > 0 {
-				return exit(control.CodeError)
+				return exit(cluster.CodeError)
 			}
 			return nil
 		},
@@ -215,12 +216,12 @@ func (c *cli) printDiff(changes []config.Change) {
 
 // unreadable makes an error of reading a file one with the right exit code.
 func unreadable(err error) error {
-	code := control.CodeError
+	code := cluster.CodeError
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		code = control.CodeNoInput
+		code = cluster.CodeNoInput
 	case errors.Is(err, fs.ErrPermission):
-		code = control.CodeNoPermission
+		code = cluster.CodeNoPermission
 	}
 	return fail(code, "%v", err)
 }

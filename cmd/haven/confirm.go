@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/control"
+	"haven/cluster"
 )
 
 // forcing is the option of every command that asks before it does something
@@ -27,7 +27,7 @@ func (c *cli) confirm(ctx context.Context, f *forcing, word, text string) error 
 	case f.force:
 		return nil
 	case !c.asks:
-		return fail(control.CodeUnsafe, "%s\nnothing has been done: standard input is no terminal to ask on; if it is meant, say --force", text)
+		return fail(cluster.CodeUnsafe, "%s\nnothing has been done: standard input is no terminal to ask on; if it is meant, say --force", text)
 	}
 	fmt.Fprintf(c.err, "%s\nType %s to go on: ", text, word)
 	typed := make(chan string, 1)
@@ -38,11 +38,11 @@ func (c *cli) confirm(ctx context.Context, f *forcing, word, text string) error 
 	select {
 	case line := <-typed:
 		if line != word {
-			return fail(control.CodeError, "%q is not %q: nothing has been done", line, word)
+			return fail(cluster.CodeError, "%q is not %q: nothing has been done", line, word)
 		}
 		return nil
 	case <-ctx.Done():
 		fmt.Fprintln(c.err)
-		return fail(control.CodeError, "interrupted: nothing has been done")
+		return fail(cluster.CodeError, "interrupted: nothing has been done")
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"haven/cluster"
 	"haven/config"
 	"haven/config/keepalived"
 	"haven/config/ldirectord"
@@ -152,7 +153,7 @@ func (c *cli) showConversion(v conversion) error {
 		c.printConversion(v)
 	}
 	if len(v.Mistakes) > 0 {
-		return exit(control.CodeBadConfig)
+		return exit(cluster.CodeBadConfig)
 	}
 	return nil
 }

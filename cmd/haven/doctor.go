@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"haven/cluster"
 	"haven/control"
 	"haven/doctor"
 	"haven/release"
@@ -53,7 +54,7 @@ func (c *cli) examine(ctx context.Context, files bool) (all []control.Examinatio
 	defer client.Close()
 	all, err = client.Examine(ctx, files)
 	var e *control.Error
-	if !errors.As(err, &e) || e.Code != control.CodeDisconnected {
+	if !errors.As(err, &e) || e.Code != cluster.CodeDisconnected {
 		return all, false, err
 	}
 	own, err := c.machine(ctx, files)
@@ -66,7 +67,7 @@ const aloneTime = 20 * time.Second
 // lookAlone looks at this machine without a daemon, and with its configuration if there is one.
 func lookAlone(ctx context.Context, files bool) (control.Examination, error) {
 	if os.Geteuid() != 0 {
-		return control.Examination{}, fail(control.CodeNoPermission, "no daemon answers, and only root can look at everything on this machine: be root")
+		return control.Examination{}, fail(cluster.CodeNoPermission, "no daemon answers, and only root can look at everything on this machine: be root")
 	}
 	ctx, cancel := context.WithTimeout(ctx, aloneTime)
 	defer cancel()

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/agents/drbd"
-	"haven/control"
+	"haven/cluster"
 	"haven/resources"
 )
 
@@ -48,7 +48,7 @@ Exit codes: 0 all is well, 1 something is amiss, or it could not be found out.`,
 			k := c.kernel()
 			all, err := k.Status(ctx, names...)
 			if err != nil {
-				return fail(control.CodeError, "%v", err)
+				return fail(cluster.CodeError, "%v", err)
 			}
 			amiss := false
 			if c.json {
@@ -65,7 +65,7 @@ Exit codes: 0 all is well, 1 something is amiss, or it could not be found out.`,
 				c.printf("drbd.conf has no resource for this node\n")
 			}
 			if amiss {
-				return exit(control.CodeError)
+				return exit(cluster.CodeError)
 			}
 			return nil
 		},

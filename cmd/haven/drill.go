@@ -110,7 +110,7 @@ func (c *cli) drill(ctx context.Context, client *control.Client, d *drill, word 
 		return err
 	}
 	if len(why) > 0 {
-		return fail(control.CodeUnsafe, "no drill of %s now: %s", d.group.Name, strings.Join(why, "; "))
+		return fail(cluster.CodeUnsafe, "no drill of %s now: %s", d.group.Name, strings.Join(why, "; "))
 	}
 	limit, promise := d.promise()
 	if !c.json {
@@ -154,7 +154,7 @@ func (c *cli) drill(ctx context.Context, client *control.Client, d *drill, word 
 		if !c.json {
 			fmt.Fprintf(c.err, "haven: %s was away for longer than promised: %s\n", d.group.Name, promise)
 		}
-		return exit(control.CodeError)
+		return exit(cluster.CodeError)
 	}
 	return nil
 }
@@ -219,7 +219,7 @@ func (d *drill) unsafe(ctx context.Context, client *control.Client) (why []strin
 		add("something was ordered by hand, and has to be undone first: haven status")
 	}
 	switch {
-	case g.State != "running" || g.Owner == "":
+	case g.State != cluster.GroupRunning || g.Owner == "":
 		add("it does not run, it is %s", g.State)
 		return why, nil
 	case g.Bound != "":
@@ -238,7 +238,7 @@ func (d *drill) unsafe(ctx context.Context, client *control.Client) (why []strin
 		if err != nil {
 			return nil, err
 		}
-		if r.Code != control.CodeOK {
+		if r.Code != cluster.CodeOK {
 			add("%s", r.Text)
 		}
 		for _, x := range r.Changes {
@@ -278,7 +278,7 @@ func (d *drill) unsafePower(add func(string, ...any)) {
 		if f.Action != config.FenceReboot {
 			add("%s has action = %q: %s would stay off", f.Name, f.Action, owner)
 		}
-		if !slices.ContainsFunc(d.report.Devices, func(s cluster.DeviceStatus) bool { return s.Name == f.Name && s.State == "ok" }) {
+		if !slices.ContainsFunc(d.report.Devices, func(s cluster.DeviceStatus) bool { return s.Name == f.Name && s.State == cluster.CheckOK }) {
 			add("fence device %s is not known to work", f.Name)
 		}
 	}
@@ -326,7 +326,7 @@ func (c *cli) failOver(ctx context.Context, client *control.Client, d *drill) (o
 
 	order := func(o cluster.Order) (err error) {
 		r, err := client.Order(ctx, o)
-		if err == nil && r.Code != control.CodeOK {
+		if err == nil && r.Code != cluster.CodeOK {
 			err = fail(r.Code, "%s", r.Text)
 		}
 		return err
@@ -347,7 +347,7 @@ func (c *cli) failOver(ctx context.Context, client *control.Client, d *drill) (o
 			return out, err
 		}
 		if run.Outcome != cluster.Stopped {
-			return out, fail(control.CodeError, "%s could not be stopped: %s %s", d.resource.Name, run.Outcome, run.Reason)
+			return out, fail(cluster.CodeError, "%s could not be stopped: %s %s", d.resource.Name, run.Outcome, run.Reason)
 		}
 	case byPower:
 		if err := order(cluster.Order{Verb: cluster.OrderFence, Node: home}); err != nil {
@@ -370,7 +370,7 @@ func (c *cli) failOver(ctx context.Context, client *control.Client, d *drill) (o
 				}
 				i := slices.IndexFunc(s.Groups, func(g cluster.GroupStatus) bool { return g.Name == name })
 				if i < 0 {
-					return fail(control.CodeNoSuch, "there is no group %s any longer", name)
+					return fail(cluster.CodeNoSuch, "there is no group %s any longer", name)
 				}
 				if is := done(s.Groups[i]); !is {
 					since = time.Time{}
@@ -394,7 +394,7 @@ func (c *cli) failOver(ctx context.Context, client *control.Client, d *drill) (o
 	var last cluster.GroupStatus
 	again := func(g cluster.GroupStatus) bool {
 		last = g
-		if d.how == byService && !slices.ContainsFunc(g.Failures, func(f cluster.Failure) bool { return f.Resource == d.resource.Name }) || g.State != "running" {
+		if d.how == byService && !slices.ContainsFunc(g.Failures, func(f cluster.Failure) bool { return f.Resource == d.resource.Name }) || g.State != cluster.GroupRunning {
 			return false // nobody has noticed yet, or it is on its way
 		}
 		if g.Owner != home || d.how == byService {
@@ -412,11 +412,11 @@ func (c *cli) failOver(ctx context.Context, client *control.Client, d *drill) (o
 		}
 	}
 	if out.To == "" {
-		return out, fail(control.CodeNowhere, "%s could not run elsewhere, and is back on %s: %s; it was %s", name, home, failures(last, home), out.There)
+		return out, fail(cluster.CodeNowhere, "%s could not run elsewhere, and is back on %s: %s; it was %s", name, home, failures(last, home), out.There)
 	}
 	if out.To != home {
 		left := time.Now()
-		if err := until("it is back on "+home, func(g cluster.GroupStatus) bool { return g.State == "running" && g.Owner == home }); err != nil {
+		if err := until("it is back on "+home, func(g cluster.GroupStatus) bool { return g.State == cluster.GroupRunning && g.Owner == home }); err != nil {
 			return out, err
 		}
 		back := d.meter.since(left)
@@ -460,12 +460,12 @@ func (d *drill) watch(ctx context.Context, client *control.Client) <-chan cluste
 func seen(s cluster.Status, g cluster.GroupStatus, home string) string {
 	var parts []string
 	switch g.State {
-	case "stopping", "starting", "running", "failed", "blocked":
-		parts = append(parts, g.Name+" is "+g.State+on(g.Owner))
+	case cluster.GroupStopping, cluster.GroupStarting, cluster.GroupRunning, cluster.GroupFailed, cluster.GroupBlocked:
+		parts = append(parts, g.Name+" is "+string(g.State)+on(g.Owner))
 	}
 	for _, n := range s.Nodes {
 		if n.Name == home && !control.Present(n) {
-			parts = append(parts, home+" is "+n.State)
+			parts = append(parts, home+" is "+string(n.State))
 		}
 	}
 	return strings.Join(parts, ", ")
@@ -473,12 +473,12 @@ func seen(s cluster.Status, g cluster.GroupStatus, home string) string {
 
 // away is the end of a drill that nobody waits for any longer.
 func (c *cli) away(ctx context.Context, d *drill, what string) error {
-	code, why := control.CodeError, "interrupted"
+	code, why := cluster.CodeError, "interrupted"
 	switch {
 	case ctx.Err() == nil:
-		code, why = control.CodeDisconnected, "the daemon has ended"
+		code, why = cluster.CodeDisconnected, "the daemon has ended"
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		code, why = control.CodeTimeout, fmt.Sprintf("not done after %v", d.timeout)
+		code, why = cluster.CodeTimeout, fmt.Sprintf("not done after %v", d.timeout)
 	}
 	return fail(code, "%s, before %s; the cluster takes %s back to %s by itself: haven status", why, what, d.group.Name, d.group.Owner)
 }

@@ -124,7 +124,7 @@ func TestDrillFindsWhatIsMissing(t *testing.T) {
 		g.Failures = []cluster.Failure{{Resource: "nginx", Node: "n1", Action: cluster.Start, Reason: "not installed"}}
 	})
 	text, code := x.haven(t, "drill", "web", "--at", l.Addr().String(), "--stay", "1s")
-	if code != control.CodeNowhere || !strings.Contains(text, "web could not run elsewhere, and is back on n2: start of nginx failed on n1: not installed; it was away for") {
+	if code != int(cluster.CodeNowhere) || !strings.Contains(text, "web could not run elsewhere, and is back on n2: start of nginx failed on n1: not installed; it was away for") {
 		t.Errorf("exit code %d:\n%s", code, text)
 	}
 }
@@ -170,7 +170,7 @@ func TestDrillIsLeft(t *testing.T) {
 	x := drillable(t)
 	x.daemon.OrderFunc = func(context.Context, cluster.Order) (cluster.OrderResult, error) { return cluster.OrderResult{}, nil }
 	text, code := x.haven(t, "drill", "web", "--at", served(t, "127.0.0.1:0").Addr().String(), "--stay", "1s", "--timeout", "1100ms")
-	if code != control.CodeTimeout || !strings.Contains(text, "not done after 1.1s, before it runs again; the cluster takes web back to n2 by itself") {
+	if code != int(cluster.CodeTimeout) || !strings.Contains(text, "not done after 1.1s, before it runs again; the cluster takes web back to n2 by itself") {
 		t.Errorf("exit code %d:\n%s", code, text)
 	}
 }
@@ -189,7 +189,7 @@ func TestDrillPower(t *testing.T) {
 	s := office()
 	s.Devices = []cluster.DeviceStatus{{Name: "ipmi2", State: "ok"}}
 	x.daemon.Set(s)
-	var fate []cluster.Change
+	var fate []cluster.Transition
 	x.daemon.OrderFunc = func(context.Context, cluster.Order) (cluster.OrderResult, error) {
 		return cluster.OrderResult{Changes: fate}, nil
 	}
@@ -200,12 +200,12 @@ func TestDrillPower(t *testing.T) {
 		}
 	}
 	dry(0, "n2 is switched off and on again")
-	if text, code := x.haven(t, "drill", "web", "--how", "power", "--at", at); code != control.CodeUnsafe || !strings.Contains(text, "--force") {
+	if text, code := x.haven(t, "drill", "web", "--how", "power", "--at", at); code != int(cluster.CodeUnsafe) || !strings.Contains(text, "--force") {
 		t.Errorf("nobody was asked: exit code %d:\n%s", code, text)
 	}
 	action = "off"
 	dry(107, "n2 would stay off")
 	action = config.FenceReboot
-	fate = []cluster.Change{{Group: "db", What: "stop", From: "n2", Text: "db would run nowhere: banned"}}
+	fate = []cluster.Transition{{Group: "db", What: "stop", From: "n2", Text: "db would run nowhere: banned"}}
 	dry(107, "db would run nowhere")
 }

@@ -62,7 +62,7 @@ there is started elsewhere. With --wait it returns when the node is off.`,
 			}
 			devices := configuration.InForce.Devices(n.Name)
 			if len(devices) == 0 {
-				return "", fail(control.CodeNowhere, "there is no fence device for %s: no [fencing.NAME] has it among its targets; switch it off yourself, then: haven node confirm-fenced %s", n.Name, n.Name)
+				return "", fail(cluster.CodeNowhere, "there is no fence device for %s: no [fencing.NAME] has it among its targets; switch it off yourself, then: haven node confirm-fenced %s", n.Name, n.Name)
 			}
 			text := fmt.Sprintf("node %s is %s%s.\n", n.Name, n.State, thisNode(r, n)) + runsThere(r, n)
 			return text + fmt.Sprintf("Fencing switches it off at once and without warning, %s.\nWhat runs there ends, and is started on another node that can have it.", by(devices)), nil
@@ -107,7 +107,7 @@ func runsThere(r control.Report, n cluster.NodeStatus) string {
 func groupsOf(s cluster.Status, node string) []string {
 	var names []string
 	for _, g := range s.Groups {
-		if g.Owner == node && g.State != "stopped" && g.State != "waiting" {
+		if g.Owner == node && g.State != cluster.GroupStopped && g.State != cluster.GroupWaiting {
 			names = append(names, g.Name)
 		}
 	}
@@ -121,7 +121,7 @@ management board, that it is powered off, or that it has been reset since it was
 heard. The cluster believes you, and starts elsewhere what waits for it.`,
 		func(_ context.Context, _ *control.Client, r control.Report, n cluster.NodeStatus) (string, error) {
 			if control.Present(n) {
-				return "", fail(control.CodeUnsafe, "node %s is not off: it is in contact (%s); haven node fence %s switches it off", n.Name, n.State, n.Name)
+				return "", fail(cluster.CodeUnsafe, "node %s is not off: it is in contact (%s); haven node fence %s switches it off", n.Name, n.State, n.Name)
 			}
 			return fmt.Sprintf(`node %s %s.
 %sYou are about to say: I have made sure that %s is powered off, or has been reset since then.
@@ -139,7 +139,7 @@ has stored no longer counts. When it comes back it joins anew. To take it out of
 cluster for good, take it out of the file: haven configure apply.`,
 		func(_ context.Context, _ *control.Client, r control.Report, n cluster.NodeStatus) (string, error) {
 			if control.Present(n) {
-				return "", fail(control.CodeUnsafe, "node %s is in contact (%s): it is not lost; to take it out: systemctl stop havend there first", n.Name, n.State)
+				return "", fail(cluster.CodeUnsafe, "node %s is in contact (%s): it is not lost; to take it out: systemctl stop havend there first", n.Name, n.State)
 			}
 			return fmt.Sprintf(`node %s %s.
 %sYou are about to say: %s is off, and will never come back as it was.
@@ -156,12 +156,12 @@ func lastHeard(n cluster.NodeStatus) string {
 	switch {
 	case n.Fenced:
 		return "has been fenced: it is known to be off"
-	case n.State == "left":
+	case n.State == cluster.NodeLeft:
 		return "has left (said goodbye): it runs nothing"
 	case n.Silent > 0:
 		return "was last heard " + control.Span(time.Duration(n.Silent)*time.Millisecond) + " ago"
 	}
-	return "is " + n.State
+	return "is " + string(n.State)
 }
 
 // completeNode offers nodes for the only argument.

@@ -82,7 +82,7 @@ func peerFromEnvironment() (peerCall, error) {
 		}
 	}
 	if p.resource == "" || p.peer == "" {
-		return p, &control.Error{Code: control.CodeUsage, Text: errNoEnvironment.Error()}
+		return p, &control.Error{Code: cluster.CodeUsage, Text: errNoEnvironment.Error()}
 	}
 	return p, nil
 }
@@ -202,7 +202,7 @@ func (f *fencePeer) look(ctx context.Context) (text string, a drbd.Answer, ok bo
 		switch {
 		case errors.As(err, &e):
 			return "fence " + f.peer + ": " + e.Text, a, false
-		case result.Code != 0:
+		case result.Code != cluster.CodeOK:
 			return "fence " + f.peer + ": " + result.Text, a, false
 		}
 	}
@@ -221,14 +221,14 @@ func (f *fencePeer) goOnAlone(ctx context.Context, node string, in *config.Clust
 	switch {
 	case err != nil:
 		return "this node's havend: " + err.Error(), a, false
-	case result.Code == control.CodeOK:
+	case result.Code == cluster.CodeOK:
 		if known.Code == drbd.PeerDown {
 			// The log has outdated its copy. Upon a 5 DRBD promotes only what is UpToDate, not
 			// a Consistent copy: one that has come up without its peer.
 			known.Code = drbd.PeerOutdated
 		}
 		return "", known, true
-	case result.Code == control.CodeNoQuorum || result.Code == control.CodeNoDecider:
+	case result.Code == cluster.CodeNoQuorum || result.Code == cluster.CodeNoDecider:
 		return result.Text, a, false
 	}
 	return "", drbd.Answer{Code: drbd.PeerUnknown, Text: result.Text}, true
@@ -297,11 +297,11 @@ func judgePeer(r control.Report, in *config.Cluster, p peerCall, shoot bool) pee
 		return wait("there is no coordinator to say what became of %s; haven status says what to do", p.peer)
 	case n.Fenced:
 		return known(drbd.PeerFenced, "%s has been fenced, or confirmed to be off, and is not back", p.peer)
-	case n.State == "left":
+	case n.State == cluster.NodeLeft:
 		return known(drbd.PeerDown, "%s has left the cluster with everything stopped, and starts nothing before it is back in it", p.peer)
 	case n.Shot != nil:
 		return wait("%s is to be fenced (%s): %s", p.peer, n.Shot.State, n.Shot.Why+reasonOf(n.Shot))
-	case n.State != "offline":
+	case n.State != cluster.NodeOffline:
 		return wait("%s is %s", p.peer, n.State)
 	case !found:
 		return known(drbd.PeerUnknown, "%s is silent, and no group of the cluster has the DRBD resource %s: nobody knows whether it is Primary there", p.peer, p.resource)
@@ -321,7 +321,7 @@ func judgePeer(r control.Report, in *config.Cluster, p peerCall, shoot bool) pee
 }
 
 // reasonOf is why a shot has not succeeded, to be added to a text.
-func reasonOf(s *cluster.ShotState) string {
+func reasonOf(s *cluster.FencingStatus) string {
 	if s.Reason == "" {
 		return ""
 	}

@@ -81,9 +81,9 @@ func noDirector(node string, all []status.Director, name string) error {
 		names = append(names, d.Name)
 	}
 	if len(names) == 0 {
-		return fail(control.CodeNoSuch, "there is no director %s: %s has none", name, node)
+		return fail(cluster.CodeNoSuch, "there is no director %s: %s has none", name, node)
 	}
-	return fail(control.CodeNoSuch, "there is no director %s: there is %s", name, strings.Join(names, ", "))
+	return fail(cluster.CodeNoSuch, "there is no director %s: there is %s", name, strings.Join(names, ", "))
 }
 
 func (c *cli) printDirector(d *status.Director, s cluster.Status) {

@@ -92,13 +92,13 @@ func (c *cli) giveServers(ctx context.Context, client *control.Client, w *waitin
 	if err != nil {
 		return err
 	}
-	code := control.CodeOK
+	code := cluster.CodeOK
 	for i, o := range orders {
 		r := results[i]
-		if r.Code == control.CodeOK {
+		if r.Code == cluster.CodeOK {
 			r.Text += concerns(o, before)
 		}
-		if r.Code == control.CodeOK && w.wait {
+		if r.Code == cluster.CodeOK && w.wait {
 			if r, err = c.waitForServer(ctx, client, w, o, r); err != nil {
 				return err
 			}
@@ -106,7 +106,7 @@ func (c *cli) giveServers(ctx context.Context, client *control.Client, w *waitin
 		code = cmp.Or(code, r.Code)
 		c.tell(o, r)
 	}
-	if code != control.CodeOK {
+	if code != cluster.CodeOK {
 		return exit(code)
 	}
 	return nil
@@ -159,9 +159,9 @@ func canWait(o cluster.Order, r control.DirectorReport) error {
 	found := places(o, r)
 	switch {
 	case len(found) == 0:
-		return fail(control.CodeNoSuch, "--wait: no director on %s has a server %s: nothing has been ordered; without --wait the cluster is asked", r.Node, o.Server)
+		return fail(cluster.CodeNoSuch, "--wait: no director on %s has a server %s: nothing has been ordered; without --wait the cluster is asked", r.Node, o.Server)
 	case o.Verb != cluster.OrderEnable && !slices.ContainsFunc(found, func(p place) bool { return p.director.Role.InTable() }):
-		return fail(control.CodeError, "--wait: the connections of %s are not in the table of %s, where the director only stands by: nothing has been ordered; give the order where it runs (haven ipvs status), or without --wait", o.Server, r.Node)
+		return fail(cluster.CodeError, "--wait: the connections of %s are not in the table of %s, where the director only stands by: nothing has been ordered; give the order where it runs (haven ipvs status), or without --wait", o.Server, r.Node)
 	}
 	return nil
 }
@@ -175,7 +175,7 @@ const serversEvery = time.Second
 func (c *cli) waitForServer(ctx context.Context, client *control.Client, w *waiting, o cluster.Order, accepted cluster.OrderResult) (cluster.OrderResult, error) {
 	again := time.NewTicker(cmp.Or(c.every, serversEvery))
 	defer again.Stop()
-	result := func(code int, text string) cluster.OrderResult {
+	result := func(code cluster.Code, text string) cluster.OrderResult {
 		r := accepted
 		r.Code, r.Text = code, text
 		return r
@@ -193,9 +193,9 @@ func (c *cli) waitForServer(ctx context.Context, client *control.Client, w *wait
 			text, finished := effect(o, r.Node, found)
 			switch {
 			case finished:
-				return result(control.CodeOK, text), nil
+				return result(cluster.CodeOK, text), nil
 			case in && !ordered && o.Verb != cluster.OrderEnable:
-				return result(control.CodeError, fmt.Sprintf("%s is no longer %s: another order has come, or the configuration has changed (haven history)", o.Server, control.Done(o.Verb))), nil
+				return result(cluster.CodeError, fmt.Sprintf("%s is no longer %s: another order has come, or the configuration has changed (haven history)", o.Server, control.Done(o.Verb))), nil
 			}
 			in = in || ordered
 			if text != last && !c.json {
@@ -207,13 +207,13 @@ func (c *cli) waitForServer(ctx context.Context, client *control.Client, w *wait
 		case <-again.C:
 		case <-ctx.Done():
 			if ctx.Err() == context.Canceled {
-				return accepted, fail(control.CodeError, "interrupted; the order stands: %s", accepted.Text)
+				return accepted, fail(cluster.CodeError, "interrupted; the order stands: %s", accepted.Text)
 			}
 			text := fmt.Sprintf("not done after %v: %s; the order stands", w.timeout, cmp.Or(last, "nothing was heard yet"))
 			if o.Verb == cluster.OrderDrain {
 				text += "; what is left is cut off by: haven ipvs disable " + o.Server
 			}
-			return result(control.CodeTimeout, text), nil
+			return result(cluster.CodeTimeout, text), nil
 		}
 	}
 }

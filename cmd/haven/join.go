@@ -19,7 +19,6 @@ import (
 	"haven/cluster"
 	"haven/config"
 	"haven/config/key"
-	"haven/control"
 	"haven/invitation"
 	"haven/release"
 )
@@ -46,11 +45,11 @@ Where something fails, nothing stays behind. A cluster that is here already is l
 				addresses, err = usualAddress(strings.Join(args, ""))
 			}
 			if err != nil {
-				return fail(control.CodeError, "%v", err)
+				return fail(cluster.CodeError, "%v", err)
 			}
 			text := config.First(name, host, addresses, strings.Join(args, ""))
 			if _, err := config.Parse(defaultConfig, []byte(text)); err != nil {
-				return fail(control.CodeUsage, "this makes no good configuration:\n%v", err)
+				return fail(cluster.CodeUsage, "this makes no good configuration:\n%v", err)
 			}
 			if err := c.become(cmd.Context(), text, func() error { return key.Generate(defaultKey) }, nil); err != nil {
 				return err
@@ -138,7 +137,7 @@ func (c *cli) join(ctx context.Context, g *invitation.Guest, address string) (er
 		return err
 	}
 	if g.Name, err = os.Hostname(); err != nil {
-		return fail(control.CodeError, "%v", err)
+		return fail(cluster.CodeError, "%v", err)
 	}
 	g.Say = func(format string, a ...any) {
 		if !c.json {
@@ -154,7 +153,7 @@ func (c *cli) join(ctx context.Context, g *invitation.Guest, address string) (er
 	}
 	granted, err := g.Ask(ctx, address, token)
 	if err != nil {
-		return fail(control.CodeError, "%v\nnothing has been changed", err)
+		return fail(cluster.CodeError, "%v\nnothing has been changed", err)
 	}
 	defer granted.Close()
 	writeKey := func() error { return key.Key(granted.Keys).Write(defaultKey) }
@@ -184,12 +183,12 @@ func (c *cli) join(ctx context.Context, g *invitation.Guest, address string) (er
 // untouched is an error where something of a cluster is here that would be lost.
 func (c *cli) untouched(ctx context.Context) error {
 	if os.Geteuid() != 0 {
-		return fail(control.CodeNoPermission, "only root can make this machine a node: be root")
+		return fail(cluster.CodeNoPermission, "only root can make this machine a node: be root")
 	}
 	client := c.client()
 	defer client.Close()
 	if r, err := client.Status(ctx); err == nil {
-		return fail(control.CodeError, "this machine is a node of %s already: haven leave ends that", r.Cluster)
+		return fail(cluster.CodeError, "this machine is a node of %s already: haven leave ends that", r.Cluster)
 	}
 	paths := []string{defaultConfig, defaultKey}
 	if of, err := os.ReadDir(defaultState); err == nil && len(of) > 0 {
@@ -197,9 +196,9 @@ func (c *cli) untouched(ctx context.Context) error {
 	}
 	for _, path := range paths {
 		if _, err := os.Lstat(path); err == nil {
-			return fail(control.CodeError, "%s is there, from another cluster: nothing has been changed; move it away if it is not needed", path)
+			return fail(cluster.CodeError, "%s is there, from another cluster: nothing has been changed; move it away if it is not needed", path)
 		} else if !errors.Is(err, os.ErrNotExist) {
-			return fail(control.CodeError, "%v", err)
+			return fail(cluster.CodeError, "%v", err)
 		}
 	}
 	return nil
@@ -213,10 +212,10 @@ func (c *cli) become(ctx context.Context, text string, writeKey, joined func() e
 	}
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // half a node is worse than nobody who reads how it ends
 	if err := os.MkdirAll(filepath.Dir(defaultConfig), 0o755); err != nil {
-		return fail(control.CodeError, "%v", err)
+		return fail(cluster.CodeError, "%v", err)
 	}
 	if err := writeKey(); err != nil { // also where somebody else does the same at this moment
-		return fail(control.CodeError, "%v", err)
+		return fail(cluster.CodeError, "%v", err)
 	}
 	defer func() {
 		if err != nil {
@@ -224,9 +223,9 @@ func (c *cli) become(ctx context.Context, text string, writeKey, joined func() e
 			defer cancel()
 			stopped := systemctl(undo, "stop", "havend.service")
 			if left := errors.Join(stopped, removeNode()); left != nil {
-				err = fail(control.CodeError, "%v\nthis is left of the attempt, remove it: %v", err, left)
+				err = fail(cluster.CodeError, "%v\nthis is left of the attempt, remove it: %v", err, left)
 			} else {
-				err = fail(control.CodeError, "%v\nnothing has been left behind", err)
+				err = fail(cluster.CodeError, "%v\nnothing has been left behind", err)
 			}
 		}
 	}()
@@ -249,7 +248,7 @@ func (c *cli) become(ctx context.Context, text string, writeKey, joined func() e
 // enable has the daemon start at boot. The node is one all the same.
 func enable(ctx context.Context) error {
 	if err := systemctl(ctx, "enable", "havend.service"); err != nil {
-		return fail(control.CodeError, "this machine is a node, but its daemon will not start at boot: %v", err)
+		return fail(cluster.CodeError, "this machine is a node, but its daemon will not start at boot: %v", err)
 	}
 	return nil
 }
@@ -341,7 +340,7 @@ func (c *cli) leave(ctx context.Context, f *forcing, w *waiting) error {
 			_, err = config.DropNode(string(text), report.Node)
 		}
 		if err != nil {
-			return fail(control.CodeBadConfig, "%s without %s could not be used: nothing has been changed; mend this first with haven configure apply:\n%v", defaultConfig, report.Node, err)
+			return fail(cluster.CodeBadConfig, "%s without %s could not be used: nothing has been changed; mend this first with haven configure apply:\n%v", defaultConfig, report.Node, err)
 		}
 		witness := slices.ContainsFunc(report.Nodes, func(n cluster.NodeStatus) bool { return n.Name == report.Node && n.Witness })
 		if !witness {
@@ -351,7 +350,7 @@ func (c *cli) leave(ctx context.Context, f *forcing, w *waiting) error {
 		}
 		ctx = context.WithoutCancel(ctx) // when the others have let it go, the rest has to follow
 		r, err := client.Part(ctx)
-		if err == nil && r.Code != control.CodeOK {
+		if err == nil && r.Code != cluster.CodeOK {
 			err = fail(r.Code, "%s\n%s is still a node, in standby: haven node online", r.Text, report.Node)
 		}
 		if err != nil {
@@ -359,10 +358,10 @@ func (c *cli) leave(ctx context.Context, f *forcing, w *waiting) error {
 		}
 	}
 	if err := systemctl(ctx, "disable", "--now", "havend.service"); err != nil {
-		return fail(control.CodeError, "%v; the cluster goes on without this node: stop the daemon, then remove %s", err, defaultKey)
+		return fail(cluster.CodeError, "%v; the cluster goes on without this node: stop the daemon, then remove %s", err, defaultKey)
 	}
 	if err := errors.Join(os.Rename(defaultConfig, defaultConfig+".left"), removeNode()); err != nil {
-		return fail(control.CodeError, "the cluster goes on without this node, but here something is left: %v", err)
+		return fail(cluster.CodeError, "the cluster goes on without this node, but here something is left: %v", err)
 	}
 	if c.json {
 		c.printJSON(struct {

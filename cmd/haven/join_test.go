@@ -37,7 +37,7 @@ func TestInvite(t *testing.T) {
 		}
 	}
 	// Nobody leaves by mistake.
-	if text, code := x.haven(t, "leave"); code != control.CodeUnsafe || !strings.Contains(text, "n1 leaves the cluster office for good") {
+	if text, code := x.haven(t, "leave"); code != int(cluster.CodeUnsafe) || !strings.Contains(text, "n1 leaves the cluster office for good") {
 		t.Errorf("leave without a terminal: exit code %d, %s", code, text)
 	}
 }

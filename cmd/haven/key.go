@@ -3,8 +3,8 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"haven/cluster"
 	"haven/config/key"
-	"haven/control"
 )
 
 // defaultKey is where the daemon looks for its key.
@@ -25,7 +25,7 @@ func (c *cli) keyCommand() *cobra.Command {
 				path = args[0]
 			}
 			if err := key.Generate(path); err != nil {
-				return fail(control.CodeError, "%v", err)
+				return fail(cluster.CodeError, "%v", err)
 			}
 			if c.json {
 				c.printJSON(struct {

@@ -51,7 +51,7 @@ func (c *cli) linkCommand() *cobra.Command {
 // upWord is how a link is. The node behind it may have been silent for deadtime
 // before the link itself counts as down.
 func upWord(s cluster.Status, l control.Link) string {
-	silent := slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.Name == l.Peer && n.State == "offline" && s.Quorum })
+	silent := slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.Name == l.Peer && n.State == cluster.NodeOffline && s.Quorum })
 	switch {
 	case !l.Up:
 		return "DOWN"

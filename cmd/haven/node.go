@@ -94,7 +94,7 @@ func (c *cli) nodeListCommand() *cobra.Command {
 			}
 			var rows [][]string
 			for _, n := range nodes {
-				rows = append(rows, []string{n.Name, n.State, strings.Join(nodeRemarks(report.Status, n), ", ")})
+				rows = append(rows, []string{n.Name, string(n.State), strings.Join(nodeRemarks(report.Status, n), ", ")})
 			}
 			c.table(rows...)
 			return nil
@@ -113,19 +113,19 @@ func nodeRemarks(s cluster.Status, n cluster.NodeStatus) []string {
 	switch {
 	case n.Learner:
 		remarks = append(remarks, "catching up")
-	case !n.Voter && n.State != "left":
+	case !n.Voter && n.State != cluster.NodeLeft:
 		remarks = append(remarks, "no vote")
 	}
 	if n.Shot != nil {
 		remarks = append(remarks, control.ShotWords(n.Shot))
 	}
-	if n.Fenced && n.State != "fenced" && !control.Present(n) {
+	if n.Fenced && n.State != cluster.NodeFenced && !control.Present(n) {
 		remarks = append(remarks, "off")
 	}
-	if n.Maintenance && n.State != "maintenance" {
+	if n.Maintenance && n.State != cluster.NodeMaintenance {
 		remarks = append(remarks, "maintenance")
 	}
-	if n.Standby && n.State != "standby" {
+	if n.Standby && n.State != cluster.NodeStandby {
 		remarks = append(remarks, "standby by order")
 	}
 	if n.NoPing {
@@ -134,7 +134,7 @@ func nodeRemarks(s cluster.Status, n cluster.NodeStatus) []string {
 	if n.Watchdog > 0 {
 		remarks = append(remarks, "watchdog "+control.Span(time.Duration(n.Watchdog)*time.Millisecond))
 	}
-	if n.Silent > 0 && n.State == "offline" {
+	if n.Silent > 0 && n.State == cluster.NodeOffline {
 		remarks = append(remarks, "silent for "+control.Span(time.Duration(n.Silent)*time.Millisecond))
 	}
 	if n.Late > 0 {

@@ -57,33 +57,33 @@ func (c *cli) give(ctx context.Context, client *control.Client, w *waiting, befo
 	if err != nil {
 		return err
 	}
-	code := control.CodeOK
+	code := cluster.CodeOK
 	for i, o := range orders {
 		r := results[i]
-		if w.wait && r.Code == control.CodeOK && !r.Unchanged {
+		if w.wait && r.Code == cluster.CodeOK && !r.Unchanged {
 			var err error
 			if r, err = client.Wait(ctx, o, r); err != nil {
 				return err
 			}
-			if r.Code == control.CodeTimeout {
+			if r.Code == cluster.CodeTimeout {
 				r.Text = fmt.Sprintf("not done after %v: %s; the order stands", w.timeout, strings.TrimPrefix(r.Text, "timed out: "))
 			}
 		}
-		if homeless := control.Homeless(before, orders, i); !w.wait && r.Code == control.CodeOK && len(homeless) > 0 {
+		if homeless := control.Homeless(before, orders, i); !w.wait && r.Code == cluster.CodeOK && len(homeless) > 0 {
 			r.Text = ordered(o, r) + "; no other node can have " + strings.Join(homeless, ", ") + ": it stops; undo: " + control.Undo(o, r)
 		}
-		if unwell := control.Unwell(before, orders, i); r.Code == control.CodeOK && len(unwell) > 0 {
+		if unwell := control.Unwell(before, orders, i); r.Code == cluster.CodeOK && len(unwell) > 0 {
 			r.Text = ordered(o, r) + "; a check fails on every other node for " + strings.Join(unwell, ", ") + ": haven check; undo: " + control.Undo(o, r)
 		}
 		if i := slices.IndexFunc(before.Groups, func(g cluster.GroupStatus) bool {
 			return o.Verb == cluster.OrderStop && g.Name == o.Group && g.Bound != ""
-		}); i >= 0 && r.Code == control.CodeOK {
+		}); i >= 0 && r.Code == cluster.CodeOK {
 			r.Text = ordered(o, r) + "; start it again on " + before.Groups[i].Owner + ", whose data is the newest: " + before.Groups[i].Bound
 		}
 		code = cmp.Or(code, r.Code)
 		c.tell(o, r)
 	}
-	if code != control.CodeOK {
+	if code != cluster.CodeOK {
 		return exit(code)
 	}
 	return nil
@@ -94,8 +94,8 @@ func (c *cli) orderAll(ctx context.Context, client *control.Client, w *waiting, 
 	results := make([]cluster.OrderResult, len(orders))
 	for i, o := range orders {
 		r, err := client.Order(ctx, o)
-		if err != nil && asError(err).Code == control.CodeTimeout && ctx.Err() != nil {
-			return nil, fail(control.CodeTimeout, "%s was not answered within %v: it may still be carried out; see haven history", words(o, cluster.OrderResult{}), w.timeout)
+		if err != nil && asError(err).Code == cluster.CodeTimeout && ctx.Err() != nil {
+			return nil, fail(cluster.CodeTimeout, "%s was not answered within %v: it may still be carried out; see haven history", words(o, cluster.OrderResult{}), w.timeout)
 		}
 		if err != nil {
 			return nil, err
@@ -110,7 +110,7 @@ func (c *cli) tell(o cluster.Order, r cluster.OrderResult) {
 		c.printJSON(r)
 		return
 	}
-	if r.Code != control.CodeOK {
+	if r.Code != cluster.CodeOK {
 		fmt.Fprintf(c.err, "haven: %s\n", r.Text)
 		return
 	}
@@ -187,19 +187,19 @@ func noGroup(s cluster.Status, word string) error {
 			for i, r := range g.Resources {
 				members[i] = r.Name
 			}
-			return fail(control.CodeNoSuch, "group %s has no resource %s: it has %s", g.Name, word[len(g.Name)+1:], strings.Join(members, ", "))
+			return fail(cluster.CodeNoSuch, "group %s has no resource %s: it has %s", g.Name, word[len(g.Name)+1:], strings.Join(members, ", "))
 		}
 	}
 	isNode := slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.Name == word })
 	switch {
 	case isNode:
-		return fail(control.CodeNoSuch, "there is no group %s: it is a node (haven node list %[1]s)", word)
+		return fail(cluster.CodeNoSuch, "there is no group %s: it is a node (haven node list %[1]s)", word)
 	case len(holders) > 0:
-		return fail(control.CodeNoSuch, "there is no group %s: it is a resource, %s", word, strings.Join(holders, " and "))
+		return fail(cluster.CodeNoSuch, "there is no group %s: it is a resource, %s", word, strings.Join(holders, " and "))
 	case len(names) == 0:
-		return fail(control.CodeNoSuch, "there is no group %s: the cluster has none", word)
+		return fail(cluster.CodeNoSuch, "there is no group %s: the cluster has none", word)
 	}
-	return fail(control.CodeNoSuch, "there is no group %s: there is %s", word, strings.Join(names, ", "))
+	return fail(cluster.CodeNoSuch, "there is no group %s: there is %s", word, strings.Join(names, ", "))
 }
 
 // findNode checks a node's name.
@@ -211,7 +211,7 @@ func findNode(s cluster.Status, name string) error {
 		}
 		names = append(names, n.Name)
 	}
-	return fail(control.CodeNoSuch, "there is no node %s: there is %s", name, strings.Join(names, ", "))
+	return fail(cluster.CodeNoSuch, "there is no node %s: there is %s", name, strings.Join(names, ", "))
 }
 
 // wholeGroup is for orders that only a group can be given.
@@ -229,5 +229,5 @@ func asError(err error) *control.Error {
 	if errors.As(err, &e) {
 		return e
 	}
-	return &control.Error{Code: control.CodeError, Text: err.Error()}
+	return &control.Error{Code: cluster.CodeError, Text: err.Error()}
 }

@@ -114,7 +114,7 @@ func TestExitCodes(t *testing.T) {
 		for _, wait := range []string{"", " --wait"} {
 			x := newScene(t, office())
 			x.obey(func(*cluster.Status, cluster.Order) cluster.OrderResult {
-				return cluster.OrderResult{Code: code, Text: "it is refused"}
+				return cluster.OrderResult{Code: cluster.Code(code), Text: "it is refused"}
 			})
 			var out, err bytes.Buffer
 			got := x.run(t, &out, &err, strings.Fields("resource stop web"+wait)...)
@@ -363,7 +363,7 @@ func TestGroupNames(t *testing.T) {
 		code := 0
 		var e *control.Error
 		if errors.As(err, &e) {
-			code = e.Code
+			code = int(e.Code)
 		}
 		if g.Name != c.group || resource != c.resource || code != c.code {
 			t.Errorf("findGroup(%q) = %q, %q, %v", c.word, g.Name, resource, err)

@@ -104,7 +104,7 @@ func (p *page) summary(r control.Report) {
 		if !g.Wanted {
 			stopped++
 		}
-		if g.State == "blocked" {
+		if g.State == cluster.GroupBlocked {
 			blocked++
 		}
 	}
@@ -145,7 +145,7 @@ func (p *page) nodes(s cluster.Status) {
 	list := func(state, title string, witness bool) {
 		var names []string
 		for _, n := range s.Nodes {
-			if n.State == state && n.Witness == witness && control.NodeState(n) == "" {
+			if n.State == cluster.NodeState(state) && n.Witness == witness && control.NodeState(n) == "" {
 				names = append(names, n.Name)
 			}
 		}
@@ -179,11 +179,11 @@ func (p *page) devices(s cluster.Status) {
 	p.line("")
 	p.line("Fence Devices (as seen from %s):", s.Node)
 	for _, d := range s.Devices {
-		state := d.State
+		state := string(d.State)
 		switch d.State {
-		case "failed":
+		case cluster.CheckFailed:
 			state = "FAILED"
-		case "unknown":
+		case cluster.CheckUnknown:
 			state = "not checked yet"
 			if len(d.Targets) == 1 && d.Targets[0] == s.Node {
 				state = "checked by the other nodes"
@@ -232,14 +232,14 @@ func (p *page) groups(s cluster.Status) {
 func groupFlags(g cluster.GroupStatus) string {
 	var flags []string
 	switch {
-	case g.State == "blocked":
+	case g.State == cluster.GroupBlocked:
 		flags = append(flags, "BLOCKED")
-	case g.State == "failed":
+	case g.State == cluster.GroupFailed:
 		flags = append(flags, "FAILED")
 	case stoppedHere(g):
 		flags = append(flags, "(stopped here, not known elsewhere)")
-	case g.State == "waiting" || g.State == "unknown":
-		flags = append(flags, strings.ToUpper(g.State))
+	case g.State == cluster.GroupWaiting || g.State == cluster.GroupUnknown:
+		flags = append(flags, strings.ToUpper(string(g.State)))
 	}
 	if !g.Wanted {
 		flags = append(flags, "(stopped by order)")
@@ -259,35 +259,35 @@ func groupFlags(g cluster.GroupStatus) string {
 // stoppedHere reports whether a node that does not know of the others has all of the group
 // stopped itself.
 func stoppedHere(g cluster.GroupStatus) bool {
-	return g.State == "unknown" && len(g.Resources) > 0 &&
-		!slices.ContainsFunc(g.Resources, func(r cluster.ResourceStatus) bool { return r.Node == "" || r.State != "stopped" })
+	return g.State == cluster.GroupUnknown && len(g.Resources) > 0 &&
+		!slices.ContainsFunc(g.Resources, func(r cluster.ResourceStatus) bool { return r.Node == "" || r.State != cluster.ResourceStopped })
 }
 
 func resourceState(g cluster.GroupStatus, r cluster.ResourceStatus) string {
 	var text string
 	switch r.State {
-	case "running":
+	case cluster.ResourceRunning:
 		text = "Started"
-	case "stopped":
+	case cluster.ResourceStopped:
 		text = "Stopped"
 		if !g.Wanted {
 			text += " (stopped by order)"
 		}
-	case "starting":
+	case cluster.ResourceStarting:
 		text = "Starting"
-	case "stopping":
+	case cluster.ResourceStopping:
 		text = "Stopping"
-	case "failed", "blocked":
+	case cluster.ResourceFailed, cluster.ResourceBlocked:
 		text = "FAILED"
-	case "stop-failed":
+	case cluster.ResourceStopFailed:
 		text = "FAILED to stop"
 	default:
 		text = "Unknown"
 	}
-	if r.Node != "" && (r.State != "stopped" || g.State == "unknown") {
+	if r.Node != "" && (r.State != cluster.ResourceStopped || g.State == cluster.GroupUnknown) {
 		text += " " + r.Node
 	}
-	if g.State == "blocked" && r.State != "stopped" {
+	if g.State == cluster.GroupBlocked && r.State != cluster.ResourceStopped {
 		text += " (blocked)"
 	}
 	if r.Reason != "" {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/control"
+	"haven/cluster"
 )
 
 // TestRealserverSetup: what can be said without touching the machine.
@@ -14,15 +14,15 @@ func TestRealserverSetup(t *testing.T) {
 	x := &scene{}
 	for _, c := range []struct {
 		args string
-		code int
+		code cluster.Code
 		text string
 	}{
-		{"", control.CodeUsage, "which addresses?"},
-		{"10.0.0.100/24", control.CodeUsage, "write 10.0.0.100"},
-		{"web", control.CodeUsage, `"web" is no IP address`},
-		{"10.0.0.100 --print netplan", control.CodeUsage, "known are systemd, networkd, ifupdown, sysctl"},
-		{"10.0.0.100 --print systemd --remove", control.CodeUsage, "do not go together"},
-		{"2001:db8::100 --print sysctl", control.CodeUsage, "IPv6 needs no settings"},
+		{"", cluster.CodeUsage, "which addresses?"},
+		{"10.0.0.100/24", cluster.CodeUsage, "write 10.0.0.100"},
+		{"web", cluster.CodeUsage, `"web" is no IP address`},
+		{"10.0.0.100 --print netplan", cluster.CodeUsage, "known are systemd, networkd, ifupdown, sysctl"},
+		{"10.0.0.100 --print systemd --remove", cluster.CodeUsage, "do not go together"},
+		{"2001:db8::100 --print sysctl", cluster.CodeUsage, "IPv6 needs no settings"},
 		{"10.0.0.100 10.0.0.100 2001:db8::100 --print systemd", 0, "ExecStart=/sbin/ip address replace 10.0.0.100/32 dev lo scope host\nExecStart=/sbin/ip address replace 2001:db8::100/128 dev lo nodad preferred_lft 0\n"},
 		{"10.0.0.100 --print networkd", 0, "[Address]\nAddress=10.0.0.100/32\nScope=host\n"},
 		{"10.0.0.100 --print ifupdown", 0, "    up ip address replace 10.0.0.100/32 dev lo scope host\n"},
@@ -30,7 +30,7 @@ func TestRealserverSetup(t *testing.T) {
 		{"10.0.0.100 --remove --run-dir " + t.TempDir(), 0, "nothing to change\n"},
 	} {
 		text, code := x.haven(t, append([]string{"ipvs", "realserver-setup"}, strings.Fields(c.args)...)...)
-		if code != c.code || !strings.Contains(text, c.text) {
+		if code != int(c.code) || !strings.Contains(text, c.text) {
 			t.Errorf("realserver-setup %s: exit code %d, want %d with %q:\n%s", c.args, code, c.code, c.text, text)
 		}
 	}
@@ -47,7 +47,7 @@ func TestRealserverSetupNeedsRoot(t *testing.T) {
 		t.Skip("this test is root, and would change the machine")
 	}
 	text, code := (&scene{}).haven(t, "ipvs", "realserver-setup", "10.0.0.100", "--run-dir", t.TempDir())
-	if code != control.CodeError || !strings.Contains(text, "CAP_NET_ADMIN") {
+	if code != int(cluster.CodeError) || !strings.Contains(text, "CAP_NET_ADMIN") {
 		t.Errorf("exit code %d:\n%s", code, text)
 	}
 }

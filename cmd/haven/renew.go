@@ -43,7 +43,7 @@ func (c *cli) renew(ctx context.Context, w *waiting) error {
 		case n.Name == report.Node:
 			resting = n.Maintenance
 		case n.Voter && !control.Present(n):
-			return fail(control.CodeAgain, "%s is %s: the daemon is not restarted before it is back; then: haven node renew", n.Name, n.State)
+			return fail(cluster.CodeAgain, "%s is %s: the daemon is not restarted before it is back; then: haven node renew", n.Name, n.State)
 		}
 	}
 	if !resting {
@@ -52,7 +52,7 @@ func (c *cli) renew(ctx context.Context, w *waiting) error {
 		}
 	}
 	if err := c.restart(ctx); err != nil {
-		return fail(control.CodeError, "the daemon did not start again: %v; services run on, and nothing takes over from this node: journalctl -u havend; when it runs: haven node ready", err)
+		return fail(cluster.CodeError, "the daemon did not start again: %v; services run on, and nothing takes over from this node: journalctl -u havend; when it runs: haven node ready", err)
 	}
 	if resting {
 		return nil

@@ -18,8 +18,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"haven/cluster"
 	"haven/config"
-	"haven/control"
 	"haven/release"
 )
 
@@ -83,7 +83,7 @@ Exit codes: 0 it is written, 1 it could not be.`,
 				c.table(rows...)
 			}
 			if err := archive(path, name, parts, at); err != nil {
-				return fail(control.CodeError, "the report could not be written: %v", err)
+				return fail(cluster.CodeError, "the report could not be written: %v", err)
 			}
 			if c.json {
 				c.printJSON(struct {

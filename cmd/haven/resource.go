@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/cluster"
-	"haven/control"
 )
 
 func (c *cli) resourceCommand() *cobra.Command {
@@ -189,7 +188,7 @@ func (c *cli) locateCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			code := control.CodeOK
+			code := cluster.CodeOK
 			for _, word := range words {
 				g, resource, err := findGroup(report.Status, word)
 				if err != nil {
@@ -199,10 +198,10 @@ func (c *cli) locateCommand() *cobra.Command {
 				text := fmt.Sprintf("%s is running on: %s", word, l.Node)
 				switch {
 				case l.State == "unknown":
-					code = cmp.Or(code, control.CodeNoQuorum)
+					code = cmp.Or(code, cluster.CodeNoQuorum)
 					text = fmt.Sprintf("whether %s is running is not known on %s: %s", word, report.Node, ignorance(report.Status))
 				case l.Node == "":
-					code = cmp.Or(code, control.CodeNotRunning)
+					code = cmp.Or(code, cluster.CodeNotRunning)
 					text = fmt.Sprintf("%s is not running (%s)", word, l.State)
 				}
 				if c.json {
@@ -211,7 +210,7 @@ func (c *cli) locateCommand() *cobra.Command {
 					c.printf("%s\n", text)
 				}
 			}
-			if code != control.CodeOK {
+			if code != cluster.CodeOK {
 				return exit(code)
 			}
 			return nil
@@ -228,16 +227,16 @@ func ignorance(s cluster.Status) string {
 }
 
 func locate(g cluster.GroupStatus, resource string) location {
-	l := location{Group: g.Name, Resource: resource, State: g.State}
+	l := location{Group: g.Name, Resource: resource, State: string(g.State)}
 	if resource == "" {
-		if g.State == "running" {
+		if g.State == cluster.GroupRunning {
 			l.Node = g.Owner
 		}
 		return l
 	}
 	for _, r := range g.Resources {
-		if r.Name == resource && g.State != "unknown" { // else it is only known that it is not here
-			if l.State = r.State; r.State == "running" {
+		if r.Name == resource && g.State != cluster.GroupUnknown { // else it is only known that it is not here
+			if l.State = string(r.State); r.State == cluster.ResourceRunning {
 				l.Node = r.Node
 			}
 		}

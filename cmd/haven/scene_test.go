@@ -158,7 +158,7 @@ const refused = "127.0.0.1:80: connection refused"
 func checked(s *cluster.Status, name, node, state, words string) {
 	for i, x := range s.Checks {
 		if x.Name == name && x.Node == node {
-			s.Checks[i] = cluster.CheckStatus{Name: name, Node: node, State: state, Reason: words, Since: now3am - 5*minute}
+			s.Checks[i] = cluster.CheckStatus{Name: name, Node: node, State: cluster.CheckState(state), Reason: words, Since: now3am - 5*minute}
 			if state == "unknown" {
 				s.Checks[i].Since = 0
 			}
@@ -188,9 +188,9 @@ func group(s *cluster.Status, name string) *cluster.GroupStatus {
 
 // put shows a whole group in one state on a node.
 func put(g *cluster.GroupStatus, state, node string) {
-	g.State, g.Owner = state, node
+	g.State, g.Owner = cluster.GroupState(state), node
 	for i := range g.Resources {
-		g.Resources[i].State, g.Resources[i].Node = state, node
+		g.Resources[i].State, g.Resources[i].Node = cluster.ResourceState(state), node
 	}
 }
 

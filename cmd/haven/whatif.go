@@ -6,7 +6,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/cluster"
-	"haven/control"
 )
 
 func (c *cli) whatIfCommand() *cobra.Command {
@@ -32,10 +31,10 @@ Exit code 113: a group that runs would run nowhere, or wait for somebody.`,
 			switch {
 			case err != nil:
 				return err
-			case r.Code != control.CodeOK && !c.json:
+			case r.Code != cluster.CodeOK && !c.json:
 				return fail(r.Code, "%s", r.Text)
-			case r.Code == control.CodeOK && slices.ContainsFunc(r.Changes, ends):
-				r.Code = control.CodeNowhere
+			case r.Code == cluster.CodeOK && slices.ContainsFunc(r.Changes, ends):
+				r.Code = cluster.CodeNowhere
 			}
 			if c.json {
 				c.printJSON(r)
@@ -45,7 +44,7 @@ Exit code 113: a group that runs would run nowhere, or wait for somebody.`,
 					c.printf("%s\n", x.Text)
 				}
 			}
-			if r.Code != control.CodeOK {
+			if r.Code != cluster.CodeOK {
 				return exit(r.Code)
 			}
 			return nil
@@ -54,4 +53,6 @@ Exit code 113: a group that runs would run nowhere, or wait for somebody.`,
 }
 
 // ends reports whether a group that runs would run no longer, or only with somebody's help.
-func ends(x cluster.Change) bool { return x.From != "" && (x.What == "stop" || x.What == "wait") }
+func ends(x cluster.Transition) bool {
+	return x.From != "" && (x.What == cluster.TransitionStop || x.What == cluster.TransitionWait)
+}

@@ -17,11 +17,11 @@ func TestWhatIf(t *testing.T) {
 		case o.Verb != cluster.OrderWhatIf:
 			t.Errorf("it orders %+v", o)
 		case o.Node == "n1":
-			r.Changes = []cluster.Change{
+			r.Changes = []cluster.Transition{
 				{Group: "web", What: "stay", From: "n2", To: "n2", Text: "web would stay on n2"},
 				{Group: "db", What: "stop", From: "n1", Text: "db would run nowhere: banned from n2 by hand (`haven resource clear db n2`)"}}
 		case o.Node == "n2":
-			r.Changes = []cluster.Change{
+			r.Changes = []cluster.Transition{
 				{Group: "web", What: "move", From: "n2", To: "n1", After: &after, Text: "web would start on n1 after 1.5s to 2.2s"},
 				{Group: "db", What: "stay", From: "n1", To: "n1", Text: "db would stay on n1"}}
 		default:

@@ -173,7 +173,7 @@ func (d *daemon) Reload(ctx context.Context, by string) (cluster.OrderResult, er
 	refused := ""
 	if err != nil {
 		refused = err.Error()
-	} else if r.Code != control.CodeOK {
+	} else if r.Code != cluster.CodeOK {
 		refused = r.Text
 	}
 	if before := d.refused.Swap(refused); before != refused {
@@ -190,19 +190,19 @@ func (d *daemon) reload(ctx context.Context, by string) (cluster.OrderResult, er
 	var problems config.Problems
 	switch {
 	case errors.As(err, &problems):
-		return cluster.OrderResult{Code: control.CodeBadConfig, Text: unusable + problems.Error()}, nil
+		return cluster.OrderResult{Code: cluster.CodeBadConfig, Text: unusable + problems.Error()}, nil
 	case err != nil:
-		return cluster.OrderResult{Code: control.CodeError, Text: err.Error()}, nil
+		return cluster.OrderResult{Code: cluster.CodeError, Text: err.Error()}, nil
 	}
 	src.warn(d.log)
 	d.directing.Reload()
 	id := d.newID()
 	r, err := d.ask(ctx, id, cluster.Reload{ID: id, By: by, Config: src.Loaded.Cluster, Digest: src.Loaded.Digest})
-	if err == nil && r.Code == control.CodeOK {
+	if err == nil && r.Code == cluster.CodeOK {
 		d.read.Store(src.Loaded.Digest)
 		d.edited.Store(false)
 	}
-	if changed := src.atStart(&d.began, d.source.keys); err == nil && r.Code == control.CodeOK && len(changed) > 0 {
+	if changed := src.atStart(&d.began, d.source.keys); err == nil && r.Code == cluster.CodeOK && len(changed) > 0 {
 		r.Text += "; restart havend on this node for what it reads only when it starts: " + strings.Join(changed, ", ")
 	}
 	return r, err
@@ -215,19 +215,19 @@ func (d *daemon) Apply(ctx context.Context, by string, a control.Application) (c
 	d.reloading.Lock()
 	defer d.reloading.Unlock()
 	if d.settings.heartbeat != "" {
-		return control.Applied{}, &control.Error{Code: control.CodeError, Text: fmt.Sprintf(
+		return control.Applied{}, &control.Error{Code: cluster.CodeError, Text: fmt.Sprintf(
 			"this cluster runs from heartbeat's files in %s: change them there on every node and reload, or start havend with the haven.toml that haven configure show prints", d.settings.heartbeat)}
 	}
 	out := control.Applied{DryRun: a.DryRun, Base: d.inForce.Load().digest}
-	refuse := func(code int, format string, args ...any) (control.Applied, error) {
+	refuse := func(code cluster.Code, format string, args ...any) (control.Applied, error) {
 		out.Code, out.Text = code, fmt.Sprintf(format, args...)
 		return out, nil
 	}
 	if strings.TrimSpace(a.Text) == "" {
-		return refuse(control.CodeBadConfig, "%s is empty", a.File)
+		return refuse(cluster.CodeBadConfig, "%s is empty", a.File)
 	}
 	if len(a.Text) > config.MaxFile {
-		return refuse(control.CodeBadConfig, "%s has %d bytes; a configuration file has at most %d", a.File, len(a.Text), config.MaxFile)
+		return refuse(cluster.CodeBadConfig, "%s has %d bytes; a configuration file has at most %d", a.File, len(a.Text), config.MaxFile)
 	}
 	r, err := standard.Source{File: a.File, Text: a.Text, Node: d.settings.node, RunDir: d.settings.runDir, Programs: resources.Programs{Purpose: "meta-data"}, Check: withFencing(ctx)}.Read()
 	if r != nil {
@@ -235,12 +235,12 @@ func (d *daemon) Apply(ctx context.Context, by string, a control.Application) (c
 	}
 	switch {
 	case errors.As(err, &out.Mistakes):
-		return refuse(control.CodeBadConfig, "%s has mistakes: nothing has been changed", a.File)
+		return refuse(cluster.CodeBadConfig, "%s has mistakes: nothing has been changed", a.File)
 	case err != nil:
 		return out, err
 	}
 	if err := r.CheckNode(); err != nil {
-		return refuse(control.CodeError, "%v; a node is taken out of the cluster by an apply on one that stays", err)
+		return refuse(cluster.CodeError, "%v; a node is taken out of the cluster by an apply on one that stays", err)
 	}
 	for _, p := range r.Lacks {
 		out.Lacks = append(out.Lacks, control.Lack{Group: p.Group, Node: r.Node, Text: p.Resource + ": " + p.Text})
@@ -251,14 +251,14 @@ func (d *daemon) Apply(ctx context.Context, by string, a control.Application) (c
 		out.Diff = config.Diff(&in.config, &r.Loaded.Cluster)
 	}
 	if a.Base != "" && a.Base != in.digest {
-		return refuse(control.CodeAgain, "another configuration has come into force meanwhile (%s, not %s): look again at what %s would change", in.digest, a.Base, a.File)
+		return refuse(cluster.CodeAgain, "another configuration has come into force meanwhile (%s, not %s): look again at what %s would change", in.digest, a.Base, a.File)
 	}
 	o := cluster.Order{ID: d.newID(), Verb: cluster.OrderConfig, By: by, Config: &r.Loaded.Cluster, Digest: r.Loaded.Digest, Source: a.Text, DryRun: a.DryRun}
 	out.OrderResult, err = d.ask(ctx, o.ID, cluster.Ordered{Order: o})
 	if out.Unchanged {
 		out.Text = "nothing has changed: configuration " + out.Digest + " is in force already"
 	}
-	out.Changed = err == nil && out.Code == control.CodeOK && !out.Unchanged
+	out.Changed = err == nil && out.Code == cluster.CodeOK && !out.Unchanged
 	return out, err
 }
 

@@ -39,7 +39,7 @@ func (d *daemon) awaitStore() (stored cluster.Stored, delay time.Duration, err e
 			}
 			return stored, delay, err
 		}
-		why := control.Error{Code: control.CodeUnavailable, Text: fmt.Sprintf("havend waits for its disk, and has no part in the cluster until then: %v", err)}
+		why := control.Error{Code: cluster.CodeUnavailable, Text: fmt.Sprintf("havend waits for its disk, and has no part in the cluster until then: %v", err)}
 		if why.Text != said {
 			said = why.Text
 			d.log.Error(said)

@@ -110,7 +110,7 @@ func TestStoreThatCannotBeOpened(t *testing.T) {
 	for {
 		_, err := client.Status(t.Context())
 		var e *control.Error
-		if errors.As(err, &e) && e.Code == control.CodeUnavailable {
+		if errors.As(err, &e) && e.Code == cluster.CodeUnavailable {
 			if !strings.Contains(e.Text, "havend waits for its disk") || !strings.Contains(e.Text, "is not a directory") {
 				t.Errorf("it says: %s", e.Text)
 			}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"haven/agents/drbd"
+	"haven/cluster"
 	"haven/config"
 	"haven/control"
 	"haven/release"
@@ -21,11 +22,11 @@ func (d *daemon) Outdate(ctx context.Context, o control.Outdating) (control.Outd
 	case !ok:
 		return control.Outdated{}, fmt.Errorf("%w: there is no node %s", control.ErrNotFound, o.Node)
 	case o.Node == d.source.Node:
-		return control.Outdated{}, &control.Error{Code: control.CodeUsage, Text: "this node's own copy is not outdated for a peer"}
+		return control.Outdated{}, &control.Error{Code: cluster.CodeUsage, Text: "this node's own copy is not outdated for a peer"}
 	}
 	got, err := d.asks.ask(ctx, o.Node, "outdate", o.Resource)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return control.Outdated{}, &control.Error{Code: control.CodeTimeout, Text: fmt.Sprintf("node %s has not answered: its daemon is not there, or cannot be reached on any link", o.Node)}
+		return control.Outdated{}, &control.Error{Code: cluster.CodeTimeout, Text: fmt.Sprintf("node %s has not answered: its daemon is not there, or cannot be reached on any link", o.Node)}
 	}
 	return control.Outdated{Code: got.Code, Text: got.Text}, err
 }

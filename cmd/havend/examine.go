@@ -61,7 +61,7 @@ func (d *daemon) askExamination(ctx context.Context, n cluster.NodeStatus, files
 	switch {
 	case err != nil:
 		return unknown("it has not answered within %v", answerTime)
-	case got.Code != control.CodeOK:
+	case got.Code != int(cluster.CodeOK):
 		return unknown("%s", got.Text)
 	}
 	if err := json.Unmarshal([]byte(got.Text), &e); err != nil {
@@ -74,9 +74,9 @@ func (d *daemon) askExamination(ctx context.Context, n cluster.NodeStatus, files
 func (d *daemon) answerExamination(ctx context.Context, files bool) answer {
 	b, err := json.Marshal(d.examine(ctx, files))
 	if err != nil {
-		return answer{control.CodeError, err.Error()}
+		return answer{int(cluster.CodeError), err.Error()}
 	}
-	return answer{control.CodeOK, string(b)}
+	return answer{int(cluster.CodeOK), string(b)}
 }
 
 // examine looks at this machine.
@@ -98,6 +98,6 @@ func (d *daemon) examine(ctx context.Context, files bool) control.Examination {
 // isOut reports whether a node is away on purpose.
 func (d *daemon) isOut(node string) bool {
 	return slices.ContainsFunc(d.Status().Nodes, func(n cluster.NodeStatus) bool {
-		return n.Name == node && (n.State == "left" || n.State == "fenced")
+		return n.Name == node && (n.State == cluster.NodeLeft || n.State == cluster.NodeFenced)
 	})
 }

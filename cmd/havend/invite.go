@@ -56,7 +56,7 @@ func (d *daemon) text() (text, digest string, err error) {
 	}
 	st := d.status.Load()
 	if !st.Quorum || st.Pending != "" || st.Undecidable != "" {
-		return "", "", &control.Error{Code: control.CodeNoQuorum, Text: "nodes come and go only while the cluster can decide and no other configuration is pending: haven status"}
+		return "", "", &control.Error{Code: cluster.CodeNoQuorum, Text: "nodes come and go only while the cluster can decide and no other configuration is pending: haven status"}
 	}
 	b, err := config.ReadLimited(d.settings.config)
 	if err != nil {
@@ -78,7 +78,7 @@ func (d *daemon) change(ctx context.Context, by, text, base string) (control.App
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer cancel()
 	a, err := d.Apply(ctx, by, control.Application{File: d.settings.config, Text: text, Base: base})
-	if err == nil && a.Code != control.CodeOK {
+	if err == nil && a.Code != cluster.CodeOK {
 		err = &control.Error{Code: a.Code, Text: a.Text}
 		if len(a.Mistakes) > 0 {
 			err = fmt.Errorf("%w: %w", err, a.Mistakes)
@@ -146,9 +146,9 @@ func (d *daemon) Part(ctx context.Context, by string) (cluster.OrderResult, erro
 		if err != nil {
 			return cluster.OrderResult{}, err
 		}
-		return cluster.OrderResult{Code: a.Code, Text: n.Name + " says: " + a.Text}, nil
+		return cluster.OrderResult{Code: cluster.Code(a.Code), Text: n.Name + " says: " + a.Text}, nil
 	}
-	return cluster.OrderResult{Code: control.CodeAgain, Text: "no other node is there that could go on without this one"}, nil
+	return cluster.OrderResult{Code: cluster.CodeAgain, Text: "no other node is there that could go on without this one"}, nil
 }
 
 // dismiss takes a node out where somebody has said that it leaves.
@@ -164,9 +164,9 @@ func (d *daemon) dismiss(ctx context.Context, node, by string) answer {
 	var e *control.Error
 	switch {
 	case err == nil:
-		return answer{control.CodeOK, node + " is out of the configuration"}
+		return answer{int(cluster.CodeOK), node + " is out of the configuration"}
 	case errors.As(err, &e):
-		return answer{e.Code, err.Error()}
+		return answer{int(e.Code), err.Error()}
 	}
-	return answer{control.CodeError, err.Error()}
+	return answer{int(cluster.CodeError), err.Error()}
 }

@@ -12,7 +12,7 @@ import (
 func TestLastWord(t *testing.T) {
 	d := &daemon{journal: control.NewJournal(9), changed: make(chan struct{}), ended: map[string]string{}}
 	status := func(state string) *cluster.Status {
-		s := &cluster.Status{Nodes: []cluster.NodeStatus{{Name: "n1", State: "online"}, {Name: "n2", State: state}}}
+		s := &cluster.Status{Nodes: []cluster.NodeStatus{{Name: "n1", State: "online"}, {Name: "n2", State: cluster.NodeState(state)}}}
 		d.status.Store(s)
 		return s
 	}

@@ -200,7 +200,7 @@ func (d *daemon) signal(sig os.Signal) {
 			switch {
 			case err != nil:
 				d.log.Error("reload: nothing has been changed", "error", err)
-			case r.Code != 0:
+			case r.Code != cluster.CodeOK:
 				d.log.Error("reload: nothing has been changed", "reason", r.Text)
 			default:
 				d.log.Info("reload: " + r.Text)

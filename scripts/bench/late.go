@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"haven/cluster"
 	"haven/scripts/lab"
 	"haven/scripts/trial"
 )
@@ -146,7 +147,7 @@ func allRun(c *trial.Cluster, groups int) error {
 	}
 	running := 0
 	for _, g := range report.Groups {
-		if g.State == "running" {
+		if g.State == cluster.GroupRunning {
 			running++
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"haven/cluster"
 	"haven/scripts/lab"
 	"haven/scripts/trial"
 )
@@ -86,7 +87,7 @@ func (r *rig) whole() error {
 			return err
 		}
 		for _, g := range report.Groups {
-			if g.State == "running" && g.Owner != "" {
+			if g.State == cluster.GroupRunning && g.Owner != "" {
 				r.owner = g.Owner
 			}
 		}

@@ -279,7 +279,7 @@ func (r *rig) atRest(wrong *[]string) error {
 			return fmt.Errorf("%s has no coordinator: %s", name, report.Waiting)
 		}
 		for _, n := range report.Nodes {
-			if n.State != "online" && n.State != "standby" || !n.Voter || n.Learner {
+			if n.State != cluster.NodeOnline && n.State != cluster.NodeStandby || !n.Voter || n.Learner {
 				return fmt.Errorf("%s says that %s is %s, voter %v, learner %v", name, n.Name, n.State, n.Voter, n.Learner)
 			}
 		}
@@ -306,7 +306,7 @@ func (r *rig) atRest(wrong *[]string) error {
 				return fmt.Errorf("%s does not know group %s", name, g.name)
 			}
 			x := status.Groups[i]
-			if owner != "" && (x.State != "running" || x.Owner != owner) || owner == "" && x.State == "running" {
+			if owner != "" && (x.State != cluster.GroupRunning || x.Owner != owner) || owner == "" && x.State == cluster.GroupRunning {
 				return fmt.Errorf("%s says that %s is %s on %q; it runs on %q", name, g.name, x.State, x.Owner, owner)
 			}
 		}
@@ -421,7 +421,7 @@ func (r *rig) cleanup(say teller) {
 		return
 	}
 	for _, g := range report.Groups {
-		if len(g.Failures) == 0 && g.State != "blocked" && g.State != "failed" {
+		if len(g.Failures) == 0 && g.State != cluster.GroupBlocked && g.State != cluster.GroupFailed {
 			continue
 		}
 		r.fixed++

@@ -132,15 +132,15 @@ func (r *rig) give(o cluster.Order, asked string, say teller) (stored bool) {
 		say("order %q to %s: code %d after %v: %s", text, asked, result.Code, took, result.Text)
 	}
 	b.learn(o, r.nodes, result, err)
-	return err == nil && result.Code == 0 && !result.Alone
+	return err == nil && result.Code == cluster.CodeOK && !result.Alone
 }
 
 // learn takes an answer into account.
 func (b *beliefs) learn(o cluster.Order, nodes []string, result cluster.OrderResult, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	certain := err == nil && result.Code == 0 && !result.Alone
-	refused := err == nil && slices.Contains([]int{64, 105, 107, 113}, result.Code)
+	certain := err == nil && result.Code == cluster.CodeOK && !result.Alone
+	refused := err == nil && slices.Contains([]cluster.Code{cluster.CodeUsage, cluster.CodeNoSuch, cluster.CodeUnsafe, cluster.CodeNowhere}, result.Code)
 	if refused {
 		return
 	}

@@ -21,8 +21,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "\"stopped\" counts only for the newest entry (4)", file: "grant.go",
-		old:  "return p.Probed && r.State == groupStopped && r.Index >= g.Index && node != g.Owner, true",
-		new:  "return p.Probed && r.State == groupStopped, true",
+		old:  "return p.Probed && r.State == GroupStopped && r.Index >= g.Index && node != g.Owner, true",
+		new:  "return p.Probed && r.State == GroupStopped, true",
 		also: []edit{{"runner.go", "r.permitIndex == g.Index && ", "g != nil && "}},
 	},
 	{
@@ -143,8 +143,8 @@ var mutants = []mutant{
 	},
 	{
 		core: true, rule: "a failed stop is not a stop", file: "runner.go",
-		old: "if ev.Outcome == Stopped {\n\t\t\tm.state = memberStopped",
-		new: "if true {\n\t\t\tm.state = memberStopped",
+		old: "if ev.Outcome == Stopped {\n\t\t\tm.state = ResourceStopped",
+		new: "if true {\n\t\t\tm.state = ResourceStopped",
 	},
 	{
 		rule: "what cannot be killed is not stopped (3)", file: "runner.go",
@@ -207,8 +207,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "resources start in order", file: "runner.go",
-		old: "\tfor i, m := range r.members {\n\t\tswitch m.state {\n\t\tcase memberRunning:\n\t\t\tcontinue",
-		new: "\tfor i, m := range slices.Backward(r.members) {\n\t\tswitch m.state {\n\t\tcase memberRunning:\n\t\t\tcontinue",
+		old: "\tfor i, m := range r.members {\n\t\tswitch m.state {\n\t\tcase ResourceRunning:\n\t\t\tcontinue",
+		new: "\tfor i, m := range slices.Backward(r.members) {\n\t\tswitch m.state {\n\t\tcase ResourceRunning:\n\t\t\tcontinue",
 	},
 	{
 		rule: "a leaving node stops everything before its goodbye", file: "joining.go",
@@ -838,7 +838,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "... also after an owner that never had it", file: "decide.go",
-		old: "p != nil && p.report[name].State == groupRunning {\n\t\t\tc.released",
+		old: "p != nil && p.report[name].State == GroupRunning {\n\t\t\tc.released",
 		new: "p != nil {\n\t\t\tc.released",
 	},
 	{
@@ -858,8 +858,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "what was started and cannot be asked runs on", file: "runner.go",
-		old: "m.state, m.reason, m.soft, m.unprobed = memberRunning, \"\", unasked",
-		new: "m.state, m.reason, m.soft, m.unprobed = memberFailed, \"\", unasked",
+		old: "m.state, m.reason, m.soft, m.unprobed = ResourceRunning, \"\", unasked",
+		new: "m.state, m.reason, m.soft, m.unprobed = ResourceFailed, \"\", unasked",
 	},
 	{
 		rule: "who cannot store votes for nobody", file: "elections.go",
@@ -919,7 +919,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "a start that comes too late is no failure", file: "runner.go",
-		old: "		case Late:\n			m.state = memberFailed\n			r.retry = h.now.Add(h.replica.keepalive() / 4)\n",
+		old: "		case Late:\n			m.state = ResourceFailed\n			r.retry = h.now.Add(h.replica.keepalive() / 4)\n",
 		new: "",
 	},
 	{

@@ -156,13 +156,13 @@ func (g *game) group(ctx context.Context, c groupClaim) error {
 		}
 		group := report.Groups[i]
 		says := fmt.Errorf("%s says: group %s is %s on %q", name, c.group, group.State, group.Owner)
-		here := group.Owner == name && slices.Contains([]string{"running", "starting", "stopping"}, group.State)
+		here := group.Owner == name && slices.Contains([]cluster.GroupState{cluster.GroupRunning, cluster.GroupStarting, cluster.GroupStopping}, group.State)
 		switch {
 		case c.state != "" && report.Coordinator != name:
 			continue // others may be behind
-		case c.state != "" && group.State != c.state:
+		case c.state != "" && group.State != cluster.GroupState(c.state):
 			return says
-		case c.state == "" && slices.Contains(c.owners, name) && group.State == "running" && here:
+		case c.state == "" && slices.Contains(c.owners, name) && group.State == cluster.GroupRunning && here:
 			owners = append(owners, name)
 		case c.state == "" && (here || slices.Equal(c.owners, []string{name})):
 			return says
@@ -198,7 +198,7 @@ func (g *game) online(ctx context.Context, hosts []string) error {
 		}
 		var online []string
 		for _, n := range report.Nodes {
-			if n.State == "online" && n.Voter && !n.Learner {
+			if n.State == cluster.NodeOnline && n.Voter && !n.Learner {
 				online = append(online, n.Name)
 			}
 		}

@@ -1,0 +1,74 @@
+package cluster
+
+// Reason explains why a group runs, or does not run, on a node. Code is for programs, Text for people.
+type Reason struct {
+	Node string     `json:"node,omitempty"` // empty: it is about the whole group
+	Code ReasonCode `json:"code"`
+	Text string     `json:"text"`
+}
+
+// ReasonCode is the kind of a Reason.
+type ReasonCode string
+
+// Reasons against a node. Excludes lists each of them.
+const (
+	ReasonSilent      ReasonCode = "silent"
+	ReasonNotIn       ReasonCode = "not-in" // it left, was fenced, or never joined
+	ReasonStandby     ReasonCode = "standby"
+	ReasonBanned      ReasonCode = "banned"
+	ReasonFailed      ReasonCode = "failed" // the group failed there too often
+	ReasonMaintenance ReasonCode = "maintenance"
+	ReasonNoPing      ReasonCode = "no-ping"
+	ReasonNoWatchdog  ReasonCode = "no-watchdog"
+	ReasonUnfit       ReasonCode = "unfit" // its copy of the data is unusable
+	ReasonOlder       ReasonCode = "older" // another node has newer data
+	ReasonLacks       ReasonCode = "lacks" // a program, interface or device is missing
+	ReasonNeeds       ReasonCode = "needs" // a check fails that the group needs
+	ReasonDisk        ReasonCode = "disk"  // it cannot write the cluster's log
+)
+
+// Excludes reports whether the reason keeps the group off its node until something
+// changes there. Waiting for an answer does not count.
+func (r Reason) Excludes() bool {
+	switch r.Code {
+	case ReasonSilent, ReasonNotIn, ReasonStandby, ReasonBanned, ReasonFailed, ReasonMaintenance, ReasonNoPing,
+		ReasonNoWatchdog, ReasonUnfit, ReasonOlder, ReasonLacks, ReasonNeeds, ReasonDisk:
+		return true
+	}
+	return false
+}
+
+// Reasons for a node.
+const (
+	ReasonReady    ReasonCode = "ready" // it could run the group, and is not chosen
+	ReasonOwner    ReasonCode = "owner"
+	ReasonMoved    ReasonCode = "moved"
+	ReasonBound    ReasonCode = "bound" // it has the only complete copy of the data
+	ReasonLink     ReasonCode = "link"  // its interface is up, and the owner's is down
+	ReasonFailback ReasonCode = "failback"
+	ReasonBest     ReasonCode = "best"  // it has the best copy of the data
+	ReasonWell     ReasonCode = "well"  // the checks pass there, and fail on the owner
+	ReasonFirst    ReasonCode = "first" // it comes first in the group's line
+)
+
+// Reasons to wait for a node.
+const (
+	ReasonAwaited        ReasonCode = "awaited"         // it has not answered yet
+	ReasonUnproved       ReasonCode = "unproved"        // a check has no result there yet
+	ReasonWaitingStop    ReasonCode = "waiting-stop"    // it may still run the group
+	ReasonWaitingFencing ReasonCode = "waiting-fencing" // it must be fenced first
+	ReasonFencing        ReasonCode = "fencing"         // it is being fenced for a failure of the group
+	ReasonBlocked        ReasonCode = "blocked"         // a failure there needs a cleanup
+	ReasonSpared         ReasonCode = "spared"          // why it is not fenced for that failure
+)
+
+// Reasons that are about the whole group.
+const (
+	ReasonStopped       ReasonCode = "stopped"   // by order
+	ReasonHalted        ReasonCode = "halted"    // by on_failure = "stop"
+	ReasonRemoved       ReasonCode = "removed"   // from the configuration
+	ReasonFrozen        ReasonCode = "frozen"    // in maintenance, or unmanaged
+	ReasonAsItWas       ReasonCode = "as-it-was" // its new definition could run nowhere
+	ReasonNoCluster     ReasonCode = "no-cluster"
+	ReasonNoCoordinator ReasonCode = "no-coordinator"
+)
