@@ -193,32 +193,36 @@ func (s *state) applySpare(n Notice, r *record) (Notice, bool) {
 	return n, true
 }
 
-func (s *state) applyFencingOrder(n Notice, index uint64, o *Order) (Notice, bool) {
+func (s *state) fenceNode(o *committed) {
+	o.notice.Text = o.Node + " is to be fenced by order"
+	switch ns := s.Nodes[o.Node]; {
+	case ns == nil:
+		o.void = true
+	case !s.executorLeft(o.Node):
+		o.notice.Text = o.Node + " is not fenced: every other node is to be fenced itself"
+	case ns.mayLive(ns.Boot):
+		ns.Shot = &shot{Index: o.index, Boot: ns.Boot, Why: "ordered by " + o.By, By: o.By, Live: true}
+	}
+}
+
+func (s *state) confirmOff(o *committed) {
 	ns := s.Nodes[o.Node]
-	if ns == nil {
-		return n, false
+	if o.void = ns == nil; o.void {
+		return
 	}
-	switch o.Verb {
-	case OrderFence:
-		n.Text = o.Node + " is to be fenced by order"
-		if !s.executorLeft(o.Node) {
-			n.Text = o.Node + " is not fenced: every other node is to be fenced itself"
-		} else if ns.mayLive(ns.Boot) {
-			ns.Shot = &shot{Index: index, Boot: ns.Boot, Why: "ordered by " + o.By, By: o.By, Live: true}
-		}
-	case OrderConfirm, OrderForget:
-		n.Level = "warn"
-		n.Text = o.Node + " is off: confirmed by an operator"
-		if ns.mayLive(ns.Boot) {
-			s.off(o.Node, ns)
-		}
-		s.unblock(o.Node)
-		if o.Verb == OrderForget {
-			ns.Forgotten, ns.Start = true, ""
-			n.Text = o.Node + " is given up: it loses its vote and joins anew if it comes back"
-		}
+	o.notice.Level, o.notice.Text = "warn", o.Node+" is off: confirmed by an operator"
+	if ns.mayLive(ns.Boot) {
+		s.off(o.Node, ns)
 	}
-	return n, true
+	s.unblock(o.Node)
+}
+
+func (s *state) forgetNode(o *committed) {
+	s.confirmOff(o)
+	if ns := s.Nodes[o.Node]; ns != nil {
+		ns.Forgotten, ns.Start = true, ""
+		o.notice.Text = o.Node + " is given up: it loses its vote and joins anew if it comes back"
+	}
 }
 
 // executorLeft reports whether anybody could shoot the node: who is to be shot

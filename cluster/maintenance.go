@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -69,4 +70,36 @@ func (r *replica) frozenBy(g *groupState) string {
 		return fmt.Sprintf("it is unmanaged (`haven resource manage %s`)", g.Group.Name)
 	}
 	return fmt.Sprintf("%s is in maintenance (`haven node ready %s`)", g.Owner, g.Owner)
+}
+
+// setMaintenance applies OrderMaintenance and OrderReady.
+func (s *state) setMaintenance(o *committed) {
+	on := o.Verb == OrderMaintenance
+	if !on {
+		s.thaw(o.index, o.Order)
+	}
+	switch {
+	case o.Group != "":
+		o.group.Maintenance = on
+	case o.Node != "":
+		s.node(o.Node).Maintenance = on
+		o.notice.Text = o.Node + ": " + string(o.Verb)
+	default:
+		s.Maintenance = on
+		o.notice.Text = "the whole cluster: " + string(o.Verb)
+	}
+}
+
+func undoMaintenance(o *Order) string {
+	if o.Group != "" {
+		return "haven resource maintenance " + o.Group + " off"
+	}
+	return "haven node ready " + cmp.Or(o.Node, "--all")
+}
+
+func (s *state) unmanageGroup(o *committed) { o.group.Unmanaged = true }
+
+func (s *state) manageGroup(o *committed) {
+	s.thaw(o.index, o.Order)
+	o.group.Unmanaged = false
 }

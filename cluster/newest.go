@@ -146,8 +146,9 @@ func (g *groupState) applyNewest(index uint64, r *record) bool {
 	return true
 }
 
-// acceptNewest checks the order of a node that is about to go on with its copy alone.
-func (c *coordinator) acceptNewest(o *Order, g *groupState) *OrderResult {
+// checkNewest checks the order of a node that is about to go on with its copy alone.
+func (c *coordinator) checkNewest(o *Order) *OrderResult {
+	g := c.log.state.Groups[o.Group]
 	if _, ok := g.resource(o.Resource); !ok {
 		return refuse(CodeNoSuch, "%s has no resource %q", o.Group, o.Resource)
 	}

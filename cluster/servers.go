@@ -113,19 +113,18 @@ func (l ServerOrders) changes(o ServerOrder) bool {
 }
 
 // orderServer carries out drain, disable and enable.
-func (s *state) orderServer(n Notice, r *record) (Notice, bool) {
-	o := r.Order
-	want := ServerOrder{Director: o.Director, Server: o.Server, Want: o.Verb, By: o.By, Wall: r.Wall}
+func (s *state) orderServer(o *committed) {
+	want := ServerOrder{Director: o.Director, Server: o.Server, Want: o.Verb, By: o.By, Wall: o.notice.Wall}
 	if s.unknownServer(&s.Config, want) != "" {
-		return n, false // a new configuration has come between
+		o.void = true // a new configuration has come between
+		return
 	}
 	if !s.Servers.changes(want) {
 		s.unchanged = o.ID
-		return n, true // nothing for the history
+		return // nothing for the history
 	}
 	s.Servers = s.Servers.with(want)
-	n.Text = fmt.Sprintf("%s %s%s", o.Verb, o.Server, in(o.Director))
-	return n, true
+	o.notice.Text = fmt.Sprintf("%s %s%s", o.Verb, o.Server, in(o.Director))
 }
 
 // forgetServers drops the orders about servers that are no longer configured.
@@ -232,9 +231,9 @@ func in(director string) string {
 	return " in " + director
 }
 
-// acceptServer checks an order about a real server, and names the server as the
+// checkServer checks an order about a real server, and names the server as the
 // log does.
-func (c *coordinator) acceptServer(o *Order) *OrderResult {
+func (c *coordinator) checkServer(o *Order) *OrderResult {
 	if o.Server == "" {
 		return refuse(CodeUsage, "%s needs a server", o.Verb)
 	}
@@ -254,12 +253,16 @@ func (c *coordinator) acceptServer(o *Order) *OrderResult {
 	return nil
 }
 
+func undoServer(o *Order) string {
+	if o.Director != "" {
+		return fmt.Sprintf("haven ipvs enable %s --director %s", o.Server, o.Director)
+	}
+	return "haven ipvs enable " + o.Server
+}
+
 // serverDone tells what an order about a server has brought about.
 func serverDone(o *Order, unchanged bool) string {
-	where, undo := in(o.Director), "haven ipvs enable "+o.Server
-	if o.Director != "" {
-		undo += " --director " + o.Director
-	}
+	where, undo := in(o.Director), undoServer(o)
 	switch {
 	case unchanged && o.Verb == OrderDrain:
 		return fmt.Sprintf("%s is drained already%s", o.Server, where)

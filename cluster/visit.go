@@ -60,7 +60,7 @@ func (c *coordinator) decideReturn(name string, g *groupState) {
 	if v.Home != "" && g.Owner != v.Home && g.Moved != v.Home {
 		back := o
 		back.Verb, back.Node, back.For = OrderMove, v.Home, v.For
-		if c.mustStay(&back) == "" && c.resolveMove(&back, g) == nil {
+		if c.mustStay(&back) == "" && c.checkMove(&back) == nil {
 			o = back
 		} else if !c.due(since, v.For+homesick) {
 			return

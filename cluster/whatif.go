@@ -24,10 +24,10 @@ func (c *coordinator) without(node string) *coordinator {
 
 // whatIf says what would become of each group if a node lost its power now. It asks what
 // decides when that happens, and changes nothing.
-func (c *coordinator) whatIf(node string) *OrderResult {
-	s := c.log.state
+func (c *coordinator) whatIf(o *Order) *OrderResult {
+	s, node := c.log.state, o.Node
 	if see := c.see(node); see != present {
-		return &OrderResult{Code: CodeNowhere, Text: fmt.Sprintf("%s is not here now: haven status --why says where the groups are without it", node)}
+		return refuse(CodeNowhere, "%s is not here now: haven status --why says where the groups are without it", node)
 	}
 	res := &OrderResult{Text: "nothing has been done: this is what would happen", Node: node}
 	w, decides := c.without(node), !s.isVoter(s.node(node).RaftID) || c.bears() > 0

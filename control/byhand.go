@@ -18,36 +18,38 @@ func ByHand(s cluster.Status) []Ordered {
 	add := func(h cluster.Hand, undo, text string) {
 		all = append(all, Ordered{Text: text, By: h.By, Wall: h.Wall, Undo: undo})
 	}
-	hand := func(v cluster.Verb, group, node string) cluster.Hand { return s.Hands[cluster.HandKey(v, group, node)] }
+	signed := func(v cluster.Verb, group, node, text string) {
+		add(s.Hands[cluster.HandKey(v, group, node)], cluster.Order{Verb: v, Group: group, Node: node}.Undo(), text)
+	}
 	for _, n := range s.Nodes {
 		if n.State == cluster.NodeStandby || n.Standby {
-			add(hand(cluster.OrderStandby, "", n.Name), "haven node online "+n.Name, "node "+n.Name+" was put in standby")
+			signed(cluster.OrderStandby, "", n.Name, "node "+n.Name+" was put in standby")
 		}
 	}
 	if s.Maintenance {
-		add(hand(cluster.OrderMaintenance, "", ""), "haven node ready --all", "the whole cluster was put in maintenance")
+		signed(cluster.OrderMaintenance, "", "", "the whole cluster was put in maintenance")
 	}
 	for _, n := range s.Nodes {
 		if n.Maintenance {
-			add(hand(cluster.OrderMaintenance, "", n.Name), "haven node ready "+n.Name, "node "+n.Name+" was put in maintenance")
+			signed(cluster.OrderMaintenance, "", n.Name, "node "+n.Name+" was put in maintenance")
 		}
 	}
 	for _, g := range s.Groups {
 		if g.Maintenance {
-			add(hand(cluster.OrderMaintenance, g.Name, ""), "haven resource maintenance "+g.Name+" off", "group "+g.Name+" was put in maintenance")
+			signed(cluster.OrderMaintenance, g.Name, "", "group "+g.Name+" was put in maintenance")
 		}
 		if g.Unmanaged {
-			add(hand(cluster.OrderUnmanage, g.Name, ""), "haven resource manage "+g.Name, "group "+g.Name+" was made unmanaged")
+			signed(cluster.OrderUnmanage, g.Name, "", "group "+g.Name+" was made unmanaged")
 		}
 		if !g.Wanted {
-			add(hand(cluster.OrderStop, g.Name, ""), "haven resource start "+g.Name, "group "+g.Name+" was stopped")
+			signed(cluster.OrderStop, g.Name, "", "group "+g.Name+" was stopped")
 		}
 		if g.Moved != "" {
-			add(hand(cluster.OrderMove, g.Name, ""), "haven resource clear "+g.Name, "group "+g.Name+" was moved to "+g.Moved)
+			signed(cluster.OrderMove, g.Name, "", "group "+g.Name+" was moved to "+g.Moved)
 			all[len(all)-1].Then = back(g)
 		}
 		for _, b := range g.Bans {
-			add(cluster.Hand{By: b.By, Wall: b.Wall}, "haven resource clear "+g.Name+" "+b.Node, "group "+g.Name+" is banned from "+b.Node)
+			add(cluster.Hand{By: b.By, Wall: b.Wall}, cluster.Order{Verb: cluster.OrderBan, Group: g.Name, Node: b.Node}.Undo(), "group "+g.Name+" is banned from "+b.Node)
 		}
 	}
 	for _, o := range s.Servers {
@@ -60,7 +62,7 @@ func ByHand(s cluster.Status) []Ordered {
 		case cluster.OrderEnable: // an exception from one above it
 			add(h, "", what+" was enabled all the same")
 		default:
-			add(h, Undo(cluster.Order{Verb: o.Want, Server: o.Server, Director: o.Director}, cluster.OrderResult{}), what+" was "+Done(o.Want))
+			add(h, cluster.Order{Verb: o.Want, Server: o.Server, Director: o.Director}.Undo(), what+" was "+Done(o.Want))
 		}
 	}
 	return all

@@ -2,7 +2,6 @@ package control
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"haven/cluster"
@@ -50,33 +49,8 @@ func nodeless(s cluster.Status, orders []cluster.Order, which int, will func(clu
 	return names
 }
 
-// Undo is the command that undoes an order; empty where nothing does.
+// Undo returns the command that takes back an order with that result, or "" if there is none.
 func Undo(o cluster.Order, r cluster.OrderResult) string {
-	node := cmp.Or(r.Node, o.Node)
-	switch o.Verb {
-	case cluster.OrderStandby:
-		return "haven node online " + node
-	case cluster.OrderBan:
-		return fmt.Sprintf("haven resource clear %s %s", o.Group, node)
-	case cluster.OrderMove:
-		return "haven resource clear " + o.Group
-	case cluster.OrderStop:
-		return "haven resource start " + o.Group
-	case cluster.OrderDrain, cluster.OrderDisable:
-		if o.Director != "" {
-			return fmt.Sprintf("haven ipvs enable %s --director %s", o.Server, o.Director)
-		}
-		return "haven ipvs enable " + o.Server
-	case cluster.OrderUnmanage:
-		return "haven resource manage " + o.Group
-	case cluster.OrderMaintenance:
-		switch {
-		case o.Group != "":
-			return "haven resource maintenance " + o.Group + " off"
-		case o.Node != "":
-			return "haven node ready " + o.Node
-		}
-		return "haven node ready --all"
-	}
-	return ""
+	o.Node = cmp.Or(r.Node, o.Node)
+	return o.Undo()
 }

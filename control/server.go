@@ -169,13 +169,7 @@ func (s *Server) order(w http.ResponseWriter, r *http.Request) {
 	if !decode(w, r, &o) {
 		return
 	}
-	switch o.Verb {
-	case cluster.OrderStart, cluster.OrderStop, cluster.OrderRestart, cluster.OrderMove, cluster.OrderBan,
-		cluster.OrderClear, cluster.OrderCleanup, cluster.OrderStandby, cluster.OrderOnline,
-		cluster.OrderMaintenance, cluster.OrderReady, cluster.OrderUnmanage, cluster.OrderManage,
-		cluster.OrderFence, cluster.OrderConfirm, cluster.OrderForget, cluster.OrderNewest, cluster.OrderWhatIf,
-		cluster.OrderDrain, cluster.OrderDisable, cluster.OrderEnable:
-	default:
+	if !o.Verb.Known() || o.Verb == cluster.OrderConfig {
 		// A configuration comes as a file, by its own route: it has to be checked.
 		refuse(w, http.StatusBadRequest, cluster.CodeUsage, fmt.Sprintf("there is no order %q", o.Verb))
 		return

@@ -33,11 +33,10 @@ type insisting struct{ force bool }
 
 func (i *insisting) flags(verb cluster.Verb, cmd *cobra.Command) *cobra.Command {
 	also := "also if only this node's copy of the data is whole"
-	switch verb {
-	case cluster.OrderMove:
+	if verb == cluster.OrderMove {
 		also += ", or a check that the group needs fails there"
-		fallthrough
-	case cluster.OrderBan, cluster.OrderStandby:
+	}
+	if verb.Forceable() {
 		cmd.Flags().BoolVarP(&i.force, "force", "F", false, also)
 	}
 	return cmd

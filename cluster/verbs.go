@@ -1,0 +1,213 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// verb defines one kind of order.
+type verb struct {
+	about subject
+
+	witness bool // it may name a witness
+	retired bool // it may name a node that is no longer configured and has not left yet
+	removed bool // it may name a group that is no longer configured and has not stopped yet
+	signed  bool // the status shows who gave it, and when
+
+	// evicts reports whether the order takes the group from its owner. That needs Force
+	// while the owner has the only complete copy of the data.
+	evicts func(*Order, *groupState) bool
+	// check runs on the coordinator and may fill in the order. It returns nil to put the
+	// order into the log, or else the answer.
+	check func(*coordinator, *Order) *OrderResult
+	// apply runs on every node when the order is committed.
+	apply func(*state, *committed)
+	// undo is the command that takes the order back.
+	undo func(*Order) string
+}
+
+// subject is what an order has to name.
+type subject int
+
+const (
+	aGroup subject = iota + 1
+	aNode
+	anyScope // a group, a node, or neither: the whole cluster
+)
+
+var verbs = map[Verb]verb{
+	OrderStart:   {about: aGroup, check: (*coordinator).checkUnblocked, apply: (*state).startGroup},
+	OrderStop:    {about: aGroup, removed: true, signed: true, apply: (*state).stopGroup, undo: command("resource start {group}")},
+	OrderRestart: {about: aGroup, check: (*coordinator).checkRestart, apply: (*state).restartGroup},
+	OrderMove: {about: aGroup, signed: true, check: (*coordinator).checkMove, apply: (*state).moveGroup, undo: command("resource clear {group}"),
+		evicts: func(o *Order, g *groupState) bool { return o.Group == g.Group.Name && o.Node != g.Owner }},
+	OrderBan: {about: aGroup, check: (*coordinator).checkBan, apply: (*state).banGroup, undo: command("resource clear {group} {node}"),
+		evicts: func(o *Order, g *groupState) bool {
+			return o.Group == g.Group.Name && (o.Node == "" || o.Node == g.Owner)
+		}},
+	OrderClear:    {about: aGroup, apply: (*state).clearGroup},
+	OrderCleanup:  {about: aGroup, removed: true, check: (*coordinator).checkCleanup, apply: (*state).cleanUpGroup},
+	OrderUnmanage: {about: aGroup, signed: true, apply: (*state).unmanageGroup, undo: command("resource manage {group}")},
+	OrderManage:   {about: aGroup, removed: true, apply: (*state).manageGroup},
+	OrderNewest:   {about: aGroup, check: (*coordinator).checkNewest, apply: (*state).claimNewest},
+
+	OrderStandby: {about: aNode, signed: true, apply: (*state).standbyNode, undo: command("node online {node}"),
+		evicts: func(o *Order, g *groupState) bool { return o.Node == g.Owner }},
+	OrderOnline:  {about: aNode, apply: (*state).onlineNode},
+	OrderFence:   {about: aNode, witness: true, retired: true, check: (*coordinator).checkFence, apply: (*state).fenceNode},
+	OrderConfirm: {about: aNode, witness: true, retired: true, check: (*coordinator).checkConfirm, apply: (*state).confirmOff},
+	OrderForget:  {about: aNode, witness: true, retired: true, check: (*coordinator).checkConfirm, apply: (*state).forgetNode},
+	OrderWhatIf:  {about: aNode, witness: true, check: (*coordinator).whatIf},
+
+	OrderMaintenance: {about: anyScope, witness: true, removed: true, signed: true, apply: (*state).setMaintenance, undo: undoMaintenance},
+	OrderReady:       {about: anyScope, witness: true, removed: true, retired: true, apply: (*state).setMaintenance},
+
+	OrderConfig: {check: (*coordinator).checkConfig, apply: (*state).offerConfig},
+
+	OrderDrain:   {check: (*coordinator).checkServer, apply: (*state).orderServer, undo: undoServer},
+	OrderDisable: {check: (*coordinator).checkServer, apply: (*state).orderServer, undo: undoServer},
+	OrderEnable:  {check: (*coordinator).checkServer, apply: (*state).orderServer},
+}
+
+// Known reports whether this version has the verb.
+func (v Verb) Known() bool {
+	_, ok := verbs[v]
+	return ok
+}
+
+// Forceable reports whether Order.Force has a meaning for the verb.
+func (v Verb) Forceable() bool { return verbs[v].evicts != nil }
+
+// Undo returns the command line that takes the order back, or "" if there is none.
+func (o Order) Undo() string {
+	if undo := verbs[o.Verb].undo; undo != nil {
+		return undo(&o)
+	}
+	return ""
+}
+
+func command(pattern string) func(*Order) string {
+	return func(o *Order) string {
+		return "haven " + strings.NewReplacer("{group}", o.Group, "{node}", o.Node).Replace(pattern)
+	}
+}
+
+// needsGroup reports whether the order is void without its group.
+func (v verb) needsGroup(o *Order) bool {
+	return v.about == aGroup || v.about == anyScope && o.Group != ""
+}
+
+// committed is an order while it is applied.
+type committed struct {
+	*Order
+	index  uint64      // of its log entry
+	group  *groupState // nil if it names none
+	notice Notice      // for the history; without a text it is left out
+	void   bool        // its subject is gone: nothing has changed
+}
+
+// applyOrder carries out an operator's order. An order seen before is void.
+func (s *state) applyOrder(index uint64, r *record) (Notice, bool) {
+	o := &committed{Order: r.Order, index: index, group: s.Groups[r.Order.Group]}
+	o.notice = Notice{Wall: r.Wall, Level: "info", Kind: "order", Index: index, By: o.By, Group: o.Group, Resource: o.Resource, Node: o.Node}
+	if slices.Contains(s.Seen, o.ID) {
+		return o.notice, false
+	}
+	s.Seen = append(s.Seen, o.ID)
+	if len(s.Seen) > ordersKept {
+		s.Seen = slices.Clone(s.Seen[len(s.Seen)-ordersKept:])
+	}
+	if o.Ends > 0 && !o.group.visits(o.Ends) {
+		return o.notice, false // a newer order has replaced the move that this one ends
+	}
+	v := verbs[o.Verb]
+	if v.signed {
+		if s.Hands == nil {
+			s.Hands = map[string]Hand{}
+		}
+		s.Hands[HandKey(o.Verb, o.Group, o.Node)] = Hand{By: o.By, Wall: r.Wall}
+	}
+	if v.apply == nil || v.needsGroup(o.Order) && o.group == nil {
+		return o.notice, false
+	}
+	if v.needsGroup(o.Order) {
+		o.notice.Text = string(o.Verb) + " " + o.Group
+	}
+	v.apply(s, o)
+	return o.notice, !o.void
+}
+
+func (s *state) startGroup(o *committed) { o.group.Wanted, o.group.Halted = true, "" }
+
+func (s *state) stopGroup(o *committed) { o.group.Wanted, o.group.Visit = false, nil }
+
+func (s *state) restartGroup(o *committed) {
+	s.startGroup(o)
+	o.group.Restart = o.group.Owner != ""
+}
+
+func (s *state) moveGroup(o *committed) {
+	s.startGroup(o)
+	g, before := o.group, o.group.Visit
+	g.Visit, g.Moved, g.Insisted, g.Unchecked = nil, o.Node, o.Force, o.Force
+	o.notice.Text += " to " + o.Node + g.visit(o.index, o.Order, before)
+}
+
+func (s *state) banGroup(o *committed) {
+	g := o.group
+	g.Visit = nil
+	if !g.banned(o.Node) {
+		g.Bans = append(g.Bans, Ban{Node: o.Node, By: o.By, Wall: o.notice.Wall})
+	}
+	if g.Moved == o.Node {
+		g.Moved = ""
+	}
+	o.notice.Text += " from " + o.Node
+}
+
+func (s *state) clearGroup(o *committed) {
+	g := o.group
+	g.Visit = nil
+	if o.Node == "" || g.Moved == o.Node {
+		g.Moved = ""
+	}
+	g.Bans = slices.DeleteFunc(g.Bans, func(b Ban) bool { return o.Node == "" || b.Node == o.Node })
+}
+
+func (s *state) cleanUpGroup(o *committed) {
+	g := o.group
+	g.forgive(o.Resource, o.Node)
+	g.Halted = ""
+	if g.Owner == "" {
+		g.Last = "" // the node where it failed last has no claim to it
+	}
+	g.Blocks = slices.DeleteFunc(g.Blocks, func(b FailureOn) bool {
+		g.Unproven = g.Unproven || b.Node != g.Owner
+		return (o.Resource == "" || b.Resource == o.Resource) && (o.Node == "" || b.Node == o.Node)
+	})
+	g.Cleaned, g.Fenced = o.index, ""
+}
+
+func (s *state) claimNewest(o *committed) {
+	o.group.setNewest(o.index, o.Resource, o.Node)
+	o.notice.Text = fmt.Sprintf("%s goes on alone with the data of %s/%s", o.Node, o.Group, o.Resource)
+}
+
+func (s *state) standbyNode(o *committed) {
+	s.node(o.Node).Standby = true
+	o.notice.Text = o.Node + ": standby"
+}
+
+func (s *state) onlineNode(o *committed) {
+	s.node(o.Node).Standby = false
+	o.notice.Text = o.Node + ": online" + s.endMoves(o.Node)
+}
+
+func (s *state) offerConfig(o *committed) {
+	s.offer(o.index, o.Order)
+	o.notice.Text, o.notice.Digest = "new configuration "+o.Digest, o.Digest
+	if s.Pending != nil {
+		o.notice.Text += ", in force as soon as a majority of its voters has stored it"
+	}
+}
