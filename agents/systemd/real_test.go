@@ -17,7 +17,7 @@ import (
 	"haven/cluster"
 	"haven/config"
 	"haven/resources"
-	"haven/scripts/nspawn"
+	"haven/scripts/lab/nspawn"
 	"haven/scripts/scenario"
 )
 

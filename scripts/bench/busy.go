@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"haven/scripts/lab"
-	"haven/scripts/trial"
+	"haven/scripts/lab/trial"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/scripts/lab"
-	"haven/scripts/trial"
+	"haven/scripts/lab/trial"
 )
 
 // ways are how the daemons can be scheduled.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"haven/scripts/lab"
-	"haven/scripts/trial"
+	"haven/scripts/lab/trial"
 )
 
 // repeat measures on one rig, which is whole before every run.

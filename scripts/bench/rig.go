@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"haven/scripts/lab"
-	"haven/scripts/trial"
+	"haven/scripts/lab/trial"
 )
 
 var address = netip.MustParseAddr("10.77.1.100")

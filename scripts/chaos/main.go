@@ -30,7 +30,7 @@ import (
 	"time"
 
 	"haven/scripts/lab"
-	"haven/scripts/trial"
+	"haven/scripts/lab/trial"
 )
 
 func main() {

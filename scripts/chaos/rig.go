@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"haven/scripts/lab"
-	"haven/scripts/trial"
+	"haven/scripts/lab/trial"
 )
 
 // rig is a cluster that is tormented, with everybody who watches it.

@@ -23,10 +23,10 @@ import (
 	"time"
 
 	"haven/scripts/lab"
-	"haven/scripts/namespaces"
-	"haven/scripts/nspawn"
+	"haven/scripts/lab/namespaces"
+	"haven/scripts/lab/nspawn"
+	"haven/scripts/lab/vm"
 	"haven/scripts/scenario"
-	"haven/scripts/vm"
 )
 
 func main() {

@@ -14,7 +14,7 @@ import (
 
 	"haven/control"
 	"haven/scripts/lab"
-	"haven/scripts/trial"
+	"haven/scripts/lab/trial"
 )
 
 // The timing of the tests. Deadtime leaves room for a busy machine: what is

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/scripts/trial"
+	"haven/scripts/lab/trial"
 )
 
 // What has happened is known on every node: after all daemons have been started again, and to one

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"haven/scripts/lab"
-	"haven/scripts/trial"
+	"haven/scripts/lab/trial"
 )
 
 // programs are what the tests run.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/scripts/trial"
+	"haven/scripts/lab/trial"
 )
 
 // What is in maintenance outlives its daemon, address and all, and the next

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"haven/scripts/lab"
-	"haven/scripts/namespaces"
+	"haven/scripts/lab/namespaces"
 	"haven/scripts/scenario"
 )
 

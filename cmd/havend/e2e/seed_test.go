@@ -11,7 +11,7 @@ import (
 
 	"haven/config"
 	"haven/scripts/lab"
-	"haven/scripts/trial"
+	"haven/scripts/lab/trial"
 )
 
 // The pair of LVS directors that a reader of ha.cf, haresources and authkeys

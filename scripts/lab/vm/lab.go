@@ -15,7 +15,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
-	"haven/scripts/image"
+	"haven/scripts/lab/image"
 	"haven/scripts/scenario"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/scripts/image"
 	"haven/scripts/lab"
+	"haven/scripts/lab/image"
 	"haven/scripts/scenario"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/scripts/image"
+	"haven/scripts/lab/image"
 )
 
 // kernel is Debian's kernel for virtual machines, in the cache.

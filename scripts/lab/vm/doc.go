@@ -9,7 +9,7 @@
 // # A machine
 //
 // The root disk is an overlay of an ext4 image made from a root tree
-// (haven/scripts/image); the kernel's modules are a second disk that all share;
+// (haven/scripts/lab/image); the kernel's modules are a second disk that all share;
 // then the scenario's own disks. All are kept over power cuts, and a write that was
 // not flushed may be lost with one, as on a disk with a volatile cache.
 // What is needed from Debian is fetched once into the user's cache directory;
