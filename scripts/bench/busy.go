@@ -16,7 +16,7 @@ const (
 	busyLoops = 20
 )
 
-// underLoad keeps the machine busy and looks for anything that fails over.
+// underLoad keeps the machine busy and checks that nothing fails over.
 func underLoad(p trial.Programs, duration time.Duration) (err error) {
 	r, err := newRig(p, normal)
 	if r != nil { // it may be half built

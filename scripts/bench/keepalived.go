@@ -30,7 +30,7 @@ vrrp_instance bench {
 }
 `
 
-// director is keepalived on one of the two nodes.
+// directors runs keepalived on the two nodes.
 type directors struct {
 	lab       *lab.Lab
 	program   string
@@ -131,8 +131,8 @@ func (d *directors) owner() (owner string, err error) {
 	return owner, err
 }
 
-// settle is how long a started keepalived is given to become a backup: it tells
-// nobody when it is one.
+// settle is how long a started keepalived is given to become a backup: it does
+// not signal that.
 const settle = time.Second
 
 func (d *directors) measure(fail func(owner string) error, mend func(owner string) error) (time.Duration, error) {

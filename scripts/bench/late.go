@@ -17,14 +17,15 @@ import (
 	"haven/scripts/lab/trial"
 )
 
-// ways are how the daemons can be scheduled.
+// ways are the scheduling policies to compare.
 var ways = []struct {
 	name     string
 	schedule func(pid int) error
 }{
 	{"ordinary", func(int) error { return nil }},
 	{"niceness -20", func(pid int) error {
-		// Between sessions only their own niceness counts, where the kernel groups by them.
+		// With autogroups, only a session's own niceness counts against other
+		// sessions.
 		_ = os.WriteFile(fmt.Sprintf("/proc/%d/autogroup", pid), []byte("-20"), 0)
 		return eachThread(pid, func(thread int) error {
 			return unix.SchedSetAttr(thread, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Nice: -20, Runtime: uint64(100 * time.Microsecond)}, 0)
@@ -37,8 +38,8 @@ var ways = []struct {
 	}},
 }
 
-// eachThread has the present threads of a process scheduled otherwise, and with them those
-// that they make.
+// eachThread calls schedule for each thread of a process. New threads inherit
+// the setting.
 func eachThread(pid int, schedule func(thread int) error) error {
 	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
 	for _, t := range threads {
@@ -50,8 +51,8 @@ func eachThread(pid int, schedule func(thread int) error) error {
 	return err
 }
 
-// howLate measures how much after their time the daemons get to their life signs, for each way
-// to schedule them, while nothing else runs and beside busy loops.
+// howLate measures how late the daemons send their heartbeats under each
+// scheduling policy, on an idle machine and with busy loops.
 func howLate(p trial.Programs, groups []int, duration time.Duration, chosen *regexp.Regexp) error {
 	fmt.Printf("two nodes and a witness on this machine, an address a group, %v each\n\n", duration)
 	fmt.Printf("%-13s %6s %10s   %12s %10s %10s %10s %10s   %s\n", "scheduling", "groups", "busy loops", "all started", "mean", "99 % ≤", "worst ≤", "processor", "false alarms")
@@ -156,10 +157,10 @@ func allRun(c *trial.Cluster, groups int) error {
 	return nil
 }
 
-// loops are what the daemons' own metrics say, added up.
+// loops is the sum of the daemons' event loop metrics.
 type loops struct {
 	bounds    []time.Duration
-	counts    []float64 // of those late by at most the bound
+	counts    []float64 // cumulative, per bound
 	sum       float64   // seconds
 	processor float64   // seconds
 	alarms    int       // elections, and silences longer than warntime
@@ -207,7 +208,7 @@ func (o *loops) mean() time.Duration {
 	return time.Duration(o.sum / max(o.counts[len(o.counts)-1], 1) * float64(time.Second))
 }
 
-// within is by how much that share of all was late at most.
+// within returns an upper bound for a quantile of the lateness.
 func (o *loops) within(share float64) time.Duration {
 	all := o.counts[len(o.counts)-1]
 	for i, n := range o.counts {

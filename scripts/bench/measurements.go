@@ -11,7 +11,7 @@ import (
 	"haven/scripts/lab/trial"
 )
 
-// repeat measures on one rig, which is whole before every run.
+// repeat measures on one rig, which is healthy before every run.
 func repeat(p trial.Programs, timing string, runs int, measure func(*rig) error) (err error) {
 	r, err := newRig(p, timing)
 	if r != nil { // it may be half built
@@ -108,8 +108,7 @@ func plannedMove(t *table, p trial.Programs, runs int) error {
 	return nil
 }
 
-// nothing measures the measurement: the client looks for two seconds while
-// nothing happens.
+// nothing is the baseline: the client probes for two seconds without any fault.
 func nothing(t *table, p trial.Programs, runs int) error {
 	var seen []sight
 	err := repeat(p, fast, runs, func(r *rig) error {
@@ -192,7 +191,7 @@ func killed(t *table, p trial.Programs, runs int) error {
 	return nil
 }
 
-// idleTime is how long an idle cluster is looked at.
+// idleTime is how long an idle cluster is measured.
 const idleTime = 30 * time.Second
 
 func idle(t *table, p trial.Programs, _ int) (err error) {
@@ -229,7 +228,7 @@ func idle(t *table, p trial.Programs, _ int) (err error) {
 		}
 		return all, nil
 	}
-	// The start is over when the cluster is whole; let its garbage be collected.
+	// Let the garbage of the startup be collected.
 	_ = lab.Throughout(5*time.Second, func() error { return nil })
 	before, err := read()
 	if err != nil {

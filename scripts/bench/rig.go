@@ -20,8 +20,8 @@ const (
 	together = 20 * time.Millisecond
 )
 
-// rig is a cluster that is measured again and again: every measurement finds it
-// whole and leaves it whole, with the group on one of n1 and n2.
+// rig is a cluster for repeated measurements. Each starts and ends with all
+// nodes online and the group on n1 or n2.
 type rig struct {
 	*trial.Cluster
 	lab   *lab.Lab
@@ -72,8 +72,8 @@ func (r *rig) other() string {
 	return "n1"
 }
 
-// whole waits until all nodes are in, agree on the owner, and the address is
-// there and nowhere else.
+// awaitHealthy waits until all nodes are online and agree on the owner, and
+// only the owner has the address.
 func (r *rig) whole() error {
 	return lab.Eventually(patience, func() error {
 		for _, n := range []string{"n1", "n2", "w1"} {
@@ -97,7 +97,7 @@ func (r *rig) whole() error {
 	})
 }
 
-// look is one look of the client at the address.
+// observer watches the address from the client during one run.
 type look struct {
 	probe  *lab.Probe
 	watch  *lab.Watch
@@ -105,14 +105,15 @@ type look struct {
 	since  time.Time
 }
 
-// sight is what one look saw.
+// observation is the result of one run.
 type sight struct {
 	outage time.Duration // the longest
 	both   time.Duration // the longest time in which two nodes answered
-	stall  time.Duration // the longest time the machine itself stood still
+	stall  time.Duration // the longest stall of the machine itself
 }
 
-// observe begins to look, and returns when the owner has answered for a while.
+// observe starts an observer, and returns when the owner has answered for a
+// while.
 func (r *rig) observe() (*look, error) { return observe(r.lab, r.owner) }
 
 func observe(l *lab.Lab, owner string) (*look, error) {
@@ -137,7 +138,7 @@ func observe(l *lab.Lab, owner string) (*look, error) {
 	return k, err
 }
 
-// until waits until the client is answered by a node after a time.
+// until waits for a reply from node after the given time.
 func (k *look) until(node string, after time.Time) error {
 	return lab.Eventually(patience, func() error {
 		if a, ok := k.probe.Last(); ok && a.Answer == node && a.At.After(after) {
@@ -147,7 +148,7 @@ func (k *look) until(node string, after time.Time) error {
 	})
 }
 
-// end stops looking.
+// end stops the observer and returns its result.
 func (k *look) end() (s sight) {
 	k.probe.Stop()
 	k.watch.Stop()

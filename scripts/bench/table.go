@@ -8,7 +8,7 @@ import (
 	"haven/scripts/lab"
 )
 
-// table prints one line a measurement as soon as it is known.
+// table prints one line per measurement as soon as it is known.
 type table struct{}
 
 func newTable() *table {
@@ -16,16 +16,15 @@ func newTable() *table {
 	return &table{}
 }
 
-// wanted is what a row is held against; zero values are not.
+// wanted holds the limits of a row. Zero means no limit.
 type wanted struct {
 	median, highest time.Duration
-	none            bool          // nothing at all
+	none            bool // every value must be zero
 	both            time.Duration // how long two nodes may answer
 }
 
-// outages prints what the looks saw. An outage that is no longer than the time
-// the machine itself stood still in the same look is shown, but is not held
-// against the promise of none.
+// outages prints the observations. An outage no longer than a stall of the
+// machine in the same run is shown, but does not violate want.none.
 func (t *table) outages(name string, seen []sight, want wanted) {
 	var outages, doubles, stalls []time.Duration
 	for _, s := range seen {

@@ -14,7 +14,7 @@ import (
 	"haven/director/checks"
 )
 
-// plan is what the checking process is to do.
+// plan holds the parameters of a measurement.
 type plan struct {
 	Type         string
 	Port         uint16
@@ -23,13 +23,13 @@ type plan struct {
 	Warm, Window time.Duration
 }
 
-// figures are what it has cost.
+// figures are the results of one run.
 type figures struct {
 	CPU            float64       // of one core, in percent
-	Memory         int64         // the most that was resident, in bytes
+	Memory         int64 // peak resident size, in bytes
 	Rate           float64       // probes a second
 	P50, P99, Last time.Duration // how late probes began
-	Ready          time.Duration // until all servers were proved, from the start
+	Ready          time.Duration // from the start until all servers were up
 	Failed         uint64
 }
 
@@ -38,8 +38,7 @@ func server(n int) netip.Addr {
 	return netip.AddrFrom4([4]byte{127, byte(1 + n/(200*200)), byte(n / 200 % 200), byte(1 + n%200)})
 }
 
-// check is the checking process: it does what a daemon does with its checks, and
-// nothing else.
+// check is the measured process. It runs only the daemon's check engine.
 func check(words string) error {
 	var p plan
 	if err := json.Unmarshal([]byte(words), &p); err != nil {
@@ -83,7 +82,7 @@ func check(words string) error {
 	return json.NewEncoder(os.Stdout).Encode(f)
 }
 
-// cpu is what this process has spent of it so far.
+// cpu returns the processor time used so far.
 func cpu() time.Duration {
 	var r syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &r); err != nil {
@@ -92,7 +91,7 @@ func cpu() time.Duration {
 	return time.Duration(r.Utime.Nano() + r.Stime.Nano())
 }
 
-// resident is the most memory that this process has had.
+// resident returns the peak resident size of this process.
 func resident() (bytes int64) {
 	text, _ := os.ReadFile("/proc/self/status")
 	for line := range strings.Lines(string(text)) {

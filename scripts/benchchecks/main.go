@@ -1,7 +1,6 @@
-// Benchchecks measures the check engine: many servers on loopback addresses, in
-// a process of their own, and what it costs a process that does nothing but
-// check them. Where keepalived or ldirectord is installed it is measured
-// beside it, on fewer servers.
+// Benchchecks measures the check engine. One process serves many loopback
+// addresses; another checks them and reports its cost. keepalived and
+// ldirectord, if installed, are measured for comparison, with fewer servers.
 package main
 
 import (
@@ -48,7 +47,7 @@ func end(what string, err error) {
 	}
 }
 
-// errMissed says that a figure is not what was promised.
+// errMissed means that a figure exceeds its limit.
 var errMissed = errors.New("a figure misses what is wanted")
 
 func bench(p plan, runs, peers int) error {
@@ -115,8 +114,7 @@ func measure(p plan) (figures, error) {
 	return f, json.Unmarshal(out, &f)
 }
 
-// servers is the process that has all servers: one socket takes what comes
-// to any loopback address.
+// servers is the server process. One socket serves all loopback addresses.
 type servers struct {
 	cmd  *exec.Cmd
 	port uint16
@@ -138,7 +136,7 @@ func startServer(kind string) (*servers, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	// The pipe is closed with this process, however it ends: the servers end then.
+	// The servers exit when the pipe closes, however this process ends.
 	var port string
 	if _, err := fmt.Fscanln(out, &port); err != nil {
 		_ = cmd.Process.Kill()

@@ -31,7 +31,7 @@ var peers = []peer{
 	{"ldirectord", ldirectordConf, func(program, file string) []string { return []string{program, file, "start"} }},
 }
 
-// work is what the process inside a namespace is to do: one peer, one run.
+// work describes one run of one peer to the process inside the namespace.
 type work struct {
 	Plan    plan
 	Peer    string
@@ -41,7 +41,7 @@ type work struct {
 // patience is how long a peer may take until it has checked each server once.
 const patience = 3 * time.Minute
 
-// errUnmeasured says that a peer is missing in the comparison.
+// errUnmeasured means that a peer is missing from the comparison.
 var errUnmeasured = errors.New("not every peer has been measured")
 
 // compare measures the engine and each peer that is installed on the same servers, each
@@ -101,7 +101,8 @@ func measureInside(w work) (f figures, err error) {
 	return f, json.Unmarshal(out, &f)
 }
 
-// inside is process 1 of such a namespace: what it leaves behind is killed when it ends.
+// inside is process 1 of such a namespace. When it exits, the kernel kills the
+// rest.
 func inside(words string) error {
 	var w work
 	if err := json.Unmarshal([]byte(words), &w); err != nil {
@@ -163,7 +164,8 @@ func inside(words string) error {
 
 // observe measures every process of the namespace that is neither this one nor the servers'.
 func observe(p plan, server *servers) (f figures, err error) {
-	// A peer tells nobody when it has begun, and may take long to fill its table first.
+	// A peer does not signal that it is ready, and may take long to fill its
+	// table.
 	var count int64
 	for began := time.Now(); count < int64(p.Targets); time.Sleep(100 * time.Millisecond) {
 		if count, err = server.count(); err != nil {
@@ -195,7 +197,7 @@ func observe(p plan, server *servers) (f figures, err error) {
 	return f, nil
 }
 
-// others are the processes of this namespace, with those that have ended and were waited for.
+// others sums the usage of the peer's processes, including reaped children.
 func others(server int) (cpu time.Duration, memory int64) {
 	entries, _ := os.ReadDir("/proc")
 	for _, e := range entries {

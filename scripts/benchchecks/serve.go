@@ -13,8 +13,8 @@ import (
 
 var page = []byte("HTTP/1.1 200 OK\r\nServer: bench\r\nDate: Mon, 01 Jan 2001 00:00:00 GMT\r\nContent-Type: text/html\r\nContent-Length: 48\r\nConnection: close\r\n\r\n<html><body><h1>Test Page</h1></body></html>\r\n\r\n")
 
-// serve is the process of the servers: it says its port, and ends with its
-// standard input. Whoever writes a line to that gets the number of its connections.
+// serve is the server process. It prints its port, answers each line of
+// standard input with the number of connections so far, and exits at EOF.
 func serve(kind string) error {
 	l, err := net.Listen("tcp4", "0.0.0.0:0")
 	if err != nil {
@@ -23,7 +23,7 @@ func serve(kind string) error {
 	fmt.Println(l.Addr().(*net.TCPAddr).Port)
 	var connections atomic.Int64
 	go func() {
-		for lines := bufio.NewScanner(os.Stdin); lines.Scan(); { // whatever is asked is how many
+		for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 			fmt.Println(connections.Load())
 		}
 		os.Exit(0)

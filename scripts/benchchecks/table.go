@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// wanted is what figures are held against; zero values are not.
+// wanted holds the limits for figures. Zero means no limit.
 type wanted struct {
 	CPU    float64
 	Memory int64

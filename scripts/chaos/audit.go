@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// restTime is how long a whole cluster may take to come to rest: boots,
-	// initdead, an order's own patience, failed starts.
+	// restTime is how long a repaired cluster may take to come to rest. It covers
+	// boots, initdead, order timeouts and failed starts.
 	restTime = 60 * time.Second
-	// stillTime is how long it has to stay so.
+	// stillTime is how long it must stay at rest.
 	stillTime = time.Second
-	// cleanupAfter is when groups that failures keep from running are cleaned up,
-	// as an operator does.
+	// cleanupAfter is the wait before failed groups are cleaned up, as an
+	// operator would.
 	cleanupAfter = 12 * time.Second
-	// slack is what measuring and a busy machine may add to a promised time.
+	// slack is the allowance for measuring and for a busy machine.
 	slack = 600 * time.Millisecond
 	// resolving is how long a kernel may take to ask again for the hardware
 	// address of a neighbour that did not answer (retrans_time of arp(7)).
@@ -30,16 +30,17 @@ const (
 	// recovering is how long a daemon may take from its start, or from being
 	// resumed, until services that do not belong on its node are stopped.
 	recovering = 3 * time.Second
-	// jitter is how exactly the ledger knows the end of a process.
+	// jitter is the uncertainty of a process's exit time in the ledger.
 	jitter = 50 * time.Millisecond
-	// together is how far apart ARP answers of one node may lie and still count as
-	// one stretch.
+	// together is the longest gap between a node's ARP replies within one
+	// interval.
 	together = 50 * time.Millisecond
-	// descriptors are how many a daemon may have more than at its first rest.
+	// descriptors is how many more open files a daemon may have than at its first
+	// rest.
 	descriptors = 24
 )
 
-// observer looks at the groups' addresses from the client during one step.
+// observer watches the groups' addresses from the client during one step.
 type observer struct {
 	begin   time.Time
 	watches map[string]*lab.Watch
@@ -70,13 +71,13 @@ func (o *observer) end() {
 	}
 }
 
-// claim is a time in which a node had something.
+// claim is an interval in which a node had an address or ran a service.
 type claim struct {
 	node string
 	span
 }
 
-// double is a time in which two nodes had it.
+// double is an interval in which the claims of two nodes overlap.
 type double struct {
 	a, b string
 	span
@@ -93,7 +94,7 @@ func doubles(claims []claim) (list []double) {
 	return list
 }
 
-// evidence is who had one thing of a group, and how it is known.
+// evidence lists the claims on one address or service, from one source.
 type evidence struct {
 	what    string
 	service bool
@@ -132,7 +133,7 @@ func (r *rig) evidence(g group, o *observer) (list []evidence) {
 	return list
 }
 
-// auditOwners: exactly one owner at a time.
+// auditOwners checks that no group had two owners at once.
 func (r *rig) auditOwners(o *observer, kinds []string, t *table) (wrong []string) {
 	shaken := slices.ContainsFunc(kinds, func(k string) bool { return slices.Contains(shaking, k) })
 	for _, s := range r.ledger.since(o.begin) {
@@ -161,12 +162,12 @@ func (r *rig) auditOwners(o *observer, kinds []string, t *table) (wrong []string
 	return wrong
 }
 
-// excused is how much of a time with two owners of a group that requires
-// nothing has no excuse, and how much may have none.
+// excused judges an overlap of two owners of a group that requires nothing. It
+// returns the time that no fault explains, and the limit for that time.
 func (r *rig) excused(g group, d double, service, shaken bool, begin time.Time) (bad, limit time.Duration) {
 	stalled := r.stalls.Total(d.from.Add(-r.hold()), d.to)
 	if r.twoNode == "fence" {
-		return d.length(), 0 // nobody decides without a shot
+		return d.length(), 0 // no node takes over without fencing
 	}
 	if !shaken {
 		return d.length(), stalled
@@ -185,7 +186,8 @@ func (r *rig) excused(g group, d double, service, shaken bool, begin time.Time) 
 			excuses = append(excuses, r.hangs(g, n)...)
 		}
 	}
-	// The kernel's lifetimes are whole seconds and are kept to a fifth of one.
+	// Address lifetimes are whole seconds, and the kernel enforces them to within
+	// 200 ms.
 	return total(d.without(excuses)), r.hold() - r.deadtime + r.keepalive + 1200*time.Millisecond + slack + stalled
 }
 
@@ -198,8 +200,9 @@ func (r *rig) groupOf(service string) group {
 	return group{}
 }
 
-// auditHeal: after two nodes without a witness meet again, what both ran ends
-// on one of them soon, with one stop, and is not restarted on the other.
+// auditHeal checks the end of a partition of two nodes without a witness. A
+// group that ran on both must soon stop on one, once, and must not restart on
+// the other.
 func (r *rig) auditHeal(s step, o *observer, t *table) (wrong []string) {
 	if r.twoNode != "takeover" || len(s.acts) != 1 {
 		return nil
@@ -244,7 +247,8 @@ func (r *rig) auditHeal(s step, o *observer, t *table) (wrong []string) {
 				if x.Service != name {
 					continue
 				}
-				// One that takes the group over may still be starting it when they meet.
+				// A node that took the group over may still be starting it when the
+				// partition ends.
 				before := func(y stay) bool { return y.Service == name && y.Node == x.Node && y.up.Before(x.up) }
 				if x.up.After(healed) && slices.ContainsFunc(r.ledger.since(o.begin), before) {
 					wrong = append(wrong, fmt.Sprintf("%s was started again on %s after the nodes met again", name, x.Node))
@@ -261,9 +265,9 @@ func (r *rig) auditHeal(s step, o *observer, t *table) (wrong []string) {
 	return wrong
 }
 
-// atRest is nil when the cluster is whole, every node says the same, and every
-// group runs whole where it may, once, or nowhere where it may not, as the
-// kernels and the services themselves show it.
+// atRest returns nil if all nodes are online and agree, and every group runs
+// completely on one eligible node, or nowhere if there is none. The kernels and
+// the services are the evidence.
 func (r *rig) atRest(wrong *[]string) error {
 	digest := ""
 	reports := map[string]cluster.Status{}
@@ -317,8 +321,8 @@ func (r *rig) atRest(wrong *[]string) error {
 	return nil
 }
 
-// caughtUp is nil when every node has what the coordinator has: who has not
-// would still put an applied configuration over a newer file.
+// caughtUp returns nil if all nodes are at the same log index. A node that is
+// behind would overwrite a newer file with an applied configuration.
 func (r *rig) caughtUp() error {
 	index := uint64(0)
 	for _, name := range r.all() {
@@ -337,10 +341,10 @@ func (r *rig) caughtUp() error {
 	return nil
 }
 
-// lives is nil when a node is on and its daemon runs.
+// lives returns nil if a node is on and its daemon runs.
 func (r *rig) lives(name string) error {
 	h := r.host(name)
-	h.mu.Lock() // nobody is just turning it off or on
+	h.mu.Lock() // wait for a power change in progress
 	defer h.mu.Unlock()
 	p := r.trial.Daemon(name)
 	switch on := r.lab.Node(name).PID() != 0; {
@@ -352,10 +356,10 @@ func (r *rig) lives(name string) error {
 	return nil
 }
 
-// died is an error that waiting does not mend.
+// died is an error that waiting does not fix.
 type died struct{ error }
 
-// inOnePlace is nil when the whole group runs on exactly one of these nodes;
+// inOnePlace returns nil if the whole group runs on exactly one of these nodes;
 // nowhere, if there are none.
 func (r *rig) inOnePlace(g group, may []string) error {
 	on := r.kernels.on(g.address)
@@ -395,7 +399,8 @@ func (r *rig) rest(say teller) (took time.Duration, wrong []string, err error) {
 		}
 		if time.Since(begin) > cleanupAfter && !cleaned {
 			cleaned = true
-			// A node that was shot stays off when the shooter could not turn it on again.
+			// A fenced node stays off if the fencing node could not power it on
+			// again.
 			for _, name := range r.all() {
 				if r.lab.Node(name).PID() == 0 {
 					say("%s is off, and is turned on", name)
@@ -410,7 +415,7 @@ func (r *rig) rest(say teller) (took time.Duration, wrong []string, err error) {
 	}
 }
 
-// cleanup does what an operator does about groups that have failed.
+// cleanup orders a cleanup of every failed group.
 func (r *rig) cleanup(say teller) {
 	asked := r.coordinator()
 	if asked == "" {
@@ -432,8 +437,8 @@ func (r *rig) cleanup(say teller) {
 	}
 }
 
-// auditDaemons: nothing is left over on the nodes, and the daemons' descriptors
-// do not become more.
+// auditDaemons checks for leaked processes and file descriptors, and for
+// crashes and data races in the logs.
 func (r *rig) auditDaemons(t *table) (wrong []string) {
 	before := r.strangers()
 	if len(before) > 0 {
@@ -469,16 +474,16 @@ func (r *rig) auditDaemons(t *table) (wrong []string) {
 	return wrong
 }
 
-// process is one process of a node, by its number there and when it began.
+// process identifies a process by node, PID and start time.
 type process struct {
 	node  string
 	pid   int
 	start string
 }
 
-// strangers are the processes of all nodes that are neither the daemon, nor its
-// children, nor a service that the ledger knows, nor part of the lab. (A child
-// has a deadline; whoever has lost its parent has nobody.)
+// orphans returns the processes that are not a daemon, a descendant of one, a
+// service in the ledger or part of the lab. A daemon's children have timeouts;
+// an orphan has none.
 func (r *rig) strangers() map[process]string {
 	found := map[process]string{}
 	services := r.ledger.since(time.Now())
@@ -543,14 +548,15 @@ func resident(pid int) int {
 	return pages * os.Getpagesize()
 }
 
-// peaceful are the kinds after which nobody may be shot: every node is there
-// and does what it is told.
+// peaceful are the faults that must not lead to fencing: every node stays
+// responsive.
 var peaceful = []string{"service killed", "address removed", "reload", "daemon stopped", "maintenance", "unmanage", "apply"}
 
-// auditShots: nobody is shot without need, nor by himself.
+// auditFencing checks that no node was fenced needlessly, or by itself.
 func (r *rig) auditShots(s step, o *observer) (wrong []string) {
 	kinds := s.kinds()
-	// In maintenance a daemon leaves without a goodbye: ended before it is back, it is missing.
+	// In maintenance a daemon stops without a goodbye. If maintenance ends before
+	// it is back, its node counts as lost.
 	calm := !slices.Contains(kinds, "daemon stopped") || !slices.Contains(kinds, "maintenance") && !slices.Contains(kinds, "unmanage")
 	for _, k := range kinds {
 		calm = calm && (slices.Contains(peaceful, k) || strings.HasPrefix(k, "order "))

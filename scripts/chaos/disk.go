@@ -26,8 +26,8 @@ func mountDisk(dir string) error {
 	return nil
 }
 
-// fillDisk leaves a store nothing: no room around it, none in reserve and none of its own
-// behind its end. The function that it returns makes room again.
+// fillDisk takes all disk space from a store: the free space, the reserve file
+// and the space preallocated past its end. Call free to undo it.
 func fillDisk(dir string) (room func() error, err error) {
 	db, err := os.OpenFile(filepath.Join(dir, "haven.db"), os.O_WRONLY, 0)
 	if err == nil {
@@ -54,7 +54,7 @@ func fillDisk(dir string) (room func() error, err error) {
 	return func() error { return os.Remove(filler.Name()) }, nil
 }
 
-// disksFull takes all room from the store of one node, or of all.
+// disksFull fills the store's disk on one node, or on all.
 func (d drawer) disksFull(target func(*rig) string, hold time.Duration) act {
 	everywhere := d.IntN(3) == 0
 	return act{kind: "disks full", play: func(r *rig, say teller) error {

@@ -16,7 +16,7 @@ type shape struct {
 	name    string
 	nodes   []string // those that run groups
 	witness string
-	twoNode string // policy of two nodes without a witness; empty: not asked
+	twoNode string // policy of two nodes without a witness; empty: does not apply
 	fencing bool   // a fence device for every node
 	watch   bool   // a watchdog on every node
 }
@@ -39,8 +39,8 @@ var shapes = []shape{
 	{name: "two nodes and a witness, watchdogs", nodes: []string{"n1", "n2"}, witness: "w1", watch: true},
 }
 
-// timing are keepalive and deadtime. Short ones are what is hard to keep on a
-// busy machine, long ones what is slow to watch.
+// timing is a keepalive and a deadtime. Short ones are hard to meet on a busy
+// machine; long ones make the run slow.
 type timing struct{ keepalive, deadtime time.Duration }
 
 var timings = []timing{
@@ -49,8 +49,8 @@ var timings = []timing{
 	{500 * time.Millisecond, 2 * time.Second},
 }
 
-// group is one resource group: an address, and services that write down
-// whether they run.
+// group is one resource group: an address, and services that record whether
+// they run.
 type group struct {
 	name     string
 	first    string // its preferred node
@@ -60,7 +60,7 @@ type group struct {
 	failback bool
 }
 
-// drawn is what a seed stands for.
+// drawn is the cluster generated from a seed.
 type drawn struct {
 	seed uint64
 	shape
@@ -116,13 +116,13 @@ func drawGroup(r *rand.Rand, s shape, name string, number int) group {
 	return g
 }
 
-// hold is G of docs/design.md: how long a node may go on unheard. The slowest
-// disk is not known here; the lab's is memory.
+// hold is G of docs/design.md: how long a node may run groups without contact.
+// The slowest disk is not known here; the lab's is memory.
 func (c drawn) hold() time.Duration {
 	return (c.deadtime + 3*c.keepalive + 100*time.Millisecond) * 101 / 100
 }
 
-// fenceDelay is the unit of the wait before one of two nodes shoots the other.
+// fenceDelay is the unit of the wait before one of two nodes fences the other.
 func (c drawn) fenceDelay() time.Duration { return c.deadtime + time.Second }
 
 func (c drawn) String() string {

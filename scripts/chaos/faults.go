@@ -13,27 +13,26 @@ import (
 	"haven/scripts/lab"
 )
 
-// step is what happens between two rests.
+// step is the faults and orders between two periods of rest.
 type step struct {
 	number int
 	acts   []act
 	repair *rand.Rand // in which order things are repaired
 }
 
-// act is one fault, or one order, at a time after the step's begin. It is over,
-// and undone where that is its nature, when play returns.
+// act is one fault or order, at an offset from the start of the step. A
+// temporary fault has been undone when play returns.
 type act struct {
 	kind string
 	at   time.Duration
 	play func(r *rig, say teller) error
 }
 
-// teller tells what was done, and when.
+// logFunc logs a line with a timestamp.
 type teller func(format string, args ...any)
 
-// shaking are the kinds in which nobody can tell a dead owner from one that is
-// cut off or stands still: there a group that requires nothing may have two
-// owners for a while.
+// ambiguous are the faults in which a dead owner looks like one that is cut off
+// or paused. A group that requires nothing may then briefly have two owners.
 var shaking = []string{
 	"cut off", "unplugged", "network restarted", "one link unplugged", "split", "one way cut", "path cut", "deaf", "mute", "link down", "flapping",
 	"daemon paused", "node paused", "daemon killed", "all daemons killed",
@@ -81,7 +80,7 @@ type drawer struct {
 	c drawn
 }
 
-// time is between so many deadtimes.
+// time draws a duration; from and to are multiples of deadtime.
 func (d drawer) time(from, to float64) time.Duration {
 	return time.Duration((from + d.Float64()*(to-from)) * float64(d.c.deadtime)).Round(time.Millisecond)
 }
@@ -100,8 +99,8 @@ func (d drawer) hold() time.Duration {
 
 func (d drawer) any(names []string) string { return names[d.IntN(len(names))] }
 
-// target is a node that is known when the fault begins: a name, the owner of a
-// group, the coordinator.
+// target draws a fault's victim: a fixed node, a group's owner or the
+// coordinator. It is resolved when the fault begins.
 func (d drawer) target() func(*rig) string {
 	fixed := d.any(d.c.all())
 	g := d.c.groups[d.IntN(len(d.c.groups))]
@@ -314,7 +313,7 @@ func (d drawer) fault() act {
 				extra := !r.added
 				r.mu.Unlock()
 				say("all daemons read a file again that has the group extra: %v", extra)
-				r.later(func(teller) error { // for who was not there, or had no quorum
+				r.later(func(teller) error { // for nodes that were down or had no quorum
 					if err := lab.Eventually(restTime, r.caughtUp); err != nil {
 						return err
 					}
@@ -365,7 +364,7 @@ func (d drawer) cutting(kind string, hold time.Duration, what func(*rig) ([]path
 	}}
 }
 
-// unplugging takes the plug out of one link of a node, or of all: -1.
+// unplugging unplugs one link of a node, or all if link is -1.
 func (d drawer) unplugging(kind string, hold time.Duration, target func(*rig) string, link int) act {
 	return act{kind: kind, play: func(r *rig, say teller) error {
 		n := target(r)
@@ -384,8 +383,8 @@ func (d drawer) unplugging(kind string, hold time.Duration, target func(*rig) st
 	}}
 }
 
-// networkRestarted takes the addresses of one node away, or those of all at once. Nobody
-// reaches it meanwhile, as if it were unplugged.
+// networkRestarted takes the addresses of one node away, or those of all at
+// once. It is unreachable meanwhile, as if it were unplugged.
 func (d drawer) networkRestarted(hold time.Duration, target func(*rig) string) act {
 	everywhere := d.IntN(3) == 0
 	return act{kind: "network restarted", play: func(r *rig, say teller) error {
@@ -414,7 +413,7 @@ func (d drawer) networkRestarted(hold time.Duration, target func(*rig) string) a
 		}
 		for _, n := range nodes {
 			if r.lab.Node(n).PID() != 0 {
-				if err := r.net.booted(n); err != nil { // paths that are cut were forgotten with the interface
+				if err := r.net.booted(n); err != nil { // cut paths were lost with the interface
 					return err
 				}
 			}
@@ -475,9 +474,8 @@ func when(possible bool, weight int) int {
 	return 0
 }
 
-// stopHangs: a service cannot be stopped, and its group is told to move. Where
-// the group requires fencing its node is shot; elsewhere it waits for somebody
-// to look at it.
+// stopHangs makes a service's stop hang and moves its group. If the group
+// requires fencing, its node is fenced; otherwise it waits for an operator.
 func (d drawer) stopHangs() act {
 	g := d.c.groups[d.IntN(len(d.c.groups))]
 	if len(g.services) == 0 {
@@ -498,7 +496,7 @@ func (d drawer) stopHangs() act {
 		}
 		r.give(cluster.Order{Verb: cluster.OrderMove, Group: g.name, Node: to}, to, say)
 		time.Sleep(stopTime + time.Second)
-		r.later(func(say teller) error { // the operator has looked at it
+		r.later(func(say teller) error { // the operator's cleanup
 			r.give(cluster.Order{Verb: cluster.OrderCleanup, Group: g.name}, to, say)
 			r.mu.Lock()
 			defer r.mu.Unlock()
@@ -509,7 +507,8 @@ func (d drawer) stopHangs() act {
 	}}
 }
 
-// maintenance of a group, a node or everything, while other things happen.
+// maintenance puts a group, a node or the cluster into maintenance during the
+// other faults.
 func (d drawer) maintenance(hold time.Duration) act {
 	asked := d.any(d.c.all())
 	in, out := cluster.Order{Verb: cluster.OrderMaintenance}, cluster.Order{Verb: cluster.OrderReady}
@@ -538,7 +537,7 @@ func (d drawer) maintenance(hold time.Duration) act {
 	}}
 }
 
-// fenced: an operator has a node fenced.
+// fenced orders the fencing of a node.
 func (d drawer) fenced() act {
 	target, asked := d.target(), d.any(d.c.all())
 	fallback := d.any(d.c.nodes)
@@ -555,7 +554,7 @@ func (d drawer) fenced() act {
 // fenceDevice is the one device of a cluster with fencing.
 const fenceDevice = "lab"
 
-// fenceDevice: the device fails, hangs or is slow for a while.
+// fenceDevice makes the device fail, hang or respond slowly for a while.
 func (d drawer) fenceDevice(hold time.Duration) act {
 	b, text := lab.Behaviour{Fail: true}, "fails"
 	switch d.IntN(3) {
@@ -595,5 +594,5 @@ func (d drawer) addressRemoved() act {
 	}}
 }
 
-// lookTime is how long a command on a node may take.
+// commandTimeout limits a command on a node.
 const lookTime = 10 * time.Second

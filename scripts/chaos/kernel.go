@@ -11,9 +11,8 @@ import (
 // sampling is how often the nodes' kernels are asked for their addresses.
 const sampling = 20 * time.Millisecond
 
-// holdings are the times in which the kernels of nodes had the groups'
-// addresses: from the first to the last time that one was seen there without a
-// break, so never longer than it was in truth.
+// holdings records when each node's kernel had a group's address. An interval
+// runs from the first to the last consecutive sample, so it is never too long.
 type holdings struct {
 	nodes []*lab.Node
 	stop  chan struct{}
@@ -89,7 +88,7 @@ func (h *holdings) sample(n *lab.Node) {
 	}
 }
 
-// since are the holdings of an address that had not ended at a time.
+// since returns the holdings of an address that had not ended at t.
 func (h *holdings) since(address netip.Addr, t time.Time) []holding {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -102,7 +101,7 @@ func (h *holdings) since(address netip.Addr, t time.Time) []holding {
 	return list
 }
 
-// on are the nodes that have the address now.
+// on returns the nodes that have the address now.
 func (h *holdings) on(address netip.Addr) (nodes []string) {
 	for _, n := range h.nodes {
 		if n.HasAddress(address) {

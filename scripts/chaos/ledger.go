@@ -10,23 +10,23 @@ import (
 	"time"
 )
 
-// ledger writes down which service runs where and when, as the services'
-// processes and the kernel tell it.
+// ledger records where and when each service ran, from the connections of the
+// services' processes.
 type ledger struct {
 	socket net.Listener
 	order  func(service string) (before, after []string) // in its group's line
 
 	mu    sync.Mutex
 	stays []*stay
-	wrong []string // seen at once: second owners, wrong order
+	wrong []string // violations found so far: second owners, wrong order
 }
 
-// stay is the life of one process of a service.
+// lifetime is the record of one process of a service.
 type stay struct {
 	hello
 	up   time.Time
-	down time.Time // zero: it lives
-	term time.Time // when it was told to stop; zero: never
+	down time.Time // zero: still running
+	term time.Time // when it got SIGTERM; zero: never
 }
 
 func newLedger(dir string, order func(string) (before, after []string)) (*ledger, error) {
@@ -49,7 +49,7 @@ func newLedger(dir string, order func(string) (before, after []string)) (*ledger
 
 func (l *ledger) close() { l.socket.Close() }
 
-// follow writes down one process from its beginning to its end.
+// follow records one process from start to exit.
 func (l *ledger) follow(c net.Conn) {
 	defer c.Close()
 	var h hello
@@ -94,7 +94,7 @@ func (l *ledger) begin(h hello) *stay {
 	return s
 }
 
-// told: the process was told to stop.
+// stopping records that the process got SIGTERM.
 func (l *ledger) told(s *stay) {
 	_, after := l.order(s.Service)
 	l.mu.Lock()
@@ -107,7 +107,7 @@ func (l *ledger) told(s *stay) {
 	}
 }
 
-// lives needs the lock.
+// lives reports whether the service runs on the node. The caller holds l.mu.
 func (l *ledger) lives(service, node string) bool {
 	return slices.ContainsFunc(l.stays, func(s *stay) bool {
 		return s.Service == service && s.Node == node && s.down.IsZero()
@@ -118,7 +118,7 @@ func (l *ledger) complain(format string, args ...any) {
 	l.wrong = append(l.wrong, fmt.Sprintf(format, args...))
 }
 
-// complaints are what was wrong at once since the last call.
+// complaints returns the violations found since the last call.
 func (l *ledger) complaints() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -127,7 +127,7 @@ func (l *ledger) complaints() []string {
 	return w
 }
 
-// since are copies of the stays that had not ended at a time.
+// since returns copies of the lifetimes that had not ended at t.
 func (l *ledger) since(t time.Time) []stay {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -140,7 +140,7 @@ func (l *ledger) since(t time.Time) []stay {
 	return list
 }
 
-// on are the nodes on which a service lives.
+// on returns the nodes that run a service.
 func (l *ledger) on(service string) (nodes []string) {
 	for _, s := range l.since(time.Now()) {
 		if s.Service == service {

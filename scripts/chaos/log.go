@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// log is the progress of one cluster, for a person who looks on and for the
-// directory of a failed run.
+// log prints the progress of one cluster and keeps it, to be saved if the run
+// fails.
 type log struct {
 	out io.Writer
 

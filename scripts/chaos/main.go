@@ -1,19 +1,18 @@
-// Command chaos torments clusters of real daemons in network namespaces on this
-// machine, and looks from outside whether they keep what they promise.
+// Command chaos injects random faults into clusters of real daemons in network
+// namespaces, and checks Haven's guarantees from outside.
 //
 //	chaos -havend FILE -haven FILE [-for 30m] [-seed N] [-steps N] [-out DIR]
 //
-// A seed stands for a cluster (its shape, timing, groups) and for what is done
-// to it, step by step: partitions of all shapes, pauses, kills, power cuts,
-// stops, orders, reloads, one after the other or together. Without -steps one
-// seed after the other is played until the time is over; with it, exactly that
-// many steps of the one seed. Real processes are not repeated to the
-// millisecond: play a seed that has failed a few times.
+// A seed determines a cluster (shape, timing, groups) and its steps:
+// partitions, pauses, kills, power cuts, stops, orders and reloads, alone or
+// together. Without -steps, consecutive seeds run until the time is up; with
+// it, one seed runs for that many steps. Real processes do not repeat their
+// timing exactly, so replay a failed seed a few times.
 //
 // The audits ask the nodes' kernels, the services themselves (each holds a lock
-// that the kernel gives to one process on all nodes, and a connection that ends
-// with it), and the network by ARP. The daemons are asked only what they alone
-// can know: whether they agree, and which orders they have stored.
+// that is exclusive across all nodes, and a connection that ends with it), and
+// the network by ARP. The daemons are asked only what they alone can know:
+// whether they agree, and which orders they have stored.
 package main
 
 import (
@@ -40,10 +39,10 @@ func main() {
 	lab.Program("chaos", run)
 }
 
-// enough failed clusters end a run.
+// maxFailures is the number of failed clusters that ends a run.
 const enough = 3
 
-// stepsEach is how many steps a cluster lives where -steps does not say.
+// stepsEach is the number of steps per cluster without -steps.
 const stepsEach = 6
 
 func run() error {
@@ -172,7 +171,7 @@ func (r *rig) play(s step, t *table) error {
 	for _, g := range r.groups {
 		outage := o.probes[g.name].Outage(o.begin)
 		shown = append(shown, fmt.Sprintf("%s %s on %s", g.name, seconds(outage), r.ownerOf(g)))
-		if owned[g.name] && r.ownerOf(g) != "" { // else somebody has stopped it
+		if owned[g.name] && r.ownerOf(g) != "" { // otherwise an order has stopped it
 			outages = append(outages, outage)
 		}
 	}

@@ -7,9 +7,8 @@ import (
 	"haven/scripts/lab"
 )
 
-// network is what is cut at present, and was. Faults may cut the same path at
-// the same time: it is whole again when the last of them has ended. What is cut
-// stays cut when a node boots.
+// network tracks current and past cuts. Cuts are counted: a path works again
+// when the last fault on it has ended. They survive a node's reboot.
 type network struct {
 	lab   *lab.Lab
 	links int
@@ -17,8 +16,8 @@ type network struct {
 	mu    sync.Mutex
 	paths map[path]int
 	ports map[port]int
-	apart map[pair]time.Time // two nodes without a link that carries both ways, since
-	split map[pair][]span    // the same, ended
+	apart map[pair]time.Time // since when two nodes have had no link that works both ways
+	split map[pair][]span // past partitions
 }
 
 // path is one direction between two nodes on a link.
@@ -27,7 +26,7 @@ type path struct {
 	link     int
 }
 
-// port is the socket of a node on a link.
+// port is a node's switch port on a link.
 type port struct {
 	node string
 	link int
@@ -112,7 +111,7 @@ func (n *network) plug(ports ...port) error {
 	})
 }
 
-// booted cuts again what a node that has just booted forgot.
+// booted reapplies the cuts of a node that has just booted.
 func (n *network) booted(node string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -133,7 +132,7 @@ func (n *network) booted(node string) error {
 	return nil
 }
 
-// change changes the network and writes down who is apart.
+// change calls f and records which nodes are partitioned afterwards.
 func (n *network) change(f func() error) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -167,7 +166,7 @@ func (n *network) joined(a, b string) bool {
 	return false
 }
 
-// splits are the times since t in which two nodes were apart.
+// splits returns the partitions between two nodes since t.
 func (n *network) splits(a, b string, t time.Time) []span {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -184,8 +183,8 @@ func (n *network) splits(a, b string, t time.Time) []span {
 	return list
 }
 
-// between are all paths from each of some nodes to each of others, both ways,
-// on all links.
+// between returns all paths from each of some nodes to each of others, both
+// ways, on all links.
 func (n *network) between(some, others []string) (paths []path) {
 	for _, a := range some {
 		for _, b := range others {

@@ -12,8 +12,7 @@ import (
 	"haven/control"
 )
 
-// orderTime is how long an order's answer is waited for: longer than the
-// daemon itself waits.
+// orderTime is the timeout of an order. It is longer than the daemon's own.
 const orderTime = 15 * time.Second
 
 // subject is what an order is about: a group, a ban of a group, a node.
@@ -27,9 +26,9 @@ func (s subject) String() string {
 	return strings.Join(strings.Fields(fmt.Sprintf("%s %s %s", s.verb, s.group, s.node)), " ")
 }
 
-// beliefs are what has to be in force: what was acknowledged. What was
-// answered by nobody, or stored on one node only, is left open until the
-// cluster is at rest and says what it is.
+// beliefs holds the expected effect of the acknowledged orders. The effect of
+// an order that got no answer, or was stored on one node only, is unknown until
+// the cluster is at rest.
 type beliefs struct {
 	mu     sync.Mutex
 	values map[subject]belief
@@ -56,7 +55,7 @@ func (b *beliefs) about(name string) *sync.Mutex {
 	return b.using[name]
 }
 
-// order draws an order and who is asked.
+// order draws an order and the node that receives it.
 func (d drawer) order() act {
 	g := d.c.groups[d.IntN(len(d.c.groups))]
 	node, asked := d.any(d.c.nodes), d.any(d.c.all())
@@ -79,14 +78,14 @@ func (d drawer) order() act {
 	}}
 }
 
-// later keeps what is to be done when everything is repaired.
+// later defers f until all faults are repaired.
 func (r *rig) later(f func(teller) error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.pending = append(r.pending, f)
 }
 
-// finish does what was kept.
+// finish runs the deferred functions.
 func (r *rig) finish(say teller) error {
 	r.mu.Lock()
 	pending := r.pending
@@ -100,8 +99,8 @@ func (r *rig) finish(say teller) error {
 	return nil
 }
 
-// give gives an order and writes down what it has to mean from now on.
-// It says whether the cluster, and not only one node, has it.
+// give sends an order and records its expected effect. It reports whether the
+// cluster, not just one node, has stored it.
 func (r *rig) give(o cluster.Order, asked string, say teller) (stored bool) {
 	b := r.beliefs
 	about := b.about(o.Group + "/" + o.Node)
@@ -135,7 +134,7 @@ func (r *rig) give(o cluster.Order, asked string, say teller) (stored bool) {
 	return err == nil && result.Code == 0 && !result.Alone
 }
 
-// learn takes an answer into account.
+// learn updates the beliefs from an order's result.
 func (b *beliefs) learn(o cluster.Order, nodes []string, result cluster.OrderResult, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -149,7 +148,7 @@ func (b *beliefs) learn(o cluster.Order, nodes []string, result cluster.OrderRes
 		switch {
 		case certain:
 			b.values[s] = belief{value: value, known: true}
-		case old.known && old.value == value: // either way it is so
+		case old.known && old.value == value: // the same whether or not the order took effect
 		default:
 			b.values[s] = belief{value: value}
 		}
@@ -177,7 +176,7 @@ func (b *beliefs) learn(o cluster.Order, nodes []string, result cluster.OrderRes
 	}
 }
 
-// inForce is what a status says of a subject, and false where it says nothing.
+// inForce returns a subject's value in a status; ok is false if it is missing.
 func inForce(s subject, status cluster.Status) (value, ok bool) {
 	if s.verb == cluster.OrderStandby {
 		for _, n := range status.Nodes {
@@ -199,8 +198,8 @@ func inForce(s subject, status cluster.Status) (value, ok bool) {
 	return false, false
 }
 
-// settle compares a status at rest with what has to be in force, and takes over
-// from it what was left open.
+// settle compares a status at rest with the known beliefs, and fills in the
+// unknown ones.
 func (b *beliefs) settle(node string, status cluster.Status) (wrong []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -212,13 +211,13 @@ func (b *beliefs) settle(node string, status cluster.Status) (wrong []string) {
 			b.values[s] = belief{value: got, known: true}
 		case got != want.value:
 			wrong = append(wrong, fmt.Sprintf("order %q was acknowledged, and %s says that it is %v", s, node, got))
-			b.values[s] = belief{value: got, known: true} // say it once
+			b.values[s] = belief{value: got, known: true} // report it once
 		}
 	}
 	return wrong
 }
 
-// may are the nodes that may run a group.
+// may returns the nodes that may run a group.
 func (b *beliefs) may(g string, nodes []string) (list []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

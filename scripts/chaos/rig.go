@@ -17,7 +17,7 @@ import (
 	"haven/scripts/lab/trial"
 )
 
-// rig is a cluster that is tormented, with everybody who watches it.
+// rig is a cluster under test, with its observers.
 type rig struct {
 	drawn
 	trial   *trial.Cluster
@@ -42,18 +42,18 @@ type rig struct {
 	ended   chan struct{}
 }
 
-// host is what was done to a node.
+// host tracks the faults of a node.
 type host struct {
 	mu     sync.Mutex // one change of power or daemon at a time
 	frozen int        // faults that pause the whole node
 	held   int        // faults that pause the daemon
-	// gone are the times in which the daemon did not run or stood still, so that
-	// nobody on the node could stop a service.
+	// gone are the intervals in which the daemon was down or paused, and so could
+	// not stop a service.
 	gone  []span
-	since time.Time // gone since; zero: it is there
+	since time.Time // start of the current absence; zero: none
 }
 
-// hang is a group that could not be stopped on a node until an operator had looked at it.
+// hang is an interval in which a group could not be stopped on a node.
 type hang struct {
 	group, node string
 	span
@@ -151,7 +151,7 @@ func (r *rig) host(name string) *host {
 	return r.hosts[name]
 }
 
-// present are the groups of the configuration in the files.
+// present returns the groups of the configuration in the files.
 func (r *rig) present() []group {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -175,7 +175,8 @@ func (h *host) back() {
 	}
 }
 
-// absences are the times since t in which a node's daemon could do nothing.
+// absences returns the intervals since t in which a node's daemon was down or
+// paused.
 func (r *rig) absences(name string, t time.Time) []span {
 	h := r.host(name)
 	h.mu.Lock()
@@ -192,8 +193,8 @@ func (r *rig) absences(name string, t time.Time) []span {
 	return list
 }
 
-// hangs are the times in which a group could not be stopped on a node, with what it
-// may take to stop afterwards.
+// hangs returns the intervals in which a group could not be stopped on a node,
+// extended by the time to recover.
 func (r *rig) hangs(g group, node string) (list []span) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -237,7 +238,7 @@ func (r *rig) killDaemon(name string) {
 	}
 }
 
-// stopDaemon stops it as systemd does, with its patience.
+// stopDaemon sends SIGTERM and waits, as systemd does.
 func (r *rig) stopDaemon(name string) error {
 	p := r.trial.Daemon(name)
 	if !p.Running() {
@@ -280,7 +281,7 @@ func (r *rig) resumeDaemon(name string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.held == 0 {
-		return // it was started anew
+		return // it was restarted
 	}
 	if h.held--; h.held == 0 && h.frozen == 0 {
 		_ = r.trial.Daemon(name).Continue()
@@ -308,7 +309,7 @@ func (r *rig) thaw(name string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.frozen == 0 {
-		return nil // it was booted anew
+		return nil // it was rebooted
 	}
 	if h.frozen--; h.frozen > 0 || r.lab.Node(name).PID() == 0 {
 		return nil
@@ -334,7 +335,7 @@ func (r *rig) powerCut(name string) {
 	h.frozen, h.held = 0, 0
 }
 
-// powerOn boots a node that is off, with what starts by itself.
+// powerOn boots a node that is off, and starts its daemon and echo service.
 func (r *rig) powerOn(name string) error {
 	h := r.host(name)
 	h.mu.Lock()
@@ -392,7 +393,7 @@ func (r *rig) bootedLocked(name string, h *host) error {
 	return r.startDaemonLocked(name, h)
 }
 
-// reload writes the configuration on all nodes and tells the daemons.
+// reload writes the configuration on all nodes and sends the daemons SIGHUP.
 func (r *rig) reload(extra bool) error {
 	if err := r.trial.SetConfig(r.configuration(extra)); err != nil {
 		return err
@@ -434,7 +435,7 @@ func (r *rig) apply(extra bool, asked string, say teller) error {
 	return nil
 }
 
-// repair undoes everything that faults have left, in any order.
+// repair undoes all remaining faults, in random order.
 func (r *rig) repair(random *rand.Rand) error {
 	var failures []error
 	r.lab.Power().Behave(fenceDevice, lab.Behaviour{})
@@ -459,8 +460,8 @@ func (r *rig) repair(random *rand.Rand) error {
 	return errors.Join(failures...)
 }
 
-// ownerOf is the node that runs a group as the kernels see it: that of its
-// services, or of its address; "" for none.
+// ownerOf returns the node that has a group's address or, failing that, one of
+// its services; "" for none.
 func (r *rig) ownerOf(g group) string {
 	if on := r.kernels.on(g.address); len(on) > 0 {
 		return on[0]
@@ -485,7 +486,7 @@ func (r *rig) coordinator() string {
 	return ""
 }
 
-// save writes everything that is known into a directory.
+// save writes the logs, ledger, configuration and status to a directory.
 func (r *rig) save(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err

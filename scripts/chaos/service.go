@@ -22,18 +22,17 @@ import (
 //	chaos service DIR NAME start|stop   what the resource script does
 //	chaos service DIR NAME run          its process
 //
-// The process holds the lock DIR/lock.NAME, which is the same file on every
-// node and which the kernel lets go when the process is dead: who finds it
-// taken is a second owner, to the microsecond. And it keeps a connection to the
-// ledger, which the kernel closes when the process is dead.
+// The process locks DIR/lock.NAME, which is the same file on every node. If the
+// lock is taken, there are two owners at that instant. It also keeps a
+// connection to the ledger. The kernel releases both when the process dies.
 const serviceWord = "service"
 
 // serviceTime is how long a service may take to start or to stop.
 const serviceTime = 20 * time.Second
 
 // serviceScript goes into resource.d as "svc", with the name of the service as
-// its argument. It answers the monitor itself, which is asked often. Where there
-// is a file DIR/hang.NODE.NAME, the stop never ends.
+// its argument. It handles the frequent status calls itself. Where there is a
+// file DIR/hang.NODE.NAME, the stop never ends.
 func serviceScript(self, dir string) string {
 	return fmt.Sprintf(`#!/bin/sh
 if [ "$2" = status ]; then
@@ -51,12 +50,12 @@ exec %s %s %s "$@"
 `, dir, self, serviceWord, dir)
 }
 
-// hello is what a service's process tells the ledger when it begins.
+// hello is the first message from a service's process to the ledger.
 type hello struct {
 	Service string `json:"service"`
 	Node    string `json:"node"`
 	PID     int    `json:"pid"`              // on its node
-	Double  string `json:"double,omitempty"` // who holds the lock: this is a second owner
+	Double  string `json:"double,omitempty"` // the holder of the lock, if this is a second owner
 }
 
 func serviceMain(args []string) int {
@@ -84,8 +83,8 @@ func serviceMain(args []string) int {
 	return 0
 }
 
-// alive is the process of a service, 0 for none. Process numbers are used
-// again: the name has to be right too.
+// alive returns the PID of a service, or 0. It checks the name too, because
+// PIDs are reused.
 func alive(pidFile string) int {
 	text, err := os.ReadFile(pidFile)
 	if err != nil {
@@ -136,7 +135,7 @@ func stopService(pidFile string) error {
 	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
 		return err
 	}
-	// Until nobody has its number any more: the status asks for no more than that.
+	// Wait until the PID is gone, since that is all the status action checks.
 	for begin := time.Now(); syscall.Kill(pid, 0) == nil; time.Sleep(2 * time.Millisecond) {
 		if time.Since(begin) > serviceTime {
 			return errors.New("its process does not end")
@@ -175,7 +174,7 @@ func runService(dir, name, pidFile string) error {
 	if err := json.NewEncoder(ledger).Encode(h); err != nil {
 		return err
 	}
-	// The ledger has written it down when it answers.
+	// The ledger answers once it has recorded the start.
 	if _, err := io.ReadFull(ledger, make([]byte, 1)); err != nil {
 		return err
 	}
@@ -185,7 +184,7 @@ func runService(dir, name, pidFile string) error {
 	fmt.Println("ready")
 	os.Stdout.Close()
 	<-stop
-	_, _ = ledger.Write([]byte("t")) // ended in order
+	_, _ = ledger.Write([]byte("t")) // a clean stop
 	_, _ = io.ReadFull(ledger, make([]byte, 1))
 	return nil
 }

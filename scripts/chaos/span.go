@@ -10,7 +10,8 @@ type span struct{ from, to time.Time }
 
 func (s span) length() time.Duration { return s.to.Sub(s.from) }
 
-// common is what two spans share; its length is not positive if nothing.
+// common returns the intersection of two spans. Its length is not positive if
+// there is none.
 func (s span) common(o span) span {
 	if o.from.After(s.from) {
 		s.from = o.from
@@ -21,7 +22,7 @@ func (s span) common(o span) span {
 	return s
 }
 
-// without is what is left of s when the others are taken away.
+// without returns the parts of s that the others do not cover.
 func (s span) without(others []span) (left []span) {
 	others = slices.Clone(others)
 	slices.SortFunc(others, func(a, b span) int { return a.from.Compare(b.from) })

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// table is what all clusters of a run have gone through.
+// table collects the statistics of all clusters of a run.
 type table struct {
 	mu       sync.Mutex
 	clusters map[string]int             // by shape

@@ -105,7 +105,7 @@ func run() (err error) {
 	return l.Close()
 }
 
-// show is the demonstration in its acts.
+// show is the state of the demo.
 type show struct {
 	lab      *lab.Lab
 	cluster  *trial.Cluster
@@ -214,7 +214,7 @@ func (s *show) move() error {
 	return s.takenOver(begin, "n1")
 }
 
-// runs waits until the nodes agree that a group runs somewhere.
+// runs waits until the node reports that it runs the group.
 func (s *show) runs(group, node string) error {
 	return lab.Eventually(patience, func() error { return s.cluster.Runs(node, group, node) })
 }
@@ -234,7 +234,7 @@ func (s *show) visitorsGo() {
 	}
 }
 
-// explain tells how to look around.
+// explain prints how to enter the hosts.
 func (s *show) explain() {
 	user := ""
 	if os.Getuid() != 0 || !initialUserNamespace() {

@@ -100,10 +100,10 @@ func (v *visitor) stop() {
 	v.visits.Wait()
 }
 
-// next is the first page got after a time.
+// next waits for the first page received after the given time.
 func (v *visitor) next(after time.Time) (string, error) { return v.nextFrom("", after) }
 
-// nextFrom is the first page got after a time from the named node.
+// nextFrom is like next, for a page from the named node.
 func (v *visitor) nextFrom(node string, after time.Time) (text string, err error) {
 	err = lab.Eventually(patience, func() error {
 		v.mu.Lock()
@@ -119,8 +119,8 @@ func (v *visitor) nextFrom(node string, after time.Time) (text string, err error
 	return text, err
 }
 
-// outage is the longest time between two pages, the second of them got after
-// a time.
+// outage returns the longest gap between two pages that ended after the given
+// time.
 func (v *visitor) outage(after time.Time) time.Duration {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 	"github.com/vishvananda/netns"
 )
 
-// Client is the host on the first link from which a lab is watched.
+// Client is the host that observes a lab. It is on the first link.
 type Client struct {
 	lab     *Lab
 	ns      netns.NsHandle

@@ -8,10 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// MemoryDir makes a directory in memory that only this program and its nodes
-// see. Daemons that wait for a busy disk would disturb each other; where the
-// disk is part of what is measured, use a directory on one. The path is short:
-// a socket in it has to fit into 107 bytes.
+// MemoryDir creates a tmpfs directory that only this program and its nodes see,
+// so that daemons do not slow each other down on a busy disk. Do not use it to
+// measure disk writes. The path is short, because a socket's path is limited to
+// 107 bytes.
 func MemoryDir() (dir string, remove func() error, err error) {
 	if err := Available(); err != nil {
 		return "", nil, err

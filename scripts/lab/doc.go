@@ -3,14 +3,14 @@
 //
 // A [Lab] has one to three links, each an Ethernet bridge in a network
 // namespace of its own; nodes, each with its own network, process, mount and
-// host-name namespace; and a client on the first link, which is where the
-// observers sit. Everything is made through netlink and clone(2): neither root
-// nor iproute2 is needed where user namespaces are allowed. Nothing is left
-// behind, not even after SIGKILL: when the program that called [Main] ends,
-// every namespace of it ends too, and with them processes, interfaces and the
-// files of the nodes, which are in memory unless asked for otherwise.
+// host-name namespace; and a client on the first link, where the observers run.
+// Everything is made through netlink and clone(2): neither root nor iproute2 is
+// needed where user namespaces are allowed. Nothing is left behind, not even
+// after SIGKILL: when the program that called [Main] ends, every namespace of
+// it ends too, and with them processes, interfaces and the files of the nodes,
+// which are in memory by default.
 //
-// What can be broken, and how it is done:
+// The faults, and how they are injected:
 //
 //   - Power cut: the node's bridge ports go down, then process 1 of its
 //     process namespace is killed, with which the kernel kills the rest.
@@ -28,11 +28,10 @@
 //     answers ARP and lets address lifetimes run out, as a host does whose
 //     daemons hang.)
 //
-// Nodes can do that to each other too: [FenceAgent] is a fence agent in every
-// node's PATH that turns nodes off and on by way of [Power], which can be told
-// to fail, to hang, or to be slow.
+// Nodes can fence each other: [FenceAgent] is in every node's PATH and switches
+// nodes off and on through [Power], which can be set to fail, hang or be slow.
 //
-// The observers ask nobody: [Client.WatchAddress] sends ARP requests and
-// records who answers; [Client.Probe] sends datagrams to an address and
-// records the gaps; [Node.Addresses] reads a node's kernel.
+// The observers do not rely on the daemons: [Client.WatchAddress] sends ARP
+// requests and records who answers; [Client.Probe] sends datagrams to an
+// address and records the gaps; [Node.Addresses] reads a node's kernel.
 package lab

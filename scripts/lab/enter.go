@@ -12,11 +12,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// roleVariable tells a re-executed program what it is to be.
+// roleVariable selects the role of a re-executed program.
 const roleVariable = "HAVEN_LAB_ROLE"
 
-// unavailableVariable carries into a program that could not enter its
-// namespaces why not.
+// unavailableVariable holds the reason why the program could not enter its
+// namespaces.
 const unavailableVariable = "HAVEN_LAB_UNAVAILABLE"
 
 const (
@@ -32,8 +32,8 @@ const (
 // original only waits for it. A program that uses a Lab must call Main, since
 // the lab's nodes and helpers are the same program in other roles.
 //
-// Where the kernel refuses the namespaces, run is called all the same and
-// [Available] says why no lab can be built.
+// If the kernel refuses the namespaces, run is still called and [Available]
+// returns the error.
 func Main(run func() int) {
 	// The thread that starts the child must outlive it: the child is killed
 	// when it ends (Pdeathsig).
@@ -65,11 +65,11 @@ func Main(run func() int) {
 	os.Exit(code)
 }
 
-// Again reports whether Main has started this process again, or a Lab for one
-// of its own purposes: it has to call Main.
+// Reexecuted reports whether Main or a Lab started this process. If so, the
+// process must call Main.
 func Again() bool { return os.Getenv(roleVariable) != "" }
 
-// Available is nil where labs can be built, and says why where not.
+// Available returns nil if labs can be built here, and otherwise the reason.
 func Available() error {
 	if reason := os.Getenv(unavailableVariable); reason != "" {
 		return errors.New(reason)
@@ -77,7 +77,7 @@ func Available() error {
 	return nil
 }
 
-// reexecute starts the program again inside and waits for it.
+// reexecute starts the program again in new namespaces and waits for it.
 func reexecute() (int, error) {
 	attempts := []*syscall.SysProcAttr{inUserNamespace()}
 	if os.Geteuid() == 0 {
@@ -136,8 +136,8 @@ func wait(cmd *exec.Cmd) (int, error) {
 	}
 }
 
-// Program is Main for a program called name: its error, or that somebody has
-// interrupted it, is printed and makes the exit code 1.
+// Program is Main for a command. If run fails or is interrupted, it prints the
+// error after name and exits with 1.
 func Program(name string, run func() error) {
 	Main(func() int {
 		ended := make(chan error, 1)

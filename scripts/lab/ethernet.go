@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Ethernet is one network, for hosts that are not a Lab's own: a bridge in a
-// network namespace of its own. It needs root, and not [Main].
+// Ethernet is a bridge in its own network namespace, for hosts that do not
+// belong to a Lab. It needs root but not [Main].
 type Ethernet struct{ link *link }
 
 // NewEthernet makes a network without hosts.
@@ -41,7 +41,7 @@ func (e *Ethernet) Plug(port string, host netns.NsHandle, name string, mac net.H
 	return addAddress(h, name, address)
 }
 
-// SetPort takes a port down or up: the host's carrier goes and comes.
+// SetPort takes a port down or up, and with it the host's carrier.
 func (e *Ethernet) SetPort(port string, up bool) error { return e.link.setPort(port, up) }
 
 // Unplug removes a port, and with it the host's interface.
@@ -53,12 +53,12 @@ func (e *Ethernet) Close() {
 	e.link.ns.Close()
 }
 
-// NewNetwork makes an empty network namespace, which lives until it is closed
-// and nobody is in it.
+// NewNetwork creates an empty network namespace. It exists until the handle is
+// closed and its last process has exited.
 func NewNetwork() (netns.NsHandle, error) { return newNetwork() }
 
-// Inside runs f on a thread whose children are born in all namespaces of a
-// process but the user's.
+// Inside runs f on a thread whose children start in the namespaces of process
+// pid, except its user namespace.
 func Inside(pid int, f func() error) error {
 	kinds := append([]namespaceKind{{"ipc", unix.CLONE_NEWIPC}, {"cgroup", unix.CLONE_NEWCGROUP}}, nodeNamespaces...)
 	return inThread(func() error { return enterAll(pid, kinds) }, f)

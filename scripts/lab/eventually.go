@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// poll is how often conditions are asked.
+// poll is the interval between checks of a condition.
 const poll = 20 * time.Millisecond
 
-// Eventually asks every few milliseconds until condition returns nil, and
-// returns its last complaint when that has not happened within the deadline.
+// Eventually polls until condition returns nil. After the deadline it returns
+// the last error.
 func Eventually(deadline time.Duration, condition func() error) error {
 	late := time.NewTimer(deadline)
 	defer late.Stop()
@@ -28,8 +28,7 @@ func Eventually(deadline time.Duration, condition func() error) error {
 	}
 }
 
-// Throughout asks for the whole duration and returns condition's first
-// complaint.
+// Throughout polls for the whole duration and returns condition's first error.
 func Throughout(duration time.Duration, condition func() error) error {
 	end := time.NewTimer(duration)
 	defer end.Stop()

@@ -14,8 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// initSpec is what process 1 of a node has to prepare. It travels in the
-// environment.
+// initSpec describes a node to its process 1. It is passed in the environment.
 type initSpec struct {
 	Name string            `json:"name"`
 	Etc  map[string]string `json:"etc"` // files put over the host's /etc, by path below it
@@ -28,7 +27,7 @@ type initSpec struct {
 
 const initVariable = "HAVEN_LAB_NODE"
 
-// nodeInit is process 1 of a node: it prepares what the node sees, says
+// nodeInit is process 1 of a node. It sets up mounts and host name, prints
 // "ready", and reaps orphans until its standard input closes.
 func nodeInit() int {
 	var spec initSpec
@@ -156,9 +155,9 @@ func coverEtc(spec initSpec) error {
 	return nil
 }
 
-// coverOwn gives the node a directory of its own in the place of the host's. With
-// links, the host's is below it, read-only, and there is a link to each of its
-// files, in directories like its own.
+// coverOwn mounts the node's private directory own over dir. With links, own
+// mirrors the host's directory tree, with a symlink to a read-only view of each
+// file.
 func coverOwn(dir, own string, links bool) error {
 	const host = ".host"
 	below := filepath.Join(own, host)
@@ -171,7 +170,7 @@ func coverOwn(dir, own string, links bool) error {
 		}
 		err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 			if err != nil {
-				return nil // what may not be read is not there
+				return nil // skip unreadable entries
 			}
 			to, err := filepath.Rel(dir, path)
 			if err != nil {
@@ -193,12 +192,12 @@ func coverOwn(dir, own string, links bool) error {
 	return unix.Mount(own, dir, "", unix.MS_BIND|unix.MS_REC, "")
 }
 
-// readOnly shows a directory in another place, where it cannot be written to.
+// readOnly bind-mounts a directory read-only.
 func readOnly(dir, in string) error {
 	if err := unix.Mount(dir, in, "", unix.MS_BIND, ""); err != nil {
 		return fmt.Errorf("bind it: %w", err)
 	}
-	// Flags that the mount has from outside may not be taken away in here.
+	// A user namespace may not clear inherited mount flags.
 	var s unix.Statfs_t
 	if err := unix.Statfs(in, &s); err != nil {
 		return err

@@ -15,7 +15,7 @@ import (
 	"github.com/vishvananda/netns"
 )
 
-// Topology says what a lab consists of.
+// Topology describes the nodes and links of a lab.
 type Topology struct {
 	Nodes []NodeSpec
 	// Links are the networks that all nodes share; the client is on the first.
@@ -34,12 +34,12 @@ type NodeSpec struct {
 	// Etc are files put over the host's /etc, by path below it: "hosts",
 	// "ha.d/haresources". Scripts (#!) become executable.
 	Etc map[string]string
-	// Own are directories that the node has for itself, empty at first; in those of
-	// Over are also links to the host's files, all the way down. What the node
-	// writes there stays over its reboots, and nothing of it reaches the host.
+	// Own and Over are the node's private directories. Those in Own start empty;
+	// those in Over start with symlinks to all of the host's files. Writes
+	// survive reboots of the node and never reach the host.
 	Own, Over []string
-	// Watchdog gives the node a stand-in for a hardware watchdog with this timeout
-	// (where none is asked for), at Node.Watchdog. Zero: none.
+	// Watchdog gives the node a fake hardware watchdog with this default timeout;
+	// see Node.Watchdog. Zero: none.
 	Watchdog time.Duration
 }
 
@@ -57,7 +57,7 @@ func Links(n int) []LinkSpec { return make([]LinkSpec, n) }
 const ClientHost = 200
 
 // Lab is a running network. Its methods may be called from any goroutine, but
-// those that change one node or link not at the same time.
+// calls that change the same node or link must not overlap.
 type Lab struct {
 	dir    string
 	remove func() error // removes dir; nil: it is the caller's
@@ -145,7 +145,7 @@ func (l *Lab) Node(name string) *Node {
 // Nodes returns all nodes in the topology's order.
 func (l *Lab) Nodes() []*Node { return l.nodes }
 
-// Client returns the host the observers sit on.
+// Client returns the host the observers run on.
 func (l *Lab) Client() *Client { return l.client }
 
 // Dir is the directory that holds the nodes' directories.
@@ -165,7 +165,7 @@ func (l *Lab) Close() error {
 	l.closing.Do(func() {
 		var failures []error
 		if l.power != nil {
-			l.power.close() // nobody turns a node on any more
+			l.power.close() // first, so that no node is powered on again
 		}
 		for _, n := range l.nodes {
 			n.PowerCut()
@@ -205,9 +205,9 @@ func newLink(spec LinkSpec) (*link, error) {
 	if err := h.LinkSetUp(bridge); err != nil {
 		return nil, fmt.Errorf("set bridge up: %w", err)
 	}
-	// A cable nobody uses, so that no port has the number of the host's interface on it. The
-	// kernel takes such a pair for one device whose news can wait: its carrier comes back up
-	// to a second late when other links on the machine, of whatever namespace, change too.
+	// An unused veth pair ensures that no port gets the same interface index as
+	// its peer. The kernel defers link events of such a pair: the carrier returns
+	// up to a second late when links change in any other namespace.
 	attributes = netlink.NewLinkAttrs()
 	attributes.Name = "spare"
 	if err := h.LinkAdd(&netlink.Veth{LinkAttrs: attributes, PeerName: "spare-end"}); err != nil {

@@ -41,7 +41,8 @@ func inNetwork(ns netns.NsHandle, f func() error) error {
 	}
 	err = f()
 	if back := netns.Set(home); back != nil {
-		// The thread stays locked: nobody else may run in the wrong network.
+		// The thread stays locked, so that no other goroutine runs in the wrong
+		// network.
 		return errors.Join(err, fmt.Errorf("leave network namespace: %w", back))
 	}
 	runtime.UnlockOSThread()

@@ -37,7 +37,7 @@ type Node struct {
 	netlink   *netlink.Handle
 	boot      string
 	processes []*Process
-	hound     *hound // nil: it has none, or is off
+	hound     *hound // nil if the node has none or is off
 	resets    chan time.Time
 }
 
@@ -47,7 +47,7 @@ func (n *Node) Name() string { return n.spec.Name }
 // Dir is a directory of the host machine that survives reboots of the node.
 func (n *Node) Dir() string { return n.dir }
 
-// BootID is different after every Boot. Processes find it in HAVEN_BOOT_ID.
+// BootID is different after every PowerOn. Processes find it in HAVEN_BOOT_ID.
 func (n *Node) BootID() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -77,7 +77,7 @@ func (n *Node) PID() int {
 	return n.init.Process.Pid
 }
 
-// presentBoot is the id of the boot the node is in, empty while it is off.
+// currentBoot returns the boot id, or "" while the node is off.
 func (n *Node) presentBoot() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -87,7 +87,7 @@ func (n *Node) presentBoot() string {
 	return n.boot
 }
 
-// Boot turns the node on: new namespaces, a new boot id, interfaces with the
+// PowerOn turns the node on: new namespaces, a new boot id, interfaces with the
 // node's own addresses, links up. No process but process 1 runs.
 func (n *Node) Boot() error {
 	if err := n.start(); err != nil {
@@ -183,9 +183,9 @@ func (n *Node) address(i int) error {
 	return nil
 }
 
-// PowerCut turns the node off as a pulled plug does: its links are down and
-// every process of it is dead when it returns. It returns when that began.
-// Turning off what is off does nothing.
+// PowerCut pulls the node's plug and returns the time of the cut. On return its
+// links are down and its processes are dead. It does nothing if the node is
+// off.
 func (n *Node) PowerCut() time.Time {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -225,16 +225,16 @@ func (n *Node) powerCut() time.Time {
 	return at
 }
 
-// Pause stops every process of the node except process 1; Continue resumes them.
+// Pause stops every process of the node except process 1.
 func (n *Node) Pause() error { return n.signalAll(unix.SIGSTOP) }
 
-// Continue resumes a paused node.
+// Resume undoes Pause.
 func (n *Node) Continue() error { return n.signalAll(unix.SIGCONT) }
 
 func (n *Node) signalAll(s unix.Signal) error {
 	return n.inside(func() error {
 		// kill(-1) reaches every process of the caller's process namespace except
-		// process 1 and the caller, here a shell that is born inside.
+		// process 1 and the caller, here a shell started in the node.
 		out, err := exec.Command("/bin/sh", "-c", fmt.Sprintf("kill -%d -1", s)).CombinedOutput()
 		if err != nil && !strings.Contains(string(out), "No such process") { // there are no others
 			return fmt.Errorf("signal all processes of %s: %w: %s", n.spec.Name, err, out)
@@ -243,7 +243,7 @@ func (n *Node) signalAll(s unix.Signal) error {
 	})
 }
 
-// inside runs f on a thread whose children are born in the node.
+// inside runs f on a thread whose children start in the node.
 func (n *Node) inside(f func() error) error {
 	pid := n.PID()
 	if pid == 0 {
@@ -252,21 +252,21 @@ func (n *Node) inside(f func() error) error {
 	return inThread(func() error { return enterAll(pid, nodeNamespaces) }, f)
 }
 
-// CutLink takes the node's port on link i down: no carrier, no traffic.
+// Cut takes the node's port on link i (from 0) down: no carrier, no traffic.
 func (n *Node) CutLink(i int) error { return n.lab.links[i].setPort(n.spec.Name, false) }
 
-// MendLink brings it up again.
+// Join undoes Cut.
 func (n *Node) MendLink(i int) error { return n.lab.links[i].setPort(n.spec.Name, true) }
 
-// CutUplink loses the network behind the node's switch on link i: the node has its carrier,
-// and nothing passes.
+// CutUplink drops all traffic of the node on link i but keeps its carrier, as
+// when its switch loses the uplink.
 func (n *Node) CutUplink(i int) error { return n.lab.links[i].join(n.spec.Name, false) }
 
-// MendUplink brings it back.
+// JoinUplink undoes CutUplink.
 func (n *Node) MendUplink(i int) error { return n.lab.links[i].join(n.spec.Name, true) }
 
-// CutPath silently loses everything this node sends to the other's addresses
-// on link i. The other direction is not touched.
+// CutPath silently drops everything this node sends to the other's addresses on
+// link i. The other direction is not touched.
 func (n *Node) CutPath(to *Node, i int) error {
 	return n.path(to, i, (*netlink.Handle).NeighSet)
 }
@@ -303,8 +303,8 @@ func (n *Node) path(to *Node, i int, change func(*netlink.Handle, *netlink.Neigh
 	return nil
 }
 
-// TakeNetwork takes an interface down and every address of it away, as the network service
-// does that is restarted.
+// StopNetwork takes the interface on link i down and removes all its addresses,
+// as a restart of the network service does.
 func (n *Node) TakeNetwork(i int) error {
 	return n.interfaceOf(i, func(l netlink.Link) error {
 		if err := n.netlink.LinkSetDown(l); err != nil {
@@ -320,7 +320,7 @@ func (n *Node) TakeNetwork(i int) error {
 	})
 }
 
-// BringNetwork gives the interface the node's own addresses again and takes it up.
+// StartNetwork undoes StopNetwork. It restores only the node's own addresses.
 func (n *Node) BringNetwork(i int) error {
 	return n.interfaceOf(i, func(l netlink.Link) error { return n.address(i) })
 }

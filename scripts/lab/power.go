@@ -22,11 +22,10 @@ import (
 // and device, which names the [Behaviour] to use.
 const FenceAgent = "fence_lab"
 
-// fenceTime is how long the agent waits for the lab: longer than anybody waits
-// for the agent.
+// fenceTime is the agent's timeout. It is longer than that of any caller.
 const fenceTime = 10 * time.Minute
 
-// Power is what the fence agent talks to: a switch for each node.
+// Power is the fence device of a lab: a power switch for each node.
 type Power struct {
 	lab    *Lab
 	socket net.Listener
@@ -39,15 +38,14 @@ type Power struct {
 	busy       sync.WaitGroup
 }
 
-// Behaviour is how a fence device does its work. The zero value does at once
-// what it is told.
+// Behaviour sets the faults of a fence device. The zero value has none.
 type Behaviour struct {
-	Fail  bool          // says that it cannot, and does nothing
+	Fail  bool // reports an error and does nothing
 	Hang  bool          // never answers, and does nothing
-	Delay time.Duration // before it does what it was told; it does so even if the caller has given up
+	Delay time.Duration // before it acts; it acts even if the caller has given up
 }
 
-// Shot is one request that a fence device has received to turn a node off or on.
+// PowerRequest records a request to a fence device to turn a node off or on.
 type Shot struct {
 	At     time.Time // received
 	Done   time.Time // carried out; zero: not, or not yet
@@ -98,7 +96,7 @@ func newPower(l *Lab) (*Power, error) {
 	return p, nil
 }
 
-// Power is the switch that the fence agent moves.
+// Power returns the lab's fence device.
 func (l *Lab) Power() *Power { return l.power }
 
 // Behave sets how the named device behaves from now on; the agent's parameter
@@ -109,15 +107,15 @@ func (p *Power) Behave(device string, b Behaviour) {
 	p.behaviours[device] = b
 }
 
-// Handle sets how nodes are turned off and on: by default with PowerCut and
-// Boot. A node that is turned on runs nothing until somebody starts it there.
+// Handle sets how nodes are turned off and on; the defaults are PowerCut and
+// PowerOn. PowerOn does not start the node's daemon.
 func (p *Power) Handle(off, on func(*Node) error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.off, p.on = off, on
 }
 
-// Shots are the requests to turn a node off or on, oldest first.
+// Requests returns the requests to turn a node off or on, oldest first.
 func (p *Power) Shots() []Shot {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -150,7 +148,7 @@ func (p *Power) serve() {
 	}
 }
 
-// carryOut does what was asked. False: the device gives no answer.
+// carryOut executes a request. It returns false if the device does not answer.
 func (p *Power) carryOut(q fenceRequest) (fenceAnswer, bool) {
 	index := slices.IndexFunc(p.lab.nodes, func(n *Node) bool { return n.Name() == q.Target })
 	change := q.Action == "off" || q.Action == "on"
@@ -193,7 +191,7 @@ func (p *Power) carryOut(q fenceRequest) (fenceAnswer, bool) {
 		err = off(n)
 	case q.Action == "on" && n.PID() == 0:
 		if err = on(n); n.PID() != 0 {
-			err = nil // somebody else was faster
+			err = nil // another caller has turned it on
 		}
 	}
 	if err != nil {

@@ -42,8 +42,8 @@ func (n *Node) StartEcho() (*Process, error) {
 	})
 }
 
-// echo answers each datagram with the node's name after the question, from the
-// address it was sent to.
+// echo returns each datagram with the node's name appended, from the address it
+// was sent to.
 func echo() int {
 	host, err := os.Hostname()
 	if err != nil {
@@ -104,8 +104,8 @@ func echo6(host string) error {
 // Reply is one answered probe.
 type Reply struct {
 	At     time.Time     // when the answer came
-	Took   time.Duration // since the question
-	Answer string        // from whom: the node's name
+	Took   time.Duration // round-trip time
+	Answer string // name of the answering node
 }
 
 // Probe asks a service at an address at a fixed rate and keeps the answers.
@@ -117,19 +117,18 @@ type Probe struct {
 	ended   time.Time
 
 	mu      sync.Mutex
-	asked   []time.Time // by number of the question
+	asked   []time.Time // by sequence number
 	missed  []bool      // no answer, or too late
 	replies []Reply
 }
 
-// promptly is how soon a question has to be answered, or the address was not
-// reachable when it was asked: questions can wait in the kernel for a neighbour
-// to be found, and are answered when it is.
+// promptly is the longest round trip for which the address counts as reachable.
+// A slower probe may have waited in the kernel for neighbour resolution.
 const promptly = 5 * time.Millisecond
 
-// Probe starts to send datagrams to the echo service at an address. It goes
-// the way of any client: through the kernel's neighbour table, which a new
-// owner has to correct by announcing the address.
+// Probe starts to send datagrams to the echo service at an address. Like any
+// client it uses the kernel's neighbour table, which a new owner has to correct
+// by announcing the address.
 func (c *Client) Probe(target netip.Addr, every time.Duration) (*Probe, error) {
 	p := &Probe{stop: make(chan struct{}), started: time.Now()}
 	if err := c.Do(func() (err error) {
@@ -155,7 +154,7 @@ func (p *Probe) ask(to net.Addr, every time.Duration) {
 		binary.BigEndian.PutUint64(question, uint64(len(p.asked)))
 		p.asked, p.missed = append(p.asked, time.Now()), append(p.missed, true)
 		p.mu.Unlock()
-		_, _ = p.socket.WriteTo(question, to) // no route to a dead host is an answer missed, nothing more
+		_, _ = p.socket.WriteTo(question, to) // a send error is just a missed reply
 	})
 }
 
@@ -185,8 +184,8 @@ func (p *Probe) listen() {
 	}
 }
 
-// stamp asks the kernel to note when each datagram came, so that it does not
-// matter when the program gets around to reading it.
+// stamp enables kernel receive timestamps, so that a late read does not distort
+// the result.
 func stamp(c *net.UDPConn) error {
 	raw, err := c.SyscallConn()
 	if err != nil {
@@ -217,7 +216,7 @@ func stamped(control []byte) time.Time {
 	return time.Now()
 }
 
-// Stop ends the probe. The record stays.
+// Stop ends the probe. Its replies remain available.
 func (p *Probe) Stop() {
 	select {
 	case <-p.stop:
@@ -247,10 +246,9 @@ func (p *Probe) Last() (Reply, bool) {
 	return p.replies[len(p.replies)-1], true
 }
 
-// Outage is the longest time without an answer that ended after since: from
-// one answer to the next, or until now (or Stop) if there was none. A time in
-// which every question was answered promptly is no outage, however far apart
-// the questions were: then it was the client that was late.
+// Outage returns the longest gap between replies that ended after since. An
+// open gap lasts until now, or until Stop. A gap in which every probe was
+// answered promptly does not count: the client itself was late.
 func (p *Probe) Outage(since time.Time) time.Duration {
 	end := p.ended
 	if end.IsZero() {
@@ -259,7 +257,7 @@ func (p *Probe) Outage(since time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var longest time.Duration
-	next := 0 // the first question that was asked after the last answer
+	next := 0 // the first probe sent after the last reply
 	span := func(from, to time.Time) {
 		missed := false
 		for ; next < len(p.asked) && p.asked[next].Before(to); next++ {
@@ -274,6 +272,6 @@ func (p *Probe) Outage(since time.Time) time.Duration {
 		span(last, r.At)
 		last = r.At
 	}
-	span(last, end.Add(-promptly)) // what was asked just now may still be answered
+	span(last, end.Add(-promptly)) // the latest probes may still be answered
 	return longest
 }

@@ -43,7 +43,7 @@ func (n *Node) Start(c Command) (*Process, error) {
 	p.cmd.Dir = "/"
 	p.cmd.Env = append(n.environment(), c.Env...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // as of a service
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // like a service
 	if err := n.inside(p.cmd.Start); err != nil {
 		return nil, fmt.Errorf("start %s on %s: %w", c.Name, n.spec.Name, err)
 	}
@@ -98,7 +98,7 @@ func (p *Process) Running() bool {
 	}
 }
 
-// Err says how it ended: nil for exit code 0.
+// Err returns the exit error, nil for exit code 0.
 func (p *Process) Err() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -111,19 +111,19 @@ func (p *Process) PID() int { return p.cmd.Process.Pid }
 // Signal sends a signal to the process alone.
 func (p *Process) Signal(s os.Signal) error { return p.cmd.Process.Signal(s) }
 
-// Kill kills it and returns when it is gone. What it had started goes on.
+// Kill kills the process and waits for it. Its children keep running.
 func (p *Process) Kill() {
 	_ = p.cmd.Process.Kill()
 	<-p.done
 }
 
-// Pause stops it, as if it were never scheduled again until Continue.
+// Pause stops the process with SIGSTOP.
 func (p *Process) Pause() error { return p.Signal(unix.SIGSTOP) }
 
-// Continue resumes a paused process.
+// Resume undoes Pause.
 func (p *Process) Continue() error { return p.Signal(unix.SIGCONT) }
 
-// Wait waits for its end.
+// Wait returns the exit error, or an error if the process outlives the timeout.
 func (p *Process) Wait(timeout time.Duration) error {
 	late := time.NewTimer(timeout)
 	defer late.Stop()

@@ -11,13 +11,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Paths is where programs of a host are looked for.
+// Paths is the PATH of a host.
 const Paths = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// Script runs a script with /bin/sh to its end and returns what it printed and
-// its exit code, 128 and the signal's number where a signal ended it. The child is
-// born by start, which may be inside something. When the context ends first, the
-// script and what is in its process group is killed; that is an error.
+// Script runs a script with /bin/sh and returns its output and exit code (128+N
+// after signal N). start starts the shell, for example in a namespace. If the
+// context ends first, Script kills the process group and returns an error.
 func Script(ctx context.Context, start func(*exec.Cmd) error, input []byte, script string, args ...string) (out string, code int, err error) {
 	cmd := exec.Command("/bin/sh", append([]string{"-c", script, "sh"}, args...)...)
 	cmd.Dir = "/"
@@ -27,7 +26,7 @@ func Script(ctx context.Context, start func(*exec.Cmd) error, input []byte, scri
 	}
 	var printed bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &printed, &printed
-	cmd.WaitDelay = 2 * time.Second // what the script leaves running may keep the output open
+	cmd.WaitDelay = 2 * time.Second // background processes may keep the output open
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := start(cmd); err != nil {
 		return "", -1, err
@@ -52,7 +51,7 @@ func Script(ctx context.Context, start func(*exec.Cmd) error, input []byte, scri
 }
 
 // WriteFile is a script for Script that writes its input to the file $1 with
-// mode $2, in one step.
+// mode $2, atomically.
 const WriteFile = `mkdir -p "${1%/*}/" && cat >"$1.new" && chmod "$2" "$1.new" && mv "$1.new" "$1"`
 
 // Script runs a script in the node.

@@ -8,10 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Stalls notes when the machine stood still: on every core a thread sleeps a
-// millisecond at a time and looks how late it wakes. A virtual machine whose
-// host has something better to do stops every node of the rig at once, and the
-// client too; such a time must not be taken for an outage, nor hidden.
+// Stalls records when the whole machine stalled. On every core a thread sleeps
+// for a millisecond and measures how late it wakes. A busy hypervisor stops all
+// nodes and the client at once; that must be reported, but not as an outage.
 type Stalls struct {
 	stop chan struct{}
 	done sync.WaitGroup
@@ -22,7 +21,7 @@ type Stalls struct {
 
 type stall struct{ from, to time.Time }
 
-// Late is how late a thread may wake that goes before all others.
+// Late is the longest interval between wake-ups that is not a stall.
 const Late = 2 * time.Millisecond
 
 // WatchStalls begins to watch every core.
@@ -39,8 +38,8 @@ func (s *Stalls) watch(core int) {
 	var set unix.CPUSet
 	set.Set(core)
 	_ = unix.SchedSetaffinity(0, &set)
-	// Where it is allowed, before every other thread of the machine: then only
-	// the machine itself can make it late.
+	// With real-time priority, if allowed, only the machine itself can delay this
+	// thread.
 	_ = unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_FIFO, Priority: 1}, 0)
 	for last := time.Now(); ; {
 		select {
@@ -60,7 +59,7 @@ func (s *Stalls) watch(core int) {
 	}
 }
 
-// Stop ends the watching. The record stays.
+// Stop ends the watch. The recorded stalls remain available.
 func (s *Stalls) Stop() {
 	close(s.stop)
 	s.done.Wait()
@@ -78,8 +77,8 @@ func (s *Stalls) Longest(since time.Time) (longest time.Duration) {
 	return longest
 }
 
-// Total is the sum of all cores' stalls between two times: no less than what
-// they can have delayed anything by.
+// Total sums the stalls of all cores between two times. It is an upper bound on
+// the delay they caused.
 func (s *Stalls) Total(from, to time.Time) (sum time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -9,9 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Whoever measures must not wait for a core himself: the sender of the probes
-// and the echo service run under SCHED_RR where that is allowed (not for root of
-// a user namespace), and otherwise like everybody else.
+// makeUrgent puts a thread under SCHED_RR, so that probes and the echo service
+// do not wait for a core. It fails for root of a user namespace.
 func makeUrgent(thread int) error {
 	return unix.SchedSetAttr(thread, &unix.SchedAttr{Policy: unix.SCHED_RR, Priority: 1}, 0)
 }
@@ -42,8 +41,8 @@ func urgentProcess() {
 }
 
 // beats calls f at the given interval until stop is closed. It sleeps in the
-// kernel, on an urgent thread of its own, since Go's timers are looked after by
-// threads that are not.
+// kernel, on an urgent thread of its own, since Go's timers run on threads of
+// normal priority.
 func beats(every time.Duration, stop <-chan struct{}, f func()) {
 	urgentThread()
 	next := time.Now()

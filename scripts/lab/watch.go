@@ -16,12 +16,12 @@ import (
 // Sighting is one frame in which a host claimed an address.
 type Sighting struct {
 	At   time.Time
-	MAC  string // of the claimant; NodeOf tells whose it is
-	Free bool   // unasked: a gratuitous ARP or an unsolicited neighbour advertisement
+	MAC  string // of the claimant; see NodeOf
+	Free bool // a gratuitous ARP or an unsolicited neighbour advertisement
 }
 
-// Watch asks the network again and again who has an address and keeps every
-// answer.
+// Watch sends ARP requests or neighbour solicitations for an address and
+// records every answer.
 type Watch struct {
 	client  *Client
 	target  netip.Addr
@@ -58,7 +58,7 @@ func (c *Client) WatchAddress(target netip.Addr, every time.Duration) (*Watch, e
 	return w, nil
 }
 
-// Stop ends the watch. The record stays.
+// Stop ends the watch. Its sightings remain available.
 func (w *Watch) Stop() {
 	select {
 	case <-w.stop:
@@ -129,7 +129,7 @@ func (w *Watch) Last() (Sighting, bool) {
 	return Sighting{}, false
 }
 
-// Announcements are the unasked claims since t.
+// Announcements returns the unsolicited claims since t.
 func (w *Watch) Announcements(t time.Time) []Sighting {
 	var list []Sighting
 	for _, s := range w.Sightings() {
@@ -146,7 +146,7 @@ type Interval struct{ From, To time.Time }
 // Length is how long it lasted.
 func (i Interval) Length() time.Duration { return i.To.Sub(i.From) }
 
-// Holders are the stretches during which each MAC answered: runs of answers
+// Holders returns the intervals during which each MAC answered: runs of answers
 // no further apart than gap.
 func (w *Watch) Holders(gap time.Duration) map[string][]Interval {
 	held := map[string][]Interval{}
@@ -165,7 +165,7 @@ func (w *Watch) Holders(gap time.Duration) map[string][]Interval {
 	return held
 }
 
-// Overlaps are the stretches during which two MACs both answered.
+// Overlaps returns the intervals during which two MACs both answered.
 func (w *Watch) Overlaps(gap time.Duration) []Interval {
 	var macs []string
 	held := w.Holders(gap)

@@ -11,15 +11,14 @@ import (
 	"time"
 )
 
-// hound stands in for a node's hardware watchdog: it listens on a unix socket,
-// outside of the node, and cuts the node's power when it is not fed. The words
-// on the socket are described in fencing/watchdog. It begins to count with the
-// first "timeout", is fed by that, by "feed" and by nothing else, and ends
-// counting with "disarm" or the power.
+// fakeWatchdog replaces a node's hardware watchdog. It listens on a unix socket
+// outside the node and cuts the node's power when it is not fed. Package
+// fencing/watchdog describes the protocol: "timeout" arms and feeds it, "feed"
+// feeds it, and "disarm" or a power cut stops it.
 type hound struct {
 	node     *Node
 	listener net.Listener
-	own      time.Duration // timeout where none is asked for
+	own      time.Duration // default timeout
 
 	mu      sync.Mutex
 	client  net.Conn
@@ -37,12 +36,12 @@ const WatchdogDevice = "/dev/shm/watchdog"
 // must have one: NodeSpec.Watchdog.
 func (n *Node) Watchdog() string { return filepath.Join(n.dir, "watchdog") }
 
-// Resets gives the moment of each reset by the node's watchdog. The node is off
-// then, until Boot.
+// Resets delivers the time of each reset by the node's watchdog. The node then
+// stays off until PowerOn.
 func (n *Node) Resets() <-chan time.Time { return n.resets }
 
-// WatchdogState says whether the node's watchdog is counting, and how often it
-// has been fed since the node's boot.
+// WatchdogState reports whether the node's watchdog is counting, and how often
+// it has been fed since the node's boot.
 func (n *Node) WatchdogState() (counting bool, fed int) {
 	n.mu.Lock()
 	h := n.hound
@@ -158,11 +157,11 @@ func (h *hound) bite() {
 	}
 	select {
 	case n.resets <- n.powerCut():
-	default: // nobody is interested
+	default: // no reader
 	}
 }
 
-// close ends it, with the node's power.
+// close stops the watchdog when the node loses power.
 func (h *hound) close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()

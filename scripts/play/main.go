@@ -3,9 +3,8 @@
 //
 //	play [-lab systemd|kernel|namespaces] [-keep] [-havend FILE -haven FILE -unit FILE] [-next DIR] [SCENARIO…]
 //
-// A SCENARIO is a file, or the name of one in scripts/scenarios; without any, all
-// that the lab can play are played there, one after the other, each in a lab of
-// its own.
+// A SCENARIO is a file, or the name of one in scripts/scenarios. The default is
+// all that the lab can play. They run one after the other, each in a fresh lab.
 package main
 
 import (
@@ -31,8 +30,8 @@ import (
 
 func main() {
 	vm.Main()
-	// The lab of namespaces starts the program again, in namespaces of its own, in
-	// which the others would have no network.
+	// The namespaces lab re-executes the program in new namespaces, where the
+	// other labs would have no network.
 	if lab.Again() || slices.Contains(os.Args, "namespaces") || slices.Contains(os.Args, "-lab=namespaces") {
 		lab.Main(play)
 	}
@@ -103,7 +102,7 @@ func run(ctx context.Context) error {
 	failed := playAll(ctx, os.Stdout, scenarios, func(s *scenario.Scenario) error {
 		begin := time.Now()
 		err := playOne(ctx, open, player, s, *keep)
-		// As of a Go test, for who counts.
+		// The format of go test, for tools that count results.
 		result := "PASS"
 		if err != nil {
 			result = "FAIL"
@@ -124,10 +123,10 @@ func run(ctx context.Context) error {
 	return nil
 }
 
-// playAll plays one scenario after the other and returns the files of those that
-// failed. They take place in real time: where the machine stood still for a moment,
-// one may fail for nothing. So a single one of several is played once more, and the
-// second time counts; scripts/gotest does the same.
+// playAll plays the scenarios in order and returns the files of those that
+// failed. They run in real time, so a stall of the machine can fail one. If
+// exactly one of several fails, it is retried and the retry counts, as in
+// scripts/gotest.
 func playAll(ctx context.Context, w io.Writer, scenarios []*scenario.Scenario, play func(*scenario.Scenario) error) []string {
 	var failed []*scenario.Scenario
 	for _, s := range scenarios {
@@ -187,7 +186,7 @@ func find(lab, dir string, names []string) ([]*scenario.Scenario, error) {
 // playOne plays one scenario in a new lab.
 func playOne(ctx context.Context, open scenario.Open, player *scenario.Player, s *scenario.Scenario, keep bool) (err error) {
 	fmt.Printf("\n=== %s\n", s.File)
-	// Before the hosts need the processors.
+	// Build first: the hosts will need the processors.
 	if err := player.Build(ctx, s); err != nil {
 		return err
 	}
@@ -207,7 +206,7 @@ func playOne(ctx context.Context, open scenario.Open, player *scenario.Player, s
 	return err
 }
 
-// explain says how to get a shell on each host.
+// explain prints how to get a shell on each host.
 func explain(s *scenario.Scenario, l scenario.Lab) {
 	fmt.Print("\nThe lab stays up. From another terminal, as root, enter a host:\n\n")
 	for _, name := range s.Topology.Hosts() {

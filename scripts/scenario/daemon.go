@@ -12,14 +12,14 @@ const (
 	configFile = "/etc/haven/haven.toml"
 )
 
-// systemd is true in a host's shell where systemd runs.
+// systemd is a shell condition: the host runs systemd.
 const systemd = `[ -d /run/systemd/system ]`
 
 // enableDaemon makes a host's daemon start at boot.
 const enableDaemon = `if ` + systemd + `; then systemctl enable havend 2>&1; fi`
 
-// Without systemd a loop does what the unit says: it restarts the daemon except
-// after wrong flags and a wrong configuration.
+// Without systemd a loop replaces the unit: it restarts the daemon except after
+// wrong flags and a wrong configuration.
 const loop = `cd / && rm -f /run/lab-havend.stop && setsid sh -c 'while :; do
 	` + havendFile + ` & echo $! >/run/lab-havend.pid; wait $!; code=$?
 	[ -e /run/lab-havend.stop ] && break
@@ -31,7 +31,7 @@ done' >>/var/log/havend.log 2>&1 </dev/null &`
 // does not.
 const bootDaemon = systemd + ` || { ` + loop + ` }`
 
-// journal is what a host has to say about a failure.
+// journal prints a host's logs after a failure.
 const journal = `if command -v journalctl >/dev/null && ` + systemd + `; then
 	systemctl --no-pager --failed --no-legend --plain list-units
 	journalctl -b --no-pager -o short-precise -n 250
@@ -39,7 +39,7 @@ else
 	tail -n 250 /var/log/havend.log
 fi 2>&1`
 
-// script is the shell's part of a step about the daemon.
+// script returns the shell commands of the step.
 func (s daemonStep) script() string {
 	choose := func(with, without string) string {
 		return fmt.Sprintf("if %s; then\n%s\nelse\n%s\nfi", systemd, with, without)
@@ -50,7 +50,7 @@ func (s daemonStep) script() string {
 	case "stop":
 		return choose("systemctl stop havend",
 			"touch /run/lab-havend.stop; pid=$(cat /run/lab-havend.pid) && kill $pid && while kill -0 $pid 2>/dev/null; do sleep 0.05; done")
-	default: // kill: the daemon alone, its services live on
+	default: // kill: only the daemon, its services keep running
 		return choose("systemctl kill --kill-whom=main --signal=KILL havend", "kill -9 $(cat /run/lab-havend.pid)")
 	}
 }

@@ -1,6 +1,6 @@
-// Package scenario plays what a person has written down about a cluster in a text
-// file: which hosts there are, what happens to them, and what is expected of it.
-// The same file can be played by every [Lab] that has what it needs.
+// Package scenario plays cluster tests written as text files. A file lists the
+// hosts, the steps and the expected results. Every [Lab] that meets its needs
+// can play it.
 //
 //	# A node loses its power.
 //	lab systemd namespaces
@@ -27,7 +27,7 @@
 // HOSTS are names with commas between them, `all` for nodes and witnesses,
 // `nodes` for the nodes alone. Times are 300ms, 15s, 2m.
 //
-// # What there is
+// # Topology
 //
 // These lines come first, in any order:
 //
@@ -42,12 +42,13 @@
 //	                    tests: director/ipvs.test, called ipvs.test there
 //	disk HOST SIZE      an empty disk more: 64M, 2G
 //
-// Every host knows the names of all. On nodes and witnesses the programs, the unit
-// (not started, but enabled) and the cluster's key are in their places.
+// Every host can resolve the names of all others. Nodes and witnesses have the
+// programs, the cluster's key and the unit (enabled, not started).
 //
-// # What happens
+// # Steps
 //
-// One step a line, played in this order; the first that fails ends the scenario.
+// Each line is one step. Steps run in order, and the first failure ends the
+// scenario.
 //
 //	config [HOSTS]            BLOCK is /etc/haven/haven.toml, on all unless said
 //	file HOSTS PATH [MODE]    BLOCK is that file; mode 644, or 755 where it begins with #!
@@ -74,7 +75,7 @@
 //	wait TIME
 //	repeat N                  the steps of its BLOCK, that many times
 //
-// # What is expected
+// # Expectations
 //
 //	expect CLAIM              now
 //	expect within TIME CLAIM  at the latest then

@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// poll is the pause between two looks.
+	// poll is the pause between two checks.
 	poll = 50 * time.Millisecond
-	// look is how long one look may take: an emulated machine is slow.
+	// checkTimeout limits one check. An emulated machine is slow.
 	look = 15 * time.Second
 )
 
-// expect looks until the claim is true, or as long as it has to stay true.
+// expect polls until the claim is true, or for as long as it must stay true.
 func (g *game) expect(ctx context.Context, s expectStep) (note string, err error) {
 	begin := time.Now()
 	if s.measure != "" {
@@ -50,19 +50,19 @@ func (g *game) expect(ctx context.Context, s expectStep) (note string, err error
 				g.figures = append(g.figures, note)
 			}
 			if c, ok := s.claim.(jobClaim); ok && c.text != "" {
-				// What a job has measured itself is worth seeing.
+				// Show the job's own measurement.
 				first, _, _ := strings.Cut(strings.TrimSpace(g.jobs[c.name].out), "\n")
 				note = c.name + ": " + first
 				g.figures = append(g.figures, note)
 			}
 			return note, nil
 		}
-		// Where asking is slow, it keeps the hosts from what is asked about.
+		// Back off when checks are slow: they take processor time from the hosts.
 		time.Sleep(max(poll, took))
 	}
 }
 
-// expectWithin looks until there is no complaint.
+// expectWithin polls until condition returns nil.
 func expectWithin(ctx context.Context, within time.Duration, condition func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -79,7 +79,7 @@ func expectWithin(ctx context.Context, within time.Duration, condition func(cont
 	}
 }
 
-// claim is nil when it is true, and says why not otherwise.
+// claim returns nil if c is true, and otherwise the reason.
 func (g *game) claim(ctx context.Context, c claim) error {
 	switch c := c.(type) {
 	case groupClaim:
@@ -143,7 +143,7 @@ func (g *game) status(ctx context.Context, h Host) (report control.Report, err e
 func (g *game) group(ctx context.Context, c groupClaim) error {
 	members := g.scenario.Topology.Members()
 	reports, failures := g.statuses(ctx, members)
-	var owners []string // who says that it runs there
+	var owners []string // nodes that report running the group
 	known := false
 	for _, name := range members {
 		report, ok := reports[name]

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// job is a command that runs while the next steps do.
+// job is a command that runs in the background.
 type job struct {
 	host   Host
 	file   string // of a watch: the times of its successes
@@ -22,7 +22,7 @@ type job struct {
 	err  error
 }
 
-// watched repeats a command and writes down when it began and when it succeeded.
+// watched repeats a command and records when it began and when it succeeded.
 const watched = `{ date +%%s.%%N; while :; do if ( %s ) >/dev/null 2>&1 </dev/null; then date +%%s.%%N; fi; sleep 0.02; done; } >%s`
 
 func (g *game) begin(ctx context.Context, s jobStep) error {
@@ -50,7 +50,7 @@ func (g *game) begin(ctx context.Context, s jobStep) error {
 	})
 }
 
-// end kills it; what it printed may be lost with it.
+// end kills the job. Its output may be lost.
 func (j *job) end() {
 	j.cancel()
 	<-j.done
@@ -86,7 +86,7 @@ func (j *job) claim(c jobClaim) error {
 	return nil
 }
 
-// stall asks a watch how long it was without success, by its own host's clock.
+// stall measures a watch's longest time without success, by its host's clock.
 func (g *game) stall(ctx context.Context, s stallStep) (note string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, look)
 	defer cancel()
@@ -111,9 +111,9 @@ func (g *game) stall(ctx context.Context, s stallStep) (note string, err error) 
 	return note, nil
 }
 
-// stallOf reads the present time, below it when the watch began, and below that
-// the times of its successes. It returns the longest time without one since the
-// given time, or since it began where that is zero.
+// stallOf parses timestamps, one per line: now, the start of the watch, then
+// its successes. It returns the longest gap after since, or after the start if
+// since is zero.
 func stallOf(text string, since float64) (now float64, longest time.Duration, count int, err error) {
 	var gap float64
 	ever := false
@@ -127,7 +127,7 @@ func stallOf(text string, since float64) (now float64, longest time.Duration, co
 			now = at
 		case i == 1:
 			since = max(since, at)
-		case at > now: // since this look began
+		case at > now: // after this check began
 		default:
 			ever = true
 			if at > since {

@@ -16,14 +16,13 @@ type Open func(ctx context.Context, t Topology) (Lab, error)
 // Lab is a running network of hosts, whatever they are made of. Its methods
 // and those of its hosts may be called from several goroutines.
 type Lab interface {
-	// Host is the named node, witness or client; an error for another name.
+	// Host returns the named node, witness or client, or an error.
 	Host(name string) (Host, error)
-	// Close ends every host and removes what the lab made. Repeated, it does
-	// nothing.
+	// Close ends every host and removes what the lab made. It is idempotent.
 	Close() error
 }
 
-// ErrOff is what Host.Run and Host.Put wrap when the host has no power, or has
+// ErrOff is wrapped by Host.Run and Host.Put when the host has no power, or has
 // turned itself off.
 var ErrOff = errors.New("the host is off")
 
@@ -31,55 +30,52 @@ var ErrOff = errors.New("the host is off")
 type Host interface {
 	Name() string
 	// Run runs a script with /bin/sh -c in the host, as root, from /, without
-	// standard input. It returns what the script printed, standard error
-	// included, and its exit code (128 and the signal's number where a signal
-	// ended it). An error means that this is not known: the host is off, or the
-	// context ended first, at which the script is killed. A script on a paused host
-	// waits.
+	// standard input. It returns the combined output and the exit code (128+N
+	// after signal N). An error means that the result is unknown: the host is
+	// off, or the context ended and the script was killed. On a paused host Run
+	// blocks.
 	Run(ctx context.Context, script string) (out string, code int, err error)
-	// Put writes a file in one step, and the directories above it. Files below /etc,
-	// /usr, /var (/var/run is not) and /root stay over a power cut once Put has
-	// returned.
+	// Put writes a file atomically and creates its parent directories. Once it
+	// has returned, files below /etc, /usr, /var (except /var/run) and /root
+	// survive a power cut.
 	Put(ctx context.Context, path string, content []byte, mode fs.FileMode) error
-	// PowerCut turns the host off as a pulled plug does: nothing it was about to send
-	// leaves, and every process of it is dead when it returns. The disks stay as the
-	// host's kernel had written them. Repeated, it does nothing.
+	// PowerCut pulls the host's plug: no further packet leaves, and on return all
+	// its processes are dead. The disks keep what the host's kernel had written.
+	// It is idempotent.
 	PowerCut() error
 	// PowerOn boots a host that is off (it may have turned itself off, as with
 	// `systemctl poweroff`), with the disks it had, and returns when Run works.
 	PowerOn(ctx context.Context) error
-	// Pause stops all processes of the host between two instructions; Resume lets
-	// them go on.
+	// Pause freezes all processes of the host, and Resume thaws them.
 	Pause() error
 	Resume() error
-	// Cut takes the host's cable out of a link, from 1, and Join puts it back. A cut
-	// lasts over a reboot.
+	// Cut unplugs the host's cable from a link (numbered from 1), and Join plugs
+	// it back in. A cut survives a reboot.
 	Cut(link int) error
 	Join(link int) error
-	// Console is what the host has printed on its console since the lab began,
-	// for the report of a failure.
+	// Console returns the host's console output since the lab was opened.
 	Console() string
 }
 
-// Entered is what a host also has that a person can enter from a terminal.
+// Interactive is implemented by hosts on which a user can open a shell.
 type Entered interface {
-	// Shell is a command for the machine that the lab runs on.
+	// Shell returns the command that opens it, from the machine that runs the
+	// lab.
 	Shell() string
 }
 
-// Topology is what a lab consists of. Names are host names: letters, digits,
-// dashes and underscores.
+// Topology describes the hosts and links of a lab. Names are host names:
+// letters, digits, dashes and underscores.
 type Topology struct {
 	Nodes     []string // run groups
 	Witnesses []string // vote, and run none
 	Clients   []string // watch and use from outside; no daemon runs there
-	// Links are the networks that all hosts share, from 1 to 3.
+	// Links is the number of networks that all hosts share, 1 to 3.
 	Links int
 	// Disks are extra empty disks of a host, in bytes: /dev/disk/by-id/virtio-disk1,
 	// disk2, … where the lab has disks.
 	Disks map[string][]int64
-	// Packages are Debian packages that every host has beside those that the lab
-	// itself needs.
+	// Packages are additional Debian packages for every host.
 	Packages []string
 }
 

@@ -13,17 +13,16 @@ import (
 	"haven/config"
 )
 
-// The labs there are.
 var labs = []string{"systemd", "kernel", "namespaces"}
 
-// Limits of what can be written; a lab is one machine.
+// Limits of a scenario. A lab has to fit on one machine.
 const (
 	maxHosts = 20
 	maxLinks = 3
 	maxTime  = time.Hour
 	maxTimes = 100 // of a repetition
 	maxDisk  = 1 << 40
-	// patience is how long a command may take that says nothing else.
+	// defaultTimeout limits a command that has no `within`.
 	patience = 2 * time.Minute
 )
 
@@ -33,7 +32,7 @@ var (
 	debName  = regexp.MustCompile(`^[a-z0-9][a-z0-9.+-]+$`)
 )
 
-// Load reads a scenario from a file. Mistakes are [config.Problems].
+// Load reads a scenario from a file. Syntax errors are [config.Problems].
 func Load(path string) (*Scenario, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -42,8 +41,8 @@ func Load(path string) (*Scenario, error) {
 	return Parse(path, string(text))
 }
 
-// Parse reads a scenario from a text; file is its name for messages. All
-// mistakes are found at once: they are [config.Problems].
+// Parse reads a scenario from text; file names it in messages. It returns all
+// errors at once, as [config.Problems].
 func Parse(file, text string) (*Scenario, error) {
 	p := &parser{s: &Scenario{File: file}, jobs: map[string]bool{}, disks: map[string]config.Place{}}
 	p.s.Topology.Links = 1
@@ -55,7 +54,7 @@ func Parse(file, text string) (*Scenario, error) {
 	return p.s, nil
 }
 
-// lines reads lines of which the first has that number.
+// lines parses lines; first is the number of the first one.
 func (p *parser) lines(lines []string, first int) {
 	for i := 0; i < len(lines); {
 		at := i
@@ -158,7 +157,7 @@ func (p *parser) problem(place config.Place, what, fix string) {
 func (p *parser) line(place config.Place, line, body string) {
 	words := strings.Fields(line)
 	if len(words) == 0 {
-		return // nothing but odd blanks
+		return // only unusual white space
 	}
 	r := &reader{parser: p, place: place, line: line, words: words[1:], body: body}
 	if topology := topologies[words[0]]; topology != nil {
@@ -180,7 +179,7 @@ func (p *parser) line(place config.Place, line, body string) {
 	}
 }
 
-// finish checks what only the whole file can say.
+// finish runs the checks that need the whole file.
 func (p *parser) finish() {
 	whole := config.Place{File: p.s.File}
 	t := p.s.Topology
@@ -210,8 +209,7 @@ func known() string {
 	return strings.Join(list, ", ")
 }
 
-// reader reads the words of one line. After the first mistake it goes on
-// without complaining: one mistake a line is enough.
+// reader parses the words of one line. It reports only the line's first error.
 type reader struct {
 	*parser
 	place  config.Place
@@ -229,7 +227,8 @@ func (r *reader) fail(word, what, fix string) {
 	r.failed = true
 }
 
-// done complains about what nobody has read.
+// done rejects leftover words or an unused block, and reports whether the line
+// is valid.
 func (r *reader) done() bool {
 	if len(r.words) > 0 {
 		r.fail(r.words[0], "this is too much", "")
@@ -240,7 +239,7 @@ func (r *reader) done() bool {
 	return !r.failed
 }
 
-// word is the next word; what it is to be is said where there is none.
+// word returns the next word. If there is none, it reports what as missing.
 func (r *reader) word(what string) string {
 	if len(r.words) == 0 {
 		r.fail("", what+" is missing at the end of the line", "")
@@ -251,7 +250,7 @@ func (r *reader) word(what string) string {
 	return word
 }
 
-// next reads a word if it is this one.
+// next consumes the next word if it equals word.
 func (r *reader) next(word string) bool {
 	if len(r.words) > 0 && r.words[0] == word {
 		r.words = r.words[1:]
@@ -467,7 +466,7 @@ func parseSize(word string) (int64, bool) {
 	return 0, false
 }
 
-// target is where a file goes on a host.
+// target reads the path of a file on a host.
 func (r *reader) target() string {
 	path := r.word("a path")
 	if !r.failed && (!strings.HasPrefix(path, "/") || strings.HasSuffix(path, "/")) {
@@ -504,11 +503,11 @@ func readFile(r *reader) action {
 	return step
 }
 
-// colon divides what is left of the line at its first colon, if what stands
-// before it is at most a few words: hosts, and how the command is to end.
+// colon splits the rest of the line at its first colon, provided that one to
+// five words precede it: the hosts and the expected result.
 func (r *reader) colon() (head []string, script string, ok bool) {
 	left := strings.Join(r.words, " ")
-	// The command is taken as it stands: blanks may matter in it.
+	// Take the command verbatim: white space may matter.
 	raw := r.line
 	for skipped := len(strings.Fields(r.line)) - len(r.words); skipped > 0; skipped-- {
 		raw = strings.TrimLeft(raw, " \t")
@@ -545,7 +544,8 @@ func readRun(r *reader) action {
 	return step
 }
 
-// ending is how a command has to end: nothing, fails, exits N.
+// ending reads an optional "fails" or "exits N" and returns the expected exit
+// code.
 func (r *reader) ending() int {
 	switch {
 	case r.next("fails"):

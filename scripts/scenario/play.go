@@ -16,13 +16,13 @@ import (
 	"haven/config/key"
 )
 
-// Programs are what is put on nodes and witnesses.
+// Programs holds the files that are installed on nodes and witnesses.
 type Programs struct {
 	Havend, Haven []byte
 	Unit          []byte // havend.service
 }
 
-// ReadPrograms reads them from files.
+// ReadPrograms reads the programs and the unit from the given paths.
 func ReadPrograms(havend, haven, unit string) (p Programs, err error) {
 	for _, f := range []struct {
 		path string
@@ -38,7 +38,7 @@ func ReadPrograms(havend, haven, unit string) (p Programs, err error) {
 // Player plays scenarios.
 type Player struct {
 	Programs Programs
-	// Next are what `upgrade` puts in place; nil: the same once more.
+	// Next is installed by `upgrade`; nil reinstalls Programs.
 	Next *Programs
 	// Out is where each step is printed, with its time.
 	Out io.Writer
@@ -46,8 +46,9 @@ type Player struct {
 	built map[Program][]byte
 }
 
-// Play plays a scenario on a lab that was built from its topology. The error
-// says which step failed and why; what the hosts have to say about it is printed.
+// Play plays a scenario on a lab that was built from its topology. If a step
+// fails, it prints the hosts' status and logs and returns an error that names
+// the step.
 func (p *Player) Play(ctx context.Context, s *Scenario, l Lab) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -91,19 +92,19 @@ func (p *Player) Play(ctx context.Context, s *Scenario, l Lab) error {
 	return nil
 }
 
-// game is one scenario being played.
+// playback is the state of a running scenario.
 type game struct {
 	player   *Player
 	scenario *Scenario
 	lab      Lab
 	began    time.Time
-	fault    time.Time       // when the last step began that was no expectation
+	fault    time.Time // start of the last step that was not an expectation
 	away     map[string]bool // hosts that are off or paused: they are not asked
 	jobs     map[string]*job
 	figures  []string
 }
 
-// prepare puts the programs in their places.
+// prepare installs the programs, the unit and the key.
 func (g *game) prepare(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
@@ -159,7 +160,7 @@ func newKey() ([]byte, error) {
 	return os.ReadFile(path)
 }
 
-// each does the same on several hosts at once.
+// each calls do for the named hosts in parallel.
 func (g *game) each(names []string, do func(Host) error) error {
 	failures := make([]error, len(names))
 	var all sync.WaitGroup
@@ -178,7 +179,8 @@ func (g *game) each(names []string, do func(Host) error) error {
 	return errors.Join(failures...)
 }
 
-// run runs a command and says why it did not do what it was to do.
+// run runs a command and checks its exit code and that its output contains
+// text.
 func run(ctx context.Context, h Host, c command, text string) error {
 	out, code, err := h.Run(ctx, c.script)
 	switch {
@@ -202,7 +204,7 @@ func indented(text string) string {
 	return "; it printed:\n        " + strings.ReplaceAll(text, "\n", "\n        ")
 }
 
-// step does one step, and may have something to tell.
+// step executes one step. The note, if any, is printed below it.
 func (g *game) step(ctx context.Context, s Step) (note string, err error) {
 	switch do := s.do.(type) {
 	case expectStep:
@@ -243,7 +245,7 @@ func (g *game) step(ctx context.Context, s Step) (note string, err error) {
 	return "", fmt.Errorf("no way to do a %T", s.do)
 }
 
-// copy puts a file of the module in this process's directory on hosts, or one that a host has.
+// copy copies a file to hosts, from the working directory or from another host.
 func (g *game) copy(ctx context.Context, s copyStep) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -278,7 +280,7 @@ func (g *game) shell(ctx context.Context, hosts []string, c command, within time
 	return g.each(hosts, func(h Host) error { return run(ctx, h, c, "") })
 }
 
-// host does something to hosts from outside.
+// host executes a hostStep.
 func (g *game) host(ctx context.Context, s hostStep) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -338,8 +340,8 @@ func orders() []string {
 	return append(append([]string{"resource", "node"}, groupVerbs...), nodeVerbs...)
 }
 
-// verbOf is the noun below which haven has a verb, empty for an unknown one; a
-// noun stands for itself.
+// nounOf returns the haven subcommand that has the verb, or "" if none has. A
+// noun maps to itself.
 func verbOf(word string) string {
 	switch {
 	case word == "resource", word == "node":
@@ -352,7 +354,7 @@ func verbOf(word string) string {
 	return ""
 }
 
-// order gives an order on the first node where it can be given.
+// order gives an order on the first node whose daemon answers.
 func (g *game) order(ctx context.Context, s orderStep) error {
 	words := s.words
 	if noun := verbOf(words[0]); noun != words[0] {
@@ -365,7 +367,8 @@ func (g *game) order(ctx context.Context, s orderStep) error {
 			continue
 		}
 		if err := g.shell(ctx, []string{name}, command{script: "haven status -s"}, 10*time.Second); err != nil {
-			// 1 and 2 are warnings and worse: it answers all the same.
+			// Exit codes 1 and 2 report the cluster's health: the daemon still
+			// answers.
 			if h, e := g.lab.Host(name); e == nil {
 				if _, code, e := h.Run(ctx, "haven --json status >/dev/null"); e != nil || code != 0 {
 					failures = append(failures, err)
@@ -378,7 +381,7 @@ func (g *game) order(ctx context.Context, s orderStep) error {
 	return fmt.Errorf("no node takes orders: %w", errors.Join(failures...))
 }
 
-// explain prints what every host has to say.
+// explain prints the status and logs of every node and witness.
 func (g *game) explain() {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()

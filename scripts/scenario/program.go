@@ -20,10 +20,10 @@ const buildPatience = 10 * time.Minute
 // Program is a Go program of this module that a scenario wants on its hosts.
 type Program struct {
 	Package string // its directory in the module: scripts/visit
-	Test    bool   // its tests, not itself
+	Test    bool // build its test binary
 }
 
-// programOf reads how a scenario names one: scripts/visit, or director/ipvs.test.
+// programOf parses a name such as scripts/visit or director/ipvs.test.
 func programOf(word string) (Program, bool) {
 	p := Program{Package: word}
 	p.Package, p.Test = strings.CutSuffix(word, ".test")
@@ -31,7 +31,7 @@ func programOf(word string) (Program, bool) {
 	return p, p.Package != "" && clean == p.Package && filepath.IsLocal(clean) && clean != "."
 }
 
-// Name is what it is called on the hosts: visit, or ipvs.test.
+// Name returns the file name on the hosts: visit, or ipvs.test.
 func (p Program) Name() string {
 	name := path.Base(p.Package)
 	if p.Test {
@@ -40,8 +40,8 @@ func (p Program) Name() string {
 	return name
 }
 
-// Build builds what the scenario wants on its hosts, static, from the module in
-// this process's directory. Play does it where it was not done before.
+// Build builds the scenario's programs statically, from the module in the
+// working directory, and caches them. Play calls it too.
 func (p *Player) Build(ctx context.Context, s *Scenario) error {
 	for _, program := range s.Programs {
 		if p.built[program] != nil {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Scenario is what a file says.
+// Scenario is a parsed scenario file.
 type Scenario struct {
 	File     string
 	Labs     []string // that can play it
@@ -14,7 +14,7 @@ type Scenario struct {
 	Steps    []Step
 }
 
-// Step is one line of what happens or is expected.
+// Step is one action or expectation.
 type Step struct {
 	Line int    // from 1
 	Text string // as written, without its block
@@ -57,7 +57,7 @@ type (
 		hosts []string
 		path  string
 		from  string // in the module's directory, or on a host
-		host  string // empty: none has it
+		host  string // source host; empty: the module
 	}
 	runStep struct {
 		hosts   []string
@@ -78,25 +78,25 @@ type (
 	}
 	expectStep struct {
 		measure  string        // empty: not measured
-		within   time.Duration // at the latest then
-		duration time.Duration // all that time
+		within   time.Duration // the claim must become true within this time
+		duration time.Duration // the claim must stay true for this time
 		claim    claim
 	}
 )
 
-// Exit codes that are none.
+// Wildcards for an expected exit code.
 const (
 	anyFailure = -1 // any but 0
 	anyCode    = -2
 )
 
-// command is a script and the exit code it has to have.
+// command is a script and its expected exit code.
 type command struct {
 	script string
 	code   int
 }
 
-// claim is what can be expected: one of the types below.
+// claim is an expected condition: one of the types below.
 type claim any
 
 type (
@@ -109,7 +109,7 @@ type (
 	}
 	onlineClaim struct{ hosts []string }
 	offClaim    struct{ host string }
-	// commandClaim: the command ends as it has to, and prints the text.
+	// commandClaim: the command exits as expected and prints the text.
 	commandClaim struct {
 		host    string
 		command command

@@ -1,19 +1,19 @@
-// Command visit is the two ends of a balanced service in a lab: servers that
-// answer with their name, and visitors that count who has answered.
+// Command visit provides both ends of a load-balanced service in a lab: servers
+// that answer with their name, and clients that count the answers.
 //
 //	visit serve [-http] [-page NAME=TEXT]… ADDRESS:PORT [NAME]
 //	visit connect [-n 1000] [-timeout 2s] [-http PATH] ADDRESS:PORT
 //	visit gap [-for 10s] [-timeout 200ms] [-most 5s] [-http PATH] ADDRESS:PORT
 //	visit hold [-for 10s] [-every 200ms] ADDRESS:PORT
 //
-// serve says its name (that of the host, unless given) to whoever connects, and
-// then repeats each line behind its name. With -http it answers every request with its name, and
-// a page's with its text.
+// serve sends its name (by default the host's) on each connection, then echoes
+// each line after its name. With -http it serves its name at / and each page's
+// text at that page's name.
 //
-// connect makes connections one after the other, prints who answered how often, and
-// fails when one of them did. gap makes them for a time, whether they fail or not, and prints the
-// longest time without an answer, which fails when it is longer than -most. hold keeps one connection open, exchanges a
-// line every now and then, and fails when it breaks.
+// connect makes connections one after the other, prints the count per server,
+// and fails if any connection did. gap connects repeatedly, prints the longest
+// time without an answer, and fails if that exceeds -most. hold keeps one
+// connection open, exchanges lines on it, and fails if it breaks.
 package main
 
 import (
@@ -167,7 +167,7 @@ type visitor struct {
 	out            io.Writer
 }
 
-// visit makes one connection and says who has answered.
+// visit makes one connection and returns the server's name.
 func (v *visitor) visit(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, v.timeout)
 	defer cancel()

@@ -2,10 +2,10 @@
 // a list of packages, from Debian's mirror the first time, from the cache
 // afterwards.
 //
-// The cache is $XDG_CACHE_HOME/haven/roots, ~/.cache/haven/roots where that is
-// not set: one directory a list of packages, outside of the project's tree.
-// Nothing in it is ever changed once it is there, so that it can be below an
-// overlay; removing it is always right while no lab runs.
+// The cache is $XDG_CACHE_HOME/haven/roots, by default ~/.cache/haven/roots,
+// with one directory per package list. A finished tree never changes, so it can
+// be the lower layer of an overlay. The cache may be deleted whenever no lab
+// runs.
 package image
 
 import (
@@ -28,17 +28,16 @@ import (
 
 const (
 	suite = "bookworm"
-	// layout is part of the key of every tree: another number makes all anew.
+	// layout is part of every cache key: change it to rebuild all trees.
 	layout = "1"
-	// patience is how long a tree may take to make, the wait for a mirror
-	// included.
+	// buildTimeout limits the build of a tree, including downloads.
 	patience = 15 * time.Minute
 )
 
-// Root is the directory of a tree with Debian's essential packages and these,
-// which is not to be written to. The first call with a list makes it, in about
-// half a minute, and says so on standard error; others, from whatever process,
-// wait for it. It needs root, and the first time mmdebstrap and a network.
+// Root returns the directory of a tree with Debian's essential packages and the
+// given ones. Do not write to it. The first call for a list builds the tree in
+// about half a minute and reports that on standard error; it needs root,
+// mmdebstrap and a network. Concurrent calls from any process wait for it.
 func Root(ctx context.Context, packages []string) (dir string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -63,7 +62,7 @@ func Root(ctx context.Context, packages []string) (dir string, err error) {
 	return dir, build(ctx, dir, packages)
 }
 
-// build makes the tree beside its place, where it is put when it is whole.
+// build creates the tree under a temporary name and renames it when complete.
 func build(ctx context.Context, dir string, packages []string) error {
 	if os.Geteuid() != 0 {
 		return errors.New("make a root tree: this needs root (chroot and device nodes)")
@@ -81,7 +80,7 @@ func build(ctx context.Context, dir string, packages []string) error {
 		args = append(args, "--include="+strings.Join(packages, ","))
 	}
 	args = append(args,
-		// What is to be different on every host.
+		// These files differ from host to host.
 		"--customize-hook=rm -f $1/etc/hostname $1/etc/machine-id $1/etc/resolv.conf",
 		suite, partial)
 	cmd := exec.CommandContext(ctx, "mmdebstrap", args...)
@@ -119,8 +118,8 @@ func key(packages []string) string {
 	return suite + "-" + hex.EncodeToString(sum[:8])
 }
 
-// lock waits until nobody else has the file locked. The lock ends with the
-// process at the latest.
+// Lock waits for an exclusive lock on a file, which it creates if needed. The
+// lock is released by unlock or when the process exits.
 func lock(ctx context.Context, path string) (unlock func(), err error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|unix.O_CLOEXEC, 0o644)
 	if err != nil {
@@ -146,17 +145,17 @@ func lock(ctx context.Context, path string) (unlock func(), err error) {
 	}
 }
 
-// tail is the end of what a program printed, where the reason is.
+// tail returns the last lines of a program's output.
 func tail(out []byte) string {
 	lines := strings.Split(strings.TrimSpace(string(out)), "\n")
 	return strings.Join(lines[max(0, len(lines)-20):], "\n")
 }
 
-// Program is one that a lab calls, and the Debian package it is in.
+// Program names a program that a lab needs, and its Debian package.
 type Program struct{ Name, Package string }
 
-// Install installs with apt-get the packages of those programs that are
-// missing, and says so on log. Without root it is an error that says which.
+// Install installs the missing programs with apt-get and reports that on log.
+// Without root it returns an error that names their packages.
 func Install(ctx context.Context, log io.Writer, programs ...Program) error {
 	var packages []string
 	for _, p := range programs {

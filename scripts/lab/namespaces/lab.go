@@ -1,8 +1,8 @@
-// Package namespaces plays scenarios in the lab of package lab: hosts are
-// namespaces without a systemd, and nothing has to be installed. Programs are
-// those of the machine itself; each host has its own /root and /var/lib, and its
-// own /etc, /usr/local/sbin and /usr/local/bin with links to what the machine has there.
-// The program has to call [lab.Main].
+// Package namespaces adapts package lab to [scenario.Lab]. Hosts are namespaces
+// without systemd that run the machine's own programs, so nothing has to be
+// installed. Each has a private /root and /var/lib, and a private /etc,
+// /usr/local/sbin and /usr/local/bin with symlinks to the machine's files. The
+// program must call [lab.Main].
 package namespaces
 
 import (
@@ -18,7 +18,7 @@ import (
 	"haven/scripts/scenario"
 )
 
-// What stays over a host's power cut.
+// These directories survive a power cut.
 var (
 	own  = []string{"/root", "/var/lib"}
 	over = []string{"/etc", "/usr/local/sbin", "/usr/local/bin"}
@@ -37,7 +37,7 @@ var _ scenario.Lab = (*Lab)(nil)
 // scenario.
 var ErrMissing = errors.New("this machine does not have all Debian packages of the scenario")
 
-// Open builds a lab. Packages are not installed: the machine has them or not.
+// Open builds a lab. It does not install packages; see ErrMissing.
 func Open(ctx context.Context, t scenario.Topology) (*Lab, error) {
 	if len(t.Disks) > 0 {
 		return nil, errors.New("hosts of the lab of namespaces have no disks of their own: play it in the kernel lab")
@@ -67,7 +67,7 @@ func Open(ctx context.Context, t scenario.Topology) (*Lab, error) {
 	return l, nil
 }
 
-// missing are the packages that dpkg does not know to be installed.
+// missing returns the packages that are not installed.
 func missing(ctx context.Context, packages []string) (list []string) {
 	for _, name := range packages {
 		out, err := exec.CommandContext(ctx, "dpkg-query", "-W", "-f", "${db:Status-Status}", name).Output()
@@ -95,7 +95,6 @@ type Host struct {
 	cut []bool // links whose cable is out
 }
 
-// Name is the host's name.
 func (h *Host) Name() string { return h.node.Name() }
 
 // Run runs a script in the host.
@@ -124,13 +123,13 @@ func (h *Host) Put(ctx context.Context, path string, content []byte, mode fs.Fil
 	return nil
 }
 
-// PowerCut turns the host off as a pulled plug does.
+// PowerCut implements scenario.Host.
 func (h *Host) PowerCut() error {
 	h.node.PowerCut()
 	return nil
 }
 
-// PowerOn boots it.
+// PowerOn implements scenario.Host.
 func (h *Host) PowerOn(context.Context) error {
 	if err := h.node.Boot(); err != nil {
 		return err
@@ -147,16 +146,14 @@ func (h *Host) PowerOn(context.Context) error {
 	return nil
 }
 
-// Pause stops all processes; Resume lets them go on.
 func (h *Host) Pause() error { return h.node.Pause() }
 
-// Resume lets them go on.
 func (h *Host) Resume() error { return h.node.Continue() }
 
-// Cut takes the cable out of a link, from 1; Join puts it back.
+// Cut implements scenario.Host.
 func (h *Host) Cut(link int) error { return h.cable(link, true, h.node.CutLink) }
 
-// Join puts it back.
+// Join implements scenario.Host.
 func (h *Host) Join(link int) error { return h.cable(link, false, h.node.MendLink) }
 
 func (h *Host) cable(link int, out bool, do func(int) error) error {
@@ -167,7 +164,7 @@ func (h *Host) cable(link int, out bool, do func(int) error) error {
 	}
 	h.cut[link-1] = out
 	if h.node.PID() == 0 {
-		return nil // when it boots
+		return nil // PowerOn applies it
 	}
 	return do(link - 1)
 }

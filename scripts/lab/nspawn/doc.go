@@ -2,14 +2,14 @@
 // systemd-nspawn container each, which boots in about a second.
 //
 // A host is a process, mount, host-name and control-group namespace that
-// systemd-nspawn makes, with a network namespace that is made here. Its root is an
-// overlay over a cached tree (package image): what a host writes to /etc, /usr and
-// /var is its disk, and stays when its power is cut; /run does not. Each boot has
-// another boot id, as on a machine. All share the kernel of the machine that the
-// lab runs on, so there are no modules, block devices, clocks of their own. No unit
-// is enabled that was merely installed.
+// systemd-nspawn makes, with a network namespace that is made here. Its root is
+// an overlay over a cached tree (package image): /etc, /usr and /var survive a
+// power cut; /run does not. Each boot has a new boot id, as on a machine. All
+// share the kernel of the machine that the lab runs on, so they have no
+// modules, block devices or clocks of their own. Units that packages enable on
+// installation are disabled.
 //
-// What can be broken, and how it is done:
+// The faults, and how they are injected:
 //
 //   - Power cut: the host's ports go down, then process 1 is killed, and with it
 //     the kernel kills all others.
@@ -18,7 +18,7 @@
 //   - A cable is cut: the port on the bridge goes down, the host sees that its
 //     carrier is gone.
 //
-// It needs root, control groups version 2 (beside version 1, too), and Debian's
-// systemd-container. Nothing is left behind when the program ends, however it
-// does: a guard then ends the hosts and removes their files.
+// It needs root, cgroup v2 (hybrid mode works) and Debian's systemd-container.
+// However the program exits, a guard process kills the hosts and removes their
+// files.
 package nspawn

@@ -15,15 +15,15 @@ import (
 	"time"
 )
 
-// group is the control groups of one host: one in version 2's tree, with
-// everything of the host, and one in systemd's own tree of version 1 where there
-// is one. systemd-nspawn puts its own below. Without a group of its own each
-// systemd would take the others' services for its own.
+// group holds the control groups of one host: one in the v2 hierarchy with all
+// its processes, and one in systemd's v1 hierarchy if that exists.
+// systemd-nspawn creates its groups below them. Without this, each systemd
+// would mistake the other hosts' services for its own.
 type group struct {
 	dirs []string // version 2's first
 }
 
-// trees are where groups can be made, version 2's first.
+// trees returns the mount points of the cgroup hierarchies, v2 first.
 func trees() ([]string, error) {
 	mounts, err := os.ReadFile("/proc/self/mounts")
 	if err != nil {
@@ -48,7 +48,6 @@ func trees() ([]string, error) {
 	return list, nil
 }
 
-// newGroup makes the groups.
 func newGroup(trees []string, name string) (*group, error) {
 	g := &group{}
 	for _, tree := range trees {
@@ -65,7 +64,7 @@ func newGroup(trees []string, name string) (*group, error) {
 // visitors is the group of the scripts that are run in the host from outside.
 func (g *group) visitors() string { return filepath.Join(g.dirs[0], "visitors") }
 
-// join has a child be born in the group.
+// join starts a child in the visitors group.
 func (g *group) join(attributes *syscall.SysProcAttr, start func() error) error {
 	dir, err := os.Open(g.visitors())
 	if err != nil {
@@ -76,14 +75,12 @@ func (g *group) join(attributes *syscall.SysProcAttr, start func() error) error 
 	return start()
 }
 
-// kill kills everything in the group, what is frozen too: cgroup.kill of the
-// kernel's cgroup-v2.
+// kill kills all processes of the group, even frozen ones.
 func (g *group) kill() error {
 	return os.WriteFile(filepath.Join(g.dirs[0], "cgroup.kill"), []byte("1"), 0)
 }
 
-// freeze stops everything in the group or lets it go on, and returns when that
-// is so.
+// freeze freezes or thaws the group and waits until that has taken effect.
 func (g *group) freeze(frozen bool) error {
 	value := "0"
 	if frozen {
@@ -95,7 +92,7 @@ func (g *group) freeze(frozen bool) error {
 	return g.await("frozen " + value)
 }
 
-// drained waits until nothing of the group is alive, and gives up in the end.
+// drained waits up to 5 s for the group to become empty.
 func (g *group) drained() { _ = g.await("populated 0") }
 
 // await waits for a line of cgroup.events.
@@ -129,8 +126,8 @@ func (g *group) remove() {
 	}
 }
 
-// start starts a program that dies with this one. The kernel ties it to the
-// thread that started it: these all come from one that never ends.
+// start starts a program that dies with this one. Pdeathsig fires when the
+// parent thread exits, so all are started from a thread that never does.
 func start(cmd *exec.Cmd) error {
 	result := make(chan error)
 	starter <- func() { result <- cmd.Start() }

@@ -7,16 +7,15 @@ import (
 	"syscall"
 )
 
-// guard is a shell that ends what a lab has begun when the lab's program has
-// ended, however it did: systemd-nspawn dies with the program, but its containers
-// do not die with it. It also is the last part of Close.
+// guard is a shell that cleans up after Close, or after the lab's program has
+// died. systemd-nspawn dies with the program, but its containers do not.
 type guard struct {
 	shell *exec.Cmd
 	alive io.Closer
 }
 
-// The arguments are the lab's directory, the beginning of the names of its
-// control groups, and the trees those are in, version 2's first.
+// The arguments are the lab's directory, the name prefix of its control groups,
+// and the cgroup hierarchies, v2 first.
 const guarding = `cat >/dev/null
 dir=$1 name=$2
 shift 2

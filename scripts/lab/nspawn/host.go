@@ -26,7 +26,8 @@ import (
 // bootTime is how long a host may take to boot on a busy machine.
 const bootTime = 2 * time.Minute
 
-// rebooted is how systemd-nspawn --keep-unit ends when the host reboots.
+// rebooted is the exit code of systemd-nspawn --keep-unit when the host
+// reboots.
 const rebooted = 133
 
 // Host is one container.
@@ -41,7 +42,7 @@ type Host struct {
 	on  *power // nil: it has never been on
 }
 
-// power is what a host has from a boot to its end.
+// power is the state of one boot of a host.
 type power struct {
 	nspawn  *exec.Cmd
 	network netns.NsHandle
@@ -50,7 +51,7 @@ type power struct {
 	leader  int           // process 1 as seen from here; it is known when started is closed
 	started chan struct{} // closed when the container exists
 	ready   chan struct{} // closed when systemd has started everything
-	ended   chan struct{} // closed when all of it is over
+	ended   chan struct{} // closed after cleanup
 }
 
 func (p *power) over() bool {
@@ -65,7 +66,7 @@ func (p *power) over() bool {
 // Name is the host's name.
 func (h *Host) Name() string { return h.name }
 
-// install makes the host's disk: what is different on every host.
+// install creates the host's overlay with its host-specific files.
 func (h *Host) install() error {
 	for _, dir := range []string{"upper", "work", "root"} {
 		if err := os.MkdirAll(filepath.Join(h.dir, dir), 0o755); err != nil {
@@ -85,8 +86,8 @@ func (h *Host) install() error {
 			return err
 		}
 	}
-	// What Debian's packages have enabled is not: in a cluster it is not for the boot
-	// to start services.
+	// Disable the services that Debian's packages have enabled: the cluster
+	// starts them.
 	for _, pattern := range []string{"systemd/system/*.wants", "systemd/system/*.requires", "rc?.d"} {
 		found, err := filepath.Glob(filepath.Join(h.lab.root, "etc", pattern))
 		if err != nil {
@@ -117,8 +118,7 @@ for group in $groups; do echo $$ >"$group/cgroup.procs"; done
 mount -t overlay haven -o "lowerdir=$tree,upperdir=$dir/upper,workdir=$dir/work" "$dir/root"
 exec systemd-nspawn "$@"`
 
-// PowerOn boots the host, and returns when systemd has started what starts at
-// boot.
+// PowerOn boots the host and waits until systemd has finished starting up.
 func (h *Host) PowerOn(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, bootTime)
 	defer cancel()
@@ -140,8 +140,8 @@ func (h *Host) PowerOn(ctx context.Context) error {
 	}
 }
 
-// ebb waits for the end of a host that has turned itself off: its systemd has ended
-// a moment before everything that belongs to it.
+// awaitShutdown waits for the cleanup of a host that has powered itself off:
+// its systemd exits a moment before the rest.
 func (h *Host) ebb(ctx context.Context) {
 	h.mu.Lock()
 	p := h.on
@@ -200,7 +200,7 @@ func (h *Host) boot() (_ *power, err error) {
 		"--directory="+filepath.Join(h.dir, "root"), "--machine="+h.name,
 		fmt.Sprintf("--network-namespace-path=/proc/%d/fd/%d", os.Getpid(), int(p.network)),
 		"--resolv-conf=off", "--timezone=off", "--link-journal=no", "--console=read-only",
-		// What the unit of havend asks for, and agents need.
+		// havend's unit and the agents need these.
 		"--capability=CAP_NET_ADMIN,CAP_IPC_LOCK,CAP_SYS_NICE,CAP_SYS_RESOURCE")
 	p.nspawn.Env = []string{
 		"PATH=" + lab.Paths, "TERM=dumb",
@@ -253,8 +253,8 @@ func (h *Host) connect(p *power) (err error) {
 	return nil
 }
 
-// listen reads what systemd-nspawn says of the container, and systemd in it:
-// sd_notify(3).
+// listen reads the sd_notify(3) messages of systemd-nspawn and the container's
+// systemd.
 func (p *power) listen() {
 	buffer := make([]byte, 4096)
 	for {
@@ -279,7 +279,7 @@ func (p *power) listen() {
 	}
 }
 
-// release gives back what a boot took.
+// release frees the resources of a boot.
 func (p *power) release(h *Host) {
 	for _, link := range h.lab.links {
 		link.Unplug(h.name)
@@ -295,7 +295,7 @@ func (p *power) release(h *Host) {
 	}
 }
 
-// PowerCut turns the host off as a pulled plug does.
+// PowerCut implements scenario.Host.
 func (h *Host) PowerCut() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -314,10 +314,10 @@ func (h *Host) PowerCut() error {
 	return nil
 }
 
-// Pause freezes everything of the host; Resume thaws it.
+// Pause freezes all processes of the host.
 func (h *Host) Pause() error { return h.freeze(true) }
 
-// Resume lets a paused host go on.
+// Resume undoes Pause.
 func (h *Host) Resume() error { return h.freeze(false) }
 
 func (h *Host) freeze(frozen bool) error {
@@ -331,7 +331,7 @@ func (h *Host) freeze(frozen bool) error {
 	return nil
 }
 
-// present is the power of a host that is on.
+// present returns the current boot, or scenario.ErrOff.
 func (h *Host) present() (*power, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -341,10 +341,10 @@ func (h *Host) present() (*power, error) {
 	return h.on, nil
 }
 
-// Cut takes the cable out of a link, from 1; Join puts it back.
+// Cut implements scenario.Host.
 func (h *Host) Cut(link int) error { return h.cable(link, false) }
 
-// Join puts it back.
+// Join implements scenario.Host.
 func (h *Host) Join(link int) error { return h.cable(link, true) }
 
 func (h *Host) cable(link int, in bool) error {
@@ -406,7 +406,7 @@ func (p *power) run(ctx context.Context, h *Host, input []byte, script string, a
 	return out, code, nil
 }
 
-// alive reports whether a process is there and no zombie.
+// alive reports whether a process exists and is not a zombie.
 func alive(pid int) bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

@@ -15,13 +15,13 @@ import (
 	"haven/scripts/scenario"
 )
 
-// packages are what every host has beside the scenario's own.
+// packages are installed on every host, in addition to the scenario's.
 var packages = []string{"systemd", "systemd-sysv", "dbus", "iproute2", "procps", "iputils-ping"}
 
 // Lab is a network of containers.
 type Lab struct {
 	topology scenario.Topology
-	root     string // the tree below every host's own
+	root     string // lower layer of every host's overlay
 	dir      string
 	trees    []string // of control groups
 	guard    *guard
@@ -34,8 +34,8 @@ type Lab struct {
 
 var _ scenario.Lab = (*Lab)(nil)
 
-// Open builds a lab and boots its hosts, all at once. What is missing on this
-// machine is installed with apt-get, and the first time the hosts' tree is made.
+// Open builds a lab and boots its hosts in parallel. It installs missing tools
+// with apt-get and builds the root tree on first use.
 func Open(ctx context.Context, t scenario.Topology) (_ *Lab, err error) {
 	if os.Geteuid() != 0 {
 		return nil, errors.New("a lab of systemd containers needs root")
@@ -119,8 +119,8 @@ func (l *Lab) Close() error {
 	return l.closed
 }
 
-// directory makes a place for the hosts' disks: in memory where there is room,
-// since daemons that wait for a disk that all share would disturb each other.
+// directory creates the directory for the hosts' disks. It prefers memory, so
+// that daemons do not slow each other down on a shared disk.
 func directory() (string, error) {
 	const memory, room = "/dev/shm", 2 << 30
 	base := os.TempDir()

@@ -1,6 +1,6 @@
-// Package trial runs a cluster of real havend daemons on the nodes of a lab, and
-// talks to them as an operator does. The demo, the benchmark and the end-to-end
-// tests stand on it.
+// Package trial runs a cluster of real havend daemons on the nodes of a lab,
+// and talks to them as an operator does. The demo, the benchmark and the
+// end-to-end tests use it.
 package trial
 
 import (
@@ -29,7 +29,7 @@ const (
 // Programs are the absolute paths of the programs under test.
 type Programs struct{ Havend, Haven string }
 
-// Find makes the paths absolute and sees that there are programs.
+// Find checks that the programs exist and makes their paths absolute.
 func Find(havend, haven string) (p Programs, err error) {
 	for _, f := range []struct {
 		path string
@@ -84,8 +84,8 @@ func build(l *lab.Lab, p Programs, heartbeat ...string) *Cluster {
 // ConfigFile is a node's own haven.toml.
 func ConfigFile(n *lab.Node) string { return filepath.Join(n.Dir(), "haven.toml") }
 
-// SetConfig replaces the configuration file of the named nodes, or of all, each
-// in one step; nobody is told.
+// SetConfig atomically replaces the configuration file of the named nodes, or
+// of all. It does not reload the daemons.
 func (c *Cluster) SetConfig(configuration string, nodes ...string) error {
 	for _, n := range c.nodes(nodes) {
 		file := ConfigFile(n)
@@ -135,7 +135,7 @@ func (c *Cluster) nodes(names []string) []*lab.Node {
 	return list
 }
 
-// Daemon is the node's daemon as it was last started, nil before.
+// Daemon returns the node's most recently started daemon, or nil.
 func (c *Cluster) Daemon(node string) *lab.Process {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -209,7 +209,7 @@ func (c *Cluster) Haven(node string, args ...string) (string, int, error) {
 	return string(out), 0, nil
 }
 
-// Runs is nil when the node asked says that the group runs on owner.
+// Runs returns nil if node asked reports the group as running on owner.
 func (c *Cluster) Runs(asked, group, owner string) error {
 	report, err := c.Status(asked)
 	if err != nil {
@@ -227,7 +227,7 @@ func (c *Cluster) Runs(asked, group, owner string) error {
 	return fmt.Errorf("%s knows no group %s", asked, group)
 }
 
-// Online is nil when the node asked has a coordinator and sees exactly these
+// Online returns nil if node asked has a coordinator and sees exactly these
 // nodes online (witnesses included), and all are voters again.
 func (c *Cluster) Online(asked string, nodes ...string) error {
 	report, err := c.Status(asked)
@@ -255,7 +255,7 @@ func (c *Cluster) Online(asked string, nodes ...string) error {
 	return nil
 }
 
-// Logs is what every daemon has printed, for a failed test.
+// Logs returns the output of all daemons.
 func (c *Cluster) Logs() string {
 	var b strings.Builder
 	for _, n := range c.Lab.Nodes() {

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bootSpec is what /init has to do. It lies in the initramfs beside it.
+// bootSpec describes a machine to /init. It is stored in the initramfs.
 type bootSpec struct {
 	Name       string          `json:"name"`
 	Hosts      string          `json:"hosts"` // /etc/hosts
@@ -35,8 +35,8 @@ type interfaceSpec struct {
 
 const specFile = "/spec.json"
 
-// boot is /init in the initramfs. When all goes well it does not return: process
-// 1 becomes the root disk's.
+// boot is /init in the initramfs. On success it executes the root disk's init
+// and does not return.
 func boot() error {
 	for _, m := range []struct{ kind, dir, options string }{
 		{"devtmpfs", "/dev", "mode=755"}, {"proc", "/proc", ""}, {"sysfs", "/sys", ""}, {"tmpfs", "/run", "mode=755"},
@@ -161,7 +161,8 @@ func mountDisk(device, dir string, flags uintptr) error {
 	}
 }
 
-// settle prepares a root disk once: whatever Debian's packages have enabled is not.
+// prepareRoot sets up a new root disk and disables the services that Debian's
+// packages have enabled.
 func settle(root string, spec bootSpec) error {
 	etc := filepath.Join(root, "etc")
 	mark := filepath.Join(etc, "haven-lab")
@@ -179,11 +180,11 @@ func settle(root string, spec bootSpec) error {
 			}
 		}
 	}
-	// No /etc/hostname: from what is there systemd would drop an underscore. Without it
-	// the name stays that was set.
+	// No /etc/hostname: systemd would drop underscores from it. Without the file
+	// it keeps the name already set.
 	for name, text := range map[string]string{
 		"hosts": spec.Hosts, "fstab": "", "resolv.conf": "",
-		// The same in every boot, and another on every machine.
+		// Stable across boots, unique per machine.
 		"machine-id": fmt.Sprintf("%032x\n", []byte(fmt.Sprintf("%16.16s", spec.Name))),
 	} {
 		file := filepath.Join(etc, name)
@@ -200,7 +201,7 @@ func settle(root string, spec bootSpec) error {
 	return os.WriteFile(mark, nil, 0o644)
 }
 
-// masked are units that a lab's machine does without, for the sake of its boot.
+// masked are the units that are left out to speed up the boot.
 var masked = []string{
 	"dev-hugepages.mount", "dev-mqueue.mount", "e2scrub_reap.service", "getty.target", "kmod-static-nodes.service",
 	"modprobe@configfs.service", "modprobe@dm_mod.service", "modprobe@drm.service", "modprobe@efi_pstore.service",
@@ -214,7 +215,7 @@ var masked = []string{
 }
 
 // installGuest puts this program into /run, which the root disk's systemd
-// inherits, with the unit that starts it as early as any.
+// inherits, with a unit that starts it early.
 func installGuest(spec bootSpec) error {
 	if err := os.MkdirAll(guestDir, 0o755); err != nil {
 		return err
@@ -232,8 +233,8 @@ func installGuest(spec bootSpec) error {
 			return err
 		}
 	}
-	// Of all devices only these have to be announced to who waits for them: asking udev
-	// about each port, processor and terminal is half of an emulated boot.
+	// Trigger udev only for the devices that units wait for. Ports, processors
+	// and terminals would take half of an emulated boot.
 	const trigger = `[Service]
 ExecStart=
 ExecStart=-udevadm trigger --type=devices --action=add --subsystem-match=block --subsystem-match=net --subsystem-match=misc
@@ -293,13 +294,13 @@ func copyFile(from, to string) error {
 	return out.Close()
 }
 
-// switchRoot makes the mounted disk the root and starts what is process 1 there.
+// switchRoot makes the mounted disk the root and executes its init.
 func switchRoot(root string, systemd bool) error {
 	program := guestProgram
 	if systemd {
 		program = "/sbin/init"
 	}
-	// The initramfs is memory that nobody needs any more.
+	// Free the memory of the initramfs.
 	_ = os.RemoveAll("/drivers")
 	_ = os.Remove("/init")
 	for _, dir := range []string{"/dev", "/proc", "/sys", "/run"} {

@@ -83,7 +83,7 @@ func (c *channel) call(ctx context.Context, k kind, body []byte) (result, []byte
 	c.calls[id] = answer
 	c.mu.Unlock()
 
-	// A paused machine does not take what is written: the writing waits apart.
+	// Write in the background: a paused machine does not read.
 	sent := make(chan error, 1)
 	go func() { sent <- c.out.write(frame{k, id, body}) }()
 	for {

@@ -1,7 +1,7 @@
 // Package vm builds labs of virtual machines: Debian's own kernel and a real
-// systemd under QEMU, without hardware support, so that it runs anywhere. It is
-// where DRBD, the NFS server, ext4 after a power cut and a kernel's watchdog are
-// real. It implements [haven/scripts/scenario.Lab].
+// systemd under QEMU, without hardware support, so that it runs anywhere. Use
+// it to test DRBD, the NFS server, ext4 after a power cut and the kernel's
+// watchdog. It implements [haven/scripts/scenario.Lab].
 //
 // A program that calls [Open] has to call [Main] first: the same file runs in the
 // machines.
@@ -9,21 +9,21 @@
 // # A machine
 //
 // The root disk is an overlay of an ext4 image made from a root tree
-// (haven/scripts/lab/image); the kernel's modules are a second disk that all share;
-// then the scenario's own disks. All are kept over power cuts, and a write that was
-// not flushed may be lost with one, as on a disk with a volatile cache.
-// What is needed from Debian is fetched once into the user's cache directory;
+// (haven/scripts/lab/image); the kernel's modules are a second disk that all
+// share; then the scenario's own disks. All survive power cuts, and a write
+// that was not flushed may be lost with one, as on a disk with a volatile
+// cache. Debian's packages are fetched once into the user's cache directory;
 // afterwards no network is used.
 //
-// The kernel starts this program as /init. It loads the drivers, mounts the disks,
-// gives the machine its name and addresses and makes way for systemd, or, on
-// clients, for a process 1 that only reaps: a client boots in seconds.
-// On a new root disk no unit is enabled that was merely installed.
+// The kernel starts this program as /init. It loads the drivers, mounts the
+// disks, gives the machine its name and addresses and executes systemd or, on
+// clients, a process 1 that only reaps: a client boots in seconds. Units that
+// packages enable on installation are disabled.
 //
 // A second copy waits on a virtio-serial port for scripts to run and files to
 // write ([frame]). It needs no network, so links can be cut at will.
 //
-// # What can be broken
+// # Faults
 //
 //   - Power cut: the machine's taps go down, then QEMU is killed.
 //   - A machine that resets itself (its watchdog has bitten, its kernel has
@@ -35,6 +35,6 @@
 //   - A link of a machine is cut: its tap goes down. The guest sees its carrier, and
 //     nothing arrives.
 //
-// The taps are on bridges in a network namespace of the lab, in which nothing else
-// runs; [Lab.Namespace] is for who wants to look.
+// The taps are on bridges in a network namespace of the lab, in which nothing
+// else runs; [Lab.Namespace] returns it.
 package vm

@@ -42,7 +42,7 @@ type putRequest struct {
 
 type result struct {
 	Code  int    `json:"code"`
-	Error string `json:"error,omitempty"` // it was not done
+	Error string `json:"error,omitempty"` // why the request failed
 }
 
 // pack joins a JSON head and bytes, unpack takes them apart.
@@ -81,7 +81,6 @@ func (f *frames) write(m frame) error {
 	return err
 }
 
-// readFrame reads one frame.
 func readFrame(r io.Reader) (m frame, err error) {
 	var head [9]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {

@@ -22,8 +22,8 @@ const (
 	portName     = "haven-lab"
 )
 
-// Main has to be called first by a program that calls Open: inside a machine, and
-// as the shell on one, it does not return.
+// Main must be the first call of a program that uses Open. It does not return
+// inside a machine, or when the program was started as a machine's terminal.
 func Main() {
 	switch {
 	case os.Getpid() == 1 && os.Args[0] == "/init":
@@ -41,8 +41,8 @@ func Main() {
 	}
 }
 
-// fatal says on the console why the machine is of no use, and leaves: a kernel
-// whose process 1 ends panics, and the lab sees that.
+// fatal prints the error on the console and exits. If process 1 exits, the
+// kernel panics and the lab notices.
 func fatal(what string, err error) {
 	if console, e := os.OpenFile("/dev/console", os.O_WRONLY, 0); e == nil {
 		fmt.Fprintf(console, "lab: %s: %v\n", what, err)
@@ -50,8 +50,8 @@ func fatal(what string, err error) {
 	os.Exit(1)
 }
 
-// reap is process 1 of a machine without systemd: it prepares what systemd
-// would, starts the server and waits for whoever has lost his parent.
+// reap is process 1 of a machine without systemd. It mounts file systems,
+// starts the server and reaps orphans.
 func reap() error {
 	for _, m := range []struct{ kind, dir, options string }{
 		{"devpts", "/dev/pts", "gid=5,mode=620,ptmxmode=666"},
@@ -82,7 +82,7 @@ var environment = []string{
 	"HOME=/root", "LANG=C", "TERM=linux",
 }
 
-// server does what the lab asks for.
+// server executes the lab's requests.
 type server struct {
 	out     frames
 	mu      sync.Mutex
@@ -132,8 +132,8 @@ func findPort() (*os.File, error) {
 		for _, file := range names {
 			if name, err := os.ReadFile(file); err == nil && strings.TrimSpace(string(name)) == portName {
 				device := "/dev/" + filepath.Base(filepath.Dir(file))
-				// Blocking, not through the poller: a port whose other end was not seen yet is
-				// always ready and reads as ended.
+				// Use blocking reads: until the other end connects, the poller sees the
+				// port as ready and reads return EOF.
 				fd, err := unix.Open(device, unix.O_RDWR|unix.O_CLOEXEC, 0)
 				if err == nil {
 					return os.NewFile(uintptr(fd), device), nil
@@ -158,9 +158,9 @@ func (s *server) answer(call uint32, do func() (result, []byte)) {
 	_ = s.out.write(frame{done, call, body})
 }
 
-// run runs a script to its end. What it prints goes into a file, not a pipe: a
-// daemon that a script leaves behind neither keeps the call open nor is killed
-// by its first word afterwards.
+// run runs a script and waits for it. Output goes to a file, not a pipe, so
+// that a daemon it leaves behind neither keeps the call open nor dies of
+// SIGPIPE.
 func (s *server) run(call uint32, script string) (result, []byte) {
 	fd, err := unix.MemfdCreate("output", unix.MFD_CLOEXEC)
 	if err != nil {
@@ -205,7 +205,7 @@ func (s *server) run(call uint32, script string) (result, []byte) {
 	return result{Code: code}, text
 }
 
-// write writes a file so that it is on the disk afterwards, under its name.
+// write writes a file atomically and syncs it.
 func write(body []byte) result {
 	var request putRequest
 	content, err := unpack(body, &request)

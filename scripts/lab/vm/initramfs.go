@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 )
 
-// writeInitramfs writes what the kernel unpacks first: this program as /init, the
-// drivers it loads, and what it has to do.
+// writeInitramfs writes an initramfs with this program as /init, its drivers
+// and the spec.
 func writeInitramfs(file, program string, k *kernel, spec bootSpec) error {
 	files := []archived{}
 	for _, d := range k.drivers {
@@ -51,7 +51,7 @@ func writeInitramfs(file, program string, k *kernel, spec bootSpec) error {
 
 type archived struct {
 	name    string
-	from    string // a file, or:
+	from    string // source file; empty: use content
 	content []byte
 	mode    uint32
 }
@@ -89,7 +89,7 @@ func (c *cpio) print(s string) {
 	c.length += len(s)
 }
 
-// pad goes on to a multiple of four bytes.
+// pad aligns to four bytes.
 func (c *cpio) pad() {
 	if n := c.length % 4; n > 0 {
 		c.print("\x00\x00\x00"[:4-n])

@@ -24,11 +24,11 @@ type kernel struct {
 	drivers []string // files that a machine needs for its disks and links, in the order to load them
 }
 
-// needed are the drivers that find a machine's disks, links and ports. Those that
-// are built in are no files.
+// needed are the drivers that find a machine's disks, links and ports. Some may
+// be built into the kernel.
 var needed = []string{"virtio_pci", "virtio_blk", "virtio_net", "virtio_console", "ext4"}
 
-// findKernel takes the kernel from the cache, or fetches Debian's present one.
+// findKernel takes the kernel from the cache, or fetches Debian's current one.
 func findKernel(ctx context.Context) (*kernel, error) {
 	base, err := cacheDir("kernel")
 	if err != nil {
@@ -55,7 +55,7 @@ func findKernel(ctx context.Context) (*kernel, error) {
 	return k, err
 }
 
-// fetchKernel makes the directory whole, or not at all.
+// fetchKernel downloads and unpacks the kernel. dir appears only when complete.
 func fetchKernel(ctx context.Context, base, dir string) error {
 	if err := image.Install(ctx, os.Stderr, image.Program{Name: "depmod", Package: "kmod"}); err != nil {
 		return err
@@ -65,7 +65,8 @@ func fetchKernel(ctx context.Context, base, dir string) error {
 		return err
 	}
 	defer os.RemoveAll(work)
-	// The package linux-image-cloud-amd64 only names the present one.
+	// linux-image-cloud-amd64 is a metapackage that depends on the current
+	// kernel.
 	out, err := command(ctx, time.Minute, work, "apt-cache", "depends", "--important", "linux-image-cloud-amd64")
 	if err != nil {
 		return err
@@ -100,8 +101,8 @@ func fetchKernel(ctx context.Context, base, dir string) error {
 	return os.Rename(tree, dir)
 }
 
-// withDependencies are the files of modules and what they depend on, those first.
-// Modules that are built into the kernel have none.
+// withDependencies returns the files of the modules and their dependencies in
+// load order. It skips built-in modules.
 func withDependencies(dir string, modules []string) ([]string, error) {
 	f, err := os.Open(filepath.Join(dir, "modules.dep"))
 	if err != nil {
@@ -146,7 +147,7 @@ func moduleName(file string) string {
 	return strings.ReplaceAll(name, "-", "_")
 }
 
-// makeImage makes an ext4 file system of a tree, with room to write to.
+// makeImage creates an ext4 image of a tree, with at least spare bytes free.
 func makeImage(ctx context.Context, tree, file string, room int64) error {
 	var size int64
 	err := filepath.WalkDir(tree, func(path string, d os.DirEntry, err error) error {

@@ -19,21 +19,21 @@ import (
 	"haven/scripts/scenario"
 )
 
-// packages are what every machine has beside the scenario's own.
+// packages are installed on every machine, in addition to the scenario's.
 var packages = []string{"systemd", "systemd-sysv", "dbus", "udev", "kmod", "iproute2", "procps", "e2fsprogs"}
 
-// Options are what a scenario does not say.
+// Options are the settings of a lab that do not come from the scenario.
 type Options struct {
 	Memory int                  // of each machine, in MiB; 0: 512
 	Dir    string               // of the lab's files, which are large; empty: the directory for temporary files
-	Log    func(string, ...any) // is told how far the lab is; nil: nobody
+	Log    func(string, ...any) // reports progress; may be nil
 }
 
-// Lab is machines that are connected.
+// Lab is a network of virtual machines.
 type Lab struct {
 	options  Options
 	topology scenario.Topology
-	program  string // this one's file
+	program  string // path of this executable
 	kernel   *kernel
 	network  *network
 	dir      string
@@ -42,7 +42,7 @@ type Lab struct {
 	machines []*Machine
 
 	strip     []net.Listener
-	switching sync.WaitGroup  // what the strip is switching on
+	switching sync.WaitGroup // boots started by the power strip
 	open      context.Context // ends when the lab is closed
 	shut      context.CancelFunc
 
@@ -266,7 +266,7 @@ func rootImage(ctx context.Context, more []string) (string, error) {
 	return file, nil
 }
 
-// setPath makes the programs of an administrator found, as mke2fs.
+// setPath adds the sbin directories to PATH, for mke2fs and others.
 func setPath() error {
 	path := os.Getenv("PATH")
 	for _, dir := range []string{"/usr/sbin", "/sbin"} {

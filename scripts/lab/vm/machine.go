@@ -21,8 +21,8 @@ import (
 	"haven/scripts/scenario"
 )
 
-// bootTime is the longest a boot may take, whatever the caller's patience. It is
-// half a minute on processors that have nothing else to do.
+// bootTime limits a boot, whatever the caller's deadline. On idle processors a
+// boot takes half a minute.
 const bootTime = 10 * time.Minute
 
 // Machine is one host of a lab.
@@ -36,11 +36,11 @@ type Machine struct {
 
 	mu     sync.Mutex
 	power  *power // nil: off
-	cut    []bool // by link; lasts over reboots
+	cut    []bool // by link; survives reboots
 	resets []time.Time
 }
 
-// power is a machine that is on.
+// power is the state of one boot of a machine.
 type power struct {
 	cmd     *exec.Cmd
 	channel *channel
@@ -96,7 +96,7 @@ func (m *Machine) PowerOn(ctx context.Context) error {
 	}
 	if err == nil && !m.client {
 		var state string
-		// Degraded is well enough: the scenario knows what it needs.
+		// Degraded is good enough: the scenario checks the units it needs.
 		state, _, err = p.channel.run(ctx, "systemctl is-system-running --wait")
 		if s := strings.TrimSpace(state); err == nil && s != "running" && s != "degraded" {
 			err = fmt.Errorf("systemd says: %s", s)
@@ -108,7 +108,7 @@ func (m *Machine) PowerOn(ctx context.Context) error {
 	return nil
 }
 
-// start starts QEMU. The machine's drivers are not there yet.
+// start starts QEMU and does not wait for the boot.
 func (m *Machine) start() (_ *power, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -164,8 +164,8 @@ func (m *Machine) start() (_ *power, err error) {
 	disk("root", filepath.Join(m.dir, "root.qcow2"), "qcow2", "")
 	disk("modules", m.lab.kernel.modules, "raw", ",readonly=on")
 	for i, file := range m.disks {
-		// What QEMU has written is in the memory of this machine, which stays when QEMU is
-		// killed: asking for more would only make it slow.
+		// QEMU's writes are in the host's page cache, which survives when QEMU is
+		// killed. Syncing would only be slower.
 		disk(fmt.Sprintf("disk%d", i+1), file, "raw", ",cache=unsafe")
 	}
 	for link := 1; link <= m.lab.topology.Links; link++ {
@@ -189,8 +189,8 @@ func (m *Machine) start() (_ *power, err error) {
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	started := make(chan error)
 	go func() {
-		// The kernel kills QEMU when the thread ends that has started it: this one
-		// stays until QEMU has ended.
+		// Pdeathsig fires when the parent thread exits, so keep this thread until
+		// QEMU has ended.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := p.cmd.Start()
@@ -213,7 +213,7 @@ func (m *Machine) start() (_ *power, err error) {
 const commandLine = "console=ttyS0 loglevel=4 panic=-1 oops=panic mitigations=off audit=0 net.ifnames=0 random.trust_cpu=on " +
 	"no_timer_check raid=noautodetect systemd.show_status=false systemd.unit=multi-user.target systemd.default_timeout_start_sec=120"
 
-// ended notes that QEMU has.
+// ended cleans up after QEMU has exited.
 func (m *Machine) ended(p *power, complaint string) {
 	now := time.Now()
 	m.mu.Lock()

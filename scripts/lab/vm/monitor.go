@@ -9,15 +9,16 @@ import (
 	"time"
 )
 
-// monitor gives QEMU orders, in its QMP (QEMU documentation, interop/qmp-spec).
+// monitor sends commands to QEMU over QMP (QEMU documentation,
+// interop/qmp-spec).
 type monitor struct {
 	mu     sync.Mutex
 	conn   net.Conn
 	in     *bufio.Reader
-	agreed bool // the capabilities are
+	agreed bool // capabilities have been negotiated
 }
 
-// monitorTime is how long QEMU may take for an order.
+// monitorTime is how long QEMU may take for a command.
 const monitorTime = 20 * time.Second
 
 func newMonitor(conn net.Conn) *monitor { return &monitor{conn: conn, in: bufio.NewReader(conn)} }
@@ -37,7 +38,7 @@ func (m *monitor) order(word string) error {
 	return m.say(word)
 }
 
-// say sends an order and reads on to its result, past greetings and events.
+// execute sends a command and reads its result, skipping greetings and events.
 func (m *monitor) say(word string) error {
 	if _, err := fmt.Fprintf(m.conn, "{\"execute\":%q}\n", word); err != nil {
 		return err

@@ -12,9 +12,8 @@ import (
 	"haven/scripts/scenario"
 )
 
-// network is the lab's switches: one bridge for each link, in a namespace in which
-// nothing else is. The bridge has the first address of the link, for who looks
-// from there.
+// network holds the lab's switches: one bridge per link, in an otherwise empty
+// namespace. Each bridge has the first address of its link.
 type network struct {
 	ns      netns.NsHandle
 	handle  *netlink.Handle

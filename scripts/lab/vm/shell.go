@@ -64,8 +64,8 @@ func shell(socket string) error {
 	return nil
 }
 
-// consoleShell runs shells on a terminal of the machine, each when somebody has
-// pressed a key there: shell does so when it connects.
+// consoleShell starts a shell on a terminal of the machine after a key press.
+// Function shell sends one when it connects.
 func consoleShell(device string) {
 	tty, err := os.OpenFile(device, os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {

@@ -15,10 +15,10 @@ import (
 	"haven/scripts/scenario"
 )
 
-// StripPort is where the lab's power strip listens, on the first address of each
-// link: 10.77.1.1:9100. A connection says "off HOST", "on HOST" or "status HOST"
-// and gets one line back: "on", "off", or "error" and why. It is what a fence
-// agent in a machine talks to, over the machine's own links.
+// StripPort is where the lab's power strip listens, on the first address of
+// each link: 10.77.1.1:9100. A client sends "off HOST", "on HOST" or "status
+// HOST" and gets one line back: "on", "off", or "error" and why. Fence agents
+// reach it over the machine's own links.
 const StripPort = 9100
 
 // fenceStrip is an agent for it, which nodes and witnesses have as
@@ -42,7 +42,6 @@ func (l *Lab) putFenceStrip(ctx context.Context) error {
 // stripTime is how long the strip listens to one connection.
 const stripTime = 10 * time.Second
 
-// openStrip begins to listen.
 func (l *Lab) openStrip() error {
 	for link := 1; link <= l.topology.Links; link++ {
 		address := fmt.Sprintf("%s:%d", scenario.Prefix(link).Addr().Next(), StripPort)
@@ -84,8 +83,7 @@ func (l *Lab) serveStrip(conn net.Conn) {
 	fmt.Fprintln(conn, answer)
 }
 
-// switchPower does what the strip was asked for. A machine that is switched on
-// boots while the answer is on its way.
+// switchPower executes a request to the strip. "on" does not wait for the boot.
 func (l *Lab) switchPower(words []string) (string, error) {
 	if len(words) != 2 {
 		return "", fmt.Errorf("want a verb and a host, got %q", words)
