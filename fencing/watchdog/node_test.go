@@ -139,7 +139,7 @@ func TestNodeIsResetAfterUntil(t *testing.T) {
 	if p.Running() {
 		t.Error("the daemon has survived the reset")
 	}
-	if err := n.Boot(); err != nil {
+	if err := n.PowerOn(); err != nil {
 		t.Fatal(err)
 	}
 	if counting, _ := n.WatchdogState(); counting {

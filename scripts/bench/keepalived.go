@@ -63,7 +63,7 @@ func compareKeepalived(t *table, program string, runs int) (err error) {
 	var cuts, stops []time.Duration
 	for range runs {
 		outage, err := d.measure(func(owner string) error { l.Node(owner).PowerCut(); return nil }, func(owner string) error {
-			if err := l.Node(owner).Boot(); err != nil {
+			if err := l.Node(owner).PowerOn(); err != nil {
 				return err
 			}
 			if _, err := l.Node(owner).StartEcho(); err != nil {

@@ -19,7 +19,7 @@ func newTable() *table {
 // wanted holds the limits of a row. Zero means no limit.
 type wanted struct {
 	median, highest time.Duration
-	none            bool // every value must be zero
+	none            bool          // every value must be zero
 	both            time.Duration // how long two nodes may answer
 }
 

@@ -26,7 +26,7 @@ type plan struct {
 // figures are the results of one run.
 type figures struct {
 	CPU            float64       // of one core, in percent
-	Memory         int64 // peak resident size, in bytes
+	Memory         int64         // peak resident size, in bytes
 	Rate           float64       // probes a second
 	P50, P99, Last time.Duration // how late probes began
 	Ready          time.Duration // from the start until all servers were up

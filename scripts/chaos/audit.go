@@ -561,7 +561,7 @@ func (r *rig) auditShots(s step, o *observer) (wrong []string) {
 	for _, k := range kinds {
 		calm = calm && (slices.Contains(peaceful, k) || strings.HasPrefix(k, "order "))
 	}
-	for _, x := range r.lab.Power().Shots() {
+	for _, x := range r.lab.Power().Requests() {
 		if x.Action != "off" || x.At.Before(o.begin) {
 			continue
 		}

@@ -360,7 +360,7 @@ func (d drawer) cutting(kind string, hold time.Duration, what func(*rig) ([]path
 			return err
 		}
 		time.Sleep(hold)
-		return r.net.mend(paths...)
+		return r.net.join(paths...)
 	}}
 }
 
@@ -401,13 +401,13 @@ func (d drawer) networkRestarted(hold time.Duration, target func(*rig) string) a
 			return err
 		}
 		for _, p := range ports {
-			if err := r.lab.Node(p.node).TakeNetwork(p.link); err != nil {
+			if err := r.lab.Node(p.node).StopNetwork(p.link); err != nil {
 				return err
 			}
 		}
 		time.Sleep(hold)
 		for _, p := range ports {
-			if err := r.lab.Node(p.node).BringNetwork(p.link); err != nil {
+			if err := r.lab.Node(p.node).StartNetwork(p.link); err != nil {
 				return err
 			}
 		}
@@ -434,7 +434,7 @@ func (d drawer) flapping(target func(*rig) string) act {
 		for i, t := range times {
 			change := r.net.cut
 			if i%2 == 1 {
-				change = r.net.mend
+				change = r.net.join
 			}
 			if err := change(paths...); err != nil {
 				return err

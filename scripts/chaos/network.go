@@ -17,7 +17,7 @@ type network struct {
 	paths map[path]int
 	ports map[port]int
 	apart map[pair]time.Time // since when two nodes have had no link that works both ways
-	split map[pair][]span // past partitions
+	split map[pair][]span    // past partitions
 }
 
 // path is one direction between two nodes on a link.
@@ -64,13 +64,13 @@ func (n *network) cut(paths ...path) error {
 	})
 }
 
-func (n *network) mend(paths ...path) error {
+func (n *network) join(paths ...path) error {
 	return n.change(func() error {
 		for _, p := range paths {
 			if n.paths[p]--; n.paths[p] == 0 {
 				delete(n.paths, p)
 				if from := n.lab.Node(p.from); from.PID() != 0 {
-					if err := from.MendPath(n.lab.Node(p.to), p.link); err != nil && from.PID() != 0 {
+					if err := from.JoinPath(n.lab.Node(p.to), p.link); err != nil && from.PID() != 0 {
 						return err
 					}
 				}
@@ -85,7 +85,7 @@ func (n *network) unplug(ports ...port) error {
 		for _, p := range ports {
 			if n.ports[p]++; n.ports[p] == 1 {
 				if node := n.lab.Node(p.node); node.PID() != 0 {
-					if err := node.CutLink(p.link); err != nil && node.PID() != 0 {
+					if err := node.Cut(p.link); err != nil && node.PID() != 0 {
 						return err
 					}
 				}
@@ -101,7 +101,7 @@ func (n *network) plug(ports ...port) error {
 			if n.ports[p]--; n.ports[p] == 0 {
 				delete(n.ports, p)
 				if node := n.lab.Node(p.node); node.PID() != 0 {
-					if err := node.MendLink(p.link); err != nil && node.PID() != 0 {
+					if err := node.Join(p.link); err != nil && node.PID() != 0 {
 						return err
 					}
 				}
@@ -124,7 +124,7 @@ func (n *network) booted(node string) error {
 	}
 	for p := range n.ports {
 		if p.node == node {
-			if err := n.lab.Node(node).CutLink(p.link); err != nil {
+			if err := n.lab.Node(node).Cut(p.link); err != nil {
 				return err
 			}
 		}

@@ -284,7 +284,7 @@ func (r *rig) resumeDaemon(name string) {
 		return // it was restarted
 	}
 	if h.held--; h.held == 0 && h.frozen == 0 {
-		_ = r.trial.Daemon(name).Continue()
+		_ = r.trial.Daemon(name).Resume()
 		h.back()
 	}
 }
@@ -314,7 +314,7 @@ func (r *rig) thaw(name string) error {
 	if h.frozen--; h.frozen > 0 || r.lab.Node(name).PID() == 0 {
 		return nil
 	}
-	if err := r.lab.Node(name).Continue(); err != nil && r.lab.Node(name).PID() != 0 {
+	if err := r.lab.Node(name).Resume(); err != nil && r.lab.Node(name).PID() != 0 {
 		return err
 	}
 	if h.held > 0 {
@@ -344,7 +344,7 @@ func (r *rig) powerOn(name string) error {
 	if n.PID() != 0 {
 		return nil
 	}
-	if err := n.Boot(); err != nil {
+	if err := n.PowerOn(); err != nil {
 		return err
 	}
 	return r.bootedLocked(name, h)

@@ -41,7 +41,7 @@ func (t *table) cluster(r *rig) {
 	t.open += r.beliefs.open
 	t.fixed += r.fixed
 	t.resets += r.resets
-	for _, s := range r.lab.Power().Shots() {
+	for _, s := range r.lab.Power().Requests() {
 		if s.Action == "off" {
 			t.shots++
 		}

@@ -34,4 +34,13 @@
 // The observers do not rely on the daemons: [Client.WatchAddress] sends ARP
 // requests and records who answers; [Client.Probe] sends datagrams to an
 // address and records the gaps; [Node.Addresses] reads a node's kernel.
+//
+// The packages below this one use the same verbs for hosts: PowerCut, PowerOn,
+// Pause, Resume, Cut and Join.
+//
+//	trial       havend on the nodes of a Lab, driven from Go
+//	namespaces  a Lab for scenarios
+//	nspawn      containers with systemd, for scenarios
+//	vm          virtual machines, for scenarios
+//	image       the Debian root trees of nspawn and vm
 package lab

@@ -67,7 +67,7 @@ func Main(run func() int) {
 
 // Reexecuted reports whether Main or a Lab started this process. If so, the
 // process must call Main.
-func Again() bool { return os.Getenv(roleVariable) != "" }
+func Reexecuted() bool { return os.Getenv(roleVariable) != "" }
 
 // Available returns nil if labs can be built here, and otherwise the reason.
 func Available() error {

@@ -122,7 +122,7 @@ func New(topology Topology) (_ *Lab, err error) {
 			return nil, err
 		}
 		l.nodes = append(l.nodes, n)
-		if err := n.Boot(); err != nil {
+		if err := n.PowerOn(); err != nil {
 			return nil, err
 		}
 	}

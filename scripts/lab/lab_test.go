@@ -171,7 +171,7 @@ func TestRebootKeepsFilesAndChangesTheRest(t *testing.T) {
 	if sleeper.Running() {
 		t.Error("a process outlived the power cut")
 	}
-	if err := n.Boot(); err != nil {
+	if err := n.PowerOn(); err != nil {
 		t.Fatal(err)
 	}
 	if n.BootID() == boot || n.HasAddress(vip) {
@@ -202,12 +202,12 @@ func TestLinksAndPathsAreCutAndMended(t *testing.T) {
 		return nil
 	}
 	eventually(t, "n1 answers", answered(probe, "n1", time.Time{}))
-	if err := n1.CutLink(0); err != nil {
+	if err := n1.Cut(0); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "n1 is cut off", silent)
 	cut := time.Now()
-	if err := n1.MendLink(0); err != nil {
+	if err := n1.Join(0); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "n1 is back", answered(probe, "n1", cut))
@@ -229,7 +229,7 @@ func TestLinksAndPathsAreCutAndMended(t *testing.T) {
 	if !reach(n1, l.Node("n3")) || !reach(l.Node("n3"), n2) {
 		t.Error("more than the path was cut")
 	}
-	if err := n1.MendPath(n2, 0); err != nil {
+	if err := n1.JoinPath(n2, 0); err != nil {
 		t.Fatal(err)
 	}
 	if !reach(n1, n2) {
@@ -253,8 +253,8 @@ func TestProcessesArePausedAndKilled(t *testing.T) {
 		what             string
 		pause, carryOnTo func() error
 	}{
-		{"one process", echo.Pause, echo.Continue},
-		{"the node", n.Pause, n.Continue},
+		{"one process", echo.Pause, echo.Resume},
+		{"the node", n.Pause, n.Resume},
 	} {
 		begin := time.Now()
 		eventually(t, "it answers before "+stop.what+" is paused", answered(probe, "n1", begin))
@@ -287,7 +287,7 @@ func TestFenceAgent(t *testing.T) {
 	l := build(t, Topology{Nodes: []NodeSpec{{Name: "n1"}, {Name: "n2"}}})
 	n1, n2 := l.Node("n1"), l.Node("n2")
 	booted := make(chan string, 1)
-	l.Power().Handle(func(n *Node) error { n.PowerCut(); return nil }, func(n *Node) error { booted <- n.Name(); return n.Boot() })
+	l.Power().Handle(func(n *Node) error { n.PowerCut(); return nil }, func(n *Node) error { booted <- n.Name(); return n.PowerOn() })
 	fence := func(lines string) (string, int) {
 		t.Helper()
 		out, err := n1.Run(5*time.Second, "/bin/sh", "-c", "printf '"+lines+"' | "+FenceAgent)
@@ -345,8 +345,8 @@ func TestFenceAgent(t *testing.T) {
 	default:
 		t.Error("nothing was told of the boot")
 	}
-	shots := l.Power().Shots()
-	if last := shots[len(shots)-1]; last.Action != "on" || last.From != "n1" || last.Target != "n2" || last.Done.IsZero() || last.Boot != "" {
+	requests := l.Power().Requests()
+	if last := requests[len(requests)-1]; last.Action != "on" || last.From != "n1" || last.Target != "n2" || last.Done.IsZero() || last.Boot != "" {
 		t.Errorf("the last shot: %+v", last)
 	}
 }

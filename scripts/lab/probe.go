@@ -105,7 +105,7 @@ func echo6(host string) error {
 type Reply struct {
 	At     time.Time     // when the answer came
 	Took   time.Duration // round-trip time
-	Answer string // name of the answering node
+	Answer string        // name of the answering node
 }
 
 // Probe asks a service at an address at a fixed rate and keeps the answers.

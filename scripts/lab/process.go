@@ -121,7 +121,7 @@ func (p *Process) Kill() {
 func (p *Process) Pause() error { return p.Signal(unix.SIGSTOP) }
 
 // Resume undoes Pause.
-func (p *Process) Continue() error { return p.Signal(unix.SIGCONT) }
+func (p *Process) Resume() error { return p.Signal(unix.SIGCONT) }
 
 // Wait returns the exit error, or an error if the process outlives the timeout.
 func (p *Process) Wait(timeout time.Duration) error {

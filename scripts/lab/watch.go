@@ -15,9 +15,9 @@ import (
 
 // Sighting is one frame in which a host claimed an address.
 type Sighting struct {
-	At   time.Time
-	MAC  string // of the claimant; see NodeOf
-	Free bool // a gratuitous ARP or an unsolicited neighbour advertisement
+	At          time.Time
+	MAC         string // of the claimant; see NodeOf
+	Unsolicited bool   // a gratuitous ARP or an unsolicited neighbour advertisement
 }
 
 // Watch sends ARP requests or neighbour solicitations for an address and
@@ -100,12 +100,12 @@ func (w *Watch) listen() {
 			}
 		}
 		at := time.Now()
-		address, mac, free, ok := claim(frame[:n])
+		address, mac, unsolicited, ok := claim(frame[:n])
 		if !ok || address != w.target || mac.String() == w.client.mac.String() {
 			continue
 		}
 		w.mu.Lock()
-		w.sightings = append(w.sightings, Sighting{At: at, MAC: mac.String(), Free: free})
+		w.sightings = append(w.sightings, Sighting{At: at, MAC: mac.String(), Unsolicited: unsolicited})
 		w.mu.Unlock()
 	}
 }
@@ -122,7 +122,7 @@ func (w *Watch) Last() (Sighting, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for i := len(w.sightings) - 1; i >= 0; i-- {
-		if !w.sightings[i].Free {
+		if !w.sightings[i].Unsolicited {
 			return w.sightings[i], true
 		}
 	}
@@ -133,7 +133,7 @@ func (w *Watch) Last() (Sighting, bool) {
 func (w *Watch) Announcements(t time.Time) []Sighting {
 	var list []Sighting
 	for _, s := range w.Sightings() {
-		if s.Free && !s.At.Before(t) {
+		if s.Unsolicited && !s.At.Before(t) {
 			list = append(list, s)
 		}
 	}
@@ -151,7 +151,7 @@ func (i Interval) Length() time.Duration { return i.To.Sub(i.From) }
 func (w *Watch) Holders(gap time.Duration) map[string][]Interval {
 	held := map[string][]Interval{}
 	for _, s := range w.Sightings() {
-		if s.Free {
+		if s.Unsolicited {
 			continue
 		}
 		runs := held[s.MAC]
@@ -234,15 +234,15 @@ func arpRequest(mac net.HardwareAddr, from, target netip.Addr) []byte {
 	return f
 }
 
-func arpClaim(f []byte) (address netip.Addr, mac net.HardwareAddr, free, ok bool) {
+func arpClaim(f []byte) (address netip.Addr, mac net.HardwareAddr, unsolicited, ok bool) {
 	if len(f) < 42 || binary.BigEndian.Uint16(f[12:]) != unix.ETH_P_ARP || f[18] != 6 || f[19] != 4 {
 		return
 	}
 	address, _ = netip.AddrFromSlice(f[28:32])
 	target, _ := netip.AddrFromSlice(f[38:42])
-	free = address == target // gratuitous, RFC 5227: request or reply about oneself
+	unsolicited = address == target // gratuitous, RFC 5227: request or reply about oneself
 	reply := binary.BigEndian.Uint16(f[20:]) == 2
-	return address, net.HardwareAddr(slices.Clone(f[22:28])), free, free || reply
+	return address, net.HardwareAddr(slices.Clone(f[22:28])), unsolicited, unsolicited || reply
 }
 
 // Neighbour discovery, RFC 4861.
@@ -269,7 +269,7 @@ func neighbourSolicitation(mac net.HardwareAddr, from, target netip.Addr) []byte
 	return f
 }
 
-func neighbourClaim(f []byte) (address netip.Addr, mac net.HardwareAddr, free, ok bool) {
+func neighbourClaim(f []byte) (address netip.Addr, mac net.HardwareAddr, unsolicited, ok bool) {
 	if len(f) < 14+40+24 || binary.BigEndian.Uint16(f[12:]) != unix.ETH_P_IPV6 || f[20] != unix.IPPROTO_ICMPV6 || f[54] != 136 {
 		return
 	}

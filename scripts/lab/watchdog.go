@@ -15,7 +15,7 @@ import (
 // outside the node and cuts the node's power when it is not fed. Package
 // fencing/watchdog describes the protocol: "timeout" arms and feeds it, "feed"
 // feeds it, and "disarm" or a power cut stops it.
-type hound struct {
+type fakeWatchdog struct {
 	node     *Node
 	listener net.Listener
 	own      time.Duration // default timeout
@@ -44,18 +44,18 @@ func (n *Node) Resets() <-chan time.Time { return n.resets }
 // it has been fed since the node's boot.
 func (n *Node) WatchdogState() (counting bool, fed int) {
 	n.mu.Lock()
-	h := n.hound
+	w := n.watchdog
 	n.mu.Unlock()
-	if h == nil {
+	if w == nil {
 		return false, 0
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.timer != nil, h.fed
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.timer != nil, w.fed
 }
 
-// newHound starts a watchdog that is not counting yet.
-func newHound(n *Node) (*hound, error) {
+// newFakeWatchdog starts a watchdog that is not counting yet.
+func newFakeWatchdog(n *Node) (*fakeWatchdog, error) {
 	path := n.Watchdog()
 	if err := os.Remove(path); err != nil && !os.IsNotExist(err) {
 		return nil, err
@@ -64,28 +64,28 @@ func newHound(n *Node) (*hound, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make the watchdog: %w", err)
 	}
-	h := &hound{node: n, listener: l, own: n.spec.Watchdog}
-	go h.run()
-	return h, nil
+	w := &fakeWatchdog{node: n, listener: l, own: n.spec.Watchdog}
+	go w.run()
+	return w, nil
 }
 
-func (h *hound) run() {
+func (w *fakeWatchdog) run() {
 	for {
-		c, err := h.listener.Accept()
+		c, err := w.listener.Accept()
 		if err != nil {
 			return
 		}
-		h.mu.Lock()
-		free := h.client == nil && !h.closed
+		w.mu.Lock()
+		free := w.client == nil && !w.closed
 		if free {
-			h.client = c
+			w.client = c
 		}
-		h.mu.Unlock()
+		w.mu.Unlock()
 		if !free {
 			go refuse(c)
 			continue
 		}
-		go h.listen(c)
+		go w.listen(c)
 	}
 }
 
@@ -96,62 +96,62 @@ func refuse(c net.Conn) {
 	c.Close()
 }
 
-func (h *hound) listen(c net.Conn) {
+func (w *fakeWatchdog) listen(c net.Conn) {
 	b := make([]byte, 256)
 	for {
 		n, err := c.Read(b)
 		if err != nil || n == 0 {
 			break
 		}
-		if answer := h.hear(string(b[:n])); answer != "" {
+		if answer := w.handle(string(b[:n])); answer != "" {
 			_, _ = c.Write([]byte(answer))
 		}
 	}
 	c.Close()
-	h.mu.Lock()
-	h.client = nil
-	h.mu.Unlock()
+	w.mu.Lock()
+	w.client = nil
+	w.mu.Unlock()
 }
 
-func (h *hound) hear(word string) (answer string) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.closed {
+func (w *fakeWatchdog) handle(word string) (answer string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.closed {
 		return ""
 	}
 	switch ms, isTimeout := strings.CutPrefix(word, "timeout "); {
 	case isTimeout:
 		if asked, err := strconv.Atoi(ms); err == nil && asked > 0 {
-			h.timeout = time.Duration(asked) * time.Millisecond
-		} else if h.timeout == 0 {
-			h.timeout = h.own
+			w.timeout = time.Duration(asked) * time.Millisecond
+		} else if w.timeout == 0 {
+			w.timeout = w.own
 		}
-		if h.timer == nil {
-			h.timer = time.AfterFunc(h.timeout, h.bite)
+		if w.timer == nil {
+			w.timer = time.AfterFunc(w.timeout, w.expire)
 		}
-		h.timer.Reset(h.timeout)
-		return fmt.Sprintf("timeout %d", h.timeout.Milliseconds())
-	case word == "feed" && h.timer != nil:
-		h.fed++
-		h.timer.Reset(h.timeout)
-	case word == "disarm" && h.timer != nil:
-		h.timer.Stop()
-		h.timer = nil
+		w.timer.Reset(w.timeout)
+		return fmt.Sprintf("timeout %d", w.timeout.Milliseconds())
+	case word == "feed" && w.timer != nil:
+		w.fed++
+		w.timer.Reset(w.timeout)
+	case word == "disarm" && w.timer != nil:
+		w.timer.Stop()
+		w.timer = nil
 	}
 	return ""
 }
 
-// bite resets the node.
-func (h *hound) bite() {
-	n := h.node
+// expire resets the node.
+func (w *fakeWatchdog) expire() {
+	n := w.node
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.hound != h {
+	if n.watchdog != w {
 		return // the power was cut meanwhile
 	}
-	h.mu.Lock()
-	disarmed := h.timer == nil
-	h.mu.Unlock()
+	w.mu.Lock()
+	disarmed := w.timer == nil
+	w.mu.Unlock()
 	if disarmed {
 		return
 	}
@@ -162,16 +162,16 @@ func (h *hound) bite() {
 }
 
 // close stops the watchdog when the node loses power.
-func (h *hound) close() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.closed = true
-	if h.timer != nil {
-		h.timer.Stop()
-		h.timer = nil
+func (w *fakeWatchdog) close() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.closed = true
+	if w.timer != nil {
+		w.timer.Stop()
+		w.timer = nil
 	}
-	h.listener.Close()
-	if h.client != nil {
-		h.client.Close()
+	w.listener.Close()
+	if w.client != nil {
+		w.client.Close()
 	}
 }

@@ -32,7 +32,7 @@ func main() {
 	vm.Main()
 	// The namespaces lab re-executes the program in new namespaces, where the
 	// other labs would have no network.
-	if lab.Again() || slices.Contains(os.Args, "namespaces") || slices.Contains(os.Args, "-lab=namespaces") {
+	if lab.Reexecuted() || slices.Contains(os.Args, "namespaces") || slices.Contains(os.Args, "-lab=namespaces") {
 		lab.Main(play)
 	}
 	os.Exit(play())
@@ -211,7 +211,7 @@ func explain(s *scenario.Scenario, l scenario.Lab) {
 	fmt.Print("\nThe lab stays up. From another terminal, as root, enter a host:\n\n")
 	for _, name := range s.Topology.Hosts() {
 		if h, err := l.Host(name); err == nil {
-			if e, ok := h.(scenario.Entered); ok {
+			if e, ok := h.(scenario.Interactive); ok {
 				fmt.Printf("   %-8s %s\n", name, e.Shell())
 			}
 		}

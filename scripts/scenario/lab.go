@@ -58,7 +58,7 @@ type Host interface {
 }
 
 // Interactive is implemented by hosts on which a user can open a shell.
-type Entered interface {
+type Interactive interface {
 	// Shell returns the command that opens it, from the machine that runs the
 	// lab.
 	Shell() string

@@ -98,7 +98,7 @@ type game struct {
 	scenario *Scenario
 	lab      Lab
 	began    time.Time
-	fault    time.Time // start of the last step that was not an expectation
+	fault    time.Time       // start of the last step that was not an expectation
 	away     map[string]bool // hosts that are off or paused: they are not asked
 	jobs     map[string]*job
 	figures  []string

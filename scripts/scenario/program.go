@@ -20,7 +20,7 @@ const buildPatience = 10 * time.Minute
 // Program is a Go program of this module that a scenario wants on its hosts.
 type Program struct {
 	Package string // its directory in the module: scripts/visit
-	Test    bool // build its test binary
+	Test    bool   // build its test binary
 }
 
 // programOf parses a name such as scripts/visit or director/ipvs.test.

@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"io/fs"
+	"slices"
 	"time"
 )
 
@@ -23,12 +24,7 @@ type Step struct {
 
 // On reports whether a lab can play the scenario.
 func (s *Scenario) On(lab string) bool {
-	for _, name := range s.Labs {
-		if name == lab {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(s.Labs, lab)
 }
 
 // action is what a step does: one of the types below.

@@ -213,7 +213,7 @@ func begin(t *testing.T, shape topology, o options) *cluster {
 	t.Cleanup(func() { judgeLogs(t, c.Cluster, dir) })
 	l.Power().Handle(func(n *lab.Node) error { n.PowerCut(); return nil }, func(n *lab.Node) error {
 		time.Sleep(firmware)
-		if err := n.Boot(); err != nil {
+		if err := n.PowerOn(); err != nil {
 			return err
 		}
 		return c.comesUp(n.Name())
@@ -405,7 +405,7 @@ func (c *cluster) reboot(node string) {
 // boot boots a node that is off, and starts what starts by itself.
 func (c *cluster) boot(node string) {
 	c.Helper()
-	c.must(c.Lab.Node(node).Boot())
+	c.must(c.Lab.Node(node).PowerOn())
 	c.must(c.comesUp(node))
 }
 

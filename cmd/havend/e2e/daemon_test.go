@@ -30,7 +30,7 @@ func TestDaemonPausedAndResumed(t *testing.T) {
 		})
 		c.holder(watch, "n2", time.Now())
 		resumed := time.Now()
-		c.must(c.Daemon("n1").Continue())
+		c.must(c.Daemon("n1").Resume())
 		c.formed()
 		var owner string
 		c.soon("one owner is left", func() error {

@@ -126,7 +126,7 @@ func TestAllNodesRebootedAtOnce(t *testing.T) {
 			n.PowerCut()
 		}
 		for _, n := range c.Lab.Nodes() {
-			c.must(n.Boot())
+			c.must(n.PowerOn())
 		}
 		c.must(c.Start())
 		c.formed()

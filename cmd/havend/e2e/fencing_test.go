@@ -26,7 +26,7 @@ func withFencing(shape topology) options {
 
 // shots are the times at which a node's power was cut by the fence device.
 func (c *cluster) shots(target string) (times []time.Time) {
-	for _, s := range c.Lab.Power().Shots() {
+	for _, s := range c.Lab.Power().Requests() {
 		if s.Target == target && s.Action == "off" && !s.Done.IsZero() {
 			times = append(times, s.Done)
 		}
@@ -98,8 +98,8 @@ func (c *cluster) cutOff(node string) (mend func()) {
 	}
 	return func() {
 		for _, name := range c.others(node) {
-			_ = n.MendPath(c.Lab.Node(name), 0)
-			_ = c.Lab.Node(name).MendPath(n, 0)
+			_ = n.JoinPath(c.Lab.Node(name), 0)
+			_ = c.Lab.Node(name).JoinPath(n, 0)
 		}
 	}
 }

@@ -94,9 +94,9 @@ func TestInitJoinLeave(t *testing.T) {
 	token := tokenOf(does("n1", "haven init 10.77.1.100/24 --address 10.77.1.11 --address 10.77.2.11"))
 	c.soon("web runs on n1", func() error { return c.Runs("n1", "web", "n1") })
 	refuses("n2", join("ABCDEFGHIJKLMNOPQRSTUVWXYZ"), "not accepted")
-	c.must(c.Lab.Node("n2").CutLink(1))
+	c.must(c.Lab.Node("n2").Cut(1))
 	refuses("n2", join(token), "10.77.2.")
-	c.must(c.Lab.Node("n2").MendLink(1))
+	c.must(c.Lab.Node("n2").Join(1))
 	// The operator's own file stays, and the connection to his terminal may end.
 	does("n2", "echo mine >/etc/haven/haven.toml.old; echo 'kill -HUP $PPID; exit 1' >/run/broken")
 	refuses("n2", join(token), "nothing has been left behind")

@@ -18,7 +18,7 @@ func TestOneOfTwoLinksCut(t *testing.T) {
 		probe := c.probe()
 		c.answers(probe, "n1", time.Time{})
 		cut := time.Now()
-		c.must(c.Lab.Node("n1").CutLink(1))
+		c.must(c.Lab.Node("n1").Cut(1))
 		c.soon("the link shows down", func() error { return c.link("n2", "n1", 1, false) })
 		c.stays("nothing moves", func() error { return c.webIsOn("n1", shape.all()...) })
 		if o := probe.Outage(cut); o > blink {
@@ -27,7 +27,7 @@ func TestOneOfTwoLinksCut(t *testing.T) {
 		if n := c.count("", "web", "started"); n != 1 {
 			t.Errorf("the service was started %d times", n)
 		}
-		c.must(c.Lab.Node("n1").MendLink(1))
+		c.must(c.Lab.Node("n1").Join(1))
 		c.soon("the link shows up", func() error { return c.link("n2", "n1", 1, true) })
 		c.runsOn("n1", shape.all()...)
 	})
@@ -64,8 +64,8 @@ func TestCableIsBack(t *testing.T) {
 		name      string
 		cut, mend func(*lab.Node, int) error
 	}{
-		{"cable", (*lab.Node).CutLink, (*lab.Node).MendLink},
-		{"network behind the switch", (*lab.Node).CutUplink, (*lab.Node).MendUplink},
+		{"cable", (*lab.Node).Cut, (*lab.Node).Join},
+		{"network behind the switch", (*lab.Node).CutUplink, (*lab.Node).JoinUplink},
 	} {
 		t.Run(what.name, func(t *testing.T) {
 			t.Parallel()
@@ -106,7 +106,7 @@ func TestAllLinksCutAndHealed(t *testing.T) {
 		watch := c.watch()
 		n1 := c.Lab.Node("n1")
 		for i := range 2 {
-			c.must(n1.CutLink(i))
+			c.must(n1.Cut(i))
 		}
 		c.soon("n2 takes over", func() error {
 			if !c.Lab.Node("n2").HasAddress(vip) || !c.serves("n2", "web") {
@@ -121,7 +121,7 @@ func TestAllLinksCutAndHealed(t *testing.T) {
 		before := map[string]int{"n1": c.count("n1", "web", "started"), "n2": c.count("n2", "web", "started")}
 		healed := time.Now()
 		for i := range 2 {
-			c.must(n1.MendLink(i))
+			c.must(n1.Join(i))
 		}
 		c.formed()
 		var owner string
@@ -169,8 +169,8 @@ func TestOwnerCutOffFromItsPeersOnly(t *testing.T) {
 		c.atMostBoth(watch, overlap)
 		healed := time.Now()
 		for _, name := range c.others("n1") {
-			c.must(n1.MendPath(c.Lab.Node(name), 0))
-			c.must(c.Lab.Node(name).MendPath(n1, 0))
+			c.must(n1.JoinPath(c.Lab.Node(name), 0))
+			c.must(c.Lab.Node(name).JoinPath(n1, 0))
 		}
 		c.formed()
 		c.runsOn("n2", shape.all()...)

@@ -102,11 +102,11 @@ func TestWatchdogIsTakenOver(t *testing.T) {
 func TestCutOffOwnerIsNotReset(t *testing.T) {
 	inShapes(t, withMajority, func(t *testing.T, shape topology) {
 		c := guarded(t, shape)
-		c.must(c.Lab.Node("n1").CutLink(0))
+		c.must(c.Lab.Node("n1").Cut(0))
 		c.soon("n2 takes over", func() error { return c.diskIsOn("n2", c.others("n1")...) })
 		c.stays("it stays so", func() error { return c.diskIsOn("n2") })
 		c.noResets()
-		c.must(c.Lab.Node("n1").MendLink(0))
+		c.must(c.Lab.Node("n1").Join(0))
 		c.formed()
 		c.noResets()
 	})
@@ -117,7 +117,7 @@ func TestWatchdogEndsAStopThatHangs(t *testing.T) {
 	inShapes(t, withMajority, func(t *testing.T, shape topology) {
 		c := guarded(t, shape)
 		c.fault("n1", "Raid1", "stop")
-		c.must(c.Lab.Node("n1").CutLink(0))
+		c.must(c.Lab.Node("n1").Cut(0))
 		select {
 		case <-c.Lab.Node("n1").Resets():
 		case <-time.After(soon):

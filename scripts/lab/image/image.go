@@ -31,7 +31,7 @@ const (
 	// layout is part of every cache key: change it to rebuild all trees.
 	layout = "1"
 	// buildTimeout limits the build of a tree, including downloads.
-	patience = 15 * time.Minute
+	buildTimeout = 15 * time.Minute
 )
 
 // Root returns the directory of a tree with Debian's essential packages and the
@@ -39,7 +39,7 @@ const (
 // about half a minute and reports that on standard error; it needs root,
 // mmdebstrap and a network. Concurrent calls from any process wait for it.
 func Root(ctx context.Context, packages []string) (dir string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, buildTimeout)
 	defer cancel()
 	packages = list(packages)
 	cache, err := os.UserCacheDir()
@@ -51,7 +51,7 @@ func Root(ctx context.Context, packages []string) (dir string, err error) {
 		return "", fmt.Errorf("make the cache for root trees: %w", err)
 	}
 	dir = filepath.Join(cache, key(packages))
-	unlock, err := lock(ctx, dir+".lock")
+	unlock, err := Lock(ctx, dir+".lock")
 	if err != nil {
 		return "", fmt.Errorf("wait for another program that makes the root tree %s: %w", dir, err)
 	}
@@ -120,7 +120,7 @@ func key(packages []string) string {
 
 // Lock waits for an exclusive lock on a file, which it creates if needed. The
 // lock is released by unlock or when the process exits.
-func lock(ctx context.Context, path string) (unlock func(), err error) {
+func Lock(ctx context.Context, path string) (unlock func(), err error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|unix.O_CLOEXEC, 0o644)
 	if err != nil {
 		return nil, err
@@ -139,7 +139,7 @@ func lock(ctx context.Context, path string) (unlock func(), err error) {
 		select {
 		case <-ctx.Done():
 			f.Close()
-			return nil, ctx.Err()
+			return nil, fmt.Errorf("lock %s: %w", path, context.Cause(ctx))
 		case <-retry.C:
 		}
 	}
@@ -172,7 +172,7 @@ func Install(ctx context.Context, log io.Writer, programs ...Program) error {
 		return fmt.Errorf("these Debian packages are missing: apt-get install %s", names)
 	}
 	fmt.Fprintln(log, "installing", names)
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, buildTimeout)
 	defer cancel()
 	for _, args := range [][]string{
 		{"update", "-q"},

@@ -20,18 +20,18 @@ func TestKey(t *testing.T) {
 
 func TestLockIsWaitedFor(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "lock")
-	unlock, err := lock(context.Background(), path)
+	unlock, err := Lock(context.Background(), path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
-	if _, err := lock(ctx, path); !errors.Is(err, context.DeadlineExceeded) {
+	if _, err := Lock(ctx, path); !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("a second lock while the first is held: %v", err)
 	}
 	second := make(chan error)
 	go func() {
-		unlock, err := lock(context.Background(), path)
+		unlock, err := Lock(context.Background(), path)
 		if err == nil {
 			unlock()
 		}

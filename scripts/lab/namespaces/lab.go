@@ -27,8 +27,7 @@ var (
 // Lab is a lab.Lab for scenarios.
 type Lab struct {
 	*lab.Lab
-	topology scenario.Topology
-	hosts    map[string]*Host
+	hosts map[string]*Host
 }
 
 var _ scenario.Lab = (*Lab)(nil)
@@ -53,9 +52,9 @@ func Open(ctx context.Context, t scenario.Topology) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Lab{Lab: built, topology: t, hosts: map[string]*Host{}}
+	l := &Lab{Lab: built, hosts: map[string]*Host{}}
 	for _, name := range t.Hosts() {
-		h := &Host{lab: l, node: built.Node(name), cut: make([]bool, t.Links)}
+		h := &Host{Node: built.Node(name), cut: make([]bool, t.Links)}
 		l.hosts[name] = h
 		err := errors.Join(
 			h.Put(context.Background(), "/etc/hosts", []byte(t.EtcHosts()), 0o644),
@@ -86,16 +85,14 @@ func (l *Lab) Host(name string) (scenario.Host, error) {
 	return nil, fmt.Errorf("the lab has no host %s", name)
 }
 
-// Host is a lab.Node for scenarios.
+// Host adapts a lab.Node to scenario.Host: links are numbered from 1, and a cut
+// survives a reboot.
 type Host struct {
-	lab  *Lab
-	node *lab.Node
+	*lab.Node
 
 	mu  sync.Mutex
 	cut []bool // links whose cable is out
 }
-
-func (h *Host) Name() string { return h.node.Name() }
 
 // Run runs a script in the host.
 func (h *Host) Run(ctx context.Context, script string) (string, int, error) {
@@ -103,9 +100,9 @@ func (h *Host) Run(ctx context.Context, script string) (string, int, error) {
 }
 
 func (h *Host) run(ctx context.Context, input []byte, script string, args ...string) (string, int, error) {
-	boot := h.node.BootID()
-	out, code, err := h.node.Script(ctx, input, script, args...)
-	if ctx.Err() == nil && (h.node.PID() == 0 || h.node.BootID() != boot) {
+	boot := h.BootID()
+	out, code, err := h.Script(ctx, input, script, args...)
+	if ctx.Err() == nil && (h.PID() == 0 || h.BootID() != boot) {
 		return out, -1, fmt.Errorf("%s: %w", h.Name(), scenario.ErrOff)
 	}
 	return out, code, err
@@ -125,20 +122,20 @@ func (h *Host) Put(ctx context.Context, path string, content []byte, mode fs.Fil
 
 // PowerCut implements scenario.Host.
 func (h *Host) PowerCut() error {
-	h.node.PowerCut()
+	h.Node.PowerCut()
 	return nil
 }
 
 // PowerOn implements scenario.Host.
 func (h *Host) PowerOn(context.Context) error {
-	if err := h.node.Boot(); err != nil {
+	if err := h.Node.PowerOn(); err != nil {
 		return err
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i, out := range h.cut {
 		if out {
-			if err := h.node.CutLink(i); err != nil {
+			if err := h.Node.Cut(i); err != nil {
 				return err
 			}
 		}
@@ -146,15 +143,11 @@ func (h *Host) PowerOn(context.Context) error {
 	return nil
 }
 
-func (h *Host) Pause() error { return h.node.Pause() }
-
-func (h *Host) Resume() error { return h.node.Continue() }
-
 // Cut implements scenario.Host.
-func (h *Host) Cut(link int) error { return h.cable(link, true, h.node.CutLink) }
+func (h *Host) Cut(link int) error { return h.cable(link, true, h.Node.Cut) }
 
 // Join implements scenario.Host.
-func (h *Host) Join(link int) error { return h.cable(link, false, h.node.MendLink) }
+func (h *Host) Join(link int) error { return h.cable(link, false, h.Node.Join) }
 
 func (h *Host) cable(link int, out bool, do func(int) error) error {
 	h.mu.Lock()
@@ -163,7 +156,7 @@ func (h *Host) cable(link int, out bool, do func(int) error) error {
 		return fmt.Errorf("%s has no link %d", h.Name(), link)
 	}
 	h.cut[link-1] = out
-	if h.node.PID() == 0 {
+	if h.PID() == 0 {
 		return nil // PowerOn applies it
 	}
 	return do(link - 1)
@@ -173,4 +166,4 @@ func (h *Host) cable(link int, out bool, do func(int) error) error {
 func (h *Host) Console() string { return "" }
 
 // Shell is a command that enters the host.
-func (h *Host) Shell() string { return fmt.Sprintf("nsenter -t %d -m -n -p -u", h.node.PID()) }
+func (h *Host) Shell() string { return fmt.Sprintf("nsenter -t %d -m -n -p -u", h.PID()) }

@@ -146,7 +146,7 @@ func (c *Cluster) Daemon(node string) *lab.Process {
 func (c *Cluster) Reboot(node string) error {
 	n := c.Lab.Node(node)
 	n.PowerCut()
-	if err := n.Boot(); err != nil {
+	if err := n.PowerOn(); err != nil {
 		return err
 	}
 	return c.Start(node)

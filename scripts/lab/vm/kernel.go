@@ -12,8 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"haven/scripts/lab/image"
 )
 
@@ -34,7 +32,7 @@ func findKernel(ctx context.Context) (*kernel, error) {
 	if err != nil {
 		return nil, err
 	}
-	unlock, err := lock(ctx, filepath.Join(base, "lock"))
+	unlock, err := image.Lock(ctx, filepath.Join(base, "lock"))
 	if err != nil {
 		return nil, err
 	}
@@ -183,26 +181,6 @@ func cacheDir(name string) (string, error) {
 	}
 	dir := filepath.Join(base, "haven", name)
 	return dir, os.MkdirAll(dir, 0o755)
-}
-
-// lock waits until no other process holds the file.
-func lock(ctx context.Context, file string) (unlock func(), err error) {
-	f, err := os.OpenFile(file, os.O_CREATE|os.O_RDWR, 0o644)
-	if err != nil {
-		return nil, err
-	}
-	for {
-		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if err == nil {
-			return func() { f.Close() }, nil
-		}
-		select {
-		case <-ctx.Done():
-			f.Close()
-			return nil, fmt.Errorf("wait for %s: %w", file, context.Cause(ctx))
-		case <-time.After(200 * time.Millisecond):
-		}
-	}
 }
 
 // command runs a program to its end and returns what it printed.

@@ -42,7 +42,7 @@ type Lab struct {
 	machines []*Machine
 
 	strip     []net.Listener
-	switching sync.WaitGroup // boots started by the power strip
+	switching sync.WaitGroup  // boots started by the power strip
 	open      context.Context // ends when the lab is closed
 	shut      context.CancelFunc
 
@@ -126,7 +126,7 @@ func (l *Lab) takeTurn(ctx context.Context) (err error) {
 		l.options.Log("waiting for the end of another lab of virtual machines")
 	})
 	defer late.Stop()
-	l.endTurn, err = lock(ctx, filepath.Join(dir, "lab.lock"))
+	l.endTurn, err = image.Lock(ctx, filepath.Join(dir, "lab.lock"))
 	return err
 }
 
@@ -211,7 +211,7 @@ func (l *Lab) makeDir(ctx context.Context) (err error) {
 	if l.dir, err = os.MkdirTemp(base, dirPrefix); err != nil {
 		return err
 	}
-	l.unlock, err = lock(ctx, filepath.Join(l.dir, "lock"))
+	l.unlock, err = image.Lock(ctx, filepath.Join(l.dir, "lock"))
 	if err != nil {
 		l.unlock = func() {}
 	}
@@ -252,7 +252,7 @@ func rootImage(ctx context.Context, more []string) (string, error) {
 		return "", err
 	}
 	file := filepath.Join(dir, filepath.Base(tree)+".ext4")
-	unlock, err := lock(ctx, file+".lock")
+	unlock, err := image.Lock(ctx, file+".lock")
 	if err != nil {
 		return "", err
 	}

@@ -315,7 +315,7 @@ func (m *Machine) Console() string {
 	return string(text)
 }
 
-// Shell implements scenario.Entered.
+// Shell implements scenario.Interactive.
 func (m *Machine) Shell() string {
 	return fmt.Sprintf("%s %s %s", m.lab.program, shellCommand, m.shellSocket())
 }
