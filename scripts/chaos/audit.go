@@ -2,14 +2,10 @@ package main
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"haven/cluster"
 	"haven/scripts/lab"
 )
 
@@ -241,311 +237,35 @@ func (r *rig) auditHeal(s step, o *observer, t *table) (wrong []string) {
 				}
 			}
 		}
-		for _, name := range g.services {
-			ended := 0
-			for _, x := range r.ledger.since(healed) {
-				if x.Service != name {
-					continue
-				}
-				// A node that took the group over may still be starting it when the
-				// partition ends.
-				before := func(y stay) bool { return y.Service == name && y.Node == x.Node && y.up.Before(x.up) }
-				if x.up.After(healed) && slices.ContainsFunc(r.ledger.since(o.begin), before) {
-					wrong = append(wrong, fmt.Sprintf("%s was started again on %s after the nodes met again", name, x.Node))
-				}
-				if !x.down.IsZero() {
-					ended++
-				}
-			}
-			if ended > 1 {
-				wrong = append(wrong, fmt.Sprintf("%s was stopped %d times after the nodes met again", name, ended))
-			}
-		}
+		wrong = append(wrong, r.auditRestarts(g, o, healed)...)
 	}
 	return wrong
 }
 
-// atRest returns nil if all nodes are online and agree, and every group runs
-// completely on one eligible node, or nowhere if there is none. The kernels and
-// the services are the evidence.
-func (r *rig) atRest(wrong *[]string) error {
-	digest := ""
-	reports := map[string]cluster.Status{}
-	for _, name := range r.all() {
-		if err := r.lives(name); err != nil {
-			return err
-		}
-		report, err := r.trial.Status(name)
-		if err != nil {
-			return err
-		}
-		if report.Coordinator == "" || report.Waiting != "" {
-			return fmt.Errorf("%s has no coordinator: %s", name, report.Waiting)
-		}
-		for _, n := range report.Nodes {
-			if n.State != "online" && n.State != "standby" || !n.Voter || n.Learner {
-				return fmt.Errorf("%s says that %s is %s, voter %v, learner %v", name, n.Name, n.State, n.Voter, n.Learner)
+// auditRestarts checks that after a partition no service of g was restarted, or
+// stopped more than once.
+func (r *rig) auditRestarts(g group, o *observer, healed time.Time) (wrong []string) {
+	for _, name := range g.services {
+		ended := 0
+		for _, x := range r.ledger.since(healed) {
+			if x.Service != name {
+				continue
+			}
+			// A node that took the group over may still be starting it when the
+			// partition ends.
+			before := func(y stay) bool { return y.Service == name && y.Node == x.Node && y.up.Before(x.up) }
+			if x.up.After(healed) && slices.ContainsFunc(r.ledger.since(o.begin), before) {
+				wrong = append(wrong, fmt.Sprintf("%s was started again on %s after the nodes met again", name, x.Node))
+			}
+			if !x.down.IsZero() {
+				ended++
 			}
 		}
-		if report.Pending != "" || report.FileDiffers {
-			return fmt.Errorf("%s: configuration pending %q, file differs: %v", name, report.Pending, report.FileDiffers)
-		}
-		if digest != "" && report.Digest != digest {
-			return fmt.Errorf("%s has configuration %s, another node %s", name, report.Digest, digest)
-		}
-		digest = report.Digest
-		reports[name] = report.Status
-	}
-	for _, name := range r.all() {
-		*wrong = append(*wrong, r.beliefs.settle(name, reports[name])...)
-	}
-	for _, g := range r.present() {
-		if err := r.inOnePlace(g, r.beliefs.may(g.name, r.nodes)); err != nil {
-			return err
-		}
-		owner := r.ownerOf(g)
-		for name, status := range reports {
-			i := slices.IndexFunc(status.Groups, func(x cluster.GroupStatus) bool { return x.Name == g.name })
-			if i < 0 {
-				return fmt.Errorf("%s does not know group %s", name, g.name)
-			}
-			x := status.Groups[i]
-			if owner != "" && (x.State != "running" || x.Owner != owner) || owner == "" && x.State == "running" {
-				return fmt.Errorf("%s says that %s is %s on %q; it runs on %q", name, g.name, x.State, x.Owner, owner)
-			}
-		}
-	}
-	if len(r.present()) == len(r.groups) {
-		return r.inOnePlace(r.extra, nil)
-	}
-	return nil
-}
-
-// caughtUp returns nil if all nodes are at the same log index. A node that is
-// behind would overwrite a newer file with an applied configuration.
-func (r *rig) caughtUp() error {
-	index := uint64(0)
-	for _, name := range r.all() {
-		if err := r.lives(name); err != nil {
-			return err
-		}
-		status, err := r.trial.Status(name)
-		if err != nil {
-			return err
-		}
-		if status.Coordinator == "" || index != 0 && status.Index != index {
-			return fmt.Errorf("%s has entry %d of coordinator %q, another node %d", name, status.Index, status.Coordinator, index)
-		}
-		index = status.Index
-	}
-	return nil
-}
-
-// lives returns nil if a node is on and its daemon runs.
-func (r *rig) lives(name string) error {
-	h := r.host(name)
-	h.mu.Lock() // wait for a power change in progress
-	defer h.mu.Unlock()
-	p := r.trial.Daemon(name)
-	switch on := r.lab.Node(name).PID() != 0; {
-	case on && !p.Running():
-		return died{fmt.Errorf("havend on %s has ended by itself: %w", name, p.Err())}
-	case !on:
-		return fmt.Errorf("%s is off", name)
-	}
-	return nil
-}
-
-// died is an error that waiting does not fix.
-type died struct{ error }
-
-// inOnePlace returns nil if the whole group runs on exactly one of these nodes;
-// nowhere, if there are none.
-func (r *rig) inOnePlace(g group, may []string) error {
-	on := r.kernels.on(g.address)
-	if len(may) == 0 {
-		if len(on) > 0 {
-			return fmt.Errorf("%s is to run nowhere, and its address is on %v", g.name, on)
-		}
-	} else if len(on) != 1 || !slices.Contains(may, on[0]) {
-		return fmt.Errorf("the address of %s is on %v; it is to be on one of %v", g.name, on, may)
-	}
-	for _, s := range g.services {
-		if runs := r.ledger.on(s); !slices.Equal(runs, on) {
-			return fmt.Errorf("%s runs on %v, the address of %s is on %v", s, runs, g.name, on)
-		}
-	}
-	return nil
-}
-
-// rest waits until the cluster is at rest.
-func (r *rig) rest(say teller) (took time.Duration, wrong []string, err error) {
-	begin := time.Now()
-	cleaned := false
-	for {
-		err := r.atRest(&wrong)
-		if err == nil {
-			still := lab.Throughout(stillTime, func() error { return r.atRest(&wrong) })
-			if still == nil {
-				return time.Since(begin) - stillTime, wrong, nil
-			}
-			err = still
-		}
-		if d, ok := err.(died); ok {
-			return time.Since(begin), wrong, d
-		}
-		if time.Since(begin) > restTime {
-			return time.Since(begin), wrong, fmt.Errorf("the cluster is not at rest after %v: %w", restTime, err)
-		}
-		if time.Since(begin) > cleanupAfter && !cleaned {
-			cleaned = true
-			// A fenced node stays off if the fencing node could not power it on
-			// again.
-			for _, name := range r.all() {
-				if r.lab.Node(name).PID() == 0 {
-					say("%s is off, and is turned on", name)
-					if err := r.powerOn(name); err != nil {
-						return time.Since(begin), wrong, err
-					}
-				}
-			}
-			r.cleanup(say)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-}
-
-// cleanup orders a cleanup of every failed group.
-func (r *rig) cleanup(say teller) {
-	asked := r.coordinator()
-	if asked == "" {
-		return
-	}
-	report, err := r.trial.Status(asked)
-	if err != nil {
-		return
-	}
-	for _, g := range report.Groups {
-		if len(g.Failures) == 0 && g.State != "blocked" && g.State != "failed" {
-			continue
-		}
-		r.fixed++
-		for _, f := range g.Failures {
-			say("%s is %s: %s failed %d times on %s: %s", g.Name, g.State, f.Resource, f.Count, f.Node, f.Reason)
-		}
-		r.give(cluster.Order{Verb: cluster.OrderCleanup, Group: g.Name}, asked, say)
-	}
-}
-
-// auditDaemons checks for leaked processes and file descriptors, and for
-// crashes and data races in the logs.
-func (r *rig) auditDaemons(t *table) (wrong []string) {
-	before := r.strangers()
-	if len(before) > 0 {
-		// Monitors and their scripts come and go.
-		time.Sleep(2 * time.Second)
-		for who := range r.strangers() {
-			if text, ok := before[who]; ok {
-				wrong = append(wrong, fmt.Sprintf("process %d on %s belongs to nobody: %s", who.pid, who.node, text))
-			}
-		}
-	}
-	for _, name := range r.all() {
-		pid := r.trial.Daemon(name).PID()
-		entries, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
-		if err != nil {
-			continue
-		}
-		n := len(entries)
-		if _, ok := r.first[pid]; !ok {
-			r.first[pid] = n
-		}
-		t.daemon(n, resident(pid))
-		if n > r.first[pid]+descriptors {
-			wrong = append(wrong, fmt.Sprintf("havend on %s has %d open files; at its first rest it had %d", name, n, r.first[pid]))
-		}
-		text, _ := os.ReadFile(filepath.Join(r.lab.Node(name).Dir(), "havend.log"))
-		for _, bad := range []string{"WARNING: DATA RACE", "panic: ", "fatal error: "} {
-			if strings.Contains(string(text), bad) {
-				wrong = append(wrong, fmt.Sprintf("havend on %s printed %q", name, bad))
-			}
+		if ended > 1 {
+			wrong = append(wrong, fmt.Sprintf("%s was stopped %d times after the nodes met again", name, ended))
 		}
 	}
 	return wrong
-}
-
-// process identifies a process by node, PID and start time.
-type process struct {
-	node  string
-	pid   int
-	start string
-}
-
-// orphans returns the processes that are not a daemon, a descendant of one, a
-// service in the ledger or part of the lab. A daemon's children have timeouts;
-// an orphan has none.
-func (r *rig) strangers() map[process]string {
-	found := map[process]string{}
-	services := r.ledger.since(time.Now())
-	for _, n := range r.lab.Nodes() {
-		proc := fmt.Sprintf("/proc/%d/root/proc", n.PID())
-		entries, err := os.ReadDir(proc)
-		if err != nil {
-			continue
-		}
-		daemon, parents, here := 0, map[int]int{}, map[process]string{}
-		for _, e := range entries {
-			pid, err := strconv.Atoi(e.Name())
-			if err != nil || pid == 1 {
-				continue
-			}
-			stat, err := os.ReadFile(filepath.Join(proc, e.Name(), "stat"))
-			if err != nil {
-				continue
-			}
-			line, _ := os.ReadFile(filepath.Join(proc, e.Name(), "cmdline"))
-			text := strings.ReplaceAll(strings.TrimRight(string(line), "\x00"), "\x00", " ")
-			fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
-			if len(fields) < 20 {
-				continue
-			}
-			parents[pid], _ = strconv.Atoi(fields[1])
-			if strings.HasPrefix(text, r.trial.Programs.Havend+" --config") && parents[pid] == 0 {
-				daemon = pid
-			}
-			known := text == "/proc/self/exe" || pid == daemon
-			if strings.Contains(text, " "+serviceWord+" ") && strings.HasSuffix(text, " run") {
-				known = slices.ContainsFunc(services, func(s stay) bool { return s.Node == n.Name() && s.PID == pid })
-			}
-			if !known {
-				here[process{n.Name(), pid, fields[19]}] = text + " (" + fields[0] + ")"
-			}
-		}
-		for p, text := range here {
-			above := parents[p.pid]
-			for above > 1 && above != daemon {
-				above = parents[above]
-			}
-			if daemon == 0 || above != daemon {
-				found[p] = text
-			}
-		}
-	}
-	return found
-}
-
-// resident is a process's memory in bytes.
-func resident(pid int) int {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
-	if err != nil {
-		return 0
-	}
-	fields := strings.Fields(string(text))
-	if len(fields) < 2 {
-		return 0
-	}
-	pages, _ := strconv.Atoi(fields[1])
-	return pages * os.Getpagesize()
 }
 
 // peaceful are the faults that must not lead to fencing: every node stays

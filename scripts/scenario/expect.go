@@ -175,6 +175,11 @@ func (g *game) group(ctx context.Context, c groupClaim) error {
 	case known && (len(owners) == 1 || len(c.owners) == 0):
 		return nil
 	}
+	return c.unconfirmed(failures)
+}
+
+// unconfirmed returns the error for a claim that no daemon has confirmed.
+func (c groupClaim) unconfirmed(failures map[string]error) error {
 	var why []string
 	for _, err := range failures {
 		why = append(why, err.Error())

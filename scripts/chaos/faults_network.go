@@ -1,0 +1,171 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+func (d drawer) networkFaults(target func(*rig) string, hold time.Duration) []weighted {
+	all := d.c.all()
+	return []weighted{
+		{6, func() act {
+			return d.cutting("cut off", hold, func(r *rig) ([]path, string) {
+				n := target(r)
+				return r.net.between([]string{n}, without(all, n)), n + " is cut off from the other nodes"
+			})
+		}},
+		{4, func() act { return d.unplugging("unplugged", hold, target, -1) }},
+		{2, func() act { return d.unplugging("one link unplugged", hold, target, d.IntN(d.c.links)) }},
+		{3, func() act {
+			some := slices.DeleteFunc(slices.Clone(all), func(string) bool { return d.IntN(2) == 0 })
+			if len(some) == 0 {
+				some = all[:1]
+			}
+			others := slices.DeleteFunc(slices.Clone(all), func(n string) bool { return slices.Contains(some, n) })
+			return d.cutting("split", hold, func(r *rig) ([]path, string) {
+				return r.net.between(some, others), fmt.Sprintf("the network splits into {%s} and {%s}", strings.Join(some, " "), strings.Join(others, " "))
+			})
+		}},
+		{3, func() act {
+			a := d.any(all)
+			b := d.any(without(all, a))
+			return d.cutting("one way cut", hold, func(r *rig) ([]path, string) {
+				return r.net.oneWay(a, b), "the way from " + a + " to " + b + " is cut"
+			})
+		}},
+		{3, func() act {
+			a := d.any(all)
+			b := d.any(without(all, a))
+			return d.cutting("path cut", hold, func(r *rig) ([]path, string) {
+				return r.net.between([]string{a}, []string{b}), a + " and " + b + " do not reach each other"
+			})
+		}},
+		{2, func() act {
+			return d.cutting("deaf", hold, func(r *rig) (paths []path, _ string) {
+				n := target(r)
+				for _, o := range without(all, n) {
+					paths = append(paths, r.net.oneWay(o, n)...)
+				}
+				return paths, n + " hears nobody"
+			})
+		}},
+		{2, func() act {
+			return d.cutting("mute", hold, func(r *rig) (paths []path, _ string) {
+				n := target(r)
+				for _, o := range without(all, n) {
+					paths = append(paths, r.net.oneWay(n, o)...)
+				}
+				return paths, n + " is heard by nobody"
+			})
+		}},
+		{2, func() act {
+			link := d.IntN(d.c.links)
+			return d.cutting("link down", hold, func(r *rig) (paths []path, _ string) {
+				for _, p := range r.net.between(all, all) {
+					if p.link == link {
+						paths = append(paths, p)
+					}
+				}
+				return paths, fmt.Sprintf("link %d is down for all", link)
+			})
+		}},
+		{2, func() act { return d.flapping(target) }},
+		{3, func() act { return d.networkRestarted(hold, target) }},
+	}
+}
+
+// cutting cuts paths for a while.
+func (d drawer) cutting(kind string, hold time.Duration, what func(*rig) ([]path, string)) act {
+	return act{kind: kind, play: func(r *rig, say teller) error {
+		paths, text := what(r)
+		say("%s for %v", text, hold)
+		if err := r.net.cut(paths...); err != nil {
+			return err
+		}
+		time.Sleep(hold)
+		return r.net.join(paths...)
+	}}
+}
+
+// unplugging unplugs one link of a node, or all if link is -1.
+func (d drawer) unplugging(kind string, hold time.Duration, target func(*rig) string, link int) act {
+	return act{kind: kind, play: func(r *rig, say teller) error {
+		n := target(r)
+		ports := r.net.portsOf(n)
+		if link >= 0 {
+			ports = ports[link : link+1]
+			say("%s is unplugged from link %d for %v", n, link, hold)
+		} else {
+			say("%s is unplugged for %v", n, hold)
+		}
+		if err := r.net.unplug(ports...); err != nil {
+			return err
+		}
+		time.Sleep(hold)
+		return r.net.plug(ports...)
+	}}
+}
+
+// networkRestarted takes the addresses of one node away, or those of all at
+// once. It is unreachable meanwhile, as if it were unplugged.
+func (d drawer) networkRestarted(hold time.Duration, target func(*rig) string) act {
+	everywhere := d.IntN(3) == 0
+	return act{kind: "network restarted", play: func(r *rig, say teller) error {
+		nodes := []string{target(r)}
+		if everywhere {
+			nodes = r.all()
+		}
+		say("the network of %s is restarted and takes %v", strings.Join(nodes, ", "), hold)
+		var ports []port
+		for _, n := range nodes {
+			ports = append(ports, r.net.portsOf(n)...)
+		}
+		if err := r.net.unplug(ports...); err != nil {
+			return err
+		}
+		for _, p := range ports {
+			if err := r.lab.Node(p.node).StopNetwork(p.link); err != nil {
+				return err
+			}
+		}
+		time.Sleep(hold)
+		for _, p := range ports {
+			if err := r.lab.Node(p.node).StartNetwork(p.link); err != nil {
+				return err
+			}
+		}
+		for _, n := range nodes {
+			if r.lab.Node(n).PID() != 0 {
+				if err := r.net.booted(n); err != nil { // cut paths were lost with the interface
+					return err
+				}
+			}
+		}
+		return r.net.plug(ports...)
+	}}
+}
+
+func (d drawer) flapping(target func(*rig) string) act {
+	var times []time.Duration
+	for range 2 * (2 + d.IntN(4)) {
+		times = append(times, d.time(0.1, 1.3))
+	}
+	return act{kind: "flapping", play: func(r *rig, say teller) error {
+		n := target(r)
+		say("%s is cut off and joined again: %v", n, times)
+		paths := r.net.between([]string{n}, without(r.all(), n))
+		for i, t := range times {
+			change := r.net.cut
+			if i%2 == 1 {
+				change = r.net.join
+			}
+			if err := change(paths...); err != nil {
+				return err
+			}
+			time.Sleep(t)
+		}
+		return nil
+	}}
+}

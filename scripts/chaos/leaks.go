@@ -1,0 +1,122 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// auditDaemons checks for leaked processes and file descriptors, and for
+// crashes and data races in the logs.
+func (r *rig) auditDaemons(t *table) (wrong []string) {
+	before := r.strangers()
+	if len(before) > 0 {
+		// Monitors and their scripts come and go.
+		time.Sleep(2 * time.Second)
+		for who := range r.strangers() {
+			if text, ok := before[who]; ok {
+				wrong = append(wrong, fmt.Sprintf("process %d on %s belongs to nobody: %s", who.pid, who.node, text))
+			}
+		}
+	}
+	for _, name := range r.all() {
+		pid := r.trial.Daemon(name).PID()
+		entries, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
+		if err != nil {
+			continue
+		}
+		n := len(entries)
+		if _, ok := r.first[pid]; !ok {
+			r.first[pid] = n
+		}
+		t.daemon(n, resident(pid))
+		if n > r.first[pid]+descriptors {
+			wrong = append(wrong, fmt.Sprintf("havend on %s has %d open files; at its first rest it had %d", name, n, r.first[pid]))
+		}
+		text, _ := os.ReadFile(filepath.Join(r.lab.Node(name).Dir(), "havend.log"))
+		for _, bad := range []string{"WARNING: DATA RACE", "panic: ", "fatal error: "} {
+			if strings.Contains(string(text), bad) {
+				wrong = append(wrong, fmt.Sprintf("havend on %s printed %q", name, bad))
+			}
+		}
+	}
+	return wrong
+}
+
+// process identifies a process by node, PID and start time.
+type process struct {
+	node  string
+	pid   int
+	start string
+}
+
+// orphans returns the processes that are not a daemon, a descendant of one, a
+// service in the ledger or part of the lab. A daemon's children have timeouts;
+// an orphan has none.
+func (r *rig) strangers() map[process]string {
+	found := map[process]string{}
+	services := r.ledger.since(time.Now())
+	for _, n := range r.lab.Nodes() {
+		proc := fmt.Sprintf("/proc/%d/root/proc", n.PID())
+		entries, err := os.ReadDir(proc)
+		if err != nil {
+			continue
+		}
+		daemon, parents, here := 0, map[int]int{}, map[process]string{}
+		for _, e := range entries {
+			pid, err := strconv.Atoi(e.Name())
+			if err != nil || pid == 1 {
+				continue
+			}
+			stat, err := os.ReadFile(filepath.Join(proc, e.Name(), "stat"))
+			if err != nil {
+				continue
+			}
+			line, _ := os.ReadFile(filepath.Join(proc, e.Name(), "cmdline"))
+			text := strings.ReplaceAll(strings.TrimRight(string(line), "\x00"), "\x00", " ")
+			fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
+			if len(fields) < 20 {
+				continue
+			}
+			parents[pid], _ = strconv.Atoi(fields[1])
+			if strings.HasPrefix(text, r.trial.Programs.Havend+" --config") && parents[pid] == 0 {
+				daemon = pid
+			}
+			known := text == "/proc/self/exe" || pid == daemon
+			if strings.Contains(text, " "+serviceWord+" ") && strings.HasSuffix(text, " run") {
+				known = slices.ContainsFunc(services, func(s stay) bool { return s.Node == n.Name() && s.PID == pid })
+			}
+			if !known {
+				here[process{n.Name(), pid, fields[19]}] = text + " (" + fields[0] + ")"
+			}
+		}
+		for p, text := range here {
+			above := parents[p.pid]
+			for above > 1 && above != daemon {
+				above = parents[above]
+			}
+			if daemon == 0 || above != daemon {
+				found[p] = text
+			}
+		}
+	}
+	return found
+}
+
+// resident is a process's memory in bytes.
+func resident(pid int) int {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
+	if err != nil {
+		return 0
+	}
+	fields := strings.Fields(string(text))
+	if len(fields) < 2 {
+		return 0
+	}
+	pages, _ := strconv.Atoi(fields[1])
+	return pages * os.Getpagesize()
+}

@@ -1,0 +1,192 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"haven/cluster"
+	"haven/scripts/lab"
+)
+
+// atRest returns nil if all nodes are online and agree, and every group runs
+// completely on one eligible node, or nowhere if there is none. The kernels and
+// the services are the evidence.
+func (r *rig) atRest(wrong *[]string) error {
+	reports, err := r.agreedStatus()
+	if err != nil {
+		return err
+	}
+	for _, name := range r.all() {
+		*wrong = append(*wrong, r.beliefs.settle(name, reports[name])...)
+	}
+	for _, g := range r.present() {
+		if err := r.inOnePlace(g, r.beliefs.may(g.name, r.nodes)); err != nil {
+			return err
+		}
+		owner := r.ownerOf(g)
+		for name, status := range reports {
+			i := slices.IndexFunc(status.Groups, func(x cluster.GroupStatus) bool { return x.Name == g.name })
+			if i < 0 {
+				return fmt.Errorf("%s does not know group %s", name, g.name)
+			}
+			x := status.Groups[i]
+			if owner != "" && (x.State != "running" || x.Owner != owner) || owner == "" && x.State == "running" {
+				return fmt.Errorf("%s says that %s is %s on %q; it runs on %q", name, g.name, x.State, x.Owner, owner)
+			}
+		}
+	}
+	if len(r.present()) == len(r.groups) {
+		return r.inOnePlace(r.extra, nil)
+	}
+	return nil
+}
+
+// agreedStatus returns every node's status, provided that all nodes are up, vote
+// and have the same configuration.
+func (r *rig) agreedStatus() (map[string]cluster.Status, error) {
+	digest := ""
+	reports := map[string]cluster.Status{}
+	for _, name := range r.all() {
+		if err := r.lives(name); err != nil {
+			return nil, err
+		}
+		report, err := r.trial.Status(name)
+		if err != nil {
+			return nil, err
+		}
+		if report.Coordinator == "" || report.Waiting != "" {
+			return nil, fmt.Errorf("%s has no coordinator: %s", name, report.Waiting)
+		}
+		for _, n := range report.Nodes {
+			if n.State != "online" && n.State != "standby" || !n.Voter || n.Learner {
+				return nil, fmt.Errorf("%s says that %s is %s, voter %v, learner %v", name, n.Name, n.State, n.Voter, n.Learner)
+			}
+		}
+		if report.Pending != "" || report.FileDiffers {
+			return nil, fmt.Errorf("%s: configuration pending %q, file differs: %v", name, report.Pending, report.FileDiffers)
+		}
+		if digest != "" && report.Digest != digest {
+			return nil, fmt.Errorf("%s has configuration %s, another node %s", name, report.Digest, digest)
+		}
+		digest = report.Digest
+		reports[name] = report.Status
+	}
+	return reports, nil
+}
+
+// caughtUp returns nil if all nodes are at the same log index. A node that is
+// behind would overwrite a newer file with an applied configuration.
+func (r *rig) caughtUp() error {
+	index := uint64(0)
+	for _, name := range r.all() {
+		if err := r.lives(name); err != nil {
+			return err
+		}
+		status, err := r.trial.Status(name)
+		if err != nil {
+			return err
+		}
+		if status.Coordinator == "" || index != 0 && status.Index != index {
+			return fmt.Errorf("%s has entry %d of coordinator %q, another node %d", name, status.Index, status.Coordinator, index)
+		}
+		index = status.Index
+	}
+	return nil
+}
+
+// lives returns nil if a node is on and its daemon runs.
+func (r *rig) lives(name string) error {
+	h := r.host(name)
+	h.mu.Lock() // wait for a power change in progress
+	defer h.mu.Unlock()
+	p := r.trial.Daemon(name)
+	switch on := r.lab.Node(name).PID() != 0; {
+	case on && !p.Running():
+		return died{fmt.Errorf("havend on %s has ended by itself: %w", name, p.Err())}
+	case !on:
+		return fmt.Errorf("%s is off", name)
+	}
+	return nil
+}
+
+// died is an error that waiting does not fix.
+type died struct{ error }
+
+// inOnePlace returns nil if the whole group runs on exactly one of these nodes;
+// nowhere, if there are none.
+func (r *rig) inOnePlace(g group, may []string) error {
+	on := r.kernels.on(g.address)
+	if len(may) == 0 {
+		if len(on) > 0 {
+			return fmt.Errorf("%s is to run nowhere, and its address is on %v", g.name, on)
+		}
+	} else if len(on) != 1 || !slices.Contains(may, on[0]) {
+		return fmt.Errorf("the address of %s is on %v; it is to be on one of %v", g.name, on, may)
+	}
+	for _, s := range g.services {
+		if runs := r.ledger.on(s); !slices.Equal(runs, on) {
+			return fmt.Errorf("%s runs on %v, the address of %s is on %v", s, runs, g.name, on)
+		}
+	}
+	return nil
+}
+
+// rest waits until the cluster is at rest.
+func (r *rig) rest(say teller) (took time.Duration, wrong []string, err error) {
+	begin := time.Now()
+	cleaned := false
+	for {
+		err := r.atRest(&wrong)
+		if err == nil {
+			still := lab.Throughout(stillTime, func() error { return r.atRest(&wrong) })
+			if still == nil {
+				return time.Since(begin) - stillTime, wrong, nil
+			}
+			err = still
+		}
+		if d, ok := err.(died); ok {
+			return time.Since(begin), wrong, d
+		}
+		if time.Since(begin) > restTime {
+			return time.Since(begin), wrong, fmt.Errorf("the cluster is not at rest after %v: %w", restTime, err)
+		}
+		if time.Since(begin) > cleanupAfter && !cleaned {
+			cleaned = true
+			// A fenced node stays off if the fencing node could not power it on
+			// again.
+			for _, name := range r.all() {
+				if r.lab.Node(name).PID() == 0 {
+					say("%s is off, and is turned on", name)
+					if err := r.powerOn(name); err != nil {
+						return time.Since(begin), wrong, err
+					}
+				}
+			}
+			r.cleanup(say)
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+// cleanup orders a cleanup of every failed group.
+func (r *rig) cleanup(say teller) {
+	asked := r.coordinator()
+	if asked == "" {
+		return
+	}
+	report, err := r.trial.Status(asked)
+	if err != nil {
+		return
+	}
+	for _, g := range report.Groups {
+		if len(g.Failures) == 0 && g.State != "blocked" && g.State != "failed" {
+			continue
+		}
+		r.fixed++
+		for _, f := range g.Failures {
+			say("%s is %s: %s failed %d times on %s: %s", g.Name, g.State, f.Resource, f.Count, f.Node, f.Reason)
+		}
+		r.give(cluster.Order{Verb: cluster.OrderCleanup, Group: g.Name}, asked, say)
+	}
+}

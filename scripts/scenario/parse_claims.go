@@ -1,0 +1,78 @@
+package scenario
+
+import (
+	"slices"
+	"strings"
+)
+
+func (r *reader) expect(measure string) action {
+	step := expectStep{measure: measure}
+	switch {
+	case r.next("within"):
+		step.within = r.duration()
+	case measure == "" && r.next("for"):
+		step.duration = r.duration()
+	case measure != "":
+		r.fail("", "a measurement needs a limit", "measure "+measure+" within 15s …")
+	}
+	step.claim = r.claim()
+	return step
+}
+
+const claims = "group G runs on HOSTS; group G runs nowhere; group G is STATE; HOSTS online; HOST is off; HOST: COMMAND [prints TEXT]; NAME ends|fails|goes on|prints TEXT"
+
+func (r *reader) claim() claim {
+	if r.failed {
+		return nil
+	}
+	if head, script, ok := r.colon(); ok && slices.Contains(r.s.Topology.Hosts(), head[0]) {
+		r.words = head[1:]
+		return r.commandClaim(head[0], script)
+	}
+	first := r.word("what is expected")
+	_, job := r.jobs[first]
+	switch {
+	case first == "group":
+		c := groupClaim{group: r.word("a group")}
+		switch {
+		case r.next("runs") && r.next("on"):
+			c.owners = r.hosts(r.word("a host"))
+			return c
+		case slices.Equal(r.words, []string{"nowhere"}): // "runs" was read
+			r.words = nil
+			return c
+		case r.next("is"):
+			c.state = r.word("a state")
+			return c
+		}
+	case job && r.next("ends"):
+		return jobClaim{name: first, how: "ends"}
+	case job && r.next("fails"):
+		return jobClaim{name: first, how: "fails"}
+	case job && r.next("goes") && r.next("on"):
+		return jobClaim{name: first, how: "goes on"}
+	case job && r.next("prints"):
+		return jobClaim{name: first, how: "prints", text: strings.Join(r.rest("a text"), " ")}
+	case r.next("online"):
+		return onlineClaim{r.members(first)}
+	case r.next("is") && r.next("off"):
+		return offClaim{r.host(first)}
+	}
+	r.fail(first, "this cannot be expected", claims)
+	return nil
+}
+
+func (r *reader) commandClaim(host, script string) claim {
+	c := commandClaim{host: host, command: command{code: r.ending()}}
+	if script == "" {
+		script = "set -e\n" + r.block("the command")
+	} else if i := strings.LastIndex(script, " prints "); i >= 0 {
+		c.text = strings.TrimSpace(script[i+len(" prints "):])
+		script = strings.TrimSpace(script[:i])
+		if c.command.code == 0 {
+			c.command.code = anyCode
+		}
+	}
+	c.command.script = script
+	return c
+}

@@ -1,0 +1,100 @@
+package scenario
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// topologies maps each topology keyword to its parser.
+var topologies = map[string]func(*reader){
+	"lab":      readLab,
+	"nodes":    readHosts(func(t *Topology) *[]string { return &t.Nodes }),
+	"witness":  readHosts(func(t *Topology) *[]string { return &t.Witnesses }),
+	"client":   readHosts(func(t *Topology) *[]string { return &t.Clients }),
+	"links":    readLinks,
+	"packages": readPackages,
+	"programs": readPrograms,
+	"disk":     readDisk,
+}
+
+func readHosts(list func(*Topology) *[]string) func(*reader) {
+	return func(r *reader) {
+		to := list(&r.s.Topology)
+		for _, name := range r.rest("a name") {
+			switch {
+			case r.failed:
+			case !hostName.MatchString(name) || name == "all" || name == "nodes":
+				r.fail(name, name+" is no name for a host", "up to 15 of a-z, 0-9, - and _, a letter first")
+			case slices.Contains(r.s.Topology.Hosts(), name):
+				r.fail(name, name+" is there already", "")
+			case len(r.s.Topology.Hosts()) == maxHosts:
+				r.fail(name, "more than "+strconv.Itoa(maxHosts)+" hosts", "")
+			default:
+				*to = append(*to, name)
+			}
+		}
+	}
+}
+
+func readLab(r *reader) {
+	for _, name := range r.rest("the name of a lab") {
+		if !slices.Contains(labs, name) {
+			r.fail(name, "there is no lab "+name, "one of "+strings.Join(labs, ", "))
+		}
+		r.s.Labs = append(r.s.Labs, name)
+	}
+}
+
+func readLinks(r *reader) {
+	word := r.word("a number")
+	n, err := strconv.Atoi(word)
+	if err != nil || n < 1 || n > maxLinks {
+		r.fail(word, "the number of links is 1, 2 or 3", "")
+	}
+	r.s.Topology.Links = n
+}
+
+func readPackages(r *reader) {
+	for _, name := range r.rest("a package") {
+		if !debName.MatchString(name) {
+			r.fail(name, name+" is no name of a Debian package", "")
+		}
+		r.s.Topology.Packages = append(r.s.Topology.Packages, name)
+	}
+}
+
+func readPrograms(r *reader) {
+	for _, name := range r.rest("the directory of a Go program") {
+		p, ok := programOf(name)
+		if !ok {
+			r.fail(name, name+" is no directory of this module", "such as scripts/visit, or director/ipvs.test for the tests of ipvs")
+		}
+		r.s.Programs = append(r.s.Programs, p)
+	}
+}
+
+func readDisk(r *reader) {
+	name, word := r.word("a host"), r.word("a size")
+	size, ok := parseSize(word)
+	if !ok {
+		r.fail(word, word+" is no size", "such as 64M or 2G")
+		return
+	}
+	r.disks[name] = r.place
+	if r.s.Topology.Disks == nil {
+		r.s.Topology.Disks = map[string][]int64{}
+	}
+	r.s.Topology.Disks[name] = append(r.s.Topology.Disks[name], size)
+}
+
+func parseSize(word string) (int64, bool) {
+	unit := map[string]int64{"K": 1 << 10, "M": 1 << 20, "G": 1 << 30}
+	for suffix, factor := range unit {
+		if digits, ok := strings.CutSuffix(word, suffix); ok {
+			n, err := strconv.ParseInt(digits, 10, 32)
+			return n * factor, err == nil && n > 0 && n*factor <= maxDisk
+		}
+	}
+	return 0, false
+}
