@@ -12,8 +12,8 @@ RUNS ?= 20          # of each measurement of `make bench`
 BUSY ?= 10m         # how long `make bench-busy` keeps the machine busy
 LATE ?= 20s         # how long `make bench-late` measures each time,
 MANY ?= 1,300,500   # and with how many groups
-CHAOS ?= 30m        # how long `make chaos` goes on
-SEED ?= 0           # of its first cluster; 0: by chance
+CHAOS ?= 30m        # how long `make chaos` runs
+SEED ?= 0           # of its first cluster; 0: random
 STEPS ?= 0          # of that cluster alone; 0: one cluster after the other
 PARALLEL ?= 6       # end-to-end tests at a time: they mostly wait
 TESTFLAGS ?=        # for go test, such as -v
@@ -38,7 +38,7 @@ dist: build ## packages (deb, rpm), archives and repositories of both architectu
 	$(foreach arch,amd64 arm64,GOARCH=$(arch) go build $(GOFLAGS_BUILD) -o bin/$(arch)/ ./cmd/havend ./cmd/haven &&) VERSION=$(VERSION) scripts/dist dist
 
 .PHONY: dist-test
-dist-test: dist ## makes packages and looks at what they contain
+dist-test: dist ## builds the packages and checks their contents
 	HAVEN_TEST_DIST=$(CURDIR)/dist scripts/gotest $(TESTFLAGS) -count 1 -run '^TestPackages$$' -- ./release
 
 .PHONY: demo
@@ -72,7 +72,7 @@ sim: ## whole clusters in simulation, SEEDS=n of them; a failing seed prints its
 	go run ./scripts/sim -seeds $(strip $(SEEDS))
 
 .PHONY: sim-mutants
-sim-mutants: ## takes the core's rules away one at a time: a script or the simulator has to notice each (CORE=1: ten of them)
+sim-mutants: ## removes the core's rules one at a time: a script or the simulator has to notice each (CORE=1: ten of them)
 	go run ./scripts/mutants $(if $(CORE),-core)
 
 .PHONY: fuzz
@@ -80,11 +80,11 @@ fuzz: ## every fuzz target with FUZZTIME inputs each
 	@scripts/fuzz $(strip $(FUZZTIME))
 
 .PHONY: fuzz-strangers
-fuzz-strangers: ## what is read from the network before the key is checked, 10 million inputs each
+fuzz-strangers: ## the parsers of unauthenticated network input, 10 million inputs each
 	@scripts/fuzz 10000000x 'FuzzReceive|FuzzStream|FuzzReply|FuzzNeighbours' '^(haven/(membership|agents/address)|github.com/hashicorp/memberlist|golang.org/x/net/(icmp|ipv))'
 
 .PHONY: bench
-bench: build ## measured failovers, RUNS of each, beside keepalived where it is installed
+bench: build ## measured failovers, RUNS of each, compared with keepalived where it is installed
 	@go build $(GOFLAGS_BUILD) -o bin/bench ./scripts/bench
 	@bin/bench -havend bin/havend -haven bin/haven -runs $(strip $(RUNS))
 
@@ -94,17 +94,17 @@ bench-busy: build ## 20 busy loops for BUSY: does anything fail over that should
 	@bin/bench -havend bin/havend -haven bin/haven -busy $(strip $(BUSY))
 
 .PHONY: bench-late
-bench-late: build ## how late life signs are, by scheduling and number of groups, LATE each (taskset -c 0 make bench-late: on one processor)
+bench-late: build ## how late heartbeats are, by scheduling and number of groups, LATE each (taskset -c 0 make bench-late: on one processor)
 	@go build $(GOFLAGS_BUILD) -o bin/bench ./scripts/bench
 	@bin/bench -havend bin/havend -haven bin/haven -late $(strip $(LATE)) -groups $(strip $(MANY))
 
 .PHONY: bench-checks
-bench-checks: ## what 10,000 checked servers cost, RUNS of a minute each; beside keepalived and ldirectord where the kernel has IPVS
+bench-checks: ## the cost of checking 10,000 servers, RUNS of a minute each; compared with keepalived and ldirectord where the kernel has IPVS
 	@go build $(GOFLAGS_BUILD) -o bin/benchchecks ./scripts/benchchecks
 	@bin/benchchecks -runs $(strip $(if $(filter file,$(origin RUNS)),3,$(RUNS)))
 
 .PHONY: chaos
-chaos: build ## real daemons tormented for CHAOS and audited from outside; SEED=n STEPS=n plays a failed cluster again
+chaos: build ## random faults on real daemons for CHAOS, audited from outside; SEED=n STEPS=n replays a failed cluster
 	@go build $(GOFLAGS_BUILD) -o bin/chaos ./scripts/chaos
 	@bin/chaos -havend bin/havend -haven bin/haven -for $(strip $(CHAOS)) -seed $(strip $(SEED)) -steps $(strip $(STEPS))
 

@@ -62,7 +62,7 @@ func underLoad(p trial.Programs, duration time.Duration) (err error) {
 		late += n.Late
 	}
 	fmt.Printf("longest time without an answer for the client: %s; two nodes answered: %s\n", milliseconds(seen.outage), milliseconds(seen.both))
-	fmt.Printf("coordinator %s in term %d, then %s in term %d; late life signs: %d\n", before.Coordinator, before.Term, after.Coordinator, after.Term, late)
+	fmt.Printf("coordinator %s in term %d, then %s in term %d; late heartbeats: %d\n", before.Coordinator, before.Term, after.Coordinator, after.Term, late)
 	if moved != nil {
 		return moved
 	}

@@ -78,7 +78,7 @@ func compareKeepalived(t *table, program string, runs int) (err error) {
 	}
 	for range runs {
 		outage, err := d.measure(func(owner string) error { return d.processes[owner].Signal(syscall.SIGTERM) }, func(owner string) error {
-			if err := d.processes[owner].Wait(patience); err != nil {
+			if err := d.processes[owner].Wait(timeout); err != nil {
 				return err
 			}
 			return d.start(owner)
@@ -113,7 +113,7 @@ func (d *directors) start(node string) error {
 
 // owner waits until exactly one node has the address.
 func (d *directors) owner() (owner string, err error) {
-	err = lab.Eventually(patience, func() error {
+	err = lab.Eventually(timeout, func() error {
 		owner = ""
 		for _, n := range d.lab.Nodes() {
 			if n.HasAddress(address) {
@@ -124,7 +124,7 @@ func (d *directors) owner() (owner string, err error) {
 			}
 		}
 		if owner == "" {
-			return fmt.Errorf("nobody has the address")
+			return fmt.Errorf("no node has the address")
 		}
 		return nil
 	})
@@ -135,7 +135,7 @@ func (d *directors) owner() (owner string, err error) {
 // not signal that.
 const settle = time.Second
 
-func (d *directors) measure(fail func(owner string) error, mend func(owner string) error) (time.Duration, error) {
+func (d *directors) measure(fail func(owner string) error, repair func(owner string) error) (time.Duration, error) {
 	_ = lab.Throughout(settle, func() error { return nil })
 	owner, err := d.owner()
 	if err != nil {
@@ -156,5 +156,5 @@ func (d *directors) measure(fail func(owner string) error, mend func(owner strin
 	if err := k.until(next, begin); err != nil {
 		return 0, err
 	}
-	return k.end().outage, mend(owner)
+	return k.end().outage, repair(owner)
 }

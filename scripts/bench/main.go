@@ -37,8 +37,8 @@ func run() error {
 	runs := flag.Int("runs", 20, "runs of each measurement")
 	only := flag.String("only", "", "measure only what matches this regular expression")
 	keepalived := flag.String("keepalived", "/usr/sbin/keepalived", "the program to compare with")
-	busy := flag.Duration("busy", 0, "instead: keep the machine busy for so long and look for failovers")
-	late := flag.Duration("late", 0, "instead: measure for so long each how late life signs are, by scheduling and number of groups")
+	busy := flag.Duration("busy", 0, "instead: keep the machine busy for this long and check for failovers")
+	late := flag.Duration("late", 0, "instead: measure, for this long each, how late heartbeats are, by scheduling and number of groups")
 	groups := flag.String("groups", "1,300", "numbers of groups for -late")
 	flag.Parse()
 	if err := lab.Available(); err != nil {
@@ -80,7 +80,7 @@ func run() error {
 	}
 	if chosen.MatchString("keepalived") {
 		if _, err := os.Stat(*keepalived); err != nil {
-			t.say("keepalived: not installed, so not compared (on Debian: apt-get install keepalived)")
+			t.note("keepalived: not installed, so not compared (on Debian: apt-get install keepalived)")
 		} else if err := compareKeepalived(t, *keepalived, *runs); err != nil {
 			return fmt.Errorf("keepalived: %w", err)
 		}

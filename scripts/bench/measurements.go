@@ -18,7 +18,7 @@ func repeat(p trial.Programs, timing string, runs int, measure func(*rig) error)
 		defer r.close(&err)
 	}
 	for i := 0; i < runs && err == nil; i++ {
-		if err = r.whole(); err == nil {
+		if err = r.awaitHealthy(); err == nil {
 			err = measure(r)
 		}
 	}
@@ -28,7 +28,7 @@ func repeat(p trial.Programs, timing string, runs int, measure func(*rig) error)
 // powerCut cuts the power of the owner, which is the coordinator too after the
 // first run: the one that takes over has to win an election first.
 func powerCut(t *table, p trial.Programs, runs int) error {
-	var seen []sight
+	var seen []observation
 	err := repeat(p, fast, runs, func(r *rig) error {
 		k, err := r.observe()
 		if err != nil {
@@ -54,14 +54,14 @@ func powerCut(t *table, p trial.Programs, runs int) error {
 }
 
 func gracefulStop(t *table, p trial.Programs, runs int) error {
-	var seen []sight
+	var seen []observation
 	err := repeat(p, fast, runs, func(r *rig) error {
 		k, err := r.observe()
 		if err != nil {
 			return err
 		}
 		leaver, next, begin := r.owner, r.other(), time.Now()
-		if err := r.Stop(leaver, patience); err != nil {
+		if err := r.Stop(leaver, timeout); err != nil {
 			return err
 		}
 		if err := k.until(next, begin); err != nil {
@@ -78,7 +78,7 @@ func gracefulStop(t *table, p trial.Programs, runs int) error {
 }
 
 func plannedMove(t *table, p trial.Programs, runs int) error {
-	var seen []sight
+	var seen []observation
 	var commands []time.Duration
 	err := repeat(p, fast, runs, func(r *rig) error {
 		k, err := r.observe()
@@ -110,7 +110,7 @@ func plannedMove(t *table, p trial.Programs, runs int) error {
 
 // nothing is the baseline: the client probes for two seconds without any fault.
 func nothing(t *table, p trial.Programs, runs int) error {
-	var seen []sight
+	var seen []observation
 	err := repeat(p, fast, runs, func(r *rig) error {
 		k, err := r.observe()
 		if err != nil {
@@ -130,7 +130,7 @@ func nothing(t *table, p trial.Programs, runs int) error {
 // killedAndRestarted kills the owner's daemon and starts it again at once. With
 // 50 ms and 150 ms a start has to be done within a deadtime.
 func killedAndRestarted(t *table, p trial.Programs, runs int) error {
-	var seen []sight
+	var seen []observation
 	moved := 0
 	err := repeat(p, fast, runs, func(r *rig) error {
 		k, err := r.observe()
@@ -142,7 +142,7 @@ func killedAndRestarted(t *table, p trial.Programs, runs int) error {
 		if err := r.Start(owner); err != nil {
 			return err
 		}
-		if err := r.whole(); err != nil {
+		if err := r.awaitHealthy(); err != nil {
 			return err
 		}
 		// A second beyond the longest lifetime: nothing may vanish late either.
@@ -157,12 +157,12 @@ func killedAndRestarted(t *table, p trial.Programs, runs int) error {
 		return err
 	}
 	t.outages("daemon killed and restarted at once", seen, wanted{none: true})
-	t.say("  the group moved in %d of %d runs", moved, runs)
+	t.note("  the group moved in %d of %d runs", moved, runs)
 	return nil
 }
 
 func killed(t *table, p trial.Programs, runs int) error {
-	var seen []sight
+	var seen []observation
 	err := repeat(p, fast, runs, func(r *rig) error {
 		k, err := r.observe()
 		if err != nil {
@@ -173,7 +173,7 @@ func killed(t *table, p trial.Programs, runs int) error {
 		if err := k.until(next, begin); err != nil {
 			return err
 		}
-		if err := lab.Eventually(patience, func() error {
+		if err := lab.Eventually(timeout, func() error {
 			if r.lab.Node(dead).HasAddress(address) {
 				return fmt.Errorf("%s still has the address", dead)
 			}
@@ -248,7 +248,7 @@ func idle(t *table, p trial.Programs, _ int) (err error) {
 		if share > 0.5 || size > 25 {
 			verdict = "MISSED"
 		}
-		t.say("idle at keepalive 500 ms, %s: %.1f MiB resident, %.2f %% of a core   ≤ 25 MiB, ≤ 0.5 %% %s", n.Name(), size, share, verdict)
+		t.note("idle at keepalive 500 ms, %s: %.1f MiB resident, %.2f %% of a core   ≤ 25 MiB, ≤ 0.5 %% %s", n.Name(), size, share, verdict)
 	}
 	return nil
 }

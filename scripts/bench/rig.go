@@ -13,8 +13,8 @@ import (
 var address = netip.MustParseAddr("10.77.1.100")
 
 const (
-	group    = "address"
-	patience = 30 * time.Second
+	group   = "address"
+	timeout = 30 * time.Second
 	// together is how far apart two nodes' ARP answers may lie and still count
 	// as answering at the same time.
 	together = 20 * time.Millisecond
@@ -51,7 +51,7 @@ func newRig(p trial.Programs, timing string) (*rig, error) {
 	if err := r.Start(); err != nil {
 		return r, err
 	}
-	return r, r.whole()
+	return r, r.awaitHealthy()
 }
 
 // close ends the rig; if the measurement failed it first shows the logs.
@@ -74,8 +74,8 @@ func (r *rig) other() string {
 
 // awaitHealthy waits until all nodes are online and agree on the owner, and
 // only the owner has the address.
-func (r *rig) whole() error {
-	return lab.Eventually(patience, func() error {
+func (r *rig) awaitHealthy() error {
+	return lab.Eventually(timeout, func() error {
 		for _, n := range []string{"n1", "n2", "w1"} {
 			if err := r.Online(n, "n1", "n2", "w1"); err != nil {
 				return err
@@ -98,7 +98,7 @@ func (r *rig) whole() error {
 }
 
 // observer watches the address from the client during one run.
-type look struct {
+type observer struct {
 	probe  *lab.Probe
 	watch  *lab.Watch
 	stalls *lab.Stalls
@@ -106,7 +106,7 @@ type look struct {
 }
 
 // observation is the result of one run.
-type sight struct {
+type observation struct {
 	outage time.Duration // the longest
 	both   time.Duration // the longest time in which two nodes answered
 	stall  time.Duration // the longest stall of the machine itself
@@ -114,9 +114,9 @@ type sight struct {
 
 // observe starts an observer, and returns when the owner has answered for a
 // while.
-func (r *rig) observe() (*look, error) { return observe(r.lab, r.owner) }
+func (r *rig) observe() (*observer, error) { return observe(r.lab, r.owner) }
 
-func observe(l *lab.Lab, owner string) (*look, error) {
+func observe(l *lab.Lab, owner string) (*observer, error) {
 	probe, err := l.Client().Probe(address, time.Millisecond)
 	if err != nil {
 		return nil, err
@@ -126,8 +126,8 @@ func observe(l *lab.Lab, owner string) (*look, error) {
 		probe.Stop()
 		return nil, err
 	}
-	k := &look{probe: probe, watch: watch, stalls: lab.WatchStalls()}
-	err = lab.Eventually(patience, func() error {
+	k := &observer{probe: probe, watch: watch, stalls: lab.WatchStalls()}
+	err = lab.Eventually(timeout, func() error {
 		replies := probe.Replies()
 		if n := len(replies); n < 100 || replies[n-1].Answer != owner {
 			return fmt.Errorf("%d answers, wanted from %s", n, owner)
@@ -139,8 +139,8 @@ func observe(l *lab.Lab, owner string) (*look, error) {
 }
 
 // until waits for a reply from node after the given time.
-func (k *look) until(node string, after time.Time) error {
-	return lab.Eventually(patience, func() error {
+func (k *observer) until(node string, after time.Time) error {
+	return lab.Eventually(timeout, func() error {
 		if a, ok := k.probe.Last(); ok && a.Answer == node && a.At.After(after) {
 			return nil
 		}
@@ -149,7 +149,7 @@ func (k *look) until(node string, after time.Time) error {
 }
 
 // end stops the observer and returns its result.
-func (k *look) end() (s sight) {
+func (k *observer) end() (s observation) {
 	k.probe.Stop()
 	k.watch.Stop()
 	for _, o := range k.watch.Overlaps(together) {

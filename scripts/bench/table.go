@@ -25,7 +25,7 @@ type wanted struct {
 
 // outages prints the observations. An outage no longer than a stall of the
 // machine in the same run is shown, but does not violate want.none.
-func (t *table) outages(name string, seen []sight, want wanted) {
+func (t *table) outages(name string, seen []observation, want wanted) {
 	var outages, doubles, stalls []time.Duration
 	for _, s := range seen {
 		outages, doubles, stalls = append(outages, s.outage), append(doubles, s.both), append(stalls, s.stall)
@@ -40,7 +40,7 @@ func (t *table) outages(name string, seen []sight, want wanted) {
 	if want.none && count(outages) > excused {
 		for _, s := range seen {
 			if s.outage > 0 {
-				t.say("  an outage of %v; the machine stood still for %v", s.outage.Round(time.Millisecond/10), s.stall.Round(time.Millisecond/10))
+				t.note("  an outage of %v; the machine stood still for %v", s.outage.Round(time.Millisecond/10), s.stall.Round(time.Millisecond/10))
 			}
 		}
 	}
@@ -48,7 +48,7 @@ func (t *table) outages(name string, seen []sight, want wanted) {
 	want.none = want.none && !excuse
 	t.row(name+": outage", outages, want)
 	if excuse {
-		t.say("  none ok: in all of these %d runs the machine itself stood still as long", excused)
+		t.note("  none ok: in all of these %d runs the machine itself stood still as long", excused)
 	}
 	t.row("  two nodes answered", doubles, both)
 	if count(stalls) > 0 {
@@ -92,7 +92,7 @@ func (t *table) row(name string, values []time.Duration, want wanted) {
 	fmt.Printf("%-52s %5d %10s %10s %10s   %s\n", name, len(values), milliseconds(median), milliseconds(values[0]), milliseconds(highest), verdict)
 }
 
-func (t *table) say(format string, args ...any) { fmt.Printf(format+"\n", args...) }
+func (t *table) note(format string, args ...any) { fmt.Printf(format+"\n", args...) }
 
 func milliseconds(d time.Duration) string {
 	return fmt.Sprintf("%.1f ms", float64(d)/float64(time.Millisecond))

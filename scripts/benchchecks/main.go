@@ -32,10 +32,10 @@ func main() {
 	var p plan
 	flag.IntVar(&p.Targets, "targets", 10000, "servers")
 	flag.DurationVar(&p.Interval, "interval", 5*time.Second, "between two probes of a server")
-	flag.DurationVar(&p.Window, "for", time.Minute, "how long one measurement goes on")
-	flag.DurationVar(&p.Warm, "warm", 10*time.Second, "how long before that")
+	flag.DurationVar(&p.Window, "for", time.Minute, "duration of one measurement")
+	flag.DurationVar(&p.Warm, "warm", 10*time.Second, "warm-up before each measurement")
 	runs := flag.Int("runs", 3, "measurements of each kind")
-	peers := flag.Int("peers", 500, "servers beside keepalived and ldirectord")
+	peers := flag.Int("peers", 500, "servers in the comparison with keepalived and ldirectord")
 	flag.Parse()
 	end("bench-checks", bench(p, *runs, *peers))
 }
@@ -48,7 +48,7 @@ func end(what string, err error) {
 }
 
 // errMissed means that a figure exceeds its limit.
-var errMissed = errors.New("a figure misses what is wanted")
+var errMissed = errors.New("a figure exceeds its limit")
 
 func bench(p plan, runs, peers int) error {
 	t := newTable()

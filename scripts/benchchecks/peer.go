@@ -38,8 +38,8 @@ type work struct {
 	Program string
 }
 
-// patience is how long a peer may take until it has checked each server once.
-const patience = 3 * time.Minute
+// startTimeout is how long a peer may take until it has checked each server once.
+const startTimeout = 3 * time.Minute
 
 // errUnmeasured means that a peer is missing from the comparison.
 var errUnmeasured = errors.New("not every peer has been measured")
@@ -50,7 +50,7 @@ var errUnmeasured = errors.New("not every peer has been measured")
 func compare(t *table, p plan, runs, count int) error {
 	p.Targets = count
 	if _, err := os.Stat("/proc/net/ip_vs"); err != nil {
-		t.say("This kernel has no IPVS (modprobe ip_vs), without which keepalived and ldirectord check nothing. Beside them: this program with -targets 0, as root, on a machine of `make lab`.")
+		t.note("This kernel has no IPVS (modprobe ip_vs), without which keepalived and ldirectord check nothing. Beside them: this program with -targets 0, as root, on a machine of `make lab`.")
 		return errUnmeasured
 	}
 	var missing error
@@ -63,7 +63,7 @@ func compare(t *table, p plan, runs, count int) error {
 		for _, other := range peers {
 			program, err := exec.LookPath(other.name)
 			if err != nil {
-				t.say("%s is not installed", other.name)
+				t.note("%s is not installed", other.name)
 				missing = errUnmeasured
 				continue
 			}
@@ -71,7 +71,7 @@ func compare(t *table, p plan, runs, count int) error {
 			for range runs {
 				f, err := measureInside(work{p, other.name, program})
 				if err != nil {
-					t.say("  %s cannot be measured: %v", other.name, err)
+					t.note("  %s cannot be measured: %v", other.name, err)
 					missing = errUnmeasured
 					break
 				}
@@ -171,8 +171,8 @@ func observe(p plan, server *servers) (f figures, err error) {
 		if count, err = server.count(); err != nil {
 			return f, err
 		}
-		if time.Since(began) > patience {
-			return f, fmt.Errorf("after %s it has made %d checks", patience, count)
+		if time.Since(began) > startTimeout {
+			return f, fmt.Errorf("after %s it has made %d checks", startTimeout, count)
 		}
 	}
 	time.Sleep(p.Warm)

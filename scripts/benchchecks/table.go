@@ -56,4 +56,4 @@ func (t *table) show(name string, runs []figures, most wanted) {
 	}
 }
 
-func (t *table) say(format string, args ...any) { fmt.Printf(format+"\n", args...) }
+func (t *table) note(format string, args ...any) { fmt.Printf(format+"\n", args...) }

@@ -112,10 +112,10 @@ func (r *rig) evidence(g group, o *observer) (list []evidence) {
 		}
 		list = append(list, e)
 	}
-	stays := r.ledger.since(o.begin)
+	lifetimes := r.ledger.since(o.begin)
 	for _, name := range g.services {
 		e := evidence{what: "service " + name + " ran", service: true}
-		for _, s := range stays {
+		for _, s := range lifetimes {
 			if s.Service == name {
 				end := s.down
 				if end.IsZero() {
@@ -131,7 +131,7 @@ func (r *rig) evidence(g group, o *observer) (list []evidence) {
 
 // auditOwners checks that no group had two owners at once.
 func (r *rig) auditOwners(o *observer, kinds []string, t *table) (wrong []string) {
-	shaken := slices.ContainsFunc(kinds, func(k string) bool { return slices.Contains(shaking, k) })
+	unclear := slices.ContainsFunc(kinds, func(k string) bool { return slices.Contains(ambiguous, k) })
 	for _, s := range r.ledger.since(o.begin) {
 		if g := r.groupOf(s.Service); s.Double != "" && s.up.After(o.begin) && g.requires != "nothing" {
 			wrong = append(wrong, fmt.Sprintf("%s: %s requires %s and was started on %s while %s", s.up.Format(clock), s.Service, g.requires, s.Node, s.Double))
@@ -146,7 +146,7 @@ func (r *rig) auditOwners(o *observer, kinds []string, t *table) (wrong []string
 				}
 				t.both(g.requires, e.service, d.length())
 				if g.requires == "nothing" {
-					bad, limit = r.excused(g, d, e.service, shaken, o.begin)
+					bad, limit = r.excused(g, d, e.service, unclear, o.begin)
 				}
 				if bad > limit {
 					wrong = append(wrong, fmt.Sprintf("%s on %s and on %s for %v from %s (group %s requires %s; not excused %v, allowed %v)",
@@ -160,12 +160,12 @@ func (r *rig) auditOwners(o *observer, kinds []string, t *table) (wrong []string
 
 // excused judges an overlap of two owners of a group that requires nothing. It
 // returns the time that no fault explains, and the limit for that time.
-func (r *rig) excused(g group, d double, service, shaken bool, begin time.Time) (bad, limit time.Duration) {
+func (r *rig) excused(g group, d double, service, unclear bool, begin time.Time) (bad, limit time.Duration) {
 	stalled := r.stalls.Total(d.from.Add(-r.hold()), d.to)
 	if r.twoNode == "fence" {
 		return d.length(), 0 // no node takes over without fencing
 	}
-	if !shaken {
+	if !unclear {
 		return d.length(), stalled
 	}
 	var excuses []span
@@ -233,7 +233,7 @@ func (r *rig) auditHeal(s step, o *observer, t *table) (wrong []string) {
 					t.heal(took)
 				}
 				if took > limit {
-					wrong = append(wrong, fmt.Sprintf("%s on both nodes for %v after they met again; allowed are %v", e.what, took.Round(time.Millisecond), limit.Round(time.Millisecond)))
+					wrong = append(wrong, fmt.Sprintf("%s on both nodes for %v after the partition ended; the limit is %v", e.what, took.Round(time.Millisecond), limit.Round(time.Millisecond)))
 				}
 			}
 		}
@@ -253,16 +253,16 @@ func (r *rig) auditRestarts(g group, o *observer, healed time.Time) (wrong []str
 			}
 			// A node that took the group over may still be starting it when the
 			// partition ends.
-			before := func(y stay) bool { return y.Service == name && y.Node == x.Node && y.up.Before(x.up) }
+			before := func(y lifetime) bool { return y.Service == name && y.Node == x.Node && y.up.Before(x.up) }
 			if x.up.After(healed) && slices.ContainsFunc(r.ledger.since(o.begin), before) {
-				wrong = append(wrong, fmt.Sprintf("%s was started again on %s after the nodes met again", name, x.Node))
+				wrong = append(wrong, fmt.Sprintf("%s was started again on %s after the partition ended", name, x.Node))
 			}
 			if !x.down.IsZero() {
 				ended++
 			}
 		}
 		if ended > 1 {
-			wrong = append(wrong, fmt.Sprintf("%s was stopped %d times after the nodes met again", name, ended))
+			wrong = append(wrong, fmt.Sprintf("%s was stopped %d times after the partition ended", name, ended))
 		}
 	}
 	return wrong
@@ -273,7 +273,7 @@ func (r *rig) auditRestarts(g group, o *observer, healed time.Time) (wrong []str
 var peaceful = []string{"service killed", "address removed", "reload", "daemon stopped", "maintenance", "unmanage", "apply"}
 
 // auditFencing checks that no node was fenced needlessly, or by itself.
-func (r *rig) auditShots(s step, o *observer) (wrong []string) {
+func (r *rig) auditFencing(s step, o *observer) (wrong []string) {
 	kinds := s.kinds()
 	// In maintenance a daemon stops without a goodbye. If maintenance ends before
 	// it is back, its node counts as lost.
@@ -285,12 +285,12 @@ func (r *rig) auditShots(s step, o *observer) (wrong []string) {
 		if x.Action != "off" || x.At.Before(o.begin) {
 			continue
 		}
-		r.log.line("     %s is shot by %s%s", x.Target, x.From, map[bool]string{true: ", in vain", false: ""}[x.Done.IsZero()])
+		r.log.line("     %s is fenced by %s%s", x.Target, x.From, map[bool]string{true: ", without success", false: ""}[x.Done.IsZero()])
 		if calm && r.stalls.Total(o.begin, x.At) < r.deadtime/2 {
-			wrong = append(wrong, fmt.Sprintf("%s was shot by %s for nothing", x.Target, x.From))
+			wrong = append(wrong, fmt.Sprintf("%s was fenced by %s needlessly", x.Target, x.From))
 		}
 		if x.From == x.Target {
-			wrong = append(wrong, fmt.Sprintf("%s has shot itself", x.Target))
+			wrong = append(wrong, fmt.Sprintf("%s has fenced itself", x.Target))
 		}
 	}
 	return wrong

@@ -63,7 +63,7 @@ func watched(t *testing.T, requires string) (*rig, *observer) {
 // service runs the resource script of a service on a node.
 func (r *rig) service(t *testing.T, node, name, action string) {
 	t.Helper()
-	if out, err := r.lab.Node(node).Run(lookTime, "/etc/ha.d/resource.d/svc", name, action); err != nil {
+	if out, err := r.lab.Node(node).Run(commandTimeout, "/etc/ha.d/resource.d/svc", name, action); err != nil {
 		t.Fatalf("%s %s on %s: %v: %s", name, action, node, err, out)
 	}
 }
@@ -91,7 +91,7 @@ func TestOneOwnerPasses(t *testing.T) {
 		}
 		r.service(t, node, "web1", "start")
 		r.service(t, node, "web2", "start")
-		if err := lab.Eventually(lookTime, func() error { return r.inOnePlace(r.groups[0], []string{node}) }); err != nil {
+		if err := lab.Eventually(commandTimeout, func() error { return r.inOnePlace(r.groups[0], []string{node}) }); err != nil {
 			t.Error(err)
 		}
 		r.service(t, node, "web2", "stop")
@@ -123,7 +123,7 @@ func TestTwoOwnersAreSeen(t *testing.T) {
 				words = append(words, "was started on n2 while held by n1")
 			}
 			var wrong []string
-			_ = lab.Eventually(lookTime, func() error {
+			_ = lab.Eventually(commandTimeout, func() error {
 				wrong = r.auditOwners(o, []string{"power cut"}, newTable())
 				text := strings.Join(wrong, "\n")
 				if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(text, w) }) {
@@ -137,11 +137,11 @@ func TestTwoOwnersAreSeen(t *testing.T) {
 				t.Error("it counts as one place")
 			}
 			// In a partition that is excused for a while, and only there.
-			shaken := r.auditOwners(o, []string{"cut off"}, newTable())
-			if requires == "nothing" && len(shaken) > 0 {
-				t.Errorf("not excused: %v", shaken)
+			unclear := r.auditOwners(o, []string{"cut off"}, newTable())
+			if requires == "nothing" && len(unclear) > 0 {
+				t.Errorf("not excused: %v", unclear)
 			}
-			if requires != "nothing" && len(shaken) == 0 {
+			if requires != "nothing" && len(unclear) == 0 {
 				t.Error("excused by a partition")
 			}
 			// A stop that hangs excuses no group that requires more.
@@ -182,7 +182,7 @@ func TestAStopThatHangsIsExcused(t *testing.T) {
 		g       group
 		d       double
 		service bool
-		shaken  bool
+		unclear bool
 		excused bool
 	}{
 		{"its services", web, double{"n1", "n2", long}, true, true, true},
@@ -193,7 +193,7 @@ func TestAStopThatHangsIsExcused(t *testing.T) {
 		{"other nodes", web, double{"n2", "n3", long}, true, true, false},
 		{"without a cut", web, double{"n1", "n2", long}, true, false, false},
 	} {
-		if bad, limit := r.excused(c.g, c.d, c.service, c.shaken, o.begin); (bad <= limit) != c.excused {
+		if bad, limit := r.excused(c.g, c.d, c.service, c.unclear, o.begin); (bad <= limit) != c.excused {
 			t.Errorf("%s: not excused %v, allowed %v", c.what, bad, limit)
 		}
 	}
@@ -266,7 +266,7 @@ func TestSeedsRepeat(t *testing.T) {
 		}
 		seen[a.name] = true
 	}
-	for _, want := range append(shaking, peaceful...) {
+	for _, want := range append(ambiguous, peaceful...) {
 		if !seen[want] {
 			t.Errorf("%q is never drawn", want)
 		}

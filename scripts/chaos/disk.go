@@ -28,7 +28,7 @@ func mountDisk(dir string) error {
 
 // fillDisk takes all disk space from a store: the free space, the reserve file
 // and the space preallocated past its end. Call free to undo it.
-func fillDisk(dir string) (room func() error, err error) {
+func fillDisk(dir string) (free func() error, err error) {
 	db, err := os.OpenFile(filepath.Join(dir, "haven.db"), os.O_WRONLY, 0)
 	if err == nil {
 		defer db.Close()
@@ -38,7 +38,7 @@ func fillDisk(dir string) (room func() error, err error) {
 		}
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("take a store's own room: %w", err)
+		return nil, fmt.Errorf("release a store's preallocated space: %w", err)
 	}
 	_ = os.Remove(filepath.Join(dir, "reserve"))
 	filler, err := os.Create(filepath.Join(dir, "filler"))
@@ -57,24 +57,24 @@ func fillDisk(dir string) (room func() error, err error) {
 // disksFull fills the store's disk on one node, or on all.
 func (d drawer) disksFull(target func(*rig) string, hold time.Duration) act {
 	everywhere := d.IntN(3) == 0
-	return act{kind: "disks full", play: func(r *rig, say teller) error {
+	return act{kind: "disks full", play: func(r *rig, logf logFunc) error {
 		nodes := []string{target(r)}
 		if everywhere {
 			nodes = r.all()
 		}
-		say("there is no room left for the store of %s for %v", strings.Join(nodes, ", "), hold)
+		logf("there is no disk space left for the store of %s for %v", strings.Join(nodes, ", "), hold)
 		var full []func() error
 		defer func() {
-			for _, room := range full {
-				_ = room()
+			for _, free := range full {
+				_ = free()
 			}
 		}()
 		for _, n := range nodes {
-			room, err := fillDisk(trial.StateDir(r.lab.Node(n)))
+			free, err := fillDisk(trial.StateDir(r.lab.Node(n)))
 			if err != nil {
 				return err
 			}
-			full = append(full, room)
+			full = append(full, free)
 		}
 		time.Sleep(hold)
 		return nil

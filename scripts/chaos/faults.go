@@ -25,15 +25,15 @@ type step struct {
 type act struct {
 	kind string
 	at   time.Duration
-	play func(r *rig, say teller) error
+	play func(r *rig, logf logFunc) error
 }
 
 // logFunc logs a line with a timestamp.
-type teller func(format string, args ...any)
+type logFunc func(format string, args ...any)
 
 // ambiguous are the faults in which a dead owner looks like one that is cut off
 // or paused. A group that requires nothing may then briefly have two owners.
-var shaking = []string{
+var ambiguous = []string{
 	"cut off", "unplugged", "network restarted", "one link unplugged", "split", "one way cut", "path cut", "deaf", "mute", "link down", "flapping",
 	"daemon paused", "node paused", "daemon killed", "all daemons killed",
 }
@@ -150,9 +150,9 @@ func (d drawer) nodeFaults(target func(*rig) string, hold time.Duration) []weigh
 	all := d.c.all()
 	return []weighted{
 		{4, func() act {
-			return act{kind: "daemon paused", play: func(r *rig, say teller) error {
+			return act{kind: "daemon paused", play: func(r *rig, logf logFunc) error {
 				n := target(r)
-				say("the daemon of %s is paused for %v", n, hold)
+				logf("the daemon of %s is paused for %v", n, hold)
 				r.pauseDaemon(n)
 				time.Sleep(hold)
 				r.resumeDaemon(n)
@@ -160,9 +160,9 @@ func (d drawer) nodeFaults(target func(*rig) string, hold time.Duration) []weigh
 			}}
 		}},
 		{3, func() act {
-			return act{kind: "node paused", play: func(r *rig, say teller) error {
+			return act{kind: "node paused", play: func(r *rig, logf logFunc) error {
 				n := target(r)
-				say("all of %s is paused for %v", n, hold)
+				logf("all of %s is paused for %v", n, hold)
 				if err := r.freeze(n); err != nil {
 					return err
 				}
@@ -175,17 +175,17 @@ func (d drawer) nodeFaults(target func(*rig) string, hold time.Duration) []weigh
 			if d.IntN(2) == 0 {
 				back = time.Duration(d.IntN(50)) * time.Millisecond
 			}
-			return act{kind: "daemon killed", play: func(r *rig, say teller) error {
+			return act{kind: "daemon killed", play: func(r *rig, logf logFunc) error {
 				n := target(r)
-				say("the daemon of %s is killed, and started again after %v", n, back)
+				logf("the daemon of %s is killed, and started again after %v", n, back)
 				r.killDaemon(n)
 				time.Sleep(back)
 				return r.startDaemon(n)
 			}}
 		}},
 		{1, func() act {
-			return act{kind: "all daemons killed", play: func(r *rig, say teller) error {
-				say("all daemons are killed, and started again after %v", hold)
+			return act{kind: "all daemons killed", play: func(r *rig, logf logFunc) error {
+				logf("all daemons are killed, and started again after %v", hold)
 				for _, n := range all {
 					r.killDaemon(n)
 				}
@@ -199,9 +199,9 @@ func (d drawer) nodeFaults(target func(*rig) string, hold time.Duration) []weigh
 			}}
 		}},
 		{6, func() act {
-			return act{kind: "power cut", play: func(r *rig, say teller) error {
+			return act{kind: "power cut", play: func(r *rig, logf logFunc) error {
 				n := target(r)
-				say("%s loses its power for %v", n, hold)
+				logf("%s loses its power for %v", n, hold)
 				r.powerCut(n)
 				time.Sleep(hold)
 				return r.powerOn(n)
@@ -209,8 +209,8 @@ func (d drawer) nodeFaults(target func(*rig) string, hold time.Duration) []weigh
 		}},
 		{1, func() act {
 			apart := d.time(0, 1)
-			return act{kind: "power cut of all", play: func(r *rig, say teller) error {
-				say("all nodes lose their power for %v, and come back %v apart", hold, apart)
+			return act{kind: "power cut of all", play: func(r *rig, logf logFunc) error {
+				logf("all nodes lose their power for %v, and come back %v apart", hold, apart)
 				for _, n := range all {
 					r.powerCut(n)
 				}
@@ -225,9 +225,9 @@ func (d drawer) nodeFaults(target func(*rig) string, hold time.Duration) []weigh
 			}}
 		}},
 		{4, func() act {
-			return act{kind: "daemon stopped", play: func(r *rig, say teller) error {
+			return act{kind: "daemon stopped", play: func(r *rig, logf logFunc) error {
 				n := target(r)
-				say("the daemon of %s is told to stop, and started again %v later", n, hold)
+				logf("the daemon of %s is told to stop, and started again %v later", n, hold)
 				if err := r.stopDaemon(n); err != nil {
 					return err
 				}
@@ -236,8 +236,8 @@ func (d drawer) nodeFaults(target func(*rig) string, hold time.Duration) []weigh
 			}}
 		}},
 		{1, func() act {
-			return act{kind: "all daemons stopped", play: func(r *rig, say teller) error {
-				say("all daemons are told to stop, and started again %v later", hold)
+			return act{kind: "all daemons stopped", play: func(r *rig, logf logFunc) error {
+				logf("all daemons are told to stop, and started again %v later", hold)
 				ended := make(chan error, len(all))
 				for _, n := range all {
 					go func() { ended <- r.stopDaemon(n) }()
@@ -271,12 +271,12 @@ func (d drawer) otherFaults(hold time.Duration) []weighted {
 		{when(d.c.fencing, 3), func() act { return d.fenceDevice(hold) }},
 		{1, d.addressRemoved},
 		{2, func() act {
-			return act{kind: "reload", play: func(r *rig, say teller) error {
+			return act{kind: "reload", play: func(r *rig, logf logFunc) error {
 				r.mu.Lock()
 				extra := !r.added
 				r.mu.Unlock()
-				say("all daemons read a file again that has the group extra: %v", extra)
-				r.later(func(teller) error { // for nodes that were down or had no quorum
+				logf("all daemons reload their file (with group extra: %v)", extra)
+				r.later(func(logFunc) error { // for nodes that were down or had no quorum
 					if err := lab.Eventually(restTime, r.caughtUp); err != nil {
 						return err
 					}
@@ -287,14 +287,14 @@ func (d drawer) otherFaults(hold time.Duration) []weighted {
 		}},
 		{2, func() act {
 			asked := d.any(all)
-			return act{kind: "apply", play: func(r *rig, say teller) error {
+			return act{kind: "apply", play: func(r *rig, logf logFunc) error {
 				r.mu.Lock()
 				extra := !r.added
 				r.mu.Unlock()
-				say("a configuration that has the group extra: %v is applied on %s", extra, asked)
-				if err := r.apply(extra, asked, say); err != nil {
-					r.later(func(say teller) error {
-						return lab.Eventually(restTime, func() error { return r.apply(extra, r.nodes[0], say) })
+				logf("a configuration (with group extra: %v) is applied on %s", extra, asked)
+				if err := r.apply(extra, asked, logf); err != nil {
+					r.later(func(logf logFunc) error {
+						return lab.Eventually(restTime, func() error { return r.apply(extra, r.nodes[0], logf) })
 					})
 				}
 				return nil
@@ -312,15 +312,15 @@ func (d drawer) serviceKilled() act {
 		return d.addressRemoved()
 	}
 	name := d.any(services)
-	return act{kind: "service killed", play: func(r *rig, say teller) error {
+	return act{kind: "service killed", play: func(r *rig, logf logFunc) error {
 		for _, s := range r.ledger.since(time.Now()) {
 			if s.Service == name {
-				say("the process of %s on %s is killed", name, s.Node)
-				_, _ = r.lab.Node(s.Node).Run(lookTime, "/bin/kill", "-9", fmt.Sprint(s.PID))
+				logf("the process of %s on %s is killed", name, s.Node)
+				_, _ = r.lab.Node(s.Node).Run(commandTimeout, "/bin/kill", "-9", fmt.Sprint(s.PID))
 				return nil
 			}
 		}
-		say("the process of %s would be killed, but it does not run", name)
+		logf("the process of %s would be killed, but it does not run", name)
 		return nil
 	}}
 }
@@ -340,22 +340,22 @@ func (d drawer) stopHangs() act {
 		return d.addressRemoved()
 	}
 	name := d.any(g.services)
-	return act{kind: "stop hangs", play: func(r *rig, say teller) error {
+	return act{kind: "stop hangs", play: func(r *rig, logf logFunc) error {
 		owner := r.ownerOf(g)
 		if owner == "" {
-			say("the stop of %s would hang, but %s does not run", name, g.name)
+			logf("the stop of %s would hang, but %s does not run", name, g.name)
 			return nil
 		}
 		to := without(r.nodes, owner)[0]
-		say("the stop of %s hangs on %s", name, owner)
+		logf("the stop of %s hangs on %s", name, owner)
 		file, begin := filepath.Join(r.dir, "hang."+owner+"."+name), time.Now()
 		if err := os.WriteFile(file, nil, 0o644); err != nil {
 			return err
 		}
-		r.give(cluster.Order{Verb: cluster.OrderMove, Group: g.name, Node: to}, to, say)
+		r.give(cluster.Order{Verb: cluster.OrderMove, Group: g.name, Node: to}, to, logf)
 		time.Sleep(stopTime + time.Second)
-		r.later(func(say teller) error { // the operator's cleanup
-			r.give(cluster.Order{Verb: cluster.OrderCleanup, Group: g.name}, to, say)
+		r.later(func(logf logFunc) error { // the operator's cleanup
+			r.give(cluster.Order{Verb: cluster.OrderCleanup, Group: g.name}, to, logf)
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			r.hung = append(r.hung, hang{g.name, owner, span{begin, time.Now()}})
@@ -380,16 +380,16 @@ func (d drawer) maintenance(hold time.Duration) act {
 		in.Verb, out.Verb = cluster.OrderUnmanage, cluster.OrderManage
 	}
 	out.Group, out.Node = in.Group, in.Node
-	return act{kind: string(in.Verb), play: func(r *rig, say teller) error {
-		r.later(func(say teller) error {
+	return act{kind: string(in.Verb), play: func(r *rig, logf logFunc) error {
+		r.later(func(logf logFunc) error {
 			return lab.Eventually(restTime, func() error {
-				if !r.give(out, r.nodes[0], say) {
+				if !r.give(out, r.nodes[0], logf) {
 					return fmt.Errorf("the order %q is not acknowledged", out.Verb)
 				}
 				return nil
 			})
 		})
-		r.give(in, asked, say)
+		r.give(in, asked, logf)
 		time.Sleep(hold)
 		return nil
 	}}
@@ -399,12 +399,12 @@ func (d drawer) maintenance(hold time.Duration) act {
 func (d drawer) fenced() act {
 	target, asked := d.target(), d.any(d.c.all())
 	fallback := d.any(d.c.nodes)
-	return act{kind: "fence", play: func(r *rig, say teller) error {
+	return act{kind: "fence", play: func(r *rig, logf logFunc) error {
 		n := target(r)
 		if n == r.witness {
 			n = fallback
 		}
-		r.give(cluster.Order{Verb: cluster.OrderFence, Node: n}, asked, say)
+		r.give(cluster.Order{Verb: cluster.OrderFence, Node: n}, asked, logf)
 		return nil
 	}}
 }
@@ -422,8 +422,8 @@ func (d drawer) fenceDevice(hold time.Duration) act {
 		b = lab.Behaviour{Delay: time.Duration(d.Float64() * 1.5 * float64(fenceTime)).Round(time.Millisecond)}
 		text = fmt.Sprintf("takes %v for everything", b.Delay)
 	}
-	return act{kind: "fence device " + strings.Fields(text)[0], play: func(r *rig, say teller) error {
-		say("the fence device %s for %v", text, hold)
+	return act{kind: "fence device " + strings.Fields(text)[0], play: func(r *rig, logf logFunc) error {
+		logf("the fence device %s for %v", text, hold)
 		r.lab.Power().Behave(fenceDevice, b)
 		time.Sleep(hold)
 		r.lab.Power().Behave(fenceDevice, lab.Behaviour{})
@@ -433,13 +433,13 @@ func (d drawer) fenceDevice(hold time.Duration) act {
 
 func (d drawer) addressRemoved() act {
 	g := d.c.groups[d.IntN(len(d.c.groups))]
-	return act{kind: "address removed", play: func(r *rig, say teller) error {
+	return act{kind: "address removed", play: func(r *rig, logf logFunc) error {
 		n := r.ownerOf(g)
 		if n == "" {
-			say("the address of %s would be removed, but nobody has it", g.name)
+			logf("the address of %s would be removed, but no node has it", g.name)
 			return nil
 		}
-		say("the address of %s is removed from %s", g.name, n)
+		logf("the address of %s is removed from %s", g.name, n)
 		_ = r.lab.Node(n).RemoveAddress(g.address)
 		// It is back soon, or gone with its group.
 		_ = lab.Eventually(time.Second, func() error {
@@ -453,4 +453,4 @@ func (d drawer) addressRemoved() act {
 }
 
 // commandTimeout limits a command on a node.
-const lookTime = 10 * time.Second
+const commandTimeout = 10 * time.Second

@@ -32,7 +32,7 @@ func (d drawer) networkFaults(target func(*rig) string, hold time.Duration) []we
 			a := d.any(all)
 			b := d.any(without(all, a))
 			return d.cutting("one way cut", hold, func(r *rig) ([]path, string) {
-				return r.net.oneWay(a, b), "the way from " + a + " to " + b + " is cut"
+				return r.net.oneWay(a, b), "the path from " + a + " to " + b + " is cut"
 			})
 		}},
 		{3, func() act {
@@ -48,7 +48,7 @@ func (d drawer) networkFaults(target func(*rig) string, hold time.Duration) []we
 				for _, o := range without(all, n) {
 					paths = append(paths, r.net.oneWay(o, n)...)
 				}
-				return paths, n + " hears nobody"
+				return paths, n + " cannot receive"
 			})
 		}},
 		{2, func() act {
@@ -57,7 +57,7 @@ func (d drawer) networkFaults(target func(*rig) string, hold time.Duration) []we
 				for _, o := range without(all, n) {
 					paths = append(paths, r.net.oneWay(n, o)...)
 				}
-				return paths, n + " is heard by nobody"
+				return paths, n + " cannot send"
 			})
 		}},
 		{2, func() act {
@@ -78,9 +78,9 @@ func (d drawer) networkFaults(target func(*rig) string, hold time.Duration) []we
 
 // cutting cuts paths for a while.
 func (d drawer) cutting(kind string, hold time.Duration, what func(*rig) ([]path, string)) act {
-	return act{kind: kind, play: func(r *rig, say teller) error {
+	return act{kind: kind, play: func(r *rig, logf logFunc) error {
 		paths, text := what(r)
-		say("%s for %v", text, hold)
+		logf("%s for %v", text, hold)
 		if err := r.net.cut(paths...); err != nil {
 			return err
 		}
@@ -91,14 +91,14 @@ func (d drawer) cutting(kind string, hold time.Duration, what func(*rig) ([]path
 
 // unplugging unplugs one link of a node, or all if link is -1.
 func (d drawer) unplugging(kind string, hold time.Duration, target func(*rig) string, link int) act {
-	return act{kind: kind, play: func(r *rig, say teller) error {
+	return act{kind: kind, play: func(r *rig, logf logFunc) error {
 		n := target(r)
 		ports := r.net.portsOf(n)
 		if link >= 0 {
 			ports = ports[link : link+1]
-			say("%s is unplugged from link %d for %v", n, link, hold)
+			logf("%s is unplugged from link %d for %v", n, link, hold)
 		} else {
-			say("%s is unplugged for %v", n, hold)
+			logf("%s is unplugged for %v", n, hold)
 		}
 		if err := r.net.unplug(ports...); err != nil {
 			return err
@@ -112,12 +112,12 @@ func (d drawer) unplugging(kind string, hold time.Duration, target func(*rig) st
 // once. It is unreachable meanwhile, as if it were unplugged.
 func (d drawer) networkRestarted(hold time.Duration, target func(*rig) string) act {
 	everywhere := d.IntN(3) == 0
-	return act{kind: "network restarted", play: func(r *rig, say teller) error {
+	return act{kind: "network restarted", play: func(r *rig, logf logFunc) error {
 		nodes := []string{target(r)}
 		if everywhere {
 			nodes = r.all()
 		}
-		say("the network of %s is restarted and takes %v", strings.Join(nodes, ", "), hold)
+		logf("the network of %s is restarted and takes %v", strings.Join(nodes, ", "), hold)
 		var ports []port
 		for _, n := range nodes {
 			ports = append(ports, r.net.portsOf(n)...)
@@ -152,9 +152,9 @@ func (d drawer) flapping(target func(*rig) string) act {
 	for range 2 * (2 + d.IntN(4)) {
 		times = append(times, d.time(0.1, 1.3))
 	}
-	return act{kind: "flapping", play: func(r *rig, say teller) error {
+	return act{kind: "flapping", play: func(r *rig, logf logFunc) error {
 		n := target(r)
-		say("%s is cut off and joined again: %v", n, times)
+		logf("%s is cut off and joined again: %v", n, times)
 		paths := r.net.between([]string{n}, without(r.all(), n))
 		for i, t := range times {
 			change := r.net.cut

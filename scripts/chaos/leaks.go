@@ -13,13 +13,13 @@ import (
 // auditDaemons checks for leaked processes and file descriptors, and for
 // crashes and data races in the logs.
 func (r *rig) auditDaemons(t *table) (wrong []string) {
-	before := r.strangers()
+	before := r.orphans()
 	if len(before) > 0 {
 		// Monitors and their scripts come and go.
 		time.Sleep(2 * time.Second)
-		for who := range r.strangers() {
+		for who := range r.orphans() {
 			if text, ok := before[who]; ok {
-				wrong = append(wrong, fmt.Sprintf("process %d on %s belongs to nobody: %s", who.pid, who.node, text))
+				wrong = append(wrong, fmt.Sprintf("process %d on %s is an orphan: %s", who.pid, who.node, text))
 			}
 		}
 	}
@@ -57,7 +57,7 @@ type process struct {
 // orphans returns the processes that are not a daemon, a descendant of one, a
 // service in the ledger or part of the lab. A daemon's children have timeouts;
 // an orphan has none.
-func (r *rig) strangers() map[process]string {
+func (r *rig) orphans() map[process]string {
 	found := map[process]string{}
 	services := r.ledger.since(time.Now())
 	for _, n := range r.lab.Nodes() {
@@ -88,7 +88,7 @@ func (r *rig) strangers() map[process]string {
 			}
 			known := text == "/proc/self/exe" || pid == daemon
 			if strings.Contains(text, " "+serviceWord+" ") && strings.HasSuffix(text, " run") {
-				known = slices.ContainsFunc(services, func(s stay) bool { return s.Node == n.Name() && s.PID == pid })
+				known = slices.ContainsFunc(services, func(s lifetime) bool { return s.Node == n.Name() && s.PID == pid })
 			}
 			if !known {
 				here[process{n.Name(), pid, fields[19]}] = text + " (" + fields[0] + ")"

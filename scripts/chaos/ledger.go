@@ -16,13 +16,13 @@ type ledger struct {
 	socket net.Listener
 	order  func(service string) (before, after []string) // in its group's line
 
-	mu    sync.Mutex
-	stays []*stay
-	wrong []string // violations found so far: second owners, wrong order
+	mu        sync.Mutex
+	lifetimes []*lifetime
+	wrong     []string // violations found so far: second owners, wrong order
 }
 
 // lifetime is the record of one process of a service.
-type stay struct {
+type lifetime struct {
 	hello
 	up   time.Time
 	down time.Time // zero: still running
@@ -67,16 +67,16 @@ func (l *ledger) follow(c net.Conn) {
 			l.mu.Unlock()
 			return
 		}
-		l.told(s)
+		l.stopping(s)
 		_, _ = c.Write([]byte{1})
 	}
 }
 
-func (l *ledger) begin(h hello) *stay {
+func (l *ledger) begin(h hello) *lifetime {
 	before, after := l.order(h.Service)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := &stay{hello: h, up: time.Now()}
+	s := &lifetime{hello: h, up: time.Now()}
 	for _, name := range before {
 		if !l.lives(name, h.Node) {
 			l.complain("%s: service %s was started on %s before %s ran there", s.up.Format(clock), h.Service, h.Node, name)
@@ -90,12 +90,12 @@ func (l *ledger) begin(h hello) *stay {
 	if l.lives(h.Service, h.Node) {
 		l.complain("%s: service %s runs twice on %s", s.up.Format(clock), h.Service, h.Node)
 	}
-	l.stays = append(l.stays, s)
+	l.lifetimes = append(l.lifetimes, s)
 	return s
 }
 
 // stopping records that the process got SIGTERM.
-func (l *ledger) told(s *stay) {
+func (l *ledger) stopping(s *lifetime) {
 	_, after := l.order(s.Service)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -109,7 +109,7 @@ func (l *ledger) told(s *stay) {
 
 // lives reports whether the service runs on the node. The caller holds l.mu.
 func (l *ledger) lives(service, node string) bool {
-	return slices.ContainsFunc(l.stays, func(s *stay) bool {
+	return slices.ContainsFunc(l.lifetimes, func(s *lifetime) bool {
 		return s.Service == service && s.Node == node && s.down.IsZero()
 	})
 }
@@ -128,11 +128,11 @@ func (l *ledger) complaints() []string {
 }
 
 // since returns copies of the lifetimes that had not ended at t.
-func (l *ledger) since(t time.Time) []stay {
+func (l *ledger) since(t time.Time) []lifetime {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var list []stay
-	for _, s := range l.stays {
+	var list []lifetime
+	for _, s := range l.lifetimes {
 		if s.down.IsZero() || s.down.After(t) {
 			list = append(list, *s)
 		}

@@ -40,7 +40,7 @@ func main() {
 }
 
 // maxFailures is the number of failed clusters that ends a run.
-const enough = 3
+const maxFailures = 3
 
 // stepsEach is the number of steps per cluster without -steps.
 const stepsEach = 6
@@ -49,11 +49,11 @@ func run() error {
 	havend := flag.String("havend", "bin/havend", "the daemon")
 	haven := flag.String("haven", "bin/haven", "the command line")
 	length := flag.Duration("for", 30*time.Minute, "how long")
-	seed := flag.Uint64("seed", 0, "the first seed; 0: by chance")
-	steps := flag.Int("steps", 0, "so many steps of the one seed, however long they take")
+	seed := flag.Uint64("seed", 0, "the first seed; 0: random")
+	steps := flag.Int("steps", 0, "run this many steps of one seed, however long they take")
 	only := flag.String("only", "", "only shapes whose name contains this")
 	out := flag.String("out", os.TempDir(), "where a directory is made for each failed cluster")
-	keep := flag.Bool("keep", false, "a directory for each cluster, also if it has not failed")
+	keep := flag.Bool("keep", false, "also save the logs of clusters that pass")
 	flag.Parse()
 	if err := lab.Available(); err != nil {
 		return err
@@ -79,24 +79,24 @@ func run() error {
 			n, end = *steps, begin.Add(24*time.Hour)
 		}
 		c := drawCluster(next, from)
-		if err := torment(c, n, end, programs, t, *out, *keep); err != nil {
+		if err := playCluster(c, n, end, programs, t, *out, *keep); err != nil {
 			failed = append(failed, fmt.Sprintf("seed %d: %v", next, err))
 		}
-		if *steps > 0 || time.Now().After(end) || len(failed) == enough {
+		if *steps > 0 || time.Now().After(end) || len(failed) == maxFailures {
 			break
 		}
 	}
 	t.print(os.Stdout)
 	fmt.Printf("\n%.0f s\n", time.Since(begin).Seconds())
 	if len(failed) > 0 {
-		return fmt.Errorf("%d clusters did not keep their promises:\n  %s", len(failed), strings.Join(failed, "\n  "))
+		return fmt.Errorf("%d clusters failed an audit:\n  %s", len(failed), strings.Join(failed, "\n  "))
 	}
 	fmt.Println("every audit passed")
 	return nil
 }
 
-// torment plays the steps of one cluster.
-func torment(c drawn, steps int, end time.Time, p trial.Programs, t *table, out string, keep bool) (err error) {
+// playCluster plays the steps of one cluster.
+func playCluster(c drawn, steps int, end time.Time, p trial.Programs, t *table, out string, keep bool) (err error) {
 	l := &log{out: os.Stdout}
 	l.line("seed %d: %v", c.seed, c)
 	r, err := newRig(c, p, l)
@@ -137,7 +137,7 @@ func (r *rig) play(s step, t *table) error {
 		return err
 	}
 	defer o.end()
-	say := func(format string, args ...any) { r.log.line("%3d  "+format, append([]any{s.number}, args...)...) }
+	logf := func(format string, args ...any) { r.log.line("%3d  "+format, append([]any{s.number}, args...)...) }
 	owned := map[string]bool{}
 	for _, g := range r.groups {
 		owned[g.name] = r.ownerOf(g) != ""
@@ -147,21 +147,21 @@ func (r *rig) play(s step, t *table) error {
 	for i, a := range s.acts {
 		acts.Go(func() {
 			time.Sleep(a.at)
-			results[i] = a.play(r, say)
+			results[i] = a.play(r, logf)
 		})
 	}
 	acts.Wait()
 	if err := errors.Join(append(results, r.repair(s.repair))...); err != nil {
 		return err
 	}
-	if err := r.finish(say); err != nil {
+	if err := r.finish(logf); err != nil {
 		return err
 	}
-	took, wrong, err := r.rest(say)
+	took, wrong, err := r.rest(logf)
 	o.end()
 	wrong = append(wrong, r.ledger.complaints()...)
 	wrong = append(wrong, r.auditOwners(o, s.kinds(), t)...)
-	wrong = append(wrong, r.auditShots(s, o)...)
+	wrong = append(wrong, r.auditFencing(s, o)...)
 	if err == nil {
 		wrong = append(wrong, r.auditHeal(s, o, t)...)
 		wrong = append(wrong, r.auditDaemons(t)...)
@@ -179,7 +179,7 @@ func (r *rig) play(s step, t *table) error {
 	if err != nil || len(wrong) > 0 {
 		return errors.Join(err, list(wrong))
 	}
-	say("at rest after %s; outages: %s", seconds(took), strings.Join(shown, ", "))
+	logf("at rest after %s; outages: %s", seconds(took), strings.Join(shown, ", "))
 	return nil
 }
 

@@ -72,27 +72,27 @@ func (d drawer) order() act {
 	default:
 		o.Group = g.name
 	}
-	return act{kind: "order " + string(o.Verb), play: func(r *rig, say teller) error {
-		r.give(o, asked, say)
+	return act{kind: "order " + string(o.Verb), play: func(r *rig, logf logFunc) error {
+		r.give(o, asked, logf)
 		return nil
 	}}
 }
 
 // later defers f until all faults are repaired.
-func (r *rig) later(f func(teller) error) {
+func (r *rig) later(f func(logFunc) error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.pending = append(r.pending, f)
 }
 
 // finish runs the deferred functions.
-func (r *rig) finish(say teller) error {
+func (r *rig) finish(logf logFunc) error {
 	r.mu.Lock()
 	pending := r.pending
 	r.pending = nil
 	r.mu.Unlock()
 	for _, f := range pending {
-		if err := f(say); err != nil {
+		if err := f(logf); err != nil {
 			return err
 		}
 	}
@@ -101,7 +101,7 @@ func (r *rig) finish(say teller) error {
 
 // give sends an order and records its expected effect. It reports whether the
 // cluster, not just one node, has stored it.
-func (r *rig) give(o cluster.Order, asked string, say teller) (stored bool) {
+func (r *rig) give(o cluster.Order, asked string, logf logFunc) (stored bool) {
 	b := r.beliefs
 	about := b.about(o.Group + "/" + o.Node)
 	if o.Group != "" {
@@ -111,7 +111,7 @@ func (r *rig) give(o cluster.Order, asked string, say teller) (stored bool) {
 	defer about.Unlock()
 	text := strings.Join(strings.Fields(fmt.Sprintf("%s %s %s", o.Verb, o.Group, o.Node)), " ")
 	if r.lab.Node(asked).PID() == 0 {
-		say("order %q: %s is off and takes none", text, asked)
+		logf("order %q: %s is off", text, asked)
 		return false
 	}
 	begin := time.Now()
@@ -124,11 +124,11 @@ func (r *rig) give(o cluster.Order, asked string, say teller) (stored bool) {
 	took := time.Since(begin).Round(time.Millisecond)
 	switch {
 	case err != nil:
-		say("order %q to %s: no answer after %v: %v", text, asked, took, err)
+		logf("order %q to %s: no answer after %v: %v", text, asked, took, err)
 	case result.Alone:
-		say("order %q to %s: stored there only, after %v", text, asked, took)
+		logf("order %q to %s: stored there only, after %v", text, asked, took)
 	default:
-		say("order %q to %s: code %d after %v: %s", text, asked, result.Code, took, result.Text)
+		logf("order %q to %s: code %d after %v: %s", text, asked, result.Code, took, result.Text)
 	}
 	b.learn(o, r.nodes, result, err)
 	return err == nil && result.Code == 0 && !result.Alone

@@ -119,10 +119,10 @@ func (r *rig) inOnePlace(g group, may []string) error {
 	on := r.kernels.on(g.address)
 	if len(may) == 0 {
 		if len(on) > 0 {
-			return fmt.Errorf("%s is to run nowhere, and its address is on %v", g.name, on)
+			return fmt.Errorf("%s should run nowhere, but its address is on %v", g.name, on)
 		}
 	} else if len(on) != 1 || !slices.Contains(may, on[0]) {
-		return fmt.Errorf("the address of %s is on %v; it is to be on one of %v", g.name, on, may)
+		return fmt.Errorf("the address of %s is on %v; it should be on one of %v", g.name, on, may)
 	}
 	for _, s := range g.services {
 		if runs := r.ledger.on(s); !slices.Equal(runs, on) {
@@ -133,7 +133,7 @@ func (r *rig) inOnePlace(g group, may []string) error {
 }
 
 // rest waits until the cluster is at rest.
-func (r *rig) rest(say teller) (took time.Duration, wrong []string, err error) {
+func (r *rig) rest(logf logFunc) (took time.Duration, wrong []string, err error) {
 	begin := time.Now()
 	cleaned := false
 	for {
@@ -157,20 +157,20 @@ func (r *rig) rest(say teller) (took time.Duration, wrong []string, err error) {
 			// again.
 			for _, name := range r.all() {
 				if r.lab.Node(name).PID() == 0 {
-					say("%s is off, and is turned on", name)
+					logf("%s is off, and is turned on", name)
 					if err := r.powerOn(name); err != nil {
 						return time.Since(begin), wrong, err
 					}
 				}
 			}
-			r.cleanup(say)
+			r.cleanup(logf)
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
 }
 
 // cleanup orders a cleanup of every failed group.
-func (r *rig) cleanup(say teller) {
+func (r *rig) cleanup(logf logFunc) {
 	asked := r.coordinator()
 	if asked == "" {
 		return
@@ -185,8 +185,8 @@ func (r *rig) cleanup(say teller) {
 		}
 		r.fixed++
 		for _, f := range g.Failures {
-			say("%s is %s: %s failed %d times on %s: %s", g.Name, g.State, f.Resource, f.Count, f.Node, f.Reason)
+			logf("%s is %s: %s failed %d times on %s: %s", g.Name, g.State, f.Resource, f.Count, f.Node, f.Reason)
 		}
-		r.give(cluster.Order{Verb: cluster.OrderCleanup, Group: g.Name}, asked, say)
+		r.give(cluster.Order{Verb: cluster.OrderCleanup, Group: g.Name}, asked, logf)
 	}
 }

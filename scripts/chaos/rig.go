@@ -33,12 +33,12 @@ type rig struct {
 
 	mu      sync.Mutex
 	hosts   map[string]*host
-	added   bool                 // the configuration in the files has the extra group
-	first   map[int]int          // descriptors of a daemon at its first rest, by process
-	fixed   int                  // cleanups that were needed
-	resets  int                  // by watchdogs
-	hung    []hang               // stops that were made to hang
-	pending []func(teller) error // to be done when everything is repaired
+	added   bool                  // the configuration in the files has the extra group
+	first   map[int]int           // descriptors of a daemon at its first rest, by process
+	fixed   int                   // cleanups that were needed
+	resets  int                   // by watchdogs
+	hung    []hang                // stops that were made to hang
+	pending []func(logFunc) error // to be done when everything is repaired
 	ended   chan struct{}
 }
 
@@ -245,7 +245,7 @@ func (r *rig) stopDaemon(name string) error {
 		return nil
 	}
 	_ = p.Signal(syscall.SIGTERM)
-	err := p.Wait(stopPatience)
+	err := p.Wait(stopTimeout)
 	h := r.host(name)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -260,11 +260,11 @@ func (r *rig) stopDaemon(name string) error {
 	if h.held > 0 || h.frozen > 0 {
 		return nil
 	}
-	return fmt.Errorf("havend on %s, told to stop, has not ended after %v", name, stopPatience)
+	return fmt.Errorf("havend on %s, told to stop, has not ended after %v", name, stopTimeout)
 }
 
-// stopPatience is longer than the stop budgets of all groups of a cluster.
-const stopPatience = 60 * time.Second
+// stopTimeout is longer than the stop budgets of all groups of a cluster.
+const stopTimeout = 60 * time.Second
 
 func (r *rig) pauseDaemon(name string) {
 	h := r.host(name)
@@ -411,7 +411,7 @@ func (r *rig) reload(extra bool) error {
 
 // apply gives a configuration to the cluster on one node. Every daemon puts it
 // into its own node's file.
-func (r *rig) apply(extra bool, asked string, say teller) error {
+func (r *rig) apply(extra bool, asked string, logf logFunc) error {
 	if r.lab.Node(asked).PID() == 0 {
 		return fmt.Errorf("%s is off", asked)
 	}
@@ -422,7 +422,7 @@ func (r *rig) apply(extra bool, asked string, say teller) error {
 	begin := time.Now()
 	out, code, err := r.trial.Haven(asked, "configure", "apply", "--force", "--timeout", "10s", file)
 	lines := strings.Split(strings.TrimSpace(out), "\n")
-	say("configure apply on %s: code %d after %v: %s", asked, code, time.Since(begin).Round(time.Millisecond), lines[len(lines)-1])
+	logf("configure apply on %s: code %d after %v: %s", asked, code, time.Since(begin).Round(time.Millisecond), lines[len(lines)-1])
 	if err != nil || code != 0 {
 		return fmt.Errorf("the configuration is not in force: %s", lines[len(lines)-1])
 	}

@@ -23,7 +23,7 @@ type table struct {
 	acked    int
 	open     int
 	fixed    int
-	shots    int
+	fencings int
 	resets   int
 	files    int
 	memory   int
@@ -43,7 +43,7 @@ func (t *table) cluster(r *rig) {
 	t.resets += r.resets
 	for _, s := range r.lab.Power().Requests() {
 		if s.Action == "off" {
-			t.shots++
+			t.fencings++
 		}
 	}
 }
@@ -122,7 +122,7 @@ func (t *table) print(out io.Writer) {
 	fmt.Fprintf(w, "\nfrom the heal of such a split to one address\t%d times\tmedian %s\thighest %s\n", len(t.heals), median(t.heals), highest(t.heals))
 	fmt.Fprintf(w, "until the cluster was at rest\t%d times\tmedian %s\thighest %s\n", len(t.rests), median(t.rests), highest(t.rests))
 	fmt.Fprintf(w, "orders acknowledged\t%d\t(%d refused or left open)\n", t.acked, t.open)
-	fmt.Fprintf(w, "shots with the fence device\t%d\n", t.shots)
+	fmt.Fprintf(w, "fencing requests\t%d\n", t.fencings)
 	fmt.Fprintf(w, "resets by a watchdog\t%d\n", t.resets)
 	fmt.Fprintf(w, "cleanups of failed groups\t%d\n", t.fixed)
 	fmt.Fprintf(w, "most open files of a daemon\t%d\n", t.files)

@@ -36,8 +36,8 @@ func main() {
 
 // configuration is the same file on every node.
 const configuration = `cluster = "demo"
-keepalive = "100ms"              # a life sign ten times a second
-deadtime = "500ms"               # a node unheard for half a second is lost
+keepalive = "100ms"              # a heartbeat ten times a second
+deadtime = "500ms"               # a node silent for half a second is lost
 
 [nodes]                          # each has an address on both links
 n1 = ["10.77.1.11", "10.77.2.11"]
@@ -57,8 +57,8 @@ agent = "exec"
 params = { command = "%[1]s web 10.77.1.102:80" }
 `
 
-// patience is how long any step may take before the demo gives up.
-const patience = 20 * time.Second
+// stepTimeout is how long any step may take before the demo gives up.
+const stepTimeout = 20 * time.Second
 
 func run() (err error) {
 	havend := flag.String("havend", "bin/havend", "the daemon")
@@ -119,7 +119,7 @@ func (s *show) play() error {
 namespaces of their own. Group web1 (10.77.1.101 and a web service) prefers n1,
 group web2 (10.77.1.102 and another) prefers n2.
 `)
-	defer s.visitorsGo()
+	defer s.stopVisitors()
 	for _, act := range []func() error{s.start, s.visit, s.cutPower, s.bringBack, s.move} {
 		if err := act(); err != nil {
 			return err
@@ -191,7 +191,7 @@ func (s *show) bringBack() error {
 	if err := s.cluster.Reboot("n1"); err != nil {
 		return err
 	}
-	if err := lab.Eventually(patience, func() error { return s.cluster.Online("n2", "n1", "n2", "w1") }); err != nil {
+	if err := lab.Eventually(stepTimeout, func() error { return s.cluster.Online("n2", "n1", "n2", "w1") }); err != nil {
 		return err
 	}
 	fmt.Printf("   n1 is back in the cluster after %s. What runs is not interrupted: web1 stays on n2.\n", round(time.Since(begin)))
@@ -216,7 +216,7 @@ func (s *show) move() error {
 
 // runs waits until the node reports that it runs the group.
 func (s *show) runs(group, node string) error {
-	return lab.Eventually(patience, func() error { return s.cluster.Runs(node, group, node) })
+	return lab.Eventually(stepTimeout, func() error { return s.cluster.Runs(node, group, node) })
 }
 
 func (s *show) status(node string) error {
@@ -228,7 +228,7 @@ func (s *show) status(node string) error {
 	return err
 }
 
-func (s *show) visitorsGo() {
+func (s *show) stopVisitors() {
 	for _, v := range s.visitors {
 		v.stop()
 	}

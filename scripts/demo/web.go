@@ -105,7 +105,7 @@ func (v *visitor) next(after time.Time) (string, error) { return v.nextFrom("", 
 
 // nextFrom is like next, for a page from the named node.
 func (v *visitor) nextFrom(node string, after time.Time) (text string, err error) {
-	err = lab.Eventually(patience, func() error {
+	err = lab.Eventually(stepTimeout, func() error {
 		v.mu.Lock()
 		defer v.mu.Unlock()
 		for _, p := range v.pages {

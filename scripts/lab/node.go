@@ -101,7 +101,7 @@ func (n *Node) start() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.init != nil {
-		return errors.New("it is on")
+		return errors.New("it is already on")
 	}
 	prepared := initSpec{Name: n.spec.Name, Etc: n.spec.Etc, Own: n.spec.Own, Over: n.spec.Over, Dir: n.dir}
 	if n.spec.Watchdog > 0 {

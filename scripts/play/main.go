@@ -65,7 +65,7 @@ func run(ctx context.Context) error {
 	havend := flag.String("havend", "bin/havend", "the daemon")
 	haven := flag.String("haven", "bin/haven", "the command line")
 	unit := flag.String("unit", "etc/systemd/havend.service", "the daemon's unit")
-	next := flag.String("next", "", "directory with the havend and haven that upgrade puts in place; the same once more unless said")
+	next := flag.String("next", "", "directory with the havend and haven that upgrade installs; default: the same programs")
 	list := flag.Bool("list", false, "only list what would be played")
 	flag.Parse()
 

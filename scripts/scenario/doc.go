@@ -35,12 +35,12 @@
 //	nodes NAME…         hosts that run groups; n1 has 10.77.1.11 on the first link, n2 10.77.1.12
 //	witness NAME…       hosts that vote, numbered on from there
 //	client NAME…        hosts without a daemon, numbered on
-//	links N             networks that all hosts share, one unless said: 10.77.1.0/24, 10.77.2.0/24
+//	links N             networks that all hosts share, default 1: 10.77.1.0/24, 10.77.2.0/24
 //	packages NAME…      Debian packages on every host; for the same list the tree is made once
 //	programs DIR…       Go programs of this module, built and put into /usr/local/bin of every
-//	                    host by their last name: scripts/visit is visit there; with .test their
+//	                    host under their base name: scripts/visit is visit there; with .test their
 //	                    tests: director/ipvs.test, called ipvs.test there
-//	disk HOST SIZE      an empty disk more: 64M, 2G
+//	disk HOST SIZE      an extra empty disk: 64M, 2G
 //
 // Every host can resolve the names of all others. Nodes and witnesses have the
 // programs, the cluster's key and the unit (enabled, not started).
@@ -50,27 +50,27 @@
 // Each line is one step. Steps run in order, and the first failure ends the
 // scenario.
 //
-//	config [HOSTS]            BLOCK is /etc/haven/haven.toml, on all unless said
+//	config [HOSTS]            BLOCK is /etc/haven/haven.toml, by default on all
 //	file HOSTS PATH [MODE]    BLOCK is that file; mode 644, or 755 where it begins with #!
 //	copy HOSTS PATH FILE      FILE of this repository is put there, with its mode;
 //	                          n1:/root/file is what n1 has at that moment
 //	start HOSTS               the daemon, through systemd where there is one
-//	stop HOSTS                the daemon, in order
+//	stop HOSTS                the daemon, cleanly
 //	kill havend HOSTS         the daemon alone, SIGKILL; systemd starts it again
 //	upgrade HOSTS             other programs are put in place; nothing is restarted
 //	run HOSTS: COMMAND        a shell command, or a BLOCK of them (sh -e), which has to
 //	                          succeed; `run n1 fails:` has to fail, `run n1 exits 5:` with 5;
-//	                          within 2m unless said: `run n1 within 5m:`
-//	order WORDS…              haven resource or haven node, with --wait, on a node that is there:
+//	                          the default timeout is 2m: `run n1 within 5m:`
+//	order WORDS…              haven resource or haven node, with --wait, on a node that is up:
 //	                          order move web n2, order standby n1
 //	power-cut HOSTS           as a pulled plug does
 //	power-on HOSTS            boots it, with the disks it had; its daemon starts at boot
-//	pause HOSTS, resume HOSTS all processes stop, and go on
-//	cut HOSTS [LINK]          the cable out of one link, or out of all; join puts it back
+//	pause HOSTS, resume HOSTS all processes freeze, and thaw
+//	cut HOSTS [LINK]          unplugs one link, or all; join plugs it back in
 //	join HOSTS [LINK]
-//	background HOST NAME: COMMAND   runs while the next steps do
+//	background HOST NAME: COMMAND   runs during the following steps
 //	end NAME                  kills it
-//	watch HOST NAME: COMMAND  is repeated without a break, from outside as a rule, for `stall`;
+//	watch HOST NAME: COMMAND  runs in a loop, usually on a client, for `stall`;
 //	                          the step ends with its first success
 //	wait TIME
 //	repeat N                  the steps of its BLOCK, that many times
@@ -78,23 +78,23 @@
 // # Expectations
 //
 //	expect CLAIM              now
-//	expect within TIME CLAIM  at the latest then
-//	expect for TIME CLAIM     all that time
-//	measure NAME within TIME CLAIM   the same, and prints how long after the beginning of
-//	                          the last step that was no expectation
+//	expect within TIME CLAIM  becomes true within TIME
+//	expect for TIME CLAIM     stays true for TIME
+//	measure NAME within TIME CLAIM   like expect within; prints the time since the start of
+//	                          the last step that was not an expectation
 //	stall NAME [below TIME]   prints the longest time without success of a watch, since it began
 //	                          or since its last stall
 //
 // where CLAIM is
 //
-//	group G runs on HOSTS     on one of them: it says so, and no other says that it runs there
-//	group G runs nowhere      nobody says that it runs
-//	group G is STATE          as haven status has it: stopped, failed, blocked …
-//	HOSTS online              and voting, and no others, as every one of them says
+//	group G runs on HOSTS     one of them reports running it, and no other node does
+//	group G runs nowhere      no node reports running it
+//	group G is STATE          as in haven status: stopped, failed, blocked …
+//	HOSTS online              each reports exactly these as online and voting
 //	HOST is off
 //	HOST: COMMAND             succeeds; also HOST fails: and HOST exits N:
 //	HOST: COMMAND prints TEXT its output contains TEXT, however it ends; with fails or exits N both
-//	NAME ends                 what runs in the background has ended with success; NAME fails
+//	NAME ends                 the background command has succeeded; NAME fails
 //	NAME prints TEXT          it has ended and its output contains TEXT; the first line is shown
 //	NAME goes on              it has not ended
 package scenario

@@ -18,20 +18,20 @@ const (
 	// poll is the pause between two checks.
 	poll = 50 * time.Millisecond
 	// checkTimeout limits one check. An emulated machine is slow.
-	look = 15 * time.Second
+	checkTimeout = 15 * time.Second
 )
 
 // expect polls until the claim is true, or for as long as it must stay true.
-func (g *game) expect(ctx context.Context, s expectStep) (note string, err error) {
+func (pb *playback) expect(ctx context.Context, s expectStep) (note string, err error) {
 	begin := time.Now()
 	if s.measure != "" {
-		begin = g.fault
+		begin = pb.fault
 	}
 	end := time.Now().Add(max(s.within, s.duration))
 	for {
 		asked := time.Now()
-		one, cancel := context.WithTimeout(ctx, look)
-		err := g.claim(one, s.claim)
+		one, cancel := context.WithTimeout(ctx, checkTimeout)
+		err := pb.claim(one, s.claim)
 		cancel()
 		took := time.Since(asked)
 		late := time.Now().After(end)
@@ -47,13 +47,13 @@ func (g *game) expect(ctx context.Context, s expectStep) (note string, err error
 		case err == nil && (s.duration == 0 || late):
 			if s.measure != "" {
 				note = fmt.Sprintf("%s: %.2f s", s.measure, time.Since(begin).Seconds())
-				g.figures = append(g.figures, note)
+				pb.figures = append(pb.figures, note)
 			}
 			if c, ok := s.claim.(jobClaim); ok && c.text != "" {
 				// Show the job's own measurement.
-				first, _, _ := strings.Cut(strings.TrimSpace(g.jobs[c.name].out), "\n")
+				first, _, _ := strings.Cut(strings.TrimSpace(pb.jobs[c.name].out), "\n")
 				note = c.name + ": " + first
-				g.figures = append(g.figures, note)
+				pb.figures = append(pb.figures, note)
 			}
 			return note, nil
 		}
@@ -80,14 +80,14 @@ func expectWithin(ctx context.Context, within time.Duration, condition func(cont
 }
 
 // claim returns nil if c is true, and otherwise the reason.
-func (g *game) claim(ctx context.Context, c claim) error {
+func (pb *playback) claim(ctx context.Context, c claim) error {
 	switch c := c.(type) {
 	case groupClaim:
-		return g.group(ctx, c)
+		return pb.group(ctx, c)
 	case onlineClaim:
-		return g.online(ctx, c.hosts)
+		return pb.online(ctx, c.hosts)
 	case offClaim:
-		h, err := g.lab.Host(c.host)
+		h, err := pb.lab.Host(c.host)
 		if err != nil {
 			return err
 		}
@@ -96,24 +96,24 @@ func (g *game) claim(ctx context.Context, c claim) error {
 		}
 		return nil
 	case commandClaim:
-		h, err := g.lab.Host(c.host)
+		h, err := pb.lab.Host(c.host)
 		if err != nil {
 			return err
 		}
 		return run(ctx, h, c.command, c.text)
 	case jobClaim:
-		return g.jobs[c.name].claim(c)
+		return pb.jobs[c.name].claim(c)
 	}
-	return fmt.Errorf("no way to look for a %T", c)
+	return fmt.Errorf("unknown claim type %T", c)
 }
 
 // statuses asks the daemons of these hosts, all at once. Those that do not
 // answer are in failures.
-func (g *game) statuses(ctx context.Context, hosts []string) (reports map[string]control.Report, failures map[string]error) {
+func (pb *playback) statuses(ctx context.Context, hosts []string) (reports map[string]control.Report, failures map[string]error) {
 	reports, failures = map[string]control.Report{}, map[string]error{}
 	var mu sync.Mutex
-	_ = g.each(hosts, func(h Host) error {
-		report, err := g.status(ctx, h)
+	_ = pb.each(hosts, func(h Host) error {
+		report, err := pb.status(ctx, h)
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {
@@ -126,8 +126,8 @@ func (g *game) statuses(ctx context.Context, hosts []string) (reports map[string
 	return reports, failures
 }
 
-func (g *game) status(ctx context.Context, h Host) (report control.Report, err error) {
-	if g.away[h.Name()] {
+func (pb *playback) status(ctx context.Context, h Host) (report control.Report, err error) {
+	if pb.away[h.Name()] {
 		return report, fmt.Errorf("%s is off or paused", h.Name())
 	}
 	out, code, err := h.Run(ctx, "haven --json status")
@@ -140,9 +140,9 @@ func (g *game) status(ctx context.Context, h Host) (report control.Report, err e
 	return report, nil
 }
 
-func (g *game) group(ctx context.Context, c groupClaim) error {
-	members := g.scenario.Topology.Members()
-	reports, failures := g.statuses(ctx, members)
+func (pb *playback) group(ctx context.Context, c groupClaim) error {
+	members := pb.scenario.Topology.Members()
+	reports, failures := pb.statuses(ctx, members)
 	var owners []string // nodes that report running the group
 	known := false
 	for _, name := range members {
@@ -155,23 +155,23 @@ func (g *game) group(ctx context.Context, c groupClaim) error {
 			return fmt.Errorf("%s knows no group %s", name, c.group)
 		}
 		group := report.Groups[i]
-		says := fmt.Errorf("%s says: group %s is %s on %q", name, c.group, group.State, group.Owner)
+		mismatch := fmt.Errorf("%s says: group %s is %s on %q", name, c.group, group.State, group.Owner)
 		here := group.Owner == name && slices.Contains([]string{"running", "starting", "stopping"}, group.State)
 		switch {
 		case c.state != "" && report.Coordinator != name:
 			continue // others may be behind
 		case c.state != "" && group.State != c.state:
-			return says
+			return mismatch
 		case c.state == "" && slices.Contains(c.owners, name) && group.State == "running" && here:
 			owners = append(owners, name)
 		case c.state == "" && (here || slices.Equal(c.owners, []string{name})):
-			return says
+			return mismatch
 		}
 		known = true
 	}
 	switch {
 	case len(owners) > 1:
-		return fmt.Errorf("group %s runs on %s, as each says itself", c.group, strings.Join(owners, " and "))
+		return fmt.Errorf("group %s runs on %s, according to their status", c.group, strings.Join(owners, " and "))
 	case known && (len(owners) == 1 || len(c.owners) == 0):
 		return nil
 	}
@@ -186,13 +186,13 @@ func (c groupClaim) unconfirmed(failures map[string]error) error {
 	}
 	slices.Sort(why)
 	if len(c.owners) > 0 {
-		return fmt.Errorf("group %s does not run on %s, as far as they say; %s", c.group, strings.Join(c.owners, " or "), strings.Join(why, "; "))
+		return fmt.Errorf("group %s does not run on %s, according to their status; %s", c.group, strings.Join(c.owners, " or "), strings.Join(why, "; "))
 	}
-	return fmt.Errorf("nobody knows: there is no coordinator that answers; %s", strings.Join(why, "; "))
+	return fmt.Errorf("state unknown: no coordinator answers; %s", strings.Join(why, "; "))
 }
 
-func (g *game) online(ctx context.Context, hosts []string) error {
-	reports, failures := g.statuses(ctx, hosts)
+func (pb *playback) online(ctx context.Context, hosts []string) error {
+	reports, failures := pb.statuses(ctx, hosts)
 	for _, name := range hosts {
 		if failures[name] != nil {
 			return failures[name]

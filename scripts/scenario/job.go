@@ -25,8 +25,8 @@ type job struct {
 // watched repeats a command and records when it began and when it succeeded.
 const watched = `{ date +%%s.%%N; while :; do if ( %s ) >/dev/null 2>&1 </dev/null; then date +%%s.%%N; fi; sleep 0.02; done; } >%s`
 
-func (g *game) begin(ctx context.Context, s jobStep) error {
-	h, err := g.lab.Host(s.host)
+func (pb *playback) begin(ctx context.Context, s jobStep) error {
+	h, err := pb.lab.Host(s.host)
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (g *game) begin(ctx context.Context, s jobStep) error {
 		j.file = "/run/lab-watch-" + s.name
 		script = fmt.Sprintf(watched, "\n"+s.script+"\n", j.file)
 	}
-	g.jobs[s.name] = j
+	pb.jobs[s.name] = j
 	go func() {
 		defer close(j.done)
 		j.out, j.code, j.err = h.Run(ctx, script)
@@ -45,7 +45,7 @@ func (g *game) begin(ctx context.Context, s jobStep) error {
 	if !s.repeated {
 		return nil
 	}
-	return expectWithin(ctx, look, func(ctx context.Context) error {
+	return expectWithin(ctx, checkTimeout, func(ctx context.Context) error {
 		return run(ctx, h, command{script: fmt.Sprintf("test $(wc -l <%s) -gt 1", j.file)}, "")
 	})
 }
@@ -56,8 +56,8 @@ func (j *job) end() {
 	<-j.done
 }
 
-func (g *game) endJobs() {
-	for _, j := range g.jobs {
+func (pb *playback) endJobs() {
+	for _, j := range pb.jobs {
 		j.end()
 	}
 }
@@ -73,11 +73,11 @@ func (j *job) claim(c jobClaim) error {
 	}
 	switch {
 	case j.err != nil:
-		return fmt.Errorf("%s did not come to its end: %w%s", c.name, j.err, indented(j.out))
+		return fmt.Errorf("%s did not finish: %w%s", c.name, j.err, indented(j.out))
 	case c.how == "goes on":
 		return fmt.Errorf("%s has ended with exit code %d%s", c.name, j.code, indented(j.out))
 	case c.how == "fails" && j.code == 0:
-		return fmt.Errorf("%s was to fail, and succeeded%s", c.name, indented(j.out))
+		return fmt.Errorf("%s should have failed, but succeeded%s", c.name, indented(j.out))
 	case c.how == "ends" && j.code != 0:
 		return fmt.Errorf("%s ended with exit code %d%s", c.name, j.code, indented(j.out))
 	case !strings.Contains(j.out, c.text):
@@ -87,16 +87,16 @@ func (j *job) claim(c jobClaim) error {
 }
 
 // stall measures a watch's longest time without success, by its host's clock.
-func (g *game) stall(ctx context.Context, s stallStep) (note string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, look)
+func (pb *playback) stall(ctx context.Context, s stallStep) (note string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	j := g.jobs[s.name]
+	j := pb.jobs[s.name]
 	out, code, err := j.host.Run(ctx, "date +%s.%N && cat "+j.file)
 	if err == nil && code != 0 {
 		err = fmt.Errorf("exit code %d%s", code, indented(out))
 	}
 	if err != nil {
-		return "", fmt.Errorf("ask what %s has seen: %w", s.name, err)
+		return "", fmt.Errorf("read the record of watch %s: %w", s.name, err)
 	}
 	now, longest, count, err := stallOf(out, j.since)
 	if err != nil {
@@ -104,9 +104,9 @@ func (g *game) stall(ctx context.Context, s stallStep) (note string, err error) 
 	}
 	j.since = now
 	note = fmt.Sprintf("%s: longest stall %.2f s, %d successes", s.name, longest.Seconds(), count)
-	g.figures = append(g.figures, note)
+	pb.figures = append(pb.figures, note)
 	if s.below > 0 && longest >= s.below {
-		return note, fmt.Errorf("%s stood still for %.2f s", s.name, longest.Seconds())
+		return note, fmt.Errorf("%s stalled for %.2f s", s.name, longest.Seconds())
 	}
 	return note, nil
 }
@@ -120,7 +120,7 @@ func stallOf(text string, since float64) (now float64, longest time.Duration, co
 	for i, line := range strings.Fields(text) {
 		at, err := strconv.ParseFloat(line, 64)
 		if err != nil {
-			return 0, 0, 0, fmt.Errorf("%q is no time", line)
+			return 0, 0, 0, fmt.Errorf("%q is not a time", line)
 		}
 		switch {
 		case i == 0:

@@ -21,7 +21,7 @@ const (
 	maxTimes = 100 // of a repetition
 	maxDisk  = 1 << 40
 	// defaultTimeout limits a command that has no `within`.
-	patience = 2 * time.Minute
+	defaultTimeout = 2 * time.Minute
 )
 
 var (
@@ -86,7 +86,7 @@ func (p *parser) repeat(place config.Place, words, body []string) {
 		times, _ = strconv.Atoi(words[0])
 	}
 	if times < 1 || times > maxTimes || p.repeating {
-		p.problem(place, "repeat takes a number from 1 to "+strconv.Itoa(maxTimes)+", and stands in no other repeat", "such as: repeat 5")
+		p.problem(place, "repeat takes a number from 1 to "+strconv.Itoa(maxTimes)+", and cannot be nested", "such as: repeat 5")
 		return
 	}
 	indentation := ""
@@ -160,7 +160,7 @@ func (p *parser) line(place config.Place, line, body string) {
 	r := &reader{parser: p, place: place, line: line, words: words[1:], body: body}
 	if topology := topologies[words[0]]; topology != nil {
 		if len(p.s.Steps) > 0 {
-			r.fail(words[0], "what there is has to stand before the first step", "")
+			r.fail(words[0], "the topology must come before the first step", "")
 			return
 		}
 		topology(r)
@@ -229,7 +229,7 @@ func (r *reader) fail(word, what, fix string) {
 // is valid.
 func (r *reader) done() bool {
 	if len(r.words) > 0 {
-		r.fail(r.words[0], "this is too much", "")
+		r.fail(r.words[0], "unexpected word", "")
 	}
 	if r.body != "" && !r.used {
 		r.fail("", "nothing may be indented below this line", "")
@@ -277,7 +277,7 @@ func (r *reader) duration() time.Duration {
 	word := r.word("a time such as 15s")
 	d, err := time.ParseDuration(word)
 	if err != nil || d <= 0 || d > maxTime {
-		r.fail(word, word+" is no time between 0 and 1h", "such as 300ms, 15s, 2m")
+		r.fail(word, word+" is not a time between 0 and 1h", "such as 300ms, 15s, 2m")
 	}
 	return d
 }

@@ -58,7 +58,7 @@ func (r *reader) claim() claim {
 	case r.next("is") && r.next("off"):
 		return offClaim{r.host(first)}
 	}
-	r.fail(first, "this cannot be expected", claims)
+	r.fail(first, "unknown claim", claims)
 	return nil
 }
 

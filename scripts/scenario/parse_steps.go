@@ -75,7 +75,7 @@ func readKill(r *reader) action {
 func readEnd(r *reader) action {
 	name := r.word("the name of a background command")
 	if _, ok := r.jobs[name]; !ok {
-		r.fail(name, "nothing with the name "+name+" was begun above", "")
+		r.fail(name, "nothing with the name "+name+" was started above", "")
 	}
 	return endStep{name}
 }
@@ -84,7 +84,7 @@ func readEnd(r *reader) action {
 func (r *reader) target() string {
 	path := r.word("a path")
 	if !r.failed && (!strings.HasPrefix(path, "/") || strings.HasSuffix(path, "/")) {
-		r.fail(path, path+" is no absolute path of a file", "")
+		r.fail(path, path+" is not an absolute path of a file", "")
 	}
 	return path
 }
@@ -96,7 +96,7 @@ func readCopy(r *reader) action {
 		return step
 	}
 	if !r.failed && !filepath.IsLocal(step.from) {
-		r.fail(step.from, step.from+" is no file of this repository", "such as etc/haven.toml")
+		r.fail(step.from, step.from+" is not a file of this repository", "such as etc/haven.toml")
 	}
 	return step
 }
@@ -107,7 +107,7 @@ func readFile(r *reader) action {
 		word := r.word("")
 		mode, err := strconv.ParseUint(word, 8, 12)
 		if err != nil {
-			r.fail(word, word+" is no mode", "such as 600 or 755")
+			r.fail(word, word+" is not a mode", "such as 600 or 755")
 		}
 		step.mode = fs.FileMode(mode)
 	} else if strings.HasPrefix(r.body, "#!") {
@@ -142,10 +142,10 @@ func (r *reader) colon() (head []string, script string, ok bool) {
 func readRun(r *reader) action {
 	head, script, ok := r.colon()
 	if !ok {
-		r.fail("", "this is not: run HOSTS: COMMAND", "run n1: systemctl is-active web")
+		r.fail("", "expected: run HOSTS: COMMAND", "run n1: systemctl is-active web")
 		return nil
 	}
-	step := runStep{hosts: r.hosts(head[0]), within: patience}
+	step := runStep{hosts: r.hosts(head[0]), within: defaultTimeout}
 	r.words = head[1:]
 	step.command.code = r.ending()
 	if r.next("within") {
@@ -168,7 +168,7 @@ func (r *reader) ending() int {
 		word := r.word("an exit code")
 		code, err := strconv.Atoi(word)
 		if err != nil || code < 0 || code > 255 {
-			r.fail(word, word+" is no exit code", "a number from 0 to 255")
+			r.fail(word, word+" is not an exit code", "a number from 0 to 255")
 		}
 		return code
 	}
@@ -177,7 +177,7 @@ func (r *reader) ending() int {
 
 func readOrder(r *reader) action {
 	words := r.rest("an order")
-	if !r.failed && verbOf(words[0]) == "" {
+	if !r.failed && nounOf(words[0]) == "" {
 		r.fail(words[0], "there is no order "+words[0], "one of "+strings.Join(orders(), ", "))
 	}
 	return orderStep{words}
@@ -186,7 +186,7 @@ func readOrder(r *reader) action {
 func (r *reader) job(repeated bool) action {
 	head, script, ok := r.colon()
 	if !ok || len(head) != 2 {
-		r.fail("", "this is not: HOST NAME: COMMAND", "background c1 download: curl -O http://10.77.1.100/large")
+		r.fail("", "expected: HOST NAME: COMMAND", "background c1 download: curl -O http://10.77.1.100/large")
 		return nil
 	}
 	r.words = nil
@@ -198,9 +198,9 @@ func (r *reader) job(repeated bool) action {
 	_, taken := r.jobs[name]
 	switch {
 	case !jobName.MatchString(name) || slices.Contains(r.s.Topology.Hosts(), name):
-		r.fail(name, name+" is no name for a command", "letters, digits, - and _; not the name of a host")
+		r.fail(name, name+" is not a valid command name", "letters, digits, - and _; not the name of a host")
 	case taken:
-		r.fail(name, name+" was begun above", "another name")
+		r.fail(name, name+" was started above", "another name")
 	case !r.failed:
 		r.jobs[name] = repeated
 	}
@@ -210,7 +210,7 @@ func (r *reader) job(repeated bool) action {
 func readStall(r *reader) action {
 	step := stallStep{name: r.word("the name of a watch")}
 	if watch, ok := r.jobs[step.name]; !ok || !watch {
-		r.fail(step.name, "no watch with the name "+step.name+" was begun above", "")
+		r.fail(step.name, "no watch with the name "+step.name+" was started above", "")
 	}
 	if r.next("below") {
 		step.below = r.duration()

@@ -25,9 +25,9 @@ func readHosts(list func(*Topology) *[]string) func(*reader) {
 			switch {
 			case r.failed:
 			case !hostName.MatchString(name) || name == "all" || name == "nodes":
-				r.fail(name, name+" is no name for a host", "up to 15 of a-z, 0-9, - and _, a letter first")
+				r.fail(name, name+" is not a valid host name", "up to 15 of a-z, 0-9, - and _, a letter first")
 			case slices.Contains(r.s.Topology.Hosts(), name):
-				r.fail(name, name+" is there already", "")
+				r.fail(name, name+" is already defined", "")
 			case len(r.s.Topology.Hosts()) == maxHosts:
 				r.fail(name, "more than "+strconv.Itoa(maxHosts)+" hosts", "")
 			default:
@@ -58,7 +58,7 @@ func readLinks(r *reader) {
 func readPackages(r *reader) {
 	for _, name := range r.rest("a package") {
 		if !debName.MatchString(name) {
-			r.fail(name, name+" is no name of a Debian package", "")
+			r.fail(name, name+" is not a Debian package name", "")
 		}
 		r.s.Topology.Packages = append(r.s.Topology.Packages, name)
 	}
@@ -68,7 +68,7 @@ func readPrograms(r *reader) {
 	for _, name := range r.rest("the directory of a Go program") {
 		p, ok := programOf(name)
 		if !ok {
-			r.fail(name, name+" is no directory of this module", "such as scripts/visit, or director/ipvs.test for the tests of ipvs")
+			r.fail(name, name+" is not a directory of this module", "such as scripts/visit, or director/ipvs.test for the tests of ipvs")
 		}
 		r.s.Programs = append(r.s.Programs, p)
 	}
@@ -78,7 +78,7 @@ func readDisk(r *reader) {
 	name, word := r.word("a host"), r.word("a size")
 	size, ok := parseSize(word)
 	if !ok {
-		r.fail(word, word+" is no size", "such as 64M or 2G")
+		r.fail(word, word+" is not a size", "such as 64M or 2G")
 		return
 	}
 	r.disks[name] = r.place

@@ -29,7 +29,7 @@ func ReadPrograms(havend, haven, unit string) (p Programs, err error) {
 		to   *[]byte
 	}{{havend, &p.Havend}, {haven, &p.Haven}, {unit, &p.Unit}} {
 		if *f.to, err = os.ReadFile(f.path); err != nil {
-			return p, fmt.Errorf("read what is to be tested (make build): %w", err)
+			return p, fmt.Errorf("read the programs under test (make build): %w", err)
 		}
 	}
 	return p, nil
@@ -52,21 +52,21 @@ type Player struct {
 func (p *Player) Play(ctx context.Context, s *Scenario, l Lab) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	g := &game{player: p, scenario: s, lab: l, began: time.Now(), away: map[string]bool{}, jobs: map[string]*job{}}
-	defer g.endJobs()
-	if err := g.prepare(ctx); err != nil {
+	pb := &playback{player: p, scenario: s, lab: l, began: time.Now(), away: map[string]bool{}, jobs: map[string]*job{}}
+	defer pb.endJobs()
+	if err := pb.prepare(ctx); err != nil {
 		return fmt.Errorf("prepare the hosts for %s: %w", s.File, err)
 	}
-	g.fault = time.Now()
+	pb.fault = time.Now()
 	for _, step := range s.Steps {
 		text := step.Text
 		if r, ok := step.do.(runStep); ok && strings.HasSuffix(text, ":") {
 			_, body, _ := strings.Cut(r.command.script, "\n")
 			text += " " + strings.Join(strings.Split(strings.TrimSpace(body), "\n"), "; ")
 		}
-		fmt.Fprintf(p.Out, "%8.2f  %s", time.Since(g.began).Seconds(), text)
+		fmt.Fprintf(p.Out, "%8.2f  %s", time.Since(pb.began).Seconds(), text)
 		begin := time.Now()
-		note, err := g.step(ctx, step)
+		note, err := pb.step(ctx, step)
 		if took := time.Since(begin); took > 50*time.Millisecond {
 			fmt.Fprintf(p.Out, "  (%.2f s)", took.Seconds())
 		}
@@ -80,20 +80,20 @@ func (p *Player) Play(ctx context.Context, s *Scenario, l Lab) error {
 				What:  err.Error(),
 			}}
 			fmt.Fprintln(p.Out, err)
-			g.explain()
+			pb.explain()
 			return err
 		}
 		fmt.Fprintln(p.Out)
 	}
-	fmt.Fprintf(p.Out, "%8.2f  done\n", time.Since(g.began).Seconds())
-	for _, figure := range g.figures {
+	fmt.Fprintf(p.Out, "%8.2f  done\n", time.Since(pb.began).Seconds())
+	for _, figure := range pb.figures {
 		fmt.Fprintf(p.Out, "          %s\n", figure)
 	}
 	return nil
 }
 
 // playback is the state of a running scenario.
-type game struct {
+type playback struct {
 	player   *Player
 	scenario *Scenario
 	lab      Lab
@@ -105,15 +105,15 @@ type game struct {
 }
 
 // prepare installs the programs, the unit and the key.
-func (g *game) prepare(ctx context.Context) error {
+func (pb *playback) prepare(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
-	if err := g.player.Build(ctx, g.scenario); err != nil {
+	if err := pb.player.Build(ctx, pb.scenario); err != nil {
 		return err
 	}
-	err := g.each(g.scenario.Topology.Hosts(), func(h Host) error {
-		for _, p := range g.scenario.Programs {
-			if err := h.Put(ctx, programDir+p.Name(), g.player.built[p], 0o755); err != nil {
+	err := pb.each(pb.scenario.Topology.Hosts(), func(h Host) error {
+		for _, p := range pb.scenario.Programs {
+			if err := h.Put(ctx, programDir+p.Name(), pb.player.built[p], 0o755); err != nil {
 				return err
 			}
 		}
@@ -126,11 +126,11 @@ func (g *game) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return g.each(g.scenario.Topology.Members(), func(h Host) error {
-		if err := put(ctx, h, g.player.Programs); err != nil {
+	return pb.each(pb.scenario.Topology.Members(), func(h Host) error {
+		if err := put(ctx, h, pb.player.Programs); err != nil {
 			return err
 		}
-		if err := h.Put(ctx, unitFile, g.player.Programs.Unit, 0o644); err != nil {
+		if err := h.Put(ctx, unitFile, pb.player.Programs.Unit, 0o644); err != nil {
 			return err
 		}
 		if err := h.Put(ctx, keyFile, secret, 0o600); err != nil {
@@ -161,12 +161,12 @@ func newKey() ([]byte, error) {
 }
 
 // each calls do for the named hosts in parallel.
-func (g *game) each(names []string, do func(Host) error) error {
+func (pb *playback) each(names []string, do func(Host) error) error {
 	failures := make([]error, len(names))
 	var all sync.WaitGroup
 	for i, name := range names {
 		all.Go(func() {
-			h, err := g.lab.Host(name)
+			h, err := pb.lab.Host(name)
 			if err == nil {
 				err = do(h)
 			}
@@ -185,9 +185,9 @@ func run(ctx context.Context, h Host, c command, text string) error {
 	out, code, err := h.Run(ctx, c.script)
 	switch {
 	case err != nil:
-		return fmt.Errorf("it could not be run to its end: %w%s", err, indented(out))
+		return fmt.Errorf("it did not finish: %w%s", err, indented(out))
 	case c.code == anyFailure && code == 0:
-		return fmt.Errorf("it was to fail, and succeeded%s", indented(out))
+		return fmt.Errorf("it should have failed, but succeeded%s", indented(out))
 	case c.code >= 0 && code != c.code:
 		return fmt.Errorf("it ended with exit code %d instead of %d%s", code, c.code, indented(out))
 	case !strings.Contains(out, text):
@@ -205,12 +205,12 @@ func indented(text string) string {
 }
 
 // step executes one step. The note, if any, is printed below it.
-func (g *game) step(ctx context.Context, s Step) (note string, err error) {
+func (pb *playback) step(ctx context.Context, s Step) (note string, err error) {
 	switch do := s.do.(type) {
 	case expectStep:
-		return g.expect(ctx, do)
+		return pb.expect(ctx, do)
 	case stallStep:
-		return g.stall(ctx, do)
+		return pb.stall(ctx, do)
 	case waitStep:
 		select {
 		case <-time.After(do.time):
@@ -219,38 +219,38 @@ func (g *game) step(ctx context.Context, s Step) (note string, err error) {
 		}
 		return "", err
 	case jobStep:
-		return "", g.begin(ctx, do)
+		return "", pb.begin(ctx, do)
 	case endStep:
-		g.fault = time.Now()
-		g.jobs[do.name].end()
+		pb.fault = time.Now()
+		pb.jobs[do.name].end()
 		return "", nil
 	}
-	g.fault = time.Now()
+	pb.fault = time.Now()
 	switch do := s.do.(type) {
 	case daemonStep:
-		return "", g.shell(ctx, do.hosts, command{script: do.script()}, patience)
+		return "", pb.shell(ctx, do.hosts, command{script: do.script()}, defaultTimeout)
 	case runStep:
-		return "", g.shell(ctx, do.hosts, do.command, do.within)
+		return "", pb.shell(ctx, do.hosts, do.command, do.within)
 	case hostStep:
-		return "", g.host(ctx, do)
+		return "", pb.host(ctx, do)
 	case orderStep:
-		return "", g.order(ctx, do)
+		return "", pb.order(ctx, do)
 	case fileStep:
-		ctx, cancel := context.WithTimeout(ctx, patience)
+		ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 		defer cancel()
-		return "", g.each(do.hosts, func(h Host) error { return h.Put(ctx, do.path, []byte(do.content), do.mode) })
+		return "", pb.each(do.hosts, func(h Host) error { return h.Put(ctx, do.path, []byte(do.content), do.mode) })
 	case copyStep:
-		return "", g.copy(ctx, do)
+		return "", pb.copy(ctx, do)
 	}
-	return "", fmt.Errorf("no way to do a %T", s.do)
+	return "", fmt.Errorf("unknown step type %T", s.do)
 }
 
 // copy copies a file to hosts, from the working directory or from another host.
-func (g *game) copy(ctx context.Context, s copyStep) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (pb *playback) copy(ctx context.Context, s copyStep) error {
+	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
 	if s.host != "" {
-		h, err := g.lab.Host(s.host)
+		h, err := pb.lab.Host(s.host)
 		if err != nil {
 			return err
 		}
@@ -261,7 +261,7 @@ func (g *game) copy(ctx context.Context, s copyStep) error {
 		if err != nil {
 			return fmt.Errorf("read %s on %s: %w", s.from, s.host, err)
 		}
-		return g.each(s.hosts, func(h Host) error { return h.Put(ctx, s.path, []byte(out), 0o600) })
+		return pb.each(s.hosts, func(h Host) error { return h.Put(ctx, s.path, []byte(out), 0o600) })
 	}
 	info, err := os.Stat(s.from)
 	if err != nil {
@@ -271,31 +271,31 @@ func (g *game) copy(ctx context.Context, s copyStep) error {
 	if err != nil {
 		return err
 	}
-	return g.each(s.hosts, func(h Host) error { return h.Put(ctx, s.path, content, info.Mode().Perm()) })
+	return pb.each(s.hosts, func(h Host) error { return h.Put(ctx, s.path, content, info.Mode().Perm()) })
 }
 
-func (g *game) shell(ctx context.Context, hosts []string, c command, within time.Duration) error {
+func (pb *playback) shell(ctx context.Context, hosts []string, c command, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	return g.each(hosts, func(h Host) error { return run(ctx, h, c, "") })
+	return pb.each(hosts, func(h Host) error { return run(ctx, h, c, "") })
 }
 
 // host executes a hostStep.
-func (g *game) host(ctx context.Context, s hostStep) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (pb *playback) host(ctx context.Context, s hostStep) error {
+	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
 	for _, name := range s.hosts {
 		switch s.verb {
 		case "power-cut", "pause":
-			g.away[name] = true
+			pb.away[name] = true
 		}
 	}
-	err := g.each(s.hosts, func(h Host) error {
+	err := pb.each(s.hosts, func(h Host) error {
 		switch s.verb {
 		case "power-cut":
 			return h.PowerCut()
 		case "power-on":
-			if err := h.PowerOn(ctx); err != nil || slices.Contains(g.scenario.Topology.Clients, h.Name()) {
+			if err := h.PowerOn(ctx); err != nil || slices.Contains(pb.scenario.Topology.Clients, h.Name()) {
 				return err
 			}
 			return run(ctx, h, command{script: bootDaemon}, "")
@@ -304,10 +304,10 @@ func (g *game) host(ctx context.Context, s hostStep) error {
 		case "resume":
 			return h.Resume()
 		case "upgrade":
-			if g.player.Next != nil {
-				return put(ctx, h, *g.player.Next)
+			if pb.player.Next != nil {
+				return put(ctx, h, *pb.player.Next)
 			}
-			return put(ctx, h, g.player.Programs)
+			return put(ctx, h, pb.player.Programs)
 		}
 		cable := h.Cut
 		if s.verb == "join" {
@@ -317,7 +317,7 @@ func (g *game) host(ctx context.Context, s hostStep) error {
 			return cable(s.link)
 		}
 		var failures []error
-		for link := 1; link <= g.scenario.Topology.Links; link++ {
+		for link := 1; link <= pb.scenario.Topology.Links; link++ {
 			failures = append(failures, cable(link))
 		}
 		return errors.Join(failures...)
@@ -325,7 +325,7 @@ func (g *game) host(ctx context.Context, s hostStep) error {
 	for _, name := range s.hosts {
 		switch s.verb {
 		case "power-on", "resume":
-			delete(g.away, name)
+			delete(pb.away, name)
 		}
 	}
 	return err
@@ -342,7 +342,7 @@ func orders() []string {
 
 // nounOf returns the haven subcommand that has the verb, or "" if none has. A
 // noun maps to itself.
-func verbOf(word string) string {
+func nounOf(word string) string {
 	switch {
 	case word == "resource", word == "node":
 		return word
@@ -355,53 +355,53 @@ func verbOf(word string) string {
 }
 
 // order gives an order on the first node whose daemon answers.
-func (g *game) order(ctx context.Context, s orderStep) error {
+func (pb *playback) order(ctx context.Context, s orderStep) error {
 	words := s.words
-	if noun := verbOf(words[0]); noun != words[0] {
+	if noun := nounOf(words[0]); noun != words[0] {
 		words = append([]string{noun}, words...)
 	}
 	script := "haven " + strings.Join(words, " ") + " --wait"
 	var failures []error
-	for _, name := range g.scenario.Topology.Members() {
-		if g.away[name] {
+	for _, name := range pb.scenario.Topology.Members() {
+		if pb.away[name] {
 			continue
 		}
-		if err := g.shell(ctx, []string{name}, command{script: "haven status -s"}, 10*time.Second); err != nil {
+		if err := pb.shell(ctx, []string{name}, command{script: "haven status -s"}, 10*time.Second); err != nil {
 			// Exit codes 1 and 2 report the cluster's health: the daemon still
 			// answers.
-			if h, e := g.lab.Host(name); e == nil {
+			if h, e := pb.lab.Host(name); e == nil {
 				if _, code, e := h.Run(ctx, "haven --json status >/dev/null"); e != nil || code != 0 {
 					failures = append(failures, err)
 					continue
 				}
 			}
 		}
-		return g.shell(ctx, []string{name}, command{script: script}, patience)
+		return pb.shell(ctx, []string{name}, command{script: script}, defaultTimeout)
 	}
 	return fmt.Errorf("no node takes orders: %w", errors.Join(failures...))
 }
 
 // explain prints the status and logs of every node and witness.
-func (g *game) explain() {
+func (pb *playback) explain() {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	for _, name := range g.scenario.Topology.Members() {
-		h, err := g.lab.Host(name)
+	for _, name := range pb.scenario.Topology.Members() {
+		h, err := pb.lab.Host(name)
 		if err != nil {
 			continue
 		}
-		if g.away[name] {
-			fmt.Fprintf(g.player.Out, "===== %s is off or paused; its console:\n%s\n", name, last(h.Console()))
+		if pb.away[name] {
+			fmt.Fprintf(pb.player.Out, "===== %s is off or paused; its console:\n%s\n", name, last(h.Console()))
 			continue
 		}
 		one, done := context.WithTimeout(ctx, 10*time.Second)
 		out, _, err := h.Run(one, "haven status --why 2>&1; "+journal)
 		done()
 		if err != nil {
-			fmt.Fprintf(g.player.Out, "===== %s does not answer: %v; its console:\n%s\n", name, err, last(h.Console()))
+			fmt.Fprintf(pb.player.Out, "===== %s does not answer: %v; its console:\n%s\n", name, err, last(h.Console()))
 			continue
 		}
-		fmt.Fprintf(g.player.Out, "===== %s\n%s\n", name, out)
+		fmt.Fprintf(pb.player.Out, "===== %s\n%s\n", name, out)
 	}
 }
 

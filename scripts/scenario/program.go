@@ -14,8 +14,8 @@ import (
 // programDir is where the lab's own programs are on every host.
 const programDir = "/usr/local/bin/"
 
-// buildPatience is how long one program may take to build.
-const buildPatience = 10 * time.Minute
+// buildTimeout is how long one program may take to build.
+const buildTimeout = 10 * time.Minute
 
 // Program is a Go program of this module that a scenario wants on its hosts.
 type Program struct {
@@ -60,7 +60,7 @@ func (p *Player) Build(ctx context.Context, s *Scenario) error {
 }
 
 func (p Program) build(ctx context.Context) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, buildPatience)
+	ctx, cancel := context.WithTimeout(ctx, buildTimeout)
 	defer cancel()
 	dir, err := os.MkdirTemp("", "haven-program")
 	if err != nil {

@@ -57,13 +57,13 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		flags.BoolVar(&serveHTTP, "http", false, "answer HTTP")
 		flags.Var(&pages, "page", "NAME=TEXT: a page beside the host's name")
 	case "connect":
-		flags.IntVar(&v.n, "n", 1000, "so many connections")
+		flags.IntVar(&v.n, "n", 1000, "number of connections")
 		flags.DurationVar(&v.timeout, "timeout", 2*time.Second, "of each")
 		flags.StringVar(&v.path, "http", "", "ask for this page")
 	case "gap":
 		flags.DurationVar(&v.length, "for", 10*time.Second, "how long")
 		flags.DurationVar(&v.timeout, "timeout", 200*time.Millisecond, "of each connection")
-		flags.DurationVar(&v.most, "most", 0, "the longest time without an answer that is good; 0: any")
+		flags.DurationVar(&v.most, "most", 0, "longest acceptable time without an answer; 0: no limit")
 		flags.StringVar(&v.path, "http", "", "ask for this page")
 	case "hold":
 		flags.DurationVar(&v.length, "for", 10*time.Second, "how long")
@@ -245,7 +245,7 @@ func (v *visitor) gap(ctx context.Context) error {
 	longest = max(longest, time.Since(last))
 	fmt.Fprintf(v.out, "longest %d ms without an answer, %d answers\n", longest.Milliseconds(), answered)
 	if v.most > 0 && longest > v.most {
-		return fmt.Errorf("%s without an answer, and %s is the most", longest.Round(time.Millisecond), v.most)
+		return fmt.Errorf("%s without an answer; the limit is %s", longest.Round(time.Millisecond), v.most)
 	}
 	return nil
 }

@@ -72,7 +72,7 @@ func build(ctx context.Context, dir string, packages []string) error {
 	}
 	partial := dir + ".partial"
 	if err := os.RemoveAll(partial); err != nil {
-		return fmt.Errorf("remove what an interrupted program left of a root tree: %w", err)
+		return fmt.Errorf("remove an incomplete root tree: %w", err)
 	}
 	fmt.Fprintf(os.Stderr, "making a Debian tree with %d packages, once: about half a minute\n", len(packages))
 	args := []string{"--quiet", "--mode=root", "--variant=minbase", "--format=directory"}

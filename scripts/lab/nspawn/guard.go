@@ -16,7 +16,7 @@ type guard struct {
 
 // The arguments are the lab's directory, the name prefix of its control groups,
 // and the cgroup hierarchies, v2 first.
-const guarding = `cat >/dev/null
+const guardScript = `cat >/dev/null
 dir=$1 name=$2
 shift 2
 for group in "$1/$name"-*; do
@@ -35,7 +35,7 @@ done
 rm -rf "$dir"`
 
 func newGuard(dir, name string, trees []string) (*guard, error) {
-	g := &guard{shell: exec.Command("/bin/sh", append([]string{"-c", guarding, "sh", dir, name}, trees...)...)}
+	g := &guard{shell: exec.Command("/bin/sh", append([]string{"-c", guardScript, "sh", dir, name}, trees...)...)}
 	g.shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // it outlives Ctrl-C
 	var err error
 	if g.alive, err = g.shell.StdinPipe(); err != nil {
@@ -51,7 +51,7 @@ func newGuard(dir, name string, trees []string) (*guard, error) {
 func (g *guard) end() error {
 	g.alive.Close()
 	if err := g.shell.Wait(); err != nil {
-		return fmt.Errorf("remove what the lab has made: %w", err)
+		return fmt.Errorf("clean up the lab: %w", err)
 	}
 	return nil
 }

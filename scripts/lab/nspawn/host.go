@@ -122,7 +122,7 @@ exec systemd-nspawn "$@"`
 func (h *Host) PowerOn(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, bootTime)
 	defer cancel()
-	h.ebb(ctx)
+	h.awaitShutdown(ctx)
 	p, err := h.boot()
 	if err != nil {
 		_ = h.PowerCut()
@@ -142,7 +142,7 @@ func (h *Host) PowerOn(ctx context.Context) error {
 
 // awaitShutdown waits for the cleanup of a host that has powered itself off:
 // its systemd exits a moment before the rest.
-func (h *Host) ebb(ctx context.Context) {
+func (h *Host) awaitShutdown(ctx context.Context) {
 	h.mu.Lock()
 	p := h.on
 	h.mu.Unlock()
@@ -167,7 +167,7 @@ func (h *Host) boot() (_ *power, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.on != nil && !h.on.over() {
-		return nil, errors.New("it is on")
+		return nil, errors.New("it is already on")
 	}
 	p := &power{
 		network: netns.None(),

@@ -122,10 +122,10 @@ func (l *Lab) Close() error {
 // directory creates the directory for the hosts' disks. It prefers memory, so
 // that daemons do not slow each other down on a shared disk.
 func directory() (string, error) {
-	const memory, room = "/dev/shm", 2 << 30
+	const memory, needed = "/dev/shm", 2 << 30
 	base := os.TempDir()
 	var s unix.Statfs_t
-	if unix.Statfs(memory, &s) == nil && s.Type == unix.TMPFS_MAGIC && s.Bavail*uint64(s.Bsize) >= room {
+	if unix.Statfs(memory, &s) == nil && s.Type == unix.TMPFS_MAGIC && s.Bavail*uint64(s.Bsize) >= needed {
 		base = memory
 	}
 	return os.MkdirTemp(base, "haven-nspawn-")

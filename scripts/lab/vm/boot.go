@@ -74,7 +74,7 @@ func boot() error {
 	if err := mountDisk("/dev/vdb", root+"/usr/lib/modules", unix.MS_RDONLY); err != nil {
 		return err
 	}
-	if err := settle(root, spec); err != nil {
+	if err := prepareRoot(root, spec); err != nil {
 		return fmt.Errorf("prepare the root disk: %w", err)
 	}
 	if err := installGuest(spec); err != nil {
@@ -163,7 +163,7 @@ func mountDisk(device, dir string, flags uintptr) error {
 
 // prepareRoot sets up a new root disk and disables the services that Debian's
 // packages have enabled.
-func settle(root string, spec bootSpec) error {
+func prepareRoot(root string, spec bootSpec) error {
 	etc := filepath.Join(root, "etc")
 	mark := filepath.Join(etc, "haven-lab")
 	if _, err := os.Stat(mark); err == nil {

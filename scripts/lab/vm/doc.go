@@ -26,7 +26,7 @@
 // # Faults
 //
 //   - Power cut: the machine's taps go down, then QEMU is killed.
-//   - A machine that resets itself (its watchdog has bitten, its kernel has
+//   - A machine that resets itself (its watchdog has expired, its kernel has
 //     panicked) is off until it is turned on: [Machine.Resets] says when.
 //   - Pause: the hypervisor stops the processor. The guest's clocks stop too, as
 //     with a machine that is migrated or suspended, so the guest cannot know.

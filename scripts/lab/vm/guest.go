@@ -108,7 +108,7 @@ func listen(port io.ReadWriter) error {
 	for {
 		m, err := readFrame(in)
 		if err != nil {
-			return fmt.Errorf("hear the lab: %w", err)
+			return fmt.Errorf("read from the lab: %w", err)
 		}
 		switch m.kind {
 		case run:

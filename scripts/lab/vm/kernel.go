@@ -146,7 +146,7 @@ func moduleName(file string) string {
 }
 
 // makeImage creates an ext4 image of a tree, with at least spare bytes free.
-func makeImage(ctx context.Context, tree, file string, room int64) error {
+func makeImage(ctx context.Context, tree, file string, spare int64) error {
 	var size int64
 	err := filepath.WalkDir(tree, func(path string, d os.DirEntry, err error) error {
 		if err != nil {
@@ -162,7 +162,7 @@ func makeImage(ctx context.Context, tree, file string, room int64) error {
 	if err != nil {
 		return err
 	}
-	size = (size + size/8 + room) >> 20
+	size = (size + size/8 + spare) >> 20
 	if err := os.Remove(file + ".new"); err != nil && !os.IsNotExist(err) {
 		return err
 	}

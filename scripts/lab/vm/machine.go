@@ -113,7 +113,7 @@ func (m *Machine) start() (_ *power, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.power != nil {
-		return nil, errors.New("it is on")
+		return nil, errors.New("it is already on")
 	}
 	spec := bootSpec{Name: m.name, Hosts: m.lab.topology.EtcHosts(), Modules: []string{"softdog"}, Systemd: !m.client}
 	files := []*os.File{} // for QEMU, from descriptor 3 on
@@ -182,10 +182,10 @@ func (m *Machine) start() (_ *power, err error) {
 	if err := writeInitramfs(filepath.Join(m.dir, "initramfs"), m.lab.program, m.lab.kernel, spec); err != nil {
 		return nil, err
 	}
-	var complaint strings.Builder
+	var output strings.Builder
 	p := &power{cmd: exec.Command("qemu-system-x86_64", args...), off: make(chan struct{})}
 	p.cmd.ExtraFiles = files
-	p.cmd.Stdout, p.cmd.Stderr = &complaint, &complaint
+	p.cmd.Stdout, p.cmd.Stderr = &output, &output
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	started := make(chan error)
 	go func() {
@@ -199,7 +199,7 @@ func (m *Machine) start() (_ *power, err error) {
 			return
 		}
 		_ = p.cmd.Wait()
-		m.ended(p, complaint.String())
+		m.ended(p, output.String())
 	}()
 	if err := <-started; err != nil {
 		return nil, fmt.Errorf("start QEMU: %w", err)
@@ -214,7 +214,7 @@ const commandLine = "console=ttyS0 loglevel=4 panic=-1 oops=panic mitigations=of
 	"no_timer_check raid=noautodetect systemd.show_status=false systemd.unit=multi-user.target systemd.default_timeout_start_sec=120"
 
 // ended cleans up after QEMU has exited.
-func (m *Machine) ended(p *power, complaint string) {
+func (m *Machine) ended(p *power, output string) {
 	now := time.Now()
 	m.mu.Lock()
 	if m.power == p {
@@ -226,10 +226,10 @@ func (m *Machine) ended(p *power, complaint string) {
 	m.mu.Unlock()
 	p.channel.conn.Close()
 	p.monitor.conn.Close()
-	if complaint != "" {
+	if output != "" {
 		f, err := os.OpenFile(m.consoleFile(), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 		if err == nil {
-			fmt.Fprintf(f, "QEMU: %s\n", complaint)
+			fmt.Fprintf(f, "QEMU: %s\n", output)
 			f.Close()
 		}
 	}

@@ -12,10 +12,10 @@ import (
 // monitor sends commands to QEMU over QMP (QEMU documentation,
 // interop/qmp-spec).
 type monitor struct {
-	mu     sync.Mutex
-	conn   net.Conn
-	in     *bufio.Reader
-	agreed bool // capabilities have been negotiated
+	mu         sync.Mutex
+	conn       net.Conn
+	in         *bufio.Reader
+	negotiated bool // capabilities have been negotiated
 }
 
 // monitorTime is how long QEMU may take for a command.
@@ -29,17 +29,17 @@ func (m *monitor) order(word string) error {
 	if err := m.conn.SetDeadline(time.Now().Add(monitorTime)); err != nil {
 		return err
 	}
-	if !m.agreed {
-		if err := m.say("qmp_capabilities"); err != nil {
+	if !m.negotiated {
+		if err := m.execute("qmp_capabilities"); err != nil {
 			return err
 		}
-		m.agreed = true
+		m.negotiated = true
 	}
-	return m.say(word)
+	return m.execute(word)
 }
 
 // execute sends a command and reads its result, skipping greetings and events.
-func (m *monitor) say(word string) error {
+func (m *monitor) execute(word string) error {
 	if _, err := fmt.Fprintf(m.conn, "{\"execute\":%q}\n", word); err != nil {
 		return err
 	}

@@ -19,7 +19,7 @@ const shellCommand = "vm-shell"
 func shell(socket string) error {
 	conn, err := net.DialTimeout("unix", socket, 2*time.Second)
 	if err != nil {
-		return fmt.Errorf("reach the machine's console (is it on, and nobody else there?): %w", err)
+		return fmt.Errorf("reach the machine's console (is it on, and not in use?): %w", err)
 	}
 	defer conn.Close()
 	if old, err := unix.IoctlGetTermios(0, unix.TCGETS); err == nil {
