@@ -6,21 +6,22 @@ import (
 	"haven/cluster"
 )
 
-// Addresses carry a kernel lifetime (DESIGN 4.3). A living daemon re-arms it
-// each keepalive to ⌊time left/1.2⌋ s, a last time when 1.2 s are left; the
-// kernel takes the address away 1.0 to 1.2 times that later. So as long as the
-// daemon lives and the hold moves on, an address stays (expires is zero); what
-// the simulation computes is the end.
+// Addresses have a kernel lifetime. A running daemon re-arms it each keepalive
+// to ⌊time left/1.2⌋ s, for the last time when 1.2 s are left. The kernel
+// removes the address after 1.0 to 1.2 times that. So an address stays (expires
+// is zero) while the daemon runs and the hold is renewed; the simulation
+// computes only its end.
 
 const lastArm = 1200 * time.Millisecond
 
-// grantLease is G of DESIGN 4.3 as the world reckons it, without the margin.
+// grantLease is G of docs/design.md, without the margin for drift.
 func (w *World) grantLease() time.Duration {
 	e := max(100*time.Millisecond, 4*tardyStore)
 	return w.file.Deadtime + 3*w.file.Keepalive + e
 }
 
-// brief says that G is too short for whole seconds: 1 s is armed until the lapse.
+// brief reports whether G is too short for whole seconds: 1 s is armed until
+// the lapse.
 func (w *World) brief() bool { return w.grantLease() < 2*lastArm }
 
 func (w *World) armedLast() time.Duration {
@@ -36,8 +37,8 @@ func (w *World) lifetime(seconds int64) time.Duration {
 	return d + w.between(d/50, d/5)
 }
 
-// setLifetime says what the lifetime of a group's addresses follows; the daemon
-// hears of it once the kernel has it.
+// setLifetime sets the kind of lifetime of a group's addresses, and confirms it
+// to the core once the kernel has it.
 func (n *node) setLifetime(e cluster.SetLifetime) {
 	life := n.daemon.life
 	n.w.push(n.w.between(time.Millisecond, 10*time.Millisecond), event{kind: evOn, node: n, fn: func() {
@@ -62,7 +63,7 @@ func (n *node) setHold(until cluster.Instant) {
 // left is the true time until the hold ends.
 func (n *node) left() time.Duration { return n.clock.until(n.w.now, n.hold) }
 
-// held reports whether the node's own right to run things holds now.
+// held reports whether the node's hold is valid now.
 func (n *node) held() bool { return !n.hold.IsZero() && !n.clocks().Reached(n.hold) }
 
 // lately reports whether the hold has ended, now or within the last d.
@@ -70,7 +71,8 @@ func (n *node) lately(d time.Duration) bool {
 	return !n.held() || n.lapsed > 0 && n.w.now-n.lapsed < d
 }
 
-// forsake fixes when the node's addresses go, as of now nobody re-arms them.
+// stopRearming sets the expiry of the node's addresses when its daemon stops
+// re-arming them.
 func (n *node) forsake() {
 	if !n.powered || n.stopped || n.daemon == nil || n.daemon.frozen {
 		return
@@ -102,7 +104,7 @@ func (n *node) forsake() {
 	n.timerAt()
 }
 
-// setAddressTimer re-arms what a living daemon may re-arm.
+// setAddressTimer re-arms the addresses, if the daemon runs and may do so.
 func (n *node) setAddressTimer() {
 	if !n.awake() {
 		n.timerAt()
@@ -123,7 +125,7 @@ func (n *node) setAddressTimer() {
 	n.timerAt()
 }
 
-// timerAt sees that addressCheck runs when something can next change.
+// timerAt schedules addressCheck for the next possible change.
 func (n *node) timerAt() {
 	var next time.Duration
 	sooner := func(t time.Duration) {
@@ -149,7 +151,7 @@ func (n *node) timerAt() {
 	n.w.push(next-n.w.now, event{kind: evAddress, node: n, life: uint64(n.boots)})
 }
 
-// addressCheck removes what has expired.
+// addressCheck removes expired addresses.
 func (n *node) addressCheck(e *event) {
 	if e.life != uint64(n.boots) || !n.powered {
 		return

@@ -9,7 +9,7 @@ import (
 	"haven/config"
 )
 
-// truth is what a resource really is.
+// truth is the actual state of a resource.
 type truth uint8
 
 const (
@@ -24,50 +24,49 @@ type resource struct {
 	group string
 	def   config.Resource // as last started or probed
 	state truth
-	// op is a Start or Stop that has begun and not ended; stuck is one that was
-	// given up on and cannot be killed: it may still complete.
+	// op is the Start or Stop in progress. stuck is an abandoned one that cannot
+	// be killed and may still complete.
 	op    *operation
 	stuck *operation
 
-	expires time.Duration    // of an address nobody re-arms; zero: it stays
-	lasting cluster.Lifetime // what the kernel's lifetime of an address follows
+	expires time.Duration // of an address that is no longer re-armed; zero: never
+	lasting cluster.Lifetime // kind of lifetime of an address
 
-	// What the daemon has been told last, in this start of it.
+	// The current daemon's knowledge.
 	believe   bool // known to run
-	unasked   bool // the last look could not ask it: if it was started here it counts as running
-	unstopped bool // its last stop could not be called: if it was started here that has failed
+	unasked   bool // the last check was Unable: if started here, it counts as running
+	unstopped bool // the last stop was Unable: if started here, the stop has failed
 	changed   time.Duration
 
-	ran bool // here, and no daemon has heard since that it has stopped
+	ran bool // it ran here, and no daemon has seen it stopped since
 
-	// doubt is why a probe does not believe a status that says "stopped", as package
-	// resources keeps it in the run directory: Unmonitored, or Unfinished for a start
-	// or stop of a script that did not end well. Empty: it is believed.
+	// doubt is the reason why a probe distrusts a "stopped" status, as package
+	// resources records it: Unmonitored, or Unfinished after a script's start or
+	// stop that did not succeed. Empty: no doubt.
 	doubt cluster.Outcome
 }
 
-// script reports whether it is a script's, whose status may be of no use.
+// script reports whether the agent is a script, whose status may be unusable.
 func (r *resource) script() bool {
 	return !r.def.Address && !r.def.Exclusive && r.def.Agent != "ipvs"
 }
 
-// trouble is what a script makes go wrong with a resource on a node, until it
-// is mended.
+// trouble holds the faults injected into a resource on a node, until `mend`.
 type trouble struct {
 	failStart, failStop, failMonitor bool
 	hangStart, hangStop, hangMonitor bool
-	immortal                         bool          // what hangs cannot be killed
-	dieAfter                         time.Duration // it dies by itself so long after each start
+	immortal                         bool // a hung operation cannot be killed
+	dieAfter                         time.Duration // it dies this long after each start
 	noStatus                         bool          // its status always says stopped
-	soft                             bool          // its monitor has a complaint that is no failure
-	claims                           bool          // its status says that it runs, whatever happens, and no stop ends that
-	late                             bool          // its starts come when the right to begin has passed
-	unable                           bool          // the node lacks something that it needs: no agent can do anything
+	soft                             bool // its monitor returns a warning
+	claims                           bool // its status is always "running", even after a stop
+	late                             bool // its starts miss their deadline
+	unable                           bool // the node lacks a prerequisite: every operation returns Unable
 	taken                            bool          // a machine outside the cluster has the address
 }
 
-// present says that something of it is there: it runs, is being started, or
-// an unkillable start may still complete.
+// present reports whether the resource runs, is being started, or an unkillable
+// start may still complete.
 func (r *resource) present() bool {
 	return r.state == truthRunning ||
 		r.op != nil && r.op.op.Action == cluster.Start && r.op.outcome != cluster.Contested ||
@@ -103,8 +102,8 @@ func (n *node) trouble(key string) *trouble {
 	return &trouble{}
 }
 
-// operation is one call of an agent. It is a process group of its own: it goes
-// on when the daemon dies and stands still when the machine does.
+// operation is one call of an agent. It is a process group of its own: it
+// survives the daemon and pauses with the machine.
 type operation struct {
 	op        cluster.Operation
 	n         *node
@@ -115,9 +114,9 @@ type operation struct {
 	ended     bool
 	cancelled bool
 	at        time.Duration // when it began
-	due       time.Duration // when it ends, if nobody kills it
+	due       time.Duration // when it ends, unless killed
 	outcome   cluster.Outcome
-	effect    truth // what the resource is afterwards
+	effect    truth // the resource's state afterwards
 	reason    string
 }
 
@@ -143,7 +142,7 @@ func (o *operation) begin() {
 		return
 	}
 	if n.daemon.frozen {
-		// The daemon begins operations itself; it does so when it goes on.
+		// The daemon launches operations, so this one waits until it resumes.
 		w.push(time.Millisecond, event{kind: evBegin, node: n, op: o})
 		return
 	}
@@ -169,7 +168,7 @@ func (o *operation) begin() {
 		return
 	}
 	if r.stuck != nil {
-		// Something unkillable is still at it.
+		// An unkillable operation is still running.
 		o.outcome, o.effect, o.reason = cluster.Unfinished, r.state, "an earlier "+string(r.stuck.op.Action)+" is still alive"
 		o.ends(min(o.op.Timeout, 50*time.Millisecond))
 		return
@@ -214,7 +213,7 @@ func (o *operation) beginStart(r *resource, t *trouble) {
 	if o.effect == truthRunning && t.dieAfter > 0 {
 		boot := o.n.boots
 		w.after(took+t.dieAfter, func() {
-			if o.n.boots == boot && o.n.powered && r.state == truthRunning && o.n.trouble(r.key).dieAfter > 0 { // not mended meanwhile
+			if o.n.boots == boot && o.n.powered && r.state == truthRunning && o.n.trouble(r.key).dieAfter > 0 { // not fixed meanwhile
 				r.die(false)
 			}
 		})
@@ -257,7 +256,7 @@ func (o *operation) beginStop(r *resource, t *trouble) {
 	o.ends(took)
 }
 
-// beginLook is a probe or a monitor; what it finds is read when it ends.
+// beginCheck begins a probe or monitor. Its outcome is determined when it ends.
 func (o *operation) beginLook(r *resource, t *trouble) {
 	took := o.took(5*time.Millisecond, 100*time.Millisecond)
 	if t.hangMonitor {
@@ -287,7 +286,7 @@ func (o *operation) ends(after time.Duration) {
 	o.n.w.push(after, event{kind: evEnd, node: o.n, op: o})
 }
 
-// finish is the natural end, or the end the timeout makes.
+// finish ends the operation, normally or by timeout.
 func (o *operation) finish() {
 	if o.ended || o.n.boots != o.boot || !o.n.powered || !o.begun {
 		return
@@ -305,7 +304,7 @@ func (o *operation) finish() {
 	default:
 		t := o.n.trouble(r.key)
 		if o.op.Cleaned && t.noStatus && r.stuck == nil && r.state == truthRunning {
-			// Who cleans up has made sure that nothing of it runs.
+			// An operator who orders a cleanup has stopped the resource by hand.
 			w.tracef("an operator stops %s on %s", r.key, o.n.name)
 			r.set(truthStopped)
 		}
@@ -344,7 +343,7 @@ func (o *operation) finish() {
 	o.answer(o.outcome, o.reason)
 }
 
-// settle makes the operation's effect true.
+// settle applies the operation's effect.
 func (o *operation) settle(effect truth) {
 	r, w := o.r, o.n.w
 	if r.op == o {
@@ -366,14 +365,14 @@ func (o *operation) settle(effect truth) {
 	w.rules.recount(r.group)
 	if effect == truthRunning && r.def.Address && before != effect {
 		if !o.n.awake() {
-			// Added by a process that outlived its daemon: nobody re-arms it.
+			// Added by a process that outlived its daemon: it is not re-armed.
 			r.expires = w.now + w.lifetime(1)
 		}
 		o.n.setAddressTimer()
 	}
 }
 
-// lateness is when what cannot be killed has ended by itself at the latest.
+// lateness is the longest lifetime of an unkillable operation.
 const lateness = time.Minute
 
 // strand leaves an operation that cannot be killed behind; it may complete, or
@@ -406,7 +405,7 @@ func (o *operation) strand() {
 	})
 }
 
-// answer tells the daemon that gave the operation.
+// answer delivers the result to the daemon that started the operation.
 func (o *operation) answer(outcome cluster.Outcome, reason string) {
 	if o.ended {
 		return
@@ -425,14 +424,14 @@ func (o *operation) answer(outcome cluster.Outcome, reason string) {
 	o.n.feed(cluster.Result{ID: o.op.ID, Action: o.op.Action, Outcome: outcome, Reason: reason})
 }
 
-// unsure begins a start or stop: how it ends is not known yet.
+// unsure marks the result of a script's start or stop as unknown.
 func (r *resource) unsure() {
 	if r.script() {
 		r.doubt = cluster.Unfinished
 	}
 }
 
-// told keeps what the daemon now knows of the resource.
+// noteResult records what the daemon now knows of the resource.
 func (r *resource) told(o *operation) {
 	if o.outcome == cluster.Stopped && o.op.Action != cluster.Monitor {
 		r.ran = false
@@ -508,8 +507,8 @@ func (o *operation) end(why string) {
 	}
 }
 
-// endPredecessor ends the operations an earlier daemon of this boot left
-// running: some complete just then, the rest is killed.
+// endPredecessor ends the operations the previous daemon of this boot left
+// running: some complete just then, the rest are killed.
 func (n *node) endPredecessor() {
 	for _, r := range n.resources {
 		r.believe, r.unasked, r.unstopped = false, false, false
@@ -524,7 +523,7 @@ func (n *node) endPredecessor() {
 }
 
 // die ends a running resource from outside. With silent only a monitor finds
-// out; otherwise the daemon is told at once.
+// out; otherwise the daemon is notified at once.
 func (r *resource) die(silent bool) {
 	if r.state != truthRunning || r.op != nil {
 		return
@@ -537,7 +536,7 @@ func (r *resource) die(silent bool) {
 	}
 }
 
-// tell hints to the daemon that a resource should be looked at.
+// suspect prompts the daemon to check a resource.
 func (n *node) tell(r *resource) {
 	group, name := r.group, r.def.Name
 	boot := n.boots

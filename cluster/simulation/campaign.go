@@ -10,15 +10,15 @@ import (
 // Campaign runs one simulated cluster for each of many seeds, several at once.
 type Campaign struct {
 	From, Seeds uint64
-	Workers     int // how many at once; zero: one a processor
+	Workers     int // parallel runs; zero: one per processor
 	Shrink      int // how many runs a search for the shortest script may take; 0: none
 	Stop        int // give up after so many failing seeds; 0: never
-	// Print is given the violations with their scripts and, every ten seconds,
-	// how far it is; it is called by one goroutine at a time. Nil: nothing is said.
+	// Print receives each violation with its script, and a progress line every
+	// ten seconds. Calls do not overlap. It may be nil.
 	Print func(string)
 }
 
-// Tally is what a campaign found.
+// Tally is the result of a campaign.
 type Tally struct {
 	Seeds, Failed int
 	Hours         float64 // simulated
@@ -28,7 +28,7 @@ type Tally struct {
 	Seed          uint64     // that seed
 }
 
-// Rate is how many hours were simulated in a minute.
+// Rate returns the simulated hours per real minute.
 func (t *Tally) Rate() float64 { return t.Hours / t.Took.Minutes() }
 
 func (t *Tally) String() string {
@@ -36,7 +36,7 @@ func (t *Tally) String() string {
 		t.Seeds, t.Failed, t.Hours, t.Took.Round(100*time.Millisecond), t.Rate())
 }
 
-// Run runs the campaign.
+// Run plays Seeds seeds, starting at From, and returns when all have finished.
 func (c *Campaign) Run() *Tally {
 	type result struct {
 		seed   uint64

@@ -11,7 +11,7 @@ import (
 	"haven/config"
 )
 
-// noticed is how long checks take to find out that a service fails, or works again.
+// checkDelay is how long a check takes to detect a change of its service.
 const noticed = 200 * time.Millisecond
 
 // check adds a check of the nodes' services to the operator's file.
@@ -57,7 +57,8 @@ func needs(value string) (all []config.Need, err error) {
 	return all, nil
 }
 
-// service makes what a check looks at fail, or work again: service NODE… CHECK fails|works.
+// service makes a checked service fail, or work again: service NODE… CHECK
+// fails|works.
 func (c *command) service() error {
 	nodes, err := c.nodesBut(2)
 	if err != nil {
@@ -73,7 +74,7 @@ func (c *command) service() error {
 	return nil
 }
 
-// ail changes whether what the check looks at truly fails.
+// setFailing sets whether a checked service actually fails.
 func (n *node) ail(check string, ill bool) {
 	if n.ill[check] == ill {
 		return
@@ -82,7 +83,7 @@ func (n *node) ail(check string, ill bool) {
 	n.proveLater(check, n.w.between(noticed, 2*noticed))
 }
 
-// proveLater tells the daemon what the check finds then.
+// checkLater runs the check after a delay and reports a changed result.
 func (n *node) proveLater(check string, after time.Duration) {
 	d := n.daemon
 	if d == nil {
@@ -103,8 +104,7 @@ func (n *node) proveLater(check string, after time.Duration) {
 	}})
 }
 
-// prove begins the checks that the configuration in force has and this daemon has not
-// begun yet.
+// startChecks starts the configured checks that this daemon does not run yet.
 func (n *node) prove() {
 	d := n.daemon
 	if d == nil || len(n.w.file.Checks) == 0 && len(d.proving) == 0 {
@@ -118,7 +118,7 @@ func (n *node) prove() {
 	}
 }
 
-// lookAgain is for what a node lacks, or has again.
+// reinspect repeats inspect after a prerequisite has gone or returned.
 func (n *node) lookAgain() {
 	if n.daemon != nil {
 		n.daemon.inspected = ""
@@ -126,8 +126,8 @@ func (n *node) lookAgain() {
 	}
 }
 
-// inspect tells the core whether this node has what the groups of a new configuration
-// need, as the driver does.
+// inspect reports to the core whether this node has what the groups of a new
+// configuration need, as the driver does.
 func (n *node) inspect() {
 	d := n.daemon
 	if d == nil || len(n.w.ops.newest) < 2 {
@@ -161,12 +161,14 @@ func (n *node) inspect() {
 // barred are the reasons that keep a group off a node whatever the checks say.
 var barred = []string{"silent", "not-in", "awaited", "maintenance", "standby", "banned", "failed", "no-watchdog", "no-ping", "unfit", "older", "lacks", "waiting-stop", "waiting-fencing", "fencing", "blocked"}
 
-// well reports whether all that the group needs truly works on the node.
+// needsMet reports whether all services that the group requires work on the
+// node.
 func (n *node) well(def *config.Group) bool {
 	return !slices.ContainsFunc(def.Needs, func(need config.Need) bool { return need.Weight == 0 && n.ill[need.Check] })
 }
 
-// watchNeeds looks from time to time whether a group is where what it needs works.
+// watchNeeds periodically checks that each group is on a node that meets its
+// needs.
 func (r *rules) watchNeeds() {
 	w := r.w
 	w.after(100*time.Millisecond, r.watchNeeds)
@@ -186,8 +188,8 @@ func (r *rules) watchNeeds() {
 	}
 }
 
-// better names a node that the group ought to be on, while it is on none where what it
-// needs works.
+// better returns a node that the group should move to, if it runs on none that
+// meets its needs.
 func (r *rules) better(def *config.Group) string {
 	if len(def.Needs) == 0 {
 		return ""
@@ -214,7 +216,7 @@ func (r *rules) better(def *config.Group) string {
 	if owner := r.w.byName[g.Owner]; owner != nil && (owner.awake() && owner.well(def) || slices.ContainsFunc(def.Resources, func(res config.Resource) bool {
 		return owner.trouble(def.Name + "/" + res.Name).unable
 	})) {
-		return "" // it is being started there, or has failed; or nobody can say whether it still runs there
+		return "" // it is starting there, has failed, or its state is unknown
 	}
 	if slices.ContainsFunc(g.Why, func(why cluster.Reason) bool {
 		return slices.Contains([]string{"waiting-stop", "waiting-fencing", "fencing", "blocked", "halted", "frozen"}, why.Code)
@@ -239,7 +241,8 @@ func (n *node) runs(def *config.Group) bool {
 	})
 }
 
-// lasts is how long something has been so, seen from time to time; since remembers it.
+// lasts returns how long a polled condition has been true. since holds its
+// start.
 func (w *World) lasts(since *time.Duration, so bool) time.Duration {
 	if !so {
 		*since = 0
@@ -251,8 +254,8 @@ func (w *World) lasts(since *time.Duration, so bool) time.Duration {
 	return w.now - *since
 }
 
-// wanted is what the coordinator says of a group that is to run; nil: it is not to, or
-// nothing is decided about it now.
+// wanted returns the coordinator's status of a group that should run. It
+// returns nil if the group should not, or no decision is possible now.
 func (r *rules) wanted(def *config.Group) (*cluster.Status, *cluster.GroupStatus) {
 	s := r.w.decided()
 	if s == nil || s.Undecidable != "" || s.Maintenance {
@@ -265,7 +268,7 @@ func (r *rules) wanted(def *config.Group) (*cluster.Status, *cluster.GroupStatus
 	return s, &s.Groups[i]
 }
 
-// decided is what a coordinator with a majority says; nil: there is none.
+// decided returns the status of a coordinator with quorum, or nil.
 func (w *World) decided() *cluster.Status {
 	for _, n := range slices.Backward(w.nodes) {
 		if n.awake() {
@@ -277,8 +280,7 @@ func (w *World) decided() *cluster.Status {
 	return nil
 }
 
-// needs gives some groups checks that they need, and lets services fail. Its luck is its
-// own: what else happens under a seed is the same without it.
+// needs makes some groups depend on checks, and lets their services fail.
 func (d *draw) needs(seed uint64) {
 	d.r = newLuck(seed, 9)
 	if d.chance(0.65) {

@@ -15,8 +15,8 @@ type clock struct {
 	raw      time.Duration
 	bootRate int64 // parts per million faster than true time
 	rawRate  int64
-	asleep   bool  // suspended: RAW stands still
-	hidden   bool  // so does the other: a hypervisor has stopped the machine
+	asleep   bool // suspended: RAW is stopped
+	hidden   bool // both are stopped, by a hypervisor
 	wall     int64 // milliseconds fast
 }
 
@@ -54,8 +54,8 @@ func (c *clock) restart(now time.Duration) {
 	c.base, c.boot, c.raw, c.asleep, c.hidden = now, 10*time.Second, 10*time.Second, false, false
 }
 
-// until is the true time after which one of the clocks has come to the
-// deadline; zero or less when it has.
+// until returns the true time until either clock reaches the deadline; zero or
+// less if one has.
 func (c *clock) until(now time.Duration, deadline cluster.Instant) time.Duration {
 	boot, raw := c.readings(now)
 	b := unscale(deadline.Boot-boot, c.bootRate)

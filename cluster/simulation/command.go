@@ -13,8 +13,9 @@ import (
 	"haven/config"
 )
 
-// The words of a script, one command a line. Durations are true time, written
-// as Go writes them. NODE may be "all" where several make sense.
+// Do executes one command of a script. It returns an error if the command is
+// invalid or impossible in the current state. Durations are true time, in Go's
+// syntax. NODE may be "all" where several make sense.
 //
 //	cluster [seed=N] nodes=n1,n2 [witness=w1] [learner=n4] [profile=normal|fast|classic]
 //	        [keepalive=D deadtime=D warntime=D initdead=D] [links=N] [two_node=takeover|fence|stop]
@@ -194,7 +195,7 @@ func init() {
 	}
 }
 
-// each makes a command of something done to nodes.
+// each returns a command that calls do for each named node.
 func each(do func(*node) error) func(*command) error {
 	return func(c *command) error {
 		nodes, err := c.nodes()
@@ -210,7 +211,7 @@ func each(do func(*node) error) func(*command) error {
 	}
 }
 
-// lasting makes a command of something that ends after a duration, or lasts.
+// lasting returns a command for a fault with an optional duration.
 func lasting(begin func(*node) error, end func(*node)) func(*command) error {
 	return func(c *command) error {
 		n, err := c.node()
@@ -351,7 +352,7 @@ func (c *command) options(set func(key, value string) error) error {
 	return nil
 }
 
-// profiles are the timings of DESIGN 5.
+// profiles maps each profile to its keepalive and deadtime.
 var profiles = map[string][2]time.Duration{
 	"normal":  {500 * time.Millisecond, 2 * time.Second},
 	"fast":    {50 * time.Millisecond, 200 * time.Millisecond},
@@ -580,7 +581,7 @@ func (c *command) ungroup() error {
 
 func (c *command) file() error {
 	if err := c.w.refused(); err != nil && c.w.started() {
-		return err // nobody copies what `haven configure verify` refuses
+		return err // an operator does not copy an invalid file
 	}
 	if len(c.words) == 0 {
 		c.w.spread()
@@ -594,7 +595,7 @@ func (c *command) file() error {
 	return err
 }
 
-// leave asks the daemon to say goodbye, as SIGTERM does.
+// leave asks the daemon to leave the cluster, as SIGTERM does.
 func (n *node) leave() error {
 	if n.daemon == nil {
 		return fmt.Errorf("the daemon of %s does not run", n.name)
@@ -823,7 +824,7 @@ func (c *command) apply() error {
 	return nil
 }
 
-// operator is somebody who walks to the machines.
+// operator simulates a person in the server room.
 func (c *command) operator() error {
 	w := c.w
 	switch what := c.next(); what {
@@ -853,7 +854,7 @@ func (c *command) operator() error {
 	return nil
 }
 
-// tend switches on what somebody or something has switched off.
+// tend switches on the nodes that are off although they have power.
 func (w *World) tend() {
 	for _, n := range w.nodes {
 		if !n.powered && !n.dark && n.boots > 0 && !slices.Contains(w.away, n) && w.broken == nil {
@@ -960,8 +961,8 @@ func (c *command) mend() error {
 	return nil
 }
 
-// mend ends what goes wrong with a resource; without a key with all of them. The machine
-// notices by itself what comes back.
+// fix ends the faults of a resource, or of all if key is empty. The daemon is
+// notified of prerequisites that have returned.
 func (n *node) mend(key string) {
 	back := false
 	for _, k := range slices.Sorted(maps.Keys(n.faults)) {

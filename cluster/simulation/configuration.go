@@ -19,8 +19,8 @@ func (w *World) apply(n *node, dry bool) *given {
 	return w.order(n, cluster.Order{Verb: cluster.OrderConfig, Config: &file, Digest: digest, Source: "file " + digest, DryRun: dry})
 }
 
-// decree sets what an operator may also change while the cluster runs, of
-// [quorum] and [watchdog].
+// setPolicy sets a key of [quorum] or [watchdog]. These may change while the
+// cluster runs.
 func (w *World) decree(c *config.Cluster, key, value string) (err error) {
 	switch key {
 	case "two_node":
@@ -66,14 +66,16 @@ func (c *command) unfence() error {
 	return nil
 }
 
-// changed notes that the operator's file says something else of what decides.
+// changed records a change of quorum, watchdog or fencing in the operator's
+// file.
 func (w *World) changed() {
 	w.complete()
 	w.ops.newest[w.file.Digest()] = w.file
 	w.rules.shots.altered = true
 }
 
-// refused is what `haven configure verify` has against the newest file; nil: nothing.
+// refused returns the first error that `haven configure verify` finds in the
+// newest file.
 func (w *World) refused() error {
 	file := w.file
 	mistakes, _ := config.Check(&file, config.Nowhere)
@@ -101,7 +103,7 @@ func (n *node) writeConfig(e cluster.WriteConfig) {
 	}})
 }
 
-// setMembers says with whom the node's membership layer talks.
+// setMembers sets the peers of the node's membership layer.
 func (n *node) setMembers(nodes []config.Node) {
 	n.strangers = nil
 	for _, other := range n.w.nodes {
@@ -114,13 +116,13 @@ func (n *node) setMembers(nodes []config.Node) {
 	}
 }
 
-// knows reports whether the node is in contact with another, as far as it is
-// up to it.
+// knows reports whether the node accepts other as a peer.
 func (n *node) knows(other *node) bool {
 	return other.id >= len(n.strangers) || !n.strangers[other.id]
 }
 
-// listed reports whether the node is in its own file: only then its daemon starts.
+// listed reports whether the node is in its own file: otherwise its daemon does
+// not start.
 func (n *node) listed() bool {
 	_, ok := n.file.Node(n.name)
 	return ok
@@ -156,7 +158,7 @@ func (c *command) addNode() error {
 	} else if n.powered {
 		return fmt.Errorf("%s was removed and is still on", name)
 	} else {
-		n.disk = disk{life: n.disk.life + 1, lost: n.ended} // it is installed anew
+		n.disk = disk{life: n.disk.life + 1, lost: n.ended} // it is reinstalled
 	}
 	for l := range w.net.links {
 		def.Addresses = append(def.Addresses, fmt.Sprintf("10.%d.0.%d", l, n.id+1))

@@ -50,8 +50,8 @@ func (c *command) director() error {
 	return nil
 }
 
-// directed sees which directors do nothing without their groups' addresses, in
-// a file of its own: the nodes keep theirs.
+// directed recomputes which directors depend on their groups' addresses. It
+// works on a copy, because the nodes share the old slices.
 func (w *World) directed() {
 	w.file.Groups = slices.Clone(w.file.Groups)
 	for i := range w.file.Groups {
@@ -64,9 +64,9 @@ func (w *World) directed() {
 	}
 }
 
-// orderedAway are the facts that an order about a real server makes: of every
-// server by its own name. What was ordered before the directors were changed may
-// have been forgotten with its server.
+// serverFacts returns the facts that an order about real servers establishes,
+// one per server. An order older than the last change of the directors has
+// none: it may have been dropped with its server.
 func (w *World) orderedAway(o *cluster.Order, at time.Duration) map[string]string {
 	facts := map[string]string{}
 	if at < w.ops.directed {
@@ -82,7 +82,7 @@ func (w *World) orderedAway(o *cluster.Order, at time.Duration) map[string]strin
 	return facts
 }
 
-// shownAway are the same facts as a status has them.
+// shownServerFacts reads the same facts from a status.
 func (w *World) shownAway(s *cluster.Status, facts map[string]string) {
 	for _, d := range w.file.Directors {
 		for _, server := range servers(d) {

@@ -12,40 +12,40 @@ import (
 )
 
 // disk is the store of a node. Transactions are written one after the other;
-// each is there whole or not at all.
+// each is atomic.
 type disk struct {
 	stored cluster.Stored
 	aside  []cluster.Stored // set aside when the node joined another lineage
 	queue  []cluster.Store
 	life   uint64        // of the queue: rises when it is emptied by a crash
 	slow   time.Duration // a transaction takes this much longer
-	full   bool          // it takes nothing
+	full   bool // writes fail
 	filled time.Duration // since when
-	roomy  time.Duration // when there was room again
-	told   string        // the fault that the core was last told
-	lost   time.Duration // until when its node knew what the one before it had stored; zero: there was none
+	roomy  time.Duration // when space was last freed
+	told   string // the fault last reported to the core
+	lost   time.Duration // when the last daemon on the replaced disk ended; zero: never replaced
 	backup *cluster.Stored
-	alone  bool // the backup may be of a last voter, who decides alone at boot
+	alone  bool // the backup may be of a last voter, which decides alone at boot
 }
 
-// usual and tardy bound a transaction of a healthy disk; tardy is what the
-// cores are told as the 99th percentile.
+// usualStore and tardyStore bound a transaction on a healthy disk. The cores
+// get tardyStore as the 99th percentile.
 const (
 	usualStore = 400 * time.Microsecond
 	tardyStore = 3 * time.Millisecond
 )
 
-// retryStore is the pause until a transaction that has failed is tried again.
+// retryStore is the pause before a failed transaction is retried.
 const retryStore = time.Second
 
-// fill takes the last room: a daemon that runs, or is started, can read and not write.
+// fill fills the disk: daemons can read but not write.
 func (d *disk) fill(now time.Duration) {
 	if !d.full {
 		d.full, d.filled = true, now
 	}
 }
 
-// makeRoom ends that. What went wrong meanwhile may be put right only now.
+// freeSpace undoes fill. Faults and orders since then may take effect only now.
 func (n *node) makeRoom() {
 	if r := &n.w.rules; n.disk.full {
 		if r.disturbedAt >= n.disk.filled {
@@ -88,7 +88,7 @@ func (n *node) writeNext() {
 	n.w.push(d, event{kind: evStored, node: n, life: n.disk.life})
 }
 
-// diskIs says how the disk is, if that is news.
+// diskIs reports a change of the disk's state to the core.
 func (n *node) diskIs(fault string) {
 	if n.disk.told != fault {
 		n.disk.told = fault
@@ -188,7 +188,7 @@ func (n *node) apply(s *cluster.Store) {
 	n.w.rules.applied(n, s)
 }
 
-// contents is what a starting daemon reads.
+// contents returns a copy of the store, as a starting daemon reads it.
 func (n *node) contents() cluster.Stored {
 	st := n.disk.stored
 	st.Snapshot = clip(st.Snapshot)
@@ -215,8 +215,8 @@ func (n *node) keep() error {
 	return nil
 }
 
-// restore puts the backup back while no daemon runs. What only this node and others that are
-// not there knew may be decided otherwise.
+// restore puts the backup back while no daemon runs. Entries that the other
+// nodes do not have may be lost.
 func (n *node) restore() error {
 	if n.daemon != nil || n.disk.backup == nil {
 		return fmt.Errorf("the daemon of %s runs, or there is no backup", n.name)

@@ -25,7 +25,7 @@
 //	shrink.go     the shortest script that still fails
 //	transcript.go scripts with their expected output, for tests
 //
-// The rules look at the world, never at a core's opinion of it: a core that
-// believes its group stopped while the simulated kernel still has the address
-// is what they are there to find.
+// The rules check the simulated world, not a core's view of it. They must catch
+// a core that believes its group stopped while the kernel still has the
+// address.
 package simulation

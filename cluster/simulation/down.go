@@ -11,14 +11,14 @@ import (
 
 // ---- I16
 
-// remedied is how long a group may stay down once the cause has passed.
+// recoveryTime is how long a group may stay down once the cause has passed.
 const remedied = 5 * time.Second
 
-// watchDown looks from time to time whether a group is down that a node could run.
+// watchDown periodically checks that no group is down that a node could run.
 func (r *rules) watchDown() {
 	w := r.w
 	w.after(250*time.Millisecond, r.watchDown)
-	noticed := 2*w.file.Deadtime + 2*r.lease() + remedied // somebody's silence, and what follows from it
+	noticed := 2*w.file.Deadtime + 2*r.lease() + remedied // time to detect a silent node and react
 	quiet := r.quiet(noticed) && !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.ended > 0 && w.now-n.ended < noticed })
 	for i := range w.file.Groups {
 		def := &w.file.Groups[i]
@@ -33,8 +33,8 @@ func (r *rules) watchDown() {
 	}
 }
 
-// free names a node on which nothing is wrong that a group needs, while the group runs
-// nowhere and nothing is being done about it.
+// free returns a node that could run the group, if the group runs nowhere and
+// nothing is in progress.
 func (r *rules) free(def *config.Group) string {
 	if slices.ContainsFunc(r.w.nodes, func(n *node) bool { return n.runs(def) || n.busyWith(def) }) {
 		return ""
@@ -48,7 +48,7 @@ func (r *rules) free(def *config.Group) string {
 		return ""
 	}
 	if r.w.now-r.electedAt <= r.w.file.Deadtime && slices.ContainsFunc(g.Why, func(why cluster.Reason) bool { return why.Code == "awaited" }) {
-		return "" // a new coordinator gives everybody deadtime to answer
+		return "" // a new coordinator gives every node deadtime to answer
 	}
 	if owner := r.w.byName[g.Owner]; g.State == "running" || owner != nil && owner.troubled(def) {
 		return "" // its owner has not noticed yet that it has died; or the cause is still there
@@ -56,7 +56,7 @@ func (r *rules) free(def *config.Group) string {
 	if g.NextTry > r.w.byName[s.Coordinator].clocks().Wall || slices.ContainsFunc(g.Why, func(why cluster.Reason) bool {
 		return strings.HasPrefix(why.Code, "waiting-") || slices.Contains([]string{"fencing", "blocked", "halted", "frozen"}, why.Code)
 	}) {
-		return "" // it is tried again later, or is to be down, or another node has to let go of it first
+		return "" // a retry is pending, it should be down, or another node must stop it first
 	}
 	for _, n := range able {
 		if !slices.ContainsFunc(g.Why, func(why cluster.Reason) bool {
@@ -68,8 +68,8 @@ func (r *rules) free(def *config.Group) string {
 	return ""
 }
 
-// able are the nodes that have been up for so long and on which nothing is wrong that the
-// group needs.
+// able returns the nodes that could run the group and have been up longer than
+// up.
 func (r *rules) able(def *config.Group, up time.Duration) (able []*node) {
 	for _, n := range r.w.nodes {
 		if slices.Contains(def.Nodes, n.name) && n.awake() && n.upFor(up) && n.well(def) && !r.w.unguarded(n, def) && !n.troubled(def) {
@@ -79,8 +79,8 @@ func (r *rules) able(def *config.Group, up time.Duration) (able []*node) {
 	return able
 }
 
-// busyWith reports whether something that the group has is being started or stopped on the
-// node, or is still there for a group that had it before.
+// busyWith reports whether a resource of the group is starting or stopping on
+// the node, or still runs there for its previous group.
 func (n *node) busyWith(def *config.Group) bool {
 	return slices.ContainsFunc(n.resources, func(p *resource) bool {
 		if p.group != def.Name {
@@ -90,15 +90,15 @@ func (n *node) busyWith(def *config.Group) bool {
 	})
 }
 
-// troubled reports whether something is wrong on the node with what the group has.
+// troubled reports whether a resource of the group has a fault on the node.
 func (n *node) troubled(def *config.Group) bool {
 	return slices.ContainsFunc(def.Resources, func(res config.Resource) bool {
 		return *n.trouble(def.Name + "/" + res.Name) != trouble{}
 	})
 }
 
-// bereaved is called before a node loses its power. Where nothing else is wrong, before and
-// after, each address that it has is on another node a second after deadtime.
+// expectFailover is called before a node loses power. If there is no other
+// fault, each of its addresses must be on another node a second after deadtime.
 func (r *rules) bereaved(dead *node) {
 	w, since := r.w, r.w.now
 	calm := w.file.Deadtime + 2*r.lease()
@@ -120,8 +120,8 @@ func (r *rules) bereaved(dead *node) {
 		}) {
 			continue
 		}
-		// A change to "fencing" counts at once, another one with the next grant: an owner that
-		// has booted goes on under its old one.
+		// A change to "fencing" counts at once, any other with the next grant: an
+		// owner that has booted continues under its old one.
 		if g.Requires != string(config.RequiresNothing) || def.Requires == config.RequiresFencing {
 			continue
 		}

@@ -10,15 +10,15 @@ import (
 	"haven/config"
 )
 
-// fenceDevice is a fence device as it truly is.
+// fenceDevice is the actual state of a fence device.
 type fenceDevice struct {
 	name    string
-	power   string        // the node whose supply feeds the device too: dark together
+	power   string // the node whose power supply the device shares
 	latency time.Duration // of a call; with noise up to twice that
 	moods   map[string]mood
 }
 
-// mood is how a device behaves towards a node that calls it.
+// behaviour is how a device responds to a calling node.
 type mood struct {
 	word string // ok, fails, times-out, late, dead or lies
 	late time.Duration
@@ -39,8 +39,8 @@ func (d *fenceDevice) dark(w *World) bool {
 	return n != nil && n.dark
 }
 
-// shot is one Fence on its way. The agents it calls are processes on the node
-// that shoots; what a device has been told it does, whatever becomes of that node.
+// fenceOp is a Fence in progress. Its agents run on the fencing node, but a
+// device completes a command even if that node dies.
 type shot struct {
 	w       *World
 	by      *node
@@ -48,15 +48,15 @@ type shot struct {
 	life    uint64
 	effect  cluster.Fence
 	target  *node
-	aimed   int // boot of the target when the shot was ordered
+	aimed   int // boot of the target when fencing was ordered
 	ordered time.Duration
 	levels  [][]config.FenceDevice
 	level   int
 	place   int // of the device within the level
 	tries   int
 	acted   int  // devices of this level that have cut their supply
-	odd     bool // a device did not behave, or the node has only just booted: what happens proves nothing
-	duel    bool // one of two nodes shoots the other
+	odd     bool // a device misbehaved, or the node has just booted: I13 does not apply
+	duel    bool // one of two nodes fences the other
 	reasons []string
 }
 
@@ -87,8 +87,8 @@ func (n *node) fence(e cluster.Fence) {
 	})
 }
 
-// later goes on with the shot if its node still can; a machine that stands
-// still goes on when it does.
+// later calls fn after d, unless the fencing node has lost power. It waits
+// while that node is suspended.
 func (s *shot) later(d time.Duration, fn func()) {
 	s.w.push(d, event{kind: evOn, node: s.by, fn: func() {
 		if s.by.powered && s.by.boots == s.boot {
@@ -138,8 +138,8 @@ func (s *shot) call() {
 		turn, alone := w.fences.turn, len(s.levels[s.level]) == 1
 		w.after(took+m.late, func() {
 			switch {
-			case turn != w.fences.turn: // the operator has seen to the device meanwhile
-			case alone: // long after the shot is over, and perhaps in another life of the target
+			case turn != w.fences.turn: // the device has been repaired meanwhile
+			case alone: // long after the attempt, perhaps in a later boot of the target
 				w.cutOff(s, def, false)
 			default:
 				s.act(def, false)
@@ -179,14 +179,14 @@ func (s *shot) act(def config.FenceDevice, sound bool) {
 // cutOff takes the power from the target, whatever boot it is in.
 func (w *World) cutOff(s *shot, def config.FenceDevice, sound bool) {
 	n := s.target
-	n.power++ // whatever was about to boot it is over
+	n.power++ // cancels a pending boot
 	if n.powered {
 		w.tracef("%s is switched off by %s", n.name, def.Name)
 		w.rules.shotDown(s, sound)
 		w.rules.disturb()
 		_ = n.powerOff()
 		if !sound && def.Action != "off" {
-			// Nobody waits for it: it is a reset by itself.
+			// No agent is waiting: the device power-cycles the node by itself.
 			n.bootLater(w.between(3*time.Second, 20*time.Second))
 		}
 	}
@@ -209,7 +209,8 @@ func (s *shot) failed(reason string) {
 	s.answer(false, strings.Join(s.reasons, ", "))
 }
 
-// succeeded goes on with the next device of the level, or with turning on.
+// succeeded continues with the next device of the level, or powers the target
+// on.
 func (s *shot) succeeded(lie bool) {
 	level := s.levels[s.level]
 	if lie {
@@ -254,7 +255,7 @@ func (n *node) bootLater(after time.Duration) {
 	})
 }
 
-// fences are all devices, and the shots on their way.
+// fences holds all devices and the fencing in progress.
 type fences struct {
 	devices []*fenceDevice
 	shots   []*shot
@@ -272,7 +273,7 @@ func (f *fences) device(name string) *fenceDevice {
 	return d
 }
 
-// repair makes all devices well. What has been started late is called off.
+// repair ends the faults of all devices and cancels their late actions.
 func (f *fences) repair() {
 	f.turn++
 	for _, d := range f.devices {
@@ -363,7 +364,7 @@ func (c *command) fence() error {
 	return nil
 }
 
-// complete fills in what follows from the rest, as the configuration's reader does.
+// complete fills in the dependent defaults, as package config does.
 func (w *World) complete() {
 	f := &w.file
 	if !w.given["two_node"] {
@@ -383,7 +384,8 @@ func (w *World) complete() {
 	}
 }
 
-// device is the command that says how a device behaves from now on, towards all or some nodes.
+// device is the command that sets how a device behaves from now on, towards all
+// or some nodes.
 func (c *command) device() error {
 	w := c.w
 	name := c.next()

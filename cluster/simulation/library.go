@@ -8,8 +8,9 @@ import (
 	"slices"
 )
 
-// Differ plays the transcripts in a directory, short ones first, and says which of them do
-// not give the output they hold, or break a rule. It ends after so many; 0: plays all.
+// Differ plays the transcripts in a directory, shortest first, and returns
+// those whose output differs or that break a rule. It stops after most of them;
+// 0 means no limit.
 func Differ(dir string, most int) (differ []string, err error) {
 	files, err := filepath.Glob(filepath.Join(dir, "*.txt"))
 	if err != nil {

@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// losses takes one voter after the other away, with time for the rest to do without it,
-// and gives them back in another order, some to one side of a cut and some to the other. Its
-// luck is its own.
+// losses removes voters one by one, slowly enough for the rest to drop their
+// votes. It brings them back in another order, on both sides of a partition.
 func (d *draw) losses(seed uint64) {
 	d.r = newLuck(seed, 17)
 	ends := func(a Action) bool { return strings.HasPrefix(a.Line, "endure ") }
 	if d.voters < 3 || d.chance(0.5) || slices.ContainsFunc(d.s.Actions, ends) {
 		return
 	}
-	// Two that are left may go on alone only with what a cluster of two may have.
+	// The last two may continue alone only with settings that are valid for two
+	// nodes.
 	if two := d.fencing && !d.bites; two || d.chance(0.7) {
 		for i, line := range d.s.Setup {
 			if two {
@@ -51,5 +51,5 @@ func (d *draw) losses(seed uint64) {
 	d.s.Length = at
 }
 
-// lossLasts is a little longer than it takes until a node that is away has no vote.
+// lossLasts is a little longer than an absent node keeps its vote.
 const lossLasts = 65 * time.Second

@@ -7,7 +7,7 @@ import (
 	"haven/cluster"
 )
 
-// network says what becomes of packets. Cuts are kept for each link and each
+// network holds the network's faults. Cuts are kept for each link and each
 // direction; loss and delay hold for all.
 type network struct {
 	links   int
@@ -93,7 +93,7 @@ func (w *World) hops(from, to *node) int {
 	return 0
 }
 
-// send puts a message on its way.
+// send delivers a message, subject to the network's faults.
 func (w *World) send(from *node, to string, m *cluster.Message) {
 	dest := w.byName[to]
 	if dest == nil || dest == from || !dest.powered || !from.knows(dest) || !dest.knows(from) {
@@ -148,8 +148,8 @@ func (w *World) transit(from, to *node, hops int) time.Duration {
 	return d
 }
 
-// copyMessage is what the wire does to a message. Most go through a quick copy;
-// the codec is used often enough to find what it would lose.
+// copyMessage copies a message as the network would. Most go through a quick
+// copy; the codec is used often enough to find what it would lose.
 func (w *World) copyMessage(m *cluster.Message) *cluster.Message {
 	w.clone++
 	if w.opts.Codec > 1 && w.clone%uint64(w.opts.Codec) != 0 {
@@ -172,8 +172,8 @@ func (w *World) copyMessage(m *cluster.Message) *cluster.Message {
 	return &d
 }
 
-// deepen replaces everything a message points to by a copy, as nothing may be
-// shared between two nodes. Only a view is: it is large, and nobody changes one.
+// deepen copies everything a message points to, since nodes must not share
+// memory. The exception is a view, which is large and immutable.
 func deepen(m *cluster.Message) {
 	m.Raft = clip(m.Raft)
 	if m.Beat != nil {
@@ -210,7 +210,7 @@ func deepen(m *cluster.Message) {
 	m.Introduction = through(m.Introduction)
 }
 
-// clip copies a slice; an empty one comes out nil, as JSON's omitempty has it.
+// clip copies a slice; an empty one comes out nil, as with JSON's omitempty.
 func clip[T any](s []T) []T {
 	if len(s) == 0 {
 		return nil
@@ -218,7 +218,7 @@ func clip[T any](s []T) []T {
 	return append(make([]T, 0, len(s)), s...)
 }
 
-// through copies by way of JSON: slow and sure, for what is sent seldom.
+// copyJSON copies through JSON. It is slow, so only rare message parts use it.
 func through[T any](p *T) *T {
 	if p == nil {
 		return nil

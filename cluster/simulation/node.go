@@ -18,16 +18,16 @@ type node struct {
 
 	powered bool
 	dark    bool          // its supply is cut: nothing but `boot` brings it back
-	power   int           // rises whenever somebody does something to its power
-	lied    time.Duration // when somebody was last told falsely that it is off
+	power   int // incremented on every power action
+	lied    time.Duration // when it was last falsely reported as off
 	unmet   bool          // and it lost its power again before it could hear the others
 	clock   clock
 	boots   int // boot id is made of it
 	starts  int
 
-	// stopped: the machine does not run, though its clocks may (suspended,
-	// or paused by its hypervisor in a way the guest can see). What would
-	// happen on it waits in deferred.
+	// stopped: the machine does not run, though its clocks may (suspended, or
+	// paused by its hypervisor in a way the guest can see). Its events wait in
+	// deferred.
 	stopped  bool
 	deferred []event
 
@@ -48,17 +48,17 @@ type node struct {
 	byKey     map[string]*resource
 	faults    map[string]*trouble // by GROUP/RESOURCE; outlives boots
 
-	thawed  time.Duration // when the daemon or the machine last went on
+	thawed  time.Duration // when the daemon or the machine last resumed
 	started time.Duration // when the daemon last started
 	ended   time.Duration // when it last ended
-	adopts  bool          // it was away so shortly that what runs goes on running
+	adopts  bool // the daemon restarted fast enough to keep its groups
 	lapsed  time.Duration // the last moment known at which it had no hold
 }
 
 // daemon is one run of havend: a core and what drives it.
 type daemon struct {
 	core   Core
-	said   *cluster.Status // since the last step; nil: nobody has asked
+	said   *cluster.Status // cached until the next step
 	life   uint64
 	start  string
 	begun  time.Duration
@@ -67,14 +67,14 @@ type daemon struct {
 	awoken bool // a Wake fell due while frozen
 
 	wakeAt  time.Duration // when the core wants a Tick
-	wakeSet time.Duration // when an evWake is in the queue for; zero: none
+	wakeSet time.Duration // time of the queued evWake; zero: none
 
 	feeds     bool                        // it has opened the watchdog
-	pinged    string                      // what it was last told of the ping hosts: up or down
-	lifetimes map[string]cluster.Lifetime // group: what its addresses follow
-	inspected string                      // digest of the configuration that was looked at last
+	pinged    string // last reported state of the ping hosts: up or down
+	lifetimes map[string]cluster.Lifetime // by group
+	inspected string // digest of the last inspected configuration
 	proving   map[string]bool             // checks that have begun
-	proved    map[string]bool             // what the core was last told of them
+	proved    map[string]bool // their last reported results
 
 	ops     []*operation // under way, by id
 	leaving bool
@@ -84,10 +84,11 @@ type daemon struct {
 	coord   string
 }
 
-// boot ids and daemon starts are counted, so that scripts read well.
+// bootID is a counter, to keep transcripts readable.
 func (n *node) bootID() string { return n.name + "-b" + strconv.Itoa(n.boots) }
 
-// status is what the core says. Only a step changes it. Callers share it and must not change it.
+// status returns the core's status. Only a step changes it. Callers share it
+// and must not change it.
 func (d *daemon) status() *cluster.Status {
 	if d.said == nil {
 		d.said = d.core.Status()
@@ -95,7 +96,7 @@ func (d *daemon) status() *cluster.Status {
 	return d.said
 }
 
-// awake reports whether the daemon does its work now.
+// awake reports whether the daemon is running and not paused.
 func (n *node) awake() bool {
 	return n.powered && !n.stopped && n.daemon != nil && !n.daemon.frozen
 }
@@ -163,8 +164,8 @@ func (n *node) powerOff() error {
 	return nil
 }
 
-// startDaemon starts havend. What its predecessor left running is ended first,
-// as DESIGN 4.2 has it.
+// startDaemon starts havend, after ending the operations of the previous
+// daemon.
 func (n *node) startDaemon() error {
 	if !n.powered || n.daemon != nil {
 		return fmt.Errorf("the daemon of %s cannot be started: powered %t, running %t", n.name, n.powered, n.daemon != nil)
@@ -204,8 +205,8 @@ func (n *node) startDaemon() error {
 		return err
 	}
 	n.daemon = &daemon{core: core, life: w.seq, start: opts.Start, begun: w.now, lifetimes: map[string]cluster.Lifetime{}, inspected: n.file.Digest(), proving: map[string]bool{}, proved: map[string]bool{}}
-	// Away for a moment only, nobody may notice: what runs is adopted. (Its vote
-	// is held back for D - k, and an election must still fit into G.)
+	// A quick restart must go unnoticed: running groups are adopted. (Its vote is
+	// held back for D - k, and an election must still fit into G.)
 	n.adopts = n.starts > 1 && n.held() && w.now-n.ended <= 2*n.file.Keepalive && (n.adopts || n.ended-n.started > time.Minute)
 	n.started, n.thawed = w.now, w.now
 	w.tracef("%s daemon starts", n.name)
@@ -220,7 +221,7 @@ func (n *node) startDaemon() error {
 	return nil
 }
 
-// kill is SIGKILL to the daemon alone. Agents that run go on by themselves.
+// kill is SIGKILL to the daemon alone. Running agents continue.
 func (n *node) kill() error {
 	if n.daemon == nil {
 		return fmt.Errorf("the daemon of %s does not run", n.name)
@@ -241,7 +242,7 @@ func (n *node) endDaemon() {
 	n.w.rules.daemonEnded(n)
 }
 
-// freeze stops the daemon from being scheduled; thaw lets it go on.
+// freeze stops the daemon from being scheduled; thaw resumes it.
 func (n *node) freeze() {
 	if n.daemon == nil || n.daemon.frozen {
 		return
@@ -309,8 +310,8 @@ func (n *node) wakeup() {
 	}
 }
 
-// resumed hands a daemon that was not scheduled what has piled up for it: its
-// timer and its queue race, as they do in a real driver.
+// resumed delivers the events that piled up during a pause. The timer and the
+// queue race, as in the real driver.
 func (n *node) resumed() {
 	n.thawed = n.w.now
 	n.recountAll()
@@ -334,7 +335,8 @@ func (n *node) resumed() {
 	}
 }
 
-// postpone keeps an event for when the machine goes on; true if it does so.
+// postpone defers an event if the machine is stopped, and reports whether it
+// did.
 func (n *node) postpone(e *event) bool {
 	if !n.stopped {
 		return false
@@ -387,7 +389,7 @@ func (n *node) woken(e *event) {
 	n.step(cluster.Tick{})
 }
 
-// setWake sees that an evWake is due at wakeAt or before.
+// setWake ensures that an evWake is due at wakeAt or before.
 func (n *node) setWake() {
 	d := n.daemon
 	if d.wakeSet != 0 && d.wakeSet <= d.wakeAt {
@@ -490,7 +492,7 @@ func (n *node) note(note cluster.Notice) {
 	n.w.log = append(n.w.log, line)
 }
 
-// changed traces who believes to be coordinator.
+// changed traces when the node becomes coordinator.
 func (n *node) changed() {
 	if n.w.opts.Trace == nil {
 		return

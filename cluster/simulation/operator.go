@@ -11,13 +11,13 @@ import (
 	"haven/config"
 )
 
-// operators give orders at nodes and remember what they were told.
+// operators records the orders given and their results.
 type operators struct {
 	count  int
 	orders []*given
 	byID   map[string]*given
 	newest map[string]config.Cluster // configurations by digest
-	apart  bool                      // somebody has made both of two go on alone, see vouchedFor
+	apart  bool // an operator has caused both of two nodes to run alone, see vouchedFor
 
 	directed time.Duration // when the directors in the file were changed last
 }
@@ -31,13 +31,13 @@ type given struct {
 	answered bool
 	result   cluster.OrderResult
 	took     time.Duration
-	failed   map[*node]*failedStop // what a cleanup is about
+	failed   map[*node]*failedStop // the failed stops that a cleanup clears
 
 	forgotten bool // see rules.forget
 }
 
-// done says that a majority has stored it, or the one node that went on alone
-// after it had made sure that the other is off.
+// done reports whether the order is durable: stored by a majority, or by a lone
+// node that has made sure that the other is off.
 func (o *given) done(w *World) bool {
 	return o.answered && o.result.Code == 0 && !o.forgotten && !o.order.DryRun && (!o.result.Alone || w.surelyAlone())
 }
@@ -129,9 +129,9 @@ func (ops *operators) reply(w *World, n *node, id string, result cluster.OrderRe
 	}
 }
 
-// vouchedFor reports whether an operator has said of a node that it is off, so that
-// the other of two went on alone, and it is switched on before the two can hear each
-// other, which the answer to that order warns of.
+// vouchedFor reports whether an operator confirmed that n is off, so that its
+// only peer continued alone, and n now boots while the two cannot communicate.
+// The reply to that order warns against this.
 func (ops *operators) vouchedFor(n *node) bool {
 	return slices.ContainsFunc(ops.orders, func(g *given) bool {
 		by := n.w.byName[g.node]
@@ -140,7 +140,7 @@ func (ops *operators) vouchedFor(n *node) bool {
 	})
 }
 
-// words is the order as a script has it.
+// words formats the order as a script command.
 func (g *given) words() string {
 	words := []string{string(g.order.Verb)}
 	for _, word := range []string{g.order.Group, g.order.Resource, g.order.Node, g.order.Server, g.order.Director} {
@@ -154,7 +154,7 @@ func (g *given) words() string {
 	return strings.Join(words, " ")
 }
 
-// effects are the lasting facts an order makes, as key and value.
+// effects returns the lasting facts that an order establishes.
 func (g *given) effects(w *World) map[string]string {
 	o := &g.order
 	switch o.Verb {
@@ -172,7 +172,7 @@ func (g *given) effects(w *World) map[string]string {
 			node = g.result.Node
 		}
 		if node == "" {
-			// Nobody knows which node was meant; any may be banned.
+			// The node is unknown, so any may be banned.
 			facts := map[string]string{}
 			for _, n := range w.nodes {
 				facts["banned "+o.Group+" "+n.name] = "true"
@@ -239,7 +239,7 @@ func (w *World) lost(s *cluster.Status) string {
 			continue
 		}
 		if o := f.last.order; o.Group != "" && f.last.at < w.rules.group(o.Group).dropped {
-			continue // what was ordered of a group goes with it, and another of its name knows nothing of that
+			continue // orders are dropped with their group, even if the name is reused
 		}
 		excused := slices.ContainsFunc(w.ops.orders, func(g *given) bool {
 			return g.effects(w)[key] == now && (!g.done(w) || g.result.Index == 0 || g.at+g.took >= f.last.at)

@@ -6,16 +6,17 @@ import (
 	"haven/cluster"
 )
 
-// recordings are packets that somebody has recorded and sends again. The membership
-// layer takes them only from a daemon that the receiver's has heard within lifeSign, and
-// none twice: what gets in had been lost, or was for an earlier daemon of the receiver.
+// recordings simulates a replay attack. The membership layer accepts a packet
+// only once, and only from a daemon heard within replayWindow. So a replay gets
+// in only if the original was lost, or went to the receiver's previous daemon.
 type recordings struct {
 	again float64 // for each packet that is sent, how likely an old one follows
 	tape  []recording
 	heard map[[2]*node]hearing // by sender and receiver
 }
 
-// hearing is when the receiver's daemon has last heard the sender, and in which lives.
+// hearing records when the receiver last heard the sender, and which daemons
+// they ran.
 type hearing struct {
 	boot, start string
 	by          uint64
@@ -30,10 +31,10 @@ type recording struct {
 
 const (
 	lifeSign = 3 * time.Second
-	tapeRoom = 8192 // packets; what is older a receiver drops as well
+	tapeRoom = 8192 // packets; a receiver drops older ones too
 )
 
-// record keeps a packet, which arrives or not, and sends an old one again.
+// record saves a packet and may replay an old one.
 func (w *World) record(from, to *node, m *cluster.Message, arrives bool) {
 	r := &w.net.recordings
 	if r.again == 0 {

@@ -47,19 +47,19 @@ type rules struct {
 
 	log     map[string]map[uint64][]byte // lineage, index: committed entries
 	echoed  map[string]uint64            // lineage: newest term echoed
-	speaker map[string]string            // lineage: who echoed in that term
+	speaker map[string]string // lineage: the node that echoed in that term
 	acked   map[string]uint64            // lineage: newest index of an acknowledged order
 	checked map[*node]*checkedLog
 
 	shots      shotRules
 	offered    map[string]uint64 // digest: entry of the newest order that offered it
-	frozen     []*freeze         // what is in maintenance
-	everFrozen bool              // somebody has ordered maintenance
+	frozen     []*freeze // maintenance orders in force
+	everFrozen bool // maintenance was ordered at some time
 
 	disturbedAt time.Duration // the last time anything was broken or healed
 	aloneAt     time.Duration // the last time a group was on two nodes and one of more than two decided alone
 	orderedAt   time.Duration // the last time an operator ordered anything
-	electedAt   time.Duration // the last time anybody became coordinator,
+	electedAt   time.Duration // the last time a node became coordinator,
 	term        uint64        // and in which term
 }
 
@@ -68,7 +68,7 @@ type checkedLog struct {
 	upto    uint64
 }
 
-// groupTruth is what the world knows of a group.
+// groupTruth is the actual state and history of a group.
 type groupTruth struct {
 	name    string
 	def     config.Group
@@ -86,7 +86,7 @@ type groupTruth struct {
 	keptBoth   time.Duration // when maintenance was last the cause of one
 
 	stuck map[*node]*failedStop // where it could not be stopped
-	clean time.Duration         // when an operator last forgot that
+	clean time.Duration // time of the last cleanup
 
 	troubled map[string]time.Duration // node: when something failed there last
 	starts   []time.Duration          // of the first resource, lately
@@ -95,11 +95,11 @@ type groupTruth struct {
 	measured time.Duration           // when that was last counted
 	serving  []*node                 // since then
 
-	missing time.Duration // how long it was nowhere whole
-	missed  time.Duration // since when it is not; zero: it is, or never was
+	missing time.Duration // total time in which no node ran all of it
+	missed  time.Duration // start of the current outage; zero: none
 	whole   bool
-	worse   time.Duration // since when it is where what it needs fails, and could be elsewhere
-	down    time.Duration // since when it runs nowhere, and could
+	worse   time.Duration // since when its needs are unmet, although another node meets them
+	down    time.Duration // since when it is down, although it could run
 }
 
 // failedStop is a stop that failed, or a start that cannot be killed.
@@ -140,14 +140,14 @@ func (r *rules) configured(c *config.Cluster) {
 	}
 }
 
-// require is the value in force from now on.
+// require sets the group's value of requires.
 func (g *groupTruth) require(value config.Requires) {
 	g.strict = value == config.RequiresQuorum || value == config.RequiresFencing
 	g.fenced = value == config.RequiresFencing
 }
 
-// regranted sees a start: where nobody else has anything of the group, it comes
-// from a new grant, and the value that is stored with that is the configuration's.
+// regranted is called at a start. If no node has any of the group's resources,
+// the grant is new and carries the configuration's value of requires.
 func (r *rules) regranted(o *operation) {
 	g := r.group(o.op.Group)
 	if g.version == 1 {
@@ -161,7 +161,7 @@ func (r *rules) regranted(o *operation) {
 	since, known := r.offered[st.Digest]
 	i := slices.IndexFunc(st.Groups, func(s cluster.GroupStatus) bool { return s.Name == g.name })
 	if !known || i < 0 || st.Groups[i].Grant <= since {
-		// Nobody knows under which value the grant was made.
+		// The grant's value is unknown: assume the weaker one.
 		g.strict = g.strict && def.Requires != config.RequiresNothing
 		g.fenced = g.fenced && def.Requires == config.RequiresFencing
 		return
@@ -174,11 +174,11 @@ func (r *rules) regranted(o *operation) {
 	g.require(def.Requires)
 }
 
-// disturb says that something has been broken, or healed.
+// disturb records that a fault has begun or ended.
 func (r *rules) disturb() { r.disturbedAt = r.w.now }
 
 // quiet reports whether nothing has been wrong with the network, disks and the
-// scheduling for at least so long.
+// scheduling for at least d.
 func (r *rules) quiet(d time.Duration) bool {
 	if r.w.now-r.disturbedAt < d || r.w.net.faulty() {
 		return false
@@ -193,14 +193,14 @@ func (r *rules) quiet(d time.Duration) bool {
 
 // ---- I1
 
-// counts reports whether the group is to be held against the node.
+// counts reports whether, for I1, the group counts as running on the node.
 func (g *groupTruth) counts(n *node) bool {
 	strict := n.w.rules.strict(g)
 	if strict && n.stopped && !g.fenced && (g.def.AddressesOnly() || n.dog.doze || !n.dog.open) {
-		return false // a machine that stands still answers nobody; only fencing covers more
+		return false // a suspended machine serves no client; only fencing guarantees more
 	}
 	if n.lied > 0 {
-		return false // everybody was told that it is off
+		return false // it was falsely reported as off
 	}
 	for _, r := range n.resources {
 		if r.group != g.name || !r.present() {
@@ -213,12 +213,12 @@ func (g *groupTruth) counts(n *node) bool {
 			return true
 		}
 		if n.stopped || g.stuck[n] != nil {
-			continue // nobody can stop it there
+			continue // it cannot be stopped there
 		}
 		if r.def.Address && r.state == truthRunning {
 			return true
 		}
-		// What only a daemon could stop is held against a node whose daemon runs.
+		// A resource that only a daemon can stop counts only while the daemon runs.
 		if n.awake() && r.stuck == nil {
 			return true
 		}
@@ -231,7 +231,7 @@ func (n *node) addressed(g *groupTruth) bool {
 	return slices.ContainsFunc(n.resources, func(r *resource) bool { return r.group == g.name && r.def.Address && r.present() })
 }
 
-// recount looks for a second node after anything of the group has changed.
+// recount checks I1 after any change to the group's resources.
 func (r *rules) recount(group string) {
 	g := r.group(group)
 	r.measure(g)
@@ -320,7 +320,7 @@ func (n *node) serves(g *groupTruth) bool {
 	return true
 }
 
-// lesser is I17: a node that serves the group stops it for another one that serves it too.
+// checkKeptCopy checks I17 when one of two nodes that serve a group stops it.
 func (r *rules) lesser(o *operation) {
 	n, g := o.n, r.group(o.op.Group)
 	storage := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Exclusive })
@@ -328,7 +328,7 @@ func (r *rules) lesser(o *operation) {
 		return
 	}
 	if g.def.AutoFailback && !slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Replicated }) {
-		return // that there are two copies only a replicated disk says: the group goes home
+		return // only a replicated disk reveals two copies: the group fails back
 	}
 	r.measure(g)
 	for _, other := range r.w.nodes {
@@ -362,9 +362,9 @@ func (r *rules) overlapLimit(g *groupTruth) time.Duration {
 	return limit
 }
 
-// alonePossible says that one of two voters may go on alone, as the operator's
-// file has it or as a daemon that has not heard of it still does; or that one of the
-// last two of more has, and no more than what a heal takes ago.
+// alonePossible reports whether one of two voters may continue alone, by the
+// operator's file or by an older configuration still in force. It is also true
+// for the time of a heal after the last node of a larger cluster has done so.
 func (w *World) alonePossible() bool {
 	if w.anywhere(func(c *config.Cluster) bool { return len(c.Voters()) == 2 && c.TwoNode == config.Takeover }) {
 		return true
@@ -375,7 +375,8 @@ func (w *World) alonePossible() bool {
 	return w.rules.aloneAt > 0 && w.now-w.rules.aloneAt < w.healTime()+w.rules.lease()
 }
 
-// votes are the nodes that vote, as far as the node knows: they become fewer with the losses.
+// votes returns the voters as the node knows them. Lost nodes drop out over
+// time.
 func (n *node) votes() (voters []string) {
 	for _, s := range n.daemon.status().Nodes {
 		if s.Voter {
@@ -385,15 +386,15 @@ func (n *node) votes() (voters []string) {
 	return voters
 }
 
-// anywhere reports whether something holds of the operator's file, or of the
-// configuration that a daemon still goes by.
+// anywhere reports whether holds is true of the operator's file, or of any
+// daemon's configuration.
 func (w *World) anywhere(holds func(*config.Cluster) bool) bool {
 	return holds(&w.file) || w.rules.shots.altered && slices.ContainsFunc(w.nodes, func(n *node) bool {
 		return n.daemon != nil && holds(n.inForce())
 	})
 }
 
-// inForce is the configuration that the node's daemon goes by.
+// inForce returns the configuration that the node's daemon uses.
 func (n *node) inForce() *config.Cluster {
 	if c, ok := n.w.ops.newest[n.daemon.status().Digest]; ok {
 		return &c
@@ -404,8 +405,8 @@ func (n *node) inForce() *config.Cluster {
 // strict reports whether the group must never be on two nodes, not even for a moment.
 func (r *rules) strict(g *groupTruth) bool {
 	f := &r.w.file
-	// The value of its newest grant counts, but where two voters may each go on alone none
-	// of them lapses, and "quorum" is refused: it can only be from before.
+	// The value of the newest grant counts. But if two voters may each continue
+	// alone, no hold lapses and "quorum" is refused, so that value is left over.
 	former := func() bool { return g.def.Requires == config.RequiresNothing && r.w.alonePossible() }
 	return g.strict && !former() || f.TwoNode == config.TwoNodeFence && len(f.Nodes) == 2 && len(f.Voters()) == 2 && f.BootAlone != config.BootTakeover && !r.shots.altered
 }
@@ -416,7 +417,7 @@ func (r *rules) overlapped(g *groupTruth, turn uint64) {
 	}
 	w := r.w
 	if r.everFrozen && slices.ContainsFunc(w.nodes, (*node).frozenByItself) {
-		// What is in maintenance stops for nobody.
+		// A group in maintenance is never stopped.
 		g.keptBoth = w.now
 		w.after(time.Second, func() { r.overlapped(g, turn) })
 		return
@@ -449,7 +450,7 @@ func (w *World) healTime() time.Duration {
 
 // ---- operations
 
-// ordered sees an operation before it begins.
+// ordered checks an operation before it begins.
 func (r *rules) ordered(o *operation) {
 	op := &o.op
 	for _, other := range o.n.daemon.ops {
@@ -474,8 +475,8 @@ func (r *rules) ordered(o *operation) {
 	r.inOrder(o)
 }
 
-// ownerOf is the owner of a group as the node knows it, and the entry that says
-// so. What it knows nothing of is its own.
+// ownerOf returns a group's owner and grant as the node knows them. An unknown
+// group counts as the node's own.
 func (n *node) ownerOf(group string) (owner string, grant uint64) {
 	for _, s := range n.daemon.status().Groups {
 		if s.Name == group {
@@ -485,8 +486,8 @@ func (n *node) ownerOf(group string) (owner string, grant uint64) {
 	return n.name, 0
 }
 
-// inOrder is I3: what the core knows when it orders an operation counts, not
-// what it learns before the operation begins.
+// inOrder checks I3 against the core's knowledge when it orders an operation,
+// not when the operation begins.
 func (r *rules) inOrder(o *operation) {
 	n, w := o.n, r.w
 	g := r.group(o.op.Group)
@@ -557,8 +558,8 @@ func (r *rules) beginsStart(o *operation) {
 		w.violate("I2", "%s may begin %s until after its own hold ends", n.name, name)
 		return
 	}
-	// Released in the moment between the order and its begin, it belongs to nobody:
-	// who is to have it waits for the stop.
+	// A group released between the order and its begin has no owner. The next
+	// owner waits for the stop.
 	if owner, grant := n.ownerOf(o.op.Group); owner != n.name && owner != "" {
 		w.violate("I2", "%s starts %s, which by the newest entry it knows (%d) belongs to %q", n.name, name, grant, owner)
 		return
@@ -575,7 +576,7 @@ func (r *rules) beginsStart(o *operation) {
 	}
 }
 
-// place is where the resource stands in the group, -1 if it is not in it.
+// place returns the resource's index in the group, or -1.
 func (g *groupTruth) place(resource string) int {
 	return slices.IndexFunc(g.def.Resources, func(r config.Resource) bool { return r.Name == resource })
 }
@@ -593,14 +594,14 @@ func (r *rules) count(g *groupTruth) {
 	}
 }
 
-// needless is I8: a stop of what is well, for which nothing can be the cause.
+// checkStopCause checks I8: a healthy group is not stopped without a cause.
 func (r *rules) needless(o *operation) {
 	n, w, g := o.n, r.w, r.group(o.op.Group)
 	const while = time.Minute
 	votes := w.voters()
 	up, away := 0, 0
 	for _, v := range votes {
-		// A node whose disk is full answers who decides, and elects nobody else.
+		// A node with a full disk answers its coordinator but cannot elect another.
 		if (v.upFor(while) || v.daemon != nil && v.adopts) && !(v.disk.full && r.bereft(n, while)) {
 			up++
 		}
@@ -614,17 +615,18 @@ func (r *rules) needless(o *operation) {
 	case w.now-r.orderedAt < while && r.orderedAt > 0:
 		return
 	case slices.ContainsFunc(n.daemon.status().Groups, func(s cluster.GroupStatus) bool { return s.Name == g.name && s.Home != "" }):
-		return // a move that somebody has ordered ends by itself
+		return // a temporary move ends by itself
 	case g.overlap || g.overlapped > 0 && w.now-g.overlapped < while:
 		return // one of two has to give way
 	case n.lied > 0:
 		return
 	case slices.ContainsFunc(w.nodes, func(v *node) bool { return v.disk.roomy > 0 && w.now-v.disk.roomy < while }):
-		return // what a coordinator had decided as its disk became full comes true now
+		return // decisions delayed by a full disk take effect now
 	case len(g.def.Needs) > 0 && (g.def.AutoFailback || w.now-n.ailed < while || !n.well(&g.def)):
 		return // something that it needs has failed here, or is better elsewhere
 	case r.kept(n, g) && n.owns(g.name) && r.orderedAt == 0 && r.steady(n, while) && n.disk.slow == 0 && !g.def.AutoFailback:
-		// Whatever becomes of the others and of the network, it goes on.
+		// The group must keep running, whatever happens to the others or the
+		// network.
 		up, away = len(votes), 0
 	case !r.quiet(while) || !n.upFor(while) && !n.adopts || w.now-n.thawed < while && !n.adopts:
 		return
@@ -642,7 +644,7 @@ func (r *rules) needless(o *operation) {
 			return
 		}
 		if t := *n.trouble(p.key); t != (trouble{noStatus: t.noStatus}) || t.noStatus && p.doubt != cluster.Unmonitored {
-			return // its status may have been of use when it was asked last
+			return // its status may have been usable at the last check
 		}
 	}
 	if g.def.AutoFailback && g.def.Nodes[0] != n.name {
@@ -652,7 +654,7 @@ func (r *rules) needless(o *operation) {
 		return // each restart holds a vote back; together they outlast G
 	}
 	if up*2 <= len(votes) && (!w.alonePossible() || n.adopts || n.disk.full) {
-		return // nor does a daemon go on alone that never heard its peer, or cannot store that it does
+		return // a daemon does not continue alone if it never heard its peer, or cannot store that
 	}
 	why := "it is well, nothing failed and nobody ordered it"
 	if !n.held() {
@@ -661,25 +663,26 @@ func (r *rules) needless(o *operation) {
 	w.violate("I8", "%s stops %s/%s: %s", n.name, g.name, o.op.Resource.Name, why)
 }
 
-// bereft reports whether the newest coordinator of the node's history has gone, or has not been
-// back for so long.
+// coordinatorLost reports whether the latest coordinator of the node's lineage
+// is down, or has been up for no more than d.
 func (r *rules) bereft(n *node, d time.Duration) bool {
 	lineage := n.disk.stored.Identity.Lineage
 	last := r.w.byName[r.speaker[lineage]]
 	return last != nil && !last.upFor(d)
 }
 
-// ends sees a Start or Stop that has ended, before its Result is delivered.
+// ends is called when an operation has ended, before its Result is delivered.
 func (r *rules) ends(o *operation) {
 	if g := r.group(o.op.Group); o.op.Action == cluster.Start && o.outcome != cluster.Contested && g.place(o.op.Resource.Name) == 0 {
 		r.count(g)
 	}
-	// Nobody can know that it has ended by itself since it lost its program: its start is on record.
+	// Its start is on record, and without its program the daemon cannot know that
+	// it has died.
 	if o.outcome == cluster.Unable && o.op.Action == cluster.Stop && o.r.ran && !o.r.def.Address {
 		r.blamed(r.group(o.op.Group), o.n, true)
 	}
-	// What runs and has lost its program cannot be stopped either. What was stopped before
-	// that is no hindrance: the log knows.
+	// A running resource that has lost its program cannot be stopped either. One
+	// that was stopped earlier is no obstacle: the log records that.
 	if o.outcome == cluster.Failed || o.outcome == cluster.Unfinished || o.outcome == cluster.Unable && o.op.Action == cluster.Stop && o.r.present() {
 		g := r.group(o.op.Group)
 		g.troubled[o.n.name] = r.w.now
@@ -693,8 +696,8 @@ func (r *rules) ends(o *operation) {
 	}
 }
 
-// watch holds a failed stop against the others once it has had five quiet
-// seconds to get into the log.
+// watch makes a failed stop count for I9 once it has had five quiet seconds to
+// get into the log.
 func (r *rules) watch(g *groupTruth, n *node, f *failedStop) {
 	quiet := 5*time.Second + r.w.file.Deadtime
 	r.w.after(quiet, func() {
@@ -702,8 +705,8 @@ func (r *rules) watch(g *groupTruth, n *node, f *failedStop) {
 	})
 }
 
-// cleaned forgets failed stops, and gives them back for an order that is refused.
-// A node that does not hear of it tries nothing again, and its stop stays failed.
+// cleaned clears a group's failed stops and returns them, in case the order is
+// refused. An unreachable node does not retry, so its stop stays failed.
 func (r *rules) cleaned(group string, at *node) (before map[*node]*failedStop) {
 	g := r.group(group)
 	before, g.stuck = g.stuck, map[*node]*failedStop{}
@@ -717,7 +720,7 @@ func (r *rules) cleaned(group string, at *node) (before map[*node]*failedStop) {
 	return before
 }
 
-// uncleaned is told that nothing has come of a cleanup.
+// uncleaned restores the failed stops after a refused cleanup.
 func (r *rules) uncleaned(group string, before map[*node]*failedStop) {
 	for n, f := range before {
 		left := slices.ContainsFunc(n.resources, func(p *resource) bool { return p.group == group && p.present() }) // it may have booted since
@@ -733,7 +736,7 @@ func (r *rules) died(p *resource) {
 	r.blamed(r.group(p.group), p.n, false)
 }
 
-// ---- life and death
+// ---- power and daemons
 
 func (r *rules) powerLost(n *node) {
 	for _, name := range r.names() {
@@ -757,15 +760,16 @@ func (r *rules) names() []string {
 func (r *rules) daemonStarted(n *node) { n.recountAll() }
 func (r *rules) daemonEnded(n *node)   { n.recountAll() }
 
-// before sees each event on its way into a core.
+// before is called for each event before a core gets it.
 func (r *rules) before(n *node, ev cluster.Event) {
 	if _, ok := ev.(cluster.Leave); ok {
 		n.daemon.leaving = true
 	}
 }
 
-// exits checks that a daemon that left did so with everything stopped, but for groups of
-// which something could not be stopped. It may be dead: without its program nobody can ask it.
+// exits checks that a leaving daemon has stopped everything, except groups with
+// a failed stop. Such a resource may be dead: without its program it cannot be
+// checked.
 func (r *rules) exits(n *node, reason string) {
 	if !n.daemon.leaving && n.wanted() {
 		r.w.violate("contract", "%s exits unasked: %s", n.name, reason)
@@ -823,7 +827,7 @@ func (r *rules) applied(n *node, s *cluster.Store) {
 	c.upto = commit
 }
 
-// forget is told that nobody may remember what was decided after an entry.
+// forget allows all entries after last to be lost.
 func (r *rules) forget(lineage string, last uint64) {
 	for index := range r.log[lineage] {
 		if index > last {

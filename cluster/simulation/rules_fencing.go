@@ -9,14 +9,14 @@ import (
 	"haven/config"
 )
 
-// I11 to I14: what belongs to maintenance, to shots and to watchdogs.
+// I11 to I14: the rules for maintenance, fencing and watchdogs.
 
-// shotRules is what the rules know of shots.
+// fenceRules is the state of the fencing rules.
 type shotRules struct {
-	ordered map[*node]bool   // an operator wants it shot, until it is off
-	guilty  map[*node]bool   // something on it gave cause to shoot it, in this boot
-	killed  map[*node]*death // by the newest shot that hit
-	altered bool             // an operator has offered other nodes, or another way to decide
+	ordered map[*node]bool // an operator has ordered it fenced; until it is off
+	guilty  map[*node]bool // a failure in this boot justifies fencing it
+	killed  map[*node]*death // by the latest successful fencing
+	altered bool // an operator has changed the nodes, quorum, watchdog or fencing
 }
 
 type death struct {
@@ -25,7 +25,7 @@ type death struct {
 	sound bool
 }
 
-// shoots sees a Fence before anything comes of it (I12).
+// checkFence checks a Fence before it is carried out (I12).
 func (r *rules) shoots(s *shot) {
 	n, w, e := s.by, r.w, &s.effect
 	switch {
@@ -64,7 +64,7 @@ func (r *rules) shoots(s *shot) {
 	}
 	reached := 0
 	for _, v := range voters {
-		left := v.daemon == nil && v.ended > 0 && w.now-v.ended < 2*r.lease() // it has only just said so
+		left := v.daemon == nil && v.ended > 0 && w.now-v.ended < 2*r.lease() // it has only just left
 		if v == n || left || v.awake() && w.hops(n, v) > 0 && w.hops(v, n) > 0 {
 			reached++
 		}
@@ -74,12 +74,12 @@ func (r *rules) shoots(s *shot) {
 	}
 }
 
-// steady reports whether the node's daemon has run for so long without a pause.
+// steady reports whether the node's daemon has run for d without a pause.
 func (r *rules) steady(n *node, d time.Duration) bool {
 	return n.upFor(d) && r.w.now-n.thawed > d
 }
 
-// shotDown sees a node that is about to lose its power by a shot (I13).
+// fencedOff checks I13 just before fencing cuts a node's power.
 func (r *rules) shotDown(s *shot, sound bool) {
 	w := r.w
 	sound = sound && !s.odd && !r.shots.ordered[s.target] && !r.shots.guilty[s.target]
@@ -88,20 +88,20 @@ func (r *rules) shotDown(s *shot, sound bool) {
 	if k == nil || !sound || !k.sound || k.by.by != s.target || k.at < s.ordered || max(w.now-s.ordered, w.now-k.by.ordered) > w.file.FenceDelay-w.file.Deadtime || !s.duel || !k.by.duel || w.file.TwoNode != config.TwoNodeFence {
 		return
 	}
-	// Each has been hit by the other, by shots of one silence.
+	// Both nodes lost the same fence race.
 	w.violate("I13", "%s and %s have shot each other: ordered %s and %s ago", s.by.name, s.target.name, w.now-s.ordered, w.now-k.by.ordered)
 }
 
-// blamed is told of something that gives cause to shoot a node. Of a group that was
-// changed another definition may be in force.
+// blamed records a failure that may justify fencing the node. For a changed
+// group any failure does, since another definition may be in force.
 func (r *rules) blamed(g *groupTruth, n *node, stop bool) {
 	if stop || g.version != 1 || slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.OnFailure == config.FailFence }) {
 		r.shots.guilty[n] = true
 	}
 }
 
-// bitten sees a reset by the watchdog before it happens: one is a fault if the
-// daemon was there and nothing depended on the reset (I14).
+// checkReset is called before a watchdog reset. The reset violates I14 if the
+// daemon was running and nothing depended on it.
 func (r *rules) bitten(n *node) {
 	w := r.w
 	while := n.dog.timeout + 3*time.Second + 2*w.file.Keepalive
@@ -123,8 +123,8 @@ func (r *rules) bitten(n *node) {
 	w.violate("I14", "%s is reset by its watchdog though its daemon was there and nothing that may not stay runs on it", n.name)
 }
 
-// guardedBy sees that nothing exclusive starts without the watchdog that has to
-// be there (I14).
+// guardedBy checks that storage does not start without a required watchdog
+// (I14).
 func (r *rules) guardedBy(n *node, g *groupTruth) {
 	w := r.w
 	if g.version != 1 || n.dog.open && n.daemon.feeds {
@@ -136,7 +136,7 @@ func (r *rules) guardedBy(n *node, g *groupTruth) {
 	}
 }
 
-// kept reports whether what runs of the group stays when the node is cut off.
+// kept reports whether the group keeps running when the node is cut off.
 func (r *rules) kept(n *node, g *groupTruth) bool {
 	f := &r.w.file
 	if r.frozenAt(n, g) != nil {
@@ -158,7 +158,7 @@ func (r *rules) kept(n *node, g *groupTruth) bool {
 
 // ---- I11
 
-// freeze is an acknowledged order that something is not to be touched.
+// freeze is an acknowledged maintenance or unmanage order.
 type freeze struct {
 	group   string // empty: of every group
 	node    string // empty: on every node
@@ -166,7 +166,7 @@ type freeze struct {
 	index   uint64
 	lineage string
 	owners  map[string]string // of the groups, then
-	unsure  bool              // the answer was that not every owner is known to have heard of it
+	unsure  bool // the reply warned that an owner may not have received it
 }
 
 // frozenByItself reports whether the node shows maintenance of any kind.
@@ -185,14 +185,14 @@ func (n *node) owns(group string) bool {
 	return owner == n.name
 }
 
-// froze is told of an acknowledged order of maintenance.
+// froze records an acknowledged maintenance order.
 func (r *rules) froze(n *node, g *given) {
 	o := &g.order
 	f := &freeze{group: o.Group, node: o.Node, at: r.w.now, index: g.result.Index, lineage: n.disk.stored.Identity.Lineage,
 		unsure: strings.Contains(g.result.Text, "not known to be permanent")}
 	for _, other := range r.w.ops.orders {
 		if ends := other.order.Verb == cluster.OrderReady || other.order.Verb == cluster.OrderManage; ends && (!other.answered || other.at+other.took >= g.at || other.result.Code != 0 && other.at+time.Minute > g.at) {
-			return // nobody knows which of the two came last
+			return // the order of the two is unknown
 		}
 	}
 	f.owners = map[string]string{}
@@ -202,22 +202,21 @@ func (r *rules) froze(n *node, g *given) {
 	r.frozen = append(r.frozen, f)
 }
 
-// thawedBy is told of an order that ends maintenance, when it is given.
+// thawedBy is called when an order that ends maintenance is given.
 func (r *rules) thawedBy(o *cluster.Order) {
 	r.frozen = slices.DeleteFunc(r.frozen, func(f *freeze) bool { return f.group == o.Group && f.node == o.Node })
 }
 
-// leftover reports whether the operation ends what a node still had of a group
-// that was another's when it was put in maintenance: a machine that stood still
-// until then stops its part as soon as it knows, and that is no touch of what
-// the order was about.
+// leftover reports whether the operation stops the remains of a group that had
+// another owner when maintenance began. A machine that was suspended does that
+// when it resumes, and it does not violate the order.
 func (f *freeze) leftover(o *operation, g *groupTruth) bool {
 	owner := f.owners[g.name]
 	return o.op.Action == cluster.Stop && f.node == "" && owner != "" && owner != o.n.name && o.n.lately(g.def.StopBudget()+2*time.Second)
 }
 
-// frozenAt is the order by which the group must not be touched on the node, as
-// far as the node can know it.
+// frozenAt returns the maintenance order that covers the group on the node, if
+// the node has received it.
 func (r *rules) frozenAt(n *node, g *groupTruth) *freeze {
 	for _, f := range r.frozen {
 		if (f.group == "" || f.group == g.name) && (f.node == "" || f.node == n.name) && g.version == 1 && f.lineage == n.disk.stored.Identity.Lineage &&
@@ -228,7 +227,7 @@ func (r *rules) frozenAt(n *node, g *groupTruth) *freeze {
 	return nil
 }
 
-// touches sees a Start or a Stop of what may be in maintenance.
+// touches checks a Start or Stop against I11.
 func (r *rules) touches(o *operation) {
 	n, w := o.n, r.w
 	g := r.group(o.op.Group)
@@ -255,7 +254,7 @@ func (r *rules) touches(o *operation) {
 	}
 }
 
-// vanishes sees an address that the kernel is about to take away.
+// vanishes checks I11 just before the kernel removes an address.
 func (r *rules) vanishes(p *resource) {
 	n := p.n
 	g := r.group(p.group)

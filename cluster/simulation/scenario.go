@@ -9,16 +9,15 @@ import (
 	"time"
 )
 
-// Script is a run that can be repeated: commands of World.Do, some of them at
-// their time.
+// Script is a repeatable run: setup commands and timed commands of World.Do.
 type Script struct {
 	Setup   []string // cluster, group
 	Actions []Action
 	Length  time.Duration // from the first boot to the end of the faults
 }
 
-// Action is something done at a true time. Those with the same Knot belong
-// together (a fault and its end) and are kept or dropped together first.
+// Action is a command at a true time. Actions with the same Set belong
+// together, such as a fault and its end; Shrink first tries to drop whole sets.
 type Action struct {
 	At   time.Duration
 	Line string
@@ -58,7 +57,7 @@ func (s *Script) Play(w *World) {
 	}
 }
 
-// perform does a command as Run steps do: a panic is a violation.
+// perform executes a command and treats a panic as a violation.
 func (w *World) perform(line string) {
 	defer w.catch()
 	w.tracef("> %s", line)
@@ -86,7 +85,8 @@ func (s *Script) String() string {
 	return b.String()
 }
 
-// Draw makes a script from a seed.
+// Draw makes a script from a seed. Each stage that takes the seed after faults
+// uses its own random stream, so adding one does not change the others' draws.
 func Draw(seed uint64) *Script {
 	d := &draw{r: newLuck(seed, 3), s: &Script{}}
 	d.cluster(seed)
@@ -106,7 +106,7 @@ func Draw(seed uint64) *Script {
 	d.recordings(seed)
 	d.backups(seed)
 	d.losses(seed)
-	d.statusless(seed) // last: it looks at what is mended
+	d.statusless(seed) // last: it depends on the mend commands
 	slices.SortStableFunc(d.s.Actions, func(a, b Action) int { return int(a.At - b.At) })
 	return d.s
 }
@@ -132,7 +132,7 @@ type draw struct {
 	fencing  bool // there are fence devices
 	devices  []string
 	dog      bool // there are watchdogs
-	required bool // and they have to be there
+	required bool // and they are required
 	bites    bool // they are fence devices
 	stop     bool // no_quorum = "stop"
 	pings    bool // there are ping hosts
@@ -163,7 +163,7 @@ func (d *draw) cluster(seed uint64) {
 		d.alone = true
 	case x < 0.25:
 		many(2)
-		two, d.replaced = "stop", true // without both disks nobody may decide again
+		two, d.replaced = "stop", true // without both disks no decision is possible
 		d.fencing = d.chance(0.3)
 	case x < 0.45:
 		many(2)
@@ -212,7 +212,7 @@ func (d *draw) cluster(seed uint64) {
 	default:
 		d.k = time.Duration(100+d.r.IntN(900)) * time.Millisecond
 		d.dead = d.k * time.Duration(3+d.r.IntN(8))
-		if d.k < 250*time.Millisecond { // life signs far more often than deadtime needs
+		if d.k < 250*time.Millisecond { // heartbeats far more often than deadtime needs
 			d.dead *= 4
 		}
 		line += fmt.Sprintf(" keepalive=%s deadtime=%s", d.k, d.dead)
@@ -235,7 +235,8 @@ func (d *draw) cluster(seed uint64) {
 		if d.chance(0.6) {
 			line += fmt.Sprintf(",%ds", 2+d.r.IntN(30))
 		}
-		// The nodes' own watchdogs are the fence devices: that goes with stop only.
+		// The nodes' own watchdogs are the fence devices: this needs
+		// no_quorum=stop.
 		d.bites = d.required && d.voters > 2 && d.chance(0.3)
 		d.fencing = d.fencing || d.bites
 		d.stop = d.stop || d.bites
@@ -362,7 +363,7 @@ func (d *draw) group(name string, i int) string {
 		}
 	}
 	line := fmt.Sprintf("group %s %q", name, preferred+" "+strings.Join(members, " "))
-	// What the configuration's check refuses is not drawn.
+	// Draw only values that the configuration check accepts.
 	requires := []string{"nothing"}
 	if d.fencing {
 		requires = append(requires, "fencing", "fencing")
@@ -398,8 +399,8 @@ func (d *draw) lasts() time.Duration {
 	return time.Duration(float64(base) * (0.8 + 0.5*d.r.Float64()))
 }
 
-// faults draws what goes wrong. Each seed knows only some kinds of faults, so
-// that the others do not hide what one of them can do.
+// faults draws the faults. Each seed uses only some kinds, so that they do not
+// mask each other.
 func (d *draw) faults() {
 	kinds := []struct {
 		weight int
@@ -458,7 +459,7 @@ func (d *draw) faults() {
 		d.at += time.Duration(d.r.ExpFloat64() * float64(gap))
 	}
 	if d.fencing {
-		// Somebody looks after what is off, now and then.
+		// An operator switches nodes back on now and then.
 		d.knot++
 		for at := d.at / 4; at < d.at; at += d.at/4 + time.Second {
 			d.do(at, "operator tend")
@@ -471,8 +472,7 @@ func (d *draw) faults() {
 	}
 }
 
-// servers has operators drain and enable real servers. It draws from luck of its own:
-// what else happens under a seed is the same without it.
+// servers has operators drain and enable real servers.
 func (d *draw) servers(seed uint64) {
 	d.r = newLuck(seed, 5)
 	if d.chance(0.7) {
@@ -486,8 +486,8 @@ func (d *draw) servers(seed uint64) {
 	}
 }
 
-// directors gives some groups of addresses a director: of their address, or of
-// one that is not theirs, and sometimes of the other one later. Its luck is its own too.
+// directors adds a director to some address-only groups, for their own address
+// or a foreign one, and sometimes swaps the two later.
 func (d *draw) directors(seed uint64) {
 	d.r = newLuck(seed, 6)
 	var more []string
@@ -515,8 +515,8 @@ func (d *draw) directors(seed uint64) {
 	d.s.Setup = append(d.s.Setup, more...)
 }
 
-// statusless makes some scripts of the kind that has no usable status, from beginning
-// to end. Nobody would hear of it if one died, so none does. Its luck is its own too.
+// statusless gives some scripts an unusable status for the whole run. They
+// never die, because that could not be detected.
 func (d *draw) statusless(seed uint64) {
 	d.r = newLuck(seed, 7)
 	if d.chance(0.6) {
@@ -545,8 +545,8 @@ func (d *draw) statusless(seed uint64) {
 	}
 }
 
-// lacking takes programs and interfaces away from nodes, often from all at once. Its
-// luck is its own too.
+// lacking takes programs and interfaces away from nodes, often from all at
+// once.
 func (d *draw) lacking(seed uint64) {
 	d.r = newLuck(seed, 10)
 	if d.chance(0.6) {
@@ -574,8 +574,7 @@ func (d *draw) lacking(seed uint64) {
 	}
 }
 
-// disks fills the disks of one node, of a majority or of all, for a while. Its luck is its
-// own too.
+// disks fills the disks of one node, of a majority or of all, for a while.
 func (d *draw) disks(seed uint64) {
 	d.r = newLuck(seed, 11)
 	if d.chance(0.6) {
@@ -594,8 +593,7 @@ func (d *draw) disks(seed uint64) {
 	}
 }
 
-// narrow has the network lose long messages for a while, as one does that carries smaller
-// packets than the nodes believe. Its luck is its own too.
+// narrow drops long messages for a while, as with an MTU mismatch.
 func (d *draw) narrow(seed uint64) {
 	d.r = newLuck(seed, 21)
 	if d.chance(0.75) {
@@ -605,15 +603,14 @@ func (d *draw) narrow(seed uint64) {
 		d.knot++
 		begin := time.Duration(d.r.Int64N(int64(d.s.Length)))
 		if d.chance(0.3) {
-			begin = 0 // it was never better
+			begin = 0 // from the start
 		}
 		d.do(begin, "narrow %d", 200+d.r.IntN(1300))
 		d.do(begin+pick(d, d.lasts(), time.Duration(d.r.IntN(300))*time.Second), "narrow 0")
 	}
 }
 
-// recordings has somebody record packets and send them again, all the time. Its luck is
-// its own too.
+// recordings replays packets throughout the run.
 func (d *draw) recordings(seed uint64) {
 	d.r = newLuck(seed, 26)
 	if d.chance(0.7) {
@@ -623,7 +620,7 @@ func (d *draw) recordings(seed uint64) {
 	d.do(0, "record %.2f", d.r.Float64())
 }
 
-// backups puts stores back to an earlier state. Its luck is its own too.
+// backups restores stores to an earlier state.
 func (d *draw) backups(seed uint64) {
 	d.r = newLuck(seed, 12)
 	if d.chance(0.6) {
@@ -641,9 +638,8 @@ func (d *draw) backups(seed uint64) {
 	}
 }
 
-// policies has operators change [quorum], [watchdog] and [fencing] while the
-// cluster runs, often with what the groups require. What `haven configure verify`
-// refuses is not applied. Its luck is its own too.
+// policies changes [quorum], [watchdog] and [fencing] while the cluster runs,
+// often together with the groups' requires. Invalid files are not applied.
 func (d *draw) policies(seed uint64) {
 	d.r = newLuck(seed, 8)
 	if d.chance(0.6) && !d.dog {
@@ -693,8 +689,9 @@ func (d *draw) policies(seed uint64) {
 	}
 }
 
-// unheard cuts a node off about the time of a change: it does not hear of it, or
-// has only just. Often it cannot stop what it runs, or be fenced, until it is back.
+// unheard cuts a node off around the time of a change, so that it misses the
+// change or has only just received it. Often its stops and its fencing fail
+// too.
 func (d *draw) unheard(change time.Duration) {
 	n := pick(d, d.workers...)
 	if line := pick(d, d.s.Setup...); strings.HasPrefix(line, "group ") { // more often one that runs something
@@ -884,7 +881,7 @@ func (d *draw) order(at string) {
 	}
 }
 
-// reload changes a group, adds one or removes one, and tells one node.
+// reload changes a group, adds one or removes one, and reloads one node.
 func (d *draw) reload(n string) {
 	switch i := d.r.IntN(len(d.names)); d.r.IntN(3) {
 	case 0:
@@ -985,7 +982,7 @@ func (d *draw) ping(string) {
 	}
 }
 
-// replace gives a node an empty disk, once a run, and lets it come back in peace.
+// replace gives a node an empty disk and boots it, at most once per run.
 func (d *draw) replace(n string) {
 	if d.replaced {
 		return

@@ -12,7 +12,7 @@ import (
 )
 
 // calm ends every fault there is: links heal, machines resume and boot, daemons
-// run, disks, agents and fence devices are well. Slewed clocks go on as they are.
+// run, disks, agents and fence devices work. Slewed clocks keep their rate.
 func (w *World) calm() {
 	w.fences.repair()
 	w.net.heal()
@@ -45,8 +45,8 @@ func (w *World) calm() {
 	w.rules.disturb()
 }
 
-// repair mends all that is on a node. That a service has no usable status is no fault: it
-// is so for good.
+// repair ends all resource faults of a node. An unusable status is permanent,
+// not a fault.
 func (n *node) repair() {
 	useless := slices.Collect(maps.Keys(n.faults))
 	useless = slices.DeleteFunc(useless, func(key string) bool { return !n.faults[key].noStatus })
@@ -80,7 +80,7 @@ func (w *World) settleTime() time.Duration {
 		shot += time.Duration(1+d.Retries) * max(d.Timeout, 2*w.fences.device(d.Name).latency)
 	}
 	if shot > 0 {
-		// A shot may be on its way, fail, and be tried again; what it hits boots.
+		// Fencing may be in progress, fail and be retried; then its target boots.
 		shot = 2*shot + 3*w.file.FenceDelay + time.Minute
 	}
 	dog := time.Duration(0)
@@ -91,8 +91,8 @@ func (w *World) settleTime() time.Duration {
 }
 
 // Settle ends all faults, waits, cleans up after failures and checks that the
-// cluster has come to rest (I6, I7). It goes on as soon as there is rest: the
-// times are what a cluster may take at most.
+// cluster has come to rest (I6, I7). Each wait ends as soon as the cluster is
+// at rest.
 func (w *World) Settle() {
 	w.calm()
 	w.rest(w.settleTime() + lateness)
@@ -107,7 +107,7 @@ func (w *World) Settle() {
 		w.violate(trouble.Rule, "%s", trouble.Text)
 		return
 	}
-	// It stays so, but for groups that go back to their preferred nodes.
+	// It must stay at rest, apart from failbacks.
 	w.Run(5*w.file.Deadtime + 10*time.Second)
 	if trouble := w.rest(w.settleTime()); trouble != nil {
 		w.violate(trouble.Rule, "after it had been at rest: %s", trouble.Text)
@@ -115,8 +115,8 @@ func (w *World) Settle() {
 }
 
 // Endure ends all faults but leaves some nodes without power, and checks that
-// the others come to rest without them: shots succeed now, and where nothing
-// can shoot the operator says that they are off.
+// the others come to rest without them: fencing succeeds now, and without
+// fencing the operator confirms that they are off.
 func (w *World) Endure(away []*node) {
 	w.calm()
 	w.rest(w.settleTime() + lateness)
@@ -141,8 +141,8 @@ func (w *World) Endure(away []*node) {
 	w.away = nil
 }
 
-// vouch is an operator who ends the waiting of two nodes under two_node = "stop": one
-// has an empty disk, and the other was off as well since that one knew what was decided.
+// vouch has an operator unblock two nodes under two_node = "stop", when one has
+// an empty disk and the other has restarted since that disk was lost.
 func (w *World) vouch() {
 	for _, n := range w.nodes {
 		if w.broken != nil || !n.awake() || n.disk.lost == 0 || n.daemon.status().Lineage != "" {
@@ -162,8 +162,9 @@ func (w *World) vouch() {
 	}
 }
 
-// confirm says that a node is off, at one node after the other until it is
-// taken: who decides alone has to be told itself, and not before it has noticed.
+// confirm confirms that n is off, trying each node until one accepts. A node
+// that will decide alone needs the order itself, after it has noticed the
+// silence.
 func (w *World) confirm(n *node) {
 	for range 3 {
 		for _, at := range w.nodes {
@@ -226,8 +227,8 @@ func (w *World) release() {
 	}
 }
 
-// retire switches off the machines that are no longer configured, and says so
-// where they are still listed.
+// retire switches off the machines that are no longer configured, and confirms
+// that where they are still listed.
 func (w *World) retire() {
 	any := false
 	for _, n := range w.nodes {
@@ -268,8 +269,8 @@ func (w *World) reoffer() {
 	}
 }
 
-// undo is an operator who goes back to the configuration in force: a machine that
-// the newer file did not name gets its file again and is switched on.
+// undo reverts the operator's file to the configuration in force. A machine
+// that the newer file dropped gets that file and is switched on.
 func (w *World) undo(file config.Cluster) {
 	w.file = file
 	for _, n := range w.nodes {
@@ -283,8 +284,8 @@ func (w *World) undo(file config.Cluster) {
 	w.rest(w.settleTime())
 }
 
-// rest waits until the cluster is at rest and says what is missing if it does
-// not come to it.
+// rest waits until the cluster is at rest. After limit it returns the remaining
+// violation.
 func (w *World) rest(limit time.Duration) (trouble *Violation) {
 	for end := w.now + limit; w.now < end && w.broken == nil; {
 		w.Run(min(w.file.Deadtime+2*time.Second, end-w.now))
@@ -307,8 +308,8 @@ func (w *World) rejoin() {
 	}
 }
 
-// stuck reports whether anything that cannot be killed is still alive: it ends
-// by itself, and then the world is another.
+// stuck reports whether an unkillable operation is still running. Its end will
+// change the state.
 func (w *World) stuck() bool {
 	return slices.ContainsFunc(w.nodes, func(n *node) bool {
 		return slices.ContainsFunc(n.resources, func(r *resource) bool { return r.stuck != nil })
@@ -317,7 +318,8 @@ func (w *World) stuck() bool {
 
 func (w *World) cleanup(group string) {
 	var answer *given
-	// A shot that was on its way when the faults ended may still take a node down.
+	// Fencing that was in progress when the faults ended may still take a node
+	// down.
 	for limit := w.now + w.settleTime(); w.now < limit; {
 		w.tend()
 		w.rejoin()
@@ -353,7 +355,8 @@ func (w *World) anybody() *node {
 	return up[w.luck.IntN(len(up))]
 }
 
-// member is anybody who knows a coordinator: a new node knows only the file it was given.
+// member returns a node that knows a coordinator, if possible. A new node knows
+// only its own file.
 func (w *World) member() *node {
 	n := w.anybody()
 	for _, other := range w.nodes {
@@ -364,8 +367,7 @@ func (w *World) member() *node {
 	return n
 }
 
-// checkRest is I7, and I6 for what every node shows: what is not as it should
-// be, or nil.
+// checkRest checks I7, and I6 for every node's status.
 func (w *World) checkRest() *Violation {
 	away := func(n *node) bool { return n != nil && slices.Contains(w.away, n) }
 	say := func(format string, args ...any) *Violation {
@@ -417,8 +419,8 @@ func (w *World) checkRest() *Violation {
 			return trouble
 		}
 	}
-	// Nothing else runs, but what could not be stopped when the only configuration that
-	// had it was dropped in a heal: there is no group to clean up.
+	// Nothing else may run, except after a failed stop of a group whose
+	// configuration was dropped in a heal: there is no group to clean up.
 	for _, n := range w.nodes {
 		for _, r := range n.resources {
 			if r.present() && w.rules.group(r.group).troubled[n.name] == 0 && !slices.ContainsFunc(first.Groups, func(g cluster.GroupStatus) bool { return g.Name == r.group }) {
@@ -447,7 +449,7 @@ func (w *World) checkGroup(first *cluster.Status, gs *cluster.GroupStatus, say f
 		}
 		banned := slices.ContainsFunc(gs.Bans, func(b cluster.Ban) bool { return b.Node == n.name })
 		standby := slices.ContainsFunc(first.Nodes, func(s cluster.NodeStatus) bool { return s.Name == n.name && s.Standby })
-		// What ran before a new configuration asked for a watchdog runs on.
+		// A group keeps running if it started before a watchdog was required.
 		stays := w.rules.shots.altered && n.name == gs.Owner && running == len(def.Resources)
 		if slices.Contains(def.Nodes, n.name) && !banned && !standby && !slices.Contains(w.away, n) && (stays || !w.unguarded(n, &def)) {
 			can = append(can, n.name)
@@ -477,7 +479,7 @@ func (w *World) checkGroup(first *cluster.Status, gs *cluster.GroupStatus, say f
 	return nil
 }
 
-// definition is a group as the configuration with that digest has it.
+// definition returns a group of the configuration with that digest.
 func (w *World) definition(digest, group string) (config.Group, bool) {
 	c, ok := w.ops.newest[digest]
 	if !ok {

@@ -6,8 +6,8 @@ import (
 )
 
 // Shrink looks for the shortest script that still breaks the same rule: it
-// leaves out faults, then single actions, then groups (delta debugging). At most
-// so many runs are made.
+// leaves out faults, then single actions, then groups (delta debugging). runs
+// limits the number of attempts.
 func Shrink(s *Script, opts Options, rule string, runs int) *Script {
 	fails := func(c *Script) bool {
 		if runs <= 0 {
@@ -59,8 +59,8 @@ func Shrink(s *Script, opts Options, rule string, runs int) *Script {
 	return best
 }
 
-// knots are the actions that belong together, as places in the list. The first
-// boots are left alone.
+// actionSets returns the indices of the actions of each Set, without the first
+// boots.
 func knots(s *Script) [][]int {
 	var sets [][]int
 	at := map[int]int{}

@@ -9,12 +9,12 @@ import (
 	"haven/cluster"
 )
 
-// Play runs a transcript and returns it with the output as it now is.
+// Play runs a transcript and returns it with the current output.
 //
-// A transcript is a text of blocks. A block is commands, one a line, a line of
-// four dashes, the output they made, and an empty line; a block may have no
+// A transcript is a text of blocks. A block is commands, one per line, a line
+// of four dashes, the output they made, and an empty line; a block may have no
 // output. Lines that begin with # are comments and stay. The commands are those
-// of World.Do and, to look:
+// of World.Do and these queries:
 //
 //	status NODE         what `haven status` would say there
 //	why GROUP [NODE]    the reasons for its placement
@@ -24,8 +24,8 @@ import (
 //	history [WORD…]     what the log of the first running node tells, with these words in it
 //	outage GROUP        how long it was nowhere whole, since the last outage
 //
-// What truly happens is output with the block in which it does, with the seconds
-// since that block began. A broken rule is output as VIOLATION.
+// Each event is printed in the block in which it happens, with the seconds
+// since that block began. A broken rule is printed as VIOLATION.
 func Play(text string, opts Options) (string, *World) {
 	p := &player{}
 	opts.Trace = p.trace
@@ -96,7 +96,7 @@ func (p *player) command(line string) {
 	func() {
 		defer w.catch()
 		switch {
-		case w.broken != nil && words[0] != "owners": // the rest says nothing any more
+		case w.broken != nil && words[0] != "owners": // skip everything after a violation
 		case look != nil:
 			err = look(words[1:])
 		default:
@@ -241,7 +241,7 @@ func (p *player) failures(words []string) error {
 	return nil
 }
 
-// owners looks at the truth.
+// owners prints where each group actually runs.
 func (p *player) owners([]string) error {
 	for _, g := range p.w.file.Groups {
 		var on []string
@@ -297,7 +297,7 @@ func (p *player) history(words []string) error {
 	return fmt.Errorf("no daemon runs")
 }
 
-// outage reports how long a group was not whole anywhere.
+// outage reports how long a group ran completely on no node.
 func (p *player) outage(words []string) error {
 	if len(words) == 0 {
 		return fmt.Errorf("which group?")

@@ -9,12 +9,12 @@ import (
 	"haven/config"
 )
 
-// watchdog is the device that resets a machine nobody feeds it on. It counts
-// in hardware, at the machine's own rate.
+// watchdog resets its machine when it is not fed. It counts in hardware, at the
+// machine's own rate.
 type watchdog struct {
 	none  bool          // the machine has none
 	round time.Duration // the driver rounds timeouts up to multiples of this
-	doze  bool          // it stands still with the machine
+	doze  bool // it pauses with the machine
 
 	open    bool
 	timeout time.Duration
@@ -23,7 +23,7 @@ type watchdog struct {
 	turn    uint64          // rises when it is opened or closed
 }
 
-// dogTimeout is what the driver has if nobody asks for another one.
+// defaultWatchdogTimeout is the driver's default.
 const dogTimeout = 15 * time.Second
 
 // arm opens the watchdog, feeds it once and answers.
@@ -41,12 +41,12 @@ func (n *node) arm(c config.Watchdog) {
 	round := max(g.round, time.Second)
 	timeout = (timeout + round - 1) / round * round
 	if g.open {
-		timeout = g.timeout // the others count on what an earlier daemon has armed
+		timeout = g.timeout // the others rely on the timeout of the previous daemon
 	} else {
 		n.w.tracef("%s arms its watchdog, %s", n.name, timeout)
 	}
-	// One that was not to be fed any more resets the machine when it would have
-	// without being opened anew (watchdog.Options.Inherited).
+	// Reopening does not postpone the reset if feeding had already ended
+	// (watchdog.Options.Inherited).
 	if !g.open || !n.clocks().Reached(g.until) {
 		g.fed = n.w.now
 	}
@@ -56,7 +56,7 @@ func (n *node) arm(c config.Watchdog) {
 	n.dogLater(timeout / 4)
 }
 
-// feedDog is a Feed: until when the daemon may feed, beginning at once.
+// feedWatchdog handles a Feed: the daemon may feed from now until the deadline.
 func (n *node) feedDog(until cluster.Instant) {
 	g := &n.dog
 	if !g.open || !n.daemon.feeds {
@@ -69,7 +69,7 @@ func (n *node) feedDog(until cluster.Instant) {
 	}
 }
 
-// disarm closes the watchdog in the orderly way.
+// disarm closes the watchdog cleanly.
 func (n *node) disarm() {
 	if n.dog.open {
 		n.w.tracef("%s closes its watchdog", n.name)
@@ -82,7 +82,8 @@ func (n *node) dogLater(d time.Duration) {
 	n.w.push(d, event{kind: evDog, node: n, life: n.dog.turn})
 }
 
-// dogTick feeds the watchdog if the daemon may, or lets it bite.
+// dogTick feeds the watchdog if the daemon may, or resets the machine when it
+// expires.
 func (n *node) dogTick(e *event) {
 	g, w := &n.dog, n.w
 	if !n.powered || !g.open || e.life != g.turn || n.stopped && g.doze {
@@ -103,7 +104,7 @@ func (n *node) dogTick(e *event) {
 	n.bootLater(w.between(10*time.Second, 30*time.Second))
 }
 
-// dozed is told that the machine goes on after having stood still.
+// resumeWatchdog credits a pause to a watchdog that paused with its machine.
 func (n *node) dozed(for_ time.Duration) {
 	if n.dog.open && n.dog.doze {
 		n.dog.fed += for_
@@ -111,7 +112,7 @@ func (n *node) dozed(for_ time.Duration) {
 	}
 }
 
-// tellSoon gives the daemon an event a moment later, if it still is the same.
+// tellSoon gives the daemon an event a moment later, unless it has restarted.
 func (n *node) tellSoon(ev cluster.Event) {
 	life := n.daemon.life
 	n.w.push(n.w.between(time.Millisecond, 10*time.Millisecond), event{kind: evOn, node: n, fn: func() {
@@ -121,7 +122,7 @@ func (n *node) tellSoon(ev cluster.Event) {
 	}})
 }
 
-// watchdog is the command that says what watchdog a machine has.
+// watchdog is the command that configures a machine's watchdog.
 func (c *command) watchdog() error {
 	n, err := c.node()
 	if err != nil {
@@ -150,10 +151,10 @@ func (c *command) watchdog() error {
 
 // ---- ping hosts
 
-// dampening is how long a change of what a node reaches has to last.
+// dampening is how long a change of ping reachability must last to be reported.
 const dampening = 5 * time.Second
 
-// pingChanged is a change of what the node truly reaches.
+// pingChanged sets whether the node reaches the ping hosts.
 func (n *node) pingChanged(ok bool) {
 	if n.noPing == !ok {
 		return
@@ -165,7 +166,8 @@ func (n *node) pingChanged(ok bool) {
 	n.pingLater(dampening)
 }
 
-// pingLater tells the daemon what it reaches then, if that has not changed meanwhile.
+// pingLater reports the ping state after a delay, unless it has changed
+// meanwhile.
 func (n *node) pingLater(after time.Duration) {
 	life, was := n.daemon.life, n.noPing
 	n.w.push(after, event{kind: evOn, node: n, fn: func() {

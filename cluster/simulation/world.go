@@ -13,8 +13,8 @@ import (
 	"haven/config"
 )
 
-// Core is the part of cluster.Core the world needs. Tests of the rules put
-// their own, wrong ones in.
+// Core is the part of cluster.Core the world needs. Tests of the rules
+// substitute faulty ones.
 type Core interface {
 	Step(ev cluster.Event, now cluster.Instant) []cluster.Effect
 	Status() *cluster.Status
@@ -23,9 +23,9 @@ type Core interface {
 // NewCore starts a core, as cluster.New does.
 type NewCore func(opts cluster.Options, now cluster.Instant) (Core, error)
 
-// Options say what kind of world it is.
+// Options configure a World.
 type Options struct {
-	// Seed decides everything that is left to chance.
+	// Seed determines all random choices.
 	Seed uint64
 	// Noise adds drifting clocks, varying delays and agents that take their
 	// time. Without it every duration is a fixed one, for scripts people read.
@@ -35,14 +35,14 @@ type Options struct {
 	Codec int
 	// New starts the cores; nil is cluster.New.
 	New NewCore
-	// Trace, when set, is given a line for everything that truly happens.
+	// Trace, if set, receives a line for each event in the simulated world.
 	Trace func(line string)
-	// Notes, when set with Trace, is given what the cores note; without it the
-	// notes are kept for the log command of transcripts.
+	// Notes, when set with Trace, receives the cores' notes; without it the notes
+	// are kept for the log command of transcripts.
 	Notes func(line string)
 }
 
-// Violation is a rule found broken.
+// Violation describes a broken rule.
 type Violation struct {
 	Rule string        // I1 and so on, see rules.go
 	At   time.Duration // true time
@@ -54,7 +54,7 @@ func (v *Violation) Error() string {
 }
 
 // World is a simulated cluster and everything around it. It is not safe for
-// concurrent use; run one world a goroutine.
+// concurrent use; run one world per goroutine.
 type World struct {
 	opts  Options
 	now   time.Duration // true time since the world began
@@ -70,7 +70,7 @@ type World struct {
 	nodes     []*node
 	byName    map[string]*node
 	given     map[string]bool // options of the file that the operator has given
-	snapshots uint64          // applied entries between two of a log; 0: as it is elsewhere
+	snapshots uint64 // applied entries between snapshots; 0: the default
 	limited   map[string]bool // groups with nodes of their own
 	net       network
 	fences    fences
@@ -82,7 +82,7 @@ type World struct {
 	// before the core hears of it; true: the machine has lost its power.
 	atWrite func(*node) bool
 
-	log    []string // notices since the last look, while Trace is set
+	log    []string // notices since the last log command, while Trace is set
 	broken *Violation
 	steps  uint64
 }
@@ -118,8 +118,8 @@ func (w *World) Steps() uint64 { return w.steps }
 // Broken is the first rule found broken, or nil.
 func (w *World) Broken() *Violation { return w.broken }
 
-// event is something that is going to happen. The common kinds carry their
-// arguments in fields; the rest are functions.
+// event is an entry in the queue. The common kinds carry their arguments in
+// fields; the rest are functions.
 type event struct {
 	at   time.Duration
 	seq  uint64
@@ -140,9 +140,9 @@ const (
 	evStored              // the first transaction of the node's disk is done
 	evBegin               // an operation begins
 	evEnd                 // an operation ends
-	evAddress             // look at the lifetimes of the node's addresses
-	evDog                 // look at the node's watchdog
-	evOn                  // run fn once the node's machine does not stand still
+	evAddress // check the lifetimes of the node's addresses
+	evDog // check the node's watchdog
+	evOn // run fn once the node's machine is not suspended
 )
 
 func (w *World) push(after time.Duration, e event) {
@@ -157,7 +157,7 @@ func (w *World) push(after time.Duration, e event) {
 // after runs a function later.
 func (w *World) after(d time.Duration, fn func()) { w.push(d, event{fn: fn}) }
 
-// Run lets the world go on for the duration, or until a rule is broken.
+// Run advances the simulation by d, or until a rule is broken.
 func (w *World) Run(d time.Duration) {
 	defer w.catch()
 	w.digest = sync.OnceValue(w.file.Digest)
@@ -173,7 +173,7 @@ func (w *World) Run(d time.Duration) {
 	}
 }
 
-// catch turns a panic of a core into a violation; it is to be deferred.
+// catch turns a panic of a core into a violation; call it with defer.
 func (w *World) catch() {
 	if r := recover(); r != nil {
 		w.violate("panic", "%v\n%s", r, debug.Stack())
@@ -255,7 +255,7 @@ func (w *World) find(name string) (*node, error) {
 	return nil, fmt.Errorf("no node %q, there are %s", name, strings.Join(names, ", "))
 }
 
-// clockface writes a true time as people read it: 1h2m3.456s.
+// formatTime formats a true time: 1h2m3.456s.
 func clockface(d time.Duration) string { return d.Round(time.Millisecond).String() }
 
 // heap is a binary heap of events, earliest first; events of one moment keep
