@@ -29,7 +29,7 @@ type resource struct {
 	op    *operation
 	stuck *operation
 
-	expires time.Duration // of an address that is no longer re-armed; zero: never
+	expires time.Duration    // of an address that is no longer re-armed; zero: never
 	lasting cluster.Lifetime // kind of lifetime of an address
 
 	// The current daemon's knowledge.
@@ -55,13 +55,13 @@ func (r *resource) script() bool {
 type trouble struct {
 	failStart, failStop, failMonitor bool
 	hangStart, hangStop, hangMonitor bool
-	immortal                         bool // a hung operation cannot be killed
+	immortal                         bool          // a hung operation cannot be killed
 	dieAfter                         time.Duration // it dies this long after each start
 	noStatus                         bool          // its status always says stopped
-	soft                             bool // its monitor returns a warning
-	claims                           bool // its status is always "running", even after a stop
-	late                             bool // its starts miss their deadline
-	unable                           bool // the node lacks a prerequisite: every operation returns Unable
+	soft                             bool          // its monitor returns a warning
+	claims                           bool          // its status is always "running", even after a stop
+	late                             bool          // its starts miss their deadline
+	unable                           bool          // the node lacks a prerequisite: every operation returns Unable
 	taken                            bool          // a machine outside the cluster has the address
 }
 

@@ -15,8 +15,8 @@ type clock struct {
 	raw      time.Duration
 	bootRate int64 // parts per million faster than true time
 	rawRate  int64
-	asleep   bool // suspended: RAW is stopped
-	hidden   bool // both are stopped, by a hypervisor
+	asleep   bool  // suspended: RAW is stopped
+	hidden   bool  // both are stopped, by a hypervisor
 	wall     int64 // milliseconds fast
 }
 

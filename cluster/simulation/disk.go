@@ -19,10 +19,10 @@ type disk struct {
 	queue  []cluster.Store
 	life   uint64        // of the queue: rises when it is emptied by a crash
 	slow   time.Duration // a transaction takes this much longer
-	full   bool // writes fail
+	full   bool          // writes fail
 	filled time.Duration // since when
 	roomy  time.Duration // when space was last freed
-	told   string // the fault last reported to the core
+	told   string        // the fault last reported to the core
 	lost   time.Duration // when the last daemon on the replaced disk ended; zero: never replaced
 	backup *cluster.Stored
 	alone  bool // the backup may be of a last voter, which decides alone at boot

@@ -13,7 +13,7 @@ import (
 // fenceDevice is the actual state of a fence device.
 type fenceDevice struct {
 	name    string
-	power   string // the node whose power supply the device shares
+	power   string        // the node whose power supply the device shares
 	latency time.Duration // of a call; with noise up to twice that
 	moods   map[string]mood
 }

@@ -18,7 +18,7 @@ type node struct {
 
 	powered bool
 	dark    bool          // its supply is cut: nothing but `boot` brings it back
-	power   int // incremented on every power action
+	power   int           // incremented on every power action
 	lied    time.Duration // when it was last falsely reported as off
 	unmet   bool          // and it lost its power again before it could hear the others
 	clock   clock
@@ -51,7 +51,7 @@ type node struct {
 	thawed  time.Duration // when the daemon or the machine last resumed
 	started time.Duration // when the daemon last started
 	ended   time.Duration // when it last ended
-	adopts  bool // the daemon restarted fast enough to keep its groups
+	adopts  bool          // the daemon restarted fast enough to keep its groups
 	lapsed  time.Duration // the last moment known at which it had no hold
 }
 
@@ -70,11 +70,11 @@ type daemon struct {
 	wakeSet time.Duration // time of the queued evWake; zero: none
 
 	feeds     bool                        // it has opened the watchdog
-	pinged    string // last reported state of the ping hosts: up or down
+	pinged    string                      // last reported state of the ping hosts: up or down
 	lifetimes map[string]cluster.Lifetime // by group
-	inspected string // digest of the last inspected configuration
+	inspected string                      // digest of the last inspected configuration
 	proving   map[string]bool             // checks that have begun
-	proved    map[string]bool // their last reported results
+	proved    map[string]bool             // their last reported results
 
 	ops     []*operation // under way, by id
 	leaving bool

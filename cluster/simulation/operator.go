@@ -17,7 +17,7 @@ type operators struct {
 	orders []*given
 	byID   map[string]*given
 	newest map[string]config.Cluster // configurations by digest
-	apart  bool // an operator has caused both of two nodes to run alone, see vouchedFor
+	apart  bool                      // an operator has caused both of two nodes to run alone, see vouchedFor
 
 	directed time.Duration // when the directors in the file were changed last
 }

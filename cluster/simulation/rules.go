@@ -47,14 +47,14 @@ type rules struct {
 
 	log     map[string]map[uint64][]byte // lineage, index: committed entries
 	echoed  map[string]uint64            // lineage: newest term echoed
-	speaker map[string]string // lineage: the node that echoed in that term
+	speaker map[string]string            // lineage: the node that echoed in that term
 	acked   map[string]uint64            // lineage: newest index of an acknowledged order
 	checked map[*node]*checkedLog
 
 	shots      shotRules
 	offered    map[string]uint64 // digest: entry of the newest order that offered it
-	frozen     []*freeze // maintenance orders in force
-	everFrozen bool // maintenance was ordered at some time
+	frozen     []*freeze         // maintenance orders in force
+	everFrozen bool              // maintenance was ordered at some time
 
 	disturbedAt time.Duration // the last time anything was broken or healed
 	aloneAt     time.Duration // the last time a group was on two nodes and one of more than two decided alone
@@ -86,7 +86,7 @@ type groupTruth struct {
 	keptBoth   time.Duration // when maintenance was last the cause of one
 
 	stuck map[*node]*failedStop // where it could not be stopped
-	clean time.Duration // time of the last cleanup
+	clean time.Duration         // time of the last cleanup
 
 	troubled map[string]time.Duration // node: when something failed there last
 	starts   []time.Duration          // of the first resource, lately

@@ -13,10 +13,10 @@ import (
 
 // fenceRules is the state of the fencing rules.
 type shotRules struct {
-	ordered map[*node]bool // an operator has ordered it fenced; until it is off
-	guilty  map[*node]bool // a failure in this boot justifies fencing it
+	ordered map[*node]bool   // an operator has ordered it fenced; until it is off
+	guilty  map[*node]bool   // a failure in this boot justifies fencing it
 	killed  map[*node]*death // by the latest successful fencing
-	altered bool // an operator has changed the nodes, quorum, watchdog or fencing
+	altered bool             // an operator has changed the nodes, quorum, watchdog or fencing
 }
 
 type death struct {
@@ -166,7 +166,7 @@ type freeze struct {
 	index   uint64
 	lineage string
 	owners  map[string]string // of the groups, then
-	unsure  bool // the reply warned that an owner may not have received it
+	unsure  bool              // the reply warned that an owner may not have received it
 }
 
 // frozenByItself reports whether the node shows maintenance of any kind.

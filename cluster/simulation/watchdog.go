@@ -14,7 +14,7 @@ import (
 type watchdog struct {
 	none  bool          // the machine has none
 	round time.Duration // the driver rounds timeouts up to multiples of this
-	doze  bool // it pauses with the machine
+	doze  bool          // it pauses with the machine
 
 	open    bool
 	timeout time.Duration

@@ -70,7 +70,7 @@ type World struct {
 	nodes     []*node
 	byName    map[string]*node
 	given     map[string]bool // options of the file that the operator has given
-	snapshots uint64 // applied entries between snapshots; 0: the default
+	snapshots uint64          // applied entries between snapshots; 0: the default
 	limited   map[string]bool // groups with nodes of their own
 	net       network
 	fences    fences
@@ -140,9 +140,9 @@ const (
 	evStored              // the first transaction of the node's disk is done
 	evBegin               // an operation begins
 	evEnd                 // an operation ends
-	evAddress // check the lifetimes of the node's addresses
-	evDog // check the node's watchdog
-	evOn // run fn once the node's machine is not suspended
+	evAddress             // check the lifetimes of the node's addresses
+	evDog                 // check the node's watchdog
+	evOn                  // run fn once the node's machine is not suspended
 )
 
 func (w *World) push(after time.Duration, e event) {

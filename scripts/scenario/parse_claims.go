@@ -21,6 +21,9 @@ func (r *reader) expect(measure string) action {
 
 const claims = "group G runs on HOSTS; group G runs nowhere; group G is STATE; HOSTS online; HOST is off; HOST: COMMAND [prints TEXT]; NAME ends|fails|goes on|prints TEXT"
 
+// claim parses the CLAIM of expect and measure.
+//
+//nolint:gocyclo // one case for each form of claim
 func (r *reader) claim() claim {
 	if r.failed {
 		return nil

@@ -133,7 +133,7 @@ func TestClaimsAboutGroups(t *testing.T) {
 		{"runs on n1,n2", map[string]string{"n1": status("n1", "", "n1", "starting")}, "n1 says"},
 		{"runs nowhere", map[string]string{"n1": status("n1", "n1", "", "stopped")}, ""},
 		{"runs nowhere", map[string]string{"n1": status("n1", "n1", "n1", "stopping")}, "n1 says"},
-		{"runs nowhere", nil, "nobody knows"},
+		{"runs nowhere", nil, "state unknown"},
 		{"is blocked", map[string]string{"n1": status("n1", "n2", "n1", "failed"), "n2": status("n2", "n2", "n1", "blocked")}, ""},
 		{"is blocked", map[string]string{"n1": status("n1", "n1", "n1", "failed")}, "is failed"},
 	} {
