@@ -302,45 +302,51 @@ func (o *operation) finish() {
 			}
 		}
 	default:
-		t := o.n.trouble(r.key)
-		if o.op.Cleaned && t.noStatus && r.stuck == nil && r.state == truthRunning {
-			// An operator who orders a cleanup has stopped the resource by hand.
-			w.tracef("an operator stops %s on %s", r.key, o.n.name)
-			r.set(truthStopped)
-		}
-		switch {
-		case r.stuck != nil:
-			o.outcome, o.reason = cluster.Unfinished, "an earlier "+string(r.stuck.op.Action)+" is still alive"
-		case t.unable:
-			o.outcome, o.reason = cluster.Unable, "its program is missing"
-		case t.claims:
-			o.outcome = cluster.Running
-		case t.hangMonitor:
-			o.outcome, o.reason = cluster.Failed, "the monitor hangs"
-		case t.noStatus || r.state == truthStopped:
-			o.outcome = cluster.Stopped
-			if t.soft && o.op.Resource.Address {
-				o.reason = "its interface has no carrier" // as it would say if it ran here
-			}
-		case t.failMonitor:
-			o.outcome, o.reason = cluster.Failed, "it runs badly"
-		case t.soft:
-			o.outcome, o.reason = cluster.Soft, "it has something to complain of"
-		default:
-			o.outcome = cluster.Running
-		}
-		if o.op.Action == cluster.Probe && o.outcome == cluster.Stopped && !o.op.Cleaned {
-			switch r.doubt {
-			case "":
-			case cluster.Unmonitored:
-				o.outcome, o.reason = cluster.Unmonitored, "it was started here and has not been stopped since"
-			default:
-				o.outcome, o.reason = cluster.Failed, "its last start or stop did not end well"
-			}
-		}
+		o.finishCheck()
 	}
 	w.rules.ends(o)
 	o.answer(o.outcome, o.reason)
+}
+
+// finishCheck determines the outcome of a probe or monitor.
+func (o *operation) finishCheck() {
+	r, w := o.r, o.n.w
+	t := o.n.trouble(r.key)
+	if o.op.Cleaned && t.noStatus && r.stuck == nil && r.state == truthRunning {
+		// An operator who orders a cleanup has stopped the resource by hand.
+		w.tracef("an operator stops %s on %s", r.key, o.n.name)
+		r.set(truthStopped)
+	}
+	switch {
+	case r.stuck != nil:
+		o.outcome, o.reason = cluster.Unfinished, "an earlier "+string(r.stuck.op.Action)+" is still alive"
+	case t.unable:
+		o.outcome, o.reason = cluster.Unable, "its program is missing"
+	case t.claims:
+		o.outcome = cluster.Running
+	case t.hangMonitor:
+		o.outcome, o.reason = cluster.Failed, "the monitor hangs"
+	case t.noStatus || r.state == truthStopped:
+		o.outcome = cluster.Stopped
+		if t.soft && o.op.Resource.Address {
+			o.reason = "its interface has no carrier" // as it would say if it ran here
+		}
+	case t.failMonitor:
+		o.outcome, o.reason = cluster.Failed, "it runs badly"
+	case t.soft:
+		o.outcome, o.reason = cluster.Soft, "it has something to complain of"
+	default:
+		o.outcome = cluster.Running
+	}
+	if o.op.Action == cluster.Probe && o.outcome == cluster.Stopped && !o.op.Cleaned {
+		switch r.doubt {
+		case "":
+		case cluster.Unmonitored:
+			o.outcome, o.reason = cluster.Unmonitored, "it was started here and has not been stopped since"
+		default:
+			o.outcome, o.reason = cluster.Failed, "its last start or stop did not end well"
+		}
+	}
 }
 
 // settle applies the operation's effect.

@@ -5,23 +5,26 @@
 // one event to the next, so hours pass in seconds, and a run that breaks a rule
 // can be repeated, cut down to its shortest script and kept as a test.
 //
-// The parts, one file each:
+// The parts:
 //
 //	world.go      the queue of events and the run loop
 //	clock.go      a node's two clocks: drift, slew, suspend
 //	network.go    packets: delay, loss, doubles, cuts, relaying
-//	recordings.go packets that somebody records and sends again
+//	recordings.go replayed packets
 //	disk.go       the store of a node: transactions, slowness, power cuts
 //	node.go       power, daemon, freezes; the driver of a core
 //	agent.go      resources as they truly are, and the operations on them
 //	address.go    the kernel lifetime of addresses
-//	checks.go     services that checks look at
-//	operator.go   orders and what was acknowledged
-//	rules.go      what must always hold, judged from the truth
+//	checks.go     checked services
+//	fencing.go    fence devices
+//	watchdog.go   watchdogs and ping hosts
+//	operator.go   orders and their results
+//	rules*.go     what must always hold, judged from the truth
 //	down.go       no group is down longer than its cause
 //	settle.go     what must hold some time after the last fault
-//	command.go    the words of a script
-//	scenario.go   a script drawn from a seed
+//	command*.go   the commands of a script
+//	script.go     a repeatable run
+//	draw*.go      a script drawn from a seed
 //	shrink.go     the shortest script that still fails
 //	transcript.go scripts with their expected output, for tests
 //

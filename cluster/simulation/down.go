@@ -102,12 +102,7 @@ func (n *node) troubled(def *config.Group) bool {
 func (r *rules) bereaved(dead *node) {
 	w, since := r.w, r.w.now
 	calm := w.file.Deadtime + 2*r.lease()
-	steady := func() bool {
-		return w.now-r.orderedAt >= calm && !slices.ContainsFunc(w.nodes, func(n *node) bool {
-			return n != dead && (!n.upFor(calm) || n.disk.full || w.now-n.ailed < calm)
-		})
-	}
-	if !r.quiet(calm) || !steady() || len(w.voters()) < 3 && w.file.TwoNode != config.Takeover {
+	if !r.quiet(calm) || !r.othersSteady(dead, calm) || len(w.voters()) < 3 && w.file.TwoNode != config.Takeover {
 		return
 	}
 	// The last voter to stand for election does so that much after deadtime.
@@ -128,9 +123,18 @@ func (r *rules) bereaved(dead *node) {
 		addresses := *def
 		addresses.Resources = slices.DeleteFunc(slices.Clone(def.Resources), func(res config.Resource) bool { return !res.Address })
 		w.after(limit, func() {
-			if r.disturbedAt == since && steady() && !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.runs(&addresses) }) {
+			if r.disturbedAt == since && r.othersSteady(dead, calm) && !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.runs(&addresses) }) {
 				w.violate("I16", "%s is on no node %s after %s has lost its power", def.Name, limit, dead.name)
 			}
 		})
 	}
+}
+
+// othersSteady reports whether there was no order for the time calm, and no
+// change on any node but dead.
+func (r *rules) othersSteady(dead *node, calm time.Duration) bool {
+	w := r.w
+	return w.now-r.orderedAt >= calm && !slices.ContainsFunc(w.nodes, func(n *node) bool {
+		return n != dead && (!n.upFor(calm) || n.disk.full || w.now-n.ailed < calm)
+	})
 }

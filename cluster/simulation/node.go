@@ -414,58 +414,10 @@ func (n *node) step(ev cluster.Event) {
 	woke := false
 	d.said = nil
 	for _, e := range d.core.Step(ev, n.clocks()) {
-		switch e := e.(type) {
-		case cluster.Send:
-			w.rules.sends(n, &e)
-			w.send(n, e.To, &e.Message)
-		case cluster.Store:
-			n.write(e)
-		case cluster.Operate:
-			n.operate(e.Operation)
-		case cluster.Cancel:
-			n.cancel(e.ID)
-		case cluster.Hold:
-			n.setHold(e.Until)
-		case cluster.SetLifetime:
-			n.setLifetime(e)
-		case cluster.Fence:
-			n.fence(e)
-		case cluster.Arm:
-			n.arm(e.Watchdog)
-		case cluster.Feed:
-			n.feedDog(e.Until)
-		case cluster.Disarm:
-			n.disarm()
-		case cluster.WriteConfig:
-			n.writeConfig(e)
-		case cluster.Members:
-			n.setMembers(e.Nodes)
-		case cluster.Announce:
-			w.tracef("%s announces %s", n.name, e.Group)
-		case cluster.Reply:
-			w.ops.reply(w, n, e.ID, e.Result)
-		case cluster.Note:
-			n.note(e.Note)
-		case cluster.Wake:
+		if _, ok := e.(cluster.Wake); ok {
 			woke = true
-			d.wakeAt = w.now + max(unscale(e.After, n.clock.bootRate), 0) + w.between(0, time.Millisecond)
-		case cluster.DropInput:
-			d.queue = slices.DeleteFunc(d.queue, func(ev cluster.Event) bool {
-				_, message := ev.(cluster.Received)
-				return message
-			})
-		case cluster.Exit:
-			d.exited = e.Reason
-			if d.exited == "" {
-				d.exited = "no reason given"
-			}
-		case cluster.Changed:
-			n.changed()
-			n.prove()
-			n.inspect()
-		default:
-			w.violate("contract", "%s: unknown effect %T", n.name, e)
 		}
+		n.carryOut(d, e)
 	}
 	if !woke && d.exited == "" {
 		w.violate("contract", "%s: a step for %T gave no Wake", n.name, ev)
@@ -478,6 +430,64 @@ func (n *node) step(ev cluster.Event) {
 		return
 	}
 	n.setWake()
+}
+
+// carryOut performs one effect of the core of daemon d.
+//
+//nolint:gocyclo // one case for each effect
+func (n *node) carryOut(d *daemon, e cluster.Effect) {
+	w := n.w
+	switch e := e.(type) {
+	case cluster.Send:
+		w.rules.sends(n, &e)
+		w.send(n, e.To, &e.Message)
+	case cluster.Store:
+		n.write(e)
+	case cluster.Operate:
+		n.operate(e.Operation)
+	case cluster.Cancel:
+		n.cancel(e.ID)
+	case cluster.Hold:
+		n.setHold(e.Until)
+	case cluster.SetLifetime:
+		n.setLifetime(e)
+	case cluster.Fence:
+		n.fence(e)
+	case cluster.Arm:
+		n.arm(e.Watchdog)
+	case cluster.Feed:
+		n.feedDog(e.Until)
+	case cluster.Disarm:
+		n.disarm()
+	case cluster.WriteConfig:
+		n.writeConfig(e)
+	case cluster.Members:
+		n.setMembers(e.Nodes)
+	case cluster.Announce:
+		w.tracef("%s announces %s", n.name, e.Group)
+	case cluster.Reply:
+		w.ops.reply(w, n, e.ID, e.Result)
+	case cluster.Note:
+		n.note(e.Note)
+	case cluster.Wake:
+		d.wakeAt = w.now + max(unscale(e.After, n.clock.bootRate), 0) + w.between(0, time.Millisecond)
+	case cluster.DropInput:
+		d.queue = slices.DeleteFunc(d.queue, func(ev cluster.Event) bool {
+			_, message := ev.(cluster.Received)
+			return message
+		})
+	case cluster.Exit:
+		d.exited = e.Reason
+		if d.exited == "" {
+			d.exited = "no reason given"
+		}
+	case cluster.Changed:
+		n.changed()
+		n.prove()
+		n.inspect()
+	default:
+		w.violate("contract", "%s: unknown effect %T", n.name, e)
+	}
 }
 
 func (n *node) note(note cluster.Notice) {

@@ -1,13 +1,8 @@
 package simulation
 
 import (
-	"bytes"
 	"slices"
-	"strings"
 	"time"
-
-	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"haven/cluster"
 	"haven/config"
@@ -167,7 +162,7 @@ func (r *rules) regranted(o *operation) {
 		return
 	}
 	for _, n := range r.w.nodes {
-		if slices.ContainsFunc(n.resources, func(p *resource) bool { return p.group == g.name && p.present() }) {
+		if n.hasPartOf(g.name) {
 			return
 		}
 	}
@@ -189,263 +184,6 @@ func (r *rules) quiet(d time.Duration) bool {
 		}
 	}
 	return true
-}
-
-// ---- I1
-
-// counts reports whether, for I1, the group counts as running on the node.
-func (g *groupTruth) counts(n *node) bool {
-	strict := n.w.rules.strict(g)
-	if strict && n.stopped && !g.fenced && (g.def.AddressesOnly() || n.dog.doze || !n.dog.open) {
-		return false // a suspended machine serves no client; only fencing guarantees more
-	}
-	if n.lied > 0 {
-		return false // it was falsely reported as off
-	}
-	for _, r := range n.resources {
-		if r.group != g.name || !r.present() {
-			continue
-		}
-		if strict && r.def.WithAddress && !n.addressed(g) {
-			continue // no packet comes to it
-		}
-		if strict {
-			return true
-		}
-		if n.stopped || g.stuck[n] != nil {
-			continue // it cannot be stopped there
-		}
-		if r.def.Address && r.state == truthRunning {
-			return true
-		}
-		// A resource that only a daemon can stop counts only while the daemon runs.
-		if n.awake() && r.stuck == nil {
-			return true
-		}
-	}
-	return false
-}
-
-// addressed reports whether the node has an address of the group.
-func (n *node) addressed(g *groupTruth) bool {
-	return slices.ContainsFunc(n.resources, func(r *resource) bool { return r.group == g.name && r.def.Address && r.present() })
-}
-
-// recount checks I1 after any change to the group's resources.
-func (r *rules) recount(group string) {
-	g := r.group(group)
-	r.measure(g)
-	var on []*node
-	for _, n := range r.w.nodes {
-		if n.powered && g.counts(n) {
-			on = append(on, n)
-		}
-	}
-	if len(on) < 2 {
-		if g.overlap {
-			g.overlap, g.overlapped = false, r.w.now
-		}
-		return
-	}
-	if g.overlap {
-		return
-	}
-	g.overlap, g.since = true, r.w.now
-	r.w.alonePossible() // it may be over when the time is up
-	g.turn++
-	g.where = ""
-	resumed := g.clean > 0 && g.clean == r.w.now
-	for _, n := range on {
-		if g.where != "" {
-			g.where += " and "
-		}
-		g.where += n.name
-		resumed = resumed || n.thawed == r.w.now
-	}
-	turn := g.turn
-	if r.strict(g) {
-		dozed := time.Duration(0)
-		for _, n := range on {
-			if n.thawed == r.w.now && n.dog.open {
-				dozed = n.dog.timeout
-			}
-		}
-		if !resumed || g.fenced || !g.def.AddressesOnly() && dozed == 0 {
-			r.w.violate("I1", "%s requires %s and is on %s", group, g.def.Requires, g.where)
-			return
-		}
-		r.w.after(g.def.StopBudget()+time.Second+dozed, func() { r.overlapped(g, turn) })
-		return
-	}
-	if !resumed && r.quiet(2*r.lease()+g.def.StopBudget()+10*time.Second) && on[0].upFor(r.lease()) && on[1].upFor(r.lease()) {
-		r.w.violate("I1", "%s is on %s, and nothing had been silent", group, g.where)
-		return
-	}
-	r.w.after(r.overlapLimit(g), func() { r.overlapped(g, turn) })
-}
-
-// measure keeps the time in which no node serves the whole group.
-func (r *rules) measure(g *groupTruth) {
-	var serving []*node
-	for _, n := range r.w.nodes {
-		if n.serves(g) {
-			serving = append(serving, n)
-		}
-	}
-	for _, n := range g.serving {
-		g.alone[n] += r.w.now - g.measured
-	}
-	g.serving, g.measured = serving, r.w.now
-	whole := len(serving) > 0
-	switch {
-	case whole && !g.whole && g.missed > 0:
-		g.missing += r.w.now - g.missed
-		g.missed = 0
-	case !whole && g.whole:
-		g.missed = r.w.now
-	}
-	g.whole = whole
-}
-
-// serves reports whether the node runs the whole group.
-func (n *node) serves(g *groupTruth) bool {
-	if !n.powered || n.stopped {
-		return false
-	}
-	for _, def := range g.def.Resources {
-		if p := n.byKey[g.name+"/"+def.Name]; p == nil || p.state != truthRunning {
-			return false
-		}
-	}
-	return true
-}
-
-// checkKeptCopy checks I17 when one of two nodes that serve a group stops it.
-func (r *rules) lesser(o *operation) {
-	n, g := o.n, r.group(o.op.Group)
-	storage := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Exclusive })
-	if !storage || g.version != 1 || !n.serves(g) || !n.held() || n.daemon.leaving || r.orderedAt > 0 || len(g.troubled) > 0 {
-		return
-	}
-	if g.def.AutoFailback && !slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Replicated }) {
-		return // only a replicated disk reveals two copies: the group fails back
-	}
-	r.measure(g)
-	for _, other := range r.w.nodes {
-		if other == n || !other.serves(g) || !other.awake() {
-			continue
-		}
-		if mine, kept := g.alone[n], g.alone[other]; mine > kept+2*r.w.file.Deadtime+time.Second {
-			r.w.violate("I17", "%s stops %s, which it has served for %s, for the copy of %s, which has served for %s", n.name, g.name, mine, other.name, kept)
-		}
-	}
-}
-
-func (n *node) upFor(d time.Duration) bool { return n.daemon != nil && n.w.now-n.started > d }
-
-// lease is G with the margin for drifting clocks.
-func (r *rules) lease() time.Duration {
-	g := r.w.grantLease()
-	return g + g/50 + 50*time.Millisecond
-}
-
-func (r *rules) overlapLimit(g *groupTruth) time.Duration {
-	limit := r.lease() - r.w.file.Deadtime + g.def.StopBudget() + 300*time.Millisecond
-	if g.clean > 0 && g.clean == g.since {
-		for _, def := range g.def.Resources {
-			limit += def.MonitorTimeout // it is probed first
-		}
-	}
-	if r.w.brief() {
-		limit += lastArm
-	}
-	return limit
-}
-
-// alonePossible reports whether one of two voters may continue alone, by the
-// operator's file or by an older configuration still in force. It is also true
-// for the time of a heal after the last node of a larger cluster has done so.
-func (w *World) alonePossible() bool {
-	if w.anywhere(func(c *config.Cluster) bool { return len(c.Voters()) == 2 && c.TwoNode == config.Takeover }) {
-		return true
-	}
-	if w.file.TwoNode == config.Takeover && slices.ContainsFunc(w.nodes, func(n *node) bool { return n.daemon != nil && n.daemon.status().Alone }) {
-		w.rules.aloneAt = w.now
-	}
-	return w.rules.aloneAt > 0 && w.now-w.rules.aloneAt < w.healTime()+w.rules.lease()
-}
-
-// votes returns the voters as the node knows them. Lost nodes drop out over
-// time.
-func (n *node) votes() (voters []string) {
-	for _, s := range n.daemon.status().Nodes {
-		if s.Voter {
-			voters = append(voters, s.Name)
-		}
-	}
-	return voters
-}
-
-// anywhere reports whether holds is true of the operator's file, or of any
-// daemon's configuration.
-func (w *World) anywhere(holds func(*config.Cluster) bool) bool {
-	return holds(&w.file) || w.rules.shots.altered && slices.ContainsFunc(w.nodes, func(n *node) bool {
-		return n.daemon != nil && holds(n.inForce())
-	})
-}
-
-// inForce returns the configuration that the node's daemon uses.
-func (n *node) inForce() *config.Cluster {
-	if c, ok := n.w.ops.newest[n.daemon.status().Digest]; ok {
-		return &c
-	}
-	return &n.file
-}
-
-// strict reports whether the group must never be on two nodes, not even for a moment.
-func (r *rules) strict(g *groupTruth) bool {
-	f := &r.w.file
-	// The value of the newest grant counts. But if two voters may each continue
-	// alone, no hold lapses and "quorum" is refused, so that value is left over.
-	former := func() bool { return g.def.Requires == config.RequiresNothing && r.w.alonePossible() }
-	return g.strict && !former() || f.TwoNode == config.TwoNodeFence && len(f.Nodes) == 2 && len(f.Voters()) == 2 && f.BootAlone != config.BootTakeover && !r.shots.altered
-}
-
-func (r *rules) overlapped(g *groupTruth, turn uint64) {
-	if !g.overlap || g.turn != turn {
-		return
-	}
-	w := r.w
-	if r.everFrozen && slices.ContainsFunc(w.nodes, (*node).frozenByItself) {
-		// A group in maintenance is never stopped.
-		g.keptBoth = w.now
-		w.after(time.Second, func() { r.overlapped(g, turn) })
-		return
-	}
-	limit := r.overlapLimit(g)
-	if r.strict(g) {
-		limit = g.def.StopBudget() + time.Second
-	} else if w.alonePossible() || w.anywhere(func(c *config.Cluster) bool { return c.NoQuorum == config.QuorumIgnore }) {
-		// Both may decide for themselves until they meet again.
-		limit += w.healTime()
-		if !r.quiet(limit) || slices.ContainsFunc(w.nodes, func(n *node) bool { return n.powered && !n.upFor(limit) }) {
-			w.after(500*time.Millisecond, func() { r.overlapped(g, turn) })
-			return
-		}
-	} else if r.shots.altered && !r.quiet(limit+w.healTime()) {
-		w.after(500*time.Millisecond, func() { r.overlapped(g, turn) }) // a new configuration may have ended that only now
-		return
-	}
-	if left := g.keptBoth + limit - w.now; g.keptBoth > g.since && left > 0 {
-		w.after(left, func() { r.overlapped(g, turn) })
-		return
-	}
-	w.violate("I1", "%s has been on %s for %s, allowed are %s", g.name, g.where, w.now-g.since, limit)
-}
-
-// healTime is how long two halves of a split may take to become one again.
-func (w *World) healTime() time.Duration {
-	return 4*w.file.Deadtime + 20*w.file.Keepalive + 2*time.Second
 }
 
 // ---- operations
@@ -594,73 +332,103 @@ func (r *rules) count(g *groupTruth) {
 	}
 }
 
+// lookback is how long an event counts as a possible cause of a stop.
+const lookback = time.Minute
+
 // checkStopCause checks I8: a healthy group is not stopped without a cause.
 func (r *rules) needless(o *operation) {
 	n, w, g := o.n, r.w, r.group(o.op.Group)
-	const while = time.Minute
-	votes := w.voters()
-	up, away := 0, 0
-	for _, v := range votes {
-		// A node with a full disk answers its coordinator but cannot elect another.
-		if (v.upFor(while) || v.daemon != nil && v.adopts) && !(v.disk.full && r.bereft(n, while)) {
-			up++
-		}
-		if !v.upFor(while) {
-			away++
-		}
-	}
-	switch {
-	case g.version != 1 || n.daemon.leaving:
-		return
-	case w.now-r.orderedAt < while && r.orderedAt > 0:
-		return
-	case slices.ContainsFunc(n.daemon.status().Groups, func(s cluster.GroupStatus) bool { return s.Name == g.name && s.Home != "" }):
-		return // a temporary move ends by itself
-	case g.overlap || g.overlapped > 0 && w.now-g.overlapped < while:
-		return // one of two has to give way
-	case n.lied > 0:
-		return
-	case slices.ContainsFunc(w.nodes, func(v *node) bool { return v.disk.roomy > 0 && w.now-v.disk.roomy < while }):
-		return // decisions delayed by a full disk take effect now
-	case len(g.def.Needs) > 0 && (g.def.AutoFailback || w.now-n.ailed < while || !n.well(&g.def)):
-		return // something that it needs has failed here, or is better elsewhere
-	case r.kept(n, g) && n.owns(g.name) && r.orderedAt == 0 && r.steady(n, while) && n.disk.slow == 0 && !g.def.AutoFailback:
-		// The group must keep running, whatever happens to the others or the
-		// network.
-		up, away = len(votes), 0
-	case !r.quiet(while) || !n.upFor(while) && !n.adopts || w.now-n.thawed < while && !n.adopts:
+	if r.stopExpected(n, g) {
 		return
 	}
-	for name, at := range g.troubled {
-		// A group that is to stop after a failure does so wherever it is by then.
-		halts := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.OnFailure == config.FailStop })
-		if w.now-at < 2*while && (name == n.name || halts) {
-			return
-		}
+	// Such a group must keep running, whatever happens to the others or the network.
+	independent := r.kept(n, g) && n.owns(g.name) && r.orderedAt == 0 && r.steady(n, lookback) && n.disk.slow == 0 && !g.def.AutoFailback
+	if !independent && (!r.quiet(lookback) || !n.upFor(lookback) && !n.adopts || w.now-n.thawed < lookback && !n.adopts) {
+		return
 	}
-	for _, def := range g.def.Resources {
-		p := n.byKey[g.name+"/"+def.Name]
-		if p == nil || !p.believe && !n.adopts || p.state != truthRunning || n.adopts && w.now-p.changed < while {
-			return
-		}
-		if t := *n.trouble(p.key); t != (trouble{noStatus: t.noStatus}) || t.noStatus && p.doubt != cluster.Unmonitored {
-			return // its status may have been usable at the last check
-		}
+	if r.unhealthy(n, g) {
+		return
 	}
 	if g.def.AutoFailback && g.def.Nodes[0] != n.name {
 		return
 	}
-	if away > 1 {
-		return // each restart holds a vote back; together they outlast G
-	}
-	if up*2 <= len(votes) && (!w.alonePossible() || n.adopts || n.disk.full) {
-		return // a daemon does not continue alone if it never heard its peer, or cannot store that
+	if !independent && r.quorumAtRisk(n) {
+		return
 	}
 	why := "it is well, nothing failed and nobody ordered it"
 	if !n.held() {
 		why = "its right to run it has lapsed, though a majority was there"
 	}
 	w.violate("I8", "%s stops %s/%s: %s", n.name, g.name, o.op.Resource.Name, why)
+}
+
+// stopExpected reports whether an order or a decision of the cluster explains a
+// stop of the group on the node.
+func (r *rules) stopExpected(n *node, g *groupTruth) bool {
+	w := r.w
+	switch {
+	case g.version != 1 || n.daemon.leaving:
+		return true
+	case w.now-r.orderedAt < lookback && r.orderedAt > 0:
+		return true
+	case slices.ContainsFunc(n.daemon.status().Groups, func(s cluster.GroupStatus) bool { return s.Name == g.name && s.Home != "" }):
+		return true // a temporary move ends by itself
+	case g.overlap || g.overlapped > 0 && w.now-g.overlapped < lookback:
+		return true // one of two has to give way
+	case n.lied > 0:
+		return true
+	case slices.ContainsFunc(w.nodes, func(v *node) bool { return v.disk.roomy > 0 && w.now-v.disk.roomy < lookback }):
+		return true // decisions delayed by a full disk take effect now
+	case len(g.def.Needs) > 0 && (g.def.AutoFailback || w.now-n.ailed < lookback || !n.well(&g.def)):
+		return true // something that it needs has failed here, or is better elsewhere
+	}
+	return false
+}
+
+// unhealthy reports whether the group has failed lately, or is not known to run
+// well on the node.
+func (r *rules) unhealthy(n *node, g *groupTruth) bool {
+	w := r.w
+	for name, at := range g.troubled {
+		// A group that is to stop after a failure does so wherever it is by then.
+		halts := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.OnFailure == config.FailStop })
+		if w.now-at < 2*lookback && (name == n.name || halts) {
+			return true
+		}
+	}
+	for _, def := range g.def.Resources {
+		p := n.byKey[g.name+"/"+def.Name]
+		if p == nil || !p.believe && !n.adopts || p.state != truthRunning || n.adopts && w.now-p.changed < lookback {
+			return true
+		}
+		if t := *n.trouble(p.key); t != (trouble{noStatus: t.noStatus}) || t.noStatus && p.doubt != cluster.Unmonitored {
+			return true // its status may have been usable at the last check
+		}
+	}
+	return false
+}
+
+// quorumAtRisk reports whether absent voters may have cost the node its hold.
+func (r *rules) quorumAtRisk(n *node) bool {
+	w := r.w
+	votes := w.voters()
+	up, away := 0, 0
+	for _, v := range votes {
+		// A node with a full disk answers its coordinator but cannot elect another.
+		if (v.upFor(lookback) || v.daemon != nil && v.adopts) && !(v.disk.full && r.bereft(n, lookback)) {
+			up++
+		}
+		if !v.upFor(lookback) {
+			away++
+		}
+	}
+	if away > 1 {
+		return true // each restart holds a vote back; together they outlast G
+	}
+	if up*2 <= len(votes) && (!w.alonePossible() || n.adopts || n.disk.full) {
+		return true // a daemon does not continue alone if it never heard its peer, or cannot store that
+	}
+	return false
 }
 
 // coordinatorLost reports whether the latest coordinator of the node's lineage
@@ -723,7 +491,7 @@ func (r *rules) cleaned(group string, at *node) (before map[*node]*failedStop) {
 // uncleaned restores the failed stops after a refused cleanup.
 func (r *rules) uncleaned(group string, before map[*node]*failedStop) {
 	for n, f := range before {
-		left := slices.ContainsFunc(n.resources, func(p *resource) bool { return p.group == group && p.present() }) // it may have booted since
+		left := n.hasPartOf(group) // it may have booted since
 		if g := r.group(group); g.stuck[n] == nil && left {
 			g.stuck[n] = f
 		}
@@ -779,111 +547,6 @@ func (r *rules) exits(n *node, reason string) {
 		held := slices.ContainsFunc(n.resources, func(q *resource) bool { return q.group == p.group && q.unstopped })
 		if g := r.group(p.group); p.present() && g.stuck[n] == nil && !held && p.stuck == nil && !r.everFrozen {
 			r.w.violate("contract", "%s exits while %s runs there", n.name, p.key)
-		}
-	}
-}
-
-// ---- I4 and I5
-
-// applied compares what is committed on a disk with what is committed elsewhere.
-func (r *rules) applied(n *node, s *cluster.Store) {
-	st := &n.disk.stored
-	c := r.checked[n]
-	if c == nil || c.lineage != st.Identity.Lineage || s.Reset {
-		c = &checkedLog{lineage: st.Identity.Lineage}
-		r.checked[n] = c
-	}
-	if c.lineage == "" || len(st.HardState) == 0 || len(s.HardState) == 0 && len(s.Entries) == 0 {
-		return
-	}
-	var hs raftpb.HardState
-	if err := proto.Unmarshal(st.HardState, &hs); err != nil {
-		r.w.violate("store", "%s stores a hard state nobody can read: %v", n.name, err)
-		return
-	}
-	commit := hs.GetCommit()
-	if commit <= c.upto {
-		return
-	}
-	table := r.log[c.lineage]
-	if table == nil {
-		table = map[uint64][]byte{}
-		r.log[c.lineage] = table
-	}
-	for _, e := range st.Entries {
-		if e.Index <= c.upto || e.Index > commit {
-			continue
-		}
-		known, ok := table[e.Index]
-		if !ok {
-			table[e.Index] = e.Data
-			continue
-		}
-		if !bytes.Equal(known, e.Data) && !sameEntry(known, e.Data) {
-			r.w.violate("I4", "%s has another entry %d committed in lineage %.8s than the others", n.name, e.Index, c.lineage)
-			return
-		}
-	}
-	c.upto = commit
-}
-
-// forget allows all entries after last to be lost.
-func (r *rules) forget(lineage string, last uint64) {
-	for index := range r.log[lineage] {
-		if index > last {
-			delete(r.log[lineage], index)
-		}
-	}
-	r.acked[lineage] = min(r.acked[lineage], last)
-	for _, g := range r.w.ops.orders {
-		g.forgotten = g.forgotten || g.result.Index > last
-	}
-}
-
-func sameEntry(a, b []byte) bool {
-	var x, y raftpb.Entry
-	return proto.Unmarshal(a, &x) == nil && proto.Unmarshal(b, &y) == nil &&
-		x.GetTerm() == y.GetTerm() && x.GetType() == y.GetType() && bytes.Equal(x.GetData(), y.GetData())
-}
-
-func (r *rules) sends(n *node, e *cluster.Send) {
-	m := &e.Message
-	if m.From != n.name || m.Boot != n.bootID() || m.Start != n.daemon.start {
-		r.w.violate("contract", "%s sends a message as %s, boot %s, start %s", n.name, m.From, m.Boot, m.Start)
-		return
-	}
-	if m.Beat != nil && m.Beat.Term > r.term {
-		r.term, r.electedAt = m.Beat.Term, r.w.now
-	}
-	if m.Echo == nil {
-		return
-	}
-	term := m.Echo.Term
-	newest := r.echoed[m.Lineage]
-	if term < newest {
-		r.w.violate("I5", "%s echoes in term %d of lineage %.8s, though term %d has been echoed", n.name, term, m.Lineage, newest)
-		return
-	}
-	if who, ok := r.speaker[m.Lineage]; ok && term == newest && who != n.name {
-		r.w.violate("I5", "%s and %s both echo in term %d of lineage %.8s", who, n.name, term, m.Lineage)
-		return
-	}
-	if term > newest {
-		r.echoed[m.Lineage] = term
-		r.speaker[m.Lineage] = n.name
-		r.elected(n, m.Lineage)
-	}
-}
-
-// elected checks a new coordinator for the orders that were acknowledged.
-func (r *rules) elected(n *node, lineage string) {
-	if r.w.opts.Trace != nil {
-		n.changed()
-	}
-	if acked := r.acked[lineage]; acked > 0 {
-		// In the same step it may have gone on to another lineage.
-		if s := n.daemon.status(); s.Index < acked && strings.HasPrefix(lineage, s.Lineage) && s.Lineage != "" {
-			r.w.violate("I6", "%s coordinates with %d entries applied, though an order in entry %d was acknowledged", n.name, s.Index, acked)
 		}
 	}
 }

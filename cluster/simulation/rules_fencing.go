@@ -53,6 +53,12 @@ func (r *rules) shoots(s *shot) {
 		w.violate("I12", "%s fences %s, which answers and has done nothing: %s", n.name, e.Target, e.Why)
 		return
 	}
+	r.checkFenceQuorum(s)
+}
+
+// checkFenceQuorum checks that a minority does not fence, and marks fence races.
+func (r *rules) checkFenceQuorum(s *shot) {
+	n, w, e := s.by, r.w, &s.effect
 	voters := w.voters()
 	votes := n.votes()
 	s.duel = len(voters) == 2 || len(votes) == 2
@@ -169,6 +175,10 @@ type freeze struct {
 	unsure  bool              // the reply warned that an owner may not have received it
 }
 
+func (f *freeze) covers(g *groupTruth, n *node) bool {
+	return (f.group == "" || f.group == g.name) && (f.node == "" || f.node == n.name)
+}
+
 // frozenByItself reports whether the node shows maintenance of any kind.
 func (n *node) frozenByItself() bool {
 	if n.daemon == nil {
@@ -219,7 +229,7 @@ func (f *freeze) leftover(o *operation, g *groupTruth) bool {
 // the node has received it.
 func (r *rules) frozenAt(n *node, g *groupTruth) *freeze {
 	for _, f := range r.frozen {
-		if (f.group == "" || f.group == g.name) && (f.node == "" || f.node == n.name) && g.version == 1 && f.lineage == n.disk.stored.Identity.Lineage &&
+		if f.covers(g, n) && g.version == 1 && f.lineage == n.disk.stored.Identity.Lineage &&
 			n.daemon != nil && n.daemon.status().Index >= f.index {
 			return f
 		}
@@ -242,11 +252,11 @@ func (r *rules) touches(o *operation) {
 		return
 	}
 	for _, other := range w.nodes {
-		if other == n || !other.powered || other.lied > 0 || !slices.ContainsFunc(other.resources, func(p *resource) bool { return p.group == g.name && p.present() }) {
+		if other == n || !other.powered || other.lied > 0 || !other.hasPartOf(g.name) {
 			continue
 		}
 		for _, f := range r.frozen {
-			if (f.group == "" || f.group == g.name) && (f.node == "" || f.node == other.name) && f.owners[g.name] == other.name && g.version == 1 && f.lineage == n.disk.stored.Identity.Lineage {
+			if f.covers(g, other) && f.owners[g.name] == other.name && g.version == 1 && f.lineage == n.disk.stored.Identity.Lineage {
 				w.violate("I11", "%s starts %s/%s, which runs on %s and has been in maintenance there for %s", n.name, g.name, o.op.Resource.Name, other.name, w.now-f.at)
 				return
 			}
@@ -262,12 +272,12 @@ func (r *rules) vanishes(p *resource) {
 		return
 	}
 	for _, other := range r.w.nodes {
-		if other != n && other.powered && slices.ContainsFunc(other.resources, func(p *resource) bool { return p.group == g.name && p.present() }) {
+		if other != n && other.powered && other.hasPartOf(g.name) {
 			return
 		}
 	}
 	for _, f := range r.frozen {
-		if (f.group == "" || f.group == g.name) && (f.node == "" || f.node == n.name) && f.owners[g.name] == n.name && p.changed < f.at && f.lineage == n.disk.stored.Identity.Lineage &&
+		if f.covers(g, n) && f.owners[g.name] == n.name && p.changed < f.at && f.lineage == n.disk.stored.Identity.Lineage &&
 			(!f.unsure || n.daemon != nil && n.daemon.status().Index >= f.index) {
 			r.w.violate("I11", "the kernel of %s removes %s, which has been in maintenance for %s", n.name, p.key, r.w.now-f.at)
 			return

@@ -370,34 +370,9 @@ func (w *World) member() *node {
 // checkRest checks I7, and I6 for every node's status.
 func (w *World) checkRest() *Violation {
 	away := func(n *node) bool { return n != nil && slices.Contains(w.away, n) }
-	say := func(format string, args ...any) *Violation {
-		return &Violation{Rule: "I7", At: w.now, Text: fmt.Sprintf(format, args...)}
-	}
-	var first *cluster.Status
-	for _, n := range w.nodes {
-		if n.daemon == nil || !n.wanted() {
-			continue
-		}
-		s := n.daemon.status()
-		switch {
-		case s.Coordinator == "":
-			return say("%s knows no coordinator: %s", n.name, s.Waiting)
-		case !s.Quorum:
-			return say("%s is not in contact with a coordinator of a majority", n.name)
-		case first == nil:
-			first = s
-		case s.Coordinator != first.Coordinator || s.Term != first.Term || s.Lineage != first.Lineage:
-			return say("%s follows %s (term %d, lineage %s), %s follows %s (term %d, lineage %s)",
-				first.Node, first.Coordinator, first.Term, first.Lineage, n.name, s.Coordinator, s.Term, s.Lineage)
-		case s.Digest != first.Digest:
-			return say("%s has configuration %s in force, %s has %s", first.Node, first.Digest, n.name, s.Digest)
-		}
-		if lost := w.lost(s); lost != "" {
-			return &Violation{Rule: "I6", At: w.now, Text: fmt.Sprintf("as %s shows it, %s", n.name, lost)}
-		}
-	}
-	if first == nil {
-		return say("no daemon runs")
+	first, trouble := w.agreedStatus()
+	if trouble != nil {
+		return trouble
 	}
 	voters := 0
 	for _, ns := range first.Nodes {
@@ -408,14 +383,14 @@ func (w *World) checkRest() *Violation {
 			continue
 		}
 		if ns.State != "online" && ns.State != "standby" {
-			return say("%s shows %s as %s", first.Node, ns.Name, ns.State)
+			return w.notAtRest("%s shows %s as %s", first.Node, ns.Name, ns.State)
 		}
 	}
 	if first.Digest == w.file.Digest() && w.away == nil && voters != len(w.file.Voters()) {
-		return say("%d of %d voters vote", voters, len(w.file.Voters()))
+		return w.notAtRest("%d of %d voters vote", voters, len(w.file.Voters()))
 	}
 	for _, gs := range first.Groups {
-		if trouble := w.checkGroup(first, &gs, say); trouble != nil {
+		if trouble := w.checkGroup(first, &gs); trouble != nil {
 			return trouble
 		}
 	}
@@ -424,19 +399,82 @@ func (w *World) checkRest() *Violation {
 	for _, n := range w.nodes {
 		for _, r := range n.resources {
 			if r.present() && w.rules.group(r.group).troubled[n.name] == 0 && !slices.ContainsFunc(first.Groups, func(g cluster.GroupStatus) bool { return g.Name == r.group }) {
-				return say("%s runs on %s and is in no group any more", r.key, n.name)
+				return w.notAtRest("%s runs on %s and is in no group any more", r.key, n.name)
 			}
 		}
 	}
 	return nil
 }
 
-func (w *World) checkGroup(first *cluster.Status, gs *cluster.GroupStatus, say func(string, ...any) *Violation) *Violation {
+func (w *World) notAtRest(format string, args ...any) *Violation {
+	return &Violation{Rule: "I7", At: w.now, Text: fmt.Sprintf(format, args...)}
+}
+
+// agreedStatus returns one node's status if all nodes agree on the coordinator
+// and the configuration, and none has lost an order.
+func (w *World) agreedStatus() (*cluster.Status, *Violation) {
+	var first *cluster.Status
+	for _, n := range w.nodes {
+		if n.daemon == nil || !n.wanted() {
+			continue
+		}
+		s := n.daemon.status()
+		switch {
+		case s.Coordinator == "":
+			return nil, w.notAtRest("%s knows no coordinator: %s", n.name, s.Waiting)
+		case !s.Quorum:
+			return nil, w.notAtRest("%s is not in contact with a coordinator of a majority", n.name)
+		case first == nil:
+			first = s
+		case s.Coordinator != first.Coordinator || s.Term != first.Term || s.Lineage != first.Lineage:
+			return nil, w.notAtRest("%s follows %s (term %d, lineage %s), %s follows %s (term %d, lineage %s)",
+				first.Node, first.Coordinator, first.Term, first.Lineage, n.name, s.Coordinator, s.Term, s.Lineage)
+		case s.Digest != first.Digest:
+			return nil, w.notAtRest("%s has configuration %s in force, %s has %s", first.Node, first.Digest, n.name, s.Digest)
+		}
+		if lost := w.lost(s); lost != "" {
+			return nil, &Violation{Rule: "I6", At: w.now, Text: fmt.Sprintf("as %s shows it, %s", n.name, lost)}
+		}
+	}
+	if first == nil {
+		return nil, w.notAtRest("no daemon runs")
+	}
+	return first, nil
+}
+
+func (w *World) checkGroup(first *cluster.Status, gs *cluster.GroupStatus) *Violation {
 	def, ok := w.definition(first.Digest, gs.Name)
 	if !ok {
-		return say("%s shows a group %s that the configuration in force has not", first.Node, gs.Name)
+		return w.notAtRest("%s shows a group %s that the configuration in force has not", first.Node, gs.Name)
 	}
-	var on, can []string
+	on, can := w.locate(first, gs, def)
+	why := make([]string, 0, len(gs.Why))
+	for _, r := range gs.Why {
+		why = append(why, r.Node+" "+r.Code+": "+r.Text)
+	}
+	reasons := strings.Join(why, "; ")
+	whole := fmt.Sprintf("(%d of %d)", len(def.Resources), len(def.Resources))
+	switch {
+	case !gs.Wanted || len(can) == 0 || slices.ContainsFunc(gs.Why, func(r cluster.Reason) bool { return r.Code == "halted" }):
+		if len(on) > 0 {
+			return w.notAtRest("%s is to run nowhere (wanted %t, possible on %v) but is on %s", gs.Name, gs.Wanted, can, strings.Join(on, ", "))
+		}
+	case len(on) != 1 || !strings.HasSuffix(on[0], whole):
+		return w.notAtRest("%s is to run once, on one of %v, and is on [%s]: %s shows it %s on %q: %s",
+			gs.Name, can, strings.Join(on, ", "), first.Node, gs.State, gs.Owner, reasons)
+	case !strings.HasPrefix(on[0], gs.Owner+" ") || gs.State != "running":
+		return w.notAtRest("%s runs on %s, and %s shows it %s on %q", gs.Name, on[0], first.Node, gs.State, gs.Owner)
+	case len(gs.Elsewhere) > 0:
+		return w.notAtRest("%s shows %s of %s on %s too", first.Node, gs.Elsewhere[0].Name, gs.Name, gs.Elsewhere[0].Node)
+	case !slices.Contains(can, gs.Owner):
+		return w.notAtRest("%s runs on %s, though it may run on %v only", gs.Name, gs.Owner, can)
+	}
+	return nil
+}
+
+// locate returns where the group runs, as "n1 (2 of 3)", and the nodes that may
+// run it.
+func (w *World) locate(first *cluster.Status, gs *cluster.GroupStatus, def config.Group) (on, can []string) {
 	for _, n := range w.nodes {
 		running := 0
 		for _, r := range n.resources {
@@ -455,28 +493,7 @@ func (w *World) checkGroup(first *cluster.Status, gs *cluster.GroupStatus, say f
 			can = append(can, n.name)
 		}
 	}
-	why := make([]string, 0, len(gs.Why))
-	for _, r := range gs.Why {
-		why = append(why, r.Node+" "+r.Code+": "+r.Text)
-	}
-	reasons := strings.Join(why, "; ")
-	whole := fmt.Sprintf("(%d of %d)", len(def.Resources), len(def.Resources))
-	switch {
-	case !gs.Wanted || len(can) == 0 || slices.ContainsFunc(gs.Why, func(r cluster.Reason) bool { return r.Code == "halted" }):
-		if len(on) > 0 {
-			return say("%s is to run nowhere (wanted %t, possible on %v) but is on %s", gs.Name, gs.Wanted, can, strings.Join(on, ", "))
-		}
-	case len(on) != 1 || !strings.HasSuffix(on[0], whole):
-		return say("%s is to run once, on one of %v, and is on [%s]: %s shows it %s on %q: %s",
-			gs.Name, can, strings.Join(on, ", "), first.Node, gs.State, gs.Owner, reasons)
-	case !strings.HasPrefix(on[0], gs.Owner+" ") || gs.State != "running":
-		return say("%s runs on %s, and %s shows it %s on %q", gs.Name, on[0], first.Node, gs.State, gs.Owner)
-	case len(gs.Elsewhere) > 0:
-		return say("%s shows %s of %s on %s too", first.Node, gs.Elsewhere[0].Name, gs.Name, gs.Elsewhere[0].Node)
-	case !slices.Contains(can, gs.Owner):
-		return say("%s runs on %s, though it may run on %v only", gs.Name, gs.Owner, can)
-	}
-	return nil
+	return on, can
 }
 
 // definition returns a group of the configuration with that digest.

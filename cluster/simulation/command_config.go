@@ -1,0 +1,279 @@
+package simulation
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"haven/config"
+)
+
+// profiles maps each profile to its keepalive and deadtime.
+var profiles = map[string][2]time.Duration{
+	"normal":  {500 * time.Millisecond, 2 * time.Second},
+	"fast":    {50 * time.Millisecond, 200 * time.Millisecond},
+	"classic": {2 * time.Second, 30 * time.Second},
+}
+
+func (c *command) cluster() error {
+	w := c.w
+	if len(w.nodes) > 0 {
+		return fmt.Errorf("there is a cluster already")
+	}
+	cl := config.Cluster{
+		Name: "simulated", Profile: "normal", Port: 694,
+		TwoNode: config.Takeover, BootAlone: config.BootWait, NoQuorum: config.QuorumStop,
+	}
+	links := 1
+	err := c.options(func(key, value string) (err error) {
+		names := strings.Split(value, ",")
+		switch key {
+		case "nodes", "witness", "learner":
+			for _, name := range names {
+				votes := 1
+				if key == "learner" {
+					votes = 0
+				}
+				cl.Nodes = append(cl.Nodes, config.Node{Name: name, Witness: key == "witness", Votes: votes})
+			}
+		case "seed":
+			var seed uint64
+			if seed, err = strconv.ParseUint(value, 10, 64); err == nil {
+				w.opts.Seed, w.opts.Noise = seed, true
+				w.seed()
+			}
+		case "profile":
+			if _, ok := profiles[value]; !ok {
+				return fmt.Errorf("unknown profile %q", value)
+			}
+			cl.Profile = value
+		case "keepalive":
+			cl.Keepalive, err = time.ParseDuration(value)
+		case "deadtime":
+			cl.Deadtime, err = time.ParseDuration(value)
+		case "warntime":
+			cl.Warntime, err = time.ParseDuration(value)
+		case "initdead":
+			cl.Initdead, err = time.ParseDuration(value)
+		case "failback_delay":
+			cl.FailbackDelay, err = time.ParseDuration(value)
+		case "links":
+			links, err = strconv.Atoi(value)
+		case "ping":
+			cl.Ping = names
+		case "snapshots":
+			w.snapshots, err = strconv.ParseUint(value, 10, 32)
+		case "boot_alone":
+			cl.BootAlone = config.BootAlone(value)
+		default:
+			err = w.decree(&cl, key, value)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return w.build(cl, links)
+}
+
+// build fills in the default timings, and creates the nodes and their network.
+func (w *World) build(cl config.Cluster, links int) error {
+	p := profiles[cl.Profile]
+	defaults := func(d *time.Duration, value time.Duration) {
+		if *d == 0 {
+			*d = value
+		}
+	}
+	defaults(&cl.Keepalive, p[0])
+	defaults(&cl.Deadtime, p[1])
+	defaults(&cl.Warntime, cl.Deadtime/2)
+	defaults(&cl.Initdead, 2*cl.Deadtime)
+	for i := range cl.Nodes {
+		for l := range links {
+			cl.Nodes[i].Addresses = append(cl.Nodes[i].Addresses, fmt.Sprintf("10.%d.0.%d", l, i+1))
+		}
+		if w.byName[cl.Nodes[i].Name] != nil {
+			return fmt.Errorf("node %s is named twice", cl.Nodes[i].Name)
+		}
+		w.newNode(cl.Nodes[i].Name)
+	}
+	w.net.grow(w, links)
+	w.file = cl
+	w.spread()
+	return nil
+}
+
+// newNode makes a machine, which is off.
+func (w *World) newNode(name string) *node {
+	n := &node{w: w, id: len(w.nodes), name: name, byKey: map[string]*resource{}, faults: map[string]*trouble{}, ill: map[string]bool{}}
+	if w.opts.Noise {
+		n.clock.bootRate = w.luck.Int64N(2*maxDrift) - maxDrift
+		n.clock.rawRate = w.luck.Int64N(2*maxDrift) - maxDrift
+		n.clock.wall = w.luck.Int64N(4000) - 2000
+	}
+	w.nodes = append(w.nodes, n)
+	w.byName[n.name] = n
+	return n
+}
+
+// spread gives every node the newest file, as the operator copies it.
+func (w *World) spread() {
+	for _, n := range w.nodes {
+		n.file = w.file
+	}
+	w.ops.newest[w.file.Digest()] = w.file
+}
+
+// exclusives are the agents of storage, by their usual names.
+var exclusives = []string{"drbddisk", "Filesystem", "LVM"}
+
+func (c *command) group() error {
+	w := c.w
+	if len(w.nodes) == 0 {
+		return fmt.Errorf("cluster comes first")
+	}
+	name, line := c.next(), strings.Fields(c.next())
+	if len(line) < 2 {
+		return fmt.Errorf("a preferred node and a resource are wanted")
+	}
+	g := config.Group{Name: name, Requires: config.RequiresNothing, Text: strings.Join(line, " ")}
+	preferred := strings.Split(line[0], ",")
+	g.Preferred = len(preferred)
+	g.Nodes = preferred
+	sample := config.Resource{
+		StartTimeout: 5 * time.Second, StopTimeout: 5 * time.Second,
+		MonitorInterval: 10 * time.Second, MonitorTimeout: 5 * time.Second,
+		OnFailure: config.FailRestart, FailureLimit: 3, FailureTimeout: 10 * time.Minute,
+	}
+	only, copies := false, false
+	err := c.options(func(key, value string) (err error) {
+		switch key {
+		case "requires":
+			g.Requires, g.RequiresWritten = config.Requires(value), true
+		case "auto_failback":
+			g.AutoFailback = value == "" || value == "true"
+		case "nodes":
+			g.Nodes, only = strings.Split(value, ","), true
+		case "copies":
+			copies = true
+		case "needs":
+			g.Needs, err = needs(value)
+		default:
+			err = setResourceOption(&sample, key, value)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if !only {
+		for _, n := range w.file.Nodes {
+			if !n.Witness && !slices.Contains(g.Nodes, n.Name) {
+				g.Nodes = append(g.Nodes, n.Name)
+			}
+		}
+	}
+	for _, n := range g.Nodes {
+		if _, ok := w.file.Node(n); !ok {
+			return fmt.Errorf("there is no node %q", n)
+		}
+	}
+	addResources(&g, line[1:], sample, copies)
+	w.limited[name] = only
+	w.putGroup(g)
+	return nil
+}
+
+func setResourceOption(r *config.Resource, key, value string) (err error) {
+	switch key {
+	case "limit":
+		r.FailureLimit, err = strconv.Atoi(value)
+	case "on_failure":
+		r.OnFailure = config.OnFailure(value)
+	case "failure_timeout":
+		r.FailureTimeout, err = time.ParseDuration(value)
+	case "start":
+		r.StartTimeout, err = time.ParseDuration(value)
+	case "stop":
+		r.StopTimeout, err = time.ParseDuration(value)
+	case "monitor":
+		r.MonitorInterval, err = time.ParseDuration(value)
+	default:
+		err = fmt.Errorf("unknown option")
+	}
+	return err
+}
+
+// addResources parses the resources of a group's line. sample holds their
+// common settings.
+func addResources(g *config.Group, words []string, sample config.Resource, copies bool) {
+	for _, word := range words {
+		r := sample
+		r.Name, r.Agent = word, word
+		if agent, args, ok := strings.Cut(word, "::"); ok {
+			r.Agent, r.Args = agent, strings.Split(args, "::")
+			r.Name = agent
+		}
+		if _, err := netip.ParseAddr(word); err == nil {
+			r.Agent, r.Args, r.Address = "IPaddr2", []string{word}, true
+		}
+		r.Exclusive = slices.Contains(exclusives, r.Agent)
+		if r.Agent == "Filesystem" {
+			r.Claims = r.Args[:min(len(r.Args), 2)]
+		}
+		r.Replicated = copies && r.Agent == "drbddisk"
+		g.SplitBrain = g.SplitBrain || r.Exclusive && g.Requires == config.RequiresNothing
+		g.Resources = append(g.Resources, r)
+	}
+}
+
+// putGroup adds or replaces a group in the operator's file.
+func (w *World) putGroup(g config.Group) {
+	groups := slices.Clone(w.file.Groups)
+	if i := slices.IndexFunc(groups, func(o config.Group) bool { return o.Name == g.Name }); i >= 0 {
+		groups[i] = g
+	} else {
+		groups = append(groups, g)
+	}
+	w.file.Groups = groups
+	w.rules.configured(&config.Cluster{Groups: []config.Group{g}})
+	w.directed()
+	if !w.started() {
+		w.spread()
+	}
+}
+
+func (w *World) started() bool {
+	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.boots > 0 })
+}
+
+func (c *command) ungroup() error {
+	name := c.next()
+	if _, ok := c.w.file.Group(name); !ok {
+		return fmt.Errorf("there is no group %q", name)
+	}
+	c.w.file.Groups = slices.DeleteFunc(slices.Clone(c.w.file.Groups), func(g config.Group) bool { return g.Name == name })
+	g := c.w.rules.group(name)
+	g.version++
+	g.dropped = c.w.now
+	return nil
+}
+
+func (c *command) file() error {
+	if err := c.w.refused(); err != nil && c.w.started() {
+		return err // an operator does not copy an invalid file
+	}
+	if len(c.words) == 0 {
+		c.w.spread()
+		return nil
+	}
+	nodes, err := c.nodes()
+	for _, n := range nodes {
+		n.file = c.w.file
+	}
+	c.w.ops.newest[c.w.file.Digest()] = c.w.file
+	return err
+}

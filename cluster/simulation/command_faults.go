@@ -1,0 +1,310 @@
+package simulation
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"haven/cluster"
+)
+
+// leave asks the daemon to leave the cluster, as SIGTERM does.
+func (n *node) leave() error {
+	if n.daemon == nil {
+		return fmt.Errorf("the daemon of %s does not run", n.name)
+	}
+	n.w.tracef("%s is asked to leave", n.name)
+	n.daemon.leaving = true
+	n.feed(cluster.Leave{})
+	return nil
+}
+
+// replace gives a machine an empty disk, or its state directory is moved away
+// while no daemon runs.
+func (n *node) replace() error {
+	if n.daemon != nil {
+		return fmt.Errorf("the daemon of %s runs", n.name)
+	}
+	for _, peer := range n.w.voters() {
+		if len(n.w.voters()) == 2 && peer != n && !peer.copies(n) {
+			return fmt.Errorf("%s holds no copy of what %s has stored: without it nobody could ever decide again", peer.name, n.name)
+		}
+	}
+	n.disk = disk{life: n.disk.life + 1, lost: n.ended}
+	n.w.tracef("%s gets an empty disk", n.name)
+	return nil
+}
+
+// copies reports whether everything committed on the other's disk is on this
+// node's disk as well.
+func (n *node) copies(other *node) bool {
+	mine, theirs := n.w.rules.checked[n], n.w.rules.checked[other]
+	return theirs == nil || mine != nil && mine.lineage == theirs.lineage && mine.upto >= theirs.upto
+}
+
+func (c *command) drift() error {
+	n, err := c.node()
+	if err != nil {
+		return err
+	}
+	boot, err := strconv.ParseInt(c.next(), 10, 64)
+	if err != nil {
+		return err
+	}
+	raw, err := strconv.ParseInt(c.next(), 10, 64)
+	n.clock.change(c.w.now)
+	n.clock.bootRate, n.clock.rawRate = boot, raw
+	return err
+}
+
+func (c *command) slew() error {
+	n, err := c.node()
+	if err != nil {
+		return err
+	}
+	ppm, err := strconv.ParseInt(c.next(), 10, 64)
+	if err != nil {
+		return err
+	}
+	n.clock.change(c.w.now)
+	n.clock.bootRate = ppm
+	return nil
+}
+
+// links cuts or heals. Nodes named together are cut from each other and, if
+// there is only one, from everybody.
+func (c *command) links(cut bool) error {
+	net := &c.w.net
+	c.w.rules.disturb()
+	if len(c.words) == 0 {
+		if cut {
+			return fmt.Errorf("what is to be cut?")
+		}
+		net.heal()
+		return nil
+	}
+	which := -1
+	if value, ok := strings.CutPrefix(c.words[0], "link="); ok {
+		l, err := strconv.Atoi(value)
+		if err != nil || l < 1 || l > net.links {
+			return fmt.Errorf("there are links 1 to %d", net.links)
+		}
+		which = l - 1
+		c.next()
+	}
+	set := func(from, to *node) {
+		for l := range net.cut {
+			if (which < 0 || which == l) && from != to {
+				net.cut[l][from.id][to.id] = cut
+			}
+		}
+	}
+	return c.eachPath(set)
+}
+
+// eachPath calls set for each direction that the remaining words name.
+func (c *command) eachPath(set func(from, to *node)) error {
+	var together []*node
+	one := false
+	for len(c.words) > 0 {
+		word := c.next()
+		if from, to, ok := strings.Cut(word, ">"); ok {
+			a, err := c.w.find(from)
+			if err != nil {
+				return err
+			}
+			one = true
+			if to == "all" {
+				for _, b := range c.w.nodes {
+					set(a, b)
+				}
+				continue
+			}
+			b, err := c.w.find(to)
+			if err != nil {
+				return err
+			}
+			set(a, b)
+			continue
+		}
+		n, err := c.w.find(word)
+		if err != nil {
+			return err
+		}
+		together = append(together, n)
+	}
+	if len(together) == 0 && !one {
+		together = c.w.nodes
+	}
+	if len(together) == 1 {
+		for _, b := range c.w.nodes {
+			set(together[0], b)
+			set(b, together[0])
+		}
+	}
+	for _, a := range together {
+		for _, b := range together {
+			if len(together) > 1 {
+				set(a, b)
+			}
+		}
+	}
+	return nil
+}
+
+func (c *command) narrow() error {
+	most, err := strconv.Atoi(c.next())
+	if err != nil || most < 0 {
+		return fmt.Errorf("how many bytes?")
+	}
+	c.w.rules.disturb()
+	c.w.net.narrow = most
+	return nil
+}
+
+func (c *command) delay() error {
+	c.w.rules.disturb()
+	d, err := c.duration(0)
+	if err != nil {
+		return err
+	}
+	c.w.net.delay = d
+	c.w.net.jitter, err = c.duration(0)
+	return err
+}
+
+// fail injects faults into a resource on a node.
+//
+//nolint:gocyclo // one case for each keyword
+func (c *command) fail() error {
+	n, err := c.node()
+	if err != nil {
+		return err
+	}
+	key := c.next()
+	t := n.faults[key]
+	if t == nil {
+		t = &trouble{}
+		n.faults[key] = t
+	}
+	for len(c.words) > 0 {
+		word := c.next()
+		after, dies := strings.CutPrefix(word, "dies=")
+		switch {
+		case dies:
+			if t.dieAfter, err = time.ParseDuration(after); err != nil {
+				return err
+			}
+		case word == "start":
+			t.failStart = true
+		case word == "stop":
+			t.failStop = true
+		case word == "monitor":
+			t.failMonitor = true
+		case word == "hang-start":
+			t.hangStart = true
+		case word == "hang-stop":
+			t.hangStop = true
+		case word == "hang-monitor":
+			t.hangMonitor = true
+		case word == "immortal":
+			t.immortal = true
+		case word == "no-status":
+			t.noStatus = true
+		case word == "taken":
+			t.taken = true
+		case word == "claims":
+			t.claims = true
+		case word == "late":
+			t.late = true
+		case word == "unable":
+			t.unable = true
+			if r := n.byKey[key]; r != nil && r.def.Address && r.state == truthRunning {
+				r.die(false) // its interface is gone
+			}
+			defer n.lookAgain()
+		case word == "soft":
+			t.soft = true
+		default:
+			return fmt.Errorf("unknown way to fail %q", word)
+		}
+	}
+	return nil
+}
+
+func (c *command) judge() error {
+	n, err := c.node()
+	if err != nil {
+		return err
+	}
+	group, resource, _ := strings.Cut(c.next(), "/")
+	ev := cluster.Judged{Group: group, Resource: resource}
+	for len(c.words) > 0 {
+		word := c.next()
+		rank, ranked := strings.CutPrefix(word, "rank=")
+		switch {
+		case ranked:
+			if ev.Standing.Rank, err = strconv.Atoi(rank); err != nil {
+				return err
+			}
+		case word == "unfit":
+			ev.Standing.Unfit = "it is outdated"
+		case word == "sole":
+			ev.Standing.Sole = "the other copy is not whole"
+		case word == "whole":
+			ev.Standing.Whole = true
+		default:
+			return fmt.Errorf("unknown worth %q", word)
+		}
+	}
+	if n.daemon == nil {
+		return fmt.Errorf("the daemon of %s does not run", n.name)
+	}
+	n.feed(ev)
+	return nil
+}
+
+func (c *command) mend() error {
+	n, err := c.node()
+	if err != nil {
+		return err
+	}
+	n.mend(c.next())
+	return nil
+}
+
+// fix ends the faults of a resource, or of all if key is empty. The daemon is
+// notified of prerequisites that have returned.
+func (n *node) mend(key string) {
+	back := false
+	for _, k := range slices.Sorted(maps.Keys(n.faults)) {
+		if key != "" && k != key {
+			continue
+		}
+		unable := n.faults[k].unable
+		delete(n.faults, k)
+		if group, resource, _ := strings.Cut(k, "/"); unable {
+			back = true
+			n.feed(cluster.Suspect{Group: group, Resource: resource})
+		}
+	}
+	if back {
+		n.lookAgain()
+	}
+}
+
+func (c *command) die() error {
+	n, err := c.node()
+	if err != nil {
+		return err
+	}
+	r := n.byKey[c.next()]
+	if r == nil || r.state != truthRunning {
+		return fmt.Errorf("it does not run there")
+	}
+	r.die(c.next() == "silently")
+	return nil
+}

@@ -1,0 +1,344 @@
+package simulation
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Draw makes a script from a seed. Each stage that takes the seed after faults
+// uses its own random stream, so adding one does not change the others' draws.
+func Draw(seed uint64) *Script {
+	d := &draw{r: newLuck(seed, 3), s: &Script{}}
+	d.cluster(seed)
+	d.groups()
+	d.at = 0
+	for _, n := range d.nodes {
+		d.do(time.Duration(d.r.Int64N(int64(2*time.Second))), "boot %s", n)
+	}
+	d.faults()
+	d.servers(seed)
+	d.directors(seed)
+	d.policies(seed)
+	d.needs(seed)
+	d.lacking(seed)
+	d.disks(seed)
+	d.narrow(seed)
+	d.recordings(seed)
+	d.backups(seed)
+	d.losses(seed)
+	d.statusless(seed) // last: it depends on the mend commands
+	slices.SortStableFunc(d.s.Actions, func(a, b Action) int { return int(a.At - b.At) })
+	return d.s
+}
+
+func newLuck(seed, of uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, of)) }
+
+type draw struct {
+	r    *rand.Rand
+	s    *Script
+	at   time.Duration
+	knot int
+
+	nodes   []string // all
+	workers []string // those that run groups
+	voters  int
+	alone   bool // two voters, takeover
+	links   int
+	names   []string // of groups
+	keys    []string // GROUP/RESOURCE
+	lines   []string // of groups
+	k, dead time.Duration
+
+	fencing  bool // there are fence devices
+	devices  []string
+	dog      bool // there are watchdogs
+	required bool // and they are required
+	bites    bool // they are fence devices
+	stop     bool // no_quorum = "stop"
+	pings    bool // there are ping hosts
+
+	replaced bool
+	grown    bool // a node has been added or removed
+}
+
+func (d *draw) do(at time.Duration, format string, args ...any) {
+	d.s.Actions = append(d.s.Actions, Action{At: at.Round(time.Millisecond), Line: fmt.Sprintf(format, args...), Knot: d.knot})
+}
+
+func (d *draw) chance(p float64) bool { return d.r.Float64() < p }
+
+func pick[T any](d *draw, from ...T) T { return from[d.r.IntN(len(from))] }
+
+func (d *draw) cluster(seed uint64) {
+	two, extra := d.shape()
+	line := fmt.Sprintf("cluster seed=%d nodes=%s%s two_node=%s", seed, strings.Join(d.workers, ","), extra, two)
+	d.nodes = append(slices.Clone(d.workers), d.nodes...)
+	if strings.Contains(extra, "learner") {
+		d.workers = d.nodes
+	}
+	line += d.timingOptions()
+	d.links = 1
+	if d.chance(0.3) {
+		d.links = 2
+	}
+	line += fmt.Sprintf(" links=%d", d.links)
+	if d.chance(0.25) && (d.alone || two == "fence") {
+		line += " boot_alone=" + two
+	}
+	if d.chance(0.3) {
+		line += fmt.Sprintf(" failback_delay=%ds", 1+d.r.IntN(20))
+	}
+	line += d.quorumOptions()
+	if d.chance(0.15) {
+		d.pings = true
+		line += " ping=10.0.0.254"
+	}
+	if d.chance(0.4) {
+		line += fmt.Sprintf(" snapshots=%d", 2+d.r.IntN(40))
+	}
+	d.s.Setup = append(d.s.Setup, line)
+	if d.fencing {
+		d.fences()
+	}
+	if d.dog {
+		d.watchdogQuirks()
+	}
+}
+
+// shape draws the nodes and whether they have fencing and watchdogs. It returns
+// the value of two_node, and the option for a witness or learner.
+func (d *draw) shape() (two, extra string) {
+	two = "takeover"
+	many := func(n int) {
+		for i := range n {
+			d.workers = append(d.workers, fmt.Sprintf("n%d", i+1))
+		}
+		d.voters = n
+	}
+	switch x := d.r.Float64(); {
+	case x < 0.20:
+		many(2)
+		d.alone = true
+	case x < 0.25:
+		many(2)
+		two, d.replaced = "stop", true // without both disks no decision is possible
+		d.fencing = d.chance(0.3)
+	case x < 0.45:
+		many(2)
+		two, d.fencing = "fence", true
+	case x < 0.47:
+		many(2)
+		two, d.fencing, extra = "fence", true, " learner=n3"
+		d.nodes = []string{"n3"}
+	case x < 0.65:
+		many(2)
+		d.voters, extra = 3, " witness=w1"
+		d.nodes = []string{"w1"}
+	case x < 0.80:
+		many(3)
+	case x < 0.90:
+		many(4 + d.r.IntN(4))
+	case x < 0.97:
+		many(3)
+		extra = " learner=n4"
+		d.nodes = []string{"n4"}
+	default:
+		many(2)
+		d.alone, extra = true, " learner=n3"
+		d.nodes = []string{"n3"}
+	}
+	if d.voters > 2 {
+		d.fencing, d.dog = d.chance(0.5), d.chance(0.4)
+	} else if two == "fence" {
+		d.dog = d.chance(0.2)
+	}
+	return two, extra
+}
+
+// timingOptions draws a profile, or keepalive and deadtime.
+func (d *draw) timingOptions() (line string) {
+	switch x := d.r.Float64(); {
+	case x < 0.58:
+		d.k, d.dead = 500*time.Millisecond, 2*time.Second
+		line += " profile=normal"
+	case x < 0.78:
+		d.k, d.dead = 50*time.Millisecond, 200*time.Millisecond
+		line += " profile=fast"
+	case x < 0.86:
+		d.k, d.dead = 2*time.Second, 30*time.Second
+		line += " profile=classic"
+	default:
+		d.k = time.Duration(100+d.r.IntN(900)) * time.Millisecond
+		d.dead = d.k * time.Duration(3+d.r.IntN(8))
+		if d.k < 250*time.Millisecond { // heartbeats far more often than deadtime needs
+			d.dead *= 4
+		}
+		line += fmt.Sprintf(" keepalive=%s deadtime=%s", d.k, d.dead)
+	}
+	return line
+}
+
+// quorumOptions draws the options watchdog and no_quorum.
+func (d *draw) quorumOptions() (line string) {
+	d.stop = d.chance(0.5)
+	if d.dog {
+		d.required = d.chance(0.7)
+		line += " watchdog=" + map[bool]string{true: "required", false: "automatic"}[d.required]
+		if d.chance(0.6) {
+			line += fmt.Sprintf(",%ds", 2+d.r.IntN(30))
+		}
+		// The nodes' own watchdogs are the fence devices: this needs
+		// no_quorum=stop.
+		d.bites = d.required && d.voters > 2 && d.chance(0.3)
+		d.fencing = d.fencing || d.bites
+		d.stop = d.stop || d.bites
+	}
+	switch {
+	case d.stop:
+		line += " no_quorum=stop"
+	case d.fencing && d.chance(0.8):
+		line += " no_quorum=freeze"
+	case d.chance(0.7):
+		line += " no_quorum=ignore"
+	default:
+		line += " no_quorum=freeze"
+	}
+	return line
+}
+
+// watchdogQuirks gives some nodes no watchdog, or an unusual one.
+func (d *draw) watchdogQuirks() {
+	for _, n := range d.nodes {
+		switch d.r.IntN(12) {
+		case 0:
+			d.s.Setup = append(d.s.Setup, fmt.Sprintf("watchdog %s none", n))
+		case 1:
+			d.s.Setup = append(d.s.Setup, fmt.Sprintf("watchdog %s dozes", n))
+		case 2, 3:
+			d.s.Setup = append(d.s.Setup, fmt.Sprintf("watchdog %s round=%ds", n, 2+d.r.IntN(20)))
+		}
+	}
+}
+
+// fences draws fence devices for every node that runs groups.
+func (d *draw) fences() {
+	add := func(name, targets string, level int, more string) {
+		line := fmt.Sprintf("fence %s targets=%s level=%d", name, targets, level)
+		if !strings.Contains(more, "agent=") {
+			d.devices = append(d.devices, name)
+			line += fmt.Sprintf(" latency=%s timeout=%ds", time.Duration(200+d.r.IntN(2800))*time.Millisecond, 7+d.r.IntN(20))
+			if d.chance(0.3) {
+				line += " retries=1"
+			}
+			if d.chance(0.15) {
+				line += " action=off"
+			}
+		}
+		d.s.Setup = append(d.s.Setup, line+more)
+	}
+	all := strings.Join(d.workers, ",")
+	if d.bites {
+		if d.chance(0.5) {
+			add("dog", all, 1, " agent=watchdog")
+			return
+		}
+		add("dog", all, 2, " agent=watchdog")
+	}
+	if d.chance(0.6) {
+		for _, n := range d.workers {
+			more := ""
+			if d.chance(0.4) {
+				more = " power=" + n
+			}
+			add("ipmi-"+n, n, 1, more)
+		}
+	} else {
+		add("pdu", all, 1, "")
+	}
+	switch d.r.IntN(8) {
+	case 0:
+		add("hand", all, 3, " agent=manual")
+	case 1:
+		add("pdu2", all, 3, "")
+	case 2:
+		add("feed2", all, 1, "") // two supplies: both have to go
+	}
+}
+
+func (d *draw) groups() {
+	for i := range 1 + d.r.IntN(3) {
+		name := pick(d, "web", "nfs", "db", "mail") + fmt.Sprint(i+1)
+		d.names = append(d.names, name)
+		line := d.group(name, i)
+		d.lines = append(d.lines, line)
+		d.s.Setup = append(d.s.Setup, line)
+	}
+}
+
+func (d *draw) group(name string, i int) string {
+	members, storage := d.resources(i)
+	for _, m := range members {
+		m, _, _ = strings.Cut(m, "::")
+		d.keys = append(d.keys, name+"/"+m)
+	}
+	preferred := pick(d, d.workers...)
+	if d.chance(0.2) {
+		if second := pick(d, d.workers...); second != preferred {
+			preferred += "," + second
+		}
+	}
+	line := fmt.Sprintf("group %s %q", name, preferred+" "+strings.Join(members, " "))
+	// Draw only values that the configuration check accepts.
+	requires := []string{"nothing"}
+	if d.fencing {
+		requires = append(requires, "fencing", "fencing")
+	}
+	if !d.alone && d.stop && (!storage || d.required && d.voters > 2) {
+		requires = append(requires, "quorum", "quorum")
+	}
+	if storage && len(requires) > 1 && d.chance(0.9) {
+		requires = requires[1:] // else split_brain is accepted
+	}
+	line += " requires=" + pick(d, requires...)
+	if d.chance(0.3) {
+		line += " auto_failback"
+	}
+	if d.chance(0.4) {
+		line += fmt.Sprintf(" limit=%d", 1+d.r.IntN(3))
+	}
+	if d.chance(0.15) {
+		line += " on_failure=" + pick(d, "move", "stop", "block")
+	} else if d.fencing && d.chance(0.15) {
+		line += " on_failure=fence"
+	}
+	if d.chance(0.3) {
+		line += fmt.Sprintf(" failure_timeout=%ds", 30+d.r.IntN(300))
+	}
+	return line
+}
+
+// resources draws the resources of group number i.
+func (d *draw) resources(i int) (members []string, storage bool) {
+	address := fmt.Sprintf("10.0.9.%d", i+1)
+	switch d.r.IntN(7) {
+	case 0, 1:
+		members = []string{address}
+		if d.chance(0.3) {
+			members = append(members, fmt.Sprintf("10.1.9.%d", i+1))
+		}
+	case 2:
+		members = []string{address, "apache"}
+	case 3:
+		members = []string{"mysqld", address, "proftpd"}
+	case 4:
+		members = []string{"exim", "spamd"}
+	case 5:
+		members, storage = []string{"Filesystem::/dev/drbd0::/export", address, "nfs-server"}, true
+	default:
+		members, storage = []string{address, "drbddisk::r0", "Filesystem::/dev/drbd0::/srv"}, true
+	}
+	return members, storage
+}

@@ -1,0 +1,258 @@
+package simulation
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+)
+
+// servers has operators drain and enable real servers.
+func (d *draw) servers(seed uint64) {
+	d.r = newLuck(seed, 5)
+	if d.chance(0.7) {
+		return
+	}
+	d.s.Setup = append(d.s.Setup, `director www "10.0.9.1:80 10.0.8.1 10.0.8.2:80"`, `director tls "10.0.9.1:443 10.0.8.1 10.0.8.3"`)
+	for range 1 + d.r.IntN(8) {
+		d.knot++
+		where := pick(d, "10.0.8.1", "10.0.8.1:80", "10.0.8.1:80 www", "10.0.8.1 tls", "10.0.8.2", "10.0.8.3:443 tls")
+		d.do(time.Duration(d.r.Int64N(int64(d.s.Length))), "order %s %s %s", pick(d, d.nodes...), pick(d, "drain", "disable", "enable"), where)
+	}
+}
+
+// directors adds a director to some address-only groups, for their own address
+// or a foreign one, and sometimes swaps the two later.
+func (d *draw) directors(seed uint64) {
+	d.r = newLuck(seed, 6)
+	var more []string
+	for i, line := range d.s.Setup {
+		name, members, ok := strings.Cut(strings.TrimPrefix(line, "group "), " \"")
+		members, rest, _ := strings.Cut(members, "\"")
+		words := strings.Fields(members)
+		if !ok || !strings.HasPrefix(line, "group ") || len(words) < 2 || d.chance(0.5) ||
+			slices.ContainsFunc(words[1:], func(w string) bool { _, err := netip.ParseAddr(w); return err != nil }) {
+			continue
+		}
+		of := []string{words[1], fmt.Sprintf("10.0.7.%d", len(more)+1)}
+		if d.chance(0.3) {
+			slices.Reverse(of)
+		}
+		d.knot++
+		d.s.Setup[i] = fmt.Sprintf("group %s \"%s ipvs::%s\"%s", name, members, name, rest)
+		more = append(more, fmt.Sprintf(`director %s "%s:8080 10.0.8.9"`, name, of[0]))
+		if d.chance(0.3) {
+			at := time.Duration(d.r.Int64N(int64(d.s.Length)))
+			d.do(at, `director %s "%s:8080 10.0.8.9"`, name, of[1])
+			d.do(at, "apply %s", pick(d, d.nodes...))
+		}
+	}
+	d.s.Setup = append(d.s.Setup, more...)
+}
+
+// statusless gives some scripts an unusable status for the whole run. They
+// never die, because that could not be detected.
+func (d *draw) statusless(seed uint64) {
+	d.r = newLuck(seed, 7)
+	if d.chance(0.6) {
+		return
+	}
+	for _, key := range d.keys {
+		_, name, _ := strings.Cut(key, "/")
+		if _, err := netip.ParseAddr(name); err == nil || name == "Filesystem" || name == "drbddisk" || d.chance(0.4) {
+			continue
+		}
+		d.knot++
+		about := func(a Action, verb string) bool {
+			return strings.HasPrefix(a.Line, verb+" ") && slices.Contains(strings.Fields(a.Line), key)
+		}
+		d.s.Actions = slices.DeleteFunc(d.s.Actions, func(a Action) bool {
+			return about(a, "die") || about(a, "fail") && strings.Contains(a.Line, " dies=")
+		})
+		for _, n := range d.workers {
+			d.do(0, "fail %s %s no-status", n, key)
+		}
+		for _, a := range d.s.Actions {
+			if about(a, "mend") {
+				d.do(a.At, "fail %s %s no-status", strings.Fields(a.Line)[1], key)
+			}
+		}
+	}
+}
+
+// lacking takes programs and interfaces away from nodes, often from all at
+// once.
+func (d *draw) lacking(seed uint64) {
+	d.r = newLuck(seed, 10)
+	if d.chance(0.6) {
+		return
+	}
+	for range 1 + d.r.IntN(5) {
+		d.knot++
+		begin := time.Duration(d.r.Int64N(int64(d.s.Length)))
+		if d.chance(0.3) {
+			begin = 0 // it was never there
+		}
+		end := begin + pick(d, time.Second, 3*time.Second, d.lasts(), time.Duration(d.r.IntN(300))*time.Second)
+		on := []string{pick(d, d.workers...)}
+		if d.chance(0.4) {
+			on = d.workers
+		}
+		key := pick(d, d.keys...)
+		for _, n := range on {
+			d.do(begin, "fail %s %s unable", n, key)
+			if d.chance(0.5) {
+				d.do(begin+time.Millisecond, "die %s %s", n, key)
+			}
+			d.do(end, "mend %s %s", n, key)
+		}
+	}
+}
+
+// disks fills the disks of one node, of a majority or of all, for a while.
+func (d *draw) disks(seed uint64) {
+	d.r = newLuck(seed, 11)
+	if d.chance(0.6) {
+		return
+	}
+	for range 1 + d.r.IntN(4) {
+		d.knot++
+		on := slices.Clone(d.nodes)
+		d.r.Shuffle(len(on), func(i, j int) { on[i], on[j] = on[j], on[i] })
+		on = on[:pick(d, 1, len(on)/2+1, len(on))]
+		begin := time.Duration(d.r.Int64N(int64(d.s.Length)))
+		for _, n := range on {
+			d.do(begin, "full %s", n)
+			d.do(begin+pick(d, time.Second, d.lasts(), time.Duration(d.r.IntN(300))*time.Second), "room %s", n)
+		}
+	}
+}
+
+// narrow drops long messages for a while, as with an MTU mismatch.
+func (d *draw) narrow(seed uint64) {
+	d.r = newLuck(seed, 21)
+	if d.chance(0.75) {
+		return
+	}
+	for range 1 + d.r.IntN(3) {
+		d.knot++
+		begin := time.Duration(d.r.Int64N(int64(d.s.Length)))
+		if d.chance(0.3) {
+			begin = 0 // from the start
+		}
+		d.do(begin, "narrow %d", 200+d.r.IntN(1300))
+		d.do(begin+pick(d, d.lasts(), time.Duration(d.r.IntN(300))*time.Second), "narrow 0")
+	}
+}
+
+// recordings replays packets throughout the run.
+func (d *draw) recordings(seed uint64) {
+	d.r = newLuck(seed, 26)
+	if d.chance(0.7) {
+		return
+	}
+	d.knot++
+	d.do(0, "record %.2f", d.r.Float64())
+}
+
+// backups restores stores to an earlier state.
+func (d *draw) backups(seed uint64) {
+	d.r = newLuck(seed, 12)
+	if d.chance(0.6) {
+		return
+	}
+	for range 1 + d.r.IntN(3) {
+		d.knot++
+		n := pick(d, d.nodes...)
+		from := time.Duration(d.r.Int64N(int64(d.s.Length)))
+		at := from + time.Duration(d.r.Int64N(int64(d.s.Length-from)))
+		d.do(from, "backup %s", n)
+		d.do(at, "crash %s", n)
+		d.do(at+time.Millisecond, "restore %s known", n)
+		d.do(at+pick(d, 10*time.Millisecond, time.Second, d.lasts()), "boot %s", n)
+	}
+}
+
+// policies changes [quorum], [watchdog] and [fencing] while the cluster runs,
+// often together with the groups' requires. Invalid files are not applied.
+func (d *draw) policies(seed uint64) {
+	d.r = newLuck(seed, 8)
+	if d.chance(0.6) && !d.dog {
+		return
+	}
+	all := strings.Join(d.workers, ",")
+	for range 1 + d.r.IntN(3) {
+		d.knot++
+		at := 5*time.Second + time.Duration(d.r.Int64N(int64(d.s.Length-5*time.Second)))
+		dog := pick(d, "off", "off", "required", "required", "automatic")
+		if dog != "off" && d.chance(0.6) {
+			dog += fmt.Sprintf(",%ds", 2+d.r.IntN(30))
+		}
+		quorum := pick(d, "stop", "stop", "freeze", "ignore")
+		requires := pick(d, "", "", "nothing", "quorum", "fencing")
+		switch d.r.IntN(7) {
+		case 0, 6: // the watchdogs become fence devices, the only ones or beside others
+			d.do(at, "fence dog%d targets=%s agent=watchdog level=%d", d.knot, all, 4+d.r.IntN(5))
+			dog, quorum = "required", "stop"
+		case 1:
+			d.do(at, "fence late%d targets=%s level=%d latency=1s", d.knot, all, 1+d.r.IntN(3))
+		case 2:
+			if len(d.devices) > 0 {
+				d.do(at, "unfence %s", pick(d, d.devices...))
+			}
+		case 3:
+			d.do(at, "unfence dog")
+		case 4:
+			d.do(at, "alter two_node=%s", pick(d, "takeover", "stop", "fence"))
+		}
+		if dog == "off" || d.chance(0.7) {
+			d.do(at, "alter watchdog=%s", dog)
+		}
+		if d.chance(0.7) {
+			d.do(at, "alter no_quorum=%s", quorum)
+		}
+		d.require(at, requires)
+		d.do(at+time.Millisecond, "apply %s", pick(d, d.nodes...))
+		if d.chance(0.7) {
+			d.unheard(at)
+		}
+	}
+}
+
+// require changes requires of most groups, unless the value is empty.
+func (d *draw) require(at time.Duration, requires string) {
+	for _, line := range d.s.Setup {
+		if before, after, ok := strings.Cut(line, " requires="); ok && requires != "" && strings.HasPrefix(line, "group ") && d.chance(0.8) {
+			_, after, _ = strings.Cut(after, " ")
+			d.do(at, "%s requires=%s %s", before, requires, after)
+		}
+	}
+}
+
+// unheard cuts a node off around the time of a change, so that it misses the
+// change or has only just received it. Often its stops and its fencing fail
+// too.
+func (d *draw) unheard(change time.Duration) {
+	n := pick(d, d.workers...)
+	if line := pick(d, d.s.Setup...); strings.HasPrefix(line, "group ") { // more often one that runs something
+		_, line, _ = strings.Cut(line, "\"")
+		n = line[:strings.IndexAny(line, ", ")]
+	}
+	begin := max(change+time.Duration((d.r.Float64()-0.5)*float64(10*d.dead+10*time.Second)), 5*time.Second)
+	end := max(begin, change) + d.lasts() + time.Duration(d.r.IntN(180))*time.Second
+	if d.chance(0.6) {
+		for _, key := range d.keys {
+			d.do(begin, "fail %s %s %s", n, key, pick(d, "hang-stop", "stop"))
+			d.do(end, "mend %s %s", n, key)
+		}
+	}
+	if d.chance(0.5) {
+		for _, device := range d.devices {
+			d.do(begin, "device %s fails", device)
+			d.do(end, "device %s ok", device)
+		}
+	}
+	d.do(begin, "cut %s", n)
+	d.do(end, "heal %s", n)
+}

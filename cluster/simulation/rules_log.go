@@ -1,0 +1,116 @@
+package simulation
+
+import (
+	"bytes"
+	"strings"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"haven/cluster"
+)
+
+// I4 to I6: the log and its coordinator.
+
+// applied compares what is committed on a disk with what is committed elsewhere.
+func (r *rules) applied(n *node, s *cluster.Store) {
+	st := &n.disk.stored
+	c := r.checked[n]
+	if c == nil || c.lineage != st.Identity.Lineage || s.Reset {
+		c = &checkedLog{lineage: st.Identity.Lineage}
+		r.checked[n] = c
+	}
+	if c.lineage == "" || len(st.HardState) == 0 || len(s.HardState) == 0 && len(s.Entries) == 0 {
+		return
+	}
+	var hs raftpb.HardState
+	if err := proto.Unmarshal(st.HardState, &hs); err != nil {
+		r.w.violate("store", "%s stores a hard state nobody can read: %v", n.name, err)
+		return
+	}
+	commit := hs.GetCommit()
+	if commit <= c.upto {
+		return
+	}
+	table := r.log[c.lineage]
+	if table == nil {
+		table = map[uint64][]byte{}
+		r.log[c.lineage] = table
+	}
+	for _, e := range st.Entries {
+		if e.Index <= c.upto || e.Index > commit {
+			continue
+		}
+		known, ok := table[e.Index]
+		if !ok {
+			table[e.Index] = e.Data
+			continue
+		}
+		if !bytes.Equal(known, e.Data) && !sameEntry(known, e.Data) {
+			r.w.violate("I4", "%s has another entry %d committed in lineage %.8s than the others", n.name, e.Index, c.lineage)
+			return
+		}
+	}
+	c.upto = commit
+}
+
+// forget allows all entries after last to be lost.
+func (r *rules) forget(lineage string, last uint64) {
+	for index := range r.log[lineage] {
+		if index > last {
+			delete(r.log[lineage], index)
+		}
+	}
+	r.acked[lineage] = min(r.acked[lineage], last)
+	for _, g := range r.w.ops.orders {
+		g.forgotten = g.forgotten || g.result.Index > last
+	}
+}
+
+func sameEntry(a, b []byte) bool {
+	var x, y raftpb.Entry
+	return proto.Unmarshal(a, &x) == nil && proto.Unmarshal(b, &y) == nil &&
+		x.GetTerm() == y.GetTerm() && x.GetType() == y.GetType() && bytes.Equal(x.GetData(), y.GetData())
+}
+
+func (r *rules) sends(n *node, e *cluster.Send) {
+	m := &e.Message
+	if m.From != n.name || m.Boot != n.bootID() || m.Start != n.daemon.start {
+		r.w.violate("contract", "%s sends a message as %s, boot %s, start %s", n.name, m.From, m.Boot, m.Start)
+		return
+	}
+	if m.Beat != nil && m.Beat.Term > r.term {
+		r.term, r.electedAt = m.Beat.Term, r.w.now
+	}
+	if m.Echo == nil {
+		return
+	}
+	term := m.Echo.Term
+	newest := r.echoed[m.Lineage]
+	if term < newest {
+		r.w.violate("I5", "%s echoes in term %d of lineage %.8s, though term %d has been echoed", n.name, term, m.Lineage, newest)
+		return
+	}
+	if who, ok := r.speaker[m.Lineage]; ok && term == newest && who != n.name {
+		r.w.violate("I5", "%s and %s both echo in term %d of lineage %.8s", who, n.name, term, m.Lineage)
+		return
+	}
+	if term > newest {
+		r.echoed[m.Lineage] = term
+		r.speaker[m.Lineage] = n.name
+		r.elected(n, m.Lineage)
+	}
+}
+
+// elected checks a new coordinator for the orders that were acknowledged.
+func (r *rules) elected(n *node, lineage string) {
+	if r.w.opts.Trace != nil {
+		n.changed()
+	}
+	if acked := r.acked[lineage]; acked > 0 {
+		// In the same step it may have gone on to another lineage.
+		if s := n.daemon.status(); s.Index < acked && strings.HasPrefix(lineage, s.Lineage) && s.Lineage != "" {
+			r.w.violate("I6", "%s coordinates with %d entries applied, though an order in entry %d was acknowledged", n.name, s.Index, acked)
+		}
+	}
+}

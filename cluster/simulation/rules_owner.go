@@ -1,0 +1,278 @@
+package simulation
+
+import (
+	"slices"
+	"time"
+
+	"haven/config"
+)
+
+// I1 and I17: a group has one owner.
+
+// counts reports whether, for I1, the group counts as running on the node.
+//
+//nolint:gocyclo // a list of rules in their order
+func (g *groupTruth) counts(n *node) bool {
+	strict := n.w.rules.strict(g)
+	if strict && n.stopped && !g.fenced && (g.def.AddressesOnly() || n.dog.doze || !n.dog.open) {
+		return false // a suspended machine serves no client; only fencing guarantees more
+	}
+	if n.lied > 0 {
+		return false // it was falsely reported as off
+	}
+	for _, r := range n.resources {
+		if r.group != g.name || !r.present() {
+			continue
+		}
+		if strict && r.def.WithAddress && !n.addressed(g) {
+			continue // no packet comes to it
+		}
+		if strict {
+			return true
+		}
+		if n.stopped || g.stuck[n] != nil {
+			continue // it cannot be stopped there
+		}
+		if r.def.Address && r.state == truthRunning {
+			return true
+		}
+		// A resource that only a daemon can stop counts only while the daemon runs.
+		if n.awake() && r.stuck == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// addressed reports whether the node has an address of the group.
+func (n *node) addressed(g *groupTruth) bool {
+	return slices.ContainsFunc(n.resources, func(r *resource) bool { return r.group == g.name && r.def.Address && r.present() })
+}
+
+// hasPartOf reports whether any resource of the group is present on the node.
+func (n *node) hasPartOf(group string) bool {
+	return slices.ContainsFunc(n.resources, func(p *resource) bool { return p.group == group && p.present() })
+}
+
+// recount checks I1 after any change to the group's resources.
+func (r *rules) recount(group string) {
+	g := r.group(group)
+	r.measure(g)
+	var on []*node
+	for _, n := range r.w.nodes {
+		if n.powered && g.counts(n) {
+			on = append(on, n)
+		}
+	}
+	if len(on) < 2 {
+		if g.overlap {
+			g.overlap, g.overlapped = false, r.w.now
+		}
+		return
+	}
+	if g.overlap {
+		return
+	}
+	r.beginOverlap(g, on)
+}
+
+// beginOverlap reports a group on several nodes, or sets a deadline if that is
+// allowed for a while.
+func (r *rules) beginOverlap(g *groupTruth, on []*node) {
+	g.overlap, g.since = true, r.w.now
+	r.w.alonePossible() // it may be over when the time is up
+	g.turn++
+	g.where = ""
+	resumed := g.clean > 0 && g.clean == r.w.now
+	for _, n := range on {
+		if g.where != "" {
+			g.where += " and "
+		}
+		g.where += n.name
+		resumed = resumed || n.thawed == r.w.now
+	}
+	turn := g.turn
+	if r.strict(g) {
+		dozed := time.Duration(0)
+		for _, n := range on {
+			if n.thawed == r.w.now && n.dog.open {
+				dozed = n.dog.timeout
+			}
+		}
+		if !resumed || g.fenced || !g.def.AddressesOnly() && dozed == 0 {
+			r.w.violate("I1", "%s requires %s and is on %s", g.name, g.def.Requires, g.where)
+			return
+		}
+		r.w.after(g.def.StopBudget()+time.Second+dozed, func() { r.overlapped(g, turn) })
+		return
+	}
+	if !resumed && r.quiet(2*r.lease()+g.def.StopBudget()+10*time.Second) && on[0].upFor(r.lease()) && on[1].upFor(r.lease()) {
+		r.w.violate("I1", "%s is on %s, and nothing had been silent", g.name, g.where)
+		return
+	}
+	r.w.after(r.overlapLimit(g), func() { r.overlapped(g, turn) })
+}
+
+// measure keeps the time in which no node serves the whole group.
+func (r *rules) measure(g *groupTruth) {
+	var serving []*node
+	for _, n := range r.w.nodes {
+		if n.serves(g) {
+			serving = append(serving, n)
+		}
+	}
+	for _, n := range g.serving {
+		g.alone[n] += r.w.now - g.measured
+	}
+	g.serving, g.measured = serving, r.w.now
+	whole := len(serving) > 0
+	switch {
+	case whole && !g.whole && g.missed > 0:
+		g.missing += r.w.now - g.missed
+		g.missed = 0
+	case !whole && g.whole:
+		g.missed = r.w.now
+	}
+	g.whole = whole
+}
+
+// serves reports whether the node runs the whole group.
+func (n *node) serves(g *groupTruth) bool {
+	if !n.powered || n.stopped {
+		return false
+	}
+	for _, def := range g.def.Resources {
+		if p := n.byKey[g.name+"/"+def.Name]; p == nil || p.state != truthRunning {
+			return false
+		}
+	}
+	return true
+}
+
+// checkKeptCopy checks I17 when one of two nodes that serve a group stops it.
+func (r *rules) lesser(o *operation) {
+	n, g := o.n, r.group(o.op.Group)
+	storage := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Exclusive })
+	if !storage || g.version != 1 || !n.serves(g) || !n.held() || n.daemon.leaving || r.orderedAt > 0 || len(g.troubled) > 0 {
+		return
+	}
+	if g.def.AutoFailback && !slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Replicated }) {
+		return // only a replicated disk reveals two copies: the group fails back
+	}
+	r.measure(g)
+	for _, other := range r.w.nodes {
+		if other == n || !other.serves(g) || !other.awake() {
+			continue
+		}
+		if mine, kept := g.alone[n], g.alone[other]; mine > kept+2*r.w.file.Deadtime+time.Second {
+			r.w.violate("I17", "%s stops %s, which it has served for %s, for the copy of %s, which has served for %s", n.name, g.name, mine, other.name, kept)
+		}
+	}
+}
+
+func (n *node) upFor(d time.Duration) bool { return n.daemon != nil && n.w.now-n.started > d }
+
+// lease is G with the margin for drifting clocks.
+func (r *rules) lease() time.Duration {
+	g := r.w.grantLease()
+	return g + g/50 + 50*time.Millisecond
+}
+
+func (r *rules) overlapLimit(g *groupTruth) time.Duration {
+	limit := r.lease() - r.w.file.Deadtime + g.def.StopBudget() + 300*time.Millisecond
+	if g.clean > 0 && g.clean == g.since {
+		for _, def := range g.def.Resources {
+			limit += def.MonitorTimeout // it is probed first
+		}
+	}
+	if r.w.brief() {
+		limit += lastArm
+	}
+	return limit
+}
+
+// alonePossible reports whether one of two voters may continue alone, by the
+// operator's file or by an older configuration still in force. It is also true
+// for the time of a heal after the last node of a larger cluster has done so.
+func (w *World) alonePossible() bool {
+	if w.anywhere(func(c *config.Cluster) bool { return len(c.Voters()) == 2 && c.TwoNode == config.Takeover }) {
+		return true
+	}
+	if w.file.TwoNode == config.Takeover && slices.ContainsFunc(w.nodes, func(n *node) bool { return n.daemon != nil && n.daemon.status().Alone }) {
+		w.rules.aloneAt = w.now
+	}
+	return w.rules.aloneAt > 0 && w.now-w.rules.aloneAt < w.healTime()+w.rules.lease()
+}
+
+// votes returns the voters as the node knows them. Lost nodes drop out over
+// time.
+func (n *node) votes() (voters []string) {
+	for _, s := range n.daemon.status().Nodes {
+		if s.Voter {
+			voters = append(voters, s.Name)
+		}
+	}
+	return voters
+}
+
+// anywhere reports whether holds is true of the operator's file, or of any
+// daemon's configuration.
+func (w *World) anywhere(holds func(*config.Cluster) bool) bool {
+	return holds(&w.file) || w.rules.shots.altered && slices.ContainsFunc(w.nodes, func(n *node) bool {
+		return n.daemon != nil && holds(n.inForce())
+	})
+}
+
+// inForce returns the configuration that the node's daemon uses.
+func (n *node) inForce() *config.Cluster {
+	if c, ok := n.w.ops.newest[n.daemon.status().Digest]; ok {
+		return &c
+	}
+	return &n.file
+}
+
+// strict reports whether the group must never be on two nodes, not even for a moment.
+func (r *rules) strict(g *groupTruth) bool {
+	f := &r.w.file
+	// The value of the newest grant counts. But if two voters may each continue
+	// alone, no hold lapses and "quorum" is refused, so that value is left over.
+	former := func() bool { return g.def.Requires == config.RequiresNothing && r.w.alonePossible() }
+	return g.strict && !former() || f.TwoNode == config.TwoNodeFence && len(f.Nodes) == 2 && len(f.Voters()) == 2 && f.BootAlone != config.BootTakeover && !r.shots.altered
+}
+
+func (r *rules) overlapped(g *groupTruth, turn uint64) {
+	if !g.overlap || g.turn != turn {
+		return
+	}
+	w := r.w
+	if r.everFrozen && slices.ContainsFunc(w.nodes, (*node).frozenByItself) {
+		// A group in maintenance is never stopped.
+		g.keptBoth = w.now
+		w.after(time.Second, func() { r.overlapped(g, turn) })
+		return
+	}
+	limit := r.overlapLimit(g)
+	if r.strict(g) {
+		limit = g.def.StopBudget() + time.Second
+	} else if w.alonePossible() || w.anywhere(func(c *config.Cluster) bool { return c.NoQuorum == config.QuorumIgnore }) {
+		// Both may decide for themselves until they meet again.
+		limit += w.healTime()
+		if !r.quiet(limit) || slices.ContainsFunc(w.nodes, func(n *node) bool { return n.powered && !n.upFor(limit) }) {
+			w.after(500*time.Millisecond, func() { r.overlapped(g, turn) })
+			return
+		}
+	} else if r.shots.altered && !r.quiet(limit+w.healTime()) {
+		w.after(500*time.Millisecond, func() { r.overlapped(g, turn) }) // a new configuration may have ended that only now
+		return
+	}
+	if left := g.keptBoth + limit - w.now; g.keptBoth > g.since && left > 0 {
+		w.after(left, func() { r.overlapped(g, turn) })
+		return
+	}
+	w.violate("I1", "%s has been on %s for %s, allowed are %s", g.name, g.where, w.now-g.since, limit)
+}
+
+// healTime is how long two halves of a split may take to become one again.
+func (w *World) healTime() time.Duration {
+	return 4*w.file.Deadtime + 20*w.file.Keepalive + 2*time.Second
+}
