@@ -73,7 +73,7 @@ func (n *node) lately(d time.Duration) bool {
 
 // stopRearming sets the expiry of the node's addresses when its daemon stops
 // re-arming them.
-func (n *node) forsake() {
+func (n *node) stopRearming() {
 	if !n.powered || n.stopped || n.daemon == nil || n.daemon.frozen {
 		return
 	}
@@ -165,7 +165,7 @@ func (n *node) addressCheck(e *event) {
 			n.w.rules.vanishes(r)
 			n.w.rules.died(r)
 			r.set(truthStopped)
-			n.tell(r)
+			n.suspect(r)
 		}
 	}
 	n.setAddressTimer()

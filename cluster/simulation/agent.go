@@ -180,7 +180,7 @@ func (o *operation) begin() {
 	case cluster.Stop:
 		o.beginStop(r, t)
 	default:
-		o.beginLook(r, t)
+		o.beginCheck(r, t)
 	}
 }
 
@@ -257,7 +257,7 @@ func (o *operation) beginStop(r *resource, t *trouble) {
 }
 
 // beginCheck begins a probe or monitor. Its outcome is determined when it ends.
-func (o *operation) beginLook(r *resource, t *trouble) {
+func (o *operation) beginCheck(r *resource, t *trouble) {
 	took := o.took(5*time.Millisecond, 100*time.Millisecond)
 	if t.hangMonitor {
 		took = o.op.Timeout
@@ -274,7 +274,7 @@ func (o *operation) took(lo, hi time.Duration) time.Duration {
 		hi = 15 * time.Millisecond
 		lo = time.Millisecond
 	}
-	return min(lo+time.Duration(o.n.w.fate.Int64N(int64(max(hi-lo, 1)))), o.op.Timeout)
+	return min(lo+time.Duration(o.n.w.agentRandom.Int64N(int64(max(hi-lo, 1)))), o.op.Timeout)
 }
 
 func (o *operation) ends(after time.Duration) {
@@ -393,7 +393,7 @@ func (o *operation) strand() {
 	boot := o.n.boots
 	late := lateness / 2
 	if w.opts.Noise {
-		late = time.Second + time.Duration(w.fate.Int64N(int64(lateness-time.Second)))
+		late = time.Second + time.Duration(w.agentRandom.Int64N(int64(lateness-time.Second)))
 	}
 	w.after(late, func() {
 		if o.n.boots != boot || !o.n.powered || r.stuck != o {
@@ -425,7 +425,7 @@ func (o *operation) answer(outcome cluster.Outcome, reason string) {
 		d.ops = slices.Delete(d.ops, i, i+1)
 	}
 	if o.r != nil {
-		o.r.told(o)
+		o.r.noteResult(o)
 	}
 	o.n.feed(cluster.Result{ID: o.op.ID, Action: o.op.Action, Outcome: outcome, Reason: reason})
 }
@@ -438,7 +438,7 @@ func (r *resource) unsure() {
 }
 
 // noteResult records what the daemon now knows of the resource.
-func (r *resource) told(o *operation) {
+func (r *resource) noteResult(o *operation) {
 	if o.outcome == cluster.Stopped && o.op.Action != cluster.Monitor {
 		r.ran = false
 	}
@@ -503,7 +503,7 @@ func (o *operation) end(why string) {
 		o.answer(cluster.Unfinished, "it cannot be killed")
 	default:
 		effect := o.r.state
-		if o.n.w.opts.Noise && o.n.w.fate.IntN(2) == 0 {
+		if o.n.w.opts.Noise && o.n.w.agentRandom.IntN(2) == 0 {
 			effect = o.effect
 		}
 		o.outcome, o.reason = cluster.Failed, why
@@ -519,7 +519,7 @@ func (n *node) endPredecessor() {
 	for _, r := range n.resources {
 		r.believe, r.unasked, r.unstopped = false, false, false
 		if o := r.op; o != nil && o.boot == n.boots {
-			if n.w.opts.Noise && n.w.fate.IntN(3) == 0 && o.outcome != cluster.Unfinished {
+			if n.w.opts.Noise && n.w.agentRandom.IntN(3) == 0 && o.outcome != cluster.Unfinished {
 				o.finish()
 			} else {
 				o.end("ended by the next daemon")
@@ -538,12 +538,12 @@ func (r *resource) die(silent bool) {
 	r.n.w.rules.died(r)
 	r.set(truthStopped)
 	if !silent {
-		r.n.tell(r)
+		r.n.suspect(r)
 	}
 }
 
 // suspect prompts the daemon to check a resource.
-func (n *node) tell(r *resource) {
+func (n *node) suspect(r *resource) {
 	group, name := r.group, r.def.Name
 	boot := n.boots
 	n.w.after(n.w.between(time.Millisecond, 20*time.Millisecond), func() {

@@ -12,7 +12,7 @@ import (
 )
 
 // checkDelay is how long a check takes to detect a change of its service.
-const noticed = 200 * time.Millisecond
+const checkDelay = 200 * time.Millisecond
 
 // check adds a check of the nodes' services to the operator's file.
 func (c *command) check() error {
@@ -69,22 +69,22 @@ func (c *command) service() error {
 		return fmt.Errorf("a service fails or works, not %q", how)
 	}
 	for _, n := range nodes {
-		n.ail(check, how == "fails")
+		n.setFailing(check, how == "fails")
 	}
 	return nil
 }
 
 // setFailing sets whether a checked service actually fails.
-func (n *node) ail(check string, ill bool) {
-	if n.ill[check] == ill {
+func (n *node) setFailing(check string, failing bool) {
+	if n.failing[check] == failing {
 		return
 	}
-	n.ill[check], n.ailed = ill, n.w.now
-	n.proveLater(check, n.w.between(noticed, 2*noticed))
+	n.failing[check], n.failingChanged = failing, n.w.now
+	n.checkLater(check, n.w.between(checkDelay, 2*checkDelay))
 }
 
 // checkLater runs the check after a delay and reports a changed result.
-func (n *node) proveLater(check string, after time.Duration) {
+func (n *node) checkLater(check string, after time.Duration) {
 	d := n.daemon
 	if d == nil {
 		return
@@ -93,33 +93,33 @@ func (n *node) proveLater(check string, after time.Duration) {
 		if n.daemon != d {
 			return
 		}
-		ev := cluster.Checked{Check: check, OK: !n.ill[check]}
+		ev := cluster.Checked{Check: check, OK: !n.failing[check]}
 		if !ev.OK {
 			ev.Reason = "connection refused"
 		}
-		if was, known := d.proved[check]; !known || was != ev.OK {
-			d.proved[check] = ev.OK
+		if was, known := d.checkResults[check]; !known || was != ev.OK {
+			d.checkResults[check] = ev.OK
 			n.feed(ev)
 		}
 	}})
 }
 
 // startChecks starts the configured checks that this daemon does not run yet.
-func (n *node) prove() {
+func (n *node) startChecks() {
 	d := n.daemon
-	if d == nil || len(n.w.file.Checks) == 0 && len(d.proving) == 0 {
+	if d == nil || len(n.w.file.Checks) == 0 && len(d.checking) == 0 {
 		return
 	}
 	for _, check := range n.inForce().ChecksOn(n.name) {
-		if !d.proving[check.Name] {
-			d.proving[check.Name] = true
-			n.proveLater(check.Name, n.w.between(noticed, time.Second))
+		if !d.checking[check.Name] {
+			d.checking[check.Name] = true
+			n.checkLater(check.Name, n.w.between(checkDelay, time.Second))
 		}
 	}
 }
 
 // reinspect repeats inspect after a prerequisite has gone or returned.
-func (n *node) lookAgain() {
+func (n *node) reinspect() {
 	if n.daemon != nil {
 		n.daemon.inspected = ""
 		n.inspect()
@@ -163,8 +163,8 @@ var barred = []string{"silent", "not-in", "awaited", "maintenance", "standby", "
 
 // needsMet reports whether all services that the group requires work on the
 // node.
-func (n *node) well(def *config.Group) bool {
-	return !slices.ContainsFunc(def.Needs, func(need config.Need) bool { return need.Weight == 0 && n.ill[need.Check] })
+func (n *node) needsMet(def *config.Group) bool {
+	return !slices.ContainsFunc(def.Needs, func(need config.Need) bool { return need.Weight == 0 && n.failing[need.Check] })
 }
 
 // watchNeeds periodically checks that each group is on a node that meets its
@@ -196,7 +196,7 @@ func (r *rules) better(def *config.Group) string {
 	}
 	var able []*node
 	for _, n := range r.w.nodes {
-		if !slices.Contains(def.Nodes, n.name) || !n.awake() || !n.well(def) {
+		if !slices.Contains(def.Nodes, n.name) || !n.awake() || !n.needsMet(def) {
 			continue
 		}
 		if n.runs(def) {
@@ -213,7 +213,7 @@ func (r *rules) better(def *config.Group) string {
 	if g == nil || g.Bound != "" {
 		return ""
 	}
-	if owner := r.w.byName[g.Owner]; owner != nil && (owner.awake() && owner.well(def) || slices.ContainsFunc(def.Resources, func(res config.Resource) bool {
+	if owner := r.w.byName[g.Owner]; owner != nil && (owner.awake() && owner.needsMet(def) || slices.ContainsFunc(def.Resources, func(res config.Resource) bool {
 		return owner.trouble(def.Name + "/" + res.Name).unable
 	})) {
 		return "" // it is starting there, has failed, or its state is unknown
@@ -282,7 +282,7 @@ func (w *World) decided() *cluster.Status {
 
 // needs makes some groups depend on checks, and lets their services fail.
 func (d *draw) needs(seed uint64) {
-	d.r = newLuck(seed, 9)
+	d.r = newRandom(seed, 9)
 	if d.chance(0.65) {
 		return
 	}
@@ -299,7 +299,7 @@ func (d *draw) needs(seed uint64) {
 	}
 	d.s.Setup = slices.Insert(d.s.Setup, 1, "check proxy", "check replica")
 	for range 1 + d.r.IntN(12) {
-		d.knot++
+		d.set++
 		at := time.Duration(d.r.Int64N(int64(d.s.Length)))
 		n, check := pick(d, d.workers...), pick(d, all...)
 		if d.chance(0.2) {

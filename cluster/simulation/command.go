@@ -23,35 +23,35 @@ import (
 //	        [monitor=D] [latency=D of a call] [power=NODE whose supply it shares]
 //	group NAME "PREFERRED RESOURCE…" [requires=nothing|quorum|fencing] [auto_failback] [nodes=…] [limit=N]
 //	        [on_failure=…] [failure_timeout=D] [start=D stop=D monitor=D] [copies: each node has its own of the storage]
-//	director NAME "VIRTUAL SERVER…"         ADDRESS:PORT each, servers also without the port; no servers: it is removed
 //	        [needs=CHECK[:WEIGHT],…]
+//	director NAME "VIRTUAL SERVER…"         ADDRESS:PORT each, servers also without the port; no servers: it is removed
 //	check NAME [interval=D timeout=D]       of a service that runs on all nodes, see needs
 //	ungroup NAME   addnode NODE [witness|learner]   removenode NODE   unfence DEVICE
 //	alter [two_node=…] [no_quorum=…] [fence_delay=D] [watchdog=off|required|automatic[,TIMEOUT]]
 //	                                these change the operator's newest file, see apply and file
 //
 //	boot NODE…        crash NODE…           power on, power cut
-//	operator tend                           switches on what is off though it has power
+//	operator tend                           switches on nodes that are off but have power
 //	operator confirm NODE [AT]              confirms that a node is off, if it truly is
 //	device DEVICE ok|fails|times-out|late=D|dead|lies [NODE…]   towards these nodes only
 //	watchdog NODE ok|none|round=D|dozes     the machine's; one that dozes stands still with it
 //	ping NODE… up|down                      whether it reaches the ping hosts
-//	service NODE… CHECK fails|works         what the check looks at
+//	service NODE… CHECK fails|works         the checked service
 //	kill NODE…        restart NODE…         SIGKILL the daemon, start it again
-//	leave NODE        rejoin = restart      the daemon is asked to say goodbye
+//	leave NODE        rejoin = restart      the daemon leaves the cluster cleanly
 //	pause NODE [D]    resume NODE           the daemon is not scheduled
 //	suspend NODE [D]  halt NODE [D]  wakeup NODE   the machine stands still; CLOCK_MONOTONIC_RAW too, or not
 //	migrate NODE [D]                        the same, and no clock of it shows the time
 //	drift NODE BOOT RAW                     parts per million
 //	slew NODE PPM                           of CLOCK_BOOTTIME alone
-//	wallclock NODE D                        how far its clock for people is ahead
+//	wallclock NODE D                        how far its wall clock is ahead
 //	cut A B…  cut A>B  cut link=N …         from everybody if no other node is named
 //	heal [A B…]
 //	loss P   double P   delay D [JITTER]   norelay   relay
 //	narrow BYTES                            longer messages are lost; 0: none are
-//	record P                                somebody records packets and sends them again, P for each that is sent
+//	record P                                each packet is followed by a replayed one with probability P
 //	slowdisk NODE D
-//	full NODE…        room NODE…            the disk takes nothing, and takes it again
+//	full NODE…        room NODE…            the disk is full, and has space again
 //	replace NODE                            an empty disk, in a machine that is off
 //	backup NODE                             keeps a copy of its store as it is now
 //	restore NODE [known]                    puts that back while no daemon runs; known: only if the others know what is lost
@@ -61,12 +61,12 @@ import (
 //	order NODE VERB [ARGUMENT…]             start, stop, move, ban, maintenance, fence, … as on the command line;
 //	                                        drain, disable, enable SERVER [DIRECTOR]
 //	fail NODE GROUP/RESOURCE start|stop|monitor|hang-start|hang-stop|hang-monitor|immortal|no-status|soft|unable|late|claims|taken|dies=D
-//	judge NODE GROUP/RESOURCE [rank=N] [unfit] [sole] [whole]   what its copy of the data is worth
+//	judge NODE GROUP/RESOURCE [rank=N] [unfit] [sole] [whole]   the state of its copy of the data
 //	mend NODE [GROUP/RESOURCE]
 //	die NODE GROUP/RESOURCE [silently]
 //	run D                                   seed=N above: with noise drawn from it
 //	calm                                    all faults end
-//	settle                                  calm, and see that the cluster comes to rest
+//	settle                                  calm, and check that the cluster comes to rest
 //	endure NODE…                            all faults end, but these stay off: the others do without them
 func (w *World) Do(line string) error {
 	words, err := split(line)
@@ -103,7 +103,7 @@ func init() {
 
 		"alter":   (*command).alter,
 		"boot":    each(func(n *node) error { n.w.rules.disturb(); return n.powerOn() }),
-		"crash":   each(func(n *node) error { n.w.rules.bereaved(n); n.w.rules.disturb(); return n.crash() }),
+		"crash":   each(func(n *node) error { n.w.rules.expectFailover(n); n.w.rules.disturb(); return n.crash() }),
 		"kill":    each((*node).kill),
 		"restart": each((*node).startDaemon),
 		"rejoin":  each((*node).startDaemon),
@@ -144,7 +144,7 @@ func init() {
 			return err
 		},
 		"full":    each(func(n *node) error { n.disk.fill(n.w.now); return nil }),
-		"room":    each(func(n *node) error { n.makeRoom(); return nil }),
+		"room":    each(func(n *node) error { n.freeSpace(); return nil }),
 		"replace": each((*node).replace),
 		"backup":  each((*node).keep),
 		"restore": func(c *command) error {
@@ -177,7 +177,7 @@ func init() {
 		"order":      (*command).order,
 		"fail":       (*command).fail,
 		"judge":      (*command).judge,
-		"mend":       (*command).mend,
+		"mend":       (*command).fix,
 		"die":        (*command).die,
 		"run":        (*command).run,
 		"calm":       func(c *command) error { c.w.calm(); return nil },
@@ -433,7 +433,7 @@ func (c *command) operator() error {
 		if n.powered {
 			return fmt.Errorf("%s runs: nobody confirms that it is off", n.name)
 		}
-		at := w.anybody()
+		at := w.anyNode()
 		if word := c.next(); word != "" {
 			if at, err = w.find(word); err != nil {
 				return err

@@ -69,7 +69,7 @@ func (c *command) cluster() error {
 		case "boot_alone":
 			cl.BootAlone = config.BootAlone(value)
 		default:
-			err = w.decree(&cl, key, value)
+			err = w.setPolicy(&cl, key, value)
 		}
 		return err
 	})
@@ -108,11 +108,11 @@ func (w *World) build(cl config.Cluster, links int) error {
 
 // newNode makes a machine, which is off.
 func (w *World) newNode(name string) *node {
-	n := &node{w: w, id: len(w.nodes), name: name, byKey: map[string]*resource{}, faults: map[string]*trouble{}, ill: map[string]bool{}}
+	n := &node{w: w, id: len(w.nodes), name: name, byKey: map[string]*resource{}, faults: map[string]*trouble{}, failing: map[string]bool{}}
 	if w.opts.Noise {
-		n.clock.bootRate = w.luck.Int64N(2*maxDrift) - maxDrift
-		n.clock.rawRate = w.luck.Int64N(2*maxDrift) - maxDrift
-		n.clock.wall = w.luck.Int64N(4000) - 2000
+		n.clock.bootRate = w.random.Int64N(2*maxDrift) - maxDrift
+		n.clock.rawRate = w.random.Int64N(2*maxDrift) - maxDrift
+		n.clock.wall = w.random.Int64N(4000) - 2000
 	}
 	w.nodes = append(w.nodes, n)
 	w.byName[n.name] = n

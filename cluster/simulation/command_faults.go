@@ -225,7 +225,7 @@ func (c *command) fail() error {
 			if r := n.byKey[key]; r != nil && r.def.Address && r.state == truthRunning {
 				r.die(false) // its interface is gone
 			}
-			defer n.lookAgain()
+			defer n.reinspect()
 		case word == "soft":
 			t.soft = true
 		default:
@@ -267,18 +267,18 @@ func (c *command) judge() error {
 	return nil
 }
 
-func (c *command) mend() error {
+func (c *command) fix() error {
 	n, err := c.node()
 	if err != nil {
 		return err
 	}
-	n.mend(c.next())
+	n.fix(c.next())
 	return nil
 }
 
 // fix ends the faults of a resource, or of all if key is empty. The daemon is
 // notified of prerequisites that have returned.
-func (n *node) mend(key string) {
+func (n *node) fix(key string) {
 	back := false
 	for _, k := range slices.Sorted(maps.Keys(n.faults)) {
 		if key != "" && k != key {
@@ -292,7 +292,7 @@ func (n *node) mend(key string) {
 		}
 	}
 	if back {
-		n.lookAgain()
+		n.reinspect()
 	}
 }
 

@@ -21,7 +21,7 @@ func (w *World) apply(n *node, dry bool) *given {
 
 // setPolicy sets a key of [quorum] or [watchdog]. These may change while the
 // cluster runs.
-func (w *World) decree(c *config.Cluster, key, value string) (err error) {
+func (w *World) setPolicy(c *config.Cluster, key, value string) (err error) {
 	switch key {
 	case "two_node":
 		c.TwoNode = config.TwoNode(value)
@@ -48,7 +48,7 @@ func (w *World) decree(c *config.Cluster, key, value string) (err error) {
 // alter changes such a setting in the operator's file.
 func (c *command) alter() error {
 	w := c.w
-	err := c.options(func(key, value string) error { return w.decree(&w.file, key, value) })
+	err := c.options(func(key, value string) error { return w.setPolicy(&w.file, key, value) })
 	w.changed()
 	return err
 }
@@ -71,7 +71,7 @@ func (c *command) unfence() error {
 func (w *World) changed() {
 	w.complete()
 	w.ops.newest[w.file.Digest()] = w.file
-	w.rules.shots.altered = true
+	w.rules.fencing.altered = true
 }
 
 // refused returns the first error that `haven configure verify` finds in the
@@ -105,20 +105,20 @@ func (n *node) writeConfig(e cluster.WriteConfig) {
 
 // setMembers sets the peers of the node's membership layer.
 func (n *node) setMembers(nodes []config.Node) {
-	n.strangers = nil
+	n.nonMembers = nil
 	for _, other := range n.w.nodes {
 		if other != n && !slices.ContainsFunc(nodes, func(m config.Node) bool { return m.Name == other.name }) {
-			for len(n.strangers) <= other.id {
-				n.strangers = append(n.strangers, false)
+			for len(n.nonMembers) <= other.id {
+				n.nonMembers = append(n.nonMembers, false)
 			}
-			n.strangers[other.id] = true
+			n.nonMembers[other.id] = true
 		}
 	}
 }
 
 // knows reports whether the node accepts other as a peer.
 func (n *node) knows(other *node) bool {
-	return other.id >= len(n.strangers) || !n.strangers[other.id]
+	return other.id >= len(n.nonMembers) || !n.nonMembers[other.id]
 }
 
 // listed reports whether the node is in its own file: otherwise its daemon does
@@ -176,7 +176,7 @@ func (c *command) addNode() error {
 	}
 	n.file = w.file
 	w.ops.newest[w.file.Digest()] = w.file
-	w.rules.shots.altered = true
+	w.rules.fencing.altered = true
 	return nil
 }
 
@@ -215,6 +215,6 @@ func (c *command) removeNode() error {
 	}
 	w.file = file
 	w.ops.newest[file.Digest()] = file
-	w.rules.shots.altered = true
+	w.rules.fencing.altered = true
 	return nil
 }

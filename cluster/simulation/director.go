@@ -67,7 +67,7 @@ func (w *World) directed() {
 // serverFacts returns the facts that an order about real servers establishes,
 // one per server. An order older than the last change of the directors has
 // none: it may have been dropped with its server.
-func (w *World) orderedAway(o *cluster.Order, at time.Duration) map[string]string {
+func (w *World) serverFacts(o *cluster.Order, at time.Duration) map[string]string {
 	facts := map[string]string{}
 	if at < w.ops.directed {
 		return facts
@@ -83,7 +83,7 @@ func (w *World) orderedAway(o *cluster.Order, at time.Duration) map[string]strin
 }
 
 // shownServerFacts reads the same facts from a status.
-func (w *World) shownAway(s *cluster.Status, facts map[string]string) {
+func (w *World) shownServerFacts(s *cluster.Status, facts map[string]string) {
 	for _, d := range w.file.Directors {
 		for _, server := range servers(d) {
 			key := "server " + d.Name + " " + server.String()

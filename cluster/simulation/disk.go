@@ -21,7 +21,7 @@ type disk struct {
 	slow   time.Duration // a transaction takes this much longer
 	full   bool          // writes fail
 	filled time.Duration // since when
-	roomy  time.Duration // when space was last freed
+	freed  time.Duration // when space was last freed
 	told   string        // the fault last reported to the core
 	lost   time.Duration // when the last daemon on the replaced disk ended; zero: never replaced
 	backup *cluster.Stored
@@ -46,7 +46,7 @@ func (d *disk) fill(now time.Duration) {
 }
 
 // freeSpace undoes fill. Faults and orders since then may take effect only now.
-func (n *node) makeRoom() {
+func (n *node) freeSpace() {
 	if r := &n.w.rules; n.disk.full {
 		if r.disturbedAt >= n.disk.filled {
 			r.disturb()
@@ -54,7 +54,7 @@ func (n *node) makeRoom() {
 		if r.orderedAt >= n.disk.filled {
 			r.orderedAt = n.w.now
 		}
-		n.disk.roomy = n.w.now
+		n.disk.freed = n.w.now
 	}
 	n.disk.full = false
 }
@@ -135,7 +135,7 @@ func (n *node) tear() {
 	}
 	k := 0
 	if n.w.opts.Noise {
-		k = n.w.luck.IntN(len(q) + 1)
+		k = n.w.random.IntN(len(q) + 1)
 	}
 	for i := range q[:k] {
 		n.apply(&q[i])

@@ -12,14 +12,14 @@ import (
 // ---- I16
 
 // recoveryTime is how long a group may stay down once the cause has passed.
-const remedied = 5 * time.Second
+const recoveryTime = 5 * time.Second
 
 // watchDown periodically checks that no group is down that a node could run.
 func (r *rules) watchDown() {
 	w := r.w
 	w.after(250*time.Millisecond, r.watchDown)
-	noticed := 2*w.file.Deadtime + 2*r.lease() + remedied // time to detect a silent node and react
-	quiet := r.quiet(noticed) && !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.ended > 0 && w.now-n.ended < noticed })
+	reaction := 2*w.file.Deadtime + 2*r.lease() + recoveryTime // time to detect a silent node and react
+	quiet := r.quiet(reaction) && !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.ended > 0 && w.now-n.ended < reaction })
 	for i := range w.file.Groups {
 		def := &w.file.Groups[i]
 		g := r.group(def.Name)
@@ -27,7 +27,7 @@ func (r *rules) watchDown() {
 		if quiet {
 			where = r.free(def)
 		}
-		if lasts := w.lasts(&g.down, where != ""); lasts > remedied {
+		if lasts := w.lasts(&g.down, where != ""); lasts > recoveryTime {
 			w.violate("I16", "%s has run nowhere for %s, and could run on %s", def.Name, lasts, where)
 		}
 	}
@@ -72,7 +72,7 @@ func (r *rules) free(def *config.Group) string {
 // up.
 func (r *rules) able(def *config.Group, up time.Duration) (able []*node) {
 	for _, n := range r.w.nodes {
-		if slices.Contains(def.Nodes, n.name) && n.awake() && n.upFor(up) && n.well(def) && !r.w.unguarded(n, def) && !n.troubled(def) {
+		if slices.Contains(def.Nodes, n.name) && n.awake() && n.upFor(up) && n.needsMet(def) && !r.w.unguarded(n, def) && !n.troubled(def) {
 			able = append(able, n)
 		}
 	}
@@ -99,7 +99,7 @@ func (n *node) troubled(def *config.Group) bool {
 
 // expectFailover is called before a node loses power. If there is no other
 // fault, each of its addresses must be on another node a second after deadtime.
-func (r *rules) bereaved(dead *node) {
+func (r *rules) expectFailover(dead *node) {
 	w, since := r.w, r.w.now
 	calm := w.file.Deadtime + 2*r.lease()
 	if !r.quiet(calm) || !r.othersSteady(dead, calm) || len(w.voters()) < 3 && w.file.TwoNode != config.Takeover {
@@ -135,6 +135,6 @@ func (r *rules) bereaved(dead *node) {
 func (r *rules) othersSteady(dead *node, calm time.Duration) bool {
 	w := r.w
 	return w.now-r.orderedAt >= calm && !slices.ContainsFunc(w.nodes, func(n *node) bool {
-		return n != dead && (!n.upFor(calm) || n.disk.full || w.now-n.ailed < calm)
+		return n != dead && (!n.upFor(calm) || n.disk.full || w.now-n.failingChanged < calm)
 	})
 }

@@ -11,7 +11,7 @@ import (
 // Draw makes a script from a seed. Each stage that takes the seed after faults
 // uses its own random stream, so adding one does not change the others' draws.
 func Draw(seed uint64) *Script {
-	d := &draw{r: newLuck(seed, 3), s: &Script{}}
+	d := &draw{r: newRandom(seed, 3), s: &Script{}}
 	d.cluster(seed)
 	d.groups()
 	d.at = 0
@@ -34,13 +34,13 @@ func Draw(seed uint64) *Script {
 	return d.s
 }
 
-func newLuck(seed, of uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, of)) }
+func newRandom(seed, of uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, of)) }
 
 type draw struct {
-	r    *rand.Rand
-	s    *Script
-	at   time.Duration
-	knot int
+	r   *rand.Rand
+	s   *Script
+	at  time.Duration
+	set int
 
 	nodes   []string // all
 	workers []string // those that run groups
@@ -52,20 +52,20 @@ type draw struct {
 	lines   []string // of groups
 	k, dead time.Duration
 
-	fencing  bool // there are fence devices
-	devices  []string
-	dog      bool // there are watchdogs
-	required bool // and they are required
-	bites    bool // they are fence devices
-	stop     bool // no_quorum = "stop"
-	pings    bool // there are ping hosts
+	fencing     bool // there are fence devices
+	devices     []string
+	watchdog    bool // there are watchdogs
+	required    bool // and they are required
+	selfFencing bool // they are fence devices
+	stop        bool // no_quorum = "stop"
+	pings       bool // there are ping hosts
 
 	replaced bool
 	grown    bool // a node has been added or removed
 }
 
 func (d *draw) do(at time.Duration, format string, args ...any) {
-	d.s.Actions = append(d.s.Actions, Action{At: at.Round(time.Millisecond), Line: fmt.Sprintf(format, args...), Knot: d.knot})
+	d.s.Actions = append(d.s.Actions, Action{At: at.Round(time.Millisecond), Line: fmt.Sprintf(format, args...), Set: d.set})
 }
 
 func (d *draw) chance(p float64) bool { return d.r.Float64() < p }
@@ -103,7 +103,7 @@ func (d *draw) cluster(seed uint64) {
 	if d.fencing {
 		d.fences()
 	}
-	if d.dog {
+	if d.watchdog {
 		d.watchdogQuirks()
 	}
 }
@@ -151,9 +151,9 @@ func (d *draw) shape() (two, extra string) {
 		d.nodes = []string{"n3"}
 	}
 	if d.voters > 2 {
-		d.fencing, d.dog = d.chance(0.5), d.chance(0.4)
+		d.fencing, d.watchdog = d.chance(0.5), d.chance(0.4)
 	} else if two == "fence" {
-		d.dog = d.chance(0.2)
+		d.watchdog = d.chance(0.2)
 	}
 	return two, extra
 }
@@ -184,7 +184,7 @@ func (d *draw) timingOptions() (line string) {
 // quorumOptions draws the options watchdog and no_quorum.
 func (d *draw) quorumOptions() (line string) {
 	d.stop = d.chance(0.5)
-	if d.dog {
+	if d.watchdog {
 		d.required = d.chance(0.7)
 		line += " watchdog=" + map[bool]string{true: "required", false: "automatic"}[d.required]
 		if d.chance(0.6) {
@@ -192,9 +192,9 @@ func (d *draw) quorumOptions() (line string) {
 		}
 		// The nodes' own watchdogs are the fence devices: this needs
 		// no_quorum=stop.
-		d.bites = d.required && d.voters > 2 && d.chance(0.3)
-		d.fencing = d.fencing || d.bites
-		d.stop = d.stop || d.bites
+		d.selfFencing = d.required && d.voters > 2 && d.chance(0.3)
+		d.fencing = d.fencing || d.selfFencing
+		d.stop = d.stop || d.selfFencing
 	}
 	switch {
 	case d.stop:
@@ -240,7 +240,7 @@ func (d *draw) fences() {
 		d.s.Setup = append(d.s.Setup, line+more)
 	}
 	all := strings.Join(d.workers, ",")
-	if d.bites {
+	if d.selfFencing {
 		if d.chance(0.5) {
 			add("dog", all, 1, " agent=watchdog")
 			return

@@ -46,7 +46,7 @@ func (d *draw) faults() {
 		{1, 0.1, d.resize},
 		{2, 0.3, d.maintain},
 		{2, 0.4, d.device},
-		{1, 0.3, d.shoot},
+		{1, 0.3, d.fenceOrder},
 		{1, 0.5, d.ping},
 		{1, 0.15, d.replace},
 		{1, 0.2, func(n string) {
@@ -68,20 +68,20 @@ func (d *draw) faults() {
 		if len(on) == 0 {
 			break
 		}
-		d.knot++
+		d.set++
 		kinds[pick(d, on...)].do(pick(d, d.nodes...))
 		d.at += time.Duration(d.r.ExpFloat64() * float64(gap))
 	}
 	if d.fencing {
 		// An operator switches nodes back on now and then.
-		d.knot++
+		d.set++
 		for at := d.at / 4; at < d.at; at += d.at/4 + time.Second {
 			d.do(at, "operator tend")
 		}
 	}
 	d.s.Length = d.at + 2*d.dead
 	if away := pick(d, d.nodes...); d.chance(0.25) && !d.grown && !strings.Contains(d.s.Setup[0], "two_node=stop") {
-		d.knot++
+		d.set++
 		d.do(d.s.Length, "endure %s", away)
 	}
 }
@@ -255,8 +255,8 @@ func (d *draw) order(at string) {
 func (d *draw) reload(n string) {
 	switch i := d.r.IntN(len(d.names)); d.r.IntN(3) {
 	case 0:
-		name := fmt.Sprintf("new%d", d.knot)
-		d.do(d.at, "%s", d.group(name, 50+d.knot))
+		name := fmt.Sprintf("new%d", d.set)
+		d.do(d.at, "%s", d.group(name, 50+d.set))
 		d.names = append(d.names, name)
 		d.lines = append(d.lines, "")
 	case 1:
@@ -276,8 +276,8 @@ func (d *draw) reload(n string) {
 func (d *draw) apply(n string) {
 	switch i := d.r.IntN(len(d.names)); d.r.IntN(4) {
 	case 0:
-		name := fmt.Sprintf("new%d", d.knot)
-		d.do(d.at, "%s", d.group(name, 50+d.knot))
+		name := fmt.Sprintf("new%d", d.set)
+		d.do(d.at, "%s", d.group(name, 50+d.set))
 		d.names = append(d.names, name)
 		d.lines = append(d.lines, "")
 	case 1, 2:
@@ -338,7 +338,7 @@ func (d *draw) device(n string) {
 	d.do(d.at+2*d.lasts()+5*time.Second, "device %s ok", name)
 }
 
-func (d *draw) shoot(at string) {
+func (d *draw) fenceOrder(at string) {
 	if d.fencing {
 		d.do(d.at, "order %s fence %s", at, pick(d, d.workers...))
 	}

@@ -10,13 +10,13 @@ import (
 
 // servers has operators drain and enable real servers.
 func (d *draw) servers(seed uint64) {
-	d.r = newLuck(seed, 5)
+	d.r = newRandom(seed, 5)
 	if d.chance(0.7) {
 		return
 	}
 	d.s.Setup = append(d.s.Setup, `director www "10.0.9.1:80 10.0.8.1 10.0.8.2:80"`, `director tls "10.0.9.1:443 10.0.8.1 10.0.8.3"`)
 	for range 1 + d.r.IntN(8) {
-		d.knot++
+		d.set++
 		where := pick(d, "10.0.8.1", "10.0.8.1:80", "10.0.8.1:80 www", "10.0.8.1 tls", "10.0.8.2", "10.0.8.3:443 tls")
 		d.do(time.Duration(d.r.Int64N(int64(d.s.Length))), "order %s %s %s", pick(d, d.nodes...), pick(d, "drain", "disable", "enable"), where)
 	}
@@ -25,7 +25,7 @@ func (d *draw) servers(seed uint64) {
 // directors adds a director to some address-only groups, for their own address
 // or a foreign one, and sometimes swaps the two later.
 func (d *draw) directors(seed uint64) {
-	d.r = newLuck(seed, 6)
+	d.r = newRandom(seed, 6)
 	var more []string
 	for i, line := range d.s.Setup {
 		name, members, ok := strings.Cut(strings.TrimPrefix(line, "group "), " \"")
@@ -39,7 +39,7 @@ func (d *draw) directors(seed uint64) {
 		if d.chance(0.3) {
 			slices.Reverse(of)
 		}
-		d.knot++
+		d.set++
 		d.s.Setup[i] = fmt.Sprintf("group %s \"%s ipvs::%s\"%s", name, members, name, rest)
 		more = append(more, fmt.Sprintf(`director %s "%s:8080 10.0.8.9"`, name, of[0]))
 		if d.chance(0.3) {
@@ -54,7 +54,7 @@ func (d *draw) directors(seed uint64) {
 // statusless gives some scripts an unusable status for the whole run. They
 // never die, because that could not be detected.
 func (d *draw) statusless(seed uint64) {
-	d.r = newLuck(seed, 7)
+	d.r = newRandom(seed, 7)
 	if d.chance(0.6) {
 		return
 	}
@@ -63,7 +63,7 @@ func (d *draw) statusless(seed uint64) {
 		if _, err := netip.ParseAddr(name); err == nil || name == "Filesystem" || name == "drbddisk" || d.chance(0.4) {
 			continue
 		}
-		d.knot++
+		d.set++
 		about := func(a Action, verb string) bool {
 			return strings.HasPrefix(a.Line, verb+" ") && slices.Contains(strings.Fields(a.Line), key)
 		}
@@ -84,12 +84,12 @@ func (d *draw) statusless(seed uint64) {
 // lacking takes programs and interfaces away from nodes, often from all at
 // once.
 func (d *draw) lacking(seed uint64) {
-	d.r = newLuck(seed, 10)
+	d.r = newRandom(seed, 10)
 	if d.chance(0.6) {
 		return
 	}
 	for range 1 + d.r.IntN(5) {
-		d.knot++
+		d.set++
 		begin := time.Duration(d.r.Int64N(int64(d.s.Length)))
 		if d.chance(0.3) {
 			begin = 0 // it was never there
@@ -112,12 +112,12 @@ func (d *draw) lacking(seed uint64) {
 
 // disks fills the disks of one node, of a majority or of all, for a while.
 func (d *draw) disks(seed uint64) {
-	d.r = newLuck(seed, 11)
+	d.r = newRandom(seed, 11)
 	if d.chance(0.6) {
 		return
 	}
 	for range 1 + d.r.IntN(4) {
-		d.knot++
+		d.set++
 		on := slices.Clone(d.nodes)
 		d.r.Shuffle(len(on), func(i, j int) { on[i], on[j] = on[j], on[i] })
 		on = on[:pick(d, 1, len(on)/2+1, len(on))]
@@ -131,12 +131,12 @@ func (d *draw) disks(seed uint64) {
 
 // narrow drops long messages for a while, as with an MTU mismatch.
 func (d *draw) narrow(seed uint64) {
-	d.r = newLuck(seed, 21)
+	d.r = newRandom(seed, 21)
 	if d.chance(0.75) {
 		return
 	}
 	for range 1 + d.r.IntN(3) {
-		d.knot++
+		d.set++
 		begin := time.Duration(d.r.Int64N(int64(d.s.Length)))
 		if d.chance(0.3) {
 			begin = 0 // from the start
@@ -148,22 +148,22 @@ func (d *draw) narrow(seed uint64) {
 
 // recordings replays packets throughout the run.
 func (d *draw) recordings(seed uint64) {
-	d.r = newLuck(seed, 26)
+	d.r = newRandom(seed, 26)
 	if d.chance(0.7) {
 		return
 	}
-	d.knot++
+	d.set++
 	d.do(0, "record %.2f", d.r.Float64())
 }
 
 // backups restores stores to an earlier state.
 func (d *draw) backups(seed uint64) {
-	d.r = newLuck(seed, 12)
+	d.r = newRandom(seed, 12)
 	if d.chance(0.6) {
 		return
 	}
 	for range 1 + d.r.IntN(3) {
-		d.knot++
+		d.set++
 		n := pick(d, d.nodes...)
 		from := time.Duration(d.r.Int64N(int64(d.s.Length)))
 		at := from + time.Duration(d.r.Int64N(int64(d.s.Length-from)))
@@ -177,26 +177,26 @@ func (d *draw) backups(seed uint64) {
 // policies changes [quorum], [watchdog] and [fencing] while the cluster runs,
 // often together with the groups' requires. Invalid files are not applied.
 func (d *draw) policies(seed uint64) {
-	d.r = newLuck(seed, 8)
-	if d.chance(0.6) && !d.dog {
+	d.r = newRandom(seed, 8)
+	if d.chance(0.6) && !d.watchdog {
 		return
 	}
 	all := strings.Join(d.workers, ",")
 	for range 1 + d.r.IntN(3) {
-		d.knot++
+		d.set++
 		at := 5*time.Second + time.Duration(d.r.Int64N(int64(d.s.Length-5*time.Second)))
-		dog := pick(d, "off", "off", "required", "required", "automatic")
-		if dog != "off" && d.chance(0.6) {
-			dog += fmt.Sprintf(",%ds", 2+d.r.IntN(30))
+		watchdog := pick(d, "off", "off", "required", "required", "automatic")
+		if watchdog != "off" && d.chance(0.6) {
+			watchdog += fmt.Sprintf(",%ds", 2+d.r.IntN(30))
 		}
 		quorum := pick(d, "stop", "stop", "freeze", "ignore")
 		requires := pick(d, "", "", "nothing", "quorum", "fencing")
 		switch d.r.IntN(7) {
 		case 0, 6: // the watchdogs become fence devices, the only ones or beside others
-			d.do(at, "fence dog%d targets=%s agent=watchdog level=%d", d.knot, all, 4+d.r.IntN(5))
-			dog, quorum = "required", "stop"
+			d.do(at, "fence dog%d targets=%s agent=watchdog level=%d", d.set, all, 4+d.r.IntN(5))
+			watchdog, quorum = "required", "stop"
 		case 1:
-			d.do(at, "fence late%d targets=%s level=%d latency=1s", d.knot, all, 1+d.r.IntN(3))
+			d.do(at, "fence late%d targets=%s level=%d latency=1s", d.set, all, 1+d.r.IntN(3))
 		case 2:
 			if len(d.devices) > 0 {
 				d.do(at, "unfence %s", pick(d, d.devices...))
@@ -206,8 +206,8 @@ func (d *draw) policies(seed uint64) {
 		case 4:
 			d.do(at, "alter two_node=%s", pick(d, "takeover", "stop", "fence"))
 		}
-		if dog == "off" || d.chance(0.7) {
-			d.do(at, "alter watchdog=%s", dog)
+		if watchdog == "off" || d.chance(0.7) {
+			d.do(at, "alter watchdog=%s", watchdog)
 		}
 		if d.chance(0.7) {
 			d.do(at, "alter no_quorum=%s", quorum)

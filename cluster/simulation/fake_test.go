@@ -56,8 +56,8 @@ func (f *fake) operate(a cluster.Action, i int) cluster.Effect {
 	return cluster.Operate{Operation: op}
 }
 
-// shoot fences a node with one device.
-func (f *fake) shoot(target string, action string) cluster.Effect {
+// fenceOrder fences a node with one device.
+func (f *fake) fenceOrder(target string, action string) cluster.Effect {
 	f.id++
 	d := config.FenceDevice{Name: "pdu", Agent: "fence_simulated", Targets: []string{"n1", "n2"}, Level: 1, Action: action, Timeout: 10 * time.Second}
 	return cluster.Fence{ID: f.id, Target: target, Devices: []config.FenceDevice{d}, Before: f.now.Add(time.Second)}

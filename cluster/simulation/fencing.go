@@ -15,22 +15,22 @@ type fenceDevice struct {
 	name    string
 	power   string        // the node whose power supply the device shares
 	latency time.Duration // of a call; with noise up to twice that
-	moods   map[string]mood
+	modes   map[string]deviceMode
 }
 
-// behaviour is how a device responds to a calling node.
-type mood struct {
+// deviceMode is how a device responds to a calling node.
+type deviceMode struct {
 	word string // ok, fails, times-out, late, dead or lies
 	late time.Duration
 }
 
-func (d *fenceDevice) mood(by *node) mood {
+func (d *fenceDevice) mode(by *node) deviceMode {
 	for _, name := range []string{by.name, ""} {
-		if m, ok := d.moods[name]; ok {
+		if m, ok := d.modes[name]; ok {
 			return m
 		}
 	}
-	return mood{word: "ok"}
+	return deviceMode{word: "ok"}
 }
 
 // dark reports whether the device itself has no power.
@@ -41,7 +41,7 @@ func (d *fenceDevice) dark(w *World) bool {
 
 // fenceOp is a Fence in progress. Its agents run on the fencing node, but a
 // device completes a command even if that node dies.
-type shot struct {
+type fenceOp struct {
 	w       *World
 	by      *node
 	boot    int
@@ -56,16 +56,16 @@ type shot struct {
 	tries   int
 	acted   int  // devices of this level that have cut their supply
 	odd     bool // a device misbehaved, or the node has just booted: I13 does not apply
-	duel    bool // one of two nodes fences the other
+	race    bool // one of two nodes fences the other
 	reasons []string
 }
 
 // fence carries the effect out.
 func (n *node) fence(e cluster.Fence) {
 	w := n.w
-	s := &shot{w: w, by: n, boot: n.boots, life: n.daemon.life, effect: e, target: w.byName[e.Target], ordered: w.now}
+	s := &fenceOp{w: w, by: n, boot: n.boots, life: n.daemon.life, effect: e, target: w.byName[e.Target], ordered: w.now}
 	w.tracef("%s fences %s", n.name, e.Target)
-	w.rules.shoots(s)
+	w.rules.checkFence(s)
 	if w.broken != nil {
 		return
 	}
@@ -77,7 +77,7 @@ func (n *node) fence(e cluster.Fence) {
 			s.levels = append(s.levels, []config.FenceDevice{d})
 		}
 	}
-	w.fences.shots = append(w.fences.shots, s)
+	w.fences.pending = append(w.fences.pending, s)
 	s.later(w.between(200*time.Microsecond, 5*time.Millisecond), func() {
 		if n.clocks().Reached(e.Before) {
 			s.answer(false, "the right to begin had ended")
@@ -89,7 +89,7 @@ func (n *node) fence(e cluster.Fence) {
 
 // later calls fn after d, unless the fencing node has lost power. It waits
 // while that node is suspended.
-func (s *shot) later(d time.Duration, fn func()) {
+func (s *fenceOp) later(d time.Duration, fn func()) {
 	s.w.push(d, event{kind: evOn, node: s.by, fn: func() {
 		if s.by.powered && s.by.boots == s.boot {
 			fn()
@@ -98,7 +98,7 @@ func (s *shot) later(d time.Duration, fn func()) {
 }
 
 // call asks the next device.
-func (s *shot) call() {
+func (s *fenceOp) call() {
 	w := s.w
 	if s.by.daemon == nil || s.by.daemon.life != s.life {
 		return // the daemon that would call the next one is gone
@@ -113,7 +113,7 @@ func (s *shot) call() {
 		s.later(time.Millisecond, func() { s.failed(def.Name + " is decided by the cluster") })
 		return
 	}
-	m := d.mood(s.by)
+	m := d.mode(s.by)
 	took := w.between(d.latency, 2*d.latency)
 	if d.dark(w) {
 		m.word = "dead"
@@ -130,7 +130,7 @@ func (s *shot) call() {
 	case "fails":
 		s.later(took, func() { s.failed(def.Name + " refuses") })
 	case "times-out":
-		if w.opts.Noise && w.luck.IntN(2) == 0 {
+		if w.opts.Noise && w.random.IntN(2) == 0 {
 			w.after(w.between(0, 2*def.Timeout), func() { s.act(def, false) })
 		}
 		s.later(def.Timeout, func() { s.failed(def.Name + " timed out") })
@@ -165,7 +165,7 @@ func (s *shot) call() {
 }
 
 // act cuts one supply; with the last one of its level the target is off.
-func (s *shot) act(def config.FenceDevice, sound bool) {
+func (s *fenceOp) act(def config.FenceDevice, sound bool) {
 	if s.level >= len(s.levels) || !slices.ContainsFunc(s.levels[s.level], func(d config.FenceDevice) bool { return d.Name == def.Name }) {
 		return // another level has been tried since
 	}
@@ -177,12 +177,12 @@ func (s *shot) act(def config.FenceDevice, sound bool) {
 }
 
 // cutOff takes the power from the target, whatever boot it is in.
-func (w *World) cutOff(s *shot, def config.FenceDevice, sound bool) {
+func (w *World) cutOff(s *fenceOp, def config.FenceDevice, sound bool) {
 	n := s.target
 	n.power++ // cancels a pending boot
 	if n.powered {
 		w.tracef("%s is switched off by %s", n.name, def.Name)
-		w.rules.shotDown(s, sound)
+		w.rules.fencedOff(s, sound)
 		w.rules.disturb()
 		_ = n.powerOff()
 		if !sound && def.Action != "off" {
@@ -192,7 +192,7 @@ func (w *World) cutOff(s *shot, def config.FenceDevice, sound bool) {
 	}
 }
 
-func (s *shot) failed(reason string) {
+func (s *fenceOp) failed(reason string) {
 	def := s.levels[s.level][s.place]
 	s.tries++
 	if s.tries <= def.Retries && def.Agent != config.FenceManual && def.Agent != config.FenceWatchdog {
@@ -211,7 +211,7 @@ func (s *shot) failed(reason string) {
 
 // succeeded continues with the next device of the level, or powers the target
 // on.
-func (s *shot) succeeded(lie bool) {
+func (s *fenceOp) succeeded(lie bool) {
 	level := s.levels[s.level]
 	if lie {
 		s.acted++
@@ -228,9 +228,9 @@ func (s *shot) succeeded(lie bool) {
 	s.later(s.w.between(time.Millisecond, s.w.fences.device(def.Name).latency/2), func() { s.answer(true, def.Name) })
 }
 
-func (s *shot) answer(off bool, reason string) {
+func (s *fenceOp) answer(off bool, reason string) {
 	w := s.w
-	w.fences.shots = slices.DeleteFunc(w.fences.shots, func(o *shot) bool { return o == s })
+	w.fences.pending = slices.DeleteFunc(w.fences.pending, func(o *fenceOp) bool { return o == s })
 	if d := s.by.daemon; d == nil || d.life != s.life {
 		return
 	}
@@ -258,7 +258,7 @@ func (n *node) bootLater(after time.Duration) {
 // fences holds all devices and the fencing in progress.
 type fences struct {
 	devices []*fenceDevice
-	shots   []*shot
+	pending []*fenceOp
 	turn    int // rises when the operator has repaired them all
 }
 
@@ -268,7 +268,7 @@ func (f *fences) device(name string) *fenceDevice {
 			return d
 		}
 	}
-	d := &fenceDevice{name: name, latency: time.Second, moods: map[string]mood{}}
+	d := &fenceDevice{name: name, latency: time.Second, modes: map[string]deviceMode{}}
 	f.devices = append(f.devices, d)
 	return d
 }
@@ -277,7 +277,7 @@ func (f *fences) device(name string) *fenceDevice {
 func (f *fences) repair() {
 	f.turn++
 	for _, d := range f.devices {
-		clear(d.moods)
+		clear(d.modes)
 	}
 }
 
@@ -296,7 +296,7 @@ func (n *node) checkDevices() {
 			if n.daemon == nil || n.daemon.life != life {
 				return
 			}
-			m := d.mood(n)
+			m := d.mode(n)
 			took := n.w.between(d.latency/2, d.latency)
 			h := cluster.FenceHealth{Device: def.Name, OK: true, Took: took}
 			if d.dark(n.w) || m.word == "dead" || m.word == "fails" || m.word == "times-out" {
@@ -393,25 +393,25 @@ func (c *command) device() error {
 	if i < 0 {
 		return fmt.Errorf("there is no device %q", name)
 	}
-	m := mood{word: c.next()}
+	m := deviceMode{word: c.next()}
 	if late, ok := strings.CutPrefix(m.word, "late="); ok {
 		d, err := time.ParseDuration(late)
 		if err != nil {
 			return err
 		}
-		m = mood{"late", d}
+		m = deviceMode{"late", d}
 	}
 	if !slices.Contains([]string{"ok", "fails", "times-out", "late", "dead", "lies"}, m.word) {
 		return fmt.Errorf("a device is ok, fails, times-out, late=D, dead or lies; not %q", m.word)
 	}
 	if len(c.words) == 0 {
-		clear(w.fences.devices[i].moods)
-		w.fences.devices[i].moods[""] = m
+		clear(w.fences.devices[i].modes)
+		w.fences.devices[i].modes[""] = m
 		return nil
 	}
 	nodes, err := c.nodes()
 	for _, n := range nodes {
-		w.fences.devices[i].moods[n.name] = m
+		w.fences.devices[i].modes[n.name] = m
 	}
 	return err
 }

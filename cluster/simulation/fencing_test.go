@@ -55,8 +55,8 @@ func TestShots(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			shoot := after(30, func(f *fake) cluster.Effect { return f.shoot("n2", tt.action) })
-			w, cores := fakes(t, shoot, "cluster nodes=n1,n2 fence_delay=1m", "fence pdu targets=n1,n2 power=n2", "fence pdu2 targets=n1", "boot all", "run 1s")
+			fenceOrder := after(30, func(f *fake) cluster.Effect { return f.fenceOrder("n2", tt.action) })
+			w, cores := fakes(t, fenceOrder, "cluster nodes=n1,n2 fence_delay=1m", "fence pdu targets=n1,n2 power=n2", "fence pdu2 targets=n1", "boot all", "run 1s")
 			for _, line := range append(tt.lines, "run 30s") {
 				if err := w.Do(line); err != nil {
 					t.Fatal(err)
@@ -78,8 +78,8 @@ func TestShots(t *testing.T) {
 
 // A shot that acts late hits whatever boot the target is in by then.
 func TestALateShotHitsTheNextBoot(t *testing.T) {
-	shoot := after(30, func(f *fake) cluster.Effect { return f.shoot("n2", "reboot") })
-	w, _ := fakes(t, shoot, "cluster nodes=n1,n2", "fence pdu targets=n1,n2", "device pdu late=20s", "boot all", "run 5s", "crash n2", "boot n2", "run 10s")
+	fenceOrder := after(30, func(f *fake) cluster.Effect { return f.fenceOrder("n2", "reboot") })
+	w, _ := fakes(t, fenceOrder, "cluster nodes=n1,n2", "fence pdu targets=n1,n2", "device pdu late=20s", "boot all", "run 5s", "crash n2", "boot n2", "run 10s")
 	if n := w.byName["n2"]; n.boots != 2 || !n.powered {
 		t.Fatalf("n2 has booted %d times and is on %t before", n.boots, n.powered)
 	}

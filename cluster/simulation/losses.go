@@ -9,14 +9,14 @@ import (
 // losses removes voters one by one, slowly enough for the rest to drop their
 // votes. It brings them back in another order, on both sides of a partition.
 func (d *draw) losses(seed uint64) {
-	d.r = newLuck(seed, 17)
+	d.r = newRandom(seed, 17)
 	ends := func(a Action) bool { return strings.HasPrefix(a.Line, "endure ") }
 	if d.voters < 3 || d.chance(0.5) || slices.ContainsFunc(d.s.Actions, ends) {
 		return
 	}
 	// The last two may continue alone only with settings that are valid for two
 	// nodes.
-	if two := d.fencing && !d.bites; two || d.chance(0.7) {
+	if two := d.fencing && !d.selfFencing; two || d.chance(0.7) {
 		for i, line := range d.s.Setup {
 			if two {
 				line = strings.Replace(line, "two_node=takeover", "two_node=fence", 1)
@@ -33,7 +33,7 @@ func (d *draw) losses(seed uint64) {
 	gap := func() time.Duration {
 		return pick(d, d.lasts(), lossLasts, lossLasts, lossLasts) + time.Duration(d.r.Int64N(int64(4*d.dead)))
 	}
-	d.knot++
+	d.set++
 	for _, n := range nodes[:len(nodes)-d.r.IntN(2)] {
 		d.do(at, "%s %s", pick(d, "crash", "crash", "cut", "leave"), n)
 		at += gap()

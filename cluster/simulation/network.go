@@ -110,7 +110,7 @@ func (w *World) send(from *node, to string, m *cluster.Message) {
 		lost := true
 		for l := range w.net.cut {
 			if hops == 2 || !w.net.cut[l][from.id][dest.id] {
-				lost = lost && w.luck.Float64() < w.net.loss
+				lost = lost && w.random.Float64() < w.net.loss
 			}
 		}
 		if lost {
@@ -128,7 +128,7 @@ func (w *World) send(from *node, to string, m *cluster.Message) {
 	}
 	arrives = true
 	w.push(w.transit(from, dest, hops), event{kind: evPacket, node: dest, msg: msg})
-	if w.net.double > 0 && w.luck.Float64() < w.net.double {
+	if w.net.double > 0 && w.random.Float64() < w.net.double {
 		w.push(w.transit(from, dest, hops)*3, event{kind: evPacket, node: dest, msg: w.copyMessage(m)})
 	}
 }
@@ -139,11 +139,11 @@ func (w *World) transit(from, to *node, hops int) time.Duration {
 		d = 3 * d
 	}
 	if w.opts.Noise {
-		d += time.Duration(w.luck.ExpFloat64() * float64(200*time.Microsecond))
+		d += time.Duration(w.random.ExpFloat64() * float64(200*time.Microsecond))
 	}
 	d += w.net.delay
 	if w.net.jitter > 0 {
-		d += time.Duration(w.luck.Int64N(int64(w.net.jitter)))
+		d += time.Duration(w.random.Int64N(int64(w.net.jitter)))
 	}
 	return d
 }
@@ -202,12 +202,12 @@ func deepen(m *cluster.Message) {
 		h := *m.Hello
 		m.Hello = &h
 	}
-	m.Form = through(m.Form)
-	m.Welcome = through(m.Welcome)
-	m.Forward = through(m.Forward)
-	m.Refusal = through(m.Refusal)
-	m.Bye = through(m.Bye)
-	m.Introduction = through(m.Introduction)
+	m.Form = copyJSON(m.Form)
+	m.Welcome = copyJSON(m.Welcome)
+	m.Forward = copyJSON(m.Forward)
+	m.Refusal = copyJSON(m.Refusal)
+	m.Bye = copyJSON(m.Bye)
+	m.Introduction = copyJSON(m.Introduction)
 }
 
 // clip copies a slice; an empty one comes out nil, as with JSON's omitempty.
@@ -219,7 +219,7 @@ func clip[T any](s []T) []T {
 }
 
 // copyJSON copies through JSON. It is slow, so only rare message parts use it.
-func through[T any](p *T) *T {
+func copyJSON[T any](p *T) *T {
 	if p == nil {
 		return nil
 	}

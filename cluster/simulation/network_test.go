@@ -41,9 +41,9 @@ func TestCopiesAreWhatTheCodecMakes(t *testing.T) {
 		case 4:
 			m.Hello = &cluster.Hello{Digest: "d", Rank: rapid.IntRange(-1, 4).Draw(t, "rank")}
 		}
-		through := NewWorld(Options{Codec: 1}).copyMessage(&m)
+		copyJSON := NewWorld(Options{Codec: 1}).copyMessage(&m)
 		quick := NewWorld(Options{Codec: 9}).copyMessage(&m)
-		if diff := cmp.Diff(through, quick); diff != "" {
+		if diff := cmp.Diff(copyJSON, quick); diff != "" {
 			t.Fatalf("the codec makes -, the copy +:\n%s", diff)
 		}
 		if a := quick.Answer; a != nil && len(a.Report) > 0 {

@@ -35,11 +35,11 @@ type node struct {
 	file   config.Cluster
 	disk   disk
 
-	dog       watchdog
-	noPing    bool            // it reaches none of the ping hosts
-	ill       map[string]bool // checks whose service truly fails here
-	ailed     time.Duration   // when that last changed
-	strangers []bool          // nodes, by id, that its membership layer does not talk to
+	watchdog       watchdog
+	noPing         bool            // it reaches none of the ping hosts
+	failing        map[string]bool // checks whose service truly fails here
+	failingChanged time.Duration   // when that last changed
+	nonMembers     []bool          // nodes, by id, that its membership layer does not talk to
 
 	hold    cluster.Instant // the last Hold of this boot
 	wakeFor time.Duration   // when the next evAddress is due; zero: none
@@ -69,12 +69,12 @@ type daemon struct {
 	wakeAt  time.Duration // when the core wants a Tick
 	wakeSet time.Duration // time of the queued evWake; zero: none
 
-	feeds     bool                        // it has opened the watchdog
-	pinged    string                      // last reported state of the ping hosts: up or down
-	lifetimes map[string]cluster.Lifetime // by group
-	inspected string                      // digest of the last inspected configuration
-	proving   map[string]bool             // checks that have begun
-	proved    map[string]bool             // their last reported results
+	feeds        bool                        // it has opened the watchdog
+	pinged       string                      // last reported state of the ping hosts: up or down
+	lifetimes    map[string]cluster.Lifetime // by group
+	inspected    string                      // digest of the last inspected configuration
+	checking     map[string]bool             // checks that have begun
+	checkResults map[string]bool             // their last reported results
 
 	ops     []*operation // under way, by id
 	leaving bool
@@ -145,8 +145,8 @@ func (n *node) powerOff() error {
 		return fmt.Errorf("%s is off already", n.name)
 	}
 	n.power++
-	n.dog.open = false
-	n.dog.turn++
+	n.watchdog.open = false
+	n.watchdog.turn++
 	n.endDaemon()
 	for _, r := range n.resources {
 		r.state, r.op, r.stuck = truthStopped, nil, nil
@@ -188,13 +188,13 @@ func (n *node) startDaemon() error {
 		Digest:        n.file.Digest(),
 		Stored:        n.contents(),
 		Hold:          n.hold,
-		WatchdogOpen:  n.dog.open,
+		WatchdogOpen:  n.watchdog.open,
 		StoreDelay:    int64(tardyStore),
 		SnapshotEvery: w.snapshots,
 		Random: func(k int) []byte {
 			b := make([]byte, k)
 			for i := range b {
-				b[i] = byte(w.luck.Uint32())
+				b[i] = byte(w.random.Uint32())
 			}
 			return b
 		},
@@ -204,7 +204,7 @@ func (n *node) startDaemon() error {
 		w.violate("start", "the daemon of %s does not start: %v", n.name, err)
 		return err
 	}
-	n.daemon = &daemon{core: core, life: w.seq, start: opts.Start, begun: w.now, lifetimes: map[string]cluster.Lifetime{}, inspected: n.file.Digest(), proving: map[string]bool{}, proved: map[string]bool{}}
+	n.daemon = &daemon{core: core, life: w.seq, start: opts.Start, begun: w.now, lifetimes: map[string]cluster.Lifetime{}, inspected: n.file.Digest(), checking: map[string]bool{}, checkResults: map[string]bool{}}
 	// A quick restart must go unnoticed: running groups are adopted. (Its vote is
 	// held back for D - k, and an election must still fit into G.)
 	n.adopts = n.starts > 1 && n.held() && w.now-n.ended <= 2*n.file.Keepalive && (n.adopts || n.ended-n.started > time.Minute)
@@ -217,7 +217,7 @@ func (n *node) startDaemon() error {
 	}
 	n.checkDevices()
 	n.feed(cluster.Tick{})
-	n.prove()
+	n.startChecks()
 	return nil
 }
 
@@ -236,7 +236,7 @@ func (n *node) endDaemon() {
 		return
 	}
 	n.tear()
-	n.forsake()
+	n.stopRearming()
 	n.daemon = nil
 	n.ended = n.w.now
 	n.w.rules.daemonEnded(n)
@@ -248,7 +248,7 @@ func (n *node) freeze() {
 		return
 	}
 	n.w.tracef("%s daemon frozen", n.name)
-	n.forsake()
+	n.stopRearming()
 	n.daemon.frozen = true
 	n.recountAll()
 }
@@ -269,7 +269,7 @@ func (n *node) suspend(sleep bool) error {
 		return fmt.Errorf("%s cannot be suspended: powered %t, suspended %t", n.name, n.powered, n.stopped)
 	}
 	n.w.tracef("%s suspended", n.name)
-	n.forsake()
+	n.stopRearming()
 	n.clock.change(n.w.now)
 	n.clock.asleep = sleep
 	n.stopped = true
@@ -294,7 +294,7 @@ func (n *node) wakeup() {
 	n.clock.change(n.w.now)
 	n.clock.asleep, n.clock.hidden = false, false
 	n.stopped = false
-	n.dozed(slept)
+	n.resumeWatchdog(slept)
 	if asleep {
 		for _, r := range n.resources {
 			if r.expires > 0 {
@@ -320,7 +320,7 @@ func (n *node) resumed() {
 	if d == nil || d.frozen || n.stopped {
 		return
 	}
-	if d.awoken && (!n.w.opts.Noise || n.w.luck.IntN(2) == 0) {
+	if d.awoken && (!n.w.opts.Noise || n.w.random.IntN(2) == 0) {
 		d.awoken = false
 		n.step(cluster.Tick{})
 	}
@@ -345,15 +345,15 @@ func (n *node) postpone(e *event) bool {
 	return true
 }
 
-// socketRoom is how many packets wait for a daemon that does not read them.
-const socketRoom = 256
+// socketBuffer is how many packets wait for a daemon that does not read them.
+const socketBuffer = 256
 
 // packet is a message arriving.
 func (n *node) packet(e *event) {
 	if !n.powered || n.stopped || n.daemon == nil {
 		return
 	}
-	if n.daemon.frozen && len(n.daemon.queue) >= socketRoom {
+	if n.daemon.frozen && len(n.daemon.queue) >= socketBuffer {
 		return
 	}
 	n.feed(cluster.Received{Message: *e.msg})
@@ -456,7 +456,7 @@ func (n *node) carryOut(d *daemon, e cluster.Effect) {
 	case cluster.Arm:
 		n.arm(e.Watchdog)
 	case cluster.Feed:
-		n.feedDog(e.Until)
+		n.feedWatchdog(e.Until)
 	case cluster.Disarm:
 		n.disarm()
 	case cluster.WriteConfig:
@@ -483,7 +483,7 @@ func (n *node) carryOut(d *daemon, e cluster.Effect) {
 		}
 	case cluster.Changed:
 		n.changed()
-		n.prove()
+		n.startChecks()
 		n.inspect()
 	default:
 		w.violate("contract", "%s: unknown effect %T", n.name, e)

@@ -45,7 +45,7 @@ func (o *given) done(w *World) bool {
 // surelyAlone reports whether a node that goes on alone has always made sure that
 // the other is off.
 func (w *World) surelyAlone() bool {
-	return !w.ops.apart && !w.rules.shots.altered && w.file.TwoNode == config.TwoNodeFence && w.file.BootAlone == config.BootWait
+	return !w.ops.apart && !w.rules.fencing.altered && w.file.TwoNode == config.TwoNodeFence && w.file.BootAlone == config.BootWait
 }
 
 func (ops *operators) init() {
@@ -68,7 +68,7 @@ func (w *World) order(n *node, o cluster.Order) *given {
 	switch o.Verb {
 	case cluster.OrderFence:
 		if t := w.byName[o.Node]; t != nil {
-			w.rules.shots.ordered[t] = true
+			w.rules.fencing.ordered[t] = true
 		}
 	case cluster.OrderReady, cluster.OrderManage:
 		w.rules.thawedBy(&o)
@@ -193,7 +193,7 @@ func (g *given) effects(w *World) map[string]string {
 	case cluster.OrderUnmanage, cluster.OrderManage:
 		return map[string]string{"unmanaged " + o.Group: fmt.Sprint(o.Verb == cluster.OrderUnmanage)}
 	case cluster.OrderDrain, cluster.OrderDisable, cluster.OrderEnable:
-		return w.orderedAway(o, g.at+g.took)
+		return w.serverFacts(o, g.at+g.took)
 	case cluster.OrderConfig:
 		if o.DryRun {
 			return nil
@@ -269,6 +269,6 @@ func shownBy(s *cluster.Status, w *World) map[string]string {
 			facts["maintenance "+n.Name] = fmt.Sprint(n.Maintenance)
 		}
 	}
-	w.shownAway(s, facts)
+	w.shownServerFacts(s, facts)
 	return facts
 }

@@ -30,8 +30,8 @@ type recording struct {
 }
 
 const (
-	lifeSign = 3 * time.Second
-	tapeRoom = 8192 // packets; a receiver drops older ones too
+	replayWindow = 3 * time.Second
+	tapeSize     = 8192 // packets; a receiver drops older ones too
 )
 
 // record saves a packet and may replay an old one.
@@ -50,21 +50,21 @@ func (w *World) record(from, to *node, m *cluster.Message, arrives bool) {
 	if arrives && to.daemon != nil {
 		fresh.taken = to.daemon.life
 	}
-	if len(r.tape) < tapeRoom {
+	if len(r.tape) < tapeSize {
 		r.tape = append(r.tape, fresh)
 	} else {
-		r.tape[w.luck.IntN(tapeRoom)] = fresh
+		r.tape[w.random.IntN(tapeSize)] = fresh
 	}
-	if w.luck.Float64() >= r.again {
+	if w.random.Float64() >= r.again {
 		return
 	}
-	old := &r.tape[w.luck.IntN(len(r.tape))]
+	old := &r.tape[w.random.IntN(len(r.tape))]
 	to = old.to
 	if !to.powered || to.daemon == nil || to.daemon.life == old.taken {
 		return
 	}
 	l := r.heard[[2]*node{old.from, to}]
-	if l.by == to.daemon.life && l.boot == old.msg.Boot && l.start == old.msg.Start && w.now-l.at < lifeSign {
+	if l.by == to.daemon.life && l.boot == old.msg.Boot && l.start == old.msg.Start && w.now-l.at < replayWindow {
 		old.taken = to.daemon.life
 		w.push(w.transit(old.from, to, 1), event{kind: evPacket, node: to, msg: w.copyMessage(old.msg)})
 	}

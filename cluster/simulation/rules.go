@@ -11,7 +11,7 @@ import (
 // The rules, by the names violations carry:
 //
 //	I1  a group runs on one node. With requires = "quorum" or "fencing" never on
-//	    two, nor with any other where one of two nodes shoots the other first;
+//	    two, nor with any other where one of two nodes fences the other first;
 //	    with "nothing" on two only while something was silent, and no longer than
 //	    G − deadtime and the stops (in a two-node takeover split: until the heal)
 //	I2  nothing is started without a valid hold and a grant that names the node
@@ -20,16 +20,16 @@ import (
 //	I5  one coordinator echoes at a time
 //	I6  no acknowledged order is lost
 //	I7  when the faults have ended the cluster comes to rest, everything wanted
-//	    runs once, and all nodes say the same
-//	I8  what is healthy is neither stopped nor restarted without a cause
-//	I9  what could not be stopped starts nowhere else until a cleanup
+//	    runs once, and all nodes agree
+//	I8  a healthy group is neither stopped nor restarted without a cause
+//	I9  a group that could not be stopped starts nowhere else until a cleanup
 //	I10 nothing is started over and over
-//	I11 what is in maintenance is neither started, stopped nor taken over
-//	I12 a node that answers is not shot without a cause, and a minority shoots nobody
-//	I13 two nodes do not shoot each other in one silence
+//	I11 a group in maintenance is neither started, stopped nor taken over
+//	I12 a node that answers is not fenced without a cause, and a minority never fences
+//	I13 two nodes do not both lose one fence race
 //	I14 no storage without the watchdog that is required, no reset without a cause
-//	I15 a group that needs something is not without it while it could be elsewhere
-//	I16 what is down runs again soon after the cause has passed, and the address of a
+//	I15 a group does not stay where its needs fail if another node meets them
+//	I16 a group that is down runs again soon after the cause has passed, and the address of a
 //	    node that dies is on another one a second after deadtime
 //	I17 of two copies of a group's data that were both written, the one is kept that
 //	    has served longer since the nodes parted
@@ -46,7 +46,7 @@ type rules struct {
 	acked   map[string]uint64            // lineage: newest index of an acknowledged order
 	checked map[*node]*checkedLog
 
-	shots      shotRules
+	fencing    fenceRules
 	offered    map[string]uint64 // digest: entry of the newest order that offered it
 	frozen     []*freeze         // maintenance orders in force
 	everFrozen bool              // maintenance was ordered at some time
@@ -111,7 +111,7 @@ func (r *rules) init(w *World) {
 	r.acked = map[string]uint64{}
 	r.checked = map[*node]*checkedLog{}
 	r.offered = map[string]uint64{}
-	r.shots = shotRules{ordered: map[*node]bool{}, guilty: map[*node]bool{}, killed: map[*node]*death{}}
+	r.fencing = fenceRules{ordered: map[*node]bool{}, justified: map[*node]bool{}, killed: map[*node]*death{}}
 }
 
 func (r *rules) group(name string) *groupTruth {
@@ -274,8 +274,8 @@ func (r *rules) begins(o *operation) {
 		r.guardedBy(o.n, r.group(o.op.Group))
 		r.touches(o)
 	case cluster.Stop:
-		r.needless(o)
-		r.lesser(o)
+		r.checkStopCause(o)
+		r.checkKeptCopy(o)
 		r.touches(o)
 	}
 }
@@ -336,7 +336,7 @@ func (r *rules) count(g *groupTruth) {
 const lookback = time.Minute
 
 // checkStopCause checks I8: a healthy group is not stopped without a cause.
-func (r *rules) needless(o *operation) {
+func (r *rules) checkStopCause(o *operation) {
 	n, w, g := o.n, r.w, r.group(o.op.Group)
 	if r.stopExpected(n, g) {
 		return
@@ -377,9 +377,9 @@ func (r *rules) stopExpected(n *node, g *groupTruth) bool {
 		return true // one of two has to give way
 	case n.lied > 0:
 		return true
-	case slices.ContainsFunc(w.nodes, func(v *node) bool { return v.disk.roomy > 0 && w.now-v.disk.roomy < lookback }):
+	case slices.ContainsFunc(w.nodes, func(v *node) bool { return v.disk.freed > 0 && w.now-v.disk.freed < lookback }):
 		return true // decisions delayed by a full disk take effect now
-	case len(g.def.Needs) > 0 && (g.def.AutoFailback || w.now-n.ailed < lookback || !n.well(&g.def)):
+	case len(g.def.Needs) > 0 && (g.def.AutoFailback || w.now-n.failingChanged < lookback || !n.needsMet(&g.def)):
 		return true // something that it needs has failed here, or is better elsewhere
 	}
 	return false
@@ -415,7 +415,7 @@ func (r *rules) quorumAtRisk(n *node) bool {
 	up, away := 0, 0
 	for _, v := range votes {
 		// A node with a full disk answers its coordinator but cannot elect another.
-		if (v.upFor(lookback) || v.daemon != nil && v.adopts) && !(v.disk.full && r.bereft(n, lookback)) {
+		if (v.upFor(lookback) || v.daemon != nil && v.adopts) && !(v.disk.full && r.coordinatorLost(n, lookback)) {
 			up++
 		}
 		if !v.upFor(lookback) {
@@ -433,7 +433,7 @@ func (r *rules) quorumAtRisk(n *node) bool {
 
 // coordinatorLost reports whether the latest coordinator of the node's lineage
 // is down, or has been up for no more than d.
-func (r *rules) bereft(n *node, d time.Duration) bool {
+func (r *rules) coordinatorLost(n *node, d time.Duration) bool {
 	lineage := n.disk.stored.Identity.Lineage
 	last := r.w.byName[r.speaker[lineage]]
 	return last != nil && !last.upFor(d)
@@ -512,8 +512,8 @@ func (r *rules) powerLost(n *node) {
 	}
 	n.unmet = n.lied > 0 && slices.ContainsFunc(r.w.nodes, func(o *node) bool { return o != n && (r.w.hops(n, o) == 0 || r.w.hops(o, n) == 0) })
 	n.lied = 0
-	delete(r.shots.guilty, n)
-	delete(r.shots.ordered, n)
+	delete(r.fencing.justified, n)
+	delete(r.fencing.ordered, n)
 }
 
 func (r *rules) names() []string {

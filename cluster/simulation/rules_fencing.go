@@ -12,21 +12,21 @@ import (
 // I11 to I14: the rules for maintenance, fencing and watchdogs.
 
 // fenceRules is the state of the fencing rules.
-type shotRules struct {
-	ordered map[*node]bool   // an operator has ordered it fenced; until it is off
-	guilty  map[*node]bool   // a failure in this boot justifies fencing it
-	killed  map[*node]*death // by the latest successful fencing
-	altered bool             // an operator has changed the nodes, quorum, watchdog or fencing
+type fenceRules struct {
+	ordered   map[*node]bool   // an operator has ordered it fenced; until it is off
+	justified map[*node]bool   // a failure in this boot justifies fencing it
+	killed    map[*node]*death // by the latest successful fencing
+	altered   bool             // an operator has changed the nodes, quorum, watchdog or fencing
 }
 
 type death struct {
-	by    *shot
+	by    *fenceOp
 	at    time.Duration
 	sound bool
 }
 
 // checkFence checks a Fence before it is carried out (I12).
-func (r *rules) shoots(s *shot) {
+func (r *rules) checkFence(s *fenceOp) {
 	n, w, e := s.by, r.w, &s.effect
 	switch {
 	case s.target == nil:
@@ -49,7 +49,7 @@ func (r *rules) shoots(s *shot) {
 		s.odd = true // its delay counts from its own boot, not from a silence that both have noticed
 	}
 	calm := 3*w.file.Deadtime + 5*time.Second
-	if s.target.awake() && r.steady(s.target, calm) && r.steady(n, calm) && r.quiet(calm) && !r.shots.ordered[s.target] && !r.shots.guilty[s.target] {
+	if s.target.awake() && r.steady(s.target, calm) && r.steady(n, calm) && r.quiet(calm) && !r.fencing.ordered[s.target] && !r.fencing.justified[s.target] {
 		w.violate("I12", "%s fences %s, which answers and has done nothing: %s", n.name, e.Target, e.Why)
 		return
 	}
@@ -57,15 +57,15 @@ func (r *rules) shoots(s *shot) {
 }
 
 // checkFenceQuorum checks that a minority does not fence, and marks fence races.
-func (r *rules) checkFenceQuorum(s *shot) {
+func (r *rules) checkFenceQuorum(s *fenceOp) {
 	n, w, e := s.by, r.w, &s.effect
 	voters := w.voters()
 	votes := n.votes()
-	s.duel = len(voters) == 2 || len(votes) == 2
+	s.race = len(voters) == 2 || len(votes) == 2
 	if len(votes) > 0 {
 		voters = slices.DeleteFunc(voters, func(v *node) bool { return !slices.Contains(votes, v.name) })
 	}
-	if len(voters) < 3 || r.shots.altered || w.now-r.disturbedAt < 2*r.lease() {
+	if len(voters) < 3 || r.fencing.altered || w.now-r.disturbedAt < 2*r.lease() {
 		return
 	}
 	reached := 0
@@ -86,12 +86,12 @@ func (r *rules) steady(n *node, d time.Duration) bool {
 }
 
 // fencedOff checks I13 just before fencing cuts a node's power.
-func (r *rules) shotDown(s *shot, sound bool) {
+func (r *rules) fencedOff(s *fenceOp, sound bool) {
 	w := r.w
-	sound = sound && !s.odd && !r.shots.ordered[s.target] && !r.shots.guilty[s.target]
-	k := r.shots.killed[s.by]
-	r.shots.killed[s.target] = &death{s, w.now, sound}
-	if k == nil || !sound || !k.sound || k.by.by != s.target || k.at < s.ordered || max(w.now-s.ordered, w.now-k.by.ordered) > w.file.FenceDelay-w.file.Deadtime || !s.duel || !k.by.duel || w.file.TwoNode != config.TwoNodeFence {
+	sound = sound && !s.odd && !r.fencing.ordered[s.target] && !r.fencing.justified[s.target]
+	k := r.fencing.killed[s.by]
+	r.fencing.killed[s.target] = &death{s, w.now, sound}
+	if k == nil || !sound || !k.sound || k.by.by != s.target || k.at < s.ordered || max(w.now-s.ordered, w.now-k.by.ordered) > w.file.FenceDelay-w.file.Deadtime || !s.race || !k.by.race || w.file.TwoNode != config.TwoNodeFence {
 		return
 	}
 	// Both nodes lost the same fence race.
@@ -102,16 +102,16 @@ func (r *rules) shotDown(s *shot, sound bool) {
 // group any failure does, since another definition may be in force.
 func (r *rules) blamed(g *groupTruth, n *node, stop bool) {
 	if stop || g.version != 1 || slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.OnFailure == config.FailFence }) {
-		r.shots.guilty[n] = true
+		r.fencing.justified[n] = true
 	}
 }
 
 // checkReset is called before a watchdog reset. The reset violates I14 if the
 // daemon was running and nothing depended on it.
-func (r *rules) bitten(n *node) {
+func (r *rules) checkReset(n *node) {
 	w := r.w
-	while := n.dog.timeout + 3*time.Second + 2*w.file.Keepalive
-	if !n.awake() || !r.steady(n, while) || r.shots.ordered[n] || r.shots.guilty[n] || n.lied > 0 {
+	while := n.watchdog.timeout + 3*time.Second + 2*w.file.Keepalive
+	if !n.awake() || !r.steady(n, while) || r.fencing.ordered[n] || r.fencing.justified[n] || n.lied > 0 {
 		return
 	}
 	if n.held() && w.now-n.lapsed > while && n.upFor(while+r.lease()) {
@@ -133,7 +133,7 @@ func (r *rules) bitten(n *node) {
 // (I14).
 func (r *rules) guardedBy(n *node, g *groupTruth) {
 	w := r.w
-	if g.version != 1 || n.dog.open && n.daemon.feeds {
+	if g.version != 1 || n.watchdog.open && n.daemon.feeds {
 		return
 	}
 	exclusive := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Exclusive })
@@ -154,7 +154,7 @@ func (r *rules) kept(n *node, g *groupTruth) bool {
 		}
 	}
 	switch {
-	case f.NoQuorum == config.QuorumStop || r.shots.altered || g.version != 1:
+	case f.NoQuorum == config.QuorumStop || r.fencing.altered || g.version != 1:
 		return false
 	case g.def.Requires == config.RequiresFencing, f.TwoNode == config.TwoNodeFence && len(f.Voters()) == 2:
 		return true
@@ -268,7 +268,7 @@ func (r *rules) touches(o *operation) {
 func (r *rules) vanishes(p *resource) {
 	n := p.n
 	g := r.group(p.group)
-	if len(r.frozen) == 0 || g.version != 1 || n.dog.open && n.daemon == nil {
+	if len(r.frozen) == 0 || g.version != 1 || n.watchdog.open && n.daemon == nil {
 		return
 	}
 	for _, other := range r.w.nodes {

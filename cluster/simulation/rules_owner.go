@@ -14,7 +14,7 @@ import (
 //nolint:gocyclo // a list of rules in their order
 func (g *groupTruth) counts(n *node) bool {
 	strict := n.w.rules.strict(g)
-	if strict && n.stopped && !g.fenced && (g.def.AddressesOnly() || n.dog.doze || !n.dog.open) {
+	if strict && n.stopped && !g.fenced && (g.def.AddressesOnly() || n.watchdog.doze || !n.watchdog.open) {
 		return false // a suspended machine serves no client; only fencing guarantees more
 	}
 	if n.lied > 0 {
@@ -95,8 +95,8 @@ func (r *rules) beginOverlap(g *groupTruth, on []*node) {
 	if r.strict(g) {
 		dozed := time.Duration(0)
 		for _, n := range on {
-			if n.thawed == r.w.now && n.dog.open {
-				dozed = n.dog.timeout
+			if n.thawed == r.w.now && n.watchdog.open {
+				dozed = n.watchdog.timeout
 			}
 		}
 		if !resumed || g.fenced || !g.def.AddressesOnly() && dozed == 0 {
@@ -150,7 +150,7 @@ func (n *node) serves(g *groupTruth) bool {
 }
 
 // checkKeptCopy checks I17 when one of two nodes that serve a group stops it.
-func (r *rules) lesser(o *operation) {
+func (r *rules) checkKeptCopy(o *operation) {
 	n, g := o.n, r.group(o.op.Group)
 	storage := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Exclusive })
 	if !storage || g.version != 1 || !n.serves(g) || !n.held() || n.daemon.leaving || r.orderedAt > 0 || len(g.troubled) > 0 {
@@ -218,7 +218,7 @@ func (n *node) votes() (voters []string) {
 // anywhere reports whether holds is true of the operator's file, or of any
 // daemon's configuration.
 func (w *World) anywhere(holds func(*config.Cluster) bool) bool {
-	return holds(&w.file) || w.rules.shots.altered && slices.ContainsFunc(w.nodes, func(n *node) bool {
+	return holds(&w.file) || w.rules.fencing.altered && slices.ContainsFunc(w.nodes, func(n *node) bool {
 		return n.daemon != nil && holds(n.inForce())
 	})
 }
@@ -237,7 +237,7 @@ func (r *rules) strict(g *groupTruth) bool {
 	// The value of the newest grant counts. But if two voters may each continue
 	// alone, no hold lapses and "quorum" is refused, so that value is left over.
 	former := func() bool { return g.def.Requires == config.RequiresNothing && r.w.alonePossible() }
-	return g.strict && !former() || f.TwoNode == config.TwoNodeFence && len(f.Nodes) == 2 && len(f.Voters()) == 2 && f.BootAlone != config.BootTakeover && !r.shots.altered
+	return g.strict && !former() || f.TwoNode == config.TwoNodeFence && len(f.Nodes) == 2 && len(f.Voters()) == 2 && f.BootAlone != config.BootTakeover && !r.fencing.altered
 }
 
 func (r *rules) overlapped(g *groupTruth, turn uint64) {
@@ -261,7 +261,7 @@ func (r *rules) overlapped(g *groupTruth, turn uint64) {
 			w.after(500*time.Millisecond, func() { r.overlapped(g, turn) })
 			return
 		}
-	} else if r.shots.altered && !r.quiet(limit+w.healTime()) {
+	} else if r.fencing.altered && !r.quiet(limit+w.healTime()) {
 		w.after(500*time.Millisecond, func() { r.overlapped(g, turn) }) // a new configuration may have ended that only now
 		return
 	}

@@ -151,20 +151,20 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			name: "a shot at a node that answers", rule: "I12", text: "which answers", group: `"n1 httpd"`,
 			on: func(f *fake, ev cluster.Event) []cluster.Effect {
 				if f.opts.Node == "n1" && len(f.seen) == 300 {
-					return []cluster.Effect{f.shoot("n2", "reboot")}
+					return []cluster.Effect{f.fenceOrder("n2", "reboot")}
 				}
 				return nil
 			},
 		},
 		{
 			name: "a shot at itself", rule: "I12", text: "itself", group: `"n1 httpd"`,
-			on: at("n1", func(f *fake) []cluster.Effect { return []cluster.Effect{f.shoot("n1", "reboot")} }),
+			on: at("n1", func(f *fake) []cluster.Effect { return []cluster.Effect{f.fenceOrder("n1", "reboot")} }),
 		},
 		{
 			name: "a shot from a minority", rule: "I12", text: "only 1 of 3 voters", group: `"n1 httpd"`, more: []string{"cluster nodes=n1,n2,n3", "cut n1"},
 			on: func(f *fake, ev cluster.Event) []cluster.Effect {
 				if f.opts.Node == "n1" && len(f.seen) == 300 {
-					return []cluster.Effect{f.shoot("n2", "reboot")}
+					return []cluster.Effect{f.fenceOrder("n2", "reboot")}
 				}
 				return nil
 			},
@@ -173,7 +173,7 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			name: "both shoot", rule: "I13", text: "have shot each other", group: `"n1 httpd"`, more: []string{"cluster nodes=n1,n2 two_node=fence fence_delay=12s", "cut n1"},
 			on: func(f *fake, ev cluster.Event) []cluster.Effect {
 				if len(f.seen) == 40 {
-					return []cluster.Effect{f.shoot(map[string]string{"n1": "n2", "n2": "n1"}[f.opts.Node], "off")}
+					return []cluster.Effect{f.fenceOrder(map[string]string{"n1": "n2", "n2": "n1"}[f.opts.Node], "off")}
 				}
 				return nil
 			},

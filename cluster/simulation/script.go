@@ -18,7 +18,7 @@ type Script struct {
 type Action struct {
 	At   time.Duration
 	Line string
-	Knot int
+	Set  int
 }
 
 // Run plays the script in a new world, to the end or until a rule is broken.

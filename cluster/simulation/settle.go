@@ -20,16 +20,16 @@ func (w *World) calm() {
 	w.net.norelay, w.net.narrow, w.net.again = false, 0, 0
 	for _, n := range w.nodes {
 		n.disk.slow = 0
-		n.makeRoom()
+		n.freeSpace()
 		n.wakeup()
 		n.thaw()
 		n.repair()
 		n.pingChanged(true)
 		for _, check := range w.file.Checks {
-			n.ail(check.Name, false)
+			n.setFailing(check.Name, false)
 		}
-		if n.dog.none && !n.powered {
-			n.dog.none = false
+		if n.watchdog.none && !n.powered {
+			n.watchdog.none = false
 		}
 	}
 	for _, n := range w.nodes {
@@ -50,7 +50,7 @@ func (w *World) calm() {
 func (n *node) repair() {
 	useless := slices.Collect(maps.Keys(n.faults))
 	useless = slices.DeleteFunc(useless, func(key string) bool { return !n.faults[key].noStatus })
-	n.mend("")
+	n.fix("")
 	for _, key := range useless {
 		n.faults[key] = &trouble{noStatus: true}
 	}
@@ -75,19 +75,19 @@ func (w *World) settleTime() time.Duration {
 		}
 		budget = max(budget, b)
 	}
-	shot := time.Duration(0)
+	fencing := time.Duration(0)
 	for _, d := range w.file.Fencing {
-		shot += time.Duration(1+d.Retries) * max(d.Timeout, 2*w.fences.device(d.Name).latency)
+		fencing += time.Duration(1+d.Retries) * max(d.Timeout, 2*w.fences.device(d.Name).latency)
 	}
-	if shot > 0 {
+	if fencing > 0 {
 		// Fencing may be in progress, fail and be retried; then its target boots.
-		shot = 2*shot + 3*w.file.FenceDelay + time.Minute
+		fencing = 2*fencing + 3*w.file.FenceDelay + time.Minute
 	}
-	dog := time.Duration(0)
+	watchdog := time.Duration(0)
 	if w.file.Watchdog.On() {
-		dog = budget + max(w.file.Watchdog.Timeout, dogTimeout) + time.Minute
+		watchdog = budget + max(w.file.Watchdog.Timeout, defaultWatchdogTimeout) + time.Minute
 	}
-	return w.file.Initdead + 6*w.rules.lease() + w.healTime() + 2*budget + 20*time.Second + shot + dog
+	return w.file.Initdead + 6*w.rules.lease() + w.healTime() + 2*budget + 20*time.Second + fencing + watchdog
 }
 
 // Settle ends all faults, waits, cleans up after failures and checks that the
@@ -183,7 +183,7 @@ func (w *World) confirm(n *node) {
 
 // unguarded reports whether a group cannot start on a node for want of a watchdog.
 func (w *World) unguarded(n *node, g *config.Group) bool {
-	if !n.dog.none && (n.daemon == nil || n.daemon.feeds) {
+	if !n.watchdog.none && (n.daemon == nil || n.daemon.feeds) {
 		return false
 	}
 	f := &w.file
@@ -230,20 +230,20 @@ func (w *World) release() {
 // retire switches off the machines that are no longer configured, and confirms
 // that where they are still listed.
 func (w *World) retire() {
-	any := false
+	retired := false
 	for _, n := range w.nodes {
 		if n.wanted() || n.boots == 0 || w.broken != nil {
 			continue
 		}
 		_ = n.crash()
-		any = true
+		retired = true
 		w.Run(2*w.file.Deadtime + 2*time.Second)
-		if at := w.anybody(); at != nil && slices.ContainsFunc(at.daemon.status().Nodes, func(s cluster.NodeStatus) bool { return s.Name == n.name }) {
+		if at := w.anyNode(); at != nil && slices.ContainsFunc(at.daemon.status().Nodes, func(s cluster.NodeStatus) bool { return s.Name == n.name }) {
 			w.order(at, cluster.Order{Verb: cluster.OrderConfirm, Node: n.name})
 			w.Run(2*w.file.Deadtime + 2*time.Second)
 		}
 	}
-	if any {
+	if retired {
 		w.rest(w.settleTime())
 	}
 }
@@ -252,7 +252,7 @@ func (w *World) retire() {
 // a losing half has taken is dropped at the heal, and the operator has to give
 // it again.
 func (w *World) reoffer() {
-	if n := w.member(); n != nil && w.broken == nil && w.rules.shots.altered && n.daemon.status().Lineage != "" {
+	if n := w.member(); n != nil && w.broken == nil && w.rules.fencing.altered && n.daemon.status().Lineage != "" {
 		if force := n.daemon.status().Digest; force != w.file.Digest() && w.refused() != nil {
 			w.undo(w.ops.newest[force])
 		} else if force != w.file.Digest() {
@@ -323,7 +323,7 @@ func (w *World) cleanup(group string) {
 	for limit := w.now + w.settleTime(); w.now < limit; {
 		w.tend()
 		w.rejoin()
-		n := w.anybody()
+		n := w.anyNode()
 		if n == nil || w.broken != nil {
 			return
 		}
@@ -339,7 +339,7 @@ func (w *World) cleanup(group string) {
 	w.violate("I7", "a cleanup of %s is not taken %s after the last fault: %d %s", group, w.now-w.rules.disturbedAt, answer.result.Code, answer.result.Text)
 }
 
-func (w *World) anybody() *node {
+func (w *World) anyNode() *node {
 	var up []*node
 	for _, n := range w.nodes {
 		if n.awake() && n.wanted() {
@@ -352,13 +352,13 @@ func (w *World) anybody() *node {
 	if !w.opts.Noise {
 		return up[0]
 	}
-	return up[w.luck.IntN(len(up))]
+	return up[w.random.IntN(len(up))]
 }
 
 // member returns a node that knows a coordinator, if possible. A new node knows
 // only its own file.
 func (w *World) member() *node {
-	n := w.anybody()
+	n := w.anyNode()
 	for _, other := range w.nodes {
 		if n != nil && n.daemon.status().Coordinator == "" && other.awake() && other.wanted() {
 			n = other
@@ -488,7 +488,7 @@ func (w *World) locate(first *cluster.Status, gs *cluster.GroupStatus, def confi
 		banned := slices.ContainsFunc(gs.Bans, func(b cluster.Ban) bool { return b.Node == n.name })
 		standby := slices.ContainsFunc(first.Nodes, func(s cluster.NodeStatus) bool { return s.Name == n.name && s.Standby })
 		// A group keeps running if it started before a watchdog was required.
-		stays := w.rules.shots.altered && n.name == gs.Owner && running == len(def.Resources)
+		stays := w.rules.fencing.altered && n.name == gs.Owner && running == len(def.Resources)
 		if slices.Contains(def.Nodes, n.name) && !banned && !standby && !slices.Contains(w.away, n) && (stays || !w.unguarded(n, &def)) {
 			can = append(can, n.name)
 		}

@@ -28,7 +28,7 @@ func Shrink(s *Script, opts Options, rule string, runs int) *Script {
 			best = &c
 		}
 	}
-	best = reduce(best, knots(best), fails)
+	best = reduce(best, actionSets(best), fails)
 	singles := make([][]int, len(best.Actions))
 	for i := range singles {
 		singles[i] = []int{i}
@@ -61,17 +61,17 @@ func Shrink(s *Script, opts Options, rule string, runs int) *Script {
 
 // actionSets returns the indices of the actions of each Set, without the first
 // boots.
-func knots(s *Script) [][]int {
+func actionSets(s *Script) [][]int {
 	var sets [][]int
 	at := map[int]int{}
 	for i, a := range s.Actions {
-		if a.Knot == 0 {
+		if a.Set == 0 {
 			continue
 		}
-		k, ok := at[a.Knot]
+		k, ok := at[a.Set]
 		if !ok {
 			k = len(sets)
-			at[a.Knot] = k
+			at[a.Set] = k
 			sets = append(sets, nil)
 		}
 		sets[k] = append(sets[k], i)

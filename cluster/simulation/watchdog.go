@@ -24,19 +24,19 @@ type watchdog struct {
 }
 
 // defaultWatchdogTimeout is the driver's default.
-const dogTimeout = 15 * time.Second
+const defaultWatchdogTimeout = 15 * time.Second
 
 // arm opens the watchdog, feeds it once and answers.
 func (n *node) arm(c config.Watchdog) {
-	g, d := &n.dog, n.daemon
+	g, d := &n.watchdog, n.daemon
 	if g.none {
-		n.tellSoon(cluster.WatchdogArmed{Reason: "there is no " + c.Device})
+		n.feedSoon(cluster.WatchdogArmed{Reason: "there is no " + c.Device})
 		return
 	}
 	d.feeds = true
 	timeout := c.Timeout
 	if timeout <= 0 {
-		timeout = dogTimeout
+		timeout = defaultWatchdogTimeout
 	}
 	round := max(g.round, time.Second)
 	timeout = (timeout + round - 1) / round * round
@@ -52,13 +52,13 @@ func (n *node) arm(c config.Watchdog) {
 	}
 	g.open, g.timeout = true, timeout
 	g.turn++
-	n.tellSoon(cluster.WatchdogArmed{Timeout: timeout})
-	n.dogLater(timeout / 4)
+	n.feedSoon(cluster.WatchdogArmed{Timeout: timeout})
+	n.watchdogLater(timeout / 4)
 }
 
 // feedWatchdog handles a Feed: the daemon may feed from now until the deadline.
-func (n *node) feedDog(until cluster.Instant) {
-	g := &n.dog
+func (n *node) feedWatchdog(until cluster.Instant) {
+	g := &n.watchdog
 	if !g.open || !n.daemon.feeds {
 		n.w.violate("contract", "%s feeds a watchdog it has not opened", n.name)
 		return
@@ -71,21 +71,21 @@ func (n *node) feedDog(until cluster.Instant) {
 
 // disarm closes the watchdog cleanly.
 func (n *node) disarm() {
-	if n.dog.open {
+	if n.watchdog.open {
 		n.w.tracef("%s closes its watchdog", n.name)
 	}
-	n.dog.open = false
-	n.dog.turn++
+	n.watchdog.open = false
+	n.watchdog.turn++
 }
 
-func (n *node) dogLater(d time.Duration) {
-	n.w.push(d, event{kind: evDog, node: n, life: n.dog.turn})
+func (n *node) watchdogLater(d time.Duration) {
+	n.w.push(d, event{kind: evWatchdog, node: n, life: n.watchdog.turn})
 }
 
-// dogTick feeds the watchdog if the daemon may, or resets the machine when it
+// watchdogTick feeds the watchdog if the daemon may, or resets the machine when it
 // expires.
-func (n *node) dogTick(e *event) {
-	g, w := &n.dog, n.w
+func (n *node) watchdogTick(e *event) {
+	g, w := &n.watchdog, n.w
 	if !n.powered || !g.open || e.life != g.turn || n.stopped && g.doze {
 		return
 	}
@@ -94,26 +94,26 @@ func (n *node) dogTick(e *event) {
 	}
 	left := g.fed + unscale(g.timeout, n.clock.rawRate) - w.now
 	if left > 0 {
-		n.dogLater(min(left, g.timeout/4))
+		n.watchdogLater(min(left, g.timeout/4))
 		return
 	}
 	w.tracef("%s is reset by its watchdog", n.name)
-	w.rules.bitten(n)
+	w.rules.checkReset(n)
 	w.rules.disturb()
 	_ = n.powerOff()
 	n.bootLater(w.between(10*time.Second, 30*time.Second))
 }
 
 // resumeWatchdog credits a pause to a watchdog that paused with its machine.
-func (n *node) dozed(for_ time.Duration) {
-	if n.dog.open && n.dog.doze {
-		n.dog.fed += for_
-		n.dogLater(0)
+func (n *node) resumeWatchdog(pause time.Duration) {
+	if n.watchdog.open && n.watchdog.doze {
+		n.watchdog.fed += pause
+		n.watchdogLater(0)
 	}
 }
 
-// tellSoon gives the daemon an event a moment later, unless it has restarted.
-func (n *node) tellSoon(ev cluster.Event) {
+// feedSoon gives the daemon an event a moment later, unless it has restarted.
+func (n *node) feedSoon(ev cluster.Event) {
 	life := n.daemon.life
 	n.w.push(n.w.between(time.Millisecond, 10*time.Millisecond), event{kind: evOn, node: n, fn: func() {
 		if n.daemon != nil && n.daemon.life == life {
@@ -133,15 +133,15 @@ func (c *command) watchdog() error {
 		round, ok := strings.CutPrefix(word, "round=")
 		switch {
 		case ok:
-			if n.dog.round, err = time.ParseDuration(round); err != nil {
+			if n.watchdog.round, err = time.ParseDuration(round); err != nil {
 				return err
 			}
 		case word == "none":
-			n.dog.none = true
+			n.watchdog.none = true
 		case word == "ok":
-			n.dog.none = false
+			n.watchdog.none = false
 		case word == "dozes":
-			n.dog.doze = true
+			n.watchdog.doze = true
 		default:
 			return fmt.Errorf("a watchdog is none, ok, dozes or round=D; not %q", word)
 		}

@@ -50,7 +50,7 @@ type Violation struct {
 }
 
 func (v *Violation) Error() string {
-	return fmt.Sprintf("rule %s broken at %s: %s", v.Rule, clockface(v.At), v.Text)
+	return fmt.Sprintf("rule %s broken at %s: %s", v.Rule, formatTime(v.At), v.Text)
 }
 
 // World is a simulated cluster and everything around it. It is not safe for
@@ -61,9 +61,9 @@ type World struct {
 	seq   uint64
 	queue heap
 
-	luck  *rand.Rand // of network, disks and nodes
-	fate  *rand.Rand // of agents
-	clone uint64     // messages sent, for Options.Codec
+	random      *rand.Rand // of network, disks and nodes
+	agentRandom *rand.Rand // of agents
+	clone       uint64     // messages sent, for Options.Codec
 
 	file      config.Cluster // the newest file the operator wrote
 	digest    func() string  // of the file; kept during a Run, since only commands change the file
@@ -105,8 +105,8 @@ func NewWorld(opts Options) *World {
 }
 
 func (w *World) seed() {
-	w.luck = rand.New(rand.NewPCG(w.opts.Seed, 1))
-	w.fate = rand.New(rand.NewPCG(w.opts.Seed, 2))
+	w.random = rand.New(rand.NewPCG(w.opts.Seed, 1))
+	w.agentRandom = rand.New(rand.NewPCG(w.opts.Seed, 2))
 }
 
 // Now is the true time since the world began.
@@ -134,15 +134,15 @@ type event struct {
 type kind uint8
 
 const (
-	evFunc    kind = iota // run fn
-	evPacket              // msg arrives at node
-	evWake                // the daemon asked to be woken
-	evStored              // the first transaction of the node's disk is done
-	evBegin               // an operation begins
-	evEnd                 // an operation ends
-	evAddress             // check the lifetimes of the node's addresses
-	evDog                 // check the node's watchdog
-	evOn                  // run fn once the node's machine is not suspended
+	evFunc     kind = iota // run fn
+	evPacket               // msg arrives at node
+	evWake                 // the daemon asked to be woken
+	evStored               // the first transaction of the node's disk is done
+	evBegin                // an operation begins
+	evEnd                  // an operation ends
+	evAddress              // check the lifetimes of the node's addresses
+	evWatchdog             // check the node's watchdog
+	evOn                   // run fn once the node's machine is not suspended
 )
 
 func (w *World) push(after time.Duration, e event) {
@@ -203,8 +203,8 @@ func (w *World) happen(e *event) {
 		if !n.postpone(e) {
 			n.addressCheck(e)
 		}
-	case evDog:
-		n.dogTick(e)
+	case evWatchdog:
+		n.watchdogTick(e)
 	case evOn:
 		if !n.postpone(e) {
 			e.fn()
@@ -229,7 +229,7 @@ func (w *World) between(lo, hi time.Duration) time.Duration {
 	if !w.opts.Noise || hi <= lo {
 		return lo
 	}
-	return lo + time.Duration(w.luck.Int64N(int64(hi-lo)))
+	return lo + time.Duration(w.random.Int64N(int64(hi-lo)))
 }
 
 // voters are the voting nodes of the operator's newest file.
@@ -256,7 +256,7 @@ func (w *World) find(name string) (*node, error) {
 }
 
 // formatTime formats a true time: 1h2m3.456s.
-func clockface(d time.Duration) string { return d.Round(time.Millisecond).String() }
+func formatTime(d time.Duration) string { return d.Round(time.Millisecond).String() }
 
 // heap is a binary heap of events, earliest first; events of one moment keep
 // the order in which they were made.

@@ -19,7 +19,7 @@
 //   - A link of a node is cut: its bridge port goes down; the node sees its
 //     carrier vanish, the others see nothing.
 //   - A path from one node to another is cut, one way, silently: the sender
-//     gets a permanent neighbour entry with a hardware address that nobody
+//     gets a permanent neighbour entry with a hardware address that no host
 //     has, for each of the receiver's addresses on that link.
 //   - A watchdog resets its node: a stand-in outside of the node, reached through
 //     a unix socket, cuts its power when it has not been fed.
