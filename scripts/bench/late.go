@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"haven/cluster"
 	"haven/scripts/lab"
 	"haven/scripts/lab/trial"
 )
@@ -147,7 +148,7 @@ func allRun(c *trial.Cluster, groups int) error {
 	}
 	running := 0
 	for _, g := range report.Groups {
-		if g.State == "running" {
+		if g.State == cluster.GroupRunning {
 			running++
 		}
 	}
