@@ -19,9 +19,9 @@ func (w *World) apply(n *node, dry bool) *given {
 	return w.order(n, cluster.Order{Verb: cluster.OrderConfig, Config: &file, Digest: digest, Source: "file " + digest, DryRun: dry})
 }
 
-// decree sets what an operator may also change while the cluster runs, of
-// [quorum] and [watchdog].
-func (w *World) decree(c *config.Cluster, key, value string) (err error) {
+// setPolicy sets a key of [quorum] or [watchdog]. These may change while the
+// cluster runs.
+func (w *World) setPolicy(c *config.Cluster, key, value string) (err error) {
 	switch key {
 	case "two_node":
 		c.TwoNode = config.TwoNode(value)
@@ -48,7 +48,7 @@ func (w *World) decree(c *config.Cluster, key, value string) (err error) {
 // alter changes such a setting in the operator's file.
 func (c *command) alter() error {
 	w := c.w
-	err := c.options(func(key, value string) error { return w.decree(&w.file, key, value) })
+	err := c.options(func(key, value string) error { return w.setPolicy(&w.file, key, value) })
 	w.changed()
 	return err
 }
@@ -66,14 +66,16 @@ func (c *command) unfence() error {
 	return nil
 }
 
-// changed notes that the operator's file says something else of what decides.
+// changed records a change of quorum, watchdog or fencing in the operator's
+// file.
 func (w *World) changed() {
 	w.complete()
 	w.ops.newest[w.file.Digest()] = w.file
-	w.rules.shots.altered = true
+	w.rules.fencing.altered = true
 }
 
-// refused is what `haven configure verify` has against the newest file; nil: nothing.
+// refused returns the first error that `haven configure verify` finds in the
+// newest file.
 func (w *World) refused() error {
 	file := w.file
 	mistakes, _ := config.Check(&file, config.Nowhere)
@@ -101,26 +103,26 @@ func (n *node) writeConfig(e cluster.WriteConfig) {
 	}})
 }
 
-// setMembers says with whom the node's membership layer talks.
+// setMembers sets the peers of the node's membership layer.
 func (n *node) setMembers(nodes []config.Node) {
-	n.strangers = nil
+	n.nonMembers = nil
 	for _, other := range n.w.nodes {
 		if other != n && !slices.ContainsFunc(nodes, func(m config.Node) bool { return m.Name == other.name }) {
-			for len(n.strangers) <= other.id {
-				n.strangers = append(n.strangers, false)
+			for len(n.nonMembers) <= other.id {
+				n.nonMembers = append(n.nonMembers, false)
 			}
-			n.strangers[other.id] = true
+			n.nonMembers[other.id] = true
 		}
 	}
 }
 
-// knows reports whether the node is in contact with another, as far as it is
-// up to it.
+// knows reports whether the node accepts other as a peer.
 func (n *node) knows(other *node) bool {
-	return other.id >= len(n.strangers) || !n.strangers[other.id]
+	return other.id >= len(n.nonMembers) || !n.nonMembers[other.id]
 }
 
-// listed reports whether the node is in its own file: only then its daemon starts.
+// listed reports whether the node is in its own file: otherwise its daemon does
+// not start.
 func (n *node) listed() bool {
 	_, ok := n.file.Node(n.name)
 	return ok
@@ -156,7 +158,7 @@ func (c *command) addNode() error {
 	} else if n.powered {
 		return fmt.Errorf("%s was removed and is still on", name)
 	} else {
-		n.disk = disk{life: n.disk.life + 1, lost: n.ended} // it is installed anew
+		n.disk = disk{life: n.disk.life + 1, lost: n.ended} // it is reinstalled
 	}
 	for l := range w.net.links {
 		def.Addresses = append(def.Addresses, fmt.Sprintf("10.%d.0.%d", l, n.id+1))
@@ -174,7 +176,7 @@ func (c *command) addNode() error {
 	}
 	n.file = w.file
 	w.ops.newest[w.file.Digest()] = w.file
-	w.rules.shots.altered = true
+	w.rules.fencing.altered = true
 	return nil
 }
 
@@ -213,6 +215,6 @@ func (c *command) removeNode() error {
 	}
 	w.file = file
 	w.ops.newest[file.Digest()] = file
-	w.rules.shots.altered = true
+	w.rules.fencing.altered = true
 	return nil
 }

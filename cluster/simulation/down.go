@@ -11,15 +11,15 @@ import (
 
 // ---- I16
 
-// remedied is how long a group may stay down once the cause has passed.
-const remedied = 5 * time.Second
+// recoveryTime is how long a group may stay down once the cause has passed.
+const recoveryTime = 5 * time.Second
 
-// watchDown looks from time to time whether a group is down that a node could run.
+// watchDown periodically checks that no group is down that a node could run.
 func (r *rules) watchDown() {
 	w := r.w
 	w.after(250*time.Millisecond, r.watchDown)
-	noticed := 2*w.file.Deadtime + 2*r.lease() + remedied // somebody's silence, and what follows from it
-	quiet := r.quiet(noticed) && !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.ended > 0 && w.now-n.ended < noticed })
+	reaction := 2*w.file.Deadtime + 2*r.lease() + recoveryTime // time to detect a silent node and react
+	quiet := r.quiet(reaction) && !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.ended > 0 && w.now-n.ended < reaction })
 	for i := range w.file.Groups {
 		def := &w.file.Groups[i]
 		g := r.group(def.Name)
@@ -27,14 +27,14 @@ func (r *rules) watchDown() {
 		if quiet {
 			where = r.free(def)
 		}
-		if lasts := w.lasts(&g.down, where != ""); lasts > remedied {
+		if lasts := w.lasts(&g.down, where != ""); lasts > recoveryTime {
 			w.violate("I16", "%s has run nowhere for %s, and could run on %s", def.Name, lasts, where)
 		}
 	}
 }
 
-// free names a node on which nothing is wrong that a group needs, while the group runs
-// nowhere and nothing is being done about it.
+// free returns a node that could run the group, if the group runs nowhere and
+// nothing is in progress.
 func (r *rules) free(def *config.Group) string {
 	if slices.ContainsFunc(r.w.nodes, func(n *node) bool { return n.runs(def) || n.busyWith(def) }) {
 		return ""
@@ -48,7 +48,7 @@ func (r *rules) free(def *config.Group) string {
 		return ""
 	}
 	if r.w.now-r.electedAt <= r.w.file.Deadtime && slices.ContainsFunc(g.Why, func(why cluster.Reason) bool { return why.Code == cluster.ReasonAwaited }) {
-		return "" // a new coordinator gives everybody deadtime to answer
+		return "" // a new coordinator gives every node deadtime to answer
 	}
 	if owner := r.w.byName[g.Owner]; g.State == cluster.GroupRunning || owner != nil && owner.troubled(def) {
 		return "" // its owner has not noticed yet that it has died; or the cause is still there
@@ -56,7 +56,7 @@ func (r *rules) free(def *config.Group) string {
 	if g.NextTry > r.w.byName[s.Coordinator].clocks().Wall || slices.ContainsFunc(g.Why, func(why cluster.Reason) bool {
 		return strings.HasPrefix(string(why.Code), "waiting-") || slices.Contains([]cluster.ReasonCode{cluster.ReasonFencing, cluster.ReasonBlocked, cluster.ReasonHalted, cluster.ReasonFrozen}, why.Code)
 	}) {
-		return "" // it is tried again later, or is to be down, or another node has to let go of it first
+		return "" // a retry is pending, it should be down, or another node must stop it first
 	}
 	for _, n := range able {
 		if !slices.ContainsFunc(g.Why, func(why cluster.Reason) bool {
@@ -68,19 +68,19 @@ func (r *rules) free(def *config.Group) string {
 	return ""
 }
 
-// able are the nodes that have been up for so long and on which nothing is wrong that the
-// group needs.
+// able returns the nodes that could run the group and have been up longer than
+// up.
 func (r *rules) able(def *config.Group, up time.Duration) (able []*node) {
 	for _, n := range r.w.nodes {
-		if slices.Contains(def.Nodes, n.name) && n.awake() && n.upFor(up) && n.well(def) && !r.w.unguarded(n, def) && !n.troubled(def) {
+		if slices.Contains(def.Nodes, n.name) && n.awake() && n.upFor(up) && n.needsMet(def) && !r.w.unguarded(n, def) && !n.troubled(def) {
 			able = append(able, n)
 		}
 	}
 	return able
 }
 
-// busyWith reports whether something that the group has is being started or stopped on the
-// node, or is still there for a group that had it before.
+// busyWith reports whether a resource of the group is starting or stopping on
+// the node, or still runs there for its previous group.
 func (n *node) busyWith(def *config.Group) bool {
 	return slices.ContainsFunc(n.resources, func(p *resource) bool {
 		if p.group != def.Name {
@@ -90,24 +90,19 @@ func (n *node) busyWith(def *config.Group) bool {
 	})
 }
 
-// troubled reports whether something is wrong on the node with what the group has.
+// troubled reports whether a resource of the group has a fault on the node.
 func (n *node) troubled(def *config.Group) bool {
 	return slices.ContainsFunc(def.Resources, func(res config.Resource) bool {
 		return *n.trouble(def.Name + "/" + res.Name) != trouble{}
 	})
 }
 
-// bereaved is called before a node loses its power. Where nothing else is wrong, before and
-// after, each address that it has is on another node a second after deadtime.
-func (r *rules) bereaved(dead *node) {
+// expectFailover is called before a node loses power. If there is no other
+// fault, each of its addresses must be on another node a second after deadtime.
+func (r *rules) expectFailover(dead *node) {
 	w, since := r.w, r.w.now
 	calm := w.file.Deadtime + 2*r.lease()
-	steady := func() bool {
-		return w.now-r.orderedAt >= calm && !slices.ContainsFunc(w.nodes, func(n *node) bool {
-			return n != dead && (!n.upFor(calm) || n.disk.full || w.now-n.ailed < calm)
-		})
-	}
-	if !r.quiet(calm) || !steady() || len(w.voters()) < 3 && w.file.TwoNode != config.Takeover {
+	if !r.quiet(calm) || !r.othersSteady(dead, calm) || len(w.voters()) < 3 && w.file.TwoNode != config.Takeover {
 		return
 	}
 	// The last voter to stand for election does so that much after deadtime.
@@ -120,17 +115,26 @@ func (r *rules) bereaved(dead *node) {
 		}) {
 			continue
 		}
-		// A change to "fencing" counts at once, another one with the next grant: an owner that
-		// has booted goes on under its old one.
+		// A change to "fencing" counts at once, any other with the next grant: an
+		// owner that has booted continues under its old one.
 		if g.Requires != string(config.RequiresNothing) || def.Requires == config.RequiresFencing {
 			continue
 		}
 		addresses := *def
 		addresses.Resources = slices.DeleteFunc(slices.Clone(def.Resources), func(res config.Resource) bool { return !res.Address })
 		w.after(limit, func() {
-			if r.disturbedAt == since && steady() && !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.runs(&addresses) }) {
+			if r.disturbedAt == since && r.othersSteady(dead, calm) && !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.runs(&addresses) }) {
 				w.violate("I16", "%s is on no node %s after %s has lost its power", def.Name, limit, dead.name)
 			}
 		})
 	}
+}
+
+// othersSteady reports whether there was no order for the time calm, and no
+// change on any node but dead.
+func (r *rules) othersSteady(dead *node, calm time.Duration) bool {
+	w := r.w
+	return w.now-r.orderedAt >= calm && !slices.ContainsFunc(w.nodes, func(n *node) bool {
+		return n != dead && (!n.upFor(calm) || n.disk.full || w.now-n.failingChanged < calm)
+	})
 }

@@ -10,27 +10,27 @@ import (
 	"haven/config"
 )
 
-// fenceDevice is a fence device as it truly is.
+// fenceDevice is the actual state of a fence device.
 type fenceDevice struct {
 	name    string
-	power   string        // the node whose supply feeds the device too: dark together
+	power   string        // the node whose power supply the device shares
 	latency time.Duration // of a call; with noise up to twice that
-	moods   map[string]mood
+	modes   map[string]deviceMode
 }
 
-// mood is how a device behaves towards a node that calls it.
-type mood struct {
+// deviceMode is how a device responds to a calling node.
+type deviceMode struct {
 	word string // ok, fails, times-out, late, dead or lies
 	late time.Duration
 }
 
-func (d *fenceDevice) mood(by *node) mood {
+func (d *fenceDevice) mode(by *node) deviceMode {
 	for _, name := range []string{by.name, ""} {
-		if m, ok := d.moods[name]; ok {
+		if m, ok := d.modes[name]; ok {
 			return m
 		}
 	}
-	return mood{word: "ok"}
+	return deviceMode{word: "ok"}
 }
 
 // dark reports whether the device itself has no power.
@@ -39,33 +39,33 @@ func (d *fenceDevice) dark(w *World) bool {
 	return n != nil && n.dark
 }
 
-// shot is one Fence on its way. The agents it calls are processes on the node
-// that shoots; what a device has been told it does, whatever becomes of that node.
-type shot struct {
+// fenceOp is a Fence in progress. Its agents run on the fencing node, but a
+// device completes a command even if that node dies.
+type fenceOp struct {
 	w       *World
 	by      *node
 	boot    int
 	life    uint64
 	effect  cluster.Fence
 	target  *node
-	aimed   int // boot of the target when the shot was ordered
+	aimed   int // boot of the target when fencing was ordered
 	ordered time.Duration
 	levels  [][]config.FenceDevice
 	level   int
 	place   int // of the device within the level
 	tries   int
 	acted   int  // devices of this level that have cut their supply
-	odd     bool // a device did not behave, or the node has only just booted: what happens proves nothing
-	duel    bool // one of two nodes shoots the other
+	odd     bool // a device misbehaved, or the node has just booted: I13 does not apply
+	race    bool // one of two nodes fences the other
 	reasons []string
 }
 
 // fence carries the effect out.
 func (n *node) fence(e cluster.Fence) {
 	w := n.w
-	s := &shot{w: w, by: n, boot: n.boots, life: n.daemon.life, effect: e, target: w.byName[e.Target], ordered: w.now}
+	s := &fenceOp{w: w, by: n, boot: n.boots, life: n.daemon.life, effect: e, target: w.byName[e.Target], ordered: w.now}
 	w.tracef("%s fences %s", n.name, e.Target)
-	w.rules.shoots(s)
+	w.rules.checkFence(s)
 	if w.broken != nil {
 		return
 	}
@@ -77,7 +77,7 @@ func (n *node) fence(e cluster.Fence) {
 			s.levels = append(s.levels, []config.FenceDevice{d})
 		}
 	}
-	w.fences.shots = append(w.fences.shots, s)
+	w.fences.pending = append(w.fences.pending, s)
 	s.later(w.between(200*time.Microsecond, 5*time.Millisecond), func() {
 		if n.clocks().Reached(e.Before) {
 			s.answer(false, "the right to begin had ended")
@@ -87,9 +87,9 @@ func (n *node) fence(e cluster.Fence) {
 	})
 }
 
-// later goes on with the shot if its node still can; a machine that stands
-// still goes on when it does.
-func (s *shot) later(d time.Duration, fn func()) {
+// later calls fn after d, unless the fencing node has lost power. It waits
+// while that node is suspended.
+func (s *fenceOp) later(d time.Duration, fn func()) {
 	s.w.push(d, event{kind: evOn, node: s.by, fn: func() {
 		if s.by.powered && s.by.boots == s.boot {
 			fn()
@@ -98,7 +98,7 @@ func (s *shot) later(d time.Duration, fn func()) {
 }
 
 // call asks the next device.
-func (s *shot) call() {
+func (s *fenceOp) call() {
 	w := s.w
 	if s.by.daemon == nil || s.by.daemon.life != s.life {
 		return // the daemon that would call the next one is gone
@@ -113,7 +113,7 @@ func (s *shot) call() {
 		s.later(time.Millisecond, func() { s.failed(def.Name + " is decided by the cluster") })
 		return
 	}
-	m := d.mood(s.by)
+	m := d.mode(s.by)
 	took := w.between(d.latency, 2*d.latency)
 	if d.dark(w) {
 		m.word = "dead"
@@ -130,7 +130,7 @@ func (s *shot) call() {
 	case "fails":
 		s.later(took, func() { s.failed(def.Name + " refuses") })
 	case "times-out":
-		if w.opts.Noise && w.luck.IntN(2) == 0 {
+		if w.opts.Noise && w.random.IntN(2) == 0 {
 			w.after(w.between(0, 2*def.Timeout), func() { s.act(def, false) })
 		}
 		s.later(def.Timeout, func() { s.failed(def.Name + " timed out") })
@@ -138,8 +138,8 @@ func (s *shot) call() {
 		turn, alone := w.fences.turn, len(s.levels[s.level]) == 1
 		w.after(took+m.late, func() {
 			switch {
-			case turn != w.fences.turn: // the operator has seen to the device meanwhile
-			case alone: // long after the shot is over, and perhaps in another life of the target
+			case turn != w.fences.turn: // the device has been repaired meanwhile
+			case alone: // long after the attempt, perhaps in a later boot of the target
 				w.cutOff(s, def, false)
 			default:
 				s.act(def, false)
@@ -165,7 +165,7 @@ func (s *shot) call() {
 }
 
 // act cuts one supply; with the last one of its level the target is off.
-func (s *shot) act(def config.FenceDevice, sound bool) {
+func (s *fenceOp) act(def config.FenceDevice, sound bool) {
 	if s.level >= len(s.levels) || !slices.ContainsFunc(s.levels[s.level], func(d config.FenceDevice) bool { return d.Name == def.Name }) {
 		return // another level has been tried since
 	}
@@ -177,22 +177,22 @@ func (s *shot) act(def config.FenceDevice, sound bool) {
 }
 
 // cutOff takes the power from the target, whatever boot it is in.
-func (w *World) cutOff(s *shot, def config.FenceDevice, sound bool) {
+func (w *World) cutOff(s *fenceOp, def config.FenceDevice, sound bool) {
 	n := s.target
-	n.power++ // whatever was about to boot it is over
+	n.power++ // cancels a pending boot
 	if n.powered {
 		w.tracef("%s is switched off by %s", n.name, def.Name)
-		w.rules.shotDown(s, sound)
+		w.rules.fencedOff(s, sound)
 		w.rules.disturb()
 		_ = n.powerOff()
 		if !sound && def.Action != "off" {
-			// Nobody waits for it: it is a reset by itself.
+			// No agent is waiting: the device power-cycles the node by itself.
 			n.bootLater(w.between(3*time.Second, 20*time.Second))
 		}
 	}
 }
 
-func (s *shot) failed(reason string) {
+func (s *fenceOp) failed(reason string) {
 	def := s.levels[s.level][s.place]
 	s.tries++
 	if s.tries <= def.Retries && def.Agent != config.FenceManual && def.Agent != config.FenceWatchdog {
@@ -209,8 +209,9 @@ func (s *shot) failed(reason string) {
 	s.answer(false, strings.Join(s.reasons, ", "))
 }
 
-// succeeded goes on with the next device of the level, or with turning on.
-func (s *shot) succeeded(lie bool) {
+// succeeded continues with the next device of the level, or powers the target
+// on.
+func (s *fenceOp) succeeded(lie bool) {
 	level := s.levels[s.level]
 	if lie {
 		s.acted++
@@ -227,9 +228,9 @@ func (s *shot) succeeded(lie bool) {
 	s.later(s.w.between(time.Millisecond, s.w.fences.device(def.Name).latency/2), func() { s.answer(true, def.Name) })
 }
 
-func (s *shot) answer(off bool, reason string) {
+func (s *fenceOp) answer(off bool, reason string) {
 	w := s.w
-	w.fences.shots = slices.DeleteFunc(w.fences.shots, func(o *shot) bool { return o == s })
+	w.fences.pending = slices.DeleteFunc(w.fences.pending, func(o *fenceOp) bool { return o == s })
 	if d := s.by.daemon; d == nil || d.life != s.life {
 		return
 	}
@@ -254,10 +255,10 @@ func (n *node) bootLater(after time.Duration) {
 	})
 }
 
-// fences are all devices, and the shots on their way.
+// fences holds all devices and the fencing in progress.
 type fences struct {
 	devices []*fenceDevice
-	shots   []*shot
+	pending []*fenceOp
 	turn    int // rises when the operator has repaired them all
 }
 
@@ -267,16 +268,16 @@ func (f *fences) device(name string) *fenceDevice {
 			return d
 		}
 	}
-	d := &fenceDevice{name: name, latency: time.Second, moods: map[string]mood{}}
+	d := &fenceDevice{name: name, latency: time.Second, modes: map[string]deviceMode{}}
 	f.devices = append(f.devices, d)
 	return d
 }
 
-// repair makes all devices well. What has been started late is called off.
+// repair ends the faults of all devices and cancels their late actions.
 func (f *fences) repair() {
 	f.turn++
 	for _, d := range f.devices {
-		clear(d.moods)
+		clear(d.modes)
 	}
 }
 
@@ -295,7 +296,7 @@ func (n *node) checkDevices() {
 			if n.daemon == nil || n.daemon.life != life {
 				return
 			}
-			m := d.mood(n)
+			m := d.mode(n)
 			took := n.w.between(d.latency/2, d.latency)
 			h := cluster.FenceHealth{Device: def.Name, OK: true, Took: took}
 			if d.dark(n.w) || m.word == "dead" || m.word == "fails" || m.word == "times-out" {
@@ -363,7 +364,7 @@ func (c *command) fence() error {
 	return nil
 }
 
-// complete fills in what follows from the rest, as the configuration's reader does.
+// complete fills in the dependent defaults, as package config does.
 func (w *World) complete() {
 	f := &w.file
 	if !w.given["two_node"] {
@@ -383,7 +384,8 @@ func (w *World) complete() {
 	}
 }
 
-// device is the command that says how a device behaves from now on, towards all or some nodes.
+// device is the command that sets how a device behaves from now on, towards all
+// or some nodes.
 func (c *command) device() error {
 	w := c.w
 	name := c.next()
@@ -391,25 +393,25 @@ func (c *command) device() error {
 	if i < 0 {
 		return fmt.Errorf("there is no device %q", name)
 	}
-	m := mood{word: c.next()}
+	m := deviceMode{word: c.next()}
 	if late, ok := strings.CutPrefix(m.word, "late="); ok {
 		d, err := time.ParseDuration(late)
 		if err != nil {
 			return err
 		}
-		m = mood{"late", d}
+		m = deviceMode{"late", d}
 	}
 	if !slices.Contains([]string{"ok", "fails", "times-out", "late", "dead", "lies"}, m.word) {
 		return fmt.Errorf("a device is ok, fails, times-out, late=D, dead or lies; not %q", m.word)
 	}
 	if len(c.words) == 0 {
-		clear(w.fences.devices[i].moods)
-		w.fences.devices[i].moods[""] = m
+		clear(w.fences.devices[i].modes)
+		w.fences.devices[i].modes[""] = m
 		return nil
 	}
 	nodes, err := c.nodes()
 	for _, n := range nodes {
-		w.fences.devices[i].moods[n.name] = m
+		w.fences.devices[i].modes[n.name] = m
 	}
 	return err
 }

@@ -18,16 +18,16 @@ type node struct {
 
 	powered bool
 	dark    bool          // its supply is cut: nothing but `boot` brings it back
-	power   int           // rises whenever somebody does something to its power
-	lied    time.Duration // when somebody was last told falsely that it is off
+	power   int           // incremented on every power action
+	lied    time.Duration // when it was last falsely reported as off
 	unmet   bool          // and it lost its power again before it could hear the others
 	clock   clock
 	boots   int // boot id is made of it
 	starts  int
 
-	// stopped: the machine does not run, though its clocks may (suspended,
-	// or paused by its hypervisor in a way the guest can see). What would
-	// happen on it waits in deferred.
+	// stopped: the machine does not run, though its clocks may (suspended, or
+	// paused by its hypervisor in a way the guest can see). Its events wait in
+	// deferred.
 	stopped  bool
 	deferred []event
 
@@ -35,11 +35,11 @@ type node struct {
 	file   config.Cluster
 	disk   disk
 
-	dog       watchdog
-	noPing    bool            // it reaches none of the ping hosts
-	ill       map[string]bool // checks whose service truly fails here
-	ailed     time.Duration   // when that last changed
-	strangers []bool          // nodes, by id, that its membership layer does not talk to
+	watchdog       watchdog
+	noPing         bool            // it reaches none of the ping hosts
+	failing        map[string]bool // checks whose service truly fails here
+	failingChanged time.Duration   // when that last changed
+	nonMembers     []bool          // nodes, by id, that its membership layer does not talk to
 
 	hold    cluster.Instant // the last Hold of this boot
 	wakeFor time.Duration   // when the next evAddress is due; zero: none
@@ -48,17 +48,17 @@ type node struct {
 	byKey     map[string]*resource
 	faults    map[string]*trouble // by GROUP/RESOURCE; outlives boots
 
-	thawed  time.Duration // when the daemon or the machine last went on
+	thawed  time.Duration // when the daemon or the machine last resumed
 	started time.Duration // when the daemon last started
 	ended   time.Duration // when it last ended
-	adopts  bool          // it was away so shortly that what runs goes on running
+	adopts  bool          // the daemon restarted fast enough to keep its groups
 	lapsed  time.Duration // the last moment known at which it had no hold
 }
 
 // daemon is one run of havend: a core and what drives it.
 type daemon struct {
 	core   Core
-	said   *cluster.Status // since the last step; nil: nobody has asked
+	said   *cluster.Status // cached until the next step
 	life   uint64
 	start  string
 	begun  time.Duration
@@ -67,14 +67,14 @@ type daemon struct {
 	awoken bool // a Wake fell due while frozen
 
 	wakeAt  time.Duration // when the core wants a Tick
-	wakeSet time.Duration // when an evWake is in the queue for; zero: none
+	wakeSet time.Duration // time of the queued evWake; zero: none
 
-	feeds     bool                        // it has opened the watchdog
-	pinged    string                      // what it was last told of the ping hosts: up or down
-	lifetimes map[string]cluster.Lifetime // group: what its addresses follow
-	inspected string                      // digest of the configuration that was looked at last
-	proving   map[string]bool             // checks that have begun
-	proved    map[string]bool             // what the core was last told of them
+	feeds        bool                        // it has opened the watchdog
+	pinged       string                      // last reported state of the ping hosts: up or down
+	lifetimes    map[string]cluster.Lifetime // by group
+	inspected    string                      // digest of the last inspected configuration
+	checking     map[string]bool             // checks that have begun
+	checkResults map[string]bool             // their last reported results
 
 	ops     []*operation // under way, by id
 	leaving bool
@@ -84,10 +84,11 @@ type daemon struct {
 	coord   string
 }
 
-// boot ids and daemon starts are counted, so that scripts read well.
+// bootID is a counter, to keep transcripts readable.
 func (n *node) bootID() string { return n.name + "-b" + strconv.Itoa(n.boots) }
 
-// status is what the core says. Only a step changes it. Callers share it and must not change it.
+// status returns the core's status. Only a step changes it. Callers share it
+// and must not change it.
 func (d *daemon) status() *cluster.Status {
 	if d.said == nil {
 		d.said = d.core.Status()
@@ -95,7 +96,7 @@ func (d *daemon) status() *cluster.Status {
 	return d.said
 }
 
-// awake reports whether the daemon does its work now.
+// awake reports whether the daemon is running and not paused.
 func (n *node) awake() bool {
 	return n.powered && !n.stopped && n.daemon != nil && !n.daemon.frozen
 }
@@ -144,8 +145,8 @@ func (n *node) powerOff() error {
 		return fmt.Errorf("%s is off already", n.name)
 	}
 	n.power++
-	n.dog.open = false
-	n.dog.turn++
+	n.watchdog.open = false
+	n.watchdog.turn++
 	n.endDaemon()
 	for _, r := range n.resources {
 		r.state, r.op, r.stuck = truthStopped, nil, nil
@@ -163,8 +164,8 @@ func (n *node) powerOff() error {
 	return nil
 }
 
-// startDaemon starts havend. What its predecessor left running is ended first,
-// as DESIGN 4.2 has it.
+// startDaemon starts havend, after ending the operations of the previous
+// daemon.
 func (n *node) startDaemon() error {
 	if !n.powered || n.daemon != nil {
 		return fmt.Errorf("the daemon of %s cannot be started: powered %t, running %t", n.name, n.powered, n.daemon != nil)
@@ -187,13 +188,13 @@ func (n *node) startDaemon() error {
 		Digest:        n.file.Digest(),
 		Stored:        n.contents(),
 		Hold:          n.hold,
-		WatchdogOpen:  n.dog.open,
+		WatchdogOpen:  n.watchdog.open,
 		StoreDelay:    int64(tardyStore),
 		SnapshotEvery: w.snapshots,
 		Random: func(k int) []byte {
 			b := make([]byte, k)
 			for i := range b {
-				b[i] = byte(w.luck.Uint32())
+				b[i] = byte(w.random.Uint32())
 			}
 			return b
 		},
@@ -203,9 +204,9 @@ func (n *node) startDaemon() error {
 		w.violate("start", "the daemon of %s does not start: %v", n.name, err)
 		return err
 	}
-	n.daemon = &daemon{core: core, life: w.seq, start: opts.Start, begun: w.now, lifetimes: map[string]cluster.Lifetime{}, inspected: n.file.Digest(), proving: map[string]bool{}, proved: map[string]bool{}}
-	// Away for a moment only, nobody may notice: what runs is adopted. (Its vote
-	// is held back for D - k, and an election must still fit into G.)
+	n.daemon = &daemon{core: core, life: w.seq, start: opts.Start, begun: w.now, lifetimes: map[string]cluster.Lifetime{}, inspected: n.file.Digest(), checking: map[string]bool{}, checkResults: map[string]bool{}}
+	// A quick restart must go unnoticed: running groups are adopted. (Its vote is
+	// held back for D - k, and an election must still fit into G.)
 	n.adopts = n.starts > 1 && n.held() && w.now-n.ended <= 2*n.file.Keepalive && (n.adopts || n.ended-n.started > time.Minute)
 	n.started, n.thawed = w.now, w.now
 	w.tracef("%s daemon starts", n.name)
@@ -216,11 +217,11 @@ func (n *node) startDaemon() error {
 	}
 	n.checkDevices()
 	n.feed(cluster.Tick{})
-	n.prove()
+	n.startChecks()
 	return nil
 }
 
-// kill is SIGKILL to the daemon alone. Agents that run go on by themselves.
+// kill is SIGKILL to the daemon alone. Running agents continue.
 func (n *node) kill() error {
 	if n.daemon == nil {
 		return fmt.Errorf("the daemon of %s does not run", n.name)
@@ -235,19 +236,19 @@ func (n *node) endDaemon() {
 		return
 	}
 	n.tear()
-	n.forsake()
+	n.stopRearming()
 	n.daemon = nil
 	n.ended = n.w.now
 	n.w.rules.daemonEnded(n)
 }
 
-// freeze stops the daemon from being scheduled; thaw lets it go on.
+// freeze stops the daemon from being scheduled; thaw resumes it.
 func (n *node) freeze() {
 	if n.daemon == nil || n.daemon.frozen {
 		return
 	}
 	n.w.tracef("%s daemon frozen", n.name)
-	n.forsake()
+	n.stopRearming()
 	n.daemon.frozen = true
 	n.recountAll()
 }
@@ -268,7 +269,7 @@ func (n *node) suspend(sleep bool) error {
 		return fmt.Errorf("%s cannot be suspended: powered %t, suspended %t", n.name, n.powered, n.stopped)
 	}
 	n.w.tracef("%s suspended", n.name)
-	n.forsake()
+	n.stopRearming()
 	n.clock.change(n.w.now)
 	n.clock.asleep = sleep
 	n.stopped = true
@@ -293,7 +294,7 @@ func (n *node) wakeup() {
 	n.clock.change(n.w.now)
 	n.clock.asleep, n.clock.hidden = false, false
 	n.stopped = false
-	n.dozed(slept)
+	n.resumeWatchdog(slept)
 	if asleep {
 		for _, r := range n.resources {
 			if r.expires > 0 {
@@ -309,8 +310,8 @@ func (n *node) wakeup() {
 	}
 }
 
-// resumed hands a daemon that was not scheduled what has piled up for it: its
-// timer and its queue race, as they do in a real driver.
+// resumed delivers the events that piled up during a pause. The timer and the
+// queue race, as in the real driver.
 func (n *node) resumed() {
 	n.thawed = n.w.now
 	n.recountAll()
@@ -319,7 +320,7 @@ func (n *node) resumed() {
 	if d == nil || d.frozen || n.stopped {
 		return
 	}
-	if d.awoken && (!n.w.opts.Noise || n.w.luck.IntN(2) == 0) {
+	if d.awoken && (!n.w.opts.Noise || n.w.random.IntN(2) == 0) {
 		d.awoken = false
 		n.step(cluster.Tick{})
 	}
@@ -334,7 +335,8 @@ func (n *node) resumed() {
 	}
 }
 
-// postpone keeps an event for when the machine goes on; true if it does so.
+// postpone defers an event if the machine is stopped, and reports whether it
+// did.
 func (n *node) postpone(e *event) bool {
 	if !n.stopped {
 		return false
@@ -343,15 +345,15 @@ func (n *node) postpone(e *event) bool {
 	return true
 }
 
-// socketRoom is how many packets wait for a daemon that does not read them.
-const socketRoom = 256
+// socketBuffer is how many packets wait for a daemon that does not read them.
+const socketBuffer = 256
 
 // packet is a message arriving.
 func (n *node) packet(e *event) {
 	if !n.powered || n.stopped || n.daemon == nil {
 		return
 	}
-	if n.daemon.frozen && len(n.daemon.queue) >= socketRoom {
+	if n.daemon.frozen && len(n.daemon.queue) >= socketBuffer {
 		return
 	}
 	n.feed(cluster.Received{Message: *e.msg})
@@ -387,7 +389,7 @@ func (n *node) woken(e *event) {
 	n.step(cluster.Tick{})
 }
 
-// setWake sees that an evWake is due at wakeAt or before.
+// setWake ensures that an evWake is due at wakeAt or before.
 func (n *node) setWake() {
 	d := n.daemon
 	if d.wakeSet != 0 && d.wakeSet <= d.wakeAt {
@@ -412,58 +414,10 @@ func (n *node) step(ev cluster.Event) {
 	woke := false
 	d.said = nil
 	for _, e := range d.core.Step(ev, n.clocks()) {
-		switch e := e.(type) {
-		case cluster.Send:
-			w.rules.sends(n, &e)
-			w.send(n, e.To, &e.Message)
-		case cluster.Store:
-			n.write(e)
-		case cluster.Operate:
-			n.operate(e.Operation)
-		case cluster.Cancel:
-			n.cancel(e.ID)
-		case cluster.Hold:
-			n.setHold(e.Until)
-		case cluster.SetLifetime:
-			n.setLifetime(e)
-		case cluster.Fence:
-			n.fence(e)
-		case cluster.Arm:
-			n.arm(e.Watchdog)
-		case cluster.Feed:
-			n.feedDog(e.Until)
-		case cluster.Disarm:
-			n.disarm()
-		case cluster.WriteConfig:
-			n.writeConfig(e)
-		case cluster.Members:
-			n.setMembers(e.Nodes)
-		case cluster.Announce:
-			w.tracef("%s announces %s", n.name, e.Group)
-		case cluster.Reply:
-			w.ops.reply(w, n, e.ID, e.Result)
-		case cluster.Note:
-			n.note(e.Note)
-		case cluster.Wake:
+		if _, ok := e.(cluster.Wake); ok {
 			woke = true
-			d.wakeAt = w.now + max(unscale(e.After, n.clock.bootRate), 0) + w.between(0, time.Millisecond)
-		case cluster.DropInput:
-			d.queue = slices.DeleteFunc(d.queue, func(ev cluster.Event) bool {
-				_, message := ev.(cluster.Received)
-				return message
-			})
-		case cluster.Exit:
-			d.exited = e.Reason
-			if d.exited == "" {
-				d.exited = "no reason given"
-			}
-		case cluster.Changed:
-			n.changed()
-			n.prove()
-			n.inspect()
-		default:
-			w.violate("contract", "%s: unknown effect %T", n.name, e)
 		}
+		n.carryOut(d, e)
 	}
 	if !woke && d.exited == "" {
 		w.violate("contract", "%s: a step for %T gave no Wake", n.name, ev)
@@ -478,6 +432,64 @@ func (n *node) step(ev cluster.Event) {
 	n.setWake()
 }
 
+// carryOut performs one effect of the core of daemon d.
+//
+//nolint:gocyclo // one case for each effect
+func (n *node) carryOut(d *daemon, e cluster.Effect) {
+	w := n.w
+	switch e := e.(type) {
+	case cluster.Send:
+		w.rules.sends(n, &e)
+		w.send(n, e.To, &e.Message)
+	case cluster.Store:
+		n.write(e)
+	case cluster.Operate:
+		n.operate(e.Operation)
+	case cluster.Cancel:
+		n.cancel(e.ID)
+	case cluster.Hold:
+		n.setHold(e.Until)
+	case cluster.SetLifetime:
+		n.setLifetime(e)
+	case cluster.Fence:
+		n.fence(e)
+	case cluster.Arm:
+		n.arm(e.Watchdog)
+	case cluster.Feed:
+		n.feedWatchdog(e.Until)
+	case cluster.Disarm:
+		n.disarm()
+	case cluster.WriteConfig:
+		n.writeConfig(e)
+	case cluster.Members:
+		n.setMembers(e.Nodes)
+	case cluster.Announce:
+		w.tracef("%s announces %s", n.name, e.Group)
+	case cluster.Reply:
+		w.ops.reply(w, n, e.ID, e.Result)
+	case cluster.Note:
+		n.note(e.Note)
+	case cluster.Wake:
+		d.wakeAt = w.now + max(unscale(e.After, n.clock.bootRate), 0) + w.between(0, time.Millisecond)
+	case cluster.DropInput:
+		d.queue = slices.DeleteFunc(d.queue, func(ev cluster.Event) bool {
+			_, message := ev.(cluster.Received)
+			return message
+		})
+	case cluster.Exit:
+		d.exited = e.Reason
+		if d.exited == "" {
+			d.exited = "no reason given"
+		}
+	case cluster.Changed:
+		n.changed()
+		n.startChecks()
+		n.inspect()
+	default:
+		w.violate("contract", "%s: unknown effect %T", n.name, e)
+	}
+}
+
 func (n *node) note(note cluster.Notice) {
 	if n.w.opts.Trace == nil {
 		return
@@ -490,7 +502,7 @@ func (n *node) note(note cluster.Notice) {
 	n.w.log = append(n.w.log, line)
 }
 
-// changed traces who believes to be coordinator.
+// changed traces when the node becomes coordinator.
 func (n *node) changed() {
 	if n.w.opts.Trace == nil {
 		return

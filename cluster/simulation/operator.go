@@ -11,13 +11,13 @@ import (
 	"haven/config"
 )
 
-// operators give orders at nodes and remember what they were told.
+// operators records the orders given and their results.
 type operators struct {
 	count  int
 	orders []*given
 	byID   map[string]*given
 	newest map[string]config.Cluster // configurations by digest
-	apart  bool                      // somebody has made both of two go on alone, see vouchedFor
+	apart  bool                      // an operator has caused both of two nodes to run alone, see vouchedFor
 
 	directed time.Duration // when the directors in the file were changed last
 }
@@ -31,13 +31,13 @@ type given struct {
 	answered bool
 	result   cluster.OrderResult
 	took     time.Duration
-	failed   map[*node]*failedStop // what a cleanup is about
+	failed   map[*node]*failedStop // the failed stops that a cleanup clears
 
 	forgotten bool // see rules.forget
 }
 
-// done says that a majority has stored it, or the one node that went on alone
-// after it had made sure that the other is off.
+// done reports whether the order is durable: stored by a majority, or by a lone
+// node that has made sure that the other is off.
 func (o *given) done(w *World) bool {
 	return o.answered && o.result.Code == cluster.CodeOK && !o.forgotten && !o.order.DryRun && (!o.result.Alone || w.surelyAlone())
 }
@@ -45,7 +45,7 @@ func (o *given) done(w *World) bool {
 // surelyAlone reports whether a node that goes on alone has always made sure that
 // the other is off.
 func (w *World) surelyAlone() bool {
-	return !w.ops.apart && !w.rules.shots.altered && w.file.TwoNode == config.TwoNodeFence && w.file.BootAlone == config.BootWait
+	return !w.ops.apart && !w.rules.fencing.altered && w.file.TwoNode == config.TwoNodeFence && w.file.BootAlone == config.BootWait
 }
 
 func (ops *operators) init() {
@@ -68,7 +68,7 @@ func (w *World) order(n *node, o cluster.Order) *given {
 	switch o.Verb {
 	case cluster.OrderFence:
 		if t := w.byName[o.Node]; t != nil {
-			w.rules.shots.ordered[t] = true
+			w.rules.fencing.ordered[t] = true
 		}
 	case cluster.OrderReady, cluster.OrderManage:
 		w.rules.thawedBy(&o)
@@ -129,9 +129,9 @@ func (ops *operators) reply(w *World, n *node, id string, result cluster.OrderRe
 	}
 }
 
-// vouchedFor reports whether an operator has said of a node that it is off, so that
-// the other of two went on alone, and it is switched on before the two can hear each
-// other, which the answer to that order warns of.
+// vouchedFor reports whether an operator confirmed that n is off, so that its
+// only peer continued alone, and n now boots while the two cannot communicate.
+// The reply to that order warns against this.
 func (ops *operators) vouchedFor(n *node) bool {
 	return slices.ContainsFunc(ops.orders, func(g *given) bool {
 		by := n.w.byName[g.node]
@@ -140,7 +140,7 @@ func (ops *operators) vouchedFor(n *node) bool {
 	})
 }
 
-// words is the order as a script has it.
+// words formats the order as a script command.
 func (g *given) words() string {
 	words := []string{string(g.order.Verb)}
 	for _, word := range []string{g.order.Group, g.order.Resource, g.order.Node, g.order.Server, g.order.Director} {
@@ -154,7 +154,7 @@ func (g *given) words() string {
 	return strings.Join(words, " ")
 }
 
-// effects are the lasting facts an order makes, as key and value.
+// effects returns the lasting facts that an order establishes.
 func (g *given) effects(w *World) map[string]string {
 	o := &g.order
 	switch o.Verb {
@@ -172,7 +172,7 @@ func (g *given) effects(w *World) map[string]string {
 			node = g.result.Node
 		}
 		if node == "" {
-			// Nobody knows which node was meant; any may be banned.
+			// The node is unknown, so any may be banned.
 			facts := map[string]string{}
 			for _, n := range w.nodes {
 				facts["banned "+o.Group+" "+n.name] = "true"
@@ -193,7 +193,7 @@ func (g *given) effects(w *World) map[string]string {
 	case cluster.OrderUnmanage, cluster.OrderManage:
 		return map[string]string{"unmanaged " + o.Group: fmt.Sprint(o.Verb == cluster.OrderUnmanage)}
 	case cluster.OrderDrain, cluster.OrderDisable, cluster.OrderEnable:
-		return w.orderedAway(o, g.at+g.took)
+		return w.serverFacts(o, g.at+g.took)
 	case cluster.OrderConfig:
 		if o.DryRun {
 			return nil
@@ -239,7 +239,7 @@ func (w *World) lost(s *cluster.Status) string {
 			continue
 		}
 		if o := f.last.order; o.Group != "" && f.last.at < w.rules.group(o.Group).dropped {
-			continue // what was ordered of a group goes with it, and another of its name knows nothing of that
+			continue // orders are dropped with their group, even if the name is reused
 		}
 		excused := slices.ContainsFunc(w.ops.orders, func(g *given) bool {
 			return g.effects(w)[key] == now && (!g.done(w) || g.result.Index == 0 || g.at+g.took >= f.last.at)
@@ -269,6 +269,6 @@ func shownBy(s *cluster.Status, w *World) map[string]string {
 			facts["maintenance "+n.Name] = fmt.Sprint(n.Maintenance)
 		}
 	}
-	w.shownAway(s, facts)
+	w.shownServerFacts(s, facts)
 	return facts
 }

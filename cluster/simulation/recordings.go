@@ -6,16 +6,17 @@ import (
 	"haven/cluster"
 )
 
-// recordings are packets that somebody has recorded and sends again. The membership
-// layer takes them only from a daemon that the receiver's has heard within lifeSign, and
-// none twice: what gets in had been lost, or was for an earlier daemon of the receiver.
+// recordings simulates a replay attack. The membership layer accepts a packet
+// only once, and only from a daemon heard within replayWindow. So a replay gets
+// in only if the original was lost, or went to the receiver's previous daemon.
 type recordings struct {
 	again float64 // for each packet that is sent, how likely an old one follows
 	tape  []recording
 	heard map[[2]*node]hearing // by sender and receiver
 }
 
-// hearing is when the receiver's daemon has last heard the sender, and in which lives.
+// hearing records when the receiver last heard the sender, and which daemons
+// they ran.
 type hearing struct {
 	boot, start string
 	by          uint64
@@ -29,11 +30,11 @@ type recording struct {
 }
 
 const (
-	lifeSign = 3 * time.Second
-	tapeRoom = 8192 // packets; what is older a receiver drops as well
+	replayWindow = 3 * time.Second
+	tapeSize     = 8192 // packets; a receiver drops older ones too
 )
 
-// record keeps a packet, which arrives or not, and sends an old one again.
+// record saves a packet and may replay an old one.
 func (w *World) record(from, to *node, m *cluster.Message, arrives bool) {
 	r := &w.net.recordings
 	if r.again == 0 {
@@ -49,21 +50,21 @@ func (w *World) record(from, to *node, m *cluster.Message, arrives bool) {
 	if arrives && to.daemon != nil {
 		fresh.taken = to.daemon.life
 	}
-	if len(r.tape) < tapeRoom {
+	if len(r.tape) < tapeSize {
 		r.tape = append(r.tape, fresh)
 	} else {
-		r.tape[w.luck.IntN(tapeRoom)] = fresh
+		r.tape[w.random.IntN(tapeSize)] = fresh
 	}
-	if w.luck.Float64() >= r.again {
+	if w.random.Float64() >= r.again {
 		return
 	}
-	old := &r.tape[w.luck.IntN(len(r.tape))]
+	old := &r.tape[w.random.IntN(len(r.tape))]
 	to = old.to
 	if !to.powered || to.daemon == nil || to.daemon.life == old.taken {
 		return
 	}
 	l := r.heard[[2]*node{old.from, to}]
-	if l.by == to.daemon.life && l.boot == old.msg.Boot && l.start == old.msg.Start && w.now-l.at < lifeSign {
+	if l.by == to.daemon.life && l.boot == old.msg.Boot && l.start == old.msg.Start && w.now-l.at < replayWindow {
 		old.taken = to.daemon.life
 		w.push(w.transit(old.from, to, 1), event{kind: evPacket, node: to, msg: w.copyMessage(old.msg)})
 	}

@@ -1,13 +1,8 @@
 package simulation
 
 import (
-	"bytes"
 	"slices"
-	"strings"
 	"time"
-
-	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"haven/cluster"
 	"haven/config"
@@ -16,7 +11,7 @@ import (
 // The rules, by the names violations carry:
 //
 //	I1  a group runs on one node. With requires = "quorum" or "fencing" never on
-//	    two, nor with any other where one of two nodes shoots the other first;
+//	    two, nor with any other where one of two nodes fences the other first;
 //	    with "nothing" on two only while something was silent, and no longer than
 //	    G − deadtime and the stops (in a two-node takeover split: until the heal)
 //	I2  nothing is started without a valid hold and a grant that names the node
@@ -25,16 +20,16 @@ import (
 //	I5  one coordinator echoes at a time
 //	I6  no acknowledged order is lost
 //	I7  when the faults have ended the cluster comes to rest, everything wanted
-//	    runs once, and all nodes say the same
-//	I8  what is healthy is neither stopped nor restarted without a cause
-//	I9  what could not be stopped starts nowhere else until a cleanup
+//	    runs once, and all nodes agree
+//	I8  a healthy group is neither stopped nor restarted without a cause
+//	I9  a group that could not be stopped starts nowhere else until a cleanup
 //	I10 nothing is started over and over
-//	I11 what is in maintenance is neither started, stopped nor taken over
-//	I12 a node that answers is not shot without a cause, and a minority shoots nobody
-//	I13 two nodes do not shoot each other in one silence
+//	I11 a group in maintenance is neither started, stopped nor taken over
+//	I12 a node that answers is not fenced without a cause, and a minority never fences
+//	I13 two nodes do not both lose one fence race
 //	I14 no storage without the watchdog that is required, no reset without a cause
-//	I15 a group that needs something is not without it while it could be elsewhere
-//	I16 what is down runs again soon after the cause has passed, and the address of a
+//	I15 a group does not stay where its needs fail if another node meets them
+//	I16 a group that is down runs again soon after the cause has passed, and the address of a
 //	    node that dies is on another one a second after deadtime
 //	I17 of two copies of a group's data that were both written, the one is kept that
 //	    has served longer since the nodes parted
@@ -47,19 +42,19 @@ type rules struct {
 
 	log     map[string]map[uint64][]byte // lineage, index: committed entries
 	echoed  map[string]uint64            // lineage: newest term echoed
-	speaker map[string]string            // lineage: who echoed in that term
+	speaker map[string]string            // lineage: the node that echoed in that term
 	acked   map[string]uint64            // lineage: newest index of an acknowledged order
 	checked map[*node]*checkedLog
 
-	shots      shotRules
+	fencing    fenceRules
 	offered    map[string]uint64 // digest: entry of the newest order that offered it
-	frozen     []*freeze         // what is in maintenance
-	everFrozen bool              // somebody has ordered maintenance
+	frozen     []*freeze         // maintenance orders in force
+	everFrozen bool              // maintenance was ordered at some time
 
 	disturbedAt time.Duration // the last time anything was broken or healed
 	aloneAt     time.Duration // the last time a group was on two nodes and one of more than two decided alone
 	orderedAt   time.Duration // the last time an operator ordered anything
-	electedAt   time.Duration // the last time anybody became coordinator,
+	electedAt   time.Duration // the last time a node became coordinator,
 	term        uint64        // and in which term
 }
 
@@ -68,7 +63,7 @@ type checkedLog struct {
 	upto    uint64
 }
 
-// groupTruth is what the world knows of a group.
+// groupTruth is the actual state and history of a group.
 type groupTruth struct {
 	name    string
 	def     config.Group
@@ -86,7 +81,7 @@ type groupTruth struct {
 	keptBoth   time.Duration // when maintenance was last the cause of one
 
 	stuck map[*node]*failedStop // where it could not be stopped
-	clean time.Duration         // when an operator last forgot that
+	clean time.Duration         // time of the last cleanup
 
 	troubled map[string]time.Duration // node: when something failed there last
 	starts   []time.Duration          // of the first resource, lately
@@ -95,11 +90,11 @@ type groupTruth struct {
 	measured time.Duration           // when that was last counted
 	serving  []*node                 // since then
 
-	missing time.Duration // how long it was nowhere whole
-	missed  time.Duration // since when it is not; zero: it is, or never was
+	missing time.Duration // total time in which no node ran all of it
+	missed  time.Duration // start of the current outage; zero: none
 	whole   bool
-	worse   time.Duration // since when it is where what it needs fails, and could be elsewhere
-	down    time.Duration // since when it runs nowhere, and could
+	worse   time.Duration // since when its needs are unmet, although another node meets them
+	down    time.Duration // since when it is down, although it could run
 }
 
 // failedStop is a stop that failed, or a start that cannot be killed.
@@ -116,7 +111,7 @@ func (r *rules) init(w *World) {
 	r.acked = map[string]uint64{}
 	r.checked = map[*node]*checkedLog{}
 	r.offered = map[string]uint64{}
-	r.shots = shotRules{ordered: map[*node]bool{}, guilty: map[*node]bool{}, killed: map[*node]*death{}}
+	r.fencing = fenceRules{ordered: map[*node]bool{}, justified: map[*node]bool{}, killed: map[*node]*death{}}
 }
 
 func (r *rules) group(name string) *groupTruth {
@@ -140,14 +135,14 @@ func (r *rules) configured(c *config.Cluster) {
 	}
 }
 
-// require is the value in force from now on.
+// require sets the group's value of requires.
 func (g *groupTruth) require(value config.Requires) {
 	g.strict = value == config.RequiresQuorum || value == config.RequiresFencing
 	g.fenced = value == config.RequiresFencing
 }
 
-// regranted sees a start: where nobody else has anything of the group, it comes
-// from a new grant, and the value that is stored with that is the configuration's.
+// regranted is called at a start. If no node has any of the group's resources,
+// the grant is new and carries the configuration's value of requires.
 func (r *rules) regranted(o *operation) {
 	g := r.group(o.op.Group)
 	if g.version == 1 {
@@ -161,24 +156,24 @@ func (r *rules) regranted(o *operation) {
 	since, known := r.offered[st.Digest]
 	i := slices.IndexFunc(st.Groups, func(s cluster.GroupStatus) bool { return s.Name == g.name })
 	if !known || i < 0 || st.Groups[i].Grant <= since {
-		// Nobody knows under which value the grant was made.
+		// The grant's value is unknown: assume the weaker one.
 		g.strict = g.strict && def.Requires != config.RequiresNothing
 		g.fenced = g.fenced && def.Requires == config.RequiresFencing
 		return
 	}
 	for _, n := range r.w.nodes {
-		if slices.ContainsFunc(n.resources, func(p *resource) bool { return p.group == g.name && p.present() }) {
+		if n.hasPartOf(g.name) {
 			return
 		}
 	}
 	g.require(def.Requires)
 }
 
-// disturb says that something has been broken, or healed.
+// disturb records that a fault has begun or ended.
 func (r *rules) disturb() { r.disturbedAt = r.w.now }
 
 // quiet reports whether nothing has been wrong with the network, disks and the
-// scheduling for at least so long.
+// scheduling for at least d.
 func (r *rules) quiet(d time.Duration) bool {
 	if r.w.now-r.disturbedAt < d || r.w.net.faulty() {
 		return false
@@ -191,265 +186,9 @@ func (r *rules) quiet(d time.Duration) bool {
 	return true
 }
 
-// ---- I1
-
-// counts reports whether the group is to be held against the node.
-func (g *groupTruth) counts(n *node) bool {
-	strict := n.w.rules.strict(g)
-	if strict && n.stopped && !g.fenced && (g.def.AddressesOnly() || n.dog.doze || !n.dog.open) {
-		return false // a machine that stands still answers nobody; only fencing covers more
-	}
-	if n.lied > 0 {
-		return false // everybody was told that it is off
-	}
-	for _, r := range n.resources {
-		if r.group != g.name || !r.present() {
-			continue
-		}
-		if strict && r.def.WithAddress && !n.addressed(g) {
-			continue // no packet comes to it
-		}
-		if strict {
-			return true
-		}
-		if n.stopped || g.stuck[n] != nil {
-			continue // nobody can stop it there
-		}
-		if r.def.Address && r.state == truthRunning {
-			return true
-		}
-		// What only a daemon could stop is held against a node whose daemon runs.
-		if n.awake() && r.stuck == nil {
-			return true
-		}
-	}
-	return false
-}
-
-// addressed reports whether the node has an address of the group.
-func (n *node) addressed(g *groupTruth) bool {
-	return slices.ContainsFunc(n.resources, func(r *resource) bool { return r.group == g.name && r.def.Address && r.present() })
-}
-
-// recount looks for a second node after anything of the group has changed.
-func (r *rules) recount(group string) {
-	g := r.group(group)
-	r.measure(g)
-	var on []*node
-	for _, n := range r.w.nodes {
-		if n.powered && g.counts(n) {
-			on = append(on, n)
-		}
-	}
-	if len(on) < 2 {
-		if g.overlap {
-			g.overlap, g.overlapped = false, r.w.now
-		}
-		return
-	}
-	if g.overlap {
-		return
-	}
-	g.overlap, g.since = true, r.w.now
-	r.w.alonePossible() // it may be over when the time is up
-	g.turn++
-	g.where = ""
-	resumed := g.clean > 0 && g.clean == r.w.now
-	for _, n := range on {
-		if g.where != "" {
-			g.where += " and "
-		}
-		g.where += n.name
-		resumed = resumed || n.thawed == r.w.now
-	}
-	turn := g.turn
-	if r.strict(g) {
-		dozed := time.Duration(0)
-		for _, n := range on {
-			if n.thawed == r.w.now && n.dog.open {
-				dozed = n.dog.timeout
-			}
-		}
-		if !resumed || g.fenced || !g.def.AddressesOnly() && dozed == 0 {
-			r.w.violate("I1", "%s requires %s and is on %s", group, g.def.Requires, g.where)
-			return
-		}
-		r.w.after(g.def.StopBudget()+time.Second+dozed, func() { r.overlapped(g, turn) })
-		return
-	}
-	if !resumed && r.quiet(2*r.lease()+g.def.StopBudget()+10*time.Second) && on[0].upFor(r.lease()) && on[1].upFor(r.lease()) {
-		r.w.violate("I1", "%s is on %s, and nothing had been silent", group, g.where)
-		return
-	}
-	r.w.after(r.overlapLimit(g), func() { r.overlapped(g, turn) })
-}
-
-// measure keeps the time in which no node serves the whole group.
-func (r *rules) measure(g *groupTruth) {
-	var serving []*node
-	for _, n := range r.w.nodes {
-		if n.serves(g) {
-			serving = append(serving, n)
-		}
-	}
-	for _, n := range g.serving {
-		g.alone[n] += r.w.now - g.measured
-	}
-	g.serving, g.measured = serving, r.w.now
-	whole := len(serving) > 0
-	switch {
-	case whole && !g.whole && g.missed > 0:
-		g.missing += r.w.now - g.missed
-		g.missed = 0
-	case !whole && g.whole:
-		g.missed = r.w.now
-	}
-	g.whole = whole
-}
-
-// serves reports whether the node runs the whole group.
-func (n *node) serves(g *groupTruth) bool {
-	if !n.powered || n.stopped {
-		return false
-	}
-	for _, def := range g.def.Resources {
-		if p := n.byKey[g.name+"/"+def.Name]; p == nil || p.state != truthRunning {
-			return false
-		}
-	}
-	return true
-}
-
-// lesser is I17: a node that serves the group stops it for another one that serves it too.
-func (r *rules) lesser(o *operation) {
-	n, g := o.n, r.group(o.op.Group)
-	storage := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Exclusive })
-	if !storage || g.version != 1 || !n.serves(g) || !n.held() || n.daemon.leaving || r.orderedAt > 0 || len(g.troubled) > 0 {
-		return
-	}
-	if g.def.AutoFailback && !slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Replicated }) {
-		return // that there are two copies only a replicated disk says: the group goes home
-	}
-	r.measure(g)
-	for _, other := range r.w.nodes {
-		if other == n || !other.serves(g) || !other.awake() {
-			continue
-		}
-		if mine, kept := g.alone[n], g.alone[other]; mine > kept+2*r.w.file.Deadtime+time.Second {
-			r.w.violate("I17", "%s stops %s, which it has served for %s, for the copy of %s, which has served for %s", n.name, g.name, mine, other.name, kept)
-		}
-	}
-}
-
-func (n *node) upFor(d time.Duration) bool { return n.daemon != nil && n.w.now-n.started > d }
-
-// lease is G with the margin for drifting clocks.
-func (r *rules) lease() time.Duration {
-	g := r.w.grantLease()
-	return g + g/50 + 50*time.Millisecond
-}
-
-func (r *rules) overlapLimit(g *groupTruth) time.Duration {
-	limit := r.lease() - r.w.file.Deadtime + g.def.StopBudget() + 300*time.Millisecond
-	if g.clean > 0 && g.clean == g.since {
-		for _, def := range g.def.Resources {
-			limit += def.MonitorTimeout // it is probed first
-		}
-	}
-	if r.w.brief() {
-		limit += lastArm
-	}
-	return limit
-}
-
-// alonePossible says that one of two voters may go on alone, as the operator's
-// file has it or as a daemon that has not heard of it still does; or that one of the
-// last two of more has, and no more than what a heal takes ago.
-func (w *World) alonePossible() bool {
-	if w.anywhere(func(c *config.Cluster) bool { return len(c.Voters()) == 2 && c.TwoNode == config.Takeover }) {
-		return true
-	}
-	if w.file.TwoNode == config.Takeover && slices.ContainsFunc(w.nodes, func(n *node) bool { return n.daemon != nil && n.daemon.status().Alone }) {
-		w.rules.aloneAt = w.now
-	}
-	return w.rules.aloneAt > 0 && w.now-w.rules.aloneAt < w.healTime()+w.rules.lease()
-}
-
-// votes are the nodes that vote, as far as the node knows: they become fewer with the losses.
-func (n *node) votes() (voters []string) {
-	for _, s := range n.daemon.status().Nodes {
-		if s.Voter {
-			voters = append(voters, s.Name)
-		}
-	}
-	return voters
-}
-
-// anywhere reports whether something holds of the operator's file, or of the
-// configuration that a daemon still goes by.
-func (w *World) anywhere(holds func(*config.Cluster) bool) bool {
-	return holds(&w.file) || w.rules.shots.altered && slices.ContainsFunc(w.nodes, func(n *node) bool {
-		return n.daemon != nil && holds(n.inForce())
-	})
-}
-
-// inForce is the configuration that the node's daemon goes by.
-func (n *node) inForce() *config.Cluster {
-	if c, ok := n.w.ops.newest[n.daemon.status().Digest]; ok {
-		return &c
-	}
-	return &n.file
-}
-
-// strict reports whether the group must never be on two nodes, not even for a moment.
-func (r *rules) strict(g *groupTruth) bool {
-	f := &r.w.file
-	// The value of its newest grant counts, but where two voters may each go on alone none
-	// of them lapses, and "quorum" is refused: it can only be from before.
-	former := func() bool { return g.def.Requires == config.RequiresNothing && r.w.alonePossible() }
-	return g.strict && !former() || f.TwoNode == config.TwoNodeFence && len(f.Nodes) == 2 && len(f.Voters()) == 2 && f.BootAlone != config.BootTakeover && !r.shots.altered
-}
-
-func (r *rules) overlapped(g *groupTruth, turn uint64) {
-	if !g.overlap || g.turn != turn {
-		return
-	}
-	w := r.w
-	if r.everFrozen && slices.ContainsFunc(w.nodes, (*node).frozenByItself) {
-		// What is in maintenance stops for nobody.
-		g.keptBoth = w.now
-		w.after(time.Second, func() { r.overlapped(g, turn) })
-		return
-	}
-	limit := r.overlapLimit(g)
-	if r.strict(g) {
-		limit = g.def.StopBudget() + time.Second
-	} else if w.alonePossible() || w.anywhere(func(c *config.Cluster) bool { return c.NoQuorum == config.QuorumIgnore }) {
-		// Both may decide for themselves until they meet again.
-		limit += w.healTime()
-		if !r.quiet(limit) || slices.ContainsFunc(w.nodes, func(n *node) bool { return n.powered && !n.upFor(limit) }) {
-			w.after(500*time.Millisecond, func() { r.overlapped(g, turn) })
-			return
-		}
-	} else if r.shots.altered && !r.quiet(limit+w.healTime()) {
-		w.after(500*time.Millisecond, func() { r.overlapped(g, turn) }) // a new configuration may have ended that only now
-		return
-	}
-	if left := g.keptBoth + limit - w.now; g.keptBoth > g.since && left > 0 {
-		w.after(left, func() { r.overlapped(g, turn) })
-		return
-	}
-	w.violate("I1", "%s has been on %s for %s, allowed are %s", g.name, g.where, w.now-g.since, limit)
-}
-
-// healTime is how long two halves of a split may take to become one again.
-func (w *World) healTime() time.Duration {
-	return 4*w.file.Deadtime + 20*w.file.Keepalive + 2*time.Second
-}
-
 // ---- operations
 
-// ordered sees an operation before it begins.
+// ordered checks an operation before it begins.
 func (r *rules) ordered(o *operation) {
 	op := &o.op
 	for _, other := range o.n.daemon.ops {
@@ -474,8 +213,8 @@ func (r *rules) ordered(o *operation) {
 	r.inOrder(o)
 }
 
-// ownerOf is the owner of a group as the node knows it, and the entry that says
-// so. What it knows nothing of is its own.
+// ownerOf returns a group's owner and grant as the node knows them. An unknown
+// group counts as the node's own.
 func (n *node) ownerOf(group string) (owner string, grant uint64) {
 	for _, s := range n.daemon.status().Groups {
 		if s.Name == group {
@@ -485,8 +224,8 @@ func (n *node) ownerOf(group string) (owner string, grant uint64) {
 	return n.name, 0
 }
 
-// inOrder is I3: what the core knows when it orders an operation counts, not
-// what it learns before the operation begins.
+// inOrder checks I3 against the core's knowledge when it orders an operation,
+// not when the operation begins.
 func (r *rules) inOrder(o *operation) {
 	n, w := o.n, r.w
 	g := r.group(o.op.Group)
@@ -535,8 +274,8 @@ func (r *rules) begins(o *operation) {
 		r.guardedBy(o.n, r.group(o.op.Group))
 		r.touches(o)
 	case cluster.Stop:
-		r.needless(o)
-		r.lesser(o)
+		r.checkStopCause(o)
+		r.checkKeptCopy(o)
 		r.touches(o)
 	}
 }
@@ -557,8 +296,8 @@ func (r *rules) beginsStart(o *operation) {
 		w.violate("I2", "%s may begin %s until after its own hold ends", n.name, name)
 		return
 	}
-	// Released in the moment between the order and its begin, it belongs to nobody:
-	// who is to have it waits for the stop.
+	// A group released between the order and its begin has no owner. The next
+	// owner waits for the stop.
 	if owner, grant := n.ownerOf(o.op.Group); owner != n.name && owner != "" {
 		w.violate("I2", "%s starts %s, which by the newest entry it knows (%d) belongs to %q", n.name, name, grant, owner)
 		return
@@ -575,7 +314,7 @@ func (r *rules) beginsStart(o *operation) {
 	}
 }
 
-// place is where the resource stands in the group, -1 if it is not in it.
+// place returns the resource's index in the group, or -1.
 func (g *groupTruth) place(resource string) int {
 	return slices.IndexFunc(g.def.Resources, func(r config.Resource) bool { return r.Name == resource })
 }
@@ -593,66 +332,28 @@ func (r *rules) count(g *groupTruth) {
 	}
 }
 
-// needless is I8: a stop of what is well, for which nothing can be the cause.
-func (r *rules) needless(o *operation) {
+// lookback is how long an event counts as a possible cause of a stop.
+const lookback = time.Minute
+
+// checkStopCause checks I8: a healthy group is not stopped without a cause.
+func (r *rules) checkStopCause(o *operation) {
 	n, w, g := o.n, r.w, r.group(o.op.Group)
-	const while = time.Minute
-	votes := w.voters()
-	up, away := 0, 0
-	for _, v := range votes {
-		// A node whose disk is full answers who decides, and elects nobody else.
-		if (v.upFor(while) || v.daemon != nil && v.adopts) && !(v.disk.full && r.bereft(n, while)) {
-			up++
-		}
-		if !v.upFor(while) {
-			away++
-		}
-	}
-	switch {
-	case g.version != 1 || n.daemon.leaving:
-		return
-	case w.now-r.orderedAt < while && r.orderedAt > 0:
-		return
-	case slices.ContainsFunc(n.daemon.status().Groups, func(s cluster.GroupStatus) bool { return s.Name == g.name && s.Home != "" }):
-		return // a move that somebody has ordered ends by itself
-	case g.overlap || g.overlapped > 0 && w.now-g.overlapped < while:
-		return // one of two has to give way
-	case n.lied > 0:
-		return
-	case slices.ContainsFunc(w.nodes, func(v *node) bool { return v.disk.roomy > 0 && w.now-v.disk.roomy < while }):
-		return // what a coordinator had decided as its disk became full comes true now
-	case len(g.def.Needs) > 0 && (g.def.AutoFailback || w.now-n.ailed < while || !n.well(&g.def)):
-		return // something that it needs has failed here, or is better elsewhere
-	case r.kept(n, g) && n.owns(g.name) && r.orderedAt == 0 && r.steady(n, while) && n.disk.slow == 0 && !g.def.AutoFailback:
-		// Whatever becomes of the others and of the network, it goes on.
-		up, away = len(votes), 0
-	case !r.quiet(while) || !n.upFor(while) && !n.adopts || w.now-n.thawed < while && !n.adopts:
+	if r.stopExpected(n, g) {
 		return
 	}
-	for name, at := range g.troubled {
-		// A group that is to stop after a failure does so wherever it is by then.
-		halts := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.OnFailure == config.FailStop })
-		if w.now-at < 2*while && (name == n.name || halts) {
-			return
-		}
+	// Such a group must keep running, whatever happens to the others or the network.
+	independent := r.kept(n, g) && n.owns(g.name) && r.orderedAt == 0 && r.steady(n, lookback) && n.disk.slow == 0 && !g.def.AutoFailback
+	if !independent && (!r.quiet(lookback) || !n.upFor(lookback) && !n.adopts || w.now-n.thawed < lookback && !n.adopts) {
+		return
 	}
-	for _, def := range g.def.Resources {
-		p := n.byKey[g.name+"/"+def.Name]
-		if p == nil || !p.believe && !n.adopts || p.state != truthRunning || n.adopts && w.now-p.changed < while {
-			return
-		}
-		if t := *n.trouble(p.key); t != (trouble{noStatus: t.noStatus}) || t.noStatus && p.doubt != cluster.Unmonitored {
-			return // its status may have been of use when it was asked last
-		}
+	if r.unhealthy(n, g) {
+		return
 	}
 	if g.def.AutoFailback && g.def.Nodes[0] != n.name {
 		return
 	}
-	if away > 1 {
-		return // each restart holds a vote back; together they outlast G
-	}
-	if up*2 <= len(votes) && (!w.alonePossible() || n.adopts || n.disk.full) {
-		return // nor does a daemon go on alone that never heard its peer, or cannot store that it does
+	if !independent && r.quorumAtRisk(n) {
+		return
 	}
 	why := "it is well, nothing failed and nobody ordered it"
 	if !n.held() {
@@ -661,25 +362,95 @@ func (r *rules) needless(o *operation) {
 	w.violate("I8", "%s stops %s/%s: %s", n.name, g.name, o.op.Resource.Name, why)
 }
 
-// bereft reports whether the newest coordinator of the node's history has gone, or has not been
-// back for so long.
-func (r *rules) bereft(n *node, d time.Duration) bool {
+// stopExpected reports whether an order or a decision of the cluster explains a
+// stop of the group on the node.
+func (r *rules) stopExpected(n *node, g *groupTruth) bool {
+	w := r.w
+	switch {
+	case g.version != 1 || n.daemon.leaving:
+		return true
+	case w.now-r.orderedAt < lookback && r.orderedAt > 0:
+		return true
+	case slices.ContainsFunc(n.daemon.status().Groups, func(s cluster.GroupStatus) bool { return s.Name == g.name && s.Home != "" }):
+		return true // a temporary move ends by itself
+	case g.overlap || g.overlapped > 0 && w.now-g.overlapped < lookback:
+		return true // one of two has to give way
+	case n.lied > 0:
+		return true
+	case slices.ContainsFunc(w.nodes, func(v *node) bool { return v.disk.freed > 0 && w.now-v.disk.freed < lookback }):
+		return true // decisions delayed by a full disk take effect now
+	case len(g.def.Needs) > 0 && (g.def.AutoFailback || w.now-n.failingChanged < lookback || !n.needsMet(&g.def)):
+		return true // something that it needs has failed here, or is better elsewhere
+	}
+	return false
+}
+
+// unhealthy reports whether the group has failed lately, or is not known to run
+// well on the node.
+func (r *rules) unhealthy(n *node, g *groupTruth) bool {
+	w := r.w
+	for name, at := range g.troubled {
+		// A group that is to stop after a failure does so wherever it is by then.
+		halts := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.OnFailure == config.FailStop })
+		if w.now-at < 2*lookback && (name == n.name || halts) {
+			return true
+		}
+	}
+	for _, def := range g.def.Resources {
+		p := n.byKey[g.name+"/"+def.Name]
+		if p == nil || !p.believe && !n.adopts || p.state != truthRunning || n.adopts && w.now-p.changed < lookback {
+			return true
+		}
+		if t := *n.trouble(p.key); t != (trouble{noStatus: t.noStatus}) || t.noStatus && p.doubt != cluster.Unmonitored {
+			return true // its status may have been usable at the last check
+		}
+	}
+	return false
+}
+
+// quorumAtRisk reports whether absent voters may have cost the node its hold.
+func (r *rules) quorumAtRisk(n *node) bool {
+	w := r.w
+	votes := w.voters()
+	up, away := 0, 0
+	for _, v := range votes {
+		// A node with a full disk answers its coordinator but cannot elect another.
+		if (v.upFor(lookback) || v.daemon != nil && v.adopts) && !(v.disk.full && r.coordinatorLost(n, lookback)) {
+			up++
+		}
+		if !v.upFor(lookback) {
+			away++
+		}
+	}
+	if away > 1 {
+		return true // each restart holds a vote back; together they outlast G
+	}
+	if up*2 <= len(votes) && (!w.alonePossible() || n.adopts || n.disk.full) {
+		return true // a daemon does not continue alone if it never heard its peer, or cannot store that
+	}
+	return false
+}
+
+// coordinatorLost reports whether the latest coordinator of the node's lineage
+// is down, or has been up for no more than d.
+func (r *rules) coordinatorLost(n *node, d time.Duration) bool {
 	lineage := n.disk.stored.Identity.Lineage
 	last := r.w.byName[r.speaker[lineage]]
 	return last != nil && !last.upFor(d)
 }
 
-// ends sees a Start or Stop that has ended, before its Result is delivered.
+// ends is called when an operation has ended, before its Result is delivered.
 func (r *rules) ends(o *operation) {
 	if g := r.group(o.op.Group); o.op.Action == cluster.Start && o.outcome != cluster.Contested && g.place(o.op.Resource.Name) == 0 {
 		r.count(g)
 	}
-	// Nobody can know that it has ended by itself since it lost its program: its start is on record.
+	// Its start is on record, and without its program the daemon cannot know that
+	// it has died.
 	if o.outcome == cluster.Unable && o.op.Action == cluster.Stop && o.r.ran && !o.r.def.Address {
 		r.blamed(r.group(o.op.Group), o.n, true)
 	}
-	// What runs and has lost its program cannot be stopped either. What was stopped before
-	// that is no hindrance: the log knows.
+	// A running resource that has lost its program cannot be stopped either. One
+	// that was stopped earlier is no obstacle: the log records that.
 	if o.outcome == cluster.Failed || o.outcome == cluster.Unfinished || o.outcome == cluster.Unable && o.op.Action == cluster.Stop && o.r.present() {
 		g := r.group(o.op.Group)
 		g.troubled[o.n.name] = r.w.now
@@ -693,8 +464,8 @@ func (r *rules) ends(o *operation) {
 	}
 }
 
-// watch holds a failed stop against the others once it has had five quiet
-// seconds to get into the log.
+// watch makes a failed stop count for I9 once it has had five quiet seconds to
+// get into the log.
 func (r *rules) watch(g *groupTruth, n *node, f *failedStop) {
 	quiet := 5*time.Second + r.w.file.Deadtime
 	r.w.after(quiet, func() {
@@ -702,8 +473,8 @@ func (r *rules) watch(g *groupTruth, n *node, f *failedStop) {
 	})
 }
 
-// cleaned forgets failed stops, and gives them back for an order that is refused.
-// A node that does not hear of it tries nothing again, and its stop stays failed.
+// cleaned clears a group's failed stops and returns them, in case the order is
+// refused. An unreachable node does not retry, so its stop stays failed.
 func (r *rules) cleaned(group string, at *node) (before map[*node]*failedStop) {
 	g := r.group(group)
 	before, g.stuck = g.stuck, map[*node]*failedStop{}
@@ -717,10 +488,10 @@ func (r *rules) cleaned(group string, at *node) (before map[*node]*failedStop) {
 	return before
 }
 
-// uncleaned is told that nothing has come of a cleanup.
+// uncleaned restores the failed stops after a refused cleanup.
 func (r *rules) uncleaned(group string, before map[*node]*failedStop) {
 	for n, f := range before {
-		left := slices.ContainsFunc(n.resources, func(p *resource) bool { return p.group == group && p.present() }) // it may have booted since
+		left := n.hasPartOf(group) // it may have booted since
 		if g := r.group(group); g.stuck[n] == nil && left {
 			g.stuck[n] = f
 		}
@@ -733,7 +504,7 @@ func (r *rules) died(p *resource) {
 	r.blamed(r.group(p.group), p.n, false)
 }
 
-// ---- life and death
+// ---- power and daemons
 
 func (r *rules) powerLost(n *node) {
 	for _, name := range r.names() {
@@ -741,8 +512,8 @@ func (r *rules) powerLost(n *node) {
 	}
 	n.unmet = n.lied > 0 && slices.ContainsFunc(r.w.nodes, func(o *node) bool { return o != n && (r.w.hops(n, o) == 0 || r.w.hops(o, n) == 0) })
 	n.lied = 0
-	delete(r.shots.guilty, n)
-	delete(r.shots.ordered, n)
+	delete(r.fencing.justified, n)
+	delete(r.fencing.ordered, n)
 }
 
 func (r *rules) names() []string {
@@ -757,15 +528,16 @@ func (r *rules) names() []string {
 func (r *rules) daemonStarted(n *node) { n.recountAll() }
 func (r *rules) daemonEnded(n *node)   { n.recountAll() }
 
-// before sees each event on its way into a core.
+// before is called for each event before a core gets it.
 func (r *rules) before(n *node, ev cluster.Event) {
 	if _, ok := ev.(cluster.Leave); ok {
 		n.daemon.leaving = true
 	}
 }
 
-// exits checks that a daemon that left did so with everything stopped, but for groups of
-// which something could not be stopped. It may be dead: without its program nobody can ask it.
+// exits checks that a leaving daemon has stopped everything, except groups with
+// a failed stop. Such a resource may be dead: without its program it cannot be
+// checked.
 func (r *rules) exits(n *node, reason string) {
 	if !n.daemon.leaving && n.wanted() {
 		r.w.violate("contract", "%s exits unasked: %s", n.name, reason)
@@ -775,111 +547,6 @@ func (r *rules) exits(n *node, reason string) {
 		held := slices.ContainsFunc(n.resources, func(q *resource) bool { return q.group == p.group && q.unstopped })
 		if g := r.group(p.group); p.present() && g.stuck[n] == nil && !held && p.stuck == nil && !r.everFrozen {
 			r.w.violate("contract", "%s exits while %s runs there", n.name, p.key)
-		}
-	}
-}
-
-// ---- I4 and I5
-
-// applied compares what is committed on a disk with what is committed elsewhere.
-func (r *rules) applied(n *node, s *cluster.Store) {
-	st := &n.disk.stored
-	c := r.checked[n]
-	if c == nil || c.lineage != st.Identity.Lineage || s.Reset {
-		c = &checkedLog{lineage: st.Identity.Lineage}
-		r.checked[n] = c
-	}
-	if c.lineage == "" || len(st.HardState) == 0 || len(s.HardState) == 0 && len(s.Entries) == 0 {
-		return
-	}
-	var hs raftpb.HardState
-	if err := proto.Unmarshal(st.HardState, &hs); err != nil {
-		r.w.violate("store", "%s stores a hard state nobody can read: %v", n.name, err)
-		return
-	}
-	commit := hs.GetCommit()
-	if commit <= c.upto {
-		return
-	}
-	table := r.log[c.lineage]
-	if table == nil {
-		table = map[uint64][]byte{}
-		r.log[c.lineage] = table
-	}
-	for _, e := range st.Entries {
-		if e.Index <= c.upto || e.Index > commit {
-			continue
-		}
-		known, ok := table[e.Index]
-		if !ok {
-			table[e.Index] = e.Data
-			continue
-		}
-		if !bytes.Equal(known, e.Data) && !sameEntry(known, e.Data) {
-			r.w.violate("I4", "%s has another entry %d committed in lineage %.8s than the others", n.name, e.Index, c.lineage)
-			return
-		}
-	}
-	c.upto = commit
-}
-
-// forget is told that nobody may remember what was decided after an entry.
-func (r *rules) forget(lineage string, last uint64) {
-	for index := range r.log[lineage] {
-		if index > last {
-			delete(r.log[lineage], index)
-		}
-	}
-	r.acked[lineage] = min(r.acked[lineage], last)
-	for _, g := range r.w.ops.orders {
-		g.forgotten = g.forgotten || g.result.Index > last
-	}
-}
-
-func sameEntry(a, b []byte) bool {
-	var x, y raftpb.Entry
-	return proto.Unmarshal(a, &x) == nil && proto.Unmarshal(b, &y) == nil &&
-		x.GetTerm() == y.GetTerm() && x.GetType() == y.GetType() && bytes.Equal(x.GetData(), y.GetData())
-}
-
-func (r *rules) sends(n *node, e *cluster.Send) {
-	m := &e.Message
-	if m.From != n.name || m.Boot != n.bootID() || m.Start != n.daemon.start {
-		r.w.violate("contract", "%s sends a message as %s, boot %s, start %s", n.name, m.From, m.Boot, m.Start)
-		return
-	}
-	if m.Beat != nil && m.Beat.Term > r.term {
-		r.term, r.electedAt = m.Beat.Term, r.w.now
-	}
-	if m.Echo == nil {
-		return
-	}
-	term := m.Echo.Term
-	newest := r.echoed[m.Lineage]
-	if term < newest {
-		r.w.violate("I5", "%s echoes in term %d of lineage %.8s, though term %d has been echoed", n.name, term, m.Lineage, newest)
-		return
-	}
-	if who, ok := r.speaker[m.Lineage]; ok && term == newest && who != n.name {
-		r.w.violate("I5", "%s and %s both echo in term %d of lineage %.8s", who, n.name, term, m.Lineage)
-		return
-	}
-	if term > newest {
-		r.echoed[m.Lineage] = term
-		r.speaker[m.Lineage] = n.name
-		r.elected(n, m.Lineage)
-	}
-}
-
-// elected checks a new coordinator for the orders that were acknowledged.
-func (r *rules) elected(n *node, lineage string) {
-	if r.w.opts.Trace != nil {
-		n.changed()
-	}
-	if acked := r.acked[lineage]; acked > 0 {
-		// In the same step it may have gone on to another lineage.
-		if s := n.daemon.status(); s.Index < acked && strings.HasPrefix(lineage, s.Lineage) && s.Lineage != "" {
-			r.w.violate("I6", "%s coordinates with %d entries applied, though an order in entry %d was acknowledged", n.name, s.Index, acked)
 		}
 	}
 }

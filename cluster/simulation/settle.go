@@ -12,7 +12,7 @@ import (
 )
 
 // calm ends every fault there is: links heal, machines resume and boot, daemons
-// run, disks, agents and fence devices are well. Slewed clocks go on as they are.
+// run, disks, agents and fence devices work. Slewed clocks keep their rate.
 func (w *World) calm() {
 	w.fences.repair()
 	w.net.heal()
@@ -20,16 +20,16 @@ func (w *World) calm() {
 	w.net.norelay, w.net.narrow, w.net.again = false, 0, 0
 	for _, n := range w.nodes {
 		n.disk.slow = 0
-		n.makeRoom()
+		n.freeSpace()
 		n.wakeup()
 		n.thaw()
 		n.repair()
 		n.pingChanged(true)
 		for _, check := range w.file.Checks {
-			n.ail(check.Name, false)
+			n.setFailing(check.Name, false)
 		}
-		if n.dog.none && !n.powered {
-			n.dog.none = false
+		if n.watchdog.none && !n.powered {
+			n.watchdog.none = false
 		}
 	}
 	for _, n := range w.nodes {
@@ -45,12 +45,12 @@ func (w *World) calm() {
 	w.rules.disturb()
 }
 
-// repair mends all that is on a node. That a service has no usable status is no fault: it
-// is so for good.
+// repair ends all resource faults of a node. An unusable status is permanent,
+// not a fault.
 func (n *node) repair() {
 	useless := slices.Collect(maps.Keys(n.faults))
 	useless = slices.DeleteFunc(useless, func(key string) bool { return !n.faults[key].noStatus })
-	n.mend("")
+	n.fix("")
 	for _, key := range useless {
 		n.faults[key] = &trouble{noStatus: true}
 	}
@@ -75,24 +75,24 @@ func (w *World) settleTime() time.Duration {
 		}
 		budget = max(budget, b)
 	}
-	shot := time.Duration(0)
+	fencing := time.Duration(0)
 	for _, d := range w.file.Fencing {
-		shot += time.Duration(1+d.Retries) * max(d.Timeout, 2*w.fences.device(d.Name).latency)
+		fencing += time.Duration(1+d.Retries) * max(d.Timeout, 2*w.fences.device(d.Name).latency)
 	}
-	if shot > 0 {
-		// A shot may be on its way, fail, and be tried again; what it hits boots.
-		shot = 2*shot + 3*w.file.FenceDelay + time.Minute
+	if fencing > 0 {
+		// Fencing may be in progress, fail and be retried; then its target boots.
+		fencing = 2*fencing + 3*w.file.FenceDelay + time.Minute
 	}
-	dog := time.Duration(0)
+	watchdog := time.Duration(0)
 	if w.file.Watchdog.On() {
-		dog = budget + max(w.file.Watchdog.Timeout, dogTimeout) + time.Minute
+		watchdog = budget + max(w.file.Watchdog.Timeout, defaultWatchdogTimeout) + time.Minute
 	}
-	return w.file.Initdead + 6*w.rules.lease() + w.healTime() + 2*budget + 20*time.Second + shot + dog
+	return w.file.Initdead + 6*w.rules.lease() + w.healTime() + 2*budget + 20*time.Second + fencing + watchdog
 }
 
 // Settle ends all faults, waits, cleans up after failures and checks that the
-// cluster has come to rest (I6, I7). It goes on as soon as there is rest: the
-// times are what a cluster may take at most.
+// cluster has come to rest (I6, I7). Each wait ends as soon as the cluster is
+// at rest.
 func (w *World) Settle() {
 	w.calm()
 	w.rest(w.settleTime() + lateness)
@@ -107,7 +107,7 @@ func (w *World) Settle() {
 		w.violate(trouble.Rule, "%s", trouble.Text)
 		return
 	}
-	// It stays so, but for groups that go back to their preferred nodes.
+	// It must stay at rest, apart from failbacks.
 	w.Run(5*w.file.Deadtime + 10*time.Second)
 	if trouble := w.rest(w.settleTime()); trouble != nil {
 		w.violate(trouble.Rule, "after it had been at rest: %s", trouble.Text)
@@ -115,8 +115,8 @@ func (w *World) Settle() {
 }
 
 // Endure ends all faults but leaves some nodes without power, and checks that
-// the others come to rest without them: shots succeed now, and where nothing
-// can shoot the operator says that they are off.
+// the others come to rest without them: fencing succeeds now, and without
+// fencing the operator confirms that they are off.
 func (w *World) Endure(away []*node) {
 	w.calm()
 	w.rest(w.settleTime() + lateness)
@@ -141,8 +141,8 @@ func (w *World) Endure(away []*node) {
 	w.away = nil
 }
 
-// vouch is an operator who ends the waiting of two nodes under two_node = "stop": one
-// has an empty disk, and the other was off as well since that one knew what was decided.
+// vouch has an operator unblock two nodes under two_node = "stop", when one has
+// an empty disk and the other has restarted since that disk was lost.
 func (w *World) vouch() {
 	for _, n := range w.nodes {
 		if w.broken != nil || !n.awake() || n.disk.lost == 0 || n.daemon.status().Lineage != "" {
@@ -162,8 +162,9 @@ func (w *World) vouch() {
 	}
 }
 
-// confirm says that a node is off, at one node after the other until it is
-// taken: who decides alone has to be told itself, and not before it has noticed.
+// confirm confirms that n is off, trying each node until one accepts. A node
+// that will decide alone needs the order itself, after it has noticed the
+// silence.
 func (w *World) confirm(n *node) {
 	for range 3 {
 		for _, at := range w.nodes {
@@ -182,7 +183,7 @@ func (w *World) confirm(n *node) {
 
 // unguarded reports whether a group cannot start on a node for want of a watchdog.
 func (w *World) unguarded(n *node, g *config.Group) bool {
-	if !n.dog.none && (n.daemon == nil || n.daemon.feeds) {
+	if !n.watchdog.none && (n.daemon == nil || n.daemon.feeds) {
 		return false
 	}
 	f := &w.file
@@ -226,23 +227,23 @@ func (w *World) release() {
 	}
 }
 
-// retire switches off the machines that are no longer configured, and says so
-// where they are still listed.
+// retire switches off the machines that are no longer configured, and confirms
+// that where they are still listed.
 func (w *World) retire() {
-	any := false
+	retired := false
 	for _, n := range w.nodes {
 		if n.wanted() || n.boots == 0 || w.broken != nil {
 			continue
 		}
 		_ = n.crash()
-		any = true
+		retired = true
 		w.Run(2*w.file.Deadtime + 2*time.Second)
-		if at := w.anybody(); at != nil && slices.ContainsFunc(at.daemon.status().Nodes, func(s cluster.NodeStatus) bool { return s.Name == n.name }) {
+		if at := w.anyNode(); at != nil && slices.ContainsFunc(at.daemon.status().Nodes, func(s cluster.NodeStatus) bool { return s.Name == n.name }) {
 			w.order(at, cluster.Order{Verb: cluster.OrderConfirm, Node: n.name})
 			w.Run(2*w.file.Deadtime + 2*time.Second)
 		}
 	}
-	if any {
+	if retired {
 		w.rest(w.settleTime())
 	}
 }
@@ -251,7 +252,7 @@ func (w *World) retire() {
 // a losing half has taken is dropped at the heal, and the operator has to give
 // it again.
 func (w *World) reoffer() {
-	if n := w.member(); n != nil && w.broken == nil && w.rules.shots.altered && n.daemon.status().Lineage != "" {
+	if n := w.member(); n != nil && w.broken == nil && w.rules.fencing.altered && n.daemon.status().Lineage != "" {
 		if force := n.daemon.status().Digest; force != w.file.Digest() && w.refused() != nil {
 			w.undo(w.ops.newest[force])
 		} else if force != w.file.Digest() {
@@ -268,8 +269,8 @@ func (w *World) reoffer() {
 	}
 }
 
-// undo is an operator who goes back to the configuration in force: a machine that
-// the newer file did not name gets its file again and is switched on.
+// undo reverts the operator's file to the configuration in force. A machine
+// that the newer file dropped gets that file and is switched on.
 func (w *World) undo(file config.Cluster) {
 	w.file = file
 	for _, n := range w.nodes {
@@ -283,8 +284,8 @@ func (w *World) undo(file config.Cluster) {
 	w.rest(w.settleTime())
 }
 
-// rest waits until the cluster is at rest and says what is missing if it does
-// not come to it.
+// rest waits until the cluster is at rest. After limit it returns the remaining
+// violation.
 func (w *World) rest(limit time.Duration) (trouble *Violation) {
 	for end := w.now + limit; w.now < end && w.broken == nil; {
 		w.Run(min(w.file.Deadtime+2*time.Second, end-w.now))
@@ -307,8 +308,8 @@ func (w *World) rejoin() {
 	}
 }
 
-// stuck reports whether anything that cannot be killed is still alive: it ends
-// by itself, and then the world is another.
+// stuck reports whether an unkillable operation is still running. Its end will
+// change the state.
 func (w *World) stuck() bool {
 	return slices.ContainsFunc(w.nodes, func(n *node) bool {
 		return slices.ContainsFunc(n.resources, func(r *resource) bool { return r.stuck != nil })
@@ -317,11 +318,12 @@ func (w *World) stuck() bool {
 
 func (w *World) cleanup(group string) {
 	var answer *given
-	// A shot that was on its way when the faults ended may still take a node down.
+	// Fencing that was in progress when the faults ended may still take a node
+	// down.
 	for limit := w.now + w.settleTime(); w.now < limit; {
 		w.tend()
 		w.rejoin()
-		n := w.anybody()
+		n := w.anyNode()
 		if n == nil || w.broken != nil {
 			return
 		}
@@ -337,7 +339,7 @@ func (w *World) cleanup(group string) {
 	w.violate("I7", "a cleanup of %s is not taken %s after the last fault: %d %s", group, w.now-w.rules.disturbedAt, answer.result.Code, answer.result.Text)
 }
 
-func (w *World) anybody() *node {
+func (w *World) anyNode() *node {
 	var up []*node
 	for _, n := range w.nodes {
 		if n.awake() && n.wanted() {
@@ -350,12 +352,13 @@ func (w *World) anybody() *node {
 	if !w.opts.Noise {
 		return up[0]
 	}
-	return up[w.luck.IntN(len(up))]
+	return up[w.random.IntN(len(up))]
 }
 
-// member is anybody who knows a coordinator: a new node knows only the file it was given.
+// member returns a node that knows a coordinator, if possible. A new node knows
+// only its own file.
 func (w *World) member() *node {
-	n := w.anybody()
+	n := w.anyNode()
 	for _, other := range w.nodes {
 		if n != nil && n.daemon.status().Coordinator == "" && other.awake() && other.wanted() {
 			n = other
@@ -364,38 +367,12 @@ func (w *World) member() *node {
 	return n
 }
 
-// checkRest is I7, and I6 for what every node shows: what is not as it should
-// be, or nil.
+// checkRest checks I7, and I6 for every node's status.
 func (w *World) checkRest() *Violation {
 	away := func(n *node) bool { return n != nil && slices.Contains(w.away, n) }
-	say := func(format string, args ...any) *Violation {
-		return &Violation{Rule: "I7", At: w.now, Text: fmt.Sprintf(format, args...)}
-	}
-	var first *cluster.Status
-	for _, n := range w.nodes {
-		if n.daemon == nil || !n.wanted() {
-			continue
-		}
-		s := n.daemon.status()
-		switch {
-		case s.Coordinator == "":
-			return say("%s knows no coordinator: %s", n.name, s.Waiting)
-		case !s.Quorum:
-			return say("%s is not in contact with a coordinator of a majority", n.name)
-		case first == nil:
-			first = s
-		case s.Coordinator != first.Coordinator || s.Term != first.Term || s.Lineage != first.Lineage:
-			return say("%s follows %s (term %d, lineage %s), %s follows %s (term %d, lineage %s)",
-				first.Node, first.Coordinator, first.Term, first.Lineage, n.name, s.Coordinator, s.Term, s.Lineage)
-		case s.Digest != first.Digest:
-			return say("%s has configuration %s in force, %s has %s", first.Node, first.Digest, n.name, s.Digest)
-		}
-		if lost := w.lost(s); lost != "" {
-			return &Violation{Rule: "I6", At: w.now, Text: fmt.Sprintf("as %s shows it, %s", n.name, lost)}
-		}
-	}
-	if first == nil {
-		return say("no daemon runs")
+	first, trouble := w.agreedStatus()
+	if trouble != nil {
+		return trouble
 	}
 	voters := 0
 	for _, ns := range first.Nodes {
@@ -406,35 +383,98 @@ func (w *World) checkRest() *Violation {
 			continue
 		}
 		if ns.State != cluster.NodeOnline && ns.State != cluster.NodeStandby {
-			return say("%s shows %s as %s", first.Node, ns.Name, ns.State)
+			return w.notAtRest("%s shows %s as %s", first.Node, ns.Name, ns.State)
 		}
 	}
 	if first.Digest == w.file.Digest() && w.away == nil && voters != len(w.file.Voters()) {
-		return say("%d of %d voters vote", voters, len(w.file.Voters()))
+		return w.notAtRest("%d of %d voters vote", voters, len(w.file.Voters()))
 	}
 	for _, gs := range first.Groups {
-		if trouble := w.checkGroup(first, &gs, say); trouble != nil {
+		if trouble := w.checkGroup(first, &gs); trouble != nil {
 			return trouble
 		}
 	}
-	// Nothing else runs, but what could not be stopped when the only configuration that
-	// had it was dropped in a heal: there is no group to clean up.
+	// Nothing else may run, except after a failed stop of a group whose
+	// configuration was dropped in a heal: there is no group to clean up.
 	for _, n := range w.nodes {
 		for _, r := range n.resources {
 			if r.present() && w.rules.group(r.group).troubled[n.name] == 0 && !slices.ContainsFunc(first.Groups, func(g cluster.GroupStatus) bool { return g.Name == r.group }) {
-				return say("%s runs on %s and is in no group any more", r.key, n.name)
+				return w.notAtRest("%s runs on %s and is in no group any more", r.key, n.name)
 			}
 		}
 	}
 	return nil
 }
 
-func (w *World) checkGroup(first *cluster.Status, gs *cluster.GroupStatus, say func(string, ...any) *Violation) *Violation {
+func (w *World) notAtRest(format string, args ...any) *Violation {
+	return &Violation{Rule: "I7", At: w.now, Text: fmt.Sprintf(format, args...)}
+}
+
+// agreedStatus returns one node's status if all nodes agree on the coordinator
+// and the configuration, and none has lost an order.
+func (w *World) agreedStatus() (*cluster.Status, *Violation) {
+	var first *cluster.Status
+	for _, n := range w.nodes {
+		if n.daemon == nil || !n.wanted() {
+			continue
+		}
+		s := n.daemon.status()
+		switch {
+		case s.Coordinator == "":
+			return nil, w.notAtRest("%s knows no coordinator: %s", n.name, s.Waiting)
+		case !s.Quorum:
+			return nil, w.notAtRest("%s is not in contact with a coordinator of a majority", n.name)
+		case first == nil:
+			first = s
+		case s.Coordinator != first.Coordinator || s.Term != first.Term || s.Lineage != first.Lineage:
+			return nil, w.notAtRest("%s follows %s (term %d, lineage %s), %s follows %s (term %d, lineage %s)",
+				first.Node, first.Coordinator, first.Term, first.Lineage, n.name, s.Coordinator, s.Term, s.Lineage)
+		case s.Digest != first.Digest:
+			return nil, w.notAtRest("%s has configuration %s in force, %s has %s", first.Node, first.Digest, n.name, s.Digest)
+		}
+		if lost := w.lost(s); lost != "" {
+			return nil, &Violation{Rule: "I6", At: w.now, Text: fmt.Sprintf("as %s shows it, %s", n.name, lost)}
+		}
+	}
+	if first == nil {
+		return nil, w.notAtRest("no daemon runs")
+	}
+	return first, nil
+}
+
+func (w *World) checkGroup(first *cluster.Status, gs *cluster.GroupStatus) *Violation {
 	def, ok := w.definition(first.Digest, gs.Name)
 	if !ok {
-		return say("%s shows a group %s that the configuration in force has not", first.Node, gs.Name)
+		return w.notAtRest("%s shows a group %s that the configuration in force has not", first.Node, gs.Name)
 	}
-	var on, can []string
+	on, can := w.locate(first, gs, def)
+	why := make([]string, 0, len(gs.Why))
+	for _, r := range gs.Why {
+		why = append(why, r.Node+" "+string(r.Code)+": "+r.Text)
+	}
+	reasons := strings.Join(why, "; ")
+	whole := fmt.Sprintf("(%d of %d)", len(def.Resources), len(def.Resources))
+	switch {
+	case !gs.Wanted || len(can) == 0 || slices.ContainsFunc(gs.Why, func(r cluster.Reason) bool { return r.Code == cluster.ReasonHalted }):
+		if len(on) > 0 {
+			return w.notAtRest("%s is to run nowhere (wanted %t, possible on %v) but is on %s", gs.Name, gs.Wanted, can, strings.Join(on, ", "))
+		}
+	case len(on) != 1 || !strings.HasSuffix(on[0], whole):
+		return w.notAtRest("%s is to run once, on one of %v, and is on [%s]: %s shows it %s on %q: %s",
+			gs.Name, can, strings.Join(on, ", "), first.Node, gs.State, gs.Owner, reasons)
+	case !strings.HasPrefix(on[0], gs.Owner+" ") || gs.State != cluster.GroupRunning:
+		return w.notAtRest("%s runs on %s, and %s shows it %s on %q", gs.Name, on[0], first.Node, gs.State, gs.Owner)
+	case len(gs.Elsewhere) > 0:
+		return w.notAtRest("%s shows %s of %s on %s too", first.Node, gs.Elsewhere[0].Name, gs.Name, gs.Elsewhere[0].Node)
+	case !slices.Contains(can, gs.Owner):
+		return w.notAtRest("%s runs on %s, though it may run on %v only", gs.Name, gs.Owner, can)
+	}
+	return nil
+}
+
+// locate returns where the group runs, as "n1 (2 of 3)", and the nodes that may
+// run it.
+func (w *World) locate(first *cluster.Status, gs *cluster.GroupStatus, def config.Group) (on, can []string) {
 	for _, n := range w.nodes {
 		running := 0
 		for _, r := range n.resources {
@@ -447,37 +487,16 @@ func (w *World) checkGroup(first *cluster.Status, gs *cluster.GroupStatus, say f
 		}
 		banned := slices.ContainsFunc(gs.Bans, func(b cluster.Ban) bool { return b.Node == n.name })
 		standby := slices.ContainsFunc(first.Nodes, func(s cluster.NodeStatus) bool { return s.Name == n.name && s.Standby })
-		// What ran before a new configuration asked for a watchdog runs on.
-		stays := w.rules.shots.altered && n.name == gs.Owner && running == len(def.Resources)
+		// A group keeps running if it started before a watchdog was required.
+		stays := w.rules.fencing.altered && n.name == gs.Owner && running == len(def.Resources)
 		if slices.Contains(def.Nodes, n.name) && !banned && !standby && !slices.Contains(w.away, n) && (stays || !w.unguarded(n, &def)) {
 			can = append(can, n.name)
 		}
 	}
-	why := make([]string, 0, len(gs.Why))
-	for _, r := range gs.Why {
-		why = append(why, r.Node+" "+string(r.Code)+": "+r.Text)
-	}
-	reasons := strings.Join(why, "; ")
-	whole := fmt.Sprintf("(%d of %d)", len(def.Resources), len(def.Resources))
-	switch {
-	case !gs.Wanted || len(can) == 0 || slices.ContainsFunc(gs.Why, func(r cluster.Reason) bool { return r.Code == cluster.ReasonHalted }):
-		if len(on) > 0 {
-			return say("%s is to run nowhere (wanted %t, possible on %v) but is on %s", gs.Name, gs.Wanted, can, strings.Join(on, ", "))
-		}
-	case len(on) != 1 || !strings.HasSuffix(on[0], whole):
-		return say("%s is to run once, on one of %v, and is on [%s]: %s shows it %s on %q: %s",
-			gs.Name, can, strings.Join(on, ", "), first.Node, gs.State, gs.Owner, reasons)
-	case !strings.HasPrefix(on[0], gs.Owner+" ") || gs.State != cluster.GroupRunning:
-		return say("%s runs on %s, and %s shows it %s on %q", gs.Name, on[0], first.Node, gs.State, gs.Owner)
-	case len(gs.Elsewhere) > 0:
-		return say("%s shows %s of %s on %s too", first.Node, gs.Elsewhere[0].Name, gs.Name, gs.Elsewhere[0].Node)
-	case !slices.Contains(can, gs.Owner):
-		return say("%s runs on %s, though it may run on %v only", gs.Name, gs.Owner, can)
-	}
-	return nil
+	return on, can
 }
 
-// definition is a group as the configuration with that digest has it.
+// definition returns a group of the configuration with that digest.
 func (w *World) definition(digest, group string) (config.Group, bool) {
 	c, ok := w.ops.newest[digest]
 	if !ok {

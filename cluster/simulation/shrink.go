@@ -6,8 +6,8 @@ import (
 )
 
 // Shrink looks for the shortest script that still breaks the same rule: it
-// leaves out faults, then single actions, then groups (delta debugging). At most
-// so many runs are made.
+// leaves out faults, then single actions, then groups (delta debugging). runs
+// limits the number of attempts.
 func Shrink(s *Script, opts Options, rule string, runs int) *Script {
 	fails := func(c *Script) bool {
 		if runs <= 0 {
@@ -28,7 +28,7 @@ func Shrink(s *Script, opts Options, rule string, runs int) *Script {
 			best = &c
 		}
 	}
-	best = reduce(best, knots(best), fails)
+	best = reduce(best, actionSets(best), fails)
 	singles := make([][]int, len(best.Actions))
 	for i := range singles {
 		singles[i] = []int{i}
@@ -59,19 +59,19 @@ func Shrink(s *Script, opts Options, rule string, runs int) *Script {
 	return best
 }
 
-// knots are the actions that belong together, as places in the list. The first
-// boots are left alone.
-func knots(s *Script) [][]int {
+// actionSets returns the indices of the actions of each Set, without the first
+// boots.
+func actionSets(s *Script) [][]int {
 	var sets [][]int
 	at := map[int]int{}
 	for i, a := range s.Actions {
-		if a.Knot == 0 {
+		if a.Set == 0 {
 			continue
 		}
-		k, ok := at[a.Knot]
+		k, ok := at[a.Set]
 		if !ok {
 			k = len(sets)
-			at[a.Knot] = k
+			at[a.Set] = k
 			sets = append(sets, nil)
 		}
 		sets[k] = append(sets[k], i)

@@ -9,12 +9,12 @@ import (
 	"haven/config"
 )
 
-// watchdog is the device that resets a machine nobody feeds it on. It counts
-// in hardware, at the machine's own rate.
+// watchdog resets its machine when it is not fed. It counts in hardware, at the
+// machine's own rate.
 type watchdog struct {
 	none  bool          // the machine has none
 	round time.Duration // the driver rounds timeouts up to multiples of this
-	doze  bool          // it stands still with the machine
+	doze  bool          // it pauses with the machine
 
 	open    bool
 	timeout time.Duration
@@ -23,42 +23,42 @@ type watchdog struct {
 	turn    uint64          // rises when it is opened or closed
 }
 
-// dogTimeout is what the driver has if nobody asks for another one.
-const dogTimeout = 15 * time.Second
+// defaultWatchdogTimeout is the driver's default.
+const defaultWatchdogTimeout = 15 * time.Second
 
 // arm opens the watchdog, feeds it once and answers.
 func (n *node) arm(c config.Watchdog) {
-	g, d := &n.dog, n.daemon
+	g, d := &n.watchdog, n.daemon
 	if g.none {
-		n.tellSoon(cluster.WatchdogArmed{Reason: "there is no " + c.Device})
+		n.feedSoon(cluster.WatchdogArmed{Reason: "there is no " + c.Device})
 		return
 	}
 	d.feeds = true
 	timeout := c.Timeout
 	if timeout <= 0 {
-		timeout = dogTimeout
+		timeout = defaultWatchdogTimeout
 	}
 	round := max(g.round, time.Second)
 	timeout = (timeout + round - 1) / round * round
 	if g.open {
-		timeout = g.timeout // the others count on what an earlier daemon has armed
+		timeout = g.timeout // the others rely on the timeout of the previous daemon
 	} else {
 		n.w.tracef("%s arms its watchdog, %s", n.name, timeout)
 	}
-	// One that was not to be fed any more resets the machine when it would have
-	// without being opened anew (watchdog.Options.Inherited).
+	// Reopening does not postpone the reset if feeding had already ended
+	// (watchdog.Options.Inherited).
 	if !g.open || !n.clocks().Reached(g.until) {
 		g.fed = n.w.now
 	}
 	g.open, g.timeout = true, timeout
 	g.turn++
-	n.tellSoon(cluster.WatchdogArmed{Timeout: timeout})
-	n.dogLater(timeout / 4)
+	n.feedSoon(cluster.WatchdogArmed{Timeout: timeout})
+	n.watchdogLater(timeout / 4)
 }
 
-// feedDog is a Feed: until when the daemon may feed, beginning at once.
-func (n *node) feedDog(until cluster.Instant) {
-	g := &n.dog
+// feedWatchdog handles a Feed: the daemon may feed from now until the deadline.
+func (n *node) feedWatchdog(until cluster.Instant) {
+	g := &n.watchdog
 	if !g.open || !n.daemon.feeds {
 		n.w.violate("contract", "%s feeds a watchdog it has not opened", n.name)
 		return
@@ -69,22 +69,23 @@ func (n *node) feedDog(until cluster.Instant) {
 	}
 }
 
-// disarm closes the watchdog in the orderly way.
+// disarm closes the watchdog cleanly.
 func (n *node) disarm() {
-	if n.dog.open {
+	if n.watchdog.open {
 		n.w.tracef("%s closes its watchdog", n.name)
 	}
-	n.dog.open = false
-	n.dog.turn++
+	n.watchdog.open = false
+	n.watchdog.turn++
 }
 
-func (n *node) dogLater(d time.Duration) {
-	n.w.push(d, event{kind: evDog, node: n, life: n.dog.turn})
+func (n *node) watchdogLater(d time.Duration) {
+	n.w.push(d, event{kind: evWatchdog, node: n, life: n.watchdog.turn})
 }
 
-// dogTick feeds the watchdog if the daemon may, or lets it bite.
-func (n *node) dogTick(e *event) {
-	g, w := &n.dog, n.w
+// watchdogTick feeds the watchdog if the daemon may, or resets the machine when it
+// expires.
+func (n *node) watchdogTick(e *event) {
+	g, w := &n.watchdog, n.w
 	if !n.powered || !g.open || e.life != g.turn || n.stopped && g.doze {
 		return
 	}
@@ -93,26 +94,26 @@ func (n *node) dogTick(e *event) {
 	}
 	left := g.fed + unscale(g.timeout, n.clock.rawRate) - w.now
 	if left > 0 {
-		n.dogLater(min(left, g.timeout/4))
+		n.watchdogLater(min(left, g.timeout/4))
 		return
 	}
 	w.tracef("%s is reset by its watchdog", n.name)
-	w.rules.bitten(n)
+	w.rules.checkReset(n)
 	w.rules.disturb()
 	_ = n.powerOff()
 	n.bootLater(w.between(10*time.Second, 30*time.Second))
 }
 
-// dozed is told that the machine goes on after having stood still.
-func (n *node) dozed(for_ time.Duration) {
-	if n.dog.open && n.dog.doze {
-		n.dog.fed += for_
-		n.dogLater(0)
+// resumeWatchdog credits a pause to a watchdog that paused with its machine.
+func (n *node) resumeWatchdog(pause time.Duration) {
+	if n.watchdog.open && n.watchdog.doze {
+		n.watchdog.fed += pause
+		n.watchdogLater(0)
 	}
 }
 
-// tellSoon gives the daemon an event a moment later, if it still is the same.
-func (n *node) tellSoon(ev cluster.Event) {
+// feedSoon gives the daemon an event a moment later, unless it has restarted.
+func (n *node) feedSoon(ev cluster.Event) {
 	life := n.daemon.life
 	n.w.push(n.w.between(time.Millisecond, 10*time.Millisecond), event{kind: evOn, node: n, fn: func() {
 		if n.daemon != nil && n.daemon.life == life {
@@ -121,7 +122,7 @@ func (n *node) tellSoon(ev cluster.Event) {
 	}})
 }
 
-// watchdog is the command that says what watchdog a machine has.
+// watchdog is the command that configures a machine's watchdog.
 func (c *command) watchdog() error {
 	n, err := c.node()
 	if err != nil {
@@ -132,15 +133,15 @@ func (c *command) watchdog() error {
 		round, ok := strings.CutPrefix(word, "round=")
 		switch {
 		case ok:
-			if n.dog.round, err = time.ParseDuration(round); err != nil {
+			if n.watchdog.round, err = time.ParseDuration(round); err != nil {
 				return err
 			}
 		case word == "none":
-			n.dog.none = true
+			n.watchdog.none = true
 		case word == "ok":
-			n.dog.none = false
+			n.watchdog.none = false
 		case word == "dozes":
-			n.dog.doze = true
+			n.watchdog.doze = true
 		default:
 			return fmt.Errorf("a watchdog is none, ok, dozes or round=D; not %q", word)
 		}
@@ -150,10 +151,10 @@ func (c *command) watchdog() error {
 
 // ---- ping hosts
 
-// dampening is how long a change of what a node reaches has to last.
+// dampening is how long a change of ping reachability must last to be reported.
 const dampening = 5 * time.Second
 
-// pingChanged is a change of what the node truly reaches.
+// pingChanged sets whether the node reaches the ping hosts.
 func (n *node) pingChanged(ok bool) {
 	if n.noPing == !ok {
 		return
@@ -165,7 +166,8 @@ func (n *node) pingChanged(ok bool) {
 	n.pingLater(dampening)
 }
 
-// pingLater tells the daemon what it reaches then, if that has not changed meanwhile.
+// pingLater reports the ping state after a delay, unless it has changed
+// meanwhile.
 func (n *node) pingLater(after time.Duration) {
 	life, was := n.daemon.life, n.noPing
 	n.w.push(after, event{kind: evOn, node: n, fn: func() {

@@ -8,21 +8,21 @@ import (
 
 	"haven/cluster"
 	"haven/scripts/lab"
-	"haven/scripts/trial"
+	"haven/scripts/lab/trial"
 )
 
 var address = netip.MustParseAddr("10.77.1.100")
 
 const (
-	group    = "address"
-	patience = 30 * time.Second
+	group   = "address"
+	timeout = 30 * time.Second
 	// together is how far apart two nodes' ARP answers may lie and still count
 	// as answering at the same time.
 	together = 20 * time.Millisecond
 )
 
-// rig is a cluster that is measured again and again: every measurement finds it
-// whole and leaves it whole, with the group on one of n1 and n2.
+// rig is a cluster for repeated measurements. Each starts and ends with all
+// nodes online and the group on n1 or n2.
 type rig struct {
 	*trial.Cluster
 	lab   *lab.Lab
@@ -52,7 +52,7 @@ func newRig(p trial.Programs, timing string) (*rig, error) {
 	if err := r.Start(); err != nil {
 		return r, err
 	}
-	return r, r.whole()
+	return r, r.awaitHealthy()
 }
 
 // close ends the rig; if the measurement failed it first shows the logs.
@@ -73,10 +73,10 @@ func (r *rig) other() string {
 	return "n1"
 }
 
-// whole waits until all nodes are in, agree on the owner, and the address is
-// there and nowhere else.
-func (r *rig) whole() error {
-	return lab.Eventually(patience, func() error {
+// awaitHealthy waits until all nodes are online and agree on the owner, and
+// only the owner has the address.
+func (r *rig) awaitHealthy() error {
+	return lab.Eventually(timeout, func() error {
 		for _, n := range []string{"n1", "n2", "w1"} {
 			if err := r.Online(n, "n1", "n2", "w1"); err != nil {
 				return err
@@ -98,25 +98,26 @@ func (r *rig) whole() error {
 	})
 }
 
-// look is one look of the client at the address.
-type look struct {
+// observer watches the address from the client during one run.
+type observer struct {
 	probe  *lab.Probe
 	watch  *lab.Watch
 	stalls *lab.Stalls
 	since  time.Time
 }
 
-// sight is what one look saw.
-type sight struct {
+// observation is the result of one run.
+type observation struct {
 	outage time.Duration // the longest
 	both   time.Duration // the longest time in which two nodes answered
-	stall  time.Duration // the longest time the machine itself stood still
+	stall  time.Duration // the longest stall of the machine itself
 }
 
-// observe begins to look, and returns when the owner has answered for a while.
-func (r *rig) observe() (*look, error) { return observe(r.lab, r.owner) }
+// observe starts an observer, and returns when the owner has answered for a
+// while.
+func (r *rig) observe() (*observer, error) { return observe(r.lab, r.owner) }
 
-func observe(l *lab.Lab, owner string) (*look, error) {
+func observe(l *lab.Lab, owner string) (*observer, error) {
 	probe, err := l.Client().Probe(address, time.Millisecond)
 	if err != nil {
 		return nil, err
@@ -126,8 +127,8 @@ func observe(l *lab.Lab, owner string) (*look, error) {
 		probe.Stop()
 		return nil, err
 	}
-	k := &look{probe: probe, watch: watch, stalls: lab.WatchStalls()}
-	err = lab.Eventually(patience, func() error {
+	k := &observer{probe: probe, watch: watch, stalls: lab.WatchStalls()}
+	err = lab.Eventually(timeout, func() error {
 		replies := probe.Replies()
 		if n := len(replies); n < 100 || replies[n-1].Answer != owner {
 			return fmt.Errorf("%d answers, wanted from %s", n, owner)
@@ -138,9 +139,9 @@ func observe(l *lab.Lab, owner string) (*look, error) {
 	return k, err
 }
 
-// until waits until the client is answered by a node after a time.
-func (k *look) until(node string, after time.Time) error {
-	return lab.Eventually(patience, func() error {
+// until waits for a reply from node after the given time.
+func (k *observer) until(node string, after time.Time) error {
+	return lab.Eventually(timeout, func() error {
 		if a, ok := k.probe.Last(); ok && a.Answer == node && a.At.After(after) {
 			return nil
 		}
@@ -148,8 +149,8 @@ func (k *look) until(node string, after time.Time) error {
 	})
 }
 
-// end stops looking.
-func (k *look) end() (s sight) {
+// end stops the observer and returns its result.
+func (k *observer) end() (s observation) {
 	k.probe.Stop()
 	k.watch.Stop()
 	for _, o := range k.watch.Overlaps(together) {

@@ -31,17 +31,17 @@ var peers = []peer{
 	{"ldirectord", ldirectordConf, func(program, file string) []string { return []string{program, file, "start"} }},
 }
 
-// work is what the process inside a namespace is to do: one peer, one run.
+// work describes one run of one peer to the process inside the namespace.
 type work struct {
 	Plan    plan
 	Peer    string
 	Program string
 }
 
-// patience is how long a peer may take until it has checked each server once.
-const patience = 3 * time.Minute
+// startTimeout is how long a peer may take until it has checked each server once.
+const startTimeout = 3 * time.Minute
 
-// errUnmeasured says that a peer is missing in the comparison.
+// errUnmeasured means that a peer is missing from the comparison.
 var errUnmeasured = errors.New("not every peer has been measured")
 
 // compare measures the engine and each peer that is installed on the same servers, each
@@ -50,7 +50,7 @@ var errUnmeasured = errors.New("not every peer has been measured")
 func compare(t *table, p plan, runs, count int) error {
 	p.Targets = count
 	if _, err := os.Stat("/proc/net/ip_vs"); err != nil {
-		t.say("This kernel has no IPVS (modprobe ip_vs), without which keepalived and ldirectord check nothing. Beside them: this program with -targets 0, as root, on a machine of `make lab`.")
+		t.note("This kernel has no IPVS (modprobe ip_vs), without which keepalived and ldirectord check nothing. Beside them: this program with -targets 0, as root, on a machine of `make lab`.")
 		return errUnmeasured
 	}
 	var missing error
@@ -63,7 +63,7 @@ func compare(t *table, p plan, runs, count int) error {
 		for _, other := range peers {
 			program, err := exec.LookPath(other.name)
 			if err != nil {
-				t.say("%s is not installed", other.name)
+				t.note("%s is not installed", other.name)
 				missing = errUnmeasured
 				continue
 			}
@@ -71,7 +71,7 @@ func compare(t *table, p plan, runs, count int) error {
 			for range runs {
 				f, err := measureInside(work{p, other.name, program})
 				if err != nil {
-					t.say("  %s cannot be measured: %v", other.name, err)
+					t.note("  %s cannot be measured: %v", other.name, err)
 					missing = errUnmeasured
 					break
 				}
@@ -101,7 +101,8 @@ func measureInside(w work) (f figures, err error) {
 	return f, json.Unmarshal(out, &f)
 }
 
-// inside is process 1 of such a namespace: what it leaves behind is killed when it ends.
+// inside is process 1 of such a namespace. When it exits, the kernel kills the
+// rest.
 func inside(words string) error {
 	var w work
 	if err := json.Unmarshal([]byte(words), &w); err != nil {
@@ -163,14 +164,15 @@ func inside(words string) error {
 
 // observe measures every process of the namespace that is neither this one nor the servers'.
 func observe(p plan, server *servers) (f figures, err error) {
-	// A peer tells nobody when it has begun, and may take long to fill its table first.
+	// A peer does not signal that it is ready, and may take long to fill its
+	// table.
 	var count int64
 	for began := time.Now(); count < int64(p.Targets); time.Sleep(100 * time.Millisecond) {
 		if count, err = server.count(); err != nil {
 			return f, err
 		}
-		if time.Since(began) > patience {
-			return f, fmt.Errorf("after %s it has made %d checks", patience, count)
+		if time.Since(began) > startTimeout {
+			return f, fmt.Errorf("after %s it has made %d checks", startTimeout, count)
 		}
 	}
 	time.Sleep(p.Warm)
@@ -195,7 +197,7 @@ func observe(p plan, server *servers) (f figures, err error) {
 	return f, nil
 }
 
-// others are the processes of this namespace, with those that have ended and were waited for.
+// others sums the usage of the peer's processes, including reaped children.
 func others(server int) (cpu time.Duration, memory int64) {
 	entries, _ := os.ReadDir("/proc")
 	for _, e := range entries {

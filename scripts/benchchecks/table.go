@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// wanted is what figures are held against; zero values are not.
+// wanted holds the limits for figures. Zero means no limit.
 type wanted struct {
 	CPU    float64
 	Memory int64
@@ -56,4 +56,4 @@ func (t *table) show(name string, runs []figures, most wanted) {
 	}
 }
 
-func (t *table) say(format string, args ...any) { fmt.Printf(format+"\n", args...) }
+func (t *table) note(format string, args ...any) { fmt.Printf(format+"\n", args...) }

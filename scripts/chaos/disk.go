@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/scripts/trial"
+	"haven/scripts/lab/trial"
 )
 
 // mountDisk gives a node's store a small file system of its own. It outlives the node's
@@ -26,9 +26,9 @@ func mountDisk(dir string) error {
 	return nil
 }
 
-// fillDisk leaves a store nothing: no room around it, none in reserve and none of its own
-// behind its end. The function that it returns makes room again.
-func fillDisk(dir string) (room func() error, err error) {
+// fillDisk takes all disk space from a store: the free space, the reserve file
+// and the space preallocated past its end. Call free to undo it.
+func fillDisk(dir string) (free func() error, err error) {
 	db, err := os.OpenFile(filepath.Join(dir, "haven.db"), os.O_WRONLY, 0)
 	if err == nil {
 		defer db.Close()
@@ -38,7 +38,7 @@ func fillDisk(dir string) (room func() error, err error) {
 		}
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("take a store's own room: %w", err)
+		return nil, fmt.Errorf("release a store's preallocated space: %w", err)
 	}
 	_ = os.Remove(filepath.Join(dir, "reserve"))
 	filler, err := os.Create(filepath.Join(dir, "filler"))
@@ -54,27 +54,27 @@ func fillDisk(dir string) (room func() error, err error) {
 	return func() error { return os.Remove(filler.Name()) }, nil
 }
 
-// disksFull takes all room from the store of one node, or of all.
+// disksFull fills the store's disk on one node, or on all.
 func (d drawer) disksFull(target func(*rig) string, hold time.Duration) act {
 	everywhere := d.IntN(3) == 0
-	return act{kind: "disks full", play: func(r *rig, say teller) error {
+	return act{kind: "disks full", play: func(r *rig, logf logFunc) error {
 		nodes := []string{target(r)}
 		if everywhere {
 			nodes = r.all()
 		}
-		say("there is no room left for the store of %s for %v", strings.Join(nodes, ", "), hold)
+		logf("there is no disk space left for the store of %s for %v", strings.Join(nodes, ", "), hold)
 		var full []func() error
 		defer func() {
-			for _, room := range full {
-				_ = room()
+			for _, free := range full {
+				_ = free()
 			}
 		}()
 		for _, n := range nodes {
-			room, err := fillDisk(trial.StateDir(r.lab.Node(n)))
+			free, err := fillDisk(trial.StateDir(r.lab.Node(n)))
 			if err != nil {
 				return err
 			}
-			full = append(full, room)
+			full = append(full, free)
 		}
 		time.Sleep(hold)
 		return nil

@@ -1,19 +1,18 @@
-// Command chaos torments clusters of real daemons in network namespaces on this
-// machine, and looks from outside whether they keep what they promise.
+// Command chaos injects random faults into clusters of real daemons in network
+// namespaces, and checks Haven's guarantees from outside.
 //
 //	chaos -havend FILE -haven FILE [-for 30m] [-seed N] [-steps N] [-out DIR]
 //
-// A seed stands for a cluster (its shape, timing, groups) and for what is done
-// to it, step by step: partitions of all shapes, pauses, kills, power cuts,
-// stops, orders, reloads, one after the other or together. Without -steps one
-// seed after the other is played until the time is over; with it, exactly that
-// many steps of the one seed. Real processes are not repeated to the
-// millisecond: play a seed that has failed a few times.
+// A seed determines a cluster (shape, timing, groups) and its steps:
+// partitions, pauses, kills, power cuts, stops, orders and reloads, alone or
+// together. Without -steps, consecutive seeds run until the time is up; with
+// it, one seed runs for that many steps. Real processes do not repeat their
+// timing exactly, so replay a failed seed a few times.
 //
 // The audits ask the nodes' kernels, the services themselves (each holds a lock
-// that the kernel gives to one process on all nodes, and a connection that ends
-// with it), and the network by ARP. The daemons are asked only what they alone
-// can know: whether they agree, and which orders they have stored.
+// that is exclusive across all nodes, and a connection that ends with it), and
+// the network by ARP. The daemons are asked only what they alone can know:
+// whether they agree, and which orders they have stored.
 package main
 
 import (
@@ -30,7 +29,7 @@ import (
 	"time"
 
 	"haven/scripts/lab"
-	"haven/scripts/trial"
+	"haven/scripts/lab/trial"
 )
 
 func main() {
@@ -40,21 +39,21 @@ func main() {
 	lab.Program("chaos", run)
 }
 
-// enough failed clusters end a run.
-const enough = 3
+// maxFailures is the number of failed clusters that ends a run.
+const maxFailures = 3
 
-// stepsEach is how many steps a cluster lives where -steps does not say.
+// stepsEach is the number of steps per cluster without -steps.
 const stepsEach = 6
 
 func run() error {
 	havend := flag.String("havend", "bin/havend", "the daemon")
 	haven := flag.String("haven", "bin/haven", "the command line")
 	length := flag.Duration("for", 30*time.Minute, "how long")
-	seed := flag.Uint64("seed", 0, "the first seed; 0: by chance")
-	steps := flag.Int("steps", 0, "so many steps of the one seed, however long they take")
+	seed := flag.Uint64("seed", 0, "the first seed; 0: random")
+	steps := flag.Int("steps", 0, "run this many steps of one seed, however long they take")
 	only := flag.String("only", "", "only shapes whose name contains this")
 	out := flag.String("out", os.TempDir(), "where a directory is made for each failed cluster")
-	keep := flag.Bool("keep", false, "a directory for each cluster, also if it has not failed")
+	keep := flag.Bool("keep", false, "also save the logs of clusters that pass")
 	flag.Parse()
 	if err := lab.Available(); err != nil {
 		return err
@@ -80,24 +79,24 @@ func run() error {
 			n, end = *steps, begin.Add(24*time.Hour)
 		}
 		c := drawCluster(next, from)
-		if err := torment(c, n, end, programs, t, *out, *keep); err != nil {
+		if err := playCluster(c, n, end, programs, t, *out, *keep); err != nil {
 			failed = append(failed, fmt.Sprintf("seed %d: %v", next, err))
 		}
-		if *steps > 0 || time.Now().After(end) || len(failed) == enough {
+		if *steps > 0 || time.Now().After(end) || len(failed) == maxFailures {
 			break
 		}
 	}
 	t.print(os.Stdout)
 	fmt.Printf("\n%.0f s\n", time.Since(begin).Seconds())
 	if len(failed) > 0 {
-		return fmt.Errorf("%d clusters did not keep their promises:\n  %s", len(failed), strings.Join(failed, "\n  "))
+		return fmt.Errorf("%d clusters failed an audit:\n  %s", len(failed), strings.Join(failed, "\n  "))
 	}
 	fmt.Println("every audit passed")
 	return nil
 }
 
-// torment plays the steps of one cluster.
-func torment(c drawn, steps int, end time.Time, p trial.Programs, t *table, out string, keep bool) (err error) {
+// playCluster plays the steps of one cluster.
+func playCluster(c drawn, steps int, end time.Time, p trial.Programs, t *table, out string, keep bool) (err error) {
 	l := &log{out: os.Stdout}
 	l.line("seed %d: %v", c.seed, c)
 	r, err := newRig(c, p, l)
@@ -138,7 +137,7 @@ func (r *rig) play(s step, t *table) error {
 		return err
 	}
 	defer o.end()
-	say := func(format string, args ...any) { r.log.line("%3d  "+format, append([]any{s.number}, args...)...) }
+	logf := func(format string, args ...any) { r.log.line("%3d  "+format, append([]any{s.number}, args...)...) }
 	owned := map[string]bool{}
 	for _, g := range r.groups {
 		owned[g.name] = r.ownerOf(g) != ""
@@ -148,21 +147,21 @@ func (r *rig) play(s step, t *table) error {
 	for i, a := range s.acts {
 		acts.Go(func() {
 			time.Sleep(a.at)
-			results[i] = a.play(r, say)
+			results[i] = a.play(r, logf)
 		})
 	}
 	acts.Wait()
 	if err := errors.Join(append(results, r.repair(s.repair))...); err != nil {
 		return err
 	}
-	if err := r.finish(say); err != nil {
+	if err := r.finish(logf); err != nil {
 		return err
 	}
-	took, wrong, err := r.rest(say)
+	took, wrong, err := r.rest(logf)
 	o.end()
 	wrong = append(wrong, r.ledger.complaints()...)
 	wrong = append(wrong, r.auditOwners(o, s.kinds(), t)...)
-	wrong = append(wrong, r.auditShots(s, o)...)
+	wrong = append(wrong, r.auditFencing(s, o)...)
 	if err == nil {
 		wrong = append(wrong, r.auditHeal(s, o, t)...)
 		wrong = append(wrong, r.auditDaemons(t)...)
@@ -172,7 +171,7 @@ func (r *rig) play(s step, t *table) error {
 	for _, g := range r.groups {
 		outage := o.probes[g.name].Outage(o.begin)
 		shown = append(shown, fmt.Sprintf("%s %s on %s", g.name, seconds(outage), r.ownerOf(g)))
-		if owned[g.name] && r.ownerOf(g) != "" { // else somebody has stopped it
+		if owned[g.name] && r.ownerOf(g) != "" { // otherwise an order has stopped it
 			outages = append(outages, outage)
 		}
 	}
@@ -180,7 +179,7 @@ func (r *rig) play(s step, t *table) error {
 	if err != nil || len(wrong) > 0 {
 		return errors.Join(err, list(wrong))
 	}
-	say("at rest after %s; outages: %s", seconds(took), strings.Join(shown, ", "))
+	logf("at rest after %s; outages: %s", seconds(took), strings.Join(shown, ", "))
 	return nil
 }
 

@@ -7,9 +7,8 @@ import (
 	"haven/scripts/lab"
 )
 
-// network is what is cut at present, and was. Faults may cut the same path at
-// the same time: it is whole again when the last of them has ended. What is cut
-// stays cut when a node boots.
+// network tracks current and past cuts. Cuts are counted: a path works again
+// when the last fault on it has ended. They survive a node's reboot.
 type network struct {
 	lab   *lab.Lab
 	links int
@@ -17,8 +16,8 @@ type network struct {
 	mu    sync.Mutex
 	paths map[path]int
 	ports map[port]int
-	apart map[pair]time.Time // two nodes without a link that carries both ways, since
-	split map[pair][]span    // the same, ended
+	apart map[pair]time.Time // since when two nodes have had no link that works both ways
+	split map[pair][]span    // past partitions
 }
 
 // path is one direction between two nodes on a link.
@@ -27,7 +26,7 @@ type path struct {
 	link     int
 }
 
-// port is the socket of a node on a link.
+// port is a node's switch port on a link.
 type port struct {
 	node string
 	link int
@@ -65,13 +64,13 @@ func (n *network) cut(paths ...path) error {
 	})
 }
 
-func (n *network) mend(paths ...path) error {
+func (n *network) join(paths ...path) error {
 	return n.change(func() error {
 		for _, p := range paths {
 			if n.paths[p]--; n.paths[p] == 0 {
 				delete(n.paths, p)
 				if from := n.lab.Node(p.from); from.PID() != 0 {
-					if err := from.MendPath(n.lab.Node(p.to), p.link); err != nil && from.PID() != 0 {
+					if err := from.JoinPath(n.lab.Node(p.to), p.link); err != nil && from.PID() != 0 {
 						return err
 					}
 				}
@@ -86,7 +85,7 @@ func (n *network) unplug(ports ...port) error {
 		for _, p := range ports {
 			if n.ports[p]++; n.ports[p] == 1 {
 				if node := n.lab.Node(p.node); node.PID() != 0 {
-					if err := node.CutLink(p.link); err != nil && node.PID() != 0 {
+					if err := node.Cut(p.link); err != nil && node.PID() != 0 {
 						return err
 					}
 				}
@@ -102,7 +101,7 @@ func (n *network) plug(ports ...port) error {
 			if n.ports[p]--; n.ports[p] == 0 {
 				delete(n.ports, p)
 				if node := n.lab.Node(p.node); node.PID() != 0 {
-					if err := node.MendLink(p.link); err != nil && node.PID() != 0 {
+					if err := node.Join(p.link); err != nil && node.PID() != 0 {
 						return err
 					}
 				}
@@ -112,7 +111,7 @@ func (n *network) plug(ports ...port) error {
 	})
 }
 
-// booted cuts again what a node that has just booted forgot.
+// booted reapplies the cuts of a node that has just booted.
 func (n *network) booted(node string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -125,7 +124,7 @@ func (n *network) booted(node string) error {
 	}
 	for p := range n.ports {
 		if p.node == node {
-			if err := n.lab.Node(node).CutLink(p.link); err != nil {
+			if err := n.lab.Node(node).Cut(p.link); err != nil {
 				return err
 			}
 		}
@@ -133,7 +132,7 @@ func (n *network) booted(node string) error {
 	return nil
 }
 
-// change changes the network and writes down who is apart.
+// change calls f and records which nodes are partitioned afterwards.
 func (n *network) change(f func() error) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -167,7 +166,7 @@ func (n *network) joined(a, b string) bool {
 	return false
 }
 
-// splits are the times since t in which two nodes were apart.
+// splits returns the partitions between two nodes since t.
 func (n *network) splits(a, b string, t time.Time) []span {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -184,8 +183,8 @@ func (n *network) splits(a, b string, t time.Time) []span {
 	return list
 }
 
-// between are all paths from each of some nodes to each of others, both ways,
-// on all links.
+// between returns all paths from each of some nodes to each of others, both
+// ways, on all links.
 func (n *network) between(some, others []string) (paths []path) {
 	for _, a := range some {
 		for _, b := range others {

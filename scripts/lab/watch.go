@@ -15,13 +15,13 @@ import (
 
 // Sighting is one frame in which a host claimed an address.
 type Sighting struct {
-	At   time.Time
-	MAC  string // of the claimant; NodeOf tells whose it is
-	Free bool   // unasked: a gratuitous ARP or an unsolicited neighbour advertisement
+	At          time.Time
+	MAC         string // of the claimant; see NodeOf
+	Unsolicited bool   // a gratuitous ARP or an unsolicited neighbour advertisement
 }
 
-// Watch asks the network again and again who has an address and keeps every
-// answer.
+// Watch sends ARP requests or neighbour solicitations for an address and
+// records every answer.
 type Watch struct {
 	client  *Client
 	target  netip.Addr
@@ -58,7 +58,7 @@ func (c *Client) WatchAddress(target netip.Addr, every time.Duration) (*Watch, e
 	return w, nil
 }
 
-// Stop ends the watch. The record stays.
+// Stop ends the watch. Its sightings remain available.
 func (w *Watch) Stop() {
 	select {
 	case <-w.stop:
@@ -100,12 +100,12 @@ func (w *Watch) listen() {
 			}
 		}
 		at := time.Now()
-		address, mac, free, ok := claim(frame[:n])
+		address, mac, unsolicited, ok := claim(frame[:n])
 		if !ok || address != w.target || mac.String() == w.client.mac.String() {
 			continue
 		}
 		w.mu.Lock()
-		w.sightings = append(w.sightings, Sighting{At: at, MAC: mac.String(), Free: free})
+		w.sightings = append(w.sightings, Sighting{At: at, MAC: mac.String(), Unsolicited: unsolicited})
 		w.mu.Unlock()
 	}
 }
@@ -122,18 +122,18 @@ func (w *Watch) Last() (Sighting, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for i := len(w.sightings) - 1; i >= 0; i-- {
-		if !w.sightings[i].Free {
+		if !w.sightings[i].Unsolicited {
 			return w.sightings[i], true
 		}
 	}
 	return Sighting{}, false
 }
 
-// Announcements are the unasked claims since t.
+// Announcements returns the unsolicited claims since t.
 func (w *Watch) Announcements(t time.Time) []Sighting {
 	var list []Sighting
 	for _, s := range w.Sightings() {
-		if s.Free && !s.At.Before(t) {
+		if s.Unsolicited && !s.At.Before(t) {
 			list = append(list, s)
 		}
 	}
@@ -146,12 +146,12 @@ type Interval struct{ From, To time.Time }
 // Length is how long it lasted.
 func (i Interval) Length() time.Duration { return i.To.Sub(i.From) }
 
-// Holders are the stretches during which each MAC answered: runs of answers
+// Holders returns the intervals during which each MAC answered: runs of answers
 // no further apart than gap.
 func (w *Watch) Holders(gap time.Duration) map[string][]Interval {
 	held := map[string][]Interval{}
 	for _, s := range w.Sightings() {
-		if s.Free {
+		if s.Unsolicited {
 			continue
 		}
 		runs := held[s.MAC]
@@ -165,7 +165,7 @@ func (w *Watch) Holders(gap time.Duration) map[string][]Interval {
 	return held
 }
 
-// Overlaps are the stretches during which two MACs both answered.
+// Overlaps returns the intervals during which two MACs both answered.
 func (w *Watch) Overlaps(gap time.Duration) []Interval {
 	var macs []string
 	held := w.Holders(gap)
@@ -234,15 +234,15 @@ func arpRequest(mac net.HardwareAddr, from, target netip.Addr) []byte {
 	return f
 }
 
-func arpClaim(f []byte) (address netip.Addr, mac net.HardwareAddr, free, ok bool) {
+func arpClaim(f []byte) (address netip.Addr, mac net.HardwareAddr, unsolicited, ok bool) {
 	if len(f) < 42 || binary.BigEndian.Uint16(f[12:]) != unix.ETH_P_ARP || f[18] != 6 || f[19] != 4 {
 		return
 	}
 	address, _ = netip.AddrFromSlice(f[28:32])
 	target, _ := netip.AddrFromSlice(f[38:42])
-	free = address == target // gratuitous, RFC 5227: request or reply about oneself
+	unsolicited = address == target // gratuitous, RFC 5227: request or reply about oneself
 	reply := binary.BigEndian.Uint16(f[20:]) == 2
-	return address, net.HardwareAddr(slices.Clone(f[22:28])), free, free || reply
+	return address, net.HardwareAddr(slices.Clone(f[22:28])), unsolicited, unsolicited || reply
 }
 
 // Neighbour discovery, RFC 4861.
@@ -269,7 +269,7 @@ func neighbourSolicitation(mac net.HardwareAddr, from, target netip.Addr) []byte
 	return f
 }
 
-func neighbourClaim(f []byte) (address netip.Addr, mac net.HardwareAddr, free, ok bool) {
+func neighbourClaim(f []byte) (address netip.Addr, mac net.HardwareAddr, unsolicited, ok bool) {
 	if len(f) < 14+40+24 || binary.BigEndian.Uint16(f[12:]) != unix.ETH_P_IPV6 || f[20] != unix.IPPROTO_ICMPV6 || f[54] != 136 {
 		return
 	}

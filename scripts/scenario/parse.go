@@ -1,9 +1,7 @@
 package scenario
 
 import (
-	"io/fs"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -13,18 +11,17 @@ import (
 	"haven/config"
 )
 
-// The labs there are.
 var labs = []string{"systemd", "kernel", "namespaces"}
 
-// Limits of what can be written; a lab is one machine.
+// Limits of a scenario. A lab has to fit on one machine.
 const (
 	maxHosts = 20
 	maxLinks = 3
 	maxTime  = time.Hour
 	maxTimes = 100 // of a repetition
 	maxDisk  = 1 << 40
-	// patience is how long a command may take that says nothing else.
-	patience = 2 * time.Minute
+	// defaultTimeout limits a command that has no `within`.
+	defaultTimeout = 2 * time.Minute
 )
 
 var (
@@ -33,7 +30,7 @@ var (
 	debName  = regexp.MustCompile(`^[a-z0-9][a-z0-9.+-]+$`)
 )
 
-// Load reads a scenario from a file. Mistakes are [config.Problems].
+// Load reads a scenario from a file. Syntax errors are [config.Problems].
 func Load(path string) (*Scenario, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -42,8 +39,8 @@ func Load(path string) (*Scenario, error) {
 	return Parse(path, string(text))
 }
 
-// Parse reads a scenario from a text; file is its name for messages. All
-// mistakes are found at once: they are [config.Problems].
+// Parse reads a scenario from text; file names it in messages. It returns all
+// errors at once, as [config.Problems].
 func Parse(file, text string) (*Scenario, error) {
 	p := &parser{s: &Scenario{File: file}, jobs: map[string]bool{}, disks: map[string]config.Place{}}
 	p.s.Topology.Links = 1
@@ -55,7 +52,7 @@ func Parse(file, text string) (*Scenario, error) {
 	return p.s, nil
 }
 
-// lines reads lines of which the first has that number.
+// lines parses lines; first is the number of the first one.
 func (p *parser) lines(lines []string, first int) {
 	for i := 0; i < len(lines); {
 		at := i
@@ -89,7 +86,7 @@ func (p *parser) repeat(place config.Place, words, body []string) {
 		times, _ = strconv.Atoi(words[0])
 	}
 	if times < 1 || times > maxTimes || p.repeating {
-		p.problem(place, "repeat takes a number from 1 to "+strconv.Itoa(maxTimes)+", and stands in no other repeat", "such as: repeat 5")
+		p.problem(place, "repeat takes a number from 1 to "+strconv.Itoa(maxTimes)+", and cannot be nested", "such as: repeat 5")
 		return
 	}
 	indentation := ""
@@ -158,12 +155,12 @@ func (p *parser) problem(place config.Place, what, fix string) {
 func (p *parser) line(place config.Place, line, body string) {
 	words := strings.Fields(line)
 	if len(words) == 0 {
-		return // nothing but odd blanks
+		return // only unusual white space
 	}
 	r := &reader{parser: p, place: place, line: line, words: words[1:], body: body}
 	if topology := topologies[words[0]]; topology != nil {
 		if len(p.s.Steps) > 0 {
-			r.fail(words[0], "what there is has to stand before the first step", "")
+			r.fail(words[0], "the topology must come before the first step", "")
 			return
 		}
 		topology(r)
@@ -180,7 +177,7 @@ func (p *parser) line(place config.Place, line, body string) {
 	}
 }
 
-// finish checks what only the whole file can say.
+// finish runs the checks that need the whole file.
 func (p *parser) finish() {
 	whole := config.Place{File: p.s.File}
 	t := p.s.Topology
@@ -210,8 +207,7 @@ func known() string {
 	return strings.Join(list, ", ")
 }
 
-// reader reads the words of one line. After the first mistake it goes on
-// without complaining: one mistake a line is enough.
+// reader parses the words of one line. It reports only the line's first error.
 type reader struct {
 	*parser
 	place  config.Place
@@ -229,10 +225,11 @@ func (r *reader) fail(word, what, fix string) {
 	r.failed = true
 }
 
-// done complains about what nobody has read.
+// done rejects leftover words or an unused block, and reports whether the line
+// is valid.
 func (r *reader) done() bool {
 	if len(r.words) > 0 {
-		r.fail(r.words[0], "this is too much", "")
+		r.fail(r.words[0], "unexpected word", "")
 	}
 	if r.body != "" && !r.used {
 		r.fail("", "nothing may be indented below this line", "")
@@ -240,7 +237,7 @@ func (r *reader) done() bool {
 	return !r.failed
 }
 
-// word is the next word; what it is to be is said where there is none.
+// word returns the next word. If there is none, it reports what as missing.
 func (r *reader) word(what string) string {
 	if len(r.words) == 0 {
 		r.fail("", what+" is missing at the end of the line", "")
@@ -251,7 +248,7 @@ func (r *reader) word(what string) string {
 	return word
 }
 
-// next reads a word if it is this one.
+// next consumes the next word if it equals word.
 func (r *reader) next(word string) bool {
 	if len(r.words) > 0 && r.words[0] == word {
 		r.words = r.words[1:]
@@ -280,7 +277,7 @@ func (r *reader) duration() time.Duration {
 	word := r.word("a time such as 15s")
 	d, err := time.ParseDuration(word)
 	if err != nil || d <= 0 || d > maxTime {
-		r.fail(word, word+" is no time between 0 and 1h", "such as 300ms, 15s, 2m")
+		r.fail(word, word+" is not a time between 0 and 1h", "such as 300ms, 15s, 2m")
 	}
 	return d
 }
@@ -315,359 +312,4 @@ func (r *reader) members(word string) []string {
 		}
 	}
 	return list
-}
-
-// topologies read what there is.
-var topologies map[string]func(*reader)
-
-// steps read what happens; nil after a mistake.
-var steps map[string]func(*reader) action
-
-func init() { // apart, since known() names their words
-	hosts := func(list func(*Topology) *[]string) func(*reader) {
-		return func(r *reader) {
-			to := list(&r.s.Topology)
-			for _, name := range r.rest("a name") {
-				switch {
-				case r.failed:
-				case !hostName.MatchString(name) || name == "all" || name == "nodes":
-					r.fail(name, name+" is no name for a host", "up to 15 of a-z, 0-9, - and _, a letter first")
-				case slices.Contains(r.s.Topology.Hosts(), name):
-					r.fail(name, name+" is there already", "")
-				case len(r.s.Topology.Hosts()) == maxHosts:
-					r.fail(name, "more than "+strconv.Itoa(maxHosts)+" hosts", "")
-				default:
-					*to = append(*to, name)
-				}
-			}
-		}
-	}
-	topologies = map[string]func(*reader){
-		"lab": func(r *reader) {
-			for _, name := range r.rest("the name of a lab") {
-				if !slices.Contains(labs, name) {
-					r.fail(name, "there is no lab "+name, "one of "+strings.Join(labs, ", "))
-				}
-				r.s.Labs = append(r.s.Labs, name)
-			}
-		},
-		"nodes":   hosts(func(t *Topology) *[]string { return &t.Nodes }),
-		"witness": hosts(func(t *Topology) *[]string { return &t.Witnesses }),
-		"client":  hosts(func(t *Topology) *[]string { return &t.Clients }),
-		"links": func(r *reader) {
-			word := r.word("a number")
-			n, err := strconv.Atoi(word)
-			if err != nil || n < 1 || n > maxLinks {
-				r.fail(word, "the number of links is 1, 2 or 3", "")
-			}
-			r.s.Topology.Links = n
-		},
-		"packages": func(r *reader) {
-			for _, name := range r.rest("a package") {
-				if !debName.MatchString(name) {
-					r.fail(name, name+" is no name of a Debian package", "")
-				}
-				r.s.Topology.Packages = append(r.s.Topology.Packages, name)
-			}
-		},
-		"programs": func(r *reader) {
-			for _, name := range r.rest("the directory of a Go program") {
-				p, ok := programOf(name)
-				if !ok {
-					r.fail(name, name+" is no directory of this module", "such as scripts/visit, or director/ipvs.test for the tests of ipvs")
-				}
-				r.s.Programs = append(r.s.Programs, p)
-			}
-		},
-		"disk": func(r *reader) {
-			name, word := r.word("a host"), r.word("a size")
-			size, ok := parseSize(word)
-			if !ok {
-				r.fail(word, word+" is no size", "such as 64M or 2G")
-				return
-			}
-			r.disks[name] = r.place
-			if r.s.Topology.Disks == nil {
-				r.s.Topology.Disks = map[string][]int64{}
-			}
-			r.s.Topology.Disks[name] = append(r.s.Topology.Disks[name], size)
-		},
-	}
-	daemon := func(verb string) func(*reader) action {
-		return func(r *reader) action { return daemonStep{verb, r.members(r.word("a host"))} }
-	}
-	power := func(verb string) func(*reader) action {
-		return func(r *reader) action { return hostStep{verb: verb, hosts: r.hosts(r.word("a host"))} }
-	}
-	cable := func(verb string) func(*reader) action {
-		return func(r *reader) action {
-			step := hostStep{verb: verb, hosts: r.hosts(r.word("a host"))}
-			if len(r.words) > 0 {
-				word := r.word("")
-				link, err := strconv.Atoi(word)
-				if err != nil || link < 1 || link > r.s.Topology.Links {
-					r.fail(word, "there is no link "+word, "a number from 1 to "+strconv.Itoa(r.s.Topology.Links)+"; none means all")
-				}
-				step.link = link
-			}
-			return step
-		}
-	}
-	steps = map[string]func(*reader) action{
-		"config": func(r *reader) action {
-			hosts := r.s.Topology.Members()
-			if len(r.words) > 0 {
-				hosts = r.members(r.word(""))
-			}
-			return fileStep{hosts, configFile, 0o644, r.block("the configuration")}
-		},
-		"file":  readFile,
-		"copy":  readCopy,
-		"start": daemon("start"),
-		"stop":  daemon("stop"),
-		"kill": func(r *reader) action {
-			if word := r.word("havend"); word != "havend" {
-				r.fail(word, "only havend is killed with this word", "kill havend n1; others with: run n1: kill …")
-			}
-			return daemonStep{"kill", r.members(r.word("a host"))}
-		},
-		"upgrade":    func(r *reader) action { return hostStep{verb: "upgrade", hosts: r.members(r.word("a host"))} },
-		"run":        readRun,
-		"order":      readOrder,
-		"power-cut":  power("power-cut"),
-		"power-on":   power("power-on"),
-		"pause":      power("pause"),
-		"resume":     power("resume"),
-		"cut":        cable("cut"),
-		"join":       cable("join"),
-		"background": func(r *reader) action { return r.job(false) },
-		"watch":      func(r *reader) action { return r.job(true) },
-		"end": func(r *reader) action {
-			name := r.word("the name of a background command")
-			if _, ok := r.jobs[name]; !ok {
-				r.fail(name, "nothing with the name "+name+" was begun above", "")
-			}
-			return endStep{name}
-		},
-		"wait":    func(r *reader) action { return waitStep{r.duration()} },
-		"stall":   readStall,
-		"expect":  func(r *reader) action { return r.expect("") },
-		"measure": func(r *reader) action { return r.expect(r.word("a name for what is measured")) },
-	}
-}
-
-func parseSize(word string) (int64, bool) {
-	unit := map[string]int64{"K": 1 << 10, "M": 1 << 20, "G": 1 << 30}
-	for suffix, factor := range unit {
-		if digits, ok := strings.CutSuffix(word, suffix); ok {
-			n, err := strconv.ParseInt(digits, 10, 32)
-			return n * factor, err == nil && n > 0 && n*factor <= maxDisk
-		}
-	}
-	return 0, false
-}
-
-// target is where a file goes on a host.
-func (r *reader) target() string {
-	path := r.word("a path")
-	if !r.failed && (!strings.HasPrefix(path, "/") || strings.HasSuffix(path, "/")) {
-		r.fail(path, path+" is no absolute path of a file", "")
-	}
-	return path
-}
-
-func readCopy(r *reader) action {
-	step := copyStep{hosts: r.hosts(r.word("a host")), path: r.target(), from: r.word("a file of this repository")}
-	if host, path, ok := strings.Cut(step.from, ":"); ok {
-		step.host, step.from = r.host(host), path
-		return step
-	}
-	if !r.failed && !filepath.IsLocal(step.from) {
-		r.fail(step.from, step.from+" is no file of this repository", "such as etc/haven.toml")
-	}
-	return step
-}
-
-func readFile(r *reader) action {
-	step := fileStep{hosts: r.hosts(r.word("a host")), path: r.target(), mode: 0o644}
-	if len(r.words) > 0 {
-		word := r.word("")
-		mode, err := strconv.ParseUint(word, 8, 12)
-		if err != nil {
-			r.fail(word, word+" is no mode", "such as 600 or 755")
-		}
-		step.mode = fs.FileMode(mode)
-	} else if strings.HasPrefix(r.body, "#!") {
-		step.mode = 0o755
-	}
-	step.content = r.block("the content of the file")
-	return step
-}
-
-// colon divides what is left of the line at its first colon, if what stands
-// before it is at most a few words: hosts, and how the command is to end.
-func (r *reader) colon() (head []string, script string, ok bool) {
-	left := strings.Join(r.words, " ")
-	// The command is taken as it stands: blanks may matter in it.
-	raw := r.line
-	for skipped := len(strings.Fields(r.line)) - len(r.words); skipped > 0; skipped-- {
-		raw = strings.TrimLeft(raw, " \t")
-		if i := strings.IndexAny(raw, " \t"); i >= 0 {
-			raw = raw[i:]
-		} else {
-			raw = ""
-		}
-	}
-	before, after, found := strings.Cut(raw, ":")
-	head = strings.Fields(before)
-	if left == "" || !found || len(head) == 0 || len(head) > 5 {
-		return nil, "", false
-	}
-	return head, strings.TrimSpace(after), true
-}
-
-func readRun(r *reader) action {
-	head, script, ok := r.colon()
-	if !ok {
-		r.fail("", "this is not: run HOSTS: COMMAND", "run n1: systemctl is-active web")
-		return nil
-	}
-	step := runStep{hosts: r.hosts(head[0]), within: patience}
-	r.words = head[1:]
-	step.command.code = r.ending()
-	if r.next("within") {
-		step.within = r.duration()
-	}
-	if script == "" {
-		script = "set -e\n" + r.block("the command")
-	}
-	step.command.script = script
-	return step
-}
-
-// ending is how a command has to end: nothing, fails, exits N.
-func (r *reader) ending() int {
-	switch {
-	case r.next("fails"):
-		return anyFailure
-	case r.next("exits"):
-		word := r.word("an exit code")
-		code, err := strconv.Atoi(word)
-		if err != nil || code < 0 || code > 255 {
-			r.fail(word, word+" is no exit code", "a number from 0 to 255")
-		}
-		return code
-	}
-	return 0
-}
-
-func readOrder(r *reader) action {
-	words := r.rest("an order")
-	if !r.failed && verbOf(words[0]) == "" {
-		r.fail(words[0], "there is no order "+words[0], "one of "+strings.Join(orders(), ", "))
-	}
-	return orderStep{words}
-}
-
-func (r *reader) job(repeated bool) action {
-	head, script, ok := r.colon()
-	if !ok || len(head) != 2 {
-		r.fail("", "this is not: HOST NAME: COMMAND", "background c1 download: curl -O http://10.77.1.100/large")
-		return nil
-	}
-	r.words = nil
-	name := head[1]
-	r.host(head[0])
-	if script == "" {
-		script = "set -e\n" + r.block("the command")
-	}
-	_, taken := r.jobs[name]
-	switch {
-	case !jobName.MatchString(name) || slices.Contains(r.s.Topology.Hosts(), name):
-		r.fail(name, name+" is no name for a command", "letters, digits, - and _; not the name of a host")
-	case taken:
-		r.fail(name, name+" was begun above", "another name")
-	case !r.failed:
-		r.jobs[name] = repeated
-	}
-	return jobStep{host: head[0], name: name, script: script, repeated: repeated}
-}
-
-func readStall(r *reader) action {
-	step := stallStep{name: r.word("the name of a watch")}
-	if watch, ok := r.jobs[step.name]; !ok || !watch {
-		r.fail(step.name, "no watch with the name "+step.name+" was begun above", "")
-	}
-	if r.next("below") {
-		step.below = r.duration()
-	}
-	return step
-}
-
-func (r *reader) expect(measure string) action {
-	step := expectStep{measure: measure}
-	switch {
-	case r.next("within"):
-		step.within = r.duration()
-	case measure == "" && r.next("for"):
-		step.duration = r.duration()
-	case measure != "":
-		r.fail("", "a measurement needs a limit", "measure "+measure+" within 15s …")
-	}
-	step.claim = r.claim()
-	return step
-}
-
-const claims = "group G runs on HOSTS; group G runs nowhere; group G is STATE; HOSTS online; HOST is off; HOST: COMMAND [prints TEXT]; NAME ends|fails|goes on|prints TEXT"
-
-func (r *reader) claim() claim {
-	if r.failed {
-		return nil
-	}
-	if head, script, ok := r.colon(); ok && slices.Contains(r.s.Topology.Hosts(), head[0]) {
-		r.words = head[1:]
-		c := commandClaim{host: head[0], command: command{code: r.ending()}}
-		if script == "" {
-			script = "set -e\n" + r.block("the command")
-		} else if i := strings.LastIndex(script, " prints "); i >= 0 {
-			c.text = strings.TrimSpace(script[i+len(" prints "):])
-			script = strings.TrimSpace(script[:i])
-			if c.command.code == 0 {
-				c.command.code = anyCode
-			}
-		}
-		c.command.script = script
-		return c
-	}
-	first := r.word("what is expected")
-	_, job := r.jobs[first]
-	switch {
-	case first == "group":
-		c := groupClaim{group: r.word("a group")}
-		switch {
-		case r.next("runs") && r.next("on"):
-			c.owners = r.hosts(r.word("a host"))
-			return c
-		case slices.Equal(r.words, []string{"nowhere"}): // "runs" was read
-			r.words = nil
-			return c
-		case r.next("is"):
-			c.state = r.word("a state")
-			return c
-		}
-	case job && r.next("ends"):
-		return jobClaim{name: first, how: "ends"}
-	case job && r.next("fails"):
-		return jobClaim{name: first, how: "fails"}
-	case job && r.next("goes") && r.next("on"):
-		return jobClaim{name: first, how: "goes on"}
-	case job && r.next("prints"):
-		return jobClaim{name: first, how: "prints", text: strings.Join(r.rest("a text"), " ")}
-	case r.next("online"):
-		return onlineClaim{r.members(first)}
-	case r.next("is") && r.next("off"):
-		return offClaim{r.host(first)}
-	}
-	r.fail(first, "this cannot be expected", claims)
-	return nil
 }

@@ -1,0 +1,189 @@
+// Package image makes the root trees of the hosts of a lab: Debian bookworm with
+// a list of packages, from Debian's mirror the first time, from the cache
+// afterwards.
+//
+// The cache is $XDG_CACHE_HOME/haven/roots, by default ~/.cache/haven/roots,
+// with one directory per package list. A finished tree never changes, so it can
+// be the lower layer of an overlay. The cache may be deleted whenever no lab
+// runs.
+package image
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	suite = "bookworm"
+	// layout is part of every cache key: change it to rebuild all trees.
+	layout = "1"
+	// buildTimeout limits the build of a tree, including downloads.
+	buildTimeout = 15 * time.Minute
+)
+
+// Root returns the directory of a tree with Debian's essential packages and the
+// given ones. Do not write to it. The first call for a list builds the tree in
+// about half a minute and reports that on standard error; it needs root,
+// mmdebstrap and a network. Concurrent calls from any process wait for it.
+func Root(ctx context.Context, packages []string) (dir string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, buildTimeout)
+	defer cancel()
+	packages = list(packages)
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", fmt.Errorf("find the cache for root trees (set HOME or XDG_CACHE_HOME): %w", err)
+	}
+	cache = filepath.Join(cache, "haven", "roots")
+	if err := os.MkdirAll(cache, 0o755); err != nil {
+		return "", fmt.Errorf("make the cache for root trees: %w", err)
+	}
+	dir = filepath.Join(cache, key(packages))
+	unlock, err := Lock(ctx, dir+".lock")
+	if err != nil {
+		return "", fmt.Errorf("wait for another program that makes the root tree %s: %w", dir, err)
+	}
+	defer unlock()
+	if _, err := os.Stat(dir); err == nil {
+		return dir, nil
+	}
+	return dir, build(ctx, dir, packages)
+}
+
+// build creates the tree under a temporary name and renames it when complete.
+func build(ctx context.Context, dir string, packages []string) error {
+	if os.Geteuid() != 0 {
+		return errors.New("make a root tree: this needs root (chroot and device nodes)")
+	}
+	if _, err := exec.LookPath("mmdebstrap"); err != nil {
+		return errors.New("make a root tree: mmdebstrap is not installed (apt-get install mmdebstrap)")
+	}
+	partial := dir + ".partial"
+	if err := os.RemoveAll(partial); err != nil {
+		return fmt.Errorf("remove an incomplete root tree: %w", err)
+	}
+	fmt.Fprintf(os.Stderr, "making a Debian tree with %d packages, once: about half a minute\n", len(packages))
+	args := []string{"--quiet", "--mode=root", "--variant=minbase", "--format=directory"}
+	if len(packages) > 0 {
+		args = append(args, "--include="+strings.Join(packages, ","))
+	}
+	args = append(args,
+		// These files differ from host to host.
+		"--customize-hook=rm -f $1/etc/hostname $1/etc/machine-id $1/etc/resolv.conf",
+		suite, partial)
+	cmd := exec.CommandContext(ctx, "mmdebstrap", args...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C reaches it through the context
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.WaitDelay = 10 * time.Second
+	if out, err := cmd.CombinedOutput(); err != nil {
+		_ = os.RemoveAll(partial)
+		return fmt.Errorf("make a Debian tree with %s: mmdebstrap: %w (is Debian's mirror in reach, are the names right?)\n%s",
+			strings.Join(packages, " "), err, tail(out))
+	}
+	if err := os.Chmod(partial, 0o755); err != nil {
+		return err
+	}
+	names := strings.Join(packages, "\n") + "\n"
+	if err := os.WriteFile(dir+".packages", []byte(names), 0o644); err != nil {
+		return err
+	}
+	if err := os.Rename(partial, dir); err != nil {
+		return fmt.Errorf("put a root tree in its place: %w", err)
+	}
+	return nil
+}
+
+// list is the packages sorted, each once.
+func list(packages []string) []string {
+	packages = slices.Clone(packages)
+	slices.Sort(packages)
+	return slices.Compact(packages)
+}
+
+// key is the same for the same list, whatever its order.
+func key(packages []string) string {
+	sum := sha256.Sum256([]byte(layout + " " + suite + " " + strings.Join(packages, " ")))
+	return suite + "-" + hex.EncodeToString(sum[:8])
+}
+
+// Lock waits for an exclusive lock on a file, which it creates if needed. The
+// lock is released by unlock or when the process exits.
+func Lock(ctx context.Context, path string) (unlock func(), err error) {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|unix.O_CLOEXEC, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	retry := time.NewTicker(100 * time.Millisecond)
+	defer retry.Stop()
+	for {
+		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+		if err == nil {
+			return func() { f.Close() }, nil
+		}
+		if !errors.Is(err, unix.EWOULDBLOCK) && !errors.Is(err, unix.EINTR) {
+			f.Close()
+			return nil, err
+		}
+		select {
+		case <-ctx.Done():
+			f.Close()
+			return nil, fmt.Errorf("lock %s: %w", path, context.Cause(ctx))
+		case <-retry.C:
+		}
+	}
+}
+
+// tail returns the last lines of a program's output.
+func tail(out []byte) string {
+	lines := strings.Split(strings.TrimSpace(string(out)), "\n")
+	return strings.Join(lines[max(0, len(lines)-20):], "\n")
+}
+
+// Program names a program that a lab needs, and its Debian package.
+type Program struct{ Name, Package string }
+
+// Install installs the missing programs with apt-get and reports that on log.
+// Without root it returns an error that names their packages.
+func Install(ctx context.Context, log io.Writer, programs ...Program) error {
+	var packages []string
+	for _, p := range programs {
+		if _, err := exec.LookPath(p.Name); err != nil {
+			packages = append(packages, p.Package)
+		}
+	}
+	packages = list(packages)
+	if len(packages) == 0 {
+		return nil
+	}
+	names := strings.Join(packages, " ")
+	if os.Geteuid() != 0 {
+		return fmt.Errorf("these Debian packages are missing: apt-get install %s", names)
+	}
+	fmt.Fprintln(log, "installing", names)
+	ctx, cancel := context.WithTimeout(ctx, buildTimeout)
+	defer cancel()
+	for _, args := range [][]string{
+		{"update", "-q"},
+		append([]string{"install", "-qy", "--no-install-recommends"}, packages...),
+	} {
+		cmd := exec.CommandContext(ctx, "apt-get", args...)
+		cmd.Env = append(os.Environ(), "DEBIAN_FRONTEND=noninteractive")
+		cmd.WaitDelay = 10 * time.Second
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("install %s: apt-get %s: %w\n%s", names, args[0], err, tail(out))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,67 @@
+package vm
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+)
+
+// monitor sends commands to QEMU over QMP (QEMU documentation,
+// interop/qmp-spec).
+type monitor struct {
+	mu         sync.Mutex
+	conn       net.Conn
+	in         *bufio.Reader
+	negotiated bool // capabilities have been negotiated
+}
+
+// monitorTime is how long QEMU may take for a command.
+const monitorTime = 20 * time.Second
+
+func newMonitor(conn net.Conn) *monitor { return &monitor{conn: conn, in: bufio.NewReader(conn)} }
+
+func (m *monitor) order(word string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err := m.conn.SetDeadline(time.Now().Add(monitorTime)); err != nil {
+		return err
+	}
+	if !m.negotiated {
+		if err := m.execute("qmp_capabilities"); err != nil {
+			return err
+		}
+		m.negotiated = true
+	}
+	return m.execute(word)
+}
+
+// execute sends a command and reads its result, skipping greetings and events.
+func (m *monitor) execute(word string) error {
+	if _, err := fmt.Fprintf(m.conn, "{\"execute\":%q}\n", word); err != nil {
+		return err
+	}
+	for {
+		line, err := m.in.ReadBytes('\n')
+		if err != nil {
+			return err
+		}
+		var answer struct {
+			Return *json.RawMessage `json:"return"`
+			Error  *struct {
+				Desc string `json:"desc"`
+			} `json:"error"`
+		}
+		if err := json.Unmarshal(line, &answer); err != nil {
+			return fmt.Errorf("read QEMU's answer: %w", err)
+		}
+		switch {
+		case answer.Error != nil:
+			return fmt.Errorf("QEMU says: %s", answer.Error.Desc)
+		case answer.Return != nil:
+			return nil
+		}
+	}
+}
