@@ -204,11 +204,15 @@ func checkOptions(o *Options) error {
 	case o.Keepalive <= 0:
 		return fmt.Errorf("keepalive %s is not positive", o.Keepalive)
 	}
-	found := false
+	return checkNodes(o.Node, o.Nodes)
+}
+
+// checkNodes validates the nodes given to Start. It is stricter than checkChange.
+func checkNodes(self string, nodes []config.Node) error {
 	names := make(map[string]bool)
 	owners := make(map[netip.Addr]string)
 	links := 0
-	for i, n := range o.Nodes {
+	for i, n := range nodes {
 		if n.Name == "" || len(n.Name) > maxNameLength || names[n.Name] {
 			return fmt.Errorf("node name %q is empty, too long or given twice", n.Name)
 		}
@@ -229,12 +233,9 @@ func checkOptions(o *Options) error {
 			}
 			owners[a] = n.Name
 		}
-		if n.Name == o.Node {
-			found = true
-		}
 	}
-	if !found {
-		return fmt.Errorf("node %s is not among the configured nodes", o.Node)
+	if !names[self] {
+		return fmt.Errorf("node %s is not among the configured nodes", self)
 	}
 	return nil
 }

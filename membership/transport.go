@@ -268,19 +268,7 @@ func (t *transport) receive(link int, b []byte, source netip.Addr) {
 	}
 	first, alive := t.senders.fresh(sender, &f, link, t.now())
 	if alive {
-		now := t.now()
-		p.heard.Store(now)
-		down, back := p.links[link].hear(now, t.lull())
-		if down {
-			t.wake()
-			t.makeRoom()
-		}
-		if back {
-			select {
-			case t.returned <- struct{}{}:
-			default:
-			}
-		}
+		t.noteHeard(p, link)
 	}
 	if !first {
 		t.counts.duplicates.Add(1)
@@ -303,6 +291,23 @@ func (t *transport) receive(link int, b []byte, source netip.Addr) {
 	case kindEcho:
 		t.takeEcho(link, f.body, p)
 		t.believe(f.instance)
+	}
+}
+
+// noteHeard records that a new frame came from the peer over the link.
+func (t *transport) noteHeard(p *peer, link int) {
+	now := t.now()
+	p.heard.Store(now)
+	down, back := p.links[link].hear(now, t.lull())
+	if down {
+		t.wake()
+		t.makeRoom()
+	}
+	if back {
+		select {
+		case t.returned <- struct{}{}:
+		default:
+		}
 	}
 }
 

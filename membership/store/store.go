@@ -236,26 +236,23 @@ func guard(path string, f func() error) (err error) {
 
 // read checks everything and returns copies.
 func (s *Store) read(tx *bbolt.Tx, node string) (cluster.Stored, error) {
-	damaged := func(what string, err error) error {
-		return fmt.Errorf("%s: %w: %s: %w; move the directory away to come back as a new node, or restore it from a copy taken while the daemon was stopped", s.path, ErrDamaged, what, err)
-	}
 	for _, name := range [][]byte{bucketAbout, bucketState, bucketLog, bucketScratch} {
 		if tx.Bucket(name) == nil {
-			return cluster.Stored{}, damaged("file", fmt.Errorf("bucket %s is missing", name))
+			return cluster.Stored{}, s.damaged("file", fmt.Errorf("bucket %s is missing", name))
 		}
 	}
 	var what about
 	if ok, err := getJSON(tx.Bucket(bucketAbout), keyAbout, &what); err != nil || !ok {
-		return cluster.Stored{}, damaged("file header", errors.Join(err, missing(ok)))
+		return cluster.Stored{}, s.damaged("file header", errors.Join(err, missing(ok)))
 	}
 	var stored cluster.Stored
 	state := tx.Bucket(bucketState)
 	if what.Format <= cluster.StoreFormat { // what a newer one means by its identity is not known here
 		if _, err := getJSON(state, keyIdentity, &stored.Identity); err != nil {
-			return cluster.Stored{}, damaged("identity", err)
+			return cluster.Stored{}, s.damaged("identity", err)
 		}
 		if _, err := getJSON(state, keyIntent, &stored.Intent); err != nil {
-			return cluster.Stored{}, damaged("intent", err)
+			return cluster.Stored{}, s.damaged("intent", err)
 		}
 	}
 	if format := max(what.Format, stored.Identity.Format); format > cluster.StoreFormat {
@@ -269,32 +266,44 @@ func (s *Store) read(tx *bbolt.Tx, node string) (cluster.Stored, error) {
 	}
 	var err error
 	if stored.Snapshot, _, err = get(state, keySnapshot); err != nil {
-		return cluster.Stored{}, damaged("snapshot", err)
+		return cluster.Stored{}, s.damaged("snapshot", err)
 	}
 	if stored.HardState, _, err = get(state, keyHardState); err != nil {
-		return cluster.Stored{}, damaged("hard state", err)
+		return cluster.Stored{}, s.damaged("hard state", err)
 	}
+	if stored.Entries, err = s.readLog(tx); err != nil {
+		return cluster.Stored{}, err
+	}
+	if want, ok, err := get(tx.Bucket(bucketAbout), keyShape); err != nil || !ok || !bytes.Equal(want, shape(tx, spanOf(stored.Entries))) {
+		return cluster.Stored{}, s.damaged("list of records", errors.Join(err, errors.New("something is missing or was added")))
+	}
+	return stored, nil
+}
+
+// readLog returns the entries of the log, and checks that there is no gap.
+func (s *Store) readLog(tx *bbolt.Tx) (entries []cluster.Entry, err error) {
 	var last uint64
 	c := tx.Bucket(bucketLog).Cursor()
 	for k, v := c.First(); k != nil; k, v = c.Next() {
 		if len(k) != 8 {
-			return cluster.Stored{}, damaged("log", fmt.Errorf("key of %d bytes", len(k)))
+			return nil, s.damaged("log", fmt.Errorf("key of %d bytes", len(k)))
 		}
 		index := binary.BigEndian.Uint64(k)
 		data, err := unseal(v)
 		if err != nil {
-			return cluster.Stored{}, damaged(fmt.Sprintf("log entry %d", index), err)
+			return nil, s.damaged(fmt.Sprintf("log entry %d", index), err)
 		}
 		if last != 0 && index != last+1 {
-			return cluster.Stored{}, damaged("log", fmt.Errorf("entry %d is followed by %d", last, index))
+			return nil, s.damaged("log", fmt.Errorf("entry %d is followed by %d", last, index))
 		}
 		last = index
-		stored.Entries = append(stored.Entries, cluster.Entry{Index: index, Data: data})
+		entries = append(entries, cluster.Entry{Index: index, Data: data})
 	}
-	if want, ok, err := get(tx.Bucket(bucketAbout), keyShape); err != nil || !ok || !bytes.Equal(want, shape(tx, spanOf(stored.Entries))) {
-		return cluster.Stored{}, damaged("list of records", errors.Join(err, errors.New("something is missing or was added")))
-	}
-	return stored, nil
+	return entries, nil
+}
+
+func (s *Store) damaged(what string, err error) error {
+	return fmt.Errorf("%s: %w: %s: %w; move the directory away to come back as a new node, or restore it from a copy taken while the daemon was stopped", s.path, ErrDamaged, what, err)
 }
 
 func missing(ok bool) error {
