@@ -7,20 +7,22 @@ import (
 	"time"
 )
 
-// A packet that somebody has recorded stays authentic for ever. So a daemon is
-// believed only while it lives: it has answered a probe of this daemon, which no
-// recording can, and has been heard since, without a longer silence than
-// lifeSign. What it sends before that waits for its answer.
+// Replay protection. A recorded packet stays authentic forever, so packets
+// are accepted only from a daemon that is known to be alive: it has answered
+// one of this daemon's probes, which a recording cannot do, and has not been
+// silent for longer than proofLifetime since. Earlier packets are queued until it
+// answers.
 //
-// Who passes a packet on vouches for its sender, so that nodes without a direct
-// path meet as well.
+// A relay vouches for the original sender, so nodes without a direct path can
+// also meet.
 const (
-	lifeSign   = 3 * probeInterval
-	askAgain   = 5 * time.Millisecond // a probe may have been sent before the peer could hear it
-	maxWaiting = 1 << 20              // bytes of packets that wait, of all senders together
+	proofLifetime = 3 * probeInterval
+	askAgain      = 5 * time.Millisecond // a probe may have been sent before the peer could hear it
+	maxWaiting    = 1 << 20              // bytes of queued packets, for all senders together
 )
 
-// proves reports whether the frame answers a probe that this daemon has sent lately.
+// proves reports whether the frame answers a probe that this daemon sent
+// recently.
 func (t *transport) proves(f *frame, link int, p *peer) bool {
 	if f.kind != kindEcho {
 		return false
@@ -29,12 +31,12 @@ func (t *transport) proves(f *frame, link int, p *peer) bool {
 	return err == nil && int(echoed.link) == link && p.links[link].hasSent(echoed, t.now())
 }
 
-// doubt takes a frame whose sender may be long dead, and asks whether it is.
-func (t *transport) doubt(f *frame, datagram []byte, link int, source netip.Addr, p *peer) {
+// challenge queues a frame that may be a replay, and probes its sender.
+func (t *transport) challenge(f *frame, datagram []byte, link int, source netip.Addr, p *peer) {
 	switch f.kind {
 	case kindEcho:
 	case kindProbe:
-		t.answerProbe(link, f.body, p) // the other side asks the same
+		t.answerProbe(link, f.body, p) // the peer is verifying this node too
 	default:
 		t.waiting.add(waitingFrame{f.instance, link, source, t.now(), slices.Clone(datagram)})
 	}
@@ -43,8 +45,9 @@ func (t *transport) doubt(f *frame, datagram []byte, link int, source netip.Addr
 	}
 }
 
-// believe takes what has come from a daemon that is now known to live.
-func (t *transport) believe(id instance) {
+// releaseWaiting processes the queued frames of a daemon that is now known to be
+// alive.
+func (t *transport) releaseWaiting(id instance) {
 	for _, w := range t.waiting.take(id, t.now()) {
 		t.receive(w.link, w.datagram, w.source)
 	}
@@ -58,7 +61,8 @@ type waitingFrame struct {
 	datagram []byte
 }
 
-// waiting are packets of daemons that are not known to live, oldest first.
+// waiting queues the packets of daemons not yet known to be alive, oldest
+// first.
 type waiting struct {
 	mu     sync.Mutex
 	frames []waitingFrame
@@ -77,12 +81,13 @@ func (w *waiting) add(f waitingFrame) {
 	}
 }
 
-// take gives the packets of one daemon, and forgets them and all that are too old.
+// take removes and returns the packets of one daemon. It also drops expired
+// packets.
 func (w *waiting) take(id instance, now int64) (taken []waitingFrame) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.frames = slices.DeleteFunc(w.frames, func(f waitingFrame) bool {
-		old := now-f.at > int64(lifeSign)
+		old := now-f.at > int64(proofLifetime)
 		if f.instance == id && !old {
 			taken = append(taken, f)
 		} else if !old {

@@ -81,7 +81,7 @@ func TestSilenceEndsBelief(t *testing.T) {
 	meet(tr, s, "n2")
 	answer := seal(s, kindEcho, tr.roster.Load().peers["n2"].links[0].nextProbe(tr.now()).append(nil))
 	unheard := seal(s, kindPacket, []byte("packet"))
-	tr.epoch = tr.epoch.Add(-lifeSign)
+	tr.epoch = tr.epoch.Add(-proofLifetime)
 	heard := tr.roster.Load().peers["n2"].heard.Load()
 	tr.receive(0, answer, from)
 	tr.receive(0, unheard, from)

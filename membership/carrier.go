@@ -12,13 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// heedCarrier sends to silent peers as soon as a cable is back. The kernel has asked for
-// their hardware addresses in vain meanwhile, and asks again only once a second: so long
-// two nodes that meet again would both run what only one may.
-func (t *transport) heedCarrier() {
+// watchCarrier probes silent peers as soon as an interface regains carrier.
+// After failed address resolution the kernel retries only once a second. For
+// that long, two reconnected nodes could both keep running the same group.
+func (t *transport) watchCarrier() {
 	s, err := nl.Subscribe(unix.NETLINK_ROUTE, unix.RTNLGRP_LINK)
 	if err != nil {
-		return // it is only faster with it
+		return // this is only an optimisation
 	}
 	defer s.Close()
 	defer context.AfterFunc(t.ctx, s.Close)()
@@ -35,21 +35,21 @@ func (t *transport) heedCarrier() {
 	}
 }
 
-// A switch does not pass on at once what comes from a cable that is back: so often, and so
-// far apart, is a silent peer greeted.
+// A switch does not forward at once on a port that has just come up. So a
+// silent peer is probed this many times, at this interval.
 const (
 	greetings  = 20
 	greetAgain = 50 * time.Millisecond
 )
 
-// greet sends to the silent peers on an interface until they answer.
+// greet probes the silent peers on an interface until they answer.
 func (t *transport) greet(index int) {
 	for range greetings {
 		links := t.silentOn(index, t.patience())
 		if len(links) == 0 {
 			return
 		}
-		forget(index, links)
+		flushNeighbours(index, links)
 		for l, p := range links {
 			t.sendProbe(kindProbe, l.index, l.nextProbe(t.now()), p)
 		}
@@ -61,12 +61,13 @@ func (t *transport) greet(index int) {
 	}
 }
 
-// seekEvery is how often silent peers are asked for. Where a network heals behind a switch no
-// carrier comes back that would tell.
+// seekEvery is the interval for resolving silent peers again. A network that
+// recovers behind a switch causes no carrier event.
 const seekEvery = 250 * time.Millisecond
 
-// seek asks for the silent peers all the time, and for who is heard again: it may be heard
-// because it still knows this node's hardware address, and hear nothing itself.
+// seek keeps resolving and probing silent peers, and peers that have just
+// come back. Such a peer may reach this node from its neighbour cache while
+// it receives nothing itself.
 func (t *transport) seek() {
 	tick := time.NewTicker(seekEvery)
 	defer tick.Stop()
@@ -77,16 +78,16 @@ func (t *transport) seek() {
 		case <-tick.C:
 		case <-t.returned:
 		}
-		links := t.silentOn(0, t.lull())
-		for _, l := range forget(0, links) {
+		links := t.silentOn(0, t.idleLimit())
+		for _, l := range flushNeighbours(0, links) {
 			t.sendProbe(kindProbe, l.index, l.nextProbe(t.now()), links[l])
 		}
 	}
 }
 
-// forget lets the kernel ask anew for the hardware addresses of peers that nobody has told
-// it yet: the next packet does. It gives the links concerned.
-func forget(index int, links map[*peerLink]*peer) (asked []*peerLink) {
+// flushNeighbours deletes the peers' incomplete and failed neighbour entries, so that
+// the next packet triggers address resolution. It returns the affected links.
+func flushNeighbours(index int, links map[*peerLink]*peer) (asked []*peerLink) {
 	if len(links) == 0 {
 		return nil
 	}
@@ -101,8 +102,8 @@ func forget(index int, links map[*peerLink]*peer) (asked []*peerLink) {
 	return asked
 }
 
-// silentOn are the links over an interface (0: over any) on which nothing was heard for so
-// long, or only since they were last looked at.
+// silentOn returns the links on an interface (0: any) that have been silent
+// for the given nanoseconds, or have come back since the last call.
 func (t *transport) silentOn(index int, silence int64) map[*peerLink]*peer {
 	links := map[*peerLink]*peer{}
 	var own []net.Addr

@@ -30,11 +30,11 @@ func readClock(id int32) time.Duration {
 	return time.Duration(ts.Nano())
 }
 
-// BootID names the present boot of this machine, as the kernel gives it in
+// BootID returns the id of the current boot, from
 // /proc/sys/kernel/random/boot_id (random(4)).
 //
-// The environment variable HAVEN_BOOT_ID takes its place if it is set. It is
-// there for tests in which several simulated machines share one kernel.
+// The environment variable HAVEN_BOOT_ID overrides it, for tests in which
+// several simulated machines share one kernel.
 func BootID() (string, error) {
 	if id := os.Getenv("HAVEN_BOOT_ID"); id != "" {
 		return id, nil

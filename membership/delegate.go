@@ -12,30 +12,31 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// ProtocolVersion is what this program says it speaks. A peer with a higher
-// one is named in the log.
+// ProtocolVersion is the version this program announces. A peer with a higher
+// one causes a warning in the log.
 const ProtocolVersion = 1
 
-// Peer is what memberlist says of another configured node. It is a second
-// opinion: the deciding core goes by its own beats.
+// Peer is memberlist's view of another configured node. It is informational:
+// the core decides by its own beats.
 type Peer struct {
 	Name    string
 	Alive   bool
 	Boot    string    // boot id; empty: never met since this daemon started
 	Start   string    // start id of its daemon
 	Version int       // protocol version it speaks
-	Since   time.Time // of the present Alive
+	Since   time.Time // when Alive last changed
 }
 
-// meta is what a node says of itself to memberlist, as JSON.
+// meta is a node's memberlist metadata, sent as JSON.
 type meta struct {
 	Boot    string `json:"b"`
 	Start   string `json:"s"`
 	Version int    `json:"v"`
 }
 
-// delegate hears memberlist's callbacks. Most of them run with memberlist's
-// node lock held: nothing here calls memberlist, waits, or keeps its pointers.
+// delegate implements memberlist's callbacks. Most of them run with
+// memberlist's node lock held: nothing here calls memberlist, waits, or keeps
+// its pointers.
 type delegate struct {
 	transport *transport
 	meta      []byte
@@ -119,19 +120,19 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	}
 	d.transport.counts.keptOut.Add(1)
 	address, _ := netip.AddrFromSlice(n.Addr)
-	d.transport.strangers.unknownNode(address.Unmap(), n.Name)
+	d.transport.rejections.unknownNode(address.Unmap(), n.Name)
 	return errors.New("not configured")
 }
 
-// NotifyConflict hears of a node that is alive with another address than before.
+// NotifyConflict logs a live node that appears with a second address.
 func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
 	d.transport.counts.conflicts.Add(1)
 	address, _ := netip.AddrFromSlice(other.Addr)
-	d.transport.strangers.say(address.Unmap(), reasonConflict, slog.LevelError,
-		"node %s is said to be at %s and at %s: two machines have the same name, or their haven.toml differ", existing.Name, existing.Addr, other.Addr)
+	d.transport.rejections.report(address.Unmap(), reasonConflict, slog.LevelError,
+		"node %s is reported at %s and at %s: two machines have the same name, or their haven.toml differ", existing.Name, existing.Addr, other.Addr)
 }
 
-// list gives all configured peers in the order of the configuration.
+// list returns all configured peers in the order of the configuration.
 func (d *delegate) list() []Peer {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -145,8 +146,9 @@ func (d *delegate) list() []Peer {
 	return peers
 }
 
-// add takes in the new ones of a roster, before it is used. Whom memberlist
-// holds for alive already will not be announced by it.
+// add registers the new peers of a roster before the roster is used. known
+// lists the nodes that memberlist already considers alive; it will not
+// announce those.
 func (d *delegate) add(r *roster, known map[string]bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

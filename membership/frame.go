@@ -23,11 +23,11 @@ import (
 //	body
 //	tag                           16 bytes
 //
-// The tag is AES-256-GCM over all that precedes it (nothing is encrypted here:
-// the body of a packet is memberlist's own ciphertext), under a key made for
-// this one instance, with the sequence as nonce: no nonce can come twice. So
-// nobody without the key can have a frame count as a sign of life, be relayed,
-// or push the true one out as a "second copy".
+// The tag is AES-256-GCM over all that precedes it (nothing is encrypted
+// here: the body of a packet is memberlist's own ciphertext), under a key
+// made for this one instance, with the sequence as nonce: nonces never
+// repeat. Without the key, an attacker cannot forge a heartbeat, have a frame
+// relayed, or make the real frame look like a duplicate.
 const (
 	frameVersion  = 1
 	instanceSize  = 16
@@ -41,7 +41,7 @@ type frameKind byte
 const (
 	kindPacket    frameKind = 1 // body: a packet of memberlist
 	kindRelay     frameKind = 2 // body: length, target, a sealed packet frame of the sender, to be forwarded
-	kindForwarded frameKind = 3 // body: a sealed packet frame of somebody else, for the receiver
+	kindForwarded frameKind = 3 // body: a sealed packet frame of a third node, for the receiver
 	kindProbe     frameKind = 4 // body: probe
 	kindEcho      frameKind = 5 // body: the probe that is answered
 	kindPart      frameKind = 6 // body: see parts.go
@@ -53,8 +53,8 @@ var (
 	errTruncated = errors.New("truncated packet")
 )
 
-// deaf is set in the kind of a packet by a sender that does not hear the
-// receiver directly: what is sent to it needs a relay, though it is heard well.
+// deaf is a flag in the frame kind: the sender does not hear the receiver
+// directly. Messages to the sender need a relay even though its own arrive.
 const deaf frameKind = 0x80
 
 type instance [instanceSize]byte
@@ -103,7 +103,7 @@ func parseFrame(b []byte) (frame, error) {
 	return f, nil
 }
 
-// cutName takes a name with its length off the front.
+// cutName splits a length-prefixed name off the front of b.
 func cutName(b []byte) (name, rest []byte, ok bool) {
 	if len(b) == 0 || len(b) < 1+int(b[0]) {
 		return nil, nil, false
@@ -135,8 +135,8 @@ func parseRelay(body []byte) (relayRequest, error) {
 type probe struct {
 	link  uint8
 	seq   uint64
-	sent  int64 // nanoseconds on the prober's clock; nobody else interprets it
-	parts bool  // who sends it can put frames together; older versions say nothing
+	sent  int64 // nanoseconds on the prober's clock; opaque to the peer
+	parts bool  // the sender can reassemble frames; older versions omit this
 }
 
 const probeSize = 1 + 8 + 8 // of the first version
@@ -160,7 +160,7 @@ func parseProbe(body []byte) (probe, error) {
 	}, nil
 }
 
-// keys are the secrets made of one cluster key. Each use has a key of its own.
+// keys are derived from one cluster key, one for each purpose.
 type keys struct {
 	packets []byte // AES-256 for memberlist's keyring
 	frames  []byte // from which each instance's frame key is made
@@ -240,7 +240,7 @@ func (s *sealer) seal(b []byte) []byte {
 	return s.aead.Seal(b, nonce[:], nil, b)
 }
 
-// frameNonce is the sequence, as it stands in the frame.
+// frameNonce sets nonce to the frame's sequence number.
 func frameNonce(nonce *[12]byte, signed []byte) {
 	clear(nonce[:4])
 	copy(nonce[4:], signed[4+instanceSize:frameFixed])

@@ -64,7 +64,7 @@ func FuzzReceive(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		tr := alone
 		if len(b)%2 == 0 {
-			if tr = near; tr.silent(sender, int64(lifeSign/2)) {
+			if tr = near; tr.silent(sender, int64(proofLifetime/2)) {
 				meet(tr, s, "n2")
 			}
 		}
@@ -77,8 +77,8 @@ func FuzzReceive(f *testing.F) {
 		default:
 		}
 		drain(tr.packets)
-		if n := len(tr.senders.known); n > 2*instancesPerNode || tr.waiting.size > maxWaiting || len(tr.strangers.last) > strangersMax {
-			t.Fatalf("%d lives, %d waiting bytes and %d strangers are remembered", n, tr.waiting.size, len(tr.strangers.last))
+		if n := len(tr.senders.known); n > 2*instancesPerNode || tr.waiting.size > maxWaiting || len(tr.rejections.last) > maxRejections {
+			t.Fatalf("%d lives, %d waiting bytes and %d strangers are remembered", n, tr.waiting.size, len(tr.rejections.last))
 		}
 	})
 }

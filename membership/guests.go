@@ -8,18 +8,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Guests are machines without the key that bring a token; see package invitation.
+// Guests handles machines that have a token instead of the key; see package
+// invitation.
 type Guests interface {
-	// Connected gets a connection over which somebody begins to speak TLS, in a goroutine
-	// of its own, and closes it. The connection has a deadline, and gives 8 KiB.
+	// Connected is called in its own goroutine for each incoming TLS connection,
+	// and must close it. The connection has a deadline and a read limit of 8 KiB.
 	Connected(conn net.Conn)
-	// Heard gets every datagram before anybody else looks at it, and says whether it was
-	// for the guests. It must not block.
+	// Heard sees every datagram first and reports whether it consumed it. It must
+	// not block.
 	Heard(link int, datagram []byte) bool
 }
 
-// Admit has guests received by g. Nil, as in the beginning: nobody is expected, and who has
-// no key is turned away.
+// Admit sets the handler for guests. With nil, the default, machines without
+// the key are rejected.
 func (m *Membership) Admit(g Guests) {
 	if g == nil {
 		m.transport.guests.Store(nil)
@@ -32,8 +33,9 @@ func (m *Membership) Admit(g Guests) {
 // with a number below 14, or with 244.
 const clientHello = 22
 
-// sort gives a connection to the guests or to memberlist, by its first byte. What comes from a
-// node that is no longer configured can only be a guest's.
+// sort routes a connection to the guest handler or to memberlist, by its
+// first byte. A node that is no longer configured can only connect as a
+// guest.
 func (t *transport) sort(conn net.Conn, gone bool, g Guests) {
 	first, err := peek(conn.(*stream).Conn)
 	switch {
@@ -47,7 +49,7 @@ func (t *transport) sort(conn net.Conn, gone bool, g Guests) {
 	}
 }
 
-// peek waits for the first byte and leaves it there.
+// peek returns the first byte without consuming it.
 func peek(conn net.Conn) (byte, error) {
 	raw, err := conn.(syscall.Conn).SyscallConn()
 	if err != nil {

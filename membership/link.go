@@ -15,20 +15,20 @@ const probeInterval = time.Second
 // LinkStatus is what this node knows about one link to one peer. It is a copy.
 type LinkStatus struct {
 	Peer   string
-	Link   int    // 0, 1 or 2: the place of the address in [nodes]
+	Link   int    // 0, 1 or 2: the position of the address in [nodes]
 	Local  string // this node's address on the link
 	Remote string // the peer's
-	// Up says that something was received over the link within the last three
-	// seconds. What the other side receives is the other side's Up; probes sent
-	// in vain are counted in Lost.
+	// Up is true if something was received over the link in the last three
+	// seconds. It covers this direction only; unanswered probes are counted in
+	// Lost.
 	Up        bool
 	RTT       time.Duration // of the newest answered probe; 0: none yet
 	LastHeard time.Time     // zero: never since this daemon started
 	Sent      uint64        // probes sent
 	Lost      uint64        // probes not answered before the next one
-	Since     time.Time     // of the present Up, or since the start
-	// Carries is how large a packet arrives at the peer, in bytes with its IP
-	// header; 0: not measured yet. MTU is what this machine takes the way to carry.
+	Since     time.Time     // when Up last changed, or the start
+	// Carries is the largest packet that reaches the peer, in bytes including the
+	// IP header; 0: not measured yet. MTU is the kernel's path MTU.
 	Carries, MTU int
 	Trouble      Trouble // why it is down, as far as that is known
 }
@@ -38,30 +38,30 @@ type peerLink struct {
 	index  int
 	local  netip.Addr
 	remote netip.AddrPort
-	first  uint64       // number of the first probe, by chance: nobody has recorded an answer to it
+	first  uint64       // number of the first probe; random, so that no recorded answer matches
 	born   int64        // nanoseconds since the transport's epoch
 	heard  atomic.Int64 // nanoseconds since the transport's epoch; 0: never
 	up     atomic.Bool  // written by the monitor only
-	back   atomic.Bool  // heard again after a silence, and not looked at since
+	back   atomic.Bool  // heard again after a silence; cleared by silentOn
 	packet atomic.Int64 // how large a packet with messages may be; 0: not known
 
-	mu      sync.Mutex
-	decided bool // up or down has been said once
-	since   time.Time
-	rtt     time.Duration
-	sent    uint64
-	lost    uint64
-	waiting bool  // the newest probe is not answered yet
-	asked   int64 // when it was sent last
-	answers bool  // the one before was answered
-	span    span
-	narrow  bool // it has been said that the link carries less than this machine believes
-	keptOut sight
-	dialed  sight
+	mu        sync.Mutex
+	decided   bool // up or down has been reported at least once
+	since     time.Time
+	rtt       time.Duration
+	sent      uint64
+	lost      uint64
+	waiting   bool  // the newest probe is not answered yet
+	asked     int64 // when it was sent last
+	answers   bool  // the previous probe was answered
+	mtuSearch mtuSearch
+	narrow    bool // the link was reported to carry less than the MTU
+	keptOut   observation
+	dialed    observation
 }
 
-// hear records a sign of life. The monitor should know at once of a link that is down,
-// and who looks for silent peers of one that is back after so long.
+// hear records a received frame. down: the link is marked down, so the
+// monitor should be woken. back: it was quiet for longer than silence.
 func (l *peerLink) hear(now, silence int64) (down, back bool) {
 	back = now-l.heard.Swap(now) > silence
 	if back {
@@ -70,7 +70,8 @@ func (l *peerLink) hear(now, silence int64) (down, back bool) {
 	return !l.up.Load(), back
 }
 
-// nextProbe counts the probe before as lost if it has no answer.
+// nextProbe returns a new probe, and counts the previous one as lost if it is
+// unanswered.
 func (l *peerLink) nextProbe(now int64) probe {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,7 +83,7 @@ func (l *peerLink) nextProbe(now int64) probe {
 	return l.probe(now)
 }
 
-// askAgain is the newest probe once more, unless it has left just now.
+// askAgain repeats the newest probe, unless it was sent a moment ago.
 func (l *peerLink) askAgain(now int64) (probe, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -98,19 +99,19 @@ func (l *peerLink) probe(now int64) probe {
 	return probe{link: uint8(l.index), seq: l.first + l.sent, sent: now}
 }
 
-// hasSent reports whether this daemon has sent the probe, and lately.
+// hasSent reports whether this daemon sent the probe recently.
 func (l *peerLink) hasSent(p probe, now int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return p.seq-l.first <= l.sent && p.sent <= now && now-p.sent < int64(lifeSign)
+	return p.seq-l.first <= l.sent && p.sent <= now && now-p.sent < int64(proofLifetime)
 }
 
-// answered takes the echo of the newest probe.
+// answered records the echo of the newest probe.
 func (l *peerLink) answered(p probe, rtt time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p.seq&sized != 0 {
-		l.span.arrived(int(p.seq &^ sized))
+		l.mtuSearch.arrived(int(p.seq &^ sized))
 		return
 	}
 	if p.seq != l.first+l.sent || !l.waiting || rtt < 0 {
@@ -120,7 +121,7 @@ func (l *peerLink) answered(p probe, rtt time.Duration) {
 	l.rtt = rtt
 }
 
-// judge sets up or down from what was heard; true: it changed.
+// judge marks the link up or down and reports whether that changed.
 func (l *peerLink) judge(now int64, started bool, silence time.Duration) bool {
 	heard := l.heard.Load()
 	up := heard != 0 && time.Duration(now-heard) < silence
@@ -142,7 +143,7 @@ func (l *peerLink) status(peer string, epoch time.Time) LinkStatus {
 	s := LinkStatus{
 		Peer: peer, Link: l.index, Local: l.local.String(), Remote: l.remote.Addr().String(),
 		Up: l.up.Load(), RTT: l.rtt, Sent: l.sent, Lost: l.lost, Since: l.since,
-		Carries: l.span.carries(), MTU: l.span.mtu,
+		Carries: l.mtuSearch.carries(), MTU: l.mtuSearch.mtu,
 	}
 	if heard != 0 {
 		s.LastHeard = epoch.Add(time.Duration(heard))
@@ -153,7 +154,7 @@ func (l *peerLink) status(peer string, epoch time.Time) LinkStatus {
 	return s
 }
 
-// monitorLinks probes every link and says when one comes up or goes down.
+// monitorLinks probes every link and reports when one comes up or goes down.
 func (t *transport) monitorLinks(every time.Duration, report func(LinkStatus)) {
 	probes := time.NewTicker(every)
 	defer probes.Stop()

@@ -11,12 +11,11 @@ import (
 )
 
 // journal writes log lines from a goroutine of its own: memberlist logs with
-// its node lock held, and whoever waits for a slow log there would hold back
-// the beats.
+// its node lock held, and a slow log would then delay the beats.
 type journal struct {
 	logger  *slog.Logger
 	lines   chan journalLine
-	rewrite func(text string) bool // takes a line of memberlist; true: it said it better
+	rewrite func(text string) bool // gets each memberlist line; true: handled, do not log it
 }
 
 type journalLine struct {
@@ -29,7 +28,7 @@ func newJournal(logger *slog.Logger) *journal {
 	return &journal{logger: logger, lines: make(chan journalLine, 256)}
 }
 
-// log never blocks; with 256 lines waiting it drops.
+// log never blocks. It drops the line if 256 are queued.
 func (j *journal) log(level slog.Level, text string, attrs ...slog.Attr) {
 	if !j.logger.Enabled(context.Background(), level) {
 		return
@@ -40,7 +39,7 @@ func (j *journal) log(level slog.Level, text string, attrs ...slog.Attr) {
 	}
 }
 
-// run writes until the context ends, then what is still waiting.
+// run writes lines until the context ends, then drains the queue.
 func (j *journal) run(ctx context.Context) {
 	for {
 		select {
@@ -59,7 +58,7 @@ func (j *journal) run(ctx context.Context) {
 	}
 }
 
-// Write takes one line of memberlist's, "[LEVEL] memberlist: text".
+// Write logs one line from memberlist: "[LEVEL] memberlist: text".
 func (j *journal) Write(line []byte) (int, error) {
 	level, text := memberlistLine(string(line))
 	if j.rewrite == nil || !j.rewrite(text) {
@@ -87,22 +86,22 @@ func memberlistLine(line string) (slog.Level, string) {
 	return level, strings.TrimPrefix(text, "memberlist: ")
 }
 
-// strangers names who is kept out, each address and reason once a minute.
-type strangers struct {
+// rejections logs rejected senders, once a minute for each address and reason.
+type rejections struct {
 	journal *journal
 
 	mu   sync.Mutex
-	last map[stranger]time.Time
+	last map[rejection]time.Time
 }
 
-type stranger struct {
+type rejection struct {
 	address netip.Addr
 	reason  string
 }
 
 const (
-	strangerPause = time.Minute
-	strangersMax  = 1024 // addresses can be forged: no more than this many are remembered
+	rejectionPause = time.Minute
+	maxRejections  = 1024 // addresses can be forged: no more than this many are remembered
 )
 
 const (
@@ -117,58 +116,58 @@ const (
 	reasonCabling  = "cabling"
 )
 
-// due reports whether this is to be said now.
-func (s *strangers) due(address netip.Addr, reason string) bool {
+// due reports whether the rate limit allows a line now.
+func (s *rejections) due(address netip.Addr, reason string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	key, now := stranger{address, reason}, time.Now()
-	if t, ok := s.last[key]; ok && now.Sub(t) < strangerPause {
+	key, now := rejection{address, reason}, time.Now()
+	if t, ok := s.last[key]; ok && now.Sub(t) < rejectionPause {
 		return false
 	}
-	if len(s.last) >= strangersMax {
+	if len(s.last) >= maxRejections {
 		for k, t := range s.last {
-			if now.Sub(t) >= strangerPause {
+			if now.Sub(t) >= rejectionPause {
 				delete(s.last, k)
 			}
 		}
-		if len(s.last) >= strangersMax {
+		if len(s.last) >= maxRejections {
 			return false
 		}
 	}
 	if s.last == nil {
-		s.last = make(map[stranger]time.Time)
+		s.last = make(map[rejection]time.Time)
 	}
 	s.last[key] = now
 	return true
 }
 
-func (s *strangers) say(address netip.Addr, reason string, level slog.Level, format string, args ...any) {
+func (s *rejections) report(address netip.Addr, reason string, level slog.Level, format string, args ...any) {
 	if s.due(address, reason) {
 		s.journal.log(level, fmt.Sprintf(format, args...), slog.String("address", address.String()))
 	}
 }
 
-func (s *strangers) wrongKey(address netip.Addr) {
-	s.say(address, reasonKey, slog.LevelError,
+func (s *rejections) wrongKey(address netip.Addr) {
+	s.report(address, reasonKey, slog.LevelError,
 		"node at %s uses another key, kept out: compare /etc/haven/key on both nodes", address)
 }
 
-func (s *strangers) wrongCluster(address netip.Addr, theirs, ours string) {
-	s.say(address, reasonCluster, slog.LevelError,
+func (s *rejections) wrongCluster(address netip.Addr, theirs, ours string) {
+	s.report(address, reasonCluster, slog.LevelError,
 		"node at %s belongs to another cluster, %q and not %q, kept out: compare /etc/haven/haven.toml and /etc/haven/key on both nodes", address, theirs, ours)
 }
 
-func (s *strangers) unknownNode(address netip.Addr, name string) {
-	s.say(address, reasonUnknown, slog.LevelError,
+func (s *rejections) unknownNode(address netip.Addr, name string) {
+	s.report(address, reasonUnknown, slog.LevelError,
 		"node %q at %s is not in this node's [nodes], kept out: give every node the same haven.toml", name, address)
 }
 
-// fromMemberlist recognises memberlist's complaints about streams, which carry
-// its own label and encryption, and says who is meant. It reports whether the
-// line need not be written any more.
-func (s *strangers) fromMemberlist(text, ours string) bool {
+// fromMemberlist rewrites memberlist's errors about streams, which use its
+// own label and encryption, so that they name the peer. It reports whether it
+// has handled the line.
+func (s *rejections) fromMemberlist(text, ours string) bool {
 	if strings.HasPrefix(text, "ignoring alive message for") {
-		return true // NotifyAlive has said why, or the message was broken
+		return true // NotifyAlive has logged why, or the message was broken
 	}
 	_, from, ok := strings.Cut(text, "from=")
 	if !ok {
@@ -188,10 +187,10 @@ func (s *strangers) fromMemberlist(text, ours string) bool {
 		label, _, _ = strings.Cut(label, ": from=")
 		if label = strings.Trim(label, `"`); label != "" {
 			s.wrongCluster(address, label, ours)
-		} // else it ended before it said anything, as any look at an open port does
-	case strings.HasPrefix(text, "failed to receive"): // anybody can bring that about, as often as he likes
+		} // otherwise it closed without sending anything, as a port scan does
+	case strings.HasPrefix(text, "failed to receive"): // rate-limited: an unauthenticated peer can cause this
 		what, _, _ := strings.Cut(text, " from=")
-		s.say(address, reasonStream, slog.LevelWarn, "connection from %s: %s", address, what)
+		s.report(address, reasonStream, slog.LevelWarn, "connection from %s: %s", address, what)
 	default:
 		return false
 	}

@@ -1,16 +1,15 @@
-// Package membership keeps the nodes of a cluster in touch: it carries messages
-// between them over up to three links, tells which links work, and who joined
-// and who left.
+// Package membership carries messages between the nodes of a cluster over up
+// to three links. It reports which links work and which nodes join and leave.
 //
-// It is hashicorp/memberlist over a transport of its own. Every packet goes
+// It runs hashicorp/memberlist over a custom transport. Every packet goes
 // over every link as one authenticated frame, and the receiver drops all but
-// the first copy, so losing a link loses nothing. A message for a node that is
-// not heard directly is relayed through the others. memberlist encrypts, knows
-// the members, and probes indirectly; its opinion decides nothing here: Send
-// reaches whoever can be reached, alive or dead in memberlist's eyes.
+// the first copy, so losing a link loses nothing. A message for a node that
+// is not heard directly is relayed through the others. memberlist encrypts,
+// tracks members and probes indirectly, but decides nothing: Send tries every
+// node, whether memberlist considers it alive or dead.
 //
-// The daemon's part: hand every Send effect to Send, take what Messages
-// brings as events, and call Goodbye (or Close) at the end.
+// The daemon passes every Send effect to Send, turns Messages into events,
+// and calls Goodbye (or Close) at the end.
 package membership
 
 import (
@@ -32,7 +31,7 @@ import (
 	"haven/config"
 )
 
-// Options is what Start needs. All fields up to Keepalive are required.
+// Options configures Start. All fields up to Keepalive are required.
 type Options struct {
 	Node      string        // this node's name, which must be in Nodes
 	Nodes     []config.Node // every node, with the same number of addresses, one, two or three; a witness may have fewer
@@ -41,12 +40,12 @@ type Options struct {
 	Keys      [][]byte      // cluster keys of at least 16 bytes; the first sends, all receive
 	Boot      string        // boot id of this machine
 	Start     string        // unique to this start of the daemon
-	Keepalive time.Duration // time between two beats: silence is judged by it when relaying
+	Keepalive time.Duration // interval between beats; determines when messages are relayed
 
-	// OnLink is told when a link comes up or goes down, from one goroutine,
+	// OnLink is called when a link comes up or goes down, from one goroutine,
 	// which probes the links too: it must not block. May be nil.
 	OnLink func(LinkStatus)
-	// OnPeer is told when memberlist's opinion of a peer changes, from one
+	// OnPeer is called when memberlist's view of a peer changes, from one
 	// goroutine. It must not block. May be nil.
 	OnPeer func(Peer)
 	// Logger may be nil: nothing is logged then.
@@ -88,7 +87,7 @@ type counters struct {
 	conflicts, keptOut, duplicates, relayed, dropped, unsent atomic.Uint64
 }
 
-// Counts says what happened since the start.
+// Counts holds the packet counters since Start.
 type Counts struct {
 	Conflicts  uint64 // signs of two machines with one name
 	KeptOut    uint64 // datagrams not of this cluster: garbage, wrong key, wrong cluster, unknown node
@@ -98,9 +97,9 @@ type Counts struct {
 	Unsent     uint64 // copies the kernel did not take: link down, no route
 }
 
-// Start opens the links and begins to look for the other nodes. Addresses that
-// do not exist yet are bound as soon as they do; only what waiting cannot mend
-// is an error: a mistake in the options, or no permission for the port.
+// Start opens the links and starts contacting the other nodes. Addresses that
+// do not exist yet are bound as soon as they do. Only permanent problems are
+// errors: invalid options, or no permission for the port.
 func Start(o Options) (*Membership, error) {
 	t, err := newTransport(&o)
 	if err != nil {
@@ -123,7 +122,7 @@ func Start(o Options) (*Membership, error) {
 	m.delegate.changed = func(p Peer) {
 		select {
 		case m.news <- p:
-		default: // Peers has it all the same
+		default: // Peers still shows the change
 		}
 	}
 	m.wg.Go(func() { t.journal.run(t.ctx) })
@@ -142,10 +141,10 @@ func Start(o Options) (*Membership, error) {
 		every = probeInterval
 	}
 	for _, p := range t.roster.Load().order {
-		m.attend(p)
+		m.startPeer(p)
 	}
 	m.wg.Go(func() { t.monitorLinks(every, o.OnLink) })
-	m.wg.Go(t.heedCarrier)
+	m.wg.Go(t.watchCarrier)
 	m.wg.Go(t.seek)
 	m.wg.Go(func() { m.run(o.OnPeer) })
 	return m, nil
@@ -171,8 +170,8 @@ func newTransport(o *Options) (*transport, error) {
 		room:     make(chan struct{}),
 		closer:   make(map[closable]struct{}),
 	}
-	t.strangers = &strangers{journal: t.journal}
-	t.journal.rewrite = func(text string) bool { return t.strangers.fromMemberlist(text, o.Cluster) }
+	t.rejections = &rejections{journal: t.journal}
+	t.journal.rewrite = func(text string) bool { return t.rejections.fromMemberlist(text, o.Cluster) }
 	t.buffers.New = func() any { b := make([]byte, 0, 2048); return &b }
 	var derived []keys
 	for _, secret := range o.Keys {
@@ -192,7 +191,6 @@ func newTransport(o *Options) (*transport, error) {
 	return t, nil
 }
 
-// checkOptions refuses what cannot work.
 func checkOptions(o *Options) error {
 	switch {
 	case o.Cluster == "" || len(o.Cluster) > maxNameLength:
@@ -258,8 +256,8 @@ func (m *Membership) memberlistConfig(o *Options) *memberlist.Config {
 		}
 	}
 	c.TCPTimeout = tcpTimeout
-	// Each time the process wakes costs more than what it then does: what
-	// decides nothing here is done seldom.
+	// Wake-ups cost more than the work itself, and these probes decide nothing,
+	// so they are infrequent.
 	c.ProbeInterval = min(max(4*o.Keepalive, 200*time.Millisecond), 2*time.Second)
 	c.ProbeTimeout = c.ProbeInterval / 2
 	c.SuspicionMult = 3
@@ -273,12 +271,12 @@ func (m *Membership) memberlistConfig(o *Options) *memberlist.Config {
 	return c
 }
 
-// Send sends a message to a node, best effort: it never waits and never fails.
-// It works from the moment Start returns, whether or not the node is known to
-// be alive. The message may be lost, doubled, late and out of order. Up to 16
-// KiB it goes by UDP over every link, and through other nodes if its
-// target has been silent; larger ones, up to 20 MiB, go over TCP from a queue of
-// 16 for each node, and are dropped when it is full.
+// Send sends a message to a node, best effort: it never waits and never
+// fails. It works from the moment Start returns, whether or not the node is
+// known to be alive. The message may be lost, duplicated, delayed or
+// reordered. Up to 16 KiB it goes by UDP over every link, and through other
+// nodes if its target has been silent; larger ones, up to 20 MiB, go over TCP
+// from a queue of 16 for each node, and are dropped when it is full.
 func (m *Membership) Send(to string, payload []byte) {
 	if to == m.node {
 		m.receive(append([]byte(nil), payload...))
@@ -319,7 +317,7 @@ func (m *Membership) sendBulk(p *peer) {
 	}
 }
 
-// receive queues a message. It takes the slice over.
+// receive queues a message. It takes ownership of the slice.
 func (m *Membership) receive(payload []byte) {
 	select {
 	case m.inbox <- payload:
@@ -328,9 +326,9 @@ func (m *Membership) receive(payload []byte) {
 	}
 }
 
-// Messages brings what the other nodes, and this one, have sent to this node.
-// 8192 are queued, then they are dropped. The slices are the receiver's to keep.
-// It is the same channel each time and is never closed.
+// Messages returns the channel of messages sent to this node, including by
+// itself. It buffers 8192; further ones are dropped. The receiver owns the
+// slices. The channel is always the same and is never closed.
 func (m *Membership) Messages() <-chan []byte { return m.inbox }
 
 func (m *Membership) run(onPeer func(Peer)) {
@@ -346,9 +344,9 @@ func (m *Membership) run(onPeer func(Peer)) {
 	}
 }
 
-// DropQueued throws away the messages that wait to be delivered, in this
-// process and in the kernel: after a time in which the process was not
-// scheduled they are old. A few that memberlist is just handling may still come.
+// DropQueued discards undelivered messages, in this process and in the
+// kernel. They are stale after the process was paused. A few that memberlist
+// is already handling may still arrive.
 func (m *Membership) DropQueued() {
 	m.transport.dropQueued()
 	for {
@@ -361,7 +359,7 @@ func (m *Membership) DropQueued() {
 	}
 }
 
-// rejoin joins the peer whenever it is no member: memberlist itself never
+// rejoin joins the peer whenever it is not a member: memberlist itself never
 // notices that a partition has healed.
 func (m *Membership) rejoin(p *peer) {
 	address := p.name + "/" + net.JoinHostPort(p.links[0].remote.Addr().String(), strconv.Itoa(m.transport.port))
@@ -375,7 +373,7 @@ func (m *Membership) rejoin(p *peer) {
 		} else {
 			m.list.Join([]string{address}) // memberlist logs why it failed
 		}
-		// Not all at once: two nodes that started together would meet in the middle each time.
+		// Jitter, or two nodes that started together would collide every time.
 		pause := rejoinEvery*3/4 + rand.N(rejoinEvery/2)
 		select {
 		case <-p.ctx.Done():
@@ -385,10 +383,11 @@ func (m *Membership) rejoin(p *peer) {
 	}
 }
 
-// Peers is what memberlist says of the other configured nodes, in their order.
+// Peers returns memberlist's view of the other nodes, in configuration order.
 func (m *Membership) Peers() []Peer { return m.delegate.list() }
 
-// Links is the state of every link to every peer, in the order of the configuration.
+// Links returns the state of every link to every peer, in the order of the
+// configuration.
 func (m *Membership) Links() []LinkStatus {
 	var all []LinkStatus
 	for _, p := range m.transport.roster.Load().order {
@@ -403,7 +402,7 @@ func (m *Membership) Links() []LinkStatus {
 	return all
 }
 
-// Counts says what happened since the start.
+// Counts returns the current counters.
 func (m *Membership) Counts() Counts {
 	c := &m.transport.counts
 	return Counts{
@@ -412,9 +411,10 @@ func (m *Membership) Counts() Counts {
 	}
 }
 
-// Goodbye tells the other nodes' memberlist that this one leaves, waiting for
-// the news to be sent (a few tenths of a second) but no longer than ctx or two
-// seconds, and closes. An error means that it may look like a crash to them.
+// Goodbye announces through memberlist that this node is leaving, then calls
+// Close. It waits until the announcement is sent (a few tenths of a second),
+// at most two seconds or until ctx ends. After an error the other nodes may
+// see a crash.
 func (m *Membership) Goodbye(ctx context.Context) error {
 	defer m.Close()
 	if err := ctx.Err(); err != nil {
@@ -454,13 +454,13 @@ func (m *Membership) Goodbye(ctx context.Context) error {
 	}
 }
 
-// Close ends at once, without a word to the others: to them it is a crash. All
-// sockets are closed and nothing is delivered any more when it returns.
+// Close stops at once without notifying the other nodes, which see a crash.
+// When it returns, all sockets are closed and nothing more is delivered.
 func (m *Membership) Close() {
 	m.closing.Do(func() {
 		m.left.Do(func() {}) // no Leave after Shutdown: memberlist would panic
 		m.mu.Lock()
-		m.closed = true // nobody is attended to any more
+		m.closed = true // SetNodes starts no more goroutines
 		m.mu.Unlock()
 		m.list.Shutdown()
 		m.wg.Wait()

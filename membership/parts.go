@@ -7,15 +7,15 @@ import (
 	"sync"
 )
 
-// A frame that does not fit into a packet of safe size goes in parts: each is a
-// frame with the sequence of the whole, the number of the part, how many there
-// are, and its bytes. The kernel would cut it up by the MTU of the interface,
-// which the network may not carry.
+// A frame too large for a safe packet is sent in parts. Each part is a frame
+// with the sequence of the whole, its own number, the number of parts, and
+// its data. The kernel would fragment by the interface's MTU, which the
+// network may not carry.
 
 const (
-	partHead  = 8 + 1 + 1
-	leastPart = 128 // bytes in one, however long the names are
-	maxTorn   = 16  // frames of a peer that wait for their other parts
+	partHead   = 8 + 1 + 1
+	minPart    = 128 // minimum bytes of data in a part, however long the names are
+	maxPartial = 16  // incomplete frames kept for each peer
 )
 
 // sendAll sends a sealed frame over every link.
@@ -27,7 +27,7 @@ func (t *transport) sendAll(sealed []byte, p *peer) {
 		}
 		return
 	}
-	room = max(room-t.sealer.overhead()-partHead, leastPart)
+	room = max(room-t.sealer.overhead()-partHead, minPart)
 	count := (len(sealed) + room - 1) / room
 	buffer := t.buffers.Get().(*[]byte)
 	defer t.buffers.Put(buffer)
@@ -45,7 +45,8 @@ func (t *transport) sendAll(sealed []byte, p *peer) {
 	}
 }
 
-// packet is how large a packet may be that goes to the peer over every link.
+// packet returns the largest packet size that is safe on all links to the
+// peer.
 func (p *peer) packet() int {
 	size := safePacket
 	for _, l := range p.links {
@@ -56,21 +57,21 @@ func (p *peer) packet() int {
 	return size
 }
 
-// assembly puts together what a peer sends in parts.
+// assembly reassembles the frames that a peer sends in parts.
 type assembly struct {
-	mu   sync.Mutex
-	torn []*torn // the newest last
+	mu      sync.Mutex
+	partial []*partial // the newest last
 }
 
-// torn is a frame of which not all parts are there.
-type torn struct {
+// partial is a frame with parts still missing.
+type partial struct {
 	instance instance
 	seq      uint64
 	parts    [][]byte
 	missing  int
 }
 
-// add takes a part, and gives the whole frame with the last one.
+// add stores a part. It returns the whole frame once that is complete.
 func (a *assembly) add(f *frame) []byte {
 	if len(f.body) < partHead {
 		return nil
@@ -78,15 +79,15 @@ func (a *assembly) add(f *frame) []byte {
 	seq, number, count := binary.BigEndian.Uint64(f.body), int(f.body[8]), int(f.body[9])
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	i := slices.IndexFunc(a.torn, func(t *torn) bool { return t.seq == seq && t.instance == f.instance })
+	i := slices.IndexFunc(a.partial, func(t *partial) bool { return t.seq == seq && t.instance == f.instance })
 	if i < 0 {
-		if len(a.torn) == maxTorn {
-			a.torn = slices.Delete(a.torn, 0, 1)
+		if len(a.partial) == maxPartial {
+			a.partial = slices.Delete(a.partial, 0, 1)
 		}
-		i = len(a.torn)
-		a.torn = append(a.torn, &torn{f.instance, seq, make([][]byte, count), count})
+		i = len(a.partial)
+		a.partial = append(a.partial, &partial{f.instance, seq, make([][]byte, count), count})
 	}
-	t := a.torn[i]
+	t := a.partial[i]
 	if number >= len(t.parts) || t.parts[number] != nil {
 		return nil
 	}
@@ -94,6 +95,6 @@ func (a *assembly) add(f *frame) []byte {
 	if t.missing--; t.missing > 0 {
 		return nil
 	}
-	a.torn = slices.Delete(a.torn, i, i+1)
+	a.partial = slices.Delete(a.partial, i, i+1)
 	return bytes.Join(t.parts, nil)
 }

@@ -7,10 +7,10 @@ import (
 )
 
 // Relaying: a message for a node that has been silent on every link for 1.25
-// keepalives, or that says it does not hear this one, is sent a second time through every other node that is heard. Who
-// is asked to relay passes the sealed frame on as it is, once, so that a
-// message never travels further than one node, and the receiver drops copies
-// by the sequence of the first sender.
+// keepalives, or that says it does not hear this one, is sent a second time
+// through every other node that is heard. A relay forwards the sealed frame
+// unchanged, and a message passes at most one relay. The receiver drops
+// duplicates by the original sender's sequence.
 
 // silent reports whether nothing came from the peer for the time.
 func (t *transport) silent(p *peer, nanoseconds int64) bool {
@@ -18,12 +18,13 @@ func (t *transport) silent(p *peer, nanoseconds int64) bool {
 	return heard == 0 || t.now()-heard > nanoseconds
 }
 
-// patience is how long a peer may say nothing before it counts as silent, in nanoseconds.
+// patience is how long a peer may be quiet before it counts as silent, in
+// nanoseconds.
 func (t *transport) patience() int64 { return int64(t.keepalive) * 5 / 4 }
 
-// lull is how long a link may be quiet, in nanoseconds: nodes with nothing to say to each
-// other only probe it.
-func (t *transport) lull() int64 { return int64(max(t.keepalive, probeInterval)) * 5 / 4 }
+// idleLimit is how long a link may be quiet, in nanoseconds: an idle link carries
+// only probes.
+func (t *transport) idleLimit() int64 { return int64(max(t.keepalive, probeInterval)) * 5 / 4 }
 
 // noteDeaf remembers whether the sender hears this node directly.
 func (t *transport) noteDeaf(f *frame, p *peer) {
@@ -34,16 +35,16 @@ func (t *transport) noteDeaf(f *frame, p *peer) {
 	}
 }
 
-// isDeaf reports whether the peer has lately said that it does not hear this
-// node directly: the path to it is cut one way.
+// isDeaf reports whether the peer recently signalled that it does not hear
+// this node directly: the path to it is cut one way.
 func (t *transport) isDeaf(p *peer) bool {
 	said := p.deaf.Load()
 	return said != 0 && t.now()-said < 3*int64(t.keepalive)
 }
 
-// heardWithin is how recently a node must have been heard to relay through it:
-// three keepalives, but no less than three link probes, for nodes that have
-// nothing to say to each other each keepalive.
+// heardWithin is how recently a node must have been heard to relay through
+// it: three keepalives, but no less than three link probes, because not all
+// pairs of nodes exchange beats.
 func (t *transport) heardWithin() int64 {
 	return int64(max(3*t.keepalive, 3*probeInterval))
 }
@@ -72,7 +73,7 @@ func (t *transport) relay(sealed []byte, target *peer) {
 	}
 }
 
-// forward does what a relay request asks.
+// forward handles a relay request.
 func (t *transport) forward(f *frame, from *peer) {
 	r, err := parseRelay(f.body)
 	if err != nil {
@@ -96,8 +97,8 @@ func (t *transport) forward(f *frame, from *peer) {
 	t.counts.relayed.Add(1)
 }
 
-// receiveForwarded takes a packet that came through another node. It is no
-// sign that a link to its sender works.
+// receiveForwarded handles a relayed packet. That does not show that a link
+// to its sender works.
 func (t *transport) receiveForwarded(b []byte, source netip.Addr) {
 	f, sender, ok := t.authentic(b, source)
 	if !ok || f.kind != kindPacket {
@@ -121,7 +122,7 @@ func (t *transport) answerProbe(link int, body []byte, p *peer) {
 		return
 	}
 	if int(asked.link) != link {
-		t.strangers.say(p.links[link].remote.Addr(), reasonCabling, slog.LevelError,
+		t.rejections.report(p.links[link].remote.Addr(), reasonCabling, slog.LevelError,
 			"link %d of %s arrives here on link %d: the order of its addresses differs between the nodes' haven.toml", asked.link, p.name, link)
 		return
 	}

@@ -14,8 +14,8 @@ import (
 	"haven/config"
 )
 
-// roster is who is in contact with whom, over what. It is never changed: other
-// nodes are another roster.
+// roster lists the peers and their links. It is immutable: SetNodes replaces
+// it.
 type roster struct {
 	locals []netip.AddrPort // this node's addresses, one per link
 	peers  map[string]*peer
@@ -23,25 +23,25 @@ type roster struct {
 	gone   map[netip.Addr]bool // addresses of nodes that are no longer configured
 }
 
-// peer is another configured node, and what is known of it. It ends when the
-// node is no longer configured, or has other addresses.
+// peer is the state of another configured node. Its context ends when the
+// node is removed or its addresses change.
 type peer struct {
 	name  string
 	links []*peerLink
-	deaf  atomic.Int64 // the same of its newest packet that says it does not hear this node; 0: it does
-	heard atomic.Int64 // nanoseconds since epoch of its newest direct sign of life; 0: never
+	deaf  atomic.Int64 // when it last set the deaf flag, in nanoseconds since epoch; 0: it hears this node
+	heard atomic.Int64 // when it was last heard directly, in nanoseconds since epoch; 0: never
 	addr  net.Addr     // on the first link, for memberlist's packets
-	old   atomic.Bool  // its version cannot put frames together that come in parts
+	old   atomic.Bool  // its version cannot reassemble frames
 	parts assembly
 	bulk  chan []byte   // large messages that wait to be sent
-	left  chan struct{} // holds one token when memberlist has given it up
+	left  chan struct{} // signalled when memberlist declares it gone
 
 	ctx context.Context
 	end context.CancelFunc
 }
 
-// newRoster makes the roster of these nodes. Of the one before it keeps what is
-// known of nodes and links that stay as they were.
+// newRoster builds the roster for these nodes. Unchanged nodes and links keep
+// their state from before.
 func (t *transport) newRoster(nodes []config.Node, before *roster) *roster {
 	r := &roster{peers: map[string]*peer{}, gone: map[netip.Addr]bool{}}
 	i := slices.IndexFunc(nodes, func(n config.Node) bool { return n.Name == t.node })
@@ -110,15 +110,15 @@ func addresses(n *config.Node, port int) []netip.AddrPort {
 	return list
 }
 
-// SetNodes replaces the list of nodes while everything runs. New nodes are
-// looked for and accepted; nodes that are no longer in it are forgotten and kept
-// out; links appear, move and vanish with the addresses, this node's own
-// included. What stays as it was is not disturbed. Addresses of this node that do
-// not exist yet are bound as soon as they do. It does not wait for any of that.
+// SetNodes replaces the list of nodes at run time. New nodes are contacted
+// and accepted; removed nodes are forgotten and rejected; links appear, move
+// and vanish with the addresses, this node's own included. Unchanged links
+// are not disturbed. Addresses of this node that do not exist yet are bound
+// as soon as they do. It does not wait for any of that.
 //
 // Nodes may have different numbers of addresses, as they do while the
-// configuration changes: a link is used where both ends have an address.
-// A list without this node is an error, and changes nothing.
+// configuration changes: a link is used where both ends have an address. A
+// list without this node is an error, and changes nothing.
 func (m *Membership) SetNodes(nodes []config.Node) error {
 	if err := checkChange(m.node, nodes); err != nil {
 		return fmt.Errorf("change the nodes: %w", err)
@@ -141,7 +141,7 @@ func (m *Membership) SetNodes(nodes []config.Node) error {
 	t.rebind(after.locals)
 	for _, p := range after.order {
 		if before.peers[p.name] != p {
-			m.attend(p)
+			m.startPeer(p)
 		}
 	}
 	for _, p := range before.order {
@@ -165,13 +165,13 @@ func (m *Membership) SetNodes(nodes []config.Node) error {
 	return nil
 }
 
-// attend starts what is done for a peer until it ends.
-func (m *Membership) attend(p *peer) {
+// startPeer starts the goroutines of a peer. They end with its context.
+func (m *Membership) startPeer(p *peer) {
 	m.wg.Go(func() { m.rejoin(p) })
 	m.wg.Go(func() { m.sendBulk(p) })
 }
 
-// checkChange refuses what cannot work.
+// checkChange validates the nodes given to SetNodes.
 func checkChange(self string, nodes []config.Node) error {
 	names := map[string]bool{}
 	for _, n := range nodes {
@@ -194,7 +194,7 @@ func checkChange(self string, nodes []config.Node) error {
 	return nil
 }
 
-// linkAddress is an address as it is written in [nodes].
+// linkAddress parses and validates an address from [nodes].
 func linkAddress(node, text string) (netip.Addr, error) {
 	a, err := netip.ParseAddr(text)
 	if err != nil {

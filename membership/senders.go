@@ -8,30 +8,30 @@ import (
 
 var errWrongKey = errors.New("packet is authenticated with another key")
 
-// lifetimes a node is remembered for: the present one, and a few older ones
-// whose packets may still be on the way or be replayed.
+// instancesPerNode is how many daemon instances are remembered for a node:
+// the current one, and older ones whose packets may be in flight or replayed.
 const instancesPerNode = 4
 
-// senders authenticates frames and tells first copies from later ones.
+// senders authenticates frames and detects duplicates.
 type senders struct {
 	keys []keys
 
 	mu     sync.Mutex
 	known  map[instance]*sender
-	clock  uint64 // counts uses, to find the one unused for longest
+	clock  uint64 // counts uses, to find the least recently used
 	nonces sync.Pool
 }
 
-// sender is one life of one node.
+// sender is one instance of a node's daemon.
 type sender struct {
 	name string
 	aead cipher.AEAD
 	used uint64
 	seen window
-	// newest sequence received per link: only newer ones are signs of life, so
-	// a replayed frame is none.
+	// Highest sequence received on each link. Only higher ones count as
+	// heartbeats, so a replayed frame does not.
 	top   [maxLinks]uint64
-	heard int64 // the newest sign of life, in nanoseconds since the transport's epoch
+	heard int64 // when it was last heard, in nanoseconds since the transport's epoch
 }
 
 func newSenders(k []keys) *senders {
@@ -42,8 +42,7 @@ func newSenders(k []keys) *senders {
 	}
 }
 
-// authenticate checks the frame's tag. The result is nil and errWrongKey for a
-// frame that none of the keys fits.
+// authenticate checks the frame's tag. It returns errWrongKey if no key fits.
 func (s *senders) authenticate(f *frame) (*sender, error) {
 	s.mu.Lock()
 	known := s.known[f.instance]
@@ -73,23 +72,23 @@ func (s *senders) authenticate(f *frame) (*sender, error) {
 	return nil, errWrongKey
 }
 
-// live reports whether the frame's sender is known to live (see alive.go).
+// live reports whether the frame's sender is known to be alive (see
+// alive.go).
 func (s *senders) live(f *frame, now int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	known := s.known[f.instance]
-	return known != nil && now-known.heard < int64(lifeSign)
+	return known != nil && now-known.heard < int64(proofLifetime)
 }
 
-// fresh records a frame of a sender that lives: first says that no copy of it came
-// before, alive that it is newer than all that came over this link. A link of
-// -1 is none: the frame was relayed.
+// fresh records a frame from a live sender. first: it is not a duplicate.
+// alive: it is the newest on this link. link is -1 for a relayed frame.
 func (s *senders) fresh(from *sender, f *frame, link int, now int64) (first, alive bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	known := s.known[f.instance]
 	if known == nil {
-		s.makeRoom(from.name)
+		s.evict(from.name)
 		known = from
 		s.known[f.instance] = known
 	}
@@ -105,8 +104,9 @@ func (s *senders) fresh(from *sender, f *frame, link int, now int64) (first, ali
 	return known.seen.accept(f.seq), alive
 }
 
-// makeRoom forgets the life of the node that was unused for longest.
-func (s *senders) makeRoom(name string) {
+// evict evicts the node's least recently used instance if the limit is
+// reached.
+func (s *senders) evict(name string) {
 	var oldest instance
 	n, used := 0, ^uint64(0)
 	for id, k := range s.known {
@@ -122,7 +122,7 @@ func (s *senders) makeRoom(name string) {
 	}
 }
 
-// forget forgets all lives of a node.
+// forget removes all instances of a node.
 func (s *senders) forget(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,8 +133,8 @@ func (s *senders) forget(name string) {
 	}
 }
 
-// window remembers which of the newest sequences were seen. What is older than
-// the window counts as seen.
+// window remembers which of the newest sequences were seen. Anything older
+// than the window counts as seen.
 type window struct {
 	top  uint64
 	bits [windowSize / 64]uint64

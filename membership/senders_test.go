@@ -76,15 +76,15 @@ func TestOldLivesAreForgottenFirst(t *testing.T) {
 }
 
 func TestStrangersAreBounded(t *testing.T) {
-	s := &strangers{journal: newJournal(slog.New(slog.DiscardHandler))}
+	s := &rejections{journal: newJournal(slog.New(slog.DiscardHandler))}
 	due := 0
-	for i := range 3 * strangersMax {
+	for i := range 3 * maxRejections {
 		if s.due(netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)}), reasonKey) {
 			due++
 		}
 	}
-	if due != strangersMax || len(s.last) != strangersMax {
-		t.Errorf("%d of forged addresses named, %d remembered, want %d", due, len(s.last), strangersMax)
+	if due != maxRejections || len(s.last) != maxRejections {
+		t.Errorf("%d of forged addresses named, %d remembered, want %d", due, len(s.last), maxRejections)
 	}
 }
 

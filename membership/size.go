@@ -12,62 +12,62 @@ import (
 
 // Sizes are those of whole IP packets, as the MTU of an interface is.
 const (
-	leastPacket    = 576  // every network carries that
-	safePacket     = 1280 // and nearly every one that, tunnels too: IPv6 asks for it
+	minPacket      = 576  // every network carries this
+	safePacket     = 1280 // the minimum for IPv6; nearly every network and tunnel carries it
 	ethernetPacket = 1500
 	headers        = 40 + 8 // of IPv6 and UDP; those of IPv4 are shorter
 )
 
-// span measures how large a packet a link carries to the peer. A network that
-// carries less than the interfaces say drops the rest without a word: only what
-// arrives tells.
-type span struct {
-	mtu    int // what this machine takes the way to carry; 0: not known yet
+// mtuSearch searches for the largest packet that a link carries to the peer. A
+// network with a smaller MTU than the interfaces drops packets silently, so
+// only probing can find out.
+type mtuSearch struct {
+	mtu    int // the kernel's path MTU; 0: not known yet
 	passes int // the largest that has arrived
 	lost   int // the smallest that has not; 0: none
 	tried  int // the newest that was sent; 0: it has arrived
-	vain   int // how often it was sent before
+	misses int // how often that size went unanswered
 	rounds int
 }
 
 const (
-	spanPause = 5 // rounds between two tries when all is known
-	spanVain  = 3 // a packet may be lost by chance: so often is sent what arrived before
+	searchPause    = 5 // rounds between probes once the search is over
+	searchAttempts = 3 // attempts for a size that arrived before, to allow for random loss
 )
 
-// due says that a packet is to be sent in this round. Where not even small ones
-// arrive, nothing can be learnt.
-func (s *span) due(answers bool) bool {
+// due reports whether to probe in this round. That is pointless while even
+// small probes go unanswered.
+func (s *mtuSearch) due(answers bool) bool {
 	if !answers {
-		s.tried, s.vain = 0, 0
+		s.tried, s.misses = 0, 0
 		return false
 	}
 	s.rounds++
-	return !s.known() || s.tried != 0 || s.rounds%spanPause == 0
+	return !s.known() || s.tried != 0 || s.rounds%searchPause == 0
 }
 
-// known says that the search is over.
-func (s *span) known() bool { return s.mtu > 0 && (s.passes == s.mtu || s.lost == s.passes+1) }
+// known reports whether the search is over.
+func (s *mtuSearch) known() bool { return s.mtu > 0 && (s.passes == s.mtu || s.lost == s.passes+1) }
 
 // next is the size to be tried now.
-func (s *span) next(mtu int) int {
+func (s *mtuSearch) next(mtu int) int {
 	if mtu != s.mtu {
-		*s = span{mtu: mtu, passes: min(leastPacket, mtu)}
+		*s = mtuSearch{mtu: mtu, passes: min(minPacket, mtu)}
 	}
 	if s.tried != 0 {
-		if s.vain++; s.vain < spanVain && (s.lost == 0 || s.tried <= s.passes) {
+		if s.misses++; s.misses < searchAttempts && (s.lost == 0 || s.tried <= s.passes) {
 			return s.tried
 		}
 		if s.lost = s.tried; s.lost <= s.passes {
-			s.passes = min(leastPacket, s.lost-1)
+			s.passes = min(minPacket, s.lost-1)
 		}
 	}
-	s.vain = 0
+	s.misses = 0
 	s.tried = s.candidate()
 	return s.tried
 }
 
-func (s *span) candidate() int {
+func (s *mtuSearch) candidate() int {
 	if s.lost == 0 {
 		return s.mtu
 	}
@@ -76,47 +76,47 @@ func (s *span) candidate() int {
 			return usual
 		}
 	}
-	if s.known() && s.rounds%(2*spanPause) == 0 {
-		return s.lost // somebody may have mended the network
+	if s.known() && s.rounds%(2*searchPause) == 0 {
+		return s.lost // the network may have been fixed
 	}
 	return (s.passes + s.lost) / 2
 }
 
-// arrived takes the peer's word that a packet of this size has come.
-func (s *span) arrived(size int) {
+// arrived records that the peer acknowledged a packet of this size.
+func (s *mtuSearch) arrived(size int) {
 	if size != s.tried || size == 0 {
 		return
 	}
-	s.tried, s.vain = 0, 0
+	s.tried, s.misses = 0, 0
 	if s.passes = max(s.passes, size); s.passes >= s.lost {
 		s.lost = 0
 	}
 }
 
 // carries is the largest packet known to arrive; 0: not measured yet.
-func (s *span) carries() int {
-	if s.known() || s.lost != 0 && s.passes > leastPacket {
+func (s *mtuSearch) carries() int {
+	if s.known() || s.lost != 0 && s.passes > minPacket {
 		return s.passes
 	}
 	return 0
 }
 
 // safe is how large the packets with messages may be.
-func (s *span) safe() int {
+func (s *mtuSearch) safe() int {
 	if s.lost != 0 && s.lost <= safePacket || s.mtu != 0 && s.mtu < safePacket {
 		return s.passes
 	}
 	return safePacket
 }
 
-// sized marks the sequence of a probe that measures: the rest of it is its size.
+// sized marks an MTU probe. The other bits of its sequence hold its size.
 const sized = 1 << 63
 
-// measure sends a packet of the size that is to be tried, if it is time.
+// measure sends the next MTU probe if one is due.
 func (t *transport) measure(l *peerLink, p *peer) {
 	s := t.sockets[l.index].Load()
 	l.mu.Lock()
-	due := l.span.due(l.answers)
+	due := l.mtuSearch.due(l.answers)
 	l.mu.Unlock()
 	if !due || s == nil {
 		return
@@ -126,8 +126,8 @@ func (t *transport) measure(l *peerLink, p *peer) {
 		return
 	}
 	l.mu.Lock()
-	size := l.span.next(mtu)
-	l.packet.Store(int64(l.span.safe()))
+	size := l.mtuSearch.next(mtu)
+	l.packet.Store(int64(l.mtuSearch.safe()))
 	l.mu.Unlock()
 
 	body := size - headers
@@ -143,12 +143,12 @@ func (t *transport) measure(l *peerLink, p *peer) {
 	}
 }
 
-// narrowed reports whether it has turned out that the link carries less than this
-// machine believes, or again as much.
+// narrowed reports whether the link has started or stopped carrying less than
+// the MTU.
 func (l *peerLink) narrowed() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if narrow := l.span.passes < l.span.mtu; !l.span.known() || narrow == l.narrow {
+	if narrow := l.mtuSearch.passes < l.mtuSearch.mtu; !l.mtuSearch.known() || narrow == l.narrow {
 		return false
 	}
 	l.narrow = !l.narrow
@@ -159,13 +159,13 @@ func (t *transport) logSize(s LinkStatus) {
 	level, text := slog.LevelInfo, fmt.Sprintf("link %d to %s carries packets of %d bytes", s.Link, s.Peer, s.Carries)
 	if s.Carries < s.MTU {
 		level = slog.LevelWarn
-		text += fmt.Sprintf(", and this node sends up to %d: what is larger is lost without a word; give the interface the MTU of the network", s.MTU)
+		text += fmt.Sprintf(", and this node sends up to %d: larger packets are silently lost; give the interface the MTU of the network", s.MTU)
 	}
 	t.journal.log(level, text, slog.String("local", s.Local), slog.String("remote", s.Remote))
 }
 
-// pathMTU is how large a packet this machine takes the way to carry: the MTU of
-// the interface, or less where a router on the way has asked for it. 0: there is no way.
+// pathMTU returns the kernel's path MTU: that of the interface, or less if a
+// router asked for it. It returns 0 if there is no route.
 func pathMTU(local netip.Addr, remote netip.AddrPort) (mtu int) {
 	conn, err := net.DialUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(local, 0)), net.UDPAddrFromAddrPort(remote))
 	if err != nil {
@@ -184,9 +184,9 @@ func pathMTU(local netip.Addr, remote netip.AddrPort) (mtu int) {
 	return min(mtu, 1<<16-1)
 }
 
-// segments keeps what TCP sends and is sent within packets of a size: it does
-// not notice by itself that larger ones are lost.
-func segments(packet int) func(network, address string, c syscall.RawConn) error {
+// clampMSS clamps the TCP MSS to fit a packet size, in both directions. TCP
+// does not detect by itself that larger packets are lost.
+func clampMSS(packet int) func(network, address string, c syscall.RawConn) error {
 	return func(_, _ string, c syscall.RawConn) error {
 		return c.Control(func(fd uintptr) {
 			unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_MAXSEG, packet-40-20)

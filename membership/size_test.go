@@ -12,7 +12,7 @@ import (
 func TestSpan(t *testing.T) {
 	for _, mtu := range []int{576, 1000, 1280, 1420, 1500, 9000, 65535} {
 		for _, most := range []int{576, 900, 1280, 1350, 1500, 1504, 8999, 9000, 65535} {
-			var s span
+			var s mtuSearch
 			round, safe := 0, 0
 			play := func(most, rounds int) {
 				for range rounds {
@@ -20,7 +20,7 @@ func TestSpan(t *testing.T) {
 						continue
 					}
 					size := s.next(mtu)
-					if size < min(mtu, leastPacket) || size > mtu {
+					if size < min(mtu, minPacket) || size > mtu {
 						t.Fatalf("tries %d where %d are possible", size, mtu)
 					}
 					if size <= most && round%17 != 0 {
@@ -34,7 +34,7 @@ func TestSpan(t *testing.T) {
 				if got, want := s.carries(), min(mtu, most); !s.known() || got != want {
 					t.Errorf("mtu %d, carried are %d: found %d: %+v", mtu, want, got, s)
 				}
-				if safe > max(most, leastPacket) {
+				if safe > max(most, minPacket) {
 					t.Errorf("mtu %d, carried are %d: messages would take %d", mtu, most, safe)
 				}
 			}
@@ -44,7 +44,7 @@ func TestSpan(t *testing.T) {
 
 // Nothing is learnt where the peer does not answer at all.
 func TestSpanOfASilentPeer(t *testing.T) {
-	var s span
+	var s mtuSearch
 	if s.due(true); s.next(1500) != 1500 {
 		t.Fatalf("%+v", s)
 	}
@@ -170,8 +170,8 @@ func TestAssembly(t *testing.T) {
 	for seq := range byte(100) {
 		part(100+seq, 0, 2, "never whole")
 	}
-	if len(a.torn) != maxTorn {
-		t.Errorf("%d frames are kept", len(a.torn))
+	if len(a.partial) != maxPartial {
+		t.Errorf("%d frames are kept", len(a.partial))
 	}
 	if got := part(5, 1, 2, "b"); got != "" {
 		t.Errorf("forgotten, and yet %q", got)

@@ -62,14 +62,14 @@ type sendOperation struct {
 	v4      unix.SockaddrInet4
 	v6      unix.SockaddrInet6
 	is4     bool
-	whole   bool // not to be cut up on the way
+	whole   bool // do not fragment
 	err     error
 	attempt func(fd uintptr) bool
 }
 
 func (op *sendOperation) send(fd uintptr) bool {
 	if op.whole {
-		defer wholly(int(fd), op.is4)()
+		defer dontFragment(int(fd), op.is4)()
 	}
 	if op.is4 {
 		op.err = unix.Sendto(int(fd), op.data, unix.MSG_DONTWAIT, &op.v4)
@@ -83,7 +83,7 @@ func (op *sendOperation) send(fd uintptr) bool {
 // leave: the link may be down, its queue full, the address gone.
 func (s *socket) send(data []byte, to netip.AddrPort) error { return s.sendAs(data, to, false) }
 
-// sendWhole sends what no router and no kernel may cut up.
+// sendWhole is like send, but forbids fragmentation.
 func (s *socket) sendWhole(data []byte, to netip.AddrPort) error { return s.sendAs(data, to, true) }
 
 func (s *socket) sendAs(data []byte, to netip.AddrPort, whole bool) error {
@@ -103,9 +103,9 @@ func (s *socket) sendAs(data []byte, to netip.AddrPort, whole bool) error {
 	return op.err
 }
 
-// wholly keeps packets of the socket whole until the result is called. Nobody else
-// sends meanwhile: writers take turns.
-func wholly(fd int, is4 bool) (undo func()) {
+// dontFragment forbids fragmentation on the socket until undo is called. Writers
+// are serialised, so no other packet is affected.
+func dontFragment(fd int, is4 bool) (undo func()) {
 	level, option, value := unix.IPPROTO_IPV6, unix.IPV6_MTU_DISCOVER, unix.IPV6_PMTUDISC_PROBE
 	if is4 {
 		level, option, value = unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, unix.IP_PMTUDISC_PROBE

@@ -38,9 +38,9 @@ func (t *transport) DialAddressTimeout(to memberlist.Address, timeout time.Durat
 				results <- dialed{err: fmt.Errorf("dial %s: cut", l.remote)}
 				return
 			}
-			dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: l.local.AsSlice()}, Control: segments(p.packet())}
+			dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: l.local.AsSlice()}, Control: clampMSS(p.packet())}
 			conn, err := dialer.DialContext(ctx, "tcp", l.remote.String())
-			if !errors.Is(err, context.Canceled) { // else another link was faster
+			if !errors.Is(err, context.Canceled) { // otherwise another link was faster
 				l.wasDialed(err, t.now())
 			}
 			results <- dialed{conn, err}
@@ -139,7 +139,7 @@ type stream struct {
 	from      netip.Addr // the other end
 	accepted  bool
 	read      int
-	large     bool // it may go on after the first maxStart bytes
+	large     bool // it may read beyond maxStart bytes
 }
 
 func (t *transport) track(conn net.Conn, accepted bool) (net.Conn, error) {
@@ -167,23 +167,24 @@ func (s *stream) Close() error {
 	delete(t.conns, s)
 	t.mu.Unlock()
 	if s.large {
-		t.makeRoom()
+		t.wakeStreams()
 	}
 	return s.Conn.Close()
 }
 
-// What comes over a stream is authentic or not when its last byte is there, and until
-// then memberlist keeps it: up to 20 MiB. So anybody may begin a few streams, but only
-// from the address of a node that is heard (which has shown the key) may one at a time go on.
-// Messages given to Send begin beyond that: nobody else can send one that he has recorded.
+// memberlist buffers a stream, up to 20 MiB, before it can authenticate it.
+// So an unauthenticated peer may only start a few streams. Reading beyond
+// maxStart is allowed for one stream at a time from each address of a node
+// that is currently heard, and so has the key. Send uses streams only for
+// larger messages, so those cannot be replayed from elsewhere.
 const (
 	maxStreams = 16              // from each address of a node, and from all others together
 	maxStart   = maxDatagram / 2 // bytes
 )
 
 var (
-	errTooMany  = errors.New("too many connections")
-	errStranger = errors.New("a long message from where no node is heard")
+	errTooMany         = errors.New("too many connections")
+	errUnauthenticated = errors.New("long message from an unauthenticated peer")
 )
 
 // streamsOf counts the accepted streams from the address of a node, or from all others.
@@ -210,7 +211,7 @@ func (t *transport) nodeAt(a netip.Addr) *peer {
 func (s *stream) Read(b []byte) (int, error) {
 	if !s.large {
 		if s.read == maxStart {
-			if err := s.waitForRoom(); err != nil {
+			if err := s.waitForTurn(); err != nil {
 				return 0, err
 			}
 		} else {
@@ -222,14 +223,14 @@ func (s *stream) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// waitForRoom returns when this stream may go on.
-func (s *stream) waitForRoom() error {
+// waitForTurn blocks until this stream may read beyond maxStart.
+func (s *stream) waitForTurn() error {
 	t := s.transport
 	late := time.After(tcpTimeout)
 	for {
 		t.mu.Lock()
 		p := t.nodeAt(s.from)
-		s.large = p != nil && !t.silent(p, int64(lifeSign))
+		s.large = p != nil && !t.silent(p, int64(proofLifetime))
 		for o := range t.conns {
 			s.large = s.large && (o == s || !o.large || o.from != s.from)
 		}
@@ -241,15 +242,15 @@ func (s *stream) waitForRoom() error {
 		select {
 		case <-room:
 		case <-late:
-			return errStranger
+			return errUnauthenticated
 		case <-t.ctx.Done():
 			return net.ErrClosed
 		}
 	}
 }
 
-// makeRoom lets the streams that wait look again.
-func (t *transport) makeRoom() {
+// wakeStreams wakes the streams that are blocked in waitForTurn.
+func (t *transport) wakeStreams() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	close(t.room)

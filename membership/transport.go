@@ -36,18 +36,18 @@ type transport struct {
 	keepalive time.Duration
 	roster    atomic.Pointer[roster]
 
-	journal   *journal
-	strangers *strangers
-	sealer    *sealer
-	senders   *senders
-	waiting   waiting
-	counts    counters
-	guests    atomic.Pointer[Guests] // nil: nobody is expected
-	epoch     time.Time              // link times are counted from here
-	cut       func(direction direction, link int, peer string, size int) bool
+	journal    *journal
+	rejections *rejections
+	sealer     *sealer
+	senders    *senders
+	waiting    waiting
+	counts     counters
+	guests     atomic.Pointer[Guests] // nil: no invitation is open
+	epoch      time.Time              // link times are counted from here
+	cut        func(direction direction, link int, peer string, size int) bool
 
 	sockets  [maxLinks]atomic.Pointer[socket]
-	bindings [maxLinks]*binding // of Start and SetNodes only
+	bindings [maxLinks]*binding // used only by Start and SetNodes
 	buffers  sync.Pool
 
 	packets chan *memberlist.Packet
@@ -63,7 +63,7 @@ type transport struct {
 	mu     sync.Mutex
 	closed bool
 	conns  map[*stream]struct{}
-	room   chan struct{} // closed, and another made, when a stream may go on that has to wait
+	room   chan struct{} // closed and replaced to wake waiting streams
 	closer map[closable]struct{}
 }
 
@@ -105,8 +105,8 @@ func (t *transport) newBinding(link int, at netip.AddrPort) *binding {
 	return b
 }
 
-// open binds every link and starts its readers. Links that cannot be bound yet
-// are tried again until they can; only what waiting cannot mend is an error.
+// open binds every link and starts its readers. Links that cannot be bound
+// yet are retried; only a permanent failure is an error.
 func (t *transport) open() error {
 	for i, at := range t.roster.Load().locals {
 		b := t.newBinding(i, at)
@@ -122,8 +122,8 @@ func (t *transport) open() error {
 	return nil
 }
 
-// rebind follows a change of this node's own addresses. It is not called twice
-// at the same time.
+// rebind follows a change of this node's own addresses. It must not be called
+// concurrently.
 func (t *transport) rebind(locals []netip.AddrPort) {
 	for i, b := range t.bindings {
 		if b != nil && (i >= len(locals) || locals[i] != b.at) {
@@ -149,7 +149,7 @@ func (t *transport) bindUntilDone(b *binding, err error) {
 	for tries := 0; ; tries++ {
 		pause := time.Second
 		if tries < 50 && errors.Is(err, unix.EADDRINUSE) {
-			pause = 10 * time.Millisecond // a predecessor that is still being torn down
+			pause = 10 * time.Millisecond // the previous daemon may still be exiting
 		}
 		select {
 		case <-b.ctx.Done():
@@ -170,7 +170,7 @@ func (t *transport) bind(b *binding) error {
 	if err != nil {
 		return err
 	}
-	config := net.ListenConfig{Control: segments(safePacket)} // sets SO_REUSEADDR too: connections of a killed daemon may linger
+	config := net.ListenConfig{Control: clampMSS(safePacket)} // sets SO_REUSEADDR too: connections of a killed daemon may linger
 	listener, err := config.Listen(b.ctx, "tcp", b.at.String())
 	if err != nil {
 		s.conn.Close()
@@ -237,8 +237,8 @@ func (t *transport) read(link int, s *socket) {
 	}
 }
 
-// receive handles one datagram. It is the only place where bytes of the
-// network are believed, and it never blocks.
+// receive handles one datagram. All datagrams are authenticated here. It
+// never blocks.
 func (t *transport) receive(link int, b []byte, source netip.Addr) {
 	if g := t.guests.Load(); g != nil && (*g).Heard(link, b) {
 		return
@@ -259,11 +259,11 @@ func (t *transport) receive(link int, b []byte, source netip.Addr) {
 	}
 	if at := p.links[link].remote.Addr(); at != source {
 		t.counts.conflicts.Add(1)
-		t.strangers.say(source, reasonConflict, slog.LevelError,
+		t.rejections.report(source, reasonConflict, slog.LevelError,
 			"node %s speaks from %s on link %d, but %s is configured for it: two machines have the same name, or their haven.toml differ", p.name, source, link, at)
 	}
 	if !t.senders.live(&f, t.now()) && !t.proves(&f, link, p) {
-		t.doubt(&f, b, link, source, p)
+		t.challenge(&f, b, link, source, p)
 		return
 	}
 	first, alive := t.senders.fresh(sender, &f, link, t.now())
@@ -290,7 +290,7 @@ func (t *transport) receive(link int, b []byte, source netip.Addr) {
 		t.answerProbe(link, f.body, p)
 	case kindEcho:
 		t.takeEcho(link, f.body, p)
-		t.believe(f.instance)
+		t.releaseWaiting(f.instance)
 	}
 }
 
@@ -298,10 +298,10 @@ func (t *transport) receive(link int, b []byte, source netip.Addr) {
 func (t *transport) noteHeard(p *peer, link int) {
 	now := t.now()
 	p.heard.Store(now)
-	down, back := p.links[link].hear(now, t.lull())
+	down, back := p.links[link].hear(now, t.idleLimit())
 	if down {
 		t.wake()
-		t.makeRoom()
+		t.wakeStreams()
 	}
 	if back {
 		select {
@@ -311,28 +311,28 @@ func (t *transport) noteHeard(p *peer, link int) {
 	}
 }
 
-// authentic parses and authenticates; who fails is named in the log.
+// authentic parses and authenticates a frame, and logs rejected senders.
 func (t *transport) authentic(b []byte, source netip.Addr) (frame, *sender, bool) {
 	f, err := parseFrame(b)
 	switch {
 	case errors.Is(err, errNewer):
 		t.keptOut(source, TroubleNewer)
-		t.strangers.say(source, reasonNewer, slog.LevelError,
+		t.rejections.report(source, reasonNewer, slog.LevelError,
 			"node at %s speaks packet version %d, this program knows %d: it runs a newer Haven, update this node", source, b[2], frameVersion)
 		return frame{}, nil, false
 	case err != nil:
 		t.counts.keptOut.Add(1)
-		t.strangers.say(source, reasonForeign, slog.LevelWarn, "dropped a datagram of %d bytes from %s: %v", len(b), source, err)
+		t.rejections.report(source, reasonForeign, slog.LevelWarn, "dropped a datagram of %d bytes from %s: %v", len(b), source, err)
 		return frame{}, nil, false
 	case string(f.cluster) != t.cluster:
 		t.keptOut(source, TroubleCluster)
-		t.strangers.wrongCluster(source, string(f.cluster), t.cluster)
+		t.rejections.wrongCluster(source, string(f.cluster), t.cluster)
 		return frame{}, nil, false
 	}
 	sender, err := t.senders.authenticate(&f)
 	if err != nil {
 		t.keptOut(source, TroubleKey)
-		t.strangers.wrongKey(source)
+		t.rejections.wrongKey(source)
 		return frame{}, nil, false
 	}
 	return f, sender, true
@@ -345,10 +345,10 @@ func (t *transport) configured(f *frame, source netip.Addr) (*peer, bool) {
 	}
 	if string(f.from) != t.node {
 		t.keptOut(source, TroubleName)
-		t.strangers.unknownNode(source, string(f.from))
+		t.rejections.unknownNode(source, string(f.from))
 	} else if f.instance != t.sealer.id {
 		t.counts.conflicts.Add(1)
-		t.strangers.say(source, reasonSelf, slog.LevelError,
+		t.rejections.report(source, reasonSelf, slog.LevelError,
 			"a machine at %s calls itself %s, which is this node's name: two machines have the same name", source, t.node)
 	}
 	return nil, false
@@ -415,7 +415,7 @@ func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return local.Addr().AsSlice(), int(local.Port()), nil
 }
 
-// dropQueued throws away what has been received and not handled.
+// dropQueued discards packets that were received but not yet handled.
 func (t *transport) dropQueued() {
 	for i := range t.sockets {
 		if s := t.sockets[i].Load(); s != nil {

@@ -10,49 +10,50 @@ import (
 // Trouble is why nothing is heard over a link, as far as this node can tell.
 type Trouble string
 
+// The known causes.
 const (
-	TroubleKey     Trouble = "key"         // its packets come, with another key
-	TroubleCluster Trouble = "cluster"     // they are of a cluster with another name
-	TroubleNewer   Trouble = "newer"       // they are of a newer Haven
-	TroubleName    Trouble = "name"        // who speaks from there has a name that is not configured
+	TroubleKey     Trouble = "key"         // the peer uses another key
+	TroubleCluster Trouble = "cluster"     // the peer has another cluster name
+	TroubleNewer   Trouble = "newer"       // the peer runs a newer Haven
+	TroubleName    Trouble = "name"        // the peer's name is not configured
 	TroubleOwn     Trouble = "own"         // this node's end is not open
-	TroubleRefused Trouble = "refused"     // the machine is there, and nobody listens at the port
-	TroubleUDP     Trouble = "udp"         // the port answers by TCP, and no datagram comes
+	TroubleRefused Trouble = "refused"     // the machine is up, but the port is closed
+	TroubleUDP     Trouble = "udp"         // TCP connects, but no datagram arrives
 	TroubleNoHost  Trouble = "unreachable" // nothing has the address, or no route leads there
 	TroubleSilence Trouble = "silence"     // the port does not answer
 )
 
-// What was seen counts for as long as it would be seen again.
+// An observation stays valid long enough to be repeated.
 const (
 	keptOutFor = 5 * time.Second
 	dialedFor  = 10 * time.Second
 )
 
-// sight is a trouble, and when it was seen, in nanoseconds since the transport's epoch.
-type sight struct {
+// observation is a trouble, and when it was seen, in nanoseconds since the transport's epoch.
+type observation struct {
 	trouble Trouble
 	at      int64
 }
 
-func (s sight) lasts(now int64, d time.Duration) bool {
+func (s observation) lasts(now int64, d time.Duration) bool {
 	return s.trouble != "" && time.Duration(now-s.at) < d
 }
 
-// keptOut notes that packets from a peer's address were not let in.
+// keptOut notes that packets from a peer's address were rejected.
 func (t *transport) keptOut(source netip.Addr, why Trouble) {
 	t.counts.keptOut.Add(1)
 	for _, p := range t.roster.Load().order {
 		for _, l := range p.links {
 			if l.remote.Addr() == source {
 				l.mu.Lock()
-				l.keptOut = sight{why, t.now()}
+				l.keptOut = observation{why, t.now()}
 				l.mu.Unlock()
 			}
 		}
 	}
 }
 
-// wasDialed notes what came of a connection to the peer's end of the link.
+// wasDialed records the result of a connection attempt over the link.
 func (l *peerLink) wasDialed(err error, now int64) {
 	why := TroubleSilence
 	switch {
@@ -65,7 +66,7 @@ func (l *peerLink) wasDialed(err error, now int64) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.dialed = sight{why, now}
+	l.dialed = observation{why, now}
 }
 
 // why is called with l.mu held.

@@ -1,6 +1,6 @@
-// Package ping tells whether this node reaches the world outside of the
-// cluster: it pings a few hosts, usually routers, once a second, and one of
-// them that answers is enough.
+// Package ping reports whether this node reaches the network outside the
+// cluster. It pings a few hosts, usually routers, once a second. An answer
+// from any one of them is enough.
 package ping
 
 import (
@@ -20,13 +20,13 @@ import (
 
 const (
 	interval  = time.Second
-	patience  = 3 * interval     // how long the first answer is waited for
-	dampening = 5 * time.Second  // how long a change has to last before it is told
+	patience  = 3 * interval     // how long to wait for the first answer
+	dampening = 5 * time.Second  // how long a change has to last before it is reported
 	fresh     = interval * 3 / 2 // how old the newest answer may be
-	rounds    = 5                // an answer may be as late as this
+	rounds    = 5                // how many rounds late an answer may be
 )
 
-// Options is what Start needs. Log may be nil.
+// Options configures Start. Log may be nil.
 type Options struct {
 	// Deliver gets the first result within three seconds of a Configure with
 	// other hosts, and then each change that has lasted for five seconds. It is
@@ -37,10 +37,11 @@ type Options struct {
 	open func(v6 bool, heard func(answer)) (sender, error) // for tests; nil: a socket
 }
 
-// sender sends echo requests of one IP version. Answers go where open was told.
+// sender sends echo requests of one IP version. Answers go to the callback
+// passed to open.
 type sender interface {
 	send(to netip.Addr, token uint64, round uint64) error
-	// broken says that it cannot be used any more.
+	// broken reports whether it cannot be used any more.
 	broken() bool
 	close()
 }
@@ -51,7 +52,7 @@ type answer struct {
 	token, round uint64
 }
 
-// socket is a sender of the kernel's.
+// socket adapts echo.Socket to sender.
 type socket struct{ *echo.Socket }
 
 func openSocket(v6 bool, heard func(answer)) (sender, error) {
@@ -68,7 +69,7 @@ func (s socket) send(to netip.Addr, token, round uint64) error {
 func (s socket) broken() bool { return s.Broken() }
 func (s socket) close()       { s.Close() }
 
-// Prober pings. Its methods may be called from any goroutine.
+// Prober pings a set of hosts. Its methods may be called from any goroutine.
 type Prober struct {
 	o       Options
 	token   uint64 // tells our answers from those of others on this node
@@ -79,7 +80,7 @@ type Prober struct {
 	closing sync.Once
 }
 
-// Start begins with no hosts: nothing is sent and nothing told.
+// Start returns a Prober that is idle until Configure is called.
 func Start(o Options) *Prober {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -95,9 +96,9 @@ func Start(o Options) *Prober {
 	return p
 }
 
-// Configure says which IP addresses are pinged from now on. With others than
-// before everything begins anew, as after the start. None: nothing is sent and
-// nothing told. It never waits.
+// Configure sets the IP addresses to ping. A changed list resets the prober;
+// an empty one makes it idle. Invalid addresses are logged and skipped.
+// Configure never blocks.
 func (p *Prober) Configure(hosts []string) {
 	hosts = slices.Clone(hosts)
 	for {
@@ -113,17 +114,17 @@ func (p *Prober) Configure(hosts []string) {
 	}
 }
 
-// Close ends it. Nothing is delivered any more when it returns.
+// Close stops the prober. Deliver is not called after it returns.
 func (p *Prober) Close() {
 	p.closing.Do(func() { close(p.quit) })
 	<-p.ended
 }
 
-// heard takes an answer from a reader.
+// heard queues an answer from a socket.
 func (p *Prober) heard(a answer) {
 	select {
 	case p.answers <- a:
-	default: // more than anybody asked for
+	default: // more answers than requests
 	}
 }
 
@@ -156,17 +157,17 @@ func (p *Prober) run() {
 
 // run is the pinging of one set of hosts. A nil run does nothing.
 type run struct {
-	p       *Prober
-	hosts   []host
-	senders map[bool]sender // by whether it is IPv6
-	failed  map[bool]string // why there is no sender, said once
-	round   uint64
-	began   time.Time
-	heard   time.Time // the newest answer of any; zero: none yet
-	by      netip.Addr
-	told    bool      // there was a result
-	ok      bool      // the newest one told
-	differs time.Time // since when it is otherwise; zero: it is not
+	p        *Prober
+	hosts    []host
+	senders  map[bool]sender // by whether it is IPv6
+	failed   map[bool]string // why there is no sender, logged once
+	round    uint64
+	began    time.Time
+	heard    time.Time // the newest answer of any; zero: none yet
+	by       netip.Addr
+	reported bool      // a result has been reported
+	ok       bool      // the last reported result
+	differs  time.Time // since when the state differs from ok; zero: it does not
 }
 
 type host struct {
@@ -250,7 +251,7 @@ func (r *run) take(a answer) {
 	}
 }
 
-// judge tells what there is to tell.
+// judge reports the first result, and any change that has lasted long enough.
 func (r *run) judge() {
 	if r == nil {
 		return
@@ -258,21 +259,21 @@ func (r *run) judge() {
 	now := time.Now()
 	ok := !r.heard.IsZero() && now.Sub(r.heard) < fresh
 	switch {
-	case !r.told:
+	case !r.reported:
 		if ok || now.Sub(r.began) >= patience {
-			r.tell(ok, now)
+			r.report(ok, now)
 		}
 	case ok == r.ok:
 		r.differs = time.Time{}
 	case r.differs.IsZero():
 		r.differs = now
 	case now.Sub(r.differs) >= dampening:
-		r.tell(ok, now)
+		r.report(ok, now)
 	}
 }
 
-func (r *run) tell(ok bool, now time.Time) {
-	r.told, r.ok, r.differs = true, ok, time.Time{}
+func (r *run) report(ok bool, now time.Time) {
+	r.reported, r.ok, r.differs = true, ok, time.Time{}
 	r.p.o.Deliver(cluster.Pinged{OK: ok, Reason: r.reason(ok, now)})
 }
 

@@ -19,16 +19,16 @@ func TestMain(m *testing.M) { os.Exit(namespace.Main(m)) }
 
 // world is a network of hosts that answer or not.
 type world struct {
-	mu     sync.Mutex
-	up     map[string]bool
-	delay  time.Duration
-	opened int
-	err    error
-	sent   int
-	dead   bool
-	told   []cluster.Pinged
-	at     []time.Duration
-	began  time.Time
+	mu       sync.Mutex
+	up       map[string]bool
+	delay    time.Duration
+	opened   int
+	err      error
+	sent     int
+	dead     bool
+	reported []cluster.Pinged
+	at       []time.Duration
+	began    time.Time
 }
 
 func (w *world) slow(delay time.Duration) {
@@ -82,7 +82,7 @@ func in(t *testing.T, f func(w *world, p *Prober)) {
 			Deliver: func(e cluster.Pinged) {
 				w.mu.Lock()
 				defer w.mu.Unlock()
-				w.told, w.at = append(w.told, e), append(w.at, time.Since(w.began))
+				w.reported, w.at = append(w.reported, e), append(w.at, time.Since(w.began))
 			},
 			open: func(_ bool, heard func(answer)) (sender, error) {
 				w.mu.Lock()
@@ -105,13 +105,13 @@ func (w *world) want(t *testing.T, oks []bool, seconds []int) {
 	defer w.mu.Unlock()
 	var got []bool
 	var at []int
-	for i, e := range w.told {
+	for i, e := range w.reported {
 		got, at = append(got, e.OK), append(at, int(w.at[i]/time.Second))
 	}
 	if !slices.Equal(got, oks) || !slices.Equal(at, seconds) {
 		t.Errorf("told %v at %v s, want %v at %v s", got, at, oks, seconds)
 	}
-	w.told, w.at = nil, nil
+	w.reported, w.at = nil, nil
 }
 
 func TestOneThatAnswersIsEnough(t *testing.T) {
@@ -135,8 +135,8 @@ func TestNobodyAnswersFromTheStart(t *testing.T) {
 		p.Configure([]string{"10.0.0.1", "fd00::1"})
 		time.Sleep(20500 * time.Millisecond)
 		w.mu.Lock()
-		if len(w.told) != 1 || w.told[0].Reason != "no ping host answers: 10.0.0.1 (no answer), fd00::1 (no answer)" {
-			t.Errorf("told %+v", w.told)
+		if len(w.reported) != 1 || w.reported[0].Reason != "no ping host answers: 10.0.0.1 (no answer), fd00::1 (no answer)" {
+			t.Errorf("told %+v", w.reported)
 		}
 		w.mu.Unlock()
 		w.want(t, []bool{false}, []int{3})
@@ -200,12 +200,12 @@ func TestNotAllowedToPing(t *testing.T) {
 		p.Configure([]string{"10.0.0.1"})
 		time.Sleep(3500 * time.Millisecond)
 		w.mu.Lock()
-		if len(w.told) != 1 || w.told[0].OK || !strings.Contains(w.told[0].Reason, "10.0.0.1 (operation not permitted)") {
-			t.Errorf("told %+v", w.told)
+		if len(w.reported) != 1 || w.reported[0].OK || !strings.Contains(w.reported[0].Reason, "10.0.0.1 (operation not permitted)") {
+			t.Errorf("told %+v", w.reported)
 		}
 		w.err = nil
 		w.up["10.0.0.1"] = true
-		w.told, w.at = nil, nil
+		w.reported, w.at = nil, nil
 		w.mu.Unlock()
 		time.Sleep(20 * time.Second)
 		w.want(t, []bool{true}, []int{9})
@@ -229,26 +229,26 @@ func TestReal(t *testing.T) {
 	h := namespace.NewHost(t)
 	namespace.Connect(t, "v0", []string{"10.9.0.1/24", "fd09::1/64"}, h, "v1", []string{"10.9.0.2/24", "fd09::2/64"})
 	for _, hosts := range [][]string{{"10.9.0.2"}, {"fd09::2"}, {"10.9.0.77", "fd09::2", "10.9.0.2"}} {
-		told := make(chan cluster.Pinged, 1)
-		p := Start(Options{Deliver: func(e cluster.Pinged) { told <- e }})
+		reported := make(chan cluster.Pinged, 1)
+		p := Start(Options{Deliver: func(e cluster.Pinged) { reported <- e }})
 		p.Configure(hosts)
-		if e := next(t, told); !e.OK {
+		if e := next(t, reported); !e.OK {
 			t.Errorf("%v: %s", hosts, e.Reason)
 		}
 		p.Close()
 	}
 	// Nobody is there, and no route at all; then somebody is.
-	told := make(chan cluster.Pinged, 1)
-	p := Start(Options{Deliver: func(e cluster.Pinged) { told <- e }})
+	reported := make(chan cluster.Pinged, 1)
+	p := Start(Options{Deliver: func(e cluster.Pinged) { reported <- e }})
 	defer p.Close()
 	p.Configure([]string{"10.9.0.77", "10.200.0.1"})
-	e := next(t, told)
+	e := next(t, reported)
 	if e.OK || !strings.Contains(e.Reason, "10.9.0.77 (no answer") || !strings.Contains(e.Reason, "10.200.0.1 (") || !strings.Contains(e.Reason, "network is unreachable") {
 		t.Errorf("told %+v", e)
 	}
 	began := time.Now()
 	h.Do(func() { namespace.Configure(t, "v1", []string{"10.9.0.77/24"}) })
-	if e := next(t, told); !e.OK || e.Reason != "ping host 10.9.0.77 answers" {
+	if e := next(t, reported); !e.OK || e.Reason != "ping host 10.9.0.77 answers" {
 		t.Errorf("told %+v", e)
 	}
 	if took := time.Since(began); took < dampening {
@@ -256,10 +256,10 @@ func TestReal(t *testing.T) {
 	}
 }
 
-func next(t *testing.T, told <-chan cluster.Pinged) cluster.Pinged {
+func next(t *testing.T, reported <-chan cluster.Pinged) cluster.Pinged {
 	t.Helper()
 	select {
-	case e := <-told:
+	case e := <-reported:
 		return e
 	case <-time.After(20 * time.Second):
 		t.Fatal("nothing told within 20 s")

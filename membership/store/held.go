@@ -15,12 +15,12 @@ import (
 	"haven/cluster"
 )
 
-// Save takes one Store effect. When it returns nil, that and everything before it is on
-// stable storage: each effect was one transaction, or a later one has it all.
+// Save writes one Store effect. When it returns nil, this and all earlier
+// effects are on stable storage, each written atomically.
 //
-// After an error the store keeps in memory what it was given, and Save or Flush write it as
-// soon as the disk allows. What the file has until then is some state from before. Only
-// after ErrMisfit nothing was taken.
+// After an error the store keeps the data in memory, and Save or Flush write
+// it as soon as the disk allows. Until then the file holds some earlier
+// state. Only with ErrMisfit is the effect discarded.
 func (s *Store) Save(w cluster.Store) error {
 	if err := fits(w, spanOf(s.held.Entries)); err != nil {
 		return fmt.Errorf("save to store %s: %w", s.path, err)
@@ -45,24 +45,24 @@ func (s *Store) Save(w cluster.Store) error {
 		})
 	}
 	if err != nil {
-		// Which of the pages that were written before the error are on the disk nobody
-		// knows, and the kernel does not write them again: the file is made anew.
-		s.letGo()
+		// After a write error it is unknown which pages reached the disk, and the
+		// kernel does not retry them. Rewrite the whole file.
+		s.closeFiles()
 		return s.Flush()
 	}
 	s.keepCopy(w)
 	return nil
 }
 
-// Flush writes what was given and is not on the disk. It needs room for a second file; the
-// reserve has it.
+// Flush rewrites the file if it is behind the state in memory. That needs
+// disk space for a second file, which the reserve provides.
 func (s *Store) Flush() error {
 	if s.db != nil {
 		return nil
 	}
-	s.giveReserve()
+	s.freeReserve()
 	if err := s.renew(); err != nil {
-		s.letGo()
+		s.closeFiles()
 		return fmt.Errorf("write store %s: %w", s.path, err)
 	}
 	s.renewCopy()
@@ -91,7 +91,8 @@ func (s *Store) renew() (err error) {
 	return err
 }
 
-// fits reports whether the entries of w follow on each other and on the log.
+// fits returns ErrMisfit unless the entries of w are consecutive and continue
+// the log.
 func fits(w cluster.Store, log span) error {
 	if len(w.Entries) == 0 {
 		return nil
@@ -108,7 +109,7 @@ func fits(w cluster.Store, log span) error {
 	return nil
 }
 
-// take carries w out in memory, as write does in the file.
+// take applies w in memory, as write does in the file.
 func take(held *cluster.Stored, w cluster.Store) {
 	if w.Reset {
 		held.Snapshot, held.HardState, held.Entries = nil, nil, nil
@@ -139,7 +140,7 @@ func take(held *cluster.Stored, w cluster.Store) {
 	held.Entries = held.Entries[gone:]
 }
 
-// whole is the effect that makes an empty store hold that.
+// whole returns the effect that fills an empty store with st.
 func whole(st *cluster.Stored) cluster.Store {
 	w := cluster.Store{Snapshot: st.Snapshot, HardState: st.HardState, Entries: st.Entries, Intent: &st.Intent}
 	if st.Identity != (cluster.Identity{}) {

@@ -12,29 +12,30 @@ import (
 )
 
 // hold is the content of the file under /run/haven that tells a restarted
-// daemon until when its predecessor was allowed to run things.
+// daemon until when the previous daemon was allowed to run groups.
 type hold struct {
 	Boot  string          `json:"boot_id"`
 	Until cluster.Instant `json:"until"`
 }
 
-// holdSize is what the content is filled up to with blanks: the file is written
-// over with every beat, in one write that the end of the daemon cannot tear.
+// holdSize is the size to which the content is padded with blanks. Every beat
+// overwrites the file in a single write, which a crash of the daemon cannot
+// tear.
 const holdSize = 256
 
 // HoldFile keeps the newest Hold effect for a restarted daemon of the same
-// boot. Nothing waits for a disk: after a reboot the value means nothing. Not
-// for use by several goroutines.
+// boot. It is never synced: after a reboot the value means nothing. Not safe
+// for concurrent use.
 type HoldFile struct {
 	path, boot string
 	file       *os.File
 }
 
-// NewHoldFile is the file at this path; it is made with the first Write.
+// NewHoldFile returns a HoldFile for path. The first Write creates the file.
 func NewHoldFile(path, bootID string) *HoldFile { return &HoldFile{path: path, boot: bootID} }
 
-// Write replaces what the file says. The directory is made if it is missing, and
-// the file again if somebody has removed it.
+// Write replaces the file's content. It creates the directory and the file if
+// they are missing.
 func (h *HoldFile) Write(until cluster.Instant) error {
 	b, err := json.Marshal(hold{Boot: h.boot, Until: until})
 	if err == nil && len(b) > holdSize {
@@ -76,7 +77,7 @@ func (h *HoldFile) open() error {
 	return err
 }
 
-// Close gives the file back; what it says stays.
+// Close closes the file and leaves it in place.
 func (h *HoldFile) Close() error {
 	if h.file == nil {
 		return nil
@@ -86,8 +87,8 @@ func (h *HoldFile) Close() error {
 	return f.Close()
 }
 
-// ReadHold is what a HoldFile kept in this boot. Anything else, no file, another
-// boot, garbage, is the zero Instant: nothing is held.
+// ReadHold returns the hold written during this boot. If the file is missing,
+// invalid or from another boot, it returns the zero Instant: no hold.
 func ReadHold(path, bootID string) cluster.Instant {
 	b, err := os.ReadFile(path)
 	if err != nil {

@@ -14,11 +14,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockTimeout is how long Open waits for a predecessor that is being torn down.
+// lockTimeout is how long Open waits for the previous daemon to exit.
 const lockTimeout = 500 * time.Millisecond
 
 // lockDir takes the lock of the state directory itself (flock(2)): it covers
-// the making of the file as well. Children do not inherit it.
+// the creation of the file as well. Children do not inherit it.
 func lockDir(dir string) (*os.File, error) {
 	f, err := os.Open(dir)
 	if err != nil {

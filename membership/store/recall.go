@@ -9,32 +9,33 @@ import (
 	"haven/cluster"
 )
 
-// bootCopy is a copy of the store in memory (/run) that outlives the daemon, though not the
-// machine. A backup that is put back while the machine runs is noticed by it, and mended.
-// It is a list of transactions, the first of which has all that was there before.
+// bootCopy is a copy of the store in /run, which survives a restart of the
+// daemon but not a reboot. It detects and undoes the restore of an old backup
+// on a running machine. It is a list of transactions; the first holds all
+// earlier state.
 type bootCopy struct {
 	path, boot string
-	file       *os.File // nil: it is to be written anew
+	file       *os.File // nil: the copy must be rewritten
 }
 
-// transaction is one that has reached the disk.
+// transaction is a Store effect that has reached the disk.
 type transaction struct {
 	Boot  string        `json:"boot"`
 	Count uint64        `json:"count"`
 	Store cluster.Store `json:"store"`
 }
 
-// Recall compares the store with the copy that a daemon of the same boot has left at path,
-// and gives what the store holds now. Where that has gone back to an earlier state, the
-// copy is put in its place and returned is true. An empty store is left alone: somebody has
-// moved the one before away. From then on the copy is kept up to date.
+// Recall compares the store with the copy that a daemon of the same boot left
+// at path, and returns the store's content. If the store was rolled back, the
+// copy replaces it and returned is true. An empty store is left alone: an
+// operator moved the old one away. From then on the copy is kept up to date.
 //
-// Errors: what the file system says when the store cannot be written.
+// It returns the file system's error if the store cannot be written.
 func (s *Store) Recall(path, boot string) (stored cluster.Stored, returned bool, err error) {
 	s.copy = bootCopy{path: path, boot: boot}
 	if copied, count := s.copy.read(); count > s.count && s.held.Identity.Lineage != "" && copied.Identity.Node == s.node {
 		s.held, s.count, returned = copied, count, true
-		if err := s.letGo(); err != nil {
+		if err := s.closeFiles(); err != nil {
 			return stored, returned, fmt.Errorf("replace store %s, which is older than what this node has confirmed: %w", s.path, err)
 		}
 		err = s.Flush()
@@ -46,8 +47,8 @@ func (s *Store) Recall(path, boot string) (stored cluster.Stored, returned bool,
 	return stored, returned, err
 }
 
-// read gives what the copy holds; count is 0 where there is none of this boot. What the end
-// of the daemon has torn is left out: it was confirmed to nobody.
+// read returns the content of the copy; count is 0 if there is none from this
+// boot. A transaction torn by a crash is skipped: it was never acknowledged.
 func (c *bootCopy) read() (held cluster.Stored, count uint64) {
 	f, err := os.Open(c.path)
 	if err != nil {
@@ -64,7 +65,7 @@ func (c *bootCopy) read() (held cluster.Stored, count uint64) {
 	}
 }
 
-// keepCopy adds what has reached the disk. A snapshot is the occasion to begin anew.
+// keepCopy appends a committed transaction. A snapshot starts a new copy.
 func (s *Store) keepCopy(w cluster.Store) {
 	if s.copy.file == nil || w.Snapshot != nil || w.Reset {
 		s.renewCopy()
@@ -90,8 +91,9 @@ func (s *Store) renewCopy() {
 	}
 }
 
-// add writes one transaction. A copy that cannot be written is none: the count shows that
-// it is older than the store, and the next transaction tries again.
+// add writes one transaction. On an error it drops the copy, and the next
+// transaction retries. A leftover copy is harmless: its count is lower than
+// the store's.
 func (c *bootCopy) add(count uint64, w cluster.Store) {
 	b, err := json.Marshal(transaction{c.boot, count, w})
 	if err == nil {

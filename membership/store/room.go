@@ -10,21 +10,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A full disk must not keep a node from deciding. So the store's file has room of its own,
-// more than it uses, and beside it lies a file that is there to be given up: with its room
-// the store can be written anew.
+// A full disk must not keep a node from deciding. So the store's file is
+// preallocated beyond its size, and a reserve file next to it can be deleted
+// to free the disk space for a rewrite.
 
 const (
 	reserveName = "reserve"
-	// leastRoom is what a small store has for itself, and once more in reserve.
-	leastRoom = 4 << 20
+	// minReserve is the minimum preallocation, for the store and for the reserve.
+	minReserve = 4 << 20
 )
 
-// Room is how much of a file system there is, and how much of that is free, in bytes.
+// Room is the size and the free space of a file system, in bytes.
 type Room struct{ Size, Free uint64 }
 
-// Look reserves what room there is to reserve, sees that the disk takes a write, and says
-// how full its file system is. After an error the store has to be written anew (Flush).
+// Look reserves disk space where possible, checks that the disk is writable,
+// and returns the file system's usage. After an error the store must be
+// rewritten with Flush.
 func (s *Store) Look() (Room, error) {
 	if err := s.Flush(); err != nil {
 		return Room{}, err
@@ -35,43 +36,43 @@ func (s *Store) Look() (Room, error) {
 	}
 	size := uint64(fsys.Bsize)
 	room := Room{Size: fsys.Blocks * size, Free: fsys.Bavail * size}
-	if err := s.keepRoom(room.Free); err != nil && !full(err) {
+	if err := s.reserveSpace(room.Free); err != nil && !full(err) {
 		return room, s.failed(err)
 	}
 	return room, nil
 }
 
 func (s *Store) failed(err error) error {
-	s.letGo()
+	s.closeFiles()
 	return err
 }
 
-// full reports whether an error says only that there is no room.
+// full reports whether err means that disk space or quota is exhausted.
 func full(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 
-// keepRoom allocates twice what the store uses behind its end, and as much in reserve; the
-// latter only where as much again is free, or it would be taken from others at once.
-func (s *Store) keepRoom(free uint64) error {
+// reserveSpace preallocates twice the store's size, and as much for the reserve.
+// The reserve is taken only if the same amount stays free for other programs.
+func (s *Store) reserveSpace(free uint64) error {
 	st, err := os.Stat(s.path)
 	if err != nil {
 		return err
 	}
-	want := leastRoom + 2*st.Size()
+	want := minReserve + 2*st.Size()
 	if err := allocate(s.path, os.O_WRONLY, want, unix.FALLOC_FL_KEEP_SIZE); err != nil {
 		return err
 	}
 	reserve := filepath.Join(s.dir, reserveName)
 	if st, err := os.Stat(reserve); (errors.Is(err, fs.ErrNotExist) || err == nil && st.Size() < want) && free > 2*uint64(want) {
 		if err := allocate(reserve, os.O_WRONLY|os.O_CREATE, want, 0); err != nil {
-			s.giveReserve()
+			s.freeReserve()
 			return err
 		}
 	}
 	return tryWrite(reserve)
 }
 
-// allocate has the file system set blocks aside. Where it cannot, a full disk is noticed
-// when it is full.
+// allocate preallocates blocks. It does nothing on file systems without
+// fallocate(2).
 func allocate(path string, flag int, size int64, mode uint32) error {
 	f, err := os.OpenFile(path, flag, 0o600)
 	if err != nil {
@@ -84,8 +85,8 @@ func allocate(path string, flag int, size int64, mode uint32) error {
 	return err
 }
 
-// tryWrite writes something where there is room for it. A disk that has become read-only, or
-// is gone, is found now, and not when something has to be decided.
+// tryWrite writes into preallocated space, to detect a read-only or missing
+// disk before a decision depends on it.
 func tryWrite(path string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -100,5 +101,5 @@ func tryWrite(path string) error {
 	return unix.Fdatasync(int(f.Fd()))
 }
 
-// giveReserve lets the store have the room.
-func (s *Store) giveReserve() { os.Remove(filepath.Join(s.dir, reserveName)) }
+// freeReserve frees the reserved disk space.
+func (s *Store) freeReserve() { os.Remove(filepath.Join(s.dir, reserveName)) }

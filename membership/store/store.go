@@ -3,7 +3,7 @@
 //
 // Everything given to Save in one call is one transaction: after a crash or a
 // power cut at any moment, the store holds all of it or nothing of it. Each
-// record carries a checksum, for bbolt has none over its data.
+// record carries a checksum, because bbolt does not checksum its data.
 package store
 
 import (
@@ -36,10 +36,10 @@ var (
 	ErrNewerFormat = errors.New("store was written by a newer Haven")
 	// ErrOtherNode is returned by Open for a store of another node.
 	ErrOtherNode = errors.New("store belongs to another node")
-	// ErrDamaged is returned for a file that is not what was written.
+	// ErrDamaged is returned for a corrupt file.
 	ErrDamaged = errors.New("store is damaged")
-	// ErrMisfit is returned by Save for entries that do not follow on the log: the caller
-	// is wrong, not the disk.
+	// ErrMisfit is returned by Save for entries that do not continue the log: the
+	// caller is wrong, not the disk.
 	ErrMisfit = errors.New("entries do not follow")
 )
 
@@ -55,13 +55,13 @@ var (
 	keyHardState = []byte("hard-state")
 	keyIntent    = []byte("intent") // absent: none
 	keyShape     = []byte("shape")
-	keyCount     = []byte("count") // of transactions, also of the files before
+	keyCount     = []byte("count") // number of transactions; survives rewrites of the file
 )
 
-// The keys of what raft and the core know; any of them may be absent.
+// stateKeys are the records of raft and the core. Any of them may be absent.
 var stateKeys = [][]byte{keyIdentity, keySnapshot, keyHardState}
 
-// about says what the file is. It is written once, when the file is made, and
+// about is the file's header. It is written once, when the file is made, and
 // again when the format rises.
 type about struct {
 	Format int    `json:"format"`
@@ -76,21 +76,21 @@ type Store struct {
 	home fs.FileInfo // the directory as it was found
 
 	lock *os.File
-	db   *bbolt.DB // nil: the file lacks some of what is held
+	db   *bbolt.DB // nil: the file is behind held
 
-	held  cluster.Stored   // all that it was given, on the disk or not
-	aside []cluster.Stored // what is still to be set aside
+	held  cluster.Stored   // everything passed to Save, written or not
+	aside []cluster.Stored // old stores not yet written to their own files
 	count uint64           // of transactions
 	copy  bootCopy
 }
 
-// Open opens the store of a node in a directory, or makes it, and reads all of
-// it. The directory is made with mode 0700, the file with 0600. It is locked
-// until Close; a process that dies gives the lock up. A store on a file system that is
-// mounted read-only is read: it is Flush that says so.
+// Open opens the store of a node in a directory, or creates it, and reads all
+// of it. The directory is made with mode 0700, the file with 0600. It is
+// locked until Close; a process that dies gives the lock up. Open succeeds on
+// a read-only file system; Flush then returns the error.
 //
-// Errors: ErrInUse (naming the process where /proc/locks tells), ErrNewerFormat,
-// ErrOtherNode, ErrDamaged, and what the file system says.
+// Errors: ErrInUse (naming the process if /proc/locks shows it),
+// ErrNewerFormat, ErrOtherNode, ErrDamaged, and file system errors.
 func Open(dir, node string) (*Store, cluster.Stored, error) {
 	s := &Store{dir: dir, path: filepath.Join(dir, FileName), node: node}
 	if err := s.open(); err != nil {
@@ -98,7 +98,7 @@ func Open(dir, node string) (*Store, cluster.Stored, error) {
 		return nil, cluster.Stored{}, fmt.Errorf("open store in %s: %w", dir, err)
 	}
 	stored := s.held
-	stored.Entries = slices.Clone(stored.Entries) // the store goes on with its own
+	stored.Entries = slices.Clone(stored.Entries) // the store modifies its own slice
 	return s, stored, nil
 }
 
@@ -134,13 +134,13 @@ func (s *Store) open() (err error) {
 		})
 	})
 	if err == nil && s.db.IsReadOnly() {
-		s.letGo()
+		s.closeFiles()
 	}
 	return err
 }
 
-// create makes a whole file under another name first: a power cut while it is
-// made leaves no half store.
+// create writes a complete file and renames it into place, so a power cut
+// leaves no partial store.
 func create(path, node string, content cluster.Stored, count uint64) error {
 	fresh := filepath.Join(filepath.Dir(path), FileName+".new")
 	if err := os.Remove(fresh); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -198,7 +198,7 @@ func openFile(path string, readOnly bool) (db *bbolt.DB, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// A file cut short is found before anything behind its end is read.
+	// Detect a truncated file before reading past its end.
 	err = guard(path, func() error {
 		return db.View(func(tx *bbolt.Tx) error {
 			info, err := os.Stat(path)
@@ -247,7 +247,7 @@ func (s *Store) read(tx *bbolt.Tx, node string) (cluster.Stored, error) {
 	}
 	var stored cluster.Stored
 	state := tx.Bucket(bucketState)
-	if what.Format <= cluster.StoreFormat { // what a newer one means by its identity is not known here
+	if what.Format <= cluster.StoreFormat { // a newer format may encode these differently
 		if _, err := getJSON(state, keyIdentity, &stored.Identity); err != nil {
 			return cluster.Stored{}, s.damaged("identity", err)
 		}
@@ -329,7 +329,7 @@ func spanOf(entries []cluster.Entry) span {
 	return span{entries[0].Index, entries[len(entries)-1].Index}
 }
 
-// write carries out w, where the log spans what is stored.
+// write applies w. stored is the current span of the log.
 func write(tx *bbolt.Tx, w cluster.Store, stored span) error {
 	state := tx.Bucket(bucketState)
 	if w.Reset {
@@ -421,9 +421,9 @@ func remove(log *bbolt.Bucket, from, to uint64) error {
 	return nil
 }
 
-// shape says which records there are: the checksum of each record of the state
-// and what the log spans. It is stored with each transaction, so that a record
-// that a damaged page has lost is missed.
+// shape summarises the records: the checksum of each record of the state and
+// what the log spans. It is stored with each transaction, so that a record
+// lost with a damaged page is detected.
 func shape(tx *bbolt.Tx, log span) []byte {
 	var b []byte
 	state := tx.Bucket(bucketState)
@@ -464,18 +464,18 @@ func (s *Store) Measure(n int) (p99 time.Duration, err error) {
 	return times[(99*n+99)/100-1], nil
 }
 
-// Close gives the store up. It may be called more than once.
+// Close closes and unlocks the store. It may be called more than once.
 func (s *Store) Close() error {
 	s.copy.close()
-	if err := s.letGo(); err != nil {
+	if err := s.closeFiles(); err != nil {
 		return fmt.Errorf("close store %s: %w", s.path, err)
 	}
 	return nil
 }
 
-// letGo closes the files: a file system can be mended and mounted again only when nobody
-// uses it.
-func (s *Store) letGo() error {
+// closeFiles closes the files, so that the file system can be unmounted and
+// repaired.
+func (s *Store) closeFiles() error {
 	var err error
 	if s.db != nil {
 		err = guard(s.path, s.db.Close)

@@ -1,5 +1,5 @@
-// Package echo sends ICMP echo requests and hears the replies, over one socket
-// for any number of hosts.
+// Package echo sends ICMP echo requests and receives the replies, over one
+// socket for any number of hosts.
 package echo
 
 import (
@@ -18,10 +18,10 @@ import (
 	"golang.org/x/net/ipv6"
 )
 
-// writePatience is the deadline of sending one request.
-const writePatience = 100 * time.Millisecond
+// writeTimeout is the timeout for sending one request.
+const writeTimeout = 100 * time.Millisecond
 
-// Reply is an echo reply: what Send was given, and who has answered.
+// Reply is an echo reply: its source, and the values passed to Send.
 type Reply struct {
 	From         netip.Addr
 	Token, Round uint64
@@ -39,8 +39,9 @@ type Socket struct {
 }
 
 // Open opens a raw socket, or the kernel's ping socket where that is not
-// allowed. heard gets the replies, those to requests of others on this node too, which their
-// tokens tell apart; it is called from one goroutine and must not block.
+// allowed. heard gets all replies, including those for other sockets on this
+// node; use the token to distinguish them. It is called from one goroutine
+// and must not block.
 func Open(v6 bool, heard func(Reply)) (*Socket, error) {
 	networks, address := [2]string{"ip4:icmp", "udp4"}, "0.0.0.0"
 	if v6 {
@@ -62,7 +63,8 @@ func Open(v6 bool, heard func(Reply)) (*Socket, error) {
 	return s, nil
 }
 
-// filter leaves away what is no answer. It only saves work.
+// filter makes the kernel drop everything but echo replies. It is only an
+// optimisation.
 func (s *Socket) filter() {
 	if s.v6 {
 		var f ipv6.ICMPFilter
@@ -77,8 +79,8 @@ func (s *Socket) filter() {
 	_ = s.conn.IPv4PacketConn().SetICMPFilter(&f)
 }
 
-// Send sends one request. from is the address it comes from; empty: the kernel's
-// choice.
+// Send sends one request. If from is the zero Addr, the kernel chooses the
+// source address.
 func (s *Socket) Send(from, to netip.Addr, token, round uint64) error {
 	data := binary.BigEndian.AppendUint64(make([]byte, 0, 16), token)
 	data = binary.BigEndian.AppendUint64(data, round)
@@ -94,13 +96,13 @@ func (s *Socket) Send(from, to netip.Addr, token, round uint64) error {
 	if !s.raw {
 		at = &net.UDPAddr{IP: to.AsSlice(), Zone: to.Zone()}
 	}
-	if err := s.conn.SetWriteDeadline(time.Now().Add(writePatience)); err != nil {
+	if err := s.conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
 		return err
 	}
 	err = s.write(b, from, at)
 	var op *net.OpError
 	if errors.As(err, &op) {
-		err = op.Err // without addresses, which whoever reads it knows
+		err = op.Err // the caller knows the addresses
 	}
 	return err
 }
@@ -123,7 +125,8 @@ func (s *Socket) read(heard func(Reply)) {
 	for {
 		n, from, err := s.conn.ReadFrom(b)
 		if err != nil {
-			// Errors that ICMP messages cause pass; any other means that it is over.
+			// Errors caused by ICMP messages are transient. Repeated errors are
+			// fatal.
 			if failures++; errors.Is(err, net.ErrClosed) || failures > 10 {
 				s.dead.Store(true)
 				return
@@ -138,7 +141,7 @@ func (s *Socket) read(heard func(Reply)) {
 	}
 }
 
-// parse reads a reply to a request of Send's.
+// parse decodes a reply to a request from Send.
 func parse(v6 bool, b []byte) (Reply, bool) {
 	protocol, reply := 1, icmp.Type(ipv4.ICMPTypeEchoReply)
 	if v6 {
@@ -167,10 +170,10 @@ func address(a net.Addr) netip.Addr {
 	return addr.Unmap()
 }
 
-// Broken says that the socket cannot be used any more.
+// Broken reports whether the socket cannot be used any more.
 func (s *Socket) Broken() bool { return s.dead.Load() }
 
-// Close ends it. Nothing is heard any more when it returns.
+// Close closes the socket. No reply is delivered after it returns.
 func (s *Socket) Close() {
 	s.conn.Close()
 	s.wg.Wait()
