@@ -21,10 +21,11 @@ type Guest struct {
 	Addresses []string // one for each link; empty: those from which it reaches the host
 	Witness   bool
 	Version   string
-	Say       func(format string, a ...any) // tells the operator how far it is
+	Say       func(format string, a ...any) // prints progress for the operator
 }
 
-// Grant is what the host gives: it is nowhere but in memory.
+// Grant holds the keys and the configuration from the host. It is not yet
+// written to disk.
 type Grant struct {
 	Cluster string
 	Host    string
@@ -33,17 +34,18 @@ type Grant struct {
 	wire    *wire
 }
 
-// Problems are all that keeps a machine out, as sentences.
+// Problems lists the reasons why a machine cannot join, as sentences.
 type Problems []string
 
 func (p Problems) Error() string { return strings.Join(p, "\n") }
 
-// ErrRefused is returned where the host did not take the token, or was not the one that made it.
+// ErrRefused is returned if the host rejected the token or did not issue it.
 var ErrRefused = errors.New("the token was not accepted")
 
-// Ask asks a host for what a node needs. address may have a port; without one it is the usual one.
-// Nothing is written on either side before both reach each other on every link; from then on the host counts
-// on the guest, which waits with Grant.Wait until it is a node.
+// Ask requests the keys and the configuration from a host. The port in
+// address defaults to config.DefaultPort. Neither side writes anything until
+// they reach each other on every link. After that the host expects the guest,
+// which calls Grant.Wait until it is a node.
 func (g *Guest) Ask(ctx context.Context, address, token string) (*Grant, error) {
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		address = net.JoinHostPort(address, strconv.Itoa(config.DefaultPort))
@@ -62,8 +64,8 @@ func (g *Guest) Ask(ctx context.Context, address, token string) (*Grant, error) 
 	return granted, nil
 }
 
-// prove makes a connection on which both sides know that the other one has the token. It
-// tries again while the host has too many others to listen to.
+// prove opens a connection on which both sides have proved the token. It
+// retries while the host is busy.
 func (g *Guest) prove(ctx context.Context, address, token string) (*session, *tls.Conn, error) {
 	var last error
 	for range 5 {
@@ -97,7 +99,8 @@ func proveOnce(ctx context.Context, address, token string) (*session, *tls.Conn,
 		return nil, nil, err
 	}
 	conn.SetDeadline(time.Now().Add(proofTime))
-	// The certificate says nothing: the proofs do, which are bound to this very session.
+	// The certificate is not verified. The proofs authenticate, and are bound to
+	// this TLS session.
 	secure := tls.Client(conn, &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true})
 	err = secure.HandshakeContext(ctx)
 	var s *session
@@ -119,10 +122,11 @@ func proveOnce(ctx context.Context, address, token string) (*session, *tls.Conn,
 	return s, secure, nil
 }
 
-// introduce says who the guest is, looks at the paths, and takes the grant.
+// introduce describes the guest to the host, checks the links, and receives
+// the grant.
 func (g *Guest) introduce(ctx context.Context, s *session, w *wire) (*Grant, error) {
 	var hello welcome
-	if err := w.hear(&hello, 2*proofTime); err != nil {
+	if err := w.recv(&hello, 2*proofTime); err != nil {
 		return nil, err
 	}
 	i := slices.IndexFunc(hello.Nodes, func(n config.Node) bool { return n.Name == hello.Host })
@@ -141,12 +145,12 @@ func (g *Guest) introduce(ctx context.Context, s *session, w *wire) (*Grant, err
 		return nil, err
 	}
 	defer end()
-	if err := w.say(candidate{g.Version, own}, proofTime); err != nil {
+	if err := w.send(candidate{g.Version, own}, proofTime); err != nil {
 		return nil, err
 	}
 	problems = reach(ctx, own, host, hello.Port, s.secret(guestKnock), &from)
 	var judged verdict
-	if err := w.hear(&judged, reachTime+proofTime); err != nil {
+	if err := w.recv(&judged, reachTime+proofTime); err != nil {
 		return nil, err
 	}
 	if problems = append(problems, judged.Problems...); len(problems) > 0 {
@@ -154,11 +158,11 @@ func (g *Guest) introduce(ctx context.Context, s *session, w *wire) (*Grant, err
 	}
 	g.Say("UDP and TCP port %d are open both ways on %d link%s", hello.Port, len(own.Addresses), map[bool]string{true: "s"}[len(own.Addresses) > 1])
 	end() // the daemon needs the port
-	if err := w.say(consent{true}, proofTime); err != nil {
+	if err := w.send(consent{true}, proofTime); err != nil {
 		return nil, err
 	}
 	var admitted admission
-	if err := w.hear(&admitted, joinTime); err != nil {
+	if err := w.recv(&admitted, joinTime); err != nil {
 		return nil, err
 	}
 	if admitted.Error != "" {
@@ -171,7 +175,7 @@ func (g *Guest) introduce(ctx context.Context, s *session, w *wire) (*Grant, err
 	return &Grant{Cluster: hello.Cluster, Host: hello.Host, Keys: got.Keys, File: got.File, wire: w}, nil
 }
 
-// node is what the guest will be in [nodes].
+// node returns the guest's entry for [nodes].
 func (g *Guest) node(hello *welcome, host config.Node) (config.Node, Problems) {
 	n := config.Node{Name: g.Name, Addresses: g.Addresses, Witness: g.Witness, Votes: 1}
 	var problems Problems
@@ -197,7 +201,8 @@ func (g *Guest) node(hello *welcome, host config.Node) (config.Node, Problems) {
 	return n, problems
 }
 
-// Towards is the address that this machine uses to reach another one. Nothing is sent.
+// Towards returns the address that this machine uses to reach another one.
+// Nothing is sent.
 func Towards(address string) (string, error) {
 	conn, err := net.Dial("udp", net.JoinHostPort(address, "9"))
 	if err != nil {
@@ -208,10 +213,11 @@ func Towards(address string) (string, error) {
 	return own.Addr().Unmap().String(), err
 }
 
-// Wait returns when the host says that the guest is a node, or why not.
+// Wait blocks until the host confirms that the guest is a node, or reports an
+// error.
 func (g *Grant) Wait() error {
 	var last admission
-	if err := g.wire.hear(&last, joinTime); err != nil {
+	if err := g.wire.recv(&last, joinTime); err != nil {
 		return err
 	}
 	if last.Error != "" {
@@ -220,6 +226,6 @@ func (g *Grant) Wait() error {
 	return nil
 }
 
-// Close ends the conversation. Before Wait has returned nil that calls the whole off: the host
-// takes the guest out of the configuration again.
+// Close closes the connection. Unless Wait has returned nil, this cancels the
+// join: the host removes the guest from the configuration.
 func (g *Grant) Close() { g.wire.Close() }

@@ -18,45 +18,47 @@ import (
 	"haven/config"
 )
 
-// What somebody gets who has not proved that he knows the token.
+// Limits for machines that connect to a host.
 const (
-	proofTime = 1500 * time.Millisecond // from the first byte to the proof
-	turns     = 4                       // of strangers at a time
-	pause     = 200 * time.Millisecond  // after one who had no proof, before his turn is another's
-	guestSays = 4 << 10                 // bytes, from a guest after his proof
+	proofTime    = 1500 * time.Millisecond // from the first byte to the proof
+	turns        = 4                       // unauthenticated peers at a time
+	pause        = 200 * time.Millisecond  // before a slot is reused after a failed proof
+	maxFromGuest = 4 << 10                 // bytes that a guest may send after its proof
 )
 
 // joinTime is how long a guest may take from its consent until it is a node.
 const joinTime = time.Minute
 
-// Options is what a Host needs of its daemon.
+// Options connects a Host to its daemon.
 type Options struct {
 	Version string
 	Node    string
 	Keys    [][]byte
-	// Configuration is the one in force.
+	// Configuration returns the configuration in force.
 	Configuration func() *config.Cluster
-	// Admit has guests received, or nobody. It is called with the Host locked.
+	// Admit starts or stops accepting guests. It is called with the Host locked.
 	Admit func(open bool)
-	// Add puts a configuration in force that has one node more. As soon as that is stored, hand
-	// gives the node its file. On an error, also of hand, all is as it was.
+	// Add applies a configuration with the new node. Once that is stored, it
+	// calls hand to send the node its file. Any error, including one from hand,
+	// undoes the change.
 	Add func(ctx context.Context, n config.Node, by string, hand func(file string) error) error
 	Log *slog.Logger
 }
 
-// Host is the side of the cluster. Its methods may be called from any goroutine.
+// Host is the cluster's side of an invitation. Its methods may be called from
+// any goroutine.
 type Host struct {
 	o     Options
 	turns chan struct{}
 	knock atomic.Pointer[knocking] // of the last guest; nil: there was none
 
 	mu     sync.Mutex
-	token  string // empty: nobody is expected
-	by     string // who made it
-	guest  bool   // somebody who has proved it is being let in
+	token  string // empty: no invitation is open
+	by     string // the operator who issued it
+	guest  bool   // a guest has proved the token and is joining
 	server *tls.Config
 	expiry *time.Timer
-	named  time.Time // when a stranger was last named in the log
+	named  time.Time // when an unauthenticated peer was last logged
 }
 
 type knocking struct {
@@ -64,10 +66,11 @@ type knocking struct {
 	heard
 }
 
-// NewHost makes a host that expects nobody.
+// NewHost returns a host with no open invitation.
 func NewHost(o Options) *Host { return &Host{o: o, turns: make(chan struct{}, turns)} }
 
-// Invite makes a token for one guest. It takes the place of the one before.
+// Invite issues a token for one guest, replacing any earlier token. It fails
+// while a guest is joining.
 func (h *Host) Invite(by string) (token string, until time.Time, err error) {
 	certificate, err := throwaway()
 	if err != nil {
@@ -87,12 +90,13 @@ func (h *Host) Invite(by string) (token string, until time.Time, err error) {
 	return token, until, nil
 }
 
-// expire ends the life of a token. Who has proved it by then may still become a node.
+// expire invalidates a token. A guest that has already proved it may finish
+// joining.
 func (h *Host) expire(token string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
-	case h.token != token: // another one has taken its place
+	case h.token != token: // already replaced
 	case h.guest:
 		h.expiry.Reset(joinTime)
 	default:
@@ -100,7 +104,7 @@ func (h *Host) expire(token string) {
 	}
 }
 
-// forget makes the token worthless. It is called with h.mu held.
+// forget invalidates the token. It is called with h.mu held.
 func (h *Host) forget() {
 	if h.token == "" {
 		return
@@ -110,7 +114,7 @@ func (h *Host) forget() {
 	h.o.Admit(false)
 }
 
-// throwaway is a certificate that says nothing about anybody.
+// throwaway returns an anonymous self-signed certificate.
 func throwaway() (tls.Certificate, error) {
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
@@ -133,7 +137,7 @@ func (h *Host) Connected(conn net.Conn) {
 	select {
 	case h.turns <- struct{}{}:
 	default:
-		return // he comes again, or is one of too many
+		return // busy; a real guest retries
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), joinTime+reachTime+4*proofTime)
 	defer cancel()
@@ -144,7 +148,7 @@ func (h *Host) Connected(conn net.Conn) {
 		return
 	}
 	<-h.turns
-	name, err := h.receive(ctx, s, newWire(secure, guestSays), by)
+	name, err := h.receive(ctx, s, newWire(secure, maxFromGuest), by)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.guest = false
@@ -156,7 +160,7 @@ func (h *Host) Connected(conn net.Conn) {
 	h.o.Log.Info("a machine has joined", "node", name, "from", conn.RemoteAddr())
 }
 
-// complain names one stranger a minute.
+// complain logs at most one unauthenticated peer a minute.
 func (h *Host) complain(from net.Addr, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -166,8 +170,8 @@ func (h *Host) complain(from net.Addr, err error) {
 	}
 }
 
-// prove returns when both sides know that the other one has the token, which nobody
-// else can use from then on.
+// prove exchanges the proofs of the token, and reserves the token for this
+// guest.
 func (h *Host) prove(conn net.Conn) (s *session, secure *tls.Conn, by string, err error) {
 	conn.SetDeadline(time.Now().Add(proofTime))
 	h.mu.Lock()
@@ -202,39 +206,39 @@ func (h *Host) prove(conn net.Conn) (s *session, secure *tls.Conn, by string, er
 	return s, secure, by, nil
 }
 
-// receive makes a node of a guest.
+// receive checks the links to a guest and adds it to the cluster.
 func (h *Host) receive(ctx context.Context, s *session, w *wire, by string) (name string, err error) {
 	c := h.o.Configuration()
 	own, _ := c.Node(h.o.Node)
 	k := &knocking{secret: s.secret(guestKnock)}
 	h.knock.Store(k)
-	if err := w.say(welcome{Format: format, Version: h.o.Version, Cluster: c.Name, Host: h.o.Node, Port: c.Port, Nodes: c.Nodes}, proofTime); err != nil {
+	if err := w.send(welcome{Format: format, Version: h.o.Version, Cluster: c.Name, Host: h.o.Node, Port: c.Port, Nodes: c.Nodes}, proofTime); err != nil {
 		return "", err
 	}
 	var is candidate
-	if err := w.hear(&is, proofTime); err != nil {
+	if err := w.recv(&is, proofTime); err != nil {
 		return "", err
 	}
 	name = is.Node.Name
 	problems := reach(ctx, own, is.Node, c.Port, s.secret(hostKnock), &k.heard)
-	if err := w.say(verdict{problems}, proofTime); err != nil {
+	if err := w.send(verdict{problems}, proofTime); err != nil {
 		return name, err
 	}
 	var agreed consent
-	if err := w.hear(&agreed, reachTime+proofTime); err != nil || !agreed.Yes || len(problems) > 0 {
+	if err := w.recv(&agreed, reachTime+proofTime); err != nil || !agreed.Yes || len(problems) > 0 {
 		return name, errors.Join(append(texts(problems), err, errors.New("it has not agreed"))...)
 	}
-	// A guest says no more: whatever comes, also its end, ends the attempt.
+	// The guest has nothing more to send. Any input, or EOF, cancels the attempt.
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
 		var more struct{}
-		cancel(fmt.Errorf("it has given up: %w", w.hear(&more, joinTime)))
+		cancel(fmt.Errorf("it has given up: %w", w.recv(&more, joinTime)))
 	}()
 	err = h.o.Add(ctx, is.Node, by, func(file string) error {
 		sealed, err := s.seal(grant{h.o.Keys, file})
 		if err == nil {
-			err = w.say(admission{Sealed: sealed}, proofTime)
+			err = w.send(admission{Sealed: sealed}, proofTime)
 		}
 		return err
 	})
@@ -242,7 +246,7 @@ func (h *Host) receive(ctx context.Context, s *session, w *wire, by string) (nam
 	if err != nil {
 		last.Error = err.Error()
 	}
-	_ = w.say(last, proofTime) // the guest asks its own daemon too
+	_ = w.send(last, proofTime) // the guest asks its own daemon too
 	return name, err
 }
 

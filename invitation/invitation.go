@@ -1,13 +1,16 @@
-// Package invitation lets a machine into a running cluster, over the cluster's own port.
+// Package invitation lets a machine join a running cluster, over the
+// cluster's own port.
 //
-// An operator has a node make a token, and types it on the new machine, the guest. There it proves
-// to the node, the host, that it is the one; the token itself is never sent. What the two say goes
-// over TLS 1.3, with a certificate that means nothing: both sides prove that they know the token and see
-// the same session. Somebody in the middle has two sessions, so neither side believes him, and who
-// has recorded everything and finds the token later can read nothing.
+// An operator creates a token on a node, the host, and types it on the new
+// machine, the guest. The token itself is never sent. The two connect with
+// TLS 1.3 and an unverified certificate, and each proves that it knows the
+// token and sees the same TLS session. A man in the middle has two different
+// sessions, so both proofs fail. Recorded traffic stays unreadable even if
+// the token leaks later.
 //
-// After the proofs both look whether they reach each other, over UDP and TCP on every link. Only then does
-// the host add the guest to the configuration, and give it the key and the file.
+// Both sides then check that they reach each other over UDP and TCP on every
+// link. Only then does the host add the guest to the configuration and send
+// it the key and the file.
 package invitation
 
 import (
@@ -31,15 +34,16 @@ import (
 // Life is how long a token can be used.
 const Life = time.Hour
 
-// newToken has 130 random bits: nobody can try all of them, not even with a recording.
+// newToken returns 130 random bits, too many for an offline search.
 func newToken() string { return rand.Text() }
 
-// plain is a token as it was made, however somebody has typed it.
+// plain normalises a token that was typed by hand.
 func plain(token string) string {
 	return strings.ToUpper(strings.NewReplacer(" ", "", "-", "", "\n", "", "\r", "", "\t", "").Replace(token))
 }
 
-// session is what only the two ends of a connection can know who both have the token.
+// session holds the secrets shared by the two ends of a connection that both
+// have the token.
 type session struct {
 	token string
 	bound []byte // to this connection
@@ -51,7 +55,8 @@ func bind(token string, conn *tls.Conn) (*session, error) {
 	return &session{token, bound}, err
 }
 
-// secret is another one for each purpose: what one side sends is no answer for the other.
+// secret derives a separate secret for each purpose, so a proof cannot be
+// reflected.
 func (s *session) secret(purpose string) []byte {
 	m := hmac.New(sha256.New, []byte(s.token))
 	m.Write(s.bound)
@@ -80,7 +85,7 @@ func (s *session) expect(r io.Reader, purpose string) error {
 	return nil
 }
 
-// grant is what makes a machine a node.
+// grant is the wire form of Grant.
 type grant struct {
 	Keys [][]byte `json:"keys"`
 	File string   `json:"file"` // the text of its haven.toml
@@ -98,7 +103,7 @@ func (s *session) cipher() cipher.AEAD {
 	return aead
 }
 
-// seal encrypts a grant with the token, whatever TLS does besides.
+// seal encrypts a grant with the token, in addition to TLS.
 func (s *session) seal(g grant) ([]byte, error) {
 	b, err := json.Marshal(g)
 	return s.cipher().Seal(nil, nil, b, nil), err
@@ -112,10 +117,11 @@ func (s *session) open(sealed []byte) (g grant, err error) {
 	return g, json.Unmarshal(b, &g)
 }
 
-// format is raised when an older program would misunderstand what is said below.
+// format is raised when an older program would misunderstand the messages
+// below.
 const format = 1
 
-// welcome is the host's first word after the proofs.
+// welcome is the host's first message after the proofs.
 type welcome struct {
 	Format  int           `json:"format"`
 	Version string        `json:"version"`
@@ -131,7 +137,8 @@ type candidate struct {
 	Node    config.Node `json:"node"`
 }
 
-// verdict is what is wrong as the host sees it; nothing: the guest may say yes.
+// verdict lists the problems that the host found. If there are none, the
+// guest may consent.
 type verdict struct {
 	Problems []string `json:"problems"`
 }
@@ -140,7 +147,7 @@ type consent struct {
 	Yes bool `json:"yes"`
 }
 
-// admission ends with the guest being a node, or with why not.
+// admission carries the grant or an error. An empty one confirms the join.
 type admission struct {
 	Sealed []byte `json:"sealed,omitempty"` // a grant
 	Error  string `json:"error,omitempty"`
@@ -152,19 +159,19 @@ type wire struct {
 	decoder *json.Decoder
 }
 
-// newWire takes at most so many bytes from the other side, in all.
+// newWire returns a wire that reads at most limit bytes in total.
 func newWire(conn net.Conn, limit int64) *wire {
 	return &wire{conn, json.NewDecoder(io.LimitReader(conn, limit))}
 }
 
-// say gives the other side so much time to take v.
-func (w *wire) say(v any, limit time.Duration) error {
+// send sends v within the time limit.
+func (w *wire) send(v any, limit time.Duration) error {
 	w.SetWriteDeadline(time.Now().Add(limit))
 	return json.NewEncoder(w).Encode(v)
 }
 
-// hear gives the other side so much time to say v.
-func (w *wire) hear(v any, limit time.Duration) error {
+// recv receives v within the time limit.
+func (w *wire) recv(v any, limit time.Duration) error {
 	w.SetReadDeadline(time.Now().Add(limit))
 	if err := w.decoder.Decode(v); err != nil {
 		return fmt.Errorf("the other side has not answered: %w", err)

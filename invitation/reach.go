@@ -12,17 +12,17 @@ import (
 	"haven/config"
 )
 
-// Both sides look at the same time, each for itself. A firewall that lets answers through is
-// not fooled: each side sends from a new port to that of the cluster.
+// Both sides check at the same time. Each sends from a new port to the
+// cluster's port, so a stateful firewall cannot pass the packets as replies.
 const (
 	reachTime  = 2 * time.Second
 	knockEvery = 100 * time.Millisecond
 )
 
-// heard says on which links the other side's datagrams have come.
+// heard records on which links the other side's datagrams have arrived.
 type heard [config.MaxLinks]atomic.Bool
 
-// take says whether a datagram was that of the other side.
+// take reports whether a datagram is the other side's knock, and records it.
 func (h *heard) take(link int, datagram, knock []byte) bool {
 	if !bytes.Equal(datagram, knock) {
 		return false
@@ -31,8 +31,8 @@ func (h *heard) take(link int, datagram, knock []byte) bool {
 	return true
 }
 
-// reach looks for reachTime whether the other side can be reached on each link, and whether it is heard.
-// It returns a sentence for all that is wrong.
+// reach tests every link in both directions for reachTime. It returns a
+// sentence for each problem.
 func reach(ctx context.Context, own, other config.Node, port int, knock []byte, h *heard) (problems []string) {
 	ctx, cancel := context.WithTimeout(ctx, reachTime)
 	defer cancel()
@@ -66,7 +66,8 @@ func reach(ctx context.Context, own, other config.Node, port int, knock []byte, 
 	return problems
 }
 
-// knockAt sends datagrams until ctx ends. What cannot be sent is not heard there, which the other side says.
+// knockAt sends datagrams until ctx ends. It ignores errors: the other side
+// reports missing datagrams.
 func knockAt(ctx context.Context, from, to string, knock []byte) {
 	dialer := net.Dialer{LocalAddr: &net.UDPAddr{IP: net.ParseIP(from)}}
 	conn, err := dialer.DialContext(ctx, "udp", to)
@@ -86,8 +87,8 @@ func knockAt(ctx context.Context, from, to string, knock []byte) {
 	}
 }
 
-// listen opens the cluster's port at each address of a guest and notes what comes there, until the result
-// is called.
+// listen opens the cluster's port at each address of a guest and records
+// knocks until end is called.
 func listen(own config.Node, port int, knock []byte, h *heard) (end func(), err error) {
 	var open []interface{ Close() error }
 	end = func() {

@@ -10,7 +10,7 @@ import (
 	"haven/director/status"
 )
 
-// family is one name and what stands behind it.
+// family describes one metric.
 type family struct {
 	name, help string
 	kind       prometheus.ValueType
@@ -52,7 +52,7 @@ var (
 	nodeState   = gauge("node_state", "1 for the state that a node is in.", "node", "state")
 	nodeUp      = gauge("node_in_contact", "1 while a node is in contact.", "node")
 	nodeLate    = gauge("node_late_silences", "Silences of a node longer than warntime since the coordinator was elected.", "node")
-	nodeShot    = gauge("node_fencing_pending", "1 while a node is to be fenced and has not been.", "node")
+	nodeFencing = gauge("node_fencing_pending", "1 while a node is to be fenced and has not been.", "node")
 	nodeDisk    = gauge("node_disk_ok", "1 while a node can write its part of the cluster's log, 0 while it cannot.", "node")
 	nodeLow     = gauge("node_disk_low", "1 while little room is left where a node writes the cluster's log.", "node")
 	deviceUp    = gauge("fence_device_ok", "1 when this node's newest check of a fence device was good, 0 when it failed; absent before the first one.", "device", "agent")
@@ -109,7 +109,7 @@ var (
 	lateness = define(prometheus.UntypedValue, "check_lateness_seconds", "How long after they were due the probes began.")
 )
 
-// collector reads the source whenever somebody asks.
+// collector reads the source at each scrape.
 type collector struct {
 	source Source
 	moves  *prometheus.CounterVec
@@ -122,7 +122,7 @@ func (c *collector) Describe(ch chan<- *prometheus.Desc) {
 }
 
 func (c *collector) Collect(ch chan<- prometheus.Metric) {
-	// A label that is no UTF-8 costs only its own value.
+	// A label that is not UTF-8 invalidates only its own sample.
 	put := func(f *family, value float64, labels ...string) {
 		m, err := prometheus.NewConstMetric(f.desc, f.kind, value, labels...)
 		if err != nil {
@@ -180,7 +180,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// latenessBuckets end at what nobody should see.
+// latenessBuckets reach well beyond any acceptable delay.
 var latenessBuckets = []time.Duration{time.Millisecond, 5 * time.Millisecond, 10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond,
 	100 * time.Millisecond, 200 * time.Millisecond, 500 * time.Millisecond, time.Second, 5 * time.Second}
 
@@ -205,7 +205,7 @@ func (c *collector) cluster(put putter, links []control.Link, directors []status
 		put(nodeState, 1, n.Name, n.State)
 		put(nodeUp, truth(control.Present(n)), n.Name)
 		put(nodeLate, float64(n.Late), n.Name)
-		put(nodeShot, truth(n.Shot != nil), n.Name)
+		put(nodeFencing, truth(n.Shot != nil), n.Name)
 		if control.Present(n) {
 			put(nodeDisk, truth(n.DiskFault == ""), n.Name)
 			put(nodeLow, truth(n.DiskLow != ""), n.Name)
@@ -222,7 +222,8 @@ func (c *collector) cluster(put putter, links []control.Link, directors []status
 		}
 	}
 	for _, g := range s.Groups {
-		// 0 is shown too: to Prometheus a counter that begins at 1 has not risen.
+		// Export 0 too: Prometheus sees no increase in a counter that starts at
+		// 1.
 		_, _ = c.moves.GetMetricWithLabelValues(g.Name)
 		put(groupState, 1, g.Name, g.State)
 		if g.Owner != "" {

@@ -1,5 +1,5 @@
-// Package metrics shows Prometheus what a node knows and does. What can be read when
-// somebody asks is read then, and kept nowhere; only what happens is counted.
+// Package metrics exports a node's state to Prometheus. State is read at each
+// scrape and not stored; only events are counted here.
 package metrics
 
 import (
@@ -18,8 +18,8 @@ import (
 	"haven/director/status"
 )
 
-// Source is where the values come from when they are asked for. Its functions are
-// called from many goroutines, and must not wait; those that are nil give nothing.
+// Source provides the values for a scrape. Its functions are called
+// concurrently and must not block. Nil functions are skipped.
 type Source struct {
 	Version   string
 	Status    func() cluster.Status
@@ -29,7 +29,7 @@ type Source struct {
 	Alerts    func() []alerts.Count
 }
 
-// Metrics are one daemon's. All methods may be called from many goroutines.
+// Metrics holds the metrics of one daemon. It is safe for concurrent use.
 type Metrics struct {
 	registry   *prometheus.Registry
 	late       prometheus.Histogram
@@ -46,9 +46,9 @@ type begun struct {
 	at    time.Time
 }
 
-// mostBegun bounds the operations whose end is waited for; a node has one or two
-// for every resource.
-const mostBegun = 4096
+// maxBegun bounds the operations being timed; a node has one or two for
+// every resource.
+const maxBegun = 4096
 
 // New makes the metrics of a daemon.
 func New(s Source) *Metrics {
@@ -70,14 +70,14 @@ func New(s Source) *Metrics {
 	return m
 }
 
-// Late notes how much after its time the deciding loop went on.
+// Late records how late the daemon's loop woke up.
 func (m *Metrics) Late(by time.Duration) { m.late.Observe(by.Seconds()) }
 
 // Began notes that an operation has been given to its agent.
 func (m *Metrics) Began(o cluster.Operation) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.begun) < mostBegun {
+	if len(m.begun) < maxBegun {
 		m.begun[o.ID] = begun{o.Resource.Agent, time.Now()}
 	}
 }
@@ -96,11 +96,11 @@ func (m *Metrics) Ended(r cluster.Result) {
 // Moved counts a group that has gone from one node to another.
 func (m *Metrics) Moved(group string) { m.moves.WithLabelValues(group).Inc() }
 
-// Repaired counts a director's table that somebody else had changed and that was put right.
+// Repaired counts one repair of a director's table after an external change.
 func (m *Metrics) Repaired(director string) { m.repairs.WithLabelValues(director).Inc() }
 
-// Handler answers with everything. What cannot be read is left out, so that one
-// wrong value does not hide the rest.
+// Handler serves all metrics. It skips invalid ones, so that one bad value
+// does not hide the rest.
 func (m *Metrics) Handler() http.Handler {
 	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{
 		ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 8, Timeout: 5 * time.Second})

@@ -144,12 +144,12 @@ func TestOperationsAreTimed(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		r := cluster.Result{ID: 7, Action: cluster.Stop, Outcome: cluster.Failed}
 		m.Ended(r)
-		m.Ended(r)                             // once is enough
-		m.Ended(cluster.Result{ID: 8})         // never begun
-		for i := range uint64(mostBegun + 5) { // never ended
+		m.Ended(r)                            // once is enough
+		m.Ended(cluster.Result{ID: 8})        // never begun
+		for i := range uint64(maxBegun + 5) { // never ended
 			m.Began(cluster.Operation{ID: 100 + i})
 		}
-		if len(m.begun) != mostBegun {
+		if len(m.begun) != maxBegun {
 			t.Errorf("%d operations are waited for", len(m.begun))
 		}
 		text := scrape(t, m)

@@ -1,4 +1,4 @@
-// Package release says which Haven this is.
+// Package release identifies this build of Haven.
 package release
 
 import (
@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// What `make` sets. `go install` does not, and the module's own version counts then.
+// Set by `make`. After `go install` they are empty, and the module's version
+// is used.
 var version, commit, date string
 
 // Version is the release, such as "1.2.3", or "1.2.4-dev7" for the seventh commit after it;
