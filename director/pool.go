@@ -172,12 +172,16 @@ func (m *member) weight(slow time.Duration, now time.Time) (int, time.Time) {
 type decision struct {
 	service ipvs.Service
 	events  []Event
-	next    time.Time // when to ask again though nothing has happened; zero: never
+	wakeup
 }
 
-func (d *decision) again(t time.Time) {
-	if !t.IsZero() && (d.next.IsZero() || t.Before(d.next)) {
-		d.next = t
+// wakeup is the time to decide again even if nothing happens; zero: never.
+type wakeup struct{ next time.Time }
+
+// again moves the wakeup forward to t, unless t is zero or later.
+func (w *wakeup) again(t time.Time) {
+	if !t.IsZero() && (w.next.IsZero() || t.Before(w.next)) {
+		w.next = t
 	}
 }
 
@@ -199,8 +203,15 @@ func (p *pool) decide(now time.Time) decision {
 			d.again(end)
 		}
 	}
-	p.count(live, &d)
+	p.updateQuorum(live, &d)
+	p.updateFallback(&d)
+	p.retell = false
+	d.service = p.service(now, &d.wakeup)
+	return d
+}
 
+// service builds the table entry, and sets w for the next step of a slow start.
+func (p *pool) service(now time.Time, w *wakeup) ipvs.Service {
 	s := ipvs.Service{
 		Virtual: p.virtual, Scheduler: p.def.Scheduler, Flags: p.def.Flags, OnePacket: p.def.OnePacket,
 		Persistence: uint32(p.def.Persistence / time.Second), Bits: p.def.PersistenceBits,
@@ -216,7 +227,7 @@ func (p *pool) decide(now time.Time) decision {
 	for i := range p.members {
 		m := &p.members[i]
 		weight, next := m.weight(p.def.SlowStart, now)
-		d.again(next)
+		w.again(next)
 		switch {
 		case m.order.Want == cluster.OrderDisable:
 			continue
@@ -235,27 +246,15 @@ func (p *pool) decide(now time.Time) decision {
 	if p.fallback && !p.ordered(realAddress(*p.def.Fallback, p.virtual)) {
 		f := *p.def.Fallback
 		entry := ipvs.Server{Address: realAddress(f, p.virtual), Forward: f.Forward, Weight: max(f.Weight, 1)}
-		s.Servers = without(s.Servers, entry.Address)
+		s.Servers = slices.DeleteFunc(s.Servers, func(r ipvs.Server) bool { return r.Address == entry.Address })
 		s.Servers = append(s.Servers, entry)
 	}
-	d.service = s
-	return d
+	return s
 }
 
 // ordered reports whether an operator wants something of the server at an address.
 func (p *pool) ordered(address netip.AddrPort) bool {
 	return slices.ContainsFunc(p.members, func(m member) bool { return m.address == address && m.order.Want != "" })
-}
-
-// without is the servers but the one of an address, which a fallback may share.
-func without(servers []ipvs.Server, address netip.AddrPort) []ipvs.Server {
-	kept := servers[:0]
-	for _, s := range servers {
-		if s.Address != address {
-			kept = append(kept, s)
-		}
-	}
-	return kept
 }
 
 // notice follows a server from one decision to the next.
@@ -296,8 +295,8 @@ func (p *pool) recall() {
 	}
 }
 
-// count holds the weight that serves against the quorum.
-func (p *pool) count(live int, d *decision) {
+// updateQuorum compares the live weight with the quorum.
+func (p *pool) updateQuorum(live int, d *decision) {
 	q, h := max(p.def.Quorum, 1), p.def.Hysteresis
 	gain := q
 	if p.lost {
@@ -317,11 +316,15 @@ func (p *pool) count(live int, d *decision) {
 		p.lost = true
 		d.events = append(d.events, Event{Kind: EventQuorumDown, Level: "error", Text: fmt.Sprintf("%s has too few servers: weight %d of a quorum of %d%s", p.virtual, live, q, p.consequence())})
 	}
+}
+
+// updateFallback switches the fallback server in or out.
+func (p *pool) updateFallback(d *decision) {
 	// Until it is known how the servers are there is nothing to fall back from.
 	fallback := p.def.Fallback != nil && !p.serving && (p.settled || p.fallback)
 	if fallback != p.fallback || fallback && p.retell {
 		p.fallback = fallback
-		e := Event{Kind: EventFallbackIn, Level: "warn", Server: netip.AddrPort{}, Text: ""}
+		e := Event{Kind: EventFallbackIn, Level: "warn"}
 		if fallback {
 			e.Server = realAddress(*p.def.Fallback, p.virtual)
 			e.Text = fmt.Sprintf("the fallback server %s serves %s", e.Server, p.virtual)
@@ -331,7 +334,6 @@ func (p *pool) count(live int, d *decision) {
 		}
 		d.events = append(d.events, e)
 	}
-	p.retell = false
 }
 
 func (p *pool) consequence() string {

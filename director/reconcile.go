@@ -25,7 +25,10 @@ type plan struct {
 	frozen map[config.Virtual]bool // of want: what others change in it stays
 	sync   ipvs.Sync
 	events []Event
-	next   time.Time
+	wakeup
+
+	wantedBy map[config.Virtual]string // the director behind each service in want
+	recorded []config.Virtual          // services in the record when planning began
 }
 
 // reconcile brings the kernel to what is wanted, and says when to do so again. Where only
@@ -104,72 +107,21 @@ func (d *Directors) plan(now time.Time) (_ plan, ok bool) {
 		return plan{}, false
 	}
 	d.aim()
-	p := plan{frozen: map[config.Virtual]bool{}}
-	again := func(t time.Time) {
-		if !t.IsZero() && (p.next.IsZero() || t.Before(p.next)) {
-			p.next = t
-		}
-	}
-	wanted := map[config.Virtual]string{} // by which director
-	recorded := d.record.services()
+	p := plan{frozen: map[config.Virtual]bool{}, wantedBy: map[config.Virtual]string{}, recorded: d.record.services()}
 	for _, key := range slices.SortedFunc(maps.Keys(d.units), unitKey.compare) {
-		u := d.units[key]
-		in := u.inTable(now)
-		if in && !u.active {
-			again(u.ahead)
-			if now.Before(u.leaving) {
-				again(now.Add(max(leaveLook, now.Sub(u.stopped)/20))) // seldom where it takes long
-			}
-		}
-		if u.active {
-			p.units = append(p.units, recordedUnit{u.Group, u.Resource})
-		}
-		for _, def := range u.Directors {
-			for _, pool := range u.pools[def.Name] {
-				d.inform(u, def, pool)
-				if u.arrived {
-					pool.recall()
-				}
-				decided := pool.decide(now)
-				again(decided.next)
-				for _, e := range decided.events {
-					e.Active, e.Group, e.Resource, e.Director, e.Virtual = u.speaks(), u.Group, u.Resource, def.Name, pool.virtual
-					p.events = append(p.events, e)
-				}
-				pool.behind = ""
-				switch {
-				case in || def.Everywhere:
-					if pool.behind = wanted[pool.virtual]; pool.behind == "" {
-						wanted[pool.virtual] = fmt.Sprintf("director %s of group %s", def.Name, u.Group)
-						p.want = append(p.want, decided.service)
-						p.frozen[pool.virtual] = d.frozen != nil && d.frozen(u.Group)
-					}
-				case (!u.known || def.Leave) && slices.Contains(recorded, pool.virtual):
-					p.keep = append(p.keep, pool.virtual)
-				}
-			}
-			if def.Sync != nil {
-				// An earlier daemon's goes on until it is known whether the group runs here. Without a
-				// group an address may be on several nodes: all of them listen.
-				sends := u.speaks() || in || !u.known
-				if err := d.wantSync(&p, *def.Sync, sends, !sends || u.Group == ""); err != nil {
-					d.syncError = err.Error()
-				}
-			}
-		}
-		u.arrived = false
+		d.planUnit(&p, d.units[key], now)
 	}
 	if slices.ContainsFunc(slices.Collect(maps.Values(d.units)), func(u *unit) bool { return !u.known && u.file != nil && !u.file.read }) {
 		// An earlier daemon had what a file describes that cannot be read now: any of
 		// the services may be its.
-		p.keep = slices.DeleteFunc(slices.Clone(recorded), func(v config.Virtual) bool { return wanted[v] != "" })
+		p.keep = slices.DeleteFunc(slices.Clone(p.recorded), func(v config.Virtual) bool { return p.wantedBy[v] != "" })
 	}
-	for _, v := range recorded {
-		if wanted[v] == "" && !slices.Contains(p.keep, v) && d.first {
+	for _, v := range p.recorded {
+		if p.wantedBy[v] == "" && !slices.Contains(p.keep, v) && d.first {
 			p.mine = append(p.mine, v)
 		}
 	}
-	for v := range wanted {
+	for v := range p.wantedBy {
 		p.mine = append(p.mine, v)
 	}
 	if !d.first {
@@ -185,6 +137,59 @@ func (d *Directors) plan(now time.Time) (_ plan, ok bool) {
 		return unitKey{a.Group, a.Resource}.compare(unitKey{b.Group, b.Resource})
 	})
 	return p, true
+}
+
+// planUnit adds one unit to the plan. Called with mu.
+func (d *Directors) planUnit(p *plan, u *unit, now time.Time) {
+	in := u.inTable(now)
+	if in && !u.active {
+		p.again(u.ahead)
+		if now.Before(u.leaving) {
+			p.again(now.Add(max(leaveLook, now.Sub(u.stopped)/20))) // seldom where it takes long
+		}
+	}
+	if u.active {
+		p.units = append(p.units, recordedUnit{u.Group, u.Resource})
+	}
+	for _, def := range u.Directors {
+		for _, pool := range u.pools[def.Name] {
+			d.planPool(p, u, def, pool, now)
+		}
+		if def.Sync != nil {
+			// An earlier daemon's goes on until it is known whether the group runs here. Without a
+			// group an address may be on several nodes: all of them listen.
+			sends := u.speaks() || in || !u.known
+			if err := d.wantSync(p, *def.Sync, sends, !sends || u.Group == ""); err != nil {
+				d.syncError = err.Error()
+			}
+		}
+	}
+	u.arrived = false
+}
+
+// planPool adds one virtual service to the plan. Called with mu.
+func (d *Directors) planPool(p *plan, u *unit, def config.Director, pool *pool, now time.Time) {
+	d.inform(u, def, pool)
+	if u.arrived {
+		pool.recall()
+	}
+	decided := pool.decide(now)
+	p.again(decided.next)
+	for _, e := range decided.events {
+		e.Active, e.Group, e.Resource, e.Director, e.Virtual = u.speaks(), u.Group, u.Resource, def.Name, pool.virtual
+		p.events = append(p.events, e)
+	}
+	pool.behind = ""
+	switch {
+	case u.inTable(now) || def.Everywhere:
+		if pool.behind = p.wantedBy[pool.virtual]; pool.behind == "" {
+			p.wantedBy[pool.virtual] = fmt.Sprintf("director %s of group %s", def.Name, u.Group)
+			p.want = append(p.want, decided.service)
+			p.frozen[pool.virtual] = d.frozen != nil && d.frozen(u.Group)
+		}
+	case (!u.known || def.Leave) && slices.Contains(p.recorded, pool.virtual):
+		p.keep = append(p.keep, pool.virtual)
+	}
 }
 
 // aim tells the checker what to probe, if that may be something else. Services that
@@ -245,17 +250,7 @@ func (d *Directors) apply(ctx context.Context, p plan) error {
 	if err != nil {
 		return err
 	}
-	d.mu.Lock()
-	var had, wished []ipvs.Service
-	for v, s := range d.applied {
-		wished = append(wished, s)
-		if k, ok := before[v]; ok {
-			had = append(had, k)
-		}
-	}
-	d.applied = map[config.Virtual]ipvs.Service{} // half a change must not look like somebody else's
-	d.mu.Unlock()
-	drift := slices.DeleteFunc(ipvs.Diff(had, wished), func(c ipvs.Change) bool { return p.frozen[c.Service.Virtual] })
+	drift := d.takeDrift(before, p)
 	want, mine := d.spare(before, p)
 	services := make([]config.Virtual, 0, len(p.mine)+len(p.keep))
 	services = append(append(services, p.mine...), p.keep...)
@@ -307,6 +302,22 @@ func (d *Directors) apply(ctx context.Context, p plan) error {
 		return failed
 	}
 	return nil
+}
+
+// takeDrift returns the external changes since the last apply, except in frozen
+// services, and clears d.applied.
+func (d *Directors) takeDrift(before map[config.Virtual]ipvs.Service, p plan) []ipvs.Change {
+	d.mu.Lock()
+	var had, wished []ipvs.Service
+	for v, s := range d.applied {
+		wished = append(wished, s)
+		if k, ok := before[v]; ok {
+			had = append(had, k)
+		}
+	}
+	d.applied = map[config.Virtual]ipvs.Service{} // half a change must not look like somebody else's
+	d.mu.Unlock()
+	return slices.DeleteFunc(ipvs.Diff(had, wished), func(c ipvs.Change) bool { return p.frozen[c.Service.Virtual] })
 }
 
 // spare is what is to be applied where groups are frozen: what somebody has made of

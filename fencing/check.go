@@ -153,16 +153,18 @@ func (k *checker) params() {
 			k.warn("params."+name, name+" is seen by everybody who may read the configuration", fmt.Sprintf(`%s_file = "/etc/haven/%s.pass" with the value in a file of mode 0600`, name, d.Name))
 		}
 	}
-	for _, p := range m.Params {
+	k.required(given)
+}
+
+// required reports the required parameters that are not given.
+func (k *checker) required(given map[string]bool) {
+	for _, p := range k.metadata.Params {
 		if !p.Required || p.Deprecated || p.Default != "" || slices.Contains([]string{"action", "plug", "port", "nodename"}, p.Name) {
 			continue
 		}
-		names := []string{p.Name, p.Obsoletes}
-		for _, n := range []string{p.Name, p.Obsoletes} {
-			names = append(names, n+"_script")
-		}
+		names := []string{p.Name, p.Obsoletes, p.Name + "_script", p.Obsoletes + "_script"}
 		if !slices.ContainsFunc(names, func(n string) bool { return given[strings.ReplaceAll(n, "-", "_")] }) {
-			k.wrong("", fmt.Sprintf("%s needs the parameter %s", d.Agent, p.Name), fmt.Sprintf(`params = { %s = "…" }`, p.Name))
+			k.wrong("", fmt.Sprintf("%s needs the parameter %s", k.device.Agent, p.Name), fmt.Sprintf(`params = { %s = "…" }`, p.Name))
 		}
 	}
 }

@@ -101,17 +101,23 @@ func readHead(r *bufio.Reader, method string) (answer, error) {
 			matters = false
 		}
 	}
-	switch {
-	case method == "HEAD", method == "CONNECT" && a.status/100 == 2, a.status/100 == 1, a.status == 204, a.status == 304:
-		a.body = strings.NewReader("")
-	case chunked:
-		a.body = httputil.NewChunkedReader(r)
-	case length >= 0:
-		a.body = &exact{r, length}
-	default:
-		a.body = r
-	}
+	a.body = bodyReader(r, method, a.status, chunked, length)
 	return a, nil
+}
+
+// bodyReader returns the body that follows a header (RFC 9112, 6.3). length is
+// -1 without a Content-Length.
+func bodyReader(r io.Reader, method string, status int, chunked bool, length int64) io.Reader {
+	switch {
+	case method == "HEAD", method == "CONNECT" && status/100 == 2, status/100 == 1, status == 204, status == 304:
+		return strings.NewReader("")
+	case chunked:
+		return httputil.NewChunkedReader(r)
+	case length >= 0:
+		return &exact{r, length}
+	default:
+		return r
+	}
 }
 
 // headLine reads one line of a header; it is good until the next read. A line

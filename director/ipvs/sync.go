@@ -8,6 +8,8 @@ import (
 	"slices"
 )
 
+var roles = []Role{Master, Backup}
+
 // SetSync makes the kernel's synchronisation daemons as wanted, and reads them
 // back. A daemon that runs as wanted is left alone; one on another interface or with
 // another id is replaced, and one that has lost the ground under it. One that is not wanted is stopped when it is Haven's:
@@ -20,7 +22,6 @@ func (t *Table) SetSync(ctx context.Context, want Sync, mine ...Daemon) error {
 		return err
 	}
 	defer t.give()
-	roles := []Role{Master, Backup}
 	for _, r := range roles {
 		if d := want.Of(r); d != nil && (d.Interface == "" || len(d.Interface) > 15 || d.ID < 0 || d.ID > 255) {
 			return fmt.Errorf("start the synchronisation %s of IPVS (%s): it needs the name of an interface and an id from 0 to 255", r, d)
@@ -30,7 +31,25 @@ func (t *Table) SetSync(ctx context.Context, want Sync, mine ...Daemon) error {
 	if err != nil {
 		return err
 	}
-	var failed []error
+	failed := t.startDaemons(ctx, want, have)
+	failed = append(failed, t.stopDaemons(ctx, want, have, mine)...)
+	if len(failed) > 0 {
+		return errors.Join(failed...)
+	}
+	if have, err = t.kernel.Daemons(ctx); err != nil {
+		return err
+	}
+	for _, r := range roles {
+		wanted, found := want.Of(r), have.Of(r)
+		if wanted != nil && (found == nil || *found != *wanted) {
+			return fmt.Errorf("the kernel's IPVS synchronisation is not as wanted right after it was set, something else on this node changes it too: it has %s, wanted is %s", have, want)
+		}
+	}
+	return nil
+}
+
+// startDaemons starts the wanted daemons that are missing or out of date.
+func (t *Table) startDaemons(ctx context.Context, want, have Sync) (failed []error) {
 	for _, r := range roles {
 		wanted, found := want.Of(r), have.Of(r)
 		if wanted == nil {
@@ -47,6 +66,11 @@ func (t *Table) SetSync(ctx context.Context, want Sync, mine ...Daemon) error {
 			t.grounds[r] = on
 		}
 	}
+	return failed
+}
+
+// stopDaemons stops those of Haven's daemons that are no longer wanted.
+func (t *Table) stopDaemons(ctx context.Context, want, have Sync, mine []Daemon) (failed []error) {
 	for _, r := range roles {
 		found := have.Of(r)
 		if want.Of(r) != nil || found == nil {
@@ -61,19 +85,7 @@ func (t *Table) SetSync(ctx context.Context, want Sync, mine ...Daemon) error {
 		}
 		delete(t.started, r)
 	}
-	if len(failed) > 0 {
-		return errors.Join(failed...)
-	}
-	if have, err = t.kernel.Daemons(ctx); err != nil {
-		return err
-	}
-	for _, r := range roles {
-		wanted, found := want.Of(r), have.Of(r)
-		if wanted != nil && (found == nil || *found != *wanted) {
-			return fmt.Errorf("the kernel's IPVS synchronisation is not as wanted right after it was set, something else on this node changes it too: it has %s, wanted is %s", have, want)
-		}
-	}
-	return nil
+	return failed
 }
 
 // ground is what a daemon takes from its interface when it starts and never looks at

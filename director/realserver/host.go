@@ -213,6 +213,29 @@ func (c *change) settle() error {
 		stay = stay || a.Is4()
 		quiet = quiet || a.Is4() && x.Lifted == ""
 	}
+	if err := c.prepare(quiet); err != nil {
+		return err
+	}
+	for _, a := range sorted(c.state.Addresses) {
+		x := c.state.Addresses[a]
+		wanted := x.Lifted == "" && (len(x.Owners) > 0 || x.Found)
+		if err := c.place(a, wanted); err != nil {
+			return err
+		}
+	}
+	for _, a := range gone {
+		delete(c.state.Addresses, a)
+	}
+	if !stay {
+		if err := c.restore(); err != nil {
+			return err
+		}
+	}
+	return c.host.save(c.state)
+}
+
+// prepare saves the state and then, if quiet is set, raises the ARP settings.
+func (c *change) prepare(quiet bool) error {
 	var loud []setting
 	lacks := c.lacks
 	if quiet && lacks == nil {
@@ -235,22 +258,7 @@ func (c *change) settle() error {
 		}
 		c.say("%s: %d, was %d", s.sysctl(), s.least, s.value)
 	}
-	for _, a := range sorted(c.state.Addresses) {
-		x := c.state.Addresses[a]
-		wanted := x.Lifted == "" && (len(x.Owners) > 0 || x.Found)
-		if err := c.place(a, wanted); err != nil {
-			return err
-		}
-	}
-	for _, a := range gone {
-		delete(c.state.Addresses, a)
-	}
-	if !stay {
-		if err := c.restore(); err != nil {
-			return err
-		}
-	}
-	return c.host.save(c.state)
+	return nil
 }
 
 // place puts one address on lo or takes it away.

@@ -15,82 +15,98 @@ var Forms = []string{"systemd", "networkd", "ifupdown", "sysctl"}
 // that machine.
 func Permanent(form string, addrs []netip.Addr) (string, error) {
 	four := slices.ContainsFunc(addrs, netip.Addr.Is4)
-	var b strings.Builder
 	switch form {
 	case "systemd":
-		b.WriteString("# /etc/systemd/system/realserver.service\n# then: systemctl daemon-reload && systemctl enable --now realserver\n")
-		b.WriteString("[Unit]\nDescription=A director's address on lo, silent\nAfter=systemd-sysctl.service\nBefore=network.target\n\n[Service]\nType=oneshot\nRemainAfterExit=yes\n")
-		if four { // before the address is there
-			for _, s := range settings {
-				fmt.Fprintf(&b, "ExecStart=/sbin/sysctl -w %s=%d\n", s.sysctl(), s.least)
-			}
-		}
-		for _, a := range addrs {
-			fmt.Fprintf(&b, "ExecStart=/sbin/ip address replace %s\n", onLo(a))
-		}
-		for _, a := range addrs {
-			fmt.Fprintf(&b, "ExecStop=-/sbin/ip address del %s dev lo\n", prefix(a))
-		}
-		b.WriteString("\n[Install]\nWantedBy=multi-user.target\n")
+		return systemd(addrs, four), nil
 	case "networkd":
-		b.WriteString("# /etc/systemd/network/10-realserver.network\n# then: networkctl reload\n[Match]\nName=lo\n")
-		for _, a := range addrs {
-			fmt.Fprintf(&b, "\n[Address]\nAddress=%s\n", prefix(a))
-			if a.Is4() {
-				b.WriteString("Scope=host\n")
-			} else {
-				b.WriteString("DuplicateAddressDetection=none\nPreferredLifetime=0\n")
-			}
-		}
-		if four {
-			b.WriteString("\n" + sysctls())
-		}
+		return networkd(addrs, four), nil
 	case "ifupdown":
-		b.WriteString("# /etc/network/interfaces.d/realserver\n# then, once: ")
-		var now []string
-		if four {
-			set := "sysctl -w"
-			for _, s := range settings {
-				set += fmt.Sprintf(" %s=%d", s.sysctl(), s.least)
-			}
-			now = append(now, set)
-		}
-		for _, a := range addrs {
-			now = append(now, "ip address replace "+onLo(a))
-		}
-		b.WriteString(strings.Join(now, " && ") + "\n")
-		for _, family := range []string{"inet", "inet6"} {
-			var mine []netip.Addr
-			for _, a := range addrs {
-				if a.Is4() == (family == "inet") {
-					mine = append(mine, a)
-				}
-			}
-			if len(mine) == 0 {
-				continue
-			}
-			fmt.Fprintf(&b, "iface lo %s manual\n", family)
-			if family == "inet" {
-				for _, s := range settings {
-					fmt.Fprintf(&b, "    pre-up sysctl -w %s=%d\n", s.sysctl(), s.least)
-				}
-			}
-			for _, a := range mine {
-				fmt.Fprintf(&b, "    up ip address replace %s\n", onLo(a))
-			}
-			for _, a := range mine {
-				fmt.Fprintf(&b, "    down ip address del %s dev lo || true\n", prefix(a))
-			}
-		}
+		return ifupdown(addrs, four), nil
 	case "sysctl":
 		if !four {
 			return "", fmt.Errorf("print sysctl: IPv6 needs no settings: neighbour discovery answers only for the interface that was asked")
 		}
-		b.WriteString(sysctls())
+		return sysctls(), nil
 	default:
 		return "", fmt.Errorf("print %q: known are %s", form, strings.Join(Forms, ", "))
 	}
-	return b.String(), nil
+}
+
+func systemd(addrs []netip.Addr, four bool) string {
+	var b strings.Builder
+	b.WriteString("# /etc/systemd/system/realserver.service\n# then: systemctl daemon-reload && systemctl enable --now realserver\n")
+	b.WriteString("[Unit]\nDescription=A director's address on lo, silent\nAfter=systemd-sysctl.service\nBefore=network.target\n\n[Service]\nType=oneshot\nRemainAfterExit=yes\n")
+	if four { // before the address is there
+		for _, s := range settings {
+			fmt.Fprintf(&b, "ExecStart=/sbin/sysctl -w %s=%d\n", s.sysctl(), s.least)
+		}
+	}
+	for _, a := range addrs {
+		fmt.Fprintf(&b, "ExecStart=/sbin/ip address replace %s\n", onLo(a))
+	}
+	for _, a := range addrs {
+		fmt.Fprintf(&b, "ExecStop=-/sbin/ip address del %s dev lo\n", prefix(a))
+	}
+	b.WriteString("\n[Install]\nWantedBy=multi-user.target\n")
+	return b.String()
+}
+
+func networkd(addrs []netip.Addr, four bool) string {
+	var b strings.Builder
+	b.WriteString("# /etc/systemd/network/10-realserver.network\n# then: networkctl reload\n[Match]\nName=lo\n")
+	for _, a := range addrs {
+		fmt.Fprintf(&b, "\n[Address]\nAddress=%s\n", prefix(a))
+		if a.Is4() {
+			b.WriteString("Scope=host\n")
+		} else {
+			b.WriteString("DuplicateAddressDetection=none\nPreferredLifetime=0\n")
+		}
+	}
+	if four {
+		b.WriteString("\n" + sysctls())
+	}
+	return b.String()
+}
+
+func ifupdown(addrs []netip.Addr, four bool) string {
+	var b strings.Builder
+	b.WriteString("# /etc/network/interfaces.d/realserver\n# then, once: ")
+	var now []string
+	if four {
+		set := "sysctl -w"
+		for _, s := range settings {
+			set += fmt.Sprintf(" %s=%d", s.sysctl(), s.least)
+		}
+		now = append(now, set)
+	}
+	for _, a := range addrs {
+		now = append(now, "ip address replace "+onLo(a))
+	}
+	b.WriteString(strings.Join(now, " && ") + "\n")
+	for _, family := range []string{"inet", "inet6"} {
+		var mine []netip.Addr
+		for _, a := range addrs {
+			if a.Is4() == (family == "inet") {
+				mine = append(mine, a)
+			}
+		}
+		if len(mine) == 0 {
+			continue
+		}
+		fmt.Fprintf(&b, "iface lo %s manual\n", family)
+		if family == "inet" {
+			for _, s := range settings {
+				fmt.Fprintf(&b, "    pre-up sysctl -w %s=%d\n", s.sysctl(), s.least)
+			}
+		}
+		for _, a := range mine {
+			fmt.Fprintf(&b, "    up ip address replace %s\n", onLo(a))
+		}
+		for _, a := range mine {
+			fmt.Fprintf(&b, "    down ip address del %s dev lo || true\n", prefix(a))
+		}
+	}
+	return b.String()
 }
 
 // onLo is the end of a command of ip(8) that puts an address there as we do.
