@@ -16,19 +16,19 @@ import (
 	"haven/process"
 )
 
-// mostLasting is how many lasting states are remembered: more than a director
+// maxLasting is how many lasting states are remembered: more than a director
 // has servers.
-const mostLasting = 65536
+const maxLasting = 65536
 
-// Options is what an Alerter is made of.
+// Options configures an Alerter. All fields are required.
 type Options struct {
 	Node   string
 	Runner process.Runner
 	Log    *slog.Logger
 }
 
-// Alerter tells what is sent to it to whom the configuration names. All methods
-// may be called from many goroutines; none but Test and Close waits.
+// Alerter delivers events to the configured alerts. It is safe for concurrent
+// use. Only Test and Close block.
 type Alerter struct {
 	o Options
 
@@ -37,13 +37,13 @@ type Alerter struct {
 	cluster config.Cluster            // as configured last
 	also    map[string][]config.Alert // by the file they come from
 	lasting map[string]Event          // by Lasting
-	ending  map[string]*time.Timer    // of those that seem to be over, until that has held
+	ending  map[string]*time.Timer    // states that seem to be over, until Event.Holds has passed
 	closed  bool
 	leaving sync.WaitGroup // couriers of an older configuration
 	gone    map[string]Count
 }
 
-// alert is one [alerts.NAME] at work.
+// alert is one running [alerts.NAME].
 type alert struct {
 	config   config.Alert
 	cluster  string
@@ -51,13 +51,13 @@ type alert struct {
 	again    map[string]*time.Timer // by Lasting
 }
 
-// New makes an Alerter that tells nobody until it is configured.
+// New returns an Alerter that delivers nothing until it is configured.
 func New(o Options) *Alerter {
 	return &Alerter{o: o, also: map[string][]config.Alert{}, lasting: map[string]Event{}, ending: map[string]*time.Timer{}, gone: map[string]Count{}}
 }
 
-// Configure tells whom the configuration names, from now on. What waits for the others
-// is still carried to them.
+// Configure replaces the alerts. Removed alerts still deliver their queued
+// events.
 func (a *Alerter) Configure(c *config.Cluster) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -65,8 +65,8 @@ func (a *Alerter) Configure(c *config.Cluster) {
 	a.configure()
 }
 
-// Also tells those too that a file of this node names: an ldirectord.cf. Another
-// call for the same file takes the place of the one before.
+// Also adds the alerts of a local file, an ldirectord.cf. It replaces those
+// of an earlier call for the same file.
 func (a *Alerter) Also(file string, alerts []config.Alert) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -74,7 +74,8 @@ func (a *Alerter) Also(file string, alerts []config.Alert) {
 	a.configure()
 }
 
-// configure follows what is configured. Called with mu.
+// configure starts and ends alerts to match the configuration. Called with
+// mu.
 func (a *Alerter) configure() {
 	if a.closed {
 		return
@@ -119,12 +120,12 @@ func (a *Alerter) begin(c config.Alert, cluster string) *alert {
 		add(&courier{via: "exec", carry: program(a.o.Runner, s, c.Exec), most: 1})
 	}
 	if len(c.Email) > 0 {
-		add(&courier{via: "mail", carry: (&post{sender: s, alert: c}).send, most: mostLines, gather: gathering, retries: mailRetries})
+		add(&courier{via: "mail", carry: (&post{sender: s, alert: c}).send, most: maxLines, gather: gathering, retries: mailRetries})
 	}
 	return x
 }
 
-// end takes an alert out; its couriers finish by themselves.
+// end removes an alert. Its couriers finish in the background.
 func (a *Alerter) end(x *alert) {
 	for _, t := range x.again {
 		t.Stop()
@@ -152,8 +153,8 @@ func (x *alert) put(e Event) {
 	}
 }
 
-// Send tells an event. It never waits: what there is no room for is dropped,
-// counted, and said.
+// Send queues an event and never blocks. If a queue overflows, its oldest
+// events are dropped, counted and logged.
 func (a *Alerter) Send(e Event) {
 	e = e.cleaned(time.Now())
 	a.mu.Lock()
@@ -165,7 +166,7 @@ func (a *Alerter) Send(e Event) {
 	a.send(e)
 }
 
-// send tells an event. Called with mu.
+// send queues an event. Called with mu.
 func (a *Alerter) send(e Event) {
 	if a.closed {
 		return
@@ -177,14 +178,14 @@ func (a *Alerter) send(e Event) {
 		case again && !e.Over && begun.Level.Reaches(e.Level):
 			return
 		case e.Over:
-			// Who heard of the beginning hears of the end.
+			// The end must reach every alert that got the beginning.
 			if known && !e.Level.Reaches(begun.Level) {
 				e.Level = begun.Level
 			}
 			a.forget(e.Lasting)
 		case known && begun.What == e.What && begun.Text == e.Text:
 			return
-		case known || len(a.lasting) < mostLasting:
+		case known || len(a.lasting) < maxLasting:
 			a.lasting[e.Lasting] = e
 		}
 	}
@@ -198,7 +199,7 @@ func (a *Alerter) send(e Event) {
 	}
 }
 
-// endLater tells the end of a lasting state when it has held. Called with mu.
+// endLater sends the end of a lasting state after e.Holds. Called with mu.
 func (a *Alerter) endLater(e Event) {
 	if _, known := a.lasting[e.Lasting]; !known {
 		return
@@ -214,8 +215,8 @@ func (a *Alerter) endLater(e Event) {
 	a.ending[e.Lasting] = timer
 }
 
-// notOver forgets that a lasting state seemed to be over, and reports whether it did.
-// Called with mu.
+// notOver cancels the pending end of a lasting state, and reports whether
+// there was one. Called with mu.
 func (a *Alerter) notOver(name string) bool {
 	t := a.ending[name]
 	if t != nil {
@@ -225,8 +226,8 @@ func (a *Alerter) notOver(name string) bool {
 	return t != nil
 }
 
-// Forget ends the lasting states whose names begin so, without a word: another
-// node tells about them from now on.
+// Forget silently drops the lasting states whose names have the prefix,
+// because another node reports them from now on.
 func (a *Alerter) Forget(prefix string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -248,7 +249,7 @@ func (a *Alerter) forget(name string) {
 	}
 }
 
-// remind has a lasting state told again, as often as the alert wants it.
+// remind repeats a lasting state at the alert's repeat interval.
 func (a *Alerter) remind(x *alert, e Event) {
 	if x.config.Repeat == 0 {
 		return
@@ -261,7 +262,7 @@ func (a *Alerter) remind(x *alert, e Event) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if a.closed || x.again[e.Lasting] != timer {
-			return // it is over, or told anew
+			return // the state is over, or has a newer event
 		}
 		now := time.Now()
 		again := e
@@ -277,7 +278,7 @@ func (a *Alerter) remind(x *alert, e Event) {
 	x.again[e.Lasting] = timer
 }
 
-// Tested is what came of a test alert.
+// Tested is the result of a test alert.
 type Tested struct {
 	Alert string        `json:"alert"`
 	Via   string        `json:"via"` // exec or mail
@@ -286,11 +287,13 @@ type Tested struct {
 	Took  time.Duration `json:"took"` // nanoseconds
 }
 
-// ErrNoAlert is that no alert is configured, or none of that name.
+// ErrNoAlert is returned by Test if no alert is configured, or none of that
+// name.
 var ErrNoAlert = errors.New("there is no such alert")
 
-// Test tells a test event to one alert, or to all where name is empty, at once and
-// once. It returns when all have been tried or ctx has ended.
+// Test sends a test event to the named alert, or to all if name is empty. It
+// bypasses the queue and does not retry. It returns when all attempts or ctx
+// have ended.
 func (a *Alerter) Test(ctx context.Context, name, by string) ([]Tested, error) {
 	a.mu.Lock()
 	alerts := slices.Clone(a.alerts)
@@ -336,13 +339,13 @@ func (a *Alerter) Test(ctx context.Context, name, by string) ([]Tested, error) {
 	return out, nil
 }
 
-// Count is what has become of the events of one alert since the daemon started.
+// Count holds the event counters of one alert since the daemon started.
 type Count struct {
 	Alert   string
 	Via     string // exec or mail
 	Sent    uint64
-	Failed  uint64 // not told after the last try
-	Dropped uint64 // for want of room
+	Failed  uint64 // undelivered after the last retry
+	Dropped uint64 // because the queue was full
 	Waiting int
 }
 
@@ -357,7 +360,7 @@ func (c *courier) counted() Count {
 	return Count{Alert: c.name, Via: c.via, Sent: c.sent, Failed: c.failed, Dropped: c.dropped, Waiting: len(c.queue)}
 }
 
-// Counts are those of the alerts configured now.
+// Counts returns the counters of the configured alerts.
 func (a *Alerter) Counts() []Count {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -370,7 +373,7 @@ func (a *Alerter) Counts() []Count {
 	return counts
 }
 
-// Close carries out what waits, as far as that can be done until ctx ends, and ends.
+// Close delivers the queued events until ctx ends, then stops.
 func (a *Alerter) Close(ctx context.Context) {
 	a.mu.Lock()
 	if a.closed {

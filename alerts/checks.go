@@ -10,11 +10,12 @@ import (
 	"haven/config"
 )
 
-// checkHolds is how long a check has to be good again until that is told.
+// checkHolds is how long a check must pass again before its recovery is
+// reported.
 const checkHolds = time.Minute
 
-// checked gives what is new about this node's own checks: one fails, that has become
-// worse, or it is over.
+// checked returns events for this node's own checks: a failure, a higher
+// severity, or a recovery.
 func (s *Notices) checked(st *cluster.Status) []Event {
 	var events []Event
 	tell := func(check, what string, level config.AlertLevel, text string) {
@@ -48,11 +49,11 @@ func (s *Notices) checked(st *cluster.Status) []Event {
 	return events
 }
 
-// severity is how bad it is that a check fails on its node, and the group that has to
-// stay there all the same.
+// severity returns the level for a failing check, and a group that needs the
+// check but cannot move away.
 func severity(st *cluster.Status, c cluster.CheckStatus) (level config.AlertLevel, stuck string) {
 	if slices.ContainsFunc(st.Nodes, func(n cluster.NodeStatus) bool { return n.Name == c.Node && n.State != "online" }) {
-		return config.AlertInfo, "" // somebody works on it
+		return config.AlertInfo, "" // an operator is working on the node
 	}
 	for _, g := range st.Groups {
 		needed := slices.Contains(g.Needs, config.Need{Check: c.Name})

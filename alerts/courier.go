@@ -11,25 +11,25 @@ import (
 // Limits of a courier.
 const (
 	queued    = 256         // events that wait
-	gathering = time.Second // how long a mail waits for more that belongs into it
-	mostLines = 200         // events in one mail
+	gathering = time.Second // how long a mail waits for further events
+	maxLines  = 200         // events in one mail
 )
 
 // mailRetries are the pauses before a mail is tried again: together they outlast
 // the restart of a mail server, and of the network after a failover.
 var mailRetries = []time.Duration{5 * time.Second, 15 * time.Second, time.Minute, 3 * time.Minute}
 
-// final marks an error that another try will not mend.
+// final marks an error that a retry will not fix.
 type final struct{ error }
 
 func (f final) Unwrap() error { return f.error }
 
-// carrier carries events once. What has arrived of them it notes in arrived, so
-// that another try leaves it out.
+// carrier makes one attempt to deliver events. It records the recipients
+// reached in arrived, so that a retry skips them.
 type carrier func(ctx context.Context, events []Event, arrived map[string]bool) error
 
-// courier carries events one way, in their order, with one goroutine. Where they come
-// faster than it carries them the oldest that wait are dropped.
+// courier delivers events in order by one method, from one goroutine. If its
+// queue overflows, the oldest events are dropped.
 type courier struct {
 	name, node string
 	via        string // exec or mail
@@ -42,12 +42,12 @@ type courier struct {
 
 	mu                    sync.Mutex
 	queue                 []Event
-	lost                  uint64 // since it was said
+	lost                  uint64 // dropped since the last report
 	sent, failed, dropped uint64
-	ready                 chan struct{} // holds one token when there is something
+	ready                 chan struct{} // signalled when the queue is not empty
 	closing               chan struct{}
 	done                  chan struct{}
-	hurry                 context.CancelFunc // ends what it carries
+	hurry                 context.CancelFunc // cancels the current delivery
 }
 
 func (c *courier) start() {
@@ -76,7 +76,7 @@ func (c *courier) put(e Event) {
 	}
 }
 
-// take gives what is carried next; nil: nothing waits.
+// take returns the next batch, or nil if the queue is empty.
 func (c *courier) take() []Event {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -122,7 +122,7 @@ func (c *courier) run(ctx context.Context) {
 	}
 }
 
-// pause waits, but not when the courier is to end. It reports whether it has waited.
+// pause waits for d. It returns false early if the courier is closing.
 func (c *courier) pause(d time.Duration) bool {
 	if d == 0 {
 		return true
@@ -167,7 +167,7 @@ func (c *courier) count(which *uint64, n int) {
 	*which += uint64(n)
 }
 
-// giveUp says what is left behind.
+// giveUp discards the queue and logs its length.
 func (c *courier) giveUp() {
 	c.mu.Lock()
 	n := len(c.queue)
@@ -179,7 +179,7 @@ func (c *courier) giveUp() {
 	}
 }
 
-// close lets the courier carry what waits, without tries again, until ctx ends.
+// close delivers the queue, without retries, until ctx ends.
 func (c *courier) close(ctx context.Context) {
 	close(c.closing)
 	select {

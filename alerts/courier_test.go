@@ -66,7 +66,7 @@ func putAll(c *courier, from, to int) {
 }
 
 func (c *carried) mail() *courier {
-	return &courier{name: "ops", via: "mail", carry: c.carry, timeout: 30 * time.Second, gather: gathering, most: mostLines, retries: mailRetries, log: silent}
+	return &courier{name: "ops", via: "mail", carry: c.carry, timeout: 30 * time.Second, gather: gathering, most: maxLines, retries: mailRetries, log: silent}
 }
 
 func TestWhatComesWithinASecondIsOneMail(t *testing.T) {

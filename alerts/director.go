@@ -5,8 +5,8 @@ import (
 	"haven/director"
 )
 
-// FromDirector makes an event of what has happened to a director on this node.
-// A server that is down lasts until it is up, and so do the other troubles.
+// FromDirector converts an event of a director on this node. A server that is
+// down lasts until it is up, and so do the other troubles.
 func FromDirector(d director.Event, node string) Event {
 	e := Event{Kind: config.AlertDirector, What: string(d.Kind), Level: config.AlertLevel(d.Level), Group: d.Group, Resource: d.Resource, Node: node,
 		Text: d.Text, Fields: map[string]string{"director": d.Director}}
@@ -23,7 +23,7 @@ func FromDirector(d director.Event, node string) Event {
 			e.Lasting += "\n" + d.Virtual.String()
 		}
 		if over && e.Level == config.AlertInfo {
-			e.Level = config.AlertWarn // what ends something is as loud as that
+			e.Level = config.AlertWarn // a recovery gets the level of the problem
 		}
 	}
 	switch d.Kind {
@@ -40,11 +40,12 @@ func FromDirector(d director.Event, node string) Event {
 	return e
 }
 
-// DirectorsOf begins the names of what lasts with the directors of a group, for Forget.
+// DirectorsOf returns the prefix, for Forget, of the lasting states of a
+// group's directors.
 func DirectorsOf(group string) string { return "director\n" + group + "\n" }
 
-// ofDirector reports whether a notice has come from a director, which tells the same
-// with more.
+// ofDirector reports whether a notice has come from a director, which sends a
+// more detailed event itself.
 func ofDirector(kind string) bool {
 	switch director.EventKind(kind) {
 	case director.EventServerUp, director.EventServerDown, director.EventQuorumUp, director.EventQuorumDown, director.EventFallbackIn, director.EventFallbackOut,

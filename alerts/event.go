@@ -1,6 +1,5 @@
-// Package alerts tells people what happens: it runs programs and sends mail, as
-// the [alerts.NAME] of a configuration say. Nothing that it does keeps anybody
-// else waiting.
+// Package alerts notifies operators: it runs programs and sends mail, as
+// configured in [alerts.NAME]. Delivery never blocks the rest of the daemon.
 package alerts
 
 import (
@@ -17,7 +16,7 @@ import (
 // Event is one thing that has happened.
 type Event struct {
 	Kind     config.AlertKind  `json:"kind"`
-	What     string            `json:"event"` // machine word: moved, failed, down, …
+	What     string            `json:"event"` // keyword for programs: moved, failed, down, …
 	Level    config.AlertLevel `json:"level"` // empty: info
 	Group    string            `json:"group,omitempty"`
 	Resource string            `json:"resource,omitempty"`
@@ -25,31 +24,33 @@ type Event struct {
 	By       string            `json:"by,omitempty"`   // who ordered it
 	Text     string            `json:"text"`           // a sentence
 	At       time.Time         `json:"time"`           // zero: when it is sent
-	// Fields are what else a program may want to know. Their names are letters, digits
+	// Fields are further details for programs. Their names are letters, digits
 	// and underscores.
 	Fields map[string]string `json:"fields,omitempty"`
 
-	// Lasting names the state that begins with this event, such as a server that is
-	// down, and with Over the one that ends. What has begun already is not told
-	// again, but where the alert has a repeat. Empty: it does not last.
+	// Lasting names a state, such as a server being down, that begins with this
+	// event, or ends with it if Over is set. A state that has already begun is
+	// sent again only by alerts with a repeat. Empty: a one-off event.
 	Lasting string `json:"-"`
 	Over    bool   `json:"-"`
-	// Holds is how long the end has to hold until it is told. What has begun again by
-	// then was never over, and is news only where it is worse. Zero: told at once.
+	// Holds delays the report of an end. If the state begins again within that
+	// time, it counts as never having ended, and is reported only if its level is
+	// higher. Zero: no delay.
 	Holds time.Duration `json:"-"`
 }
 
-// sender is what every alert says besides the event.
+// sender identifies the origin of an alert.
 type sender struct {
 	Cluster string `json:"cluster"`
-	Node    string `json:"sender"` // the node that tells it
+	Node    string `json:"sender"` // the sending node
 	Alert   string `json:"alert"`  // of [alerts.NAME]
 }
 
 // longest is how many bytes of a text are passed on: a program's environment is limited.
 const longest = 4096
 
-// plain is a text as it can stand in an environment and in one line of a mail.
+// plain makes text safe for an environment variable and for one line of a
+// mail.
 func plain(text string) string {
 	if len(text) > longest {
 		text = text[:longest] + "…"
@@ -63,7 +64,7 @@ func plain(text string) string {
 	return strings.ReplaceAll(strings.TrimSpace(text), "\n", " ")
 }
 
-// cleaned is the event with nothing in it that could break what carries it.
+// cleaned returns the event with sanitised texts and with defaults filled in.
 func (e Event) cleaned(now time.Time) Event {
 	for _, s := range []*string{&e.What, &e.Group, &e.Resource, &e.Node, &e.By, &e.Text} {
 		*s = plain(*s)
@@ -132,7 +133,7 @@ func (e Event) line() string {
 	return text
 }
 
-// lostEvent says how many events were not told.
+// lostEvent reports n dropped events.
 func lostEvent(n uint64, node string, now time.Time) Event {
 	return Event{Kind: config.AlertNode, What: "dropped", Level: config.AlertWarn, Node: node, At: now,
 		Text:   fmt.Sprintf("%d events before this were not told: more happened on %s than the alert could take; haven history has them", n, node),

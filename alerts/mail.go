@@ -24,9 +24,9 @@ type post struct {
 	roots *x509.CertPool // nil: the system's
 }
 
-// send makes a mail of the events for each address that has none yet, and hands
-// them over. All of it, from the connection on, has to be done before the deadline
-// of ctx. Each has its own, so that one refused address costs nobody else his mail.
+// send mails the events to each address that is not in arrived, within the
+// deadline of ctx. Each address gets its own mail, so that a refused one does
+// not affect the others.
 func (p *post) send(ctx context.Context, events []Event, arrived map[string]bool) error {
 	var mails []*mail.Msg
 	var to []string
@@ -59,7 +59,7 @@ func (p *post) send(ctx context.Context, events []Event, arrived map[string]bool
 	}
 	switch {
 	case len(refused)+len(missed) == 0:
-		return nil // if anything failed, then only the goodbye
+		return nil // at most QUIT has failed
 	case len(missed) == 0:
 		return final{fmt.Errorf("mail server %s refuses the mail to %s: %w", p.alert.SMTP, strings.Join(refused, ", "), err)}
 	case ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded) || over(ctx):
@@ -68,8 +68,8 @@ func (p *post) send(ctx context.Context, events []Event, arrived map[string]bool
 	return fmt.Errorf("mail server %s did not take the mail to %s: %w", p.alert.SMTP, strings.Join(append(missed, refused...), ", "), err)
 }
 
-// over reports whether the deadline is reached: the connection's ends just
-// before that of ctx is seen.
+// over reports whether the deadline is reached. The connection times out just
+// before ctx does.
 func over(ctx context.Context) bool {
 	t, ok := ctx.Deadline()
 	return ok && time.Until(t) < 10*time.Millisecond
@@ -84,8 +84,7 @@ func (p *post) client(ctx context.Context) (*mail.Client, error) {
 	if err != nil {
 		return nil, final{err}
 	}
-	// Encryption with whomever it is still keeps out whoever only listens; it is
-	// what mail servers themselves do.
+	// Unverified TLS still stops passive eavesdropping. Mail servers do the same.
 	security := &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12, InsecureSkipVerify: p.alert.TLS == config.TLSOffered, RootCAs: p.roots}
 	policy := mail.TLSOpportunistic
 	switch p.alert.TLS {
@@ -132,8 +131,8 @@ func (p *post) client(ctx context.Context) (*mail.Client, error) {
 	return c, nil
 }
 
-// login leaves the choice to the library, which sends no password in the open.
-// The configuration allows that only to this machine.
+// login lets the library choose a mechanism, which never sends a password in
+// clear. The configuration allows a login without TLS only to localhost.
 func (p *post) login() mail.SMTPAuthType {
 	if p.alert.TLS == config.TLSNone {
 		return mail.SMTPAuthPlainNoEnc
@@ -141,7 +140,7 @@ func (p *post) login() mail.SMTPAuthType {
 	return mail.SMTPAuthAutoDiscover
 }
 
-// helo is a name that a mail server takes for a host's.
+// helo turns a node name into a valid host name.
 func helo(node string) string {
 	return strings.ReplaceAll(node, "_", "-")
 }
@@ -197,8 +196,8 @@ func (p *post) body(events []Event) string {
 	return b.String()
 }
 
-// bounded is a connection with one last moment, whatever deadlines it is given
-// on the way: a server that drips its answers gains no time.
+// bounded is a connection whose deadline cannot be moved past until, so a
+// server that answers slowly gains no time.
 type bounded struct {
 	net.Conn
 	until time.Time

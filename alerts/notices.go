@@ -10,12 +10,12 @@ import (
 	"haven/config"
 )
 
-// Notices makes events of what a node's core notes, so that each happening is
-// told by one node: what only this node saw is told here; what the log says comes
-// to every node and is told by the coordinator. While there is none, it waits for
-// the next one, who tells what the last one may have told already: at a change of
-// coordinator an event can come twice, and one is lost only with the machine that
-// was about to tell it. Safe for use by many goroutines.
+// Notices turns the core's notices into events, so that only one node reports
+// each. A node reports its own observations; the coordinator reports the
+// entries of the cluster's log. Without a coordinator, entries wait for the
+// next one. So an event can be sent twice when the coordinator changes, and
+// is lost only if the machine about to send it fails. It is safe for
+// concurrent use.
 type Notices struct {
 	node  string
 	moved func(group, from, to string)
@@ -23,25 +23,27 @@ type Notices struct {
 	mu      sync.Mutex
 	owner   map[string]string            // group → the newest owner
 	lost    map[string]bool              // nodes that were seen to be lost
-	lapsed  bool                         // this node has told that nobody decides
-	failing map[string]config.AlertLevel // this node's checks that fail, as told
-	unsaid  []Event                      // of the log, until the coordinator is known
+	lapsed  bool                         // this node has reported the loss of quorum
+	failing map[string]config.AlertLevel // this node's checks that fail, as reported
+	pending []Event                      // log events, kept until the coordinator is known
 
 	coordinator string // as last seen
 }
 
-// mostUnsaid is how much is kept until the coordinator is known: one step of the core
-// can bring an entry for each of some hundred groups.
-const mostUnsaid = 4096
+// maxPending is how many events are kept until the coordinator is known: one
+// step of the core can bring an entry for each of several hundred groups.
+const maxPending = 4096
 
-// NewNotices makes Notices for a node. moved is called, on every node, when a group
-// has gone from one node to another; to is empty where it has only been given up.
+// NewNotices makes Notices for a node. moved is called, on every node, when a
+// group has gone from one node to another; to is empty if it was only
+// released.
 func NewNotices(node string, moved func(group, from, to string)) *Notices {
 	return &Notices{node: node, moved: moved, owner: map[string]string{}, lost: map[string]bool{}, failing: map[string]config.AlertLevel{}}
 }
 
-// Seen takes the newest status. It gives what is new about this node's checks, and the
-// events of the log that this node has to tell, once it is known who decides.
+// Seen takes the newest status. It returns the events of this node's checks
+// and, once the coordinator is known, the log events that this node must
+// send.
 func (s *Notices) Seen(st *cluster.Status) []Event {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -53,7 +55,7 @@ func (s *Notices) Seen(st *cluster.Status) []Event {
 				s.lost[n.Name] = true
 			}
 		case "online", "standby", "maintenance":
-			delete(s.lost, n.Name) // told when it came
+			delete(s.lost, n.Name) // its return was already reported
 		}
 	}
 	for _, g := range st.Groups {
@@ -64,24 +66,24 @@ func (s *Notices) Seen(st *cluster.Status) []Event {
 	return append(s.checked(st), s.settled(st.Coordinator)...)
 }
 
-// settled gives what waits to the one node that tells it. A coordinator that has just lost its
-// office has still heard first what was decided in it.
+// settled returns the waiting log events if this node must send them. A
+// coordinator that has just stepped down still sends those of its own term.
 func (s *Notices) settled(coordinator string) []Event {
 	was := s.coordinator
 	s.coordinator = coordinator
 	if coordinator == "" && was != s.node {
 		return nil
 	}
-	events := s.unsaid
-	s.unsaid = nil
+	events := s.pending
+	s.pending = nil
 	if coordinator != s.node && was != s.node {
 		return nil
 	}
 	return events
 }
 
-// Take gives the events that this node has to tell of what it saw itself. What the log
-// says waits for Seen, which comes with every change.
+// Take returns the events for a notice about this node's own observations.
+// Notices from the log wait for Seen, which is called after every change.
 func (s *Notices) Take(n cluster.Notice) []Event {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -92,14 +94,13 @@ func (s *Notices) Take(n cluster.Notice) []Event {
 	if n.Index == 0 {
 		return []Event{e}
 	}
-	if s.unsaid = append(s.unsaid, e); len(s.unsaid) > mostUnsaid {
-		s.unsaid = s.unsaid[1:]
+	if s.pending = append(s.pending, e); len(s.pending) > maxPending {
+		s.pending = s.pending[1:]
 	}
 	return nil
 }
 
-// event puts a notice in an alert's words. ok is false for what another notice
-// says better.
+// event converts a notice. ok is false if another source reports it better.
 func (s *Notices) event(n cluster.Notice) (e Event, ok bool) {
 	e = Event{Kind: config.AlertNode, What: n.Kind, Level: config.AlertLevel(n.Level), Group: n.Group, Resource: n.Resource, Node: n.Node, By: n.By,
 		Text: n.Text, At: time.UnixMilli(n.Wall), Fields: map[string]string{"notice": n.Kind}}
@@ -115,10 +116,10 @@ func (s *Notices) event(n cluster.Notice) (e Event, ok bool) {
 	}
 	switch n.Kind {
 	case "start", "stop", "failed":
-		// The log has it, with how often and what follows.
+		// Reported from the log, which has the count and the consequence.
 		return e, false
 	case "check":
-		// The status has it, and whether it lasts.
+		// Reported from the status, which shows whether it lasts.
 		return e, false
 	case "silent":
 		e.What, e.Node = "lost", firstWord(n.Text)
@@ -127,7 +128,7 @@ func (s *Notices) event(n cluster.Notice) (e Event, ok bool) {
 		e.Node = firstWord(n.Text)
 		s.back(&e)
 	case "late":
-		// Either nothing comes of it, or the node is told to be lost.
+		// Either it is harmless, or a "lost" event follows.
 		e.Level, e.Node = config.AlertInfo, firstWord(n.Text)
 	case "lapse":
 		e.Kind, e.What = config.AlertQuorum, "lost"
@@ -135,11 +136,11 @@ func (s *Notices) event(n cluster.Notice) (e Event, ok bool) {
 	case "contact":
 		e.Kind = config.AlertQuorum
 		if s.lapsed {
-			// What ends something is as loud as that.
+			// A recovery gets the level of the problem.
 			s.lapsed, e.What, e.Level = false, "regained", config.AlertWarn
 		}
 	case "coordinator":
-		// The one before it was lost, or has left: that is told.
+		// The loss or departure of the previous coordinator has its own event.
 		e.Kind, e.Level = config.AlertQuorum, config.AlertInfo
 	case "alone", "waiting", "heal", "rejoin":
 		e.Kind = config.AlertQuorum
@@ -154,7 +155,7 @@ func (s *Notices) event(n cluster.Notice) (e Event, ok bool) {
 	return e, true
 }
 
-// decided is an event of the log.
+// decided converts a notice about a log entry.
 func (s *Notices) decided(n cluster.Notice, e Event) (Event, bool) {
 	if n.Group != "" {
 		e.Kind = config.AlertGroup
@@ -194,7 +195,7 @@ func (s *Notices) decided(n cluster.Notice, e Event) (Event, bool) {
 		case n.Level == "error":
 			e.What = "failed"
 		case strings.Contains(n.Text, " is to be fenced by "):
-			// Who fires tells it when it does.
+			// The node that does the fencing reports it.
 			e.What, e.Level = "decided", config.AlertInfo
 		case strings.Contains(n.Text, " has been fenced"):
 			e.What = "fenced"
@@ -207,7 +208,7 @@ func (s *Notices) decided(n cluster.Notice, e Event) (Event, bool) {
 	return e, true
 }
 
-// back makes the return of a lost node as loud as its loss nearly was.
+// back raises the return of a lost node to a warning.
 func (s *Notices) back(e *Event) {
 	if s.lost[e.Node] {
 		delete(s.lost, e.Node)

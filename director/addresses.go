@@ -20,7 +20,8 @@ func FirstInterface(c *config.Cluster, node string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// Asked every second where connections are synchronised: one list for all interfaces.
+	// Called every second if connections are synchronised, so list all interfaces
+	// at once.
 	addresses, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
 	if err != nil {
 		return "", fmt.Errorf("list the addresses: %w", err)
@@ -37,7 +38,7 @@ func FirstInterface(c *config.Cluster, node string) (string, error) {
 	return "", fmt.Errorf("no interface has this node's first address %s", want)
 }
 
-// Present are the addresses of this machine that others reach.
+// Present returns this machine's addresses, except those on lo.
 func Present() (map[netip.Addr]bool, error) {
 	all, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
 	if err != nil {
@@ -49,8 +50,9 @@ func Present() (map[netip.Addr]bool, error) {
 // loopback is the index of lo, in every network namespace.
 const loopback = 1
 
-// reachable are the addresses but those on lo, where a real server has the virtual one. The
-// scope does not tell them apart: it is global for IPv6, and with ifconfig lo:0.
+// reachable filters out the addresses on lo, where a real server has the
+// virtual one. The scope does not tell them apart: it is global for IPv6, and
+// with ifconfig lo:0.
 func reachable(all []netlink.Addr) map[netip.Addr]bool {
 	found := make(map[netip.Addr]bool, len(all))
 	for _, a := range all {

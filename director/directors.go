@@ -1,7 +1,7 @@
-// Package director makes the virtual services of [ipvs.NAME] follow the health of
-// their real servers and the orders of operators. Directors is the way in: it is
-// told which groups run here, asks checks.Engine how the servers are, and brings the
-// kernel's table to what follows from both.
+// Package director makes the virtual services of [ipvs.NAME] follow the
+// health of their real servers and the orders of operators. Directors is the
+// entry point. It combines which groups run here with the server health from
+// checks.Engine, and updates the kernel's IPVS table to match.
 package director
 
 import (
@@ -21,53 +21,54 @@ import (
 	"haven/director/ipvs"
 )
 
-// Table is this node's IPVS table: ipvs.Table, or a test's.
+// Table is this node's IPVS table: ipvs.Table, or a fake in tests.
 type Table interface {
-	// List is all that the kernel has, foreign services included.
+	// List returns all services in the kernel, including foreign ones.
 	List(ctx context.Context) ([]ipvs.Service, error)
-	// Apply brings the services to what is wanted, and takes out those of mine that
-	// are wanted no more. Whatever else is there stays.
+	// Apply installs the wanted services and removes those in mine that are no
+	// longer wanted. It leaves all others alone.
 	Apply(ctx context.Context, want []ipvs.Service, mine []config.Virtual) (ipvs.Changes, error)
 	// SetSync starts and stops the kernel's synchronisation of connections; mine are
 	// daemons that were wanted earlier.
 	SetSync(ctx context.Context, want ipvs.Sync, mine ...ipvs.Daemon) error
 }
 
-// Checker proves that servers work: checks.Engine, or a test's.
+// Checker checks the health of servers: checks.Engine, or a fake in tests.
 type Checker interface {
 	Set(targets []checks.Target)
 	Health(key string) (checks.Health, bool)
 }
 
-// Options is what Directors work with. Table, Checker, Dir and Interface are
-// required, and Open where a unit has a file.
+// Options configures Directors. Table, Checker, Dir and Interface are
+// required, and Open if a unit has a file.
 type Options struct {
 	Table   Table
 	Checker Checker
 	Dir     string // run directory, emptied by a boot
 	Log     *slog.Logger
-	// Notify is told what happens; nil: nobody is. It must not call back, and not wait.
+	// Notify receives all events; it may be nil. It must not block or call back.
 	Notify func(Event)
-	// Run runs a hook to its end, or to that of ctx; nil: there are no hooks.
+	// Run runs a hook until it exits or ctx ends; nil disables hooks.
 	Run func(ctx context.Context, argv []string) error
-	// Interface is where the node's first address is, for the synchronisation of
-	// connections that names none.
+	// Interface returns the interface with the node's first address, the default
+	// for connection synchronisation.
 	Interface func() (string, error)
-	// Present says which addresses this node has on an interface that others reach; nil:
-	// none, so that no table waits for an address to go.
+	// Present returns this node's addresses, except those on lo; nil: none, so
+	// that no table waits for an address to go.
 	Present func() (map[netip.Addr]bool, error)
 	// Open reads an ldirectord.cf.
 	Open func(path string) (File, error)
-	// Hold makes new connections wait, and release ends that; nil: never.
+	// Hold delays new connections until release is called; it may be nil.
 	Hold func() (release func(), err error)
-	// Settle is called once the table has something for the first time, and again where the
-	// kernel has lost IPVS meanwhile; nil: nothing is.
+	// Settle is called when the first service is installed, and again if the
+	// kernel lost IPVS in between. It may be nil.
 	Settle func()
 }
 
-// Unit is one resource of a group that this node may run: a word ipvs::NAME or
-// ldirectord::FILE of its line. Without a group it is a director that is everywhere: the node that
-// has its address, by whatever means, is the active one in what people are told.
+// Unit is one director resource, ipvs::NAME or ldirectord::FILE, of a group
+// that this node may run. A unit without a group is a director with
+// everywhere = true; the node that has its address, by whatever means,
+// reports its events.
 type Unit struct {
 	Group, Resource string
 	Directors       []config.Director
@@ -82,33 +83,35 @@ func (u Unit) key() unitKey { return unitKey{u.Group, u.Resource} }
 
 type unitKey struct{ group, resource string }
 
-// Directors keeps the tables and the checks of this node's directors. Run has to
-// be running; all methods may be called at any time and from many goroutines.
+// Directors maintains the tables and the checks of this node's directors. Run
+// has to be running; all methods may be called at any time and from many
+// goroutines.
 //
-// A node that may run a group checks its servers all the time. The table is in
-// the kernel where the group runs: from just before the group's addresses come,
-// so that no client meets an address without it, until they have gone.
+// A node that may run a group checks its servers all the time. The table is
+// in the kernel where the group runs: from just before the group's addresses
+// are added until they are removed, so clients never reach an address without
+// it.
 type Directors struct {
 	o      Options
 	record *record
-	kick   chan struct{} // the table is to be looked at
-	reread chan struct{} // and the files
+	kick   chan struct{} // requests a reconcile
+	reread chan struct{} // requests a check of the files
 	hooks  *hooks
 
-	// work holds one token while somebody touches the kernel. It is taken before mu.
+	// work is the lock for changing the kernel. It is taken before mu.
 	work chan struct{}
 
 	mu         sync.Mutex
 	units      map[unitKey]*unit
 	configured chan struct{} // closed and replaced by each Configure
-	first      bool          // there has been a Configure
+	first      bool          // Configure has been called
 	settled    bool          // Settle has been called
-	retarget   bool          // what is checked may be another
+	retarget   bool          // the check targets may have changed
 	orders     cluster.ServerOrders
 	frozen     func(group string) bool         // groups in maintenance; nil: none
 	have       map[config.Virtual]ipvs.Service // as last seen in the kernel
-	applied    map[config.Virtual]ipvs.Service // what was last brought into the kernel
-	wished     map[config.Virtual]ipvs.Service // the same, and of a change that has failed the wish before
+	applied    map[config.Virtual]ipvs.Service // last applied to the kernel
+	wished     map[config.Virtual]ipvs.Service // like applied, but a failed service keeps its previous value
 	rates      map[rateKey]rate
 	synced     ipvs.Sync
 	syncError  string
@@ -121,41 +124,42 @@ type unit struct {
 	pools map[string][]*pool // by director's name
 	file  *watched
 
-	// known says that a probe or an operation has told whether it runs here. Until
-	// then nothing of it is taken out: an earlier daemon may have put it in.
+	// known is set once a probe or an operation has shown whether the unit runs
+	// here. Until then its services stay: the previous daemon may have added
+	// them.
 	known  bool
 	active bool
-	// host says that it is of no group and has its address here, or none at all.
+	// host is set if the unit has no group, and its address is here or it has
+	// none.
 	host bool
-	// retired says that the configuration has it no more. It stays as it is until its
-	// stop: the addresses are still here.
+	// retired is set if the unit was removed from the configuration. It stays
+	// unchanged until it is stopped, because its addresses are still here.
 	retired bool
-	// ahead is until when the table is kept for a start that was announced, and
-	// announced when that was.
+	// A start was announced at announced; the table is kept for it until ahead.
 	ahead, announced time.Time
-	// leaving is until when the table is kept for addresses that are still here, and
-	// stopped since when.
+	// The unit stopped at stopped; the table is kept until leaving for addresses
+	// that are still here.
 	leaving, stopped time.Time
 
-	// arrived says that it has become the active one, and what is wrong is still to be told:
-	// until now another node told it.
+	// arrived is set when the unit becomes active here. This node must then
+	// report the existing problems, which another node reported so far.
 	arrived bool
 
 	repaired time.Time
 	drift    string
-	release  func() // of what makes new connections wait
+	release  func() // ends the hold on new connections
 }
 
-// Times of the directors' own.
+// Intervals and timeouts.
 const (
-	lookEvery    = time.Second      // between two looks at the table
+	checkEvery   = time.Second      // between two checks of the table
 	kernelTime   = 5 * time.Second  // of one change of the table
 	aheadTime    = 30 * time.Second // how long a table waits for its announced start
 	leaveTime    = 3 * time.Second  // how long it waits for addresses to go
-	slowMost     = 10 * time.Minute // either, while a slow group has an address here
-	leaveLook    = 20 * time.Millisecond
+	slowLimit    = 10 * time.Minute // limit for both while a slow group has an address here
+	leavePoll    = 20 * time.Millisecond
 	holdTime     = time.Second            // how long new connections wait at the most
-	handoverTime = 150 * time.Millisecond // for connections that are just being made
+	handoverTime = 150 * time.Millisecond // for handshakes in progress
 	driftEvery   = time.Minute            // between two reports of changes by others
 )
 
@@ -177,7 +181,7 @@ func New(o Options) (*Directors, error) {
 	}, nil
 }
 
-// take begins to touch the kernel, as the only one; give ends it.
+// take acquires the work lock; give releases it.
 func (d *Directors) take(ctx context.Context) error {
 	select {
 	case d.work <- struct{}{}:
@@ -189,9 +193,9 @@ func (d *Directors) take(ctx context.Context) error {
 
 func (d *Directors) give() { <-d.work }
 
-// Configure says what this node may run from now on. It does not wait. What is
-// in the table and is not among the units stays there until it is stopped: the group's
-// addresses are here until then, and clients would be turned away.
+// Configure sets the units that this node may run. It does not block. A
+// removed unit stays in the table until it is stopped: its group's addresses
+// are still here, and clients would be refused.
 func (d *Directors) Configure(units []Unit) {
 	now := time.Now()
 	d.mu.Lock()
@@ -209,7 +213,7 @@ func (d *Directors) Configure(units []Unit) {
 			x.file = &watched{path: u.File, turn: make(chan struct{}, 1)}
 		}
 		if u.File != "" {
-			u.Directors = x.Directors // the file says what they are, once it could be read
+			u.Directors = x.Directors // set when the file is read
 		}
 		x.Unit, x.retired = u, false
 		x.follow(now)
@@ -229,12 +233,12 @@ func (d *Directors) Configure(units []Unit) {
 	close(d.configured)
 	d.configured = make(chan struct{})
 	d.mu.Unlock()
-	d.tell(left)
+	d.emit(left)
 	signal(d.reread)
 	d.wake()
 }
 
-// follow makes the unit's pools those of its directors.
+// follow rebuilds the unit's pools from its directors.
 func (u *unit) follow(now time.Time) {
 	pools := make(map[string][]*pool, len(u.Directors))
 	for _, def := range u.Directors {
@@ -243,7 +247,7 @@ func (u *unit) follow(now time.Time) {
 	u.pools = pools
 }
 
-// SetOrders says what operators want of servers.
+// SetOrders sets the operators' drain and disable orders.
 func (d *Directors) SetOrders(orders cluster.ServerOrders) {
 	d.mu.Lock()
 	same := slices.Equal(d.orders, orders)
@@ -254,20 +258,19 @@ func (d *Directors) SetOrders(orders cluster.ServerOrders) {
 	}
 }
 
-// SetFrozen says which groups are in maintenance, or not managed. What somebody
-// changes in the table of such a group by hand stays. What the checks and the operators'
-// orders ask for is still done, server by server: maintenance of the cluster is no reason to
-// send clients to a dead server.
+// SetFrozen sets which groups are in maintenance or unmanaged. Manual changes
+// to their services are kept. Check results and orders are still applied to
+// each server, so clients are not sent to a dead server during maintenance.
 func (d *Directors) SetFrozen(frozen func(group string) bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.frozen = frozen
 }
 
-// Changed is for the Checker: the health of a target is another.
+// Changed must be called when the health of a target changes.
 func (d *Directors) Changed() { d.wake() }
 
-// Reload reads the files of all units again, whether they follow their changes or not.
+// Reload reads the files of all units again, with or without autoreload.
 func (d *Directors) Reload() {
 	d.mu.Lock()
 	for _, u := range d.units {
@@ -281,7 +284,7 @@ func (d *Directors) Reload() {
 
 func (d *Directors) wake() { signal(d.kick) }
 
-// signal has whoever waits for c look once more.
+// signal wakes the receiver of c without blocking.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -289,15 +292,15 @@ func signal(c chan struct{}) {
 	}
 }
 
-// Run follows everything until the context ends. What is in the kernel then stays,
-// but new connections wait no more.
+// Run maintains the table until the context ends. It then leaves the table in
+// the kernel, but releases any hold on new connections.
 func (d *Directors) Run(ctx context.Context) {
 	defer d.hooks.close()
 	defer func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		for _, u := range d.units {
-			u.letGo()
+			u.releaseHold()
 		}
 	}()
 	go d.followFiles(ctx)
@@ -314,12 +317,13 @@ func (d *Directors) Run(ctx context.Context) {
 		}
 		timer.Stop()
 	}
-	d.lastLook(ctx)
+	d.finalReconcile(ctx)
 }
 
-// lastLook takes out the table of a group that has stopped while its addresses went: a
-// daemon that ends must not leave it to a node that is a real server from now on.
-func (d *Directors) lastLook(ctx context.Context) {
+// finalReconcile removes the table of a stopped group that was waiting for its
+// addresses to go. An exiting daemon must not leave it on a node that is now
+// a real server.
+func (d *Directors) finalReconcile(ctx context.Context) {
 	d.mu.Lock()
 	leaving := false
 	for _, u := range d.units {

@@ -303,7 +303,7 @@ func TestTableStaysUntilTheAddressHasGone(t *testing.T) {
 			t.Fatal("new connections do not wait")
 		}
 		s.has()
-		time.Sleep(2 * leaveLook)
+		time.Sleep(2 * leavePoll)
 		synctest.Wait()
 		s.want("")
 		if s.held != 0 {
@@ -331,7 +331,7 @@ func TestTwoDirectorsOfAGroupWaitOnce(t *testing.T) {
 			}
 		}
 		s.has()
-		time.Sleep(2 * leaveLook)
+		time.Sleep(2 * leavePoll)
 		synctest.Wait()
 		s.want("")
 		if s.held != 0 {
@@ -353,12 +353,12 @@ func TestTheSameServiceTwice(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		const doubled = "tcp 10.0.0.100:80 is in the table as director www of group web has it, and what is said of it here has no effect: take it out of one of the two"
-		if said != doubled {
+		const shadowWarning = "tcp 10.0.0.100:80 is in the table as director www of group web has it, and what is said of it here has no effect: take it out of one of the two"
+		if said != shadowWarning {
 			t.Errorf("said %q", said)
 		}
 		s.want("tcp 10.0.0.100:80 21:1")
-		if st := s.Status(); st[0].Trouble != "" || st[1].Trouble != doubled {
+		if st := s.Status(); st[0].Trouble != "" || st[1].Trouble != shadowWarning {
 			t.Errorf("troubles %q and %q", st[0].Trouble, st[1].Trouble)
 		}
 		if err := s.Stop(t.Context(), "web", "ipvs"); err != nil {
@@ -505,7 +505,7 @@ func TestOtherPeoplesChangesAreUndoneAndTold(t *testing.T) {
 		s.kinds()
 		foreign := ipvs.Service{Virtual: config.Virtual{Protocol: "udp", Address: netip.MustParseAddrPort("10.0.0.9:53")}, Scheduler: "rr"}
 		s.kernel.Set(foreign) // ipvsadm --clear, and something of their own
-		time.Sleep(lookEvery + time.Second)
+		time.Sleep(checkEvery + time.Second)
 		synctest.Wait()
 		s.want("tcp 10.0.0.100:80 21:1 22:1\nudp 10.0.0.9:53")
 		if got := s.kinds(); got != "drift" {
@@ -661,18 +661,18 @@ func TestFileIsFollowed(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		look := func() { time.Sleep(lookEvery + time.Second); synctest.Wait() }
+		sample := func() { time.Sleep(checkEvery + time.Second); synctest.Wait() }
 		write("10.0.0.21", 0)
 		s.Configure([]Unit{{Group: "web", Resource: "ipvs", File: path}})
 		s.start()
 		s.is(true, a, b)
 		s.want("tcp 10.0.0.100:80 21:1")
 		write("10.0.0.21 10.0.0.22", time.Second)
-		look()
+		sample()
 		s.want("tcp 10.0.0.100:80 21:1 22:1")
 		s.kinds()
 		write("wrong", 2*time.Second)
-		look()
+		sample()
 		s.want("tcp 10.0.0.100:80 21:1 22:1")
 		if got := s.kinds(); got != "file-refused" {
 			t.Fatal(got)
@@ -682,14 +682,14 @@ func TestFileIsFollowed(t *testing.T) {
 		if got := s.Status()[0].Trouble; got != want {
 			t.Fatalf("got %q, want %q", got, want)
 		}
-		look()
+		sample()
 		if got := s.kinds(); got != "" {
 			t.Fatal("said again: ", got)
 		}
 		if err := os.Rename(path, path+".away"); err != nil {
 			t.Fatal(err)
 		}
-		look()
+		sample()
 		if got, want := s.Status()[0].Trouble, path+": no such file or directory; what was in force before goes on"; got != want {
 			t.Fatalf("got %q, want %q", got, want)
 		}
@@ -703,7 +703,7 @@ func TestFileIsFollowed(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(filepath.Dir(path), "maintenance", "10.0.0.22"), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		look()
+		sample()
 		s.want("tcp 10.0.0.100:80 21:1")
 	})
 }

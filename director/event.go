@@ -10,21 +10,22 @@ import (
 type Event struct {
 	Kind  EventKind
 	Level string // info, warn or error
-	// Active says that the director's group runs here, or its address is here where it has
-	// no group. What happens is seen on every node that checks the servers; only the active one
-	// tells people.
+	// Active is set if the director's group runs here or, without a group, its
+	// address is here. Every node that checks the servers sees the events; only
+	// the active one sends alerts.
 	Active   bool
 	Group    string
 	Resource string
 	Director string
-	Virtual  config.Virtual // zero for what is about the whole director
-	Server   netip.AddrPort // zero for what is about the whole service
+	Virtual  config.Virtual // zero if the event is about the whole director
+	Server   netip.AddrPort // zero if the event is about the whole service
 	Text     string         // a sentence
 }
 
-// EventKind is a machine word.
+// EventKind identifies the type of an Event.
 type EventKind string
 
+// The kinds of events.
 const (
 	EventServerUp    EventKind = "server-up"
 	EventServerDown  EventKind = "server-down"
@@ -32,15 +33,17 @@ const (
 	EventQuorumDown  EventKind = "quorum-down"
 	EventFallbackIn  EventKind = "fallback-in"
 	EventFallbackOut EventKind = "fallback-out"
-	// EventDrifted: somebody else has changed the table, and it has been put back.
+	// EventDrifted: an external change to the table was undone.
 	EventDrifted EventKind = "drift"
-	// EventTroubled: the table could not be brought to what it ought to be; EventRecovered: it could again.
+	// EventTroubled: the table could not be updated. EventRecovered: it could
+	// again.
 	EventTroubled  EventKind = "trouble"
 	EventRecovered EventKind = "recovered"
-	// EventRefused: a file could not be used, and what was in force before goes on; EventReread: another one is.
+	// EventRefused: a file is invalid, and its previous content stays in force.
+	// EventReread: its new content is in force.
 	EventRefused EventKind = "file-refused"
 	EventReread  EventKind = "file-read"
-	// EventLeft: the address of a director of no group has gone, and another node tells what
-	// happens to it.
+	// EventLeft: the address of a director without a group has gone, so another
+	// node reports its events.
 	EventLeft EventKind = "left"
 )

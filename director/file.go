@@ -18,49 +18,50 @@ import (
 // File is an ldirectord.cf that has been read.
 type File struct {
 	Directors []config.Director
-	// Autoreload says that changes of the file are followed as they are made;
-	// otherwise at a reload.
+	// Autoreload applies changes to the file at once instead of at the next
+	// reload.
 	Autoreload bool
 	// Callback is run with the file's path after a change; empty: nothing.
 	Callback []string
-	// MaintenanceDir holds a file for each server that is to count as down; empty:
-	// there is none. InMaintenance says whether one of the files' names is for a server.
+	// MaintenanceDir holds a file for each server that is to count as down;
+	// empty: there is none. InMaintenance reports whether one of the files' names
+	// is for a server.
 	MaintenanceDir string
 	InMaintenance  func(d config.Director, s config.RealServer, files []string) bool
 }
 
-// watched is a unit's file on its way through the daemon's life.
+// watched is the state of a unit's file.
 type watched struct {
 	path  string
 	again bool // read it, whether it has changed or not
 	read  bool // it could be read at least once
 	err   error
 	file  File
-	// turn holds one token while somebody reads it.
+	// turn is the lock for reading the file.
 	turn chan struct{}
 
-	changed time.Time // its time of change when it was last read
+	changed time.Time // its modification time when it was last read
 	tried   time.Time // when that was
 	text    []byte
 	// maintenance are the names in the maintenance directory.
 	maintenance []string
 }
 
-// retryEvery is how soon a file that could not be used is read again though nobody has
-// touched it: a host's name may be known by then.
+// retryEvery is the interval for retrying an invalid file that has not
+// changed: a host name may resolve by then.
 const retryEvery = 10 * time.Second
 
-// followFiles reads the files of the units until the context ends. It is apart from what
-// keeps the table: no dead server waits for a name that the DNS is slow with.
+// followFiles reads the files of the units until the context ends. It has its
+// own goroutine, so slow DNS cannot delay the removal of a dead server.
 func (d *Directors) followFiles(ctx context.Context) {
 	for ctx.Err() == nil {
 		d.mu.Lock()
 		units := slices.Collect(maps.Values(d.units))
 		d.mu.Unlock()
 		for _, u := range units {
-			_ = d.readFile(ctx, u) // it waits for nothing but the context's end
+			_ = d.readFile(ctx, u) // fails only when the context ends
 		}
-		timer := time.NewTimer(lookEvery)
+		timer := time.NewTimer(checkEvery)
 		select {
 		case <-d.reread:
 		case <-timer.C:
@@ -70,9 +71,9 @@ func (d *Directors) followFiles(ctx context.Context) {
 	}
 }
 
-// readFile reads the file of a unit, if it has one that has never been read, that has
-// been asked for, that has changed and follows its changes, or that could not be used and
-// has waited. A file with a mistake changes nothing.
+// readFile reads a unit's file if that is due: the first time, on Reload,
+// after a change with autoreload, or as a retry. An invalid file changes
+// nothing.
 func (d *Directors) readFile(ctx context.Context, u *unit) error {
 	d.mu.Lock()
 	from := u.file
@@ -90,7 +91,7 @@ func (d *Directors) readFile(ctx context.Context, u *unit) error {
 	}
 	d.mu.Lock()
 	w = *from
-	from.again = false // a wish that comes while the file is read is another one
+	from.again = false // a Reload during this read causes another one
 	d.mu.Unlock()
 	due := w.again || !w.read || w.file.Autoreload
 	var changed time.Time
@@ -119,8 +120,8 @@ func (d *Directors) readFile(ctx context.Context, u *unit) error {
 	return nil
 }
 
-// open reads the file. Of an unchanged text nothing follows, nor of a file that
-// is no longer the unit's.
+// open reads and applies the file, unless its text is unchanged or it no
+// longer belongs to the unit.
 func (d *Directors) open(u *unit, from, w *watched, changed time.Time) {
 	first := !w.read && w.err == nil
 	text, err := config.ReadLimited(w.path)
@@ -131,10 +132,10 @@ func (d *Directors) open(u *unit, from, w *watched, changed time.Time) {
 	var f File
 	if err == nil {
 		if f, err = d.o.Open(w.path); err == nil && len(f.Directors) == 0 && len(w.file.Directors) > 0 {
-			err = fmt.Errorf("%s has no virtual service any more", w.path) // somebody is writing it, or has lost it
+			err = fmt.Errorf("%s has no virtual service any more", w.path) // probably half written or truncated
 		}
 	}
-	again := w.err != nil && !w.again && changed.Equal(w.changed) // and that it cannot be used has been told
+	again := w.err != nil && !w.again && changed.Equal(w.changed) // the error was already reported
 	w.changed, w.err = changed, nil
 	d.mu.Lock()
 	event := Event{Group: u.Group, Resource: u.Resource, Active: u.active}
@@ -150,7 +151,7 @@ func (d *Directors) open(u *unit, from, w *watched, changed time.Time) {
 		}
 		event.Kind, event.Level = EventRefused, "error"
 		event.Text = "ldirectord.cf cannot be used: " + w.err.Error()
-		d.tell([]Event{event})
+		d.emit([]Event{event})
 		return
 	}
 	w.text, w.file, w.read = text, f, true
@@ -170,15 +171,15 @@ func (d *Directors) open(u *unit, from, w *watched, changed time.Time) {
 	d.mu.Unlock()
 	if !first {
 		event.Kind, event.Level, event.Text = EventReread, "info", fmt.Sprintf("%s is in force as it reads now", w.path)
-		d.tell([]Event{event})
+		d.emit([]Event{event})
 		if len(f.Callback) > 0 {
 			d.hooks.run(append(slices.Clone(f.Callback), w.path))
 		}
 	}
 }
 
-// refusal is why the file cannot be used, in one line: it stands in status, in
-// the log and in alerts. verify has all mistakes, each with its remedy.
+// refusal explains in one line why the file cannot be used, for status, log
+// and alerts. `haven configure verify` lists all mistakes.
 func (w *watched) refusal(err error) string {
 	text := err.Error()
 	var mistakes config.Problems
@@ -207,10 +208,11 @@ func (w *watched) refusal(err error) string {
 	return text
 }
 
-// FileName is what a director of a file is called: www.cf/10.0.0.100:80.
+// FileName returns the name of a director defined in a file:
+// www.cf/10.0.0.100:80.
 func FileName(path, name string) string { return filepath.Base(path) + "/" + name }
 
-// names are those of a directory's files. No directory, no maintenance.
+// names lists a directory. It returns nil if that fails.
 func names(dir string) []string {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

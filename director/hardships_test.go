@@ -290,7 +290,7 @@ func TestConfigurationIsFollowedInMaintenance(t *testing.T) {
 }
 
 // pass lets time pass in which directors look at the table a few times.
-func pass() { time.Sleep(3 * lookEvery); synctest.Wait() }
+func pass() { time.Sleep(3 * checkEvery); synctest.Wait() }
 
 func TestTableStaysWhileAStopMakesNewConnectionsWait(t *testing.T) {
 	play(t, func(t *testing.T, s *site) {
@@ -324,7 +324,7 @@ func TestTableWaitsForAGroupThatIsSlowToStop(t *testing.T) {
 		if !s.holds() {
 			t.Fatal("new connections do not wait")
 		}
-		time.Sleep(holdTime + lookEvery)
+		time.Sleep(holdTime + checkEvery)
 		synctest.Wait()
 		if s.holds() {
 			t.Fatal("new connections wait for a slow group")
@@ -936,7 +936,7 @@ func TestFileIsReadAgainOnceItsNamesAreKnown(t *testing.T) {
 			}
 			dns.Store(true)
 			if !started { // by itself
-				time.Sleep(retryEvery + lookEvery)
+				time.Sleep(retryEvery + checkEvery)
 				synctest.Wait()
 				if st := s.Status(); len(st) != 1 || st[0].Trouble != "" {
 					t.Fatalf("%+v", st)

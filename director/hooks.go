@@ -75,7 +75,7 @@ func (h *hooks) put(d config.Director, e Event) {
 		}
 		h.run(argv)
 	}
-	// ldirectord's fallbackcommand is for whoever has no fallback server, too.
+	// ldirectord's fallbackcommand also runs if there is no fallback server.
 	start, stop := EventFallbackIn, EventFallbackOut
 	if d.Fallback == nil {
 		start, stop = EventQuorumDown, EventQuorumUp

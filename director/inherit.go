@@ -8,14 +8,15 @@ import (
 	"haven/director/ipvs"
 )
 
-// Recorded reports whether a unit ran here under an earlier daemon, or runs here.
+// Recorded reports whether a unit ran here under the previous daemon, or runs
+// here.
 func (d *Directors) Recorded(group, resource string) bool {
 	return d.record.hasUnit(unitKey{group, resource})
 }
 
-// inherit takes over what an earlier daemon has left in the table, or what
-// another director has had there: its servers keep their weights until it is known
-// how they are. Nothing is decided of a service before it has been looked for.
+// inherit adopts services that the previous daemon or another director left
+// in the table. Their servers keep their weights until their health is known.
+// Every new pool goes through inherit before it is planned.
 func (d *Directors) inherit(ctx context.Context) error {
 	recorded := d.record.services()
 	d.mu.Lock()
@@ -42,7 +43,7 @@ func (d *Directors) inherit(ctx context.Context) error {
 	return nil
 }
 
-// fresh are the pools that nobody has looked for in the table. Called with mu.
+// fresh returns the pools that inherit has not seen yet. Called with mu.
 func (d *Directors) fresh() []*pool {
 	var fresh []*pool
 	for _, u := range d.units {
@@ -57,7 +58,7 @@ func (d *Directors) fresh() []*pool {
 	return fresh
 }
 
-// adopt notes what is in the table of servers of which nothing is known yet.
+// adopt takes the weights of unchecked servers from the table.
 func (p *pool) adopt(s ipvs.Service) {
 	for _, found := range s.Servers {
 		member := false
@@ -72,10 +73,10 @@ func (p *pool) adopt(s ipvs.Service) {
 			}
 			m.adopted, m.left = true, found.Weight
 			if found.Weight > 0 {
-				m.counted, m.known = true, true // that it is up has been told
+				m.counted, m.known = true, true // it was already reported as up
 			}
 		}
-		// One that is a server too may be there as that.
+		// A fallback that is also a member may be in the table as a member.
 		if p.def.Fallback != nil && !member && realAddress(*p.def.Fallback, p.virtual) == found.Address && !p.settled {
 			p.fallback, p.lost = true, true
 		}

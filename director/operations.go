@@ -11,8 +11,8 @@ import (
 	"haven/config"
 )
 
-// Ahead puts in the tables of a group that is just about to start here. Its
-// addresses come after it, at the latest when the kernel has had its time.
+// Ahead installs the tables of a group that is about to start here, before
+// its addresses are added. It takes at most five seconds.
 func (d *Directors) Ahead(ctx context.Context, group string) {
 	ctx, cancel := context.WithTimeout(ctx, kernelTime)
 	defer cancel()
@@ -25,7 +25,7 @@ func (d *Directors) Ahead(ctx context.Context, group string) {
 				u.announced = now
 			}
 			u.ahead, u.leaving, u.known = now.Add(aheadTime), time.Time{}, true
-			u.letGo()
+			u.releaseHold()
 			units = append(units, u)
 		}
 	}
@@ -39,7 +39,7 @@ func (d *Directors) Ahead(ctx context.Context, group string) {
 	}
 }
 
-// about is what an error of reconcile says of some units.
+// about returns the part of a reconcile error that concerns the units.
 func (d *Directors) about(err error, units ...*unit) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -59,15 +59,15 @@ func (u *unit) services() []config.Virtual {
 	return all
 }
 
-// letGo lets new connections through again.
-func (u *unit) letGo() {
+// releaseHold lets new connections through again.
+func (u *unit) releaseHold() {
 	if u.release != nil {
 		u.release()
 		u.release = nil
 	}
 }
 
-// errUnknown says that no unit of that name is configured.
+// errUnknown means that no unit of that name is configured.
 var errUnknown = errors.New("no director of the configuration in force")
 
 // await returns the unit once it is configured: an operation may come a moment
@@ -87,7 +87,7 @@ func (d *Directors) await(ctx context.Context, key unitKey) (*unit, error) {
 			return u, nil
 		}
 		if u != nil {
-			// What was wrong with its file before may be right by now.
+			// Retry the file now: it may have been fixed.
 			d.mu.Lock()
 			if u.file != nil {
 				u.file.tried = time.Time{}
@@ -116,7 +116,7 @@ func (d *Directors) await(ctx context.Context, key unitKey) (*unit, error) {
 }
 
 // Start makes this node the active one: it returns when the table is in the
-// kernel. What it says beside that is for people.
+// kernel. The string is a warning for the operator, or empty.
 func (d *Directors) Start(ctx context.Context, group, resource string) (string, error) {
 	u, err := d.await(ctx, unitKey{group, resource})
 	if err != nil {
@@ -125,7 +125,7 @@ func (d *Directors) Start(ctx context.Context, group, resource string) (string, 
 	d.mu.Lock()
 	u.arrived = u.arrived || !u.active
 	u.active, u.known, u.leaving, u.ahead = true, true, time.Time{}, time.Time{}
-	u.letGo()
+	u.releaseHold()
 	d.mu.Unlock()
 	_, err = d.reconcile(ctx)
 	err = d.about(err, u)
@@ -134,27 +134,27 @@ func (d *Directors) Start(ctx context.Context, group, resource string) (string, 
 		err = fmt.Errorf("%s/%s: the configuration has changed meanwhile: %w", group, resource, errUnknown)
 	}
 	if err != nil {
-		// What could be brought into the table serves until the address has gone.
+		// Services that were installed keep serving until the address has gone.
 		u.active = false
 		u.leave(time.Now(), 0)
 	}
 	d.mu.Unlock()
 	if err != nil {
-		d.wake() // what is in the table of it goes again
+		d.wake() // remove its services again
 		return "", err
 	}
 	return d.complaint(u), nil
 }
 
-// complaint is what is worth saying of a unit that is in the table.
+// complaint returns a warning about an installed unit, or "".
 func (d *Directors) complaint(u *unit) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, def := range u.Directors {
 		for _, p := range u.pools[def.Name] {
 			switch {
-			case p.behind != "":
-				return p.doubled()
+			case p.shadowedBy != "":
+				return p.shadowWarning()
 			case p.fallback:
 				return fmt.Sprintf("%s: no server is up, the fallback serves", p.virtual)
 			case p.settled && !p.serving:
@@ -165,22 +165,24 @@ func (d *Directors) complaint(u *unit) string {
 	return ""
 }
 
-// doubled says that another director has the same service in the table.
-func (p *pool) doubled() string {
-	return fmt.Sprintf("%s is in the table as %s has it, and what is said of it here has no effect: take it out of one of the two", p.virtual, p.behind)
+// shadowWarning returns the warning for a service that another director also
+// defines.
+func (p *pool) shadowWarning() string {
+	return fmt.Sprintf("%s is in the table as %s has it, and what is said of it here has no effect: take it out of one of the two", p.virtual, p.shadowedBy)
 }
 
-// Stop makes this node no longer the active one. Where the virtual addresses are
-// still here the table stays until they have gone: a client that came in between would
-// be turned away. First, new connections are made to wait a moment, so that those
-// just being made come through.
+// Stop deactivates the unit on this node. The table stays until the virtual
+// addresses have gone, or clients would be refused in between. New
+// connections are first held for a moment, so that handshakes in progress can
+// finish.
 func (d *Directors) Stop(ctx context.Context, group, resource string) error {
 	key := unitKey{group, resource}
 	d.mu.Lock()
 	u := d.units[key]
 	if u == nil {
 		d.mu.Unlock()
-		// Nothing of it is configured: what it has left is in the record and goes with it.
+		// The unit is not configured. Dropping it from the record removes its
+		// services.
 		d.record.drop(key)
 		_, err := d.reconcile(ctx)
 		return concerning(err, d.strays())
@@ -189,7 +191,7 @@ func (d *Directors) Stop(ctx context.Context, group, resource string) error {
 	alone, stays := d.alone(group), u.inTable(time.Now())
 	u.active, u.known, u.ahead = false, true, time.Time{}
 	if stays {
-		// From now on, not from the end of the waiting: the table may be looked at meanwhile.
+		// Set this before the pause below: a reconcile may run during it.
 		u.leave(time.Now(), handoverTime)
 	}
 	d.mu.Unlock()
@@ -206,11 +208,11 @@ func (d *Directors) Stop(ctx context.Context, group, resource string) error {
 		}
 		d.mu.Lock()
 		if release != nil {
-			u.letGo()
+			u.releaseHold()
 			u.release = release
 		}
 		if d.units[key] != u || u.active {
-			u.letGo()
+			u.releaseHold()
 		}
 		d.mu.Unlock()
 		d.wake()
@@ -224,7 +226,7 @@ func (d *Directors) Stop(ctx context.Context, group, resource string) error {
 	_, err := d.reconcile(ctx)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	var leave []config.Virtual // what is everywhere stays, and may be wrong
+	var leave []config.Virtual // everywhere services stay, so their errors do not fail the stop
 	for _, def := range u.Directors {
 		if !def.Everywhere {
 			leave = append(leave, def.Virtual...)
@@ -244,9 +246,9 @@ func (d *Directors) strays() []config.Virtual {
 	return slices.DeleteFunc(d.record.services(), func(v config.Virtual) bool { return slices.Contains(all, v) })
 }
 
-// alone reports whether new connections can be made to wait for one group: all of the
-// kernel's would, and nobody else's are to. Of its directors the first to stop makes
-// them wait for all. Called with mu.
+// alone reports whether new connections may be held for a group. The hold
+// affects all services in the kernel, so all must belong to the group. The
+// first of its directors to stop holds for all of them. Called with mu.
 func (d *Directors) alone(group string) bool {
 	var own []config.Virtual
 	for _, u := range d.units {
@@ -279,9 +281,9 @@ func pause(ctx context.Context, t time.Duration) {
 	}
 }
 
-// here reports whether one of the unit's virtual addresses is on this node, and whether
-// the group takes one of these away when it stops. Where nobody can tell they count as
-// here: what follows from that is bounded.
+// here reports whether one of the unit's virtual addresses is on this node,
+// and whether the group takes one of these away when it stops. If addresses
+// cannot be listed they count as here, which only causes a bounded wait.
 func (d *Directors) here(u *unit) (here, awaited bool) {
 	present, err := d.present()
 	d.mu.Lock()
@@ -319,16 +321,16 @@ func (u *unit) addresses() []netip.Addr {
 	return all
 }
 
-// speaks reports whether this node tells people what happens to the unit.
-func (u *unit) speaks() bool { return u.active || u.host }
+// sendsAlerts reports whether this node sends the unit's alerts.
+func (u *unit) sendsAlerts() bool { return u.active || u.host }
 
-// left says that another node speaks from now on, or nobody.
+// left returns the event that this node no longer sends the unit's alerts.
 func (u *unit) left() Event {
 	return Event{Kind: EventLeft, Level: "info", Group: u.Group, Resource: u.Resource, Text: "this node is no longer the one that tells about director " + u.Resource}
 }
 
-// host notes which directors of no group have their address here. One that has only
-// firewall marks is every node's.
+// host records which directors without a group have their address here. One
+// with only firewall marks counts as here on every node.
 func (d *Directors) host() {
 	d.mu.Lock()
 	var free []*unit
@@ -357,17 +359,17 @@ func (d *Directors) host() {
 		u.host = host
 	}
 	d.mu.Unlock()
-	d.tell(left)
+	d.emit(left)
 }
 
-// inTable reports whether the unit's services belong into the kernel, whatever
-// its directors say of everywhere.
+// inTable reports whether the unit's services belong in the kernel, ignoring
+// the everywhere setting.
 func (u *unit) inTable(now time.Time) bool {
 	return u.active || now.Before(u.ahead) || now.Before(u.leaving)
 }
 
-// Monitor says whether the unit runs here. A probe asks what an earlier daemon
-// has left: it is taken over when it is whole.
+// Monitor reports whether the unit runs here. A probe also finds a unit that
+// the previous daemon left running, and takes it over.
 func (d *Directors) Monitor(ctx context.Context, group, resource string, probe bool) (running bool, complaint string, err error) {
 	key := unitKey{group, resource}
 	d.mu.Lock()
@@ -396,7 +398,7 @@ func (d *Directors) Monitor(ctx context.Context, group, resource string, probe b
 		return false, "", nil
 	}
 	if !active {
-		// An earlier daemon had it. It is taken over as it is found, with its connections.
+		// The previous daemon ran it. Take it over with its connections.
 		d.mu.Lock()
 		u.active, u.known = true, true
 		d.mu.Unlock()

@@ -12,21 +12,22 @@ import (
 	"haven/director/ipvs"
 )
 
-// pool decides what one virtual service looks like in the kernel's table, from
-// the health of its servers and the orders of operators. It does nothing itself.
+// pool decides what one virtual service looks like in the kernel's table,
+// from the health of its servers and the orders of operators. It has no side
+// effects.
 type pool struct {
 	def     config.Director
 	virtual config.Virtual
 	members []member
 
-	began    time.Time // when its servers were first asked for
-	serving  bool      // the quorum is there
-	fallback bool      // the fallback server is in the table
-	settled  bool      // it is known of every server how it is, or they have had the time
-	lost     bool      // the quorum was found missing, and that has been told
-	retell   bool      // what is wrong is to be told once more
-	met      bool      // the table has been looked at for what is there of it
-	behind   string    // the director that has the same service in the table; empty: this one has, or none
+	began       time.Time // when checking of its servers began
+	serving     bool      // the quorum is there
+	fallback    bool      // the fallback server is in the table
+	settled     bool      // every server's health is known, or the wait has timed out
+	lost        bool      // a loss of quorum has been reported
+	reportAgain bool      // report the current problems again
+	met         bool      // inherit has seen it
+	shadowedBy  string    // another director that has installed the same service; empty: none
 }
 
 // member is one server of a pool.
@@ -36,11 +37,11 @@ type member struct {
 	target  string         // the key of its check
 	health  checks.Health
 	order   cluster.ServerOrder // Want is empty where there is none
-	// closed says that a file in ldirectord's maintenance directory names it.
+	// closed is set if a file in ldirectord's maintenance directory names it.
 	closed bool
-	// adopted says that it is in the table though nothing is known of it: an earlier daemon
-	// has left it there, or has its check become another. It keeps the weight left until it is
-	// known how it is.
+	// adopted is set if the server is in the table with unknown health: the
+	// previous daemon left it there, or its check has changed. It keeps the
+	// weight in left until its health is known.
 	adopted bool
 	left    int
 
@@ -50,8 +51,8 @@ type member struct {
 	rising time.Time
 }
 
-// newPools are the pools of a director, one for each of its services. What is
-// known of a server goes on where one before had it.
+// newPools returns one pool for each service of a director. Servers keep
+// their state from the pools in before.
 func newPools(d config.Director, before []*pool, now time.Time) []*pool {
 	pools := make([]*pool, len(d.Virtual))
 	for i, v := range d.Virtual {
@@ -69,7 +70,7 @@ func newPools(d config.Director, before []*pool, now time.Time) []*pool {
 					if old.virtual == v && o.address == m.address {
 						m.counted, m.known, m.rising, m.adopted, m.left = o.counted, o.known, o.rising, o.adopted, o.left
 						if o.counted && !o.adopted {
-							// It serves until another check has decided.
+							// It keeps serving until the new check has a result.
 							m.adopted, m.left = true, m.def.Weight
 							if o.health.Weight >= 0 {
 								m.left = o.health.Weight
@@ -102,7 +103,7 @@ func target(d config.Director, s config.RealServer, v config.Virtual) checks.Tar
 	return t
 }
 
-// targets are all that the pool wants to know of.
+// targets returns the check target of each member.
 func (p *pool) targets() []checks.Target {
 	all := make([]checks.Target, len(p.members))
 	for i, m := range p.members {
@@ -111,8 +112,8 @@ func (p *pool) targets() []checks.Target {
 	return all
 }
 
-// patience is how long a server may take until it is known how it is: from then
-// on one that is silent counts as down also for the fallback.
+// patience is how long to wait for the first check results. After that, a
+// server without a result also counts as down for the fallback.
 func (p *pool) patience() time.Duration {
 	var longest time.Duration
 	for _, m := range p.members {
@@ -123,8 +124,8 @@ func (p *pool) patience() time.Duration {
 	return min(longest+time.Second, time.Minute)
 }
 
-// full is the weight of a server that has nothing against it: its own check may
-// ask for another than the configuration.
+// full returns the server's weight when it is up. Its check may override the
+// configured weight.
 func (m *member) full() int {
 	switch {
 	case m.health.Proved && m.health.Weight >= 0:
@@ -152,7 +153,8 @@ const closedReason = "a file in the maintenance directory names it"
 // slowSteps is in how many steps a slow start raises a weight.
 const slowSteps = 10
 
-// weight is what the server gets now, and when that changes by itself.
+// weight returns the server's current weight, and the time of the next slow
+// start step.
 func (m *member) weight(slow time.Duration, now time.Time) (int, time.Time) {
 	w := m.full()
 	if m.rising.IsZero() || slow <= 0 || w <= 1 {
@@ -185,7 +187,7 @@ func (w *wakeup) again(t time.Time) {
 	}
 }
 
-// decide says what the table should have now.
+// decide returns what the table should have now.
 func (p *pool) decide(now time.Time) decision {
 	var d decision
 	live, pending := 0, false
@@ -205,7 +207,7 @@ func (p *pool) decide(now time.Time) decision {
 	}
 	p.updateQuorum(live, &d)
 	p.updateFallback(&d)
-	p.retell = false
+	p.reportAgain = false
 	d.service = p.service(now, &d.wakeup)
 	return d
 }
@@ -222,7 +224,7 @@ func (p *pool) service(now time.Time, w *wakeup) ipvs.Service {
 			s.Bits = 128
 		}
 	}
-	// Servers that are too few give way to the fallback.
+	// Below the quorum, the fallback replaces the remaining servers.
 	yield := p.fallback
 	for i := range p.members {
 		m := &p.members[i]
@@ -235,7 +237,7 @@ func (p *pool) service(now time.Time, w *wakeup) ipvs.Service {
 			weight = 0
 		case m.up() && !yield:
 		case m.adopted && m.left == 0 && !m.health.Proved && !m.closed:
-			weight = 0 // it may drain, or have connections that go on
+			weight = 0 // it may be draining, or still have connections
 		case p.def.Quiescent:
 			weight = 0
 		default:
@@ -252,15 +254,15 @@ func (p *pool) service(now time.Time, w *wakeup) ipvs.Service {
 	return s
 }
 
-// ordered reports whether an operator wants something of the server at an address.
+// ordered reports whether the server at an address is drained or disabled.
 func (p *pool) ordered(address netip.AddrPort) bool {
 	return slices.ContainsFunc(p.members, func(m member) bool { return m.address == address && m.order.Want != "" })
 }
 
-// notice follows a server from one decision to the next.
+// notice records a change in a server's health and adds its event.
 func (p *pool) notice(m *member, now time.Time, d *decision) {
 	if !m.health.Proved && !m.closed {
-		return // nothing is known, and what was adopted stays
+		return // no result yet: keep the adopted state
 	}
 	up := m.up()
 	defer func() { m.counted, m.known, m.adopted = up, true, false }()
@@ -271,7 +273,7 @@ func (p *pool) notice(m *member, now time.Time, d *decision) {
 	if up {
 		e.Text = fmt.Sprintf("real server %s of %s is up", m.address, p.virtual)
 		if m.known {
-			m.rising = now // one that was never down has nothing to warm up for
+			m.rising = now // slow start only after the server was down
 		}
 	} else {
 		why := m.health.Reason
@@ -285,9 +287,9 @@ func (p *pool) notice(m *member, now time.Time, d *decision) {
 	d.events = append(d.events, e)
 }
 
-// recall has what is wrong told by the next decision as if it were new.
-func (p *pool) recall() {
-	p.retell = true
+// repeatProblems makes the next decision report the current problems again.
+func (p *pool) repeatProblems() {
+	p.reportAgain = true
 	for i := range p.members {
 		if m := &p.members[i]; !m.counted {
 			m.known = false
@@ -312,7 +314,7 @@ func (p *pool) updateQuorum(live int, d *decision) {
 	switch {
 	case p.serving && !was && again:
 		d.events = append(d.events, Event{Kind: EventQuorumUp, Level: "info", Text: fmt.Sprintf("%s has enough servers again: weight %d of a quorum of %d", p.virtual, live, q)})
-	case !p.serving && (was || p.lost && p.retell || !p.lost && p.settled && len(p.members) > 0):
+	case !p.serving && (was || p.lost && p.reportAgain || !p.lost && p.settled && len(p.members) > 0):
 		p.lost = true
 		d.events = append(d.events, Event{Kind: EventQuorumDown, Level: "error", Text: fmt.Sprintf("%s has too few servers: weight %d of a quorum of %d%s", p.virtual, live, q, p.consequence())})
 	}
@@ -320,9 +322,9 @@ func (p *pool) updateQuorum(live int, d *decision) {
 
 // updateFallback switches the fallback server in or out.
 func (p *pool) updateFallback(d *decision) {
-	// Until it is known how the servers are there is nothing to fall back from.
+	// Do not switch to the fallback before the servers' health is known.
 	fallback := p.def.Fallback != nil && !p.serving && (p.settled || p.fallback)
-	if fallback != p.fallback || fallback && p.retell {
+	if fallback != p.fallback || fallback && p.reportAgain {
 		p.fallback = fallback
 		e := Event{Kind: EventFallbackIn, Level: "warn"}
 		if fallback {

@@ -22,7 +22,7 @@ type plan struct {
 	mine   []config.Virtual // ours in the kernel, wanted or not
 	keep   []config.Virtual // ours, and not to be touched: it is not known yet whether they run here
 	units  []recordedUnit
-	frozen map[config.Virtual]bool // of want: what others change in it stays
+	frozen map[config.Virtual]bool // services in want whose external changes are kept
 	sync   ipvs.Sync
 	events []Event
 	wakeup
@@ -31,11 +31,12 @@ type plan struct {
 	recorded []config.Virtual          // services in the record when planning began
 }
 
-// reconcile brings the kernel to what is wanted, and says when to do so again. Where only
-// some services could not be brought there the error is an ipvs.ServiceErrors: see concerning.
+// reconcile updates the kernel's table and returns when to do so again. If
+// only some services fail, the error is an ipvs.ServiceErrors: see
+// concerning.
 func (d *Directors) reconcile(ctx context.Context) (next time.Time, err error) {
 	if err := d.take(ctx); err != nil {
-		return time.Now().Add(lookEvery), err
+		return time.Now().Add(checkEvery), err
 	}
 	defer d.give()
 	d.leave()
@@ -47,14 +48,14 @@ func (d *Directors) reconcile(ctx context.Context) (next time.Time, err error) {
 			if ctx.Err() == nil {
 				d.troubled(err)
 			}
-			return now.Add(lookEvery), err
+			return now.Add(checkEvery), err
 		}
 	}
-	next = now.Add(lookEvery)
+	next = now.Add(checkEvery)
 	if !p.next.IsZero() && p.next.Before(next) {
 		next = p.next
 	}
-	defer func() { d.tell(p.events) }()
+	defer func() { d.emit(p.events) }()
 	if !d.concerned(p) {
 		d.troubled(nil) // nothing is wanted of the kernel any more
 		return next, nil
@@ -72,8 +73,8 @@ func (d *Directors) reconcile(ctx context.Context) (next time.Time, err error) {
 	return next, err
 }
 
-// concerning is what an error of reconcile says of some services: nothing where only
-// others have failed, so that no group fails for another one's director.
+// concerning returns the part of a reconcile error that concerns the
+// services, or nil. So no group fails because of another group's director.
 func concerning(err error, services []config.Virtual) error {
 	var some ipvs.ServiceErrors
 	if !errors.As(err, &some) {
@@ -99,21 +100,22 @@ func (d *Directors) concerned(p plan) bool {
 	return d.first && (len(p.want) > 0 || len(p.mine) > 0 || p.sync != (ipvs.Sync{}) || len(d.record.daemons()) > 0)
 }
 
-// plan asks the pools what they want. It has none where a pool has come since inherit.
+// plan collects the decisions of all pools. ok is false if a pool was added
+// since inherit.
 func (d *Directors) plan(now time.Time) (_ plan, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.fresh()) > 0 {
 		return plan{}, false
 	}
-	d.aim()
+	d.updateTargets()
 	p := plan{frozen: map[config.Virtual]bool{}, wantedBy: map[config.Virtual]string{}, recorded: d.record.services()}
 	for _, key := range slices.SortedFunc(maps.Keys(d.units), unitKey.compare) {
 		d.planUnit(&p, d.units[key], now)
 	}
 	if slices.ContainsFunc(slices.Collect(maps.Values(d.units)), func(u *unit) bool { return !u.known && u.file != nil && !u.file.read }) {
-		// An earlier daemon had what a file describes that cannot be read now: any of
-		// the services may be its.
+		// The previous daemon ran a unit whose file cannot be read now. Any
+		// recorded service may belong to it.
 		p.keep = slices.DeleteFunc(slices.Clone(p.recorded), func(v config.Virtual) bool { return p.wantedBy[v] != "" })
 	}
 	for _, v := range p.recorded {
@@ -127,7 +129,8 @@ func (d *Directors) plan(now time.Time) (_ plan, ok bool) {
 	if !d.first {
 		p.want = nil
 	}
-	// An earlier daemon's units stay recorded until it is known whether they run.
+	// The previous daemon's units stay recorded until it is known whether they
+	// run.
 	for _, u := range d.units {
 		if !u.known {
 			p.units = append(p.units, recordedUnit{u.Group, u.Resource})
@@ -145,7 +148,7 @@ func (d *Directors) planUnit(p *plan, u *unit, now time.Time) {
 	if in && !u.active {
 		p.again(u.ahead)
 		if now.Before(u.leaving) {
-			p.again(now.Add(max(leaveLook, now.Sub(u.stopped)/20))) // seldom where it takes long
+			p.again(now.Add(max(leavePoll, now.Sub(u.stopped)/20))) // poll less often the longer it takes
 		}
 	}
 	if u.active {
@@ -156,9 +159,10 @@ func (d *Directors) planUnit(p *plan, u *unit, now time.Time) {
 			d.planPool(p, u, def, pool, now)
 		}
 		if def.Sync != nil {
-			// An earlier daemon's goes on until it is known whether the group runs here. Without a
-			// group an address may be on several nodes: all of them listen.
-			sends := u.speaks() || in || !u.known
+			// The previous daemon's master keeps running until it is known
+			// whether the group runs here. Without a group an address may be on
+			// several nodes, so all of them listen.
+			sends := u.sendsAlerts() || in || !u.known
 			if err := d.wantSync(p, *def.Sync, sends, !sends || u.Group == ""); err != nil {
 				d.syncError = err.Error()
 			}
@@ -171,18 +175,18 @@ func (d *Directors) planUnit(p *plan, u *unit, now time.Time) {
 func (d *Directors) planPool(p *plan, u *unit, def config.Director, pool *pool, now time.Time) {
 	d.inform(u, def, pool)
 	if u.arrived {
-		pool.recall()
+		pool.repeatProblems()
 	}
 	decided := pool.decide(now)
 	p.again(decided.next)
 	for _, e := range decided.events {
-		e.Active, e.Group, e.Resource, e.Director, e.Virtual = u.speaks(), u.Group, u.Resource, def.Name, pool.virtual
+		e.Active, e.Group, e.Resource, e.Director, e.Virtual = u.sendsAlerts(), u.Group, u.Resource, def.Name, pool.virtual
 		p.events = append(p.events, e)
 	}
-	pool.behind = ""
+	pool.shadowedBy = ""
 	switch {
 	case u.inTable(now) || def.Everywhere:
-		if pool.behind = p.wantedBy[pool.virtual]; pool.behind == "" {
+		if pool.shadowedBy = p.wantedBy[pool.virtual]; pool.shadowedBy == "" {
 			p.wantedBy[pool.virtual] = fmt.Sprintf("director %s of group %s", def.Name, u.Group)
 			p.want = append(p.want, decided.service)
 			p.frozen[pool.virtual] = d.frozen != nil && d.frozen(u.Group)
@@ -192,9 +196,9 @@ func (d *Directors) planPool(p *plan, u *unit, def config.Director, pool *pool, 
 	}
 }
 
-// aim tells the checker what to probe, if that may be something else. Services that
+// updateTargets updates the checker's targets if they may have changed. Services that
 // have the same server with the same check share a target.
-func (d *Directors) aim() {
+func (d *Directors) updateTargets() {
 	if !d.retarget {
 		return
 	}
@@ -223,7 +227,7 @@ func (k unitKey) compare(o unitKey) int {
 	return strings.Compare(k.resource, o.resource)
 }
 
-// inform tells a pool what is known of its servers.
+// inform updates the health and the orders of a pool's servers.
 func (d *Directors) inform(u *unit, def config.Director, p *pool) {
 	for i := range p.members {
 		m := &p.members[i]
@@ -236,7 +240,7 @@ func (d *Directors) inform(u *unit, def config.Director, p *pool) {
 	}
 }
 
-// apply brings the table to the plan, and looks what others have changed.
+// apply makes the table match the plan, and reports external changes.
 func (d *Directors) apply(ctx context.Context, p plan) error {
 	before, err := d.list(ctx)
 	if gone(err) {
@@ -251,7 +255,7 @@ func (d *Directors) apply(ctx context.Context, p plan) error {
 		return err
 	}
 	drift := d.takeDrift(before, p)
-	want, mine := d.spare(before, p)
+	want, mine := d.keepFrozen(before, p)
 	services := make([]config.Virtual, 0, len(p.mine)+len(p.keep))
 	services = append(append(services, p.mine...), p.keep...)
 	slices.SortFunc(services, func(a, b config.Virtual) int { return strings.Compare(a.String(), b.String()) })
@@ -296,7 +300,7 @@ func (d *Directors) apply(ctx context.Context, p plan) error {
 		d.settled = true
 		d.o.Settle()
 	}
-	d.look(after)
+	d.sample(after)
 	d.drifted(drift)
 	if len(failed) > 0 {
 		return failed
@@ -315,14 +319,14 @@ func (d *Directors) takeDrift(before map[config.Virtual]ipvs.Service, p plan) []
 			had = append(had, k)
 		}
 	}
-	d.applied = map[config.Virtual]ipvs.Service{} // half a change must not look like somebody else's
+	d.applied = map[config.Virtual]ipvs.Service{} // a partial update must not look like drift
 	d.mu.Unlock()
 	return slices.DeleteFunc(ipvs.Diff(had, wished), func(c ipvs.Change) bool { return p.frozen[c.Service.Virtual] })
 }
 
-// spare is what is to be applied where groups are frozen: what somebody has made of
-// their services stays, but for the servers that are to be another than before.
-func (d *Directors) spare(before map[config.Virtual]ipvs.Service, p plan) (want []ipvs.Service, mine []config.Virtual) {
+// keepFrozen adjusts the plan for frozen groups. External changes to their
+// services are kept, except for servers whose wanted state has changed.
+func (d *Directors) keepFrozen(before map[config.Virtual]ipvs.Service, p plan) (want []ipvs.Service, mine []config.Virtual) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	absent := map[config.Virtual]bool{}
@@ -341,7 +345,7 @@ func (d *Directors) spare(before map[config.Virtual]ipvs.Service, p plan) (want 
 	return want, slices.DeleteFunc(slices.Clone(p.mine), func(v config.Virtual) bool { return absent[v] })
 }
 
-// carry makes of what is found what has changed from the old wish to the new one.
+// carry applies the difference between old and wish to found.
 func carry(found, old, wish ipvs.Service) ipvs.Service {
 	at := func(list []ipvs.Server, a netip.AddrPort) (ipvs.Server, bool) {
 		i := slices.IndexFunc(list, func(r ipvs.Server) bool { return r.Address == a })
@@ -381,8 +385,8 @@ func gone(err error) bool {
 	return errors.As(err, &none) && none.Module == ipvs.Module
 }
 
-// forget notes that there is nothing left: the kernel has lost IPVS with the table
-// and its daemons. What wants nothing of it has ended well.
+// forget clears the record after the kernel has lost IPVS, and with it the
+// table and the daemons. A stop then counts as successful.
 func (d *Directors) forget(p plan) error {
 	if err := d.record.write(nil, p.units); err != nil {
 		return err
@@ -395,11 +399,11 @@ func (d *Directors) forget(p plan) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.applied = map[config.Virtual]ipvs.Service{}
-	d.look(nil)
+	d.sample(nil)
 	return nil
 }
 
-// list is what the kernel has, by service.
+// list returns the kernel's table, by service.
 func (d *Directors) list(ctx context.Context) (map[config.Virtual]ipvs.Service, error) {
 	all, err := d.o.Table.List(ctx)
 	if err != nil {
@@ -412,7 +416,7 @@ func (d *Directors) list(ctx context.Context) (map[config.Virtual]ipvs.Service, 
 	return found, nil
 }
 
-// drifted reports what somebody else had changed. Called with mu.
+// drifted reports external changes. Called with mu.
 func (d *Directors) drifted(drift []ipvs.Change) {
 	if len(drift) == 0 {
 		return
@@ -435,8 +439,8 @@ func (d *Directors) drifted(drift []ipvs.Change) {
 					continue
 				}
 				d.drifts[v] = now
-				go d.tell([]Event{{
-					Kind: EventDrifted, Level: "warn", Active: u.speaks(), Group: u.Group, Resource: u.Resource, Director: def.Name, Virtual: v,
+				go d.emit([]Event{{
+					Kind: EventDrifted, Level: "warn", Active: u.sendsAlerts(), Group: u.Group, Resource: u.Resource, Director: def.Name, Virtual: v,
 					Text: fmt.Sprintf("somebody else changed the IPVS table, and Haven has put back what it keeps there: %s. A script that calls ipvsadm does that: what Haven keeps wins; take the script out of the group's line", u.drift),
 				}})
 			}
@@ -444,8 +448,8 @@ func (d *Directors) drifted(drift []ipvs.Change) {
 	}
 }
 
-// leave ends the waiting for addresses that have gone, or have not come, and for
-// what has had its time.
+// leave stops keeping tables for addresses that have gone or never came, and
+// ends expired waits.
 func (d *Directors) leave() {
 	now := time.Now()
 	d.mu.Lock()
@@ -460,15 +464,16 @@ func (d *Directors) leave() {
 		here, awaited := d.here(u)
 		d.mu.Lock()
 		if !u.leaving.IsZero() && (!here || !now.Before(u.leaving)) {
-			// An address that the group takes away is waited for: another member may be slow to
-			// stop, and clients are here until then.
-			if u.leaving = now.Add(lookEvery); !awaited || now.Sub(u.stopped) > slowMost {
+			// Keep waiting for an address that the group will remove. Another
+			// resource may be slow to stop, and clients arrive here until then.
+			if u.leaving = now.Add(checkEvery); !awaited || now.Sub(u.stopped) > slowLimit {
 				u.leaving = time.Time{}
 			}
 		}
 		if !u.ahead.IsZero() && !now.Before(u.ahead) {
-			// The same where a start has brought an address and is still on its way to the director.
-			if u.ahead = now.Add(lookEvery); !here || now.Sub(u.announced) > slowMost {
+			// Likewise if a start has added an address but not yet reached the
+			// director.
+			if u.ahead = now.Add(checkEvery); !here || now.Sub(u.announced) > slowLimit {
 				u.ahead = time.Time{}
 			}
 		}
@@ -479,7 +484,7 @@ func (d *Directors) leave() {
 	for key, u := range d.units {
 		in := u.inTable(now)
 		if !in || !now.Before(u.stopped.Add(handoverTime+holdTime)) {
-			u.letGo() // whether the kernel obeys or not
+			u.releaseHold() // even if the table could not be updated
 		}
 		if !in && u.retired {
 			delete(d.units, key)
@@ -488,7 +493,8 @@ func (d *Directors) leave() {
 	}
 }
 
-// troubled reports that the table could not be brought to what is wanted, once.
+// troubled reports a new or changed failure to update the table, or the
+// recovery.
 func (d *Directors) troubled(err error) {
 	d.mu.Lock()
 	was, text := trouble(d.trouble), trouble(err)
@@ -497,9 +503,9 @@ func (d *Directors) troubled(err error) {
 	switch {
 	case text == was:
 	case text != "":
-		d.tell([]Event{{Kind: EventTroubled, Level: "error", Active: true, Text: "the IPVS table of this node is not as it ought to be: " + text}})
+		d.emit([]Event{{Kind: EventTroubled, Level: "error", Active: true, Text: "the IPVS table of this node is not as it ought to be: " + text}})
 	default:
-		d.tell([]Event{{Kind: EventRecovered, Level: "info", Active: true, Text: "the IPVS table of this node is as it ought to be again"}})
+		d.emit([]Event{{Kind: EventRecovered, Level: "info", Active: true, Text: "the IPVS table of this node is as it ought to be again"}})
 	}
 }
 
@@ -511,8 +517,8 @@ func trouble(err error) string {
 	return strings.ReplaceAll(err.Error(), "\n", "; ")
 }
 
-// tell passes events on, and runs the hooks of those that have one.
-func (d *Directors) tell(events []Event) {
+// emit passes events on, and runs the hooks of those that have one.
+func (d *Directors) emit(events []Event) {
 	for _, e := range events {
 		d.o.Notify(e)
 		if !e.Active {

@@ -14,8 +14,8 @@ import (
 	"haven/director/ipvs"
 )
 
-// record is what this node has put into the kernel's table, for a daemon that is
-// started again: those services are ours, and any other is not.
+// record lists the services that this node has added to the kernel's table,
+// so that a restarted daemon can distinguish them from foreign ones.
 type record struct {
 	path string
 
@@ -67,11 +67,11 @@ func (r *record) drop(k unitKey) {
 	units := slices.DeleteFunc(slices.Clone(r.Units), func(u recordedUnit) bool { return u == recordedUnit{k.group, k.resource} })
 	services := r.Services
 	r.mu.Unlock()
-	_ = r.write(services, units) // the next write says so again
+	_ = r.write(services, units) // the next write reports the error
 }
 
-// write replaces the record, if it is another. It is written before a service
-// comes into the table and after one has left it, so that none is ever there
+// write replaces the record if it has changed. It is written before a service
+// is added to the table and after one has left it, so that none is ever there
 // unrecorded.
 func (r *record) write(services []config.Virtual, units []recordedUnit) error {
 	r.mu.Lock()

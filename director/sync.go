@@ -8,8 +8,8 @@ import (
 	"haven/director/ipvs"
 )
 
-// wantSync adds what a director wants of the synchronisation of connections: its
-// node sends where the group runs, and listens where it might.
+// wantSync adds a director's connection synchronisation to the plan. The node
+// that runs the group sends; nodes that could run it listen.
 func (d *Directors) wantSync(p *plan, s config.ConnectionSync, sends, listens bool) error {
 	name := s.Interface
 	if name == "" {
@@ -29,9 +29,9 @@ func (d *Directors) wantSync(p *plan, s config.ConnectionSync, sends, listens bo
 	return nil
 }
 
-// synchronise starts and stops the synchronisation of connections. Without it
-// connections are lost in a takeover, which is no reason not to serve: what is wrong
-// is shown.
+// synchronise starts and stops the synchronisation of connections. A failure
+// only loses connections in a failover, so it is shown in the status and does
+// not stop the director.
 func (d *Directors) synchronise(ctx context.Context, p plan) {
 	mine := d.record.daemons()
 	if p.sync == (ipvs.Sync{}) && len(mine) == 0 {
@@ -52,7 +52,7 @@ func (d *Directors) synchronise(ctx context.Context, p plan) {
 	}
 }
 
-// daemons are those of a synchronisation.
+// daemons lists the daemons in s.
 func daemons(s ipvs.Sync) []ipvs.Daemon {
 	var all []ipvs.Daemon
 	for _, d := range []*ipvs.Daemon{s.Master, s.Backup} {

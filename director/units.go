@@ -6,9 +6,9 @@ import (
 	"haven/config"
 )
 
-// Units are the directors of the groups that a node may run, and those of no group
-// that are everywhere. file says where the ldirectord.cf of a group's resource is;
-// empty: the resource is no director, or has no file.
+// Units returns the directors of the groups that a node may run, and the
+// everywhere directors without a group. file returns the path of a resource's
+// ldirectord.cf, or "" if it has none.
 func Units(c *config.Cluster, node string, file func(group string, r config.Resource) string) []Unit {
 	var units []Unit
 	for _, g := range c.Groups {

@@ -18,18 +18,18 @@ type rateKey struct {
 	server  netip.AddrPort // zero: the service
 }
 
-// rate is what a counter was, and how fast it grows.
+// rate holds the last sample of some counters, and their totals and rates.
 type rate struct {
 	at     time.Time
 	stats  ipvs.Stats
 	passed status.Traffic
 }
 
-// rateEvery is the least time between two looks at a counter.
+// rateEvery is the minimum time between two samples.
 const rateEvery = time.Second
 
-// look keeps what the kernel has for Status. Called with mu.
-func (d *Directors) look(found map[config.Virtual]ipvs.Service) {
+// sample stores the kernel's table for Status. Called with mu.
+func (d *Directors) sample(found map[config.Virtual]ipvs.Service) {
 	now := time.Now()
 	d.have = found
 	rates := make(map[rateKey]rate, len(d.rates))
@@ -68,9 +68,9 @@ func (r rate) next(s ipvs.Stats, now time.Time) rate {
 	return rate{at: now, stats: s, passed: t}
 }
 
-// grown is by how much a counter has grown. A smaller one than before has begun again:
-// at the end of its 32 bits if it was near, or else because somebody has set it back
-// (ipvsadm -Z) or removed what it counts, which has been put in again since.
+// grown returns the increase of a counter. A lower value means that it
+// wrapped at 32 bits, if it was close to that. Otherwise it was zeroed
+// (ipvsadm -Z), or its entry was removed and added again.
 func grown(was, is uint64, bits int) uint64 {
 	switch {
 	case is >= was:
@@ -81,8 +81,8 @@ func grown(was, is uint64, bits int) uint64 {
 	return is
 }
 
-// Status is every director of this node, by group, resource and the order of the
-// configuration.
+// Status returns every director of this node, sorted by group, resource and
+// the order of the configuration.
 func (d *Directors) Status() []status.Director {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -105,8 +105,8 @@ func (d *Directors) Status() []status.Director {
 				s.Repaired = u.repaired.UnixMilli()
 			}
 			for _, p := range u.pools[def.Name] {
-				if p.behind != "" {
-					s.Trouble = cmp.Or(s.Trouble, p.doubled())
+				if p.shadowedBy != "" {
+					s.Trouble = cmp.Or(s.Trouble, p.shadowWarning())
 				}
 				s.Services = append(s.Services, d.service(p, s.Role.InTable()))
 			}

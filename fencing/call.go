@@ -21,18 +21,18 @@ const (
 	exitOff = 2 // of status and monitor: the device answers, and the target is off
 )
 
-// errTimeout is the cause of a call's end at its deadline.
+// errTimeout is the cause when a call exceeds its deadline.
 var errTimeout = errors.New("timed out")
 
 // request is the text that an agent gets on its standard input.
 type request struct {
 	text    string
-	secrets []string // what must not be shown
+	secrets []string // values to mask in output
 }
 
-// newRequest puts a request together. The agents take the last of two lines
-// with the same name, and without an action they reboot: the action comes last
-// and nothing in the parameters can change it or the target.
+// newRequest builds a request. Agents use the last of two lines with the same
+// name, and reboot by default. So the action comes last, and no parameter can
+// override it or the target.
 func newRequest(d config.FenceDevice, m *Metadata, action, target string) (request, error) {
 	var r request
 	var b strings.Builder
@@ -69,8 +69,8 @@ func newRequest(d config.FenceDevice, m *Metadata, action, target string) (reque
 	return r, nil
 }
 
-// plugNames are the parameters that are to name the target at the device. An
-// agent that could not be asked gets both: what it does not know it ignores.
+// plugNames returns the parameters that name the target at the device.
+// Without metadata both are sent; agents ignore unknown parameters.
 func plugNames(d config.FenceDevice, m *Metadata) []string {
 	if staticPlug(d) != "" {
 		return nil
@@ -84,8 +84,7 @@ func plugNames(d config.FenceDevice, m *Metadata) []string {
 	return nil
 }
 
-// staticPlug is the parameter with which the operator has set the plug for
-// whatever target; empty: none.
+// staticPlug returns the parameter that sets one plug for all targets, or "".
 func staticPlug(d config.FenceDevice) string {
 	for _, name := range []string{"plug", "port"} {
 		if _, ok := d.Params[name]; ok {
@@ -98,7 +97,7 @@ func staticPlug(d config.FenceDevice) string {
 // port is what the device calls a target.
 func port(d config.FenceDevice, target string) string { return cmp.Or(d.Ports[target], target) }
 
-// hide takes secrets out of a text.
+// hide masks secrets in text.
 func (r request) hide(text string) string {
 	for _, s := range r.secrets {
 		if len(s) >= 3 {
@@ -116,9 +115,9 @@ func timeout(d config.FenceDevice) time.Duration {
 	return 60 * time.Second
 }
 
-// call runs a device's agent once, for at most its timeout. The error says that
-// there is no exit code; it wraps errTimeout when that is for want of time. The
-// reason is what the agent complained of.
+// call runs a device's agent once, within its timeout. err is set if there is
+// no exit code, and wraps errTimeout after a timeout. reason is the agent's
+// error output.
 func (p *Programs) call(ctx context.Context, d config.FenceDevice, action, target string) (exit int, reason string, err error) {
 	limit := timeout(d)
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w after %s", errTimeout, limit))
@@ -127,8 +126,8 @@ func (p *Programs) call(ctx context.Context, d config.FenceDevice, action, targe
 	if err != nil {
 		return 0, "", err
 	}
-	// Without metadata the agent is called all the same; why it has none is told
-	// by the check of the configuration.
+	// Call the agent even without metadata. Programs.Check reports why there is
+	// none.
 	m, err := p.Metadata(ctx, d.Agent)
 	if err != nil && ctx.Err() != nil {
 		return 0, "", context.Cause(ctx)
@@ -144,11 +143,10 @@ func (p *Programs) call(ctx context.Context, d config.FenceDevice, action, targe
 	return out.Exit, r.hide(complaint(out)), nil
 }
 
-// stamp is how many agents begin a line of their log.
+// stamp matches the log prefix that many agents use.
 var stamp = regexp.MustCompile(`^(?:\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d+ (?:[A-Z]+: )?|[A-Z]+:root:)`)
 
-// complaint is the end of an agent's output in one line, without what does not
-// help.
+// complaint is the end of an agent's output in one line, without noise.
 func complaint(out process.Output) string {
 	var kept []string
 	for line := range strings.Lines(out.All) {

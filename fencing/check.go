@@ -13,12 +13,11 @@ import (
 	"haven/config"
 )
 
-// Check holds the fence devices of a configuration against the fence agents of
-// this machine, without asking any device: whether the program is there, can do
-// what a shot needs, gets its parameters and can tell the targets apart.
-// Each agent is run once for its metadata, all at the same time. What can be
-// known without the agents is checked by package config; at finds the devices
-// in the files.
+// Check validates the configured fence devices against the fence agents on
+// this machine, without contacting any device. Each agent must exist, support
+// the actions for fencing, get its parameters, and distinguish its targets.
+// All agents run once, in parallel, for their metadata. Package config checks
+// everything that needs no agent. at locates the devices in the files.
 func (p *Programs) Check(ctx context.Context, c *config.Cluster, at config.Locate) (mistakes, warnings config.Problems) {
 	type answer struct {
 		metadata *Metadata
@@ -84,7 +83,7 @@ func (k *checker) warn(key, what, fix string) {
 	k.warnings = append(k.warnings, k.problem(key, what, fix))
 }
 
-// unknown tells of an agent that gave no metadata.
+// unknown reports an agent that gave no metadata.
 func (k *checker) unknown(p *Programs, err error) {
 	name := k.device.Agent
 	switch _, found := p.Find(name); {
@@ -107,7 +106,7 @@ func (k *checker) all() {
 	k.targets()
 }
 
-// abilities are what a shot needs.
+// abilities checks that the agent has the actions for fencing.
 func (k *checker) abilities() {
 	d, m := k.device, k.metadata
 	switch {
@@ -183,8 +182,8 @@ func (k *checker) near(name string) string {
 	return "its parameters of such a name: " + strings.Join(near, ", ")
 }
 
-// targets: a device that serves several nodes must be able to tell them apart,
-// or a shot at one hits another and counts all the same.
+// targets checks that a device for several nodes can distinguish them.
+// Otherwise it could switch off the wrong node and report success.
 func (k *checker) targets() {
 	d, m := k.device, k.metadata
 	plug, has := m.plug()
@@ -206,7 +205,7 @@ func (k *checker) targets() {
 	}
 }
 
-// ports is a table to be filled in.
+// ports returns a template for the ports key.
 func (k *checker) ports(targets []string) string {
 	var list []string
 	for _, t := range targets {

@@ -1,11 +1,11 @@
 // Package fencing makes sure that a node is off: it carries out the core's
 // Fence with the fence agents of the ClusterLabs project (fence_ipmilan,
 // fence_apc, …), programs that get name=value lines on their standard input,
-// and it watches over the devices.
+// and it monitors the devices.
 //
-// Nothing here decides. A shot has succeeded only when every device of one
-// level has answered "off" with success and was then asked and said that the
-// target is off; all else, and a time-out before all, is a failure.
+// The package makes no decisions. Fencing succeeds only if, for every device
+// of one level, "off" succeeds and "status" then confirms it. Anything else
+// is a failure, especially a timeout.
 package fencing
 
 import (
@@ -20,24 +20,24 @@ import (
 	"haven/process"
 )
 
-// Options are what a Fencer works with.
+// Options configures a Fencer. Node, Runner, Deliver and Now are required.
 type Options struct {
 	Node    string                 // this node
 	Runner  process.Runner         // runs the agents' programs
 	Deliver func(cluster.Event)    // takes FenceResult and FenceHealth; never blocks
 	Now     func() cluster.Instant // reads the clocks
-	// Tell takes what an operator should know and no event carries: a target that
-	// could not be switched on again. Nil: only the log has it.
+	// Tell notifies the operator of a target that could not be switched on again;
+	// no event covers that. Nil: it is only logged.
 	Tell func(node, text string)
 	Log  *slog.Logger
 
 	Dirs  []string      // where agents are; see Programs.Dirs
-	Pause time.Duration // before a further call of the same action; 1 s
-	First time.Duration // within this time of Configure a device is checked first; 5 s
+	Pause time.Duration // between retries of an action; default 1 s
+	First time.Duration // the first check of a device is within this time of Configure; default 5 s
 }
 
-// Fencer shoots and watches over the fence devices. It is safe for concurrent
-// use; nothing but Close waits for anything.
+// Fencer fences nodes and monitors the fence devices. It is safe for
+// concurrent use. Only Close blocks.
 type Fencer struct {
 	o        Options
 	programs *Programs
@@ -49,13 +49,13 @@ type Fencer struct {
 	closed   bool
 	lanes    map[string]*lane // by target
 	monitors map[string]*monitor
-	shooting map[string]int // shots that are using a device, by its name
+	inUse    map[string]int // number of attempts using each device, by name
 }
 
-// lane is the way to one target: shots at it go one after the other.
+// lane serialises the fencing attempts for one target.
 type lane struct {
-	turn    chan struct{} // holds a token while nobody shoots
-	waiting int           // shots that want to begin
+	turn    chan struct{} // holds a token while no attempt runs
+	waiting int           // attempts waiting for their turn
 	restore context.CancelFunc
 }
 
@@ -75,14 +75,14 @@ func New(o Options) *Fencer {
 	}
 	f := &Fencer{
 		o: o, programs: &Programs{Runner: o.Runner, Dirs: o.Dirs},
-		lanes: map[string]*lane{}, monitors: map[string]*monitor{}, shooting: map[string]int{},
+		lanes: map[string]*lane{}, monitors: map[string]*monitor{}, inUse: map[string]int{},
 	}
 	f.base, f.stop = context.WithCancel(context.Background())
 	return f
 }
 
-// Close ends what is under way: nothing is delivered any more, and no program
-// is left running.
+// Close cancels all work: nothing is delivered any more, and no program is
+// left running.
 func (f *Fencer) Close() {
 	f.mu.Lock()
 	f.closed = true
@@ -100,26 +100,26 @@ func (f *Fencer) start(work func()) {
 	}
 }
 
-// Fence begins a shot; its FenceResult is delivered exactly once, unless the
-// Fencer is closed before. Shots at one target go one after the other, shots at
-// different targets side by side.
+// Fence starts fencing a node. The FenceResult is delivered exactly once,
+// unless the Fencer is closed first. Attempts for one target run in sequence,
+// those for different targets in parallel.
 //
-// The result comes as soon as the target is known to be off. Where the devices'
-// action is reboot the target is switched on after that; another shot at it
-// does not wait for it.
-func (f *Fencer) Fence(e cluster.Fence) { f.start(func() { f.shoot(e) }) }
+// The result is delivered as soon as the target is known to be off. If the
+// devices' action is reboot, the target is switched on afterwards; a new
+// attempt cancels that.
+func (f *Fencer) Fence(e cluster.Fence) { f.start(func() { f.fence(e) }) }
 
-func (f *Fencer) shoot(e cluster.Fence) {
+func (f *Fencer) fence(e cluster.Fence) {
 	l := f.enter(e.Target)
 	if l == nil {
 		return // closing
 	}
 	defer func() { l.turn <- struct{}{} }()
-	s := &shot{f: f, fence: e}
+	s := &attempt{f: f, fence: e}
 	began := time.Now()
 	off, reason := s.off(f.base)
 	if f.base.Err() != nil {
-		return // closing: nobody listens
+		return // closing
 	}
 	level := slog.LevelWarn
 	if !off {
@@ -149,7 +149,8 @@ func (f *Fencer) shoot(e cluster.Fence) {
 	}
 }
 
-// enter waits until nobody else shoots at the target. Nil: closing.
+// enter waits until no other attempt runs for the target. It returns nil if
+// the Fencer closes.
 func (f *Fencer) enter(target string) *lane {
 	f.mu.Lock()
 	l := f.lanes[target]
@@ -176,12 +177,12 @@ func (f *Fencer) enter(target string) *lane {
 	}
 }
 
-// claim keeps checks away from a device while a shot uses it: some devices
-// serve one caller at a time. A check under way is ended. What it returns ends
-// the claim.
+// claim reserves a device for fencing until release is called, because some
+// devices serve one caller at a time. It cancels a running health check and
+// blocks new ones.
 func (f *Fencer) claim(device string) (release func()) {
 	f.mu.Lock()
-	f.shooting[device]++
+	f.inUse[device]++
 	var ended <-chan struct{}
 	if m := f.monitors[device]; m != nil && m.interrupt != nil {
 		m.interrupt()
@@ -199,17 +200,16 @@ func (f *Fencer) claim(device string) (release func()) {
 	return func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		if f.shooting[device]--; f.shooting[device] == 0 {
-			delete(f.shooting, device)
+		if f.inUse[device]--; f.inUse[device] == 0 {
+			delete(f.inUse, device)
 		}
 	}
 }
 
-// interruptTime is how long a shot waits for the end of a check that it has
-// interrupted.
+// interruptTime is how long claim waits for a cancelled check to end.
 const interruptTime = 3 * time.Second
 
-// onlyTarget reports whether a device can fence nobody but this node.
+// onlyTarget reports whether a device can fence only this node.
 func (f *Fencer) onlyTarget(d config.FenceDevice) bool {
 	return len(d.Targets) == 1 && d.Targets[0] == f.o.Node
 }

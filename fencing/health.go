@@ -13,7 +13,7 @@ import (
 	"haven/process"
 )
 
-// monitor watches over one device.
+// monitor is the health check state of one device.
 type monitor struct {
 	device    config.FenceDevice
 	stop      context.CancelFunc
@@ -21,9 +21,9 @@ type monitor struct {
 	ended     chan struct{}      // closed at the end of that check
 }
 
-// Configure says which devices there are from now on. Each that has a program,
-// and can fence another node than this one, is checked soon and then at its
-// interval. A device that has not changed keeps its pace.
+// Configure sets the fence devices. Each one that has a program and can fence
+// another node is checked soon, and then at its interval. Unchanged devices
+// keep their schedule.
 func (f *Fencer) Configure(c config.Cluster) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -80,15 +80,15 @@ func (f *Fencer) watch(ctx context.Context, m *monitor) {
 	}
 }
 
-// check asks a device once how it is, and again as often as its Retries say
-// when it fails. False: a shot needs the device, or nobody wants to know any more.
+// check tests a device, with up to Retries retries. It returns false if
+// fencing needs the device or ctx has ended.
 func (f *Fencer) check(ctx context.Context, m *monitor) (cluster.FenceHealth, bool) {
 	d := m.device
 	health := cluster.FenceHealth{Device: d.Name}
 	ctx, interrupt := context.WithCancel(ctx)
 	defer interrupt()
 	f.mu.Lock()
-	if f.shooting[d.Name] > 0 {
+	if f.inUse[d.Name] > 0 {
 		f.mu.Unlock()
 		return health, false
 	}
@@ -123,8 +123,8 @@ func (f *Fencer) check(ctx context.Context, m *monitor) (cluster.FenceHealth, bo
 	return health, true
 }
 
-// ask calls the agent's monitor, or its status for the first target that is not
-// this node where it has none.
+// ask calls the agent's monitor action. If there is none, it calls status for
+// the first target other than this node.
 func (f *Fencer) ask(ctx context.Context, d config.FenceDevice) error {
 	action, target := "monitor", ""
 	if m, err := f.programs.Metadata(ctx, d.Agent); err == nil {

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// Metadata is what a fence agent says of itself: the XML that its action
-// metadata prints (FenceAgentAPI.md of ClusterLabs/fence-agents).
+// Metadata describes a fence agent: the XML that its action metadata prints
+// (FenceAgentAPI.md of ClusterLabs/fence-agents).
 type Metadata struct {
 	Name    string
 	Params  []Param
@@ -30,13 +30,13 @@ type Param struct {
 type Action struct {
 	Name     string
 	OnTarget bool // it has to run on the target itself
-	// Automatic is said of an "on" that every node needs when it joins: the agent
-	// cuts a node off from its storage or network and leaves it running.
+	// Automatic marks an "on" that every node needs when it joins: the agent cuts
+	// a node off from its storage or network and leaves it running.
 	Automatic bool
 }
 
-// ParseMetadata reads the output of an agent's action metadata. What stands
-// before the first "<" does not count.
+// ParseMetadata reads the output of an agent's action metadata. Text before
+// the first "<" is ignored.
 func ParseMetadata(text []byte) (*Metadata, error) {
 	if i := bytes.IndexByte(text, '<'); i >= 0 {
 		text = text[i:]
@@ -87,8 +87,8 @@ func truth(s string) bool {
 	return false
 }
 
-// Param returns the named parameter. Agents take "-" and "_" in names for the
-// same.
+// Param returns the named parameter. Agents treat "-" and "_" in names as
+// equal.
 func (m *Metadata) Param(name string) (Param, bool) {
 	i := slices.IndexFunc(m.Params, func(p Param) bool { return same(p.Name, name) })
 	if i < 0 {
@@ -106,8 +106,8 @@ func (m *Metadata) Can(action string) bool {
 	return slices.ContainsFunc(m.Actions, func(a Action) bool { return a.Name == action })
 }
 
-// plug is the parameter that names the target at the device: plug, which older
-// agents call port. Empty: the device has one target only.
+// plug is the parameter that names the target at the device: plug, which
+// older agents call port. If ok is false, the device has one target only.
 func (m *Metadata) plug() (p Param, ok bool) {
 	if p, ok = m.Param("plug"); ok {
 		return p, true

@@ -17,7 +17,7 @@ import (
 // Programs are the fence agents of this machine. It is safe for concurrent use.
 type Programs struct {
 	Runner process.Runner
-	// Dirs are looked through in order. Empty: the directories of PATH, then
+	// Dirs are searched in order. Empty: the directories of PATH, then
 	// /usr/local/sbin and /usr/sbin.
 	Dirs []string
 
@@ -25,7 +25,7 @@ type Programs struct {
 	known map[string]*described
 }
 
-// described is the metadata of a program, as long as the program is the same.
+// described caches a program's metadata until its file changes.
 type described struct {
 	modified time.Time
 	size     int64
@@ -35,11 +35,11 @@ type described struct {
 // metadataTime is how long an agent may take to describe itself.
 const metadataTime = 10 * time.Second
 
-// ErrNotFound says that no fence agent of that name is on this machine.
+// ErrNotFound means that no fence agent of that name is on this machine.
 var ErrNotFound = errors.New("there is no fence agent")
 
-// prefix is what the name of every fence agent begins with. Nothing else is
-// run: a word that is another program's name must not start that program.
+// prefix starts the name of every fence agent. Requiring it keeps a
+// configuration from running other programs.
 const prefix = "fence_"
 
 func validName(name string) error {
@@ -88,8 +88,8 @@ func (p *Programs) dirs() []string {
 	return dirs
 }
 
-// Metadata asks an agent to describe itself, for at most 10 s, and remembers
-// the answer until the program on disk is another one.
+// Metadata asks an agent to describe itself, for at most 10 s, and caches the
+// answer until the program on disk changes.
 func (p *Programs) Metadata(ctx context.Context, name string) (*Metadata, error) {
 	path, err := p.Find(name)
 	if err != nil {
@@ -107,7 +107,8 @@ func (p *Programs) Metadata(ctx context.Context, name string) (*Metadata, error)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, metadataTime, fmt.Errorf("no answer within %s", metadataTime))
 	defer cancel()
-	// As every call: on standard input. Those that only know the option are asked again.
+	// Try standard input first, like every other call. Some agents only know the
+	// option.
 	m, err := p.describe(ctx, process.Command{Path: path, Stdin: "action=metadata\n", Apart: true})
 	if err != nil && ctx.Err() == nil {
 		if again, err2 := p.describe(ctx, process.Command{Path: path, Args: []string{"-o", "metadata"}, Apart: true}); err2 == nil {

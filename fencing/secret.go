@@ -6,10 +6,10 @@ import "strings"
 // it would begin another one.
 func oneLine(s string) bool { return !strings.ContainsAny(s, "\n\r\x00") }
 
-// fileParam says under which name the content of the file is sent that a
-// parameter names, such as password for password_file; false: the parameter is
-// the agent's own, and goes out as it is. Without metadata only files of
-// passwords are known.
+// fileParam reports whether a parameter names a file whose content is sent
+// instead, and under which name: password for password_file. The agent's own
+// parameters are sent unchanged. Without metadata only password files are
+// recognised.
 func fileParam(m *Metadata, name string) (string, bool) {
 	base, ok := strings.CutSuffix(name, "_file")
 	if !ok || base == "" {

@@ -14,7 +14,7 @@ import (
 	"sync"
 )
 
-// answer is the head of an HTTP answer, of which only what a check needs is kept.
+// answer holds the parts of an HTTP response that a check needs.
 type answer struct {
 	status   int
 	location string
@@ -29,9 +29,9 @@ func (a answer) line() string {
 }
 
 const (
-	// maxHead is how much an HTTP header may be, all of it.
+	// maxHead is the maximum total size of an HTTP header.
 	maxHead = 256 << 10
-	// maxInterim is how many interim answers (1xx) are passed over.
+	// maxInterim is how many interim answers (1xx) are skipped.
 	maxInterim = 5
 )
 
@@ -62,7 +62,7 @@ func readHead(r *bufio.Reader, method string) (answer, error) {
 	if a.status, err = statusOf(line); err != nil {
 		return a, err
 	}
-	old := bytes.HasPrefix(line, []byte("HTTP/1.0 ")) // it knows no transfer encodings, and what it says of them means nothing
+	old := bytes.HasPrefix(line, []byte("HTTP/1.0 ")) // HTTP/1.0 has no transfer encodings: ignore that header
 	length, chunked, matters := int64(-1), false, false
 	for {
 		line, err := headLine(r, &head)
@@ -120,8 +120,8 @@ func bodyReader(r io.Reader, method string, status int, chunked bool, length int
 	}
 }
 
-// headLine reads one line of a header; it is good until the next read. A line
-// that is longer than the buffer is cut: none that matters is.
+// headLine reads one header line, valid until the next read. A line longer
+// than the buffer is truncated; the relevant ones are shorter.
 func headLine(r *bufio.Reader, head *int) ([]byte, error) {
 	line, err := r.ReadSlice('\n')
 	*head += len(line)
@@ -162,7 +162,7 @@ func statusOf(line []byte) (int, error) {
 	return n, nil
 }
 
-// exact reads as much as was promised: less is an error.
+// exact reads a body of known length. An early EOF is an error.
 type exact struct {
 	r    io.Reader
 	left int64
@@ -181,9 +181,9 @@ func (e *exact) Read(b []byte) (int, error) {
 
 var blocks = sync.Pool{New: func() any { b := make([]byte, 8<<10); return &b }}
 
-// judge reads a body and says whether it is what the check expects. All of it has
-// to come, or the first MiB of it: a server that stops halfway does not work. It is
-// never held in memory.
+// judge reads a body and compares it with the check's expectation. The whole
+// body, or its first MiB, must arrive: a server that stops halfway is down.
+// The body is never held in memory.
 func (p *httpProbe) judge(a answer) error {
 	block := blocks.Get().(*[]byte)
 	defer blocks.Put(block)
@@ -218,14 +218,15 @@ func (p *httpProbe) judge(a answer) error {
 	return nil
 }
 
-// watch looks for a text in what is read through it, remembers how it began, and sums it up.
+// watch is a reader that searches for a text, keeps the first bytes, and
+// hashes the data.
 type watch struct {
 	r      io.Reader
 	err    error // how it ended
 	start  []byte
 	wanted []byte
 	found  bool
-	tail   []byte // the end of what was read, in which the text may have begun
+	tail   []byte // the last bytes read, for matches that span two reads
 	hash   hash.Hash
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// maxAnswer is how much of what a server says is read in one probe.
+	// maxAnswer is how many bytes one probe reads at most.
 	maxAnswer = 1 << 20
 	// maxLine is the longest line a probe reads.
 	maxLine = 64 << 10
@@ -61,8 +61,8 @@ func connect(ctx context.Context, network string, to netip.AddrPort, source neti
 	return d.DialContext(ctx, network, to.String())
 }
 
-// limited is a connection of which no more than so many bytes are read. What
-// blocks on it ends when its context does.
+// limited is a connection with a read limit. Blocked calls return when its
+// context ends.
 type limited struct {
 	net.Conn
 	left  int
@@ -92,8 +92,8 @@ func (l *limited) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// explain writes an error as the reason of a failed probe: the common ones in
-// words, without the addresses that the reader of a server's status has in front of them.
+// explain turns an error into the reason for a failed probe. It rewords
+// common errors and omits addresses, which the status already shows.
 func explain(err error) string {
 	var unknown *net.OpError
 	switch {

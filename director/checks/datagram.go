@@ -13,10 +13,11 @@ import (
 // rest of a longer one is lost.
 const maxDatagram = 8 << 10
 
-// datagramAsk sends a packet over UDP and waits for the answer that accept takes. A packet can get lost, so it
-// is sent again at a third and at two thirds of the time ctx has: of two answers the first
-// decides. accept is called with each datagram: answer is false for one that is none, such as a late
-// answer to an earlier probe, or somebody's forgery; why says so, should no other come.
+// datagramAsk sends a UDP packet and waits for an answer. In case of loss it
+// resends after one and two thirds of the time that ctx has left; the first
+// answer decides. accept gets each datagram and returns answer = false for an
+// unrelated one, such as a late or forged reply. Its error is reported if no
+// real answer arrives.
 func datagramAsk(ctx context.Context, conn net.Conn, packet []byte, accept func([]byte) (answer bool, why error)) error {
 	start, whole := time.Now(), remaining(ctx)
 	var stray error
@@ -30,7 +31,7 @@ func datagramAsk(ctx context.Context, conn net.Conn, packet []byte, accept func(
 			if err := conn.SetReadDeadline(until); err != nil {
 				return err
 			}
-			if err := ctx.Err(); err != nil { // else this would undo what ended the reading
+			if err := ctx.Err(); err != nil { // the new deadline may have overwritten a cancellation
 				return silence(err, stray)
 			}
 			n, err := conn.Read(buf)
@@ -50,7 +51,8 @@ func datagramAsk(ctx context.Context, conn net.Conn, packet []byte, accept func(
 	return silence(context.DeadlineExceeded, stray)
 }
 
-// silence is the error when no answer has come, with what else has.
+// silence returns the error for a missing answer, mentioning any stray
+// packet.
 func silence(err, stray error) error {
 	if stray == nil {
 		return err

@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// dialogue is a conversation with a server in lines, command and reply in turn.
-// Its errors are reasons already: they say at which step what went wrong.
+// dialogue is a line-based exchange of commands and replies. Its errors name
+// the failed step and can be used as reasons.
 type dialogue struct {
 	r *bufio.Reader
 	w io.Writer
@@ -49,9 +49,10 @@ type reply struct {
 	text string // the first line, whole
 }
 
-// hearReply reads a reply, which may have several lines (RFC 5321, 4.2.1; RFC 959, 4.2):
-// "220-…" begins one that "220 …" ends. What stands between is passed over.
-func (d *dialogue) hearReply(what string) (reply, error) {
+// readReply reads a reply, which may have several lines (RFC 5321, 4.2.1; RFC
+// 959, 4.2): "220-…" begins one that "220 …" ends. The lines between are
+// skipped.
+func (d *dialogue) readReply(what string) (reply, error) {
 	line, err := d.hear(what)
 	if err != nil {
 		return reply{}, err
@@ -85,7 +86,8 @@ func replyLine(line string) (code int, more, ok bool) {
 	return int(n), len(line) > 3 && line[3] == '-', true
 }
 
-// ask says something and wants a reply with the code; what names the command without its secrets.
+// ask sends a line and expects a reply with the code; what names the command
+// without its secrets.
 func (d *dialogue) ask(line, what string, code int) error {
 	if err := d.say(line); err != nil {
 		return err
@@ -95,7 +97,7 @@ func (d *dialogue) ask(line, what string, code int) error {
 
 // want reads a reply that has to have the code.
 func (d *dialogue) want(what string, code int) error {
-	r, err := d.hearReply(what)
+	r, err := d.readReply(what)
 	if err != nil {
 		return err
 	}
@@ -111,7 +113,8 @@ func step(what string, err error) error { return fmt.Errorf("%s: %s", what, expl
 // dialFunc connects to the server of a check; its result is limited as dial's.
 type dialFunc func(context.Context) (net.Conn, error)
 
-// dialogueProbe is the probe of a protocol in lines: it connects, has the conversation and hangs up.
+// dialogueProbe returns a probe for a line-based protocol: it connects, calls
+// talk and closes.
 func dialogueProbe(dial dialFunc, talk func(*dialogue, net.Conn) error) Probe {
 	return ProbeFunc(func(ctx context.Context) Verdict {
 		conn, err := dial(ctx)
@@ -123,8 +126,8 @@ func dialogueProbe(dial dialFunc, talk func(*dialogue, net.Conn) error) Probe {
 	})
 }
 
-// plain is how a check without TLS connects. That a certificate is to be verified there is an
-// error: it would never be.
+// plain returns the dialer for a check without TLS. It rejects verify, which
+// would have no effect.
 func plain(t Target) (dialFunc, error) {
 	if t.Check.Verify {
 		return nil, fmt.Errorf("verify: the %s check does not speak TLS, so there is no certificate", t.Check.Type)
@@ -135,7 +138,7 @@ func plain(t Target) (dialFunc, error) {
 	return func(ctx context.Context) (net.Conn, error) { return dial(ctx, t) }, nil
 }
 
-// secured is how a check with TLS from the first byte connects.
+// secured returns the dialer for a check with implicit TLS.
 func secured(t Target) (dialFunc, error) {
 	if _, err := endpoint(t); err != nil {
 		return nil, err

@@ -16,18 +16,19 @@ import (
 
 func init() { register(config.CheckDNS, prepareDNS) }
 
-// dnsProbe asks a DNS server (RFC 1035) one question. It is up when it answers NOERROR with
-// a record of the type asked for, one of which is what is expected. It is asked over UDP, and over TCP
-// where it says that the answer does not fit.
+// dnsProbe asks a DNS server (RFC 1035) one question. It is up when it
+// answers NOERROR with a record of the type asked for, one of which matches.
+// It is asked over UDP, and over TCP if the answer is truncated.
 //
-// The question is for the SOA of "." where the check has no name to look up, for the PTR of an address, and for
-// the A of any other name, unless the check's record says otherwise.
+// The question is for the SOA of "." where the check has no name to look up,
+// for the PTR of an address, and for the A of any other name, unless the
+// check's record says otherwise.
 type dnsProbe struct {
 	to     netip.AddrPort
 	source netip.Addr
 	name   string
 	record uint16
-	expect netip.Addr // of an expectation that is an address: not a part of the text, the address
+	expect netip.Addr // set if expect is an address, which must then match exactly
 	match  matcher
 }
 
@@ -113,7 +114,7 @@ func (p *dnsProbe) exchange(ctx context.Context, network string, q *dns.Msg) (*d
 
 // dnsStream asks over TCP.
 func dnsStream(q *dns.Msg, packet []byte, conn net.Conn) (*dns.Msg, error) {
-	// The package's own framing, which takes no more memory than the 64 KiB a length can say.
+	// The library's framing allocates at most 64 KiB.
 	c := &dns.Conn{Conn: conn}
 	if _, err := c.Write(packet); err != nil {
 		return nil, err
@@ -129,7 +130,7 @@ func dnsStream(q *dns.Msg, packet []byte, conn net.Conn) (*dns.Msg, error) {
 func dnsAnswer(q *dns.Msg, b []byte) (*dns.Msg, error) {
 	a := new(dns.Msg)
 	err := a.Unpack(b)
-	// Of a packet that was cut off the header and the question can be whole.
+	// A truncated packet may still have a complete header and question.
 	if err != nil && !a.Truncated {
 		return nil, fmt.Errorf("a packet that is no DNS message (%w)", err)
 	}
@@ -169,7 +170,7 @@ func (p *dnsProbe) judge(a *dns.Msg) error {
 	if len(found) == 0 {
 		return errors.New("answered without such a record")
 	}
-	slices.Sort(found) // servers rotate them, and a reason that changes is a new one
+	slices.Sort(found) // servers rotate records; keep the reason stable
 	return fmt.Errorf("answered %s, which is not what is expected", excerpt([]byte(strings.Join(found, ", "))))
 }
 

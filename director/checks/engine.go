@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	// soon is within what time new targets are probed for the first time.
+	// soon is the time within which new targets get their first probe.
 	soon = time.Second
-	// rush is how many a second those are at most: more would be thousands of probes under
-	// way at once on a busy machine, all of them waiting for its processor.
-	rush = 4000
+	// firstProbeRate limits first probes per second. More would leave thousands of probes
+	// waiting for the CPU on a busy machine.
+	firstProbeRate = 4000
 )
 
 // Engine probes a set of targets. Its methods may be called from any goroutine.
@@ -26,22 +26,22 @@ type Engine struct {
 	prepare func(Target, Options) (Probe, error)
 	ctx     context.Context
 	stop    context.CancelFunc
-	wake    chan struct{} // the first target due is another one
-	news    chan struct{} // there is something to tell
+	wake    chan struct{} // the head of the queue has changed
+	news    chan struct{} // there are changes to report
 	running sync.WaitGroup
 
-	mu      sync.Mutex
-	targets map[string]*target
-	due     queue
-	network lane
-	program lane
-	told    []*target // whose health has changed, in order; each is here once at most
-	seats   map[time.Duration]int
-	stats   Stats
+	mu         sync.Mutex
+	targets    map[string]*target
+	due        queue
+	network    lane
+	program    lane
+	unreported []*target // targets with an unreported change, in order; each at most once
+	seats      map[time.Duration]int
+	stats      Stats
 }
 
-// target is one target's life. The engine's lock guards it, but for the probes,
-// which belong to the one goroutine that probes.
+// target is the state of one Target. The engine's lock guards it, except for
+// the probes, which belong to the probing goroutine.
 type target struct {
 	Target
 	key    string
@@ -50,12 +50,12 @@ type target struct {
 	simple Probe // only connects
 
 	due   time.Time // when it is probed next
-	beat  time.Time // the next beat of its schedule
+	beat  time.Time // its next regular slot
 	place int       // in the queue; -1: it is not there
 	end   context.CancelFunc
 	busy  bool // it is being probed, or waits for a place in its lane
 	gone  bool
-	again bool // somebody wants it probed at once
+	again bool // Retry was called while it was not queued
 }
 
 // lane limits how many probes of a kind there are at a time.
@@ -73,7 +73,7 @@ func newEngine(o Options, prepare func(Target, Options) (Probe, error)) *Engine 
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	if o.AtOnce <= 0 {
-		o.AtOnce = mostAtOnce()
+		o.AtOnce = defaultAtOnce()
 	}
 	if o.ProgramsAtOnce <= 0 {
 		o.ProgramsAtOnce = 32
@@ -82,7 +82,7 @@ func newEngine(o Options, prepare func(Target, Options) (Probe, error)) *Engine 
 		network: lane{places: o.AtOnce}, program: lane{places: o.ProgramsAtOnce}}
 	e.ctx, e.stop = context.WithCancel(context.Background())
 	e.running.Go(e.schedule)
-	e.running.Go(e.tell)
+	e.running.Go(e.report)
 	return e
 }
 
@@ -99,12 +99,12 @@ func (e *Engine) Close() {
 	e.targets = map[string]*target{}
 }
 
-// Set says what is probed from now on. Equal targets count once. A target that
-// was there keeps its state and its schedule; one that has gone is left at once
-// and a probe of it that is under way counts no more. A new one is probed within
-// a second (more than 4,000 of them within a second for each 4,000), and then in its place
-// in its interval. A target whose check is
-// another one only in its times and counts inherits the health of the one it replaces.
+// Set replaces the targets. Equal targets count once. An existing target
+// keeps its state and schedule. A removed one is dropped at once, with the
+// result of any running probe. New targets are probed within a second, at
+// most 4,000 a second, and then at their interval. A target whose check
+// changes only in times and counts inherits the health of the one it
+// replaces.
 func (e *Engine) Set(targets []Target) {
 	keys := make([]string, len(targets))
 	for i, t := range targets {
@@ -127,7 +127,7 @@ func (e *Engine) Set(targets []Target) {
 		}
 	}
 	now := time.Now()
-	within := max(soon, time.Duration(len(wanted)-len(e.targets))*time.Second/rush)
+	within := max(soon, time.Duration(len(wanted)-len(e.targets))*time.Second/firstProbeRate)
 	for i, k := range keys {
 		if e.targets[k] != nil {
 			continue
@@ -175,7 +175,8 @@ func (e *Engine) remove(t *target) {
 	}
 }
 
-// Health is what is known of a target; false: there is no such target.
+// Health returns the health of the target with that Target.Key, and whether
+// it exists.
 func (e *Engine) Health(key string) (Health, bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -186,8 +187,8 @@ func (e *Engine) Health(key string) (Health, bool) {
 	return t.state.health, true
 }
 
-// Retry probes a target at once, or if it is just being probed once more after that; its schedule
-// stays. It says whether there is such a target.
+// Retry probes a target at once, or right after its running probe. Its
+// schedule is unchanged. Retry reports whether the target exists.
 func (e *Engine) Retry(key string) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -205,7 +206,7 @@ func (e *Engine) Retry(key string) bool {
 	return true
 }
 
-// Stats are what the engine has done so far.
+// Stats returns the engine's counters.
 func (e *Engine) Stats() Stats {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -267,8 +268,8 @@ func (e *Engine) enter(t *target) {
 	e.begin(t)
 }
 
-// begin starts a probe that has its place. It does nothing once the engine is closed:
-// whoever waits for its goroutines must not get new ones.
+// begin starts a probe that has its place. It does nothing once the engine is
+// closed, because Close is waiting for the goroutines.
 func (e *Engine) begin(t *target) {
 	if e.ctx.Err() != nil {
 		return
@@ -311,16 +312,16 @@ func (e *Engine) probe(ctx context.Context, t *target, simple bool, began time.T
 	case undecided && !changed:
 		t.due = now.Add(soon / time.Duration(max(check.Fall, 1)))
 	case t.again, t.state.health.Up && t.state.bad > 0 && now.Sub(began) >= t.interval():
-		// Nobody waits for a whole interval more to learn that it hangs.
+		// Do not wait another interval to confirm that it hangs.
 		t.due = now
 	default:
 		t.due = t.beat
 	}
 	t.again = false
 	if changed {
-		// It is probed again when the change has been told: so nobody who is told
-		// slowly piles up anything.
-		e.told = append(e.told, t)
+		// Probe it again only after the change is reported, so a slow callback
+		// builds no backlog.
+		e.unreported = append(e.unreported, t)
 		select {
 		case e.news <- struct{}{}:
 		default:
@@ -330,8 +331,8 @@ func (e *Engine) probe(ctx context.Context, t *target, simple bool, began time.T
 	e.await(t)
 }
 
-// ask makes one probe. A probe that panics has met an answer that its library
-// does not bear: that is a failed probe, and not the end of the cluster's daemon.
+// ask runs one probe. A library may panic on a malformed answer; that fails
+// the probe instead of crashing the daemon.
 func (e *Engine) ask(ctx context.Context, t *target, simple bool) (v Verdict) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -347,7 +348,7 @@ func (e *Engine) ask(ctx context.Context, t *target, simple bool) (v Verdict) {
 	if *p == nil {
 		made, err := prepare(t.Target, e.o)
 		if err != nil {
-			return bad("the check cannot be made: %v", err) // a file that it needs may yet come
+			return bad("the check cannot be made: %v", err) // retried next time: a missing file may appear
 		}
 		*p = made
 	}
@@ -380,8 +381,8 @@ func (e *Engine) leave(l *lane) {
 	l.taken--
 }
 
-// tell calls Changed, one change after the other.
-func (e *Engine) tell() {
+// report calls Changed, one change after the other.
+func (e *Engine) report() {
 	for {
 		select {
 		case <-e.ctx.Done():
@@ -390,13 +391,13 @@ func (e *Engine) tell() {
 		}
 		for {
 			e.mu.Lock()
-			if len(e.told) == 0 || e.ctx.Err() != nil {
-				e.told = nil
+			if len(e.unreported) == 0 || e.ctx.Err() != nil {
+				e.unreported = nil
 				e.mu.Unlock()
 				break
 			}
-			t := e.told[0]
-			e.told = e.told[1:]
+			t := e.unreported[0]
+			e.unreported = e.unreported[1:]
 			key, health, gone := t.key, t.state.health, t.gone
 			e.mu.Unlock()
 			if gone {
@@ -440,7 +441,7 @@ func (t *target) probes(each func(Probe)) {
 	}
 }
 
-// proof names what is proved of a target, without how often and how patiently.
+// proof returns the target's key without its times and counts.
 func (t Target) proof() string {
 	c := &t.Check
 	c.Interval, c.Timeout, c.Fall, c.Rise, c.Retry, c.RetryDelay, c.Connects = 0, 0, 0, 0, 0, 0, 0

@@ -80,8 +80,8 @@ func (p *execProbe) Probe(ctx context.Context) Verdict {
 	case out.Exit == 0:
 		return Verdict{OK: true, Reason: out.Tail(), Weight: NoWeight}
 	case !out.Killed && (out.Exit == 126 || out.Exit == 127):
-		// The shell's and our own codes for a program that cannot be run; as weights they would
-		// make a server of one whose check is missing.
+		// These codes mean that the program could not be run. Read as weights,
+		// they would mark a server up although its check is missing.
 		return bad("%s cannot be run (%d): %s", p.command.Path, out.Exit, out.Tail())
 	case p.weighs && out.Exit >= 2 && out.Exit <= 255 && !out.Killed:
 		return Verdict{OK: true, Reason: out.Tail(), Weight: out.Exit - 2}

@@ -15,8 +15,9 @@ import (
 
 func init() { register(config.CheckFTP, prepareFTP) }
 
-// ftpProbe logs in to an FTP server (RFC 959), anonymously where the check has no login, and with a
-// file in send fetches it in passive mode: the whole file has to come (226) and to be what is expected.
+// ftpProbe logs in to an FTP server (RFC 959), anonymously where the check
+// has no login, and with a file in send fetches it in passive mode: the whole
+// file must arrive (226) and match.
 type ftpProbe struct {
 	t     Target
 	dial  dialFunc
@@ -78,11 +79,11 @@ func (p *ftpProbe) Probe(ctx context.Context) Verdict {
 	return good()
 }
 
-// ftpLogin hears the greeting and logs in (RFC 959, 5.4).
+// ftpLogin reads the greeting and logs in (RFC 959, 5.4).
 func ftpLogin(d *dialogue, login, pass string) error {
-	r, err := d.hearReply("the greeting")
+	r, err := d.readReply("the greeting")
 	if err == nil && r.code == 120 { // ready in a while
-		r, err = d.hearReply("the greeting after " + excerpt([]byte(r.text)))
+		r, err = d.readReply("the greeting after " + excerpt([]byte(r.text)))
 	}
 	if err != nil {
 		return err
@@ -93,7 +94,7 @@ func ftpLogin(d *dialogue, login, pass string) error {
 	if err := d.say("USER " + login); err != nil {
 		return err
 	}
-	r, err = d.hearReply("the answer to USER " + login)
+	r, err = d.readReply("the answer to USER " + login)
 	switch {
 	case err != nil:
 		return err
@@ -122,7 +123,7 @@ func ftpFetch(d *dialogue, file string, open func(port uint16) (net.Conn, error)
 	if err := d.say("RETR " + file); err != nil {
 		return nil, err
 	}
-	r, err := d.hearReply("the answer to RETR " + file)
+	r, err := d.readReply("the answer to RETR " + file)
 	switch {
 	case err != nil:
 		return nil, err
@@ -146,7 +147,7 @@ func ftpPassive(d *dialogue) (uint16, error) {
 	if err := d.say("EPSV"); err != nil {
 		return 0, err
 	}
-	r, err := d.hearReply("the answer to EPSV")
+	r, err := d.readReply("the answer to EPSV")
 	if err != nil {
 		return 0, err
 	}
@@ -159,7 +160,7 @@ func ftpPassive(d *dialogue) (uint16, error) {
 	if err := d.say("PASV"); err != nil {
 		return 0, err
 	}
-	if r, err = d.hearReply("the answer to PASV"); err != nil {
+	if r, err = d.readReply("the answer to PASV"); err != nil {
 		return 0, err
 	}
 	if r.code == 227 {

@@ -29,10 +29,10 @@ func init() {
 	register(config.CheckHTTPS, prepareHTTP)
 }
 
-// httpProbe asks for one page. Each probe has a connection of its own: what is
-// proved is that a client that comes now is served. It writes the request as
-// bytes made once and reads the answer itself, for that is several times cheaper
-// than net/http, and holds no more of a hostile header than one line.
+// httpProbe requests one page. Each probe uses a new connection, to show that
+// a new client would be served. It sends a prebuilt request and parses the
+// response itself. That is several times cheaper than net/http, and keeps at
+// most one line of a hostile header in memory.
 type httpProbe struct {
 	target  Target
 	first   page
@@ -44,7 +44,7 @@ type httpProbe struct {
 	digest  []byte
 }
 
-// page is what is asked for, and where.
+// page is the destination and path of a request.
 type page struct {
 	to     netip.AddrPort // where the connection goes: the server, or the proxy
 	proxy  bool
@@ -53,7 +53,7 @@ type page struct {
 	path   string // with the query
 }
 
-// span are the status codes from one to another.
+// span is an inclusive range of status codes.
 type span struct{ from, to int }
 
 func prepareHTTP(t Target, _ Options) (Probe, error) {
@@ -99,7 +99,7 @@ func firstPage(t Target) (page, error) {
 	if strings.ContainsAny(g.host, " /") {
 		return g, fmt.Errorf("host %q is no name of a host", g.host)
 	}
-	// A whole URL is asked of a server that is a proxy itself.
+	// An absolute URL is for checking a server that is itself a proxy.
 	if rest, whole := strings.CutPrefix(g.path, "http://"); whole {
 		authority, _, _ := strings.Cut(rest, "/")
 		if g.host == "" {
@@ -149,12 +149,12 @@ func escape(path string) string {
 	return b.String()
 }
 
-// token says whether a word may stand where HTTP wants one; none may too.
+// token reports whether s is empty or a valid HTTP token.
 func token(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`()<>@,;:\"/[]?={}`, r) })
 }
 
-// parseStatus reads what answers are good; none: 200 to 299.
+// parseStatus parses the accepted status codes. The default is 200 to 299.
 func parseStatus(list []string) ([]span, error) {
 	if len(list) == 0 {
 		return []span{{200, 299}}, nil
@@ -304,7 +304,8 @@ func tunnel(conn net.Conn, r *bufio.Reader, g page) error {
 	return nil
 }
 
-// secure is startTLS that always leaves something to be closed.
+// secure is like startTLS, but returns conn on error so that the caller can
+// close it.
 func secure(ctx context.Context, conn net.Conn, c *tls.Config) (net.Conn, error) {
 	secured, err := startTLS(ctx, conn, c)
 	if err != nil {
@@ -313,8 +314,8 @@ func secure(ctx context.Context, conn net.Conn, c *tls.Config) (net.Conn, error)
 	return secured, nil
 }
 
-// follow is the page that a redirect leads to. A page of the same host is asked
-// of the server that is checked, whatever else has that name.
+// follow returns the page that a redirect points to. A redirect to the same
+// host goes to the checked server, whatever the name resolves to.
 func (p *httpProbe) follow(ctx context.Context, from page, location string) (page, error) {
 	scheme := "http"
 	if from.secure {
@@ -333,7 +334,7 @@ func (p *httpProbe) follow(ctx context.Context, from page, location string) (pag
 	}
 	to := page{secure: u.Scheme == "https", proxy: from.proxy, host: u.Host, path: escape(u.RequestURI()), to: from.to}
 	if strings.EqualFold(u.Host, from.host) && to.secure == from.secure {
-		return to, nil // the port of the server may be another one than the name's
+		return to, nil // keep the server's port, which may differ from the URL's
 	}
 	port := u.Port()
 	if port == "" {

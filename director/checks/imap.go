@@ -35,8 +35,8 @@ func imapProbe(t Target, dial dialFunc) Probe {
 	})
 }
 
-// imapTalk has an IMAP server greet with OK or PREAUTH, and with a login accept LOGIN (RFC 9051,
-// 7.1 and 6.2.3). A greeting of BYE refuses the connection.
+// imapTalk expects an OK or PREAUTH greeting and, with a login, a successful
+// LOGIN (RFC 9051, 7.1 and 6.2.3). A greeting of BYE refuses the connection.
 func imapTalk(d *dialogue, login, pass string) error {
 	line, err := d.hear("the greeting")
 	if err != nil {
@@ -50,7 +50,7 @@ func imapTalk(d *dialogue, login, pass string) error {
 		if err := d.say("h1 LOGIN " + imapQuote(login) + " " + imapQuote(pass)); err != nil {
 			return err
 		}
-		// What the server tells untagged comes first. The connection's limit ends it.
+		// Skip untagged responses. The connection's read limit bounds the loop.
 		for {
 			if line, err = d.hear("the answer to LOGIN"); err != nil {
 				return err

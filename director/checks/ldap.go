@@ -28,9 +28,10 @@ func init() {
 	})
 }
 
-// ldapProbe binds to an LDAP server (RFC 4511 and 4513, simple authentication), anonymously where the check has no
-// login, which is a DN. With a DN in send, that entry has to be there, and its DN, as the server writes it, to be
-// what is expected.
+// ldapProbe binds to an LDAP server (RFC 4511 and 4513, simple
+// authentication), anonymously where the check has no login, which is a DN.
+// With a DN in send, that entry must exist, and its DN, as the server writes
+// it, must match.
 type ldapProbe struct {
 	t     Target
 	dial  dialFunc
@@ -55,7 +56,8 @@ func prepareLDAP(t Target, dial dialFunc) (Probe, error) {
 		}
 	}
 	if t.Check.Login != "" && t.Check.Password == "" && t.Check.PasswordFile == "" {
-		// RFC 4513, 5.1.2: without a password anybody would be let in, and nothing proved.
+		// RFC 4513, 5.1.2: a bind without a password is unauthenticated and
+		// proves nothing.
 		return nil, fmt.Errorf("the %s check has a login without a password: password or password_file", t.Check.Type)
 	}
 	return &ldapProbe{t, dial, m}, nil
@@ -80,7 +82,8 @@ func (p *ldapProbe) talk(ctx context.Context, conn net.Conn, pass string) (err e
 	l.SetTimeout(remaining(ctx))
 	l.Start()
 	defer func() {
-		// Closed from below: its own Close waits for its reader, which waits for the server.
+		// Close the connection first: l.Close waits for its reader, which waits
+		// for the server.
 		wire.Close()
 		l.Close()
 	}()

@@ -10,7 +10,7 @@ import (
 	"haven/config"
 )
 
-// matcher says whether an answer is what a check expects: Expect, Match, both or nothing.
+// matcher compares an answer with a check's Expect and Match, both optional.
 type matcher struct {
 	expect []byte
 	match  *regexp.Regexp
@@ -30,10 +30,10 @@ func newMatcher(c config.HealthCheck) (matcher, error) {
 	return m, nil
 }
 
-// empty says that every answer will do.
+// empty reports whether any answer matches.
 func (m matcher) empty() bool { return len(m.expect) == 0 && m.match == nil }
 
-// check is nil when text is what is expected.
+// check returns nil if text matches.
 func (m matcher) check(text []byte) error {
 	if len(m.expect) > 0 && !bytes.Contains(text, m.expect) {
 		return fmt.Errorf("%s does not contain %q", excerpt(text), m.expect)
@@ -44,8 +44,8 @@ func (m matcher) check(text []byte) error {
 	return nil
 }
 
-// excerpt is the beginning of what a server has said, safe to be shown: quoted, and
-// short enough for one line of a status.
+// excerpt returns the start of a server's answer, quoted and short enough for
+// a status line.
 func excerpt(text []byte) string { return excerptOf(text, 60) }
 
 func excerptOf(text []byte, most int) string {

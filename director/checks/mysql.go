@@ -16,15 +16,18 @@ import (
 
 func init() { register(config.CheckMySQL, prepareMySQL) }
 
-// mysqlProbe logs in to MySQL or MariaDB. With a query in send there has to be a row that is what is
-// expected; its columns are parted by tabs. With behind the replication has to run.
+// mysqlProbe logs in to MySQL or MariaDB. With a query in send one row must
+// match; its columns are separated by tabs. With behind the replication has
+// to run.
 //
-// Without a login the check tries to log in as haven without a password, and a server that
-// refuses that (or lets it in) is up. Hanging up after the greeting would be simpler, but the server counts it as
-// an error of this node's, and after max_connect_errors of them (100) it blocks the node.
+// Without a login the check tries to log in as haven without a password, and
+// a server that refuses that (or lets it in) is up. Hanging up after the
+// greeting would be simpler, but the server counts it as an error of this
+// node's, and after max_connect_errors of them (100) it blocks the node.
 //
-// With verify the connection uses TLS and the server's certificate has to be good. Otherwise nothing is
-// encrypted: give the check a user of its own that may do nothing else.
+// With verify the connection uses TLS and the server's certificate must be
+// valid. Otherwise nothing is encrypted: give the check a user of its own
+// that may do nothing else.
 type mysqlProbe struct {
 	t     Target
 	to    string
@@ -34,12 +37,13 @@ type mysqlProbe struct {
 	replication replication
 }
 
-// The errors of a server that works but does not let a user in who may well not exist.
+// mysqlRefusals are errors from a working server that rejects an unknown
+// user.
 var mysqlRefusals = map[uint16]bool{
 	1044: true, // access to the database denied
 	1045: true, // access denied
 	1049: true, // unknown database
-	1130: true, // nobody may log in from this node
+	1130: true, // this host may not connect
 	1251: true, // the client's authentication is too old for the user
 	1524: true, // authentication plugin is not loaded
 	1698: true, // access denied, of a user who cannot have a password
@@ -74,7 +78,7 @@ func prepareMySQL(t Target, _ Options) (Probe, error) {
 	return &mysqlProbe{t: t, to: to.String(), match: m, conf: c}, nil
 }
 
-// queryable is an error where a check of a database makes no sense as it is written.
+// queryable validates the query settings of a database check.
 func queryable(c config.HealthCheck, m matcher) error {
 	switch {
 	case c.Send != "" && c.Login == "":
@@ -105,9 +109,9 @@ func (p *mysqlProbe) Probe(ctx context.Context) Verdict {
 	p.replication.words = ""
 	err := p.talk(ctx, conf)
 	if wire != nil {
-		_ = wire.Close() // a driver that has given up may not have
+		_ = wire.Close() // the driver may not close it after an error
 	}
-	// The driver's own word for a broken connection says nothing about how it broke.
+	// The driver's error hides why the connection broke.
 	if wire != nil && wire.err != nil && (errors.Is(err, mysql.ErrInvalidConn) || errors.Is(err, driver.ErrBadConn)) {
 		err = wire.err
 	}
@@ -122,7 +126,7 @@ func (p *mysqlProbe) Probe(ctx context.Context) Verdict {
 }
 
 func (p *mysqlProbe) talk(ctx context.Context, conf *mysql.Config) (err error) {
-	defer nonsense(&err)
+	defer recoverAsError(&err)
 	connector, err := mysql.NewConnector(conf)
 	if err != nil {
 		return err
@@ -154,7 +158,7 @@ func (p *mysqlProbe) talk(ctx context.Context, conf *mysql.Config) (err error) {
 	if err != nil {
 		return mysqlQueryError(err)
 	}
-	// Not closed, which would read to the end: the connection is.
+	// rows.Close would read to the end; closing the connection is enough.
 	row := make([]driver.Value, len(rows.Columns()))
 	return matchRows(p.match, func() (string, error) {
 		if err := rows.Next(row); err != nil {
@@ -168,7 +172,7 @@ func (p *mysqlProbe) talk(ctx context.Context, conf *mysql.Config) (err error) {
 	})
 }
 
-// mysqlText is a field of a row as people read it.
+// mysqlText formats a field as text.
 func mysqlText(v driver.Value) string {
 	switch v := v.(type) {
 	case nil:
@@ -186,7 +190,7 @@ func mysqlQueryError(err error) error {
 	return err
 }
 
-// matchRows is nil when one of the rows is what is expected. next ends with io.EOF.
+// matchRows returns nil if one of the rows matches. next ends with io.EOF.
 func matchRows(m matcher, next func() (string, error)) error {
 	var wrong error
 	for n := 0; ; n++ {
@@ -211,8 +215,9 @@ func matchRows(m matcher, next func() (string, error)) error {
 	}
 }
 
-// mysqlWire reads along which packets the server announces: the driver takes the memory that one claims
-// (up to 16 MiB) before it has come. It remembers how the connection ended.
+// mysqlWire checks the announced packet sizes, because the driver allocates
+// them (up to 16 MiB) before the data arrives. It also records how the
+// connection ended.
 type mysqlWire struct {
 	net.Conn
 	once   bool // only the greeting is in clear, TLS follows
@@ -237,7 +242,7 @@ func (w *mysqlWire) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// follow goes on in the stream of packets by b.
+// follow advances through the packet stream by b.
 func (w *mysqlWire) follow(b []byte) error {
 	for len(b) > 0 && !w.off {
 		if w.body > 0 {

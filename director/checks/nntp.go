@@ -23,10 +23,11 @@ func init() {
 	})
 }
 
-// nntpTalk has a news server greet with 200 or 201 (RFC 3977, 5.1), and with a login accept
-// AUTHINFO USER and PASS (RFC 4643, 2.3). Any other greeting, such as 400, means no service.
+// nntpTalk expects a 200 or 201 greeting (RFC 3977, 5.1), and with a login a
+// successful AUTHINFO USER and PASS (RFC 4643, 2.3). Any other greeting, such
+// as 400, means no service.
 func nntpTalk(d *dialogue, login, pass string) error {
-	r, err := d.hearReply("the greeting")
+	r, err := d.readReply("the greeting")
 	if err != nil {
 		return err
 	}
@@ -37,7 +38,7 @@ func nntpTalk(d *dialogue, login, pass string) error {
 		if err := d.say("AUTHINFO USER " + login); err != nil {
 			return err
 		}
-		r, err := d.hearReply("the answer to AUTHINFO USER")
+		r, err := d.readReply("the answer to AUTHINFO USER")
 		switch {
 		case err != nil:
 			return err

@@ -20,15 +20,17 @@ import (
 
 func init() { register(config.CheckPgSQL, preparePgSQL) }
 
-// pgsqlProbe logs in to PostgreSQL. With a query in send there has to be a row that is what is expected; its
-// columns are parted by tabs.
+// pgsqlProbe logs in to PostgreSQL. With a query in send one row must match;
+// its columns are separated by tabs.
 //
-// Without a login the check begins to log in as haven and hangs up when the server asks who that is, or refuses it,
-// as pg_isready does: the server is up. One that starts, stops, recovers or has no connections left says
-// that instead, and is down.
+// Without a login the check begins to log in as haven and hangs up when the
+// server asks for credentials or refuses the user, as pg_isready does: the
+// server is up. One that starts, stops, recovers or has no connections left
+// says that instead, and is down.
 //
-// With verify the connection uses TLS and the server's certificate has to be good. Otherwise a login uses TLS where the
-// server has it, and any certificate will do.
+// With verify the connection uses TLS and the server's certificate must be
+// valid. Otherwise a login uses TLS where the server has it, and any
+// certificate will do.
 type pgsqlProbe struct {
 	t     Target
 	to    netip.AddrPort
@@ -97,8 +99,8 @@ func (p *pgsqlProbe) secure(ctx context.Context, conn net.Conn) (net.Conn, error
 	return startTLS(ctx, conn, p.tls)
 }
 
-// pgAskTLS asks whether the server speaks TLS. It reads one byte, no more: what came with it unencrypted could be
-// anybody's.
+// pgAskTLS asks whether the server speaks TLS. It reads one byte, no more:
+// further unencrypted data could be injected.
 func pgAskTLS(conn io.ReadWriter) (bool, error) {
 	if _, err := conn.Write([]byte{0, 0, 0, 8, 4, 210, 22, 47}); err != nil {
 		return false, step("asking for TLS", err)
@@ -116,8 +118,8 @@ func pgAskTLS(conn io.ReadWriter) (bool, error) {
 	return false, fmt.Errorf("asked whether there is TLS the server answers %q, not S or N: it does not speak the protocol of PostgreSQL", b[0])
 }
 
-// pgKnock begins to log in. It is nil when the server wants to know more, or refuses for a reason that
-// proves that it works.
+// pgKnock starts a login. It returns nil if the server asks for credentials,
+// or refuses in a way that shows it works.
 func pgKnock(conn io.ReadWriter, database string) error {
 	if database == "" {
 		database = "postgres"
@@ -137,12 +139,12 @@ func pgKnock(conn io.ReadWriter, database string) error {
 			continue
 		case 'R':
 			if len(body) == 4 && binary.BigEndian.Uint32(body) == 0 {
-				conn.Write([]byte{'X', 0, 0, 0, 4}) // it has let us in: goodbye
+				conn.Write([]byte{'X', 0, 0, 0, 4}) // logged in: send Terminate
 			}
 			return nil
 		case 'E':
 			code, message := pgError(body)
-			// 28…: who haven is; 3D000: no such database.
+			// 28…: invalid authorization; 3D000: no such database.
 			if strings.HasPrefix(code, "28") || code == "3D000" {
 				return nil
 			}
@@ -152,7 +154,8 @@ func pgKnock(conn io.ReadWriter, database string) error {
 	}
 }
 
-// readPgMessage reads one message. Memory is taken as it comes, not as it is announced.
+// readPgMessage reads one message. It allocates as data arrives, not by the
+// announced length.
 func readPgMessage(r *bufio.Reader) (kind byte, body []byte, err error) {
 	var head [5]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -190,8 +193,8 @@ func pgError(body []byte) (code, message string) {
 
 // talk logs in over a connection and asks the query.
 func (p *pgsqlProbe) talk(ctx context.Context, conn net.Conn, pass string) (err error) {
-	defer nonsense(&err)
-	// Whatever the environment and files of the user who runs the daemon say must not matter.
+	defer recoverAsError(&err)
+	// Override the daemon's environment and the files of its user.
 	c, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%d user=haven database=postgres password=none sslmode=disable target_session_attrs=any", p.to.Addr(), p.to.Port()))
 	if err != nil {
 		return fmt.Errorf("the environment of the daemon (PG…) is not usable: %w", err)
@@ -209,7 +212,7 @@ func (p *pgsqlProbe) talk(ctx context.Context, conn net.Conn, pass string) (err 
 		select {
 		case conn := <-once:
 			return conn, nil
-		default: // a second one is for a request to cancel the query, which the end of the connection does too
+		default: // the driver dials again only to cancel the query, which closing does too
 			return nil, errors.New("a check has one connection")
 		}
 	}
@@ -241,7 +244,7 @@ func (p *pgsqlProbe) talk(ctx context.Context, conn net.Conn, pass string) (err 
 	})
 }
 
-// pgExplain writes an error of the driver in words: its own are for programmers.
+// pgExplain rewords a driver error for operators.
 func pgExplain(what string, err error) error {
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return fmt.Errorf("%s: %s %s %s", what, refused.Severity, refused.Code, excerpt([]byte(refused.Message)))

@@ -66,8 +66,8 @@ func (p *pingProbe) Probe(ctx context.Context) Verdict {
 	}
 }
 
-// pings are the sockets that all pings of this process share: one of an IP
-// version, from the first ping on.
+// pings holds the sockets shared by all ping checks: one for each IP version,
+// opened on first use.
 var pings = pinger{}
 
 var errClosedSocket = errors.New("the socket for pings is closed")
@@ -82,7 +82,7 @@ type side struct {
 	socket *echo.Socket
 	token  uint64 // tells our replies from those of others on this node
 	round  uint64
-	await  map[uint64]chan netip.Addr // who waits for the reply to which request
+	await  map[uint64]chan netip.Addr // the waiting probe for each request
 }
 
 func (g *pinger) of(v6 bool) *side {
@@ -92,14 +92,14 @@ func (g *pinger) of(v6 bool) *side {
 	return &g.side[0]
 }
 
-// expect opens the socket where it is not, and gives a number to send with. The
-// channel gets who has replied; forget ends that.
+// expect opens the socket if necessary and returns a new request number. The
+// channel receives the source of each reply until forget is called.
 func (g *pinger) expect(v6 bool) (round uint64, replied chan netip.Addr, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	s := g.of(v6)
 	if s.socket != nil && s.socket.Broken() {
-		go s.socket.Close() // it waits for its reader, who may wait for the lock
+		go s.socket.Close() // Close waits for the reader, which may be waiting for the lock
 		s.socket = nil
 	}
 	if s.socket == nil {
@@ -140,7 +140,7 @@ func (g *pinger) heard(v6 bool, token uint64, r echo.Reply) {
 		return
 	}
 	select {
-	case s.await[r.Round] <- r.From: // of nobody: a nil channel, never ready
+	case s.await[r.Round] <- r.From: // unknown round: a nil channel, never ready
 	default:
 	}
 }

@@ -35,7 +35,8 @@ func popProbe(t Target, dial dialFunc) Probe {
 	})
 }
 
-// popTalk has a POP3 server greet with +OK, and with a login accept USER and PASS (RFC 1939, 4 and 7).
+// popTalk expects a +OK greeting and, with a login, a successful USER and
+// PASS (RFC 1939, 4 and 7).
 func popTalk(d *dialogue, login, pass string) error {
 	if err := popWant(d, "the greeting"); err != nil {
 		return err

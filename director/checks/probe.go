@@ -12,13 +12,13 @@ import (
 	"haven/process"
 )
 
-// Verdict is what one probe has found.
+// Verdict is the result of one probe.
 type Verdict struct {
 	OK bool
-	// Reason says what was wrong, for an operator: what was asked of whom, and what came instead. When
-	// OK it is the last words of the probe: how far a replica is behind, what a program has said. Most have none.
+	// Reason explains a failure to an operator. After a success it is usually
+	// empty, or holds a detail such as replica lag or a program's output.
 	Reason string
-	// Weight is what a program has asked for; NoWeight: nothing.
+	// Weight is the weight requested by an exec check, or NoWeight.
 	Weight int
 }
 
@@ -41,26 +41,26 @@ func verdict(err error) Verdict {
 	return good()
 }
 
-// Probe proves once that a server works.
+// Probe checks once whether a server works.
 type Probe interface {
-	// Probe ends when ctx does, at the latest: its deadline is the check's timeout. An
-	// engine never runs one probe of a target beside another.
+	// Probe ends when ctx does, at the latest: its deadline is the check's
+	// timeout. An engine never runs two probes of one target at once.
 	Probe(ctx context.Context) Verdict
 }
 
 // ProbeFunc is a Probe that is a function.
 type ProbeFunc func(ctx context.Context) Verdict
 
+// Probe implements [Probe].
 func (f ProbeFunc) Probe(ctx context.Context) Verdict { return f(ctx) }
 
-// Options are what an engine and its probes need of the world. The zero value is
-// usable, except for checks of the type exec.
+// Options configures an engine and its probes. The zero value is usable,
+// except for checks of the type exec.
 type Options struct {
-	// Changed is told when a target has been proved for the first time, has gone up or
-	// down, or asks for another weight while it is up: in the order of time,
-	// one call at a time, outside of all locks. A target is not probed again
-	// until its change has been told. A call that has begun may end after the Set
-	// that leaves its target away.
+	// Changed is called when a target gets its first result, goes up or down, or
+	// requests another weight while up. Calls are made in order, one at a time,
+	// with no lock held. The target is not probed again until the call returns. A
+	// call may still be running after Set has removed its target.
 	Changed func(key string, h Health)
 	// Programs runs the programs of the type exec; nil: such a check always fails.
 	Programs process.Runner
@@ -69,18 +69,19 @@ type Options struct {
 	AtOnce int
 	// Types are further types of checks, beside those that every engine has.
 	Types map[config.CheckType]Constructor
-	// Eager has a new target probed at once, and decided within a second where the answers come
-	// at once: by one good probe, whatever its Rise, or by Fall failed ones that follow each other soon.
+	// Eager probes a new target at once and, if it answers promptly, decides
+	// within a second: after one good probe regardless of Rise, or after Fall
+	// failures in quick succession.
 	Eager bool
 	// ProgramsAtOnce is how many programs of the type exec run at a time; 0: 32.
 	ProgramsAtOnce int
-	// Log tells what happens; nil: nobody is told.
+	// Log may be nil.
 	Log *slog.Logger
 }
 
-// mostAtOnce leaves a quarter of this process's open files, and a few more, to
+// defaultAtOnce leaves a quarter of this process's open files, and a few more, to
 // everything else that it does.
-func mostAtOnce() int {
+func defaultAtOnce() int {
 	var r syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err != nil {
 		return 256
@@ -88,15 +89,15 @@ func mostAtOnce() int {
 	return int(min(max(r.Cur, 400)-256, 10922)) * 3 / 4
 }
 
-// closeProbe gives back what a probe holds, if it holds anything.
+// closeProbe closes a probe that implements io.Closer.
 func closeProbe(p Probe) {
 	if c, ok := p.(io.Closer); ok {
 		c.Close()
 	}
 }
 
-// Constructor prepares a probe: it compiles and checks what it can, and talks to nobody.
-// Its error says what is wrong with the check as it is written.
+// Constructor validates a check and prepares its probe, without network
+// access. Its error describes a mistake in the check's configuration.
 type Constructor func(t Target, o Options) (Probe, error)
 
 // constructors are the probes there are, by type. A protocol's file adds its
@@ -111,8 +112,8 @@ func register(t config.CheckType, c Constructor) {
 	constructors[t] = c
 }
 
-// Prepare makes the probe of a target. The error says what is wrong with the
-// check as it is written; nothing is asked of the server.
+// Prepare returns the probe for a target without contacting the server. An
+// error describes a mistake in the check's configuration.
 func Prepare(t Target, o Options) (Probe, error) {
 	c, ok := constructors[t.Check.Type]
 	if !ok {

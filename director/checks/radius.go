@@ -17,12 +17,14 @@ import (
 
 func init() { register(config.CheckRadius, prepareRadius) }
 
-// radiusProbe asks a RADIUS server to accept a login (RFC 2865), its password hidden as PAP has it; or, where the
-// check has no login, for its status (RFC 5997). Up is a server that answers Access-Accept, signed with the
-// shared secret.
+// radiusProbe asks a RADIUS server to accept a login (RFC 2865), using PAP;
+// or, where the check has no login, for its status (RFC 5997). The server is
+// up if it answers Access-Accept, signed with the shared secret.
 //
-// Requests carry a Message-Authenticator (RFC 3579, 3.2) as their first attribute, without which servers that know of
-// forged answers (CVE-2024-3596) stay silent. In an answer it is verified where there is one.
+// Requests carry a Message-Authenticator (RFC 3579, 3.2) as their first
+// attribute, without which servers hardened against forged answers
+// (CVE-2024-3596) stay silent. In an answer it is verified where there is
+// one.
 type radiusProbe struct {
 	t     Target
 	to    netip.AddrPort
@@ -121,7 +123,8 @@ func (p *radiusProbe) judge(a radiusReply) error {
 	return fmt.Errorf("an answer with the code %d, not Access-Accept%s", a.code, text)
 }
 
-// radiusPacket is a request, as it is sent and sent again: a server takes the second for the first.
+// radiusPacket builds a request. It is resent unchanged, so the server
+// recognises duplicates.
 func radiusPacket(login, pass string, secret []byte, from netip.Addr) ([]byte, error) {
 	b := make([]byte, radiusHeader, 256)
 	rand.Read(b[1:2])
@@ -176,13 +179,14 @@ func radiusHide(pass string, secret, authenticator []byte) ([]byte, error) {
 	return hidden, nil
 }
 
-// radiusReply is what an answer says.
+// radiusReply is a parsed answer.
 type radiusReply struct {
 	code    byte
 	message []byte // the Reply-Messages, one after another
 }
 
-// radiusAnswer reads the answer to a request and verifies that who knows the secret has given it.
+// radiusAnswer parses the answer to a request and verifies it with the shared
+// secret.
 func radiusAnswer(request, b, secret []byte) (radiusReply, error) {
 	if len(b) < radiusHeader {
 		return radiusReply{}, fmt.Errorf("a packet of %d bytes, too short for RADIUS", len(b))
@@ -195,7 +199,8 @@ func radiusAnswer(request, b, secret []byte) (radiusReply, error) {
 	if b[1] != request[1] {
 		return radiusReply{}, errors.New("a packet with another number than the request's")
 	}
-	// Signed is the answer with the request's authenticator in place of its own.
+	// The signature covers the answer with the request's authenticator in place
+	// of its own.
 	signed := bytes.Clone(b)
 	copy(signed[4:radiusHeader], request[4:radiusHeader])
 	h := md5.New()

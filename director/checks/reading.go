@@ -35,9 +35,9 @@ func readLine(r *bufio.Reader) (string, error) {
 	}
 }
 
-// nonsense makes an error of a library's panic at an answer that it did not
-// expect (go-sql-driver/mysql: a greeting that is cut short).
-func nonsense(err *error) {
+// recoverAsError turns a library's panic on a malformed answer into an error
+// (go-sql-driver/mysql: a truncated greeting).
+func recoverAsError(err *error) {
 	if p := recover(); p != nil {
 		*err = fmt.Errorf("the answer makes no sense: %v", p)
 	}

@@ -39,10 +39,11 @@ func init() {
 	})
 }
 
-// redisTalk logs in where there is a password and has a Redis server answer a command, PING if the
-// check names none, in RESP2 (redis.io/docs/latest/develop/reference/protocol-spec). PING wants
-// PONG; any other command an answer that is no error and what is expected. So a server that loads its
-// data, or wants a password that the check has not, is down.
+// redisTalk logs in if there is a password and sends a command, PING if the
+// check names none, in RESP2
+// (redis.io/docs/latest/develop/reference/protocol-spec). PING must return
+// PONG; any other command must succeed and match. So a server that is loading
+// its data, or needs a password that the check lacks, is down.
 func redisTalk(d *dialogue, login, pass string, command []string, m matcher) error {
 	if pass != "" {
 		auth := []string{"AUTH", pass}
@@ -140,8 +141,8 @@ func readRESP(r *bufio.Reader) (string, error) {
 	return text.String(), nil
 }
 
-// readBulk reads a string of a given length, and no more than a probe may read: memory is
-// taken as bytes come, not as they are announced.
+// readBulk reads a string of a given length, up to maxAnswer. It allocates as
+// data arrives, not by the announced length.
 func readBulk(r *bufio.Reader, length string) (string, error) {
 	n, err := strconv.Atoi(length)
 	switch {

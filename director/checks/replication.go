@@ -15,19 +15,20 @@ import (
 
 // replication asks a server of MySQL or MariaDB whether it is a replica that keeps up.
 type replication struct {
-	question int    // of replicaQuestions, the one that it has last understood
+	question int    // index of the last of replicaQuestions that the server understood
 	words    string // how far it is behind
 }
 
-// replicaQuestions are one question: MariaDB's, about all it replicates from, MySQL's since
-// 8.0.22, and that of older ones. 8.4 no longer understands the last.
+// replicaQuestions are the variants of the status query: for MariaDB (all
+// sources), for MySQL since 8.0.22, and for older versions. MySQL 8.4 rejects
+// the last.
 var replicaQuestions = []string{"SHOW ALL SLAVES STATUS", "SHOW REPLICA STATUS", "SHOW SLAVE STATUS"}
 
 // notUnderstood is MySQL's error for a wrong syntax.
 const notUnderstood = 1064
 
-// ask is nil when both threads of everything that the server replicates run, and it is
-// not further behind than that.
+// ask returns nil if both threads of every replication channel run and the
+// lag does not exceed most.
 func (r *replication) ask(ctx context.Context, server driver.QueryerContext, most time.Duration) error {
 	var rows driver.Rows
 	var err error
@@ -40,7 +41,7 @@ func (r *replication) ask(ctx context.Context, server driver.QueryerContext, mos
 		r.question = (r.question + 1) % len(replicaQuestions)
 	}
 	if errors.As(err, &refused) {
-		return fmt.Errorf("%s: error %d: %s", replicaQuestions[r.question], refused.Number, excerptOf([]byte(refused.Message), 200)) // the privileges that it takes
+		return fmt.Errorf("%s: error %d: %s", replicaQuestions[r.question], refused.Number, excerptOf([]byte(refused.Message), 200)) // long enough to name the missing privileges
 	}
 	if err != nil {
 		return err

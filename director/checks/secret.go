@@ -6,13 +6,13 @@ import (
 	"haven/config"
 )
 
-// password is what a check logs in with, read anew at each probe so that a changed
-// password needs no reload.
+// password returns the check's password. It is read for each probe, so a
+// change needs no reload.
 func password(c config.HealthCheck) (string, error) {
 	return secretOf(c.Password, c.PasswordFile)
 }
 
-// secretOf is a secret as it is written, or the content of the file that has it.
+// secretOf returns the content of file if that is set, and text otherwise.
 func secretOf(text, file string) (string, error) {
 	if file == "" {
 		return text, nil

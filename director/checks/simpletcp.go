@@ -32,16 +32,16 @@ func init() {
 }
 
 const (
-	// matchAlways is up to how much of an answer is matched after every read. A longer one is matched
-	// when it has grown by an eighth, a while has gone by, or it is complete: else an answer
-	// in single bytes would cost a search through all of it for each.
+	// Up to matchAlways bytes, the answer is matched after every read. A longer
+	// one is matched when it has grown by an eighth, after matchEvery, and at its
+	// end. Otherwise an answer in single bytes would take quadratic time.
 	matchAlways = 4 << 10
 	matchEvery  = 100 * time.Millisecond
 )
 
-// simpleTalk sends a text as it is, says that no more follows (the writing side is closed) and reads until
-// the answer is what is expected: as soon as it is, the server is up, whether it goes on or not. With
-// nothing expected any byte will do.
+// simpleTalk sends a text, closes the writing side, and reads until the
+// answer matches. The server is then up, even if it keeps sending. Without an
+// expectation, any byte is enough.
 func simpleTalk(conn net.Conn, send string, m matcher) error {
 	if send != "" {
 		if _, err := io.WriteString(conn, send); err != nil {

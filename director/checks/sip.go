@@ -18,11 +18,12 @@ import (
 
 func init() { register(config.CheckSIP, prepareSIP) }
 
-// sipProbe asks a SIP server what it can do, with OPTIONS (RFC 3261, 11). It is up when it answers 200.
-// Provisional answers (100 to 199) are waited out.
+// sipProbe asks a SIP server what it can do, with OPTIONS (RFC 3261, 11). It
+// is up when it answers 200. Provisional answers (100 to 199) are skipped.
 //
-// The question goes over UDP; with "tcp" as what the check sends it goes over TCP. The check's login is who asks,
-// user or user@host; by default haven@ and the address it comes from.
+// The question goes over UDP; with send = "tcp" it goes over TCP. The check's
+// login is the caller, user or user@host; by default haven@ and the source
+// address.
 type sipProbe struct {
 	t       Target
 	to      netip.AddrPort
@@ -118,7 +119,8 @@ func (p *sipProbe) options(local, id string) []byte {
 	return []byte(b.String())
 }
 
-// judge says whether an answer is the final one to our request, and if so what is wrong with it.
+// judge reports whether an answer is the final one to our request, and if so
+// what is wrong with it.
 func (p *sipProbe) judge(a sipAnswer, id string) (answer bool, err error) {
 	switch {
 	case a.call != id:
@@ -142,7 +144,7 @@ type sipAnswer struct {
 	text   string // all lines of the head
 }
 
-// readSIP reads the head of an answer, and passes over its body so far as a stream needs it.
+// readSIP reads the head of an answer and skips its body.
 func readSIP(r *bufio.Reader) (sipAnswer, error) {
 	line, err := readLine(r)
 	for ; err == nil && line == ""; line, err = readLine(r) { // allowed before a message (RFC 3261, 7.5)

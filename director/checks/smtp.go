@@ -16,8 +16,9 @@ func init() {
 	})
 }
 
-// smtpTalk has a mail server greet (220) and accept HELO (250); no mail is begun (RFC 5321,
-// 3.1 and 4.1.1.1). HELO is understood by every server, EHLO not.
+// smtpTalk expects a greeting (220) and a successful HELO (250); it sends no
+// mail (RFC 5321, 3.1 and 4.1.1.1). Unlike EHLO, HELO works with every
+// server.
 func smtpTalk(d *dialogue, name string) error {
 	if err := d.want("the greeting", 220); err != nil {
 		return err
@@ -25,13 +26,14 @@ func smtpTalk(d *dialogue, name string) error {
 	if err := d.ask("HELO "+name, "HELO "+name, 250); err != nil {
 		return err
 	}
-	// Said so that the server does not log a lost connection. Its answer decides nothing.
+	// QUIT keeps the server from logging a lost connection. The answer is
+	// ignored.
 	d.say("QUIT")
 	return nil
 }
 
-// heloName is who the check says it is: the check's host, or the address it comes from
-// as a literal, which RFC 5321 allows to those who have no name.
+// heloName returns the check's host, or else the source address as a literal,
+// which RFC 5321 allows for clients without a name.
 func heloName(t Target, conn net.Conn) string {
 	if t.Check.Host != "" {
 		return t.Check.Host

@@ -6,7 +6,7 @@ import (
 	"haven/config"
 )
 
-// state is how far a target has got with being proved or disproved.
+// state counts a target's probe results.
 type state struct {
 	health   Health
 	good     int // good probes in a row
@@ -15,15 +15,15 @@ type state struct {
 	connects int // probes that only connected since the newest whole one
 }
 
-// simple says whether the next probe only connects. Only a server that is up
-// and whose newest probe was good is taken at so little: a connection alone neither
-// brings a server back nor makes a failed answer forgotten.
+// simple reports whether the next probe only connects. That requires a server
+// that is up and passed its last probe: a connection alone must not bring a
+// server back or clear a failure.
 func (s *state) simple(c config.HealthCheck) bool {
 	return s.health.Up && s.bad == 0 && s.retries == 0 && s.good > 0 && s.connects < c.Connects
 }
 
-// take is one probe's verdict. changed: there is something to tell. again: the
-// probe has failed and is to be repeated before that counts.
+// take records a verdict. changed: the health must be reported. again: the
+// probe failed and is retried before that counts.
 func (s *state) take(v Verdict, simple bool, c config.HealthCheck, now time.Time, took time.Duration) (changed, again bool) {
 	h := &s.health
 	h.Probes++

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Stats are an engine's counts since its beginning.
+// Stats holds an engine's counters since New.
 type Stats struct {
 	Targets int
 	Running int    // probes under way
@@ -16,7 +16,7 @@ type Stats struct {
 	Lateness Histogram
 }
 
-// Since are the counts from an earlier look to this one.
+// Since returns the counts between an earlier snapshot and s.
 func (s Stats) Since(earlier Stats) Stats {
 	s.Probes -= earlier.Probes
 	s.Failed -= earlier.Failed
@@ -33,7 +33,7 @@ const (
 	buckets     = 20*perDoubling + 1 // the last one begins at about 100 s
 )
 
-// Histogram counts times. It knows them to 9 %, from 100 µs to 100 s.
+// Histogram counts durations from 100 µs to 100 s, with a resolution of 9 %.
 type Histogram struct {
 	Sum     time.Duration
 	buckets [buckets]uint64
@@ -58,7 +58,7 @@ func bound(i int) time.Duration {
 	return time.Duration(float64(finest) * math.Exp2(float64(i)/perDoubling))
 }
 
-// Count is how many times were counted.
+// Count returns the number of samples.
 func (h *Histogram) Count() (n uint64) {
 	for _, b := range h.buckets {
 		n += b
@@ -66,8 +66,8 @@ func (h *Histogram) Count() (n uint64) {
 	return n
 }
 
-// Quantile is the time that the part q of all times is not above: 0.5 gives the median, 1
-// the longest. Zero: nothing was counted.
+// Quantile returns the q-quantile: 0.5 is the median, 1 the maximum. It
+// returns 0 without samples.
 func (h *Histogram) Quantile(q float64) time.Duration {
 	total := h.Count()
 	if total == 0 {
@@ -83,7 +83,8 @@ func (h *Histogram) Quantile(q float64) time.Duration {
 	return bound(buckets - 1)
 }
 
-// Within is how many times were not above d, to 9 %.
+// Within returns the number of samples up to d, at the histogram's
+// resolution.
 func (h *Histogram) Within(d time.Duration) (n uint64) {
 	for i, b := range h.buckets {
 		if bound(i) > d {

@@ -1,9 +1,9 @@
-// Package checks proves again and again that real servers work.
+// Package checks runs health checks against real servers.
 //
-// An Engine probes a set of targets, spread over their intervals, many at once
-// and each within its own timeout, counts failures and successes in a row, and
-// says when a server is up or down. It knows nothing of IPVS: what follows from
-// a server's health is package director's business.
+// An Engine probes a set of targets, spread over their intervals, many at
+// once and each within its own timeout, counts failures and successes in a
+// row, and reports when a server is up or down. It knows nothing of IPVS:
+// package director acts on the results. Use [Prepare] for a single probe.
 package checks
 
 import (
@@ -24,7 +24,8 @@ type Target struct {
 	// empty for every other type, so that services can share the target.
 	Virtual config.Virtual
 	Check   config.HealthCheck
-	// Subject is what a check looks at that looks at the node itself (config.NodeCheckTypes).
+	// Subject is the object of a check on the node itself
+	// (config.NodeCheckTypes).
 	Subject string `json:",omitempty"`
 }
 
@@ -37,19 +38,21 @@ func (t Target) Key() string {
 	return string(b)
 }
 
-// Health is what is known of a target.
+// Health is the current result for a target.
 type Health struct {
-	// Proved says that it has been decided at least once; until then Up is false.
+	// Proved is set once the target has been found up or down. Until then Up is
+	// false.
 	Proved bool
 	Up     bool
 	Since  time.Time // of the last change of Up, or of the beginning
-	// Reason says why it is down, or of a server that is up why its newest probe failed.
+	// Reason is why the server is down or, if it is up, why its last probe
+	// failed.
 	Reason string
-	// Words are the last ones of the newest good probe; most have none.
+	// Words is the Verdict.Reason of the last good probe, usually empty.
 	Words string
-	// Weight is what a program of the type exec has asked for; -1: nothing.
+	// Weight is the weight requested by an exec check, or NoWeight.
 	Weight int
 	Probes uint64        // probes so far
-	Failed uint64        // of them
-	Took   time.Duration // the newest probe
+	Failed uint64        // failed probes so far
+	Took   time.Duration // duration of the last probe
 }

@@ -18,8 +18,8 @@ func init() {
 	})
 }
 
-// tcpProbe connects, and that is all: the connection is reset, not shut down, so
-// that neither side remembers it.
+// tcpProbe only connects. It then resets the connection, so that neither side
+// keeps it in TIME_WAIT.
 type tcpProbe struct {
 	to     netip.AddrPort
 	source netip.Addr

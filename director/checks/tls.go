@@ -9,9 +9,9 @@ import (
 	"os"
 )
 
-// tlsConfig is how a check speaks TLS. name is who the server should be: the check's
-// own ServerName comes first. Without verify any certificate will do, and an old protocol
-// version too: what is asked is whether the server works.
+// tlsConfig returns a check's TLS settings. name is the server name, unless
+// the check sets ServerName. Without verify, any certificate and old protocol
+// versions are accepted: the check only tests whether the server works.
 func tlsConfig(t Target, name string) (*tls.Config, error) {
 	c := &tls.Config{ServerName: name, InsecureSkipVerify: !t.Check.Verify}
 	if t.Check.ServerName != "" {
@@ -37,9 +37,9 @@ func tlsConfig(t Target, name string) (*tls.Config, error) {
 	return c, nil
 }
 
-// startTLS speaks TLS over a connection from dial, or over one that has asked for it
-// by STARTTLS. What is read of the result is limited like conn itself, which is
-// closed with it.
+// startTLS speaks TLS over a connection from dial, or over one that has asked
+// for it by STARTTLS. The result shares conn's read limit, and closing it
+// closes conn.
 func startTLS(ctx context.Context, conn net.Conn, c *tls.Config) (net.Conn, error) {
 	secured := tls.Client(conn, c)
 	if err := secured.HandshakeContext(ctx); err != nil {

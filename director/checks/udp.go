@@ -12,12 +12,12 @@ import (
 
 func init() { register(config.CheckUDP, prepareUDP) }
 
-// refusal is how long a server that need not answer has to refuse a packet: it
-// does so by an ICMP message that comes at once or never.
+// refusal is how long to wait for an ICMP error if no answer is expected.
+// That error comes at once or never.
 const refusal = time.Second
 
-// udpProbe sends a packet. A server that refuses it is down; that it answers is
-// only asked for where an answer is expected.
+// udpProbe sends a packet. A server that refuses it is down. An answer is
+// required only with expect or match.
 type udpProbe struct {
 	to      netip.AddrPort
 	source  netip.Addr

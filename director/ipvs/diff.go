@@ -13,9 +13,9 @@ import (
 // what was done about it.
 type Change struct {
 	Kind    Kind
-	Service Service // as wanted; of DeleteService and DeleteServer as found
-	Server  Server  // of the kinds that are about one: as wanted; of DeleteServer as found
-	// Before is what was found of a service or server that is changed.
+	Service Service // the wanted service; for deletions, the one found
+	Server  Server  // the wanted server, if any; for DeleteServer, the one found
+	// Before holds the previous values for updates.
 	Before struct {
 		Service Service
 		Server  Server
@@ -25,6 +25,7 @@ type Change struct {
 // Kind is what a change does to the kernel's table.
 type Kind string
 
+// The kinds of changes.
 const (
 	AddService    Kind = "add service"
 	UpdateService Kind = "update service"
@@ -34,8 +35,8 @@ const (
 	DeleteServer  Kind = "delete server"
 )
 
-// String says for people what differs: "tcp 10.0.0.100:80: server 10.0.0.21:80 has
-// weight 0 instead of 1".
+// String describes the difference: "tcp 10.0.0.100:80: server 10.0.0.21:80
+// has weight 0 instead of 1".
 func (c Change) String() string {
 	service := c.Service.Virtual.String()
 	server := service + ": server " + serverName(c.Server.Address)
@@ -55,10 +56,10 @@ func (c Change) String() string {
 	}
 }
 
-// Changes are what Apply has done, in that order.
+// Changes is a list of changes, in the order of execution.
 type Changes []Change
 
-// String has one line for each.
+// String returns one line for each change.
 func (c Changes) String() string {
 	lines := make([]string, len(c))
 	for i := range c {
@@ -109,17 +110,17 @@ func (r Server) differences(found Server) string {
 	return d.String()
 }
 
-// Diff is what has to be done to have, that what is in want is as wanted, and
-// what is in mine and not in want is gone. Anything else in have is others' and
-// no difference. It is in the order in which it is to be done:
+// Diff returns the changes that make have match want, and that delete the
+// services in mine that are not wanted. Other services in have are ignored.
+// The changes are in the order of execution:
 //
-//   - of each service first what it is, then its servers that come or get more
-//     weight, then other changes, at the end what loses its weight and what goes;
-//     so no service is without a server that had one and will have one;
-//   - services that go come last.
+//   - For each service: its own settings, new servers, higher weights, other
+//     updates, zero weights, then deleted servers. So a service that has a
+//     server before and after is never without one.
+//   - Deleted services come last.
 //
-// Nothing is taken out to be put in again: connections of what stays are kept.
-// The same table twice is no difference, whatever order and way of writing.
+// Nothing is deleted and added again, so existing connections are kept. Order
+// and notation of the inputs do not matter.
 func Diff(have, want []Service, mine ...config.Virtual) []Change {
 	found := map[config.Virtual]Service{}
 	for _, s := range have {

@@ -4,4 +4,4 @@ package ipvs
 var DrawService = drawService
 
 // SetGround replaces what the table sees of interfaces.
-func (t *Table) SetGround(f func(name string) string) { t.ground = f }
+func (t *Table) SetGround(f func(name string) string) { t.interfaceState = f }

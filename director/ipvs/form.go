@@ -29,8 +29,8 @@ var protocols = map[string]uint16{"tcp": unix.IPPROTO_TCP, "udp": unix.IPPROTO_U
 
 func ptr(n uint32) *uint32 { return &n }
 
-// forwards are the kernel's numbers; a pointer tells NAT's zero from a word that
-// is none.
+// forwards maps methods to the kernel's numbers. The pointer distinguishes
+// NAT, which is 0, from an unknown method.
 var forwards = map[config.Forward]*uint32{
 	config.ForwardNAT:    ptr(moby.ConnFwdMasq),
 	config.ForwardTunnel: ptr(moby.ConnFwdTunnel),
@@ -53,7 +53,7 @@ func flagBits(names []string) uint32 {
 	return f
 }
 
-// flagNames are they as a person has them; nil: none.
+// flagNames is the inverse of flagBits.
 func flagNames(scheduler string, f uint32) []string {
 	one, two := "flag-1", "flag-2"
 	if scheduler == "sh" || scheduler == "mh" {
@@ -85,8 +85,8 @@ func toMoby(s Service) *moby.Service {
 	return m
 }
 
-// identify is a service for requests about it, which need no more. The scheduler
-// and the netmask are there since the kernel reads them in some.
+// identify returns the fields that identify a service in a request. It
+// includes a netmask, which the kernel reads in some requests.
 func identify(v config.Virtual) *moby.Service {
 	v = identity(v)
 	m := &moby.Service{AddressFamily: nl.FAMILY_V4, Netmask: netmask(v.Is6(), 0)}
@@ -119,7 +119,7 @@ func netmask(six bool, length int) uint32 {
 	return binary.NativeEndian.Uint32(b[:])
 }
 
-// prefix is its inverse.
+// prefix is the inverse of netmask.
 func prefix(six bool, mask uint32) int {
 	if six {
 		return int(mask)
@@ -182,7 +182,8 @@ func fromDestination(d *moby.Destination) (Server, error) {
 		Stats: Stats{Connections: uint64(d.Stats.Connections), PacketsIn: uint64(d.Stats.PacketsIn), PacketsOut: uint64(d.Stats.PacketsOut),
 			BytesIn: d.Stats.BytesIn, BytesOut: d.Stats.BytesOut},
 	}
-	// Others may have put in what Haven does not: it is named, never written.
+	// Other programs may use methods that Haven never writes. They only get a
+	// name.
 	switch f := d.ConnectionFlags & moby.ConnFwdMask; f {
 	case moby.ConnFwdMasq:
 		r.Forward = config.ForwardNAT

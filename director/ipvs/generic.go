@@ -28,7 +28,7 @@ const (
 
 	genlVersion = 1 // of IPVS
 
-	stopPatience = 200 * time.Millisecond
+	stopTimeout = 200 * time.Millisecond
 )
 
 // generic is a generic netlink socket. One goroutine at a time uses it.
@@ -51,14 +51,14 @@ func openGeneric(namespace string) (*generic, error) {
 		return nil, fmt.Errorf("open a generic netlink socket: %w", err)
 	}
 	g := &generic{&nl.SocketHandle{Socket: s}}
-	if err := g.setPatience(patience); err != nil {
+	if err := g.setTimeout(callTimeout); err != nil {
 		s.Close()
 		return nil, err
 	}
 	return g, nil
 }
 
-func (g *generic) setPatience(d time.Duration) error {
+func (g *generic) setTimeout(d time.Duration) error {
 	tv := unix.NsecToTimeval(d.Nanoseconds())
 	if err := errors.Join(g.handle.Socket.SetSendTimeout(&tv), g.handle.Socket.SetReceiveTimeout(&tv)); err != nil {
 		return fmt.Errorf("set the netlink timeout: %w", err)
@@ -78,7 +78,8 @@ func (g *generic) request(family uint16, command, version uint8, flags int, attr
 	return req.Execute(unix.NETLINK_GENERIC, 0)
 }
 
-// family asks for the number that IPVS has; 0: it is not there.
+// family returns the generic netlink family id of IPVS, or 0 if IPVS is not
+// loaded.
 func (g *generic) family() (uint16, error) {
 	answers, err := g.request(nl.GENL_ID_CTRL, nl.GENL_CTRL_CMD_GETFAMILY, nl.GENL_CTRL_VERSION, unix.NLM_F_ACK,
 		nl.NewRtAttr(nl.GENL_CTRL_ATTR_FAMILY_NAME, nl.ZeroTerminated("IPVS")))
@@ -125,7 +126,7 @@ func (g *generic) daemons(family uint16) (Sync, error) {
 	return s, nil
 }
 
-// parseDaemon enters the daemon of one message.
+// parseDaemon adds the daemon in one message to s.
 func parseDaemon(message []byte, s *Sync) error {
 	attrs, err := attributes(message)
 	if err != nil {
@@ -171,16 +172,16 @@ func (g *generic) startDaemon(family uint16, r Role, d Daemon) error {
 	return err
 }
 
-// stopDaemon does not wait long. The kernel does what a request says before it is
-// sent, so its answer is there at once or never; and it never answers when it stops a
-// thread that has not run yet (the result is EINTR then, which netlink does not
-// acknowledge). What it lists tells.
+// stopDaemon uses a short timeout. The kernel handles a request
+// synchronously, so the answer comes at once or never. There is none if the
+// daemon's thread has not run yet: the result is EINTR, which netlink does
+// not acknowledge. The list of daemons then shows whether it stopped.
 func (g *generic) stopDaemon(family uint16, r Role) error {
-	if err := g.setPatience(stopPatience); err != nil {
+	if err := g.setTimeout(stopTimeout); err != nil {
 		return err
 	}
 	_, err := g.request(family, cmdDelDaemon, genlVersion, unix.NLM_F_ACK, daemonAttr(r))
-	if again := g.setPatience(patience); again != nil {
+	if again := g.setTimeout(callTimeout); again != nil {
 		return again
 	}
 	if !errors.Is(err, unix.EAGAIN) {
@@ -203,9 +204,9 @@ func daemonAttr(r Role) *nl.RtAttr {
 	return a
 }
 
-// attribute is one of a message.
+// attribute is a netlink attribute.
 type attribute struct {
-	kind  uint16 // without the bits that only describe its form
+	kind  uint16 // without the flag bits
 	value []byte
 }
 
@@ -217,7 +218,8 @@ func attributes(message []byte) ([]attribute, error) {
 	return parseAttributes(message[nl.SizeofGenlmsg:])
 }
 
-// parseAttributes is there since nl.ParseRouteAttr panics where one is cut off.
+// parseAttributes replaces nl.ParseRouteAttr, which panics on a truncated
+// attribute.
 func parseAttributes(b []byte) ([]attribute, error) {
 	var list []attribute
 	for len(b) >= unix.NLA_HDRLEN {

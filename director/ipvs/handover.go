@@ -9,23 +9,22 @@ import (
 	"strings"
 )
 
-// settings is where the kernel's are (Documentation/networking/ipvs-sysctl.rst).
+// settings is the directory of the IPVS sysctls
+// (Documentation/networking/ipvs-sysctl.rst).
 const settings = "/proc/sys/net/ipv4/vs"
 
-// Hold makes new connections wait for the moment before the virtual addresses move:
-// the kernel drops the first packet of each, so that clients try again a second later,
-// while connections that are there go on. What has just begun here comes through, and what
-// begins now begins on the other node.
+// Hold delays new connections just before the virtual addresses move. The
+// kernel drops their first packet, so clients retry a second later and reach
+// the other node. Existing connections and handshakes in progress continue.
 //
-// The kernel has this as its defence when memory is short: drop_packet 3 drops one
-// new connection of every am_droprate. What the settings were is written down first:
-// a daemon that is killed meanwhile must not leave them behind, and the next one puts them
-// back with Leftover.
+// It uses the kernel's low-memory defence: drop_packet = 3 drops one in
+// am_droprate new connections. The old settings are saved first, so that the
+// next daemon can restore them with Leftover if this one is killed.
 type Hold struct {
-	// File is where the settings that were found are written down.
+	// File is where the old settings are saved.
 	File string
 
-	settings string // of a test
+	settings string // overrides the directory, for tests
 }
 
 // held are the settings, in the order in which they are put back.
@@ -38,7 +37,8 @@ func (h *Hold) path(name string) string {
 	return filepath.Join(h.settings, name)
 }
 
-// Begin makes new connections wait; release ends that.
+// Begin delays new connections until release is called. It fails if a hold is
+// already active.
 func (h *Hold) Begin() (release func(), err error) {
 	if _, err := os.Stat(h.File); err == nil {
 		return nil, errors.New("make new connections wait: they do already")
@@ -82,7 +82,7 @@ func (h *Hold) restore(was map[string]string) error {
 	return failed
 }
 
-// Leftover ends what a daemon has begun that was killed before it could end it.
+// Leftover releases a hold that a killed daemon left behind.
 func (h *Hold) Leftover() error {
 	text, err := os.ReadFile(h.File)
 	if errors.Is(err, os.ErrNotExist) {
@@ -93,7 +93,7 @@ func (h *Hold) Leftover() error {
 		err = json.Unmarshal(text, &was)
 	}
 	if err != nil || len(was) == 0 {
-		was = map[string]string{"drop_packet": "0"} // cut off before anything was changed, or the kernel's own
+		was = map[string]string{"drop_packet": "0"} // incomplete file: use the kernel's default
 	}
 	if err := h.restore(was); err != nil {
 		return fmt.Errorf("let new connections through again, which a killed daemon has made wait: %w; by hand: sysctl -w net.ipv4.vs.drop_packet=0", err)
@@ -101,10 +101,9 @@ func (h *Hold) Leftover() error {
 	return nil
 }
 
-// Expire makes the kernel forget at once what points to a server that is gone:
-// connections to it end instead of hanging until they time out, and a client that
-// persistence has bound to a server without weight is scheduled again. It returns
-// what it has changed, in words; nothing where it was so already.
+// Expire makes the kernel drop state that points to a removed server. Its
+// connections end instead of hanging, and persistent clients of a server with
+// weight 0 are rescheduled. It returns the sysctls that it changed.
 func Expire() ([]string, error) {
 	var changed []string
 	var failed error

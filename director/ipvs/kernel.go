@@ -36,9 +36,10 @@ type Kernel interface {
 }
 
 var (
-	// ErrExists is in the error of an addition of what is there already.
+	// ErrExists is wrapped in the error for adding something that already exists.
 	ErrExists = errors.New("is there already")
-	// ErrMissing is in the error of a change or deletion of what is not there.
+	// ErrMissing is wrapped in the error for changing or deleting something that
+	// does not exist.
 	ErrMissing = errors.New("is not there")
 )
 
@@ -48,21 +49,21 @@ type Role string
 const (
 	// Master sends this node's connections.
 	Master Role = "master"
-	// Backup takes those that others send into the table.
+	// Backup receives the connections of other nodes.
 	Backup Role = "backup"
 )
 
 // Daemon is one synchronisation daemon of the kernel.
 type Daemon struct {
 	Interface string // of the multicast
-	ID        int    // 0 to 255; a backup with 0 takes everybody's
+	ID        int    // 0 to 255; a backup with 0 accepts every id
 }
 
-// String is for people: "interface eth0, id 1".
+// String returns text such as "interface eth0, id 1".
 func (d Daemon) String() string { return fmt.Sprintf("interface %s, id %d", d.Interface, d.ID) }
 
-// Sync is which daemons run; nil: that one does not. The kernel has one of
-// each for a network namespace.
+// Sync holds the daemon in each role, or nil. The kernel has one of each for
+// a network namespace.
 type Sync struct {
 	Master, Backup *Daemon
 }
@@ -75,7 +76,7 @@ func (s Sync) Of(r Role) *Daemon {
 	return s.Backup
 }
 
-// String is for people: "master interface eth0, id 1; no backup".
+// String returns text such as "master interface eth0, id 1; no backup".
 func (s Sync) String() string {
 	text := func(r Role) string {
 		if d := s.Of(r); d != nil {

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Lacks says that this node's kernel has no IPVS, as far as its files tell; empty:
-// it has it, or can load it. Nothing is loaded.
+// Lacks returns a message if IPVS is neither loaded nor installed as a
+// module, and "" otherwise. It loads nothing.
 func Lacks() string { return lacks("/") }
 
 func lacks(root string) string {

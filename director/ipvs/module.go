@@ -13,11 +13,11 @@ import (
 // Module is the kernel module of IPVS itself, as a MissingError names it.
 const Module = "ip_vs"
 
-// MissingError says that this kernel has no IPVS, or not that scheduler. Nothing
-// was changed.
+// MissingError means that the kernel lacks IPVS or a scheduler. Nothing was
+// changed.
 type MissingError struct {
 	Module string // ip_vs, ip_vs_mh
-	Reason error  // why it could not be loaded; nil: loading it said nothing, and it is not there
+	Reason error  // why it could not be loaded; nil: loading succeeded, but it is still missing
 }
 
 func (e *MissingError) Error() string {
@@ -37,15 +37,15 @@ func (e *MissingError) Error() string {
 
 func (e *MissingError) Unwrap() error { return e.Reason }
 
-// loadPatience bounds one modprobe.
-const loadPatience = 10 * time.Second
+// loadTimeout bounds one modprobe.
+const loadTimeout = 10 * time.Second
 
 // modprobe loads a module with what it depends on.
 func modprobe(ctx context.Context, module string) error {
-	ctx, cancel := context.WithTimeout(ctx, loadPatience)
+	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
 	program := "modprobe"
-	// A daemon's PATH may be without it.
+	// A daemon's PATH may not include sbin.
 	for _, file := range []string{"/sbin/modprobe", "/usr/sbin/modprobe"} {
 		if _, err := os.Stat(file); err == nil {
 			program = file
@@ -60,7 +60,7 @@ func modprobe(ctx context.Context, module string) error {
 	case errors.Is(err, exec.ErrNotFound):
 		return errors.New("there is no modprobe on this node (Debian's package kmod)")
 	case ctx.Err() != nil:
-		return fmt.Errorf("modprobe %s did not end within %s", module, loadPatience)
+		return fmt.Errorf("modprobe %s did not end within %s", module, loadTimeout)
 	case err != nil && text != "":
 		return errors.New(text)
 	case err != nil:

@@ -9,14 +9,14 @@ import (
 	"haven/config"
 )
 
-// Normal is the form in which services can be compared: what a file may leave
-// out or say in two ways is said in one, and counters are left out.
+// Normal returns the canonical form for comparing services: defaults are
+// filled in, synonyms unified and counters cleared.
 //
-//   - fallback and port are the flags 1 and 2 of sh and mh, and the flags 1 and 2 of
-//     any other scheduler;
-//   - a server without a port has the service's, and so has each one behind direct
-//     routing or a tunnel, which carry packets as they came;
-//   - without persistence each client counts for itself.
+//   - fallback and port are the flags 1 and 2 of sh and mh, and the flags 1
+//     and 2 of any other scheduler;
+//   - a server without a port has the service's, and so has each one behind
+//     direct routing or a tunnel, which carry packets as they came;
+//   - without persistence Bits is the full address length.
 func (s Service) Normal() Service {
 	s = s.plain()
 	for i := range s.Servers {
@@ -29,8 +29,8 @@ func (s Service) Normal() Service {
 	return s
 }
 
-// plain is the normal form of what the kernel has listed: a server's port is left
-// as it is, since the kernel finds it only by that.
+// plain normalises a service listed by the kernel. Server ports stay
+// unchanged, because the kernel finds a server by its port.
 func (s Service) plain() Service {
 	s.Virtual = identity(s.Virtual)
 	s.Flags = flagNames(s.Scheduler, flagBits(s.Flags))
@@ -52,7 +52,7 @@ func (s Service) plain() Service {
 	return s
 }
 
-// identity is what the kernel tells services apart by.
+// identity keeps only the fields by which the kernel identifies a service.
 func identity(v config.Virtual) config.Virtual {
 	if v.Mark != 0 {
 		return config.Virtual{Mark: v.Mark, IPv6: v.IPv6}
@@ -71,8 +71,8 @@ func order(a, b config.Virtual) int {
 	return cmp.Or(cmp.Compare(a.Mark, b.Mark), a.Address.Compare(b.Address), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(family(a), family(b)))
 }
 
-// check says what is wrong with a wanted service in normal form, before the
-// kernel answers no more than "invalid argument".
+// check validates a service in normal form. The kernel would only answer
+// "invalid argument".
 func (s Service) check() error {
 	if s.Mark == 0 && !s.Address.Addr().IsValid() {
 		return fmt.Errorf("a virtual service without an address and without a mark")

@@ -1,4 +1,6 @@
-// Package ipvs keeps this node's part of the kernel's IPVS table as it is wanted.
+// Package ipvs reconciles the kernel's IPVS table with a list of wanted
+// services, and leaves the services of other programs alone. Start with
+// [Table.Apply].
 package ipvs
 
 import (
@@ -18,18 +20,18 @@ type Service struct {
 	Bits        int
 	OnePacket   bool
 	Servers     []Server // sorted by address
-	Stats       Stats    // found only
+	Stats       Stats    // read from the kernel
 }
 
 // Server is one real server of a service.
 type Server struct {
-	Address      netip.AddrPort // with its real port; port 0 of a mark's service
+	Address      netip.AddrPort // with its real port; 0 in a firewall mark service
 	Forward      config.Forward
 	Weight       int
 	Upper, Lower uint32
 
-	Active, Inactive int   // connections; found only
-	Stats            Stats // found only
+	Active, Inactive int   // connections; read from the kernel
+	Stats            Stats // read from the kernel
 }
 
 // Stats are the kernel's counters, which wrap around at 32 bits (those of bytes at

@@ -10,13 +10,13 @@ import (
 
 var roles = []Role{Master, Backup}
 
-// SetSync makes the kernel's synchronisation daemons as wanted, and reads them
-// back. A daemon that runs as wanted is left alone; one on another interface or with
-// another id is replaced, and one that has lost the ground under it. One that is not wanted is stopped when it is Haven's:
-// when this table has started it or it is in mine, what Haven has wanted before;
-// anybody else's goes on.
+// SetSync configures the kernel's synchronisation daemons and reads them
+// back. A matching daemon is left alone. It is restarted if its interface or
+// id differs, or if the interface has changed since it started. An unwanted
+// daemon is stopped only if this Table started it or it is in mine, the
+// daemons that Haven wanted earlier.
 //
-// What is wanted starts before what is not wanted stops.
+// Wanted daemons start before unwanted ones stop.
 func (t *Table) SetSync(ctx context.Context, want Sync, mine ...Daemon) error {
 	if err := t.take(ctx); err != nil {
 		return err
@@ -55,15 +55,15 @@ func (t *Table) startDaemons(ctx context.Context, want, have Sync) (failed []err
 		if wanted == nil {
 			continue
 		}
-		on := t.ground(wanted.Interface)
-		if lost := on != "" && t.grounds[r] != "" && on != t.grounds[r]; found == nil || *found != *wanted || lost {
+		on := t.interfaceState(wanted.Interface)
+		if lost := on != "" && t.interfaces[r] != "" && on != t.interfaces[r]; found == nil || *found != *wanted || lost {
 			if err := t.restart(ctx, r, *wanted, found != nil); err != nil {
 				failed = append(failed, err)
 				continue
 			}
 		}
 		if t.started[r] = *wanted; on != "" {
-			t.grounds[r] = on
+			t.interfaces[r] = on
 		}
 	}
 	return failed
@@ -88,10 +88,11 @@ func (t *Table) stopDaemons(ctx context.Context, want, have Sync, mine []Daemon)
 	return failed
 }
 
-// ground is what a daemon takes from its interface when it starts and never looks at
-// again: its number, its first address and its MTU. The interface may have been made anew
-// since, or have another address from DHCP. Empty: it has none just now.
-func ground(name string) string {
+// interfaceState returns the properties that a daemon reads from its interface only
+// at start: index, MTU and first IPv4 address. They change if the interface
+// is recreated or gets a new address from DHCP. It returns "" if there is no
+// address.
+func interfaceState(name string) string {
 	i, err := net.InterfaceByName(name)
 	if err != nil {
 		return ""
@@ -115,5 +116,5 @@ func (t *Table) restart(ctx context.Context, r Role, d Daemon, running bool) err
 	return t.kernel.StartDaemon(ctx, r, d)
 }
 
-// Daemons are the synchronisation daemons that run.
+// Daemons returns the running synchronisation daemons.
 func (t *Table) Daemons(ctx context.Context) (Sync, error) { return t.kernel.Daemons(ctx) }

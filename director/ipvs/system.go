@@ -16,14 +16,13 @@ import (
 	"haven/config"
 )
 
-// patience bounds one call to the kernel whose context has no nearer deadline.
-const patience = 5 * time.Second
+// callTimeout bounds one call to the kernel whose context has no nearer deadline.
+const callTimeout = 5 * time.Second
 
-// maxStuck is how many calls that never returned are left behind before no new
-// ones are begun.
+// maxStuck is how many calls may hang before new ones are refused.
 const maxStuck = 4
 
-// Options are for tests and for who runs programs in his own way.
+// Options configures a System. The zero value is usable.
 type Options struct {
 	// Namespace is the file of a network namespace; empty: the process's.
 	Namespace string
@@ -34,20 +33,21 @@ type Options struct {
 // System is the running kernel's table, through moby/ipvs. Its methods can be
 // called from many goroutines; one call at a time goes to the kernel.
 //
-// moby/ipvs looks IPVS's number up once in a process, and where the kernel has
-// no IPVS then, every later change seems to succeed and does nothing. So System
-// looks first itself, loads the module, and goes to moby/ipvs only when IPVS
-// answers. It waits for ever for an answer that was lost: each call runs in a
-// goroutine of its own, and at its deadline the socket is closed, which ends it, and
-// the next call opens another.
+// moby/ipvs looks up the netlink family once per process. If the kernel has
+// no IPVS then, every later change seems to succeed and does nothing. So
+// System checks first, loads the module, and uses moby/ipvs only when IPVS
+// answers. The library also waits forever for a lost answer. So each call
+// runs in its own goroutine, the socket is closed at the deadline, and the
+// next call opens a new one.
 type System struct {
 	options Options
-	turn    chan struct{} // holds one token: whoever has it uses what follows
+	turn    chan struct{} // holds one token; guards the fields below
 	session *session
 	stuck   chan struct{} // a token for each call left behind
 }
 
-// session is the sockets, and the number IPVS had when they were opened.
+// session holds the sockets, and the netlink family id at the time they were
+// opened.
 type session struct {
 	moby    *moby.Handle
 	generic *generic
@@ -61,8 +61,8 @@ func (s *session) close() {
 	s.generic.close()
 }
 
-// NewSystem is the kernel's table. Nothing is looked up or loaded before the
-// first call.
+// NewSystem returns the running kernel's table. Nothing is looked up or
+// loaded before the first call.
 func NewSystem(o Options) *System {
 	if o.Load == nil {
 		o.Load = modprobe
@@ -88,7 +88,7 @@ func (k *System) drop() {
 
 // do runs f with the sockets, alone, until the deadline.
 func (k *System) do(ctx context.Context, what string, f func(*session) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	select {
 	case <-k.turn:
@@ -102,7 +102,7 @@ func (k *System) do(ctx context.Context, what string, f func(*session) error) er
 	}
 	var missing *MissingError
 	if errors.As(err, &missing) {
-		return err // whatever was to be done, and the message says all
+		return err // the message needs no context
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, explain(err))
@@ -141,7 +141,7 @@ func bounded[T any](ctx context.Context, k *System, f func() (T, error)) (T, err
 	}
 }
 
-// ready is the open session, or a new one. It sees to it that IPVS is there.
+// ready returns the open session or opens one, loading IPVS if necessary.
 func (k *System) ready(ctx context.Context) (*session, error) {
 	if k.session != nil {
 		return k.session, nil
@@ -167,7 +167,7 @@ func (k *System) ready(ctx context.Context) (*session, error) {
 			return nil, &MissingError{Module, reason}
 		}
 	}
-	// One that is opened too late is closed with the garbage.
+	// A session that opens after the deadline is left to the garbage collector.
 	s, err := bounded(ctx, k, func() (*session, error) { return openSession(k.options.Namespace, family) })
 	if err != nil {
 		return nil, err
@@ -176,13 +176,15 @@ func (k *System) ready(ctx context.Context) (*session, error) {
 	return s, nil
 }
 
-// known is the number that moby/ipvs has looked up, for good, in this process.
+// known is the family id that moby/ipvs has cached for the life of this
+// process.
 var known struct {
 	sync.Mutex
 	family uint16
 }
 
-// openSession opens the sockets, IPVS being there. It is the only way to moby/ipvs.
+// openSession opens the sockets. IPVS must be loaded. Only this function may
+// call moby.New.
 func openSession(namespace string, family uint16) (*session, error) {
 	known.Lock()
 	defer known.Unlock()
@@ -194,7 +196,8 @@ func openSession(namespace string, family uint16) (*session, error) {
 		return nil, fmt.Errorf("open an IPVS socket: %w", err)
 	}
 	if known.family == 0 {
-		// Had moby/ipvs not found the number, this would be there: everything would.
+		// If moby/ipvs missed the family id, every service seems present, even
+		// this invalid one.
 		if m.IsServicePresent(&moby.Service{AddressFamily: unix.AF_INET, Protocol: 255, Address: net.IPv4zero, Netmask: netmask(false, 0)}) {
 			m.Close()
 			return nil, fmt.Errorf("moby/ipvs did not find IPVS, which is there: restart havend (systemctl restart havend)")
@@ -209,26 +212,26 @@ func openSession(namespace string, family uint16) (*session, error) {
 	return &session{moby: m, generic: g, family: family}, nil
 }
 
-// explain says what an operator can do about the kernel's short answers.
+// explain adds advice for the operator to the kernel's errors.
 func explain(err error) error {
 	switch {
 	case errors.Is(err, unix.EPERM):
 		return fmt.Errorf("%w: IPVS can be changed by root alone (CAP_NET_ADMIN, not in a user namespace): run havend as root", err)
 	case errors.Is(err, unix.EAGAIN):
-		return fmt.Errorf("the kernel has not answered within %s: %w", patience, err)
+		return fmt.Errorf("the kernel has not answered within %s: %w", callTimeout, err)
 	case errors.Is(err, unix.EAFNOSUPPORT):
 		return fmt.Errorf("%w: the kernel's IPVS is built without IPv6", err)
 	}
 	return err
 }
 
-// List reads the table. The kernel does not hold still meanwhile: what others
-// add or remove at that moment may be listed or not.
+// List reads the table. It is not atomic: concurrent changes may or may not
+// appear.
 func (k *System) List(ctx context.Context) (list []Service, err error) {
 	for range 2 {
 		list = nil
 		err = k.do(ctx, "list the IPVS table", func(s *session) (err error) { list, err = s.list(); return err })
-		// Number and service are never missing while IPVS is there: the module is gone, or another.
+		// ENOENT means that the module was unloaded or reloaded.
 		if !errors.Is(err, unix.ENOENT) {
 			break
 		}
@@ -275,20 +278,22 @@ func (s *session) list() ([]Service, error) {
 	return list, nil
 }
 
+// AddService implements [Kernel].
 func (k *System) AddService(ctx context.Context, s Service) error {
 	return k.schedule(ctx, fmt.Sprintf("add %s", s.Virtual), s, func(x *session, m *moby.Service) error {
 		return existing(x.moby.NewService(m))
 	})
 }
 
+// UpdateService implements [Kernel].
 func (k *System) UpdateService(ctx context.Context, s Service) error {
 	return k.schedule(ctx, fmt.Sprintf("change %s", s.Virtual), s, func(x *session, m *moby.Service) error {
 		return missing(x.moby.UpdateService(m), unix.ESRCH)
 	})
 }
 
-// schedule runs a change that names a scheduler. The kernel loads its module
-// itself where it can call modprobe; where not, that is done for it.
+// schedule runs a change that names a scheduler. If the kernel cannot load
+// the scheduler's module itself, schedule loads it and retries.
 func (k *System) schedule(ctx context.Context, what string, s Service, f func(*session, *moby.Service) error) error {
 	s = s.Normal()
 	if err := s.check(); err != nil {
@@ -307,35 +312,41 @@ func (k *System) schedule(ctx context.Context, what string, s Service, f func(*s
 	return fmt.Errorf("%s: %w", what, &MissingError{module, reason})
 }
 
+// DeleteService implements [Kernel].
 func (k *System) DeleteService(ctx context.Context, v config.Virtual) error {
 	return k.do(ctx, fmt.Sprintf("take out %s", v), func(x *session) error {
 		return missing(x.moby.DelService(identify(v)), unix.ESRCH)
 	})
 }
 
+// AddServer implements [Kernel].
 func (k *System) AddServer(ctx context.Context, v config.Virtual, r Server) error {
 	return k.do(ctx, fmt.Sprintf("%s: add server %s", v, serverName(r.Address)), func(x *session) error {
 		return missing(existing(x.moby.NewDestination(identify(v), toDestination(r))), unix.ESRCH)
 	})
 }
 
+// UpdateServer implements [Kernel].
 func (k *System) UpdateServer(ctx context.Context, v config.Virtual, r Server) error {
 	return k.do(ctx, fmt.Sprintf("%s: change server %s", v, serverName(r.Address)), func(x *session) error {
 		return missing(x.moby.UpdateDestination(identify(v), toDestination(r)), unix.ESRCH, unix.ENOENT)
 	})
 }
 
+// DeleteServer implements [Kernel].
 func (k *System) DeleteServer(ctx context.Context, v config.Virtual, a netip.AddrPort) error {
 	return k.do(ctx, fmt.Sprintf("%s: take out server %s", v, serverName(a)), func(x *session) error {
 		return missing(x.moby.DelDestination(identify(v), toDestination(Server{Address: a})), unix.ESRCH, unix.ENOENT)
 	})
 }
 
+// Daemons implements [Kernel].
 func (k *System) Daemons(ctx context.Context) (s Sync, err error) {
 	err = k.do(ctx, "list the synchronisation daemons of IPVS", func(x *session) (err error) { s, err = x.generic.daemons(x.family); return err })
 	return s, err
 }
 
+// StartDaemon implements [Kernel].
 func (k *System) StartDaemon(ctx context.Context, r Role, d Daemon) error {
 	return k.do(ctx, fmt.Sprintf("start the synchronisation %s of IPVS (%s)", r, d), func(x *session) error {
 		err := existing(x.generic.startDaemon(x.family, r, d))
@@ -346,13 +357,14 @@ func (k *System) StartDaemon(ctx context.Context, r Role, d Daemon) error {
 	})
 }
 
+// StopDaemon implements [Kernel].
 func (k *System) StopDaemon(ctx context.Context, r Role) error {
 	return k.do(ctx, fmt.Sprintf("stop the synchronisation %s of IPVS", r), func(x *session) error {
 		return missing(x.generic.stopDaemon(x.family, r), unix.ESRCH)
 	})
 }
 
-// existing and missing name the kernel's answers.
+// existing and missing map errno values to ErrExists and ErrMissing.
 func existing(err error) error {
 	if errors.Is(err, unix.EEXIST) {
 		return fmt.Errorf("%w: %w", ErrExists, err)

@@ -18,14 +18,14 @@ type Table struct {
 	turn   chan struct{}
 	// started are the daemons that this table has started.
 	started map[Role]Daemon
-	// grounds are what the daemons that run as wanted rest on, see ground.
-	grounds map[Role]string
-	ground  func(name string) string
+	// interfaces holds the state of each daemon's interface when the daemon started.
+	interfaces     map[Role]string
+	interfaceState func(name string) string
 }
 
-// New is the table of a kernel. Nothing is read yet.
+// New returns a Table for a kernel. Nothing is read yet.
 func New(k Kernel) *Table {
-	t := &Table{kernel: k, turn: make(chan struct{}, 1), started: map[Role]Daemon{}, grounds: map[Role]string{}, ground: ground}
+	t := &Table{kernel: k, turn: make(chan struct{}, 1), started: map[Role]Daemon{}, interfaces: map[Role]string{}, interfaceState: interfaceState}
 	t.turn <- struct{}{}
 	return t
 }
@@ -41,31 +41,30 @@ func (t *Table) take(ctx context.Context) error {
 
 func (t *Table) give() { t.turn <- struct{}{} }
 
-// passes is how often Apply lists and changes before it gives up against somebody
-// who changes the same services.
+// passes is how often Apply lists and changes before it gives up because
+// another program changes the same services.
 const passes = 3
 
-// Apply makes the table as wanted: it lists, changes what differs, and lists
-// again until nothing does. mine are the services that Haven has put there
-// earlier, from whatever run of the daemon: those that are not wanted any more are
-// taken out. Anything else is others' and is left alone, unless it is wanted:
-// then it is made as wanted.
+// Apply makes the table match want: it lists, changes what differs, and
+// repeats until nothing does. mine lists the services that Haven added
+// earlier, in any run of the daemon; those no longer wanted are deleted.
+// Other services are left alone unless they are in want.
 //
-// What fails with one service does not keep the others from being made: the error is a
-// [ServiceErrors] then. Any other error is about the whole table, as one with a
-// [MissingError] of [Module] in it: the kernel has no IPVS. What has been done is returned with an
-// error too.
+// A failure in one service does not stop the others, and the error is then a
+// [ServiceErrors]. Any other error concerns the whole table, such as a
+// [MissingError] for [Module]. The completed changes are returned even with
+// an error.
 func (t *Table) Apply(ctx context.Context, want []Service, mine []config.Virtual) (Changes, error) {
 	normal := make([]Service, 0, len(want))
 	seen := map[config.Virtual]bool{}
-	hopeless := ServiceErrors{} // another try changes nothing
+	permanent := ServiceErrors{} // a retry would not help
 	for _, s := range want {
 		s = s.Normal()
 		if err := s.check(); err != nil {
-			hopeless[s.Virtual] = err
+			permanent[s.Virtual] = err
 		}
 		if seen[s.Virtual] {
-			hopeless[s.Virtual] = fmt.Errorf("%s is wanted twice", s.Virtual)
+			permanent[s.Virtual] = fmt.Errorf("%s is wanted twice", s.Virtual)
 		}
 		seen[s.Virtual] = true
 		normal = append(normal, s)
@@ -81,15 +80,15 @@ func (t *Table) Apply(ctx context.Context, want []Service, mine []config.Virtual
 		if err != nil {
 			return done, failed.before(err)
 		}
-		todo := slices.DeleteFunc(Diff(have, normal, mine...), func(c Change) bool { return hopeless[c.Service.Virtual] != nil })
+		todo := slices.DeleteFunc(Diff(have, normal, mine...), func(c Change) bool { return permanent[c.Service.Virtual] != nil })
 		if len(todo) == 0 {
-			return done, hopeless.err()
+			return done, permanent.err()
 		}
 		if err := ctx.Err(); err != nil {
 			return done, failed.before(err)
 		}
 		if pass == passes {
-			return done, failed.left(todo, hopeless).err()
+			return done, failed.left(todo, permanent).err()
 		}
 		var made []Change
 		made, failed = t.change(ctx, have, normal, todo)
@@ -101,18 +100,19 @@ func (t *Table) Apply(ctx context.Context, want []Service, mine []config.Virtual
 			case none.Module == Module:
 				return done, err
 			default:
-				hopeless[v] = err
+				permanent[v] = err
 			}
 		}
 	}
 }
 
-// ServiceErrors is why some services could not be made as wanted. The others are.
+// ServiceErrors holds the error of each service that failed. All others were
+// applied.
 type ServiceErrors map[config.Virtual]error
 
 func (e ServiceErrors) Error() string { return errors.Join(e.Unwrap()...).Error() }
 
-// Unwrap are the errors, by service.
+// Unwrap returns the errors, sorted by service.
 func (e ServiceErrors) Unwrap() []error {
 	var all []error
 	for _, v := range slices.SortedFunc(maps.Keys(e), order) {
@@ -129,7 +129,8 @@ func (e ServiceErrors) err() error {
 	return e
 }
 
-// before is an error about the whole table, with what had failed until then.
+// before combines an error about the whole table with the earlier service
+// errors.
 func (e ServiceErrors) before(err error) error {
 	if len(e) == 0 {
 		return err
@@ -138,8 +139,8 @@ func (e ServiceErrors) before(err error) error {
 }
 
 // left adds the services that are not as wanted though no change has failed.
-func (e ServiceErrors) left(todo Changes, hopeless ServiceErrors) ServiceErrors {
-	all := maps.Clone(hopeless)
+func (e ServiceErrors) left(todo Changes, permanent ServiceErrors) ServiceErrors {
+	all := maps.Clone(permanent)
 	differs := map[config.Virtual]Changes{}
 	for _, c := range todo {
 		differs[c.Service.Virtual] = append(differs[c.Service.Virtual], c)
@@ -166,8 +167,9 @@ func (l live) set(v config.Virtual, r Server, there bool) {
 	}
 }
 
-// change makes the changes one by one. After one that failed the service keeps its
-// last server, if it is to have any: the one that failed may have been the next.
+// change makes the changes one by one. After a failure, a service that should
+// have servers keeps its last one: the failed change may have been adding its
+// replacement.
 func (t *Table) change(ctx context.Context, have, want []Service, todo []Change) (made []Change, failed ServiceErrors) {
 	serving, serves := live{}, live{}
 	for _, s := range have {
@@ -214,8 +216,8 @@ func takesLast(serving map[netip.AddrPort]bool, c Change) bool {
 	return ends && len(serving) == 1 && serving[c.Server.Address]
 }
 
-// make makes one change. What somebody else has been faster with is an error as
-// any other: the next pass lists again.
+// make applies one change. Losing a race with another program is an ordinary
+// error: the next pass lists again.
 func (t *Table) make(ctx context.Context, c Change) error {
 	v := c.Service.Virtual
 	switch c.Kind {
@@ -234,10 +236,10 @@ func (t *Table) make(ctx context.Context, c Change) error {
 	}
 }
 
-// List reads the kernel's table, others' services too.
+// List reads the kernel's table, including the services of other programs.
 func (t *Table) List(ctx context.Context) ([]Service, error) { return t.kernel.List(ctx) }
 
-// Compare reads the table and says how it differs from the wanted one: the
+// Compare reads the table and returns how it differs from the wanted one: the
 // drift. It changes nothing.
 func (t *Table) Compare(ctx context.Context, want []Service, mine ...config.Virtual) (Changes, error) {
 	have, err := t.kernel.List(ctx)

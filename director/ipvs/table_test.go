@@ -405,10 +405,10 @@ func TestSetSync(t *testing.T) {
 		}
 	})
 	t.Run("its interface is another", func(t *testing.T) {
-		k, ground := &ipvstest.Kernel{}, "2 1500 10.0.0.1"
+		k, interfaceState := &ipvstest.Kernel{}, "2 1500 10.0.0.1"
 		table := ipvs.New(k)
-		table.SetGround(func(string) string { return ground })
-		for _, ground = range []string{ground, ground, "", "7 1500 10.0.0.1", "7 1500 10.0.0.1"} {
+		table.SetGround(func(string) string { return interfaceState })
+		for _, interfaceState = range []string{interfaceState, interfaceState, "", "7 1500 10.0.0.1", "7 1500 10.0.0.1"} {
 			if err := table.SetSync(t.Context(), ipvs.Sync{Master: eth0}); err != nil {
 				t.Fatal(err)
 			}

@@ -1,21 +1,22 @@
-// Package realserver makes a machine a real server of a director that forwards
-// by direct routing: it gives the machine the virtual address on its loopback
-// interface and keeps the kernel from telling the neighbours about it.
+// Package realserver makes a machine a real server of a director that
+// forwards by direct routing: it gives the machine the virtual address on its
+// loopback interface and keeps the kernel from announcing it by ARP.
 //
 // The address on lo lets the kernel take packets that the director passes on
 // with their destination unchanged. Linux would answer ARP for it on every
-// interface, and the real server would draw the clients' packets away from the
-// director; arp_ignore = 1 makes an interface answer only for its own addresses.
-// arp_announce = 2 keeps the address out of the ARP requests that the machine
-// sends while it answers a client. The kernel heeds the larger of the values of
-// "all" and of the interface, so that raising "all" is enough; "lo" is raised
-// too, for whoever looks there. IPv6 needs none of it: its neighbour discovery
-// answers only for addresses of the interface that was asked.
+// interface, and the real server would draw the clients' packets away from
+// the director; arp_ignore = 1 makes an interface answer only for its own
+// addresses. arp_announce = 2 keeps the address out of the ARP requests that
+// the machine sends while it answers a client. The kernel uses the larger of
+// the values of "all" and of the interface, so that raising "all" is enough;
+// "lo" is raised too, for administrators who check there. IPv6 needs none of
+// it: its neighbour discovery answers only for addresses of the interface
+// that was asked.
 //
-// While the machine is the director itself the address is taken off lo and put
-// on an interface by somebody else (package agents/address). Both settings stay
-// as they are meanwhile: an interface goes on answering for its own addresses,
-// and gratuitous ARP is sent by us.
+// While the machine is the director itself the address is taken off lo and
+// put on an interface by package agents/address. Both settings stay as they
+// are meanwhile: an interface goes on answering for its own addresses, and
+// Haven sends gratuitous ARP itself.
 package realserver
 
 import (
@@ -29,19 +30,19 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// Host is this machine, or rather the network namespace of the calling thread.
-// What it has changed is remembered in Dir, so that another process can take it
-// back; that is void after a boot. Its methods are safe for concurrent use, also
-// by several processes: each waits at most three seconds for the others.
+// Host is this machine, or rather the network namespace of the calling
+// thread. Its changes are recorded in Dir until the next boot, so that
+// another process can undo them. Its methods are safe for concurrent use,
+// also by several processes: each waits at most three seconds for the others.
 type Host struct {
 	Dir string
 }
 
-// Put has the addresses on lo from now on. The owner is who asked, and keeps
-// them there until Release. An address that another owner has lifted is put
-// there when that one puts it back. What was changed comes back in words.
+// Put adds the addresses to lo on behalf of owner, until Release. An address
+// that another owner has lifted is added when that owner puts it back. Put
+// returns a description of each change.
 //
-// Nothing is put on lo while the kernel would answer ARP for it.
+// No address is added while the kernel would answer ARP for it.
 func (h *Host) Put(owner string, addrs ...netip.Addr) (changed []string, err error) {
 	err = h.with(func(c *change) error {
 		c.said = &changed
@@ -50,7 +51,7 @@ func (h *Host) Put(owner string, addrs ...netip.Addr) (changed []string, err err
 	return changed, wrap(err, "put %s on lo", list(addrs))
 }
 
-// put has the addresses on lo for an owner, beside what it has asked for before.
+// put adds the addresses to those that an owner has on lo.
 func (c *change) put(owner string, addrs []netip.Addr) error {
 	for _, a := range addrs {
 		x, err := c.claim(a)
@@ -63,7 +64,7 @@ func (c *change) put(owner string, addrs []netip.Addr) error {
 }
 
 // Lift takes the addresses off lo, whoever has put them there, while this
-// machine is the director. Nobody but the same owner brings them back.
+// machine is the director. Only the same owner can put them back.
 func (h *Host) Lift(owner string, addrs ...netip.Addr) (changed []string, err error) {
 	err = h.with(func(c *change) error {
 		c.said = &changed
@@ -83,13 +84,13 @@ func (h *Host) Lift(owner string, addrs ...netip.Addr) (changed []string, err er
 	return changed, wrap(err, "take %s off lo", list(addrs))
 }
 
-// Release forgets that an owner has asked for these addresses; without any, for
-// all. What nobody else asks for is taken off lo, unless it was there before
-// anybody asked; with the last IPv4 address the ARP settings become again what
-// was found.
+// Release drops an owner's claim on the addresses, or on all if none are
+// given. An address without owners is removed from lo, unless it was there
+// before the first claim. The ARP settings are restored with the last IPv4
+// address.
 func (h *Host) Release(owner string, addrs ...netip.Addr) (changed []string, err error) {
 	if _, err := os.Stat(h.file()); errors.Is(err, os.ErrNotExist) {
-		return nil, nil // nobody has asked for anything
+		return nil, nil // there are no claims
 	}
 	err = h.with(func(c *change) error {
 		c.said = &changed
@@ -118,7 +119,8 @@ func (h *Host) Keep(owner string, addrs ...netip.Addr) (changed []string, err er
 	return changed, wrap(err, "keep %s on lo", list(addrs))
 }
 
-// Lifted are the addresses that are off lo for an owner, sorted. It only looks.
+// Lifted returns the addresses that owner has lifted, sorted. It changes
+// nothing.
 func (h *Host) Lifted(owner string) (addrs []netip.Addr, err error) {
 	s, err := h.load() // not locked: the file is replaced as a whole
 	if err != nil {
@@ -132,7 +134,7 @@ func (h *Host) Lifted(owner string) (addrs []netip.Addr, err error) {
 	return addrs, nil
 }
 
-// Places are the interfaces that have an address now, lo among them.
+// Places returns the interfaces that have the address, including lo.
 func Places(a netip.Addr) ([]string, error) {
 	k, err := openKernel()
 	if err != nil {
@@ -152,16 +154,15 @@ func OnLoopback(a netip.Addr) (bool, error) {
 	return slices.Contains(names, loopback), err
 }
 
-// loopback is the kernel's name of it.
 const loopback = "lo"
 
-// change is one call: the state as it was found, and what is done about it.
+// change is the context of one call of Host.
 type change struct {
 	host    *Host
 	state   *state
 	kernel  *kernel
 	present map[netip.Addr][]netlink.Addr // on lo, when the call began
-	lacks   error                         // why nothing can be done; what is asked for is noted all the same
+	lacks   error                         // why the kernel cannot be changed; the request is still recorded
 	said    *[]string
 }
 
@@ -185,7 +186,7 @@ func (h *Host) with(f func(*change) error) error {
 
 func (c *change) say(format string, a ...any) { *c.said = append(*c.said, fmt.Sprintf(format, a...)) }
 
-// claim is what is known of an address.
+// claim returns the claim for an address, creating it if necessary.
 func (c *change) claim(a netip.Addr) (*claim, error) {
 	if err := suits(a); err != nil {
 		return nil, err
@@ -198,12 +199,12 @@ func (c *change) claim(a netip.Addr) (*claim, error) {
 	return x, nil
 }
 
-// settle brings the kernel to what the state asks for. The state is written
-// before, so that whoever comes after a crash knows what may be ours.
+// settle makes the kernel match the state. The state is saved first, so that
+// the changes can be undone after a crash.
 func (c *change) settle() error {
 	var gone []netip.Addr
-	// The settings are raised for what is on lo, and stay while it is lifted: it
-	// will come back, and they do a director no harm.
+	// The ARP settings are raised for addresses on lo. They stay raised while an
+	// address is lifted: it will come back, and they do not harm a director.
 	var quiet, stay bool
 	for a, x := range c.state.Addresses {
 		if len(x.Owners) == 0 {
@@ -239,7 +240,7 @@ func (c *change) prepare(quiet bool) error {
 	var loud []setting
 	lacks := c.lacks
 	if quiet && lacks == nil {
-		loud, lacks = tooLoud()
+		loud, lacks = settingsToRaise()
 		for _, s := range loud {
 			if _, known := c.state.Settings[s.name]; !known {
 				c.state.Settings[s.name] = s.value
@@ -281,8 +282,8 @@ func (c *change) place(a netip.Addr, wanted bool) error {
 	return nil
 }
 
-// restore gives the settings back what was found. One that somebody has changed
-// since is theirs.
+// restore resets the ARP settings to their original values, except those
+// changed externally since.
 func (c *change) restore() error {
 	for _, s := range settings {
 		found, ours := c.state.Settings[s.name]
@@ -304,8 +305,8 @@ func (c *change) restore() error {
 	return nil
 }
 
-// ParseAddress reads an address that can be put on lo. A mask of all bits may
-// stand behind it.
+// ParseAddress reads an address that can be put on lo. A /32 or /128 suffix
+// is allowed.
 func ParseAddress(text string) (netip.Addr, error) {
 	a, err := netip.ParseAddr(text)
 	if p, err2 := netip.ParsePrefix(text); err2 == nil {
@@ -320,7 +321,7 @@ func ParseAddress(text string) (netip.Addr, error) {
 	return a, suits(a)
 }
 
-// suits says why an address cannot be put on lo.
+// suits returns an error if an address cannot be put on lo.
 func suits(a netip.Addr) error {
 	switch {
 	case !a.IsValid():

@@ -12,10 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// patience is the deadline of one answer of the kernel, and of the lock.
+// patience is the timeout for a netlink request and for the lock.
 const patience = 3 * time.Second
 
-// kernel is one conversation with the kernel.
+// kernel is a netlink session.
 type kernel struct {
 	*netlink.Handle
 }
@@ -32,8 +32,8 @@ func openKernel() (*kernel, error) {
 	return &kernel{h}, nil
 }
 
-// list lists the addresses of an interface, of all for nil. A change meanwhile
-// interrupts a listing.
+// list returns the addresses of an interface, or of all if l is nil. It
+// retries if a concurrent change interrupts the dump.
 func (k *kernel) list(l netlink.Link) (all []netlink.Addr, err error) {
 	for range 8 {
 		if all, err = k.AddrList(l, netlink.FAMILY_ALL); !errors.Is(err, netlink.ErrDumpInterrupted) {
@@ -46,7 +46,7 @@ func (k *kernel) list(l netlink.Link) (all []netlink.Addr, err error) {
 	return all, nil
 }
 
-// loopback is what lo has. One that is down takes no packets.
+// loopback returns the addresses on lo. It fails if lo is down.
 func (k *kernel) loopback() (map[netip.Addr][]netlink.Addr, error) {
 	l, err := k.LinkByName(loopback)
 	if err != nil {
@@ -93,8 +93,8 @@ func (k *kernel) places(a netip.Addr) ([]string, error) {
 	return slices.Compact(names), nil
 }
 
-// add puts an address on lo, for ever. Its scope says that it is of no use to
-// others, so that the kernel does not choose it as source of new connections.
+// add puts a permanent address on lo. Host scope keeps the kernel from
+// choosing it as the source of new connections.
 func (k *kernel) add(a netip.Addr) error {
 	l, err := k.LinkByName(loopback)
 	if err != nil {
@@ -105,7 +105,7 @@ func (k *kernel) add(a netip.Addr) error {
 		x.Scope = int(netlink.SCOPE_HOST)
 	} else {
 		x.Flags = unix.IFA_F_NODAD
-		// IPv6 knows no such scope: deprecated means the same here.
+		// IPv6 has no host scope; a deprecated address has the same effect.
 		x.ValidLft, x.PreferedLft = forever, 0
 	}
 	if err := k.AddrAdd(l, x); err != nil && !errors.Is(err, unix.EEXIST) {
@@ -125,7 +125,7 @@ func (k *kernel) remove(x netlink.Addr) error {
 	return nil
 }
 
-// permission says what is missing where the kernel says only that it is.
+// permission adds the required privilege to a permission error.
 func permission(err error) error {
 	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES) {
 		return fmt.Errorf("%w (it takes root, or CAP_NET_ADMIN)", err)

@@ -7,12 +7,13 @@ import (
 	"strings"
 )
 
-// Forms are what Permanent writes.
+// Forms lists the formats that Permanent supports.
 var Forms = []string{"systemd", "networkd", "ifupdown", "sysctl"}
 
-// Permanent is what makes a machine outside of the cluster a real server at every
-// boot: text for the files that are named in it. It needs nothing of Haven's on
-// that machine.
+// Permanent returns configuration files that make a machine outside the
+// cluster a real server at every boot, without Haven. Comments in the text
+// name the files. It fails if form is not in Forms, or is "sysctl" without an
+// IPv4 address.
 func Permanent(form string, addrs []netip.Addr) (string, error) {
 	four := slices.ContainsFunc(addrs, netip.Addr.Is4)
 	switch form {
@@ -109,7 +110,7 @@ func ifupdown(addrs []netip.Addr, four bool) string {
 	return b.String()
 }
 
-// onLo is the end of a command of ip(8) that puts an address there as we do.
+// onLo returns the ip(8) arguments that add an address the way Host does.
 func onLo(a netip.Addr) string {
 	if a.Is4() {
 		return prefix(a).String() + " dev lo scope host"

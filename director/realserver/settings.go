@@ -10,13 +10,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// setting is one of the kernel's about ARP (ip-sysctl of the kernel's
-// documentation). A larger value keeps stiller, so that one a machine has
-// already is left.
+// setting is an ARP sysctl (ip-sysctl in the kernel's documentation). Higher
+// values are stricter, so a higher existing value is kept.
 type setting struct {
 	name  string // all/arp_ignore
 	least int
-	value int // as read by tooLoud
+	value int // as read by settingsToRaise
 }
 
 var settings = []setting{
@@ -57,9 +56,9 @@ func (s setting) write(v int) error {
 	return nil
 }
 
-// tooLoud are the settings with which the kernel would tell the neighbours about
-// an address on lo.
-func tooLoud() ([]setting, error) {
+// settingsToRaise returns the settings that are too low to hide an address on lo from
+// ARP.
+func settingsToRaise() ([]setting, error) {
 	var all []setting
 	for _, s := range settings {
 		v, err := s.read()

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// state is what has been asked for and what was found before.
+// state records the claims and the original settings.
 type state struct {
 	Boot      string                `json:"boot"`
 	Addresses map[netip.Addr]*claim `json:"addresses"`
@@ -25,16 +25,16 @@ type state struct {
 	written  []byte         // as it is in the file
 }
 
-// claim is what is asked for one address.
+// claim records the owners of one address.
 type claim struct {
 	Owners []string `json:"owners"`
-	// Found says that it was on lo before anybody asked.
+	// Found is set if the address was on lo before the first claim.
 	Found bool `json:"found,omitempty"`
 	// Lifted is the owner for whom it is off lo.
 	Lifted string `json:"lifted,omitempty"`
 }
 
-// put has the owner ask for the address on lo.
+// put adds an owner and ends its lift.
 func (x *claim) put(owner string) {
 	if !slices.Contains(x.Owners, owner) {
 		x.Owners = append(x.Owners, owner)
@@ -55,7 +55,8 @@ func (x *claim) release(owner string) {
 
 func (h *Host) file() string { return filepath.Join(h.Dir, "loopback.json") }
 
-// lock keeps other processes away. The kernel unlocks for one that dies.
+// lock excludes other processes. The kernel releases the lock if its holder
+// dies.
 func (h *Host) lock() (unlock func(), err error) {
 	if err := os.MkdirAll(h.Dir, 0o755); err != nil {
 		return nil, fmt.Errorf("remember what is on lo: %w", err)
@@ -80,7 +81,7 @@ func (h *Host) lock() (unlock func(), err error) {
 	}
 }
 
-// load reads the state; that of another boot has ended with it.
+// load reads the state. State from another boot is discarded.
 func (h *Host) load() (*state, error) {
 	b, err := os.ReadFile(h.file())
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -126,8 +127,7 @@ func parseState(b []byte) (*state, error) {
 	return s, nil
 }
 
-// save writes the state, if it is another. Without anything to remember there is
-// no file.
+// save writes the state if it has changed. An empty state removes the file.
 func (h *Host) save(s *state) error {
 	if len(s.Addresses) == 0 && len(s.Settings) == 0 {
 		s.written = nil
@@ -153,7 +153,7 @@ func (h *Host) save(s *state) error {
 	return nil
 }
 
-// bootID names this boot; empty where the kernel does not say.
+// bootID returns the id of this boot, or "" if it cannot be read.
 func bootID() string {
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
@@ -162,7 +162,7 @@ func bootID() string {
 	return strings.TrimSpace(string(b))
 }
 
-// sorted are the addresses in a fixed order, so that what is done is too.
+// sorted returns the addresses in order, to make the changes deterministic.
 func sorted(m map[netip.Addr]*claim) []netip.Addr {
 	return slices.SortedFunc(maps.Keys(m), netip.Addr.Compare)
 }

@@ -1,7 +1,6 @@
-// Package status is how directors are, in plain values: what the daemon tells and
-// the command line shows. It stands apart from package director because that links
-// every client that the checks need (databases, LDAP), which whoever only shows the
-// answer ought not to.
+// Package status describes the state of directors as plain values, for the
+// daemon's API and the command line. It is separate from package director so
+// that the command line does not link the checks' database and LDAP clients.
 package status
 
 import (
@@ -11,11 +10,12 @@ import (
 	"haven/config"
 )
 
-// Director is one director as this node has it, for people and for `haven ipvs
-// status`. It is a copy: the caller may keep it. Times are Unix milliseconds.
+// Director is this node's view of one director, for `haven ipvs status`. It
+// is a copy: the caller may keep it. Times are Unix milliseconds.
 type Director struct {
 	Name string `json:"name"` // of [ipvs.NAME], or FILE/VIRTUAL of an ldirectord.cf
-	// Group and Resource are what runs the director; empty: no group names it.
+	// Group and Resource identify the resource that runs the director; empty: no
+	// group names it.
 	Group    string `json:"group,omitempty"`
 	Resource string `json:"resource,omitempty"`
 	Role     Role   `json:"role"`
@@ -23,12 +23,12 @@ type Director struct {
 	Services []Service `json:"services"`
 	Sync     *Sync     `json:"sync,omitempty"` // nil: connections are not synchronised
 
-	// Repaired is when somebody else's change of the table was last undone, and Drift what
-	// had been changed; 0: never.
+	// Repaired is when an external change to the table was last undone, and Drift
+	// what had been changed; 0: never.
 	Repaired int64  `json:"repaired,omitempty"`
 	Drift    string `json:"drift,omitempty"`
-	// Trouble is why the kernel's table is not as it ought to be, and what to do;
-	// empty: it is.
+	// Trouble explains why the kernel's table is wrong, and what to do; empty: it
+	// is correct.
 	Trouble string `json:"trouble,omitempty"`
 }
 
@@ -38,8 +38,8 @@ type Role string
 const (
 	// RoleActive: the group runs here, and so the table is here.
 	RoleActive Role = "active"
-	// RoleStandby: the servers are checked here, so that the table is right at once
-	// after a takeover; there is no table.
+	// RoleStandby: the servers are checked here, so that the table is right at
+	// once after a failover; there is no table.
 	RoleStandby Role = "standby"
 	// RoleEverywhere: the table is here although the group runs elsewhere (everywhere = true).
 	RoleEverywhere Role = "everywhere"
@@ -56,8 +56,8 @@ type Service struct {
 	Persistence int64          `json:"persistence,omitempty"` // seconds; 0: none
 	OnePacket   bool           `json:"one_packet,omitempty"`
 
-	// Weight is the sum of the weights that serve now, and Quorum what it has to
-	// reach. QuorumLost says that the pool does not serve for want of it.
+	// Weight is the total weight of the serving servers, and Quorum the required
+	// minimum. QuorumLost is set while the pool lacks its quorum.
 	Weight     int  `json:"weight"`
 	Quorum     int  `json:"quorum"`
 	QuorumLost bool `json:"quorum_lost,omitempty"`
@@ -69,9 +69,10 @@ type Service struct {
 	Traffic *Traffic `json:"traffic,omitempty"` // nil: not in this node's table
 }
 
-// ServerState is what the checks say of a server.
+// ServerState is the result of a server's checks.
 type ServerState string
 
+// The states of a server.
 const (
 	ServerUp       ServerState = "up"
 	ServerDown     ServerState = "down"
@@ -87,8 +88,9 @@ type Server struct {
 	Since  int64       `json:"since,omitempty"` // of the State; 0: not known
 	Reason string      `json:"reason,omitempty"`
 
-	// InTable says that the kernel has it, with Weight. Configured is its weight by
-	// the configuration, or the one that its own check asks for.
+	// InTable is set if the server is in the kernel's table, with Weight.
+	// Configured is the weight from the configuration, or from the server's
+	// check.
 	InTable    bool `json:"in_table,omitempty"`
 	Weight     int  `json:"weight"`
 	Configured int  `json:"configured"`
@@ -97,15 +99,16 @@ type Server struct {
 	Inactive int      `json:"inactive"`
 	Traffic  *Traffic `json:"traffic,omitempty"` // nil: not in this node's table
 
-	// Ordered is what an operator wants of it: drain or disable; empty: nothing.
-	// OrderedBy is who, and OrderedWall when.
+	// Ordered is the operator's order: drain, disable, or empty. OrderedBy and
+	// OrderedWall record who gave it and when.
 	Ordered     string `json:"ordered,omitempty"`
 	OrderedBy   string `json:"ordered_by,omitempty"`
 	OrderedWall int64  `json:"ordered_wall,omitempty"`
 }
 
-// Traffic is what has passed since the service or server came into the table, and how
-// fast it does. Rates are per second over the last few seconds; 0 when not known.
+// Traffic holds the counters since the service or server was added to the
+// table, and their rates. Rates are per second over the last few seconds; 0
+// when not known.
 type Traffic struct {
 	Connections uint64  `json:"connections"`
 	PacketsIn   uint64  `json:"packets_in"`
@@ -122,15 +125,15 @@ type Sync struct {
 	State     string `json:"state"` // master, backup, off
 	Interface string `json:"interface,omitempty"`
 	ID        int    `json:"id"`
-	Trouble   string `json:"trouble,omitempty"` // why it is not as it ought to be
+	Trouble   string `json:"trouble,omitempty"` // why it does not run as configured
 }
 
-// Count is how a director's servers are, in numbers. Each counts once, in however
-// many services it is, and as what is worst.
+// Count summarises a director's servers. A server in several services counts
+// once, with its worst state.
 type Count struct {
 	Servers int
-	// Up serve. Drained and Disabled were ordered away by hand, which is no fault;
-	// they are none of the others, whatever their checks say.
+	// Drained and Disabled are operators' orders, not faults. They take
+	// precedence over the check results.
 	Up, Down, Unproven, Drained, Disabled int
 
 	Fallback, QuorumLost bool // of any service

@@ -10,31 +10,31 @@ import (
 	"haven/config"
 )
 
-// GuardOptions is what a Guard works with. All fields are required.
+// GuardOptions configures a Guard. All fields are required.
 type GuardOptions struct {
-	Mark    string              // path of the file that tells the next daemon of this boot
+	Mark    string              // path of the Mark file
 	Boot    string              // boot id
 	Deliver func(cluster.Event) // takes WatchdogArmed; it must not wait
 	Now     func() cluster.Instant
 	Log     *slog.Logger
 }
 
-// Guard carries out what the core says about this node's watchdog. Opening and
-// closing a device may take a while: they are done one after the other in a
-// goroutine; feeding never waits for them.
+// Guard carries out the core's watchdog effects. Opening and closing a device
+// can be slow, so they run in sequence in a goroutine. Feeding never waits
+// for them.
 type Guard struct {
 	o GuardOptions
 
 	work  chan func() // nil: the end
 	ended chan struct{}
 
-	// Of the goroutine only.
-	counting *Mark // of what counts, armed by this daemon or left so by an earlier one
+	// Used only by the goroutine.
+	counting *Mark // the armed watchdog, possibly inherited from the previous daemon
 
-	mu    sync.Mutex
-	until cluster.Instant
-	noted cluster.Instant // what the mark has of it, or will have
-	dog   *Watchdog
+	mu       sync.Mutex
+	until    cluster.Instant
+	noted    cluster.Instant // the deadline written to the mark, or queued for it
+	watchdog *Watchdog
 }
 
 // NewGuard makes a Guard. It touches no device before Start.
@@ -42,12 +42,12 @@ func NewGuard(o GuardOptions) *Guard {
 	return &Guard{o: o, work: make(chan func(), 64), ended: make(chan struct{}), counting: ReadMark(o.Mark, o.Boot)}
 }
 
-// Inherited reports whether an earlier daemon of this boot has left a watchdog
-// armed. It is asked before Start.
+// Inherited reports whether the previous daemon of this boot has left a
+// watchdog armed. Call it before Start.
 func (g *Guard) Inherited() bool { return g.counting != nil }
 
-// Start takes over what an earlier daemon has left armed, and then carries out the
-// orders. It does not wait.
+// Start takes over a watchdog that the previous daemon left armed, then
+// processes Arm and Disarm. It does not block.
 func (g *Guard) Start() {
 	go func() {
 		defer close(g.ended)
@@ -65,20 +65,20 @@ func (g *Guard) Start() {
 func (g *Guard) open() *Watchdog {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.dog
+	return g.watchdog
 }
 
 func (g *Guard) set(w *Watchdog) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.dog = w
+	g.watchdog = w
 	if w != nil && !g.until.IsZero() {
-		w.Feed(g.until) // what came while it was being opened
+		w.Feed(g.until) // a Feed arrived while it was being opened
 	}
 }
 
-// Arm opens the watchdog and delivers WatchdogArmed. One that is open already stays
-// as it is: others count on its timeout.
+// Arm opens the watchdog and delivers WatchdogArmed. An open watchdog is left
+// unchanged: other nodes rely on its timeout.
 func (g *Guard) Arm(c config.Watchdog) {
 	g.work <- func() {
 		if w := g.open(); w != nil {
@@ -94,8 +94,8 @@ func (g *Guard) Arm(c config.Watchdog) {
 	}
 }
 
-// takeOver opens what an earlier daemon has left counting, and feeds it as long as
-// that daemon was allowed to.
+// takeOver opens the watchdog that the previous daemon left armed, and feeds
+// it until that daemon's deadline.
 func (g *Guard) takeOver() {
 	m := g.counting
 	if m == nil {
@@ -105,7 +105,7 @@ func (g *Guard) takeOver() {
 	w, err := g.openDevice(config.Watchdog{})
 	if err != nil {
 		g.o.Log.Error("the watchdog that the daemon before has left armed could not be taken over", "error", err)
-		return // the core orders it again
+		return // the core calls Arm again
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -140,7 +140,7 @@ func (g *Guard) openDevice(c config.Watchdog) (*Watchdog, error) {
 	return w, nil
 }
 
-// note keeps until when it may be fed for the next daemon.
+// note records the feeding deadline for the next daemon.
 func (g *Guard) note(until cluster.Instant) {
 	if g.counting == nil {
 		return
@@ -151,7 +151,8 @@ func (g *Guard) note(until cluster.Instant) {
 	}
 }
 
-// lost is told by the feeder, which then ends, that the device has vanished.
+// lost is called by the feeder, just before it ends, when the device has
+// vanished.
 func (g *Guard) lost(err error) {
 	f := func() {
 		if w := g.open(); w != nil {
@@ -174,27 +175,29 @@ func (g *Guard) forget() {
 	}
 }
 
-// Feed says until when the watchdog may be fed. It never waits.
+// Feed sets the deadline until which the watchdog may be fed. It never
+// blocks.
 func (g *Guard) Feed(until cluster.Instant) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.until = until
-	if g.dog == nil {
+	if g.watchdog == nil {
 		return
 	}
-	g.dog.Feed(until)
-	// An older mark only makes a restarted daemon more careful: not each need be written.
-	if until.Boot < g.noted.Boot || until.Raw < g.noted.Raw || until.Shortest(g.noted) > g.dog.Timeout()/8 {
+	g.watchdog.Feed(until)
+	// An older mark only makes a restarted daemon more careful: some updates can
+	// be skipped.
+	if until.Boot < g.noted.Boot || until.Raw < g.noted.Raw || until.Shortest(g.noted) > g.watchdog.Timeout()/8 {
 		select {
 		case g.work <- func() { g.note(until) }:
 			g.noted = until
-		default: // it is busy with the device; the next one will do
+		default: // busy with the device; the next Feed writes it
 		}
 	}
 }
 
-// Disarm closes the watchdog in the orderly way. Where that fails it goes on
-// counting, for the next daemon to take over.
+// Disarm stops and closes the watchdog. If that fails it keeps counting, and
+// the next daemon takes it over.
 func (g *Guard) Disarm() {
 	g.work <- func() {
 		w := g.open()
@@ -204,14 +207,14 @@ func (g *Guard) Disarm() {
 		g.set(nil)
 		if err := w.Disarm(); err != nil {
 			g.o.Log.Error("the watchdog resets this machine unless havend is started again in time", "timeout", w.Timeout(), "error", err)
-			return // it counts on, and the next daemon has to know
+			return // still armed: keep the mark for the next daemon
 		}
 		g.forget()
 		g.o.Log.Info("the watchdog is disarmed", "watchdog", w.String())
 	}
 }
 
-// Close finishes what has been ordered, or gives up when the context ends. A
+// Close finishes the queued work, or gives up when the context ends. A
 // watchdog that the core has not disarmed stays armed.
 func (g *Guard) Close(ctx context.Context) {
 	select {

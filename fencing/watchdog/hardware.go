@@ -34,7 +34,7 @@ type hardware struct {
 	noWayOut bool
 }
 
-// openHardware opens the device, with which it begins to count. The kernel lets
+// openHardware opens the device, which starts its countdown. The kernel lets
 // one process have it at a time.
 func openHardware(o *Options) (device, error) {
 	fd, err := unix.Open(o.Device, unix.O_WRONLY|unix.O_CLOEXEC|unix.O_NOCTTY|unix.O_NONBLOCK, 0)
@@ -64,7 +64,7 @@ func openHardware(o *Options) (device, error) {
 	return h, nil
 }
 
-// unfit says why a driver with these options does not guard a node; empty: it does.
+// unfit returns why a driver with these options cannot guard a node, or "".
 func unfit(options uint32, noWayOut bool) string {
 	switch {
 	case options&unix.WDIOF_ALARMONLY != 0:
@@ -77,8 +77,8 @@ func unfit(options uint32, noWayOut bool) string {
 	return ""
 }
 
-// noWayOut reports whether the kernel never stops this watchdog once it counts.
-// The answer is in sysfs; where that cannot be read it is no.
+// noWayOut reports whether the kernel never stops this watchdog once it
+// counts. It returns false if sysfs cannot be read.
 func noWayOut(fd int) bool {
 	var st unix.Stat_t
 	if unix.Fstat(fd, &st) != nil {
@@ -86,7 +86,7 @@ func noWayOut(fd int) bool {
 	}
 	major, minor := unix.Major(st.Rdev), unix.Minor(st.Rdev)
 	path := fmt.Sprintf("/sys/dev/char/%d:%d/nowayout", major, minor)
-	if major == 10 && minor == 130 { // /dev/watchdog is the first one's other name
+	if major == 10 && minor == 130 { // /dev/watchdog is an alias of watchdog0
 		path = "/sys/class/watchdog/watchdog0/nowayout"
 	}
 	b, err := os.ReadFile(path)
@@ -119,8 +119,8 @@ func (h *hardware) feed() error {
 	return err
 }
 
-// close writes the letter that tells the driver that the end is meant
-// (watchdog-api.rst, "magic close").
+// close closes the device. To disarm, it first writes "V" (watchdog-api.rst,
+// "magic close").
 func (h *hardware) close(disarm bool) (err error) {
 	if disarm {
 		if _, err = unix.Write(h.fd, []byte("V")); err != nil {

@@ -10,8 +10,8 @@ import (
 	"haven/cluster"
 )
 
-// Mark is the file under /run/haven that tells a restarted daemon that its
-// predecessor has left a watchdog counting.
+// Mark is the file under /run/haven that tells a restarted daemon that the
+// previous daemon left a watchdog counting.
 type Mark struct {
 	Boot    string          `json:"boot_id"`
 	Device  string          `json:"device"`
@@ -19,7 +19,7 @@ type Mark struct {
 	Until   cluster.Instant `json:"until"`   // the newest Feed, or one a little before; zero: none yet
 }
 
-// over is how long the mark has not allowed to feed.
+// over returns how long ago the mark's deadline passed.
 func (m *Mark) over(now cluster.Instant) time.Duration {
 	if m.Until.IsZero() {
 		return 0
@@ -27,13 +27,14 @@ func (m *Mark) over(now cluster.Instant) time.Duration {
 	return now.Longest(m.Until)
 }
 
-// Write puts the mark where the next daemon finds it. It is there before the
-// device is opened and until it was disarmed: in between the daemon may be
-// killed at any moment.
+// Write stores the mark for the next daemon. The daemon may be killed at any
+// moment, so the mark must exist from before the device is opened until it is
+// disarmed.
 func (m *Mark) Write(path string) error {
 	b, err := json.Marshal(m)
 	if err == nil {
-		// Neither torn nor lost by a death of the process; a reboot makes it void.
+		// The rename is atomic if the process dies. No fsync: a reboot
+		// invalidates the mark.
 		if err = os.WriteFile(path+".new", b, 0o600); err == nil {
 			err = os.Rename(path+".new", path)
 		}
@@ -44,7 +45,7 @@ func (m *Mark) Write(path string) error {
 	return nil
 }
 
-// ReadMark gives the mark of an earlier daemon of this boot; nil: there is none.
+// ReadMark returns the mark left by the previous daemon of this boot, or nil.
 func ReadMark(path, boot string) *Mark {
 	b, err := os.ReadFile(path)
 	m := new(Mark)
@@ -54,7 +55,8 @@ func ReadMark(path, boot string) *Mark {
 	return m
 }
 
-// RemoveMark says that nothing is counting any more.
+// RemoveMark records that the watchdog is disarmed. A missing mark is not an
+// error.
 func RemoveMark(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("note that the watchdog is disarmed: %w", err)

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// socketPatience is the deadline of each word with the program behind a socket.
-const socketPatience = time.Second
+// socketTimeout is the timeout for each message on the socket.
+const socketTimeout = time.Second
 
 var (
 	wordFeed   = []byte("feed")
@@ -29,7 +29,7 @@ type socket struct {
 }
 
 func dialSocket(o *Options) (device, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), socketPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), socketTimeout)
 	defer cancel()
 	var dialer net.Dialer
 	c, err := dialer.DialContext(ctx, "unixpacket", o.Device)
@@ -76,7 +76,7 @@ func (s *socket) setTimeout(d time.Duration) error {
 	if err := s.say([]byte("timeout " + strconv.FormatInt(d.Milliseconds(), 10))); err != nil {
 		return err
 	}
-	if err := s.conn.SetReadDeadline(time.Now().Add(socketPatience)); err != nil {
+	if err := s.conn.SetReadDeadline(time.Now().Add(socketTimeout)); err != nil {
 		return err
 	}
 	b := make([]byte, 64)
@@ -101,7 +101,7 @@ func (s *socket) timeout() (time.Duration, error) { return s.has, nil }
 func (s *socket) feed() error                     { return s.say(wordFeed) }
 
 func (s *socket) say(word []byte) error {
-	if err := s.conn.SetWriteDeadline(time.Now().Add(socketPatience)); err != nil {
+	if err := s.conn.SetWriteDeadline(time.Now().Add(socketTimeout)); err != nil {
 		return err
 	}
 	_, err := s.conn.Write(word)
@@ -111,7 +111,7 @@ func (s *socket) say(word []byte) error {
 	return err
 }
 
-// gone marks the errors after which nobody listens any more.
+// gone wraps errors that mean the listener has exited in errGone.
 func gone(err error) error {
 	for _, e := range []error{unix.EPIPE, unix.ECONNRESET, unix.ENOTCONN} {
 		if errors.Is(err, e) {

@@ -17,31 +17,32 @@ import (
 // device is an open watchdog. The feeder calls feed and setTimeout from one
 // goroutine; close comes when that has ended.
 type device interface {
-	String() string // what it is and where, for people
-	// setTimeout asks for a timeout and feeds. The device may take another.
+	String() string // identity and path, for the log
+	// setTimeout asks for a timeout and feeds. The device may choose a different
+	// timeout.
 	setTimeout(time.Duration) error
 	timeout() (time.Duration, error)
 	feed() error
-	// close gives the device back. Without disarm it goes on counting.
+	// close releases the device. Without disarm it goes on counting.
 	close(disarm bool) error
 }
 
-// errGone is a device that is not there any more: it will reset nothing.
+// errGone means that the device has vanished and will not reset the machine.
 var errGone = errors.New("the watchdog has gone")
 
-// Options is what Open needs. Timeout may be zero, Inherited, Log and Lost nil.
+// Options configures Open. Timeout may be zero, Inherited, Log and Lost nil.
 type Options struct {
 	Device  string        // path; see the package's description
 	Timeout time.Duration // asked of the device, rounded up to whole seconds by most; zero: its own
-	// Inherited is the mark of an earlier daemon of this boot that has left it
-	// counting. Device and Timeout do not count then: the other nodes rely on what
-	// that daemon announced. Opening feeds, which is more than the mark allows once
-	// its Until has passed: the device is then told to reset when it would have
-	// anyway, unless a Feed comes before.
+	// Inherited is the mark of the previous daemon, if that left the watchdog
+	// armed. Device and Timeout are then ignored: the other nodes rely on what
+	// that daemon announced. Opening the device feeds it, even if Until has
+	// passed. In that case the timeout is shortened to keep the original reset
+	// time, unless Feed is called first.
 	Inherited *Mark
 	Now       func() cluster.Instant
 	Log       *slog.Logger
-	// Lost is told, at most once and from the feeder, that the device has
+	// Lost is called, at most once and from the feeder, when the device has
 	// vanished: the machine is not guarded any more.
 	Lost func(error)
 }
@@ -60,17 +61,17 @@ type Watchdog struct {
 	quit  chan struct{}
 	ended chan struct{}
 
-	// Of the feeder only.
-	hungry    bool // it is not fed any more
+	// Used only by the feeder.
+	unfed     bool // it is not fed any more
 	curtailed bool // its timeout was made shorter after a feed that came too late
 	failed    bool // the newest feed failed
 }
 
-// Open opens the device, sets its timeout, reads it back and feeds it once. From
-// then on it has to be fed: see Feed. A device that another program has is an
-// error after a second, a moment in which a killed predecessor may still be
-// ending. Where Open fails after the device had begun to count it is stopped
-// again, unless it was inherited.
+// Open opens the device, sets its timeout, reads it back and feeds it once.
+// From then on it has to be fed: see Feed. A busy device is retried for a
+// second, because the previous daemon may still be exiting. If Open fails
+// after the device had begun to count it is stopped again, unless it was
+// inherited.
 func Open(o Options) (*Watchdog, error) {
 	var d device
 	var err error
@@ -96,10 +97,10 @@ func start(o Options, d device) (*Watchdog, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	w := &Watchdog{o: o, device: d, wake: make(chan struct{}, 1), quit: make(chan struct{}), ended: make(chan struct{}), hungry: true}
+	w := &Watchdog{o: o, device: d, wake: make(chan struct{}, 1), quit: make(chan struct{}), ended: make(chan struct{}), unfed: true}
 	if o.Timeout > 0 {
 		if err := d.setTimeout(o.Timeout); err != nil {
-			// It has a timeout all the same, and that is what will be announced.
+			// It still has a timeout, which is read back and announced.
 			o.Log.Warn("the watchdog does not take the timeout it was asked for", "watchdog", d.String(), "asked", o.Timeout, "error", err)
 		}
 	}
@@ -122,28 +123,28 @@ func start(o Options, d device) (*Watchdog, error) {
 	return w, nil
 }
 
-// String says what it is and where, for people.
+// String returns the device's identity and path.
 func (w *Watchdog) String() string { return w.device.String() }
 
 // Timeout is how long after the newest feed it resets the machine, as read back
 // from the device.
 func (w *Watchdog) Timeout() time.Duration { return w.timeout }
 
-// Feed feeds at once, and from then on about every quarter of the timeout as
-// long as neither clock has come to the deadline. The newest deadline counts,
-// earlier or later than the one before. It never waits for the device.
+// Feed feeds at once, and from then on about every quarter of the timeout
+// until either clock reaches the deadline. Each call replaces the deadline,
+// even with an earlier one. It never waits for the device.
 func (w *Watchdog) Feed(until cluster.Instant) {
 	w.mu.Lock()
 	w.until = until
 	w.mu.Unlock()
 	select {
 	case w.wake <- struct{}{}:
-	default: // the feeder is about to look
+	default: // a wake-up is already pending
 	}
 }
 
-// Disarm stops feeding and closes the device in the orderly way: it counts no
-// longer. It is not fed any more when Disarm fails.
+// Disarm stops the countdown and closes the device. Feeding stops even if
+// Disarm fails.
 func (w *Watchdog) Disarm() error { return w.close(true) }
 
 // Abandon stops feeding and leaves the device counting, as the death of the
@@ -167,7 +168,7 @@ func (w *Watchdog) run() {
 	defer close(w.ended)
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	asUrgentAsTheProcess()
+	inheritPriority()
 	timer := time.NewTimer(w.timeout / 4)
 	defer timer.Stop()
 	for {
@@ -184,12 +185,12 @@ func (w *Watchdog) run() {
 	}
 }
 
-// asUrgentAsTheProcess gives this thread the scheduling of the first one:
-// threads inherit it from the one that makes them, and one may have been made
-// before the process got its precedence (sched(7)).
-func asUrgentAsTheProcess() {
+// inheritPriority copies the main thread's scheduling attributes to this
+// thread, which may have been created before the process raised its priority
+// (sched(7)).
+func inheritPriority() {
 	if a, err := unix.SchedGetAttr(os.Getpid(), 0); err == nil {
-		_ = unix.SchedSetAttr(0, a, 0) // without the right to it this thread runs as it is
+		_ = unix.SchedSetAttr(0, a, 0) // best effort: needs privileges
 	}
 }
 
@@ -199,14 +200,14 @@ func (w *Watchdog) turn() bool {
 	until := w.until
 	w.mu.Unlock()
 	if w.o.Now().Reached(until) {
-		if !w.hungry {
-			w.hungry = true
+		if !w.unfed {
+			w.unfed = true
 			w.o.Log.Warn("the watchdog is not fed any more: it resets this machine unless that changes", "watchdog", w.device.String(), "timeout", w.timeout)
 		}
 		return true
 	}
-	if w.hungry {
-		w.hungry = false
+	if w.unfed {
+		w.unfed = false
 		w.o.Log.Info("the watchdog is fed", "watchdog", w.device.String(), "timeout", w.timeout)
 	}
 	var err error
@@ -235,9 +236,9 @@ func (w *Watchdog) turn() bool {
 	return true
 }
 
-// correct deals with a pause between the look at the clocks and the feed: the
-// feed came when it was not allowed any more. What can still be done is to have
-// the machine reset at the moment it would have been without that feed.
+// correct handles a pause between reading the clocks and feeding, which made
+// the feed too late. It has the machine reset when it would have without that
+// feed.
 func (w *Watchdog) correct(until cluster.Instant) {
 	late := w.o.Now().Longest(until)
 	if late < 0 {
@@ -247,13 +248,13 @@ func (w *Watchdog) correct(until cluster.Instant) {
 	moved := w.until != until
 	w.mu.Unlock()
 	if moved {
-		return // the next turn, which is due, decides about the new one
+		return // the pending turn handles the new deadline
 	}
 	w.curtail(late)
 }
 
-// curtail makes up for a feed that came so long after it was allowed. The
-// timeout is whole again with the next one that is allowed.
+// curtail shortens the timeout to compensate for a late feed. The next
+// allowed feed restores it.
 func (w *Watchdog) curtail(late time.Duration) {
 	w.curtailed = true
 	rest := max((w.timeout - late).Truncate(shortest), shortest)

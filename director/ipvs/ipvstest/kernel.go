@@ -22,14 +22,14 @@ type Kernel struct {
 	// Schedulers are those this kernel has; nil: all of Linux 6.1.
 	Schedulers []string
 	// Before, where not nil, is called before each change with the call's name
-	// ("add service", "start daemon", …), the service and the server; an error is the call's answer. It
-	// may use the kernel.
+	// ("add service", "start daemon", …), the service and the server; the call
+	// fails with its error. It may use the kernel.
 	Before func(call string, v config.Virtual, server netip.AddrPort) error
 	// After, where not nil, is called after each change that was made.
 	After func(call string, v config.Virtual, server netip.AddrPort)
 
 	mu       sync.Mutex
-	unloaded error // what every call answers, where not nil
+	unloaded error // if not nil, every call returns it
 	services []ipvs.Service
 	sync     ipvs.Sync
 	calls    []string
@@ -46,7 +46,7 @@ func (k *Kernel) Unload(answer error) {
 	k.unloaded, k.services = answer, nil
 }
 
-// Load ends what Unload began.
+// Load undoes Unload.
 func (k *Kernel) Load() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -59,29 +59,29 @@ func (k *Kernel) answer() error {
 	return k.unloaded
 }
 
-// Set makes the table what it is given, without a call: what somebody else has put there.
+// Set replaces the table without recording a call, like an external change.
 func (k *Kernel) Set(services ...ipvs.Service) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.services = copies(services)
 }
 
-// SetDaemons makes the daemons what they are given, without a call.
+// SetDaemons replaces the daemons without recording a call.
 func (k *Kernel) SetDaemons(s ipvs.Sync) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.sync = s
 }
 
-// Services is the table as it is.
+// Services returns a copy of the table.
 func (k *Kernel) Services() []ipvs.Service {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return copies(k.services)
 }
 
-// Calls are the changes that were made since the last call of Calls, in words:
-// "add server tcp 10.0.0.100:80 10.0.0.21:80".
+// Calls returns the changes that were made since the last call of Calls, in
+// words: "add server tcp 10.0.0.100:80 10.0.0.21:80".
 func (k *Kernel) Calls() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -99,7 +99,7 @@ func copies(list []ipvs.Service) []ipvs.Service {
 	return list
 }
 
-// key is what the kernel tells services apart by.
+// key identifies a service as the kernel does.
 func key(v config.Virtual) config.Virtual { return ipvs.Service{Virtual: v}.Normal().Virtual }
 
 func (k *Kernel) find(v config.Virtual) *ipvs.Service {
@@ -179,6 +179,7 @@ func (k *Kernel) checkService(s ipvs.Service) error {
 	return nil
 }
 
+// AddService implements [ipvs.Kernel].
 func (k *Kernel) AddService(ctx context.Context, s ipvs.Service) error {
 	return k.change(ctx, "add service", s.Virtual, netip.AddrPort{}, func() error {
 		s := s.Normal()
@@ -194,6 +195,7 @@ func (k *Kernel) AddService(ctx context.Context, s ipvs.Service) error {
 	})
 }
 
+// UpdateService implements [ipvs.Kernel].
 func (k *Kernel) UpdateService(ctx context.Context, s ipvs.Service) error {
 	return k.change(ctx, "update service", s.Virtual, netip.AddrPort{}, func() error {
 		s := s.Normal()
@@ -210,6 +212,7 @@ func (k *Kernel) UpdateService(ctx context.Context, s ipvs.Service) error {
 	})
 }
 
+// DeleteService implements [ipvs.Kernel].
 func (k *Kernel) DeleteService(ctx context.Context, v config.Virtual) error {
 	return k.change(ctx, "delete service", v, netip.AddrPort{}, func() error {
 		if k.find(v) == nil {
@@ -239,6 +242,7 @@ func checkServer(s *ipvs.Service, r ipvs.Server) error {
 	return nil
 }
 
+// AddServer implements [ipvs.Kernel].
 func (k *Kernel) AddServer(ctx context.Context, v config.Virtual, r ipvs.Server) error {
 	return k.change(ctx, "add server", v, r.Address, func() error {
 		s, i, err := k.server(v, r.Address)
@@ -251,13 +255,14 @@ func (k *Kernel) AddServer(ctx context.Context, v config.Virtual, r ipvs.Server)
 		if i >= 0 {
 			return errExists
 		}
-		r.Weight = int(uint16(r.Weight)) // read back so
+		r.Weight = int(uint16(r.Weight)) // read back as 16 bits
 		r.Active, r.Inactive, r.Stats = 0, 0, ipvs.Stats{}
 		s.Servers = append(s.Servers, r)
 		return nil
 	})
 }
 
+// UpdateServer implements [ipvs.Kernel].
 func (k *Kernel) UpdateServer(ctx context.Context, v config.Virtual, r ipvs.Server) error {
 	return k.change(ctx, "update server", v, r.Address, func() error {
 		s, i, err := k.server(v, r.Address)
@@ -276,6 +281,7 @@ func (k *Kernel) UpdateServer(ctx context.Context, v config.Virtual, r ipvs.Serv
 	})
 }
 
+// DeleteServer implements [ipvs.Kernel].
 func (k *Kernel) DeleteServer(ctx context.Context, v config.Virtual, a netip.AddrPort) error {
 	return k.change(ctx, "delete server", v, a, func() error {
 		s, i, err := k.server(v, a)
@@ -290,6 +296,7 @@ func (k *Kernel) DeleteServer(ctx context.Context, v config.Virtual, a netip.Add
 	})
 }
 
+// Daemons implements [ipvs.Kernel].
 func (k *Kernel) Daemons(ctx context.Context) (ipvs.Sync, error) {
 	if err := errors.Join(ctx.Err(), k.answer()); err != nil {
 		return ipvs.Sync{}, fmt.Errorf("list the synchronisation daemons of IPVS: %w", err)
@@ -306,6 +313,7 @@ func (k *Kernel) daemon(r ipvs.Role) **ipvs.Daemon {
 	return &k.sync.Backup
 }
 
+// StartDaemon implements [ipvs.Kernel].
 func (k *Kernel) StartDaemon(ctx context.Context, r ipvs.Role, d ipvs.Daemon) error {
 	return k.change(ctx, fmt.Sprintf("start daemon %s %s %d", r, d.Interface, d.ID), config.Virtual{}, netip.AddrPort{}, func() error {
 		at := k.daemon(r)
@@ -317,6 +325,7 @@ func (k *Kernel) StartDaemon(ctx context.Context, r ipvs.Role, d ipvs.Daemon) er
 	})
 }
 
+// StopDaemon implements [ipvs.Kernel].
 func (k *Kernel) StopDaemon(ctx context.Context, r ipvs.Role) error {
 	return k.change(ctx, fmt.Sprintf("stop daemon %s", r), config.Virtual{}, netip.AddrPort{}, func() error {
 		at := k.daemon(r)

@@ -12,12 +12,12 @@ import (
 	"haven/process"
 )
 
-// shot is one Fence under way.
-type shot struct {
+// attempt is one Fence in progress.
+type attempt struct {
 	f     *Fencer
 	fence cluster.Fence
-	// down are the devices that have switched the target off, in that order: they
-	// are to switch it on again.
+	// down lists the devices that switched the target off, in order, for
+	// switching it on again.
 	down []config.FenceDevice
 }
 
@@ -36,7 +36,8 @@ func levels(devices []config.FenceDevice) [][]config.FenceDevice {
 	return out
 }
 
-// native says why a device without a program does not turn anything off.
+// native reports whether a device has no program, and why it then switches
+// nothing off.
 func native(d config.FenceDevice, target string) (reason string, ok bool) {
 	switch d.Agent {
 	case config.FenceManual:
@@ -47,8 +48,9 @@ func native(d config.FenceDevice, target string) (reason string, ok bool) {
 	return "", false
 }
 
-// off turns the target off and says by what, or what failed at each level.
-func (s *shot) off(ctx context.Context) (bool, string) {
+// off turns the target off and names the devices that did it, or the failure
+// at each level.
+func (s *attempt) off(ctx context.Context) (bool, string) {
 	if len(s.fence.Devices) == 0 {
 		return false, "there is no fence device for " + s.fence.Target
 	}
@@ -72,11 +74,11 @@ func (s *shot) off(ctx context.Context) (bool, string) {
 	return false, strings.Join(failures, "; ")
 }
 
-// level switches off at all devices of a level, one after the other: where a
-// machine has two power supplies both have to be without power at once, so
-// nothing is switched on meanwhile. Empty: all have done it.
-func (s *shot) level(ctx context.Context, devices []config.FenceDevice) (failure string) {
-	for _, d := range devices { // those first that no call can satisfy
+// level switches the target off at all devices of a level, in sequence.
+// Nothing is switched on in between: redundant power supplies must all be off
+// at once. It returns "" on success.
+func (s *attempt) level(ctx context.Context, devices []config.FenceDevice) (failure string) {
+	for _, d := range devices { // fail early if the level cannot succeed
 		if reason, ok := native(d, s.fence.Target); ok {
 			return d.Name + " " + reason
 		}
@@ -97,8 +99,8 @@ func names(devices []config.FenceDevice) string {
 	return strings.Join(list, " and ")
 }
 
-// device switches the target off at one device and sees it off.
-func (s *shot) device(ctx context.Context, d config.FenceDevice) error {
+// device switches the target off at one device and verifies that.
+func (s *attempt) device(ctx context.Context, d config.FenceDevice) error {
 	defer s.f.claim(d.Name)()
 	if err := s.try(ctx, d, "off"); err != nil {
 		return err
@@ -109,10 +111,10 @@ func (s *shot) device(ctx context.Context, d config.FenceDevice) error {
 	return s.verify(ctx, d)
 }
 
-// try calls an action until it succeeds: at most 1 + Retries times. A call that
-// took all of its time is not repeated: the next level gets its turn, and the
-// cluster repeats the whole shot.
-func (s *shot) try(ctx context.Context, d config.FenceDevice, action string) error {
+// try calls an action until it succeeds: at most 1 + Retries times. A call
+// that timed out is not repeated: the next level gets its turn, and the
+// cluster repeats the whole attempt.
+func (s *attempt) try(ctx context.Context, d config.FenceDevice, action string) error {
 	var last error
 	for n := 0; n <= max(d.Retries, 0); n++ {
 		if n > 0 {
@@ -137,9 +139,9 @@ func (s *shot) try(ctx context.Context, d config.FenceDevice, action string) err
 	return last
 }
 
-// verify asks the device until it says that the target is off, for at most the
-// device's timeout. What the device cannot say is not so.
-func (s *shot) verify(ctx context.Context, d config.FenceDevice) error {
+// verify polls the device until it reports the target off, within the
+// device's timeout. An unknown state is a failure.
+func (s *attempt) verify(ctx context.Context, d config.FenceDevice) error {
 	limit := timeout(d)
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w after %s", errTimeout, limit))
 	defer cancel()
@@ -153,7 +155,7 @@ func (s *shot) verify(ctx context.Context, d config.FenceDevice) error {
 			failed, last = 0, errors.New("it says that the target is still on")
 		case err == nil:
 			failed, last = failed+1, fmt.Errorf("status failed with exit code %d%s", exit, because(reason))
-		case ctx.Err() == nil || last == nil: // else the call before says more
+		case ctx.Err() == nil || last == nil: // otherwise the previous error is more useful
 			failed, last = failed+1, fmt.Errorf("status: %w", err)
 		}
 		if err := process.Pause(ctx, s.f.o.Pause); err != nil {
@@ -166,10 +168,9 @@ func (s *shot) verify(ctx context.Context, d config.FenceDevice) error {
 	return fmt.Errorf("off was answered with success but not seen: %w", last)
 }
 
-// on switches the target on again at each device that has switched it off and
-// is to do so. It answers with what failed: that is for an operator, the shot
-// has succeeded.
-func (s *shot) on(ctx context.Context) error {
+// on switches the target back on at the devices whose action is reboot. An
+// error is only for the operator: the fencing has succeeded.
+func (s *attempt) on(ctx context.Context) error {
 	var errs []error
 	for _, d := range s.down {
 		if d.Action == "off" {
