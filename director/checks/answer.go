@@ -84,15 +84,15 @@ func readHead(r *bufio.Reader, method string) (answer, error) {
 		}
 		matters = true
 		switch value = bytes.TrimSpace(value); {
-		case len(name) == 8 && bytes.EqualFold(name, []byte("location")):
+		case isField(name, "location"):
 			a.location = string(value)
-		case len(name) == 14 && bytes.EqualFold(name, []byte("content-length")):
+		case isField(name, "content-length"):
 			n, err := strconv.ParseUint(string(value), 10, 63)
 			if err != nil || length >= 0 && length != int64(n) {
 				return a, fmt.Errorf("%w: its Content-Length is %s", errNotHTTP, excerpt(value))
 			}
 			length = int64(n)
-		case len(name) == 17 && bytes.EqualFold(name, []byte("transfer-encoding")) && !old:
+		case isField(name, "transfer-encoding") && !old:
 			if !bytes.EqualFold(value, []byte("chunked")) {
 				return a, fmt.Errorf("the server uses the transfer encoding %s, which nobody has asked for", excerpt(value))
 			}
@@ -103,6 +103,12 @@ func readHead(r *bufio.Reader, method string) (answer, error) {
 	}
 	a.body = bodyReader(r, method, a.status, chunked, length)
 	return a, nil
+}
+
+// isField compares a header name, ignoring case. The length test excludes
+// non-ASCII letters that fold to ASCII.
+func isField(name []byte, want string) bool {
+	return len(name) == len(want) && bytes.EqualFold(name, []byte(want))
 }
 
 // bodyReader returns the body that follows a header (RFC 9112, 6.3). length is
