@@ -44,7 +44,7 @@ func (s *Notices) checked(st *cluster.Status) []Event {
 	}
 	for _, check := range slices.Sorted(maps.Keys(over)) {
 		delete(s.failing, check)
-		tell(check, "recovered", "", "is passed again on "+s.node)
+		tell(check, "recovered", "", "passes again on "+s.node)
 	}
 	return events
 }

@@ -37,7 +37,7 @@ func TestChecks(t *testing.T) {
 				t.Errorf("told %q and %q, want %q and %q", a, b, ops, pager)
 			}
 		}
-		const fails, back, stuck = "check haproxy fails on n2: refused", "check haproxy is passed again on n2", "check haproxy fails on n2: refused; no other node can have web"
+		const fails, back, stuck = "check haproxy fails on n2: refused", "check haproxy passes again on n2", "check haproxy fails on n2: refused; no other node can have web"
 
 		state("failed", "unknown", time.Minute) // of another node, and not decided
 		state("ok", "ok", time.Hour)

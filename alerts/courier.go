@@ -65,7 +65,7 @@ func (c *courier) put(e Event) {
 		c.lost++
 		c.dropped++
 		if c.lost == 1 {
-			c.log.Warn("more happens than an alert can take: the oldest that wait are dropped; look at its program or mail server", "alert", c.name, "via", c.via, "waiting", queued)
+			c.log.Warn("alert queue is full: dropping the oldest events; check its program or mail server", "alert", c.name, "via", c.via, "waiting", queued)
 		}
 	}
 	c.queue = append(c.queue, e)
@@ -148,10 +148,10 @@ func (c *courier) deliver(ctx context.Context, events []Event) {
 		var f final
 		if try == len(c.retries) || errors.As(err, &f) || ctx.Err() != nil || !c.pause(c.retries[try]) {
 			c.count(&c.failed, len(events))
-			c.log.Error("nobody has been told: an alert could not be carried out", "alert", c.name, "via", c.via, "events", len(events), "first", events[0].Text, "tries", try+1, "error", err)
+			c.log.Error("alert not delivered: giving up", "alert", c.name, "via", c.via, "events", len(events), "first", events[0].Text, "tries", try+1, "error", err)
 			return
 		}
-		c.log.Warn("an alert could not be carried out; it is tried again", "alert", c.name, "via", c.via, "try", try+1, "error", err)
+		c.log.Warn("alert delivery failed: retrying", "alert", c.name, "via", c.via, "try", try+1, "error", err)
 	}
 }
 
@@ -175,7 +175,7 @@ func (c *courier) giveUp() {
 	c.queue = nil
 	c.mu.Unlock()
 	if n > 0 {
-		c.log.Warn("the daemon ends before everything was told", "alert", c.name, "via", c.via, "events", n)
+		c.log.Warn("the daemon is exiting with undelivered alerts", "alert", c.name, "via", c.via, "events", n)
 	}
 }
 

@@ -124,7 +124,7 @@ func TestTooManyDropTheOldestAndAreSaid(t *testing.T) {
 		close(putting)
 		synctest.Wait()
 		all := slices.Concat(got.all()...)
-		if all[0] != "first" || !strings.HasPrefix(all[1], "10 events before this were not told") || !slices.Equal(all[2:], numbered(10, queued+10)) {
+		if all[0] != "first" || !strings.HasPrefix(all[1], "10 earlier events were dropped") || !slices.Equal(all[2:], numbered(10, queued+10)) {
 			t.Errorf("carried %v", all)
 		}
 		if n := c.counted(); n.Dropped != 10 {

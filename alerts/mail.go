@@ -191,7 +191,7 @@ func (p *post) body(events []Event) string {
 	for _, e := range events {
 		b.WriteString(e.line() + "\n")
 	}
-	fmt.Fprintf(&b, "\nTold by node %s of cluster %s on %s, alert %s.\nhaven status shows how it is now, haven history what else has happened.\n",
+	fmt.Fprintf(&b, "\nSent by node %s of cluster %s on %s, alert %s.\nSee haven status for the current state and haven history for other events.\n",
 		p.Node, p.Cluster, events[0].At.Format("2006-01-02 (MST)"), p.Alert)
 	return b.String()
 }

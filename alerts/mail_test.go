@@ -249,8 +249,8 @@ func TestAMail(t *testing.T) {
 	const want = `03:00:08  WARN  web is taken over from n1 by n2: n1 is lost – größte Not
 03:00:07  ERROR  n1 is silent: unheard for 2s on every link
 
-Told by node n2 of cluster office on 2026-03-14 (UTC), alert ops.
-haven status shows how it is now, haven history what else has happened.
+Sent by node n2 of cluster office on 2026-03-14 (UTC), alert ops.
+See haven status for the current state and haven history for other events.
 `
 	if got := strings.ReplaceAll(string(b), "\r\n", "\n"); strings.TrimSpace(got) != strings.TrimSpace(want) {
 		t.Errorf("body:\n%s\nwant:\n%s", got, want)

@@ -29,5 +29,5 @@ func said(out process.Output) string {
 	if tail := out.Tail(); tail != "" {
 		return ": " + tail
 	}
-	return " and said nothing"
+	return " and printed nothing"
 }

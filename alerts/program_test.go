@@ -138,7 +138,7 @@ func TestAProgramThatHangsIsKilled(t *testing.T) {
 func TestWhatAProgramSaysIsInTheError(t *testing.T) {
 	for _, x := range []struct{ name, text, want string }{
 		{"fails", "echo no pager here >&2; exit 3", "ended with exit code 3: no pager here"},
-		{"fails in silence", "exit 1", "ended with exit code 1 and said nothing"},
+		{"fails in silence", "exit 1", "ended with exit code 1 and printed nothing"},
 	} {
 		path := script(t, x.text)
 		err := program(resources.Programs{Purpose: "alert"}, office, []string{path})(t.Context(), []Event{{Text: "x"}}, nil)

@@ -353,7 +353,7 @@ func TestTheSameServiceTwice(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		const shadowWarning = "tcp 10.0.0.100:80 is in the table as director www of group web has it, and what is said of it here has no effect: take it out of one of the two"
+		const shadowWarning = "tcp 10.0.0.100:80 is in the table as director www of group web has it, so its definition here has no effect: take it out of one of the two"
 		if said != shadowWarning {
 			t.Errorf("said %q", said)
 		}
@@ -678,7 +678,7 @@ func TestFileIsFollowed(t *testing.T) {
 			t.Fatal(got)
 		}
 		// One line, for alerts, the log and status, with how to see the rest.
-		want := path + ":2: wrong (and 1 more mistake; haven configure verify shows how to mend it); what was in force before goes on"
+		want := path + ":2: wrong (and 1 more mistake; haven configure verify shows how to fix it); the previous version stays in force"
 		if got := s.Status()[0].Trouble; got != want {
 			t.Fatalf("got %q, want %q", got, want)
 		}
@@ -690,7 +690,7 @@ func TestFileIsFollowed(t *testing.T) {
 			t.Fatal(err)
 		}
 		sample()
-		if got, want := s.Status()[0].Trouble, path+": no such file or directory; what was in force before goes on"; got != want {
+		if got, want := s.Status()[0].Trouble, path+": no such file or directory; the previous version stays in force"; got != want {
 			t.Fatalf("got %q, want %q", got, want)
 		}
 		if got := s.kinds(); got != "file-refused" {

@@ -170,7 +170,7 @@ func (d *Directors) open(u *unit, from, w *watched, changed time.Time) {
 	d.retarget = true
 	d.mu.Unlock()
 	if !first {
-		event.Kind, event.Level, event.Text = EventReread, "info", fmt.Sprintf("%s is in force as it reads now", w.path)
+		event.Kind, event.Level, event.Text = EventReread, "info", fmt.Sprintf("%s was reloaded and is in force", w.path)
 		d.emit([]Event{event})
 		if len(f.Callback) > 0 {
 			d.hooks.run(append(slices.Clone(f.Callback), w.path))
@@ -198,12 +198,12 @@ func (w *watched) refusal(err error) string {
 		case n > 1:
 			more = fmt.Sprintf("and %d more mistakes; ", n)
 		}
-		text += fmt.Sprintf(" (%shaven configure verify shows how to mend it)", more)
+		text += fmt.Sprintf(" (%shaven configure verify shows how to fix it)", more)
 	case errors.As(err, &file):
 		text = fmt.Sprintf("%s: %v", w.path, file.Err)
 	}
 	if w.read {
-		text += "; what was in force before goes on"
+		text += "; the previous version stays in force"
 	}
 	return text
 }

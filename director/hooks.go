@@ -58,7 +58,7 @@ func (h *hooks) run(argv []string) {
 	select {
 	case h.queue <- argv:
 	default:
-		h.log.Error("too many hooks of directors are waiting: one is left out", "command", strings.Join(argv, " "))
+		h.log.Error("director hook queue is full: skipping a hook", "command", strings.Join(argv, " "))
 	}
 }
 

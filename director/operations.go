@@ -168,7 +168,7 @@ func (d *Directors) complaint(u *unit) string {
 // shadowWarning returns the warning for a service that another director also
 // defines.
 func (p *pool) shadowWarning() string {
-	return fmt.Sprintf("%s is in the table as %s has it, and what is said of it here has no effect: take it out of one of the two", p.virtual, p.shadowedBy)
+	return fmt.Sprintf("%s is in the table as %s has it, so its definition here has no effect: take it out of one of the two", p.virtual, p.shadowedBy)
 }
 
 // Stop deactivates the unit on this node. The table stays until the virtual
@@ -201,7 +201,7 @@ func (d *Directors) Stop(ctx context.Context, group, resource string) error {
 		if was && alone && d.o.Hold != nil {
 			var err error
 			if release, err = d.o.Hold(); err != nil {
-				d.o.Log.Debug("new connections are not made to wait", "error", err)
+				d.o.Log.Debug("cannot hold new connections", "error", err)
 			} else {
 				pause(ctx, handoverTime)
 			}
@@ -326,7 +326,7 @@ func (u *unit) sendsAlerts() bool { return u.active || u.host }
 
 // left returns the event that this node no longer sends the unit's alerts.
 func (u *unit) left() Event {
-	return Event{Kind: EventLeft, Level: "info", Group: u.Group, Resource: u.Resource, Text: "this node is no longer the one that tells about director " + u.Resource}
+	return Event{Kind: EventLeft, Level: "info", Group: u.Group, Resource: u.Resource, Text: "this node no longer sends alerts for director " + u.Resource}
 }
 
 // host records which directors without a group have their address here. One

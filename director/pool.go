@@ -343,7 +343,7 @@ func (p *pool) consequence() string {
 	case p.def.Fallback != nil:
 		return ""
 	case p.def.Quorum > 1:
-		return "; without a fallback those that are left go on"
+		return "; without a fallback the remaining servers keep serving"
 	}
 	return "; there is no fallback: clients get no answer"
 }

@@ -69,7 +69,7 @@ func (s *attempt) off(ctx context.Context) (bool, string) {
 		return true, "switched off by " + names(level)
 	}
 	if len(s.down) > 0 {
-		failures = append(failures, s.fence.Target+" was switched off at "+names(s.down)+", which is left so")
+		failures = append(failures, s.fence.Target+" was switched off at "+names(s.down)+", and stays off there")
 	}
 	return false, strings.Join(failures, "; ")
 }
@@ -165,7 +165,7 @@ func (s *attempt) verify(ctx context.Context, d config.FenceDevice) error {
 			break
 		}
 	}
-	return fmt.Errorf("off was answered with success but not seen: %w", last)
+	return fmt.Errorf("off succeeded but status did not confirm it: %w", last)
 }
 
 // on switches the target back on at the devices whose action is reboot. An

@@ -94,7 +94,7 @@ func TestSeenOff(t *testing.T) {
 			}
 			return answer{}
 		}
-		wantResult(t, s.shootAt("n1", device("a", 1, "n1")), false, "not seen", "status failed with exit code 1: no route to host", "was switched off at a")
+		wantResult(t, s.shootAt("n1", device("a", 1, "n1")), false, "status did not confirm it", "status failed with exit code 1: no route to host", "was switched off at a")
 		s.wantCalls("fence_a off n1", "fence_a status n1", "fence_a status n1", "fence_a status n1")
 	})
 }
@@ -177,7 +177,7 @@ func TestTwoPowerSupplies(t *testing.T) {
 			}
 			return s.power(c)
 		}
-		wantResult(t, s.shootAt("n1", device("a", 1, "n1"), device("b", 1, "n1")), false, "b (fence_b): off failed", "broken", "was switched off at a, which is left so")
+		wantResult(t, s.shootAt("n1", device("a", 1, "n1"), device("b", 1, "n1")), false, "b (fence_b): off failed", "broken", "was switched off at a, and stays off there")
 		s.quiet()
 		if slices.Contains(s.asked(), "fence_a on n1") {
 			t.Error("switched on after a failed shot")

@@ -149,7 +149,7 @@ func (k *checker) params() {
 		if param, known := m.Param(sent); !known {
 			k.warn("params."+name, fmt.Sprintf("%s has no parameter %s and ignores it", d.Agent, name), k.near(sent))
 		} else if secretName(sent) && sent == name && !param.Deprecated && value != "" {
-			k.warn("params."+name, name+" is seen by everybody who may read the configuration", fmt.Sprintf(`%s_file = "/etc/haven/%s.pass" with the value in a file of mode 0600`, name, d.Name))
+			k.warn("params."+name, name+" is visible to anyone who can read the configuration", fmt.Sprintf(`%s_file = "/etc/haven/%s.pass" with the value in a file of mode 0600`, name, d.Name))
 		}
 	}
 	k.required(given)
@@ -179,7 +179,7 @@ func (k *checker) near(name string) string {
 	if len(near) == 0 {
 		return ""
 	}
-	return "its parameters of such a name: " + strings.Join(near, ", ")
+	return "similar parameters: " + strings.Join(near, ", ")
 }
 
 // targets checks that a device for several nodes can distinguish them.
@@ -197,9 +197,9 @@ func (k *checker) targets() {
 	case !has && len(d.Ports) > 0:
 		k.warn("ports", d.Agent+" has no plugs: ports is not used", "")
 	case !has && len(d.Targets) > 1:
-		k.warn("targets", fmt.Sprintf("%s cannot tell %s apart: each of them would be shot by the same switch", d.Agent, strings.Join(d.Targets, ", ")), "a device for each node")
+		k.warn("targets", fmt.Sprintf("%s cannot tell %s apart: each of them would be fenced by the same switch", d.Agent, strings.Join(d.Targets, ", ")), "a device for each node")
 	case has && plug.Required && len(without) > 0:
-		k.warn("targets", fmt.Sprintf("%s will be told the plug %q, for ports does not name another one", d.Agent, without[0]), k.ports(without))
+		k.warn("targets", fmt.Sprintf("%s will get the plug %q, because ports does not name another one", d.Agent, without[0]), k.ports(without))
 	case has && !plug.Required && len(d.Targets) > 1 && len(without) > 0:
 		k.warn("targets", fmt.Sprintf("one %s usually serves one node, and this one has %s as targets", d.Agent, strings.Join(d.Targets, ", ")), "a device for each node, or "+k.ports(without))
 	}

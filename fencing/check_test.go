@@ -61,7 +61,7 @@ func TestCheck(t *testing.T) {
 			d.Params["missing_as_off"] = "1"
 		}, warnings: "params.missing_as_off: with missing_as_off a mistyped port"},
 		{name: "two lines", change: func(d *config.FenceDevice) { d.Params["ip"] = "x\naction=on" }, mistake: "params.ip: ip: the value has more than one line"},
-		{name: "no ports", change: func(d *config.FenceDevice) { d.Ports = nil }, warnings: `targets: fence_a will be told the plug "n1"`},
+		{name: "no ports", change: func(d *config.FenceDevice) { d.Ports = nil }, warnings: `targets: fence_a will get the plug "n1"`},
 		{name: "no ports needed", metadata: optional, change: func(d *config.FenceDevice) { d.Ports = nil }},
 		{name: "one for two", metadata: optional, change: func(d *config.FenceDevice) { d.Targets, d.Ports = []string{"n1", "n2"}, nil }, warnings: "targets: one fence_a usually serves one node"},
 		{name: "no plug for ports", metadata: bare, warnings: "ports: fence_a has no plugs"},

@@ -195,7 +195,7 @@ func (g *Guest) node(hello *welcome, host config.Node) (config.Node, Problems) {
 		case g.Witness && link > 0: // it need not be on every link
 			return n, problems
 		default:
-			problems = append(problems, fmt.Sprintf("this machine has no address of its own in the network of %s, which is link %d of the cluster: give it one, or say --address once for each link", to, link))
+			problems = append(problems, fmt.Sprintf("this machine has no address of its own in the network of %s, which is link %d of the cluster: give it one, or pass --address once for each link", to, link))
 		}
 	}
 	return n, problems

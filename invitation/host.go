@@ -166,7 +166,7 @@ func (h *Host) complain(from net.Addr, err error) {
 	defer h.mu.Unlock()
 	if time.Since(h.named) > time.Minute {
 		h.named = time.Now()
-		h.o.Log.Warn("a machine that wants to join has not shown the token; others are not named for a minute", "from", from, "error", err)
+		h.o.Log.Warn("a machine that wants to join has not shown the token; further attempts are not logged for a minute", "from", from, "error", err)
 	}
 }
 
@@ -178,7 +178,7 @@ func (h *Host) prove(conn net.Conn) (s *session, secure *tls.Conn, by string, er
 	token, server, by := h.token, h.server, h.by
 	h.mu.Unlock()
 	if token == "" {
-		return nil, nil, "", errors.New("nobody is expected any more")
+		return nil, nil, "", errors.New("the invitation is no longer open")
 	}
 	secure = tls.Server(conn, server)
 	if err := secure.Handshake(); err != nil {

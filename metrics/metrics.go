@@ -55,7 +55,7 @@ func New(s Source) *Metrics {
 	m := &Metrics{
 		registry: prometheus.NewRegistry(), begun: map[uint64]begun{},
 		late: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "haven_loop_lateness_seconds",
-			Help:    "How much later than it wanted to the daemon got to its next decision or life sign.",
+			Help:    "How late the daemon woke up for its next decision or heartbeat.",
 			Buckets: prometheus.ExponentialBuckets(.00025, 2, 15)}),
 		operations: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "haven_operation_duration_seconds",
 			Help:    "How long operations of agents took, from the decision to the result.",
@@ -63,7 +63,7 @@ func New(s Source) *Metrics {
 		moves: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "haven_group_moves_total",
 			Help: "How often a group has gone from one node to another since this daemon started, by order or by itself."}, []string{"group"}),
 		repairs: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "haven_director_repairs_total",
-			Help: "How often somebody else's change of a director's table was undone since this daemon started."}, []string{"director"}),
+			Help: "How often an external change to a director's table was undone since this daemon started."}, []string{"director"}),
 	}
 	m.registry.MustRegister(m.late, m.operations, m.moves, m.repairs, &collector{s, m.moves},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))

@@ -74,7 +74,7 @@ func readHead(r *bufio.Reader, method string) (answer, error) {
 		}
 		if line[0] == ' ' || line[0] == '\t' { // the rest of a folded line
 			if matters {
-				return a, fmt.Errorf("%w: a line of its header that matters is folded", errNotHTTP)
+				return a, fmt.Errorf("%w: a relevant header line is folded", errNotHTTP)
 			}
 			continue
 		}
@@ -94,7 +94,7 @@ func readHead(r *bufio.Reader, method string) (answer, error) {
 			length = int64(n)
 		case isField(name, "transfer-encoding") && !old:
 			if !bytes.EqualFold(value, []byte("chunked")) {
-				return a, fmt.Errorf("the server uses the transfer encoding %s, which nobody has asked for", excerpt(value))
+				return a, fmt.Errorf("the server uses the transfer encoding %s, which was not requested", excerpt(value))
 			}
 			chunked = true
 		default:

@@ -70,7 +70,7 @@ func TestMySQL(t *testing.T) {
 		}, ""},
 		{"hangs up", config.HealthCheck{}, func(conn net.Conn) { conn.Write(mysqlGreeting[:20]) }, "the server has closed the connection"},
 		{"something else", config.HealthCheck{}, func(conn net.Conn) { io.WriteString(conn, "220 smtp\r\n") }, "the server announces a packet of 3158578 bytes: it does not speak the protocol of MySQL, or the check's query is for far too much"},
-		{"senseless", config.HealthCheck{}, func(conn net.Conn) { conn.Write(mysqlPacket(9, "senseless")) }, "what the server sends is not the protocol of MySQL"},
+		{"senseless", config.HealthCheck{}, func(conn net.Conn) { conn.Write(mysqlPacket(9, "senseless")) }, "the server does not speak the protocol of MySQL"},
 		{"no TLS", config.HealthCheck{Verify: true}, serveMySQL(ok), "TLS requested but server does not support TLS"},
 		{"silent", config.HealthCheck{Timeout: 100 * time.Millisecond}, func(conn net.Conn) { io.Copy(io.Discard, conn) }, "no answer in time"},
 	} {

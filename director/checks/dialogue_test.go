@@ -181,7 +181,7 @@ func TestDialogues(t *testing.T) {
 		{"redis loads", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: -LOADING data", `the answer to PING is "LOADING data"`},
 		{"redis role", config.HealthCheck{Type: "redis", Send: "ROLE", Expect: "master"}, "C: *1\nC: $4\nC: ROLE\nS: *3\nS: $6\nS: master\nS: :12\nS: *1\nS: *2\nS: $1\nS: a\nS: $-1", ""},
 		{"redis other role", config.HealthCheck{Type: "redis", Send: "ROLE", Match: "^master"}, "C: *1\nC: $4\nC: ROLE\nS: *2\nS: $5\nS: slave\nS: :12", `the answer to ROLE: "slave\n12" does not match "^master"`},
-		{"redis is something else", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: HTTP/1.1 400", `the answer to PING: "HTTP/1.1 400" is no answer of Redis`},
+		{"redis is something else", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: HTTP/1.1 400", `the answer to PING: "HTTP/1.1 400" is not a Redis reply`},
 		{"redis announces too much", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: $999999999999", `the answer to PING: the server has sent more than 1 MiB and did not stop`},
 		{"redis says something else", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: +PANG", `the answer to PING is "PANG", not PONG`},
 
@@ -324,13 +324,13 @@ func TestSenselessChecks(t *testing.T) {
 		want  string
 	}{
 		{config.HealthCheck{Type: "smtp", Verify: true}, "verify: the smtp check does not speak TLS, so there is no certificate"},
-		{config.HealthCheck{Type: "dns", Record: "B"}, `record "B" is no type of a DNS record such as A, AAAA, PTR, SOA, NS, MX, TXT or SRV`},
-		{config.HealthCheck{Type: "dns", Send: "a..b"}, `send "a..b" is no name to look up`},
+		{config.HealthCheck{Type: "dns", Record: "B"}, `record "B" is not a DNS record type such as A, AAAA, PTR, SOA, NS, MX, TXT or SRV`},
+		{config.HealthCheck{Type: "dns", Send: "a..b"}, `send "a..b" is not a DNS name`},
 		{config.HealthCheck{Type: "dns", Match: "("}, "match \"(\" is no regular expression: error parsing regexp: missing closing ): `(`"},
 		{config.HealthCheck{Type: "radius", Login: "x"}, "the radius check needs the secret it shares with the server: secret or secret_file"},
 		{config.HealthCheck{Type: "sip", Send: "OPTIONS"}, `send "OPTIONS": a sip check sends OPTIONS over udp or tcp, and send says over which`},
 		{config.HealthCheck{Type: "sip", Login: "a\r\nb"}, `"a\r\nb" cannot be part of a SIP address`},
-		{config.HealthCheck{Type: "mysql", Send: "select 1"}, "the mysql check has a query (send) but nobody to ask it as: login"},
+		{config.HealthCheck{Type: "mysql", Send: "select 1"}, "the mysql check has a query (send) but no login"},
 		{config.HealthCheck{Type: "pgsql", Login: "x", Expect: "1"}, "expect and match of a pgsql check are about the rows of a query: name it in send"},
 		{config.HealthCheck{Type: "ldap", Login: "cn=x"}, "the ldap check has a login without a password: password or password_file"},
 		{config.HealthCheck{Type: "ldap", Expect: "x"}, "expect and match of an ldap check are about the DN of an entry: name it in send"},

@@ -51,7 +51,7 @@ func prepareDNS(t Target, _ Options) (Probe, error) {
 	if t.Check.Record != "" {
 		var known bool
 		if p.record, known = dns.StringToType[strings.ToUpper(t.Check.Record)]; !known || p.record == dns.TypeNone {
-			return nil, fmt.Errorf("record %q is no type of a DNS record such as A, AAAA, PTR, SOA, NS, MX, TXT or SRV", t.Check.Record)
+			return nil, fmt.Errorf("record %q is not a DNS record type such as A, AAAA, PTR, SOA, NS, MX, TXT or SRV", t.Check.Record)
 		}
 	}
 	if address.IsValid() && p.record == dns.TypePTR {
@@ -60,7 +60,7 @@ func prepareDNS(t Target, _ Options) (Probe, error) {
 		}
 	}
 	if _, ok := dns.IsDomainName(p.name); !ok {
-		return nil, fmt.Errorf("send %q is no name to look up", t.Check.Send)
+		return nil, fmt.Errorf("send %q is not a DNS name", t.Check.Send)
 	}
 	p.name = dns.Fqdn(p.name)
 	c := t.Check
@@ -132,7 +132,7 @@ func dnsAnswer(q *dns.Msg, b []byte) (*dns.Msg, error) {
 	err := a.Unpack(b)
 	// A truncated packet may still have a complete header and question.
 	if err != nil && !a.Truncated {
-		return nil, fmt.Errorf("a packet that is no DNS message (%w)", err)
+		return nil, fmt.Errorf("a packet that is not a DNS message (%w)", err)
 	}
 	switch {
 	case a.Id != q.Id:

@@ -336,7 +336,7 @@ func (e *Engine) probe(ctx context.Context, t *target, simple bool, began time.T
 func (e *Engine) ask(ctx context.Context, t *target, simple bool) (v Verdict) {
 	defer func() {
 		if r := recover(); r != nil {
-			e.o.Log.Error("a check has a bug that the server's answer brings out; the probe counts as failed", "check", t.Check.Type, "server", t.Server, "panic", r, "stack", string(debug.Stack()))
+			e.o.Log.Error("a check panicked on the server's answer; the probe counts as failed", "check", t.Check.Type, "server", t.Server, "panic", r, "stack", string(debug.Stack()))
 			v = bad("the check itself broke down: %v", r)
 		}
 	}()

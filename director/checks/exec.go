@@ -27,7 +27,7 @@ func prepareExec(t Target, o Options) (Probe, error) {
 		return nil, errors.New("the exec check has no command")
 	}
 	if !filepath.IsAbs(c.Command[0]) {
-		return nil, fmt.Errorf("the exec check's program is %q: its whole path is wanted", c.Command[0])
+		return nil, fmt.Errorf("the exec check's program is %q: give its whole path", c.Command[0])
 	}
 	if o.Programs == nil {
 		return nil, errors.New("nothing here runs programs")

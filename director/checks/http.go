@@ -80,7 +80,7 @@ func prepareHTTP(t Target, _ Options) (Probe, error) {
 		return nil, err
 	}
 	if !token(c.Method) {
-		return nil, fmt.Errorf("method %q is no HTTP method", c.Method)
+		return nil, fmt.Errorf("method %q is not an HTTP method", c.Method)
 	}
 	p.request = p.write(p.first)
 	return p, nil
@@ -97,7 +97,7 @@ func firstPage(t Target) (page, error) {
 		return g, fmt.Errorf("the path %q or the host %q has a control character", g.path, g.host)
 	}
 	if strings.ContainsAny(g.host, " /") {
-		return g, fmt.Errorf("host %q is no name of a host", g.host)
+		return g, fmt.Errorf("host %q is not a host name", g.host)
 	}
 	// An absolute URL is for checking a server that is itself a proxy.
 	if rest, whole := strings.CutPrefix(g.path, "http://"); whole {
@@ -327,7 +327,7 @@ func (p *httpProbe) follow(ctx context.Context, from page, location string) (pag
 	}
 	u, err := base.Parse(location)
 	if err != nil {
-		return page{}, errors.New("that is no URL")
+		return page{}, errors.New("not a URL")
 	}
 	if u.Scheme != "http" && u.Scheme != "https" {
 		return page{}, fmt.Errorf("only http and https are followed")

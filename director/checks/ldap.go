@@ -52,7 +52,7 @@ func prepareLDAP(t Target, dial dialFunc) (Probe, error) {
 	}
 	if t.Check.Send != "" {
 		if _, err := ldap.ParseDN(t.Check.Send); err != nil {
-			return nil, fmt.Errorf("send %q is no DN: %w", t.Check.Send, err)
+			return nil, fmt.Errorf("send %q is not a DN: %w", t.Check.Send, err)
 		}
 	}
 	if t.Check.Login != "" && t.Check.Password == "" && t.Check.PasswordFile == "" {

@@ -82,7 +82,7 @@ func prepareMySQL(t Target, _ Options) (Probe, error) {
 func queryable(c config.HealthCheck, m matcher) error {
 	switch {
 	case c.Send != "" && c.Login == "":
-		return fmt.Errorf("the %s check has a query (send) but nobody to ask it as: login", c.Type)
+		return fmt.Errorf("the %s check has a query (send) but no login", c.Type)
 	case c.Send == "" && !m.empty():
 		return fmt.Errorf("expect and match of a %s check are about the rows of a query: name it in send", c.Type)
 	}
@@ -116,7 +116,7 @@ func (p *mysqlProbe) Probe(ctx context.Context) Verdict {
 		err = wire.err
 	}
 	if errors.Is(err, mysql.ErrInvalidConn) || errors.Is(err, mysql.ErrMalformPkt) || errors.Is(err, mysql.ErrPktSync) || errors.Is(err, mysql.ErrPktSyncMul) {
-		return bad("what the server sends is not the protocol of MySQL")
+		return bad("the server does not speak the protocol of MySQL")
 	}
 	v := verdict(err)
 	if v.OK {

@@ -163,7 +163,7 @@ func readPgMessage(r *bufio.Reader) (kind byte, body []byte, err error) {
 	}
 	n := binary.BigEndian.Uint32(head[1:])
 	if n < 4 || n > maxPgMessage {
-		return 0, nil, fmt.Errorf("%s is no message of PostgreSQL", excerpt(head[:]))
+		return 0, nil, fmt.Errorf("%s is not a PostgreSQL message", excerpt(head[:]))
 	}
 	var b bytes.Buffer
 	if _, err := io.CopyN(&b, r, int64(n-4)); err != nil {

@@ -207,7 +207,7 @@ func radiusAnswer(request, b, secret []byte) (radiusReply, error) {
 	h.Write(signed)
 	h.Write(secret)
 	if !hmac.Equal(h.Sum(nil), b[4:radiusHeader]) {
-		return radiusReply{}, errors.New("an answer that is not signed with our secret: it is another one there, or the answer is forged")
+		return radiusReply{}, errors.New("an answer that is not signed with our secret: the server has a different one, or the answer is forged")
 	}
 	a := radiusReply{code: b[0]}
 	for i := radiusHeader; i < len(b); {

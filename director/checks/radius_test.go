@@ -107,7 +107,7 @@ func TestRadius(t *testing.T) {
 		return [][]byte{append([]byte{2, p[1], 0, 20}, make([]byte, 16)...)}
 	})
 	wantVerdict(t, once(t, to, config.HealthCheck{Type: config.CheckRadius, Secret: "x", Timeout: fast}),
-		"no answer in time, only what is none: an answer that is not signed with our secret: it is another one there, or the answer is forged")
+		"no answer in time, only unrelated packets: an answer that is not signed with our secret: the server has a different one, or the answer is forged")
 	// Nobody there, in UDP: the kernel says so at once.
 	wantVerdict(t, once(t, listen(t, nil), config.HealthCheck{Type: config.CheckRadius, Secret: "x"}), "connection refused")
 }
@@ -134,7 +134,7 @@ func TestRadiusMessageAuthenticator(t *testing.T) {
 		return [][]byte{a}
 	})
 	wantVerdict(t, once(t, to, config.HealthCheck{Type: config.CheckRadius, Secret: "x", Timeout: time.Second}),
-		"no answer in time, only what is none: an answer whose Message-Authenticator is wrong")
+		"no answer in time, only unrelated packets: an answer whose Message-Authenticator is wrong")
 }
 
 // TestDatagramAgain loses the first two packets: the third is the same.

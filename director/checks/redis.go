@@ -110,7 +110,7 @@ func readRESP(r *bufio.Reader) (string, error) {
 			return "", err
 		}
 		if line == "" {
-			return "", errors.New("an empty line is no answer of Redis")
+			return "", errors.New("an empty line is not a Redis reply")
 		}
 		value := line[1:]
 		switch line[0] {
@@ -126,12 +126,12 @@ func readRESP(r *bufio.Reader) (string, error) {
 		case '*':
 			n, err := strconv.Atoi(value)
 			if err != nil || n < -1 || n > maxRESP {
-				return "", fmt.Errorf("%s is no length of an array", excerpt([]byte(value)))
+				return "", fmt.Errorf("%s is not an array length", excerpt([]byte(value)))
 			}
 			left += max(n, 0)
 			continue
 		default:
-			return "", fmt.Errorf("%s is no answer of Redis", excerpt([]byte(line)))
+			return "", fmt.Errorf("%s is not a Redis reply", excerpt([]byte(line)))
 		}
 		if text.Len() > 0 {
 			text.WriteByte('\n')
@@ -147,7 +147,7 @@ func readBulk(r *bufio.Reader, length string) (string, error) {
 	n, err := strconv.Atoi(length)
 	switch {
 	case err != nil || n < -1:
-		return "", fmt.Errorf("%s is no length of a string", excerpt([]byte(length)))
+		return "", fmt.Errorf("%s is not a string length", excerpt([]byte(length)))
 	case n == -1:
 		return "", nil
 	case n > maxAnswer:

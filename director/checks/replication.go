@@ -65,7 +65,7 @@ func (r *replication) ask(ctx context.Context, server driver.QueryerContext, mos
 	}
 	switch {
 	case longest < 0:
-		return errors.New("the server replicates from nobody")
+		return errors.New("the server is not a replica")
 	case longest > most:
 		return fmt.Errorf("the replica is %d s behind", longest/time.Second)
 	}

@@ -62,7 +62,7 @@ func TestReplication(t *testing.T) {
 		{replicaServer{understands: "SHOW ALL SLAVES STATUS", columns: maria, rows: [][]driver.Value{
 			{text(""), text("Yes"), text("No"), nil, int64(0), text(""), text("Duplicate entry '7' for key 'PRIMARY'"), text("")},
 		}}, `the replication does not run (SQL thread: No): "Duplicate entry '7' for key 'PRIMARY'"`},
-		{replicaServer{understands: "SHOW ALL SLAVES STATUS", columns: maria}, "the server replicates from nobody"},
+		{replicaServer{understands: "SHOW ALL SLAVES STATUS", columns: maria}, "the server is not a replica"},
 		{replicaServer{understands: "SHOW REPLICA STATUS", columns: my, rows: [][]driver.Value{
 			{text("Yes"), text("Yes"), int64(11), text(""), text(""), text("")},
 		}}, "the replica is 11 s behind"},
@@ -114,7 +114,7 @@ func TestRealReplication(t *testing.T) {
 		}
 		t.Fatalf("%+v, want %v: %s", v, ok, reason)
 	}
-	wantVerdict(t, once(t, source, check), "the server replicates from nobody")
+	wantVerdict(t, once(t, source, check), "the server is not a replica")
 	sql(two, fmt.Sprintf("change master to master_host='127.0.0.1', master_port=%d, master_user='copier', master_password='s3cret', master_connect_retry=1, master_use_gtid=slave_pos", source.Port()))
 	soon(false, "the replication does not run (IO thread: No)")
 	sql(two, "start slave")

@@ -69,7 +69,7 @@ func (p *sipProbe) Probe(ctx context.Context) Verdict {
 	return verdict(datagramAsk(ctx, conn, ask, func(b []byte) (bool, error) {
 		a, err := readSIP(bufio.NewReader(bytes.NewReader(b)))
 		if err != nil {
-			return false, step("a packet that is no answer of SIP", err)
+			return false, step("a packet that is not a SIP response", err)
 		}
 		return p.judge(a, id)
 	}))
@@ -154,7 +154,7 @@ func readSIP(r *bufio.Reader) (sipAnswer, error) {
 	}
 	code, ok := sipStatus(line)
 	if !ok {
-		return sipAnswer{}, fmt.Errorf("%s is no answer of SIP", excerpt([]byte(line)))
+		return sipAnswer{}, fmt.Errorf("%s is not a SIP response", excerpt([]byte(line)))
 	}
 	a := sipAnswer{code: code, status: line}
 	var text strings.Builder

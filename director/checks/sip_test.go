@@ -41,8 +41,8 @@ func TestSIP(t *testing.T) {
 		{"allows not", config.HealthCheck{Expect: "REFER"}, []string{"SIP/2.0 200 OK\nCall-ID: CALL\n\n"}, `the answer to OPTIONS: "SIP/2.0 200 OK\nCall-ID: ID" does not contain "REFER"`},
 		{"busy", config.HealthCheck{}, []string{"SIP/2.0 503 Service Unavailable\nCall-ID: CALL\n\n"}, `the answer to OPTIONS is "SIP/2.0 503 Service Unavailable", not 200`},
 		{"sixth class", config.HealthCheck{}, []string{"SIP/2.0 603 Decline\nCall-ID: CALL\n\n"}, `the answer to OPTIONS is "SIP/2.0 603 Decline", not 200`},
-		{"never done", config.HealthCheck{Timeout: time.Second}, []string{"SIP/2.0 100 Trying\nCall-ID: CALL\n\n"}, `no answer in time, only what is none: "SIP/2.0 100 Trying", which is not final`},
-		{"another protocol", config.HealthCheck{Timeout: time.Second}, []string{"HTTP/1.1 200 OK\n\n"}, `no answer in time, only what is none: a packet that is no answer of SIP: "HTTP/1.1 200 OK" is no answer of SIP`},
+		{"never done", config.HealthCheck{Timeout: time.Second}, []string{"SIP/2.0 100 Trying\nCall-ID: CALL\n\n"}, `no answer in time, only unrelated packets: "SIP/2.0 100 Trying", which is not final`},
+		{"another protocol", config.HealthCheck{Timeout: time.Second}, []string{"HTTP/1.1 200 OK\n\n"}, `no answer in time, only unrelated packets: a packet that is not a SIP response: "HTTP/1.1 200 OK" is not a SIP response`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

@@ -77,7 +77,7 @@ func TestUDP(t *testing.T) {
 	check.Match = "^you"
 	wantVerdict(t, once(t, echo, check), "")
 	check.Match = "^I"
-	wantVerdict(t, once(t, echo, check), `no answer in time, only what is none: "you say hello" does not match "^I"`)
+	wantVerdict(t, once(t, echo, check), `no answer in time, only unrelated packets: "you say hello" does not match "^I"`)
 }
 
 // A real ping, to an address that is there and one that is not.

@@ -96,7 +96,7 @@ func (h *Hold) Leftover() error {
 		was = map[string]string{"drop_packet": "0"} // incomplete file: use the kernel's default
 	}
 	if err := h.restore(was); err != nil {
-		return fmt.Errorf("let new connections through again, which a killed daemon has made wait: %w; by hand: sysctl -w net.ipv4.vs.drop_packet=0", err)
+		return fmt.Errorf("release the hold on new connections that the previous daemon left: %w; by hand: sysctl -w net.ipv4.vs.drop_packet=0", err)
 	}
 	return nil
 }

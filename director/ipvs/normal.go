@@ -81,14 +81,14 @@ func (s Service) check() error {
 		return fmt.Errorf("%s: the protocol has to be tcp, udp or sctp, not %q", s.Virtual, s.Protocol)
 	}
 	if s.Scheduler == "" || len(s.Scheduler) > maxScheduler {
-		return fmt.Errorf("%s: %q is no name of a scheduler", s.Virtual, s.Scheduler)
+		return fmt.Errorf("%s: %q is not a scheduler name", s.Virtual, s.Scheduler)
 	}
 	full := 32
 	if s.Is6() {
 		full = 128
 	}
 	if s.Bits < 1 || s.Bits > full {
-		return fmt.Errorf("%s: clients cannot count as one within %d bits, but within 1 to %d", s.Virtual, s.Bits, full)
+		return fmt.Errorf("%s: a persistence prefix of %d bits is not between 1 and %d", s.Virtual, s.Bits, full)
 	}
 	seen := map[netip.AddrPort]bool{}
 	for _, r := range s.Servers {

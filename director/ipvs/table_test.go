@@ -264,7 +264,7 @@ func TestApplyRefuses(t *testing.T) {
 		{"tcp 10.0.0.100:80 is wanted twice", []ipvs.Service{good(), good()}},
 		{`the protocol has to be tcp, udp or sctp, not "icmp"`, []ipvs.Service{with(good(), func(s *ipvs.Service) { s.Protocol = "icmp" })}},
 		{"without an address and without a mark", []ipvs.Service{{Scheduler: "rr"}}},
-		{`"" is no name of a scheduler`, []ipvs.Service{with(good(), func(s *ipvs.Service) { s.Scheduler = "" })}},
+		{`"" is not a scheduler name`, []ipvs.Service{with(good(), func(s *ipvs.Service) { s.Scheduler = "" })}},
 		{"within 33 bits", []ipvs.Service{with(good(), func(s *ipvs.Service) { s.Persistence, s.Bits = 1, 33 })}},
 		{"server [2001:db8::1]:80 is of the other address family", []ipvs.Service{service("10.0.0.100:80", "rr", "[2001:db8::1]:80")}},
 		{"weight 65536 is not between 0 and 65535", []ipvs.Service{with(good(), func(s *ipvs.Service) { s.Servers[0].Weight = 65536 })}},
@@ -407,7 +407,7 @@ func TestSetSync(t *testing.T) {
 	t.Run("its interface is another", func(t *testing.T) {
 		k, interfaceState := &ipvstest.Kernel{}, "2 1500 10.0.0.1"
 		table := ipvs.New(k)
-		table.SetGround(func(string) string { return interfaceState })
+		table.SetInterfaceState(func(string) string { return interfaceState })
 		for _, interfaceState = range []string{interfaceState, interfaceState, "", "7 1500 10.0.0.1", "7 1500 10.0.0.1"} {
 			if err := table.SetSync(t.Context(), ipvs.Sync{Master: eth0}); err != nil {
 				t.Fatal(err)

@@ -311,7 +311,7 @@ func ParseAddress(text string) (netip.Addr, error) {
 	a, err := netip.ParseAddr(text)
 	if p, err2 := netip.ParsePrefix(text); err2 == nil {
 		if !p.IsSingleIP() {
-			return netip.Addr{}, fmt.Errorf("%q: on lo it is a host address, for any other mask would make the whole net local: write %s", text, p.Addr())
+			return netip.Addr{}, fmt.Errorf("%q: on lo it is a host address, because any other mask would make the whole net local: write %s", text, p.Addr())
 		}
 		a, err = p.Addr(), nil
 	}

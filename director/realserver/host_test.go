@@ -370,7 +370,7 @@ func TestBrokenState(t *testing.T) {
 		func() ([]string, error) { return m.Lift("x", vip) },
 		func() ([]string, error) { return m.Release("x") },
 	} {
-		if _, err := f(); err == nil || !strings.Contains(err.Error(), "until the file is mended or removed") {
+		if _, err := f(); err == nil || !strings.Contains(err.Error(), "until the file is fixed or removed") {
 			t.Errorf("got %v", err)
 		}
 	}

@@ -59,11 +59,11 @@ func (h *Host) file() string { return filepath.Join(h.Dir, "loopback.json") }
 // dies.
 func (h *Host) lock() (unlock func(), err error) {
 	if err := os.MkdirAll(h.Dir, 0o755); err != nil {
-		return nil, fmt.Errorf("remember what is on lo: %w", err)
+		return nil, fmt.Errorf("record the addresses on lo: %w", err)
 	}
 	f, err := os.OpenFile(filepath.Join(h.Dir, "lock"), os.O_CREATE|os.O_RDWR|unix.O_CLOEXEC, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("remember what is on lo: %w", err)
+		return nil, fmt.Errorf("record the addresses on lo: %w", err)
 	}
 	for end := time.Now().Add(patience); ; {
 		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
@@ -85,12 +85,12 @@ func (h *Host) lock() (unlock func(), err error) {
 func (h *Host) load() (*state, error) {
 	b, err := os.ReadFile(h.file())
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("remember what is on lo: %w", err)
+		return nil, fmt.Errorf("record the addresses on lo: %w", err)
 	}
 	s := new(state)
 	if len(b) > 0 {
 		if s, err = parseState(b); err != nil {
-			return nil, fmt.Errorf("%s cannot be read: %w; what is on lo is left alone until the file is mended or removed", h.file(), err)
+			return nil, fmt.Errorf("%s cannot be read: %w; what is on lo is left alone until the file is fixed or removed", h.file(), err)
 		}
 	}
 	if boot := bootID(); s.Boot != boot {
@@ -113,7 +113,7 @@ func parseState(b []byte) (*state, error) {
 	}
 	for a, x := range s.Addresses {
 		if x == nil {
-			return nil, fmt.Errorf("nothing is said of %s", a)
+			return nil, fmt.Errorf("empty entry for %s", a)
 		}
 		if err := suits(a); err != nil {
 			return nil, err
@@ -132,22 +132,22 @@ func (h *Host) save(s *state) error {
 	if len(s.Addresses) == 0 && len(s.Settings) == 0 {
 		s.written = nil
 		if err := os.Remove(h.file()); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("remember what is on lo: %w", err)
+			return fmt.Errorf("record the addresses on lo: %w", err)
 		}
 		return nil
 	}
 	b, err := json.Marshal(s)
 	if err != nil {
-		return fmt.Errorf("remember what is on lo: %w", err)
+		return fmt.Errorf("record the addresses on lo: %w", err)
 	}
 	if bytes.Equal(b, s.written) {
 		return nil
 	}
 	if err := os.WriteFile(h.file()+".new", b, 0o600); err != nil {
-		return fmt.Errorf("remember what is on lo: %w", err)
+		return fmt.Errorf("record the addresses on lo: %w", err)
 	}
 	if err := os.Rename(h.file()+".new", h.file()); err != nil {
-		return fmt.Errorf("remember what is on lo: %w", err)
+		return fmt.Errorf("record the addresses on lo: %w", err)
 	}
 	s.written = b
 	return nil

@@ -104,7 +104,7 @@ func (g *Guard) takeOver() {
 	until := m.Until
 	w, err := g.openDevice(config.Watchdog{})
 	if err != nil {
-		g.o.Log.Error("the watchdog that the daemon before has left armed could not be taken over", "error", err)
+		g.o.Log.Error("cannot take over the watchdog that the previous daemon left armed", "error", err)
 		return // the core calls Arm again
 	}
 	g.mu.Lock()
@@ -171,7 +171,7 @@ func (g *Guard) lost(err error) {
 func (g *Guard) forget() {
 	g.counting = nil
 	if err := RemoveMark(g.o.Mark); err != nil {
-		g.o.Log.Warn("the next daemon will take the watchdog for armed", "error", err)
+		g.o.Log.Warn("the next daemon will assume that the watchdog is armed", "error", err)
 	}
 }
 

@@ -49,7 +49,7 @@ func dialSocket(o *Options) (device, error) {
 		return nil, fmt.Errorf("the program behind the socket %s: %w", o.Device, err)
 	}
 	if o.Log != nil {
-		o.Log.Warn("the watchdog is a program behind a unix socket: it has to run outside of what it resets, and is only as good as that", "watchdog", s.String())
+		o.Log.Warn("the watchdog is a program behind a unix socket: it must run outside this node, and fencing is only as reliable as that program", "watchdog", s.String())
 	}
 	return s, nil
 }
@@ -91,7 +91,7 @@ func (s *socket) setTimeout(d time.Duration) error {
 	text, ok := strings.CutPrefix(answer, "timeout ")
 	ms, err := strconv.ParseInt(text, 10, 32)
 	if !ok || err != nil || ms <= 0 {
-		return fmt.Errorf("it answered %q; expected was: timeout MILLISECONDS", answer)
+		return fmt.Errorf("it answered %q; expected: timeout MILLISECONDS", answer)
 	}
 	s.has = time.Duration(ms) * time.Millisecond
 	return nil

@@ -101,7 +101,7 @@ func start(o Options, d device) (*Watchdog, error) {
 	if o.Timeout > 0 {
 		if err := d.setTimeout(o.Timeout); err != nil {
 			// It still has a timeout, which is read back and announced.
-			o.Log.Warn("the watchdog does not take the timeout it was asked for", "watchdog", d.String(), "asked", o.Timeout, "error", err)
+			o.Log.Warn("the watchdog rejected the requested timeout", "watchdog", d.String(), "asked", o.Timeout, "error", err)
 		}
 	}
 	var err error
@@ -259,7 +259,7 @@ func (w *Watchdog) curtail(late time.Duration) {
 	w.curtailed = true
 	rest := max((w.timeout - late).Truncate(shortest), shortest)
 	if err := w.device.setTimeout(rest); err != nil {
-		w.o.Log.Error("the watchdog was fed too late and that cannot be taken back", "watchdog", w.device.String(), "late", late, "error", err)
+		w.o.Log.Error("the watchdog was fed too late and its timeout cannot be shortened", "watchdog", w.device.String(), "late", late, "error", err)
 	}
 }
 
