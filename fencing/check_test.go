@@ -53,7 +53,7 @@ func TestCheck(t *testing.T) {
 		{name: "required under its older name", change: func(d *config.FenceDevice) { delete(d.Params, "ip"); d.Params["ipaddr"] = "x" }},
 		{name: "unknown", change: func(d *config.FenceDevice) { d.Params["pass"] = "x" }, warnings: "params.pass: fence_a has no parameter pass"},
 		{name: "spelt with dashes", change: func(d *config.FenceDevice) { delete(d.Params, "identity_file"); d.Params["identity-file"] = "x" }},
-		{name: "password in the file", change: func(d *config.FenceDevice) { delete(d.Params, "password_file"); d.Params["password"] = "x" }, warnings: "params.password: password is seen"},
+		{name: "password in the file", change: func(d *config.FenceDevice) { delete(d.Params, "password_file"); d.Params["password"] = "x" }, warnings: "params.password: password is visible"},
 		{name: "password file for all", change: func(d *config.FenceDevice) { d.Params["password_file"] = open }, mistake: "params.password_file: password_file: read " + open + ": mode 0644"},
 		{name: "password file missing", change: func(d *config.FenceDevice) { d.Params["password_file"] = dir + "/no" }, mistake: "params.password_file: password_file: open"},
 		{name: "missing as off", metadata: strings.Replace(plainMetadata, `name="password"`, `name="missing_as_off"`, 1), change: func(d *config.FenceDevice) {

@@ -265,7 +265,7 @@ func TestApplyRefuses(t *testing.T) {
 		{`the protocol has to be tcp, udp or sctp, not "icmp"`, []ipvs.Service{with(good(), func(s *ipvs.Service) { s.Protocol = "icmp" })}},
 		{"without an address and without a mark", []ipvs.Service{{Scheduler: "rr"}}},
 		{`"" is not a scheduler name`, []ipvs.Service{with(good(), func(s *ipvs.Service) { s.Scheduler = "" })}},
-		{"within 33 bits", []ipvs.Service{with(good(), func(s *ipvs.Service) { s.Persistence, s.Bits = 1, 33 })}},
+		{"prefix of 33 bits", []ipvs.Service{with(good(), func(s *ipvs.Service) { s.Persistence, s.Bits = 1, 33 })}},
 		{"server [2001:db8::1]:80 is of the other address family", []ipvs.Service{service("10.0.0.100:80", "rr", "[2001:db8::1]:80")}},
 		{"weight 65536 is not between 0 and 65535", []ipvs.Service{with(good(), func(s *ipvs.Service) { s.Servers[0].Weight = 65536 })}},
 		{"the upper threshold 2147483648 is above 2147483647", []ipvs.Service{with(good(), func(s *ipvs.Service) { s.Servers[0].Upper = 1 << 31 })}},
