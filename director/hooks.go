@@ -58,7 +58,7 @@ func (h *hooks) run(argv []string) {
 	select {
 	case h.queue <- argv:
 	default:
-		h.log.Error("too many hooks of directors are waiting: one is left out", "command", strings.Join(argv, " "))
+		h.log.Error("director hook queue is full: skipping a hook", "command", strings.Join(argv, " "))
 	}
 }
 
@@ -75,7 +75,7 @@ func (h *hooks) put(d config.Director, e Event) {
 		}
 		h.run(argv)
 	}
-	// ldirectord's fallbackcommand is for whoever has no fallback server, too.
+	// ldirectord's fallbackcommand also runs if there is no fallback server.
 	start, stop := EventFallbackIn, EventFallbackOut
 	if d.Fallback == nil {
 		start, stop = EventQuorumDown, EventQuorumUp

@@ -13,12 +13,11 @@ import (
 	"haven/config"
 )
 
-// Check holds the fence devices of a configuration against the fence agents of
-// this machine, without asking any device: whether the program is there, can do
-// what a shot needs, gets its parameters and can tell the targets apart.
-// Each agent is run once for its metadata, all at the same time. What can be
-// known without the agents is checked by package config; at finds the devices
-// in the files.
+// Check validates the configured fence devices against the fence agents on
+// this machine, without contacting any device. Each agent must exist, support
+// the actions for fencing, get its parameters, and distinguish its targets.
+// All agents run once, in parallel, for their metadata. Package config checks
+// everything that needs no agent. at locates the devices in the files.
 func (p *Programs) Check(ctx context.Context, c *config.Cluster, at config.Locate) (mistakes, warnings config.Problems) {
 	type answer struct {
 		metadata *Metadata
@@ -84,7 +83,7 @@ func (k *checker) warn(key, what, fix string) {
 	k.warnings = append(k.warnings, k.problem(key, what, fix))
 }
 
-// unknown tells of an agent that gave no metadata.
+// unknown reports an agent that gave no metadata.
 func (k *checker) unknown(p *Programs, err error) {
 	name := k.device.Agent
 	switch _, found := p.Find(name); {
@@ -107,7 +106,7 @@ func (k *checker) all() {
 	k.targets()
 }
 
-// abilities are what a shot needs.
+// abilities checks that the agent has the actions for fencing.
 func (k *checker) abilities() {
 	d, m := k.device, k.metadata
 	switch {
@@ -150,19 +149,21 @@ func (k *checker) params() {
 		if param, known := m.Param(sent); !known {
 			k.warn("params."+name, fmt.Sprintf("%s has no parameter %s and ignores it", d.Agent, name), k.near(sent))
 		} else if secretName(sent) && sent == name && !param.Deprecated && value != "" {
-			k.warn("params."+name, name+" is seen by everybody who may read the configuration", fmt.Sprintf(`%s_file = "/etc/haven/%s.pass" with the value in a file of mode 0600`, name, d.Name))
+			k.warn("params."+name, name+" is visible to anyone who can read the configuration", fmt.Sprintf(`%s_file = "/etc/haven/%s.pass" with the value in a file of mode 0600`, name, d.Name))
 		}
 	}
-	for _, p := range m.Params {
+	k.required(given)
+}
+
+// required reports the required parameters that are not given.
+func (k *checker) required(given map[string]bool) {
+	for _, p := range k.metadata.Params {
 		if !p.Required || p.Deprecated || p.Default != "" || slices.Contains([]string{"action", "plug", "port", "nodename"}, p.Name) {
 			continue
 		}
-		names := []string{p.Name, p.Obsoletes}
-		for _, n := range []string{p.Name, p.Obsoletes} {
-			names = append(names, n+"_script")
-		}
+		names := []string{p.Name, p.Obsoletes, p.Name + "_script", p.Obsoletes + "_script"}
 		if !slices.ContainsFunc(names, func(n string) bool { return given[strings.ReplaceAll(n, "-", "_")] }) {
-			k.wrong("", fmt.Sprintf("%s needs the parameter %s", d.Agent, p.Name), fmt.Sprintf(`params = { %s = "…" }`, p.Name))
+			k.wrong("", fmt.Sprintf("%s needs the parameter %s", k.device.Agent, p.Name), fmt.Sprintf(`params = { %s = "…" }`, p.Name))
 		}
 	}
 }
@@ -178,11 +179,11 @@ func (k *checker) near(name string) string {
 	if len(near) == 0 {
 		return ""
 	}
-	return "its parameters of such a name: " + strings.Join(near, ", ")
+	return "similar parameters: " + strings.Join(near, ", ")
 }
 
-// targets: a device that serves several nodes must be able to tell them apart,
-// or a shot at one hits another and counts all the same.
+// targets checks that a device for several nodes can distinguish them.
+// Otherwise it could switch off the wrong node and report success.
 func (k *checker) targets() {
 	d, m := k.device, k.metadata
 	plug, has := m.plug()
@@ -196,15 +197,15 @@ func (k *checker) targets() {
 	case !has && len(d.Ports) > 0:
 		k.warn("ports", d.Agent+" has no plugs: ports is not used", "")
 	case !has && len(d.Targets) > 1:
-		k.warn("targets", fmt.Sprintf("%s cannot tell %s apart: each of them would be shot by the same switch", d.Agent, strings.Join(d.Targets, ", ")), "a device for each node")
+		k.warn("targets", fmt.Sprintf("%s cannot tell %s apart: each of them would be fenced by the same switch", d.Agent, strings.Join(d.Targets, ", ")), "a device for each node")
 	case has && plug.Required && len(without) > 0:
-		k.warn("targets", fmt.Sprintf("%s will be told the plug %q, for ports does not name another one", d.Agent, without[0]), k.ports(without))
+		k.warn("targets", fmt.Sprintf("%s will get the plug %q, because ports does not name another one", d.Agent, without[0]), k.ports(without))
 	case has && !plug.Required && len(d.Targets) > 1 && len(without) > 0:
 		k.warn("targets", fmt.Sprintf("one %s usually serves one node, and this one has %s as targets", d.Agent, strings.Join(d.Targets, ", ")), "a device for each node, or "+k.ports(without))
 	}
 }
 
-// ports is a table to be filled in.
+// ports returns a template for the ports key.
 func (k *checker) ports(targets []string) string {
 	var list []string
 	for _, t := range targets {

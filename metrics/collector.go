@@ -11,7 +11,7 @@ import (
 	"haven/director/status"
 )
 
-// family is one name and what stands behind it.
+// family describes one metric.
 type family struct {
 	name, help string
 	kind       prometheus.ValueType
@@ -38,12 +38,12 @@ func counter(name, help string, labels ...string) *family {
 
 var (
 	buildInfo = gauge("build_info", "Always 1; the version of this daemon.", "version", "cluster", "node")
-	health    = gauge("health", "The verdict of haven status: 0 all is well, 1 something is amiss, 2 a group does not run or nobody decides.")
+	health    = gauge("health", "The verdict of haven status: 0 all is well, 1 warning, 2 a group does not run or there is no coordinator.")
 
 	quorum      = gauge("cluster_quorum", "1 while a coordinator with a majority is in contact with this node.")
 	alone       = gauge("cluster_alone", "1 while one of two nodes decides alone.")
-	coordinator = gauge("cluster_coordinator", "1 for the node that decides, as this node knows it.", "node")
-	here        = gauge("coordinator", "1 on the node that decides.")
+	coordinator = gauge("cluster_coordinator", "1 for the coordinator, as seen by this node.", "node")
+	here        = gauge("coordinator", "1 on the coordinator.")
 	term        = gauge("cluster_term", "The coordinator's term: it rises with every election.")
 	index       = gauge("cluster_log_index", "The newest entry of the log that this node has applied.")
 	maintenance = gauge("cluster_maintenance", "1 while the whole cluster is in maintenance.")
@@ -53,40 +53,40 @@ var (
 	nodeState   = gauge("node_state", "1 for the state that a node is in.", "node", "state")
 	nodeUp      = gauge("node_in_contact", "1 while a node is in contact.", "node")
 	nodeLate    = gauge("node_late_silences", "Silences of a node longer than warntime since the coordinator was elected.", "node")
-	nodeShot    = gauge("node_fencing_pending", "1 while a node is to be fenced and has not been.", "node")
+	nodeFencing = gauge("node_fencing_pending", "1 while a node is to be fenced and has not been.", "node")
 	nodeDisk    = gauge("node_disk_ok", "1 while a node can write its part of the cluster's log, 0 while it cannot.", "node")
-	nodeLow     = gauge("node_disk_low", "1 while little room is left where a node writes the cluster's log.", "node")
+	nodeLow     = gauge("node_disk_low", "1 while disk space is low where a node writes the cluster's log.", "node")
 	deviceUp    = gauge("fence_device_ok", "1 when this node's newest check of a fence device was good, 0 when it failed; absent before the first one.", "device", "agent")
 	checkOK     = gauge("check_ok", "1 while a check that groups need is good on a node, 0 while it fails; absent while that is not known.", "check", "node")
 	groupState  = gauge("group_state", "1 for the state that a group is in.", "group", "state")
 	groupOwner  = gauge("group_owner", "1 for the node that owns a group.", "group", "node")
 	groupHere   = gauge("group_here", "1 while this node owns a group.", "group")
-	groupWanted = gauge("group_wanted", "1 while a group is to run.", "group")
+	groupWanted = gauge("group_wanted", "1 while a group should run.", "group")
 	groupLeft   = gauge("group_maintenance", "1 while a group is in maintenance or unmanaged.", "group")
 	resource    = gauge("resource_state", "1 for the state that a resource is in on its owner.", "group", "resource", "state")
-	failures    = gauge("resource_failures", "Failures of a resource on a node that are not forgotten yet.", "group", "resource", "node")
+	failures    = gauge("resource_failures", "Failures of a resource on a node that have not expired or been cleared.", "group", "resource", "node")
 
 	linkUp     = gauge("link_up", "1 while a link to another node is up.", "peer", "link")
 	linkRTT    = gauge("link_rtt_seconds", "The newest round-trip time of a link; absent before the first one.", "peer", "link")
-	linkSize   = gauge("link_packet_bytes", "How large a packet arrives at the peer; absent before it is known.", "peer", "link")
-	linkMTU    = gauge("link_mtu_bytes", "How large packets this node sends; if that is more than arrives, the rest is lost.", "peer", "link")
+	linkSize   = gauge("link_packet_bytes", "The largest packet that reaches the peer; absent before it is known.", "peer", "link")
+	linkMTU    = gauge("link_mtu_bytes", "The path MTU that this node assumes; if the link carries less, large packets are lost.", "peer", "link")
 	linkProbes = counter("link_probes_total", "Probes sent on a link.", "peer", "link")
 	linkLost   = counter("link_probes_lost_total", "Probes on a link that were not answered.", "peer", "link")
 
-	alertSent    = counter("alerts_sent_total", "Events that an alert has told.", "alert", "via")
-	alertFailed  = counter("alerts_failed_total", "Events that an alert could not tell, after the last try.", "alert", "via")
-	alertDropped = counter("alerts_dropped_total", "Events that were dropped because too many waited.", "alert", "via")
-	alertWaiting = gauge("alerts_waiting", "Events that wait to be told.", "alert", "via")
+	alertSent    = counter("alerts_sent_total", "Events that an alert has delivered.", "alert", "via")
+	alertFailed  = counter("alerts_failed_total", "Events that an alert could not deliver, after the last retry.", "alert", "via")
+	alertDropped = counter("alerts_dropped_total", "Events that were dropped because the queue was full.", "alert", "via")
+	alertWaiting = gauge("alerts_waiting", "Events queued for delivery.", "alert", "via")
 
 	directorRole    = gauge("director_role", "1 for what this node does for a director: active, standby, everywhere.", "director", "role")
-	directorServers = gauge("director_servers", "Real servers of a director, each counted once: all of them, those that are up, those ordered away by hand.", "director", "state")
-	directorTrouble = gauge("director_trouble", "1 while the kernel's table is not as it ought to be.", "director")
-	directorRepair  = gauge("director_repaired_timestamp_seconds", "When somebody else's change of the table was last undone; absent: never.", "director")
+	directorServers = gauge("director_servers", "Real servers of a director, each counted once: all of them, those that are up, those drained or disabled.", "director", "state")
+	directorTrouble = gauge("director_trouble", "1 while the kernel's table cannot be updated.", "director")
+	directorRepair  = gauge("director_repaired_timestamp_seconds", "When an external change to the table was last undone; absent: never.", "director")
 	directorSync    = gauge("director_sync_state", "1 for the state of the kernel's connection synchronisation.", "director", "state")
 
 	serviceWeight   = gauge("director_service_weight", "Sum of the weights that serve a virtual service now.", "director", "service")
-	serviceQuorum   = gauge("director_service_quorum", "Sum of weights from which the pool of a virtual service serves.", "director", "service")
-	serviceLost     = gauge("director_service_quorum_lost", "1 while the pool does not serve for want of its quorum.", "director", "service")
+	serviceQuorum   = gauge("director_service_quorum", "Minimum sum of weights that the pool of a virtual service needs.", "director", "service")
+	serviceLost     = gauge("director_service_quorum_lost", "1 while the pool is below its quorum.", "director", "service")
 	serviceFallback = gauge("director_service_fallback_in_use", "1 while the fallback server serves.", "director", "service")
 	serviceConns    = counter("director_service_connections_total", "Connections to a virtual service since it came into this node's table.", "director", "service")
 	serviceBytes    = counter("director_service_bytes_total", "Bytes through a virtual service since it came into this node's table.", "director", "service", "direction")
@@ -103,14 +103,14 @@ var (
 	checkTargets = gauge("check_targets", "Real servers that this node checks, one for each way to check them.")
 	checkRunning = gauge("checks_running", "Probes under way.")
 	checkWaiting = gauge("checks_waiting", "Probes that are due and wait for a place.")
-	checksBegun  = counter("checks_total", "Probes begun, repetitions too.")
+	checksBegun  = counter("checks_total", "Probes started, including retries.")
 	checksFailed = counter("checks_failed_total", "Probes that have failed.")
 
 	// lateness is a histogram that the engine keeps itself.
 	lateness = define(prometheus.UntypedValue, "check_lateness_seconds", "How long after they were due the probes began.")
 )
 
-// collector reads the source whenever somebody asks.
+// collector reads the source at each scrape.
 type collector struct {
 	source Source
 	moves  *prometheus.CounterVec
@@ -123,7 +123,7 @@ func (c *collector) Describe(ch chan<- *prometheus.Desc) {
 }
 
 func (c *collector) Collect(ch chan<- prometheus.Metric) {
-	// A label that is no UTF-8 costs only its own value.
+	// A label that is not UTF-8 invalidates only its own sample.
 	put := func(f *family, value float64, labels ...string) {
 		m, err := prometheus.NewConstMetric(f.desc, f.kind, value, labels...)
 		if err != nil {
@@ -181,7 +181,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// latenessBuckets end at what nobody should see.
+// latenessBuckets reach well beyond any acceptable delay.
 var latenessBuckets = []time.Duration{time.Millisecond, 5 * time.Millisecond, 10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond,
 	100 * time.Millisecond, 200 * time.Millisecond, 500 * time.Millisecond, time.Second, 5 * time.Second}
 
@@ -206,7 +206,7 @@ func (c *collector) cluster(put putter, links []control.Link, directors []status
 		put(nodeState, 1, n.Name, string(n.State))
 		put(nodeUp, truth(control.Present(n)), n.Name)
 		put(nodeLate, float64(n.Late), n.Name)
-		put(nodeShot, truth(n.Shot != nil), n.Name)
+		put(nodeFencing, truth(n.Shot != nil), n.Name)
 		if control.Present(n) {
 			put(nodeDisk, truth(n.DiskFault == ""), n.Name)
 			put(nodeLow, truth(n.DiskLow != ""), n.Name)
@@ -223,7 +223,8 @@ func (c *collector) cluster(put putter, links []control.Link, directors []status
 		}
 	}
 	for _, g := range s.Groups {
-		// 0 is shown too: to Prometheus a counter that begins at 1 has not risen.
+		// Export 0 too: Prometheus sees no increase in a counter that starts at
+		// 1.
 		_, _ = c.moves.GetMetricWithLabelValues(g.Name)
 		put(groupState, 1, g.Name, string(g.State))
 		if g.Owner != "" {

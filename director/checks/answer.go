@@ -14,7 +14,7 @@ import (
 	"sync"
 )
 
-// answer is the head of an HTTP answer, of which only what a check needs is kept.
+// answer holds the parts of an HTTP response that a check needs.
 type answer struct {
 	status   int
 	location string
@@ -29,9 +29,9 @@ func (a answer) line() string {
 }
 
 const (
-	// maxHead is how much an HTTP header may be, all of it.
+	// maxHead is the maximum total size of an HTTP header.
 	maxHead = 256 << 10
-	// maxInterim is how many interim answers (1xx) are passed over.
+	// maxInterim is how many interim answers (1xx) are skipped.
 	maxInterim = 5
 )
 
@@ -62,7 +62,7 @@ func readHead(r *bufio.Reader, method string) (answer, error) {
 	if a.status, err = statusOf(line); err != nil {
 		return a, err
 	}
-	old := bytes.HasPrefix(line, []byte("HTTP/1.0 ")) // it knows no transfer encodings, and what it says of them means nothing
+	old := bytes.HasPrefix(line, []byte("HTTP/1.0 ")) // HTTP/1.0 has no transfer encodings: ignore that header
 	length, chunked, matters := int64(-1), false, false
 	for {
 		line, err := headLine(r, &head)
@@ -74,7 +74,7 @@ func readHead(r *bufio.Reader, method string) (answer, error) {
 		}
 		if line[0] == ' ' || line[0] == '\t' { // the rest of a folded line
 			if matters {
-				return a, fmt.Errorf("%w: a line of its header that matters is folded", errNotHTTP)
+				return a, fmt.Errorf("%w: a relevant header line is folded", errNotHTTP)
 			}
 			continue
 		}
@@ -84,38 +84,50 @@ func readHead(r *bufio.Reader, method string) (answer, error) {
 		}
 		matters = true
 		switch value = bytes.TrimSpace(value); {
-		case len(name) == 8 && bytes.EqualFold(name, []byte("location")):
+		case isField(name, "location"):
 			a.location = string(value)
-		case len(name) == 14 && bytes.EqualFold(name, []byte("content-length")):
+		case isField(name, "content-length"):
 			n, err := strconv.ParseUint(string(value), 10, 63)
 			if err != nil || length >= 0 && length != int64(n) {
 				return a, fmt.Errorf("%w: its Content-Length is %s", errNotHTTP, excerpt(value))
 			}
 			length = int64(n)
-		case len(name) == 17 && bytes.EqualFold(name, []byte("transfer-encoding")) && !old:
+		case isField(name, "transfer-encoding") && !old:
 			if !bytes.EqualFold(value, []byte("chunked")) {
-				return a, fmt.Errorf("the server uses the transfer encoding %s, which nobody has asked for", excerpt(value))
+				return a, fmt.Errorf("the server uses the transfer encoding %s, which was not requested", excerpt(value))
 			}
 			chunked = true
 		default:
 			matters = false
 		}
 	}
-	switch {
-	case method == "HEAD", method == "CONNECT" && a.status/100 == 2, a.status/100 == 1, a.status == 204, a.status == 304:
-		a.body = strings.NewReader("")
-	case chunked:
-		a.body = httputil.NewChunkedReader(r)
-	case length >= 0:
-		a.body = &exact{r, length}
-	default:
-		a.body = r
-	}
+	a.body = bodyReader(r, method, a.status, chunked, length)
 	return a, nil
 }
 
-// headLine reads one line of a header; it is good until the next read. A line
-// that is longer than the buffer is cut: none that matters is.
+// isField compares a header name, ignoring case. The length test excludes
+// non-ASCII letters that fold to ASCII.
+func isField(name []byte, want string) bool {
+	return len(name) == len(want) && bytes.EqualFold(name, []byte(want))
+}
+
+// bodyReader returns the body that follows a header (RFC 9112, 6.3). length is
+// -1 without a Content-Length.
+func bodyReader(r io.Reader, method string, status int, chunked bool, length int64) io.Reader {
+	switch {
+	case method == "HEAD", method == "CONNECT" && status/100 == 2, status/100 == 1, status == 204, status == 304:
+		return strings.NewReader("")
+	case chunked:
+		return httputil.NewChunkedReader(r)
+	case length >= 0:
+		return &exact{r, length}
+	default:
+		return r
+	}
+}
+
+// headLine reads one header line, valid until the next read. A line longer
+// than the buffer is truncated; the relevant ones are shorter.
 func headLine(r *bufio.Reader, head *int) ([]byte, error) {
 	line, err := r.ReadSlice('\n')
 	*head += len(line)
@@ -156,7 +168,7 @@ func statusOf(line []byte) (int, error) {
 	return n, nil
 }
 
-// exact reads as much as was promised: less is an error.
+// exact reads a body of known length. An early EOF is an error.
 type exact struct {
 	r    io.Reader
 	left int64
@@ -175,9 +187,9 @@ func (e *exact) Read(b []byte) (int, error) {
 
 var blocks = sync.Pool{New: func() any { b := make([]byte, 8<<10); return &b }}
 
-// judge reads a body and says whether it is what the check expects. All of it has
-// to come, or the first MiB of it: a server that stops halfway does not work. It is
-// never held in memory.
+// judge reads a body and compares it with the check's expectation. The whole
+// body, or its first MiB, must arrive: a server that stops halfway is down.
+// The body is never held in memory.
 func (p *httpProbe) judge(a answer) error {
 	block := blocks.Get().(*[]byte)
 	defer blocks.Put(block)
@@ -212,14 +224,15 @@ func (p *httpProbe) judge(a answer) error {
 	return nil
 }
 
-// watch looks for a text in what is read through it, remembers how it began, and sums it up.
+// watch is a reader that searches for a text, keeps the first bytes, and
+// hashes the data.
 type watch struct {
 	r      io.Reader
 	err    error // how it ended
 	start  []byte
 	wanted []byte
 	found  bool
-	tail   []byte // the end of what was read, in which the text may have begun
+	tail   []byte // the last bytes read, for matches that span two reads
 	hash   hash.Hash
 }
 

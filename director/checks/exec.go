@@ -27,7 +27,7 @@ func prepareExec(t Target, o Options) (Probe, error) {
 		return nil, errors.New("the exec check has no command")
 	}
 	if !filepath.IsAbs(c.Command[0]) {
-		return nil, fmt.Errorf("the exec check's program is %q: its whole path is wanted", c.Command[0])
+		return nil, fmt.Errorf("the exec check's program is %q: give its whole path", c.Command[0])
 	}
 	if o.Programs == nil {
 		return nil, errors.New("nothing here runs programs")
@@ -80,8 +80,8 @@ func (p *execProbe) Probe(ctx context.Context) Verdict {
 	case out.Exit == 0:
 		return Verdict{OK: true, Reason: out.Tail(), Weight: NoWeight}
 	case !out.Killed && (out.Exit == 126 || out.Exit == 127):
-		// The shell's and our own codes for a program that cannot be run; as weights they would
-		// make a server of one whose check is missing.
+		// These codes mean that the program could not be run. Read as weights,
+		// they would mark a server up although its check is missing.
 		return bad("%s cannot be run (%d): %s", p.command.Path, out.Exit, out.Tail())
 	case p.weighs && out.Exit >= 2 && out.Exit <= 255 && !out.Killed:
 		return Verdict{OK: true, Reason: out.Tail(), Weight: out.Exit - 2}

@@ -39,10 +39,11 @@ func init() {
 	})
 }
 
-// redisTalk logs in where there is a password and has a Redis server answer a command, PING if the
-// check names none, in RESP2 (redis.io/docs/latest/develop/reference/protocol-spec). PING wants
-// PONG; any other command an answer that is no error and what is expected. So a server that loads its
-// data, or wants a password that the check has not, is down.
+// redisTalk logs in if there is a password and sends a command, PING if the
+// check names none, in RESP2
+// (redis.io/docs/latest/develop/reference/protocol-spec). PING must return
+// PONG; any other command must succeed and match. So a server that is loading
+// its data, or needs a password that the check lacks, is down.
 func redisTalk(d *dialogue, login, pass string, command []string, m matcher) error {
 	if pass != "" {
 		auth := []string{"AUTH", pass}
@@ -109,7 +110,7 @@ func readRESP(r *bufio.Reader) (string, error) {
 			return "", err
 		}
 		if line == "" {
-			return "", errors.New("an empty line is no answer of Redis")
+			return "", errors.New("an empty line is not a Redis reply")
 		}
 		value := line[1:]
 		switch line[0] {
@@ -125,12 +126,12 @@ func readRESP(r *bufio.Reader) (string, error) {
 		case '*':
 			n, err := strconv.Atoi(value)
 			if err != nil || n < -1 || n > maxRESP {
-				return "", fmt.Errorf("%s is no length of an array", excerpt([]byte(value)))
+				return "", fmt.Errorf("%s is not an array length", excerpt([]byte(value)))
 			}
 			left += max(n, 0)
 			continue
 		default:
-			return "", fmt.Errorf("%s is no answer of Redis", excerpt([]byte(line)))
+			return "", fmt.Errorf("%s is not a Redis reply", excerpt([]byte(line)))
 		}
 		if text.Len() > 0 {
 			text.WriteByte('\n')
@@ -140,13 +141,13 @@ func readRESP(r *bufio.Reader) (string, error) {
 	return text.String(), nil
 }
 
-// readBulk reads a string of a given length, and no more than a probe may read: memory is
-// taken as bytes come, not as they are announced.
+// readBulk reads a string of a given length, up to maxAnswer. It allocates as
+// data arrives, not by the announced length.
 func readBulk(r *bufio.Reader, length string) (string, error) {
 	n, err := strconv.Atoi(length)
 	switch {
 	case err != nil || n < -1:
-		return "", fmt.Errorf("%s is no length of a string", excerpt([]byte(length)))
+		return "", fmt.Errorf("%s is not a string length", excerpt([]byte(length)))
 	case n == -1:
 		return "", nil
 	case n > maxAnswer:

@@ -18,11 +18,12 @@ import (
 
 func init() { register(config.CheckSIP, prepareSIP) }
 
-// sipProbe asks a SIP server what it can do, with OPTIONS (RFC 3261, 11). It is up when it answers 200.
-// Provisional answers (100 to 199) are waited out.
+// sipProbe asks a SIP server what it can do, with OPTIONS (RFC 3261, 11). It
+// is up when it answers 200. Provisional answers (100 to 199) are skipped.
 //
-// The question goes over UDP; with "tcp" as what the check sends it goes over TCP. The check's login is who asks,
-// user or user@host; by default haven@ and the address it comes from.
+// The question goes over UDP; with send = "tcp" it goes over TCP. The check's
+// login is the caller, user or user@host; by default haven@ and the source
+// address.
 type sipProbe struct {
 	t       Target
 	to      netip.AddrPort
@@ -68,7 +69,7 @@ func (p *sipProbe) Probe(ctx context.Context) Verdict {
 	return verdict(datagramAsk(ctx, conn, ask, func(b []byte) (bool, error) {
 		a, err := readSIP(bufio.NewReader(bytes.NewReader(b)))
 		if err != nil {
-			return false, step("a packet that is no answer of SIP", err)
+			return false, step("a packet that is not a SIP response", err)
 		}
 		return p.judge(a, id)
 	}))
@@ -118,7 +119,8 @@ func (p *sipProbe) options(local, id string) []byte {
 	return []byte(b.String())
 }
 
-// judge says whether an answer is the final one to our request, and if so what is wrong with it.
+// judge reports whether an answer is the final one to our request, and if so
+// what is wrong with it.
 func (p *sipProbe) judge(a sipAnswer, id string) (answer bool, err error) {
 	switch {
 	case a.call != id:
@@ -142,7 +144,7 @@ type sipAnswer struct {
 	text   string // all lines of the head
 }
 
-// readSIP reads the head of an answer, and passes over its body so far as a stream needs it.
+// readSIP reads the head of an answer and skips its body.
 func readSIP(r *bufio.Reader) (sipAnswer, error) {
 	line, err := readLine(r)
 	for ; err == nil && line == ""; line, err = readLine(r) { // allowed before a message (RFC 3261, 7.5)
@@ -152,7 +154,7 @@ func readSIP(r *bufio.Reader) (sipAnswer, error) {
 	}
 	code, ok := sipStatus(line)
 	if !ok {
-		return sipAnswer{}, fmt.Errorf("%s is no answer of SIP", excerpt([]byte(line)))
+		return sipAnswer{}, fmt.Errorf("%s is not a SIP response", excerpt([]byte(line)))
 	}
 	a := sipAnswer{code: code, status: line}
 	var text strings.Builder

@@ -8,19 +8,20 @@ import (
 	"slices"
 )
 
-// SetSync makes the kernel's synchronisation daemons as wanted, and reads them
-// back. A daemon that runs as wanted is left alone; one on another interface or with
-// another id is replaced, and one that has lost the ground under it. One that is not wanted is stopped when it is Haven's:
-// when this table has started it or it is in mine, what Haven has wanted before;
-// anybody else's goes on.
+var roles = []Role{Master, Backup}
+
+// SetSync configures the kernel's synchronisation daemons and reads them
+// back. A matching daemon is left alone. It is restarted if its interface or
+// id differs, or if the interface has changed since it started. An unwanted
+// daemon is stopped only if this Table started it or it is in mine, the
+// daemons that Haven wanted earlier.
 //
-// What is wanted starts before what is not wanted stops.
+// Wanted daemons start before unwanted ones stop.
 func (t *Table) SetSync(ctx context.Context, want Sync, mine ...Daemon) error {
 	if err := t.take(ctx); err != nil {
 		return err
 	}
 	defer t.give()
-	roles := []Role{Master, Backup}
 	for _, r := range roles {
 		if d := want.Of(r); d != nil && (d.Interface == "" || len(d.Interface) > 15 || d.ID < 0 || d.ID > 255) {
 			return fmt.Errorf("start the synchronisation %s of IPVS (%s): it needs the name of an interface and an id from 0 to 255", r, d)
@@ -30,37 +31,8 @@ func (t *Table) SetSync(ctx context.Context, want Sync, mine ...Daemon) error {
 	if err != nil {
 		return err
 	}
-	var failed []error
-	for _, r := range roles {
-		wanted, found := want.Of(r), have.Of(r)
-		if wanted == nil {
-			continue
-		}
-		on := t.ground(wanted.Interface)
-		if lost := on != "" && t.grounds[r] != "" && on != t.grounds[r]; found == nil || *found != *wanted || lost {
-			if err := t.restart(ctx, r, *wanted, found != nil); err != nil {
-				failed = append(failed, err)
-				continue
-			}
-		}
-		if t.started[r] = *wanted; on != "" {
-			t.grounds[r] = on
-		}
-	}
-	for _, r := range roles {
-		found := have.Of(r)
-		if want.Of(r) != nil || found == nil {
-			continue
-		}
-		if own, ok := t.started[r]; (!ok || own != *found) && !slices.Contains(mine, *found) {
-			continue
-		}
-		if err := t.kernel.StopDaemon(ctx, r); err != nil && !errors.Is(err, ErrMissing) {
-			failed = append(failed, err)
-			continue
-		}
-		delete(t.started, r)
-	}
+	failed := t.startDaemons(ctx, want, have)
+	failed = append(failed, t.stopDaemons(ctx, want, have, mine)...)
 	if len(failed) > 0 {
 		return errors.Join(failed...)
 	}
@@ -76,10 +48,51 @@ func (t *Table) SetSync(ctx context.Context, want Sync, mine ...Daemon) error {
 	return nil
 }
 
-// ground is what a daemon takes from its interface when it starts and never looks at
-// again: its number, its first address and its MTU. The interface may have been made anew
-// since, or have another address from DHCP. Empty: it has none just now.
-func ground(name string) string {
+// startDaemons starts the wanted daemons that are missing or out of date.
+func (t *Table) startDaemons(ctx context.Context, want, have Sync) (failed []error) {
+	for _, r := range roles {
+		wanted, found := want.Of(r), have.Of(r)
+		if wanted == nil {
+			continue
+		}
+		on := t.interfaceState(wanted.Interface)
+		if lost := on != "" && t.interfaces[r] != "" && on != t.interfaces[r]; found == nil || *found != *wanted || lost {
+			if err := t.restart(ctx, r, *wanted, found != nil); err != nil {
+				failed = append(failed, err)
+				continue
+			}
+		}
+		if t.started[r] = *wanted; on != "" {
+			t.interfaces[r] = on
+		}
+	}
+	return failed
+}
+
+// stopDaemons stops those of Haven's daemons that are no longer wanted.
+func (t *Table) stopDaemons(ctx context.Context, want, have Sync, mine []Daemon) (failed []error) {
+	for _, r := range roles {
+		found := have.Of(r)
+		if want.Of(r) != nil || found == nil {
+			continue
+		}
+		if own, ok := t.started[r]; (!ok || own != *found) && !slices.Contains(mine, *found) {
+			continue
+		}
+		if err := t.kernel.StopDaemon(ctx, r); err != nil && !errors.Is(err, ErrMissing) {
+			failed = append(failed, err)
+			continue
+		}
+		delete(t.started, r)
+	}
+	return failed
+}
+
+// interfaceState returns the properties that a daemon reads from its interface only
+// at start: index, MTU and first IPv4 address. They change if the interface
+// is recreated or gets a new address from DHCP. It returns "" if there is no
+// address.
+func interfaceState(name string) string {
 	i, err := net.InterfaceByName(name)
 	if err != nil {
 		return ""
@@ -103,5 +116,5 @@ func (t *Table) restart(ctx context.Context, r Role, d Daemon, running bool) err
 	return t.kernel.StartDaemon(ctx, r, d)
 }
 
-// Daemons are the synchronisation daemons that run.
+// Daemons returns the running synchronisation daemons.
 func (t *Table) Daemons(ctx context.Context) (Sync, error) { return t.kernel.Daemons(ctx) }

@@ -34,13 +34,13 @@ type hardware struct {
 	noWayOut bool
 }
 
-// openHardware opens the device, with which it begins to count. The kernel lets
+// openHardware opens the device, which starts its countdown. The kernel lets
 // one process have it at a time.
 func openHardware(o *Options) (device, error) {
 	fd, err := unix.Open(o.Device, unix.O_WRONLY|unix.O_CLOEXEC|unix.O_NOCTTY|unix.O_NONBLOCK, 0)
 	switch {
 	case errors.Is(err, unix.EBUSY):
-		return nil, fmt.Errorf("%s: another program has it (systemd with RuntimeWatchdogSec=, sbd, watchdog(8)); a watchdog guards for one only: %w", o.Device, err)
+		return nil, fmt.Errorf("%s: another program has it (systemd with RuntimeWatchdogSec=, sbd, watchdog(8)); only one program can use a watchdog: %w", o.Device, err)
 	case err != nil:
 		return nil, &os.PathError{Op: "open", Path: o.Device, Err: err}
 	}
@@ -55,16 +55,16 @@ func openHardware(o *Options) (device, error) {
 	}
 	if o.Log != nil {
 		if h.noWayOut {
-			o.Log.Warn("this watchdog cannot be disarmed (nowayout): the machine is reset when Haven ends, even in good order, unless it is started again in time", "watchdog", h.String())
+			o.Log.Warn("this watchdog cannot be disarmed (nowayout): the machine is reset when Haven exits, even cleanly, unless it is restarted in time", "watchdog", h.String())
 		}
 		if last, err := unix.IoctlGetInt(fd, unix.WDIOC_GETBOOTSTATUS); err == nil && last > 0 && last&unix.WDIOF_CARDRESET != 0 {
-			o.Log.Warn("the watchdog says that it was it that has reset this machine the last time", "watchdog", h.String())
+			o.Log.Warn("the last reset of this machine was caused by the watchdog", "watchdog", h.String())
 		}
 	}
 	return h, nil
 }
 
-// unfit says why a driver with these options does not guard a node; empty: it does.
+// unfit returns why a driver with these options cannot guard a node, or "".
 func unfit(options uint32, noWayOut bool) string {
 	switch {
 	case options&unix.WDIOF_ALARMONLY != 0:
@@ -77,8 +77,8 @@ func unfit(options uint32, noWayOut bool) string {
 	return ""
 }
 
-// noWayOut reports whether the kernel never stops this watchdog once it counts.
-// The answer is in sysfs; where that cannot be read it is no.
+// noWayOut reports whether the kernel never stops this watchdog once it
+// counts. It returns false if sysfs cannot be read.
 func noWayOut(fd int) bool {
 	var st unix.Stat_t
 	if unix.Fstat(fd, &st) != nil {
@@ -86,7 +86,7 @@ func noWayOut(fd int) bool {
 	}
 	major, minor := unix.Major(st.Rdev), unix.Minor(st.Rdev)
 	path := fmt.Sprintf("/sys/dev/char/%d:%d/nowayout", major, minor)
-	if major == 10 && minor == 130 { // /dev/watchdog is the first one's other name
+	if major == 10 && minor == 130 { // /dev/watchdog is an alias of watchdog0
 		path = "/sys/class/watchdog/watchdog0/nowayout"
 	}
 	b, err := os.ReadFile(path)
@@ -119,8 +119,8 @@ func (h *hardware) feed() error {
 	return err
 }
 
-// close writes the letter that tells the driver that the end is meant
-// (watchdog-api.rst, "magic close").
+// close closes the device. To disarm, it first writes "V" (watchdog-api.rst,
+// "magic close").
 func (h *hardware) close(disarm bool) (err error) {
 	if disarm {
 		if _, err = unix.Write(h.fd, []byte("V")); err != nil {
