@@ -134,54 +134,28 @@ func (f *file) alerts() []Alert {
 }
 
 func (f *file) alert(name string, t table) Alert {
-	t.only("exec", "email", "from", "smtp", "tls", "user", "password_file", "events", "level", "repeat", "timeout")
-	a := Alert{
-		Name: name, Line: f.doc.keyAt(t.path...).Line,
-		Exec:         t.oneOrMore("exec", `exec = "/etc/haven/alert.sh", or exec = ["/etc/haven/alert.sh", "argument"]`),
-		Email:        t.oneOrMore("email", `email = ["ops@example.org"]`),
-		From:         t.text("from", "", "haven@example.org"),
-		User:         t.text("user", "", "haven"),
-		PasswordFile: t.text("password_file", "", "/etc/haven/smtp.pass"),
-		Level:        choice(t, "level", AlertWarn, alertLevels),
-		Repeat:       t.duration("repeat", 0, true),
-		Timeout:      t.duration("timeout", DefaultAlertTimeout, false),
-	}
+	a := Alert{Name: name, Line: f.doc.keyAt(t.path...).Line}
+	alertKeys.read(t, &a)
 	if t.has("exec") && len(a.Exec) == 0 || t.has("email") && len(a.Email) == 0 {
 		f.said[noAlert(name)] = true // complained about
 	}
-	if len(a.Email) > 0 {
-		if a.SMTP = t.text("smtp", DefaultSMTP, "mail.example.org:25"); a.SMTP == "" {
-			a.SMTP = DefaultSMTP
+	for _, key := range []string{"from", "smtp", "tls", "user", "password_file"} {
+		if t.has(key) && !t.has("email") {
+			t.wrong(t.keyAt(key), fmt.Sprintf("%s of alert %q is about mail, and the alert has no email", key, name), `email = ["ops@example.org"], or leave it out`)
 		}
-		a.TLS = choice(t, "tls", a.DefaultTLS(), mailTLS)
-	} else {
-		for _, key := range []string{"from", "smtp", "tls", "user", "password_file"} {
-			if t.has(key) && !t.has("email") {
-				t.wrong(t.keyAt(key), fmt.Sprintf("%s of alert %q is about mail, and the alert has no email", key, name), `email = ["ops@example.org"], or leave it out`)
-			}
-		}
-	}
-	for _, word := range t.oneOrMore("events", `events = ["group", "node"]`) {
-		a.Events = append(a.Events, AlertKind(word))
 	}
 	return a
 }
 
-// oneOrMore reads a text or a list of texts that is not empty.
-func (t table) oneOrMore(key, example string) []string {
-	if !t.has(key) {
-		return nil
-	}
-	if text, ok := t.values[key].(string); ok {
-		return []string{text}
-	}
-	before := len(t.mistakes)
-	list := t.texts(key, t.values[key], example)
-	if len(list) == 0 && len(t.mistakes) == before {
-		t.wrong(t.at(key), fmt.Sprintf("%s is empty", t.name(key)), example+", or leave it out")
-	}
-	return list
+// sendsMail reports whether the keys about mail apply.
+func sendsMail(a *Alert) bool { return len(a.Email) > 0 }
+
+func (t table) events(key string) []AlertKind {
+	words := oneOrMore(`events = ["group", "node"]`)(t, key)
+	return each(words, func(word string) AlertKind { return AlertKind(word) })
 }
+
+func formatEvents(kinds []AlertKind) string { return quoteList(each(kinds, sprint[AlertKind])) }
 
 func noAlert(name string) string {
 	return fmt.Sprintf("alert %q has neither exec nor email: nobody is told", name)
@@ -196,13 +170,7 @@ func (k *checker) alerts() {
 		if i == maxAlerts {
 			k.wrong(where, fmt.Sprintf("there are more than %d alerts", maxAlerts), "one program that knows whom to tell, or several addresses in one email")
 		}
-		if !isName(a.Name, 64) {
-			k.wrong(where, fmt.Sprintf("%q is not a name for an alert", a.Name), "1 to 64 letters, digits, dots, dashes or underscores, the first one a letter or digit")
-		}
-		if other, ok := names[strings.ToLower(a.Name)]; ok {
-			k.wrong(where, fmt.Sprintf("alerts %q and %q differ only in case, or not at all", other, a.Name), "names that differ in more than case")
-		}
-		names[strings.ToLower(a.Name)] = a.Name
+		k.sectionName(where, "an alert", a.Name, names)
 		if len(a.Exec)+len(a.Email) == 0 {
 			k.wrong(where, noAlert(a.Name), `exec = "/etc/haven/alert.sh", or email = ["ops@example.org"]`)
 		}
@@ -218,7 +186,8 @@ func (k *checker) alerts() {
 			}
 		}
 		k.alertMail(a)
-		k.alertWords(a)
+		k.alertEvents(a)
+		k.add(alertKeys.check(a, fmt.Sprintf("alert %q", a.Name), k.below("alerts", a.Name)))
 	}
 }
 
@@ -240,9 +209,6 @@ func (k *checker) alertMail(a *Alert) {
 	if host, port, err := net.SplitHostPort(a.SMTP); err != nil || !isHost(host) || !isPort(port) {
 		k.wrong(k.at("alerts", a.Name, "smtp"), fmt.Sprintf("%q is not a mail server", a.SMTP), `smtp = "host:port", as in "mail.example.org:25"; "localhost:25" when left out`)
 	}
-	if !slices.Contains(mailTLS, a.TLS) {
-		k.wrong(k.at("alerts", a.Name, "tls"), fmt.Sprintf("tls = %q is none of the choices", a.TLS), `tls = "offered", "required", "implicit" or "none"`)
-	}
 	where := k.at("alerts", a.Name, "user")
 	switch {
 	case (a.User == "") != (a.PasswordFile == ""):
@@ -261,11 +227,8 @@ func (a *Alert) localSMTP() bool {
 	return host == "localhost" || err == nil && ip.IsLoopback()
 }
 
-func (k *checker) alertWords(a *Alert) {
-	words := make([]string, len(AlertKinds))
-	for i, kind := range AlertKinds {
-		words[i] = string(kind)
-	}
+func (k *checker) alertEvents(a *Alert) {
+	words := each(AlertKinds, sprint[AlertKind])
 	for i, kind := range a.Events {
 		where := k.at("alerts", a.Name, "events", fmt.Sprintf("[%d]", i))
 		if !slices.Contains(AlertKinds, kind) {
@@ -277,35 +240,6 @@ func (k *checker) alertWords(a *Alert) {
 		} else if slices.Contains(a.Events[:i], kind) {
 			k.wrong(where, fmt.Sprintf("alert %q has the events %q twice", a.Name, kind), "each once")
 		}
-	}
-	if !slices.Contains(alertLevels, a.Level) {
-		k.wrong(k.at("alerts", a.Name, "level"), fmt.Sprintf("level = %q is none of the choices", a.Level), `level = "info", "warn" or "error"; warn when left out`)
-	}
-	if a.Repeat != 0 && (a.Repeat < minAlertRepeat || a.Repeat > MaxDuration) {
-		k.wrong(k.at("alerts", a.Name, "repeat"), fmt.Sprintf("repeat %s of alert %q is out of range", Span(a.Repeat), a.Name), `"10s" or more, at most a year; "0s", which is what it is when left out: never`)
-	}
-	if a.Timeout < time.Second || a.Timeout > maxAlertTimeout {
-		k.wrong(k.at("alerts", a.Name, "timeout"), fmt.Sprintf("timeout %s of alert %q is out of range", Span(a.Timeout), a.Name), `"1s" to "5m"; 30s when left out`)
-	}
-}
-
-// listens checks an address that every node is to listen on for others than nodes.
-func (k *checker) listens(key, address string, usual int) {
-	if address == "" {
-		return
-	}
-	fix := fmt.Sprintf(`%s = ":%d" for every address of a node, "127.0.0.1:%d" for this machine only; "" or left out: none`, key, usual, usual)
-	host, port, err := net.SplitHostPort(address)
-	_, ip := netip.ParseAddr(host)
-	switch {
-	case err != nil || !isPort(port):
-		k.wrong(k.at(key), fmt.Sprintf("%q is not an address to listen on", address), fix)
-	case host != "" && host != "localhost" && ip != nil:
-		k.wrong(k.at(key), fmt.Sprintf("%s: %q is not an IP address", key, host), fix)
-	case port == strconv.Itoa(k.c.Port):
-		k.wrong(k.at(key), fmt.Sprintf("%s has port %s, which the nodes themselves use", key, port), fix)
-	case key == "page" && address == k.c.Metrics:
-		k.wrong(k.at(key), "page and metrics have the same address: "+address, fix)
 	}
 }
 
@@ -329,76 +263,4 @@ func isHost(text string) bool {
 func isPort(text string) bool {
 	n, err := strconv.ParseUint(text, 10, 16)
 	return err == nil && n > 0
-}
-
-func formatAlert(a *Alert, line func(string, ...any)) {
-	if len(a.Exec) == 1 {
-		line("exec = %s", quoteText(a.Exec[0]))
-	} else if len(a.Exec) > 0 {
-		line("exec = %s", quoteList(a.Exec))
-	}
-	if len(a.Email) > 0 {
-		line("email = %s", quoteList(a.Email))
-	}
-	for _, f := range []struct{ key, value, fallback string }{
-		{"from", a.From, ""}, {"smtp", a.SMTP, DefaultSMTP}, {"tls", string(a.TLS), string(a.DefaultTLS())}, {"user", a.User, ""}, {"password_file", a.PasswordFile, ""},
-	} {
-		if f.value != "" && f.value != f.fallback {
-			line("%s = %s", f.key, quoteText(f.value))
-		}
-	}
-	if len(a.Events) > 0 {
-		words := make([]string, len(a.Events))
-		for i, kind := range a.Events {
-			words[i] = string(kind)
-		}
-		line("events = %s", quoteList(words))
-	}
-	if a.Level != AlertWarn {
-		line("level = %s", quoteText(string(a.Level)))
-	}
-	if a.Repeat != 0 {
-		line("repeat = %q", Span(a.Repeat))
-	}
-	if a.Timeout != DefaultAlertTimeout {
-		line("timeout = %q", Span(a.Timeout))
-	}
-}
-
-func diffAlerts(old, new *Cluster) []Change {
-	var changes []Change
-	add := func(format string, args ...any) {
-		changes = append(changes, Change{Kind: Settings, What: fmt.Sprintf(format, args...)})
-	}
-	describe := func(a *Alert) string {
-		var lines []string
-		formatAlert(a, func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) })
-		return strings.Join(lines, ", ")
-	}
-	find := func(c *Cluster, name string) *Alert {
-		if i := slices.IndexFunc(c.Alerts, func(a Alert) bool { return a.Name == name }); i >= 0 {
-			return &c.Alerts[i]
-		}
-		return nil
-	}
-	var before, after []string
-	for i := range new.Alerts {
-		a := &new.Alerts[i]
-		after = append(after, a.Name)
-		if was := find(old, a.Name); was == nil {
-			add("alert %s added: %s", a.Name, describe(a))
-		} else if x, y := describe(was), describe(a); x != y {
-			add("alert %s: %s → %s", a.Name, x, y)
-		}
-	}
-	for i := range old.Alerts {
-		before = append(before, old.Alerts[i].Name)
-		if find(new, old.Alerts[i].Name) == nil {
-			add("alert %s removed", old.Alerts[i].Name)
-		}
-	}
-	if a, b := common(before, after); !slices.Equal(a, b) {
-		add("order of alerts: %s → %s", strings.Join(a, ", "), strings.Join(b, ", "))
-	}
-	return changes
 }

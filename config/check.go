@@ -2,8 +2,10 @@ package config
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -16,7 +18,6 @@ const (
 	MaxDuration  = 365 * 24 * time.Hour
 
 	maxFailureLimit = 1000000
-	failureLimits   = "a number from 1 to 1000000; 3 when left out"
 )
 
 // Locate finds the place of a part of a configuration in its file: a path such
@@ -32,6 +33,7 @@ func Nowhere(...string) Place { return Place{} }
 func Check(c *Cluster, at Locate) (mistakes, warnings Problems) {
 	k := checker{c: c, at: at}
 	k.name()
+	k.add(clusterKeys.check(c, "", at))
 	k.timing()
 	k.nodes()
 	k.ping()
@@ -40,7 +42,7 @@ func Check(c *Cluster, at Locate) (mistakes, warnings Problems) {
 	k.alerts()
 	k.listens("metrics", k.c.Metrics, 9694)
 	k.listens("page", k.c.Page, 9695)
-	k.quorum()
+	k.add(quorumKeys.check(c, "", k.below("quorum")))
 	k.groups()
 	k.checks()
 	k.needs()
@@ -64,14 +66,30 @@ func (k *checker) warn(p Place, what, fix string) {
 	k.warnings = append(k.warnings, Problem{Place: p, What: what, Fix: fix})
 }
 
+func (k *checker) add(mistakes Problems) { k.mistakes = append(k.mistakes, mistakes...) }
+
+// below returns a Locate relative to a table.
+func (k *checker) below(table ...string) Locate {
+	return func(path ...string) Place { return k.at(slices.Concat(table, path)...) }
+}
+
+// sectionName checks the NAME of a [section.NAME] and adds it to seen. what is a noun with its article.
+func (k *checker) sectionName(where Place, what, name string, seen map[string]string) {
+	if !isName(name, 64) {
+		k.wrong(where, fmt.Sprintf("%q is not a name for %s", name, what), "1 to 64 letters, digits, dots, dashes or underscores, the first one a letter or digit")
+	}
+	if other, ok := seen[strings.ToLower(name)]; ok {
+		_, noun, _ := strings.Cut(what, " ")
+		k.wrong(where, fmt.Sprintf("%ss %q and %q differ only in case, or not at all", noun, other, name), "names that differ in more than case")
+	}
+	seen[strings.ToLower(name)] = name
+}
+
 func (k *checker) name() {
 	if k.c.Name == "" {
 		k.wrong(k.at("cluster"), "the cluster has no name", `cluster = "office"; nodes of other clusters on the same network are told apart by it`)
 	} else if !isName(k.c.Name, 64) {
 		k.wrong(k.at("cluster"), fmt.Sprintf("%q is not a name for a cluster", k.c.Name), "1 to 64 letters, digits, dots, dashes or underscores, the first one a letter or digit")
-	}
-	if !slices.Contains(profileNames, k.c.Profile) {
-		k.wrong(k.at("profile"), fmt.Sprintf("%q is not a profile", k.c.Profile), "normal, fast or classic")
 	}
 }
 
@@ -92,14 +110,8 @@ func isName(s string, limit int) bool {
 
 func (k *checker) timing() {
 	c := k.c
-	for _, t := range []struct {
-		key   string
-		value time.Duration
-	}{{"keepalive", c.Keepalive}, {"deadtime", c.Deadtime}, {"warntime", c.Warntime}, {"initdead", c.Initdead}, {"failback_delay", c.FailbackDelay}} {
-		if t.value < 0 || t.value > MaxDuration {
-			k.wrong(k.at(t.key), fmt.Sprintf("%s = %s is out of range", t.key, Span(t.value)), "at most a year, and not negative")
-			return
-		}
+	if all := []time.Duration{c.Keepalive, c.Deadtime, c.Warntime, c.Initdead}; slices.Min(all) < 0 || slices.Max(all) > MaxDuration {
+		return // already reported as out of range
 	}
 	if c.Keepalive < MinKeepalive {
 		k.wrong(k.at("keepalive"), fmt.Sprintf("keepalive %s is shorter than %s", Span(c.Keepalive), Span(MinKeepalive)), `keepalive = "10ms" or more`)
@@ -121,9 +133,6 @@ func (k *checker) timing() {
 	if c.Initdead < c.Deadtime {
 		k.wrong(k.at("initdead"), fmt.Sprintf("initdead %s is shorter than deadtime %s", Span(c.Initdead), Span(c.Deadtime)),
 			fmt.Sprintf("initdead = %q or more, or leave it out", Span(c.Deadtime)))
-	}
-	if c.Port < 1 || c.Port > 65535 {
-		k.wrong(k.at("port"), fmt.Sprintf("%d is not a port", c.Port), "a number from 1 to 65535; 694 when left out")
 	}
 }
 
@@ -167,6 +176,7 @@ func (k *checker) nodes() {
 		if !n.Witness {
 			runners++
 		}
+		k.add(nodeKeys.check(&n, fmt.Sprintf("node %q", n.Name), k.below("nodes", n.Name)))
 		k.addresses(n, addresses)
 	}
 	if voters == 0 {
@@ -230,19 +240,6 @@ func plural(n int, ending string) string {
 	return ending
 }
 
-func (k *checker) quorum() {
-	c := k.c
-	if !slices.Contains([]TwoNode{Takeover, TwoNodeFence, StopAlone}, c.TwoNode) {
-		k.wrong(k.at("quorum", "two_node"), fmt.Sprintf("two_node = %q is none of the choices", c.TwoNode), `two_node = "takeover", "fence" or "stop"`)
-	}
-	if !slices.Contains([]BootAlone{BootWait, BootTakeover, BootFence}, c.BootAlone) {
-		k.wrong(k.at("quorum", "boot_alone"), fmt.Sprintf("boot_alone = %q is none of the choices", c.BootAlone), `boot_alone = "wait", "takeover" or "fence"`)
-	}
-	if !slices.Contains([]NoQuorum{QuorumStop, QuorumFreeze, QuorumIgnore}, c.NoQuorum) {
-		k.wrong(k.at("quorum", "no_quorum"), fmt.Sprintf("no_quorum = %q is none of the choices", c.NoQuorum), `no_quorum = "stop", "freeze" or "ignore"`)
-	}
-}
-
 // mostGroups is how many groups were measured to work on one processor (docs/design.md, Many
 // groups and busy machines). Twice as many were not all started within a minute.
 const mostGroups = 1000
@@ -280,9 +277,7 @@ func (k *checker) groups() {
 		}
 		names[strings.ToLower(g.Name)] = g.Name
 		k.groupNodes(g)
-		if !slices.Contains([]Requires{RequiresNothing, RequiresQuorum, RequiresFencing}, g.Requires) {
-			k.wrong(k.at("groups", g.Name, "requires"), fmt.Sprintf("requires = %q is none of the choices", g.Requires), `requires = "nothing", "quorum" or "fencing"`)
-		}
+		k.add(groupKeys.check(g, fmt.Sprintf("group %q", g.Name), k.below("groups", g.Name)))
 		resources := map[string]bool{}
 		if len(g.Resources) == 0 {
 			k.wrong(line, fmt.Sprintf("group %q has no resources", g.Name), `"NODE RESOURCE…", as in "n1 10.0.0.100/24"`)
@@ -356,17 +351,30 @@ func (k *checker) groupNodes(g *Group) {
 
 func (k *checker) resource(r *Resource) {
 	where := k.at("resources", r.Name)
-	switch r.OnFailure {
-	case FailRestart, FailMove, FailStop, FailIgnore, FailBlock, FailFence:
-	default:
-		k.wrong(where, fmt.Sprintf("on_failure = %q is none of the choices", r.OnFailure), "restart, move, stop, ignore, block or fence")
-	}
-	if r.FailureLimit < 1 || r.FailureLimit > maxFailureLimit {
-		k.wrong(where, fmt.Sprintf("failure_limit = %d is out of range", r.FailureLimit), failureLimits)
-	}
-	for _, d := range []time.Duration{r.StartTimeout, r.StopTimeout, r.MonitorInterval, r.MonitorTimeout, r.FailureTimeout} {
+	k.add(resourceKeys.check(r, "", k.below("resources", r.Name)))
+	for _, d := range []time.Duration{r.StartTimeout, r.StopTimeout, r.MonitorInterval, r.MonitorTimeout} {
 		if d < 0 || d > MaxDuration {
 			k.wrong(where, fmt.Sprintf("%s is out of range", Span(d)), "at most a year, and not negative")
 		}
+	}
+}
+
+// listens checks an address that every node is to listen on for others than nodes.
+func (k *checker) listens(key, address string, usual int) {
+	if address == "" {
+		return
+	}
+	fix := fmt.Sprintf(`%s = ":%d" for every address of a node, "127.0.0.1:%d" for this machine only; "" or left out: none`, key, usual, usual)
+	host, port, err := net.SplitHostPort(address)
+	_, ip := netip.ParseAddr(host)
+	switch {
+	case err != nil || !isPort(port):
+		k.wrong(k.at(key), fmt.Sprintf("%q is not an address to listen on", address), fix)
+	case host != "" && host != "localhost" && ip != nil:
+		k.wrong(k.at(key), fmt.Sprintf("%s: %q is not an IP address", key, host), fix)
+	case port == strconv.Itoa(k.c.Port):
+		k.wrong(k.at(key), fmt.Sprintf("%s has port %s, which the nodes themselves use", key, port), fix)
+	case key == "page" && address == k.c.Metrics:
+		k.wrong(k.at(key), "page and metrics have the same address: "+address, fix)
 	}
 }

@@ -1,11 +1,12 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
-	"time"
 )
 
 // ChangeKind is what happened to a part of a configuration.
@@ -29,303 +30,206 @@ type Change struct {
 // groups of new in its order, then the groups that are gone, then the directors. It is empty
 // exactly when the two have the same digest. Lines in files do not count.
 func Diff(old, new *Cluster) []Change {
-	var changes []Change
-	setting := func(key string, a, b any) {
-		if a != b {
-			changes = append(changes, Change{Kind: Settings, What: fmt.Sprintf("%s: %v → %v", key, orNone(a), orNone(b))})
-		}
-	}
-	setting("cluster", old.Name, new.Name)
-	setting("profile", old.Profile, new.Profile)
-	for _, t := range []struct {
-		key  string
-		a, b time.Duration
-	}{
-		{"keepalive", old.Keepalive, new.Keepalive}, {"deadtime", old.Deadtime, new.Deadtime},
-		{"warntime", old.Warntime, new.Warntime}, {"initdead", old.Initdead, new.Initdead},
-		{"failback_delay", old.FailbackDelay, new.FailbackDelay}, {"fence_delay", old.FenceDelay, new.FenceDelay},
-	} {
-		setting(t.key, Span(t.a), Span(t.b))
-	}
-	setting("port", old.Port, new.Port)
-	setting("realtime", old.Realtime, new.Realtime)
-	setting("two_node", old.TwoNode, new.TwoNode)
-	setting("boot_alone", old.BootAlone, new.BootAlone)
-	setting("no_quorum", old.NoQuorum, new.NoQuorum)
-	setting("ping", strings.Join(old.Ping, ", "), strings.Join(new.Ping, ", "))
-	setting("metrics", old.Metrics, new.Metrics)
-	setting("page", old.Page, new.Page)
-	setting("watchdog", describeWatchdog(old.Watchdog), describeWatchdog(new.Watchdog))
-	changes = append(changes, diffNodes(old, new)...)
-	changes = append(changes, diffFencing(old, new)...)
-	changes = append(changes, diffAlerts(old, new)...)
-	changes = append(changes, diffServiceChecks(old, new)...)
-	changes = append(changes, diffGroups(old, new)...)
-	return append(changes, diffDirectors(old, new)...)
+	general := slices.Concat(
+		clusterKeys.diff(old, new, ":"),
+		quorumKeys.diff(old, new, ":"),
+		changed("watchdog:", describeWatchdog(&old.Watchdog), describeWatchdog(&new.Watchdog)),
+		diffNamed("node", old.Nodes, new.Nodes, func(n Node) string { return n.Name }, describeNode, asWhole(describeNode)),
+		diffNamed("fence device", old.Fencing, new.Fencing, func(d FenceDevice) string { return d.Name }, describeDevice, diffDevice),
+		diffNamed("alert", old.Alerts, new.Alerts, func(a Alert) string { return a.Name }, describeAlert, asWhole(describeAlert)),
+		diffNamed("check", old.Checks, new.Checks, func(s ServiceCheck) string { return s.Name }, describeServiceCheck, diffServiceCheck),
+	)
+	return slices.Concat(each(general, settingsChange), diffGroups(old, new), diffDirectors(old, new))
 }
 
-func diffNodes(old, new *Cluster) []Change {
-	var changes []Change
-	add := func(format string, args ...any) {
-		changes = append(changes, Change{Kind: Settings, What: fmt.Sprintf(format, args...)})
-	}
-	for _, n := range new.Nodes {
-		before, ok := old.Node(n.Name)
-		switch {
-		case !ok:
-			add("node %s added: %s", n.Name, describeNode(n))
-		case describeNode(before) != describeNode(n):
-			add("node %s: %s → %s", n.Name, describeNode(before), describeNode(n))
-		}
-	}
-	for _, n := range old.Nodes {
-		if _, ok := new.Node(n.Name); !ok {
-			add("node %s removed", n.Name)
-		}
-	}
-	a, b := common(nodeNames(old), nodeNames(new))
-	if !slices.Equal(a, b) {
-		add("order of nodes: %s → %s", strings.Join(a, ", "), strings.Join(b, ", "))
-	}
-	return changes
-}
+func settingsChange(what string) Change { return Change{Kind: Settings, What: what} }
 
-// orNone gives what is not there a word.
-func orNone(v any) any {
-	if v == "" {
-		return "none"
-	}
-	return v
-}
-
-func describeWatchdog(w Watchdog) string {
-	if w.Mode == "" {
-		return ""
-	}
-	s := string(w.Mode) + ", " + w.Device
-	if w.Timeout > 0 {
-		s += ", timeout " + Span(w.Timeout)
-	}
-	return s
-}
-
-// diffFencing never prints the value of a parameter: it may be a password.
-func diffFencing(old, new *Cluster) []Change {
-	var changes []Change
-	add := func(format string, args ...any) {
-		changes = append(changes, Change{Kind: Settings, What: fmt.Sprintf(format, args...)})
-	}
-	find := func(c *Cluster, name string) *FenceDevice {
-		if i := slices.IndexFunc(c.Fencing, func(d FenceDevice) bool { return d.Name == name }); i >= 0 {
-			return &c.Fencing[i]
-		}
+// changed returns "label a → b", or nothing if the two are equal.
+func changed[V comparable](label string, a, b V) []string {
+	if a == b {
 		return nil
 	}
-	var before, after []string
-	for i := range new.Fencing {
-		d := &new.Fencing[i]
-		after = append(after, d.Name)
-		if was := find(old, d.Name); was == nil {
-			add("fence device %s added: %s for %s", d.Name, d.Agent, strings.Join(d.Targets, ", "))
-		} else if fields := diffDevice(was, d); len(fields) > 0 {
-			add("fence device %s: %s", d.Name, strings.Join(fields, "; "))
-		}
-	}
-	for _, d := range old.Fencing {
-		before = append(before, d.Name)
-		if find(new, d.Name) == nil {
-			add("fence device %s removed", d.Name)
-		}
-	}
-	if a, b := common(before, after); !slices.Equal(a, b) {
-		add("order of fence devices: %s → %s", strings.Join(a, ", "), strings.Join(b, ", "))
-	}
-	return changes
+	return []string{fmt.Sprintf("%s %s → %s", label, cmp.Or(sprint(a), "none"), cmp.Or(sprint(b), "none"))}
 }
 
-func diffDevice(a, b *FenceDevice) []string {
-	var fields []string
-	field := func(name string, a, b any) {
-		if a != b {
-			fields = append(fields, fmt.Sprintf("%s %v → %v", name, a, b))
+func prefixed(prefix string, changes []string) []string {
+	return each(changes, func(s string) string { return prefix + s })
+}
+
+// versions holds the old and the new version of a list entry. old is nil if the entry was
+// added, and new is nil if it was removed.
+type versions[T any] struct {
+	name     string
+	old, new *T
+}
+
+// match pairs the entries of two lists by name: those of new first, then the removed ones.
+// reordered describes a change in the order of the common entries, under the given label.
+func match[T any](old, new []T, name func(T) string, label string) (all []versions[T], reordered []string) {
+	before, after := each(old, name), each(new, name)
+	var oldOrder, newOrder []string
+	for i, n := range after {
+		v := versions[T]{name: n, new: &new[i]}
+		if j := slices.Index(before, n); j >= 0 {
+			v.old, newOrder = &old[j], append(newOrder, n)
+		}
+		all = append(all, v)
+	}
+	for i, n := range before {
+		if slices.Contains(after, n) {
+			oldOrder = append(oldOrder, n)
+		} else {
+			all = append(all, versions[T]{name: n, old: &old[i]})
 		}
 	}
-	field("agent", a.Agent, b.Agent)
-	if !slices.Equal(a.Targets, b.Targets) {
-		fields = append(fields, fmt.Sprintf("targets %s → %s", strings.Join(a.Targets, ", "), strings.Join(b.Targets, ", ")))
-	}
-	for _, t := range []struct {
-		what string
-		a, b map[string]string
-	}{{"port of", a.Ports, b.Ports}, {"parameter", a.Params, b.Params}} {
-		for _, key := range sortedKeys(t.a) {
-			if v, ok := t.b[key]; !ok {
-				fields = append(fields, fmt.Sprintf("%s %s removed", t.what, key))
-			} else if v != t.a[key] {
-				fields = append(fields, fmt.Sprintf("%s %s changed", t.what, key))
-			}
-		}
-		for _, key := range sortedKeys(t.b) {
-			if _, ok := t.a[key]; !ok {
-				fields = append(fields, fmt.Sprintf("%s %s added", t.what, key))
-			}
+	return all, changed(label, commas(oldOrder), commas(newOrder))
+}
+
+// diffNamed compares two lists of nodes, fence devices, alerts or checks.
+func diffNamed[T any](noun string, old, new []T, name func(T) string, describe func(*T) string, diff func(a, b *T) []string) []string {
+	var changes []string
+	all, reordered := match(old, new, name, "order of "+noun+"s:")
+	for _, v := range all {
+		if v.old == nil {
+			changes = append(changes, v.name+" added: "+describe(v.new))
+		} else if v.new == nil {
+			changes = append(changes, v.name+" removed")
+		} else if fields := diff(v.old, v.new); len(fields) > 0 {
+			changes = append(changes, v.name+": "+strings.Join(fields, "; "))
 		}
 	}
-	field("level", a.Level, b.Level)
-	field("action", a.Action, b.Action)
-	field("timeout", Span(a.Timeout), Span(b.Timeout))
-	field("retries", a.Retries, b.Retries)
-	field("monitor interval", Span(a.MonitorInterval), Span(b.MonitorInterval))
-	return fields
+	return append(prefixed(noun+" ", changes), reordered...)
+}
+
+// asWhole compares two entries by their descriptions.
+func asWhole[T any](describe func(*T) string) func(a, b *T) []string {
+	return func(a, b *T) []string { return each(changed("", describe(a), describe(b)), strings.TrimSpace) }
+}
+
+// diffMap compares two tables of strings. how describes a changed value.
+func diffMap(noun string, a, b map[string]string, how func(a, b string) string) []string {
+	var changes []string
+	for _, key := range sortedKeys(a) {
+		if v, ok := b[key]; !ok {
+			changes = append(changes, key+" removed")
+		} else if v != a[key] {
+			changes = append(changes, key+" "+how(a[key], v))
+		}
+	}
+	for _, key := range sortedKeys(b) {
+		if _, ok := a[key]; !ok {
+			changes = append(changes, key+" added")
+		}
+	}
+	return prefixed(noun+" ", changes)
 }
 
 func sortedKeys(m map[string]string) []string { return slices.Sorted(maps.Keys(m)) }
 
-func describeNode(n Node) string {
-	s := strings.Join(n.Addresses, ", ")
-	if n.Witness {
-		s += ", witness"
-	}
-	if n.Votes != 1 {
-		s += fmt.Sprintf(", votes = %d", n.Votes)
-	}
-	return s
-}
-
-func nodeNames(c *Cluster) []string {
-	var names []string
-	for _, n := range c.Nodes {
-		names = append(names, n.Name)
-	}
-	return names
-}
-
-// common keeps of both lists what is in both, each in its own order.
-func common(a, b []string) (inA, inB []string) {
-	for _, s := range a {
-		if slices.Contains(b, s) {
-			inA = append(inA, s)
-		}
-	}
+// diffSettings compares key by key. It never prints a password or secret.
+func diffSettings(a, b settings) []string {
+	var changes []string
 	for _, s := range b {
-		if slices.Contains(a, s) {
-			inB = append(inB, s)
+		if was := a.value(s.key); s.key != "password" && s.key != "secret" {
+			changes = append(changes, changed(s.key, was, s.value)...)
+		} else if was != s.value {
+			changes = append(changes, s.key+" changed")
 		}
 	}
-	return inA, inB
-}
-
-func diffGroups(old, new *Cluster) []Change {
-	var changes []Change
-	var before, after []string
-	for _, g := range old.Groups {
-		before = append(before, g.Name)
-	}
-	for i := range new.Groups {
-		g := &new.Groups[i]
-		after = append(after, g.Name)
-		was, ok := old.Group(g.Name)
-		if !ok {
-			changes = append(changes, Change{Kind: Added, Group: g.Name, What: fmt.Sprintf("group %s added: %s", g.Name, g.Text)})
-			continue
+	for _, s := range a {
+		if b.value(s.key) == "" {
+			changes = append(changes, s.key+" removed")
 		}
-		if fields := diffGroup(&was, g); len(fields) > 0 {
-			changes = append(changes, Change{Kind: Changed, Group: g.Name, What: fmt.Sprintf("group %s changed: %s", g.Name, strings.Join(fields, "; "))})
-		}
-	}
-	for _, name := range before {
-		if !slices.Contains(after, name) {
-			changes = append(changes, Change{Kind: Removed, Group: name, What: fmt.Sprintf("group %s removed: it is stopped", name)})
-		}
-	}
-	if a, b := common(before, after); !slices.Equal(a, b) {
-		changes = append(changes, Change{Kind: Settings, What: fmt.Sprintf("order of groups: %s → %s", strings.Join(a, ", "), strings.Join(b, ", "))})
 	}
 	return changes
 }
 
-// diffGroup names the fields that differ.
+func describeWatchdog(w *Watchdog) string {
+	if w.Mode == "" {
+		return ""
+	}
+	return watchdogKeys.write(w).inline()
+}
+
+func describeNode(n *Node) string {
+	s := commas(n.Addresses)
+	for _, other := range nodeKeys.write(n)[1:] {
+		s += ", " + strings.TrimSuffix(other.String(), " = true")
+	}
+	return s
+}
+
+func describeAlert(a *Alert) string { return alertKeys.write(a).join(", ") }
+
+func describeDevice(d *FenceDevice) string { return d.Agent + " for " + commas(d.Targets) }
+
+func diffDevice(a, b *FenceDevice) []string { return deviceKeys.diff(a, b, "") }
+
+func describeServiceCheck(s *ServiceCheck) string { return string(s.Type) }
+
+func diffServiceCheck(a, b *ServiceCheck) []string {
+	return append(diffCheck(&a.HealthCheck, &b.HealthCheck), diffSettings(serviceCheckKeys.write(a), serviceCheckKeys.write(b))...)
+}
+
+func diffGroups(old, new *Cluster) []Change {
+	var changes []Change
+	all, reordered := match(old.Groups, new.Groups, func(g Group) string { return g.Name }, "order of groups:")
+	for _, v := range all {
+		add := func(kind ChangeKind, details string) {
+			changes = append(changes, Change{Kind: kind, Group: v.name, What: fmt.Sprintf("group %s %s: %s", v.name, kind, details)})
+		}
+		if v.old == nil {
+			add(Added, v.new.Text)
+		} else if v.new == nil {
+			add(Removed, "it is stopped")
+		} else if fields := diffGroup(v.old, v.new); len(fields) > 0 {
+			add(Changed, strings.Join(fields, "; "))
+		}
+	}
+	return append(changes, each(reordered, settingsChange)...)
+}
+
 func diffGroup(a, b *Group) []string {
-	var fields []string
-	field := func(differs bool, format string, args ...any) {
-		if differs {
-			fields = append(fields, fmt.Sprintf(format, args...))
+	changes := groupKeys.diff(a, b, "")
+	all, reordered := match(a.Resources, b.Resources, func(r Resource) string { return r.Name }, "start order")
+	for _, v := range all {
+		switch {
+		case v.old == nil:
+			changes = append(changes, "resource "+v.name+" added")
+		case v.new == nil:
+			changes = append(changes, "resource "+v.name+" removed")
+		default:
+			changes = append(changes, prefixed("resource "+v.name+": ", diffResource(v.old, v.new))...)
 		}
 	}
-	field(a.Text != b.Text, "line %q → %q", a.Text, b.Text)
-	field(!slices.Equal(a.Nodes, b.Nodes), "nodes %s → %s", strings.Join(a.Nodes, ", "), strings.Join(b.Nodes, ", "))
-	field(preferred(a) != preferred(b), "preferred nodes %s → %s", preferred(a), preferred(b))
-	field(a.AutoFailback != b.AutoFailback, "auto_failback %t → %t", a.AutoFailback, b.AutoFailback)
-	field(a.Requires != b.Requires, "requires %s → %s", a.Requires, b.Requires)
-	field(!slices.Equal(a.Needs, b.Needs), "needs %s → %s", formatNeeds(a.Needs), formatNeeds(b.Needs))
-	field(a.SplitBrain != b.SplitBrain, "split_brain accepted %t → %t", a.SplitBrain, b.SplitBrain)
-
-	find := func(g *Group, name string) *Resource {
-		if i := slices.IndexFunc(g.Resources, func(r Resource) bool { return r.Name == name }); i >= 0 {
-			return &g.Resources[i]
-		}
-		return nil
-	}
-	var before, after []string
-	for i := range b.Resources {
-		r := &b.Resources[i]
-		after = append(after, r.Name)
-		was := find(a, r.Name)
-		field(was == nil, "resource %s added", r.Name)
-		if was != nil {
-			for _, f := range diffResource(was, r) {
-				fields = append(fields, fmt.Sprintf("resource %s: %s", r.Name, f))
-			}
-		}
-	}
-	for i := range a.Resources {
-		before = append(before, a.Resources[i].Name)
-		field(find(b, a.Resources[i].Name) == nil, "resource %s removed", a.Resources[i].Name)
-	}
-	was, is := common(before, after)
-	field(!slices.Equal(was, is), "start order %s → %s", strings.Join(was, ", "), strings.Join(is, ", "))
-	return fields
+	return append(changes, reordered...)
 }
 
-func preferred(g *Group) string { return strings.Join(g.Nodes[:min(g.Preferred, len(g.Nodes))], ", ") }
+// diffLine compares the lines of two groups and the nodes that follow from them.
+func diffLine(a, b *Group) []string {
+	preferred := func(g *Group) string { return commas(g.Nodes[:min(g.Preferred, len(g.Nodes))]) }
+	return slices.Concat(
+		changed("line", strconv.Quote(a.Text), strconv.Quote(b.Text)),
+		changed("nodes", commas(a.Nodes), commas(b.Nodes)),
+		changed("preferred nodes", preferred(a), preferred(b)),
+	)
+}
 
+// diffResource compares the keys of two resources, and the traits that their agents filled in.
 func diffResource(a, b *Resource) []string {
-	var fields []string
-	field := func(name string, a, b any) {
-		if a != b {
-			fields = append(fields, fmt.Sprintf("%s %v → %v", name, a, b))
-		}
-	}
-	field("agent", a.Agent, b.Agent)
-	if !slices.Equal(a.Args, b.Args) {
-		fields = append(fields, fmt.Sprintf("arguments %q → %q", a.Args, b.Args))
-	}
-	for _, key := range slices.Sorted(maps.Keys(a.Params)) {
-		v, ok := b.Params[key]
-		if !ok {
-			fields = append(fields, fmt.Sprintf("parameter %s removed", key))
-		} else if v != a.Params[key] {
-			fields = append(fields, fmt.Sprintf("parameter %s %q → %q", key, a.Params[key], v))
-		}
-	}
-	for _, key := range slices.Sorted(maps.Keys(b.Params)) {
-		if _, ok := a.Params[key]; !ok {
-			fields = append(fields, fmt.Sprintf("parameter %s added", key))
-		}
-	}
-	field("start timeout", a.StartTimeout, b.StartTimeout)
-	field("stop timeout", a.StopTimeout, b.StopTimeout)
-	field("monitor interval", a.MonitorInterval, b.MonitorInterval)
-	field("monitor timeout", a.MonitorTimeout, b.MonitorTimeout)
-	field("on_failure", a.OnFailure, b.OnFailure)
-	field("failure_limit", a.FailureLimit, b.FailureLimit)
-	field("failure_timeout", a.FailureTimeout, b.FailureTimeout)
-	field("address", a.Address, b.Address)
-	field("exclusive", a.Exclusive, b.Exclusive)
-	field("a copy on each node", a.Replicated, b.Replicated)
-	field("idle without its address", a.WithAddress, b.WithAddress)
-	return fields
+	return slices.Concat(
+		resourceKeys.diff(a, b, ""),
+		changed("address", a.Address, b.Address),
+		changed("exclusive", a.Exclusive, b.Exclusive),
+		changed("a copy on each node", a.Replicated, b.Replicated),
+		changed("idle without its address", a.WithAddress, b.WithAddress),
+	)
 }
 
-// sameResource compares two definitions; where they stand does not count.
-func sameResource(a, b *Resource) bool { return len(diffResource(a, b)) == 0 }
+func diffParams(a, b map[string]string) []string {
+	return diffMap("parameter", a, b, func(a, b string) string { return fmt.Sprintf("%q → %q", a, b) })
+}
+
+func diffMonitor(a, b *Resource) []string {
+	return append(changed("monitor interval", a.MonitorInterval, b.MonitorInterval), changed("monitor timeout", a.MonitorTimeout, b.MonitorTimeout)...)
+}

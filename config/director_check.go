@@ -26,14 +26,8 @@ func (k *checker) directors() {
 	var synced *Director
 	for i := range k.c.Directors {
 		d := &k.c.Directors[i]
-		where := k.at("ipvs", d.Name)
-		if !isName(d.Name, 64) {
-			k.wrong(where, fmt.Sprintf("%q is not a name for a director", d.Name), "1 to 64 letters, digits, dots, dashes or underscores, the first one a letter or digit")
-		}
-		if other, ok := names[strings.ToLower(d.Name)]; ok {
-			k.wrong(where, fmt.Sprintf("directors %q and %q differ only in case, or not at all", other, d.Name), "names that differ in more than case")
-		}
-		names[strings.ToLower(d.Name)] = d.Name
+		k.sectionName(k.at("ipvs", d.Name), "a director", d.Name, names)
+		k.add(directorKeys.check(d, fmt.Sprintf("director %q", d.Name), k.below("ipvs", d.Name)))
 		c := directorChecker{checker: k, d: d}
 		c.virtual(owners)
 		c.scheduling()
@@ -133,10 +127,7 @@ func (k *directorChecker) scheduling() {
 			k.wrong(where.On(flag), fmt.Sprintf("director %q has the flag %q twice", d.Name, flag), "each flag once")
 		}
 	}
-	switch p := d.Persistence; {
-	case p < 0 || p > maxPersistence:
-		k.wrong(k.place("persistence"), fmt.Sprintf("persistence %s of director %q is out of range", Span(p), d.Name), `whole seconds, at most "744h" (31 days)`)
-	case p%time.Second != 0:
+	if p := d.Persistence; p > 0 && p < maxPersistence && p%time.Second != 0 {
 		k.wrong(k.place("persistence"), fmt.Sprintf("persistence %s of director %q is not a whole number of seconds, which is all that the kernel knows", Span(p), d.Name), fmt.Sprintf("persistence = %q", Span(seconds(p))))
 	}
 	whole := 32
@@ -148,9 +139,7 @@ func (k *directorChecker) scheduling() {
 	} else if bits > 0 && d.Persistence == 0 {
 		k.wrong(k.place("persistence_netmask"), fmt.Sprintf("director %q has a persistence_netmask without persistence", d.Name), `persistence = "5m", or leave it out`)
 	}
-	if d.SlowStart < 0 || d.SlowStart > maxSlowStart {
-		k.wrong(k.place("slow_start"), fmt.Sprintf("slow_start %s of director %q is out of range", Span(d.SlowStart), d.Name), `at most "1h"; none when left out`)
-	}
+
 }
 
 func (k *directorChecker) servers() {
@@ -210,12 +199,7 @@ func (k *directorChecker) server(s *RealServer, path ...string) {
 	if slices.ContainsFunc(d.Virtual, func(v Virtual) bool { return v.Address.Addr() == a }) {
 		k.wrong(where, fmt.Sprintf("server %s of director %q is a virtual address of it: it would be sent to itself", s, d.Name), `the server's own address; "local" for a program on the director itself`)
 	}
-	if !slices.Contains(forwards, s.Forward) {
-		k.wrong(where, fmt.Sprintf("forward = %q of server %s is none of the choices", s.Forward, s), `"dr", "nat" or "tun"`)
-	}
-	if s.Weight < 0 || s.Weight > maxWeight {
-		k.wrong(where, fmt.Sprintf("weight %d of server %s is out of range", s.Weight, s), "a number from 0 to 65535; 1 when left out")
-	}
+	k.add(serverKeys.check(s, "server "+s.String(), func(...string) Place { return where }))
 	if s.Lower != 0 && s.Upper == 0 {
 		k.wrong(where, fmt.Sprintf("server %s has a lower limit of connections and no upper one", s), "upper=, or leave lower= out")
 	} else if s.Lower >= s.Upper && s.Lower != 0 {
@@ -293,13 +277,9 @@ func (k *directorChecker) quorum() {
 }
 
 func (k *directorChecker) hooks() {
-	h := &k.d.Hooks
-	for _, hook := range []struct {
-		key     string
-		command []string
-	}{{"server_up", h.ServerUp}, {"server_down", h.ServerDown}, {"quorum_up", h.QuorumUp}, {"quorum_down", h.QuorumDown}, {"fallback", h.Fallback}} {
-		if hook.command != nil {
-			k.program(k.place("hooks", hook.key), fmt.Sprintf("%s of director %q", hook.key, k.d.Name), hook.command)
+	for _, r := range hookKeys {
+		if hook, ok := r.(field[Hooks, []string]); ok && *hook.at(&k.d.Hooks) != nil {
+			k.program(k.place("hooks", hook.name), fmt.Sprintf("%s of director %q", hook.name, k.d.Name), *hook.at(&k.d.Hooks))
 		}
 	}
 }

@@ -69,36 +69,23 @@ type directorReader struct {
 
 func (d *directorReader) read(name, cluster string) Director {
 	t := d.table
-	t.only("virtual", "protocol", "scheduler", "flags", "persistence", "persistence_netmask", "one_packet", "forward", "servers", "fallback", "check",
-		"quiescent", "quorum", "hysteresis", "slow_start", "everywhere", "sync", "leave", "hooks")
 	v := Director{Name: name, Line: t.doc.keyAt(t.path...).Line}
+	directorKeys.read(t, &v)
 
 	before := len(d.mistakes())
 	v.Virtual = d.virtual(choice(t, "protocol", "tcp", protocols))
 	d.file.said[noVirtual(name)] = len(d.mistakes()) > before
 	d.is6 = len(v.Virtual) > 0 && v.Virtual[0].Is6()
-
-	v.Scheduler = t.text("scheduler", DefaultScheduler, DefaultScheduler)
-	v.Flags = d.flags()
-	v.Persistence = t.duration("persistence", 0, true)
 	v.PersistenceBits = d.netmask()
-	v.OnePacket = t.flag("one_packet", false)
 
 	v.Check = t.checkAt("check", checkDefaults(CheckTCP))
-	d.pool = t.forward(DefaultForward)
+	d.pool = t.forward("forward", DefaultForward)
 	before = len(d.mistakes())
 	v.Servers = d.servers(v.Check)
 	d.file.said[noServers(name)] = len(d.mistakes()) > before || t.skip[joined(slices.Concat(t.path, []string{"servers"}))]
 	v.Fallback = d.fallback()
 
-	v.Quiescent = t.flag("quiescent", false)
-	v.Quorum = t.number("quorum", 1)
-	v.Hysteresis = t.number("hysteresis", 0)
-	v.SlowStart = t.duration("slow_start", 0, true)
-	v.Everywhere = t.flag("everywhere", false)
 	v.Sync = d.sync(cluster)
-	v.Leave = t.flag("leave", false)
-	v.Hooks = d.hooks()
 	if d.file.said[noServers(name)] {
 		d.file.said[quorumUnreached(&v)] = true // servers that could not be read are not in the sum
 	}
@@ -147,14 +134,9 @@ func (f *file) stands(path, there []string) {
 	f.elsewhere[joined(path)] = there
 }
 
-func (d *directorReader) flags() []string {
-	t := d.table
-	if !t.has("flags") {
-		return nil
-	}
-	flags := t.texts("flags", t.values["flags"], `flags = ["port"]`)
-	slices.Sort(flags)
-	return slices.Compact(flags)
+func sortedSet(words []string) []string {
+	slices.Sort(words)
+	return slices.Compact(words)
 }
 
 // netmask reads the length of a prefix: 24, "/24" or "255.255.255.0". The whole
@@ -255,14 +237,11 @@ func (d *directorReader) server(t table, key []string, value any, pool HealthChe
 	case map[string]any:
 		long := table{reader: t.reader, path: slices.Concat(t.path, key), values: v}
 		before := len(d.mistakes())
-		long.only("address", "weight", "forward", "upper", "lower", "check")
+		serverKeys.read(long, &s)
 		text := long.text("address", "", "10.0.0.21:80")
 		if !long.has("address") {
 			t.wrong(where, fmt.Sprintf("a server of director %q has no address", d.table.path[1]), `{ address = "10.0.0.21:80" }`)
 		}
-		s.Forward = long.forward(d.pool)
-		s.Weight = long.number("weight", 1)
-		s.Upper, s.Lower = limit(long, "upper"), limit(long, "lower")
 		if long.has("check") {
 			own := long.checkAt("check", pool)
 			s.Check = &own
@@ -295,8 +274,8 @@ func (d *directorReader) server(t table, key []string, value any, pool HealthChe
 	}
 }
 
-// limit reads a number of connections.
-func limit(t table, key string) uint32 {
+// connections reads a number of connections.
+func (t table) connections(key string) uint32 {
 	n := t.number(key, 0)
 	if n < 0 {
 		t.wrong(t.at(key), fmt.Sprintf("%s = %d is negative", t.name(key), n), "a number of connections; leave it out for no limit")
@@ -357,20 +336,15 @@ func (d *directorReader) sync(cluster string) *ConnectionSync {
 	return &s
 }
 
-func (d *directorReader) hooks() Hooks {
-	t, ok := d.table.sub("hooks", `hooks = { server_down = ["/etc/haven/down.sh"] }`)
-	if !ok {
-		return Hooks{}
-	}
-	t.only("server_up", "server_down", "quorum_up", "quorum_down", "fallback")
-	return Hooks{ServerUp: t.command("server_up"), ServerDown: t.command("server_down"), QuorumUp: t.command("quorum_up"), QuorumDown: t.command("quorum_down"), Fallback: t.command("fallback")}
+func (t table) hooks(key string) Hooks {
+	var h Hooks
+	sub, _ := t.sub(key, `hooks = { server_down = ["/etc/haven/down.sh"] }`)
+	hookKeys.read(sub, &h)
+	return h
 }
 
 // command reads a program and its arguments; a text is a program without any.
 func (t table) command(key string) []string {
-	if !t.has(key) {
-		return nil
-	}
 	if text, ok := t.values[key].(string); ok {
 		return []string{text}
 	}

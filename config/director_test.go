@@ -316,7 +316,7 @@ func TestCheckKeys(t *testing.T) {
 		keys = append(keys, m[1])
 	}
 	slices.Sort(keys)
-	known := slices.Clone(checkKeys)
+	known := checkKeys.names()
 	slices.Sort(known)
 	if d := cmp.Diff(keys, known); d != "" {
 		t.Errorf("HealthCheck has other fields than the file has keys: %s", d)

@@ -159,13 +159,13 @@ func foreignKey(path []string, key string) string {
 }
 
 // forward reads how packets reach servers.
-func (t table) forward(fallback Forward) Forward {
-	word, _ := t.values["forward"].(string)
+func (t table) forward(key string, fallback Forward) Forward {
+	word, _ := t.values[key].(string)
 	if name, ok := strings.CutPrefix(foreignServerWord(word), "forward="); ok && name != word {
-		t.wrong(t.at("forward"), fmt.Sprintf("%s = %q is none of the choices", t.name("forward"), word), fmt.Sprintf("forward = %q", name))
+		t.wrong(t.at(key), fmt.Sprintf("%s = %q is none of the choices", t.name(key), word), fmt.Sprintf("forward = %q", name))
 		return Forward(name)
 	}
-	return choice(t, "forward", fallback, forwards)
+	return choice(t, key, fallback, forwards)
 }
 
 // foreignServerWord says what other programs' words are called here.

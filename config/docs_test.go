@@ -33,29 +33,58 @@ func TestDocumentation(t *testing.T) {
 	}
 }
 
-// TestKeysAreDocumented: what the reader knows, the reference has.
+// TestKeysAreDocumented compares the tables of the reference with those of keys.go: both
+// have the same keys, and writing a documented default changes nothing.
 func TestKeysAreDocumented(t *testing.T) {
 	text, err := os.ReadFile("../docs/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var calls [][]string
-	for _, name := range []string{"load.go", "fencing.go", "alerts.go", "director_load.go", "health_load.go"} {
-		source, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		calls = append(calls, regexp.MustCompile(`\.only\(([^)]*)\)`).FindAllStringSubmatch(string(source), -1)...)
+	const director = "[ipvs.d]\nvirtual = '10.0.0.100:80'\n"
+	// In the order of the page. %s marks the place for a key in a minimal file.
+	sections := []struct {
+		keys []string
+		file string
+	}{
+		{clusterKeys.names(), "%s"},
+		{nodeKeys.names(), "[nodes]\nn1 = ['10.0.0.11']\n[nodes.n2]\naddresses = ['10.0.0.12']\n%s"},
+		{quorumKeys.names(), "[quorum]\n%s"},
+		{groupKeys.names(), "[groups]\n[groups.g]\nline = 'n1 r'\n%s"},
+		{resourceKeys.names(), "[groups]\ng = 'n1 r'\n[resources.r]\nagent = 'exec'\n%s"},
+		{append(serviceCheckKeys.names(), "type"), "[checks.c]\nunit = 'u'\n%s"},
+		{directorKeys.names(), director + "servers = ['10.0.0.21']\n%s"},
+		{serverKeys.names(), director + "[ipvs.d.fallback]\naddress = '10.0.0.21'\n%s"},
+		{checkKeys.names(), director + "servers = ['10.0.0.21']\n[ipvs.d.check]\n%s"},
+		{deviceKeys.names(), "[fencing.f]\nagent = 'fence_apc'\ntargets = ['n1', 'n2']\n%s"},
+		{watchdogKeys.names(), "[watchdog]\n%s"},
+		{alertKeys.names(), "[alerts.a]\nemail = 'a@b'\n%s"},
 	}
-	if len(calls) < 8 {
-		t.Fatalf("%d lists of keys found", len(calls))
+	tables := regexp.MustCompile(`(?m)^\| key \| (\w+) .*\n.*\n((?:\|.*\n)+)`).FindAllStringSubmatch(string(text), -1)
+	if len(tables) != len(sections) {
+		t.Fatalf("the page has %d tables of keys, want %d", len(tables), len(sections))
 	}
-	for _, c := range calls {
-		for _, key := range regexp.MustCompile(`"(\w+)"`).FindAllStringSubmatch(c[1], -1) {
-			row := regexp.MustCompile(`(?m)(^\| .*\b` + key[1] + `\b|^## .*\[` + key[1] + `[\].])`)
-			if !row.Match(text) {
-				t.Errorf("docs/configuration.md has no word for %s", key[1])
+	literal := regexp.MustCompile("^`(\"[^`]*\"|\\d+|true|false|\\{.*\\})`$")
+	for i, s := range sections {
+		digest := func(line string) string { return mustParse(t, whole(fmt.Sprintf(s.file+"\n", line))).Digest }
+		var documented []string
+		for line := range strings.Lines(tables[i][2]) {
+			cells := strings.Split(strings.TrimPrefix(line, "| "), " | ")
+			someTypesOnly := tables[i][1] == "for" && cells[1] != "all"
+			for key := range strings.SplitSeq(strings.ReplaceAll(cells[0], "`", ""), ", ") {
+				documented = append(documented, key)
+				if m := literal.FindStringSubmatch(cells[2]); m != nil && !someTypesOnly && digest(key+" = "+m[1]) != digest("") {
+					t.Errorf("docs/configuration.md: the default of %s is not %s", key, m[1])
+				}
 			}
+		}
+		if !slices.Equal(sortedSet(documented), sortedSet(s.keys)) {
+			t.Errorf("docs/configuration.md has %v\nkeys.go has %v", documented, s.keys)
+		}
+	}
+	// These have a heading, or are described in the row of the key they belong to.
+	for _, key := range slices.Concat(sectionNames, hookKeys.names(), []string{"interface", "id", "interval", "timeout", "check", "weight"}) {
+		if !regexp.MustCompile(`(?m)(^\| .*\b` + key + `\b|^## .*\[` + key + `[\].])`).Match(text) {
+			t.Errorf("docs/configuration.md does not mention %s", key)
 		}
 	}
 }

@@ -23,8 +23,12 @@ const (
 	maxFenceRetries = 10
 	maxFenceLevel   = 9
 
-	fenceTimeouts = `"1s" to "1h"; 60s when left out`
-	fenceAgents   = "the name of a fence agent's program without a path, such as fence_ipmilan; or manual, or watchdog"
+	fenceMargin = 10 * time.Second // added to deadtime for the default fence_delay
+
+	minWatchdogTimeout = 2 * time.Second
+	maxWatchdogTimeout = time.Hour
+
+	fenceAgents = "the name of a fence agent's program without a path, such as fence_ipmilan; or manual, or watchdog"
 )
 
 // DefaultWatchdog is the device of a [watchdog] that names none.
@@ -37,7 +41,7 @@ func DefaultFenceDelay(c *Cluster) time.Duration {
 	if len(c.Fencing) == 0 {
 		return 0
 	}
-	return c.Deadtime + 10*time.Second
+	return c.Deadtime + fenceMargin
 }
 
 // DefaultTwoNode is two_node where it is not given.
@@ -63,15 +67,12 @@ func DefaultNoQuorum(c *Cluster, groups []Group) NoQuorum {
 // deviceTables are the keys of a fence device that can be tables of their own.
 var deviceTables = []string{"ports", "params", "monitor"}
 
-// ping reads the top level's list of addresses.
-func (f *file) ping() []string {
-	if !f.has("ping") {
-		return nil
-	}
+// pingHosts reads a list of addresses and normalizes them.
+func (t table) pingHosts(key string) []string {
 	const example = `ping = ["10.0.0.1", "10.0.0.254"]`
-	hosts := f.texts("ping", f.values["ping"], example)
-	if list, ok := f.values["ping"].([]any); ok && len(list) == 0 {
-		f.wrong(f.at("ping"), "ping is empty", example+", or leave it out")
+	hosts := t.texts(key, t.values[key], example)
+	if list, ok := t.values[key].([]any); ok && len(list) == 0 {
+		t.wrong(t.at(key), "ping is empty", example+", or leave it out")
 	}
 	for i, h := range hosts {
 		if a, err := netip.ParseAddr(h); err == nil {
@@ -87,12 +88,9 @@ func (f *file) watchdog() Watchdog {
 	if !ok {
 		return Watchdog{}
 	}
-	t.only("device", "mode", "timeout")
-	return Watchdog{
-		Device:  t.text("device", DefaultWatchdog, DefaultWatchdog),
-		Mode:    choice(t, "mode", WatchdogRequired, []WatchdogMode{WatchdogRequired, WatchdogAutomatic, WatchdogOff}),
-		Timeout: t.duration("timeout", 0, false),
-	}
+	var w Watchdog
+	watchdogKeys.read(t, &w)
+	return w
 }
 
 // fencing reads all [fencing.NAME].
@@ -111,33 +109,25 @@ func (f *file) fencing() []FenceDevice {
 }
 
 func (f *file) device(name string, t table) FenceDevice {
-	t.only("agent", "targets", "ports", "params", "level", "action", "timeout", "retries", "monitor")
-	d := FenceDevice{
-		Name: name, Line: f.doc.keyAt(t.path...).Line,
-		Agent:           t.text("agent", "", "fence_ipmilan"),
-		Ports:           t.textTable("ports", `ports = { n1 = "3" }`),
-		Params:          t.textTable("params", `params = { ip = "10.0.9.1" }`),
-		Level:           t.number("level", 1),
-		Action:          choice(t, "action", FenceReboot, []string{FenceReboot, fenceOff}),
-		Timeout:         t.duration("timeout", DefaultFenceTimeout, false),
-		Retries:         t.number("retries", DefaultFenceRetries),
-		MonitorInterval: DefaultFenceInterval,
-	}
-	if d.Agent == "" && t.has("agent") {
-		if _, ok := t.values["agent"].(string); !ok {
-			f.said[noFenceAgent(name)] = true
-		}
-	}
-	if t.has("targets") {
-		before := len(f.mistakes)
-		d.Targets = t.texts("targets", t.values["targets"], `targets = ["n1"]`)
-		f.said[noTargets(name)] = len(f.mistakes) > before
-	}
-	if monitor, ok := t.sub("monitor", `monitor = { interval = "60s" }`); ok {
-		monitor.only("interval")
-		d.MonitorInterval = monitor.duration("interval", DefaultFenceInterval, false)
+	d := FenceDevice{Name: name, Line: f.doc.keyAt(t.path...).Line}
+	deviceKeys.read(t, &d)
+	if _, ok := t.values["agent"].(string); !ok && t.has("agent") {
+		f.said[noFenceAgent(name)] = true
 	}
 	return d
+}
+
+func (t table) targets(key string) []string {
+	before := len(t.mistakes)
+	targets := t.texts(key, t.values[key], `targets = ["n1"]`)
+	t.said[noTargets(t.path[1])] = len(t.mistakes) > before
+	return targets
+}
+
+func (t table) deviceMonitor(key string) time.Duration {
+	monitor, _ := t.sub(key, `monitor = { interval = "60s" }`)
+	monitor.only("interval")
+	return monitor.duration("interval", DefaultFenceInterval)
 }
 
 func noFenceAgent(device string) string {
@@ -152,33 +142,15 @@ func noTargets(device string) string {
 func (k *checker) fencing() {
 	if d := k.c.FenceDelay; len(k.c.Fencing) > 0 && d < k.c.Deadtime {
 		k.wrong(k.at("quorum", "fence_delay"), fmt.Sprintf("fence_delay %s is shorter than deadtime %s: the second of two nodes would shoot before it can have seen that the first one did", Span(d), Span(k.c.Deadtime)),
-			fmt.Sprintf("fence_delay = %q (deadtime and 10s, which is what it is when left out)", Span(k.c.Deadtime+10*time.Second)))
+			fmt.Sprintf("fence_delay = %q (deadtime and 10s, which is what it is when left out)", Span(k.c.Deadtime+fenceMargin)))
 	}
 	names := map[string]string{}
 	for i := range k.c.Fencing {
 		d := &k.c.Fencing[i]
-		where := k.at("fencing", d.Name)
-		if !isName(d.Name, 64) {
-			k.wrong(where, fmt.Sprintf("%q is not a name for a fence device", d.Name), "1 to 64 letters, digits, dots, dashes or underscores, the first one a letter or digit")
-		}
-		if other, ok := names[strings.ToLower(d.Name)]; ok {
-			k.wrong(where, fmt.Sprintf("fence devices %q and %q differ only in case, or not at all", other, d.Name), "names that differ in more than case")
-		}
-		names[strings.ToLower(d.Name)] = d.Name
+		k.sectionName(k.at("fencing", d.Name), "a fence device", d.Name, names)
 		k.fenceAgent(d)
 		k.fenceTargets(d)
-		if d.Level < 1 || d.Level > maxFenceLevel {
-			k.wrong(k.at("fencing", d.Name, "level"), fmt.Sprintf("level = %d of fence device %q is out of range", d.Level, d.Name), "a number from 1 to 9; 1 when left out; the lowest level is tried first")
-		}
-		if d.Action != FenceReboot && d.Action != fenceOff {
-			k.wrong(k.at("fencing", d.Name, "action"), fmt.Sprintf("action = %q is none of the choices", d.Action), `action = "reboot" or "off"`)
-		}
-		if d.Timeout < minFenceTimeout || d.Timeout > maxFenceTimeout {
-			k.wrong(k.at("fencing", d.Name, "timeout"), fmt.Sprintf("timeout %s of fence device %q is out of range", Span(d.Timeout), d.Name), fenceTimeouts)
-		}
-		if d.Retries < 0 || d.Retries > maxFenceRetries {
-			k.wrong(k.at("fencing", d.Name, "retries"), fmt.Sprintf("retries = %d of fence device %q is out of range", d.Retries, d.Name), "a number from 0 to 10; 2 when left out")
-		}
+		k.add(deviceKeys.check(d, fmt.Sprintf("fence device %q", d.Name), k.below("fencing", d.Name)))
 		if d.MonitorInterval < time.Second || d.MonitorInterval > MaxDuration {
 			k.wrong(k.at("fencing", d.Name, "monitor", "interval"), fmt.Sprintf("monitor interval %s of fence device %q is out of range", Span(d.MonitorInterval), d.Name), `"1s" or more, at most a year; 60s when left out`)
 		}
@@ -245,7 +217,7 @@ func (k *checker) fenceTargets(d *FenceDevice) {
 	for i, name := range d.Targets {
 		where := k.at("fencing", d.Name, "targets", fmt.Sprintf("[%d]", i))
 		if _, ok := k.c.Node(name); !ok {
-			k.wrong(where, fmt.Sprintf("fence device %q has the target %q, which is not a node", d.Name, name), knownNames(name, names))
+			k.wrong(where, fmt.Sprintf("fence device %q has the target %q, which is not a node", d.Name, name), meant(name, names, nil, "the nodes are"))
 		} else if slices.Contains(d.Targets[:i], name) {
 			k.wrong(where, fmt.Sprintf("fence device %q has the target %q twice", d.Name, name), "each node once")
 		}
@@ -257,30 +229,16 @@ func (k *checker) fenceTargets(d *FenceDevice) {
 	}
 }
 
-// knownNames lists nodes, the likely meant one first.
-func knownNames(meant string, names []string) string {
-	if near := nearest(meant, names); near != "" {
-		return fmt.Sprintf("did you mean %q? the nodes are %s", near, strings.Join(names, ", "))
-	}
-	return "the nodes are " + strings.Join(names, ", ")
-}
-
 func (k *checker) watchdog() {
 	w := &k.c.Watchdog
 	if *w == (Watchdog{}) {
 		return
 	}
-	if !slices.Contains([]WatchdogMode{WatchdogOff, WatchdogAutomatic, WatchdogRequired}, w.Mode) {
-		k.wrong(k.at("watchdog", "mode"), fmt.Sprintf("mode = %q is none of the choices", w.Mode), `mode = "required", "automatic" or "off"`)
-	}
+	k.add(watchdogKeys.check(w, "the watchdog", k.below("watchdog")))
 	if !strings.HasPrefix(w.Device, "/dev/") || strings.Contains(w.Device, "/../") {
 		k.wrong(k.at("watchdog", "device"), fmt.Sprintf("%q is not a device", w.Device), `device = "/dev/watchdog", which is what it is when left out`)
 	}
-	switch {
-	case w.Timeout == 0:
-	case w.Timeout < 2*time.Second || w.Timeout > time.Hour:
-		k.wrong(k.at("watchdog", "timeout"), fmt.Sprintf("timeout %s of the watchdog is out of range", Span(w.Timeout)), `"2s" to "1h"; the driver's own when left out`)
-	case w.Timeout%time.Second != 0:
+	if w.Timeout > minWatchdogTimeout && w.Timeout < maxWatchdogTimeout && w.Timeout%time.Second != 0 {
 		k.wrong(k.at("watchdog", "timeout"), fmt.Sprintf("timeout %s of the watchdog is not a whole number of seconds, which is all that a driver knows", Span(w.Timeout)), fmt.Sprintf("timeout = %q", Span((w.Timeout+time.Second).Truncate(time.Second))))
 	}
 }

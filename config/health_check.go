@@ -19,14 +19,7 @@ func (k *checker) checks() {
 	names, kept := map[string]string{}, map[string]string{}
 	for i := range k.c.Checks {
 		s := &k.c.Checks[i]
-		where := k.at("checks", s.Name)
-		if !isName(s.Name, 64) {
-			k.wrong(where, fmt.Sprintf("%q is not a name for a check", s.Name), "1 to 64 letters, digits, dots, dashes or underscores, the first one a letter or digit")
-		}
-		if other, ok := names[strings.ToLower(s.Name)]; ok {
-			k.wrong(where, fmt.Sprintf("checks %q and %q differ only in case, or not at all", other, s.Name), "names that differ in more than case")
-		}
-		names[strings.ToLower(s.Name)] = s.Name
+		k.sectionName(k.at("checks", s.Name), "a check", s.Name, names)
 		k.serviceCheck(s)
 		if s.Everywhere == "" {
 			continue
@@ -52,10 +45,11 @@ func lacks(s *ServiceCheck, key string) string {
 func (k *checker) serviceCheck(s *ServiceCheck) {
 	p := probeChecker{
 		checker: k, who: fmt.Sprintf("the %s check %q", s.Type, s.Name), from: netip.IPv4Unspecified(),
-		place: func(key string) Place { return k.at("checks", s.Name, key) },
+		place: k.below("checks", s.Name),
 	}
 	p.check(&s.HealthCheck, slices.Concat(CheckTypes, NodeCheckTypes))
-	needsPort := slices.Contains(checkFields["port"], s.Type) && s.Type != CheckExec
+	k.add(serviceCheckKeys.check(s, p.who, p.place))
+	needsPort := slices.Contains(withPort, s.Type) && s.Type != CheckExec
 	switch {
 	case needsPort && s.Port == 0 && s.Type.Port() == 0:
 		k.wrong(p.place("port"), lacks(s, "port"), "port = 80")

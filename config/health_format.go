@@ -2,30 +2,28 @@ package config
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 )
 
-// formatServiceCheck writes [checks.NAME] without its header.
-func formatServiceCheck(s *ServiceCheck, line func(string, ...any)) {
-	for _, p := range slices.Concat(s.HealthCheck.unusual(), s.own()) {
-		line("%s = %s", p[0], p[1])
-	}
+// subjectKey is the key that holds the Subject of a check of the given type. With other
+// types, unit names the unit that Haven keeps running.
+func subjectKey(kind CheckType) row[ServiceCheck] {
+	return custom[ServiceCheck]{name: string(kind), format: func(s *ServiceCheck) string {
+		switch {
+		case s.Type == kind && s.Subject != "":
+			return quoteText(s.Subject)
+		case kind == CheckUnit && s.Everywhere != "":
+			return quoteText(s.Everywhere)
+		}
+		return ""
+	}}
 }
 
-// own are the fields that a HealthCheck has not, as key and TOML value.
-func (s *ServiceCheck) own() [][2]string {
-	var pairs [][2]string
-	if s.Subject != "" {
-		pairs = append(pairs, [2]string{string(s.Type), quoteText(s.Subject)})
+func formatEverywhere(s *ServiceCheck) string {
+	if s.Everywhere == "" {
+		return ""
 	}
-	if s.Everywhere != "" {
-		if s.Type != CheckUnit {
-			pairs = append(pairs, [2]string{"unit", quoteText(s.Everywhere)})
-		}
-		pairs = append(pairs, [2]string{"everywhere", "true"})
-	}
-	return pairs
+	return "true"
 }
 
 func formatNeeds(needs []Need) string {
@@ -36,32 +34,4 @@ func formatNeeds(needs []Need) string {
 		}
 	}
 	return "[" + strings.Join(texts, ", ") + "]"
-}
-
-// diffServiceChecks never prints a password or secret. No change of a check restarts a group.
-func diffServiceChecks(old, new *Cluster) []Change {
-	var changes []Change
-	add := func(format string, args ...any) {
-		changes = append(changes, Change{Kind: Settings, What: fmt.Sprintf(format, args...)})
-	}
-	var before, after []string
-	for i := range new.Checks {
-		s := &new.Checks[i]
-		after = append(after, s.Name)
-		if was, ok := old.ServiceCheck(s.Name); !ok {
-			add("check %s added: %s", s.Name, s.Type)
-		} else if fields := diffPairs("", slices.Concat(was.pairs(), was.own()), slices.Concat(s.pairs(), s.own())); len(fields) > 0 {
-			add("check %s: %s", s.Name, strings.Join(fields, "; "))
-		}
-	}
-	for i := range old.Checks {
-		before = append(before, old.Checks[i].Name)
-		if _, ok := new.ServiceCheck(old.Checks[i].Name); !ok {
-			add("check %s removed", old.Checks[i].Name)
-		}
-	}
-	if a, b := common(before, after); !slices.Equal(a, b) {
-		add("order of checks: %s → %s", strings.Join(a, ", "), strings.Join(b, ", "))
-	}
-	return changes
 }

@@ -38,7 +38,7 @@ func (f *file) checks() []ServiceCheck {
 // serviceCheck reads one. Its type can be left out where the key of what it looks at
 // says it: process = "haproxy" is a check of type process.
 func (t table) serviceCheck(name string) ServiceCheck {
-	t.only(slices.Concat(checkKeys, []string{"unit", "process", "interface", "route", "file", "everywhere"})...)
+	t.only(slices.Concat(checkKeys.names(), serviceCheckKeys.names())...)
 	kind := CheckTCP
 	for _, k := range slices.Backward(NodeCheckTypes) {
 		if t.has(string(k)) {
@@ -46,6 +46,7 @@ func (t table) serviceCheck(name string) ServiceCheck {
 		}
 	}
 	s := ServiceCheck{Name: name, HealthCheck: t.check(checkDefaults(kind), slices.Concat(CheckTypes, NodeCheckTypes)), Line: t.doc.keyAt(t.path...).Line}
+	serviceCheckKeys.fill(t, &s)
 	if text, ok := t.values["everywhere"].(string); ok {
 		t.wrong(t.at("everywhere"), fmt.Sprintf("%s = %q is not true or false", t.name("everywhere"), text), fmt.Sprintf("unit = %s and everywhere = true: Haven keeps that unit running", quoteText(text)))
 		return s
@@ -74,17 +75,16 @@ func (t table) serviceCheck(name string) ServiceCheck {
 }
 
 // needs reads the checks that a group needs: names, and tables for those with a weight.
-func (t table) needs() []Need {
+func (t table) needs(key string) []Need {
 	const example = `needs = ["haproxy"], or needs = [{ check = "haproxy", weight = 5 }]`
 	var list []any
-	switch v := t.values["needs"].(type) {
-	case nil:
+	switch v := t.values[key].(type) {
 	case string:
 		list = []any{v}
 	case []any:
 		list = v
 	default:
-		t.mistyped("needs", v, "a list of checks", example)
+		t.mistyped(key, v, "a list of checks", example)
 	}
 	var all []Need
 	for i, v := range list {
@@ -93,10 +93,10 @@ func (t table) needs() []Need {
 		case string:
 			all = append(all, Need{Check: v})
 		case map[string]any:
-			long := table{reader: t.reader, path: slices.Concat(t.path, []string{"needs", member}), values: v}
+			long := table{reader: t.reader, path: slices.Concat(t.path, []string{key, member}), values: v}
 			long.only("check", "weight")
 			if !long.has("check") {
-				t.wrong(t.at("needs", member), "a need names no check", example)
+				t.wrong(t.at(key, member), "a need names no check", example)
 				continue
 			}
 			n := Need{Check: long.text("check", "", "haproxy")}
@@ -107,7 +107,7 @@ func (t table) needs() []Need {
 				all = append(all, n)
 			}
 		default:
-			t.wrong(t.at("needs", member), fmt.Sprintf("%s has %s where the name of a check belongs", t.name("needs"), kind(v)), example)
+			t.wrong(t.at(key, member), fmt.Sprintf("%s has %s where the name of a check belongs", t.name(key), kind(v)), example)
 		}
 	}
 	return all

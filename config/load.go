@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"os"
 	"slices"
@@ -98,7 +97,7 @@ func ReadLimited(path string) ([]byte, error) {
 // never panics, whatever the text. See Load for the error.
 func Parse(name string, text []byte) (*Loaded, error) {
 	doc := scan(name, strings.TrimPrefix(string(text), "\ufeff"))
-	r := &reader{doc: doc, skip: map[string]bool{}}
+	r := &reader{doc: doc, skip: map[string]bool{}, said: map[string]bool{}}
 	intended := r.keysAsWritten()
 
 	var values map[string]any
@@ -112,7 +111,7 @@ func Parse(name string, text []byte) (*Loaded, error) {
 	}
 
 	top := table{reader: r, values: values}
-	f := file{table: top, intended: intended, said: map[string]bool{}}
+	f := file{table: top, intended: intended}
 	c := f.cluster()
 	mistakes, warnings := Check(&c, f.locate)
 	mistakes = slices.DeleteFunc(mistakes, func(p Problem) bool { return f.said[p.What] })
@@ -255,7 +254,6 @@ func twice(a, b entry) string {
 type file struct {
 	table
 	intended map[string][]string
-	said     map[string]bool // what follows from a mistake already complained about
 	// elsewhere says where parts of directors stand, by their paths in the value.
 	elsewhere map[string][]string
 }
@@ -287,13 +285,10 @@ func (f *file) locate(path ...string) Place {
 	return p
 }
 
-// topKeys are the keys of the top level that are no tables.
-var topKeys = []string{"cluster", "profile", "keepalive", "deadtime", "warntime", "initdead", "port", "realtime", "auto_failback", "failback_delay", "ping", "metrics", "page"}
-
 // misplaced complains about a key of the top level that stands below [nodes] or
 // [groups], where any name is allowed: TOML ends the top level at the first [table].
 func (f *file) misplaced(t table, name string) bool {
-	if !slices.Contains(topKeys, name) {
+	if !slices.Contains(clusterKeys.names(), name) {
 		return false
 	}
 	switch v := t.values[name].(type) {
@@ -313,36 +308,19 @@ func (f *file) misplaced(t table, name string) bool {
 }
 
 func (f *file) cluster() Cluster {
-	f.only("cluster", "profile", "keepalive", "deadtime", "warntime", "initdead", "port", "realtime", "auto_failback", "failback_delay", "ping", "metrics", "page", "quorum", "watchdog", "fencing", "alerts", "nodes", "groups", "resources", "checks", "ipvs")
 	var c Cluster
-	if c.Name = f.text("cluster", "", "office"); c.Name == "" && f.has("cluster") {
-		if _, ok := f.values["cluster"].(string); !ok {
-			c.Name = "unnamed" // complained about already
-		}
+	clusterKeys.read(f.table, &c, sectionNames...)
+	if _, ok := f.values["cluster"].(string); !ok && f.has("cluster") {
+		c.Name = "unnamed" // already reported
 	}
-	c.Profile = choice(f.table, "profile", "normal", profileNames)
-	p := profiles[c.Profile]
-	c.Keepalive = f.duration("keepalive", p.keepalive, false)
-	c.Deadtime = f.duration("deadtime", p.deadtime, false)
-	c.Warntime = f.duration("warntime", c.Deadtime/2, false)
-	c.Initdead = f.duration("initdead", DefaultInitdead(c.Deadtime), false)
-	c.Port = f.number("port", DefaultPort)
-	c.Realtime = f.flag("realtime", true)
-	c.FailbackDelay = f.duration("failback_delay", 0, true)
-	failback := f.flag("auto_failback", false)
-
-	c.Ping = f.ping()
 	c.Nodes = f.nodes()
 	c.Fencing = f.fencing()
 	c.Watchdog = f.watchdog()
 	c.Alerts = f.alerts()
-	c.Metrics = f.text("metrics", "", ":9694")
-	c.Page = f.text("page", "", ":9695")
 	c.Checks = f.checks()
 	c.Directors = f.directors(c.Name)
-	groups := f.groups(&c, failback)
-	f.quorum(&c, groups)
-	c.Groups = groups
+	c.Groups = f.groups(&c, f.flag("auto_failback", false))
+	f.quorum(&c)
 	return c
 }
 
@@ -359,17 +337,12 @@ func (f *file) nodes() []Node {
 			continue
 		}
 		before := len(f.mistakes)
-		n := Node{Name: name, Votes: 1}
-		var addresses any
+		n := Node{Name: name}
+		long := table{reader: t.reader, path: slices.Concat(t.path, []string{name})}
+		long.values, _ = t.values[name].(map[string]any)
+		nodeKeys.read(long, &n)
 		switch v := t.values[name].(type) {
 		case map[string]any:
-			long := table{reader: t.reader, path: slices.Concat(t.path, []string{name}), values: v}
-			long.only("addresses", "witness", "votes")
-			n.Witness = long.flag("witness", false)
-			n.Votes = long.number("votes", 1)
-			if addresses, ok = v["addresses"]; ok {
-				n.Addresses = long.texts("addresses", addresses, `addresses = ["10.0.0.11"]`)
-			}
 		case string:
 			t.wrong(t.at(name), fmt.Sprintf("the addresses of node %q are a text, not a list", name), fmt.Sprintf("%s = [%q]", quoteKey(name), v))
 			n.Addresses = []string{v}
@@ -396,13 +369,9 @@ func (f *file) nodes() []Node {
 }
 
 // quorum comes after the groups: what is left out depends on what they require.
-func (f *file) quorum(c *Cluster, groups []Group) {
+func (f *file) quorum(c *Cluster) {
 	t, _ := f.sub("quorum", "[quorum] with two_node, boot_alone, no_quorum or fence_delay below it")
-	t.only(quorumKeys...)
-	c.TwoNode = choice(t, "two_node", DefaultTwoNode(c), []TwoNode{Takeover, TwoNodeFence, StopAlone})
-	c.BootAlone = choice(t, "boot_alone", BootWait, []BootAlone{BootWait, BootTakeover, BootFence})
-	c.NoQuorum = choice(t, "no_quorum", DefaultNoQuorum(c, groups), []NoQuorum{QuorumStop, QuorumFreeze, QuorumIgnore})
-	c.FenceDelay = t.duration("fence_delay", DefaultFenceDelay(c), false)
+	quorumKeys.read(t, c)
 	if voters := len(c.Voters()); voters != 2 && t.has("boot_alone") {
 		t.warn(t.at("boot_alone"), fmt.Sprintf("boot_alone is only for two voting nodes; here %d vote%s", voters, plural(3-min(voters, 2), "s")), "leave it out")
 	}
@@ -437,7 +406,7 @@ func (f *file) groups(c *Cluster, failback bool) []Group {
 			line = v
 		case map[string]any:
 			long.values = v
-			long.only("line", "auto_failback", "requires", "nodes", "needs", "split_brain")
+			long.only(groupKeys.names()...)
 			if !long.has("line") {
 				long.wrong(t.at(name), fmt.Sprintf("group %q has no line", name), `line = "NODE RESOURCE…"`)
 				continue
@@ -458,13 +427,8 @@ func (f *file) groups(c *Cluster, failback bool) []Group {
 		for _, word := range strings.Fields(line) {
 			delete(used, word)
 		}
-		g.AutoFailback = long.flag("auto_failback", failback)
-		g.Requires = choice(long, "requires", RequiresNothing, []Requires{RequiresNothing, RequiresQuorum, RequiresFencing})
-		g.RequiresWritten = long.has("requires")
-		if long.has("split_brain") {
-			g.SplitBrain = choice(long, "split_brain", "accepted", []string{"accepted"}) == "accepted"
-		}
-		g.Needs = long.needs()
+		g.AutoFailback, g.RequiresWritten = failback, long.has("requires")
+		groupKeys.fill(long, &g)
 		if long.has("nodes") {
 			f.limit(long, &g, c.Nodes)
 		}
@@ -479,6 +443,11 @@ func (f *file) groups(c *Cluster, failback bool) []Group {
 	}
 	f.unused(used)
 	return groups
+}
+
+// accepted reads a key whose only value is "accepted".
+func (t table) accepted(key string) bool {
+	return choice(t, key, "accepted", []string{"accepted"}) == "accepted"
 }
 
 // limit applies nodes = […].
@@ -512,119 +481,4 @@ func (f *file) limit(t table, g *Group, nodes []Node) {
 	if len(f.mistakes) == before {
 		g.Limit(names)
 	}
-}
-
-// unused warns about resources that no line names.
-func (f *file) unused(names map[string]bool) {
-	for _, name := range slices.Sorted(maps.Keys(names)) {
-		f.warn(f.doc.at("resources", name), fmt.Sprintf("[resources.%s] is in no group", quoteKey(name)), fmt.Sprintf("name %s in a group's line, or take it out", name))
-	}
-}
-
-// resourceTables are the keys of a resource that can be tables of their own.
-var resourceTables = []string{"params", "start", "stop", "monitor"}
-
-// resources reads all [resources.NAME], and returns the set of their names too.
-func (f *file) resources() (map[string]Resource, map[string]bool) {
-	t, ok := f.sub("resources", "[resources.NAME] with agent = \"…\" below it")
-	defined, unused := map[string]Resource{}, map[string]bool{}
-	for _, name := range f.intended["resources"] {
-		defined[name] = Resource{Name: name, Agent: name}
-	}
-	if !ok {
-		return defined, unused
-	}
-	for _, name := range t.keys() {
-		long, ok := t.sub(name, fmt.Sprintf("[resources.%s] with agent = \"…\" below it", quoteKey(name)))
-		defined[name] = Resource{Name: name, Agent: name, OnFailure: FailRestart, FailureLimit: 1}
-		unused[name] = true
-		if !ok {
-			continue
-		}
-		if name == "" || len(name) > 200 || strings.ContainsFunc(name, func(r rune) bool {
-			return r <= ' ' || r == ',' || r == '#' || r == 0x7f || r == 0x85 || r == 0xa0 || r == 0xfffd
-		}) || strings.Contains(name, "::") || name[0] == '-' || len(strings.Fields(name)) != 1 {
-			t.wrong(t.keyAt(name), fmt.Sprintf("%q is not a name for a resource", name), "1 to 200 printable characters without blanks, commas, # or ::, the first one no dash")
-			continue
-		}
-		defined[name] = f.resource(name, long)
-	}
-	return defined, unused
-}
-
-func (f *file) resource(name string, t table) Resource {
-	t.only("agent", "params", "args", "start", "stop", "monitor", "on_failure", "failure_limit", "failure_timeout")
-	r := Resource{Name: name, Line: f.doc.keyAt(t.path...).Line}
-	switch r.Agent = t.text("agent", "", "exec"); {
-	case !t.has("agent"):
-		t.wrong(t.at(), fmt.Sprintf("[resources.%s] has no agent", quoteKey(name)), `agent = "exec", or the name of another agent or of a script in resource.d or init.d`)
-	case r.Agent == "" && t.values["agent"] != "":
-		// not a text: complained about
-	case strings.Contains(r.Agent, "::"):
-		agent, rest, _ := strings.Cut(r.Agent, "::")
-		t.wrong(t.at("agent"), fmt.Sprintf("agent = %q has arguments in it", r.Agent), fmt.Sprintf("agent = %q and args = %s", agent, quoteList(strings.Split(rest, "::"))))
-	default:
-		word, mistakes := Word(r.Agent)
-		if len(word.Args) > 0 || r.Agent == "" || len(strings.Fields(r.Agent)) != 1 || len(mistakes) > 0 && !isAddressAgent(r.Agent) {
-			t.wrong(t.at("agent"), fmt.Sprintf("%q is not the name of an agent", r.Agent), agentNames)
-		}
-	}
-	if t.has("args") {
-		r.Args = t.texts("args", t.values["args"], `args = ["r0"]`)
-		r.Args = slices.DeleteFunc(r.Args, func(a string) bool { return a == "" })
-		if len(r.Args) == 0 {
-			r.Args = nil
-		}
-	}
-	r.Params = t.textTable("params", `params = { key = "value" }`)
-	if isAddressAgent(r.Agent) {
-		f.addressResource(t, &r)
-	}
-	r.StartTimeout = f.timeout(t, "start")
-	r.StopTimeout = f.timeout(t, "stop")
-	r.MonitorTimeout = f.timeout(t, "monitor")
-	if monitor, ok := t.values["monitor"].(map[string]any); ok {
-		r.MonitorInterval = table{reader: t.reader, path: slices.Concat(t.path, []string{"monitor"}), values: monitor}.duration("interval", 0, false)
-	}
-	r.OnFailure = choice(t, "on_failure", FailRestart, []OnFailure{FailRestart, FailMove, FailStop, FailIgnore, FailBlock, FailFence})
-	if r.FailureLimit = t.number("failure_limit", DefaultFailureLimit); r.FailureLimit < 1 || r.FailureLimit > maxFailureLimit {
-		t.wrong(t.at("failure_limit"), fmt.Sprintf("failure_limit = %d is out of range", r.FailureLimit), failureLimits)
-		r.FailureLimit = DefaultFailureLimit
-	}
-	r.FailureTimeout = t.duration("failure_timeout", DefaultFailureTimeout, true)
-	return r
-}
-
-// addressResource checks the address of a long form.
-func (f *file) addressResource(t table, r *Resource) {
-	switch {
-	case len(r.Args) == 1:
-		for _, m := range addressMistakes(r.Args[0], r.Args[0]) {
-			f.mistakes = append(f.mistakes, m.At(t.at("args")))
-		}
-	case len(r.Args) > 1:
-		t.wrong(t.at("args"), fmt.Sprintf("%s takes one argument, an address, not %d", r.Agent, len(r.Args)), fmt.Sprintf("args = [%q]", r.Args[0]))
-	default:
-		if _, ok := r.ServiceAddress(); !ok {
-			t.wrong(t.at("agent"), fmt.Sprintf("%s needs an address", r.Agent), `args = ["10.0.0.100/24"], or params = { ip = "10.0.0.100", cidr_netmask = "24" }`)
-		}
-	}
-}
-
-// timeout reads start, stop or monitor: a duration, or a table with one.
-func (f *file) timeout(t table, key string) time.Duration {
-	if !t.has(key) {
-		return 0
-	}
-	values, ok := t.values[key].(map[string]any)
-	if !ok {
-		return t.duration(key, 0, false)
-	}
-	sub := table{reader: t.reader, path: slices.Concat(t.path, []string{key}), values: values}
-	if key == "monitor" {
-		sub.only("timeout", "interval")
-	} else {
-		sub.only("timeout")
-	}
-	return sub.duration("timeout", 0, false)
 }

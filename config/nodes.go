@@ -35,7 +35,7 @@ func AddNode(text string, n Node) (string, error) {
 	} else {
 		end = len(text)
 	}
-	return checked(text[:end]+"\n"+formatNode(n)+text[end:], n.Name, true)
+	return checked(text[:end]+"\n"+formatNode(n).String()+text[end:], n.Name, true)
 }
 
 // DropNode returns the text of a haven.toml without the line of a node.
@@ -67,16 +67,4 @@ func checked(text, node string, there bool) (string, error) {
 		return "", fmt.Errorf("[nodes] is written in a way that only people can change: do it by hand for %s, and apply the file", node)
 	}
 	return text, nil
-}
-
-// formatNode writes a line of [nodes].
-func formatNode(n Node) string {
-	switch addresses := quoteList(n.Addresses); {
-	case n.Witness:
-		return fmt.Sprintf("%s = { addresses = %s, witness = true }", quoteKey(n.Name), addresses)
-	case n.Votes != 1:
-		return fmt.Sprintf("%s = { addresses = %s, votes = %d }", quoteKey(n.Name), addresses, n.Votes)
-	default:
-		return fmt.Sprintf("%s = %s", quoteKey(n.Name), addresses)
-	}
 }

@@ -28,7 +28,7 @@ func TestAddAndDropNode(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if !strings.Contains(with, "\n"+formatNode(n)) || len(with) != len(text)+len(formatNode(n))+1 {
+			if !strings.Contains(with, "\n"+formatNode(n).String()) || len(with) != len(text)+len(formatNode(n).String())+1 {
 				t.Errorf("with %s:\n%s", n.Name, with)
 			}
 			if without, err := DropNode(with, n.Name); err != nil || strings.TrimSpace(without) != strings.TrimSpace(text) {

@@ -21,72 +21,40 @@ const (
 	maxCheckCount    = 1000
 )
 
-// checkFields are the fields that belong to some types of checks only: what
-// package director/checks does with them.
-var checkFields = map[string][]CheckType{
-	"path":          {CheckHTTP, CheckHTTPS},
-	"host":          {CheckHTTP, CheckHTTPS, CheckSMTP, CheckSIP},
-	"method":        {CheckHTTP, CheckHTTPS},
-	"status":        {CheckHTTP, CheckHTTPS},
-	"digest":        {CheckHTTP, CheckHTTPS},
-	"redirects":     {CheckHTTP, CheckHTTPS},
-	"proxy":         {CheckHTTP, CheckHTTPS},
-	"verify":        encrypted,
-	"server_name":   encrypted,
-	"ca":            encrypted,
-	"send":          slices.Concat(asking, []CheckType{CheckDNS, CheckSIP, CheckSimpleTCP, CheckUDP}),
-	"expect":        answering,
-	"match":         answering,
-	"login":         append(slices.Clone(loggedIn), CheckSIP),
-	"password":      loggedIn,
-	"password_file": loggedIn,
-	"database":      {CheckMySQL, CheckPgSQL},
-	"secret":        {CheckRadius},
-	"secret_file":   {CheckRadius},
-	"record":        {CheckDNS},
-	"behind":        {CheckMySQL},
-	"command":       {CheckExec},
-	"convention":    {CheckExec},
-	"user":          {CheckExec},
-	"port":          without(CheckPing, CheckOn, CheckOff),
-	"address":       without(CheckOn, CheckOff),
-	"source":        without(CheckExec, CheckOn, CheckOff),
-	"connects":      without(CheckTCP, CheckUDP, CheckPing, CheckRadius, CheckExec, CheckOn, CheckOff),
-	"retry":         repeated,
-	"retry_delay":   repeated,
+// typedKey is a key that only some types of check use.
+type typedKey struct {
+	row[HealthCheck]
+	types []CheckType
 }
 
+func onlyFor(r row[HealthCheck], types ...CheckType) typedKey { return typedKey{r, types} }
+
+// Sets of check types that share keys.
 var (
 	encrypted = []CheckType{CheckHTTPS, CheckIMAPS, CheckPOPS, CheckLDAPS, CheckMySQL, CheckPgSQL}
 	asking    = []CheckType{CheckFTP, CheckLDAP, CheckLDAPS, CheckMySQL, CheckPgSQL, CheckRedis} // what they expect is in the answer to send
 	answering = slices.Concat(asking, []CheckType{CheckHTTP, CheckHTTPS, CheckDNS, CheckRadius, CheckSIP, CheckSimpleTCP, CheckUDP})
 	loggedIn  = []CheckType{CheckFTP, CheckIMAP, CheckIMAPS, CheckPOP, CheckPOPS, CheckNNTP, CheckLDAP, CheckLDAPS, CheckMySQL, CheckPgSQL, CheckRedis, CheckRadius}
+	sending   = slices.Concat(asking, []CheckType{CheckDNS, CheckSIP, CheckSimpleTCP, CheckUDP})
+	withPort  = without(CheckPing, CheckOn, CheckOff)
+	overTCP   = without(CheckTCP, CheckUDP, CheckPing, CheckRadius, CheckExec, CheckOn, CheckOff)
 	repeated  = slices.Concat(without(CheckOn, CheckOff), NodeCheckTypes)
-	records   = []string{"A", "AAAA", "ANY", "CAA", "CNAME", "DNSKEY", "DS", "MX", "NAPTR", "NS", "PTR", "SOA", "SRV", "TLSA", "TXT"}
-	methods   = []string{"GET", "HEAD", "POST", "PUT", "OPTIONS"}
+)
+
+var (
+	records = []string{"A", "AAAA", "ANY", "CAA", "CNAME", "DNSKEY", "DS", "MX", "NAPTR", "NS", "PTR", "SOA", "SRV", "TLSA", "TXT"}
+	methods = []string{"GET", "HEAD", "POST", "PUT", "OPTIONS"}
 )
 
 func without(types ...CheckType) []CheckType {
 	return slices.DeleteFunc(slices.Clone(CheckTypes), func(t CheckType) bool { return slices.Contains(types, t) })
 }
 
-// written are the fields of a check that say something, by their keys.
-func (c *HealthCheck) written() map[string]bool {
-	w := map[string]bool{
-		"port": c.Port != 0, "address": c.Address.IsValid(), "source": c.Source.IsValid(), "connects": c.Connects != 0, "retry": c.Retry != 0, "retry_delay": c.RetryDelay != 0,
-		"status": len(c.Status) > 0, "redirects": c.Redirects, "verify": c.Verify, "behind": c.Behind != 0, "command": len(c.Command) > 0,
-	}
-	for _, t := range c.texts() {
-		w[t.key] = *t.value != ""
-	}
-	return w
-}
-
 // probeChecker checks a HealthCheck, whoever it belongs to.
 type probeChecker struct {
 	*checker
 	who   string // for messages: the http check of director "www"
-	place func(key string) Place
+	place Locate
 	from  netip.Addr // of the family of what is probed; invalid: not known
 }
 
@@ -94,7 +62,7 @@ type probeChecker struct {
 func (k *directorChecker) check(c *HealthCheck, path ...string) {
 	p := probeChecker{
 		checker: k.checker, who: fmt.Sprintf("the %s check of director %q", c.Type, k.d.Name),
-		place: func(key string) Place { return k.place(slices.Concat(path, []string{key})...) },
+		place: k.below(slices.Concat([]string{"ipvs", k.d.Name}, path)...),
 	}
 	if len(k.d.Virtual) > 0 {
 		p.from = netip.IPv4Unspecified()
@@ -110,12 +78,12 @@ func (k *probeChecker) check(c *HealthCheck, types []CheckType) {
 		k.wrong(k.place("type"), fmt.Sprintf("%q is not a type of check", c.Type), "tcp, http, …")
 		return
 	}
-	written := c.written()
-	for _, key := range checkKeys {
-		if types, ok := checkFields[key]; ok && written[key] && !slices.Contains(types, c.Type) {
-			k.wrong(k.place(key), fmt.Sprintf("%s does not belong to %s", key, k.who), belongsTo(key, c.Type))
+	for _, r := range checkKeys {
+		if r, ok := r.(typedKey); ok && r.write(c) != "" && !slices.Contains(r.types, c.Type) {
+			k.wrong(k.place(r.key()), fmt.Sprintf("%s does not belong to %s", r.key(), k.who), belongsTo(r.key(), r.types, c.Type))
 		}
 	}
+	k.add(checkKeys.check(c, k.who, k.place))
 	k.numbers(c)
 	k.texts(c)
 	k.secrets(c)
@@ -135,8 +103,7 @@ func (k *probeChecker) check(c *HealthCheck, types []CheckType) {
 }
 
 // belongsTo says of a key on the wrong type what was probably meant.
-func belongsTo(key string, on CheckType) string {
-	types := checkFields[key]
+func belongsTo(key string, types []CheckType, on CheckType) string {
 	switch {
 	case on == CheckTCP && slices.Contains(types, CheckSimpleTCP):
 		return fmt.Sprintf(`type = "simpletcp", which sends and expects, or leave %s out`, key)
@@ -153,27 +120,6 @@ func belongsTo(key string, on CheckType) string {
 }
 
 func (k *probeChecker) numbers(c *HealthCheck) {
-	span := func(key string, d, least, most time.Duration) {
-		if d < least || d > most {
-			k.wrong(k.place(key), fmt.Sprintf("%s %s of %s is out of range", key, Span(d), k.who), fmt.Sprintf("%q to %q", Span(least), Span(most)))
-		}
-	}
-	span("interval", c.Interval, minCheckInterval, maxCheckInterval)
-	span("timeout", c.Timeout, minCheckTimeout, maxCheckTimeout)
-	span("retry_delay", c.RetryDelay, 0, maxCheckTimeout)
-	if c.Behind != 0 {
-		span("behind", c.Behind, time.Second, 24*time.Hour)
-	}
-	number := func(key string, n, least, most int) {
-		if n < least || n > most {
-			k.wrong(k.place(key), fmt.Sprintf("%s = %d of %s is out of range", key, n, k.who), fmt.Sprintf("a number from %d to %d", least, most))
-		}
-	}
-	number("fall", c.Fall, 1, maxCheckCount)
-	number("rise", c.Rise, 1, maxCheckCount)
-	number("retry", c.Retry, 0, maxCheckCount)
-	number("connects", c.Connects, 0, maxCheckCount)
-	number("port", c.Port, 0, 65535)
 	if c.RetryDelay > 0 && c.Retry == 0 {
 		k.wrong(k.place("retry_delay"), k.who+" has a retry_delay without retry", "retry = 1, or leave it out")
 	}

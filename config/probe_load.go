@@ -22,11 +22,6 @@ func checkDefaults(kind CheckType) HealthCheck {
 	return c
 }
 
-// checkKeys are the keys of a check, which are HealthCheck's names in JSON.
-var checkKeys = []string{"type", "interval", "timeout", "fall", "rise", "retry", "retry_delay", "connects", "address", "port", "source",
-	"path", "host", "method", "status", "digest", "redirects", "proxy", "verify", "server_name", "ca", "send", "expect", "match",
-	"login", "password", "password_file", "database", "secret", "secret_file", "record", "behind", "command", "convention", "user"}
-
 // checkAt reads a check: the name of its type, or a table. A table without a type
 // changes the one given, which is the pool's for a server's own.
 func (t table) checkAt(key string, given HealthCheck) HealthCheck {
@@ -38,7 +33,7 @@ func (t table) checkAt(key string, given HealthCheck) HealthCheck {
 		return checkDefaults(t.checkType(t.at(key), v, given.Type, CheckTypes))
 	case map[string]any:
 		long := table{reader: t.reader, path: slices.Concat(t.path, []string{key}), values: v}
-		long.only(checkKeys...)
+		long.only(checkKeys.names()...)
 		return long.check(given, CheckTypes)
 	default:
 		t.mistyped(key, v, "the name of a type or a table", `check = "tcp", or check = { type = "http", path = "/alive", interval = "1s" }`)
@@ -82,51 +77,11 @@ func (t table) check(given HealthCheck, types []CheckType) HealthCheck {
 			c = checkDefaults(t.checkType(t.at("type"), text, given.Type, types))
 		}
 	}
-	c.Interval = t.duration("interval", c.Interval, false)
-	c.Timeout = t.duration("timeout", c.Timeout, false)
-	c.Fall, c.Rise = t.number("fall", c.Fall), t.number("rise", c.Rise)
-	c.Retry = t.number("retry", c.Retry)
-	c.RetryDelay = t.duration("retry_delay", c.RetryDelay, true)
-	c.Connects = t.number("connects", c.Connects)
-	c.Behind = t.duration("behind", c.Behind, false)
-	c.Address, c.Source = t.address("address", c.Address), t.address("source", c.Source)
-	c.Port = t.number("port", c.Port)
+	checkKeys.fill(t, &c)
 	if t.has("port") && c.Port == 0 {
 		t.wrong(t.at("port"), "0 is not a port", "leave it out for the server's own")
 	}
-	for _, s := range c.texts() {
-		if s.key == "digest" || s.key == "record" || s.key == "method" {
-			continue
-		}
-		*s.value = t.text(s.key, *s.value, s.example)
-	}
-	c.Digest = strings.ToLower(t.text("digest", c.Digest, "sha256:…"))
-	c.Record = strings.ToUpper(t.text("record", c.Record, "A"))
-	c.Method = strings.ToUpper(t.text("method", c.Method, "GET"))
-	c.Redirects, c.Verify = t.flag("redirects", c.Redirects), t.flag("verify", c.Verify)
-	if t.has("status") {
-		c.Status = t.status()
-	}
-	if t.has("command") {
-		c.Command = t.command("command")
-	}
 	return c
-}
-
-// checkText is a field of a check that is a text.
-type checkText struct {
-	key     string
-	value   *string
-	example string
-}
-
-func (c *HealthCheck) texts() []checkText {
-	return []checkText{
-		{"path", &c.Path, "/alive"}, {"host", &c.Host, "www.example.com"}, {"method", &c.Method, "GET"}, {"digest", &c.Digest, "sha256:…"}, {"proxy", &c.Proxy, "10.0.0.8:3128"},
-		{"server_name", &c.ServerName, "www.example.com"}, {"ca", &c.CA, "/etc/haven/ca.pem"}, {"send", &c.Send, "PING"}, {"expect", &c.Expect, "PONG"}, {"match", &c.Match, "^[0-9]+$"},
-		{"login", &c.Login, "haven"}, {"password", &c.Password, "…"}, {"password_file", &c.PasswordFile, "/etc/haven/check.pass"}, {"database", &c.Database, "shop"},
-		{"secret", &c.Secret, "…"}, {"secret_file", &c.SecretFile, "/etc/haven/radius.secret"}, {"record", &c.Record, "A"}, {"convention", &c.Convention, ConventionPlain}, {"user", &c.User, "nobody"},
-	}
 }
 
 func (t table) address(key string, fallback netip.Addr) netip.Addr {
@@ -143,11 +98,11 @@ func (t table) address(key string, fallback netip.Addr) netip.Addr {
 }
 
 // status reads good answers: 200, "200-299", or a list of such.
-func (t table) status() []string {
+func (t table) status(key string) []string {
 	const example = `status = ["200-299", 301]`
-	list, ok := t.values["status"].([]any)
+	list, ok := t.values[key].([]any)
 	if !ok {
-		list = []any{t.values["status"]}
+		list = []any{t.values[key]}
 	}
 	var all []string
 	for _, v := range list {
@@ -157,11 +112,11 @@ func (t table) status() []string {
 		case string:
 			all = append(all, v)
 		default:
-			t.wrong(t.at("status"), fmt.Sprintf("%s has %s where an HTTP status belongs", t.name("status"), kind(v)), example)
+			t.wrong(t.at(key), fmt.Sprintf("%s has %s where an HTTP status belongs", t.name(key), kind(v)), example)
 		}
 	}
 	if len(list) == 0 {
-		t.wrong(t.at("status"), t.name("status")+" is empty", example+`; leave it out for 200-299`)
+		t.wrong(t.at(key), t.name(key)+" is empty", example+`; leave it out for 200-299`)
 	}
 	return all
 }

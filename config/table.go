@@ -17,6 +17,8 @@ type reader struct {
 	warnings Problems
 	// skip holds the paths of keys already complained about as a whole.
 	skip map[string]bool
+	// said holds messages of Check to drop, because they only follow from a mistake already reported.
+	said map[string]bool
 }
 
 func (r *reader) wrong(p Place, what, fix string) {
@@ -96,9 +98,6 @@ func (t table) unknown(key string) string {
 	return what
 }
 
-// quorumKeys are what [quorum] has. They are like no other section's.
-var quorumKeys = []string{"two_node", "boot_alone", "no_quorum", "fence_delay"}
-
 // belongs says where a key was meant to stand, if that can be seen: a key of
 // the top level below a [table], a node or a group without its [table].
 func (t table) belongs(key string) string {
@@ -106,17 +105,17 @@ func (t table) belongs(key string) string {
 		if fix := foreignKey(t.path, key); fix != "" {
 			return fix
 		}
-		if slices.Contains(topKeys, key) {
+		if slices.Contains(clusterKeys.names(), key) {
 			return fmt.Sprintf("%s is a key of the whole file: put it above the first [table]", key)
 		}
 		return ""
 	}
-	if slices.Contains(quorumKeys, key) {
+	if slices.Contains(quorumKeys.names(), key) {
 		return fmt.Sprintf("below [quorum]: %s is a key of that", key)
 	}
 	switch v := t.values[key].(type) {
 	case []any:
-		if len(v) > 0 && nearest(key, topKeys) == "" {
+		if len(v) > 0 && nearest(key, clusterKeys.names()) == "" {
 			if a, ok := v[0].(string); ok {
 				if _, err := netip.ParseAddr(a); err == nil {
 					return fmt.Sprintf("[nodes] above it, if %s is a node", key)
@@ -195,11 +194,7 @@ func choice[T ~string](t table, key string, fallback T, choices []T) T {
 	if slices.Contains(choices, v) {
 		return v
 	}
-	words := make([]string, len(choices))
-	for i, c := range choices {
-		words[i] = strconv.Quote(string(c))
-	}
-	t.wrong(t.at(key), fmt.Sprintf("%s = %q is none of the choices", t.name(key), v), fmt.Sprintf("%s = %s", key, orList(words)))
+	t.wrong(t.at(key), fmt.Sprintf("%s = %q is none of the choices", t.name(key), v), fmt.Sprintf("%s = %s", key, orList(each(choices, quoted[T]))))
 	return fallback
 }
 
@@ -210,16 +205,21 @@ func orList(words []string) string {
 	return strings.Join(words[:len(words)-1], ", ") + " or " + words[len(words)-1]
 }
 
-// duration reads a text like "500ms". Zero is allowed only where it means
-// something.
-func (t table) duration(key string, fallback time.Duration, zero bool) time.Duration {
+// duration reads a positive duration such as "500ms".
+func (t table) duration(key string, fallback time.Duration) time.Duration {
+	return t.parseDuration(key, fallback, false)
+}
+
+// durationOrZero also accepts "0s".
+func (t table) durationOrZero(key string, fallback time.Duration) time.Duration {
+	return t.parseDuration(key, fallback, true)
+}
+
+func (t table) parseDuration(key string, fallback time.Duration, zero bool) time.Duration {
 	if !t.has(key) {
 		return fallback
 	}
-	return t.parseDuration(key, t.values[key], fallback, zero)
-}
-
-func (t table) parseDuration(key string, value any, fallback time.Duration, zero bool) time.Duration {
+	value := t.values[key]
 	const units = "a number with a unit: ms, s, m or h, as in \"500ms\", \"2s\" or \"1m30s\""
 	text, ok := value.(string)
 	if !ok {
@@ -283,6 +283,26 @@ func (t table) texts(key string, value any, example string) []string {
 		texts = append(texts, s)
 	}
 	return texts
+}
+
+// list returns a reader for a list of strings.
+func list(example string) func(table, string) []string {
+	return func(t table, key string) []string { return t.texts(key, t.values[key], example) }
+}
+
+// oneOrMore returns a reader for a string or a non-empty list of strings.
+func oneOrMore(example string) func(table, string) []string {
+	return func(t table, key string) []string {
+		if text, ok := t.values[key].(string); ok {
+			return []string{text}
+		}
+		before := len(t.mistakes)
+		list := t.texts(key, t.values[key], example)
+		if len(list) == 0 && len(t.mistakes) == before {
+			t.wrong(t.at(key), fmt.Sprintf("%s is empty", t.name(key)), example+", or leave it out")
+		}
+		return list
+	}
 }
 
 // textTable reads a table of texts; nil where there is none.

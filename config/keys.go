@@ -1,0 +1,204 @@
+package config
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file lists every key of haven.toml, one table per section. Parse, Check, Format and
+// Diff all work from these tables, and a test compares them with docs/configuration.md.
+// field.go has the kinds of rows. Rules that involve several keys are in the checker.
+
+// sectionNames are the tables of the top level.
+var sectionNames = []string{"quorum", "watchdog", "fencing", "alerts", "nodes", "groups", "resources", "checks", "ipvs"}
+
+// clusterKeys is the top level.
+var clusterKeys = section[Cluster]{
+	textKey("cluster", func(c *Cluster) *string { return &c.Name }, "office").alwaysWritten(),
+	choiceKey("profile", func(c *Cluster) *string { return &c.Profile }, profileNames...).or("normal").alwaysWritten(),
+	durationKey("keepalive", func(c *Cluster) *time.Duration { return &c.Keepalive }, 0, MaxDuration).alwaysWritten().
+		orFrom(func(c *Cluster) time.Duration { return profiles[c.Profile].keepalive }),
+	durationKey("deadtime", func(c *Cluster) *time.Duration { return &c.Deadtime }, 0, MaxDuration).alwaysWritten().
+		orFrom(func(c *Cluster) time.Duration { return profiles[c.Profile].deadtime }),
+	durationKey("warntime", func(c *Cluster) *time.Duration { return &c.Warntime }, 0, MaxDuration).alwaysWritten().
+		orFrom(func(c *Cluster) time.Duration { return c.Deadtime / 2 }),
+	durationKey("initdead", func(c *Cluster) *time.Duration { return &c.Initdead }, 0, MaxDuration).alwaysWritten().
+		orFrom(func(c *Cluster) time.Duration { return DefaultInitdead(c.Deadtime) }),
+	rangeKey("port", func(c *Cluster) *int { return &c.Port }, 1, 65535).or(DefaultPort).alwaysWritten(),
+	flagKey("realtime", func(c *Cluster) *bool { return &c.Realtime }).or(true).alwaysWritten(),
+	custom[Cluster]{name: "auto_failback"}, // stored in each group
+	durationKey("failback_delay", func(c *Cluster) *time.Duration { return &c.FailbackDelay }, 0, MaxDuration).readBy(table.durationOrZero).alwaysWritten(),
+	listKey("ping", func(c *Cluster) *[]string { return &c.Ping }, table.pingHosts),
+	textKey("metrics", func(c *Cluster) *string { return &c.Metrics }, ":9694"),
+	textKey("page", func(c *Cluster) *string { return &c.Page }, ":9695"),
+}
+
+// quorumKeys is [quorum]. Defaults are not written: some would cause a warning unless two nodes vote.
+var quorumKeys = section[Cluster]{
+	choiceKey("two_node", func(c *Cluster) *TwoNode { return &c.TwoNode }, Takeover, TwoNodeFence, StopAlone).orFrom(DefaultTwoNode),
+	choiceKey("boot_alone", func(c *Cluster) *BootAlone { return &c.BootAlone }, BootWait, BootTakeover, BootFence).or(BootWait),
+	choiceKey("no_quorum", func(c *Cluster) *NoQuorum { return &c.NoQuorum }, QuorumStop, QuorumFreeze, QuorumIgnore).
+		orFrom(func(c *Cluster) NoQuorum { return DefaultNoQuorum(c, c.Groups) }),
+	durationKey("fence_delay", func(c *Cluster) *time.Duration { return &c.FenceDelay }, 0, MaxDuration+fenceMargin).orFrom(DefaultFenceDelay).omitZero(),
+}
+
+// nodeKeys is one entry of [nodes].
+var nodeKeys = section[Node]{
+	listKey("addresses", func(n *Node) *[]string { return &n.Addresses }, list(`addresses = ["10.0.0.11"]`)).alwaysWritten(),
+	flagKey("witness", func(n *Node) *bool { return &n.Witness }),
+	numberKey("votes", func(n *Node) *int { return &n.Votes }).or(1),
+}
+
+// groupKeys is one entry of [groups]. file.groups reads line and nodes, which need the rest of the file.
+var groupKeys = section[Group]{
+	custom[Group]{name: "line", format: func(g *Group) string { return quoteText(g.Text) }, compare: diffLine},
+	flagKey("auto_failback", func(g *Group) *bool { return &g.AutoFailback }),
+	choiceKey("requires", func(g *Group) *Requires { return &g.Requires }, RequiresNothing, RequiresQuorum, RequiresFencing).or(RequiresNothing).alwaysWritten(),
+	custom[Group]{name: "nodes", format: func(g *Group) string { return quoteList(g.Nodes) }},
+	valueKey("needs", func(g *Group) *[]Need { return &g.Needs }, table.needs, formatNeeds),
+	valueKey("split_brain", func(g *Group) *bool { return &g.SplitBrain }, table.accepted, formatAccepted),
+}
+
+// resourceKeys is [resources.NAME].
+var resourceKeys = section[Resource]{
+	textKey("agent", func(r *Resource) *string { return &r.Agent }, "exec").alwaysWritten(),
+	valueKey("args", func(r *Resource) *[]string { return &r.Args }, list(`args = ["r0"]`), quoteList).normalized(withoutEmpty),
+	mapKey("params", func(r *Resource) *map[string]string { return &r.Params }, "parameter", `params = { key = "value" }`).comparedBy(diffParams),
+	timeoutKey("start", func(r *Resource) *time.Duration { return &r.StartTimeout }),
+	timeoutKey("stop", func(r *Resource) *time.Duration { return &r.StopTimeout }),
+	custom[Resource]{name: "monitor", parse: table.monitor, format: formatMonitor, compare: diffMonitor},
+	choiceKey("on_failure", func(r *Resource) *OnFailure { return &r.OnFailure }, FailRestart, FailMove, FailStop, FailIgnore, FailBlock, FailFence).or(FailRestart),
+	rangeKey("failure_limit", func(r *Resource) *int { return &r.FailureLimit }, 1, maxFailureLimit).or(DefaultFailureLimit),
+	durationKey("failure_timeout", func(r *Resource) *time.Duration { return &r.FailureTimeout }, 0, MaxDuration).readBy(table.durationOrZero).or(DefaultFailureTimeout),
+}
+
+// deviceKeys is [fencing.NAME].
+var deviceKeys = section[FenceDevice]{
+	textKey("agent", func(d *FenceDevice) *string { return &d.Agent }, "fence_ipmilan").alwaysWritten(),
+	listKey("targets", func(d *FenceDevice) *[]string { return &d.Targets }, table.targets).alwaysWritten(),
+	mapKey("ports", func(d *FenceDevice) *map[string]string { return &d.Ports }, "port of", `ports = { n1 = "3" }`),
+	mapKey("params", func(d *FenceDevice) *map[string]string { return &d.Params }, "parameter", `params = { ip = "10.0.9.1" }`),
+	rangeKey("level", func(d *FenceDevice) *int { return &d.Level }, 1, maxFenceLevel).or(1),
+	choiceKey("action", func(d *FenceDevice) *string { return &d.Action }, FenceReboot, fenceOff).or(FenceReboot),
+	durationKey("timeout", func(d *FenceDevice) *time.Duration { return &d.Timeout }, minFenceTimeout, maxFenceTimeout).or(DefaultFenceTimeout),
+	rangeKey("retries", func(d *FenceDevice) *int { return &d.Retries }, 0, maxFenceRetries).or(DefaultFenceRetries),
+	valueKey("monitor", func(d *FenceDevice) *time.Duration { return &d.MonitorInterval }, table.deviceMonitor, formatDeviceMonitor).or(DefaultFenceInterval),
+}
+
+// watchdogKeys is [watchdog].
+var watchdogKeys = section[Watchdog]{
+	textKey("device", func(w *Watchdog) *string { return &w.Device }, DefaultWatchdog).or(DefaultWatchdog).alwaysWritten(),
+	choiceKey("mode", func(w *Watchdog) *WatchdogMode { return &w.Mode }, WatchdogRequired, WatchdogAutomatic, WatchdogOff).or(WatchdogRequired).alwaysWritten(),
+	durationKey("timeout", func(w *Watchdog) *time.Duration { return &w.Timeout }, minWatchdogTimeout, maxWatchdogTimeout).zeroIsUnset(),
+}
+
+// alertKeys is [alerts.NAME].
+var alertKeys = section[Alert]{
+	valueKey("exec", func(a *Alert) *[]string { return &a.Exec }, oneOrMore(`exec = "/etc/haven/alert.sh", or exec = ["/etc/haven/alert.sh", "argument"]`), quoteOneOrMore),
+	listKey("email", func(a *Alert) *[]string { return &a.Email }, oneOrMore(`email = ["ops@example.org"]`)),
+	textKey("from", func(a *Alert) *string { return &a.From }, "haven@example.org"),
+	textKey("smtp", func(a *Alert) *string { return &a.SMTP }, "mail.example.org:25").or(DefaultSMTP).when(sendsMail).omitZero().
+		normalized(func(server string) string { return cmp.Or(server, DefaultSMTP) }),
+	textKey("user", func(a *Alert) *string { return &a.User }, "haven"),
+	textKey("password_file", func(a *Alert) *string { return &a.PasswordFile }, "/etc/haven/smtp.pass"),
+	choiceKey("tls", func(a *Alert) *MailTLS { return &a.TLS }, mailTLS...).orFrom((*Alert).DefaultTLS).when(sendsMail).omitZero(),
+	valueKey("events", func(a *Alert) *[]AlertKind { return &a.Events }, table.events, formatEvents),
+	choiceKey("level", func(a *Alert) *AlertLevel { return &a.Level }, alertLevels...).or(AlertWarn),
+	durationKey("repeat", func(a *Alert) *time.Duration { return &a.Repeat }, minAlertRepeat, MaxDuration).readBy(table.durationOrZero).zeroIsUnset(),
+	durationKey("timeout", func(a *Alert) *time.Duration { return &a.Timeout }, time.Second, maxAlertTimeout).or(DefaultAlertTimeout),
+}
+
+// directorKeys is [ipvs.NAME]. The custom keys depend on each other; directorReader.read reads them.
+var directorKeys = section[Director]{
+	custom[Director]{name: "virtual", format: formatVirtual, compare: diffVirtual},
+	custom[Director]{name: "protocol"}, // stored in each virtual service
+	textKey("scheduler", func(d *Director) *string { return &d.Scheduler }, DefaultScheduler).or(DefaultScheduler).alwaysWritten(),
+	listKey("flags", func(d *Director) *[]string { return &d.Flags }, list(`flags = ["port"]`)).normalized(sortedSet),
+	durationKey("persistence", func(d *Director) *time.Duration { return &d.Persistence }, 0, maxPersistence).readBy(table.durationOrZero),
+	custom[Director]{name: "persistence_netmask", format: formatNetmask, compare: diffNetmask},
+	flagKey("one_packet", func(d *Director) *bool { return &d.OnePacket }),
+	custom[Director]{name: "forward", format: func(d *Director) string { return quoted(d.poolForward()) }}, // stored in each server
+	custom[Director]{name: "servers", format: formatServers, compare: diffServers},
+	custom[Director]{name: "fallback", format: formatFallback, compare: diffFallback},
+	custom[Director]{name: "check", format: func(d *Director) string { return formatCheck(&d.Check) }, compare: diffPoolCheck},
+	flagKey("quiescent", func(d *Director) *bool { return &d.Quiescent }),
+	numberKey("quorum", func(d *Director) *int { return &d.Quorum }).or(1),
+	numberKey("hysteresis", func(d *Director) *int { return &d.Hysteresis }),
+	durationKey("slow_start", func(d *Director) *time.Duration { return &d.SlowStart }, 0, maxSlowStart).readBy(table.durationOrZero),
+	flagKey("everywhere", func(d *Director) *bool { return &d.Everywhere }),
+	custom[Director]{name: "sync", format: formatSync, compare: diffSync},
+	flagKey("leave", func(d *Director) *bool { return &d.Leave }),
+	valueKey("hooks", func(d *Director) *Hooks { return &d.Hooks }, table.hooks, formatHooks).comparedBy(diffHooks),
+}
+
+// serverKeys is the table form of a real server. parseServer and RealServer.text handle the string form.
+var serverKeys = section[RealServer]{
+	custom[RealServer]{name: "address", format: func(s *RealServer) string { return quoteText(s.String()) }, compare: diffAddress},
+	rangeKey("weight", func(s *RealServer) *int { return &s.Weight }, 0, maxWeight).or(1),
+	choiceKey("forward", func(s *RealServer) *Forward { return &s.Forward }, forwards...).readBy(table.forward),
+	valueKey("upper", func(s *RealServer) *uint32 { return &s.Upper }, table.connections, sprint[uint32]),
+	valueKey("lower", func(s *RealServer) *uint32 { return &s.Lower }, table.connections, sprint[uint32]),
+	custom[RealServer]{name: "check", format: func(s *RealServer) string { return formatCheck(s.Check) }, compare: diffOwnCheck},
+}
+
+// hookKeys is a director's hooks.
+var hookKeys = section[Hooks]{
+	listKey("server_up", func(h *Hooks) *[]string { return &h.ServerUp }, table.command),
+	listKey("server_down", func(h *Hooks) *[]string { return &h.ServerDown }, table.command),
+	listKey("quorum_up", func(h *Hooks) *[]string { return &h.QuorumUp }, table.command),
+	listKey("quorum_down", func(h *Hooks) *[]string { return &h.QuorumDown }, table.command),
+	listKey("fallback", func(h *Hooks) *[]string { return &h.Fallback }, table.command),
+}
+
+// checkKeys is a director's check, and the first part of [checks.NAME]. The defaults are in
+// checkDefaults, not here, because a server's check inherits missing keys from the pool's.
+var checkKeys = section[HealthCheck]{
+	custom[HealthCheck]{name: "type", format: func(c *HealthCheck) string { return quoted(c.Type) }}, // read first, by table.check
+	durationKey("interval", func(c *HealthCheck) *time.Duration { return &c.Interval }, minCheckInterval, maxCheckInterval).alwaysWritten(),
+	durationKey("timeout", func(c *HealthCheck) *time.Duration { return &c.Timeout }, minCheckTimeout, maxCheckTimeout).alwaysWritten(),
+	rangeKey("fall", func(c *HealthCheck) *int { return &c.Fall }, 1, maxCheckCount),
+	rangeKey("rise", func(c *HealthCheck) *int { return &c.Rise }, 1, maxCheckCount),
+	onlyFor(rangeKey("retry", func(c *HealthCheck) *int { return &c.Retry }, 0, maxCheckCount), repeated...),
+	onlyFor(durationKey("retry_delay", func(c *HealthCheck) *time.Duration { return &c.RetryDelay }, 0, maxCheckTimeout).readBy(table.durationOrZero), repeated...),
+	onlyFor(rangeKey("connects", func(c *HealthCheck) *int { return &c.Connects }, 0, maxCheckCount), overTCP...),
+	onlyFor(addressKey("address", func(c *HealthCheck) *netip.Addr { return &c.Address }), without(CheckOn, CheckOff)...),
+	onlyFor(rangeKey("port", func(c *HealthCheck) *int { return &c.Port }, 0, 65535), withPort...),
+	onlyFor(addressKey("source", func(c *HealthCheck) *netip.Addr { return &c.Source }), without(CheckExec, CheckOn, CheckOff)...),
+	onlyFor(textKey("path", func(c *HealthCheck) *string { return &c.Path }, "/alive"), CheckHTTP, CheckHTTPS),
+	onlyFor(textKey("host", func(c *HealthCheck) *string { return &c.Host }, "www.example.com"), CheckHTTP, CheckHTTPS, CheckSMTP, CheckSIP),
+	onlyFor(textKey("method", func(c *HealthCheck) *string { return &c.Method }, "GET").normalized(strings.ToUpper), CheckHTTP, CheckHTTPS),
+	onlyFor(textKey("digest", func(c *HealthCheck) *string { return &c.Digest }, "sha256:…").normalized(strings.ToLower), CheckHTTP, CheckHTTPS),
+	onlyFor(textKey("proxy", func(c *HealthCheck) *string { return &c.Proxy }, "10.0.0.8:3128"), CheckHTTP, CheckHTTPS),
+	onlyFor(textKey("server_name", func(c *HealthCheck) *string { return &c.ServerName }, "www.example.com"), encrypted...),
+	onlyFor(textKey("ca", func(c *HealthCheck) *string { return &c.CA }, "/etc/haven/ca.pem"), encrypted...),
+	onlyFor(textKey("send", func(c *HealthCheck) *string { return &c.Send }, "PING"), sending...),
+	onlyFor(textKey("expect", func(c *HealthCheck) *string { return &c.Expect }, "PONG"), answering...),
+	onlyFor(textKey("match", func(c *HealthCheck) *string { return &c.Match }, "^[0-9]+$"), answering...),
+	onlyFor(textKey("login", func(c *HealthCheck) *string { return &c.Login }, "haven"), append(slices.Clone(loggedIn), CheckSIP)...),
+	onlyFor(textKey("password", func(c *HealthCheck) *string { return &c.Password }, "…"), loggedIn...),
+	onlyFor(textKey("password_file", func(c *HealthCheck) *string { return &c.PasswordFile }, "/etc/haven/check.pass"), loggedIn...),
+	onlyFor(textKey("database", func(c *HealthCheck) *string { return &c.Database }, "shop"), CheckMySQL, CheckPgSQL),
+	onlyFor(textKey("secret", func(c *HealthCheck) *string { return &c.Secret }, "…"), CheckRadius),
+	onlyFor(textKey("secret_file", func(c *HealthCheck) *string { return &c.SecretFile }, "/etc/haven/radius.secret"), CheckRadius),
+	onlyFor(textKey("record", func(c *HealthCheck) *string { return &c.Record }, "A").normalized(strings.ToUpper), CheckDNS),
+	onlyFor(textKey("convention", func(c *HealthCheck) *string { return &c.Convention }, ConventionPlain), CheckExec),
+	onlyFor(textKey("user", func(c *HealthCheck) *string { return &c.User }, "nobody"), CheckExec),
+	onlyFor(durationKey("behind", func(c *HealthCheck) *time.Duration { return &c.Behind }, time.Second, 24*time.Hour).zeroIsUnset(), CheckMySQL),
+	onlyFor(listKey("status", func(c *HealthCheck) *[]string { return &c.Status }, table.status), CheckHTTP, CheckHTTPS),
+	onlyFor(flagKey("redirects", func(c *HealthCheck) *bool { return &c.Redirects }), CheckHTTP, CheckHTTPS),
+	onlyFor(flagKey("verify", func(c *HealthCheck) *bool { return &c.Verify }), encrypted...),
+	onlyFor(listKey("command", func(c *HealthCheck) *[]string { return &c.Command }, table.command), CheckExec),
+}
+
+// serviceCheckKeys is the rest of [checks.NAME]. table.serviceCheck reads the subjects and everywhere together.
+var serviceCheckKeys = section[ServiceCheck]{
+	subjectKey(CheckProcess),
+	subjectKey(CheckInterface),
+	subjectKey(CheckRoute),
+	subjectKey(CheckFile),
+	subjectKey(CheckUnit),
+	custom[ServiceCheck]{name: "everywhere", format: formatEverywhere},
+}

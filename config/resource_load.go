@@ -1,0 +1,124 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// unused warns about resources that no line names.
+func (f *file) unused(names map[string]bool) {
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		f.warn(f.doc.at("resources", name), fmt.Sprintf("[resources.%s] is in no group", quoteKey(name)), fmt.Sprintf("name %s in a group's line, or take it out", name))
+	}
+}
+
+// resourceTables are the keys of a resource that can be tables of their own.
+var resourceTables = []string{"params", "start", "stop", "monitor"}
+
+// resources reads all [resources.NAME], and returns the set of their names too.
+func (f *file) resources() (map[string]Resource, map[string]bool) {
+	t, ok := f.sub("resources", "[resources.NAME] with agent = \"…\" below it")
+	defined, unused := map[string]Resource{}, map[string]bool{}
+	for _, name := range f.intended["resources"] {
+		defined[name] = Resource{Name: name, Agent: name}
+	}
+	if !ok {
+		return defined, unused
+	}
+	for _, name := range t.keys() {
+		long, ok := t.sub(name, fmt.Sprintf("[resources.%s] with agent = \"…\" below it", quoteKey(name)))
+		defined[name] = Resource{Name: name, Agent: name, OnFailure: FailRestart, FailureLimit: 1}
+		unused[name] = true
+		if !ok {
+			continue
+		}
+		if name == "" || len(name) > 200 || strings.ContainsFunc(name, func(r rune) bool {
+			return r <= ' ' || r == ',' || r == '#' || r == 0x7f || r == 0x85 || r == 0xa0 || r == 0xfffd
+		}) || strings.Contains(name, "::") || name[0] == '-' || len(strings.Fields(name)) != 1 {
+			t.wrong(t.keyAt(name), fmt.Sprintf("%q is not a name for a resource", name), "1 to 200 printable characters without blanks, commas, # or ::, the first one no dash")
+			continue
+		}
+		defined[name] = f.resource(name, long)
+	}
+	return defined, unused
+}
+
+func (f *file) resource(name string, t table) Resource {
+	r := Resource{Name: name, Line: f.doc.keyAt(t.path...).Line}
+	resourceKeys.read(t, &r)
+	switch {
+	case !t.has("agent"):
+		t.wrong(t.at(), fmt.Sprintf("[resources.%s] has no agent", quoteKey(name)), `agent = "exec", or the name of another agent or of a script in resource.d or init.d`)
+	case r.Agent == "" && t.values["agent"] != "":
+		// not a text: complained about
+	case strings.Contains(r.Agent, "::"):
+		agent, rest, _ := strings.Cut(r.Agent, "::")
+		t.wrong(t.at("agent"), fmt.Sprintf("agent = %q has arguments in it", r.Agent), fmt.Sprintf("agent = %q and args = %s", agent, quoteList(strings.Split(rest, "::"))))
+	default:
+		word, mistakes := Word(r.Agent)
+		if len(word.Args) > 0 || r.Agent == "" || len(strings.Fields(r.Agent)) != 1 || len(mistakes) > 0 && !isAddressAgent(r.Agent) {
+			t.wrong(t.at("agent"), fmt.Sprintf("%q is not the name of an agent", r.Agent), agentNames)
+		}
+	}
+	if isAddressAgent(r.Agent) {
+		f.addressResource(t, &r)
+	}
+	// Check would miss a resource that is in no group.
+	for _, p := range resourceKeys.check(&r, "", t.at) {
+		f.mistakes = append(f.mistakes, p)
+		f.said[p.What] = true
+	}
+	return r
+}
+
+// addressResource checks the address of a long form.
+func (f *file) addressResource(t table, r *Resource) {
+	switch {
+	case len(r.Args) == 1:
+		for _, m := range addressMistakes(r.Args[0], r.Args[0]) {
+			f.mistakes = append(f.mistakes, m.At(t.at("args")))
+		}
+	case len(r.Args) > 1:
+		t.wrong(t.at("args"), fmt.Sprintf("%s takes one argument, an address, not %d", r.Agent, len(r.Args)), fmt.Sprintf("args = [%q]", r.Args[0]))
+	default:
+		if _, ok := r.ServiceAddress(); !ok {
+			t.wrong(t.at("agent"), fmt.Sprintf("%s needs an address", r.Agent), `args = ["10.0.0.100/24"], or params = { ip = "10.0.0.100", cidr_netmask = "24" }`)
+		}
+	}
+}
+
+// withoutEmpty drops empty arguments, as a group's line does.
+func withoutEmpty(args []string) []string {
+	if args = slices.DeleteFunc(args, func(a string) bool { return a == "" }); len(args) == 0 {
+		return nil
+	}
+	return args
+}
+
+// timeoutKey is start or stop.
+func timeoutKey(name string, at func(*Resource) *time.Duration) row[Resource] {
+	read := func(t table, key string) time.Duration { return t.timeout(key, "timeout") }
+	write := func(d time.Duration) string { return settings{{"timeout", quoteSpan(d)}}.inline() }
+	return valueKey(name, at, read, write).comparedBy(func(a, b time.Duration) []string { return changed(name+" timeout", a, b) })
+}
+
+// timeout reads a duration, or the timeout of a table with the known keys.
+func (t table) timeout(key string, known ...string) time.Duration {
+	if _, ok := t.values[key].(map[string]any); !ok {
+		return t.duration(key, 0)
+	}
+	sub, _ := t.sub(key, "")
+	sub.only(known...)
+	return sub.duration("timeout", 0)
+}
+
+func (t table) monitor(r *Resource) {
+	r.MonitorTimeout = t.timeout("monitor", "timeout", "interval")
+	if _, ok := t.values["monitor"].(map[string]any); ok {
+		sub, _ := t.sub("monitor", "")
+		r.MonitorInterval = sub.duration("interval", 0)
+	}
+}
