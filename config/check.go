@@ -177,6 +177,7 @@ func (k *checker) nodes() {
 			runners++
 		}
 		k.add(nodeKeys.check(&n, fmt.Sprintf("node %q", n.Name), k.below("nodes", n.Name)))
+		k.linkCount(n)
 		k.addresses(n, addresses)
 	}
 	if voters == 0 {
@@ -187,7 +188,7 @@ func (k *checker) nodes() {
 	}
 }
 
-func (k *checker) addresses(n Node, taken map[netip.Addr]string) {
+func (k *checker) linkCount(n Node) {
 	first := k.c.Nodes[0]
 	where := k.at("nodes", n.Name)
 	switch links := len(n.Addresses); {
@@ -199,6 +200,10 @@ func (k *checker) addresses(n Node, taken map[netip.Addr]string) {
 	case links != len(first.Addresses) && len(first.Addresses) > 0 && len(first.Addresses) <= MaxLinks:
 		k.wrong(where, fmt.Sprintf("node %q has %d address%s where %q has %d", n.Name, links, plural(links, "es"), first.Name, len(first.Addresses)), "one address per link, the same number for every node, in the same order")
 	}
+}
+
+func (k *checker) addresses(n Node, taken map[netip.Addr]string) {
+	first := k.c.Nodes[0]
 	for i, text := range n.Addresses {
 		where := k.at("nodes", n.Name, fmt.Sprintf("[%d]", i))
 		a, err := netip.ParseAddr(text)
@@ -210,7 +215,7 @@ func (k *checker) addresses(n Node, taken map[netip.Addr]string) {
 			k.wrong(where, fmt.Sprintf("link-local address %s means a different place on every node", text), "a global or unique-local address, as in fd00::11")
 		case a.Is4In6():
 			k.wrong(where, fmt.Sprintf("%s is an IPv4 address in IPv6 notation", text), fmt.Sprintf("%q", a.Unmap()))
-		case a.IsUnspecified() || a.IsMulticast() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
+		case !isUnicast(a):
 			k.wrong(where, fmt.Sprintf("%s is not the address of one machine", text), `the node's own address on this link, such as "10.0.0.11"`)
 		}
 		if other, ok := taken[a]; ok {
@@ -224,6 +229,10 @@ func (k *checker) addresses(n Node, taken map[netip.Addr]string) {
 			}
 		}
 	}
+}
+
+func isUnicast(a netip.Addr) bool {
+	return !a.IsUnspecified() && !a.IsMulticast() && a != netip.AddrFrom4([4]byte{255, 255, 255, 255})
 }
 
 func family(a netip.Addr) string {

@@ -31,6 +31,7 @@ func (k *checker) directors() {
 		c := directorChecker{checker: k, d: d}
 		c.virtual(owners)
 		c.scheduling()
+		c.persistence()
 		c.servers()
 		c.quorum()
 		c.check(&d.Check, "check")
@@ -76,7 +77,7 @@ func (k *directorChecker) virtual(owners map[string]string) {
 		case !v.Address.IsValid() || !slices.Contains(protocols, v.Protocol) || v.IPv6:
 			k.wrong(where, fmt.Sprintf("%q of director %q is not a virtual service", v.Text(), d.Name), `"10.0.0.100:80"`)
 			continue
-		case a.Is4In6() || a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() || a.IsLoopback() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
+		case a.Is4In6() || a.Zone() != "" || !isUnicast(a) || a.IsLoopback():
 			k.wrong(where, fmt.Sprintf("%s cannot be an address of a service", a), `an address that clients reach, such as "10.0.0.100:80"`)
 		case v.Address.Port() == 0 && d.Persistence == 0:
 			k.wrong(where, fmt.Sprintf("virtual service %s has port 0, every port, without persistence: the kernel takes it for connections that belong together only", v.Text()), `persistence = "5m", or a port`)
@@ -84,18 +85,24 @@ func (k *directorChecker) virtual(owners map[string]string) {
 		if v.Is6() != d.Virtual[0].Is6() {
 			k.wrong(where, fmt.Sprintf("director %q has virtual services of IPv4 and of IPv6: they cannot share servers", d.Name), "two directors, one for each")
 		}
-		if other, ok := owners[v.String()]; ok {
-			what := fmt.Sprintf("virtual service %s is in director %q and in director %q", v.Text(), other, d.Name)
-			if other == d.Name {
-				what = fmt.Sprintf("virtual service %s is in director %q twice", v.Text(), d.Name)
-			}
-			k.wrong(where, what, "each service once: the kernel has one table on a node")
-		}
-		owners[v.String()] = d.Name
+		k.claim(v, where, owners)
 		if d.OnePacket && v.Mark == 0 && v.Protocol != "udp" {
 			k.wrong(k.place("one_packet"), fmt.Sprintf("one_packet is for UDP, and virtual service %s of director %q is %s", v.Text(), d.Name, v.Protocol), fmt.Sprintf("%q, or leave it out", v.Address.String()+"/udp"))
 		}
 	}
+}
+
+// claim records which director has a virtual service, and reports a duplicate.
+func (k *directorChecker) claim(v Virtual, where Place, owners map[string]string) {
+	d := k.d
+	if other, ok := owners[v.String()]; ok {
+		what := fmt.Sprintf("virtual service %s is in director %q and in director %q", v.Text(), other, d.Name)
+		if other == d.Name {
+			what = fmt.Sprintf("virtual service %s is in director %q twice", v.Text(), d.Name)
+		}
+		k.wrong(where, what, "each service once: the kernel has one table on a node")
+	}
+	owners[v.String()] = d.Name
 }
 
 func (k *directorChecker) scheduling() {
@@ -127,6 +134,10 @@ func (k *directorChecker) scheduling() {
 			k.wrong(where.On(flag), fmt.Sprintf("director %q has the flag %q twice", d.Name, flag), "each flag once")
 		}
 	}
+}
+
+func (k *directorChecker) persistence() {
+	d := k.d
 	if p := d.Persistence; p > 0 && p < maxPersistence && p%time.Second != 0 {
 		k.wrong(k.place("persistence"), fmt.Sprintf("persistence %s of director %q is not a whole number of seconds, which is all that the kernel knows", Span(p), d.Name), fmt.Sprintf("persistence = %q", Span(seconds(p))))
 	}
@@ -190,7 +201,7 @@ func (k *directorChecker) servers() {
 func (k *directorChecker) server(s *RealServer, path ...string) {
 	d, where, a := k.d, k.place(path...), s.Address.Addr()
 	switch {
-	case !a.IsValid() || a.Is4In6() || a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
+	case !a.IsValid() || a.Is4In6() || a.Zone() != "" || !isUnicast(a):
 		k.wrong(where, fmt.Sprintf("%s cannot be the address of a server", a), `an address that the director reaches, such as "10.0.0.21:80"`)
 		return
 	case len(d.Virtual) > 0 && a.Is6() != d.Virtual[0].Is6():

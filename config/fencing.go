@@ -179,9 +179,13 @@ func (k *checker) fenceAgent(d *FenceDevice) {
 	case native && len(d.Params)+len(d.Ports) > 0:
 		k.wrong(k.at("fencing", d.Name), fmt.Sprintf("fence device %q: %s takes neither params nor ports", d.Name, d.Agent), "leave them out")
 	}
-	if native {
-		return
+	if !native {
+		k.fenceParams(d)
 	}
+}
+
+// fenceParams refuses parameters that Haven sets itself or has a key for.
+func (k *checker) fenceParams(d *FenceDevice) {
 	for _, key := range sortedKeys(d.Params) {
 		fix := ""
 		switch {
@@ -255,7 +259,7 @@ func (k *checker) ping() {
 		case a.Zone() != "" || a.Is6() && a.IsLinkLocalUnicast() || a.Is4In6():
 			k.wrong(where, fmt.Sprintf("ping: %s does not mean the same host on every node", text), `an address such as "10.0.0.1" or "fd00::1"`)
 			continue
-		case a.IsUnspecified() || a.IsMulticast() || a.IsLoopback() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
+		case !isUnicast(a) || a.IsLoopback():
 			k.wrong(where, fmt.Sprintf("ping: %s is not the address of one other machine", text), `an address such as "10.0.0.1", the router's for instance`)
 			continue
 		case seen[a]:

@@ -58,7 +58,7 @@ func (k *checker) serviceCheck(s *ServiceCheck) {
 	}
 	if example, ok := subjects[s.Type]; ok {
 		key := string(s.Type)
-		if fix := subjectMistake(s.Type, s.Subject); s.Subject == "" {
+		if fix := subjectFix(s.Type, s.Subject); s.Subject == "" {
 			k.wrong(p.place(key), lacks(s, key), fmt.Sprintf("%s = %q", key, example))
 		} else if fix != "" {
 			k.wrong(p.place(key), fmt.Sprintf("%q is not %s", s.Subject, map[CheckType]string{
@@ -73,15 +73,15 @@ func (k *checker) serviceCheck(s *ServiceCheck) {
 	case s.Type == CheckUnit && s.Everywhere != s.Subject:
 		k.wrong(p.place("everywhere"), fmt.Sprintf("%s looks at %s and keeps %s running", p.who, s.Subject, s.Everywhere), "the same unit")
 	case s.Type != CheckUnit:
-		if fix := subjectMistake(CheckUnit, s.Everywhere); fix != "" {
+		if fix := subjectFix(CheckUnit, s.Everywhere); fix != "" {
 			k.wrong(p.place("unit"), fmt.Sprintf("%q is not the name of a systemd unit", s.Everywhere), fix)
 		}
 	}
 }
 
-// subjectMistake says what would be right instead of what a check is to look at; empty:
+// subjectFix says what would be right instead of what a check is to look at; empty:
 // that is right.
-func subjectMistake(kind CheckType, subject string) string {
+func subjectFix(kind CheckType, subject string) string {
 	example := fmt.Sprintf("%s = %q", kind, subjects[kind])
 	switch kind {
 	case CheckUnit:
@@ -101,25 +101,30 @@ func subjectMistake(kind CheckType, subject string) string {
 			return example
 		}
 	case CheckRoute:
-		if subject == "default" {
-			return ""
-		}
-		p, err := netip.ParsePrefix(subject)
-		if a, e := netip.ParseAddr(subject); e == nil {
-			return fmt.Sprintf("%q for the route to this address alone, or \"default\"", netip.PrefixFrom(a, a.BitLen()))
-		}
-		switch {
-		case err != nil:
-			return example + `, "::/0" or "10.1.0.0/16"`
-		case p != p.Masked():
-			return fmt.Sprintf("route = %q", p.Masked())
-		case p.Addr().Is4() && p.Bits() == 0:
-			return example
-		}
+		return routeFix(subject, example)
 	case CheckFile:
 		if !filepath.IsAbs(subject) || strings.ContainsRune(subject, 0) {
 			return example
 		}
+	}
+	return ""
+}
+
+func routeFix(subject, example string) string {
+	if subject == "default" {
+		return ""
+	}
+	p, err := netip.ParsePrefix(subject)
+	if a, e := netip.ParseAddr(subject); e == nil {
+		return fmt.Sprintf("%q for the route to this address alone, or \"default\"", netip.PrefixFrom(a, a.BitLen()))
+	}
+	switch {
+	case err != nil:
+		return example + `, "::/0" or "10.1.0.0/16"`
+	case p != p.Masked():
+		return fmt.Sprintf("route = %q", p.Masked())
+	case p.Addr().Is4() && p.Bits() == 0:
+		return example
 	}
 	return ""
 }

@@ -136,8 +136,7 @@ func addressMistakes(word, arg string) []Mistake {
 	if len(fields) > 1 {
 		rest := fields[1:]
 		if iface := rest[0]; iface != "" && (iface[0] < '0' || iface[0] > '9') {
-			name, _, _ := strings.Cut(iface, ":")
-			if len(iface) > 15 || !isInterface(name) || strings.HasSuffix(iface, ":") || strings.Count(iface, ":") > 1 {
+			if !isLabelledInterface(iface) {
 				return wrong("%q is not an interface, or interface:label, of at most 15 bytes", iface)
 			}
 			rest = rest[1:]
@@ -153,6 +152,12 @@ func addressMistakes(word, arg string) []Mistake {
 		}
 	}
 	return nil
+}
+
+// isLabelledInterface reports whether text is INTERFACE or INTERFACE:LABEL.
+func isLabelledInterface(text string) bool {
+	name, _, _ := strings.Cut(text, ":")
+	return len(text) <= 15 && isInterface(name) && !strings.HasSuffix(text, ":") && strings.Count(text, ":") <= 1
 }
 
 // ServiceAddress is the IP address a resource brings up, if its definition
@@ -195,23 +200,7 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 	if len(words) == 0 {
 		return g, []Mistake{{What: fmt.Sprintf("the line of group %q is empty", name), Fix: `"NODE RESOURCE…", as in "n1 10.0.0.100/24"`}}
 	}
-	var mistakes []Mistake
-	var preferred []string
-	for n := range strings.SplitSeq(words[0], ",") {
-		i := slices.IndexFunc(nodes, func(node Node) bool { return node.Name == n })
-		switch {
-		case n == "":
-			mistakes = append(mistakes, Mistake{Word: words[0], What: fmt.Sprintf("%q has an empty node name", words[0]), Fix: "n1,n2 without blanks or empty names"})
-		case i < 0:
-			mistakes = append(mistakes, Mistake{Word: words[0], What: fmt.Sprintf("group %q names %q, which is not a node", name, n), Fix: "the first word of a line is the preferred node; " + nodesAre(nodes, n)})
-		case nodes[i].Witness:
-			mistakes = append(mistakes, Mistake{Word: words[0], What: fmt.Sprintf("group %q names the witness %q, which runs nothing", name, n), Fix: nodesAre(nodes, n)})
-		case slices.Contains(preferred, n):
-			mistakes = append(mistakes, Mistake{Word: words[0], What: fmt.Sprintf("group %q names node %q twice", name, n), Fix: "each node once"})
-		default:
-			preferred = append(preferred, n)
-		}
-	}
+	preferred, mistakes := preferredNodes(name, words[0], nodes)
 	g.Nodes, g.Preferred = preferred, len(preferred)
 	for _, n := range nodes {
 		if !n.Witness && !slices.Contains(preferred, n.Name) {
@@ -262,6 +251,28 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 		}
 	}
 	return g, mistakes
+}
+
+// preferredNodes parses the first word of the named group's line.
+func preferredNodes(name, word string, nodes []Node) ([]string, []Mistake) {
+	var mistakes []Mistake
+	var preferred []string
+	for n := range strings.SplitSeq(word, ",") {
+		i := slices.IndexFunc(nodes, func(node Node) bool { return node.Name == n })
+		switch {
+		case n == "":
+			mistakes = append(mistakes, Mistake{Word: word, What: fmt.Sprintf("%q has an empty node name", word), Fix: "n1,n2 without blanks or empty names"})
+		case i < 0:
+			mistakes = append(mistakes, Mistake{Word: word, What: fmt.Sprintf("group %q names %q, which is not a node", name, n), Fix: "the first word of a line is the preferred node; " + nodesAre(nodes, n)})
+		case nodes[i].Witness:
+			mistakes = append(mistakes, Mistake{Word: word, What: fmt.Sprintf("group %q names the witness %q, which runs nothing", name, n), Fix: nodesAre(nodes, n)})
+		case slices.Contains(preferred, n):
+			mistakes = append(mistakes, Mistake{Word: word, What: fmt.Sprintf("group %q names node %q twice", name, n), Fix: "each node once"})
+		default:
+			preferred = append(preferred, n)
+		}
+	}
+	return preferred, mistakes
 }
 
 // Limit keeps of the group's nodes only those listed.

@@ -84,9 +84,11 @@ func (k *probeChecker) check(c *HealthCheck, types []CheckType) {
 		}
 	}
 	k.add(checkKeys.check(c, k.who, k.place))
-	k.numbers(c)
+	k.timing(c)
+	k.endpoints(c)
 	k.texts(c)
 	k.secrets(c)
+	k.login(c)
 	if c.Type == CheckExec {
 		if len(c.Command) == 0 {
 			k.wrong(k.place("command"), k.who+" has no command", `command = ["/etc/haven/alive.sh"]`)
@@ -119,13 +121,16 @@ func belongsTo(key string, types []CheckType, on CheckType) string {
 	return fmt.Sprintf("leave %s out, or another type", key)
 }
 
-func (k *probeChecker) numbers(c *HealthCheck) {
+func (k *probeChecker) timing(c *HealthCheck) {
 	if c.RetryDelay > 0 && c.Retry == 0 {
 		k.wrong(k.place("retry_delay"), k.who+" has a retry_delay without retry", "retry = 1, or leave it out")
 	}
 	if c.Timeout > 5*c.Interval && c.Interval >= minCheckInterval {
 		k.warn(k.place("timeout"), fmt.Sprintf("%s has a timeout of %s and an interval of %s: what hangs is noticed after the timeout, and the interval says little", k.who, Span(c.Timeout), Span(c.Interval)), "a shorter timeout, or a longer interval")
 	}
+}
+
+func (k *probeChecker) endpoints(c *HealthCheck) {
 	for key, a := range map[string]netip.Addr{"address": c.Address, "source": c.Source} {
 		if a.IsValid() && (a.Is4In6() || a.Zone() != "" || a.IsUnspecified() || a.IsMulticast()) {
 			k.wrong(k.place(key), fmt.Sprintf("%s of %s cannot be %s", key, k.who, a), `the address of a machine, such as "10.0.0.21"`)
@@ -140,12 +145,10 @@ func (k *probeChecker) numbers(c *HealthCheck) {
 
 func (k *probeChecker) texts(c *HealthCheck) {
 	web := c.Type == CheckHTTP || c.Type == CheckHTTPS
-	printable := func(key, text string) bool {
+	printable := func(key, text string) {
 		if strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
 			k.wrong(k.place(key), fmt.Sprintf("%s = %q of %s has blanks or control characters in it", key, text, k.who), "leave them out; in a path a blank is %20")
-			return false
 		}
-		return true
 	}
 	if web {
 		if !strings.HasPrefix(c.Path, "/") {
@@ -160,6 +163,15 @@ func (k *probeChecker) texts(c *HealthCheck) {
 			k.wrong(k.place("method"), fmt.Sprintf("the answer to HEAD has no body, and %s expects something in it", k.who), `method = "GET"`)
 		}
 	}
+	k.send(c)
+	printable("host", c.Host)
+	printable("server_name", c.ServerName)
+	printable("database", c.Database)
+	k.answer(c)
+	k.references(c)
+}
+
+func (k *probeChecker) send(c *HealthCheck) {
 	if c.Type == CheckSIP && c.Send != "" && c.Send != "udp" && c.Send != "tcp" {
 		k.wrong(k.place("send"), fmt.Sprintf("send = %q of %s is none of the choices", c.Send, k.who), `send = "udp" or "tcp": over which its OPTIONS go`)
 	}
@@ -173,9 +185,10 @@ func (k *probeChecker) texts(c *HealthCheck) {
 		}
 		k.wrong(k.place("expect"), k.who+" expects something and asks for nothing", fmt.Sprintf(`send = "…": %s`, what))
 	}
-	printable("host", c.Host)
-	printable("server_name", c.ServerName)
-	printable("database", c.Database)
+}
+
+// answer checks what the probe expects.
+func (k *probeChecker) answer(c *HealthCheck) {
 	for _, s := range c.Status {
 		m := statusForm.FindStringSubmatch(s)
 		if m == nil || m[2] != "" && m[1] > m[2] {
@@ -190,6 +203,10 @@ func (k *probeChecker) texts(c *HealthCheck) {
 			k.wrong(k.place("match"), fmt.Sprintf("match = %q of %s is not a regular expression: %v", c.Match, k.who, err), "an expression as RE2 has them; '…' in single quotes needs no doubled backslashes")
 		}
 	}
+}
+
+// references checks the keys that name a proxy, a DNS record type or a file.
+func (k *probeChecker) references(c *HealthCheck) {
 	if c.Proxy != "" {
 		host, port, ok := cutPort(c.Proxy)
 		if n, err := strconv.Atoi(port); !ok || host == "" || err != nil || n < 1 || n > 65535 || strings.ContainsAny(host, "/ @") {
@@ -232,13 +249,17 @@ func cutPort(text string) (host, port string, ok bool) {
 
 // secrets checks who a probe is. No message shows a password.
 func (k *probeChecker) secrets(c *HealthCheck) {
-	password, secret := c.Password != "" || c.PasswordFile != "", c.Secret != "" || c.SecretFile != ""
 	if c.Password != "" && c.PasswordFile != "" {
 		k.wrong(k.place("password_file"), k.who+" has a password and a password_file", "one of the two; a file with mode 0600 is the better one")
 	}
 	if c.Secret != "" && c.SecretFile != "" {
 		k.wrong(k.place("secret_file"), k.who+" has a secret and a secret_file", "one of the two; a file with mode 0600 is the better one")
 	}
+}
+
+// login checks that the probe has the credentials its protocol needs.
+func (k *probeChecker) login(c *HealthCheck) {
+	password, secret := c.Password != "" || c.PasswordFile != "", c.Secret != "" || c.SecretFile != ""
 	switch c.Type {
 	case CheckMySQL, CheckPgSQL:
 		if c.Login == "" && (c.Send != "" || c.Behind != 0 || password) {

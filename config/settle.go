@@ -238,8 +238,7 @@ func (k *checker) first(paths ...[]string) Place {
 func Settle(c *Cluster, at Locate) (mistakes, warnings Problems) {
 	c.FillDirectors()
 	k := checker{c: c, at: at}
-	shoots := len(c.Voters()) == 2 && c.TwoNode == TwoNodeFence
-	used := shoots
+	used := c.TwoFence()
 	for i := range c.Groups {
 		g := &c.Groups[i]
 		storage := slices.IndexFunc(g.Resources, func(r Resource) bool { return r.Exclusive })
@@ -257,23 +256,29 @@ func Settle(c *Cluster, at Locate) (mistakes, warnings Problems) {
 		if storage >= 0 {
 			k.storage(g, &g.Resources[storage])
 		}
-		if g.Requires == RequiresQuorum && !g.AddressesOnly() && c.Watchdog.Mode != WatchdogRequired && (storage < 0 || g.SplitBrain) {
-			taken := "never taken over from one"
-			if c.Watchdog.On() {
-				taken = "taken over only from one that has armed a watchdog all the same"
-			}
-			k.warn(k.at("groups", g.Name, "requires"), fmt.Sprintf("group %q requires quorum and there is no required watchdog: nobody can know that a silent owner has stopped it, so it is %s (groups of addresses alone, and of directors with them, are)", g.Name, taken),
-				`[watchdog], or requires = "nothing" or "fencing"`)
-		}
-		if g.Requires == RequiresNothing && c.NoQuorum == QuorumIgnore && (len(c.Voters()) != 2 || c.TwoNode == StopAlone) {
-			k.warn(k.first([]string{"quorum", "no_quorum"}), fmt.Sprintf(`no_quorum = "ignore" and group %q requires nothing: where the network is cut, it runs on both sides for as long as that lasts`, g.Name), `no_quorum = "freeze" or "stop"`)
-		}
+		k.weakRequirement(g, storage >= 0)
 		used = used || g.Requires == RequiresFencing || slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.OnFailure == FailFence })
 	}
 	if len(c.Fencing) > 0 && !used && len(c.Groups) > 0 {
 		k.warn(k.at("fencing", c.Fencing[0].Name), "nothing requires fencing: the devices are used by order only (haven node fence)", `requires = "fencing" in the groups that must never run twice`)
 	}
 	return k.mistakes, k.warnings
+}
+
+// weakRequirement warns if a group may never fail over, or may run twice without limit.
+func (k *checker) weakRequirement(g *Group, storage bool) {
+	c := k.c
+	if g.Requires == RequiresQuorum && !g.AddressesOnly() && c.Watchdog.Mode != WatchdogRequired && (!storage || g.SplitBrain) {
+		taken := "never taken over from one"
+		if c.Watchdog.On() {
+			taken = "taken over only from one that has armed a watchdog all the same"
+		}
+		k.warn(k.at("groups", g.Name, "requires"), fmt.Sprintf("group %q requires quorum and there is no required watchdog: nobody can know that a silent owner has stopped it, so it is %s (groups of addresses alone, and of directors with them, are)", g.Name, taken),
+			`[watchdog], or requires = "nothing" or "fencing"`)
+	}
+	if g.Requires == RequiresNothing && c.NoQuorum == QuorumIgnore && (len(c.Voters()) != 2 || c.TwoNode == StopAlone) {
+		k.warn(k.first([]string{"quorum", "no_quorum"}), fmt.Sprintf(`no_quorum = "ignore" and group %q requires nothing: where the network is cut, it runs on both sides for as long as that lasts`, g.Name), `no_quorum = "freeze" or "stop"`)
+	}
 }
 
 // Where is the place of a group's resource: its [resources.NAME], or its word in

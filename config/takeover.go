@@ -184,8 +184,7 @@ func (w Wait) lapse(c *Cluster, g *Group) Wait {
 // overlap says how long a cut-off owner may run the group beside the new one.
 func (t *TakeoverTime) overlap(c *Cluster, g *Group) {
 	voters := c.Voters()
-	shoots := len(voters) == 2 && c.TwoNode == TwoNodeFence
-	if t.CutOff.Never != "" || g.Requires != RequiresNothing || shoots {
+	if t.CutOff.Never != "" || g.Requires != RequiresNothing || c.TwoFence() {
 		return
 	}
 	if len(voters) == 2 && c.TwoNode == Takeover || c.NoQuorum == QuorumIgnore {

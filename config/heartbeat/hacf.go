@@ -150,6 +150,33 @@ func (cf *haCF) directive(name string, args []string, p config.Place) {
 // finish makes the checks that need the whole file.
 func (cf *haCF) finish() {
 	whole := config.Place{File: cf.file}
+	cf.timing()
+	if cf.seen["auto_failback"] == 0 && cf.seen["nice_failback"] == 0 {
+		cf.warn(whole, "auto_failback is not set; Heartbeat's legacy mode is taken as on: groups go back to their preferred node", "auto_failback on or auto_failback off")
+	}
+	if len(cf.nodes) == 0 {
+		cf.wrong(whole, "no nodes are defined", "node n1 n2, the names as in uname -n")
+	}
+	if len(cf.links) == 0 && cf.seen["bcast"]+cf.seen["udp"]+cf.seen["ucast"]+cf.seen["ucast6"]+cf.seen["mcast"]+cf.seen["mcast6"] == 0 {
+		if cf.serial {
+			cf.wrong(cf.places["serial"], "serial is the only link, and this version has no serial links", "bcast eth0, or ucast eth0 and the other node's address")
+		} else {
+			cf.wrong(whole, "no link is defined", "bcast eth0, or ucast eth0 and the other node's address")
+		}
+	}
+	if len(cf.links) > config.MaxLinks {
+		cf.wrong(cf.links[config.MaxLinks].place, fmt.Sprintf("this is link %d; there can be at most %d", config.MaxLinks+1, config.MaxLinks), "keep the three best links")
+	}
+	for _, l := range cf.links {
+		if cf.seen["udpport"] > 0 && (l.media == "bcast" || strings.HasPrefix(l.media, "ucast")) && l.place.Line < cf.places["udpport"].Line {
+			cf.warn(cf.places["udpport"], fmt.Sprintf("udpport comes after a link; Heartbeat used the default port for that one, here all links use %d", cf.port), "")
+			break
+		}
+	}
+}
+
+// timing fills in the default times and checks the times against each other.
+func (cf *haCF) timing() {
 	if cf.warntime == 0 {
 		cf.warntime = cf.deadtime / 2
 	}
@@ -187,28 +214,6 @@ func (cf *haCF) finish() {
 	if cf.warntime > cf.deadtime {
 		cf.warn(cf.first("warntime", "deadtime"), fmt.Sprintf("warntime %s is longer than deadtime and is taken as %s: a late node is dead before it is late", config.Span(cf.warntime), config.Span(cf.deadtime)), "")
 		cf.warntime = cf.deadtime
-	}
-	if cf.seen["auto_failback"] == 0 && cf.seen["nice_failback"] == 0 {
-		cf.warn(whole, "auto_failback is not set; Heartbeat's legacy mode is taken as on: groups go back to their preferred node", "auto_failback on or auto_failback off")
-	}
-	if len(cf.nodes) == 0 {
-		cf.wrong(whole, "no nodes are defined", "node n1 n2, the names as in uname -n")
-	}
-	if len(cf.links) == 0 && cf.seen["bcast"]+cf.seen["udp"]+cf.seen["ucast"]+cf.seen["ucast6"]+cf.seen["mcast"]+cf.seen["mcast6"] == 0 {
-		if cf.serial {
-			cf.wrong(cf.places["serial"], "serial is the only link, and this version has no serial links", "bcast eth0, or ucast eth0 and the other node's address")
-		} else {
-			cf.wrong(whole, "no link is defined", "bcast eth0, or ucast eth0 and the other node's address")
-		}
-	}
-	if len(cf.links) > config.MaxLinks {
-		cf.wrong(cf.links[config.MaxLinks].place, fmt.Sprintf("this is link %d; there can be at most %d", config.MaxLinks+1, config.MaxLinks), "keep the three best links")
-	}
-	for _, l := range cf.links {
-		if cf.seen["udpport"] > 0 && (l.media == "bcast" || strings.HasPrefix(l.media, "ucast")) && l.place.Line < cf.places["udpport"].Line {
-			cf.warn(cf.places["udpport"], fmt.Sprintf("udpport comes after a link; Heartbeat used the default port for that one, here all links use %d", cf.port), "")
-			break
-		}
 	}
 }
 

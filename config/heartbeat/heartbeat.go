@@ -52,19 +52,9 @@ func Load(dir string, o Options) (*config.Loaded, error) {
 	if err != nil {
 		return nil, err
 	}
-	var paths []string
-	var texts [3]string
-	names := []string{"ha.cf", "haresources", "authkeys"}
-	if o.Convert {
-		names = names[:2]
-	}
-	for i, name := range names {
-		path := filepath.Join(dir, name)
-		text, err := config.ReadLimited(path)
-		if err != nil {
-			return nil, fmt.Errorf("read heartbeat's %s: %w", name, err)
-		}
-		paths, texts[i] = append(paths, path), string(text)
+	paths, texts, err := readFiles(dir, o.Convert)
+	if err != nil {
+		return nil, err
 	}
 
 	cf := parseHaCF(paths[0], texts[0], o.Convert)
@@ -134,6 +124,23 @@ func Load(dir string, o Options) (*config.Loaded, error) {
 		loaded.Key = ak.keys[0]
 	}
 	return loaded, nil
+}
+
+// readFiles reads ha.cf, haresources and, unless converting, authkeys.
+func readFiles(dir string, convert bool) (paths, texts []string, err error) {
+	names := []string{"ha.cf", "haresources", "authkeys"}
+	if convert {
+		names = names[:2]
+	}
+	for _, name := range names {
+		path := filepath.Join(dir, name)
+		text, err := config.ReadLimited(path)
+		if err != nil {
+			return nil, nil, fmt.Errorf("read heartbeat's %s: %w", name, err)
+		}
+		paths, texts = append(paths, path), append(texts, string(text))
+	}
+	return paths, texts, nil
 }
 
 // inOrder sorts problems by file and line.

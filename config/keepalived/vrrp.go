@@ -145,6 +145,13 @@ func (r *reader) address(s *statement, nic string) (address, bool) {
 			return a, false
 		}
 	}
+	r.addressOptions(s, &a)
+	return a, true
+}
+
+// addressOptions parses the words after the address.
+func (r *reader) addressOptions(s *statement, a *address) {
+	words := s.words
 	label := ""
 	for i := 1; i < len(words); i++ {
 		value := ""
@@ -179,7 +186,6 @@ func (r *reader) address(s *statement, nic string) (address, bool) {
 	} else if label != "" {
 		r.warn(s.place.On(label), fmt.Sprintf("the label %s is left out", label), "a label is the interface, a colon and a word: eth0:web")
 	}
-	return a, true
 }
 
 // text is the address as a word of a group's line.

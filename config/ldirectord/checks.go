@@ -77,8 +77,8 @@ type checker struct {
 func (r *reader) checker(b *block, v config.Virtual) *checker {
 	c := &checker{reader: r, b: b, v: v}
 	c.pool = config.HealthCheck{Interval: r.interval(b), Fall: max(cmp.Or(b.failureCount, r.global.failureCount), 1), Rise: 1, Port: b.checkPort}
-	connect := firstTime(b.checkTimeout, b.negotiateTimeout, r.global.checkTimeout, r.global.negotiateTimeout, 5*time.Second)
-	negotiate := firstTime(b.negotiateTimeout, b.checkTimeout, r.global.negotiateTimeout, r.global.checkTimeout, 30*time.Second)
+	connect := cmp.Or(b.checkTimeout, b.negotiateTimeout, r.global.checkTimeout, r.global.negotiateTimeout, 5*time.Second)
+	negotiate := cmp.Or(b.negotiateTimeout, b.checkTimeout, r.global.negotiateTimeout, r.global.checkTimeout, 30*time.Second)
 	c.pool.Timeout = connect
 
 	uses := []string{"checkport"}
@@ -120,8 +120,6 @@ const (
 	noCount     = "checkcount has no effect on checks that are not of the type ping"
 	useFailures = "failurecount = 2 takes a server out after two failed checks"
 )
-
-func firstTime(times ...time.Duration) time.Duration { return cmp.Or(times...) }
 
 // on is where a directive of the block stands, or the block itself.
 func (b *block) on(key string) config.Place {
@@ -222,30 +220,11 @@ func (c *checker) parameters() {
 			c.once(b.place, "an ftp check without request only logs in; ldirectord fetched / and never had such a server up", `request = "file"`)
 		}
 	case config.CheckDNS:
-		if b.receive == nil || *b.receive == "" {
-			c.once(b.place, "a dns check without receive takes any answer; ldirectord never had such a server up", `receive = "10.0.0.7"`)
-		}
-		if c.v.Protocol == "tcp" {
-			c.once(b.place, "a dns check asks over UDP, and over TCP only where the answer does not fit; ldirectord asked the servers of a tcp service over TCP", "checktype = connect proves that they take connections")
-		}
-		if b.request == nil {
-			c.once(b.place, "a dns check without request asks for the SOA of the root; ldirectord never had such a server up", `request = "www.example.com"`)
-		}
+		c.dnsDifferences()
 	case config.CheckMySQL, config.CheckPgSQL:
-		k.Login, k.Password, k.Database = b.login, b.password, b.database
-		if b.login == "" {
-			c.wrong(b.place, fmt.Sprintf("service %s needs a login: ldirectord never had a server up without one", c.service), `login = "monitor", passwd and request below virtual=; or checktype = connect`)
-		}
-		if b.request == nil {
-			c.wrong(b.place, fmt.Sprintf("service %s needs a request, a query that gives a row: ldirectord never had a server up without one", c.service), `request = "SELECT 1"; or checktype = connect`)
-		}
+		c.sqlParameters()
 	case config.CheckRadius:
-		k.Login, k.Password, k.Secret = b.login, b.password, b.secret
-		for _, need := range []struct{ key, value string }{{"login", b.login}, {"passwd", b.password}, {"secret", b.secret}} {
-			if need.value == "" {
-				c.wrong(b.place, fmt.Sprintf("service radius needs %s", need.key), need.key+` = "…", indented below virtual=`)
-			}
-		}
+		c.radiusParameters()
 	case config.CheckLDAP, config.CheckLDAPS:
 		k.Login, k.Password = b.login, b.password
 		if b.login != "" && b.password == "" {
@@ -260,15 +239,56 @@ func (c *checker) parameters() {
 			k.Send = "udp"
 		}
 	}
-	if k.Type == config.CheckLDAP || k.Type == config.CheckLDAPS || k.Type == config.CheckRadius {
+	if slices.Contains([]config.CheckType{config.CheckLDAP, config.CheckLDAPS, config.CheckRadius}, k.Type) {
 		// ldirectord held the whole of these to the other timeout too.
-		k.Timeout = min(k.Timeout, firstTime(b.checkTimeout, b.negotiateTimeout, c.global.checkTimeout, c.global.negotiateTimeout, 5*time.Second))
+		k.Timeout = min(k.Timeout, cmp.Or(b.checkTimeout, b.negotiateTimeout, c.global.checkTimeout, c.global.negotiateTimeout, 5*time.Second))
 	}
-	uses := services[c.service].uses
 	if k.Login == "" && k.Password != "" {
 		k.Password = ""
 		c.warn(b.on("passwd"), "passwd has no effect without login", `login = "…"`)
 	}
+	c.exchange()
+}
+
+// dnsDifferences warns where the dns check differs from ldirectord's.
+func (c *checker) dnsDifferences() {
+	b := c.b
+	if b.receive == nil || *b.receive == "" {
+		c.once(b.place, "a dns check without receive takes any answer; ldirectord never had such a server up", `receive = "10.0.0.7"`)
+	}
+	if c.v.Protocol == "tcp" {
+		c.once(b.place, "a dns check asks over UDP, and over TCP only where the answer does not fit; ldirectord asked the servers of a tcp service over TCP", "checktype = connect proves that they take connections")
+	}
+	if b.request == nil {
+		c.once(b.place, "a dns check without request asks for the SOA of the root; ldirectord never had such a server up", `request = "www.example.com"`)
+	}
+}
+
+func (c *checker) radiusParameters() {
+	b, k := c.b, &c.pool
+	k.Login, k.Password, k.Secret = b.login, b.password, b.secret
+	for _, need := range []struct{ key, value string }{{"login", b.login}, {"passwd", b.password}, {"secret", b.secret}} {
+		if need.value == "" {
+			c.wrong(b.place, fmt.Sprintf("service radius needs %s", need.key), need.key+` = "…", indented below virtual=`)
+		}
+	}
+}
+
+func (c *checker) sqlParameters() {
+	b, k := c.b, &c.pool
+	k.Login, k.Password, k.Database = b.login, b.password, b.database
+	if b.login == "" {
+		c.wrong(b.place, fmt.Sprintf("service %s needs a login: ldirectord never had a server up without one", c.service), `login = "monitor", passwd and request below virtual=; or checktype = connect`)
+	}
+	if b.request == nil {
+		c.wrong(b.place, fmt.Sprintf("service %s needs a request, a query that gives a row: ldirectord never had a server up without one", c.service), `request = "SELECT 1"; or checktype = connect`)
+	}
+}
+
+// exchange sets the pool's request and expected answer.
+func (c *checker) exchange() {
+	b, k := c.b, &c.pool
+	uses := services[c.service].uses
 	if b.request != nil && slices.Contains(uses, "request") {
 		c.request(k, b.at["request"], *b.request)
 	}
@@ -423,19 +443,8 @@ func (c *checker) server(s *real, server config.RealServer) *config.HealthCheck 
 	// The probe goes to the port that is written, also where the kernel sends clients to another.
 	probed := k.Type != config.CheckPing && k.Type != config.CheckExec && k.Type != config.CheckOn && k.Type != config.CheckOff
 	if probed && k.Port == 0 {
-		usual := services[cmp.Or(c.service, c.b.service)].port
-		switch {
-		case s.port != 0 && s.port != server.Address.Port():
-			k.Port, own = int(s.port), true
-		case s.port != 0:
-		case c.v.Mark != 0 && usual != 0:
-			k.Port, own = int(usual), true
-		case c.v.Mark != 0:
-			c.once(s.line.place, "a server of a firewall mark has no port that could be checked", fmt.Sprintf("checkport = 80, indented below %s=%s, or a port: real=%s:80 …", c.b.key, c.b.value, server.Address.Addr()))
-			c.portless = true
-		case usual != 0 && usual != c.v.Address.Port():
-			c.once(s.line.place, fmt.Sprintf("a server without a port is checked at its virtual service's, %d; ldirectord asked port %d, service %s's", c.v.Address.Port(), usual, c.service), fmt.Sprintf("checkport = %d, if that is meant", usual))
-		}
+		k.Port = c.probePort(s, server)
+		own = own || k.Port != 0
 	}
 	if c.service == "http_proxy" {
 		k.Proxy, own = netip.AddrPortFrom(server.Address.Addr(), uint16(cmp.Or(k.Port, int(s.port), int(c.v.Address.Port()), 3128))).String(), true
@@ -449,4 +458,22 @@ func (c *checker) server(s *real, server config.RealServer) *config.HealthCheck 
 		return nil
 	}
 	return &k
+}
+
+// probePort returns the port to probe, or 0 for the server's own.
+func (c *checker) probePort(s *real, server config.RealServer) int {
+	usual := services[cmp.Or(c.service, c.b.service)].port
+	switch {
+	case s.port != 0 && s.port != server.Address.Port():
+		return int(s.port)
+	case s.port != 0:
+	case c.v.Mark != 0 && usual != 0:
+		return int(usual)
+	case c.v.Mark != 0:
+		c.once(s.line.place, "a server of a firewall mark has no port that could be checked", fmt.Sprintf("checkport = 80, indented below %s=%s, or a port: real=%s:80 …", c.b.key, c.b.value, server.Address.Addr()))
+		c.portless = true
+	case usual != 0 && usual != c.v.Address.Port():
+		c.once(s.line.place, fmt.Sprintf("a server without a port is checked at its virtual service's, %d; ldirectord asked port %d, service %s's", c.v.Address.Port(), usual, c.service), fmt.Sprintf("checkport = %d, if that is meant", usual))
+	}
+	return 0
 }

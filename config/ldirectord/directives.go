@@ -1,6 +1,7 @@
 package ldirectord
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"regexp"
@@ -180,30 +181,8 @@ func (r *reader) set(o *options, l *line, to *block) {
 		r.once(l.place, "the comment behind the value is cut off; ldirectord did not in lines for the whole file", "")
 	}
 	v := &value{reader: r, line: l, o: o, to: to}
-	switch {
-	case !l.equals && l.key == "supervised": // the one word that may stand alone
-		v.text = "yes"
-	case !l.equals:
-		r.wrong(l.place, l.key+" has no =", l.key+" = VALUE")
+	if !v.parse(d) {
 		return
-	case l.value == "":
-		r.wrong(l.place, l.key+" has no value", cmpOr(d.fix, "give it one, or take the line out"))
-		return
-	case strings.HasPrefix(l.key, "real"), strings.HasPrefix(l.key, "fallback") && l.key != "fallbackcommand":
-		v.text = l.value // has quotes and blanks of its own
-	default:
-		text, ok := unquote(l.value)
-		if !ok {
-			r.wrong(l.place, fmt.Sprintf("the quotes of %s are not in pairs around all of its value", l.key), fmt.Sprintf(`%s = "…"`, l.key))
-			return
-		}
-		if d.quoted && !strings.HasPrefix(l.value, `"`) {
-			r.once(l.place, fmt.Sprintf("%s without quotes is taken as meant; to ldirectord it was an error", l.key), "")
-		}
-		if strings.Contains(text, `\"`) && l.key != "receive" {
-			r.once(l.place, `a \ before a quote belongs to the value, here as in ldirectord: quotes within quotes need none`, "")
-		}
-		v.text = text
 	}
 	if o.at == nil {
 		o.at = map[string]*line{}
@@ -220,11 +199,35 @@ func (r *reader) set(o *options, l *line, to *block) {
 	}
 }
 
-func cmpOr(a, b string) string {
-	if a != "" {
-		return a
+// parse sets v.text from the line, and reports whether the value is well-formed.
+func (v *value) parse(d directive) bool {
+	r, l := v.reader, v.line
+	switch {
+	case !l.equals && l.key == "supervised": // the one word that may stand alone
+		v.text = "yes"
+	case !l.equals:
+		r.wrong(l.place, l.key+" has no =", l.key+" = VALUE")
+		return false
+	case l.value == "":
+		r.wrong(l.place, l.key+" has no value", cmp.Or(d.fix, "give it one, or take the line out"))
+		return false
+	case strings.HasPrefix(l.key, "real"), strings.HasPrefix(l.key, "fallback") && l.key != "fallbackcommand":
+		v.text = l.value // has quotes and blanks of its own
+	default:
+		text, ok := unquote(l.value)
+		if !ok {
+			r.wrong(l.place, fmt.Sprintf("the quotes of %s are not in pairs around all of its value", l.key), fmt.Sprintf(`%s = "…"`, l.key))
+			return false
+		}
+		if d.quoted && !strings.HasPrefix(l.value, `"`) {
+			r.once(l.place, fmt.Sprintf("%s without quotes is taken as meant; to ldirectord it was an error", l.key), "")
+		}
+		if strings.Contains(text, `\"`) && l.key != "receive" {
+			r.once(l.place, `a \ before a quote belongs to the value, here as in ldirectord: quotes within quotes need none`, "")
+		}
+		v.text = text
 	}
-	return b
+	return true
 }
 
 // unknown says what a word may have meant.

@@ -1,6 +1,7 @@
 package ldirectord
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -55,7 +56,7 @@ func (r *reader) host(l *line, text string, six bool) (netip.Addr, bool) {
 		return a, false
 	}
 	if dotted.MatchString(text) || !hostName.MatchString(text) {
-		r.wrong(l.place, fmt.Sprintf("%s: %q is neither an %s address nor a host's name", l.key, text, family(six)), cmpOr(map[bool]string{true: "[2001:db8::21]:80"}[six], "10.0.0.21:80, or a name of /etc/hosts"))
+		r.wrong(l.place, fmt.Sprintf("%s: %q is neither an %s address nor a host's name", l.key, text, family(six)), cmp.Or(map[bool]string{true: "[2001:db8::21]:80"}[six], "10.0.0.21:80, or a name of /etc/hosts"))
 		return netip.Addr{}, false
 	}
 	got := r.ask(text)

@@ -80,11 +80,8 @@ func (r *reader) read(text string) {
 					fmt.Sprintf("put line %d above line %d if it is for the whole file, or indent it too", ended.number, current.number))
 				ended = nil // said once for what follows
 			}
-			if !lost[i] && blank {
-				r.once(l.place, "the blank line above is passed over; to ldirectord it ended the block, and this line was an error", "")
-			}
-			if !lost[i] && l.indent < 4 {
-				r.once(l.place, "the line is indented by less than four blanks or a tab: taken as meant; to ldirectord it was an error", "")
+			if !lost[i] {
+				r.looseLayout(l, blank)
 			}
 			if l.hash {
 				r.once(l.place, "the # between quotes is kept; ldirectord cut the line there", "")
@@ -97,6 +94,16 @@ func (r *reader) read(text string) {
 			}
 			r.set(&r.global, l, nil)
 		}
+	}
+}
+
+// looseLayout warns about an indented line that ldirectord would have refused.
+func (r *reader) looseLayout(l *line, afterBlank bool) {
+	if afterBlank {
+		r.once(l.place, "the blank line above is passed over; to ldirectord it ended the block, and this line was an error", "")
+	}
+	if l.indent < 4 {
+		r.once(l.place, "the line is indented by less than four blanks or a tab: taken as meant; to ldirectord it was an error", "")
 	}
 }
 

@@ -44,20 +44,14 @@ func pattern(perl string, lines bool) (expect, match string, err error) {
 			}
 		case rest[0] == '[':
 			class = true
-			for _, begin := range []string{"[^]", "[]", "[^"} { // a ] that comes first is itself
-				if strings.HasPrefix(rest, begin) {
-					n, text = len(begin), begin
-					break
-				}
-			}
-			text = strings.Replace(text, "]", `\]`, 1)
+			n, text = openClass(rest)
 		case rest[0] == '$':
 			text = end
 		case strings.HasPrefix(rest, "(?") || strings.HasPrefix(rest, "(*"):
 			if n, text, err = group(rest); err != nil {
 				return "", "", err
 			}
-		case strings.IndexByte("*+?}", rest[0]) >= 0 && len(rest) > 1 && rest[1] == '+':
+		case possessive.MatchString(rest):
 			return "", "", fmt.Errorf("the possessive %s has no counterpart", rest[:2])
 		}
 		b.WriteString(text)
@@ -71,6 +65,18 @@ func pattern(perl string, lines bool) (expect, match string, err error) {
 }
 
 var multiline = regexp.MustCompile(`\(\?[a-z]*m`)
+
+var possessive = regexp.MustCompile(`^[*+?}]\+`)
+
+// openClass translates the start of a character class. A leading ] is a literal.
+func openClass(rest string) (n int, text string) {
+	for _, begin := range []string{"[^]", "[]", "[^"} {
+		if strings.HasPrefix(rest, begin) {
+			return len(begin), strings.Replace(begin, "]", `\]`, 1)
+		}
+	}
+	return 1, "["
+}
 
 // escape reads what begins with a backslash.
 func escape(rest string, class bool) (n int, text string, err error) {

@@ -145,9 +145,20 @@ func (r *reader) real(l *line, six bool) (real, bool) {
 		return bad(fmt.Sprintf("%s=%s does not say how packets reach the server", l.key, all[0].text), fmt.Sprintf("%s=%s gate (direct routing), masq (NAT) or ipip (a tunnel)", l.key, all[0].text))
 	}
 	s.forward = forwards[all[1].text]
+	ok = r.realOptions(&s, all[2:])
+	return s, ok
+}
+
+// realOptions parses the weight, thresholds, request and receive of a real= line.
+func (r *reader) realOptions(s *real, options []word) bool {
+	l := s.line
+	bad := func(what, fix string) bool {
+		r.wrong(l.place, what, fix)
+		return false
+	}
 	var texts []string
 	weighed := false
-	for _, w := range all[2:] {
+	for _, w := range options {
 		if weight, ok := strings.CutPrefix(w.text, "-w"); ok && !w.quoted && !weighed {
 			r.warn(l.place, fmt.Sprintf("%s: -w is taken as it is meant by ipvsadm: a weight follows", l.key), l.key+"="+strings.NewReplacer("-w ", "", "-w", "").Replace(l.value))
 			if w.text = weight; weight == "" {
@@ -155,11 +166,11 @@ func (r *reader) real(l *line, six bool) (real, bool) {
 			}
 		}
 		switch {
-		case w.quoted && r.thresholds(&s, w.text):
+		case w.quoted && r.thresholds(s, w.text):
 			r.once(l.place, `thresholds in quotes are taken as thresholds; ldirectord took them for request and receive`, "l:10 u:20 without quotes")
 		case w.quoted:
 			texts = append(texts, w.text)
-		case r.thresholds(&s, w.text):
+		case r.thresholds(s, w.text):
 		case digits.MatchString(w.text) && !weighed:
 			n, err := strconv.Atoi(w.text)
 			if err != nil || n > 65535 {
@@ -184,7 +195,7 @@ func (r *reader) real(l *line, six bool) (real, bool) {
 		r.warn(l.place, fmt.Sprintf("the threshold l:%d has no effect without u:NUMBER", s.lower), "")
 		s.lower = 0
 	}
-	return s, true
+	return true
 }
 
 // thresholds reads l:10 and u:20, alone or together.
