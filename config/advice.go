@@ -1,11 +1,12 @@
 package config
 
-// Advice is what becomes of a directive of another program's file.
+// Advice is how Haven treats a directive of another program's file.
 type Advice string
 
+// The values appear in the directive tables of the documentation.
 const (
 	Supported Advice = "supported"
-	Mapped    Advice = "mapped"                 // taken as something close, with a warning
+	Mapped    Advice = "mapped"                 // translated to something similar, with a warning
 	Ignored   Advice = "ignored with a warning" // accepted, without effect here
 	Refused   Advice = "refused"
 )

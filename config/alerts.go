@@ -12,57 +12,57 @@ import (
 	"time"
 )
 
-// Alert is one [alerts.NAME]: who is told when something happens, and of what.
+// Alert is one [alerts.NAME]: a recipient and the events it receives.
 type Alert struct {
 	Name string `json:"name"`
 
-	// Exec is a program with its first arguments, run once for every event in their
-	// order; empty: none.
+	// Exec is a program with its first arguments. It runs once per event, in order. Empty: none.
 	Exec []string `json:"exec,omitempty"`
-	// Email are the addresses that get a mail, of what happened within a second
-	// one; empty: none.
+	// Email lists the recipients. Events within one second share a mail. Empty: none.
 	Email []string `json:"email,omitempty"`
 	From  string   `json:"from,omitempty"` // the sender's address; empty: haven@NODE
 	// SMTP is the mail server as host:port; empty: DefaultSMTP.
 	SMTP         string  `json:"smtp,omitempty"`
 	TLS          MailTLS `json:"tls,omitempty"`
-	User         string  `json:"user,omitempty"`          // empty: the server wants no login
+	User         string  `json:"user,omitempty"`          // empty: no login
 	PasswordFile string  `json:"password_file,omitempty"` // read for every mail with ReadSecret
 
 	Events []AlertKind `json:"events,omitempty"` // empty: all
-	// Director is the only one of which is told; empty: all, and everything else. Only an
-	// ldirectord.cf says that, whose mails are a virtual service's.
+	// Director limits the alert to the events of one director; empty: no limit. Only an ldirectord.cf
+	// sets it, because its mails belong to a virtual service.
 	Director string     `json:"director,omitempty"`
-	Level    AlertLevel `json:"level"` // the least that is told; warn by default
-	// Repeat is how often it is told again that a real server is still down; zero: never.
+	Level    AlertLevel `json:"level"` // the lowest level that is sent; warn by default
+	// Repeat is the interval of reminders that a real server is still down; zero: none.
 	Repeat time.Duration `json:"repeat,omitempty"`
-	// Timeout is for one run of the program or one try to hand over the mail.
+	// Timeout limits one run of the program or one attempt to deliver a mail.
 	Timeout time.Duration `json:"timeout"`
 
-	Line int `json:"-"` // where it stands in its file, for messages
+	Line int `json:"-"` // line number, for messages
 }
 
-// AlertKind is what an event is about.
+// AlertKind is the category of an event.
 type AlertKind string
 
+// The values of events.
 const (
 	AlertGroup         AlertKind = "group"         // groups and their resources: started, moved, failed, blocked
 	AlertNode          AlertKind = "node"          // nodes: lost, back, late, their watchdog
-	AlertQuorum        AlertKind = "quorum"        // who decides, and whether anybody does
-	AlertFencing       AlertKind = "fencing"       // shots, and devices that do not work
+	AlertQuorum        AlertKind = "quorum"        // changes of coordinator and quorum
+	AlertFencing       AlertKind = "fencing"       // fencing, and failed fence devices
 	AlertCheck         AlertKind = "check"         // checks that groups need: failed, recovered
 	AlertServer        AlertKind = "server"        // real servers of a director: up, down
 	AlertDirector      AlertKind = "director"      // a director's pool, fallback and table
-	AlertConfiguration AlertKind = "configuration" // another one comes into force
-	AlertOrder         AlertKind = "order"         // what operators ordered
+	AlertConfiguration AlertKind = "configuration" // a new configuration takes effect
+	AlertOrder         AlertKind = "order"         // operators' orders
 )
 
-// AlertKinds are all of them.
+// AlertKinds lists every AlertKind.
 var AlertKinds = []AlertKind{AlertGroup, AlertNode, AlertQuorum, AlertFencing, AlertCheck, AlertServer, AlertDirector, AlertConfiguration, AlertOrder}
 
-// AlertLevel says how bad an event is.
+// AlertLevel is the severity of an event.
 type AlertLevel string
 
+// The levels, from lowest to highest.
 const (
 	AlertInfo  AlertLevel = "info"
 	AlertWarn  AlertLevel = "warn"
@@ -71,26 +71,24 @@ const (
 
 var alertLevels = []AlertLevel{AlertInfo, AlertWarn, AlertError}
 
-// Reaches reports whether an event of level l is to be told where least is asked for.
+// Reaches reports whether l is at least as severe as least.
 func (l AlertLevel) Reaches(least AlertLevel) bool {
 	return slices.Index(alertLevels, l) >= slices.Index(alertLevels, least)
 }
 
-// MailTLS says how the way to the mail server is protected.
+// MailTLS sets how the connection to the mail server is encrypted.
 type MailTLS string
 
 const (
-	// TLSOffered encrypts where the server offers it (STARTTLS), whatever its
-	// certificate: the default without a login, and what a mail server on the same
-	// machine needs.
+	// TLSOffered uses STARTTLS if the server offers it, and accepts any certificate. It is the default
+	// without a login, and suits a mail server on the same machine.
 	TLSOffered MailTLS = "offered"
-	// TLSRequired sends nothing without STARTTLS and a good certificate: the
-	// default with a login.
+	// TLSRequired sends nothing without STARTTLS and a valid certificate: the default with a login.
 	TLSRequired MailTLS = "required"
-	// TLSImplicit speaks TLS from the first byte, with a good certificate: the
-	// default at port 465.
+	// TLSImplicit speaks TLS from the first byte, with a valid certificate: the default at port 465.
 	TLSImplicit MailTLS = "implicit"
-	TLSNone     MailTLS = "none"
+	// TLSNone never encrypts.
+	TLSNone MailTLS = "none"
 )
 
 var mailTLS = []MailTLS{TLSOffered, TLSRequired, TLSImplicit, TLSNone}
@@ -106,7 +104,7 @@ const (
 	minAlertRepeat  = 10 * time.Second
 )
 
-// DefaultTLS is tls where it is not given.
+// DefaultTLS returns the default of tls, which depends on the port and the login.
 func (a *Alert) DefaultTLS() MailTLS {
 	switch _, port, _ := net.SplitHostPort(a.SMTP); {
 	case port == strconv.Itoa(smtpsPort):
@@ -137,7 +135,7 @@ func (f *file) alert(name string, t table) Alert {
 	a := Alert{Name: name, Line: f.doc.keyAt(t.path...).Line}
 	alertKeys.read(t, &a)
 	if t.has("exec") && len(a.Exec) == 0 || t.has("email") && len(a.Email) == 0 {
-		f.said[noAlert(name)] = true // complained about
+		f.suppressed[noAlert(name)] = true // reported
 	}
 	for _, key := range []string{"from", "smtp", "tls", "user", "password_file"} {
 		if t.has(key) && !t.has("email") {
@@ -161,7 +159,6 @@ func noAlert(name string) string {
 	return fmt.Sprintf("alert %q has neither exec nor email: nobody is told", name)
 }
 
-// alerts checks the alerts one by one.
 func (k *checker) alerts() {
 	names := map[string]string{}
 	for i := range k.c.Alerts {
@@ -243,7 +240,7 @@ func (k *checker) alertEvents(a *Alert) {
 	}
 }
 
-// isMailbox says whether a text is a bare mail address that every mail server takes.
+// isMailbox reports whether text is a bare mail address that any mail server accepts.
 func isMailbox(text string) bool {
 	a, err := mail.ParseAddress(text)
 	if err != nil || a.Name != "" || a.Address != text || len(text) > 254 {
@@ -252,7 +249,7 @@ func isMailbox(text string) bool {
 	return !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`<>"(),;:\`, r) })
 }
 
-// isHost says whether a text is an IP address or may be the name of a host.
+// isHost reports whether text is an IP address or a valid host name.
 func isHost(text string) bool {
 	if _, err := netip.ParseAddr(text); err == nil {
 		return true

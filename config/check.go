@@ -20,16 +20,15 @@ const (
 	maxFailureLimit = 1000000
 )
 
-// Locate finds the place of a part of a configuration in its file: a path such
-// as "deadtime", or "groups", NAME, "line". It gives the nearest place it knows.
+// Locate finds a part of a configuration in its file, by a path such as "deadtime" or "groups",
+// NAME, "line". It returns the nearest known place.
 type Locate func(path ...string) Place
 
 // Nowhere is the Locate of a configuration without a file.
 func Nowhere(...string) Place { return Place{} }
 
-// Check finds everything that is wrong with a configuration as a value,
-// whatever file it came from: every reader of files ends with it. What comes
-// back second is no mistake but worth saying.
+// Check validates a configuration, whatever file format it came from. Every reader calls it last.
+// Warnings do not prevent the configuration's use.
 func Check(c *Cluster, at Locate) (mistakes, warnings Problems) {
 	k := checker{c: c, at: at}
 	k.name()
@@ -40,15 +39,15 @@ func Check(c *Cluster, at Locate) (mistakes, warnings Problems) {
 	k.fencing()
 	k.watchdog()
 	k.alerts()
-	k.listens("metrics", k.c.Metrics, 9694)
-	k.listens("page", k.c.Page, 9695)
+	k.listenAddress("metrics", k.c.Metrics, 9694)
+	k.listenAddress("page", k.c.Page, 9695)
 	k.add(quorumKeys.check(c, "", k.below("quorum")))
 	k.groups()
 	k.checks()
 	k.needs()
 	k.directors()
 	k.inGroups()
-	k.sets()
+	k.contradictions()
 	return k.mistakes, k.warnings
 }
 
@@ -93,7 +92,7 @@ func (k *checker) name() {
 	}
 }
 
-// isName says whether s is at most limit letters, digits, dots, dashes and
+// isName reports whether s is at most limit letters, digits, dots, dashes and
 // underscores and begins with a letter or digit.
 func isName(s string, limit int) bool {
 	if s == "" || len(s) > limit {
@@ -317,7 +316,7 @@ func (k *checker) groups() {
 	}
 }
 
-// wordOf is the word of the line that a resource came from.
+// wordOf returns the word in the group's line that a resource came from.
 func wordOf(g *Group, r *Resource) string {
 	words := strings.Fields(g.Text)
 	for i := range g.Resources {
@@ -346,9 +345,9 @@ func (k *checker) groupNodes(g *Group) {
 		n, ok := k.c.Node(name)
 		switch {
 		case !ok:
-			k.wrong(where, fmt.Sprintf("group %q names %q, which is not a node", g.Name, name), nodesAre(k.c.Nodes, name))
+			k.wrong(where, fmt.Sprintf("group %q names %q, which is not a node", g.Name, name), suggestNode(k.c.Nodes, name))
 		case n.Witness:
-			k.wrong(where, fmt.Sprintf("group %q names the witness %q, which runs nothing", g.Name, name), nodesAre(k.c.Nodes, name))
+			k.wrong(where, fmt.Sprintf("group %q names the witness %q, which runs nothing", g.Name, name), suggestNode(k.c.Nodes, name))
 		case slices.Contains(g.Nodes[:i], name):
 			k.wrong(where, fmt.Sprintf("group %q names node %q twice", g.Name, name), "each node once")
 		}
@@ -368,8 +367,8 @@ func (k *checker) resource(r *Resource) {
 	}
 }
 
-// listens checks an address that every node is to listen on for others than nodes.
-func (k *checker) listens(key, address string, usual int) {
+// listenAddress checks the listen address of the metrics or the status page.
+func (k *checker) listenAddress(key, address string, usual int) {
 	if address == "" {
 		return
 	}

@@ -1,9 +1,12 @@
-// Package config turns an operator's files into a checked Cluster value.
+// Package config reads haven.toml into a checked Cluster value.
 //
-// The value is what the whole program works from: the deciding core, the
-// membership layer and the resource layer all read a Cluster, and none of them
-// reads a file. A Cluster is plain data: it is stored in the cluster's log as
-// JSON and two nodes that read the same file get equal values.
+// The rest of Haven works from that value and reads no configuration file itself. A Cluster is
+// plain data: the cluster's log stores it as JSON, and two nodes that read the same file get equal
+// values. It is safe for concurrent reads.
+//
+// Start with [Load] or [Parse]. [Format] writes a configuration, and [Diff] compares two. The keys
+// are listed in keys.go and described in docs/configuration.md. The subpackages read the files of
+// Heartbeat, keepalived and ldirectord.
 package config
 
 import (
@@ -14,27 +17,27 @@ import (
 	"time"
 )
 
-// Cluster is one checked configuration. Durations are in Go's nanoseconds.
+// Cluster is a checked configuration. In JSON, durations are nanoseconds.
 type Cluster struct {
 	Name    string `json:"name"`
-	Profile string `json:"profile"` // normal, fast or classic: where unset timings came from
+	Profile string `json:"profile"` // normal, fast or classic: supplies the default timings
 
-	Keepalive time.Duration `json:"keepalive"` // time between two beats of the coordinator
+	Keepalive time.Duration `json:"keepalive"` // time between two heartbeats of the coordinator
 	Deadtime  time.Duration `json:"deadtime"`  // silence after which a node counts as lost
 	Warntime  time.Duration `json:"warntime"`  // silence that is logged and counted
 	Initdead  time.Duration `json:"initdead"`  // deadtime for a node never heard since this daemon started
 
 	Port     int  `json:"port"`     // UDP and TCP, 694 by default
-	Realtime bool `json:"realtime"` // run before other programs and with locked memory, where allowed
+	Realtime bool `json:"realtime"` // run with raised priority and locked memory, where allowed
 
 	TwoNode   TwoNode   `json:"two_node"`
 	BootAlone BootAlone `json:"boot_alone"`
 	NoQuorum  NoQuorum  `json:"no_quorum"`
 
-	FailbackDelay time.Duration `json:"failback_delay"` // how long a preferred node must be in before a group goes back
+	FailbackDelay time.Duration `json:"failback_delay"` // how long a preferred node must be online before a group fails back
 
 	Fencing    []FenceDevice `json:"fencing,omitempty"`     // in the order of the file
-	FenceDelay time.Duration `json:"fence_delay,omitempty"` // unit of the delay before one of two nodes shoots the other
+	FenceDelay time.Duration `json:"fence_delay,omitempty"` // unit of the delay before one of two nodes fences the other
 	Watchdog   Watchdog      `json:"watchdog,omitzero"`
 	Ping       []string      `json:"ping,omitempty"` // IP addresses: a node that reaches none of them takes nothing over
 
@@ -45,23 +48,23 @@ type Cluster struct {
 	Directors []Director     `json:"ipvs,omitempty"`   // in the order of the file
 
 	Alerts  []Alert `json:"alerts,omitempty"`  // in the order of the file
-	Metrics string  `json:"metrics,omitempty"` // address that every node listens on for Prometheus, as :9694; empty: none
-	Page    string  `json:"page,omitempty"`    // address that every node shows its page for the browser on, as :9695; empty: none
+	Metrics string  `json:"metrics,omitempty"` // listen address for Prometheus, such as :9694; empty: none
+	Page    string  `json:"page,omitempty"`    // listen address of the status page, such as :9695; empty: none
 }
 
-// TwoNode says how one of two voters may decide when the other is lost.
+// TwoNode sets what one of two voters does when the other is lost.
 type TwoNode string
 
 const (
-	// Takeover goes on alone after deadtime, as Heartbeat and keepalived do.
+	// Takeover continues alone after deadtime, as Heartbeat and keepalived do.
 	Takeover TwoNode = "takeover"
-	// TwoNodeFence goes on alone after the other has been fenced.
+	// TwoNodeFence continues alone after the other has been fenced.
 	TwoNodeFence TwoNode = "fence"
-	// StopAlone lets nobody go on alone.
+	// StopAlone lets neither node continue alone.
 	StopAlone TwoNode = "stop"
 )
 
-// BootAlone says what a node does that boots and never hears its one peer.
+// BootAlone sets what one of two voters does if it boots and never hears the other.
 type BootAlone string
 
 const (
@@ -70,21 +73,21 @@ const (
 	// BootTakeover takes over after initdead, as Heartbeat does; orders that
 	// only the peer has stored can be lost.
 	BootTakeover BootAlone = "takeover"
-	// BootFence fences the peer after initdead and goes on; orders that only the
-	// peer has stored can be lost.
+	// BootFence fences the peer after initdead and continues; orders that only the peer has stored can
+	// be lost.
 	BootFence BootAlone = "fence"
 )
 
-// NoQuorum says what goes on running in a minority after the lapse.
+// NoQuorum sets which groups keep running on a node that has lost quorum.
 type NoQuorum string
 
 const (
-	// QuorumStop stops every group when the node's right to run it has lapsed.
+	// QuorumStop stops every group when the node's hold expires.
 	QuorumStop NoQuorum = "stop"
-	// QuorumFreeze keeps groups that require fencing: they run on and are
-	// watched, and nothing is newly started. The others stop.
+	// QuorumFreeze keeps running and monitoring the groups that require fencing, and stops the others.
+	// It starts nothing.
 	QuorumFreeze NoQuorum = "freeze"
-	// QuorumIgnore keeps groups that require nothing as well.
+	// QuorumIgnore also keeps the groups that require nothing.
 	QuorumIgnore NoQuorum = "ignore"
 )
 
@@ -96,13 +99,14 @@ type Node struct {
 	Votes     int      `json:"votes"` // 1, or 0 for a node that follows without voting
 }
 
-// Requires is what must be known before a group may start elsewhere.
+// Requires is the condition for starting a group elsewhere when its owner is silent.
 type Requires string
 
 const (
-	// RequiresNothing takes over at deadtime; the overlap in a partition is bounded by the lapse.
+	// RequiresNothing fails over after deadtime. In a partition the group may run twice until the
+	// previous owner's hold expires.
 	RequiresNothing Requires = "nothing"
-	// RequiresQuorum waits until the silent owner has surely lapsed.
+	// RequiresQuorum waits until the silent owner's hold has certainly expired.
 	RequiresQuorum Requires = "quorum"
 	// RequiresFencing waits until the silent owner has been fenced.
 	RequiresFencing Requires = "fencing"
@@ -113,38 +117,38 @@ type FenceDevice struct {
 	Name    string   `json:"name"`
 	Agent   string   `json:"agent"`   // a fence agent's program such as fence_ipmilan; manual; watchdog
 	Targets []string `json:"targets"` // the nodes it can fence
-	// Ports are the device's own names of targets that have one there (the
-	// number of a socket, the name of a virtual machine). A target without one is
-	// called by its own name.
+	// Ports maps a target to the device's name for it, such as an outlet number or a virtual machine.
+	// The default is the node's name.
 	Ports  map[string]string `json:"ports,omitempty"`
 	Params map[string]string `json:"params,omitempty"` // sent to the agent as they are
-	// Level from 1 to 9: all devices of a target's lowest level must succeed;
-	// where one fails the next level is tried.
+	// Level is 1 to 9. All devices of a target's lowest level must succeed; if one fails, the next
+	// level is tried.
 	Level int `json:"level"`
-	// Action is "reboot" (off, seen to be off, then on again; the default) or "off".
+	// Action is "reboot" (power off, confirm, power on; the default) or "off".
 	Action          string        `json:"action"`
-	Timeout         time.Duration `json:"timeout"`          // of one call of the agent; past it the call has failed
-	Retries         int           `json:"retries"`          // further calls after a failed one, for one shot
+	Timeout         time.Duration `json:"timeout"`          // for one call of the agent; a timeout is a failure
+	Retries         int           `json:"retries"`          // further calls after a failed one, per fencing attempt
 	MonitorInterval time.Duration `json:"monitor_interval"` // between two checks of the device's health
 
-	Line int `json:"-"` // where it stands in its file, for messages
+	Line int `json:"-"` // line number, for messages
 }
 
 // The native fence agents.
 const (
-	// FenceManual waits for an operator's word (`haven node confirm-fenced`).
+	// FenceManual waits for an operator's confirmation (`haven node confirm-fenced`).
 	FenceManual = "manual"
-	// FenceWatchdog waits until the target's watchdog has surely reset it.
+	// FenceWatchdog waits until the target's watchdog has certainly reset it.
 	FenceWatchdog = "watchdog"
 )
 
-// WatchdogMode says whether a node must have a watchdog.
+// WatchdogMode sets whether a node must have a watchdog.
 type WatchdogMode string
 
+// The values of mode in [watchdog].
 const (
 	WatchdogOff       WatchdogMode = "off"
-	WatchdogAutomatic WatchdogMode = "automatic" // armed where there is one
-	WatchdogRequired  WatchdogMode = "required"  // without one nothing exclusive starts there
+	WatchdogAutomatic WatchdogMode = "automatic" // armed if the node has one
+	WatchdogRequired  WatchdogMode = "required"  // a node without one starts no exclusive resource
 )
 
 // Watchdog is the device that resets a node whose daemon no longer feeds it.
@@ -152,14 +156,13 @@ const (
 type Watchdog struct {
 	Device  string        `json:"device,omitempty"` // /dev/watchdog
 	Mode    WatchdogMode  `json:"mode,omitempty"`
-	Timeout time.Duration `json:"timeout,omitempty"` // asked of the driver, which may round it; zero: the driver's own
+	Timeout time.Duration `json:"timeout,omitempty"` // the driver may round it; zero: the driver's default
 }
 
 // On reports whether a watchdog is to be armed.
 func (w *Watchdog) On() bool { return w.Mode == WatchdogAutomatic || w.Mode == WatchdogRequired }
 
-// Devices are the fence devices of a target, by level and then in the order of
-// the file.
+// Devices returns the fence devices of a target, by level and then in the order of the file.
 func (c *Cluster) Devices(target string) []FenceDevice {
 	var devices []FenceDevice
 	for _, d := range c.Fencing {
@@ -171,7 +174,7 @@ func (c *Cluster) Devices(target string) []FenceDevice {
 	return devices
 }
 
-// Group is an ordered list of resources that live on one node together.
+// Group is an ordered list of resources that run together on one node.
 type Group struct {
 	Name         string     `json:"name"`
 	Nodes        []string   `json:"nodes"`     // every node that may run it, most preferred first
@@ -183,15 +186,15 @@ type Group struct {
 	Needs        []Need     `json:"needs,omitempty"`       // checks, in the order of the file
 	Text         string     `json:"text"`                  // the line as written, for messages
 
-	// RequiresWritten says that the file has a word for Requires. Where it has
-	// none, Settle may choose another value than nothing, once the agents have
-	// said what is storage.
+	// RequiresWritten is true if the file sets requires. If it does not, Settle may raise Requires
+	// once the agents have identified storage.
 	RequiresWritten bool `json:"-"`
 }
 
-// OnFailure is what is done about a resource found failed.
+// OnFailure is the reaction to a failed resource.
 type OnFailure string
 
+// The values of on_failure.
 const (
 	FailRestart OnFailure = "restart" // restart it and the later ones; move at failure_limit
 	FailMove    OnFailure = "move"    // move the group at the first failure
@@ -203,8 +206,8 @@ const (
 
 // Resource is one thing that can be started, stopped and monitored.
 //
-// Timeouts of zero mean the agent's own default; agents.Complete fills them,
-// and the traits, in before the configuration is used.
+// A zero timeout means the agent's default. agents.Complete fills in timeouts and traits before
+// the configuration is used.
 type Resource struct {
 	Name   string            `json:"name"`           // unique within its group
 	Agent  string            `json:"agent"`          // as written: IPaddr2, systemd:nfs-server, ocf:heartbeat:mysql
@@ -225,14 +228,14 @@ type Resource struct {
 	Exclusive bool `json:"exclusive,omitempty"` // storage: never in two places
 	// Replicated is storage of which each node has a copy of its own (DRBD).
 	Replicated bool `json:"replicated,omitempty"`
-	// Claims are what of a node's storage it has for itself: the device and the directory
-	// of a file system. Two resources with one in common are the same storage.
+	// Claims lists the storage that the resource uses exclusively, such as a file system's device and
+	// mount point. Two resources that share a claim are the same storage.
 	Claims []string `json:"claims,omitempty"`
-	// WithAddress says that it does nothing on a node without the group's addresses:
-	// a director whose virtual addresses are all in the group. Settle fills it in.
+	// WithAddress is true if the resource has no effect without the group's addresses, like a director
+	// whose virtual addresses are all in the group. Settle sets it.
 	WithAddress bool `json:"with_address,omitempty"`
 
-	Line int `json:"-"` // where it stands in its file, for messages
+	Line int `json:"-"` // line number, for messages
 }
 
 // Node returns the named node.
@@ -253,8 +256,8 @@ func (c *Cluster) Group(name string) (Group, bool) {
 	return c.Groups[i], true
 }
 
-// Defined finds the resource that a name is, when it is more than its agent's name, or that
-// is written as GROUP/RESOURCE.
+// Defined finds a resource by GROUP/RESOURCE, or by its name alone if that differs from its
+// agent's name.
 func (c *Cluster) Defined(name string) (group string, r Resource, ok bool) {
 	for _, g := range c.Groups {
 		for _, r := range g.Resources {
@@ -266,8 +269,8 @@ func (c *Cluster) Defined(name string) (group string, r Resource, ok bool) {
 	return "", Resource{}, false
 }
 
-// Rank is the node's place in [nodes], a witness after every other node; -1
-// for a node that is not listed. Elections are called in this order.
+// Rank returns the node's position in [nodes], counting witnesses last, or -1 if it is not listed.
+// Nodes stand for election in this order.
 func (c *Cluster) Rank(name string) int {
 	rank, witnesses := 0, 0
 	for _, n := range c.Nodes {
@@ -289,10 +292,10 @@ func (c *Cluster) Rank(name string) int {
 	return -1
 }
 
-// TwoFence reports whether two voters decide by fencing which of them goes on.
+// TwoFence reports whether two voters decide by fencing which of them continues.
 func (c *Cluster) TwoFence() bool { return c.TwoNode == TwoNodeFence && len(c.Voters()) == 2 }
 
-// Voters are the names of the nodes that vote, witnesses included, in file order.
+// Voters returns the names of the nodes that vote, witnesses included, in file order.
 func (c *Cluster) Voters() []string {
 	names := make([]string, 0, 8) // a fixed size can stay on the caller's stack
 	for _, n := range c.Nodes {
@@ -313,9 +316,8 @@ func (g *Group) StopBudget() time.Duration {
 	return b
 }
 
-// AddressesOnly reports whether the group is nothing but addresses, which the
-// kernel itself takes away from a node whose daemon has died, and what does
-// nothing there without them.
+// AddressesOnly reports whether the group has only addresses and resources that have no effect
+// without them. The kernel removes the addresses if the daemon dies.
 func (g *Group) AddressesOnly() bool {
 	addresses := false
 	for _, r := range g.Resources {
@@ -327,8 +329,8 @@ func (g *Group) AddressesOnly() bool {
 	return addresses
 }
 
-// fileDigest is Digest, and it knows a requires = "nothing" that was written
-// from one that was left out: Settle makes different configurations of them.
+// fileDigest is like Digest, but distinguishes an explicit requires = "nothing" from the default,
+// because Settle treats them differently.
 func (c *Cluster) fileDigest() string {
 	var written []string
 	for _, g := range c.Groups {
@@ -343,8 +345,8 @@ func (c *Cluster) fileDigest() string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// Digest names the configuration: equal values, equal digests. Nodes compare
-// it before they form a cluster.
+// Digest identifies the configuration: 16 hex digits of the SHA-256 of its JSON. Nodes compare
+// digests before they form a cluster.
 func (c *Cluster) Digest() string {
 	b, err := json.Marshal(c)
 	if err != nil {

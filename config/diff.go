@@ -9,9 +9,10 @@ import (
 	"strings"
 )
 
-// ChangeKind is what happened to a part of a configuration.
+// ChangeKind classifies a Change.
 type ChangeKind string
 
+// The kinds of changes. The first three apply to groups and directors.
 const (
 	Added    ChangeKind = "added"
 	Changed  ChangeKind = "changed"
@@ -19,16 +20,16 @@ const (
 	Settings ChangeKind = "settings" // something outside the groups and their resources
 )
 
-// Change is one difference between two configurations, for people.
+// Change describes one difference between two configurations.
 type Change struct {
 	What  string     `json:"what"`            // a sentence without a full stop
 	Group string     `json:"group,omitempty"` // empty for settings
 	Kind  ChangeKind `json:"kind"`
 }
 
-// Diff lists what changes from old to new: settings and nodes first, then the
-// groups of new in its order, then the groups that are gone, then the directors. It is empty
-// exactly when the two have the same digest. Lines in files do not count.
+// Diff lists the changes from old to new: first settings and nodes, then the groups of new in
+// order, then removed groups, then directors. It is empty exactly when the digests are equal. Line
+// numbers are ignored.
 func Diff(old, new *Cluster) []Change {
 	general := slices.Concat(
 		clusterKeys.diff(old, new, ":"),

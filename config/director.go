@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// Director is one [ipvs.NAME]: virtual services of the kernel's IPVS that share
-// a pool of real servers, and how the servers are checked. A virtual of an
-// ldirectord.cf becomes one too.
+// Director is one [ipvs.NAME]: virtual services of the kernel's IPVS that share a pool of real
+// servers, and how the servers are checked. A virtual service of an ldirectord.cf becomes one too.
 type Director struct {
 	Name    string    `json:"name"`
 	Virtual []Virtual `json:"virtual"`
@@ -17,40 +16,40 @@ type Director struct {
 	Scheduler string `json:"scheduler"` // the kernel's name: rr, wrr, lc, wlc, lblc, lblcr, dh, sh, mh, sed, nq, fo, ovf, twos
 	// Flags of the scheduler: fallback and port (of sh and mh), flag-1, flag-2, flag-3.
 	Flags []string `json:"flags,omitempty"`
-	// Persistence sends a client to the same server until it has been quiet that
-	// long, in whole seconds; zero: every connection is scheduled.
+	// Persistence sends a client to the same server until it has been idle that long, in whole
+	// seconds; zero: every connection is scheduled.
 	Persistence time.Duration `json:"persistence,omitempty"`
-	// PersistenceBits is the length of the prefix within which clients count as
-	// one; zero: each address for itself.
+	// PersistenceBits is the length of the prefix within which clients count as one; zero: each
+	// address is a separate client.
 	PersistenceBits int  `json:"persistence_bits,omitempty"`
-	OnePacket       bool `json:"one_packet,omitempty"` // each UDP packet is scheduled for itself
+	OnePacket       bool `json:"one_packet,omitempty"` // each UDP packet is scheduled separately
 
 	Servers []RealServer `json:"servers"`
-	// Fallback serves while the servers are fewer than the quorum. It is not checked.
+	// Fallback serves while the pool is below its quorum. It is not checked.
 	Fallback *RealServer `json:"fallback,omitempty"`
 	Check    HealthCheck `json:"check"`
 
-	// Quiescent leaves a failed server in the table with weight zero, so that its
-	// connections go on; otherwise it is taken out.
+	// Quiescent keeps a failed server in the table with weight zero, so that its connections continue.
+	// Otherwise the server is removed.
 	Quiescent bool `json:"quiescent,omitempty"`
-	// Quorum is the sum of weights from which the pool serves (1 by default). It is gained at
-	// Quorum + Hysteresis and lost below Quorum - Hysteresis, or when nothing is left.
+	// Quorum is the total weight that the pool needs to serve (1 by default). It is gained at Quorum +
+	// Hysteresis and lost below Quorum - Hysteresis, or when no server is left.
 	Quorum     int `json:"quorum"`
 	Hysteresis int `json:"hysteresis,omitempty"`
-	// SlowStart is how long the weight of a server that has come back grows to its full value.
+	// SlowStart is the time over which a recovered server's weight rises to its full value.
 	SlowStart time.Duration `json:"slow_start,omitempty"`
 
 	// Everywhere keeps the table on every node that may run the group, not only
 	// where it runs.
 	Everywhere bool `json:"everywhere,omitempty"`
-	// Sync keeps established connections across a takeover; nil: not.
+	// Sync keeps established connections across a failover; nil: off.
 	Sync *ConnectionSync `json:"sync,omitempty"`
 	// Leave keeps the services in the table when the group stops (ldirectord's cleanstop = no).
 	Leave bool `json:"leave,omitempty"`
 
 	Hooks Hooks `json:"hooks,omitzero"`
 
-	Line int `json:"-"` // where it stands in its file, for messages
+	Line int `json:"-"` // line number, for messages
 }
 
 // Virtual is what clients connect to: an address, or a firewall mark.
@@ -58,14 +57,14 @@ type Virtual struct {
 	Protocol string         `json:"protocol,omitempty"` // tcp, udp or sctp; empty with a mark
 	Address  netip.AddrPort `json:"address,omitzero"`   // port 0: every port, which needs Persistence
 	Mark     uint32         `json:"mark,omitempty"`     // not zero: packets with this mark, and Address is empty
-	IPv6     bool           `json:"ipv6,omitempty"`     // of a mark: the family it is for
+	IPv6     bool           `json:"ipv6,omitempty"`     // the address family of a mark
 }
 
 // Is6 reports whether the service is for IPv6.
 func (v Virtual) Is6() bool { return v.IPv6 || v.Address.Addr().Is6() }
 
-// String writes a service for people: tcp 10.0.0.100:80, fwmark 1, fwmark 1 ipv6.
-// Text writes it as haven.toml does.
+// String formats the service for display: tcp 10.0.0.100:80, fwmark 1, fwmark 1 ipv6. Text returns
+// the haven.toml form.
 func (v Virtual) String() string {
 	switch {
 	case v.Mark != 0 && v.IPv6:
@@ -94,12 +93,12 @@ type RealServer struct {
 	Address netip.AddrPort `json:"address"` // port 0: the virtual service's
 	Forward Forward        `json:"forward"`
 	Weight  int            `json:"weight"`          // 0 to 65535; 0: no new connections
-	Upper   uint32         `json:"upper,omitempty"` // at so many connections it gets no new ones; 0: no limit
-	Lower   uint32         `json:"lower,omitempty"` // until they are fewer than this; 0: three quarters of Upper
+	Upper   uint32         `json:"upper,omitempty"` // gets no new connections at this many; 0: no limit
+	Lower   uint32         `json:"lower,omitempty"` // gets new ones again below this many; 0: three quarters of Upper
 	Check   *HealthCheck   `json:"check,omitempty"` // its own; nil: the pool's
 }
 
-// String is the server's address, with its port where it has one of its own.
+// String returns the server's address, with the port if it has one.
 func (s RealServer) String() string {
 	if s.Address.Port() == 0 {
 		return s.Address.Addr().String()
@@ -107,44 +106,42 @@ func (s RealServer) String() string {
 	return s.Address.String()
 }
 
-// ConnectionSync is the kernel's synchronisation of connections between
-// directors (multicast 224.0.0.81, UDP 8848): the node where the group runs
-// sends, the others listen. The kernel has one of each per node, so all directors of a
-// configuration that have it have the same.
+// ConnectionSync is the kernel's synchronisation of connections between directors (multicast
+// 224.0.0.81, UDP 8848): the node where the group runs sends, the others listen. The kernel has
+// one of each per node, so all directors must use the same settings.
 type ConnectionSync struct {
 	Interface string `json:"interface,omitempty"` // empty: the one with the node's first address
 	ID        int    `json:"id"`                  // 1 to 255, the same on all directors of a cluster
 }
 
-// Hooks are programs that are run when something happens to a director's
-// servers; each is the program and its first arguments, and its own follow:
-// director, virtual service, server (not of quorum's). A node runs one at a time, of
-// all its directors, in the order of what happened; nothing else waits for them.
+// Hooks are programs that run when a director's servers change state. Each is a program with its
+// first arguments. Haven appends the director, the virtual service and, except for quorum hooks,
+// the server. A node runs one hook at a time across all directors, in event order. Nothing else
+// waits for them.
 type Hooks struct {
 	ServerUp   []string `json:"server_up,omitempty"`
 	ServerDown []string `json:"server_down,omitempty"`
 	QuorumUp   []string `json:"quorum_up,omitempty"`
 	QuorumDown []string `json:"quorum_down,omitempty"`
-	// Fallback is ldirectord's fallbackcommand: "start" or "stop", the virtual service
-	// (address:port or mark) and the protocol follow. It runs when the fallback begins to serve and
-	// when it ends, and where there is none when the quorum is lost and when it is back.
+	// Fallback is ldirectord's fallbackcommand. Haven appends "start" or "stop", the virtual service
+	// (address:port or mark) and the protocol. It runs when the fallback starts or stops serving or,
+	// without a fallback, when the quorum is lost or regained.
 	Fallback []string `json:"fallback,omitempty"`
 }
 
-// HealthCheck says how a server is proved to work. A server counts as down until it
-// has first been proved.
+// HealthCheck describes how a server is probed. A server counts as down until it first passes.
 type HealthCheck struct {
 	Type CheckType `json:"type"`
 
-	Interval time.Duration `json:"interval"` // between the beginnings of two probes
-	Timeout  time.Duration `json:"timeout"`  // of one probe, all of it
+	Interval time.Duration `json:"interval"` // from the start of one probe to the next
+	Timeout  time.Duration `json:"timeout"`  // for a whole probe
 	Fall     int           `json:"fall"`     // failed probes in a row until it is down (1 by default)
 	Rise     int           `json:"rise"`     // good ones in a row until it is up (1 by default)
-	// Retry is how often a failed probe of a server that is up is repeated at once,
-	// RetryDelay apart, before it counts as one failed.
+	// Retry is how often a failed probe of a healthy server is repeated, RetryDelay apart, before it
+	// counts as one failure.
 	Retry      int           `json:"retry,omitempty"`
 	RetryDelay time.Duration `json:"retry_delay,omitempty"`
-	// Connects is how many probes only connect between two whole ones; zero: none.
+	// Connects is the number of connect-only probes between two full probes.
 	Connects int `json:"connects,omitempty"`
 
 	Address netip.Addr `json:"address,omitzero"` // where the probe goes; empty: the server
@@ -155,42 +152,43 @@ type HealthCheck struct {
 	Path       string   `json:"path,omitempty"`        // "/" by default
 	Host       string   `json:"host,omitempty"`        // the Host header; empty: the server's address
 	Method     string   `json:"method,omitempty"`      // GET by default
-	Status     []string `json:"status,omitempty"`      // "200", "200-299": good answers; empty: 200-299
+	Status     []string `json:"status,omitempty"`      // "200", "200-299": accepted codes; empty: 200-299
 	Digest     string   `json:"digest,omitempty"`      // sha256:HEX or md5:HEX of the body
 	Redirects  bool     `json:"redirects,omitempty"`   // followed, up to 7
 	Proxy      string   `json:"proxy,omitempty"`       // host:port of an HTTP proxy; empty: none
-	Verify     bool     `json:"verify,omitempty"`      // the TLS certificate has to be good
+	Verify     bool     `json:"verify,omitempty"`      // the TLS certificate must be valid
 	ServerName string   `json:"server_name,omitempty"` // for TLS; empty: Host
-	CA         string   `json:"ca,omitempty"`          // file of authorities; empty: the system's
+	CA         string   `json:"ca,omitempty"`          // file of CA certificates; empty: the system's
 
-	// What is sent and expected: the body of http and https, the answer of
-	// simpletcp and udp, the rows of mysql and pgsql, the addresses of dns, the DN of ldap.
+	// Expect and Match apply to the body of http and https, the reply of simpletcp and udp, the rows
+	// of mysql and pgsql, the addresses of dns, and the DN of ldap.
 	Send   string `json:"send,omitempty"`   // also the query, the name to look up, the file to fetch
-	Expect string `json:"expect,omitempty"` // has to be in it, as text
+	Expect string `json:"expect,omitempty"` // must occur literally
 	Match  string `json:"match,omitempty"`  // a regular expression (RE2) that has to match
 
 	Login        string `json:"login,omitempty"`
 	Password     string `json:"password,omitempty"`
-	PasswordFile string `json:"password_file,omitempty"` // read at every probe; a trailing line end is cut
+	PasswordFile string `json:"password_file,omitempty"` // read at every probe; a trailing newline is removed
 	Database     string `json:"database,omitempty"`
 	Secret       string `json:"secret,omitempty"` // of radius
 	SecretFile   string `json:"secret_file,omitempty"`
 	Record       string `json:"record,omitempty"` // of dns: A, AAAA, SOA, …
 
-	// Behind has mysql ask for the replication: it has to run, and the server may be so far
-	// behind at the most, 1 s to a day. Zero: it is not asked for.
+	// Behind is the maximum replication lag of a mysql server, 1 s to a day. Replication must also be
+	// running. Zero: replication is not checked.
 	Behind time.Duration `json:"behind,omitempty"`
 
 	// exec.
 	Command []string `json:"command,omitempty"`
 	// Convention is one of Conventions; empty: ConventionPlain.
 	Convention string `json:"convention,omitempty"`
-	User       string `json:"user,omitempty"` // empty: nobody
+	User       string `json:"user,omitempty"` // empty: the user nobody
 }
 
 // CheckType is a protocol that a server is probed with.
 type CheckType string
 
+// The types of checks; docs/checks.md describes them.
 const (
 	CheckTCP       CheckType = "tcp"
 	CheckUDP       CheckType = "udp"
@@ -218,34 +216,34 @@ const (
 	CheckOff       CheckType = "off" // always down
 )
 
-// Conventions of how an exec check's program is called and understood. In each, 126 and
-// 127 are a program that cannot be run.
+// Calling conventions of an exec check. In each, exit codes 126 and 127 mean that the program
+// could not run.
 const (
 	ConventionPlain      = "plain"      // HAVEN_… in its environment; 0: up
 	ConventionLdirectord = "ldirectord" // virtual address or mark, port, server, port as arguments; 0: up
-	ConventionKeepalived = "keepalived" // as plain; 0: up; 1: down; 2 to 255: up, with the weight that much minus 2
+	ConventionKeepalived = "keepalived" // as plain; 0: up; 1: down; 2 to 255: up, with the code minus 2 as weight
 )
 
-// Conventions are all of them.
+// Conventions lists every calling convention.
 var Conventions = []string{ConventionPlain, ConventionLdirectord, ConventionKeepalived}
 
-// CheckTypes are all of them.
+// CheckTypes lists the types that a director's check may have.
 var CheckTypes = []CheckType{
 	CheckTCP, CheckUDP, CheckPing, CheckHTTP, CheckHTTPS, CheckDNS, CheckSMTP, CheckFTP, CheckIMAP, CheckIMAPS, CheckPOP, CheckPOPS, CheckNNTP,
 	CheckLDAP, CheckLDAPS, CheckMySQL, CheckPgSQL, CheckRedis, CheckRadius, CheckSIP, CheckSimpleTCP, CheckExec, CheckOn, CheckOff,
 }
 
-// usualPorts are where everybody expects the protocols that have such a port.
+// usualPorts are the protocols' well-known ports.
 var usualPorts = map[CheckType]uint16{
 	CheckHTTP: 80, CheckHTTPS: 443, CheckDNS: 53, CheckSMTP: 25, CheckFTP: 21, CheckIMAP: 143, CheckIMAPS: 993, CheckPOP: 110, CheckPOPS: 995,
 	CheckNNTP: 119, CheckLDAP: 389, CheckLDAPS: 636, CheckMySQL: 3306, CheckPgSQL: 5432, CheckRedis: 6379, CheckRadius: 1812, CheckSIP: 5060,
 }
 
-// Port is where a server is probed when neither it nor its check has a port, as
-// behind a firewall mark; 0: the type has no usual port, or needs none.
+// Port returns the type's well-known port, or 0. It is probed if neither the server nor its check
+// has a port, as with a firewall mark.
 func (t CheckType) Port() uint16 { return usualPorts[t] }
 
-// CheckOf is the check of one of the director's servers.
+// CheckOf returns the server's own check, or else the pool's.
 func (d *Director) CheckOf(s RealServer) HealthCheck {
 	if s.Check != nil {
 		return *s.Check
@@ -262,7 +260,7 @@ func (c *Cluster) Director(name string) (Director, bool) {
 	return c.Directors[i], true
 }
 
-// Defaults of a check that a file leaves out.
+// Defaults of a check.
 const (
 	DefaultCheckInterval = 2 * time.Second
 	DefaultCheckTimeout  = 3 * time.Second

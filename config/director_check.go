@@ -17,10 +17,10 @@ const (
 	maxSlowStart   = time.Hour
 )
 
-// schedulers are the kernel's.
+// schedulers are the kernel's IPVS schedulers.
 var schedulers = []string{"rr", "wrr", "lc", "wlc", "lblc", "lblcr", "dh", "sh", "mh", "sed", "nq", "fo", "ovf", "twos"}
 
-// directors checks them one by one, and that they do not share a service.
+// directors checks each director, and that no two share a service.
 func (k *checker) directors() {
 	names, owners := map[string]string{}, map[string]string{}
 	var synced *Director
@@ -108,7 +108,7 @@ func (k *directorChecker) claim(v Virtual, where Place, owners map[string]string
 func (k *directorChecker) scheduling() {
 	d := k.d
 	if !slices.Contains(schedulers, d.Scheduler) {
-		k.wrong(k.place("scheduler"), fmt.Sprintf("%q is not a scheduler", d.Scheduler), meant(d.Scheduler, schedulers, map[string]string{"maglev": "mh", "roundrobin": "rr", "round-robin": "rr", "leastconn": "lc"}, "the kernel's are"))
+		k.wrong(k.place("scheduler"), fmt.Sprintf("%q is not a scheduler", d.Scheduler), suggest(d.Scheduler, schedulers, map[string]string{"maglev": "mh", "roundrobin": "rr", "round-robin": "rr", "leastconn": "lc"}, "the kernel's are"))
 	}
 	hashes := d.Scheduler == "sh" || d.Scheduler == "mh"
 	for i, flag := range d.Flags {
@@ -170,7 +170,7 @@ func (k *directorChecker) servers() {
 		s := &d.Servers[i]
 		path := []string{"servers", s.String()}
 		k.server(s, path...)
-		// A server without a port has each of the services'.
+		// A server without a port uses the port of each virtual service.
 		twice := seen[s.Address]
 		for port := range ports {
 			twice = twice || s.Address.Port() == 0 && seen[netip.AddrPortFrom(s.Address.Addr(), port)]
@@ -185,7 +185,7 @@ func (k *directorChecker) servers() {
 		if s.Check != nil {
 			k.check(s.Check, slices.Concat(path, []string{"check"})...)
 		}
-		k.proved(s, path)
+		k.probePort(s, path)
 	}
 	if f := d.Fallback; f != nil {
 		k.server(f, "fallback")
@@ -236,8 +236,8 @@ func (k *directorChecker) server(s *RealServer, path ...string) {
 	}
 }
 
-// proved checks that there is a port that a server can be probed on.
-func (k *directorChecker) proved(s *RealServer, path []string) {
+// probePort checks that a server has a port to probe.
+func (k *directorChecker) probePort(s *RealServer, path []string) {
 	c := k.d.CheckOf(*s)
 	if s.Address.Port() != 0 || c.Port != 0 || slices.Contains([]CheckType{CheckPing, CheckExec, CheckOn, CheckOff}, c.Type) || c.Type.Port() != 0 {
 		return
@@ -275,7 +275,7 @@ func (k *directorChecker) quorum() {
 		k.wrong(where, fmt.Sprintf("quorum = %d of director %q is out of range", d.Quorum, d.Name), "a sum of weights, 1 or more; 1 when left out")
 	case d.Hysteresis < 0 || d.Hysteresis >= d.Quorum:
 		k.wrong(k.place("hysteresis"), fmt.Sprintf("hysteresis = %d of director %q is not less than its quorum, %d: the quorum would be lost at nothing or never", d.Hysteresis, d.Name, d.Quorum), fmt.Sprintf("hysteresis = %d or less", d.Quorum-1))
-	case dynamic || len(d.Servers) == 0: // a program's answer is the weight
+	case dynamic || len(d.Servers) == 0: // a check's exit code sets the weight
 	case sum == 0 && d.Quorum == 1:
 		k.warn(k.place("servers"), fmt.Sprintf("all servers of director %q have weight 0: none gets a connection", d.Name), "a weight for one of them at least")
 	case d.Quorum+d.Hysteresis > sum:

@@ -7,18 +7,16 @@ import (
 	"strings"
 )
 
-// DirectorAgent is the name of the agent that a group's line names a director
-// with: ipvs::NAME.
+// DirectorAgent is the agent that runs a director: ipvs::NAME in a group's line.
 const DirectorAgent = "ipvs"
 
-// ldirectordAgent reads its directors from a file of the node's own.
+// ldirectordAgent reads its directors from a file on each node.
 const ldirectordAgent = "ldirectord"
 
-// realserverAgent has a director's address on lo where the director is not.
+// realserverAgent puts a director's address on lo on the nodes where the director does not run.
 const realserverAgent = "realserver"
 
-// DirectorName is the director that a resource runs; false: it runs none of
-// [ipvs].
+// DirectorName returns the NAME of the [ipvs.NAME] that the resource runs, if any.
 func (r *Resource) DirectorName() (string, bool) {
 	switch {
 	case r.Agent != DirectorAgent || len(r.Args) > 1:
@@ -30,8 +28,7 @@ func (r *Resource) DirectorName() (string, bool) {
 	return name, name != ""
 }
 
-// DirectorGroup is the group that a director runs in, and the resource it is
-// there; false: it is in none.
+// DirectorGroup returns the group and resource that run a director, if any.
 func (c *Cluster) DirectorGroup(name string) (group, resource string, ok bool) {
 	for i := range c.Groups {
 		for j := range c.Groups[i].Resources {
@@ -43,8 +40,8 @@ func (c *Cluster) DirectorGroup(name string) (group, resource string, ok bool) {
 	return "", "", false
 }
 
-// FillDirectors sets the trait of the resources that are directors. Those of
-// the addresses must be known. Doing it twice does no harm.
+// FillDirectors sets WithAddress on all resources. Their Address trait must already be set. It is
+// idempotent.
 func (c *Cluster) FillDirectors() {
 	for i := range c.Groups {
 		g := &c.Groups[i]
@@ -54,7 +51,7 @@ func (c *Cluster) FillDirectors() {
 	}
 }
 
-// Addresses are those that come and go with the group.
+// Addresses returns the IP addresses that move with the group.
 func (g *Group) Addresses() []netip.Addr {
 	var all []netip.Addr
 	for i := range g.Resources {
@@ -73,7 +70,7 @@ func (c *Cluster) withAddress(g *Group, r *Resource) bool {
 	here := g.Addresses()
 	switch r.Agent {
 	case ldirectordAgent:
-		return len(here) > 0 // what its file has is known on its node only
+		return len(here) > 0 // only its own node knows the file's content
 	case realserverAgent:
 		return len(here) > 0 // where it runs it only keeps an address off lo
 	}
@@ -113,7 +110,7 @@ func (k *checker) inGroups() {
 			if !ok {
 				fix := fmt.Sprintf(directorExample, quoteKey(name))
 				if len(names) > 0 {
-					fix = meant(name, names, nil, "the directors are")
+					fix = suggest(name, names, nil, "the directors are")
 				}
 				k.wrong(where, fmt.Sprintf("group %q names the director %q, and there is no [ipvs.%s]", g.Name, name, quoteKey(name)), fix)
 				continue
@@ -127,8 +124,8 @@ func (k *checker) inGroups() {
 				continue
 			}
 			in[name] = g.Name
-			k.itsAddresses(g, &d)
-			k.itsServers(g, &d)
+			k.virtualAddresses(g, &d)
+			k.serverNodes(g, &d)
 		}
 	}
 	for i := range c.Directors {
@@ -139,7 +136,7 @@ func (k *checker) inGroups() {
 	}
 }
 
-// whereIs is the place of a resource: its long form, or its word.
+// whereIs returns the place of a resource: its [resources.NAME], or its word.
 func (k *checker) whereIs(g *Group, r *Resource) Place {
 	word := wordOf(g, r)
 	if p := k.at("resources", word); word == r.Name && p.Line > 0 && p.Line == r.Line {
@@ -148,8 +145,8 @@ func (k *checker) whereIs(g *Group, r *Resource) Place {
 	return k.at("groups", g.Name, "line").On(word)
 }
 
-// itsAddresses checks that the virtual addresses come and go with the group.
-func (k *checker) itsAddresses(g *Group, d *Director) {
+// virtualAddresses checks that the virtual addresses move with the group.
+func (k *checker) virtualAddresses(g *Group, d *Director) {
 	seen := map[netip.Addr]bool{}
 	for _, v := range d.Virtual {
 		a := v.Address.Addr()
@@ -159,7 +156,7 @@ func (k *checker) itsAddresses(g *Group, d *Director) {
 		seen[a] = true
 		has := func(r Resource) bool { s, ok := r.ServiceAddress(); return ok && s == a }
 		if slices.ContainsFunc(g.Resources, has) {
-			continue // before or behind it: the line says which comes first, and both work
+			continue // either order in the line works
 		}
 		where := k.at("ipvs", d.Name, "virtual", v.Text())
 		other := slices.IndexFunc(k.c.Groups, func(o Group) bool { return slices.ContainsFunc(o.Resources, has) })
@@ -169,7 +166,7 @@ func (k *checker) itsAddresses(g *Group, d *Director) {
 			o := k.c.Groups[other].Name
 			k.warn(where, fmt.Sprintf("virtual address %s of director %q is in group %q, and ipvs::%s in group %q: where they run on different nodes, nobody serves it", a, d.Name, o, d.Name, g.Name),
 				fmt.Sprintf("both in one group, or everywhere = true in [ipvs.%s]", quoteKey(d.Name)))
-		case k.nodesOwn(a):
+		case k.isNodeAddress(a):
 			k.warn(where, fmt.Sprintf("virtual address %s of director %q is a node's own: it does not move with group %q", a, d.Name, g.Name), fmt.Sprintf("an address that no node has by itself, before ipvs::%s in the line", d.Name))
 		default:
 			k.warn(where, fmt.Sprintf("nothing here brings virtual address %s of director %q up", a, d.Name), fmt.Sprintf("%s before ipvs::%s in the line of group %q", a, d.Name, g.Name))
@@ -177,15 +174,14 @@ func (k *checker) itsAddresses(g *Group, d *Director) {
 	}
 }
 
-// nodesOwn reports whether an address is one of a node's.
-func (k *checker) nodesOwn(a netip.Addr) bool {
+// isNodeAddress reports whether an address is one of a node's.
+func (k *checker) isNodeAddress(a netip.Addr) bool {
 	return slices.ContainsFunc(k.c.Nodes, func(n Node) bool { return slices.Contains(n.Addresses, a.String()) })
 }
 
-// itsServers warns of servers that direct themselves, and of moves that break
-// connections.
-func (k *checker) itsServers(g *Group, d *Director) {
-	possible := true // that the table is everywhere
+// serverNodes warns about servers that are directors too, and about moves that break connections.
+func (k *checker) serverNodes(g *Group, d *Director) {
+	possible := true // everywhere = true would be safe
 	check := func(s RealServer, what string, at Place) {
 		i := slices.IndexFunc(k.c.Nodes, func(n Node) bool { return slices.Contains(n.Addresses, s.Address.Addr().String()) })
 		if i < 0 || !slices.Contains(g.Nodes, k.c.Nodes[i].Name) {
@@ -196,7 +192,7 @@ func (k *checker) itsServers(g *Group, d *Director) {
 			k.warn(at, fmt.Sprintf("%s %s of director %q is node %q, which has the same table (everywhere = true): it directs on what it is sent, and packets go round between the nodes until they die", what, s, d.Name, k.c.Nodes[i].Name),
 				"everywhere = false: the table is only where the group runs")
 		} else if s.Forward == ForwardRoute {
-			k.silently(g, d, what, s, k.c.Nodes[i].Name, at)
+			k.loopbackAddress(g, d, what, s, k.c.Nodes[i].Name, at)
 		}
 	}
 	for _, s := range d.Servers {
@@ -214,9 +210,9 @@ func (k *checker) itsServers(g *Group, d *Director) {
 	}
 }
 
-// silently warns of a real server that is a node itself and does not have the
-// virtual address on lo while the group runs elsewhere: it drops what it is sent.
-func (k *checker) silently(g *Group, d *Director, what string, s RealServer, node string, at Place) {
+// loopbackAddress warns about a real server that is a node and lacks the virtual address on lo while the
+// group runs elsewhere. Such a server drops the packets.
+func (k *checker) loopbackAddress(g *Group, d *Director, what string, s RealServer, node string, at Place) {
 	for _, v := range d.Virtual {
 		a := v.Address.Addr()
 		held := slices.ContainsFunc(g.Resources, func(r Resource) bool {

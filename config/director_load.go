@@ -10,19 +10,18 @@ import (
 	"time"
 )
 
-// Defaults of a director that says nothing else.
+// Defaults and limits of a director.
 const (
 	// DefaultScheduler is the kernel's and ipvsadm's. Without weights it is lc.
 	DefaultScheduler = "wlc"
 	// DefaultForward is ipvsadm's.
 	DefaultForward = ForwardRoute
 
-	maxServers = 1024 // of one director, ranges counted out
+	maxServers = 1024 // of one director, with ranges expanded
 )
 
-// SyncID is the id of connection synchronisation where none is given: from the
-// cluster's name, so that two clusters of one network do not mix their
-// connections. It is from 1 to 255.
+// SyncID returns the default id for connection synchronisation, 1 to 255. It is derived from the
+// cluster's name, so that two clusters on one network do not mix their connections.
 func SyncID(cluster string) int {
 	sum := sha256.Sum256([]byte(cluster))
 	return 1 + (int(sum[0])<<8|int(sum[1]))%255
@@ -43,23 +42,23 @@ func (f *file) directors(cluster string) []Director {
 	for _, name := range t.keys() {
 		long, ok := t.sub(name, fmt.Sprintf(directorExample, quoteKey(name)))
 		if !ok {
-			// Groups may name it: that it is no table has been said.
+			// The mistake is already reported. Keep the director, so that groups may name it.
 			directors = append(directors, Director{Name: name, Scheduler: DefaultScheduler, Quorum: 1, Check: checkDefaults(CheckTCP)})
-			f.said[noVirtual(name)], f.said[noServers(name)] = true, true
+			f.suppressed[noVirtual(name)], f.suppressed[noServers(name)] = true, true
 			continue
 		}
 		d := directorReader{file: f, table: long}
 		directors = append(directors, d.read(name, cluster))
 	}
-	// A name with unquoted dots has been complained about; groups that name it are right.
+	// The same goes for a name with unquoted dots.
 	for _, name := range f.intended["ipvs"] {
 		directors = append(directors, Director{Name: name, Scheduler: DefaultScheduler, Quorum: 1, Check: checkDefaults(CheckTCP)})
-		f.said[noVirtual(name)], f.said[noServers(name)] = true, true
+		f.suppressed[noVirtual(name)], f.suppressed[noServers(name)] = true, true
 	}
 	return directors
 }
 
-// directorReader reads one of them.
+// directorReader reads one [ipvs.NAME].
 type directorReader struct {
 	file  *file
 	table table
@@ -74,7 +73,7 @@ func (d *directorReader) read(name, cluster string) Director {
 
 	before := len(d.mistakes())
 	v.Virtual = d.virtual(choice(t, "protocol", "tcp", protocols))
-	d.file.said[noVirtual(name)] = len(d.mistakes()) > before
+	d.file.suppressed[noVirtual(name)] = len(d.mistakes()) > before
 	d.is6 = len(v.Virtual) > 0 && v.Virtual[0].Is6()
 	v.PersistenceBits = d.netmask()
 
@@ -82,12 +81,12 @@ func (d *directorReader) read(name, cluster string) Director {
 	d.pool = t.forward("forward", DefaultForward)
 	before = len(d.mistakes())
 	v.Servers = d.servers(v.Check)
-	d.file.said[noServers(name)] = len(d.mistakes()) > before || t.skip[joined(slices.Concat(t.path, []string{"servers"}))]
+	d.file.suppressed[noServers(name)] = len(d.mistakes()) > before || t.skip[joined(slices.Concat(t.path, []string{"servers"}))]
 	v.Fallback = d.fallback()
 
 	v.Sync = d.sync(cluster)
-	if d.file.said[noServers(name)] {
-		d.file.said[quorumUnreached(&v)] = true // servers that could not be read are not in the sum
+	if d.file.suppressed[noServers(name)] {
+		d.file.suppressed[quorumUnreached(&v)] = true // servers that could not be read are not in the sum
 	}
 	if !t.has("check") && len(v.Virtual) > 0 && !slices.ContainsFunc(v.Virtual, func(s Virtual) bool { return s.Protocol == "tcp" || s.Mark != 0 }) {
 		t.wrong(t.at(), fmt.Sprintf("director %q has no check, and a server of %s is not proved by a TCP connection", name, v.Virtual[0].Protocol),
@@ -119,15 +118,15 @@ func (d *directorReader) virtual(protocol string) []Virtual {
 			t.wrong(where, m.What, m.Fix)
 			continue
 		}
-		d.file.stands(slices.Concat(t.path, []string{"virtual", s.Text()}), slices.Concat(t.path, []string{"virtual", fmt.Sprintf("[%d]", i)}))
+		d.file.recordPath(slices.Concat(t.path, []string{"virtual", s.Text()}), slices.Concat(t.path, []string{"virtual", fmt.Sprintf("[%d]", i)}))
 		all = append(all, s)
 	}
 	return all
 }
 
-// stands notes where in the file a part of a director is, whose path in the
-// value is another one: a list's members have no names there.
-func (f *file) stands(path, there []string) {
+// recordPath records the file path of a server or service, because list entries have no names in the
+// file.
+func (f *file) recordPath(path, there []string) {
 	if f.elsewhere == nil {
 		f.elsewhere = map[string][]string{}
 	}
@@ -139,8 +138,8 @@ func sortedSet(words []string) []string {
 	return slices.Compact(words)
 }
 
-// netmask reads the length of a prefix: 24, "/24" or "255.255.255.0". The whole
-// address is zero, as if left out.
+// netmask reads the length of a prefix: 24, "/24" or "255.255.255.0". A full-length prefix gives
+// zero, the default.
 func (d *directorReader) netmask() int {
 	t := d.table
 	if !t.has("persistence_netmask") {
@@ -174,7 +173,7 @@ func (d *directorReader) netmask() int {
 	return bits
 }
 
-// maskBits is how many ones a netmask begins with; -1 where others follow.
+// maskBits returns a netmask's prefix length, or -1 if it is not contiguous.
 func maskBits(a netip.Addr) int {
 	b := a.As4()
 	mask := uint32(b[0])<<24 | uint32(b[1])<<16 | uint32(b[2])<<8 | uint32(b[3])
@@ -218,14 +217,14 @@ func (d *directorReader) servers(pool HealthCheck) []RealServer {
 			return all
 		}
 		for _, s := range found {
-			d.file.stands(slices.Concat(t.path, []string{"servers", s.String()}), slices.Concat(t.path, []string{"servers", member}))
+			d.file.recordPath(slices.Concat(t.path, []string{"servers", s.String()}), slices.Concat(t.path, []string{"servers", member}))
 		}
 		all = append(all, found...)
 	}
 	return all
 }
 
-// server reads one entry, a word or a table, which a range makes several servers.
+// server reads one entry, a string or a table. A range yields several servers.
 func (d *directorReader) server(t table, key []string, value any, pool HealthCheck) ([]RealServer, bool) {
 	where := t.at(key...)
 	s := RealServer{Forward: d.pool, Weight: 1}
@@ -343,7 +342,7 @@ func (t table) hooks(key string) Hooks {
 	return h
 }
 
-// command reads a program and its arguments; a text is a program without any.
+// command reads a program and its arguments. A plain string is a program without arguments.
 func (t table) command(key string) []string {
 	if text, ok := t.values[key].(string); ok {
 		return []string{text}
@@ -355,8 +354,8 @@ func (t table) command(key string) []string {
 	return words
 }
 
-// meant lists what there is, the likely meant one first.
-func meant(word string, known []string, foreign map[string]string, head string) string {
+// suggest lists the known words, after suggesting the closest one.
+func suggest(word string, known []string, foreign map[string]string, head string) string {
 	list := head + " " + strings.Join(known, ", ")
 	near := foreign[strings.ToLower(word)]
 	if near == "" {
@@ -368,7 +367,7 @@ func meant(word string, known []string, foreign map[string]string, head string) 
 	return fmt.Sprintf("did you mean %q? %s", near, list)
 }
 
-// seconds is the next whole number of seconds.
+// seconds rounds up to whole seconds.
 func seconds(d time.Duration) time.Duration {
 	return (d + time.Second - 1).Truncate(time.Second)
 }

@@ -15,8 +15,8 @@ var (
 )
 
 // ParseVirtual reads a virtual service as haven.toml writes it: 10.0.0.100:80,
-// [2001:db8::100]:80/udp, fwmark:1, fwmark:1/ipv6. protocol is that of a service
-// which says none. The mistake is nil where there is none.
+// [2001:db8::100]:80/udp, fwmark:1, fwmark:1/ipv6. protocol is the default protocol. The mistake
+// is nil on success.
 func ParseVirtual(text, protocol string) (Virtual, *Mistake) {
 	const forms = `"10.0.0.100:80", "[2001:db8::100]:80", "10.0.0.100:53/udp", "fwmark:1" or "fwmark:1/ipv6"`
 	wrong := func(fix, format string, args ...any) (Virtual, *Mistake) {
@@ -70,8 +70,8 @@ func (v Virtual) Text() string {
 
 const serverForms = `"10.0.0.21:80", "10.0.0.22:80 weight=2 forward=nat upper=100 lower=50", or a range "10.0.0.30-10.0.0.39:80"; without a port it has the virtual service's`
 
-// parseServer reads a server as a word of servers. It fills in what the word
-// says; the addresses are the first and the last of its range.
+// parseServer parses the string form of a server into s. It returns the first and last address of
+// its range.
 func parseServer(text string, s *RealServer, is6 bool) (first, last netip.AddrPort, m *Mistake) {
 	words := strings.Fields(text)
 	if len(words) == 0 {
@@ -114,8 +114,7 @@ func parseServer(text string, s *RealServer, is6 bool) (first, last netip.AddrPo
 	return first, last, nil
 }
 
-// foreignKeys are what ldirectord and keepalived call the keys of a director, its
-// servers and checks.
+// foreignKeys maps keys of ldirectord and keepalived to their equivalents in Haven.
 var foreignKeys = map[string]string{
 	"lb_algo": "scheduler", "lvs_sched": "scheduler",
 	"lb_kind": `forward = "dr", "nat" or "tun"`, "lvs_method": `forward = "dr", "nat" or "tun"`,
@@ -135,8 +134,8 @@ var foreignKeys = map[string]string{
 	"fallbackcommand": `hooks = { fallback = ["/etc/haven/fallback.sh"] }`,
 }
 
-// foreignKey says what an unknown key below [ipvs], [checks] or [groups] is called
-// here; empty: it is no other program's either.
+// foreignKey suggests Haven's equivalent of another program's key under [ipvs], [checks] or
+// [groups], or returns "".
 func foreignKey(path []string, key string) string {
 	switch {
 	case path[0] == "checks" && key == "script":
@@ -168,7 +167,7 @@ func (t table) forward(key string, fallback Forward) Forward {
 	return choice(t, key, fallback, forwards)
 }
 
-// foreignServerWord says what other programs' words are called here.
+// foreignServerWord suggests Haven's equivalent of another program's server option.
 func foreignServerWord(word string) string {
 	switch strings.ToLower(word) {
 	case "gate", "-g", "droute", "route", "dr":
@@ -236,7 +235,7 @@ func parseRange(text string, is6 bool) (first, last netip.AddrPort, m *Mistake) 
 	return first, last, nil
 }
 
-// addressPort reads an address with a port, or without: then it is zero.
+// addressPort parses an address with an optional port, which defaults to zero.
 func addressPort(text string) (netip.AddrPort, bool) {
 	if at, err := netip.ParseAddrPort(text); err == nil {
 		return at, at.Port() != 0 && at.Addr().Zone() == ""
@@ -248,7 +247,7 @@ func addressPort(text string) (netip.AddrPort, bool) {
 	return netip.AddrPortFrom(a, 0), err == nil && a.Zone() == ""
 }
 
-// distance is how far b is behind a, at most maxServers; negative: before it.
+// distance returns b minus a, capped at maxServers, or -1 if b is lower.
 func distance(a, b netip.Addr) int {
 	if b.Less(a) {
 		return -1
@@ -260,8 +259,7 @@ func distance(a, b netip.Addr) int {
 	return int(n.Int64())
 }
 
-// text writes a server as haven.toml does, where pool is the forwarding that
-// need not be said.
+// text returns the string form of a server. It omits the forwarding method if that equals pool.
 func (s RealServer) text(pool Forward) string {
 	var b strings.Builder
 	b.WriteString(s.String())

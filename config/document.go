@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// document knows where every key of a TOML text stands. The decoder tells what
-// the values are but not where; a mistake found later still needs its line.
+// document records the position of every key in a TOML text. The decoder returns only values, but
+// error messages need line numbers.
 type document struct {
 	file    string
 	text    string
@@ -34,8 +34,8 @@ const pathSeparator = "\x00"
 
 func joined(path []string) string { return strings.Join(path, pathSeparator) }
 
-// scan walks a TOML text. Where the text is not TOML it stops and keeps what it
-// has found so far: the decoder reports the syntax error.
+// scan walks a TOML text. At invalid TOML it stops and keeps what it has found so far: the decoder
+// reports the syntax error.
 func scan(file, text string) *document {
 	d := &document{file: file, text: text, lines: strings.Split(text, "\n"), index: map[string]int{}}
 	for i, l := range d.lines {
@@ -51,8 +51,8 @@ func scan(file, text string) *document {
 	return d
 }
 
-// at is the place of the longest known beginning of path: its value, or the
-// header of its table. An unknown key of the top level has no line.
+// at returns the place of the longest known prefix of path: its value, or its table header. An
+// unknown top-level key has no line.
 func (d *document) at(path ...string) Place {
 	for n := len(path); n > 0; n-- {
 		if i, ok := d.index[joined(path[:n])]; ok {
@@ -66,12 +66,12 @@ func (d *document) at(path ...string) Place {
 	return Place{File: d.file}
 }
 
-// keyAt is the place of a key itself.
+// keyAt returns the place of a key itself.
 func (d *document) keyAt(path ...string) Place {
 	if i, ok := d.index[joined(path)]; ok {
 		return d.place(d.entries[i].key)
 	}
-	// Of [a.b] alone, a stands in the header of the first table below it.
+	// If the file has only [a.b], use that header for a.
 	if i := slices.IndexFunc(d.entries, func(e entry) bool {
 		return e.header && len(e.path) > len(path) && slices.Equal(e.path[:len(path)], path)
 	}); i >= 0 {
@@ -92,11 +92,11 @@ func (d *document) place(s span) Place {
 	}
 }
 
-// secret is a key whose value is nobody's business: excerpts go to the journal.
+// secret matches keys whose values must not appear in excerpts, which go to the journal.
 var secret = regexp.MustCompile(`(?i)([\w-]*(?:passw|secret|token|api_?key|community)[\w-]*)["']?\s*=\s*(?:"([^"]*)"|'([^']*)')`)
 
-// masked hides secrets, and keeps the length of the line. The path of a file or
-// script that holds one is none.
+// masked hides secrets and keeps the line's length. Paths of password files and scripts stay
+// visible.
 func masked(line string) string {
 	b := []byte(line)
 	for _, m := range secret.FindAllStringSubmatchIndex(line, -1) {
@@ -141,7 +141,7 @@ func (s *scanner) run() {
 	}
 }
 
-// skip passes blanks and comments, and line ends if told to.
+// skip skips spaces and comments, and newlines if lines is set.
 func (s *scanner) skip(lines bool) {
 	for s.pos < len(s.text) {
 		switch c := s.text[s.pos]; {
@@ -202,7 +202,7 @@ func (s *scanner) pair(table []string, found func(entry)) bool {
 	return true
 }
 
-// key reads a bare, quoted or dotted key and the blanks after it.
+// key reads a bare, quoted or dotted key and the spaces after it.
 func (s *scanner) key() (parts []string, where span, ok bool) {
 	s.skip(false)
 	where.begin = s.pos
@@ -233,8 +233,7 @@ func (s *scanner) key() (parts []string, where span, ok bool) {
 	}
 }
 
-// isBare includes all bytes beyond ASCII: whether they are allowed is the
-// decoder's to say.
+// isBare accepts all non-ASCII bytes; the decoder decides whether they are valid.
 func isBare(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '-' || c == '_' || c >= 0x80
 }

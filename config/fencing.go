@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Defaults of a fence device that says nothing else; those of timeout and
-// retries are Pacemaker's.
+// Defaults and limits of fence devices and the watchdog. The default timeout and retries are
+// Pacemaker's.
 const (
 	DefaultFenceTimeout  = 60 * time.Second
 	DefaultFenceRetries  = 2
@@ -31,12 +31,11 @@ const (
 	fenceAgents = "the name of a fence agent's program without a path, such as fence_ipmilan; or manual, or watchdog"
 )
 
-// DefaultWatchdog is the device of a [watchdog] that names none.
+// DefaultWatchdog is the default device of [watchdog].
 const DefaultWatchdog = "/dev/watchdog"
 
-// DefaultFenceDelay is fence_delay where it is not given: long enough for the
-// shot of the one to be over before the other one shoots. Without fencing there
-// is none.
+// DefaultFenceDelay returns the default fence_delay: long enough for one node to finish fencing
+// before the other begins. It is zero without fence devices.
 func DefaultFenceDelay(c *Cluster) time.Duration {
 	if len(c.Fencing) == 0 {
 		return 0
@@ -44,7 +43,7 @@ func DefaultFenceDelay(c *Cluster) time.Duration {
 	return c.Deadtime + fenceMargin
 }
 
-// DefaultTwoNode is two_node where it is not given.
+// DefaultTwoNode returns the default two_node: fence if there are fence devices, else takeover.
 func DefaultTwoNode(c *Cluster) TwoNode {
 	if len(c.Fencing) > 0 {
 		return TwoNodeFence
@@ -52,9 +51,9 @@ func DefaultTwoNode(c *Cluster) TwoNode {
 	return Takeover
 }
 
-// DefaultNoQuorum is no_quorum where it is not given: what only a shot can take
-// away from a node runs on there. It is stop where some group or node counts on
-// the stop: a group that requires quorum, a node whose watchdog fences it.
+// DefaultNoQuorum returns the default no_quorum. With fence devices it is freeze, because groups
+// that require fencing can safely keep running. It is stop without them, or if anything relies on
+// the stop: a group that requires quorum, or watchdog fencing.
 func DefaultNoQuorum(c *Cluster, groups []Group) NoQuorum {
 	if len(c.Fencing) == 0 ||
 		slices.ContainsFunc(c.Fencing, func(d FenceDevice) bool { return d.Agent == FenceWatchdog }) ||
@@ -112,7 +111,7 @@ func (f *file) device(name string, t table) FenceDevice {
 	d := FenceDevice{Name: name, Line: f.doc.keyAt(t.path...).Line}
 	deviceKeys.read(t, &d)
 	if _, ok := t.values["agent"].(string); !ok && t.has("agent") {
-		f.said[noFenceAgent(name)] = true
+		f.suppressed[noFenceAgent(name)] = true
 	}
 	return d
 }
@@ -120,7 +119,7 @@ func (f *file) device(name string, t table) FenceDevice {
 func (t table) targets(key string) []string {
 	before := len(t.mistakes)
 	targets := t.texts(key, t.values[key], `targets = ["n1"]`)
-	t.said[noTargets(t.path[1])] = len(t.mistakes) > before
+	t.suppressed[noTargets(t.path[1])] = len(t.mistakes) > before
 	return targets
 }
 
@@ -138,7 +137,6 @@ func noTargets(device string) string {
 	return fmt.Sprintf("fence device %q has no targets", device)
 }
 
-// fencing checks the devices one by one.
 func (k *checker) fencing() {
 	if d := k.c.FenceDelay; len(k.c.Fencing) > 0 && d < k.c.Deadtime {
 		k.wrong(k.at("quorum", "fence_delay"), fmt.Sprintf("fence_delay %s is shorter than deadtime %s: the second of two nodes would shoot before it can have seen that the first one did", Span(d), Span(k.c.Deadtime)),
@@ -157,7 +155,7 @@ func (k *checker) fencing() {
 	}
 }
 
-// Foreign words for fence agents, and what they are called here.
+// foreignAgents maps other programs' names of fence agents to Haven's.
 var foreignAgents = map[string]string{
 	"meatware": FenceManual, "fence_ack_manual": FenceManual, "external/ipmi": "fence_ipmilan", "ipmilan": "fence_ipmilan", "ipmi": "fence_ipmilan",
 	"external/sbd": FenceWatchdog, "fence_sbd": FenceWatchdog, "sbd": FenceWatchdog, "apcmaster": "fence_apc", "apcmastersnmp": "fence_apc_snmp",
@@ -221,7 +219,7 @@ func (k *checker) fenceTargets(d *FenceDevice) {
 	for i, name := range d.Targets {
 		where := k.at("fencing", d.Name, "targets", fmt.Sprintf("[%d]", i))
 		if _, ok := k.c.Node(name); !ok {
-			k.wrong(where, fmt.Sprintf("fence device %q has the target %q, which is not a node", d.Name, name), meant(name, names, nil, "the nodes are"))
+			k.wrong(where, fmt.Sprintf("fence device %q has the target %q, which is not a node", d.Name, name), suggest(name, names, nil, "the nodes are"))
 		} else if slices.Contains(d.Targets[:i], name) {
 			k.wrong(where, fmt.Sprintf("fence device %q has the target %q twice", d.Name, name), "each node once")
 		}

@@ -8,14 +8,11 @@ import (
 	"time"
 )
 
-// Format writes a configuration as a haven.toml: always the same text for the
-// same value, without comments, defaults left out where they are fixed. What
-// Parse makes of it is the configuration again, as long as it came from a
-// haven.toml; what agents.Complete added is left out where the file has no word
-// for it.
+// Format returns a configuration as a haven.toml, without comments and without most defaults.
+// Equal values give equal text. If the configuration came from a haven.toml, parsing the result
+// restores it. Additions by agents.Complete are omitted if there is no key for them.
 //
-// A configuration from Heartbeat's files can be printed the same way, and used
-// as a haven.toml from then on.
+// Format also converts a configuration that was read from Heartbeat's files.
 func Format(c *Cluster) string {
 	var w writer
 	w.WriteString(clusterKeys.write(c).join("\n") + "\n")
@@ -93,8 +90,8 @@ func (w *writer) checksAndDirectors(c *Cluster) {
 	}
 }
 
-// isDefined says whether a resource came from, or needs, a [resources.NAME]: it
-// is not what its word alone stands for.
+// isDefined reports whether a resource needs a [resources.NAME], because its word alone does not
+// describe it.
 func isDefined(word string, r *Resource) bool {
 	if r.Name != word || strings.Contains(word, "::") {
 		return false
@@ -134,7 +131,7 @@ func formatDeviceMonitor(interval time.Duration) string {
 	return settings{{"interval", quoteSpan(interval)}}.inline()
 }
 
-// quoteTable writes an inline table of texts.
+// quoteTable writes an inline table of strings.
 func quoteTable(texts map[string]string) string {
 	var pairs []string
 	for _, key := range sortedKeys(texts) {

@@ -10,33 +10,32 @@ type ServiceCheck struct {
 	Name string `json:"name"`
 	HealthCheck
 
-	// Subject is what the types of NodeCheckTypes look at; empty with the others.
+	// Subject is the unit, process and so on that one of NodeCheckTypes checks; otherwise empty.
 	Subject string `json:"subject,omitempty"`
-	// Everywhere is the systemd unit that Haven keeps running on all these nodes;
-	// empty: it belongs to the machine.
+	// Everywhere is the systemd unit that Haven keeps running on all these nodes; empty: none.
 	Everywhere string `json:"everywhere,omitempty"`
 
-	Line int `json:"-"` // where it stands in its file, for messages
+	Line int `json:"-"` // line number, for messages
 }
 
-// Types of checks that look at the node itself. Each has a key of the same name in
-// [checks.NAME], which is its Subject.
+// Types of checks that inspect the node itself. The key of the same name in [checks.NAME] sets the
+// Subject.
 const (
-	CheckUnit      CheckType = "unit"      // a systemd unit is active: mariadb, or with its ending, run-nfs.mount
+	CheckUnit      CheckType = "unit"      // a systemd unit is active: mariadb, or with its suffix, run-nfs.mount
 	CheckProcess   CheckType = "process"   // a program runs: its name as in /proc/PID/comm, or its path
 	CheckInterface CheckType = "interface" // a network interface is up and has a carrier
 	CheckRoute     CheckType = "route"     // the main table has this route: default, ::/0, or a prefix such as 10.1.0.0/16
-	CheckFile      CheckType = "file"      // there is something at this absolute path, whatever is in it
+	CheckFile      CheckType = "file"      // this absolute path exists
 )
 
-// NodeCheckTypes are all of them. A director's check has none of these.
+// NodeCheckTypes lists the types that inspect the node itself. A director cannot use them.
 var NodeCheckTypes = []CheckType{CheckUnit, CheckProcess, CheckInterface, CheckRoute, CheckFile}
 
 // Need is a check that a group needs.
 type Need struct {
 	Check string `json:"check"`
-	// Weight 0: a node where the check fails does not own the group while another one
-	// could. Else the node only ranks lower, by the sum of the weights of what fails.
+	// Weight 0 keeps the group off a node where the check fails, as long as another node can run it.
+	// Otherwise the node only ranks lower, by the total weight of its failing checks.
 	Weight int `json:"weight,omitempty"`
 }
 
@@ -49,8 +48,7 @@ func (c *Cluster) ServiceCheck(name string) (ServiceCheck, bool) {
 	return c.Checks[i], true
 }
 
-// ChecksOn are the checks that run on a node: those that a group needs which may
-// run there.
+// ChecksOn returns the checks needed by the groups that may run on a node.
 func (c *Cluster) ChecksOn(node string) []ServiceCheck {
 	return slices.DeleteFunc(slices.Clone(c.Checks), func(s ServiceCheck) bool { return !c.RunsCheck(node, s.Name) })
 }

@@ -11,7 +11,7 @@ import (
 // maxNeedWeight is the largest weight of a need.
 const maxNeedWeight = 1000
 
-// subjects are examples of what the types of NodeCheckTypes look at.
+// subjects has an example Subject for each of NodeCheckTypes.
 var subjects = map[CheckType]string{CheckUnit: "haproxy", CheckProcess: "haproxy", CheckInterface: "eth1", CheckRoute: "default", CheckFile: "/run/haven/ready"}
 
 // checks checks all [checks.NAME].
@@ -24,7 +24,7 @@ func (k *checker) checks() {
 		if s.Everywhere == "" {
 			continue
 		}
-		unit := wholeUnit(s.Everywhere)
+		unit := unitWithSuffix(s.Everywhere)
 		if other, ok := kept[unit]; ok {
 			k.wrong(k.at("checks", s.Name, "everywhere"), fmt.Sprintf("checks %q and %q both have Haven keep unit %s running", other, s.Name, s.Everywhere), "everywhere = true in one of them")
 		}
@@ -79,13 +79,12 @@ func (k *checker) serviceCheck(s *ServiceCheck) {
 	}
 }
 
-// subjectFix says what would be right instead of what a check is to look at; empty:
-// that is right.
+// subjectFix returns a fix for an invalid subject, or "" if it is valid.
 func subjectFix(kind CheckType, subject string) string {
 	example := fmt.Sprintf("%s = %q", kind, subjects[kind])
 	switch kind {
 	case CheckUnit:
-		base := strings.TrimSuffix(wholeUnit(subject), filepath.Ext(wholeUnit(subject)))
+		base := strings.TrimSuffix(unitWithSuffix(subject), filepath.Ext(unitWithSuffix(subject)))
 		switch {
 		case len(subject) > 255 || strings.ContainsFunc(subject, func(r rune) bool { return !strings.ContainsRune(`:-_.\@`, r) && !isName(string(r), 1) }) || strings.HasPrefix(base, "@"):
 			return example + ", or with its ending: \"run-nfs.mount\""
@@ -129,32 +128,32 @@ func routeFix(subject, example string) string {
 	return ""
 }
 
-// isInterface says whether a network interface can have the name. The kernel would take
-// <NIC> and ${NIC} too, which stand for one in a template.
+// isInterface reports whether name is a valid interface name. Unlike the kernel, it refuses
+// template placeholders such as <NIC> and ${NIC}.
 func isInterface(name string) bool {
 	return name != "" && len(name) <= 15 && !strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || strings.ContainsRune("/<>{}$%", r) || r >= 0x7f })
 }
 
-// wholeUnit is a unit's name with its ending.
-func wholeUnit(name string) string {
+// unitWithSuffix returns a unit's name with its suffix.
+func unitWithSuffix(name string) string {
 	if slices.Contains([]string{".service", ".mount", ".target", ".timer", ".socket", ".path", ".device", ".automount", ".swap", ".slice", ".scope"}, filepath.Ext(name)) {
 		return name
 	}
 	return name + ".service"
 }
 
-// runsUnit is the resource of a group that is a systemd unit; nil: none is. A word alone
-// is taken for the unit of that name, which it is where there is no script.
+// runsUnit returns the group's resource that runs a systemd unit, or nil. A bare word counts as
+// the unit of that name, which is right unless a script has the name.
 func runsUnit(g *Group, unit string) *Resource {
 	for i := range g.Resources {
-		if r := &g.Resources[i]; wholeUnit(strings.TrimPrefix(r.Agent, "systemd:")) == unit {
+		if r := &g.Resources[i]; unitWithSuffix(strings.TrimPrefix(r.Agent, "systemd:")) == unit {
 			return r
 		}
 	}
 	return nil
 }
 
-// needs checks what groups need, and that somebody needs each check.
+// needs checks the groups' needs, and warns about unused checks.
 func (k *checker) needs() {
 	var names []string
 	for _, s := range k.c.Checks {
@@ -172,12 +171,12 @@ func (k *checker) needs() {
 			case !ok && len(names) == 0:
 				k.wrong(where, fmt.Sprintf("group %q needs check %q, and there is no [checks.%s]", g.Name, n.Check, quoteKey(n.Check)), fmt.Sprintf(serviceCheckExample, quoteKey(n.Check)))
 			case !ok:
-				k.wrong(where, fmt.Sprintf("group %q needs check %q, and there is no [checks.%s]", g.Name, n.Check, quoteKey(n.Check)), meant(n.Check, names, nil, "the checks are"))
+				k.wrong(where, fmt.Sprintf("group %q needs check %q, and there is no [checks.%s]", g.Name, n.Check, quoteKey(n.Check)), suggest(n.Check, names, nil, "the checks are"))
 			case seen[n.Check]:
 				k.wrong(where, fmt.Sprintf("group %q needs check %q twice", g.Name, n.Check), "each check once")
-			case s.Type == CheckUnit && runsUnit(g, wholeUnit(s.Subject)) != nil:
+			case s.Type == CheckUnit && runsUnit(g, unitWithSuffix(s.Subject)) != nil:
 				k.wrong(where, fmt.Sprintf("group %q needs check %q, which looks at unit %s, and starts that unit itself: nowhere else would it ever be well", g.Name, n.Check, s.Subject),
-					fmt.Sprintf("take %s out of the line for a service that runs on every node; or leave the need out: the group watches what it starts", wordOf(g, runsUnit(g, wholeUnit(s.Subject)))))
+					fmt.Sprintf("take %s out of the line for a service that runs on every node; or leave the need out: the group watches what it starts", wordOf(g, runsUnit(g, unitWithSuffix(s.Subject)))))
 			}
 			seen[n.Check] = true
 			if n.Weight < 0 || n.Weight > maxNeedWeight {

@@ -17,26 +17,26 @@ func (f *file) checks() []ServiceCheck {
 	for _, name := range t.keys() {
 		long, ok := t.sub(name, fmt.Sprintf(serviceCheckExample, quoteKey(name)))
 		if !ok {
-			// Groups may need it: that it is no table has been said.
+			// The mistake is already reported. Keep the check, so that groups may need it.
 			all = append(all, ServiceCheck{Name: name, HealthCheck: checkDefaults(CheckOn)})
 			continue
 		}
 		before := len(f.mistakes)
 		s := long.serviceCheck(name)
-		if len(f.mistakes) > before { // what it lacks may be what could not be read
-			f.said[lacks(&s, "port")], f.said[lacks(&s, string(s.Type))] = true, true
+		if len(f.mistakes) > before { // an invalid key must not also count as missing
+			f.suppressed[lacks(&s, "port")], f.suppressed[lacks(&s, string(s.Type))] = true, true
 		}
 		all = append(all, s)
 	}
-	// A name with unquoted dots has been complained about; groups that need it are right.
+	// The same goes for a name with unquoted dots.
 	for _, name := range f.intended["checks"] {
 		all = append(all, ServiceCheck{Name: name, HealthCheck: checkDefaults(CheckOn)})
 	}
 	return all
 }
 
-// serviceCheck reads one. Its type can be left out where the key of what it looks at
-// says it: process = "haproxy" is a check of type process.
+// serviceCheck reads one [checks.NAME]. A subject implies the type: process = "haproxy" is a check
+// of type process.
 func (t table) serviceCheck(name string) ServiceCheck {
 	t.only(slices.Concat(checkKeys.names(), serviceCheckKeys.names())...)
 	kind := CheckTCP

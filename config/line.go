@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Defaults of a resource that says nothing else.
+// Defaults of a resource.
 const (
 	DefaultFailureLimit   = 3
 	DefaultFailureTimeout = 10 * time.Minute
@@ -17,10 +17,9 @@ const (
 
 const agentNames = "the name of an agent or of a script in resource.d or init.d, without a path, such as IPaddr2, exec or nginx"
 
-// Word reads one word of a group's line: an agent with its arguments,
-// `agent::arg::arg`, or a bare address, `10.0.0.100/24/eth0`. Empty arguments
-// vanish, as in Heartbeat. An IPv6 address keeps its own `::`, which Heartbeat
-// tore apart. The name is not yet unique: NewGroup sees to that.
+// Word reads one word of a group's line: an agent with its arguments, `agent::arg::arg`, or a bare
+// address, `10.0.0.100/24/eth0`. Empty arguments are dropped, as in Heartbeat. An IPv6 address
+// keeps its own `::`, which Heartbeat split. NewGroup later makes the name unique.
 func Word(word string) (Resource, []Mistake) {
 	r := Resource{OnFailure: FailRestart, FailureLimit: DefaultFailureLimit, FailureTimeout: DefaultFailureTimeout}
 	mistake := func(what, fix string) (Resource, []Mistake) {
@@ -74,12 +73,12 @@ func Word(word string) (Resource, []Mistake) {
 	return r, addressMistakes(word, r.Args[0])
 }
 
-// isAddressAgent names the agents that are one IP address.
+// isAddressAgent reports whether the agent manages one IP address.
 func isAddressAgent(agent string) bool {
 	return agent == "IPaddr" || agent == "IPaddr2" || agent == "IPv6addr"
 }
 
-// takesAddress names the agents whose argument may be an IPv6 address with `::`.
+// takesAddress reports whether the agent's argument may be an IPv6 address with `::`.
 func takesAddress(agent string) bool { return isAddressAgent(agent) || agent == "IPsrcaddr" }
 
 func addressAgent(a netip.Addr) string {
@@ -94,7 +93,7 @@ func firstField(word string) string {
 	return first
 }
 
-// literal is the address a word begins with.
+// literal parses the address at the start of a word.
 func literal(word string) (netip.Addr, bool) {
 	a, err := netip.ParseAddr(firstField(word))
 	return a, err == nil && a.Zone() == ""
@@ -160,9 +159,8 @@ func isLabelledInterface(text string) bool {
 	return len(text) <= 15 && isInterface(name) && !strings.HasSuffix(text, ":") && strings.Count(text, ":") <= 1
 }
 
-// ServiceAddress is the IP address a resource brings up, if its definition
-// says so: the argument of IPaddr, IPaddr2 or IPv6addr, or the parameter ip or
-// ipv6addr of the same agents, under whatever OCF provider.
+// ServiceAddress returns the IP address that a resource brings up, if any: the argument of IPaddr,
+// IPaddr2 or IPv6addr, or the parameter ip or ipv6addr of the same agents, under any OCF provider.
 func (r *Resource) ServiceAddress() (netip.Addr, bool) {
 	agent := r.Agent
 	if strings.HasPrefix(agent, "ocf:") {
@@ -187,13 +185,12 @@ func (r *Resource) ServiceAddress() (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// NewGroup reads the line of a group: the preferred node, or several joined by
-// commas, then the resources in start order. The other nodes follow the
-// preferred ones in the order of nodes; a witness runs nothing. Words that name
-// one of the defined resources stand for it. The group has the defaults of a
-// group; the mistakes are all that are in the line.
+// NewGroup parses a group's line: the preferred nodes, joined by commas, then the resources in
+// start order. The other nodes follow in the order of nodes, except witnesses. A word that is a
+// key of defined refers to that resource. NewGroup returns the group with default settings, and
+// all mistakes in the line.
 //
-// line is the line number in the file, kept in the resources for messages.
+// line is the line number, which the resources keep for messages.
 func NewGroup(name, text string, line int, nodes []Node, defined map[string]Resource) (Group, []Mistake) {
 	words := strings.Fields(text)
 	g := Group{Name: name, Requires: RequiresNothing, Text: strings.Join(words, " ")}
@@ -235,7 +232,7 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 				mistakes = append(mistakes, Mistake{Word: word, What: fmt.Sprintf("group %q names the node %q as a resource", name, word), Fix: fmt.Sprintf("several preferred nodes are joined by commas: %q", words[0]+","+word)})
 			}
 		}
-		// A resource whose word is its name keeps it, wherever it stands.
+		// A resource whose word is its name keeps it, whatever its position.
 		if r.Name == word {
 			used[word], named[len(g.Resources)] = true, true
 		}
@@ -263,9 +260,9 @@ func preferredNodes(name, word string, nodes []Node) ([]string, []Mistake) {
 		case n == "":
 			mistakes = append(mistakes, Mistake{Word: word, What: fmt.Sprintf("%q has an empty node name", word), Fix: "n1,n2 without blanks or empty names"})
 		case i < 0:
-			mistakes = append(mistakes, Mistake{Word: word, What: fmt.Sprintf("group %q names %q, which is not a node", name, n), Fix: "the first word of a line is the preferred node; " + nodesAre(nodes, n)})
+			mistakes = append(mistakes, Mistake{Word: word, What: fmt.Sprintf("group %q names %q, which is not a node", name, n), Fix: "the first word of a line is the preferred node; " + suggestNode(nodes, n)})
 		case nodes[i].Witness:
-			mistakes = append(mistakes, Mistake{Word: word, What: fmt.Sprintf("group %q names the witness %q, which runs nothing", name, n), Fix: nodesAre(nodes, n)})
+			mistakes = append(mistakes, Mistake{Word: word, What: fmt.Sprintf("group %q names the witness %q, which runs nothing", name, n), Fix: suggestNode(nodes, n)})
 		case slices.Contains(preferred, n):
 			mistakes = append(mistakes, Mistake{Word: word, What: fmt.Sprintf("group %q names node %q twice", name, n), Fix: "each node once"})
 		default:
@@ -275,13 +272,13 @@ func preferredNodes(name, word string, nodes []Node) ([]string, []Mistake) {
 	return preferred, mistakes
 }
 
-// Limit keeps of the group's nodes only those listed.
+// Limit restricts the group to the listed nodes.
 func (g *Group) Limit(nodes []string) {
 	g.Nodes = slices.DeleteFunc(g.Nodes, func(n string) bool { return !slices.Contains(nodes, n) })
 }
 
-// nodesAre lists the nodes that can run something, the likely meant one first.
-func nodesAre(nodes []Node, meant string) string {
+// suggestNode lists the nodes that can run groups, after suggesting the closest name.
+func suggestNode(nodes []Node, meant string) string {
 	var names []string
 	for _, n := range nodes {
 		if !n.Witness {
@@ -297,12 +294,10 @@ func nodesAre(nodes []Node, meant string) string {
 	return "the nodes are " + strings.Join(names, ", ")
 }
 
-// Nearest is the candidate that a mistyped word most likely means, empty if none
-// is near: for readers of other files.
+// Nearest returns the candidate closest to a mistyped word, or "" if none is close.
 func Nearest(word string, candidates []string) string { return nearest(word, candidates) }
 
-// nearest is the candidate that differs from word in case only or by one or
-// two letters of many, if there is one.
+// nearest accepts a difference in case, or of up to two letters in a long enough word.
 func nearest(word string, candidates []string) string {
 	best, distance := "", 3
 	for _, c := range candidates {
@@ -317,7 +312,7 @@ func nearest(word string, candidates []string) string {
 	return best
 }
 
-// editDistance is Levenshtein's, for words short enough to be names.
+// editDistance returns the Levenshtein distance, or 100 for words too long to be names.
 func editDistance(a, b string) int {
 	if len(a) > 100 || len(b) > 100 {
 		return 100

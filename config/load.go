@@ -12,36 +12,33 @@ import (
 	"github.com/BurntSushi/toml"
 )
 
-// Loaded is a configuration read from files, checked and complete but for what
-// the agents add.
+// Loaded is a checked configuration. It lacks only the defaults and traits that the agents add.
 type Loaded struct {
 	Cluster  Cluster
-	Warnings Problems // worth saying, nothing wrong
+	Warnings Problems // problems that do not prevent its use
 	// Digest is Cluster.Digest as loaded, before the agents' defaults are
 	// filled in: two nodes with the same files have the same digest.
 	Digest string
 	Source Source
-	// At finds the parts of the configuration in its files, for what is found
-	// wrong after loading.
+	// At locates parts of the configuration in its files, for problems found after loading.
 	At Locate
 
-	// Key and Keys are set by readers whose files bring the cluster's key with
-	// them (Heartbeat's authkeys); 32 bytes each. Key is the one to send with
-	// and the first of Keys; all of Keys are accepted. Empty: there is a key file.
+	// Key and Keys are set if the files include the cluster's key (Heartbeat's authkeys). Each has 32
+	// bytes. Key is Keys[0] and is used for sending; all Keys are accepted. If they are empty, the key
+	// file is used.
 	Key  []byte
 	Keys [][]byte
-	// Node is this node's name where the files or their reader decide it;
-	// empty: it is the host's.
+	// Node is this node's name if the files or the reader's options set it; empty means the host name.
 	Node string
 }
 
-// Source says what a configuration was read from.
+// Source describes the files that a configuration was read from.
 type Source struct {
 	Format string   // "haven.toml" or "heartbeat"
 	Files  []string // as opened, the main one first
 }
 
-// Profiles of the timing, by name.
+// profiles are the default timings, by name.
 var profiles = map[string]struct{ keepalive, deadtime time.Duration }{
 	"normal":  {500 * time.Millisecond, 2 * time.Second},
 	"fast":    {50 * time.Millisecond, 200 * time.Millisecond},
@@ -50,11 +47,11 @@ var profiles = map[string]struct{ keepalive, deadtime time.Duration }{
 
 var profileNames = []string{"normal", "fast", "classic"}
 
-// DefaultPort is UDP and TCP 694, ha-cluster in the list of services.
+// DefaultPort is UDP and TCP 694, ha-cluster in /etc/services.
 const DefaultPort = 694
 
-// DefaultInitdead is initdead where it is not given, as in Heartbeat 3.0.6:
-// deadtime above 10 s, twice deadtime from 6 s, and 12 s below.
+// DefaultInitdead returns the default initdead, as in Heartbeat 3.0.6: deadtime above 10 s, twice
+// deadtime from 6 s, and 12 s below.
 func DefaultInitdead(deadtime time.Duration) time.Duration {
 	switch {
 	case deadtime > 10*time.Second:
@@ -66,11 +63,11 @@ func DefaultInitdead(deadtime time.Duration) time.Duration {
 	}
 }
 
-// MaxFile is the size a configuration file may have, in bytes.
+// MaxFile is the maximum size of a configuration file, in bytes.
 const MaxFile = 1 << 20
 
-// Load reads a haven.toml. The error is of type Problems where the file could
-// be read but is wrong; it then holds every mistake of the file.
+// Load reads a haven.toml. If the file is readable but invalid, the error is of type Problems and
+// lists every mistake.
 func Load(path string) (*Loaded, error) {
 	text, err := ReadLimited(path)
 	if err != nil {
@@ -93,17 +90,16 @@ func ReadLimited(path string) ([]byte, error) {
 	return os.ReadFile(path)
 }
 
-// Parse reads the text of a haven.toml; name is the file's, for messages. It
-// never panics, whatever the text. See Load for the error.
+// Parse reads the text of a haven.toml; name is the file name for messages. It never panics. See
+// Load for the error.
 func Parse(name string, text []byte) (*Loaded, error) {
 	doc := scan(name, strings.TrimPrefix(string(text), "\ufeff"))
-	r := &reader{doc: doc, skip: map[string]bool{}, said: map[string]bool{}}
+	r := &reader{doc: doc, skip: map[string]bool{}, suppressed: map[string]bool{}}
 	intended := r.keysAsWritten()
 
 	var values map[string]any
 	if _, err := toml.Decode(doc.text, &values); err != nil {
-		// A key defined twice is a syntax error to the decoder, but the scan has
-		// said it better; anything else comes first.
+		// The scan has a better message for a duplicate key. Any other syntax error comes first.
 		if p := doc.syntax(err); len(r.mistakes) == 0 || !strings.Contains(p.What, "already") {
 			r.mistakes = append(Problems{p}, r.mistakes...)
 		}
@@ -114,7 +110,7 @@ func Parse(name string, text []byte) (*Loaded, error) {
 	f := file{table: top, intended: intended}
 	c := f.cluster()
 	mistakes, warnings := Check(&c, f.locate)
-	mistakes = slices.DeleteFunc(mistakes, func(p Problem) bool { return f.said[p.What] })
+	mistakes = slices.DeleteFunc(mistakes, func(p Problem) bool { return f.suppressed[p.What] })
 	r.mistakes = append(r.mistakes, mistakes...)
 	r.warnings = append(r.warnings, warnings...)
 	sortProblems(r.mistakes)
@@ -129,7 +125,7 @@ func sortProblems(ps Problems) {
 	slices.SortStableFunc(ps, func(a, b Problem) int { return a.Line - b.Line })
 }
 
-// syntax makes a problem of the decoder's error.
+// syntax converts the decoder's error to a Problem.
 func (d *document) syntax(err error) Problem {
 	var pe toml.ParseError
 	if !errors.As(err, &pe) {
@@ -148,9 +144,9 @@ func (d *document) syntax(err error) Problem {
 	return Problem{Place: p, What: "not TOML: " + what, Fix: `key = "text", key = 1, key = true, key = ["a", "b"], or a [table]; texts stand in quotes`}
 }
 
-// keysAsWritten finds what only the text shows: keys with unquoted dots, keys
-// defined twice, keys that differ only in case. It returns the names that
-// unquoted keys were meant to be, under the path of their table.
+// keysAsWritten reports mistakes that decoding would hide: unquoted dots, duplicate keys, and keys
+// that differ only in case. It returns the intended names of keys with unquoted dots, by table
+// path.
 func (r *reader) keysAsWritten() map[string][]string {
 	type first struct {
 		entry entry
@@ -160,7 +156,7 @@ func (r *reader) keysAsWritten() map[string][]string {
 	exact, folded := map[string]first{}, map[string]first{}
 	for _, e := range r.doc.entries {
 		if len(e.path) > 3 && r.skip[joined(e.path[:3])] {
-			continue // [[ipvs.NAME.servers]], complained about as a whole
+			continue // [[ipvs.NAME.servers]], reported as a whole
 		}
 		p := r.doc.place(e.key)
 		if e.list && len(e.path) == 3 && e.path[0] == "ipvs" && e.path[2] == "servers" {
@@ -196,7 +192,7 @@ func (r *reader) keysAsWritten() map[string][]string {
 		}
 		exact[key] = first{e, p.Line}
 		if slices.ContainsFunc(parents(e.path), func(p string) bool { return r.skip[p] }) {
-			continue // its table has been complained about
+			continue // its table has been reported
 		}
 		fold := strings.ToLower(key)
 		// A header of a sub-table names its tables again.
@@ -210,7 +206,7 @@ func (r *reader) keysAsWritten() map[string][]string {
 	return intended
 }
 
-// parents are the joined paths of all tables that an entry is in.
+// parents returns the joined paths of all tables that contain an entry.
 func parents(path []string) []string {
 	var all []string
 	for n := 1; n < len(path); n++ {
@@ -242,7 +238,7 @@ func headerDepth(path []string) int {
 	return len(path)
 }
 
-// twice says how to mend a key that is defined twice.
+// twice returns the fix for a duplicate key.
 func twice(a, b entry) string {
 	if a.header != b.header {
 		return "one of the two: key = \"…\" or [table], not both"
@@ -250,11 +246,11 @@ func twice(a, b entry) string {
 	return "keep one of the two"
 }
 
-// file is a decoded haven.toml on its way to a Cluster.
+// file converts a decoded haven.toml to a Cluster.
 type file struct {
 	table
 	intended map[string][]string
-	// elsewhere says where parts of directors stand, by their paths in the value.
+	// elsewhere maps the path of a director's server or service to its path in the file.
 	elsewhere map[string][]string
 }
 
@@ -285,8 +281,8 @@ func (f *file) locate(path ...string) Place {
 	return p
 }
 
-// misplaced complains about a key of the top level that stands below [nodes] or
-// [groups], where any name is allowed: TOML ends the top level at the first [table].
+// misplaced reports a top-level key under [nodes] or [groups], where any name is allowed. In TOML
+// the top level ends at the first [table].
 func (f *file) misplaced(t table, name string) bool {
 	if !slices.Contains(clusterKeys.names(), name) {
 		return false
@@ -303,7 +299,7 @@ func (f *file) misplaced(t table, name string) bool {
 			return false // a node's addresses
 		}
 	}
-	t.wrong(t.keyAt(name), fmt.Sprintf("%s stands below [%s]", name, t.path[0]), t.belongs(name))
+	t.wrong(t.keyAt(name), fmt.Sprintf("%s stands below [%s]", name, t.path[0]), t.rightPlace(name))
 	return true
 }
 
@@ -329,7 +325,7 @@ func (f *file) nodes() []Node {
 	var nodes []Node
 	t, ok := f.sub("nodes", "[nodes] with one line a node: "+example)
 	if !ok {
-		f.said[noNodes] = f.has("nodes")
+		f.suppressed[noNodes] = f.has("nodes")
 		return nil
 	}
 	for _, name := range t.keys() {
@@ -350,7 +346,7 @@ func (f *file) nodes() []Node {
 			n.Addresses = t.texts(name, v, example)
 		}
 		if len(f.mistakes) > before {
-			f.said[noAddress(name)] = true
+			f.suppressed[noAddress(name)] = true
 		}
 		for i, a := range n.Addresses {
 			if addr, err := netip.ParseAddr(a); err == nil {
@@ -359,16 +355,15 @@ func (f *file) nodes() []Node {
 		}
 		nodes = append(nodes, n)
 	}
-	// A name with unquoted dots has been complained about; the groups that name
-	// it are right.
+	// Unquoted dots are already reported. Keep the node, so that groups may name it.
 	for _, name := range f.intended["nodes"] {
 		nodes = append(nodes, Node{Name: name, Votes: 1})
-		f.said[noAddress(name)] = true
+		f.suppressed[noAddress(name)] = true
 	}
 	return nodes
 }
 
-// quorum comes after the groups: what is left out depends on what they require.
+// quorum runs after the groups are read, because its defaults depend on them.
 func (f *file) quorum(c *Cluster) {
 	t, _ := f.sub("quorum", "[quorum] with two_node, boot_alone, no_quorum or fence_delay below it")
 	quorumKeys.read(t, c)
@@ -466,9 +461,9 @@ func (f *file) limit(t table, g *Group, nodes []Node) {
 		k := slices.IndexFunc(nodes, func(n Node) bool { return n.Name == name })
 		switch {
 		case k < 0:
-			t.wrong(where, fmt.Sprintf("group %q names %q, which is not a node", g.Name, name), nodesAre(nodes, name))
+			t.wrong(where, fmt.Sprintf("group %q names %q, which is not a node", g.Name, name), suggestNode(nodes, name))
 		case nodes[k].Witness:
-			t.wrong(where, fmt.Sprintf("group %q names the witness %q, which runs nothing", g.Name, name), nodesAre(nodes, name))
+			t.wrong(where, fmt.Sprintf("group %q names the witness %q, which runs nothing", g.Name, name), suggestNode(nodes, name))
 		case slices.Contains(names[:i], name):
 			t.wrong(where, fmt.Sprintf("group %q names node %q twice", g.Name, name), "each node once")
 		}

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// First is the haven.toml of a cluster of one node, to which others are added. With service, an address
-// and its bits, there is a group that keeps it up.
+// First returns the haven.toml of a new one-node cluster. If service (address/bits) is not empty,
+// the file has a group for that address.
 func First(cluster, node string, addresses []string, service string) string {
 	text := fmt.Sprintf("# Every key: docs/configuration.md. Change a copy of this file, then: haven configure apply FILE\ncluster = %s\n\n[nodes]\n%s\n\n[groups]\n",
 		quoteText(cluster), formatNode(Node{Name: node, Addresses: addresses, Votes: 1}))
@@ -17,8 +17,8 @@ func First(cluster, node string, addresses []string, service string) string {
 	return text
 }
 
-// AddNode returns the text of a haven.toml with one line more in its [nodes]; all else stays as
-// somebody has written it.
+// AddNode adds a line to [nodes] in the text of a haven.toml and leaves the rest unchanged. It
+// fails if [nodes] has another layout or the result is invalid.
 func AddNode(text string, n Node) (string, error) {
 	doc := scan("", text)
 	end := -1
@@ -38,7 +38,7 @@ func AddNode(text string, n Node) (string, error) {
 	return checked(text[:end]+"\n"+formatNode(n).String()+text[end:], n.Name, true)
 }
 
-// DropNode returns the text of a haven.toml without the line of a node.
+// DropNode removes a node's line from the text of a haven.toml. It fails like AddNode.
 func DropNode(text, name string) (string, error) {
 	doc := scan("", text)
 	i := slices.IndexFunc(doc.entries, func(e entry) bool {
@@ -57,7 +57,7 @@ func DropNode(text, name string) (string, error) {
 	return checked(text[:begin]+text[end:], name, false)
 }
 
-// checked makes sure that a text that was put together is what was meant.
+// checked parses the edited text and verifies that the node is present or absent.
 func checked(text, node string, there bool) (string, error) {
 	loaded, err := Parse("haven.toml", []byte(text))
 	if err != nil {

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// Pair is the configuration as it would be if only these two of its nodes voted: who
-// decides when the others are lost. One of them that boots waits for the other. Why says
-// what keeps the two from being a cluster by themselves, as Check would have it; empty: nothing.
+// Pair returns the configuration as if only these two nodes voted, for use when the others are
+// lost. Its BootAlone is BootWait. why is the first mistake that keeps the two from forming a
+// cluster, or "".
 func (c *Cluster) Pair(one, other string) (pair *Cluster, why string) {
 	two := *c
 	two.BootAlone = BootWait
@@ -20,15 +20,15 @@ func (c *Cluster) Pair(one, other string) (pair *Cluster, why string) {
 		}
 	}
 	k := checker{c: &two, at: Nowhere}
-	k.sets()
+	k.contradictions()
 	if len(k.mistakes) > 0 {
 		why = k.mistakes[0].What
 	}
 	return &two, why
 }
 
-// lastOf says whether the last node of three and more goes on alone, for people.
-func lastOf(c *Cluster) string {
+// describeLastNode describes whether the last of three or more nodes continues alone.
+func describeLastNode(c *Cluster) string {
 	voters := c.Voters()
 	if len(voters) < 3 {
 		return ""

@@ -32,7 +32,7 @@ func onlyFor(r row[HealthCheck], types ...CheckType) typedKey { return typedKey{
 // Sets of check types that share keys.
 var (
 	encrypted = []CheckType{CheckHTTPS, CheckIMAPS, CheckPOPS, CheckLDAPS, CheckMySQL, CheckPgSQL}
-	asking    = []CheckType{CheckFTP, CheckLDAP, CheckLDAPS, CheckMySQL, CheckPgSQL, CheckRedis} // what they expect is in the answer to send
+	asking    = []CheckType{CheckFTP, CheckLDAP, CheckLDAPS, CheckMySQL, CheckPgSQL, CheckRedis} // these need send for expect to work
 	answering = slices.Concat(asking, []CheckType{CheckHTTP, CheckHTTPS, CheckDNS, CheckRadius, CheckSIP, CheckSimpleTCP, CheckUDP})
 	loggedIn  = []CheckType{CheckFTP, CheckIMAP, CheckIMAPS, CheckPOP, CheckPOPS, CheckNNTP, CheckLDAP, CheckLDAPS, CheckMySQL, CheckPgSQL, CheckRedis, CheckRadius}
 	sending   = slices.Concat(asking, []CheckType{CheckDNS, CheckSIP, CheckSimpleTCP, CheckUDP})
@@ -50,15 +50,15 @@ func without(types ...CheckType) []CheckType {
 	return slices.DeleteFunc(slices.Clone(CheckTypes), func(t CheckType) bool { return slices.Contains(types, t) })
 }
 
-// probeChecker checks a HealthCheck, whoever it belongs to.
+// probeChecker validates the HealthCheck of a director or a [checks.NAME].
 type probeChecker struct {
 	*checker
 	who   string // for messages: the http check of director "www"
 	place Locate
-	from  netip.Addr // of the family of what is probed; invalid: not known
+	from  netip.Addr // has the target's address family; invalid: unknown
 }
 
-// check checks one of a director; path is where it stands below it.
+// check validates a director's check; path is relative to the director.
 func (k *directorChecker) check(c *HealthCheck, path ...string) {
 	p := probeChecker{
 		checker: k.checker, who: fmt.Sprintf("the %s check of director %q", c.Type, k.d.Name),
@@ -80,7 +80,7 @@ func (k *probeChecker) check(c *HealthCheck, types []CheckType) {
 	}
 	for _, r := range checkKeys {
 		if r, ok := r.(typedKey); ok && r.write(c) != "" && !slices.Contains(r.types, c.Type) {
-			k.wrong(k.place(r.key()), fmt.Sprintf("%s does not belong to %s", r.key(), k.who), belongsTo(r.key(), r.types, c.Type))
+			k.wrong(k.place(r.key()), fmt.Sprintf("%s does not belong to %s", r.key(), k.who), wrongTypeFix(r.key(), r.types, c.Type))
 		}
 	}
 	k.add(checkKeys.check(c, k.who, k.place))
@@ -104,8 +104,8 @@ func (k *probeChecker) check(c *HealthCheck, types []CheckType) {
 	}
 }
 
-// belongsTo says of a key on the wrong type what was probably meant.
-func belongsTo(key string, types []CheckType, on CheckType) string {
+// wrongTypeFix suggests a fix for a key that the check's type does not use.
+func wrongTypeFix(key string, types []CheckType, on CheckType) string {
 	switch {
 	case on == CheckTCP && slices.Contains(types, CheckSimpleTCP):
 		return fmt.Sprintf(`type = "simpletcp", which sends and expects, or leave %s out`, key)
@@ -214,7 +214,7 @@ func (k *probeChecker) references(c *HealthCheck) {
 		}
 	}
 	if c.Record != "" && !slices.Contains(records, c.Record) {
-		k.wrong(k.place("record"), fmt.Sprintf("record = %q is none of the choices", c.Record), meant(c.Record, records, nil, "the types of records are"))
+		k.wrong(k.place("record"), fmt.Sprintf("record = %q is none of the choices", c.Record), suggest(c.Record, records, nil, "the types of records are"))
 	}
 	for _, f := range []struct{ key, path string }{{"ca", c.CA}, {"password_file", c.PasswordFile}, {"secret_file", c.SecretFile}} {
 		if f.path != "" && !filepath.IsAbs(f.path) {
@@ -226,7 +226,7 @@ func (k *probeChecker) references(c *HealthCheck) {
 	}
 }
 
-// pathFix is what was meant by a path without its /; a whole URL is host and path.
+// pathFix suggests a fix for a path without a leading /. It splits a URL into host and path.
 func pathFix(path string) string {
 	if u, err := url.Parse(path); err == nil && u.Host != "" {
 		return fmt.Sprintf("host = %s, path = %s", quoteText(u.Hostname()), quoteText("/"+strings.TrimPrefix(u.RequestURI(), "/")))
@@ -234,7 +234,7 @@ func pathFix(path string) string {
 	return "path = " + quoteText("/"+path)
 }
 
-// cutPort takes host:port or [host]:port apart.
+// cutPort splits host:port or [host]:port.
 func cutPort(text string) (host, port string, ok bool) {
 	i := strings.LastIndexByte(text, ':')
 	if i < 0 {
@@ -247,7 +247,7 @@ func cutPort(text string) (host, port string, ok bool) {
 	return host, port, !strings.Contains(host, ":")
 }
 
-// secrets checks who a probe is. No message shows a password.
+// secrets checks that each secret has only one source. No message shows a password.
 func (k *probeChecker) secrets(c *HealthCheck) {
 	if c.Password != "" && c.PasswordFile != "" {
 		k.wrong(k.place("password_file"), k.who+" has a password and a password_file", "one of the two; a file with mode 0600 is the better one")

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// checkDefaults is a check of which only the type is known.
+// checkDefaults returns a check of the given type with all defaults.
 func checkDefaults(kind CheckType) HealthCheck {
 	c := HealthCheck{Type: kind, Interval: DefaultCheckInterval, Timeout: DefaultCheckTimeout, Fall: 1, Rise: 1}
 	switch kind {
@@ -22,8 +22,8 @@ func checkDefaults(kind CheckType) HealthCheck {
 	return c
 }
 
-// checkAt reads a check: the name of its type, or a table. A table without a type
-// changes the one given, which is the pool's for a server's own.
+// checkAt reads a check, which is a type name or a table. A table without a type inherits from
+// given; for a server that is the pool's check.
 func (t table) checkAt(key string, given HealthCheck) HealthCheck {
 	if !t.has(key) {
 		return given
@@ -41,8 +41,8 @@ func (t table) checkAt(key string, given HealthCheck) HealthCheck {
 	return given
 }
 
-// checkType finds a type by its name; one that is not known is complained about,
-// and its keys are taken for those of the type that was probably meant.
+// checkType looks up a type. It reports an unknown one and returns the closest match, so that the
+// other keys can still be checked.
 func (t table) checkType(where Place, text string, fallback CheckType, known []CheckType) CheckType {
 	if slices.Contains(known, CheckType(text)) {
 		return CheckType(text)
@@ -55,18 +55,18 @@ func (t table) checkType(where Place, text string, fallback CheckType, known []C
 		t.wrong(where, fmt.Sprintf("a check of type %s looks at a node itself, not at a server", text), fmt.Sprintf("[checks.NAME] with %[1]s = \"…\" for a group that needs it, or another type: %[2]s", text, strings.Join(names, ", ")))
 		return fallback
 	}
-	t.wrong(where, fmt.Sprintf("%q is not a type of check", text), meant(text, names, foreignChecks, "the types are"))
+	t.wrong(where, fmt.Sprintf("%q is not a type of check", text), suggest(text, names, foreignChecks, "the types are"))
 	return cmp.Or(CheckType(foreignChecks[strings.ToLower(text)]), CheckType(nearest(text, names)), fallback)
 }
 
-// Words of ldirectord and keepalived, and what they are called here.
+// foreignChecks maps check types of ldirectord and keepalived to Haven's.
 var foreignChecks = map[string]string{
 	"connect": "tcp", "tcp_check": "tcp", "http_get": "http", "ssl_get": "https", "dns_check": "dns", "smtp_check": "smtp", "misc_check": "exec",
 	"external": "exec", "external-perl": "exec", "udp_check": "udp", "ping_check": "ping", "icmp": "ping", "pop3": "pop", "pop3s": "pops", "imap4": "imap",
 	"postgres": "pgsql", "postgresql": "pgsql", "mariadb": "mysql", "none": "on", "script": "exec", "ssl": "https",
 }
 
-// check reads the keys of a check over the one given; a type of its own begins anew.
+// check reads a check's keys on top of given. Setting type resets it to that type's defaults.
 func (t table) check(given HealthCheck, types []CheckType) HealthCheck {
 	c := given
 	c.Status, c.Command = slices.Clone(c.Status), slices.Clone(c.Command)
@@ -97,7 +97,7 @@ func (t table) address(key string, fallback netip.Addr) netip.Addr {
 	return a
 }
 
-// status reads good answers: 200, "200-299", or a list of such.
+// status reads the accepted HTTP codes: 200, "200-299", or a list of these.
 func (t table) status(key string) []string {
 	const example = `status = ["200-299", 301]`
 	list, ok := t.values[key].([]any)

@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// Place is where something stands in a file. A zero Line means that the place
-// is the file as a whole, as for something that is missing.
+// Place is a position in a file. A zero Line means the whole file, for example when something is
+// missing.
 type Place struct {
 	File    string `json:"file,omitempty"`
 	Line    int    `json:"line,omitempty"`    // from 1
@@ -16,8 +16,8 @@ type Place struct {
 	Excerpt string `json:"excerpt,omitempty"` // the line as written
 }
 
-// On narrows the place to the first occurrence of word in it, where the whole
-// word stands between blanks, quotes or commas. Without one it stays as it is.
+// On narrows the place to the first occurrence of word between spaces, quotes or commas. If there
+// is none, it returns p unchanged.
 func (p Place) On(word string) Place {
 	if word == "" || p.Column == 0 {
 		return p
@@ -39,16 +39,14 @@ func (p Place) On(word string) Place {
 	return p
 }
 
-// Problem is one mistake, or one thing worth a warning, in a configuration:
-// what is wrong, where, and what would be right.
+// Problem is a mistake or a warning, with its place and a suggested fix.
 type Problem struct {
 	Place
 	What string `json:"what"`          // a sentence without a full stop
-	Fix  string `json:"fix,omitempty"` // what would be right
+	Fix  string `json:"fix,omitempty"` // a suggested correction
 }
 
-// String prints the problem as file:line, the excerpt with a caret under what
-// is meant, and the fix.
+// String formats the problem as file:line, the excerpt with a caret, and the fix.
 func (p Problem) String() string {
 	var b strings.Builder
 	switch {
@@ -84,7 +82,7 @@ func printable(s string) string {
 	}, s)
 }
 
-// padding is as wide as s on a terminal: tabs stay tabs.
+// padding returns white space as wide as s. It keeps tabs.
 func padding(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '\t' {
@@ -98,7 +96,7 @@ func padding(s string) string {
 // As an error it prints every one of them.
 type Problems []Problem
 
-// Error prints all problems, one below the other.
+// Error returns all problems, separated by newlines.
 func (ps Problems) Error() string {
 	lines := make([]string, len(ps))
 	for i, p := range ps {
@@ -107,7 +105,7 @@ func (ps Problems) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// Err is nil for an empty list, and the list itself otherwise.
+// Err returns nil for an empty list, and the list itself otherwise.
 func (ps Problems) Err() error {
 	if len(ps) == 0 {
 		return nil
@@ -115,7 +113,7 @@ func (ps Problems) Err() error {
 	return ps
 }
 
-// In names the file of problems that do not know theirs.
+// In sets the file of all problems that have none. It modifies ps.
 func (ps Problems) In(file string) Problems {
 	for i := range ps {
 		if ps[i].File == "" {
@@ -125,15 +123,14 @@ func (ps Problems) In(file string) Problems {
 	return ps
 }
 
-// Mistake is what is wrong with a piece of text that does not know where it
-// stands: the reader of the file makes a Problem of it.
+// Mistake is a Problem without a place. The file's reader adds the place with At.
 type Mistake struct {
 	Word string // the word that is wrong, empty: all of it
 	What string
 	Fix  string
 }
 
-// At says where the mistake stands.
+// At returns the mistake as a Problem at p.
 func (m Mistake) At(p Place) Problem {
 	return Problem{Place: p.On(m.Word), What: m.What, Fix: m.Fix}
 }

@@ -53,7 +53,7 @@ func (f *file) resource(name string, t table) Resource {
 	case !t.has("agent"):
 		t.wrong(t.at(), fmt.Sprintf("[resources.%s] has no agent", quoteKey(name)), `agent = "exec", or the name of another agent or of a script in resource.d or init.d`)
 	case r.Agent == "" && t.values["agent"] != "":
-		// not a text: complained about
+		// not a text: reported
 	case strings.Contains(r.Agent, "::"):
 		agent, rest, _ := strings.Cut(r.Agent, "::")
 		t.wrong(t.at("agent"), fmt.Sprintf("agent = %q has arguments in it", r.Agent), fmt.Sprintf("agent = %q and args = %s", agent, quoteList(strings.Split(rest, "::"))))
@@ -69,12 +69,12 @@ func (f *file) resource(name string, t table) Resource {
 	// Check would miss a resource that is in no group.
 	for _, p := range resourceKeys.check(&r, "", t.at) {
 		f.mistakes = append(f.mistakes, p)
-		f.said[p.What] = true
+		f.suppressed[p.What] = true
 	}
 	return r
 }
 
-// addressResource checks the address of a long form.
+// addressResource checks the address of a [resources.NAME].
 func (f *file) addressResource(t table, r *Resource) {
 	switch {
 	case len(r.Args) == 1:

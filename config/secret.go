@@ -13,15 +13,14 @@ import (
 // maxSecret is far longer than any password, in bytes.
 const maxSecret = 4096
 
-// ReadSecret reads the one line of a file that holds a password, without its line
-// end. The path is absolute. Its group may read the file, as a daemon's group does
-// that is not root; others may have no right to it. The error names the file and,
-// where its rights are wrong, what mends them; it never quotes the content.
+// ReadSecret returns the single line of a password file, without the newline. The path must be
+// absolute. The file may be group-readable, for a daemon that is not root; others must have no
+// access. Errors name the file and the fix for wrong permissions, and never quote the content.
 func ReadSecret(path string) (string, error) {
 	if !filepath.IsAbs(path) {
 		return "", fmt.Errorf("read %s: the path must be absolute", path)
 	}
-	// O_NONBLOCK keeps a named pipe from holding the open up.
+	// O_NONBLOCK keeps a named pipe from blocking the open.
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return "", err

@@ -8,22 +8,22 @@ import (
 	"strings"
 )
 
-// hidden are the names of keys and parameters whose value nobody else may know.
+// hidden matches the names of keys and parameters with secret values.
 var hidden = regexp.MustCompile(`(?i)passw|secret|token|api_?key|community|credential`)
 
-// plain are parameters of fence agents that are no secret. Any other may be one.
+// plain matches fence agent parameters that are not secret. Any other may be.
 var plain = regexp.MustCompile(`(?i)^(action|cipher|delay|disable_timeout|filter|ip|ipaddr|ip_address|ipport|ipv[46]|lanplus|login|login_timeout|method|plug|port|power_timeout|power_wait|privlvl|project|quiet|region|shell_timeout|ssh|ssl\w*|stonith_status_sleep|timeout|username|verbose|zone)$`)
 
-// shortest is the length of a secret that can be told from an ordinary word, in bytes.
+// shortest is the minimum length of a secret, in bytes. Shorter ones occur in ordinary words.
 const shortest = 4
 
-// text is one in quotes, as in a haven.toml or in JSON.
+// text matches a quoted string in TOML or JSON.
 const text = `"(?:[^"\\]|\\.)*"`
 
-// named finds password = "x", passwd=x, "token":"x", and who logs in.
+// named matches password = "x", passwd=x, "token":"x", and login names.
 var named = regexp.MustCompile(`(?i)([\w-]*(?:` + hidden.String()[len("(?i)"):] + `|login|username)[\w-]*)(["']?\s*[=:]\s*)(?:` + text + `|'[^']*'|[^\s"',;}\]]+)`)
 
-// patterns find the rest by what stands around it, and what is put there.
+// patterns find other secrets by their context, and give the replacement.
 var patterns = []struct {
 	find *regexp.Regexp
 	put  string
@@ -32,9 +32,9 @@ var patterns = []struct {
 	{regexp.MustCompile(`(?i)(\s--?[\w-]*(?:passw|secret|token|api-?key)[\w-]*\s+)[^\s"']+`), `${1}REMOVED`},
 	// https://user:x@host
 	{regexp.MustCompile(`(://[^/\s:@"]*:)[^/\s@"]+@`), `${1}REMOVED@`},
-	// What checks send and expect, and who sends mails.
+	// Requests and expected replies of checks, and the mail login.
 	{regexp.MustCompile(`(\b(?:send|expect|match|user)\s*=\s*)` + text), `${1}"REMOVED"`},
-	// What programs are started with: command = ["/bin/x", "…"], command = "/bin/x …", exec::/bin/x::…
+	// Program arguments: command = ["/bin/x", "…"], command = "/bin/x …", exec::/bin/x::…
 	{regexp.MustCompile(`(\b(?:command|exec|server_up|server_down|quorum_up|quorum_down|fallback)\s*=\s*\[` + text + `,\s*)` + text + `(?:,\s*` + text + `)*`), `${1}"REMOVED"`},
 	{regexp.MustCompile(`(\bcommand\s*=\s*"[^\s"]+\s)(?:[^"\\]|\\.)+`), `${1}REMOVED`},
 	{regexp.MustCompile(`(\bexec::[^\s":]+::)[^\s"]+`), `${1}REMOVED`},
@@ -42,8 +42,9 @@ var patterns = []struct {
 
 const removed = "REMOVED"
 
-// Hiding takes secrets out of texts: those of this configuration wherever they stand, and
-// whatever looks like one. What Format has written can still be read as a haven.toml. A nil Cluster has none of its own.
+// Hiding returns a function that redacts this configuration's secrets from a text, and anything
+// else that looks like a secret. Redacted output of Format is still a readable haven.toml. c may
+// be nil.
 func (c *Cluster) Hiding() func(string) string {
 	var words []string
 	if c != nil {
@@ -77,10 +78,9 @@ func isPath(key string) bool {
 	return strings.HasSuffix(key, "_file") || strings.HasSuffix(key, "_script")
 }
 
-// Secrets are the values in a configuration that must not leave the cluster: passwords, and
-// what a fence agent gets that is not known to be harmless. What stands in password files is
-// among them, as far as this machine has them. The longest come first. Shorter ones than four
-// bytes are left out: they are in other words, too.
+// Secrets returns the values that must not leave the cluster, longest first: passwords, fence
+// agent parameters not known to be harmless, and the contents of the password files on this
+// machine. It omits values shorter than four bytes, which also occur in ordinary words.
 func (c *Cluster) Secrets() []string {
 	var found []string
 	add := func(value string) {

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// sets refuses settings that undo each other, each of which is right by itself.
-// What depends on which resources are storage is Settle's.
-func (k *checker) sets() {
+// contradictions refuses settings that are valid alone but contradict each other. Settle has the rules that
+// depend on storage.
+func (k *checker) contradictions() {
 	c := k.c
 	two := len(c.Voters()) == 2
 	if two {
@@ -28,7 +28,7 @@ func (k *checker) sets() {
 	k.devices(two)
 }
 
-// twoNode checks what holds for two votes only.
+// twoNode checks the rules for exactly two voters.
 func (k *checker) twoNode() {
 	c := k.c
 	device := []string{"fencing"}
@@ -61,23 +61,22 @@ func (k *checker) twoNode() {
 	}
 }
 
-// followers checks the nodes without a vote beside two that shoot each other:
-// nothing there ends by silence, so nothing is taken over from them without a
-// shot either.
+// followers checks the non-voting nodes under two_node = "fence". Silence does not stop their
+// groups, so a failover needs to fence them too.
 func (k *checker) followers() {
 	c := k.c
 	for i := range c.Groups {
 		g := &c.Groups[i]
 		bare := slices.DeleteFunc(unfenced(c, g.Nodes), func(n string) bool { return slices.Contains(c.Voters(), n) })
 		if g.Requires == RequiresFencing || len(bare) == 0 {
-			continue // requirement says it of a group that requires fencing, twoNode of the two
+			continue // requirement and twoNode report these cases
 		}
 		k.wrong(k.at("groups", g.Name, "line"), fmt.Sprintf(`group %q can run on %s, which no fence device can fence: with two_node = "fence" nothing is taken over from a node before it has been fenced, whatever the group requires`, g.Name, quotedList(bare)),
 			deviceFor(bare[0])+", or nodes = […] without that node, or a third vote")
 	}
 }
 
-// requirement checks what a group requires against what decides.
+// requirement checks a group's requires against the quorum settings and fence devices.
 func (k *checker) requirement(g *Group) {
 	c := k.c
 	takeover := len(c.Voters()) == 2 && c.TwoNode == Takeover
@@ -104,8 +103,7 @@ func (k *checker) requirement(g *Group) {
 	}
 }
 
-// devices checks the fence devices against the rest, and says where they are
-// weaker than they look.
+// devices checks the fence devices against the other settings, and warns about weak setups.
 func (k *checker) devices(two bool) {
 	c := k.c
 	if len(c.Fencing) == 0 {
@@ -153,8 +151,8 @@ func (k *checker) devices(two bool) {
 	}
 }
 
-// levels refuses a native device beside another one: all of a level must
-// succeed, and no call of an agent makes a native one do so.
+// levels refuses a manual or watchdog device on the same level as another device. All devices of a
+// level must succeed, and these two never succeed through an agent call.
 func (k *checker) levels() {
 	for i := range k.c.Fencing {
 		d := &k.c.Fencing[i]
@@ -189,7 +187,7 @@ func watchdogDevices(c *Cluster) bool {
 	return slices.ContainsFunc(c.Fencing, func(d FenceDevice) bool { return d.Agent == FenceWatchdog })
 }
 
-// unfenced are those of the nodes that no device can fence.
+// unfenced returns the nodes that no device can fence.
 func unfenced(c *Cluster, nodes []string) []string {
 	var bare []string
 	for _, n := range nodes {
@@ -202,7 +200,7 @@ func unfenced(c *Cluster, nodes []string) []string {
 
 func deviceFor(node string) string { return fmt.Sprintf("[fencing.NAME] with targets = [%q]", node) }
 
-// quotedList writes names for people: "a", "b" and "c".
+// quotedList formats names as "a", "b" and "c".
 func quotedList(names []string) string {
 	quoted := make([]string, len(names))
 	for i, n := range names {
@@ -214,7 +212,7 @@ func quotedList(names []string) string {
 	return strings.Join(quoted[:len(quoted)-1], ", ") + " and " + quoted[len(quoted)-1]
 }
 
-// first is the first of the places that has a line.
+// first returns the first place that has a line number.
 func (k *checker) first(paths ...[]string) Place {
 	var p Place
 	for _, path := range paths {
@@ -225,16 +223,12 @@ func (k *checker) first(paths ...[]string) Place {
 	return p
 }
 
-// Settle gives groups with storage, which must never be in two places, what
-// they require where the file leaves it out: fencing where there is any, else
-// quorum with three votes or more and a required watchdog. Then it refuses those
-// that nothing keeps from being written on two nodes at once, unless the group
-// says `split_brain = "accepted"`.
+// Settle sets the default requires of groups with storage: fencing if there are fence devices,
+// else quorum if there are at least three voters and a required watchdog. It then refuses storage
+// that two nodes could write at once, unless the group has `split_brain = "accepted"`. It also
+// calls FillDirectors.
 //
-// It also fills in which directors do nothing without their addresses.
-//
-// The traits of the resources must be known: it is called after agents.Complete.
-// Doing it twice does no harm.
+// Call it after agents.Complete, which sets the resources' traits. It is idempotent.
 func Settle(c *Cluster, at Locate) (mistakes, warnings Problems) {
 	c.FillDirectors()
 	k := checker{c: c, at: at}
@@ -281,8 +275,8 @@ func (k *checker) weakRequirement(g *Group, storage bool) {
 	}
 }
 
-// Where is the place of a group's resource: its [resources.NAME], or its word in
-// the group's line.
+// Where returns the place of a group's resource: its [resources.NAME], or its word in the group's
+// line.
 func Where(c *Cluster, at Locate, group, resource string) Place {
 	g, _ := c.Group(group)
 	line := at("groups", group, "line")

@@ -10,15 +10,15 @@ import (
 	"time"
 )
 
-// reader collects what is wrong while a decoded document is taken apart.
+// reader collects problems while a decoded document is read.
 type reader struct {
 	doc      *document
 	mistakes Problems
 	warnings Problems
-	// skip holds the paths of keys already complained about as a whole.
+	// skip holds the paths of keys already reported as a whole.
 	skip map[string]bool
-	// said holds messages of Check to drop, because they only follow from a mistake already reported.
-	said map[string]bool
+	// suppressed holds messages of Check to drop, because they only follow from a mistake already reported.
+	suppressed map[string]bool
 }
 
 func (r *reader) wrong(p Place, what, fix string) {
@@ -29,7 +29,7 @@ func (r *reader) warn(p Place, what, fix string) {
 	r.warnings = append(r.warnings, Problem{Place: p, What: what, Fix: fix})
 }
 
-// table is one decoded table and where it stands.
+// table is a decoded TOML table with its path.
 type table struct {
 	*reader
 	path   []string
@@ -40,12 +40,12 @@ func (t table) at(keys ...string) Place { return t.doc.at(slices.Concat(t.path, 
 
 func (t table) keyAt(key string) Place { return t.doc.keyAt(slices.Concat(t.path, []string{key})...) }
 
-// name is how the operator would write a key: resources.db.monitor
+// name returns a key's full name, such as resources.db.monitor.
 func (t table) name(key string) string {
 	return strings.Join(slices.Concat(t.path, []string{key}), ".")
 }
 
-// keys are the keys of the table in the order of the file.
+// keys returns the table's keys in file order.
 func (t table) keys() []string {
 	order := make(map[string]int, len(t.values))
 	keys := make([]string, 0, len(t.values))
@@ -72,14 +72,14 @@ func (t table) keys() []string {
 	return keys
 }
 
-// only complains about every key that is not known here.
+// only reports every key that is not in known.
 func (t table) only(known ...string) {
 	for _, k := range t.keys() {
 		if slices.Contains(known, k) {
 			continue
 		}
 		fix := "the keys here are " + strings.Join(known, ", ")
-		if where := t.belongs(k); where != "" {
+		if where := t.rightPlace(k); where != "" {
 			t.wrong(t.keyAt(k), t.unknown(k), where)
 			continue
 		}
@@ -98,9 +98,9 @@ func (t table) unknown(key string) string {
 	return what
 }
 
-// belongs says where a key was meant to stand, if that can be seen: a key of
-// the top level below a [table], a node or a group without its [table].
-func (t table) belongs(key string) string {
+// rightPlace suggests the right place for a misplaced key, such as a top-level key under a [table],
+// or a node or group without its [table]. It returns "" if it has no suggestion.
+func (t table) rightPlace(key string) string {
 	if len(t.path) > 0 {
 		if fix := foreignKey(t.path, key); fix != "" {
 			return fix
@@ -145,13 +145,12 @@ func (t table) has(key string) bool {
 	return ok && !t.skip[joined(slices.Concat(t.path, []string{key}))]
 }
 
-// mistyped complains about a value of the wrong type.
+// mistyped reports a value of the wrong type.
 func (t table) mistyped(key string, v any, want, fix string) {
 	t.wrong(t.at(key), fmt.Sprintf("%s is %s, not %s", t.name(key), kind(v), want), fix)
 }
 
-// text, number, flag and duration return the value of a key, or the fallback
-// where there is none or it has been complained about.
+// text, number and flag return a key's value, or fallback if it is missing or invalid.
 func (t table) text(key, fallback, example string) string {
 	if !t.has(key) {
 		return fallback
@@ -188,7 +187,7 @@ func (t table) flag(key string, fallback bool) bool {
 	return v
 }
 
-// choice is a text that must be one of a few.
+// choice reads a string that must be one of choices.
 func choice[T ~string](t table, key string, fallback T, choices []T) T {
 	v := T(t.text(key, string(fallback), string(choices[0])))
 	if slices.Contains(choices, v) {
@@ -257,8 +256,8 @@ func (t table) parseDuration(key string, fallback time.Duration, zero bool) time
 	return fallback
 }
 
-// withUnit is the remedy for a number without a unit. It is meant in milliseconds where
-// seconds would be a hundred times the usual or more, as in deadtime = "500".
+// withUnit suggests a unit for a bare number. It picks milliseconds if seconds would be at least
+// 100 times the default, as in deadtime = "500".
 func withUnit(key, number string, value float64, usual time.Duration) string {
 	if usual > 0 && value >= 100*usual.Seconds() {
 		return fmt.Sprintf("%s = \"%sms\" for milliseconds", key, number)
@@ -266,7 +265,7 @@ func withUnit(key, number string, value float64, usual time.Duration) string {
 	return fmt.Sprintf("%s = \"%ss\" for seconds", key, number)
 }
 
-// texts reads a list of texts. An empty list is complained about.
+// texts reads a list of strings.
 func (t table) texts(key string, value any, example string) []string {
 	list, ok := value.([]any)
 	if !ok {
@@ -305,7 +304,7 @@ func oneOrMore(example string) func(table, string) []string {
 	}
 }
 
-// textTable reads a table of texts; nil where there is none.
+// textTable reads a table of strings. It returns nil if there is none.
 func (t table) textTable(key, example string) map[string]string {
 	sub, ok := t.sub(key, example)
 	if !ok {
@@ -331,7 +330,7 @@ func (t table) textTable(key, example string) map[string]string {
 	return texts
 }
 
-// sub is the table under a key; ok is false where there is none.
+// sub returns the table under a key, or an empty table and false.
 func (t table) sub(key, example string) (table, bool) {
 	path := slices.Concat(t.path, []string{key})
 	if !t.has(key) {
@@ -344,7 +343,7 @@ func (t table) sub(key, example string) (table, bool) {
 	return table{reader: t.reader, path: path, values: values}, ok
 }
 
-// kind names a decoded value's type for people.
+// kind describes a decoded value for an error message.
 func kind(v any) string {
 	switch v := v.(type) {
 	case string:
@@ -367,8 +366,8 @@ func kind(v any) string {
 	return fmt.Sprintf("%T", v)
 }
 
-// Span writes a duration the short way: 2s, 500ms, 10m, 1h30m. It can be read
-// back by time.ParseDuration.
+// Span formats a duration compactly: 2s, 500ms, 10m, 1h30m. time.ParseDuration can parse the
+// result.
 func Span(d time.Duration) string {
 	s := d.String()
 	if strings.HasSuffix(s, "m0s") {
@@ -380,7 +379,7 @@ func Span(d time.Duration) string {
 	return s
 }
 
-// quoteKey writes a key the way TOML wants it: bare where it can be.
+// quoteKey quotes a key if TOML requires it.
 func quoteKey(key string) string {
 	for _, c := range []byte(key) {
 		if !isBare(c) || c >= 0x80 {

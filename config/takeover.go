@@ -8,20 +8,19 @@ import (
 	"time"
 )
 
-// TakeoverTime is how long a group's takeover takes when its owner fails. To
-// every time the start of the group comes on top.
+// TakeoverTime is how long a group's failover takes, not counting the group's start.
 type TakeoverTime struct {
 	Group    string   `json:"group"`
 	Requires Requires `json:"requires"`
 	PowerCut Wait     `json:"power_cut"` // the owner is dead
-	CutOff   Wait     `json:"cut_off"`   // the owner lives, and the network between it and the others is cut
+	CutOff   Wait     `json:"cut_off"`   // the owner is running but cut off from the others
 
 	// Overlap is how long the group may run on both sides after the owner was cut
 	// off, the longest orderly stop included; zero: not at all.
 	Overlap time.Duration `json:"overlap,omitempty"`
-	// Stop is that stop, by its timeouts. Most take a moment.
+	// Stop is the longest orderly stop, according to the timeouts. Most stops are much shorter.
 	Stop time.Duration `json:"stop,omitempty"`
-	// Endless says that it may, for as long as the network is cut.
+	// Endless is true if the overlap lasts as long as the partition.
 	Endless bool `json:"endless,omitempty"`
 }
 
@@ -29,45 +28,42 @@ type TakeoverTime struct {
 type Wait struct {
 	Least time.Duration `json:"least,omitempty"`
 	Most  time.Duration `json:"most,omitempty"`
-	// Shot is the longest that one try at the owner's fence devices can take, on
-	// top; most answer within seconds. Zero: nothing is shot.
-	Shot time.Duration `json:"shot,omitempty"`
-	// Watchdog says that the driver's own timeout comes on top: none is configured.
+	// Fencing is the longest additional time for one attempt to fence the owner. Most devices answer
+	// within seconds. Zero: no fencing.
+	Fencing time.Duration `json:"shot,omitempty"`
+	// Watchdog is true if no watchdog timeout is configured, so the driver's default must be added.
 	Watchdog bool `json:"watchdog,omitempty"`
-	// Armed says that it ends only if the owner has armed a watchdog: none is
-	// required.
+	// Armed is true if the watchdog is optional and the wait ends only if the owner armed one.
 	Armed bool `json:"armed,omitempty"`
-	// Operator says that it ends only with the word of an operator.
+	// Operator is true if the wait ends only with an operator's confirmation.
 	Operator bool   `json:"operator,omitempty"`
-	Never    string `json:"never,omitempty"` // why there is no takeover; empty: there is one
+	Never    string `json:"never,omitempty"` // why there is no failover; empty: there is one
 }
 
-// Slack is E of docs/design.md where the disks are no slower than usual: a
-// commit of the slowest voter's store takes a quarter of it. The cluster
-// measures it when it is formed, and counts with more where it has to.
+// Slack is E of docs/design.md for disks of normal speed: four times a commit on the slowest
+// voter. The cluster measures commits when it forms, and uses a larger value if needed.
 const Slack = 100 * time.Millisecond
 
 // Pace is p of docs/design.md: the time given to a step of an election, and to a busy machine
-// before it counts as paused. It is a keepalive, and at least 250 ms where deadtime is eight times that: who
-// asks for many life signs has not said that his machines always answer at once.
+// before it counts as paused. It is keepalive, but at least 250 ms or deadtime/8, whichever is
+// less: frequent heartbeats do not mean that the machines always answer at once.
 func Pace(c *Cluster) time.Duration {
 	return max(c.Keepalive, min(c.Deadtime/8, 250*time.Millisecond))
 }
 
-// Grace is G of docs/design.md: how long a node may go on running its groups
-// unheard.
+// Grace is G of docs/design.md: how long a node may keep running its groups without contact.
 func Grace(c *Cluster) time.Duration { return (c.Deadtime + 3*Pace(c) + Slack) * 101 / 100 }
 
-// DelayLimit is the longest one-way delay d between two nodes with which the
-// death of a coordinator stops nobody's groups:
-// 2k + 2ρ + 10 ms + 7d + 3F ≤ 3p + E, with ρ = p/4 and F = E/4; and d ≤ ρ, else two stand at once.
+// DelayLimit is the longest one-way delay d between two nodes with which the death of a
+// coordinator stops no groups: 2k + 2ρ + 10 ms + 7d + 3F ≤ 3p + E, with ρ = p/4 and F = E/4; and d
+// ≤ ρ, or two nodes stand for election at once.
 func DelayLimit(c *Cluster) time.Duration {
 	p := Pace(c)
 	return min(p/4, (3*p-2*c.Keepalive-p/2+Slack-10*time.Millisecond-3*Slack/4)/7)
 }
 
-// TakeoverTimes says for each group how long a takeover takes. The configuration has
-// been completed and settled: before, the stop timeouts are not known.
+// TakeoverTimes returns the failover time of each group. Call it after agents.Complete and Settle,
+// because it needs the stop timeouts.
 func TakeoverTimes(c *Cluster) []TakeoverTime {
 	var times []TakeoverTime
 	for i := range c.Groups {
@@ -88,16 +84,16 @@ func TakeoverTimes(c *Cluster) []TakeoverTime {
 	return times
 }
 
-// or is the wait of one or another owner.
+// or combines the waits for two possible owners.
 func (w Wait) or(o Wait) Wait {
 	if w.Never != "" || o.Never != "" {
 		return Wait{Never: cmp.Or(w.Never, o.Never)}
 	}
-	return Wait{Least: min(w.Least, o.Least), Most: max(w.Most, o.Most), Shot: max(w.Shot, o.Shot), Watchdog: w.Watchdog || o.Watchdog, Armed: w.Armed || o.Armed, Operator: w.Operator || o.Operator}
+	return Wait{Least: min(w.Least, o.Least), Most: max(w.Most, o.Most), Fencing: max(w.Fencing, o.Fencing), Watchdog: w.Watchdog || o.Watchdog, Armed: w.Armed || o.Armed, Operator: w.Operator || o.Operator}
 }
 
-// TakeoverFrom is how long a takeover takes from one owner, whether it is dead or cut off:
-// the others cannot tell.
+// TakeoverFrom returns the failover time from one owner. It is the same whether the owner is dead
+// or cut off, because the other nodes cannot distinguish the two.
 func TakeoverFrom(c *Cluster, g *Group, owner string) Wait {
 	voters := c.Voters()
 	switch {
@@ -108,8 +104,8 @@ func TakeoverFrom(c *Cluster, g *Group, owner string) Wait {
 	case len(voters) == 2 && c.TwoNode == StopAlone && slices.Contains(voters, owner):
 		return Wait{Never: `two_node = "stop"`}
 	}
-	// Silence counts from the last answer; where the owner decided, it is followed
-	// by an election, and the next node of the file stands p/4 after deadtime.
+	// Silence counts from the last answer. If the owner was the coordinator, an election follows: the
+	// next node in the file stands p/4 after deadtime.
 	election := time.Duration(0)
 	if len(voters) > 2 && slices.Contains(voters, owner) {
 		election = Pace(c) / 4
@@ -119,19 +115,19 @@ func TakeoverFrom(c *Cluster, g *Group, owner string) Wait {
 		if slices.Contains(voters, owner) {
 			w.Most += 3 * c.FenceDelay
 		}
-		return w.shot(c, g, owner)
+		return w.fencing(c, g, owner)
 	}
 	switch g.Requires {
 	case RequiresQuorum:
 		return w.lapse(c, g)
 	case RequiresFencing:
-		return w.shot(c, g, owner)
+		return w.fencing(c, g, owner)
 	}
 	return w
 }
 
-// shot is the wait for the owner to be fenced.
-func (w Wait) shot(c *Cluster, g *Group, owner string) Wait {
+// fencing is the wait for the owner to be fenced.
+func (w Wait) fencing(c *Cluster, g *Group, owner string) Wait {
 	w.Operator = true
 	watchdog := false
 	for _, d := range c.Devices(owner) {
@@ -140,9 +136,9 @@ func (w Wait) shot(c *Cluster, g *Group, owner string) Wait {
 		case FenceWatchdog:
 			watchdog = true
 		default:
-			// Every call but the last may fail just in time, and seeing that it is off
-			// takes a call too.
-			w.Operator, w.Shot = false, w.Shot+time.Duration(d.Retries+2)*d.Timeout
+			// Every call but the last may fail just before its timeout, and confirming the power-off takes one
+			// more call.
+			w.Operator, w.Fencing = false, w.Fencing+time.Duration(d.Retries+2)*d.Timeout
 		}
 	}
 	if !watchdog {
@@ -150,15 +146,15 @@ func (w Wait) shot(c *Cluster, g *Group, owner string) Wait {
 	}
 	w.Operator = false
 	l := w.lapse(c, g)
-	if w.Shot > 0 {
-		l.Least = w.Least // what comes first counts
+	if w.Fencing > 0 {
+		l.Least = w.Least // whichever finishes first
 	}
-	l.Shot = 0
+	l.Fencing = 0
 	return l
 }
 
-// lapse is the wait until the owner has surely lapsed. Where it decided, that
-// counts from the election of the next one.
+// lapse returns the wait until the owner's hold has certainly expired. If the owner was the
+// coordinator, it counts from the next election.
 func (w Wait) lapse(c *Cluster, g *Group) Wait {
 	over := Grace(c) + g.StopBudget()
 	switch {
@@ -169,7 +165,7 @@ func (w Wait) lapse(c *Cluster, g *Group) Wait {
 	case !c.Watchdog.On():
 		return Wait{Never: "without a watchdog nobody knows that it has stopped"}
 	default:
-		// It is fed as long as any stop there may take.
+		// The watchdog is fed for as long as the slowest group may take to stop.
 		budget := g.StopBudget()
 		for i := range c.Groups {
 			budget = max(budget, c.Groups[i].StopBudget())
@@ -181,7 +177,7 @@ func (w Wait) lapse(c *Cluster, g *Group) Wait {
 	return w
 }
 
-// overlap says how long a cut-off owner may run the group beside the new one.
+// overlap computes how long a cut-off owner and the new owner may both run the group.
 func (t *TakeoverTime) overlap(c *Cluster, g *Group) {
 	voters := c.Voters()
 	if t.CutOff.Never != "" || g.Requires != RequiresNothing || c.TwoFence() {
@@ -195,7 +191,7 @@ func (t *TakeoverTime) overlap(c *Cluster, g *Group) {
 	t.Overlap = Grace(c) - t.CutOff.Least + t.Stop
 }
 
-// String writes the wait for people: 1.5s to 2.2s.
+// String formats the wait, such as "1.5s to 2.2s".
 func (w Wait) String() string {
 	switch {
 	case w.Never != "":
@@ -204,8 +200,8 @@ func (w Wait) String() string {
 		return "when an operator confirms it"
 	}
 	s := short(w.Least) + " to " + short(w.Most)
-	if w.Shot > 0 {
-		s += fmt.Sprintf(", and the shot (a try ends after %s at most)", short(w.Shot))
+	if w.Fencing > 0 {
+		s += fmt.Sprintf(", and the shot (a try ends after %s at most)", short(w.Fencing))
 	}
 	if w.Watchdog {
 		s += ", and the watchdog's own timeout"
@@ -216,7 +212,7 @@ func (w Wait) String() string {
 	return s
 }
 
-// Both says how long both sides may run the group; empty: never.
+// Both describes how long both sides may run the group; empty: never.
 func (t TakeoverTime) Both() string {
 	switch {
 	case t.Endless:
@@ -227,7 +223,7 @@ func (t TakeoverTime) Both() string {
 	return ""
 }
 
-// short rounds to what matters, upwards.
+// short rounds up for display.
 func short(d time.Duration) string {
 	unit := 100 * time.Millisecond
 	if d < time.Second {
@@ -236,8 +232,7 @@ func short(d time.Duration) string {
 	return Span((d + unit - 1).Truncate(unit))
 }
 
-// slowDevices are the fence devices that may take longer than the time by which
-// one of two nodes shoots later than the other.
+// slowDevices returns the fence devices whose timeout exceeds the head start in a fence race.
 func slowDevices(c *Cluster) []string {
 	var slow []string
 	for i := range c.Fencing {
@@ -248,8 +243,8 @@ func slowDevices(c *Cluster) []string {
 	return slow
 }
 
-// Report writes the times of all groups, and what they rest on, for people.
-// Without groups there is none.
+// Report describes the failover times of all groups and their assumptions. It is empty without
+// groups.
 func Report(c *Cluster) string {
 	times := TakeoverTimes(c)
 	if len(times) == 0 {
@@ -273,7 +268,7 @@ func Report(c *Cluster) string {
 			fmt.Fprintf(&b, "  a shot has to be over within %s, fence_delay less deadtime, or both nodes may be switched off; by its timeout it may take longer with %s: the log says how long it took\n", Span(limit), quotedList(slow))
 		}
 	}
-	if last := lastOf(c); last != "" {
+	if last := describeLastNode(c); last != "" {
 		b.WriteString("  " + last)
 	}
 	fmt.Fprintf(&b, "  this holds with a delay of at most %s from node to node\n", Span(DelayLimit(c).Truncate(time.Millisecond)))

@@ -299,7 +299,7 @@ func (d *drill) promise() (time.Duration, string) {
 		return limit, fmt.Sprintf("noticed within %s, then a stop and a start: at most %s by their timeouts", config.Span(d.resource.MonitorInterval), config.Span(limit))
 	case byPower:
 		w := config.TakeoverFrom(d.inForce, &d.def, d.group.Owner)
-		limit := w.Most + w.Shot + start
+		limit := w.Most + w.Fencing + start
 		return limit, fmt.Sprintf("it starts elsewhere after %s; with its start at most %s by the timeouts", w, config.Span(limit.Round(100*time.Millisecond)))
 	}
 	return stop + start, fmt.Sprintf("a stop and a start: at most %s by their timeouts", config.Span(stop+start))

@@ -12,10 +12,10 @@ import (
 	"haven/config"
 )
 
-// authkeys is what the file of that name says, as keys of 32 bytes.
+// authkeys holds the keys of that file, 32 bytes each.
 type authkeys struct {
 	reader
-	keys [][]byte // the one to send with first
+	keys [][]byte // the sending key comes first
 }
 
 // secret is one key line.
@@ -25,14 +25,12 @@ type secret struct {
 	line         int
 }
 
-// parseAuthkeys reads the text of authkeys. It never panics, whatever the text,
-// and what it complains about is never quoted.
+// parseAuthkeys parses authkeys. It never panics, and its messages never quote the text.
 //
-// "auth N" chooses the key to send with and comes before the line of key N; of
-// several, the last that is followed by its key counts. Every line that begins
-// with an a is taken for one, as Heartbeat does. "N method secret" is a key; all
-// of them are accepted for receiving, but crc, which anybody can forge, only
-// when it is the chosen one and explicitly allowed.
+// "auth N" selects the sending key and must precede key N. Of several, the last one followed by
+// its key wins. As in Heartbeat, any line that begins with "a" counts as auth. "N method secret"
+// is a key. All keys are accepted for receiving, except crc: anyone can forge it, so it must be
+// selected and explicitly allowed.
 func parseAuthkeys(file, text string, allowCRC bool) *authkeys {
 	ak := &authkeys{reader: reader{file: file}}
 	const form = "auth 1 on one line and 1 sha1 SECRET on the next"
@@ -133,8 +131,8 @@ func (ak *authkeys) method(s *secret, p config.Place) bool {
 	return true
 }
 
-// derive makes keys of 32 bytes: HKDF with SHA-256 (RFC 5869) of the secret, so
-// that nothing hangs on md5 or sha1 any more.
+// derive makes keys of 32 bytes: HKDF with SHA-256 (RFC 5869) of the secret, so that nothing
+// depends on md5 or sha1 any more.
 func (ak *authkeys) derive(secrets []secret, chosen int, allowCRC bool) {
 	i := slices.IndexFunc(secrets, func(s secret) bool { return s.number == chosen })
 	secrets = slices.Concat(secrets[i:i+1], secrets[:i], secrets[i+1:])

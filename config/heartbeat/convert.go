@@ -8,9 +8,9 @@ import (
 	"haven/config"
 )
 
-// missing tells of what Heartbeat does and Haven has no counterpart for. A daemon must not
-// run without it; where the files are only converted, what is printed is of use all the same.
-func (r *reader) missing(p config.Place, what, fix string) {
+// unsupported reports a Heartbeat feature that Haven lacks. For the daemon that is a mistake. For a
+// conversion it is a warning, because the output is still useful.
+func (r *reader) unsupported(p config.Place, what, fix string) {
 	if r.convert {
 		r.warn(p, what+": it is left out", fix)
 	} else {
@@ -18,9 +18,9 @@ func (r *reader) missing(p config.Place, what, fix string) {
 	}
 }
 
-// instead takes a word of haresources that a haven.toml says elsewhere than in a group's
-// line. Where the files are run in place, the scripts of that name do their work.
-func (rs *haresources) instead(word string, p config.Place) bool {
+// convertSpecial converts a resource that haven.toml expresses outside a group's line, and reports
+// whether it did. If the files are run in place, the resource's script runs as usual.
+func (rs *haresources) convertSpecial(word string, p config.Place) bool {
 	agent, rest, _ := strings.Cut(word, "::")
 	if !rs.convert {
 		return false
@@ -51,7 +51,7 @@ func (rs *haresources) instead(word string, p config.Place) bool {
 	return true
 }
 
-// unit is a systemd unit for a command that Heartbeat kept running on every node.
+// unit returns a systemd unit for a command that Heartbeat kept running on every node.
 func unit(user string, command []string) string {
 	name := command[0][strings.LastIndexByte(command[0], '/')+1:]
 	return fmt.Sprintf(`on every node /etc/systemd/system/%s.service, and systemctl enable --now %[1]s:

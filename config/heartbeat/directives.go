@@ -16,13 +16,12 @@ type directive struct {
 	advice config.Advice
 	whole  bool                  // commas do not separate
 	note   string                // why it is ignored or refused
-	fix    string                // what would be right
-	off    func(arg string) bool // of a refused one: the value that is accepted
-	set    setter                // once an argument, or once a line if whole
+	fix    string                // a suggested correction
+	off    func(arg string) bool // matches the one accepted value of a refused directive
+	set    setter                // called per argument, or per line if whole
 }
 
-// Directives lists all directives of ha.cf that are known, sorted, with what
-// becomes of each.
+// Directives returns the sorted names of all known ha.cf directives, and how Haven treats each.
 func Directives() (names []string, advice map[string]config.Advice) {
 	advice = map[string]config.Advice{}
 	for name, d := range directives {
@@ -133,7 +132,7 @@ func setFailback(cf *haCF, args []string, p config.Place) error {
 	return err
 }
 
-// setNiceFailback takes the old inverse flag at its word.
+// setNiceFailback handles the obsolete inverse of auto_failback.
 func setNiceFailback(cf *haCF, args []string, p config.Place) error {
 	v, err := parseBool(args[0])
 	if err != nil {
@@ -160,8 +159,8 @@ func setBaud(cf *haCF, args []string, _ config.Place) error {
 	return nil
 }
 
-// setRespawn takes the clients that came with Heartbeat for what Haven does
-// itself, and refuses all others: nobody would start them.
+// setRespawn ignores Heartbeat's own helper programs, which Haven replaces. It refuses other
+// commands, because nothing would start them.
 func setRespawn(cf *haCF, args []string, p config.Place) error {
 	if len(args) < 2 || !strings.HasPrefix(args[1], "/") {
 		return fmt.Errorf("it needs a user and an absolute command")
@@ -177,6 +176,6 @@ func setRespawn(cf *haCF, args []string, p config.Place) error {
 		cf.warn(p, fmt.Sprintf("respawn of %s has no effect: %s", name, note), "")
 		return nil
 	}
-	cf.missing(p, fmt.Sprintf("respawn: this version of Haven does not supervise commands for Heartbeat: nobody would start %s", args[1]), unit(args[0], args[1:]))
+	cf.unsupported(p, fmt.Sprintf("respawn: this version of Haven does not supervise commands for Heartbeat: nobody would start %s", args[1]), unit(args[0], args[1:]))
 	return nil
 }

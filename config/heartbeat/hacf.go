@@ -18,11 +18,11 @@ const (
 	maxNodes = 100
 )
 
-// haCF is what ha.cf says.
+// haCF is a parsed ha.cf.
 type haCF struct {
 	reader
 	places map[string]config.Place // of directives, "node NAME", "nodes"
-	seen   map[string]int          // how often each directive stands there
+	seen   map[string]int          // how often each directive occurs
 
 	keepalive, deadtime, warntime, initdead, deadping time.Duration
 
@@ -36,7 +36,7 @@ type haCF struct {
 	pings    []pingHost
 	plugins  []pluginFile
 	fencing  []config.FenceDevice
-	unfenced config.Place // of a device without a counterpart
+	unfenced config.Place // of a device without an equivalent
 	watchdog string
 }
 
@@ -57,10 +57,9 @@ type peer struct {
 
 // parseHaCF reads the text of ha.cf. It never panics, whatever the text.
 //
-// One directive a line, no quoting, no escapes, no continuation. # cuts the
-// rest of the line wherever it stands. Arguments are separated by blanks, for
-// most directives by commas too; of several values for one directive the last
-// counts. Directive names know case.
+// One directive per line, no quoting, no escapes, no continuation. # starts a comment anywhere.
+// Arguments are separated by spaces, for most directives by commas too; of several values for one
+// directive the last counts. Directive names are case-sensitive.
 func parseHaCF(file, text string, convert bool) *haCF {
 	cf := &haCF{reader: reader{file: file, convert: convert}, places: map[string]config.Place{}, seen: map[string]int{},
 		keepalive: time.Second, deadtime: 30 * time.Second,
@@ -117,7 +116,7 @@ func (cf *haCF) directive(name string, args []string, p config.Place) {
 		if d.off != nil {
 			cf.wrong(p, name+": "+d.note, d.fix)
 		} else {
-			cf.missing(p, name+": "+d.note, d.fix)
+			cf.unsupported(p, name+": "+d.note, d.fix)
 		}
 		return
 	case config.Ignored:
@@ -185,7 +184,7 @@ func (cf *haCF) timing() {
 		cf.initdead = config.DefaultInitdead(cf.deadtime)
 	case cf.initdead < cf.deadtime:
 		cf.wrong(cf.places["initdead"], fmt.Sprintf("initdead %s is shorter than deadtime %s", config.Span(cf.initdead), config.Span(cf.deadtime)), "initdead of at least deadtime, better twice that, or no initdead at all")
-		cf.initdead = cf.deadtime // said once is enough
+		cf.initdead = cf.deadtime // avoid a second error from Check
 	case cf.initdead < 10*time.Second:
 		cf.warn(cf.places["initdead"], fmt.Sprintf("initdead %s is less than 10s: a node that boots may find the network not ready", config.Span(cf.initdead)), "")
 	}
@@ -196,7 +195,7 @@ func (cf *haCF) timing() {
 	switch {
 	case cf.deadtime <= 2*cf.keepalive:
 		cf.wrong(cf.first("deadtime", "keepalive"), fmt.Sprintf("deadtime %s is not more than two times keepalive %s", config.Span(cf.deadtime), config.Span(cf.keepalive)), "deadtime of at least three times keepalive")
-		cf.keepalive = max(cf.deadtime/3, config.MinKeepalive) // said once is enough
+		cf.keepalive = max(cf.deadtime/3, config.MinKeepalive) // avoid a second error from Check
 		cf.deadtime = max(cf.deadtime, 3*cf.keepalive)
 		cf.initdead = max(cf.initdead, cf.deadtime)
 	case cf.deadtime < 3*config.MinKeepalive:
@@ -217,7 +216,7 @@ func (cf *haCF) timing() {
 	}
 }
 
-// first is the place of the first of the directives that is there.
+// first returns the place of the first of the directives that the file has.
 func (cf *haCF) first(names ...string) config.Place {
 	for _, n := range names {
 		if p, ok := cf.places[n]; ok {
@@ -227,7 +226,7 @@ func (cf *haCF) first(names ...string) config.Place {
 	return config.Place{File: cf.file}
 }
 
-// cluster is what ha.cf alone makes; addresses and groups are missing yet.
+// cluster returns the configuration from ha.cf alone, without addresses and groups.
 func (cf *haCF) cluster() config.Cluster {
 	c := config.Cluster{
 		Name: cf.name, Profile: "classic",
@@ -406,7 +405,7 @@ func boolean(field func(*haCF) *bool) setter {
 	}
 }
 
-// number checks a whole number and stores it where there is a place for it.
+// number checks a whole number, and stores it unless field is nil.
 func number(low, high int, field func(*haCF) *int) setter {
 	return func(cf *haCF, args []string, _ config.Place) error {
 		n, err := strconv.Atoi(args[0])

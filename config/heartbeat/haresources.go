@@ -8,12 +8,12 @@ import (
 	"haven/config"
 )
 
-// haresources is what the file of that name says.
+// haresources is the parsed file of that name.
 type haresources struct {
 	reader
 	groups []config.Group
 	places map[string]config.Place // by the first resource of a line, and of "resource NAME"
-	mailTo *config.Alert           // nil: nobody gets a mail
+	mailTo *config.Alert           // nil: no mail
 }
 
 // logical is one line after joining, and the physical lines it came from.
@@ -23,16 +23,14 @@ type logical struct {
 	places []config.Place
 }
 
-// parseHaresources reads the text of haresources. It never panics, whatever
-// the text.
+// parseHaresources reads the text of haresources. It never panics, whatever the text.
 //
-// A line is a node and its resources in start order. # cuts the rest of a
-// physical line, in continued lines too (Heartbeat forgot those). A line that
-// ends in \ goes on in the next, joined without a blank. The node is
-// lower-cased, resources are not.
+// A line is a node and its resources in start order. # starts a comment on each physical line, in
+// continued lines too (Heartbeat forgot those). A line that ends in \ continues on the next,
+// joined without a space. The node is lower-cased, resources are not.
 //
-// The lines of a node are one group, named by its first resource: Heartbeat starts
-// them one after the other, and they never part.
+// The lines of a node are one group, named by its first resource: Heartbeat starts them one after
+// the other, and they always move together.
 func parseHaresources(file, text string, nodes []config.Node, convert bool) *haresources {
 	rs := &haresources{reader: reader{file: file, convert: convert}, places: map[string]config.Place{}}
 	var together []*logical
@@ -74,7 +72,7 @@ func (rs *haresources) lines(text string) []logical {
 	return lines
 }
 
-// join puts a line below the others of its node.
+// join appends a line to the earlier lines of its node.
 func (rs *haresources) join(together []*logical, l *logical) []*logical {
 	node, words := strings.ToLower(strings.Fields(l.text)[0]), strings.Fields(l.text)[1:]
 	if len(words) == 0 {
@@ -101,7 +99,7 @@ func (rs *haresources) join(together []*logical, l *logical) []*logical {
 		switch p := l.at(word); {
 		case slices.Contains(g.words[1:], word):
 			rs.warn(p, fmt.Sprintf("%s is in line %d already: it is started once", word, g.at(word).Line), "")
-		case !rs.instead(word, p):
+		case !rs.convertSpecial(word, p):
 			g.words = append(g.words, word)
 		}
 	}
@@ -110,7 +108,7 @@ func (rs *haresources) join(together []*logical, l *logical) []*logical {
 
 func (rs *haresources) group(l *logical, nodes []config.Node) {
 	if len(l.words) == 1 {
-		return // what it had is elsewhere in a haven.toml
+		return // convertSpecial has converted all its resources
 	}
 	name := l.words[1]
 	rs.places[name] = l.places[0]
@@ -137,7 +135,7 @@ func (rs *haresources) group(l *logical, nodes []config.Node) {
 	rs.groups = append(rs.groups, g)
 }
 
-// at is the physical line that holds the word.
+// at returns the physical line that holds the word.
 func (l *logical) at(word string) config.Place {
 	for _, p := range l.places {
 		if q := p.On(word); word != "" && q != p {

@@ -1,10 +1,9 @@
-// Package heartbeat reads the three files of a Linux-HA Heartbeat cluster, in
-// place and as they are: ha.cf, haresources and authkeys. What they say becomes
-// a config.Cluster like any other.
+// Package heartbeat reads the unmodified files of a Linux-HA Heartbeat cluster (ha.cf, haresources
+// and authkeys) into a config.Cluster.
 //
-// The behaviour follows Heartbeat 3.0.6 in haresources mode. Where it must
-// differ the reader says so: what is mapped or has no effect is a warning, what
-// would be dangerous to leave out (fencing above all) is an error.
+// It follows Heartbeat 3.0.6 in haresources mode and reports every difference. A directive that is
+// translated or has no effect causes a warning. One that would be dangerous to ignore, above all
+// fencing, causes an error.
 package heartbeat
 
 import (
@@ -20,7 +19,7 @@ import (
 	"haven/config"
 )
 
-// Options are what the files cannot say.
+// Options holds the settings that the files cannot express.
 type Options struct {
 	// Node is this node's name. Empty: the first line of DIR/nodeinfo if there
 	// is one, else the host's name; lower-cased, as Heartbeat does.
@@ -29,17 +28,17 @@ type Options struct {
 	SplitBrainAccepted bool
 	// AllowCRC lets a cluster run on "crc", which is no secret at all.
 	AllowCRC bool
-	// Convert says that the files are printed as a haven.toml and not run: authkeys is
-	// not read, and what has no counterpart is a warning instead of a mistake.
+	// Convert is set if the files are converted to a haven.toml rather than run. Then authkeys is not
+	// read, and unsupported features are warnings instead of mistakes.
 	Convert bool
-	// Network tells the addresses of names and interfaces. Nil: this machine's.
+	// Network looks up the addresses of names and interfaces. Nil: this machine's.
 	Network Network
-	// Timeout bounds the looking up of all names together; 0: five seconds.
+	// Timeout limits all name lookups together; 0: five seconds.
 	Timeout time.Duration
 }
 
 // Load reads ha.cf, haresources and authkeys in dir. The error is of type
-// config.Problems where the files could be read but are wrong; it then holds
+// config.Problems if the files could be read but are wrong; it then holds
 // every mistake of all three.
 func Load(dir string, o Options) (*config.Loaded, error) {
 	if o.Network == nil {
@@ -105,7 +104,7 @@ func Load(dir string, o Options) (*config.Loaded, error) {
 	}
 	if len(checked.Nodes) == 0 {
 		inOrder(mistakes, paths)
-		return nil, mistakes // said already, and all that Check would say follows from it
+		return nil, mistakes // Check would only add follow-up errors
 	}
 	at := func(path ...string) config.Place { return locate(cf, rs, path) }
 	m, w := config.Check(&checked, at)
@@ -150,7 +149,7 @@ func inOrder(ps config.Problems, files []string) {
 	})
 }
 
-// placeholders gives every node an address of the discard prefix (RFC 6666): where
+// placeholders returns every node an address of the discard prefix (RFC 6666): where
 // some are missing, the rest of the configuration can still be checked.
 func placeholders(nodes []config.Node) []config.Node {
 	nodes = slices.Clone(nodes)
@@ -224,7 +223,7 @@ func localName(dir, given string) (string, error) {
 	return strings.ToLower(name), nil
 }
 
-// reader collects what is wrong with one file.
+// reader collects the problems of one file.
 type reader struct {
 	file               string
 	convert            bool // see Options
@@ -239,7 +238,7 @@ func (r *reader) warn(p config.Place, what, fix string) {
 	r.warnings = append(r.warnings, config.Problem{Place: p, What: what, Fix: fix})
 }
 
-// place is a whole line.
+// place returns the place of a whole line.
 func (r *reader) place(number int, text string) config.Place {
 	trimmed := strings.TrimLeft(text, " \t\r\n\f")
 	return config.Place{File: r.file, Line: number, Excerpt: text,

@@ -11,12 +11,12 @@ import (
 	"haven/config"
 )
 
-// Network tells addresses. ha.cf names interfaces and hosts only; Haven needs
-// one address of each node on each link.
+// Network looks up addresses. ha.cf names interfaces and hosts only; Haven needs one address of
+// each node on each link.
 type Network interface {
-	// Resolve gives the addresses of a host's name, as /etc/hosts has them.
+	// Resolve returns the addresses of a host's name, as /etc/hosts has them.
 	Resolve(ctx context.Context, name string) ([]netip.Addr, error)
-	// Prefixes gives the addresses of an interface of this machine with their masks.
+	// Prefixes returns the addresses of an interface of this machine with their masks.
 	Prefixes(iface string) ([]netip.Prefix, error)
 }
 
@@ -54,15 +54,14 @@ type resolver struct {
 	network Network
 	local   string
 	nodes   []config.Node
-	service map[netip.Addr]bool // addresses of the groups: no node's own
+	service map[netip.Addr]bool // addresses of the groups: never a node's own
 	names   map[string][]netip.Addr
 }
 
-// resolveLinks fills in the addresses of the nodes. All nodes must come to the
-// same result from the same file, so an address comes from the first of these
-// that has it: a ucast line; the name's addresses that lie in the network of
-// the interface, lowest first; for the local node, the interface's own first
-// address.
+// resolveLinks fills in the addresses of the nodes. All nodes must get the same result from the
+// same file, so an address comes from the first of these that has it: a ucast line; the name's
+// addresses that lie in the network of the interface, lowest first; for the local node, the
+// interface's own first address.
 func resolveLinks(c *config.Cluster, cf *haCF, local string, o Options) (mistakes, warnings config.Problems) {
 	ctx, cancel := context.WithTimeout(context.Background(), o.Timeout)
 	defer cancel()
@@ -90,13 +89,13 @@ func resolveLinks(c *config.Cluster, cf *haCF, local string, o Options) (mistake
 			r.unknown(l, unknown)
 		}
 	}
-	if o.Convert { // unknown has said it
+	if o.Convert { // unknown has already warned
 		return nil, r.warnings
 	}
 	return r.mistakes, r.warnings
 }
 
-// link gives each node's address on one link.
+// link returns each node's address on one link.
 func (r *resolver) link(l *link) map[string]netip.Addr {
 	prefixes, err := r.network.Prefixes(l.iface)
 	if err != nil {
@@ -142,13 +141,13 @@ func (r *resolver) peers(l *link, prefixes []netip.Prefix) map[string]netip.Addr
 				continue
 			}
 			addr = addrs[0]
-			r.beyond(l, p, addr, prefixes)
+			r.warnOutsideNetwork(l, p, addr, prefixes)
 			if slices.ContainsFunc(r.nodes, func(n config.Node) bool { return n.Name == host }) {
 				found[host] = addr
 				continue
 			}
 		} else {
-			r.beyond(l, p, addr, prefixes)
+			r.warnOutsideNetwork(l, p, addr, prefixes)
 		}
 		if slices.ContainsFunc(prefixes, func(q netip.Prefix) bool { return q.Addr() == addr }) {
 			found[r.local] = addr // a line for ourselves: files can be the same on all nodes
@@ -178,8 +177,7 @@ func (r *resolver) peers(l *link, prefixes []netip.Prefix) map[string]netip.Addr
 	return found
 }
 
-// unknown says what is to be written where files are converted on a machine that does not
-// know the nodes' addresses.
+// unknown warns that the converting machine does not know some nodes' addresses.
 func (r *resolver) unknown(l *link, nodes []string) {
 	hosts := ""
 	for i, p := range l.peers {
@@ -188,8 +186,8 @@ func (r *resolver) unknown(l *link, nodes []string) {
 	r.warn(l.place, fmt.Sprintf("%s %s: which address %s has there is not known on this machine%s", l.media, l.iface, strings.Join(nodes, " or "), hosts), "write it in [nodes], or convert the files on a node")
 }
 
-// beyond warns of a peer that is in no network of the interface.
-func (r *resolver) beyond(l *link, p peer, addr netip.Addr, prefixes []netip.Prefix) {
+// warnOutsideNetwork warns about a peer outside the interface's networks.
+func (r *resolver) warnOutsideNetwork(l *link, p peer, addr netip.Addr, prefixes []netip.Prefix) {
 	here := slices.ContainsFunc(r.nodes, func(n config.Node) bool { return n.Name == r.local })
 	if here && len(prefixes) > 0 && !slices.ContainsFunc(prefixes, func(q netip.Prefix) bool { return q.Contains(addr) }) {
 		r.warn(p.place, fmt.Sprintf("%s %s %s: the address is not in the interface's network %s: the nodes never meet on this link, unless a router is between them", l.media, l.iface, p.host, prefixes[0].Masked()),
@@ -213,8 +211,8 @@ func (r *resolver) own(name string, l *link, prefixes []netip.Prefix, found map[
 			return a, true
 		}
 	}
-	// The name is missing in /etc/hosts, or stands for 127.0.1.1 as on Debian.
-	// A service's address may be on the interface just now, and is not meant.
+	// The name is missing in /etc/hosts, or stands for 127.0.1.1 as on Debian. A service's address may
+	// be on the interface at the moment; skip it.
 	prefixes = slices.DeleteFunc(slices.Clone(prefixes), func(p netip.Prefix) bool { return r.service[p.Addr()] })
 	for _, p := range prefixes {
 		for _, n := range r.nodes {
@@ -229,11 +227,11 @@ func (r *resolver) own(name string, l *link, prefixes []netip.Prefix, found map[
 	return prefixes[0].Addr(), true
 }
 
-// unresolved says what is missing for another node.
+// unresolved reports that another node's address is unknown.
 func (r *resolver) unresolved(name string, l *link, prefixes []netip.Prefix) {
 	resolved := r.resolve(name, l)
 	if len(prefixes) == 0 {
-		return // the local node's complaint says it
+		return // already reported for the local node
 	}
 	network := prefixes[0].Masked()
 	what := fmt.Sprintf("%s %s: node %q has no known address on this link", l.media, l.iface, name)
@@ -247,11 +245,11 @@ func (r *resolver) unresolved(name string, l *link, prefixes []netip.Prefix) {
 	r.wrong(l.place, what, fmt.Sprintf("a line in /etc/hosts on every node with the address of %s in %s: ADDRESS %s", name, network, name))
 }
 
-// resolve gives the usable addresses of a name, lowest first.
+// resolve returns the usable addresses of a name, lowest first.
 func (r *resolver) resolve(name string, l *link) []netip.Addr {
 	all, ok := r.names[name]
 	if !ok {
-		// A name without an address is no error here: another source may know it.
+		// A name without an address is not an error here: another source may know it.
 		all, _ = r.network.Resolve(r.ctx, name)
 		for i := range all {
 			all[i] = all[i].Unmap()

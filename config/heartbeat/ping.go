@@ -22,7 +22,7 @@ const pingsGate = "a node that reaches none of these hosts takes nothing over, a
 // addPing is the setter of ping and ping6.
 func addPing(ipv6 bool) setter {
 	return func(cf *haCF, args []string, p config.Place) error {
-		cf.gate(p)
+		cf.explainPing(p)
 		cf.pings = append(cf.pings, pingHost{args[0], ipv6, p})
 		return nil
 	}
@@ -34,21 +34,21 @@ func addPingGroup(cf *haCF, args []string, p config.Place) error {
 	if len(args) < 2 {
 		return fmt.Errorf("it needs a name and hosts")
 	}
-	cf.gate(p)
+	cf.explainPing(p)
 	for _, h := range args[1:] {
 		cf.pings = append(cf.pings, pingHost{h, false, p.On(h)})
 	}
 	return nil
 }
 
-func (cf *haCF) gate(p config.Place) {
+func (cf *haCF) explainPing(p config.Place) {
 	if len(cf.pings) == 0 {
 		cf.warn(p, pingsGate, "")
 	}
 }
 
-// resolvePings finds the addresses of the ping hosts. Each once: a host may
-// stand in several lines. The nodes' own addresses are known by now.
+// resolvePings resolves the ping hosts and drops duplicates. The nodes' addresses must already be
+// known.
 func resolvePings(ctx context.Context, c *config.Cluster, cf *haCF, network Network) (mistakes, warnings config.Problems) {
 	r := reader{file: cf.file}
 	for _, h := range cf.pings {
@@ -64,7 +64,7 @@ func resolvePings(ctx context.Context, c *config.Cluster, cf *haCF, network Netw
 		}
 		addr, err := netip.ParseAddr(h.host)
 		if err != nil {
-			// All nodes must come to the same address: the lowest.
+			// All nodes must pick the same address: the lowest.
 			all, _ := network.Resolve(ctx, strings.ToLower(h.host))
 			for i := range all {
 				all[i] = all[i].Unmap()

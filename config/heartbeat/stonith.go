@@ -13,18 +13,18 @@ import (
 	"haven/config"
 )
 
-// plugin says what becomes of one of Heartbeat's stonith plugins. Its
-// parameters stand on the line in a fixed order.
+// plugin describes how one of Heartbeat's stonith plugins is translated. Its parameters are
+// positional.
 type plugin struct {
-	params []string // their names, for messages; those in brackets may be left out
+	params []string // their names, for messages; those in brackets are optional
 	device func(p map[string]string) (config.FenceDevice, error)
-	// For the others: why it has no counterpart, and what would be right.
+	// For a plugin without an equivalent: the reason, and a suggested fix.
 	refused, fix string
 }
 
 const noFenceDevice = "what does not surely switch the node off is no fencing, and it is never ignored"
 
-// plugins are those with a counterpart, and those with a reason to have none.
+// plugins lists the plugins that Haven translates or explicitly refuses.
 var plugins = map[string]plugin{
 	"external/ipmi": {params: []string{"hostname", "ipaddr", "userid", "passwd", "[interface]"}, device: func(p map[string]string) (config.FenceDevice, error) {
 		d := config.FenceDevice{Agent: "fence_ipmilan", Targets: []string{p["hostname"]}, Params: map[string]string{"ip": p["ipaddr"], "username": p["userid"], "password": p["passwd"]}}
@@ -75,9 +75,8 @@ func byOutlet(agent, params string) plugin {
 		fix: inToml(fmt.Sprintf(`agent = %q, targets = ["NODE"], ports = { NODE = "OUTLET" }, params with %s`, agent, params))}
 }
 
-// addStonith is the setter of stonith_host: the node that shoots, the plugin,
-// its parameters. In Haven any node may shoot, so that a line counts whatever
-// node it is for; and all lines count, where Heartbeat took the last.
+// addStonith handles stonith_host: the fencing node, the plugin and its parameters. In Haven any
+// node may fence, so the first argument is ignored. All lines apply; Heartbeat used only the last.
 func addStonith(cf *haCF, args []string, p config.Place) error {
 	if len(args) < 2 {
 		return fmt.Errorf("it needs a node or *, a plugin and its parameters")
@@ -86,11 +85,11 @@ func addStonith(cf *haCF, args []string, p config.Place) error {
 	plug, ok := plugins[name]
 	switch {
 	case !ok:
-		cf.missing(p, fmt.Sprintf("stonith_host: the plugin %q has no counterpart here", name), inToml(`the agent of the fence-agents package that fits the device, or agent = "manual"`))
+		cf.unsupported(p, fmt.Sprintf("stonith_host: the plugin %q has no counterpart here", name), inToml(`the agent of the fence-agents package that fits the device, or agent = "manual"`))
 		cf.unfenced = p
 		return nil
 	case plug.refused != "":
-		cf.missing(p, fmt.Sprintf("stonith_host: %s: %s", name, plug.refused), plug.fix)
+		cf.unsupported(p, fmt.Sprintf("stonith_host: %s: %s", name, plug.refused), plug.fix)
 		cf.unfenced = p
 		return nil
 	}
@@ -126,7 +125,7 @@ func addStonith(cf *haCF, args []string, p config.Place) error {
 	}
 	for _, other := range cf.fencing {
 		if d.Agent == other.Agent && slices.Equal(d.Targets, other.Targets) && maps.Equal(d.Params, other.Params) {
-			return nil // the same device, for another node that shoots
+			return nil // the same device, for another fencing node
 		}
 		if slices.ContainsFunc(d.Targets, func(t string) bool { return slices.Contains(other.Targets, t) }) {
 			d.Level = max(d.Level, other.Level+1)
@@ -156,8 +155,8 @@ func addPluginFile(cf *haCF, args []string, p config.Place) error {
 	return nil
 }
 
-// readPlugins takes the first line of each file that is neither empty nor a comment for
-// what a stonith_host line has behind the plugin. A copy of the file may be beside ha.cf.
+// readPlugins reads the parameters of each stonith line from its file: the first line that is
+// neither empty nor a comment. If the file is missing, it tries a copy next to ha.cf.
 func (cf *haCF) readPlugins() {
 	for _, f := range cf.plugins {
 		text, err := config.ReadLimited(f.path)
@@ -167,7 +166,7 @@ func (cf *haCF) readPlugins() {
 			}
 		}
 		if err != nil {
-			cf.missing(f.place, fmt.Sprintf("stonith: %v", err), "the file, or stonith_host * "+f.plugin+" and its parameters")
+			cf.unsupported(f.place, fmt.Sprintf("stonith: %v", err), "the file, or stonith_host * "+f.plugin+" and its parameters")
 			cf.unfenced = f.place
 			continue
 		}
@@ -184,8 +183,7 @@ func (cf *haCF) readPlugins() {
 	}
 }
 
-// fence makes of the devices what Heartbeat made of them: no takeover before
-// the shot has succeeded.
+// fence configures fencing as in Heartbeat: no failover until fencing has succeeded.
 func (cf *haCF) fence(c *config.Cluster) {
 	if len(cf.fencing) == 0 && (!cf.convert || cf.unfenced == config.Place{}) {
 		return
@@ -211,8 +209,8 @@ func (cf *haCF) fence(c *config.Cluster) {
 	c.NoQuorum, c.FenceDelay = config.DefaultNoQuorum(c, nil), config.DefaultFenceDelay(c)
 }
 
-// setWatchdog is the setter of watchdog. Heartbeat went on without one that it
-// could not open, and asked for deadtime and 10 ms in whole seconds.
+// setWatchdog is the setter of watchdog. Heartbeat continued if it could not open the device. Its
+// timeout was deadtime plus 10 ms, in whole seconds.
 func setWatchdog(cf *haCF, args []string, _ config.Place) error {
 	cf.watchdog = args[0]
 	return nil

@@ -11,7 +11,7 @@ import (
 	"haven/config"
 )
 
-// alert reads who gets mails; nil: nobody.
+// alert reads the mail settings. It returns nil if there is no recipient.
 func (r *reader) alert(global *statement) *config.Alert {
 	a := &config.Alert{Name: "keepalived", Level: config.AlertWarn, Timeout: config.DefaultAlertTimeout}
 	for _, line := range global.values("notification_email") {
@@ -39,7 +39,7 @@ func (r *reader) alert(global *statement) *config.Alert {
 	return a
 }
 
-// mailbox is an address as haven.toml takes it; empty: it is none.
+// mailbox returns an address that is valid in haven.toml, or "".
 func (r *reader) mailbox(place config.Place, word string) string {
 	if a, err := mail.ParseAddress(word); err == nil && a.Address == word {
 		return word
@@ -54,7 +54,7 @@ func (r *reader) mailbox(place config.Place, word string) string {
 	return ""
 }
 
-// joinAlerts takes the mails of all nodes as one alert: it is the cluster that tells.
+// joinAlerts merges the mail settings of all nodes into one alert for the cluster.
 func (r *reader) joinAlerts(nodes []*node) []config.Alert {
 	var all *config.Alert
 	for _, n := range nodes {

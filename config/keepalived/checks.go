@@ -9,8 +9,8 @@ import (
 	"haven/config"
 )
 
-// checkers are keepalived's checks that have a counterpart, with their usual
-// retries and the time between them.
+// checkers are keepalived's checks that have an equivalent, with their default retries and the
+// time between them.
 var checkers = map[string]struct {
 	kind  config.CheckType
 	retry int
@@ -30,10 +30,10 @@ func newCheck(kind config.CheckType) config.HealthCheck {
 	return config.HealthCheck{Type: kind, Interval: config.DefaultCheckInterval, Timeout: config.DefaultCheckTimeout, Fall: 1, Rise: 1}
 }
 
-// check reads the checks of a real server, of which one has a place here.
+// check converts a real server's first supported check. Haven allows one per server.
 func (r *reader) check(in scope, server netip.AddrPort) config.HealthCheck {
 	var found *statement
-	program := alive(r.span(in.last("delay_loop"), time.Minute), r.span(in.last("connect_timeout"), 5*time.Second))
+	program := exampleExecCheck(r.span(in.last("delay_loop"), time.Minute), r.span(in.last("connect_timeout"), 5*time.Second))
 	for _, s := range in[0].block {
 		_, known := checkers[s.words[0]]
 		switch text := s.text(); {
@@ -60,8 +60,8 @@ func (r *reader) check(in scope, server netip.AddrPort) config.HealthCheck {
 	return r.checker(append(scope{found}, in...), server)
 }
 
-// alive is a check by a program that is still to be written.
-func alive(interval, timeout time.Duration) string {
+// exampleExecCheck returns an example exec check for a suggested fix.
+func exampleExecCheck(interval, timeout time.Duration) string {
 	return fmt.Sprintf(`check = { type = "exec", interval = %q, timeout = %q, command = ["/etc/haven/alive.sh"] }`, config.Span(interval), config.Span(timeout))
 }
 
@@ -127,7 +127,7 @@ func (r *reader) web(in scope, c *config.HealthCheck) {
 		if i > 0 {
 			text := url.text()
 			url.block = nil
-			r.warn(url.place, fmt.Sprintf("a check has one url here: %s is left out", text), "a program that asks for all: "+alive(c.Interval, c.Timeout))
+			r.warn(url.place, fmt.Sprintf("a check has one url here: %s is left out", text), "a program that asks for all: "+exampleExecCheck(c.Interval, c.Timeout))
 			continue
 		}
 		if path := url.last("path").word(1); path != "" {
@@ -145,7 +145,7 @@ func (r *reader) web(in scope, c *config.HealthCheck) {
 	}
 	if c.Type == config.CheckHTTPS {
 		c.ServerName = in[0].last("sni_name").word(1)
-		in[0].last("enable_sni") // always so
+		in[0].last("enable_sni") // always on in Haven
 	}
 }
 
@@ -166,7 +166,7 @@ func (r *reader) program(s *statement, c *config.HealthCheck) {
 	}
 }
 
-// command is a program with its arguments, or the shell where the text is one for it.
+// command splits a command line, or wraps it in /bin/sh if it needs a shell.
 func command(text string) []string {
 	if !plain(text) {
 		return []string{"/bin/sh", "-c", text}
@@ -174,7 +174,7 @@ func command(text string) []string {
 	return strings.Fields(text)
 }
 
-// plain says whether a command line means the same without a shell.
+// plain reports whether a command line means the same without a shell.
 func plain(text string) bool {
 	return strings.HasPrefix(text, "/") && !strings.ContainsAny(text, "'\"\\|&;<>()$`*?~")
 }

@@ -18,7 +18,7 @@ type group struct {
 	words   []string // directors that belong to its addresses
 }
 
-// groups finds the instances that are one, and those that move together.
+// groups matches the nodes' instances with each other and groups those that move together.
 func (r *reader) groups(nodes []*node) []*group {
 	var routers []router
 	for _, n := range nodes {
@@ -53,8 +53,8 @@ func (r *reader) groups(nodes []*node) []*group {
 	return groups
 }
 
-// counterpart is the router that an instance of another node belongs to: the one
-// with its virtual_router_id, of several the one with its name; -1: none.
+// counterpart returns the index of the router that an instance belongs to, or -1. It matches by
+// virtual_router_id, then by name.
 func (r *reader) counterpart(routers []router, i *instance) int {
 	free := func(each router) bool { return each[len(each)-1].node != i.node }
 	same := func(each router) bool {
@@ -73,7 +73,7 @@ func (r *reader) counterpart(routers []router, i *instance) int {
 	return at
 }
 
-// compare says what the nodes do not agree on.
+// compare warns about differences between the nodes.
 func (r *reader) compare(all router, nodes int) {
 	first := all[0]
 	if len(all) < nodes {
@@ -96,7 +96,7 @@ func (r *reader) compare(all router, nodes int) {
 	}
 }
 
-// ranked are the instances of a router, that with the highest priority first.
+// ranked returns the router's instances, highest priority first.
 func (all router) ranked() router {
 	ranked := slices.Clone(all)
 	slices.SortStableFunc(ranked, func(a, b *instance) int { return b.priority - a.priority })
@@ -111,8 +111,8 @@ func (all router) nodes() []string {
 	return names
 }
 
-// addresses are those of all nodes. An interface that has not the same name
-// everywhere is left to the route.
+// addresses merges the addresses of all nodes. If an interface's name differs between nodes, the
+// route selects the interface.
 func (r *reader) addresses(all router) []address {
 	var addresses []address
 	for _, i := range all {
@@ -166,13 +166,13 @@ func (r *reader) group(g *group, nodes []config.Node) (config.Group, bool) {
 	if len(words) == 1 {
 		made.Text = words[0]
 		r.warn(best.place, fmt.Sprintf("%s has no address: a group needs a resource, and is left out", g.name), fmt.Sprintf(`%s = "%s RESOURCE…"`, g.name, words[0]))
-		r.beside(g, &made)
+		r.warnHooks(g, &made)
 		return made, false
 	}
 	if len(g.words)+len(made.Needs) == 0 {
 		r.warn(best.place, fmt.Sprintf("nothing watches the service behind the addresses of %s: they stay where it has failed", g.name), `needs = ["haproxy"] of the group, and [checks.haproxy] with type = "http" and port = 80: the service runs on every node, and the addresses are where it is well`)
 	}
 	made.Text = strings.Join(append(words, g.words...), " ")
-	r.beside(g, &made)
+	r.warnHooks(g, &made)
 	return made, true
 }

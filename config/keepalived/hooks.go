@@ -9,15 +9,15 @@ import (
 	"haven/config"
 )
 
-// hook is what keepalived does beside the addresses when a node gets or loses them: it
-// runs a program, or adds a route or a rule.
+// hook is an action that keepalived takes when a node gains or loses the addresses: it runs a
+// program, or adds a route or a rule.
 type hook struct {
 	place       config.Place
 	text        string // as in the file
 	start, stop string // commands; empty: none
 }
 
-// hooks reads those of a vrrp_instance or vrrp_sync_group, in the order of a start.
+// hooks reads the hooks of a vrrp_instance or vrrp_sync_group, in start order.
 func (r *reader) hooks(s *statement) []hook {
 	var all []hook
 	for _, each := range [][3]string{{"virtual_routes", "route replace", "route del"}, {"virtual_rules", "rule add", "rule del"}} {
@@ -27,7 +27,7 @@ func (r *reader) hooks(s *statement) []hook {
 			all = append(all, hook{place: line.place, text: each[0] + " " + line.text(), start: "/sbin/ip " + each[1] + " " + words, stop: "/sbin/ip " + each[2] + " " + words})
 		}
 	}
-	// Of those for a node that loses the addresses one is run.
+	// Only one of the hooks for losing the addresses runs.
 	stops := false
 	for _, keyword := range []string{"notify_master", "notify_backup", "notify_stop", "notify_fault", "notify"} {
 		n := s.last(keyword)
@@ -51,7 +51,7 @@ func (r *reader) hooks(s *statement) []hook {
 	return all
 }
 
-// as is a command line that is run as a user; root, or nobody in particular, needs none.
+// as wraps a command line to run as user, unless user is root or empty.
 func as(user, text string) string {
 	switch {
 	case user == "" || user == "root":
@@ -62,7 +62,7 @@ func as(user, text string) string {
 	return "/sbin/runuser -u " + user + " -- " + text
 }
 
-// program is the command line of a keyword that names one, and the user behind it.
+// program returns a statement's command line and the user that follows it.
 func (s *statement) program() (text, user string) {
 	if s == nil || !strings.HasPrefix(s.word(1), "'") {
 		return s.word(1), s.word(2)
@@ -75,9 +75,9 @@ func (s *statement) program() (text, user string) {
 	return text, ""
 }
 
-// beside says what keepalived did beside the addresses of a group, with the systemd unit
-// that does it here: often it is the heart of the matter, such as promoting a database.
-func (r *reader) beside(g *group, made *config.Group) {
+// warnHooks warns about a group's hooks and suggests an equivalent systemd unit. Hooks are often
+// essential, for example to promote a database.
+func (r *reader) warnHooks(g *group, made *config.Group) {
 	var first []hook // of the most preferred node that has some
 	var texts, more []string
 	for _, each := range g.routers {
@@ -112,7 +112,7 @@ func (r *reader) beside(g *group, made *config.Group) {
 			return strings.Contains(h.body(h.stop), "stop") && strings.Contains(h.body(h.stop), unit)
 		}
 		if h.stop != "" && !slices.ContainsFunc(words, stopped) {
-			stop = append(stop, "ExecStop=-"+execLine(h.stop)) // keepalived does not mind how it ends
+			stop = append(stop, "ExecStop=-"+execLine(h.stop)) // keepalived ignores the exit code
 		}
 	}
 	slices.Reverse(stop)
@@ -134,7 +134,7 @@ func (r *reader) beside(g *group, made *config.Group) {
 	r.warn(first[0].place, what, fix)
 }
 
-// body is what a command does, as far as it can be read: that of a script is its text.
+// body returns the text of the script that a command runs if it is readable, else the command.
 func (h *hook) body(command string) string {
 	if text, _ := scriptText(scriptFile(command), h.place.File); text != "" {
 		command = comment.ReplaceAllString(text, "")
@@ -142,7 +142,7 @@ func (h *hook) body(command string) string {
 	return strings.TrimSpace(command)
 }
 
-// onlyStarts is the unit that a hook starts and does nothing else; empty: it does more.
+// onlyStarts returns a unit's name if the hook only starts that unit, else "".
 func onlyStarts(h hook) string {
 	body := h.body(h.start)
 	if m := starting.FindStringSubmatch(body); m != nil && !strings.ContainsAny(body, "\n;&|") {
@@ -151,7 +151,7 @@ func onlyStarts(h hook) string {
 	return ""
 }
 
-// execLine is a command as systemd takes it.
+// execLine quotes a command for a systemd unit.
 func execLine(text string) string {
 	text, simple := strings.NewReplacer("%", "%%", "$", "$$").Replace(text), plain(text)
 	if simple {

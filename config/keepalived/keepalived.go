@@ -1,9 +1,8 @@
-// Package keepalived makes of the keepalived.conf files of a cluster's nodes
-// what a haven.toml has in their place.
+// Package keepalived converts the keepalived.conf files of a cluster's nodes to a haven.toml.
 //
-// keepalived has no configuration of a cluster: each node has its own file, and
-// they differ in a few lines. So all of them are read together, and what they
-// do not agree on is said. No keyword is left out without a word.
+// keepalived has no cluster-wide configuration: each node has its own, slightly different file. So
+// this package reads all files together and reports where they disagree. It ignores no keyword
+// silently.
 package keepalived
 
 import (
@@ -18,19 +17,19 @@ import (
 // Source is the keepalived.conf of one node.
 type Source struct{ Node, Path string }
 
-// Converted is what the files say.
+// Converted is the result of a conversion.
 type Converted struct {
 	// Cluster has names of nodes, groups, checks, directors and alerts, and nothing else:
 	// it is for config.FormatFragment.
 	Cluster config.Cluster
-	// Warnings are what keepalived did otherwise, and what the files do not agree on.
+	// Warnings lists differences from keepalived, and between the files.
 	Warnings config.Problems
-	// Lost are the keywords that have no counterpart, with what to do instead.
+	// Lost are the keywords that have no equivalent, with what to do instead.
 	Lost []string
 }
 
 // Load reads the files and converts them. The error is of type config.Problems
-// where they could be read but are wrong.
+// if they could be read but are wrong.
 func Load(sources []Source) (*Converted, error) {
 	r := newReader()
 	var nodes []*node
@@ -47,7 +46,7 @@ func Load(sources []Source) (*Converted, error) {
 	return r.convert(nodes)
 }
 
-// node is what the file of one node says.
+// node is the parsed file of one node.
 type node struct {
 	name      string
 	file      string
@@ -67,11 +66,11 @@ func (r *reader) node(s Source, text string) *node {
 	n.alert = r.alert(global)
 	r.strict(global)
 	r.scriptUser, r.nic = global.last("script_user").word(1), global.last("default_interface").word(1)
-	known := r.proofs(top)
+	known := r.trackers(top)
 	n.instances = r.instances(n.name, top, known)
-	r.idle(known)
+	r.warnUntracked(known)
 	n.directors = r.directors(top)
-	r.leave(top)
+	r.reportUnused(top)
 	return n
 }
 
@@ -110,14 +109,14 @@ func (r *reader) convert(nodes []*node) (*Converted, error) {
 		return nil, r.mistakes
 	}
 	r.verify(&c)
-	return &Converted{Cluster: c, Warnings: r.finish(), Lost: r.left()}, nil
+	return &Converted{Cluster: c, Warnings: r.finish(), Lost: r.describeLost()}, nil
 }
 
-// verify reads what will be printed: what a haven.toml does not take is said now.
+// verify parses the converted configuration and warns about any mistakes in it.
 func (r *reader) verify(c *config.Cluster) {
 	whole := "cluster = \"keepalived\"\n[nodes]\n"
 	for i, n := range c.Nodes {
-		whole += fmt.Sprintf("%q = [\"198.18.255.%d\"]\n", n.Name, i+1) // nobody's
+		whole += fmt.Sprintf("%q = [\"198.18.255.%d\"]\n", n.Name, i+1) // reserved range (RFC 2544)
 	}
 	_, err := config.Parse("", []byte(whole+config.FormatFragment(c)))
 	problems, _ := err.(config.Problems)
@@ -127,17 +126,17 @@ func (r *reader) verify(c *config.Cluster) {
 	}
 }
 
-// reader collects what is wrong with the files.
+// reader collects the problems of all files.
 type reader struct {
 	mistakes config.Problems
 	notes    map[string]*note
 	order    []*note
-	lost     map[string]bool         // what has no counterpart, as written
-	ids      map[string]config.Place // nodes that lines are for
+	lost     map[string]bool         // statements without an equivalent, as written
+	ids      map[string]config.Place // nodes named in @ conditions
 	taken    map[netip.Addr]string   // the groups of the addresses
 	found    []sharedCheck
 
-	scriptUser string // who runs the scripts of the present file; empty: it does not say
+	scriptUser string // script_user of the current file; empty: not set
 	nic        string // its default_interface
 }
 
@@ -145,13 +144,13 @@ func newReader() *reader {
 	return &reader{notes: map[string]*note{}, lost: map[string]bool{}, ids: map[string]config.Place{}, taken: map[netip.Addr]string{}}
 }
 
-// note is a warning that is said once, however many lines it is about.
+// note is a warning that is reported once, however many lines it concerns.
 type note struct {
 	config.Problem
 	more int
 }
 
-// maxProblems is how many are told.
+// maxProblems limits the number of problems reported.
 const maxProblems = 200
 
 func (r *reader) wrong(p config.Place, what, fix string) {

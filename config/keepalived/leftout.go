@@ -8,8 +8,8 @@ import (
 	"haven/config"
 )
 
-// leftOut are the keywords that have no counterpart in a haven.toml, by what is
-// to be done instead. A * stands for the rest of a keyword.
+// leftOut lists the keywords without an equivalent in haven.toml, grouped by advice. A * is a
+// wildcard.
 var leftOut = []struct{ keywords, instead string }{
 	{"router_id lvs_id", "a node is called by its name in [nodes]"},
 	{"authentication", "haven key generate makes /etc/haven/key, which has to be the same on every node"},
@@ -35,7 +35,7 @@ var leftOut = []struct{ keywords, instead string }{
 	{"http_protocol tls_compliant regex* sorry_server_inhibit sorry_server_lvs_method persistence_engine hashed bind_if bind_port payload require_reply min_reply_length max_reply_length misc_path_args", "see check and fallback of [ipvs.NAME] in docs/configuration.md for what there is"},
 }
 
-// translated are the keywords that have a counterpart.
+// translated are the keywords that have an equivalent.
 var translated = strings.Fields(`global_defs notification_email notification_email_from smtp_server smtp_connect_timeout
 	vrrp_sync_group group vrrp_instance state interface virtual_router_id priority nopreempt preempt preempt_delay auth_type auth_pass
 	virtual_ipaddress virtual_ipaddress_excluded vrrp_script track_script script interval weight fall rise timeout user
@@ -47,7 +47,7 @@ var translated = strings.Fields(`global_defs notification_email notification_ema
 	connect_timeout connect_port connect_ip bindto retry nb_get_retry delay_before_retry url path status_code digest virtualhost
 	misc_path misc_timeout misc_dynamic helo_name enable_sni sni_name`)
 
-// advice is the place of a keyword in leftOut; -1: it is not there.
+// advice returns a keyword's index in leftOut, or -1.
 func advice(keyword string) int {
 	for i, each := range leftOut {
 		for name := range strings.FieldsSeq(each.keywords) {
@@ -60,14 +60,13 @@ func advice(keyword string) int {
 	return -1
 }
 
-// leave says of each keyword of a block that was not taken into account what was
-// lost with it.
-func (r *reader) leave(s *statement) {
+// reportUnused reports each statement of a block that the conversion did not use.
+func (r *reader) reportUnused(s *statement) {
 	for _, each := range s.block {
 		keyword := each.words[0]
 		switch {
 		case each.read:
-			r.leave(each)
+			r.reportUnused(each)
 		case advice(keyword) >= 0:
 			r.lost[each.text()] = true
 		case slices.Contains(translated, keyword):
@@ -88,9 +87,8 @@ func (r *reader) leave(s *statement) {
 	}
 }
 
-// left says what there was without a counterpart: one line for all keywords that
-// have the same in their place.
-func (r *reader) left() []string {
+// describeLost describes the statements without an equivalent, one line per piece of advice.
+func (r *reader) describeLost() []string {
 	var lines []string
 	for i, each := range leftOut {
 		var names []string

@@ -10,13 +10,13 @@ import (
 	"haven/config"
 )
 
-// Bounds of what a file may unfold to.
+// Limits on the expansion of includes and variables.
 const (
 	maxDepth    = 16      // of includes, of blocks, and of variables in variables
 	maxExpanded = 4 << 20 // bytes, with all includes and variables
 )
 
-// parser makes statements of lines.
+// parser turns lines into statements.
 type parser struct {
 	*reader
 	node      string
@@ -24,7 +24,7 @@ type parser struct {
 	variables map[string]string
 	expanded  int
 	included  int  // how deep the current file is
-	template  bool // it is no configuration yet
+	template  bool // the file is an unrendered template
 }
 
 var (
@@ -34,7 +34,7 @@ var (
 	include    = regexp.MustCompile(`^include([rmwba]?)[ \t]+(.+)$`)
 	password   = regexp.MustCompile(`(?i)([a-z_]*pass[a-z_]*[ \t]+|\bkey[ \t]+).*`)
 	secret     = regexp.MustCompile(`(?i)^auth|pass|^key$`)
-	// placeholder is what stands for a value in the templates of Ansible, Go, shells and people.
+	// placeholder matches a placeholder in an Ansible, Go, shell or hand-written template.
 	placeholder = regexp.MustCompile(`\{\{.*?\}\}|\{%.*?%\}|\$\{\w+[:#%/^,+?-][^}]*\}|(?:^|[\s/"'])(?:<[A-Za-z_][\w -]*>|<%.*?%>|%+[A-Za-z_]\w*%+|@[A-Z_]\w*@|__[A-Z]\w*__)(?:$|[\s/"'])`)
 )
 
@@ -94,8 +94,7 @@ func (p *parser) file(name, text string) {
 	}
 }
 
-// uncommented is the line up to a ! or # that is neither between quotes nor
-// behind a backslash.
+// uncommented cuts the line at the first ! or # that is neither quoted nor escaped.
 func uncommented(line string) string {
 	quoted := false
 	for i := 0; i < len(line); i++ {
@@ -111,7 +110,7 @@ func uncommented(line string) string {
 	return line
 }
 
-// expand puts the values of variables in their places.
+// expand substitutes variables.
 func (p *parser) expand(place config.Place, line string) string {
 	p.expanded += len(line)
 	for depth := 0; strings.Contains(line, "$"); depth++ {
@@ -166,7 +165,7 @@ func (p *parser) include(place config.Place, pattern string, required bool) {
 	p.included--
 }
 
-// line cuts at braces, which may stand anywhere but between quotes.
+// line splits a line at unquoted braces.
 func (p *parser) line(place config.Place, line string) {
 	quoted, from := false, 0
 	for i := 0; i < len(line); i++ {
@@ -208,7 +207,7 @@ func (p *parser) open(place config.Place) {
 	block := p.stack[len(p.stack)-1]
 	if len(block.block) == 0 || block.block[len(block.block)-1].opened {
 		p.wrong(place, "there is a { without a keyword", "KEYWORD {")
-		// It is read all the same, so that its } does not end another block.
+		// Parse it anyway, so that its } does not end another block.
 		block.block = append(block.block, &statement{place: place, words: []string{"{"}, read: true})
 	}
 	last := block.block[len(block.block)-1]
@@ -231,10 +230,10 @@ func (p *parser) close(place config.Place) {
 	p.stack = p.stack[:len(p.stack)-1]
 }
 
-// outermost are the blocks that never stand within another.
+// outermost lists the blocks that cannot be nested in another.
 var outermost = []string{"global_defs", "vrrp_instance", "vrrp_sync_group", "vrrp_script", "vrrp_track_process", "vrrp_track_file", "virtual_server", "virtual_server_group"}
 
-// split cuts a text into words at blanks that are not between quotes.
+// split cuts a text into words at spaces that are not between quotes.
 func split(text string) []string {
 	var words []string
 	var word strings.Builder
@@ -264,8 +263,7 @@ func split(text string) []string {
 	return words
 }
 
-// whole is the place of a line. Passwords are not shown, nor more of a very long
-// line than anybody reads.
+// whole returns the place of a line. It hides passwords and truncates a long line.
 func whole(file string, number int, line string) config.Place {
 	const most = 200
 	line = password.ReplaceAllString(line, "$1…")

@@ -8,9 +8,9 @@ import (
 	"haven/config"
 )
 
-// ownServices finds each virtual_server that has one server on each node, and on every node
-// another, or one whose death ends keepalived: that is a service on the node itself, as of a
-// pair of databases. Its table was there for its check, which moves the address here.
+// ownServices finds each virtual_server that only monitors a local service, as in a database pair:
+// every node has a single, different real server, or the server's failure stops keepalived. It
+// becomes a check that moves the address.
 func (r *reader) ownServices(nodes []*node) {
 	for _, d := range slices.Clone(nodes[0].directors) {
 		var all []director
@@ -31,8 +31,8 @@ func (r *reader) ownServices(nodes []*node) {
 		}
 		var servers []string
 		for i, own := range all {
-			p := &proof{ServiceCheck: own.itself(), keyword: "virtual_server", place: own.place}
-			owners[i].tracks = append(owners[i].tracks, track{proof: p, place: own.place})
+			p := &tracker{ServiceCheck: own.localCheck(), keyword: "virtual_server", place: own.place}
+			owners[i].tracks = append(owners[i].tracks, track{tracker: p, place: own.place})
 			servers = append(servers, own.Servers[0].String())
 			nodes[i].directors = slices.DeleteFunc(nodes[i].directors, func(other director) bool { return other.Name == own.Name })
 		}
@@ -41,13 +41,13 @@ func (r *reader) ownServices(nodes []*node) {
 	}
 }
 
-// endsKeepalived says whether a server that is down is the end of keepalived.
+// endsKeepalived reports whether a hook stops keepalived when a server is down.
 func (d *director) endsKeepalived() bool {
 	return slices.ContainsFunc(d.hooks, func(h hook) bool { return stopping.MatchString(h.body(h.start)) })
 }
 
-// itself is the check of a director's one server, asked on that server.
-func (d *director) itself() config.ServiceCheck {
+// localCheck converts the check of a director's only server to a local check.
+func (d *director) localCheck() config.ServiceCheck {
 	c := config.ServiceCheck{HealthCheck: d.Check}
 	port := int(d.Servers[0].Address.Port())
 	switch c.Type {

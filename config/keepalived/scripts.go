@@ -17,16 +17,16 @@ import (
 	"haven/config"
 )
 
-// question is what scripts ask of a service.
+// question is a common way for a script to test a service.
 type question struct {
 	kind config.CheckType
-	// whole matches a command that asks nothing else; nil: the rest of its line says
-	// what for, so that it counts within a script only.
+	// whole matches a command that does only this test. It is nil if the test depends on the rest of
+	// the line, and so is recognised only within a script.
 	whole  *regexp.Regexp
 	within *regexp.Regexp
 }
 
-// ask has in its pattern the process or unit that is asked for, or a host and a port.
+// ask builds a question. The pattern captures a process, a unit, or a host and a port.
 func ask(kind config.CheckType, pattern string) question {
 	return question{
 		kind:   kind,
@@ -57,8 +57,8 @@ var questions = []question{
 	askWithin(config.CheckProcess, `ps\b[^\n|]*\|\s*grep\s+(?:-\w+\s+)*['"]?([\w.-]+)`),
 }
 
-// asked finds what a command asks: one that has to ask nothing else, or a script.
-func asked(text string, whole bool) (config.ServiceCheck, bool) {
+// recognize returns the check that is equivalent to a script or, if whole is set, to a single command.
+func recognize(text string, whole bool) (config.ServiceCheck, bool) {
 	for _, q := range questions {
 		pattern := q.within
 		if whole {
@@ -71,7 +71,7 @@ func asked(text string, whole bool) (config.ServiceCheck, bool) {
 			c := local(q.kind)
 			switch {
 			case len(m) == 1:
-				return c, true // the program says it all
+				return c, true // the program alone determines the check
 			case q.kind == config.CheckPing && isLocal(m[1]):
 				continue
 			case q.kind == config.CheckProcess || q.kind == config.CheckUnit:
@@ -97,7 +97,8 @@ func asked(text string, whole bool) (config.ServiceCheck, bool) {
 	return config.ServiceCheck{}, false
 }
 
-// onPort asks a database for more than a connection, which a hung one accepts too.
+// onPort sets the port. For a database port it selects the protocol's check, because a hung
+// database still accepts connections.
 func onPort(c config.ServiceCheck, port int) config.ServiceCheck {
 	for _, kind := range []config.CheckType{config.CheckMySQL, config.CheckPgSQL} {
 		if int(kind.Port()) == port {
@@ -116,7 +117,7 @@ var (
 	comment  = regexp.MustCompile(`(?m)^\s*#.*$`)
 )
 
-// services are recognised by their names in that of a script.
+// services lists the services that are recognised in a script's name.
 var services = map[string]config.ServiceCheck{
 	"mysql": local(config.CheckMySQL), "mysqld": local(config.CheckMySQL), "mariadb": local(config.CheckMySQL), "postgres": local(config.CheckPgSQL), "postgresql": local(config.CheckPgSQL), "pgsql": local(config.CheckPgSQL),
 	"haproxy": running("haproxy"), "nginx": running("nginx"), "httpd": running("httpd"), "apache2": running("apache2"),
@@ -139,8 +140,8 @@ func named(names ...string) (config.ServiceCheck, bool) {
 	return config.ServiceCheck{}, false
 }
 
-// script makes a check of a vrrp_script: of what it asks where that can be seen, else
-// of the program itself. One that ends keepalived is never run.
+// script converts a vrrp_script to a native check if it recognises the test, else to an exec
+// check. A script that stops keepalived is never run.
 func (r *reader) script(s *statement) (config.ServiceCheck, bool) {
 	name, line := s.word(1), s.last("script")
 	text := unquoted(line.script())
@@ -156,9 +157,9 @@ func (r *reader) script(s *statement) (config.ServiceCheck, bool) {
 	usual.Fall, usual.Rise = r.number(s.last("fall"), 1, 1, 1000), r.number(s.last("rise"), 1, 1, 1000)
 	usual.User = cmp.Or(s.last("user").word(1), r.scriptUser)
 
-	c, ok := asked(text, true)
+	c, ok := recognize(text, true)
 	if !ok {
-		c, ok = r.seenThrough(name, text, line.place, usual)
+		c, ok = r.inspectScript(name, text, line.place, usual)
 	}
 	if !ok {
 		return c, false
@@ -170,43 +171,43 @@ func (r *reader) script(s *statement) (config.ServiceCheck, bool) {
 	return c, true
 }
 
-// firstWord warns of a command line without quotes: it is all that keepalived takes of it.
+// firstWord warns about an unquoted command line, of which keepalived uses only the first word.
 func (r *reader) firstWord(s *statement) {
 	if s != nil && len(s.words) > 2 && !strings.HasPrefix(s.word(1), "'") {
 		r.warn(s.place, fmt.Sprintf("%s has no quotes around it: keepalived runs %s alone, and here all of it is taken", s.words[0], s.word(1)), "")
 	}
 }
 
-// lines are a check as a haven.toml has it.
+// lines formats a check for haven.toml.
 func lines(c config.ServiceCheck) string {
 	return "\n" + strings.TrimSpace(config.FormatFragment(&config.Cluster{Checks: []config.ServiceCheck{c}}))
 }
 
-// like is a check of another type with the name and the timing of this one.
-func like(c, kind config.ServiceCheck) config.ServiceCheck {
+// withTiming returns kind with the name and timing of c.
+func withTiming(c, kind config.ServiceCheck) config.ServiceCheck {
 	kind.Name, kind.Interval, kind.Timeout, kind.Fall, kind.Rise = c.Name, c.Interval, c.Timeout, c.Fall, c.Rise
 	return kind
 }
 
-// seenThrough reads a script. One that does more than ask, because it stops keepalived
-// or starts the service again, becomes a check of what it asks; Haven does the rest.
-// usual is the check that runs the script itself.
-func (r *reader) seenThrough(name, text string, place config.Place, usual config.ServiceCheck) (config.ServiceCheck, bool) {
+// inspectScript inspects a script. If the script also stops keepalived or restarts the service, a
+// native check replaces it and Haven handles the failure. usual is the check that runs the script
+// itself.
+func (r *reader) inspectScript(name, text string, place config.Place, usual config.ServiceCheck) (config.ServiceCheck, bool) {
 	path, body, there := scriptFile(text), text, true
 	if path != "" {
 		body, there = scriptText(path, place.File)
 	}
 	body = comment.ReplaceAllString(body, "")
-	c, known := asked(body, false)
+	c, known := recognize(body, false)
 	if !known {
 		c, known = named(path, name)
 	}
-	does, unit := deeds(body)
+	does, unit := sideEffects(body)
 	what := cmp.Or(path, "the script of "+name)
 	const look = `look into it: "systemctl stop keepalived" or "killall keepalived" in it has to become exit 1`
 	switch {
 	case does != "" && !known:
-		r.warn(place, fmt.Sprintf("%s %s, and it cannot be seen what for: it is left out", what, does), fmt.Sprintf("needs = [%q] of the group, and a check of what it asks, such as%s", usual.Name, lines(like(usual, onPort(local(config.CheckTCP), 80)))))
+		r.warn(place, fmt.Sprintf("%s %s, and it cannot be seen what for: it is left out", what, does), fmt.Sprintf("needs = [%q] of the group, and a check of what it asks, such as%s", usual.Name, lines(withTiming(usual, onPort(local(config.CheckTCP), 80)))))
 		return c, false
 	case does != "":
 		kept, fix := "", "see that it asks all that the script asked"
@@ -230,8 +231,8 @@ func (r *reader) seenThrough(name, text string, place config.Place, usual config
 	return usual, true
 }
 
-// deeds are what a script does beside asking, and the unit that it starts; empty: nothing.
-func deeds(body string) (does, unit string) {
+// sideEffects describes a script's side effects and returns the unit that it starts. Both may be empty.
+func sideEffects(body string) (does, unit string) {
 	var all []string
 	if stopping.MatchString(asking.ReplaceAllString(body, "")) {
 		all = append(all, "stops keepalived")
@@ -244,7 +245,7 @@ func deeds(body string) (does, unit string) {
 	return strings.Join(all, ""), ""
 }
 
-// scriptFile is the path of the script that a command runs; empty: it is none.
+// scriptFile returns the path of the script that a command runs, or "".
 func scriptFile(text string) string {
 	for i, word := range strings.Fields(text) {
 		switch {
@@ -258,7 +259,7 @@ func scriptFile(text string) string {
 	return ""
 }
 
-// scriptText reads a script: where it stands on this node, or beside the file that names it.
+// scriptText reads a script from its path, or from the directory of the file that names it.
 func scriptText(path, from string) (string, bool) {
 	if path == "" {
 		return "", false
@@ -269,7 +270,7 @@ func scriptText(path, from string) (string, bool) {
 			return "", true // a program
 		}
 		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
-			return string(text), true // one that is too long is no script
+			return string(text), true // an oversized file is not a script
 		}
 	}
 	return "", false
@@ -283,7 +284,7 @@ func unquoted(text string) string {
 	return text
 }
 
-// user says who runs a program.
+// user sets the user that runs a check's program.
 func (r *reader) user(c *config.HealthCheck, own *statement, place config.Place) {
 	if c.User = cmp.Or(own.word(1), r.scriptUser); c.User == "" {
 		r.warn(place, "the program of a check runs as nobody here; to keepalived it is keepalived_script, or root where there is no such user", `user = "root" of check, if it needs that`)

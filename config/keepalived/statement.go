@@ -11,16 +11,16 @@ import (
 	"haven/config"
 )
 
-// statement is a keyword with its values, and with the block behind it.
+// statement is a keyword with its values and its block.
 type statement struct {
 	place  config.Place
 	words  []string
 	block  []*statement
 	opened bool // it has a block
-	read   bool // it has a meaning here, which has been taken into account
+	read   bool // the conversion has used it
 }
 
-// word is the nth value, from 1; empty: there is none.
+// word returns the nth value, counting from 1, or "".
 func (s *statement) word(n int) string {
 	if s == nil || n >= len(s.words) {
 		return ""
@@ -28,7 +28,7 @@ func (s *statement) word(n int) string {
 	return s.words[n]
 }
 
-// all are the statements of a block that have one of the keywords.
+// all returns the block's statements that have one of the keywords, and marks them as read.
 func (s *statement) all(keywords ...string) []*statement {
 	var found []*statement
 	for _, each := range s.block {
@@ -40,7 +40,7 @@ func (s *statement) all(keywords ...string) []*statement {
 	return found
 }
 
-// last is the statement that counts where a keyword is repeated; nil: there is none.
+// last returns the last such statement, which overrides earlier ones, or nil.
 func (s *statement) last(keywords ...string) *statement {
 	found := s.all(keywords...)
 	if len(found) == 0 {
@@ -49,7 +49,7 @@ func (s *statement) last(keywords ...string) *statement {
 	return found[len(found)-1]
 }
 
-// merged are all blocks of a keyword as one.
+// merged joins all blocks of a keyword into one.
 func (s *statement) merged(keyword string) *statement {
 	one := &statement{place: s.place, words: []string{keyword}}
 	for _, each := range s.all(keyword) {
@@ -59,7 +59,7 @@ func (s *statement) merged(keyword string) *statement {
 	return one
 }
 
-// values are the lines of a block that has no keywords.
+// values returns the lines of a block that has no keywords.
 func (s *statement) values(keywords ...string) []*statement {
 	var lines []*statement
 	for _, each := range s.all(keywords...) {
@@ -71,14 +71,13 @@ func (s *statement) values(keywords ...string) []*statement {
 	return lines
 }
 
-// flag is a keyword that stands alone, or with on or off.
+// flag reads a keyword with an optional on or off.
 func (s *statement) flag(keywords ...string) bool {
 	f := s.last(keywords...)
 	return f != nil && !slices.Contains([]string{"off", "false", "no"}, f.word(1))
 }
 
-// scope is a block with those around it, the innermost first: what it does not
-// say, they do.
+// scope is a block and its enclosing blocks, innermost first. A block inherits their settings.
 type scope []*statement
 
 func (s scope) last(keywords ...string) *statement {
@@ -91,8 +90,7 @@ func (s scope) last(keywords ...string) *statement {
 	return found
 }
 
-// number reads the value of a keyword; fallback is what keepalived takes where
-// there is none.
+// number reads a keyword's value; fallback is keepalived's default.
 func (r *reader) number(s *statement, fallback, least, most int) int {
 	if s == nil {
 		return fallback
@@ -118,8 +116,7 @@ func (r *reader) span(s *statement, fallback time.Duration) time.Duration {
 	return time.Duration(math.Round(n*1000)) * time.Millisecond
 }
 
-// text is the statement with the words of its block, on one line. What may be a
-// password is not in it.
+// text returns the statement and its block on one line, without possible passwords.
 func (s *statement) text() string {
 	words := s.words[:1:1]
 	if !secret.MatchString(words[0]) {
@@ -131,7 +128,7 @@ func (s *statement) text() string {
 	return legible(strings.Join(words, " "))
 }
 
-// legible is a text of the file as a message can have it.
+// legible truncates a text for a message and replaces control characters.
 func legible(text string) string {
 	const most = 200
 	text = strings.Map(func(c rune) rune {
@@ -146,7 +143,7 @@ func legible(text string) string {
 	return text
 }
 
-// script is the value of a keyword that names a program, as written.
+// script returns the value of a keyword that names a program, as written.
 func (s *statement) script() string {
 	if s == nil {
 		return ""

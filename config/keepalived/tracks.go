@@ -11,25 +11,25 @@ import (
 	"haven/config"
 )
 
-// proof has a say in who has the addresses: a vrrp_script, a vrrp_track_process, a
+// tracker is something that an instance can track: a vrrp_script, a vrrp_track_process, a
 // vrrp_track_file, or an interface.
-type proof struct {
+type tracker struct {
 	config.ServiceCheck // with keepalived's name
 	keyword             string
 	place               config.Place
 	weight              int
-	reverse             bool // it counts where it fails
+	reverse             bool // the result is inverted
 	tracked             bool
 }
 
-// track is a proof that an instance minds.
+// track is an instance's reference to a tracker.
 type track struct {
-	*proof
+	*tracker
 	place  config.Place
 	weight int
 }
 
-// tracking are the blocks that name proofs, and those that define them.
+// tracking are the blocks that name trackers, and those that define them.
 var tracking = []struct {
 	keyword string
 	blocks  []string
@@ -40,12 +40,12 @@ var tracking = []struct {
 	{"track_interface", nil},
 }
 
-// proofs reads what can be tracked, by the block that tracks it.
-func (r *reader) proofs(top *statement) map[string][]*proof {
-	all := map[string][]*proof{}
+// trackers reads the definitions of all trackers, by tracking keyword.
+func (r *reader) trackers(top *statement) map[string][]*tracker {
+	all := map[string][]*tracker{}
 	for _, t := range tracking {
 		for _, s := range top.all(t.blocks...) {
-			p := &proof{place: s.place, keyword: s.words[0]}
+			p := &tracker{place: s.place, keyword: s.words[0]}
 			p.Name = s.word(1)
 			if p.Name == "" {
 				r.warn(s.place, fmt.Sprintf("%s has no name, so that nothing can track it: it is left out", s.words[0]), s.words[0]+" haproxy {")
@@ -74,8 +74,8 @@ func (r *reader) proofs(top *statement) map[string][]*proof {
 	return all
 }
 
-// weight reads what is added to a priority. A dash that a website has made longer is
-// taken for the minus that it was.
+// weight reads a priority adjustment. It accepts a typographic dash, copied from a web page, as a
+// minus.
 func (r *reader) weight(s *statement, fallback int) int {
 	if s == nil {
 		return fallback
@@ -110,8 +110,8 @@ func (r *reader) process(s *statement) (config.ServiceCheck, bool) {
 	return c, true
 }
 
-// flagFile reads a vrrp_track_file: the number in it times the weight is added to the
-// priority, and with weight 0 every number but 0 ends it all. No file is 0.
+// flagFile reads a vrrp_track_file: the number in it times the weight is added to the priority,
+// and with weight 0 any other number than 0 is a fault. A missing file counts as 0.
 func (r *reader) flagFile(s *statement, weight int) (config.ServiceCheck, bool) {
 	path := unquoted(s.last("file").script())
 	if !strings.HasPrefix(path, "/") {
@@ -135,37 +135,37 @@ func (r *reader) flagFile(s *statement, weight int) (config.ServiceCheck, bool) 
 	return c, true
 }
 
-// local is a check of the node itself that takes as long as keepalived's.
+// local returns a check of the node itself, with keepalived's default timing.
 func local(kind config.CheckType) config.ServiceCheck {
 	c := config.ServiceCheck{HealthCheck: newCheck(kind)}
 	c.Interval, c.Timeout = time.Second, time.Second
 	return c
 }
 
-// tracks reads what a vrrp_instance or vrrp_sync_group minds; own are the interfaces of
-// its addresses, which are minded anyway.
-func (r *reader) tracks(s *statement, known map[string][]*proof, own []string) []track {
+// tracks reads the track blocks of a vrrp_instance or vrrp_sync_group. own lists the interfaces of
+// its addresses, which Haven monitors anyway.
+func (r *reader) tracks(s *statement, known map[string][]*tracker, own []string) []track {
 	var all []track
 	for _, by := range tracking {
 		keyword := by.keyword
 		for _, line := range s.values(keyword) {
 			name := line.words[0]
-			var p *proof
+			var p *tracker
 			if keyword == "track_interface" {
 				if slices.Contains(own, name) {
 					continue
 				}
 				p = carrier(name)
-			} else if i := slices.IndexFunc(known[keyword], func(p *proof) bool { return p.Name == name }); i >= 0 {
+			} else if i := slices.IndexFunc(known[keyword], func(p *tracker) bool { return p.Name == name }); i >= 0 {
 				p = known[keyword][i]
 			} else {
 				r.warn(line.place, fmt.Sprintf("%s names %s, and there is no %s %[2]s: keepalived passes over it", keyword, name, by.blocks[0]), "")
 				continue
 			}
 			if p.tracked = true; p.Type == "" {
-				continue // said where it is defined
+				continue // reported at its definition
 			}
-			t := track{proof: p, place: line.place, weight: p.weight}
+			t := track{tracker: p, place: line.place, weight: p.weight}
 			reverse := p.reverse
 			if at := slices.Index(line.words, "weight"); at > 0 {
 				t.weight = r.weight(&statement{place: line.place, words: line.words[at:]}, p.weight)
@@ -181,15 +181,15 @@ func (r *reader) tracks(s *statement, known map[string][]*proof, own []string) [
 	return all
 }
 
-// carrier is the proof that an interface is up.
-func carrier(name string) *proof {
-	p := &proof{ServiceCheck: local(config.CheckInterface), keyword: "track_interface"}
+// carrier returns the tracker for an interface.
+func carrier(name string) *tracker {
+	p := &tracker{ServiceCheck: local(config.CheckInterface), keyword: "track_interface"}
 	p.Name, p.Subject = name, name
 	return p
 }
 
-// idle says which proofs nothing tracks.
-func (r *reader) idle(known map[string][]*proof) {
+// warnUntracked warns about trackers that no instance tracks.
+func (r *reader) warnUntracked(known map[string][]*tracker) {
 	for _, t := range tracking {
 		for _, p := range known[t.keyword] {
 			if !p.tracked {
@@ -199,7 +199,7 @@ func (r *reader) idle(known map[string][]*proof) {
 	}
 }
 
-// needs are the checks of what the nodes of a group track.
+// needs converts everything that a group's instances track to checks.
 func (r *reader) needs(g *group) []config.Need {
 	var needs []config.Need
 	for _, each := range g.routers {
@@ -209,7 +209,7 @@ func (r *reader) needs(g *group) []config.Need {
 		first := map[string]track{} // on the most preferred of them
 		for _, i := range ranked {
 			for _, t := range i.tracks {
-				name := r.shared(t.proof, i.node)
+				name := r.shared(t.tracker, i.node)
 				if on[name] == nil {
 					found, first[name] = append(found, name), t
 				}
@@ -220,9 +220,9 @@ func (r *reader) needs(g *group) []config.Need {
 		}
 		if up, ok := ranked.uplink(); ok {
 			found = slices.DeleteFunc(found, func(n string) bool { return first[n].Type == config.CheckInterface })
-			p := &proof{ServiceCheck: up, keyword: "track_interface"}
+			p := &tracker{ServiceCheck: up, keyword: "track_interface"}
 			name := r.shared(p, ranked[0].node)
-			found, on[name], first[name] = append(found, name), ranked.nodes(), track{proof: p}
+			found, on[name], first[name] = append(found, name), ranked.nodes(), track{tracker: p}
 		}
 		for _, name := range found {
 			t := first[name]
@@ -235,7 +235,7 @@ func (r *reader) needs(g *group) []config.Need {
 				}
 				r.warn(t.place, fmt.Sprintf("%s is tracked on %s only: here %s needs it on every node", t.Name, strings.Join(on[name], ", "), g.name), "")
 			}
-			if why := ranked.unmoved(t); why != "" {
+			if why := ranked.whyNoFailover(t); why != "" {
 				r.warn(t.place, fmt.Sprintf("%s never moved %s with keepalived: %s. Here a node where it fails does not own the group while another could", t.Name, g.name, why), "take it out of needs, if the addresses are to stay")
 			}
 			if !slices.ContainsFunc(needs, func(n config.Need) bool { return n.Check == name }) {
@@ -246,7 +246,7 @@ func (r *reader) needs(g *group) []config.Need {
 	return needs
 }
 
-// uplink is the check where each node tracks one interface, and they have not the same name.
+// uplink returns a common check if each node tracks one interface and the names differ.
 func (ranked router) uplink() (config.ServiceCheck, bool) {
 	c := local(config.CheckExec)
 	c.Name, c.Convention = "uplink", config.ConventionPlain
@@ -270,9 +270,9 @@ func (ranked router) uplink() (config.ServiceCheck, bool) {
 	return c, len(files) > 1
 }
 
-// unmoved says why a proof that fails on the preferred node leaves the addresses
-// there; empty: it does not.
-func (ranked router) unmoved(t track) string {
+// whyNoFailover explains why keepalived kept the addresses on the preferred node when t failed there. It
+// returns "" if they moved.
+func (ranked router) whyNoFailover(t track) string {
 	if t.weight == 0 || len(ranked) < 2 {
 		return ""
 	}
@@ -289,15 +289,15 @@ func (ranked router) unmoved(t track) string {
 	return ""
 }
 
-// sharedCheck is a check of the cluster, and whose file it is from.
+// sharedCheck is a cluster-wide check and the node whose file defined it.
 type sharedCheck struct {
 	config.ServiceCheck
 	original, node string
 }
 
-// shared is the name of the check that a proof of a node becomes: where another node
-// has the same, or one of the same name, it is that one.
-func (r *reader) shared(p *proof, node string) string {
+// shared returns the name of the check for a node's tracker. It reuses an identical check, or
+// another node's check of the same name.
+func (r *reader) shared(p *tracker, node string) string {
 	text := func(s config.ServiceCheck) string {
 		s.Name = "x"
 		return config.FormatFragment(&config.Cluster{Checks: []config.ServiceCheck{s}})
@@ -322,7 +322,7 @@ func (r *reader) shared(p *proof, node string) string {
 	return s.Name
 }
 
-// checkName is a name as haven.toml takes it for a check.
+// checkName makes a name valid for [checks.NAME].
 func checkName(name string) string {
 	name = strings.Map(func(c rune) rune {
 		if c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '_' {
@@ -336,7 +336,7 @@ func checkName(name string) string {
 	return name
 }
 
-// isLocal says whether a host is the node itself; empty is.
+// isLocal reports whether host is empty or the node itself.
 func isLocal(host string) bool {
 	a, err := netip.ParseAddr(host)
 	return host == "" || host == "localhost" || err == nil && (a.IsLoopback() || a.IsUnspecified())

@@ -20,7 +20,7 @@ type director struct {
 	hooks []hook
 }
 
-// Schedulers of the kernel, and how keepalived's flags for them are called here.
+// The kernel's schedulers, and Haven's names for keepalived's scheduler flags.
 var (
 	schedulers = []string{"rr", "wrr", "lc", "wlc", "lblc", "lblcr", "dh", "sh", "mh", "sed", "nq", "fo", "ovf", "twos"}
 	flags      = [][2]string{{"sh-fallback", "fallback"}, {"mh-fallback", "fallback"}, {"sh-port", "port"}, {"mh-port", "port"}, {"flag-1", "flag-1"}, {"flag-2", "flag-2"}, {"flag-3", "flag-3"}}
@@ -103,7 +103,7 @@ func (r *reader) director(s *statement, named map[string]*statement) (director, 
 	return d, true
 }
 
-// unique is a name that is not taken yet, with a number where it has to be.
+// unique appends a number to name if it is taken.
 func unique(name string, taken func(string) bool) string {
 	for base, n := name, 2; taken(name); n++ {
 		name = base + "-" + strconv.Itoa(n)
@@ -111,7 +111,7 @@ func unique(name string, taken func(string) bool) string {
 	return name
 }
 
-// name is a virtual service without what haven.toml does not take in a name.
+// name derives a valid director name from a virtual service.
 func name(v config.Virtual) string {
 	if v.Mark != 0 {
 		return fmt.Sprintf("fwmark-%d", v.Mark)
@@ -146,7 +146,7 @@ func (r *reader) virtual(place config.Place, words []string, protocol string, is
 	if !ranged {
 		return all
 	}
-	// The range ends with the last part of its last address.
+	// The end of a range gives only the last part of the address.
 	end, err := netip.ParseAddr(first[:strings.LastIndexAny(first, ".:")+1] + last)
 	if err != nil || end.Less(at.Addr()) {
 		r.wrong(place, fmt.Sprintf("%q is not a range of addresses", first+"-"+last), "10.0.0.1-5 80")
@@ -196,8 +196,7 @@ func (r *reader) forward(s *statement, fallback config.Forward) config.Forward {
 	}
 }
 
-// protocol is UDP to keepalived where a service does not say it, which is hardly
-// ever meant.
+// protocol reads the service's protocol. keepalived defaults to UDP, which is rarely intended.
 func (r *reader) protocol(s *statement, servers []config.RealServer) string {
 	p := s.last("protocol")
 	if word := strings.ToLower(p.word(1)); slices.Contains([]string{"tcp", "udp", "sctp"}, word) {
@@ -265,7 +264,8 @@ func (r *reader) server(in scope, forward config.Forward) (config.RealServer, bo
 	return server, ok
 }
 
-// ports: without NAT a packet keeps its port.
+// ports corrects the servers' ports, because only NAT can change a packet's port. It also drops
+// duplicate servers.
 func (r *reader) ports(d *director) {
 	port := d.Virtual[0].Address.Port()
 	fix := func(s *config.RealServer) {
@@ -290,7 +290,7 @@ func (r *reader) ports(d *director) {
 	})
 }
 
-// quorum is reduced to what the weights reach, as keepalived does.
+// quorum caps the quorum at the total weight, as keepalived does.
 func (r *reader) quorum(s *statement, d *config.Director) {
 	d.Quorum = r.number(s.last("quorum"), 1, 1, 1<<30)
 	d.Hysteresis = r.number(s.last("hysteresis"), 0, 0, 1<<30)
@@ -306,7 +306,7 @@ func (r *reader) quorum(s *statement, d *config.Director) {
 	}
 }
 
-// quiescent is a matter of all servers here.
+// quiescent reads inhibit_on_failure. In Haven it applies to all servers of a director.
 func (r *reader) quiescent(s *statement) bool {
 	all, some := true, false
 	inherited := s.flag("inhibit_on_failure")
@@ -320,7 +320,7 @@ func (r *reader) quiescent(s *statement) bool {
 	return some
 }
 
-// pool makes the first server's check that of all who have the same.
+// pool makes the first server's check the pool's, and removes it from the servers that share it.
 func pool(d *config.Director) {
 	d.Check = newCheck(config.CheckOn)
 	if len(d.Servers) > 0 {
@@ -360,7 +360,7 @@ func (r *reader) joinDirectors(nodes []*node, groups []*group) []config.Director
 			r.warn(d.place, fmt.Sprintf("virtual_server %s is not in the file of every node: here it is where its group is", d.Virtual[0]), "")
 		}
 		directors = append(directors, d.Director)
-		r.notified(&d)
+		r.warnNotify(&d)
 		at := slices.IndexFunc(groups, func(g *group) bool { return g.owns(d.Virtual) })
 		if at < 0 && len(groups) == 1 && d.Virtual[0].Mark != 0 {
 			at = 0
@@ -374,9 +374,9 @@ func (r *reader) joinDirectors(nodes []*node, groups []*group) []config.Director
 	return directors
 }
 
-// notified tells of the programs that keepalived runs when something happens to a server.
-// Here they are for all servers of a director, and get other arguments.
-func (r *reader) notified(d *director) {
+// warnNotify warns about keepalived's notify programs. Haven's hooks apply to all servers of a
+// director and get different arguments.
+func (r *reader) warnNotify(d *director) {
 	var texts, pairs []string
 	for _, h := range d.hooks {
 		if slices.Contains(texts, h.text) {
@@ -415,7 +415,7 @@ func (g *group) owns(services []config.Virtual) bool {
 	return false
 }
 
-// compareDirectors says in which lines of a haven.toml two nodes differ.
+// compareDirectors warns if two nodes define a virtual_server differently.
 func (r *reader) compareDirectors(first, second *director, on, other string) {
 	fragment := func(d config.Director) string {
 		d.Name = first.Name
@@ -426,7 +426,7 @@ func (r *reader) compareDirectors(first, second *director, on, other string) {
 	}
 }
 
-// differences are the lines that only one of two texts has, and whose that is.
+// differences lists the lines that only one of two texts has, each with its node.
 func differences(on, a, other, b string) string {
 	var all []string
 	for _, pair := range [][3]string{{on, a, b}, {other, b, a}} {

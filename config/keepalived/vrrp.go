@@ -36,10 +36,11 @@ type address struct {
 	broadcast string
 }
 
-// is6 is the family of the instance's own messages.
+// is6 reports whether the instance advertises over IPv6.
 func (i *instance) is6() bool { return len(i.addresses) > 0 && i.addresses[0].ip.Is6() }
 
-// interfaces are those of its addresses, whose state is minded by itself here.
+// interfaces returns the interfaces of the instance's addresses. Haven monitors them
+// automatically.
 func (i *instance) interfaces() []string {
 	var all []string
 	for _, a := range i.addresses {
@@ -49,7 +50,7 @@ func (i *instance) interfaces() []string {
 	return all
 }
 
-func (r *reader) instances(node string, top *statement, known map[string][]*proof) []*instance {
+func (r *reader) instances(node string, top *statement, known map[string][]*tracker) []*instance {
 	sync := map[string]*statement{} // by the names of their instances
 	for _, s := range top.all("vrrp_sync_group") {
 		for _, line := range s.values("group") {
@@ -66,7 +67,7 @@ func (r *reader) instances(node string, top *statement, known map[string][]*proo
 		spared := slices.ContainsFunc(s.block, func(b *statement) bool { return b.words[0] == "dont_track_primary" })
 		if own := i.interfaces(); i.nic != "" && len(own) > 0 && !slices.Contains(own, i.nic) && !spared &&
 			!slices.ContainsFunc(i.tracks, func(t track) bool { return t.Type == config.CheckInterface && t.Subject == i.nic }) {
-			i.tracks = append(i.tracks, track{proof: carrier(i.nic), place: s.place}) // keepalived minds it all the same
+			i.tracks = append(i.tracks, track{tracker: carrier(i.nic), place: s.place}) // keepalived tracks it implicitly
 		}
 		if g := sync[i.name]; g != nil {
 			if !slices.ContainsFunc(all, func(other *instance) bool { return other.sync == g.word(1) }) {
@@ -98,7 +99,7 @@ func (r *reader) instance(s *statement) *instance {
 	}
 	i.priority = r.number(s.last("priority"), 100, 1, 255)
 	if i.master && s.last("priority") == nil {
-		i.priority = 255 // the owner of an address has the highest there is
+		i.priority = 255 // the owner of an address has the highest priority
 	}
 	i.router = r.number(s.last("virtual_router_id"), 0, 1, 255)
 	i.nopreempt = s.flag("nopreempt") && !s.flag("preempt")
@@ -127,7 +128,7 @@ func (r *reader) instance(s *statement) *instance {
 	return i
 }
 
-// address reads ADDRESS[/BITS] and what `ip address add` takes behind it.
+// address reads ADDRESS[/BITS] and the options of `ip address add`.
 func (r *reader) address(s *statement, nic string) (address, bool) {
 	words := s.words
 	ip, bits, masked := strings.Cut(words[0], "/")
@@ -137,7 +138,7 @@ func (r *reader) address(s *statement, nic string) (address, bool) {
 		r.wrong(s.place, fmt.Sprintf("%q is not an IP address", words[0]), "one address a line, as in 10.0.0.100/24 dev eth0")
 		return a, false
 	}
-	// Without a mask keepalived adds an address for itself alone.
+	// Without a mask keepalived adds a host address.
 	a.bits = a.ip.BitLen()
 	if masked {
 		if a.bits, err = strconv.Atoi(bits); err != nil || a.bits < 1 || a.bits > a.ip.BitLen() {
@@ -188,7 +189,7 @@ func (r *reader) addressOptions(s *statement, a *address) {
 	}
 }
 
-// text is the address as a word of a group's line.
+// text returns the address as a word of a group's line.
 func (a address) text() string {
 	word := a.ip.String()
 	if a.nic != "" || a.bits < a.ip.BitLen() {
@@ -203,7 +204,7 @@ func (a address) text() string {
 	return word
 }
 
-// strict says what clients notice when vrrp_strict is gone.
+// strict warns that clients can reach the addresses without vrrp_strict.
 func (r *reader) strict(global *statement) {
 	if s := global.last("vrrp_strict"); s != nil && s.word(1) != "off" {
 		r.warn(s.place, "with vrrp_strict keepalived drops what is sent to the virtual addresses; here clients reach them", "a firewall's rule, if that was meant")

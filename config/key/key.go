@@ -1,5 +1,5 @@
-// Package key reads and writes the cluster's key file: the secret that every
-// packet between the nodes is encrypted with. Who has it is in the cluster.
+// Package key reads and writes the cluster's key file: the secret that every packet between the
+// nodes is encrypted with. Anyone who has it can act as a node.
 package key
 
 import (
@@ -20,23 +20,22 @@ const Size = 32
 // maxKeys is far more than a change of keys needs.
 const maxKeys = 16
 
-// maxFile leaves room for comments.
+// maxFile is large enough for comments.
 const maxFile = 4096
 
-// Key is one or more keys of Size bytes. The first one is sent with, all of
-// them are accepted: while a key is being replaced, nodes hold both.
+// Key is one or more keys of Size bytes. The first is used for sending, and all are accepted:
+// while a key is being replaced, nodes hold both.
 type Key [][]byte
 
-// Sending is the key that outgoing packets are encrypted with.
+// Sending returns the key that outgoing packets are encrypted with.
 func (k Key) Sending() []byte { return k[0] }
 
-// Read reads a key file: a line with 32 bytes in base64 for every key; blank
-// lines and lines that begin with # do not count. The file must be a regular
-// file of mode 0600 or stricter that belongs to root or to the caller; the
-// error says what command puts it right.
+// Read reads a key file: a line with 32 bytes in base64 for every key; blank lines and lines that
+// begin with # are ignored. The file must be a regular file of mode 0600 or stricter that belongs
+// to root or to the caller; the error names the command that fixes it.
 func Read(path string) (Key, error) {
-	// Opened first and asked afterwards: the answers are about what is read.
-	// O_NONBLOCK keeps a named pipe from holding the open up.
+	// Open first, then stat, so that the checks apply to the file that is read. O_NONBLOCK keeps a
+	// named pipe from blocking the open.
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("read key file: %w; make one with: haven key generate %s, and copy it to every node", err, path)
@@ -121,7 +120,7 @@ func Generate(path string) error {
 	return nil
 }
 
-// Write makes a key file as Generate does, with keys that there are.
+// Write stores existing keys in a new file, as Generate does.
 func (k Key) Write(path string) (err error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, os.ErrExist) {

@@ -13,7 +13,7 @@ import (
 	"haven/config"
 )
 
-// build makes directors of what the file says.
+// build converts the parsed file to directors.
 func (r *reader) build() *File {
 	g := &r.global
 	f := &File{Autoreload: g.autoreload, Callback: g.callback, MaintenanceDir: g.maintenance, Mails: map[string]Mail{}, names: r.names}
@@ -41,23 +41,23 @@ func (r *reader) build() *File {
 		}
 	}
 	if l := g.at["checkcount"]; l != nil && g.checkCount > 1 && !r.pings {
-		r.once(l.place, noCount, useFailures)
+		r.warnOnce(l.place, noCount, useFailures)
 	}
 	if g.callback != nil && !g.autoreload {
-		r.once(g.at["callback"].place, "without autoreload = yes callback runs when havend is told to reload; ldirectord ran it whenever the file had changed", "autoreload = yes")
+		r.warnOnce(g.at["callback"].place, "without autoreload = yes callback runs when havend is told to reload; ldirectord ran it whenever the file had changed", "autoreload = yes")
 	}
 	if l := g.at["maintenancedir"]; l != nil && slices.ContainsFunc(f.Directors, func(d config.Director) bool {
 		return slices.ContainsFunc(d.Servers, func(s config.RealServer) bool { return len(r.names[s.Address.Addr()]) == 0 })
 	}) {
-		r.once(l.place, "maintenancedir: a file named after a host is for a server that this file calls so; ldirectord also asked the DNS for the names of addresses", "files named ADDRESS or ADDRESS:PORT")
+		r.warnOnce(l.place, "maintenancedir: a file named after a host is for a server that this file calls so; ldirectord also asked the DNS for the names of addresses", "files named ADDRESS or ADDRESS:PORT")
 	}
 	if len(r.blocks) == 0 && len(r.mistakes) == 0 {
-		r.once(config.Place{File: r.file}, "the file has no virtual service", "virtual=ADDRESS:PORT in the first column, and its lines below it, indented by four blanks")
+		r.warnOnce(config.Place{File: r.file}, "the file has no virtual service", "virtual=ADDRESS:PORT in the first column, and its lines below it, indented by four blanks")
 	}
 	return f
 }
 
-// director makes the director of a virtual service; false: it has none.
+// director converts one virtual service. It returns false if the service has no server.
 func (r *reader) director(b *block, v config.Virtual) (config.Director, bool) {
 	d := config.Director{Name: v.Text(), Virtual: []config.Virtual{v}, Scheduler: "wrr", Persistence: b.persistent, Quorum: 1, Line: b.number}
 	if b.scheduler != "" {
@@ -73,7 +73,7 @@ func (r *reader) director(b *block, v config.Virtual) (config.Director, bool) {
 	}
 	d.Quiescent = r.choice(b, func(o *options) *bool { return o.quiescent }, false)
 	if b.quiescent == nil && r.global.quiescent == nil {
-		r.once(b.place, "quiescent is not set: a server that is down is taken out of the table (no), as ldirectord's program does; its manual says yes", "quiescent = no above the first virtual=, or yes to leave its connections alone")
+		r.warnOnce(b.place, "quiescent is not set: a server that is down is taken out of the table (no), as ldirectord's program does; its manual says yes", "quiescent = no above the first virtual=, or yes to leave its connections alone")
 	}
 	d.Leave = !r.choice(b, func(o *options) *bool { return o.cleanstop }, true)
 	d.Hooks.Fallback = b.fallbackCommand
@@ -94,13 +94,13 @@ func (r *reader) director(b *block, v config.Virtual) (config.Director, bool) {
 	}
 	switch {
 	case d.Check.Type == config.CheckOff && (own != nil || general != nil):
-		r.once(b.on("checktype"), "with checktype = off the fallback is not used either, as with ldirectord", "")
+		r.warnOnce(b.on("checktype"), "with checktype = off the fallback is not used either, as with ldirectord", "")
 	case own != nil:
 		d.Fallback = r.fallback(own, v)
 	case general != nil:
 		d.Fallback = r.fallback(general, v)
 		if v.Mark != 0 {
-			r.once(general.place, fmt.Sprintf("%s= of the whole file is for firewall marks too; ldirectord made an entry there that did not work", key), "")
+			r.warnOnce(general.place, fmt.Sprintf("%s= of the whole file is for firewall marks too; ldirectord made an entry there that did not work", key), "")
 		}
 	}
 	if len(d.Servers) > 0 || len(b.reals) > 0 {
@@ -115,7 +115,7 @@ func (r *reader) director(b *block, v config.Virtual) (config.Director, bool) {
 	return d, true
 }
 
-// choice is what the virtual service says, or the file.
+// choice returns the virtual service's setting, or else the global one.
 func (r *reader) choice(b *block, field func(*options) *bool, otherwise bool) bool {
 	if yes := field(&b.options); yes != nil {
 		return *yes
@@ -126,7 +126,7 @@ func (r *reader) choice(b *block, field func(*options) *bool, otherwise bool) bo
 	return otherwise
 }
 
-// servers makes the servers of a virtual service, ranges counted out.
+// servers adds the servers of a virtual service, expanding ranges.
 func (r *reader) servers(b *block, v config.Virtual, c *checker, d *config.Director) {
 	seen := map[netip.AddrPort]int{}
 lines:
@@ -135,7 +135,7 @@ lines:
 		if !ok {
 			continue
 		}
-		port := r.forced(s.line, v, s.forward, s.port)
+		port := r.effectivePort(s.line, v, s.forward, s.port)
 		if len(d.Servers)+s.count > maxServers {
 			r.wrong(s.line.place, fmt.Sprintf("%s=%s has more than %d servers", b.key, b.value, maxServers), "fewer servers, or several virtual services")
 			return
@@ -171,7 +171,7 @@ lines:
 	}
 }
 
-// hoist makes the check that all servers have for themselves the pool's.
+// hoist moves a check that all servers share to the pool.
 func hoist(d *config.Director) {
 	for i := range d.Servers {
 		if d.Servers[i].Check == nil || !reflect.DeepEqual(d.Servers[i].Check, d.Servers[0].Check) {
@@ -187,7 +187,7 @@ func hoist(d *config.Director) {
 	}
 }
 
-// flags of the scheduler: each scheduler has its own names for them.
+// flags translates the scheduler flags, whose names depend on the scheduler.
 func (r *reader) flags(b *block, d *config.Director) {
 	for _, f := range b.flags {
 		of, _, named := strings.Cut(f, "-")
@@ -211,7 +211,7 @@ func (r *reader) flags(b *block, d *config.Director) {
 	slices.Sort(d.Flags)
 }
 
-// netmask says which clients count as one.
+// netmask sets the prefix within which clients count as one.
 func (r *reader) netmask(b *block, d *config.Director) {
 	if b.netmask == "" {
 		return
@@ -245,7 +245,7 @@ func (r *reader) netmask(b *block, d *config.Director) {
 	}
 }
 
-// mail is who is told about the servers of a virtual service.
+// mail returns the mail settings of a virtual service, and whether it sends mail.
 func (r *reader) mail(b *block) (Mail, bool) {
 	g := r.global.mail
 	m := b.mail

@@ -14,8 +14,8 @@ import (
 	"haven/config"
 )
 
-// service is what service= names: the check that proves it, its usual port, and
-// which directives the check has a use for.
+// service describes a value of service=: its check type, its well-known port, and the directives
+// that the check uses.
 type service struct {
 	check config.CheckType
 	port  uint16
@@ -52,7 +52,7 @@ var services = map[string]service{
 	"none":       {config.CheckOn, 0, nil},
 }
 
-// byPort is the service that ldirectord takes for a port.
+// byPort returns ldirectord's default service for a port.
 func byPort(port uint16) string {
 	for name, s := range services {
 		if s.port == port && port != 0 {
@@ -91,7 +91,7 @@ func (r *reader) checker(b *block, v config.Virtual) *checker {
 		uses = nil
 	case "connect":
 		if v.Protocol == "udp" {
-			r.once(b.on("checktype"), "a server of a udp service cannot be connected to: it is pinged, as ldirectord did", "checktype = ping says the same; checktype = negotiate with a service asks the server itself")
+			r.warnOnce(b.on("checktype"), "a server of a udp service cannot be connected to: it is pinged, as ldirectord did", "checktype = ping says the same; checktype = negotiate with a service asks the server itself")
 			c.ping()
 		} else {
 			c.pool.Type = config.CheckTCP
@@ -111,7 +111,7 @@ func (r *reader) checker(b *block, v config.Virtual) *checker {
 	case c.pool.Type == config.CheckPing:
 		r.pings = true
 	case b.checkCount > 1:
-		r.once(b.on("checkcount"), noCount, useFailures)
+		r.warnOnce(b.on("checkcount"), noCount, useFailures)
 	}
 	return c
 }
@@ -121,7 +121,7 @@ const (
 	useFailures = "failurecount = 2 takes a server out after two failed checks"
 )
 
-// on is where a directive of the block stands, or the block itself.
+// on returns the place of a directive in the block, or else of the block.
 func (b *block) on(key string) config.Place {
 	if l := b.at[key]; l != nil {
 		return l.place
@@ -132,7 +132,7 @@ func (b *block) on(key string) config.Place {
 func (r *reader) interval(b *block) time.Duration {
 	if b.interval != 0 {
 		if !r.global.fork {
-			r.once(b.on("checkinterval"), "checkinterval of a virtual service is its own; ldirectord without fork = yes took the whole file's", "")
+			r.warnOnce(b.on("checkinterval"), "checkinterval of a virtual service is its own; ldirectord without fork = yes took the whole file's", "")
 		}
 		return b.interval
 	}
@@ -143,7 +143,7 @@ func (c *checker) ping() {
 	c.pool.Type, c.pool.Port = config.CheckPing, 0
 	if n := cmp.Or(c.b.checkCount, c.global.checkCount); n > 1 {
 		c.pool.Retry = n - 1
-		c.once(cmp.Or(c.b.at["checkcount"], c.global.at["checkcount"]).place, "checkcount is taken as tries at once before a ping counts as failed; ldirectord calls it obsolete", useFailures)
+		c.warnOnce(cmp.Or(c.b.at["checkcount"], c.global.at["checkcount"]).place, "checkcount is taken as tries at once before a ping counts as failed; ldirectord calls it obsolete", useFailures)
 	}
 }
 
@@ -154,19 +154,19 @@ func (c *checker) external(kind string) {
 		c.warn(c.b.on("checktype"), fmt.Sprintf("checktype = %s without checkcommand: its servers are always up (ldirectord ran /bin/true)", kind), "checkcommand = /path/of/the/program")
 		return
 	}
-	// ldirectord ran it as root, and it may count on that.
+	// ldirectord ran it as root, and the program may rely on that.
 	c.pool.Type, c.pool.Convention, c.pool.User, c.pool.Command = config.CheckExec, config.ConventionLdirectord, "root", slices.Clone(c.b.command)
 	if arguments := len(c.b.command) - 1; arguments > 1 || arguments == 1 && c.b.command[0] != search {
-		c.once(c.b.on("checkcommand"), "the words behind the program are its first arguments; ldirectord took the whole as the program's name", "")
+		c.warnOnce(c.b.on("checkcommand"), "the words behind the program are its first arguments; ldirectord took the whole as the program's name", "")
 	}
 	if kind == "external-perl" {
 		c.pool.Command = append([]string{"/usr/bin/perl"}, c.b.command...)
-		c.once(c.b.on("checktype"), "external-perl: the file is run by /usr/bin/perl in a process of its own, with the same arguments, and has to end with exit 0 when the server works; ldirectord ran it within itself", "checktype = external with a program")
+		c.warnOnce(c.b.on("checktype"), "external-perl: the file is run by /usr/bin/perl in a process of its own, with the same arguments, and has to end with exit 0 when the server works; ldirectord ran it within itself", "checktype = external with a program")
 	}
 }
 
-// negotiate asks the server in its own protocol. It gives the directives that
-// this has a use for.
+// negotiate sets up a check in the service's own protocol. It returns the directives that the
+// check uses.
 func (c *checker) negotiate(connect time.Duration) []string {
 	b := c.b
 	c.service = b.service
@@ -205,7 +205,7 @@ func (c *checker) negotiate(connect time.Duration) []string {
 
 func ordinal(n int) string { return strconv.Itoa(n) + "th probe" }
 
-// parameters fills in what the service's check has to know.
+// parameters fills in the protocol-specific settings of the check.
 func (c *checker) parameters() {
 	b, k := c.b, &c.pool
 	switch k.Type {
@@ -217,7 +217,7 @@ func (c *checker) parameters() {
 	case config.CheckFTP:
 		k.Login, k.Password = cmp.Or(b.login, "anonymous"), cmp.Or(b.password, "ldirectord@localhost")
 		if b.request == nil {
-			c.once(b.place, "an ftp check without request only logs in; ldirectord fetched / and never had such a server up", `request = "file"`)
+			c.warnOnce(b.place, "an ftp check without request only logs in; ldirectord fetched / and never had such a server up", `request = "file"`)
 		}
 	case config.CheckDNS:
 		c.dnsDifferences()
@@ -240,7 +240,7 @@ func (c *checker) parameters() {
 		}
 	}
 	if slices.Contains([]config.CheckType{config.CheckLDAP, config.CheckLDAPS, config.CheckRadius}, k.Type) {
-		// ldirectord held the whole of these to the other timeout too.
+		// ldirectord also applied checktimeout to the whole of these checks.
 		k.Timeout = min(k.Timeout, cmp.Or(b.checkTimeout, b.negotiateTimeout, c.global.checkTimeout, c.global.negotiateTimeout, 5*time.Second))
 	}
 	if k.Login == "" && k.Password != "" {
@@ -254,13 +254,13 @@ func (c *checker) parameters() {
 func (c *checker) dnsDifferences() {
 	b := c.b
 	if b.receive == nil || *b.receive == "" {
-		c.once(b.place, "a dns check without receive takes any answer; ldirectord never had such a server up", `receive = "10.0.0.7"`)
+		c.warnOnce(b.place, "a dns check without receive takes any answer; ldirectord never had such a server up", `receive = "10.0.0.7"`)
 	}
 	if c.v.Protocol == "tcp" {
-		c.once(b.place, "a dns check asks over UDP, and over TCP only where the answer does not fit; ldirectord asked the servers of a tcp service over TCP", "checktype = connect proves that they take connections")
+		c.warnOnce(b.place, "a dns check asks over UDP, and over TCP only where the answer does not fit; ldirectord asked the servers of a tcp service over TCP", "checktype = connect proves that they take connections")
 	}
 	if b.request == nil {
-		c.once(b.place, "a dns check without request asks for the SOA of the root; ldirectord never had such a server up", `request = "www.example.com"`)
+		c.warnOnce(b.place, "a dns check without request asks for the SOA of the root; ldirectord never had such a server up", `request = "www.example.com"`)
 	}
 }
 
@@ -297,10 +297,9 @@ func (c *checker) exchange() {
 	}
 }
 
-// request is the page, the file, the name, the query or the text that is sent.
+// request sets the page, file, name, query or text to send.
 func (c *checker) request(k *config.HealthCheck, l *line, request string) {
-	// ldirectord puts a slash before each request that has none, and takes one off again where it
-	// is no path.
+	// ldirectord adds a missing leading slash, and removes it again if the request is not a path.
 	name := strings.TrimPrefix(request, "/")
 	switch k.Type {
 	case config.CheckHTTP, config.CheckHTTPS:
@@ -321,7 +320,7 @@ func (c *checker) request(k *config.HealthCheck, l *line, request string) {
 	}
 }
 
-// page is a path, or a whole URL that is asked for in place of the server.
+// page sets a path, or a full URL to fetch instead of probing the server.
 func (c *checker) page(k *config.HealthCheck, l *line, request string) {
 	if !strings.Contains(request, "://") {
 		k.Path = "/" + strings.TrimPrefix(request, "/")
@@ -351,7 +350,7 @@ func (c *checker) page(k *config.HealthCheck, l *line, request string) {
 	k.Type = config.CheckType(u.Scheme)
 	a, err := netip.ParseAddr(u.Hostname())
 	if err != nil {
-		got := c.ask(u.Hostname())
+		got := c.lookup(u.Hostname())
 		if got.err != nil || len(got.addrs) == 0 {
 			c.wrong(l.place, fmt.Sprintf("request: the address of %s is not known: %v", u.Hostname(), got.err), "an address in the URL, and virtualhost = "+u.Hostname())
 			return
@@ -371,13 +370,13 @@ func (c *checker) page(k *config.HealthCheck, l *line, request string) {
 		}
 		k.Port = int(n)
 	}
-	c.once(l.place, "request is a whole URL: that page decides for every server, whichever it is asked about, as with ldirectord", "a path, request = \"alive\", asks each server itself")
+	c.warnOnce(l.place, "request is a whole URL: that page decides for every server, whichever it is asked about, as with ldirectord", "a path, request = \"alive\", asks each server itself")
 }
 
-// receive is what has to be found in the answer.
+// receive sets the expected reply.
 func (c *checker) receive(k *config.HealthCheck, l *line, receive string) {
 	if fetches := k.Type == config.CheckFTP || k.Type == config.CheckLDAP || k.Type == config.CheckLDAPS; fetches && k.Send == "" && receive != "" {
-		c.once(l.place, fmt.Sprintf("receive has no effect on an %s check without request; ldirectord never had such a server up", c.service), "request says what is to be fetched")
+		c.warnOnce(l.place, fmt.Sprintf("receive has no effect on an %s check without request; ldirectord never had such a server up", c.service), "request says what is to be fetched")
 		receive = ""
 	}
 	var err error
@@ -391,19 +390,18 @@ func (c *checker) receive(k *config.HealthCheck, l *line, receive string) {
 	}
 }
 
-// record is the one that has to be in the answer of a DNS server: an address or a host's name
-// as a whole.
+// record sets the expected DNS answer: a complete address or host name.
 func (c *checker) record(k *config.HealthCheck, l *line, receive string) {
 	if a, err := netip.ParseAddr(receive); err == nil {
 		k.Expect, k.Match = a.String(), "" // compared as an address
 	} else if hostName.MatchString(receive) {
 		k.Expect, k.Match = "", "^"+regexp.QuoteMeta(strings.TrimSuffix(receive, "."))+`\.?$`
 	} else {
-		c.once(l.place, "receive of a dns check is taken as a regular expression; ldirectord compared it with the whole record as it is written, and never had such a server up", `receive = "10.0.0.7", or "www.example.com"`)
+		c.warnOnce(l.place, "receive of a dns check is taken as a regular expression; ldirectord compared it with the whole record as it is written, and never had such a server up", `receive = "10.0.0.7", or "www.example.com"`)
 	}
 }
 
-// unused warns about what is written and has no effect on the kind of check.
+// unused warns about directives that the check's type ignores.
 func (c *checker) unused(uses []string) {
 	kind := cmp.Or(c.b.checktype, "negotiate")
 	if c.service != "" {
@@ -413,15 +411,15 @@ func (c *checker) unused(uses []string) {
 	}
 	for _, key := range []string{"request", "receive", "httpmethod", "virtualhost", "login", "passwd", "database", "secret", "checkport", "checkcommand"} {
 		if c.b.at[key] != nil && !slices.Contains(uses, key) {
-			c.once(c.b.on(key), fmt.Sprintf("%s has no effect with %s", key, kind), "")
+			c.warnOnce(c.b.on(key), fmt.Sprintf("%s has no effect with %s", key, kind), "")
 		}
 	}
 	if l := c.b.at["service"]; l != nil && c.service == "" && c.b.checktype != "" {
-		c.once(l.place, fmt.Sprintf("service has no effect on the check with %s, but for its port", kind), "")
+		c.warnOnce(l.place, fmt.Sprintf("service has no effect on the check with %s, but for its port", kind), "")
 	}
 }
 
-// server is a server's own check; nil where the pool's is right for it.
+// server returns a server's own check, or nil if the pool's check fits.
 func (c *checker) server(s *real, server config.RealServer) *config.HealthCheck {
 	k := c.pool
 	k.Command = slices.Clone(k.Command)
@@ -437,10 +435,10 @@ func (c *checker) server(s *real, server config.RealServer) *config.HealthCheck 
 			own = true
 		}
 		if !own {
-			c.once(s.line.place, "request and receive of a server have no effect with this kind of check", "")
+			c.warnOnce(s.line.place, "request and receive of a server have no effect with this kind of check", "")
 		}
 	}
-	// The probe goes to the port that is written, also where the kernel sends clients to another.
+	// Probe the configured port, even if the kernel sends clients to another.
 	probed := k.Type != config.CheckPing && k.Type != config.CheckExec && k.Type != config.CheckOn && k.Type != config.CheckOff
 	if probed && k.Port == 0 {
 		k.Port = c.probePort(s, server)
@@ -450,7 +448,7 @@ func (c *checker) server(s *real, server config.RealServer) *config.HealthCheck 
 		k.Proxy, own = netip.AddrPortFrom(server.Address.Addr(), uint16(cmp.Or(k.Port, int(s.port), int(c.v.Address.Port()), 3128))).String(), true
 		if k.Host == "" {
 			k.Host = k.Proxy
-			c.once(s.line.place, "http_proxy without a whole URL in request asks the proxy for a page of its own", `request = "http://www.example.com/"`)
+			c.warnOnce(s.line.place, "http_proxy without a whole URL in request asks the proxy for a page of its own", `request = "http://www.example.com/"`)
 		}
 		k.Address, k.Port = netip.Addr{}, 0
 	}
@@ -470,10 +468,10 @@ func (c *checker) probePort(s *real, server config.RealServer) int {
 	case c.v.Mark != 0 && usual != 0:
 		return int(usual)
 	case c.v.Mark != 0:
-		c.once(s.line.place, "a server of a firewall mark has no port that could be checked", fmt.Sprintf("checkport = 80, indented below %s=%s, or a port: real=%s:80 …", c.b.key, c.b.value, server.Address.Addr()))
+		c.warnOnce(s.line.place, "a server of a firewall mark has no port that could be checked", fmt.Sprintf("checkport = 80, indented below %s=%s, or a port: real=%s:80 …", c.b.key, c.b.value, server.Address.Addr()))
 		c.portless = true
 	case usual != 0 && usual != c.v.Address.Port():
-		c.once(s.line.place, fmt.Sprintf("a server without a port is checked at its virtual service's, %d; ldirectord asked port %d, service %s's", c.v.Address.Port(), usual, c.service), fmt.Sprintf("checkport = %d, if that is meant", usual))
+		c.warnOnce(s.line.place, fmt.Sprintf("a server without a port is checked at its virtual service's, %d; ldirectord asked port %d, service %s's", c.v.Address.Port(), usual, c.service), fmt.Sprintf("checkport = %d, if that is meant", usual))
 	}
 	return 0
 }

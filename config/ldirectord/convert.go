@@ -11,17 +11,17 @@ import (
 
 // Converted is a file as tables of a haven.toml.
 type Converted struct {
-	// Directors have names that haven.toml can have.
+	// Directors have names that are valid in haven.toml.
 	Directors []config.Director
-	// Alerts are for the file's mails. They are about the whole cluster's directors.
+	// Alerts replace the file's mail settings. They apply to all directors of the cluster.
 	Alerts []config.Alert
-	// Words are what a group's line has for the file: the addresses, then the directors.
+	// Words are the resources for a group's line: the addresses, then the directors.
 	Words []string
-	// Lost is what the file says and a haven.toml has no word for.
+	// Lost describes the settings that haven.toml cannot express.
 	Lost []string
 }
 
-// Convert makes of the file what a haven.toml has in its place.
+// Convert returns the haven.toml equivalent of the file.
 func (f *File) Convert() Converted {
 	var c Converted
 	used := map[string]bool{}
@@ -75,7 +75,7 @@ func (f *File) Convert() Converted {
 	return c
 }
 
-// mailbox is an address as haven.toml takes it: a local user has one, too.
+// mailbox returns an address that is valid in haven.toml, adding @localhost to a local user.
 func (c *Converted) mailbox(address string) string {
 	if strings.Contains(address, "@") {
 		return address
@@ -86,8 +86,8 @@ func (c *Converted) mailbox(address string) string {
 	return address + "@localhost"
 }
 
-// Alerts are for the file's mails, each about one of its directors. prefix comes
-// before the directors' names.
+// Alerts returns one alert for each director that sends mail. prefix is prepended to the
+// directors' names.
 func (f *File) Alerts(prefix string) []config.Alert {
 	var all []config.Alert
 	for _, d := range f.Directors {
@@ -102,7 +102,7 @@ func (f *File) Alerts(prefix string) []config.Alert {
 	return all
 }
 
-// alert is who gets the mail. ldirectord told of servers that come back, too.
+// alert converts the mail settings. The level is info because ldirectord also reported recoveries.
 func (m Mail) alert() config.Alert {
 	a := config.Alert{Email: slices.Clone(m.To), From: m.From, SMTP: m.SMTP, Repeat: m.Repeat, Timeout: config.DefaultAlertTimeout,
 		Events: []config.AlertKind{config.AlertServer, config.AlertDirector}, Level: config.AlertInfo}
@@ -112,7 +112,7 @@ func (m Mail) alert() config.Alert {
 	return a
 }
 
-// plain is a name without what haven.toml does not take: 10.0.0.100-80.
+// plain makes a name valid for haven.toml, such as 10.0.0.100-80.
 func plain(name string) string {
 	return strings.TrimLeft(strings.Map(func(c rune) rune {
 		if c == '[' || c == ']' {

@@ -13,7 +13,7 @@ import (
 	"haven/config"
 )
 
-// where a directive may stand.
+// where is the scope in which a directive is allowed.
 type where int
 
 const (
@@ -27,12 +27,12 @@ type directive struct {
 	advice config.Advice
 	where  where
 	note   string // why it is ignored, mapped or refused
-	fix    string // what would be right
-	quoted bool   // ldirectord wanted the value in quotes
+	fix    string // a suggested correction
+	quoted bool   // ldirectord required quotes
 	set    func(v *value)
 }
 
-// value is the value of one directive, on its way into options.
+// value is the argument of a directive's setter.
 type value struct {
 	*reader
 	*line
@@ -41,8 +41,8 @@ type value struct {
 	text string // without its quotes
 }
 
-// options are what the file as a whole and a virtual service can say. A zero
-// value is one that was not given, but for what has a pointer.
+// options holds the settings of the whole file or of one virtual service. A zero value or nil
+// pointer means "not set".
 type options struct {
 	checkTimeout, negotiateTimeout, interval time.Duration
 	checkCount, failureCount                 int
@@ -75,11 +75,11 @@ type options struct {
 	netmask    string
 	protocol   string
 
-	at map[string]*line // where each directive stands
+	at map[string]*line // the line of each directive
 }
 
-// Directives lists all directives of ldirectord.cf that are known, sorted, with
-// what becomes of each.
+// Directives returns the sorted names of all known ldirectord.cf directives, and how Haven treats
+// each.
 func Directives() (names []string, advice map[string]config.Advice) {
 	advice = map[string]config.Advice{}
 	for name, d := range directives {
@@ -160,7 +160,7 @@ func init() {
 	}
 }
 
-// set gives a line to the file (to is nil) or to its virtual service.
+// set applies a line to its virtual service, or to the whole file if to is nil.
 func (r *reader) set(o *options, l *line, to *block) {
 	d, known := directives[l.key]
 	switch {
@@ -178,7 +178,7 @@ func (r *reader) set(o *options, l *line, to *block) {
 		return
 	}
 	if l.cut && to == nil {
-		r.once(l.place, "the comment behind the value is cut off; ldirectord did not in lines for the whole file", "")
+		r.warnOnce(l.place, "the comment behind the value is cut off; ldirectord did not in lines for the whole file", "")
 	}
 	v := &value{reader: r, line: l, o: o, to: to}
 	if !v.parse(d) {
@@ -192,7 +192,7 @@ func (r *reader) set(o *options, l *line, to *block) {
 	}
 	o.at[l.key] = l
 	if d.advice == config.Ignored {
-		r.once(l.place, fmt.Sprintf("%s has no effect: %s", l.key, d.note), "")
+		r.warnOnce(l.place, fmt.Sprintf("%s has no effect: %s", l.key, d.note), "")
 	}
 	if d.set != nil {
 		d.set(v)
@@ -203,7 +203,7 @@ func (r *reader) set(o *options, l *line, to *block) {
 func (v *value) parse(d directive) bool {
 	r, l := v.reader, v.line
 	switch {
-	case !l.equals && l.key == "supervised": // the one word that may stand alone
+	case !l.equals && l.key == "supervised": // the only directive that needs no value
 		v.text = "yes"
 	case !l.equals:
 		r.wrong(l.place, l.key+" has no =", l.key+" = VALUE")
@@ -212,7 +212,7 @@ func (v *value) parse(d directive) bool {
 		r.wrong(l.place, l.key+" has no value", cmp.Or(d.fix, "give it one, or take the line out"))
 		return false
 	case strings.HasPrefix(l.key, "real"), strings.HasPrefix(l.key, "fallback") && l.key != "fallbackcommand":
-		v.text = l.value // has quotes and blanks of its own
+		v.text = l.value // has quotes and spaces of its own
 	default:
 		text, ok := unquote(l.value)
 		if !ok {
@@ -220,17 +220,17 @@ func (v *value) parse(d directive) bool {
 			return false
 		}
 		if d.quoted && !strings.HasPrefix(l.value, `"`) {
-			r.once(l.place, fmt.Sprintf("%s without quotes is taken as meant; to ldirectord it was an error", l.key), "")
+			r.warnOnce(l.place, fmt.Sprintf("%s without quotes is taken as meant; to ldirectord it was an error", l.key), "")
 		}
 		if strings.Contains(text, `\"`) && l.key != "receive" {
-			r.once(l.place, `a \ before a quote belongs to the value, here as in ldirectord: quotes within quotes need none`, "")
+			r.warnOnce(l.place, `a \ before a quote belongs to the value, here as in ldirectord: quotes within quotes need none`, "")
 		}
 		v.text = text
 	}
 	return true
 }
 
-// unknown says what a word may have meant.
+// unknown reports an unknown directive and suggests a similar one.
 func (r *reader) unknown(l *line) {
 	names, _ := Directives()
 	fix := "the directives are in Haven's docs/ldirectord.md; # makes the line a comment"
@@ -254,8 +254,8 @@ func (r *reader) unknown(l *line) {
 	r.wrong(l.place, what, fix)
 }
 
-// unquote takes quotes away. Like ldirectord it knows no escapes: the value ends
-// with the last quote of the line.
+// unquote strips the quotes. As in ldirectord there are no escapes: the value ends at the last
+// quote of the line.
 func unquote(s string) (string, bool) {
 	if !strings.HasPrefix(s, `"`) {
 		return s, !strings.Contains(s, `"`)
@@ -268,7 +268,7 @@ func unquote(s string) (string, bool) {
 
 var leadingDigits = regexp.MustCompile(`[0-9]+`)
 
-// number reads 1 to most. To ldirectord the first digits anywhere were the value.
+// number reads a number from 1 to most. ldirectord used the first digits anywhere in the value.
 func (v *value) number(most int, what string) (int, bool) {
 	n, err := strconv.Atoi(v.text)
 	plain := err == nil && !strings.ContainsAny(v.text, "+-")
@@ -287,7 +287,7 @@ func (v *value) number(most int, what string) (int, bool) {
 	return 0, false
 }
 
-// Most seconds of a time, the same as haven.toml's.
+// Upper limits in seconds, the same as in haven.toml.
 const (
 	maxTimeout     = 600
 	maxInterval    = 24 * 3600
@@ -311,7 +311,7 @@ func count(fix string, most int, field func(*options) *int) func(*value) {
 	}
 }
 
-// yesNo reads yes or no. ldirectord knew them in small letters only.
+// yesNo reads yes or no. ldirectord accepted only lower case.
 func yesNo(v *value) (yes, ok bool) {
 	switch v.text {
 	case "yes":
@@ -321,7 +321,7 @@ func yesNo(v *value) (yes, ok bool) {
 	}
 	switch strings.ToLower(v.text) {
 	case "yes", "no":
-		v.once(v.place, "yes and no are taken in any case; to ldirectord only yes and no in small letters were right", "")
+		v.warnOnce(v.place, "yes and no are taken in any case; to ldirectord only yes and no in small letters were right", "")
 		return strings.EqualFold(v.text, "yes"), true
 	}
 	v.wrong(v.place, fmt.Sprintf("%s = %s is neither yes nor no", v.key, v.text), v.key+" = yes, or no")
@@ -342,12 +342,12 @@ func check(f func(v *value) (bool, bool)) func(*value) {
 
 func setSupervised(v *value) {
 	if !v.equals {
-		v.once(v.place, "supervised alone is taken as supervised = yes, as ldirectord did", "")
+		v.warnOnce(v.place, "supervised alone is taken as supervised = yes, as ldirectord did", "")
 	}
 	yesNo(v)
 }
 
-// search runs the program that PATH has under a name.
+// search is the command that finds a program in PATH.
 const search = "/usr/bin/env"
 
 // program reads a program with its arguments.
@@ -428,7 +428,7 @@ func setMailOn(v *value) {
 
 var checktypes = []string{"connect", "negotiate", "ping", "external", "external-perl", "on", "off"}
 
-// setChecktype reads the kind of check. A number is of connects before each negotiation.
+// setChecktype reads the kind of check. A number is the count of connects before each negotiation.
 func setChecktype(v *value) {
 	if slices.Contains(checktypes, v.text) {
 		v.o.checktype, v.o.connects = v.text, 0
@@ -483,7 +483,7 @@ func setScheduler(v *value) {
 	v.o.scheduler = v.text
 }
 
-// schedulerFlags are ipvsadm's words and Haven's.
+// schedulerFlags maps ipvsadm's flag names to Haven's.
 var schedulerFlags = map[string]string{
 	"sh-fallback": "fallback", "sh-port": "port", "mh-fallback": "fallback", "mh-port": "port", "flag-1": "flag-1", "flag-2": "flag-2", "flag-3": "flag-3",
 }

@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// answer is what the resolver has said of a name.
+// answer is the result of a name lookup.
 type answer struct {
 	addrs []netip.Addr
 	err   error
@@ -38,7 +38,7 @@ func family(six bool) string {
 	return "IPv4"
 }
 
-// host gives the address of a literal or a name. What is wrong with it is said at l.
+// host parses an address or resolves a name. It reports problems at l.
 func (r *reader) host(l *line, text string, six bool) (netip.Addr, bool) {
 	if a, err := netip.ParseAddr(text); err == nil {
 		switch {
@@ -59,7 +59,7 @@ func (r *reader) host(l *line, text string, six bool) (netip.Addr, bool) {
 		r.wrong(l.place, fmt.Sprintf("%s: %q is neither an %s address nor a host's name", l.key, text, family(six)), cmp.Or(map[bool]string{true: "[2001:db8::21]:80"}[six], "10.0.0.21:80, or a name of /etc/hosts"))
 		return netip.Addr{}, false
 	}
-	got := r.ask(text)
+	got := r.lookup(text)
 	if got.err != nil {
 		r.wrong(l.place, fmt.Sprintf("%s: the address of %s is not known: %v", l.key, text, got.err), fmt.Sprintf("an address instead of the name, or a line in /etc/hosts on every node: ADDRESS %s", text))
 		return netip.Addr{}, false
@@ -77,7 +77,7 @@ func (r *reader) host(l *line, text string, six bool) (netip.Addr, bool) {
 	return addrs[0], true
 }
 
-// usable says whether a can be the address of one host.
+// usable reports whether a can be the address of one host.
 func usable(a netip.Addr) bool {
 	return !a.IsUnspecified() && !a.IsMulticast() && a != netip.AddrFrom4([4]byte{255, 255, 255, 255})
 }
@@ -90,8 +90,8 @@ func bracketed(value, addr string) string {
 	return strings.Replace(value, addr, "["+addr+"]", 1)
 }
 
-// ask resolves a name once for a file. Once the time is up, no further one is asked for.
-func (r *reader) ask(name string) answer {
+// lookup resolves each name once per file. After the deadline it makes no more lookups.
+func (r *reader) lookup(name string) answer {
 	name = strings.ToLower(name)
 	if a, ok := r.hosts[name]; ok {
 		return a
@@ -138,7 +138,7 @@ func (r *reader) port(l *line, text string) (uint16, bool) {
 	return 0, false
 }
 
-// split separates host[:port]; an IPv6 address stands in brackets.
+// split separates host[:port]; an IPv6 address is in brackets.
 func (r *reader) split(l *line, text string) (host, port string, ok bool) {
 	if rest, bracket := strings.CutPrefix(text, "["); bracket {
 		host, port, ok = strings.Cut(rest, "]")

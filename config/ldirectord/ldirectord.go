@@ -1,11 +1,10 @@
-// Package ldirectord reads an ldirectord.cf in place and as it is: each of its
-// virtual services becomes a config.Director.
+// Package ldirectord reads an unmodified ldirectord.cf. Each virtual service becomes a
+// config.Director.
 //
-// The meaning is ldirectord's. Where its reader was stricter than anybody needs
-// (blanks, line ends, quotes) this one is not, and says in a warning what
-// ldirectord would have done; where it silently took something else than what
-// is written (x5s for 5, a number of an address for a firewall mark) there is an
-// error. No directive is left out without a word.
+// Directives mean the same as in ldirectord. This parser is more lenient about spaces, line ends
+// and quotes, and warns where ldirectord would have behaved differently. It refuses values that
+// ldirectord silently misread, such as x5s as 5, or an address as a firewall mark. It ignores no
+// directive silently.
 package ldirectord
 
 import (
@@ -22,8 +21,7 @@ import (
 	"haven/config"
 )
 
-// DefaultName is the file that is read where none is named, and Dir the
-// directory where it is looked for.
+// DefaultName is the default file name, and Dir the default directory.
 const (
 	DefaultName = "ldirectord.cf"
 	Dir         = "/etc/ha.d"
@@ -31,26 +29,25 @@ const (
 
 // Bounds of a file, beyond config.MaxFile.
 const (
-	maxServers  = 1024  // of one virtual service, ranges counted out
+	maxServers  = 1024  // of one virtual service, with ranges expanded
 	maxTotal    = 16384 // of all of them
 	maxVirtuals = 4096
 	maxProblems = 200
 	maxLine     = 8192
-	maxShown    = 40              // lines of a mended virtual service in a message
+	maxShown    = 40              // lines of a corrected virtual service in a message
 	maxExcerpt  = 200             // bytes of a line in a message
 	resolveTime = 5 * time.Second // for all names together
 )
 
-// Resolver gives the addresses of a host's name, as /etc/hosts or the DNS have
-// them. heartbeat.Machine is this machine's.
+// Resolver looks up a host name in /etc/hosts or the DNS. heartbeat.Machine implements it.
 type Resolver interface {
 	Resolve(ctx context.Context, name string) ([]netip.Addr, error)
 }
 
-// File is what an ldirectord.cf says.
+// File is a parsed ldirectord.cf.
 type File struct {
-	// Directors are one for each virtual service, in the order of the file, named by
-	// it: 10.0.0.100:80, 10.0.0.100:53/udp, [2001:db8::1]:80, fwmark:1, fwmark:1/ipv6.
+	// Directors has one entry per virtual service, in file order, named after the service:
+	// 10.0.0.100:80, 10.0.0.100:53/udp, [2001:db8::1]:80, fwmark:1, fwmark:1/ipv6.
 	Directors []config.Director
 	// Autoreload asks for the file to be read again when its text has changed.
 	Autoreload bool
@@ -60,32 +57,30 @@ type File struct {
 	// MaintenanceDir holds a file for each server in maintenance; empty: there is
 	// none. See InMaintenance.
 	MaintenanceDir string
-	// Mails are by the director's name: who is told of its servers. A director that
-	// nobody asks about has none.
+	// Mails has the mail settings of each director that sends mail, by name.
 	Mails map[string]Mail
-	// Warnings are what ldirectord did otherwise, and what has no effect here.
+	// Warnings lists differences from ldirectord, and directives without effect.
 	Warnings config.Problems
 
 	names map[netip.Addr][]string // of servers that the file names
 }
 
-// Mail says who is told that a server of a director is up or down.
+// Mail configures the mails sent when a director's server goes up or down.
 type Mail struct {
 	To   []string
 	From string // empty: the sender's choice
 	SMTP string // host, or host:port, that takes the mail; empty: the local one
-	// Repeat is how long after a mail about a server that is still down the next one
-	// follows; zero: none does.
+	// Repeat is the interval of reminders that a server is still down; zero: none.
 	Repeat time.Duration
-	// On are the states of which is told: starting, running, stopping, reloading.
+	// On lists the states in which mail is sent: starting, running, stopping, reloading.
 	On []string
 	// Service and Comment are for the mail's text.
 	Service, Comment string
 }
 
-// Find looks for the file as ldirectord does: dir/name, dir/conf/name, then
-// name as a path. An empty name is DefaultName, an empty dir is Dir. The error
-// wraps fs.ErrNotExist where there is none, and names the places.
+// Find looks for the file as ldirectord does: dir/name, dir/conf/name, then name as a path. An
+// empty name is DefaultName, an empty dir is Dir. The error wraps fs.ErrNotExist if there is no
+// such file, and lists the paths tried.
 func Find(dir, name string) (string, error) {
 	if name == "" {
 		name = DefaultName
@@ -112,7 +107,7 @@ func Find(dir, name string) (string, error) {
 		strings.Join(places, ", "), fs.ErrNotExist)
 }
 
-// Load reads the file at path. The error is of type config.Problems where the
+// Load reads the file at path. The error is of type config.Problems if the
 // file could be read but is wrong.
 func Load(path string, resolve Resolver) (*File, error) {
 	text, err := config.ReadLimited(path)
@@ -122,10 +117,10 @@ func Load(path string, resolve Resolver) (*File, error) {
 	return Parse(path, text, resolve)
 }
 
-// Parse reads the text of an ldirectord.cf; file is its name, for messages. It
-// never panics, whatever the text. A nil resolver is this machine's. Host names are resolved now and once, within
-// five seconds for all of them. The error is of type config.Problems and holds
-// every mistake (the first 200).
+// Parse reads the text of an ldirectord.cf; file is its name, for messages. It never panics,
+// whatever the text. A nil resolver means the system's. Host names are resolved now and once,
+// within five seconds for all of them. The error is of type config.Problems and holds every
+// mistake (the first 200).
 func Parse(file string, text []byte, resolve Resolver) (*File, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), resolveTime)
 	defer cancel()

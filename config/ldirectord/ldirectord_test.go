@@ -240,7 +240,7 @@ func mend(text []byte) ([]byte, int) {
 		for ; next < s.from; next++ {
 			out = append(out, lines[next].raw)
 		}
-		out = append(out, mended(lines, s)...)
+		out = append(out, reindented(lines, s)...)
 		next = s.to
 	}
 	for ; next < len(lines); next++ {

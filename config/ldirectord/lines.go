@@ -10,24 +10,24 @@ import (
 	"haven/config"
 )
 
-// line is one line of the file, cut into what it says.
+// line is one parsed line of the file.
 type line struct {
 	number  int
 	raw     string // without its line end
 	place   config.Place
-	indent  int // columns; a tab counts four, as ldirectord has it
+	indent  int // columns; a tab counts four, as in ldirectord
 	key     string
 	value   string // as written, quotes included, the comment cut off
 	equals  bool   // there is an equals sign
 	comment bool   // nothing but a comment
-	cut     bool   // a comment behind the value was cut off
+	cut     bool   // a comment after the value was cut off
 	hash    bool   // there is a # between quotes
-	skip    bool   // the line cannot be read; that has been said
+	skip    bool   // invalid, and already reported
 }
 
 func (l *line) blank() bool { return l.key == "" && !l.equals && !l.comment }
 
-// opens says whether the line begins a virtual service.
+// opens reports whether the line begins a virtual service.
 func (l *line) opens() bool { return !l.skip && (l.key == "virtual" || l.key == "virtual6") }
 
 // block is a virtual service as written: its line and those that belong to it.
@@ -38,13 +38,12 @@ type block struct {
 	last  int // its last line
 }
 
-// read splits the text into lines and gives each to the file or to its virtual
-// service.
+// read applies each line to the whole file or to its virtual service.
 func (r *reader) read(text string) {
 	lines := r.lines(strings.TrimPrefix(text, "\ufeff"))
 	lost := r.lost(lines)
 	var current *block
-	var ended *line // what ended the block before an indented line
+	var ended *line // the line that ended the block before an indented line
 	blank := false  // since the block's newest line
 	for i := range lines {
 		l := &lines[i]
@@ -78,13 +77,13 @@ func (r *reader) read(text string) {
 			if ended != nil && !lost[i] {
 				r.wrong(l.place, fmt.Sprintf("this line is indented, but %s in line %d has ended the block of %s=%s in line %d", ended.key, ended.number, current.key, current.value, current.number),
 					fmt.Sprintf("put line %d above line %d if it is for the whole file, or indent it too", ended.number, current.number))
-				ended = nil // said once for what follows
+				ended = nil // report it only once
 			}
 			if !lost[i] {
 				r.looseLayout(l, blank)
 			}
 			if l.hash {
-				r.once(l.place, "the # between quotes is kept; ldirectord cut the line there", "")
+				r.warnOnce(l.place, "the # between quotes is kept; ldirectord cut the line there", "")
 			}
 			blank, current.last = false, l.number
 			r.set(&current.options, l, current)
@@ -100,15 +99,14 @@ func (r *reader) read(text string) {
 // looseLayout warns about an indented line that ldirectord would have refused.
 func (r *reader) looseLayout(l *line, afterBlank bool) {
 	if afterBlank {
-		r.once(l.place, "the blank line above is passed over; to ldirectord it ended the block, and this line was an error", "")
+		r.warnOnce(l.place, "the blank line above is passed over; to ldirectord it ended the block, and this line was an error", "")
 	}
 	if l.indent < 4 {
-		r.once(l.place, "the line is indented by less than four blanks or a tab: taken as meant; to ldirectord it was an error", "")
+		r.warnOnce(l.place, "the line is indented by less than four blanks or a tab: taken as meant; to ldirectord it was an error", "")
 	}
 }
 
-// lines cuts the text into lines. What cannot be a line of this file at all is
-// said here.
+// lines splits the text into lines, and reports those that are too long or unprintable.
 func (r *reader) lines(text string) []line {
 	var lines []line
 	number := 0
@@ -118,7 +116,7 @@ func (r *reader) lines(text string) []line {
 		l.raw = strings.TrimSuffix(raw, "\r")
 		l.place = r.whole(number, l.raw)
 		if len(raw) > len(l.raw) {
-			r.once(l.place, "the line ends in CR and LF: the CR is passed over; to ldirectord it belonged to the value, and yes and no were errors", "")
+			r.warnOnce(l.place, "the line ends in CR and LF: the CR is passed over; to ldirectord it belonged to the value, and yes and no were errors", "")
 		}
 		if len(l.raw) > maxLine {
 			r.wrong(l.place, fmt.Sprintf("the line is longer than %d bytes", maxLine), "")
@@ -168,7 +166,7 @@ func (l *line) content(rest string) {
 	l.key, l.value = strings.TrimSpace(l.key), strings.TrimSpace(l.value)
 }
 
-// unprintable names what no value may have.
+// unprintable describes the invalid bytes in s, or returns "".
 func unprintable(s string) string {
 	if !utf8.ValidString(s) {
 		return "bytes that are not UTF-8"
@@ -181,7 +179,7 @@ func unprintable(s string) string {
 	return fmt.Sprintf("the control character %U", c)
 }
 
-// virtualOnly says whether a directive can only belong to a virtual service,
+// virtualOnly reports whether a directive can only belong to a virtual service,
 // wholeFileOnly whether it never can.
 func virtualOnly(key string) bool   { d, ok := directives[key]; return ok && d.where == inVirtual }
 func wholeFileOnly(key string) bool { d, ok := directives[key]; return ok && d.where == inFile }
@@ -190,10 +188,9 @@ func wholeFileOnly(key string) bool { d, ok := directives[key]; return ok && d.w
 // virtual=, lines[from+1:to] belong to it.
 type span struct{ from, to int }
 
-// spans finds virtual services whose lines stand in the first column, as files
-// do that were copied from a web page. All lines up to the last one that can
-// only be the virtual service's are taken as its own, with what follows them
-// without a blank line.
+// spans finds virtual services whose lines are not indented, as happens when a file is copied from
+// a web page. A span reaches to the last directive that is valid only in a virtual service, plus
+// the directives that follow without a blank line.
 func spans(lines []line) []span {
 	var all []span
 	for from := range lines {
@@ -221,15 +218,15 @@ func spans(lines []line) []span {
 	return all
 }
 
-// disabled says whether a comment is a directive that is switched off.
+// disabled reports whether a comment is a commented-out directive.
 func disabled(l *line) bool {
 	key, _, ok := strings.Cut(strings.TrimLeft(l.raw, " \t#"), "=")
 	_, known := directives[strings.TrimSpace(key)]
 	return ok && known && strings.TrimSpace(key) != "virtual" && strings.TrimSpace(key) != "virtual6"
 }
 
-// lost says which lines have lost their indentation, and how each virtual
-// service is mended.
+// lost returns the lines that have lost their indentation, and reports each affected service with
+// a fix.
 func (r *reader) lost(lines []line) map[int]bool {
 	lost := map[int]bool{}
 	for _, s := range spans(lines) {
@@ -243,7 +240,7 @@ func (r *reader) lost(lines []line) map[int]bool {
 			}
 		}
 		v, f := lines[s.from], lines[first]
-		text := mended(lines, s)
+		text := reindented(lines, s)
 		if len(text) > maxShown {
 			text = append(text[:maxShown], fmt.Sprintf("… and %d more lines", len(text)-maxShown))
 		}
@@ -259,9 +256,9 @@ func (r *reader) lost(lines []line) map[int]bool {
 	return lost
 }
 
-// mended gives the lines of a virtual service as they have to be: what is for
-// the whole file stands above, blank lines within are gone.
-func mended(lines []line, s span) []string {
+// reindented returns the corrected lines of a virtual service, with global directives moved above it
+// and blank lines removed.
+func reindented(lines []line, s span) []string {
 	var above, below []string
 	for i := s.from + 1; i < s.to; i++ {
 		l := &lines[i]

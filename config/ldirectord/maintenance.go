@@ -9,10 +9,9 @@ import (
 	"haven/config"
 )
 
-// InMaintenance says whether one of the names of files in MaintenanceDir is for
-// the server: ADDRESS, ADDRESS:PORT, or a name that the file has for the
-// address, whole or up to its first dot, with :PORT or without. Such a server
-// is to be treated as one that its check has found down, at once.
+// InMaintenance reports whether one of files, the names in MaintenanceDir, refers to the server. A
+// name is the server's address, or its host name in ldirectord.cf (full or up to the first dot),
+// with an optional :PORT. The caller should treat such a server as down at once.
 func (f *File) InMaintenance(d config.Director, s config.RealServer, files []string) bool {
 	addr, port := s.Address.Addr(), s.Address.Port()
 	if port == 0 && len(d.Virtual) > 0 {

@@ -8,11 +8,10 @@ import (
 
 const maxPattern = 4096
 
-// pattern translates receive, a regular expression of Perl that may match
-// anywhere, into one of RE2. A text without anything special comes back as
-// expect. The error says what RE2 does not have.
+// pattern translates receive, an unanchored Perl regular expression, to RE2. It returns a plain
+// string as expect. The error names the feature that RE2 lacks.
 //
-// lines says that every line of the answer is looked at for itself.
+// If lines is set, each line of the reply is matched separately.
 func pattern(perl string, lines bool) (expect, match string, err error) {
 	if len(perl) > maxPattern {
 		return "", "", fmt.Errorf("it is longer than %d bytes", maxPattern)
@@ -20,7 +19,7 @@ func pattern(perl string, lines bool) (expect, match string, err error) {
 	if regexp.QuoteMeta(perl) == perl {
 		return perl, "", nil
 	}
-	end := `(?:\n?\z)` // Perl's $ lets a last line end pass
+	end := `(?:\n?\z)` // Perl's $ also matches before a final newline
 	if lines || multiline.MatchString(perl) {
 		end = "$"
 	}
@@ -78,7 +77,7 @@ func openClass(rest string) (n int, text string) {
 	return 1, "["
 }
 
-// escape reads what begins with a backslash.
+// escape translates a backslash sequence.
 func escape(rest string, class bool) (n int, text string, err error) {
 	if len(rest) < 2 {
 		return 0, "", fmt.Errorf(`it ends in a lone \`)
@@ -112,7 +111,7 @@ func escape(rest string, class bool) (n int, text string, err error) {
 	return 2, two, nil
 }
 
-// group reads what begins with (? or (*.
+// group translates a construct that begins with (? or (*.
 func group(rest string) (n int, text string, err error) {
 	for begin, what := range map[string]string{
 		"(?=": "the look ahead", "(?!": "the look ahead", "(?<=": "the look behind", "(?<!": "the look behind", "(?>": "the group without return",

@@ -12,7 +12,7 @@ import (
 	"haven/config"
 )
 
-// reader collects what a file says and what is wrong with it.
+// reader collects the settings and problems of one file.
 type reader struct {
 	file               string
 	mistakes, warnings config.Problems
@@ -20,7 +20,7 @@ type reader struct {
 
 	ctx      context.Context
 	resolver Resolver
-	hosts    map[string]answer       // names asked for so far
+	hosts    map[string]answer       // names resolved so far
 	names    map[netip.Addr][]string // of servers
 
 	global options
@@ -29,7 +29,7 @@ type reader struct {
 	pings  bool
 }
 
-// note is a warning that is said once for a file, however many lines it is about.
+// note is a warning that is reported once per file, however many lines it concerns.
 type note struct {
 	config.Problem
 	lines map[int]bool
@@ -50,7 +50,7 @@ func (r *reader) warn(p config.Place, what, fix string) {
 	}
 }
 
-// short keeps a long value from filling the terminal, and control characters off it.
+// short truncates a long message and replaces control characters.
 func short(s string) string {
 	const most = 400
 	s = legible(s)
@@ -60,8 +60,8 @@ func short(s string) string {
 	return strings.ToValidUTF8(s[:most], "") + "…"
 }
 
-// once warns about the first of many lines and counts the others.
-func (r *reader) once(p config.Place, what, fix string) {
+// warnOnce warns about the first of many lines and counts the others.
+func (r *reader) warnOnce(p config.Place, what, fix string) {
 	n := r.notes[what]
 	if n == nil && len(r.notes) >= maxProblems {
 		return
@@ -92,8 +92,7 @@ func (r *reader) finish() {
 	slices.SortFunc(r.warnings, byLine)
 }
 
-// whole is the place of a line. Passwords are not shown, and no more of a very long
-// line than anybody reads.
+// whole returns the place of a line. It hides passwords and truncates a long line.
 func (r *reader) whole(number int, text string) config.Place {
 	text = redact(text)
 	if len(text) > maxExcerpt {
@@ -103,7 +102,7 @@ func (r *reader) whole(number int, text string) config.Place {
 	return config.Place{File: r.file, Line: number, Excerpt: text, Column: len(text) - len(trimmed) + 1, Length: max(len(trimmed), 1)}
 }
 
-// secretLine has a password, also where its name is mistyped.
+// secretLine matches a line with a password, even if the directive is misspelled.
 var secretLine = regexp.MustCompile(`^([ \t#]*(?i:[a-z_]*(?:pass?w|secret)[a-z_]*)[ \t]*=?)[ \t]*[^ \t].*$`)
 
 // redact keeps passwords off the terminal and out of the log.

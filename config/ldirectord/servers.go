@@ -12,7 +12,7 @@ import (
 	"haven/config"
 )
 
-// virtual reads what a block is for.
+// virtual parses the address or firewall mark of a block.
 func (r *reader) virtual(b *block) (config.Virtual, bool) {
 	six := b.key == "virtual6"
 	text := b.value
@@ -65,12 +65,12 @@ func (r *reader) virtual(b *block) (config.Virtual, bool) {
 	return v, true
 }
 
-// real is one line of a server, a range counted out.
+// real is a parsed real= line, which may be a range of servers.
 type real struct {
 	line    *line
 	first   netip.Addr
 	count   int
-	port    uint16 // as written; zero: none is
+	port    uint16 // as written; zero: not given
 	forward config.Forward
 	weight  int
 	upper   uint32
@@ -87,7 +87,7 @@ type word struct {
 	quoted bool
 }
 
-// words splits at blanks and commas that are not between quotes.
+// words splits at spaces and commas that are not between quotes.
 func words(s string) ([]word, bool) {
 	var all []word
 	for s = strings.TrimLeft(s, " \t,"); s != ""; s = strings.TrimLeft(s, " \t,") {
@@ -117,7 +117,7 @@ var (
 
 const realForm = `real=10.0.0.21:80 gate 1, or masq or ipip; after the weight "request", "receive" and l:NUMBER u:NUMBER`
 
-// real reads one line of a server.
+// real parses a real= line.
 func (r *reader) real(l *line, six bool) (real, bool) {
 	s := real{line: l, weight: 1, count: 1}
 	bad := func(what, fix string) (real, bool) {
@@ -167,7 +167,7 @@ func (r *reader) realOptions(s *real, options []word) bool {
 		}
 		switch {
 		case w.quoted && r.thresholds(s, w.text):
-			r.once(l.place, `thresholds in quotes are taken as thresholds; ldirectord took them for request and receive`, "l:10 u:20 without quotes")
+			r.warnOnce(l.place, `thresholds in quotes are taken as thresholds; ldirectord took them for request and receive`, "l:10 u:20 without quotes")
 		case w.quoted:
 			texts = append(texts, w.text)
 		case r.thresholds(s, w.text):
@@ -258,7 +258,7 @@ func (r *reader) target(s *real, text string, six bool) bool {
 	n := int64(binary.BigEndian.Uint32(b[:])) - int64(binary.BigEndian.Uint32(a[:]))
 	switch {
 	case n < 0:
-		r.wrong(l.place, fmt.Sprintf("%s: the range %s->%s ends before it begins", l.key, s.first, last), fmt.Sprintf("%s=%s->%s%s", l.key, last, s.first, behind(l.value, last.String())))
+		r.wrong(l.place, fmt.Sprintf("%s: the range %s->%s ends before it begins", l.key, s.first, last), fmt.Sprintf("%s=%s->%s%s", l.key, last, s.first, afterLast(l.value, last.String())))
 		return false
 	case n >= maxServers:
 		r.wrong(l.place, fmt.Sprintf("%s: the range %s->%s has %d servers; a virtual service has at most %d", l.key, s.first, last, n+1, maxServers), "a shorter range")
@@ -268,15 +268,15 @@ func (r *reader) target(s *real, text string, six bool) bool {
 	return true
 }
 
-// behind is what stands in a text behind the last time it has the word.
-func behind(text, word string) string {
+// afterLast returns the text after the last occurrence of word.
+func afterLast(text, word string) string {
 	if i := strings.LastIndex(text, word); i >= 0 {
 		return text[i+len(word):]
 	}
 	return ""
 }
 
-// named remembers by which names the file knows a server.
+// named records a host name that the file uses for a server.
 func (r *reader) named(a netip.Addr, host string) {
 	if _, err := netip.ParseAddr(host); err == nil {
 		return
@@ -286,7 +286,7 @@ func (r *reader) named(a netip.Addr, host string) {
 	}
 }
 
-// fallback reads the server for when there is no other.
+// fallback parses a fallback= line.
 func (r *reader) fallback(l *line, v config.Virtual) *config.RealServer {
 	six := v.Is6()
 	f := strings.Fields(strings.ReplaceAll(l.value, `"`, " "))
@@ -312,19 +312,19 @@ func (r *reader) fallback(l *line, v config.Virtual) *config.RealServer {
 	if !ok {
 		return nil
 	}
-	s.Address = netip.AddrPortFrom(addr, r.forced(l, v, s.Forward, port))
+	s.Address = netip.AddrPortFrom(addr, r.effectivePort(l, v, s.Forward, port))
 	return &s
 }
 
-// forced is the port that packets to a server have: without NAT nobody can change
-// the one that the client has asked for.
-func (r *reader) forced(l *line, v config.Virtual, how config.Forward, port uint16) uint16 {
+// effectivePort returns the port on which a server receives packets. Only NAT can change the port that
+// the client used.
+func (r *reader) effectivePort(l *line, v config.Virtual, how config.Forward, port uint16) uint16 {
 	if how == config.ForwardNAT || port == 0 || port == v.Address.Port() {
 		return port
 	}
 	if v.Mark != 0 {
 		return 0
 	}
-	r.once(l.place, fmt.Sprintf("%s: without NAT the kernel sends clients to the port of the virtual service, and not to %d", l.key, port), fmt.Sprintf("port %d, or masq", v.Address.Port()))
+	r.warnOnce(l.place, fmt.Sprintf("%s: without NAT the kernel sends clients to the port of the virtual service, and not to %d", l.key, port), fmt.Sprintf("port %d, or masq", v.Address.Port()))
 	return v.Address.Port()
 }

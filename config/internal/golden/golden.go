@@ -6,7 +6,7 @@
 //	---
 //	output
 //
-// go test -update writes the outputs anew; the inputs stay.
+// go test -update rewrites the outputs; the inputs stay.
 package golden
 
 import (

@@ -1,4 +1,4 @@
-// Package told tests that a reader of other programs' files loses no word.
+// Package told tests that a converter ignores no word silently.
 package told
 
 import (
@@ -13,10 +13,9 @@ import (
 
 var word = regexp.MustCompile(`[^\s{}"]+`)
 
-// EveryWord takes each value out of a text, one after the other. Then something else has to
-// be printed or said, or a problem has to show the line. read is the reader under test.
-// unsaid are the words that may go in silence, with a part of their lines before a colon;
-// nothing behind it stands for all words of the line.
+// EveryWord removes each value from text in turn. The output or the problems of read must then
+// change, or a problem must already quote the word. unsaid lists the exceptions as "PART OF
+// LINE:WORD"; an empty WORD means all words of the line.
 func EveryWord(t *testing.T, text string, read func(text string) (printed string, said config.Problems), unsaid ...string) {
 	t.Helper()
 	all := func(text string) (string, config.Problems) {
@@ -32,7 +31,7 @@ func EveryWord(t *testing.T, text string, read func(text string) (printed string
 	for i, line := range lines {
 		words := word.FindAllStringIndex(line, -1)
 		if len(words) > 1 {
-			words = words[1:] // without its keyword a line is another one anyhow
+			words = words[1:] // removing the keyword would make it another directive
 		}
 		for _, at := range words {
 			without := slices.Clone(lines)
