@@ -1,5 +1,5 @@
 # What Haven's deb and rpm packages contain. scripts/dist makes them, and the archive from the same
-# tree: the variables are its own.
+# tree: it sets the variables.
 name: haven
 version: ${VERSION}
 arch: ${ARCH}
@@ -15,7 +15,7 @@ contents:
   - {src: "${BIN}/havend", dst: /usr/sbin/havend, expand: true, file_info: {mode: 0755}}
   - {src: "${BIN}/haven", dst: /usr/bin/haven, expand: true, file_info: {mode: 0755}}
   - {src: "${MADE}/havend.service", dst: /usr/lib/systemd/system/havend.service, expand: true, file_info: {mode: 0644}}
-  # haven.toml is none of the package's: `haven configure apply` writes it.
+  # haven.toml is not part of the package: `haven configure apply` writes it.
   - {dst: /etc/haven, type: dir, file_info: {mode: 0755}}
 
   - {src: etc/package/needrestart.conf, dst: /etc/needrestart/conf.d/haven.conf, type: config|noreplace, file_info: {mode: 0644}}

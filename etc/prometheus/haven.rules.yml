@@ -1,10 +1,10 @@
 # Alerting rules for Prometheus. docs/metrics.md says how to use them.
 #
 # Every series needs a label "cluster", which the scrape configuration there gives it: else two
-# clusters with a group "web" hide each other's faults. What concerns the whole cluster is asked of
-# nodes with quorum only, because a node that is cut off knows what is old.
+# clusters with a group "web" hide each other's faults. Cluster-wide rules query
+# nodes with quorum only, because a node that is cut off has stale data.
 #
-#   critical   clients notice it, or soon will: somebody should get up
+#   critical   clients notice it, or soon will: page the operator
 #   warning    it can wait until morning
 #   info       worth a line in a channel
 groups:
@@ -80,7 +80,7 @@ groups:
           summary: "Node {{ $labels.node }} is not in cluster {{ $labels.cluster }}. The others run what it ran, with one reserve less."
           do: "Is it on? Then there: systemctl status havend"
 
-      # Of a node that is away every link is down: HavenNodeLost says that once.
+      # All links of a lost node are down: HavenNodeLost reports that once.
       - alert: HavenLinkDown
         expr: |
           haven_link_up == 0
@@ -169,7 +169,7 @@ groups:
           summary: "Maintenance in cluster {{ $labels.cluster }} has lasted for four hours. What is in maintenance does not fail over."
           do: "haven status shows what it is, and the command that ends it."
 
-      # Whatever no rule above names: a full disk, a file that differs, a clock that is wrong.
+      # Any other problem: a full disk, a file that differs, a clock that is wrong.
       - alert: HavenAmiss
         expr: max by (cluster) (haven_health and on (cluster, instance) haven_cluster_quorum == 1) > 0
         for: 15m

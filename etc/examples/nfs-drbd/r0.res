@@ -4,17 +4,17 @@ resource r0 {
 	disk      /dev/vg0/nfs;
 	meta-disk internal;
 
-	# Before a node writes without the other one, Haven says whether that one is out.
+	# Before a node writes without the other one, DRBD asks Haven whether that is safe.
 	handlers {
 		fence-peer "/usr/local/bin/haven drbd fence-peer";
 		after-resync-target "/usr/local/bin/haven drbd unfence-peer";
 	}
-	startup { wfc-timeout 15; degr-wfc-timeout 15; outdated-wfc-timeout 15; }   # a boot waits no longer for the other
+	startup { wfc-timeout 15; degr-wfc-timeout 15; outdated-wfc-timeout 15; }   # limits the wait for the peer at boot
 	disk { fencing resource-and-stonith; on-io-error detach; }
 
 	net {
-		protocol C;                 # what a client was told is written is on both disks
-		after-sb-0pri disconnect;   # never throw data away unasked
+		protocol C;                 # an acknowledged write is on both disks
+		after-sb-0pri disconnect;   # never discard data automatically
 		after-sb-1pri disconnect;
 		after-sb-2pri disconnect;
 	}
