@@ -75,20 +75,20 @@ func (k *checker) below(table ...string) Locate {
 // sectionName checks the NAME of a [section.NAME] and adds it to seen. what is a noun with its article.
 func (k *checker) sectionName(where Place, what, name string, seen map[string]string) {
 	if !isName(name, 64) {
-		k.wrong(where, fmt.Sprintf("%q is not a name for %s", name, what), "1 to 64 letters, digits, dots, dashes or underscores, the first one a letter or digit")
+		k.wrong(where, fmt.Sprintf("%q is not a valid name for %s", name, what), "1 to 64 letters, digits, dots, dashes or underscores, starting with a letter or digit")
 	}
 	if other, ok := seen[strings.ToLower(name)]; ok {
 		_, noun, _ := strings.Cut(what, " ")
-		k.wrong(where, fmt.Sprintf("%ss %q and %q differ only in case, or not at all", noun, other, name), "names that differ in more than case")
+		k.wrong(where, fmt.Sprintf("%ss %q and %q have the same name, ignoring case", noun, other, name), "names that differ in more than case")
 	}
 	seen[strings.ToLower(name)] = name
 }
 
 func (k *checker) name() {
 	if k.c.Name == "" {
-		k.wrong(k.at("cluster"), "the cluster has no name", `cluster = "office"; nodes of other clusters on the same network are told apart by it`)
+		k.wrong(k.at("cluster"), "the cluster has no name", `cluster = "office"; the name distinguishes clusters on the same network`)
 	} else if !isName(k.c.Name, 64) {
-		k.wrong(k.at("cluster"), fmt.Sprintf("%q is not a name for a cluster", k.c.Name), "1 to 64 letters, digits, dots, dashes or underscores, the first one a letter or digit")
+		k.wrong(k.at("cluster"), fmt.Sprintf("%q is not a valid name for a cluster", k.c.Name), "1 to 64 letters, digits, dots, dashes or underscores, starting with a letter or digit")
 	}
 }
 
@@ -120,14 +120,14 @@ func (k *checker) timing() {
 		if k := (c.Deadtime / 3).Truncate(time.Millisecond); k >= MinKeepalive {
 			fix += fmt.Sprintf(", or keepalive = %q or less", Span(k))
 		}
-		k.wrong(k.at("deadtime"), fmt.Sprintf("deadtime %s is less than three times keepalive %s: two lost packets would end a node", Span(c.Deadtime), Span(c.Keepalive)),
+		k.wrong(k.at("deadtime"), fmt.Sprintf("deadtime %s is less than three times keepalive %s: two lost packets would cause a failover", Span(c.Deadtime), Span(c.Keepalive)),
 			fix)
 	}
 	if c.Warntime <= 0 {
-		k.wrong(k.at("warntime"), "warntime must be longer than zero", fmt.Sprintf("warntime = %q (half of deadtime, which is what it is when left out)", Span(c.Deadtime/2)))
+		k.wrong(k.at("warntime"), "warntime must be longer than zero", fmt.Sprintf("warntime = %q (half of deadtime, the default)", Span(c.Deadtime/2)))
 	} else if c.Warntime > c.Deadtime {
 		k.wrong(k.at("warntime"), fmt.Sprintf("warntime %s is longer than deadtime %s: it would never be reached", Span(c.Warntime), Span(c.Deadtime)),
-			fmt.Sprintf("warntime = %q (half of deadtime, which is what it is when left out)", Span(c.Deadtime/2)))
+			fmt.Sprintf("warntime = %q (half of deadtime, the default)", Span(c.Deadtime/2)))
 	}
 	if c.Initdead < c.Deadtime {
 		k.wrong(k.at("initdead"), fmt.Sprintf("initdead %s is shorter than deadtime %s", Span(c.Initdead), Span(c.Deadtime)),
@@ -142,7 +142,7 @@ func noAddress(node string) string { return fmt.Sprintf("node %q has no address"
 func (k *checker) nodes() {
 	c := k.c
 	if len(c.Nodes) == 0 {
-		k.wrong(k.at("nodes"), noNodes, "[nodes] with one line a node: n1 = [\"10.0.0.11\"]")
+		k.wrong(k.at("nodes"), noNodes, "[nodes] with one line per node: n1 = [\"10.0.0.11\"]")
 		return
 	}
 	names, addresses := map[string]string{}, map[netip.Addr]string{}
@@ -156,7 +156,7 @@ func (k *checker) nodes() {
 			if other == n.Name {
 				k.wrong(where, fmt.Sprintf("node %q is listed twice", n.Name), "each node once")
 			} else {
-				k.wrong(where, fmt.Sprintf("nodes %q and %q differ only in case", other, n.Name), "names that differ in more than case: host names do not know case")
+				k.wrong(where, fmt.Sprintf("nodes %q and %q differ only in case", other, n.Name), "names that differ in more than case: host names are case-insensitive")
 			}
 		}
 		names[strings.ToLower(n.Name)] = n.Name
@@ -169,7 +169,7 @@ func (k *checker) nodes() {
 		if n.Votes > 0 {
 			voters++
 			if voters == MaxVoters+1 {
-				k.wrong(where, fmt.Sprintf("node %q is the eighth that votes; at most seven can", n.Name), fmt.Sprintf("%s = { addresses = […], votes = 0 }: it follows, and can run groups", quoteKey(n.Name)))
+				k.wrong(where, fmt.Sprintf("node %q is the eighth voter; the maximum is seven", n.Name), fmt.Sprintf("%s = { addresses = […], votes = 0 }: it follows, and can run groups", quoteKey(n.Name)))
 			}
 		}
 		if !n.Witness {
@@ -208,10 +208,10 @@ func (k *checker) addresses(n Node, taken map[netip.Addr]string) {
 		a, err := netip.ParseAddr(text)
 		switch {
 		case err != nil:
-			k.wrong(where, fmt.Sprintf("%q is not an IP address", text), `a literal such as "10.0.0.11" or "fd00::11"; host names and masks are not taken`)
+			k.wrong(where, fmt.Sprintf("%q is not an IP address", text), `a literal such as "10.0.0.11" or "fd00::11"; host names and masks are not accepted`)
 			continue
 		case a.Zone() != "" || a.Is6() && a.IsLinkLocalUnicast():
-			k.wrong(where, fmt.Sprintf("link-local address %s means a different place on every node", text), "a global or unique-local address, as in fd00::11")
+			k.wrong(where, fmt.Sprintf("link-local address %s is ambiguous between nodes", text), "a global or unique-local address, as in fd00::11")
 		case a.Is4In6():
 			k.wrong(where, fmt.Sprintf("%s is an IPv4 address in IPv6 notation", text), fmt.Sprintf("%q", a.Unmap()))
 		case !isUnicast(a):
@@ -258,7 +258,7 @@ func (k *checker) groups() {
 		k.wrong(k.at("groups"), fmt.Sprintf("there are %d groups; at most %d are known to start in time", n, mostGroups), "several resources in one line, or a second cluster")
 	}
 	if len(c.Groups) == 0 {
-		k.warn(k.at("groups"), "there are no groups: nothing will be run", "one line a group, a node and its resources: n1 10.0.0.100/24")
+		k.warn(k.at("groups"), "there are no groups: nothing will be run", "one line per group, a node and its resources: n1 10.0.0.100/24")
 	}
 	names := map[string]string{}
 	nodes := map[netip.Addr]string{}
@@ -274,11 +274,11 @@ func (k *checker) groups() {
 		g := &c.Groups[i]
 		where, line := k.at("groups", g.Name), k.at("groups", g.Name, "line")
 		if !isGroupName(g.Name) {
-			k.wrong(where, fmt.Sprintf("%q is not a name for a group", g.Name), "1 to 200 printable characters without blanks, the first one no dash")
+			k.wrong(where, fmt.Sprintf("%q is not a valid name for a group", g.Name), "1 to 200 printable characters without spaces, not starting with a dash")
 		}
 		if other, ok := names[strings.ToLower(g.Name)]; ok {
 			if other == g.Name {
-				k.wrong(where, fmt.Sprintf("group %q is defined twice", g.Name), "one line a group")
+				k.wrong(where, fmt.Sprintf("group %q is defined twice", g.Name), "one line per group")
 			} else {
 				k.wrong(where, fmt.Sprintf("groups %q and %q differ only in case", other, g.Name), "names that differ in more than case")
 			}
@@ -302,7 +302,7 @@ func (k *checker) groups() {
 				continue
 			}
 			if n, ok := nodes[a]; ok {
-				k.wrong(line.On(wordOf(g, r)), fmt.Sprintf("address %s of group %q is node %q's own", a, g.Name, n), "an address that no node has by itself")
+				k.wrong(line.On(wordOf(g, r)), fmt.Sprintf("address %s of group %q is node %q's own", a, g.Name, n), "an address that is not a node's own")
 			}
 			if other, ok := owners[a]; ok {
 				what := fmt.Sprintf("address %s is in group %q and in group %q", a, other, g.Name)

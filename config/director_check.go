@@ -80,7 +80,7 @@ func (k *directorChecker) virtual(owners map[string]string) {
 		case a.Is4In6() || a.Zone() != "" || !isUnicast(a) || a.IsLoopback():
 			k.wrong(where, fmt.Sprintf("%s cannot be an address of a service", a), `an address that clients reach, such as "10.0.0.100:80"`)
 		case v.Address.Port() == 0 && d.Persistence == 0:
-			k.wrong(where, fmt.Sprintf("virtual service %s has port 0, every port, without persistence: the kernel takes it for connections that belong together only", v.Text()), `persistence = "5m", or a port`)
+			k.wrong(where, fmt.Sprintf("virtual service %s has port 0, every port, without persistence: the kernel allows port 0 only with persistence", v.Text()), `persistence = "5m", or a port`)
 		}
 		if v.Is6() != d.Virtual[0].Is6() {
 			k.wrong(where, fmt.Sprintf("director %q has virtual services of IPv4 and of IPv6: they cannot share servers", d.Name), "two directors, one for each")
@@ -139,14 +139,14 @@ func (k *directorChecker) scheduling() {
 func (k *directorChecker) persistence() {
 	d := k.d
 	if p := d.Persistence; p > 0 && p < maxPersistence && p%time.Second != 0 {
-		k.wrong(k.place("persistence"), fmt.Sprintf("persistence %s of director %q is not a whole number of seconds, which is all that the kernel knows", Span(p), d.Name), fmt.Sprintf("persistence = %q", Span(seconds(p))))
+		k.wrong(k.place("persistence"), fmt.Sprintf("persistence %s of director %q is not a whole number of seconds, which the kernel requires", Span(p), d.Name), fmt.Sprintf("persistence = %q", Span(seconds(p))))
 	}
 	whole := 32
 	if len(d.Virtual) > 0 && d.Virtual[0].Is6() {
 		whole = 128
 	}
 	if bits := d.PersistenceBits; bits < 0 || bits >= whole {
-		k.wrong(k.place("persistence_netmask"), fmt.Sprintf("%d is not a netmask of 1 to %d bits", bits, whole), "leave it out: each client counts for itself")
+		k.wrong(k.place("persistence_netmask"), fmt.Sprintf("%d is not a netmask of 1 to %d bits", bits, whole), "leave it out: each address is then a separate client")
 	} else if bits > 0 && d.Persistence == 0 {
 		k.wrong(k.place("persistence_netmask"), fmt.Sprintf("director %q has a persistence_netmask without persistence", d.Name), `persistence = "5m", or leave it out`)
 	}
@@ -193,7 +193,7 @@ func (k *directorChecker) servers() {
 			k.wrong(k.place("fallback", "check"), fmt.Sprintf("the fallback of director %q has a check: it serves when nothing else does, and is not checked", d.Name), "leave it out")
 		}
 		if f.Weight == 0 {
-			k.wrong(k.place("fallback"), fmt.Sprintf("the fallback of director %q has weight 0: it would serve nobody", d.Name), "leave the weight out")
+			k.wrong(k.place("fallback"), fmt.Sprintf("the fallback of director %q has weight 0: it would get no connections", d.Name), "leave the weight out")
 		}
 	}
 }
@@ -208,13 +208,13 @@ func (k *directorChecker) server(s *RealServer, path ...string) {
 		k.wrong(where, fmt.Sprintf("server %s of director %q is %s, and its virtual services are %s", s, d.Name, family(a), map[bool]string{true: "IPv6", false: "IPv4"}[d.Virtual[0].Is6()]), "servers of the same family, or a director of their own")
 	}
 	if slices.ContainsFunc(d.Virtual, func(v Virtual) bool { return v.Address.Addr() == a }) {
-		k.wrong(where, fmt.Sprintf("server %s of director %q is a virtual address of it: it would be sent to itself", s, d.Name), `the server's own address; "local" for a program on the director itself`)
+		k.wrong(where, fmt.Sprintf("server %s of director %q is one of its virtual addresses: packets would loop", s, d.Name), `the server's own address; "local" for a program on the director itself`)
 	}
 	k.add(serverKeys.check(s, "server "+s.String(), func(...string) Place { return where }))
 	if s.Lower != 0 && s.Upper == 0 {
 		k.wrong(where, fmt.Sprintf("server %s has a lower limit of connections and no upper one", s), "upper=, or leave lower= out")
 	} else if s.Lower >= s.Upper && s.Lower != 0 {
-		k.wrong(where, fmt.Sprintf("server %s takes connections again below %d, and no more at %d", s, s.Lower, s.Upper), "lower= less than upper=; three quarters of it when left out")
+		k.wrong(where, fmt.Sprintf("server %s has a lower limit of %d, which is not below its upper limit of %d", s, s.Lower, s.Upper), "lower= less than upper=; three quarters of it by default")
 	}
 	for _, v := range d.Virtual {
 		own := s.Address.Port()
@@ -227,9 +227,9 @@ func (k *directorChecker) server(s *RealServer, path ...string) {
 		case s.Forward == ForwardNAT:
 			continue
 		case v.Mark != 0:
-			k.wrong(where, fmt.Sprintf("server %s has a port of its own, and forward = %q leaves the port of a packet as it is", s, s.Forward), fmt.Sprintf("%q (and check = { port = %d } for its check), or forward=nat", a, own))
+			k.wrong(where, fmt.Sprintf("server %s has a port of its own, and forward = %q does not change a packet's port", s, s.Forward), fmt.Sprintf("%q (and check = { port = %d } for its check), or forward=nat", a, own))
 		default:
-			k.wrong(where, fmt.Sprintf("server %s has another port than virtual service %s, and forward = %q leaves the port of a packet as it is: clients would reach port %d there", s, v.Text(), s.Forward, v.Address.Port()),
+			k.wrong(where, fmt.Sprintf("server %s has a different port from virtual service %s, and forward = %q does not change a packet's port: clients would reach port %d there", s, v.Text(), s.Forward, v.Address.Port()),
 				fmt.Sprintf("%q, or forward=nat", a))
 		}
 		return
@@ -256,9 +256,9 @@ func quorumUnreached(d *Director) string {
 		sum += d.Servers[i].Weight
 	}
 	if d.Hysteresis > 0 && d.Quorum <= sum {
-		return fmt.Sprintf("director %q gains its quorum at %d, quorum and hysteresis, and all its weights together are %d: once lost it would never come back", d.Name, d.Quorum+d.Hysteresis, sum)
+		return fmt.Sprintf("director %q gains its quorum at %d (quorum plus hysteresis), but its weights add up to %d: once lost it would never come back", d.Name, d.Quorum+d.Hysteresis, sum)
 	}
-	return fmt.Sprintf("the quorum of director %q is %d, and all its weights together are %d: it would never serve", d.Name, d.Quorum, sum)
+	return fmt.Sprintf("the quorum of director %q is %d, and its weights add up to %d: it would never serve", d.Name, d.Quorum, sum)
 }
 
 func (k *directorChecker) quorum() {
@@ -272,9 +272,9 @@ func (k *directorChecker) quorum() {
 	}
 	switch {
 	case d.Quorum < 1 || d.Quorum > maxQuorum:
-		k.wrong(where, fmt.Sprintf("quorum = %d of director %q is out of range", d.Quorum, d.Name), "a sum of weights, 1 or more; 1 when left out")
+		k.wrong(where, fmt.Sprintf("quorum = %d of director %q is out of range", d.Quorum, d.Name), "a sum of weights, 1 or more; 1 by default")
 	case d.Hysteresis < 0 || d.Hysteresis >= d.Quorum:
-		k.wrong(k.place("hysteresis"), fmt.Sprintf("hysteresis = %d of director %q is not less than its quorum, %d: the quorum would be lost at nothing or never", d.Hysteresis, d.Name, d.Quorum), fmt.Sprintf("hysteresis = %d or less", d.Quorum-1))
+		k.wrong(k.place("hysteresis"), fmt.Sprintf("hysteresis = %d of director %q is not less than its quorum, %d: the quorum would be lost only with the last server, or never", d.Hysteresis, d.Name, d.Quorum), fmt.Sprintf("hysteresis = %d or less", d.Quorum-1))
 	case dynamic || len(d.Servers) == 0: // a check's exit code sets the weight
 	case sum == 0 && d.Quorum == 1:
 		k.warn(k.place("servers"), fmt.Sprintf("all servers of director %q have weight 0: none gets a connection", d.Name), "a weight for one of them at least")
@@ -318,7 +318,7 @@ func (k *checker) program(where Place, what string, command []string) {
 func (k *directorChecker) sync(synced *Director) {
 	s := k.d.Sync
 	if s.ID < 1 || s.ID > 255 {
-		k.wrong(k.place("sync", "id"), fmt.Sprintf("sync id %d of director %q is out of range", s.ID, k.d.Name), fmt.Sprintf("1 to 255; %d, from the cluster's name, when left out", SyncID(k.c.Name)))
+		k.wrong(k.place("sync", "id"), fmt.Sprintf("sync id %d of director %q is out of range", s.ID, k.d.Name), fmt.Sprintf("1 to 255; %d, from the cluster's name, by default", SyncID(k.c.Name)))
 	}
 	if s.Interface != "" && !isInterface(s.Interface) {
 		k.wrong(k.place("sync"), fmt.Sprintf("%q is not an interface", s.Interface), `sync = "eth1", or sync = true for the one with the node's first address`)

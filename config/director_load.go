@@ -89,8 +89,8 @@ func (d *directorReader) read(name, cluster string) Director {
 		d.file.suppressed[quorumUnreached(&v)] = true // servers that could not be read are not in the sum
 	}
 	if !t.has("check") && len(v.Virtual) > 0 && !slices.ContainsFunc(v.Virtual, func(s Virtual) bool { return s.Protocol == "tcp" || s.Mark != 0 }) {
-		t.wrong(t.at(), fmt.Sprintf("director %q has no check, and a server of %s is not proved by a TCP connection", name, v.Virtual[0].Protocol),
-			`check = "dns", "radius", "sip", "udp", "ping" or another type; "on" for servers that are taken as up`)
+		t.wrong(t.at(), fmt.Sprintf("director %q has no check, and the default TCP check cannot test a %s server", name, v.Virtual[0].Protocol),
+			`check = "dns", "radius", "sip", "udp", "ping" or another type; "on" for servers that always count as up`)
 	}
 	return v
 }

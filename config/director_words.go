@@ -50,7 +50,7 @@ func ParseVirtual(text, protocol string) (Virtual, *Mistake) {
 		if _, e := strconv.Atoi(head); e == nil {
 			return wrong(fmt.Sprintf(`"fwmark:%s" for a firewall mark, else `+`"10.0.0.100:%s"`, head, head), "%q is not a virtual service", text)
 		}
-		return wrong(forms+"; host names and names of ports are not taken", "%q is not a virtual service", text)
+		return wrong(forms+"; host names and names of ports are not accepted", "%q is not a virtual service", text)
 	}
 	return Virtual{Protocol: protocol, Address: at}, nil
 }
@@ -75,7 +75,7 @@ const serverForms = `"10.0.0.21:80", "10.0.0.22:80 weight=2 forward=nat upper=10
 func parseServer(text string, s *RealServer, is6 bool) (first, last netip.AddrPort, m *Mistake) {
 	words := strings.Fields(text)
 	if len(words) == 0 {
-		return first, last, &Mistake{What: "an empty text is no server", Fix: serverForms}
+		return first, last, &Mistake{What: "a server entry is empty", Fix: serverForms}
 	}
 	if first, last, m = parseRange(words[0], is6); m != nil {
 		return first, last, m
@@ -84,9 +84,9 @@ func parseServer(text string, s *RealServer, is6 bool) (first, last netip.AddrPo
 	for _, word := range words[1:] {
 		key, value, ok := strings.Cut(word, "=")
 		if !ok || seen[key] {
-			what := fmt.Sprintf("%q in server %q is no key=value", word, words[0])
+			what := fmt.Sprintf("%q in server %q is not key=value", word, words[0])
 			if ok {
-				what = fmt.Sprintf("%s is there twice in server %q", key, words[0])
+				what = fmt.Sprintf("%s appears twice in server %q", key, words[0])
 			}
 			return first, last, &Mistake{Word: word, What: what, Fix: foreignServerWord(word)}
 		}
@@ -102,10 +102,10 @@ func parseServer(text string, s *RealServer, is6 bool) (first, last netip.AddrPo
 		case "forward":
 			s.Forward, err = Forward(value), nil
 			if !slices.Contains(forwards, s.Forward) {
-				return first, last, &Mistake{Word: word, What: fmt.Sprintf("forward=%s of server %q is none of the choices", value, words[0]), Fix: foreignServerWord(value)}
+				return first, last, &Mistake{Word: word, What: fmt.Sprintf("forward=%s of server %q is not a valid choice", value, words[0]), Fix: foreignServerWord(value)}
 			}
 		default:
-			return first, last, &Mistake{Word: word, What: fmt.Sprintf("unknown key %q in server %q", key, words[0]), Fix: "weight=, forward=, upper= and lower= can stand in a word; " + `{ address = "…", check = { … } } for a check of its own`}
+			return first, last, &Mistake{Word: word, What: fmt.Sprintf("unknown key %q in server %q", key, words[0]), Fix: "weight=, forward=, upper= and lower= are allowed in a string; " + `{ address = "…", check = { … } } for a check of its own`}
 		}
 		if err != nil {
 			return first, last, &Mistake{Word: word, What: fmt.Sprintf("%s=%s of server %q is not a whole number from 0", key, value, words[0]), Fix: key + "=2, for example"}
@@ -139,20 +139,20 @@ var foreignKeys = map[string]string{
 func foreignKey(path []string, key string) string {
 	switch {
 	case path[0] == "checks" && key == "script":
-		return `here that is type = "exec" and command = ["/etc/haven/alive.sh"]`
+		return `Haven's equivalent is type = "exec" and command = ["/etc/haven/alive.sh"]`
 	case path[0] == "checks" && key == "weight":
 		return `the weight belongs to the group that needs the check: needs = [{ check = "…", weight = 5 }]`
 	case path[0] == "groups" && (strings.HasPrefix(key, "track_") || key == "check" || key == "checks"):
-		return `here that is needs = ["haproxy"], the names of [checks.NAME]`
+		return `Haven's equivalent is needs = ["haproxy"], the names of [checks.NAME]`
 	case path[0] != "ipvs":
 		return ""
 	case key == "port" && len(path) == 2:
-		return `the port stands behind the address: virtual = "10.0.0.100:80"`
+		return `the port follows the address: virtual = "10.0.0.100:80"`
 	case key == "port":
-		return `the port stands behind the address: address = "10.0.0.21:80"`
+		return `the port follows the address: address = "10.0.0.21:80"`
 	}
 	if name := foreignKeys[key]; name != "" {
-		return "here that is " + name
+		return "Haven's equivalent is " + name
 	}
 	return ""
 }
@@ -161,7 +161,7 @@ func foreignKey(path []string, key string) string {
 func (t table) forward(key string, fallback Forward) Forward {
 	word, _ := t.values[key].(string)
 	if name, ok := strings.CutPrefix(foreignServerWord(word), "forward="); ok && name != word {
-		t.wrong(t.at(key), fmt.Sprintf("%s = %q is none of the choices", t.name(key), word), fmt.Sprintf("forward = %q", name))
+		t.wrong(t.at(key), fmt.Sprintf("%s = %q is not a valid choice", t.name(key), word), fmt.Sprintf("forward = %q", name))
 		return Forward(name)
 	}
 	return choice(t, key, fallback, forwards)
@@ -208,7 +208,7 @@ func parseRange(text string, is6 bool) (first, last netip.AddrPort, m *Mistake) 
 	if !ok {
 		if ranged && !strings.ContainsAny(strings.SplitN(end, ":", 2)[0], ".") {
 			if i := strings.LastIndexByte(begin, '.'); i >= 0 {
-				return wrong(fmt.Sprintf("%q: the last address whole", begin+"-"+begin[:i+1]+end), "%q is not a range of servers", text)
+				return wrong(fmt.Sprintf("%q: write the last address in full", begin+"-"+begin[:i+1]+end), "%q is not a range of servers", text)
 			}
 		}
 		return wrong(serverForms, "%q is not the address of a server", text)

@@ -124,7 +124,7 @@ func TestWhatHappens(t *testing.T) {
 	try := func(row []string, name, file string) {
 		t.Helper()
 		if seen[name] {
-			t.Errorf("%s is there twice", name)
+			t.Errorf("%s appears twice", name)
 		}
 		seen[name] = true
 		all := strings.Join(row, " | ")

@@ -139,8 +139,8 @@ func noTargets(device string) string {
 
 func (k *checker) fencing() {
 	if d := k.c.FenceDelay; len(k.c.Fencing) > 0 && d < k.c.Deadtime {
-		k.wrong(k.at("quorum", "fence_delay"), fmt.Sprintf("fence_delay %s is shorter than deadtime %s: the second of two nodes would shoot before it can have seen that the first one did", Span(d), Span(k.c.Deadtime)),
-			fmt.Sprintf("fence_delay = %q (deadtime and 10s, which is what it is when left out)", Span(k.c.Deadtime+fenceMargin)))
+		k.wrong(k.at("quorum", "fence_delay"), fmt.Sprintf("fence_delay %s is shorter than deadtime %s: in a fence race the second node would start too early, and both could be fenced", Span(d), Span(k.c.Deadtime)),
+			fmt.Sprintf("fence_delay = %q (deadtime plus 10s, the default)", Span(k.c.Deadtime+fenceMargin)))
 	}
 	names := map[string]string{}
 	for i := range k.c.Fencing {
@@ -150,7 +150,7 @@ func (k *checker) fencing() {
 		k.fenceTargets(d)
 		k.add(deviceKeys.check(d, fmt.Sprintf("fence device %q", d.Name), k.below("fencing", d.Name)))
 		if d.MonitorInterval < time.Second || d.MonitorInterval > MaxDuration {
-			k.wrong(k.at("fencing", d.Name, "monitor", "interval"), fmt.Sprintf("monitor interval %s of fence device %q is out of range", Span(d.MonitorInterval), d.Name), `"1s" or more, at most a year; 60s when left out`)
+			k.wrong(k.at("fencing", d.Name, "monitor", "interval"), fmt.Sprintf("monitor interval %s of fence device %q is out of range", Span(d.MonitorInterval), d.Name), `"1s" or more, at most a year; 60s by default`)
 		}
 	}
 }
@@ -198,13 +198,13 @@ func (k *checker) fenceParams(d *FenceDevice) {
 		case key == "pcmk_host_map":
 			fix = `targets = ["NODE"] and ports = { NODE = "PORT" }`
 		case strings.HasPrefix(key, "pcmk_delay"):
-			fix = "[quorum] fence_delay; the side whose groups weigh less waits longer by itself"
+			fix = "[quorum] fence_delay; the side whose groups weigh less waits longer automatically"
 		case strings.HasPrefix(key, "pcmk_"):
 			fix = "action, timeout, retries or monitor = { interval } of the device itself"
 		default:
 			continue
 		}
-		k.wrong(k.at("fencing", d.Name, "params", key), fmt.Sprintf("the parameter %q of fence device %q is not given by hand", key, d.Name), fix)
+		k.wrong(k.at("fencing", d.Name, "params", key), fmt.Sprintf("the parameter %q of fence device %q cannot be set in params", key, d.Name), fix)
 	}
 }
 
@@ -238,10 +238,10 @@ func (k *checker) watchdog() {
 	}
 	k.add(watchdogKeys.check(w, "the watchdog", k.below("watchdog")))
 	if !strings.HasPrefix(w.Device, "/dev/") || strings.Contains(w.Device, "/../") {
-		k.wrong(k.at("watchdog", "device"), fmt.Sprintf("%q is not a device", w.Device), `device = "/dev/watchdog", which is what it is when left out`)
+		k.wrong(k.at("watchdog", "device"), fmt.Sprintf("%q is not a device", w.Device), `device = "/dev/watchdog", the default`)
 	}
 	if w.Timeout > minWatchdogTimeout && w.Timeout < maxWatchdogTimeout && w.Timeout%time.Second != 0 {
-		k.wrong(k.at("watchdog", "timeout"), fmt.Sprintf("timeout %s of the watchdog is not a whole number of seconds, which is all that a driver knows", Span(w.Timeout)), fmt.Sprintf("timeout = %q", Span((w.Timeout+time.Second).Truncate(time.Second))))
+		k.wrong(k.at("watchdog", "timeout"), fmt.Sprintf("timeout %s of the watchdog is not a whole number of seconds, which the driver requires", Span(w.Timeout)), fmt.Sprintf("timeout = %q", Span((w.Timeout+time.Second).Truncate(time.Second))))
 	}
 }
 
@@ -252,7 +252,7 @@ func (k *checker) ping() {
 		a, err := netip.ParseAddr(text)
 		switch {
 		case err != nil:
-			k.wrong(where, fmt.Sprintf("ping: %q is not an IP address", text), `a literal such as "10.0.0.1", the router's for instance; host names are not taken`)
+			k.wrong(where, fmt.Sprintf("ping: %q is not an IP address", text), `a literal such as "10.0.0.1", the router's for instance; host names are not accepted`)
 			continue
 		case a.Zone() != "" || a.Is6() && a.IsLinkLocalUnicast() || a.Is4In6():
 			k.wrong(where, fmt.Sprintf("ping: %s does not mean the same host on every node", text), `an address such as "10.0.0.1" or "fd00::1"`)
@@ -266,18 +266,18 @@ func (k *checker) ping() {
 		seen[a] = true
 		for _, n := range k.c.Nodes {
 			if slices.Contains(n.Addresses, a.String()) {
-				k.wrong(where, fmt.Sprintf("ping: %s is node %q's own address, which that node always reaches", a, n.Name), "a host that is no node: the router, or a server that everybody needs")
+				k.wrong(where, fmt.Sprintf("ping: %s is node %q's own address, which that node always reaches", a, n.Name), "a host outside the cluster, such as the router or an essential server")
 			}
 		}
 		for i := range k.c.Groups {
 			for j := range k.c.Groups[i].Resources {
 				if s, ok := k.c.Groups[i].Resources[j].ServiceAddress(); ok && s == a {
-					k.wrong(where, fmt.Sprintf("ping: %s is an address of group %q, which its owner always reaches", a, k.c.Groups[i].Name), "a host that is no node: the router, or a server that everybody needs")
+					k.wrong(where, fmt.Sprintf("ping: %s is an address of group %q, which its owner always reaches", a, k.c.Groups[i].Name), "a host outside the cluster, such as the router or an essential server")
 				}
 			}
 		}
 	}
 	if len(k.c.Ping) == 1 {
-		k.warn(k.at("ping"), "ping has a single host: while that one is down, no node takes anything over", "two hosts or more that do not go down together; one that answers is enough")
+		k.warn(k.at("ping"), "ping has a single host: while it is down, no node takes anything over", "two hosts or more that do not go down together; one that answers is enough")
 	}
 }

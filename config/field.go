@@ -83,7 +83,7 @@ func choiceKey[T any, V ~string](name string, at func(*T) *V, choices ...V) fiel
 		if slices.Contains(choices, v) {
 			return "", ""
 		}
-		return "is none of the choices", name + " = " + orList(each(choices, quoted[V]))
+		return "is not a valid choice", name + " = " + orList(each(choices, quoted[V]))
 	}
 	return f
 }

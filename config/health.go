@@ -2,10 +2,10 @@ package config
 
 import "slices"
 
-// ServiceCheck is one [checks.NAME]: a proof, given again and again, that something
-// works on a node. It runs on every node that may own a group which needs it.
+// ServiceCheck is one [checks.NAME]: a periodic check that something works on a node. It runs on
+// every node that may own a group that needs it.
 //
-// It begins as a HealthCheck does, with the node itself (127.0.0.1) as the server.
+// Its HealthCheck probes the node itself (127.0.0.1) by default.
 type ServiceCheck struct {
 	Name string `json:"name"`
 	HealthCheck

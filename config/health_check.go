@@ -32,7 +32,7 @@ func (k *checker) checks() {
 		for _, g := range k.c.Groups {
 			if r := runsUnit(&g, unit); r != nil {
 				k.wrong(k.at("checks", s.Name, "everywhere"), fmt.Sprintf("check %q keeps unit %s running on every node, and group %q stops it where the group does not run", s.Name, s.Everywhere, g.Name),
-					fmt.Sprintf("take %s out of the line of group %q, or everywhere out here", wordOf(&g, r), g.Name))
+					fmt.Sprintf("take %s out of the line of group %q, or remove everywhere here", wordOf(&g, r), g.Name))
 			}
 		}
 	}
@@ -54,7 +54,7 @@ func (k *checker) serviceCheck(s *ServiceCheck) {
 	case needsPort && s.Port == 0 && s.Type.Port() == 0:
 		k.wrong(p.place("port"), lacks(s, "port"), "port = 80")
 	case s.Type == CheckExec && s.Convention != ConventionPlain:
-		k.wrong(p.place("convention"), fmt.Sprintf("convention = %q of %s is for the servers of a director", s.Convention, p.who), "leave it out: 0 is well, everything else is not")
+		k.wrong(p.place("convention"), fmt.Sprintf("convention = %q of %s is for the servers of a director", s.Convention, p.who), "leave it out: exit code 0 passes, any other fails")
 	}
 	if example, ok := subjects[s.Type]; ok {
 		key := string(s.Type)
@@ -66,12 +66,12 @@ func (k *checker) serviceCheck(s *ServiceCheck) {
 			}[s.Type]), fix)
 		}
 	} else if s.Subject != "" {
-		k.wrong(p.place("type"), fmt.Sprintf("%s looks at %q, which its type does not", p.who, s.Subject), "leave it out")
+		k.wrong(p.place("type"), fmt.Sprintf("%s has the subject %q, which its type does not use", p.who, s.Subject), "leave it out")
 	}
 	switch {
 	case s.Everywhere == "":
 	case s.Type == CheckUnit && s.Everywhere != s.Subject:
-		k.wrong(p.place("everywhere"), fmt.Sprintf("%s looks at %s and keeps %s running", p.who, s.Subject, s.Everywhere), "the same unit")
+		k.wrong(p.place("everywhere"), fmt.Sprintf("%s checks %s but keeps %s running", p.who, s.Subject, s.Everywhere), "the same unit")
 	case s.Type != CheckUnit:
 		if fix := subjectFix(CheckUnit, s.Everywhere); fix != "" {
 			k.wrong(p.place("unit"), fmt.Sprintf("%q is not the name of a systemd unit", s.Everywhere), fix)
@@ -87,7 +87,7 @@ func subjectFix(kind CheckType, subject string) string {
 		base := strings.TrimSuffix(unitWithSuffix(subject), filepath.Ext(unitWithSuffix(subject)))
 		switch {
 		case len(subject) > 255 || strings.ContainsFunc(subject, func(r rune) bool { return !strings.ContainsRune(`:-_.\@`, r) && !isName(string(r), 1) }) || strings.HasPrefix(base, "@"):
-			return example + ", or with its ending: \"run-nfs.mount\""
+			return example + ", or with its suffix: \"run-nfs.mount\""
 		case strings.HasSuffix(base, "@"):
 			return fmt.Sprintf("unit = %q: a template alone does not run", base+"INSTANCE")
 		}
@@ -175,12 +175,12 @@ func (k *checker) needs() {
 			case seen[n.Check]:
 				k.wrong(where, fmt.Sprintf("group %q needs check %q twice", g.Name, n.Check), "each check once")
 			case s.Type == CheckUnit && runsUnit(g, unitWithSuffix(s.Subject)) != nil:
-				k.wrong(where, fmt.Sprintf("group %q needs check %q, which looks at unit %s, and starts that unit itself: nowhere else would it ever be well", g.Name, n.Check, s.Subject),
-					fmt.Sprintf("take %s out of the line for a service that runs on every node; or leave the need out: the group watches what it starts", wordOf(g, runsUnit(g, unitWithSuffix(s.Subject)))))
+				k.wrong(where, fmt.Sprintf("group %q needs check %q, which checks unit %s, but starts that unit itself: the check would fail on every other node", g.Name, n.Check, s.Subject),
+					fmt.Sprintf("take %s out of the line for a service that runs on every node; or leave the need out: the group already monitors its resources", wordOf(g, runsUnit(g, unitWithSuffix(s.Subject)))))
 			}
 			seen[n.Check] = true
 			if n.Weight < 0 || n.Weight > maxNeedWeight {
-				fix := fmt.Sprintf("a number from 1 to %d: the more, the lower a node ranks where the check fails; without a weight it does not own the group while another node could", maxNeedWeight)
+				fix := fmt.Sprintf("a number from 1 to %d: the higher, the lower a node ranks where the check fails; without a weight it does not own the group while another node could", maxNeedWeight)
 				if n.Weight < 0 && -n.Weight <= maxNeedWeight {
 					fix = fmt.Sprintf("weight = %d: %s", -n.Weight, fix)
 				}
@@ -188,12 +188,12 @@ func (k *checker) needs() {
 			}
 		}
 		if len(g.Needs) > 0 && len(g.Nodes) == 1 {
-			k.warn(k.at("groups", g.Name, "needs"), fmt.Sprintf("group %q can run on %s only: it stays there when a check that it needs fails, which is reported and nothing else", g.Name, g.Nodes[0]), "another node for it, or leave needs out")
+			k.warn(k.at("groups", g.Name, "needs"), fmt.Sprintf("group %q can run on %s only: it stays there when a check that it needs fails, and the failure is only reported", g.Name, g.Nodes[0]), "another node for it, or leave needs out")
 		}
 	}
 	for _, s := range k.c.Checks {
 		if !needed[s.Name] {
-			k.warn(k.at("checks", s.Name), fmt.Sprintf("no group needs check %q: it runs nowhere", s.Name), fmt.Sprintf("{ line = \"…\", needs = [%s] } for a group, or take it out", quoteText(s.Name)))
+			k.warn(k.at("checks", s.Name), fmt.Sprintf("no group needs check %q: it runs nowhere", s.Name), fmt.Sprintf("{ line = \"…\", needs = [%s] } for a group, or remove it", quoteText(s.Name)))
 		}
 	}
 }

@@ -28,9 +28,9 @@ func Word(word string) (Resource, []Mistake) {
 	}
 	switch {
 	case strings.HasPrefix(word, "#"):
-		return mistake(fmt.Sprintf("%q in a line is no comment", word), "put the comment behind the closing quote, or on a line of its own")
+		return mistake(fmt.Sprintf("%q does not start a comment inside a group's line", word), "put the comment after the closing quote, or on a line of its own")
 	case word == `\`:
-		return mistake(`a lone \ is no resource`, `a continued line ends in \ with nothing behind it, neither blanks nor a comment`)
+		return mistake(`a lone \ is not a resource`, `a continued line ends in \ with nothing after it, neither spaces nor a comment`)
 	}
 
 	if addr, ok := literal(word); ok {
@@ -258,7 +258,7 @@ func preferredNodes(name, word string, nodes []Node) ([]string, []Mistake) {
 		i := slices.IndexFunc(nodes, func(node Node) bool { return node.Name == n })
 		switch {
 		case n == "":
-			mistakes = append(mistakes, Mistake{Word: word, What: fmt.Sprintf("%q has an empty node name", word), Fix: "n1,n2 without blanks or empty names"})
+			mistakes = append(mistakes, Mistake{Word: word, What: fmt.Sprintf("%q has an empty node name", word), Fix: "n1,n2 without spaces or empty names"})
 		case i < 0:
 			mistakes = append(mistakes, Mistake{Word: word, What: fmt.Sprintf("group %q names %q, which is not a node", name, n), Fix: "the first word of a line is the preferred node; " + suggestNode(nodes, n)})
 		case nodes[i].Witness:

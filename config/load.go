@@ -141,7 +141,7 @@ func (d *document) syntax(err error) Problem {
 	if what == "" {
 		what = strings.TrimPrefix(pe.Error(), "toml: ")
 	}
-	return Problem{Place: p, What: "not TOML: " + what, Fix: `key = "text", key = 1, key = true, key = ["a", "b"], or a [table]; texts stand in quotes`}
+	return Problem{Place: p, What: "not TOML: " + what, Fix: `key = "text", key = 1, key = true, key = ["a", "b"], or a [table]; text needs quotes`}
 }
 
 // keysAsWritten reports mistakes that decoding would hide: unquoted dots, duplicate keys, and keys
@@ -161,7 +161,7 @@ func (r *reader) keysAsWritten() map[string][]string {
 		p := r.doc.place(e.key)
 		if e.list && len(e.path) == 3 && e.path[0] == "ipvs" && e.path[2] == "servers" {
 			if !r.skip[joined(e.path)] {
-				r.wrong(p, fmt.Sprintf("%s: servers are one list here", p.Excerpt), `servers = [{ address = "10.0.0.21:80", weight = 2 }, "10.0.0.22:80"] below `+fmt.Sprintf("[ipvs.%s]", quoteKey(e.path[1])))
+				r.wrong(p, fmt.Sprintf("%s: servers must be a single list", p.Excerpt), `servers = [{ address = "10.0.0.21:80", weight = 2 }, "10.0.0.22:80"] below `+fmt.Sprintf("[ipvs.%s]", quoteKey(e.path[1])))
 				r.skip[joined(e.path)] = true
 			}
 			continue
@@ -169,7 +169,7 @@ func (r *reader) keysAsWritten() map[string][]string {
 		if !e.header && e.parts > 1 {
 			table := e.path[:len(e.path)-e.parts]
 			name := strings.Join(e.path[len(table):], ".")
-			r.wrong(p, fmt.Sprintf("the dots in %s are not quoted: TOML takes it for tables within tables", p.Excerpt[p.Column-1:min(p.Column-1+p.Length, len(p.Excerpt))]),
+			r.wrong(p, fmt.Sprintf("the dots in %s are not quoted: TOML reads it as nested tables", p.Excerpt[p.Column-1:min(p.Column-1+p.Length, len(p.Excerpt))]),
 				fmt.Sprintf("%s = … for a name with dots; for a key of a table write the table as [table] with the key below it", quoteText(name)))
 			r.skip[joined(e.path[:len(table)+1])] = true
 			intended[joined(table)] = append(intended[joined(table)], name)
@@ -299,7 +299,7 @@ func (f *file) misplaced(t table, name string) bool {
 			return false // a node's addresses
 		}
 	}
-	t.wrong(t.keyAt(name), fmt.Sprintf("%s stands below [%s]", name, t.path[0]), t.rightPlace(name))
+	t.wrong(t.keyAt(name), fmt.Sprintf("%s is misplaced under [%s]", name, t.path[0]), t.rightPlace(name))
 	return true
 }
 
@@ -323,7 +323,7 @@ func (f *file) cluster() Cluster {
 func (f *file) nodes() []Node {
 	const example = `n1 = ["10.0.0.11"], or n1 = { addresses = ["10.0.0.11"], witness = true }`
 	var nodes []Node
-	t, ok := f.sub("nodes", "[nodes] with one line a node: "+example)
+	t, ok := f.sub("nodes", "[nodes] with one line per node: "+example)
 	if !ok {
 		f.suppressed[noNodes] = f.has("nodes")
 		return nil
@@ -373,7 +373,7 @@ func (f *file) quorum(c *Cluster) {
 	if len(c.Voters()) < 2 {
 		for _, key := range []string{"two_node", "fence_delay"} {
 			if t.has(key) {
-				t.warn(t.at(key), key+" is for nodes that vote with others; here one votes", "leave it out")
+				t.warn(t.at(key), key+" has no effect with a single voting node", "leave it out")
 			}
 		}
 	} else if t.has("fence_delay") && len(c.Fencing) == 0 {
@@ -383,7 +383,7 @@ func (f *file) quorum(c *Cluster) {
 
 func (f *file) groups(c *Cluster, failback bool) []Group {
 	defined, used := f.resources()
-	t, ok := f.sub("groups", `[groups] with one line a group: web = "n1 10.0.0.100/24"`)
+	t, ok := f.sub("groups", `[groups] with one line per group: web = "n1 10.0.0.100/24"`)
 	if !ok {
 		f.unused(used)
 		return nil
@@ -470,7 +470,7 @@ func (f *file) limit(t table, g *Group, nodes []Node) {
 	}
 	for _, name := range g.Nodes[:g.Preferred] {
 		if !slices.Contains(names, name) {
-			t.wrong(t.at("nodes"), fmt.Sprintf("group %q prefers node %q, which its nodes leave out", g.Name, name), fmt.Sprintf("add %q to nodes, or name another node first in the line", name))
+			t.wrong(t.at("nodes"), fmt.Sprintf("group %q prefers node %q, which is not in its nodes list", g.Name, name), fmt.Sprintf("add %q to nodes, or name another node first in the line", name))
 		}
 	}
 	if len(f.mistakes) == before {

@@ -45,7 +45,7 @@ func DropNode(text, name string) (string, error) {
 		return slices.Equal(e.path, []string{"nodes", name}) && e.parts == 1 && !e.header
 	})
 	if i < 0 {
-		return "", fmt.Errorf("there is no [nodes] with a line for %s: take it out by hand and apply the file", name)
+		return "", fmt.Errorf("there is no [nodes] with a line for %s: remove it by hand and apply the file", name)
 	}
 	begin, end := doc.entries[i].key.begin, doc.entries[i].value.end
 	begin = strings.LastIndexByte(text[:begin], '\n') + 1
@@ -64,7 +64,7 @@ func checked(text, node string, there bool) (string, error) {
 		return "", err
 	}
 	if _, ok := loaded.Cluster.Node(node); ok != there {
-		return "", fmt.Errorf("[nodes] is written in a way that only people can change: do it by hand for %s, and apply the file", node)
+		return "", fmt.Errorf("[nodes] has a layout that cannot be edited automatically: do it by hand for %s, and apply the file", node)
 	}
 	return text, nil
 }

@@ -50,7 +50,7 @@ func describeLastNode(c *Cluster) string {
 	case len(unable) == 0:
 		return fmt.Sprintf("%s (two_node = %q)\n", last, c.TwoNode)
 	case len(able) == 0:
-		return fmt.Sprintf("two of the %d nodes that vote have to be there: %s\n", len(voters), reason)
+		return fmt.Sprintf("two of the %d voting nodes must be online: %s\n", len(voters), reason)
 	}
 	return fmt.Sprintf("%s (two_node = %q), but not of %s: %s\n", last, c.TwoNode, strings.Join(unable, ", nor of "), reason)
 }

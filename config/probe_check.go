@@ -96,10 +96,10 @@ func (k *probeChecker) check(c *HealthCheck, types []CheckType) {
 			k.program(k.place("command"), "command of "+k.who, c.Command)
 		}
 		if !slices.Contains(Conventions, c.Convention) {
-			k.wrong(k.place("convention"), fmt.Sprintf("convention = %q is none of the choices", c.Convention), `convention = "plain", "ldirectord" or "keepalived"`)
+			k.wrong(k.place("convention"), fmt.Sprintf("convention = %q is not a valid choice", c.Convention), `convention = "plain", "ldirectord" or "keepalived"`)
 		}
 		if c.User != "" && !isName(strings.TrimPrefix(c.User, "_"), 32) {
-			k.wrong(k.place("user"), fmt.Sprintf("%q is not the name of a user", c.User), `user = "nobody", which is what it is when left out`)
+			k.wrong(k.place("user"), fmt.Sprintf("%q is not the name of a user", c.User), `user = "nobody", the default`)
 		}
 	}
 }
@@ -126,7 +126,7 @@ func (k *probeChecker) timing(c *HealthCheck) {
 		k.wrong(k.place("retry_delay"), k.who+" has a retry_delay without retry", "retry = 1, or leave it out")
 	}
 	if c.Timeout > 5*c.Interval && c.Interval >= minCheckInterval {
-		k.warn(k.place("timeout"), fmt.Sprintf("%s has a timeout of %s and an interval of %s: what hangs is noticed after the timeout, and the interval says little", k.who, Span(c.Timeout), Span(c.Interval)), "a shorter timeout, or a longer interval")
+		k.warn(k.place("timeout"), fmt.Sprintf("%s has a timeout of %s and an interval of %s: a hang is detected only after the timeout, whatever the interval", k.who, Span(c.Timeout), Span(c.Interval)), "a shorter timeout, or a longer interval")
 	}
 }
 
@@ -147,7 +147,7 @@ func (k *probeChecker) texts(c *HealthCheck) {
 	web := c.Type == CheckHTTP || c.Type == CheckHTTPS
 	printable := func(key, text string) {
 		if strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
-			k.wrong(k.place(key), fmt.Sprintf("%s = %q of %s has blanks or control characters in it", key, text, k.who), "leave them out; in a path a blank is %20")
+			k.wrong(k.place(key), fmt.Sprintf("%s = %q of %s has spaces or control characters in it", key, text, k.who), "leave them out; in a path a space is %20")
 		}
 	}
 	if web {
@@ -157,7 +157,7 @@ func (k *probeChecker) texts(c *HealthCheck) {
 			printable("path", c.Path)
 		}
 		if !slices.Contains(methods, c.Method) {
-			k.wrong(k.place("method"), fmt.Sprintf("method = %q of %s is none of the choices", c.Method, k.who), "method = "+strings.Join(methods, ", "))
+			k.wrong(k.place("method"), fmt.Sprintf("method = %q of %s is not a valid choice", c.Method, k.who), "method = "+strings.Join(methods, ", "))
 		}
 		if c.Method == "HEAD" && (c.Expect != "" || c.Match != "" || c.Digest != "") {
 			k.wrong(k.place("method"), fmt.Sprintf("the answer to HEAD has no body, and %s expects something in it", k.who), `method = "GET"`)
@@ -173,7 +173,7 @@ func (k *probeChecker) texts(c *HealthCheck) {
 
 func (k *probeChecker) send(c *HealthCheck) {
 	if c.Type == CheckSIP && c.Send != "" && c.Send != "udp" && c.Send != "tcp" {
-		k.wrong(k.place("send"), fmt.Sprintf("send = %q of %s is none of the choices", c.Send, k.who), `send = "udp" or "tcp": over which its OPTIONS go`)
+		k.wrong(k.place("send"), fmt.Sprintf("send = %q of %s is not a valid choice", c.Send, k.who), `send = "udp" or "tcp": the transport for OPTIONS`)
 	}
 	if (c.Type == CheckLDAP || c.Type == CheckLDAPS) && c.Send != "" && !strings.Contains(c.Send, "=") {
 		k.wrong(k.place("send"), fmt.Sprintf("send = %q of %s is not the DN of an entry", c.Send, k.who), `send = "dc=example,dc=com"`)
@@ -183,7 +183,7 @@ func (k *probeChecker) send(c *HealthCheck) {
 		if what == "" {
 			what = "the DN of an entry"
 		}
-		k.wrong(k.place("expect"), k.who+" expects something and asks for nothing", fmt.Sprintf(`send = "…": %s`, what))
+		k.wrong(k.place("expect"), k.who+" expects a reply but sends no request", fmt.Sprintf(`send = "…": %s`, what))
 	}
 }
 
@@ -200,7 +200,7 @@ func (k *probeChecker) answer(c *HealthCheck) {
 	}
 	if c.Match != "" {
 		if _, err := regexp.Compile(c.Match); err != nil {
-			k.wrong(k.place("match"), fmt.Sprintf("match = %q of %s is not a regular expression: %v", c.Match, k.who, err), "an expression as RE2 has them; '…' in single quotes needs no doubled backslashes")
+			k.wrong(k.place("match"), fmt.Sprintf("match = %q of %s is not a regular expression: %v", c.Match, k.who, err), "an RE2 expression; '…' in single quotes needs no doubled backslashes")
 		}
 	}
 }
@@ -214,7 +214,7 @@ func (k *probeChecker) references(c *HealthCheck) {
 		}
 	}
 	if c.Record != "" && !slices.Contains(records, c.Record) {
-		k.wrong(k.place("record"), fmt.Sprintf("record = %q is none of the choices", c.Record), suggest(c.Record, records, nil, "the types of records are"))
+		k.wrong(k.place("record"), fmt.Sprintf("record = %q is not a valid choice", c.Record), suggest(c.Record, records, nil, "the types of records are"))
 	}
 	for _, f := range []struct{ key, path string }{{"ca", c.CA}, {"password_file", c.PasswordFile}, {"secret_file", c.SecretFile}} {
 		if f.path != "" && !filepath.IsAbs(f.path) {
@@ -250,10 +250,10 @@ func cutPort(text string) (host, port string, ok bool) {
 // secrets checks that each secret has only one source. No message shows a password.
 func (k *probeChecker) secrets(c *HealthCheck) {
 	if c.Password != "" && c.PasswordFile != "" {
-		k.wrong(k.place("password_file"), k.who+" has a password and a password_file", "one of the two; a file with mode 0600 is the better one")
+		k.wrong(k.place("password_file"), k.who+" has a password and a password_file", "one of the two; a file with mode 0600 is safer")
 	}
 	if c.Secret != "" && c.SecretFile != "" {
-		k.wrong(k.place("secret_file"), k.who+" has a secret and a secret_file", "one of the two; a file with mode 0600 is the better one")
+		k.wrong(k.place("secret_file"), k.who+" has a secret and a secret_file", "one of the two; a file with mode 0600 is safer")
 	}
 }
 
@@ -279,6 +279,6 @@ func (k *probeChecker) login(c *HealthCheck) {
 		}
 	}
 	if (c.Type == CheckLDAP || c.Type == CheckLDAPS) && c.Login != "" && !password {
-		k.wrong(k.place("login"), k.who+" has a login and no password", `password_file = "/etc/haven/check.pass", or leave login out to bind as nobody`)
+		k.wrong(k.place("login"), k.who+" has a login and no password", `password_file = "/etc/haven/check.pass", or leave login out to bind anonymously`)
 	}
 }

@@ -52,7 +52,7 @@ func (t table) checkType(where Place, text string, fallback CheckType, known []C
 		names[i] = string(c)
 	}
 	if slices.Contains(NodeCheckTypes, CheckType(text)) {
-		t.wrong(where, fmt.Sprintf("a check of type %s looks at a node itself, not at a server", text), fmt.Sprintf("[checks.NAME] with %[1]s = \"…\" for a group that needs it, or another type: %[2]s", text, strings.Join(names, ", ")))
+		t.wrong(where, fmt.Sprintf("a check of type %s inspects the node itself, not a server", text), fmt.Sprintf("[checks.NAME] with %[1]s = \"…\" for a group that needs it, or another type: %[2]s", text, strings.Join(names, ", ")))
 		return fallback
 	}
 	t.wrong(where, fmt.Sprintf("%q is not a type of check", text), suggest(text, names, foreignChecks, "the types are"))
@@ -91,7 +91,7 @@ func (t table) address(key string, fallback netip.Addr) netip.Addr {
 	}
 	a, err := netip.ParseAddr(text)
 	if _, ok := t.values[key].(string); ok && (err != nil || a.Is4In6() || a.Zone() != "" || a.IsUnspecified()) {
-		t.wrong(t.at(key), fmt.Sprintf("%q is not an IP address", text), fmt.Sprintf(`a literal such as %s = "10.0.0.21"; host names are not taken`, key))
+		t.wrong(t.at(key), fmt.Sprintf("%q is not an IP address", text), fmt.Sprintf(`a literal such as %s = "10.0.0.21"; host names are not accepted`, key))
 		return fallback
 	}
 	return a

@@ -11,7 +11,7 @@ import (
 // unused warns about resources that no line names.
 func (f *file) unused(names map[string]bool) {
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		f.warn(f.doc.at("resources", name), fmt.Sprintf("[resources.%s] is in no group", quoteKey(name)), fmt.Sprintf("name %s in a group's line, or take it out", name))
+		f.warn(f.doc.at("resources", name), fmt.Sprintf("[resources.%s] is in no group", quoteKey(name)), fmt.Sprintf("name %s in a group's line, or remove it", name))
 	}
 }
 
@@ -38,7 +38,7 @@ func (f *file) resources() (map[string]Resource, map[string]bool) {
 		if name == "" || len(name) > 200 || strings.ContainsFunc(name, func(r rune) bool {
 			return r <= ' ' || r == ',' || r == '#' || r == 0x7f || r == 0x85 || r == 0xa0 || r == 0xfffd
 		}) || strings.Contains(name, "::") || name[0] == '-' || len(strings.Fields(name)) != 1 {
-			t.wrong(t.keyAt(name), fmt.Sprintf("%q is not a name for a resource", name), "1 to 200 printable characters without blanks, commas, # or ::, the first one no dash")
+			t.wrong(t.keyAt(name), fmt.Sprintf("%q is not a valid name for a resource", name), "1 to 200 printable characters without spaces, commas, # or ::, not starting with a dash")
 			continue
 		}
 		defined[name] = f.resource(name, long)

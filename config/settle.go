@@ -37,9 +37,9 @@ func (k *checker) twoNode() {
 	}
 	where := k.first([]string{"quorum", "two_node"}, device)
 	if bare := unfenced(c, c.Voters()); c.TwoNode == TwoNodeFence && len(bare) > 0 {
-		what := `two_node = "fence" lets a node go on alone after it has fenced the other one`
+		what := `two_node = "fence" lets a node continue alone after it has fenced the other one`
 		if len(c.Fencing) > 0 {
-			what += ", and is what two_node is where there is [fencing]"
+			what += ", and is the default with [fencing]"
 		}
 		k.wrong(where, fmt.Sprintf("%s; there is no fence device for %s", what, quotedList(bare)), deviceFor(bare[0])+`, or two_node = "takeover" or "stop", or a witness as third vote`)
 	}
@@ -49,15 +49,15 @@ func (k *checker) twoNode() {
 	where = k.at("quorum", "boot_alone")
 	switch {
 	case c.TwoNode == StopAlone && c.BootAlone == BootTakeover:
-		k.wrong(where, `boot_alone = "takeover" and two_node = "stop" undo each other: one says that a node goes on alone, the other that none does`, `boot_alone = "wait", or two_node = "takeover"`)
+		k.wrong(where, `boot_alone = "takeover" and two_node = "stop" contradict each other: the first lets a node continue alone, the second forbids it`, `boot_alone = "wait", or two_node = "takeover"`)
 	case c.TwoNode != TwoNodeFence && c.BootAlone == BootFence:
-		k.wrong(where, fmt.Sprintf(`boot_alone = "fence" and two_node = %q undo each other: nobody is fenced for going on alone`, c.TwoNode), `two_node = "fence", or boot_alone = "wait"`)
+		k.wrong(where, fmt.Sprintf(`boot_alone = "fence" and two_node = %q contradict each other: that two_node never fences`, c.TwoNode), `two_node = "fence", or boot_alone = "wait"`)
 	case c.TwoNode == TwoNodeFence && c.BootAlone == BootTakeover:
-		k.wrong(where, `boot_alone = "takeover" and two_node = "fence" undo each other: a node that boots and does not hear the other one would start what that one runs, without fencing it`, `boot_alone = "wait" or "fence"`)
+		k.wrong(where, `boot_alone = "takeover" and two_node = "fence" contradict each other: a node that boots and does not hear the other one would start that node's groups, without fencing it`, `boot_alone = "wait" or "fence"`)
 	}
 	if c.TwoNode == TwoNodeFence && c.NoQuorum == QuorumStop && len(unfenced(c, c.Voters())) == 0 && !watchdogDevices(c) {
-		k.warn(k.first([]string{"quorum", "no_quorum"}, device), `no_quorum = "stop" with two_node = "fence": when one of two nodes dies, the other one stops its groups too and starts them again after the shot`,
-			`no_quorum = "freeze", which is what it is when left out and no group requires quorum: they run on, for nobody takes them over before a shot`)
+		k.warn(k.first([]string{"quorum", "no_quorum"}, device), `no_quorum = "stop" with two_node = "fence": when one of two nodes dies, the other one stops its groups too and starts them again after fencing`,
+			`no_quorum = "freeze", the default unless a group requires quorum: groups keep running, because a failover needs fencing first`)
 	}
 }
 
@@ -84,20 +84,20 @@ func (k *checker) requirement(g *Group) {
 	switch g.Requires {
 	case RequiresQuorum:
 		if takeover {
-			k.wrong(where, fmt.Sprintf(`group %q requires quorum, and two_node = "takeover" lets one of two nodes decide without it: they undo each other`, g.Name),
+			k.wrong(where, fmt.Sprintf(`group %q requires quorum, and two_node = "takeover" lets one of two nodes decide without it: they contradict each other`, g.Name),
 				`a witness as third vote, or [quorum] two_node = "stop", or requires = "nothing"`)
 		}
 		if c.NoQuorum == QuorumFreeze || c.NoQuorum == QuorumIgnore {
-			k.wrong(where, fmt.Sprintf("group %q requires quorum: others start it when this node's right to run it has surely ended, and no_quorum = %q keeps it from stopping by then", g.Name, c.NoQuorum),
+			k.wrong(where, fmt.Sprintf("group %q requires quorum: another node starts it when the owner's hold has expired, but no_quorum = %q keeps it running", g.Name, c.NoQuorum),
 				`no_quorum = "stop", or requires = "fencing"`)
 		}
 	case RequiresFencing:
 		if takeover {
-			k.wrong(where, fmt.Sprintf(`group %q requires fencing, and two_node = "takeover" lets both nodes go on at once when the network between them is cut: both would shoot`, g.Name),
-				`[quorum] two_node = "fence", where one of the two shoots first, or "stop", or a witness as third vote`)
+			k.wrong(where, fmt.Sprintf(`group %q requires fencing, and two_node = "takeover" lets both nodes continue when the network between them is cut: they would fence each other`, g.Name),
+				`[quorum] two_node = "fence", where one of the two fences first, or "stop", or a witness as third vote`)
 		}
 		if bare := unfenced(c, g.Nodes); len(bare) > 0 {
-			k.wrong(where, fmt.Sprintf("group %q requires fencing, and there is no fence device for %s, where it can run: it would never leave", g.Name, quotedList(bare)),
+			k.wrong(where, fmt.Sprintf("group %q requires fencing, and there is no fence device for %s, where it can run: it could never fail over from there", g.Name, quotedList(bare)),
 				deviceFor(bare[0])+", or nodes = […] without that node")
 		}
 	}
@@ -118,19 +118,19 @@ func (k *checker) devices(two bool) {
 		}
 		where := k.at("fencing", d.Name, "agent")
 		if two {
-			k.wrong(where, fmt.Sprintf("fence device %q is the watchdog, and there are two votes: cut off from each other, neither node has the majority, so both watchdogs reset and neither may count on it", d.Name),
+			k.wrong(where, fmt.Sprintf("fence device %q is the watchdog, and there are two votes: cut off from each other, neither node has the majority, so both watchdogs reset and neither can rely on it", d.Name),
 				"a witness as third vote, or a fence agent that switches the power, such as fence_ipmilan")
 		}
 		if c.Watchdog.Mode != WatchdogRequired {
-			k.wrong(where, fmt.Sprintf("fence device %q counts on the watchdog of %s, and no watchdog is required to be there", d.Name, quotedList(d.Targets)), "[watchdog] (mode = \"required\", which is what it is when left out)")
+			k.wrong(where, fmt.Sprintf("fence device %q relies on the watchdog of %s, but the watchdog is not required", d.Name, quotedList(d.Targets)), "[watchdog] (mode = \"required\", the default)")
 		}
 		if c.NoQuorum == QuorumFreeze || c.NoQuorum == QuorumIgnore {
-			k.wrong(k.first([]string{"quorum", "no_quorum"}, []string{"fencing", d.Name}), fmt.Sprintf("no_quorum = %q keeps groups running without a majority, and the watchdog (fence device %q) resets the node for it: they undo each other", c.NoQuorum, d.Name),
-				`no_quorum = "stop", which is what it is when left out`)
+			k.wrong(k.first([]string{"quorum", "no_quorum"}, []string{"fencing", d.Name}), fmt.Sprintf("no_quorum = %q keeps groups running without a majority, and the watchdog (fence device %q) resets the node for it: they contradict each other", c.NoQuorum, d.Name),
+				`no_quorum = "stop", the default`)
 		}
 	}
 	if manual {
-		k.warn(k.at("fencing", c.Fencing[0].Name), "all fencing is manual: after every failure of a node, what requires fencing waits until somebody has made sure that it is off and said so", "a device that switches the power, such as fence_ipmilan, at level 1, and the manual one at level 2")
+		k.warn(k.at("fencing", c.Fencing[0].Name), "all fencing is manual: after every failure of a node, groups that require fencing wait until an operator confirms that it is off", "a device that switches the power, such as fence_ipmilan, at level 1, and the manual one at level 2")
 	}
 	k.levels()
 	for i := range c.Fencing {
@@ -145,8 +145,8 @@ func (k *checker) devices(two bool) {
 			}
 		}
 		if len(alone) > 0 {
-			k.warn(k.at("fencing", d.Name), fmt.Sprintf("fence device %q (%s) is the only one for %s and usually shares the power of what it switches: where that fails, fencing fails too and what requires it waits for an operator", d.Name, d.Agent, quotedList(alone)),
-				`a second device at level = 2: a switched power outlet (fence_apc, fence_eaton_snmp, …), or agent = "manual" to say that you know`)
+			k.warn(k.at("fencing", d.Name), fmt.Sprintf("fence device %q (%s) is the only one for %s and usually shares the node's power supply: in a power cut fencing fails too, and groups that require it wait for an operator", d.Name, d.Agent, quotedList(alone)),
+				`a second device at level = 2: a switched power outlet (fence_apc, fence_eaton_snmp, …), or agent = "manual" to accept this`)
 		}
 	}
 }
@@ -165,7 +165,7 @@ func (k *checker) levels() {
 			})
 			if beside >= 0 {
 				k.wrong(k.at("fencing", d.Name), fmt.Sprintf("fence device %q (%s) is at level %d of %q together with %q: all devices of a level must succeed, and a level with %s never does", d.Name, d.Agent, d.Level, t, k.c.Fencing[beside].Name, d.Agent),
-					fmt.Sprintf("level = %d for %s: it is tried where the others fail", min(d.Level+1, maxFenceLevel), d.Name))
+					fmt.Sprintf("level = %d for %s: it is tried if the others fail", min(d.Level+1, maxFenceLevel), d.Name))
 				break
 			}
 		}
@@ -254,7 +254,7 @@ func Settle(c *Cluster, at Locate) (mistakes, warnings Problems) {
 		used = used || g.Requires == RequiresFencing || slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.OnFailure == FailFence })
 	}
 	if len(c.Fencing) > 0 && !used && len(c.Groups) > 0 {
-		k.warn(k.at("fencing", c.Fencing[0].Name), "nothing requires fencing: the devices are used by order only (haven node fence)", `requires = "fencing" in the groups that must never run twice`)
+		k.warn(k.at("fencing", c.Fencing[0].Name), "nothing requires fencing: the devices are used only on an operator's order (haven node fence)", `requires = "fencing" in the groups that must never run twice`)
 	}
 	return k.mistakes, k.warnings
 }
@@ -265,13 +265,13 @@ func (k *checker) weakRequirement(g *Group, storage bool) {
 	if g.Requires == RequiresQuorum && !g.AddressesOnly() && c.Watchdog.Mode != WatchdogRequired && (!storage || g.SplitBrain) {
 		taken := "never taken over from one"
 		if c.Watchdog.On() {
-			taken = "taken over only from one that has armed a watchdog all the same"
+			taken = "taken over only from one that has armed a watchdog"
 		}
-		k.warn(k.at("groups", g.Name, "requires"), fmt.Sprintf("group %q requires quorum and there is no required watchdog: nobody can know that a silent owner has stopped it, so it is %s (groups of addresses alone, and of directors with them, are)", g.Name, taken),
+		k.warn(k.at("groups", g.Name, "requires"), fmt.Sprintf("group %q requires quorum and there is no required watchdog: other nodes cannot know that a silent owner has stopped it, so it is %s (groups of only addresses and their directors need no watchdog)", g.Name, taken),
 			`[watchdog], or requires = "nothing" or "fencing"`)
 	}
 	if g.Requires == RequiresNothing && c.NoQuorum == QuorumIgnore && (len(c.Voters()) != 2 || c.TwoNode == StopAlone) {
-		k.warn(k.first([]string{"quorum", "no_quorum"}), fmt.Sprintf(`no_quorum = "ignore" and group %q requires nothing: where the network is cut, it runs on both sides for as long as that lasts`, g.Name), `no_quorum = "freeze" or "stop"`)
+		k.warn(k.first([]string{"quorum", "no_quorum"}), fmt.Sprintf(`no_quorum = "ignore" and group %q requires nothing: it runs on both sides for as long as the network is cut`, g.Name), `no_quorum = "freeze" or "stop"`)
 	}
 }
 
@@ -299,14 +299,14 @@ func (k *checker) storage(g *Group, r *Resource) {
 	if r.Agent != r.Name {
 		name += ", " + r.Agent
 	}
-	const cutOff = "a node that is cut off could go on writing while another one takes over"
+	const cutOff = "a node that is cut off could keep writing while another one takes over"
 	accept := fmt.Sprintf(`if you accept that both nodes may write at once, split_brain = "accepted" in group %q (for Heartbeat's files: havend --split-brain accepted)`, g.Name)
 	switch {
 	case g.Requires == RequiresFencing && g.SplitBrain:
 		k.warn(k.at("groups", g.Name, "split_brain"), fmt.Sprintf(`split_brain = "accepted" has no effect on group %q: it requires fencing`, g.Name), `leave it out, or requires = "nothing"`)
 	case g.SplitBrain || g.Requires == RequiresFencing:
 	case g.Requires == RequiresQuorum && c.Watchdog.Mode != WatchdogRequired:
-		k.wrong(where, fmt.Sprintf("group %q holds storage (%s) and requires quorum without a required watchdog: nothing ends a stop that hangs, and %s", g.Name, name, cutOff), `[watchdog], or requires = "fencing" and a [fencing.NAME] for each of its nodes`)
+		k.wrong(where, fmt.Sprintf("group %q holds storage (%s) and requires quorum without a required watchdog: a stop could hang forever, and %s", g.Name, name, cutOff), `[watchdog], or requires = "fencing" and a [fencing.NAME] for each of its nodes`)
 	case g.Requires == RequiresQuorum:
 	case g.RequiresWritten && len(c.Fencing) > 0:
 		k.wrong(where, fmt.Sprintf(`group %q holds storage (%s) and requires nothing: %s`, g.Name, name, cutOff), `requires = "fencing"; or, `+accept)

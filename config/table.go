@@ -106,12 +106,12 @@ func (t table) rightPlace(key string) string {
 			return fix
 		}
 		if slices.Contains(clusterKeys.names(), key) {
-			return fmt.Sprintf("%s is a key of the whole file: put it above the first [table]", key)
+			return fmt.Sprintf("%s is a top-level key: put it above the first [table]", key)
 		}
 		return ""
 	}
 	if slices.Contains(quorumKeys.names(), key) {
-		return fmt.Sprintf("below [quorum]: %s is a key of that", key)
+		return fmt.Sprintf("move %s under [quorum]", key)
 	}
 	switch v := t.values[key].(type) {
 	case []any:
@@ -128,7 +128,7 @@ func (t table) rightPlace(key string) string {
 		}
 	case map[string]any:
 		if slices.Contains([]string{"virtual_server", "virtual", "director", "directors", "ldirectord", "lvs"}, key) {
-			return "[ipvs.NAME]: so a director is called here"
+			return "[ipvs.NAME] defines a director"
 		}
 		if _, ok := v["addresses"]; ok {
 			return fmt.Sprintf("[nodes] above it, if %s is a node", key)
@@ -193,7 +193,7 @@ func choice[T ~string](t table, key string, fallback T, choices []T) T {
 	if slices.Contains(choices, v) {
 		return v
 	}
-	t.wrong(t.at(key), fmt.Sprintf("%s = %q is none of the choices", t.name(key), v), fmt.Sprintf("%s = %s", key, orList(each(choices, quoted[T]))))
+	t.wrong(t.at(key), fmt.Sprintf("%s = %q is not a valid choice", t.name(key), v), fmt.Sprintf("%s = %s", key, orList(each(choices, quoted[T]))))
 	return fallback
 }
 

@@ -163,7 +163,7 @@ func (w Wait) lapse(c *Cluster, g *Group) Wait {
 			over += 3 * time.Second
 		}
 	case !c.Watchdog.On():
-		return Wait{Never: "without a watchdog nobody knows that it has stopped"}
+		return Wait{Never: "without a watchdog other nodes cannot know that it has stopped"}
 	default:
 		// The watchdog is fed for as long as the slowest group may take to stop.
 		budget := g.StopBudget()
@@ -201,7 +201,7 @@ func (w Wait) String() string {
 	}
 	s := short(w.Least) + " to " + short(w.Most)
 	if w.Fencing > 0 {
-		s += fmt.Sprintf(", and the shot (a try ends after %s at most)", short(w.Fencing))
+		s += fmt.Sprintf(", plus fencing (at most %s per attempt)", short(w.Fencing))
 	}
 	if w.Watchdog {
 		s += ", and the watchdog's own timeout"
@@ -216,9 +216,9 @@ func (w Wait) String() string {
 func (t TakeoverTime) Both() string {
 	switch {
 	case t.Endless:
-		return "both sides run it until the network is mended"
+		return "both sides run it until the network is fixed"
 	case t.Overlap > 0:
-		return fmt.Sprintf("both sides run it for up to %s, and while the old owner stops it", short(t.Overlap-t.Stop))
+		return fmt.Sprintf("both sides run it for up to %s, and while the previous owner stops it", short(t.Overlap-t.Stop))
 	}
 	return ""
 }
@@ -263,9 +263,9 @@ func Report(c *Cluster) string {
 		}
 	}
 	if c.TwoFence() {
-		fmt.Fprintf(&b, "  fence_delay %s is in it: no time where the other node runs as many groups or more, else twice; and once more where it is not the first in [nodes]\n", Span(c.FenceDelay))
+		fmt.Fprintf(&b, "  fence_delay %s is included: twice if the surviving node runs fewer groups, and once more if it is not first in [nodes]\n", Span(c.FenceDelay))
 		if slow, limit := slowDevices(c), c.FenceDelay-c.Deadtime; len(slow) > 0 {
-			fmt.Fprintf(&b, "  a shot has to be over within %s, fence_delay less deadtime, or both nodes may be switched off; by its timeout it may take longer with %s: the log says how long it took\n", Span(limit), quotedList(slow))
+			fmt.Fprintf(&b, "  fencing must finish within %s (fence_delay minus deadtime), or both nodes may be switched off; the timeout of %s allows more: check the log for the real time\n", Span(limit), quotedList(slow))
 		}
 	}
 	if last := describeLastNode(c); last != "" {

@@ -54,7 +54,7 @@ func parseAuthkeys(file, text string, allowCRC bool) *authkeys {
 				continue
 			}
 			if words[0] != "auth" {
-				ak.warn(p, "a line that begins with a is taken as auth, as Heartbeat does", fmt.Sprintf("auth %d", n))
+				ak.warn(p, "a line that begins with a is treated as auth, as Heartbeat does", fmt.Sprintf("auth %d", n))
 			}
 			wanted, wantedLine = n, line
 			continue
@@ -76,7 +76,7 @@ func parseAuthkeys(file, text string, allowCRC bool) *authkeys {
 			continue
 		}
 		if i := slices.IndexFunc(secrets, func(o secret) bool { return o.number == s.number }); i >= 0 {
-			ak.warn(p, fmt.Sprintf("key %d is in line %d already; this one counts", s.number, secrets[i].line), "each number once")
+			ak.warn(p, fmt.Sprintf("key %d is in line %d already; this line overrides it", s.number, secrets[i].line), "each number once")
 			secrets = slices.Delete(secrets, i, i+1)
 		}
 		secrets = append(secrets, s)
@@ -96,7 +96,7 @@ func parseAuthkeys(file, text string, allowCRC bool) *authkeys {
 		return ak
 	}
 	if chosen != wanted {
-		ak.warn(config.Place{File: file, Line: wantedLine}, fmt.Sprintf("key %d is not found below this line; key %d is sent with", wanted, chosen), "")
+		ak.warn(config.Place{File: file, Line: wantedLine}, fmt.Sprintf("key %d is not found below this line; key %d is used for sending", wanted, chosen), "")
 	}
 	ak.derive(secrets, chosen, allowCRC)
 	return ak
@@ -116,7 +116,7 @@ func (ak *authkeys) method(s *secret, p config.Place) bool {
 	switch s.method {
 	case "crc":
 		if s.word != "" {
-			ak.wrong(p, fmt.Sprintf("key %d: crc takes no secret, and no comment behind it either", s.number), fmt.Sprintf("%d crc", s.number))
+			ak.wrong(p, fmt.Sprintf("key %d: crc takes no secret, and no comment after it either", s.number), fmt.Sprintf("%d crc", s.number))
 			return false
 		}
 	case "md5", "sha1":
@@ -140,15 +140,15 @@ func (ak *authkeys) derive(secrets []secret, chosen int, allowCRC bool) {
 		p := config.Place{File: ak.file, Line: s.line}
 		switch {
 		case s.method == "crc" && i > 0:
-			ak.warn(p, fmt.Sprintf("key %d is crc and is never accepted: with it anybody could forge packets", s.number), "take the line out")
+			ak.warn(p, fmt.Sprintf("key %d is crc and is never accepted: with it anybody could forge packets", s.number), "remove the line")
 			continue
 		case s.method == "crc" && !allowCRC:
-			ak.wrong(p, fmt.Sprintf("key %d is crc, which is no secret: anybody on the network could order this cluster about", s.number), fmt.Sprintf("%d sha1 SECRET, with a long random secret", s.number))
+			ak.wrong(p, fmt.Sprintf("key %d is crc, which is not secret: anybody on the network could control this cluster", s.number), fmt.Sprintf("%d sha1 SECRET, with a long random secret", s.number))
 			return
 		case s.method == "crc":
-			ak.warn(p, fmt.Sprintf("key %d is crc, which is no secret: anybody on the network can order this cluster about", s.number), fmt.Sprintf("%d sha1 SECRET", s.number))
+			ak.warn(p, fmt.Sprintf("key %d is crc, which is not secret: anybody on the network can control this cluster", s.number), fmt.Sprintf("%d sha1 SECRET", s.number))
 		case i == 0:
-			ak.warn(p, fmt.Sprintf("%s is outdated; Haven takes the secret of key %d for a key of its own (HKDF with SHA-256), so nodes that still run Heartbeat are not understood", s.method, s.number), "")
+			ak.warn(p, fmt.Sprintf("%s is outdated; Haven derives its own key from the secret of key %d (HKDF with SHA-256), so nodes that still run Heartbeat cannot talk to it", s.method, s.number), "")
 		}
 		key, err := hkdf.Key(sha256.New, []byte(s.word), []byte("haven heartbeat authkeys"), s.method, 32)
 		if err != nil {

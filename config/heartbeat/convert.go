@@ -40,9 +40,9 @@ func (rs *haresources) convertSpecial(word string, p config.Place) bool {
 		if subject != "" {
 			subject = fmt.Sprintf(", and its subject %q is left out", subject)
 		}
-		rs.warn(p, fmt.Sprintf("%s becomes [alerts.MailTo], which tells of all groups%s", word, subject), "")
+		rs.warn(p, fmt.Sprintf("%s becomes [alerts.MailTo], which reports on all groups%s", word, subject), "")
 	case "SendArp":
-		rs.warn(p, word+" is left out: an address is announced when it comes, again after 1, 3 and 8 s, then every minute", "")
+		rs.warn(p, word+" is left out: an address is announced when it is added, again after 1, 3 and 8 s, then every minute", "")
 	case "LVSSyncDaemonSwap":
 		rs.warn(p, word+" is left out: it is sync = true of a director", "haven convert ldirectord FILE prints [ipvs.NAME]: sync = true below it, and ipvs::NAME in the group's line instead of ldirectord::FILE")
 	default:

@@ -70,7 +70,7 @@ var directives = map[string]directive{
 	"ping":       {advice: config.Mapped, fix: "ping 10.0.0.1", set: addPing(false)},
 	"ping6":      {advice: config.Mapped, fix: "ping6 fd00::1", set: addPing(true)},
 	"ping_group": {advice: config.Mapped, whole: true, fix: "ping_group routers 10.0.0.1 10.0.0.2: a name and hosts", set: addPingGroup},
-	"hbaping":    {advice: config.Refused, note: "Haven has no fibre-channel pings", fix: "take the line out"},
+	"hbaping":    {advice: config.Refused, note: "Haven has no fibre-channel pings", fix: "remove the line"},
 	"tipc":       {advice: config.Refused, whole: true, note: "Haven has no TIPC links", fix: "bcast, ucast or mcast"},
 	"rds":        {advice: config.Refused, whole: true, note: "Haven has no RDS links", fix: "bcast, ucast or mcast"},
 	"openais":    {advice: config.Refused, note: "Haven has no OpenAIS links", fix: "bcast, ucast or mcast"},
@@ -78,7 +78,7 @@ var directives = map[string]directive{
 	"respawn":  {advice: config.Mapped, whole: true, fix: "make the command a systemd service, or a resource of a group", set: setRespawn},
 	"failfast": {advice: config.Refused, whole: true, note: "this version of Haven does not supervise commands for Heartbeat, and a command whose death must reset the node is never ignored", fix: "make the command a systemd service, or a resource of a group"},
 	"env":      ignored("agents do not get its variables", nil),
-	"apiauth":  {advice: config.Ignored, whole: true, note: "who may talk to the daemon is decided by the socket's group, haven"},
+	"apiauth":  {advice: config.Ignored, whole: true, note: "the socket's group, haven, controls access to the daemon"},
 
 	"stonith":      {advice: config.Mapped, whole: true, fix: "stonith external/ipmi /etc/ha.d/ipmi.cfg: a plugin, and the file that has its parameters", set: addPluginFile},
 	"stonith_host": {advice: config.Mapped, whole: true, fix: "stonith_host * external/ipmi n2 10.0.9.2 USER PASSWORD lanplus, a line for every node", set: addStonith},
@@ -99,7 +99,7 @@ var directives = map[string]directive{
 	"memreserve":              ignored("memory is locked as it is used", number(0, 1<<31-1, nil)),
 	"hbgenmethod":             ignored("packets are tied to the boot and the start of the daemon that sent them", nil),
 	"uuidfrom":                ignored("nodes are known by their names", nil),
-	"autojoin":                {advice: config.Refused, note: "nodes that are not listed cannot join where haresources says what runs", fix: "autojoin none, and every node in a node line", off: func(s string) bool { return s == "none" }},
+	"autojoin":                {advice: config.Refused, note: "nodes that are not listed cannot join in haresources mode", fix: "autojoin none, and every node in a node line", off: func(s string) bool { return s == "none" }},
 	"cluster":                 {advice: config.Supported, fix: "cluster office", set: func(cf *haCF, args []string, _ config.Place) error { cf.name = args[0]; return nil }},
 	"quorum_server":           ignored("a witness node has the third vote", nil),
 	"msgfmt":                  ignored("Haven has its own messages", nil),
@@ -121,7 +121,7 @@ var directives = map[string]directive{
 
 func setFailback(cf *haCF, args []string, p config.Place) error {
 	if strings.EqualFold(args[0], "legacy") {
-		cf.warn(p, "auto_failback legacy is taken as on: groups go back to their preferred node", "auto_failback on or off")
+		cf.warn(p, "auto_failback legacy is treated as on: groups go back to their preferred node", "auto_failback on or off")
 		cf.failback = true
 		return nil
 	}
@@ -140,7 +140,7 @@ func setNiceFailback(cf *haCF, args []string, p config.Place) error {
 	}
 	cf.failback = !v
 	word := map[bool]string{true: "on", false: "off"}[!v]
-	cf.warn(p, "nice_failback is the old inverse word; it is taken as auto_failback "+word, "auto_failback "+word)
+	cf.warn(p, "nice_failback is the obsolete inverse of auto_failback; it is treated as auto_failback "+word, "auto_failback "+word)
 	return nil
 }
 
@@ -166,16 +166,16 @@ func setRespawn(cf *haCF, args []string, p config.Place) error {
 		return fmt.Errorf("it needs a user and an absolute command")
 	}
 	own := map[string]string{
-		"ipfail": "a node that reaches no ping host takes nothing over, and what runs is not moved for it; the state of the links is the daemon's own business",
+		"ipfail": "a node that reaches no ping host takes nothing over, and its groups stay; the daemon monitors the links itself",
 		"pingd":  "the daemon pings the hosts itself",
-		"ccm":    "membership is the daemon's own business",
-		"dopd":   "nothing outdates a DRBD peer; a group starts only where the probes say that it may",
+		"ccm":    "the daemon tracks membership itself",
+		"dopd":   "nothing outdates a DRBD peer; a group starts only where the probes allow it",
 	}
 	name := args[1][strings.LastIndexByte(args[1], '/')+1:]
 	if note, ok := own[name]; ok {
 		cf.warn(p, fmt.Sprintf("respawn of %s has no effect: %s", name, note), "")
 		return nil
 	}
-	cf.unsupported(p, fmt.Sprintf("respawn: this version of Haven does not supervise commands for Heartbeat: nobody would start %s", args[1]), unit(args[0], args[1:]))
+	cf.unsupported(p, fmt.Sprintf("respawn: this version of Haven does not supervise commands for Heartbeat: %s would not be started", args[1]), unit(args[0], args[1:]))
 	return nil
 }

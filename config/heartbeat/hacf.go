@@ -151,7 +151,7 @@ func (cf *haCF) finish() {
 	whole := config.Place{File: cf.file}
 	cf.timing()
 	if cf.seen["auto_failback"] == 0 && cf.seen["nice_failback"] == 0 {
-		cf.warn(whole, "auto_failback is not set; Heartbeat's legacy mode is taken as on: groups go back to their preferred node", "auto_failback on or auto_failback off")
+		cf.warn(whole, "auto_failback is not set; Heartbeat's legacy mode is treated as on: groups go back to their preferred node", "auto_failback on or auto_failback off")
 	}
 	if len(cf.nodes) == 0 {
 		cf.wrong(whole, "no nodes are defined", "node n1 n2, the names as in uname -n")
@@ -204,14 +204,14 @@ func (cf *haCF) timing() {
 		cf.initdead = max(cf.initdead, cf.deadtime)
 	case cf.deadtime < 3*cf.keepalive:
 		k := (cf.deadtime / 3).Truncate(time.Millisecond)
-		cf.warn(cf.first("deadtime", "keepalive"), fmt.Sprintf("keepalive is taken as %s, a third of deadtime: %s would let two lost packets end a node", config.Span(k), config.Span(cf.keepalive)), "")
+		cf.warn(cf.first("deadtime", "keepalive"), fmt.Sprintf("keepalive is treated as %s, a third of deadtime: %s would let two lost packets cause a failover", config.Span(k), config.Span(cf.keepalive)), "")
 		cf.keepalive = k
 	}
 	if cf.seen["deadping"] > 0 && cf.deadping <= 2*cf.keepalive {
 		cf.wrong(cf.places["deadping"], fmt.Sprintf("deadping %s is not more than two times keepalive %s", config.Span(cf.deadping), config.Span(cf.keepalive)), "deadping of at least three times keepalive")
 	}
 	if cf.warntime > cf.deadtime {
-		cf.warn(cf.first("warntime", "deadtime"), fmt.Sprintf("warntime %s is longer than deadtime and is taken as %s: a late node is dead before it is late", config.Span(cf.warntime), config.Span(cf.deadtime)), "")
+		cf.warn(cf.first("warntime", "deadtime"), fmt.Sprintf("warntime %s is longer than deadtime and is treated as %s: it would never be reached", config.Span(cf.warntime), config.Span(cf.deadtime)), "")
 		cf.warntime = cf.deadtime
 	}
 }
@@ -262,7 +262,7 @@ func addNode(cf *haCF, args []string, p config.Place) error {
 	cf.places["node "+name] = p
 	cf.nodes = append(cf.nodes, name)
 	if len(cf.nodes) == 3 {
-		cf.warn(p, "of three nodes and more the last one runs everything only where the others were lost with a minute between: of two that are lost at once it cannot know whether they are dead, and stops. Heartbeat's would go on", "")
+		cf.warn(p, "with three or more nodes, the last one runs everything only if the others were lost at least a minute apart. If two are lost at once it has no quorum and stops. Heartbeat would continue", "")
 	}
 	if len(cf.nodes) == config.MaxVoters+1 {
 		cf.warn(p, fmt.Sprintf("the first %d nodes vote; %s and those after it follow without a vote", config.MaxVoters, name), "")
@@ -289,7 +289,7 @@ func (cf *haCF) addLink(l *link) error {
 			continue
 		}
 		if len(l.peers) == 0 || len(other.peers) == 0 {
-			cf.warn(l.place, fmt.Sprintf("interface %s is a link already (line %d): Haven has one link an interface", l.iface, other.place.Line), "")
+			cf.warn(l.place, fmt.Sprintf("interface %s is a link already (line %d): Haven has one link per interface", l.iface, other.place.Line), "")
 		}
 		other.peers = append(other.peers, l.peers...)
 		return nil
@@ -302,7 +302,7 @@ func (cf *haCF) addLink(l *link) error {
 func addPeer(media string) setter {
 	return func(cf *haCF, args []string, p config.Place) error {
 		if len(args) != 2 {
-			return fmt.Errorf("it has not 2 values but %d", len(args))
+			return fmt.Errorf("it takes 2 values, not %d", len(args))
 		}
 		ipv6 := media == "ucast6"
 		host, _, _ := strings.Cut(args[1], "%")
@@ -320,7 +320,7 @@ func addPeer(media string) setter {
 func addMulticast(media string) setter {
 	return func(cf *haCF, args []string, p config.Place) error {
 		if len(args) != 5 {
-			return fmt.Errorf("it has not 5 values but %d", len(args))
+			return fmt.Errorf("it takes 5 values, not %d", len(args))
 		}
 		group, err := netip.ParseAddr(args[1])
 		if err != nil || !group.IsMulticast() || group.Is4() != (media == "mcast") {
@@ -336,7 +336,7 @@ func addMulticast(media string) setter {
 		if args[4] != "0" && args[4] != "1" {
 			return fmt.Errorf("loop %q is neither 0 nor 1", args[4])
 		}
-		cf.warn(p, fmt.Sprintf("%s is taken as a link on %s; packets go to each node's own address, on udpport, and not to %s port %d", media, args[0], group, port), "")
+		cf.warn(p, fmt.Sprintf("%s is treated as a link on %s; packets go to each node's own address, on udpport, and not to %s port %d", media, args[0], group, port), "")
 		return cf.addLink(&link{place: p, media: media, iface: args[0], ipv6: media == "mcast6"})
 	}
 }

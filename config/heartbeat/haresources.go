@@ -76,12 +76,12 @@ func (rs *haresources) lines(text string) []logical {
 func (rs *haresources) join(together []*logical, l *logical) []*logical {
 	node, words := strings.ToLower(strings.Fields(l.text)[0]), strings.Fields(l.text)[1:]
 	if len(words) == 0 {
-		rs.warn(l.places[0], fmt.Sprintf("node %q has no resources in this line: it does nothing", node), "the node and its resources, or take the line out")
+		rs.warn(l.places[0], fmt.Sprintf("node %q has no resources in this line: it does nothing", node), "the node and its resources, or remove the line")
 		return together
 	}
 	first := words[0]
 	if p, ok := rs.places[first]; ok {
-		rs.wrong(l.at(first), fmt.Sprintf("the first resource %q is that of line %d too: a group is named by its first resource", first, p.Line), "put another resource first, or join the two lines")
+		rs.wrong(l.at(first), fmt.Sprintf("the first resource %q is also in line %d: a group is named by its first resource", first, p.Line), "put another resource first, or join the two lines")
 		return together
 	}
 	rs.places[first] = l.places[0]
@@ -92,7 +92,7 @@ func (rs *haresources) join(together []*logical, l *logical) []*logical {
 	g := together[i]
 	if len(g.words) > 1 {
 		rs.warn(l.places[0], fmt.Sprintf("the line belongs to the group %s: as in Heartbeat, the lines of %s start one after the other and stay together", g.words[1], node),
-			"in a haven.toml a line of [groups] for each that may go its own way")
+			"to move them separately, use a haven.toml with one group each")
 	}
 	g.places = append(g.places, l.places...)
 	for _, word := range words {
@@ -119,7 +119,7 @@ func (rs *haresources) group(l *logical, nodes []config.Node) {
 	for i, w := range l.words[1:] {
 		p := l.at(w)
 		if strings.ContainsAny(w, "*?[") {
-			rs.warn(p, fmt.Sprintf("%q is taken as it is; Heartbeat's shell would have looked for files that match it", w), "")
+			rs.warn(p, fmt.Sprintf("%q is treated as it is; Heartbeat's shell would have looked for files that match it", w), "")
 		}
 		if i < len(g.Resources) {
 			g.Resources[i].Line = p.Line

@@ -218,7 +218,7 @@ func TestTimes(t *testing.T) {
 	}
 	for _, text := range []string{"", "s", "2s", "2sec", "2min", "2m", "2h", "-1", "1.2.3", "1e3", "ms", "99999999999", "1 ms", "NaN", "Inf"} {
 		if got, err := parseTime(text); err == nil {
-			t.Errorf("%q is taken as %v", text, got)
+			t.Errorf("%q is treated as %v", text, got)
 		}
 	}
 }
@@ -334,7 +334,7 @@ func TestUnresolved(t *testing.T) {
 		{"second link unknown", "bcast eth0 eth1", "n2 10.0.0.12", "eth0 10.0.0.11/24\neth1 10.1.0.11/24", "in 10.1.0.0/24: ADDRESS n2"},
 		{"ucast to an unknown name", "ucast eth0 n9", "", "eth0 10.0.0.11/24", "ucast eth0 n9: the name has no IPv4 address"},
 		{"ucast for ourselves only", "ucast eth0 10.0.0.11", "", "eth0 10.0.0.11/24", "ucast eth0 and the address of n2, on every node"},
-		{"ucast to two strangers", "ucast eth0 10.0.0.12\nucast eth0 10.0.0.13", "", "eth0 10.0.0.11/24", "nothing says which node has this address"},
+		{"ucast to two strangers", "ucast eth0 10.0.0.12\nucast eth0 10.0.0.13", "", "eth0 10.0.0.11/24", "cannot determine which node has this address"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := directory(t, "node n1 n2\n"+c.media+"\nauto_failback on\n", "n1 10.0.0.100\n", goodKeys)
@@ -385,7 +385,7 @@ func TestHaresources(t *testing.T) {
 		name, text string
 		want       []line
 	}{
-		{"blanks, tabs, comments", "# head\n\n  \t n1 \t 10.0.0.3   web # the web\n", []line{{"10.0.0.3", "n1 10.0.0.3 web"}}},
+		{"spaces, tabs, comments", "# head\n\n  \t n1 \t 10.0.0.3   web # the web\n", []line{{"10.0.0.3", "n1 10.0.0.3 web"}}},
 		{"node without case, resources with", "N1 MailTo::Root\n", []line{{"MailTo::Root", "n1 MailTo::Root"}}},
 		{"continued line", "n1 10.0.0.3 \\\n  web \\\n  mail\nn2 10.0.0.4\n", []line{{"10.0.0.3", "n1 10.0.0.3 web mail"}, {"10.0.0.4", "n2 10.0.0.4"}}},
 		{"no blank at the join", "n1 my\\\nsql\n", []line{{"mysql", "n1 mysql"}}},
@@ -547,7 +547,7 @@ func TestAllMistakesTogether(t *testing.T) {
 	if !errors.As(err, &problems) {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"ha.cf:4: hbaping:", `"n9" is not in the configuration`, "ha.cf:3: keepalive 1ms is shorter", `"a/b" is not a name for a cluster`,
+	for _, want := range []string{"ha.cf:4: hbaping:", `"n9" is not in the configuration`, "ha.cf:3: keepalive 1ms is shorter", `"a/b" is not a valid name for a cluster`,
 		`haresources:1: group "10.0.0.100" names "n3"`, "haresources:2: the first resource", "authkeys:1: key 1 of the auth line"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("missing: %s\n%v", want, err)
@@ -714,7 +714,7 @@ func TestNoPasswordIsPrinted(t *testing.T) {
 func TestLastOfThree(t *testing.T) {
 	for nodes, told := range map[string]bool{"node a b\n": false, "node a b c\n": true} {
 		cf := parseHaCF("ha.cf", nodes, false)
-		if said := slices.ContainsFunc(cf.warnings, func(p config.Problem) bool { return strings.HasPrefix(p.What, "of three nodes and more") }); said != told {
+		if said := slices.ContainsFunc(cf.warnings, func(p config.Problem) bool { return strings.HasPrefix(p.What, "with three or more nodes") }); said != told {
 			t.Errorf("%q: said is %t: %v", nodes, said, cf.warnings)
 		}
 	}

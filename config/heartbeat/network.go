@@ -172,7 +172,7 @@ func (r *resolver) peers(l *link, prefixes []netip.Prefix) map[string]netip.Addr
 			found[left[0]] = u.addr
 			continue
 		}
-		r.wrong(u.peer.place, fmt.Sprintf("%s %s %s: nothing says which node has this address", l.media, l.iface, u.peer.host), fmt.Sprintf("a line in /etc/hosts on every node: %s NODE", u.addr))
+		r.wrong(u.peer.place, fmt.Sprintf("%s %s %s: cannot determine which node has this address", l.media, l.iface, u.peer.host), fmt.Sprintf("a line in /etc/hosts on every node: %s NODE", u.addr))
 	}
 	return found
 }
@@ -183,14 +183,14 @@ func (r *resolver) unknown(l *link, nodes []string) {
 	for i, p := range l.peers {
 		hosts += map[bool]string{true: "; the file has ", false: ", "}[i == 0] + p.host
 	}
-	r.warn(l.place, fmt.Sprintf("%s %s: which address %s has there is not known on this machine%s", l.media, l.iface, strings.Join(nodes, " or "), hosts), "write it in [nodes], or convert the files on a node")
+	r.warn(l.place, fmt.Sprintf("%s %s: the address of %s on this link is not known on this machine%s", l.media, l.iface, strings.Join(nodes, " or "), hosts), "write it in [nodes], or convert the files on a node")
 }
 
 // warnOutsideNetwork warns about a peer outside the interface's networks.
 func (r *resolver) warnOutsideNetwork(l *link, p peer, addr netip.Addr, prefixes []netip.Prefix) {
 	here := slices.ContainsFunc(r.nodes, func(n config.Node) bool { return n.Name == r.local })
 	if here && len(prefixes) > 0 && !slices.ContainsFunc(prefixes, func(q netip.Prefix) bool { return q.Contains(addr) }) {
-		r.warn(p.place, fmt.Sprintf("%s %s %s: the address is not in the interface's network %s: the nodes never meet on this link, unless a router is between them", l.media, l.iface, p.host, prefixes[0].Masked()),
+		r.warn(p.place, fmt.Sprintf("%s %s %s: the address is not in the interface's network %s: the nodes cannot reach each other on this link, unless a router is between them", l.media, l.iface, p.host, prefixes[0].Masked()),
 			fmt.Sprintf("the interface that has a network with %s, or the other node's address in %s", addr, prefixes[0].Masked()))
 	}
 }

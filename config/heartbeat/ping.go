@@ -17,7 +17,7 @@ type pingHost struct {
 	place config.Place
 }
 
-const pingsGate = "a node that reaches none of these hosts takes nothing over, and what runs there stays; Heartbeat only reported them, and ipfail moved groups by them"
+const pingsGate = "a node that reaches none of these hosts takes nothing over, but keeps its groups; Heartbeat only reported them, and ipfail moved groups by them"
 
 // addPing is the setter of ping and ping6.
 func addPing(ipv6 bool) setter {
@@ -55,7 +55,7 @@ func resolvePings(ctx context.Context, c *config.Cluster, cf *haCF, network Netw
 		node := func(of func(n config.Node) bool) bool {
 			i := slices.IndexFunc(c.Nodes, of)
 			if i >= 0 {
-				r.warn(h.place, fmt.Sprintf("ping: %s is the node %s, which always reaches itself: it is left out", h.host, c.Nodes[i].Name), "a host that is no node: the router, or a server that everybody needs")
+				r.warn(h.place, fmt.Sprintf("ping: %s is the node %s, which always reaches itself: it is left out", h.host, c.Nodes[i].Name), "a host outside the cluster, such as the router or an essential server")
 			}
 			return i >= 0
 		}

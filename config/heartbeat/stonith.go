@@ -22,7 +22,7 @@ type plugin struct {
 	refused, fix string
 }
 
-const noFenceDevice = "what does not surely switch the node off is no fencing, and it is never ignored"
+const noFenceDevice = "fencing must reliably switch the node off, so the line is refused"
 
 // plugins lists the plugins that Haven translates or explicitly refuses.
 var plugins = map[string]plugin{
@@ -59,19 +59,19 @@ var plugins = map[string]plugin{
 	"external/rackpdu": byOutlet("fence_apc_snmp", "ip and community"),
 	"wti_nps":          byOutlet("fence_wti", "ip and password"),
 	"baytech":          byOutlet("fence_baytech", "ip, username and password"),
-	"external/riloe":   {refused: "how it speaks to the controller depends on the controller's age", fix: inToml(`agent = "fence_ilo" (or fence_ilo3_ssh, fence_ilo4, fence_ilo5), targets = ["NODE"], params with ip, username and password`)},
+	"external/riloe":   {refused: "the protocol depends on the controller's generation", fix: inToml(`agent = "fence_ilo" (or fence_ilo3_ssh, fence_ilo4, fence_ilo5), targets = ["NODE"], params with ip, username and password`)},
 	"external/libvirt": {refused: "a hypervisor is reached in many ways", fix: inToml(`agent = "fence_virsh" or "fence_virt", targets = ["NODE"], ports = { NODE = "DOMAIN" }`)},
 	"external/sbd":     {refused: "Haven has no shared disk", fix: inToml(`agent = "watchdog", a witness and [watchdog]; or agent = "fence_sbd"`)},
-	"ssh":              {refused: "it asks the node itself to go down, which one that hangs does not do: " + noFenceDevice, fix: "a device that switches the power, or stonith_host * meatware and the nodes"},
-	"external/ssh":     {refused: "it asks the node itself to go down, which one that hangs does not do: " + noFenceDevice, fix: "a device that switches the power, or stonith_host * meatware and the nodes"},
-	"null":             {refused: "it does nothing and says that it has: " + noFenceDevice, fix: "a device that switches the power, or stonith_host * meatware and the nodes"},
+	"ssh":              {refused: "it asks the node itself to go down, which a hung node cannot do: " + noFenceDevice, fix: "a device that switches the power, or stonith_host * meatware and the nodes"},
+	"external/ssh":     {refused: "it asks the node itself to go down, which a hung node cannot do: " + noFenceDevice, fix: "a device that switches the power, or stonith_host * meatware and the nodes"},
+	"null":             {refused: "it does nothing and reports success: " + noFenceDevice, fix: "a device that switches the power, or stonith_host * meatware and the nodes"},
 	"suicide":          {refused: "a node can fence only itself with it: " + noFenceDevice, fix: "watchdog /dev/watchdog, and a device that switches the power"},
 }
 
 func inToml(text string) string { return "in a haven.toml: [fencing.NAME] with " + text }
 
 func byOutlet(agent, params string) plugin {
-	return plugin{refused: "it finds a node's outlet by the outlet's name, and " + agent + " wants its number",
+	return plugin{refused: "it finds a node's outlet by the outlet's name, and " + agent + " needs its number",
 		fix: inToml(fmt.Sprintf(`agent = %q, targets = ["NODE"], ports = { NODE = "OUTLET" }, params with %s`, agent, params))}
 }
 
@@ -85,7 +85,7 @@ func addStonith(cf *haCF, args []string, p config.Place) error {
 	plug, ok := plugins[name]
 	switch {
 	case !ok:
-		cf.unsupported(p, fmt.Sprintf("stonith_host: the plugin %q has no counterpart here", name), inToml(`the agent of the fence-agents package that fits the device, or agent = "manual"`))
+		cf.unsupported(p, fmt.Sprintf("stonith_host: the plugin %q has no equivalent here", name), inToml(`the agent of the fence-agents package that fits the device, or agent = "manual"`))
 		cf.unfenced = p
 		return nil
 	case plug.refused != "":
@@ -118,7 +118,7 @@ func addStonith(cf *haCF, args []string, p config.Place) error {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	d.Level, d.Action, d.Timeout, d.Retries, d.MonitorInterval = 1, "reboot", config.DefaultFenceTimeout, config.DefaultFenceRetries, config.DefaultFenceInterval
-	cf.warn(p, fmt.Sprintf("stonith_host: %s is taken as the fence agent %s for %s; any node may shoot with it, and where a node has several devices they are tried in turn", name, d.Agent, strings.Join(d.Targets, ", ")), "")
+	cf.warn(p, fmt.Sprintf("stonith_host: %s is treated as the fence agent %s for %s; any node may use it, and if a node has several devices they are tried in turn", name, d.Agent, strings.Join(d.Targets, ", ")), "")
 	d.Name, d.Line = strings.ReplaceAll(name, "/", "-"), p.Line
 	if name != "meatware" {
 		d.Name += "-" + d.Targets[0]
@@ -197,10 +197,10 @@ func (cf *haCF) fence(c *config.Cluster) {
 	switch {
 	case len(without) == 0:
 	case !cf.convert:
-		cf.wrong(cf.places["fencing "+cf.fencing[0].Name], fmt.Sprintf("stonith_host: no line names a device that can fence %q: nothing would leave it", without[0]), "a stonith_host line for every node")
+		cf.wrong(cf.places["fencing "+cf.fencing[0].Name], fmt.Sprintf("stonith_host: no line names a device that can fence %q: its groups could never fail over", without[0]), "a stonith_host line for every node")
 		return
 	default:
-		cf.warn(cf.unfenced, fmt.Sprintf("nothing that is known here can fence %s: [fencing.operator] waits for a person who says that the node is off, haven node confirm-fenced NODE", strings.Join(without, ", ")), "a device that switches the power, in its place")
+		cf.warn(cf.unfenced, fmt.Sprintf("no supported device can fence %s: [fencing.operator] waits for an operator to confirm that the node is off: haven node confirm-fenced NODE", strings.Join(without, ", ")), "a device that switches the power, in its place")
 		cf.fencing = append(cf.fencing, config.FenceDevice{Name: "operator", Agent: config.FenceManual, Targets: without, Level: 1, Action: "reboot",
 			Timeout: config.DefaultFenceTimeout, Retries: config.DefaultFenceRetries, MonitorInterval: config.DefaultFenceInterval})
 	}

@@ -50,7 +50,7 @@ func (r *reader) mailbox(place config.Place, word string) string {
 			return user
 		}
 	}
-	r.warn(place, fmt.Sprintf("%q is not the address of a mailbox: it is left out", word), "ops@example.org")
+	r.warn(place, fmt.Sprintf("%q is not a mail address: it is left out", word), "ops@example.org")
 	return ""
 }
 
@@ -69,7 +69,7 @@ func (r *reader) joinAlerts(nodes []*node) []config.Alert {
 				}
 			}
 			if n.alert.SMTP != all.SMTP || n.alert.From != all.From {
-				r.warn(config.Place{}, fmt.Sprintf("smtp_server or notification_email_from is another one on %s: those of the first file are taken", n.name), "")
+				r.warn(config.Place{}, fmt.Sprintf("smtp_server or notification_email_from differs on %s: the first file's values are used", n.name), "")
 			}
 		}
 	}

@@ -40,7 +40,7 @@ func (r *reader) check(in scope, server netip.AddrPort) config.HealthCheck {
 		case !known && !strings.HasSuffix(s.words[0], "_CHECK"):
 		case !known:
 			s.read, s.block = true, nil
-			r.warn(s.place, fmt.Sprintf("%s has no counterpart: it is left out", text), "a program that finds out: "+program)
+			r.warn(s.place, fmt.Sprintf("%s has no equivalent: it is left out", text), "a program that does the check: "+program)
 		case found != nil:
 			s.read, s.block = true, nil
 			r.warn(s.place, fmt.Sprintf("a server has one check here: %s is left out", text), "a program that does all of them: "+program)
@@ -49,11 +49,11 @@ func (r *reader) check(in scope, server netip.AddrPort) config.HealthCheck {
 		}
 	}
 	if found == nil {
-		fix := `check = "dns", "radius" or "sip", or "udp", which notices only what refuses a packet`
+		fix := `check = "dns", "radius" or "sip", or "udp", which notices only a refused packet`
 		if strings.EqualFold(in.last("protocol").word(1), "tcp") {
 			fix = `check = "tcp"`
 		}
-		r.warn(in[0].place, "the server is not checked: it counts as up always", fix)
+		r.warn(in[0].place, "the server is not checked: it always counts as up", fix)
 		return newCheck(config.CheckOn)
 	}
 	found.read = true
@@ -72,7 +72,7 @@ func (r *reader) checker(in scope, server netip.AddrPort) config.HealthCheck {
 	c.Timeout = r.span(in.last("connect_timeout"), 5*time.Second)
 	retry := in.last("retry", "nb_get_retry")
 	if retry != nil && retry.words[0] == "nb_get_retry" && c.Type != config.CheckHTTP && c.Type != config.CheckHTTPS {
-		r.warn(retry.place, fmt.Sprintf("keepalived passes over nb_get_retry in %s, and repeats a failed check once: here it is repeated as written", s.words[0]), "")
+		r.warn(retry.place, fmt.Sprintf("keepalived ignores nb_get_retry in %s, and repeats a failed check once: here it is repeated as written", s.words[0]), "")
 	}
 	c.Retry = r.number(retry, usual.retry, 0, 1000)
 	delay := r.span(in.last("delay_before_retry"), usual.delay)

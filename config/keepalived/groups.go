@@ -11,7 +11,7 @@ import (
 // router is a vrrp_instance with its counterparts on the other nodes.
 type router []*instance
 
-// group is what moves together: a vrrp_sync_group, or one router.
+// group is a set of routers that move together: a vrrp_sync_group, or one router.
 type group struct {
 	name    string
 	routers []router
@@ -81,7 +81,7 @@ func (r *reader) compare(all router, nodes int) {
 	}
 	for _, i := range all[1:] {
 		if i.secret != first.secret {
-			r.warn(i.place, fmt.Sprintf("authentication of %s is another one on %s than on %s: both had the addresses", i.name, i.node, first.node), "")
+			r.warn(i.place, fmt.Sprintf("authentication of %s differs between %s and %s: both had the addresses", i.name, i.node, first.node), "")
 		}
 		if i.sync != first.sync {
 			r.warn(i.place, fmt.Sprintf("%s is not in the same vrrp_sync_group on %s and on %s: the one of %s is taken", i.name, i.node, first.node, first.node), "")
@@ -170,7 +170,7 @@ func (r *reader) group(g *group, nodes []config.Node) (config.Group, bool) {
 		return made, false
 	}
 	if len(g.words)+len(made.Needs) == 0 {
-		r.warn(best.place, fmt.Sprintf("nothing watches the service behind the addresses of %s: they stay where it has failed", g.name), `needs = ["haproxy"] of the group, and [checks.haproxy] with type = "http" and port = 80: the service runs on every node, and the addresses are where it is well`)
+		r.warn(best.place, fmt.Sprintf("nothing watches the service behind the addresses of %s: they stay where it has failed", g.name), `needs = ["haproxy"] of the group, and [checks.haproxy] with type = "http" and port = 80: the service runs on every node, and the addresses are where it is healthy`)
 	}
 	made.Text = strings.Join(append(words, g.words...), " ")
 	r.warnHooks(g, &made)

@@ -127,7 +127,7 @@ func (r *reader) warnHooks(g *group, made *config.Group) {
 		fix += strings.Join(slices.Concat(start, stop), "\n") + "\nand in haven.toml "
 	}
 	fix += fmt.Sprintf("%s in the line of %s: line = %q", strings.Join(words, " "), g.name, made.Text+" "+strings.Join(words, " "))
-	what := fmt.Sprintf("%s of %s: keepalived does that when the addresses come and go; here it is a resource of the group, and is missing in what is printed", strings.Join(texts, ", "), g.name)
+	what := fmt.Sprintf("%s of %s: keepalived runs this when the addresses move; Haven needs a resource in the group for it, which the output lacks", strings.Join(texts, ", "), g.name)
 	if len(more) > 0 {
 		what += "; not the same everywhere: " + strings.Join(more, ", ")
 	}

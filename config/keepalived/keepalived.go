@@ -60,7 +60,7 @@ func (r *reader) node(s Source, text string) *node {
 	before := len(r.mistakes)
 	top := r.parse(s, text)
 	if len(top.block) == 0 && len(r.mistakes) == before {
-		r.wrong(config.Place{File: s.Path}, "the file says nothing but comments", "each keyword on a line of its own: what follows a ! or # in a line is a comment")
+		r.wrong(config.Place{File: s.Path}, "the file has only comments", "each keyword on a line of its own: what follows a ! or # in a line is a comment")
 	}
 	global := top.merged("global_defs")
 	n.alert = r.alert(global)
@@ -85,12 +85,12 @@ func (r *reader) convert(nodes []*node) (*Converted, error) {
 	}
 	for id, place := range r.ids {
 		if !slices.ContainsFunc(nodes, func(n *node) bool { return n.name == id }) {
-			r.warn(place, fmt.Sprintf("@%s is for a node that no file is named after: its lines are left out", id), id+"=FILE: a node is called as before the =")
+			r.warn(place, fmt.Sprintf("@%s is for a node that no file is named after: its lines are left out", id), id+"=FILE: the node's name comes before the =")
 		}
 	}
 	r.ownServices(nodes)
 	if len(nodes) > 2 {
-		r.warn(config.Place{}, "of three nodes and more the last one keeps the addresses only where the others were lost with a minute between: of two that are lost at once it cannot know whether they are dead, and stops. keepalived's would go on", "")
+		r.warn(config.Place{}, "with three or more nodes, the last one keeps the addresses only if the others were lost at least a minute apart. If two are lost at once it has no quorum and stops. keepalived would continue", "")
 	}
 	groups := r.groups(nodes)
 	c.Directors = r.joinDirectors(nodes, groups)
@@ -122,7 +122,7 @@ func (r *reader) verify(c *config.Cluster) {
 	problems, _ := err.(config.Problems)
 	for _, p := range problems {
 		p.Line = 0
-		r.warn(p.Place, "what is printed has to be mended: "+p.What, p.Fix)
+		r.warn(p.Place, "the output needs a fix: "+p.What, p.Fix)
 	}
 }
 

@@ -148,7 +148,7 @@ func TestSeeds(t *testing.T) {
 					t.Errorf("%q is missing in:\n%s", want, said)
 				}
 			}
-			if strings.Contains(said, "has to be mended") || strings.Contains(said, "1111") || strings.Contains(said, "MasBac") {
+			if strings.Contains(said, "the output needs a fix") || strings.Contains(said, "1111") || strings.Contains(said, "MasBac") {
 				t.Error(said)
 			}
 		})
@@ -203,7 +203,7 @@ func TestInclude(t *testing.T) {
 	if err != nil || len(c.Cluster.Groups) != 1 || c.Cluster.Groups[0].Text != "n1 10.0.0.100/24" {
 		t.Fatal(err, c)
 	}
-	if !strings.Contains(c.Warnings.Error(), "none.conf: what it says is missing") {
+	if !strings.Contains(c.Warnings.Error(), "none.conf: its settings are missing") {
 		t.Error(c.Warnings)
 	}
 	if _, err := Load([]Source{{"n1", filepath.Join(dir, "loop.conf")}}); err == nil || !strings.Contains(err.Error(), "include each other without end") {
@@ -214,14 +214,14 @@ func TestInclude(t *testing.T) {
 // TestMistakes: what cannot be read is shown with its line.
 func TestMistakes(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                                   "says nothing but comments",
-		"! global_defs { router_id x }":      "says nothing but comments",
+		"":                                   "has only comments",
+		"! global_defs { router_id x }":      "has only comments",
 		small + "}\n":                        "n1.conf:7: there is a } and no block",
 		strings.TrimSuffix(small, "}\n"):     "n1.conf:1: the block of vrrp_instance has no end",
-		"global_defs {\n" + small:            "n1.conf:2: vrrp_instance stands within the block of global_defs in line 1",
+		"global_defs {\n" + small:            "n1.conf:2: vrrp_instance is inside the block of global_defs in line 1",
 		"{\n}\n":                             "n1.conf:1: there is a { without a keyword",
 		"router_id \"x\n":                    "n1.conf:1: there is no closing quotation mark",
-		"$A=${B}\n$B=${A}\nx ${A}\n":         "n1.conf:3: the variables in this line have no end",
+		"$A=${B}\n$B=${A}\nx ${A}\n":         "n1.conf:3: the variables in this line expand endlessly",
 		"vrrp_instance ${NAME} {\n}\n":       "n1.conf:1: ${NAME} has no value",
 		small + small:                        "there are two vrrp_instance web",
 		"virtual_server lb 80 {\n}\n":        `"lb 80" is not an address and a port`,
@@ -283,7 +283,7 @@ func TestGroups(t *testing.T) {
 			if test.want != "" {
 				parse(t, c, "n1 = [\"10.0.0.11\"]\nn2 = [\"10.0.0.12\"]\n")
 			}
-			if said := c.Warnings.Error(); !strings.Contains(said, test.said) || strings.Contains(said, "has to be mended") {
+			if said := c.Warnings.Error(); !strings.Contains(said, test.said) || strings.Contains(said, "the output needs a fix") {
 				t.Error(said)
 			}
 		})
@@ -302,10 +302,10 @@ func TestDirectors(t *testing.T) {
 		{"udp", "10.0.0.100 53", "protocol UDP", "DNS_CHECK {\n type A\n name www.example.com.\n}", []string{`virtual = "10.0.0.100:53/udp"`, `check = { type = "dns", interval = "1m", timeout = "5s", retry = 3, send = "www.example.com", record = "A" }`}, ""},
 		{"web", "10.0.0.100 443", "protocol TCP\nvirtualhost www.example.com\nretry 2\ndelay_loop 1.5", "SSL_GET {\n url {\n path /a\n digest 0123456789ABCDEF0123456789abcdef\n }\n url {\n path /b\n }\n connect_port 8443\n}", []string{`check = { type = "https", interval = "1.5s", timeout = "5s", retry = 2, retry_delay = "3s", port = 8443, path = "/a", host = "www.example.com", digest = "md5:0123456789abcdef0123456789abcdef" }`}, "one url"},
 		{"program", "10.0.0.100 80", "protocol TCP", "MISC_CHECK {\n misc_path \"/etc/haven/alive.sh 10.0.0.21\"\n misc_timeout 2\n misc_dynamic\n user root\n}", []string{`check = { type = "exec", interval = "1m", timeout = "2s", convention = "keepalived", user = "root", command = ["/etc/haven/alive.sh", "10.0.0.21"] }`}, ""},
-		{"shell", "10.0.0.100 80", "protocol TCP", "MISC_CHECK {\n misc_path \"pidof nginx | grep .\"\n}", []string{`command = ["/bin/sh", "-c", "pidof nginx | grep ."]`}, "runs as nobody here"},
+		{"shell", "10.0.0.100 80", "protocol TCP", "MISC_CHECK {\n misc_path \"pidof nginx | grep .\"\n}", []string{`command = ["/bin/sh", "-c", "pidof nginx | grep ."]`}, "runs as the user nobody here"},
 		{"mail", "10.0.0.100 25", "protocol TCP", "SMTP_CHECK {\n helo_name haven.example.org\n host {\n connect_port 2525\n }\n}", []string{`port = 2525, host = "haven.example.org"`}, ""},
 		{"quorum", "10.0.0.100 80", "protocol TCP\nquorum 9\nhysteresis 1\ninhibit_on_failure\npersistence_timeout", "weight 2\nTCP_CHECK {\n}", []string{"quorum = 2", "quiescent = true", `persistence = "6m"`, `"10.0.0.21:80 weight=2"`}, "2 and 0 are taken"},
-		{"port", "10.0.0.100 8080", "protocol TCP\nlb_kind DR\nsorry_server 10.0.0.77 80", "TCP_CHECK {\n}", []string{`"10.0.0.21:8080"`, `fallback = "10.0.0.77:8080"`}, "gets packets as they are, at port 8080"},
+		{"port", "10.0.0.100 8080", "protocol TCP\nlb_kind DR\nsorry_server 10.0.0.77 80", "TCP_CHECK {\n}", []string{`"10.0.0.21:8080"`, `fallback = "10.0.0.77:8080"`}, "gets packets unchanged, so port 8080"},
 		{"scheduler", "10.0.0.100 80", "protocol TCP\nlvs_sched mh\nmh-port\nlvs_method TUN\npersistence_timeout 0", "TCP_CHECK {\n}", []string{`scheduler = "mh"`, `flags = ["port"]`, `forward = "tun"`}, "not persistent"},
 		{"misspelt", "10.0.0.100 80", "protocol TCP\nlb_algo loadbalance\nlb_knd DR", "TCP_CHECK {\n connetc_port 81\n}", []string{`scheduler = "wlc"`}, "did you mean connect_port?"},
 		{"mark", "fwmark 7", "protocol TCP", "TCP_CHECK {\n}", []string{"[ipvs.fwmark-7]", `virtual = "fwmark:7"`}, ""},
@@ -324,7 +324,7 @@ func TestDirectors(t *testing.T) {
 				}
 			}
 			parse(t, c, "n1 = [\"10.0.0.11\"]\n")
-			if said := c.Warnings.Error(); !strings.Contains(said, test.said) || strings.Contains(said, "has to be mended") {
+			if said := c.Warnings.Error(); !strings.Contains(said, test.said) || strings.Contains(said, "the output needs a fix") {
 				t.Error(said)
 			}
 			if owned := strings.Contains(c.Cluster.Groups[0].Text, "ipvs::"); owned == (test.head == "10.0.0.200 80") {
@@ -341,7 +341,7 @@ func TestLeftOut(t *testing.T) {
 	for _, each := range leftOut {
 		for keyword := range strings.FieldsSeq(each.keywords) {
 			if seen[keyword] {
-				t.Errorf("%s is there twice", keyword)
+				t.Errorf("%s appears twice", keyword)
 			}
 			seen[keyword] = true
 		}
@@ -361,7 +361,7 @@ func TestLeftOut(t *testing.T) {
 	if d := cmp.Diff([]string{"authentication", "garp_master_delay 3, garp_master_repeat 2"}, names); d != "" {
 		t.Error(d)
 	}
-	if said := c.Warnings.Error(); !strings.Contains(said, "auth_pass stands behind auth_type") {
+	if said := c.Warnings.Error(); !strings.Contains(said, "auth_pass follows auth_type") {
 		t.Error(said)
 	}
 }
@@ -405,7 +405,7 @@ func FuzzLoad(f *testing.F) {
 				t.Fatalf("%+v", p)
 			}
 		}
-		if c == nil || strings.Contains(problems.Error(), "has to be mended") {
+		if c == nil || strings.Contains(problems.Error(), "the output needs a fix") {
 			return
 		}
 		if _, err := config.Parse("haven.toml", []byte("cluster = \"web\"\n[nodes]\nn1 = [\"198.18.255.1\"]\n"+config.FormatFragment(&c.Cluster))); err != nil {
@@ -420,7 +420,7 @@ func TestLastOfThree(t *testing.T) {
 	file := vrrp("web", 1, 100, "virtual_ipaddress {\n 10.0.0.100/24\n}\n")
 	for nodes, told := range map[int]bool{2: false, 3: true} {
 		c := convert(t, []string{file, file, file}[:nodes]...)
-		if said := slices.ContainsFunc(c.Warnings, func(p config.Problem) bool { return strings.HasPrefix(p.What, "of three nodes and more") }); said != told {
+		if said := slices.ContainsFunc(c.Warnings, func(p config.Problem) bool { return strings.HasPrefix(p.What, "with three or more nodes") }); said != told {
 			t.Errorf("%d nodes: said is %t: %v", nodes, said, c.Warnings)
 		}
 	}

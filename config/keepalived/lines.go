@@ -58,7 +58,7 @@ func (p *parser) file(name, text string) {
 		line := strings.TrimSpace(uncommented(lines[i]))
 		if word := strings.Trim(placeholder.FindString(line), " \t/\"'"); word != "" {
 			p.template = true
-			p.wrong(place.On(word), fmt.Sprintf("the file is a template: %s stands for a value", legible(word)), "the file that is made of it, as each node has it in /etc/keepalived")
+			p.wrong(place.On(word), fmt.Sprintf("the file is a template: %s stands for a value", legible(word)), "the rendered file, as each node has it in /etc/keepalived")
 			return
 		}
 		holds := true
@@ -125,7 +125,7 @@ func (p *parser) expand(place config.Place, line string) string {
 			break
 		}
 		if depth == maxDepth || p.expanded > maxExpanded {
-			p.wrong(place, "the variables in this line have no end", "no variable that has itself in its value")
+			p.wrong(place, "the variables in this line expand endlessly", "no variable that has itself in its value")
 			return ""
 		}
 		line = next
@@ -141,11 +141,11 @@ func (p *parser) include(place config.Place, pattern string, required bool) {
 	files, err := filepath.Glob(path)
 	switch {
 	case err != nil || strings.Contains(pattern, "{"):
-		p.wrong(place, fmt.Sprintf("%q is no pattern that can be read", pattern), "an include for each file; * and ? are understood")
+		p.wrong(place, fmt.Sprintf("%q is not a supported pattern", pattern), "an include for each file; * and ? are understood")
 	case len(files) == 0 && required:
 		p.wrong(place, fmt.Sprintf("there is no file %s", path), "copy the files that are included, too")
 	case len(files) == 0:
-		p.warn(place, fmt.Sprintf("there is no file %s: what it says is missing", path), "copy the files that are included, too")
+		p.warn(place, fmt.Sprintf("there is no file %s: its settings are missing", path), "copy the files that are included, too")
 	case p.included == maxDepth:
 		p.wrong(place, "files include each other without end", "each file once")
 		return
@@ -177,7 +177,7 @@ func (p *parser) line(place config.Place, line string) {
 		case quoted || c != '{' && c != '}':
 		case c == '{' && i > 0 && line[i-1] == '$':
 			name, _, _ := strings.Cut(line[i-1:], "}")
-			p.wrong(place, fmt.Sprintf("%s} has no value", name), fmt.Sprintf("%s=VALUE on a line above; of a template, the file that is made of it", strings.Replace(name, "{", "", 1)))
+			p.wrong(place, fmt.Sprintf("%s} has no value", name), fmt.Sprintf("%s=VALUE on a line above; of a template, the rendered file", strings.Replace(name, "{", "", 1)))
 			return
 		default:
 			p.statement(place, line[from:i])
@@ -213,10 +213,10 @@ func (p *parser) open(place config.Place) {
 	last := block.block[len(block.block)-1]
 	last.opened = true
 	if len(p.stack) > 1 && slices.Contains(outermost, last.words[0]) {
-		p.wrong(last.place, fmt.Sprintf("%s stands within the block of %s in line %d", last.words[0], block.words[0], block.place.Line), "a } above it")
+		p.wrong(last.place, fmt.Sprintf("%s is inside the block of %s in line %d", last.words[0], block.words[0], block.place.Line), "a } above it")
 	}
 	if len(p.stack) > maxDepth {
-		p.wrong(place, fmt.Sprintf("more than %d blocks are within each other", maxDepth), "")
+		p.wrong(place, fmt.Sprintf("more than %d blocks are nested", maxDepth), "")
 		return
 	}
 	p.stack = append(p.stack, last)

@@ -204,13 +204,13 @@ func (r *reader) inspectScript(name, text string, place config.Place, usual conf
 	}
 	does, unit := sideEffects(body)
 	what := cmp.Or(path, "the script of "+name)
-	const look = `look into it: "systemctl stop keepalived" or "killall keepalived" in it has to become exit 1`
+	const look = `review it: "systemctl stop keepalived" or "killall keepalived" in it has to become exit 1`
 	switch {
 	case does != "" && !known:
-		r.warn(place, fmt.Sprintf("%s %s, and it cannot be seen what for: it is left out", what, does), fmt.Sprintf("needs = [%q] of the group, and a check of what it asks, such as%s", usual.Name, lines(withTiming(usual, onPort(local(config.CheckTCP), 80)))))
+		r.warn(place, fmt.Sprintf("%s %s, and its test is not recognised: it is left out", what, does), fmt.Sprintf("needs = [%q] of the group, and an equivalent check, such as%s", usual.Name, lines(withTiming(usual, onPort(local(config.CheckTCP), 80)))))
 		return c, false
 	case does != "":
-		kept, fix := "", "see that it asks all that the script asked"
+		kept, fix := "", "verify that the check covers everything the script tested"
 		if unit != "" {
 			if c.Everywhere = unit; c.Type == config.CheckUnit {
 				c.Everywhere = c.Subject
@@ -222,11 +222,11 @@ func (r *reader) inspectScript(name, text string, place config.Place, usual conf
 		r.warn(place, fmt.Sprintf("%s %s when the service is down. It is not run here: a check of type %s takes its place%s, and the group moves", what, does, c.Type, kept), fix)
 		return c, true
 	case !there && known:
-		r.warn(place, fmt.Sprintf("%s is not here to be read. By its name it asks for %s: a check of type %s takes its place", path, cmp.Or(c.Subject, string(c.Type)), c.Type),
-			fmt.Sprintf("if it asks for more, this runs it; but first %s%s", look, lines(usual)))
+		r.warn(place, fmt.Sprintf("%s cannot be read here. Its name suggests that it checks %s: a check of type %s takes its place", path, cmp.Or(c.Subject, string(c.Type)), c.Type),
+			fmt.Sprintf("if it checks more, this runs it; but first %s%s", look, lines(usual)))
 		return c, true
 	case !there:
-		r.warn(place, fmt.Sprintf("%s is not here to be read: it is run as it is", path), look)
+		r.warn(place, fmt.Sprintf("%s cannot be read here: it is run as it is", path), look)
 	}
 	return usual, true
 }
@@ -287,6 +287,6 @@ func unquoted(text string) string {
 // user sets the user that runs a check's program.
 func (r *reader) user(c *config.HealthCheck, own *statement, place config.Place) {
 	if c.User = cmp.Or(own.word(1), r.scriptUser); c.User == "" {
-		r.warn(place, "the program of a check runs as nobody here; to keepalived it is keepalived_script, or root where there is no such user", `user = "root" of check, if it needs that`)
+		r.warn(place, "the program of a check runs as the user nobody here; keepalived uses keepalived_script, or root if there is no such user", `user = "root" of check, if it needs that`)
 	}
 }

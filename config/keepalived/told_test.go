@@ -333,10 +333,10 @@ func TestAdvice(t *testing.T) {
 		{"a udp service", both(server("protocol UDP", "")), []string{"not checked", `check = "dns"`}, ""},
 		{"a udp service that does not say so", both(server("", "")), []string{"not checked", `check = "dns"`}, ""},
 		{"a tcp service", both(server("protocol TCP", "")), []string{"not checked", `check = "tcp"`}, ""},
-		{"a check without a counterpart", both(server("protocol TCP", "BFD_CHECK {\nname x\n}")), []string{"BFD_CHECK name x has no counterpart", `interval = "9s", timeout = "5s"`}, ""},
+		{"a check without a counterpart", both(server("protocol TCP", "BFD_CHECK {\nname x\n}")), []string{"BFD_CHECK name x has no equivalent", `interval = "9s", timeout = "5s"`}, ""},
 
-		{"a script that is not here", both(script("/opt/chk_haproxy.sh -v")), []string{"By its name it asks for haproxy", "[checks.chk]\ntype = \"exec\"\ninterval = \"7s\"\nfall = 4\nrise = 2\nuser = \"watcher\"\ncommand = [\"/opt/chk_haproxy.sh\", \"-v\"]"}, `process = "haproxy"`},
-		{"a script that ends keepalived", both(script("test -e /run/x || systemctl stop keepalived")), []string{"cannot be seen what for", "[checks.chk]\ntype = \"tcp\"\ninterval = \"7s\"\nfall = 4\nrise = 2\nport = 80"}, ""},
+		{"a script that is not here", both(script("/opt/chk_haproxy.sh -v")), []string{"Its name suggests that it checks haproxy", "[checks.chk]\ntype = \"exec\"\ninterval = \"7s\"\nfall = 4\nrise = 2\nuser = \"watcher\"\ncommand = [\"/opt/chk_haproxy.sh\", \"-v\"]"}, `process = "haproxy"`},
+		{"a script that ends keepalived", both(script("test -e /run/x || systemctl stop keepalived")), []string{"its test is not recognised", "[checks.chk]\ntype = \"tcp\"\ninterval = \"7s\"\nfall = 4\nrise = 2\nport = 80"}, ""},
 		{"no quotes", both(strings.Replace(script("killall -0 haproxy"), `"killall -0 haproxy"`, "killall -0 haproxy", 1)), []string{"keepalived runs killall alone"}, `process = "haproxy"`},
 		{"single quotes", both(strings.Replace(script("x"), `"x"`, "'killall -0 haproxy'", 1)), nil, `process = "haproxy"`},
 		{"single quotes of a server's check", both(server("protocol TCP", "MISC_CHECK {\nmisc_path 'pidof rsyslogd'\n}")), nil, `command = ["/bin/sh", "-c", "pidof rsyslogd"]`},

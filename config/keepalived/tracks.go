@@ -159,7 +159,7 @@ func (r *reader) tracks(s *statement, known map[string][]*tracker, own []string)
 			} else if i := slices.IndexFunc(known[keyword], func(p *tracker) bool { return p.Name == name }); i >= 0 {
 				p = known[keyword][i]
 			} else {
-				r.warn(line.place, fmt.Sprintf("%s names %s, and there is no %s %[2]s: keepalived passes over it", keyword, name, by.blocks[0]), "")
+				r.warn(line.place, fmt.Sprintf("%s names %s, and there is no %s %[2]s: keepalived ignores it", keyword, name, by.blocks[0]), "")
 				continue
 			}
 			if p.tracked = true; p.Type == "" {
@@ -172,7 +172,7 @@ func (r *reader) tracks(s *statement, known map[string][]*tracker, own []string)
 				reverse = slices.Contains(line.words[at:], "reverse")
 			}
 			if reverse {
-				r.warn(line.place, fmt.Sprintf("%s is tracked in reverse, for the addresses to leave a node where it is well: it is left out", name), `type = "exec" and a command that ends with 0 where the addresses may be`)
+				r.warn(line.place, fmt.Sprintf("%s is tracked in reverse, for the addresses to leave a node where it passes: it is left out", name), `type = "exec" and a command that ends with 0 where the addresses may be`)
 				continue
 			}
 			all = append(all, t)
@@ -193,7 +193,7 @@ func (r *reader) warnUntracked(known map[string][]*tracker) {
 	for _, t := range tracking {
 		for _, p := range known[t.keyword] {
 			if !p.tracked {
-				r.warn(p.place, fmt.Sprintf("no vrrp_instance tracks %s %s, so that keepalived never asks it: it is left out", p.keyword, p.Name), fmt.Sprintf("%s { %s } in the vrrp_instance, if it should count", t.keyword, p.Name))
+				r.warn(p.place, fmt.Sprintf("no vrrp_instance tracks %s %s, so keepalived never uses it: it is left out", p.keyword, p.Name), fmt.Sprintf("%s { %s } in the vrrp_instance, if it should count", t.keyword, p.Name))
 			}
 		}
 	}
@@ -310,7 +310,7 @@ func (r *reader) shared(p *tracker, node string) string {
 	}
 	for _, s := range r.found {
 		if s.original == p.Name && s.node != node {
-			r.warn(p.place, fmt.Sprintf("%s %s is not the same on %s and %s: %s", p.keyword, p.Name, s.node, node, differences(s.node, text(s.ServiceCheck), node, mine)), fmt.Sprintf("that of %s is printed", s.node))
+			r.warn(p.place, fmt.Sprintf("%s %s is not the same on %s and %s: %s", p.keyword, p.Name, s.node, node, differences(s.node, text(s.ServiceCheck), node, mine)), fmt.Sprintf("the output uses the one from %s", s.node))
 			return s.Name
 		}
 	}

@@ -20,7 +20,7 @@ func watched(track string) string {
 // TestScripts: what a vrrp_script asks becomes a check; a program is run only where
 // nothing else says the same.
 func TestScripts(t *testing.T) {
-	const nobody = "runs as nobody here"
+	const nobody = "runs as the user nobody here"
 	for _, test := range []struct {
 		script string   // as in the file
 		body   string   // of /opt/check.sh, beside the file; empty: it is not there
@@ -41,9 +41,9 @@ func TestScripts(t *testing.T) {
 		{`"/bin/ping -c 1 -W 1 10.0.0.1"`, "", []string{`type = "ping"`, `address = "10.0.0.1"`}, ""},
 		{`"curl -f http://localhost/ | grep ok"`, "", []string{`type = "exec"`, `command = ["/bin/sh", "-c", "curl -f http://localhost/ | grep ok"]`}, nobody},
 		{`"/opt/check.sh a"` + "\n user root", "#!/bin/sh\ncurl -f http://localhost/\n", []string{`type = "exec"`, `user = "root"`, `command = ["/opt/check.sh", "a"]`}, ""},
-		{`"/opt/check.sh"`, "", []string{`type = "exec"`, `command = ["/opt/check.sh"]`}, "is not here to be read: it is run as it is"},
-		{`"/opt/chk_mysql.sh"`, "", []string{`type = "mysql"`}, "By its name it asks for mysql"},
-		{`"/bin/bash /opt/haproxy_check.sh"`, "", []string{`type = "process"`, `process = "haproxy"`}, "By its name it asks for haproxy"},
+		{`"/opt/check.sh"`, "", []string{`type = "exec"`, `command = ["/opt/check.sh"]`}, "cannot be read here: it is run as it is"},
+		{`"/opt/chk_mysql.sh"`, "", []string{`type = "mysql"`}, "Its name suggests that it checks mysql"},
+		{`"/bin/bash /opt/haproxy_check.sh"`, "", []string{`type = "process"`, `process = "haproxy"`}, "Its name suggests that it checks haproxy"},
 		// The widespread ones.
 		{`"/opt/check.sh"`, "A=`ps -C nginx --no-header |wc -l`\nif [ $A -eq 0 ];then\n  /usr/local/nginx/sbin/nginx\n  sleep 2\n  if [ `ps -C nginx --no-header |wc -l` -eq 0 ];then\n    killall keepalived\n  fi\nfi\n",
 			[]string{`type = "process"`, `process = "nginx"`}, "It started nginx again, too"},
@@ -53,7 +53,7 @@ func TestScripts(t *testing.T) {
 		{`"/opt/check.sh"`, "if [[ $(netstat -tuln | grep LISTEN | grep 127.0.0.1:8080) ]]; then exit 0; else sudo systemctl stop keepalived; fi\n", []string{`type = "tcp"`, `port = 8080`}, "/opt/check.sh stops keepalived"},
 		{`"/opt/check.sh"`, "systemctl is-active --quiet mariadb || systemctl restart mariadb || pkill keepalived\n", []string{`type = "unit"`, `unit = "mariadb"`, `everywhere = true`}, "keeps mariadb running"},
 		{`"/opt/check.sh"`, "mysqladmin ping -h 127.0.0.1 --silent || systemctl stop keepalived\n", []string{`type = "mysql"`}, "/opt/check.sh stops keepalived"},
-		{`"/opt/check.sh"`, "wget -q http://localhost/ || kill $(cat /run/keepalived.pid)\n", nil, "it cannot be seen what for: it is left out"},
+		{`"/opt/check.sh"`, "wget -q http://localhost/ || kill $(cat /run/keepalived.pid)\n", nil, "its test is not recognised: it is left out"},
 		{`"/opt/check.sh"`, "# systemctl stop keepalived\nkillall -0 keepalived || exit 1\n", []string{`type = "exec"`, `command = ["/opt/check.sh"]`}, nobody},
 		{`"killall -0 haproxy || systemctl stop keepalived"`, "", []string{`type = "process"`, `process = "haproxy"`}, "the script of chk stops keepalived"},
 		{"", "", nil, "vrrp_script chk has no script"},
@@ -87,7 +87,7 @@ func TestScripts(t *testing.T) {
 		if d := cmp.Diff(want, got); d != "" {
 			t.Errorf("%s\n%s\n%s", test.script, test.body, d)
 		}
-		if said := c.Warnings.Error(); !strings.Contains(said, test.said) || test.said == "" && strings.Contains(said, nobody) || strings.Contains(said, "has to be mended") && test.want != nil {
+		if said := c.Warnings.Error(); !strings.Contains(said, test.said) || test.said == "" && strings.Contains(said, nobody) || strings.Contains(said, "the output needs a fix") && test.want != nil {
 			t.Errorf("%s\n%s", test.script, said)
 		}
 	}

@@ -173,7 +173,7 @@ func (r *reader) addressPort(place config.Place, words []string) (netip.AddrPort
 			return at, true
 		}
 	}
-	r.wrong(place, fmt.Sprintf("%q is not an address and a port", strings.Join(words, " ")), "10.0.0.100 80; names are not taken")
+	r.wrong(place, fmt.Sprintf("%q is not an address and a port", strings.Join(words, " ")), "10.0.0.100 80; names are not accepted")
 	return netip.AddrPort{}, false
 }
 
@@ -210,11 +210,11 @@ func (r *reader) protocol(s *statement, servers []config.RealServer) string {
 		return slices.Contains([]config.CheckType{config.CheckTCP, config.CheckHTTP, config.CheckHTTPS, config.CheckSMTP}, server.Check.Type)
 	}
 	if slices.ContainsFunc(servers, connects) {
-		r.warn(place, "virtual_server has no protocol, which is UDP to keepalived; its servers are checked over TCP, and TCP is taken", `"…/udp" behind the address in virtual, if UDP is meant`)
+		r.warn(place, "virtual_server has no protocol, which means UDP in keepalived; its servers are checked over TCP, and TCP is taken", `"…/udp" after the address in virtual, if UDP is meant`)
 		return "tcp"
 	}
 	if s.word(1) != "fwmark" {
-		r.warn(place, "virtual_server has no protocol, which is UDP to keepalived, and here", "protocol TCP, if that is meant")
+		r.warn(place, "virtual_server has no protocol, so it is UDP, as in keepalived", "protocol TCP, if that is intended")
 	}
 	return "udp"
 }
@@ -270,7 +270,7 @@ func (r *reader) ports(d *director) {
 	port := d.Virtual[0].Address.Port()
 	fix := func(s *config.RealServer) {
 		if own := s.Address.Port(); s.Forward != config.ForwardNAT && own != port && d.Virtual[0].Mark == 0 {
-			r.warn(d.place, fmt.Sprintf("server %s gets packets as they are, at port %d: that is taken", s, port), "lb_kind NAT, if the port is to change")
+			r.warn(d.place, fmt.Sprintf("server %s gets packets unchanged, so port %d is used", s, port), "lb_kind NAT, if the port is to change")
 			s.Address = netip.AddrPortFrom(s.Address.Addr(), port)
 		}
 	}
@@ -284,7 +284,7 @@ func (r *reader) ports(d *director) {
 	d.Servers = slices.DeleteFunc(d.Servers, func(s config.RealServer) bool {
 		twice := seen[s.Address]
 		if seen[s.Address] = true; twice {
-			r.warn(d.place, fmt.Sprintf("server %s is there twice: the first is taken", s), "")
+			r.warn(d.place, fmt.Sprintf("server %s appears twice: the first is taken", s), "")
 		}
 		return twice
 	})
@@ -422,7 +422,7 @@ func (r *reader) compareDirectors(first, second *director, on, other string) {
 		return config.FormatFragment(&config.Cluster{Directors: []config.Director{d}})
 	}
 	if text := differences(on, fragment(first.Director), other, fragment(second.Director)); text != "" {
-		r.warn(second.place, fmt.Sprintf("virtual_server %s is not the same on %s and %s: %s", first.Virtual[0], on, other, text), fmt.Sprintf("that of %s is printed", on))
+		r.warn(second.place, fmt.Sprintf("virtual_server %s is not the same on %s and %s: %s", first.Virtual[0], on, other, text), fmt.Sprintf("the output uses the one from %s", on))
 	}
 }
 

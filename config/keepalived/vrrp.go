@@ -82,7 +82,7 @@ func (r *reader) instances(node string, top *statement, known map[string][]*trac
 		all = append(all, i)
 	}
 	for _, name := range slices.Sorted(maps.Keys(sync)) {
-		r.warn(sync[name].place, fmt.Sprintf("vrrp_sync_group %s names %s, which is no vrrp_instance", sync[name].word(1), name), "")
+		r.warn(sync[name].place, fmt.Sprintf("vrrp_sync_group %s names %s, which is not a vrrp_instance", sync[name].word(1), name), "")
 	}
 	return all
 }
@@ -109,7 +109,7 @@ func (r *reader) instance(s *statement) *instance {
 	}
 	if d := s.last("preempt_delay"); d != nil {
 		if wait := r.span(d, 0); wait > 0 {
-			r.warn(d.place, "preempt_delay is one for all groups here", fmt.Sprintf("failback_delay = %q at the top of haven.toml", config.Span(wait)))
+			r.warn(d.place, "preempt_delay applies to all groups in Haven", fmt.Sprintf("failback_delay = %q at the top of haven.toml", config.Span(wait)))
 		}
 	}
 	for _, line := range s.values("authentication") {
@@ -135,7 +135,7 @@ func (r *reader) address(s *statement, nic string) (address, bool) {
 	a := address{place: s.place, nic: nic}
 	var err error
 	if a.ip, err = netip.ParseAddr(ip); err != nil || a.ip.Zone() != "" {
-		r.wrong(s.place, fmt.Sprintf("%q is not an IP address", words[0]), "one address a line, as in 10.0.0.100/24 dev eth0")
+		r.wrong(s.place, fmt.Sprintf("%q is not an IP address", words[0]), "one address per line, as in 10.0.0.100/24 dev eth0")
 		return a, false
 	}
 	// Without a mask keepalived adds a host address.
@@ -179,7 +179,7 @@ func (r *reader) addressOptions(s *statement, a *address) {
 			}
 			i++
 		default:
-			r.warn(s.place.On(words[i]), fmt.Sprintf("%s of an address has no counterpart: it is left out", words[i]), "")
+			r.warn(s.place.On(words[i]), fmt.Sprintf("%s of an address has no equivalent: it is left out", words[i]), "")
 		}
 	}
 	if strings.HasPrefix(label, a.nic+":") && a.nic != "" && a.ip.Is4() {
@@ -207,6 +207,6 @@ func (a address) text() string {
 // strict warns that clients can reach the addresses without vrrp_strict.
 func (r *reader) strict(global *statement) {
 	if s := global.last("vrrp_strict"); s != nil && s.word(1) != "off" {
-		r.warn(s.place, "with vrrp_strict keepalived drops what is sent to the virtual addresses; here clients reach them", "a firewall's rule, if that was meant")
+		r.warn(s.place, "with vrrp_strict keepalived drops packets to the virtual addresses; here clients reach them", "a firewall's rule, if that was meant")
 	}
 }

@@ -62,7 +62,7 @@ func Read(path string) (Key, error) {
 		return nil, fmt.Errorf("read key file: %w", err)
 	}
 	if len(text) > maxFile {
-		return nil, fmt.Errorf("read key file: %s is longer than %d bytes; it is one line of base64 a key", path, maxFile)
+		return nil, fmt.Errorf("read key file: %s is longer than %d bytes; it should have one line of base64 per key", path, maxFile)
 	}
 	k, err := Parse(text)
 	if err != nil {
@@ -95,7 +95,7 @@ func Parse(text []byte) (Key, error) {
 			}
 		}
 		if bytes.Equal(secret, make([]byte, Size)) {
-			return nil, fmt.Errorf("line %d is all zeros, which is no secret; make a key with: haven key generate", number)
+			return nil, fmt.Errorf("line %d is all zeros, which is not secret; make a key with: haven key generate", number)
 		}
 		if k = append(k, secret); len(k) > maxKeys {
 			return nil, fmt.Errorf("more than %d keys; keep the ones in use", maxKeys)

@@ -44,15 +44,15 @@ func (r *reader) build() *File {
 		r.warnOnce(l.place, noCount, useFailures)
 	}
 	if g.callback != nil && !g.autoreload {
-		r.warnOnce(g.at["callback"].place, "without autoreload = yes callback runs when havend is told to reload; ldirectord ran it whenever the file had changed", "autoreload = yes")
+		r.warnOnce(g.at["callback"].place, "without autoreload = yes callback runs when havend reloads; ldirectord ran it whenever the file had changed", "autoreload = yes")
 	}
 	if l := g.at["maintenancedir"]; l != nil && slices.ContainsFunc(f.Directors, func(d config.Director) bool {
 		return slices.ContainsFunc(d.Servers, func(s config.RealServer) bool { return len(r.names[s.Address.Addr()]) == 0 })
 	}) {
-		r.warnOnce(l.place, "maintenancedir: a file named after a host is for a server that this file calls so; ldirectord also asked the DNS for the names of addresses", "files named ADDRESS or ADDRESS:PORT")
+		r.warnOnce(l.place, "maintenancedir: a file named after a host matches only a server that has that name in this file; ldirectord also asked the DNS for the names of addresses", "files named ADDRESS or ADDRESS:PORT")
 	}
 	if len(r.blocks) == 0 && len(r.mistakes) == 0 {
-		r.warnOnce(config.Place{File: r.file}, "the file has no virtual service", "virtual=ADDRESS:PORT in the first column, and its lines below it, indented by four blanks")
+		r.warnOnce(config.Place{File: r.file}, "the file has no virtual service", "virtual=ADDRESS:PORT in the first column, and its lines below it, indented by four spaces")
 	}
 	return f
 }
@@ -68,7 +68,7 @@ func (r *reader) director(b *block, v config.Virtual) (config.Director, bool) {
 	if b.onePacket != nil && *b.onePacket {
 		d.OnePacket = true
 		if v.Protocol != "udp" {
-			r.wrong(b.on("ops"), fmt.Sprintf("ops = yes is for udp services, and this one is %s", v), "take the line out, or protocol = udp")
+			r.wrong(b.on("ops"), fmt.Sprintf("ops = yes is for udp services, and this one is %s", v), "remove the line, or protocol = udp")
 		}
 	}
 	d.Quiescent = r.choice(b, func(o *options) *bool { return o.quiescent }, false)
@@ -107,10 +107,10 @@ func (r *reader) director(b *block, v config.Virtual) (config.Director, bool) {
 		return d, true
 	}
 	if d.Fallback == nil {
-		r.warn(b.place, fmt.Sprintf("%s=%s has no server: it is left out, and ldirectord had it refuse every connection", b.key, b.value), "real=10.0.0.21:80 gate, indented by four blanks below it")
+		r.warn(b.place, fmt.Sprintf("%s=%s has no server: it is left out, and ldirectord refused every connection to it", b.key, b.value), "real=10.0.0.21:80 gate, indented by four spaces below it")
 		return d, false
 	}
-	r.warn(b.place, fmt.Sprintf("%s=%s has no server but its fallback: that is taken for a server that is always up", b.key, b.value), "name it as real=, indented by four blanks below it")
+	r.warn(b.place, fmt.Sprintf("%s=%s has no server but its fallback: the fallback becomes a server that is always up", b.key, b.value), "name it as real=, indented by four spaces below it")
 	d.Servers, d.Fallback, d.Check = []config.RealServer{*d.Fallback}, nil, config.HealthCheck{Type: config.CheckOn, Interval: d.Check.Interval, Timeout: d.Check.Timeout, Fall: 1, Rise: 1}
 	return d, true
 }
@@ -152,7 +152,7 @@ lines:
 				at = netip.AddrPortFrom(addr, v.Address.Port())
 			}
 			if before, twice := seen[at]; twice {
-				r.wrong(s.line.place, fmt.Sprintf("%s: the server %s is that of line %d too", s.line.key, at, before), "one line for each server; a weight gives it a larger share")
+				r.wrong(s.line.place, fmt.Sprintf("%s: the server %s is also in line %d", s.line.key, at, before), "one line for each server; a weight gives it a larger share")
 				continue lines
 			}
 			seen[at] = s.line.number
@@ -167,7 +167,7 @@ lines:
 	}
 	hoist(d)
 	if c.portless {
-		r.wrong(b.place, fmt.Sprintf("%s=%s: no port of its servers is known that could be checked", b.key, b.value), fmt.Sprintf("checkport = 80, indented below %s=%s; or service = http, which has a usual port", b.key, b.value))
+		r.wrong(b.place, fmt.Sprintf("%s=%s: its servers have no port to check", b.key, b.value), fmt.Sprintf("checkport = 80, indented below %s=%s; or service = http, which has a usual port", b.key, b.value))
 	}
 }
 

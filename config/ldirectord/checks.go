@@ -91,7 +91,7 @@ func (r *reader) checker(b *block, v config.Virtual) *checker {
 		uses = nil
 	case "connect":
 		if v.Protocol == "udp" {
-			r.warnOnce(b.on("checktype"), "a server of a udp service cannot be connected to: it is pinged, as ldirectord did", "checktype = ping says the same; checktype = negotiate with a service asks the server itself")
+			r.warnOnce(b.on("checktype"), "a server of a udp service cannot be connected to: it is pinged, as ldirectord did", "checktype = ping is equivalent; checktype = negotiate with a service asks the server itself")
 			c.ping()
 		} else {
 			c.pool.Type = config.CheckTCP
@@ -132,7 +132,7 @@ func (b *block) on(key string) config.Place {
 func (r *reader) interval(b *block) time.Duration {
 	if b.interval != 0 {
 		if !r.global.fork {
-			r.warnOnce(b.on("checkinterval"), "checkinterval of a virtual service is its own; ldirectord without fork = yes took the whole file's", "")
+			r.warnOnce(b.on("checkinterval"), "checkinterval applies to this virtual service; without fork = yes, ldirectord used the global one", "")
 		}
 		return b.interval
 	}
@@ -143,7 +143,7 @@ func (c *checker) ping() {
 	c.pool.Type, c.pool.Port = config.CheckPing, 0
 	if n := cmp.Or(c.b.checkCount, c.global.checkCount); n > 1 {
 		c.pool.Retry = n - 1
-		c.warnOnce(cmp.Or(c.b.at["checkcount"], c.global.at["checkcount"]).place, "checkcount is taken as tries at once before a ping counts as failed; ldirectord calls it obsolete", useFailures)
+		c.warnOnce(cmp.Or(c.b.at["checkcount"], c.global.at["checkcount"]).place, "checkcount is treated as the number of attempts before a ping counts as failed; ldirectord calls it obsolete", useFailures)
 	}
 }
 
@@ -157,7 +157,7 @@ func (c *checker) external(kind string) {
 	// ldirectord ran it as root, and the program may rely on that.
 	c.pool.Type, c.pool.Convention, c.pool.User, c.pool.Command = config.CheckExec, config.ConventionLdirectord, "root", slices.Clone(c.b.command)
 	if arguments := len(c.b.command) - 1; arguments > 1 || arguments == 1 && c.b.command[0] != search {
-		c.warnOnce(c.b.on("checkcommand"), "the words behind the program are its first arguments; ldirectord took the whole as the program's name", "")
+		c.warnOnce(c.b.on("checkcommand"), "the words after the program are its first arguments; ldirectord used the whole value as the program's name", "")
 	}
 	if kind == "external-perl" {
 		c.pool.Command = append([]string{"/usr/bin/perl"}, c.b.command...)
@@ -179,12 +179,12 @@ func (c *checker) negotiate(connect time.Duration) []string {
 	case c.service == "" || c.service == "none" && b.connects == 0:
 		c.pool.Type = config.CheckOn
 		if b.service == "" && c.service != "" {
-			c.warn(b.place, fmt.Sprintf("no service is known for %s, so its servers are never checked and always up, as with ldirectord", c.v), "checktype = connect, or service = and the protocol they speak; service = none says that it is meant")
+			c.warn(b.place, fmt.Sprintf("no service is known for %s, so its servers are never checked and always up, as with ldirectord", c.v), "checktype = connect, or service = and the protocol they speak; service = none silences this warning")
 		}
 		return nil
 	case c.service == "oracle":
 		c.pool.Timeout = connect
-		c.warn(b.on("service"), fmt.Sprintf("%s=%s: a connection is all that is asked of Oracle: there is no free client for it", b.key, b.value), "checktype = external, and a checkcommand that runs sqlplus and ends with 0 when the database works")
+		c.warn(b.on("service"), fmt.Sprintf("%s=%s: Oracle is checked by connecting only: there is no free client for it", b.key, b.value), "checktype = external, and a checkcommand that runs sqlplus and ends with 0 when the database works")
 		return nil
 	case c.service == "none":
 		c.pool.Type = config.CheckTCP
@@ -217,7 +217,7 @@ func (c *checker) parameters() {
 	case config.CheckFTP:
 		k.Login, k.Password = cmp.Or(b.login, "anonymous"), cmp.Or(b.password, "ldirectord@localhost")
 		if b.request == nil {
-			c.warnOnce(b.place, "an ftp check without request only logs in; ldirectord fetched / and never had such a server up", `request = "file"`)
+			c.warnOnce(b.place, "an ftp check without request only logs in; ldirectord fetched / and always marked such a server down", `request = "file"`)
 		}
 	case config.CheckDNS:
 		c.dnsDifferences()
@@ -254,13 +254,13 @@ func (c *checker) parameters() {
 func (c *checker) dnsDifferences() {
 	b := c.b
 	if b.receive == nil || *b.receive == "" {
-		c.warnOnce(b.place, "a dns check without receive takes any answer; ldirectord never had such a server up", `receive = "10.0.0.7"`)
+		c.warnOnce(b.place, "a dns check without receive takes any answer; ldirectord always marked such a server down", `receive = "10.0.0.7"`)
 	}
 	if c.v.Protocol == "tcp" {
-		c.warnOnce(b.place, "a dns check asks over UDP, and over TCP only where the answer does not fit; ldirectord asked the servers of a tcp service over TCP", "checktype = connect proves that they take connections")
+		c.warnOnce(b.place, "a dns check asks over UDP, and over TCP only where the answer does not fit; ldirectord asked the servers of a tcp service over TCP", "checktype = connect checks that they accept connections")
 	}
 	if b.request == nil {
-		c.warnOnce(b.place, "a dns check without request asks for the SOA of the root; ldirectord never had such a server up", `request = "www.example.com"`)
+		c.warnOnce(b.place, "a dns check without request asks for the SOA of the root; ldirectord always marked such a server down", `request = "www.example.com"`)
 	}
 }
 
@@ -278,10 +278,10 @@ func (c *checker) sqlParameters() {
 	b, k := c.b, &c.pool
 	k.Login, k.Password, k.Database = b.login, b.password, b.database
 	if b.login == "" {
-		c.wrong(b.place, fmt.Sprintf("service %s needs a login: ldirectord never had a server up without one", c.service), `login = "monitor", passwd and request below virtual=; or checktype = connect`)
+		c.wrong(b.place, fmt.Sprintf("service %s needs a login: ldirectord marked every server down without one", c.service), `login = "monitor", passwd and request below virtual=; or checktype = connect`)
 	}
 	if b.request == nil {
-		c.wrong(b.place, fmt.Sprintf("service %s needs a request, a query that gives a row: ldirectord never had a server up without one", c.service), `request = "SELECT 1"; or checktype = connect`)
+		c.wrong(b.place, fmt.Sprintf("service %s needs a request, a query that gives a row: ldirectord marked every server down without one", c.service), `request = "SELECT 1"; or checktype = connect`)
 	}
 }
 
@@ -325,7 +325,7 @@ func (c *checker) page(k *config.HealthCheck, l *line, request string) {
 	if !strings.Contains(request, "://") {
 		k.Path = "/" + strings.TrimPrefix(request, "/")
 		if strings.ContainsAny(request, " \t") {
-			c.wrong(l.place, fmt.Sprintf("the path %q of a request has blanks in it", request), "%20 for a blank")
+			c.wrong(l.place, fmt.Sprintf("the path %q of a request has spaces in it", request), "%20 for a space")
 		}
 		return
 	}
@@ -370,13 +370,13 @@ func (c *checker) page(k *config.HealthCheck, l *line, request string) {
 		}
 		k.Port = int(n)
 	}
-	c.warnOnce(l.place, "request is a whole URL: that page decides for every server, whichever it is asked about, as with ldirectord", "a path, request = \"alive\", asks each server itself")
+	c.warnOnce(l.place, "request is a whole URL: that one page decides the state of every server, as with ldirectord", "a path, request = \"alive\", asks each server itself")
 }
 
 // receive sets the expected reply.
 func (c *checker) receive(k *config.HealthCheck, l *line, receive string) {
 	if fetches := k.Type == config.CheckFTP || k.Type == config.CheckLDAP || k.Type == config.CheckLDAPS; fetches && k.Send == "" && receive != "" {
-		c.warnOnce(l.place, fmt.Sprintf("receive has no effect on an %s check without request; ldirectord never had such a server up", c.service), "request says what is to be fetched")
+		c.warnOnce(l.place, fmt.Sprintf("receive has no effect on an %s check without request; ldirectord always marked such a server down", c.service), "add a request")
 		receive = ""
 	}
 	var err error
@@ -386,7 +386,7 @@ func (c *checker) receive(k *config.HealthCheck, l *line, receive string) {
 		return
 	}
 	if err != nil {
-		c.wrong(l.place, fmt.Sprintf("receive is a regular expression of Perl, and Haven's (RE2) cannot do this one: %v", err), "a simpler expression; it may match anywhere in the answer, and most pages have a word that says all is well")
+		c.wrong(l.place, fmt.Sprintf("receive is a Perl regular expression that RE2 does not support: %v", err), "a simpler expression; it may match anywhere in the answer, and most pages have a keyword that shows success")
 	}
 }
 
@@ -397,7 +397,7 @@ func (c *checker) record(k *config.HealthCheck, l *line, receive string) {
 	} else if hostName.MatchString(receive) {
 		k.Expect, k.Match = "", "^"+regexp.QuoteMeta(strings.TrimSuffix(receive, "."))+`\.?$`
 	} else {
-		c.warnOnce(l.place, "receive of a dns check is taken as a regular expression; ldirectord compared it with the whole record as it is written, and never had such a server up", `receive = "10.0.0.7", or "www.example.com"`)
+		c.warnOnce(l.place, "receive of a dns check is treated as a regular expression; ldirectord compared it with the whole record as it is written, and always marked such a server down", `receive = "10.0.0.7", or "www.example.com"`)
 	}
 }
 
@@ -415,7 +415,7 @@ func (c *checker) unused(uses []string) {
 		}
 	}
 	if l := c.b.at["service"]; l != nil && c.service == "" && c.b.checktype != "" {
-		c.warnOnce(l.place, fmt.Sprintf("service has no effect on the check with %s, but for its port", kind), "")
+		c.warnOnce(l.place, fmt.Sprintf("service has no effect on the check with %s, except for its port", kind), "")
 	}
 }
 
@@ -471,7 +471,7 @@ func (c *checker) probePort(s *real, server config.RealServer) int {
 		c.warnOnce(s.line.place, "a server of a firewall mark has no port that could be checked", fmt.Sprintf("checkport = 80, indented below %s=%s, or a port: real=%s:80 …", c.b.key, c.b.value, server.Address.Addr()))
 		c.portless = true
 	case usual != 0 && usual != c.v.Address.Port():
-		c.warnOnce(s.line.place, fmt.Sprintf("a server without a port is checked at its virtual service's, %d; ldirectord asked port %d, service %s's", c.v.Address.Port(), usual, c.service), fmt.Sprintf("checkport = %d, if that is meant", usual))
+		c.warnOnce(s.line.place, fmt.Sprintf("a server without a port is checked at its virtual service's, %d; ldirectord asked port %d, service %s's", c.v.Address.Port(), usual, c.service), fmt.Sprintf("checkport = %d, if that is intended", usual))
 	}
 	return 0
 }

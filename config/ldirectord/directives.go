@@ -115,7 +115,7 @@ func init() {
 		"connecttimeout":   {advice: config.Refused, note: "connecttimeout " + oldName, fix: "checktimeout = 5 for connect, ping and external checks, negotiatetimeout = 30 for the others"},
 
 		"quiescent":       {advice: config.Supported, set: boolean(func(o *options) **bool { return &o.quiescent })},
-		"readdquiescent":  {advice: config.Ignored, note: "a server that somebody has taken out of the table is put back, with the weight its check gives it", set: check(yesNo)},
+		"readdquiescent":  {advice: config.Ignored, note: "a server that was removed from the table by hand is put back, with the weight its check gives it", set: check(yesNo)},
 		"cleanstop":       {advice: config.Supported, set: boolean(func(o *options) **bool { return &o.cleanstop })},
 		"fallback":        {advice: config.Supported, set: func(v *value) { v.o.fallback = v.line }},
 		"fallback6":       {advice: config.Supported, set: func(v *value) { v.o.fallback6 = v.line }},
@@ -136,7 +136,7 @@ func init() {
 		"smtp":             {advice: config.Supported, set: mailText(func(m *Mail) *string { return &m.SMTP })},
 		"servicename":      {advice: config.Ignored, where: inVirtual, note: "it was for the text of mails", set: mailText(func(m *Mail) *string { return &m.Service })},
 		"comment":          {advice: config.Ignored, where: inVirtual, note: "it was for the text of mails", set: mailText(func(m *Mail) *string { return &m.Comment })},
-		"monitorfile":      {advice: config.Ignored, where: inVirtual, note: "not every check is written to a file: the journal has the changes, haven ipvs status how each server is now"},
+		"monitorfile":      {advice: config.Ignored, where: inVirtual, note: "not every check is written to a file: the journal logs changes, and haven ipvs status shows the current state"},
 
 		"checktype":    {advice: config.Supported, where: inVirtual, set: setChecktype},
 		"service":      {advice: config.Supported, where: inVirtual, set: setService},
@@ -168,17 +168,17 @@ func (r *reader) set(o *options, l *line, to *block) {
 		r.unknown(l)
 		return
 	case to != nil && d.where == inFile:
-		r.wrong(l.place, fmt.Sprintf("%s is for the whole file and cannot stand in a virtual service", l.key), "put it in the first column, above the first virtual=")
+		r.wrong(l.place, fmt.Sprintf("%s is for the whole file and is not allowed in a virtual service", l.key), "put it in the first column, above the first virtual=")
 		return
 	case to == nil && d.where == inVirtual:
-		r.wrong(l.place, fmt.Sprintf("%s belongs to a virtual service, and no virtual= stands above it", l.key), fmt.Sprintf("virtual=ADDRESS:PORT in the first column, and %s= below it, indented by four blanks", l.key))
+		r.wrong(l.place, fmt.Sprintf("%s belongs to a virtual service, and there is no virtual= above it", l.key), fmt.Sprintf("virtual=ADDRESS:PORT in the first column, and %s= below it, indented by four spaces", l.key))
 		return
 	case d.advice == config.Refused:
 		r.wrong(l.place, d.note, d.fix)
 		return
 	}
 	if l.cut && to == nil {
-		r.warnOnce(l.place, "the comment behind the value is cut off; ldirectord did not in lines for the whole file", "")
+		r.warnOnce(l.place, "the comment after the value is cut off; ldirectord did not in lines for the whole file", "")
 	}
 	v := &value{reader: r, line: l, o: o, to: to}
 	if !v.parse(d) {
@@ -188,7 +188,7 @@ func (r *reader) set(o *options, l *line, to *block) {
 		o.at = map[string]*line{}
 	}
 	if before := o.at[l.key]; before != nil && !strings.HasPrefix(l.key, "real") {
-		r.warn(l.place, fmt.Sprintf("%s stands in line %d already; this one counts", l.key, before.number), "take one of the two out")
+		r.warn(l.place, fmt.Sprintf("%s is already in line %d; this line overrides it", l.key, before.number), "take one of the two out")
 	}
 	o.at[l.key] = l
 	if d.advice == config.Ignored {
@@ -209,7 +209,7 @@ func (v *value) parse(d directive) bool {
 		r.wrong(l.place, l.key+" has no =", l.key+" = VALUE")
 		return false
 	case l.value == "":
-		r.wrong(l.place, l.key+" has no value", cmp.Or(d.fix, "give it one, or take the line out"))
+		r.wrong(l.place, l.key+" has no value", cmp.Or(d.fix, "give it one, or remove the line"))
 		return false
 	case strings.HasPrefix(l.key, "real"), strings.HasPrefix(l.key, "fallback") && l.key != "fallbackcommand":
 		v.text = l.value // has quotes and spaces of its own
@@ -220,7 +220,7 @@ func (v *value) parse(d directive) bool {
 			return false
 		}
 		if d.quoted && !strings.HasPrefix(l.value, `"`) {
-			r.warnOnce(l.place, fmt.Sprintf("%s without quotes is taken as meant; to ldirectord it was an error", l.key), "")
+			r.warnOnce(l.place, fmt.Sprintf("%s without quotes is accepted; ldirectord refused it", l.key), "")
 		}
 		if strings.Contains(text, `\"`) && l.key != "receive" {
 			r.warnOnce(l.place, `a \ before a quote belongs to the value, here as in ldirectord: quotes within quotes need none`, "")
@@ -244,12 +244,12 @@ func (r *reader) unknown(l *line) {
 			fix = short(near + " = " + rest)
 		}
 	}
-	what := fmt.Sprintf("%q is no directive of ldirectord.cf", word)
+	what := fmt.Sprintf("%q is not a directive of ldirectord.cf", word)
 	if word != l.key && directives[word].set != nil {
 		what = word + " has no ="
 	}
 	if l.key == "" {
-		what = "no directive stands before the ="
+		what = "there is no directive before the ="
 	}
 	r.wrong(l.place, what, fix)
 }
@@ -282,7 +282,7 @@ func (v *value) number(most int, what string) (int, bool) {
 	case digits == "":
 		v.wrong(v.place, fmt.Sprintf("%s = %s is not a number", v.key, v.text), fmt.Sprintf("%s from 1 to %d", what, most))
 	default:
-		v.wrong(v.place, fmt.Sprintf("%s = %s is not a number; ldirectord took its first digits", v.key, v.text), fmt.Sprintf("%s = %s, if that is meant", v.key, digits))
+		v.wrong(v.place, fmt.Sprintf("%s = %s is not a number; ldirectord took its first digits", v.key, v.text), fmt.Sprintf("%s = %s, if that is intended", v.key, digits))
 	}
 	return 0, false
 }
@@ -321,7 +321,7 @@ func yesNo(v *value) (yes, ok bool) {
 	}
 	switch strings.ToLower(v.text) {
 	case "yes", "no":
-		v.warnOnce(v.place, "yes and no are taken in any case; to ldirectord only yes and no in small letters were right", "")
+		v.warnOnce(v.place, "yes and no are taken in any case; ldirectord accepted only lower case", "")
 		return strings.EqualFold(v.text, "yes"), true
 	}
 	v.wrong(v.place, fmt.Sprintf("%s = %s is neither yes nor no", v.key, v.text), v.key+" = yes, or no")
@@ -342,7 +342,7 @@ func check(f func(v *value) (bool, bool)) func(*value) {
 
 func setSupervised(v *value) {
 	if !v.equals {
-		v.warnOnce(v.place, "supervised alone is taken as supervised = yes, as ldirectord did", "")
+		v.warnOnce(v.place, "supervised alone is treated as supervised = yes, as ldirectord did", "")
 	}
 	yesNo(v)
 }
@@ -359,7 +359,7 @@ func program(name string, field func(*options) *[]string) func(*value) {
 			return
 		}
 		if !path.IsAbs(words[0]) {
-			v.warn(v.place, fmt.Sprintf("%s: %s is not a whole path: it is looked for where the daemon's PATH says", name, words[0]), fmt.Sprintf("%s = /path/of/%s", name, path.Base(words[0])))
+			v.warn(v.place, fmt.Sprintf("%s: %s is not an absolute path: it is searched in the daemon's PATH", name, words[0]), fmt.Sprintf("%s = /path/of/%s", name, path.Base(words[0])))
 			words = append([]string{search}, words...)
 		}
 		*field(v.o) = words
@@ -372,7 +372,7 @@ func setExecute(v *value) {
 
 func setMaintenance(v *value) {
 	if !path.IsAbs(v.text) {
-		v.wrong(v.place, fmt.Sprintf("maintenancedir: %s is not a whole path", v.text), "maintenancedir = /etc/ha.d/maintenance")
+		v.wrong(v.place, fmt.Sprintf("maintenancedir: %s is not an absolute path", v.text), "maintenancedir = /etc/ha.d/maintenance")
 		return
 	}
 	v.o.maintenance = path.Clean(v.text)
@@ -419,7 +419,7 @@ func setMailOn(v *value) {
 				on = append(on, w)
 			}
 		default:
-			v.wrong(v.place, fmt.Sprintf("emailalertstatus: %q is no state", w), "all, none, or some of starting, running, stopping, reloading with commas between")
+			v.wrong(v.place, fmt.Sprintf("emailalertstatus: %q is not a state", w), "all, none, or some of starting, running, stopping, reloading separated by commas")
 			return
 		}
 	}
@@ -440,7 +440,7 @@ func setChecktype(v *value) {
 		}
 		return
 	}
-	v.wrong(v.place, fmt.Sprintf("checktype = %s is no kind of check", v.text), "connect, negotiate, ping, external, external-perl, on, off, or a number of connects between two negotiations")
+	v.wrong(v.place, fmt.Sprintf("checktype = %s is not a type of check", v.text), "connect, negotiate, ping, external, external-perl, on, off, or a number of connects between two negotiations")
 }
 
 func setService(v *value) {
@@ -450,7 +450,7 @@ func setService(v *value) {
 			names = append(names, name)
 		}
 		slices.Sort(names)
-		v.wrong(v.place, fmt.Sprintf("service = %s is none that can be checked", v.text), "one of "+strings.Join(names, ", "))
+		v.wrong(v.place, fmt.Sprintf("service = %s is not a known service", v.text), "one of "+strings.Join(names, ", "))
 		return
 	}
 	v.o.service = v.text
@@ -467,7 +467,7 @@ func setMethod(v *value) {
 
 func setHost(v *value) {
 	if strings.ContainsAny(v.text, " \t/\"") {
-		v.wrong(v.place, fmt.Sprintf("virtualhost = %s is not a host's name", v.text), "virtualhost = www.example.com")
+		v.wrong(v.place, fmt.Sprintf("virtualhost = %s is not a host name", v.text), "virtualhost = www.example.com")
 		return
 	}
 	v.o.host = v.text
@@ -477,7 +477,7 @@ var schedulers = []string{"rr", "wrr", "lc", "wlc", "lblc", "lblcr", "dh", "sh",
 
 func setScheduler(v *value) {
 	if !slices.Contains(schedulers, v.text) {
-		v.wrong(v.place, fmt.Sprintf("scheduler = %s is none of the kernel's", v.text), "one of "+strings.Join(schedulers, ", "))
+		v.wrong(v.place, fmt.Sprintf("scheduler = %s is not a kernel scheduler", v.text), "one of "+strings.Join(schedulers, ", "))
 		return
 	}
 	v.o.scheduler = v.text
@@ -492,7 +492,7 @@ func setFlags(v *value) {
 	v.o.flags = nil
 	for w := range strings.SplitSeq(strings.ReplaceAll(v.text, " ", ""), ",") {
 		if schedulerFlags[w] == "" {
-			v.wrong(v.place, fmt.Sprintf("schedflags: %q is no flag of a scheduler", w), "sh-fallback, sh-port, mh-fallback, mh-port, flag-1, flag-2 or flag-3, with commas between")
+			v.wrong(v.place, fmt.Sprintf("schedflags: %q is not a scheduler flag", w), "sh-fallback, sh-port, mh-fallback, mh-port, flag-1, flag-2 or flag-3, separated by commas")
 			return
 		}
 		v.o.flags = append(v.o.flags, w)

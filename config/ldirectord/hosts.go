@@ -56,7 +56,7 @@ func (r *reader) host(l *line, text string, six bool) (netip.Addr, bool) {
 		return a, false
 	}
 	if dotted.MatchString(text) || !hostName.MatchString(text) {
-		r.wrong(l.place, fmt.Sprintf("%s: %q is neither an %s address nor a host's name", l.key, text, family(six)), cmp.Or(map[bool]string{true: "[2001:db8::21]:80"}[six], "10.0.0.21:80, or a name of /etc/hosts"))
+		r.wrong(l.place, fmt.Sprintf("%s: %q is neither an %s address nor a host name", l.key, text, family(six)), cmp.Or(map[bool]string{true: "[2001:db8::21]:80"}[six], "10.0.0.21:80, or a name of /etc/hosts"))
 		return netip.Addr{}, false
 	}
 	got := r.lookup(text)
@@ -147,7 +147,7 @@ func (r *reader) split(l *line, text string) (host, port string, ok bool) {
 			return "", "", false
 		}
 		if a, err := netip.ParseAddr(host); err == nil && a.Is4() {
-			r.wrong(l.place, fmt.Sprintf("%s: the IPv4 address %s stands in brackets, which are for IPv6", l.key, a), strings.Replace(l.key+"="+l.value, "["+host+"]", host, 1))
+			r.wrong(l.place, fmt.Sprintf("%s: the IPv4 address %s is in brackets, which are for IPv6", l.key, a), strings.Replace(l.key+"="+l.value, "["+host+"]", host, 1))
 			return "", "", false
 		}
 		return host, strings.TrimPrefix(port, ":"), true

@@ -155,7 +155,7 @@ func checkDirectors(t *testing.T, f *File) {
 	}
 	mistakes, _ := config.Check(&c, config.Nowhere)
 	for _, m := range mistakes {
-		if strings.Contains(m.What, "is a virtual address of it") {
+		if strings.Contains(m.What, "is one of its virtual addresses") {
 			continue // the kernel takes it for this node itself; so did ldirectord
 		}
 		if strings.Contains(m.What, "director \"d") || strings.Contains(m.What, "server") || strings.Contains(m.What, "virtual") {
@@ -389,7 +389,7 @@ func TestBounds(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
 		{"size", strings.Repeat("#", config.MaxFile+1), "the file has 1048577 bytes"},
 		{"line", "#" + strings.Repeat("x", maxLine) + "\nvirtual=1:80", "ldirectord.cf:1: the line is longer than 8192 bytes"},
-		{"mistakes", strings.Repeat("x=1\n", 5000), "more than 200 mistakes; the rest of the file is not judged"},
+		{"mistakes", strings.Repeat("x=1\n", 5000), "more than 200 mistakes; the rest of the file is not checked"},
 		{"range", "virtual=10.0.0.100:80\n\treal=10.0.0.0->10.0.255.255:80 gate\n", "has 65536 servers; a virtual service has at most 1024"},
 		{"servers", "virtual=10.0.0.100:80\n" + repeat(3, func(i int) string { return fmt.Sprintf("\treal=10.%d.0.0->10.%d.1.255:80 gate\n", i, i) }), "has more than 1024 servers"},
 		{"all servers", repeat(40, func(i int) string {
@@ -495,7 +495,7 @@ func TestPattern(t *testing.T) {
 		`a{1001}`, `x\`, `(?#open`, `(?x) a b`, `\bfoo\b\1`,
 	} {
 		if _, match, err := pattern(perl, false); err == nil {
-			t.Errorf("%s is taken as %s", perl, match)
+			t.Errorf("%s is treated as %s", perl, match)
 		}
 	}
 }

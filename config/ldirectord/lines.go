@@ -56,7 +56,7 @@ func (r *reader) read(text string) {
 			blank = true
 		case l.opens():
 			if l.indent > 0 {
-				r.wrong(l.place, l.key+"= has to begin in the first column", "take the blanks before it away")
+				r.wrong(l.place, l.key+"= has to begin in the first column", "remove the spaces before it")
 			}
 			current = &block{line: *l}
 			if len(r.blocks) == maxVirtuals {
@@ -67,7 +67,7 @@ func (r *reader) read(text string) {
 			ended, blank = nil, false
 		case l.indent > 0 || lost[i]:
 			if current == nil {
-				r.wrong(l.place, fmt.Sprintf("%s is indented, and no virtual= stands above it", l.key), "virtual=ADDRESS:PORT in the first column above it, or no blanks before a line that is for the whole file")
+				r.wrong(l.place, fmt.Sprintf("%s is indented, and there is no virtual= above it", l.key), "virtual=ADDRESS:PORT in the first column above it, or no spaces before a line that is for the whole file")
 				continue
 			}
 			if lost[i] && wholeFileOnly(l.key) {
@@ -99,10 +99,10 @@ func (r *reader) read(text string) {
 // looseLayout warns about an indented line that ldirectord would have refused.
 func (r *reader) looseLayout(l *line, afterBlank bool) {
 	if afterBlank {
-		r.warnOnce(l.place, "the blank line above is passed over; to ldirectord it ended the block, and this line was an error", "")
+		r.warnOnce(l.place, "the blank line above is ignored; in ldirectord it ended the block, and this line was an error", "")
 	}
 	if l.indent < 4 {
-		r.warnOnce(l.place, "the line is indented by less than four blanks or a tab: taken as meant; to ldirectord it was an error", "")
+		r.warnOnce(l.place, "the line is indented by less than four spaces or a tab: accepted; ldirectord refused it", "")
 	}
 }
 
@@ -116,7 +116,7 @@ func (r *reader) lines(text string) []line {
 		l.raw = strings.TrimSuffix(raw, "\r")
 		l.place = r.whole(number, l.raw)
 		if len(raw) > len(l.raw) {
-			r.warnOnce(l.place, "the line ends in CR and LF: the CR is passed over; to ldirectord it belonged to the value, and yes and no were errors", "")
+			r.warnOnce(l.place, "the line ends in CR and LF: the CR is ignored; in ldirectord it belonged to the value, and yes and no were errors", "")
 		}
 		if len(l.raw) > maxLine {
 			r.wrong(l.place, fmt.Sprintf("the line is longer than %d bytes", maxLine), "")
@@ -248,9 +248,9 @@ func (r *reader) lost(lines []line) map[int]bool {
 			text[i] = short(redact(l))
 		}
 		before := len(r.mistakes)
-		r.wrong(f.place, fmt.Sprintf("%s= stands in the first column, so it belongs to no virtual service: the lines of %s=%s have lost their indentation (web pages do that)", f.key, v.key, v.value), "")
+		r.wrong(f.place, fmt.Sprintf("%s= is in the first column, so it belongs to no virtual service: the lines of %s=%s have lost their indentation (web pages do that)", f.key, v.key, v.value), "")
 		if before < maxProblems { // the one text that may be long
-			r.mistakes[before].Fix = fmt.Sprintf("indent the lines that belong to %s=%s (%d to %d) by four blanks or a tab, so:\n%s", v.key, v.value, s.from+2, s.to, strings.Join(text, "\n"))
+			r.mistakes[before].Fix = fmt.Sprintf("indent the lines that belong to %s=%s (%d to %d) by four spaces or a tab, like this:\n%s", v.key, v.value, s.from+2, s.to, strings.Join(text, "\n"))
 		}
 	}
 	return lost

@@ -51,7 +51,7 @@ func pattern(perl string, lines bool) (expect, match string, err error) {
 				return "", "", err
 			}
 		case possessive.MatchString(rest):
-			return "", "", fmt.Errorf("the possessive %s has no counterpart", rest[:2])
+			return "", "", fmt.Errorf("the possessive %s has no equivalent", rest[:2])
 		}
 		b.WriteString(text)
 		rest = rest[n:]
@@ -85,9 +85,9 @@ func escape(rest string, class bool) (n int, text string, err error) {
 	two := rest[:2]
 	switch c := rest[1]; {
 	case c >= '1' && c <= '9' && !class:
-		return 0, "", fmt.Errorf("the reference %s to an earlier group has no counterpart", two)
+		return 0, "", fmt.Errorf("the reference %s to an earlier group has no equivalent", two)
 	case strings.IndexByte("gkGKXCUNLEulFc", c) >= 0:
-		return 0, "", fmt.Errorf("%s has no counterpart", two)
+		return 0, "", fmt.Errorf("%s has no equivalent", two)
 	case c == 'R' && !class:
 		return 2, `(?:\r\n|[\n\v\f\r])`, nil
 	case c == 'h' && class:
@@ -114,12 +114,12 @@ func escape(rest string, class bool) (n int, text string, err error) {
 // group translates a construct that begins with (? or (*.
 func group(rest string) (n int, text string, err error) {
 	for begin, what := range map[string]string{
-		"(?=": "the look ahead", "(?!": "the look ahead", "(?<=": "the look behind", "(?<!": "the look behind", "(?>": "the group without return",
+		"(?=": "the look ahead", "(?!": "the look ahead", "(?<=": "the look behind", "(?<!": "the look behind", "(?>": "the atomic group",
 		"(?|": "the branch reset", "(?(": "the condition", "(?&": "the recursion", "(?R": "the recursion", "(?+": "the recursion", "(?{": "the code", "(??": "the code", "(*": "the verb",
 		"(?P=": "the reference to an earlier group", "(?P>": "the recursion",
 	} {
 		if strings.HasPrefix(rest, begin) {
-			return 0, "", fmt.Errorf("%s %s…) has no counterpart", what, begin)
+			return 0, "", fmt.Errorf("%s %s…) has no equivalent", what, begin)
 		}
 	}
 	if strings.HasPrefix(rest, "(?#") {

@@ -139,10 +139,10 @@ func (r *reader) real(l *line, six bool) (real, bool) {
 		return s, false
 	}
 	if len(all) > 1 && !all[1].quoted && forwards[all[1].text] == "" {
-		return bad(fmt.Sprintf("%s: %q is no way for packets to reach the server", l.key, all[1].text), fmt.Sprintf("%s=%s gate (direct routing), masq (NAT) or ipip (a tunnel)", l.key, all[0].text))
+		return bad(fmt.Sprintf("%s: %q is not a forwarding method", l.key, all[1].text), fmt.Sprintf("%s=%s gate (direct routing), masq (NAT) or ipip (a tunnel)", l.key, all[0].text))
 	}
 	if len(all) < 2 || all[1].quoted {
-		return bad(fmt.Sprintf("%s=%s does not say how packets reach the server", l.key, all[0].text), fmt.Sprintf("%s=%s gate (direct routing), masq (NAT) or ipip (a tunnel)", l.key, all[0].text))
+		return bad(fmt.Sprintf("%s=%s has no forwarding method", l.key, all[0].text), fmt.Sprintf("%s=%s gate (direct routing), masq (NAT) or ipip (a tunnel)", l.key, all[0].text))
 	}
 	s.forward = forwards[all[1].text]
 	ok = r.realOptions(&s, all[2:])
@@ -160,7 +160,7 @@ func (r *reader) realOptions(s *real, options []word) bool {
 	weighed := false
 	for _, w := range options {
 		if weight, ok := strings.CutPrefix(w.text, "-w"); ok && !w.quoted && !weighed {
-			r.warn(l.place, fmt.Sprintf("%s: -w is taken as it is meant by ipvsadm: a weight follows", l.key), l.key+"="+strings.NewReplacer("-w ", "", "-w", "").Replace(l.value))
+			r.warn(l.place, fmt.Sprintf("%s: -w is read as in ipvsadm: a weight follows", l.key), l.key+"="+strings.NewReplacer("-w ", "", "-w", "").Replace(l.value))
 			if w.text = weight; weight == "" {
 				continue
 			}
@@ -178,7 +178,7 @@ func (r *reader) realOptions(s *real, options []word) bool {
 			}
 			s.weight, weighed = n, true
 		default:
-			return bad(fmt.Sprintf("%s: %q has no place here", l.key, w.text), realForm)
+			return bad(fmt.Sprintf("%s: %q is not expected here", l.key, w.text), realForm)
 		}
 	}
 	switch len(texts) {
@@ -186,7 +186,7 @@ func (r *reader) realOptions(s *real, options []word) bool {
 	case 2:
 		s.request, s.receive = &texts[0], &texts[1]
 	default:
-		return bad(fmt.Sprintf("%s: a server of its own has both a request and a receive, and texts in quotes here are %d", l.key, len(texts)), `real=10.0.0.21:80 gate "index.html", "Test Page"`)
+		return bad(fmt.Sprintf("%s: a server takes two quoted texts, request and receive, not %d", l.key, len(texts)), `real=10.0.0.21:80 gate "index.html", "Test Page"`)
 	}
 	if s.upper != 0 && s.lower >= s.upper {
 		return bad(fmt.Sprintf("%s: the lower threshold %d is not below the upper one %d", l.key, s.lower, s.upper), fmt.Sprintf("l:%d u:%d", s.upper*3/4, s.upper))
@@ -291,7 +291,7 @@ func (r *reader) fallback(l *line, v config.Virtual) *config.RealServer {
 	six := v.Is6()
 	f := strings.Fields(strings.ReplaceAll(l.value, `"`, " "))
 	if len(f) == 0 || len(f) > 2 || len(f) == 2 && forwards[f[1]] == "" {
-		r.wrong(l.place, fmt.Sprintf("%s=%s is not a server with gate, masq or ipip behind it", l.key, l.value), l.key+"=127.0.0.1:80 gate")
+		r.wrong(l.place, fmt.Sprintf("%s=%s is not a server with gate, masq or ipip after it", l.key, l.value), l.key+"=127.0.0.1:80 gate")
 		return nil
 	}
 	s := config.RealServer{Forward: config.ForwardRoute, Weight: 1}
