@@ -33,7 +33,7 @@ func (c *coordinator) whatIf(node string) *OrderResult {
 	w, decides := c.without(node), !s.isVoter(s.node(node).RaftID) || c.bears() > 0
 	var shot *Change
 	for _, g := range s.groups() {
-		if ch := w.fate(g, decides, nil); ch.After != nil && ch.After.Shot > 0 {
+		if ch := w.fate(g, decides, nil); ch.After != nil && ch.After.Fencing > 0 {
 			ch.Group, shot = g.Group.Name, &ch
 			break
 		}
@@ -92,7 +92,7 @@ func (c *coordinator) fate(g *groupState, decides bool, shot *Change) Change {
 		after.Armed = false // it has
 	}
 	switch {
-	case shot != nil && after.Shot == 0 && (after.Never != "" || after.Least > shot.After.Least):
+	case shot != nil && after.Fencing == 0 && (after.Never != "" || after.Least > shot.After.Least):
 		text := fmt.Sprintf("%s would start on %s when %s has been fenced for %s", name, p.Node, owner, shot.Group)
 		if after.Never == "" {
 			text += fmt.Sprintf(", or else after %s", after)
