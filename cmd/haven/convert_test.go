@@ -101,7 +101,7 @@ func TestConvertHeartbeat(t *testing.T) {
 	if !strings.Contains(out.String(), `"n1 Filesystem::/dev/sdb1::/srv::ext4 10.0.0.100/24 no-such-script"`) || !strings.Contains(out.String(), "ADDRESS OF n2 ON no-such") {
 		t.Error(out.String())
 	}
-	for _, said := range []string{`split_brain = "accepted"`, "which address n1 or n2 has there", `haresources:2: Filesystem::/dev/sdb1::/srv::ext4/no-such-script: agent "no-such-script"`} {
+	for _, said := range []string{`split_brain = "accepted"`, "the address of n1 or n2 on this link", `haresources:2: Filesystem::/dev/sdb1::/srv::ext4/no-such-script: agent "no-such-script"`} {
 		if !strings.Contains(err.String(), said) {
 			t.Errorf("%s is missing in:\n%s", said, err.String())
 		}
