@@ -12,57 +12,57 @@ import (
 	"time"
 )
 
-// Alert is one [alerts.NAME]: who is told when something happens, and of what.
+// Alert is one [alerts.NAME]: a recipient and the events it receives.
 type Alert struct {
 	Name string `json:"name"`
 
-	// Exec is a program with its first arguments, run once for every event in their
-	// order; empty: none.
+	// Exec is a program with its first arguments. It runs once per event, in order. Empty: none.
 	Exec []string `json:"exec,omitempty"`
-	// Email are the addresses that get a mail, of what happened within a second
-	// one; empty: none.
+	// Email lists the recipients. Events within one second share a mail. Empty: none.
 	Email []string `json:"email,omitempty"`
 	From  string   `json:"from,omitempty"` // the sender's address; empty: haven@NODE
 	// SMTP is the mail server as host:port; empty: DefaultSMTP.
 	SMTP         string  `json:"smtp,omitempty"`
 	TLS          MailTLS `json:"tls,omitempty"`
-	User         string  `json:"user,omitempty"`          // empty: the server wants no login
+	User         string  `json:"user,omitempty"`          // empty: no login
 	PasswordFile string  `json:"password_file,omitempty"` // read for every mail with ReadSecret
 
 	Events []AlertKind `json:"events,omitempty"` // empty: all
-	// Director is the only one of which is told; empty: all, and everything else. Only an
-	// ldirectord.cf says that, whose mails are a virtual service's.
+	// Director limits the alert to the events of one director; empty: no limit. Only an ldirectord.cf
+	// sets it, because its mails belong to a virtual service.
 	Director string     `json:"director,omitempty"`
-	Level    AlertLevel `json:"level"` // the least that is told; warn by default
-	// Repeat is how often it is told again that a real server is still down; zero: never.
+	Level    AlertLevel `json:"level"` // the lowest level that is sent; warn by default
+	// Repeat is the interval of reminders that a real server is still down; zero: none.
 	Repeat time.Duration `json:"repeat,omitempty"`
-	// Timeout is for one run of the program or one try to hand over the mail.
+	// Timeout limits one run of the program or one attempt to deliver a mail.
 	Timeout time.Duration `json:"timeout"`
 
-	Line int `json:"-"` // where it stands in its file, for messages
+	Line int `json:"-"` // line number, for messages
 }
 
-// AlertKind is what an event is about.
+// AlertKind is the category of an event.
 type AlertKind string
 
+// The values of events.
 const (
 	AlertGroup         AlertKind = "group"         // groups and their resources: started, moved, failed, blocked
 	AlertNode          AlertKind = "node"          // nodes: lost, back, late, their watchdog
-	AlertQuorum        AlertKind = "quorum"        // who decides, and whether anybody does
-	AlertFencing       AlertKind = "fencing"       // shots, and devices that do not work
+	AlertQuorum        AlertKind = "quorum"        // changes of coordinator and quorum
+	AlertFencing       AlertKind = "fencing"       // fencing, and failed fence devices
 	AlertCheck         AlertKind = "check"         // checks that groups need: failed, recovered
 	AlertServer        AlertKind = "server"        // real servers of a director: up, down
 	AlertDirector      AlertKind = "director"      // a director's pool, fallback and table
-	AlertConfiguration AlertKind = "configuration" // another one comes into force
-	AlertOrder         AlertKind = "order"         // what operators ordered
+	AlertConfiguration AlertKind = "configuration" // a new configuration takes effect
+	AlertOrder         AlertKind = "order"         // operators' orders
 )
 
-// AlertKinds are all of them.
+// AlertKinds lists every AlertKind.
 var AlertKinds = []AlertKind{AlertGroup, AlertNode, AlertQuorum, AlertFencing, AlertCheck, AlertServer, AlertDirector, AlertConfiguration, AlertOrder}
 
-// AlertLevel says how bad an event is.
+// AlertLevel is the severity of an event.
 type AlertLevel string
 
+// The levels, from lowest to highest.
 const (
 	AlertInfo  AlertLevel = "info"
 	AlertWarn  AlertLevel = "warn"
@@ -71,26 +71,24 @@ const (
 
 var alertLevels = []AlertLevel{AlertInfo, AlertWarn, AlertError}
 
-// Reaches reports whether an event of level l is to be told where least is asked for.
+// Reaches reports whether l is at least as severe as least.
 func (l AlertLevel) Reaches(least AlertLevel) bool {
 	return slices.Index(alertLevels, l) >= slices.Index(alertLevels, least)
 }
 
-// MailTLS says how the way to the mail server is protected.
+// MailTLS sets how the connection to the mail server is encrypted.
 type MailTLS string
 
 const (
-	// TLSOffered encrypts where the server offers it (STARTTLS), whatever its
-	// certificate: the default without a login, and what a mail server on the same
-	// machine needs.
+	// TLSOffered uses STARTTLS if the server offers it, and accepts any certificate. It is the default
+	// without a login, and suits a mail server on the same machine.
 	TLSOffered MailTLS = "offered"
-	// TLSRequired sends nothing without STARTTLS and a good certificate: the
-	// default with a login.
+	// TLSRequired sends nothing without STARTTLS and a valid certificate: the default with a login.
 	TLSRequired MailTLS = "required"
-	// TLSImplicit speaks TLS from the first byte, with a good certificate: the
-	// default at port 465.
+	// TLSImplicit speaks TLS from the first byte, with a valid certificate: the default at port 465.
 	TLSImplicit MailTLS = "implicit"
-	TLSNone     MailTLS = "none"
+	// TLSNone never encrypts.
+	TLSNone MailTLS = "none"
 )
 
 var mailTLS = []MailTLS{TLSOffered, TLSRequired, TLSImplicit, TLSNone}
@@ -106,7 +104,7 @@ const (
 	minAlertRepeat  = 10 * time.Second
 )
 
-// DefaultTLS is tls where it is not given.
+// DefaultTLS returns the default of tls, which depends on the port and the login.
 func (a *Alert) DefaultTLS() MailTLS {
 	switch _, port, _ := net.SplitHostPort(a.SMTP); {
 	case port == strconv.Itoa(smtpsPort):
@@ -134,91 +132,59 @@ func (f *file) alerts() []Alert {
 }
 
 func (f *file) alert(name string, t table) Alert {
-	t.only("exec", "email", "from", "smtp", "tls", "user", "password_file", "events", "level", "repeat", "timeout")
-	a := Alert{
-		Name: name, Line: f.doc.keyAt(t.path...).Line,
-		Exec:         t.oneOrMore("exec", `exec = "/etc/haven/alert.sh", or exec = ["/etc/haven/alert.sh", "argument"]`),
-		Email:        t.oneOrMore("email", `email = ["ops@example.org"]`),
-		From:         t.text("from", "", "haven@example.org"),
-		User:         t.text("user", "", "haven"),
-		PasswordFile: t.text("password_file", "", "/etc/haven/smtp.pass"),
-		Level:        choice(t, "level", AlertWarn, alertLevels),
-		Repeat:       t.duration("repeat", 0, true),
-		Timeout:      t.duration("timeout", DefaultAlertTimeout, false),
-	}
+	a := Alert{Name: name, Line: f.doc.keyAt(t.path...).Line}
+	alertKeys.read(t, &a)
 	if t.has("exec") && len(a.Exec) == 0 || t.has("email") && len(a.Email) == 0 {
-		f.said[noAlert(name)] = true // complained about
+		f.suppressed[noAlert(name)] = true // reported
 	}
-	if len(a.Email) > 0 {
-		if a.SMTP = t.text("smtp", DefaultSMTP, "mail.example.org:25"); a.SMTP == "" {
-			a.SMTP = DefaultSMTP
+	for _, key := range []string{"from", "smtp", "tls", "user", "password_file"} {
+		if t.has(key) && !t.has("email") {
+			t.wrong(t.keyAt(key), fmt.Sprintf("%s of alert %q is a mail setting, but the alert has no email", key, name), `email = ["ops@example.org"], or leave it out`)
 		}
-		a.TLS = choice(t, "tls", a.DefaultTLS(), mailTLS)
-	} else {
-		for _, key := range []string{"from", "smtp", "tls", "user", "password_file"} {
-			if t.has(key) && !t.has("email") {
-				t.wrong(t.keyAt(key), fmt.Sprintf("%s of alert %q is about mail, and the alert has no email", key, name), `email = ["ops@example.org"], or leave it out`)
-			}
-		}
-	}
-	for _, word := range t.oneOrMore("events", `events = ["group", "node"]`) {
-		a.Events = append(a.Events, AlertKind(word))
 	}
 	return a
 }
 
-// oneOrMore reads a text or a list of texts that is not empty.
-func (t table) oneOrMore(key, example string) []string {
-	if !t.has(key) {
-		return nil
-	}
-	if text, ok := t.values[key].(string); ok {
-		return []string{text}
-	}
-	before := len(t.mistakes)
-	list := t.texts(key, t.values[key], example)
-	if len(list) == 0 && len(t.mistakes) == before {
-		t.wrong(t.at(key), fmt.Sprintf("%s is empty", t.name(key)), example+", or leave it out")
-	}
-	return list
+// sendsMail reports whether the keys about mail apply.
+func sendsMail(a *Alert) bool { return len(a.Email) > 0 }
+
+func (t table) events(key string) []AlertKind {
+	words := oneOrMore(`events = ["group", "node"]`)(t, key)
+	return each(words, func(word string) AlertKind { return AlertKind(word) })
 }
+
+func formatEvents(kinds []AlertKind) string { return quoteList(each(kinds, sprint[AlertKind])) }
 
 func noAlert(name string) string {
-	return fmt.Sprintf("alert %q has neither exec nor email: nobody is told", name)
+	return fmt.Sprintf("alert %q has neither exec nor email: it has no recipient", name)
 }
 
-// alerts checks the alerts one by one.
 func (k *checker) alerts() {
 	names := map[string]string{}
 	for i := range k.c.Alerts {
 		a := &k.c.Alerts[i]
 		where := k.at("alerts", a.Name)
 		if i == maxAlerts {
-			k.wrong(where, fmt.Sprintf("there are more than %d alerts", maxAlerts), "one program that knows whom to tell, or several addresses in one email")
+			k.wrong(where, fmt.Sprintf("there are more than %d alerts", maxAlerts), "one program that routes the alerts, or several addresses in one email")
 		}
-		if !isName(a.Name, 64) {
-			k.wrong(where, fmt.Sprintf("%q is not a name for an alert", a.Name), "1 to 64 letters, digits, dots, dashes or underscores, the first one a letter or digit")
-		}
-		if other, ok := names[strings.ToLower(a.Name)]; ok {
-			k.wrong(where, fmt.Sprintf("alerts %q and %q differ only in case, or not at all", other, a.Name), "names that differ in more than case")
-		}
-		names[strings.ToLower(a.Name)] = a.Name
+		k.sectionName(where, "an alert", a.Name, names)
 		if len(a.Exec)+len(a.Email) == 0 {
 			k.wrong(where, noAlert(a.Name), `exec = "/etc/haven/alert.sh", or email = ["ops@example.org"]`)
 		}
 		if len(a.Exec) > 0 && (!path.IsAbs(a.Exec[0]) || path.Clean(a.Exec[0]) != a.Exec[0]) {
-			fix := `exec = ["/path/of/program", "argument"]: a list where there are arguments, for no shell takes it apart`
+			fix := `exec = ["/path/of/program", "argument"]: use a list for arguments, because no shell is involved`
 			k.wrong(k.at("alerts", a.Name, "exec"), fmt.Sprintf("%q is not the absolute path of a program", a.Exec[0]), fix)
 		} else if len(a.Exec) == 1 && strings.Contains(a.Exec[0], " ") {
-			k.warn(k.at("alerts", a.Name, "exec"), fmt.Sprintf("alert %q runs the program %q, whose name has a blank in it", a.Name, a.Exec[0]), fmt.Sprintf("exec = %s, if these are a program and its arguments", quoteList(strings.Fields(a.Exec[0]))))
+			k.warn(k.at("alerts", a.Name, "exec"), fmt.Sprintf("alert %q runs the program %q, whose name contains a space", a.Name, a.Exec[0]), fmt.Sprintf("exec = %s, if these are a program and its arguments", quoteList(strings.Fields(a.Exec[0]))))
 		}
 		for _, arg := range a.Exec {
 			if strings.ContainsRune(arg, 0) {
-				k.wrong(k.at("alerts", a.Name, "exec"), "exec has a zero byte in it", "leave it out: no program can be given one")
+				k.wrong(k.at("alerts", a.Name, "exec"), "exec has a zero byte in it", "leave it out: arguments cannot contain one")
 			}
 		}
 		k.alertMail(a)
-		k.alertWords(a)
+		k.alertEvents(a)
+		k.add(alertKeys.check(a, fmt.Sprintf("alert %q", a.Name), k.below("alerts", a.Name)))
 	}
 }
 
@@ -226,31 +192,28 @@ func (k *checker) alertMail(a *Alert) {
 	for i, text := range a.Email {
 		where := k.at("alerts", a.Name, "email", fmt.Sprintf("[%d]", i))
 		if !isMailbox(text) {
-			k.wrong(where, fmt.Sprintf("%q is not the address of a mailbox", text), `"ops@example.org"; a name beside it is not taken`)
+			k.wrong(where, fmt.Sprintf("%q is not a mail address", text), `"ops@example.org"; without a display name`)
 		} else if slices.Contains(a.Email[:i], text) {
 			k.wrong(where, fmt.Sprintf("alert %q has the address %s twice", a.Name, text), "each address once")
 		}
 	}
 	if a.From != "" && !isMailbox(a.From) {
-		k.wrong(k.at("alerts", a.Name, "from"), fmt.Sprintf("%q is not the address of a mailbox", a.From), `from = "haven@example.org"`)
+		k.wrong(k.at("alerts", a.Name, "from"), fmt.Sprintf("%q is not a mail address", a.From), `from = "haven@example.org"`)
 	}
 	if len(a.Email) == 0 {
 		return
 	}
 	if host, port, err := net.SplitHostPort(a.SMTP); err != nil || !isHost(host) || !isPort(port) {
-		k.wrong(k.at("alerts", a.Name, "smtp"), fmt.Sprintf("%q is not a mail server", a.SMTP), `smtp = "host:port", as in "mail.example.org:25"; "localhost:25" when left out`)
-	}
-	if !slices.Contains(mailTLS, a.TLS) {
-		k.wrong(k.at("alerts", a.Name, "tls"), fmt.Sprintf("tls = %q is none of the choices", a.TLS), `tls = "offered", "required", "implicit" or "none"`)
+		k.wrong(k.at("alerts", a.Name, "smtp"), fmt.Sprintf("%q is not a mail server", a.SMTP), `smtp = "host:port", as in "mail.example.org:25"; "localhost:25" by default`)
 	}
 	where := k.at("alerts", a.Name, "user")
 	switch {
 	case (a.User == "") != (a.PasswordFile == ""):
-		k.wrong(k.first([]string{"alerts", a.Name, "user"}, []string{"alerts", a.Name, "password_file"}), fmt.Sprintf("alert %q has only one of user and password_file", a.Name), `both, or neither for a server that wants no login`)
+		k.wrong(k.first([]string{"alerts", a.Name, "user"}, []string{"alerts", a.Name, "password_file"}), fmt.Sprintf("alert %q has only one of user and password_file", a.Name), `both, or neither for a server without a login`)
 	case a.PasswordFile != "" && !path.IsAbs(a.PasswordFile):
 		k.wrong(k.at("alerts", a.Name, "password_file"), fmt.Sprintf("%q is not an absolute path", a.PasswordFile), `password_file = "/etc/haven/smtp.pass"`)
 	case a.User != "" && (a.TLS == TLSNone || a.TLS == TLSOffered) && !a.localSMTP():
-		k.wrong(where, fmt.Sprintf("alert %q would send its password to %s where anybody on the way can read it", a.Name, a.SMTP), `tls = "required", which is what it is when left out, or "implicit"`)
+		k.wrong(where, fmt.Sprintf("alert %q would send its password to %s over an insecure connection", a.Name, a.SMTP), `tls = "required", the default; or "implicit"`)
 	}
 }
 
@@ -261,55 +224,23 @@ func (a *Alert) localSMTP() bool {
 	return host == "localhost" || err == nil && ip.IsLoopback()
 }
 
-func (k *checker) alertWords(a *Alert) {
-	words := make([]string, len(AlertKinds))
-	for i, kind := range AlertKinds {
-		words[i] = string(kind)
-	}
+func (k *checker) alertEvents(a *Alert) {
+	words := each(AlertKinds, sprint[AlertKind])
 	for i, kind := range a.Events {
 		where := k.at("alerts", a.Name, "events", fmt.Sprintf("[%d]", i))
 		if !slices.Contains(AlertKinds, kind) {
-			fix := "the events are " + strings.Join(words, ", ") + "; all of them when left out"
+			fix := "the events are " + strings.Join(words, ", ") + "; all of them by default"
 			if near := nearest(string(kind), words); near != "" {
 				fix = fmt.Sprintf("did you mean %q? %s", near, fix)
 			}
-			k.wrong(where, fmt.Sprintf("there are no events %q", kind), fix)
+			k.wrong(where, fmt.Sprintf("unknown event %q", kind), fix)
 		} else if slices.Contains(a.Events[:i], kind) {
-			k.wrong(where, fmt.Sprintf("alert %q has the events %q twice", a.Name, kind), "each once")
+			k.wrong(where, fmt.Sprintf("alert %q lists the event %q twice", a.Name, kind), "each once")
 		}
 	}
-	if !slices.Contains(alertLevels, a.Level) {
-		k.wrong(k.at("alerts", a.Name, "level"), fmt.Sprintf("level = %q is none of the choices", a.Level), `level = "info", "warn" or "error"; warn when left out`)
-	}
-	if a.Repeat != 0 && (a.Repeat < minAlertRepeat || a.Repeat > MaxDuration) {
-		k.wrong(k.at("alerts", a.Name, "repeat"), fmt.Sprintf("repeat %s of alert %q is out of range", Span(a.Repeat), a.Name), `"10s" or more, at most a year; "0s", which is what it is when left out: never`)
-	}
-	if a.Timeout < time.Second || a.Timeout > maxAlertTimeout {
-		k.wrong(k.at("alerts", a.Name, "timeout"), fmt.Sprintf("timeout %s of alert %q is out of range", Span(a.Timeout), a.Name), `"1s" to "5m"; 30s when left out`)
-	}
 }
 
-// listens checks an address that every node is to listen on for others than nodes.
-func (k *checker) listens(key, address string, usual int) {
-	if address == "" {
-		return
-	}
-	fix := fmt.Sprintf(`%s = ":%d" for every address of a node, "127.0.0.1:%d" for this machine only; "" or left out: none`, key, usual, usual)
-	host, port, err := net.SplitHostPort(address)
-	_, ip := netip.ParseAddr(host)
-	switch {
-	case err != nil || !isPort(port):
-		k.wrong(k.at(key), fmt.Sprintf("%q is not an address to listen on", address), fix)
-	case host != "" && host != "localhost" && ip != nil:
-		k.wrong(k.at(key), fmt.Sprintf("%s: %q is not an IP address", key, host), fix)
-	case port == strconv.Itoa(k.c.Port):
-		k.wrong(k.at(key), fmt.Sprintf("%s has port %s, which the nodes themselves use", key, port), fix)
-	case key == "page" && address == k.c.Metrics:
-		k.wrong(k.at(key), "page and metrics have the same address: "+address, fix)
-	}
-}
-
-// isMailbox says whether a text is a bare mail address that every mail server takes.
+// isMailbox reports whether text is a bare mail address that any mail server accepts.
 func isMailbox(text string) bool {
 	a, err := mail.ParseAddress(text)
 	if err != nil || a.Name != "" || a.Address != text || len(text) > 254 {
@@ -318,7 +249,7 @@ func isMailbox(text string) bool {
 	return !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`<>"(),;:\`, r) })
 }
 
-// isHost says whether a text is an IP address or may be the name of a host.
+// isHost reports whether text is an IP address or a valid host name.
 func isHost(text string) bool {
 	if _, err := netip.ParseAddr(text); err == nil {
 		return true
@@ -329,76 +260,4 @@ func isHost(text string) bool {
 func isPort(text string) bool {
 	n, err := strconv.ParseUint(text, 10, 16)
 	return err == nil && n > 0
-}
-
-func formatAlert(a *Alert, line func(string, ...any)) {
-	if len(a.Exec) == 1 {
-		line("exec = %s", quoteText(a.Exec[0]))
-	} else if len(a.Exec) > 0 {
-		line("exec = %s", quoteList(a.Exec))
-	}
-	if len(a.Email) > 0 {
-		line("email = %s", quoteList(a.Email))
-	}
-	for _, f := range []struct{ key, value, fallback string }{
-		{"from", a.From, ""}, {"smtp", a.SMTP, DefaultSMTP}, {"tls", string(a.TLS), string(a.DefaultTLS())}, {"user", a.User, ""}, {"password_file", a.PasswordFile, ""},
-	} {
-		if f.value != "" && f.value != f.fallback {
-			line("%s = %s", f.key, quoteText(f.value))
-		}
-	}
-	if len(a.Events) > 0 {
-		words := make([]string, len(a.Events))
-		for i, kind := range a.Events {
-			words[i] = string(kind)
-		}
-		line("events = %s", quoteList(words))
-	}
-	if a.Level != AlertWarn {
-		line("level = %s", quoteText(string(a.Level)))
-	}
-	if a.Repeat != 0 {
-		line("repeat = %q", Span(a.Repeat))
-	}
-	if a.Timeout != DefaultAlertTimeout {
-		line("timeout = %q", Span(a.Timeout))
-	}
-}
-
-func diffAlerts(old, new *Cluster) []Change {
-	var changes []Change
-	add := func(format string, args ...any) {
-		changes = append(changes, Change{Kind: Settings, What: fmt.Sprintf(format, args...)})
-	}
-	describe := func(a *Alert) string {
-		var lines []string
-		formatAlert(a, func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) })
-		return strings.Join(lines, ", ")
-	}
-	find := func(c *Cluster, name string) *Alert {
-		if i := slices.IndexFunc(c.Alerts, func(a Alert) bool { return a.Name == name }); i >= 0 {
-			return &c.Alerts[i]
-		}
-		return nil
-	}
-	var before, after []string
-	for i := range new.Alerts {
-		a := &new.Alerts[i]
-		after = append(after, a.Name)
-		if was := find(old, a.Name); was == nil {
-			add("alert %s added: %s", a.Name, describe(a))
-		} else if x, y := describe(was), describe(a); x != y {
-			add("alert %s: %s → %s", a.Name, x, y)
-		}
-	}
-	for i := range old.Alerts {
-		before = append(before, old.Alerts[i].Name)
-		if find(new, old.Alerts[i].Name) == nil {
-			add("alert %s removed", old.Alerts[i].Name)
-		}
-	}
-	if a, b := common(before, after); !slices.Equal(a, b) {
-		add("order of alerts: %s → %s", strings.Join(a, ", "), strings.Join(b, ", "))
-	}
-	return changes
 }

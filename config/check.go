@@ -2,8 +2,10 @@ package config
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -16,37 +18,36 @@ const (
 	MaxDuration  = 365 * 24 * time.Hour
 
 	maxFailureLimit = 1000000
-	failureLimits   = "a number from 1 to 1000000; 3 when left out"
 )
 
-// Locate finds the place of a part of a configuration in its file: a path such
-// as "deadtime", or "groups", NAME, "line". It gives the nearest place it knows.
+// Locate finds a part of a configuration in its file, by a path such as "deadtime" or "groups",
+// NAME, "line". It returns the nearest known place.
 type Locate func(path ...string) Place
 
 // Nowhere is the Locate of a configuration without a file.
 func Nowhere(...string) Place { return Place{} }
 
-// Check finds everything that is wrong with a configuration as a value,
-// whatever file it came from: every reader of files ends with it. What comes
-// back second is no mistake but worth saying.
+// Check validates a configuration, whatever file format it came from. Every reader calls it last.
+// Warnings do not prevent the configuration's use.
 func Check(c *Cluster, at Locate) (mistakes, warnings Problems) {
 	k := checker{c: c, at: at}
 	k.name()
+	k.add(clusterKeys.check(c, "", at))
 	k.timing()
 	k.nodes()
 	k.ping()
 	k.fencing()
 	k.watchdog()
 	k.alerts()
-	k.listens("metrics", k.c.Metrics, 9694)
-	k.listens("page", k.c.Page, 9695)
-	k.quorum()
+	k.listenAddress("metrics", k.c.Metrics, 9694)
+	k.listenAddress("page", k.c.Page, 9695)
+	k.add(quorumKeys.check(c, "", k.below("quorum")))
 	k.groups()
 	k.checks()
 	k.needs()
 	k.directors()
 	k.inGroups()
-	k.sets()
+	k.contradictions()
 	return k.mistakes, k.warnings
 }
 
@@ -64,18 +65,34 @@ func (k *checker) warn(p Place, what, fix string) {
 	k.warnings = append(k.warnings, Problem{Place: p, What: what, Fix: fix})
 }
 
+func (k *checker) add(mistakes Problems) { k.mistakes = append(k.mistakes, mistakes...) }
+
+// below returns a Locate relative to a table.
+func (k *checker) below(table ...string) Locate {
+	return func(path ...string) Place { return k.at(slices.Concat(table, path)...) }
+}
+
+// sectionName checks the NAME of a [section.NAME] and adds it to seen. what is a noun with its article.
+func (k *checker) sectionName(where Place, what, name string, seen map[string]string) {
+	if !isName(name, 64) {
+		k.wrong(where, fmt.Sprintf("%q is not a valid name for %s", name, what), "1 to 64 letters, digits, dots, dashes or underscores, starting with a letter or digit")
+	}
+	if other, ok := seen[strings.ToLower(name)]; ok {
+		_, noun, _ := strings.Cut(what, " ")
+		k.wrong(where, fmt.Sprintf("%ss %q and %q have the same name, ignoring case", noun, other, name), "names that differ in more than case")
+	}
+	seen[strings.ToLower(name)] = name
+}
+
 func (k *checker) name() {
 	if k.c.Name == "" {
-		k.wrong(k.at("cluster"), "the cluster has no name", `cluster = "office"; nodes of other clusters on the same network are told apart by it`)
+		k.wrong(k.at("cluster"), "the cluster has no name", `cluster = "office"; the name distinguishes clusters on the same network`)
 	} else if !isName(k.c.Name, 64) {
-		k.wrong(k.at("cluster"), fmt.Sprintf("%q is not a name for a cluster", k.c.Name), "1 to 64 letters, digits, dots, dashes or underscores, the first one a letter or digit")
-	}
-	if !slices.Contains(profileNames, k.c.Profile) {
-		k.wrong(k.at("profile"), fmt.Sprintf("%q is not a profile", k.c.Profile), "normal, fast or classic")
+		k.wrong(k.at("cluster"), fmt.Sprintf("%q is not a valid name for a cluster", k.c.Name), "1 to 64 letters, digits, dots, dashes or underscores, starting with a letter or digit")
 	}
 }
 
-// isName says whether s is at most limit letters, digits, dots, dashes and
+// isName reports whether s is at most limit letters, digits, dots, dashes and
 // underscores and begins with a letter or digit.
 func isName(s string, limit int) bool {
 	if s == "" || len(s) > limit {
@@ -92,14 +109,8 @@ func isName(s string, limit int) bool {
 
 func (k *checker) timing() {
 	c := k.c
-	for _, t := range []struct {
-		key   string
-		value time.Duration
-	}{{"keepalive", c.Keepalive}, {"deadtime", c.Deadtime}, {"warntime", c.Warntime}, {"initdead", c.Initdead}, {"failback_delay", c.FailbackDelay}} {
-		if t.value < 0 || t.value > MaxDuration {
-			k.wrong(k.at(t.key), fmt.Sprintf("%s = %s is out of range", t.key, Span(t.value)), "at most a year, and not negative")
-			return
-		}
+	if all := []time.Duration{c.Keepalive, c.Deadtime, c.Warntime, c.Initdead}; slices.Min(all) < 0 || slices.Max(all) > MaxDuration {
+		return // already reported as out of range
 	}
 	if c.Keepalive < MinKeepalive {
 		k.wrong(k.at("keepalive"), fmt.Sprintf("keepalive %s is shorter than %s", Span(c.Keepalive), Span(MinKeepalive)), `keepalive = "10ms" or more`)
@@ -109,21 +120,18 @@ func (k *checker) timing() {
 		if k := (c.Deadtime / 3).Truncate(time.Millisecond); k >= MinKeepalive {
 			fix += fmt.Sprintf(", or keepalive = %q or less", Span(k))
 		}
-		k.wrong(k.at("deadtime"), fmt.Sprintf("deadtime %s is less than three times keepalive %s: two lost packets would end a node", Span(c.Deadtime), Span(c.Keepalive)),
+		k.wrong(k.at("deadtime"), fmt.Sprintf("deadtime %s is less than three times keepalive %s: two lost packets would cause a failover", Span(c.Deadtime), Span(c.Keepalive)),
 			fix)
 	}
 	if c.Warntime <= 0 {
-		k.wrong(k.at("warntime"), "warntime must be longer than zero", fmt.Sprintf("warntime = %q (half of deadtime, which is what it is when left out)", Span(c.Deadtime/2)))
+		k.wrong(k.at("warntime"), "warntime must be longer than zero", fmt.Sprintf("warntime = %q (half of deadtime, the default)", Span(c.Deadtime/2)))
 	} else if c.Warntime > c.Deadtime {
 		k.wrong(k.at("warntime"), fmt.Sprintf("warntime %s is longer than deadtime %s: it would never be reached", Span(c.Warntime), Span(c.Deadtime)),
-			fmt.Sprintf("warntime = %q (half of deadtime, which is what it is when left out)", Span(c.Deadtime/2)))
+			fmt.Sprintf("warntime = %q (half of deadtime, the default)", Span(c.Deadtime/2)))
 	}
 	if c.Initdead < c.Deadtime {
 		k.wrong(k.at("initdead"), fmt.Sprintf("initdead %s is shorter than deadtime %s", Span(c.Initdead), Span(c.Deadtime)),
 			fmt.Sprintf("initdead = %q or more, or leave it out", Span(c.Deadtime)))
-	}
-	if c.Port < 1 || c.Port > 65535 {
-		k.wrong(k.at("port"), fmt.Sprintf("%d is not a port", c.Port), "a number from 1 to 65535; 694 when left out")
 	}
 }
 
@@ -134,7 +142,7 @@ func noAddress(node string) string { return fmt.Sprintf("node %q has no address"
 func (k *checker) nodes() {
 	c := k.c
 	if len(c.Nodes) == 0 {
-		k.wrong(k.at("nodes"), noNodes, "[nodes] with one line a node: n1 = [\"10.0.0.11\"]")
+		k.wrong(k.at("nodes"), noNodes, "[nodes] with one line per node: n1 = [\"10.0.0.11\"]")
 		return
 	}
 	names, addresses := map[string]string{}, map[netip.Addr]string{}
@@ -148,7 +156,7 @@ func (k *checker) nodes() {
 			if other == n.Name {
 				k.wrong(where, fmt.Sprintf("node %q is listed twice", n.Name), "each node once")
 			} else {
-				k.wrong(where, fmt.Sprintf("nodes %q and %q differ only in case", other, n.Name), "names that differ in more than case: host names do not know case")
+				k.wrong(where, fmt.Sprintf("nodes %q and %q differ only in case", other, n.Name), "names that differ in more than case: host names are case-insensitive")
 			}
 		}
 		names[strings.ToLower(n.Name)] = n.Name
@@ -161,12 +169,14 @@ func (k *checker) nodes() {
 		if n.Votes > 0 {
 			voters++
 			if voters == MaxVoters+1 {
-				k.wrong(where, fmt.Sprintf("node %q is the eighth that votes; at most seven can", n.Name), fmt.Sprintf("%s = { addresses = […], votes = 0 }: it follows, and can run groups", quoteKey(n.Name)))
+				k.wrong(where, fmt.Sprintf("node %q is the eighth voter; the maximum is seven", n.Name), fmt.Sprintf("%s = { addresses = […], votes = 0 }: it follows, and can run groups", quoteKey(n.Name)))
 			}
 		}
 		if !n.Witness {
 			runners++
 		}
+		k.add(nodeKeys.check(&n, fmt.Sprintf("node %q", n.Name), k.below("nodes", n.Name)))
+		k.linkCount(n)
 		k.addresses(n, addresses)
 	}
 	if voters == 0 {
@@ -177,7 +187,7 @@ func (k *checker) nodes() {
 	}
 }
 
-func (k *checker) addresses(n Node, taken map[netip.Addr]string) {
+func (k *checker) linkCount(n Node) {
 	first := k.c.Nodes[0]
 	where := k.at("nodes", n.Name)
 	switch links := len(n.Addresses); {
@@ -189,18 +199,22 @@ func (k *checker) addresses(n Node, taken map[netip.Addr]string) {
 	case links != len(first.Addresses) && len(first.Addresses) > 0 && len(first.Addresses) <= MaxLinks:
 		k.wrong(where, fmt.Sprintf("node %q has %d address%s where %q has %d", n.Name, links, plural(links, "es"), first.Name, len(first.Addresses)), "one address per link, the same number for every node, in the same order")
 	}
+}
+
+func (k *checker) addresses(n Node, taken map[netip.Addr]string) {
+	first := k.c.Nodes[0]
 	for i, text := range n.Addresses {
 		where := k.at("nodes", n.Name, fmt.Sprintf("[%d]", i))
 		a, err := netip.ParseAddr(text)
 		switch {
 		case err != nil:
-			k.wrong(where, fmt.Sprintf("%q is not an IP address", text), `a literal such as "10.0.0.11" or "fd00::11"; host names and masks are not taken`)
+			k.wrong(where, fmt.Sprintf("%q is not an IP address", text), `a literal such as "10.0.0.11" or "fd00::11"; host names and masks are not accepted`)
 			continue
 		case a.Zone() != "" || a.Is6() && a.IsLinkLocalUnicast():
-			k.wrong(where, fmt.Sprintf("link-local address %s means a different place on every node", text), "a global or unique-local address, as in fd00::11")
+			k.wrong(where, fmt.Sprintf("link-local address %s is ambiguous between nodes", text), "a global or unique-local address, as in fd00::11")
 		case a.Is4In6():
 			k.wrong(where, fmt.Sprintf("%s is an IPv4 address in IPv6 notation", text), fmt.Sprintf("%q", a.Unmap()))
-		case a.IsUnspecified() || a.IsMulticast() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
+		case !isUnicast(a):
 			k.wrong(where, fmt.Sprintf("%s is not the address of one machine", text), `the node's own address on this link, such as "10.0.0.11"`)
 		}
 		if other, ok := taken[a]; ok {
@@ -214,6 +228,10 @@ func (k *checker) addresses(n Node, taken map[netip.Addr]string) {
 			}
 		}
 	}
+}
+
+func isUnicast(a netip.Addr) bool {
+	return !a.IsUnspecified() && !a.IsMulticast() && a != netip.AddrFrom4([4]byte{255, 255, 255, 255})
 }
 
 func family(a netip.Addr) string {
@@ -230,19 +248,6 @@ func plural(n int, ending string) string {
 	return ending
 }
 
-func (k *checker) quorum() {
-	c := k.c
-	if !slices.Contains([]TwoNode{Takeover, TwoNodeFence, StopAlone}, c.TwoNode) {
-		k.wrong(k.at("quorum", "two_node"), fmt.Sprintf("two_node = %q is none of the choices", c.TwoNode), `two_node = "takeover", "fence" or "stop"`)
-	}
-	if !slices.Contains([]BootAlone{BootWait, BootTakeover, BootFence}, c.BootAlone) {
-		k.wrong(k.at("quorum", "boot_alone"), fmt.Sprintf("boot_alone = %q is none of the choices", c.BootAlone), `boot_alone = "wait", "takeover" or "fence"`)
-	}
-	if !slices.Contains([]NoQuorum{QuorumStop, QuorumFreeze, QuorumIgnore}, c.NoQuorum) {
-		k.wrong(k.at("quorum", "no_quorum"), fmt.Sprintf("no_quorum = %q is none of the choices", c.NoQuorum), `no_quorum = "stop", "freeze" or "ignore"`)
-	}
-}
-
 // mostGroups is how many groups were measured to work on one processor (docs/design.md, Many
 // groups and busy machines). Twice as many were not all started within a minute.
 const mostGroups = 1000
@@ -253,7 +258,7 @@ func (k *checker) groups() {
 		k.wrong(k.at("groups"), fmt.Sprintf("there are %d groups; at most %d are known to start in time", n, mostGroups), "several resources in one line, or a second cluster")
 	}
 	if len(c.Groups) == 0 {
-		k.warn(k.at("groups"), "there are no groups: nothing will be run", "one line a group, a node and its resources: n1 10.0.0.100/24")
+		k.warn(k.at("groups"), "there are no groups: nothing will be run", "one line per group, a node and its resources: n1 10.0.0.100/24")
 	}
 	names := map[string]string{}
 	nodes := map[netip.Addr]string{}
@@ -269,20 +274,18 @@ func (k *checker) groups() {
 		g := &c.Groups[i]
 		where, line := k.at("groups", g.Name), k.at("groups", g.Name, "line")
 		if !isGroupName(g.Name) {
-			k.wrong(where, fmt.Sprintf("%q is not a name for a group", g.Name), "1 to 200 printable characters without blanks, the first one no dash")
+			k.wrong(where, fmt.Sprintf("%q is not a valid name for a group", g.Name), "1 to 200 printable characters without spaces, not starting with a dash")
 		}
 		if other, ok := names[strings.ToLower(g.Name)]; ok {
 			if other == g.Name {
-				k.wrong(where, fmt.Sprintf("group %q is defined twice", g.Name), "one line a group")
+				k.wrong(where, fmt.Sprintf("group %q is defined twice", g.Name), "one line per group")
 			} else {
 				k.wrong(where, fmt.Sprintf("groups %q and %q differ only in case", other, g.Name), "names that differ in more than case")
 			}
 		}
 		names[strings.ToLower(g.Name)] = g.Name
 		k.groupNodes(g)
-		if !slices.Contains([]Requires{RequiresNothing, RequiresQuorum, RequiresFencing}, g.Requires) {
-			k.wrong(k.at("groups", g.Name, "requires"), fmt.Sprintf("requires = %q is none of the choices", g.Requires), `requires = "nothing", "quorum" or "fencing"`)
-		}
+		k.add(groupKeys.check(g, fmt.Sprintf("group %q", g.Name), k.below("groups", g.Name)))
 		resources := map[string]bool{}
 		if len(g.Resources) == 0 {
 			k.wrong(line, fmt.Sprintf("group %q has no resources", g.Name), `"NODE RESOURCE…", as in "n1 10.0.0.100/24"`)
@@ -299,7 +302,7 @@ func (k *checker) groups() {
 				continue
 			}
 			if n, ok := nodes[a]; ok {
-				k.wrong(line.On(wordOf(g, r)), fmt.Sprintf("address %s of group %q is node %q's own", a, g.Name, n), "an address that no node has by itself")
+				k.wrong(line.On(wordOf(g, r)), fmt.Sprintf("address %s of group %q is node %q's own", a, g.Name, n), "an address that is not a node's own")
 			}
 			if other, ok := owners[a]; ok {
 				what := fmt.Sprintf("address %s is in group %q and in group %q", a, other, g.Name)
@@ -313,7 +316,7 @@ func (k *checker) groups() {
 	}
 }
 
-// wordOf is the word of the line that a resource came from.
+// wordOf returns the word in the group's line that a resource came from.
 func wordOf(g *Group, r *Resource) string {
 	words := strings.Fields(g.Text)
 	for i := range g.Resources {
@@ -342,9 +345,9 @@ func (k *checker) groupNodes(g *Group) {
 		n, ok := k.c.Node(name)
 		switch {
 		case !ok:
-			k.wrong(where, fmt.Sprintf("group %q names %q, which is not a node", g.Name, name), nodesAre(k.c.Nodes, name))
+			k.wrong(where, fmt.Sprintf("group %q names %q, which is not a node", g.Name, name), suggestNode(k.c.Nodes, name))
 		case n.Witness:
-			k.wrong(where, fmt.Sprintf("group %q names the witness %q, which runs nothing", g.Name, name), nodesAre(k.c.Nodes, name))
+			k.wrong(where, fmt.Sprintf("group %q names the witness %q, which runs nothing", g.Name, name), suggestNode(k.c.Nodes, name))
 		case slices.Contains(g.Nodes[:i], name):
 			k.wrong(where, fmt.Sprintf("group %q names node %q twice", g.Name, name), "each node once")
 		}
@@ -356,17 +359,30 @@ func (k *checker) groupNodes(g *Group) {
 
 func (k *checker) resource(r *Resource) {
 	where := k.at("resources", r.Name)
-	switch r.OnFailure {
-	case FailRestart, FailMove, FailStop, FailIgnore, FailBlock, FailFence:
-	default:
-		k.wrong(where, fmt.Sprintf("on_failure = %q is none of the choices", r.OnFailure), "restart, move, stop, ignore, block or fence")
-	}
-	if r.FailureLimit < 1 || r.FailureLimit > maxFailureLimit {
-		k.wrong(where, fmt.Sprintf("failure_limit = %d is out of range", r.FailureLimit), failureLimits)
-	}
-	for _, d := range []time.Duration{r.StartTimeout, r.StopTimeout, r.MonitorInterval, r.MonitorTimeout, r.FailureTimeout} {
+	k.add(resourceKeys.check(r, "", k.below("resources", r.Name)))
+	for _, d := range []time.Duration{r.StartTimeout, r.StopTimeout, r.MonitorInterval, r.MonitorTimeout} {
 		if d < 0 || d > MaxDuration {
 			k.wrong(where, fmt.Sprintf("%s is out of range", Span(d)), "at most a year, and not negative")
 		}
+	}
+}
+
+// listenAddress checks the listen address of the metrics or the status page.
+func (k *checker) listenAddress(key, address string, usual int) {
+	if address == "" {
+		return
+	}
+	fix := fmt.Sprintf(`%s = ":%d" for every address of a node, "127.0.0.1:%d" for this machine only; "" or left out: none`, key, usual, usual)
+	host, port, err := net.SplitHostPort(address)
+	_, ip := netip.ParseAddr(host)
+	switch {
+	case err != nil || !isPort(port):
+		k.wrong(k.at(key), fmt.Sprintf("%q is not an address to listen on", address), fix)
+	case host != "" && host != "localhost" && ip != nil:
+		k.wrong(k.at(key), fmt.Sprintf("%s: %q is not an IP address", key, host), fix)
+	case port == strconv.Itoa(k.c.Port):
+		k.wrong(k.at(key), fmt.Sprintf("%s has port %s, which the nodes themselves use", key, port), fix)
+	case key == "page" && address == k.c.Metrics:
+		k.wrong(k.at(key), "page and metrics have the same address: "+address, fix)
 	}
 }

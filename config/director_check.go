@@ -17,26 +17,21 @@ const (
 	maxSlowStart   = time.Hour
 )
 
-// schedulers are the kernel's.
+// schedulers are the kernel's IPVS schedulers.
 var schedulers = []string{"rr", "wrr", "lc", "wlc", "lblc", "lblcr", "dh", "sh", "mh", "sed", "nq", "fo", "ovf", "twos"}
 
-// directors checks them one by one, and that they do not share a service.
+// directors checks each director, and that no two share a service.
 func (k *checker) directors() {
 	names, owners := map[string]string{}, map[string]string{}
 	var synced *Director
 	for i := range k.c.Directors {
 		d := &k.c.Directors[i]
-		where := k.at("ipvs", d.Name)
-		if !isName(d.Name, 64) {
-			k.wrong(where, fmt.Sprintf("%q is not a name for a director", d.Name), "1 to 64 letters, digits, dots, dashes or underscores, the first one a letter or digit")
-		}
-		if other, ok := names[strings.ToLower(d.Name)]; ok {
-			k.wrong(where, fmt.Sprintf("directors %q and %q differ only in case, or not at all", other, d.Name), "names that differ in more than case")
-		}
-		names[strings.ToLower(d.Name)] = d.Name
+		k.sectionName(k.at("ipvs", d.Name), "a director", d.Name, names)
+		k.add(directorKeys.check(d, fmt.Sprintf("director %q", d.Name), k.below("ipvs", d.Name)))
 		c := directorChecker{checker: k, d: d}
 		c.virtual(owners)
 		c.scheduling()
+		c.persistence()
 		c.servers()
 		c.quorum()
 		c.check(&d.Check, "check")
@@ -82,32 +77,38 @@ func (k *directorChecker) virtual(owners map[string]string) {
 		case !v.Address.IsValid() || !slices.Contains(protocols, v.Protocol) || v.IPv6:
 			k.wrong(where, fmt.Sprintf("%q of director %q is not a virtual service", v.Text(), d.Name), `"10.0.0.100:80"`)
 			continue
-		case a.Is4In6() || a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() || a.IsLoopback() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
+		case a.Is4In6() || a.Zone() != "" || !isUnicast(a) || a.IsLoopback():
 			k.wrong(where, fmt.Sprintf("%s cannot be an address of a service", a), `an address that clients reach, such as "10.0.0.100:80"`)
 		case v.Address.Port() == 0 && d.Persistence == 0:
-			k.wrong(where, fmt.Sprintf("virtual service %s has port 0, every port, without persistence: the kernel takes it for connections that belong together only", v.Text()), `persistence = "5m", or a port`)
+			k.wrong(where, fmt.Sprintf("virtual service %s has port 0, every port, without persistence: the kernel allows port 0 only with persistence", v.Text()), `persistence = "5m", or a port`)
 		}
 		if v.Is6() != d.Virtual[0].Is6() {
 			k.wrong(where, fmt.Sprintf("director %q has virtual services of IPv4 and of IPv6: they cannot share servers", d.Name), "two directors, one for each")
 		}
-		if other, ok := owners[v.String()]; ok {
-			what := fmt.Sprintf("virtual service %s is in director %q and in director %q", v.Text(), other, d.Name)
-			if other == d.Name {
-				what = fmt.Sprintf("virtual service %s is in director %q twice", v.Text(), d.Name)
-			}
-			k.wrong(where, what, "each service once: the kernel has one table on a node")
-		}
-		owners[v.String()] = d.Name
+		k.claim(v, where, owners)
 		if d.OnePacket && v.Mark == 0 && v.Protocol != "udp" {
 			k.wrong(k.place("one_packet"), fmt.Sprintf("one_packet is for UDP, and virtual service %s of director %q is %s", v.Text(), d.Name, v.Protocol), fmt.Sprintf("%q, or leave it out", v.Address.String()+"/udp"))
 		}
 	}
 }
 
+// claim records which director has a virtual service, and reports a duplicate.
+func (k *directorChecker) claim(v Virtual, where Place, owners map[string]string) {
+	d := k.d
+	if other, ok := owners[v.String()]; ok {
+		what := fmt.Sprintf("virtual service %s is in director %q and in director %q", v.Text(), other, d.Name)
+		if other == d.Name {
+			what = fmt.Sprintf("virtual service %s is in director %q twice", v.Text(), d.Name)
+		}
+		k.wrong(where, what, "each service once: the kernel has one table on a node")
+	}
+	owners[v.String()] = d.Name
+}
+
 func (k *directorChecker) scheduling() {
 	d := k.d
 	if !slices.Contains(schedulers, d.Scheduler) {
-		k.wrong(k.place("scheduler"), fmt.Sprintf("%q is not a scheduler", d.Scheduler), meant(d.Scheduler, schedulers, map[string]string{"maglev": "mh", "roundrobin": "rr", "round-robin": "rr", "leastconn": "lc"}, "the kernel's are"))
+		k.wrong(k.place("scheduler"), fmt.Sprintf("%q is not a scheduler", d.Scheduler), suggest(d.Scheduler, schedulers, map[string]string{"maglev": "mh", "roundrobin": "rr", "round-robin": "rr", "leastconn": "lc"}, "the kernel's are"))
 	}
 	hashes := d.Scheduler == "sh" || d.Scheduler == "mh"
 	for i, flag := range d.Flags {
@@ -133,24 +134,23 @@ func (k *directorChecker) scheduling() {
 			k.wrong(where.On(flag), fmt.Sprintf("director %q has the flag %q twice", d.Name, flag), "each flag once")
 		}
 	}
-	switch p := d.Persistence; {
-	case p < 0 || p > maxPersistence:
-		k.wrong(k.place("persistence"), fmt.Sprintf("persistence %s of director %q is out of range", Span(p), d.Name), `whole seconds, at most "744h" (31 days)`)
-	case p%time.Second != 0:
-		k.wrong(k.place("persistence"), fmt.Sprintf("persistence %s of director %q is not a whole number of seconds, which is all that the kernel knows", Span(p), d.Name), fmt.Sprintf("persistence = %q", Span(seconds(p))))
+}
+
+func (k *directorChecker) persistence() {
+	d := k.d
+	if p := d.Persistence; p > 0 && p < maxPersistence && p%time.Second != 0 {
+		k.wrong(k.place("persistence"), fmt.Sprintf("persistence %s of director %q is not a whole number of seconds, which the kernel requires", Span(p), d.Name), fmt.Sprintf("persistence = %q", Span(seconds(p))))
 	}
 	whole := 32
 	if len(d.Virtual) > 0 && d.Virtual[0].Is6() {
 		whole = 128
 	}
 	if bits := d.PersistenceBits; bits < 0 || bits >= whole {
-		k.wrong(k.place("persistence_netmask"), fmt.Sprintf("%d is not a netmask of 1 to %d bits", bits, whole), "leave it out: each client counts for itself")
+		k.wrong(k.place("persistence_netmask"), fmt.Sprintf("%d is not a netmask of 1 to %d bits", bits, whole), "leave it out: each address is then a separate client")
 	} else if bits > 0 && d.Persistence == 0 {
 		k.wrong(k.place("persistence_netmask"), fmt.Sprintf("director %q has a persistence_netmask without persistence", d.Name), `persistence = "5m", or leave it out`)
 	}
-	if d.SlowStart < 0 || d.SlowStart > maxSlowStart {
-		k.wrong(k.place("slow_start"), fmt.Sprintf("slow_start %s of director %q is out of range", Span(d.SlowStart), d.Name), `at most "1h"; none when left out`)
-	}
+
 }
 
 func (k *directorChecker) servers() {
@@ -170,7 +170,7 @@ func (k *directorChecker) servers() {
 		s := &d.Servers[i]
 		path := []string{"servers", s.String()}
 		k.server(s, path...)
-		// A server without a port has each of the services'.
+		// A server without a port uses the port of each virtual service.
 		twice := seen[s.Address]
 		for port := range ports {
 			twice = twice || s.Address.Port() == 0 && seen[netip.AddrPortFrom(s.Address.Addr(), port)]
@@ -185,7 +185,7 @@ func (k *directorChecker) servers() {
 		if s.Check != nil {
 			k.check(s.Check, slices.Concat(path, []string{"check"})...)
 		}
-		k.proved(s, path)
+		k.probePort(s, path)
 	}
 	if f := d.Fallback; f != nil {
 		k.server(f, "fallback")
@@ -193,7 +193,7 @@ func (k *directorChecker) servers() {
 			k.wrong(k.place("fallback", "check"), fmt.Sprintf("the fallback of director %q has a check: it serves when nothing else does, and is not checked", d.Name), "leave it out")
 		}
 		if f.Weight == 0 {
-			k.wrong(k.place("fallback"), fmt.Sprintf("the fallback of director %q has weight 0: it would serve nobody", d.Name), "leave the weight out")
+			k.wrong(k.place("fallback"), fmt.Sprintf("the fallback of director %q has weight 0: it would get no connections", d.Name), "leave the weight out")
 		}
 	}
 }
@@ -201,25 +201,20 @@ func (k *directorChecker) servers() {
 func (k *directorChecker) server(s *RealServer, path ...string) {
 	d, where, a := k.d, k.place(path...), s.Address.Addr()
 	switch {
-	case !a.IsValid() || a.Is4In6() || a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
+	case !a.IsValid() || a.Is4In6() || a.Zone() != "" || !isUnicast(a):
 		k.wrong(where, fmt.Sprintf("%s cannot be the address of a server", a), `an address that the director reaches, such as "10.0.0.21:80"`)
 		return
 	case len(d.Virtual) > 0 && a.Is6() != d.Virtual[0].Is6():
 		k.wrong(where, fmt.Sprintf("server %s of director %q is %s, and its virtual services are %s", s, d.Name, family(a), map[bool]string{true: "IPv6", false: "IPv4"}[d.Virtual[0].Is6()]), "servers of the same family, or a director of their own")
 	}
 	if slices.ContainsFunc(d.Virtual, func(v Virtual) bool { return v.Address.Addr() == a }) {
-		k.wrong(where, fmt.Sprintf("server %s of director %q is a virtual address of it: it would be sent to itself", s, d.Name), `the server's own address; "local" for a program on the director itself`)
+		k.wrong(where, fmt.Sprintf("server %s of director %q is one of its virtual addresses: packets would loop", s, d.Name), `the server's own address; "local" for a program on the director itself`)
 	}
-	if !slices.Contains(forwards, s.Forward) {
-		k.wrong(where, fmt.Sprintf("forward = %q of server %s is none of the choices", s.Forward, s), `"dr", "nat" or "tun"`)
-	}
-	if s.Weight < 0 || s.Weight > maxWeight {
-		k.wrong(where, fmt.Sprintf("weight %d of server %s is out of range", s.Weight, s), "a number from 0 to 65535; 1 when left out")
-	}
+	k.add(serverKeys.check(s, "server "+s.String(), func(...string) Place { return where }))
 	if s.Lower != 0 && s.Upper == 0 {
 		k.wrong(where, fmt.Sprintf("server %s has a lower limit of connections and no upper one", s), "upper=, or leave lower= out")
 	} else if s.Lower >= s.Upper && s.Lower != 0 {
-		k.wrong(where, fmt.Sprintf("server %s takes connections again below %d, and no more at %d", s, s.Lower, s.Upper), "lower= less than upper=; three quarters of it when left out")
+		k.wrong(where, fmt.Sprintf("server %s has a lower limit of %d, which is not below its upper limit of %d", s, s.Lower, s.Upper), "lower= less than upper=; three quarters of it by default")
 	}
 	for _, v := range d.Virtual {
 		own := s.Address.Port()
@@ -232,17 +227,17 @@ func (k *directorChecker) server(s *RealServer, path ...string) {
 		case s.Forward == ForwardNAT:
 			continue
 		case v.Mark != 0:
-			k.wrong(where, fmt.Sprintf("server %s has a port of its own, and forward = %q leaves the port of a packet as it is", s, s.Forward), fmt.Sprintf("%q (and check = { port = %d } for its check), or forward=nat", a, own))
+			k.wrong(where, fmt.Sprintf("server %s has a port of its own, and forward = %q does not change a packet's port", s, s.Forward), fmt.Sprintf("%q (and check = { port = %d } for its check), or forward=nat", a, own))
 		default:
-			k.wrong(where, fmt.Sprintf("server %s has another port than virtual service %s, and forward = %q leaves the port of a packet as it is: clients would reach port %d there", s, v.Text(), s.Forward, v.Address.Port()),
+			k.wrong(where, fmt.Sprintf("server %s has a different port from virtual service %s, and forward = %q does not change a packet's port: clients would reach port %d there", s, v.Text(), s.Forward, v.Address.Port()),
 				fmt.Sprintf("%q, or forward=nat", a))
 		}
 		return
 	}
 }
 
-// proved checks that there is a port that a server can be probed on.
-func (k *directorChecker) proved(s *RealServer, path []string) {
+// probePort checks that a server has a port to probe.
+func (k *directorChecker) probePort(s *RealServer, path []string) {
 	c := k.d.CheckOf(*s)
 	if s.Address.Port() != 0 || c.Port != 0 || slices.Contains([]CheckType{CheckPing, CheckExec, CheckOn, CheckOff}, c.Type) || c.Type.Port() != 0 {
 		return
@@ -261,9 +256,9 @@ func quorumUnreached(d *Director) string {
 		sum += d.Servers[i].Weight
 	}
 	if d.Hysteresis > 0 && d.Quorum <= sum {
-		return fmt.Sprintf("director %q gains its quorum at %d, quorum and hysteresis, and all its weights together are %d: once lost it would never come back", d.Name, d.Quorum+d.Hysteresis, sum)
+		return fmt.Sprintf("director %q gains its quorum at %d (quorum plus hysteresis), but its weights add up to %d: once lost it would never come back", d.Name, d.Quorum+d.Hysteresis, sum)
 	}
-	return fmt.Sprintf("the quorum of director %q is %d, and all its weights together are %d: it would never serve", d.Name, d.Quorum, sum)
+	return fmt.Sprintf("the quorum of director %q is %d, and its weights add up to %d: it would never serve", d.Name, d.Quorum, sum)
 }
 
 func (k *directorChecker) quorum() {
@@ -277,10 +272,10 @@ func (k *directorChecker) quorum() {
 	}
 	switch {
 	case d.Quorum < 1 || d.Quorum > maxQuorum:
-		k.wrong(where, fmt.Sprintf("quorum = %d of director %q is out of range", d.Quorum, d.Name), "a sum of weights, 1 or more; 1 when left out")
+		k.wrong(where, fmt.Sprintf("quorum = %d of director %q is out of range", d.Quorum, d.Name), "a sum of weights, 1 or more; 1 by default")
 	case d.Hysteresis < 0 || d.Hysteresis >= d.Quorum:
-		k.wrong(k.place("hysteresis"), fmt.Sprintf("hysteresis = %d of director %q is not less than its quorum, %d: the quorum would be lost at nothing or never", d.Hysteresis, d.Name, d.Quorum), fmt.Sprintf("hysteresis = %d or less", d.Quorum-1))
-	case dynamic || len(d.Servers) == 0: // a program's answer is the weight
+		k.wrong(k.place("hysteresis"), fmt.Sprintf("hysteresis = %d of director %q is not less than its quorum, %d: the quorum would be lost only with the last server, or never", d.Hysteresis, d.Name, d.Quorum), fmt.Sprintf("hysteresis = %d or less", d.Quorum-1))
+	case dynamic || len(d.Servers) == 0: // a check's exit code sets the weight
 	case sum == 0 && d.Quorum == 1:
 		k.warn(k.place("servers"), fmt.Sprintf("all servers of director %q have weight 0: none gets a connection", d.Name), "a weight for one of them at least")
 	case d.Quorum+d.Hysteresis > sum:
@@ -293,13 +288,9 @@ func (k *directorChecker) quorum() {
 }
 
 func (k *directorChecker) hooks() {
-	h := &k.d.Hooks
-	for _, hook := range []struct {
-		key     string
-		command []string
-	}{{"server_up", h.ServerUp}, {"server_down", h.ServerDown}, {"quorum_up", h.QuorumUp}, {"quorum_down", h.QuorumDown}, {"fallback", h.Fallback}} {
-		if hook.command != nil {
-			k.program(k.place("hooks", hook.key), fmt.Sprintf("%s of director %q", hook.key, k.d.Name), hook.command)
+	for _, r := range hookKeys {
+		if hook, ok := r.(field[Hooks, []string]); ok && *hook.at(&k.d.Hooks) != nil {
+			k.program(k.place("hooks", hook.name), fmt.Sprintf("%s of director %q", hook.name, k.d.Name), *hook.at(&k.d.Hooks))
 		}
 	}
 }
@@ -327,7 +318,7 @@ func (k *checker) program(where Place, what string, command []string) {
 func (k *directorChecker) sync(synced *Director) {
 	s := k.d.Sync
 	if s.ID < 1 || s.ID > 255 {
-		k.wrong(k.place("sync", "id"), fmt.Sprintf("sync id %d of director %q is out of range", s.ID, k.d.Name), fmt.Sprintf("1 to 255; %d, from the cluster's name, when left out", SyncID(k.c.Name)))
+		k.wrong(k.place("sync", "id"), fmt.Sprintf("sync id %d of director %q is out of range", s.ID, k.d.Name), fmt.Sprintf("1 to 255; %d, from the cluster's name, by default", SyncID(k.c.Name)))
 	}
 	if s.Interface != "" && !isInterface(s.Interface) {
 		k.wrong(k.place("sync"), fmt.Sprintf("%q is not an interface", s.Interface), `sync = "eth1", or sync = true for the one with the node's first address`)

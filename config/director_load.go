@@ -10,19 +10,18 @@ import (
 	"time"
 )
 
-// Defaults of a director that says nothing else.
+// Defaults and limits of a director.
 const (
 	// DefaultScheduler is the kernel's and ipvsadm's. Without weights it is lc.
 	DefaultScheduler = "wlc"
 	// DefaultForward is ipvsadm's.
 	DefaultForward = ForwardRoute
 
-	maxServers = 1024 // of one director, ranges counted out
+	maxServers = 1024 // of one director, with ranges expanded
 )
 
-// SyncID is the id of connection synchronisation where none is given: from the
-// cluster's name, so that two clusters of one network do not mix their
-// connections. It is from 1 to 255.
+// SyncID returns the default id for connection synchronisation, 1 to 255. It is derived from the
+// cluster's name, so that two clusters on one network do not mix their connections.
 func SyncID(cluster string) int {
 	sum := sha256.Sum256([]byte(cluster))
 	return 1 + (int(sum[0])<<8|int(sum[1]))%255
@@ -43,23 +42,23 @@ func (f *file) directors(cluster string) []Director {
 	for _, name := range t.keys() {
 		long, ok := t.sub(name, fmt.Sprintf(directorExample, quoteKey(name)))
 		if !ok {
-			// Groups may name it: that it is no table has been said.
+			// The mistake is already reported. Keep the director, so that groups may name it.
 			directors = append(directors, Director{Name: name, Scheduler: DefaultScheduler, Quorum: 1, Check: checkDefaults(CheckTCP)})
-			f.said[noVirtual(name)], f.said[noServers(name)] = true, true
+			f.suppressed[noVirtual(name)], f.suppressed[noServers(name)] = true, true
 			continue
 		}
 		d := directorReader{file: f, table: long}
 		directors = append(directors, d.read(name, cluster))
 	}
-	// A name with unquoted dots has been complained about; groups that name it are right.
+	// The same goes for a name with unquoted dots.
 	for _, name := range f.intended["ipvs"] {
 		directors = append(directors, Director{Name: name, Scheduler: DefaultScheduler, Quorum: 1, Check: checkDefaults(CheckTCP)})
-		f.said[noVirtual(name)], f.said[noServers(name)] = true, true
+		f.suppressed[noVirtual(name)], f.suppressed[noServers(name)] = true, true
 	}
 	return directors
 }
 
-// directorReader reads one of them.
+// directorReader reads one [ipvs.NAME].
 type directorReader struct {
 	file  *file
 	table table
@@ -69,42 +68,29 @@ type directorReader struct {
 
 func (d *directorReader) read(name, cluster string) Director {
 	t := d.table
-	t.only("virtual", "protocol", "scheduler", "flags", "persistence", "persistence_netmask", "one_packet", "forward", "servers", "fallback", "check",
-		"quiescent", "quorum", "hysteresis", "slow_start", "everywhere", "sync", "leave", "hooks")
 	v := Director{Name: name, Line: t.doc.keyAt(t.path...).Line}
+	directorKeys.read(t, &v)
 
 	before := len(d.mistakes())
 	v.Virtual = d.virtual(choice(t, "protocol", "tcp", protocols))
-	d.file.said[noVirtual(name)] = len(d.mistakes()) > before
+	d.file.suppressed[noVirtual(name)] = len(d.mistakes()) > before
 	d.is6 = len(v.Virtual) > 0 && v.Virtual[0].Is6()
-
-	v.Scheduler = t.text("scheduler", DefaultScheduler, DefaultScheduler)
-	v.Flags = d.flags()
-	v.Persistence = t.duration("persistence", 0, true)
 	v.PersistenceBits = d.netmask()
-	v.OnePacket = t.flag("one_packet", false)
 
 	v.Check = t.checkAt("check", checkDefaults(CheckTCP))
-	d.pool = t.forward(DefaultForward)
+	d.pool = t.forward("forward", DefaultForward)
 	before = len(d.mistakes())
 	v.Servers = d.servers(v.Check)
-	d.file.said[noServers(name)] = len(d.mistakes()) > before || t.skip[joined(slices.Concat(t.path, []string{"servers"}))]
+	d.file.suppressed[noServers(name)] = len(d.mistakes()) > before || t.skip[joined(slices.Concat(t.path, []string{"servers"}))]
 	v.Fallback = d.fallback()
 
-	v.Quiescent = t.flag("quiescent", false)
-	v.Quorum = t.number("quorum", 1)
-	v.Hysteresis = t.number("hysteresis", 0)
-	v.SlowStart = t.duration("slow_start", 0, true)
-	v.Everywhere = t.flag("everywhere", false)
 	v.Sync = d.sync(cluster)
-	v.Leave = t.flag("leave", false)
-	v.Hooks = d.hooks()
-	if d.file.said[noServers(name)] {
-		d.file.said[quorumUnreached(&v)] = true // servers that could not be read are not in the sum
+	if d.file.suppressed[noServers(name)] {
+		d.file.suppressed[quorumUnreached(&v)] = true // servers that could not be read are not in the sum
 	}
 	if !t.has("check") && len(v.Virtual) > 0 && !slices.ContainsFunc(v.Virtual, func(s Virtual) bool { return s.Protocol == "tcp" || s.Mark != 0 }) {
-		t.wrong(t.at(), fmt.Sprintf("director %q has no check, and a server of %s is not proved by a TCP connection", name, v.Virtual[0].Protocol),
-			`check = "dns", "radius", "sip", "udp", "ping" or another type; "on" for servers that are taken as up`)
+		t.wrong(t.at(), fmt.Sprintf("director %q has no check, and the default TCP check cannot test a %s server", name, v.Virtual[0].Protocol),
+			`check = "dns", "radius", "sip", "udp", "ping" or another type; "on" for servers that always count as up`)
 	}
 	return v
 }
@@ -132,33 +118,28 @@ func (d *directorReader) virtual(protocol string) []Virtual {
 			t.wrong(where, m.What, m.Fix)
 			continue
 		}
-		d.file.stands(slices.Concat(t.path, []string{"virtual", s.Text()}), slices.Concat(t.path, []string{"virtual", fmt.Sprintf("[%d]", i)}))
+		d.file.recordPath(slices.Concat(t.path, []string{"virtual", s.Text()}), slices.Concat(t.path, []string{"virtual", fmt.Sprintf("[%d]", i)}))
 		all = append(all, s)
 	}
 	return all
 }
 
-// stands notes where in the file a part of a director is, whose path in the
-// value is another one: a list's members have no names there.
-func (f *file) stands(path, there []string) {
+// recordPath records the file path of a server or service, because list entries have no names in the
+// file.
+func (f *file) recordPath(path, there []string) {
 	if f.elsewhere == nil {
 		f.elsewhere = map[string][]string{}
 	}
 	f.elsewhere[joined(path)] = there
 }
 
-func (d *directorReader) flags() []string {
-	t := d.table
-	if !t.has("flags") {
-		return nil
-	}
-	flags := t.texts("flags", t.values["flags"], `flags = ["port"]`)
-	slices.Sort(flags)
-	return slices.Compact(flags)
+func sortedSet(words []string) []string {
+	slices.Sort(words)
+	return slices.Compact(words)
 }
 
-// netmask reads the length of a prefix: 24, "/24" or "255.255.255.0". The whole
-// address is zero, as if left out.
+// netmask reads the length of a prefix: 24, "/24" or "255.255.255.0". A full-length prefix gives
+// zero, the default.
 func (d *directorReader) netmask() int {
 	t := d.table
 	if !t.has("persistence_netmask") {
@@ -192,7 +173,7 @@ func (d *directorReader) netmask() int {
 	return bits
 }
 
-// maskBits is how many ones a netmask begins with; -1 where others follow.
+// maskBits returns a netmask's prefix length, or -1 if it is not contiguous.
 func maskBits(a netip.Addr) int {
 	b := a.As4()
 	mask := uint32(b[0])<<24 | uint32(b[1])<<16 | uint32(b[2])<<8 | uint32(b[3])
@@ -236,14 +217,14 @@ func (d *directorReader) servers(pool HealthCheck) []RealServer {
 			return all
 		}
 		for _, s := range found {
-			d.file.stands(slices.Concat(t.path, []string{"servers", s.String()}), slices.Concat(t.path, []string{"servers", member}))
+			d.file.recordPath(slices.Concat(t.path, []string{"servers", s.String()}), slices.Concat(t.path, []string{"servers", member}))
 		}
 		all = append(all, found...)
 	}
 	return all
 }
 
-// server reads one entry, a word or a table, which a range makes several servers.
+// server reads one entry, a string or a table. A range yields several servers.
 func (d *directorReader) server(t table, key []string, value any, pool HealthCheck) ([]RealServer, bool) {
 	where := t.at(key...)
 	s := RealServer{Forward: d.pool, Weight: 1}
@@ -255,14 +236,11 @@ func (d *directorReader) server(t table, key []string, value any, pool HealthChe
 	case map[string]any:
 		long := table{reader: t.reader, path: slices.Concat(t.path, key), values: v}
 		before := len(d.mistakes())
-		long.only("address", "weight", "forward", "upper", "lower", "check")
+		serverKeys.read(long, &s)
 		text := long.text("address", "", "10.0.0.21:80")
 		if !long.has("address") {
 			t.wrong(where, fmt.Sprintf("a server of director %q has no address", d.table.path[1]), `{ address = "10.0.0.21:80" }`)
 		}
-		s.Forward = long.forward(d.pool)
-		s.Weight = long.number("weight", 1)
-		s.Upper, s.Lower = limit(long, "upper"), limit(long, "lower")
 		if long.has("check") {
 			own := long.checkAt("check", pool)
 			s.Check = &own
@@ -295,8 +273,8 @@ func (d *directorReader) server(t table, key []string, value any, pool HealthChe
 	}
 }
 
-// limit reads a number of connections.
-func limit(t table, key string) uint32 {
+// connections reads a number of connections.
+func (t table) connections(key string) uint32 {
 	n := t.number(key, 0)
 	if n < 0 {
 		t.wrong(t.at(key), fmt.Sprintf("%s = %d is negative", t.name(key), n), "a number of connections; leave it out for no limit")
@@ -357,20 +335,15 @@ func (d *directorReader) sync(cluster string) *ConnectionSync {
 	return &s
 }
 
-func (d *directorReader) hooks() Hooks {
-	t, ok := d.table.sub("hooks", `hooks = { server_down = ["/etc/haven/down.sh"] }`)
-	if !ok {
-		return Hooks{}
-	}
-	t.only("server_up", "server_down", "quorum_up", "quorum_down", "fallback")
-	return Hooks{ServerUp: t.command("server_up"), ServerDown: t.command("server_down"), QuorumUp: t.command("quorum_up"), QuorumDown: t.command("quorum_down"), Fallback: t.command("fallback")}
+func (t table) hooks(key string) Hooks {
+	var h Hooks
+	sub, _ := t.sub(key, `hooks = { server_down = ["/etc/haven/down.sh"] }`)
+	hookKeys.read(sub, &h)
+	return h
 }
 
-// command reads a program and its arguments; a text is a program without any.
+// command reads a program and its arguments. A plain string is a program without arguments.
 func (t table) command(key string) []string {
-	if !t.has(key) {
-		return nil
-	}
 	if text, ok := t.values[key].(string); ok {
 		return []string{text}
 	}
@@ -381,8 +354,8 @@ func (t table) command(key string) []string {
 	return words
 }
 
-// meant lists what there is, the likely meant one first.
-func meant(word string, known []string, foreign map[string]string, head string) string {
+// suggest lists the known words, after suggesting the closest one.
+func suggest(word string, known []string, foreign map[string]string, head string) string {
 	list := head + " " + strings.Join(known, ", ")
 	near := foreign[strings.ToLower(word)]
 	if near == "" {
@@ -394,7 +367,7 @@ func meant(word string, known []string, foreign map[string]string, head string) 
 	return fmt.Sprintf("did you mean %q? %s", near, list)
 }
 
-// seconds is the next whole number of seconds.
+// seconds rounds up to whole seconds.
 func seconds(d time.Duration) time.Duration {
 	return (d + time.Second - 1).Truncate(time.Second)
 }

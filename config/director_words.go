@@ -15,8 +15,8 @@ var (
 )
 
 // ParseVirtual reads a virtual service as haven.toml writes it: 10.0.0.100:80,
-// [2001:db8::100]:80/udp, fwmark:1, fwmark:1/ipv6. protocol is that of a service
-// which says none. The mistake is nil where there is none.
+// [2001:db8::100]:80/udp, fwmark:1, fwmark:1/ipv6. protocol is the default protocol. The mistake
+// is nil on success.
 func ParseVirtual(text, protocol string) (Virtual, *Mistake) {
 	const forms = `"10.0.0.100:80", "[2001:db8::100]:80", "10.0.0.100:53/udp", "fwmark:1" or "fwmark:1/ipv6"`
 	wrong := func(fix, format string, args ...any) (Virtual, *Mistake) {
@@ -50,7 +50,7 @@ func ParseVirtual(text, protocol string) (Virtual, *Mistake) {
 		if _, e := strconv.Atoi(head); e == nil {
 			return wrong(fmt.Sprintf(`"fwmark:%s" for a firewall mark, else `+`"10.0.0.100:%s"`, head, head), "%q is not a virtual service", text)
 		}
-		return wrong(forms+"; host names and names of ports are not taken", "%q is not a virtual service", text)
+		return wrong(forms+"; host names and names of ports are not accepted", "%q is not a virtual service", text)
 	}
 	return Virtual{Protocol: protocol, Address: at}, nil
 }
@@ -70,12 +70,12 @@ func (v Virtual) Text() string {
 
 const serverForms = `"10.0.0.21:80", "10.0.0.22:80 weight=2 forward=nat upper=100 lower=50", or a range "10.0.0.30-10.0.0.39:80"; without a port it has the virtual service's`
 
-// parseServer reads a server as a word of servers. It fills in what the word
-// says; the addresses are the first and the last of its range.
+// parseServer parses the string form of a server into s. It returns the first and last address of
+// its range.
 func parseServer(text string, s *RealServer, is6 bool) (first, last netip.AddrPort, m *Mistake) {
 	words := strings.Fields(text)
 	if len(words) == 0 {
-		return first, last, &Mistake{What: "an empty text is no server", Fix: serverForms}
+		return first, last, &Mistake{What: "a server entry is empty", Fix: serverForms}
 	}
 	if first, last, m = parseRange(words[0], is6); m != nil {
 		return first, last, m
@@ -84,9 +84,9 @@ func parseServer(text string, s *RealServer, is6 bool) (first, last netip.AddrPo
 	for _, word := range words[1:] {
 		key, value, ok := strings.Cut(word, "=")
 		if !ok || seen[key] {
-			what := fmt.Sprintf("%q in server %q is no key=value", word, words[0])
+			what := fmt.Sprintf("%q in server %q is not key=value", word, words[0])
 			if ok {
-				what = fmt.Sprintf("%s is there twice in server %q", key, words[0])
+				what = fmt.Sprintf("%s appears twice in server %q", key, words[0])
 			}
 			return first, last, &Mistake{Word: word, What: what, Fix: foreignServerWord(word)}
 		}
@@ -102,10 +102,10 @@ func parseServer(text string, s *RealServer, is6 bool) (first, last netip.AddrPo
 		case "forward":
 			s.Forward, err = Forward(value), nil
 			if !slices.Contains(forwards, s.Forward) {
-				return first, last, &Mistake{Word: word, What: fmt.Sprintf("forward=%s of server %q is none of the choices", value, words[0]), Fix: foreignServerWord(value)}
+				return first, last, &Mistake{Word: word, What: fmt.Sprintf("forward=%s of server %q is not a valid choice", value, words[0]), Fix: foreignServerWord(value)}
 			}
 		default:
-			return first, last, &Mistake{Word: word, What: fmt.Sprintf("unknown key %q in server %q", key, words[0]), Fix: "weight=, forward=, upper= and lower= can stand in a word; " + `{ address = "…", check = { … } } for a check of its own`}
+			return first, last, &Mistake{Word: word, What: fmt.Sprintf("unknown key %q in server %q", key, words[0]), Fix: "weight=, forward=, upper= and lower= are allowed in a string; " + `{ address = "…", check = { … } } for a check of its own`}
 		}
 		if err != nil {
 			return first, last, &Mistake{Word: word, What: fmt.Sprintf("%s=%s of server %q is not a whole number from 0", key, value, words[0]), Fix: key + "=2, for example"}
@@ -114,8 +114,7 @@ func parseServer(text string, s *RealServer, is6 bool) (first, last netip.AddrPo
 	return first, last, nil
 }
 
-// foreignKeys are what ldirectord and keepalived call the keys of a director, its
-// servers and checks.
+// foreignKeys maps keys of ldirectord and keepalived to their equivalents in Haven.
 var foreignKeys = map[string]string{
 	"lb_algo": "scheduler", "lvs_sched": "scheduler",
 	"lb_kind": `forward = "dr", "nat" or "tun"`, "lvs_method": `forward = "dr", "nat" or "tun"`,
@@ -135,40 +134,40 @@ var foreignKeys = map[string]string{
 	"fallbackcommand": `hooks = { fallback = ["/etc/haven/fallback.sh"] }`,
 }
 
-// foreignKey says what an unknown key below [ipvs], [checks] or [groups] is called
-// here; empty: it is no other program's either.
+// foreignKey suggests Haven's equivalent of another program's key under [ipvs], [checks] or
+// [groups], or returns "".
 func foreignKey(path []string, key string) string {
 	switch {
 	case path[0] == "checks" && key == "script":
-		return `here that is type = "exec" and command = ["/etc/haven/alive.sh"]`
+		return `Haven's equivalent is type = "exec" and command = ["/etc/haven/alive.sh"]`
 	case path[0] == "checks" && key == "weight":
 		return `the weight belongs to the group that needs the check: needs = [{ check = "…", weight = 5 }]`
 	case path[0] == "groups" && (strings.HasPrefix(key, "track_") || key == "check" || key == "checks"):
-		return `here that is needs = ["haproxy"], the names of [checks.NAME]`
+		return `Haven's equivalent is needs = ["haproxy"], the names of [checks.NAME]`
 	case path[0] != "ipvs":
 		return ""
 	case key == "port" && len(path) == 2:
-		return `the port stands behind the address: virtual = "10.0.0.100:80"`
+		return `the port follows the address: virtual = "10.0.0.100:80"`
 	case key == "port":
-		return `the port stands behind the address: address = "10.0.0.21:80"`
+		return `the port follows the address: address = "10.0.0.21:80"`
 	}
 	if name := foreignKeys[key]; name != "" {
-		return "here that is " + name
+		return "Haven's equivalent is " + name
 	}
 	return ""
 }
 
 // forward reads how packets reach servers.
-func (t table) forward(fallback Forward) Forward {
-	word, _ := t.values["forward"].(string)
+func (t table) forward(key string, fallback Forward) Forward {
+	word, _ := t.values[key].(string)
 	if name, ok := strings.CutPrefix(foreignServerWord(word), "forward="); ok && name != word {
-		t.wrong(t.at("forward"), fmt.Sprintf("%s = %q is none of the choices", t.name("forward"), word), fmt.Sprintf("forward = %q", name))
+		t.wrong(t.at(key), fmt.Sprintf("%s = %q is not a valid choice", t.name(key), word), fmt.Sprintf("forward = %q", name))
 		return Forward(name)
 	}
-	return choice(t, "forward", fallback, forwards)
+	return choice(t, key, fallback, forwards)
 }
 
-// foreignServerWord says what other programs' words are called here.
+// foreignServerWord suggests Haven's equivalent of another program's server option.
 func foreignServerWord(word string) string {
 	switch strings.ToLower(word) {
 	case "gate", "-g", "droute", "route", "dr":
@@ -209,7 +208,7 @@ func parseRange(text string, is6 bool) (first, last netip.AddrPort, m *Mistake) 
 	if !ok {
 		if ranged && !strings.ContainsAny(strings.SplitN(end, ":", 2)[0], ".") {
 			if i := strings.LastIndexByte(begin, '.'); i >= 0 {
-				return wrong(fmt.Sprintf("%q: the last address whole", begin+"-"+begin[:i+1]+end), "%q is not a range of servers", text)
+				return wrong(fmt.Sprintf("%q: write the last address in full", begin+"-"+begin[:i+1]+end), "%q is not a range of servers", text)
 			}
 		}
 		return wrong(serverForms, "%q is not the address of a server", text)
@@ -236,7 +235,7 @@ func parseRange(text string, is6 bool) (first, last netip.AddrPort, m *Mistake) 
 	return first, last, nil
 }
 
-// addressPort reads an address with a port, or without: then it is zero.
+// addressPort parses an address with an optional port, which defaults to zero.
 func addressPort(text string) (netip.AddrPort, bool) {
 	if at, err := netip.ParseAddrPort(text); err == nil {
 		return at, at.Port() != 0 && at.Addr().Zone() == ""
@@ -248,7 +247,7 @@ func addressPort(text string) (netip.AddrPort, bool) {
 	return netip.AddrPortFrom(a, 0), err == nil && a.Zone() == ""
 }
 
-// distance is how far b is behind a, at most maxServers; negative: before it.
+// distance returns b minus a, capped at maxServers, or -1 if b is lower.
 func distance(a, b netip.Addr) int {
 	if b.Less(a) {
 		return -1
@@ -260,8 +259,7 @@ func distance(a, b netip.Addr) int {
 	return int(n.Int64())
 }
 
-// text writes a server as haven.toml does, where pool is the forwarding that
-// need not be said.
+// text returns the string form of a server. It omits the forwarding method if that equals pool.
 func (s RealServer) text(pool Forward) string {
 	var b strings.Builder
 	b.WriteString(s.String())

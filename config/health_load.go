@@ -17,28 +17,28 @@ func (f *file) checks() []ServiceCheck {
 	for _, name := range t.keys() {
 		long, ok := t.sub(name, fmt.Sprintf(serviceCheckExample, quoteKey(name)))
 		if !ok {
-			// Groups may need it: that it is no table has been said.
+			// The mistake is already reported. Keep the check, so that groups may need it.
 			all = append(all, ServiceCheck{Name: name, HealthCheck: checkDefaults(CheckOn)})
 			continue
 		}
 		before := len(f.mistakes)
 		s := long.serviceCheck(name)
-		if len(f.mistakes) > before { // what it lacks may be what could not be read
-			f.said[lacks(&s, "port")], f.said[lacks(&s, string(s.Type))] = true, true
+		if len(f.mistakes) > before { // an invalid key must not also count as missing
+			f.suppressed[lacks(&s, "port")], f.suppressed[lacks(&s, string(s.Type))] = true, true
 		}
 		all = append(all, s)
 	}
-	// A name with unquoted dots has been complained about; groups that need it are right.
+	// The same goes for a name with unquoted dots.
 	for _, name := range f.intended["checks"] {
 		all = append(all, ServiceCheck{Name: name, HealthCheck: checkDefaults(CheckOn)})
 	}
 	return all
 }
 
-// serviceCheck reads one. Its type can be left out where the key of what it looks at
-// says it: process = "haproxy" is a check of type process.
+// serviceCheck reads one [checks.NAME]. A subject implies the type: process = "haproxy" is a check
+// of type process.
 func (t table) serviceCheck(name string) ServiceCheck {
-	t.only(slices.Concat(checkKeys, []string{"unit", "process", "interface", "route", "file", "everywhere"})...)
+	t.only(slices.Concat(checkKeys.names(), serviceCheckKeys.names())...)
 	kind := CheckTCP
 	for _, k := range slices.Backward(NodeCheckTypes) {
 		if t.has(string(k)) {
@@ -46,6 +46,7 @@ func (t table) serviceCheck(name string) ServiceCheck {
 		}
 	}
 	s := ServiceCheck{Name: name, HealthCheck: t.check(checkDefaults(kind), slices.Concat(CheckTypes, NodeCheckTypes)), Line: t.doc.keyAt(t.path...).Line}
+	serviceCheckKeys.fill(t, &s)
 	if text, ok := t.values["everywhere"].(string); ok {
 		t.wrong(t.at("everywhere"), fmt.Sprintf("%s = %q is not true or false", t.name("everywhere"), text), fmt.Sprintf("unit = %s and everywhere = true: Haven keeps that unit running", quoteText(text)))
 		return s
@@ -74,17 +75,16 @@ func (t table) serviceCheck(name string) ServiceCheck {
 }
 
 // needs reads the checks that a group needs: names, and tables for those with a weight.
-func (t table) needs() []Need {
+func (t table) needs(key string) []Need {
 	const example = `needs = ["haproxy"], or needs = [{ check = "haproxy", weight = 5 }]`
 	var list []any
-	switch v := t.values["needs"].(type) {
-	case nil:
+	switch v := t.values[key].(type) {
 	case string:
 		list = []any{v}
 	case []any:
 		list = v
 	default:
-		t.mistyped("needs", v, "a list of checks", example)
+		t.mistyped(key, v, "a list of checks", example)
 	}
 	var all []Need
 	for i, v := range list {
@@ -93,10 +93,10 @@ func (t table) needs() []Need {
 		case string:
 			all = append(all, Need{Check: v})
 		case map[string]any:
-			long := table{reader: t.reader, path: slices.Concat(t.path, []string{"needs", member}), values: v}
+			long := table{reader: t.reader, path: slices.Concat(t.path, []string{key, member}), values: v}
 			long.only("check", "weight")
 			if !long.has("check") {
-				t.wrong(t.at("needs", member), "a need names no check", example)
+				t.wrong(t.at(key, member), "a need names no check", example)
 				continue
 			}
 			n := Need{Check: long.text("check", "", "haproxy")}
@@ -107,7 +107,7 @@ func (t table) needs() []Need {
 				all = append(all, n)
 			}
 		default:
-			t.wrong(t.at("needs", member), fmt.Sprintf("%s has %s where the name of a check belongs", t.name("needs"), kind(v)), example)
+			t.wrong(t.at(key, member), fmt.Sprintf("%s has %s where the name of a check belongs", t.name(key), kind(v)), example)
 		}
 	}
 	return all

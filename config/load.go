@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"os"
 	"slices"
@@ -13,36 +12,33 @@ import (
 	"github.com/BurntSushi/toml"
 )
 
-// Loaded is a configuration read from files, checked and complete but for what
-// the agents add.
+// Loaded is a checked configuration. It lacks only the defaults and traits that the agents add.
 type Loaded struct {
 	Cluster  Cluster
-	Warnings Problems // worth saying, nothing wrong
+	Warnings Problems // problems that do not prevent its use
 	// Digest is Cluster.Digest as loaded, before the agents' defaults are
 	// filled in: two nodes with the same files have the same digest.
 	Digest string
 	Source Source
-	// At finds the parts of the configuration in its files, for what is found
-	// wrong after loading.
+	// At locates parts of the configuration in its files, for problems found after loading.
 	At Locate
 
-	// Key and Keys are set by readers whose files bring the cluster's key with
-	// them (Heartbeat's authkeys); 32 bytes each. Key is the one to send with
-	// and the first of Keys; all of Keys are accepted. Empty: there is a key file.
+	// Key and Keys are set if the files include the cluster's key (Heartbeat's authkeys). Each has 32
+	// bytes. Key is Keys[0] and is used for sending; all Keys are accepted. If they are empty, the key
+	// file is used.
 	Key  []byte
 	Keys [][]byte
-	// Node is this node's name where the files or their reader decide it;
-	// empty: it is the host's.
+	// Node is this node's name if the files or the reader's options set it; empty means the host name.
 	Node string
 }
 
-// Source says what a configuration was read from.
+// Source describes the files that a configuration was read from.
 type Source struct {
 	Format string   // "haven.toml" or "heartbeat"
 	Files  []string // as opened, the main one first
 }
 
-// Profiles of the timing, by name.
+// profiles are the default timings, by name.
 var profiles = map[string]struct{ keepalive, deadtime time.Duration }{
 	"normal":  {500 * time.Millisecond, 2 * time.Second},
 	"fast":    {50 * time.Millisecond, 200 * time.Millisecond},
@@ -51,11 +47,11 @@ var profiles = map[string]struct{ keepalive, deadtime time.Duration }{
 
 var profileNames = []string{"normal", "fast", "classic"}
 
-// DefaultPort is UDP and TCP 694, ha-cluster in the list of services.
+// DefaultPort is UDP and TCP 694, ha-cluster in /etc/services.
 const DefaultPort = 694
 
-// DefaultInitdead is initdead where it is not given, as in Heartbeat 3.0.6:
-// deadtime above 10 s, twice deadtime from 6 s, and 12 s below.
+// DefaultInitdead returns the default initdead, as in Heartbeat 3.0.6: deadtime above 10 s, twice
+// deadtime from 6 s, and 12 s below.
 func DefaultInitdead(deadtime time.Duration) time.Duration {
 	switch {
 	case deadtime > 10*time.Second:
@@ -67,11 +63,11 @@ func DefaultInitdead(deadtime time.Duration) time.Duration {
 	}
 }
 
-// MaxFile is the size a configuration file may have, in bytes.
+// MaxFile is the maximum size of a configuration file, in bytes.
 const MaxFile = 1 << 20
 
-// Load reads a haven.toml. The error is of type Problems where the file could
-// be read but is wrong; it then holds every mistake of the file.
+// Load reads a haven.toml. If the file is readable but invalid, the error is of type Problems and
+// lists every mistake.
 func Load(path string) (*Loaded, error) {
 	text, err := ReadLimited(path)
 	if err != nil {
@@ -94,17 +90,16 @@ func ReadLimited(path string) ([]byte, error) {
 	return os.ReadFile(path)
 }
 
-// Parse reads the text of a haven.toml; name is the file's, for messages. It
-// never panics, whatever the text. See Load for the error.
+// Parse reads the text of a haven.toml; name is the file name for messages. It never panics. See
+// Load for the error.
 func Parse(name string, text []byte) (*Loaded, error) {
 	doc := scan(name, strings.TrimPrefix(string(text), "\ufeff"))
-	r := &reader{doc: doc, skip: map[string]bool{}}
+	r := &reader{doc: doc, skip: map[string]bool{}, suppressed: map[string]bool{}}
 	intended := r.keysAsWritten()
 
 	var values map[string]any
 	if _, err := toml.Decode(doc.text, &values); err != nil {
-		// A key defined twice is a syntax error to the decoder, but the scan has
-		// said it better; anything else comes first.
+		// The scan has a better message for a duplicate key. Any other syntax error comes first.
 		if p := doc.syntax(err); len(r.mistakes) == 0 || !strings.Contains(p.What, "already") {
 			r.mistakes = append(Problems{p}, r.mistakes...)
 		}
@@ -112,10 +107,10 @@ func Parse(name string, text []byte) (*Loaded, error) {
 	}
 
 	top := table{reader: r, values: values}
-	f := file{table: top, intended: intended, said: map[string]bool{}}
+	f := file{table: top, intended: intended}
 	c := f.cluster()
 	mistakes, warnings := Check(&c, f.locate)
-	mistakes = slices.DeleteFunc(mistakes, func(p Problem) bool { return f.said[p.What] })
+	mistakes = slices.DeleteFunc(mistakes, func(p Problem) bool { return f.suppressed[p.What] })
 	r.mistakes = append(r.mistakes, mistakes...)
 	r.warnings = append(r.warnings, warnings...)
 	sortProblems(r.mistakes)
@@ -130,7 +125,7 @@ func sortProblems(ps Problems) {
 	slices.SortStableFunc(ps, func(a, b Problem) int { return a.Line - b.Line })
 }
 
-// syntax makes a problem of the decoder's error.
+// syntax converts the decoder's error to a Problem.
 func (d *document) syntax(err error) Problem {
 	var pe toml.ParseError
 	if !errors.As(err, &pe) {
@@ -146,12 +141,12 @@ func (d *document) syntax(err error) Problem {
 	if what == "" {
 		what = strings.TrimPrefix(pe.Error(), "toml: ")
 	}
-	return Problem{Place: p, What: "not TOML: " + what, Fix: `key = "text", key = 1, key = true, key = ["a", "b"], or a [table]; texts stand in quotes`}
+	return Problem{Place: p, What: "not TOML: " + what, Fix: `key = "text", key = 1, key = true, key = ["a", "b"], or a [table]; text needs quotes`}
 }
 
-// keysAsWritten finds what only the text shows: keys with unquoted dots, keys
-// defined twice, keys that differ only in case. It returns the names that
-// unquoted keys were meant to be, under the path of their table.
+// keysAsWritten reports mistakes that decoding would hide: unquoted dots, duplicate keys, and keys
+// that differ only in case. It returns the intended names of keys with unquoted dots, by table
+// path.
 func (r *reader) keysAsWritten() map[string][]string {
 	type first struct {
 		entry entry
@@ -161,12 +156,12 @@ func (r *reader) keysAsWritten() map[string][]string {
 	exact, folded := map[string]first{}, map[string]first{}
 	for _, e := range r.doc.entries {
 		if len(e.path) > 3 && r.skip[joined(e.path[:3])] {
-			continue // [[ipvs.NAME.servers]], complained about as a whole
+			continue // [[ipvs.NAME.servers]], reported as a whole
 		}
 		p := r.doc.place(e.key)
 		if e.list && len(e.path) == 3 && e.path[0] == "ipvs" && e.path[2] == "servers" {
 			if !r.skip[joined(e.path)] {
-				r.wrong(p, fmt.Sprintf("%s: servers are one list here", p.Excerpt), `servers = [{ address = "10.0.0.21:80", weight = 2 }, "10.0.0.22:80"] below `+fmt.Sprintf("[ipvs.%s]", quoteKey(e.path[1])))
+				r.wrong(p, fmt.Sprintf("%s: servers must be a single list", p.Excerpt), `servers = [{ address = "10.0.0.21:80", weight = 2 }, "10.0.0.22:80"] below `+fmt.Sprintf("[ipvs.%s]", quoteKey(e.path[1])))
 				r.skip[joined(e.path)] = true
 			}
 			continue
@@ -174,7 +169,7 @@ func (r *reader) keysAsWritten() map[string][]string {
 		if !e.header && e.parts > 1 {
 			table := e.path[:len(e.path)-e.parts]
 			name := strings.Join(e.path[len(table):], ".")
-			r.wrong(p, fmt.Sprintf("the dots in %s are not quoted: TOML takes it for tables within tables", p.Excerpt[p.Column-1:min(p.Column-1+p.Length, len(p.Excerpt))]),
+			r.wrong(p, fmt.Sprintf("the dots in %s are not quoted: TOML reads it as nested tables", p.Excerpt[p.Column-1:min(p.Column-1+p.Length, len(p.Excerpt))]),
 				fmt.Sprintf("%s = … for a name with dots; for a key of a table write the table as [table] with the key below it", quoteText(name)))
 			r.skip[joined(e.path[:len(table)+1])] = true
 			intended[joined(table)] = append(intended[joined(table)], name)
@@ -197,7 +192,7 @@ func (r *reader) keysAsWritten() map[string][]string {
 		}
 		exact[key] = first{e, p.Line}
 		if slices.ContainsFunc(parents(e.path), func(p string) bool { return r.skip[p] }) {
-			continue // its table has been complained about
+			continue // its table has been reported
 		}
 		fold := strings.ToLower(key)
 		// A header of a sub-table names its tables again.
@@ -211,7 +206,7 @@ func (r *reader) keysAsWritten() map[string][]string {
 	return intended
 }
 
-// parents are the joined paths of all tables that an entry is in.
+// parents returns the joined paths of all tables that contain an entry.
 func parents(path []string) []string {
 	var all []string
 	for n := 1; n < len(path); n++ {
@@ -243,7 +238,7 @@ func headerDepth(path []string) int {
 	return len(path)
 }
 
-// twice says how to mend a key that is defined twice.
+// twice returns the fix for a duplicate key.
 func twice(a, b entry) string {
 	if a.header != b.header {
 		return "one of the two: key = \"…\" or [table], not both"
@@ -251,12 +246,11 @@ func twice(a, b entry) string {
 	return "keep one of the two"
 }
 
-// file is a decoded haven.toml on its way to a Cluster.
+// file converts a decoded haven.toml to a Cluster.
 type file struct {
 	table
 	intended map[string][]string
-	said     map[string]bool // what follows from a mistake already complained about
-	// elsewhere says where parts of directors stand, by their paths in the value.
+	// elsewhere maps the path of a director's server or service to its path in the file.
 	elsewhere map[string][]string
 }
 
@@ -287,13 +281,10 @@ func (f *file) locate(path ...string) Place {
 	return p
 }
 
-// topKeys are the keys of the top level that are no tables.
-var topKeys = []string{"cluster", "profile", "keepalive", "deadtime", "warntime", "initdead", "port", "realtime", "auto_failback", "failback_delay", "ping", "metrics", "page"}
-
-// misplaced complains about a key of the top level that stands below [nodes] or
-// [groups], where any name is allowed: TOML ends the top level at the first [table].
+// misplaced reports a top-level key under [nodes] or [groups], where any name is allowed. In TOML
+// the top level ends at the first [table].
 func (f *file) misplaced(t table, name string) bool {
-	if !slices.Contains(topKeys, name) {
+	if !slices.Contains(clusterKeys.names(), name) {
 		return false
 	}
 	switch v := t.values[name].(type) {
@@ -308,50 +299,33 @@ func (f *file) misplaced(t table, name string) bool {
 			return false // a node's addresses
 		}
 	}
-	t.wrong(t.keyAt(name), fmt.Sprintf("%s stands below [%s]", name, t.path[0]), t.belongs(name))
+	t.wrong(t.keyAt(name), fmt.Sprintf("%s is misplaced under [%s]", name, t.path[0]), t.rightPlace(name))
 	return true
 }
 
 func (f *file) cluster() Cluster {
-	f.only("cluster", "profile", "keepalive", "deadtime", "warntime", "initdead", "port", "realtime", "auto_failback", "failback_delay", "ping", "metrics", "page", "quorum", "watchdog", "fencing", "alerts", "nodes", "groups", "resources", "checks", "ipvs")
 	var c Cluster
-	if c.Name = f.text("cluster", "", "office"); c.Name == "" && f.has("cluster") {
-		if _, ok := f.values["cluster"].(string); !ok {
-			c.Name = "unnamed" // complained about already
-		}
+	clusterKeys.read(f.table, &c, sectionNames...)
+	if _, ok := f.values["cluster"].(string); !ok && f.has("cluster") {
+		c.Name = "unnamed" // already reported
 	}
-	c.Profile = choice(f.table, "profile", "normal", profileNames)
-	p := profiles[c.Profile]
-	c.Keepalive = f.duration("keepalive", p.keepalive, false)
-	c.Deadtime = f.duration("deadtime", p.deadtime, false)
-	c.Warntime = f.duration("warntime", c.Deadtime/2, false)
-	c.Initdead = f.duration("initdead", DefaultInitdead(c.Deadtime), false)
-	c.Port = f.number("port", DefaultPort)
-	c.Realtime = f.flag("realtime", true)
-	c.FailbackDelay = f.duration("failback_delay", 0, true)
-	failback := f.flag("auto_failback", false)
-
-	c.Ping = f.ping()
 	c.Nodes = f.nodes()
 	c.Fencing = f.fencing()
 	c.Watchdog = f.watchdog()
 	c.Alerts = f.alerts()
-	c.Metrics = f.text("metrics", "", ":9694")
-	c.Page = f.text("page", "", ":9695")
 	c.Checks = f.checks()
 	c.Directors = f.directors(c.Name)
-	groups := f.groups(&c, failback)
-	f.quorum(&c, groups)
-	c.Groups = groups
+	c.Groups = f.groups(&c, f.flag("auto_failback", false))
+	f.quorum(&c)
 	return c
 }
 
 func (f *file) nodes() []Node {
 	const example = `n1 = ["10.0.0.11"], or n1 = { addresses = ["10.0.0.11"], witness = true }`
 	var nodes []Node
-	t, ok := f.sub("nodes", "[nodes] with one line a node: "+example)
+	t, ok := f.sub("nodes", "[nodes] with one line per node: "+example)
 	if !ok {
-		f.said[noNodes] = f.has("nodes")
+		f.suppressed[noNodes] = f.has("nodes")
 		return nil
 	}
 	for _, name := range t.keys() {
@@ -359,17 +333,12 @@ func (f *file) nodes() []Node {
 			continue
 		}
 		before := len(f.mistakes)
-		n := Node{Name: name, Votes: 1}
-		var addresses any
+		n := Node{Name: name}
+		long := table{reader: t.reader, path: slices.Concat(t.path, []string{name})}
+		long.values, _ = t.values[name].(map[string]any)
+		nodeKeys.read(long, &n)
 		switch v := t.values[name].(type) {
 		case map[string]any:
-			long := table{reader: t.reader, path: slices.Concat(t.path, []string{name}), values: v}
-			long.only("addresses", "witness", "votes")
-			n.Witness = long.flag("witness", false)
-			n.Votes = long.number("votes", 1)
-			if addresses, ok = v["addresses"]; ok {
-				n.Addresses = long.texts("addresses", addresses, `addresses = ["10.0.0.11"]`)
-			}
 		case string:
 			t.wrong(t.at(name), fmt.Sprintf("the addresses of node %q are a text, not a list", name), fmt.Sprintf("%s = [%q]", quoteKey(name), v))
 			n.Addresses = []string{v}
@@ -377,7 +346,7 @@ func (f *file) nodes() []Node {
 			n.Addresses = t.texts(name, v, example)
 		}
 		if len(f.mistakes) > before {
-			f.said[noAddress(name)] = true
+			f.suppressed[noAddress(name)] = true
 		}
 		for i, a := range n.Addresses {
 			if addr, err := netip.ParseAddr(a); err == nil {
@@ -386,30 +355,25 @@ func (f *file) nodes() []Node {
 		}
 		nodes = append(nodes, n)
 	}
-	// A name with unquoted dots has been complained about; the groups that name
-	// it are right.
+	// Unquoted dots are already reported. Keep the node, so that groups may name it.
 	for _, name := range f.intended["nodes"] {
 		nodes = append(nodes, Node{Name: name, Votes: 1})
-		f.said[noAddress(name)] = true
+		f.suppressed[noAddress(name)] = true
 	}
 	return nodes
 }
 
-// quorum comes after the groups: what is left out depends on what they require.
-func (f *file) quorum(c *Cluster, groups []Group) {
+// quorum runs after the groups are read, because its defaults depend on them.
+func (f *file) quorum(c *Cluster) {
 	t, _ := f.sub("quorum", "[quorum] with two_node, boot_alone, no_quorum or fence_delay below it")
-	t.only(quorumKeys...)
-	c.TwoNode = choice(t, "two_node", DefaultTwoNode(c), []TwoNode{Takeover, TwoNodeFence, StopAlone})
-	c.BootAlone = choice(t, "boot_alone", BootWait, []BootAlone{BootWait, BootTakeover, BootFence})
-	c.NoQuorum = choice(t, "no_quorum", DefaultNoQuorum(c, groups), []NoQuorum{QuorumStop, QuorumFreeze, QuorumIgnore})
-	c.FenceDelay = t.duration("fence_delay", DefaultFenceDelay(c), false)
+	quorumKeys.read(t, c)
 	if voters := len(c.Voters()); voters != 2 && t.has("boot_alone") {
 		t.warn(t.at("boot_alone"), fmt.Sprintf("boot_alone is only for two voting nodes; here %d vote%s", voters, plural(3-min(voters, 2), "s")), "leave it out")
 	}
 	if len(c.Voters()) < 2 {
 		for _, key := range []string{"two_node", "fence_delay"} {
 			if t.has(key) {
-				t.warn(t.at(key), key+" is for nodes that vote with others; here one votes", "leave it out")
+				t.warn(t.at(key), key+" has no effect with a single voting node", "leave it out")
 			}
 		}
 	} else if t.has("fence_delay") && len(c.Fencing) == 0 {
@@ -419,7 +383,7 @@ func (f *file) quorum(c *Cluster, groups []Group) {
 
 func (f *file) groups(c *Cluster, failback bool) []Group {
 	defined, used := f.resources()
-	t, ok := f.sub("groups", `[groups] with one line a group: web = "n1 10.0.0.100/24"`)
+	t, ok := f.sub("groups", `[groups] with one line per group: web = "n1 10.0.0.100/24"`)
 	if !ok {
 		f.unused(used)
 		return nil
@@ -437,7 +401,7 @@ func (f *file) groups(c *Cluster, failback bool) []Group {
 			line = v
 		case map[string]any:
 			long.values = v
-			long.only("line", "auto_failback", "requires", "nodes", "needs", "split_brain")
+			long.only(groupKeys.names()...)
 			if !long.has("line") {
 				long.wrong(t.at(name), fmt.Sprintf("group %q has no line", name), `line = "NODE RESOURCE…"`)
 				continue
@@ -458,13 +422,8 @@ func (f *file) groups(c *Cluster, failback bool) []Group {
 		for _, word := range strings.Fields(line) {
 			delete(used, word)
 		}
-		g.AutoFailback = long.flag("auto_failback", failback)
-		g.Requires = choice(long, "requires", RequiresNothing, []Requires{RequiresNothing, RequiresQuorum, RequiresFencing})
-		g.RequiresWritten = long.has("requires")
-		if long.has("split_brain") {
-			g.SplitBrain = choice(long, "split_brain", "accepted", []string{"accepted"}) == "accepted"
-		}
-		g.Needs = long.needs()
+		g.AutoFailback, g.RequiresWritten = failback, long.has("requires")
+		groupKeys.fill(long, &g)
 		if long.has("nodes") {
 			f.limit(long, &g, c.Nodes)
 		}
@@ -479,6 +438,11 @@ func (f *file) groups(c *Cluster, failback bool) []Group {
 	}
 	f.unused(used)
 	return groups
+}
+
+// accepted reads a key whose only value is "accepted".
+func (t table) accepted(key string) bool {
+	return choice(t, key, "accepted", []string{"accepted"}) == "accepted"
 }
 
 // limit applies nodes = […].
@@ -497,134 +461,19 @@ func (f *file) limit(t table, g *Group, nodes []Node) {
 		k := slices.IndexFunc(nodes, func(n Node) bool { return n.Name == name })
 		switch {
 		case k < 0:
-			t.wrong(where, fmt.Sprintf("group %q names %q, which is not a node", g.Name, name), nodesAre(nodes, name))
+			t.wrong(where, fmt.Sprintf("group %q names %q, which is not a node", g.Name, name), suggestNode(nodes, name))
 		case nodes[k].Witness:
-			t.wrong(where, fmt.Sprintf("group %q names the witness %q, which runs nothing", g.Name, name), nodesAre(nodes, name))
+			t.wrong(where, fmt.Sprintf("group %q names the witness %q, which runs nothing", g.Name, name), suggestNode(nodes, name))
 		case slices.Contains(names[:i], name):
 			t.wrong(where, fmt.Sprintf("group %q names node %q twice", g.Name, name), "each node once")
 		}
 	}
 	for _, name := range g.Nodes[:g.Preferred] {
 		if !slices.Contains(names, name) {
-			t.wrong(t.at("nodes"), fmt.Sprintf("group %q prefers node %q, which its nodes leave out", g.Name, name), fmt.Sprintf("add %q to nodes, or name another node first in the line", name))
+			t.wrong(t.at("nodes"), fmt.Sprintf("group %q prefers node %q, which is not in its nodes list", g.Name, name), fmt.Sprintf("add %q to nodes, or name another node first in the line", name))
 		}
 	}
 	if len(f.mistakes) == before {
 		g.Limit(names)
 	}
-}
-
-// unused warns about resources that no line names.
-func (f *file) unused(names map[string]bool) {
-	for _, name := range slices.Sorted(maps.Keys(names)) {
-		f.warn(f.doc.at("resources", name), fmt.Sprintf("[resources.%s] is in no group", quoteKey(name)), fmt.Sprintf("name %s in a group's line, or take it out", name))
-	}
-}
-
-// resourceTables are the keys of a resource that can be tables of their own.
-var resourceTables = []string{"params", "start", "stop", "monitor"}
-
-// resources reads all [resources.NAME], and returns the set of their names too.
-func (f *file) resources() (map[string]Resource, map[string]bool) {
-	t, ok := f.sub("resources", "[resources.NAME] with agent = \"…\" below it")
-	defined, unused := map[string]Resource{}, map[string]bool{}
-	for _, name := range f.intended["resources"] {
-		defined[name] = Resource{Name: name, Agent: name}
-	}
-	if !ok {
-		return defined, unused
-	}
-	for _, name := range t.keys() {
-		long, ok := t.sub(name, fmt.Sprintf("[resources.%s] with agent = \"…\" below it", quoteKey(name)))
-		defined[name] = Resource{Name: name, Agent: name, OnFailure: FailRestart, FailureLimit: 1}
-		unused[name] = true
-		if !ok {
-			continue
-		}
-		if name == "" || len(name) > 200 || strings.ContainsFunc(name, func(r rune) bool {
-			return r <= ' ' || r == ',' || r == '#' || r == 0x7f || r == 0x85 || r == 0xa0 || r == 0xfffd
-		}) || strings.Contains(name, "::") || name[0] == '-' || len(strings.Fields(name)) != 1 {
-			t.wrong(t.keyAt(name), fmt.Sprintf("%q is not a name for a resource", name), "1 to 200 printable characters without blanks, commas, # or ::, the first one no dash")
-			continue
-		}
-		defined[name] = f.resource(name, long)
-	}
-	return defined, unused
-}
-
-func (f *file) resource(name string, t table) Resource {
-	t.only("agent", "params", "args", "start", "stop", "monitor", "on_failure", "failure_limit", "failure_timeout")
-	r := Resource{Name: name, Line: f.doc.keyAt(t.path...).Line}
-	switch r.Agent = t.text("agent", "", "exec"); {
-	case !t.has("agent"):
-		t.wrong(t.at(), fmt.Sprintf("[resources.%s] has no agent", quoteKey(name)), `agent = "exec", or the name of another agent or of a script in resource.d or init.d`)
-	case r.Agent == "" && t.values["agent"] != "":
-		// not a text: complained about
-	case strings.Contains(r.Agent, "::"):
-		agent, rest, _ := strings.Cut(r.Agent, "::")
-		t.wrong(t.at("agent"), fmt.Sprintf("agent = %q has arguments in it", r.Agent), fmt.Sprintf("agent = %q and args = %s", agent, quoteList(strings.Split(rest, "::"))))
-	default:
-		word, mistakes := Word(r.Agent)
-		if len(word.Args) > 0 || r.Agent == "" || len(strings.Fields(r.Agent)) != 1 || len(mistakes) > 0 && !isAddressAgent(r.Agent) {
-			t.wrong(t.at("agent"), fmt.Sprintf("%q is not the name of an agent", r.Agent), agentNames)
-		}
-	}
-	if t.has("args") {
-		r.Args = t.texts("args", t.values["args"], `args = ["r0"]`)
-		r.Args = slices.DeleteFunc(r.Args, func(a string) bool { return a == "" })
-		if len(r.Args) == 0 {
-			r.Args = nil
-		}
-	}
-	r.Params = t.textTable("params", `params = { key = "value" }`)
-	if isAddressAgent(r.Agent) {
-		f.addressResource(t, &r)
-	}
-	r.StartTimeout = f.timeout(t, "start")
-	r.StopTimeout = f.timeout(t, "stop")
-	r.MonitorTimeout = f.timeout(t, "monitor")
-	if monitor, ok := t.values["monitor"].(map[string]any); ok {
-		r.MonitorInterval = table{reader: t.reader, path: slices.Concat(t.path, []string{"monitor"}), values: monitor}.duration("interval", 0, false)
-	}
-	r.OnFailure = choice(t, "on_failure", FailRestart, []OnFailure{FailRestart, FailMove, FailStop, FailIgnore, FailBlock, FailFence})
-	if r.FailureLimit = t.number("failure_limit", DefaultFailureLimit); r.FailureLimit < 1 || r.FailureLimit > maxFailureLimit {
-		t.wrong(t.at("failure_limit"), fmt.Sprintf("failure_limit = %d is out of range", r.FailureLimit), failureLimits)
-		r.FailureLimit = DefaultFailureLimit
-	}
-	r.FailureTimeout = t.duration("failure_timeout", DefaultFailureTimeout, true)
-	return r
-}
-
-// addressResource checks the address of a long form.
-func (f *file) addressResource(t table, r *Resource) {
-	switch {
-	case len(r.Args) == 1:
-		for _, m := range addressMistakes(r.Args[0], r.Args[0]) {
-			f.mistakes = append(f.mistakes, m.At(t.at("args")))
-		}
-	case len(r.Args) > 1:
-		t.wrong(t.at("args"), fmt.Sprintf("%s takes one argument, an address, not %d", r.Agent, len(r.Args)), fmt.Sprintf("args = [%q]", r.Args[0]))
-	default:
-		if _, ok := r.ServiceAddress(); !ok {
-			t.wrong(t.at("agent"), fmt.Sprintf("%s needs an address", r.Agent), `args = ["10.0.0.100/24"], or params = { ip = "10.0.0.100", cidr_netmask = "24" }`)
-		}
-	}
-}
-
-// timeout reads start, stop or monitor: a duration, or a table with one.
-func (f *file) timeout(t table, key string) time.Duration {
-	if !t.has(key) {
-		return 0
-	}
-	values, ok := t.values[key].(map[string]any)
-	if !ok {
-		return t.duration(key, 0, false)
-	}
-	sub := table{reader: t.reader, path: slices.Concat(t.path, []string{key}), values: values}
-	if key == "monitor" {
-		sub.only("timeout", "interval")
-	} else {
-		sub.only("timeout")
-	}
-	return sub.duration("timeout", 0, false)
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// First is the haven.toml of a cluster of one node, to which others are added. With service, an address
-// and its bits, there is a group that keeps it up.
+// First returns the haven.toml of a new one-node cluster. If service (address/bits) is not empty,
+// the file has a group for that address.
 func First(cluster, node string, addresses []string, service string) string {
 	text := fmt.Sprintf("# Every key: docs/configuration.md. Change a copy of this file, then: haven configure apply FILE\ncluster = %s\n\n[nodes]\n%s\n\n[groups]\n",
 		quoteText(cluster), formatNode(Node{Name: node, Addresses: addresses, Votes: 1}))
@@ -17,8 +17,8 @@ func First(cluster, node string, addresses []string, service string) string {
 	return text
 }
 
-// AddNode returns the text of a haven.toml with one line more in its [nodes]; all else stays as
-// somebody has written it.
+// AddNode adds a line to [nodes] in the text of a haven.toml and leaves the rest unchanged. It
+// fails if [nodes] has another layout or the result is invalid.
 func AddNode(text string, n Node) (string, error) {
 	doc := scan("", text)
 	end := -1
@@ -35,17 +35,17 @@ func AddNode(text string, n Node) (string, error) {
 	} else {
 		end = len(text)
 	}
-	return checked(text[:end]+"\n"+formatNode(n)+text[end:], n.Name, true)
+	return checked(text[:end]+"\n"+formatNode(n).String()+text[end:], n.Name, true)
 }
 
-// DropNode returns the text of a haven.toml without the line of a node.
+// DropNode removes a node's line from the text of a haven.toml. It fails like AddNode.
 func DropNode(text, name string) (string, error) {
 	doc := scan("", text)
 	i := slices.IndexFunc(doc.entries, func(e entry) bool {
 		return slices.Equal(e.path, []string{"nodes", name}) && e.parts == 1 && !e.header
 	})
 	if i < 0 {
-		return "", fmt.Errorf("there is no [nodes] with a line for %s: take it out by hand and apply the file", name)
+		return "", fmt.Errorf("there is no [nodes] with a line for %s: remove it by hand and apply the file", name)
 	}
 	begin, end := doc.entries[i].key.begin, doc.entries[i].value.end
 	begin = strings.LastIndexByte(text[:begin], '\n') + 1
@@ -57,26 +57,14 @@ func DropNode(text, name string) (string, error) {
 	return checked(text[:begin]+text[end:], name, false)
 }
 
-// checked makes sure that a text that was put together is what was meant.
+// checked parses the edited text and verifies that the node is present or absent.
 func checked(text, node string, there bool) (string, error) {
 	loaded, err := Parse("haven.toml", []byte(text))
 	if err != nil {
 		return "", err
 	}
 	if _, ok := loaded.Cluster.Node(node); ok != there {
-		return "", fmt.Errorf("[nodes] is written in a way that only people can change: do it by hand for %s, and apply the file", node)
+		return "", fmt.Errorf("[nodes] has a layout that cannot be edited automatically: do it by hand for %s, and apply the file", node)
 	}
 	return text, nil
-}
-
-// formatNode writes a line of [nodes].
-func formatNode(n Node) string {
-	switch addresses := quoteList(n.Addresses); {
-	case n.Witness:
-		return fmt.Sprintf("%s = { addresses = %s, witness = true }", quoteKey(n.Name), addresses)
-	case n.Votes != 1:
-		return fmt.Sprintf("%s = { addresses = %s, votes = %d }", quoteKey(n.Name), addresses, n.Votes)
-	default:
-		return fmt.Sprintf("%s = %s", quoteKey(n.Name), addresses)
-	}
 }

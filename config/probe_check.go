@@ -21,80 +21,48 @@ const (
 	maxCheckCount    = 1000
 )
 
-// checkFields are the fields that belong to some types of checks only: what
-// package director/checks does with them.
-var checkFields = map[string][]CheckType{
-	"path":          {CheckHTTP, CheckHTTPS},
-	"host":          {CheckHTTP, CheckHTTPS, CheckSMTP, CheckSIP},
-	"method":        {CheckHTTP, CheckHTTPS},
-	"status":        {CheckHTTP, CheckHTTPS},
-	"digest":        {CheckHTTP, CheckHTTPS},
-	"redirects":     {CheckHTTP, CheckHTTPS},
-	"proxy":         {CheckHTTP, CheckHTTPS},
-	"verify":        encrypted,
-	"server_name":   encrypted,
-	"ca":            encrypted,
-	"send":          slices.Concat(asking, []CheckType{CheckDNS, CheckSIP, CheckSimpleTCP, CheckUDP}),
-	"expect":        answering,
-	"match":         answering,
-	"login":         append(slices.Clone(loggedIn), CheckSIP),
-	"password":      loggedIn,
-	"password_file": loggedIn,
-	"database":      {CheckMySQL, CheckPgSQL},
-	"secret":        {CheckRadius},
-	"secret_file":   {CheckRadius},
-	"record":        {CheckDNS},
-	"behind":        {CheckMySQL},
-	"command":       {CheckExec},
-	"convention":    {CheckExec},
-	"user":          {CheckExec},
-	"port":          without(CheckPing, CheckOn, CheckOff),
-	"address":       without(CheckOn, CheckOff),
-	"source":        without(CheckExec, CheckOn, CheckOff),
-	"connects":      without(CheckTCP, CheckUDP, CheckPing, CheckRadius, CheckExec, CheckOn, CheckOff),
-	"retry":         repeated,
-	"retry_delay":   repeated,
+// typedKey is a key that only some types of check use.
+type typedKey struct {
+	row[HealthCheck]
+	types []CheckType
 }
 
+func onlyFor(r row[HealthCheck], types ...CheckType) typedKey { return typedKey{r, types} }
+
+// Sets of check types that share keys.
 var (
 	encrypted = []CheckType{CheckHTTPS, CheckIMAPS, CheckPOPS, CheckLDAPS, CheckMySQL, CheckPgSQL}
-	asking    = []CheckType{CheckFTP, CheckLDAP, CheckLDAPS, CheckMySQL, CheckPgSQL, CheckRedis} // what they expect is in the answer to send
+	asking    = []CheckType{CheckFTP, CheckLDAP, CheckLDAPS, CheckMySQL, CheckPgSQL, CheckRedis} // these need send for expect to work
 	answering = slices.Concat(asking, []CheckType{CheckHTTP, CheckHTTPS, CheckDNS, CheckRadius, CheckSIP, CheckSimpleTCP, CheckUDP})
 	loggedIn  = []CheckType{CheckFTP, CheckIMAP, CheckIMAPS, CheckPOP, CheckPOPS, CheckNNTP, CheckLDAP, CheckLDAPS, CheckMySQL, CheckPgSQL, CheckRedis, CheckRadius}
+	sending   = slices.Concat(asking, []CheckType{CheckDNS, CheckSIP, CheckSimpleTCP, CheckUDP})
+	withPort  = without(CheckPing, CheckOn, CheckOff)
+	overTCP   = without(CheckTCP, CheckUDP, CheckPing, CheckRadius, CheckExec, CheckOn, CheckOff)
 	repeated  = slices.Concat(without(CheckOn, CheckOff), NodeCheckTypes)
-	records   = []string{"A", "AAAA", "ANY", "CAA", "CNAME", "DNSKEY", "DS", "MX", "NAPTR", "NS", "PTR", "SOA", "SRV", "TLSA", "TXT"}
-	methods   = []string{"GET", "HEAD", "POST", "PUT", "OPTIONS"}
+)
+
+var (
+	records = []string{"A", "AAAA", "ANY", "CAA", "CNAME", "DNSKEY", "DS", "MX", "NAPTR", "NS", "PTR", "SOA", "SRV", "TLSA", "TXT"}
+	methods = []string{"GET", "HEAD", "POST", "PUT", "OPTIONS"}
 )
 
 func without(types ...CheckType) []CheckType {
 	return slices.DeleteFunc(slices.Clone(CheckTypes), func(t CheckType) bool { return slices.Contains(types, t) })
 }
 
-// written are the fields of a check that say something, by their keys.
-func (c *HealthCheck) written() map[string]bool {
-	w := map[string]bool{
-		"port": c.Port != 0, "address": c.Address.IsValid(), "source": c.Source.IsValid(), "connects": c.Connects != 0, "retry": c.Retry != 0, "retry_delay": c.RetryDelay != 0,
-		"status": len(c.Status) > 0, "redirects": c.Redirects, "verify": c.Verify, "behind": c.Behind != 0, "command": len(c.Command) > 0,
-	}
-	for _, t := range c.texts() {
-		w[t.key] = *t.value != ""
-	}
-	return w
-}
-
-// probeChecker checks a HealthCheck, whoever it belongs to.
+// probeChecker validates the HealthCheck of a director or a [checks.NAME].
 type probeChecker struct {
 	*checker
 	who   string // for messages: the http check of director "www"
-	place func(key string) Place
-	from  netip.Addr // of the family of what is probed; invalid: not known
+	place Locate
+	from  netip.Addr // has the target's address family; invalid: unknown
 }
 
-// check checks one of a director; path is where it stands below it.
+// check validates a director's check; path is relative to the director.
 func (k *directorChecker) check(c *HealthCheck, path ...string) {
 	p := probeChecker{
 		checker: k.checker, who: fmt.Sprintf("the %s check of director %q", c.Type, k.d.Name),
-		place: func(key string) Place { return k.place(slices.Concat(path, []string{key})...) },
+		place: k.below(slices.Concat([]string{"ipvs", k.d.Name}, path)...),
 	}
 	if len(k.d.Virtual) > 0 {
 		p.from = netip.IPv4Unspecified()
@@ -110,15 +78,17 @@ func (k *probeChecker) check(c *HealthCheck, types []CheckType) {
 		k.wrong(k.place("type"), fmt.Sprintf("%q is not a type of check", c.Type), "tcp, http, …")
 		return
 	}
-	written := c.written()
-	for _, key := range checkKeys {
-		if types, ok := checkFields[key]; ok && written[key] && !slices.Contains(types, c.Type) {
-			k.wrong(k.place(key), fmt.Sprintf("%s does not belong to %s", key, k.who), belongsTo(key, c.Type))
+	for _, r := range checkKeys {
+		if r, ok := r.(typedKey); ok && r.write(c) != "" && !slices.Contains(r.types, c.Type) {
+			k.wrong(k.place(r.key()), fmt.Sprintf("%s does not belong to %s", r.key(), k.who), wrongTypeFix(r.key(), r.types, c.Type))
 		}
 	}
-	k.numbers(c)
+	k.add(checkKeys.check(c, k.who, k.place))
+	k.timing(c)
+	k.endpoints(c)
 	k.texts(c)
 	k.secrets(c)
+	k.login(c)
 	if c.Type == CheckExec {
 		if len(c.Command) == 0 {
 			k.wrong(k.place("command"), k.who+" has no command", `command = ["/etc/haven/alive.sh"]`)
@@ -126,17 +96,16 @@ func (k *probeChecker) check(c *HealthCheck, types []CheckType) {
 			k.program(k.place("command"), "command of "+k.who, c.Command)
 		}
 		if !slices.Contains(Conventions, c.Convention) {
-			k.wrong(k.place("convention"), fmt.Sprintf("convention = %q is none of the choices", c.Convention), `convention = "plain", "ldirectord" or "keepalived"`)
+			k.wrong(k.place("convention"), fmt.Sprintf("convention = %q is not a valid choice", c.Convention), `convention = "plain", "ldirectord" or "keepalived"`)
 		}
 		if c.User != "" && !isName(strings.TrimPrefix(c.User, "_"), 32) {
-			k.wrong(k.place("user"), fmt.Sprintf("%q is not the name of a user", c.User), `user = "nobody", which is what it is when left out`)
+			k.wrong(k.place("user"), fmt.Sprintf("%q is not the name of a user", c.User), `user = "nobody", the default`)
 		}
 	}
 }
 
-// belongsTo says of a key on the wrong type what was probably meant.
-func belongsTo(key string, on CheckType) string {
-	types := checkFields[key]
+// wrongTypeFix suggests a fix for a key that the check's type does not use.
+func wrongTypeFix(key string, types []CheckType, on CheckType) string {
 	switch {
 	case on == CheckTCP && slices.Contains(types, CheckSimpleTCP):
 		return fmt.Sprintf(`type = "simpletcp", which sends and expects, or leave %s out`, key)
@@ -152,34 +121,16 @@ func belongsTo(key string, on CheckType) string {
 	return fmt.Sprintf("leave %s out, or another type", key)
 }
 
-func (k *probeChecker) numbers(c *HealthCheck) {
-	span := func(key string, d, least, most time.Duration) {
-		if d < least || d > most {
-			k.wrong(k.place(key), fmt.Sprintf("%s %s of %s is out of range", key, Span(d), k.who), fmt.Sprintf("%q to %q", Span(least), Span(most)))
-		}
-	}
-	span("interval", c.Interval, minCheckInterval, maxCheckInterval)
-	span("timeout", c.Timeout, minCheckTimeout, maxCheckTimeout)
-	span("retry_delay", c.RetryDelay, 0, maxCheckTimeout)
-	if c.Behind != 0 {
-		span("behind", c.Behind, time.Second, 24*time.Hour)
-	}
-	number := func(key string, n, least, most int) {
-		if n < least || n > most {
-			k.wrong(k.place(key), fmt.Sprintf("%s = %d of %s is out of range", key, n, k.who), fmt.Sprintf("a number from %d to %d", least, most))
-		}
-	}
-	number("fall", c.Fall, 1, maxCheckCount)
-	number("rise", c.Rise, 1, maxCheckCount)
-	number("retry", c.Retry, 0, maxCheckCount)
-	number("connects", c.Connects, 0, maxCheckCount)
-	number("port", c.Port, 0, 65535)
+func (k *probeChecker) timing(c *HealthCheck) {
 	if c.RetryDelay > 0 && c.Retry == 0 {
 		k.wrong(k.place("retry_delay"), k.who+" has a retry_delay without retry", "retry = 1, or leave it out")
 	}
 	if c.Timeout > 5*c.Interval && c.Interval >= minCheckInterval {
-		k.warn(k.place("timeout"), fmt.Sprintf("%s has a timeout of %s and an interval of %s: what hangs is noticed after the timeout, and the interval says little", k.who, Span(c.Timeout), Span(c.Interval)), "a shorter timeout, or a longer interval")
+		k.warn(k.place("timeout"), fmt.Sprintf("%s has a timeout of %s and an interval of %s: a hang is detected only after the timeout, whatever the interval", k.who, Span(c.Timeout), Span(c.Interval)), "a shorter timeout, or a longer interval")
 	}
+}
+
+func (k *probeChecker) endpoints(c *HealthCheck) {
 	for key, a := range map[string]netip.Addr{"address": c.Address, "source": c.Source} {
 		if a.IsValid() && (a.Is4In6() || a.Zone() != "" || a.IsUnspecified() || a.IsMulticast()) {
 			k.wrong(k.place(key), fmt.Sprintf("%s of %s cannot be %s", key, k.who, a), `the address of a machine, such as "10.0.0.21"`)
@@ -194,12 +145,10 @@ func (k *probeChecker) numbers(c *HealthCheck) {
 
 func (k *probeChecker) texts(c *HealthCheck) {
 	web := c.Type == CheckHTTP || c.Type == CheckHTTPS
-	printable := func(key, text string) bool {
+	printable := func(key, text string) {
 		if strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
-			k.wrong(k.place(key), fmt.Sprintf("%s = %q of %s has blanks or control characters in it", key, text, k.who), "leave them out; in a path a blank is %20")
-			return false
+			k.wrong(k.place(key), fmt.Sprintf("%s = %q of %s has spaces or control characters in it", key, text, k.who), "leave them out; in a path a space is %20")
 		}
-		return true
 	}
 	if web {
 		if !strings.HasPrefix(c.Path, "/") {
@@ -208,14 +157,23 @@ func (k *probeChecker) texts(c *HealthCheck) {
 			printable("path", c.Path)
 		}
 		if !slices.Contains(methods, c.Method) {
-			k.wrong(k.place("method"), fmt.Sprintf("method = %q of %s is none of the choices", c.Method, k.who), "method = "+strings.Join(methods, ", "))
+			k.wrong(k.place("method"), fmt.Sprintf("method = %q of %s is not a valid choice", c.Method, k.who), "method = "+strings.Join(methods, ", "))
 		}
 		if c.Method == "HEAD" && (c.Expect != "" || c.Match != "" || c.Digest != "") {
 			k.wrong(k.place("method"), fmt.Sprintf("the answer to HEAD has no body, and %s expects something in it", k.who), `method = "GET"`)
 		}
 	}
+	k.send(c)
+	printable("host", c.Host)
+	printable("server_name", c.ServerName)
+	printable("database", c.Database)
+	k.answer(c)
+	k.references(c)
+}
+
+func (k *probeChecker) send(c *HealthCheck) {
 	if c.Type == CheckSIP && c.Send != "" && c.Send != "udp" && c.Send != "tcp" {
-		k.wrong(k.place("send"), fmt.Sprintf("send = %q of %s is none of the choices", c.Send, k.who), `send = "udp" or "tcp": over which its OPTIONS go`)
+		k.wrong(k.place("send"), fmt.Sprintf("send = %q of %s is not a valid choice", c.Send, k.who), `send = "udp" or "tcp": the transport for OPTIONS`)
 	}
 	if (c.Type == CheckLDAP || c.Type == CheckLDAPS) && c.Send != "" && !strings.Contains(c.Send, "=") {
 		k.wrong(k.place("send"), fmt.Sprintf("send = %q of %s is not the DN of an entry", c.Send, k.who), `send = "dc=example,dc=com"`)
@@ -225,11 +183,12 @@ func (k *probeChecker) texts(c *HealthCheck) {
 		if what == "" {
 			what = "the DN of an entry"
 		}
-		k.wrong(k.place("expect"), k.who+" expects something and asks for nothing", fmt.Sprintf(`send = "…": %s`, what))
+		k.wrong(k.place("expect"), k.who+" expects a reply but sends no request", fmt.Sprintf(`send = "…": %s`, what))
 	}
-	printable("host", c.Host)
-	printable("server_name", c.ServerName)
-	printable("database", c.Database)
+}
+
+// answer checks what the probe expects.
+func (k *probeChecker) answer(c *HealthCheck) {
 	for _, s := range c.Status {
 		m := statusForm.FindStringSubmatch(s)
 		if m == nil || m[2] != "" && m[1] > m[2] {
@@ -241,9 +200,13 @@ func (k *probeChecker) texts(c *HealthCheck) {
 	}
 	if c.Match != "" {
 		if _, err := regexp.Compile(c.Match); err != nil {
-			k.wrong(k.place("match"), fmt.Sprintf("match = %q of %s is not a regular expression: %v", c.Match, k.who, err), "an expression as RE2 has them; '…' in single quotes needs no doubled backslashes")
+			k.wrong(k.place("match"), fmt.Sprintf("match = %q of %s is not a regular expression: %v", c.Match, k.who, err), "an RE2 expression; '…' in single quotes needs no doubled backslashes")
 		}
 	}
+}
+
+// references checks the keys that name a proxy, a DNS record type or a file.
+func (k *probeChecker) references(c *HealthCheck) {
 	if c.Proxy != "" {
 		host, port, ok := cutPort(c.Proxy)
 		if n, err := strconv.Atoi(port); !ok || host == "" || err != nil || n < 1 || n > 65535 || strings.ContainsAny(host, "/ @") {
@@ -251,7 +214,7 @@ func (k *probeChecker) texts(c *HealthCheck) {
 		}
 	}
 	if c.Record != "" && !slices.Contains(records, c.Record) {
-		k.wrong(k.place("record"), fmt.Sprintf("record = %q is none of the choices", c.Record), meant(c.Record, records, nil, "the types of records are"))
+		k.wrong(k.place("record"), fmt.Sprintf("record = %q is not a valid choice", c.Record), suggest(c.Record, records, nil, "the types of records are"))
 	}
 	for _, f := range []struct{ key, path string }{{"ca", c.CA}, {"password_file", c.PasswordFile}, {"secret_file", c.SecretFile}} {
 		if f.path != "" && !filepath.IsAbs(f.path) {
@@ -263,7 +226,7 @@ func (k *probeChecker) texts(c *HealthCheck) {
 	}
 }
 
-// pathFix is what was meant by a path without its /; a whole URL is host and path.
+// pathFix suggests a fix for a path without a leading /. It splits a URL into host and path.
 func pathFix(path string) string {
 	if u, err := url.Parse(path); err == nil && u.Host != "" {
 		return fmt.Sprintf("host = %s, path = %s", quoteText(u.Hostname()), quoteText("/"+strings.TrimPrefix(u.RequestURI(), "/")))
@@ -271,7 +234,7 @@ func pathFix(path string) string {
 	return "path = " + quoteText("/"+path)
 }
 
-// cutPort takes host:port or [host]:port apart.
+// cutPort splits host:port or [host]:port.
 func cutPort(text string) (host, port string, ok bool) {
 	i := strings.LastIndexByte(text, ':')
 	if i < 0 {
@@ -284,15 +247,19 @@ func cutPort(text string) (host, port string, ok bool) {
 	return host, port, !strings.Contains(host, ":")
 }
 
-// secrets checks who a probe is. No message shows a password.
+// secrets checks that each secret has only one source. No message shows a password.
 func (k *probeChecker) secrets(c *HealthCheck) {
-	password, secret := c.Password != "" || c.PasswordFile != "", c.Secret != "" || c.SecretFile != ""
 	if c.Password != "" && c.PasswordFile != "" {
-		k.wrong(k.place("password_file"), k.who+" has a password and a password_file", "one of the two; a file with mode 0600 is the better one")
+		k.wrong(k.place("password_file"), k.who+" has a password and a password_file", "one of the two; a file with mode 0600 is safer")
 	}
 	if c.Secret != "" && c.SecretFile != "" {
-		k.wrong(k.place("secret_file"), k.who+" has a secret and a secret_file", "one of the two; a file with mode 0600 is the better one")
+		k.wrong(k.place("secret_file"), k.who+" has a secret and a secret_file", "one of the two; a file with mode 0600 is safer")
 	}
+}
+
+// login checks that the probe has the credentials its protocol needs.
+func (k *probeChecker) login(c *HealthCheck) {
+	password, secret := c.Password != "" || c.PasswordFile != "", c.Secret != "" || c.SecretFile != ""
 	switch c.Type {
 	case CheckMySQL, CheckPgSQL:
 		if c.Login == "" && (c.Send != "" || c.Behind != 0 || password) {
@@ -312,6 +279,6 @@ func (k *probeChecker) secrets(c *HealthCheck) {
 		}
 	}
 	if (c.Type == CheckLDAP || c.Type == CheckLDAPS) && c.Login != "" && !password {
-		k.wrong(k.place("login"), k.who+" has a login and no password", `password_file = "/etc/haven/check.pass", or leave login out to bind as nobody`)
+		k.wrong(k.place("login"), k.who+" has a login and no password", `password_file = "/etc/haven/check.pass", or leave login out to bind anonymously`)
 	}
 }

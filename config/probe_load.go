@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// checkDefaults is a check of which only the type is known.
+// checkDefaults returns a check of the given type with all defaults.
 func checkDefaults(kind CheckType) HealthCheck {
 	c := HealthCheck{Type: kind, Interval: DefaultCheckInterval, Timeout: DefaultCheckTimeout, Fall: 1, Rise: 1}
 	switch kind {
@@ -22,13 +22,8 @@ func checkDefaults(kind CheckType) HealthCheck {
 	return c
 }
 
-// checkKeys are the keys of a check, which are HealthCheck's names in JSON.
-var checkKeys = []string{"type", "interval", "timeout", "fall", "rise", "retry", "retry_delay", "connects", "address", "port", "source",
-	"path", "host", "method", "status", "digest", "redirects", "proxy", "verify", "server_name", "ca", "send", "expect", "match",
-	"login", "password", "password_file", "database", "secret", "secret_file", "record", "behind", "command", "convention", "user"}
-
-// checkAt reads a check: the name of its type, or a table. A table without a type
-// changes the one given, which is the pool's for a server's own.
+// checkAt reads a check, which is a type name or a table. A table without a type inherits from
+// given; for a server that is the pool's check.
 func (t table) checkAt(key string, given HealthCheck) HealthCheck {
 	if !t.has(key) {
 		return given
@@ -38,7 +33,7 @@ func (t table) checkAt(key string, given HealthCheck) HealthCheck {
 		return checkDefaults(t.checkType(t.at(key), v, given.Type, CheckTypes))
 	case map[string]any:
 		long := table{reader: t.reader, path: slices.Concat(t.path, []string{key}), values: v}
-		long.only(checkKeys...)
+		long.only(checkKeys.names()...)
 		return long.check(given, CheckTypes)
 	default:
 		t.mistyped(key, v, "the name of a type or a table", `check = "tcp", or check = { type = "http", path = "/alive", interval = "1s" }`)
@@ -46,8 +41,8 @@ func (t table) checkAt(key string, given HealthCheck) HealthCheck {
 	return given
 }
 
-// checkType finds a type by its name; one that is not known is complained about,
-// and its keys are taken for those of the type that was probably meant.
+// checkType looks up a type. It reports an unknown one and returns the closest match, so that the
+// other keys can still be checked.
 func (t table) checkType(where Place, text string, fallback CheckType, known []CheckType) CheckType {
 	if slices.Contains(known, CheckType(text)) {
 		return CheckType(text)
@@ -57,21 +52,21 @@ func (t table) checkType(where Place, text string, fallback CheckType, known []C
 		names[i] = string(c)
 	}
 	if slices.Contains(NodeCheckTypes, CheckType(text)) {
-		t.wrong(where, fmt.Sprintf("a check of type %s looks at a node itself, not at a server", text), fmt.Sprintf("[checks.NAME] with %[1]s = \"…\" for a group that needs it, or another type: %[2]s", text, strings.Join(names, ", ")))
+		t.wrong(where, fmt.Sprintf("a check of type %s inspects the node itself, not a server", text), fmt.Sprintf("[checks.NAME] with %[1]s = \"…\" for a group that needs it, or another type: %[2]s", text, strings.Join(names, ", ")))
 		return fallback
 	}
-	t.wrong(where, fmt.Sprintf("%q is not a type of check", text), meant(text, names, foreignChecks, "the types are"))
+	t.wrong(where, fmt.Sprintf("%q is not a type of check", text), suggest(text, names, foreignChecks, "the types are"))
 	return cmp.Or(CheckType(foreignChecks[strings.ToLower(text)]), CheckType(nearest(text, names)), fallback)
 }
 
-// Words of ldirectord and keepalived, and what they are called here.
+// foreignChecks maps check types of ldirectord and keepalived to Haven's.
 var foreignChecks = map[string]string{
 	"connect": "tcp", "tcp_check": "tcp", "http_get": "http", "ssl_get": "https", "dns_check": "dns", "smtp_check": "smtp", "misc_check": "exec",
 	"external": "exec", "external-perl": "exec", "udp_check": "udp", "ping_check": "ping", "icmp": "ping", "pop3": "pop", "pop3s": "pops", "imap4": "imap",
 	"postgres": "pgsql", "postgresql": "pgsql", "mariadb": "mysql", "none": "on", "script": "exec", "ssl": "https",
 }
 
-// check reads the keys of a check over the one given; a type of its own begins anew.
+// check reads a check's keys on top of given. Setting type resets it to that type's defaults.
 func (t table) check(given HealthCheck, types []CheckType) HealthCheck {
 	c := given
 	c.Status, c.Command = slices.Clone(c.Status), slices.Clone(c.Command)
@@ -82,51 +77,11 @@ func (t table) check(given HealthCheck, types []CheckType) HealthCheck {
 			c = checkDefaults(t.checkType(t.at("type"), text, given.Type, types))
 		}
 	}
-	c.Interval = t.duration("interval", c.Interval, false)
-	c.Timeout = t.duration("timeout", c.Timeout, false)
-	c.Fall, c.Rise = t.number("fall", c.Fall), t.number("rise", c.Rise)
-	c.Retry = t.number("retry", c.Retry)
-	c.RetryDelay = t.duration("retry_delay", c.RetryDelay, true)
-	c.Connects = t.number("connects", c.Connects)
-	c.Behind = t.duration("behind", c.Behind, false)
-	c.Address, c.Source = t.address("address", c.Address), t.address("source", c.Source)
-	c.Port = t.number("port", c.Port)
+	checkKeys.fill(t, &c)
 	if t.has("port") && c.Port == 0 {
 		t.wrong(t.at("port"), "0 is not a port", "leave it out for the server's own")
 	}
-	for _, s := range c.texts() {
-		if s.key == "digest" || s.key == "record" || s.key == "method" {
-			continue
-		}
-		*s.value = t.text(s.key, *s.value, s.example)
-	}
-	c.Digest = strings.ToLower(t.text("digest", c.Digest, "sha256:…"))
-	c.Record = strings.ToUpper(t.text("record", c.Record, "A"))
-	c.Method = strings.ToUpper(t.text("method", c.Method, "GET"))
-	c.Redirects, c.Verify = t.flag("redirects", c.Redirects), t.flag("verify", c.Verify)
-	if t.has("status") {
-		c.Status = t.status()
-	}
-	if t.has("command") {
-		c.Command = t.command("command")
-	}
 	return c
-}
-
-// checkText is a field of a check that is a text.
-type checkText struct {
-	key     string
-	value   *string
-	example string
-}
-
-func (c *HealthCheck) texts() []checkText {
-	return []checkText{
-		{"path", &c.Path, "/alive"}, {"host", &c.Host, "www.example.com"}, {"method", &c.Method, "GET"}, {"digest", &c.Digest, "sha256:…"}, {"proxy", &c.Proxy, "10.0.0.8:3128"},
-		{"server_name", &c.ServerName, "www.example.com"}, {"ca", &c.CA, "/etc/haven/ca.pem"}, {"send", &c.Send, "PING"}, {"expect", &c.Expect, "PONG"}, {"match", &c.Match, "^[0-9]+$"},
-		{"login", &c.Login, "haven"}, {"password", &c.Password, "…"}, {"password_file", &c.PasswordFile, "/etc/haven/check.pass"}, {"database", &c.Database, "shop"},
-		{"secret", &c.Secret, "…"}, {"secret_file", &c.SecretFile, "/etc/haven/radius.secret"}, {"record", &c.Record, "A"}, {"convention", &c.Convention, ConventionPlain}, {"user", &c.User, "nobody"},
-	}
 }
 
 func (t table) address(key string, fallback netip.Addr) netip.Addr {
@@ -136,18 +91,18 @@ func (t table) address(key string, fallback netip.Addr) netip.Addr {
 	}
 	a, err := netip.ParseAddr(text)
 	if _, ok := t.values[key].(string); ok && (err != nil || a.Is4In6() || a.Zone() != "" || a.IsUnspecified()) {
-		t.wrong(t.at(key), fmt.Sprintf("%q is not an IP address", text), fmt.Sprintf(`a literal such as %s = "10.0.0.21"; host names are not taken`, key))
+		t.wrong(t.at(key), fmt.Sprintf("%q is not an IP address", text), fmt.Sprintf(`a literal such as %s = "10.0.0.21"; host names are not accepted`, key))
 		return fallback
 	}
 	return a
 }
 
-// status reads good answers: 200, "200-299", or a list of such.
-func (t table) status() []string {
+// status reads the accepted HTTP codes: 200, "200-299", or a list of these.
+func (t table) status(key string) []string {
 	const example = `status = ["200-299", 301]`
-	list, ok := t.values["status"].([]any)
+	list, ok := t.values[key].([]any)
 	if !ok {
-		list = []any{t.values["status"]}
+		list = []any{t.values[key]}
 	}
 	var all []string
 	for _, v := range list {
@@ -157,11 +112,11 @@ func (t table) status() []string {
 		case string:
 			all = append(all, v)
 		default:
-			t.wrong(t.at("status"), fmt.Sprintf("%s has %s where an HTTP status belongs", t.name("status"), kind(v)), example)
+			t.wrong(t.at(key), fmt.Sprintf("%s has %s where an HTTP status belongs", t.name(key), kind(v)), example)
 		}
 	}
 	if len(list) == 0 {
-		t.wrong(t.at("status"), t.name("status")+" is empty", example+`; leave it out for 200-299`)
+		t.wrong(t.at(key), t.name(key)+" is empty", example+`; leave it out for 200-299`)
 	}
 	return all
 }

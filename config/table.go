@@ -10,13 +10,15 @@ import (
 	"time"
 )
 
-// reader collects what is wrong while a decoded document is taken apart.
+// reader collects problems while a decoded document is read.
 type reader struct {
 	doc      *document
 	mistakes Problems
 	warnings Problems
-	// skip holds the paths of keys already complained about as a whole.
+	// skip holds the paths of keys already reported as a whole.
 	skip map[string]bool
+	// suppressed holds messages of Check to drop, because they only follow from a mistake already reported.
+	suppressed map[string]bool
 }
 
 func (r *reader) wrong(p Place, what, fix string) {
@@ -27,7 +29,7 @@ func (r *reader) warn(p Place, what, fix string) {
 	r.warnings = append(r.warnings, Problem{Place: p, What: what, Fix: fix})
 }
 
-// table is one decoded table and where it stands.
+// table is a decoded TOML table with its path.
 type table struct {
 	*reader
 	path   []string
@@ -38,12 +40,12 @@ func (t table) at(keys ...string) Place { return t.doc.at(slices.Concat(t.path, 
 
 func (t table) keyAt(key string) Place { return t.doc.keyAt(slices.Concat(t.path, []string{key})...) }
 
-// name is how the operator would write a key: resources.db.monitor
+// name returns a key's full name, such as resources.db.monitor.
 func (t table) name(key string) string {
 	return strings.Join(slices.Concat(t.path, []string{key}), ".")
 }
 
-// keys are the keys of the table in the order of the file.
+// keys returns the table's keys in file order.
 func (t table) keys() []string {
 	order := make(map[string]int, len(t.values))
 	keys := make([]string, 0, len(t.values))
@@ -70,14 +72,14 @@ func (t table) keys() []string {
 	return keys
 }
 
-// only complains about every key that is not known here.
+// only reports every key that is not in known.
 func (t table) only(known ...string) {
 	for _, k := range t.keys() {
 		if slices.Contains(known, k) {
 			continue
 		}
 		fix := "the keys here are " + strings.Join(known, ", ")
-		if where := t.belongs(k); where != "" {
+		if where := t.rightPlace(k); where != "" {
 			t.wrong(t.keyAt(k), t.unknown(k), where)
 			continue
 		}
@@ -96,27 +98,24 @@ func (t table) unknown(key string) string {
 	return what
 }
 
-// quorumKeys are what [quorum] has. They are like no other section's.
-var quorumKeys = []string{"two_node", "boot_alone", "no_quorum", "fence_delay"}
-
-// belongs says where a key was meant to stand, if that can be seen: a key of
-// the top level below a [table], a node or a group without its [table].
-func (t table) belongs(key string) string {
+// rightPlace suggests the right place for a misplaced key, such as a top-level key under a [table],
+// or a node or group without its [table]. It returns "" if it has no suggestion.
+func (t table) rightPlace(key string) string {
 	if len(t.path) > 0 {
 		if fix := foreignKey(t.path, key); fix != "" {
 			return fix
 		}
-		if slices.Contains(topKeys, key) {
-			return fmt.Sprintf("%s is a key of the whole file: put it above the first [table]", key)
+		if slices.Contains(clusterKeys.names(), key) {
+			return fmt.Sprintf("%s is a top-level key: put it above the first [table]", key)
 		}
 		return ""
 	}
-	if slices.Contains(quorumKeys, key) {
-		return fmt.Sprintf("below [quorum]: %s is a key of that", key)
+	if slices.Contains(quorumKeys.names(), key) {
+		return fmt.Sprintf("move %s under [quorum]", key)
 	}
 	switch v := t.values[key].(type) {
 	case []any:
-		if len(v) > 0 && nearest(key, topKeys) == "" {
+		if len(v) > 0 && nearest(key, clusterKeys.names()) == "" {
 			if a, ok := v[0].(string); ok {
 				if _, err := netip.ParseAddr(a); err == nil {
 					return fmt.Sprintf("[nodes] above it, if %s is a node", key)
@@ -129,7 +128,7 @@ func (t table) belongs(key string) string {
 		}
 	case map[string]any:
 		if slices.Contains([]string{"virtual_server", "virtual", "director", "directors", "ldirectord", "lvs"}, key) {
-			return "[ipvs.NAME]: so a director is called here"
+			return "[ipvs.NAME] defines a director"
 		}
 		if _, ok := v["addresses"]; ok {
 			return fmt.Sprintf("[nodes] above it, if %s is a node", key)
@@ -146,13 +145,12 @@ func (t table) has(key string) bool {
 	return ok && !t.skip[joined(slices.Concat(t.path, []string{key}))]
 }
 
-// mistyped complains about a value of the wrong type.
+// mistyped reports a value of the wrong type.
 func (t table) mistyped(key string, v any, want, fix string) {
 	t.wrong(t.at(key), fmt.Sprintf("%s is %s, not %s", t.name(key), kind(v), want), fix)
 }
 
-// text, number, flag and duration return the value of a key, or the fallback
-// where there is none or it has been complained about.
+// text, number and flag return a key's value, or fallback if it is missing or invalid.
 func (t table) text(key, fallback, example string) string {
 	if !t.has(key) {
 		return fallback
@@ -189,17 +187,13 @@ func (t table) flag(key string, fallback bool) bool {
 	return v
 }
 
-// choice is a text that must be one of a few.
+// choice reads a string that must be one of choices.
 func choice[T ~string](t table, key string, fallback T, choices []T) T {
 	v := T(t.text(key, string(fallback), string(choices[0])))
 	if slices.Contains(choices, v) {
 		return v
 	}
-	words := make([]string, len(choices))
-	for i, c := range choices {
-		words[i] = strconv.Quote(string(c))
-	}
-	t.wrong(t.at(key), fmt.Sprintf("%s = %q is none of the choices", t.name(key), v), fmt.Sprintf("%s = %s", key, orList(words)))
+	t.wrong(t.at(key), fmt.Sprintf("%s = %q is not a valid choice", t.name(key), v), fmt.Sprintf("%s = %s", key, orList(each(choices, quoted[T]))))
 	return fallback
 }
 
@@ -210,16 +204,21 @@ func orList(words []string) string {
 	return strings.Join(words[:len(words)-1], ", ") + " or " + words[len(words)-1]
 }
 
-// duration reads a text like "500ms". Zero is allowed only where it means
-// something.
-func (t table) duration(key string, fallback time.Duration, zero bool) time.Duration {
+// duration reads a positive duration such as "500ms".
+func (t table) duration(key string, fallback time.Duration) time.Duration {
+	return t.parseDuration(key, fallback, false)
+}
+
+// durationOrZero also accepts "0s".
+func (t table) durationOrZero(key string, fallback time.Duration) time.Duration {
+	return t.parseDuration(key, fallback, true)
+}
+
+func (t table) parseDuration(key string, fallback time.Duration, zero bool) time.Duration {
 	if !t.has(key) {
 		return fallback
 	}
-	return t.parseDuration(key, t.values[key], fallback, zero)
-}
-
-func (t table) parseDuration(key string, value any, fallback time.Duration, zero bool) time.Duration {
+	value := t.values[key]
 	const units = "a number with a unit: ms, s, m or h, as in \"500ms\", \"2s\" or \"1m30s\""
 	text, ok := value.(string)
 	if !ok {
@@ -257,8 +256,8 @@ func (t table) parseDuration(key string, value any, fallback time.Duration, zero
 	return fallback
 }
 
-// withUnit is the remedy for a number without a unit. It is meant in milliseconds where
-// seconds would be a hundred times the usual or more, as in deadtime = "500".
+// withUnit suggests a unit for a bare number. It picks milliseconds if seconds would be at least
+// 100 times the default, as in deadtime = "500".
 func withUnit(key, number string, value float64, usual time.Duration) string {
 	if usual > 0 && value >= 100*usual.Seconds() {
 		return fmt.Sprintf("%s = \"%sms\" for milliseconds", key, number)
@@ -266,7 +265,7 @@ func withUnit(key, number string, value float64, usual time.Duration) string {
 	return fmt.Sprintf("%s = \"%ss\" for seconds", key, number)
 }
 
-// texts reads a list of texts. An empty list is complained about.
+// texts reads a list of strings.
 func (t table) texts(key string, value any, example string) []string {
 	list, ok := value.([]any)
 	if !ok {
@@ -285,7 +284,27 @@ func (t table) texts(key string, value any, example string) []string {
 	return texts
 }
 
-// textTable reads a table of texts; nil where there is none.
+// list returns a reader for a list of strings.
+func list(example string) func(table, string) []string {
+	return func(t table, key string) []string { return t.texts(key, t.values[key], example) }
+}
+
+// oneOrMore returns a reader for a string or a non-empty list of strings.
+func oneOrMore(example string) func(table, string) []string {
+	return func(t table, key string) []string {
+		if text, ok := t.values[key].(string); ok {
+			return []string{text}
+		}
+		before := len(t.mistakes)
+		list := t.texts(key, t.values[key], example)
+		if len(list) == 0 && len(t.mistakes) == before {
+			t.wrong(t.at(key), fmt.Sprintf("%s is empty", t.name(key)), example+", or leave it out")
+		}
+		return list
+	}
+}
+
+// textTable reads a table of strings. It returns nil if there is none.
 func (t table) textTable(key, example string) map[string]string {
 	sub, ok := t.sub(key, example)
 	if !ok {
@@ -311,7 +330,7 @@ func (t table) textTable(key, example string) map[string]string {
 	return texts
 }
 
-// sub is the table under a key; ok is false where there is none.
+// sub returns the table under a key, or an empty table and false.
 func (t table) sub(key, example string) (table, bool) {
 	path := slices.Concat(t.path, []string{key})
 	if !t.has(key) {
@@ -324,7 +343,7 @@ func (t table) sub(key, example string) (table, bool) {
 	return table{reader: t.reader, path: path, values: values}, ok
 }
 
-// kind names a decoded value's type for people.
+// kind describes a decoded value for an error message.
 func kind(v any) string {
 	switch v := v.(type) {
 	case string:
@@ -347,8 +366,8 @@ func kind(v any) string {
 	return fmt.Sprintf("%T", v)
 }
 
-// Span writes a duration the short way: 2s, 500ms, 10m, 1h30m. It can be read
-// back by time.ParseDuration.
+// Span formats a duration compactly: 2s, 500ms, 10m, 1h30m. time.ParseDuration can parse the
+// result.
 func Span(d time.Duration) string {
 	s := d.String()
 	if strings.HasSuffix(s, "m0s") {
@@ -360,7 +379,7 @@ func Span(d time.Duration) string {
 	return s
 }
 
-// quoteKey writes a key the way TOML wants it: bare where it can be.
+// quoteKey quotes a key if TOML requires it.
 func quoteKey(key string) string {
 	for _, c := range []byte(key) {
 		if !isBare(c) || c >= 0x80 {

@@ -12,10 +12,10 @@ import (
 	"haven/config"
 )
 
-// authkeys is what the file of that name says, as keys of 32 bytes.
+// authkeys holds the keys of that file, 32 bytes each.
 type authkeys struct {
 	reader
-	keys [][]byte // the one to send with first
+	keys [][]byte // the sending key comes first
 }
 
 // secret is one key line.
@@ -25,14 +25,12 @@ type secret struct {
 	line         int
 }
 
-// parseAuthkeys reads the text of authkeys. It never panics, whatever the text,
-// and what it complains about is never quoted.
+// parseAuthkeys parses authkeys. It never panics, and its messages never quote the text.
 //
-// "auth N" chooses the key to send with and comes before the line of key N; of
-// several, the last that is followed by its key counts. Every line that begins
-// with an a is taken for one, as Heartbeat does. "N method secret" is a key; all
-// of them are accepted for receiving, but crc, which anybody can forge, only
-// when it is the chosen one and explicitly allowed.
+// "auth N" selects the sending key and must precede key N. Of several, the last one followed by
+// its key wins. As in Heartbeat, any line that begins with "a" counts as auth. "N method secret"
+// is a key. All keys are accepted for receiving, except crc: anyone can forge it, so it must be
+// selected and explicitly allowed.
 func parseAuthkeys(file, text string, allowCRC bool) *authkeys {
 	ak := &authkeys{reader: reader{file: file}}
 	const form = "auth 1 on one line and 1 sha1 SECRET on the next"
@@ -56,7 +54,7 @@ func parseAuthkeys(file, text string, allowCRC bool) *authkeys {
 				continue
 			}
 			if words[0] != "auth" {
-				ak.warn(p, "a line that begins with a is taken as auth, as Heartbeat does", fmt.Sprintf("auth %d", n))
+				ak.warn(p, "a line that begins with a is treated as auth, as Heartbeat does", fmt.Sprintf("auth %d", n))
 			}
 			wanted, wantedLine = n, line
 			continue
@@ -78,7 +76,7 @@ func parseAuthkeys(file, text string, allowCRC bool) *authkeys {
 			continue
 		}
 		if i := slices.IndexFunc(secrets, func(o secret) bool { return o.number == s.number }); i >= 0 {
-			ak.warn(p, fmt.Sprintf("key %d is in line %d already; this one counts", s.number, secrets[i].line), "each number once")
+			ak.warn(p, fmt.Sprintf("key %d is in line %d already; this line overrides it", s.number, secrets[i].line), "each number once")
 			secrets = slices.Delete(secrets, i, i+1)
 		}
 		secrets = append(secrets, s)
@@ -98,7 +96,7 @@ func parseAuthkeys(file, text string, allowCRC bool) *authkeys {
 		return ak
 	}
 	if chosen != wanted {
-		ak.warn(config.Place{File: file, Line: wantedLine}, fmt.Sprintf("key %d is not found below this line; key %d is sent with", wanted, chosen), "")
+		ak.warn(config.Place{File: file, Line: wantedLine}, fmt.Sprintf("key %d is not found below this line; key %d is used for sending", wanted, chosen), "")
 	}
 	ak.derive(secrets, chosen, allowCRC)
 	return ak
@@ -118,7 +116,7 @@ func (ak *authkeys) method(s *secret, p config.Place) bool {
 	switch s.method {
 	case "crc":
 		if s.word != "" {
-			ak.wrong(p, fmt.Sprintf("key %d: crc takes no secret, and no comment behind it either", s.number), fmt.Sprintf("%d crc", s.number))
+			ak.wrong(p, fmt.Sprintf("key %d: crc takes no secret, and no comment after it either", s.number), fmt.Sprintf("%d crc", s.number))
 			return false
 		}
 	case "md5", "sha1":
@@ -133,8 +131,8 @@ func (ak *authkeys) method(s *secret, p config.Place) bool {
 	return true
 }
 
-// derive makes keys of 32 bytes: HKDF with SHA-256 (RFC 5869) of the secret, so
-// that nothing hangs on md5 or sha1 any more.
+// derive makes keys of 32 bytes: HKDF with SHA-256 (RFC 5869) of the secret, so that nothing
+// depends on md5 or sha1 any more.
 func (ak *authkeys) derive(secrets []secret, chosen int, allowCRC bool) {
 	i := slices.IndexFunc(secrets, func(s secret) bool { return s.number == chosen })
 	secrets = slices.Concat(secrets[i:i+1], secrets[:i], secrets[i+1:])
@@ -142,15 +140,15 @@ func (ak *authkeys) derive(secrets []secret, chosen int, allowCRC bool) {
 		p := config.Place{File: ak.file, Line: s.line}
 		switch {
 		case s.method == "crc" && i > 0:
-			ak.warn(p, fmt.Sprintf("key %d is crc and is never accepted: with it anybody could forge packets", s.number), "take the line out")
+			ak.warn(p, fmt.Sprintf("key %d is crc and is never accepted: with it anybody could forge packets", s.number), "remove the line")
 			continue
 		case s.method == "crc" && !allowCRC:
-			ak.wrong(p, fmt.Sprintf("key %d is crc, which is no secret: anybody on the network could order this cluster about", s.number), fmt.Sprintf("%d sha1 SECRET, with a long random secret", s.number))
+			ak.wrong(p, fmt.Sprintf("key %d is crc, which is not secret: anybody on the network could control this cluster", s.number), fmt.Sprintf("%d sha1 SECRET, with a long random secret", s.number))
 			return
 		case s.method == "crc":
-			ak.warn(p, fmt.Sprintf("key %d is crc, which is no secret: anybody on the network can order this cluster about", s.number), fmt.Sprintf("%d sha1 SECRET", s.number))
+			ak.warn(p, fmt.Sprintf("key %d is crc, which is not secret: anybody on the network can control this cluster", s.number), fmt.Sprintf("%d sha1 SECRET", s.number))
 		case i == 0:
-			ak.warn(p, fmt.Sprintf("%s is outdated; Haven takes the secret of key %d for a key of its own (HKDF with SHA-256), so nodes that still run Heartbeat are not understood", s.method, s.number), "")
+			ak.warn(p, fmt.Sprintf("%s is outdated; Haven derives its own key from the secret of key %d (HKDF with SHA-256), so nodes that still run Heartbeat cannot talk to it", s.method, s.number), "")
 		}
 		key, err := hkdf.Key(sha256.New, []byte(s.word), []byte("haven heartbeat authkeys"), s.method, 32)
 		if err != nil {

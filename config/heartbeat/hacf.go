@@ -18,11 +18,11 @@ const (
 	maxNodes = 100
 )
 
-// haCF is what ha.cf says.
+// haCF is a parsed ha.cf.
 type haCF struct {
 	reader
 	places map[string]config.Place // of directives, "node NAME", "nodes"
-	seen   map[string]int          // how often each directive stands there
+	seen   map[string]int          // how often each directive occurs
 
 	keepalive, deadtime, warntime, initdead, deadping time.Duration
 
@@ -36,7 +36,7 @@ type haCF struct {
 	pings    []pingHost
 	plugins  []pluginFile
 	fencing  []config.FenceDevice
-	unfenced config.Place // of a device without a counterpart
+	unfenced config.Place // of a device without an equivalent
 	watchdog string
 }
 
@@ -57,10 +57,9 @@ type peer struct {
 
 // parseHaCF reads the text of ha.cf. It never panics, whatever the text.
 //
-// One directive a line, no quoting, no escapes, no continuation. # cuts the
-// rest of the line wherever it stands. Arguments are separated by blanks, for
-// most directives by commas too; of several values for one directive the last
-// counts. Directive names know case.
+// One directive per line, no quoting, no escapes, no continuation. # starts a comment anywhere.
+// Arguments are separated by spaces, for most directives by commas too; of several values for one
+// directive the last counts. Directive names are case-sensitive.
 func parseHaCF(file, text string, convert bool) *haCF {
 	cf := &haCF{reader: reader{file: file, convert: convert}, places: map[string]config.Place{}, seen: map[string]int{},
 		keepalive: time.Second, deadtime: 30 * time.Second,
@@ -117,7 +116,7 @@ func (cf *haCF) directive(name string, args []string, p config.Place) {
 		if d.off != nil {
 			cf.wrong(p, name+": "+d.note, d.fix)
 		} else {
-			cf.missing(p, name+": "+d.note, d.fix)
+			cf.unsupported(p, name+": "+d.note, d.fix)
 		}
 		return
 	case config.Ignored:
@@ -150,46 +149,9 @@ func (cf *haCF) directive(name string, args []string, p config.Place) {
 // finish makes the checks that need the whole file.
 func (cf *haCF) finish() {
 	whole := config.Place{File: cf.file}
-	if cf.warntime == 0 {
-		cf.warntime = cf.deadtime / 2
-	}
-	switch {
-	case cf.initdead == 0:
-		cf.initdead = config.DefaultInitdead(cf.deadtime)
-	case cf.initdead < cf.deadtime:
-		cf.wrong(cf.places["initdead"], fmt.Sprintf("initdead %s is shorter than deadtime %s", config.Span(cf.initdead), config.Span(cf.deadtime)), "initdead of at least deadtime, better twice that, or no initdead at all")
-		cf.initdead = cf.deadtime // said once is enough
-	case cf.initdead < 10*time.Second:
-		cf.warn(cf.places["initdead"], fmt.Sprintf("initdead %s is less than 10s: a node that boots may find the network not ready", config.Span(cf.initdead)), "")
-	}
-	if cf.keepalive < config.MinKeepalive {
-		cf.wrong(cf.places["keepalive"], fmt.Sprintf("keepalive %s is shorter than %s", config.Span(cf.keepalive), config.Span(config.MinKeepalive)), "keepalive 10ms or more")
-		cf.keepalive = config.MinKeepalive
-	}
-	switch {
-	case cf.deadtime <= 2*cf.keepalive:
-		cf.wrong(cf.first("deadtime", "keepalive"), fmt.Sprintf("deadtime %s is not more than two times keepalive %s", config.Span(cf.deadtime), config.Span(cf.keepalive)), "deadtime of at least three times keepalive")
-		cf.keepalive = max(cf.deadtime/3, config.MinKeepalive) // said once is enough
-		cf.deadtime = max(cf.deadtime, 3*cf.keepalive)
-		cf.initdead = max(cf.initdead, cf.deadtime)
-	case cf.deadtime < 3*config.MinKeepalive:
-		cf.wrong(cf.first("deadtime", "keepalive"), fmt.Sprintf("deadtime %s is less than three times the shortest keepalive, %s", config.Span(cf.deadtime), config.Span(config.MinKeepalive)), "deadtime 30ms or more")
-		cf.keepalive, cf.deadtime = config.MinKeepalive, 3*config.MinKeepalive
-		cf.initdead = max(cf.initdead, cf.deadtime)
-	case cf.deadtime < 3*cf.keepalive:
-		k := (cf.deadtime / 3).Truncate(time.Millisecond)
-		cf.warn(cf.first("deadtime", "keepalive"), fmt.Sprintf("keepalive is taken as %s, a third of deadtime: %s would let two lost packets end a node", config.Span(k), config.Span(cf.keepalive)), "")
-		cf.keepalive = k
-	}
-	if cf.seen["deadping"] > 0 && cf.deadping <= 2*cf.keepalive {
-		cf.wrong(cf.places["deadping"], fmt.Sprintf("deadping %s is not more than two times keepalive %s", config.Span(cf.deadping), config.Span(cf.keepalive)), "deadping of at least three times keepalive")
-	}
-	if cf.warntime > cf.deadtime {
-		cf.warn(cf.first("warntime", "deadtime"), fmt.Sprintf("warntime %s is longer than deadtime and is taken as %s: a late node is dead before it is late", config.Span(cf.warntime), config.Span(cf.deadtime)), "")
-		cf.warntime = cf.deadtime
-	}
+	cf.timing()
 	if cf.seen["auto_failback"] == 0 && cf.seen["nice_failback"] == 0 {
-		cf.warn(whole, "auto_failback is not set; Heartbeat's legacy mode is taken as on: groups go back to their preferred node", "auto_failback on or auto_failback off")
+		cf.warn(whole, "auto_failback is not set; Heartbeat's legacy mode is treated as on: groups go back to their preferred node", "auto_failback on or auto_failback off")
 	}
 	if len(cf.nodes) == 0 {
 		cf.wrong(whole, "no nodes are defined", "node n1 n2, the names as in uname -n")
@@ -212,7 +174,49 @@ func (cf *haCF) finish() {
 	}
 }
 
-// first is the place of the first of the directives that is there.
+// timing fills in the default times and checks the times against each other.
+func (cf *haCF) timing() {
+	if cf.warntime == 0 {
+		cf.warntime = cf.deadtime / 2
+	}
+	switch {
+	case cf.initdead == 0:
+		cf.initdead = config.DefaultInitdead(cf.deadtime)
+	case cf.initdead < cf.deadtime:
+		cf.wrong(cf.places["initdead"], fmt.Sprintf("initdead %s is shorter than deadtime %s", config.Span(cf.initdead), config.Span(cf.deadtime)), "initdead of at least deadtime, better twice that, or no initdead at all")
+		cf.initdead = cf.deadtime // avoid a second error from Check
+	case cf.initdead < 10*time.Second:
+		cf.warn(cf.places["initdead"], fmt.Sprintf("initdead %s is less than 10s: a node that boots may find the network not ready", config.Span(cf.initdead)), "")
+	}
+	if cf.keepalive < config.MinKeepalive {
+		cf.wrong(cf.places["keepalive"], fmt.Sprintf("keepalive %s is shorter than %s", config.Span(cf.keepalive), config.Span(config.MinKeepalive)), "keepalive 10ms or more")
+		cf.keepalive = config.MinKeepalive
+	}
+	switch {
+	case cf.deadtime <= 2*cf.keepalive:
+		cf.wrong(cf.first("deadtime", "keepalive"), fmt.Sprintf("deadtime %s is not more than two times keepalive %s", config.Span(cf.deadtime), config.Span(cf.keepalive)), "deadtime of at least three times keepalive")
+		cf.keepalive = max(cf.deadtime/3, config.MinKeepalive) // avoid a second error from Check
+		cf.deadtime = max(cf.deadtime, 3*cf.keepalive)
+		cf.initdead = max(cf.initdead, cf.deadtime)
+	case cf.deadtime < 3*config.MinKeepalive:
+		cf.wrong(cf.first("deadtime", "keepalive"), fmt.Sprintf("deadtime %s is less than three times the shortest keepalive, %s", config.Span(cf.deadtime), config.Span(config.MinKeepalive)), "deadtime 30ms or more")
+		cf.keepalive, cf.deadtime = config.MinKeepalive, 3*config.MinKeepalive
+		cf.initdead = max(cf.initdead, cf.deadtime)
+	case cf.deadtime < 3*cf.keepalive:
+		k := (cf.deadtime / 3).Truncate(time.Millisecond)
+		cf.warn(cf.first("deadtime", "keepalive"), fmt.Sprintf("keepalive is treated as %s, a third of deadtime: %s would let two lost packets cause a failover", config.Span(k), config.Span(cf.keepalive)), "")
+		cf.keepalive = k
+	}
+	if cf.seen["deadping"] > 0 && cf.deadping <= 2*cf.keepalive {
+		cf.wrong(cf.places["deadping"], fmt.Sprintf("deadping %s is not more than two times keepalive %s", config.Span(cf.deadping), config.Span(cf.keepalive)), "deadping of at least three times keepalive")
+	}
+	if cf.warntime > cf.deadtime {
+		cf.warn(cf.first("warntime", "deadtime"), fmt.Sprintf("warntime %s is longer than deadtime and is treated as %s: it would never be reached", config.Span(cf.warntime), config.Span(cf.deadtime)), "")
+		cf.warntime = cf.deadtime
+	}
+}
+
+// first returns the place of the first of the directives that the file has.
 func (cf *haCF) first(names ...string) config.Place {
 	for _, n := range names {
 		if p, ok := cf.places[n]; ok {
@@ -222,7 +226,7 @@ func (cf *haCF) first(names ...string) config.Place {
 	return config.Place{File: cf.file}
 }
 
-// cluster is what ha.cf alone makes; addresses and groups are missing yet.
+// cluster returns the configuration from ha.cf alone, without addresses and groups.
 func (cf *haCF) cluster() config.Cluster {
 	c := config.Cluster{
 		Name: cf.name, Profile: "classic",
@@ -258,7 +262,7 @@ func addNode(cf *haCF, args []string, p config.Place) error {
 	cf.places["node "+name] = p
 	cf.nodes = append(cf.nodes, name)
 	if len(cf.nodes) == 3 {
-		cf.warn(p, "of three nodes and more the last one runs everything only where the others were lost with a minute between: of two that are lost at once it cannot know whether they are dead, and stops. Heartbeat's would go on", "")
+		cf.warn(p, "with three or more nodes, the last one runs everything only if the others were lost at least a minute apart. If two are lost at once it has no quorum and stops. Heartbeat would continue", "")
 	}
 	if len(cf.nodes) == config.MaxVoters+1 {
 		cf.warn(p, fmt.Sprintf("the first %d nodes vote; %s and those after it follow without a vote", config.MaxVoters, name), "")
@@ -285,7 +289,7 @@ func (cf *haCF) addLink(l *link) error {
 			continue
 		}
 		if len(l.peers) == 0 || len(other.peers) == 0 {
-			cf.warn(l.place, fmt.Sprintf("interface %s is a link already (line %d): Haven has one link an interface", l.iface, other.place.Line), "")
+			cf.warn(l.place, fmt.Sprintf("interface %s is a link already (line %d): Haven has one link per interface", l.iface, other.place.Line), "")
 		}
 		other.peers = append(other.peers, l.peers...)
 		return nil
@@ -298,7 +302,7 @@ func (cf *haCF) addLink(l *link) error {
 func addPeer(media string) setter {
 	return func(cf *haCF, args []string, p config.Place) error {
 		if len(args) != 2 {
-			return fmt.Errorf("it has not 2 values but %d", len(args))
+			return fmt.Errorf("it takes 2 values, not %d", len(args))
 		}
 		ipv6 := media == "ucast6"
 		host, _, _ := strings.Cut(args[1], "%")
@@ -316,7 +320,7 @@ func addPeer(media string) setter {
 func addMulticast(media string) setter {
 	return func(cf *haCF, args []string, p config.Place) error {
 		if len(args) != 5 {
-			return fmt.Errorf("it has not 5 values but %d", len(args))
+			return fmt.Errorf("it takes 5 values, not %d", len(args))
 		}
 		group, err := netip.ParseAddr(args[1])
 		if err != nil || !group.IsMulticast() || group.Is4() != (media == "mcast") {
@@ -332,7 +336,7 @@ func addMulticast(media string) setter {
 		if args[4] != "0" && args[4] != "1" {
 			return fmt.Errorf("loop %q is neither 0 nor 1", args[4])
 		}
-		cf.warn(p, fmt.Sprintf("%s is taken as a link on %s; packets go to each node's own address, on udpport, and not to %s port %d", media, args[0], group, port), "")
+		cf.warn(p, fmt.Sprintf("%s is treated as a link on %s; packets go to each node's own address, on udpport, and not to %s port %d", media, args[0], group, port), "")
 		return cf.addLink(&link{place: p, media: media, iface: args[0], ipv6: media == "mcast6"})
 	}
 }
@@ -401,7 +405,7 @@ func boolean(field func(*haCF) *bool) setter {
 	}
 }
 
-// number checks a whole number and stores it where there is a place for it.
+// number checks a whole number, and stores it unless field is nil.
 func number(low, high int, field func(*haCF) *int) setter {
 	return func(cf *haCF, args []string, _ config.Place) error {
 		n, err := strconv.Atoi(args[0])

@@ -8,12 +8,12 @@ import (
 	"haven/config"
 )
 
-// haresources is what the file of that name says.
+// haresources is the parsed file of that name.
 type haresources struct {
 	reader
 	groups []config.Group
 	places map[string]config.Place // by the first resource of a line, and of "resource NAME"
-	mailTo *config.Alert           // nil: nobody gets a mail
+	mailTo *config.Alert           // nil: no mail
 }
 
 // logical is one line after joining, and the physical lines it came from.
@@ -23,16 +23,14 @@ type logical struct {
 	places []config.Place
 }
 
-// parseHaresources reads the text of haresources. It never panics, whatever
-// the text.
+// parseHaresources reads the text of haresources. It never panics, whatever the text.
 //
-// A line is a node and its resources in start order. # cuts the rest of a
-// physical line, in continued lines too (Heartbeat forgot those). A line that
-// ends in \ goes on in the next, joined without a blank. The node is
-// lower-cased, resources are not.
+// A line is a node and its resources in start order. # starts a comment on each physical line, in
+// continued lines too (Heartbeat forgot those). A line that ends in \ continues on the next,
+// joined without a space. The node is lower-cased, resources are not.
 //
-// The lines of a node are one group, named by its first resource: Heartbeat starts
-// them one after the other, and they never part.
+// The lines of a node are one group, named by its first resource: Heartbeat starts them one after
+// the other, and they always move together.
 func parseHaresources(file, text string, nodes []config.Node, convert bool) *haresources {
 	rs := &haresources{reader: reader{file: file, convert: convert}, places: map[string]config.Place{}}
 	var together []*logical
@@ -74,16 +72,16 @@ func (rs *haresources) lines(text string) []logical {
 	return lines
 }
 
-// join puts a line below the others of its node.
+// join appends a line to the earlier lines of its node.
 func (rs *haresources) join(together []*logical, l *logical) []*logical {
 	node, words := strings.ToLower(strings.Fields(l.text)[0]), strings.Fields(l.text)[1:]
 	if len(words) == 0 {
-		rs.warn(l.places[0], fmt.Sprintf("node %q has no resources in this line: it does nothing", node), "the node and its resources, or take the line out")
+		rs.warn(l.places[0], fmt.Sprintf("node %q has no resources in this line: it does nothing", node), "the node and its resources, or remove the line")
 		return together
 	}
 	first := words[0]
 	if p, ok := rs.places[first]; ok {
-		rs.wrong(l.at(first), fmt.Sprintf("the first resource %q is that of line %d too: a group is named by its first resource", first, p.Line), "put another resource first, or join the two lines")
+		rs.wrong(l.at(first), fmt.Sprintf("the first resource %q is also in line %d: a group is named by its first resource", first, p.Line), "put another resource first, or join the two lines")
 		return together
 	}
 	rs.places[first] = l.places[0]
@@ -94,14 +92,14 @@ func (rs *haresources) join(together []*logical, l *logical) []*logical {
 	g := together[i]
 	if len(g.words) > 1 {
 		rs.warn(l.places[0], fmt.Sprintf("the line belongs to the group %s: as in Heartbeat, the lines of %s start one after the other and stay together", g.words[1], node),
-			"in a haven.toml a line of [groups] for each that may go its own way")
+			"to move them separately, use a haven.toml with one group each")
 	}
 	g.places = append(g.places, l.places...)
 	for _, word := range words {
 		switch p := l.at(word); {
 		case slices.Contains(g.words[1:], word):
 			rs.warn(p, fmt.Sprintf("%s is in line %d already: it is started once", word, g.at(word).Line), "")
-		case !rs.instead(word, p):
+		case !rs.convertSpecial(word, p):
 			g.words = append(g.words, word)
 		}
 	}
@@ -110,7 +108,7 @@ func (rs *haresources) join(together []*logical, l *logical) []*logical {
 
 func (rs *haresources) group(l *logical, nodes []config.Node) {
 	if len(l.words) == 1 {
-		return // what it had is elsewhere in a haven.toml
+		return // convertSpecial has converted all its resources
 	}
 	name := l.words[1]
 	rs.places[name] = l.places[0]
@@ -121,7 +119,7 @@ func (rs *haresources) group(l *logical, nodes []config.Node) {
 	for i, w := range l.words[1:] {
 		p := l.at(w)
 		if strings.ContainsAny(w, "*?[") {
-			rs.warn(p, fmt.Sprintf("%q is taken as it is; Heartbeat's shell would have looked for files that match it", w), "")
+			rs.warn(p, fmt.Sprintf("%q is treated as it is; Heartbeat's shell would have looked for files that match it", w), "")
 		}
 		if i < len(g.Resources) {
 			g.Resources[i].Line = p.Line
@@ -137,7 +135,7 @@ func (rs *haresources) group(l *logical, nodes []config.Node) {
 	rs.groups = append(rs.groups, g)
 }
 
-// at is the physical line that holds the word.
+// at returns the physical line that holds the word.
 func (l *logical) at(word string) config.Place {
 	for _, p := range l.places {
 		if q := p.On(word); word != "" && q != p {

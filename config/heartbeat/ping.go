@@ -17,12 +17,12 @@ type pingHost struct {
 	place config.Place
 }
 
-const pingsGate = "a node that reaches none of these hosts takes nothing over, and what runs there stays; Heartbeat only reported them, and ipfail moved groups by them"
+const pingsGate = "a node that reaches none of these hosts takes nothing over, but keeps its groups; Heartbeat only reported them, and ipfail moved groups by them"
 
 // addPing is the setter of ping and ping6.
 func addPing(ipv6 bool) setter {
 	return func(cf *haCF, args []string, p config.Place) error {
-		cf.gate(p)
+		cf.explainPing(p)
 		cf.pings = append(cf.pings, pingHost{args[0], ipv6, p})
 		return nil
 	}
@@ -34,28 +34,28 @@ func addPingGroup(cf *haCF, args []string, p config.Place) error {
 	if len(args) < 2 {
 		return fmt.Errorf("it needs a name and hosts")
 	}
-	cf.gate(p)
+	cf.explainPing(p)
 	for _, h := range args[1:] {
 		cf.pings = append(cf.pings, pingHost{h, false, p.On(h)})
 	}
 	return nil
 }
 
-func (cf *haCF) gate(p config.Place) {
+func (cf *haCF) explainPing(p config.Place) {
 	if len(cf.pings) == 0 {
 		cf.warn(p, pingsGate, "")
 	}
 }
 
-// resolvePings finds the addresses of the ping hosts. Each once: a host may
-// stand in several lines. The nodes' own addresses are known by now.
+// resolvePings resolves the ping hosts and drops duplicates. The nodes' addresses must already be
+// known.
 func resolvePings(ctx context.Context, c *config.Cluster, cf *haCF, network Network) (mistakes, warnings config.Problems) {
 	r := reader{file: cf.file}
 	for _, h := range cf.pings {
 		node := func(of func(n config.Node) bool) bool {
 			i := slices.IndexFunc(c.Nodes, of)
 			if i >= 0 {
-				r.warn(h.place, fmt.Sprintf("ping: %s is the node %s, which always reaches itself: it is left out", h.host, c.Nodes[i].Name), "a host that is no node: the router, or a server that everybody needs")
+				r.warn(h.place, fmt.Sprintf("ping: %s is the node %s, which always reaches itself: it is left out", h.host, c.Nodes[i].Name), "a host outside the cluster, such as the router or an essential server")
 			}
 			return i >= 0
 		}
@@ -64,7 +64,7 @@ func resolvePings(ctx context.Context, c *config.Cluster, cf *haCF, network Netw
 		}
 		addr, err := netip.ParseAddr(h.host)
 		if err != nil {
-			// All nodes must come to the same address: the lowest.
+			// All nodes must pick the same address: the lowest.
 			all, _ := network.Resolve(ctx, strings.ToLower(h.host))
 			for i := range all {
 				all[i] = all[i].Unmap()

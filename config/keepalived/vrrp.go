@@ -36,10 +36,11 @@ type address struct {
 	broadcast string
 }
 
-// is6 is the family of the instance's own messages.
+// is6 reports whether the instance advertises over IPv6.
 func (i *instance) is6() bool { return len(i.addresses) > 0 && i.addresses[0].ip.Is6() }
 
-// interfaces are those of its addresses, whose state is minded by itself here.
+// interfaces returns the interfaces of the instance's addresses. Haven monitors them
+// automatically.
 func (i *instance) interfaces() []string {
 	var all []string
 	for _, a := range i.addresses {
@@ -49,7 +50,7 @@ func (i *instance) interfaces() []string {
 	return all
 }
 
-func (r *reader) instances(node string, top *statement, known map[string][]*proof) []*instance {
+func (r *reader) instances(node string, top *statement, known map[string][]*tracker) []*instance {
 	sync := map[string]*statement{} // by the names of their instances
 	for _, s := range top.all("vrrp_sync_group") {
 		for _, line := range s.values("group") {
@@ -66,7 +67,7 @@ func (r *reader) instances(node string, top *statement, known map[string][]*proo
 		spared := slices.ContainsFunc(s.block, func(b *statement) bool { return b.words[0] == "dont_track_primary" })
 		if own := i.interfaces(); i.nic != "" && len(own) > 0 && !slices.Contains(own, i.nic) && !spared &&
 			!slices.ContainsFunc(i.tracks, func(t track) bool { return t.Type == config.CheckInterface && t.Subject == i.nic }) {
-			i.tracks = append(i.tracks, track{proof: carrier(i.nic), place: s.place}) // keepalived minds it all the same
+			i.tracks = append(i.tracks, track{tracker: carrier(i.nic), place: s.place}) // keepalived tracks it implicitly
 		}
 		if g := sync[i.name]; g != nil {
 			if !slices.ContainsFunc(all, func(other *instance) bool { return other.sync == g.word(1) }) {
@@ -81,7 +82,7 @@ func (r *reader) instances(node string, top *statement, known map[string][]*proo
 		all = append(all, i)
 	}
 	for _, name := range slices.Sorted(maps.Keys(sync)) {
-		r.warn(sync[name].place, fmt.Sprintf("vrrp_sync_group %s names %s, which is no vrrp_instance", sync[name].word(1), name), "")
+		r.warn(sync[name].place, fmt.Sprintf("vrrp_sync_group %s names %s, which is not a vrrp_instance", sync[name].word(1), name), "")
 	}
 	return all
 }
@@ -98,7 +99,7 @@ func (r *reader) instance(s *statement) *instance {
 	}
 	i.priority = r.number(s.last("priority"), 100, 1, 255)
 	if i.master && s.last("priority") == nil {
-		i.priority = 255 // the owner of an address has the highest there is
+		i.priority = 255 // the owner of an address has the highest priority
 	}
 	i.router = r.number(s.last("virtual_router_id"), 0, 1, 255)
 	i.nopreempt = s.flag("nopreempt") && !s.flag("preempt")
@@ -108,7 +109,7 @@ func (r *reader) instance(s *statement) *instance {
 	}
 	if d := s.last("preempt_delay"); d != nil {
 		if wait := r.span(d, 0); wait > 0 {
-			r.warn(d.place, "preempt_delay is one for all groups here", fmt.Sprintf("failback_delay = %q at the top of haven.toml", config.Span(wait)))
+			r.warn(d.place, "preempt_delay applies to all groups in Haven", fmt.Sprintf("failback_delay = %q at the top of haven.toml", config.Span(wait)))
 		}
 	}
 	for _, line := range s.values("authentication") {
@@ -127,17 +128,17 @@ func (r *reader) instance(s *statement) *instance {
 	return i
 }
 
-// address reads ADDRESS[/BITS] and what `ip address add` takes behind it.
+// address reads ADDRESS[/BITS] and the options of `ip address add`.
 func (r *reader) address(s *statement, nic string) (address, bool) {
 	words := s.words
 	ip, bits, masked := strings.Cut(words[0], "/")
 	a := address{place: s.place, nic: nic}
 	var err error
 	if a.ip, err = netip.ParseAddr(ip); err != nil || a.ip.Zone() != "" {
-		r.wrong(s.place, fmt.Sprintf("%q is not an IP address", words[0]), "one address a line, as in 10.0.0.100/24 dev eth0")
+		r.wrong(s.place, fmt.Sprintf("%q is not an IP address", words[0]), "one address per line, as in 10.0.0.100/24 dev eth0")
 		return a, false
 	}
-	// Without a mask keepalived adds an address for itself alone.
+	// Without a mask keepalived adds a host address.
 	a.bits = a.ip.BitLen()
 	if masked {
 		if a.bits, err = strconv.Atoi(bits); err != nil || a.bits < 1 || a.bits > a.ip.BitLen() {
@@ -145,6 +146,13 @@ func (r *reader) address(s *statement, nic string) (address, bool) {
 			return a, false
 		}
 	}
+	r.addressOptions(s, &a)
+	return a, true
+}
+
+// addressOptions parses the words after the address.
+func (r *reader) addressOptions(s *statement, a *address) {
+	words := s.words
 	label := ""
 	for i := 1; i < len(words); i++ {
 		value := ""
@@ -171,7 +179,7 @@ func (r *reader) address(s *statement, nic string) (address, bool) {
 			}
 			i++
 		default:
-			r.warn(s.place.On(words[i]), fmt.Sprintf("%s of an address has no counterpart: it is left out", words[i]), "")
+			r.warn(s.place.On(words[i]), fmt.Sprintf("%s of an address has no equivalent: it is left out", words[i]), "")
 		}
 	}
 	if strings.HasPrefix(label, a.nic+":") && a.nic != "" && a.ip.Is4() {
@@ -179,10 +187,9 @@ func (r *reader) address(s *statement, nic string) (address, bool) {
 	} else if label != "" {
 		r.warn(s.place.On(label), fmt.Sprintf("the label %s is left out", label), "a label is the interface, a colon and a word: eth0:web")
 	}
-	return a, true
 }
 
-// text is the address as a word of a group's line.
+// text returns the address as a word of a group's line.
 func (a address) text() string {
 	word := a.ip.String()
 	if a.nic != "" || a.bits < a.ip.BitLen() {
@@ -197,9 +204,9 @@ func (a address) text() string {
 	return word
 }
 
-// strict says what clients notice when vrrp_strict is gone.
+// strict warns that clients can reach the addresses without vrrp_strict.
 func (r *reader) strict(global *statement) {
 	if s := global.last("vrrp_strict"); s != nil && s.word(1) != "off" {
-		r.warn(s.place, "with vrrp_strict keepalived drops what is sent to the virtual addresses; here clients reach them", "a firewall's rule, if that was meant")
+		r.warn(s.place, "with vrrp_strict keepalived drops packets to the virtual addresses; here clients reach them", "a firewall's rule, if that was meant")
 	}
 }

@@ -1,6 +1,7 @@
 package ldirectord
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"regexp"
@@ -12,7 +13,7 @@ import (
 	"haven/config"
 )
 
-// where a directive may stand.
+// where is the scope in which a directive is allowed.
 type where int
 
 const (
@@ -26,12 +27,12 @@ type directive struct {
 	advice config.Advice
 	where  where
 	note   string // why it is ignored, mapped or refused
-	fix    string // what would be right
-	quoted bool   // ldirectord wanted the value in quotes
+	fix    string // a suggested correction
+	quoted bool   // ldirectord required quotes
 	set    func(v *value)
 }
 
-// value is the value of one directive, on its way into options.
+// value is the argument of a directive's setter.
 type value struct {
 	*reader
 	*line
@@ -40,8 +41,8 @@ type value struct {
 	text string // without its quotes
 }
 
-// options are what the file as a whole and a virtual service can say. A zero
-// value is one that was not given, but for what has a pointer.
+// options holds the settings of the whole file or of one virtual service. A zero value or nil
+// pointer means "not set".
 type options struct {
 	checkTimeout, negotiateTimeout, interval time.Duration
 	checkCount, failureCount                 int
@@ -74,11 +75,11 @@ type options struct {
 	netmask    string
 	protocol   string
 
-	at map[string]*line // where each directive stands
+	at map[string]*line // the line of each directive
 }
 
-// Directives lists all directives of ldirectord.cf that are known, sorted, with
-// what becomes of each.
+// Directives returns the sorted names of all known ldirectord.cf directives, and how Haven treats
+// each.
 func Directives() (names []string, advice map[string]config.Advice) {
 	advice = map[string]config.Advice{}
 	for name, d := range directives {
@@ -114,7 +115,7 @@ func init() {
 		"connecttimeout":   {advice: config.Refused, note: "connecttimeout " + oldName, fix: "checktimeout = 5 for connect, ping and external checks, negotiatetimeout = 30 for the others"},
 
 		"quiescent":       {advice: config.Supported, set: boolean(func(o *options) **bool { return &o.quiescent })},
-		"readdquiescent":  {advice: config.Ignored, note: "a server that somebody has taken out of the table is put back, with the weight its check gives it", set: check(yesNo)},
+		"readdquiescent":  {advice: config.Ignored, note: "a server that was removed from the table by hand is put back, with the weight its check gives it", set: check(yesNo)},
 		"cleanstop":       {advice: config.Supported, set: boolean(func(o *options) **bool { return &o.cleanstop })},
 		"fallback":        {advice: config.Supported, set: func(v *value) { v.o.fallback = v.line }},
 		"fallback6":       {advice: config.Supported, set: func(v *value) { v.o.fallback6 = v.line }},
@@ -135,7 +136,7 @@ func init() {
 		"smtp":             {advice: config.Supported, set: mailText(func(m *Mail) *string { return &m.SMTP })},
 		"servicename":      {advice: config.Ignored, where: inVirtual, note: "it was for the text of mails", set: mailText(func(m *Mail) *string { return &m.Service })},
 		"comment":          {advice: config.Ignored, where: inVirtual, note: "it was for the text of mails", set: mailText(func(m *Mail) *string { return &m.Comment })},
-		"monitorfile":      {advice: config.Ignored, where: inVirtual, note: "not every check is written to a file: the journal has the changes, haven ipvs status how each server is now"},
+		"monitorfile":      {advice: config.Ignored, where: inVirtual, note: "not every check is written to a file: the journal logs changes, and haven ipvs status shows the current state"},
 
 		"checktype":    {advice: config.Supported, where: inVirtual, set: setChecktype},
 		"service":      {advice: config.Supported, where: inVirtual, set: setService},
@@ -159,7 +160,7 @@ func init() {
 	}
 }
 
-// set gives a line to the file (to is nil) or to its virtual service.
+// set applies a line to its virtual service, or to the whole file if to is nil.
 func (r *reader) set(o *options, l *line, to *block) {
 	d, known := directives[l.key]
 	switch {
@@ -167,67 +168,69 @@ func (r *reader) set(o *options, l *line, to *block) {
 		r.unknown(l)
 		return
 	case to != nil && d.where == inFile:
-		r.wrong(l.place, fmt.Sprintf("%s is for the whole file and cannot stand in a virtual service", l.key), "put it in the first column, above the first virtual=")
+		r.wrong(l.place, fmt.Sprintf("%s is for the whole file and is not allowed in a virtual service", l.key), "put it in the first column, above the first virtual=")
 		return
 	case to == nil && d.where == inVirtual:
-		r.wrong(l.place, fmt.Sprintf("%s belongs to a virtual service, and no virtual= stands above it", l.key), fmt.Sprintf("virtual=ADDRESS:PORT in the first column, and %s= below it, indented by four blanks", l.key))
+		r.wrong(l.place, fmt.Sprintf("%s belongs to a virtual service, and there is no virtual= above it", l.key), fmt.Sprintf("virtual=ADDRESS:PORT in the first column, and %s= below it, indented by four spaces", l.key))
 		return
 	case d.advice == config.Refused:
 		r.wrong(l.place, d.note, d.fix)
 		return
 	}
 	if l.cut && to == nil {
-		r.once(l.place, "the comment behind the value is cut off; ldirectord did not in lines for the whole file", "")
+		r.warnOnce(l.place, "the comment after the value is cut off; ldirectord did not in lines for the whole file", "")
 	}
 	v := &value{reader: r, line: l, o: o, to: to}
-	switch {
-	case !l.equals && l.key == "supervised": // the one word that may stand alone
-		v.text = "yes"
-	case !l.equals:
-		r.wrong(l.place, l.key+" has no =", l.key+" = VALUE")
+	if !v.parse(d) {
 		return
-	case l.value == "":
-		r.wrong(l.place, l.key+" has no value", cmpOr(d.fix, "give it one, or take the line out"))
-		return
-	case strings.HasPrefix(l.key, "real"), strings.HasPrefix(l.key, "fallback") && l.key != "fallbackcommand":
-		v.text = l.value // has quotes and blanks of its own
-	default:
-		text, ok := unquote(l.value)
-		if !ok {
-			r.wrong(l.place, fmt.Sprintf("the quotes of %s are not in pairs around all of its value", l.key), fmt.Sprintf(`%s = "…"`, l.key))
-			return
-		}
-		if d.quoted && !strings.HasPrefix(l.value, `"`) {
-			r.once(l.place, fmt.Sprintf("%s without quotes is taken as meant; to ldirectord it was an error", l.key), "")
-		}
-		if strings.Contains(text, `\"`) && l.key != "receive" {
-			r.once(l.place, `a \ before a quote belongs to the value, here as in ldirectord: quotes within quotes need none`, "")
-		}
-		v.text = text
 	}
 	if o.at == nil {
 		o.at = map[string]*line{}
 	}
 	if before := o.at[l.key]; before != nil && !strings.HasPrefix(l.key, "real") {
-		r.warn(l.place, fmt.Sprintf("%s stands in line %d already; this one counts", l.key, before.number), "take one of the two out")
+		r.warn(l.place, fmt.Sprintf("%s is already in line %d; this line overrides it", l.key, before.number), "take one of the two out")
 	}
 	o.at[l.key] = l
 	if d.advice == config.Ignored {
-		r.once(l.place, fmt.Sprintf("%s has no effect: %s", l.key, d.note), "")
+		r.warnOnce(l.place, fmt.Sprintf("%s has no effect: %s", l.key, d.note), "")
 	}
 	if d.set != nil {
 		d.set(v)
 	}
 }
 
-func cmpOr(a, b string) string {
-	if a != "" {
-		return a
+// parse sets v.text from the line, and reports whether the value is well-formed.
+func (v *value) parse(d directive) bool {
+	r, l := v.reader, v.line
+	switch {
+	case !l.equals && l.key == "supervised": // the only directive that needs no value
+		v.text = "yes"
+	case !l.equals:
+		r.wrong(l.place, l.key+" has no =", l.key+" = VALUE")
+		return false
+	case l.value == "":
+		r.wrong(l.place, l.key+" has no value", cmp.Or(d.fix, "give it one, or remove the line"))
+		return false
+	case strings.HasPrefix(l.key, "real"), strings.HasPrefix(l.key, "fallback") && l.key != "fallbackcommand":
+		v.text = l.value // has quotes and spaces of its own
+	default:
+		text, ok := unquote(l.value)
+		if !ok {
+			r.wrong(l.place, fmt.Sprintf("the quotes of %s are not in pairs around all of its value", l.key), fmt.Sprintf(`%s = "…"`, l.key))
+			return false
+		}
+		if d.quoted && !strings.HasPrefix(l.value, `"`) {
+			r.warnOnce(l.place, fmt.Sprintf("%s without quotes is accepted; ldirectord refused it", l.key), "")
+		}
+		if strings.Contains(text, `\"`) && l.key != "receive" {
+			r.warnOnce(l.place, `a \ before a quote belongs to the value, here as in ldirectord: quotes within quotes need none`, "")
+		}
+		v.text = text
 	}
-	return b
+	return true
 }
 
-// unknown says what a word may have meant.
+// unknown reports an unknown directive and suggests a similar one.
 func (r *reader) unknown(l *line) {
 	names, _ := Directives()
 	fix := "the directives are in Haven's docs/ldirectord.md; # makes the line a comment"
@@ -241,18 +244,18 @@ func (r *reader) unknown(l *line) {
 			fix = short(near + " = " + rest)
 		}
 	}
-	what := fmt.Sprintf("%q is no directive of ldirectord.cf", word)
+	what := fmt.Sprintf("%q is not a directive of ldirectord.cf", word)
 	if word != l.key && directives[word].set != nil {
 		what = word + " has no ="
 	}
 	if l.key == "" {
-		what = "no directive stands before the ="
+		what = "there is no directive before the ="
 	}
 	r.wrong(l.place, what, fix)
 }
 
-// unquote takes quotes away. Like ldirectord it knows no escapes: the value ends
-// with the last quote of the line.
+// unquote strips the quotes. As in ldirectord there are no escapes: the value ends at the last
+// quote of the line.
 func unquote(s string) (string, bool) {
 	if !strings.HasPrefix(s, `"`) {
 		return s, !strings.Contains(s, `"`)
@@ -265,7 +268,7 @@ func unquote(s string) (string, bool) {
 
 var leadingDigits = regexp.MustCompile(`[0-9]+`)
 
-// number reads 1 to most. To ldirectord the first digits anywhere were the value.
+// number reads a number from 1 to most. ldirectord used the first digits anywhere in the value.
 func (v *value) number(most int, what string) (int, bool) {
 	n, err := strconv.Atoi(v.text)
 	plain := err == nil && !strings.ContainsAny(v.text, "+-")
@@ -279,12 +282,12 @@ func (v *value) number(most int, what string) (int, bool) {
 	case digits == "":
 		v.wrong(v.place, fmt.Sprintf("%s = %s is not a number", v.key, v.text), fmt.Sprintf("%s from 1 to %d", what, most))
 	default:
-		v.wrong(v.place, fmt.Sprintf("%s = %s is not a number; ldirectord took its first digits", v.key, v.text), fmt.Sprintf("%s = %s, if that is meant", v.key, digits))
+		v.wrong(v.place, fmt.Sprintf("%s = %s is not a number; ldirectord took its first digits", v.key, v.text), fmt.Sprintf("%s = %s, if that is intended", v.key, digits))
 	}
 	return 0, false
 }
 
-// Most seconds of a time, the same as haven.toml's.
+// Upper limits in seconds, the same as in haven.toml.
 const (
 	maxTimeout     = 600
 	maxInterval    = 24 * 3600
@@ -308,7 +311,7 @@ func count(fix string, most int, field func(*options) *int) func(*value) {
 	}
 }
 
-// yesNo reads yes or no. ldirectord knew them in small letters only.
+// yesNo reads yes or no. ldirectord accepted only lower case.
 func yesNo(v *value) (yes, ok bool) {
 	switch v.text {
 	case "yes":
@@ -318,7 +321,7 @@ func yesNo(v *value) (yes, ok bool) {
 	}
 	switch strings.ToLower(v.text) {
 	case "yes", "no":
-		v.once(v.place, "yes and no are taken in any case; to ldirectord only yes and no in small letters were right", "")
+		v.warnOnce(v.place, "yes and no are taken in any case; ldirectord accepted only lower case", "")
 		return strings.EqualFold(v.text, "yes"), true
 	}
 	v.wrong(v.place, fmt.Sprintf("%s = %s is neither yes nor no", v.key, v.text), v.key+" = yes, or no")
@@ -339,12 +342,12 @@ func check(f func(v *value) (bool, bool)) func(*value) {
 
 func setSupervised(v *value) {
 	if !v.equals {
-		v.once(v.place, "supervised alone is taken as supervised = yes, as ldirectord did", "")
+		v.warnOnce(v.place, "supervised alone is treated as supervised = yes, as ldirectord did", "")
 	}
 	yesNo(v)
 }
 
-// search runs the program that PATH has under a name.
+// search is the command that finds a program in PATH.
 const search = "/usr/bin/env"
 
 // program reads a program with its arguments.
@@ -356,7 +359,7 @@ func program(name string, field func(*options) *[]string) func(*value) {
 			return
 		}
 		if !path.IsAbs(words[0]) {
-			v.warn(v.place, fmt.Sprintf("%s: %s is not a whole path: it is looked for where the daemon's PATH says", name, words[0]), fmt.Sprintf("%s = /path/of/%s", name, path.Base(words[0])))
+			v.warn(v.place, fmt.Sprintf("%s: %s is not an absolute path: it is searched in the daemon's PATH", name, words[0]), fmt.Sprintf("%s = /path/of/%s", name, path.Base(words[0])))
 			words = append([]string{search}, words...)
 		}
 		*field(v.o) = words
@@ -369,7 +372,7 @@ func setExecute(v *value) {
 
 func setMaintenance(v *value) {
 	if !path.IsAbs(v.text) {
-		v.wrong(v.place, fmt.Sprintf("maintenancedir: %s is not a whole path", v.text), "maintenancedir = /etc/ha.d/maintenance")
+		v.wrong(v.place, fmt.Sprintf("maintenancedir: %s is not an absolute path", v.text), "maintenancedir = /etc/ha.d/maintenance")
 		return
 	}
 	v.o.maintenance = path.Clean(v.text)
@@ -416,7 +419,7 @@ func setMailOn(v *value) {
 				on = append(on, w)
 			}
 		default:
-			v.wrong(v.place, fmt.Sprintf("emailalertstatus: %q is no state", w), "all, none, or some of starting, running, stopping, reloading with commas between")
+			v.wrong(v.place, fmt.Sprintf("emailalertstatus: %q is not a state", w), "all, none, or some of starting, running, stopping, reloading separated by commas")
 			return
 		}
 	}
@@ -425,7 +428,7 @@ func setMailOn(v *value) {
 
 var checktypes = []string{"connect", "negotiate", "ping", "external", "external-perl", "on", "off"}
 
-// setChecktype reads the kind of check. A number is of connects before each negotiation.
+// setChecktype reads the kind of check. A number is the count of connects before each negotiation.
 func setChecktype(v *value) {
 	if slices.Contains(checktypes, v.text) {
 		v.o.checktype, v.o.connects = v.text, 0
@@ -437,7 +440,7 @@ func setChecktype(v *value) {
 		}
 		return
 	}
-	v.wrong(v.place, fmt.Sprintf("checktype = %s is no kind of check", v.text), "connect, negotiate, ping, external, external-perl, on, off, or a number of connects between two negotiations")
+	v.wrong(v.place, fmt.Sprintf("checktype = %s is not a type of check", v.text), "connect, negotiate, ping, external, external-perl, on, off, or a number of connects between two negotiations")
 }
 
 func setService(v *value) {
@@ -447,7 +450,7 @@ func setService(v *value) {
 			names = append(names, name)
 		}
 		slices.Sort(names)
-		v.wrong(v.place, fmt.Sprintf("service = %s is none that can be checked", v.text), "one of "+strings.Join(names, ", "))
+		v.wrong(v.place, fmt.Sprintf("service = %s is not a known service", v.text), "one of "+strings.Join(names, ", "))
 		return
 	}
 	v.o.service = v.text
@@ -464,7 +467,7 @@ func setMethod(v *value) {
 
 func setHost(v *value) {
 	if strings.ContainsAny(v.text, " \t/\"") {
-		v.wrong(v.place, fmt.Sprintf("virtualhost = %s is not a host's name", v.text), "virtualhost = www.example.com")
+		v.wrong(v.place, fmt.Sprintf("virtualhost = %s is not a host name", v.text), "virtualhost = www.example.com")
 		return
 	}
 	v.o.host = v.text
@@ -474,13 +477,13 @@ var schedulers = []string{"rr", "wrr", "lc", "wlc", "lblc", "lblcr", "dh", "sh",
 
 func setScheduler(v *value) {
 	if !slices.Contains(schedulers, v.text) {
-		v.wrong(v.place, fmt.Sprintf("scheduler = %s is none of the kernel's", v.text), "one of "+strings.Join(schedulers, ", "))
+		v.wrong(v.place, fmt.Sprintf("scheduler = %s is not a kernel scheduler", v.text), "one of "+strings.Join(schedulers, ", "))
 		return
 	}
 	v.o.scheduler = v.text
 }
 
-// schedulerFlags are ipvsadm's words and Haven's.
+// schedulerFlags maps ipvsadm's flag names to Haven's.
 var schedulerFlags = map[string]string{
 	"sh-fallback": "fallback", "sh-port": "port", "mh-fallback": "fallback", "mh-port": "port", "flag-1": "flag-1", "flag-2": "flag-2", "flag-3": "flag-3",
 }
@@ -489,7 +492,7 @@ func setFlags(v *value) {
 	v.o.flags = nil
 	for w := range strings.SplitSeq(strings.ReplaceAll(v.text, " ", ""), ",") {
 		if schedulerFlags[w] == "" {
-			v.wrong(v.place, fmt.Sprintf("schedflags: %q is no flag of a scheduler", w), "sh-fallback, sh-port, mh-fallback, mh-port, flag-1, flag-2 or flag-3, with commas between")
+			v.wrong(v.place, fmt.Sprintf("schedflags: %q is not a scheduler flag", w), "sh-fallback, sh-port, mh-fallback, mh-port, flag-1, flag-2 or flag-3, separated by commas")
 			return
 		}
 		v.o.flags = append(v.o.flags, w)

@@ -8,11 +8,10 @@ import (
 
 const maxPattern = 4096
 
-// pattern translates receive, a regular expression of Perl that may match
-// anywhere, into one of RE2. A text without anything special comes back as
-// expect. The error says what RE2 does not have.
+// pattern translates receive, an unanchored Perl regular expression, to RE2. It returns a plain
+// string as expect. The error names the feature that RE2 lacks.
 //
-// lines says that every line of the answer is looked at for itself.
+// If lines is set, each line of the reply is matched separately.
 func pattern(perl string, lines bool) (expect, match string, err error) {
 	if len(perl) > maxPattern {
 		return "", "", fmt.Errorf("it is longer than %d bytes", maxPattern)
@@ -20,7 +19,7 @@ func pattern(perl string, lines bool) (expect, match string, err error) {
 	if regexp.QuoteMeta(perl) == perl {
 		return perl, "", nil
 	}
-	end := `(?:\n?\z)` // Perl's $ lets a last line end pass
+	end := `(?:\n?\z)` // Perl's $ also matches before a final newline
 	if lines || multiline.MatchString(perl) {
 		end = "$"
 	}
@@ -44,21 +43,15 @@ func pattern(perl string, lines bool) (expect, match string, err error) {
 			}
 		case rest[0] == '[':
 			class = true
-			for _, begin := range []string{"[^]", "[]", "[^"} { // a ] that comes first is itself
-				if strings.HasPrefix(rest, begin) {
-					n, text = len(begin), begin
-					break
-				}
-			}
-			text = strings.Replace(text, "]", `\]`, 1)
+			n, text = openClass(rest)
 		case rest[0] == '$':
 			text = end
 		case strings.HasPrefix(rest, "(?") || strings.HasPrefix(rest, "(*"):
 			if n, text, err = group(rest); err != nil {
 				return "", "", err
 			}
-		case strings.IndexByte("*+?}", rest[0]) >= 0 && len(rest) > 1 && rest[1] == '+':
-			return "", "", fmt.Errorf("the possessive %s has no counterpart", rest[:2])
+		case possessive.MatchString(rest):
+			return "", "", fmt.Errorf("the possessive %s has no equivalent", rest[:2])
 		}
 		b.WriteString(text)
 		rest = rest[n:]
@@ -72,7 +65,19 @@ func pattern(perl string, lines bool) (expect, match string, err error) {
 
 var multiline = regexp.MustCompile(`\(\?[a-z]*m`)
 
-// escape reads what begins with a backslash.
+var possessive = regexp.MustCompile(`^[*+?}]\+`)
+
+// openClass translates the start of a character class. A leading ] is a literal.
+func openClass(rest string) (n int, text string) {
+	for _, begin := range []string{"[^]", "[]", "[^"} {
+		if strings.HasPrefix(rest, begin) {
+			return len(begin), strings.Replace(begin, "]", `\]`, 1)
+		}
+	}
+	return 1, "["
+}
+
+// escape translates a backslash sequence.
 func escape(rest string, class bool) (n int, text string, err error) {
 	if len(rest) < 2 {
 		return 0, "", fmt.Errorf(`it ends in a lone \`)
@@ -80,9 +85,9 @@ func escape(rest string, class bool) (n int, text string, err error) {
 	two := rest[:2]
 	switch c := rest[1]; {
 	case c >= '1' && c <= '9' && !class:
-		return 0, "", fmt.Errorf("the reference %s to an earlier group has no counterpart", two)
+		return 0, "", fmt.Errorf("the reference %s to an earlier group has no equivalent", two)
 	case strings.IndexByte("gkGKXCUNLEulFc", c) >= 0:
-		return 0, "", fmt.Errorf("%s has no counterpart", two)
+		return 0, "", fmt.Errorf("%s has no equivalent", two)
 	case c == 'R' && !class:
 		return 2, `(?:\r\n|[\n\v\f\r])`, nil
 	case c == 'h' && class:
@@ -106,15 +111,15 @@ func escape(rest string, class bool) (n int, text string, err error) {
 	return 2, two, nil
 }
 
-// group reads what begins with (? or (*.
+// group translates a construct that begins with (? or (*.
 func group(rest string) (n int, text string, err error) {
 	for begin, what := range map[string]string{
-		"(?=": "the look ahead", "(?!": "the look ahead", "(?<=": "the look behind", "(?<!": "the look behind", "(?>": "the group without return",
+		"(?=": "the look ahead", "(?!": "the look ahead", "(?<=": "the look behind", "(?<!": "the look behind", "(?>": "the atomic group",
 		"(?|": "the branch reset", "(?(": "the condition", "(?&": "the recursion", "(?R": "the recursion", "(?+": "the recursion", "(?{": "the code", "(??": "the code", "(*": "the verb",
 		"(?P=": "the reference to an earlier group", "(?P>": "the recursion",
 	} {
 		if strings.HasPrefix(rest, begin) {
-			return 0, "", fmt.Errorf("%s %s…) has no counterpart", what, begin)
+			return 0, "", fmt.Errorf("%s %s…) has no equivalent", what, begin)
 		}
 	}
 	if strings.HasPrefix(rest, "(?#") {

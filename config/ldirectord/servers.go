@@ -12,7 +12,7 @@ import (
 	"haven/config"
 )
 
-// virtual reads what a block is for.
+// virtual parses the address or firewall mark of a block.
 func (r *reader) virtual(b *block) (config.Virtual, bool) {
 	six := b.key == "virtual6"
 	text := b.value
@@ -65,12 +65,12 @@ func (r *reader) virtual(b *block) (config.Virtual, bool) {
 	return v, true
 }
 
-// real is one line of a server, a range counted out.
+// real is a parsed real= line, which may be a range of servers.
 type real struct {
 	line    *line
 	first   netip.Addr
 	count   int
-	port    uint16 // as written; zero: none is
+	port    uint16 // as written; zero: not given
 	forward config.Forward
 	weight  int
 	upper   uint32
@@ -87,7 +87,7 @@ type word struct {
 	quoted bool
 }
 
-// words splits at blanks and commas that are not between quotes.
+// words splits at spaces and commas that are not between quotes.
 func words(s string) ([]word, bool) {
 	var all []word
 	for s = strings.TrimLeft(s, " \t,"); s != ""; s = strings.TrimLeft(s, " \t,") {
@@ -117,7 +117,7 @@ var (
 
 const realForm = `real=10.0.0.21:80 gate 1, or masq or ipip; after the weight "request", "receive" and l:NUMBER u:NUMBER`
 
-// real reads one line of a server.
+// real parses a real= line.
 func (r *reader) real(l *line, six bool) (real, bool) {
 	s := real{line: l, weight: 1, count: 1}
 	bad := func(what, fix string) (real, bool) {
@@ -139,27 +139,38 @@ func (r *reader) real(l *line, six bool) (real, bool) {
 		return s, false
 	}
 	if len(all) > 1 && !all[1].quoted && forwards[all[1].text] == "" {
-		return bad(fmt.Sprintf("%s: %q is no way for packets to reach the server", l.key, all[1].text), fmt.Sprintf("%s=%s gate (direct routing), masq (NAT) or ipip (a tunnel)", l.key, all[0].text))
+		return bad(fmt.Sprintf("%s: %q is not a forwarding method", l.key, all[1].text), fmt.Sprintf("%s=%s gate (direct routing), masq (NAT) or ipip (a tunnel)", l.key, all[0].text))
 	}
 	if len(all) < 2 || all[1].quoted {
-		return bad(fmt.Sprintf("%s=%s does not say how packets reach the server", l.key, all[0].text), fmt.Sprintf("%s=%s gate (direct routing), masq (NAT) or ipip (a tunnel)", l.key, all[0].text))
+		return bad(fmt.Sprintf("%s=%s has no forwarding method", l.key, all[0].text), fmt.Sprintf("%s=%s gate (direct routing), masq (NAT) or ipip (a tunnel)", l.key, all[0].text))
 	}
 	s.forward = forwards[all[1].text]
+	ok = r.realOptions(&s, all[2:])
+	return s, ok
+}
+
+// realOptions parses the weight, thresholds, request and receive of a real= line.
+func (r *reader) realOptions(s *real, options []word) bool {
+	l := s.line
+	bad := func(what, fix string) bool {
+		r.wrong(l.place, what, fix)
+		return false
+	}
 	var texts []string
 	weighed := false
-	for _, w := range all[2:] {
+	for _, w := range options {
 		if weight, ok := strings.CutPrefix(w.text, "-w"); ok && !w.quoted && !weighed {
-			r.warn(l.place, fmt.Sprintf("%s: -w is taken as it is meant by ipvsadm: a weight follows", l.key), l.key+"="+strings.NewReplacer("-w ", "", "-w", "").Replace(l.value))
+			r.warn(l.place, fmt.Sprintf("%s: -w is read as in ipvsadm: a weight follows", l.key), l.key+"="+strings.NewReplacer("-w ", "", "-w", "").Replace(l.value))
 			if w.text = weight; weight == "" {
 				continue
 			}
 		}
 		switch {
-		case w.quoted && r.thresholds(&s, w.text):
-			r.once(l.place, `thresholds in quotes are taken as thresholds; ldirectord took them for request and receive`, "l:10 u:20 without quotes")
+		case w.quoted && r.thresholds(s, w.text):
+			r.warnOnce(l.place, `thresholds in quotes are taken as thresholds; ldirectord took them for request and receive`, "l:10 u:20 without quotes")
 		case w.quoted:
 			texts = append(texts, w.text)
-		case r.thresholds(&s, w.text):
+		case r.thresholds(s, w.text):
 		case digits.MatchString(w.text) && !weighed:
 			n, err := strconv.Atoi(w.text)
 			if err != nil || n > 65535 {
@@ -167,7 +178,7 @@ func (r *reader) real(l *line, six bool) (real, bool) {
 			}
 			s.weight, weighed = n, true
 		default:
-			return bad(fmt.Sprintf("%s: %q has no place here", l.key, w.text), realForm)
+			return bad(fmt.Sprintf("%s: %q is not expected here", l.key, w.text), realForm)
 		}
 	}
 	switch len(texts) {
@@ -175,7 +186,7 @@ func (r *reader) real(l *line, six bool) (real, bool) {
 	case 2:
 		s.request, s.receive = &texts[0], &texts[1]
 	default:
-		return bad(fmt.Sprintf("%s: a server of its own has both a request and a receive, and texts in quotes here are %d", l.key, len(texts)), `real=10.0.0.21:80 gate "index.html", "Test Page"`)
+		return bad(fmt.Sprintf("%s: a server takes two quoted texts, request and receive, not %d", l.key, len(texts)), `real=10.0.0.21:80 gate "index.html", "Test Page"`)
 	}
 	if s.upper != 0 && s.lower >= s.upper {
 		return bad(fmt.Sprintf("%s: the lower threshold %d is not below the upper one %d", l.key, s.lower, s.upper), fmt.Sprintf("l:%d u:%d", s.upper*3/4, s.upper))
@@ -184,7 +195,7 @@ func (r *reader) real(l *line, six bool) (real, bool) {
 		r.warn(l.place, fmt.Sprintf("the threshold l:%d has no effect without u:NUMBER", s.lower), "")
 		s.lower = 0
 	}
-	return s, true
+	return true
 }
 
 // thresholds reads l:10 and u:20, alone or together.
@@ -247,7 +258,7 @@ func (r *reader) target(s *real, text string, six bool) bool {
 	n := int64(binary.BigEndian.Uint32(b[:])) - int64(binary.BigEndian.Uint32(a[:]))
 	switch {
 	case n < 0:
-		r.wrong(l.place, fmt.Sprintf("%s: the range %s->%s ends before it begins", l.key, s.first, last), fmt.Sprintf("%s=%s->%s%s", l.key, last, s.first, behind(l.value, last.String())))
+		r.wrong(l.place, fmt.Sprintf("%s: the range %s->%s ends before it begins", l.key, s.first, last), fmt.Sprintf("%s=%s->%s%s", l.key, last, s.first, afterLast(l.value, last.String())))
 		return false
 	case n >= maxServers:
 		r.wrong(l.place, fmt.Sprintf("%s: the range %s->%s has %d servers; a virtual service has at most %d", l.key, s.first, last, n+1, maxServers), "a shorter range")
@@ -257,15 +268,15 @@ func (r *reader) target(s *real, text string, six bool) bool {
 	return true
 }
 
-// behind is what stands in a text behind the last time it has the word.
-func behind(text, word string) string {
+// afterLast returns the text after the last occurrence of word.
+func afterLast(text, word string) string {
 	if i := strings.LastIndex(text, word); i >= 0 {
 		return text[i+len(word):]
 	}
 	return ""
 }
 
-// named remembers by which names the file knows a server.
+// named records a host name that the file uses for a server.
 func (r *reader) named(a netip.Addr, host string) {
 	if _, err := netip.ParseAddr(host); err == nil {
 		return
@@ -275,12 +286,12 @@ func (r *reader) named(a netip.Addr, host string) {
 	}
 }
 
-// fallback reads the server for when there is no other.
+// fallback parses a fallback= line.
 func (r *reader) fallback(l *line, v config.Virtual) *config.RealServer {
 	six := v.Is6()
 	f := strings.Fields(strings.ReplaceAll(l.value, `"`, " "))
 	if len(f) == 0 || len(f) > 2 || len(f) == 2 && forwards[f[1]] == "" {
-		r.wrong(l.place, fmt.Sprintf("%s=%s is not a server with gate, masq or ipip behind it", l.key, l.value), l.key+"=127.0.0.1:80 gate")
+		r.wrong(l.place, fmt.Sprintf("%s=%s is not a server with gate, masq or ipip after it", l.key, l.value), l.key+"=127.0.0.1:80 gate")
 		return nil
 	}
 	s := config.RealServer{Forward: config.ForwardRoute, Weight: 1}
@@ -301,19 +312,19 @@ func (r *reader) fallback(l *line, v config.Virtual) *config.RealServer {
 	if !ok {
 		return nil
 	}
-	s.Address = netip.AddrPortFrom(addr, r.forced(l, v, s.Forward, port))
+	s.Address = netip.AddrPortFrom(addr, r.effectivePort(l, v, s.Forward, port))
 	return &s
 }
 
-// forced is the port that packets to a server have: without NAT nobody can change
-// the one that the client has asked for.
-func (r *reader) forced(l *line, v config.Virtual, how config.Forward, port uint16) uint16 {
+// effectivePort returns the port on which a server receives packets. Only NAT can change the port that
+// the client used.
+func (r *reader) effectivePort(l *line, v config.Virtual, how config.Forward, port uint16) uint16 {
 	if how == config.ForwardNAT || port == 0 || port == v.Address.Port() {
 		return port
 	}
 	if v.Mark != 0 {
 		return 0
 	}
-	r.once(l.place, fmt.Sprintf("%s: without NAT the kernel sends clients to the port of the virtual service, and not to %d", l.key, port), fmt.Sprintf("port %d, or masq", v.Address.Port()))
+	r.warnOnce(l.place, fmt.Sprintf("%s: without NAT the kernel sends clients to the port of the virtual service, and not to %d", l.key, port), fmt.Sprintf("port %d, or masq", v.Address.Port()))
 	return v.Address.Port()
 }
