@@ -29,7 +29,9 @@ import (
 // The context carries the deadline. An agent returns soon after it has ended;
 // programs it runs through Call.Runner are then killed by their runner.
 type Agent interface {
-	Metadata() Metadata
+	// Metadata describes the agent as it applies to the definition r. With the zero
+	// Resource it describes the agent itself.
+	Metadata(r config.Resource) Metadata
 	// Check says what is wrong with a definition, as far as that can be known
 	// without looking at the node.
 	Check(r config.Resource) error
@@ -42,42 +44,6 @@ type Agent interface {
 	// Monitor answers Running, Stopped, Soft or Failed. What it has to say
 	// of a Running resource is shown beside it.
 	Monitor(ctx context.Context, c *Call) Report
-}
-
-// Timer is an agent whose timeouts depend on the definition.
-type Timer interface {
-	Timing(r config.Resource) Timing
-}
-
-// Holder is an agent whose resources stay in the kernel only for a lifetime,
-// and have to be re-armed before it ends. A node whose daemon has died loses
-// them without anybody's help.
-type Holder interface {
-	// Arm gives each resource the lifetime from now on. One that is missing is put
-	// back. With anew the node may have changed: whatever was chosen from its state is
-	// compared with what would be chosen now, and mended. The answer has the same order.
-	Arm(ctx context.Context, resources []config.Resource, lifetime Lifetime, anew bool) []Armed
-}
-
-// Armed is what Arm found.
-type Armed struct {
-	Mended string // what was not as it has to be, and is again; the network has to hear of it
-	Err    error  // it could not be armed
-}
-
-// Watcher is an agent that notices when something on the node changes that its
-// resources rest on: what they lack may be there again, and what they have may be wrong.
-type Watcher interface {
-	// Watch calls changed when it begins to see changes, and soon after each, until the
-	// context ends. It is only a hint; too many do no harm.
-	Watch(ctx context.Context, changed func()) error
-}
-
-// Announcer is an agent whose resources the network has to be told about.
-type Announcer interface {
-	// Announce tells the network where the resources are now, several times at once. One
-	// that cannot be announced keeps none of the others from it.
-	Announce(ctx context.Context, resources ...config.Resource) error
 }
 
 // Waiter is an agent that notices by itself when a resource ends.
@@ -95,43 +61,6 @@ type Preparer interface {
 	Prepare(ctx context.Context) error
 	// Release takes it back, unless the resource still runs: then released is false.
 	Release(ctx context.Context) (released bool, err error)
-}
-
-// Suiter is an agent that takes what its copy on this node takes, which may be
-// another version than elsewhere.
-type Suiter interface {
-	// Suits says what is wrong with a definition for the copy on this node.
-	Suits(r config.Resource) error
-}
-
-// Suits asks an agent that is a Suiter; any other takes what it has checked.
-func Suits(a Agent, r config.Resource) error {
-	if s, ok := a.(Suiter); ok {
-		return s.Suits(r)
-	}
-	return nil
-}
-
-// Lifetime says what lifetime the kernel may be told at this very moment: whole
-// seconds or Forever. The error says why none. It is asked as late as possible,
-// for time may have passed since the operation began.
-type Lifetime func() (time.Duration, error)
-
-// Forever is the lifetime of what never expires.
-const Forever time.Duration = 1<<63 - 1
-
-// Excluder is an agent of which only some resources are storage: its answer
-// takes the place of Metadata.Exclusive. It depends on the definition alone, so
-// that it is the same on every node.
-type Excluder interface {
-	// Exclusive reports whether the resource must never be in two places.
-	Exclusive(r config.Resource) bool
-}
-
-// Claimer is an agent whose resources have something of a node's storage for themselves.
-type Claimer interface {
-	// Claims names it, from the definition alone; see config.Resource.Claims.
-	Claims(r config.Resource) []string
 }
 
 // Call is one call of an agent.
@@ -166,43 +95,52 @@ func Key(group, resource string) string {
 func (c *Call) Key() string { return Key(c.Group, c.Resource.Name) }
 
 // State is what an operation found or left behind.
-type State string
+type Outcome string
 
 const (
-	Running State = "running" // it runs and is well
-	Stopped State = "stopped" // it does not run
-	Failed  State = "failed"  // the operation failed, or it runs badly
-	Soft    State = "soft"    // it runs, with a complaint that is no reason to restart or move it
+	Running Outcome = "running" // it runs and is well
+	Stopped Outcome = "stopped" // it does not run
+	Failed  Outcome = "failed"  // the operation failed, or it runs badly
+	Soft    Outcome = "soft"    // it runs, with a complaint that is no reason to restart or move it
 	// Contested is a start that found the resource on another machine, which may
 	// be about to give it up.
-	Contested State = "contested"
+	Contested Outcome = "contested"
 	// Unfinished is a start or stop that could not be brought to its end: what it
 	// has begun may still come true. The next operation has to look for it.
-	Unfinished State = "unfinished"
+	Unfinished Outcome = "unfinished"
 	// Unable says that the node lacks something that the resource needs, such as its
 	// program or an interface: nothing was done, and nothing has failed. Reason says what
 	// is missing, and the remedy. It may come back by itself, which a Monitor of the idle
 	// resource notices: what can only be seen by starting it is a failed start.
-	Unable State = "unable"
+	Unable Outcome = "unable"
 	// Unmonitored is a good start of what has no usable status.
-	Unmonitored State = "unmonitored"
+	Unmonitored Outcome = "unmonitored"
 )
+
+// Valid reports whether o is one of the constants above.
+func (o Outcome) Valid() bool {
+	switch o {
+	case Running, Stopped, Failed, Soft, Contested, Unfinished, Unable, Unmonitored:
+		return true
+	}
+	return false
+}
 
 // Report is the end of an operation.
 type Report struct {
-	State  State
-	Reason string // for people; empty when there is nothing to say
+	Outcome Outcome
+	Reason  string // for people; empty when there is nothing to say
 }
 
 // Fail is a Failed report with a formatted reason. What a program has printed may end
 // it, and may be nothing.
 func Fail(format string, args ...any) Report {
-	return Report{State: Failed, Reason: strings.TrimRight(fmt.Errorf(format, args...).Error(), ": ")}
+	return Report{Outcome: Failed, Reason: strings.TrimRight(fmt.Errorf(format, args...).Error(), ": ")}
 }
 
 // Lack is an Unable report with a formatted reason.
 func Lack(format string, args ...any) Report {
-	return Report{State: Unable, Reason: fmt.Errorf(format, args...).Error()}
+	return Report{Outcome: Unable, Reason: fmt.Errorf(format, args...).Error()}
 }
 
 // Timing holds default timeouts and the time between two monitors.
@@ -211,7 +149,8 @@ type Timing struct {
 	Interval             time.Duration // between monitors; zero: never monitored
 }
 
-// Metadata describes an agent.
+// Metadata describes an agent, or one of its resources. Address, Exclusive, Shareable and
+// Claims must depend on the definition alone, so that all nodes agree on them.
 type Metadata struct {
 	Name    string
 	Aliases []string // other names it is found by
@@ -222,6 +161,12 @@ type Metadata struct {
 
 	Address   bool // an IP address with a kernel lifetime
 	Exclusive bool // storage: never in two places
+	// Shareable marks a resource that may run on several nodes although its agent has
+	// the name of storage (see IsStorage), such as a Filesystem of type nfs.
+	Shareable bool
+	// Claims names the devices and directories that the resource needs for itself; see
+	// config.Resource.Claims.
+	Claims []string
 }
 
 // Param describes one parameter.

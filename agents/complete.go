@@ -95,22 +95,14 @@ func (reg *Registry) complete(ctx context.Context, c *Call, r *config.Resource) 
 	f, err := reg.Find(r.Agent)
 	switch {
 	case err == nil:
-		m := f.Agent.Metadata()
+		m := f.Agent.Metadata(*r)
 		t = m.Timing
-		if timer, ok := f.Agent.(Timer); ok {
-			t = timer.Timing(*r)
-		}
-		r.Address, r.Exclusive = m.Address, r.Exclusive || m.Exclusive
-		if x, ok := f.Agent.(Excluder); ok {
-			r.Exclusive = x.Exclusive(*r)
-		}
-		_, r.Replicated = f.Agent.(Judge)
-		if x, ok := f.Agent.(Claimer); ok {
-			r.Claims = x.Claims(*r)
-		}
+		r.Address, r.Claims = m.Address, m.Claims
+		r.Exclusive = (r.Exclusive || m.Exclusive) && !m.Shareable
+		_, r.Replicated = f.Agent.(Replicated)
 		if err := f.Agent.Check(*r); err != nil {
 			problems = append(problems, Problem{Text: err.Error()})
-		} else if err := Suits(f.Agent, *r); err != nil {
+		} else if err := Validate(f.Agent, *r); err != nil {
 			problems = append(problems, Problem{Warning: reg.o.Lenient || reg.o.Witness, Text: err.Error()})
 		} else if !reg.o.Witness {
 			if lacks := Lacks(ctx, f.Agent, c); lacks != "" {

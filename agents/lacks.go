@@ -76,7 +76,7 @@ func (c *Call) Brings(path string) bool {
 }
 
 // plain are the native agents that bring neither files nor devices, beside addresses.
-var plain = []string{"Delay", "answer", "exec", "ipvs", "ldirectord", "realserver"}
+var providesNothing = []string{"Delay", "answer", "exec", "ipvs", "ldirectord", "realserver"}
 
 // system are directories that hold what is installed on a node itself.
 var system = []string{"/bin", "/etc", "/lib", "/lib64", "/sbin", "/usr"}
@@ -98,7 +98,7 @@ func brings(r config.Resource, path string) bool {
 		}
 	}
 	switch {
-	case r.Address, IsAddress(r.Agent), slices.Contains(plain, r.Agent):
+	case r.Address, IsAddress(r.Agent), slices.Contains(providesNothing, r.Agent):
 		return false
 	case r.Agent == "Filesystem": // its directory and nothing else
 		return path == ""

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sort"
 	"strings"
+
+	"haven/config"
 )
 
 // ErrNotFound says that no agent of that name is on this node.
@@ -101,7 +103,7 @@ func (r *Registry) Find(name string) (Found, error) {
 		name = "IPaddr2"
 	}
 	for _, a := range r.o.Natives {
-		m := a.Metadata()
+		m := a.Metadata(config.Resource{})
 		if m.Name == name || slices.Contains(m.Aliases, name) {
 			return Found{Agent: a, Kind: Native}, nil
 		}
@@ -225,7 +227,7 @@ func (r *Registry) suggest(name string, err error) error {
 func (r *Registry) Names() []string {
 	seen := map[string]bool{}
 	for _, a := range r.o.Natives {
-		m := a.Metadata()
+		m := a.Metadata(config.Resource{})
 		seen[m.Name] = true
 		for _, s := range m.Aliases {
 			seen[s] = true
@@ -314,5 +316,5 @@ func (r *Registry) Info(name string) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	return Info{Name: name, Kind: f.Kind, Path: f.Path, Metadata: f.Agent.Metadata()}, nil
+	return Info{Name: name, Kind: f.Kind, Path: f.Path, Metadata: f.Agent.Metadata(config.Resource{})}, nil
 }

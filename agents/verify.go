@@ -2,6 +2,21 @@ package agents
 
 import "haven/config"
 
+// Validator is an agent whose valid definitions depend on the node, for example on the
+// installed version of an OCF agent.
+type Validator interface {
+	// Validate returns an error if the definition is invalid on this node.
+	Validate(r config.Resource) error
+}
+
+// Validate calls the agent's Validate method. It returns nil if there is none.
+func Validate(a Agent, r config.Resource) error {
+	if v, ok := a.(Validator); ok {
+		return v.Validate(r)
+	}
+	return nil
+}
+
 // Verifier is an agent that can hold a definition against the rest of the
 // configuration and the files of this node.
 type Verifier interface {

@@ -23,7 +23,7 @@ type View interface {
 
 // Follow does what the resources that this node may run need beside operations, until
 // the context ends: it delivers whether this node has what they need (agents.Needer) and
-// what their data here is worth (agents.Judge), prepares their starts (agents.Preparer), and
+// what their data here is worth (agents.Replicated), prepares their starts (agents.Preparer), and
 // has them do what they do where they do not run (agents.Standby). Call EndPredecessor before.
 //
 // At the end it takes back what was prepared, which may take 20 seconds. What the

@@ -15,19 +15,19 @@ const settling, settlingMost = 50 * time.Millisecond, time.Second
 
 // heeding is what a change of this node may matter to.
 type heeding struct {
-	watched map[agents.Watcher]bool
+	watched map[agents.Holder]bool
 	// resting are the resources whose last operation found something amiss with what they
 	// rest on: an interface that is missing, down or without carrier.
 	resting map[string]resting
 }
 
 type resting struct {
-	on agents.Watcher
+	on agents.Holder
 	cluster.Suspect
 }
 
 // heed follows what an agent sees of this node's changes, from its first operation on.
-func (m *Manager) heed(w agents.Watcher) {
+func (m *Manager) heed(w agents.Holder) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.heeding.watched[w] || m.base.Err() != nil {
@@ -66,7 +66,7 @@ func (m *Manager) heed(w agents.Watcher) {
 }
 
 // changed has everything looked at that rests on what an agent has seen change.
-func (m *Manager) changed(w agents.Watcher) {
+func (m *Manager) changed(w agents.Holder) {
 	m.keeper.changed()
 	m.standbys.look()
 	m.mu.Lock()
@@ -83,7 +83,7 @@ func (m *Manager) changed(w agents.Watcher) {
 }
 
 // rests notes how an operation has found what the resource rests on.
-func (m *Manager) rests(op cluster.Operation, on agents.Watcher, outcome cluster.Outcome, reason string) {
+func (m *Manager) rests(op cluster.Operation, on agents.Holder, outcome cluster.Outcome, reason string) {
 	key := agents.Key(op.Group, op.Resource.Name)
 	m.mu.Lock()
 	defer m.mu.Unlock()

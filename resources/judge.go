@@ -70,7 +70,7 @@ func (m *Manager) judged(c *config.Cluster) []config.Group {
 			continue
 		}
 		g.Resources = slices.DeleteFunc(slices.Clone(g.Resources), func(r config.Resource) bool {
-			_, ok := m.agent(r.Agent).(agents.Judge)
+			_, ok := m.agent(r.Agent).(agents.Replicated)
 			return !ok
 		})
 		if len(g.Resources) > 0 {
@@ -83,8 +83,8 @@ func (m *Manager) judged(c *config.Cluster) []config.Group {
 // judge asks what this node's copy of a resource is worth; ok is false where its
 // agent has no opinion. It changes nothing, and may run beside an operation of the
 // same resource.
-func (m *Manager) judge(ctx context.Context, group string, r config.Resource) (s agents.Standing, ok bool) {
-	judge, ok := m.agent(r.Agent).(agents.Judge)
+func (m *Manager) judge(ctx context.Context, group string, r config.Resource) (s agents.CopyState, ok bool) {
+	judge, ok := m.agent(r.Agent).(agents.Replicated)
 	if !ok {
 		return s, false
 	}
@@ -92,7 +92,7 @@ func (m *Manager) judge(ctx context.Context, group string, r config.Resource) (s
 	defer cancel()
 	// Its programs are no operation's: they are killed when it ends, whatever it started.
 	runner := transient{Programs{Purpose: "judge"}}
-	return judge.Judge(ctx, &agents.Call{Group: group, Resource: r, Runner: runner, Log: m.o.Log}), true
+	return judge.CopyState(ctx, &agents.Call{Group: group, Resource: r, Runner: runner, Log: m.o.Log}), true
 }
 
 // transient runs programs of which nothing may stay.

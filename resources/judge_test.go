@@ -20,13 +20,13 @@ type judge struct {
 	sole  string
 }
 
-func (*judge) Metadata() agents.Metadata { return agents.Metadata{Name: "drbddisk"} }
+func (*judge) Metadata(config.Resource) agents.Metadata { return agents.Metadata{Name: "drbddisk"} }
 
-func (j *judge) Judge(_ context.Context, c *agents.Call) agents.Standing {
+func (j *judge) CopyState(_ context.Context, c *agents.Call) agents.CopyState {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.asked = append(j.asked, c.Group+"/"+c.Resource.Name)
-	return agents.Standing{Sole: j.sole}
+	return agents.CopyState{Sole: j.sole}
 }
 
 // TestJudgeCopies: a copy is asked about again and again; a configuration that comes into force changes what is asked.

@@ -469,8 +469,8 @@ func (k *keeper) arm(ctx context.Context, h agents.Holder, keys []string, kind c
 				k.o.Deliver(cluster.Suspect{Group: x.group, Resource: x.resource.Name})
 			}
 			continue
-		case a.Mended != "":
-			log.Warn("a resource was not as it has to be: put right", "because", a.Mended)
+		case a.Fixed != "":
+			log.Warn("a resource was not as it has to be: put right", "because", a.Fixed)
 			x.next, x.step = time.Now(), 0
 		}
 		x.failed, x.kind = "", kind
@@ -482,21 +482,17 @@ func (k *keeper) arm(ctx context.Context, h agents.Holder, keys []string, kind c
 func (k *keeper) speak(ctx context.Context) time.Duration {
 	next := time.Hour
 	now := time.Now()
-	due := map[agents.Announcer][]config.Resource{}
+	due := map[agents.Holder][]config.Resource{}
 	for _, x := range k.kept {
-		speaker, ok := x.holder.(agents.Announcer)
-		if !ok {
-			continue
-		}
 		if !now.Before(x.next) {
-			due[speaker] = append(due[speaker], x.resource)
+			due[x.holder] = append(due[x.holder], x.resource)
 			x.next = now.Add(announceAgain[x.step])
 			x.step = min(x.step+1, len(announceAgain)-1)
 		}
 		next = min(next, x.next.Sub(now))
 	}
-	for speaker, resources := range due {
-		if err := speaker.Announce(ctx, resources...); err != nil {
+	for holder, resources := range due {
+		if err := holder.Announce(ctx, resources...); err != nil {
 			k.o.Log.Warn("cannot announce", "error", err)
 		}
 	}

@@ -18,9 +18,6 @@ type held struct {
 	*fakeHolder
 }
 
-// Metadata is that of the agent.
-func (h held) Metadata() agents.Metadata { return h.fakeAgent.Metadata() }
-
 // TestLifetimeWaitsForStarts: an address that is just being started with a
 // lifetime that was right when the start began has to have the new one before
 // that is told.
@@ -32,7 +29,7 @@ func TestLifetimeWaitsForStarts(t *testing.T) {
 		a := held{&fakeAgent{start: func(_ context.Context, c *agents.Call) agents.Report {
 			got, _ = c.Lifetime()
 			time.Sleep(2 * time.Second)
-			return agents.Report{State: agents.Running}
+			return agents.Report{Outcome: agents.Running}
 		}}, h}
 		events := make(chan cluster.Event, 8)
 		clock := func() cluster.Instant { d := time.Hour + time.Since(h.began); return cluster.Instant{Boot: d, Raw: d} }

@@ -123,7 +123,6 @@ func TestShortRights(t *testing.T) {
 
 // fakeHolder records what it is told, and can be slow about it.
 type fakeHolder struct {
-	agents.Holder
 	before func()
 	armed  []time.Duration
 	said   []time.Duration // times of announcements
@@ -139,6 +138,11 @@ func (f *fakeHolder) Arm(_ context.Context, list []config.Resource, lifetime age
 		f.armed = append(f.armed, life)
 	}
 	return make([]agents.Armed, len(list))
+}
+
+func (*fakeHolder) Watch(ctx context.Context, _ func()) error {
+	<-ctx.Done()
+	return ctx.Err()
 }
 
 func (f *fakeHolder) Announce(context.Context, ...config.Resource) error {

@@ -88,7 +88,7 @@ func New(o Options) *Manager {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	m := &Manager{o: o, cancels: map[uint64]context.CancelCauseFunc{}, waits: map[string]context.CancelFunc{}, standbys: newStandbys(),
-		heeding: heeding{watched: map[agents.Watcher]bool{}, resting: map[string]resting{}}}
+		heeding: heeding{watched: map[agents.Holder]bool{}, resting: map[string]resting{}}}
 	m.base, m.stop = context.WithCancel(context.Background())
 	m.keeper = newKeeper(o)
 	m.work.Go(func() { m.keeper.run(m.base) })
@@ -203,9 +203,9 @@ func (m *Manager) operate(ctx context.Context, op cluster.Operation, stood <-cha
 	holder, holds := found.Agent.(agents.Holder)
 	waiter, waits := found.Agent.(agents.Waiter)
 	key := call.Key()
-	if w, ok := found.Agent.(agents.Watcher); ok {
-		m.heed(w)
-		defer func() { m.rests(op, w, outcome, reason) }()
+	if holds {
+		m.heed(holder)
+		defer func() { m.rests(op, holder, outcome, reason) }()
 	}
 	if holds && op.Action != cluster.Stop {
 		m.keeper.enter(op.Group)
@@ -256,7 +256,7 @@ func (m *Manager) operate(ctx context.Context, op cluster.Operation, stood <-cha
 	}
 	call.Runner = s
 	report, late := m.call(ctx, found.Agent, op.Action, call)
-	if op.Action == cluster.Monitor && (report.State == agents.Stopped || report.State == agents.Unable) && m.keeper.settle(ctx, key) {
+	if op.Action == cluster.Monitor && (report.Outcome == agents.Stopped || report.Outcome == agents.Unable) && m.keeper.settle(ctx, key) {
 		report, late = m.call(ctx, found.Agent, op.Action, call)
 	}
 	outcome, reason = m.conclude(ctx, s, op, report, late)
@@ -336,16 +336,16 @@ func invoke(ctx context.Context, a agents.Agent, action cluster.Action, c *agent
 	switch action {
 	case cluster.Start:
 		if why := agents.Lacks(ctx, a, c); why != "" {
-			return agents.Report{State: agents.Unable, Reason: why}
+			return agents.Report{Outcome: agents.Unable, Reason: why}
 		}
 		return a.Start(ctx, c)
 	case cluster.Stop:
 		return a.Stop(ctx, c)
 	case cluster.Probe, cluster.Monitor:
 		report := a.Monitor(ctx, c)
-		if report.State == agents.Failed && (c.Probe || c.Idle) || report.State == agents.Stopped && c.Idle {
+		if report.Outcome == agents.Failed && (c.Probe || c.Idle) || report.Outcome == agents.Stopped && c.Idle {
 			if why := agents.Lacks(ctx, a, c); why != "" {
-				return agents.Report{State: agents.Unable, Reason: why}
+				return agents.Report{Outcome: agents.Unable, Reason: why}
 			}
 		}
 		return report
@@ -361,14 +361,9 @@ const linger = time.Second
 // else nothing does: a failed start's programs are killed, a stop's are waited
 // for until the deadline, a monitor's for a second.
 func (m *Manager) conclude(ctx context.Context, s *scope, op cluster.Operation, report agents.Report, late <-chan agents.Report) (cluster.Outcome, string) {
-	outcome := map[agents.State]cluster.Outcome{
-		agents.Running: cluster.Running, agents.Stopped: cluster.Stopped, agents.Failed: cluster.Failed,
-		agents.Soft: cluster.Soft, agents.Unmonitored: cluster.Unmonitored, agents.Contested: cluster.Contested,
-		agents.Unfinished: cluster.Unfinished, agents.Unable: cluster.Unable,
-	}[report.State]
-	reason := report.Reason
-	if late == nil && outcome == "" {
-		outcome, reason = cluster.Failed, fmt.Sprintf("the agent answered with the unknown state %q", report.State)
+	outcome, reason := cluster.Outcome(report.Outcome), report.Reason
+	if !report.Outcome.Valid() {
+		outcome, reason = cluster.Failed, fmt.Sprintf("the agent answered with the unknown state %q", report.Outcome)
 	}
 	var err error
 	switch {

@@ -17,7 +17,7 @@ type fakeAgent struct {
 	start, stop, monitor func(context.Context, *agents.Call) agents.Report
 }
 
-func (*fakeAgent) Metadata() agents.Metadata                                 { return agents.Metadata{Name: "fake"} }
+func (*fakeAgent) Metadata(config.Resource) agents.Metadata                  { return agents.Metadata{Name: "fake"} }
 func (*fakeAgent) Check(config.Resource) error                               { return nil }
 func (f *fakeAgent) Start(ctx context.Context, c *agents.Call) agents.Report { return f.start(ctx, c) }
 func (f *fakeAgent) Stop(ctx context.Context, c *agents.Call) agents.Report  { return f.stop(ctx, c) }
@@ -72,7 +72,7 @@ func TestAgentThatDoesNotReturn(t *testing.T) {
 	var release chan bool
 	with(t, &fakeAgent{stop: func(context.Context, *agents.Call) agents.Report {
 		<-release
-		return agents.Report{State: agents.Stopped}
+		return agents.Report{Outcome: agents.Stopped}
 	}}, func(m *Manager, results <-chan cluster.Result) {
 		release = make(chan bool)
 		began := time.Now()
@@ -103,7 +103,7 @@ func TestAgentThatDoesNotReturn(t *testing.T) {
 func TestLateStart(t *testing.T) {
 	with(t, &fakeAgent{start: func(ctx context.Context, _ *agents.Call) agents.Report {
 		<-ctx.Done()
-		return agents.Report{State: agents.Running}
+		return agents.Report{Outcome: agents.Running}
 	}}, func(m *Manager, results <-chan cluster.Result) {
 		m.Run(op(1, cluster.Start))
 		if r := <-results; r.Outcome != cluster.Failed || !strings.Contains(r.Reason, "too late: timed out after 10s") {
@@ -123,10 +123,10 @@ func TestGroupsAreIndependent(t *testing.T) {
 	with(t, &fakeAgent{
 		start: func(ctx context.Context, _ *agents.Call) agents.Report {
 			time.Sleep(5 * time.Second)
-			return agents.Report{State: agents.Running}
+			return agents.Report{Outcome: agents.Running}
 		},
 		monitor: func(context.Context, *agents.Call) agents.Report {
-			return agents.Report{State: agents.Soft, Reason: "no carrier"}
+			return agents.Report{Outcome: agents.Soft, Reason: "no carrier"}
 		},
 	}, func(m *Manager, results <-chan cluster.Result) {
 		m.Run(op(1, cluster.Start))
@@ -150,7 +150,7 @@ func TestGroupsAreIndependent(t *testing.T) {
 // stopped, and its reason is kept.
 func TestUnfinished(t *testing.T) {
 	unfinished := func(context.Context, *agents.Call) agents.Report {
-		return agents.Report{State: agents.Unfinished, Reason: "a job is queued"}
+		return agents.Report{Outcome: agents.Unfinished, Reason: "a job is queued"}
 	}
 	with(t, &fakeAgent{start: unfinished, stop: unfinished}, func(m *Manager, results <-chan cluster.Result) {
 		for i, action := range []cluster.Action{cluster.Start, cluster.Stop} {
@@ -180,8 +180,8 @@ func TestDoneAtOnce(t *testing.T) {
 	waited := make(chan bool, 1)
 	state := agents.Unmonitored
 	a := &waitingAgent{waited: waited, fakeAgent: fakeAgent{
-		start:   func(context.Context, *agents.Call) agents.Report { return agents.Report{State: state} },
-		monitor: func(context.Context, *agents.Call) agents.Report { return agents.Report{State: agents.Stopped} },
+		start:   func(context.Context, *agents.Call) agents.Report { return agents.Report{Outcome: state} },
+		monitor: func(context.Context, *agents.Call) agents.Report { return agents.Report{Outcome: agents.Stopped} },
 	}}
 	with(t, a, func(m *Manager, results <-chan cluster.Result) {
 		for i, action := range []cluster.Action{cluster.Start, cluster.Probe} {
@@ -202,4 +202,17 @@ func TestDoneAtOnce(t *testing.T) {
 			t.Error("what runs is not waited for")
 		}
 	})
+}
+
+// TestOutcomesMatch: conclude converts one type into the other.
+func TestOutcomesMatch(t *testing.T) {
+	for from, to := range map[agents.Outcome]cluster.Outcome{
+		agents.Running: cluster.Running, agents.Stopped: cluster.Stopped, agents.Failed: cluster.Failed,
+		agents.Soft: cluster.Soft, agents.Unmonitored: cluster.Unmonitored, agents.Contested: cluster.Contested,
+		agents.Unfinished: cluster.Unfinished, agents.Unable: cluster.Unable,
+	} {
+		if !from.Valid() || cluster.Outcome(from) != to {
+			t.Errorf("%q is invalid, or differs from %q", from, to)
+		}
+	}
 }

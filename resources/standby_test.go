@@ -27,11 +27,11 @@ type standby struct {
 	slow    chan struct{} // what a Monitor waits for; nil: nothing
 	deaf    bool          // Standby does not heed its context
 	fails   error
-	state   agents.State // of the next operation; empty: as asked
+	state   agents.Outcome // of the next operation; empty: as asked
 }
 
-func (s *standby) Metadata() agents.Metadata   { return agents.Metadata{Name: "standby"} }
-func (s *standby) Check(config.Resource) error { return nil }
+func (s *standby) Metadata(config.Resource) agents.Metadata { return agents.Metadata{Name: "standby"} }
+func (s *standby) Check(config.Resource) error              { return nil }
 
 func (s *standby) enter(what string) func() {
 	s.mu.Lock()
@@ -42,14 +42,14 @@ func (s *standby) enter(what string) func() {
 	return func() { s.mu.Lock(); defer s.mu.Unlock(); s.within-- }
 }
 
-func (s *standby) operation(what string, state agents.State) agents.Report {
+func (s *standby) operation(what string, state agents.Outcome) agents.Report {
 	defer s.enter(what)()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.state != "" {
 		state = s.state
 	}
-	return agents.Report{State: state}
+	return agents.Report{Outcome: state}
 }
 
 func (s *standby) Start(context.Context, *agents.Call) agents.Report {

@@ -26,13 +26,10 @@ func TestAgent(ctx context.Context, reg *agents.Registry, group string, r config
 	if err := found.Agent.Check(r); err != nil {
 		return cluster.Failed, "", err
 	}
-	if err := agents.Suits(found.Agent, r); err != nil {
+	if err := agents.Validate(found.Agent, r); err != nil {
 		return cluster.Failed, "", err
 	}
-	timing := found.Agent.Metadata().Timing
-	if t, ok := found.Agent.(agents.Timer); ok {
-		timing = t.Timing(r)
-	}
+	timing := found.Agent.Metadata(r).Timing
 	timeouts := map[cluster.Action][2]time.Duration{
 		cluster.Start: {r.StartTimeout, timing.Start}, cluster.Stop: {r.StopTimeout, timing.Stop},
 		cluster.Probe: {r.MonitorTimeout, timing.Monitor}, cluster.Monitor: {r.MonitorTimeout, timing.Monitor},

@@ -72,15 +72,13 @@ func (a *Agent) openKernel() (*kernel, error) {
 }
 
 var (
-	_ agents.Agent     = (*Agent)(nil)
-	_ agents.Watcher   = (*Agent)(nil)
-	_ agents.Needer    = (*Agent)(nil)
-	_ agents.Holder    = (*Agent)(nil)
-	_ agents.Announcer = (*Agent)(nil)
+	_ agents.Agent  = (*Agent)(nil)
+	_ agents.Needer = (*Agent)(nil)
+	_ agents.Holder = (*Agent)(nil)
 )
 
 // Metadata describes the agent.
-func (*Agent) Metadata() agents.Metadata {
+func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:    "IPaddr2",
 		Aliases: []string{"IPaddr", "IPv6addr"},
@@ -152,7 +150,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 			return a.unstarted(s, err)
 		}
 		if other != nil {
-			return agents.Report{State: agents.Contested, Reason: fmt.Sprintf("start address %s: %s answers for it on %s; find out which machine that is and take the address from it", s, other, p.link.Attrs().Name)}
+			return agents.Report{Outcome: agents.Contested, Reason: fmt.Sprintf("start address %s: %s answers for it on %s; find out which machine that is and take the address from it", s, other, p.link.Attrs().Name)}
 		}
 	}
 	if ctx.Err() != nil {
@@ -176,7 +174,7 @@ func (a *Agent) unstarted(s Spec, err error) agents.Report {
 		}
 	}
 	if l != "" {
-		return agents.Report{State: agents.Unable, Reason: string(l)}
+		return agents.Report{Outcome: agents.Unable, Reason: string(l)}
 	}
 	return agents.Fail("start address %s: %w", s, err)
 }
@@ -185,9 +183,9 @@ func (a *Agent) unstarted(s Spec, err error) agents.Report {
 // address works, and neighbours find it when their entries time out.
 func (a *Agent) announced(s Spec) agents.Report {
 	if err := a.announce(a.last(s).link, s.Addr); err != nil {
-		return agents.Report{State: agents.Running, Reason: "not announced: " + err.Error()}
+		return agents.Report{Outcome: agents.Running, Reason: "not announced: " + err.Error()}
 	}
-	return agents.Report{State: agents.Running}
+	return agents.Report{Outcome: agents.Running}
 }
 
 // Stop removes exactly that address.
@@ -240,20 +238,20 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 		var l lack
 		switch {
 		case errors.As(err, &l):
-			return agents.Report{State: agents.Unable, Reason: string(l)}
+			return agents.Report{Outcome: agents.Unable, Reason: string(l)}
 		case err != nil:
-			return agents.Report{State: agents.Stopped, Reason: err.Error()}
+			return agents.Report{Outcome: agents.Stopped, Reason: err.Error()}
 		}
-		return agents.Report{State: agents.Stopped, Reason: deadLink(p.link)}
+		return agents.Report{Outcome: agents.Stopped, Reason: deadLink(p.link)}
 	}
 	l, err := k.link(ours[0].LinkIndex)
 	if err != nil {
 		return agents.Fail("monitor address %s: %w", s, err)
 	}
 	if why := deadLink(l); why != "" {
-		return agents.Report{State: agents.Soft, Reason: why}
+		return agents.Report{Outcome: agents.Soft, Reason: why}
 	}
-	return agents.Report{State: agents.Running}
+	return agents.Report{Outcome: agents.Running}
 }
 
 // deadLink says why nothing can pass an interface; empty: something can.

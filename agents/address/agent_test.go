@@ -32,10 +32,10 @@ func call(word string) *agents.Call {
 		Uncontested: true, Lifetime: lasting(time.Minute), Log: slog.New(slog.DiscardHandler)}
 }
 
-func want(t *testing.T, state agents.State, r agents.Report, reason string) {
+func want(t *testing.T, state agents.Outcome, r agents.Report, reason string) {
 	t.Helper()
-	if r.State != state || !strings.Contains(r.Reason, reason) {
-		t.Fatalf("got %s (%s), want %s (%s)", r.State, r.Reason, state, reason)
+	if r.Outcome != state || !strings.Contains(r.Reason, reason) {
+		t.Fatalf("got %s (%s), want %s (%s)", r.Outcome, r.Reason, state, reason)
 	}
 }
 
@@ -317,7 +317,7 @@ func TestLinkDown(t *testing.T) {
 	})
 	eventually(t, func() bool {
 		r := a.Monitor(t.Context(), call("10.9.0.100/24/v0"))
-		return r.State == agents.Soft && r.Reason == "interface v0 has no carrier"
+		return r.Outcome == agents.Soft && r.Reason == "interface v0 has no carrier"
 	})
 	start(t, a, "10.9.0.101/24/v0") // a cable may come back
 	l, _ := netlink.LinkByName("v0")
@@ -448,7 +448,7 @@ func TestLifetime(t *testing.T) {
 	}
 	began := time.Now()
 	for i, armed := range a.Arm(t.Context(), list, lasting(time.Second), false) {
-		if armed.Err != nil || armed.Mended != "" {
+		if armed.Err != nil || armed.Fixed != "" {
 			t.Fatalf("%s: %+v", words[i], armed)
 		}
 	}
@@ -457,7 +457,7 @@ func TestLifetime(t *testing.T) {
 		var seen time.Duration // when it was there the last time
 		eventually(t, func() bool {
 			look := time.Since(armed)
-			there := a.Monitor(t.Context(), call(w)).State != agents.Stopped
+			there := a.Monitor(t.Context(), call(w)).Outcome != agents.Stopped
 			if there {
 				seen = look
 			}
@@ -476,7 +476,7 @@ func TestLifetime(t *testing.T) {
 		}
 	}
 	for i, armed := range a.Arm(t.Context(), list, lasting(agents.Forever), false) {
-		if armed.Err != nil || armed.Mended == "" {
+		if armed.Err != nil || armed.Fixed == "" {
 			t.Errorf("%s: %+v, want it put back", words[i], armed)
 		}
 	}

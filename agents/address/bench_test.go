@@ -20,7 +20,7 @@ func BenchmarkArm(b *testing.B) {
 			var list []config.Resource
 			for i := range n {
 				c := call(fmt.Sprintf("10.9.1.%d/16", i+1))
-				if r := a.Start(b.Context(), c); r.State != agents.Running {
+				if r := a.Start(b.Context(), c); r.Outcome != agents.Running {
 					b.Fatal(r)
 				}
 				list = append(list, c.Resource)

@@ -27,7 +27,7 @@ func (a *Agent) Arm(_ context.Context, resources []config.Resource, lifetime age
 			result[i].Err = err
 			continue
 		}
-		result[i].Mended, result[i].Err = a.arm(k, r, lifetime, anew)
+		result[i].Fixed, result[i].Err = a.arm(k, r, lifetime, anew)
 	}
 	return result
 }

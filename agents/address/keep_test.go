@@ -22,7 +22,7 @@ func anew(t *testing.T, a *Agent, word string) string {
 	if armed.Err != nil {
 		t.Fatal(armed.Err)
 	}
-	return armed.Mended
+	return armed.Fixed
 }
 
 func unconfigure(t *testing.T, link, address string) {

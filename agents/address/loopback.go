@@ -44,7 +44,7 @@ func (a *Agent) lifted(c *agents.Call, s Spec, r agents.Report) agents.Report {
 // lowered puts a stopped address on lo. Not being able to is no failed stop: the
 // standing work tries it again.
 func (a *Agent) lowered(c *agents.Call, s Spec) agents.Report {
-	r := agents.Report{State: agents.Stopped}
+	r := agents.Report{Outcome: agents.Stopped}
 	if !s.RealServer {
 		return r
 	}

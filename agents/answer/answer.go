@@ -31,7 +31,7 @@ var (
 )
 
 // Metadata describes the agent.
-func (*Agent) Metadata() agents.Metadata {
+func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:    "answer",
 		Summary: "answers a load balancer's probes where the group runs, by TCP and HTTP",
@@ -77,7 +77,7 @@ func (a *Agent) Start(_ context.Context, c *agents.Call) agents.Report {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.open[c.Key()] != nil {
-		return agents.Report{State: agents.Running}
+		return agents.Report{Outcome: agents.Running}
 	}
 	l, err := net.Listen("tcp", ":"+p)
 	if err != nil {
@@ -98,7 +98,7 @@ func (a *Agent) Start(_ context.Context, c *agents.Call) agents.Report {
 			delete(a.open, c.Key())
 		}
 	}()
-	return agents.Report{State: agents.Running}
+	return agents.Report{Outcome: agents.Running}
 }
 
 // mostCallers are listened to at a time, on one port.
@@ -136,7 +136,7 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 			return agents.Fail("stop answering probes: %w", err)
 		}
 	}
-	return agents.Report{State: agents.Stopped}
+	return agents.Report{Outcome: agents.Stopped}
 }
 
 // Monitor says whether this daemon has the port open.
@@ -144,7 +144,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.open[c.Key()] == nil {
-		return agents.Report{State: agents.Stopped}
+		return agents.Report{Outcome: agents.Stopped}
 	}
-	return agents.Report{State: agents.Running}
+	return agents.Report{Outcome: agents.Running}
 }

@@ -21,14 +21,14 @@ func TestAnswer(t *testing.T) {
 	address := "127.0.0.1:" + number
 	a := &Agent{}
 	c := &agents.Call{Group: "web", Resource: config.Resource{Name: "answer", Agent: "answer", Args: []string{number}}}
-	is := func(what string, r agents.Report, want agents.State) {
+	is := func(what string, r agents.Report, want agents.Outcome) {
 		t.Helper()
-		if r.State != want {
-			t.Fatalf("%s: %s %s, want %s", what, r.State, r.Reason, want)
+		if r.Outcome != want {
+			t.Fatalf("%s: %s %s, want %s", what, r.Outcome, r.Reason, want)
 		}
 	}
 	is("a probe before", a.Monitor(t.Context(), c), agents.Stopped)
-	if r := a.Start(t.Context(), c); r.State != agents.Failed || !strings.Contains(r.Reason, "address already in use") {
+	if r := a.Start(t.Context(), c); r.Outcome != agents.Failed || !strings.Contains(r.Reason, "address already in use") {
 		t.Errorf("a start with the port taken: %v", r)
 	}
 	taken.Close()
@@ -70,7 +70,7 @@ func TestSilentCallers(t *testing.T) {
 	free.Close()
 	a := &Agent{}
 	c := &agents.Call{Group: "web", Resource: config.Resource{Name: "answer", Agent: "answer", Args: []string{number}}}
-	if r := a.Start(t.Context(), c); r.State != agents.Running {
+	if r := a.Start(t.Context(), c); r.Outcome != agents.Running {
 		t.Fatal(r)
 	}
 	defer a.Stop(t.Context(), c)

@@ -21,7 +21,7 @@ type Agent struct {
 }
 
 // Metadata describes the agent.
-func (*Agent) Metadata() agents.Metadata {
+func (*Agent) Metadata(r config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:    "Delay",
 		Summary: "waits before going on, at start and at stop",
@@ -31,7 +31,7 @@ func (*Agent) Metadata() agents.Metadata {
 			{Name: "stopdelay", Default: "startdelay", Doc: "seconds a stop takes"},
 			{Name: "mondelay", Default: "0", Doc: "seconds a monitor takes"},
 		},
-		Timing: agents.Timing{Start: 30 * time.Second, Stop: 30 * time.Second, Monitor: 20 * time.Second, Interval: 20 * time.Second},
+		Timing: timing(r),
 	}
 }
 
@@ -79,16 +79,14 @@ func (*Agent) Check(r config.Resource) error {
 	return err
 }
 
-// Timing gives each operation its delay and twenty seconds.
-func (a *Agent) Timing(r config.Resource) agents.Timing {
-	timing := a.Metadata().Timing
+// timing allows each operation its delay plus 20 s. An invalid definition gets the defaults.
+func timing(r config.Resource) agents.Timing {
 	t, err := read(r)
 	if err != nil {
-		return timing
+		return timing(config.Resource{})
 	}
 	const spare = 20 * time.Second
-	timing.Start, timing.Stop, timing.Monitor = t.start+spare, t.stop+spare, t.monitor+spare
-	return timing
+	return agents.Timing{Start: t.start + spare, Stop: t.stop + spare, Monitor: t.monitor + spare, Interval: 20 * time.Second}
 }
 
 func (a *Agent) file(c *agents.Call) string { return filepath.Join(a.Dir, c.Key()) }
@@ -100,7 +98,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("%w", err)
 	}
 	if _, err := os.Stat(a.file(c)); err == nil {
-		return agents.Report{State: agents.Running}
+		return agents.Report{Outcome: agents.Running}
 	}
 	if err := process.Pause(ctx, t.start); err != nil {
 		return agents.Fail("start delay: %w", err)
@@ -111,7 +109,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if err := os.WriteFile(a.file(c), nil, 0o644); err != nil {
 		return agents.Fail("start delay: %w", err)
 	}
-	return agents.Report{State: agents.Running}
+	return agents.Report{Outcome: agents.Running}
 }
 
 // Stop waits if it runs.
@@ -121,7 +119,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("%w", err)
 	}
 	if _, err := os.Stat(a.file(c)); os.IsNotExist(err) {
-		return agents.Report{State: agents.Stopped}
+		return agents.Report{Outcome: agents.Stopped}
 	}
 	if err := process.Pause(ctx, t.stop); err != nil {
 		return agents.Fail("stop delay: %w", err)
@@ -129,7 +127,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	if err := os.Remove(a.file(c)); err != nil && !os.IsNotExist(err) {
 		return agents.Fail("stop delay: %w", err)
 	}
-	return agents.Report{State: agents.Stopped}
+	return agents.Report{Outcome: agents.Stopped}
 }
 
 // Monitor waits and looks.
@@ -144,9 +142,9 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	_, err = os.Stat(a.file(c))
 	switch {
 	case err == nil:
-		return agents.Report{State: agents.Running}
+		return agents.Report{Outcome: agents.Running}
 	case os.IsNotExist(err):
-		return agents.Report{State: agents.Stopped}
+		return agents.Report{Outcome: agents.Stopped}
 	}
 	return agents.Fail("monitor delay: %w", err)
 }

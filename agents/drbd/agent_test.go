@@ -36,7 +36,7 @@ func TestStart(t *testing.T) {
 		name      string
 		recording string
 		steps     func(h *host) map[string]func() process.Output
-		state     agents.State
+		state     agents.Outcome
 		reason    string // holds this
 		asks      string
 		atLeast   time.Duration
@@ -86,8 +86,8 @@ func TestStart(t *testing.T) {
 			a := h.agent()
 			a.meetings.met = map[string]bool{"r0": true}
 			r, took := h.operate(a.Start, 60*time.Second)
-			if r.State != c.state || !strings.Contains(r.Reason, c.reason) {
-				t.Errorf("got %s: %s\nwant %s: …%s", r.State, r.Reason, c.state, c.reason)
+			if r.Outcome != c.state || !strings.Contains(r.Reason, c.reason) {
+				t.Errorf("got %s: %s\nwant %s: …%s", r.Outcome, r.Reason, c.state, c.reason)
 			}
 			if asks := strings.Join(h.asks, "; "); c.asks != "" && asks != c.asks {
 				t.Errorf("asked %s, want %s", asks, c.asks)
@@ -105,7 +105,7 @@ func TestStart(t *testing.T) {
 func TestStartUnmet(t *testing.T) {
 	h := newHost(t, "proc/waiting")
 	a := h.agent()
-	if s := a.Judge(t.Context(), h.call()); s.Rank == 0 {
+	if s := a.CopyState(t.Context(), h.call()); s.Rank == 0 {
 		t.Errorf("it ranks with the best: %+v", s)
 	}
 	synctest.Test(t, func(t *testing.T) {
@@ -114,47 +114,47 @@ func TestStartUnmet(t *testing.T) {
 		meeting := time.AfterFunc(3*time.Second, func() { h.record("proc/target") })
 		defer meeting.Stop()
 		r := a.Start(ctx, h.call()) // drbdadm primary would be an error
-		if r.State != agents.Failed || !strings.Contains(r.Reason, "is being brought up to date") {
+		if r.Outcome != agents.Failed || !strings.Contains(r.Reason, "is being brought up to date") {
 			t.Errorf("got %+v", r)
 		}
 	})
 	h = newHost(t, "proc/waiting")
 	h.answers(map[string]func() process.Output{"drbdadm primary r0": h.becomes("proc/alone")})
 	a = h.agent()
-	if r, took := h.operate(a.Start, 60*time.Second); r.State != agents.Running || took < 5*time.Second || took > 7*time.Second {
+	if r, took := h.operate(a.Start, 60*time.Second); r.Outcome != agents.Running || took < 5*time.Second || took > 7*time.Second {
 		t.Errorf("got %+v after %v", r, took)
 	}
 	// What was Primary here is the newest there is.
 	h.record("proc/waiting")
 	h.answers(map[string]func() process.Output{"drbdadm primary r0": h.becomes("proc/alone")})
-	if r, took := h.operate(a.Start, 60*time.Second); r.State != agents.Running || took > time.Second {
+	if r, took := h.operate(a.Start, 60*time.Second); r.Outcome != agents.Running || took > time.Second {
 		t.Errorf("once more: got %+v after %v", r, took)
 	}
 	// Nobody comes where the peer is StandAlone, and of a short start something has to be left.
 	h = newHost(t, "proc/waiting")
 	h.put("/proc/drbd", strings.Replace(recorded(t, "proc/waiting"), "cs:WFConnection", "cs:StandAlone", 1), 0o644)
 	h.answers(map[string]func() process.Output{"drbdadm primary r0": h.becomes("proc/alone")})
-	if r, took := h.operate(h.agent().Start, 60*time.Second); r.State != agents.Running || took > time.Second {
+	if r, took := h.operate(h.agent().Start, 60*time.Second); r.Outcome != agents.Running || took > time.Second {
 		t.Errorf("StandAlone: got %+v after %v", r, took)
 	}
 	h = newHost(t, "proc/waiting")
 	h.answers(map[string]func() process.Output{"drbdadm primary r0": h.becomes("proc/alone")})
-	if r, took := h.operate(h.agent().Start, 6*time.Second); r.State != agents.Running || took < 3*time.Second {
+	if r, took := h.operate(h.agent().Start, 6*time.Second); r.Outcome != agents.Running || took < 3*time.Second {
 		t.Errorf("a short start: got %+v after %v", r, took)
 	}
 	h = newHost(t, "proc/waiting")
 	a = h.agent()
 	// A meeting counts until the resource is down.
 	h.record("proc/secondary")
-	a.Judge(t.Context(), h.call())
+	a.CopyState(t.Context(), h.call())
 	h.record("proc/waiting")
-	if s := a.Judge(t.Context(), h.call()); s.Rank != 0 {
+	if s := a.CopyState(t.Context(), h.call()); s.Rank != 0 {
 		t.Errorf("it has met its peer and ranks %+v", s)
 	}
 	h.record("proc/down")
-	a.Judge(t.Context(), h.call())
+	a.CopyState(t.Context(), h.call())
 	h.record("proc/waiting")
-	if s := a.Judge(t.Context(), h.call()); s.Rank == 0 {
+	if s := a.CopyState(t.Context(), h.call()); s.Rank == 0 {
 		t.Errorf("it has been down and ranks with the best: %+v", s)
 	}
 }
@@ -170,7 +170,7 @@ func TestStartAfterDeath(t *testing.T) {
 		}
 		return h.becomes("proc/alone")()
 	}})
-	if r, took := h.operate(h.agent().Start, 60*time.Second); r.State != agents.Running || took > 2*time.Second {
+	if r, took := h.operate(h.agent().Start, 60*time.Second); r.Outcome != agents.Running || took > 2*time.Second {
 		t.Errorf("got %+v after %v", r, took)
 	}
 }
@@ -185,7 +185,7 @@ func TestStartWaits(t *testing.T) {
 		defer cancel()
 		done := time.AfterFunc(5*time.Second, func() { h.record("proc/secondary") })
 		defer done.Stop()
-		if r := h.agent().Start(ctx, h.call()); r.State != agents.Running {
+		if r := h.agent().Start(ctx, h.call()); r.Outcome != agents.Running {
 			t.Errorf("got %+v", r)
 		}
 	})
@@ -199,8 +199,8 @@ func TestUnpromotable(t *testing.T) {
 			h := newHost(t, "")
 			h.put("/proc/drbd", strings.Replace(recorded(t, name), "ds:UpToDate", "ds:"+disk, 1), 0o644)
 			r, _ := h.operate(h.agent().Start, 60*time.Second) // drbdadm primary would be an error
-			if r.State != agents.Failed || !strings.Contains(r.Reason, disk) {
-				t.Errorf("%s in %s: got %s: %s", disk, name, r.State, r.Reason)
+			if r.Outcome != agents.Failed || !strings.Contains(r.Reason, disk) {
+				t.Errorf("%s in %s: got %s: %s", disk, name, r.Outcome, r.Reason)
 			}
 		}
 	}
@@ -209,11 +209,11 @@ func TestUnpromotable(t *testing.T) {
 func TestStop(t *testing.T) {
 	h := newHost(t, "proc/connected")
 	h.answers(map[string]func() process.Output{"drbdsetup secondary 0": h.becomes("proc/secondary")})
-	if r, _ := h.operate(h.agent().Stop, 20*time.Second); r.State != agents.Stopped {
+	if r, _ := h.operate(h.agent().Stop, 20*time.Second); r.Outcome != agents.Stopped {
 		t.Errorf("got %+v", r)
 	}
 	for _, recording := range []string{"proc/secondary", "proc/down", "", "proc/outdated"} { // nothing is asked for
-		if r, _ := newHost(t, recording).operate(newHostAgent(t, recording).Stop, 20*time.Second); r.State != agents.Stopped {
+		if r, _ := newHost(t, recording).operate(newHostAgent(t, recording).Stop, 20*time.Second); r.Outcome != agents.Stopped {
 			t.Errorf("%q: got %+v", recording, r)
 		}
 	}
@@ -225,7 +225,7 @@ func TestStopVolumes(t *testing.T) {
 	h.put("/etc/drbd.conf", "", 0o644)
 	h.shown = "resource r0 { _this_host { volume 0 { device minor 0; } volume 1 { device minor 1; } } }"
 	h.answers(map[string]func() process.Output{"drbdsetup secondary 0": func() process.Output { return process.Output{} }, "drbdsetup secondary 1": h.becomes("proc/secondary")})
-	if r, _ := h.operate(h.agent().Stop, 20*time.Second); r.State != agents.Stopped || len(h.asks) != 2 {
+	if r, _ := h.operate(h.agent().Stop, 20*time.Second); r.Outcome != agents.Stopped || len(h.asks) != 2 {
 		t.Errorf("got %+v after %q", r, h.asks)
 	}
 }
@@ -242,7 +242,7 @@ func TestStopHeld(t *testing.T) {
 	h.answers(map[string]func() process.Output{"drbdsetup secondary 0": busy})
 	r, took := h.operate(h.agent().Stop, 20*time.Second)
 	for _, want := range []string{"(-12) Device is held open by someone", "it is held open by the mount of /dev/drbd0 on /export one", "tries)"} {
-		if r.State != agents.Failed || !strings.Contains(r.Reason, want) {
+		if r.Outcome != agents.Failed || !strings.Contains(r.Reason, want) {
 			t.Errorf("got %+v, want %q in it", r, want)
 		}
 	}
@@ -256,7 +256,7 @@ func TestStopHeld(t *testing.T) {
 		}
 		return h.becomes("proc/secondary")()
 	}})
-	if r, _ := h.operate(h.agent().Stop, 20*time.Second); r.State != agents.Stopped {
+	if r, _ := h.operate(h.agent().Stop, 20*time.Second); r.Outcome != agents.Stopped {
 		t.Errorf("got %+v", r)
 	}
 }
@@ -264,7 +264,7 @@ func TestStopHeld(t *testing.T) {
 func TestMonitor(t *testing.T) {
 	for _, c := range []struct {
 		recording string
-		state     agents.State
+		state     agents.Outcome
 		reason    string
 	}{
 		{"", agents.Stopped, "kernel module is not loaded"},
@@ -280,8 +280,8 @@ func TestMonitor(t *testing.T) {
 	} {
 		h := newHost(t, c.recording)
 		r, _ := h.operate(h.agent().Monitor, 10*time.Second)
-		if r.State != c.state || !strings.Contains(r.Reason, c.reason) || c.reason == "" && r.Reason != "" {
-			t.Errorf("%s: got %s: %s\nwant %s: %s", c.recording, r.State, r.Reason, c.state, c.reason)
+		if r.Outcome != c.state || !strings.Contains(r.Reason, c.reason) || c.reason == "" && r.Reason != "" {
+			t.Errorf("%s: got %s: %s\nwant %s: %s", c.recording, r.Outcome, r.Reason, c.state, c.reason)
 		}
 	}
 }
@@ -329,14 +329,14 @@ func TestUnreadableConf(t *testing.T) {
 				call.Resource.Args = c.args
 				return a.Monitor(ctx, call)
 			}, 10*time.Second)
-			if r.State != agents.Running {
+			if r.Outcome != agents.Running {
 				t.Errorf("monitor: %+v", r)
 			}
 			r, _ = h.operate(func(ctx context.Context, call *agents.Call) agents.Report {
 				call.Resource.Args = c.args
 				return a.Stop(ctx, call)
 			}, 20*time.Second)
-			if r.State != agents.Stopped || len(h.asks) != 1 {
+			if r.Outcome != agents.Stopped || len(h.asks) != 1 {
 				t.Errorf("stop: %+v after %q", r, h.asks)
 			}
 		})
@@ -347,7 +347,7 @@ func TestUnreadableConf(t *testing.T) {
 func TestMonitorNine(t *testing.T) {
 	for _, c := range []struct {
 		recording string
-		state     agents.State
+		state     agents.Outcome
 		reason    string
 	}{
 		{"connected", agents.Running, ""},
@@ -365,8 +365,8 @@ func TestMonitorNine(t *testing.T) {
 			return process.Output{Stdout: recorded(t, "nine/"+c.recording+".json")}
 		}
 		r, _ := h.operate(h.agent().Monitor, 10*time.Second)
-		if r.State != c.state || !strings.Contains(r.Reason, c.reason) || c.reason == "" && r.Reason != "" {
-			t.Errorf("%s: got %s: %s\nwant %s: %s", c.recording, r.State, r.Reason, c.state, c.reason)
+		if r.Outcome != c.state || !strings.Contains(r.Reason, c.reason) || c.reason == "" && r.Reason != "" {
+			t.Errorf("%s: got %s: %s\nwant %s: %s", c.recording, r.Outcome, r.Reason, c.state, c.reason)
 		}
 	}
 }
@@ -381,23 +381,23 @@ func TestSplitBrain(t *testing.T) {
 	h.put("/dev/kmsg", log, 0o644)
 	r, _ := h.operate(h.agent().Monitor, 10*time.Second)
 	want := "SPLIT BRAIN: this node and n2 have both written without each other, and DRBD does not connect them. To keep this node's data and throw away what n2 has more, on n2: drbdadm secondary r0; drbdadm disconnect r0; drbdadm connect --discard-my-data r0; then on this node: drbdadm connect r0 (\"unknown connection\" from disconnect: it was not connected; an error of connect: it is connecting already)"
-	if r.State != agents.Soft || !strings.Contains(r.Reason, want) {
-		t.Errorf("got %s: %s", r.State, r.Reason)
+	if r.Outcome != agents.Soft || !strings.Contains(r.Reason, want) {
+		t.Errorf("got %s: %s", r.Outcome, r.Reason)
 	}
 	// The other node may be the one that still waits for a connection.
 	h.record("proc/alone")
 	if r, _ := h.operate(h.agent().Monitor, 10*time.Second); !strings.Contains(r.Reason, "SPLIT BRAIN") {
-		t.Errorf("got %s: %s", r.State, r.Reason)
+		t.Errorf("got %s: %s", r.Outcome, r.Reason)
 	}
 	// It is over when they have connected since.
 	h.put("/dev/kmsg", log+"6,500,9912345,-;drbd r0: conn( WFReportParams -> Connected ) \n", 0o644)
 	if r, _ := h.operate(h.agent().Monitor, 10*time.Second); strings.Contains(r.Reason, "SPLIT BRAIN") {
-		t.Errorf("got %s: %s", r.State, r.Reason)
+		t.Errorf("got %s: %s", r.Outcome, r.Reason)
 	}
 	// Another resource's split brain is not ours.
 	h.put("/dev/kmsg", "1,414,8812401,-;block drbd1: Split-Brain detected but unresolved, dropping connection!\n", 0o644)
 	if r, _ := h.operate(h.agent().Monitor, 10*time.Second); strings.Contains(r.Reason, "SPLIT BRAIN") {
-		t.Errorf("got %s: %s", r.State, r.Reason)
+		t.Errorf("got %s: %s", r.Outcome, r.Reason)
 	}
 	// DRBD 9 writes it in its own way.
 	s := Status{Resource: "r0", Version: "9.2.14", Configured: true, Role: "Secondary", Volumes: []Disk{{}}, Peers: []Peer{{Name: "n2", Connection: "StandAlone"}}}
@@ -414,28 +414,28 @@ func TestSplitBrain(t *testing.T) {
 func TestJudge(t *testing.T) {
 	for _, c := range []struct {
 		recording string
-		want      agents.Standing
+		want      agents.CopyState
 	}{
-		{"proc/connected", agents.Standing{Whole: true, Detail: "r0: Primary, UpToDate; n2: Secondary, UpToDate"}},
-		{"proc/secondary", agents.Standing{Whole: true, Detail: "r0: Secondary, UpToDate; n2: Secondary, UpToDate"}},
-		{"proc/source", agents.Standing{Sole: "r0: this node has the only good copy: n2 is still being brought up to date: 34.5 %, 1044 KiB/s, 42s left", Detail: "r0: Primary, UpToDate; n2: Secondary, Inconsistent, it is brought up to date: 34.5 %, 1044 KiB/s, 42s left"}},
-		{"proc/alone", agents.Standing{Sole: "r0: this node has the only good copy: n2 is not connected (WFConnection), its copy gets older", Detail: "r0: Primary, UpToDate; n2: WFConnection"}},
-		{"proc/consistent", agents.Standing{Rank: 1, Detail: "r0: Secondary, Consistent; n2: WFConnection"}},
-		{"proc/down", agents.Standing{Rank: 1, Detail: "r0: down"}},
-		{"", agents.Standing{Rank: 1, Detail: "r0: down, DRBD's kernel module is not loaded"}},
+		{"proc/connected", agents.CopyState{Whole: true, Detail: "r0: Primary, UpToDate; n2: Secondary, UpToDate"}},
+		{"proc/secondary", agents.CopyState{Whole: true, Detail: "r0: Secondary, UpToDate; n2: Secondary, UpToDate"}},
+		{"proc/source", agents.CopyState{Sole: "r0: this node has the only good copy: n2 is still being brought up to date: 34.5 %, 1044 KiB/s, 42s left", Detail: "r0: Primary, UpToDate; n2: Secondary, Inconsistent, it is brought up to date: 34.5 %, 1044 KiB/s, 42s left"}},
+		{"proc/alone", agents.CopyState{Sole: "r0: this node has the only good copy: n2 is not connected (WFConnection), its copy gets older", Detail: "r0: Primary, UpToDate; n2: WFConnection"}},
+		{"proc/consistent", agents.CopyState{Rank: 1, Detail: "r0: Secondary, Consistent; n2: WFConnection"}},
+		{"proc/down", agents.CopyState{Rank: 1, Detail: "r0: down"}},
+		{"", agents.CopyState{Rank: 1, Detail: "r0: down, DRBD's kernel module is not loaded"}},
 	} {
 		h := newHost(t, c.recording)
-		if got := h.agent().Judge(t.Context(), h.call()); got != c.want {
+		if got := h.agent().CopyState(t.Context(), h.call()); got != c.want {
 			t.Errorf("%s:\n got %+v\nwant %+v", c.recording, got, c.want)
 		}
 	}
 	h := newHost(t, "proc/secondary")
 	os.Remove(filepath.Join(h.root, "/usr/sbin/drbdadm"))
-	if got := h.agent().Judge(t.Context(), h.call()); !strings.Contains(got.Unfit, "install drbd-utils") {
+	if got := h.agent().CopyState(t.Context(), h.call()); !strings.Contains(got.Unfit, "install drbd-utils") {
 		t.Errorf("without programs: %+v", got)
 	}
 	h = newHost(t, "proc/target")
-	if got := h.agent().Judge(t.Context(), h.call()); !strings.Contains(got.Unfit, "9.9 %") || got.Sole != "" {
+	if got := h.agent().CopyState(t.Context(), h.call()); !strings.Contains(got.Unfit, "9.9 %") || got.Sole != "" {
 		t.Errorf("a target: %+v", got)
 	}
 }
@@ -545,8 +545,8 @@ func TestAddressWasAway(t *testing.T) {
 			h.put("/etc/drbd.conf", strings.NewReplacer("HOST", name, "10.77.1.11", c.address).Replace(pairConf), 0o644)
 			h.put("/dev/kmsg", c.log, 0o644)
 			h.do = func(string) process.Output { return process.Output{} }
-			if r, _ := h.operate(h.agent().Monitor, 10*time.Second); r.State != agents.Soft {
-				t.Errorf("monitor: %s: %s", r.State, r.Reason)
+			if r, _ := h.operate(h.agent().Monitor, 10*time.Second); r.Outcome != agents.Soft {
+				t.Errorf("monitor: %s: %s", r.Outcome, r.Reason)
 			}
 			if err := h.agent().Standby(t.Context(), h.call()); err != nil {
 				t.Error(err)

@@ -35,7 +35,7 @@ var (
 )
 
 // Metadata describes the agent.
-func (*Agent) Metadata() agents.Metadata {
+func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:    "drbddisk",
 		Summary: "a DRBD resource, Primary where the group runs",
@@ -174,8 +174,8 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		}
 	}
 	report := a.Monitor(ctx, c)
-	if report.State == agents.Soft { // it is the monitor's to complain
-		report.State = agents.Running
+	if report.Outcome == agents.Soft { // it is the monitor's to complain
+		report.Outcome = agents.Running
 	}
 	return report
 }
@@ -189,7 +189,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	}
 	k := a.kernel(c)
 	if idle, _ := k.idle(); idle {
-		return agents.Report{State: agents.Stopped}
+		return agents.Report{Outcome: agents.Stopped}
 	}
 	all, err := present(ctx, k, d)
 	if err != nil {
@@ -200,7 +200,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 			return agents.Fail("stop: %w", err)
 		}
 	}
-	return agents.Report{State: agents.Stopped}
+	return agents.Report{Outcome: agents.Stopped}
 }
 
 // Monitor says Running where this node is Primary and the data is safe on both,
@@ -212,13 +212,13 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	}
 	k := a.kernel(c)
 	if idle, why := k.idle(); idle {
-		return agents.Report{State: agents.Stopped, Reason: why}
+		return agents.Report{Outcome: agents.Stopped, Reason: why}
 	}
 	all, err := present(ctx, k, d)
 	if err != nil {
 		return agents.Fail("monitor: %w", err)
 	}
-	report := agents.Report{State: agents.Stopped}
+	report := agents.Report{Outcome: agents.Stopped}
 	var primaries, others, reasons []string
 	for _, s := range all {
 		a.meetings.seen(&s)
@@ -237,8 +237,8 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		if text != "" {
 			reasons = append(reasons, s.Resource+": "+text)
 		}
-		if rank(state) > rank(report.State) {
-			report.State = state
+		if rank(state) > rank(report.Outcome) {
+			report.Outcome = state
 		}
 	}
 	report.Reason = strings.Join(reasons, "; ")
@@ -271,8 +271,8 @@ func present(ctx context.Context, k *Kernel, d definition) ([]Status, error) {
 }
 
 // rank orders states: of several resources the worst counts.
-func rank(s agents.State) int {
-	return slices.Index([]agents.State{agents.Stopped, agents.Running, agents.Soft, agents.Failed}, s)
+func rank(s agents.Outcome) int {
+	return slices.Index([]agents.Outcome{agents.Stopped, agents.Running, agents.Soft, agents.Failed}, s)
 }
 
 // Stands reports whether a resource of a group stands for a resource of

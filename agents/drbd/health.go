@@ -8,7 +8,7 @@ import (
 )
 
 // health is what a monitor says of a resource.
-func (s *Status) health() (agents.State, string) {
+func (s *Status) health() (agents.Outcome, string) {
 	switch {
 	case !s.Configured:
 		return agents.Stopped, "it is not up"

@@ -8,25 +8,25 @@ import (
 	"haven/agents"
 )
 
-var _ agents.Judge = (*Agent)(nil)
+var _ agents.Replicated = (*Agent)(nil)
 
 // Judge says what this node's copy is worth: whether the group could be started
 // here, and whether another node could take it over from here.
-func (a *Agent) Judge(ctx context.Context, c *agents.Call) agents.Standing {
+func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState {
 	d, err := read(c.Resource)
 	if err != nil {
-		return agents.Standing{Detail: err.Error()}
+		return agents.CopyState{Detail: err.Error()}
 	}
 	k := a.kernel(c)
 	if _, err := k.program("drbdadm"); err != nil {
-		return agents.Standing{Unfit: err.Error()}
+		return agents.CopyState{Unfit: err.Error()}
 	}
 	all, err := k.Status(ctx, d.names...)
 	if err != nil {
 		// A start would fail in the same way, with the same words; that it is not known is no verdict.
-		return agents.Standing{Rank: 1, Detail: err.Error()}
+		return agents.CopyState{Rank: 1, Detail: err.Error()}
 	}
-	var out agents.Standing
+	var out agents.CopyState
 	var unfit, sole, detail []string
 	out.Whole = len(all) > 0
 	for i := range all {
@@ -47,8 +47,8 @@ func (a *Agent) Judge(ctx context.Context, c *agents.Call) agents.Standing {
 
 // standing judges one resource. A copy that has not met its peer since it came up
 // may be older than it says.
-func (s *Status) standing(met bool) agents.Standing {
-	out := agents.Standing{Detail: s.String()}
+func (s *Status) standing(met bool) agents.CopyState {
+	out := agents.CopyState{Detail: s.String()}
 	if !s.Configured {
 		out.Rank = 1 // a start brings it up, and learns then what it has
 		return out

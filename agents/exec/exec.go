@@ -38,7 +38,7 @@ var (
 )
 
 // Metadata describes the agent.
-func (*Agent) Metadata() agents.Metadata {
+func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:    "exec",
 		Summary: "one command, kept running and watched",
@@ -250,7 +250,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	}
 	if found {
 		if !old.Ended() {
-			if r := a.verdict(ctx, c, d); r.State == agents.Running {
+			if r := a.verdict(ctx, c, d); r.Outcome == agents.Running {
 				return r
 			}
 		}
@@ -298,7 +298,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		case !errors.Is(err, context.DeadlineExceeded):
 			return agents.Fail("start: %w", err)
 		}
-		if r := a.verdict(ctx, c, d); r.State == agents.Running && !s.Ended() {
+		if r := a.verdict(ctx, c, d); r.Outcome == agents.Running && !s.Ended() {
 			return r
 		}
 		wait = min(max(2*wait, 50*time.Millisecond), time.Second)
@@ -308,7 +308,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 // verdict asks the check.
 func (a *Agent) verdict(ctx context.Context, c *agents.Call, d definition) agents.Report {
 	if d.check.Path == "" {
-		return agents.Report{State: agents.Running}
+		return agents.Report{Outcome: agents.Running}
 	}
 	check := d.check
 	check.Env = append(check.Env, "HAVEN_GROUP="+c.Group, "HAVEN_RESOURCE="+c.Resource.Name)
@@ -319,7 +319,7 @@ func (a *Agent) verdict(ctx context.Context, c *agents.Call, d definition) agent
 	case out.Exit != 0:
 		return agents.Fail("check %q: exit code %d: %s", c.Resource.Params["check"], out.Exit, out.Tail())
 	}
-	return agents.Report{State: agents.Running}
+	return agents.Report{Outcome: agents.Running}
 }
 
 // Stop sends SIGTERM to everything the command has started, and SIGKILL to
@@ -334,12 +334,12 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("stop: %w", err)
 	}
 	if !found {
-		return agents.Report{State: agents.Stopped}
+		return agents.Report{Outcome: agents.Stopped}
 	}
 	if err := a.end(ctx, c, s, d.endWait); err != nil {
 		return agents.Fail("stop: %w", err)
 	}
-	return agents.Report{State: agents.Stopped}
+	return agents.Report{Outcome: agents.Stopped}
 }
 
 // end ends a service and all it has started, and forgets it.
@@ -392,7 +392,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("monitor: %w", err)
 	}
 	if !found {
-		return agents.Report{State: agents.Stopped}
+		return agents.Report{Outcome: agents.Stopped}
 	}
 	if s.Ended() {
 		members, err := s.scope().Members()
@@ -402,7 +402,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		case len(members) > 0:
 			return agents.Fail("the command has ended but processes it has started are alive, among them %s", members[0])
 		}
-		return agents.Report{State: agents.Stopped, Reason: "the command has ended: " + s.tail(d.log)}
+		return agents.Report{Outcome: agents.Stopped, Reason: "the command has ended: " + s.tail(d.log)}
 	}
 	if info, err := os.Stat(d.log); err == nil && info.Size() > logLimit {
 		_ = os.Truncate(d.log, 0) // the command appends, so it goes on at the beginning

@@ -43,7 +43,6 @@ var (
 	_ agents.Waiter   = (*Agent)(nil)
 	_ agents.Needer   = (*Agent)(nil)
 	_ agents.Verifier = (*Agent)(nil)
-	_ agents.Excluder = (*Agent)(nil)
 )
 
 // New makes the agent of this machine.
@@ -52,8 +51,8 @@ func New() *Agent {
 }
 
 // Metadata describes the agent.
-func (*Agent) Metadata() agents.Metadata {
-	return agents.Metadata{
+func (*Agent) Metadata(r config.Resource) agents.Metadata {
+	m := agents.Metadata{
 		Name:    "Filesystem",
 		Summary: "a mounted file system",
 		Usage:   "Filesystem::device::directory[::fstype[::options]]",
@@ -70,6 +69,14 @@ func (*Agent) Metadata() agents.Metadata {
 		Timing:    agents.Timing{Start: 60 * time.Second, Stop: 60 * time.Second, Monitor: 40 * time.Second, Interval: 20 * time.Second},
 		Exclusive: true,
 	}
+	switch d, err := read(r); {
+	case err != nil: // assume storage, to be safe
+	case d.exclusive():
+		m.Claims = []string{d.device, d.directory}
+	default: // network and cluster file systems, bind mounts, tmpfs
+		m.Exclusive, m.Shareable = false, true
+	}
+	return m
 }
 
 // Check reads the definition.
@@ -98,22 +105,6 @@ func (a *Agent) note(c *agents.Call, made int) {
 	if err != nil {
 		c.Log.Warn("what was mounted could not be noted", "group", c.Group, "resource", c.Resource.Name, "error", err)
 	}
-}
-
-// Exclusive reports whether the definition is one of storage: what a server
-// shares, what is bound and what is in memory may be in two places.
-func (*Agent) Exclusive(r config.Resource) bool {
-	d, err := read(r)
-	return err != nil || d.exclusive()
-}
-
-// Claims are the device, by whatever name the definition gives it, and the directory.
-func (*Agent) Claims(r config.Resource) []string {
-	d, err := read(r)
-	if err != nil || !d.exclusive() {
-		return nil
-	}
-	return []string{d.device, d.directory}
 }
 
 // Lacks says that a program, the kernel's part or the device is missing. It looks at no

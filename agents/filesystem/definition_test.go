@@ -87,7 +87,7 @@ func TestDefinition(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s %v: %s, want %s", c.args, c.params, got, c.want)
 		}
-		if New().Exclusive(r) != d.exclusive() {
+		if New().Metadata(r).Exclusive != d.exclusive() {
 			t.Errorf("%s: the agent says otherwise", c.args)
 		}
 	}
@@ -246,10 +246,10 @@ func TestBoundNFS(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := &agents.Call{Resource: config.Resource{Args: []string{dir + "/x/www", dir + "/bound", "none", "bind"}}, Runner: kernel, Log: slog.New(slog.DiscardHandler)}
-	want := func(what string, operation func(context.Context, *agents.Call) agents.Report, state agents.State, mounts int) {
+	want := func(what string, operation func(context.Context, *agents.Call) agents.Report, state agents.Outcome, mounts int) {
 		t.Helper()
-		if r := operation(t.Context(), c); r.State != state || len(kernel.lines) != mounts {
-			t.Fatalf("%s: %s (%s), want %s; mounted:\n%s", what, r.State, r.Reason, state, strings.Join(kernel.lines, ""))
+		if r := operation(t.Context(), c); r.Outcome != state || len(kernel.lines) != mounts {
+			t.Fatalf("%s: %s (%s), want %s; mounted:\n%s", what, r.Outcome, r.Reason, state, strings.Join(kernel.lines, ""))
 		}
 	}
 	want("probe", a.Monitor, agents.Stopped, 2)

@@ -31,13 +31,13 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	on := here.mounts.at(d.directory)
 	if slices.ContainsFunc(on, func(m mount) bool { return x.is(d, m) }) {
 		r := a.verdict(d, x, here.mounts)
-		if r.State == agents.Running && d.check >= readable && !c.Probe {
+		if r.Outcome == agents.Running && d.check >= readable && !c.Probe {
 			if err := a.use(ctx, c, d, x); err != nil {
 				return agents.Fail("%w", err)
 			}
 		}
-		if r.State == agents.Running && x.missing != nil {
-			return agents.Report{State: agents.Soft, Reason: fmt.Sprintf("it is mounted, but its device cannot be found any more: %v", x.missing)}
+		if r.Outcome == agents.Running && x.missing != nil {
+			return agents.Report{Outcome: agents.Soft, Reason: fmt.Sprintf("it is mounted, but its device cannot be found any more: %v", x.missing)}
 		}
 		return r
 	}
@@ -55,9 +55,9 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		}
 	}
 	if len(on) > 0 {
-		return agents.Report{State: agents.Stopped, Reason: fmt.Sprintf("something else is mounted on %s: %s", d.directory, on[len(on)-1])}
+		return agents.Report{Outcome: agents.Stopped, Reason: fmt.Sprintf("something else is mounted on %s: %s", d.directory, on[len(on)-1])}
 	}
-	return agents.Report{State: agents.Stopped}
+	return agents.Report{Outcome: agents.Stopped}
 }
 
 // verdict looks at the mount in the table.
@@ -86,7 +86,7 @@ func (a *Agent) verdict(d definition, x device, t table) agents.Report {
 	case has(m.options, "ro"):
 		return agents.Fail("%s has been remounted read-only", d.directory)
 	}
-	return agents.Report{State: agents.Running}
+	return agents.Report{Outcome: agents.Running}
 }
 
 // statusFile is what a monitor writes.

@@ -39,7 +39,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 		switch {
 		case done:
 			_ = os.Remove(a.file(c))
-			return agents.Report{State: agents.Stopped}
+			return agents.Report{Outcome: agents.Stopped}
 		case ctx.Err() != nil:
 			return s.failure(ctx, err)
 		case err != nil:
@@ -290,7 +290,7 @@ func (s *stopper) failure(ctx context.Context, err error) agents.Report {
 	if err != nil {
 		text += "; " + err.Error()
 	}
-	return agents.Report{State: agents.Failed, Reason: text}
+	return agents.Report{Outcome: agents.Failed, Reason: text}
 }
 
 // some are the first few of a list.

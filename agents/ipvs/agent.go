@@ -34,7 +34,7 @@ var (
 )
 
 // Metadata describes the agent.
-func (*Agent) Metadata() agents.Metadata {
+func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:    "ipvs",
 		Summary: "a director: virtual services, balanced by the kernel over checked real servers",
@@ -94,7 +94,7 @@ func Start(ctx context.Context, d Directors, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
-	return agents.Report{State: agents.Running, Reason: complaint}
+	return agents.Report{Outcome: agents.Running, Reason: complaint}
 }
 
 func Stop(ctx context.Context, d Directors, c *agents.Call) agents.Report {
@@ -104,7 +104,7 @@ func Stop(ctx context.Context, d Directors, c *agents.Call) agents.Report {
 	if err := d.Stop(ctx, c.Group, c.Resource.Name); err != nil {
 		return agents.Fail("%w", err)
 	}
-	return agents.Report{State: agents.Stopped}
+	return agents.Report{Outcome: agents.Stopped}
 }
 
 func Monitor(ctx context.Context, d Directors, c *agents.Call) agents.Report {
@@ -116,7 +116,7 @@ func Monitor(ctx context.Context, d Directors, c *agents.Call) agents.Report {
 	case err != nil:
 		return agents.Fail("%w", err)
 	case !running:
-		return agents.Report{State: agents.Stopped}
+		return agents.Report{Outcome: agents.Stopped}
 	}
-	return agents.Report{State: agents.Running, Reason: complaint}
+	return agents.Report{Outcome: agents.Running, Reason: complaint}
 }

@@ -31,15 +31,15 @@ type Agent struct {
 }
 
 var (
-	_ agents.Agent    = (*Agent)(nil)
-	_ agents.Suiter   = (*Agent)(nil)
-	_ agents.Needer   = (*Agent)(nil)
-	_ agents.Verifier = (*Agent)(nil)
+	_ agents.Agent     = (*Agent)(nil)
+	_ agents.Validator = (*Agent)(nil)
+	_ agents.Needer    = (*Agent)(nil)
+	_ agents.Verifier  = (*Agent)(nil)
 )
 
 // Metadata describes the agent. Its timing is that of a script, which may serve in
 // its place on some node.
-func (*Agent) Metadata() agents.Metadata {
+func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:    "ldirectord",
 		Summary: "directors that an ldirectord.cf describes",
@@ -97,7 +97,7 @@ func (a *Agent) Lacks(ctx context.Context, c *agents.Call) string {
 }
 
 // Suits says what is wrong with this node's file.
-func (a *Agent) Suits(r config.Resource) error {
+func (a *Agent) Validate(r config.Resource) error {
 	path, err := a.Path(r)
 	if err != nil {
 		return nil // Lacks says it
@@ -144,7 +144,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 // the director with it.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	report := ipvs.Stop(ctx, a.Directors, c)
-	if s, ok := a.instead(c.Resource); ok && (a.Directors == nil || report.State == agents.Stopped) {
+	if s, ok := a.instead(c.Resource); ok && (a.Directors == nil || report.Outcome == agents.Stopped) {
 		return s.Stop(ctx, c)
 	}
 	return report
@@ -158,7 +158,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	}
 	if a.Directors != nil {
 		if running, complaint, err := a.Directors.Monitor(ctx, c.Group, c.Resource.Name, c.Probe); err == nil && running {
-			return agents.Report{State: agents.Running, Reason: complaint}
+			return agents.Report{Outcome: agents.Running, Reason: complaint}
 		}
 	}
 	return s.Monitor(ctx, c)

@@ -40,12 +40,12 @@ func (a *Agent) key() string { return a.Provider + ":" + a.Type }
 
 // Metadata is what the agent says of itself. It runs the agent when that has
 // not been asked before.
-func (a *Agent) Metadata() agents.Metadata {
+func (a *Agent) Metadata(config.Resource) agents.Metadata {
 	m := agents.Metadata{
 		Name:      a.name(),
 		Summary:   "OCF resource agent " + a.path(),
 		Usage:     a.name() + "[::parameter=value…]",
-		Timing:    a.Timing(config.Resource{}),
+		Timing:    a.timing(),
 		Exclusive: agents.IsStorage(a.Type),
 	}
 	known, err := a.tree.Metadata(context.Background(), a.Provider, a.Type)
@@ -69,7 +69,7 @@ func (a *Agent) Metadata() agents.Metadata {
 // Timing is agents.ScriptTiming, raised to what the agent's meta-data suggests. For an
 // agent of the catalog that is what stands there, so that every node comes to
 // the same values, whatever version it has, and also where it has none.
-func (a *Agent) Timing(config.Resource) agents.Timing {
+func (a *Agent) timing() agents.Timing {
 	if a.wrapped != nil {
 		return agents.ScriptTiming // as of the script, which other nodes may have
 	}
@@ -168,7 +168,7 @@ func (a *Agent) Check(r config.Resource) error {
 }
 
 // Suits holds the parameters against the agent's meta-data, where there are any.
-func (a *Agent) Suits(r config.Resource) error {
+func (a *Agent) Validate(r config.Resource) error {
 	given, err := a.params(r)
 	if err != nil {
 		return err
@@ -242,7 +242,7 @@ func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
 	case a.wrapped != nil:
 		return nil
 	}
-	now, suggested := a.Timing(r), raise(m.hints())
+	now, suggested := a.timing(), raise(m.hints())
 	for _, t := range []struct {
 		name                 string
 		written, use, wanted time.Duration
@@ -336,7 +336,7 @@ func (a *Agent) interval(r config.Resource) time.Duration {
 	if r.MonitorInterval > 0 {
 		return r.MonitorInterval
 	}
-	return a.Timing(r).Interval
+	return a.timing().Interval
 }
 
 // milliseconds writes a time for an agent, which thinks in whole seconds: what
@@ -411,9 +411,9 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	case err != nil:
 		return agents.Fail("%w", err)
 	case result == success:
-		return agents.Report{State: agents.Running}
+		return agents.Report{Outcome: agents.Running}
 	case result == degraded:
-		return agents.Report{State: agents.Running, Reason: text}
+		return agents.Report{Outcome: agents.Running, Reason: text}
 	}
 	if result == misconfigured {
 		text += "; it would fail like this on every node: its definition has to be changed"
@@ -421,14 +421,14 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if result.lacks() {
 		idle := *c
 		idle.Idle = true
-		if r := a.Monitor(ctx, &idle); r.State == agents.Unable {
-			return agents.Report{State: agents.Unable, Reason: text}
+		if r := a.Monitor(ctx, &idle); r.Outcome == agents.Unable {
+			return agents.Report{Outcome: agents.Unable, Reason: text}
 		}
 	}
 	if result.hard() && result != misconfigured {
 		text += "; on this node another try would not help"
 	}
-	return agents.Report{State: agents.Failed, Reason: text}
+	return agents.Report{Outcome: agents.Failed, Reason: text}
 }
 
 // Stop stops it. Only 0 is a good stop: an agent that cannot look, as for want
@@ -439,18 +439,18 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	case err != nil:
 		return agents.Fail("%w", err)
 	case result == success:
-		return agents.Report{State: agents.Stopped}
+		return agents.Report{Outcome: agents.Stopped}
 	case result == notRunning:
 		probe := *c
 		probe.Probe = true
-		if r := a.Monitor(ctx, &probe); r.State != agents.Stopped && r.State != agents.Unable {
-			return agents.Fail("%s; and after that: %s, %s", text, r.State, r.Reason)
+		if r := a.Monitor(ctx, &probe); r.Outcome != agents.Stopped && r.Outcome != agents.Unable {
+			return agents.Fail("%s; and after that: %s, %s", text, r.Outcome, r.Reason)
 		}
-		return agents.Report{State: agents.Stopped}
+		return agents.Report{Outcome: agents.Stopped}
 	case result.lacks():
-		return agents.Report{State: agents.Unable, Reason: text}
+		return agents.Report{Outcome: agents.Unable, Reason: text}
 	}
-	return agents.Report{State: agents.Failed, Reason: text}
+	return agents.Report{Outcome: agents.Failed, Reason: text}
 }
 
 // Monitor asks the agent how it is.
@@ -460,21 +460,21 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	case err != nil:
 		return agents.Fail("%w", err)
 	case result == success:
-		return agents.Report{State: agents.Running}
+		return agents.Report{Outcome: agents.Running}
 	case result == notRunning && c.Probe:
-		return agents.Report{State: agents.Stopped}
+		return agents.Report{Outcome: agents.Stopped}
 	case result == notRunning:
-		return agents.Report{State: agents.Stopped, Reason: text}
+		return agents.Report{Outcome: agents.Stopped, Reason: text}
 	case result == degraded, result == degradedPromoted:
-		return agents.Report{State: agents.Soft, Reason: text}
+		return agents.Report{Outcome: agents.Soft, Reason: text}
 	case result == promoted:
-		return agents.Report{State: agents.Soft, Reason: text + ": it says that it has been promoted, which Haven does not do with OCF agents"}
+		return agents.Report{Outcome: agents.Soft, Reason: text + ": it says that it has been promoted, which Haven does not do with OCF agents"}
 	case result == unimplemented && !c.Probe:
-		return agents.Report{State: agents.Soft, Reason: text + ": it cannot be monitored"}
+		return agents.Report{Outcome: agents.Soft, Reason: text + ": it cannot be monitored"}
 	case result.lacks() && (c.Probe || c.Idle) && c.Brings(""):
-		return agents.Report{State: agents.Stopped, Reason: text} // as long as the earlier resources do not run
+		return agents.Report{Outcome: agents.Stopped, Reason: text} // as long as the earlier resources do not run
 	case result.lacks() && (c.Probe || c.Idle), result == notInstalled:
-		return agents.Report{State: agents.Unable, Reason: text}
+		return agents.Report{Outcome: agents.Unable, Reason: text}
 	}
-	return agents.Report{State: agents.Failed, Reason: text}
+	return agents.Report{Outcome: agents.Failed, Reason: text}
 }

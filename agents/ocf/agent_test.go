@@ -115,7 +115,7 @@ func TestExitCodes(t *testing.T) {
 	a := find(t, tree(t, "acme:thing"), "ocf:acme:thing")
 	const start, probe = 0, 3
 	run, stopped, soft, failed, unable := agents.Running, agents.Stopped, agents.Soft, agents.Failed, agents.Unable
-	for exit, want := range map[int][4]agents.State{
+	for exit, want := range map[int][4]agents.Outcome{
 		0:   {run, stopped, run, run},
 		1:   {failed, failed, failed, failed},
 		2:   {unable, unable, failed, unable},
@@ -140,8 +140,8 @@ func TestExitCodes(t *testing.T) {
 			c.Probe = i == probe
 			r := do(t.Context(), c)
 			w := want[i]
-			if r.State != w {
-				t.Errorf("code %d, %d: %s (%s), want %s", exit, i, r.State, r.Reason, w)
+			if r.Outcome != w {
+				t.Errorf("code %d, %d: %s (%s), want %s", exit, i, r.Outcome, r.Reason, w)
 			}
 			if (w == failed || w == soft || w == unable) && (!strings.Contains(r.Reason, "the last") || strings.Contains(r.Reason, "noise") || strings.Contains(r.Reason, "first")) {
 				t.Errorf("code %d: reason %q", exit, r.Reason)
@@ -159,7 +159,7 @@ func TestExitCodes(t *testing.T) {
 // TestStopSaysNotRunning: 7 is no answer to a stop, so it is asked whether that is so.
 func TestStopSaysNotRunning(t *testing.T) {
 	a := find(t, tree(t, "acme:thing"), "ocf:acme:thing")
-	for exit, want := range map[int]agents.State{7: agents.Stopped, 0: agents.Failed, 1: agents.Failed, 190: agents.Failed, 5: agents.Stopped} {
+	for exit, want := range map[int]agents.Outcome{7: agents.Stopped, 0: agents.Failed, 1: agents.Failed, 190: agents.Failed, 5: agents.Stopped} {
 		runner := &fakeRunner{func(_ context.Context, c process.Command) (process.Output, error) {
 			if c.Args[0] == "stop" {
 				return process.Output{Exit: 7}, nil
@@ -167,7 +167,7 @@ func TestStopSaysNotRunning(t *testing.T) {
 			return process.Output{Exit: exit}, nil
 		}}
 		r := a.Stop(t.Context(), &agents.Call{Group: "g", Runner: runner, Resource: config.Resource{Name: "r", Agent: "ocf:acme:thing"}})
-		if r.State != want {
+		if r.Outcome != want {
 			t.Errorf("monitor %d after it: %+v, want %s", exit, r, want)
 		}
 	}
@@ -181,7 +181,7 @@ func TestKilledCall(t *testing.T) {
 	}}
 	c := &agents.Call{Group: "g", Runner: runner, Resource: config.Resource{Name: "r", Agent: "ocf:acme:thing"}}
 	for _, do := range []func(context.Context, *agents.Call) agents.Report{a.Start, a.Stop, a.Monitor} {
-		if r := do(t.Context(), c); r.State != agents.Failed || !strings.Contains(r.Reason, "timed out after 9s; the last it said: INFO: waiting for the disk") {
+		if r := do(t.Context(), c); r.Outcome != agents.Failed || !strings.Contains(r.Reason, "timed out after 9s; the last it said: INFO: waiting for the disk") {
 			t.Errorf("got %+v", r)
 		}
 	}
@@ -229,7 +229,7 @@ func TestCheck(t *testing.T) {
 		a := find(t, tr, c.agent)
 		err := a.Check(r)
 		if err == nil {
-			err = agents.Suits(a, r)
+			err = agents.Validate(a, r)
 		}
 		if c.wrong == "" && err != nil || c.wrong != "" && (err == nil || !strings.Contains(err.Error(), c.wrong)) {
 			t.Errorf("%v %v: got %v, want %q", c.args, c.params, err, c.wrong)
@@ -325,7 +325,7 @@ func TestMetadataIsRemembered(t *testing.T) {
 		t.Errorf("asked %d times", asked)
 	}
 	a := find(t, tr, "ocf:acme:thing")
-	if err := agents.Suits(a, config.Resource{Agent: "ocf:acme:thing", Args: []string{"any=thing"}}); err != nil {
+	if err := agents.Validate(a, config.Resource{Agent: "ocf:acme:thing", Args: []string{"any=thing"}}); err != nil {
 		t.Errorf("without meta-data: %v", err)
 	}
 	if got := verify(a, config.Resource{Agent: "ocf:acme:thing"}); !strings.Contains(got, "its parameters cannot be checked: ask "+tr.Root) {
@@ -363,7 +363,7 @@ func TestTiming(t *testing.T) {
 	s := time.Second
 	tr := tree(t, "acme:thing", "heartbeat:exportfs")
 	timing := func(name string) agents.Timing {
-		return find(t, tr, name).(agents.Timer).Timing(config.Resource{})
+		return find(t, tr, name).Metadata(config.Resource{}).Timing
 	}
 	if got, want := timing("ocf:acme:thing"), (agents.Timing{Start: 60 * s, Stop: 120 * s, Monitor: 45 * s, Interval: 15 * s}); got != want {
 		t.Errorf("from meta-data: %+v, want %+v", got, want)
@@ -399,7 +399,7 @@ func TestLacksUntilMounted(t *testing.T) {
 	runner := &fakeRunner{func(context.Context, process.Command) (process.Output, error) { return process.Output{Exit: 5}, nil }}
 	for _, c := range []struct {
 		earlier       config.Resource
-		start, probed agents.State
+		start, probed agents.Outcome
 	}{
 		{config.Resource{Agent: "IPaddr2", Address: true, Args: []string{"10.0.0.100"}}, agents.Unable, agents.Unable},
 		{config.Resource{Agent: "Filesystem", Args: []string{"/dev/sdb1", "/srv"}}, agents.Failed, agents.Stopped},
@@ -408,7 +408,7 @@ func TestLacksUntilMounted(t *testing.T) {
 		call := &agents.Call{Group: "g", Runner: runner, Earlier: []config.Resource{c.earlier}, Resource: config.Resource{Name: "r", Agent: "ocf:acme:thing"}}
 		start := a.Start(t.Context(), call)
 		call.Probe = true
-		if probed := a.Monitor(t.Context(), call); start.State != c.start || probed.State != c.probed {
+		if probed := a.Monitor(t.Context(), call); start.Outcome != c.start || probed.Outcome != c.probed {
 			t.Errorf("after %s: start %+v, probe %+v", c.earlier.Agent, start, probed)
 		}
 	}
@@ -464,7 +464,7 @@ func TestWrappers(t *testing.T) {
 		if err != nil || strings.Join(got, " ") != c.want {
 			t.Errorf("%s: %q, %v; want %q", c.word, got, err, c.want)
 		}
-		if timing := a.(agents.Timer).Timing(r); timing != agents.ScriptTiming {
+		if timing := a.Metadata(r).Timing; timing != agents.ScriptTiming {
 			t.Errorf("%s: timing %+v is not the script's", c.word, timing)
 		}
 	}

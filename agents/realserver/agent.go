@@ -30,7 +30,7 @@ var (
 )
 
 // Metadata describes the agent.
-func (*Agent) Metadata() agents.Metadata {
+func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:    "realserver",
 		Summary: "a director's address on lo where the group does not run, so that the node is a real server",
@@ -62,7 +62,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Fail("start %s: %w", c.Resource.Name, err)
 	}
-	return agents.Report{State: agents.Running}
+	return agents.Report{Outcome: agents.Running}
 }
 
 // Stop puts the addresses on lo: this node is a real server again. Not being
@@ -79,9 +79,9 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 		if lifted, err2 := a.Host.Lifted(c.Key()); err2 != nil || len(lifted) > 0 {
 			return agents.Fail("stop %s: %w", c.Resource.Name, errors.Join(err, err2)) // it could not even be written down
 		}
-		return agents.Report{State: agents.Stopped, Reason: "this node is no real server: " + err.Error()}
+		return agents.Report{Outcome: agents.Stopped, Reason: "this node is no real server: " + err.Error()}
 	}
-	return agents.Report{State: agents.Stopped}
+	return agents.Report{Outcome: agents.Stopped}
 }
 
 // Monitor looks whether the addresses are off lo. Without anything on lo either,
@@ -96,10 +96,10 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("monitor %s: %w", c.Resource.Name, err)
 	}
 	if len(lifted) == 0 {
-		return agents.Report{State: agents.Stopped}
+		return agents.Report{Outcome: agents.Stopped}
 	}
 	if c.Probe {
-		return agents.Report{State: agents.Running}
+		return agents.Report{Outcome: agents.Running}
 	}
 	var wrong []string
 	for _, x := range addrs {
@@ -114,9 +114,9 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 		}
 	}
 	if len(wrong) > 0 {
-		return agents.Report{State: agents.Failed, Reason: strings.Join(wrong, "; ")}
+		return agents.Report{Outcome: agents.Failed, Reason: strings.Join(wrong, "; ")}
 	}
-	return agents.Report{State: agents.Running}
+	return agents.Report{Outcome: agents.Running}
 }
 
 // Stands says that every realserver does something where it does not run.

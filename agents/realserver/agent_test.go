@@ -172,10 +172,10 @@ func (n *node) address(params ...string) *agents.Call {
 	return c
 }
 
-func (n *node) want(state agents.State, r agents.Report, reason string) {
+func (n *node) want(state agents.Outcome, r agents.Report, reason string) {
 	n.t.Helper()
-	if r.State != state || !strings.Contains(r.Reason, reason) {
-		n.t.Fatalf("got %s (%s), want %s (%s)", r.State, r.Reason, state, reason)
+	if r.Outcome != state || !strings.Contains(r.Reason, reason) {
+		n.t.Fatalf("got %s (%s), want %s (%s)", r.Outcome, r.Reason, state, reason)
 	}
 }
 
@@ -258,7 +258,7 @@ func TestSupport(t *testing.T) {
 	n.want(agents.Running, n.ip.Start(ctx, c), "")
 	n.want(agents.Running, n.ip.Monitor(ctx, c), "")
 	for _, armed := range n.ip.Arm(ctx, []config.Resource{c.Resource}, c.Lifetime, true) {
-		if armed.Err != nil || armed.Mended != "" {
+		if armed.Err != nil || armed.Fixed != "" {
 			t.Errorf("armed: %+v", armed)
 		}
 	}
@@ -338,7 +338,7 @@ func TestDaemonDies(t *testing.T) {
 	c.Lifetime = func() (time.Duration, error) { return time.Second, nil }
 	n.want(agents.Running, n.ip.Start(ctx, c), "")
 	n.restart(n.self.Host.Dir)
-	for end := time.Now().Add(5 * time.Second); n.ip.Monitor(ctx, c).State != agents.Stopped; <-time.After(10 * time.Millisecond) {
+	for end := time.Now().Add(5 * time.Second); n.ip.Monitor(ctx, c).Outcome != agents.Stopped; <-time.After(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("the address does not expire")
 		}
@@ -365,7 +365,7 @@ func TestContested(t *testing.T) {
 	}
 	// The answer has ten milliseconds to come: a busy machine may miss them.
 	r := n.ip.Start(t.Context(), c)
-	for tries := 1; r.State == agents.Running && tries < 20; tries++ {
+	for tries := 1; r.Outcome == agents.Running && tries < 20; tries++ {
 		n.want(agents.Stopped, n.ip.Stop(t.Context(), c), "")
 		r = n.ip.Start(t.Context(), c)
 	}

@@ -40,7 +40,7 @@ func (s *Scripts) New(path string, kind agents.Kind) agents.Agent {
 }
 
 // Metadata describes the script as far as a script can be known.
-func (a *Agent) Metadata() agents.Metadata {
+func (a *Agent) Metadata(config.Resource) agents.Metadata {
 	name := filepath.Base(a.Path)
 	m := agents.Metadata{
 		Name:      name,
@@ -105,7 +105,7 @@ func (a *Agent) command(c *agents.Call, action string) process.Command {
 func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, process.Output) {
 	if why := a.mute(); why != "" {
 		if a.Lacks(ctx, c) == "" { // it comes with an earlier resource, without which this one does not run
-			return agents.Report{State: agents.Stopped, Reason: why}, process.Output{}
+			return agents.Report{Outcome: agents.Stopped, Reason: why}, process.Output{}
 		}
 		return agents.Lack("%s", why), process.Output{}
 	}
@@ -121,17 +121,17 @@ func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, proc
 	if a.Kind == agents.Heartbeat {
 		switch {
 		case strings.Contains(strings.ToLower(out.Stdout), "not running"):
-			return agents.Report{State: agents.Stopped}, out
+			return agents.Report{Outcome: agents.Stopped}, out
 		case strings.Contains(out.Stdout, "running"), strings.Contains(out.Stdout, "Running"), strings.Contains(out.Stdout, "OK"):
-			return agents.Report{State: agents.Running}, out
+			return agents.Report{Outcome: agents.Running}, out
 		}
-		return agents.Report{State: agents.Stopped}, out
+		return agents.Report{Outcome: agents.Stopped}, out
 	}
 	switch out.Exit {
 	case 0:
-		return agents.Report{State: agents.Running}, out
+		return agents.Report{Outcome: agents.Running}, out
 	case 3:
-		return agents.Report{State: agents.Stopped}, out
+		return agents.Report{Outcome: agents.Stopped}, out
 	case notInstalled:
 		return agents.Lack("%s status: exit code %d, its program is not installed: %s", a.Path, out.Exit, out.Tail()), out
 	}
@@ -158,11 +158,11 @@ func meaning(code int) string {
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	r, out := a.status(ctx, c)
 	// Dead with a pid file left is what a crash leaves: not running, for all that is wanted of a monitor.
-	if a.Kind == agents.LSB && r.State == agents.Failed && (out.Exit == 1 || out.Exit == 2) && !isUsage(out) {
-		r = agents.Report{State: agents.Stopped, Reason: meaning(out.Exit)}
+	if a.Kind == agents.LSB && r.Outcome == agents.Failed && (out.Exit == 1 || out.Exit == 2) && !isUsage(out) {
+		r = agents.Report{Outcome: agents.Stopped, Reason: meaning(out.Exit)}
 	}
-	if a.Kind == agents.LSB && r.State == agents.Failed && isUsage(out) {
-		r = agents.Report{State: agents.Stopped, Reason: "the script has no status action"}
+	if a.Kind == agents.LSB && r.Outcome == agents.Failed && isUsage(out) {
+		r = agents.Report{Outcome: agents.Stopped, Reason: "the script has no status action"}
 	}
 	return r
 }
@@ -175,7 +175,7 @@ const settle = time.Second
 // good start the script has no usable status, and is not monitored.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	before, _ := a.status(ctx, c)
-	if before.State == agents.Running || before.State == agents.Unable {
+	if before.Outcome == agents.Running || before.Outcome == agents.Unable {
 		return before
 	}
 	if why := a.mute(); why != "" { // though the earlier resources run
@@ -191,7 +191,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	deadline := time.Now().Add(settle)
 	for wait := 50 * time.Millisecond; ; wait *= 2 {
 		r, out := a.status(ctx, c)
-		if r.State == agents.Running {
+		if r.Outcome == agents.Running {
 			return r
 		}
 		if ctx.Err() != nil {
@@ -209,7 +209,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if a.memo.first(c.Key()) {
 		c.Log.Warn("script has no usable status: it is not monitored", "script", a.Path, "group", c.Group, "resource", c.Resource.Name)
 	}
-	return agents.Report{State: agents.Unmonitored, Reason: reason}
+	return agents.Report{Outcome: agents.Unmonitored, Reason: reason}
 }
 
 // isUsage recognises a script that has no status action: it says how it is to
@@ -232,13 +232,13 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	if out.Exit != 0 && (a.Kind != agents.LSB || out.Exit != notInstalled && out.Exit != 7) {
 		return agents.Fail("%s stop: exit code %d: %s", a.Path, out.Exit, out.Tail())
 	}
-	switch r, _ := a.status(ctx, c); r.State {
+	switch r, _ := a.status(ctx, c); r.Outcome {
 	case agents.Running:
 		return agents.Fail("%s stop: exit code %d, but its status says that it still runs", a.Path, out.Exit)
 	case agents.Unable:
 		return r
 	}
-	return agents.Report{State: agents.Stopped}
+	return agents.Report{Outcome: agents.Stopped}
 }
 
 func (m *memo) first(key string) bool {

@@ -41,7 +41,7 @@ var (
 )
 
 // Metadata describes the unit as far as that is known without asking for it.
-func (a *Agent) Metadata() agents.Metadata {
+func (a *Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:      a.unit,
 		Summary:   "systemd unit " + a.unit,
@@ -147,12 +147,12 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	case err != nil:
 		return a.abandon(ctx, t, c, began, fmt.Sprintf("start %s: %v", a.unit, err))
 	case s.up():
-		return agents.Report{State: agents.Running}
+		return agents.Report{Outcome: agents.Running}
 	case s.down() && s.Unmet:
 		return agents.Fail("start %s: %s", a.unit, a.notUp(s, result))
 	case s.down() && s.Active == "inactive" && result == "done" && s.Type == "oneshot" && !s.Remains && strings.HasSuffix(s.ID, ".service"):
 		reason := fmt.Sprintf("%s has done its work and left nothing running (Type=oneshot), so it is not monitored; RemainAfterExit=yes in the unit makes it stay", a.unit)
-		return agents.Report{State: agents.Unmonitored, Reason: reason}
+		return agents.Report{Outcome: agents.Unmonitored, Reason: reason}
 	}
 	return a.abandon(ctx, t, c, began, fmt.Sprintf("start %s: %s", a.unit, a.notUp(s, result)))
 }
@@ -307,11 +307,11 @@ func (a *Agent) abandon(ctx context.Context, t *talk, c *agents.Call, began time
 	}
 	switch {
 	case err != nil:
-		return agents.Report{State: agents.Unfinished, Reason: fmt.Sprintf("%s; it could not be stopped: %v", reason, err)}
+		return agents.Report{Outcome: agents.Unfinished, Reason: fmt.Sprintf("%s; it could not be stopped: %v", reason, err)}
 	case !s.down():
-		return agents.Report{State: agents.Unfinished, Reason: reason + "; and it does not stop: it is still " + s.describe()}
+		return agents.Report{Outcome: agents.Unfinished, Reason: reason + "; and it does not stop: it is still " + s.describe()}
 	}
-	return agents.Report{State: agents.Failed, Reason: reason}
+	return agents.Report{Outcome: agents.Failed, Reason: reason}
 }
 
 // halt stops a unit. What is not down after the gentle time is killed, unless
@@ -401,10 +401,10 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 func (a *Agent) ended(ctx context.Context, t *talk, s state, reason string) agents.Report {
 	if s.Active == "failed" {
 		if s, err := t.until(ctx, t.inspect, a.unit, func(s state) bool { return !a.units.runsOn(s) }); err != nil {
-			return agents.Report{State: agents.Unfinished, Reason: cmp.Or(a.givenUp(s), err.Error())}
+			return agents.Report{Outcome: agents.Unfinished, Reason: cmp.Or(a.givenUp(s), err.Error())}
 		}
 	}
-	return agents.Report{State: agents.Stopped, Reason: reason}
+	return agents.Report{Outcome: agents.Stopped, Reason: reason}
 }
 
 func (a *Agent) givenUp(s state) string {
@@ -420,9 +420,9 @@ func (a *Agent) stillThere(ctx context.Context, c *agents.Call, s state, began t
 	defer cancel()
 	reason += a.journal(ctx, c.Runner, began)
 	if s.up() && s.Job == 0 {
-		return agents.Report{State: agents.Failed, Reason: reason}
+		return agents.Report{Outcome: agents.Failed, Reason: reason}
 	}
-	return agents.Report{State: agents.Unfinished, Reason: reason}
+	return agents.Report{Outcome: agents.Unfinished, Reason: reason}
 }
 
 // Monitor asks for the unit's state. What is on its way up or down is waited
@@ -442,7 +442,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 				c.Log.Warn("a unit that runs could not be ordered before havend", "unit", a.unit, "error", err)
 			}
 		}
-		return agents.Report{State: agents.Running}
+		return agents.Report{Outcome: agents.Running}
 	case s.Active == "failed":
 		if whole, err := t.inspect(ctx, a.unit); err == nil {
 			s = whole
@@ -450,12 +450,12 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		if why := a.givenUp(s); why != "" {
 			return agents.Fail("%s", why)
 		}
-		return agents.Report{State: agents.Stopped, Reason: a.unit + " has failed" + a.why(ctx, c.Runner, s, time.Time{})}
+		return agents.Report{Outcome: agents.Stopped, Reason: a.unit + " has failed" + a.why(ctx, c.Runner, s, time.Time{})}
 	}
 	if why := a.unusable(s); why != "" {
-		return agents.Report{State: agents.Stopped, Reason: why}
+		return agents.Report{Outcome: agents.Stopped, Reason: why}
 	}
-	return agents.Report{State: agents.Stopped}
+	return agents.Report{Outcome: agents.Stopped}
 }
 
 // Wait returns when the unit's main process has ended and the unit is not

@@ -19,10 +19,10 @@ import (
 const web = "web.service"
 
 // expect holds a report against a state and parts of its reason.
-func expect(t *testing.T, r agents.Report, state agents.State, parts ...string) {
+func expect(t *testing.T, r agents.Report, state agents.Outcome, parts ...string) {
 	t.Helper()
-	if r.State != state {
-		t.Errorf("%s, want %s: %s", r.State, state, r.Reason)
+	if r.Outcome != state {
+		t.Errorf("%s, want %s: %s", r.Outcome, state, r.Reason)
 	}
 	for _, p := range parts {
 		if !strings.Contains(r.Reason, p) {
@@ -111,7 +111,7 @@ func TestStartAndStop(t *testing.T) {
 			t.Errorf("%d connections were made, and %d are open", w.dials, len(w.conns))
 		}
 		w.loud = true
-		if r, _ = try(a.Monitor); r.State != agents.Running || len(w.conns) != 0 {
+		if r, _ = try(a.Monitor); r.Outcome != agents.Running || len(w.conns) != 0 {
 			t.Errorf("one that brings everything is left open: %+v", r)
 		}
 	})
@@ -231,7 +231,7 @@ func TestResults(t *testing.T) {
 		for _, c := range []struct {
 			result, active string
 			s              state
-			want           agents.State
+			want           agents.Outcome
 			parts          []string
 		}{
 			{"done", "active", state{Type: "notify"}, agents.Running, nil},
@@ -451,7 +451,7 @@ func TestMonitor(t *testing.T) {
 	within(t, func(t *testing.T, w *world) {
 		for _, c := range []struct {
 			s    state
-			want agents.State
+			want agents.Outcome
 			text string
 		}{
 			{state{Active: "active"}, agents.Running, ""},
@@ -583,7 +583,7 @@ func TestCheck(t *testing.T) {
 			t.Errorf("%+v is accepted", r)
 		}
 	}
-	if !w.agent(t, "export.mount").Metadata().Exclusive || a.Metadata().Exclusive {
+	if !w.agent(t, "export.mount").Metadata(config.Resource{}).Exclusive || a.Metadata(config.Resource{}).Exclusive {
 		t.Error("a mount is storage, a service is not")
 	}
 }

@@ -297,7 +297,7 @@ func (d *daemon) Agents(context.Context) ([]control.AgentSummary, error) {
 		}
 		text := found.Path
 		if found.Kind != agents.OCF { // a hundred of them would have to be run for it
-			text = found.Agent.Metadata().Summary
+			text = found.Agent.Metadata(config.Resource{}).Summary
 		}
 		out = append(out, control.AgentSummary{Name: name, Kind: string(found.Kind), Text: text})
 	}

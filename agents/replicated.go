@@ -4,15 +4,15 @@ import "context"
 
 // Judge is an agent that knows what this node's copy of a resource is worth,
 // whether it runs here or not.
-type Judge interface {
+type Replicated interface {
 	// Judge looks and changes nothing. It may be called at any time, also while
 	// an operation of the resource is under way. What it cannot find out it leaves
 	// out.
-	Judge(ctx context.Context, c *Call) Standing
+	CopyState(ctx context.Context, c *Call) CopyState
 }
 
 // Standing is what a node's copy of a resource is worth.
-type Standing struct {
+type CopyState struct {
 	// Rank is 0 for a copy as good as can be; where several nodes could have the
 	// resource those with a larger one come later.
 	Rank int `json:"rank,omitempty"`
