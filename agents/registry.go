@@ -128,6 +128,12 @@ func (r *Registry) Find(name string) (Found, error) {
 	case qualified && (scheme == "systemd" || scheme == "ocf"):
 		return Found{}, fmt.Errorf("agent %q: this version has no %s agents; use a script in %s or %s, or the native agent exec", name, scheme, r.o.ResourceDirs[0], r.o.InitDir)
 	}
+	return r.unqualified(name)
+}
+
+// unqualified looks up a name without a scheme: scripts and units first, then the OCF agents
+// behind Heartbeat's wrapper scripts.
+func (r *Registry) unqualified(name string) (Found, error) {
 	f, err := r.bare(name)
 	if errors.Is(err, ErrNotFound) && slices.Contains(planned, name) {
 		err = fmt.Errorf("agent %q: %w: this version has no native %s agent, and there is no script of that name in %s or %s",

@@ -182,7 +182,6 @@ func (s Scope) Members() ([]Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	want := append([]byte(s.Variable), 0)
 	in := map[int]bool{}
 	self := os.Getpid()
 	// A number is free again when its session is empty: another's may have it by now.
@@ -200,13 +199,8 @@ func (s Scope) Members() ([]Process, error) {
 		if p.PID == self || p.Start+1 < s.Since {
 			continue
 		}
-		if slices.ContainsFunc(sessions, func(id ID) bool { return p.Session == id.PID && p.Start >= id.Start }) {
+		if slices.ContainsFunc(sessions, func(id ID) bool { return p.Session == id.PID && p.Start >= id.Start }) || s.marks(p) {
 			add(p)
-		} else if s.Variable != "" && p.State != 'Z' {
-			if env, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(p.PID), "environ")); err == nil &&
-				(bytes.HasPrefix(env, want) || bytes.Contains(env, append([]byte{0}, want...))) {
-				add(p)
-			}
 		}
 	}
 	for grown := true; grown; {
@@ -219,6 +213,16 @@ func (s Scope) Members() ([]Process, error) {
 		}
 	}
 	return members, nil
+}
+
+// marks reports whether the process has the scope's variable in its environment.
+func (s Scope) marks(p Process) bool {
+	if s.Variable == "" || p.State == 'Z' {
+		return false
+	}
+	want := append([]byte(s.Variable), 0)
+	env, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(p.PID), "environ"))
+	return err == nil && (bytes.HasPrefix(env, want) || bytes.Contains(env, append([]byte{0}, want...)))
 }
 
 // End kills every member until none is left. It answers with those that could

@@ -201,7 +201,6 @@ func (m *Manager) operate(ctx context.Context, op cluster.Operation, stood <-cha
 		return m.without(ctx, call, op.Action, err)
 	}
 	holder, holds := found.Agent.(agents.Holder)
-	waiter, waits := found.Agent.(agents.Waiter)
 	key := call.Key()
 	if holds {
 		m.heed(holder)
@@ -232,18 +231,38 @@ func (m *Manager) operate(ctx context.Context, op cluster.Operation, stood <-cha
 		m.unwatch(key)
 	}
 
-	if a := agents.StandbyOf(found.Agent, op.Resource); a != nil && (op.Action == cluster.Start || op.Action == cluster.Stop) {
+	if err := m.prepareCall(op, found, key); err != nil {
+		return cluster.Unfinished, fmt.Sprintf("%s on %s: %v", op.Action, m.o.Node, err)
+	}
+	outcome, reason = m.execute(ctx, op, found.Agent, call)
+	if op.Action == cluster.Probe && outcome == cluster.Soft {
+		outcome = cluster.Running // a probe only asks whether the resource is here
+	}
+	m.track(op, found.Agent, call, outcome)
+	return outcome, reason
+}
+
+// prepareCall writes the records that the next daemon needs, and ends the remnants of earlier
+// operations. It fails if one of them is still alive.
+func (m *Manager) prepareCall(op cluster.Operation, found agents.Found, key string) error {
+	changes := op.Action == cluster.Start || op.Action == cluster.Stop
+	if a := agents.StandbyOf(found.Agent, op.Resource); a != nil && changes {
 		// Its stop leaves it standing, which has to be taken back one day.
 		if err := m.recordStood(key, standbyResource{op.Group, op.Resource}); err != nil {
 			m.o.Log.Warn("what this resource does where it does not run may go on without it", "group", op.Group, "resource", op.Resource.Name, "error", err)
 		}
 	}
 	if err := m.endRemnants(key); err != nil {
-		return cluster.Unfinished, fmt.Sprintf("%s on %s: %v", op.Action, m.o.Node, err)
+		return err
 	}
-	if script := found.Kind == agents.Heartbeat || found.Kind == agents.LSB; script && (op.Action == cluster.Start || op.Action == cluster.Stop) {
+	if script := found.Kind == agents.Heartbeat || found.Kind == agents.LSB; script && changes {
 		m.doubt(op, "")
 	}
+	return nil
+}
+
+// execute calls the agent in a new scope and returns the outcome.
+func (m *Manager) execute(ctx context.Context, op cluster.Operation, a agents.Agent, call *agents.Call) (outcome cluster.Outcome, reason string) {
 	s := openScope(m.o.Dir, m.o.Boot, op.Group, op.Resource.Name, string(op.Action))
 	if op.Action == cluster.Start && m.o.Apart != nil {
 		s.apart = func(ctx context.Context, pid int) {
@@ -255,9 +274,9 @@ func (m *Manager) operate(ctx context.Context, op cluster.Operation, stood <-cha
 		}
 	}
 	call.Runner = s
-	report, late := m.call(ctx, found.Agent, op.Action, call)
-	if op.Action == cluster.Monitor && (report.Outcome == agents.Stopped || report.Outcome == agents.Unable) && m.keeper.settle(ctx, key) {
-		report, late = m.call(ctx, found.Agent, op.Action, call)
+	report, late := m.call(ctx, a, op.Action, call)
+	if op.Action == cluster.Monitor && (report.Outcome == agents.Stopped || report.Outcome == agents.Unable) && m.keeper.settle(ctx, call.Key()) {
+		report, late = m.call(ctx, a, op.Action, call)
 	}
 	outcome, reason = m.conclude(ctx, s, op, report, late)
 	if s.refused != nil && outcome == cluster.Failed && !s.started() {
@@ -269,16 +288,18 @@ func (m *Manager) operate(ctx context.Context, op cluster.Operation, stood <-cha
 			outcome = cluster.Late // it had to be armed, and there was no right to it any more
 		}
 	}
+	return outcome, reason
+}
 
+// track begins or ends the renewal and watching of a resource, according to the outcome.
+func (m *Manager) track(op cluster.Operation, a agents.Agent, call *agents.Call, outcome cluster.Outcome) {
+	key := call.Key()
 	switch outcome {
 	case cluster.Running, cluster.Soft, cluster.Unmonitored:
-		if op.Action == cluster.Probe && outcome == cluster.Soft {
-			outcome = cluster.Running // what a probe asks is whether it is here
-		}
-		if holds {
+		if holder, ok := a.(agents.Holder); ok {
 			m.keeper.keep(key, op.Group, op.Resource, holder, op.Action == cluster.Start)
 		}
-		if waits && outcome != cluster.Unmonitored {
+		if waiter, ok := a.(agents.Waiter); ok && outcome != cluster.Unmonitored {
 			m.watch(key, waiter, call)
 		}
 	case cluster.Stopped:
@@ -286,7 +307,6 @@ func (m *Manager) operate(ctx context.Context, op cluster.Operation, stood <-cha
 			m.keeper.release(key)
 		}
 	}
-	return outcome, reason
 }
 
 // without is the end of an operation whose agent is not on this node, or is one that does not
@@ -379,19 +399,9 @@ func (m *Manager) conclude(ctx context.Context, s *scope, op cluster.Operation, 
 		}
 		err = s.end()
 	default:
-		wait := ctx
-		if op.Action != cluster.Stop {
-			var cancel context.CancelFunc
-			wait, cancel = context.WithTimeout(ctx, linger)
-			defer cancel()
-		}
 		var killed []process.Process
-		killed, err = s.drained(wait)
-		if len(killed) > 0 {
-			m.o.Log.Warn("killed what an operation had left running", "action", op.Action, "group", op.Group, "resource", op.Resource.Name, "processes", describe(killed))
-			if op.Action == cluster.Stop {
-				outcome, reason = cluster.Failed, fmt.Sprintf("the stop left running until its timeout, and killed then: %s", describe(killed))
-			}
+		if killed, err = m.drain(ctx, s, op); len(killed) > 0 && op.Action == cluster.Stop {
+			outcome, reason = cluster.Failed, fmt.Sprintf("the stop left running until its timeout, and killed then: %s", describe(killed))
 		}
 	}
 	if err != nil || late != nil {
@@ -408,6 +418,20 @@ func (m *Manager) conclude(ctx context.Context, s *scope, op cluster.Operation, 
 		return cluster.Unfinished, strings.TrimPrefix(reason+"; cannot tell whether all it started has ended: "+err.Error(), "; ")
 	}
 	return outcome, reason
+}
+
+// drain waits for the processes that an operation has left, and returns those it had to kill.
+func (m *Manager) drain(ctx context.Context, s *scope, op cluster.Operation) ([]process.Process, error) {
+	if op.Action != cluster.Stop {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, linger)
+		defer cancel()
+	}
+	killed, err := s.drained(ctx)
+	if len(killed) > 0 {
+		m.o.Log.Warn("killed what an operation had left running", "action", op.Action, "group", op.Group, "resource", op.Resource.Name, "processes", describe(killed))
+	}
+	return killed, err
 }
 
 // watch waits for a running resource to end by itself.

@@ -152,7 +152,25 @@ func (k *kernel) place(s Spec, at place) (place, error) {
 	if name == "" && at.link != nil {
 		name = at.link.Attrs().Name
 	}
-	var best, fallback place
+	best, fallback := k.candidates(s, routes, name)
+	switch {
+	case best.link != nil && best.bits >= at.bits:
+		return best, nil
+	case name != "":
+		l, err := k.named(name)
+		if err != nil {
+			return place{}, err
+		}
+		return place{l, at.bits}, up(l)
+	case fallback.link != nil && s.Bits >= 0:
+		return fallback, nil
+	}
+	return place{}, lack("no interface of this node has a connected route to it; write the interface: " + suggestion(s))
+}
+
+// candidates returns the places that the most specific connected route and the default route
+// lead to. Among equal routes, the one on the named interface wins.
+func (k *kernel) candidates(s Spec, routes []netlink.Route, name string) (best, fallback place) {
 	for _, r := range routes {
 		l, err := k.link(r.LinkIndex)
 		if err != nil || l.Attrs().Flags&net.FlagLoopback != 0 && name != l.Attrs().Name || r.Protocol == routeProtocol {
@@ -167,19 +185,7 @@ func (k *kernel) place(s Spec, at place) (place, error) {
 			best = place{l, bits}
 		}
 	}
-	switch {
-	case best.link != nil && best.bits >= at.bits:
-		return best, nil
-	case name != "":
-		l, err := k.named(name)
-		if err != nil {
-			return place{}, err
-		}
-		return place{l, at.bits}, up(l)
-	case fallback.link != nil && s.Bits >= 0:
-		return fallback, nil
-	}
-	return place{}, lack("no interface of this node has a connected route to it; write the interface: " + suggestion(s))
+	return best, fallback
 }
 
 // net is the size of the address's net: as written, or that of its place; without either

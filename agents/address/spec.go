@@ -93,18 +93,26 @@ func FromResource(r config.Resource) (Spec, error) {
 	if err != nil {
 		return Spec{}, err
 	}
-	for name, value := range r.Params {
+	if err := s.setParams(r.Params); err != nil {
+		return Spec{}, fmt.Errorf("address %q: %w", text, err)
+	}
+	return s, nil
+}
+
+// setParams applies all parameters but the address itself.
+func (s *Spec) setParams(params map[string]string) error {
+	for name, value := range params {
 		var err error
 		switch name {
 		case "ip", "ipv6addr":
 		case "cidr_netmask":
 			if s.Bits >= 0 {
-				return Spec{}, fmt.Errorf("address %q: the mask is given twice", text)
+				return fmt.Errorf("the mask is given twice")
 			}
 			s.Bits, err = parseBits(value, s.Addr)
 		case "nic":
 			if s.Interface != "" {
-				return Spec{}, fmt.Errorf("address %q: the interface is given twice", text)
+				return fmt.Errorf("the interface is given twice")
 			}
 			err = s.setInterface(value)
 		case "broadcast":
@@ -113,30 +121,30 @@ func FromResource(r config.Resource) (Spec, error) {
 		case "lvs_support":
 			s.RealServer, err = parseBool(value)
 		default:
-			return Spec{}, fmt.Errorf("address %q: unknown parameter %q; known: ip, cidr_netmask, nic, broadcast, label, lvs_support", text, name)
+			return fmt.Errorf("unknown parameter %q; known: ip, cidr_netmask, nic, broadcast, label, lvs_support", name)
 		}
 		if err != nil {
-			return Spec{}, fmt.Errorf("address %q: parameter %s: %w", text, name, err)
+			return fmt.Errorf("parameter %s: %w", name, err)
 		}
 	}
-	label := r.Params["label"]
+	label := params["label"]
 	if label == "" {
-		label = r.Params["iflabel"]
+		label = params["iflabel"]
 	}
 	if label != "" {
 		if err := s.setLabel(label); err != nil {
-			return Spec{}, fmt.Errorf("address %q: parameter label: %w", text, err)
+			return fmt.Errorf("parameter label: %w", err)
 		}
 	}
 	if s.RealServer {
 		if _, err := realserver.ParseAddress(s.Addr.String()); err != nil {
-			return Spec{}, fmt.Errorf("address %q: parameter lvs_support: %w", text, err)
+			return fmt.Errorf("parameter lvs_support: %w", err)
 		}
 		if s.Interface == "lo" {
-			return Spec{}, fmt.Errorf("address %q: parameter lvs_support: it moves the address between lo and an interface, and lo is given as interface", text)
+			return fmt.Errorf("parameter lvs_support: it moves the address between lo and an interface, and lo is given as interface")
 		}
 	}
-	return s, nil
+	return nil
 }
 
 // Supports reports whether a resource is an address with lvs_support.

@@ -136,6 +136,8 @@ type token struct {
 func (t token) is(mark string) bool { return !t.quoted && t.text == mark }
 
 // tokens cuts a file into words. A quote that is not closed ends at the end of the file.
+//
+//nolint:gocyclo // one case for each kind of token
 func tokens(text string) []token {
 	var all []token
 	line := 1

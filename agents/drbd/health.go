@@ -42,6 +42,12 @@ func (s *Status) health() (agents.Outcome, string) {
 	if s.Suspended != "" {
 		complain("writes are frozen: %s", s.Suspended)
 	}
+	s.checkPeers(complain)
+	return state, strings.Join(complaints, "; ")
+}
+
+// checkPeers calls complain for each problem with a Primary's peers.
+func (s *Status) checkPeers(complain func(format string, args ...any)) {
 	for i := range s.Peers {
 		p := &s.Peers[i]
 		v, syncing := p.syncing()
@@ -61,7 +67,6 @@ func (s *Status) health() (agents.Outcome, string) {
 			complain("%s IS PRIMARY TOO: two nodes may write, and a filesystem is destroyed by that", p.name())
 		}
 	}
-	return state, strings.Join(complaints, "; ")
 }
 
 // client reports a node that has no disk on purpose.

@@ -31,15 +31,8 @@ func (k *Kernel) Holders(minors []int) []string {
 	device := map[string]string{} // 147:0 → /dev/drbd0
 	for _, m := range minors {
 		device[fmt.Sprintf("%d:%d", major, m)] = fmt.Sprintf("/dev/drbd%d", m)
-		upper, _ := os.ReadDir(k.path(fmt.Sprintf("/sys/block/drbd%d/holders", m)))
-		for _, u := range upper {
-			add("the block device %s on /dev/drbd%d", u.Name(), m)
-		}
-		loops, _ := filepath.Glob(k.path("/sys/block/loop*/loop/backing_file"))
-		for _, l := range loops {
-			if b, err := os.ReadFile(l); err == nil && strings.TrimSpace(string(b)) == fmt.Sprintf("/dev/drbd%d", m) {
-				add("the loop device %s", filepath.Base(filepath.Dir(filepath.Dir(l))))
-			}
+		for _, upper := range k.stacked(m) {
+			add("%s", upper)
 		}
 	}
 	if b, err := os.ReadFile(k.path("/proc/swaps")); err == nil {
@@ -69,28 +62,52 @@ func (k *Kernel) Holders(minors []int) []string {
 				}
 			}
 		}
-		fds, _ := os.ReadDir(dir + "/fd")
-		for _, fd := range fds {
-			// The link is read, the device is not opened. A device node elsewhere than
-			// in /dev is seen by its number.
-			to, err := os.Readlink(dir + "/fd/" + fd.Name())
-			if err != nil || !strings.HasPrefix(to, "/") {
-				continue
-			}
-			number := to
-			var st unix.Stat_t
-			if unix.Stat(dir+"/fd/"+fd.Name(), &st) == nil && st.Mode&unix.S_IFMT == unix.S_IFBLK {
-				number = fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev))
-			}
-			for n, d := range device {
-				if number == n || number == d {
-					comm, _ := os.ReadFile(dir + "/comm")
-					add("process %d (%s) with %s open", pid, strings.TrimSpace(string(comm)), d)
-				}
-			}
+		for _, d := range openDevices(dir, device) {
+			comm, _ := os.ReadFile(dir + "/comm")
+			add("process %d (%s) with %s open", pid, strings.TrimSpace(string(comm)), d)
 		}
 	}
 	return found
+}
+
+// stacked describes the block devices on top of the DRBD device with minor m.
+func (k *Kernel) stacked(m int) (found []string) {
+	upper, _ := os.ReadDir(k.path(fmt.Sprintf("/sys/block/drbd%d/holders", m)))
+	for _, u := range upper {
+		found = append(found, fmt.Sprintf("the block device %s on /dev/drbd%d", u.Name(), m))
+	}
+	loops, _ := filepath.Glob(k.path("/sys/block/loop*/loop/backing_file"))
+	for _, l := range loops {
+		if b, err := os.ReadFile(l); err == nil && strings.TrimSpace(string(b)) == fmt.Sprintf("/dev/drbd%d", m) {
+			found = append(found, fmt.Sprintf("the loop device %s", filepath.Base(filepath.Dir(filepath.Dir(l)))))
+		}
+	}
+	return found
+}
+
+// openDevices returns the devices that a process has open. dir is its directory in /proc,
+// and device maps major:minor to the paths of interest.
+func openDevices(dir string, device map[string]string) (open []string) {
+	fds, _ := os.ReadDir(dir + "/fd")
+	for _, fd := range fds {
+		// The link is read, the device is not opened. A device node elsewhere than
+		// in /dev is seen by its number.
+		to, err := os.Readlink(dir + "/fd/" + fd.Name())
+		if err != nil || !strings.HasPrefix(to, "/") {
+			continue
+		}
+		number := to
+		var st unix.Stat_t
+		if unix.Stat(dir+"/fd/"+fd.Name(), &st) == nil && st.Mode&unix.S_IFMT == unix.S_IFBLK {
+			number = fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev))
+		}
+		for n, d := range device {
+			if number == n || number == d {
+				open = append(open, d)
+			}
+		}
+	}
+	return open
 }
 
 // unescape reads the blanks of a path in mountinfo, written \040.

@@ -56,6 +56,12 @@ func (k *Kernel) Outdate(ctx context.Context, resource string) Answer {
 	if err != nil && no == nil {
 		return Answer{PeerUnknown, err.Error()}
 	}
+	return k.confirmOutdated(ctx, resource, err)
+}
+
+// confirmOutdated derives the answer from the status after an attempt to outdate the
+// resource. err is the error of that attempt.
+func (k *Kernel) confirmOutdated(ctx context.Context, resource string, err error) Answer {
 	after, readErr := k.Status(ctx, resource)
 	if readErr != nil {
 		return Answer{PeerUnknown, readErr.Error()}

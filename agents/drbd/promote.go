@@ -57,6 +57,12 @@ func (s *Status) promotable(spent, left time.Duration, met bool, connect time.Du
 	if !met && !s.meets() && coming && spent < connect {
 		return waiting, fmt.Sprintf("no connection to %s yet, whose data may be newer", s.peerNames())
 	}
+	return s.diskVerdict(spent)
+}
+
+// diskVerdict decides by the state of this node's disk, once there is no peer to wait for.
+func (s *Status) diskVerdict(spent time.Duration) (verdict, string) {
+	disk := s.disk()
 	switch {
 	case disk == "Attaching" || disk == "Negotiating":
 		if spent < settleTime {

@@ -111,6 +111,7 @@ func (v *verifier) resources() {
 		}
 		v.hosts(&r)
 		v.policies(&r)
+		v.options(&r)
 		v.old(&r)
 	}
 }
@@ -274,22 +275,14 @@ func (v *verifier) policies(r *ConfResource) {
 	case policy == "resource-only" && known && !v.group.SplitBrain:
 		v.say("%s: fencing resource-only: a node that is cut off goes on acknowledging writes until it has ended, and the one that takes over does not have them: write resource-and-stonith", where.at())
 	}
-	for _, other := range []struct{ word, of string }{{"crm-fence-peer", "Pacemaker"}, {"drbd-peer-outdater", "Heartbeat's dopd"}, {"rhcs_fence", "the Red Hat cluster"}, {"obliterate-peer", "the Red Hat cluster"}, {"stonith_admin", "Pacemaker"}} {
-		if has && strings.Contains(handler, other.word) {
-			v.say(`%s: fence-peer %q asks %s, which does not run here: write fence-peer "/usr/local/bin/haven drbd fence-peer"`, hs.at(), handler, other.of)
-		}
-	}
-	if after, s, ok := r.option("handlers", "after-resync-target"); ok && strings.Contains(after, "crm-unfence-peer") {
-		v.say(`%s: after-resync-target %q is Pacemaker's: write after-resync-target "/usr/local/bin/haven drbd unfence-peer"`, s.at(), after)
-	}
-	if program, _, _ := strings.Cut(handler, " "); has && strings.HasPrefix(program, "/") {
-		if _, err := os.Stat(v.kernel.path(program)); err != nil {
-			v.say("%s: fence-peer: %s is not on this node: DRBD gets no answer, and writes stay frozen when the peer dies (command -v haven)", hs.at(), program)
-		}
-	}
+	v.handlers(r, handler, hs)
 	if quorum, s, ok := r.option("options", "quorum"); ok && quorum != "off" && (has || policy != "dont-care") {
 		v.say("%s: quorum %s and a fencing policy or handler, both: use one of the two; with two copies it is fencing", s.at(), quorum)
 	}
+}
+
+// options warns about options that can lose data or block a boot.
+func (v *verifier) options(r *ConfResource) {
 	if s, ok := r.on("net", "allow-two-primaries"); ok {
 		v.say("%s: allow-two-primaries: DRBD then lets both nodes write, and a filesystem such as ext4 or xfs is destroyed when they do: take it out; Haven has one owner", s.at())
 	}
@@ -311,6 +304,24 @@ func (v *verifier) policies(r *ConfResource) {
 	}
 	v.afterSplitBrain(r)
 	v.boot(r)
+}
+
+// handlers warns about handlers that are missing or belong to another cluster manager.
+// handler is the fence-peer command, if any, and hs is its statement.
+func (v *verifier) handlers(r *ConfResource, handler string, hs statement) {
+	for _, other := range []struct{ word, of string }{{"crm-fence-peer", "Pacemaker"}, {"drbd-peer-outdater", "Heartbeat's dopd"}, {"rhcs_fence", "the Red Hat cluster"}, {"obliterate-peer", "the Red Hat cluster"}, {"stonith_admin", "Pacemaker"}} {
+		if strings.Contains(handler, other.word) {
+			v.say(`%s: fence-peer %q asks %s, which does not run here: write fence-peer "/usr/local/bin/haven drbd fence-peer"`, hs.at(), handler, other.of)
+		}
+	}
+	if after, s, ok := r.option("handlers", "after-resync-target"); ok && strings.Contains(after, "crm-unfence-peer") {
+		v.say(`%s: after-resync-target %q is Pacemaker's: write after-resync-target "/usr/local/bin/haven drbd unfence-peer"`, s.at(), after)
+	}
+	if program, _, _ := strings.Cut(handler, " "); strings.HasPrefix(program, "/") {
+		if _, err := os.Stat(v.kernel.path(program)); err != nil {
+			v.say("%s: fence-peer: %s is not on this node: DRBD gets no answer, and writes stay frozen when the peer dies (command -v haven)", hs.at(), program)
+		}
+	}
 }
 
 // section is where the fencing policy stands.

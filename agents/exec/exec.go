@@ -11,11 +11,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/user"
 	"path/filepath"
 	"slices"
-	"sort"
 	"strings"
 	"syscall"
 	"time"
@@ -69,43 +69,9 @@ func (a *Agent) read(group string, r config.Resource) (definition, error) {
 		d.endWait = 10 * time.Second
 	}
 	d.log = filepath.Join(a.Dir, agents.Key(group, r.Name)+".log")
-	names := make([]string, 0, len(r.Params))
-	for name := range r.Params {
-		names = append(names, name)
-	}
-	sort.Strings(names) // the same mistake first every time
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(r.Params)) { // sorted, so that the first error is always the same
 		v := r.Params[name]
-		var err error
-		switch name {
-		case "command":
-			d.run = process.Command{Path: "/bin/sh", Args: []string{"-c", v}}
-			if strings.TrimSpace(v) == "" {
-				err = errors.New("is empty")
-			}
-		case "check":
-			d.check = process.Command{Path: "/bin/sh", Args: []string{"-c", v}}
-		case "user":
-			d.run.User = v
-		case "directory", "log":
-			if !filepath.IsAbs(v) {
-				err = errors.New("want an absolute path")
-			}
-			if name == "log" {
-				d.log = v
-			}
-		case "settle", "stop_wait":
-			to := &d.settle
-			if name == "stop_wait" {
-				to = &d.endWait
-			}
-			if *to, err = time.ParseDuration(v); err == nil && *to < 0 {
-				err = errors.New("want no negative time")
-			}
-		default:
-			err = errors.New("unknown parameter; known: command, check, user, directory, settle, stop_wait, log")
-		}
-		if err != nil {
+		if err := d.set(name, v); err != nil {
 			return definition{}, fmt.Errorf("exec: %s = %q: %w", name, v, err)
 		}
 	}
@@ -122,6 +88,39 @@ func (a *Agent) read(group string, r config.Resource) (definition, error) {
 	d.run.User, d.check.User = r.Params["user"], r.Params["user"]
 	d.run.Dir, d.check.Dir = r.Params["directory"], r.Params["directory"]
 	return d, nil
+}
+
+// set applies one parameter.
+func (d *definition) set(name, v string) (err error) {
+	switch name {
+	case "command":
+		d.run = process.Command{Path: "/bin/sh", Args: []string{"-c", v}}
+		if strings.TrimSpace(v) == "" {
+			err = errors.New("is empty")
+		}
+	case "check":
+		d.check = process.Command{Path: "/bin/sh", Args: []string{"-c", v}}
+	case "user":
+		d.run.User = v
+	case "directory", "log":
+		if !filepath.IsAbs(v) {
+			err = errors.New("want an absolute path")
+		}
+		if name == "log" {
+			d.log = v
+		}
+	case "settle", "stop_wait":
+		to := &d.settle
+		if name == "stop_wait" {
+			to = &d.endWait
+		}
+		if *to, err = time.ParseDuration(v); err == nil && *to < 0 {
+			err = errors.New("want no negative time")
+		}
+	default:
+		err = errors.New("unknown parameter; known: command, check, user, directory, settle, stop_wait, log")
+	}
+	return err
 }
 
 // Check reads the definition.

@@ -3,9 +3,9 @@ package filesystem
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
-	"sort"
 	"strings"
 	"time"
 
@@ -79,12 +79,7 @@ func read(r config.Resource) (definition, error) {
 	for i, word := range r.Args {
 		values[[]string{"device", "directory", "fstype", "options"}[i]] = word
 	}
-	names := make([]string, 0, len(r.Params))
-	for name := range r.Params {
-		names = append(names, name)
-	}
-	sort.Strings(names) // the same mistake first every time
-	for _, written := range names {
+	for _, written := range slices.Sorted(maps.Keys(r.Params)) { // sorted, so that the first error is always the same
 		name, v := written, r.Params[written]
 		if other, ok := spellings[written]; ok {
 			name = other
@@ -93,45 +88,49 @@ func read(r config.Resource) (definition, error) {
 			return d, fmt.Errorf("%s is given twice: %q and %q", name, old, v)
 		}
 		values[name] = v
-		var err error
-		switch name {
-		case "device", "directory", "fstype", "options":
-		case "fsck":
-			if d.fsck = v; !slices.Contains([]string{"auto", "force", "no"}, v) {
-				err = errors.New("want auto, force or no")
-			}
-		case "check":
-			switch v {
-			case "mounted", "0":
-				d.check = mounted
-			case "readable", "10":
-				d.check = readable
-			case "writable", "20":
-				d.check = writable
-			default:
-				err = errors.New("want mounted, readable or writable")
-			}
-		case "kill":
-			switch v {
-			case "yes", "true":
-				d.kill = true
-			case "no", "false":
-				d.kill = false
-			default:
-				err = errors.New("want yes or no")
-			}
-		case "stop_wait":
-			if d.stopWait, err = time.ParseDuration(v); err == nil && d.stopWait < 0 {
-				err = errors.New("want no negative time")
-			}
-		default:
-			err = errors.New("unknown parameter; known: " + known)
-		}
-		if err != nil {
+		if err := d.set(name, v); err != nil {
 			return d, fmt.Errorf("%s = %q: %w", written, v, err)
 		}
 	}
 	return d, d.settle(values)
+}
+
+// set applies one parameter, except those that can also be arguments.
+func (d *definition) set(name, v string) (err error) {
+	switch name {
+	case "device", "directory", "fstype", "options":
+	case "fsck":
+		if d.fsck = v; !slices.Contains([]string{"auto", "force", "no"}, v) {
+			err = errors.New("want auto, force or no")
+		}
+	case "check":
+		switch v {
+		case "mounted", "0":
+			d.check = mounted
+		case "readable", "10":
+			d.check = readable
+		case "writable", "20":
+			d.check = writable
+		default:
+			err = errors.New("want mounted, readable or writable")
+		}
+	case "kill":
+		switch v {
+		case "yes", "true":
+			d.kill = true
+		case "no", "false":
+			d.kill = false
+		default:
+			err = errors.New("want yes or no")
+		}
+	case "stop_wait":
+		if d.stopWait, err = time.ParseDuration(v); err == nil && d.stopWait < 0 {
+			err = errors.New("want no negative time")
+		}
+	default:
+		err = errors.New("unknown parameter; known: " + known)
+	}
+	return err
 }
 
 // settle reads what is mounted where, and how.
@@ -198,6 +197,17 @@ func (d *definition) classify() error {
 	case slices.Contains(sharedTypes, d.fstype):
 		d.kind = shared
 	}
+	if err := d.normalizeDevice(); err != nil {
+		return err
+	}
+	if d.fsck == "force" && d.fstype != "" && !slices.Contains(extTypes, d.fstype) {
+		return fmt.Errorf("fsck = %q: only ext2, ext3 and ext4 are checked, not %s", d.fsck, d.fstype)
+	}
+	return nil
+}
+
+// normalizeDevice checks a device's name and rewrites it as a clean path or TAG=value.
+func (d *definition) normalizeDevice() error {
 	for short, tag := range map[string]string{"-L": "LABEL", "-U": "UUID"} {
 		if rest, ok := strings.CutPrefix(d.device, short); ok {
 			d.device = tag + "=" + strings.TrimSpace(rest)
@@ -216,9 +226,6 @@ func (d *definition) classify() error {
 		return fmt.Errorf("device %q: want -Llabel, -Uuuid, or no option of mount", d.device)
 	case slices.Contains(diskTypes, d.fstype) || d.kind == shared:
 		return fmt.Errorf("device %q: want a path, LABEL=…, UUID=…, server:/path or //server/share", d.device)
-	}
-	if d.fsck == "force" && d.fstype != "" && !slices.Contains(extTypes, d.fstype) {
-		return fmt.Errorf("fsck = %q: only ext2, ext3 and ext4 are checked, not %s", d.fsck, d.fstype)
 	}
 	return nil
 }

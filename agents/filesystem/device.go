@@ -207,6 +207,13 @@ func (x *device) is(d definition, m mount) bool {
 	case d.kind == bind:
 		// A directory of NFS may get a number of its own when it is first used.
 		return slices.Contains(x.names, m.part()) && (m.nfs() || slices.Contains(x.devs, m.dev))
+	}
+	return x.isDevice(d, m)
+}
+
+// isDevice handles the definitions that mount a device or an image.
+func (x *device) isDevice(d definition, m mount) bool {
+	switch {
 	case x.missing != nil:
 		return m.source == d.device || d.occupied(m)
 	case slices.Contains(x.devs, m.dev):

@@ -49,6 +49,11 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if err := a.fsck(ctx, c, &d, x); err != nil {
 		return agents.Fail("start: %w", err)
 	}
+	return a.mount(ctx, c, d, x)
+}
+
+// mount runs mount(8), records the new mount and checks it.
+func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x device) agents.Report {
 	mountProgram, err := a.program("mount")
 	if err != nil {
 		return agents.Fail("start: %w", err)
@@ -68,7 +73,8 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	case out.Exit != 0:
 		return agents.Fail("start: mount %s on %s: exit code %d: %s%s", x.path, d.directory, out.Exit, out.Tail(), hint(out.All))
 	}
-	if here, err = a.own(); err != nil {
+	here, err := a.own()
+	if err != nil {
 		return agents.Fail("start: %w", err)
 	}
 	if on := here.mounts.at(d.directory); len(on) > 0 {
@@ -172,6 +178,11 @@ func (a *Agent) fsck(ctx context.Context, c *agents.Call, d *definition, x devic
 	case !ext:
 		return fmt.Errorf("fsck = force: %s holds %q, and only ext2, ext3 and ext4 are checked", d.device, found)
 	}
+	return a.e2fsck(ctx, c, d, x)
+}
+
+// e2fsck runs e2fsck -p. A missing e2fsck is an error only with fsck = force.
+func (a *Agent) e2fsck(ctx context.Context, c *agents.Call, d *definition, x device) error {
 	e2fsck, err := a.program("e2fsck", "fsck.ext4")
 	if err != nil {
 		if d.fsck == "force" {

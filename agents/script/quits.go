@@ -1,6 +1,7 @@
 package script
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"regexp"
@@ -186,21 +187,12 @@ func (r *reader) test(text string) (missing string, holds, known bool) {
 		if len(words) > 1 && words[0] == "!" {
 			words, no = words[1:], !no
 		}
-		var yes bool
-		switch {
-		case ok && len(words) == 2 && len(words[0]) == 2 && strings.Contains("-d-e-f-r-s-x", words[0]) && strings.HasPrefix(words[1], "/"):
-			_, err := os.Stat(words[1])
-			if yes = err == nil; !yes {
-				missing = words[1]
-			}
-			ok = yes || os.IsNotExist(err)
-		case ok && len(words) == 3 && (words[1] == "=" || words[1] == "=="):
-			yes = words[0] == words[2]
-		case ok && len(words) == 3 && words[1] == "!=":
-			yes = words[0] != words[2]
-		default:
-			ok = false
+		if !ok {
+			known = false
+			continue
 		}
+		file, yes, ok := evaluate(words)
+		missing = cmp.Or(file, missing)
 		if ok && yes == no {
 			return missing, false, true // one that does not hold is enough
 		}
@@ -209,7 +201,30 @@ func (r *reader) test(text string) (missing string, holds, known bool) {
 	return missing, true, known
 }
 
+// evaluate evaluates the arguments of test(1). ok is false if the result is unknown.
+// missing is the tested file, if it was not found.
+func evaluate(words []string) (missing string, yes, ok bool) {
+	ok = true
+	switch {
+	case len(words) == 2 && len(words[0]) == 2 && strings.Contains("-d-e-f-r-s-x", words[0]) && strings.HasPrefix(words[1], "/"):
+		_, err := os.Stat(words[1])
+		if yes = err == nil; !yes {
+			missing = words[1]
+		}
+		ok = yes || os.IsNotExist(err)
+	case len(words) == 3 && (words[1] == "=" || words[1] == "=="):
+		yes = words[0] == words[2]
+	case len(words) == 3 && words[1] == "!=":
+		yes = words[0] != words[2]
+	default:
+		ok = false
+	}
+	return missing, yes, ok
+}
+
 // words are those of a shell command; ok is false where it is not known what they become.
+//
+//nolint:gocyclo // one case for each kind of character
 func (r *reader) words(text string) (words []string, ok bool) {
 	word, begun, quote := "", false, byte(0)
 	for i := 0; i < len(text); i++ {
