@@ -1,10 +1,11 @@
-// Package agents finds and describes the code that starts, stops and monitors
-// resources of one kind.
+// Package agents defines the contract of resource agents and finds them by name.
 //
-// An Agent knows nothing of clusters: it is called with a definition and a
-// context that carries a deadline, and it answers with a Report. Which agent a
-// name means is the Registry's business; the agents that Haven ships are put
-// into one by package agents/standard.
+// An Agent knows nothing about clusters. It is called with a resource definition and a
+// context with a deadline, and returns a Report. A Registry maps names to agents; package
+// agents/standard builds the one with the agents that Haven ships.
+//
+// An agent may also implement Needer, Validator, Verifier, Waiter, Preparer, Standby,
+// Replicated or Holder.
 package agents
 
 import (
@@ -19,30 +20,25 @@ import (
 	"haven/process"
 )
 
-// Agent starts, stops and monitors resources of one kind. It is safe for
-// concurrent use, on different resources; a caller never runs two operations
-// of the same resource at once.
+// Agent starts, stops and monitors resources of one kind. It must be safe for concurrent use
+// on different resources; callers never run two operations on the same resource at once.
 //
-// All three operations are idempotent: starting what runs and stopping what
-// does not run succeed. A probe is a Monitor that expects Stopped.
+// All three operations are idempotent: starting a running resource and stopping a stopped
+// one both succeed. Each may return Unable. A probe is a Monitor that expects Stopped.
 //
-// The context carries the deadline. An agent returns soon after it has ended;
-// programs it runs through Call.Runner are then killed by their runner.
+// An agent must return soon after the context ends. Call.Runner then kills the programs it has run.
 type Agent interface {
 	// Metadata describes the agent as it applies to the definition r. With the zero
 	// Resource it describes the agent itself.
 	Metadata(r config.Resource) Metadata
-	// Check says what is wrong with a definition, as far as that can be known
-	// without looking at the node.
+	// Check returns an error if the definition is invalid. It does not inspect the node.
 	Check(r config.Resource) error
-	// Each of the three may answer Unable.
-	//
-	// Start answers Running, Unmonitored, Contested, Failed or Unfinished.
+	// Start returns Running, Unmonitored, Contested, Failed or Unfinished.
 	Start(ctx context.Context, c *Call) Report
-	// Stop answers Stopped, Failed or Unfinished.
+	// Stop returns Stopped, Failed or Unfinished.
 	Stop(ctx context.Context, c *Call) Report
-	// Monitor answers Running, Stopped, Soft or Failed. What it has to say
-	// of a Running resource is shown beside it.
+	// Monitor returns Running, Stopped, Soft or Failed. The Reason of a Running resource is
+	// shown in the status.
 	Monitor(ctx context.Context, c *Call) Report
 }
 
@@ -53,33 +49,32 @@ type Waiter interface {
 	Wait(ctx context.Context, c *Call) error
 }
 
-// Preparer is an agent whose start would have to wait for something that can be
-// done ahead of time. Both may be called again and again, whether the resource
-// runs or not, and beside its operations.
+// Preparer is an agent that can do slow work ahead of a start. Both methods may be called
+// repeatedly, whether or not the resource runs, and concurrently with its operations.
 type Preparer interface {
-	// Prepare does it.
+	// Prepare does the work.
 	Prepare(ctx context.Context) error
-	// Release takes it back, unless the resource still runs: then released is false.
+	// Release undoes Prepare. While the resource runs it does nothing and returns false.
 	Release(ctx context.Context) (released bool, err error)
 }
 
-// Call is one call of an agent.
+// Call holds the arguments of one operation.
 type Call struct {
 	Group    string
 	Resource config.Resource
 	// Earlier are the resources of the group that come before this one. A start or
 	// stop may find them running; the later ones are stopped.
 	Earlier []config.Resource
-	// Uncontested says that nobody else can have the resource: an address need
-	// not be probed for a duplicate.
+	// Uncontested is true if no other node can have the resource, so an address needs no
+	// duplicate detection.
 	Uncontested bool
-	// Probe says that a Monitor asks only whether the resource is here, which it
-	// need not be able to be.
+	// Probe is true if a Monitor only asks whether the resource is here. The node need not be
+	// able to run it.
 	Probe bool
-	// Idle says that it does not run here as far as is known: a Monitor then also asks
-	// whether it could.
+	// Idle is true if the resource is believed to be stopped here. A Monitor then also checks
+	// whether it could run.
 	Idle bool
-	// Lifetime is what a Holder's resource is started with.
+	// Lifetime is the kernel lifetime for the start of a Holder's resource.
 	Lifetime Lifetime
 	// Runner runs programs in the scope of this operation.
 	Runner process.Spawner
@@ -94,26 +89,27 @@ func Key(group, resource string) string {
 // Key names the call's resource on this node, in a form that is also a file name.
 func (c *Call) Key() string { return Key(c.Group, c.Resource.Name) }
 
-// State is what an operation found or left behind.
+// Outcome is the state in which an operation found or left a resource. The values equal
+// those of cluster.Outcome.
 type Outcome string
 
 const (
-	Running Outcome = "running" // it runs and is well
-	Stopped Outcome = "stopped" // it does not run
-	Failed  Outcome = "failed"  // the operation failed, or it runs badly
-	Soft    Outcome = "soft"    // it runs, with a complaint that is no reason to restart or move it
-	// Contested is a start that found the resource on another machine, which may
-	// be about to give it up.
+	Running Outcome = "running" // running and healthy
+	Stopped Outcome = "stopped" // not running
+	Failed  Outcome = "failed"  // the operation failed, or the resource is unhealthy
+	Soft    Outcome = "soft"    // running, with a problem that does not justify a restart or move
+	// Contested means that a start found the resource on another machine, which may be about to
+	// release it.
 	Contested Outcome = "contested"
-	// Unfinished is a start or stop that could not be brought to its end: what it
-	// has begun may still come true. The next operation has to look for it.
+	// Unfinished means that a start or stop could not be completed or aborted, and may still
+	// take effect. The next operation must check for that.
 	Unfinished Outcome = "unfinished"
-	// Unable says that the node lacks something that the resource needs, such as its
-	// program or an interface: nothing was done, and nothing has failed. Reason says what
-	// is missing, and the remedy. It may come back by itself, which a Monitor of the idle
-	// resource notices: what can only be seen by starting it is a failed start.
+	// Unable means that the node lacks something the resource needs, such as its program or an
+	// interface. Nothing was done and nothing failed. Reason names the missing part and the fix.
+	// A Monitor of the idle resource must notice when it is back; a problem that only a start
+	// can detect is Failed instead.
 	Unable Outcome = "unable"
-	// Unmonitored is a good start of what has no usable status.
+	// Unmonitored is the successful start of a resource that has no usable status.
 	Unmonitored Outcome = "unmonitored"
 )
 
@@ -126,19 +122,19 @@ func (o Outcome) Valid() bool {
 	return false
 }
 
-// Report is the end of an operation.
+// Report is the result of an operation.
 type Report struct {
 	Outcome Outcome
-	Reason  string // for people; empty when there is nothing to say
+	Reason  string // human-readable; may be empty
 }
 
-// Fail is a Failed report with a formatted reason. What a program has printed may end
-// it, and may be nothing.
+// Fail returns a Failed report with a formatted reason. It trims a trailing ": ", so the
+// format may end with a program's possibly empty output.
 func Fail(format string, args ...any) Report {
 	return Report{Outcome: Failed, Reason: strings.TrimRight(fmt.Errorf(format, args...).Error(), ": ")}
 }
 
-// Lack is an Unable report with a formatted reason.
+// Lack returns an Unable report with a formatted reason.
 func Lack(format string, args ...any) Report {
 	return Report{Outcome: Unable, Reason: fmt.Errorf(format, args...).Error()}
 }
@@ -155,12 +151,12 @@ type Metadata struct {
 	Name    string
 	Aliases []string // other names it is found by
 	Summary string   // one line
-	Usage   string   // the form of a word in a group's line
+	Usage   string   // its syntax in a group's line
 	Params  []Param
 	Timing  Timing
 
 	Address   bool // an IP address with a kernel lifetime
-	Exclusive bool // storage: never in two places
+	Exclusive bool // storage: must never be active on two nodes
 	// Shareable marks a resource that may run on several nodes although its agent has
 	// the name of storage (see IsStorage), such as a Filesystem of type nfs.
 	Shareable bool

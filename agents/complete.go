@@ -12,49 +12,49 @@ import (
 	"haven/config"
 )
 
-// ScriptTiming is the default timing of scripts, also of those that are not on
-// this node: every node must complete a configuration to the same value.
+// ScriptTiming is the default timing of scripts. It also applies to scripts that are missing
+// on this node, because all nodes must complete a configuration to the same values.
 var ScriptTiming = Timing{Start: 60 * time.Second, Stop: 60 * time.Second, Monitor: 20 * time.Second, Interval: 20 * time.Second}
 
-// storage are names whose resources must never be in two places, whoever
-// provides the agent: those that open a disk or an image themselves, also for a
-// virtual machine, or that take a disk away from other nodes.
+// storage lists the agents, of any provider, whose resources must never be active on two
+// nodes. They open a disk or an image (virtual machines included), or lock other nodes out
+// of a disk.
 var storage = []string{
 	"drbd", "drbddisk", "drbdupper", "Filesystem", "LVM", "LVM-activate", "Raid1", "mdraid", "ManageRAID", "ZFS", "zpool",
 	"iscsi", "iSCSITarget", "iSCSILogicalUnit", "AoEtarget", "nvmet-subsystem", "nvmet-namespace", "ServeRAID", "LinuxSCSI", "ICP",
 	"crypt", "vdo-vol", "sfex", "scsi2reservation", "gcp-pd-move", "oraasm", "VirtualDomain", "Xen", "vmware", "ManageVE",
 }
 
-// IsStorage reports whether an agent's name is known to be storage. The
-// spelling of schemes and providers does not matter: ocf:heartbeat:LVM is LVM.
-// So is every systemd unit that mounts something.
+// IsStorage reports whether name is a known storage agent or a systemd mount unit. Scheme,
+// provider and case are ignored: ocf:heartbeat:LVM is LVM.
 func IsStorage(name string) bool {
 	base := name[strings.LastIndexByte(name, ':')+1:]
 	return strings.HasSuffix(base, ".mount") || slices.ContainsFunc(storage, func(s string) bool { return strings.EqualFold(s, base) })
 }
 
-// Problem is something wrong with a resource's definition.
+// Problem is an error or a warning about a resource's definition.
 type Problem struct {
 	Group, Resource string
 	Line            int  // in its file; 0 when unknown
-	Warning         bool // the configuration can be used all the same
-	Lacks           bool // it cannot run on this node as the node is now
+	Warning         bool // the configuration is still usable
+	Lacks           bool // the resource cannot currently run on this node
 	Text            string
 }
 
-// Error makes a Problem an error.
+// Error returns "GROUP/RESOURCE: text".
 func (p Problem) Error() string {
 	return fmt.Sprintf("%s/%s: %s", p.Group, p.Resource, p.Text)
 }
 
-// Complete fills in the timeouts and intervals that are left out, and the
-// traits, and says what is wrong. The result does not depend on which scripts
-// this node has, so that all nodes complete a file to equal values; a script
-// that is missing here is a warning. Only the timing of an OCF agent that is in
-// no catalog comes from this node's copy, and a node without it warns: what
-// counts is what is stored when the configuration comes into force.
+// Complete fills in the default timeouts, intervals and traits of all resources in c, and
+// returns the problems it finds.
+//
+// The values do not depend on which scripts this node has, so all nodes complete a file
+// identically; a missing script is a warning. The exception is the timing of an OCF agent
+// that is not in the catalog. It comes from this node's copy, and a node without a copy
+// warns. All nodes then use the values stored when the configuration takes effect.
 func Complete(c *config.Cluster, reg *Registry) []Problem {
-	ctx, cancel := context.WithTimeout(context.Background(), lookTime)
+	ctx, cancel := context.WithTimeout(context.Background(), inspectTimeout)
 	defer cancel()
 	var problems []Problem
 	defaults := map[*config.Resource]Timing{}
@@ -83,11 +83,11 @@ func Complete(c *config.Cluster, reg *Registry) []Problem {
 	return problems
 }
 
-// lookTime is how long a configuration may be held against this node when it is read, for all
-// its resources together: what does not answer, such as a systemd that hangs, is asked once.
-const lookTime = 5 * time.Second
+// inspectTimeout limits the Lacks calls for all resources of a configuration together, so
+// that a hung systemd, for example, is waited for only once.
+const inspectTimeout = 5 * time.Second
 
-// complete fills in the traits of a resource; its default timing comes back.
+// complete fills in a resource's traits and returns its default timing.
 func (reg *Registry) complete(ctx context.Context, c *Call, r *config.Resource) (t Timing, problems []Problem) {
 	t = ScriptTiming
 	r.Exclusive = r.Exclusive || IsStorage(r.Agent)
@@ -117,8 +117,8 @@ func (reg *Registry) complete(ctx context.Context, c *Call, r *config.Resource) 
 					r.Agent, config.Span(t.Start), config.Span(t.Stop), config.Span(t.Interval), config.Span(t.Monitor))})
 			}
 		}
-		// Only on the nodes that run the group is it a mistake, and there a
-		// start says so; but a native agent that does not exist yet is one everywhere.
+		// A missing script matters only on the nodes that run the group, where a start reports it. A
+		// native agent that is not implemented yet is an error everywhere.
 		unbuilt := slices.Contains(planned, r.Agent)
 		problems = append(problems, Problem{Warning: !unbuilt || reg.o.Witness, Lacks: reg.Lacks(ctx, c) != "", Text: err.Error()})
 	default:

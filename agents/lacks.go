@@ -14,14 +14,14 @@ import (
 
 // Needer is an agent that knows what a resource needs on its node.
 type Needer interface {
-	// Lacks says what this node does not have, so that the resource cannot run here, and
-	// the remedy; empty: nothing is known to be missing. What may come with an earlier
-	// resource of the group is not missing (Call.Brings). It is asked again and again,
-	// also while the resource runs, and changes nothing. The call's Runner may be nil.
+	// Lacks describes what this node is missing to run the resource, and how to fix that. It
+	// returns "" if nothing is known to be missing. Files that an earlier resource of the group
+	// may provide do not count (Call.MayProvide). Lacks is called repeatedly, even while the
+	// resource runs, and must change nothing. Call.Runner may be nil.
 	Lacks(ctx context.Context, c *Call) string
 }
 
-// Lacks asks an agent that is a Needer; of any other nothing is known.
+// Lacks calls the agent's Lacks method. It returns "" if there is none.
 func Lacks(ctx context.Context, a Agent, c *Call) string {
 	if n, ok := a.(Needer); ok {
 		return n.Lacks(ctx, c)
@@ -29,15 +29,15 @@ func Lacks(ctx context.Context, a Agent, c *Call) string {
 	return ""
 }
 
-// Lacks says what this node does not have that the call's resource needs, its agent first,
-// and the remedy; empty: nothing is known to be missing.
+// Lacks is like Needer.Lacks, but first checks that the agent is on this node and accepts
+// the definition.
 func (r *Registry) Lacks(ctx context.Context, c *Call) string {
 	f, err := r.Find(c.Resource.Agent)
-	if errors.Is(err, ErrNotFound) && slices.ContainsFunc(r.places(c.Resource.Agent), c.Brings) {
+	if errors.Is(err, ErrNotFound) && slices.ContainsFunc(r.places(c.Resource.Agent), c.MayProvide) {
 		return ""
 	}
 	if err == nil {
-		err = f.Agent.Check(c.Resource) // another version may have taken it
+		err = f.Agent.Check(c.Resource) // another version may have accepted it
 	}
 	if err != nil {
 		return err.Error()
@@ -45,7 +45,7 @@ func (r *Registry) Lacks(ctx context.Context, c *Call) string {
 	return Lacks(ctx, f.Agent, c)
 }
 
-// places are where a script of that name would be.
+// places returns the paths where a script of that name could be.
 func (r *Registry) places(name string) []string {
 	name = strings.TrimPrefix(name, "lsb:")
 	var paths []string
@@ -55,33 +55,33 @@ func (r *Registry) places(name string) []string {
 	return paths
 }
 
-// Program says why this node cannot run a program that the call's resource needs, and the
-// remedy; empty: it can, or could once the earlier resources run.
+// Program explains why this node cannot run the program at path, and how to fix that. It
+// returns "" if the node can run it, or may be able to once the earlier resources run.
 func (c *Call) Program(path string) string {
 	where, why := process.Unfit(path)
-	if why == "" || c.Brings(where) {
+	if why == "" || c.MayProvide(where) {
 		return ""
 	}
 	return why
 }
 
-// Brings reports whether what is missing at a path may come with a resource that starts
-// before the call's: with the file system that it is on, or with its device. An empty path is
-// one that nobody knows.
-func (c *Call) Brings(path string) bool {
+// MayProvide reports whether an earlier resource of the group may provide path, by mounting
+// a file system or creating a device. An empty path stands for an unknown one.
+func (c *Call) MayProvide(path string) bool {
 	if path != "" {
 		path = follow(path, 0)
 	}
-	return slices.ContainsFunc(c.Earlier, func(r config.Resource) bool { return brings(r, path) })
+	return slices.ContainsFunc(c.Earlier, func(r config.Resource) bool { return mayProvide(r, path) })
 }
 
-// plain are the native agents that bring neither files nor devices, beside addresses.
+// providesNothing lists the native agents, other than addresses, that provide neither files
+// nor devices.
 var providesNothing = []string{"Delay", "answer", "exec", "ipvs", "ldirectord", "realserver"}
 
-// system are directories that hold what is installed on a node itself.
+// system lists the directories of locally installed software.
 var system = []string{"/bin", "/etc", "/lib", "/lib64", "/sbin", "/usr"}
 
-func brings(r config.Resource, path string) bool {
+func mayProvide(r config.Resource, path string) bool {
 	below := func(dir string) bool { return dir != "/" && strings.HasPrefix(path, dir+"/") }
 	words := slices.Clone(r.Args)
 	for _, v := range r.Params {
@@ -103,10 +103,10 @@ func brings(r config.Resource, path string) bool {
 	case r.Agent == "Filesystem": // its directory and nothing else
 		return path == ""
 	}
-	return !slices.ContainsFunc(system, below) // a script, a unit or an OCF agent may mount whatever it likes
+	return !slices.ContainsFunc(system, below) // a script, unit or OCF agent may mount anything
 }
 
-// follow is where a path leads, also where what it leads to is missing.
+// follow resolves symbolic links, even if their target is missing.
 func follow(path string, links int) string {
 	dir, name := filepath.Split(path)
 	if dir = filepath.Clean(dir); name == "" || dir == "." {

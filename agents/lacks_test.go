@@ -38,7 +38,7 @@ func TestBrings(t *testing.T) {
 		{"", resource("Filesystem", "/dev/drbd0", "/srv"), true},
 		{"", resource("Delay", "5"), false},
 	} {
-		if got := (&agents.Call{Earlier: []config.Resource{c.earlier}}).Brings(c.path); got != c.want {
+		if got := (&agents.Call{Earlier: []config.Resource{c.earlier}}).MayProvide(c.path); got != c.want {
 			t.Errorf("%s after %s %v: %v", c.path, c.earlier.Agent, c.earlier.Args, got)
 		}
 	}

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Loadable reports whether this node's kernel could load a module, by its name or an alias
-// of it, as far as the lists of modules below root say; without any it cannot be known, as
-// in a container, whose host loads them.
+// Loadable reports whether the module lists below root contain a kernel module with this
+// name or alias. It returns true if there are no lists, as in a container whose host loads
+// the modules.
 func Loadable(root, name string) bool {
 	var u unix.Utsname
 	if err := unix.Uname(&u); err != nil {

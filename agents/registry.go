@@ -13,67 +13,64 @@ import (
 	"haven/config"
 )
 
-// ErrNotFound says that no agent of that name is on this node.
+// ErrNotFound means that this node has no agent of that name.
 var ErrNotFound = errors.New("no such agent")
 
-// Kind says where an agent was found.
+// Kind is the type of an agent: built in, script, unit or OCF.
 type Kind string
 
 const (
 	Native    Kind = "native"    // built in
 	Heartbeat Kind = "heartbeat" // a script in resource.d: arguments, then the action
-	Systemd   Kind = "systemd"   // a unit of systemd's
+	Systemd   Kind = "systemd"   // a systemd unit
 	LSB       Kind = "lsb"       // a script in init.d: the action only
 	OCF       Kind = "ocf"       // a resource agent of the Open Cluster Framework
 )
 
-// Options says where a Registry looks.
+// Options configures a Registry.
 type Options struct {
 	Natives []Agent
-	// Script makes the agent of a script; kind is Heartbeat or LSB.
+	// Script returns the agent for a script; kind is Heartbeat or LSB.
 	Script func(path string, kind Kind) Agent
-	// Unit makes the agent of a systemd unit and says where its file is; an empty
-	// path: nowhere. The error wraps ErrNotFound where systemd does not run. Nil:
-	// there are no such agents.
+	// Unit returns the agent for a systemd unit and the path of the unit file, or "" if there is
+	// no file. The error wraps ErrNotFound if systemd is not running. Nil disables systemd
+	// units.
 	Unit func(name string) (agent Agent, path string, err error)
 	// Frameworks finds OCF agents; nil: there are none.
 	Frameworks Framework
-	// ResourceDirs are looked through in order; empty: /etc/ha.d/resource.d.
+	// ResourceDirs are searched in order; empty: /etc/ha.d/resource.d.
 	ResourceDirs []string
 	// InitDir holds LSB scripts; empty: /etc/init.d.
 	InitDir string
-	// Lenient makes what does not suit this node's copy of an agent a warning, for a
-	// daemon that starts: to stay away would help nobody.
+	// Lenient turns Validate errors and storage shared between groups into warnings. A starting
+	// daemon sets it, so that it joins the cluster anyway.
 	Lenient bool
-	// Witness says that this node runs nothing: an agent that is not here is
-	// no error in Complete.
+	// Witness is true if this node runs no resources. Complete then accepts missing agents.
 	Witness bool
 }
 
-// Framework finds the agents that are only used when written out, as
-// ocf:PROVIDER:TYPE. Its errors wrap ErrNotFound when nothing is wrong but that
-// the agent is not on this node.
+// Framework finds agents that must be named in full, as ocf:PROVIDER:TYPE. Its errors wrap
+// ErrNotFound if the only problem is that the agent is not installed.
 type Framework interface {
-	// Find finds an agent by its whole name, and says which file it is.
+	// Find returns the agent with this full name, and its path.
 	Find(name string) (Agent, string, error)
-	// Wrapped finds the agent that Heartbeat's own script of a name called. Where
-	// there was no such script the error is ErrNotFound itself.
+	// Wrapped returns the agent behind Heartbeat's wrapper script of that name. If Heartbeat had
+	// no such script, the error is ErrNotFound itself.
 	Wrapped(name string) (Agent, string, error)
-	// Suggest gives the whole names of the agents that a bare name could mean.
+	// Suggest returns the full names that a bare name could mean.
 	Suggest(name string) []string
-	// Timing is that of an agent that is not here, as far as it is known.
+	// Timing returns the timing of an agent that is not installed, and whether it is known.
 	Timing(name string) (Timing, bool)
-	// Names are the agents that are here.
+	// Names lists the installed agents.
 	Names() []string
 }
 
-// Registry finds agents by name. It is safe for concurrent use: it holds no
-// state, and looks into the directories anew each time.
+// Registry finds agents by name. It caches nothing and is safe for concurrent use.
 type Registry struct {
 	o Options
 }
 
-// NewRegistry fills in the defaults of the options.
+// NewRegistry returns a registry, with defaults for empty options.
 func NewRegistry(o Options) *Registry {
 	if len(o.ResourceDirs) == 0 {
 		o.ResourceDirs = []string{"/etc/ha.d/resource.d"}
@@ -91,13 +88,13 @@ type Found struct {
 	Path  string // of a script or a unit
 }
 
-// planned are native agents of later versions. Until then a script of that
-// name serves, as under Heartbeat.
+// planned lists native agents that are not implemented yet. A script of that name is used
+// instead, as under Heartbeat.
 var planned = []string{"MailTo", "SendArp", "Route"}
 
-// Find looks a name up: native agents, resource.d, systemd's units, init.d.
-// "systemd:NAME" and "lsb:NAME" insist on one. The error wraps ErrNotFound when nothing is wrong but that the
-// agent is not here.
+// Find looks up a name among native agents, resource.d, systemd units and init.d, in that
+// order. The prefixes "systemd:", "lsb:" and "ocf:" select one kind. The error wraps
+// ErrNotFound if the only problem is that the agent is not installed.
 func (r *Registry) Find(name string) (Found, error) {
 	if IsAddress(name) {
 		name = "IPaddr2"
@@ -113,7 +110,7 @@ func (r *Registry) Find(name string) (Found, error) {
 	case qualified && scheme == "lsb":
 		return r.script(rest, []string{r.o.InitDir})
 	case qualified && scheme == "systemd" && r.o.Unit != nil:
-		// Also without a file: the agent says what is missing, and what still runs can be stopped.
+		// Accept a unit without a file: the agent reports it as missing, and can still stop it.
 		a, path, err := r.o.Unit(rest)
 		if err != nil {
 			return Found{}, fmt.Errorf("agent %q: %w", name, err)
@@ -145,8 +142,8 @@ func (r *Registry) unqualified(name string) (Found, error) {
 	return f, err
 }
 
-// framework finds the OCF agent that Heartbeat's own script of a name called,
-// for a name under which there is nothing else. Any other it only suggests.
+// framework is the last resort for a name: the OCF agent behind Heartbeat's wrapper script.
+// Other OCF agents are only suggested.
 func (r *Registry) framework(name string, err error) (Found, error) {
 	a, path, err2 := r.o.Frameworks.Wrapped(name)
 	switch {
@@ -163,8 +160,7 @@ func (r *Registry) framework(name string, err error) (Found, error) {
 	return Found{}, err
 }
 
-// bare looks a name up that says nothing of its kind. A unit of that name is
-// used where it has a file; one that systemd only knows has to be written out.
+// bare finds the script or unit of that name. A unit without a file needs the "systemd:" prefix.
 func (r *Registry) bare(name string) (Found, error) {
 	all := append(slices.Clone(r.o.ResourceDirs), r.o.InitDir)
 	if r.o.Unit == nil {
@@ -220,7 +216,7 @@ func (r *Registry) script(name string, dirs []string) (Found, error) {
 	return Found{}, r.suggest(name, fmt.Errorf("agent %q: %w: %s", name, ErrNotFound, text))
 }
 
-// suggest adds the names that are nearly the one that was not found.
+// suggest adds similar names to a not-found error.
 func (r *Registry) suggest(name string, err error) error {
 	if near := Near(name, r.Names()); errors.Is(err, ErrNotFound) && len(near) > 0 {
 		return fmt.Errorf("%w; did you mean %s?", err, strings.Join(near, " or "))
@@ -228,8 +224,8 @@ func (r *Registry) suggest(name string, err error) error {
 	return err
 }
 
-// Names are the agents found here, sorted: native ones with all their names,
-// then the scripts that no earlier name hides, and OCF agents written out.
+// Names returns the sorted names of this node's agents: native agents and their aliases,
+// scripts, and OCF agents by their full names.
 func (r *Registry) Names() []string {
 	seen := map[string]bool{}
 	for _, a := range r.o.Natives {
@@ -263,7 +259,7 @@ func (r *Registry) Names() []string {
 	return names
 }
 
-// Near are those of the names that are at most two typing mistakes away.
+// Near returns the names that are at most two typos away from name.
 func Near(name string, names []string) []string {
 	var near []string
 	for _, s := range names {
@@ -274,7 +270,7 @@ func Near(name string, names []string) []string {
 	return near
 }
 
-// distance is Levenshtein's.
+// distance returns the Levenshtein distance.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
@@ -294,16 +290,15 @@ func distance(a, b string) int {
 	return row[len(b)]
 }
 
-// IsAddress reports whether a word stands for an IP address, as in a line of
-// haresources. The first part of an IPv6 address that was cut at its "::"
-// counts too: 2001:db8 of 2001:db8::1/64.
+// IsAddress reports whether a word is meant as an IP address, as in haresources. That
+// includes the first part of an IPv6 address that was split at "::", such as 2001:db8.
 func IsAddress(word string) bool {
 	head, _, _ := strings.Cut(word, "/")
 	if _, err := netip.ParseAddr(head); err == nil {
 		return true
 	}
 	if strings.Count(head, ".") == 3 && strings.Trim(head, "0123456789.") == "" {
-		return true // 10.0.0.300: an address with a mistake in it, not a script
+		return true // 10.0.0.300 is a mistyped address, not a script
 	}
 	return strings.Contains(head, ":") && strings.Trim(head, "0123456789abcdefABCDEF:") == ""
 }
@@ -316,7 +311,7 @@ type Info struct {
 	Metadata Metadata
 }
 
-// Info says which agent is found under a name, and where.
+// Info describes the agent that a name resolves to. Its errors are those of Find.
 func (r *Registry) Info(name string) (Info, error) {
 	f, err := r.Find(name)
 	if err != nil {

@@ -2,27 +2,24 @@ package agents
 
 import "context"
 
-// Judge is an agent that knows what this node's copy of a resource is worth,
-// whether it runs here or not.
+// Replicated is an agent whose resources keep a copy of their data on each node.
 type Replicated interface {
-	// Judge looks and changes nothing. It may be called at any time, also while
-	// an operation of the resource is under way. What it cannot find out it leaves
-	// out.
+	// CopyState reports the state of this node's copy, whether or not the resource runs here. It
+	// changes nothing and may be called at any time, even during an operation. Fields that it
+	// cannot determine stay zero.
 	CopyState(ctx context.Context, c *Call) CopyState
 }
 
-// Standing is what a node's copy of a resource is worth.
+// CopyState is the state of a node's copy of replicated data.
 type CopyState struct {
-	// Rank is 0 for a copy as good as can be; where several nodes could have the
-	// resource those with a larger one come later.
+	// Rank is 0 for a current copy. Placement prefers nodes with a lower rank.
 	Rank int `json:"rank,omitempty"`
-	// Unfit says why the resource must not be started here now; empty: it may be.
+	// Unfit is the reason why the resource must not start here now; empty if it may.
 	Unfit string `json:"unfit,omitempty"`
-	// Sole says why no other node could take it over from this one now; empty: one could.
+	// Sole is the reason why no other node could take over now; empty if one could.
 	Sole string `json:"sole,omitempty"`
-	// Whole says that another node has just been seen to have all the data that this
-	// one has. Without that it is not known, and no reproach.
+	// Whole is true if another node was just seen to have all of this node's data. False means unknown.
 	Whole bool `json:"whole,omitempty"`
-	// Detail is how it is, for people, in one line.
+	// Detail is a one-line summary for the status.
 	Detail string `json:"detail,omitempty"`
 }

@@ -9,15 +9,15 @@ import (
 	"haven/config"
 )
 
-// rewriterDirs are where the scripts of a group's words are.
+// rewriterDirs are searched for a group's scripts.
 var rewriterDirs = []string{"/etc/ha.d/resource.d", "/etc/init.d"}
 
-// maxScript is how much of a script is looked at.
+// maxScript is the size in bytes of the largest script that is read.
 const maxScript = 1 << 20
 
-// TableRewriters says which resources after the i-th of a group are scripts that
-// call ipvsadm: what they do to the table is undone by a director that stands before
-// them. It is for a Verifier.
+// TableRewriters returns a warning for each script after the i-th resource of a group that
+// calls ipvsadm, because a director at position i undoes its changes. It is meant for a
+// Verifier.
 func TableRewriters(g *config.Group, i int) []string {
 	var texts []string
 	for _, r := range g.Resources[i+1:] {

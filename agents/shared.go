@@ -9,13 +9,13 @@ import (
 	"haven/config"
 )
 
-// shared says which resources of one group are another group's as well. Where both groups
-// are on one node, a stop of one ends what the other runs.
+// shared finds resources that appear in two groups. If both groups are on one node, stopping
+// one also stops the other's resource.
 func (reg *Registry) shared(c *config.Cluster) []Problem {
 	type owner struct {
 		group *config.Group
 		r     *config.Resource
-		file  string // of its script or unit; of one that is not here its name
+		file  string // path of the script or unit; its name if it is not installed
 	}
 	var owners []owner
 	var problems []Problem
@@ -45,8 +45,8 @@ func (reg *Registry) shared(c *config.Cluster) []Problem {
 	return problems
 }
 
-// file is what two names of one script or unit have in common. It is empty for native
-// agents, each of whose resources is one by itself, and for mails.
+// file returns an identity that all names of one script or unit share. It is empty for
+// native agents and MailTo, whose resources are independent of each other.
 func (reg *Registry) file(name string) string {
 	f, err := reg.Find(name)
 	switch {

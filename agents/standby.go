@@ -6,28 +6,26 @@ import (
 	"haven/config"
 )
 
-// Standby is an agent whose resources do something also on a node where they may
-// run and do not: a real server has the address of its director, a standby
-// director keeps up with the connections of the active one.
+// Standby is an agent that also has work to do on the nodes where a resource may run but is
+// stopped. For example, a real server keeps its director's address on lo, and a standby
+// director tracks the active one's connections.
 //
-// Neither method is called beside an operation of the same resource, nor while
-// it runs here; both return soon after the context has ended. Both are
-// idempotent: they are called again and again, and by the next daemon.
+// Standby and Retire are never called during an operation on the same resource, or while it
+// runs here. Both must return soon after the context ends. Both must be idempotent: they are
+// called repeatedly, and again after a daemon restart.
 type Standby interface {
-	// Stands reports whether this definition asks for it. It depends on the
-	// definition alone.
-	Stands(r config.Resource) bool
-	// Standby does it. The resource is known to be stopped here.
+	// HasStandby reports whether the definition needs standby work. It depends on the definition alone.
+	HasStandby(r config.Resource) bool
+	// Standby does the work. The resource is known to be stopped here.
 	Standby(ctx context.Context, c *Call) error
-	// Retire takes it back: the configuration no longer has the resource here, or
-	// no longer like this. What the resource did while it ran is not its business.
+	// Retire undoes Standby after the resource was changed or removed from this node's
+	// configuration. It does not undo a start.
 	Retire(ctx context.Context, c *Call) error
 }
 
-// StandbyOf gives the agent of a resource that does something where it does not
-// run; nil: there is nothing to do.
+// StandbyOf returns the agent as a Standby, or nil if r needs no standby work.
 func StandbyOf(a Agent, r config.Resource) Standby {
-	if s, ok := a.(Standby); ok && s.Stands(r) {
+	if s, ok := a.(Standby); ok && s.HasStandby(r) {
 		return s
 	}
 	return nil

@@ -17,16 +17,16 @@ func Validate(a Agent, r config.Resource) error {
 	return nil
 }
 
-// Verifier is an agent that can hold a definition against the rest of the
-// configuration and the files of this node.
+// Verifier is an agent that checks a definition against the rest of the configuration and
+// this node's files.
 type Verifier interface {
-	// Verify says what is doubtful about the i-th resource of a group, one
-	// sentence each. The definition is as written: what is left out is zero. It changes
-	// nothing, and what it does not find here is no reason to complain twice: Lacks says it.
+	// Verify returns warnings about the i-th resource of a group, one sentence each. Default
+	// timeouts are not filled in yet. It must change nothing, and should not repeat the findings
+	// of Lacks.
 	Verify(c *config.Cluster, g *config.Group, i int) []string
 }
 
-// verify asks the agents that have more to say than Check.
+// verify collects the warnings of all Verifiers.
 func (reg *Registry) verify(c *config.Cluster) []Problem {
 	var problems []Problem
 	for gi := range c.Groups {
@@ -34,7 +34,7 @@ func (reg *Registry) verify(c *config.Cluster) []Problem {
 		for ri, r := range g.Resources {
 			f, err := reg.Find(r.Agent)
 			if err != nil || f.Agent.Check(r) != nil {
-				continue // said already
+				continue // already reported
 			}
 			v, ok := f.Agent.(Verifier)
 			if !ok {

@@ -11,29 +11,28 @@ type Command struct {
 	Args []string // without the program's name
 	Env  []string // added to a minimal environment
 	Dir  string   // "/" when empty
-	User string   // name; empty: as the daemon runs
-	// Stdin is what the program reads; empty: nothing. It is never in the table of
-	// processes and on no disk.
+	User string   // name; empty: the daemon's user
+	// Stdin is the program's standard input. It never appears in the process table or on disk.
 	Stdin string
-	// Lasting says that what the program leaves running is meant to stay, as a
-	// start's: its output goes to a file, which such processes can keep open.
+	// Lasting means that the program's children are meant to stay, as after a start. The output
+	// then goes to a file, which they can keep open.
 	Lasting bool
-	// Apart says that standard output is wanted apart from standard error. The
-	// order between the two is then only nearly the one they were written in.
+	// Apart captures standard output separately, in Output.Stdout. The interleaving with
+	// standard error in Output.All is then approximate.
 	Apart bool
 	// Log is the file that Spawn appends the output to.
 	Log string
 }
 
-// Output is what a program that ended left.
+// Output is the result of a finished program.
 type Output struct {
 	Exit   int    // exit code; 128 + n when signal n ended it
 	Killed bool   // a signal has ended it
-	Stdout string // at most its first and last 32 KiB; only of an Apart command
+	Stdout string // at most the first and last 32 KiB; set only with Command.Apart
 	All    string // standard output and error in the order written, cut the same way
 }
 
-// Tail is the last few lines of the output in one line, for a reason.
+// Tail joins the last three non-empty lines of the output, for use in a reason.
 func (o Output) Tail() string {
 	lines := strings.FieldsFunc(o.All, func(r rune) bool { return r == '\n' || r == '\r' })
 	kept := make([]string, 0, 3)
@@ -51,8 +50,8 @@ func (o Output) Tail() string {
 	return strings.Join(kept, " | ")
 }
 
-// Runner runs a program to its end. When the context ends first, everything that
-// the program has started is killed, and the context's cause is returned.
+// Runner runs a program to completion. If the context ends first, it kills the program and
+// its descendants and returns the context's cause.
 type Runner interface {
 	Run(ctx context.Context, c Command) (Output, error)
 }
@@ -61,7 +60,7 @@ type Runner interface {
 // first, everything the operation has started is killed.
 type Spawner interface {
 	Runner
-	// Spawn starts a program that stays after the operation, in a session of
-	// its own. When the operation fails it is killed with the rest.
+	// Spawn starts a program in a new session. The program outlives the operation, unless the
+	// operation fails.
 	Spawn(ctx context.Context, c Command) (pid int, err error)
 }

@@ -14,10 +14,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Path is where programs are looked for that are called by their name alone.
+// Path is the search path for programs.
 const Path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// Find is the path of a program that is called by its name alone; empty: it is not there.
+// Find searches Path for a program and returns its path, or "".
 func Find(name string) string {
 	for _, dir := range filepath.SplitList(Path) {
 		if path := filepath.Join(dir, name); runs(path) {
@@ -27,26 +27,26 @@ func Find(name string) string {
 	return ""
 }
 
-// runs reports whether there is an executable file.
+// runs reports whether path is an executable file.
 func runs(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o111 != 0 && !forbidden(path)
 }
 
-// forbidden reports whether a file system keeps its programs from being run. Only root's
-// answer says that: others may not be allowed for themselves.
+// forbidden reports whether path is on a noexec mount. Only root can tell, since other users
+// may simply lack permission.
 func forbidden(path string) bool { return os.Geteuid() == 0 && unix.Access(path, unix.X_OK) != nil }
 
-// Unfit says why this node cannot run the program at a path, and what to do about it;
-// empty: it can, as far as that is to be seen without running it. where is the file that is
-// missing or wrong: the program, or its interpreter.
+// Unfit explains why this node cannot run the program at path, and how to fix that. It does
+// not run the program, and returns empty strings if it finds no problem. where is the
+// missing or faulty file: the program or its interpreter.
 func Unfit(path string) (where, why string) {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return path, path + " is not on this node"
 	case err != nil:
-		return "", "" // who may not look knows nothing
+		return "", "" // unknown, for example without permission
 	case !info.Mode().IsRegular():
 		return path, path + " is not a regular file"
 	case info.Mode().Perm()&0o111 == 0:
@@ -71,13 +71,13 @@ func Unfit(path string) (where, why string) {
 	return "", ""
 }
 
-// uninterpreted says why the first line of a script does not lead to its interpreter.
+// uninterpreted explains why a script's #! line does not work.
 func uninterpreted(path, line string) (where, why string) {
 	words := strings.Fields(line)
 	if len(words) == 0 {
-		return "", "" // a shell takes it for its own
+		return "", "" // the shell runs it
 	}
-	// Perl and others bear the carriage return behind an argument; shells do not.
+	// Perl and others tolerate a carriage return after an argument; shells do not.
 	if strings.HasSuffix(line, "\r") && (len(words) == 1 || strings.HasSuffix(words[0], "sh")) {
 		return path, fmt.Sprintf(`the lines of %s end with carriage returns, so that its interpreter is not found: sed -i 's/\r$//' %[1]s`, path)
 	}
@@ -94,10 +94,10 @@ func uninterpreted(path, line string) (where, why string) {
 	return "", ""
 }
 
-// also are the machines whose programs a kernel runs beside its own.
+// also maps an architecture to the other one that its kernel can run.
 var also = map[elf.Machine]elf.Machine{elf.EM_X86_64: elf.EM_386, elf.EM_AARCH64: elf.EM_ARM}
 
-// foreign says why a binary is not one for this machine.
+// foreign explains why an ELF binary cannot run on this machine.
 func foreign(path string, f *os.File) (where, why string) {
 	program, err := elf.NewFile(f)
 	if err != nil {

@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// Pause waits for a time. Where the context ends first it returns the context's
-// cause.
+// Pause sleeps for d. If the context ends first, it returns the context's cause.
 func Pause(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -1,7 +1,7 @@
-// Package process runs programs, and finds and ends processes.
+// Package process runs programs, and finds and kills processes.
 //
-// What runs a program is a Runner. Processes are known by what they are, not by
-// numbers that may have been given to others since: see proc(5) and pidfd_open(2).
+// A Runner runs programs. Processes are identified by PID and start time, which is safe
+// against PID reuse: see proc(5) and pidfd_open(2).
 package process
 
 import (
@@ -20,8 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ID names a process of this boot for good: numbers come again, a number with
-// a start time does not.
+// ID identifies a process uniquely within one boot, even if its PID is reused.
 type ID struct {
 	PID   int    `json:"pid"`
 	Start uint64 `json:"start"` // ticks of 10 ms after boot, from /proc/PID/stat
@@ -35,12 +34,12 @@ type Process struct {
 	Command                string
 }
 
-// String names it for people.
+// String returns the PID, command and state.
 func (p Process) String() string {
 	return fmt.Sprintf("%d (%s, state %c)", p.PID, p.Command, p.State)
 }
 
-// Read reads one process.
+// Read reads a process from /proc/PID/stat.
 func Read(pid int) (Process, error) {
 	b, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	if err != nil {
@@ -93,14 +92,13 @@ func List() ([]Process, error) {
 	return list, nil
 }
 
-// Ended reports whether the process has ended; one that only waits to be
-// reaped has.
+// Ended reports whether the process has exited. A zombie has.
 func (id ID) Ended() bool {
 	p, err := Read(id.PID)
 	return err != nil || p.Start != id.Start || p.State == 'Z' || p.State == 'X'
 }
 
-// Signal sends a signal to exactly this process. One that has ended is no error.
+// Signal sends a signal to exactly this process. It returns nil if the process has exited.
 func (id ID) Signal(sig syscall.Signal) error {
 	fd, err := unix.PidfdOpen(id.PID, 0)
 	if errors.Is(err, unix.ESRCH) {
@@ -110,7 +108,7 @@ func (id ID) Signal(sig syscall.Signal) error {
 		return fmt.Errorf("signal process %d: %w", id.PID, err)
 	}
 	defer unix.Close(fd)
-	if id.Ended() { // the number may be another's by now; the descriptor's is fixed
+	if id.Ended() { // the PID may have been reused; the pidfd cannot be
 		return nil
 	}
 	if err := unix.PidfdSendSignal(fd, sig, nil, 0); err != nil && !errors.Is(err, unix.ESRCH) {
@@ -138,7 +136,7 @@ func (id ID) Wait(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("wait for process %d: %w", id.PID, err)
 	}
-	first := true // readable means ended; the first call only asks to be woken
+	first := true // readable means exited; the first call comes before any wait
 	err = c.Read(func(fd uintptr) bool {
 		if !first {
 			return true
@@ -157,7 +155,7 @@ func (id ID) Wait(ctx context.Context) error {
 	return nil
 }
 
-// Ticks is the present in units of ID.Start.
+// Ticks returns the current time in the units of ID.Start.
 func Ticks() uint64 {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {
@@ -166,17 +164,16 @@ func Ticks() uint64 {
 	return uint64(t.Nano() / int64(10*time.Millisecond))
 }
 
-// Scope tells which processes belong together: those of the sessions, those
-// with the variable in their environment, all their descendants, and the
-// sessions that any of these lead. Only what leaves its session, clears its
-// environment and loses its parent escapes.
+// Scope selects related processes: members of the sessions, processes with the variable in
+// their environment, their descendants, and the sessions that any of them lead. A process
+// escapes only if it leaves its session, clears its environment and loses its parent.
 type Scope struct {
 	Variable string // NAME=value
 	Sessions []ID   // session leaders
-	Since    uint64 // nothing that started earlier belongs to it
+	Since    uint64 // in Ticks; older processes are excluded
 }
 
-// Members are the living processes of the scope.
+// Members returns the live processes of the scope.
 func (s Scope) Members() ([]Process, error) {
 	list, err := List()
 	if err != nil {
@@ -184,7 +181,7 @@ func (s Scope) Members() ([]Process, error) {
 	}
 	in := map[int]bool{}
 	self := os.Getpid()
-	// A number is free again when its session is empty: another's may have it by now.
+	// Drop sessions whose ID has been reused.
 	sessions := slices.DeleteFunc(slices.Clone(s.Sessions), func(id ID) bool {
 		return slices.ContainsFunc(list, func(p Process) bool { return p.PID == id.PID && p.Start != id.Start })
 	})
@@ -225,10 +222,9 @@ func (s Scope) marks(p Process) bool {
 	return err == nil && (bytes.HasPrefix(env, want) || bytes.Contains(env, append([]byte{0}, want...)))
 }
 
-// End kills every member until none is left. It answers with those that could
-// not be killed before the context ended.
+// End kills all members. It returns those that are still alive when the context ends.
 func (s Scope) End(ctx context.Context) ([]Process, error) {
-	known := map[ID]bool{} // once a member, always one: its parent may be dead by now
+	known := map[ID]bool{} // remember members: they may lose their parent
 	for wait := 2 * time.Millisecond; ; wait = min(2*wait, 100*time.Millisecond) {
 		members, err := s.Members()
 		if err != nil {

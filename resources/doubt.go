@@ -12,25 +12,24 @@ import (
 	"haven/cluster"
 )
 
-// A doubt is about a status that says "stopped". What has no usable status says so
-// while it runs; and of a script, whose status may be such a one, nobody knows what a
-// start or stop has left that did not end well. So a doubt is written down, and
-// stays until a stop has ended well or the status has said that it runs. The next
-// daemon has it too; for the next boot there is nothing to doubt.
+// A doubt records that a "stopped" status cannot be trusted. A resource without a usable
+// status reports "stopped" while it runs. Any script may be of that kind, so its state after
+// a failed start or stop is unknown too. A doubt lasts until a stop succeeds or the status
+// reports "running". It survives a daemon restart, but not a reboot.
 type doubt struct {
 	Boot    string          `json:"boot"`
 	Action  cluster.Action  `json:"action"`            // the last start or stop
-	Outcome cluster.Outcome `json:"outcome,omitempty"` // Unmonitored, or empty: it has not ended well
+	Outcome cluster.Outcome `json:"outcome,omitempty"` // Unmonitored, or empty if the action did not succeed
 }
 
-// doubtFile is that of this very definition: another of the same name is another resource.
+// doubtFile includes a hash of the definition, because a changed definition is a different resource.
 func (m *Manager) doubtFile(op cluster.Operation) string {
 	r := op.Resource
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", r.Agent, r.Args, r.Params))
 	return filepath.Join(m.o.Dir, "doubts", fmt.Sprintf("%s-%x.json", agents.Key(op.Group, r.Name), sum[:4]))
 }
 
-// doubt writes one down.
+// doubt records a doubt.
 func (m *Manager) doubt(op cluster.Operation, outcome cluster.Outcome) {
 	b, err := json.Marshal(doubt{m.o.Boot, op.Action, outcome})
 	if err == nil {
@@ -41,8 +40,8 @@ func (m *Manager) doubt(op cluster.Operation, outcome cluster.Outcome) {
 	}
 }
 
-// weigh says what an outcome is worth, given how the last start or stop ended.
-func (m *Manager) weigh(op cluster.Operation, outcome cluster.Outcome, reason string) (cluster.Outcome, string) {
+// applyDoubt corrects a probe's outcome if there is a doubt, and updates the record.
+func (m *Manager) applyDoubt(op cluster.Operation, outcome cluster.Outcome, reason string) (cluster.Outcome, string) {
 	switch {
 	case op.Action == cluster.Monitor:
 	case op.Action == cluster.Probe && outcome == cluster.Stopped && !op.Cleaned:

@@ -8,16 +8,15 @@ import (
 	"haven/config"
 )
 
-// View is what a Manager has to know of the cluster beside its orders. Its methods
-// may be called from any goroutine.
+// View provides the cluster state that Follow needs. It must be safe for concurrent use.
 type View interface {
-	// Config is the configuration in force on this node, with its digest: the same pointer
-	// until there is another one. Nil: it is not known yet.
+	// Config returns this node's active configuration and its digest, or nil if it is not known
+	// yet. The pointer changes only with the configuration.
 	Config() (c *config.Cluster, digest string)
-	// Frozen reports whether nothing of the group may be touched on this node, because
-	// of maintenance or because the group is not managed.
+	// Frozen reports whether the group must not be touched on this node, because it is unmanaged
+	// or in maintenance.
 	Frozen(group string) bool
-	// Changed is closed when the others may have another answer.
+	// Changed returns a channel that is closed when the other results may have changed.
 	Changed() <-chan struct{}
 }
 
@@ -31,13 +30,13 @@ type View interface {
 func (m *Manager) Follow(ctx context.Context, v View) {
 	var loops sync.WaitGroup
 	loops.Go(func() { m.inspectGroups(ctx, v) })
-	loops.Go(func() { m.judgeCopies(ctx, v) })
+	loops.Go(func() { m.reportCopies(ctx, v) })
 	loops.Go(func() { m.preparations(v).run(ctx) })
 	loops.Go(func() { m.standbyLoop(v).run(ctx) })
 	loops.Wait()
 }
 
-// agent is the one that a definition names; nil: there is none.
+// agent returns the named agent, or nil.
 func (m *Manager) agent(name string) agents.Agent {
 	found, err := m.o.Registry.Find(name)
 	if err != nil {

@@ -17,24 +17,23 @@ import (
 	"haven/process"
 )
 
-// gateText is the shell in which every program begins. It waits for the word of
-// the daemon, which first records it and takes back what it has changed for
-// itself, and then becomes the program. Without that word, because the daemon
-// has been killed, it ends.
+// gateText is the shell script that launches every program. It waits until the daemon has
+// recorded the process and reset its inherited settings, then execs the program. If the
+// daemon is killed first, it exits.
 //
-// A shell, and not the daemon's own binary: that takes ten times as long to start,
-// which every monitor would pay for. The files are closed first: where a program has
-// no "#!" line some shells go on as it themselves.
+// The daemon's own binary would take ten times as long to start as a shell, on every
+// monitor. The script closes the extra descriptors first, because some shells run a program
+// without a "#!" line themselves.
 const gateText = `umask 022; read word <&3 && exec 3<&- 4<&- && exec "$0" "$@"`
 
-// gate is a program that waits to begin.
+// gate holds a program back until pass is called.
 type gate struct {
 	cmd  *exec.Cmd
 	open *os.File
 }
 
-// newGate prepares a command that the gate becomes; the further file is its alone,
-// and closed when it does.
+// newGate prepares the gate for a command. Only the shell inherits the optional file
+// further, and closes it just before the exec.
 func newGate(c process.Command, env []string, further *os.File) (*gate, error) {
 	wait, open, err := os.Pipe()
 	if err != nil {
@@ -65,8 +64,8 @@ func newGate(c process.Command, env []string, further *os.File) (*gate, error) {
 	return g, nil
 }
 
-// carry has env(1) set the variables whose names a shell does not know, such as those
-// of parameters with a hyphen: it would lose them.
+// carry passes variables through env(1) if the shell would drop their names, such as
+// parameters with a hyphen.
 func carry(env, program []string) (kept, with []string) {
 	var lost []string
 	for _, v := range env {
@@ -83,18 +82,18 @@ func carry(env, program []string) (kept, with []string) {
 	return kept, program
 }
 
-// start starts the shell, in which the daemon's settings still hold: with a lower
-// priority than its own the daemon would have to wait for it on a busy machine.
+// start starts the shell at the daemon's priority. At a lower one, the daemon would have to
+// wait for it on a busy machine.
 func (g *gate) start() error {
-	// What a library has opened without the flag would stay open in the program.
+	// Descriptors that a library opened without O_CLOEXEC would leak into the program.
 	_ = unix.CloseRange(3, ^uint(0)>>1, unix.CLOSE_RANGE_CLOEXEC)
 	err := g.cmd.Start()
 	g.cmd.ExtraFiles[0].Close()
 	return err
 }
 
-// pass lets the program begin. What comes before is best effort: without the right
-// to change it back, it has not been changed.
+// pass resets scheduling and OOM score, then releases the program. The resets are best
+// effort: a daemon that may not reset them has not changed them.
 func (g *gate) pass() error {
 	pid := g.cmd.Process.Pid
 	_ = unix.SchedSetAttr(pid, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL}, 0)
@@ -104,7 +103,7 @@ func (g *gate) pass() error {
 	return errors.Join(err, g.open.Close())
 }
 
-// close gives up a program that has not begun.
+// close aborts a program that was not released.
 func (g *gate) close() {
 	g.open.Close()
 	g.cmd.ExtraFiles[0].Close()
@@ -133,7 +132,7 @@ func (g *gate) setUser(name string) error {
 	return nil
 }
 
-// environment is what a program gets to see: little, and nothing of the daemon's.
+// environment returns a minimal environment that inherits nothing from the daemon.
 func environment(token string, more []string) []string {
 	env := []string{
 		"PATH=" + process.Path,
@@ -146,8 +145,8 @@ func environment(token string, more []string) []string {
 // variable marks everything an operation starts.
 func variable(token string) string { return "HAVEN_OPERATION=" + token }
 
-// explain adds what no shell says well: a script is there, and what its first line
-// names is not.
+// explain replaces the shell's vague message when it cannot execute a program, for example
+// because the interpreter is missing.
 func explain(path string, out process.Output) process.Output {
 	if out.Exit != 126 && out.Exit != 127 {
 		return out

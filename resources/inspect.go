@@ -11,26 +11,26 @@ import (
 )
 
 const (
-	// lookTime is how long this node may be looked at for one group. What hangs, such as a
-	// file system of a dead server, says nothing.
-	lookTime = 2 * time.Second
-	// lookEvery is the time between two looks, and lookSoon the same while something is
-	// missing: a group waits for it.
-	lookEvery, lookSoon = 30 * time.Second, time.Second
+	// inspectTimeout limits the inspection of one group. An inspection that hangs, for example
+	// on a dead file server, reports nothing.
+	inspectTimeout = 2 * time.Second
+	// inspectEvery is the normal interval. inspectSoon applies while something is missing,
+	// because a group may be waiting for it.
+	inspectEvery, inspectSoon = 30 * time.Second, time.Second
 )
 
-// inspection is what this node has of a group's needs.
+// inspection is the state of one group's dependency check.
 type inspection struct {
 	group    config.Group
 	due      time.Time
-	told     bool
-	resource string // that lacks something; empty: none does
+	reported bool
+	resource string // the resource that lacks something, if any
 	why      string
-	pending  chan inspection // of a look that has not returned
+	pending  chan inspection // result of an inspection that is still running
 }
 
-// inspectGroups looks whether this node has what its groups need: for each new configuration,
-// and again and again. It delivers what it finds until the context ends.
+// inspectGroups checks that this node has its groups' dependencies, periodically and after
+// each configuration change. It delivers the results until the context ends.
 func (m *Manager) inspectGroups(ctx context.Context, v View) {
 	var seen *config.Cluster
 	var all []*inspection
@@ -45,7 +45,7 @@ func (m *Manager) inspectGroups(ctx context.Context, v View) {
 				}
 			}
 		}
-		wait := lookEvery
+		wait := inspectEvery
 		for _, x := range all {
 			if !time.Now().Before(x.due) {
 				m.inspect(ctx, x, digest)
@@ -60,35 +60,35 @@ func (m *Manager) inspectGroups(ctx context.Context, v View) {
 	}
 }
 
-// inspect looks once, and tells what is new.
+// inspect checks one group and delivers the result if it changed.
 func (m *Manager) inspect(ctx context.Context, x *inspection, digest string) {
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	if x.pending == nil {
 		found := make(chan inspection, 1)
 		x.pending = found
 		go func() { found <- m.lacks(ctx, x.group) }()
 	}
-	x.due = time.Now().Add(lookSoon)
+	x.due = time.Now().Add(inspectSoon)
 	select {
 	case <-ctx.Done():
 		return
 	case now := <-x.pending:
 		x.pending = nil
 		if now.resource == "" {
-			x.due = time.Now().Add(lookEvery)
+			x.due = time.Now().Add(inspectEvery)
 		}
-		if x.told && x.resource == now.resource && x.why == now.why {
+		if x.reported && x.resource == now.resource && x.why == now.why {
 			return
 		}
 		was := x.resource
-		x.told, x.resource, x.why = true, now.resource, now.why
+		x.reported, x.resource, x.why = true, now.resource, now.why
 		ev := cluster.Inspected{Digest: digest, Group: x.group.Name}
 		if x.resource != "" {
 			ev.Lacks = x.resource + ": " + x.why
 		}
 		m.o.Deliver(ev)
-		if was != "" && was != x.resource { // it is asked itself at once
+		if was != "" && was != x.resource { // monitor that resource at once
 			m.o.Deliver(cluster.Suspect{Group: x.group.Name, Resource: was})
 		}
 	}

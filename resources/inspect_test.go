@@ -96,18 +96,18 @@ func TestInspectGroups(t *testing.T) {
 			t.Errorf("nothing new: %s", got)
 		}
 		a.set("httpd", "")
-		time.Sleep(lookSoon)
+		time.Sleep(inspectSoon)
 		if got := said(); got != `ask web/httpd, web ""` {
 			t.Errorf("when it is there: %s", got)
 		}
 		a.set("pg", "it is gone")
-		time.Sleep(lookEvery)
+		time.Sleep(inspectEvery)
 		if got := said(); got != `db "pg: it is gone"` {
 			t.Errorf("when something goes: %s", got)
 		}
 		a.hang("ip")
 		v.groups(group("web", both, "ip", "httpd"), group("db", both, "pg"))
-		time.Sleep(lookTime)
+		time.Sleep(inspectTimeout)
 		if got := said(); got != `db "pg: it is gone"` {
 			t.Errorf("beside one that hangs: %s", got)
 		}

@@ -17,46 +17,45 @@ import (
 // Forever is the Hold of a node that keeps its addresses whatever happens.
 var Forever = cluster.Instant{Boot: math.MaxInt64, Raw: math.MaxInt64}
 
-// The kernel takes an address away after 1.0 to 1.2 times its lifetime, which
-// is in whole seconds (measured).
+// The kernel removes an address after 1.0 to 1.2 times its lifetime (measured). Lifetimes
+// are whole seconds.
 const (
-	shortest = 1200 * time.Millisecond // the least time left in which one second surely passes
-	early    = 100 * time.Millisecond  // so much before it the last armings begin: a busy machine wakes us late
-	step     = 20 * time.Millisecond   // time between the last armings
-	rearm    = 600 * time.Millisecond  // time between two armings; longer than most keepalives: a beat arms too
-	quick    = 250 * time.Millisecond  // the same where one second is armed until the lapse
-	// daemonLife is armed for groups that are kept without a right to them: long
-	// enough for a busy machine and a quick restart of the daemon.
+	shortest = 1200 * time.Millisecond // the time within which a lifetime of 1 s is sure to expire
+	early    = 100 * time.Millisecond  // head start for the final renewals: a busy machine wakes us late
+	step     = 20 * time.Millisecond   // interval of the final renewals
+	rearm    = 600 * time.Millisecond  // normal interval; longer than most keepalives, since a beat also renews
+	quick    = 250 * time.Millisecond  // interval while 1 s is armed until the lapse
+	// daemonLife is the lifetime for groups that keep running without a hold. It is long enough
+	// for a busy machine and a quick daemon restart.
 	daemonLife = 3 * time.Second
 )
 
-// announceAgain are the times after which a new address is announced again;
-// the last one is then the time between all further announcements.
+// announceAgain lists the delays between the announcements of a new address. The last one
+// repeats forever.
 var announceAgain = []time.Duration{time.Second, 2 * time.Second, 5 * time.Second, 60 * time.Second}
 
-// keeper keeps addresses alive in the kernel as long as this node may have
-// them, and announces them. One goroutine does it for all of them, so that the
-// kernel is asked for its addresses once for all.
+// keeper renews and announces addresses while this node may have them. One goroutine handles
+// them all, so one kernel listing per pass is enough.
 type keeper struct {
 	o    Options
 	wake chan struct{}
 
-	right    sync.Mutex // held for moments only: Hold must never wait
+	right    sync.Mutex // held only briefly: Hold must never block
 	until    cluster.Instant
 	short    bool // one second is armed until the lapse
 	deadtime time.Duration
 	kinds    map[string]cluster.Lifetime // of groups; LifetimeHold is not listed
 	asked    map[string]bool             // groups for which LifetimeSet is still to be delivered
-	entering map[string]int              // operations under way that may bring an address into care, by group
+	entering map[string]int              // running operations that may add an address, by group
 
-	mu     sync.Mutex // held while arming: what is released is not put back after
+	mu     sync.Mutex // held while arming, so that a released address is not restored
 	kept   map[string]*kept
 	leases map[cluster.Lifetime]*lease
 	dirty  bool // something was added, or may have vanished
 	broken bool // the last pass had an error
 }
 
-// lease is what the kernel was told for all addresses of one kind.
+// lease is the lifetime last set for all addresses of one kind.
 type lease struct {
 	armed  time.Time // zero: not yet
 	length time.Duration
@@ -66,13 +65,13 @@ type kept struct {
 	group    string
 	resource config.Resource
 	holder   agents.Holder
-	kind     cluster.Lifetime // that was armed; "none": nothing yet
-	next     time.Time        // announcement
-	step     int              // of announceAgain
-	failed   string           // the last error, said once
+	kind     cluster.Lifetime // last armed kind, or unarmed
+	next     time.Time        // next announcement
+	step     int              // index into announceAgain
+	failed   string           // the last error, logged once
 }
 
-// unarmed is the kind of what has not been armed since it came into care.
+// unarmed is the kind of an address that the keeper has not armed yet.
 const unarmed cluster.Lifetime = "none"
 
 // expiring are the kinds that have to be renewed.
@@ -108,8 +107,8 @@ func (k *keeper) hold(until cluster.Instant) {
 	}
 }
 
-// setKind says what the lifetime of a group's addresses follows from now on, and
-// that LifetimeSet is to be delivered once they all have it.
+// setKind sets the lifetime kind of a group's addresses. LifetimeSet is delivered once they
+// all have it.
 func (k *keeper) setKind(group string, kind cluster.Lifetime) {
 	k.right.Lock()
 	if kind == cluster.LifetimeHold {
@@ -128,8 +127,7 @@ func (k *keeper) kind(group string) cluster.Lifetime {
 	return k.kinds[group]
 }
 
-// enter says that an operation has begun which may bring an address of the
-// group into care; leave that it has ended.
+// enter and leave bracket an operation that may add one of the group's addresses.
 func (k *keeper) enter(group string) {
 	k.right.Lock()
 	defer k.right.Unlock()
@@ -155,20 +153,20 @@ func (k *keeper) setDeadtime(d time.Duration) {
 	k.short = k.short && d < 2*time.Second
 }
 
-// left is the time until the deadline on the clock that is further on.
+// left returns the time until the deadline, by whichever clock reaches it first.
 func left(until, now cluster.Instant) time.Duration {
 	return min(until.Boot-now.Boot, until.Raw-now.Raw)
 }
 
-// rest is the time left of this node's right.
+// rest returns the time left of this node's hold.
 func (k *keeper) rest() time.Duration {
 	k.right.Lock()
 	defer k.right.Unlock()
 	return left(k.until, k.o.Now())
 }
 
-// lifetime is what may be armed now: whole seconds or agents.Forever; the
-// error says why nothing may.
+// lifetime returns the lifetime that the hold allows now: whole seconds or agents.Forever.
+// The error explains why it allows none.
 func (k *keeper) lifetime() (time.Duration, error) {
 	k.right.Lock()
 	defer k.right.Unlock()
@@ -181,7 +179,7 @@ func (k *keeper) lifetime() (time.Duration, error) {
 	return lifetime(left(k.until, k.o.Now()), k.short)
 }
 
-// lifetimeOf is what may be armed now for what follows this.
+// lifetimeOf returns the lifetime function for a kind.
 func (k *keeper) lifetimeOf(kind cluster.Lifetime) agents.Lifetime {
 	switch kind {
 	case cluster.LifetimeForever:
@@ -198,8 +196,8 @@ func (k *keeper) lifetimeOf(kind cluster.Lifetime) agents.Lifetime {
 	return k.lifetime
 }
 
-// starting is what may be armed for an address that is being started: it takes
-// a right to it, whatever it follows then.
+// starting returns the lifetime function for a start. A start needs a valid hold, whatever
+// the group's kind.
 func (k *keeper) starting(group string) agents.Lifetime {
 	return func() (time.Duration, error) {
 		life, err := k.lifetime()
@@ -210,8 +208,8 @@ func (k *keeper) starting(group string) agents.Lifetime {
 	}
 }
 
-// lifetime is the rule: the time left divided by 1.2, in whole seconds; where
-// the right is so short that this would be nothing, one second until it ends.
+// lifetime divides the time left by 1.2 and rounds down to seconds. For a short hold, where
+// that would be zero, it returns one second until the hold ends.
 func lifetime(left time.Duration, short bool) (time.Duration, error) {
 	switch {
 	case left <= 0:
@@ -224,7 +222,7 @@ func lifetime(left time.Duration, short bool) (time.Duration, error) {
 	return 0, fmt.Errorf("this node's right to hold addresses ends in %s, too soon for a lifetime in the kernel", left.Round(time.Millisecond))
 }
 
-// pause is how long the next arming can wait.
+// pause returns the time until the next renewal.
 func pause(left time.Duration, short bool) time.Duration {
 	switch {
 	case short:
@@ -237,7 +235,7 @@ func pause(left time.Duration, short bool) time.Duration {
 	return rearm // nothing to arm, but perhaps to announce
 }
 
-// keep takes an address into care. A start has announced it already.
+// keep begins to renew an address. If started is true, the start has already announced it.
 func (k *keeper) keep(key, group string, r config.Resource, h agents.Holder, started bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -246,8 +244,7 @@ func (k *keeper) keep(key, group string, r config.Resource, h agents.Holder, sta
 		x = &kept{group: group, holder: h, kind: unarmed}
 		k.kept[key] = x
 		k.dirty = true
-		// What was here already is not announced at once: this node may not be the
-		// one that is to have it. The core orders that.
+		// Do not announce an adopted address at once: this node may not be its owner. The core decides that.
 		x.step = len(announceAgain) - 1
 		x.next = time.Now().Add(announceAgain[x.step])
 		if started {
@@ -259,7 +256,7 @@ func (k *keeper) keep(key, group string, r config.Resource, h agents.Holder, sta
 	x.resource = r
 }
 
-// release gives an address out of care. When it returns nothing arms it any more.
+// release stops renewing an address. No renewal happens after it returns.
 func (k *keeper) release(key string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -267,7 +264,7 @@ func (k *keeper) release(key string) {
 }
 
 func (k *keeper) announce(group string) {
-	// Not under k.mu, which an arming may hold: the caller must not wait.
+	// In the background, because a renewal may hold k.mu and the caller must not block.
 	go func() {
 		k.mu.Lock()
 		for _, x := range k.kept {
@@ -280,7 +277,7 @@ func (k *keeper) announce(group string) {
 	}()
 }
 
-// changed says that this node is not as it was: everything in care is looked at anew.
+// changed triggers a recheck of all addresses after a network change.
 func (k *keeper) changed() {
 	k.mu.Lock()
 	k.dirty = true
@@ -288,7 +285,7 @@ func (k *keeper) changed() {
 	k.poke()
 }
 
-// run arms and announces until the context ends. It removes nothing then.
+// run renews and announces until the context ends. It leaves the addresses in place.
 func (k *keeper) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -303,7 +300,7 @@ func (k *keeper) run(ctx context.Context) {
 	}
 }
 
-// pass arms everything once, announces what is due, and says when to come back.
+// pass does the renewals and announcements that are due, and returns the time until the next pass.
 func (k *keeper) pass(ctx context.Context) time.Duration {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -326,11 +323,11 @@ func (k *keeper) pass(ctx context.Context) time.Duration {
 		k.dirty, again = true, min(again, quick)
 	}
 	k.answer()
-	return min(again, k.speak(ctx))
+	return min(again, k.announceDue(ctx))
 }
 
-// makePermanent arms what is to be there for ever, once. After that it is not
-// touched any more: whoever maintains the node may take it away.
+// makePermanent arms permanent addresses once and then leaves them alone, so that an
+// operator can remove them during maintenance.
 func (k *keeper) makePermanent(ctx context.Context, keys []string) {
 	keys = slices.DeleteFunc(keys, func(key string) bool { return k.kept[key].kind == cluster.LifetimeForever })
 	for h, list := range k.byHolder(keys) {
@@ -338,7 +335,7 @@ func (k *keeper) makePermanent(ctx context.Context, keys []string) {
 	}
 }
 
-// renew arms what has to be armed again and again, and says when next.
+// renew arms the expiring addresses of one kind and returns the time until the next renewal.
 func (k *keeper) renew(ctx context.Context, kind cluster.Lifetime, keys []string, dirty bool) time.Duration {
 	l := k.leases[kind]
 	if len(keys) == 0 {
@@ -357,21 +354,21 @@ func (k *keeper) renew(ctx context.Context, kind cluster.Lifetime, keys []string
 	k.right.Unlock()
 	rest := k.rest()
 	if kind == cluster.LifetimeDaemon && rest < 2*daemonLife {
-		rest, short = 2*daemonLife, false // there is always so much
+		rest, short = 2*daemonLife, false // this kind never runs out
 	}
 	again := pause(rest, short)
-	last := rest <= shortest+early // no later arming may come in time
+	last := rest <= shortest+early // a later renewal might be too late
 	if err != nil {
-		k.dirty = k.dirty || dirty // until it may be armed
+		k.dirty = k.dirty || dirty // stay dirty until arming is allowed
 		return again
 	}
-	// Beats may come every few milliseconds; the kernel need not hear of each.
+	// Beats may come every few milliseconds; do not renew for each.
 	if since := time.Since(l.armed); dirty || life != l.length || since >= min(max(quick, life/5), time.Second) || last {
 		l.armed, l.length = time.Now(), life
 		for h, list := range k.byHolder(keys) {
 			k.arm(ctx, h, list, kind, allowed, dirty)
-			// Paused while the kernel was being told: a shorter lifetime is the most
-			// that can still be done. After the lapse one second is.
+			// If this process was paused during the renewal, the lifetime is now too long. Shorten it;
+			// after the lapse, to the minimum of one second.
 			if kind == cluster.LifetimeHold && life > time.Second && life != agents.Forever && k.rest()+early < life/5*6 {
 				k.arm(ctx, h, list, kind, func() (time.Duration, error) {
 					if shorter, err := k.lifetime(); err == nil {
@@ -394,8 +391,8 @@ func (k *keeper) byHolder(keys []string) map[agents.Holder][]string {
 	return lists
 }
 
-// answer tells of the groups whose addresses all have what was asked for. What
-// follows a right that has ended has nothing to wait for.
+// answer delivers LifetimeSet for the groups whose addresses all have the requested kind. It
+// does not wait for addresses that follow a lapsed hold.
 func (k *keeper) answer() {
 	_, none := k.lifetime()
 	k.right.Lock()
@@ -417,10 +414,10 @@ func (k *keeper) answer() {
 	}
 }
 
-// expired lets go of these: this node was not scheduled for so long that
-// the kernel may have taken the resources away, and another node may have them
-// by now. Putting them back would be a start, and starts are the core's to
-// permit; what is still here is kept again when the monitor has found it.
+// expired drops addresses after this process was stalled for longer than their lifetime. The
+// kernel may have removed them, and another node may have them. Restoring them would be a
+// start, which only the core may permit. Those still present are kept again once a monitor
+// finds them.
 func (k *keeper) expired(keys []string) {
 	for _, key := range keys {
 		x := k.kept[key]
@@ -430,8 +427,8 @@ func (k *keeper) expired(keys []string) {
 	}
 }
 
-// settle decides about one that a monitor has missed: it is put back, or nobody puts it
-// back any more. It reports whether the monitor has to look again.
+// settle handles an address that a monitor found missing: it restores the address or stops
+// keeping it. It reports whether the monitor must run again.
 func (k *keeper) settle(ctx context.Context, key string) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -447,16 +444,16 @@ func (k *keeper) settle(ctx context.Context, key string) bool {
 }
 
 // arm arms the resources of one holder, and reports whether it could arm them all.
-func (k *keeper) arm(ctx context.Context, h agents.Holder, keys []string, kind cluster.Lifetime, life agents.Lifetime, anew bool) (all bool) {
+func (k *keeper) arm(ctx context.Context, h agents.Holder, keys []string, kind cluster.Lifetime, life agents.Lifetime, recheck bool) (all bool) {
 	list := make([]config.Resource, len(keys))
 	for i, key := range keys {
 		list[i] = k.kept[key].resource
 	}
 	all = true
-	for i, a := range h.Arm(ctx, list, life, anew) {
+	for i, a := range h.Arm(ctx, list, life, recheck) {
 		all = all && a.Err == nil
 		if _, err := k.lifetimeOf(kind)(); a.Err != nil && err != nil {
-			continue // nothing may be armed any more: the core knows, and this is no failure
+			continue // the hold has ended; the core knows, and this is not a failure
 		}
 		x := k.kept[keys[i]]
 		log := k.o.Log.With(slog.String("group", x.group), slog.String("resource", x.resource.Name))
@@ -478,8 +475,8 @@ func (k *keeper) arm(ctx context.Context, h agents.Holder, keys []string, kind c
 	return all
 }
 
-// speak makes the announcements that are due and says when the next one is.
-func (k *keeper) speak(ctx context.Context) time.Duration {
+// announceDue sends the announcements that are due and returns the time until the next.
+func (k *keeper) announceDue(ctx context.Context) time.Duration {
 	next := time.Hour
 	now := time.Now()
 	due := map[agents.Holder][]config.Resource{}

@@ -94,10 +94,10 @@ type failingHolder struct {
 	took  time.Duration
 }
 
-func (f *failingHolder) Arm(ctx context.Context, list []config.Resource, life agents.Lifetime, anew bool) []agents.Armed {
+func (f *failingHolder) Arm(ctx context.Context, list []config.Resource, life agents.Lifetime, recheck bool) []agents.Armed {
 	if time.Now().Before(f.until) {
 		return []agents.Armed{{Err: context.DeadlineExceeded}}
 	}
 	f.took = time.Since(f.began)
-	return f.fakeHolder.Arm(ctx, list, life, anew)
+	return f.fakeHolder.Arm(ctx, list, life, recheck)
 }

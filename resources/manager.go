@@ -1,10 +1,9 @@
-// Package resources carries out what the deciding core has decided about this
-// node's resources: it runs the operations of agents, each with a deadline and
-// a scope that is empty when it has ended, keeps the kernel lifetime of
-// addresses armed, and reports what changes by itself.
+// Package resources carries out the core's decisions about this node's resources. It runs
+// agent operations, each with a deadline and a process scope that is cleaned up afterwards.
+// It also renews the kernel lifetime of addresses and reports unexpected changes.
 //
-// It touches nothing by itself: when a Manager is closed everything goes on
-// running, for the next daemon to adopt.
+// It never starts or stops a resource on its own. When a Manager is closed, all resources
+// keep running for the next daemon to adopt.
 package resources
 
 import (
@@ -25,11 +24,10 @@ import (
 	"haven/process"
 )
 
-// Options is what a Manager works with. All fields are required but Log and
-// Deadtime.
+// Options configures a Manager. Log, Deadtime, Ahead and Apart are optional.
 type Options struct {
 	Node     string
-	Boot     string // boot id: what another boot has recorded has ended with it
+	Boot     string // boot ID; records of other boots are obsolete
 	Registry *agents.Registry
 	Dir      string // run directory, /run/haven; emptied by a boot
 	// Deliver takes Result, Suspect, LifetimeSet, Judged and Inspected events. It is called from many
@@ -37,21 +35,20 @@ type Options struct {
 	Deliver func(cluster.Event)
 	Now     func() cluster.Instant
 	Log     *slog.Logger
-	// Deadtime is D. Below two seconds an address may outlive the lapse by 1.2
-	// s, for which "surely lapsed" allows. Zero: told from the first Hold.
+	// Deadtime is the cluster's deadtime. Below two seconds an address may outlive the lapse by
+	// 1.2 s, which the core allows for. Zero: inferred from the first Hold.
 	Deadtime time.Duration
-	// Ahead is called before an address of a group starts here: what has to be
-	// there before a client can reach the address is put in place. It takes a few
-	// milliseconds, and never keeps the start from being made. Nil: nothing is.
+	// Ahead is called before a group's address starts here, to set up anything that must exist
+	// before clients can reach it. It should take a few milliseconds, and cannot prevent the
+	// start.
 	Ahead func(ctx context.Context, group string)
-	// Apart takes a process out of what the supervisor of this daemon knows as the daemon, before it
-	// becomes a program that may stay, such as a service. Where it fails the program starts all the
-	// same. Nil: it stays there.
+	// Apart moves a process out of the daemon's systemd unit before it execs a long-lived
+	// program, such as a service. The program starts even if Apart fails.
 	Apart func(ctx context.Context, group, resource string, pid int) error
 }
 
-// Manager runs operations. All methods are safe for concurrent use and none
-// but EndPredecessor and Close waits for anything.
+// Manager runs operations. All methods are safe for concurrent use. Only EndPredecessor,
+// Follow and Close block.
 type Manager struct {
 	o      Options
 	base   context.Context
@@ -61,11 +58,11 @@ type Manager struct {
 
 	standbys *standbys
 
-	mu       sync.Mutex
-	heeding  heeding
-	cancels  map[uint64]context.CancelCauseFunc
-	waits    map[string]context.CancelFunc // of Waiters, by resource
-	remnants map[string][]remnant          // of operations that could not be ended, by resource
+	mu        sync.Mutex
+	nodeWatch nodeWatch
+	cancels   map[uint64]context.CancelCauseFunc
+	waits     map[string]context.CancelFunc // of Waiters, by resource
+	remnants  map[string][]remnant          // of operations that could not be ended, by resource
 }
 
 var (
@@ -79,24 +76,24 @@ const returnTime = killTime + 2*time.Second
 // apartTime is how long a start waits for Apart.
 const apartTime = 2 * time.Second
 
-// defaultTimeout is that of an operation that comes without.
+// defaultTimeout applies to an operation without a timeout.
 const defaultTimeout = 20 * time.Second
 
-// New makes a Manager. Call EndPredecessor before the first Run.
+// New returns a Manager. Call EndPredecessor before the first Run.
 func New(o Options) *Manager {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	m := &Manager{o: o, cancels: map[uint64]context.CancelCauseFunc{}, waits: map[string]context.CancelFunc{}, standbys: newStandbys(),
-		heeding: heeding{watched: map[agents.Holder]bool{}, resting: map[string]resting{}}}
+		nodeWatch: nodeWatch{watched: map[agents.Holder]bool{}, impaired: map[string]impaired{}}}
 	m.base, m.stop = context.WithCancel(context.Background())
 	m.keeper = newKeeper(o)
 	m.work.Go(func() { m.keeper.run(m.base) })
 	return m
 }
 
-// Run begins an operation. Its Result is delivered exactly once, unless the
-// Manager is closed before.
+// Run starts an operation in the background. Its Result is delivered exactly once, unless
+// the Manager is closed first.
 func (m *Manager) Run(op cluster.Operation) {
 	if op.Timeout <= 0 {
 		op.Timeout = defaultTimeout
@@ -106,48 +103,48 @@ func (m *Manager) Run(op cluster.Operation) {
 	m.cancels[op.ID] = cancel
 	m.mu.Unlock()
 	key := agents.Key(op.Group, op.Resource.Name)
-	stood := m.standbys.begin(key)
+	standbyDone := m.standbys.begin(key)
 	m.work.Go(func() {
 		defer cancel(nil)
 		ctx, stop := context.WithTimeoutCause(ctx, op.Timeout, fmt.Errorf("%w after %s", errTimeout, op.Timeout))
 		defer stop()
 		began := time.Now()
-		outcome, reason := m.operate(ctx, op, stood)
+		outcome, reason := m.operate(ctx, op, standbyDone)
 		m.standbys.end(key, op.Action, outcome)
 		m.mu.Lock()
 		delete(m.cancels, op.ID)
 		m.mu.Unlock()
 		if m.base.Err() != nil {
-			return // closing: nobody listens
+			return // the Manager is closing
 		}
 		level := slog.LevelDebug
 		if outcome == cluster.Failed || outcome == cluster.Unfinished {
 			level = slog.LevelWarn
 		} else if (op.Action == cluster.Start || op.Action == cluster.Stop) && outcome != cluster.Contested {
-			level = slog.LevelInfo // a contested address is tried twenty times a second, and the core says so once
+			level = slog.LevelInfo // a contested address is retried twenty times a second; the core logs it once
 		}
 		m.o.Log.Log(context.Background(), level, "operation ended", "action", op.Action, "group", op.Group, "resource", op.Resource.Name,
 			"outcome", outcome, "reason", reason, "took", time.Since(began).Round(time.Millisecond))
 		m.o.Deliver(cluster.Result{ID: op.ID, Action: op.Action, Outcome: outcome, Reason: reason})
-		if op.Action == cluster.Start && outcome == cluster.Running && op.Resource.MonitorInterval > firstLook {
-			m.lookSoon(op)
+		if op.Action == cluster.Start && outcome == cluster.Running && op.Resource.MonitorInterval > firstMonitor {
+			m.monitorSoon(op)
 		}
 	})
 }
 
-// firstLook is how soon after its start a resource is monitored for the first time: many a
-// script says that it has started what ends at once.
-const firstLook = time.Second
+// firstMonitor is the delay of the first monitor after a start. Many scripts report success
+// for a service that exits at once.
+const firstMonitor = time.Second
 
-func (m *Manager) lookSoon(op cluster.Operation) {
+func (m *Manager) monitorSoon(op cluster.Operation) {
 	m.work.Go(func() {
-		if process.Pause(m.base, firstLook) == nil {
+		if process.Pause(m.base, firstMonitor) == nil {
 			m.o.Deliver(cluster.Suspect{Group: op.Group, Resource: op.Resource.Name})
 		}
 	})
 }
 
-// Cancel kills everything an operation has started. Its Result still comes.
+// Cancel kills everything an operation has started. Its Result is still delivered.
 func (m *Manager) Cancel(id uint64) {
 	m.mu.Lock()
 	cancel := m.cancels[id]
@@ -157,37 +154,36 @@ func (m *Manager) Cancel(id uint64) {
 	}
 }
 
-// Hold says until when this node may keep its addresses; Forever: always.
-// Nothing is armed beyond it, and nothing is removed when it has passed.
+// Hold sets the time until which this node may keep its addresses, or Forever. The Manager
+// arms nothing beyond that time, and removes nothing when it passes.
 func (m *Manager) Hold(until cluster.Instant) { m.keeper.hold(until) }
 
-// SetLifetime says what the kernel lifetime of a group's addresses follows from
-// now on: the newest Hold (the default), the life of this daemon, or nothing,
-// so that they stay whatever happens. LifetimeSet is delivered once the kernel
-// has it for all of them, those that are just being started included, and at
-// once where there are none.
+// SetLifetime selects the kernel lifetime of a group's addresses: until the latest Hold (the
+// default), while this daemon lives, or forever. LifetimeSet is delivered once all addresses
+// have it, including those being started; at once if there are none.
 //
-// An address that is there for ever is not put back when somebody removes it.
+// A permanent address is not restored if it is removed.
 func (m *Manager) SetLifetime(group string, kind cluster.Lifetime) { m.keeper.setKind(group, kind) }
 
-// SetDeadtime follows a change of the configuration; see Options.Deadtime.
+// SetDeadtime updates Options.Deadtime after a configuration change.
 func (m *Manager) SetDeadtime(d time.Duration) { m.keeper.setDeadtime(d) }
 
-// Announce tells the network again where the group's addresses are.
+// Announce announces the group's addresses again.
 func (m *Manager) Announce(group string) { m.keeper.announce(group) }
 
-// Close ends the Manager and leaves every resource as it is. Operations under
-// way are killed: a start that nobody waits for must not come true later.
+// Close shuts the Manager down and leaves all resources as they are. It kills running
+// operations, so that an abandoned start cannot take effect later.
 func (m *Manager) Close() {
 	m.stop()
 	m.work.Wait()
 }
 
-// operate runs one operation and says how it ended.
-func (m *Manager) operate(ctx context.Context, op cluster.Operation, stood <-chan struct{}) (outcome cluster.Outcome, reason string) {
-	if stood != nil {
+// operate runs one operation and returns its outcome. It first waits for standbyDone, if
+// that is not nil.
+func (m *Manager) operate(ctx context.Context, op cluster.Operation, standbyDone <-chan struct{}) (outcome cluster.Outcome, reason string) {
+	if standbyDone != nil {
 		select {
-		case <-stood:
+		case <-standbyDone:
 		case <-ctx.Done():
 			return cluster.Unfinished, fmt.Sprintf("%s on %s: %v: %v", op.Action, m.o.Node, context.Cause(ctx), errStandbyLate)
 		}
@@ -198,13 +194,13 @@ func (m *Manager) operate(ctx context.Context, op cluster.Operation, stood <-cha
 		err = found.Agent.Check(op.Resource)
 	}
 	if err != nil {
-		return m.without(ctx, call, op.Action, err)
+		return m.withoutAgent(ctx, call, op.Action, err)
 	}
 	holder, holds := found.Agent.(agents.Holder)
 	key := call.Key()
 	if holds {
-		m.heed(holder)
-		defer func() { m.rests(op, holder, outcome, reason) }()
+		m.watchNode(holder)
+		defer func() { m.noteImpaired(op, holder, outcome, reason) }()
 	}
 	if holds && op.Action != cluster.Stop {
 		m.keeper.enter(op.Group)
@@ -226,7 +222,7 @@ func (m *Manager) operate(ctx context.Context, op cluster.Operation, stood <-cha
 			m.o.Ahead(ctx, op.Group)
 		}
 	case cluster.Stop:
-		// From here on it is neither put back nor missed.
+		// From now on, do not restore the resource or report it as missing.
 		m.keeper.release(key)
 		m.unwatch(key)
 	}
@@ -247,8 +243,8 @@ func (m *Manager) operate(ctx context.Context, op cluster.Operation, stood <-cha
 func (m *Manager) prepareCall(op cluster.Operation, found agents.Found, key string) error {
 	changes := op.Action == cluster.Start || op.Action == cluster.Stop
 	if a := agents.StandbyOf(found.Agent, op.Resource); a != nil && changes {
-		// Its stop leaves it standing, which has to be taken back one day.
-		if err := m.recordStood(key, standbyResource{op.Group, op.Resource}); err != nil {
+		// A stop leaves standby settings, which must be retired eventually.
+		if err := m.recordStandby(key, standbyResource{op.Group, op.Resource}); err != nil {
 			m.o.Log.Warn("what this resource does where it does not run may go on without it", "group", op.Group, "resource", op.Resource.Name, "error", err)
 		}
 	}
@@ -282,10 +278,10 @@ func (m *Manager) execute(ctx context.Context, op cluster.Operation, a agents.Ag
 	if s.refused != nil && outcome == cluster.Failed && !s.started() {
 		outcome, reason = cluster.Unable, s.refused.Error()
 	}
-	outcome, reason = m.weigh(op, outcome, reason)
+	outcome, reason = m.applyDoubt(op, outcome, reason)
 	if outcome == cluster.Failed && call.Lifetime != nil {
 		if _, err := call.Lifetime(); err != nil {
-			outcome = cluster.Late // it had to be armed, and there was no right to it any more
+			outcome = cluster.Late // the hold ended before the address could be armed
 		}
 	}
 	return outcome, reason
@@ -309,10 +305,10 @@ func (m *Manager) track(op cluster.Operation, a agents.Agent, call *agents.Call,
 	}
 }
 
-// without is the end of an operation whose agent is not on this node, or is one that does not
-// take the definition. It may come with the file system of an earlier resource: then the
-// resource does not run as long as that does not.
-func (m *Manager) without(ctx context.Context, c *agents.Call, action cluster.Action, err error) (cluster.Outcome, string) {
+// withoutAgent returns the outcome when the agent is missing or rejects the definition. If
+// an earlier resource's file system may provide the agent, the resource counts as stopped
+// until then.
+func (m *Manager) withoutAgent(ctx context.Context, c *agents.Call, action cluster.Action, err error) (cluster.Outcome, string) {
 	switch {
 	case action == cluster.Stop || m.o.Registry.Lacks(ctx, c) != "":
 		return cluster.Unable, err.Error()
@@ -322,8 +318,8 @@ func (m *Manager) without(ctx context.Context, c *agents.Call, action cluster.Ac
 	return cluster.Stopped, err.Error()
 }
 
-// call calls the agent. An agent that panics has failed; of one that does not
-// return the channel of its late answer comes back.
+// call calls the agent and turns a panic into a failure. If the agent does not return in
+// time, late will carry its report.
 func (m *Manager) call(ctx context.Context, a agents.Agent, action cluster.Action, c *agents.Call) (report agents.Report, late <-chan agents.Report) {
 	done := make(chan agents.Report, 1)
 	go func() {
@@ -350,8 +346,8 @@ func (m *Manager) call(ctx context.Context, a agents.Agent, action cluster.Actio
 	}
 }
 
-// invoke calls the agent. Where the node lacks what the resource needs nothing is started,
-// and what does not run here could not either.
+// invoke calls the agent's method for the action. If the node lacks a dependency, starts and
+// monitors of idle resources return Unable.
 func invoke(ctx context.Context, a agents.Agent, action cluster.Action, c *agents.Call) agents.Report {
 	switch action {
 	case cluster.Start:
@@ -373,13 +369,12 @@ func invoke(ctx context.Context, a agents.Agent, action cluster.Action, c *agent
 	return agents.Fail("unknown action %q", action)
 }
 
-// linger is how long what a probe or monitor has left running is waited for.
+// linger is how long to wait for processes left by a probe or monitor.
 const linger = time.Second
 
-// conclude brings the operation's scope to its end and says what the whole
-// came to. After a good start what it has left running stays. After anything
-// else nothing does: a failed start's programs are killed, a stop's are waited
-// for until the deadline, a monitor's for a second.
+// conclude closes the operation's scope and returns the final outcome. Only a successful
+// start may leave processes. Those of a failed operation are killed at once, those of a stop
+// at the deadline, and those of a monitor after one second.
 func (m *Manager) conclude(ctx context.Context, s *scope, op cluster.Operation, report agents.Report, late <-chan agents.Report) (cluster.Outcome, string) {
 	outcome, reason := cluster.Outcome(report.Outcome), report.Reason
 	if !report.Outcome.Valid() {
@@ -405,12 +400,12 @@ func (m *Manager) conclude(ctx context.Context, s *scope, op cluster.Operation, 
 		}
 	}
 	if err != nil || late != nil {
-		// The record stays: a successor has to end it.
+		// Keep the record, so that the next daemon ends the operation.
 		m.remember(agents.Key(op.Group, op.Resource.Name), remnant{scope: s.processes(), record: s.record, returned: late})
 	} else {
 		s.close()
 	}
-	var left *stubborn
+	var left *unkillable
 	switch {
 	case errors.As(err, &left):
 		return cluster.Unfinished, strings.TrimPrefix(reason+"; "+left.Error(), "; ")
@@ -474,10 +469,9 @@ func (m *Manager) unwatch(key string) {
 	}
 }
 
-// EndPredecessor ends what operations of a daemon that was killed have left
-// running. Nothing may be probed before: an orphan could still start it. The
-// error names what could not be ended; operations of such a resource are
-// Unfinished until it has been.
+// EndPredecessor kills the processes left by the previous daemon's operations. Call it
+// before any probe, because an orphan could still start a resource. The error names the
+// processes that survive; operations on their resources are Unfinished until they are gone.
 func (m *Manager) EndPredecessor(ctx context.Context) error {
 	dir := filepath.Join(m.o.Dir, "operations")
 	entries, err := os.ReadDir(dir)
@@ -491,15 +485,15 @@ func (m *Manager) EndPredecessor(ctx context.Context) error {
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
 		if !strings.HasSuffix(path, ".json") {
-			os.Remove(path) // half a record: nothing had been started yet, or the older one is beside it
+			os.Remove(path) // a partial record: nothing had started yet, or the older version still exists
 			continue
 		}
 		r, err := readRecord(path)
 		if err == nil && r.Boot == m.o.Boot {
 			m.o.Log.Warn("ending an operation of the previous daemon", "action", r.Action, "group", r.Group, "resource", r.Resource)
-			// The number of a session whose leader has ended can be another's by now.
+			// Once the leader has exited, its session ID may be reused.
 			r.Processes = slices.DeleteFunc(r.Processes, process.ID.Ended)
-			if err = context.Cause(ctx); err == nil { // without time left it is only remembered
+			if err = context.Cause(ctx); err == nil { // if time is up, only remember it
 				err = kill(r.scope())
 			}
 			if err != nil {

@@ -9,10 +9,10 @@ import (
 	"haven/process"
 )
 
-// half is how much of the beginning and of the end of an output is kept.
+// half is the number of bytes kept from each end of an output.
 const half = 32 << 10
 
-// ends keeps the first and the last half of what is written to it.
+// ends is a writer that keeps only the beginning and the end.
 type ends struct {
 	first, last []byte
 	dropped     int
@@ -39,13 +39,12 @@ func (e *ends) String() string {
 	return string(e.first) + string(e.last)
 }
 
-// collector reads a program's output: from one pipe, or from two where
-// standard output is wanted apart.
+// collector reads a program's output from one pipe, or from two for Command.Apart.
 type collector struct {
 	mu       sync.Mutex
 	all, out ends
 	stdout   *tap
-	taps     []*tap // stdout, then standard error where it is apart
+	taps     []*tap // stdout, then stderr if separate
 }
 
 type tap struct {
@@ -58,7 +57,7 @@ func newCollector(apart bool) (*collector, error) {
 	for len(c.taps) == 0 || apart && len(c.taps) < 2 {
 		read, write, err := os.Pipe()
 		if err != nil {
-			c.closeWriters() // a reader ends with its writer
+			c.closeWriters() // this also ends the readers
 			return nil, fmt.Errorf("open pipe: %w", err)
 		}
 		t := &tap{read: read, write: write, done: make(chan struct{})}
@@ -93,9 +92,8 @@ func (c *collector) closeWriters() {
 	}
 }
 
-// finish waits for what is left to be read. A process that still holds the
-// pipe goes on being read, so that it does not end for want of a reader, but
-// is not waited for any longer.
+// finish waits up to grace for the remaining output. Reading continues afterwards, so that a
+// process that still holds the pipe gets no SIGPIPE.
 func (c *collector) finish(grace time.Duration) {
 	late := time.NewTimer(grace)
 	defer late.Stop()

@@ -11,18 +11,18 @@ import (
 	"haven/config"
 )
 
-// preparations have done ahead of time what the starts of this node's resources
-// would otherwise wait for, also where something else runs now.
+// preparations calls agents.Preparer for all resources that this node may run, wherever they
+// run now.
 type preparations struct {
 	m *Manager
 	v View
 
-	// What has been prepared, by agent: of the configuration in force, and of those
-	// before, to be taken back as soon as it does not run.
+	// Prepared agents by name. known are in the active configuration; gone are not, and are
+	// released once they have stopped.
 	known, gone map[string]agents.Preparer
 }
 
-// How long all of it may take, and the time between two attempts to take back.
+// Timeouts for preparing and releasing all agents, and the retry interval for releasing.
 const (
 	prepareTime  = time.Minute
 	releaseTime  = 20 * time.Second
@@ -33,8 +33,7 @@ func (m *Manager) preparations(v View) *preparations {
 	return &preparations{m: m, v: v, known: map[string]agents.Preparer{}, gone: map[string]agents.Preparer{}}
 }
 
-// run prepares what each configuration has and takes back what none has any more,
-// and at the end of the context everything.
+// run prepares configured agents and releases removed ones. When the context ends it releases all.
 func (p *preparations) run(ctx context.Context) {
 	var seen *config.Cluster
 	for ctx.Err() == nil {
@@ -59,7 +58,7 @@ func (p *preparations) run(ctx context.Context) {
 	p.release(context.Background())
 }
 
-// follow sorts what is known by a new configuration.
+// follow updates known and gone for a new configuration.
 func (p *preparations) follow(c *config.Cluster) {
 	maps.Copy(p.gone, p.known)
 	clear(p.known)
@@ -76,7 +75,7 @@ func (p *preparations) follow(c *config.Cluster) {
 func (p *preparations) prepare(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, prepareTime)
 	defer cancel()
-	// At once: they share what takes long.
+	// In parallel, so that they can share slow work such as a daemon-reload.
 	var wait sync.WaitGroup
 	for _, x := range p.known {
 		wait.Go(func() {

@@ -7,22 +7,20 @@ import (
 	"haven/process"
 )
 
-// Programs runs programs that belong to no resource, such as fence agents, as
-// those of agents are run: behind a gate, in a session of their own and in a
-// minimal environment. Whatever a program has left running when it ends, or
-// when the context does, is killed; what cannot be killed within 3 s is named in
-// the error. It is safe for concurrent use.
+// Programs runs programs that belong to no resource, such as fence agents. Like those of
+// agents, they start behind a gate, in a new session and with a minimal environment. When a
+// program or the context ends, all remaining processes are killed; the error names any that
+// survive for 3 s. It is safe for concurrent use.
 type Programs struct {
-	// Dir is the run directory, /run/haven: what is running is noted there, and
-	// EndPredecessor of the next daemon ends it. Empty: nothing is noted.
+	// Dir is the run directory, /run/haven. Running programs are recorded there for the next
+	// daemon's EndPredecessor. Empty: no records.
 	Dir  string
-	Boot string // of this node; goes with Dir
-	// Purpose is what messages call these programs, such as fencing.
+	Boot string // boot ID; required with Dir
+	// Purpose names these programs in messages, for example "fencing".
 	Purpose string
 }
 
-// Run runs a program to its end. When the context ends first everything that
-// it has started is killed, and the context's cause is returned.
+// Run implements process.Runner.
 func (p Programs) Run(ctx context.Context, c process.Command) (process.Output, error) {
 	c.Lasting = false // nothing may stay
 	s := openScope(p.Dir, p.Boot, p.Purpose, "", c.Path)
@@ -33,9 +31,9 @@ func (p Programs) Run(ctx context.Context, c process.Command) (process.Output, e
 	if err == nil {
 		err = s.end()
 	}
-	var left *stubborn
+	var left *unkillable
 	if !errors.As(err, &left) {
-		s.close() // else a successor tries again
+		s.close() // otherwise the next daemon retries
 	}
 	return out, err
 }

@@ -8,9 +8,9 @@ import (
 	"haven/process"
 )
 
-// A remnant is what an operation that could not be ended has left behind. As
-// long as it is there nothing can be said of its resource: a mount that hangs
-// may complete any time after somebody has looked and not found it.
+// A remnant is the leftover of an operation that could not be ended. While it exists the
+// resource's state is unknown: a hung mount, for example, may complete right after a check
+// found nothing.
 type remnant struct {
 	scope    process.Scope
 	record   string               // removed when it has ended
@@ -44,7 +44,7 @@ func (m *Manager) remember(key string, r remnant) {
 	m.remnants[key] = append(m.remnants[key], r)
 }
 
-// endRemnants tries again to end what earlier operations of the resource left.
+// endRemnants retries ending the remnants of a resource's earlier operations.
 func (m *Manager) endRemnants(key string) error {
 	m.mu.Lock()
 	list := m.remnants[key]

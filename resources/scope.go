@@ -23,25 +23,24 @@ import (
 	"haven/process"
 )
 
-// A scope is everything one operation starts. Each program gets a session of
-// its own and a variable in its environment that names the operation, so that
-// what leaves its group, its session or its parent is found all the same; only
-// a process that has done all of that and cleared its environment escapes.
+// A scope tracks all processes of one operation. Each program gets a new session and an
+// environment variable that names the operation. A process escapes only if it leaves its
+// session, loses its parent and clears its environment.
 type scope struct {
 	token string
-	since uint64 // nothing of it started earlier
-	// record is the file that names the operation while it lasts: a daemon
-	// that is killed leaves it to its successor. Empty: none.
+	since uint64 // start of the operation, in process.Ticks
+	// record is the path of the file that describes the running operation to the next daemon.
+	// Empty: none.
 	record string
 	output string                             // where the output of lasting programs goes
 	apart  func(ctx context.Context, pid int) // Options.Apart; nil: not wanted
 
 	mu      sync.Mutex
 	file    record
-	refused error // why a start has not begun
+	refused error // why a start was refused
 }
 
-// record is what a successor needs to end an operation.
+// record holds the data that the next daemon needs to end an operation.
 type record struct {
 	Token     string       `json:"token"`
 	Boot      string       `json:"boot"`
@@ -52,14 +51,13 @@ type record struct {
 	Processes []process.ID `json:"processes"` // leaders of its sessions
 }
 
-// killTime is how long a killed process is waited for: one in
-// uninterruptible sleep may never end.
+// killTime limits the wait for a killed process, which may be stuck in uninterruptible sleep.
 const killTime = 3 * time.Second
 
-// stubborn says which processes could not be killed.
-type stubborn struct{ processes []process.Process }
+// unkillable is the error that lists the processes that survived SIGKILL.
+type unkillable struct{ processes []process.Process }
 
-func (e *stubborn) Error() string {
+func (e *unkillable) Error() string {
 	return "still alive after SIGKILL: " + describe(e.processes)
 }
 
@@ -95,8 +93,7 @@ func (s *scope) note(id *process.ID) error {
 	return nil
 }
 
-// replaceFile writes a file of the run directory. A daemon that is killed
-// meanwhile leaves the old one whole.
+// replaceFile atomically writes a file in the run directory.
 func replaceFile(path string, b []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
@@ -124,7 +121,7 @@ func (r record) scope() process.Scope {
 	return process.Scope{Variable: variable(r.Token), Sessions: r.Processes, Since: r.Since}
 }
 
-// end kills everything of the scope; the error names what could not be.
+// end kills all processes of the scope. The error names any survivors.
 func (s *scope) end() error {
 	if !s.started() {
 		return nil
@@ -137,13 +134,13 @@ func kill(p process.Scope) error {
 	defer cancel()
 	left, err := p.End(ctx)
 	if len(left) > 0 {
-		return &stubborn{left}
+		return &unkillable{left}
 	}
 	return err
 }
 
-// drained waits until the scope is empty, and kills what is left at the end of
-// the context. It reports what had to be killed.
+// drained waits until the scope is empty. When the context ends, it kills and returns the
+// remaining processes.
 func (s *scope) drained(ctx context.Context) (killed []process.Process, err error) {
 	if !s.started() {
 		return nil, nil
@@ -161,20 +158,20 @@ func (s *scope) drained(ctx context.Context) (killed []process.Process, err erro
 	}
 }
 
-// close forgets the operation: it has ended, or left behind what was meant to stay.
+// close removes the record. Any remaining processes are meant to stay.
 func (s *scope) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.record == "" {
 		return
 	}
-	// A record that stays would only make a successor look for nothing.
+	// A stale record only costs the next daemon a search.
 	_ = os.Remove(s.record)
 }
 
-// required is a failed record of a start. What a start leaves behind must be found by the next
-// daemon; anything else goes on without a record, or a full run directory would look as if
-// nothing could be stopped.
+// required passes on an error from writing the record only for a start, whose processes the
+// next daemon must find. Other operations proceed without a record; otherwise a full run
+// directory would make every stop fail.
 func (s *scope) required(err error) error {
 	if s.file.Action != string(cluster.Start) {
 		return nil
@@ -185,8 +182,7 @@ func (s *scope) required(err error) error {
 	return err
 }
 
-// begin starts a program, recorded before it does anything. The further file is
-// closed when it has begun.
+// begin records a program and then starts it. The child closes further just before the exec.
 func (s *scope) begin(ctx context.Context, c process.Command, stdout, stderr, further *os.File) (*exec.Cmd, process.ID, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, process.ID{}, context.Cause(ctx)
@@ -229,7 +225,7 @@ func (s *scope) begin(ctx context.Context, c process.Command, stdout, stderr, fu
 	return g.cmd, p.ID, nil
 }
 
-// Run runs a program to its end, or kills the scope when the context ends.
+// Run runs a program to completion, or kills the scope when the context ends.
 func (s *scope) Run(ctx context.Context, c process.Command) (process.Output, error) {
 	if c.Lasting {
 		return s.runLasting(ctx, c)
@@ -248,7 +244,7 @@ func (s *scope) Run(ctx context.Context, c process.Command) (process.Output, err
 	go func() { ended <- cmd.Wait() }()
 	select {
 	case err = <-ended:
-		// What the program has left running may hold the pipe open.
+		// The program's children may hold the pipe open.
 		out.finish(100 * time.Millisecond)
 		o := out.output(exitCode(cmd, err))
 		o.Killed = signaled(cmd)
@@ -262,7 +258,7 @@ func (s *scope) Run(ctx context.Context, c process.Command) (process.Output, err
 
 // overrun is the error of an operation that had to be killed.
 func (s *scope) overrun(ctx context.Context, killed error) error {
-	var left *stubborn
+	var left *unkillable
 	if errors.As(killed, &left) {
 		return fmt.Errorf("%w; %w", context.Cause(ctx), left)
 	}
@@ -274,7 +270,7 @@ func (s *scope) overrun(ctx context.Context, killed error) error {
 func (s *scope) runLasting(ctx context.Context, c process.Command) (process.Output, error) {
 	_ = os.MkdirAll(filepath.Dir(s.output), 0o755)
 	f, err := os.OpenFile(s.output, os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o640)
-	if err != nil { // what it says is worth less than what it does
+	if err != nil { // running the program matters more than its output
 		f, err = os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	}
 	if err != nil {
@@ -304,11 +300,11 @@ func (s *scope) runLasting(ctx context.Context, c process.Command) (process.Outp
 	}
 }
 
-// Spawn starts a program that stays, and returns when the program itself runs:
-// on a busy machine the shell before it takes its time, which is none of the program's.
+// Spawn starts a long-lived program. It returns only when the gate shell execs it, so that a
+// slow shell does not count as the program's uptime.
 func (s *scope) Spawn(ctx context.Context, c process.Command) (int, error) {
 	if _, err := os.Stat(c.Path); err != nil {
-		return 0, err // in better words than the shell's
+		return 0, err // clearer than the shell's message
 	}
 	log, err := os.OpenFile(c.Log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o640)
 	if err != nil {
@@ -325,15 +321,14 @@ func (s *scope) Spawn(ctx context.Context, c process.Command) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	go cmd.Wait() // reaped; who wants to know when it ends waits for it by its ID
-	// The shell closes its end by becoming the program, or by ending.
+	go cmd.Wait() // reap it; callers wait by process.ID
+	// The shell closes its end when it execs or exits.
 	defer context.AfterFunc(ctx, func() { began.SetReadDeadline(time.Unix(1, 0)) })()
 	_, _ = began.Read(make([]byte, 1))
 	return id.PID, nil
 }
 
-// input is a file in memory: unlike a pipe it takes any text at once, whether
-// or not the program reads it.
+// input returns a memfd with the text. Unlike a pipe, it never blocks if the program does not read.
 func input(text string) (*os.File, error) {
 	fd, err := unix.MemfdCreate("stdin", unix.MFD_CLOEXEC)
 	if err != nil {
@@ -368,12 +363,12 @@ func signaled(cmd *exec.Cmd) bool {
 	return ok && w.Signaled()
 }
 
-// outputLimit is how large a file of output may grow; then it begins anew.
+// outputLimit is the size in bytes above which an output file is truncated.
 const outputLimit = 4 << 20
 
 func trim(f *os.File, limit int64) {
 	if info, err := f.Stat(); err == nil && info.Size() > limit {
-		_ = f.Truncate(0) // writers append, so they go on at the beginning
+		_ = f.Truncate(0) // safe: writers use O_APPEND
 	}
 }
 

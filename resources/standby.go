@@ -18,43 +18,40 @@ import (
 	"haven/config"
 )
 
-// standTime is how long an agent may take for what it does where a resource does
-// not run.
-const standTime = 10 * time.Second
+// standbyTimeout limits one Standby or Retire call.
+const standbyTimeout = 10 * time.Second
 
-// standbyResource is one that may be doing something here without running.
+// standbyResource is a resource that may have standby settings on this node.
 type standbyResource struct {
 	Group    string          `json:"group"`
 	Resource config.Resource `json:"resource"`
 }
 
-// standbys knows when a resource may do what it does where it does not run: it
-// was found stopped, or has been stopped, and nothing has begun since.
+// standbys tracks when standby work is allowed: the resource is known to be stopped, and no
+// operation has begun since.
 type standbys struct {
 	mu    sync.Mutex
-	known map[string]standing // by resource; without an entry nothing is known
-	// Holds one signal after a resource that was not known to be is found stopped, or
-	// has been stopped, and after a change of this node.
+	known map[string]standbyState // by resource; no entry means unknown
+	// idle is signalled when a resource becomes known as stopped, and after a network change.
 	idle chan struct{}
 }
 
-type standing struct {
-	operations int  // under way
-	stopped    bool // what the last of them has found or left
+type standbyState struct {
+	operations int  // in progress
+	stopped    bool // according to the last operation
 	running    bool
-	missed     bool // an operation has cut a call of the agent short, or was in its way
-	// Of a call of the agent that is under way.
+	missed     bool // an operation interrupted or blocked a standby call
+	// Set while a standby call is running.
 	cancel context.CancelFunc
 	ended  chan struct{}
 }
 
 func newStandbys() *standbys {
-	return &standbys{known: map[string]standing{}, idle: make(chan struct{}, 1)}
+	return &standbys{known: map[string]standbyState{}, idle: make(chan struct{}, 1)}
 }
 
-// begin says that an operation of the resource begins. It ends what the agent is
-// just doing for it where it does not run; the channel, if there is one, is
-// closed when the agent has returned.
+// begin records the start of an operation and cancels a running standby call. The returned
+// channel, if not nil, is closed when that call has returned.
 func (s *standbys) begin(key string) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,8 +67,7 @@ func (s *standbys) begin(key string) <-chan struct{} {
 
 var errStandbyLate = errors.New("what its agent does for it where it does not run has not come to an end")
 
-// end says that it has ended, and how. What was only asked and not answered
-// leaves open how it is.
+// end records an operation's outcome. A failed probe or monitor leaves the state unknown.
 func (s *standbys) end(key string, action cluster.Action, outcome cluster.Outcome) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,32 +83,32 @@ func (s *standbys) end(key string, action cluster.Action, outcome cluster.Outcom
 		x.stopped = false
 		x.running = x.running || action == cluster.Start || action == cluster.Stop
 	}
-	// What was stopped before is asked from time to time, and that is no news.
+	// Periodic monitors of a stopped resource must not wake the loop.
 	news := x.stopped && !before
 	if news {
 		x.missed = false
 	}
 	s.known[key] = x
 	if news {
-		s.look()
+		s.wake()
 	}
 }
 
-// look has what the resources do where they do not run looked at soon.
-func (s *standbys) look() {
+// wake triggers a pass of the standby loop.
+func (s *standbys) wake() {
 	select {
 	case s.idle <- struct{}{}:
 	default:
 	}
 }
 
-// enter begins a call of the agent, unless the resource does not permit it now.
-func (s *standbys) enter(ctx context.Context, key string, permits func(standing) bool) (inner context.Context, leave func()) {
+// enter begins a standby call. It returns nil if that is not allowed now.
+func (s *standbys) enter(ctx context.Context, key string, permits func(standbyState) bool) (inner context.Context, leave func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	x := s.known[key]
 	if x.operations > 0 || x.ended != nil {
-		// Whoever asks again by the clock may find one each time.
+		// Retry when the operation ends: a periodic retry could collide every time.
 		x.missed = true
 		s.known[key] = x
 		return nil, nil
@@ -120,7 +116,7 @@ func (s *standbys) enter(ctx context.Context, key string, permits func(standing)
 	if !permits(x) {
 		return nil, nil
 	}
-	inner, cancel := context.WithTimeout(ctx, standTime)
+	inner, cancel := context.WithTimeout(ctx, standbyTimeout)
 	x.cancel, x.ended = cancel, make(chan struct{})
 	s.known[key] = x
 	return inner, func() {
@@ -134,35 +130,33 @@ func (s *standbys) enter(ctx context.Context, key string, permits func(standing)
 	}
 }
 
-// standBy has a resource do what it does where it does not run (agents.Standby).
-// Where it is not known to be stopped, or an operation of it is under way, done
-// is false and nothing is done; an operation that begins ends it. It is called
-// again and again.
+// standBy calls agents.Standby for a resource. It does nothing and returns false unless the
+// resource is known to be stopped and has no operation in progress. A new operation cancels
+// the call.
 func (m *Manager) standBy(ctx context.Context, group string, r config.Resource) (done bool, err error) {
-	return m.callStandby(ctx, standbyResource{group, r}, func(x standing) bool { return x.stopped }, func(ctx context.Context, a agents.Standby, c *agents.Call) error {
-		if err := m.recordStood(c.Key(), standbyResource{group, r}); err != nil {
+	return m.callStandby(ctx, standbyResource{group, r}, func(x standbyState) bool { return x.stopped }, func(ctx context.Context, a agents.Standby, c *agents.Call) error {
+		if err := m.recordStandby(c.Key(), standbyResource{group, r}); err != nil {
 			return err
 		}
 		return a.Standby(ctx, c)
 	})
 }
 
-// retire takes back what standBy has had done, also under an earlier daemon. It is
-// only called for what the configuration no longer has like that; done is false
-// while the resource still runs, or an operation of it is under way.
+// retire undoes standBy, including that of the previous daemon, for a resource that was
+// changed or removed. done is false while the resource runs or has an operation in progress.
 func (m *Manager) retire(ctx context.Context, s standbyResource) (done bool, err error) {
-	return m.callStandby(ctx, s, func(x standing) bool { return !x.running }, func(ctx context.Context, a agents.Standby, c *agents.Call) error {
+	return m.callStandby(ctx, s, func(x standbyState) bool { return !x.running }, func(ctx context.Context, a agents.Standby, c *agents.Call) error {
 		if err := a.Retire(ctx, c); err != nil {
 			return err
 		}
-		if err := os.Remove(m.stoodFile(c.Key())); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := os.Remove(m.standbyFile(c.Key())); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("forget what stood: %w", err)
 		}
 		return nil
 	})
 }
 
-func (m *Manager) callStandby(ctx context.Context, s standbyResource, permits func(standing) bool, do func(context.Context, agents.Standby, *agents.Call) error) (bool, error) {
+func (m *Manager) callStandby(ctx context.Context, s standbyResource, permits func(standbyState) bool, do func(context.Context, agents.Standby, *agents.Call) error) (bool, error) {
 	found, err := m.o.Registry.Find(s.Resource.Agent)
 	if err != nil {
 		return false, err
@@ -180,17 +174,17 @@ func (m *Manager) callStandby(ctx context.Context, s standbyResource, permits fu
 	return true, do(ctx, a, call)
 }
 
-func (m *Manager) stoodFile(key string) string {
+func (m *Manager) standbyFile(key string) string {
 	return filepath.Join(m.o.Dir, "standby", key+".json")
 }
 
-// recordStood writes down what stands, so that the next daemon can take it back.
-func (m *Manager) recordStood(key string, s standbyResource) error {
+// recordStandby records a standby resource, so that the next daemon can retire it.
+func (m *Manager) recordStandby(key string, s standbyResource) error {
 	b, err := json.Marshal(s)
 	if err != nil {
 		return fmt.Errorf("record what stands: %w", err)
 	}
-	file := m.stoodFile(key)
+	file := m.standbyFile(key)
 	if old, err := os.ReadFile(file); err == nil && string(old) == string(b) {
 		return nil
 	}
@@ -200,11 +194,9 @@ func (m *Manager) recordStood(key string, s standbyResource) error {
 	return nil
 }
 
-// stood is what standBy has been called for, or what has been started or stopped
-// and stands where it does not run, and retire has not taken back, under whatever
-// daemon of this boot, sorted. A record that cannot be read is named in
-// the error; the others come all the same.
-func (m *Manager) stood() (all []standbyResource, err error) {
+// recorded returns the standby resources recorded since boot and not yet retired, sorted.
+// The error names unreadable records; the others are still returned.
+func (m *Manager) recorded() (all []standbyResource, err error) {
 	dir := filepath.Join(m.o.Dir, "standby")
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -216,7 +208,7 @@ func (m *Manager) stood() (all []standbyResource, err error) {
 	var errs []error
 	for _, e := range entries {
 		if !strings.HasSuffix(e.Name(), ".json") {
-			continue // half a record: the agent has not been called for it
+			continue // a partial record: the agent was not called
 		}
 		b, err := os.ReadFile(filepath.Join(dir, e.Name()))
 		var s standbyResource

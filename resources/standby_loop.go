@@ -10,43 +10,40 @@ import (
 	"haven/config"
 )
 
-// standEvery is the time between two looks at what this node's resources do
-// where they do not run: somebody may have undone it.
-const standEvery = 10 * time.Second
+// standbyEvery is the interval at which standby settings are reapplied, in case they were undone.
+const standbyEvery = 10 * time.Second
 
-// standbyLoop has this node's resources do what they do where they may run and do
-// not, and take it back when the configuration no longer has them here. What
-// stands goes on when the daemon ends.
+// standbyLoop applies the standby settings of stopped resources, and retires them when they
+// leave this node's configuration. The settings stay when the daemon exits.
 type standbyLoop struct {
 	View
 	node string
 	log  *slog.Logger
 
-	// Of the Manager.
-	idle   <-chan struct{}
-	stands func(config.Resource) bool
-	stand  func(ctx context.Context, group string, r config.Resource) (bool, error)
-	stood  func() ([]standbyResource, error)
-	retire func(context.Context, standbyResource) (bool, error)
+	// Provided by the Manager.
+	idle       <-chan struct{}
+	hasStandby func(config.Resource) bool
+	stand      func(ctx context.Context, group string, r config.Resource) (bool, error)
+	recorded   func() ([]standbyResource, error)
+	retire     func(context.Context, standbyResource) (bool, error)
 
-	said map[string]string // the last complaint about each, said once
+	said map[string]string // the last error per resource, logged once
 }
 
 func (m *Manager) standbyLoop(v View) *standbyLoop {
 	return &standbyLoop{
 		View: v, node: m.o.Node, log: m.o.Log,
-		idle: m.standbys.idle, stand: m.standBy, stood: m.stood, retire: m.retire,
-		stands: func(r config.Resource) bool { return agents.StandbyOf(m.agent(r.Agent), r) != nil },
-		said:   map[string]string{},
+		idle: m.standbys.idle, stand: m.standBy, recorded: m.recorded, retire: m.retire,
+		hasStandby: func(r config.Resource) bool { return agents.StandbyOf(m.agent(r.Agent), r) != nil },
+		said:       map[string]string{},
 	}
 }
 
-// run follows the configuration, and what is stopped here, until the context
-// ends.
+// run reacts to configuration changes and stopped resources until the context ends.
 func (s *standbyLoop) run(ctx context.Context) {
 	var seen *config.Cluster
-	var wanted, stood []standbyResource
-	var again <-chan time.Time // goes on while other things change
+	var wanted, recorded []standbyResource
+	var again <-chan time.Time // not reset by unrelated changes
 	for due := true; ctx.Err() == nil; {
 		changed := s.Changed()
 		if c, _ := s.Config(); c != seen {
@@ -54,11 +51,11 @@ func (s *standbyLoop) run(ctx context.Context) {
 		}
 		if due {
 			if seen != nil {
-				// Looked up each time: the stop of a resource leaves it standing too.
-				stood = s.pass(ctx, wanted, s.left(wanted))
+				// Read the records each time, because a stop also writes one.
+				recorded = s.pass(ctx, wanted, s.left(wanted))
 			}
-			if again = nil; len(wanted)+len(stood) > 0 {
-				again = time.After(standEvery)
+			if again = nil; len(wanted)+len(recorded) > 0 {
+				again = time.After(standbyEvery)
 			}
 		}
 		select {
@@ -67,20 +64,20 @@ func (s *standbyLoop) run(ctx context.Context) {
 		case <-s.idle:
 			due = true
 		case <-changed:
-			due = false // unless it is the configuration
+			due = false // unless the configuration changed
 		case <-ctx.Done():
 		}
 	}
 }
 
-// wanted are the resources this node may run that do something where they do not.
+// wanted returns this node's configured resources that need standby work.
 func (s *standbyLoop) wanted(c *config.Cluster) (all []standbyResource) {
 	for _, g := range c.Groups {
 		if !slices.Contains(g.Nodes, s.node) {
 			continue
 		}
 		for _, r := range g.Resources {
-			if s.stands(r) {
+			if s.hasStandby(r) {
 				all = append(all, standbyResource{Group: g.Name, Resource: r})
 			}
 		}
@@ -88,9 +85,9 @@ func (s *standbyLoop) wanted(c *config.Cluster) (all []standbyResource) {
 	return all
 }
 
-// left is what stands and is not wanted any more, or is another agent's by now.
+// left returns the recorded resources that are no longer configured, or now use another agent.
 func (s *standbyLoop) left(wanted []standbyResource) []standbyResource {
-	all, err := s.stood()
+	all, err := s.recorded()
 	s.complain("", err, "what this node does for resources that run elsewhere may go on without them")
 	return slices.DeleteFunc(all, func(x standbyResource) bool {
 		return slices.ContainsFunc(wanted, func(w standbyResource) bool {
@@ -101,11 +98,11 @@ func (s *standbyLoop) left(wanted []standbyResource) []standbyResource {
 
 func keyOf(s standbyResource) string { return agents.Key(s.Group, s.Resource.Name) }
 
-// pass does everything once, and gives what is still to be taken back. What is
-// new comes first: what both want is then never missing.
-func (s *standbyLoop) pass(ctx context.Context, wanted, stood []standbyResource) (still []standbyResource) {
+// pass applies the wanted resources, retires the obsolete ones, and returns those still to
+// retire. Applying first avoids a gap in settings that both need.
+func (s *standbyLoop) pass(ctx context.Context, wanted, recorded []standbyResource) (still []standbyResource) {
 	blocked := func(w standbyResource) bool {
-		return slices.ContainsFunc(stood, func(x standbyResource) bool { return keyOf(x) == keyOf(w) })
+		return slices.ContainsFunc(recorded, func(x standbyResource) bool { return keyOf(x) == keyOf(w) })
 	}
 	var later []standbyResource
 	for _, w := range wanted {
@@ -115,17 +112,17 @@ func (s *standbyLoop) pass(ctx context.Context, wanted, stood []standbyResource)
 		}
 		s.do(ctx, w)
 	}
-	for _, x := range stood {
+	for _, x := range recorded {
 		done, err := s.retire(ctx, x)
 		if ctx.Err() != nil {
-			return stood
+			return recorded
 		}
 		s.complain("retire "+keyOf(x), err, "what this node did for a resource that it no longer has goes on", "group", x.Group, "resource", x.Resource.Name)
 		if !done || err != nil {
 			still = append(still, x)
 		}
 	}
-	stood = still
+	recorded = still
 	for _, w := range later {
 		if !blocked(w) {
 			s.do(ctx, w)
@@ -136,16 +133,16 @@ func (s *standbyLoop) pass(ctx context.Context, wanted, stood []standbyResource)
 
 func (s *standbyLoop) do(ctx context.Context, w standbyResource) {
 	if s.Frozen(w.Group) {
-		return // whoever maintains it may have undone it on purpose
+		return // an operator may have undone it on purpose
 	}
 	done, err := s.stand(ctx, w.Group, w.Resource)
 	if ctx.Err() != nil || !done {
-		return // an operation of the resource may have cut it short
+		return // an operation may have interrupted it
 	}
 	s.complain(keyOf(w), err, "this node does not do what it should where the resource does not run", "group", w.Group, "resource", w.Resource.Name)
 }
 
-// complain logs an error once, until it is another or gone.
+// complain logs an error unless it repeats the previous one.
 func (s *standbyLoop) complain(what string, err error, text string, attrs ...any) {
 	if err == nil {
 		delete(s.said, what)

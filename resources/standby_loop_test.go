@@ -31,7 +31,7 @@ func newScriptedStandbys() *scriptedStandbys {
 	s := &scriptedStandbys{view: newFakeView(), poke: make(chan struct{}, 1), runs: map[string]bool{}}
 	s.standbyLoop = standbyLoop{
 		View: s.view, node: "n1", log: slog.New(slog.NewTextHandler(&s.log, nil)), idle: s.poke, said: map[string]string{},
-		stands: func(r config.Resource) bool { return r.Agent == "realserver" || r.Agent == "IPaddr2" },
+		hasStandby: func(r config.Resource) bool { return r.Agent == "realserver" || r.Agent == "IPaddr2" },
 		stand: func(_ context.Context, group string, r config.Resource) (bool, error) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
@@ -41,7 +41,7 @@ func newScriptedStandbys() *scriptedStandbys {
 			s.calls = append(s.calls, "stand "+group+"/"+r.Name)
 			return true, s.fails
 		},
-		stood: func() ([]standbyResource, error) {
+		recorded: func() ([]standbyResource, error) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			return slices.Clone(s.records), nil
@@ -98,7 +98,7 @@ func TestStandbys(t *testing.T) {
 		ended := make(chan struct{})
 		go func() { s.run(ctx); close(ended) }()
 		want("without a configuration", "")
-		time.Sleep(10 * standEvery)
+		time.Sleep(10 * standbyEvery)
 		want("without a configuration, later", "")
 
 		s.do(func() {
@@ -107,10 +107,10 @@ func TestStandbys(t *testing.T) {
 		want("at first", "stand a/rs")
 		s.do(func() {})
 		want("something else has changed", "")
-		time.Sleep(standEvery)
+		time.Sleep(standbyEvery)
 		want("after a while", "stand a/rs")
 		for range 3 {
-			time.Sleep(standEvery / 3)
+			time.Sleep(standbyEvery / 3)
 			s.do(func() {})
 			synctest.Wait()
 		}
@@ -120,10 +120,10 @@ func TestStandbys(t *testing.T) {
 		want("something is stopped", "stand a/rs")
 
 		s.do(func() { s.runs["a/rs"] = true })
-		time.Sleep(2 * standEvery)
+		time.Sleep(2 * standbyEvery)
 		want("while it runs", "")
 		s.do(func() { s.runs["a/rs"] = false; s.view.frozen = "a" })
-		time.Sleep(2 * standEvery)
+		time.Sleep(2 * standbyEvery)
 		want("in maintenance", "")
 		s.do(func() { s.view.frozen = "" })
 
@@ -135,9 +135,9 @@ func TestStandbys(t *testing.T) {
 		})
 		want("renamed while it runs", "stand c/rs")
 		s.do(func() { s.runs["a/rs"] = false })
-		time.Sleep(standEvery)
+		time.Sleep(standbyEvery)
 		want("stopped", "stand c/rs, retire a/rs")
-		time.Sleep(standEvery)
+		time.Sleep(standbyEvery)
 		want("taken back", "stand c/rs")
 
 		// The same name, another agent: its own is taken back first.
@@ -153,7 +153,7 @@ func TestStandbys(t *testing.T) {
 			s.view.config = &config.Cluster{}
 		})
 		want("the last one fails", "retire c/rs")
-		time.Sleep(standEvery)
+		time.Sleep(standbyEvery)
 		want("it is tried again", "retire c/rs")
 		s.mu.Lock()
 		if n := strings.Count(s.log.String(), "no such interface"); n != 1 {
@@ -161,9 +161,9 @@ func TestStandbys(t *testing.T) {
 		}
 		s.fails = nil
 		s.mu.Unlock()
-		time.Sleep(standEvery)
+		time.Sleep(standbyEvery)
 		want("it succeeds", "retire c/rs")
-		time.Sleep(10 * standEvery)
+		time.Sleep(10 * standbyEvery)
 		want("nothing is left", "")
 		// A stop that comes late leaves something standing.
 		s.mu.Lock()

@@ -71,7 +71,7 @@ func (s *standby) Monitor(context.Context, *agents.Call) agents.Report {
 	return s.operation("monitor", agents.Stopped)
 }
 
-func (s *standby) Stands(r config.Resource) bool { return len(r.Args) == 0 }
+func (s *standby) HasStandby(r config.Resource) bool { return len(r.Args) == 0 }
 
 func (s *standby) Standby(ctx context.Context, _ *agents.Call) error {
 	defer s.enter("standby")()

@@ -14,10 +14,10 @@ import (
 	"haven/process"
 )
 
-// TestAgent runs one operation by hand, outside any cluster: nothing is kept
-// armed afterwards, and an address is started for a minute, not for ever. The
-// output is what the agent's programs printed. The timeout is the resource's own for the action,
-// or the agent's. What is known of a resource that runs here is found by its group and name.
+// TestAgent runs one operation outside any cluster and returns its outcome and the output of
+// the agent's programs. An address gets a lifetime of one minute and is not renewed. The
+// timeout is the resource's own, or the agent's default. Group and name identify the state
+// of a resource that already runs here. Failed, Unfinished and Unable also yield an error.
 func TestAgent(ctx context.Context, reg *agents.Registry, group string, r config.Resource, action cluster.Action) (cluster.Outcome, string, error) {
 	found, err := reg.Find(r.Agent)
 	if err != nil {
@@ -62,7 +62,7 @@ func TestAgent(ctx context.Context, reg *agents.Registry, group string, r config
 	return outcome, tee.text.String(), nil
 }
 
-// teeRunner keeps what programs print.
+// teeRunner records the programs' output.
 type teeRunner struct {
 	process.Spawner
 	text strings.Builder

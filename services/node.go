@@ -18,7 +18,7 @@ import (
 	"haven/process"
 )
 
-// nodeTypes are the checks that look at the node itself.
+// nodeTypes returns the check types that inspect the node itself.
 func nodeTypes(active func(ctx context.Context, unit string) error) map[config.CheckType]checks.Constructor {
 	types := map[config.CheckType]checks.Constructor{}
 	for kind, look := range map[config.CheckType]func(ctx context.Context, subject string) error{
@@ -29,23 +29,23 @@ func nodeTypes(active func(ctx context.Context, unit string) error) map[config.C
 		config.CheckFile:      func(_ context.Context, path string) error { return fileExists(path) },
 	} {
 		types[kind] = func(t checks.Target, _ checks.Options) (checks.Probe, error) {
-			return &question{of: string(kind) + " " + t.Subject, ask: func(ctx context.Context) error { return look(ctx, t.Subject) }}, nil
+			return &nodeProbe{of: string(kind) + " " + t.Subject, ask: func(ctx context.Context) error { return look(ctx, t.Subject) }}, nil
 		}
 	}
 	return types
 }
 
-// question is a probe that asks the kernel or systemd, which may never answer: a file can
-// be on a server that is gone. Then it is given up in time, and no other is asked beside it.
-type question struct {
+// nodeProbe queries the kernel or systemd. A query can hang, for example on a dead file
+// server. The probe then times out, and starts no new query until the old one returns.
+type nodeProbe struct {
 	of     string
 	ask    func(context.Context) error
-	answer chan error // of the one that is under way; nil: none is
+	answer chan error // of the running query; nil if there is none
 }
 
-func (q *question) Probe(ctx context.Context) checks.Verdict {
+func (q *nodeProbe) Probe(ctx context.Context) checks.Verdict {
 	select {
-	case <-q.answer: // too late: how it was then
+	case <-q.answer: // discard a stale result
 		q.answer = nil
 	default:
 	}
@@ -77,8 +77,8 @@ func (q *question) Probe(ctx context.Context) checks.Verdict {
 // commandLength is how much of a program's name the kernel keeps.
 const commandLength = 15
 
-// processRuns is nil when a process runs whose name is this one, or whose program is at
-// this path. One that only waits to be reaped has ended.
+// processRuns returns nil if a process with this name or executable path is running. Zombies
+// do not count.
 func processRuns(name string) error {
 	list, err := process.List()
 	if err != nil {
@@ -88,7 +88,7 @@ func processRuns(name string) error {
 		found := p.Command == name[:min(len(name), commandLength)]
 		if strings.HasPrefix(name, "/") {
 			path, _ := os.Readlink("/proc/" + strconv.Itoa(p.PID) + "/exe")
-			found = strings.TrimSuffix(path, " (deleted)") == name // an update replaces it while it runs
+			found = strings.TrimSuffix(path, " (deleted)") == name // an upgrade may have replaced the file
 		}
 		if found && !p.Ended() {
 			return nil
@@ -97,7 +97,7 @@ func processRuns(name string) error {
 	return fmt.Errorf("no process %s runs", name)
 }
 
-// interfaceCarries is nil when an interface is up and has a carrier.
+// interfaceCarries returns nil if an interface is up and has a carrier.
 func interfaceCarries(name string) error {
 	link, err := netlink.LinkByName(name)
 	if _, missing := errors.AsType[netlink.LinkNotFoundError](err); missing {
@@ -115,8 +115,8 @@ func interfaceCarries(name string) error {
 	return nil
 }
 
-// watchInterface calls changed soon after an interface has changed, until the context
-// ends. The kernel's news can be lost: they are hints beside the probes.
+// watchInterface calls changed soon after an interface changes, until the context ends.
+// Netlink events can be lost, so they only supplement the probes.
 func watchInterface(ctx context.Context, name string, changed func()) {
 	for ctx.Err() == nil {
 		news := make(chan netlink.LinkUpdate, 64)
@@ -139,8 +139,8 @@ func watchInterface(ctx context.Context, name string, changed func()) {
 	}
 }
 
-// routeExists is nil when the main table has a route to exactly this prefix, or the default
-// one, and it leads somewhere.
+// routeExists returns nil if the main table has a usable route to exactly this prefix, or to
+// "default".
 func routeExists(to string) error {
 	if to == "default" {
 		to = "0.0.0.0/0"
@@ -181,7 +181,6 @@ func leads(r netlink.Route) bool {
 	return len(r.MultiPath) == 0 && r.Flags&dead == 0
 }
 
-// fileExists is nil when there is something at this path.
 func fileExists(path string) error {
 	_, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {

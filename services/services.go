@@ -1,6 +1,6 @@
-// Package services says what works on this node. It runs the checks of the groups that
-// may run here (config.ServiceCheck), whether they do or not, and keeps the units running
-// that are wanted everywhere.
+// Package services reports which services work on this node. It runs the checks
+// (config.ServiceCheck) of all groups that may run here, and keeps the units with everywhere
+// = true running.
 package services
 
 import (
@@ -16,39 +16,38 @@ import (
 	"haven/process"
 )
 
-// Options are what the checks need of the world. All are required.
+// Options holds the dependencies of Run. All fields are required.
 type Options struct {
 	Node string
-	// Deliver takes what the checks find: a cluster.Checked when one is first decided,
-	// when it fails or is well again, and when it gives another reason.
+	// Deliver receives a cluster.Checked for a check's first result, and whenever the result or
+	// its reason changes.
 	Deliver func(cluster.Event)
-	// Programs runs the programs of the type exec.
+	// Programs runs the checks of type exec.
 	Programs process.Runner
-	// Active is nil while a systemd unit runs, and else says how it is.
+	// Active returns nil if a systemd unit is active, and otherwise its state as an error.
 	Active func(ctx context.Context, unit string) error
 	// Keep keeps a systemd unit running until the context ends, and never stops it.
 	Keep func(ctx context.Context, unit string)
 	Log  *slog.Logger
 }
 
-// View is what has to be known of the cluster. Its methods may be called from any
-// goroutine.
+// View provides the cluster state that Run needs. It must be safe for concurrent use.
 type View interface {
-	// Config is the configuration in force: the same pointer until there is another
-	// one. Nil: it is not known yet.
+	// Config returns the active configuration, or nil if it is not known yet. The pointer
+	// changes only with the configuration.
 	Config() (c *config.Cluster, digest string)
-	// Attended reports whether somebody may be at work on this node, so that no unit is
-	// to be started: in maintenance, also the cluster's, and on standby.
+	// Attended reports whether an operator may be working on this node, so that no unit must be
+	// started: during node or cluster maintenance, and in standby.
 	Attended() bool
-	// Changed is closed when the others may have another answer.
+	// Changed returns a channel that is closed when the other results may have changed.
 	Changed() <-chan struct{}
 }
 
-// reasonsEvery is how often a check is asked for another reason: one that changes with
-// every probe, such as how far a replica is behind, is not news each time.
+// reasonsEvery rate-limits reports in which only the reason changed. Some reasons, such as
+// replication lag, change with every probe.
 const reasonsEvery = 3 * time.Second
 
-// Run does all of it until the context ends.
+// Run runs the checks and keeps the units running until the context ends.
 func Run(ctx context.Context, o Options, v View) {
 	news := make(chan struct{}, 1)
 	s := &services{o: o, running: map[string]context.CancelFunc{}}
@@ -63,7 +62,7 @@ func Run(ctx context.Context, o Options, v View) {
 	})
 	defer s.engine.Close()
 	ctx, cancel := context.WithCancel(ctx)
-	defer s.beside.Wait()
+	defer s.tasks.Wait()
 	defer cancel()
 	reasons := time.NewTicker(reasonsEvery)
 	defer reasons.Stop()
@@ -71,30 +70,30 @@ func Run(ctx context.Context, o Options, v View) {
 		changed := v.Changed()
 		if c, _ := v.Config(); c != nil {
 			s.follow(c)
-			s.accompany(ctx, v.Attended())
+			s.syncTasks(ctx, v.Attended())
 		}
-		s.tell(false)
+		s.report(false)
 		select {
 		case <-ctx.Done():
 			return
 		case <-changed:
 		case <-news:
 		case <-reasons.C:
-			s.tell(true)
+			s.report(true)
 		}
 	}
 }
 
-// services are the checks of one configuration.
+// services is the state of Run.
 type services struct {
-	o      Options
-	engine *checks.Engine
-	config *config.Cluster
-	checks []check
-	told   map[string]cluster.Checked
+	o        Options
+	engine   *checks.Engine
+	config   *config.Cluster
+	checks   []check
+	reported map[string]cluster.Checked
 
-	beside  sync.WaitGroup
-	running map[string]context.CancelFunc // beside the checks, by what it is
+	tasks   sync.WaitGroup
+	running map[string]context.CancelFunc // background tasks, by unit or target
 }
 
 type check struct {
@@ -102,14 +101,14 @@ type check struct {
 	target string // its key in the engine
 }
 
-// follow makes the checks those of the configuration.
+// follow applies a new configuration.
 func (s *services) follow(c *config.Cluster) {
 	if c == s.config {
 		return
 	}
 	s.config, s.checks = c, nil
-	// All is told once more: the core may not have had a check when it was told of it.
-	s.told = map[string]cluster.Checked{}
+	// Report everything again: the core may have ignored results of checks it did not know yet.
+	s.reported = map[string]cluster.Checked{}
 	var targets []checks.Target
 	for _, def := range c.ChecksOn(s.o.Node) {
 		t := checks.Target{Server: netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), 0), Check: def.HealthCheck, Subject: def.Subject}
@@ -119,8 +118,8 @@ func (s *services) follow(c *config.Cluster) {
 	s.engine.Set(targets)
 }
 
-// accompany begins and ends what runs beside the checks.
-func (s *services) accompany(ctx context.Context, attended bool) {
+// syncTasks starts and stops the background tasks that keep units and watch interfaces.
+func (s *services) syncTasks(ctx context.Context, attended bool) {
 	wanted := map[string]func(context.Context){}
 	for _, c := range s.checks {
 		if unit := c.Everywhere; unit != "" && !attended {
@@ -142,13 +141,13 @@ func (s *services) accompany(ctx context.Context, attended bool) {
 		if s.running[what] == nil {
 			ctx, end := context.WithCancel(ctx)
 			s.running[what] = end
-			s.beside.Go(func() { run(ctx) })
+			s.tasks.Go(func() { run(ctx) })
 		}
 	}
 }
 
-// tell tells what is new; reasons: also of a check that only gives another reason.
-func (s *services) tell(reasons bool) {
+// report delivers changed results. With reasons it includes those where only the reason changed.
+func (s *services) report(reasons bool) {
 	for _, c := range s.checks {
 		h, _ := s.engine.Health(c.target)
 		if !h.Proved {
@@ -158,11 +157,11 @@ func (s *services) tell(reasons bool) {
 		if h.Up {
 			now.Reason = h.Words
 		}
-		old, known := s.told[c.Name]
+		old, known := s.reported[c.Name]
 		if now == old || known && now.OK == old.OK && !reasons {
 			continue
 		}
-		s.told[c.Name] = now
+		s.reported[c.Name] = now
 		s.o.Deliver(now)
 	}
 }

@@ -1,19 +1,16 @@
-// Package address gives a node an IP address and takes it away again, through
-// the kernel's netlink interface (rtnetlink(7)).
+// Package address is the agent that adds and removes IP addresses, using rtnetlink(7).
 //
-// An address is added with a kernel lifetime that has to be renewed, so that a
-// node whose daemon has died loses it by itself.
+// Each address has a kernel lifetime that must be renewed, so a node whose daemon has died
+// loses it automatically.
 //
-// An IPv4 address is added with the mask /32, whatever mask it is written
-// with: so it never is the primary address of a net, whose removal would take
-// other addresses with it, nor a secondary one, which would go with its
-// primary. An IPv6 address keeps its mask but adds no route by itself, and is
-// not chosen as source of the node's own connections where there is another.
+// An IPv4 address is added as /32, whatever its configured mask. It is therefore never a
+// subnet's primary address, whose removal would delete the secondaries, nor a secondary,
+// which would be deleted with its primary. An IPv6 address is added as /128 without a prefix
+// route, and is not used as a source address if there is another.
 //
-// As long as the interface has no other address in the net, there is a route to
-// the net beside it. The node's own addresses may come and go, and its net may move
-// to another interface: whenever the node changes, all that was chosen from its
-// state is compared with what would be chosen now.
+// While the interface has no other address in the subnet, the agent adds a route to the
+// subnet. The node's own addresses may change and the subnet may move to another interface,
+// so the agent rechecks interface and route after each network change.
 package address
 
 import (
@@ -33,33 +30,35 @@ import (
 	"haven/director/realserver"
 )
 
-// patience is the deadline of one answer of the kernel.
-const patience = 3 * time.Second
+// netlinkTimeout limits the wait for one reply from the kernel.
+const netlinkTimeout = 3 * time.Second
 
 // Agent is the address agent. It works in the network namespace of the process.
 type Agent struct {
-	// Loopback has the addresses with lvs_support on lo while they do not run;
-	// nil: they cannot be used. It is set before the first call.
+	// Loopback keeps stopped lvs_support addresses on lo. Nil disables lvs_support. Set it
+	// before the first call.
 	Loopback *realserver.Host
 
 	mu sync.Mutex
-	// places are where addresses belonged when they were looked for last, whether they
-	// were here or not: a net may have no other address on this node for a while.
-	places map[netip.Addr]place
-	voice  *wire // opened for the first announcement
+	// places remembers where each address last belonged, running or not, because the node may
+	// temporarily have no other address in that subnet.
+	places    map[netip.Addr]place
+	announcer *packetSocket // opened for the first announcement
 
-	turns    chan struct{} // held by each conversation with the kernel
+	turns    chan struct{} // semaphore for netlink sessions
 	listings listings
 }
 
-// talks is how many conversations with the kernel there are at a time. Hundreds at once,
-// when as many addresses start, would keep the daemon from hearing the other nodes.
-const talks = 16
+// maxSessions limits concurrent netlink sessions. Starting hundreds of addresses at once
+// would otherwise make the daemon miss heartbeats.
+const maxSessions = 16
 
-// New makes the agent.
-func New() *Agent { return &Agent{places: map[netip.Addr]place{}, turns: make(chan struct{}, talks)} }
+// New returns an address agent.
+func New() *Agent {
+	return &Agent{places: map[netip.Addr]place{}, turns: make(chan struct{}, maxSessions)}
+}
 
-// openKernel waits for its turn.
+// openKernel opens a netlink session once fewer than maxSessions are open.
 func (a *Agent) openKernel() (*kernel, error) {
 	a.turns <- struct{}{}
 	k, err := openKernel()
@@ -97,14 +96,14 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 	}
 }
 
-// Check says what is wrong with the address as written.
+// Check validates the address and its parameters.
 func (*Agent) Check(r config.Resource) error {
 	_, err := FromResource(r)
 	return err
 }
 
-// Lacks says that the interface that is written does not exist: most likely it is mistyped.
-// One that is down comes back.
+// Lacks reports a configured interface that does not exist, which is probably a typo. It
+// ignores an interface that is only down.
 func (*Agent) Lacks(_ context.Context, c *agents.Call) string {
 	s, err := FromResource(c.Resource)
 	if err != nil || s.Interface == "" {
@@ -121,9 +120,9 @@ func (*Agent) Lacks(_ context.Context, c *agents.Call) string {
 	return string(l)
 }
 
-// Start adds the address and announces it. It fails when it is on another
-// interface of this node or there with another mask, and is contested when
-// somebody else on the link answers for it.
+// Start adds the address and announces it. It fails if this node has the address on another
+// interface or with another mask. It returns Contested if another machine on the link
+// answers for it.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	s, err := FromResource(c.Resource)
 	if err != nil {
@@ -147,7 +146,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 			other, err = duplicate(ctx, p.link, s.Addr)
 		}
 		if err != nil {
-			return a.unstarted(s, err)
+			return a.startFailed(s, err)
 		}
 		if other != nil {
 			return agents.Report{Outcome: agents.Contested, Reason: fmt.Sprintf("start address %s: %s answers for it on %s; find out which machine that is and take the address from it", s, other, p.link.Attrs().Name)}
@@ -157,14 +156,14 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("start address %s: %w", s, context.Cause(ctx))
 	}
 	if _, err := a.hold(k, s, ours, c.Lifetime); err != nil {
-		return a.unstarted(s, err)
+		return a.startFailed(s, err)
 	}
 	return a.lifted(c, s, a.announced(s))
 }
 
-// unstarted says why a start has not come true. An interface may have gone in the middle
-// of it, so the node is looked at again: what it lacks is no failure.
-func (a *Agent) unstarted(s Spec, err error) agents.Report {
+// startFailed reports an unsuccessful start. It checks the node again, because an interface
+// that vanished during the start means Unable, not Failed.
+func (a *Agent) startFailed(s Spec, err error) agents.Report {
 	var l lack
 	if !errors.As(err, &l) {
 		if k, again := openKernel(); again == nil {
@@ -179,8 +178,8 @@ func (a *Agent) unstarted(s Spec, err error) agents.Report {
 	return agents.Fail("start address %s: %w", s, err)
 }
 
-// announced announces a started address. Not being able to is no failure: the
-// address works, and neighbours find it when their entries time out.
+// announced announces a started address. An error does not fail the start: the address
+// works, and neighbours find it when their cache entries expire.
 func (a *Agent) announced(s Spec) agents.Report {
 	if err := a.announce(a.last(s).link, s.Addr); err != nil {
 		return agents.Report{Outcome: agents.Running, Reason: "not announced: " + err.Error()}
@@ -214,7 +213,7 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 	return a.lowered(c, s)
 }
 
-// Monitor looks whether the address is there and its link works.
+// Monitor checks that the address is present and its link is up.
 func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	s, err := FromResource(c.Resource)
 	if err != nil {
@@ -232,8 +231,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	case len(others) > 0:
 		return agents.Fail("monitor address %s: this node has %s instead", s, k.describe(others))
 	case len(ours) == 0:
-		// Whether it could work here decides whether another node, whose link is
-		// down, should give it away.
+		// Report whether the address could work here: an owner whose link is down gives it up only then.
 		p, err := a.place(k, s, nil)
 		var l lack
 		switch {
@@ -254,7 +252,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Running}
 }
 
-// deadLink says why nothing can pass an interface; empty: something can.
+// deadLink explains why an interface cannot carry traffic; empty if it can.
 func deadLink(l netlink.Link) string {
 	switch {
 	case l.Attrs().Flags&net.FlagUp == 0:
@@ -265,7 +263,7 @@ func deadLink(l netlink.Link) string {
 	return ""
 }
 
-// Announce tells the neighbours where the addresses are; all are looked up in one listing.
+// Announce announces the addresses to the neighbours. It lists the kernel's addresses only once.
 func (a *Agent) Announce(_ context.Context, resources ...config.Resource) error {
 	k, err := a.openKernel()
 	if err != nil {

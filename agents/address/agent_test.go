@@ -344,12 +344,12 @@ func eventually(t *testing.T, ok func() bool) {
 // capture collects what the host's end of the cable sees.
 func capture(t *testing.T, h *namespace.Host, protocol uint16, ok func(b []byte) bool) (count func() int) {
 	t.Helper()
-	var w *wire
+	var w *packetSocket
 	var err error
 	h.Do(func() {
 		var l netlink.Link
 		if l, err = netlink.LinkByName("v1"); err == nil {
-			if w, err = openWire(); err == nil {
+			if w, err = openPacketSocket(); err == nil {
 				err = w.listen(l.Attrs().Index, protocol)
 			}
 		}

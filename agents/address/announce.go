@@ -12,23 +12,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// burst is how often an announcement is said at once: one lost packet must not
-// cost a client its ARP timeout.
+// burst is the number of copies of each announcement, so that one lost packet does not cost
+// a client its ARP timeout.
 const burst = 3
 
-// probeWait is how long an answer to the duplicate-address probe is waited for.
+// probeWait is the time to wait for a reply to the duplicate address probe.
 const probeWait = 10 * time.Millisecond
 
-// canAnnounce reports whether the link is an Ethernet on which neighbours ask
-// for addresses.
+// canAnnounce reports whether the link is an Ethernet that is up and uses ARP.
 func canAnnounce(l netlink.Link) bool {
 	a := l.Attrs()
 	return len(a.HardwareAddr) == 6 && a.RawFlags&(unix.IFF_NOARP|unix.IFF_LOOPBACK) == 0 && a.Flags&net.FlagUp != 0
 }
 
-// announce says where the address is: gratuitous ARP as request and as reply
-// (RFC 5227, 3; some stacks heed only one of them), or an unsolicited
-// neighbour advertisement (RFC 4861, 7.2.6).
+// announce sends gratuitous ARP as request and as reply (RFC 5227, 3; some stacks accept
+// only one of them), or an unsolicited neighbour advertisement (RFC 4861, 7.2.6).
 func (a *Agent) announce(l netlink.Link, ip netip.Addr) error {
 	if !canAnnounce(l) {
 		return nil
@@ -40,7 +38,7 @@ func (a *Agent) announce(l netlink.Link, ip netip.Addr) error {
 		protocol, to = unix.ETH_P_IPV6, multicastMAC(allNodes)
 		packets = [][]byte{neighbour(neighbourAdvertisement, ip, allNodes, ip, mac)}
 	}
-	w, err := a.speaker()
+	w, err := a.announceSocket()
 	if err != nil {
 		return fmt.Errorf("announce %s on %s: %w", ip, l.Attrs().Name, err)
 	}
@@ -54,22 +52,22 @@ func (a *Agent) announce(l netlink.Link, ip netip.Addr) error {
 	return nil
 }
 
-// speaker is the socket that all announcements go through.
-func (a *Agent) speaker() (*wire, error) {
+// announceSocket returns the socket shared by all announcements.
+func (a *Agent) announceSocket() (*packetSocket, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.voice == nil {
-		w, err := openWire()
+	if a.announcer == nil {
+		w, err := openPacketSocket()
 		if err != nil {
 			return nil, err
 		}
-		a.voice = w
+		a.announcer = w
 	}
-	return a.voice, nil
+	return a.announcer, nil
 }
 
-// duplicate asks whether somebody on the link has the address already (RFC
-// 5227, 2.1.1; RFC 4862, 5.4), and answers with the other's hardware address.
+// duplicate probes the link for the address (RFC 5227, 2.1.1; RFC 4862, 5.4). It returns the
+// hardware address of the machine that has it, or nil.
 func duplicate(ctx context.Context, l netlink.Link, a netip.Addr) (net.HardwareAddr, error) {
 	if !canAnnounce(l) || l.Attrs().RawFlags&unix.IFF_RUNNING == 0 {
 		return nil, nil
@@ -82,7 +80,7 @@ func duplicate(ctx context.Context, l netlink.Link, a netip.Addr) (net.HardwareA
 		protocol, to = unix.ETH_P_IPV6, multicastMAC(group)
 		question = neighbour(neighbourSolicitation, netip.IPv6Unspecified(), group, a, nil)
 	}
-	w, err := openWire()
+	w, err := openPacketSocket()
 	if err != nil {
 		return nil, fmt.Errorf("probe for a duplicate of %s on %s: %w", a, l.Attrs().Name, err)
 	}

@@ -13,9 +13,9 @@ import (
 	"haven/config"
 )
 
-// Arm renews the lifetime of the addresses; all are looked up in one listing. It waits for
-// nobody else's: this may be the last moment.
-func (a *Agent) Arm(_ context.Context, resources []config.Resource, lifetime agents.Lifetime, anew bool) []agents.Armed {
+// Arm renews the lifetimes of the addresses. It is time-critical, so it makes one listing of
+// its own and never waits for other sessions.
+func (a *Agent) Arm(_ context.Context, resources []config.Resource, lifetime agents.Lifetime, recheck bool) []agents.Armed {
 	result := make([]agents.Armed, len(resources))
 	k, err := openKernel()
 	if err == nil {
@@ -27,12 +27,12 @@ func (a *Agent) Arm(_ context.Context, resources []config.Resource, lifetime age
 			result[i].Err = err
 			continue
 		}
-		result[i].Fixed, result[i].Err = a.arm(k, r, lifetime, anew)
+		result[i].Fixed, result[i].Err = a.arm(k, r, lifetime, recheck)
 	}
 	return result
 }
 
-func (a *Agent) arm(k *kernel, r config.Resource, lifetime agents.Lifetime, anew bool) (mended string, err error) {
+func (a *Agent) arm(k *kernel, r config.Resource, lifetime agents.Lifetime, recheck bool) (fixed string, err error) {
 	s, err := FromResource(r)
 	if err != nil {
 		return "", err
@@ -40,31 +40,31 @@ func (a *Agent) arm(k *kernel, r config.Resource, lifetime agents.Lifetime, anew
 	ours, others, err := k.find(s)
 	switch {
 	case err != nil:
-	case len(ours) > 0 && !anew:
+	case len(ours) > 0 && !recheck:
 		err = k.renew(s, ours, lifetime)
 	case len(ours) == 0 && len(others) > 0:
 		err = fmt.Errorf("this node has %s instead", k.describe(others))
 	default:
-		mended, err = a.hold(k, s, ours, lifetime)
+		fixed, err = a.hold(k, s, ours, lifetime)
 	}
 	if err != nil {
-		return mended, fmt.Errorf("hold address %s: %w", s, err)
+		return fixed, fmt.Errorf("hold address %s: %w", s, err)
 	}
-	return mended, nil
+	return fixed, nil
 }
 
-// last is where the address belonged when it was looked for last.
+// last returns the address's most recent place.
 func (a *Agent) last(s Spec) place {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.places[s.Addr]
 }
 
-// place says where the address belongs now; ours are those that are there.
+// place determines where the address belongs now. ours lists its current instances.
 func (a *Agent) place(k *kernel, s Spec, ours []netlink.Addr) (place, error) {
 	at := a.last(s)
 	if len(ours) > 0 && (at.link == nil || at.link.Attrs().Index != ours[0].LinkIndex) {
-		// An earlier daemon has put it there.
+		// The previous daemon added it.
 		l, err := k.link(ours[0].LinkIndex)
 		if err != nil {
 			return place{}, err
@@ -90,9 +90,9 @@ func (a *Agent) place(k *kernel, s Spec, ours []netlink.Addr) (place, error) {
 	return p, nil
 }
 
-// hold has the address where it belongs, with this lifetime and a way to its net. What had
-// to be mended for that is named.
-func (a *Agent) hold(k *kernel, s Spec, ours []netlink.Addr, lifetime agents.Lifetime) (mended string, err error) {
+// hold ensures that the address is on the right interface, with this lifetime and a route to
+// its subnet. It returns the problem it had to fix, if any.
+func (a *Agent) hold(k *kernel, s Spec, ours []netlink.Addr, lifetime agents.Lifetime) (fixed string, err error) {
 	before := a.last(s)
 	p, err := a.place(k, s, ours)
 	var l lack
@@ -108,26 +108,26 @@ func (a *Agent) hold(k *kernel, s Spec, ours []netlink.Addr, lifetime agents.Lif
 			return "", err
 		}
 		if before.link != nil && !bytes.Equal(before.link.Attrs().HardwareAddr, here.HardwareAddr) {
-			mended = fmt.Sprintf("interface %s has another hardware address", here.Name)
+			fixed = fmt.Sprintf("interface %s has another hardware address", here.Name)
 		}
 	} else {
 		if err := k.add(s, p, lifetime); err != nil {
 			return "", err
 		}
-		mended = "it had been removed"
-		for _, x := range ours { // only now: it is never missing
-			mended = fmt.Sprintf("its net has moved to interface %s", here.Name)
+		fixed = "it had been removed"
+		for _, x := range ours { // remove after adding, to avoid a gap
+			fixed = fmt.Sprintf("its net has moved to interface %s", here.Name)
 			if err := k.remove(s, x); err != nil {
-				return mended, err
+				return fixed, err
 			}
 		}
 	}
-	added, err := k.settle(s, p)
+	added, err := k.syncRoute(s, p)
 	if err != nil && len(ours) == 0 {
-		return "", errors.Join(err, k.remove(s, k.addrs[len(k.addrs)-1])) // half an address helps nobody
+		return "", errors.Join(err, k.remove(s, k.addrs[len(k.addrs)-1])) // the address is useless without its route
 	}
-	if added && mended == "" {
-		mended = "nothing led to its net any more"
+	if added && fixed == "" {
+		fixed = "nothing led to its net any more"
 	}
-	return mended, err
+	return fixed, err
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // anew arms an address as after a change of the node, and says what was mended.
-func anew(t *testing.T, a *Agent, word string) string {
+func recheck(t *testing.T, a *Agent, word string) string {
 	t.Helper()
 	armed := a.Arm(t.Context(), []config.Resource{call(word).Resource}, lasting(time.Minute), true)[0]
 	if armed.Err != nil {
@@ -73,7 +73,7 @@ func TestOwnAddressComesAndGoes(t *testing.T) {
 					for range 2 {
 						if first {
 							unconfigure(t, "v0", family.own+family.bits)
-							anew(t, a, word)
+							recheck(t, a, word)
 						}
 						reach(t, h, family.ip)
 						if got := source(t, family.client); got != family.ip {
@@ -84,8 +84,8 @@ func TestOwnAddressComesAndGoes(t *testing.T) {
 						if got := source(t, family.client); got != family.own {
 							t.Errorf("the node speaks from %s at once", got)
 						}
-						if mended := anew(t, a, word); mended != "" {
-							t.Errorf("mended though nothing was wrong: %s", mended)
+						if fixed := recheck(t, a, word); fixed != "" {
+							t.Errorf("mended though nothing was wrong: %s", fixed)
 						}
 						reach(t, h, family.ip)
 						if got := source(t, family.client); got != family.own {
@@ -111,7 +111,7 @@ func TestNarrowRouteBesideAWiderNet(t *testing.T) {
 	a := New()
 	start(t, a, "10.9.0.100/24/v0")
 	namespace.Configure(t, "v0", []string{"10.9.0.1/16"})
-	anew(t, a, "10.9.0.100/24/v0")
+	recheck(t, a, "10.9.0.100/24/v0")
 	if got := source(t, "10.9.0.2"); got != "10.9.0.1" {
 		t.Errorf("the node speaks from %s", got)
 	}
@@ -134,17 +134,17 @@ func TestNetMoves(t *testing.T) {
 			if err := netlink.LinkSetMaster(port, bridge); err != nil {
 				t.Fatal(err)
 			}
-			if mended := anew(t, a, family.ip); mended != "" {
-				t.Errorf("its net is still there, and %s", mended)
+			if fixed := recheck(t, a, family.ip); fixed != "" {
+				t.Errorf("its net is still there, and %s", fixed)
 			}
 			if err := netlink.LinkSetUp(bridge); err != nil {
 				t.Fatal(err)
 			}
 			unconfigure(t, "v0", family.own)
-			anew(t, a, family.ip) // nobody has its net for a moment
+			recheck(t, a, family.ip) // nobody has its net for a moment
 			namespace.Configure(t, "br0", []string{family.own})
-			if mended := anew(t, a, family.ip); mended != "its net has moved to interface br0" {
-				t.Errorf("mended: %q", mended)
+			if fixed := recheck(t, a, family.ip); fixed != "its net has moved to interface br0" {
+				t.Errorf("mended: %q", fixed)
 			}
 			wantAddresses(t, "v0")
 			wantAddresses(t, "br0", before...)
@@ -196,11 +196,11 @@ func TestAnotherHardwareAddress(t *testing.T) {
 	if err := netlink.LinkSetHardwareAddr(l, other); err != nil {
 		t.Fatal(err)
 	}
-	if mended := anew(t, a, "10.9.0.100/24"); mended != "interface v0 has another hardware address" {
-		t.Errorf("mended: %q", mended)
+	if fixed := recheck(t, a, "10.9.0.100/24"); fixed != "interface v0 has another hardware address" {
+		t.Errorf("mended: %q", fixed)
 	}
-	if mended := anew(t, a, "10.9.0.100/24"); mended != "" {
-		t.Errorf("mended again: %q", mended)
+	if fixed := recheck(t, a, "10.9.0.100/24"); fixed != "" {
+		t.Errorf("mended again: %q", fixed)
 	}
 }
 
@@ -231,7 +231,7 @@ func TestWatchSees(t *testing.T) {
 	hear("the beginning")
 	quiet()
 	for range 3 {
-		anew(t, a, "10.9.0.100/24")
+		recheck(t, a, "10.9.0.100/24")
 	}
 	select {
 	case <-hints:

@@ -16,28 +16,28 @@ import (
 	"haven/agents"
 )
 
-// routeProtocol marks our routes in the kernel's table (ip route shows "proto
-// 94"): they do not count when an interface is searched for.
+// routeProtocol marks Haven's routes (ip route shows "proto 94"). They are ignored when
+// choosing an interface.
 const routeProtocol netlink.RouteProtocol = 94
 
-// kernel is one conversation with the kernel.
+// kernel is one netlink session.
 type kernel struct {
 	*netlink.Handle
 	addrs []netlink.Addr // after read: all addresses of the node
 	known bool
-	// Looked up already: interfaces, and routes by family (see direct).
+	// Cached interfaces, and routes by family (see direct).
 	links  map[int]netlink.Link
 	routes map[int][]netlink.Route
 
-	*listings // shared with other conversations
+	*listings // shared with other sessions
 	ended     func()
 }
 
-// listings are the long answers.
+// listings batches the expensive netlink dumps.
 type listings struct {
-	addresses together[netlink.Addr]
-	direct4   together[netlink.Route]
-	direct6   together[netlink.Route]
+	addresses batcher[netlink.Addr]
+	direct4   batcher[netlink.Route]
+	direct6   batcher[netlink.Route]
 }
 
 func openKernel() (*kernel, error) {
@@ -45,7 +45,7 @@ func openKernel() (*kernel, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open netlink socket: %w", err)
 	}
-	if err := h.SetSocketTimeout(patience); err != nil {
+	if err := h.SetSocketTimeout(netlinkTimeout); err != nil {
 		h.Close()
 		return nil, fmt.Errorf("set netlink timeout: %w", err)
 	}
@@ -57,7 +57,7 @@ func (k *kernel) close() {
 	k.ended()
 }
 
-// link looks an interface up, once in a conversation.
+// link returns an interface, cached for the session.
 func (k *kernel) link(index int) (netlink.Link, error) {
 	if l := k.links[index]; l != nil {
 		return l, nil
@@ -80,9 +80,9 @@ func (k *kernel) read() error {
 	return nil
 }
 
-// find sorts the node's addresses with that IP into those the definition
-// describes and others. One on the loopback interface is neither, unless the
-// definition names that: a real server behind a director has it there.
+// find splits the node's addresses with that IP into those that match the definition and
+// others. It ignores the loopback interface unless the definition names it, because a real
+// server has its director's address there.
 func (k *kernel) find(s Spec) (ours, others []netlink.Addr, err error) {
 	if !k.known {
 		if err := k.read(); err != nil {
@@ -115,7 +115,7 @@ func (k *kernel) find(s Spec) (ours, others []netlink.Addr, err error) {
 	return ours, others, nil
 }
 
-// describe names addresses for people.
+// describe formats addresses for a message.
 func (k *kernel) describe(addrs []netlink.Addr) string {
 	var parts []string
 	for _, x := range addrs {
@@ -131,18 +131,18 @@ func (k *kernel) describe(addrs []netlink.Addr) string {
 // place is where an address belongs.
 type place struct {
 	link netlink.Link
-	bits int // of its net there; 0: no route to it is known
+	bits int // prefix length of the subnet; 0: no known route
 }
 
-// lack is what this node does not have for an address just now.
+// lack is the error for an interface that is currently missing or down.
 type lack string
 
 func (l lack) Error() string { return string(l) }
 
-// place finds the interface: as written, or that of the most specific connected route. An
-// address that has been on this node (at; no link: it has not) is moved by a route to its
-// net only, not by one to a larger net around it. The default route serves only for one
-// that has not been here, with its mask written.
+// place chooses the interface: the configured one, or that of the most specific connected
+// route. at is the previous place, if any. An address with a previous place follows only a
+// route to its own subnet, not one to a larger network. The default route is used only for
+// an address with a configured mask and no previous place.
 func (k *kernel) place(s Spec, at place) (place, error) {
 	routes, err := k.direct(s.Addr)
 	if err != nil {
@@ -188,8 +188,8 @@ func (k *kernel) candidates(s Spec, routes []netlink.Route, name string) (best, 
 	return best, fallback
 }
 
-// net is the size of the address's net: as written, or that of its place; without either
-// it is a host's address.
+// net returns the prefix length: the configured one, else that of the place, else that of a
+// host address.
 func (s Spec) net(p place) int {
 	switch {
 	case s.Bits >= 0:
@@ -237,15 +237,15 @@ func up(l netlink.Link) error {
 	return nil
 }
 
-// direct lists the routes of the main table that lead to the address without a gateway,
-// ours too, and the default routes.
+// direct lists the main table's default routes and its connected routes to the address,
+// including Haven's own.
 func (k *kernel) direct(a netip.Addr) ([]netlink.Route, error) {
-	family, together := netlink.FAMILY_V4, &k.direct4
+	family, batcher := netlink.FAMILY_V4, &k.direct4
 	if a.Is6() {
-		family, together = netlink.FAMILY_V6, &k.direct6
+		family, batcher = netlink.FAMILY_V6, &k.direct6
 	}
 	if k.routes[family] == nil {
-		routes, err := together.ask(func() (all []netlink.Route, err error) {
+		routes, err := batcher.ask(func() (all []netlink.Route, err error) {
 			filter := &netlink.Route{Table: unix.RT_TABLE_MAIN, Type: unix.RTN_UNICAST}
 			err = k.RouteListFilteredIter(family, filter, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_TYPE, func(r netlink.Route) bool {
 				if r.LinkIndex != 0 && (prefix(r) == 0 || len(r.Gw) == 0 && r.Via == nil) {
@@ -271,8 +271,8 @@ func prefix(r netlink.Route) int {
 	return bits
 }
 
-// ownRoute is the route to the address's net, the last that the kernel takes. In IPv4 it
-// has the address as source: so every address has its own, and the kernel removes it with it.
+// ownRoute returns a lowest-priority route to the address's subnet. In IPv4 the address is
+// its source, so each address has its own route and the kernel removes both together.
 func ownRoute(s Spec, p place) *netlink.Route {
 	bits := s.net(p)
 	r := &netlink.Route{
@@ -290,10 +290,10 @@ func ownRoute(s Spec, p place) *netlink.Route {
 	return r
 }
 
-// settle sees to the route to the address's net: there is one of ours where the interface
-// has no other, and none that nobody needs: beside another one ours could make the address
-// the source of the node's own connections. Without a place the address needs none.
-func (k *kernel) settle(s Spec, p place) (added bool, err error) {
+// syncRoute adds a route to the address's subnet if the interface has none, and removes
+// Haven's routes that are no longer needed. A redundant route could make the address the
+// source of the node's own connections. With a zero place it only removes.
+func (k *kernel) syncRoute(s Spec, p place) (added bool, err error) {
 	routes, err := k.direct(s.Addr)
 	if err != nil {
 		return false, err
@@ -320,9 +320,9 @@ func (k *kernel) settle(s Spec, p place) (added bool, err error) {
 	return added, nil
 }
 
-// needed reports whether a route of ours is another address's, or the one that this address
-// is to have. In IPv6 it is everybody's that is on the interface without a route from the
-// kernel; as the last of all it is nobody's source.
+// needed reports whether one of Haven's routes belongs to another address or equals own. An
+// IPv6 route is shared by all addresses on the interface that have no prefix route; it has
+// the lowest priority and sets no source.
 func (k *kernel) needed(s Spec, r netlink.Route, own *netlink.Route) bool {
 	if s.Addr.Is6() {
 		return slices.ContainsFunc(k.addrs, func(x netlink.Addr) bool {
@@ -332,7 +332,6 @@ func (k *kernel) needed(s Spec, r netlink.Route, own *netlink.Route) bool {
 	return !r.Src.Equal(s.Addr.AsSlice()) || own != nil && r.LinkIndex == own.LinkIndex && r.Priority == own.Priority && prefix(r) == prefix(*own)
 }
 
-// add adds the address.
 func (k *kernel) add(s Spec, p place, lifetime agents.Lifetime) error {
 	all := s.Addr.BitLen()
 	x := netlink.Addr{LinkIndex: p.link.Attrs().Index, IPNet: &net.IPNet{IP: s.Addr.AsSlice(), Mask: net.CIDRMask(all, all)}}
@@ -355,7 +354,7 @@ func (k *kernel) add(s Spec, p place, lifetime agents.Lifetime) error {
 	return nil
 }
 
-// renew sets the lifetime of addresses that are there, as they are there.
+// renew sets the lifetime of existing addresses and keeps their other attributes.
 func (k *kernel) renew(s Spec, ours []netlink.Addr, lifetime agents.Lifetime) error {
 	for _, x := range ours {
 		if err := prepare(&x, lifetime); err != nil {
@@ -369,8 +368,8 @@ func (k *kernel) renew(s Spec, ours []netlink.Addr, lifetime agents.Lifetime) er
 	return nil
 }
 
-// prepare sets the lifetimes, and what has to be said each time. An IPv6 address is
-// deprecated from the beginning: so it is no source where the node has another one.
+// prepare sets the lifetimes and the attributes that each request must repeat. An IPv6
+// address is deprecated from the start, so the node prefers other source addresses.
 func prepare(x *netlink.Addr, lifetime agents.Lifetime) error {
 	life, err := lifetime()
 	if err != nil {
@@ -400,7 +399,7 @@ func (k *kernel) remove(s Spec, x netlink.Addr) error {
 	}
 	k.addrs = slices.DeleteFunc(k.addrs, func(y netlink.Addr) bool { return y.LinkIndex == x.LinkIndex && y.Equal(x) })
 	if s.Addr.Is6() || slices.ContainsFunc(k.addrs, func(y netlink.Addr) bool { return y.IP.Equal(x.IP) }) {
-		_, err := k.settle(s, place{})
+		_, err := k.syncRoute(s, place{})
 		return err
 	}
 	return nil

@@ -12,8 +12,8 @@ import (
 	"haven/config"
 )
 
-// An address with lvs_support is on lo where it does not run, so that the node
-// is a real server of the director that has it (see package director/realserver).
+// A stopped address with lvs_support is kept on lo, which makes the node a real server of
+// the active director (see package director/realserver).
 
 var (
 	_ agents.Standby  = (*Agent)(nil)
@@ -22,9 +22,9 @@ var (
 
 var errNoLoopback = errors.New("lvs_support: there is no directory to remember in what is on lo")
 
-// lifted takes a started address off lo. It has been added to its interface
-// first: so connections that were open over lo never see it gone. Not being
-// able to is no failed start, for in both places it works too.
+// lifted removes a started address from lo. It is already on its interface, so open
+// connections never lose it. An error does not fail the start, because the address also
+// works in both places.
 func (a *Agent) lifted(c *agents.Call, s Spec, r agents.Report) agents.Report {
 	if !s.RealServer {
 		return r
@@ -33,7 +33,7 @@ func (a *Agent) lifted(c *agents.Call, s Spec, r agents.Report) agents.Report {
 	if a.Loopback != nil {
 		var changed []string
 		changed, err = a.Loopback.Lift(c.Key(), s.Addr)
-		said(c, changed)
+		logChanges(c, changed)
 	}
 	if err != nil {
 		r.Reason = strings.TrimPrefix(r.Reason+"; still on lo: "+err.Error(), "; ")
@@ -41,8 +41,7 @@ func (a *Agent) lifted(c *agents.Call, s Spec, r agents.Report) agents.Report {
 	return r
 }
 
-// lowered puts a stopped address on lo. Not being able to is no failed stop: the
-// standing work tries it again.
+// lowered puts a stopped address on lo. An error does not fail the stop; Standby retries.
 func (a *Agent) lowered(c *agents.Call, s Spec) agents.Report {
 	r := agents.Report{Outcome: agents.Stopped}
 	if !s.RealServer {
@@ -59,12 +58,12 @@ func (a *Agent) lower(c *agents.Call, s Spec) error {
 		return errNoLoopback
 	}
 	changed, err := a.Loopback.Keep(c.Key(), s.Addr)
-	said(c, changed)
+	logChanges(c, changed)
 	return err
 }
 
-// Stands reports whether the address has lvs_support.
-func (*Agent) Stands(r config.Resource) bool { return Supports(r) }
+// HasStandby reports whether the address has lvs_support.
+func (*Agent) HasStandby(r config.Resource) bool { return Supports(r) }
 
 // Standby keeps the address on lo.
 func (a *Agent) Standby(_ context.Context, c *agents.Call) error {
@@ -75,41 +74,41 @@ func (a *Agent) Standby(_ context.Context, c *agents.Call) error {
 	return a.lower(c, s)
 }
 
-// Retire takes the address off lo, unless somebody else wants it there.
+// Retire removes the address from lo, unless another resource needs it there.
 func (a *Agent) Retire(_ context.Context, c *agents.Call) error {
 	if a.Loopback == nil {
 		return nil
 	}
 	changed, err := a.Loopback.Release(c.Key())
-	said(c, changed)
+	logChanges(c, changed)
 	return err
 }
 
-func said(c *agents.Call, changed []string) {
+func logChanges(c *agents.Call, changed []string) {
 	if len(changed) > 0 && c.Log != nil {
 		c.Log.Info("the loopback interface follows", "group", c.Group, "resource", c.Resource.Name, "changed", strings.Join(changed, "; "))
 	}
 }
 
-// Verify warns of a director that balances what it gets as a real server.
+// Verify warns about forwarding loops caused by lvs_support.
 func (*Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 	s, err := FromResource(g.Resources[i])
 	if err != nil || !s.RealServer {
 		return nil
 	}
-	return Circles(c, s.Addr)
+	return ForwardingLoops(c, s.Addr)
 }
 
-// Circles says which directors keep their table also where the address is on lo:
-// a packet that one of them passes to such a node is balanced again there.
-func Circles(c *config.Cluster, a netip.Addr) (doubts []string) {
+// ForwardingLoops returns a warning for each director of the address that keeps its table on
+// standby nodes. With the address on lo, those nodes would balance forwarded packets again.
+func ForwardingLoops(c *config.Cluster, a netip.Addr) (warnings []string) {
 	if c == nil {
 		return nil
 	}
 	for _, d := range c.Directors {
 		if d.Everywhere && slices.ContainsFunc(d.Virtual, func(v config.Virtual) bool { return v.Address.Addr() == a }) {
-			doubts = append(doubts, fmt.Sprintf("[ipvs.%s] has everywhere = true, and %s is on lo of the nodes that wait: what the director passes to one of them is balanced there once more and may go in circles; leave everywhere out", d.Name, a))
+			warnings = append(warnings, fmt.Sprintf("[ipvs.%s] has everywhere = true, and %s is on lo of the nodes that wait: what the director passes to one of them is balanced there once more and may go in circles; leave everywhere out", d.Name, a))
 		}
 	}
-	return doubts
+	return warnings
 }

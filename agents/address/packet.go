@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Packets go through an AF_PACKET socket: it needs no address of its own to
-// send from, and sees answers that the kernel would keep to itself.
+// Packets go through an AF_PACKET socket, which needs no source address and sees replies
+// that the kernel would otherwise consume.
 
 const (
 	arpRequest, arpReply = 1, 2
@@ -41,7 +41,7 @@ func arp(operation uint16, senderMAC net.HardwareAddr, sender netip.Addr, target
 	return b
 }
 
-// arpSender reads who sent an ARP packet, and for which address.
+// arpSender returns the sender's hardware and IP address from an ARP packet.
 func arpSender(b []byte) (net.HardwareAddr, netip.Addr, bool) {
 	if len(b) < 28 || b[4] != 6 || b[5] != 4 || binary.BigEndian.Uint16(b[2:]) != unix.ETH_P_IP {
 		return nil, netip.Addr{}, false
@@ -76,7 +76,7 @@ func neighbour(kind byte, source, destination, target netip.Addr, mac net.Hardwa
 	return append(packet, icmp...)
 }
 
-// checksum is that of RFC 1071; b has an even length.
+// checksum computes the RFC 1071 checksum. b must have an even length.
 func checksum(b []byte) uint16 {
 	var sum uint32
 	for i := 0; i+1 < len(b); i += 2 {
@@ -88,7 +88,7 @@ func checksum(b []byte) uint16 {
 	return ^uint16(sum)
 }
 
-// advertised reads which address a neighbour advertisement is about.
+// advertised returns the target address of a neighbour advertisement.
 func advertised(b []byte) (netip.Addr, bool) {
 	if len(b) < 64 || b[0]>>4 != 6 || b[6] != unix.IPPROTO_ICMPV6 || b[40] != neighbourAdvertisement {
 		return netip.Addr{}, false
@@ -110,48 +110,48 @@ func multicastMAC(a netip.Addr) net.HardwareAddr {
 	return net.HardwareAddr{0x33, 0x33, b[12], b[13], b[14], b[15]}
 }
 
-// wire is a packet socket. It is opened deaf, and hears what it is bound to.
-type wire struct {
+// packetSocket is an AF_PACKET socket. It receives nothing until listen is called.
+type packetSocket struct {
 	fd int
 }
 
-func openWire() (*wire, error) {
+func openPacketSocket() (*packetSocket, error) {
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open packet socket (needs CAP_NET_RAW): %w", err)
 	}
-	return &wire{fd: fd}, nil
+	return &packetSocket{fd: fd}, nil
 }
 
-// close does not wait: the kernel takes tens of milliseconds to close a packet
-// socket, more than a whole failover may.
-func (w *wire) close() { go unix.Close(w.fd) }
+// close returns at once: the kernel needs tens of milliseconds to close a packet socket,
+// which is too long for a failover.
+func (w *packetSocket) close() { go unix.Close(w.fd) }
 
-// listen makes the wire hear one protocol on one interface.
-func (w *wire) listen(index int, protocol uint16) error {
+// listen binds the socket to one protocol on one interface.
+func (w *packetSocket) listen(index int, protocol uint16) error {
 	if err := unix.Bind(w.fd, &unix.SockaddrLinklayer{Protocol: swap(protocol), Ifindex: index}); err != nil {
 		return fmt.Errorf("bind packet socket: %w", err)
 	}
 	return nil
 }
 
-// swap gives a protocol in network order.
+// swap converts a protocol number to network byte order.
 func swap(protocol uint16) uint16 { return protocol<<8 | protocol>>8 }
 
-func (w *wire) send(index int, protocol uint16, to net.HardwareAddr, b []byte) error {
+func (w *packetSocket) send(index int, protocol uint16, to net.HardwareAddr, b []byte) error {
 	a := &unix.SockaddrLinklayer{Protocol: swap(protocol), Ifindex: index, Halen: uint8(len(to))}
 	copy(a.Addr[:], to)
 	err := unix.Sendto(w.fd, b, 0, a)
 	if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.ENOBUFS) {
-		return nil // a full queue; it is said again soon
+		return nil // the queue is full; the packet is repeated soon
 	}
 	return err
 }
 
-// receive calls got with each packet until it answers true, the time is over
-// or the context has ended. What has come in time is seen however late this process
-// is scheduled. from is the sender's hardware address.
-func (w *wire) receive(ctx context.Context, wait time.Duration, got func(from net.HardwareAddr, b []byte) bool) error {
+// receive calls got for each packet until got returns true, wait elapses or the context
+// ends. Packets that arrived in time are seen even if this process is scheduled late. from
+// is the sender's hardware address.
+func (w *packetSocket) receive(ctx context.Context, wait time.Duration, got func(from net.HardwareAddr, b []byte) bool) error {
 	deadline := time.Now().Add(wait)
 	buffer := make([]byte, 2048)
 	for ctx.Err() == nil {

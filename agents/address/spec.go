@@ -23,16 +23,14 @@ type Spec struct {
 	Interface string     // empty: left out
 	Label     string     // IPv4 only; the part after the interface's colon
 	Broadcast netip.Addr // IPv4 only
-	// RealServer says that the address is on lo where it does not run; it is only a
-	// parameter, lvs_support.
+	// RealServer keeps the address on lo while it is stopped. Only the parameter lvs_support sets it.
 	RealServer bool
 }
 
-// maxName is the length of an interface's name and of a whole label
-// (IFNAMSIZ less the final zero).
+// maxName is the maximum length of an interface name or full label (IFNAMSIZ - 1).
 const maxName = 15
 
-// Parse reads the form of a line in haresources.
+// Parse parses an address in haresources syntax.
 func Parse(text string) (Spec, error) {
 	fields := strings.Split(text, "/")
 	s := Spec{Bits: -1}
@@ -68,10 +66,10 @@ func Parse(text string) (Spec, error) {
 	return s, nil
 }
 
-// FromResource reads a definition: the word of a line (IPaddr2::10.0.0.3/24,
-// 10.0.0.3/24) or parameters with the names that OCF gives them.
+// FromResource parses a definition: a word in a group's line (IPaddr2::10.0.0.3/24,
+// 10.0.0.3/24), or parameters with their OCF names.
 func FromResource(r config.Resource) (Spec, error) {
-	// An IPv6 address may have been cut at its "::" where a line is cut into arguments.
+	// Splitting the line into arguments may have split an IPv6 address at its "::".
 	words := r.Args
 	if agents.IsAddress(r.Agent) {
 		words = append([]string{r.Agent}, words...)
@@ -153,7 +151,7 @@ func Supports(r config.Resource) bool {
 	return err == nil && s.RealServer
 }
 
-// parseBool takes what OCF does.
+// parseBool accepts the same spellings as OCF agents.
 func parseBool(text string) (bool, error) {
 	switch strings.ToLower(text) {
 	case "1", "true", "yes", "on":

@@ -13,8 +13,7 @@ import (
 	"haven/process"
 )
 
-// Watch reports changes of interfaces, removals of addresses, and changes of routes that
-// lead to a net without a gateway.
+// Watch reports interface changes, removed addresses and changes to connected routes.
 func (a *Agent) Watch(ctx context.Context, changed func()) error {
 	for {
 		s, err := nl.Subscribe(unix.NETLINK_ROUTE, unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR, unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV6_ROUTE)
@@ -22,7 +21,7 @@ func (a *Agent) Watch(ctx context.Context, changed func()) error {
 			return fmt.Errorf("watch the network: %w", err)
 		}
 		stop := context.AfterFunc(ctx, s.Close)
-		changed() // whatever has happened before the kernel began to tell
+		changed() // covers changes before the subscription
 		for err == nil {
 			var heard []syscall.NetlinkMessage
 			if heard, _, err = s.Receive(); slices.ContainsFunc(heard, matters) {
@@ -39,8 +38,8 @@ func (a *Agent) Watch(ctx context.Context, changed func()) error {
 	}
 }
 
-// matters reports whether an address can rest on what a message is about. New addresses do
-// not count: they bring a route with them if they matter, and each renewal is told as one.
+// matters reports whether a netlink message can affect an address. New addresses are
+// ignored: every renewal appears as one, and relevant ones come with a route.
 func matters(m syscall.NetlinkMessage) bool {
 	switch m.Header.Type {
 	case unix.RTM_NEWLINK, unix.RTM_DELLINK, unix.RTM_DELADDR:

@@ -1,6 +1,6 @@
-// Package answer is the agent that answers the probes of a load balancer. A cloud
-// that cannot move an address sends clients where a port is open: to the node that
-// runs the group.
+// Package answer is the agent that answers a load balancer's probes. In a cloud where
+// addresses cannot move, the load balancer sends clients to the node with the open port,
+// which is the group's owner.
 package answer
 
 import (
@@ -18,8 +18,8 @@ import (
 	"haven/config"
 )
 
-// Agent keeps a port open while its resource runs. The daemon itself listens, so that
-// the port closes with it: a node that nobody watches gets no clients.
+// Agent keeps a port open while its resource runs. The daemon itself listens, so a node
+// whose daemon has died gets no clients.
 type Agent struct {
 	mu   sync.Mutex
 	open map[string]*http.Server // by agents.Call.Key
@@ -54,13 +54,13 @@ func port(r config.Resource) (string, error) {
 	return written, nil
 }
 
-// Check reads the port.
+// Check validates the port.
 func (*Agent) Check(r config.Resource) error {
 	_, err := port(r)
 	return err
 }
 
-// Verify says where it has to stand.
+// Verify warns unless the resource is the last of its group.
 func (*Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
 	if i == len(g.Resources)-1 {
 		return nil
@@ -83,15 +83,15 @@ func (a *Agent) Start(_ context.Context, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Fail("answer probes: %w", err)
 	}
-	s := &http.Server{ReadTimeout: 5 * time.Second, WriteTimeout: 5 * time.Second, MaxHeaderBytes: 4096, ConnState: new(callers).change,
+	s := &http.Server{ReadTimeout: 5 * time.Second, WriteTimeout: 5 * time.Second, MaxHeaderBytes: 4096, ConnState: new(clients).change,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })}
-	s.SetKeepAlivesEnabled(false) // each probe asks anew
+	s.SetKeepAlivesEnabled(false) // each probe must open a new connection
 	if a.open == nil {
 		a.open = map[string]*http.Server{}
 	}
 	a.open[c.Key()] = s
 	go func() {
-		_ = s.Serve(l) // ends with Stop, or with an error that the next Monitor tells
+		_ = s.Serve(l) // ends with Stop, or with an error; Monitor then reports Stopped
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if a.open[c.Key()] == s {
@@ -101,23 +101,23 @@ func (a *Agent) Start(_ context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Running}
 }
 
-// mostCallers are listened to at a time, on one port.
-const mostCallers = 64
+// maxClients limits the open connections per port.
+const maxClients = 64
 
-// callers are who is connected, the oldest first. The port is open to anybody, and the daemon
-// needs its files and its memory. Who connects takes the place of whoever has been silent for longest:
-// a load balancer's probe is answered however many others hold on.
-type callers struct {
+// clients tracks the open connections, oldest first. Anyone can connect, so the daemon's
+// descriptors and memory need protection. At the limit a new connection replaces the oldest,
+// so idle connections cannot lock out the load balancer.
+type clients struct {
 	mu   sync.Mutex
 	here []net.Conn
 }
 
-func (c *callers) change(conn net.Conn, state http.ConnState) {
+func (c *clients) change(conn net.Conn, state http.ConnState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch state {
 	case http.StateNew:
-		if c.here = append(c.here, conn); len(c.here) > mostCallers {
+		if c.here = append(c.here, conn); len(c.here) > maxClients {
 			c.here[0].Close()
 			c.here = slices.Delete(c.here, 0, 1)
 		}
@@ -139,7 +139,7 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Stopped}
 }
 
-// Monitor says whether this daemon has the port open.
+// Monitor reports whether this daemon has the port open.
 func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -75,7 +75,7 @@ func TestSilentCallers(t *testing.T) {
 	}
 	defer a.Stop(t.Context(), c)
 	const more = 100
-	closed := make(chan struct{}, mostCallers+more)
+	closed := make(chan struct{}, maxClients+more)
 	for range cap(closed) {
 		silent, err := net.Dial("tcp", "127.0.0.1:"+number)
 		if err != nil {

@@ -15,7 +15,7 @@ import (
 	"haven/process"
 )
 
-// Agent waits. Whether a Delay "runs" is a file in Dir.
+// Agent is the Delay agent. A file in Dir marks a resource as running.
 type Agent struct {
 	Dir string
 }
@@ -73,7 +73,7 @@ func read(r config.Resource) (times, error) {
 	return t, nil
 }
 
-// Check reads the seconds.
+// Check validates the delays.
 func (*Agent) Check(r config.Resource) error {
 	_, err := read(r)
 	return err
@@ -91,7 +91,7 @@ func timing(r config.Resource) agents.Timing {
 
 func (a *Agent) file(c *agents.Call) string { return filepath.Join(a.Dir, c.Key()) }
 
-// Start waits, then it runs.
+// Start waits for startdelay, unless the resource is already running.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	t, err := read(c.Resource)
 	if err != nil {
@@ -112,7 +112,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Running}
 }
 
-// Stop waits if it runs.
+// Stop waits for stopdelay, unless the resource is already stopped.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	t, err := read(c.Resource)
 	if err != nil {
@@ -130,7 +130,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Stopped}
 }
 
-// Monitor waits and looks.
+// Monitor waits for mondelay and reports the state.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	t, err := read(c.Resource)
 	if err == nil {

@@ -10,26 +10,26 @@ import (
 	"strings"
 )
 
-// Conf is what drbd.conf says, as far as a cluster has to know. The grammar is
-// that of 8.2 to 9 at once (drbd.conf(5)); what is not understood is kept as
-// words, for drbdadm is the judge of it.
+// Conf holds the parts of drbd.conf that matter to a cluster. The parser accepts the
+// grammars of DRBD 8.2 to 9 (drbd.conf(5)). It keeps unknown statements as words and leaves
+// their validation to drbdadm.
 type Conf struct {
 	Files     []string
 	Resources []ConfResource
-	// Problems are places that no version's grammar has. The rest of the file is
-	// read all the same.
+	// Problems lists syntax that no version accepts. Parsing continues after each.
 	Problems []ConfProblem
 
 	global, common []statement
 }
 
-// ConfProblem is something about a place in the files.
+// ConfProblem is a syntax error and its position.
 type ConfProblem struct {
 	File string
 	Line int
 	Text string
 }
 
+// String returns "FILE:LINE: text".
 func (p ConfProblem) String() string { return fmt.Sprintf("%s:%d: %s", p.File, p.Line, p.Text) }
 
 // ConfResource is one resource section.
@@ -48,7 +48,7 @@ type ConfHost struct {
 	Names     []string // as in uname -n; empty: floating
 	Addresses []netip.Addr
 	Devices   []string // /dev/drbd0
-	Minors    []int    // of the devices, in the same order; -1: not to be told from drbd.conf
+	Minors    []int    // parallel to Devices; -1: not given in drbd.conf
 	File      string
 	Line      int
 }
@@ -68,15 +68,15 @@ func (s *statement) word(i int) string {
 	return ""
 }
 
-// Limits of what is read: a loop of includes ends.
+// These limits also end include loops.
 const (
 	maxDepth = 16
 	maxFiles = 1000
 	maxConf  = 4 << 20
 )
 
-// Conf reads /etc/drbd.conf and all it includes. The error is that of the first
-// file; it wraps os.ErrNotExist where there is none.
+// Conf reads /etc/drbd.conf and its includes. The error concerns the main file only, and
+// wraps os.ErrNotExist if that is missing.
 func (k *Kernel) Conf() (*Conf, error) {
 	c := new(Conf)
 	r := confReader{conf: c, root: k.Root}
@@ -135,7 +135,7 @@ type token struct {
 
 func (t token) is(mark string) bool { return !t.quoted && t.text == mark }
 
-// tokens cuts a file into words. A quote that is not closed ends at the end of the file.
+// tokens splits a file into tokens. An unclosed quote runs to the end of the file.
 //
 //nolint:gocyclo // one case for each kind of token
 func tokens(text string) []token {
@@ -191,7 +191,7 @@ func (r *confReader) problem(file string, line int, format string, args ...any) 
 func (r *confReader) parse(file, text string, depth int) []statement {
 	p := parser{r: r, file: file, tokens: tokens(text), depth: depth}
 	top := p.block(0)
-	for p.next < len(p.tokens) { // a closing brace too many
+	for p.next < len(p.tokens) { // an unmatched closing brace
 		r.problem(file, p.tokens[p.next].line, "this } closes nothing")
 		p.next++
 		top = append(top, p.block(0)...)
@@ -207,7 +207,7 @@ type parser struct {
 	depth  int
 }
 
-// block reads statements up to the closing brace, which it leaves, or the end.
+// block reads statements up to the end or a closing brace, which it does not consume.
 func (p *parser) block(nested int) []statement {
 	var all []statement
 	var now statement
@@ -265,8 +265,8 @@ func (p *parser) block(nested int) []statement {
 	return all
 }
 
-// remark passes over a note in parentheses, as pages about DRBD print them beside
-// a line; drbdadm takes it for the next statement.
+// remark reports and skips a note in parentheses, as copied from DRBD tutorials. drbdadm
+// would read it as the next statement.
 func (p *parser) remark(t token) {
 	text := ""
 	for ; p.next < len(p.tokens); p.next++ {
@@ -279,7 +279,7 @@ func (p *parser) remark(t token) {
 	p.r.problem(p.file, t.line, "%q is no comment: write # before it", text)
 }
 
-// included is what stands in the place of a statement: what an include names.
+// included expands an include statement, and returns any other unchanged.
 func (p *parser) included(s statement) []statement {
 	if s.words[0] != "include" || len(s.words) != 2 || p.r.alone {
 		return []statement{s}
@@ -371,7 +371,7 @@ func (r *ConfResource) collect() {
 	}
 }
 
-// paths are the statements of the path sections of a connection.
+// paths returns the statements in a connection's path sections.
 func paths(block []statement) []statement {
 	var all []statement
 	for _, s := range block {
@@ -382,7 +382,7 @@ func paths(block []statement) []statement {
 	return all
 }
 
-// devices are the devices of a host or of all, and their minors: directly, or in volumes.
+// devices returns the devices and minors declared in a block or its volumes.
 func devices(block []statement) (names []string, minors []int) {
 	for _, s := range block {
 		switch s.word(0) {
@@ -424,7 +424,7 @@ func address(words []string) []netip.Addr {
 	return nil
 }
 
-// Resource finds one resource.
+// Resource returns the named resource. c may be nil.
 func (c *Conf) Resource(name string) (ConfResource, bool) {
 	if c == nil {
 		return ConfResource{}, false
@@ -437,7 +437,7 @@ func (c *Conf) Resource(name string) (ConfResource, bool) {
 	return ConfResource{}, false
 }
 
-// peer is the name of the only other host of a resource; empty where it is not known.
+// peer returns the other host of a two-host resource; empty if unknown.
 func (c *Conf) peer(resource, host string) string {
 	r, ok := c.Resource(resource)
 	if !ok || len(r.Hosts) != 2 {
@@ -451,8 +451,8 @@ func (c *Conf) peer(resource, host string) string {
 	return ""
 }
 
-// minors are those of a resource on a host; ok is false where drbd.conf leaves a
-// doubt, which the kernel has to settle.
+// minors returns a resource's minors on a host. ok is false if drbd.conf is ambiguous; ask
+// the kernel then.
 func (c *Conf) minors(resource, host string) (minors []int, ok bool) {
 	if c == nil || len(c.Problems) > 0 {
 		return nil, false
@@ -472,9 +472,8 @@ func (c *Conf) minors(resource, host string) (minors []int, ok bool) {
 	return minors, found == 1 && len(minors) > 0 && !slices.Contains(minors, -1)
 }
 
-// option is the value of an option: that of the resource, else of common. Flags
-// have "yes". section is disk, net, handlers, startup or options; empty: the
-// resource itself.
+// option returns an option from the resource, or else from common. A flag has the value
+// "yes". section is disk, net, handlers, startup, options, or empty for the top level.
 func (r *ConfResource) option(section, key string) (value string, at statement, ok bool) {
 	for _, body := range [][]statement{r.body, r.common} {
 		if value, at, ok = find(body, section, key); ok {
@@ -511,7 +510,7 @@ func (r *ConfResource) on(section, key string) (statement, bool) {
 	return at, ok && v != "no"
 }
 
-// fencing is the policy, which is in disk under 8 and in net under 9.
+// fencing returns the policy, which is in the disk section in DRBD 8 and in net in DRBD 9.
 func (r *ConfResource) fencing() (policy string, at statement) {
 	for _, section := range []string{"net", "disk"} {
 		if v, at, ok := r.option(section, "fencing"); ok {

@@ -11,17 +11,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// divergence recognises a split brain: both nodes have been Primary without
-// each other, and DRBD has refused to connect them. It says what ends it; empty:
-// there is none to be seen from here. The kernel keeps no record of it but in
-// its log, and one that was written over there leaves only StandAlone.
+// divergence detects a split brain, in which both nodes were Primary while disconnected and
+// DRBD refuses to reconnect them. It returns recovery instructions, or "" if none is visible
+// here. Only the kernel log records a split brain; once that is overwritten, StandAlone is
+// the only sign.
 func (k *Kernel) divergence(s *Status) string {
 	for i := range s.Peers {
 		p := &s.Peers[i]
 		if p.Connection != standAlone && !(p.Connection == "WFConnection" || p.Connection == "Connecting") {
 			continue
 		}
-		if k.parted(s) == splitBrain {
+		if k.disconnectCause(s) == splitBrain {
 			return fmt.Sprintf("SPLIT BRAIN: this node and %s have both written without each other, and DRBD does not connect them. %s", p.name(), k.solution(s, p))
 		}
 		if p.Connection == standAlone {
@@ -31,7 +31,7 @@ func (k *Kernel) divergence(s *Status) string {
 	return ""
 }
 
-// diverged is divergence, to be added to a reason.
+// diverged formats divergence as a suffix for a reason.
 func diverged(k *Kernel, s *Status) string {
 	if text := k.divergence(s); text != "" {
 		return "; " + text
@@ -39,8 +39,8 @@ func diverged(k *Kernel, s *Status) string {
 	return ""
 }
 
-// solution names the commands that end a split brain, on which node each. The
-// changes that are thrown away are those of the node that does not serve.
+// solution lists the commands that resolve a split brain, and the node for each. They
+// discard the changes of the node that is not Primary.
 func (k *Kernel) solution(s *Status, p *Peer) string {
 	keep, discard := "the node whose data is to be kept", "the node whose changes are to be thrown away"
 	if s.Primary() {
@@ -54,12 +54,11 @@ func (k *Kernel) solution(s *Status, p *Peer) string {
 	return fmt.Sprintf("On %s: %s; then on %s: drbdadm connect %s%s", discard, strings.Join(k.discard(s), "; "), keep, s.Resource, already)
 }
 
-// already says what two of the commands answer where there is nothing for them to
-// do; which of the two nodes is StandAlone differs.
+// already explains the harmless errors of two commands, which depend on which node is StandAlone.
 const already = ` ("unknown connection" from disconnect: it was not connected; an error of connect: it is connecting already)`
 
-// discard are the commands on the node that gives its changes up: drbd.conf(5)
-// of 8.4 and 9, and drbdadm(8) of 8.3 and before for the older way to say it.
+// discard returns the commands for the node that discards its changes. Sources: drbd.conf(5)
+// of 8.4 and 9, and drbdadm(8) of 8.3 for the older syntax.
 func (k *Kernel) discard(s *Status) []string {
 	connect := "drbdadm connect --discard-my-data " + s.Resource
 	if strings.HasPrefix(s.Version, "8.") && !strings.HasPrefix(s.Version, "8.4") {
@@ -68,18 +67,18 @@ func (k *Kernel) discard(s *Status) []string {
 	return []string{"drbdadm secondary " + s.Resource, "drbdadm disconnect " + s.Resource, connect}
 }
 
-// What has parted two copies, as far as the kernel's log tells.
+// Causes of a disconnect, according to the kernel log.
 const (
 	splitBrain = "split brain"
-	noAddress  = "no address" // this node did not have its own
+	noAddress  = "no address" // this node's address was missing
 )
 
-// parted is the kernel's newest word about why this resource is not connected; empty: it
-// is, or was disconnected in order, or nothing is known.
-func (k *Kernel) parted(s *Status) (by string) {
+// disconnectCause returns the latest cause in the kernel log. It is empty if the resource is
+// connected, was disconnected normally, or the cause is unknown.
+func (k *Kernel) disconnectCause(s *Status) (by string) {
 	log, err := k.kernelLog()
 	if err != nil {
-		return "" // a container without one
+		return "" // no kernel log, as in a container
 	}
 	for line := range bytes.Lines(log) {
 		text := string(line)
@@ -113,8 +112,8 @@ func (s *Status) mentioned(line string) bool {
 	return false
 }
 
-// kernelLog reads what the kernel still has of its log, without waiting for more:
-// /dev/kmsg, Documentation/ABI/testing/dev-kmsg.
+// kernelLog reads the kernel's ring buffer from /dev/kmsg without blocking
+// (Documentation/ABI/testing/dev-kmsg).
 func (k *Kernel) kernelLog() ([]byte, error) {
 	f, err := os.OpenFile(k.path("/dev/kmsg"), os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
@@ -132,7 +131,7 @@ func (k *Kernel) kernelLog() ([]byte, error) {
 		for len(all) < 4<<20 {
 			n, err := unix.Read(int(fd), record)
 			switch {
-			case errors.Is(err, unix.EPIPE): // records were written over while we read
+			case errors.Is(err, unix.EPIPE): // records were overwritten during the read
 				continue
 			case errors.Is(err, unix.EINTR):
 				continue

@@ -1,11 +1,10 @@
-// Package drbd is the agent that makes this node Primary of a DRBD resource, as
-// drbddisk of drbd-utils does under Heartbeat, for DRBD 8.4 and 9.
+// Package drbd is the agent that makes this node Primary of a DRBD 8.4 or 9 resource, like
+// the drbddisk script under Heartbeat.
 //
-// It drives drbdadm and reads /proc/drbd (8.4, drbd(8)) or drbdsetup status
-// (9, drbdsetup(8)). What the kernel says is what is so; one thing that it does
-// not say is remembered (meetings.go). Beside the agent it has what the command
-// line needs of DRBD: the status for people, the reading of drbd.conf, and the
-// outdating of this node for a peer's fence-peer handler.
+// It runs drbdadm and reads /proc/drbd (8.4, drbd(8)) or drbdsetup status (9, drbdsetup(8)).
+// All state comes from the kernel, except for that in meetings.go. The package also serves
+// the command line: it formats the status, parses drbd.conf, and outdates this node for a
+// peer's fence-peer handler.
 package drbd
 
 import (
@@ -23,7 +22,7 @@ import (
 
 // Agent makes this node Primary. The zero value is ready.
 type Agent struct {
-	// Root is where /proc, /etc, /dev and /usr are; empty: where they always are.
+	// Root is prepended to /proc, /etc, /dev and /usr; empty: "/".
 	Root string
 
 	meetings meetings
@@ -102,14 +101,12 @@ func read(r config.Resource) (definition, error) {
 	return d, nil
 }
 
-// isName reports whether drbd.conf can have a resource of that name, and drbdadm
-// takes it for one.
+// isName reports whether s is a valid resource name for drbd.conf and drbdadm.
 func isName(s string) bool {
 	return s != "" && s[0] != '-' && !strings.ContainsAny(s, " \t\n/\\;{}\"'")
 }
 
-// Resource is the name in drbd.conf that a resource with this agent stands for;
-// empty: every one that is there.
+// Resource returns the DRBD resource that a drbddisk definition names; empty means all.
 func Resource(r config.Resource) string {
 	d, err := read(r)
 	if err != nil || len(d.names) == 0 {
@@ -118,13 +115,13 @@ func Resource(r config.Resource) string {
 	return d.names[0]
 }
 
-// Check reads the definition.
+// Check validates the definition.
 func (a *Agent) Check(r config.Resource) error {
 	_, err := read(r)
 	return err
 }
 
-// Lacks says that there is no DRBD here, or nothing of the resource in drbd.conf.
+// Lacks reports that DRBD is not installed, or that drbd.conf does not define the resource.
 func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
 	k := Kernel{Root: a.Root}
 	if _, err := k.program("drbdadm"); err != nil {
@@ -141,7 +138,7 @@ func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
 		return ""
 	default:
 		if _, ok := conf.Resource(name); ok || len(conf.Problems) > 0 {
-			return "" // drbdadm is the judge of what is not understood
+			return "" // leave unknown syntax to drbdadm
 		}
 		known := []string{"none"}
 		for i, r := range conf.Resources {
@@ -153,8 +150,7 @@ func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
 
 func (a *Agent) kernel(c *agents.Call) *Kernel { return &Kernel{Runner: c.Runner, Root: a.Root} }
 
-// Start makes this node Primary of the resource. One that is not up is brought
-// up first.
+// Start makes this node Primary, bringing the resource up first if necessary.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	d, err := read(c.Resource)
 	if err != nil {
@@ -174,14 +170,13 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		}
 	}
 	report := a.Monitor(ctx, c)
-	if report.Outcome == agents.Soft { // it is the monitor's to complain
+	if report.Outcome == agents.Soft { // the next monitor reports it
 		report.Outcome = agents.Running
 	}
 	return report
 }
 
-// Stop makes this node Secondary. The resource stays up, so that it goes on
-// taking what the peer writes.
+// Stop makes this node Secondary. The resource stays up to receive the peer's writes.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	d, err := read(c.Resource)
 	if err != nil {
@@ -203,8 +198,8 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Stopped}
 }
 
-// Monitor says Running where this node is Primary and the data is safe on both,
-// Soft where it is Primary and something is amiss with the copies.
+// Monitor returns Running if this node is Primary and both copies are current, and Soft if
+// it is Primary but replication is degraded.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	d, err := read(c.Resource)
 	if err != nil {
@@ -248,8 +243,8 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	return report
 }
 
-// present is the status of what a definition stands for. Without a name that is what
-// drbd.conf has; while that cannot be read it is what is up, for nothing else can be Primary.
+// present returns the status of a definition's resources. Without a name those are all in
+// drbd.conf or, if that is unreadable, all that are up, since no others can be Primary.
 func present(ctx context.Context, k *Kernel, d definition) ([]Status, error) {
 	names := d.names
 	if len(names) == 0 {
@@ -270,14 +265,13 @@ func present(ctx context.Context, k *Kernel, d definition) ([]Status, error) {
 	return k.Status(ctx, names...)
 }
 
-// rank orders states: of several resources the worst counts.
+// rank orders outcomes by severity. The worst of several resources is reported.
 func rank(s agents.Outcome) int {
 	return slices.Index([]agents.Outcome{agents.Stopped, agents.Running, agents.Soft, agents.Failed}, s)
 }
 
-// Stands reports whether a resource of a group stands for a resource of
-// drbd.conf.
-func Stands(r config.Resource, name string) bool {
+// Covers reports whether r is a drbddisk resource that manages the named DRBD resource.
+func Covers(r config.Resource, name string) bool {
 	if r.Agent != "drbddisk" {
 		return false
 	}

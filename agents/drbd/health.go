@@ -7,7 +7,7 @@ import (
 	"haven/agents"
 )
 
-// health is what a monitor says of a resource.
+// health returns a monitor's outcome and reason.
 func (s *Status) health() (agents.Outcome, string) {
 	switch {
 	case !s.Configured:
@@ -69,7 +69,7 @@ func (s *Status) checkPeers(complain func(format string, args ...any)) {
 	}
 }
 
-// client reports a node that has no disk on purpose.
+// client reports whether the node is intentionally diskless.
 func (s *Status) client() bool {
 	for _, d := range s.Volumes {
 		if !d.Client {
@@ -88,8 +88,8 @@ func (p *Peer) client() bool {
 	return len(p.Volumes) > 0
 }
 
-// roughly is how far a resynchronisation is, in words that change seldom: each
-// change of a monitor's reason is a line in the history.
+// roughly describes resync progress in steps of 10 %, because every change of a monitor's
+// reason adds a line to the history.
 func roughly(v *PeerVolume) string {
 	if v.Sync == nil {
 		return v.Replication
@@ -107,7 +107,7 @@ func roughly(v *PeerVolume) string {
 	return text
 }
 
-// progress is how far a resynchronisation is, for people.
+// progress describes resync progress in detail.
 func progress(v *PeerVolume) string {
 	if v.Sync == nil {
 		return v.Replication
@@ -119,8 +119,8 @@ func progress(v *PeerVolume) string {
 	return text
 }
 
-// Trouble is what is amiss with a resource on this node, a sentence each, with
-// what to do about it. A Secondary whose copy is good is as it should be.
+// Trouble returns the resource's problems on this node, one sentence each, with their fixes.
+// A healthy Secondary has none.
 func (k *Kernel) Trouble(s *Status) []string {
 	var all []string
 	state, text := s.health()
@@ -130,7 +130,7 @@ func (k *Kernel) Trouble(s *Status) []string {
 	case state == agents.Soft || state == agents.Failed:
 		all = append(all, text)
 	case !s.Primary():
-		if st := s.standing(true); st.Unfit != "" {
+		if st := s.copyState(true); st.Unfit != "" {
 			all = append(all, st.Unfit)
 			break
 		}

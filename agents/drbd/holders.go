@@ -11,16 +11,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// major is the number DRBD's devices have (linux/drbd.h; Documentation/admin-guide/devices.txt).
+// major is DRBD's major device number (linux/drbd.h; Documentation/admin-guide/devices.txt).
 const major = 147
 
-// maxHolders is how many are named: what is wanted is a start.
+// maxHolders limits the list; a few are enough to start troubleshooting.
 const maxHolders = 8
 
-// Holders says who keeps the devices open: what is mounted from them, in any
-// mount namespace, what lies on them (device mapper, md, loop, swap), and the
-// processes with an open descriptor. It reads only /proc and /sys, never the
-// devices.
+// Holders lists the users of the devices: mounts in any mount namespace, stacked devices
+// (device mapper, md, loop, swap), and processes with an open descriptor. It reads only
+// /proc and /sys, never the devices.
 func (k *Kernel) Holders(minors []int) []string {
 	var found []string
 	add := func(format string, args ...any) {
@@ -90,8 +89,7 @@ func (k *Kernel) stacked(m int) (found []string) {
 func openDevices(dir string, device map[string]string) (open []string) {
 	fds, _ := os.ReadDir(dir + "/fd")
 	for _, fd := range fds {
-		// The link is read, the device is not opened. A device node elsewhere than
-		// in /dev is seen by its number.
+		// Read the link without opening the device. Device nodes outside /dev are matched by number.
 		to, err := os.Readlink(dir + "/fd/" + fd.Name())
 		if err != nil || !strings.HasPrefix(to, "/") {
 			continue
@@ -110,7 +108,7 @@ func openDevices(dir string, device map[string]string) (open []string) {
 	return open
 }
 
-// unescape reads the blanks of a path in mountinfo, written \040.
+// unescape decodes the octal escapes in a mountinfo path.
 func unescape(s string) string {
 	return strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(s)
 }

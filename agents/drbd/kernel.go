@@ -13,15 +13,13 @@ import (
 	"haven/process"
 )
 
-// Kernel asks and tells the DRBD of this node. It holds no state, and is safe
-// for concurrent use.
+// Kernel queries and controls DRBD on this node. It is stateless and safe for concurrent use.
 type Kernel struct {
 	Runner process.Runner
-	// Root is where /proc, /etc, /dev and /usr are; empty: where they always are.
+	// Root is prepended to /proc, /etc, /dev and /usr; empty: "/".
 	Root string
 }
 
-// errNoPrograms says that drbd-utils is not installed.
 var errNoPrograms = errors.New("drbdadm is not on this node: install drbd-utils")
 
 // program finds one of DRBD's programs. Distributions have them in different places.
@@ -45,8 +43,8 @@ func (k *Kernel) path(p string) string {
 	return filepath.Join(k.Root, p)
 }
 
-// run runs a program to its end. An exit code other than 0 is an error that
-// says what the kernel, or the program, gave as its reason.
+// run runs a DRBD program. A non-zero exit code yields a *refusal with the kernel's or the
+// program's reason.
 func (k *Kernel) run(ctx context.Context, apart bool, name string, args ...string) (process.Output, error) {
 	path, err := k.program(name)
 	if err != nil {
@@ -62,7 +60,7 @@ func (k *Kernel) run(ctx context.Context, apart bool, name string, args ...strin
 	return out, nil
 }
 
-// refusal is a command that DRBD has not carried out.
+// refusal is the error of a command that DRBD rejected.
 type refusal struct {
 	command string
 	exit    int
@@ -73,9 +71,8 @@ func (r *refusal) Error() string {
 	return fmt.Sprintf("%s: exit code %d: %s", r.command, r.exit, r.text)
 }
 
-// reason is what the kernel said, out of the output of drbdadm: the line
-// with the failure and what the kernel adds to it. Without one it is the end of
-// the output.
+// reason extracts the kernel's failure message and its details from drbdadm's output. It
+// falls back to the end of the output.
 func reason(out process.Output) string {
 	var kept []string
 	adding := false
@@ -103,7 +100,8 @@ func reason(out process.Output) string {
 	return strings.Join(kept, "; ")
 }
 
-// version is the kernel module's; empty: it is not loaded.
+// version returns the kernel module's version, or "" if it is not loaded, and the devices in
+// /proc/drbd.
 func (k *Kernel) version() (string, []device, error) {
 	b, err := os.ReadFile(k.path("/proc/drbd"))
 	if errors.Is(err, os.ErrNotExist) {
@@ -115,9 +113,8 @@ func (k *Kernel) version() (string, []device, error) {
 	return parseProc(b)
 }
 
-// idle reports whether nothing at all is Primary on this node, as far as that is to
-// be seen without any program: a node without DRBD, or where a resource is not in
-// drbd.conf, does not have it.
+// idle reports whether /proc/drbd alone proves that no resource is Primary here. That also
+// works without DRBD's programs or a matching drbd.conf.
 func (k *Kernel) idle() (idle bool, why string) {
 	version, devices, err := k.version()
 	switch {
@@ -131,7 +128,7 @@ func (k *Kernel) idle() (idle bool, why string) {
 	return !slices.ContainsFunc(devices, func(d device) bool { return d.role[0] == primary }), "this node is Primary of no DRBD resource"
 }
 
-// Resources are the names drbd.conf has for this node.
+// Resources returns the resource names in drbd.conf for this node.
 func (k *Kernel) Resources(ctx context.Context) ([]string, error) {
 	out, err := k.run(ctx, true, "drbdadm", "sh-resources")
 	if err != nil {
@@ -140,8 +137,8 @@ func (k *Kernel) Resources(ctx context.Context) ([]string, error) {
 	return strings.Fields(out.Stdout), nil
 }
 
-// Status reads how the named resources are, and all of drbd.conf's when none is
-// named. A resource that is not up is no error: it is not Configured.
+// Status returns the status of the named resources, or of all in drbd.conf. A resource that
+// is down is not an error; its Configured field is false.
 func (k *Kernel) Status(ctx context.Context, names ...string) ([]Status, error) {
 	version, devices, err := k.version()
 	if err != nil {
@@ -165,7 +162,7 @@ func (k *Kernel) Status(ctx context.Context, names ...string) ([]Status, error) 
 	return k.nine(ctx, version, names)
 }
 
-// eight puts together what /proc/drbd and drbd.conf say.
+// eight builds the status for DRBD 8 from /proc/drbd and drbd.conf.
 func (k *Kernel) eight(ctx context.Context, version string, devices []device, names []string) ([]Status, error) {
 	conf, err := k.Conf()
 	if err != nil {
@@ -185,7 +182,7 @@ func (k *Kernel) eight(ctx context.Context, version string, devices []device, na
 	return all, nil
 }
 
-// minors asks the kernel, which takes its time. A resource that is not up has none.
+// minors asks the kernel for a resource's minors, which is slow. A resource that is down has none.
 func (k *Kernel) minors(ctx context.Context, name string) ([]int, error) {
 	up, err := k.shown(ctx)
 	if err != nil {
@@ -202,9 +199,8 @@ func (k *Kernel) minors(ctx context.Context, name string) ([]int, error) {
 	return minors, nil
 }
 
-// shown is what is up, as the kernel has it, in the grammar of drbd.conf. It can be
-// had when drbdadm cannot: that refuses whatever it is asked while there is an error
-// in any file of drbd.conf.
+// shown returns the kernel's active configuration. It works even when an error in drbd.conf
+// makes drbdadm reject every command.
 func (k *Kernel) shown(ctx context.Context) (*Conf, error) {
 	out, err := k.run(ctx, true, "drbdsetup", "show", "all")
 	if err != nil {
@@ -233,8 +229,8 @@ func (k *Kernel) nine(ctx context.Context, version string, names []string) ([]St
 	return all, nil
 }
 
-// Up brings a resource up as drbd.conf says; DRBD's module is loaded for it. What
-// drbdadm has given up waiting for, or had done in part before, is completed.
+// Up brings a resource up as configured, loading the module if needed. If drbdadm up times
+// out or finds the resource partly up, drbdadm adjust completes it.
 func (k *Kernel) Up(ctx context.Context, name string) error {
 	_, err := k.run(ctx, false, "drbdadm", "up", name)
 	if err == nil || ctx.Err() != nil {
@@ -246,17 +242,17 @@ func (k *Kernel) Up(ctx context.Context, name string) error {
 	return nil
 }
 
-// Promote makes this node Primary once, if the kernel lets it.
+// Promote makes one attempt to become Primary.
 func (k *Kernel) Promote(ctx context.Context, name string) error {
 	_, err := k.run(ctx, false, "drbdadm", "primary", name)
 	return err
 }
 
-// Demote makes this node Secondary once, if nobody holds the device open. It asks
-// the kernel without drbdadm: an error in drbd.conf must not keep a node from stopping.
+// Demote makes one attempt to become Secondary, which fails while the device is open. It
+// uses drbdsetup, so that an error in drbd.conf cannot prevent a stop.
 func (k *Kernel) Demote(ctx context.Context, s *Status) error {
 	objects := []string{s.Resource}
-	if strings.HasPrefix(s.Version, "8.") { // where each device has a role of its own
+	if strings.HasPrefix(s.Version, "8.") { // in DRBD 8 each device has its own role
 		objects = nil
 		for _, d := range s.Volumes {
 			objects = append(objects, strconv.Itoa(d.Minor))

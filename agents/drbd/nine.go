@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// report is one resource in what `drbdsetup status --json` of DRBD 9 prints;
-// see drbdsetup(8).
+// report is one resource in the output of DRBD 9's `drbdsetup status --json`; see drbdsetup(8).
 type report struct {
 	Name      string `json:"name"`
 	Role      string `json:"role"`
@@ -46,7 +45,7 @@ type report struct {
 
 // parseNine reads the status of every resource that is up.
 func parseNine(b []byte, version string) ([]Status, error) {
-	// Where nothing is up some versions print a comment instead of an empty list.
+	// If nothing is up, some versions print a comment instead of an empty list.
 	if text := strings.TrimSpace(string(b)); text == "" || strings.HasPrefix(text, "# No currently configured") {
 		return nil, nil
 	}
@@ -72,7 +71,7 @@ func parseNine(b []byte, version string) ([]Status, error) {
 					if v.Left != nil && *v.Left > 0 && *v.Left < 1e9 {
 						sync.Left = time.Duration(*v.Left) * time.Second
 					}
-					for _, speed := range []*float64{v.Speed1, v.Speed} { // the average of the whole last: it is steadier
+					for _, speed := range []*float64{v.Speed1, v.Speed} { // the overall average wins: it is steadier
 						if speed != nil && *speed > 0 && *speed < 1e9 {
 							sync.Speed = int64(*speed * 1024)
 						}

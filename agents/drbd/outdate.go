@@ -8,31 +8,30 @@ import (
 	"strings"
 )
 
-// Answer is what a fence-peer handler tells DRBD: its exit code (drbd.conf(5),
-// fence-peer) and why.
+// Answer is the result of a fence-peer handler: its exit code (drbd.conf(5), fence-peer) and
+// the reason.
 type Answer struct {
 	Code int    `json:"code"`
 	Text string `json:"text"`
 }
 
-// What DRBD understands from a fence-peer handler.
+// Exit codes of a fence-peer handler.
 const (
 	PeerInconsistent = 3 // its data cannot be used
 	PeerOutdated     = 4 // it has been outdated: it will not become Primary
 	PeerDown         = 5 // it cannot be reached, and does not run
-	PeerPrimary      = 6 // it is Primary: the node that asks is the one to give up
+	PeerPrimary      = 6 // it is Primary: the calling node must give up
 	PeerFenced       = 7 // it has been fenced
-	PeerUnknown      = 1 // any other code: nothing is known; DRBD does not go on
+	PeerUnknown      = 1 // like any other code: state unknown; DRBD does not proceed
 )
 
-// Outdate marks this node's copy of a resource as outdated, for a peer that is
-// Primary without it. The kernel refuses where this node is Primary itself, and
-// where the two are connected.
+// Outdate marks this node's copy as outdated on behalf of a disconnected Primary. The kernel
+// refuses if this node is Primary or the two are connected.
 func (k *Kernel) Outdate(ctx context.Context, resource string) Answer {
 	if !isName(resource) {
 		return Answer{PeerUnknown, fmt.Sprintf("%q is no name of a DRBD resource", resource)}
 	}
-	if idle, _ := k.idle(); !idle { // it has to be quick: the peer's writes wait
+	if idle, _ := k.idle(); !idle { // skip the slow query if possible: the peer's writes are blocked
 		before, err := k.Status(ctx, resource)
 		if err != nil {
 			return Answer{PeerUnknown, err.Error()}
@@ -43,10 +42,10 @@ func (k *Kernel) Outdate(ctx context.Context, resource string) Answer {
 	}
 	_, err := k.run(ctx, false, "drbdadm", "outdate", resource)
 	var no *refusal
-	if errors.As(err, &no) && no.exit == 5 { // drbdmeta's and drbdsetup's word for "not even consistent"
+	if errors.As(err, &no) && no.exit == 5 { // drbdmeta and drbdsetup: the disk is inconsistent
 		return Answer{PeerInconsistent, fmt.Sprintf("the copy of %s here is inconsistent", resource)}
 	}
-	if no != nil && no.exit == 10 { // drbd.conf has an error somewhere, which the kernel does not mind
+	if no != nil && no.exit == 10 { // an error in drbd.conf; drbdsetup still works
 		if up, _ := k.Status(ctx, resource); len(up) > 0 && up[0].Configured {
 			for _, d := range up[0].Volumes {
 				_, err = k.run(ctx, false, "drbdsetup", "outdate", strconv.Itoa(d.Minor))
@@ -74,7 +73,7 @@ func (k *Kernel) confirmOutdated(ctx context.Context, resource string, err error
 	case s.Configured && badness(s.disk()) >= badness(inconsistent):
 		return Answer{PeerInconsistent, fmt.Sprintf("the copy of %s here is %s", resource, s.disk())}
 	case !s.Configured && k.nothingPrimary(s):
-		// Its disk is gone, or has no metadata yet: the cluster's log has to remember what it cannot.
+		// The disk is missing or has no metadata yet, so the cluster log must record that it is outdated.
 		return Answer{PeerDown, fmt.Sprintf("%s is down here, and its disk cannot be marked: %v", resource, err)}
 	case err != nil:
 		return Answer{PeerUnknown, fmt.Sprintf("it could not be outdated here: %v", err)}
@@ -83,8 +82,8 @@ func (k *Kernel) confirmOutdated(ctx context.Context, resource string, err error
 	}
 }
 
-// nothingPrimary reports whether a resource that is not up is surely not Primary either.
-// With DRBD 8 its minors are drbd.conf's word, which may have changed since it came up.
+// nothingPrimary reports whether a resource that appears down is certainly not Primary. With
+// DRBD 8 the minors come from drbd.conf, which may have changed since the resource came up.
 func (k *Kernel) nothingPrimary(s *Status) bool {
 	idle, _ := k.idle()
 	return idle || s.Version != "" && !strings.HasPrefix(s.Version, "8.")

@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// device is one minor of /proc/drbd, which is all that DRBD 8 has: it knows of
-// one peer, by no name.
+// device is one minor in DRBD 8's /proc/drbd. It has a single, unnamed peer.
 type device struct {
 	minor      int
 	connection string // the word after cs:
@@ -20,9 +19,8 @@ type device struct {
 	sync       *Sync
 }
 
-// parseProc reads /proc/drbd. DRBD 9 has only its version there. Lines and
-// fields that are not known are passed over: versions differ (8.2 writes st:
-// for what is ro: since 8.3).
+// parseProc parses /proc/drbd, which in DRBD 9 holds only the version. It skips unknown
+// lines and fields, because versions differ (8.2 writes st: instead of ro:).
 func parseProc(b []byte) (version string, devices []device, err error) {
 	lines := bufio.NewScanner(bytes.NewReader(b))
 	for lines.Scan() {
@@ -58,11 +56,11 @@ func parseDevice(minor int, fields []string) device {
 	d := device{minor: minor, connection: "Unconfigured", role: [2]string{"Unknown", "Unknown"}, disk: [2]string{"DUnknown", "DUnknown"}}
 	for i, f := range fields {
 		key, value, ok := strings.Cut(f, ":")
-		if !ok && key == "st" && i+1 < len(fields) { // printed without its colon here and there
+		if !ok && key == "st" && i+1 < len(fields) { // sometimes printed without its colon
 			value, ok = fields[i+1], true
 		}
 		if !ok {
-			// r-----: what may be read and written; s in the first place: suspended.
+			// I/O flags such as r-----; a leading s means suspended.
 			if len(f) >= 4 && f[0] == 's' && strings.Trim(f[1:], "-rsaputodbnAB") == "" {
 				d.frozen = true
 			}
@@ -141,7 +139,7 @@ func parseLeft(s string) time.Duration {
 	return time.Duration(total) * time.Second
 }
 
-// status makes of a resource's minors what DRBD 9 would tell of it.
+// assemble converts a DRBD 8 resource's minors into a DRBD 9 style status.
 func assemble(resource, version, peer string, minors []int, devices []device) Status {
 	s := Status{Resource: resource, Version: version}
 	p := Peer{Name: peer}
@@ -165,7 +163,7 @@ func assemble(resource, version, peer string, minors []int, devices []device) St
 				if d.connection == "Connected" {
 					v.Replication = established
 				}
-				// The volumes of a resource share a connection; which of them resynchronises is its own.
+				// Volumes share the connection but resynchronise separately.
 				this.Connection = "Connected"
 			}
 			if p.Connection == "" || !this.Connected() {

@@ -10,21 +10,21 @@ import (
 	"haven/process"
 )
 
-// How long is waited for what changes by itself.
+// Waits for transient states.
 const (
 	settleTime = 3 * time.Second // for a connection that is just being made or lost
 	firstPause = 250 * time.Millisecond
 	longPause  = time.Second
-	// margin is kept of the deadline, to say why.
+	// margin is reserved before the deadline to report the reason.
 	margin = time.Second
 )
 
-// late is how much later a node whose copy may be the worse one comes forward
-// where the peer cannot be asked: the better one is Primary by then. The order is
-// drbd-reactor's; what cannot be promoted at all is not in it.
+// late delays the promotion of a possibly worse copy while the peer is unreachable, so that
+// a better copy becomes Primary first. The order follows drbd-reactor. States that cannot be
+// promoted are not listed.
 var late = map[string]time.Duration{consistent: time.Second}
 
-// verdict is what is to be done about a resource that is to become Primary.
+// verdict is the decision whether to promote a resource.
 type verdict int
 
 const (
@@ -33,9 +33,9 @@ const (
 	never                  // only by hand
 )
 
-// promotable judges by the status, after the time that has been spent on it.
-// Without having met its peer since it came up that one may have newer data, and
-// gets connect to say so.
+// promotable decides whether to promote now, given the time spent and the time left. If the
+// copy has not met its peer since it came up, the peer may have newer data, so it waits up
+// to connect for a connection.
 func (s *Status) promotable(spent, left time.Duration, met bool, connect time.Duration) (verdict, string) {
 	disk := s.disk()
 	for i := range s.Peers {
@@ -96,15 +96,14 @@ func (s *Status) bothInconsistent() bool {
 	return false
 }
 
-// promote makes the node Primary of one resource. It asks the kernel several
-// times: a peer that has died is noticed only by an unanswered ping, which each
-// attempt sends (drbdsetup(8), ping-timeout).
+// promote makes the node Primary of one resource. It retries, because DRBD detects a dead
+// peer only by an unanswered ping, which each attempt sends (drbdsetup(8), ping-timeout).
 func (a *Agent) promote(ctx context.Context, k *Kernel, s Status, connect time.Duration) error {
 	if s.Primary() {
 		return nil
 	}
 	began := time.Now()
-	connect = min(connect, remaining(ctx)/2) // of a short start something has to be left
+	connect = min(connect, remaining(ctx)/2) // leave half of a short timeout for the promotion
 	if !s.Configured {
 		if err := k.Up(ctx, s.Resource); err != nil {
 			return fmt.Errorf("%s was not up, and could not be brought up: %w", s.Resource, err)
@@ -149,8 +148,7 @@ func (a *Agent) promote(ctx context.Context, k *Kernel, s Status, connect time.D
 	}
 }
 
-// hint says what a refusal of the kernel means; the numbers are those of
-// drbd_state_rv in linux/drbd.h.
+// hint explains a refusal by the kernel. The numbers are drbd_state_rv in linux/drbd.h.
 func hint(text string, s *Status) string {
 	switch {
 	case strings.Contains(text, "(-1)"):
@@ -198,7 +196,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	return remaining(ctx) >= d+margin && process.Pause(ctx, d) == nil
 }
 
-// remaining is the time until the context's deadline; without one there is plenty.
+// remaining returns the time until the context's deadline, or an hour if there is none.
 func remaining(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {

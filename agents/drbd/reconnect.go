@@ -12,16 +12,16 @@ import (
 	"haven/config"
 )
 
-// A node whose address is away for a moment, as while its network is restarted, loses its
-// connection for ever: DRBD 8 cannot bind to it, and takes that for an order to disconnect.
-// So nothing that is written reaches the other copy, until somebody connects them again.
+// If a node's address disappears briefly, as in a network restart, DRBD 8 fails to bind to
+// it and disconnects permanently. Writes are then not replicated until the resource is
+// reconnected.
 
 var _ agents.Standby = (*Agent)(nil)
 
-// Stands says that every resource is kept connected where it is not Primary.
-func (*Agent) Stands(config.Resource) bool { return true }
+// HasStandby returns true: a Secondary must stay connected too.
+func (*Agent) HasStandby(config.Resource) bool { return true }
 
-// Standby connects a Secondary again that has lost its address.
+// Standby reconnects a Secondary that had lost its address.
 func (a *Agent) Standby(ctx context.Context, c *agents.Call) error {
 	d, err := read(c.Resource)
 	if err != nil {
@@ -43,13 +43,13 @@ func (a *Agent) Standby(ctx context.Context, c *agents.Call) error {
 	return nil
 }
 
-// Retire has nothing to take back.
+// Retire does nothing.
 func (*Agent) Retire(context.Context, *agents.Call) error { return nil }
 
-// reconnect connects a resource again that is StandAlone for want of its address, once
-// that is back. What an operator has disconnected, or a split brain, stays as it is.
+// reconnect connects a resource that went StandAlone because its address was missing, once
+// the address is back. It leaves manual disconnects and split brains alone.
 func (k *Kernel) reconnect(ctx context.Context, c *agents.Call, s *Status) error {
-	if !slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection == standAlone }) || k.parted(s) != noAddress || !k.addressed(s) {
+	if !slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection == standAlone }) || k.disconnectCause(s) != noAddress || !k.addressed(s) {
 		return nil
 	}
 	if _, err := k.run(ctx, false, "drbdadm", "connect", s.Resource); err != nil {

@@ -7,12 +7,11 @@ import (
 	"time"
 )
 
-// Status is one DRBD resource as this node's kernel has it.
+// Status is the state of one DRBD resource in this node's kernel.
 type Status struct {
 	Resource string `json:"resource"`
 	Version  string `json:"version,omitempty"` // of the kernel module; empty: it is not loaded
-	// Configured says that the kernel has the resource: it is up. Without it
-	// nothing below is set.
+	// Configured is true if the resource is up. Otherwise the fields below are unset.
 	Configured bool   `json:"configured"`
 	Role       string `json:"role,omitempty"`      // Primary if any volume is; Secondary, Unknown
 	Suspended  string `json:"suspended,omitempty"` // why writes are frozen; empty: they are not
@@ -26,16 +25,16 @@ type Disk struct {
 	Minor  int    `json:"minor"`
 	Role   string `json:"role"`
 	State  string `json:"state"` // UpToDate, Consistent, Outdated, Inconsistent, Diskless, …
-	// NoQuorum says that DRBD 9 has lost the quorum of this volume.
+	// NoQuorum is true if DRBD 9 has lost quorum for this volume.
 	NoQuorum bool `json:"no_quorum,omitempty"`
-	// Client says that it has no disk on purpose (DRBD 9).
+	// Client is true if the node is intentionally diskless (DRBD 9).
 	Client bool `json:"client,omitempty"`
 }
 
-// Peer is another node of the resource, as the connection to it has it.
+// Peer is another node of the resource, as seen from this one.
 type Peer struct {
-	Name       string       `json:"name,omitempty"` // empty where DRBD 8 has no name for it and drbd.conf does not tell
-	Connection string       `json:"connection"`     // the kernel's own word: Connected, WFConnection (8), Connecting (9), StandAlone, …
+	Name       string       `json:"name,omitempty"` // with DRBD 8, taken from drbd.conf; may be empty
+	Connection string       `json:"connection"`     // Connected, WFConnection (8), Connecting (9), StandAlone, …
 	Role       string       `json:"role"`
 	Volumes    []PeerVolume `json:"volumes,omitempty"`
 }
@@ -49,7 +48,7 @@ type PeerVolume struct {
 	Sync        *Sync  `json:"sync,omitempty"` // a resynchronisation or verification that is under way
 }
 
-// Sync is how far a resynchronisation has come.
+// Sync is the progress of a resynchronisation.
 type Sync struct {
 	Percent float64       `json:"percent"`
 	Left    time.Duration `json:"left,omitempty"`  // nanoseconds; 0: not known
@@ -57,6 +56,7 @@ type Sync struct {
 	Stalled bool          `json:"stalled,omitempty"`
 }
 
+// String returns the percentage and, if known, the speed and the time left.
 func (s *Sync) String() string {
 	text := fmt.Sprintf("%.1f %%", s.Percent)
 	switch {
@@ -74,7 +74,7 @@ func (s *Sync) String() string {
 	return text
 }
 
-// The words of the kernel that decisions rest on; DRBD 8.4's and 9's.
+// State names that DRBD 8.4 and 9 use.
 const (
 	primary      = "Primary"
 	upToDate     = "UpToDate"
@@ -86,10 +86,10 @@ const (
 	standAlone   = "StandAlone"
 )
 
-// Primary reports whether any volume is.
+// Primary reports whether any volume is Primary.
 func (s *Status) Primary() bool { return s.Role == primary }
 
-// disk is the worst of the node's own disks.
+// disk returns the worst state among this node's disks.
 func (s *Status) disk() string {
 	worst := ""
 	for _, d := range s.Volumes {
@@ -106,16 +106,16 @@ func (s *Status) disk() string {
 	return worst
 }
 
-// badness orders disk states: the order in which DRBD itself does.
+// badness ranks disk states in DRBD's own order.
 func badness(state string) int {
 	i := slices.Index([]string{upToDate, consistent, outdated, inconsistent, "Negotiating", "Detaching", "Failed", "Attaching", diskless}, state)
 	if i < 0 {
-		return len(state) + 100 // DUnknown, or a word of a later version: nothing to rely on
+		return len(state) + 100 // DUnknown, or a state of a later version: assume the worst
 	}
 	return i
 }
 
-// Connected reports whether the two nodes talk, resynchronising or not.
+// Connected reports whether the connection is up, including during a resync.
 func (p *Peer) Connected() bool {
 	switch p.Connection {
 	case "Connected", "StartingSyncS", "StartingSyncT", "WFBitMapS", "WFBitMapT", "WFSyncUUID", "SyncSource", "SyncTarget",
@@ -125,7 +125,7 @@ func (p *Peer) Connected() bool {
 	return false
 }
 
-// settling reports a connection that is about to become another state by itself, in a moment.
+// settling reports whether the connection is in a transient state.
 func (p *Peer) settling() bool {
 	switch p.Connection {
 	case "Disconnecting", "Unconnected", "Timeout", "BrokenPipe", "NetworkFailure", "ProtocolError", "TearDown", "WFReportParams":
@@ -136,7 +136,7 @@ func (p *Peer) settling() bool {
 	})
 }
 
-// name is the peer for people.
+// name returns the peer's name for messages.
 func (p *Peer) name() string {
 	if p.Name == "" {
 		return "the peer"
@@ -144,7 +144,7 @@ func (p *Peer) name() string {
 	return p.Name
 }
 
-// worst is the peer's worst disk.
+// worst returns the worst state among the peer's disks.
 func (p *Peer) worst() string {
 	worst := ""
 	for _, v := range p.Volumes {
@@ -161,8 +161,8 @@ func (p *Peer) worst() string {
 	return worst
 }
 
-// syncing is the resynchronisation under way with this peer that will take longest.
-// A verification is none: both copies are good all the time.
+// syncing returns the volume whose resync will take longest. A verification does not count,
+// because both copies stay current.
 func (p *Peer) syncing() (v PeerVolume, ok bool) {
 	for _, w := range p.Volumes {
 		if !strings.HasPrefix(w.Replication, "Sync") && !strings.HasPrefix(w.Replication, "PausedSync") {
@@ -175,8 +175,7 @@ func (p *Peer) syncing() (v PeerVolume, ok bool) {
 	return v, ok
 }
 
-// verification is how far drbdadm verify has come with this peer, for the status;
-// empty: it does not run.
+// verification describes the progress of drbdadm verify; empty if it is not running.
 func (p *Peer) verification() string {
 	for i := range p.Volumes {
 		if v := &p.Volumes[i]; v.Replication == "VerifyS" || v.Replication == "VerifyT" {
@@ -191,7 +190,7 @@ func (v *PeerVolume) target() bool {
 	return strings.HasSuffix(v.Replication, "SyncTarget") || v.Replication == "PausedSyncT" || v.Replication == "WFBitMapT" || v.Replication == "WFSyncUUID" || v.Replication == "StartingSyncT"
 }
 
-// good is a connected peer with all of its data up to date.
+// good returns a connected peer whose disks are all UpToDate.
 func (s *Status) good() (Peer, bool) {
 	for _, p := range s.Peers {
 		if p.Connected() && p.worst() == upToDate {
@@ -201,7 +200,7 @@ func (s *Status) good() (Peer, bool) {
 	return Peer{}, false
 }
 
-// peerNames are the peers for people, in the order of the status.
+// peerNames lists the peers for messages.
 func (s *Status) peerNames() string {
 	var names []string
 	for _, p := range s.Peers {
@@ -213,12 +212,11 @@ func (s *Status) peerNames() string {
 	return strings.Join(names, ", ")
 }
 
-// meets reports whether the node is connected to another that has a disk for it.
+// meets reports whether a peer with a disk is connected.
 func (s *Status) meets() bool {
 	return slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connected() && !p.client() })
 }
 
-// anyConnected reports whether some peer is connected.
 func (s *Status) anyConnected() bool {
 	return slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connected() })
 }

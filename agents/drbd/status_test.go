@@ -74,7 +74,7 @@ func TestVolumes(t *testing.T) {
 	if state, why := got.health(); state != agents.Running || why != "" {
 		t.Errorf("while it is verified it is %s: %s", state, why)
 	}
-	if st := got.standing(true); st.Sole != "" || st.Detail != "Primary, UpToDate; n2: Secondary, UpToDate, the two copies are compared: 41.9 %, 26 MiB/s, 1s left" {
+	if st := got.copyState(true); st.Sole != "" || st.Detail != "Primary, UpToDate; n2: Secondary, UpToDate, the two copies are compared: 41.9 %, 26 MiB/s, 1s left" {
 		t.Errorf("while it is verified its standing is %+v", st)
 	}
 	other := assemble("r4", version, "n2", []int{4}, devices)
@@ -186,7 +186,7 @@ func check(t *testing.T, s *Status) {
 	} else if v == waiting {
 		t.Errorf("waits for ever: %s", why)
 	}
-	if st := s.standing(true); s.Configured && st.Unfit == "" && !s.Primary() && s.disk() != upToDate && st.Rank == 0 {
+	if st := s.copyState(true); s.Configured && st.Unfit == "" && !s.Primary() && s.disk() != upToDate && st.Rank == 0 {
 		t.Errorf("standing %+v of %+v", st, s)
 	}
 }

@@ -15,13 +15,13 @@ import (
 
 var _ agents.Verifier = (*Agent)(nil)
 
-// Verify holds drbd.conf against the cluster.
+// Verify checks drbd.conf against the cluster configuration.
 func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 	k := Kernel{Root: a.Root}
 	conf, err := k.Conf()
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return nil // Lacks says it
+		return nil // Lacks reports it
 	case err != nil:
 		return []string{"drbddisk: " + err.Error()}
 	}
@@ -34,13 +34,13 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 		v.filesystems(i)
 		v.files()
 		if !k.startsAtBoot() {
-			v.say("nothing on this node brings DRBD up at boot, so that the standby takes no data: systemctl enable drbd (with wfc-timeout, see docs/drbd.md)")
+			v.warn("nothing on this node brings DRBD up at boot, so that the standby takes no data: systemctl enable drbd (with wfc-timeout, see docs/drbd.md)")
 		}
 	}
-	return v.said
+	return v.warnings
 }
 
-// verifier collects what there is to say about one resource of a group.
+// verifier collects the warnings about one resource of a group.
 type verifier struct {
 	kernel   *Kernel
 	conf     *Conf
@@ -48,31 +48,31 @@ type verifier struct {
 	group    *config.Group
 	resource config.Resource
 	version  string
-	said     []string
+	warnings []string
 }
 
-// Where the command is that drbd.conf names as a handler.
+// Paths of the haven command, for the suggested handlers.
 const (
 	builtByHand = "/usr/local/bin/haven"
 	packaged    = "/usr/bin/haven"
 )
 
-func (v *verifier) say(format string, args ...any) {
+func (v *verifier) warn(format string, args ...any) {
 	if _, err := os.Stat(v.kernel.path(packaged)); err == nil {
 		format = strings.ReplaceAll(format, builtByHand, packaged)
 	}
 	text := "drbddisk: " + fmt.Sprintf(format, args...)
-	if !slices.Contains(v.said, text) {
-		v.said = append(v.said, text)
+	if !slices.Contains(v.warnings, text) {
+		v.warnings = append(v.warnings, text)
 	}
 }
 
-// at names a place in drbd.conf.
+// at formats a position in drbd.conf.
 func at(file string, line int) string { return fmt.Sprintf("%s:%d", file, line) }
 
 func (s *statement) at() string { return at(s.file, s.line) }
 
-// names are the DRBD resources that a resource with this agent stands for.
+// names returns the DRBD resources that a drbddisk definition covers.
 func (v *verifier) names(r config.Resource) []string {
 	if name := Resource(r); name != "" {
 		return []string{name}
@@ -84,17 +84,17 @@ func (v *verifier) names(r config.Resource) []string {
 	return all
 }
 
-// files says what no version understands, and what is the same for all resources.
+// files reports syntax errors and checks the global section.
 func (v *verifier) files() {
 	for n, p := range v.conf.Problems {
 		if n == 5 {
-			v.say("%d more such places in drbd.conf", len(v.conf.Problems)-n)
+			v.warn("%d more such places in drbd.conf", len(v.conf.Problems)-n)
 			break
 		}
-		v.say("%s", p)
+		v.warn("%s", p)
 	}
 	if value, s, ok := find(v.conf.global, "", "usage-count"); ok && value != "no" {
-		v.say(`%s: usage-count %s: drbdadm reports to a server on the internet, and may wait for it: write usage-count no`, s.at(), value)
+		v.warn(`%s: usage-count %s: drbdadm reports to a server on the internet, and may wait for it: write usage-count no`, s.at(), value)
 	}
 }
 
@@ -102,12 +102,12 @@ func (v *verifier) files() {
 func (v *verifier) resources() {
 	names := v.names(v.resource)
 	if Resource(v.resource) == "" && v.shared() {
-		v.say("without a name it stands for every resource of drbd.conf (%s), and other groups have some of them: write drbddisk::NAME", strings.Join(names, ", "))
+		v.warn("without a name it stands for every resource of drbd.conf (%s), and other groups have some of them: write drbddisk::NAME", strings.Join(names, ", "))
 	}
 	for _, name := range names {
 		r, ok := v.conf.Resource(name)
 		if !ok {
-			continue // Lacks says it
+			continue // Lacks reports it
 		}
 		v.hosts(&r)
 		v.policies(&r)
@@ -129,7 +129,7 @@ func (v *verifier) shared() bool {
 	return n > 1
 }
 
-// hosts holds the "on HOST" sections against the nodes.
+// hosts checks the "on HOST" sections against the cluster's nodes.
 func (v *verifier) hosts(r *ConfResource) {
 	var nodes, named []string
 	for _, n := range v.cluster.Nodes {
@@ -145,30 +145,30 @@ func (v *verifier) hosts(r *ConfResource) {
 		for _, name := range h.Names {
 			node, ok := v.cluster.Node(name)
 			if !ok {
-				v.say(`%s: resource %s has "on %s", which is no node of the cluster (%s); DRBD looks for a node's own uname -n`, at(h.File, h.Line), r.Name, name, strings.Join(nodes, ", "))
+				v.warn(`%s: resource %s has "on %s", which is no node of the cluster (%s); DRBD looks for a node's own uname -n`, at(h.File, h.Line), r.Name, name, strings.Join(nodes, ", "))
 				continue
 			}
 			v.address(r, &h, &node)
 		}
 	}
 	if len(r.Hosts) == 0 {
-		v.say(`%s: resource %s has no "on HOST" section`, at(r.File, r.Line), r.Name)
+		v.warn(`%s: resource %s has no "on HOST" section`, at(r.File, r.Line), r.Name)
 	} else if !floating {
 		for _, n := range v.group.Nodes {
 			if !slices.Contains(named, n) {
-				v.say(`%s: group %s may run on %s, but resource %s has no "on %s": limit the group with nodes = […], or add the node to drbd.conf`, at(r.File, r.Line), v.group.Name, n, r.Name, n)
+				v.warn(`%s: group %s may run on %s, but resource %s has no "on %s": limit the group with nodes = […], or add the node to drbd.conf`, at(r.File, r.Line), v.group.Name, n, r.Name, n)
 			}
 		}
 	}
 	for _, other := range v.conf.Resources {
 		if other.Name == r.Name && at(other.File, other.Line) != at(r.File, r.Line) {
-			v.say("resource %s is there twice: %s and %s", r.Name, at(r.File, r.Line), at(other.File, other.Line))
+			v.warn("resource %s is there twice: %s and %s", r.Name, at(r.File, r.Line), at(other.File, other.Line))
 		}
 	}
 }
 
-// address holds the address of a host against its node's. The cluster's files
-// have no masks, so nearness is guessed: a /24, or a /64.
+// address checks a host's address against those of its node. The cluster configuration has
+// no masks, so it assumes /24 or /64.
 func (v *verifier) address(r *ConfResource, h *ConfHost, node *config.Node) {
 	for _, a := range h.Addresses {
 		a = a.Unmap()
@@ -180,7 +180,7 @@ func (v *verifier) address(r *ConfResource, h *ConfHost, node *config.Node) {
 					continue
 				}
 				if own = own.Unmap(); own == a && n.Name != node.Name {
-					v.say("%s: resource %s has address %s for %s, but that is an address of node %s", at(h.File, h.Line), r.Name, a, node.Name, n.Name)
+					v.warn("%s: resource %s has address %s for %s, but that is an address of node %s", at(h.File, h.Line), r.Name, a, node.Name, n.Name)
 				}
 				bits := 24
 				if own.Is6() {
@@ -192,12 +192,12 @@ func (v *verifier) address(r *ConfResource, h *ConfHost, node *config.Node) {
 			}
 		}
 		if !near && !a.IsLoopback() {
-			v.say("%s: resource %s replicates over %s on %s, a network that is no link of the cluster: give [nodes] an address there too, so that it is seen when it fails", at(h.File, h.Line), r.Name, a, node.Name)
+			v.warn("%s: resource %s replicates over %s on %s, a network that is no link of the cluster: give [nodes] an address there too, so that it is seen when it fails", at(h.File, h.Line), r.Name, a, node.Name)
 		}
 	}
 }
 
-// filesystems holds the devices that the group mounts against those that it promotes.
+// filesystems checks that the group promotes the DRBD devices it mounts.
 func (v *verifier) filesystems(first int) {
 	own, all := map[string]bool{}, map[string]string{}
 	for _, r := range v.conf.Resources {
@@ -238,69 +238,69 @@ func (v *verifier) filesystems(first int) {
 		}
 		switch {
 		case own[base] && i < first:
-			v.say("%s mounts %s before drbddisk makes this node Primary: put drbddisk first", r.Name, device)
+			v.warn("%s mounts %s before drbddisk makes this node Primary: put drbddisk first", r.Name, device)
 		case own[base] || strings.HasPrefix(device, "/dev/drbd/by-disk/"):
 		case all[base] != "":
-			v.say("%s mounts %s, which is resource %s of drbd.conf; the group makes this node Primary of another: write drbddisk::%s", r.Name, device, all[base], all[base])
+			v.warn("%s mounts %s, which is resource %s of drbd.conf; the group makes this node Primary of another: write drbddisk::%s", r.Name, device, all[base], all[base])
 		default:
-			v.say("%s mounts %s, which is no device of drbd.conf", r.Name, device)
+			v.warn("%s mounts %s, which is no device of drbd.conf", r.Name, device)
 		}
 	}
 }
 
-// policies checks what DRBD does when the nodes cannot see each other.
+// policies checks the fencing policy and its handlers.
 func (v *verifier) policies(r *ConfResource) {
 	policy, where := r.fencing()
 	handler, hs, has := r.option("handlers", "fence-peer")
 	if old, s, ok := r.option("handlers", "outdate-peer"); ok {
-		v.say(`%s: handler outdate-peer is called fence-peer since DRBD 8.3: write fence-peer "/usr/local/bin/haven drbd fence-peer"`, s.at())
+		v.warn(`%s: handler outdate-peer is called fence-peer since DRBD 8.3: write fence-peer "/usr/local/bin/haven drbd fence-peer"`, s.at())
 		if !has {
 			handler, hs, has = old, s, true
 		}
 	}
 	switch {
 	case policy == "dont-care" && has:
-		v.say("%s: resource %s has a fence-peer handler, but no fencing policy, so that it is never called: write fencing resource-and-stonith in %s", hs.at(), r.Name, v.section())
+		v.warn("%s: resource %s has a fence-peer handler, but no fencing policy, so that it is never called: write fencing resource-and-stonith in %s", hs.at(), r.Name, v.section())
 	case policy == "dont-care" && !v.group.SplitBrain:
-		v.say(`%s: resource %s has no fencing policy: when only the replication fails, the standby does not know that its copy gets older, and becomes Primary with old data when this node dies: fencing resource-and-stonith in %s, and handlers { fence-peer "/usr/local/bin/haven drbd fence-peer"; after-resync-target "/usr/local/bin/haven drbd unfence-peer"; }`,
+		v.warn(`%s: resource %s has no fencing policy: when only the replication fails, the standby does not know that its copy gets older, and becomes Primary with old data when this node dies: fencing resource-and-stonith in %s, and handlers { fence-peer "/usr/local/bin/haven drbd fence-peer"; after-resync-target "/usr/local/bin/haven drbd unfence-peer"; }`,
 			at(r.File, r.Line), r.Name, v.section())
 	case policy != "dont-care" && !has:
-		v.say(`%s: fencing %s without a fence-peer handler: the peer can never be outdated, and a failover with this peer away is refused: handlers { fence-peer "/usr/local/bin/haven drbd fence-peer"; }`, where.at(), policy)
+		v.warn(`%s: fencing %s without a fence-peer handler: the peer can never be outdated, and a failover with this peer away is refused: handlers { fence-peer "/usr/local/bin/haven drbd fence-peer"; }`, where.at(), policy)
 	}
-	// Where the peer's death becomes known, by a device or because under quorum it must
-	// have ended, a cut-off owner must not acknowledge writes until then.
+	// If fencing or quorum lets the peer take over, an isolated owner must stop acknowledging
+	// writes until the outcome is known.
 	switch known := len(v.cluster.Fencing) > 0 || v.group.Requires == config.RequiresQuorum; {
 	case policy == "resource-and-stonith" && !known:
-		v.say("%s: fencing resource-and-stonith, but the cluster has no [fencing]: when the peer dies writes stay frozen until its death is known; write resource-only, or add fencing", where.at())
+		v.warn("%s: fencing resource-and-stonith, but the cluster has no [fencing]: when the peer dies writes stay frozen until its death is known; write resource-only, or add fencing", where.at())
 	case policy == "resource-only" && known && !v.group.SplitBrain:
-		v.say("%s: fencing resource-only: a node that is cut off goes on acknowledging writes until it has ended, and the one that takes over does not have them: write resource-and-stonith", where.at())
+		v.warn("%s: fencing resource-only: a node that is cut off goes on acknowledging writes until it has ended, and the one that takes over does not have them: write resource-and-stonith", where.at())
 	}
 	v.handlers(r, handler, hs)
 	if quorum, s, ok := r.option("options", "quorum"); ok && quorum != "off" && (has || policy != "dont-care") {
-		v.say("%s: quorum %s and a fencing policy or handler, both: use one of the two; with two copies it is fencing", s.at(), quorum)
+		v.warn("%s: quorum %s and a fencing policy or handler, both: use one of the two; with two copies it is fencing", s.at(), quorum)
 	}
 }
 
 // options warns about options that can lose data or block a boot.
 func (v *verifier) options(r *ConfResource) {
 	if s, ok := r.on("net", "allow-two-primaries"); ok {
-		v.say("%s: allow-two-primaries: DRBD then lets both nodes write, and a filesystem such as ext4 or xfs is destroyed when they do: take it out; Haven has one owner", s.at())
+		v.warn("%s: allow-two-primaries: DRBD then lets both nodes write, and a filesystem such as ext4 or xfs is destroyed when they do: take it out; Haven has one owner", s.at())
 	}
 	if s, ok := r.on("startup", "become-primary-on"); ok {
-		v.say("%s: become-primary-on makes a node Primary at boot, whatever the cluster has decided: take it out", s.at())
+		v.warn("%s: become-primary-on makes a node Primary at boot, whatever the cluster has decided: take it out", s.at())
 	}
 	if protocol, s, ok := r.protocol(); ok && (protocol == "A" || protocol == "B") {
-		v.say("%s: protocol %s: a write is acknowledged before the other copy has it on disk, and is lost in a failover: protocol C", s.at(), protocol)
+		v.warn("%s: protocol %s: a write is acknowledged before the other copy has it on disk, and is lost in a failover: protocol C", s.at(), protocol)
 	}
 	if value, s, ok := r.option("disk", "on-io-error"); ok && value == "pass_on" {
-		v.say("%s: on-io-error pass_on: an error of the disk reaches the filesystem although the other copy is good: on-io-error detach", s.at())
+		v.warn("%s: on-io-error pass_on: an error of the disk reaches the filesystem although the other copy is good: on-io-error detach", s.at())
 	}
 	if value, s, ok := r.option("options", "auto-promote"); strings.HasPrefix(v.version, "9") && (!ok || value != "no") {
 		place := at(r.File, r.Line)
 		if ok {
 			place = s.at()
 		}
-		v.say("%s: resource %s: DRBD 9 makes a node Primary by itself when its device is opened: options { auto-promote no; }", place, r.Name)
+		v.warn("%s: resource %s: DRBD 9 makes a node Primary by itself when its device is opened: options { auto-promote no; }", place, r.Name)
 	}
 	v.afterSplitBrain(r)
 	v.boot(r)
@@ -311,20 +311,20 @@ func (v *verifier) options(r *ConfResource) {
 func (v *verifier) handlers(r *ConfResource, handler string, hs statement) {
 	for _, other := range []struct{ word, of string }{{"crm-fence-peer", "Pacemaker"}, {"drbd-peer-outdater", "Heartbeat's dopd"}, {"rhcs_fence", "the Red Hat cluster"}, {"obliterate-peer", "the Red Hat cluster"}, {"stonith_admin", "Pacemaker"}} {
 		if strings.Contains(handler, other.word) {
-			v.say(`%s: fence-peer %q asks %s, which does not run here: write fence-peer "/usr/local/bin/haven drbd fence-peer"`, hs.at(), handler, other.of)
+			v.warn(`%s: fence-peer %q asks %s, which does not run here: write fence-peer "/usr/local/bin/haven drbd fence-peer"`, hs.at(), handler, other.of)
 		}
 	}
 	if after, s, ok := r.option("handlers", "after-resync-target"); ok && strings.Contains(after, "crm-unfence-peer") {
-		v.say(`%s: after-resync-target %q is Pacemaker's: write after-resync-target "/usr/local/bin/haven drbd unfence-peer"`, s.at(), after)
+		v.warn(`%s: after-resync-target %q is Pacemaker's: write after-resync-target "/usr/local/bin/haven drbd unfence-peer"`, s.at(), after)
 	}
 	if program, _, _ := strings.Cut(handler, " "); strings.HasPrefix(program, "/") {
 		if _, err := os.Stat(v.kernel.path(program)); err != nil {
-			v.say("%s: fence-peer: %s is not on this node: DRBD gets no answer, and writes stay frozen when the peer dies (command -v haven)", hs.at(), program)
+			v.warn("%s: fence-peer: %s is not on this node: DRBD gets no answer, and writes stay frozen when the peer dies (command -v haven)", hs.at(), program)
 		}
 	}
 }
 
-// section is where the fencing policy stands.
+// section names the section for the fencing policy.
 func (v *verifier) section() string {
 	if strings.HasPrefix(v.version, "9") {
 		return "net { }"
@@ -332,7 +332,7 @@ func (v *verifier) section() string {
 	return "disk { } (DRBD 9: net { })"
 }
 
-// protocol is an option of net since 8.4, and stood in the resource before.
+// protocol returns the protocol, from the net section (since 8.4) or the resource itself.
 func (r *ConfResource) protocol() (string, statement, bool) {
 	if p, s, ok := r.option("net", "protocol"); ok {
 		return p, s, true
@@ -353,7 +353,7 @@ func (v *verifier) afterSplitBrain(r *ConfResource) {
 	} {
 		value, s, ok := r.option("net", p.key)
 		if !ok {
-			continue // Lacks says it
+			continue
 		}
 		for _, d := range p.discard {
 			if value == d || strings.HasSuffix(d, "-") && strings.HasPrefix(value, d) {
@@ -361,13 +361,13 @@ func (v *verifier) afterSplitBrain(r *ConfResource) {
 				if p.key == "after-sb-0pri" {
 					good = "discard-zero-changes"
 				}
-				v.say("%s: %s %s throws away what one node has written, unasked: %s %s; haven status then shows the split brain and what ends it", s.at(), p.key, value, p.key, good)
+				v.warn("%s: %s %s throws away what one node has written, unasked: %s %s; haven status then shows the split brain and what ends it", s.at(), p.key, value, p.key, good)
 			}
 		}
 	}
 }
 
-// boot warns of a node that waits for its peer for ever when it boots.
+// boot warns if a booting node would wait for its peer forever.
 func (v *verifier) boot(r *ConfResource) {
 	value, s, ok := r.option("startup", "wfc-timeout")
 	if n, number := seconds(value); ok && number && n > 0 {
@@ -377,11 +377,11 @@ func (v *verifier) boot(r *ConfResource) {
 	if ok {
 		place = s.at()
 	}
-	v.say("%s: resource %s has no wfc-timeout: where DRBD is brought up by its init script, a node that boots alone waits for its peer for ever: startup { wfc-timeout 15; degr-wfc-timeout 15; outdated-wfc-timeout 15; }", place, r.Name)
+	v.warn("%s: resource %s has no wfc-timeout: where DRBD is brought up by its init script, a node that boots alone waits for its peer for ever: startup { wfc-timeout 15; degr-wfc-timeout 15; outdated-wfc-timeout 15; }", place, r.Name)
 }
 
-// moved says where the options of "syncer" have gone in 8.4 (drbd.conf(5)); 8.4
-// still takes them, DRBD 9 does not.
+// moved maps the "syncer" options to their places since 8.4 (drbd.conf(5)). DRBD 8.4 still
+// accepts the old form, DRBD 9 does not.
 var moved = map[string]string{
 	"rate": "disk { resync-rate", "after": "disk { resync-after", "al-extents": "disk { al-extents", "verify-alg": "net { verify-alg", "csums-alg": "net { csums-alg",
 	"use-rle": "net { use-rle", "cpu-mask": "options { cpu-mask", "delay-probe-volume": "", "delay-probe-interval": "", "throttle-threshold": "", "hold-off-threshold": "",
@@ -389,7 +389,7 @@ var moved = map[string]string{
 	"on-no-data-accessible": "options { on-no-data-accessible",
 }
 
-// old says what has another name since 8.2, and what to write instead.
+// old warns about obsolete keywords and names their replacements.
 func (v *verifier) old(r *ConfResource) {
 	verdict := "DRBD 8.4 still takes it, DRBD 9 does not"
 	if strings.HasPrefix(v.version, "9") {
@@ -409,19 +409,19 @@ func (v *verifier) old(r *ConfResource) {
 						new = append(new, strings.TrimSpace(to+" "+strings.Join(o.words[1:], " "))+"; }")
 					}
 				}
-				v.say("%s: syncer { } is of DRBD 8.3 and before; %s: write %s", s.at(), verdict, strings.Join(new, " "))
+				v.warn("%s: syncer { } is of DRBD 8.3 and before; %s: write %s", s.at(), verdict, strings.Join(new, " "))
 			case s.word(0) == "incon-degr-cmd":
-				v.say(`%s: incon-degr-cmd is of DRBD 0.7: write handlers { pri-on-incon-degr "…"; }`, s.at())
+				v.warn(`%s: incon-degr-cmd is of DRBD 0.7: write handlers { pri-on-incon-degr "…"; }`, s.at())
 			case s.word(0) == "disk" && s.block != nil:
 				for _, o := range s.block {
 					if rest, ok := strings.CutPrefix(o.word(0), "no-"); ok && (strings.HasPrefix(rest, "disk-") || strings.HasPrefix(rest, "md-")) {
-						v.say("%s: %s is of DRBD 8.3 and before: write %s no", o.at(), o.word(0), rest)
+						v.warn("%s: %s is of DRBD 8.3 and before: write %s no", o.at(), o.word(0), rest)
 					}
 				}
 			case s.word(0) == "on":
 				for _, o := range s.block {
 					if o.word(0) == "flexible-meta-disk" {
-						v.say("%s: flexible-meta-disk is of DRBD 8.3 and before: write meta-disk", o.at())
+						v.warn("%s: flexible-meta-disk is of DRBD 8.3 and before: write meta-disk", o.at())
 					}
 				}
 			}

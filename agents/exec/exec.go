@@ -1,6 +1,6 @@
-// Package exec is the agent that supervises one command: it starts it in a
-// session of its own, notices at once when it ends, and ends everything it has
-// started. The command goes on running when the daemon is restarted.
+// Package exec is the agent that supervises one command. It starts the command in a new
+// session, notices its exit at once, and stops all its descendants. The command survives a
+// daemon restart.
 package exec
 
 import (
@@ -25,8 +25,8 @@ import (
 	"haven/process"
 )
 
-// Agent supervises commands. Their process ids and logs are in Dir, which a
-// boot empties.
+// Agent supervises commands. Their process IDs and logs are in Dir, which must be empty
+// after a boot.
 type Agent struct {
 	Dir string
 }
@@ -123,13 +123,13 @@ func (d *definition) set(name, v string) (err error) {
 	return err
 }
 
-// Check reads the definition.
+// Check validates the definition.
 func (a *Agent) Check(r config.Resource) error {
 	_, err := a.read("", r)
 	return err
 }
 
-// Lacks says that the program is not there, or the user.
+// Lacks reports a missing user, directory or program.
 func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
 	d, err := a.read(c.Group, c.Resource)
 	if err != nil {
@@ -140,7 +140,7 @@ func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
 			return fmt.Sprintf("exec: user %s is not on this node", name)
 		}
 	}
-	if dir := d.run.Dir; dir != "" && !c.Brings(dir) {
+	if dir := d.run.Dir; dir != "" && !c.MayProvide(dir) {
 		if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 			return fmt.Sprintf("exec: directory %s is not on this node", dir)
 		}
@@ -152,7 +152,7 @@ func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
 	switch {
 	case program == "":
 	case !filepath.IsAbs(program):
-		if process.Find(program) == "" && !c.Brings("/usr/local/bin/"+program) {
+		if process.Find(program) == "" && !c.MayProvide("/usr/local/bin/"+program) {
 			return fmt.Sprintf("exec: program %s is not on this node; looked in %s", program, process.Path)
 		}
 	default:
@@ -163,7 +163,7 @@ func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
 	return ""
 }
 
-// first is the program that a shell command begins with, where that is beyond doubt.
+// first returns the program that a shell command begins with, or "" if that is uncertain.
 func first(command string) string {
 	words := strings.Fields(command)
 	if len(words) > 1 && words[0] == "exec" {
@@ -179,22 +179,22 @@ func first(command string) string {
 	return name
 }
 
-// builtin are the words that a shell takes for its own (sh(1)).
+// builtin lists the shell's builtins and keywords (sh(1)).
 var builtin = strings.Fields(". : alias bg break case cd chdir command continue do done echo elif else esac eval exec exit export false fc fg fi for getopts hash " +
 	"if jobs kill let local printf pwd read readonly return set shift source test then time times trap true type typeset ulimit umask unalias unset until wait while")
 
-// service is what is known of a started command, also after a restart of the daemon.
+// service is the record of a started command. It survives a daemon restart.
 type service struct {
 	process.ID
-	Token string `json:"token"`         // marks all it starts
-	Log   int64  `json:"log,omitempty"` // how long its log was before: what stands there is of earlier starts
+	Token string `json:"token"`         // marks all its descendants
+	Log   int64  `json:"log,omitempty"` // size of the log in bytes before this start
 }
 
 const marker = "HAVEN_EXEC="
 
 func (s service) scope() process.Scope {
 	scope := process.Scope{Variable: marker + s.Token, Since: s.Start}
-	if !s.Ended() { // the number of a session whose leader has ended can be another's by now
+	if !s.Ended() { // once the leader has exited, its session ID may be reused
 		scope.Sessions = []process.ID{s.ID}
 	}
 	return scope
@@ -202,8 +202,8 @@ func (s service) scope() process.Scope {
 
 func (a *Agent) file(c *agents.Call) string { return filepath.Join(a.Dir, c.Key()+".json") }
 
-// load reads what was started. A service of an earlier boot is none: the file
-// may be on a disk.
+// load reads the record of the last start. If Dir is on a disk, the record may date from an
+// earlier boot; that service is gone.
 func (a *Agent) load(c *agents.Call) (service, bool, error) {
 	b, err := os.ReadFile(a.file(c))
 	if errors.Is(err, os.ErrNotExist) {
@@ -253,7 +253,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 				return r
 			}
 		}
-		if err := a.end(ctx, c, old, d.endWait); err != nil { // what an earlier one has left behind
+		if err := a.end(ctx, c, old, d.endWait); err != nil { // leftovers of an earlier start
 			return agents.Fail("start: %w", err)
 		}
 	}
@@ -284,7 +284,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		err := s.Wait(over)
 		cancel()
 		switch {
-		case ctx.Err() != nil: // first: the command may have ended because its time was over
+		case ctx.Err() != nil: // checked first: the timeout may have killed the command
 			_ = os.Remove(a.file(c))
 			return agents.Fail("start: the check did not succeed: %w", context.Cause(ctx))
 		case err == nil:
@@ -304,7 +304,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	}
 }
 
-// verdict asks the check.
+// verdict runs the check command, if there is one.
 func (a *Agent) verdict(ctx context.Context, c *agents.Call, d definition) agents.Report {
 	if d.check.Path == "" {
 		return agents.Report{Outcome: agents.Running}
@@ -341,7 +341,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Stopped}
 }
 
-// end ends a service and all it has started, and forgets it.
+// end terminates a service and its descendants, and removes its record.
 func (a *Agent) end(ctx context.Context, c *agents.Call, s service, wait time.Duration) error {
 	gentle, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -377,10 +377,10 @@ func (a *Agent) end(ctx context.Context, c *agents.Call, s service, wait time.Du
 	return nil
 }
 
-// logLimit is how large a log may grow.
+// logLimit is the size in bytes above which Monitor truncates a log.
 const logLimit = 4 << 20
 
-// Monitor looks whether the command is alive, and asks its check.
+// Monitor checks that the command is alive and runs its check command.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	d, err := a.read(c.Group, c.Resource)
 	if err != nil {
@@ -404,7 +404,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Report{Outcome: agents.Stopped, Reason: "the command has ended: " + s.tail(d.log)}
 	}
 	if info, err := os.Stat(d.log); err == nil && info.Size() > logLimit {
-		_ = os.Truncate(d.log, 0) // the command appends, so it goes on at the beginning
+		_ = os.Truncate(d.log, 0) // safe: the command writes with O_APPEND
 	}
 	return a.verdict(ctx, c, d)
 }
@@ -418,7 +418,7 @@ func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 	return s.ID.Wait(ctx)
 }
 
-// tail is the end of what the service has written into its log, for a reason.
+// tail returns the service's last log lines, for use in a reason.
 func (s service) tail(path string) string {
 	f, err := os.Open(path)
 	if err != nil {

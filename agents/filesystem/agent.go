@@ -1,16 +1,13 @@
-// Package filesystem is the agent that mounts: file systems on devices, those
-// of servers, directories that are bound elsewhere, and tmpfs.
+// Package filesystem is the agent that mounts devices, network file systems, bind mounts and tmpfs.
 //
-// What is on a device must never be mounted on two nodes. So "stopped" means
-// that nothing on this node uses the device's file system any more: it is
-// mounted nowhere, in no mount namespace, and the kernel has let go of it. That
-// is also why nothing is ever unmounted lazily (umount -l): that only hides a
-// mount, which goes on being written as long as somebody has a file open.
+// A device must never be mounted on two nodes. So "stopped" means that the file system is
+// not mounted in any mount namespace and the kernel has released it. For the same reason the
+// agent never unmounts lazily (umount -l): that only hides the mount, and open files can
+// still be written.
 //
-// Mounting and unmounting is done by mount(8) and umount(8) and not by system
-// calls: they know the helpers that NFS and CIFS need, and a program that hangs
-// in the kernel is seen by whoever runs the operation, also by the next daemon,
-// where a thread of this one would be forgotten.
+// It runs mount(8) and umount(8) instead of making system calls. They know the NFS and CIFS
+// helpers, and a program that hangs in the kernel stays visible to this daemon and the next,
+// unlike a hung thread.
 package filesystem
 
 import (
@@ -28,14 +25,13 @@ import (
 	"haven/process"
 )
 
-// Agent mounts file systems. Its fields are where the system is; New fills
-// them in.
+// Agent mounts file systems. New fills in the standard paths.
 type Agent struct {
 	Proc string   // a proc(5)
 	Sys  string   // a sysfs(5)
 	Etc  string   // where fstab is
-	Dir  string   // where it notes what it has mounted
-	Path []string // where mount and the other programs are looked for
+	Dir  string   // holds the records of started mounts
+	Path []string // search path for mount and other programs
 }
 
 var (
@@ -45,12 +41,13 @@ var (
 	_ agents.Verifier = (*Agent)(nil)
 )
 
-// New makes the agent of this machine.
+// New returns an agent with the standard paths.
 func New() *Agent {
 	return &Agent{Proc: "/proc", Sys: "/sys", Etc: "/etc", Dir: "/run/haven/filesystem", Path: filepath.SplitList(process.Path)}
 }
 
-// Metadata describes the agent.
+// Metadata describes the agent. A resource on a device or image is exclusive, and claims the
+// device and the directory.
 func (*Agent) Metadata(r config.Resource) agents.Metadata {
 	m := agents.Metadata{
 		Name:    "Filesystem",
@@ -79,7 +76,7 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 	return m
 }
 
-// Check reads the definition.
+// Check validates the definition.
 func (*Agent) Check(r config.Resource) error {
 	_, err := read(r)
 	return err
@@ -87,7 +84,7 @@ func (*Agent) Check(r config.Resource) error {
 
 func (a *Agent) file(c *agents.Call) string { return filepath.Join(a.Dir, c.Key()) }
 
-// definition reads the call's, and what its last start has mounted.
+// definition parses the call's definition and adds the mount ID of its last start.
 func (a *Agent) definition(c *agents.Call) (definition, error) {
 	d, err := read(c.Resource)
 	if b, err := os.ReadFile(a.file(c)); err == nil {
@@ -96,7 +93,7 @@ func (a *Agent) definition(c *agents.Call) (definition, error) {
 	return d, err
 }
 
-// note writes down what a start has mounted. Mostly a stop knows it without that.
+// note records the mount ID of a start. A stop can usually do without it.
 func (a *Agent) note(c *agents.Call, made int) {
 	err := os.MkdirAll(a.Dir, 0o755)
 	if err == nil {
@@ -107,8 +104,8 @@ func (a *Agent) note(c *agents.Call, made int) {
 	}
 }
 
-// Lacks says that a program, the kernel's part or the device is missing. It looks at no
-// directory: what they are on may hang.
+// Lacks reports a missing program, kernel driver or device. It accesses no directories,
+// because their file system may hang.
 func (a *Agent) Lacks(ctx context.Context, c *agents.Call) string {
 	d, err := read(c.Resource)
 	if err != nil {
@@ -135,9 +132,9 @@ func (a *Agent) Lacks(ctx context.Context, c *agents.Call) string {
 	}
 	device, named := d.device, filepath.IsAbs(d.device)
 	if !named {
-		device = "/dev/" + device // such as LABEL=…, which only a program finds
+		device = "/dev/" + device // such as LABEL=…, which takes a program to resolve
 	}
-	if d.kind != storage && d.kind != shared || !strings.HasPrefix(device, "/dev/") || !named && c.Runner == nil || c.Brings(device) {
+	if d.kind != storage && d.kind != shared || !strings.HasPrefix(device, "/dev/") || !named && c.Runner == nil || c.MayProvide(device) {
 		return ""
 	}
 	if x, err := a.locate(ctx, c, d, nil); err == nil && x.missing != nil {
@@ -146,8 +143,7 @@ func (a *Agent) Lacks(ctx context.Context, c *agents.Call) string {
 	return ""
 }
 
-// known reports whether the kernel has a type of file systems, or could load it, or a
-// program mounts it.
+// known reports whether the kernel, a loadable module or a mount helper supports fstype.
 func (a *Agent) known(fstype string) bool {
 	b, err := os.ReadFile(filepath.Join(a.Proc, "filesystems"))
 	if fstype == "" || err != nil || slices.Contains(strings.Fields(string(b)), fstype) || agents.Loadable("/", "fs-"+fstype) || agents.Loadable("/", fstype) {
@@ -157,27 +153,26 @@ func (a *Agent) known(fstype string) bool {
 	return err == nil
 }
 
-// Verify looks for a line in fstab(5) that mounts the same at boot, and for a daemon whose
-// mounts nobody else sees.
-func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) (doubts []string) {
+// Verify warns if fstab(5) mounts the same at boot, or if this process has a private mount
+// namespace.
+func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) (warnings []string) {
 	d, err := read(g.Resources[i])
 	if err != nil {
 		return nil
 	}
-	if line := a.boots(d); line != "" {
-		doubts = append(doubts, fmt.Sprintf("Filesystem: %s/fstab mounts it at boot, whatever the cluster says (%q): take the line out, or add noauto to its options", a.Etc, line))
+	if line := a.fstabLine(d); line != "" {
+		warnings = append(warnings, fmt.Sprintf("Filesystem: %s/fstab mounts it at boot, whatever the cluster says (%q): take the line out, or add noauto to its options", a.Etc, line))
 	}
 	if own, err := os.Readlink(filepath.Join(a.Proc, "self/ns/mnt")); err == nil {
 		if first, err := os.Readlink(filepath.Join(a.Proc, "1/ns/mnt")); err == nil && first != own {
-			doubts = append(doubts, "Filesystem: this process has a mount namespace of its own, so that services may not see what it mounts (havend.service must have no Private…= and Protect…=)")
+			warnings = append(warnings, "Filesystem: this process has a mount namespace of its own, so that services may not see what it mounts (havend.service must have no Private…= and Protect…=)")
 		}
 	}
-	return doubts
+	return warnings
 }
 
-// boots is the line of fstab that mounts the definition's device, or something on
-// its directory, when the machine boots.
-func (a *Agent) boots(d definition) string {
+// fstabLine returns the fstab line that mounts the definition's device or directory at boot, if any.
+func (a *Agent) fstabLine(d definition) string {
 	b, err := os.ReadFile(filepath.Join(a.Etc, "fstab"))
 	if err != nil {
 		return ""

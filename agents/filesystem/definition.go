@@ -12,18 +12,18 @@ import (
 	"haven/config"
 )
 
-// kind is what a definition mounts, as far as the definition tells.
+// kind is the type of mount, as derived from the definition.
 type kind int
 
 const (
-	storage kind = iota // a device, or an image in a file: never in two places
+	storage kind = iota // a device or an image file: never on two nodes
 	network             // a server's or a host's directory
-	bind                // a directory that is here already
+	bind                // a local directory
 	memory              // tmpfs
 	shared              // a device that many nodes may mount: a cluster file system
 )
 
-// level is how much a monitor looks at.
+// level is the depth of a monitor.
 type level int
 
 const (
@@ -42,7 +42,7 @@ type definition struct {
 	check             level
 	kill              bool
 	stopWait          time.Duration
-	made              int // the number of the mount that the last start has made; 0: unknown
+	made              int // mount ID of the last start; 0: unknown
 }
 
 var (
@@ -51,17 +51,17 @@ var (
 	sharedTypes  = []string{"gfs2", "ocfs2"}
 	extTypes     = []string{"ext2", "ext3", "ext4"}
 	diskTypes    = append([]string{"", "xfs", "btrfs", "f2fs", "jfs", "reiserfs", "vfat", "exfat", "ntfs", "ntfs3", "iso9660", "squashfs"}, extTypes...)
-	// constantTypes are never written.
+	// constantTypes are always read-only.
 	constantTypes = []string{"iso9660", "squashfs", "erofs", "cramfs", "romfs", "udf"}
 
 	tags = []string{"LABEL", "UUID", "PARTLABEL", "PARTUUID"}
 )
 
-// spellings are other names of parameters: those of the OCF agent.
+// spellings maps the OCF agent's parameter names to the native ones.
 var spellings = map[string]string{"run_fsck": "fsck", "force_unmount": "kill", "OCF_CHECK_LEVEL": "check"}
 
-// stopWait is the time between SIGTERM and SIGKILL. Services have been stopped
-// before: those who are left are mostly shells, which do not listen to SIGTERM.
+// stopWait is the default time between SIGTERM and SIGKILL. Services are already stopped by
+// then; the remaining holders are mostly shells, which ignore SIGTERM.
 const stopWait = 5 * time.Second
 
 const known = "device, directory, fstype, options, fsck, check, kill, stop_wait"
@@ -133,7 +133,7 @@ func (d *definition) set(name, v string) (err error) {
 	return err
 }
 
-// settle reads what is mounted where, and how.
+// settle validates device, directory, fstype and options.
 func (d *definition) settle(values map[string]string) error {
 	d.device, d.directory = values["device"], values["directory"]
 	if d.device == "" || d.directory == "" {
@@ -168,7 +168,7 @@ func (d *definition) settle(values map[string]string) error {
 	return d.classify()
 }
 
-// classify says what kind of thing the device is.
+// classify determines the kind of mount.
 func (d *definition) classify() error {
 	if slices.Contains(d.options, "bind") || slices.Contains(d.options, "rbind") || d.fstype == "bind" {
 		d.kind = bind
@@ -230,10 +230,10 @@ func (d *definition) normalizeDevice() error {
 	return nil
 }
 
-// exclusive reports whether it must never be in two places.
+// exclusive reports whether the mount must never exist on two nodes.
 func (d *definition) exclusive() bool { return d.kind == storage }
 
-// subvolume is that of a btrfs, as mounts show it; empty: not given by its name.
+// subvolume returns the btrfs subvol= option as mountinfo shows it; empty if there is none.
 func (d *definition) subvolume() string {
 	for _, o := range d.options {
 		if name, ok := strings.CutPrefix(o, "subvol="); ok {
@@ -243,7 +243,7 @@ func (d *definition) subvolume() string {
 	return ""
 }
 
-// readOnly reports whether it is meant not to be written.
+// readOnly reports whether the mount is meant to be read-only.
 func (d *definition) readOnly() bool {
 	return slices.Contains(d.options, "ro") || slices.Contains(constantTypes, d.fstype)
 }

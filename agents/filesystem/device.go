@@ -15,25 +15,24 @@ import (
 	"haven/process"
 )
 
-// errNoDevice says that the device is not on this node, or not now.
+// errNoDevice means that the device is currently not on this node.
 var errNoDevice = errors.New("no such device here")
 
-// device is what a definition stands for on this node, now.
+// device is a definition's device as currently resolved on this node.
 type device struct {
 	path  string   // given to mount; empty: not here
-	devs  []string // major:minor by which mounts are known
-	names []string // by which /sys calls the block devices; of what is bound, its part of the filesystem
+	devs  []string // major:minor, to match mounts
+	names []string // block device names in /sys; for a bind mount, the path within its file system
 	block bool
-	btrfs string // UUID of the btrfs that it is part of, as long as that lives
-	// others are the subvolumes of the btrfs that earlier resources of the group have
-	// mounted. Their stop comes later, and the last of them sees that the device is free.
+	btrfs string // UUID of its btrfs, while that is active
+	// others lists the btrfs subvolumes mounted by earlier resources of the group. They stop
+	// later, and the last one checks that the device is free.
 	others []string
-	// missing says why there is no device. What is mounted is then told by its
-	// source alone.
+	// missing explains why there is no device. Mounts are then matched by their source alone.
 	missing error
 }
 
-// find looks for a definition's device. A device that is not here is no error.
+// find resolves a definition's device. A missing device is not an error.
 func (a *Agent) find(ctx context.Context, c *agents.Call, d definition, here table) (device, error) {
 	x, err := a.locate(ctx, c, d, here)
 	if err != nil || d.kind != storage {
@@ -113,7 +112,7 @@ func (a *Agent) locate(ctx context.Context, c *agents.Call, d definition, here t
 	return x, nil
 }
 
-// members adds the other devices of the same btrfs: a mount names any of them.
+// members adds the other devices of the same btrfs, since a mount may name any of them.
 func (x *device) members(sys string) {
 	member, _ := filepath.Glob(filepath.Join(sys, "fs/btrfs/*/devices", x.names[0]))
 	for _, path := range member {
@@ -149,8 +148,7 @@ func (a *Agent) image(path string) (device, error) {
 	return x, nil
 }
 
-// byTag finds a device by its label or UUID: as udev says, or else by looking
-// at all devices with findfs(8).
+// byTag finds a device by label or UUID, through udev's links or else findfs(8).
 func (a *Agent) byTag(ctx context.Context, c *agents.Call, tag, value string) (string, error) {
 	link := filepath.Join("/dev/disk/by-"+strings.ToLower(tag), encode(value))
 	if _, err := os.Stat(link); err == nil {
@@ -173,8 +171,8 @@ func (a *Agent) byTag(ctx context.Context, c *agents.Call, tag, value string) (s
 	return "", fmt.Errorf("%s=%s: %w", tag, value, errNoDevice)
 }
 
-// encode writes a label as udev names its links: what is not a letter, a digit
-// or one of #+-.:=@_ as \xHH, see udev_util_encode_string(3).
+// encode escapes a label as udev does in its links: all but letters, digits and #+-.:=@_
+// become \xHH. See udev_util_encode_string(3).
 func encode(s string) string {
 	var b strings.Builder
 	for _, r := range s {
@@ -187,7 +185,7 @@ func encode(s string) string {
 	return b.String()
 }
 
-// is reports whether a mount is of this device, and not another resource's.
+// is reports whether a mount belongs to this device and not to another resource.
 func (x *device) is(d definition, m mount) bool {
 	trim := func(s string) string {
 		if t := strings.TrimRight(s, "/"); t != "" && !strings.HasSuffix(t, ":") {
@@ -205,7 +203,7 @@ func (x *device) is(d definition, m mount) bool {
 	case d.kind == memory:
 		return m.fstype == d.fstype && m.point == d.directory
 	case d.kind == bind:
-		// A directory of NFS may get a number of its own when it is first used.
+		// An NFS directory may get its own device number on first use.
 		return slices.Contains(x.names, m.part()) && (m.nfs() || slices.Contains(x.devs, m.dev))
 	}
 	return x.isDevice(d, m)
@@ -228,18 +226,16 @@ func (x *device) isDevice(d definition, m mount) bool {
 	return false
 }
 
-// occupied reports whether some device is mounted where the definition's should
-// be. Names of devices come and go and may mean another one after a path was
-// lost: what is there is not called stopped only for its name. Nor is what the last
-// start has mounted, whatever the kernel calls it.
+// occupied reports whether the directory has any device mounted on it, or the mount of the
+// last start. Device names can change, for example after a lost path, so a different name
+// does not prove that the resource is stopped.
 func (d *definition) occupied(m mount) bool {
 	return m.point == d.directory && (m.id == d.made || d.kind == storage && strings.HasPrefix(m.source, "/dev/"))
 }
 
-// alive reports whether the kernel still works on a filesystem of the device,
-// though it may be mounted nowhere any more: after a lazy unmount, below an
-// overlay, or in a namespace without a process. Drivers show each filesystem
-// in /sys/fs as long as it lives.
+// alive reports whether the kernel still uses a file system on the device, even without a
+// visible mount: after a lazy unmount, below an overlay, or in a namespace without
+// processes. Drivers list active file systems in /sys/fs.
 func (x *device) alive(sys string) bool {
 	for _, name := range x.names {
 		for _, pattern := range []string{"fs/*/" + name, "fs/btrfs/*/devices/" + name} {
@@ -251,8 +247,8 @@ func (x *device) alive(sys string) bool {
 	return false
 }
 
-// claimed reports whether anybody else holds the device for himself. It opens
-// it, which is not to be done on a node that may only look.
+// claimed reports whether the device is held exclusively. It opens the device, so monitors
+// and probes must not call it.
 func (x *device) claimed() bool {
 	if !x.block {
 		return false
@@ -264,7 +260,7 @@ func (x *device) claimed() bool {
 	return errors.Is(err, unix.EBUSY)
 }
 
-// program finds a program of the system.
+// program returns the path of the first of the named programs that is installed.
 func (a *Agent) program(names ...string) (string, error) {
 	for _, name := range names {
 		for _, dir := range a.Path {

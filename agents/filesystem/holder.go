@@ -21,7 +21,7 @@ import (
 // holder is a process that keeps a mount busy.
 type holder struct {
 	process.Process
-	by        string // what it holds, for people
+	by        string // how it holds the mount, for messages
 	protected bool   // never to be killed
 }
 
@@ -37,25 +37,25 @@ func (h holder) String() string {
 	return s
 }
 
-// search tells which processes hold one of some mounts.
+// search finds the processes that hold a set of mounts.
 type search struct {
 	proc   string
-	ids    map[int]bool    // mounts that are to go
-	known  map[int]bool    // all mounts that are mounted anywhere
-	points []string        // where the mounts are, as this process or others see it
-	devs   map[string]bool // devices that are to be free: a file of theirs is held whatever mount it was opened by
-	near   map[string]bool // devices of ids: what is mapped from them is looked at closer
-	// detached asks for files by device alone, for what is mounted nowhere any
-	// more. It asks the filesystem of every open file, which may hang.
+	ids    map[int]bool    // the mounts to remove
+	known  map[int]bool    // all visible mounts
+	points []string        // their mount points, in any namespace
+	devs   map[string]bool // devices to free: any open file on them counts, through any mount
+	near   map[string]bool // devices of ids: files mapped from them need a closer check
+	// detached matches files by device alone, for a file system without a visible mount. It
+	// stats every open file, which may hang.
 	detached bool
-	btrfs    string // its UUID: there files tell another device
-	// dwellers are namespaces all of whose processes count.
-	dwellers map[string]bool
+	btrfs    string // UUID; files on btrfs report a different device
+	// locked lists the namespaces in which every process counts as a holder.
+	locked map[string]bool
 
 	sockets map[string]map[string]string // bound in one of the mounts, by network namespace: inode, path
 }
 
-// holders looks through the table of processes.
+// holders scans the process table.
 func (s *search) holders() ([]holder, error) {
 	list, err := process.List()
 	if err != nil {
@@ -75,8 +75,8 @@ func (s *search) holders() ([]holder, error) {
 	return found, nil
 }
 
-// protected are those that a stop never kills: itself, those it descends from,
-// the first process, and a daemon that another program's test works beside.
+// protected returns the processes that a stop never kills: this one, its ancestors, PID 1,
+// and any havend (in case another program is testing the agent).
 func protected(list []process.Process) map[int]bool {
 	parents := map[int]int{}
 	for _, p := range list {
@@ -94,12 +94,12 @@ func protected(list []process.Process) map[int]bool {
 	return keep
 }
 
-// held says what a process holds; empty: nothing, or it has ended. Kernel threads
-// hold nothing that is shown here.
+// held describes how a process holds a mount; empty if it does not, has exited or is a
+// kernel thread.
 func (s *search) held(pid int) string {
 	dir := filepath.Join(s.proc, strconv.Itoa(pid))
-	if len(s.dwellers) > 0 {
-		if ns, err := os.Readlink(filepath.Join(dir, "ns/mnt")); err == nil && s.dwellers[ns] {
+	if len(s.locked) > 0 {
+		if ns, err := os.Readlink(filepath.Join(dir, "ns/mnt")); err == nil && s.locked[ns] {
 			return "lives in a mount namespace that it is locked in"
 		}
 	}
@@ -115,9 +115,8 @@ func (s *search) held(pid int) string {
 	return s.maps(dir)
 }
 
-// through reports whether one of /proc's links leads into a mount that is to go.
-// The text of the link keeps us from touching what is certainly elsewhere, for
-// the filesystem there may hang; the number of the mount decides.
+// through reports whether a /proc link leads into one of the mounts. It filters by path
+// first, to avoid other file systems that may hang; the mount ID then decides.
 func (s *search) through(link, text string) bool {
 	if s.detached {
 		return strings.HasPrefix(text, "/") && s.on(link)
@@ -127,13 +126,13 @@ func (s *search) through(link, text string) bool {
 	}
 	fd, err := unix.Open(link, unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return errors.Is(err, unix.EPERM) // map_files is for root alone: the text has to do
+		return errors.Is(err, unix.EPERM) // map_files needs root: rely on the path
 	}
 	defer unix.Close(fd)
 	return s.ids[mountOf(fmt.Sprintf("%s/thread-self/fdinfo/%d", s.proc, fd))]
 }
 
-// mountOf reads the number of the mount that a file was opened by; 0: unknown.
+// mountOf returns the mount ID of an open file; 0 if unknown.
 func mountOf(fdinfo string) int {
 	b, err := os.ReadFile(fdinfo)
 	if err != nil {
@@ -151,7 +150,7 @@ func mountOf(fdinfo string) int {
 	return id
 }
 
-// on reports whether a file is on the device that is to be free.
+// on reports whether a file is on the device to free.
 func (s *search) on(link string) bool {
 	var st unix.Stat_t
 	if unix.Stat(link, &st) == nil && s.devs[number(st.Dev)] {
@@ -161,21 +160,21 @@ func (s *search) on(link string) bool {
 	if s.btrfs == "" || unix.Statfs(link, &sf) != nil || sf.Type != unix.BTRFS_SUPER_MAGIC {
 		return false
 	}
-	// The halves of the UUID folded, with the subvolume in the lower word.
+	// The fsid is the XOR of the UUID's halves, with the subvolume in the lower word.
 	id, err := hex.DecodeString(strings.ReplaceAll(s.btrfs, "-", ""))
 	return err == nil && len(id) == 16 && uint32(sf.Fsid.Val[0]) == binary.BigEndian.Uint32(id)^binary.BigEndian.Uint32(id[8:])
 }
 
 func number(dev uint64) string { return fmt.Sprintf("%d:%d", unix.Major(dev), unix.Minor(dev)) }
 
-// files looks through the open files of a process.
+// files checks the open files of a process.
 func (s *search) files(dir string) string {
 	d, err := os.Open(filepath.Join(dir, "fd"))
 	if err != nil {
 		return ""
 	}
 	defer d.Close()
-	names, _ := d.Readdirnames(-1) // as far as it could be read
+	names, _ := d.Readdirnames(-1) // a partial list will do
 	for _, fd := range names {
 		link := filepath.Join(dir, "fd", fd)
 		text, err := os.Readlink(link)
@@ -195,7 +194,7 @@ func (s *search) files(dir string) string {
 		case s.ids[id]:
 			return "has open " + text
 		case len(s.devs) > 0 && (s.detached || id != 0 && !s.known[id]):
-			// Opened by a mount that is mounted nowhere any more.
+			// Opened through a detached mount.
 			if s.on(link) {
 				return "has open " + text + ", whose mount is detached"
 			}
@@ -204,8 +203,8 @@ func (s *search) files(dir string) string {
 	return ""
 }
 
-// bound are the sockets of a network namespace whose names are in one of the
-// mounts: they hold it though no file of it is open.
+// bound returns a network namespace's unix sockets with a path in one of the mounts. They
+// keep it busy without an open file.
 func (s *search) bound(dir string) map[string]string {
 	ns, err := os.Readlink(filepath.Join(dir, "ns/net"))
 	if err != nil {
@@ -234,8 +233,7 @@ func (s *search) bound(dir string) map[string]string {
 	return m
 }
 
-// maps looks through what a process has mapped into its memory, by which it
-// holds files that it has closed.
+// maps checks a process's memory mappings, which hold files even after they are closed.
 func (s *search) maps(dir string) string {
 	f, err := os.Open(filepath.Join(dir, "maps"))
 	if err != nil {
@@ -277,8 +275,7 @@ func trimZeros(r string) string {
 	return fmt.Sprintf("%x-%x", a, b)
 }
 
-// kernel says what the kernel itself holds below some directories: no signal
-// helps against that.
+// kernel lists the kernel's own uses of files below the mount points. No signal frees those.
 func (a *Agent) kernel(points []string, views []view) []string {
 	inside := func(path string) bool {
 		return slices.ContainsFunc(points, func(point string) bool { return within(path, point) })
@@ -322,7 +319,7 @@ func (a *Agent) kernel(points []string, views []view) []string {
 	return found
 }
 
-// firstWords are the first words of a file's lines, without the escapes of /proc.
+// firstWords returns the unescaped paths that begin the lines of a /proc file.
 func firstWords(path string) []string {
 	b, err := os.ReadFile(path)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"haven/process"
 )
 
-// Monitor looks whether it is mounted as the definition says, and where the
-// definition asks for it, whether it can be read and written.
+// Monitor checks that the mount matches the definition and, depending on the check
+// parameter, that it is readable and writable.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	d, err := a.definition(c)
 	if err != nil {
@@ -45,7 +45,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("something else is mounted than %s: %s", d.device, on[i])
 	}
 	if d.kind == storage {
-		// Not here is not enough: another node may mount it when this one says so.
+		// The device must be unused everywhere on this node: after Stopped, another node may mount it.
 		in, err := a.inUse(d, x)
 		if err != nil {
 			return agents.Fail("monitor: %w", err)
@@ -60,7 +60,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Stopped}
 }
 
-// verdict looks at the mount in the table.
+// verdict checks the mount's entry in the mount table.
 func (a *Agent) verdict(d definition, x device, t table) agents.Report {
 	on := t.at(d.directory)
 	i := len(on) - 1
@@ -73,7 +73,7 @@ func (a *Agent) verdict(d definition, x device, t table) agents.Report {
 	if top, ok := t.covering(d.directory); ok && top.id != m.id {
 		return agents.Fail("%s is mounted on %s, but hidden by %s", d.device, d.directory, top)
 	}
-	// One that was renamed since the start is still the right one.
+	// A subvolume that was renamed since the start is still the right one.
 	if sub := d.subvolume(); m.fstype == "btrfs" && sub != "" && sub != m.root && m.id != d.made {
 		return agents.Fail("%s has its %s mounted on %s, not %s", d.device, m.root, d.directory, sub)
 	}
@@ -89,11 +89,11 @@ func (a *Agent) verdict(d definition, x device, t table) agents.Report {
 	return agents.Report{Outcome: agents.Running}
 }
 
-// statusFile is what a monitor writes.
+// statusFile is the test file for check = writable.
 const statusFile = ".haven-check"
 
-// use reads and writes by programs: a call that hangs in the kernel would be
-// one of this daemon's own threads otherwise.
+// use tests reading and writing. It runs programs, so that hung I/O does not block a thread
+// of the daemon.
 func (a *Agent) use(ctx context.Context, c *agents.Call, d definition, x device) error {
 	type step struct {
 		what, program string
@@ -101,7 +101,7 @@ func (a *Agent) use(ctx context.Context, c *agents.Call, d definition, x device)
 	}
 	var steps []step
 	if x.block {
-		// The device itself: what was read of its directories is in memory.
+		// Read the device itself, because directories are cached.
 		steps = append(steps, step{"read the device " + x.path, "dd", []string{"if=" + x.path, "of=/dev/null", "bs=4096", "count=1", "iflag=direct", "status=none"}})
 	}
 	if d.kind == network {
@@ -130,8 +130,8 @@ func (a *Agent) use(ctx context.Context, c *agents.Call, d definition, x device)
 	return nil
 }
 
-// Wait returns when the directory no longer shows what is mounted on it now.
-// The kernel wakes it, see proc_pid_mounts(5).
+// Wait returns when the current mount is unmounted or hidden. See proc_pid_mounts(5) for the
+// notification.
 func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 	d, err := a.definition(c)
 	if err != nil {
@@ -154,7 +154,7 @@ func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 		case !ok || top.point != dir:
 			return nil // unmounted
 		case first == 0:
-			// Already hidden, or unmounted and something else mounted, since it was found well?
+			// It may have been hidden or replaced since the last monitor.
 			x, err := a.find(ctx, c, d, here.mounts)
 			if err != nil {
 				return err
@@ -173,11 +173,11 @@ func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 	}
 }
 
-// mountChanges tells of changes of the mount table.
+// mountChanges watches the mount table.
 type mountChanges struct{ file, wake int }
 
 func watchMounts(proc string) (*mountChanges, error) {
-	// Of the process and not of a thread, which may end before.
+	// Use the process's file, because a thread may exit.
 	file, err := unix.Open(proc+"/self/mountinfo", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("watch mounts: %w", err)
@@ -195,9 +195,8 @@ func (w *mountChanges) close() {
 	unix.Close(w.wake)
 }
 
-// often is the least time between two looks: on a machine that runs containers
-// the table changes all the time.
-const often = 100 * time.Millisecond
+// minInterval rate-limits the checks: on a container host the mount table changes constantly.
+const minInterval = 100 * time.Millisecond
 
 // wait waits for the next change, or for the context to end.
 func (w *mountChanges) wait(ctx context.Context) error {
@@ -208,7 +207,7 @@ func (w *mountChanges) wait(ctx context.Context) error {
 	})
 	defer func() {
 		if !stop() {
-			<-woken // before the descriptor is closed, whose number may be another's then
+			<-woken // wait before the descriptor is closed and reused
 		}
 	}()
 	fds := []unix.PollFd{{Fd: int32(w.file), Events: unix.POLLPRI}, {Fd: int32(w.wake), Events: unix.POLLIN}}
@@ -223,7 +222,7 @@ func (w *mountChanges) wait(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("watch mounts: %w", err)
 		}
-		_ = process.Pause(ctx, often)
+		_ = process.Pause(ctx, minInterval)
 		return ctx.Err()
 	}
 }

@@ -11,9 +11,9 @@ import (
 // mount is one line of /proc/PID/mountinfo, see proc_pid_mountinfo(5).
 type mount struct {
 	id, parent int
-	dev        string // major:minor; that of btrfs and of what has no device is 0:n
-	root       string // what of the filesystem is mounted
-	point      string // where
+	dev        string // major:minor; 0:n for btrfs and mounts without a device
+	root       string // the mounted path within the file system
+	point      string
 	options    string // of this mount
 	fstype     string
 	source     string
@@ -27,20 +27,19 @@ func (m mount) String() string {
 	return fmt.Sprintf("%s (its %s) on %s", m.source, m.root, m.point)
 }
 
-// share is the //server/share of a CIFS mount. What of it is mounted is the root:
-// all mounts of a share show the source that the first of them was given, with its
-// subdirectory. Only where the directories above are closed to this node the
-// source alone tells, and the root is /.
+// share returns the //server/share of a CIFS mount. All mounts of a share show the source of
+// the first one, including its subdirectory, so root identifies the mounted part. Only if
+// this node cannot access the parent directories is root / and the source exact.
 func (m mount) share() string {
 	words := strings.SplitN(m.source, "/", 5)
 	return strings.Join(words[:min(len(words), 4)], "/")
 }
 
-// nfs reports whether the source, and not the root, says what of the filesystem is
-// mounted. The root that the kernel shows for NFS is always /.
+// nfs reports whether this is an NFS mount. Its root is always /, and the source identifies
+// the mounted part.
 func (m mount) nfs() bool { return m.fstype == "nfs" || m.fstype == "nfs4" }
 
-// part is what of the filesystem is mounted; of NFS with the server.
+// part returns the mounted path within the file system; for NFS it includes the server.
 func (m mount) part() string {
 	if m.nfs() {
 		return strings.TrimRight(m.source, "/")
@@ -48,8 +47,7 @@ func (m mount) part() string {
 	return m.root
 }
 
-// table are the mounts that one process sees, in the order of the file, which
-// is the order they were made in.
+// table lists the mounts that one process sees, oldest first.
 type table []mount
 
 // parseTable reads a mountinfo file.
@@ -87,8 +85,7 @@ func parseMount(line string) (mount, error) {
 	}, nil
 }
 
-// unescape turns the octal escapes of /proc, such as \040 for a blank, into
-// what they stand for.
+// unescape decodes the octal escapes of /proc, such as \040 for a space.
 func unescape(s string) string {
 	if !strings.Contains(s, `\`) {
 		return s
@@ -107,7 +104,7 @@ func unescape(s string) string {
 	return string(b)
 }
 
-// has reports whether a list of options has one.
+// has reports whether a comma-separated list contains an option.
 func has(options, one string) bool {
 	return slices.Contains(strings.Split(options, ","), one)
 }
@@ -117,8 +114,7 @@ func within(path, dir string) bool {
 	return path == dir || dir == "/" || strings.HasPrefix(path, dir+"/")
 }
 
-// covering is the mount that a path without symbolic links leads to: it may be
-// hidden from those that were mounted there before.
+// covering returns the topmost mount that contains a path. The path must have no symbolic links.
 func (t table) covering(path string) (mount, bool) {
 	var at mount
 	found := false
@@ -131,7 +127,7 @@ func (t table) covering(path string) (mount, bool) {
 		return mount{}, false
 	}
 	follow := func(point string) {
-		for range t { // no chain is longer than the table, whatever is in it
+		for range t { // bounded, in case the table has a cycle
 			i := slices.IndexFunc(t, func(m mount) bool { return m.parent == at.id && m.id != at.id && m.point == point })
 			if i < 0 {
 				return
@@ -148,7 +144,8 @@ func (t table) covering(path string) (mount, bool) {
 	return at, true
 }
 
-// location is what part of which filesystem a path without symbolic links is.
+// location returns the device and the path within its file system, for a path without
+// symbolic links.
 func (t table) location(path string) (dev, part string, ok bool) {
 	m, ok := t.covering(path)
 	if !ok {
@@ -165,7 +162,7 @@ func (t table) location(path string) (dev, part string, ok bool) {
 	return m.dev, part, true
 }
 
-// at are the mounts on a directory, the newest last.
+// at returns the mounts on a directory, newest last.
 func (t table) at(dir string) table {
 	var list table
 	for _, m := range t {
@@ -176,8 +173,7 @@ func (t table) at(dir string) table {
 	return list
 }
 
-// trees are the given mounts and everything that is mounted on and below them,
-// in the order in which they can be unmounted.
+// trees returns the given mounts and all mounts on or below them, in unmount order.
 func (t table) trees(roots []mount) table {
 	children := map[int][]mount{}
 	for _, m := range t {

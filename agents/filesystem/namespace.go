@@ -14,14 +14,14 @@ import (
 	"haven/process"
 )
 
-// view is what one mount namespace has mounted, see mount_namespaces(7).
+// view is the mount table of one namespace; see mount_namespaces(7).
 type view struct {
 	name   string // such as mnt:[4026531841]
-	pid    int    // a process in it; 0: this one's own
+	pid    int    // a process in it; 0 for this process's namespace
 	mounts table
 }
 
-// where is the place of a mount, for people.
+// where describes a mount's location for messages.
 func (v view) where(m mount) string {
 	if v.pid == 0 {
 		return m.point
@@ -33,8 +33,7 @@ func (v view) where(m mount) string {
 	return fmt.Sprintf("%s in the mount namespace of process %s", m.point, who)
 }
 
-// own is what this process sees. It is that of the thread: the first thread of
-// a daemon could be elsewhere.
+// own returns the calling thread's view. The daemon's main thread could be in another namespace.
 func (a *Agent) own() (view, error) {
 	b, err := os.ReadFile(filepath.Join(a.Proc, "thread-self/mountinfo"))
 	if err != nil {
@@ -51,9 +50,8 @@ func (a *Agent) own() (view, error) {
 	return view{name: name, mounts: t}, nil
 }
 
-// views are all mount namespaces with a process in them, the own one first.
-// A process that has changed its root sees less of its namespace: then there is
-// a view for each root.
+// views returns all mount namespaces that have a process, this one first. A chrooted process
+// sees only part of its namespace, so there is a view for each root.
 func (a *Agent) views() ([]view, error) {
 	own, err := a.own()
 	if err != nil {
@@ -94,20 +92,20 @@ func (a *Agent) views() ([]view, error) {
 	return views, nil
 }
 
-// unmountIn unmounts in another mount namespace. No program is run there: it
-// would be that namespace's own. The call has no deadline: one that hangs may
-// still complete, so it must not be given up.
+// unmountIn unmounts in another mount namespace. It uses the system call, because a program
+// would come from that namespace. It has no deadline: a hung unmount may still complete, so
+// it must not be abandoned.
 func (a *Agent) unmountIn(v view, m mount) error {
 	ns, err := os.Open(filepath.Join(a.Proc, strconv.Itoa(v.pid), "ns/mnt"))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil // ended: looked at again
+		return nil // the process exited; the caller checks again
 	}
 	if err != nil {
 		return err
 	}
 	defer ns.Close()
 	if link, err := os.Readlink(fmt.Sprintf("%s/%d/ns/mnt", a.Proc, v.pid)); err != nil || link != v.name {
-		return nil // the number is another's by now
+		return nil // the PID was reused
 	}
 	return onThread(func() error {
 		if err := unix.Unshare(unix.CLONE_FS); err != nil {
@@ -120,8 +118,8 @@ func (a *Agent) unmountIn(v view, m mount) error {
 	})
 }
 
-// onThread runs f on a thread that ends afterwards. It is never the first one,
-// by which /proc/self shows the whole process.
+// onThread runs f on a disposable thread. It avoids the main thread, which represents the
+// process in /proc/self.
 func onThread(f func() error) error {
 	done := make(chan error, 1)
 	go func() {

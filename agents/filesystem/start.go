@@ -13,8 +13,8 @@ import (
 	"haven/process"
 )
 
-// Start mounts. What is mounted already, as the definition says, is left alone;
-// a device that is in use in another place is refused.
+// Start mounts the file system, unless it is already mounted as defined. It refuses a device
+// that is in use elsewhere on this node.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	d, err := read(c.Resource)
 	if err != nil {
@@ -40,7 +40,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	}
 	if d.kind == storage {
 		if in, err := a.inUse(d, x); err != nil || in != "" {
-			return agents.Fail("start: not mounted on %s: %w", d.directory, errors.Join(err, words(in)))
+			return agents.Fail("start: not mounted on %s: %w", d.directory, errors.Join(err, asError(in)))
 		}
 	}
 	if err := a.directory(d); err != nil {
@@ -65,7 +65,7 @@ func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x devic
 	if len(d.options) > 0 {
 		args = append(args, "-o", strings.Join(d.options, ","))
 	}
-	// Lasting: file systems in user space leave a process that serves them.
+	// Lasting: a FUSE mount leaves its server process running.
 	out, err := c.Runner.Run(ctx, process.Command{Path: mountProgram, Args: append(args, x.path, d.directory), Lasting: true})
 	switch {
 	case err != nil:
@@ -89,17 +89,16 @@ func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x devic
 	return a.verdict(d, x, here.mounts)
 }
 
-// words makes an error of a text; none of an empty one.
-func words(s string) error {
+// asError converts text to an error; nil if it is empty.
+func asError(s string) error {
 	if s == "" {
 		return nil
 	}
 	return errors.New(s)
 }
 
-// canonical is a directory without symbolic links, as mounts are listed. The
-// file system is only asked where the list does not know the directory: what
-// is mounted on it may hang.
+// canonical resolves symbolic links in dir, to match the mount table. It does not access a
+// directory that the table lists, because that mount may hang.
 func canonical(dir string, t table) string {
 	if len(t.at(dir)) > 0 {
 		return dir
@@ -113,8 +112,8 @@ func canonical(dir string, t table) string {
 	return dir
 }
 
-// directory makes the mount point. A parent that is missing is most likely what
-// should have been mounted before.
+// directory creates the mount point, but not its parent: a missing parent usually means a
+// missing earlier mount.
 func (a *Agent) directory(d definition) error {
 	info, err := os.Stat(d.directory)
 	if errors.Is(err, os.ErrNotExist) {
@@ -134,7 +133,7 @@ func (a *Agent) directory(d definition) error {
 	return nil
 }
 
-// inUse says where a device is in use on this node; empty: nowhere.
+// inUse describes where a device is in use on this node; empty if it is not.
 func (a *Agent) inUse(d definition, x device) (string, error) {
 	views, err := a.views()
 	if err != nil {
@@ -153,10 +152,9 @@ func (a *Agent) inUse(d definition, x device) (string, error) {
 	return "", nil
 }
 
-// fsck checks ext2, ext3 and ext4. e2fsck -p plays the journal back and is done
-// where that is all there is to do; it checks in full what the kernel has found
-// errors in, or what its own settings want checked again. xfs and btrfs are
-// mended by mounting them, and network file systems by their server.
+// fsck checks ext2, ext3 and ext4. e2fsck -p replays the journal, and runs a full check only
+// if the kernel found errors or a periodic check is due. xfs and btrfs recover when mounted,
+// and network file systems on their server.
 func (a *Agent) fsck(ctx context.Context, c *agents.Call, d *definition, x device) error {
 	if d.kind != storage || !filepath.IsAbs(x.path) {
 		return nil
@@ -199,7 +197,7 @@ func (a *Agent) e2fsck(ctx context.Context, c *agents.Call, d *definition, x dev
 	switch {
 	case err != nil:
 		return fmt.Errorf("check %s (e2fsck -p; a longer start_timeout lets it finish): %w", x.path, err)
-	case out.Exit&^3 != 0: // 1: errors were mended, 2: the machine should be rebooted, which is meant for a mounted root
+	case out.Exit&^3 != 0: // 1: errors fixed; 2: reboot advised, which only matters for a mounted root
 		return fmt.Errorf("check %s: e2fsck -p could not mend it (exit code %d): run e2fsck -f %s by hand, then cleanup: %s", x.path, out.Exit, x.path, out.Tail())
 	case out.Exit != 0:
 		c.Log.Warn("file system had errors, which e2fsck has mended", "group", c.Group, "resource", c.Resource.Name, "device", x.path, "output", out.Tail())
@@ -220,7 +218,7 @@ func (a *Agent) fstype(ctx context.Context, c *agents.Call, x device) (string, e
 	return strings.TrimSpace(out.Stdout), nil
 }
 
-// hint explains what mount(8) says in few words.
+// hint explains terse errors of mount(8).
 func hint(output string) string {
 	output = strings.ToLower(output)
 	switch {

@@ -16,9 +16,8 @@ import (
 	"haven/process"
 )
 
-// Stop unmounts, with everything mounted on and below. Where a mount is busy the
-// processes that hold it get SIGTERM, and after stop_wait SIGKILL, until it can
-// be unmounted or the context ends.
+// Stop unmounts the file system and all mounts on or below it. Processes that keep it busy
+// get SIGTERM, and SIGKILL after stop_wait, until the unmount succeeds or the context ends.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	d, err := a.definition(c)
 	if err != nil {
@@ -33,7 +32,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Fail("stop: %w", err)
 	}
-	s := stopper{agent: a, call: c, def: d, device: x, since: time.Now(), told: map[process.ID]syscall.Signal{}}
+	s := stopper{agent: a, call: c, def: d, device: x, since: time.Now(), signalled: map[process.ID]syscall.Signal{}}
 	for wait := 10 * time.Millisecond; ; wait = min(2*wait, time.Second) {
 		done, err := s.unmount(ctx)
 		switch {
@@ -45,33 +44,32 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 		case err != nil:
 			s.last = err
 		}
-		if err := s.press(ctx, wait); err != nil {
+		if err := s.signalHolders(ctx, wait); err != nil {
 			return agents.Fail("stop: %w", err)
 		}
 	}
 }
 
-// stopper is one stop.
+// stopper is the state of one Stop call.
 type stopper struct {
-	agent  *Agent
-	call   *agents.Call
-	def    definition
-	device device
-	since  time.Time
-	told   map[process.ID]syscall.Signal // who was sent what
+	agent     *Agent
+	call      *agents.Call
+	def       definition
+	device    device
+	since     time.Time
+	signalled map[process.ID]syscall.Signal // the last signal sent to each process
 
 	worked  bool // something has been unmounted
 	views   []view
-	left    table           // of all namespaces
-	places  []string        // where left is, for people
-	locked  map[string]bool // namespaces that nothing can be unmounted in
+	left    table           // remaining mounts, in all namespaces
+	places  []string        // their locations, for messages
+	locked  map[string]bool // namespaces that do not allow unmounting
 	holders []holder        // as last seen
-	last    error           // what umount last said
+	last    error           // the last unmount error
 }
 
-// look finds what is to be unmounted, in the order in which it can be: first
-// here, then in other namespaces.
-func (s *stopper) look() (jobs []job, err error) {
+// findMounts returns the mounts to remove, in unmount order: this namespace first, then the others.
+func (s *stopper) findMounts() (jobs []job, err error) {
 	if s.def.kind == storage {
 		s.views, err = s.agent.views()
 	} else {
@@ -104,13 +102,13 @@ type job struct {
 	mount
 }
 
-// unmount unmounts what it can. It is done when nothing is left, and nothing of
-// the file system is alive.
+// unmount tries each mount once. done is true when none is left and the kernel has released
+// the file system.
 func (s *stopper) unmount(ctx context.Context) (done bool, err error) {
 	s.locked = map[string]bool{}
 	tried := map[int]bool{}
 	for {
-		jobs, err := s.look()
+		jobs, err := s.findMounts()
 		if err != nil {
 			return false, err
 		}
@@ -125,7 +123,7 @@ func (s *stopper) unmount(ctx context.Context) (done bool, err error) {
 		tried[j.id] = true
 		if err := s.one(ctx, j); err != nil {
 			s.last = err
-			// Nothing that it is mounted on can go now.
+			// Its parent mounts cannot be unmounted either.
 			for up := j.parent; ; {
 				k := slices.IndexFunc(j.view.mounts, func(m mount) bool { return m.id == up && m.id != m.parent })
 				if k < 0 {
@@ -153,7 +151,7 @@ func (s *stopper) one(ctx context.Context, j job) error {
 	if j.view.pid != 0 {
 		err := s.agent.unmountIn(j.view, j.mount)
 		if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EPERM) {
-			s.locked[j.view.name] = true // it was handed to a user namespace, whose processes have to go
+			s.locked[j.view.name] = true // locked by a user namespace, whose processes must exit
 		}
 		if err != nil {
 			return fmt.Errorf("unmount %s: %w", j.view.where(j.mount), err)
@@ -166,10 +164,10 @@ func (s *stopper) one(ctx context.Context, j job) error {
 	}
 	var args []string
 	if s.def.kind == network || j.nfs() {
-		args = append(args, "-c") // whose server does not answer cannot be looked at
+		args = append(args, "-c") // do not access the path: the server may be down
 	}
 	if s.def.kind == network && time.Since(s.since) >= s.def.stopWait {
-		args = append(args, "-f") // give up what the server was asked for
+		args = append(args, "-f") // abort pending requests
 	}
 	out, err := s.call.Runner.Run(ctx, process.Command{Path: umount, Args: append(args, j.point)})
 	if err != nil {
@@ -181,8 +179,7 @@ func (s *stopper) one(ctx context.Context, j job) error {
 	return nil
 }
 
-// free reports whether the kernel has let go of a file system that is mounted
-// nowhere any more.
+// free reports whether the kernel has released the unmounted file system.
 func (s *stopper) free() (bool, error) {
 	if s.def.kind != storage || len(s.device.others) > 0 {
 		return true, nil
@@ -194,10 +191,10 @@ func (s *stopper) free() (bool, error) {
 	return true, nil
 }
 
-// press makes those who hold a mount let go, and waits for them or for a while.
-func (s *stopper) press(ctx context.Context, wait time.Duration) error {
+// signalHolders signals the processes that hold a mount, and waits a limited time for them to exit.
+func (s *stopper) signalHolders(ctx context.Context, wait time.Duration) error {
 	find := search{proc: s.agent.Proc, ids: map[int]bool{}, known: map[int]bool{}, devs: map[string]bool{}, near: map[string]bool{},
-		dwellers: s.locked, detached: len(s.left) == 0, btrfs: s.device.btrfs}
+		locked: s.locked, detached: len(s.left) == 0, btrfs: s.device.btrfs}
 	for _, v := range s.views {
 		for _, m := range v.mounts {
 			find.known[m.id] = true
@@ -225,18 +222,18 @@ func (s *stopper) press(ctx context.Context, wait time.Duration) error {
 		if h.protected || !s.def.kill {
 			continue
 		}
-		if s.told[h.ID] != sig {
+		if s.signalled[h.ID] != sig {
 			s.call.Log.Warn("a process keeps a file system from being unmounted", "group", s.call.Group, "resource", s.call.Resource.Name,
 				"process", h.String(), "signal", sig.String())
 			if err := h.Signal(sig); err != nil {
 				return err
 			}
-			s.told[h.ID] = sig
+			s.signalled[h.ID] = sig
 		}
 		pressed = append(pressed, h.ID)
 	}
 	if len(pressed) == 0 {
-		_ = process.Pause(ctx, wait) // the caller sees that it has ended
+		_ = process.Pause(ctx, wait) // the caller checks the context
 		return nil
 	}
 	ended, cancel := context.WithDeadline(ctx, until)
@@ -252,7 +249,7 @@ func (s *stopper) press(ctx context.Context, wait time.Duration) error {
 // shown is how many holders a reason names.
 const shown = 5
 
-// failure says what is still mounted, and who holds it.
+// failure reports the remaining mounts and their holders.
 func (s *stopper) failure(ctx context.Context, err error) agents.Report {
 	if err == nil {
 		err = s.last
@@ -293,7 +290,7 @@ func (s *stopper) failure(ctx context.Context, err error) agents.Report {
 	return agents.Report{Outcome: agents.Failed, Reason: text}
 }
 
-// some are the first few of a list.
+// some joins the first few items of a list.
 func some(list []string) string {
 	if len(list) > shown {
 		return strings.Join(list[:shown], ", ") + fmt.Sprintf(" and %d more", len(list)-shown)

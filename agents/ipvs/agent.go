@@ -1,6 +1,5 @@
-// Package ipvs is the agent of a director: a word ipvs::NAME in a group's line
-// is what [ipvs.NAME] describes. It only says where the director is active;
-// package director keeps the table and checks the servers.
+// Package ipvs is the agent for ipvs::NAME, the director that [ipvs.NAME] describes. It only
+// selects the active node; package director maintains the table and checks the servers.
 package ipvs
 
 import (
@@ -13,18 +12,17 @@ import (
 	"haven/director/ipvs"
 )
 
-// Directors is what the agent drives: director.Directors.
+// Directors is the part of director.Directors that the agent uses.
 type Directors interface {
 	Start(ctx context.Context, group, resource string) (complaint string, err error)
 	Stop(ctx context.Context, group, resource string) error
 	Monitor(ctx context.Context, group, resource string, probe bool) (running bool, complaint string, err error)
 }
 
-// Timing is that of every kind of director.
+// Timing is the default timing of a director.
 var Timing = agents.Timing{Start: 20 * time.Second, Stop: 20 * time.Second, Monitor: 10 * time.Second, Interval: 10 * time.Second}
 
-// Agent is the agent. Without Directors, in a program that is not the daemon, it
-// only describes itself.
+// Agent activates directors. Outside the daemon Directors is nil, and all operations fail.
 type Agent struct{ Directors Directors }
 
 var (
@@ -44,7 +42,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 	}
 }
 
-// Check says what is wrong with the word.
+// Check requires the name of a director.
 func (*Agent) Check(r config.Resource) error {
 	if _, ok := r.DirectorName(); !ok {
 		return fmt.Errorf("%s takes one argument, the name of a director: ipvs::www for [ipvs.www]", r.Name)
@@ -52,11 +50,10 @@ func (*Agent) Check(r config.Resource) error {
 	return nil
 }
 
-// Lacks says that this node's kernel has no IPVS.
+// Lacks reports a kernel without IPVS.
 func (*Agent) Lacks(context.Context, *agents.Call) string { return ipvs.Lacks() }
 
-// Verify looks for programs and files that are not here, and for what would change
-// the table behind Haven's back.
+// Verify warns about missing programs and files, and about scripts that also change the IPVS table.
 func (*Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 	var texts []string
 	name, _ := g.Resources[i].DirectorName()
@@ -66,26 +63,26 @@ func (*Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 	return append(texts, agents.TableRewriters(g, i)...)
 }
 
-// Start makes this node the active one.
+// Start makes this node the active director.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	return Start(ctx, a.Directors, c)
 }
 
-// Stop makes it no longer that.
+// Stop deactivates the director on this node.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	return Stop(ctx, a.Directors, c)
 }
 
-// Monitor says whether it is, and brings the table back to what it ought to be.
+// Monitor reports whether the director is active here, and repairs its table.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	return Monitor(ctx, a.Directors, c)
 }
 
-// errNoDaemon is what an operation by hand gets.
+// errNoDaemon is the reason returned outside the daemon.
 const errNoDaemon = "only havend runs directors: `haven ipvs status` shows them, and `haven resource start` starts their group"
 
-// Start, Stop and Monitor are the operations of every kind of director. Whoever
-// tells of a failure names the operation and the resource.
+// Start activates a director of any kind. A failure's reason omits the operation and the
+// resource, which the caller adds.
 func Start(ctx context.Context, d Directors, c *agents.Call) agents.Report {
 	if d == nil {
 		return agents.Fail(errNoDaemon)
@@ -97,6 +94,7 @@ func Start(ctx context.Context, d Directors, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Running, Reason: complaint}
 }
 
+// Stop deactivates a director of any kind.
 func Stop(ctx context.Context, d Directors, c *agents.Call) agents.Report {
 	if d == nil {
 		return agents.Fail(errNoDaemon)
@@ -107,6 +105,7 @@ func Stop(ctx context.Context, d Directors, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Stopped}
 }
 
+// Monitor reports whether a director of any kind is active on this node.
 func Monitor(ctx context.Context, d Directors, c *agents.Call) agents.Report {
 	if d == nil {
 		return agents.Fail(errNoDaemon)

@@ -12,13 +12,12 @@ import (
 	"haven/config"
 )
 
-// Missing says which programs and files of a director this node has not. Without
-// a check's program all its servers are down, and that shows only once the node
-// has taken over. What cannot be looked at, by somebody who is not root, is
-// no reason to complain.
+// Missing returns a warning for each program or file of a director that this node lacks. A
+// missing check program marks all its servers down, which would only show after a failover.
+// Paths that an unprivileged caller cannot access are ignored.
 func Missing(d *config.Director) []string {
 	var texts []string
-	say := func(format string, args ...any) {
+	warn := func(format string, args ...any) {
 		if text := fmt.Sprintf(format, args...); !slices.Contains(texts, text) {
 			texts = append(texts, text)
 		}
@@ -28,7 +27,7 @@ func Missing(d *config.Director) []string {
 			return
 		}
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-			say("%s %s is not on this node: %s; put it on every node that may run the group", what, path, without)
+			warn("%s %s is not on this node: %s; put it on every node that may run the group", what, path, without)
 		}
 	}
 	program := func(argv []string, what, without string) {
@@ -37,7 +36,7 @@ func Missing(d *config.Director) []string {
 		}
 		file(argv[0], what, without)
 		if info, err := os.Stat(argv[0]); err == nil && (info.IsDir() || info.Mode()&0o111 == 0) {
-			say("%s %s is no program that can be run: %s; chmod 755 %[2]s", what, argv[0], without)
+			warn("%s %s is no program that can be run: %s; chmod 755 %[2]s", what, argv[0], without)
 		}
 	}
 	const down = "every server that it checks is down here"
@@ -55,7 +54,7 @@ func Missing(d *config.Director) []string {
 		if c.Type == config.CheckExec && c.User != "" {
 			var unknown user.UnknownUserError
 			if _, err := user.Lookup(c.User); errors.As(err, &unknown) {
-				say("there is no user %s on this node, as whom a check is to run: %s", c.User, down)
+				warn("there is no user %s on this node, as whom a check is to run: %s", c.User, down)
 			}
 		}
 	}

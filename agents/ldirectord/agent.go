@@ -1,7 +1,6 @@
-// Package ldirectord is the agent of a director that an ldirectord.cf describes:
-// a word ldirectord::FILE in a group's line, as under Heartbeat. The file is this
-// node's own and read in place; package director keeps the table and checks the
-// servers.
+// Package ldirectord is the agent for ldirectord::FILE, the directors that an ldirectord.cf
+// describes, as under Heartbeat. Each node reads its own copy of the file. Package director
+// maintains the table and checks the servers.
 package ldirectord
 
 import (
@@ -20,13 +19,13 @@ import (
 	table "haven/director/ipvs"
 )
 
-// Agent is the agent.
+// Agent activates the directors of an ldirectord.cf. Directors is nil outside the daemon.
 type Agent struct {
 	Directors ipvs.Directors
-	// Dir is where files are looked for: /etc/ha.d, or the directory of --heartbeat.
+	// Dir is searched for the files: /etc/ha.d, or the directory of --heartbeat.
 	Dir string
-	// Script finds a script named ldirectord in resource.d: it serves as under
-	// Heartbeat where there is no file for the native agent. Nil: there is none.
+	// Script finds a script named ldirectord in resource.d, which is used as under Heartbeat if
+	// the configuration file is missing. It may be nil.
 	Script func() (agents.Agent, bool)
 }
 
@@ -37,8 +36,8 @@ var (
 	_ agents.Verifier  = (*Agent)(nil)
 )
 
-// Metadata describes the agent. Its timing is that of a script, which may serve in
-// its place on some node.
+// Metadata describes the agent. It uses the timing of scripts, because some node may fall
+// back to one.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:    "ldirectord",
@@ -49,7 +48,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 	}
 }
 
-// File is the name of the file that a resource stands for.
+// File returns the file name as written in the definition; empty for the default.
 func File(r config.Resource) string {
 	if len(r.Args) > 0 {
 		return r.Args[0]
@@ -57,10 +56,10 @@ func File(r config.Resource) string {
 	return r.Params["file"]
 }
 
-// Path is where the resource's file is.
+// Path locates the resource's file. The error wraps fs.ErrNotExist if there is none.
 func (a *Agent) Path(r config.Resource) (string, error) { return ldirectord.Find(a.Dir, File(r)) }
 
-// Expected is where the resource's file is looked for first.
+// Expected returns the first path that is searched for the resource's file.
 func (a *Agent) Expected(r config.Resource) string {
 	name, dir := cmp.Or(File(r), ldirectord.DefaultName), cmp.Or(a.Dir, ldirectord.Dir)
 	if filepath.IsAbs(name) {
@@ -69,7 +68,7 @@ func (a *Agent) Expected(r config.Resource) string {
 	return filepath.Join(dir, name)
 }
 
-// Check says what is wrong with the word.
+// Check allows at most one argument.
 func (*Agent) Check(r config.Resource) error {
 	if len(r.Args) > 1 {
 		return fmt.Errorf("%s takes one argument, the name of a file: ldirectord::www.cf", r.Name)
@@ -77,37 +76,37 @@ func (*Agent) Check(r config.Resource) error {
 	return nil
 }
 
-// instead is the script that serves where there is no file.
-func (a *Agent) instead(r config.Resource) (agents.Agent, bool) {
+// fallback returns the script to use if the file is missing.
+func (a *Agent) fallback(r config.Resource) (agents.Agent, bool) {
 	if _, err := a.Path(r); !errors.Is(err, fs.ErrNotExist) || a.Script == nil {
 		return nil, false
 	}
 	return a.Script()
 }
 
-// Lacks says that this node has no such file.
+// Lacks reports a missing file, or a kernel without IPVS.
 func (a *Agent) Lacks(ctx context.Context, c *agents.Call) string {
-	if s, ok := a.instead(c.Resource); ok {
+	if s, ok := a.fallback(c.Resource); ok {
 		return agents.Lacks(ctx, s, c)
 	}
-	if _, err := a.Path(c.Resource); err != nil && !c.Brings(a.Expected(c.Resource)) {
+	if _, err := a.Path(c.Resource); err != nil && !c.MayProvide(a.Expected(c.Resource)) {
 		return err.Error()
 	}
 	return table.Lacks()
 }
 
-// Suits says what is wrong with this node's file.
+// Validate returns the errors in this node's file.
 func (a *Agent) Validate(r config.Resource) error {
 	path, err := a.Path(r)
 	if err != nil {
-		return nil // Lacks says it
+		return nil // Lacks reports it
 	}
 	_, err = ldirectord.Load(path, nil)
 	return err
 }
 
-// Verify has the warnings of the file, and looks for programs that are not here, and for
-// what would change the table behind Haven's back.
+// Verify returns the file's warnings. It also warns about missing programs, and about
+// scripts that change the IPVS table.
 func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
 	var texts []string
 	if path, err := a.Path(g.Resources[i]); err == nil {
@@ -132,27 +131,26 @@ func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
 	return texts
 }
 
-// Start makes this node the active one.
+// Start makes this node the active director.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
-	if s, ok := a.instead(c.Resource); ok {
+	if s, ok := a.fallback(c.Resource); ok {
 		return s.Start(ctx, c)
 	}
 	return ipvs.Start(ctx, a.Directors, c)
 }
 
-// Stop makes it no longer that. A file that has gone since the start has not taken
-// the director with it.
+// Stop deactivates the director, even if its file was removed after the start.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	report := ipvs.Stop(ctx, a.Directors, c)
-	if s, ok := a.instead(c.Resource); ok && (a.Directors == nil || report.Outcome == agents.Stopped) {
+	if s, ok := a.fallback(c.Resource); ok && (a.Directors == nil || report.Outcome == agents.Stopped) {
 		return s.Stop(ctx, c)
 	}
 	return report
 }
 
-// Monitor says whether it is.
+// Monitor reports whether the director is active here.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
-	s, ok := a.instead(c.Resource)
+	s, ok := a.fallback(c.Resource)
 	if !ok {
 		return ipvs.Monitor(ctx, a.Directors, c)
 	}

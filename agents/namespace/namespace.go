@@ -1,5 +1,5 @@
-// Package namespace lets tests change the network: it runs a test binary again
-// in a user and a network namespace of its own, for which no root is needed.
+// Package namespace lets tests change the network without root. It re-executes the test
+// binary in new user and network namespaces.
 package namespace
 
 import (
@@ -17,9 +17,8 @@ import (
 
 const inside = "HAVEN_TEST_NAMESPACE"
 
-// Main runs the tests in namespaces of their own, or where the machine does
-// not allow that without them; tests that need them then skip. Call it from
-// TestMain and exit with its result.
+// Main runs the tests in new namespaces. If the machine forbids that, it runs them directly,
+// and tests that call Need are skipped. Call it from TestMain and exit with its result.
 func Main(m *testing.M) int {
 	if os.Getenv(inside) != "" {
 		return m.Run()
@@ -50,7 +49,7 @@ func Main(m *testing.M) int {
 	return m.Run()
 }
 
-// Need skips the test where there are no namespaces.
+// Need skips the test if Main could not create namespaces.
 func Need(t testing.TB) {
 	t.Helper()
 	if os.Getenv(inside) == "" {
@@ -63,7 +62,7 @@ type Host struct {
 	work chan func()
 }
 
-// NewHost makes a namespace, gone at the end of the test.
+// NewHost creates a network namespace that lasts until the test ends.
 func NewHost(t testing.TB) *Host {
 	t.Helper()
 	h := &Host{work: make(chan func())}
@@ -89,8 +88,8 @@ func (h *Host) Do(f func()) {
 	<-done
 }
 
-// Connect joins the test's namespace and the host by a cable. Both ends are
-// up. Addresses are CIDR notations and go to the end they stand after.
+// Connect joins the test's namespace and the host with a veth pair and brings both ends up.
+// Addresses are in CIDR notation.
 func Connect(t testing.TB, name string, addresses []string, h *Host, peer string, peerAddresses []string) {
 	t.Helper()
 	var tid int
@@ -114,7 +113,7 @@ func Connect(t testing.TB, name string, addresses []string, h *Host, peer string
 	h.Do(func() { Configure(t, peer, peerAddresses) })
 }
 
-// Configure gives an interface addresses and takes it up.
+// Configure adds addresses to an interface and brings it up.
 func Configure(t testing.TB, name string, addresses []string) {
 	l, err := netlink.LinkByName(name)
 	if err != nil {

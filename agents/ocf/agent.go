@@ -29,17 +29,16 @@ var (
 type Agent struct {
 	Provider, Type string
 	tree           *Tree
-	wrapped        *wrapper // called by the name and with the arguments of heartbeat's own script
+	wrapped        *wrapper // set if named like one of Heartbeat's wrapper scripts
 }
 
 func (a *Agent) path() string { return filepath.Join(a.tree.root(), "resource.d", a.Provider, a.Type) }
 func (a *Agent) name() string { return scheme + a.Provider + ":" + a.Type }
 
-// key is how the tables of this package name it.
+// key returns the agent's key in this package's tables.
 func (a *Agent) key() string { return a.Provider + ":" + a.Type }
 
-// Metadata is what the agent says of itself. It runs the agent when that has
-// not been asked before.
+// Metadata returns the agent's own description. It runs the agent unless that is cached.
 func (a *Agent) Metadata(config.Resource) agents.Metadata {
 	m := agents.Metadata{
 		Name:      a.name(),
@@ -66,12 +65,12 @@ func (a *Agent) Metadata(config.Resource) agents.Metadata {
 	return m
 }
 
-// Timing is agents.ScriptTiming, raised to what the agent's meta-data suggests. For an
-// agent of the catalog that is what stands there, so that every node comes to
-// the same values, whatever version it has, and also where it has none.
+// timing returns agents.ScriptTiming, raised to the meta-data's suggestions. The catalog
+// takes precedence, so that all nodes get the same values whichever version they have, or
+// none.
 func (a *Agent) timing() agents.Timing {
 	if a.wrapped != nil {
-		return agents.ScriptTiming // as of the script, which other nodes may have
+		return agents.ScriptTiming // other nodes may still have the script
 	}
 	if t, ok := Timing(a.name()); ok {
 		return t
@@ -83,8 +82,8 @@ func (a *Agent) timing() agents.Timing {
 	return raise(m.hints())
 }
 
-// raise is the default timing where it is longer than the hints. The time
-// between monitors is the hint's, but not below a second.
+// raise returns the longer of each default timeout and its hint. The monitor interval is the
+// hint's, but at least one second.
 func raise(hints agents.Timing) agents.Timing {
 	d := agents.ScriptTiming
 	t := agents.Timing{Start: max(d.Start, hints.Start), Stop: max(d.Stop, hints.Stop), Monitor: max(d.Monitor, hints.Monitor), Interval: d.Interval}
@@ -94,14 +93,13 @@ func raise(hints agents.Timing) agents.Timing {
 	return t
 }
 
-// checkLevel is the parameter that says how closely a monitor is to look. Like
-// those for tracing it is the library's, and in no agent's meta-data.
+// checkLevel is the parameter for the monitor's depth. Like the trace parameters, it belongs
+// to the OCF shell library and appears in no meta-data.
 const checkLevel = "OCF_CHECK_LEVEL"
 
 var common = []string{checkLevel, "trace_ra", "trace_file", "trace_dir"}
 
-// params are the parameters of a definition, from the words after "::" and
-// from params.
+// params merges a definition's arguments after "::" and its params.
 func (a *Agent) params(r config.Resource) (map[string]string, error) {
 	if a.wrapped != nil {
 		return a.wrapped.params(r)
@@ -139,7 +137,7 @@ func (a *Agent) params(r config.Resource) (map[string]string, error) {
 	return all, nil
 }
 
-// firstParam is the parameter that an example is made with.
+// firstParam picks a parameter for the example in an error message.
 func (a *Agent) firstParam() string {
 	m, err := a.tree.Metadata(context.Background(), a.Provider, a.Type)
 	if err != nil {
@@ -158,7 +156,7 @@ func (a *Agent) firstParam() string {
 	return "parameter"
 }
 
-// Check refuses what is wrong with every version of the agent.
+// Check rejects definitions that are invalid for every version of the agent.
 func (a *Agent) Check(r config.Resource) error {
 	given, err := a.params(r)
 	if err != nil {
@@ -167,7 +165,7 @@ func (a *Agent) Check(r config.Resource) error {
 	return a.limits(given)
 }
 
-// Suits holds the parameters against the agent's meta-data, where there are any.
+// Validate checks the parameters against the agent's meta-data, if available.
 func (a *Agent) Validate(r config.Resource) error {
 	given, err := a.params(r)
 	if err != nil {
@@ -175,7 +173,7 @@ func (a *Agent) Validate(r config.Resource) error {
 	}
 	m, err := a.tree.Metadata(context.Background(), a.Provider, a.Type)
 	if err != nil {
-		return nil // Lacks says so: what cannot be known is no mistake
+		return nil // Lacks or Verify reports it
 	}
 	names := make([]string, len(m.Params))
 	for i, p := range m.Params {
@@ -210,7 +208,7 @@ func (a *Agent) Validate(r config.Resource) error {
 	return nil
 }
 
-// limits refuses what an agent can only do with Pacemaker.
+// limits rejects parameters that need Pacemaker.
 func (a *Agent) limits(given map[string]string) error {
 	switch {
 	case a.key() == "heartbeat:SAPInstance" && truth(given["IS_ERS"]):
@@ -221,17 +219,17 @@ func (a *Agent) limits(given map[string]string) error {
 	return nil
 }
 
-// Lacks says that the agent cannot be run. What it needs itself only it knows.
+// Lacks reports an agent that cannot be executed. The agent's own dependencies are not checked.
 func (a *Agent) Lacks(_ context.Context, c *agents.Call) string { return c.Program(a.path()) }
 
-// Verify warns of what is not an outright mistake.
+// Verify warns about address agents, unreadable meta-data and short timeouts.
 func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
 	r := g.Resources[i]
 	if instead := addresses[a.key()]; instead != "" && a.wrapped == nil {
 		return []string{fmt.Sprintf("%s: an address that an OCF agent has set stays on a node whose daemon has died or hangs, and another node sets it too; Haven's own goes with its kernel lifetime: %s", a.name(), instead)}
 	}
 	if _, why := process.Unfit(a.path()); why != "" {
-		return nil // Lacks says it
+		return nil // Lacks reports it
 	}
 	m, err := a.tree.Metadata(context.Background(), a.Provider, a.Type)
 	switch {
@@ -255,8 +253,8 @@ func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
 	return nil
 }
 
-// instance is OCF_RESOURCE_INSTANCE: agents name files, processes and devices
-// by it, so it is always the same for a resource, and no other's on this node.
+// instance returns OCF_RESOURCE_INSTANCE. Agents use it to name files, processes and
+// devices, so it must be stable, and unique on this node.
 func instance(c *agents.Call) string {
 	clean := func(s string) string {
 		return strings.Map(func(r rune) rune {
@@ -267,7 +265,7 @@ func instance(c *agents.Call) string {
 		}, s)
 	}
 	group, name := clean(c.Group), clean(c.Resource.Name)
-	id := name + "_" + group // the resource first: some agents cut it short
+	id := name + "_" + group // resource first: some agents truncate it
 	if group == c.Group && name == c.Resource.Name {
 		return id
 	}
@@ -275,15 +273,15 @@ func instance(c *agents.Call) string {
 	return id + "_" + hex.EncodeToString(sum[:4])
 }
 
-// reasonPrefix begins the lines in which an agent says why it failed.
+// reasonPrefix marks the output lines that explain a failure.
 const reasonPrefix = "ocf-exit-reason:"
 
-// presets are parameters whose default would call Pacemaker.
+// presets overrides parameters whose default would call Pacemaker.
 var presets = map[string]map[string]string{
 	"heartbeat:VirtualDomain": {"autoset_utilization_cpu": "false", "autoset_utilization_hv_memory": "false"},
 }
 
-// command is one call of the agent.
+// command builds the command and environment for an action.
 func (a *Agent) command(ctx context.Context, c *agents.Call, action string) (process.Command, error) {
 	given, err := a.params(c.Resource)
 	if err != nil {
@@ -293,7 +291,7 @@ func (a *Agent) command(ctx context.Context, c *agents.Call, action string) (pro
 	if err := makeState(state); err != nil {
 		return process.Command{}, err
 	}
-	host, _ := os.Hostname() // without one the variable is empty, as without Pacemaker
+	host, _ := os.Hostname() // empty on error, as without Pacemaker
 	env := []string{
 		"OCF_ROOT=" + a.tree.root(),
 		"OCF_RA_VERSION_MAJOR=1", "OCF_RA_VERSION_MINOR=1",
@@ -302,14 +300,14 @@ func (a *Agent) command(ctx context.Context, c *agents.Call, action string) (pro
 		"OCF_EXIT_REASON_PREFIX=" + reasonPrefix,
 		"OCF_RESKEY_CRM_meta_name=" + action,
 		"OCF_RESKEY_CRM_meta_on_node=" + host, "OCF_RESKEY_CRM_meta_on_node_uuid=" + host,
-		// HA_BIN and the rest are where the agents' own library knows them to be.
+		// The OCF shell library sets HA_BIN and the rest.
 		"HA_RSCTMP=" + state, "HA_VARRUN=/run", "HA_SBIN_DIR=/usr/sbin", "HA_debug=0",
 	}
 	if deadline, ok := ctx.Deadline(); ok {
 		env = append(env, "OCF_RESKEY_CRM_meta_timeout="+milliseconds(time.Until(deadline)))
 	}
 	if action == "monitor" {
-		interval := "0" // a probe: "not here" is no error
+		interval := "0" // marks a probe, for which "not running" is not an error
 		if !c.Probe {
 			interval = milliseconds(a.interval(c.Resource))
 		}
@@ -339,21 +337,20 @@ func (a *Agent) interval(r config.Resource) time.Duration {
 	return a.timing().Interval
 }
 
-// milliseconds writes a time for an agent, which thinks in whole seconds: what
-// the call itself has cost is rounded away.
+// milliseconds formats a duration for an agent. Agents truncate to seconds, so the call's
+// own overhead is rounded away.
 func milliseconds(d time.Duration) string {
 	return strconv.FormatInt(max(d.Round(100*time.Millisecond), 100*time.Millisecond).Milliseconds(), 10)
 }
 
-// makeState makes the directory where agents keep their state. systemd makes
-// it at boot where the package is properly installed.
+// makeState creates the agents' state directory. Normally systemd has done so at boot.
 func makeState(dir string) error {
 	err := os.Mkdir(dir, 0o755)
 	if errors.Is(err, os.ErrExist) {
 		return nil
 	}
 	if err == nil {
-		err = os.Chmod(dir, 0o755|os.ModeSticky) // Mkdir knows no sticky bit
+		err = os.Chmod(dir, 0o755|os.ModeSticky) // set the sticky bit separately
 	}
 	if err != nil {
 		return fmt.Errorf("make the agents' state directory: %w", err)
@@ -361,7 +358,7 @@ func makeState(dir string) error {
 	return nil
 }
 
-// run calls the agent. An exit code outside the list of the API counts as 1.
+// run calls the agent. An exit code that the API does not define counts as 1.
 func (a *Agent) run(ctx context.Context, c *agents.Call, action string) (code, string, error) {
 	if _, why := process.Unfit(a.path()); why != "" {
 		return notInstalled, why, nil
@@ -390,8 +387,7 @@ func (a *Agent) run(ctx context.Context, c *agents.Call, action string) (code, s
 	return result, text, nil
 }
 
-// reason is what an agent said last of why it failed; without that, the end of
-// its output.
+// reason returns the agent's last exit reason, or else the end of its output.
 func reason(out process.Output) string {
 	lines := strings.Split(out.All, "\n")
 	for _, line := range slices.Backward(lines) {
@@ -402,9 +398,9 @@ func reason(out process.Output) string {
 	return out.Tail()
 }
 
-// Start starts it. An agent's start is good when the service can be used. One that lacks
-// something has done nothing; where its monitor would not notice when that is there again,
-// the start has failed.
+// Start runs the start action, which succeeds once the service is usable. A missing
+// dependency yields Unable only if the monitor detects it too and so would notice its
+// return; otherwise the start has failed.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	result, text, err := a.run(ctx, c, "start")
 	switch {
@@ -431,8 +427,8 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Failed, Reason: text}
 }
 
-// Stop stops it. Only 0 is a good stop: an agent that cannot look, as for want
-// of a program, has stopped nothing. One that says "not running" is asked again.
+// Stop runs the stop action. Only exit code 0 is success: an agent that lacks a program, for
+// example, has stopped nothing. "Not running" is confirmed by a probe.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	result, text, err := a.run(ctx, c, "stop")
 	switch {
@@ -453,7 +449,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Failed, Reason: text}
 }
 
-// Monitor asks the agent how it is.
+// Monitor runs the monitor action.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	result, text, err := a.run(ctx, c, "monitor")
 	switch {
@@ -471,8 +467,8 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Report{Outcome: agents.Soft, Reason: text + ": it says that it has been promoted, which Haven does not do with OCF agents"}
 	case result == unimplemented && !c.Probe:
 		return agents.Report{Outcome: agents.Soft, Reason: text + ": it cannot be monitored"}
-	case result.lacks() && (c.Probe || c.Idle) && c.Brings(""):
-		return agents.Report{Outcome: agents.Stopped, Reason: text} // as long as the earlier resources do not run
+	case result.lacks() && (c.Probe || c.Idle) && c.MayProvide(""):
+		return agents.Report{Outcome: agents.Stopped, Reason: text} // an earlier resource may provide the missing part
 	case result.lacks() && (c.Probe || c.Idle), result == notInstalled:
 		return agents.Report{Outcome: agents.Unable, Reason: text}
 	}

@@ -41,8 +41,8 @@ var catalog = sync.OnceValue(func() map[string]agents.Timing {
 	return all
 })
 
-// Timing is the default timing of a known agent, "ocf:PROVIDER:TYPE", whether or
-// not this node has it.
+// Timing returns the default timing of "ocf:PROVIDER:TYPE", installed or not. ok is false if
+// the agent is not in the catalog.
 func Timing(name string) (t agents.Timing, ok bool) {
 	hints, ok := catalog()[strings.TrimPrefix(name, scheme)]
 	if !ok {
@@ -51,11 +51,10 @@ func Timing(name string) (t agents.Timing, ok bool) {
 	return raise(hints), true
 }
 
-// Timing is the default timing of an agent that this node does not have.
+// Timing implements agents.Framework using the catalog.
 func (t *Tree) Timing(name string) (agents.Timing, bool) { return Timing(name) }
 
-// addresses are agents that do what a native one does better, and how that is
-// written.
+// addresses maps the OCF address agents to their native replacements.
 var addresses = map[string]string{
 	"heartbeat:IPaddr":   "IPaddr2::ADDRESS/BITS, or just the address",
 	"heartbeat:IPaddr2":  "IPaddr2::ADDRESS/BITS, or just the address",
@@ -70,8 +69,7 @@ const (
 	monitors   = "it shows Pacemaker's status"
 )
 
-// unusable are the agents that need Pacemaker to do anything: why, and what to
-// use instead.
+// unusable maps the agents that need Pacemaker to the reason and an alternative.
 var unusable = map[string][2]string{
 	"linbit:drbd":                       {promotes, "drbddisk::RESOURCE, which is native"},
 	"linbit:drbd-attr":                  {attributes, "drbddisk::RESOURCE, which looks at the disks itself"},
@@ -117,7 +115,7 @@ var unusable = map[string][2]string{
 	"heartbeat:openstack-virtual-ip":    {reads, "exec with the provider's own program"},
 }
 
-// refused says why an agent cannot be used at all, and what can; empty: it can.
+// refused explains why an agent is unusable and names an alternative; empty if it is usable.
 func refused(provider, kind string) string {
 	u, ok := unusable[provider+":"+kind]
 	if !ok {
@@ -126,5 +124,5 @@ func refused(provider, kind string) string {
 	return "it cannot work without Pacemaker: " + u[0] + "; use " + u[1]
 }
 
-// Refused are the agents that cannot be used, each PROVIDER:TYPE, sorted.
+// Refused returns the unusable agents as PROVIDER:TYPE, sorted.
 func Refused() []string { return slices.Sorted(maps.Keys(unusable)) }

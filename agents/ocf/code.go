@@ -18,7 +18,7 @@ const (
 	degradedPromoted code = 191
 )
 
-// String says what a code means; nothing for one that is not in the API.
+// String describes the code; empty if the API does not define it.
 func (c code) String() string {
 	switch c {
 	case success:
@@ -52,6 +52,5 @@ func (c code) String() string {
 // hard reports whether the same call on the same node must fail again.
 func (c code) hard() bool { return c >= arguments && c <= misconfigured }
 
-// lacks reports whether the node lacks what the agent or its definition needs: a program, a
-// file, a right.
+// lacks reports whether the code indicates a missing program, file or permission.
 func (c code) lacks() bool { return c.hard() && c != unimplemented }

@@ -15,8 +15,8 @@ import (
 	"haven/agents"
 )
 
-// Metadata is what an agent says of itself: the XML that its action meta-data
-// prints (ra-api.rng of ClusterLabs/OCF-spec, versions 1.0 and 1.1).
+// Metadata is the parsed output of an agent's meta-data action (ra-api.rng of
+// ClusterLabs/OCF-spec, versions 1.0 and 1.1).
 type Metadata struct {
 	Name    string
 	Summary string // one line
@@ -34,24 +34,24 @@ type Param struct {
 	ReplacedBy []string // the newer names of a deprecated one
 }
 
-// Action is something an agent can do, with its hints. Zero: there is none.
+// Action is an action that an agent supports, with its suggested times. Zero means no suggestion.
 type Action struct {
 	Name     string
 	Timeout  time.Duration
 	Interval time.Duration
-	Depth    int // of a monitor: 0 looks whether it runs, 10 and 20 look closer
+	Depth    int // of a monitor: 0 is the basic check, 10 and 20 are deeper
 }
 
-// Limits of a description. Those of all known agents are far smaller.
+// Limits on meta-data. All known agents stay far below them.
 const (
 	maxMetadata = 256 << 10      // bytes
 	maxParams   = 1000           // parameters or actions
 	maxName     = 128            // bytes of a parameter's name
-	maxHint     = 24 * time.Hour // longer ones are not believed
+	maxHint     = 24 * time.Hour // longer hints are ignored
 )
 
-// ParseMetadata reads the output of an agent's action meta-data. What stands
-// before the first "<" does not count.
+// ParseMetadata parses the output of an agent's meta-data action. Text before the first "<"
+// is ignored.
 func ParseMetadata(text []byte) (*Metadata, error) {
 	if i := bytes.IndexByte(text, '<'); i >= 0 {
 		text = text[i:]
@@ -106,7 +106,7 @@ func ParseMetadata(text []byte) (*Metadata, error) {
 	}
 	for _, a := range doc.Actions {
 		action := Action{Name: a.Name, Timeout: hint(a.Timeout), Interval: hint(a.Interval)}
-		action.Depth, _ = strconv.Atoi(a.Depth) // what is no number is depth 0
+		action.Depth, _ = strconv.Atoi(a.Depth) // anything but a number means depth 0
 		if a.Name != "" {
 			m.Actions = append(m.Actions, action)
 		}
@@ -117,8 +117,7 @@ func ParseMetadata(text []byte) (*Metadata, error) {
 	return m, nil
 }
 
-// charset reads what does not say that it is UTF-8 as ISO 8859-1, in which
-// every byte has a meaning.
+// charset decodes every encoding other than UTF-8 as ISO 8859-1, in which all bytes are valid.
 func charset(_ string, in io.Reader) (io.Reader, error) {
 	b, err := io.ReadAll(io.LimitReader(in, maxMetadata))
 	if err != nil {
@@ -131,7 +130,7 @@ func charset(_ string, in io.Reader) (io.Reader, error) {
 	return strings.NewReader(text.String()), nil
 }
 
-// oneLine is the first of several descriptions, which are in several languages.
+// oneLine returns the first of a description's translations as one line.
 func oneLine(texts []string) string {
 	if len(texts) == 0 {
 		return ""
@@ -156,8 +155,7 @@ func truth(s string) bool {
 	return false
 }
 
-// hint reads a time: a number of seconds, or one with a unit. What cannot be
-// understood is no hint.
+// hint parses seconds, or a number with a unit. It returns 0 for invalid input.
 func hint(s string) time.Duration {
 	s = strings.TrimSpace(s)
 	number := strings.TrimRight(s, "abcdefghijklmnopqrstuvwxyz")
@@ -181,8 +179,8 @@ func (m *Metadata) Param(name string) (Param, bool) {
 	return m.Params[i], true
 }
 
-// hints are the longest timeouts of start, stop and monitor, and the time
-// between two monitors of depth 0. Zero: nothing is said.
+// hints returns the longest suggested timeouts and the interval of the depth 0 monitor. Zero
+// means no suggestion.
 func (m *Metadata) hints() agents.Timing {
 	var t agents.Timing
 	for _, a := range m.Actions {
@@ -194,7 +192,7 @@ func (m *Metadata) hints() agents.Timing {
 		case a.Name == "monitor" && a.Depth == 0:
 			t.Monitor = max(t.Monitor, a.Timeout)
 			if t.Interval == 0 {
-				t.Interval = a.Interval // of several, for several roles, the first is the common one
+				t.Interval = a.Interval // with one monitor per role, the first is the general one
 			}
 		}
 	}

@@ -1,10 +1,8 @@
-// Package ocf runs the resource agents of the Open Cluster Framework, the kind
-// that Pacemaker runs: /usr/lib/ocf/resource.d/PROVIDER/TYPE, called with one
-// action as its argument and with everything else in its environment
-// (ClusterLabs/OCF-spec, resource agent API 1.0 and 1.1).
+// Package ocf runs Open Cluster Framework resource agents, as Pacemaker does. It calls
+// /usr/lib/ocf/resource.d/PROVIDER/TYPE with the action as its argument and all else in its
+// environment (ClusterLabs/OCF-spec, resource agent API 1.0 and 1.1).
 //
-// Not all of them do without Pacemaker: those that cannot are refused by name,
-// with what to use instead.
+// Agents that need Pacemaker are rejected by name, with a suggested alternative.
 package ocf
 
 import (
@@ -23,12 +21,12 @@ import (
 	"haven/process"
 )
 
-// Tree is the agents of this machine. It is safe for concurrent use.
+// Tree gives access to the OCF agents on this machine. It is safe for concurrent use.
 type Tree struct {
 	// Root holds resource.d; empty: /usr/lib/ocf.
 	Root string
-	// State is where agents keep files of their own, HA_RSCTMP; it is the same for
-	// all of them, whoever starts them. Empty: /run/resource-agents.
+	// State is HA_RSCTMP, the state directory that all agents share regardless of their caller.
+	// Empty: /run/resource-agents.
 	State string
 	// Runner asks agents for their meta-data; nil: they are not asked.
 	Runner process.Runner
@@ -37,11 +35,11 @@ type Tree struct {
 	known map[string]*described // by path
 }
 
-// described is the answer of an agent, as long as the file is the same.
+// described caches an agent's meta-data until its file changes.
 type described struct {
 	modified time.Time
 	size     int64
-	until    time.Time // of no answer in time, which is not for ever; zero: of any other
+	until    time.Time // when a cached timeout expires; zero for other results
 	metadata *Metadata
 	err      error
 }
@@ -50,7 +48,7 @@ const (
 	defaultRoot  = "/usr/lib/ocf"
 	defaultState = "/run/resource-agents"
 	metadataTime = 10 * time.Second // for an agent to describe itself
-	silentTime   = time.Minute      // before one that did not is asked again
+	silentTime   = time.Minute      // before a retry after a timeout
 	scheme       = "ocf:"
 )
 
@@ -58,8 +56,8 @@ var errNotAsked = errors.New("agents are not asked for their meta-data here")
 
 func (t *Tree) root() string { return cmp.Or(t.Root, defaultRoot) }
 
-// Find finds "ocf:PROVIDER:TYPE". The error wraps agents.ErrNotFound when
-// nothing is wrong but that the agent is not on this node.
+// Find returns the agent "ocf:PROVIDER:TYPE" and its path. The error wraps
+// agents.ErrNotFound if the only problem is that the agent is not installed.
 func (t *Tree) Find(name string) (agents.Agent, string, error) {
 	provider, kind, err := t.split(name)
 	if err != nil {
@@ -107,7 +105,7 @@ func validPart(s string) bool {
 	return s != "" && s[0] != '.' && !strings.ContainsFunc(s, func(r rune) bool { return !wordRune(r) && !strings.ContainsRune(".+-", r) })
 }
 
-// providers are those that have an agent of the type here, heartbeat first.
+// providers lists the installed providers of an agent type, heartbeat first.
 func (t *Tree) providers(kind string) []string {
 	var list []string
 	for _, n := range t.Names() {
@@ -128,10 +126,10 @@ func boolRank(b bool) int {
 	return 0
 }
 
-// Names are the agents found here, written out, without those that are refused.
+// Names returns the full names of the installed agents, except the refused ones.
 func (t *Tree) Names() []string {
 	var names []string
-	dirs, _ := os.ReadDir(filepath.Join(t.root(), "resource.d")) // what cannot be read holds no agents
+	dirs, _ := os.ReadDir(filepath.Join(t.root(), "resource.d")) // an unreadable directory has no agents
 	for _, dir := range dirs {
 		files, _ := os.ReadDir(filepath.Join(t.root(), "resource.d", dir.Name()))
 		for _, f := range files {
@@ -146,8 +144,8 @@ func (t *Tree) Names() []string {
 	return names
 }
 
-// Metadata asks an agent to describe itself, for at most 10 s, and remembers
-// the answer until the file is another one.
+// Metadata runs an agent's meta-data action, for at most 10 s, and caches the result until
+// the file changes.
 func (t *Tree) Metadata(ctx context.Context, provider, kind string) (*Metadata, error) {
 	path := filepath.Join(t.root(), "resource.d", provider, kind)
 	if t.Runner == nil {
@@ -158,7 +156,7 @@ func (t *Tree) Metadata(ctx context.Context, provider, kind string) (*Metadata, 
 		return nil, fmt.Errorf("ask %s for its meta-data: %w", path, err)
 	}
 	t.mu.Lock()
-	defer t.mu.Unlock() // one at a time: a list of agents must not fill the machine
+	defer t.mu.Unlock() // one at a time, so that listing agents does not overload the machine
 	if d := t.known[path]; d != nil && d.modified.Equal(info.ModTime()) && d.size == info.Size() && (d.until.IsZero() || time.Now().Before(d.until)) {
 		return d.metadata, d.err
 	}
@@ -169,7 +167,7 @@ func (t *Tree) Metadata(ctx context.Context, provider, kind string) (*Metadata, 
 		d.err = fmt.Errorf("ask %s for its meta-data: %w", path, d.err)
 		switch {
 		case ctx.Err() != nil:
-			return nil, d.err // whoever asked has gone
+			return nil, d.err // the caller gave up: do not cache
 		case limited.Err() != nil:
 			d.until = time.Now().Add(silentTime)
 		}

@@ -10,15 +10,15 @@ import (
 	"haven/config"
 )
 
-// wrapper is one of the scripts that Heartbeat had in resource.d to call the OCF
-// agent of the same name: its arguments, in order, are the agent's parameters.
-// Today's packages still have the agents but no longer the scripts.
+// wrapper describes one of Heartbeat's resource.d scripts that called the OCF agent of the
+// same name, mapping positional arguments to parameters. Current packages ship the agents
+// but not these scripts.
 type wrapper struct {
 	names    []string // of the parameters, in order
-	required int      // so many of them have to be given
+	required int      // minimum number of arguments
 	usage    string
-	split    string // this character ends the first argument's part for the first parameter
-	rest     bool   // the last parameter takes all that is left
+	split    string // splits a single argument into several parameters
+	rest     bool   // the last parameter takes all remaining arguments
 }
 
 var wrappers = map[string]wrapper{
@@ -57,8 +57,7 @@ func (t *Tree) Wrapped(name string) (agents.Agent, string, error) {
 	return a, path, nil
 }
 
-// Suggest names the agents of a type written out, for somebody who has left
-// provider and scheme away.
+// Suggest returns the full names of the installed agents of a type.
 func (t *Tree) Suggest(kind string) []string {
 	var names []string
 	for _, p := range t.providers(kind) {
@@ -67,7 +66,7 @@ func (t *Tree) Suggest(kind string) []string {
 	return names
 }
 
-// params makes the parameters of the arguments, as the script did.
+// params maps the arguments to parameters, as the script did.
 func (w *wrapper) params(r config.Resource) (map[string]string, error) {
 	if len(r.Params) > 0 {
 		return nil, errors.New("as heartbeat's script it takes arguments after \"::\", not params; written out, " + scheme + heartbeatProvider + ":" + r.Agent + " takes them")
@@ -96,8 +95,8 @@ func (w *wrapper) params(r config.Resource) (map[string]string, error) {
 	return all, nil
 }
 
-// Wrappers are the names of Heartbeat's own scripts with the form of their
-// arguments and the parameters they become, for the documentation.
+// Wrappers maps Heartbeat's wrapper scripts to their argument syntax and parameter names,
+// for checking the documentation.
 func Wrappers() map[string][2]string {
 	all := map[string][2]string{}
 	for name, w := range wrappers {

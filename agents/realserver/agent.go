@@ -1,8 +1,7 @@
-// Package realserver is the agent of a node that is a director now and a real
-// server otherwise. Its resource "runs" where the group does, and there the
-// director's addresses are off the loopback interface, so that an address
-// resource can have them on another; on every other node that may run the group
-// they are on lo, silent.
+// Package realserver is the agent for nodes that act as a real server while they are not the
+// director. On the group's owner the resource runs, which keeps the virtual addresses off lo
+// so that an address resource can add them to another interface. The group's other nodes
+// have them on lo and do not answer ARP for them.
 package realserver
 
 import (
@@ -42,7 +41,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 	}
 }
 
-// Check says what is wrong with the addresses as written.
+// Check validates the addresses.
 func (*Agent) Check(r config.Resource) error {
 	_, err := Addresses(r)
 	return err
@@ -58,34 +57,33 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("start %s: %w", c.Resource.Name, err)
 	}
 	changed, err := a.Host.Lift(c.Key(), addrs...)
-	said(c, changed)
+	logChanges(c, changed)
 	if err != nil {
 		return agents.Fail("start %s: %w", c.Resource.Name, err)
 	}
 	return agents.Report{Outcome: agents.Running}
 }
 
-// Stop puts the addresses on lo: this node is a real server again. Not being
-// able to is no failed stop, for it is no director any more; the standing work
-// tries it again.
+// Stop puts the addresses on lo, making this node a real server again. If that fails the
+// stop still succeeds, because the node is no longer the director; Standby retries.
 func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 	addrs, err := Addresses(c.Resource)
 	if err != nil {
 		return agents.Fail("stop %s: %w", c.Resource.Name, err)
 	}
 	changed, err := a.Host.Keep(c.Key(), addrs...)
-	said(c, changed)
+	logChanges(c, changed)
 	if err != nil {
 		if lifted, err2 := a.Host.Lifted(c.Key()); err2 != nil || len(lifted) > 0 {
-			return agents.Fail("stop %s: %w", c.Resource.Name, errors.Join(err, err2)) // it could not even be written down
+			return agents.Fail("stop %s: %w", c.Resource.Name, errors.Join(err, err2)) // the stop could not even be recorded
 		}
 		return agents.Report{Outcome: agents.Stopped, Reason: "this node is no real server: " + err.Error()}
 	}
 	return agents.Report{Outcome: agents.Stopped}
 }
 
-// Monitor looks whether the addresses are off lo. Without anything on lo either,
-// as after a boot, the resource does not run: what was started is written down.
+// Monitor checks that the addresses are off lo. The resource runs only if a start was
+// recorded, so an empty lo after a boot means stopped.
 func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	addrs, err := Addresses(c.Resource)
 	if err != nil {
@@ -119,8 +117,8 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Running}
 }
 
-// Stands says that every realserver does something where it does not run.
-func (*Agent) Stands(config.Resource) bool { return true }
+// HasStandby always returns true.
+func (*Agent) HasStandby(config.Resource) bool { return true }
 
 // Standby keeps the addresses on lo.
 func (a *Agent) Standby(_ context.Context, c *agents.Call) error {
@@ -129,19 +127,18 @@ func (a *Agent) Standby(_ context.Context, c *agents.Call) error {
 		return err
 	}
 	changed, err := a.Host.Keep(c.Key(), addrs...)
-	said(c, changed)
+	logChanges(c, changed)
 	return err
 }
 
-// Retire takes off lo what nobody else wants there.
+// Retire removes the addresses from lo, unless another resource needs them there.
 func (a *Agent) Retire(_ context.Context, c *agents.Call) error {
 	changed, err := a.Host.Release(c.Key())
-	said(c, changed)
+	logChanges(c, changed)
 	return err
 }
 
-// said notes what was changed on this machine.
-func said(c *agents.Call, changed []string) {
+func logChanges(c *agents.Call, changed []string) {
 	if len(changed) > 0 && c.Log != nil {
 		c.Log.Info("the loopback interface follows", "group", c.Group, "resource", c.Resource.Name, "changed", strings.Join(changed, "; "))
 	}

@@ -242,7 +242,7 @@ func TestSupport(t *testing.T) {
 	n := newNode(t)
 	ctx := t.Context()
 	c := n.address("lvs_support", "true")
-	if n.ip.Stands(n.address().Resource) || !n.ip.Stands(c.Resource) {
+	if n.ip.HasStandby(n.address().Resource) || !n.ip.HasStandby(c.Resource) {
 		t.Fatal("only an address with lvs_support does something where it does not run")
 	}
 	n.want(agents.Stopped, n.ip.Monitor(ctx, c), "")

@@ -12,11 +12,11 @@ import (
 	"haven/director/realserver"
 )
 
-// maxAddresses is more than any director has; it bounds what a mistake costs.
+// maxAddresses is a sanity limit, higher than any director needs.
 const maxAddresses = 256
 
-// Addresses reads a definition: the words of a line, realserver::172.16.3.76 or
-// several, or the parameter ip. They come back sorted.
+// Addresses returns the sorted addresses of a definition, from its arguments
+// (realserver::172.16.3.76) or from the parameter ip.
 func Addresses(r config.Resource) ([]netip.Addr, error) {
 	words := r.Args
 	for name, v := range r.Params {
@@ -32,7 +32,7 @@ func Addresses(r config.Resource) ([]netip.Addr, error) {
 	for i := 0; i < len(words); i++ {
 		a, err := realserver.ParseAddress(words[i])
 		if err != nil && i+1 < len(words) && len(r.Args) > 0 {
-			// An IPv6 address has been cut at its "::", where a line is cut into arguments.
+			// Splitting the line into arguments has also split an IPv6 address at its "::".
 			if whole, err2 := realserver.ParseAddress(words[i] + "::" + words[i+1]); err2 == nil {
 				a, err, i = whole, nil, i+1
 			}
@@ -54,27 +54,26 @@ func Addresses(r config.Resource) ([]netip.Addr, error) {
 	return addrs, nil
 }
 
-// Verify holds the definition against the other resources of the group: one of
-// them has to give the node the address that this one takes off lo.
-func (*Agent) Verify(c *config.Cluster, g *config.Group, i int) (doubts []string) {
+// Verify warns unless a later resource of the group adds each address that this one removes from lo.
+func (*Agent) Verify(c *config.Cluster, g *config.Group, i int) (warnings []string) {
 	addrs, err := Addresses(g.Resources[i])
 	if err != nil {
-		return nil // Check has said it
+		return nil // Check reports it
 	}
 	for _, a := range addrs {
-		doubts = append(doubts, address.Circles(c, a)...)
+		warnings = append(warnings, address.ForwardingLoops(c, a)...)
 		at := slices.IndexFunc(g.Resources, func(r config.Resource) bool {
 			s, err := address.FromResource(r)
 			return r.Address && err == nil && s.Addr == a
 		})
 		switch {
 		case at < 0:
-			doubts = append(doubts, fmt.Sprintf("no address of the group is %s: the node that runs the group would have it neither on lo nor on an interface; add IPaddr::%s after it", a, a))
+			warnings = append(warnings, fmt.Sprintf("no address of the group is %s: the node that runs the group would have it neither on lo nor on an interface; add IPaddr::%s after it", a, a))
 		case at < i:
-			doubts = append(doubts, fmt.Sprintf("%s stands after %s in the line: for a moment the node has %s in both places; write realserver::%s before it", g.Resources[i].Name, g.Resources[at].Name, a, a))
+			warnings = append(warnings, fmt.Sprintf("%s stands after %s in the line: for a moment the node has %s in both places; write realserver::%s before it", g.Resources[i].Name, g.Resources[at].Name, a, a))
 		case address.Supports(g.Resources[at]):
-			doubts = append(doubts, fmt.Sprintf("%s has lvs_support for %s already: one of the two is enough, and both get into each other's way", g.Resources[at].Name, a))
+			warnings = append(warnings, fmt.Sprintf("%s has lvs_support for %s already: one of the two is enough, and both get into each other's way", g.Resources[at].Name, a))
 		}
 	}
-	return doubts
+	return warnings
 }

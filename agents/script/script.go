@@ -1,6 +1,6 @@
-// Package script runs the scripts that Heartbeat and SysV init left behind:
-// /etc/ha.d/resource.d with its arguments before the action, and LSB init
-// scripts (Linux Standard Base Core 5.0, 22.2) with the action alone.
+// Package script runs Heartbeat and SysV init scripts. Those in /etc/ha.d/resource.d get
+// their arguments before the action; LSB init scripts (Linux Standard Base Core 5.0, 22.2)
+// get only the action.
 package script
 
 import (
@@ -25,8 +25,8 @@ type Agent struct {
 
 var _ agents.Needer = (*Agent)(nil)
 
-// Scripts makes agents for scripts. It remembers which resources have been
-// warned about, so that each is once.
+// Scripts creates agents for scripts, and ensures that each resource is warned about only
+// once. The zero value is ready to use.
 type Scripts struct{ memo memo }
 
 type memo struct {
@@ -34,12 +34,12 @@ type memo struct {
 	warned map[string]bool
 }
 
-// New makes the agent of a script.
+// New returns the agent for a script.
 func (s *Scripts) New(path string, kind agents.Kind) agents.Agent {
 	return &Agent{Path: path, Kind: kind, memo: &s.memo}
 }
 
-// Metadata describes the script as far as a script can be known.
+// Metadata describes the script without running it.
 func (a *Agent) Metadata(config.Resource) agents.Metadata {
 	name := filepath.Base(a.Path)
 	m := agents.Metadata{
@@ -56,7 +56,7 @@ func (a *Agent) Metadata(config.Resource) agents.Metadata {
 	return m
 }
 
-// Check refuses what a script has no way to be told.
+// Check rejects params, and arguments to init scripts.
 func (a *Agent) Check(r config.Resource) error {
 	if len(r.Params) > 0 {
 		return fmt.Errorf("script %s takes arguments after \"::\", not params", a.Path)
@@ -67,23 +67,23 @@ func (a *Agent) Check(r config.Resource) error {
 	return nil
 }
 
-// Lacks says why the script could do nothing on this node.
+// Lacks reports a script that cannot run on this node, or that exits early.
 func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
 	if why := c.Program(a.Path); why != "" {
 		return why
 	}
-	if missing, why := quits(a.Path); missing == "" || !c.Brings(missing) {
+	if missing, why := earlyExit(a.Path); missing == "" || !c.MayProvide(missing) {
 		return why
 	}
 	return ""
 }
 
-// mute says why the script answers nothing now that would be worth anything.
-func (a *Agent) mute() string {
+// unusable explains why the script's results cannot be trusted now; empty if they can.
+func (a *Agent) unusable() string {
 	if _, why := process.Unfit(a.Path); why != "" {
 		return why
 	}
-	_, why := quits(a.Path)
+	_, why := earlyExit(a.Path)
 	return why
 }
 
@@ -103,8 +103,8 @@ func (a *Agent) command(c *agents.Call, action string) process.Command {
 // status runs the script's status action. The verdict of a resource.d script
 // is in its standard output alone, that of an LSB script in its exit code.
 func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, process.Output) {
-	if why := a.mute(); why != "" {
-		if a.Lacks(ctx, c) == "" { // it comes with an earlier resource, without which this one does not run
+	if why := a.unusable(); why != "" {
+		if a.Lacks(ctx, c) == "" { // an earlier resource provides it, and this one cannot run without that
 			return agents.Report{Outcome: agents.Stopped, Reason: why}, process.Output{}
 		}
 		return agents.Lack("%s", why), process.Output{}
@@ -138,10 +138,10 @@ func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, proc
 	return agents.Fail("%s status: exit code %d (%s): %s", a.Path, out.Exit, meaning(out.Exit), out.Tail()), out
 }
 
-// notInstalled is LSB's exit code where the program is missing.
+// notInstalled is the LSB exit code for a missing program.
 const notInstalled = 5
 
-// meaning of an LSB status code other than 0 and 3.
+// meaning describes an LSB status code other than 0 and 3.
 func meaning(code int) string {
 	switch code {
 	case 1:
@@ -157,7 +157,7 @@ func meaning(code int) string {
 // Monitor asks the script for its status.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	r, out := a.status(ctx, c)
-	// Dead with a pid file left is what a crash leaves: not running, for all that is wanted of a monitor.
+	// A stale pid or lock file indicates a crash. For a monitor that means stopped.
 	if a.Kind == agents.LSB && r.Outcome == agents.Failed && (out.Exit == 1 || out.Exit == 2) && !isUsage(out) {
 		r = agents.Report{Outcome: agents.Stopped, Reason: meaning(out.Exit)}
 	}
@@ -167,18 +167,17 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	return r
 }
 
-// settle is how long a script that started well may take until its status
-// says so.
+// settle is how long the status may lag behind a successful start.
 const settle = time.Second
 
-// Start starts it unless it runs. When the status still says "stopped" after a
-// good start the script has no usable status, and is not monitored.
+// Start runs the start action unless the service is running. If the status is still
+// "stopped" after a successful start, it returns Unmonitored.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	before, _ := a.status(ctx, c)
 	if before.Outcome == agents.Running || before.Outcome == agents.Unable {
 		return before
 	}
-	if why := a.mute(); why != "" { // though the earlier resources run
+	if why := a.unusable(); why != "" { // though the earlier resources run
 		return agents.Fail("%s start: %s", a.Path, why)
 	}
 	out, err := c.Runner.Run(ctx, a.command(c, "start"))
@@ -212,23 +211,21 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Unmonitored, Reason: reason}
 }
 
-// isUsage recognises a script that has no status action: it says how it is to
-// be called, or nothing.
+// isUsage recognises a script without a status action: it prints its usage, or nothing.
 func isUsage(out process.Output) bool {
 	return strings.TrimSpace(out.All) == "" || strings.Contains(strings.ToLower(out.All), "usage")
 }
 
-// Stop stops it. A good exit code is not believed when the status says that
-// it still runs.
+// Stop runs the stop action. It fails if the status is still "running", whatever the exit code.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
-	if why := a.mute(); why != "" {
+	if why := a.unusable(); why != "" {
 		return agents.Lack("%s", why)
 	}
 	out, err := c.Runner.Run(ctx, a.command(c, "stop"))
 	if err != nil {
 		return agents.Fail("%s stop: %w", a.Path, err)
 	}
-	// LSB: 7 is "not running". Both leave nothing running.
+	// LSB codes 5 (not installed) and 7 (not running) both mean stopped.
 	if out.Exit != 0 && (a.Kind != agents.LSB || out.Exit != notInstalled && out.Exit != 7) {
 		return agents.Fail("%s stop: exit code %d: %s", a.Path, out.Exit, out.Tail())
 	}

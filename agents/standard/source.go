@@ -13,40 +13,38 @@ import (
 	"haven/process"
 )
 
-// Source is where a node's configuration stands, and what its files cannot say.
+// Source holds the location of a node's configuration, and the settings that are not in its files.
 type Source struct {
 	File       string         // a haven.toml
-	Text       string         // what it holds; empty: it is read
+	Text       string         // the content of File; empty: read it from disk
 	Heartbeat  string         // or the directory of heartbeat's three files
 	SplitBrain bool           // heartbeat's groups with storage may run without fencing
 	Convert    bool           // heartbeat's files are printed as a haven.toml and not run
 	Node       string         // this node's name; empty: nodeinfo's or the host's
 	RunDir     string         // where agents keep their state, /run/haven
 	Programs   process.Runner // asks OCF agents for their meta-data; nil: they are not asked
-	// Lenient makes what does not suit this node's OCF agents a warning.
+	// Lenient is passed on as agents.Options.Lenient.
 	Lenient bool
-	// Check holds the configuration against what this package does not know, such
-	// as the fence agents; nil: nothing.
+	// Check runs further checks, such as those of fence agents. It may be nil.
 	Check func(c *config.Cluster, at config.Locate) (mistakes, warnings config.Problems)
 }
 
-// Reading is a configuration that can be used: checked, and completed by the
-// agents of this machine.
+// Reading is a checked configuration, completed by this machine's agents.
 type Reading struct {
 	Loaded   *config.Loaded
 	Registry *agents.Registry
 	Node     string // this node; empty where the configuration does not name it
 	Warnings config.Problems
-	// Lacks are those of the warnings for which a group could not run on this node now.
+	// Lacks lists the warnings that currently keep a group from running on this node.
 	Lacks []agents.Problem
 
-	host string // what this node is called, and who says so
+	host string // this node's name, and where that came from
 	from string
 }
 
-// Read reads the files and fills in what the agents add. Mistakes in them are
-// an error of type config.Problems, beside which there may be a Reading for its
-// warnings; what cannot be read is another error.
+// Read loads the files and fills in the agents' defaults. Mistakes in the files yield a
+// config.Problems error, possibly with a Reading that holds the warnings. I/O errors have
+// other types.
 func (s Source) Read() (*Reading, error) {
 	var r Reading
 	var err error
@@ -90,7 +88,7 @@ func (s Source) Read() (*Reading, error) {
 		wrong, doubtful = s.Check(&r.Loaded.Cluster, r.Loaded.At)
 		mistakes, r.Warnings = append(mistakes, wrong...), append(r.Warnings, doubtful...)
 	}
-	if s.Convert { // what is printed can be mended
+	if s.Convert { // the user can still fix the converted file
 		r.Warnings, mistakes = append(r.Warnings, mistakes...), nil
 	}
 	return &r, mistakes.Err()
@@ -103,7 +101,7 @@ func (s Source) name(r *Reading) {
 		r.host, r.from = r.Loaded.Node, "nodeinfo"
 	}
 	if r.host == "" {
-		r.host, _ = os.Hostname() // an error leaves it empty, which no node is called
+		r.host, _ = os.Hostname() // empty on error, which matches no node
 		r.from = "uname -n"
 	}
 	short, _, _ := strings.Cut(r.host, ".")
@@ -115,7 +113,7 @@ func (s Source) name(r *Reading) {
 	}
 }
 
-// CheckNode is an error where the configuration does not name this node.
+// CheckNode returns an error if the configuration does not list this node.
 func (r *Reading) CheckNode() error {
 	if r.Node != "" {
 		return nil

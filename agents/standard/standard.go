@@ -21,29 +21,29 @@ import (
 	"haven/process"
 )
 
-// Options says where agents look and keep their state.
+// Options tells the agents where to find files and keep their state.
 type Options struct {
 	// Dir is the run directory, /run/haven; agents use sub-directories of it.
 	Dir string
-	// HeartbeatDir is where an ldirectord.cf is looked for; empty: /etc/ha.d.
+	// HeartbeatDir is searched for ldirectord.cf; empty: /etc/ha.d.
 	HeartbeatDir string
 	// ResourceDirs hold heartbeat scripts; empty: /etc/ha.d/resource.d.
 	ResourceDirs []string
 	// InitDir holds LSB scripts; empty: /etc/init.d.
 	InitDir string
-	// SystemdRoot is the directory that systemd's own are below; empty: "/".
+	// SystemdRoot is prepended to systemd's directories; empty: "/".
 	SystemdRoot string
 	// OCFRoot holds OCF agents; empty: /usr/lib/ocf.
 	OCFRoot string
 	// Programs asks OCF agents for their meta-data; nil: they are not asked.
 	Programs process.Runner
-	// Lenient says that the daemon starts, whatever this node's OCF agents take.
+	// Lenient is passed on as agents.Options.Lenient.
 	Lenient bool
-	// Witness says that this node runs nothing.
+	// Witness is true if this node runs no resources.
 	Witness bool
 }
 
-// New makes the registry with the native agents.
+// New returns a registry of all native agents, scripts, systemd units and OCF agents.
 func New(o Options) *agents.Registry {
 	var scripts script.Scripts
 	loopback := &realserver.Host{Dir: filepath.Join(o.Dir, "realserver")}

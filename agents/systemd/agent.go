@@ -1,13 +1,13 @@
-// Package systemd is the agent of systemd's units: an Agent starts, stops and
-// watches one unit, over D-Bus or systemd's private socket.
+// Package systemd is the agent for systemd units. An Agent starts, stops and watches one
+// unit, over D-Bus or systemd's private socket.
 //
-// While havend runs there is a drop-in for each unit of its groups below
-// /run/systemd/system, and one target for all: they keep systemd from restarting
-// the unit by itself, and make a shutdown stop havend before it.
+// While havend runs, each unit of its groups has a drop-in below /run/systemd/system, and
+// all share one target. These keep systemd from restarting the units, and make it stop
+// havend first at shutdown.
 //
-// An operation has ended when systemd has no job for the unit any more. One that
-// its deadline overtakes is undone and, where the unit lets it, killed; what is
-// then still under way makes it unfinished.
+// An operation is complete when systemd has no job left for the unit. After a timeout the
+// unit is stopped and, if it allows that, killed. If it is still busy then, the operation is
+// Unfinished.
 package systemd
 
 import (
@@ -29,7 +29,7 @@ import (
 type Agent struct {
 	units *Units
 	unit  string
-	kept  bool // Keep has it: it is no resource
+	kept  bool // managed by Keep, not as a resource
 }
 
 var (
@@ -40,7 +40,7 @@ var (
 	_ agents.Preparer = (*Agent)(nil)
 )
 
-// Metadata describes the unit as far as that is known without asking for it.
+// Metadata describes the unit without querying systemd.
 func (a *Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:      a.unit,
@@ -51,7 +51,7 @@ func (a *Agent) Metadata(config.Resource) agents.Metadata {
 	}
 }
 
-// Check refuses what a unit has no way to be told.
+// Check rejects arguments and params.
 func (a *Agent) Check(r config.Resource) error {
 	if len(r.Args) > 0 || len(r.Params) > 0 {
 		return fmt.Errorf("systemd unit %s takes neither arguments nor params; what it is to know stands in its file, or in the instance of a template", a.unit)
@@ -59,49 +59,47 @@ func (a *Agent) Check(r config.Resource) error {
 	return nil
 }
 
-// askTime is how long systemd may be asked when a configuration is read.
+// askTime limits the queries of Lacks and Verify.
 const askTime = 2 * time.Second
 
-// Lacks says that the unit cannot be started here. Where systemd cannot be asked nothing is
-// known.
+// Lacks reports a unit that is missing, masked or invalid. It returns "" if systemd is unreachable.
 func (a *Agent) Lacks(ctx context.Context, _ *agents.Call) string {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	t := a.units.talk()
+	t := a.units.session()
 	defer t.close()
-	s, err := t.look(ctx, a.unit)
+	s, err := t.query(ctx, a.unit)
 	if err != nil {
 		return ""
 	}
 	return a.unusable(s)
 }
 
-// Verify says that something else than Haven starts the unit too, and that it may stop too
-// slowly.
-func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) (doubts []string) {
+// Verify warns if something other than Haven starts the unit, or if it may stop too slowly.
+func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) (warnings []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)
 	defer cancel()
-	t := a.units.talk()
+	t := a.units.session()
 	defer t.close()
 	s, err := t.inspect(ctx, a.unit)
 	if err != nil || a.unusable(s) != "" {
 		return nil
 	}
 	if s.enabled() {
-		doubts = append(doubts, fmt.Sprintf("systemd unit %s is enabled: it is started at boot, whether or not this node is to run it; systemctl disable %[1]s", a.unit))
+		warnings = append(warnings, fmt.Sprintf("systemd unit %s is enabled: it is started at boot, whether or not this node is to run it; systemctl disable %[1]s", a.unit))
 	}
 	for _, trigger := range s.Triggers {
-		if other, err := t.look(ctx, trigger); err == nil && other.enabled() {
-			doubts = append(doubts, fmt.Sprintf("systemd unit %s is also started by %s, which is enabled; systemctl disable --now %[2]s, or run that one as the resource", a.unit, trigger))
+		if other, err := t.query(ctx, trigger); err == nil && other.enabled() {
+			warnings = append(warnings, fmt.Sprintf("systemd unit %s is also started by %s, which is enabled; systemctl disable --now %[2]s, or run that one as the resource", a.unit, trigger))
 		}
 	}
 	if limit := cmp.Or(g.Resources[i].StopTimeout, agents.ScriptTiming.Stop); strings.HasSuffix(a.unit, ".service") && !s.Kills && s.StopTimeout > limit {
-		doubts = append(doubts, fmt.Sprintf("systemd unit %s must not be killed (SendSIGKILL=no) and may take %s to stop, but its stop timeout here is %s: give it more, or a slow stop counts as failed", a.unit, span(s.StopTimeout), span(limit)))
+		warnings = append(warnings, fmt.Sprintf("systemd unit %s must not be killed (SendSIGKILL=no) and may take %s to stop, but its stop timeout here is %s: give it more, or a slow stop counts as failed", a.unit, span(s.StopTimeout), span(limit)))
 	}
-	return doubts
+	return warnings
 }
 
-// unusable says why a unit cannot be started; empty: it can.
+// unusable explains why a unit cannot be started; empty if it can.
 func (a *Agent) unusable(s state) string {
 	switch s.Load {
 	case "loaded":
@@ -114,29 +112,27 @@ func (a *Agent) unusable(s state) string {
 	return fmt.Sprintf("systemd unit %s cannot be used (%s): %s", a.unit, s.Load, s.LoadError)
 }
 
-// settle is how long a service must stay alive that systemd cannot know to be
-// ready: Type=simple, exec and idle.
+// settle is how long a service must stay alive if it does not signal readiness: Type=simple,
+// exec and idle.
 const settle = 300 * time.Millisecond
 
-// endTime is how long an operation whose deadline has passed may take to undo
-// what it began; it is over before the agent would count as not returning.
+// endTime limits the cleanup after a timeout. It must end before package resources gives up
+// on the agent.
 const endTime = 4 * time.Second
 
-// Start takes the unit over, starts it and waits for the end of its job. What
-// ends well and at once by design, a service of Type=oneshot without
-// RemainAfterExit=yes, has nothing to monitor.
+// Start installs the unit's drop-in, starts the unit and waits for the job. A successful
+// Type=oneshot service without RemainAfterExit=yes is Unmonitored.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
-	t := a.units.talk()
+	t := a.units.session()
 	defer t.close()
-	s, err := t.look(ctx, a.unit)
+	s, err := t.query(ctx, a.unit)
 	if err != nil {
 		return agents.Lack("start: %w", err)
 	}
 	if why := a.unusable(s); why != "" {
 		return agents.Lack("%s", why)
 	}
-	// One that was started too often may not be started again for a while; and
-	// systemd holds on to what has failed.
+	// Clear the start rate limit and the failed state, which keeps the unit loaded.
 	_ = t.ask(ctx, func(ctx context.Context, b bus) error { return b.Reset(ctx, s.ID) })
 	if err := a.adopt(ctx, t, s, c); err != nil {
 		return agents.Fail("start %s: %w", a.unit, err)
@@ -157,9 +153,9 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	return a.abandon(ctx, t, c, began, fmt.Sprintf("start %s: %s", a.unit, a.notUp(s, result)))
 }
 
-// launch starts a unit that may just have failed, and waits until it is known how that
-// went: from its state, and from the result of its job. Without an error it may be down.
-func (a *Agent) launch(ctx context.Context, t *talk, unit string) (s state, result string, err error) {
+// launch starts a unit and returns its state and the job's result. The unit may be down even
+// if err is nil.
+func (a *Agent) launch(ctx context.Context, t *session, unit string) (s state, result string, err error) {
 	result, err = t.job(ctx, unit, bus.Start)
 	if err != nil && !errors.Is(err, errGone) {
 		return s, result, err
@@ -173,7 +169,7 @@ func (a *Agent) launch(ctx context.Context, t *talk, unit string) (s state, resu
 	return s, result, err
 }
 
-// notUp says why a unit does not run after its start.
+// notUp explains why a unit is not running after its start.
 func (a *Agent) notUp(s state, result string) string {
 	switch {
 	case s.down() && s.Unmet:
@@ -193,8 +189,8 @@ func (a *Agent) notUp(s state, result string) string {
 	return text
 }
 
-// adopt writes the ordering and makes systemd read it, and keep it at shutdown.
-func (a *Agent) adopt(ctx context.Context, t *talk, s state, c *agents.Call) error {
+// adopt installs the shutdown ordering and activates the target that enforces it.
+func (a *Agent) adopt(ctx context.Context, t *session, s state, c *agents.Call) error {
 	if err := a.order(ctx, t, s); err != nil {
 		return err
 	}
@@ -204,12 +200,11 @@ func (a *Agent) adopt(ctx context.Context, t *talk, s state, c *agents.Call) err
 	return nil
 }
 
-// order writes the ordering of a unit, whose state has just been looked at, and
-// makes systemd read it.
-func (a *Agent) order(ctx context.Context, t *talk, s state) error {
+// order writes a unit's drop-in and makes systemd load it. s must be current.
+func (a *Agent) order(ctx context.Context, t *session, s state) error {
 	written, err := a.units.write(s.ID, a.kept)
 	if err == nil && written {
-		s, err = t.look(ctx, s.ID) // it may have been read with the unit
+		s, err = t.query(ctx, s.ID) // systemd may load the drop-in with the unit
 	}
 	if err != nil {
 		return err
@@ -220,18 +215,17 @@ func (a *Agent) order(ctx context.Context, t *talk, s state) error {
 	return nil
 }
 
-// Prepare writes the ordering before anything is started: reading all unit files
-// anew takes systemd up to a second, on a slow machine several, and no takeover is
-// to wait for that.
+// Prepare installs the drop-in ahead of a start. A daemon-reload takes up to a second, or
+// several on a slow machine, and a failover should not wait for that.
 func (a *Agent) Prepare(ctx context.Context) error {
-	t := a.units.talk()
+	t := a.units.session()
 	defer t.close()
-	s, err := t.look(ctx, a.unit)
+	s, err := t.query(ctx, a.unit)
 	if err != nil {
 		return fmt.Errorf("prepare %s: %w", a.unit, err)
 	}
 	if a.unusable(s) != "" {
-		return nil // a start says so
+		return nil // Start reports it
 	}
 	if err = a.order(ctx, t, s); err == nil {
 		err = a.units.reach(ctx, t)
@@ -242,12 +236,12 @@ func (a *Agent) Prepare(ctx context.Context) error {
 	return nil
 }
 
-// Release takes the ordering of a unit back that does not run. While the machine
-// goes down there is nothing to take back: /run goes with it.
+// Release removes the drop-in of a stopped unit. During shutdown it does nothing, because
+// /run is about to vanish.
 func (a *Agent) Release(ctx context.Context) (released bool, err error) {
-	t := a.units.talk()
+	t := a.units.session()
 	defer t.close()
-	s, err := t.look(ctx, a.unit)
+	s, err := t.query(ctx, a.unit)
 	if err != nil {
 		return false, fmt.Errorf("take the order of %s back: %w", a.unit, err)
 	}
@@ -260,8 +254,8 @@ func (a *Agent) Release(ctx context.Context) (released bool, err error) {
 	if err := a.units.remove(s.ID); err != nil {
 		return false, err
 	}
-	// Most units are forgotten while they do not run, and read anew without it.
-	if s, err = t.look(ctx, s.ID); err == nil && slices.Contains(s.DropIns, a.units.dropIn(s.ID)) {
+	// systemd unloads most stopped units, so a reload is rarely needed.
+	if s, err = t.query(ctx, s.ID); err == nil && slices.Contains(s.DropIns, a.units.dropIn(s.ID)) {
 		err = a.units.reload(ctx, t)
 	}
 	if err != nil {
@@ -275,8 +269,8 @@ func settles(s state) bool {
 	return s.Main != 0 && (s.Type == "simple" || s.Type == "exec" || s.Type == "idle")
 }
 
-// settled gives the main process the time to end at once.
-func (a *Agent) settled(ctx context.Context, t *talk, s state) (state, error) {
+// settled waits briefly to see whether the main process exits at once.
+func (a *Agent) settled(ctx context.Context, t *session, s state) (state, error) {
 	limited, cancel := context.WithTimeout(ctx, settle)
 	defer cancel()
 	if p, err := process.Read(s.Main); err == nil && p.Wait(limited) != nil {
@@ -290,8 +284,8 @@ func (a *Agent) settled(ctx context.Context, t *talk, s state) (state, error) {
 	return t.until(ctx, t.inspect, s.ID, func(s state) bool { return s.Main != main || !s.up() })
 }
 
-// abandon undoes a start that has failed or was overtaken by its deadline.
-func (a *Agent) abandon(ctx context.Context, t *talk, c *agents.Call, began time.Time, reason string) agents.Report {
+// abandon undoes a start that failed or timed out.
+func (a *Agent) abandon(ctx context.Context, t *session, c *agents.Call, began time.Time, reason string) agents.Report {
 	gentle := 10 * time.Second
 	if ctx.Err() != nil {
 		gentle = endTime / 3
@@ -314,15 +308,14 @@ func (a *Agent) abandon(ctx context.Context, t *talk, c *agents.Call, began time
 	return agents.Report{Outcome: agents.Failed, Reason: reason}
 }
 
-// halt stops a unit. What is not down after the gentle time is killed, unless
-// that is forbidden, and waited for until the context ends. The state is the
-// last one seen.
-func (a *Agent) halt(ctx context.Context, t *talk, unit string, gentle time.Duration) (s state, result string, killed bool, err error) {
+// halt stops a unit. After the gentle period it kills the unit, unless that is forbidden,
+// and waits until the context ends. It returns the last state seen.
+func (a *Agent) halt(ctx context.Context, t *session, unit string, gentle time.Duration) (s state, result string, killed bool, err error) {
 	limited, cancel := context.WithTimeout(ctx, gentle)
 	defer cancel()
-	// While the machine goes down, systemd's own order waits for havend.
+	// During shutdown a normal stop job would wait for havend to exit.
 	stop := bus.Stop
-	if order, err := t.look(limited, target); err == nil && order.Job != 0 {
+	if order, err := t.query(limited, target); err == nil && order.Job != 0 {
 		stop = bus.StopNow
 	}
 	result, err = t.job(limited, unit, stop)
@@ -334,7 +327,7 @@ func (a *Agent) halt(ctx context.Context, t *talk, unit string, gentle time.Dura
 	}
 	over := func(s state) bool { return s.down() || s.up() && s.Job == 0 }
 	if err == nil || errors.Is(err, errGone) {
-		if s, err = t.until(limited, t.look, unit, over); err == nil {
+		if s, err = t.until(limited, t.query, unit, over); err == nil {
 			if !s.down() {
 				s, err = t.inspect(ctx, unit)
 			}
@@ -347,17 +340,17 @@ func (a *Agent) halt(ctx context.Context, t *talk, unit string, gentle time.Dura
 		}
 		return s, result, false, err
 	}
-	// Again and again: what ends may be followed by a command that ends it in order.
+	// Kill repeatedly: systemd may run a further stop command after each kill.
 	s, err = t.until(ctx, t.inspect, unit, func(s state) bool {
 		if over(s) {
 			return true
 		}
-		// It may have ended meanwhile, which is an error.
+		// Kill fails if the unit has just ended.
 		_ = t.ask(ctx, func(ctx context.Context, b bus) error { return b.Kill(ctx, unit) })
 		return false
 	})
 	if ctx.Err() != nil {
-		err = nil // the state says it
+		err = nil // the state shows the result
 	}
 	return s, result, true, err
 }
@@ -366,9 +359,9 @@ func (a *Agent) halt(ctx context.Context, t *talk, unit string, gentle time.Dura
 // service that does not end is killed shortly before the deadline, unless its
 // unit says SendSIGKILL=no.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
-	t := a.units.talk()
+	t := a.units.session()
 	defer t.close()
-	s, err := t.look(ctx, a.unit)
+	s, err := t.query(ctx, a.unit)
 	if err != nil {
 		return agents.Lack("stop: %w", err)
 	}
@@ -396,9 +389,9 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	return a.stillThere(ctx, c, s, began, fmt.Sprintf("stop %s: it is still %s after %s (its own TimeoutStopSec is %s)", a.unit, s.describe(), span(time.Since(began)), span(s.StopTimeout)))
 }
 
-// ended is the stop of a unit that is down. One that systemd has given up may still run:
-// that is waited for.
-func (a *Agent) ended(ctx context.Context, t *talk, s state, reason string) agents.Report {
+// ended completes the stop of a unit that is down. If systemd gave up on the unit, it waits
+// for the remaining processes.
+func (a *Agent) ended(ctx context.Context, t *session, s state, reason string) agents.Report {
 	if s.Active == "failed" {
 		if s, err := t.until(ctx, t.inspect, a.unit, func(s state) bool { return !a.units.runsOn(s) }); err != nil {
 			return agents.Report{Outcome: agents.Unfinished, Reason: cmp.Or(a.givenUp(s), err.Error())}
@@ -414,7 +407,7 @@ func (a *Agent) givenUp(s state) string {
 	return fmt.Sprintf("systemd has given %s up (%s), and must not kill what runs on of it (SendSIGKILL=no): systemctl status %[1]s", a.unit, s.describe())
 }
 
-// stillThere is a stop that did not succeed: unfinished while it still may.
+// stillThere reports an unsuccessful stop: Unfinished if it may still complete, else Failed.
 func (a *Agent) stillThere(ctx context.Context, c *agents.Call, s state, began time.Time, reason string) agents.Report {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTime/2)
 	defer cancel()
@@ -425,12 +418,11 @@ func (a *Agent) stillThere(ctx context.Context, c *agents.Call, s state, began t
 	return agents.Report{Outcome: agents.Unfinished, Reason: reason}
 }
 
-// Monitor asks for the unit's state. What is on its way up or down is waited
-// for until it has arrived.
+// Monitor reports the unit's state. It waits for a unit that is starting or stopping.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
-	t := a.units.talk()
+	t := a.units.session()
 	defer t.close()
-	s, err := t.until(ctx, t.look, a.unit, func(s state) bool { return s.up() || s.down() })
+	s, err := t.until(ctx, t.query, a.unit, func(s state) bool { return s.up() || s.down() })
 	switch {
 	case err != nil && s.Active != "":
 		return agents.Fail("%s is %s: %w", a.unit, s.describe(), err)
@@ -458,11 +450,11 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Stopped}
 }
 
-// Wait returns when the unit's main process has ended and the unit is not
-// active without it. A unit without one is left to its monitor.
+// Wait returns when the main process has exited and the unit is no longer active. For a unit
+// without a main process it blocks until the context ends.
 func (a *Agent) Wait(ctx context.Context, _ *agents.Call) error {
 	for {
-		s, err := a.glance(ctx, func(state) bool { return true })
+		s, err := a.poll(ctx, func(state) bool { return true })
 		if err != nil || s.down() {
 			return err
 		}
@@ -475,22 +467,22 @@ func (a *Agent) Wait(ctx context.Context, _ *agents.Call) error {
 				return err
 			}
 		}
-		// systemd hears of it a moment later, and may know another main process.
+		// systemd notices the exit a moment later, and may have a new main process.
 		main := s.Main
-		if s, err = a.glance(ctx, func(s state) bool { return s.Main != main || !s.up() }); err != nil || !s.up() {
+		if s, err = a.poll(ctx, func(s state) bool { return s.Main != main || !s.up() }); err != nil || !s.up() {
 			return err
 		}
 	}
 }
 
-// glance looks until the state is as wanted, over a connection that is not kept.
-func (a *Agent) glance(ctx context.Context, wanted func(state) bool) (state, error) {
-	t := a.units.talk()
+// poll waits for the wanted state in a session of its own.
+func (a *Agent) poll(ctx context.Context, wanted func(state) bool) (state, error) {
+	t := a.units.session()
 	defer t.close()
 	return t.until(ctx, t.inspect, a.unit, wanted)
 }
 
-// describe is the state in systemctl's words.
+// describe formats the state as systemctl does.
 func (s state) describe() string {
 	text := s.Active
 	if s.Sub != "" && s.Sub != s.Active {
@@ -502,8 +494,7 @@ func (s state) describe() string {
 	return text
 }
 
-// why is how a start came to its end, with what the unit has written since; to
-// be added to a reason.
+// why returns a suffix for a reason: how the start ended, and the unit's journal since then.
 func (a *Agent) why(ctx context.Context, runner process.Runner, s state, since time.Time) string {
 	var b strings.Builder
 	switch {
@@ -527,18 +518,18 @@ func (a *Agent) why(ctx context.Context, runner process.Runner, s state, since t
 	return b.String() + a.journal(ctx, runner, since)
 }
 
-// journalTime is how long the journal may be asked.
+// journalTime limits the journal query.
 const journalTime = time.Second
 
-// journal is the last that the unit has written, to be added to a reason. With
-// the zero time it is what the unit itself has written in the last minute.
+// journal returns the unit's last journal lines as a suffix for a reason. A zero since
+// selects the unit's own output of the last minute.
 func (a *Agent) journal(ctx context.Context, runner process.Runner, since time.Time) string {
 	if runner == nil {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalTime)
 	defer cancel()
-	// What it has written itself, or else what systemd has written of it.
+	// Prefer the unit's own output to systemd's messages about it.
 	matches := [][]string{{"_SYSTEMD_UNIT=" + a.unit}, {"_PID=1", "UNIT=" + a.unit}}
 	if since.IsZero() {
 		since, matches = time.Now().Add(-time.Minute), matches[:1]
@@ -559,7 +550,7 @@ func (a *Agent) journal(ctx context.Context, runner process.Runner, since time.T
 	return ""
 }
 
-// span is a time as people write it; Forever is "infinity".
+// span formats a rounded duration; forever is "infinity".
 func span(d time.Duration) string {
 	if d >= forever {
 		return "infinity"

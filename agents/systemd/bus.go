@@ -17,47 +17,48 @@ import (
 
 // bus is a connection to systemd (org.freedesktop.systemd1(5)).
 type bus interface {
-	// Look reads what all types of units have, and makes systemd load the unit if
-	// need be; Inspect reads everything, which takes twice as long.
-	Look(ctx context.Context, unit string) (state, error)
+	// Query reads the properties common to all unit types, loading the unit if needed. Inspect
+	// reads all properties, which takes twice as long.
+	Query(ctx context.Context, unit string) (state, error)
 	Inspect(ctx context.Context, unit string) (state, error)
-	// Start and Stop queue a job, in place of one that it conflicts with. Its result is sent to done, which has room for
-	// it; never, if the connection is lost before.
+	// Start and Stop queue a job, replacing a conflicting one. The result is sent to done, which
+	// must be buffered. Nothing is sent if the connection is lost first.
 	Start(ctx context.Context, unit string, done chan<- string) (job uint32, err error)
 	Stop(ctx context.Context, unit string, done chan<- string) (job uint32, err error)
 	// StopNow stops a unit as if no other depended on it or was ordered after it.
 	StopNow(ctx context.Context, unit string, done chan<- string) (job uint32, err error)
-	// Scope makes a scope of a process and queues its start; Attach puts a process into one that runs.
+	// Scope creates a scope for a process and queues its start. Attach adds a process to a
+	// running scope.
 	Scope(ctx context.Context, unit, description string, pid int, done chan<- string) (job uint32, err error)
 	Attach(ctx context.Context, unit string, pid int) error
 	// Kill sends SIGKILL to all processes of a unit.
 	Kill(ctx context.Context, unit string) error
-	// Reset forgets that a unit has failed, and how often it was started.
+	// Reset clears a unit's failed state and start counter.
 	Reset(ctx context.Context, unit string) error
 	// Reload makes systemd read all unit files again.
 	Reload(ctx context.Context) error
 	Connected() bool
-	// Quiet reports whether the connection can stay open at no cost: it brings only the
-	// ends of jobs, and not all that happens to all units.
+	// Quiet reports whether the connection is cheap to keep open: it receives only job results,
+	// not the events of all units.
 	Quiet() bool
 	Close()
 }
 
-// state is what systemd says of a unit, with its own words.
+// state holds a unit's properties, in systemd's terms.
 type state struct {
-	ID        string // its name, where it was asked for by another
+	ID        string // canonical name, even if queried by an alias
 	Load      string // loaded, masked, not-found, bad-setting, error
 	LoadError string
 	File      string // enabled, disabled, static, …; empty: there is no file
 	Active    string // active, reloading, inactive, failed, activating, deactivating
 	Sub       string // finer, and different for each type
-	Job       uint32 // what is queued for it or being done; 0: nothing
+	Job       uint32 // the queued or running job; 0: none
 	DropIns   []string
 	Triggers  []string // units whose events start it
 	Stale     bool     // its files have changed since systemd has read them
 	Unmet     bool     // a condition of its last start was not met, so it was not started
 
-	// What follows only Inspect says.
+	// Only Inspect sets the following fields.
 
 	Type    string // of a service: simple, notify, oneshot, …
 	Remains bool   // a service without processes counts as active
@@ -67,30 +68,29 @@ type state struct {
 	Status  int    // with which exit code or signal
 	Command string // the command that failed before there was a main process, and how
 	Kills   bool   // its processes may be killed with SIGKILL
-	Group   string // its control group; it keeps it while there are processes in it
+	Group   string // its control group, kept while it has processes
 
-	StartTimeout, StopTimeout time.Duration // its own; Forever: none
+	StartTimeout, StopTimeout time.Duration // the unit's own; forever: none
 }
 
-// forever is a timeout that is none.
+// forever means no timeout.
 const forever = time.Duration(math.MaxInt64)
 
-// down reports whether nothing of the unit runs or is going to.
+// down reports whether the unit is stopped and has no job.
 func (s state) down() bool { return s.Job == 0 && (s.Active == "inactive" || s.Active == "failed") }
 
-// up reports whether it runs.
 func (s state) up() bool {
 	return s.Active == "active" || s.Active == "reloading" || s.Active == "refreshing"
 }
 
-// enabled reports whether a boot starts it.
+// enabled reports whether the unit starts at boot.
 func (s state) enabled() bool { return s.File == "enabled" || s.File == "enabled-runtime" }
 
-// dialTime is how long the making of a connection may take.
+// dialTime is the connect timeout.
 const dialTime = 3 * time.Second
 
-// dial connects to systemd over the system bus, and over its private socket
-// where that does not answer: at shutdown, or while it is restarted.
+// dial connects to systemd over the system bus. It falls back to the private socket, which
+// is needed at shutdown and while D-Bus restarts.
 func dial(ctx context.Context) (bus, error) {
 	conn, err := connect(ctx, sd.NewSystemConnectionContext)
 	if err == nil {
@@ -104,8 +104,8 @@ func dial(ctx context.Context) (bus, error) {
 	return nil, fmt.Errorf("reach systemd over the system bus: %w; over its private socket: %w", err, private)
 }
 
-// connect connects in one way. The connection's context is that of its life, so
-// that the limit of its making is put on it from outside.
+// connect opens a connection. The context passed to open governs the connection's whole
+// life, so the connect timeout is applied separately.
 func connect(ctx context.Context, open func(context.Context) (*sd.Conn, error)) (*connection, error) {
 	life, end := context.WithCancel(context.Background())
 	limited, cancel := context.WithTimeout(ctx, dialTime)
@@ -118,9 +118,8 @@ func connect(ctx context.Context, open func(context.Context) (*sd.Conn, error)) 
 		return nil, err
 	}
 	c := &connection{Conn: conn, end: end}
-	// The bus may be there and systemd not on it. Nothing is subscribed to: systemd
-	// sends the end of a job to whoever queued it, and all that happens to all units
-	// only to subscribers, which takes both sides as long as the job itself.
+	// Check that systemd is on the bus. Do not subscribe: a job's result goes to its sender
+	// anyway, and the events of all units would cost both sides as much as the job itself.
 	_, err = conn.SystemStateContext(limited)
 	if !stop() && err == nil {
 		err = limited.Err()
@@ -136,7 +135,7 @@ func connect(ctx context.Context, open func(context.Context) (*sd.Conn, error)) 
 type connection struct {
 	*sd.Conn
 	end     context.CancelFunc
-	private bool // systemd's own socket, which brings everything to everybody
+	private bool // systemd's private socket, which delivers all events
 }
 
 func (c *connection) Quiet() bool { return !c.private }
@@ -146,7 +145,7 @@ func (c *connection) Close() {
 	c.end()
 }
 
-func (c *connection) Look(ctx context.Context, unit string) (state, error) {
+func (c *connection) Query(ctx context.Context, unit string) (state, error) {
 	p, err := c.GetUnitPropertiesContext(ctx, unit)
 	if err != nil {
 		return state{}, err
@@ -187,8 +186,7 @@ func (c *connection) Reset(ctx context.Context, unit string) error {
 
 func (c *connection) Reload(ctx context.Context) error { return c.ReloadContext(ctx) }
 
-// read takes from a unit's properties what is used here. One that is missing
-// belongs to another type of unit.
+// read extracts a state from a unit's properties. Those of other unit types are absent.
 func read(p map[string]any) state {
 	text := func(name string) string { s, _ := p[name].(string); return s }
 	flag := func(name string) bool { b, _ := p[name].(bool); return b }
@@ -243,7 +241,7 @@ func read(p map[string]any) state {
 	return s
 }
 
-// ended says how a process ended (CLD_EXITED and others of waitid(2)).
+// ended describes how a process ended (CLD_EXITED and others of waitid(2)).
 func ended(code, status int) string {
 	if code == 1 {
 		return "exit code " + strconv.Itoa(status)
@@ -251,12 +249,12 @@ func ended(code, status int) string {
 	return fmt.Sprintf("ended by signal %d (%v)", status, syscall.Signal(status))
 }
 
-// lost reports whether an error says nothing but that systemd could not be asked:
-// it executes itself anew, or the bus does.
+// lost reports whether an error only means that systemd was unreachable, as during
+// daemon-reexec or a D-Bus restart.
 func lost(err error) bool {
 	var e dbus.Error
 	if !errors.As(err, &e) {
-		return true // the connection's own: closed, reset, not there
+		return true // a transport error: closed, reset or missing
 	}
 	name, ok := strings.CutPrefix(e.Name, "org.freedesktop.DBus.Error.")
 	return ok && (strings.HasPrefix(name, "Spawn.") || slices.Contains([]string{
@@ -264,7 +262,7 @@ func lost(err error) bool {
 	}, name))
 }
 
-// named reports whether an error is systemd's of this name.
+// named reports whether err is the systemd error with this name.
 func named(err error, name string) bool {
 	var e dbus.Error
 	return errors.As(err, &e) && e.Name == "org.freedesktop.systemd1."+name

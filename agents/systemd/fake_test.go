@@ -172,7 +172,7 @@ func (c *fakeBus) begin(name string, call ...string) (*unit, error) {
 	return u, nil
 }
 
-func (c *fakeBus) Look(ctx context.Context, name string) (state, error) {
+func (c *fakeBus) Query(ctx context.Context, name string) (state, error) {
 	s, err := c.Inspect(ctx, name)
 	return state{
 		ID: s.ID, Load: s.Load, LoadError: s.LoadError, File: s.File, Active: s.Active, Sub: s.Sub,

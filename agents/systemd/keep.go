@@ -13,8 +13,8 @@ import (
 	"haven/process"
 )
 
-// Active is nil while a unit of any type is active; else it says how the unit is. One that
-// is being started is not active yet. ".service" is added to a name without a type.
+// Active returns nil if a unit of any type is active, and otherwise an error that describes
+// its state. A starting unit is not active. ".service" is added to a name without a type.
 func (u *Units) Active(ctx context.Context, name string) error {
 	if err := u.here(); err != nil {
 		return err
@@ -23,9 +23,9 @@ func (u *Units) Active(ctx context.Context, name string) error {
 		name += ".service"
 	}
 	a := &Agent{units: u, unit: name}
-	t := u.talk()
+	t := u.session()
 	defer t.close()
-	s, err := t.look(ctx, a.unit)
+	s, err := t.query(ctx, a.unit)
 	if err != nil || s.up() {
 		return err
 	}
@@ -40,21 +40,20 @@ func (u *Units) Active(ctx context.Context, name string) error {
 	return fmt.Errorf("%s is %s", a.unit, s.describe())
 }
 
-// How a unit is kept running.
+// Timing of Keep.
 const (
 	firstPause   = time.Second // before a unit is started again; doubled each time
 	longestPause = time.Minute
-	steady       = time.Minute // after so long the pauses begin anew
-	lookEvery    = time.Second // while it does not run
-	runsLook     = 5 * time.Second
+	steady       = time.Minute // uptime that resets the backoff
+	checkStopped = time.Second
+	checkRunning = 5 * time.Second
 )
 
-// Keep keeps a unit running until the context ends, and then leaves it as it is. A unit
-// that is down at the beginning is started at once, later after a pause that grows from
-// 1 s to 1 min. What systemd itself does with it, such as Restart=, comes first, and a
-// shutdown too. At a shutdown the unit is stopped after havend.
+// Keep keeps a unit running until the context ends, and never stops it. The first start is
+// immediate; restarts back off from 1 s to 1 min. It yields to systemd's own actions, such
+// as Restart=, and to a shutdown, at which the unit stops after havend.
 //
-// Runner runs journalctl, for the unit's last words.
+// runner runs journalctl to get the unit's last log lines.
 func (u *Units) Keep(ctx context.Context, name string, runner process.Runner, log *slog.Logger) {
 	log = log.With("unit", name)
 	found, _, err := u.Unit(name)
@@ -65,8 +64,8 @@ func (u *Units) Keep(ctx context.Context, name string, runner process.Runner, lo
 	k := keeper{Agent: found.(*Agent), runner: runner, log: log}
 	k.kept = true
 	for ctx.Err() == nil {
-		// An error says that systemd does not answer, or that the context has ended.
-		_ = process.Pause(ctx, k.look(ctx))
+		// The loop condition handles the end of the context.
+		_ = process.Pause(ctx, k.check(ctx))
 	}
 }
 
@@ -76,28 +75,27 @@ type keeper struct {
 	runner process.Runner
 	log    *slog.Logger
 
-	ordered bool          // the order at a shutdown is written
-	lack    string        // why it cannot be started, as told
+	ordered bool          // the shutdown ordering is installed
+	lack    string        // the last logged reason why it cannot start
 	pause   time.Duration // before the next start; 0: it has neither run nor been started yet
-	up      time.Time     // since when it has been seen running; zero: it does not run
-	due     time.Time     // when it is started; zero: not decided
+	up      time.Time     // first seen running; zero: not running
+	due     time.Time     // next start; zero: not scheduled
 }
 
-// look looks at the unit and does what has to be done. It answers with the time until
-// the next look.
-func (k *keeper) look(ctx context.Context) time.Duration {
-	t := k.units.talk()
+// check starts the unit if that is due, and returns the time until the next check.
+func (k *keeper) check(ctx context.Context) time.Duration {
+	t := k.units.session()
 	defer t.close()
 	s, err := t.inspect(ctx, k.unit)
 	if err != nil {
-		return lookEvery
+		return checkStopped
 	}
 	if why := k.unusable(s); why != "" && !s.up() {
 		if why != k.lack {
 			k.log.Error("this unit cannot be kept running", "reason", why)
 		}
 		k.lack = why
-		return lookEvery
+		return checkStopped
 	}
 	k.lack = ""
 	if !k.ordered {
@@ -116,29 +114,29 @@ func (k *keeper) look(ctx context.Context) time.Duration {
 			k.pause = firstPause
 		}
 		k.due = time.Time{}
-		t.close() // the connection is for others meanwhile
-		limited, cancel := context.WithTimeout(ctx, runsLook)
+		t.close() // free the connection while waiting
+		limited, cancel := context.WithTimeout(ctx, checkRunning)
 		defer cancel()
 		_ = k.Wait(limited, nil)
 		return 0
-	case !s.down(): // systemd is at it
+	case !s.down(): // systemd is starting or stopping it
 		k.up, k.due = time.Time{}, time.Time{}
-		return lookEvery
+		return checkStopped
 	case k.due.IsZero():
 		k.up, k.due = time.Time{}, now.Add(k.pause)
 	}
 	if wait := k.due.Sub(now); wait > 0 {
-		return min(wait, lookEvery)
+		return min(wait, checkStopped)
 	}
 	if t.shutdown(ctx) {
-		return lookEvery
+		return checkStopped
 	}
 	k.start(ctx, t, s)
 	return 0
 }
 
-// start starts the unit, which is down. However long that takes is the unit's own matter.
-func (k *keeper) start(ctx context.Context, t *talk, s state) {
+// start starts the stopped unit. Only the unit's own timeout applies.
+func (k *keeper) start(ctx context.Context, t *session, s state) {
 	k.log.Info("this unit is not active: it is started", "was", s.describe()+k.why(ctx, k.runner, s, time.Time{}))
 	k.pause = min(max(2*k.pause, firstPause), longestPause)
 	k.due = time.Time{}
@@ -147,7 +145,7 @@ func (k *keeper) start(ctx context.Context, t *talk, s state) {
 	began := time.Now()
 	s, result, err := k.launch(ctx, t, s.ID)
 	switch {
-	case ctx.Err() != nil: // nobody wants to know any more
+	case ctx.Err() != nil: // cancelled: nothing to log
 	case err != nil:
 		k.log.Warn("this unit does not start: it is tried again", "after", k.pause, "reason", err)
 	case !s.up():

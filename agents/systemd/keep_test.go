@@ -123,7 +123,7 @@ func TestKeepLeavesToOthers(t *testing.T) {
 	within(t, func(t *testing.T, w *world) {
 		u := w.put(&unit{state: state{ID: web, Type: "notify", Active: "activating", Sub: "auto-restart"}})
 		release := w.keep(t)
-		time.Sleep(time.Minute + lookEvery/2) // never in the moment of a look
+		time.Sleep(time.Minute + checkStopped/2) // never in the moment of a look
 		down := w.put(&unit{state: state{ID: "shutdown.target", Active: "inactive", Job: 7}})
 		w.set(u, func(u *unit) { u.Active, u.Sub = "inactive", "dead" })
 		time.Sleep(time.Minute)

@@ -12,20 +12,20 @@ import (
 	"github.com/godbus/dbus/v5"
 )
 
-// Supervised reports whether this process is a service of that name, as systemd sees it.
+// Supervised reports whether this process runs in the named systemd service.
 func Supervised(service string) bool {
 	groups, err := os.ReadFile("/proc/self/cgroup")
 	return err == nil && strings.Contains(string(groups), "/"+service+"\n")
 }
 
-// Scope puts a process that waits to begin, and so all that it will start, in a scope of its own
-// (systemd.scope(5)). Systemd then shows it as what it is, and not as a part of the service
-// that has started it. A scope ends with its last process. At a shutdown it is stopped after havend.
+// Scope moves a process that has not begun its work yet, and so all its future children,
+// into its own scope (systemd.scope(5)). systemd then shows it separately from havend. A
+// scope ends with its last process. At shutdown it stops after havend.
 func (u *Units) Scope(ctx context.Context, group, resource string, pid int) error {
 	if err := u.here(); err != nil {
 		return err
 	}
-	t := u.talk()
+	t := u.session()
 	defer t.close()
 	if _, err := u.writeTarget(); err != nil {
 		return err
@@ -38,7 +38,7 @@ func (u *Units) Scope(ctx context.Context, group, resource string, pid int) erro
 		return b.Scope(ctx, name, "Haven: "+resource+" of group "+group, pid, done)
 	})
 	switch {
-	case named(err, "UnitExists"): // something of an earlier start is left
+	case named(err, "UnitExists"): // processes of an earlier start remain
 		err = t.ask(ctx, func(ctx context.Context, b bus) error { return b.Attach(ctx, name, pid) })
 	case err == nil && result != "done":
 		err = errors.New(result)
@@ -51,8 +51,7 @@ func (u *Units) Scope(ctx context.Context, group, resource string, pid int) erro
 	return nil
 }
 
-// scopeName is haven-GROUP:RESOURCE.scope; what a unit's name cannot have is written as
-// systemd-escape(1) does.
+// scopeName returns haven-GROUP:RESOURCE.scope, escaped as by systemd-escape(1).
 func scopeName(group, resource string) string {
 	escape := func(s string) string {
 		var b strings.Builder
@@ -68,8 +67,8 @@ func scopeName(group, resource string) string {
 	return "haven-" + escape(group) + ":" + escape(resource) + ".scope"
 }
 
-// Scope makes and starts a scope. What the daemon's own unit says of its services holds there too:
-// no limit of processes, and no end of all when the kernel kills one for want of memory.
+// Scope creates and starts a scope. As in havend.service, there is no task limit, and an OOM
+// kill does not stop the other processes.
 func (c *connection) Scope(ctx context.Context, name, description string, pid int, done chan<- string) (uint32, error) {
 	properties := []sd.Property{
 		sd.PropDescription(description), sd.PropBefore(target), sd.PropPids(uint32(pid)),
@@ -79,7 +78,7 @@ func (c *connection) Scope(ctx context.Context, name, description string, pid in
 	}
 	id, err := c.StartTransientUnitContext(ctx, name, "fail", properties, done)
 	var e dbus.Error
-	if errors.As(err, &e) && e.Name == "org.freedesktop.DBus.Error.PropertyReadOnly" { // OOMPolicy: before systemd 253, which then did not end them either
+	if errors.As(err, &e) && e.Name == "org.freedesktop.DBus.Error.PropertyReadOnly" { // before systemd 253 scopes have no OOMPolicy, and act like "continue"
 		id, err = c.StartTransientUnitContext(ctx, name, "fail", properties[:len(properties)-1], done)
 	}
 	return uint32(id), err

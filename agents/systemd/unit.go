@@ -14,26 +14,24 @@ import (
 	"haven/agents"
 )
 
-// Units finds systemd's units and makes their agents. It is safe for concurrent
-// use.
+// Units finds systemd units and creates their agents. It is safe for concurrent use.
 type Units struct {
-	// Root is the directory that systemd's own are below; empty: "/".
+	// Root is prepended to systemd's directories; empty: "/".
 	Root string
 
 	dial  func(context.Context) (bus, error) // nil: dial
 	spare spare
 
 	reloads reloads
-	reached atomic.Bool // the target, once by this daemon
+	reached atomic.Bool // this daemon has activated the target
 }
 
-// ErrAbsent says that systemd does not run on this node.
+// ErrAbsent means that systemd is not running on this node.
 var ErrAbsent = fmt.Errorf("%w: systemd is not on this node (there is no /run/systemd/system)", agents.ErrNotFound)
 
-// Unit makes the agent of a unit; ".service" is added to a name without a type.
-// The path is that of its file, empty where none is found: the unit may be
-// missing, or known to systemd all the same. The error wraps agents.ErrNotFound
-// where systemd does not run (sd_booted(3)).
+// Unit returns the agent for a unit; ".service" is added to a name without a type. path is
+// the unit file, or empty if none is found, although systemd may still know the unit. The
+// error wraps agents.ErrNotFound if systemd is not running (sd_booted(3)).
 func (u *Units) Unit(name string) (agent agents.Agent, path string, err error) {
 	unit, err := unitName(name)
 	if err != nil {
@@ -45,7 +43,7 @@ func (u *Units) Unit(name string) (agent agents.Agent, path string, err error) {
 	return &Agent{units: u, unit: unit}, u.file(unit), nil
 }
 
-// here is ErrAbsent where systemd does not run.
+// here returns ErrAbsent if systemd is not running.
 func (u *Units) here() error {
 	if info, err := os.Stat(u.path("run/systemd/system")); err != nil || !info.IsDir() {
 		return ErrAbsent
@@ -68,15 +66,14 @@ func (u *Units) path(elements ...string) string {
 	return filepath.Join(append([]string{root}, elements...)...)
 }
 
-// directories are where unit files stand (systemd.unit(5), "Unit File Load
-// Path"), without generator.late: what is there was made of an init script, which
-// is its own agent.
+// directories is the unit file load path of systemd.unit(5). It omits generator.late, whose
+// units wrap init scripts that Haven runs directly.
 var directories = []string{
 	"etc/systemd/system", "run/systemd/system", "run/systemd/generator",
 	"usr/local/lib/systemd/system", "usr/lib/systemd/system", "lib/systemd/system",
 }
 
-// file is the path of a unit's file or of its template's.
+// file returns the path of a unit's file, or of its template.
 func (u *Units) file(unit string) string {
 	names := []string{unit}
 	if at := strings.IndexByte(unit, '@'); at >= 0 {
@@ -84,7 +81,7 @@ func (u *Units) file(unit string) string {
 	}
 	for _, name := range names {
 		for _, dir := range directories {
-			// Not what a link leads to: a masked unit is one to /dev/null.
+			// Do not follow links: a masked unit is a link to /dev/null.
 			if info, err := os.Lstat(u.path(dir, name)); err == nil && !info.IsDir() {
 				return u.path(dir, name)
 			}
@@ -93,7 +90,7 @@ func (u *Units) file(unit string) string {
 	return ""
 }
 
-// types are those of the units that can be started and stopped on purpose.
+// types lists the unit types that can be resources.
 var types = []string{".service", ".mount", ".target", ".timer", ".socket", ".path"}
 
 // others are the remaining types of systemd.unit(5).
@@ -118,19 +115,17 @@ func unitName(name string) (string, error) {
 	return name, nil
 }
 
-// target is ordered between the units and havend; see ordering.
+// target is ordered between the units and havend; see below.
 const target = "haven-units.target"
 
-// ordering is what is put into /run beside the unit's own definition.
+// The files that Haven writes to /run for the shutdown ordering.
 //
-// At shutdown systemd has to stop havend first, which stops its groups in their
-// order, and the units only then. So they are ordered before it, but through
-// a target: a unit that is ordered directly would make a havend that was killed
-// wait with its own start for whatever the unit is just doing.
+// At shutdown systemd must stop havend first, so that havend stops its groups in order. The
+// units are ordered before havend through a target: with a direct ordering, a killed havend
+// could not restart until each unit's current job had finished.
 //
-// A unit that is not enabled, as one of the cluster should not be, is unknown to
-// systemd while it does not run, so that what is written for it is read with
-// it. Only for others all files have to be read anew, which takes long.
+// Cluster units should be disabled. systemd then unloads them while they are stopped and
+// reads the drop-in at the next start. Only other units need a slow daemon-reload.
 const (
 	targetText = `# Written by havend. At shutdown units that Haven has started wait for this to stop,
 # and this waits for havend, which stops them in the order of their groups.
@@ -153,16 +148,16 @@ Restart=no
 `
 )
 
-// reloads lets those that want all files read anew at the same time share it.
+// reloads lets concurrent callers share one daemon-reload.
 type reloads struct {
 	once   sync.Once
 	turn   chan struct{}
 	asked  atomic.Uint64
-	served uint64 // whose turn it is
+	served uint64 // the last request served; guarded by turn
 }
 
-// reload makes systemd read all files, with what was written before this call.
-func (u *Units) reload(ctx context.Context, t *talk) error {
+// reload runs a daemon-reload that covers all files written before this call.
+func (u *Units) reload(ctx context.Context, t *session) error {
 	r := &u.reloads
 	r.once.Do(func() { r.turn = make(chan struct{}, 1) })
 	number := r.asked.Add(1)
@@ -173,7 +168,7 @@ func (u *Units) reload(ctx context.Context, t *talk) error {
 		return context.Cause(ctx)
 	}
 	if r.served >= number {
-		return nil // somebody else's began later than this call
+		return nil // another caller's reload started after this call
 	}
 	serves := r.asked.Load()
 	err := t.ask(ctx, func(ctx context.Context, b bus) error { return b.Reload(ctx) })
@@ -184,12 +179,12 @@ func (u *Units) reload(ctx context.Context, t *talk) error {
 	return nil
 }
 
-// reach has systemd reach the target, so that it is stopped at a shutdown.
-func (u *Units) reach(ctx context.Context, t *talk) error {
+// reach activates the target, so that it takes part in the shutdown ordering.
+func (u *Units) reach(ctx context.Context, t *session) error {
 	if u.reached.Load() {
 		return nil
 	}
-	s, err := t.look(ctx, target)
+	s, err := t.query(ctx, target)
 	if err == nil && !s.up() {
 		_, err = t.job(ctx, target, bus.Start)
 	}
@@ -200,13 +195,13 @@ func (u *Units) reach(ctx context.Context, t *talk) error {
 	return nil
 }
 
-// dropIn is the path of a unit's part of the ordering.
+// dropIn returns the path of Haven's drop-in for a unit.
 func (u *Units) dropIn(unit string) string {
 	return u.path("run/systemd/system", unit+".d", "50-haven.conf")
 }
 
-// write writes the ordering of a unit, and reports whether it was not there yet. One that
-// is kept running may be restarted by systemd too.
+// write writes the target and a unit's drop-in, and reports whether either changed. A kept
+// unit retains its Restart= setting.
 func (u *Units) write(unit string, kept bool) (written bool, err error) {
 	text := unitText
 	switch {
@@ -227,7 +222,7 @@ func (u *Units) writeTarget() (written bool, err error) {
 	return order(u.path("run/systemd/system", target), targetText)
 }
 
-// order writes a file that orders units, and reports whether it was another before.
+// order writes an ordering file and reports whether it changed.
 func order(path, text string) (written bool, err error) {
 	if old, err := os.ReadFile(path); err == nil && string(old) == text {
 		return false, nil
@@ -238,8 +233,8 @@ func order(path, text string) (written bool, err error) {
 	return true, nil
 }
 
-// runsOn reports whether there are processes left (cgroups(7)) of a unit that has failed
-// and that systemd must not kill: then it gives up, and the unit counts as ended.
+// runsOn reports whether a failed unit that must not be killed still has processes
+// (cgroups(7)). systemd gives up on such a unit and treats it as ended.
 func (u *Units) runsOn(s state) bool {
 	if s.Active != "failed" || s.Kills || s.Group == "" {
 		return false
@@ -252,7 +247,7 @@ func (u *Units) runsOn(s state) bool {
 	return false
 }
 
-// replace writes a file in one step, whoever else is just writing the same.
+// replace writes a file atomically, even with concurrent writers.
 func replace(path, text string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
@@ -271,13 +266,12 @@ func replace(path, text string) error {
 	return err
 }
 
-// remove removes a unit's part of the ordering; where there is none it does
-// nothing.
+// remove deletes a unit's drop-in, if there is one.
 func (u *Units) remove(unit string) error {
 	path := u.dropIn(unit)
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("remove its order before havend: %w", err)
 	}
-	_ = os.Remove(filepath.Dir(path)) // others' drop-ins keep it
+	_ = os.Remove(filepath.Dir(path)) // fails if it holds other drop-ins
 	return nil
 }

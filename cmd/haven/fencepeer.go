@@ -333,7 +333,7 @@ func reasonOf(s *cluster.ShotState) string {
 func groupOf(in *config.Cluster, resource string) (config.Group, config.Resource, bool) {
 	for _, g := range in.Groups {
 		for _, r := range g.Resources {
-			if drbd.Stands(r, resource) {
+			if drbd.Covers(r, resource) {
 				return g, r, true
 			}
 		}

@@ -57,6 +57,6 @@ func (d *daemon) answer(ctx context.Context, q question) answer {
 // uses reports whether a group has the DRBD resource.
 func uses(c *config.Cluster, resource string) bool {
 	return slices.ContainsFunc(c.Groups, func(g config.Group) bool {
-		return slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return drbd.Stands(r, resource) })
+		return slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return drbd.Covers(r, resource) })
 	})
 }

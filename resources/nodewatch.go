@@ -8,32 +8,32 @@ import (
 	"haven/process"
 )
 
-// settling is how long what changes on this node is gathered after it has been heeded: a
-// change of the network is a dozen events. Where it never ends, as on a machine that runs
-// containers, the time doubles up to the longest.
+// settling is how long further changes are collected after one is handled, because a network
+// change is a dozen events. While changes continue, as on a container host, it doubles up to
+// settlingMost.
 const settling, settlingMost = 50 * time.Millisecond, time.Second
 
-// heeding is what a change of this node may matter to.
-type heeding struct {
+// nodeWatch tracks the agents and resources that network changes may affect.
+type nodeWatch struct {
 	watched map[agents.Holder]bool
-	// resting are the resources whose last operation found something amiss with what they
-	// rest on: an interface that is missing, down or without carrier.
-	resting map[string]resting
+	// impaired lists the resources whose last operation found their interface missing, down or
+	// without carrier.
+	impaired map[string]impaired
 }
 
-type resting struct {
+type impaired struct {
 	on agents.Holder
 	cluster.Suspect
 }
 
-// heed follows what an agent sees of this node's changes, from its first operation on.
-func (m *Manager) heed(w agents.Holder) {
+// watchNode starts the agent's Watch, unless it is already running.
+func (m *Manager) watchNode(w agents.Holder) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.heeding.watched[w] || m.base.Err() != nil {
+	if m.nodeWatch.watched[w] || m.base.Err() != nil {
 		return
 	}
-	m.heeding.watched[w] = true
+	m.nodeWatch.watched[w] = true
 	heard := make(chan struct{}, 1)
 	m.work.Go(func() {
 		for m.base.Err() == nil {
@@ -65,13 +65,13 @@ func (m *Manager) heed(w agents.Holder) {
 	})
 }
 
-// changed has everything looked at that rests on what an agent has seen change.
+// changed triggers a check of all resources that a change may affect.
 func (m *Manager) changed(w agents.Holder) {
 	m.keeper.changed()
-	m.standbys.look()
+	m.standbys.wake()
 	m.mu.Lock()
 	var suspects []cluster.Suspect
-	for _, x := range m.heeding.resting {
+	for _, x := range m.nodeWatch.impaired {
 		if x.on == w {
 			suspects = append(suspects, x.Suspect)
 		}
@@ -82,14 +82,14 @@ func (m *Manager) changed(w agents.Holder) {
 	}
 }
 
-// rests notes how an operation has found what the resource rests on.
-func (m *Manager) rests(op cluster.Operation, on agents.Holder, outcome cluster.Outcome, reason string) {
+// noteImpaired records whether an operation found a problem with the resource's interface.
+func (m *Manager) noteImpaired(op cluster.Operation, on agents.Holder, outcome cluster.Outcome, reason string) {
 	key := agents.Key(op.Group, op.Resource.Name)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if outcome == cluster.Unable || outcome == cluster.Soft || outcome == cluster.Stopped && reason != "" {
-		m.heeding.resting[key] = resting{on, cluster.Suspect{Group: op.Group, Resource: op.Resource.Name}}
+		m.nodeWatch.impaired[key] = impaired{on, cluster.Suspect{Group: op.Group, Resource: op.Resource.Name}}
 	} else {
-		delete(m.heeding.resting, key)
+		delete(m.nodeWatch.impaired, key)
 	}
 }

@@ -10,8 +10,8 @@ import (
 
 var _ agents.Replicated = (*Agent)(nil)
 
-// Judge says what this node's copy is worth: whether the group could be started
-// here, and whether another node could take it over from here.
+// CopyState reports whether the group could start on this node's copy, and whether another
+// node could take over.
 func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState {
 	d, err := read(c.Resource)
 	if err != nil {
@@ -23,14 +23,14 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 	}
 	all, err := k.Status(ctx, d.names...)
 	if err != nil {
-		// A start would fail in the same way, with the same words; that it is not known is no verdict.
+		// An unknown status does not make the node unfit. A start would report the same error.
 		return agents.CopyState{Rank: 1, Detail: err.Error()}
 	}
 	var out agents.CopyState
 	var unfit, sole, detail []string
 	out.Whole = len(all) > 0
 	for i := range all {
-		s := all[i].standing(a.meetings.seen(&all[i]))
+		s := all[i].copyState(a.meetings.seen(&all[i]))
 		out.Rank, out.Whole = max(out.Rank, s.Rank), out.Whole && s.Whole
 		name := all[i].Resource + ": "
 		if s.Unfit != "" {
@@ -45,12 +45,12 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 	return out
 }
 
-// standing judges one resource. A copy that has not met its peer since it came up
-// may be older than it says.
-func (s *Status) standing(met bool) agents.CopyState {
+// copyState rates one resource. A copy that has not met its peer since it came up may be
+// older than its disk state suggests.
+func (s *Status) copyState(met bool) agents.CopyState {
 	out := agents.CopyState{Detail: s.String()}
 	if !s.Configured {
-		out.Rank = 1 // a start brings it up, and learns then what it has
+		out.Rank = 1 // the disk state is unknown until a start brings it up
 		return out
 	}
 	_, good := s.good()
@@ -58,7 +58,7 @@ func (s *Status) standing(met bool) agents.CopyState {
 	if s.Primary() {
 		out.Sole = s.sole()
 	} else {
-		// As a start would after it has waited for all it waits for.
+		// Decide as a start would after all its waits.
 		v, why := s.promotable(settleTime, 0, true, 0)
 		if v == never {
 			out.Unfit = why
@@ -70,7 +70,7 @@ func (s *Status) standing(met bool) agents.CopyState {
 	return out
 }
 
-// sole says why no other node could take over from this one.
+// sole explains why no other node could take over; empty if one could.
 func (s *Status) sole() string {
 	if _, ok := s.good(); ok {
 		return ""
@@ -98,7 +98,7 @@ func (s *Status) sole() string {
 	return "this node has the only good copy: " + strings.Join(why, ", ")
 }
 
-// String is the resource in one line, for status.
+// String summarises the resource in one line.
 func (s *Status) String() string {
 	switch {
 	case s.Version == "":
@@ -113,7 +113,7 @@ func (s *Status) String() string {
 		switch v, syncing := p.syncing(); {
 		case !p.Connected():
 			fmt.Fprintf(&b, "; %s: %s", p.name(), p.Connection)
-			if w := p.worst(); w != "DUnknown" { // what is known of it all the same
+			if w := p.worst(); w != "DUnknown" { // its last known disk state
 				fmt.Fprintf(&b, ", %s", w)
 			}
 		case syncing && v.target():

@@ -8,18 +8,18 @@ import (
 	"time"
 )
 
-// talk is what one operation has to say to systemd. It takes a connection when
-// there is something to ask, and another when that is lost.
-type talk struct {
+// session carries one operation's requests to systemd. It connects on demand and reconnects
+// when the connection is lost.
+type session struct {
 	units *Units
 	bus   bus
 }
 
-func (u *Units) talk() *talk { return &talk{units: u} }
+func (u *Units) session() *session { return &session{units: u} }
 
-// close ends the talk, and leaves its connection to the next one: making it takes
-// longer than most of what there is to say.
-func (t *talk) close() {
+// close ends the session and keeps its connection for the next one, because connecting takes
+// longer than most requests.
+func (t *session) close() {
 	if t.bus == nil {
 		return
 	}
@@ -33,21 +33,21 @@ func (t *talk) close() {
 	t.bus = nil
 }
 
-// lose closes a connection that is good for nothing any more.
-func (t *talk) lose() {
+// lose closes a broken connection.
+func (t *session) lose() {
 	if t.bus != nil {
 		t.bus.Close()
 		t.bus = nil
 	}
 }
 
-// spare is a connection that no operation uses just now, or none.
+// spare holds at most one idle connection.
 type spare struct {
 	mu  sync.Mutex
 	bus bus
 }
 
-// swap puts a connection there, or none, and returns what was there.
+// swap stores b, which may be nil, and returns the previous connection.
 func (s *spare) swap(b bus) bus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,13 +55,12 @@ func (s *spare) swap(b bus) bus {
 	return b
 }
 
-// callTime is how long one question may take; systemd answers none while it
-// reads its files anew.
+// callTime limits one request. systemd does not respond during a daemon-reload.
 const callTime = 25 * time.Second
 
-// ask asks until systemd has answered, over another connection when one is lost.
-// What it asks for may then have been done twice.
-func (t *talk) ask(ctx context.Context, question func(context.Context, bus) error) error {
+// ask retries a request until systemd responds, reconnecting as needed. The request may
+// therefore run twice.
+func (t *session) ask(ctx context.Context, question func(context.Context, bus) error) error {
 	for wait := 20 * time.Millisecond; ; wait = min(2*wait, time.Second) {
 		if err := ctx.Err(); err != nil {
 			return context.Cause(ctx)
@@ -79,7 +78,7 @@ func (t *talk) ask(ctx context.Context, question func(context.Context, bus) erro
 	}
 }
 
-func (t *talk) once(ctx context.Context, question func(context.Context, bus) error) error {
+func (t *session) once(ctx context.Context, question func(context.Context, bus) error) error {
 	if t.bus == nil {
 		t.bus = t.units.spare.swap(nil)
 	}
@@ -98,15 +97,15 @@ func (t *talk) once(ctx context.Context, question func(context.Context, bus) err
 	return question(limited, t.bus)
 }
 
-func (t *talk) look(ctx context.Context, unit string) (state, error) {
-	return t.read(ctx, unit, bus.Look)
+func (t *session) query(ctx context.Context, unit string) (state, error) {
+	return t.read(ctx, unit, bus.Query)
 }
 
-func (t *talk) inspect(ctx context.Context, unit string) (state, error) {
+func (t *session) inspect(ctx context.Context, unit string) (state, error) {
 	return t.read(ctx, unit, bus.Inspect)
 }
 
-func (t *talk) read(ctx context.Context, unit string, how func(bus, context.Context, string) (state, error)) (s state, err error) {
+func (t *session) read(ctx context.Context, unit string, how func(bus, context.Context, string) (state, error)) (s state, err error) {
 	err = t.ask(ctx, func(ctx context.Context, b bus) error { s, err = how(b, ctx, unit); return err })
 	if err != nil {
 		return s, fmt.Errorf("ask for the state of %s: %w", unit, err)
@@ -115,24 +114,24 @@ func (t *talk) read(ctx context.Context, unit string, how func(bus, context.Cont
 }
 
 // shutdown reports whether this machine is going down.
-func (t *talk) shutdown(ctx context.Context) bool {
-	s, err := t.look(ctx, "shutdown.target")
+func (t *session) shutdown(ctx context.Context) bool {
+	s, err := t.query(ctx, "shutdown.target")
 	return err == nil && s.Job != 0
 }
 
-// errGone is a job whose end was not heard of: the unit's state tells the rest.
+// errGone means that a job's result was lost. Use the unit's state instead.
 var errGone = errors.New("the job has ended, nobody heard how")
 
-// signalTime is how long a job's result may be under way when the job is gone.
+// signalTime is how long to wait for the result of a job that has disappeared.
 const signalTime = 200 * time.Millisecond
 
-// jobTime is how often a job is looked for whose end has not been heard of.
+// jobTime is the polling interval for a job without a result.
 const jobTime = 500 * time.Millisecond
 
 // job queues a job and waits for the end of exactly that one. The result is one
 // of done, canceled, timeout, failed, dependency, skipped (JobRemoved of
 // org.freedesktop.systemd1(5)).
-func (t *talk) job(ctx context.Context, unit string, queue func(bus, context.Context, string, chan<- string) (uint32, error)) (result string, err error) {
+func (t *session) job(ctx context.Context, unit string, queue func(bus, context.Context, string, chan<- string) (uint32, error)) (result string, err error) {
 	var id uint32
 	var done chan string
 	err = t.ask(ctx, func(ctx context.Context, b bus) error {
@@ -151,8 +150,8 @@ func (t *talk) job(ctx context.Context, unit string, queue func(bus, context.Con
 			return "", context.Cause(ctx)
 		case <-time.After(jobTime):
 		}
-		// The result is lost with the connection that was to bring it.
-		s, err := t.look(ctx, unit)
+		// The result never arrives if the connection was lost.
+		s, err := t.query(ctx, unit)
 		if err != nil {
 			return "", err
 		}
@@ -168,11 +167,10 @@ func (t *talk) job(ctx context.Context, unit string, queue func(bus, context.Con
 	}
 }
 
-// until looks at a unit, or inspects it, until it is as wanted or the context ends;
-// the state is the last one seen.
-func (t *talk) until(ctx context.Context, look func(context.Context, string) (state, error), unit string, wanted func(state) bool) (s state, err error) {
+// until polls a unit until wanted returns true or the context ends. It returns the last state seen.
+func (t *session) until(ctx context.Context, query func(context.Context, string) (state, error), unit string, wanted func(state) bool) (s state, err error) {
 	for wait := 20 * time.Millisecond; ; wait = min(2*wait, time.Second) {
-		next, err := look(ctx, unit)
+		next, err := query(ctx, unit)
 		if err != nil {
 			return s, err
 		}

@@ -50,7 +50,7 @@ func TestJudgeCopies(t *testing.T) {
 		v.groups(groups...)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
-		go func() { m.judgeCopies(ctx, v); close(done) }()
+		go func() { m.reportCopies(ctx, v); close(done) }()
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if len(j.asked) != 0 {
@@ -58,11 +58,11 @@ func TestJudgeCopies(t *testing.T) {
 		}
 		j.sole = "n2 is away"
 		v.groups(append(groups, config.Group{Name: "nfs", Nodes: []string{"n1", "n2"}, Resources: []config.Resource{disk, {Name: "x", Agent: "fake"}}})...)
-		time.Sleep(10 * judgeSoon)
+		time.Sleep(10 * copySoon)
 		j.mu.Lock()
 		j.sole = ""
 		j.mu.Unlock()
-		time.Sleep(10*judgeEvery - judgeSoon/2) // not in the middle of a question
+		time.Sleep(10*copyEvery - copySoon/2) // not in the middle of a question
 		cancel()
 		<-done
 		if len(told) != len(j.asked) || told[0] != "nfs/drbddisk n2 is away" || told[len(told)-1] != "nfs/drbddisk " {

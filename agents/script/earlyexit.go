@@ -9,18 +9,18 @@ import (
 	"strings"
 )
 
-// Many init scripts have a line like this one before they look at their action:
+// Many init scripts have a line like this before they examine their action:
 //
 //	[ -x "$DAEMON" ] || exit 0
 //
-// Where the program is missing such a script does nothing and answers everything with 0,
-// also "status", for which 0 means "running". So it is read before it is believed. What
-// counts is certain: tests of files, and of variables with values that can be read, outside
-// of functions, branches and loops.
+// If the program is missing, such a script exits with 0 for every action, and for "status"
+// that means "running". So Haven analyses a script before trusting it. It considers only
+// tests with a certain result: tests of files and of variables with known values, outside
+// functions, branches and loops.
 
-// quits says why a script ends on this node whatever its action is; empty: it does not, as
-// far as is known. missing is the file whose absence is the reason, if one is.
-func quits(path string) (missing, why string) {
+// earlyExit explains why a script exits on this node regardless of its action. why is empty
+// if no such exit is found. missing is the absent file that causes it, if any.
+func earlyExit(path string) (missing, why string) {
 	b, err := os.ReadFile(path)
 	if err != nil || len(b) > maxScript || !shell.Match(b) {
 		return "", ""
@@ -54,7 +54,7 @@ func quits(path string) (missing, why string) {
 	return "", ""
 }
 
-// maxScript is how long a script may be that is read.
+// maxScript is the size in bytes of the largest script that is analysed.
 const maxScript = 1 << 20
 
 var (
@@ -70,14 +70,14 @@ var (
 	says     = regexp.MustCompile(`^(?:echo|printf|log\w*)\s`)
 )
 
-// reader knows what a script has set up to a line.
+// reader tracks a script's variables line by line.
 type reader struct {
 	values   map[string]string
-	function bool     // the line is in one
-	open     []string // first lines of the branches and loops that it is in
+	function bool     // inside a function
+	open     []string // first lines of the enclosing branches and loops
 }
 
-// read takes in a line.
+// read processes one line.
 func (r *reader) read(text string) {
 	begun, over := len(begins.FindAllString(text, -1)), len(ended.FindAllString(text, -1))
 	for _, m := range included.FindAllStringSubmatch(text, -1) {
@@ -94,7 +94,7 @@ func (r *reader) read(text string) {
 	}
 }
 
-// set takes in a variable's value, where the line does nothing else.
+// set records a variable's value if the line is a plain assignment.
 func (r *reader) set(text string) {
 	r.forget(text)
 	if m := sets.FindStringSubmatch(text); m != nil {
@@ -104,11 +104,11 @@ func (r *reader) set(text string) {
 	}
 }
 
-// forget drops what a line may have changed.
+// forget drops the variables that a line may have changed.
 func (r *reader) forget(text string) {
 	for name := range r.values {
 		if !strings.Contains(text, name) {
-			continue // most lines of a library: the expression takes its time
+			continue // skip the slow regexp for most lines
 		}
 		for _, m := range touches.FindAllStringSubmatch(text, -1) {
 			delete(r.values, m[1]+m[2])
@@ -117,12 +117,12 @@ func (r *reader) forget(text string) {
 	}
 }
 
-// include takes in another file. Its values count where the script reads it in any case, or
-// if it is there: within says what that rests on.
+// include processes a sourced file. Its values count if the script sources it
+// unconditionally, or whenever it exists. within holds the enclosing conditions.
 func (r *reader) include(word string, within []string) {
 	words, ok := r.words(word)
 	if !ok || len(words) != 1 {
-		clear(r.values) // nobody knows what it sets
+		clear(r.values) // an unknown file may set anything
 		return
 	}
 	b, err := os.ReadFile(words[0])
@@ -160,7 +160,7 @@ func (r *reader) ends(text string, next []string) (missing string, ends bool) {
 	return missing, known && holds == wanted
 }
 
-// exits reports whether what follows a test is the end of the script, at most after a message.
+// exits reports whether the command after a test is exit, possibly after a message.
 func exits(then string, next []string) bool {
 	for _, line := range append([]string{then}, next[:min(5, len(next))]...) {
 		for text := range strings.SplitSeq(line, ";") {
@@ -174,7 +174,7 @@ func exits(then string, next []string) bool {
 	return false
 }
 
-// test judges tests with && between them. missing is a file that was not found.
+// test evaluates tests joined by &&. missing is a file that was not found.
 func (r *reader) test(text string) (missing string, holds, known bool) {
 	known = true
 	for part := range strings.SplitSeq(text, "&&") {
@@ -194,7 +194,7 @@ func (r *reader) test(text string) (missing string, holds, known bool) {
 		file, yes, ok := evaluate(words)
 		missing = cmp.Or(file, missing)
 		if ok && yes == no {
-			return missing, false, true // one that does not hold is enough
+			return missing, false, true // one false test decides
 		}
 		known = known && ok
 	}
@@ -222,7 +222,7 @@ func evaluate(words []string) (missing string, yes, ok bool) {
 	return missing, yes, ok
 }
 
-// words are those of a shell command; ok is false where it is not known what they become.
+// words splits and expands a shell command. ok is false if the result is unknown.
 //
 //nolint:gocyclo // one case for each kind of character
 func (r *reader) words(text string) (words []string, ok bool) {

@@ -10,7 +10,7 @@ import (
 // their questions.
 func TestTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var shared together[int]
+		var shared batcher[int]
 		answers, begun, release := make(chan int, 100), 0, make(chan struct{})
 		ask := func() {
 			got, err := shared.ask(func() ([]int, error) {

@@ -8,27 +8,27 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// together lets those who ask the same at the same moment share one answer. It is never
-// older than the question: who comes while an answer is being made has the next one. With
-// hundreds of addresses each listing is long, and each address needs one when it starts and
-// whenever it is monitored. So the next one waits for those who come soon: making them takes
-// no more than a tenth of the time.
-type together[T any] struct {
+// batcher lets concurrent callers share one netlink dump. A result is never older than the
+// call: a caller that arrives during a dump gets the next one.
+//
+// With hundreds of addresses dumps are slow, and every start and monitor needs one. So the
+// next dump is delayed to collect more callers, which keeps dumps below a tenth of the time.
+type batcher[T any] struct {
 	mu     sync.Mutex
-	newest *shared[T] // that has begun
-	next   *shared[T] // that waits for its end
+	newest *shared[T] // the last dump that started
+	next   *shared[T] // the dump queued behind it
 }
 
 type shared[T any] struct {
 	made chan struct{}
-	rest time.Time // until then there is no further one
+	rest time.Time // earliest start of the next dump
 	all  []T
 	err  error
 }
 
-// ask gives the answer of list, or of another's that begins after this call. It is not to be
-// changed.
-func (t *together[T]) ask(list func() ([]T, error)) ([]T, error) {
+// ask returns the result of list, or of another caller's dump that starts after this call.
+// The result must not be modified.
+func (t *batcher[T]) ask(list func() ([]T, error)) ([]T, error) {
 	t.mu.Lock()
 	if s := t.next; s != nil {
 		t.mu.Unlock()
@@ -52,7 +52,7 @@ func (t *together[T]) ask(list func() ([]T, error)) ([]T, error) {
 	return s.all, s.err
 }
 
-// again repeats a listing that a change in the kernel has interrupted.
+// again retries a dump that a concurrent change has interrupted.
 func again[T any](list func() ([]T, error)) ([]T, error) {
 	var err error
 	for range 8 {

@@ -1,0 +1,103 @@
+package resources
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"haven/agents"
+	"haven/cluster"
+	"haven/config"
+	"haven/process"
+)
+
+const (
+	// copyTimeout limits one CopyState call.
+	copyTimeout = 5 * time.Second
+	// copyEvery is the normal interval between CopyState calls.
+	copyEvery = 3 * time.Second
+	// copySoon applies while only this node has the newest data. No other node can take over
+	// until this one reports that a peer has caught up.
+	copySoon = time.Second
+)
+
+// reportCopies polls and delivers the state of this node's replicated data, for running and
+// stopped groups, until the context ends. Without replicated resources it sleeps until the
+// configuration changes.
+func (m *Manager) reportCopies(ctx context.Context, v View) {
+	var seen *config.Cluster
+	var replicated []config.Group
+	for ctx.Err() == nil {
+		changed := v.Changed()
+		if c, _ := v.Config(); c != seen {
+			seen, replicated = c, m.replicated(c)
+		}
+		wait := copyEvery
+		for _, g := range replicated {
+			for _, r := range g.Resources {
+				s, ok := m.copyState(ctx, g.Name, r)
+				if ctx.Err() != nil {
+					return
+				}
+				if s.Sole != "" {
+					wait = copySoon
+				}
+				if ok { // even if unchanged: the core may not have known the group before
+					m.o.Deliver(cluster.Judged{Group: g.Name, Resource: r.Name, Standing: cluster.Standing(s)})
+				}
+			}
+		}
+		again := (<-chan time.Time)(nil)
+		if len(replicated) > 0 {
+			again, changed = time.After(wait), nil
+		}
+		select {
+		case <-again:
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// replicated returns the groups that this node may run, reduced to their replicated resources.
+func (m *Manager) replicated(c *config.Cluster) []config.Group {
+	var all []config.Group
+	for _, g := range c.Groups {
+		if !slices.Contains(g.Nodes, m.o.Node) {
+			continue
+		}
+		g.Resources = slices.DeleteFunc(slices.Clone(g.Resources), func(r config.Resource) bool {
+			_, ok := m.agent(r.Agent).(agents.Replicated)
+			return !ok
+		})
+		if len(g.Resources) > 0 {
+			all = append(all, g)
+		}
+	}
+	return all
+}
+
+// copyState returns the state of this node's copy; ok is false if the resource is not
+// replicated. It changes nothing and may run during an operation.
+func (m *Manager) copyState(ctx context.Context, group string, r config.Resource) (s agents.CopyState, ok bool) {
+	a, ok := m.agent(r.Agent).(agents.Replicated)
+	if !ok {
+		return s, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
+	defer cancel()
+	// These programs belong to no operation, so their children are killed when they exit.
+	runner := transient{Programs{Purpose: "judge"}}
+	return a.CopyState(ctx, &agents.Call{Group: group, Resource: r, Runner: runner, Log: m.o.Log}), true
+}
+
+// transient runs programs that must leave no processes behind.
+type transient struct{ Programs }
+
+// Spawn always fails.
+func (transient) Spawn(context.Context, process.Command) (int, error) {
+	return 0, errNothingStays
+}
+
+var errNothingStays = errors.New("start a program: nothing may stay running after a question")
