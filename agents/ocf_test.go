@@ -39,8 +39,8 @@ func TestFindOCF(t *testing.T) {
 		"apache":              "ocf " + n.ocf + "/resource.d/heartbeat/apache apache",
 		"LVM":                 "ocf " + n.ocf + "/resource.d/heartbeat/LVM LVM",
 		"Xinetd":              "heartbeat " + n.first + "/Xinetd Xinetd", // its own script comes first
-		"mysql":               "an OCF agent is used only when written out: ocf:heartbeat:mysql",
-		"thing":               "an OCF agent is used only when written out: ocf:acme:thing",
+		"mysql":               "an OCF agent needs its full name: ocf:heartbeat:mysql",
+		"thing":               "an OCF agent needs its full name: ocf:acme:thing",
 		"portblock":           "heartbeat's script of that name called an OCF agent: agent \"ocf:heartbeat:portblock\": no such agent: it is not on this node",
 		"MailTo":              "this version has no native MailTo agent, and there is no script of that name in " + n.first + ", " + n.second + " or " + n.init + "; heartbeat's script",
 		"galera":              "no such agent",
@@ -108,7 +108,7 @@ func TestCompleteOCF(t *testing.T) {
 	}
 
 	unknown := config.Resource{Name: "x", Agent: "ocf:acme:thing"}
-	const says = `what is left out is start = "1m", stop = "1m", monitor = { interval = "20s", timeout = "20s" } on all nodes`
+	const says = `the defaults are start = "1m", stop = "1m", monitor = { interval = "20s", timeout = "20s" } on all nodes`
 	problems := agents.Complete(cluster(unknown), without.registry(false))
 	if len(problems) != 2 || !problems[0].Warning || !strings.Contains(problems[0].Text, says) || !problems[1].Lacks {
 		t.Errorf("an unknown agent that is missing: %v", problems)

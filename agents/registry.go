@@ -155,7 +155,7 @@ func (r *Registry) framework(name string, err error) (Found, error) {
 		return Found{}, fmt.Errorf("%w; %v", err, err2)
 	}
 	if named := r.o.Frameworks.Suggest(name); len(named) > 0 {
-		err = fmt.Errorf("%w; an OCF agent is used only when written out: %s", err, strings.Join(named, " or "))
+		err = fmt.Errorf("%w; an OCF agent needs its full name: %s", err, strings.Join(named, " or "))
 	}
 	return Found{}, err
 }
@@ -176,7 +176,7 @@ func (r *Registry) bare(name string) (Found, error) {
 	}
 	f, err = r.script(name, all)
 	if absent == nil && errors.Is(err, ErrNotFound) {
-		err = fmt.Errorf("%w; nor is there a file of a systemd unit of that name", err)
+		err = fmt.Errorf("%w; there is no systemd unit file of that name either", err)
 	}
 	return f, err
 }
@@ -184,7 +184,7 @@ func (r *Registry) bare(name string) (Found, error) {
 // script looks for an executable regular file.
 func (r *Registry) script(name string, dirs []string) (Found, error) {
 	if name == "" || name == "." || name == ".." || strings.ContainsAny(name, "/\x00") {
-		return Found{}, fmt.Errorf("agent %q: not a name a script can have", name)
+		return Found{}, fmt.Errorf("agent %q: not a valid script name", name)
 	}
 	var unusable []string
 	for _, dir := range dirs {

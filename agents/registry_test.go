@@ -81,10 +81,10 @@ func TestFind(t *testing.T) {
 		{name: "Route", wrong: "this version has no native Route agent"},
 		{name: "systemd:nginx", wrong: "no such agent: systemd is not on this node"},
 		{name: "ocf:heartbeat:mysql", wrong: "it is not on this node"},
-		{name: "../init.d/nginx", wrong: "not a name a script can have"},
-		{name: "lsb:../x", wrong: "not a name a script can have"},
+		{name: "../init.d/nginx", wrong: "not a valid script name"},
+		{name: "lsb:../x", wrong: "not a valid script name"},
 		{name: "lsb:nowhere", wrong: "not in " + n.init},
-		{name: "", wrong: "not a name"},
+		{name: "", wrong: "not a valid script name"},
 	} {
 		info, err := reg.Info(c.name)
 		switch {
@@ -138,7 +138,7 @@ func TestFindUnits(t *testing.T) {
 		{name: "export.mount", kind: agents.Systemd, path: units + "/export.mount", found: "export.mount"},
 		{name: "IPaddr2", kind: agents.Native, found: "IPaddr2"},
 		{name: "systemd:nowhere", kind: agents.Systemd, found: "nowhere.service"}, // the agent says what is missing
-		{name: "nowhere", wrong: "nor is there a file of a systemd unit of that name"},
+		{name: "nowhere", wrong: "there is no systemd unit file of that name either"},
 		{name: "systemd:pg@", wrong: "is a template"},
 		{name: "systemd:user.slice", wrong: "cannot be run as a resource"},
 	} {
@@ -278,7 +278,7 @@ func TestCompleteRefuses(t *testing.T) {
 		r     config.Resource
 		wrong string
 	}{
-		{config.Resource{Agent: "10.0.0.300"}, "is no IP address"},
+		{config.Resource{Agent: "10.0.0.300"}, "is not an IP address"},
 		{config.Resource{Agent: "IPaddr2", Args: []string{"10.0.0.3/40"}}, "from 1 to 32"},
 		{config.Resource{Agent: "systemd:user.slice"}, "a .slice unit cannot be run"},
 		{config.Resource{Agent: "svc", Params: map[string]string{"a": "b"}}, "takes arguments after"},

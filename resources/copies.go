@@ -100,4 +100,4 @@ func (transient) Spawn(context.Context, process.Command) (int, error) {
 	return 0, errNothingStays
 }
 
-var errNothingStays = errors.New("start a program: nothing may stay running after a question")
+var errNothingStays = errors.New("start a program: only an operation may leave a program running")

@@ -36,7 +36,7 @@ func (m *Manager) doubt(op cluster.Operation, outcome cluster.Outcome) {
 		err = replaceFile(m.doubtFile(op), b)
 	}
 	if err != nil {
-		m.o.Log.Warn("a restarted daemon may take this resource for stopped while it runs", "group", op.Group, "resource", op.Resource.Name, "error", err)
+		m.o.Log.Warn("a restarted daemon may treat this resource as stopped while it runs", "group", op.Group, "resource", op.Resource.Name, "error", err)
 	}
 }
 
@@ -50,13 +50,13 @@ func (m *Manager) applyDoubt(op cluster.Operation, outcome cluster.Outcome, reas
 		switch {
 		case err != nil || json.Unmarshal(b, &d) != nil || d.Boot != m.o.Boot:
 		case d.Outcome == cluster.Unmonitored:
-			return cluster.Unmonitored, "it was started here and has not been stopped since; its status is of no use"
+			return cluster.Unmonitored, "it was started here and has not been stopped since; it has no usable status"
 		default:
-			return cluster.Failed, fmt.Sprintf("its status says that it is stopped, but its last %s here did not end well", d.Action)
+			return cluster.Failed, fmt.Sprintf("its status is stopped, but its last %s here did not succeed", d.Action)
 		}
 	case outcome == cluster.Running, outcome == cluster.Soft, outcome == cluster.Stopped, outcome == cluster.Contested, outcome == cluster.Unable && op.Action == cluster.Start:
 		if err := os.Remove(m.doubtFile(op)); err != nil && !errors.Is(err, os.ErrNotExist) {
-			m.o.Log.Warn("a restarted daemon may take this resource for running while it is stopped", "group", op.Group, "resource", op.Resource.Name, "error", err)
+			m.o.Log.Warn("a restarted daemon may treat this resource as running while it is stopped", "group", op.Group, "resource", op.Resource.Name, "error", err)
 		}
 	case outcome == cluster.Unmonitored:
 		m.doubt(op, outcome)

@@ -20,13 +20,13 @@ type View interface {
 	Changed() <-chan struct{}
 }
 
-// Follow does what the resources that this node may run need beside operations, until
-// the context ends: it delivers whether this node has what they need (agents.Needer) and
-// what their data here is worth (agents.Replicated), prepares their starts (agents.Preparer), and
-// has them do what they do where they do not run (agents.Standby). Call EndPredecessor before.
+// Follow runs the background work for the resources that this node may run, until the
+// context ends. It reports missing dependencies (agents.Needer) and the state of local data
+// (agents.Replicated), prepares starts (agents.Preparer) and does standby work
+// (agents.Standby). Call EndPredecessor first.
 //
-// At the end it takes back what was prepared, which may take 20 seconds. What the
-// resources do where they do not run goes on.
+// Before it returns it undoes the preparations, which may take 20 seconds. Standby settings
+// stay in place.
 func (m *Manager) Follow(ctx context.Context, v View) {
 	var loops sync.WaitGroup
 	loops.Go(func() { m.inspectGroups(ctx, v) })

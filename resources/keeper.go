@@ -467,7 +467,7 @@ func (k *keeper) arm(ctx context.Context, h agents.Holder, keys []string, kind c
 			}
 			continue
 		case a.Fixed != "":
-			log.Warn("a resource was not as it has to be: put right", "because", a.Fixed)
+			log.Warn("restored a resource after an outside change", "because", a.Fixed)
 			x.next, x.step = time.Now(), 0
 		}
 		x.failed, x.kind = "", kind

@@ -210,7 +210,7 @@ func (m *Manager) operate(ctx context.Context, op cluster.Operation, standbyDone
 	switch op.Action {
 	case cluster.Start:
 		if !op.Before.IsZero() && m.o.Now().Reached(op.Before) {
-			return cluster.Late, fmt.Sprintf("not started: this node's right to begin had passed when its turn came on %s", m.o.Node)
+			return cluster.Late, fmt.Sprintf("not started: the permission to start had expired on %s", m.o.Node)
 		}
 		if holds {
 			call.Lifetime = m.keeper.starting(op.Group)
@@ -245,7 +245,7 @@ func (m *Manager) prepareCall(op cluster.Operation, found agents.Found, key stri
 	if a := agents.StandbyOf(found.Agent, op.Resource); a != nil && changes {
 		// A stop leaves standby settings, which must be retired eventually.
 		if err := m.recordStandby(key, standbyResource{op.Group, op.Resource}); err != nil {
-			m.o.Log.Warn("what this resource does where it does not run may go on without it", "group", op.Group, "resource", op.Resource.Name, "error", err)
+			m.o.Log.Warn("cannot record a standby resource; its settings may stay on this node", "group", op.Group, "resource", op.Resource.Name, "error", err)
 		}
 	}
 	if err := m.endRemnants(key); err != nil {
@@ -378,7 +378,7 @@ const linger = time.Second
 func (m *Manager) conclude(ctx context.Context, s *scope, op cluster.Operation, report agents.Report, late <-chan agents.Report) (cluster.Outcome, string) {
 	outcome, reason := cluster.Outcome(report.Outcome), report.Reason
 	if !report.Outcome.Valid() {
-		outcome, reason = cluster.Failed, fmt.Sprintf("the agent answered with the unknown state %q", report.Outcome)
+		outcome, reason = cluster.Failed, fmt.Sprintf("the agent returned the unknown state %q", report.Outcome)
 	}
 	var err error
 	switch {
@@ -396,7 +396,7 @@ func (m *Manager) conclude(ctx context.Context, s *scope, op cluster.Operation, 
 	default:
 		var killed []process.Process
 		if killed, err = m.drain(ctx, s, op); len(killed) > 0 && op.Action == cluster.Stop {
-			outcome, reason = cluster.Failed, fmt.Sprintf("the stop left running until its timeout, and killed then: %s", describe(killed))
+			outcome, reason = cluster.Failed, fmt.Sprintf("killed processes that the stop left running until its timeout: %s", describe(killed))
 		}
 	}
 	if err != nil || late != nil {
@@ -410,7 +410,7 @@ func (m *Manager) conclude(ctx context.Context, s *scope, op cluster.Operation, 
 	case errors.As(err, &left):
 		return cluster.Unfinished, strings.TrimPrefix(reason+"; "+left.Error(), "; ")
 	case err != nil:
-		return cluster.Unfinished, strings.TrimPrefix(reason+"; cannot tell whether all it started has ended: "+err.Error(), "; ")
+		return cluster.Unfinished, strings.TrimPrefix(reason+"; cannot check whether its processes have ended: "+err.Error(), "; ")
 	}
 	return outcome, reason
 }
@@ -424,7 +424,7 @@ func (m *Manager) drain(ctx context.Context, s *scope, op cluster.Operation) ([]
 	}
 	killed, err := s.drained(ctx)
 	if len(killed) > 0 {
-		m.o.Log.Warn("killed what an operation had left running", "action", op.Action, "group", op.Group, "resource", op.Resource.Name, "processes", describe(killed))
+		m.o.Log.Warn("killed processes that an operation had left running", "action", op.Action, "group", op.Group, "resource", op.Resource.Name, "processes", describe(killed))
 	}
 	return killed, err
 }

@@ -216,7 +216,7 @@ func TestRightToBeginHasPassed(t *testing.T) {
 	b := newBench(t)
 	r := b.script("svc", wellBehaved)
 	res := b.do(cluster.Operation{Action: cluster.Start, Resource: r, Before: now().Add(-time.Millisecond)})
-	if res.Outcome != cluster.Late || !strings.Contains(res.Reason, "right to begin") {
+	if res.Outcome != cluster.Late || !strings.Contains(res.Reason, "permission to start") {
 		t.Errorf("got %s (%s)", res.Outcome, res.Reason)
 	}
 	if calls := b.lines("calls"); len(calls) > 0 {

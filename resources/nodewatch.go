@@ -44,7 +44,7 @@ func (m *Manager) watchNode(w agents.Holder) {
 				}
 			})
 			if m.base.Err() == nil {
-				m.o.Log.Warn("cannot watch for changes of this node; what they do to its resources is found later", "error", err)
+				m.o.Log.Warn("cannot watch for network changes; their effects on resources will be detected later", "error", err)
 				_ = process.Pause(m.base, 5*time.Second)
 			}
 		}

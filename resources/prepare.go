@@ -80,7 +80,7 @@ func (p *preparations) prepare(ctx context.Context) {
 	for _, x := range p.known {
 		wait.Go(func() {
 			if err := x.Prepare(limited); err != nil && ctx.Err() == nil {
-				p.m.o.Log.Warn("the start of a resource may take longer for it", "error", err)
+				p.m.o.Log.Warn("cannot prepare a resource; its start may take longer", "error", err)
 			}
 		})
 	}
@@ -96,7 +96,7 @@ func (p *preparations) release(ctx context.Context) {
 		wait.Go(func() {
 			released, err := x.Release(limited)
 			if err != nil && ctx.Err() == nil {
-				p.m.o.Log.Warn("something stays that was prepared for a resource", "error", err)
+				p.m.o.Log.Warn("cannot undo the preparation of a resource", "error", err)
 			}
 			if released {
 				mu.Lock()

@@ -33,7 +33,7 @@ func TestOddScripts(t *testing.T) {
 		// The second part of seed 004: no branch for status.
 		{name: "no status", text: "#!/bin/bash\ncase \"$1\" in\nstart)\necho start LVS of DirectorServer\n;;\nstop)\necho close LVS Directorserver\n;;\n*)\necho \"Usage: $0 {start|stop}\"\nexit 1\nesac\n", steps: []step{
 			{cluster.Probe, cluster.Stopped, ""}, {cluster.Start, cluster.Unmonitored, "not monitored"}, {cluster.Start, cluster.Unmonitored, ""}, {cluster.Stop, cluster.Stopped, ""}}},
-		{name: "status that never says so", text: "#!/bin/sh\n[ $1 = status ] && echo stopped\nexit 0\n", steps: []step{{cluster.Start, cluster.Unmonitored, "after a good start"}}},
+		{name: "status that never says so", text: "#!/bin/sh\n[ $1 = status ] && echo stopped\nexit 0\n", steps: []step{{cluster.Start, cluster.Unmonitored, "after a successful start"}}},
 		{name: "status a little late", text: "#!/bin/sh\ncase $1 in start) (sleep 0.3; touch DIR/up) & ;; status) [ -e DIR/up ] && echo running || echo stopped;; esac\n", steps: []step{{cluster.Start, cluster.Running, ""}}},
 		{name: "stop that lies", text: "#!/bin/sh\n[ $1 = status ] && echo running\nexit 0\n", steps: []step{{cluster.Stop, cluster.Failed, "still runs"}}},
 		{name: "stop that fails", text: "#!/bin/sh\necho one; echo two; echo three; echo cannot umount >&2\nexit 1\n", steps: []step{{cluster.Stop, cluster.Failed, "exit code 1: two | three | cannot umount"}}},

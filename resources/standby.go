@@ -65,7 +65,7 @@ func (s *standbys) begin(key string) <-chan struct{} {
 	return x.ended
 }
 
-var errStandbyLate = errors.New("what its agent does for it where it does not run has not come to an end")
+var errStandbyLate = errors.New("the agent's standby call has not returned")
 
 // end records an operation's outcome. A failed probe or monitor leaves the state unknown.
 func (s *standbys) end(key string, action cluster.Action, outcome cluster.Outcome) {
@@ -150,7 +150,7 @@ func (m *Manager) retire(ctx context.Context, s standbyResource) (done bool, err
 			return err
 		}
 		if err := os.Remove(m.standbyFile(c.Key())); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("forget what stood: %w", err)
+			return fmt.Errorf("remove standby record: %w", err)
 		}
 		return nil
 	})
@@ -182,14 +182,14 @@ func (m *Manager) standbyFile(key string) string {
 func (m *Manager) recordStandby(key string, s standbyResource) error {
 	b, err := json.Marshal(s)
 	if err != nil {
-		return fmt.Errorf("record what stands: %w", err)
+		return fmt.Errorf("write standby record: %w", err)
 	}
 	file := m.standbyFile(key)
 	if old, err := os.ReadFile(file); err == nil && string(old) == string(b) {
 		return nil
 	}
 	if err := replaceFile(file, b); err != nil {
-		return fmt.Errorf("record what stands: %w", err)
+		return fmt.Errorf("write standby record: %w", err)
 	}
 	return nil
 }
@@ -203,7 +203,7 @@ func (m *Manager) recorded() (all []standbyResource, err error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("look for what stands: %w", err)
+		return nil, fmt.Errorf("list standby records: %w", err)
 	}
 	var errs []error
 	for _, e := range entries {
@@ -216,7 +216,7 @@ func (m *Manager) recorded() (all []standbyResource, err error) {
 			err = json.Unmarshal(b, &s)
 		}
 		if err != nil {
-			errs = append(errs, fmt.Errorf("record %s of what stands: %w", filepath.Join(dir, e.Name()), err))
+			errs = append(errs, fmt.Errorf("read standby record %s: %w", filepath.Join(dir, e.Name()), err))
 			continue
 		}
 		all = append(all, s)

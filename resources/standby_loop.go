@@ -88,7 +88,7 @@ func (s *standbyLoop) wanted(c *config.Cluster) (all []standbyResource) {
 // left returns the recorded resources that are no longer configured, or now use another agent.
 func (s *standbyLoop) left(wanted []standbyResource) []standbyResource {
 	all, err := s.recorded()
-	s.complain("", err, "what this node does for resources that run elsewhere may go on without them")
+	s.complain("", err, "cannot read the list of standby resources; their settings may stay on this node")
 	return slices.DeleteFunc(all, func(x standbyResource) bool {
 		return slices.ContainsFunc(wanted, func(w standbyResource) bool {
 			return keyOf(w) == keyOf(x) && w.Resource.Agent == x.Resource.Agent
@@ -117,7 +117,7 @@ func (s *standbyLoop) pass(ctx context.Context, wanted, recorded []standbyResour
 		if ctx.Err() != nil {
 			return recorded
 		}
-		s.complain("retire "+keyOf(x), err, "what this node did for a resource that it no longer has goes on", "group", x.Group, "resource", x.Resource.Name)
+		s.complain("retire "+keyOf(x), err, "cannot undo the standby settings of a removed resource", "group", x.Group, "resource", x.Resource.Name)
 		if !done || err != nil {
 			still = append(still, x)
 		}
@@ -139,7 +139,7 @@ func (s *standbyLoop) do(ctx context.Context, w standbyResource) {
 	if ctx.Err() != nil || !done {
 		return // an operation may have interrupted it
 	}
-	s.complain(keyOf(w), err, "this node does not do what it should where the resource does not run", "group", w.Group, "resource", w.Resource.Name)
+	s.complain(keyOf(w), err, "cannot apply the standby settings of a stopped resource", "group", w.Group, "resource", w.Resource.Name)
 }
 
 // complain logs an error unless it repeats the previous one.

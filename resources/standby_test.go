@@ -236,7 +236,7 @@ func TestStandingThatDoesNotEnd(t *testing.T) {
 	go func() { _, err := b.Stand(context.Background(), "web", lo); ended <- err }()
 	<-a.entered
 	r := b.do(cluster.Operation{Action: cluster.Start, Resource: lo, Timeout: 50 * time.Millisecond})
-	if r.Outcome != cluster.Unfinished || !strings.Contains(r.Reason, "where it does not run has not come to an end") {
+	if r.Outcome != cluster.Unfinished || !strings.Contains(r.Reason, "standby call has not returned") {
 		t.Errorf("got %s (%s)", r.Outcome, r.Reason)
 	}
 	close(a.hold)

@@ -55,7 +55,7 @@ func (q *nodeProbe) Probe(ctx context.Context) checks.Verdict {
 		go func() {
 			defer func() {
 				if r := recover(); r != nil {
-					answer <- fmt.Errorf("the check itself broke down: %v", r)
+					answer <- fmt.Errorf("the check panicked: %v", r)
 				}
 			}()
 			answer <- q.ask(ctx)
@@ -158,7 +158,7 @@ func routeExists(to string) error {
 		switch {
 		case r.Dst.String() != prefix.Masked().String():
 		case r.Type != unix.RTN_UNICAST || !leads(r):
-			why = fmt.Errorf("the route to %s leads nowhere: its link is down, or it refuses", prefix)
+			why = fmt.Errorf("the route to %s leads nowhere: its link is down, or it is a reject route", prefix)
 		default:
 			why = nil
 		}

@@ -131,7 +131,7 @@ func TestInterfaceAndRoute(t *testing.T) {
 
 	far.Do(func() { set(netlink.LinkSetDown) })
 	soon(config.CheckInterface, "cable", "interface cable has no carrier")
-	soon(config.CheckRoute, "default", "the route to 0.0.0.0/0 leads nowhere: its link is down, or it refuses")
+	soon(config.CheckRoute, "default", "the route to 0.0.0.0/0 leads nowhere: its link is down, or it is a reject route")
 	set(netlink.LinkSetDown)
 	expect(t, config.CheckInterface, "cable", "interface cable is down")
 }

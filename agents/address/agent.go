@@ -89,7 +89,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 			{Name: "nic", Doc: "the interface, or interface:label; left out: of the most specific connected route"},
 			{Name: "broadcast", Doc: "IPv4 broadcast address; left out: none"},
 			{Name: "label", Doc: "IPv4 label after the interface's name, as ifconfig shows; iflabel is accepted too"},
-			{Name: "lvs_support", Default: "false", Doc: "true: where the address does not run it is on lo, silent, so that the node is a real server of its own director"},
+			{Name: "lvs_support", Default: "false", Doc: "true: the other nodes keep the address on lo, without ARP, so that they can be real servers"},
 		},
 		Timing:  agents.Timing{Start: 5 * time.Second, Stop: 5 * time.Second, Monitor: 5 * time.Second, Interval: 5 * time.Second},
 		Address: true,

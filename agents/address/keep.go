@@ -116,7 +116,7 @@ func (a *Agent) hold(k *kernel, s Spec, ours []netlink.Addr, lifetime agents.Lif
 		}
 		fixed = "it had been removed"
 		for _, x := range ours { // remove after adding, to avoid a gap
-			fixed = fmt.Sprintf("its net has moved to interface %s", here.Name)
+			fixed = fmt.Sprintf("its subnet has moved to interface %s", here.Name)
 			if err := k.remove(s, x); err != nil {
 				return fixed, err
 			}
@@ -127,7 +127,7 @@ func (a *Agent) hold(k *kernel, s Spec, ours []netlink.Addr, lifetime agents.Lif
 		return "", errors.Join(err, k.remove(s, k.addrs[len(k.addrs)-1])) // the address is useless without its route
 	}
 	if added && fixed == "" {
-		fixed = "nothing led to its net any more"
+		fixed = "the route to its subnet was missing"
 	}
 	return fixed, err
 }

@@ -143,7 +143,7 @@ func TestNetMoves(t *testing.T) {
 			unconfigure(t, "v0", family.own)
 			recheck(t, a, family.ip) // nobody has its net for a moment
 			namespace.Configure(t, "br0", []string{family.own})
-			if fixed := recheck(t, a, family.ip); fixed != "its net has moved to interface br0" {
+			if fixed := recheck(t, a, family.ip); fixed != "its subnet has moved to interface br0" {
 				t.Errorf("mended: %q", fixed)
 			}
 			wantAddresses(t, "v0")

@@ -304,7 +304,7 @@ func (k *kernel) syncRoute(s Spec, p place) (added bool, err error) {
 	}) {
 		own = ownRoute(s, p)
 		if err := k.RouteAppend(own); err != nil && !errors.Is(err, unix.EEXIST) {
-			return false, fmt.Errorf("add the route to its net: %w", err)
+			return false, fmt.Errorf("add the route to its subnet: %w", err)
 		} else if err == nil {
 			added = true
 		}

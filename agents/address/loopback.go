@@ -20,7 +20,7 @@ var (
 	_ agents.Verifier = (*Agent)(nil)
 )
 
-var errNoLoopback = errors.New("lvs_support: there is no directory to remember in what is on lo")
+var errNoLoopback = errors.New("lvs_support: no state directory is configured")
 
 // lifted removes a started address from lo. It is already on its interface, so open
 // connections never lose it. An error does not fail the start, because the address also
@@ -48,7 +48,7 @@ func (a *Agent) lowered(c *agents.Call, s Spec) agents.Report {
 		return r
 	}
 	if err := a.lower(c, s); err != nil {
-		r.Reason = "this node is no real server: " + err.Error()
+		r.Reason = "this node is not a real server: " + err.Error()
 	}
 	return r
 }
@@ -86,7 +86,7 @@ func (a *Agent) Retire(_ context.Context, c *agents.Call) error {
 
 func logChanges(c *agents.Call, changed []string) {
 	if len(changed) > 0 && c.Log != nil {
-		c.Log.Info("the loopback interface follows", "group", c.Group, "resource", c.Resource.Name, "changed", strings.Join(changed, "; "))
+		c.Log.Info("updated the loopback interface", "group", c.Group, "resource", c.Resource.Name, "changed", strings.Join(changed, "; "))
 	}
 }
 
@@ -107,7 +107,7 @@ func ForwardingLoops(c *config.Cluster, a netip.Addr) (warnings []string) {
 	}
 	for _, d := range c.Directors {
 		if d.Everywhere && slices.ContainsFunc(d.Virtual, func(v config.Virtual) bool { return v.Address.Addr() == a }) {
-			warnings = append(warnings, fmt.Sprintf("[ipvs.%s] has everywhere = true, and %s is on lo of the nodes that wait: what the director passes to one of them is balanced there once more and may go in circles; leave everywhere out", d.Name, a))
+			warnings = append(warnings, fmt.Sprintf("[ipvs.%s] has everywhere = true, and %s is on lo of the standby nodes: they balance forwarded packets again, so packets may go in circles; remove everywhere", d.Name, a))
 		}
 	}
 	return warnings

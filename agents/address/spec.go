@@ -54,7 +54,7 @@ func Parse(text string) (Spec, error) {
 		rest = rest[1:]
 	} else if len(rest) == 2 {
 		if rest[0] != "" {
-			return Spec{}, fmt.Errorf("address %q: %q is no interface: a third field that starts with a digit is the broadcast address", text, rest[0])
+			return Spec{}, fmt.Errorf("address %q: %q is not an interface: a third field that starts with a digit is the broadcast address", text, rest[0])
 		}
 		rest = rest[1:]
 	}
@@ -189,7 +189,7 @@ func parseAddr(text string) (netip.Addr, error) {
 	a, err := netip.ParseAddr(text)
 	switch {
 	case err != nil:
-		return a, fmt.Errorf("%q is no IP address", text)
+		return a, fmt.Errorf("%q is not an IP address", text)
 	case a.Zone() != "":
 		return a, fmt.Errorf("%q has a zone; give the interface as third field", text)
 	case a.Is4In6():
@@ -210,7 +210,7 @@ func parseBits(text string, a netip.Addr) (int, error) {
 			n++
 		}
 		if v != 0 || n == 0 {
-			return 0, fmt.Errorf("mask %q is not a row of ones from the left", text)
+			return 0, fmt.Errorf("mask %q is not a contiguous netmask", text)
 		}
 		return n, nil
 	}
@@ -226,7 +226,7 @@ func startsWithDigit(s string) bool { return s[0] >= '0' && s[0] <= '9' }
 func (s *Spec) setInterface(text string) error {
 	name, label, has := strings.Cut(text, ":")
 	if !validName(name) {
-		return fmt.Errorf("%q is no name of an interface", name)
+		return fmt.Errorf("%q is not a valid interface name", name)
 	}
 	s.Interface = name
 	if has {
@@ -242,7 +242,7 @@ func (s *Spec) setLabel(label string) error {
 	case s.Interface == "":
 		return fmt.Errorf("label %q: needs an interface", label)
 	case label == "" || !validLabel(label):
-		return fmt.Errorf("label %q: want letters, digits and signs", label)
+		return fmt.Errorf("label %q: want letters, digits or punctuation", label)
 	case len(s.Interface)+1+len(label) > maxName:
 		return fmt.Errorf("label \"%s:%s\" is longer than %d characters", s.Interface, label, maxName)
 	}

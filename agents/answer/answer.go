@@ -36,7 +36,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 		Name:    "answer",
 		Summary: "answers a load balancer's probes where the group runs, by TCP and HTTP",
 		Usage:   "answer::port",
-		Params:  []agents.Param{{Name: "port", Required: true, Doc: "the TCP port that the load balancer asks"}},
+		Params:  []agents.Param{{Name: "port", Required: true, Doc: "the TCP port that the load balancer probes"}},
 		Timing:  agents.Timing{Start: 5 * time.Second, Stop: 5 * time.Second, Monitor: 5 * time.Second, Interval: 5 * time.Second},
 	}
 }
@@ -65,7 +65,7 @@ func (*Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
 	if i == len(g.Resources)-1 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s belongs at the end of the line: clients come as soon as it runs, and what stands behind it is restarted whenever havend is", g.Resources[i].Name)}
+	return []string{fmt.Sprintf("%s belongs at the end of the line: clients arrive as soon as it runs, and the resources after it restart whenever havend does", g.Resources[i].Name)}
 }
 
 // Start opens the port.

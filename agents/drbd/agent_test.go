@@ -44,7 +44,7 @@ func TestStart(t *testing.T) {
 	}{
 		{name: "up to date, peer there", recording: "proc/secondary", steps: primaryNow, state: agents.Running, asks: "drbdadm primary r0"},
 		{name: "already primary", recording: "proc/connected", state: agents.Running},
-		{name: "peer away", recording: "proc/waiting", state: agents.Running, reason: "what is written is on this node only", asks: "drbdadm primary r0",
+		{name: "peer away", recording: "proc/waiting", state: agents.Running, reason: "new data is on this node only", asks: "drbdadm primary r0",
 			steps: func(h *host) map[string]func() process.Output {
 				return map[string]func() process.Output{"drbdadm primary r0": h.becomes("proc/alone")}
 			}},
@@ -73,7 +73,7 @@ func TestStart(t *testing.T) {
 			steps: func(h *host) map[string]func() process.Output {
 				return map[string]func() process.Output{"drbdadm primary r0": h.becomes("proc/alone")}
 			}},
-		{name: "the handler does not answer", recording: "proc/consistent", state: agents.Failed, reason: "(-7) Refusing to be Primary while peer is not outdated (DRBD's fence-peer handler has not said that n2 is outdated or fenced",
+		{name: "the handler does not answer", recording: "proc/consistent", state: agents.Failed, reason: "(-7) Refusing to be Primary while peer is not outdated (DRBD's fence-peer handler has not confirmed that n2 is outdated or fenced",
 			steps: func(*host) map[string]func() process.Output {
 				return map[string]func() process.Output{"drbdadm primary r0": refuses(17, "0: State change failed: (-7) Refusing to be Primary while peer is not outdated\nCommand 'drbdsetup-84 primary 0' terminated with exit code 17\n")}
 			}, atLeast: 50 * time.Second},
@@ -272,7 +272,7 @@ func TestMonitor(t *testing.T) {
 		{"proc/secondary", agents.Stopped, "Primary of no DRBD resource"},
 		{"proc/connected", agents.Running, ""},
 		{"proc/source", agents.Soft, "r0: n2 is being brought up to date, more than 30 % done; until then its copy cannot take over"},
-		{"proc/alone", agents.Soft, "r0: not connected to n2 (WFConnection): what is written is on this node only"},
+		{"proc/alone", agents.Soft, "r0: not connected to n2 (WFConnection): new data is on this node only"},
 		{"proc/detached", agents.Soft, "r0: THIS NODE'S DISK IS GONE (Diskless): everything is read from and written to n2 alone."},
 		{"proc/nodisks", agents.Failed, "r0: this node's disk is Diskless and no peer with good data is connected: nothing can be read or written"},
 		{"proc/frozen", agents.Soft, "When you have made sure that it is off: haven node confirm-fenced n2, "},
@@ -380,7 +380,7 @@ func TestSplitBrain(t *testing.T) {
 	h := newHost(t, "proc/standalone")
 	h.put("/dev/kmsg", log, 0o644)
 	r, _ := h.operate(h.agent().Monitor, 10*time.Second)
-	want := "SPLIT BRAIN: this node and n2 have both written without each other, and DRBD does not connect them. To keep this node's data and throw away what n2 has more, on n2: drbdadm secondary r0; drbdadm disconnect r0; drbdadm connect --discard-my-data r0; then on this node: drbdadm connect r0 (\"unknown connection\" from disconnect: it was not connected; an error of connect: it is connecting already)"
+	want := "SPLIT BRAIN: this node and n2 have both written while disconnected, and DRBD refuses to reconnect them. To keep this node's data and discard the changes of n2, on n2: drbdadm secondary r0; drbdadm disconnect r0; drbdadm connect --discard-my-data r0; then on this node: drbdadm connect r0 (\"unknown connection\" from disconnect: it was not connected; an error of connect: it is connecting already)"
 	if r.Outcome != agents.Soft || !strings.Contains(r.Reason, want) {
 		t.Errorf("got %s: %s", r.Outcome, r.Reason)
 	}
@@ -482,7 +482,7 @@ func TestDefinition(t *testing.T) {
 		{params: map[string]string{"resource": "r1", "connect_wait": "2s"}, name: "r1"},
 		{args: []string{"r0", "r1"}, wrong: "write drbddisk::r0 for each"},
 		{args: []string{""}, wrong: "is empty"},
-		{args: []string{"-h"}, wrong: "no name of a DRBD resource"},
+		{args: []string{"-h"}, wrong: "not a valid DRBD resource name"},
 		{args: []string{"r0"}, params: map[string]string{"resource": "r1"}, wrong: "given both"},
 		{params: map[string]string{"connect_wait": "soon"}, wrong: "want a time such as 5s"},
 		{params: map[string]string{"res": "r1"}, wrong: "unknown parameter; known: resource, connect_wait"},

@@ -116,7 +116,7 @@ func (r *confReader) file(path string, depth int) ([]statement, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() || info.Size() > maxConf {
-		return nil, fmt.Errorf("%s is no regular file of at most %d MiB", path, maxConf>>20)
+		return nil, fmt.Errorf("%s is not a regular file of at most %d MiB", path, maxConf>>20)
 	}
 	b, err := os.ReadFile(at)
 	if err != nil {
@@ -276,7 +276,7 @@ func (p *parser) remark(t token) {
 		}
 		text = strings.TrimSpace(text + " " + w.text)
 	}
-	p.r.problem(p.file, t.line, "%q is no comment: write # before it", text)
+	p.r.problem(p.file, t.line, "%q is not a comment: write # before it", text)
 }
 
 // included expands an include statement, and returns any other unchanged.

@@ -22,10 +22,10 @@ func (k *Kernel) divergence(s *Status) string {
 			continue
 		}
 		if k.disconnectCause(s) == splitBrain {
-			return fmt.Sprintf("SPLIT BRAIN: this node and %s have both written without each other, and DRBD does not connect them. %s", p.name(), k.solution(s, p))
+			return fmt.Sprintf("SPLIT BRAIN: this node and %s have both written while disconnected, and DRBD refuses to reconnect them. %s", p.name(), k.solution(s, p))
 		}
 		if p.Connection == standAlone {
-			return fmt.Sprintf("after drbdadm disconnect it is drbdadm connect %s that ends it; if that does not last it is a split brain. %s", s.Resource, k.solution(s, p))
+			return fmt.Sprintf("after a drbdadm disconnect, run drbdadm connect %s; if the connection drops again, it is a split brain. %s", s.Resource, k.solution(s, p))
 		}
 	}
 	return ""
@@ -48,7 +48,7 @@ func (k *Kernel) solution(s *Status, p *Peer) string {
 		if p.Name == "" {
 			discard = "on the other node"
 		}
-		return fmt.Sprintf("To keep this node's data and throw away what %s has more, %s: %s; then on %s: drbdadm connect %s%s",
+		return fmt.Sprintf("To keep this node's data and discard the changes of %s, %s: %s; then on %s: drbdadm connect %s%s",
 			p.name(), discard, strings.Join(k.discard(s), "; "), keep, s.Resource, already)
 	}
 	return fmt.Sprintf("On %s: %s; then on %s: drbdadm connect %s%s", discard, strings.Join(k.discard(s), "; "), keep, s.Resource, already)

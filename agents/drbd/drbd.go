@@ -93,7 +93,7 @@ func read(r config.Resource) (definition, error) {
 		}
 	}
 	if name != "" && !isName(name) {
-		return d, fmt.Errorf("drbddisk: %q is no name of a DRBD resource", name)
+		return d, fmt.Errorf("drbddisk: %q is not a valid DRBD resource name", name)
 	}
 	if name != "" && name != "all" {
 		d.names = []string{name}
@@ -128,7 +128,7 @@ func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
 		return "drbddisk: " + err.Error()
 	}
 	if version, _, err := k.version(); err == nil && version == "" && !agents.Loadable(k.path("/"), "drbd") {
-		return "drbddisk: this kernel has no module drbd: install the one that belongs to it (drbd-dkms builds it anew for each kernel)"
+		return "drbddisk: this kernel has no module drbd: install the matching module (drbd-dkms rebuilds it for each kernel)"
 	}
 	conf, err := k.Conf()
 	switch name := Resource(c.Resource); {
@@ -218,7 +218,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	for _, s := range all {
 		a.meetings.seen(&s)
 		if err := k.reconnect(ctx, c, &s); err != nil {
-			c.Log.Warn("DRBD stays without its other copy", "group", c.Group, "resource", s.Resource, "error", err)
+			c.Log.Warn("cannot reconnect DRBD to its peer", "group", c.Group, "resource", s.Resource, "error", err)
 		}
 		state, text := s.health()
 		if s.Primary() {

@@ -34,10 +34,10 @@ func (s *Status) health() (agents.Outcome, string) {
 	case !reachable:
 		return agents.Failed, fmt.Sprintf("this node's disk is %s and no peer with good data is connected: nothing can be read or written", disk)
 	case badness(disk) > badness(inconsistent) && !s.client():
-		complain("THIS NODE'S DISK IS GONE (%s): everything is read from and written to %s alone. See why with journalctl -k, put the disk right, then drbdadm attach %s; or move the group to %s",
+		complain("THIS NODE'S DISK IS GONE (%s): everything is read from and written to %s alone. Check journalctl -k, fix the disk, then drbdadm attach %s; or move the group to %s",
 			disk, good.name(), s.Resource, good.name())
 	case badness(disk) <= badness(inconsistent):
-		complain("this node's disk is %s; what it lacks is read from %s", disk, good.name())
+		complain("this node's disk is %s; missing blocks are read from %s", disk, good.name())
 	}
 	if s.Suspended != "" {
 		complain("writes are frozen: %s", s.Suspended)
@@ -53,9 +53,9 @@ func (s *Status) checkPeers(complain func(format string, args ...any)) {
 		v, syncing := p.syncing()
 		switch {
 		case !p.Connected() && s.Suspended != "" && !p.client():
-			complain("not connected to %s (%s). When you have made sure that it is off: haven node confirm-fenced %[1]s, and if that does not end it: drbdadm resume-io %[3]s", p.name(), p.Connection, s.Resource)
+			complain("not connected to %s (%s). When you have made sure that it is off: haven node confirm-fenced %[1]s, and if writes stay frozen: drbdadm resume-io %[3]s", p.name(), p.Connection, s.Resource)
 		case !p.Connected():
-			complain("not connected to %s (%s): what is written is on this node only", p.name(), p.Connection)
+			complain("not connected to %s (%s): new data is on this node only", p.name(), p.Connection)
 		case syncing && v.target():
 			complain("being brought up to date from %s, %s", p.name(), roughly(&v))
 		case syncing:
@@ -64,7 +64,7 @@ func (s *Status) checkPeers(complain func(format string, args ...any)) {
 			complain("the copy on %s is %s: it cannot take over", p.name(), p.worst())
 		}
 		if p.Role == primary {
-			complain("%s IS PRIMARY TOO: two nodes may write, and a filesystem is destroyed by that", p.name())
+			complain("%s IS PRIMARY TOO: two nodes may write, which destroys a file system", p.name())
 		}
 	}
 }
@@ -126,7 +126,7 @@ func (k *Kernel) Trouble(s *Status) []string {
 	state, text := s.health()
 	switch {
 	case !s.Configured:
-		all = append(all, "it is down: this node takes nothing of what is written: drbdadm up "+s.Resource)
+		all = append(all, "it is down: this node receives no data: drbdadm up "+s.Resource)
 	case state == agents.Soft || state == agents.Failed:
 		all = append(all, text)
 	case !s.Primary():
@@ -136,7 +136,7 @@ func (k *Kernel) Trouble(s *Status) []string {
 		}
 		for i := range s.Peers {
 			if p := &s.Peers[i]; !p.Connected() {
-				all = append(all, fmt.Sprintf("not connected to %s (%s): what is written there does not come here", p.name(), p.Connection))
+				all = append(all, fmt.Sprintf("not connected to %s (%s): its writes are not replicated to this node", p.name(), p.Connection))
 			}
 		}
 	}

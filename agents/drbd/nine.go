@@ -96,14 +96,14 @@ func (r *report) suspended() string {
 		{r.Quorum, "DRBD has no quorum"},
 		{r.Fencing, "the peer is not known to be fenced or outdated"},
 		{r.NoData, "no copy of the data can be reached"},
-		{r.User, "somebody has said drbdadm suspend-io"},
+		{r.User, "drbdadm suspend-io was run"},
 	} {
 		if c.is {
 			why = append(why, c.text)
 		}
 	}
 	if len(why) == 0 && r.Suspended {
-		return "DRBD does not say why"
+		return "DRBD gives no reason"
 	}
 	return strings.Join(why, " and ")
 }

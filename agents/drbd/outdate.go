@@ -29,7 +29,7 @@ const (
 // refuses if this node is Primary or the two are connected.
 func (k *Kernel) Outdate(ctx context.Context, resource string) Answer {
 	if !isName(resource) {
-		return Answer{PeerUnknown, fmt.Sprintf("%q is no name of a DRBD resource", resource)}
+		return Answer{PeerUnknown, fmt.Sprintf("%q is not a valid DRBD resource name", resource)}
 	}
 	if idle, _ := k.idle(); !idle { // skip the slow query if possible: the peer's writes are blocked
 		before, err := k.Status(ctx, resource)
@@ -78,7 +78,7 @@ func (k *Kernel) confirmOutdated(ctx context.Context, resource string, err error
 	case err != nil:
 		return Answer{PeerUnknown, fmt.Sprintf("it could not be outdated here: %v", err)}
 	default:
-		return Answer{PeerUnknown, fmt.Sprintf("drbdadm outdate had no complaint, but the copy of %s is %s", resource, s.disk())}
+		return Answer{PeerUnknown, fmt.Sprintf("drbdadm outdate succeeded, but the copy of %s is %s", resource, s.disk())}
 	}
 }
 

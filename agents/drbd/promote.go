@@ -68,23 +68,23 @@ func (s *Status) diskVerdict(spent time.Duration) (verdict, string) {
 		if spent < settleTime {
 			return waiting, "its disk is " + disk
 		}
-		return never, fmt.Sprintf("its disk stays %s: journalctl -k says why", disk)
+		return never, fmt.Sprintf("its disk stays %s: check journalctl -k", disk)
 	case disk == upToDate, disk == consistent:
 		if !s.anyConnected() && spent < late[disk] {
-			return waiting, fmt.Sprintf("its disk is %s and %s cannot be asked: a better copy comes first", disk, s.peerNames())
+			return waiting, fmt.Sprintf("its disk is %s and %s is unreachable: a better copy goes first", disk, s.peerNames())
 		}
 		return ready, ""
 	case disk == outdated:
-		return never, fmt.Sprintf("its data is Outdated: the newer data is on %s. Bring that node back; only if it is lost for good, and what it had more with it: drbdadm primary --force %s",
+		return never, fmt.Sprintf("its data is Outdated: the newer data is on %s. Bring that node back; only if it and its newer data are lost for good: drbdadm primary --force %s",
 			s.peerNames(), s.Resource)
 	case disk == inconsistent && s.bothInconsistent():
 		return never, fmt.Sprintf("neither copy is known to be the good one (Inconsistent on both nodes): a new resource, or one that lost its metadata. On the node whose data is to be kept, once: drbdadm primary --force %s",
 			s.Resource)
 	case disk == inconsistent:
-		return never, fmt.Sprintf("its data is Inconsistent, a mixture of old and new: a resynchronisation was broken off. Bring %s back and let it finish; only if that node is lost for good: drbdadm primary --force %s, then check the filesystem",
+		return never, fmt.Sprintf("its data is Inconsistent, a mixture of old and new: a resynchronisation was interrupted. Bring %s back and let it finish; only if that node is lost for good: drbdadm primary --force %s, then check the filesystem",
 			s.peerNames(), s.Resource)
 	}
-	return never, fmt.Sprintf("this node has no disk for it (%s): see journalctl -k; when the disk is right again: drbdadm attach %s", disk, s.Resource)
+	return never, fmt.Sprintf("this node has no disk for it (%s): see journalctl -k; when the disk is fixed: drbdadm attach %s", disk, s.Resource)
 }
 
 func (s *Status) bothInconsistent() bool {
@@ -119,7 +119,7 @@ func (a *Agent) promote(ctx context.Context, k *Kernel, s Status, connect time.D
 		case now[0].Primary():
 			return nil
 		case !now[0].Configured:
-			return fmt.Errorf("%s is not up although drbdadm up had no complaint: journalctl -k", s.Resource)
+			return fmt.Errorf("%s is not up although drbdadm up succeeded: journalctl -k", s.Resource)
 		}
 		v, why := now[0].promotable(time.Since(began), remaining(ctx)-margin, a.meetings.seen(&now[0]), connect)
 		switch v {
@@ -136,7 +136,7 @@ func (a *Agent) promote(ctx context.Context, k *Kernel, s Status, connect time.D
 					last = err.Error() + hint(err.Error(), &now[0])
 				}
 			} else {
-				last = "the kernel had no complaint, but it is not Primary"
+				last = "drbdadm primary succeeded, but it is not Primary"
 				if now, err = k.Status(ctx, s.Resource); err == nil && now[0].Primary() {
 					return nil
 				}
@@ -154,7 +154,7 @@ func hint(text string, s *Status) string {
 	case strings.Contains(text, "(-1)"):
 		return fmt.Sprintf(" (%s is Primary, or is not yet known to be dead)", s.peerNames())
 	case strings.Contains(text, "(-7)"):
-		return fmt.Sprintf(" (DRBD's fence-peer handler has not said that %s is outdated or fenced: journalctl -t haven-drbd)", s.peerNames())
+		return fmt.Sprintf(" (DRBD's fence-peer handler has not confirmed that %s is outdated or fenced: journalctl -t haven-drbd)", s.peerNames())
 	}
 	return ""
 }
@@ -182,7 +182,7 @@ func demote(ctx context.Context, k *Kernel, s Status) error {
 			for _, d := range s.Volumes {
 				minors = append(minors, d.Minor)
 			}
-			text := "nobody was found to hold it open"
+			text := "found nothing that holds it open"
 			if who := k.Holders(minors); len(who) > 0 {
 				text = "it is held open by " + strings.Join(who, ", ")
 			}

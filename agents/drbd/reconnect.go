@@ -55,7 +55,7 @@ func (k *Kernel) reconnect(ctx context.Context, c *agents.Call, s *Status) error
 	if _, err := k.run(ctx, false, "drbdadm", "connect", s.Resource); err != nil {
 		return fmt.Errorf("connect %s again: %w", s.Resource, err)
 	}
-	c.Log.Warn("DRBD had given up its connection because this node's address was away: connected again", "group", c.Group, "resource", s.Resource)
+	c.Log.Warn("DRBD had disconnected because this node's address was missing: connected again", "group", c.Group, "resource", s.Resource)
 	return nil
 }
 

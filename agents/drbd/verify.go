@@ -34,7 +34,7 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 		v.filesystems(i)
 		v.files()
 		if !k.startsAtBoot() {
-			v.warn("nothing on this node brings DRBD up at boot, so that the standby takes no data: systemctl enable drbd (with wfc-timeout, see docs/drbd.md)")
+			v.warn("nothing on this node brings DRBD up at boot, so the standby receives no data: systemctl enable drbd (with wfc-timeout, see docs/drbd.md)")
 		}
 	}
 	return v.warnings
@@ -145,7 +145,7 @@ func (v *verifier) hosts(r *ConfResource) {
 		for _, name := range h.Names {
 			node, ok := v.cluster.Node(name)
 			if !ok {
-				v.warn(`%s: resource %s has "on %s", which is no node of the cluster (%s); DRBD looks for a node's own uname -n`, at(h.File, h.Line), r.Name, name, strings.Join(nodes, ", "))
+				v.warn(`%s: resource %s has "on %s", which is not a node of the cluster (%s); DRBD looks for a node's own uname -n`, at(h.File, h.Line), r.Name, name, strings.Join(nodes, ", "))
 				continue
 			}
 			v.address(r, &h, &node)
@@ -192,7 +192,7 @@ func (v *verifier) address(r *ConfResource, h *ConfHost, node *config.Node) {
 			}
 		}
 		if !near && !a.IsLoopback() {
-			v.warn("%s: resource %s replicates over %s on %s, a network that is no link of the cluster: give [nodes] an address there too, so that it is seen when it fails", at(h.File, h.Line), r.Name, a, node.Name)
+			v.warn("%s: resource %s replicates over %s on %s, a network that is not a cluster link: add an address on it to [nodes], so that Haven detects its failure", at(h.File, h.Line), r.Name, a, node.Name)
 		}
 	}
 }
@@ -243,7 +243,7 @@ func (v *verifier) filesystems(first int) {
 		case all[base] != "":
 			v.warn("%s mounts %s, which is resource %s of drbd.conf; the group makes this node Primary of another: write drbddisk::%s", r.Name, device, all[base], all[base])
 		default:
-			v.warn("%s mounts %s, which is no device of drbd.conf", r.Name, device)
+			v.warn("%s mounts %s, which is not a device in drbd.conf", r.Name, device)
 		}
 	}
 }
@@ -273,7 +273,7 @@ func (v *verifier) policies(r *ConfResource) {
 	case policy == "resource-and-stonith" && !known:
 		v.warn("%s: fencing resource-and-stonith, but the cluster has no [fencing]: when the peer dies writes stay frozen until its death is known; write resource-only, or add fencing", where.at())
 	case policy == "resource-only" && known && !v.group.SplitBrain:
-		v.warn("%s: fencing resource-only: a node that is cut off goes on acknowledging writes until it has ended, and the one that takes over does not have them: write resource-and-stonith", where.at())
+		v.warn("%s: fencing resource-only: a node that is cut off keeps acknowledging writes until it stops, and the new owner does not have them: write resource-and-stonith", where.at())
 	}
 	v.handlers(r, handler, hs)
 	if quorum, s, ok := r.option("options", "quorum"); ok && quorum != "off" && (has || policy != "dont-care") {
@@ -361,7 +361,7 @@ func (v *verifier) afterSplitBrain(r *ConfResource) {
 				if p.key == "after-sb-0pri" {
 					good = "discard-zero-changes"
 				}
-				v.warn("%s: %s %s throws away what one node has written, unasked: %s %s; haven status then shows the split brain and what ends it", s.at(), p.key, value, p.key, good)
+				v.warn("%s: %s %s throws away one node's writes without asking: %s %s; haven status then shows the split brain and how to resolve it", s.at(), p.key, value, p.key, good)
 			}
 		}
 	}
@@ -409,19 +409,19 @@ func (v *verifier) old(r *ConfResource) {
 						new = append(new, strings.TrimSpace(to+" "+strings.Join(o.words[1:], " "))+"; }")
 					}
 				}
-				v.warn("%s: syncer { } is of DRBD 8.3 and before; %s: write %s", s.at(), verdict, strings.Join(new, " "))
+				v.warn("%s: syncer { } is from DRBD 8.3 and before; %s: write %s", s.at(), verdict, strings.Join(new, " "))
 			case s.word(0) == "incon-degr-cmd":
-				v.warn(`%s: incon-degr-cmd is of DRBD 0.7: write handlers { pri-on-incon-degr "…"; }`, s.at())
+				v.warn(`%s: incon-degr-cmd is from DRBD 0.7: write handlers { pri-on-incon-degr "…"; }`, s.at())
 			case s.word(0) == "disk" && s.block != nil:
 				for _, o := range s.block {
 					if rest, ok := strings.CutPrefix(o.word(0), "no-"); ok && (strings.HasPrefix(rest, "disk-") || strings.HasPrefix(rest, "md-")) {
-						v.warn("%s: %s is of DRBD 8.3 and before: write %s no", o.at(), o.word(0), rest)
+						v.warn("%s: %s is from DRBD 8.3 and before: write %s no", o.at(), o.word(0), rest)
 					}
 				}
 			case s.word(0) == "on":
 				for _, o := range s.block {
 					if o.word(0) == "flexible-meta-disk" {
-						v.warn("%s: flexible-meta-disk is of DRBD 8.3 and before: write meta-disk", o.at())
+						v.warn("%s: flexible-meta-disk is from DRBD 8.3 and before: write meta-disk", o.at())
 					}
 				}
 			}

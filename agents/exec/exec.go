@@ -45,7 +45,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 		Usage:   "exec::/path/of/program[::argument…]",
 		Params: []agents.Param{
 			{Name: "command", Required: true, Doc: "shell command that stays in the foreground; instead of the program and arguments in the line"},
-			{Name: "check", Doc: "shell command that exits with 0 while the service is well; left out: the command's process is alive"},
+			{Name: "check", Doc: "shell command that exits with 0 while the service is healthy; left out: the command's process is alive"},
 			{Name: "user", Doc: "user to run command and check as; left out: as the daemon"},
 			{Name: "directory", Default: "/", Doc: "working directory of command and check"},
 			{Name: "settle", Default: "100ms", Doc: "without a check: how long the command must stay alive for a good start"},
@@ -115,7 +115,7 @@ func (d *definition) set(name, v string) (err error) {
 			to = &d.endWait
 		}
 		if *to, err = time.ParseDuration(v); err == nil && *to < 0 {
-			err = errors.New("want no negative time")
+			err = errors.New("must not be negative")
 		}
 	default:
 		err = errors.New("unknown parameter; known: command, check, user, directory, settle, stop_wait, log")
@@ -372,7 +372,7 @@ func (a *Agent) end(ctx context.Context, c *agents.Call, s service, wait time.Du
 		return err
 	}
 	if err := os.Remove(a.file(c)); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("forget process id: %w", err)
+		return fmt.Errorf("remove process id: %w", err)
 	}
 	return nil
 }

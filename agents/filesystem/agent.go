@@ -58,8 +58,8 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 			{Name: "directory", Required: true, Doc: "where to mount it; made if only its last part is missing"},
 			{Name: "fstype", Default: "auto", Doc: "ext4, xfs, btrfs, nfs, cifs, tmpfs, bind, or whatever the kernel knows"},
 			{Name: "options", Doc: "mount options, with commas"},
-			{Name: "fsck", Default: "auto", Doc: "auto: ext2, ext3 and ext4 are checked by e2fsck -p, which does nothing to what is clean; force: checked in full; no"},
-			{Name: "check", Default: "mounted", Doc: "what a monitor looks at: mounted, readable (10) or writable (20)"},
+			{Name: "fsck", Default: "auto", Doc: "auto: ext2, ext3 and ext4 are checked by e2fsck -p, which skips a clean file system; force: checked in full; no"},
+			{Name: "check", Default: "mounted", Doc: "monitor depth: mounted, readable (10) or writable (20)"},
 			{Name: "kill", Default: "yes", Doc: "no: a stop ends no processes; it waits for them, and fails at its timeout"},
 			{Name: "stop_wait", Default: "5s", Doc: "time between SIGTERM and SIGKILL for processes that hold the mount; at most half of the stop timeout unless given"},
 		},
@@ -100,7 +100,7 @@ func (a *Agent) note(c *agents.Call, made int) {
 		err = os.WriteFile(a.file(c), []byte(strconv.Itoa(made)), 0o644)
 	}
 	if err != nil {
-		c.Log.Warn("what was mounted could not be noted", "group", c.Group, "resource", c.Resource.Name, "error", err)
+		c.Log.Warn("cannot record the mount", "group", c.Group, "resource", c.Resource.Name, "error", err)
 	}
 }
 
@@ -161,7 +161,7 @@ func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) (warnings []st
 		return nil
 	}
 	if line := a.fstabLine(d); line != "" {
-		warnings = append(warnings, fmt.Sprintf("Filesystem: %s/fstab mounts it at boot, whatever the cluster says (%q): take the line out, or add noauto to its options", a.Etc, line))
+		warnings = append(warnings, fmt.Sprintf("Filesystem: %s/fstab mounts it at boot, regardless of the cluster (%q): remove the line, or add noauto to its options", a.Etc, line))
 	}
 	if own, err := os.Readlink(filepath.Join(a.Proc, "self/ns/mnt")); err == nil {
 		if first, err := os.Readlink(filepath.Join(a.Proc, "1/ns/mnt")); err == nil && first != own {

@@ -125,7 +125,7 @@ func (d *definition) set(name, v string) (err error) {
 		}
 	case "stop_wait":
 		if d.stopWait, err = time.ParseDuration(v); err == nil && d.stopWait < 0 {
-			err = errors.New("want no negative time")
+			err = errors.New("must not be negative")
 		}
 	default:
 		err = errors.New("unknown parameter; known: " + known)
@@ -150,7 +150,7 @@ func (d *definition) settle(values map[string]string) error {
 		d.fstype = ""
 	}
 	if strings.ContainsAny(d.fstype, ", =/\t\n\x00") || strings.HasPrefix(d.fstype, "-") || slices.Contains([]string{"ro", "rw", "defaults", "noatime", "sync", "acl", "discard", "nobarrier"}, d.fstype) {
-		return fmt.Errorf("fstype %q is none, but looks like options; an empty word between :: vanishes: write auto::%s", d.fstype, d.fstype)
+		return fmt.Errorf("fstype %q looks like options; an empty word between :: is dropped: write auto::%s", d.fstype, d.fstype)
 	}
 	for o := range strings.SplitSeq(values["options"], ",") {
 		if o = strings.TrimSpace(o); o != "" {
@@ -159,7 +159,7 @@ func (d *definition) settle(values map[string]string) error {
 	}
 	for _, o := range d.options {
 		if strings.HasPrefix(o, "-") || strings.ContainsRune(o, 0) {
-			return fmt.Errorf("option %q: want the words that stand after mount's -o, with commas between them", o)
+			return fmt.Errorf("option %q: want comma-separated options, as for mount -o", o)
 		}
 		if o == "remount" || o == "move" {
 			return fmt.Errorf("option %q changes a mount that is there already", o)

@@ -94,9 +94,9 @@ func (a *Agent) locate(ctx context.Context, c *agents.Call, d definition, here t
 	case info.Mode().IsRegular():
 		return a.image(path)
 	case info.IsDir():
-		return device{missing: fmt.Errorf("%s is a directory, not a device; to mount a directory that is here already say options = bind", d.device)}, nil
+		return device{missing: fmt.Errorf("%s is a directory, not a device; to mount a local directory, set options = bind", d.device)}, nil
 	case info.Mode()&os.ModeDevice == 0 || info.Mode()&os.ModeCharDevice != 0:
-		return device{missing: fmt.Errorf("%s is no block device", d.device)}, nil
+		return device{missing: fmt.Errorf("%s is not a block device", d.device)}, nil
 	}
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); err != nil {

@@ -104,7 +104,7 @@ func TestRenamed(t *testing.T) {
 	if err := os.Symlink(other, link); err != nil {
 		t.Fatal(err)
 	}
-	b.want(cluster.Monitor, r, cluster.Failed, "something else is mounted than "+link+": "+device+" on "+dir)
+	b.want(cluster.Monitor, r, cluster.Failed, "something else is mounted instead of "+link+": "+device+" on "+dir)
 	b.want(cluster.Start, r, cluster.Failed, "something else is mounted")
 	b.want(cluster.Stop, r, cluster.Stopped)
 	if mountedOn(dir) != 0 {
@@ -130,7 +130,7 @@ func TestTypes(t *testing.T) {
 			b.want(cluster.Start, r, cluster.Running)
 			h := hold(t, "stubborn", dir+"/file")
 			run(t, "umount", "-l", dir)
-			b.want(cluster.Probe, r, cluster.Failed, "the kernel still works on its file system")
+			b.want(cluster.Probe, r, cluster.Failed, "the kernel still uses its file system")
 			b.want(cluster.Stop, r, cluster.Stopped)
 			if h.alive() || mapped.alive() {
 				t.Error("a holder is alive")
@@ -316,8 +316,8 @@ func TestElsewhere(t *testing.T) {
 		b, dir, r := setup(t)
 		h, in := hold(t, "open", dir+"/file"), hold(t, "directory", dir)
 		run(t, "umount", "-l", dir)
-		b.want(cluster.Probe, r, cluster.Failed, "the kernel still works on its file system", "umount -l")
-		b.want(cluster.Start, r, cluster.Failed, "the kernel still works on its file system")
+		b.want(cluster.Probe, r, cluster.Failed, "the kernel still uses its file system", "umount -l")
+		b.want(cluster.Start, r, cluster.Failed, "the kernel still uses its file system")
 		b.want(cluster.Stop, r, cluster.Stopped)
 		if h.alive() || in.alive() {
 			t.Error("a holder is alive")
@@ -346,7 +346,7 @@ func TestElsewhere(t *testing.T) {
 		if x.Outcome != cluster.Failed || !strings.Contains(x.Reason, "is still in use") || !strings.Contains(x.Reason, "the overlay on "+over) {
 			t.Errorf("%s: %s", x.Outcome, x.Reason)
 		}
-		b.want(cluster.Probe, r, cluster.Failed, "the kernel still works on its file system")
+		b.want(cluster.Probe, r, cluster.Failed, "the kernel still uses its file system")
 		run(t, "umount", over)
 		b.want(cluster.Stop, r, cluster.Stopped)
 	})

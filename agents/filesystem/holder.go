@@ -100,7 +100,7 @@ func (s *search) held(pid int) string {
 	dir := filepath.Join(s.proc, strconv.Itoa(pid))
 	if len(s.locked) > 0 {
 		if ns, err := os.Readlink(filepath.Join(dir, "ns/mnt")); err == nil && s.locked[ns] {
-			return "lives in a mount namespace that it is locked in"
+			return "is in a mount namespace where the mount is locked"
 		}
 	}
 	for _, what := range []struct{ link, text string }{{"cwd", "is in "}, {"root", "has its root in "}, {"exe", "runs "}} {

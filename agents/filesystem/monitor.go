@@ -42,7 +42,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return r
 	}
 	if i := slices.IndexFunc(on, d.occupied); i >= 0 {
-		return agents.Fail("something else is mounted than %s: %s", d.device, on[i])
+		return agents.Fail("something else is mounted instead of %s: %s", d.device, on[i])
 	}
 	if d.kind == storage {
 		// The device must be unused everywhere on this node: after Stopped, another node may mount it.

@@ -356,7 +356,7 @@ func TestStartFails(t *testing.T) {
 		{fs("tmpfs", dir+"/no/such", "tmpfs", ""), dir + "/no is missing"},
 		{fs("tmpfs", dir+"/file", "tmpfs", ""), "is not a directory"},
 		{fs("tmpfs", dir, "tmpfs", "nosuchoption=1"), "exit code 32"},
-		{fs(dir, dir+"/x", "ext4", ""), "say options = bind"},
+		{fs(dir, dir+"/x", "ext4", ""), "set options = bind"},
 		{fs(dir+"/no", dir, "", "bind"), "exit code 32"},
 	} {
 		b.want(cluster.Start, c.r, cluster.Failed, c.reason)
@@ -364,7 +364,7 @@ func TestStartFails(t *testing.T) {
 		b.want(cluster.Probe, c.r, cluster.Stopped)
 	}
 	for device, reason := range map[string]string{
-		"/dev/no-such-device": "no such device here", "UUID=0-no-such": "UUID=0-no-such: no such device here", "/dev/null": "no block device",
+		"/dev/no-such-device": "no such device here", "UUID=0-no-such": "UUID=0-no-such: no such device here", "/dev/null": "not a block device",
 	} {
 		b.want(cluster.Start, fs(device, dir, "ext4", ""), cluster.Unable, reason)
 	}
@@ -503,7 +503,7 @@ func TestBind(t *testing.T) {
 	b.want(cluster.Start, r, cluster.Running)
 	run(t, "mv", source+"/data", source+"/old")
 	b.restart()
-	b.want(cluster.Monitor, r, cluster.Failed, "something else is mounted than "+source+"/data")
+	b.want(cluster.Monitor, r, cluster.Failed, "something else is mounted instead of "+source+"/data")
 	b.want(cluster.Stop, r, cluster.Stopped)
 	if mountedOn(dir) != 0 {
 		t.Error("still mounted after its original was renamed")

@@ -125,7 +125,7 @@ func (a *Agent) directory(d definition) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("look at the directory: %w", err)
+		return fmt.Errorf("check the directory: %w", err)
 	}
 	if !info.IsDir() && d.kind != bind { // a file can be bound to a file
 		return fmt.Errorf("%s is not a directory", d.directory)
@@ -147,7 +147,7 @@ func (a *Agent) inUse(d definition, x device) (string, error) {
 		}
 	}
 	if len(x.others) == 0 && x.alive(a.Sys) {
-		return fmt.Sprintf("%s is mounted nowhere that can be seen, but the kernel still works on its file system: it was unmounted lazily (umount -l) and has open files, or is part of an overlay, or is mounted in a namespace without a process", d.device), nil
+		return fmt.Sprintf("%s has no visible mount, but the kernel still uses its file system: it was unmounted lazily (umount -l) and has open files, or is part of an overlay, or is mounted in a namespace without a process", d.device), nil
 	}
 	return "", nil
 }
@@ -198,9 +198,9 @@ func (a *Agent) e2fsck(ctx context.Context, c *agents.Call, d *definition, x dev
 	case err != nil:
 		return fmt.Errorf("check %s (e2fsck -p; a longer start_timeout lets it finish): %w", x.path, err)
 	case out.Exit&^3 != 0: // 1: errors fixed; 2: reboot advised, which only matters for a mounted root
-		return fmt.Errorf("check %s: e2fsck -p could not mend it (exit code %d): run e2fsck -f %s by hand, then cleanup: %s", x.path, out.Exit, x.path, out.Tail())
+		return fmt.Errorf("check %s: e2fsck -p could not fix it (exit code %d): run e2fsck -f %s by hand, then cleanup: %s", x.path, out.Exit, x.path, out.Tail())
 	case out.Exit != 0:
-		c.Log.Warn("file system had errors, which e2fsck has mended", "group", c.Group, "resource", c.Resource.Name, "device", x.path, "output", out.Tail())
+		c.Log.Warn("file system had errors, which e2fsck has fixed", "group", c.Group, "resource", c.Resource.Name, "device", x.path, "output", out.Tail())
 	}
 	return nil
 }
@@ -213,7 +213,7 @@ func (a *Agent) fstype(ctx context.Context, c *agents.Call, x device) (string, e
 	}
 	out, err := c.Runner.Run(ctx, process.Command{Path: blkid, Args: []string{"-p", "-s", "TYPE", "-o", "value", x.path}, Apart: true})
 	if err != nil {
-		return "", fmt.Errorf("look what is on %s: %w", x.path, err)
+		return "", fmt.Errorf("detect the file system on %s: %w", x.path, err)
 	}
 	return strings.TrimSpace(out.Stdout), nil
 }

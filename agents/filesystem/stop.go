@@ -185,7 +185,7 @@ func (s *stopper) free() (bool, error) {
 		return true, nil
 	}
 	if s.device.alive(s.agent.Sys) || s.worked && s.device.claimed() {
-		s.last = fmt.Errorf("%s is mounted nowhere that can be seen any more, but the kernel still works on its file system", s.def.device)
+		s.last = fmt.Errorf("%s has no visible mount any more, but the kernel still uses its file system", s.def.device)
 		return false, nil
 	}
 	return true, nil

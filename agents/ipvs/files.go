@@ -36,7 +36,7 @@ func Missing(d *config.Director) []string {
 		}
 		file(argv[0], what, without)
 		if info, err := os.Stat(argv[0]); err == nil && (info.IsDir() || info.Mode()&0o111 == 0) {
-			warn("%s %s is no program that can be run: %s; chmod 755 %[2]s", what, argv[0], without)
+			warn("%s %s is not executable: %s; chmod 755 %[2]s", what, argv[0], without)
 		}
 	}
 	const down = "every server that it checks is down here"
@@ -54,7 +54,7 @@ func Missing(d *config.Director) []string {
 		if c.Type == config.CheckExec && c.User != "" {
 			var unknown user.UnknownUserError
 			if _, err := user.Lookup(c.User); errors.As(err, &unknown) {
-				warn("there is no user %s on this node, as whom a check is to run: %s", c.User, down)
+				warn("there is no user %s on this node to run a check as: %s", c.User, down)
 			}
 		}
 	}
@@ -63,7 +63,7 @@ func Missing(d *config.Director) []string {
 		check(s.Check)
 	}
 	for _, argv := range [][]string{d.Hooks.ServerUp, d.Hooks.ServerDown, d.Hooks.QuorumUp, d.Hooks.QuorumDown, d.Hooks.Fallback} {
-		program(argv, "the hook", "nobody is told by it")
+		program(argv, "the hook", "it will not run")
 	}
 	return texts
 }

@@ -131,7 +131,7 @@ func (a *Agent) params(r config.Resource) (map[string]string, error) {
 	}
 	if level, ok := all[checkLevel]; ok {
 		if n, err := strconv.Atoi(level); err != nil || n < 0 {
-			return nil, fmt.Errorf("%s: %s = %q is not a depth of monitoring: 0, 10 or 20", a.name(), checkLevel, level)
+			return nil, fmt.Errorf("%s: %s = %q is not a monitor depth: 0, 10 or 20", a.name(), checkLevel, level)
 		}
 	}
 	return all, nil
@@ -226,7 +226,7 @@ func (a *Agent) Lacks(_ context.Context, c *agents.Call) string { return c.Progr
 func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
 	r := g.Resources[i]
 	if instead := addresses[a.key()]; instead != "" && a.wrapped == nil {
-		return []string{fmt.Sprintf("%s: an address that an OCF agent has set stays on a node whose daemon has died or hangs, and another node sets it too; Haven's own goes with its kernel lifetime: %s", a.name(), instead)}
+		return []string{fmt.Sprintf("%s: an address that an OCF agent has set stays on a node whose daemon has died or hangs, and another node sets it too; a native address expires with its kernel lifetime: %s", a.name(), instead)}
 	}
 	if _, why := process.Unfit(a.path()); why != "" {
 		return nil // Lacks reports it
@@ -372,13 +372,13 @@ func (a *Agent) run(ctx context.Context, c *agents.Call, action string) (code, s
 	if err != nil {
 		err = fmt.Errorf("%s %s: %w", a.name(), action, err)
 		if said != "" {
-			err = fmt.Errorf("%w; the last it said: %s", err, said)
+			err = fmt.Errorf("%w; last output: %s", err, said)
 		}
 		return generic, said, err
 	}
 	result, what := code(out.Exit), ""
 	if what = result.String(); what == "" {
-		result, what = generic, "not a code of the API, so failed"
+		result, what = generic, "not an OCF exit code, treated as failed"
 	}
 	text := fmt.Sprintf("%s %s: exit code %d (%s)", a.name(), action, out.Exit, what)
 	if said != "" {
@@ -422,7 +422,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		}
 	}
 	if result.hard() && result != misconfigured {
-		text += "; on this node another try would not help"
+		text += "; a retry on this node would not help"
 	}
 	return agents.Report{Outcome: agents.Failed, Reason: text}
 }
@@ -464,7 +464,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	case result == degraded, result == degradedPromoted:
 		return agents.Report{Outcome: agents.Soft, Reason: text}
 	case result == promoted:
-		return agents.Report{Outcome: agents.Soft, Reason: text + ": it says that it has been promoted, which Haven does not do with OCF agents"}
+		return agents.Report{Outcome: agents.Soft, Reason: text + ": it reports that it has been promoted, which Haven does not do with OCF agents"}
 	case result == unimplemented && !c.Probe:
 		return agents.Report{Outcome: agents.Soft, Reason: text + ": it cannot be monitored"}
 	case result.lacks() && (c.Probe || c.Idle) && c.MayProvide(""):

@@ -146,7 +146,7 @@ func TestExitCodes(t *testing.T) {
 			if (w == failed || w == soft || w == unable) && (!strings.Contains(r.Reason, "the last") || strings.Contains(r.Reason, "noise") || strings.Contains(r.Reason, "first")) {
 				t.Errorf("code %d: reason %q", exit, r.Reason)
 			}
-			if hard := exit == 3; i == start && strings.Contains(r.Reason, "another try would not help") != hard {
+			if hard := exit == 3; i == start && strings.Contains(r.Reason, "a retry on this node would not help") != hard {
 				t.Errorf("code %d: reason %q", exit, r.Reason)
 			}
 			if i == start && strings.Contains(r.Reason, "on every node") != (exit == 6) {
@@ -181,7 +181,7 @@ func TestKilledCall(t *testing.T) {
 	}}
 	c := &agents.Call{Group: "g", Runner: runner, Resource: config.Resource{Name: "r", Agent: "ocf:acme:thing"}}
 	for _, do := range []func(context.Context, *agents.Call) agents.Report{a.Start, a.Stop, a.Monitor} {
-		if r := do(t.Context(), c); r.Outcome != agents.Failed || !strings.Contains(r.Reason, "timed out after 9s; the last it said: INFO: waiting for the disk") {
+		if r := do(t.Context(), c); r.Outcome != agents.Failed || !strings.Contains(r.Reason, "timed out after 9s; last output: INFO: waiting for the disk") {
 			t.Errorf("got %+v", r)
 		}
 	}
@@ -221,7 +221,7 @@ func TestCheck(t *testing.T) {
 		{"ocf:acme:thing", []string{"config=1"}, map[string]string{"config": "2"}, "parameter config is given twice"},
 		{"ocf:acme:thing", nil, map[string]string{"con fig": "2"}, `"con fig" is not the name of a parameter`},
 		{"ocf:acme:thing", nil, map[string]string{"config": "2\x00"}, `zero byte`},
-		{"ocf:acme:thing", []string{"config=1", "OCF_CHECK_LEVEL=deep"}, nil, `"deep" is not a depth of monitoring`},
+		{"ocf:acme:thing", []string{"config=1", "OCF_CHECK_LEVEL=deep"}, nil, `"deep" is not a monitor depth`},
 		{"ocf:heartbeat:mysql", []string{"config=1", "rep_mode=async"}, nil, "needs Pacemaker's promotion"},
 		{"ocf:heartbeat:SAPInstance", []string{"config=1", "IS_ERS=true"}, nil, "IS_ERS"},
 	} {
@@ -274,7 +274,7 @@ func TestFind(t *testing.T) {
 		"ocf:heartbeat:thing":    "it is not on this node: there is no " + tr.Root + "/resource.d/heartbeat/thing, but ocf:acme:thing",
 		"ocf:heartbeat:nfs":      "(Debian: apt install resource-agents)",
 		"ocf:heartbeat:db":       "is not executable: chmod +x",
-		"ocf:heartbeat:galera":   "it cannot work without Pacemaker: it starts and promotes copies by Pacemaker's promotion scores and node attributes, which Haven has not; use ocf:heartbeat:mysql",
+		"ocf:heartbeat:galera":   "it cannot work without Pacemaker: it starts and promotes copies by Pacemaker's promotion scores and node attributes, which Haven does not have; use ocf:heartbeat:mysql",
 		"ocf:linbit:drbd":        "use drbddisk::RESOURCE",
 		"ocf:pacemaker:ping":     "use ping = [",
 		"ocf:heartbeat:Stateful": "use ocf:heartbeat:Dummy",

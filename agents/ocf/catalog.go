@@ -63,16 +63,16 @@ var addresses = map[string]string{
 
 // Why agents cannot be used.
 const (
-	promotes   = "it starts and promotes copies by Pacemaker's promotion scores and node attributes, which Haven has not"
-	attributes = "all it does is to set node attributes in Pacemaker, which nobody would read here"
-	reads      = "it reads a node attribute that another agent sets in Pacemaker, which Haven has not"
+	promotes   = "it starts and promotes copies by Pacemaker's promotion scores and node attributes, which Haven does not have"
+	attributes = "it only sets node attributes in Pacemaker, which Haven does not read"
+	reads      = "it reads a node attribute that another agent sets in Pacemaker, which Haven does not have"
 	monitors   = "it shows Pacemaker's status"
 )
 
 // unusable maps the agents that need Pacemaker to the reason and an alternative.
 var unusable = map[string][2]string{
 	"linbit:drbd":                       {promotes, "drbddisk::RESOURCE, which is native"},
-	"linbit:drbd-attr":                  {attributes, "drbddisk::RESOURCE, which looks at the disks itself"},
+	"linbit:drbd-attr":                  {attributes, "drbddisk::RESOURCE, which checks the disks itself"},
 	"heartbeat:drbd":                    {promotes, "drbddisk::RESOURCE, which is native"},
 	"heartbeat:mariadb":                 {promotes, "ocf:heartbeat:mysql or systemd:mariadb, with its data on drbddisk and Filesystem"},
 	"heartbeat:galera":                  {promotes, "ocf:heartbeat:mysql or systemd:mariadb, with its data on drbddisk and Filesystem; Galera itself needs no cluster manager"},
@@ -93,9 +93,9 @@ var unusable = map[string][2]string{
 	"heartbeat:pingd":                   {attributes, "ping = [\"ADDRESS\"] in haven.toml"},
 	"pacemaker:ping":                    {attributes, "ping = [\"ADDRESS\"] in haven.toml"},
 	"pacemaker:pingd":                   {attributes, "ping = [\"ADDRESS\"] in haven.toml"},
-	"heartbeat:ethmonitor":              {attributes, "the native IPaddr2, which looks at its interface, and ping = [\"ADDRESS\"] in haven.toml"},
-	"heartbeat:ovsmonitor":              {attributes, "the native IPaddr2, which looks at its interface, and ping = [\"ADDRESS\"] in haven.toml"},
-	"pacemaker:ifspeed":                 {attributes, "the native IPaddr2, which looks at its interface"},
+	"heartbeat:ethmonitor":              {attributes, "the native IPaddr2, which checks its interface, and ping = [\"ADDRESS\"] in haven.toml"},
+	"heartbeat:ovsmonitor":              {attributes, "the native IPaddr2, which checks its interface, and ping = [\"ADDRESS\"] in haven.toml"},
+	"pacemaker:ifspeed":                 {attributes, "the native IPaddr2, which checks its interface"},
 	"pacemaker:attribute":               {attributes, "nothing: there is no such thing in Haven"},
 	"heartbeat:SysInfo":                 {attributes, "a monitoring system"},
 	"pacemaker:SysInfo":                 {attributes, "a monitoring system"},

@@ -267,7 +267,7 @@ func TestDebianNotInstalled(t *testing.T) {
 	n := newNode(t)
 	r := n.resource("mysql", "binary=/nowhere/mysqld")
 	n.want(cluster.Stopped, cluster.Probe, r)
-	n.want(cluster.Failed, cluster.Start, r, "exit code 5 (something it needs is not installed)", "on this node another try would not help")
+	n.want(cluster.Failed, cluster.Start, r, "exit code 5 (something it needs is not installed)", "a retry on this node would not help")
 }
 
 // serverDir is a directory that servers can read as any user.
@@ -338,7 +338,7 @@ func TestDebianApache(t *testing.T) {
 	// The agent waits for a server that has ended at once; its time is limited all the same.
 	write(t, conf, "Nonsense on\n")
 	r.StartTimeout = 3 * time.Second
-	n.want(cluster.Failed, cluster.Start, r, "start: timed out after 3s; the last it said", "waiting for apache")
+	n.want(cluster.Failed, cluster.Start, r, "start: timed out after 3s; last output", "waiting for apache")
 	n.want(cluster.Stopped, cluster.Probe, r)
 }
 
@@ -485,7 +485,7 @@ func TestDebianByOldName(t *testing.T) {
 	n.want(cluster.Running, cluster.Monitor, r)
 	n.want(cluster.Stopped, cluster.Stop, r)
 	nothingLeft(t, "apache2")
-	if _, err := n.registry.Find("nginx"); err == nil || !strings.Contains(err.Error(), "an OCF agent is used only when written out: ocf:heartbeat:nginx") {
+	if _, err := n.registry.Find("nginx"); err == nil || !strings.Contains(err.Error(), "an OCF agent needs its full name: ocf:heartbeat:nginx") {
 		t.Errorf("nginx: %v", err)
 	}
 }

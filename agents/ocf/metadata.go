@@ -94,7 +94,7 @@ func ParseMetadata(text []byte) (*Metadata, error) {
 	m := &Metadata{Name: doc.Name, Summary: oneLine(doc.Summary)}
 	for _, p := range doc.Params {
 		if !validParam(p.Name) {
-			return nil, fmt.Errorf("read meta-data: %.40q is no name of a parameter", p.Name)
+			return nil, fmt.Errorf("read meta-data: %.40q is not a valid parameter name", p.Name)
 		}
 		param := Param{Name: p.Name, Summary: oneLine(p.Summary), Default: p.Content.Default, Required: truth(p.Required), Deprecated: p.Deprecated != nil}
 		if p.Deprecated != nil {

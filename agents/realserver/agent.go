@@ -77,7 +77,7 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 		if lifted, err2 := a.Host.Lifted(c.Key()); err2 != nil || len(lifted) > 0 {
 			return agents.Fail("stop %s: %w", c.Resource.Name, errors.Join(err, err2)) // the stop could not even be recorded
 		}
-		return agents.Report{Outcome: agents.Stopped, Reason: "this node is no real server: " + err.Error()}
+		return agents.Report{Outcome: agents.Stopped, Reason: "this node is not a real server: " + err.Error()}
 	}
 	return agents.Report{Outcome: agents.Stopped}
 }
@@ -106,7 +106,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 		case err != nil:
 			return agents.Fail("monitor %s: %w", c.Resource.Name, err)
 		case there:
-			wrong = append(wrong, fmt.Sprintf("somebody has put %s on lo", x))
+			wrong = append(wrong, fmt.Sprintf("%s is back on lo", x))
 		case !slices.Contains(lifted, x):
 			wrong = append(wrong, fmt.Sprintf("%s has not been taken off lo", x))
 		}
@@ -140,6 +140,6 @@ func (a *Agent) Retire(_ context.Context, c *agents.Call) error {
 
 func logChanges(c *agents.Call, changed []string) {
 	if len(changed) > 0 && c.Log != nil {
-		c.Log.Info("the loopback interface follows", "group", c.Group, "resource", c.Resource.Name, "changed", strings.Join(changed, "; "))
+		c.Log.Info("updated the loopback interface", "group", c.Group, "resource", c.Resource.Name, "changed", strings.Join(changed, "; "))
 	}
 }

@@ -41,8 +41,8 @@ func TestAddresses(t *testing.T) {
 		{r: ip(" "), wrong: "no address is given"},
 		{r: args("10.0.0.1", "10.0.0.1"), wrong: "given twice"},
 		{r: args("10.0.0.1/24"), wrong: "write 10.0.0.1"},
-		{r: args("eth0"), wrong: "is no IP address"},
-		{r: args("10.0.0.1", "start"), wrong: `"start" is no IP address`},
+		{r: args("eth0"), wrong: "is not an IP address"},
+		{r: args("10.0.0.1", "start"), wrong: `"start" is not an IP address`},
 		{r: config.Resource{Args: []string{"10.0.0.1"}, Params: map[string]string{"ip": "10.0.0.2"}}, wrong: "given twice, in the line"},
 		{r: config.Resource{Params: map[string]string{"nic": "eth0"}}, wrong: `unknown parameter "nic"`},
 		{r: args(slices.Collect(func(yield func(string) bool) {
@@ -99,7 +99,7 @@ func TestVerify(t *testing.T) {
 		{[]config.Resource{here, ip}, ""},
 		{[]config.Resource{here}, "add IPaddr::10.0.0.100 after it"},
 		{[]config.Resource{ip, here}, "write realserver::10.0.0.100 before it"},
-		{[]config.Resource{here, lvs}, "one of the two is enough"},
+		{[]config.Resource{here, lvs}, "use only one"},
 	} {
 		i := slices.IndexFunc(c.list, func(r config.Resource) bool { return r.Agent == "realserver" })
 		got := strings.Join((&Agent{}).Verify(nil, &config.Group{Resources: c.list}, i), "\n")
@@ -220,7 +220,7 @@ func TestLine(t *testing.T) {
 	n.restart(n.self.Host.Dir) // a new daemon
 	n.want(agents.Running, n.self.Monitor(ctx, probe), "")
 	namespace.Configure(t, "lo", []string{"10.9.0.100/32"})
-	n.want(agents.Failed, n.self.Monitor(ctx, n.call()), "somebody has put 10.9.0.100 on lo")
+	n.want(agents.Failed, n.self.Monitor(ctx, n.call()), "10.9.0.100 is back on lo")
 	n.want(agents.Running, n.self.Start(ctx, n.call()), "")
 	n.wantPlaces("v0")
 

@@ -70,9 +70,9 @@ func (*Agent) Verify(c *config.Cluster, g *config.Group, i int) (warnings []stri
 		case at < 0:
 			warnings = append(warnings, fmt.Sprintf("no address of the group is %s: the node that runs the group would have it neither on lo nor on an interface; add IPaddr::%s after it", a, a))
 		case at < i:
-			warnings = append(warnings, fmt.Sprintf("%s stands after %s in the line: for a moment the node has %s in both places; write realserver::%s before it", g.Resources[i].Name, g.Resources[at].Name, a, a))
+			warnings = append(warnings, fmt.Sprintf("%s comes after %s in the line: for a moment the node has %s in both places; write realserver::%s before it", g.Resources[i].Name, g.Resources[at].Name, a, a))
 		case address.Supports(g.Resources[at]):
-			warnings = append(warnings, fmt.Sprintf("%s has lvs_support for %s already: one of the two is enough, and both get into each other's way", g.Resources[at].Name, a))
+			warnings = append(warnings, fmt.Sprintf("%s has lvs_support for %s already: the two conflict; use only one", g.Resources[at].Name, a))
 		}
 	}
 	return warnings

@@ -43,11 +43,11 @@ func earlyExit(path string) (missing, why string) {
 			return "", ""
 		}
 		if missing, ends := r.ends(text, lines[i+1:]); ends && len(r.open) == 0 {
-			remedy := "see where its values are set"
+			remedy := "check where its variables are set"
 			if missing != "" {
-				remedy = missing + " is missing: install what brings it"
+				remedy = missing + " is missing: install the package that provides it"
 			}
-			return missing, fmt.Sprintf("%s does nothing on this node, whatever it is asked, because of its line %d, %s: %s", path, i+1, text, remedy)
+			return missing, fmt.Sprintf("%s does nothing on this node, for any action, because of its line %d, %s: %s", path, i+1, text, remedy)
 		}
 		r.read(text)
 	}

@@ -194,7 +194,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 			return r
 		}
 		if ctx.Err() != nil {
-			return agents.Fail("%s start: its status gave no answer in time: %w", a.Path, context.Cause(ctx))
+			return agents.Fail("%s start: its status action timed out: %w", a.Path, context.Cause(ctx))
 		}
 		if isUsage(out) || time.Now().Add(wait).After(deadline) {
 			break // there is nothing to wait for
@@ -204,7 +204,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		case <-time.After(wait):
 		}
 	}
-	reason := fmt.Sprintf("%s status does not say that it runs after a good start, so it is not monitored", a.Path)
+	reason := fmt.Sprintf("%s status does not report running after a successful start, so it is not monitored", a.Path)
 	if a.memo.first(c.Key()) {
 		c.Log.Warn("script has no usable status: it is not monitored", "script", a.Path, "group", c.Group, "resource", c.Resource.Name)
 	}
@@ -231,7 +231,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	}
 	switch r, _ := a.status(ctx, c); r.Outcome {
 	case agents.Running:
-		return agents.Fail("%s stop: exit code %d, but its status says that it still runs", a.Path, out.Exit)
+		return agents.Fail("%s stop: exit code %d, but according to its status it still runs", a.Path, out.Exit)
 	case agents.Unable:
 		return r
 	}

@@ -122,6 +122,6 @@ func (r *Reading) CheckNode() error {
 	for _, n := range r.Loaded.Cluster.Nodes {
 		known = append(known, n.Name)
 	}
-	return fmt.Errorf("this node is called %q (%s), but the nodes in %s are %s: add it there, or say --node NAME",
+	return fmt.Errorf("this node is called %q (%s), but the nodes in %s are %s: add it there, or pass --node NAME",
 		r.host, r.from, r.Loaded.Source.Files[0], strings.Join(known, ", "))
 }

@@ -54,7 +54,7 @@ func (a *Agent) Metadata(config.Resource) agents.Metadata {
 // Check rejects arguments and params.
 func (a *Agent) Check(r config.Resource) error {
 	if len(r.Args) > 0 || len(r.Params) > 0 {
-		return fmt.Errorf("systemd unit %s takes neither arguments nor params; what it is to know stands in its file, or in the instance of a template", a.unit)
+		return fmt.Errorf("systemd unit %s takes neither arguments nor params; configure it in its unit file, or use a template instance", a.unit)
 	}
 	return nil
 }
@@ -107,7 +107,7 @@ func (a *Agent) unusable(s state) string {
 	case "not-found":
 		return fmt.Sprintf("systemd unit %s is not on this node: install it, and systemctl daemon-reload", a.unit)
 	case "masked":
-		return fmt.Sprintf("systemd unit %s is masked, so that nobody can start it: systemctl unmask %[1]s", a.unit)
+		return fmt.Sprintf("systemd unit %s is masked and cannot be started: systemctl unmask %[1]s", a.unit)
 	}
 	return fmt.Sprintf("systemd unit %s cannot be used (%s): %s", a.unit, s.Load, s.LoadError)
 }
@@ -184,7 +184,7 @@ func (a *Agent) notUp(s state, result string) string {
 	case "dependency":
 		text += ": something it requires could not be started (systemctl list-dependencies " + a.unit + ")"
 	case "canceled":
-		text += ": somebody has ordered something else"
+		text += ": another job has replaced it"
 	}
 	return text
 }
@@ -243,7 +243,7 @@ func (a *Agent) Release(ctx context.Context) (released bool, err error) {
 	defer t.close()
 	s, err := t.query(ctx, a.unit)
 	if err != nil {
-		return false, fmt.Errorf("take the order of %s back: %w", a.unit, err)
+		return false, fmt.Errorf("remove the drop-in of %s: %w", a.unit, err)
 	}
 	if !s.down() {
 		return false, nil
@@ -259,7 +259,7 @@ func (a *Agent) Release(ctx context.Context) (released bool, err error) {
 		err = a.units.reload(ctx, t)
 	}
 	if err != nil {
-		return false, fmt.Errorf("take the order of %s back (systemctl daemon-reload does the rest): %w", a.unit, err)
+		return false, fmt.Errorf("remove the drop-in of %s (systemctl daemon-reload does the rest): %w", a.unit, err)
 	}
 	return true, nil
 }
@@ -404,7 +404,7 @@ func (a *Agent) givenUp(s state) string {
 	if !a.units.runsOn(s) {
 		return ""
 	}
-	return fmt.Sprintf("systemd has given %s up (%s), and must not kill what runs on of it (SendSIGKILL=no): systemctl status %[1]s", a.unit, s.describe())
+	return fmt.Sprintf("systemd has given up on %s (%s) and must not kill its remaining processes (SendSIGKILL=no): systemctl status %[1]s", a.unit, s.describe())
 }
 
 // stillThere reports an unsuccessful stop: Unfinished if it may still complete, else Failed.
@@ -431,7 +431,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	case s.up():
 		if !c.Probe && !slices.Contains(s.DropIns, a.units.dropIn(s.ID)) { // it was started by hand, or at boot
 			if err := a.adopt(ctx, t, s, c); err != nil {
-				c.Log.Warn("a unit that runs could not be ordered before havend", "unit", a.unit, "error", err)
+				c.Log.Warn("cannot order a running unit before havend", "unit", a.unit, "error", err)
 			}
 		}
 		return agents.Report{Outcome: agents.Running}

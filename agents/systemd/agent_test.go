@@ -164,7 +164,7 @@ func TestUnusable(t *testing.T) {
 			text string
 		}{
 			{state{Load: "not-found"}, "web.service is not on this node"},
-			{state{Load: "masked"}, "web.service is masked, so that nobody can start it: systemctl unmask web.service"},
+			{state{Load: "masked"}, "web.service is masked and cannot be started: systemctl unmask web.service"},
 			{state{Load: "bad-setting", LoadError: "no ExecStart="}, "web.service cannot be used (bad-setting): no ExecStart="},
 		} {
 			c.s.ID = web
@@ -241,7 +241,7 @@ func TestResults(t *testing.T) {
 			{"timeout", "failed", state{Type: "notify", Result: "timeout", StartTimeout: 90 * time.Second}, agents.Failed,
 				[]string{`ended with "timeout"; Result=timeout (its own TimeoutStartSec is 1m30s)`}},
 			{"dependency", "inactive", state{Type: "notify"}, agents.Failed, []string{`"dependency": something it requires could not be started`}},
-			{"canceled", "inactive", state{Type: "notify"}, agents.Failed, []string{"somebody has ordered something else"}},
+			{"canceled", "inactive", state{Type: "notify"}, agents.Failed, []string{"another job has replaced it"}},
 			{"skipped", "inactive", state{Type: "notify"}, agents.Failed, []string{`"skipped"`}},
 			{"done", "inactive", state{Type: "notify", Unmet: true}, agents.Failed, []string{"a condition of the unit is not met"}},
 			{"done", "inactive", state{Type: "simple", Code: 1}, agents.Failed, []string{"it is inactive afterwards", "main process exit code 0"}},

@@ -137,7 +137,7 @@ func (k *keeper) check(ctx context.Context) time.Duration {
 
 // start starts the stopped unit. Only the unit's own timeout applies.
 func (k *keeper) start(ctx context.Context, t *session, s state) {
-	k.log.Info("this unit is not active: it is started", "was", s.describe()+k.why(ctx, k.runner, s, time.Time{}))
+	k.log.Info("this unit is not active: starting it", "was", s.describe()+k.why(ctx, k.runner, s, time.Time{}))
 	k.pause = min(max(2*k.pause, firstPause), longestPause)
 	k.due = time.Time{}
 	// It may have failed too often for systemd to start it.
@@ -147,9 +147,9 @@ func (k *keeper) start(ctx context.Context, t *session, s state) {
 	switch {
 	case ctx.Err() != nil: // cancelled: nothing to log
 	case err != nil:
-		k.log.Warn("this unit does not start: it is tried again", "after", k.pause, "reason", err)
+		k.log.Warn("this unit does not start: retrying", "after", k.pause, "reason", err)
 	case !s.up():
-		k.log.Warn("this unit does not start: it is tried again", "after", k.pause, "reason", k.notUp(s, result)+k.why(ctx, k.runner, s, began))
+		k.log.Warn("this unit does not start: retrying", "after", k.pause, "reason", k.notUp(s, result)+k.why(ctx, k.runner, s, began))
 	default:
 		k.log.Info("this unit is active")
 	}

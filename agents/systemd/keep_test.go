@@ -155,7 +155,7 @@ func TestActive(t *testing.T) {
 			{state{Active: "activating", Sub: "start"}, "web.service is activating (start)"},
 			{state{Active: "inactive", Sub: "dead"}, "web.service is inactive (dead)"},
 			{state{Active: "failed", Sub: "failed", Result: "signal", Code: 2, Status: 9}, "web.service is failed; Result=signal, main process ended by signal 9 (killed)"},
-			{state{Load: "masked"}, "systemd unit web.service is masked, so that nobody can start it: systemctl unmask web.service"},
+			{state{Load: "masked"}, "systemd unit web.service is masked and cannot be started: systemctl unmask web.service"},
 		} {
 			c.s.ID = web
 			w.put(&unit{state: c.s})

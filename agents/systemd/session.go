@@ -120,7 +120,7 @@ func (t *session) shutdown(ctx context.Context) bool {
 }
 
 // errGone means that a job's result was lost. Use the unit's state instead.
-var errGone = errors.New("the job has ended, nobody heard how")
+var errGone = errors.New("the job has ended, but its result was lost")
 
 // signalTime is how long to wait for the result of a job that has disappeared.
 const signalTime = 200 * time.Millisecond

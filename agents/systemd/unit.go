@@ -108,7 +108,7 @@ func unitName(name string) (string, error) {
 	base := strings.TrimSuffix(name, filepath.Ext(name))
 	switch {
 	case base == "" || len(name) > 255 || strings.Trim(name, letters) != "" || strings.HasPrefix(base, "@"):
-		return "", fmt.Errorf("unit %q: not a name a unit can have (systemd-escape(1) makes one of a path)", name)
+		return "", fmt.Errorf("unit %q: not a valid unit name (systemd-escape(1) converts a path)", name)
 	case strings.HasSuffix(base, "@"):
 		return "", fmt.Errorf("unit %q is a template: write %sINSTANCE%s", name, base, filepath.Ext(name))
 	}
@@ -270,7 +270,7 @@ func replace(path, text string) error {
 func (u *Units) remove(unit string) error {
 	path := u.dropIn(unit)
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("remove its order before havend: %w", err)
+		return fmt.Errorf("remove its drop-in: %w", err)
 	}
 	_ = os.Remove(filepath.Dir(path)) // fails if it holds other drop-ins
 	return nil

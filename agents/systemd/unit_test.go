@@ -25,14 +25,14 @@ func TestUnitName(t *testing.T) {
 		{"getty@tty1.service", "getty@tty1.service", ""},
 		{"getty@", "", "is a template: write getty@INSTANCE.service"},
 		{"getty@.service", "", "is a template"},
-		{"@x", "", "not a name"},
-		{"", "", "not a name"},
-		{".service", "", "not a name"},
-		{"a/b", "", "not a name"},
-		{"../x", "", "not a name"},
+		{"@x", "", "not a valid unit name"},
+		{"", "", "not a valid unit name"},
+		{".service", "", "not a valid unit name"},
+		{"a/b", "", "not a valid unit name"},
+		{"../x", "", "not a valid unit name"},
 		{"user.slice", "", "a .slice unit cannot be run"},
 		{"dev-sda.device", "", "a .device unit cannot be run"},
-		{strings.Repeat("a", 250), "", "not a name"},
+		{strings.Repeat("a", 250), "", "not a valid unit name"},
 	} {
 		got, err := unitName(c.name)
 		if got != c.want || (err == nil) != (c.wrong == "") || err != nil && !strings.Contains(err.Error(), c.wrong) {
