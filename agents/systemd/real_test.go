@@ -491,8 +491,8 @@ TimeoutStopSec=1
 ExecStart=/bin/sh -c "trap '' TERM; while :; do sleep 0.1; done"
 `)
 	m.run(cluster.Start, "stubborn", cluster.Running)
-	m.runFor(8*time.Second, cluster.Stop, "stubborn", cluster.Unfinished, "given stubborn.service up")
-	m.run(cluster.Probe, "stubborn", cluster.Failed, "given stubborn.service up")
+	m.runFor(8*time.Second, cluster.Stop, "stubborn", cluster.Unfinished, "given up on stubborn.service")
+	m.run(cluster.Probe, "stubborn", cluster.Failed, "given up on stubborn.service")
 	m.systemctl("kill", "--signal=KILL", "stubborn")
 	m.run(cluster.Stop, "stubborn", cluster.Stopped)
 }
