@@ -267,7 +267,7 @@ func (c *Core) received(m *Message) {
 	case m.Raft != nil:
 		r.stepRaft(m, late)
 	case m.Beat != nil:
-		if r.beaten(m) {
+		if r.beaten(m, late) {
 			c.host.answer()
 		}
 	case m.Answer != nil:

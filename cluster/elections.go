@@ -185,10 +185,14 @@ func (r *replica) deposed() {
 	if r.lead.active {
 		r.note("warn", "coordinator", "", "", "no longer the coordinator")
 	}
+	// A winner that a rival has unseated before its first entry was committed tries again at
+	// once: the rival may lack that entry, and then cannot win.
+	if r.lead.active || r.log.term() == r.lead.term {
+		r.elect.restart(r.now)
+	}
 	r.endLead()
 	r.view = nil
 	r.unfollow()
-	r.elect.restart(r.now)
 	r.touch()
 }
 
@@ -200,6 +204,9 @@ func (r *replica) endLead() {
 // byeFrom is a coordinator's own word that it stops deciding.
 func (r *replica) byeFrom(m *Message) {
 	if m.Bye.Term >= r.log.term() {
+		if r.follow.from == m.From {
+			r.follow.bye = true
+		}
 		r.retired(m.From)
 	}
 }

@@ -9,6 +9,7 @@ type following struct {
 	at   Instant // its receipt
 	view uint64  // newest View received
 	goal uint64  // newest entry that the coordinator had applied at its newest beat
+	bye  bool    // it has said its Bye
 
 	contact Instant // newest own send time that was echoed, by whomever
 }
@@ -18,7 +19,7 @@ func (r *replica) unfollow() { r.follow = &following{contact: r.follow.contact} 
 
 // beaten takes a coordinator's beat and reports whether it is to be answered. The
 // answer is a promise not to vote for another for a while (mayVote).
-func (r *replica) beaten(m *Message) bool {
+func (r *replica) beaten(m *Message, late bool) bool {
 	b := m.Beat
 	term := r.log.term()
 	if b.Term < term || r.lead != nil {
@@ -45,6 +46,9 @@ func (r *replica) beaten(m *Message) bool {
 	}
 	if b.Sent.Boot <= max(f.beat.Boot, f.deaf.Boot) {
 		return false // answered already, or overtaken: it says nothing of how the coordinator is now
+	}
+	if late && f.bye {
+		return false // its Bye has overtaken it: a new promise would hold the election up for deadtime
 	}
 	f.goal = b.Applied
 	r.caughtUp()

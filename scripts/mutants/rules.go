@@ -572,6 +572,16 @@ var mutants = []mutant{
 		new: "len(s.Voters) > 1",
 	},
 	{
+		rule: "a beat that the Bye has overtaken gets no promise", file: "following.go",
+		old: "if late && f.bye {",
+		new: "if false {",
+	},
+	{
+		rule: "a winner that a rival unseats tries again at once", file: "elections.go",
+		old: "if r.lead.active || r.log.term() == r.lead.term {",
+		new: "if true {",
+	},
+	{
 		rule: "after its Bye a coordinator decides nothing (16)", file: "decide.go",
 		old: "c.isDeaf() || c.silenced {",
 		new: "c.isDeaf() {",
