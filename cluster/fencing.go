@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -38,7 +39,8 @@ const fencePause = 10 * time.Second
 
 func (s *state) applyShoot(n Notice, index uint64, r *record) (Notice, bool) {
 	ns := s.Nodes[r.Node]
-	if !ns.mayLive(r.Boot) || s.node(r.Executor).Shot != nil {
+	executor := cmp.Or(s.Nodes[r.Executor], &nodeState{}) // none where the node resets itself
+	if !ns.mayLive(r.Boot) || executor.Shot != nil {
 		return n, false // who is to be shot shoots nobody: one of two would be enough
 	}
 	next := shot{Boot: r.Boot, Why: r.Why, Live: r.Live}
@@ -52,10 +54,10 @@ func (s *state) applyShoot(n Notice, index uint64, r *record) (Notice, bool) {
 		}
 	}
 	s.fencedFor(r)
-	next.Index, next.Executor, next.Start = index, r.Executor, s.node(r.Executor).Start
+	next.Index, next.Executor, next.Start = index, r.Executor, executor.Start
 	ns.Shot = &next
 	n.Level, n.Kind = "warn", "fencing"
-	n.Text = fmt.Sprintf("%s is to be fenced by %s: %s", r.Node, r.Executor, next.Why)
+	n.Text = fmt.Sprintf("%s is to be fenced by %s: %s", r.Node, cmp.Or(r.Executor, "its watchdog"), next.Why)
 	if next.Tries > 0 {
 		n.Text += fmt.Sprintf(" (try %d)", next.Tries+1)
 	}
@@ -269,6 +271,9 @@ func (c *coordinator) decideFencing(node string) {
 		if why == "" || !c.fenceable(node) {
 			return
 		}
+		if live && slices.ContainsFunc(c.replica.members(), func(n string) bool { return c.pending(aboutNode(n)) }) {
+			return // that may be a shot for the same cause, which spares this node
+		}
 		sh = &shot{Why: why, Live: live}
 	} else if !sh.Live && node != c.node && !c.isSilent(node) && !c.begun(sh) {
 		// One that is under way is not called back: its result counts.
@@ -299,10 +304,19 @@ func (c *coordinator) decideFencing(node string) {
 		return
 	}
 	executor := c.executor(node, sh.Tries)
-	if executor == "" || !slices.ContainsFunc(c.log.state.devicesOf(node), shootable) {
+	if !slices.ContainsFunc(c.log.state.devicesOf(node), shootable) {
+		executor = ""
+	}
+	if executor == "" && (ns.Shot != nil || !c.resetsItself(node, sh)) {
 		return
 	}
 	c.decided(aboutNode(node), record{Kind: recordShoot, Node: node, Boot: ns.Boot, Prev: sh.Index, Executor: executor, Why: sh.Why, Live: sh.Live, Group: c.askedBy(node, sh)})
+}
+
+// resetsItself reports whether a node stops feeding its watchdog when it finds the shot in
+// the log. That needs no executor, and cannot be called back.
+func (c *coordinator) resetsItself(node string, sh *shot) bool {
+	return sh.Live && c.log.state.node(node).Watchdog > 0 && watchdogFenced(c.replica.conf(), node)
 }
 
 // askedBy is the group for whose failure a node is fenced; empty: there is none.
@@ -363,11 +377,17 @@ func (c *coordinator) canSpare(node string) bool {
 	}
 	left := 0
 	for _, id := range s.Voters {
-		if name := s.nodeByID(id); name != node && c.see(name) == present {
+		if name := s.nodeByID(id); name != node && c.dependable(name) {
 			left++
 		}
 	}
 	return left > len(s.Voters)/2
+}
+
+// dependable reports whether a majority can count on a voter: it is here, can write, and is
+// not about to be fenced.
+func (c *coordinator) dependable(node string) bool {
+	return c.see(node) == present && c.diskFault(node) == "" && c.log.state.node(node).Shot == nil
 }
 
 // begun reports whether the executor has said that it is shooting.
@@ -381,7 +401,7 @@ func (c *coordinator) begun(sh *shot) bool {
 func (c *coordinator) stillWanted(node string, sh *shot) bool {
 	if sh.Live {
 		why, live := c.wantsShot(node)
-		return why != "" && live
+		return why != "" && live || c.resetsItself(node, sh)
 	}
 	if c.blamed[node] != "" {
 		return true

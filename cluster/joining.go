@@ -26,6 +26,8 @@ func (c *coordinator) decideNode(n config.Node) {
 	switch {
 	case p.Leaving:
 		c.decideGoodbye(n.Name, ns, p)
+	case p.out && !p.lives && ns.Fenced == p.boot:
+		// Its newest answer is from before it was fenced.
 	case ns.Fenced != "" && ns.Fenced == p.boot && !c.allStoppedOn(p):
 		// It was not off, or somebody was wrong to confirm it: it is taken in again
 		// when it has stopped everything.

@@ -149,7 +149,7 @@ func (c *coordinator) mayCount(node string) bool {
 func (c *coordinator) bears() int {
 	s, here := c.log.state, 0
 	for _, id := range s.Voters {
-		if c.see(s.nodeByID(id)) == present {
+		if c.dependable(s.nodeByID(id)) {
 			here++
 		}
 	}

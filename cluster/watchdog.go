@@ -107,11 +107,8 @@ func (h *host) shotByOwnWatchdog(cfg *config.Cluster) bool {
 		return false
 	}
 	// Who hears of a shot for its silence is not silent: that one it is spared.
-	if ns.Shot != nil && ns.Shot.Live {
-		return true
-	}
-	_, block := h.replica.log.state.mustFence(h.node)
-	return block != nil
+	// A failure alone is not enough: only the coordinator knows whether the node can be spared.
+	return ns.Shot != nil && ns.Shot.Live
 }
 
 // disarm closes the watchdog: the daemon ends, and nothing here depends on it.

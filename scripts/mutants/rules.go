@@ -802,6 +802,31 @@ var mutants = []mutant{
 		new: "if false {",
 	},
 	{
+		rule: "one cause does not fence two nodes at once", file: "fencing.go",
+		old: "if live && slices.ContainsFunc(",
+		new: "if false && slices.ContainsFunc(",
+	},
+	{
+		rule: "no majority counts on a node that cannot write", file: "fencing.go",
+		old: " && c.diskFault(node) == \"\"",
+		new: "",
+	},
+	{
+		rule: "no majority counts on a node that is to be fenced", file: "fencing.go",
+		old: " && c.log.state.node(node).Shot == nil",
+		new: "",
+	},
+	{
+		rule: "a node resets itself only at the coordinator's word", file: "watchdog.go",
+		old: "\treturn ns.Shot != nil && ns.Shot.Live\n",
+		new: "\t_, block := h.replica.log.state.mustFence(h.node)\n\treturn block != nil || ns.Shot != nil && ns.Shot.Live\n",
+	},
+	{
+		rule: "an answer from before the fencing takes no node in", file: "joining.go",
+		old: "case p.out && !p.lives && ns.Fenced == p.boot:",
+		new: "case false:",
+	},
+	{
 		rule: "nobody is fenced without whom nobody decides", file: "fencing.go",
 		old: "\treturn left > len(s.Voters)/2\n",
 		new: "\treturn left > 0\n",
