@@ -17,6 +17,8 @@ const (
 	// lookEvery is the time between two looks, and lookSoon the same while something is
 	// missing: a group waits for it.
 	lookEvery, lookSoon = 30 * time.Second, time.Second
+	// missedQueue has room for every group of the largest configuration.
+	missedQueue = 1000
 )
 
 // inspection is what this node has of a group's needs.
@@ -54,9 +56,24 @@ func (m *Manager) inspectGroups(ctx context.Context, v View) {
 		}
 		select {
 		case <-changed:
+		case group := <-m.missed:
+			for _, x := range all {
+				if x.group.Name == group && x.resource == "" {
+					x.due = time.Time{}
+				}
+			}
 		case <-time.After(wait):
 		case <-ctx.Done():
 		}
+	}
+}
+
+// inspectNow does not let a group wait for its next look: only a look that has missed
+// something notices within a second that it is back.
+func (m *Manager) inspectNow(group string) {
+	select {
+	case m.missed <- group:
+	default:
 	}
 }
 

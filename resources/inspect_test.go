@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -118,5 +119,39 @@ func TestInspectGroups(t *testing.T) {
 		}
 		cancel()
 		<-ended
+	})
+}
+
+// TestMissedByAStart: what goes between two looks, and is missed by a start, is found within
+// a second when it is back.
+func TestMissedByAStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var asked atomic.Bool
+		a := &needy{}
+		m := New(Options{Node: "n1", Dir: t.TempDir(), Registry: agents.NewRegistry(agents.Options{Natives: []agents.Agent{a}}),
+			Now: func() cluster.Instant { return cluster.Instant{} },
+			Deliver: func(ev cluster.Event) {
+				if _, ok := ev.(cluster.Suspect); ok {
+					asked.Store(true)
+				}
+			}})
+		defer m.Close()
+		r := config.Resource{Name: "disk", Agent: "fake"}
+		v := newFakeView()
+		v.groups(config.Group{Name: "db", Nodes: []string{"n1"}, Resources: []config.Resource{r}})
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go m.inspectGroups(ctx, v)
+		synctest.Wait()
+
+		a.set("disk", "it is gone")
+		m.Run(cluster.Operation{ID: 1, Action: cluster.Start, Group: "db", Resource: r})
+		time.Sleep(15 * time.Second)
+		a.set("disk", "")
+		time.Sleep(time.Second)
+		synctest.Wait()
+		if !asked.Load() {
+			t.Error("the core has not been told that it is back")
+		}
 	})
 }

@@ -60,6 +60,7 @@ type Manager struct {
 	work   sync.WaitGroup
 
 	standbys *standbys
+	missed   chan string // groups for which an operation has missed something
 
 	mu       sync.Mutex
 	heeding  heeding
@@ -87,7 +88,7 @@ func New(o Options) *Manager {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	m := &Manager{o: o, cancels: map[uint64]context.CancelCauseFunc{}, waits: map[string]context.CancelFunc{}, standbys: newStandbys(),
+	m := &Manager{o: o, cancels: map[uint64]context.CancelCauseFunc{}, waits: map[string]context.CancelFunc{}, standbys: newStandbys(), missed: make(chan string, missedQueue),
 		heeding: heeding{watched: map[agents.Watcher]bool{}, resting: map[string]resting{}}}
 	m.base, m.stop = context.WithCancel(context.Background())
 	m.keeper = newKeeper(o)
@@ -129,6 +130,9 @@ func (m *Manager) Run(op cluster.Operation) {
 		m.o.Log.Log(context.Background(), level, "operation ended", "action", op.Action, "group", op.Group, "resource", op.Resource.Name,
 			"outcome", outcome, "reason", reason, "took", time.Since(began).Round(time.Millisecond))
 		m.o.Deliver(cluster.Result{ID: op.ID, Action: op.Action, Outcome: outcome, Reason: reason})
+		if outcome == cluster.Unable {
+			m.inspectNow(op.Group)
+		}
 		if op.Action == cluster.Start && outcome == cluster.Running && op.Resource.MonitorInterval > firstLook {
 			m.lookSoon(op)
 		}
