@@ -21,6 +21,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"haven/agents"
@@ -36,6 +37,8 @@ type Agent struct {
 	Etc  string   // where fstab is
 	Dir  string   // where it notes what it has mounted
 	Path []string // where mount and the other programs are looked for
+
+	awaited sync.Map // what starts have missed, by definition.key
 }
 
 var (
@@ -116,8 +119,8 @@ func (*Agent) Claims(r config.Resource) []string {
 	return []string{d.device, d.directory}
 }
 
-// Lacks says that a program, the kernel's part or the device is missing. It looks at no
-// directory: what they are on may hang.
+// Lacks says that a program, the kernel's part or the device is missing, or what the last
+// start has missed. It looks at no other directory: what they are on may hang.
 func (a *Agent) Lacks(ctx context.Context, c *agents.Call) string {
 	d, err := read(c.Resource)
 	if err != nil {
@@ -141,6 +144,9 @@ func (a *Agent) Lacks(ctx context.Context, c *agents.Call) string {
 	}
 	if _, err := a.program("e2fsck", "fsck.ext4"); err != nil && d.fsck == "force" {
 		return "Filesystem: fsck = force: " + err.Error()
+	}
+	if why := a.awaits(ctx, d); why != "" {
+		return why
 	}
 	device, named := d.device, filepath.IsAbs(d.device)
 	if !named {

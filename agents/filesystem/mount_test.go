@@ -353,16 +353,16 @@ func TestStartFails(t *testing.T) {
 		r      config.Resource
 		reason string
 	}{
-		{fs("tmpfs", dir+"/no/such", "tmpfs", ""), dir + "/no is missing"},
 		{fs("tmpfs", dir+"/file", "tmpfs", ""), "is not a directory"},
 		{fs("tmpfs", dir, "tmpfs", "nosuchoption=1"), "exit code 32"},
 		{fs(dir, dir+"/x", "ext4", ""), "say options = bind"},
-		{fs(dir+"/no", dir, "", "bind"), "exit code 32"},
 	} {
 		b.want(cluster.Start, c.r, cluster.Failed, c.reason)
 		b.want(cluster.Stop, c.r, cluster.Stopped)
 		b.want(cluster.Probe, c.r, cluster.Stopped)
 	}
+	b.want(cluster.Start, fs("tmpfs", dir+"/no/such", "tmpfs", ""), cluster.Unable, dir+"/no is missing")
+	b.want(cluster.Start, fs(dir+"/no", dir, "", "bind"), cluster.Unable, dir+"/no is missing")
 	for device, reason := range map[string]string{
 		"/dev/no-such-device": "no such device here", "UUID=0-no-such": "UUID=0-no-such: no such device here", "/dev/null": "no block device",
 	} {

@@ -24,6 +24,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Fail("start: %w", err)
 	}
+	key := d.key() // as it is written
 	d.directory = canonical(d.directory, here.mounts)
 	x, err := a.find(ctx, c, d, here.mounts)
 	if err != nil {
@@ -34,6 +35,9 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 			return a.verdict(d, x, here.mounts)
 		}
 		return agents.Fail("start: something else is mounted on %s: %s; unmount it, or choose another directory", d.directory, on[len(on)-1])
+	}
+	if path := d.missingPath(c); path != "" {
+		return a.await(key, awaited{path: path, why: path + " is missing: make it, or mount what it is on first"})
 	}
 	if x.missing != nil {
 		return agents.Fail("start: %w", x.missing)
@@ -53,6 +57,15 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Fail("start: %w", err)
 	}
+	server := d.server(c)
+	away := reach(ctx, server, startDial)
+	missed := awaited{server: server, why: fmt.Sprintf("the server does not answer (%v): look at it and at the network, or name another port with the option port=", away)}
+	if away != nil && !worthATry(away) {
+		return a.await(key, missed)
+	}
+	if away != nil && d.nfs() {
+		d.options = append(d.options, "retry=0") // else mount.nfs tries for two minutes, with long pauses
+	}
 	var args []string
 	if d.fstype != "" && d.kind != bind {
 		args = append(args, "-t", d.fstype)
@@ -65,6 +78,9 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	switch {
 	case err != nil:
 		return agents.Fail("start: mount %s on %s: %w", x.path, d.directory, err)
+	case out.Exit != 0 && away != nil:
+		missed.why += fmt.Sprintf("; mount: exit code %d: %s%s", out.Exit, out.Tail(), hint(out.All))
+		return a.await(key, missed)
 	case out.Exit != 0:
 		return agents.Fail("start: mount %s on %s: exit code %d: %s%s", x.path, d.directory, out.Exit, out.Tail(), hint(out.All))
 	}
