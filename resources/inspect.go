@@ -17,6 +17,8 @@ const (
 	// inspectEvery is the normal interval. inspectSoon applies while something is missing,
 	// because a group may be waiting for it.
 	inspectEvery, inspectSoon = 30 * time.Second, time.Second
+	// missedQueue is large enough for every group of the largest configuration.
+	missedQueue = 1000
 )
 
 // inspection is the state of one group's dependency check.
@@ -54,9 +56,24 @@ func (m *Manager) inspectGroups(ctx context.Context, v View) {
 		}
 		select {
 		case <-changed:
+		case group := <-m.missed:
+			for _, x := range all {
+				if x.group.Name == group && x.resource == "" {
+					x.due = time.Time{}
+				}
+			}
 		case <-time.After(wait):
 		case <-ctx.Done():
 		}
+	}
+}
+
+// inspectNow triggers an inspection of a group. Once that finds something missing, it repeats
+// every second and so notices the return quickly.
+func (m *Manager) inspectNow(group string) {
+	select {
+	case m.missed <- group:
+	default:
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"haven/agents"
@@ -32,6 +33,8 @@ type Agent struct {
 	Etc  string   // where fstab is
 	Dir  string   // holds the records of started mounts
 	Path []string // search path for mount and other programs
+
+	awaited sync.Map // servers and paths that starts found missing, by definition.key
 }
 
 var (
@@ -104,8 +107,9 @@ func (a *Agent) note(c *agents.Call, made int) {
 	}
 }
 
-// Lacks reports a missing program, kernel driver or device. It accesses no directories,
-// because their file system may hang.
+// Lacks reports a missing program, kernel driver or device, or the server or path that the
+// last start found missing. It accesses no other directories, because their file system may
+// hang.
 func (a *Agent) Lacks(ctx context.Context, c *agents.Call) string {
 	d, err := read(c.Resource)
 	if err != nil {
@@ -129,6 +133,9 @@ func (a *Agent) Lacks(ctx context.Context, c *agents.Call) string {
 	}
 	if _, err := a.program("e2fsck", "fsck.ext4"); err != nil && d.fsck == "force" {
 		return "Filesystem: fsck = force: " + err.Error()
+	}
+	if why := a.awaits(ctx, d); why != "" {
+		return why
 	}
 	device, named := d.device, filepath.IsAbs(d.device)
 	if !named {
