@@ -9,15 +9,15 @@ import (
 	"haven/config"
 )
 
-// rewriterDirs are where the scripts of a group's words are.
+// rewriterDirs are searched for a group's scripts.
 var rewriterDirs = []string{"/etc/ha.d/resource.d", "/etc/init.d"}
 
-// maxScript is how much of a script is looked at.
+// maxScript is the size in bytes of the largest script that is read.
 const maxScript = 1 << 20
 
-// TableRewriters says which resources after the i-th of a group are scripts that
-// call ipvsadm: what they do to the table is undone by a director that stands before
-// them. It is for a Verifier.
+// TableRewriters returns a warning for each script after the i-th resource of a group that
+// calls ipvsadm, because a director at position i undoes its changes. It is meant for a
+// Verifier.
 func TableRewriters(g *config.Group, i int) []string {
 	var texts []string
 	for _, r := range g.Resources[i+1:] {
@@ -29,7 +29,7 @@ func TableRewriters(g *config.Group, i int) []string {
 			}
 			text, err := os.ReadFile(path)
 			if err == nil && bytes.Contains(text, []byte("ipvsadm")) {
-				texts = append(texts, fmt.Sprintf("%s (%s) comes after it and calls ipvsadm: what that script changes of the director's services is put back within seconds, and in between connections can fail; take %[1]s out of the line, the director does its work", r.Name, path))
+				texts = append(texts, fmt.Sprintf("%s (%s) comes after it and calls ipvsadm: the director reverts its changes within seconds, and connections can fail meanwhile; remove %[1]s from the line, the director replaces it", r.Name, path))
 			}
 			break
 		}

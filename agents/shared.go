@@ -9,13 +9,13 @@ import (
 	"haven/config"
 )
 
-// shared says which resources of one group are another group's as well. Where both groups
-// are on one node, a stop of one ends what the other runs.
+// shared finds resources that appear in two groups. If both groups are on one node, stopping
+// one also stops the other's resource.
 func (reg *Registry) shared(c *config.Cluster) []Problem {
 	type owner struct {
 		group *config.Group
 		r     *config.Resource
-		file  string // of its script or unit; of one that is not here its name
+		file  string // path of the script or unit; its name if it is not installed
 	}
 	var owners []owner
 	var problems []Problem
@@ -34,10 +34,10 @@ func (reg *Registry) shared(c *config.Cluster) []Problem {
 				continue
 			}
 			p := Problem{Group: g.Name, Resource: x.r.Name, Line: x.r.Line, Warning: true}
-			p.Text = fmt.Sprintf("it is in group %s too: where both are on one node, a stop of one ends the other's; let both groups need a check of it instead ([checks.NAME] with unit and everywhere = true)", owners[i].group.Name)
+			p.Text = fmt.Sprintf("it is in group %s too: if both groups are on one node, stopping one also stops it for the other; let both groups need a check of it instead ([checks.NAME] with unit and everywhere = true)", owners[i].group.Name)
 			if x.r.Exclusive {
 				p.Warning = reg.o.Lenient || reg.o.Witness
-				p.Text = fmt.Sprintf("it is the same storage as %s/%s: one group has it, and all that stands on it", owners[i].group.Name, owners[i].r.Name)
+				p.Text = fmt.Sprintf("it is the same storage as %s/%s: put it and everything that uses it in one group", owners[i].group.Name, owners[i].r.Name)
 			}
 			problems = append(problems, p)
 		}
@@ -45,8 +45,8 @@ func (reg *Registry) shared(c *config.Cluster) []Problem {
 	return problems
 }
 
-// file is what two names of one script or unit have in common. It is empty for native
-// agents, each of whose resources is one by itself, and for mails.
+// file returns an identity that all names of one script or unit share. It is empty for
+// native agents and MailTo, whose resources are independent of each other.
 func (reg *Registry) file(name string) string {
 	f, err := reg.Find(name)
 	switch {

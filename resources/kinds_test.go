@@ -18,9 +18,6 @@ type held struct {
 	*fakeHolder
 }
 
-// Metadata is that of the agent.
-func (h held) Metadata() agents.Metadata { return h.fakeAgent.Metadata() }
-
 // TestLifetimeWaitsForStarts: an address that is just being started with a
 // lifetime that was right when the start began has to have the new one before
 // that is told.
@@ -32,7 +29,7 @@ func TestLifetimeWaitsForStarts(t *testing.T) {
 		a := held{&fakeAgent{start: func(_ context.Context, c *agents.Call) agents.Report {
 			got, _ = c.Lifetime()
 			time.Sleep(2 * time.Second)
-			return agents.Report{State: agents.Running}
+			return agents.Report{Outcome: agents.Running}
 		}}, h}
 		events := make(chan cluster.Event, 8)
 		clock := func() cluster.Instant { d := time.Hour + time.Since(h.began); return cluster.Instant{Boot: d, Raw: d} }
@@ -97,10 +94,10 @@ type failingHolder struct {
 	took  time.Duration
 }
 
-func (f *failingHolder) Arm(ctx context.Context, list []config.Resource, life agents.Lifetime, anew bool) []agents.Armed {
+func (f *failingHolder) Arm(ctx context.Context, list []config.Resource, life agents.Lifetime, recheck bool) []agents.Armed {
 	if time.Now().Before(f.until) {
 		return []agents.Armed{{Err: context.DeadlineExceeded}}
 	}
 	f.took = time.Since(f.began)
-	return f.fakeHolder.Arm(ctx, list, life, anew)
+	return f.fakeHolder.Arm(ctx, list, life, recheck)
 }

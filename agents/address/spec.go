@@ -23,16 +23,14 @@ type Spec struct {
 	Interface string     // empty: left out
 	Label     string     // IPv4 only; the part after the interface's colon
 	Broadcast netip.Addr // IPv4 only
-	// RealServer says that the address is on lo where it does not run; it is only a
-	// parameter, lvs_support.
+	// RealServer keeps the address on lo while it is stopped. Only the parameter lvs_support sets it.
 	RealServer bool
 }
 
-// maxName is the length of an interface's name and of a whole label
-// (IFNAMSIZ less the final zero).
+// maxName is the maximum length of an interface name or full label (IFNAMSIZ - 1).
 const maxName = 15
 
-// Parse reads the form of a line in haresources.
+// Parse parses an address in haresources syntax.
 func Parse(text string) (Spec, error) {
 	fields := strings.Split(text, "/")
 	s := Spec{Bits: -1}
@@ -56,7 +54,7 @@ func Parse(text string) (Spec, error) {
 		rest = rest[1:]
 	} else if len(rest) == 2 {
 		if rest[0] != "" {
-			return Spec{}, fmt.Errorf("address %q: %q is no interface: a third field that starts with a digit is the broadcast address", text, rest[0])
+			return Spec{}, fmt.Errorf("address %q: %q is not an interface: a third field that starts with a digit is the broadcast address", text, rest[0])
 		}
 		rest = rest[1:]
 	}
@@ -68,10 +66,10 @@ func Parse(text string) (Spec, error) {
 	return s, nil
 }
 
-// FromResource reads a definition: the word of a line (IPaddr2::10.0.0.3/24,
-// 10.0.0.3/24) or parameters with the names that OCF gives them.
+// FromResource parses a definition: a word in a group's line (IPaddr2::10.0.0.3/24,
+// 10.0.0.3/24), or parameters with their OCF names.
 func FromResource(r config.Resource) (Spec, error) {
-	// An IPv6 address may have been cut at its "::" where a line is cut into arguments.
+	// Splitting the line into arguments may have split an IPv6 address at its "::".
 	words := r.Args
 	if agents.IsAddress(r.Agent) {
 		words = append([]string{r.Agent}, words...)
@@ -93,18 +91,26 @@ func FromResource(r config.Resource) (Spec, error) {
 	if err != nil {
 		return Spec{}, err
 	}
-	for name, value := range r.Params {
+	if err := s.setParams(r.Params); err != nil {
+		return Spec{}, fmt.Errorf("address %q: %w", text, err)
+	}
+	return s, nil
+}
+
+// setParams applies all parameters but the address itself.
+func (s *Spec) setParams(params map[string]string) error {
+	for name, value := range params {
 		var err error
 		switch name {
 		case "ip", "ipv6addr":
 		case "cidr_netmask":
 			if s.Bits >= 0 {
-				return Spec{}, fmt.Errorf("address %q: the mask is given twice", text)
+				return fmt.Errorf("the mask is given twice")
 			}
 			s.Bits, err = parseBits(value, s.Addr)
 		case "nic":
 			if s.Interface != "" {
-				return Spec{}, fmt.Errorf("address %q: the interface is given twice", text)
+				return fmt.Errorf("the interface is given twice")
 			}
 			err = s.setInterface(value)
 		case "broadcast":
@@ -113,30 +119,30 @@ func FromResource(r config.Resource) (Spec, error) {
 		case "lvs_support":
 			s.RealServer, err = parseBool(value)
 		default:
-			return Spec{}, fmt.Errorf("address %q: unknown parameter %q; known: ip, cidr_netmask, nic, broadcast, label, lvs_support", text, name)
+			return fmt.Errorf("unknown parameter %q; known: ip, cidr_netmask, nic, broadcast, label, lvs_support", name)
 		}
 		if err != nil {
-			return Spec{}, fmt.Errorf("address %q: parameter %s: %w", text, name, err)
+			return fmt.Errorf("parameter %s: %w", name, err)
 		}
 	}
-	label := r.Params["label"]
+	label := params["label"]
 	if label == "" {
-		label = r.Params["iflabel"]
+		label = params["iflabel"]
 	}
 	if label != "" {
 		if err := s.setLabel(label); err != nil {
-			return Spec{}, fmt.Errorf("address %q: parameter label: %w", text, err)
+			return fmt.Errorf("parameter label: %w", err)
 		}
 	}
 	if s.RealServer {
 		if _, err := realserver.ParseAddress(s.Addr.String()); err != nil {
-			return Spec{}, fmt.Errorf("address %q: parameter lvs_support: %w", text, err)
+			return fmt.Errorf("parameter lvs_support: %w", err)
 		}
 		if s.Interface == "lo" {
-			return Spec{}, fmt.Errorf("address %q: parameter lvs_support: it moves the address between lo and an interface, and lo is given as interface", text)
+			return fmt.Errorf("parameter lvs_support: it moves the address between lo and an interface, and lo is given as interface")
 		}
 	}
-	return s, nil
+	return nil
 }
 
 // Supports reports whether a resource is an address with lvs_support.
@@ -145,7 +151,7 @@ func Supports(r config.Resource) bool {
 	return err == nil && s.RealServer
 }
 
-// parseBool takes what OCF does.
+// parseBool accepts the same spellings as OCF agents.
 func parseBool(text string) (bool, error) {
 	switch strings.ToLower(text) {
 	case "1", "true", "yes", "on":
@@ -183,7 +189,7 @@ func parseAddr(text string) (netip.Addr, error) {
 	a, err := netip.ParseAddr(text)
 	switch {
 	case err != nil:
-		return a, fmt.Errorf("%q is no IP address", text)
+		return a, fmt.Errorf("%q is not an IP address", text)
 	case a.Zone() != "":
 		return a, fmt.Errorf("%q has a zone; give the interface as third field", text)
 	case a.Is4In6():
@@ -204,7 +210,7 @@ func parseBits(text string, a netip.Addr) (int, error) {
 			n++
 		}
 		if v != 0 || n == 0 {
-			return 0, fmt.Errorf("mask %q is not a row of ones from the left", text)
+			return 0, fmt.Errorf("mask %q is not a contiguous netmask", text)
 		}
 		return n, nil
 	}
@@ -220,7 +226,7 @@ func startsWithDigit(s string) bool { return s[0] >= '0' && s[0] <= '9' }
 func (s *Spec) setInterface(text string) error {
 	name, label, has := strings.Cut(text, ":")
 	if !validName(name) {
-		return fmt.Errorf("%q is no name of an interface", name)
+		return fmt.Errorf("%q is not a valid interface name", name)
 	}
 	s.Interface = name
 	if has {
@@ -236,7 +242,7 @@ func (s *Spec) setLabel(label string) error {
 	case s.Interface == "":
 		return fmt.Errorf("label %q: needs an interface", label)
 	case label == "" || !validLabel(label):
-		return fmt.Errorf("label %q: want letters, digits and signs", label)
+		return fmt.Errorf("label %q: want letters, digits or punctuation", label)
 	case len(s.Interface)+1+len(label) > maxName:
 		return fmt.Errorf("label \"%s:%s\" is longer than %d characters", s.Interface, label, maxName)
 	}

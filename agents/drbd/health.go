@@ -7,8 +7,8 @@ import (
 	"haven/agents"
 )
 
-// health is what a monitor says of a resource.
-func (s *Status) health() (agents.State, string) {
+// health returns a monitor's outcome and reason.
+func (s *Status) health() (agents.Outcome, string) {
 	switch {
 	case !s.Configured:
 		return agents.Stopped, "it is not up"
@@ -34,22 +34,28 @@ func (s *Status) health() (agents.State, string) {
 	case !reachable:
 		return agents.Failed, fmt.Sprintf("this node's disk is %s and no peer with good data is connected: nothing can be read or written", disk)
 	case badness(disk) > badness(inconsistent) && !s.client():
-		complain("THIS NODE'S DISK IS GONE (%s): everything is read from and written to %s alone. See why with journalctl -k, put the disk right, then drbdadm attach %s; or move the group to %s",
+		complain("THIS NODE'S DISK IS GONE (%s): everything is read from and written to %s alone. Check journalctl -k, fix the disk, then drbdadm attach %s; or move the group to %s",
 			disk, good.name(), s.Resource, good.name())
 	case badness(disk) <= badness(inconsistent):
-		complain("this node's disk is %s; what it lacks is read from %s", disk, good.name())
+		complain("this node's disk is %s; missing blocks are read from %s", disk, good.name())
 	}
 	if s.Suspended != "" {
 		complain("writes are frozen: %s", s.Suspended)
 	}
+	s.checkPeers(complain)
+	return state, strings.Join(complaints, "; ")
+}
+
+// checkPeers calls complain for each problem with a Primary's peers.
+func (s *Status) checkPeers(complain func(format string, args ...any)) {
 	for i := range s.Peers {
 		p := &s.Peers[i]
 		v, syncing := p.syncing()
 		switch {
 		case !p.Connected() && s.Suspended != "" && !p.client():
-			complain("not connected to %s (%s). When you have made sure that it is off: haven node confirm-fenced %[1]s, and if that does not end it: drbdadm resume-io %[3]s", p.name(), p.Connection, s.Resource)
+			complain("not connected to %s (%s). When you have made sure that it is off: haven node confirm-fenced %[1]s, and if writes stay frozen: drbdadm resume-io %[3]s", p.name(), p.Connection, s.Resource)
 		case !p.Connected():
-			complain("not connected to %s (%s): what is written is on this node only", p.name(), p.Connection)
+			complain("not connected to %s (%s): new data is on this node only", p.name(), p.Connection)
 		case syncing && v.target():
 			complain("being brought up to date from %s, %s", p.name(), roughly(&v))
 		case syncing:
@@ -58,13 +64,12 @@ func (s *Status) health() (agents.State, string) {
 			complain("the copy on %s is %s: it cannot take over", p.name(), p.worst())
 		}
 		if p.Role == primary {
-			complain("%s IS PRIMARY TOO: two nodes may write, and a filesystem is destroyed by that", p.name())
+			complain("%s IS PRIMARY TOO: two nodes may write, which destroys a file system", p.name())
 		}
 	}
-	return state, strings.Join(complaints, "; ")
 }
 
-// client reports a node that has no disk on purpose.
+// client reports whether the node is intentionally diskless.
 func (s *Status) client() bool {
 	for _, d := range s.Volumes {
 		if !d.Client {
@@ -83,8 +88,8 @@ func (p *Peer) client() bool {
 	return len(p.Volumes) > 0
 }
 
-// roughly is how far a resynchronisation is, in words that change seldom: each
-// change of a monitor's reason is a line in the history.
+// roughly describes resync progress in steps of 10 %, because every change of a monitor's
+// reason adds a line to the history.
 func roughly(v *PeerVolume) string {
 	if v.Sync == nil {
 		return v.Replication
@@ -102,7 +107,7 @@ func roughly(v *PeerVolume) string {
 	return text
 }
 
-// progress is how far a resynchronisation is, for people.
+// progress describes resync progress in detail.
 func progress(v *PeerVolume) string {
 	if v.Sync == nil {
 		return v.Replication
@@ -114,24 +119,24 @@ func progress(v *PeerVolume) string {
 	return text
 }
 
-// Trouble is what is amiss with a resource on this node, a sentence each, with
-// what to do about it. A Secondary whose copy is good is as it should be.
+// Trouble returns the resource's problems on this node, one sentence each, with their fixes.
+// A healthy Secondary has none.
 func (k *Kernel) Trouble(s *Status) []string {
 	var all []string
 	state, text := s.health()
 	switch {
 	case !s.Configured:
-		all = append(all, "it is down: this node takes nothing of what is written: drbdadm up "+s.Resource)
+		all = append(all, "it is down: this node receives no data: drbdadm up "+s.Resource)
 	case state == agents.Soft || state == agents.Failed:
 		all = append(all, text)
 	case !s.Primary():
-		if st := s.standing(true); st.Unfit != "" {
+		if st := s.copyState(true); st.Unfit != "" {
 			all = append(all, st.Unfit)
 			break
 		}
 		for i := range s.Peers {
 			if p := &s.Peers[i]; !p.Connected() {
-				all = append(all, fmt.Sprintf("not connected to %s (%s): what is written there does not come here", p.name(), p.Connection))
+				all = append(all, fmt.Sprintf("not connected to %s (%s): its writes are not replicated to this node", p.name(), p.Connection))
 			}
 		}
 	}

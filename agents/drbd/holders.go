@@ -11,16 +11,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// major is the number DRBD's devices have (linux/drbd.h; Documentation/admin-guide/devices.txt).
+// major is DRBD's major device number (linux/drbd.h; Documentation/admin-guide/devices.txt).
 const major = 147
 
-// maxHolders is how many are named: what is wanted is a start.
+// maxHolders limits the list; a few are enough to start troubleshooting.
 const maxHolders = 8
 
-// Holders says who keeps the devices open: what is mounted from them, in any
-// mount namespace, what lies on them (device mapper, md, loop, swap), and the
-// processes with an open descriptor. It reads only /proc and /sys, never the
-// devices.
+// Holders lists the users of the devices: mounts in any mount namespace, stacked devices
+// (device mapper, md, loop, swap), and processes with an open descriptor. It reads only
+// /proc and /sys, never the devices.
 func (k *Kernel) Holders(minors []int) []string {
 	var found []string
 	add := func(format string, args ...any) {
@@ -31,15 +30,8 @@ func (k *Kernel) Holders(minors []int) []string {
 	device := map[string]string{} // 147:0 → /dev/drbd0
 	for _, m := range minors {
 		device[fmt.Sprintf("%d:%d", major, m)] = fmt.Sprintf("/dev/drbd%d", m)
-		upper, _ := os.ReadDir(k.path(fmt.Sprintf("/sys/block/drbd%d/holders", m)))
-		for _, u := range upper {
-			add("the block device %s on /dev/drbd%d", u.Name(), m)
-		}
-		loops, _ := filepath.Glob(k.path("/sys/block/loop*/loop/backing_file"))
-		for _, l := range loops {
-			if b, err := os.ReadFile(l); err == nil && strings.TrimSpace(string(b)) == fmt.Sprintf("/dev/drbd%d", m) {
-				add("the loop device %s", filepath.Base(filepath.Dir(filepath.Dir(l))))
-			}
+		for _, upper := range k.stacked(m) {
+			add("%s", upper)
 		}
 	}
 	if b, err := os.ReadFile(k.path("/proc/swaps")); err == nil {
@@ -69,31 +61,54 @@ func (k *Kernel) Holders(minors []int) []string {
 				}
 			}
 		}
-		fds, _ := os.ReadDir(dir + "/fd")
-		for _, fd := range fds {
-			// The link is read, the device is not opened. A device node elsewhere than
-			// in /dev is seen by its number.
-			to, err := os.Readlink(dir + "/fd/" + fd.Name())
-			if err != nil || !strings.HasPrefix(to, "/") {
-				continue
-			}
-			number := to
-			var st unix.Stat_t
-			if unix.Stat(dir+"/fd/"+fd.Name(), &st) == nil && st.Mode&unix.S_IFMT == unix.S_IFBLK {
-				number = fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev))
-			}
-			for n, d := range device {
-				if number == n || number == d {
-					comm, _ := os.ReadFile(dir + "/comm")
-					add("process %d (%s) with %s open", pid, strings.TrimSpace(string(comm)), d)
-				}
-			}
+		for _, d := range openDevices(dir, device) {
+			comm, _ := os.ReadFile(dir + "/comm")
+			add("process %d (%s) with %s open", pid, strings.TrimSpace(string(comm)), d)
 		}
 	}
 	return found
 }
 
-// unescape reads the blanks of a path in mountinfo, written \040.
+// stacked describes the block devices on top of the DRBD device with minor m.
+func (k *Kernel) stacked(m int) (found []string) {
+	upper, _ := os.ReadDir(k.path(fmt.Sprintf("/sys/block/drbd%d/holders", m)))
+	for _, u := range upper {
+		found = append(found, fmt.Sprintf("the block device %s on /dev/drbd%d", u.Name(), m))
+	}
+	loops, _ := filepath.Glob(k.path("/sys/block/loop*/loop/backing_file"))
+	for _, l := range loops {
+		if b, err := os.ReadFile(l); err == nil && strings.TrimSpace(string(b)) == fmt.Sprintf("/dev/drbd%d", m) {
+			found = append(found, fmt.Sprintf("the loop device %s", filepath.Base(filepath.Dir(filepath.Dir(l)))))
+		}
+	}
+	return found
+}
+
+// openDevices returns the devices that a process has open. dir is its directory in /proc,
+// and device maps major:minor to the paths of interest.
+func openDevices(dir string, device map[string]string) (open []string) {
+	fds, _ := os.ReadDir(dir + "/fd")
+	for _, fd := range fds {
+		// Read the link without opening the device. Device nodes outside /dev are matched by number.
+		to, err := os.Readlink(dir + "/fd/" + fd.Name())
+		if err != nil || !strings.HasPrefix(to, "/") {
+			continue
+		}
+		number := to
+		var st unix.Stat_t
+		if unix.Stat(dir+"/fd/"+fd.Name(), &st) == nil && st.Mode&unix.S_IFMT == unix.S_IFBLK {
+			number = fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev))
+		}
+		for n, d := range device {
+			if number == n || number == d {
+				open = append(open, d)
+			}
+		}
+	}
+	return open
+}
+
+// unescape decodes the octal escapes in a mountinfo path.
 func unescape(s string) string {
 	return strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(s)
 }

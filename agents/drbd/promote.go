@@ -10,21 +10,21 @@ import (
 	"haven/process"
 )
 
-// How long is waited for what changes by itself.
+// Waits for transient states.
 const (
 	settleTime = 3 * time.Second // for a connection that is just being made or lost
 	firstPause = 250 * time.Millisecond
 	longPause  = time.Second
-	// margin is kept of the deadline, to say why.
+	// margin is reserved before the deadline to report the reason.
 	margin = time.Second
 )
 
-// late is how much later a node whose copy may be the worse one comes forward
-// where the peer cannot be asked: the better one is Primary by then. The order is
-// drbd-reactor's; what cannot be promoted at all is not in it.
+// late delays the promotion of a possibly worse copy while the peer is unreachable, so that
+// a better copy becomes Primary first. The order follows drbd-reactor. States that cannot be
+// promoted are not listed.
 var late = map[string]time.Duration{consistent: time.Second}
 
-// verdict is what is to be done about a resource that is to become Primary.
+// verdict is the decision whether to promote a resource.
 type verdict int
 
 const (
@@ -33,9 +33,9 @@ const (
 	never                  // only by hand
 )
 
-// promotable judges by the status, after the time that has been spent on it.
-// Without having met its peer since it came up that one may have newer data, and
-// gets connect to say so.
+// promotable decides whether to promote now, given the time spent and the time left. If the
+// copy has not met its peer since it came up, the peer may have newer data, so it waits up
+// to connect for a connection.
 func (s *Status) promotable(spent, left time.Duration, met bool, connect time.Duration) (verdict, string) {
 	disk := s.disk()
 	for i := range s.Peers {
@@ -57,28 +57,34 @@ func (s *Status) promotable(spent, left time.Duration, met bool, connect time.Du
 	if !met && !s.meets() && coming && spent < connect {
 		return waiting, fmt.Sprintf("no connection to %s yet, whose data may be newer", s.peerNames())
 	}
+	return s.diskVerdict(spent)
+}
+
+// diskVerdict decides by the state of this node's disk, once there is no peer to wait for.
+func (s *Status) diskVerdict(spent time.Duration) (verdict, string) {
+	disk := s.disk()
 	switch {
 	case disk == "Attaching" || disk == "Negotiating":
 		if spent < settleTime {
 			return waiting, "its disk is " + disk
 		}
-		return never, fmt.Sprintf("its disk stays %s: journalctl -k says why", disk)
+		return never, fmt.Sprintf("its disk stays %s: check journalctl -k", disk)
 	case disk == upToDate, disk == consistent:
 		if !s.anyConnected() && spent < late[disk] {
-			return waiting, fmt.Sprintf("its disk is %s and %s cannot be asked: a better copy comes first", disk, s.peerNames())
+			return waiting, fmt.Sprintf("its disk is %s and %s is unreachable: a better copy goes first", disk, s.peerNames())
 		}
 		return ready, ""
 	case disk == outdated:
-		return never, fmt.Sprintf("its data is Outdated: the newer data is on %s. Bring that node back; only if it is lost for good, and what it had more with it: drbdadm primary --force %s",
+		return never, fmt.Sprintf("its data is Outdated: the newer data is on %s. Bring that node back; only if it and its newer data are lost for good: drbdadm primary --force %s",
 			s.peerNames(), s.Resource)
 	case disk == inconsistent && s.bothInconsistent():
 		return never, fmt.Sprintf("neither copy is known to be the good one (Inconsistent on both nodes): a new resource, or one that lost its metadata. On the node whose data is to be kept, once: drbdadm primary --force %s",
 			s.Resource)
 	case disk == inconsistent:
-		return never, fmt.Sprintf("its data is Inconsistent, a mixture of old and new: a resynchronisation was broken off. Bring %s back and let it finish; only if that node is lost for good: drbdadm primary --force %s, then check the filesystem",
+		return never, fmt.Sprintf("its data is Inconsistent, a mixture of old and new: a resynchronisation was interrupted. Bring %s back and let it finish; only if that node is lost for good: drbdadm primary --force %s, then check the filesystem",
 			s.peerNames(), s.Resource)
 	}
-	return never, fmt.Sprintf("this node has no disk for it (%s): see journalctl -k; when the disk is right again: drbdadm attach %s", disk, s.Resource)
+	return never, fmt.Sprintf("this node has no disk for it (%s): see journalctl -k; when the disk is fixed: drbdadm attach %s", disk, s.Resource)
 }
 
 func (s *Status) bothInconsistent() bool {
@@ -90,15 +96,14 @@ func (s *Status) bothInconsistent() bool {
 	return false
 }
 
-// promote makes the node Primary of one resource. It asks the kernel several
-// times: a peer that has died is noticed only by an unanswered ping, which each
-// attempt sends (drbdsetup(8), ping-timeout).
+// promote makes the node Primary of one resource. It retries, because DRBD detects a dead
+// peer only by an unanswered ping, which each attempt sends (drbdsetup(8), ping-timeout).
 func (a *Agent) promote(ctx context.Context, k *Kernel, s Status, connect time.Duration) error {
 	if s.Primary() {
 		return nil
 	}
 	began := time.Now()
-	connect = min(connect, remaining(ctx)/2) // of a short start something has to be left
+	connect = min(connect, remaining(ctx)/2) // leave half of a short timeout for the promotion
 	if !s.Configured {
 		if err := k.Up(ctx, s.Resource); err != nil {
 			return fmt.Errorf("%s was not up, and could not be brought up: %w", s.Resource, err)
@@ -114,7 +119,7 @@ func (a *Agent) promote(ctx context.Context, k *Kernel, s Status, connect time.D
 		case now[0].Primary():
 			return nil
 		case !now[0].Configured:
-			return fmt.Errorf("%s is not up although drbdadm up had no complaint: journalctl -k", s.Resource)
+			return fmt.Errorf("%s is not up although drbdadm up succeeded: journalctl -k", s.Resource)
 		}
 		v, why := now[0].promotable(time.Since(began), remaining(ctx)-margin, a.meetings.seen(&now[0]), connect)
 		switch v {
@@ -131,7 +136,7 @@ func (a *Agent) promote(ctx context.Context, k *Kernel, s Status, connect time.D
 					last = err.Error() + hint(err.Error(), &now[0])
 				}
 			} else {
-				last = "the kernel had no complaint, but it is not Primary"
+				last = "drbdadm primary succeeded, but it is not Primary"
 				if now, err = k.Status(ctx, s.Resource); err == nil && now[0].Primary() {
 					return nil
 				}
@@ -143,14 +148,13 @@ func (a *Agent) promote(ctx context.Context, k *Kernel, s Status, connect time.D
 	}
 }
 
-// hint says what a refusal of the kernel means; the numbers are those of
-// drbd_state_rv in linux/drbd.h.
+// hint explains a refusal by the kernel. The numbers are drbd_state_rv in linux/drbd.h.
 func hint(text string, s *Status) string {
 	switch {
 	case strings.Contains(text, "(-1)"):
 		return fmt.Sprintf(" (%s is Primary, or is not yet known to be dead)", s.peerNames())
 	case strings.Contains(text, "(-7)"):
-		return fmt.Sprintf(" (DRBD's fence-peer handler has not said that %s is outdated or fenced: journalctl -t haven-drbd)", s.peerNames())
+		return fmt.Sprintf(" (DRBD's fence-peer handler has not confirmed that %s is outdated or fenced: journalctl -t haven-drbd)", s.peerNames())
 	}
 	return ""
 }
@@ -178,7 +182,7 @@ func demote(ctx context.Context, k *Kernel, s Status) error {
 			for _, d := range s.Volumes {
 				minors = append(minors, d.Minor)
 			}
-			text := "nobody was found to hold it open"
+			text := "found nothing that holds it open"
 			if who := k.Holders(minors); len(who) > 0 {
 				text = "it is held open by " + strings.Join(who, ", ")
 			}
@@ -192,7 +196,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	return remaining(ctx) >= d+margin && process.Pause(ctx, d) == nil
 }
 
-// remaining is the time until the context's deadline; without one there is plenty.
+// remaining returns the time until the context's deadline, or an hour if there is none.
 func remaining(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {

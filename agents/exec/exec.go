@@ -1,6 +1,6 @@
-// Package exec is the agent that supervises one command: it starts it in a
-// session of its own, notices at once when it ends, and ends everything it has
-// started. The command goes on running when the daemon is restarted.
+// Package exec is the agent that supervises one command. It starts the command in a new
+// session, notices its exit at once, and stops all its descendants. The command survives a
+// daemon restart.
 package exec
 
 import (
@@ -11,11 +11,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/user"
 	"path/filepath"
 	"slices"
-	"sort"
 	"strings"
 	"syscall"
 	"time"
@@ -25,8 +25,8 @@ import (
 	"haven/process"
 )
 
-// Agent supervises commands. Their process ids and logs are in Dir, which a
-// boot empties.
+// Agent supervises commands. Their process IDs and logs are in Dir, which must be empty
+// after a boot.
 type Agent struct {
 	Dir string
 }
@@ -38,14 +38,14 @@ var (
 )
 
 // Metadata describes the agent.
-func (*Agent) Metadata() agents.Metadata {
+func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:    "exec",
 		Summary: "one command, kept running and watched",
 		Usage:   "exec::/path/of/program[::argument…]",
 		Params: []agents.Param{
 			{Name: "command", Required: true, Doc: "shell command that stays in the foreground; instead of the program and arguments in the line"},
-			{Name: "check", Doc: "shell command that exits with 0 while the service is well; left out: the command's process is alive"},
+			{Name: "check", Doc: "shell command that exits with 0 while the service is healthy; left out: the command's process is alive"},
 			{Name: "user", Doc: "user to run command and check as; left out: as the daemon"},
 			{Name: "directory", Default: "/", Doc: "working directory of command and check"},
 			{Name: "settle", Default: "100ms", Doc: "without a check: how long the command must stay alive for a good start"},
@@ -69,43 +69,9 @@ func (a *Agent) read(group string, r config.Resource) (definition, error) {
 		d.endWait = 10 * time.Second
 	}
 	d.log = filepath.Join(a.Dir, agents.Key(group, r.Name)+".log")
-	names := make([]string, 0, len(r.Params))
-	for name := range r.Params {
-		names = append(names, name)
-	}
-	sort.Strings(names) // the same mistake first every time
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(r.Params)) { // sorted, so that the first error is always the same
 		v := r.Params[name]
-		var err error
-		switch name {
-		case "command":
-			d.run = process.Command{Path: "/bin/sh", Args: []string{"-c", v}}
-			if strings.TrimSpace(v) == "" {
-				err = errors.New("is empty")
-			}
-		case "check":
-			d.check = process.Command{Path: "/bin/sh", Args: []string{"-c", v}}
-		case "user":
-			d.run.User = v
-		case "directory", "log":
-			if !filepath.IsAbs(v) {
-				err = errors.New("want an absolute path")
-			}
-			if name == "log" {
-				d.log = v
-			}
-		case "settle", "stop_wait":
-			to := &d.settle
-			if name == "stop_wait" {
-				to = &d.endWait
-			}
-			if *to, err = time.ParseDuration(v); err == nil && *to < 0 {
-				err = errors.New("want no negative time")
-			}
-		default:
-			err = errors.New("unknown parameter; known: command, check, user, directory, settle, stop_wait, log")
-		}
-		if err != nil {
+		if err := d.set(name, v); err != nil {
 			return definition{}, fmt.Errorf("exec: %s = %q: %w", name, v, err)
 		}
 	}
@@ -124,13 +90,46 @@ func (a *Agent) read(group string, r config.Resource) (definition, error) {
 	return d, nil
 }
 
-// Check reads the definition.
+// set applies one parameter.
+func (d *definition) set(name, v string) (err error) {
+	switch name {
+	case "command":
+		d.run = process.Command{Path: "/bin/sh", Args: []string{"-c", v}}
+		if strings.TrimSpace(v) == "" {
+			err = errors.New("is empty")
+		}
+	case "check":
+		d.check = process.Command{Path: "/bin/sh", Args: []string{"-c", v}}
+	case "user":
+		d.run.User = v
+	case "directory", "log":
+		if !filepath.IsAbs(v) {
+			err = errors.New("want an absolute path")
+		}
+		if name == "log" {
+			d.log = v
+		}
+	case "settle", "stop_wait":
+		to := &d.settle
+		if name == "stop_wait" {
+			to = &d.endWait
+		}
+		if *to, err = time.ParseDuration(v); err == nil && *to < 0 {
+			err = errors.New("must not be negative")
+		}
+	default:
+		err = errors.New("unknown parameter; known: command, check, user, directory, settle, stop_wait, log")
+	}
+	return err
+}
+
+// Check validates the definition.
 func (a *Agent) Check(r config.Resource) error {
 	_, err := a.read("", r)
 	return err
 }
 
-// Lacks says that the program is not there, or the user.
+// Lacks reports a missing user, directory or program.
 func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
 	d, err := a.read(c.Group, c.Resource)
 	if err != nil {
@@ -141,7 +140,7 @@ func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
 			return fmt.Sprintf("exec: user %s is not on this node", name)
 		}
 	}
-	if dir := d.run.Dir; dir != "" && !c.Brings(dir) {
+	if dir := d.run.Dir; dir != "" && !c.MayProvide(dir) {
 		if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 			return fmt.Sprintf("exec: directory %s is not on this node", dir)
 		}
@@ -153,7 +152,7 @@ func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
 	switch {
 	case program == "":
 	case !filepath.IsAbs(program):
-		if process.Find(program) == "" && !c.Brings("/usr/local/bin/"+program) {
+		if process.Find(program) == "" && !c.MayProvide("/usr/local/bin/"+program) {
 			return fmt.Sprintf("exec: program %s is not on this node; looked in %s", program, process.Path)
 		}
 	default:
@@ -164,7 +163,7 @@ func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
 	return ""
 }
 
-// first is the program that a shell command begins with, where that is beyond doubt.
+// first returns the program that a shell command begins with, or "" if that is uncertain.
 func first(command string) string {
 	words := strings.Fields(command)
 	if len(words) > 1 && words[0] == "exec" {
@@ -180,22 +179,22 @@ func first(command string) string {
 	return name
 }
 
-// builtin are the words that a shell takes for its own (sh(1)).
+// builtin lists the shell's builtins and keywords (sh(1)).
 var builtin = strings.Fields(". : alias bg break case cd chdir command continue do done echo elif else esac eval exec exit export false fc fg fi for getopts hash " +
 	"if jobs kill let local printf pwd read readonly return set shift source test then time times trap true type typeset ulimit umask unalias unset until wait while")
 
-// service is what is known of a started command, also after a restart of the daemon.
+// service is the record of a started command. It survives a daemon restart.
 type service struct {
 	process.ID
-	Token string `json:"token"`         // marks all it starts
-	Log   int64  `json:"log,omitempty"` // how long its log was before: what stands there is of earlier starts
+	Token string `json:"token"`         // marks all its descendants
+	Log   int64  `json:"log,omitempty"` // size of the log in bytes before this start
 }
 
 const marker = "HAVEN_EXEC="
 
 func (s service) scope() process.Scope {
 	scope := process.Scope{Variable: marker + s.Token, Since: s.Start}
-	if !s.Ended() { // the number of a session whose leader has ended can be another's by now
+	if !s.Ended() { // once the leader has exited, its session ID may be reused
 		scope.Sessions = []process.ID{s.ID}
 	}
 	return scope
@@ -203,8 +202,8 @@ func (s service) scope() process.Scope {
 
 func (a *Agent) file(c *agents.Call) string { return filepath.Join(a.Dir, c.Key()+".json") }
 
-// load reads what was started. A service of an earlier boot is none: the file
-// may be on a disk.
+// load reads the record of the last start. If Dir is on a disk, the record may date from an
+// earlier boot; that service is gone.
 func (a *Agent) load(c *agents.Call) (service, bool, error) {
 	b, err := os.ReadFile(a.file(c))
 	if errors.Is(err, os.ErrNotExist) {
@@ -250,11 +249,11 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	}
 	if found {
 		if !old.Ended() {
-			if r := a.verdict(ctx, c, d); r.State == agents.Running {
+			if r := a.verdict(ctx, c, d); r.Outcome == agents.Running {
 				return r
 			}
 		}
-		if err := a.end(ctx, c, old, d.endWait); err != nil { // what an earlier one has left behind
+		if err := a.end(ctx, c, old, d.endWait); err != nil { // leftovers of an earlier start
 			return agents.Fail("start: %w", err)
 		}
 	}
@@ -285,7 +284,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		err := s.Wait(over)
 		cancel()
 		switch {
-		case ctx.Err() != nil: // first: the command may have ended because its time was over
+		case ctx.Err() != nil: // checked first: the timeout may have killed the command
 			_ = os.Remove(a.file(c))
 			return agents.Fail("start: the check did not succeed: %w", context.Cause(ctx))
 		case err == nil:
@@ -298,17 +297,17 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		case !errors.Is(err, context.DeadlineExceeded):
 			return agents.Fail("start: %w", err)
 		}
-		if r := a.verdict(ctx, c, d); r.State == agents.Running && !s.Ended() {
+		if r := a.verdict(ctx, c, d); r.Outcome == agents.Running && !s.Ended() {
 			return r
 		}
 		wait = min(max(2*wait, 50*time.Millisecond), time.Second)
 	}
 }
 
-// verdict asks the check.
+// verdict runs the check command, if there is one.
 func (a *Agent) verdict(ctx context.Context, c *agents.Call, d definition) agents.Report {
 	if d.check.Path == "" {
-		return agents.Report{State: agents.Running}
+		return agents.Report{Outcome: agents.Running}
 	}
 	check := d.check
 	check.Env = append(check.Env, "HAVEN_GROUP="+c.Group, "HAVEN_RESOURCE="+c.Resource.Name)
@@ -319,7 +318,7 @@ func (a *Agent) verdict(ctx context.Context, c *agents.Call, d definition) agent
 	case out.Exit != 0:
 		return agents.Fail("check %q: exit code %d: %s", c.Resource.Params["check"], out.Exit, out.Tail())
 	}
-	return agents.Report{State: agents.Running}
+	return agents.Report{Outcome: agents.Running}
 }
 
 // Stop sends SIGTERM to everything the command has started, and SIGKILL to
@@ -334,15 +333,15 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("stop: %w", err)
 	}
 	if !found {
-		return agents.Report{State: agents.Stopped}
+		return agents.Report{Outcome: agents.Stopped}
 	}
 	if err := a.end(ctx, c, s, d.endWait); err != nil {
 		return agents.Fail("stop: %w", err)
 	}
-	return agents.Report{State: agents.Stopped}
+	return agents.Report{Outcome: agents.Stopped}
 }
 
-// end ends a service and all it has started, and forgets it.
+// end terminates a service and its descendants, and removes its record.
 func (a *Agent) end(ctx context.Context, c *agents.Call, s service, wait time.Duration) error {
 	gentle, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -373,15 +372,15 @@ func (a *Agent) end(ctx context.Context, c *agents.Call, s service, wait time.Du
 		return err
 	}
 	if err := os.Remove(a.file(c)); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("forget process id: %w", err)
+		return fmt.Errorf("remove process id: %w", err)
 	}
 	return nil
 }
 
-// logLimit is how large a log may grow.
+// logLimit is the size in bytes above which Monitor truncates a log.
 const logLimit = 4 << 20
 
-// Monitor looks whether the command is alive, and asks its check.
+// Monitor checks that the command is alive and runs its check command.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	d, err := a.read(c.Group, c.Resource)
 	if err != nil {
@@ -392,7 +391,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("monitor: %w", err)
 	}
 	if !found {
-		return agents.Report{State: agents.Stopped}
+		return agents.Report{Outcome: agents.Stopped}
 	}
 	if s.Ended() {
 		members, err := s.scope().Members()
@@ -402,10 +401,10 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		case len(members) > 0:
 			return agents.Fail("the command has ended but processes it has started are alive, among them %s", members[0])
 		}
-		return agents.Report{State: agents.Stopped, Reason: "the command has ended: " + s.tail(d.log)}
+		return agents.Report{Outcome: agents.Stopped, Reason: "the command has ended: " + s.tail(d.log)}
 	}
 	if info, err := os.Stat(d.log); err == nil && info.Size() > logLimit {
-		_ = os.Truncate(d.log, 0) // the command appends, so it goes on at the beginning
+		_ = os.Truncate(d.log, 0) // safe: the command writes with O_APPEND
 	}
 	return a.verdict(ctx, c, d)
 }
@@ -419,7 +418,7 @@ func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 	return s.ID.Wait(ctx)
 }
 
-// tail is the end of what the service has written into its log, for a reason.
+// tail returns the service's last log lines, for use in a reason.
 func (s service) tail(path string) string {
 	f, err := os.Open(path)
 	if err != nil {

@@ -1,16 +1,13 @@
-// Package filesystem is the agent that mounts: file systems on devices, those
-// of servers, directories that are bound elsewhere, and tmpfs.
+// Package filesystem is the agent that mounts devices, network file systems, bind mounts and tmpfs.
 //
-// What is on a device must never be mounted on two nodes. So "stopped" means
-// that nothing on this node uses the device's file system any more: it is
-// mounted nowhere, in no mount namespace, and the kernel has let go of it. That
-// is also why nothing is ever unmounted lazily (umount -l): that only hides a
-// mount, which goes on being written as long as somebody has a file open.
+// A device must never be mounted on two nodes. So "stopped" means that the file system is
+// not mounted in any mount namespace and the kernel has released it. For the same reason the
+// agent never unmounts lazily (umount -l): that only hides the mount, and open files can
+// still be written.
 //
-// Mounting and unmounting is done by mount(8) and umount(8) and not by system
-// calls: they know the helpers that NFS and CIFS need, and a program that hangs
-// in the kernel is seen by whoever runs the operation, also by the next daemon,
-// where a thread of this one would be forgotten.
+// It runs mount(8) and umount(8) instead of making system calls. They know the NFS and CIFS
+// helpers, and a program that hangs in the kernel stays visible to this daemon and the next,
+// unlike a hung thread.
 package filesystem
 
 import (
@@ -21,6 +18,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"haven/agents"
@@ -28,14 +26,15 @@ import (
 	"haven/process"
 )
 
-// Agent mounts file systems. Its fields are where the system is; New fills
-// them in.
+// Agent mounts file systems. New fills in the standard paths.
 type Agent struct {
 	Proc string   // a proc(5)
 	Sys  string   // a sysfs(5)
 	Etc  string   // where fstab is
-	Dir  string   // where it notes what it has mounted
-	Path []string // where mount and the other programs are looked for
+	Dir  string   // holds the records of started mounts
+	Path []string // search path for mount and other programs
+
+	awaited sync.Map // servers and paths that starts found missing, by definition.key
 }
 
 var (
@@ -43,17 +42,17 @@ var (
 	_ agents.Waiter   = (*Agent)(nil)
 	_ agents.Needer   = (*Agent)(nil)
 	_ agents.Verifier = (*Agent)(nil)
-	_ agents.Excluder = (*Agent)(nil)
 )
 
-// New makes the agent of this machine.
+// New returns an agent with the standard paths.
 func New() *Agent {
 	return &Agent{Proc: "/proc", Sys: "/sys", Etc: "/etc", Dir: "/run/haven/filesystem", Path: filepath.SplitList(process.Path)}
 }
 
-// Metadata describes the agent.
-func (*Agent) Metadata() agents.Metadata {
-	return agents.Metadata{
+// Metadata describes the agent. A resource on a device or image is exclusive, and claims the
+// device and the directory.
+func (*Agent) Metadata(r config.Resource) agents.Metadata {
+	m := agents.Metadata{
 		Name:    "Filesystem",
 		Summary: "a mounted file system",
 		Usage:   "Filesystem::device::directory[::fstype[::options]]",
@@ -62,17 +61,25 @@ func (*Agent) Metadata() agents.Metadata {
 			{Name: "directory", Required: true, Doc: "where to mount it; made if only its last part is missing"},
 			{Name: "fstype", Default: "auto", Doc: "ext4, xfs, btrfs, nfs, cifs, tmpfs, bind, or whatever the kernel knows"},
 			{Name: "options", Doc: "mount options, with commas"},
-			{Name: "fsck", Default: "auto", Doc: "auto: ext2, ext3 and ext4 are checked by e2fsck -p, which does nothing to what is clean; force: checked in full; no"},
-			{Name: "check", Default: "mounted", Doc: "what a monitor looks at: mounted, readable (10) or writable (20)"},
+			{Name: "fsck", Default: "auto", Doc: "auto: ext2, ext3 and ext4 are checked by e2fsck -p, which skips a clean file system; force: checked in full; no"},
+			{Name: "check", Default: "mounted", Doc: "monitor depth: mounted, readable (10) or writable (20)"},
 			{Name: "kill", Default: "yes", Doc: "no: a stop ends no processes; it waits for them, and fails at its timeout"},
 			{Name: "stop_wait", Default: "5s", Doc: "time between SIGTERM and SIGKILL for processes that hold the mount; at most half of the stop timeout unless given"},
 		},
 		Timing:    agents.Timing{Start: 60 * time.Second, Stop: 60 * time.Second, Monitor: 40 * time.Second, Interval: 20 * time.Second},
 		Exclusive: true,
 	}
+	switch d, err := read(r); {
+	case err != nil: // assume storage, to be safe
+	case d.exclusive():
+		m.Claims = []string{d.device, d.directory}
+	default: // network and cluster file systems, bind mounts, tmpfs
+		m.Exclusive, m.Shareable = false, true
+	}
+	return m
 }
 
-// Check reads the definition.
+// Check validates the definition.
 func (*Agent) Check(r config.Resource) error {
 	_, err := read(r)
 	return err
@@ -80,7 +87,7 @@ func (*Agent) Check(r config.Resource) error {
 
 func (a *Agent) file(c *agents.Call) string { return filepath.Join(a.Dir, c.Key()) }
 
-// definition reads the call's, and what its last start has mounted.
+// definition parses the call's definition and adds the mount ID of its last start.
 func (a *Agent) definition(c *agents.Call) (definition, error) {
 	d, err := read(c.Resource)
 	if b, err := os.ReadFile(a.file(c)); err == nil {
@@ -89,35 +96,20 @@ func (a *Agent) definition(c *agents.Call) (definition, error) {
 	return d, err
 }
 
-// note writes down what a start has mounted. Mostly a stop knows it without that.
+// note records the mount ID of a start. A stop can usually do without it.
 func (a *Agent) note(c *agents.Call, made int) {
 	err := os.MkdirAll(a.Dir, 0o755)
 	if err == nil {
 		err = os.WriteFile(a.file(c), []byte(strconv.Itoa(made)), 0o644)
 	}
 	if err != nil {
-		c.Log.Warn("what was mounted could not be noted", "group", c.Group, "resource", c.Resource.Name, "error", err)
+		c.Log.Warn("cannot record the mount", "group", c.Group, "resource", c.Resource.Name, "error", err)
 	}
 }
 
-// Exclusive reports whether the definition is one of storage: what a server
-// shares, what is bound and what is in memory may be in two places.
-func (*Agent) Exclusive(r config.Resource) bool {
-	d, err := read(r)
-	return err != nil || d.exclusive()
-}
-
-// Claims are the device, by whatever name the definition gives it, and the directory.
-func (*Agent) Claims(r config.Resource) []string {
-	d, err := read(r)
-	if err != nil || !d.exclusive() {
-		return nil
-	}
-	return []string{d.device, d.directory}
-}
-
-// Lacks says that a program, the kernel's part or the device is missing. It looks at no
-// directory: what they are on may hang.
+// Lacks reports a missing program, kernel driver or device, or the server or path that the
+// last start found missing. It accesses no other directories, because their file system may
+// hang.
 func (a *Agent) Lacks(ctx context.Context, c *agents.Call) string {
 	d, err := read(c.Resource)
 	if err != nil {
@@ -142,11 +134,14 @@ func (a *Agent) Lacks(ctx context.Context, c *agents.Call) string {
 	if _, err := a.program("e2fsck", "fsck.ext4"); err != nil && d.fsck == "force" {
 		return "Filesystem: fsck = force: " + err.Error()
 	}
+	if why := a.awaits(ctx, d); why != "" {
+		return why
+	}
 	device, named := d.device, filepath.IsAbs(d.device)
 	if !named {
-		device = "/dev/" + device // such as LABEL=…, which only a program finds
+		device = "/dev/" + device // such as LABEL=…, which takes a program to resolve
 	}
-	if d.kind != storage && d.kind != shared || !strings.HasPrefix(device, "/dev/") || !named && c.Runner == nil || c.Brings(device) {
+	if d.kind != storage && d.kind != shared || !strings.HasPrefix(device, "/dev/") || !named && c.Runner == nil || c.MayProvide(device) {
 		return ""
 	}
 	if x, err := a.locate(ctx, c, d, nil); err == nil && x.missing != nil {
@@ -155,8 +150,7 @@ func (a *Agent) Lacks(ctx context.Context, c *agents.Call) string {
 	return ""
 }
 
-// known reports whether the kernel has a type of file systems, or could load it, or a
-// program mounts it.
+// known reports whether the kernel, a loadable module or a mount helper supports fstype.
 func (a *Agent) known(fstype string) bool {
 	b, err := os.ReadFile(filepath.Join(a.Proc, "filesystems"))
 	if fstype == "" || err != nil || slices.Contains(strings.Fields(string(b)), fstype) || agents.Loadable("/", "fs-"+fstype) || agents.Loadable("/", fstype) {
@@ -166,27 +160,26 @@ func (a *Agent) known(fstype string) bool {
 	return err == nil
 }
 
-// Verify looks for a line in fstab(5) that mounts the same at boot, and for a daemon whose
-// mounts nobody else sees.
-func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) (doubts []string) {
+// Verify warns if fstab(5) mounts the same at boot, or if this process has a private mount
+// namespace.
+func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) (warnings []string) {
 	d, err := read(g.Resources[i])
 	if err != nil {
 		return nil
 	}
-	if line := a.boots(d); line != "" {
-		doubts = append(doubts, fmt.Sprintf("Filesystem: %s/fstab mounts it at boot, whatever the cluster says (%q): take the line out, or add noauto to its options", a.Etc, line))
+	if line := a.fstabLine(d); line != "" {
+		warnings = append(warnings, fmt.Sprintf("Filesystem: %s/fstab mounts it at boot, regardless of the cluster (%q): remove the line, or add noauto to its options", a.Etc, line))
 	}
 	if own, err := os.Readlink(filepath.Join(a.Proc, "self/ns/mnt")); err == nil {
 		if first, err := os.Readlink(filepath.Join(a.Proc, "1/ns/mnt")); err == nil && first != own {
-			doubts = append(doubts, "Filesystem: this process has a mount namespace of its own, so that services may not see what it mounts (havend.service must have no Private…= and Protect…=)")
+			warnings = append(warnings, "Filesystem: this process has a mount namespace of its own, so that services may not see what it mounts (havend.service must have no Private…= and Protect…=)")
 		}
 	}
-	return doubts
+	return warnings
 }
 
-// boots is the line of fstab that mounts the definition's device, or something on
-// its directory, when the machine boots.
-func (a *Agent) boots(d definition) string {
+// fstabLine returns the fstab line that mounts the definition's device or directory at boot, if any.
+func (a *Agent) fstabLine(d definition) string {
 	b, err := os.ReadFile(filepath.Join(a.Etc, "fstab"))
 	if err != nil {
 		return ""

@@ -3,27 +3,27 @@ package filesystem
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
-	"sort"
 	"strings"
 	"time"
 
 	"haven/config"
 )
 
-// kind is what a definition mounts, as far as the definition tells.
+// kind is the type of mount, as derived from the definition.
 type kind int
 
 const (
-	storage kind = iota // a device, or an image in a file: never in two places
+	storage kind = iota // a device or an image file: never on two nodes
 	network             // a server's or a host's directory
-	bind                // a directory that is here already
+	bind                // a local directory
 	memory              // tmpfs
 	shared              // a device that many nodes may mount: a cluster file system
 )
 
-// level is how much a monitor looks at.
+// level is the depth of a monitor.
 type level int
 
 const (
@@ -42,7 +42,7 @@ type definition struct {
 	check             level
 	kill              bool
 	stopWait          time.Duration
-	made              int // the number of the mount that the last start has made; 0: unknown
+	made              int // mount ID of the last start; 0: unknown
 }
 
 var (
@@ -51,17 +51,17 @@ var (
 	sharedTypes  = []string{"gfs2", "ocfs2"}
 	extTypes     = []string{"ext2", "ext3", "ext4"}
 	diskTypes    = append([]string{"", "xfs", "btrfs", "f2fs", "jfs", "reiserfs", "vfat", "exfat", "ntfs", "ntfs3", "iso9660", "squashfs"}, extTypes...)
-	// constantTypes are never written.
+	// constantTypes are always read-only.
 	constantTypes = []string{"iso9660", "squashfs", "erofs", "cramfs", "romfs", "udf"}
 
 	tags = []string{"LABEL", "UUID", "PARTLABEL", "PARTUUID"}
 )
 
-// spellings are other names of parameters: those of the OCF agent.
+// spellings maps the OCF agent's parameter names to the native ones.
 var spellings = map[string]string{"run_fsck": "fsck", "force_unmount": "kill", "OCF_CHECK_LEVEL": "check"}
 
-// stopWait is the time between SIGTERM and SIGKILL. Services have been stopped
-// before: those who are left are mostly shells, which do not listen to SIGTERM.
+// stopWait is the default time between SIGTERM and SIGKILL. Services are already stopped by
+// then; the remaining holders are mostly shells, which ignore SIGTERM.
 const stopWait = 5 * time.Second
 
 const known = "device, directory, fstype, options, fsck, check, kill, stop_wait"
@@ -79,12 +79,7 @@ func read(r config.Resource) (definition, error) {
 	for i, word := range r.Args {
 		values[[]string{"device", "directory", "fstype", "options"}[i]] = word
 	}
-	names := make([]string, 0, len(r.Params))
-	for name := range r.Params {
-		names = append(names, name)
-	}
-	sort.Strings(names) // the same mistake first every time
-	for _, written := range names {
+	for _, written := range slices.Sorted(maps.Keys(r.Params)) { // sorted, so that the first error is always the same
 		name, v := written, r.Params[written]
 		if other, ok := spellings[written]; ok {
 			name = other
@@ -93,48 +88,52 @@ func read(r config.Resource) (definition, error) {
 			return d, fmt.Errorf("%s is given twice: %q and %q", name, old, v)
 		}
 		values[name] = v
-		var err error
-		switch name {
-		case "device", "directory", "fstype", "options":
-		case "fsck":
-			if d.fsck = v; !slices.Contains([]string{"auto", "force", "no"}, v) {
-				err = errors.New("want auto, force or no")
-			}
-		case "check":
-			switch v {
-			case "mounted", "0":
-				d.check = mounted
-			case "readable", "10":
-				d.check = readable
-			case "writable", "20":
-				d.check = writable
-			default:
-				err = errors.New("want mounted, readable or writable")
-			}
-		case "kill":
-			switch v {
-			case "yes", "true":
-				d.kill = true
-			case "no", "false":
-				d.kill = false
-			default:
-				err = errors.New("want yes or no")
-			}
-		case "stop_wait":
-			if d.stopWait, err = time.ParseDuration(v); err == nil && d.stopWait < 0 {
-				err = errors.New("want no negative time")
-			}
-		default:
-			err = errors.New("unknown parameter; known: " + known)
-		}
-		if err != nil {
+		if err := d.set(name, v); err != nil {
 			return d, fmt.Errorf("%s = %q: %w", written, v, err)
 		}
 	}
 	return d, d.settle(values)
 }
 
-// settle reads what is mounted where, and how.
+// set applies one parameter, except those that can also be arguments.
+func (d *definition) set(name, v string) (err error) {
+	switch name {
+	case "device", "directory", "fstype", "options":
+	case "fsck":
+		if d.fsck = v; !slices.Contains([]string{"auto", "force", "no"}, v) {
+			err = errors.New("want auto, force or no")
+		}
+	case "check":
+		switch v {
+		case "mounted", "0":
+			d.check = mounted
+		case "readable", "10":
+			d.check = readable
+		case "writable", "20":
+			d.check = writable
+		default:
+			err = errors.New("want mounted, readable or writable")
+		}
+	case "kill":
+		switch v {
+		case "yes", "true":
+			d.kill = true
+		case "no", "false":
+			d.kill = false
+		default:
+			err = errors.New("want yes or no")
+		}
+	case "stop_wait":
+		if d.stopWait, err = time.ParseDuration(v); err == nil && d.stopWait < 0 {
+			err = errors.New("must not be negative")
+		}
+	default:
+		err = errors.New("unknown parameter; known: " + known)
+	}
+	return err
+}
+
+// settle validates device, directory, fstype and options.
 func (d *definition) settle(values map[string]string) error {
 	d.device, d.directory = values["device"], values["directory"]
 	if d.device == "" || d.directory == "" {
@@ -151,7 +150,7 @@ func (d *definition) settle(values map[string]string) error {
 		d.fstype = ""
 	}
 	if strings.ContainsAny(d.fstype, ", =/\t\n\x00") || strings.HasPrefix(d.fstype, "-") || slices.Contains([]string{"ro", "rw", "defaults", "noatime", "sync", "acl", "discard", "nobarrier"}, d.fstype) {
-		return fmt.Errorf("fstype %q is none, but looks like options; an empty word between :: vanishes: write auto::%s", d.fstype, d.fstype)
+		return fmt.Errorf("fstype %q looks like options; an empty word between :: is dropped: write auto::%s", d.fstype, d.fstype)
 	}
 	for o := range strings.SplitSeq(values["options"], ",") {
 		if o = strings.TrimSpace(o); o != "" {
@@ -160,7 +159,7 @@ func (d *definition) settle(values map[string]string) error {
 	}
 	for _, o := range d.options {
 		if strings.HasPrefix(o, "-") || strings.ContainsRune(o, 0) {
-			return fmt.Errorf("option %q: want the words that stand after mount's -o, with commas between them", o)
+			return fmt.Errorf("option %q: want comma-separated options, as for mount -o", o)
 		}
 		if o == "remount" || o == "move" {
 			return fmt.Errorf("option %q changes a mount that is there already", o)
@@ -169,7 +168,7 @@ func (d *definition) settle(values map[string]string) error {
 	return d.classify()
 }
 
-// classify says what kind of thing the device is.
+// classify determines the kind of mount.
 func (d *definition) classify() error {
 	if slices.Contains(d.options, "bind") || slices.Contains(d.options, "rbind") || d.fstype == "bind" {
 		d.kind = bind
@@ -198,6 +197,17 @@ func (d *definition) classify() error {
 	case slices.Contains(sharedTypes, d.fstype):
 		d.kind = shared
 	}
+	if err := d.normalizeDevice(); err != nil {
+		return err
+	}
+	if d.fsck == "force" && d.fstype != "" && !slices.Contains(extTypes, d.fstype) {
+		return fmt.Errorf("fsck = %q: only ext2, ext3 and ext4 are checked, not %s", d.fsck, d.fstype)
+	}
+	return nil
+}
+
+// normalizeDevice checks a device's name and rewrites it as a clean path or TAG=value.
+func (d *definition) normalizeDevice() error {
 	for short, tag := range map[string]string{"-L": "LABEL", "-U": "UUID"} {
 		if rest, ok := strings.CutPrefix(d.device, short); ok {
 			d.device = tag + "=" + strings.TrimSpace(rest)
@@ -217,16 +227,13 @@ func (d *definition) classify() error {
 	case slices.Contains(diskTypes, d.fstype) || d.kind == shared:
 		return fmt.Errorf("device %q: want a path, LABEL=…, UUID=…, server:/path or //server/share", d.device)
 	}
-	if d.fsck == "force" && d.fstype != "" && !slices.Contains(extTypes, d.fstype) {
-		return fmt.Errorf("fsck = %q: only ext2, ext3 and ext4 are checked, not %s", d.fsck, d.fstype)
-	}
 	return nil
 }
 
-// exclusive reports whether it must never be in two places.
+// exclusive reports whether the mount must never exist on two nodes.
 func (d *definition) exclusive() bool { return d.kind == storage }
 
-// subvolume is that of a btrfs, as mounts show it; empty: not given by its name.
+// subvolume returns the btrfs subvol= option as mountinfo shows it; empty if there is none.
 func (d *definition) subvolume() string {
 	for _, o := range d.options {
 		if name, ok := strings.CutPrefix(o, "subvol="); ok {
@@ -236,7 +243,7 @@ func (d *definition) subvolume() string {
 	return ""
 }
 
-// readOnly reports whether it is meant not to be written.
+// readOnly reports whether the mount is meant to be read-only.
 func (d *definition) readOnly() bool {
 	return slices.Contains(d.options, "ro") || slices.Contains(constantTypes, d.fstype)
 }

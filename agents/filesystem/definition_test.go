@@ -58,12 +58,12 @@ func TestDefinition(t *testing.T) {
 		{args: "srv::/a::bind", wrong: "absolute path of the directory to bind"},
 		{args: "/a::/a::bind", wrong: "bound to itself"},
 		{args: "/dev/x::/a::ext4::remount,ro", wrong: "changes a mount"},
-		{args: "/dev/x::/a::ext4::-o ro", wrong: "after mount's -o"},
+		{args: "/dev/x::/a::ext4::-o ro", wrong: "as for mount -o"},
 		{args: "/dev/x::/a", params: map[string]string{"device": "/dev/y"}, wrong: "device is given twice"},
 		{args: "/dev/x::/a", params: map[string]string{"chek": "1"}, wrong: "unknown parameter; known: device"},
 		{args: "/dev/x::/a", params: map[string]string{"check": "30"}, wrong: "want mounted, readable or writable"},
 		{args: "/dev/x::/a", params: map[string]string{"kill": "9"}, wrong: "want yes or no"},
-		{args: "/dev/x::/a", params: map[string]string{"stop_wait": "-1s"}, wrong: "no negative time"},
+		{args: "/dev/x::/a", params: map[string]string{"stop_wait": "-1s"}, wrong: "must not be negative"},
 		{args: "/dev/x::/a", params: map[string]string{"fsck": "maybe"}, wrong: "want auto, force or no"},
 		{args: "/dev/x::/a::xfs", params: map[string]string{"fsck": "force"}, wrong: "only ext2, ext3 and ext4"},
 	} {
@@ -87,7 +87,7 @@ func TestDefinition(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s %v: %s, want %s", c.args, c.params, got, c.want)
 		}
-		if New().Exclusive(r) != d.exclusive() {
+		if New().Metadata(r).Exclusive != d.exclusive() {
 			t.Errorf("%s: the agent says otherwise", c.args)
 		}
 	}
@@ -246,10 +246,10 @@ func TestBoundNFS(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := &agents.Call{Resource: config.Resource{Args: []string{dir + "/x/www", dir + "/bound", "none", "bind"}}, Runner: kernel, Log: slog.New(slog.DiscardHandler)}
-	want := func(what string, operation func(context.Context, *agents.Call) agents.Report, state agents.State, mounts int) {
+	want := func(what string, operation func(context.Context, *agents.Call) agents.Report, state agents.Outcome, mounts int) {
 		t.Helper()
-		if r := operation(t.Context(), c); r.State != state || len(kernel.lines) != mounts {
-			t.Fatalf("%s: %s (%s), want %s; mounted:\n%s", what, r.State, r.Reason, state, strings.Join(kernel.lines, ""))
+		if r := operation(t.Context(), c); r.Outcome != state || len(kernel.lines) != mounts {
+			t.Fatalf("%s: %s (%s), want %s; mounted:\n%s", what, r.Outcome, r.Reason, state, strings.Join(kernel.lines, ""))
 		}
 	}
 	want("probe", a.Monitor, agents.Stopped, 2)

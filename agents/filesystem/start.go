@@ -13,8 +13,8 @@ import (
 	"haven/process"
 )
 
-// Start mounts. What is mounted already, as the definition says, is left alone;
-// a device that is in use in another place is refused.
+// Start mounts the file system, unless it is already mounted as defined. It refuses a device
+// that is in use elsewhere on this node.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	d, err := read(c.Resource)
 	if err != nil {
@@ -24,6 +24,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Fail("start: %w", err)
 	}
+	key := d.key() // before the directory is resolved
 	d.directory = canonical(d.directory, here.mounts)
 	x, err := a.find(ctx, c, d, here.mounts)
 	if err != nil {
@@ -35,12 +36,15 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		}
 		return agents.Fail("start: something else is mounted on %s: %s; unmount it, or choose another directory", d.directory, on[len(on)-1])
 	}
+	if path := d.missingPath(c); path != "" {
+		return a.await(key, awaited{path: path, why: path + " is missing: make it, or mount what it is on first"})
+	}
 	if x.missing != nil {
 		return agents.Fail("start: %w", x.missing)
 	}
 	if d.kind == storage {
 		if in, err := a.inUse(d, x); err != nil || in != "" {
-			return agents.Fail("start: not mounted on %s: %w", d.directory, errors.Join(err, words(in)))
+			return agents.Fail("start: not mounted on %s: %w", d.directory, errors.Join(err, asError(in)))
 		}
 	}
 	if err := a.directory(d); err != nil {
@@ -49,9 +53,23 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if err := a.fsck(ctx, c, &d, x); err != nil {
 		return agents.Fail("start: %w", err)
 	}
+	return a.mount(ctx, c, d, x, key)
+}
+
+// mount runs mount(8), records the new mount and checks it. key is passed to await.
+func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x device, key string) agents.Report {
 	mountProgram, err := a.program("mount")
 	if err != nil {
 		return agents.Fail("start: %w", err)
+	}
+	server := d.server(c)
+	away := reach(ctx, server, startDial)
+	missed := awaited{server: server, why: fmt.Sprintf("the server does not answer (%v): check it and the network, or set another port with the option port=", away)}
+	if away != nil && !mountMayReach(away) {
+		return a.await(key, missed)
+	}
+	if away != nil && d.nfs() {
+		d.options = append(d.options, "retry=0") // else mount.nfs tries for two minutes, with long pauses
 	}
 	var args []string
 	if d.fstype != "" && d.kind != bind {
@@ -60,15 +78,19 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if len(d.options) > 0 {
 		args = append(args, "-o", strings.Join(d.options, ","))
 	}
-	// Lasting: file systems in user space leave a process that serves them.
+	// Lasting: a FUSE mount leaves its server process running.
 	out, err := c.Runner.Run(ctx, process.Command{Path: mountProgram, Args: append(args, x.path, d.directory), Lasting: true})
 	switch {
 	case err != nil:
 		return agents.Fail("start: mount %s on %s: %w", x.path, d.directory, err)
+	case out.Exit != 0 && away != nil:
+		missed.why += fmt.Sprintf("; mount: exit code %d: %s%s", out.Exit, out.Tail(), hint(out.All))
+		return a.await(key, missed)
 	case out.Exit != 0:
 		return agents.Fail("start: mount %s on %s: exit code %d: %s%s", x.path, d.directory, out.Exit, out.Tail(), hint(out.All))
 	}
-	if here, err = a.own(); err != nil {
+	here, err := a.own()
+	if err != nil {
 		return agents.Fail("start: %w", err)
 	}
 	if on := here.mounts.at(d.directory); len(on) > 0 {
@@ -83,17 +105,16 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	return a.verdict(d, x, here.mounts)
 }
 
-// words makes an error of a text; none of an empty one.
-func words(s string) error {
+// asError converts text to an error; nil if it is empty.
+func asError(s string) error {
 	if s == "" {
 		return nil
 	}
 	return errors.New(s)
 }
 
-// canonical is a directory without symbolic links, as mounts are listed. The
-// file system is only asked where the list does not know the directory: what
-// is mounted on it may hang.
+// canonical resolves symbolic links in dir, to match the mount table. It does not access a
+// directory that the table lists, because that mount may hang.
 func canonical(dir string, t table) string {
 	if len(t.at(dir)) > 0 {
 		return dir
@@ -107,8 +128,8 @@ func canonical(dir string, t table) string {
 	return dir
 }
 
-// directory makes the mount point. A parent that is missing is most likely what
-// should have been mounted before.
+// directory creates the mount point, but not its parent: a missing parent usually means a
+// missing earlier mount.
 func (a *Agent) directory(d definition) error {
 	info, err := os.Stat(d.directory)
 	if errors.Is(err, os.ErrNotExist) {
@@ -120,7 +141,7 @@ func (a *Agent) directory(d definition) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("look at the directory: %w", err)
+		return fmt.Errorf("check the directory: %w", err)
 	}
 	if !info.IsDir() && d.kind != bind { // a file can be bound to a file
 		return fmt.Errorf("%s is not a directory", d.directory)
@@ -128,7 +149,7 @@ func (a *Agent) directory(d definition) error {
 	return nil
 }
 
-// inUse says where a device is in use on this node; empty: nowhere.
+// inUse describes where a device is in use on this node; empty if it is not.
 func (a *Agent) inUse(d definition, x device) (string, error) {
 	views, err := a.views()
 	if err != nil {
@@ -142,15 +163,14 @@ func (a *Agent) inUse(d definition, x device) (string, error) {
 		}
 	}
 	if len(x.others) == 0 && x.alive(a.Sys) {
-		return fmt.Sprintf("%s is mounted nowhere that can be seen, but the kernel still works on its file system: it was unmounted lazily (umount -l) and has open files, or is part of an overlay, or is mounted in a namespace without a process", d.device), nil
+		return fmt.Sprintf("%s has no visible mount, but the kernel still uses its file system: it was unmounted lazily (umount -l) and has open files, or is part of an overlay, or is mounted in a namespace without a process", d.device), nil
 	}
 	return "", nil
 }
 
-// fsck checks ext2, ext3 and ext4. e2fsck -p plays the journal back and is done
-// where that is all there is to do; it checks in full what the kernel has found
-// errors in, or what its own settings want checked again. xfs and btrfs are
-// mended by mounting them, and network file systems by their server.
+// fsck checks ext2, ext3 and ext4. e2fsck -p replays the journal, and runs a full check only
+// if the kernel found errors or a periodic check is due. xfs and btrfs recover when mounted,
+// and network file systems on their server.
 func (a *Agent) fsck(ctx context.Context, c *agents.Call, d *definition, x device) error {
 	if d.kind != storage || !filepath.IsAbs(x.path) {
 		return nil
@@ -172,6 +192,11 @@ func (a *Agent) fsck(ctx context.Context, c *agents.Call, d *definition, x devic
 	case !ext:
 		return fmt.Errorf("fsck = force: %s holds %q, and only ext2, ext3 and ext4 are checked", d.device, found)
 	}
+	return a.e2fsck(ctx, c, d, x)
+}
+
+// e2fsck runs e2fsck -p. A missing e2fsck is an error only with fsck = force.
+func (a *Agent) e2fsck(ctx context.Context, c *agents.Call, d *definition, x device) error {
 	e2fsck, err := a.program("e2fsck", "fsck.ext4")
 	if err != nil {
 		if d.fsck == "force" {
@@ -188,10 +213,10 @@ func (a *Agent) fsck(ctx context.Context, c *agents.Call, d *definition, x devic
 	switch {
 	case err != nil:
 		return fmt.Errorf("check %s (e2fsck -p; a longer start_timeout lets it finish): %w", x.path, err)
-	case out.Exit&^3 != 0: // 1: errors were mended, 2: the machine should be rebooted, which is meant for a mounted root
-		return fmt.Errorf("check %s: e2fsck -p could not mend it (exit code %d): run e2fsck -f %s by hand, then cleanup: %s", x.path, out.Exit, x.path, out.Tail())
+	case out.Exit&^3 != 0: // 1: errors fixed; 2: reboot advised, which only matters for a mounted root
+		return fmt.Errorf("check %s: e2fsck -p could not fix it (exit code %d): run e2fsck -f %s by hand, then cleanup: %s", x.path, out.Exit, x.path, out.Tail())
 	case out.Exit != 0:
-		c.Log.Warn("file system had errors, which e2fsck has mended", "group", c.Group, "resource", c.Resource.Name, "device", x.path, "output", out.Tail())
+		c.Log.Warn("file system had errors, which e2fsck has fixed", "group", c.Group, "resource", c.Resource.Name, "device", x.path, "output", out.Tail())
 	}
 	return nil
 }
@@ -204,12 +229,12 @@ func (a *Agent) fstype(ctx context.Context, c *agents.Call, x device) (string, e
 	}
 	out, err := c.Runner.Run(ctx, process.Command{Path: blkid, Args: []string{"-p", "-s", "TYPE", "-o", "value", x.path}, Apart: true})
 	if err != nil {
-		return "", fmt.Errorf("look what is on %s: %w", x.path, err)
+		return "", fmt.Errorf("detect the file system on %s: %w", x.path, err)
 	}
 	return strings.TrimSpace(out.Stdout), nil
 }
 
-// hint explains what mount(8) says in few words.
+// hint explains terse errors of mount(8).
 func hint(output string) string {
 	output = strings.ToLower(output)
 	switch {

@@ -1,6 +1,6 @@
-// Package script runs the scripts that Heartbeat and SysV init left behind:
-// /etc/ha.d/resource.d with its arguments before the action, and LSB init
-// scripts (Linux Standard Base Core 5.0, 22.2) with the action alone.
+// Package script runs Heartbeat and SysV init scripts. Those in /etc/ha.d/resource.d get
+// their arguments before the action; LSB init scripts (Linux Standard Base Core 5.0, 22.2)
+// get only the action.
 package script
 
 import (
@@ -25,8 +25,8 @@ type Agent struct {
 
 var _ agents.Needer = (*Agent)(nil)
 
-// Scripts makes agents for scripts. It remembers which resources have been
-// warned about, so that each is once.
+// Scripts creates agents for scripts, and ensures that each resource is warned about only
+// once. The zero value is ready to use.
 type Scripts struct{ memo memo }
 
 type memo struct {
@@ -34,13 +34,13 @@ type memo struct {
 	warned map[string]bool
 }
 
-// New makes the agent of a script.
+// New returns the agent for a script.
 func (s *Scripts) New(path string, kind agents.Kind) agents.Agent {
 	return &Agent{Path: path, Kind: kind, memo: &s.memo}
 }
 
-// Metadata describes the script as far as a script can be known.
-func (a *Agent) Metadata() agents.Metadata {
+// Metadata describes the script without running it.
+func (a *Agent) Metadata(config.Resource) agents.Metadata {
 	name := filepath.Base(a.Path)
 	m := agents.Metadata{
 		Name:      name,
@@ -56,7 +56,7 @@ func (a *Agent) Metadata() agents.Metadata {
 	return m
 }
 
-// Check refuses what a script has no way to be told.
+// Check rejects params, and arguments to init scripts.
 func (a *Agent) Check(r config.Resource) error {
 	if len(r.Params) > 0 {
 		return fmt.Errorf("script %s takes arguments after \"::\", not params", a.Path)
@@ -67,23 +67,23 @@ func (a *Agent) Check(r config.Resource) error {
 	return nil
 }
 
-// Lacks says why the script could do nothing on this node.
+// Lacks reports a script that cannot run on this node, or that exits early.
 func (a *Agent) Lacks(_ context.Context, c *agents.Call) string {
 	if why := c.Program(a.Path); why != "" {
 		return why
 	}
-	if missing, why := quits(a.Path); missing == "" || !c.Brings(missing) {
+	if missing, why := earlyExit(a.Path); missing == "" || !c.MayProvide(missing) {
 		return why
 	}
 	return ""
 }
 
-// mute says why the script answers nothing now that would be worth anything.
-func (a *Agent) mute() string {
+// unusable explains why the script's results cannot be trusted now; empty if they can.
+func (a *Agent) unusable() string {
 	if _, why := process.Unfit(a.Path); why != "" {
 		return why
 	}
-	_, why := quits(a.Path)
+	_, why := earlyExit(a.Path)
 	return why
 }
 
@@ -103,9 +103,9 @@ func (a *Agent) command(c *agents.Call, action string) process.Command {
 // status runs the script's status action. The verdict of a resource.d script
 // is in its standard output alone, that of an LSB script in its exit code.
 func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, process.Output) {
-	if why := a.mute(); why != "" {
-		if a.Lacks(ctx, c) == "" { // it comes with an earlier resource, without which this one does not run
-			return agents.Report{State: agents.Stopped, Reason: why}, process.Output{}
+	if why := a.unusable(); why != "" {
+		if a.Lacks(ctx, c) == "" { // an earlier resource provides it, and this one cannot run without that
+			return agents.Report{Outcome: agents.Stopped, Reason: why}, process.Output{}
 		}
 		return agents.Lack("%s", why), process.Output{}
 	}
@@ -121,27 +121,27 @@ func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, proc
 	if a.Kind == agents.Heartbeat {
 		switch {
 		case strings.Contains(strings.ToLower(out.Stdout), "not running"):
-			return agents.Report{State: agents.Stopped}, out
+			return agents.Report{Outcome: agents.Stopped}, out
 		case strings.Contains(out.Stdout, "running"), strings.Contains(out.Stdout, "Running"), strings.Contains(out.Stdout, "OK"):
-			return agents.Report{State: agents.Running}, out
+			return agents.Report{Outcome: agents.Running}, out
 		}
-		return agents.Report{State: agents.Stopped}, out
+		return agents.Report{Outcome: agents.Stopped}, out
 	}
 	switch out.Exit {
 	case 0:
-		return agents.Report{State: agents.Running}, out
+		return agents.Report{Outcome: agents.Running}, out
 	case 3:
-		return agents.Report{State: agents.Stopped}, out
+		return agents.Report{Outcome: agents.Stopped}, out
 	case notInstalled:
 		return agents.Lack("%s status: exit code %d, its program is not installed: %s", a.Path, out.Exit, out.Tail()), out
 	}
 	return agents.Fail("%s status: exit code %d (%s): %s", a.Path, out.Exit, meaning(out.Exit), out.Tail()), out
 }
 
-// notInstalled is LSB's exit code where the program is missing.
+// notInstalled is the LSB exit code for a missing program.
 const notInstalled = 5
 
-// meaning of an LSB status code other than 0 and 3.
+// meaning describes an LSB status code other than 0 and 3.
 func meaning(code int) string {
 	switch code {
 	case 1:
@@ -157,28 +157,27 @@ func meaning(code int) string {
 // Monitor asks the script for its status.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	r, out := a.status(ctx, c)
-	// Dead with a pid file left is what a crash leaves: not running, for all that is wanted of a monitor.
-	if a.Kind == agents.LSB && r.State == agents.Failed && (out.Exit == 1 || out.Exit == 2) && !isUsage(out) {
-		r = agents.Report{State: agents.Stopped, Reason: meaning(out.Exit)}
+	// A stale pid or lock file indicates a crash. For a monitor that means stopped.
+	if a.Kind == agents.LSB && r.Outcome == agents.Failed && (out.Exit == 1 || out.Exit == 2) && !isUsage(out) {
+		r = agents.Report{Outcome: agents.Stopped, Reason: meaning(out.Exit)}
 	}
-	if a.Kind == agents.LSB && r.State == agents.Failed && isUsage(out) {
-		r = agents.Report{State: agents.Stopped, Reason: "the script has no status action"}
+	if a.Kind == agents.LSB && r.Outcome == agents.Failed && isUsage(out) {
+		r = agents.Report{Outcome: agents.Stopped, Reason: "the script has no status action"}
 	}
 	return r
 }
 
-// settle is how long a script that started well may take until its status
-// says so.
+// settle is how long the status may lag behind a successful start.
 const settle = time.Second
 
-// Start starts it unless it runs. When the status still says "stopped" after a
-// good start the script has no usable status, and is not monitored.
+// Start runs the start action unless the service is running. If the status is still
+// "stopped" after a successful start, it returns Unmonitored.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	before, _ := a.status(ctx, c)
-	if before.State == agents.Running || before.State == agents.Unable {
+	if before.Outcome == agents.Running || before.Outcome == agents.Unable {
 		return before
 	}
-	if why := a.mute(); why != "" { // though the earlier resources run
+	if why := a.unusable(); why != "" { // though the earlier resources run
 		return agents.Fail("%s start: %s", a.Path, why)
 	}
 	out, err := c.Runner.Run(ctx, a.command(c, "start"))
@@ -191,11 +190,11 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	deadline := time.Now().Add(settle)
 	for wait := 50 * time.Millisecond; ; wait *= 2 {
 		r, out := a.status(ctx, c)
-		if r.State == agents.Running {
+		if r.Outcome == agents.Running {
 			return r
 		}
 		if ctx.Err() != nil {
-			return agents.Fail("%s start: its status gave no answer in time: %w", a.Path, context.Cause(ctx))
+			return agents.Fail("%s start: its status action timed out: %w", a.Path, context.Cause(ctx))
 		}
 		if isUsage(out) || time.Now().Add(wait).After(deadline) {
 			break // there is nothing to wait for
@@ -205,40 +204,38 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		case <-time.After(wait):
 		}
 	}
-	reason := fmt.Sprintf("%s status does not say that it runs after a good start, so it is not monitored", a.Path)
+	reason := fmt.Sprintf("%s status does not report running after a successful start, so it is not monitored", a.Path)
 	if a.memo.first(c.Key()) {
 		c.Log.Warn("script has no usable status: it is not monitored", "script", a.Path, "group", c.Group, "resource", c.Resource.Name)
 	}
-	return agents.Report{State: agents.Unmonitored, Reason: reason}
+	return agents.Report{Outcome: agents.Unmonitored, Reason: reason}
 }
 
-// isUsage recognises a script that has no status action: it says how it is to
-// be called, or nothing.
+// isUsage recognises a script without a status action: it prints its usage, or nothing.
 func isUsage(out process.Output) bool {
 	return strings.TrimSpace(out.All) == "" || strings.Contains(strings.ToLower(out.All), "usage")
 }
 
-// Stop stops it. A good exit code is not believed when the status says that
-// it still runs.
+// Stop runs the stop action. It fails if the status is still "running", whatever the exit code.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
-	if why := a.mute(); why != "" {
+	if why := a.unusable(); why != "" {
 		return agents.Lack("%s", why)
 	}
 	out, err := c.Runner.Run(ctx, a.command(c, "stop"))
 	if err != nil {
 		return agents.Fail("%s stop: %w", a.Path, err)
 	}
-	// LSB: 7 is "not running". Both leave nothing running.
+	// LSB codes 5 (not installed) and 7 (not running) both mean stopped.
 	if out.Exit != 0 && (a.Kind != agents.LSB || out.Exit != notInstalled && out.Exit != 7) {
 		return agents.Fail("%s stop: exit code %d: %s", a.Path, out.Exit, out.Tail())
 	}
-	switch r, _ := a.status(ctx, c); r.State {
+	switch r, _ := a.status(ctx, c); r.Outcome {
 	case agents.Running:
-		return agents.Fail("%s stop: exit code %d, but its status says that it still runs", a.Path, out.Exit)
+		return agents.Fail("%s stop: exit code %d, but according to its status it still runs", a.Path, out.Exit)
 	case agents.Unable:
 		return r
 	}
-	return agents.Report{State: agents.Stopped}
+	return agents.Report{Outcome: agents.Stopped}
 }
 
 func (m *memo) first(key string) bool {

@@ -123,7 +123,7 @@ func TestKeepLeavesToOthers(t *testing.T) {
 	within(t, func(t *testing.T, w *world) {
 		u := w.put(&unit{state: state{ID: web, Type: "notify", Active: "activating", Sub: "auto-restart"}})
 		release := w.keep(t)
-		time.Sleep(time.Minute + lookEvery/2) // never in the moment of a look
+		time.Sleep(time.Minute + checkStopped/2) // never in the moment of a look
 		down := w.put(&unit{state: state{ID: "shutdown.target", Active: "inactive", Job: 7}})
 		w.set(u, func(u *unit) { u.Active, u.Sub = "inactive", "dead" })
 		time.Sleep(time.Minute)
@@ -155,7 +155,7 @@ func TestActive(t *testing.T) {
 			{state{Active: "activating", Sub: "start"}, "web.service is activating (start)"},
 			{state{Active: "inactive", Sub: "dead"}, "web.service is inactive (dead)"},
 			{state{Active: "failed", Sub: "failed", Result: "signal", Code: 2, Status: 9}, "web.service is failed; Result=signal, main process ended by signal 9 (killed)"},
-			{state{Load: "masked"}, "systemd unit web.service is masked, so that nobody can start it: systemctl unmask web.service"},
+			{state{Load: "masked"}, "systemd unit web.service is masked and cannot be started: systemctl unmask web.service"},
 		} {
 			c.s.ID = web
 			w.put(&unit{state: c.s})

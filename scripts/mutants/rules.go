@@ -572,6 +572,16 @@ var mutants = []mutant{
 		new: "len(s.Voters) > 1",
 	},
 	{
+		rule: "a beat that the Bye has overtaken gets no promise", file: "following.go",
+		old: "if late && f.bye {",
+		new: "if false {",
+	},
+	{
+		rule: "a winner that a rival unseats tries again at once", file: "elections.go",
+		old: "if r.lead.active || r.log.term() == r.lead.term {",
+		new: "if true {",
+	},
+	{
 		rule: "after its Bye a coordinator decides nothing (16)", file: "decide.go",
 		old: "c.isDeaf() || c.silenced {",
 		new: "c.isDeaf() {",
@@ -790,6 +800,31 @@ var mutants = []mutant{
 		rule: "one cause does not fence one node after the other", file: "fencing.go",
 		old: "if g.Fenced != \"\" && g.Fenced != but {",
 		new: "if false {",
+	},
+	{
+		rule: "one cause does not fence two nodes at once", file: "fencing.go",
+		old: "if live && slices.ContainsFunc(",
+		new: "if false && slices.ContainsFunc(",
+	},
+	{
+		rule: "no majority counts on a node that cannot write", file: "fencing.go",
+		old: " && c.diskFault(node) == \"\"",
+		new: "",
+	},
+	{
+		rule: "no majority counts on a node that is to be fenced", file: "fencing.go",
+		old: " && c.log.state.node(node).Shot == nil",
+		new: "",
+	},
+	{
+		rule: "a node resets itself only at the coordinator's word", file: "watchdog.go",
+		old: "\treturn ns.Shot != nil && ns.Shot.Live\n",
+		new: "\t_, block := h.replica.log.state.mustFence(h.node)\n\treturn block != nil || ns.Shot != nil && ns.Shot.Live\n",
+	},
+	{
+		rule: "an answer from before the fencing takes no node in", file: "joining.go",
+		old: "case p.out && !p.lives && ns.Fenced == p.boot:",
+		new: "case false:",
 	},
 	{
 		rule: "nobody is fenced without whom nobody decides", file: "fencing.go",

@@ -1,0 +1,25 @@
+package agents
+
+import "context"
+
+// Replicated is an agent whose resources keep a copy of their data on each node.
+type Replicated interface {
+	// CopyState reports the state of this node's copy, whether or not the resource runs here. It
+	// changes nothing and may be called at any time, even during an operation. Fields that it
+	// cannot determine stay zero.
+	CopyState(ctx context.Context, c *Call) CopyState
+}
+
+// CopyState is the state of a node's copy of replicated data.
+type CopyState struct {
+	// Rank is 0 for a current copy. Placement prefers nodes with a lower rank.
+	Rank int `json:"rank,omitempty"`
+	// Unfit is the reason why the resource must not start here now; empty if it may.
+	Unfit string `json:"unfit,omitempty"`
+	// Sole is the reason why no other node could take over now; empty if one could.
+	Sole string `json:"sole,omitempty"`
+	// Whole is true if another node was just seen to have all of this node's data. False means unknown.
+	Whole bool `json:"whole,omitempty"`
+	// Detail is a one-line summary for the status.
+	Detail string `json:"detail,omitempty"`
+}
