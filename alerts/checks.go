@@ -52,7 +52,7 @@ func (s *Notices) checked(st *cluster.Status) []Event {
 // severity returns the level for a failing check, and a group that needs the
 // check but cannot move away.
 func severity(st *cluster.Status, c cluster.CheckStatus) (level config.AlertLevel, stuck string) {
-	if slices.ContainsFunc(st.Nodes, func(n cluster.NodeStatus) bool { return n.Name == c.Node && n.State != "online" }) {
+	if slices.ContainsFunc(st.Nodes, func(n cluster.NodeStatus) bool { return n.Name == c.Node && n.State != cluster.NodeOnline }) {
 		return config.AlertInfo, "" // an operator is working on the node
 	}
 	for _, g := range st.Groups {

@@ -54,7 +54,7 @@ func (s *Notices) Seen(st *cluster.Status) []Event {
 			if n.Boot != "" && st.Quorum {
 				s.lost[n.Name] = true
 			}
-		case "online", "standby", "maintenance":
+		case cluster.NodeOnline, cluster.NodeStandby, cluster.NodeMaintenance:
 			delete(s.lost, n.Name) // its return was already reported
 		}
 	}
