@@ -16,7 +16,7 @@ func (c *coordinator) accept(o Order) *OrderResult {
 		return nil
 	}
 	if slices.Contains(c.log.state.Seen, o.ID) {
-		res := c.replica.done(&o)
+		res := c.log.done(&o)
 		res.Index = 0 // which entry it was is not remembered
 		return res
 	}
@@ -75,7 +75,7 @@ func (c *coordinator) checkConfig(o *Order) *OrderResult {
 	if why := unchangeable(&s.Config, o.Config, o.Source != ""); why != "" {
 		return refuse(CodeBadConfig, "%s", why)
 	}
-	if peer := c.replica.mayBeAloneToo(); peer != "" && !slices.Equal(s.Config.Voters(), o.Config.Voters()) {
+	if peer := c.log.mayBeAloneToo(c.node); peer != "" && !slices.Equal(s.Config.Voters(), o.Config.Voters()) {
 		return refuse(CodeNowhere, "%s is away and may have gone on alone too; as long as nobody else votes, the two find together again: wait for it, or switch it off and say so (`haven node confirm-fenced %s`), and apply then", peer, peer)
 	}
 	if c.uncounted != "" {

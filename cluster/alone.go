@@ -9,10 +9,18 @@ import (
 	"haven/config"
 )
 
-// goOnAlone is how one of two voters goes on when the other has been silent for
-// deadtime. two_node = "takeover" is Heartbeat's and keepalived's way: in a
-// partition both do, and heal.go says how that ends. With "fence" the other is
-// shot first (duel.go).
+// goOnAlone lets one of two voters continue without the other:
+//
+//	two_node  the peer                    this node
+//	takeover  is silent for deadtime      forks; in a partition both do (heal.go)
+//	takeover  has an empty store          forks, and takes the peer in
+//	takeover  was never heard             forks after initdead, if boot_alone = "takeover"
+//	fence     has an empty store          forks, and takes the peer in
+//	fence     is silent                   fences the peer first (duel.go)
+//	stop      booted with an empty store  forks, if this daemon knew the peer before
+//	stop      is silent                   waits
+//
+// Under "takeover", a node that may lack decisions acts as if it had never heard the peer.
 func (r *replica) goOnAlone() {
 	cfg := r.ruling()
 	if r.laid != nil {
@@ -20,7 +28,7 @@ func (r *replica) goOnAlone() {
 		return
 	}
 	voters := cfg.Voters()
-	if r.leaving || r.busy() || len(voters) != 2 || !slices.Contains(voters, r.node) {
+	if r.leaving || r.disk.busy() || len(voters) != 2 || !slices.Contains(voters, r.node) {
 		return
 	}
 	peer := voters[0]
@@ -28,7 +36,7 @@ func (r *replica) goOnAlone() {
 		peer = voters[1]
 	}
 	if r.log != nil && r.log.soleVoter() && !r.mustHear(peer) {
-		r.endDuel()
+		r.duel.endDuel()
 		return
 	}
 	if r.log != nil && !r.log.state.onlyVote(r.node, peer) {
@@ -38,7 +46,7 @@ func (r *replica) goOnAlone() {
 	case config.Takeover:
 		r.takeOver(peer)
 	case config.TwoNodeFence:
-		r.fenceAndGoOn(peer)
+		r.duel.fenceAndGoOn(peer)
 	case config.StopAlone:
 		// Only where this node has stayed: it may have what the peer has lost. And only
 		// a peer that has booted: what its old life runs nobody else would end.
@@ -72,7 +80,7 @@ func (r *replica) takeOver(peer string) {
 	} else if f, ok := r.hellos[peer]; ok && r.log != nil && f.hello.Empty && r.now.Longest(f.at) <= r.deadtime() {
 		// The peer has lost its store: what is stored here is all there is. Where two of
 		// three form a cluster it is only about to have one.
-		if !r.due(r.started, r.deadtime()) || r.pristine() && len(cfg.Voters()) > 2 {
+		if !r.due(r.started, r.deadtime()) || r.log.pristine() && len(cfg.Voters()) > 2 {
 			return
 		}
 	} else {
@@ -88,7 +96,7 @@ func (r *replica) takeOver(peer string) {
 	if r.log == nil {
 		if r.id.Lineage == "" {
 			r.note("warn", "alone", "", "", "%s has not been heard for initdead: this node forms the cluster alone", peer)
-			r.foundAlone()
+			r.formation.foundAlone()
 		}
 		return
 	}
@@ -101,12 +109,12 @@ func (r *replica) takeOver(peer string) {
 // mayBeAloneToo names the other of two voters while this one decides without it
 // and it may be doing the same. Two histories heal only while they know that they
 // are two (heal.go): who votes must not be changed in one of them.
-func (r *replica) mayBeAloneToo() string {
-	if !r.alone() {
+func (h *raftLog) mayBeAloneToo(self string) string {
+	if !h.alone() {
 		return ""
 	}
-	for _, peer := range r.ruling().Voters() {
-		if ns := r.log.state.node(peer); peer != r.node && ns.mayLive(ns.Boot) {
+	for _, peer := range h.state.ruling().Voters() {
+		if ns := h.state.node(peer); peer != self && ns.mayLive(ns.Boot) {
 			return peer
 		}
 	}
@@ -131,7 +139,7 @@ func (r *replica) fork(peer string, since Instant, why string, off bool) bool {
 	switch {
 	case err != nil:
 		// The peer may have acted on it: without it this would be another history.
-		r.explain("%s does not go on alone: %v", r.node, err)
+		r.obstacle.explain(r.step, "%s does not go on alone: %v", r.node, err)
 		return false
 	case s == nil:
 		return false // the end of the log makes it a cluster of another size

@@ -158,7 +158,7 @@ func (c *Core) followConfiguration() {
 		}
 		c.contacts = nodes
 	}
-	if c.replica.log == nil || c.replica.log.applied == 0 {
+	if !c.replica.log.hasState() {
 		return
 	}
 	s := c.replica.log.state
@@ -176,7 +176,7 @@ func (c *Core) followConfiguration() {
 // voter at a time, and only when they have stopped, are gone or fenced.
 func (c *coordinator) decideConfiguration() {
 	s := c.log.state
-	if p := s.Pending; p != nil && !c.pending(aboutConfig) && c.replica.mayBeAloneToo() == "" {
+	if p := s.Pending; p != nil && !c.pending(aboutConfig) && c.log.mayBeAloneToo(c.node) == "" {
 		stored, missing := 0, 0
 		voters := p.Config.Voters()
 		for _, v := range voters {
@@ -206,9 +206,7 @@ func (c *coordinator) decideConfiguration() {
 				if ns.Forgotten {
 					why = "it has been given up by order"
 				}
-				if c.replica.proposeChange(toNobody, ns.RaftID, name, why) {
-					c.proposed[aboutVoters] = proposal{c.now}
-				}
+				c.proposeVoters(toNobody, ns.RaftID, name, why)
 			}
 		case ns.Gone != nil:
 			c.decided(aboutNode(name), record{Kind: recordRemove, Node: name, Why: name + " is no longer part of the cluster"})

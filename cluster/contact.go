@@ -23,10 +23,10 @@ func (h *host) answer() {
 	if f.from == "" {
 		return
 	}
-	if !h.replica.busy() {
+	if !h.replica.disk.busy() {
 		said.firm = h.replica.log.applied // who votes is stored with it
 	}
-	a := &Answer{Term: f.term, Beat: f.beat, Deaf: f.deaf, Sent: h.now, Applied: said.firm, View: f.view, Busy: h.replica.lags(h.replica.keepalive() / 2),
+	a := &Answer{Term: f.term, Beat: f.beat, Deaf: f.deaf, Sent: h.now, Applied: said.firm, View: f.view, Busy: h.replica.disk.lags(h.replica.keepalive() / 2),
 		Ask: h.runnerAsks(), Version: h.report, Condition: h.condition()}
 	if applied := h.replica.log.applied; applied > said.firm {
 		a.Ahead = applied
@@ -41,7 +41,7 @@ func (h *host) answer() {
 // condition is how this node is, beside its groups.
 func (h *host) condition() Condition {
 	return Condition{Probed: h.probed(), Shots: h.shotResults(), Watchdog: h.dog.timeout, NoPing: h.noPing, Disk: h.replica.disk.DiskState,
-		Leaving: h.leaving, Healed: h.replica.healed, Dropped: h.replica.dropped, Former: h.replica.former}
+		Leaving: h.leaving, Healed: h.replica.heal.pending, Dropped: h.replica.heal.dropped, Former: h.replica.heal.former}
 }
 
 // echoed renews this node's right to run its groups: it holds until G after
@@ -64,7 +64,7 @@ func (h *host) echoed(m *Message) {
 
 // contacted is a confirmed contact with a coordinator at the send time sent.
 func (h *host) contacted(sent Instant, index func(Permission) (uint64, bool)) {
-	if h.replica.echoed(sent) {
+	if h.replica.follow.echoed(sent) {
 		until := sent.Add(h.replica.grace())
 		if until.Boot > h.hold.Boot {
 			h.hold = until

@@ -26,37 +26,27 @@ type coordinator struct {
 	sent          Instant // newest beat
 	peers         map[string]*peer
 
-	seen        map[string]presence // as of the newest look
-	matters     []matter            // see groups
-	listed      uint64              // the change as of which they are
-	told        []string            // the newest view, in JSON: first what is not about groups, then each of them
-	proposed    map[string]proposal // by subject: one decision about a thing at a time
-	announce    map[string]int      // beats that still ask the owner to announce
-	ready       map[string]Instant  // since when a node is in, for failback
-	failovers   map[string][]Instant
-	soft        map[string]Instant // since when a node complains of a group
-	undecided   map[string]Instant // since when a check of a node is waited for
-	rose        map[string]Instant // since when a check of a node is passed again
-	visits      map[string]Instant // since when a move that has an end is known here
-	redefined   map[string]Instant // since when a node is waited for to look whether it has what a new definition needs
-	fenced      map[string]Instant // since when a node is known to have been fenced for a group's failure
-	released    map[string]Instant // when a group was taken from an owner that ran it
-	greeted     map[string]Instant // when a group that has never run was seen first; zero: it should run by now
-	retries     map[string]*again  // groups that were down for failures alone
-	welcomed    map[string]welcome // raft ids given to nodes with empty stores in this term
-	blamed      map[string]string  // silent nodes that keep a group from starting, and which
-	failedShots map[string]Instant
-	away        map[string]Instant // since when a voter is seen to be away
-	uncounted   string             // whose vote is being taken for that
-	lost        string             // who counts as silent: only of a copy, see without
+	seen      map[string]presence // as of the newest look
+	matters   []matter            // see groups
+	listed    uint64              // the change as of which they are
+	told      []string            // the newest view, in JSON: first what is not about groups, then each of them
+	proposed  stopwatches         // by subject: one decision about a thing at a time
+	announce  map[string]int      // beats that still ask the owner to announce
+	failovers map[string][]Instant
+	retries   map[string]*again  // groups that were down for failures alone
+	welcomed  map[string]welcome // raft ids given to nodes with empty stores in this term
+	blamed    map[string]string  // silent nodes that keep a group from starting, and which
+	timers    timers
+	uncounted string // whose vote is being taken for that
+	lost      string // who counts as silent: only of a copy, see without
 }
 
 func newCoordinator(r *replica, own *host) *coordinator {
 	c := &coordinator{
 		step: r.step, leadership: r.lead, replica: r, log: r.log, own: own,
 		since: r.now, previous: r.elect.leader, next: r.now, peers: map[string]*peer{}, seen: map[string]presence{},
-		proposed: map[string]proposal{}, announce: map[string]int{}, ready: map[string]Instant{}, failovers: map[string][]Instant{},
-		soft: map[string]Instant{}, undecided: map[string]Instant{}, rose: map[string]Instant{}, visits: map[string]Instant{}, retries: map[string]*again{}, redefined: map[string]Instant{}, greeted: map[string]Instant{}, released: map[string]Instant{}, fenced: map[string]Instant{}, welcomed: map[string]welcome{}, failedShots: map[string]Instant{}, away: map[string]Instant{},
+		announce: map[string]int{}, failovers: map[string][]Instant{},
+		retries: map[string]*again{}, welcomed: map[string]welcome{},
 	}
 	if c.previous == c.node {
 		c.previous = ""
@@ -78,9 +68,6 @@ func (c *coordinator) sleptThrough(later func(Instant) Instant) {
 		p.unheard = later(p.unheard)
 	}
 }
-
-// proposal is a record on its way through the log.
-type proposal struct{ at Instant }
 
 // peer is a node as the coordinator sees it in its own term.
 type peer struct {
@@ -125,7 +112,7 @@ func (c *coordinator) beat() {
 		c.wakeIn(max(c.next.Boot-c.now.Boot, 0))
 		return
 	}
-	if c.replica.lags(c.replica.keepalive() / 2) { // raft asks nobody before it is written
+	if c.replica.disk.lags(c.replica.keepalive() / 2) { // raft asks nobody before it is written
 		c.vouch()
 	}
 	c.log.tick()
@@ -407,7 +394,7 @@ func (c *coordinator) confirm(p Permission) (uint64, bool) {
 	}
 	group := p.Start
 	g := c.log.state.Groups[group]
-	if g == nil || c.pending(aboutGroup(group)) || c.replica.frozen(g) {
+	if g == nil || c.pending(aboutGroup(group)) || c.log.state.frozen(g) {
 		return 0, false
 	}
 	if g.Unproven {
@@ -554,7 +541,7 @@ func (c *coordinator) heedPeers() {
 		if c.isSilent(node) && !p.wasSilent {
 			p.wasSilent = true
 			c.touch()
-			delete(c.ready, node)
+			delete(c.timers.ready, node)
 			if ns != nil && ns.In {
 				c.note("error", "silent", "", "", "%s is silent: unheard for %v on every link", node, c.replica.deadtime())
 			}
@@ -574,8 +561,8 @@ func (c *coordinator) pending(subject string) bool {
 // changing reports whether a change of voters is on its way. raft drops one
 // silently that comes too early in its term, so it is waited for only so long.
 func (c *coordinator) changing() bool {
-	p, ok := c.proposed[aboutVoters]
-	if ok && c.due(p.at, 2*c.replica.keepalive()) {
+	since, ok := c.proposed[aboutVoters]
+	if ok && c.due(since, 2*c.replica.keepalive()) {
 		delete(c.proposed, aboutVoters)
 		return false
 	}
@@ -592,8 +579,17 @@ func (c *coordinator) decided(subject string, r record) {
 		return // what waits for a disk would come true when it may be right no longer
 	}
 	if c.replica.propose(r) {
-		c.proposed[subject] = proposal{c.now}
+		c.proposed.set(subject, c.now)
 	}
+}
+
+// proposeVoters proposes a new role for a raft id, and reports whether raft took the proposal.
+func (c *coordinator) proposeVoters(to roleChange, id uint64, node, why string) bool {
+	ok := c.replica.proposeChange(to, id, node, why)
+	if ok {
+		c.proposed.set(aboutVoters, c.now)
+	}
+	return ok
 }
 
 // recordApplied is told of each committed record: what was on its way is there.

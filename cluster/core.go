@@ -120,7 +120,7 @@ func (c *Core) Step(ev Event, now Instant) []Effect {
 		c.host.judged(ev)
 	case FenceResult:
 		if ev.ID != 0 && ev.ID == c.replica.duel.op {
-			c.replica.duelEnded(ev)
+			c.replica.duel.duelEnded(ev)
 		} else {
 			c.host.fenced(ev)
 		}
@@ -245,7 +245,7 @@ func (c *Core) received(m *Message) {
 		r.hello(m)
 		return
 	case m.Form != nil:
-		r.form(m)
+		r.formation.form(m)
 		return
 	case m.Welcome != nil:
 		r.welcomed(m)

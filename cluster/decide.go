@@ -15,7 +15,7 @@ func (c *coordinator) decide() {
 	// Without a majority nothing can be decided, and what is put into the log all the
 	// same may be committed when it is no longer true. After its Bye a coordinator
 	// decides nothing: each new entry would be a sign of life.
-	if !c.active || c.replica.busy() || c.undecidable() != "" || c.isDeaf() || c.silenced {
+	if !c.active || c.replica.disk.busy() || c.undecidable() != "" || c.isDeaf() || c.silenced {
 		return
 	}
 	c.blamed = map[string]string{}
@@ -85,9 +85,6 @@ func (c *coordinator) settledAt(g *groupState, changed uint64, open int) uint64 
 // countedOff is told that the log takes a node for off: in the life this
 // coordinator knows it in, it has no more say.
 func (c *coordinator) countedOff(node string) {
-	if c == nil {
-		return
-	}
 	ns := c.log.state.Nodes[node]
 	if p := c.peers[node]; p != nil && ns != nil && !ns.In && (p.boot == ns.Boot || p.contact.IsZero()) {
 		p.out, p.lives = true, false
@@ -162,7 +159,7 @@ func (c *coordinator) until(g *groupState, f Failure) int64 {
 
 // decideGroup moves one group one step: release it, or grant it.
 func (c *coordinator) decideGroup(name string, g *groupState) {
-	if c.pending(aboutGroup(name)) || c.replica.frozen(g) {
+	if c.pending(aboutGroup(name)) || c.log.state.frozen(g) {
 		return
 	}
 	p := c.place(name)
@@ -182,9 +179,9 @@ func (c *coordinator) decideGroup(name string, g *groupState) {
 		return
 	}
 	release := func(why string) {
-		delete(c.released, name)
+		delete(c.timers.released, name)
 		if p := c.peers[g.Owner]; p != nil && p.report[name].State == GroupRunning {
-			c.released[name] = c.now
+			c.timers.released.set(name, c.now)
 		}
 		c.decided(aboutGroup(name), record{Kind: recordRelease, Group: name, Prev: g.Index, Why: why})
 	}
@@ -270,21 +267,21 @@ func (c *coordinator) look(name, node string) string {
 // greet notes when a group that has never run was seen first: until the nodes have looked
 // at it, it is about to start, and nobody need be told that it does not run.
 func (c *coordinator) greet(name string, g *groupState) {
-	since, known := c.greeted[name]
+	since, known := c.timers.greeted[name]
 	switch {
 	case g.Index > 0:
-		delete(c.greeted, name)
+		delete(c.timers.greeted, name)
 	case !known:
-		c.greeted[name] = c.now
+		c.timers.greeted.set(name, c.now)
 	case !since.IsZero() && c.due(since, inspection):
-		c.greeted[name] = Instant{}
+		c.timers.greeted.set(name, Instant{})
 		c.touchGroup(name)
 	}
 }
 
 // begins reports whether a group has just been configured, and has a place or waits for one.
 func (c *coordinator) begins(name string, g *groupState, p placement) bool {
-	since, known := c.greeted[name]
+	since, known := c.timers.greeted[name]
 	return g.Index == 0 && (p.Node != "" || p.Wait != "") && (!known || !since.IsZero())
 }
 
@@ -305,11 +302,7 @@ func (c *coordinator) staysAsItWas(name string, g *groupState) string {
 		case "":
 			// Each daemon has to look anew, and so has each for a further configuration.
 			key := fmt.Sprintf("%s %d %s", name, c.log.state.ConfigIndex, c.peers[node].start)
-			since, known := c.redefined[key]
-			if !known {
-				since = c.now
-				c.redefined[key] = since
-			}
+			since := c.timers.redefined.start(key, c.now)
 			if c.due(since, inspection) {
 				return "" // it cannot say: an older version
 			}
@@ -367,14 +360,10 @@ func (c *coordinator) complains(name, node string) bool {
 	key := name + " " + node
 	p := c.peers[node]
 	if p == nil || !p.report[name].Soft {
-		delete(c.soft, key)
+		delete(c.timers.soft, key)
 		return false
 	}
-	since, known := c.soft[key]
-	if !known {
-		since = c.now
-		c.soft[key] = since
-	}
+	since := c.timers.soft.start(key, c.now)
 	g := c.log.state.Groups[name]
 	if g == nil || g.Owner != node {
 		return true
@@ -399,11 +388,7 @@ const (
 // needs, for failback_delay, which doubles with each failover of the group in the last
 // hour: a flapping node must not interrupt twice a flap.
 func (c *coordinator) failbackReady(g *groupState, node string) bool {
-	since, ok := c.ready[node]
-	if !ok {
-		since = c.now
-		c.ready[node] = since
-	}
+	since := c.timers.ready.start(node, c.now)
 	if at := c.risen(g, node); at.Boot > since.Boot {
 		since = at
 	}

@@ -13,26 +13,30 @@ import (
 
 // disk is what this node knows of the disk of its store.
 type disk struct {
+	*step
 	DiskState
 	said  DiskState // by the driver
 	begun Instant   // since when the oldest write waits
 	hangs bool      // that is too long; until nothing waits any more
-	saved uint64    // newest Store that is on it
-	ahead uint64    // newest that was not waited for
+
+	stores   map[uint64]func() // callbacks that wait for a Store that is not raft's
+	storeSeq uint64            // newest Store emitted
+	saved    uint64            // newest Store that is on it
+	ahead    uint64            // newest that was not waited for
 }
 
 // hanging is how long a write may take until the disk counts as one that takes nothing.
 const hanging = 3 * time.Second
 
 // lags reports whether a write has waited for longer than that.
-func (r *replica) lags(d time.Duration) bool {
-	return r.storeSeq > r.disk.saved && r.over(r.disk.begun, d)
+func (d *disk) lags(limit time.Duration) bool {
+	return d.storeSeq > d.saved && d.over(d.begun, limit)
 }
 
 // watchDisk notices a write that is neither done nor refused.
 func (r *replica) watchDisk() {
 	d := &r.disk
-	if hangs := r.storeSeq > d.saved && (d.hangs || r.lags(hanging)); hangs != d.hangs {
+	if hangs := d.storeSeq > d.saved && (d.hangs || d.lags(hanging)); hangs != d.hangs {
 		d.hangs = hangs
 		r.diskSaid(d.said)
 	}
@@ -61,7 +65,7 @@ func (r *replica) diskSaid(d DiskState) {
 }
 
 // unsaved reports whether this node may know more than its disk.
-func (r *replica) unsaved() bool { return r.disk.Fault != "" || r.disk.saved < r.disk.ahead }
+func (d *disk) unsaved() bool { return d.Fault != "" || d.saved < d.ahead }
 
 // goOn has a follower whose disk takes nothing act on what it could not store. It takes
 // that for lost as far as its messages go: they are not sent, and raft makes them anew.
@@ -150,3 +154,21 @@ func (c *coordinator) undecidable() string {
 	}
 	return "too many nodes cannot write the cluster's log (" + strings.Join(faults, "; ") + ")"
 }
+
+// store emits a Store and gives its number.
+func (d *disk) store(s Store) uint64 {
+	if d.saved == d.storeSeq {
+		d.begun = d.now
+	}
+	d.storeSeq++
+	s.Seq = d.storeSeq
+	d.emit(s)
+	return s.Seq
+}
+
+// after runs f once the store has been written.
+func (d *disk) after(s Store, f func()) { d.stores[d.store(s)] = f }
+
+// busy reports whether a store other than raft's own is under way, or the disk is behind:
+// the log must not move meanwhile.
+func (d *disk) busy() bool { return len(d.stores) > 0 || d.unsaved() }

@@ -13,6 +13,13 @@ import (
 // majority, so this is the one decision that is not an entry of the log; what
 // makes it safe is that only the node whose shot succeeded goes on.
 type duel struct {
+	replica *replica
+	intent  Intent // as stored
+	raceProgress
+}
+
+// raceProgress is how far a fence race has come. The zero value means that there is none.
+type raceProgress struct {
 	since  Instant // the delay before the shot counts from here; zero: not yet
 	stored bool    // the intent is
 	op     uint64  // Fence under way
@@ -20,14 +27,26 @@ type duel struct {
 	reason string
 }
 
-// fenceAndGoOn shoots the peer after its silence, and goes on alone when it is
-// off. The intent is stored first: a daemon that dies between the shot and its
-// result is started again in the same boot, and repeats it. Another boot waits
-// for the peer, or for an operator: it does not know what the peer has decided
-// since.
-func (r *replica) fenceAndGoOn(peer string) {
-	d, cfg := &r.duel, r.ruling()
-	if d.op != 0 || r.log == nil || r.log.applied == 0 {
+// fenceAndGoOn fences a silent peer, and goes on alone once the peer is off. The peer's
+// silence must last for deadtime:
+//
+//	this daemon                         the silence counts from
+//	has heard the peer in this lineage  the peer's last message
+//	finds an intent of this boot        its own start: the previous daemon died while fencing
+//	has boot_alone = "fence"            its own start, but it also waits for initdead
+//	otherwise                           never: the peer may have decided more since
+//
+// Then the first matching row applies:
+//
+//	the peer                                   this node
+//	is in maintenance, or has no fence device  waits
+//	is being fenced from here for a log entry  waits for the result
+//	was fenced from here, or is out            goes on alone
+//	otherwise                                  fences it after its delay
+func (d *duel) fenceAndGoOn(peer string) {
+	r := d.replica
+	cfg := r.ruling()
+	if d.op != 0 || !r.log.hasState() {
 		return
 	}
 	if _, ever := r.kin[peer]; (!r.log.state.isVoter(r.log.id) || r.lacks()) && (ever || r.bootAlone() != config.BootFence) {
@@ -37,7 +56,7 @@ func (r *replica) fenceAndGoOn(peer string) {
 		return
 	}
 	since, ever := r.kin[peer]
-	intent := r.intent
+	intent := d.intent
 	unfinished := intent.Target == peer && intent.Boot == r.opts.Boot
 	switch {
 	case ever:
@@ -56,15 +75,21 @@ func (r *replica) fenceAndGoOn(peer string) {
 	}
 	if !r.due(since, r.deadtime()) {
 		if _, heard := r.heard[peer]; heard {
-			r.endDuel() // it answers; only a silence from the start on leaves the intent as it is
+			d.endDuel() // it answers; only a silence from the start on leaves the intent as it is
 		}
 		return
 	}
+	d.peerIsSilent(peer, since)
+}
+
+// peerIsSilent goes on alone if the peer is known to be off, and otherwise fences it.
+func (d *duel) peerIsSilent(peer string, since Instant) {
+	r := d.replica
 	ns := r.log.state.node(peer)
-	if (r.log.state.Maintenance || ns.Maintenance) && ns.mayLive(ns.Boot) || len(cfg.Devices(peer)) == 0 {
+	if (r.log.state.Maintenance || ns.Maintenance) && ns.mayLive(ns.Boot) || len(r.ruling().Devices(peer)) == 0 {
 		return
 	}
-	if sh := r.up.shotAt(peer); sh != nil && (sh.op != 0 || sh.done && sh.result.Off && !r.bootedSince(peer)) {
+	if sh := r.up.shotAt(peer); sh != nil && (sh.op != 0 || sh.done && sh.result.Off && !d.bootedSince(peer)) {
 		// This node has shot it already while there was a coordinator, perhaps the
 		// peer itself.
 		if sh.op == 0 {
@@ -72,26 +97,34 @@ func (r *replica) fenceAndGoOn(peer string) {
 		}
 		return
 	}
-	if ever && ns.Known && !ns.In && r.log.applied == r.log.last() {
+	if _, ever := r.kin[peer]; ever && ns.Known && !ns.In && r.log.applied == r.log.last() {
 		// It said goodbye, or has been fenced already: there is nobody to shoot.
 		r.fork(peer, since, fmt.Sprintf("%s is known to be off: this node goes on alone", peer), true)
 		return
 	}
+	d.fenceInTurn(peer)
+}
+
+// fenceInTurn waits for this node's delay, stores the intent, and then calls the devices.
+func (d *duel) fenceInTurn(peer string) {
+	r := d.replica
+	cfg, ns := r.ruling(), r.log.state.node(peer)
+	delay := r.log.state.duelDelay(r.node, r.opts.Boot, peer)
 	if d.since.IsZero() {
 		d.since = r.now
-		if wait := r.duelDelay(peer); wait > 0 {
-			r.note("warn", "fencing", "", "", "%s has been silent for %v: it is to be fenced in %v, unless it answers, or fences this node first", peer, r.deadtime(), wait.Round(time.Millisecond))
+		if delay > 0 {
+			r.note("warn", "fencing", "", "", "%s has been silent for %v: it is to be fenced in %v, unless it answers, or fences this node first", peer, r.deadtime(), delay.Round(time.Millisecond))
 		}
 		r.touch()
 	}
 	// Each further try keeps its place in the order, four units later.
-	if !r.due(d.since, r.duelDelay(peer)+time.Duration(d.tries)*4*r.duelUnit()) {
+	if !r.due(d.since, delay+time.Duration(d.tries)*4*duelUnit(r.conf())) {
 		return
 	}
 	if !d.stored {
 		// The life that was heard last: the log may know an earlier one only.
 		it := Intent{Target: peer, TargetBoot: cmp.Or(r.newest[peer].boot, ns.Boot), Boot: r.opts.Boot}
-		r.intend(it, func() { r.duel.stored = true })
+		d.intend(it, func() { d.stored = true })
 		return
 	}
 	r.opSeq++
@@ -103,9 +136,9 @@ func (r *replica) fenceAndGoOn(peer string) {
 }
 
 // intend stores what shot this node is about to fire; the zero value: none.
-func (r *replica) intend(it Intent, then func()) {
-	r.after(Store{Intent: &it}, func() {
-		r.intent = it
+func (d *duel) intend(it Intent, then func()) {
+	d.replica.disk.after(Store{Intent: &it}, func() {
+		d.intent = it
 		then()
 	})
 }
@@ -124,12 +157,13 @@ func (r *replica) mustHear(peer string) bool {
 		return false // it follows this node's log
 	}
 	f, heard := r.hellos[peer]
-	rival := heard && f.hello.Alone && f.lineage != r.id.Lineage && r.now.Longest(f.at) <= r.deadtime()
+	heard = heard && r.now.Longest(f.at) <= r.deadtime()
+	rival := heard && f.hello.Alone && f.lineage != r.id.Lineage
 	if !r.id.Outdone && (r.livesOn() || !rival && !(cfg.TwoFence() && cfg.BootAlone == config.BootFence)) {
 		return false
 	}
 	switch {
-	case !heard || r.now.Longest(f.at) > r.deadtime():
+	case !heard:
 		return true
 	case f.lineage == "":
 		return false // it has nothing
@@ -146,40 +180,40 @@ func (r *replica) mustHear(peer string) bool {
 // less, c is 1 for the node that is not the first in [nodes]. One side has 0 or
 // 2, the other 1 or 3: they are never equal, and differ by at least one
 // fence_delay, in which the faster shot is over.
-func (r *replica) duelDelay(peer string) time.Duration {
-	unit := r.duelUnit()
+func (s *state) duelDelay(self, boot, peer string) time.Duration {
+	unit := duelUnit(&s.Config)
 	mine, theirs := 0, 0
-	for _, g := range r.log.state.Groups {
+	for _, g := range s.Groups {
 		switch g.Owner {
-		case r.node:
+		case self:
 			mine++
 		case peer:
 			theirs++
 		}
 	}
 	factor := time.Duration(0)
-	if sh := r.log.state.node(r.node).Shot; sh != nil && sh.Boot == r.opts.Boot {
+	if sh := s.node(self).Shot; sh != nil && sh.Boot == boot {
 		factor = 4 // it is to be shot itself
 	}
 	if mine < theirs {
 		factor += 2
 	}
-	if r.conf().Rank(r.node) > r.conf().Rank(peer) {
+	if s.Config.Rank(self) > s.Config.Rank(peer) {
 		factor++
 	}
 	return factor * unit
 }
 
 // duelUnit is the same on both nodes: it comes from the configuration alone.
-func (r *replica) duelUnit() time.Duration {
-	return max(r.conf().FenceDelay, r.deadtime())
+func duelUnit(cfg *config.Cluster) time.Duration {
+	return max(cfg.FenceDelay, cfg.Deadtime)
 }
 
-func (r *replica) duelEnded(ev FenceResult) {
-	d := &r.duel
+func (d *duel) duelEnded(ev FenceResult) {
+	r := d.replica
 	d.op = 0
 	r.touch()
-	peer := r.intent.Target
+	peer := d.intent.Target
 	if r.log == nil || r.log.soleVoter() && !r.mustHear(peer) || peer == "" {
 		return
 	}
@@ -189,8 +223,8 @@ func (r *replica) duelEnded(ev FenceResult) {
 		r.note("error", "fencing", "", "", "fencing of %s failed: %s; what runs here runs on, nothing else starts (if you have made sure that %s is off: `haven node confirm-fenced %s`)", peer, ev.Reason, peer, peer)
 		return
 	}
-	if r.bootedSince(peer) {
-		r.endDuel()
+	if d.bootedSince(peer) {
+		d.endDuel()
 		return
 	}
 	if !r.whole() && r.bootAlone() != config.BootFence {
@@ -201,35 +235,35 @@ func (r *replica) duelEnded(ev FenceResult) {
 
 // bootedSince reports whether the peer has been heard in another life than the one
 // that this node's shot was meant for: it is not off for that.
-func (r *replica) bootedSince(peer string) bool {
-	meant, heard := r.intent.TargetBoot, r.newest[peer].boot
+func (d *duel) bootedSince(peer string) bool {
+	meant, heard := d.intent.TargetBoot, d.replica.newest[peer].boot
 	return meant != "" && heard != "" && heard != meant
 }
 
 // endDuel forgets the shot: the peer answers, or is off.
-func (r *replica) endDuel() {
-	d := &r.duel
-	if d.op != 0 || r.busy() {
+func (d *duel) endDuel() {
+	r := d.replica
+	if d.op != 0 || r.disk.busy() {
 		return
 	}
-	if *d != (duel{}) {
-		*d = duel{}
+	if d.raceProgress != (raceProgress{}) {
+		d.raceProgress = raceProgress{}
 		r.touch()
 	}
-	if r.up.shotAt(r.intent.Target) != nil {
+	if r.up.shotAt(d.intent.Target) != nil {
 		return // a shot of the log needs it as well, until its result is in there
 	}
-	if r.intent != (Intent{}) {
-		r.intend(Intent{}, func() {})
+	if d.intent != (Intent{}) {
+		d.intend(Intent{}, func() {})
 	}
 }
 
 // retiring reports whether this node stays alone of two: the other is no longer
 // configured, and has died before its vote was taken.
-func (r *replica) retiring(peer string) bool {
-	s, voters := r.log.state, r.conf().Voters()
+func (h *raftLog) retiring(self, peer string) bool {
+	s, voters := h.state, h.state.Config.Voters()
 	ns := s.Nodes[peer]
-	return r.log.applied > 0 && len(voters) == 1 && voters[0] == r.node && len(s.Voters) == 2 && s.isVoter(r.log.id) && ns != nil && ns.Gone != nil && s.isVoter(ns.RaftID)
+	return h.applied > 0 && len(voters) == 1 && voters[0] == self && len(s.Voters) == 2 && s.isVoter(h.id) && ns != nil && ns.Gone != nil && s.isVoter(ns.RaftID)
 }
 
 // livesOn reports whether this node has been in since its machine has booted: only

@@ -19,17 +19,10 @@ type election struct {
 	since    Instant // begin of a real candidacy
 	start    Instant // of the daemon: it does not know what the one before has promised
 
-	complete bool            // this node has had everything the coordinator had, in this daemon
-	fresh    bool            // the lineage began in this daemon: no earlier one can have promised anything in it
-	forked   bool            // this daemon has gone on alone itself
-	helloed  Instant         // newest round of Hellos
-	formed   map[string]bool // voters that have stored the first state
-	why      string          // why there is no cluster yet, as of
-	whyAt    Instant
-	told     map[string]bool // reasons that are in the log
+	complete bool // this node has had everything the coordinator had, in this daemon
+	fresh    bool // the lineage began in this daemon: no earlier one can have promised anything in it
+	forked   bool // this daemon has gone on alone itself
 }
-
-func (e *election) reset(now Instant) { *e = election{heard: now, start: now} }
 
 // restart begins a new silence after a pause.
 func (e *election) restart(now Instant) { e.heard = now }
@@ -42,7 +35,7 @@ func (e *election) restart(now Instant) { e.heard = now }
 // Where only two nodes vote the promise is needless: an election needs both, and
 // neither votes while it leads.
 func (r *replica) mayVote() bool {
-	if r.unsaved() {
+	if r.disk.unsaved() {
 		return false // nor could it remember for whom
 	}
 	if len(r.conf().Voters()) == 2 && len(r.log.state.Voters) == 2 {
@@ -79,7 +72,7 @@ func (r *replica) stepRaft(m *Message, late bool) {
 			r.elect.heard, r.elect.leader = r.now, m.From
 		}
 	}
-	if r.unsaved() {
+	if r.disk.unsaved() {
 		r.log.skipCommitted(in)
 	}
 	if r.log.contradicts(in) {
@@ -92,53 +85,71 @@ func (r *replica) stepRaft(m *Message, late bool) {
 	}
 }
 
-// elections forgets a silent leader and campaigns in the order of ranks.
+// elections does this node's part in electing a coordinator. The first matching row
+// applies; docs/design.md defines D, k and p.
+//
+//	this node                       does
+//	has won                         becomes coordinator
+//	has no vote, or raft is saving  never campaigns; forgets a leader that is silent for D − k
+//	is the only voter               elects itself, unless its peer may be deciding too
+//	is no longer configured         leaves the election to the others for 3 D
+//	is a candidate                  gives the election time to finish
+//	lacks a known decision          forgets the leader after D − k, and does not campaign
+//	otherwise                       forgets it too, and campaigns after D + rank × p/4
 func (r *replica) elections() {
 	h := r.log
 	if h != nil && r.lead != nil && !h.isLeader() {
 		r.deposed()
 	}
-	if h == nil || r.busy() {
+	if h == nil || r.disk.busy() {
 		return
 	}
-	if h.isLeader() {
+	switch {
+	case h.isLeader():
 		if r.lead == nil {
 			r.lead = &leadership{term: h.term(), led: r.now, met: map[string]int64{}}
 			r.up.won()
 		}
-		return
-	}
-	if !h.state.isVoter(h.id) || h.ready != nil {
-		// It may be a voter already and not know it: its raft would go on refusing
-		// its vote for the sake of a leader that is silent.
+	case !h.state.isVoter(h.id) || h.ready != nil:
+		// This node may be a voter without knowing it yet, and raft refuses to vote while
+		// it believes in a leader.
 		if h.ready == nil && h.follows() && r.due(r.elect.heard, r.deadtime()-r.keepalive()) {
 			h.forgetLeader()
 		}
-		return
-	}
-	if ns := h.state.Nodes[r.node]; ns != nil && ns.Gone != nil && !h.soleVoter() && !r.due(r.elect.heard, 3*r.deadtime()) {
-		return // it is no longer configured: the others decide, if they can without what only this node has
-	}
-	if h.soleVoter() {
-		for _, peer := range r.ruling().Voters() {
-			if peer != r.node && r.mustHear(peer) {
-				return
-			}
-		}
-		// A sole voter that comes up listens first: while it was away its peer may
-		// have gone on alone too, and then two would start the same groups.
-		if len(r.ruling().Voters()) == 2 && !r.elect.forked && !r.due(r.elect.start, r.deadtime()) {
+	case h.soleVoter():
+		r.campaignAlone()
+	default:
+		if ns := h.state.Nodes[r.node]; ns != nil && ns.Gone != nil && !r.due(r.elect.heard, 3*r.deadtime()) {
 			return
 		}
-		// A coordinator that gave its vote up may still echo on the strength of this
-		// node's answer, until its Bye.
-		if !r.elect.answered.IsZero() && !r.due(r.elect.answered, r.deadtime()-r.keepalive()) {
+		r.campaignByRank()
+	}
+}
+
+// campaignAlone elects the only voter, unless its peer may be deciding too.
+func (r *replica) campaignAlone() {
+	for _, peer := range r.ruling().Voters() {
+		if peer != r.node && r.mustHear(peer) {
 			return
 		}
-		h.campaign()
-		r.pump()
+	}
+	// A sole voter that comes up listens first: while it was away its peer may
+	// have gone on alone too, and then two would start the same groups.
+	if len(r.ruling().Voters()) == 2 && !r.elect.forked && !r.due(r.elect.start, r.deadtime()) {
 		return
 	}
+	// A coordinator that gave its vote up may still echo on the strength of this
+	// node's answer, until its Bye.
+	if !r.elect.answered.IsZero() && !r.due(r.elect.answered, r.deadtime()-r.keepalive()) {
+		return
+	}
+	r.log.campaign()
+	r.pump()
+}
+
+// campaignByRank forgets a silent leader, and asks for votes when it is this node's turn.
+func (r *replica) campaignByRank() {
+	h := r.log
 	e := &r.elect
 	k := r.keepalive()
 	pace := config.Pace(r.conf())
@@ -155,10 +166,8 @@ func (r *replica) elections() {
 		if !r.due(e.since, pace+r.slack()/4+rank*pace/2) {
 			return
 		}
-		e.since = Instant{}
-	} else {
-		e.since = Instant{}
 	}
+	e.since = Instant{}
 	if !r.due(e.heard, r.deadtime()-k) {
 		return
 	}

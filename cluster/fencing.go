@@ -137,14 +137,13 @@ const amnesty = time.Hour
 // decideAmnesty forgets such a node after that time.
 func (c *coordinator) decideAmnesty(name string, g *groupState) {
 	if g.Fenced == "" {
-		delete(c.fenced, name)
+		delete(c.timers.fenced, name)
 		return
 	}
-	since, known := c.fenced[name]
-	if !known || len(g.Blocks) > 0 {
-		since = c.now
-		c.fenced[name] = since
+	if len(g.Blocks) > 0 {
+		c.timers.fenced.set(name, c.now)
 	}
+	since := c.timers.fenced.start(name, c.now)
 	if !c.due(since, amnesty) {
 		return
 	}
@@ -304,7 +303,7 @@ func (c *coordinator) decideFencing(node string) {
 			return // it is at it
 		}
 	}
-	if sh.Tries > 0 && !c.due(c.failedShot(node, sh, c.now), fencePause) {
+	if sh.Tries > 0 && !c.due(c.timers.failedShots.start(fmt.Sprintf("%s %d %d", node, sh.Index, sh.Tries), c.now), fencePause) {
 		return
 	}
 	executor := c.executor(node, sh.Tries)
@@ -350,16 +349,6 @@ func shotIndex(ns *nodeState) uint64 {
 
 // shootable reports whether a device is something to be called.
 func shootable(d config.FenceDevice) bool { return d.Agent != config.FenceWatchdog }
-
-// failedShot is when this coordinator first saw that a try had failed.
-func (l *coordinator) failedShot(node string, sh *shot, now Instant) Instant {
-	key := fmt.Sprintf("%s %d %d", node, sh.Index, sh.Tries)
-	if at, ok := l.failedShots[key]; ok {
-		return at
-	}
-	l.failedShots[key] = now
-	return now
-}
 
 // wantsShot says why a node has to be fenced; empty: it need not.
 func (c *coordinator) wantsShot(node string) (why string, live bool) {
@@ -411,7 +400,7 @@ func (c *coordinator) stillWanted(node string, sh *shot) bool {
 		return true
 	}
 	for name, g := range c.log.state.Groups {
-		if !c.replica.frozen(g) && g.Wanted && c.required(g) == config.RequiresFencing && slices.Contains(c.mightRun(name, g), node) {
+		if !c.log.state.frozen(g) && g.Wanted && c.required(g) == config.RequiresFencing && slices.Contains(c.mightRun(name, g), node) {
 			return true
 		}
 	}

@@ -31,7 +31,7 @@ func (r *replica) beaten(m *Message, late bool) bool {
 		// log at least that far: anything else was said before.
 		old := b.Term < f.term || b.Term == f.term && b.Sent.Boot < f.beat.Boot || b.Applied < r.log.applied ||
 			b.RaftID == 0 && m.Count < r.newest[m.From].count
-		if (b.RaftID > r.log.id || b.RaftID == 0) && !old && !r.busy() {
+		if (b.RaftID > r.log.id || b.RaftID == 0) && !old && !r.disk.busy() {
 			r.expelled(m.From)
 		}
 		return false
@@ -79,11 +79,11 @@ func (r *replica) caughtUp() {
 }
 
 // echoed takes an own send time that has come back, and reports whether it is news.
-func (r *replica) echoed(sent Instant) bool {
-	if sent.Boot <= r.follow.contact.Boot {
+func (f *following) echoed(sent Instant) bool {
+	if sent.Boot <= f.contact.Boot {
 		return false
 	}
-	r.follow.contact = sent
+	f.contact = sent
 	return true
 }
 

@@ -29,12 +29,12 @@ func (r *replica) sayHello() {
 	if r.log == nil && r.id.Lineage != "" {
 		return // a first state is being stored: what that comes from can be said only then
 	}
-	if !r.elect.helloed.IsZero() && !r.due(r.elect.helloed, r.keepalive()/2) {
+	if !r.helloed.IsZero() && !r.due(r.helloed, r.keepalive()/2) {
 		return
 	}
-	r.elect.helloed = r.now
-	if r.id.Lineage == "" && len(r.file.Voters()) == 1 && !r.busy() && !r.leaving {
-		r.found() // nobody's Hello has to be waited for
+	r.helloed = r.now
+	if r.id.Lineage == "" && len(r.file.Voters()) == 1 && !r.disk.busy() && !r.leaving {
+		r.formation.found() // nobody's Hello has to be waited for
 	}
 	for _, n := range r.others() {
 		r.greet(n)
@@ -64,10 +64,10 @@ func (r *replica) greet(node string) {
 	if f, ok := r.hellos[node]; ok && f.lineage != r.id.Lineage && f.lineage != "" && r.log != nil {
 		h.Heir = slices.Contains(r.log.state.Past, f.lineage)
 		if r.active() {
-			h.Meet, h.MeetStart, h.Led = f.lineage, f.start, r.ledAtMeeting(f.lineage)
+			h.Meet, h.MeetStart, h.Led = f.lineage, f.start, r.lead.ledAtMeeting(f.lineage, r.now)
 		}
 	}
-	h.Outlived = r.outlived(r.hellos[node].lineage)
+	h.Outlived = r.log.outlived(r.hellos[node].lineage)
 	r.send(node, Message{Hello: h})
 }
 
@@ -96,23 +96,23 @@ func (r *replica) hello(m *Message) {
 	}
 	old, known := r.hellos[m.From]
 	r.hellos[m.From] = foreign{hello: *h, lineage: m.Lineage, parent: m.Parent, boot: m.Boot, start: m.Start, at: r.now}
-	if r.busy() || r.leaving {
+	if r.disk.busy() || r.leaving {
 		return
 	}
 	r.introduce(m.From)
 	switch {
 	case r.id.Lineage == "" && m.Lineage == "":
 		if h.Digest != r.digest {
-			r.explain("the configuration of %s differs from the one here, and a cluster is formed only with the same one: compare the files, and run `haven configure reload` on both", m.From)
+			r.obstacle.explain(r.step, "the configuration of %s differs from the one here, and a cluster is formed only with the same one: compare the files, and run `haven configure reload` on both", m.From)
 			return
 		}
-		r.found()
+		r.formation.found()
 	case r.id.Lineage == "":
 		if !known || old.lineage != m.Lineage {
 			r.greet(m.From)
 		}
 	case m.Lineage == "":
-		r.refound()
+		r.formation.refound()
 		r.stale = true // it is taken in: decide.go
 	case r.log != nil && h.Outlived == r.id.Lineage:
 		r.surrender(m.From)
@@ -123,12 +123,21 @@ func (r *replica) hello(m *Message) {
 	}
 }
 
+// formation creates the first log of a cluster. The first voter makes the first state and
+// sends it to the others in a Form. When all have stored it, it calls an election.
+type formation struct {
+	replica   *replica
+	confirmed map[string]bool // nodes that an operator has confirmed to be off
+	stored    map[string]bool // voters that have stored the first state
+}
+
 // found starts a new cluster: every voter is there, has nothing stored and has
 // read the same configuration, and this node is the first of them. A node with
 // an empty store never forms a cluster without the others: what it has
 // forgotten, they may remember.
-func (r *replica) found() {
-	voters := r.formers()
+func (fm *formation) found() {
+	r := fm.replica
+	voters := fm.formers()
 	if len(voters) == 0 || voters[0] != r.node || r.laid != nil {
 		return
 	}
@@ -143,18 +152,19 @@ func (r *replica) found() {
 		}
 		delay = max(delay, f.hello.StoreDelay)
 	}
-	r.create(delay)
+	fm.create(delay)
 }
 
 // formers are the voters that have to be there for a first cluster: all of them
 // but those of which an operator has said that they are off.
-func (r *replica) formers() []string {
-	return slices.DeleteFunc(r.file.Voters(), func(n string) bool { return r.confirmed[n] })
+func (fm *formation) formers() []string {
+	return slices.DeleteFunc(fm.replica.file.Voters(), func(n string) bool { return fm.confirmed[n] })
 }
 
 // foundAlone starts a cluster of one of two nodes whose peer never turned up:
 // only under boot_alone = "takeover".
-func (r *replica) foundAlone() {
+func (fm *formation) foundAlone() {
+	r := fm.replica
 	s := newState(r.file, r.digest, hex.EncodeToString(r.opts.Random(16)))
 	me := s.Nodes[r.node].RaftID
 	for name, n := range s.Nodes {
@@ -173,19 +183,20 @@ func (r *replica) foundAlone() {
 	r.begin(s, me, 1, 1, nil)
 }
 
-func (r *replica) create(delay int64) {
+func (fm *formation) create(delay int64) {
+	r := fm.replica
 	s := newState(r.file, r.digest, hex.EncodeToString(r.opts.Random(16)))
-	for n := range r.confirmed { // it joins as a learner when it comes
+	for n := range fm.confirmed { // it joins as a learner when it comes
 		s.Voters = slices.DeleteFunc(s.Voters, func(id uint64) bool { return id == s.node(n).RaftID })
 		s.node(n).RaftID, s.node(n).Known = 0, true
 	}
 	for _, n := range r.file.Voters() {
-		if r.confirmed[n] {
+		if fm.confirmed[n] {
 			s.presumeNewest(1, n) // that it is off does not say that it has nothing newer
 		}
 	}
 	s.StoreDelay = time.Duration(delay)
-	r.begin(s, s.Nodes[r.node].RaftID, 1, 1, r.sendForms)
+	r.begin(s, s.Nodes[r.node].RaftID, 1, 1, fm.sendForms)
 }
 
 // begin stores a first or forked state, opens the log on it, and then goes on.
@@ -200,7 +211,7 @@ func (r *replica) begin(s *state, id, index, term uint64, then func()) {
 	r.unfollow()
 	r.elect.fresh = true
 	first := firstStored(r.id, s, index, term)
-	r.after(Store{Reset: true, Identity: &first.Identity, Snapshot: first.Snapshot, HardState: first.HardState}, func() {
+	r.disk.after(Store{Reset: true, Identity: &first.Identity, Snapshot: first.Snapshot, HardState: first.HardState}, func() {
 		r.openLog(&first)
 		r.elect.tried = Instant{}
 		if r.log == nil {
@@ -229,13 +240,13 @@ func (r *replica) openLog(st *Stored) {
 
 // pristine reports whether nothing has been decided in this lineage yet as far
 // as this node knows.
-func (r *replica) pristine() bool { return r.log != nil && r.log.last() == 1 && r.log.snapped == 1 }
+func (h *raftLog) pristine() bool { return h != nil && h.last() == 1 && h.snapped == 1 }
 
 // undecided reports whether nothing can have been decided in this lineage: this node
 // and those it has heard of it have just its first state, and no coordinator. That is
 // what is left of a first formation which others have gone on without since.
 func (r *replica) undecided() bool {
-	if !r.pristine() || r.active() || r.follow.from != "" {
+	if !r.log.pristine() || r.active() || r.follow.from != "" {
 		return false
 	}
 	for _, f := range r.hellos {
@@ -247,12 +258,13 @@ func (r *replica) undecided() bool {
 }
 
 // sendForms hands the first state to every voter.
-func (r *replica) sendForms() {
+func (fm *formation) sendForms() {
+	r := fm.replica
 	first := r.log.newestSnapshot()
 	if first == nil {
 		return
 	}
-	for _, v := range r.formers() {
+	for _, v := range fm.formers() {
 		if v != r.node {
 			r.send(v, Message{Form: &Form{Lineage: r.id.Lineage, Digest: r.digest, Initial: first}})
 		}
@@ -262,11 +274,12 @@ func (r *replica) sendForms() {
 // refound sends the first state again to a voter that has not stored it, while
 // nobody can have decided anything: every voter is heard, and each has either
 // nothing or just the first state.
-func (r *replica) refound() {
-	if !r.pristine() || r.lead != nil || len(r.log.state.Voters) < 2 {
+func (fm *formation) refound() {
+	r := fm.replica
+	if !r.log.pristine() || r.lead != nil || len(r.log.state.Voters) < 2 {
 		return
 	}
-	for _, v := range r.formers() {
+	for _, v := range fm.formers() {
 		if v == r.node {
 			continue
 		}
@@ -275,16 +288,17 @@ func (r *replica) refound() {
 			return
 		}
 	}
-	r.sendForms()
+	fm.sendForms()
 }
 
 // form stores the first state that the first voter hands out.
-func (r *replica) form(m *Message) {
+func (fm *formation) form(m *Message) {
+	r := fm.replica
 	f := m.Form
 	if f.Stored {
 		delete(r.hellos, m.From) // its Hello without a store is history
-		if f.Lineage == r.id.Lineage && r.log != nil && r.lead == nil && r.pristine() {
-			r.formed(m.From)
+		if f.Lineage == r.id.Lineage && r.log != nil && r.lead == nil && r.log.pristine() {
+			fm.formed(m.From)
 		}
 		return
 	}
@@ -292,7 +306,7 @@ func (r *replica) form(m *Message) {
 		r.send(m.From, Message{Form: &Form{Lineage: f.Lineage, Stored: true}})
 		return
 	}
-	if r.id.Lineage != "" || r.busy() || r.laid != nil || f.Digest != r.digest {
+	if r.id.Lineage != "" || r.disk.busy() || r.laid != nil || f.Digest != r.digest {
 		return
 	}
 	s, err := readFirst(f.Initial)
@@ -307,14 +321,11 @@ func (r *replica) form(m *Message) {
 
 // formed is told that a voter has the first state. When all have, this node
 // need not wait for anybody's silence to call the first election.
-func (r *replica) formed(node string) {
-	e := &r.elect
-	if e.formed == nil {
-		e.formed = map[string]bool{}
-	}
-	e.formed[node] = true
-	for _, v := range r.formers() {
-		if v != r.node && !e.formed[v] {
+func (fm *formation) formed(node string) {
+	r := fm.replica
+	fm.stored[node] = true
+	for _, v := range fm.formers() {
+		if v != r.node && !fm.stored[v] {
 			return
 		}
 	}
@@ -326,7 +337,7 @@ func (r *replica) formed(node string) {
 // welcomed makes this node a follower of the lineage that took it in.
 func (r *replica) welcomed(m *Message) {
 	w := m.Welcome
-	if r.id.Lineage != "" || r.busy() || w.Boot != r.opts.Boot || w.Start != r.opts.Start || m.Lineage == "" {
+	if r.id.Lineage != "" || r.disk.busy() || w.Boot != r.opts.Boot || w.Start != r.opts.Start || m.Lineage == "" {
 		return
 	}
 	r.id = Identity{Format: StoreFormat, Node: r.node, Lineage: m.Lineage, Parent: m.Parent, RaftID: w.RaftID}
@@ -334,20 +345,26 @@ func (r *replica) welcomed(m *Message) {
 	r.openLog(&Stored{Identity: r.id})
 }
 
+// obstacle is the reason why this node has no cluster.
+type obstacle struct {
+	why    string          // the newest reason
+	at     Instant         // when it last applied
+	logged map[string]bool // reasons that were logged
+}
+
 // explain says why there is no cluster yet: in the status the newest reason, in the log
 // each one once, since two nodes may give different ones by turns.
-func (r *replica) explain(format string, a ...any) {
-	e := &r.elect
-	before := e.why
-	e.why, e.whyAt = fmt.Sprintf(format, a...), r.now
-	if e.why != before {
-		r.touch()
+func (o *obstacle) explain(s *step, format string, a ...any) {
+	before := o.why
+	o.why, o.at = fmt.Sprintf(format, a...), s.now
+	if o.why != before {
+		s.touch()
 	}
-	if !e.told[e.why] {
-		if e.told == nil {
-			e.told = map[string]bool{}
+	if !o.logged[o.why] {
+		if o.logged == nil {
+			o.logged = map[string]bool{}
 		}
-		e.told[e.why] = true
-		r.note("warn", "waiting", "", "", "%s", e.why)
+		o.logged[o.why] = true
+		s.note("warn", "waiting", "", "", "%s", o.why)
 	}
 }

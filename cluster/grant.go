@@ -66,7 +66,7 @@ const handover = 10 * time.Second
 // hadJustNow reports whether this cluster had the group until a moment ago. Else a
 // machine that is no node may have its address.
 func (c *coordinator) hadJustNow(name string, g *groupState) bool {
-	at := c.released[name]
+	at := c.timers.released[name]
 	return g.Owner == "" && !at.IsZero() && c.now.Longest(at) < handover
 }
 
@@ -129,7 +129,7 @@ func (c *coordinator) notElsewhere(name string, g *groupState, node string, requ
 			return p.Probed && r.State == GroupStopped && r.Index >= g.Index && node != g.Owner, true
 		}
 	}
-	if ns := c.log.state.Nodes[node]; !c.isSilent(node) || c.replica.frozen(g) || ns != nil && (ns.Maintenance || ns.Thaw > 0) {
+	if ns := c.log.state.Nodes[node]; !c.isSilent(node) || c.log.state.frozen(g) || ns != nil && (ns.Maintenance || ns.Thaw > 0) {
 		return false, false // silence never counts for what is in maintenance
 	}
 	switch requires {

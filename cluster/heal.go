@@ -5,89 +5,110 @@ import (
 	"time"
 )
 
-// meet is the meeting of two lineages.
+// verdict is what a node does about a Hello from another lineage.
+type verdict int
+
+const (
+	meetIgnore  verdict = iota
+	meetAnswer          // keep this history, and send a Hello so that the other node can judge
+	meetYield           // give this history up
+	meetConcede         // answer first, because the winner needs this side's figures; then yield
+	meetApart           // leave it to an operator
+)
+
+// meet handles a Hello from another lineage. Both sides apply the same table to the same
+// figures, so they agree on the winner. The first matching row applies:
 //
-// A node that cannot decide alone gives way to an active coordinator at once.
-// Between two active coordinators one frozen pair decides: how long each has
-// been coordinator since the fork, and its rank. Both see the same pair, so
-// both judge the same. The loser saves its log aside, empties its store and
-// joins as a learner; nobody stops anything before the winner's order, which
-// is the record that takes the loser in (decide.go, adoptions).
+//	the other node                    this node                          verdict
+//	has a history that was given up   any                                answer
+//	is no coordinator                 is coordinator                     answer
+//	is no coordinator, is an heir     has lost its coordinator           yield
+//	is no coordinator                 any                                ignore
+//	has not met this daemon yet       any                                answer
+//	is a sibling, and alone           is one of many                     answer
+//	is no heir                        is one of many, with no decisions  concede
+//	is no heir                        is one of many                     stay apart
+//	any                               follows a coordinator              ignore
+//	any                               is no coordinator                  yield
+//	any                               is coordinator                     see losesTo
+//
+// An heir's history was forked from this node's; a sibling's has the same origin. "One of
+// many" means that three or more voters are configured and at least two still vote.
+//
+// The loser sets its log aside and joins as a learner. No group is stopped before the
+// winner commits the record that takes the loser in (see adoptions).
 func (r *replica) meet(m *Message) {
+	v := meetIgnore
+	switch h := m.Hello; {
+	case r.log.outlived(m.Lineage) != "", !h.Lead && r.active():
+		v = meetAnswer
+	case r.log == nil:
+	case h.Lead:
+		if !r.active() && r.log.soleVoter() {
+			r.setOutdone(true)
+		}
+		v = r.judgeCoordinator(m)
+	case h.Heir && !r.keepsTo(h):
+		v = meetYield // this store predates the fork, so neither node can use the other's vote
+	}
+	switch v {
+	case meetAnswer:
+		r.greet(m.From)
+	case meetYield:
+		r.surrender(m.From)
+	case meetConcede:
+		r.greet(m.From)
+		r.surrender(m.From)
+	case meetApart:
+		r.obstacle.explain(r.step, "%s belongs to another cluster's history, and the two are kept apart: empty the state directory of the node whose history is not wanted, to let it join the other", m.From)
+	}
+}
+
+// judgeCoordinator is the part of meet's table in which the other node is a coordinator.
+func (r *replica) judgeCoordinator(m *Message) verdict {
 	h := m.Hello
-	if r.outlived(m.Lineage) != "" {
-		r.greet(m.From) // its store is an old one: it gives way
-		return
+	ofMany := len(r.conf().Voters()) > 2 && len(r.log.state.Voters) > 1 && !h.Heir
+	switch {
+	case h.Meet != r.id.Lineage || h.MeetStart != r.opts.Start:
+		return meetAnswer
+	case ofMany && h.Alone && r.sibling(m):
+		return meetAnswer // it forked when there were two voters, and will yield
+	case ofMany && r.undecided():
+		return meetConcede
+	case ofMany:
+		return meetApart // three voters never fork, so that is another cluster
+	case !r.active() && r.follow.from != "" && r.keepsTo(h):
+		return meetIgnore // the two coordinators will meet
+	case !r.active():
+		return meetYield
+	case r.losesTo(m):
+		return meetConcede
 	}
-	if !h.Lead {
-		switch {
-		case r.active():
-			r.greet(m.From) // so that it learns who decides here
-		case h.Heir && r.log != nil && !r.keepsTo(h):
-			// This store is from before the other's history began: neither can elect
-			// anybody with the other's vote.
-			r.surrender(m.From)
-		}
-		return
+	return meetAnswer
+}
+
+// losesTo reports whether this coordinator yields to that of another lineage. The first
+// difference decides. The winner is:
+//
+//  1. a sibling with several voters, over a sole voter: it has taken in other nodes since
+//     the fork, and has a majority;
+//  2. the node that went on alone: the other cannot commit anything without it;
+//  3. the history with more forks: between two forks, two nodes confirmed its decisions;
+//  4. the node that had been coordinator for longer when they first met;
+//  5. the node that comes first in [nodes].
+func (r *replica) losesTo(m *Message) bool {
+	h, alone := m.Hello, r.log.soleVoter()
+	if alone && h.Voters > 1 && r.sibling(m) {
+		return true
 	}
-	if r.log == nil {
-		return
+	if alone != h.Alone {
+		return !alone
 	}
-	if !r.active() && r.log.soleVoter() {
-		r.setOutdone(true)
-	}
-	if h.Meet != r.id.Lineage || h.MeetStart != r.opts.Start {
-		r.greet(m.From) // what it says is about an earlier life of this node, or about none
-		return
-	}
-	if len(r.conf().Voters()) > 2 && len(r.log.state.Voters) > 1 && !h.Heir {
-		if h.Alone && r.sibling(m) {
-			r.greet(m.From) // it went on alone when there were two, and gives way
-			return
-		}
-		if r.undecided() {
-			r.greet(m.From)
-			r.surrender(m.From)
-			return
-		}
-		// Three votes and more never fork: this is a node of another making.
-		r.explain("%s belongs to another cluster's history, and the two are kept apart: empty the state directory of the node whose history is not wanted, to let it join the other", m.From)
-		return
-	}
-	if !r.active() {
-		if r.follow.from != "" && r.keepsTo(h) {
-			return // there is a coordinator here: it will meet the other
-		}
-		r.surrender(m.From)
-		return
-	}
-	if r.log.soleVoter() && h.Voters > 1 && r.sibling(m) {
-		// The other one of two has gone on alone too, and has taken others in since
-		// an operator said that this node was off: there is a majority there.
-		r.greet(m.From)
-		r.surrender(m.From)
-		return
-	}
-	if alone := r.log.soleVoter(); alone != h.Alone {
-		// Who has not gone on alone can commit nothing without the other, who has.
-		r.greet(m.From)
-		if !alone {
-			r.surrender(m.From)
-		}
-		return
-	}
-	mine, theirs := r.ledAtMeeting(m.Lineage), h.Led
+	mine, theirs := r.lead.ledAtMeeting(m.Lineage, r.now), h.Led
 	if forks := r.log.state.Forks; forks > 0 && h.Forks > 0 && forks != h.Forks {
-		// Between two forks there were two that decided: what they have confirmed counts more
-		// than what one has decided alone, for however long.
 		mine, theirs = int64(forks), int64(h.Forks)
 	}
-	if theirs > mine || theirs == mine && h.Rank < r.conf().Rank(r.node) {
-		r.greet(m.From) // the last word of this lineage: the pair, for the winner
-		r.surrender(m.From)
-		return
-	}
-	r.greet(m.From)
+	return theirs > mine || theirs == mine && h.Rank < r.conf().Rank(r.node)
 }
 
 // keepsTo reports whether this node stays with its coordinator though it has met another
@@ -98,8 +119,8 @@ func (r *replica) keepsTo(h *Hello) bool {
 }
 
 // outlived is the lineage if it was given up for this node's; else it is empty.
-func (r *replica) outlived(lineage string) string {
-	if r.log == nil || lineage == "" || !slices.Contains(r.log.state.Outlived, lineage) {
+func (h *raftLog) outlived(lineage string) string {
+	if h == nil || lineage == "" || !slices.Contains(h.state.Outlived, lineage) {
 		return ""
 	}
 	return lineage
@@ -111,7 +132,7 @@ func (r *replica) setOutdone(outdone bool) {
 	if r.id.Outdone != outdone {
 		r.id.Outdone = outdone
 		id := r.id
-		r.store(Store{Identity: &id})
+		r.disk.store(Store{Identity: &id})
 	}
 }
 
@@ -147,11 +168,11 @@ func (s *state) descend(lineage string) {
 
 // ledAtMeeting is how long this node had been coordinator of its lineage when it
 // first met the other, in nanoseconds.
-func (r *replica) ledAtMeeting(lineage string) int64 {
-	led, ok := r.lead.met[lineage]
+func (l *leadership) ledAtMeeting(lineage string, now Instant) int64 {
+	led, ok := l.met[lineage]
 	if !ok {
-		led = int64(r.now.Shortest(r.lead.led) / time.Millisecond * time.Millisecond)
-		r.lead.met[lineage] = led
+		led = int64(now.Shortest(l.led) / time.Millisecond * time.Millisecond)
+		l.met[lineage] = led
 	}
 	return led
 }
@@ -167,22 +188,32 @@ func (r *replica) expelled(by string) {
 // overruled is a node that has committed, after an entry, what the others have decided
 // otherwise since: too many of them had lost it. They are the majority, so it joins anew.
 func (r *replica) overruled(by string, after uint64) {
-	if r.busy() || r.log.ready != nil {
+	if r.disk.busy() || r.log.ready != nil {
 		return // it will be said again
 	}
 	r.note("error", "rejoin", "", "", "decisions that are stored here were lost by the others, and %s decides without them: this node sets its log aside and joins anew", by)
 	if s, err := r.log.stateAtEnd(func(*state) bool { return true }); err == nil {
-		r.drop(s, func(n Notice) bool { return n.Index > after })
+		r.heal.begin(r.step, s, func(n Notice) bool { return n.Index > after })
 	}
 	r.restartEmpty(by)
 }
 
-// drop keeps the orders of a history that is given up for the other one's.
-func (r *replica) drop(s *state, lost func(Notice) bool) {
-	r.healed, r.gaveUp, r.gaveUpWall = true, r.awake, r.now.Wall
+// healing is the state of a node that has given up its history and is not yet taken into
+// the winner's.
+type healing struct {
+	pending    bool          // the winner has not decided yet about the groups that run here
+	dropped    []Notice      // orders that were lost with the history
+	former     string        // its lineage
+	gaveUp     time.Duration // when it was given up, on step.awake
+	gaveUpWall int64         // the same, in Unix milliseconds
+}
+
+// begin records that the history of s is given up, and keeps its lost orders for the winner.
+func (h *healing) begin(at *step, s *state, lost func(Notice) bool) {
+	h.pending, h.gaveUp, h.gaveUpWall = true, at.awake, at.now.Wall
 	for _, n := range s.History {
 		if n.Kind == "order" && lost(n) {
-			r.dropped = append(r.dropped, n)
+			h.dropped = append(h.dropped, n)
 		}
 	}
 }
@@ -190,15 +221,15 @@ func (r *replica) drop(s *state, lost func(Notice) bool) {
 // surrender gives this node's lineage up for the other node's. What runs here
 // goes on running.
 func (r *replica) surrender(to string) {
-	if r.busy() || r.log.ready != nil {
+	if r.disk.busy() || r.log.ready != nil {
 		return // the two will meet again in a moment
 	}
 	r.note("warn", "heal", "", "", "%s decides for the cluster: this node sets its own log aside and follows", to)
 	if r.log.state.isVoter(r.log.id) { // without one that has no vote it may go on
-		r.former = r.id.Lineage
+		r.heal.former = r.id.Lineage
 	}
-	forked := r.forkWall()
-	r.drop(r.log.state, func(n Notice) bool { return n.Wall >= forked })
+	forked := r.log.state.forkWall()
+	r.heal.begin(r.step, r.log.state, func(n Notice) bool { return n.Wall >= forked })
 	// The store keeps the old log until the winner has taken this node in: if it
 	// dies before that, nothing is lost.
 	r.laid = &laidAside{log: r.log, id: r.id, to: to, at: r.now, kin: r.kin}
@@ -219,7 +250,7 @@ type laidAside struct {
 // has fallen silent before it took this node in.
 func (r *replica) takeBack() {
 	l := r.laid
-	if l == nil || r.busy() || r.log != nil && r.log.ready != nil {
+	if l == nil || r.disk.busy() || r.log != nil && r.log.ready != nil {
 		return
 	}
 	heard := l.at
@@ -230,7 +261,7 @@ func (r *replica) takeBack() {
 		return
 	}
 	r.note("warn", "heal", "", "", "%s has fallen silent before it took this node in: this node goes back to its own log", l.to)
-	r.log, r.id, r.kin, r.laid, r.healed, r.dropped, r.former = l.log, l.id, l.kin, nil, false, nil, ""
+	r.log, r.id, r.kin, r.laid, r.heal = l.log, l.id, l.kin, nil, healing{}
 	r.decided = decision{}
 	r.unfollow()
 	r.elect.restart(r.now)
@@ -242,7 +273,7 @@ func (r *replica) takeBack() {
 func (r *replica) restartEmpty(to string) {
 	r.forgetHistory()
 	id := r.id
-	r.after(Store{Aside: true, Reset: true, Identity: &id}, func() {
+	r.disk.after(Store{Aside: true, Reset: true, Identity: &id}, func() {
 		r.greet(to)
 	})
 }
@@ -258,8 +289,8 @@ func (r *replica) forgetHistory() {
 }
 
 // forkWall is when this lineage began, for telling which orders are its own.
-func (r *replica) forkWall() int64 {
-	for _, n := range slices.Backward(r.log.state.History) {
+func (s *state) forkWall() int64 {
+	for _, n := range slices.Backward(s.History) {
 		if n.Kind == "forked" {
 			return n.Wall
 		}
@@ -268,6 +299,6 @@ func (r *replica) forkWall() int64 {
 }
 
 // alone reports whether an order stored here is stored nowhere else.
-func (r *replica) alone() bool {
-	return r.log != nil && len(r.log.state.Voters) == 1 && len(r.ruling().Voters()) == 2
+func (h *raftLog) alone() bool {
+	return h != nil && len(h.state.Voters) == 1 && len(h.state.ruling().Voters()) == 2
 }

@@ -53,7 +53,7 @@ func (c *coordinator) decideNode(n config.Node) {
 			}
 			for _, a := range r.Adopt {
 				if c.pending(aboutNode(n.Name)) {
-					c.proposed[aboutGroup(a.Group)] = proposal{c.now}
+					c.proposed.set(aboutGroup(a.Group), c.now)
 				}
 			}
 		}
@@ -80,8 +80,8 @@ func (c *coordinator) promote(node string, id uint64) {
 	if c.changing() || len(c.proposed) > 0 {
 		return
 	}
-	if c.log.match(id) == c.log.last() && c.replica.proposeChange(toVoter, id, node, "it has the whole log") {
-		c.proposed[aboutVoters] = proposal{c.now}
+	if c.log.match(id) == c.log.last() {
+		c.proposeVoters(toVoter, id, node, "it has the whole log")
 	}
 }
 
@@ -172,9 +172,7 @@ func (c *coordinator) decideGoodbye(node string, ns *nodeState, p *peer) {
 		return
 	}
 	if s.isVoter(ns.RaftID) && len(s.Voters) == 2 {
-		if c.replica.proposeChange(toLearner, ns.RaftID, node, "goodbye") {
-			c.proposed[aboutVoters] = proposal{c.now}
-		}
+		c.proposeVoters(toLearner, ns.RaftID, node, "goodbye")
 		return
 	}
 	if ns.In {
@@ -225,15 +223,11 @@ func (c *coordinator) takeIn(node string) {
 	if s.isVoter(ns.RaftID) && len(s.Voters) == 1 {
 		return // the last vote is nobody's to take
 	}
-	var ok bool
 	if ns.RaftID != 0 {
-		ok = c.replica.proposeChange(toNobody, ns.RaftID, node, "its store is empty")
+		c.proposeVoters(toNobody, ns.RaftID, node, "its store is empty")
 	} else {
 		c.welcomed[node] = welcome{id: s.NextID, start: f.start}
-		ok = c.replica.proposeChange(toLearner, s.NextID, node, "joins with an empty store")
-	}
-	if ok {
-		c.proposed[aboutVoters] = proposal{c.now}
+		c.proposeVoters(toLearner, s.NextID, node, "joins with an empty store")
 	}
 }
 

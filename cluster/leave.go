@@ -34,7 +34,7 @@ func (c *Core) startLeaving() {
 // leaveStep ends the daemon when everything here has stopped and the goodbye
 // is known to the others, or cannot be said.
 func (c *Core) leaveStep() {
-	if !c.leaving || c.dead || c.replica.busy() && !c.replica.unsaved() {
+	if !c.leaving || c.dead || c.replica.disk.busy() && !c.replica.disk.unsaved() {
 		return
 	}
 	l := &c.host.leave
@@ -48,7 +48,7 @@ func (c *Core) leaveStep() {
 			return
 		}
 	}
-	if still == "" && (c.replica.log == nil || c.replica.log.applied == 0) {
+	if still == "" && (!c.replica.log.hasState()) {
 		c.exit("nothing runs here; there was no cluster to say goodbye to")
 		return
 	}

@@ -6,7 +6,7 @@ import "haven/config"
 // because of a maintenance or because it is unmanaged; unwatched, whether it must not
 // monitor it either.
 func (h *host) untouched(r *runner) (untouched, unwatched bool) {
-	if h.replica.log == nil || h.replica.log.applied == 0 {
+	if !h.replica.log.hasState() {
 		// Between two histories: what was said of it holds until something else is.
 		return r.stay.untouched, r.stay.unwatched
 	}
@@ -53,7 +53,7 @@ type stay struct{ untouched, unwatched, outlives bool }
 
 // rememberStay takes note of that after each look.
 func (h *host) rememberStay(r *runner) {
-	if h.replica.log == nil || h.replica.log.applied == 0 || h.replica.healed {
+	if !h.replica.log.hasState() || h.replica.heal.pending {
 		return
 	}
 	r.stay.untouched, r.stay.unwatched = h.untouched(r)
@@ -75,7 +75,7 @@ func (h *host) outlives(r *runner) bool {
 	if h.survived() {
 		return false
 	}
-	if h.replica.log == nil || h.replica.log.applied == 0 || h.replica.healed {
+	if !h.replica.log.hasState() || h.replica.heal.pending {
 		return r.stay.outlives // until the winner's word
 	}
 	g := h.replica.log.state.Groups[r.name]
@@ -101,7 +101,7 @@ func (g *groupState) outlasts(cfg *config.Cluster, node string) bool {
 // lifetimes tells what the kernel lifetime of addresses follows. It is set
 // before it is needed: at the lapse it would be too late.
 func (h *host) lifetimes() {
-	if h.replica.log == nil || h.replica.log.applied == 0 {
+	if !h.replica.log.hasState() {
 		return
 	}
 	for _, r := range h.looked {

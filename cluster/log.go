@@ -7,19 +7,8 @@ import "encoding/json"
 func (r *replica) keepCommit() {
 	h := r.log
 	if h.ready == nil && h.committed() > h.commit {
-		r.store(Store{HardState: h.hard()})
+		r.disk.store(Store{HardState: h.hard()})
 	}
-}
-
-// store emits a Store and gives its number.
-func (r *replica) store(s Store) uint64 {
-	if r.disk.saved == r.storeSeq {
-		r.disk.begun = r.now
-	}
-	r.storeSeq++
-	s.Seq = r.storeSeq
-	r.emit(s)
-	return s.Seq
 }
 
 // propose offers a record to the log. It may be lost: the caller sees it
@@ -36,8 +25,8 @@ func (r *replica) propose(rec record) bool {
 func (r *replica) storeSaved(seq uint64) {
 	r.disk.saved, r.disk.begun = seq, r.now
 	r.watchDisk()
-	if f := r.stores[seq]; f != nil {
-		delete(r.stores, seq)
+	if f := r.disk.stores[seq]; f != nil {
+		delete(r.disk.stores, seq)
 		f()
 		r.stale = true // decisions and reports have waited for it
 	}
@@ -48,10 +37,3 @@ func (r *replica) storeSaved(seq uint64) {
 	}
 	r.acknowledge()
 }
-
-// after runs f once the store has been written.
-func (r *replica) after(s Store, f func()) { r.stores[r.store(s)] = f }
-
-// busy reports whether a store other than raft's own is under way, or the disk is behind:
-// the log must not move meanwhile.
-func (r *replica) busy() bool { return len(r.stores) > 0 || r.unsaved() }

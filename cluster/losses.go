@@ -102,13 +102,13 @@ func (c *coordinator) decideLosses() {
 		switch see := c.see(node); {
 		case see == present:
 			here++
-			delete(c.away, node)
+			delete(c.timers.away, node)
 		case see == awaited:
-			delete(c.away, node)
-		case c.away[node].IsZero():
-			c.away[node] = c.now
+			delete(c.timers.away, node)
+		case c.timers.away[node].IsZero():
+			c.timers.away.set(node, c.now)
 		}
-		if since := c.away[node]; !since.IsZero() && c.due(since, lostFor) && lost == "" && s.node(node).Gone == nil {
+		if since := c.timers.away[node]; !since.IsZero() && c.due(since, lostFor) && lost == "" && s.node(node).Gone == nil {
 			lost = node
 		}
 	}
@@ -119,8 +119,7 @@ func (c *coordinator) decideLosses() {
 	if len(s.Voters) < 3 || len(s.Voters) == 3 && (len(others) != 2 || s.pair(others).why != "") {
 		return
 	}
-	if c.replica.proposeChange(toLearner, s.node(lost).RaftID, lost, "it has been away for "+lostFor.String()) {
-		c.proposed[aboutVoters] = proposal{c.now}
+	if c.proposeVoters(toLearner, s.node(lost).RaftID, lost, "it has been away for "+lostFor.String()) {
 		c.uncounted = lost
 	}
 }
@@ -141,7 +140,7 @@ func (c *coordinator) partsPair(next *config.Cluster) string {
 // decides alone and the other of two may do the same, a third makes a majority here only
 // where there can be none over there: where nobody else is missed.
 func (c *coordinator) mayCount(node string) bool {
-	peer := c.replica.mayBeAloneToo()
+	peer := c.log.mayBeAloneToo(c.node)
 	return peer == "" || peer == node || !slices.ContainsFunc(c.replica.conf().Voters(), func(n string) bool { return n != peer && c.see(n) != present })
 }
 

@@ -10,8 +10,6 @@ import (
 // or the whole cluster is in maintenance, or it is unmanaged. For such a group
 // neither silence nor a lapse ever counts, only its node's own report or
 // fencing.
-func (r *replica) frozen(g *groupState) bool { return r.log.state.frozen(g) }
-
 func (s *state) frozen(g *groupState) bool {
 	if s.Maintenance || g.Maintenance || g.Unmanaged {
 		return true
@@ -60,8 +58,8 @@ func (c *coordinator) decideThaw(node string, ns *nodeState, p *peer) bool {
 }
 
 // frozenBy says what keeps a group from being touched, and how that ends.
-func (r *replica) frozenBy(g *groupState) string {
-	switch s := r.log.state; {
+func (s *state) frozenBy(g *groupState) string {
+	switch {
 	case s.Maintenance:
 		return "the whole cluster is in maintenance (`haven node ready --all`)"
 	case g.Maintenance:

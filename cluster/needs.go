@@ -81,16 +81,12 @@ func (c *coordinator) fitness(g *groupState, node string) (f fitness) {
 			r, decided = p.checks[need.Check]
 		}
 		if decided {
-			delete(c.undecided, key)
+			delete(c.timers.undecided, key)
 			if r.OK {
 				continue
 			}
 		} else {
-			since, known := c.undecided[key]
-			if !known {
-				since = c.now
-				c.undecided[key] = since
-			}
+			since := c.timers.undecided.start(key, c.now)
 			if !c.due(since, check.Interval+check.Timeout+time.Second) {
 				f.unproved, f.soon = need.Check, !c.due(since, firstVerdict)
 				continue
@@ -112,7 +108,7 @@ func (c *coordinator) fitness(g *groupState, node string) (f fitness) {
 // failed in this coordinator's time; zero: none was.
 func (c *coordinator) risen(g *groupState, node string) (since Instant) {
 	for _, need := range g.Group.Needs {
-		if at := c.rose[node+" "+need.Check]; at.Boot > since.Boot {
+		if at := c.timers.rose[node+" "+need.Check]; at.Boot > since.Boot {
 			since = at
 		}
 	}
@@ -126,7 +122,7 @@ func (c *coordinator) takeChecks(node string, p *peer, reports []CheckReport) {
 	for _, r := range reports {
 		p.checks[r.Check] = r
 		if was, known := old[r.Check]; known && !was.OK && r.OK {
-			c.rose[node+" "+r.Check] = c.now
+			c.timers.rose.set(node+" "+r.Check, c.now)
 		}
 	}
 	if !maps.Equal(old, p.checks) {

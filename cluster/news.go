@@ -62,12 +62,12 @@ func (c *Core) recordApplied(rec *record, n Notice, ok bool) {
 		case OrderMaintenance, OrderReady, OrderUnmanage, OrderManage:
 			// A daemon restarted before it is in contact must know this: it would stop
 			// what it must not touch.
-			c.replica.after(Store{HardState: c.replica.log.hard()}, func() {})
+			c.replica.disk.after(Store{HardState: c.replica.log.hard()}, func() {})
 		}
 		c.orderApplied(rec.Order)
 	case recordIn:
 		if rec.Node == c.node && rec.Start == c.opts.Start {
-			c.replica.dropped, c.replica.former, c.replica.healed = nil, "", false
+			c.replica.heal = healing{}
 		}
 	}
 }

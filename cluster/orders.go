@@ -47,7 +47,7 @@ func (c *Core) orders() {
 			where, ok := c.permanent(&w.order)
 			late := !ok && c.due(w.since, orderPatience)
 			if ok || late {
-				res := &OrderResult{Text: "done", Node: w.order.Node, Alone: c.replica.alone()}
+				res := &OrderResult{Text: "done", Node: w.order.Node, Alone: c.replica.log.alone()}
 				if res.Alone {
 					res.Text += storedHere
 				}
@@ -135,21 +135,21 @@ func (c *Core) orderApplied(o *Order) {
 	case OrderMaintenance, OrderUnmanage:
 		w.stored = c.replica.log.applied // answered when addresses are permanent
 	default:
-		c.reply(o.ID, *c.replica.done(o))
+		c.reply(o.ID, *c.replica.log.done(o))
 	}
 }
 
 const storedHere = "; stored on this node only, because the other one is away"
 
 // done is the answer to an order that is in the log.
-func (r *replica) done(o *Order) *OrderResult {
-	res := &OrderResult{Text: "done", Index: r.log.applied, Node: o.Node, Alone: r.alone()}
+func (h *raftLog) done(o *Order) *OrderResult {
+	res := &OrderResult{Text: "done", Index: h.applied, Node: o.Node, Alone: h.alone()}
 	if o.Verb == OrderMove && o.Node != "" {
 		res.Text = fmt.Sprintf("%s moves to %s", o.Group, o.Node)
 	}
 	switch o.Verb {
 	case OrderDrain, OrderDisable, OrderEnable:
-		s := r.log.state
+		s := h.state
 		if why := s.unknownServer(&s.Config, ServerOrder{Director: o.Director, Server: o.Server}); why != "" {
 			res.Code, res.Text = CodeNoSuch, why // a configuration without it has come between
 			return res
@@ -166,7 +166,7 @@ func (r *replica) done(o *Order) *OrderResult {
 // reload offers this node's file as the configuration. What a reload may not
 // change is refused and nothing happens.
 func (c *Core) reload(ev Reload) {
-	if c.replica.log == nil || c.replica.log.applied == 0 {
+	if !c.replica.log.hasState() {
 		c.replica.file, c.replica.digest = ev.Config, ev.Digest
 		c.emit(Reply{ID: ev.ID, Result: OrderResult{Text: "read; there is no cluster yet"}})
 		return
@@ -226,11 +226,11 @@ func unchangeable(old, next *config.Cluster, applied bool) string {
 // without it.
 func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 	node := w.order.Node
-	if c.replica.unsaved() {
+	if c.replica.disk.unsaved() {
 		c.reply(id, OrderResult{Code: CodeNoQuorum, Text: c.waitingFor()})
 		return true
 	}
-	if c.replica.busy() {
+	if c.replica.disk.busy() {
 		return true
 	}
 	if node == c.node {
@@ -249,9 +249,9 @@ func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 		if c.replica.id.Lineage != "" {
 			return false
 		}
-		c.replica.confirmed[node] = true
-		voters := c.replica.formers()
-		c.replica.found()
+		c.replica.formation.confirmed[node] = true
+		voters := c.replica.formation.formers()
+		c.replica.formation.found()
 		switch {
 		case c.replica.id.Lineage != "":
 			c.reply(id, OrderResult{Text: "the cluster is formed without " + node})
@@ -263,7 +263,7 @@ func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 		return true
 	}
 	switch voters := c.replica.ruling().Voters(); {
-	case c.replica.retiring(node): // it still votes
+	case c.replica.log.retiring(c.node, node): // it still votes
 	case len(voters) != 2 || c.replica.log.applied == 0:
 		return false
 	case !slices.Contains(voters, c.node):
@@ -275,7 +275,7 @@ func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 		return false
 	}
 	delete(c.waiting, id)
-	c.replica.after(Store{}, func() { // behind the new history: until that is stored nothing has been confirmed
+	c.replica.disk.after(Store{}, func() { // behind the new history: until that is stored nothing has been confirmed
 		c.reply(id, OrderResult{Text: fmt.Sprintf("confirmed: %s goes on alone; start %s again only when the two can hear each other", c.node, node), Alone: true})
 	})
 	return true

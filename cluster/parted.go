@@ -23,7 +23,7 @@ type PartedCopy struct {
 // together notes until when this node and another one were in the same history.
 func (r *replica) together(m *Message) {
 	nodes := r.log.state.Nodes
-	if !r.healed && nodes[r.node].here(r.opts.Boot, r.opts.Start) && nodes[m.From].here(m.Boot, m.Start) {
+	if !r.heal.pending && nodes[r.node].here(r.opts.Boot, r.opts.Start) && nodes[m.From].here(m.Boot, m.Start) {
 		r.met[m.From] = r.awake
 	}
 }
@@ -40,8 +40,8 @@ func (r *replica) apart(other string, since int64) int64 {
 		met = r.parted
 	}
 	until, wall := r.awake, r.now.Wall
-	if r.healed {
-		until, wall = r.gaveUp, r.gaveUpWall
+	if r.heal.pending {
+		until, wall = r.heal.gaveUp, r.heal.gaveUpWall
 	}
 	return max(min((until-met).Milliseconds(), wall-since), 0)
 }

@@ -218,6 +218,9 @@ func (h *raftLog) restore(snap *pb.Snapshot) error {
 	return nil
 }
 
+// hasState reports whether there is a log and it has applied anything. h may be nil.
+func (h *raftLog) hasState() bool { return h != nil && h.applied > 0 }
+
 func (h *raftLog) last() uint64 {
 	i, err := h.mem.LastIndex()
 	if err != nil {
@@ -366,7 +369,7 @@ func (h *raftLog) askAnew(id uint64) {
 		back = toLearner
 	}
 	for _, c := range []struct {
-		to pb.ConfChangeType
+		to roleChange
 		id uint64
 	}{{toVoter, nobody}, {toNobody, id}, {back, id}, {toNobody, nobody}} {
 		h.raw.ApplyConfChange(&pb.ConfChange{Type: c.to.Enum(), NodeId: new(c.id)})
@@ -447,7 +450,7 @@ func (r *replica) pump() {
 			r.sendAll(&rd)
 		}
 		h.ready = &rd
-		h.seq = r.store(st)
+		h.seq = r.disk.store(st)
 		r.goOn()
 	}
 }
@@ -495,7 +498,7 @@ func (r *replica) sendRaft(m *pb.Message) {
 	if r.lead != nil && r.lead.silenced && m.GetType() == pb.MsgHeartbeat {
 		return // no sign of life any more
 	}
-	if r.unsaved() && promises(m) {
+	if r.disk.unsaved() && promises(m) {
 		if m.GetType() == pb.MsgAppResp {
 			r.log.owed = m
 		}
@@ -511,7 +514,7 @@ func (r *replica) sendRaft(m *pb.Message) {
 // acknowledge sends what the disk has now caught up with. Its leader may have no way to ask
 // again: its own disk may take nothing.
 func (r *replica) acknowledge() {
-	if h := r.log; h != nil && h.owed != nil && !r.unsaved() {
+	if h := r.log; h != nil && h.owed != nil && !r.disk.unsaved() {
 		if h.owed.GetTerm() == h.term() {
 			r.sendRaft(h.owed)
 		}
@@ -543,7 +546,7 @@ func (r *replica) applyEntry(e *pb.Entry) {
 		r.up.votersChanged()
 		// Who votes must not be forgotten: a last voter that came back believing in
 		// two would wait for ever for a peer that believes in it.
-		r.after(Store{HardState: h.hard()}, func() { r.up.nudge(true) }) // who gave up its vote waits for this
+		r.disk.after(Store{HardState: h.hard()}, func() { r.up.nudge(true) }) // who gave up its vote waits for this
 	case pb.EntryNormal:
 		if len(e.GetData()) > 0 {
 			rec, err := readRecord(e)
@@ -627,7 +630,7 @@ func (r *replica) snapshot() {
 	// A follower that is a little behind still gets entries instead of everything.
 	keep := h.applied - every/2
 	if h.mem.Compact(keep) == nil {
-		r.store(Store{Snapshot: mustMarshal(snap), HardState: h.hard(), Compact: h.applied})
+		r.disk.store(Store{Snapshot: mustMarshal(snap), HardState: h.hard(), Compact: h.applied})
 	}
 }
 
@@ -641,7 +644,9 @@ func (h *raftLog) hard() []byte {
 	return mustMarshal(hs)
 }
 
-// What can become of a raft id.
+// roleChange is the new role of a raft id.
+type roleChange = pb.ConfChangeType
+
 const (
 	toVoter   = pb.ConfChangeAddNode
 	toLearner = pb.ConfChangeAddLearnerNode
@@ -650,7 +655,7 @@ const (
 
 // proposeChange offers a change of one voter. raft refuses a second one while
 // the first is not applied.
-func (r *replica) proposeChange(to pb.ConfChangeType, id uint64, node, why string) bool {
+func (r *replica) proposeChange(to roleChange, id uint64, node, why string) bool {
 	ctx, err := json.Marshal(change{Node: node, Why: why, Wall: r.now.Wall})
 	if err != nil {
 		panic("cluster: a change is always marshallable: " + err.Error())

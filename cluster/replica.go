@@ -17,13 +17,10 @@ type replica struct {
 
 	file   config.Cluster // this node's own, or what was last written there
 	digest string         // of it
-	intent Intent         // as stored
 
-	id       Identity
-	log      *raftLog // nil until this node belongs to a lineage
-	storeSeq uint64
-	stores   map[uint64]func() // what waits for a Store that is not raft's
-	disk     disk
+	id   Identity
+	log  *raftLog // nil until this node belongs to a lineage
+	disk disk
 
 	count   uint64                   // of messages sent
 	heard   map[string]Instant       // newest message of each node, of whatever lineage
@@ -33,6 +30,7 @@ type replica struct {
 	parted  time.Duration            // the same, where that was before this daemon began
 	decided decision                 // the newest that is known in this lineage
 	hellos  map[string]foreign       // what nodes outside this lineage said last
+	helloed Instant                  // newest round of Hellos
 
 	elect  election
 	follow *following // a new one for each coordinator
@@ -40,14 +38,11 @@ type replica struct {
 
 	membership membership
 	introduced introduction
-	confirmed  map[string]bool // nodes an operator says are off, while nobody decides
+	formation  formation
+	obstacle   obstacle
 
-	laid       *laidAside    // the log of a lineage that is being given up, until the other has taken this node in
-	healed     bool          // a lineage was given up and nothing has been said yet about what runs here
-	dropped    []Notice      // orders of a lineage that was given up
-	former     string        // that lineage
-	gaveUp     time.Duration // when that was (step.awake)
-	gaveUpWall int64
+	laid *laidAside // a log that was given up, until the winner has taken this node in
+	heal healing
 
 	view    *Status // of the coordinator
 	viewSeq uint64
@@ -56,20 +51,22 @@ type replica struct {
 func newReplica(s *step, up observer) (*replica, error) {
 	r := &replica{
 		step: s, up: up, follow: &following{},
-		file: s.opts.Config, digest: s.opts.Digest, intent: s.opts.Stored.Intent, id: s.opts.Stored.Identity,
-		stores: map[uint64]func(){}, confirmed: map[string]bool{},
+		file: s.opts.Config, digest: s.opts.Digest, id: s.opts.Stored.Identity,
+		disk:  disk{step: s, stores: map[uint64]func(){}},
 		heard: map[string]Instant{}, kin: map[string]Instant{}, hellos: map[string]foreign{}, newest: map[string]newest{},
 		met: map[string]time.Duration{}, parted: s.awake,
 	}
 	r.id.Format, r.id.Node = StoreFormat, s.node
-	r.elect.reset(s.now)
+	r.elect = election{heard: s.now, start: s.now}
+	r.duel = duel{replica: r, intent: s.opts.Stored.Intent}
+	r.formation = formation{replica: r, confirmed: map[string]bool{}, stored: map[string]bool{}}
 	if r.id.Lineage == "" {
 		return r, nil
 	}
 	var err error
 	r.log, err = openRaftLog(&s.opts.Stored, electionTick(s.opts.Config.Deadtime, s.opts.Config.Keepalive))
-	if err == nil && r.alone() {
-		r.parted -= time.Duration(s.now.Wall-r.forkWall()) * time.Millisecond
+	if err == nil && r.log.alone() {
+		r.parted -= time.Duration(s.now.Wall-r.log.state.forkWall()) * time.Millisecond
 	}
 	return r, err
 }

@@ -94,7 +94,7 @@ func newRunner(g config.Group, lapsed bool) *runner {
 // syncRunners makes the runners follow the state: one for each group this node
 // may run, and for each it still has something of.
 func (h *host) syncRunners() {
-	if h.replica.log == nil || h.replica.log.applied == 0 {
+	if !h.replica.log.hasState() {
 		return
 	}
 	h.dog.looked = true
@@ -213,14 +213,14 @@ func (h *host) probed() bool {
 			return false
 		}
 	}
-	return h.replica.log != nil && h.replica.log.applied > 0
+	return h.replica.log.hasState()
 }
 
 // here reports whether the log knows this very life of this node. Before that
 // nothing that runs is stopped for want of a grant: the coordinator has not
 // had its say about it yet.
 func (h *host) here() bool {
-	return h.replica.log != nil && !h.replica.healed && h.replica.log.state.Nodes[h.node].here(h.opts.Boot, h.opts.Start)
+	return h.replica.log != nil && !h.replica.heal.pending && h.replica.log.state.Nodes[h.node].here(h.opts.Boot, h.opts.Start)
 }
 
 // keeps reports whether what runs of the group may go on running.
@@ -228,11 +228,11 @@ func (h *host) keeps(r *runner) bool {
 	if r.lapsed || h.leaving || h.survived() {
 		return false
 	}
-	if h.replica.log == nil || h.replica.log.applied == 0 {
+	if !h.replica.log.hasState() {
 		return !h.lapsed || h.outlives(r)
 	}
 	if !h.here() {
-		return !h.lapsed || (h.replica.healed || !h.opts.Hold.IsZero()) && h.outlives(r)
+		return !h.lapsed || (h.replica.heal.pending || !h.opts.Hold.IsZero()) && h.outlives(r)
 	}
 	g := h.replica.log.state.Groups[r.name]
 	return g != nil && g.Owner == h.node && (sameResources(g.Group.Resources, r.def.Resources) || sameResources(g.definition(h.node).Resources, r.def.Resources))
@@ -965,11 +965,11 @@ func (h *host) reports() []GroupReport {
 func (h *host) reportOf(r *runner) GroupReport {
 	s := h.replica.log.state
 	rep := GroupReport{Group: r.name, State: h.stateOf(r), Since: r.since, Failures: slices.Clone(r.failures),
-		Permanent: r.lifetime == LifetimeForever && r.lifetimeSet && !h.replica.busy()}
+		Permanent: r.lifetime == LifetimeForever && r.lifetimeSet && !h.replica.disk.busy()}
 	if g := s.Groups[r.name]; g != nil {
 		rep.Index = g.Index
 	}
-	if h.replica.healed {
+	if h.replica.heal.pending {
 		rep.Served = h.replica.apart(h.replica.follow.from, r.since)
 	}
 	if look, ok := h.looks[r.name]; ok && look.Digest == s.Digest {

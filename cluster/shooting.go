@@ -22,7 +22,7 @@ type shooting struct {
 // very entry: a node that was paused, or follows a deposed coordinator, does
 // not shoot.
 func (h *host) shoot() {
-	if h.replica.log == nil || h.replica.log.applied == 0 {
+	if !h.replica.log.hasState() {
 		return
 	}
 	s := h.replica.log.state
@@ -50,11 +50,11 @@ func (h *host) shoot() {
 			h.replica.up.nudge(false)
 			continue
 		}
-		if cfg := h.replica.ruling(); cfg.TwoFence() && slices.Contains(cfg.Voters(), target) && h.replica.intent.Target != target {
+		if cfg := h.replica.ruling(); cfg.TwoFence() && slices.Contains(cfg.Voters(), target) && h.replica.duel.intent.Target != target {
 			// One of two: if this daemon dies before the result is known, the next one
 			// has nobody to ask.
 			it := Intent{Target: target, TargetBoot: ns.Shot.Boot, Boot: h.opts.Boot}
-			h.replica.intend(it, func() {})
+			h.replica.duel.intend(it, func() {})
 			return
 		}
 		h.opSeq++
@@ -136,9 +136,9 @@ func (h *host) fenceChecked(ev FenceHealth) {
 	d := DeviceStatus{Name: ev.Device, State: CheckOK}
 	if !ev.OK {
 		d.State, d.Reason = CheckFailed, ev.Reason
-	} else if cfg := h.replica.ruling(); cfg.TwoFence() && h.replica.deadtime()+ev.Took > h.replica.duelUnit() && !h.slowShot {
+	} else if cfg := h.replica.ruling(); cfg.TwoFence() && h.replica.deadtime()+ev.Took > duelUnit(h.replica.conf()) && !h.slowShot {
 		h.slowShot = true
-		h.note("warn", "fencing", "", "", "fence device %s takes %v: with fence_delay %v both nodes may be fenced; it should be at least deadtime and what the device takes", ev.Device, ev.Took.Round(time.Millisecond), h.replica.duelUnit())
+		h.note("warn", "fencing", "", "", "fence device %s takes %v: with fence_delay %v both nodes may be fenced; it should be at least deadtime and what the device takes", ev.Device, ev.Took.Round(time.Millisecond), duelUnit(h.replica.conf()))
 	}
 	h.devices[ev.Device] = d
 	if !known || old.State != d.State {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -301,10 +302,8 @@ func unmarshalState(b []byte) (*state, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read stored state: %w", err)
 	}
-	for _, m := range []bool{s.Nodes == nil, s.Groups == nil} {
-		if m {
-			return nil, fmt.Errorf("read stored state: incomplete")
-		}
+	if s.Nodes == nil || s.Groups == nil {
+		return nil, errors.New("read stored state: incomplete")
 	}
 	return s, nil
 }

@@ -117,7 +117,7 @@ func (c *Core) refreshView() {
 func (c *Core) survey() *Status {
 	cfg := c.replica.conf()
 	s := &Status{Cluster: cfg.Name, Node: c.node, Digest: c.replica.digest}
-	if c.replica.log == nil || c.replica.log.applied == 0 {
+	if !c.replica.log.hasState() {
 		s.Waiting = c.waitingFor()
 		for _, n := range cfg.Nodes {
 			state := NodeOffline
@@ -132,7 +132,7 @@ func (c *Core) survey() *Status {
 	s.Term = c.replica.log.term()
 	s.Index, s.Digest, s.FileDiffers = c.replica.log.applied, st.Digest, st.Digest != c.replica.digest
 	s.Lineage = st.Lineage[:min(8, len(st.Lineage))]
-	s.Alone = c.replica.alone()
+	s.Alone = c.replica.log.alone()
 	s.Maintenance, s.Hands = st.Maintenance, maps.Clone(st.Hands)
 	s.Servers = slices.Clone(st.Servers)
 	if st.Pending != nil {
@@ -164,7 +164,7 @@ type shown struct {
 // may concern, or time alone.
 func (c *Core) surveyGroups(s *Status) (all []*shown) {
 	switch {
-	case c.replica.log == nil || c.replica.log.applied == 0:
+	case !c.replica.log.hasState():
 		for _, g := range c.replica.conf().Groups {
 			s.Groups = append(s.Groups, GroupStatus{Name: g.Name, Line: g.Text, State: GroupWaiting, Wanted: true, Requires: string(g.Requires),
 				Why: []Reason{{Code: ReasonNoCluster, Text: s.Waiting}}})
@@ -431,8 +431,8 @@ func (c *Core) surveyGroup(name string, g *groupState) GroupStatus {
 		}
 		out.Why = append(out.Why, Reason{Code: ReasonNoCoordinator, Text: "no coordinator is in contact with this node: " + c.waitingFor()})
 	}
-	if c.replica.frozen(g) {
-		out.Why = append(out.Why, Reason{Code: ReasonFrozen, Text: "it is not touched: " + c.replica.frozenBy(g)})
+	if st.frozen(g) {
+		out.Why = append(out.Why, Reason{Code: ReasonFrozen, Text: "it is not touched: " + st.frozenBy(g)})
 	}
 	if c.replica.active() {
 		for _, n := range c.lead.mightRun(name, g) {
@@ -469,8 +469,8 @@ func (c *Core) waitingFor() string {
 	if fault := c.replica.disk.Fault; fault != "" {
 		return fmt.Sprintf("%s cannot write the cluster's log: %s", c.node, fault)
 	}
-	if c.replica.elect.why != "" && c.now.Longest(c.replica.elect.whyAt) < c.replica.deadtime() {
-		return c.replica.elect.why
+	if c.replica.obstacle.why != "" && c.now.Longest(c.replica.obstacle.at) < c.replica.deadtime() {
+		return c.replica.obstacle.why
 	}
 	var missed []string
 	for _, v := range c.replica.ruling().Voters() {

@@ -48,12 +48,8 @@ func (c *coordinator) decideReturn(name string, g *groupState) {
 		return
 	}
 	key := fmt.Sprintf("%s %d", name, v.Index)
-	since, known := c.visits[key]
-	if !known {
-		since = c.now
-		c.visits[key] = since
-	}
-	if !c.due(since, v.For) || c.replica.frozen(g) {
+	since := c.timers.visits.start(key, c.now)
+	if !c.due(since, v.For) || c.log.state.frozen(g) {
 		return
 	}
 	o := Order{ID: "end of move " + key, Verb: OrderClear, Group: name, Node: cmp.Or(g.Moved, v.Home), By: "haven", Ends: v.Index}

@@ -53,7 +53,7 @@ func (h *host) watchdog() {
 	if d.timeout == 0 {
 		n, _ := cfg.Node(h.node)
 		// What an earlier daemon armed goes on counting: it is taken over at once.
-		if !d.asked && (h.opts.WatchdogOpen || cfg.Watchdog.On() && !n.Witness && h.replica.log != nil && h.replica.log.applied > 0) {
+		if !d.asked && (h.opts.WatchdogOpen || cfg.Watchdog.On() && !n.Witness && h.replica.log.hasState()) {
 			d.asked = true
 			h.emit(Arm{Watchdog: cfg.Watchdog})
 		}
@@ -124,7 +124,6 @@ func (h *host) disarm() {
 func (h *host) armed(ev WatchdogArmed) {
 	h.dog.timeout, h.dog.reason = ev.Timeout, ev.Reason
 	if ev.Timeout == 0 {
-		h.dog.asked = false
 		if h.replica.conf().Watchdog.Mode == config.WatchdogRequired {
 			h.note("error", "watchdog", "", "", "the watchdog cannot be armed: %s; nothing with storage starts here", ev.Reason)
 		} else if h.replica.conf().Watchdog.On() {

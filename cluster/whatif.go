@@ -15,7 +15,7 @@ import (
 func (c *coordinator) without(node string) *coordinator {
 	w, own := *c, *c.step
 	w.step, w.lost = &own, node
-	for _, since := range []*map[string]Instant{&w.ready, &w.soft, &w.undecided} {
+	for _, since := range []*stopwatches{&w.timers.ready, &w.timers.soft, &w.timers.undecided} {
 		*since = maps.Clone(*since)
 	}
 	w.failovers = maps.Clone(w.failovers)
@@ -60,14 +60,14 @@ func (c *coordinator) fate(g *groupState, decides bool, shot *Transition) Transi
 	p := c.place(name)
 	p.Reasons = slices.DeleteFunc(p.Reasons, func(r Reason) bool { return r.Node == c.lost }) // what is asked is no answer
 	switch cfg := c.replica.conf(); {
-	case owner == "" && (p.Node == "" || !decides || c.replica.frozen(g)):
+	case owner == "" && (p.Node == "" || !decides || c.log.state.frozen(g)):
 		return stays("does not run, and would not then: %s", summary(p.Reasons))
-	case owner != c.lost && !decides && !c.replica.frozen(g) && !g.outlasts(cfg, owner):
+	case owner != c.lost && !decides && !c.log.state.frozen(g) && !g.outlasts(cfg, owner):
 		return stops("would stop on %s after %s: without %s there is no majority", owner, config.Span(config.Grace(cfg).Round(100*time.Millisecond)), c.lost)
-	case owner != "" && owner != c.lost && (!decides || p.Node == owner || p.Wait != "" || c.replica.frozen(g)):
+	case owner != "" && owner != c.lost && (!decides || p.Node == owner || p.Wait != "" || c.log.state.frozen(g)):
 		return stays("would stay on %s", owner)
-	case c.replica.frozen(g):
-		return stops("would run nowhere until %s is back: %s", owner, c.replica.frozenBy(g))
+	case c.log.state.frozen(g):
+		return stops("would run nowhere until %s is back: %s", owner, c.log.state.frozenBy(g))
 	case !decides:
 		return stops("would run nowhere until %s is back: without it there is no majority", owner)
 	case len(g.Blocks) > 0:

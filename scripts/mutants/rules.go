@@ -197,8 +197,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "entries are stored before they are answered", file: "raft.go",
-		old: "\t\th.ready = &rd\n\t\th.seq = r.store(st)\n",
-		new: "\t\tr.store(st)\n\t\tr.finish(&rd)\n",
+		old: "\t\th.ready = &rd\n\t\th.seq = r.disk.store(st)\n",
+		new: "\t\tr.disk.store(st)\n\t\tr.finish(&rd)\n",
 	},
 	{
 		rule: "who goes on alone takes its whole log as committed (8)", file: "raft.go",
@@ -375,9 +375,9 @@ var mutants = []mutant{
 	// Maintenance, ping hosts, configurations.
 	{
 		rule: "silence never counts in maintenance (9)", file: "grant.go",
-		old:  "!c.isSilent(node) || c.replica.frozen(g) || ns != nil && (ns.Maintenance || ns.Thaw > 0) {",
+		old:  "!c.isSilent(node) || c.log.state.frozen(g) || ns != nil && (ns.Maintenance || ns.Thaw > 0) {",
 		new:  "ns == nil || !c.isSilent(node) {",
-		also: []edit{{"decide.go", "if c.pending(aboutGroup(name)) || c.replica.frozen(g) {", "if c.pending(aboutGroup(name)) {"}},
+		also: []edit{{"decide.go", "if c.pending(aboutGroup(name)) || c.log.state.frozen(g) {", "if c.pending(aboutGroup(name)) {"}},
 	},
 	{
 		rule: "... until the node knows that it is over (9)", file: "grant.go",
@@ -398,7 +398,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "a maintenance survives the daemon (9)", file: "news.go",
-		old: "c.replica.after(Store{HardState: c.replica.log.hard()}, func() {})\n\t\t}\n\t\tc.orderApplied",
+		old: "c.replica.disk.after(Store{HardState: c.replica.log.hard()}, func() {})\n\t\t}\n\t\tc.orderApplied",
 		new: "}\n\t\tc.orderApplied",
 	},
 	{
@@ -443,7 +443,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "the intent stays while a shot of the log needs it (21)", file: "duel.go",
-		old: "if r.up.shotAt(r.intent.Target) != nil {",
+		old: "if r.up.shotAt(d.intent.Target) != nil {",
 		new: "if false {",
 	},
 	{
@@ -493,7 +493,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "... nor by a configuration that was on its way (22)", file: "configuration.go",
-		old: "!c.pending(aboutConfig) && c.replica.mayBeAloneToo() == \"\" {",
+		old: "!c.pending(aboutConfig) && c.log.mayBeAloneToo(c.node) == \"\" {",
 		new: "!c.pending(aboutConfig) {",
 	},
 	{
@@ -513,8 +513,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "... whatever the policy is by then (22)", file: "alone.go",
-		old: "\tif !r.alone() {\n\t\treturn \"\"",
-		new: "\tif !r.alone() || r.conf().TwoNode != config.Takeover {\n\t\treturn \"\"",
+		old: "\tif !h.alone() {\n\t\treturn \"\"",
+		new: "\tif !h.alone() || h.state.Config.TwoNode != config.Takeover {\n\t\treturn \"\"",
 	},
 	{
 		rule: "who went on alone gives way to a majority of the same origin (22)", file: "heal.go",
@@ -553,8 +553,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "who was away follows those that went on (28)", file: "heal.go",
-		old: "len(r.log.state.Voters) > 1 && !h.Heir {",
-		new: "len(r.log.state.Voters) > 1 {",
+		old: "len(r.log.state.Voters) > 1 && !h.Heir",
+		new: "len(r.log.state.Voters) > 1",
 	},
 	{
 		rule: "... and whoever lives of the two knows that they are two (28)", file: "losses.go",
@@ -588,7 +588,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "the last of two can say that the retired one is off (11)", file: "orders.go",
-		old: "case c.replica.retiring(node): // it still votes",
+		old: "case c.replica.log.retiring(c.node, node): // it still votes",
 		new: "case false:",
 	},
 	{
@@ -647,13 +647,13 @@ var mutants = []mutant{
 	},
 	{
 		rule: "a shot by order says nothing of the peer's next life (5)", file: "duel.go",
-		old: "sh.done && sh.result.Off && !r.bootedSince(peer)",
+		old: "sh.done && sh.result.Off && !d.bootedSince(peer)",
 		new: "sh.done && sh.result.Off",
 	},
 	{
 		rule: "the intent stays until the result of a shot is in the log (21)", file: "duel.go",
-		old: "if r.up.shotAt(r.intent.Target) != nil {",
-		new: "if sh := r.up.shotAt(r.intent.Target); sh != nil && !sh.done {",
+		old: "if r.up.shotAt(d.intent.Target) != nil {",
+		new: "if sh := r.up.shotAt(d.intent.Target); sh != nil && !sh.done {",
 	},
 	{
 		rule: "nothing waits for who counts as fenced and lives (5)", file: "coordinator.go",
@@ -692,7 +692,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "the word that a node is off is answered when it is stored (10)", file: "orders.go",
-		old: "c.replica.after(Store{}, func() { // behind the new history: until that is stored nothing has been confirmed",
+		old: "c.replica.disk.after(Store{}, func() { // behind the new history: until that is stored nothing has been confirmed",
 		new: "func(_ Store, then func()) { then() }(Store{}, func() {",
 	},
 	{
@@ -723,11 +723,11 @@ var mutants = []mutant{
 	{
 		rule: "... but a daemon that has had it does", file: "watchdog.go",
 		old: "if !h.dog.looked && len(h.runners) == 0 && ",
-		new: "if (h.replica.log == nil || h.replica.log.applied == 0) && len(h.runners) == 0 && ",
+		new: "if (!h.replica.log.hasState()) && len(h.runners) == 0 && ",
 	},
 	{
 		rule: "... nor when it has booted once more (22)", file: "heal.go",
-		old: "\t\tr.store(Store{Identity: &id})\n\t}\n}\n\n// sibling",
+		old: "\t\tr.disk.store(Store{Identity: &id})\n\t}\n}\n\n// sibling",
 		new: "\t\t_ = id\n\t}\n}\n\n// sibling",
 	},
 	{
@@ -873,8 +873,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "... also after an owner that never had it", file: "decide.go",
-		old: "p != nil && p.report[name].State == GroupRunning {\n\t\t\tc.released",
-		new: "p != nil {\n\t\t\tc.released",
+		old: "p != nil && p.report[name].State == GroupRunning {\n\t\t\tc.timers.released",
+		new: "p != nil {\n\t\t\tc.timers.released",
 	},
 	{
 		rule: "... and when it is started again", file: "runner.go",
@@ -898,13 +898,13 @@ var mutants = []mutant{
 	},
 	{
 		rule: "who cannot store votes for nobody", file: "elections.go",
-		old:  "	if r.unsaved() {\n		return false // nor",
+		old:  "	if r.disk.unsaved() {\n		return false // nor",
 		new:  "	if false {\n		return false // nor",
-		also: []edit{{"raft.go", "r.unsaved() && promises(m)", "false"}},
+		also: []edit{{"raft.go", "r.disk.unsaved() && promises(m)", "false"}},
 	},
 	{
 		rule: "what could not be stored is not acknowledged", file: "raft.go",
-		old: "r.unsaved() && promises(m)",
+		old: "r.disk.unsaved() && promises(m)",
 		new: "false",
 	},
 	{
@@ -939,7 +939,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "a majority that answers keeps a coordinator whose disk is busy", file: "coordinator.go",
-		old: "if c.replica.lags(c.replica.keepalive() / 2) {",
+		old: "if c.replica.disk.lags(c.replica.keepalive() / 2) {",
 		new: "if false {",
 	},
 	{
@@ -949,7 +949,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "a write that hangs is a disk that takes nothing", file: "disk.go",
-		old: "(d.hangs || r.lags(hanging))",
+		old: "(d.hangs || d.lags(hanging))",
 		new: "d.hangs",
 	},
 	{
@@ -1000,7 +1000,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "a store from before the other's history gives way, though nobody decides (27)", file: "heal.go",
-		old: "case h.Heir && r.log != nil && !r.keepsTo(h):",
+		old: "case h.Heir && !r.keepsTo(h):",
 		new: "case false:",
 	},
 	{
@@ -1025,8 +1025,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "a first state without a decision gives way", file: "heal.go",
-		old: "if r.undecided() {",
-		new: "if false {",
+		old: "case ofMany && r.undecided():",
+		new: "case false:",
 	},
 	{
 		rule: "... and what a deposed coordinator has sent contradicts nothing (27)", file: "raft.go",
