@@ -177,46 +177,60 @@ func (c *Core) followConfiguration() {
 func (c *coordinator) decideConfiguration() {
 	s := c.log.state
 	if p := s.Pending; p != nil && !c.pending(aboutConfig) && c.log.mayBeAloneToo(c.node) == "" {
-		stored, missing := 0, 0
-		voters := p.Config.Voters()
-		for _, v := range voters {
-			if ns := s.Nodes[v]; v == c.node || ns != nil && ns.RaftID != 0 && c.log.match(ns.RaftID) >= p.Index {
-				stored++
-			} else if !slices.Contains(s.Config.Voters(), v) {
-				// A new voter that is not there yet would be one more that can be lost.
-				missing++
-			}
-		}
-		if stored > len(voters)/2 && missing == 0 {
-			c.decided(aboutConfig, record{Kind: recordActivate, Prev: p.Index, Why: "configuration " + p.Digest + " is in force"})
-		}
+		c.decideActivation(p)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Nodes)) {
-		ns := s.Nodes[name]
-		if (ns.Gone == nil && !ns.Forgotten) || c.changing() || c.pending(aboutNode(name)) || name == c.node {
-			continue
-		}
-		if ns.In && !c.runsNothing(name) {
-			continue
-		}
-		switch {
-		case ns.RaftID != 0:
-			if !s.isVoter(ns.RaftID) || len(s.Voters) > 1 && c.leavesTwoInContact(ns.RaftID) {
-				why := "it is no longer configured"
-				if ns.Forgotten {
-					why = "it has been given up by order"
-				}
-				c.proposeVoters(toNobody, ns.RaftID, name, why)
-			}
-		case ns.Gone != nil:
-			c.decided(aboutNode(name), record{Kind: recordRemove, Node: name, Why: name + " is no longer part of the cluster"})
-		}
+		c.decideRemoval(name)
 	}
 	// A coordinator that is no longer configured lets another one decide: that one
 	// then moves its groups and removes it. What is still on its way would be a sign of
 	// life after its last word.
 	if ns := s.Nodes[c.node]; ns != nil && ns.Gone != nil && (len(s.Voters) > 1 || !s.isVoter(c.log.id)) && !c.silenced && s.Pending == nil && len(c.proposed) == 0 && c.goodbyeKnown(s.ConfigIndex) {
 		c.replica.sayBye()
+	}
+}
+
+// decideActivation puts a pending configuration in force once all its new voters and a
+// majority of all its voters have stored it.
+func (c *coordinator) decideActivation(p *pending) {
+	s := c.log.state
+	stored, missing := 0, 0
+	voters := p.Config.Voters()
+	for _, v := range voters {
+		if ns := s.Nodes[v]; v == c.node || ns != nil && ns.RaftID != 0 && c.log.match(ns.RaftID) >= p.Index {
+			stored++
+		} else if !slices.Contains(s.Config.Voters(), v) {
+			// A new voter that is not there yet would be one more that can be lost.
+			missing++
+		}
+	}
+	if stored > len(voters)/2 && missing == 0 {
+		c.decided(aboutConfig, record{Kind: recordActivate, Prev: p.Index, Why: "configuration " + p.Digest + " is in force"})
+	}
+}
+
+// decideRemoval takes the raft id from a node that is no longer configured or was given up,
+// and then removes an unconfigured node from the state.
+func (c *coordinator) decideRemoval(name string) {
+	s := c.log.state
+	ns := s.Nodes[name]
+	if (ns.Gone == nil && !ns.Forgotten) || c.changing() || c.pending(aboutNode(name)) || name == c.node {
+		return
+	}
+	if ns.In && !c.runsNothing(name) {
+		return
+	}
+	switch {
+	case ns.RaftID != 0:
+		if !s.isVoter(ns.RaftID) || len(s.Voters) > 1 && c.leavesTwoInContact(ns.RaftID) {
+			why := "it is no longer configured"
+			if ns.Forgotten {
+				why = "it has been given up by order"
+			}
+			c.proposeVoters(toNobody, ns.RaftID, name, why)
+		}
+	case ns.Gone != nil:
+		c.decided(aboutNode(name), record{Kind: recordRemove, Node: name, Why: name + " is no longer part of the cluster"})
 	}
 }
 
@@ -267,33 +281,9 @@ func (c *coordinator) preview(next *config.Cluster, digest string) []Transition 
 	}
 	var changes []Transition
 	for _, g := range s.groups() {
-		name := g.Group.Name
-		old := c.log.state.Groups[name]
-		p := c.placeIn(s, g)
-		from := ""
-		if old != nil {
-			from = old.Owner
+		if ch := c.previewGroup(s, g); ch.What != "" {
+			changes = append(changes, ch)
 		}
-		ch := Transition{Group: name, From: from, To: p.Node}
-		switch {
-		case g.Removed && from == "":
-			ch.What, ch.Text = TransitionRemove, name+" is removed; it does not run"
-		case g.Removed:
-			ch.What, ch.To, ch.Text = TransitionStop, "", fmt.Sprintf("%s is stopped on %s and removed", name, from)
-		case from == "" && p.Node != "" && (old == nil || old.Index == 0 || c.placeIn(c.log.state, old).Node == ""):
-			ch.What, ch.Text = TransitionStart, fmt.Sprintf("%s starts on %s", name, p.Node)
-		case from == "" && old == nil && p.Node == "" && p.Wait == "":
-			ch.What, ch.Text = TransitionNowhere, fmt.Sprintf("%s starts nowhere: %s", name, summary(p.Reasons))
-		case from != "" && p.Node == "" && p.Wait == "":
-			ch.What, ch.Text = TransitionStop, fmt.Sprintf("%s stops on %s: %s", name, from, summary(p.Reasons))
-		case from != "" && p.Node != "" && p.Node != from:
-			ch.What, ch.Text = TransitionMove, fmt.Sprintf("%s goes from %s to %s: %s", name, from, p.Node, reasonFor(p, from))
-		case from != "" && g.Restart:
-			ch.What, ch.Text = TransitionRestart, fmt.Sprintf("%s is stopped on %s and started again: its resources change", name, from)
-		default:
-			continue
-		}
-		changes = append(changes, ch)
 	}
 	for _, n := range next.Nodes {
 		if _, known := c.log.state.Config.Node(n.Name); !known {
@@ -306,4 +296,35 @@ func (c *coordinator) preview(next *config.Cluster, digest string) []Transition 
 		}
 	}
 	return changes
+}
+
+// previewGroup predicts what happens to a group in the future state s. What is empty if
+// nothing happens.
+func (c *coordinator) previewGroup(s *state, g *groupState) Transition {
+	name := g.Group.Name
+	old := c.log.state.Groups[name]
+	p := c.placeIn(s, g)
+	from := ""
+	if old != nil {
+		from = old.Owner
+	}
+	ch := Transition{Group: name, From: from, To: p.Node}
+	switch {
+	case g.Removed && from == "":
+		ch.What, ch.Text = TransitionRemove, name+" is removed; it does not run"
+	case g.Removed:
+		ch.What, ch.To, ch.Text = TransitionStop, "", fmt.Sprintf("%s is stopped on %s and removed", name, from)
+	case from == "" && p.Node != "" && (old == nil || old.Index == 0 || c.placeIn(c.log.state, old).Node == ""):
+		ch.What, ch.Text = TransitionStart, fmt.Sprintf("%s starts on %s", name, p.Node)
+	case from == "" && old == nil && p.Node == "" && p.Wait == "":
+		ch.What, ch.Text = TransitionNowhere, fmt.Sprintf("%s starts nowhere: %s", name, summary(p.Reasons))
+	case from == "":
+	case p.Node == "" && p.Wait == "":
+		ch.What, ch.Text = TransitionStop, fmt.Sprintf("%s stops on %s: %s", name, from, summary(p.Reasons))
+	case p.Node != "" && p.Node != from:
+		ch.What, ch.Text = TransitionMove, fmt.Sprintf("%s goes from %s to %s: %s", name, from, p.Node, reasonFor(p, from))
+	case g.Restart:
+		ch.What, ch.Text = TransitionRestart, fmt.Sprintf("%s is stopped on %s and started again: its resources change", name, from)
+	}
+	return ch
 }

@@ -185,10 +185,39 @@ func (c *coordinator) answered(m *Message) {
 	if !c.active || a.Term != c.term {
 		return
 	}
+	p := c.sender(m)
+	if p == nil || m.Count <= p.count {
+		return // overtaken by a newer one of the same life
+	}
+	p.count = m.Count
+	c.heardFrom(p, m)
+	p.applied, p.knows = a.Applied, max(a.Applied, a.Ahead)
+	c.stale = c.stale || c.resigned > 0 // decisions wait for what the heir knows
+	if p.otherThan(&a.Condition) || len(a.Shots) > 0 {
+		c.touch()
+	}
+	p.Condition = a.Condition
+	p.Healed = p.Healed && p.knows >= p.takenIn // else the word is on its way
+	if a.Version != p.version && a.Report != nil {
+		c.takeReport(m.From, p, a.Version, a.Report, a.Checks)
+	}
+	if ns := c.log.state.Nodes[m.From]; a.Busy && ns != nil && c.log.state.isVoter(ns.RaftID) {
+		c.log.answeredBy(ns.RaftID, c.term)
+	}
+	c.echo(m.From, p, a)
+	c.selfAnswer()
+	if a.View < c.replica.viewSeq && c.replica.view != nil {
+		c.replica.send(m.From, Message{View: c.replica.view})
+	}
+}
+
+// sender returns the peer that sent m; each start of a daemon is a new peer. It returns nil
+// for a late message of a previous daemon.
+func (c *coordinator) sender(m *Message) *peer {
 	p := c.peers[m.From]
 	if p == nil || p.boot != m.Boot || p.start != m.Start {
 		if p != nil && p.boot == m.Boot && earlier(m.Start, p.start) {
-			return // a late word of an earlier life of the daemon
+			return nil
 		}
 		fresh := &peer{boot: m.Boot, start: m.Start, report: map[string]GroupReport{}}
 		if p != nil {
@@ -202,10 +231,12 @@ func (c *coordinator) answered(m *Message) {
 		c.peers[m.From] = p
 		c.touch()
 	}
-	if m.Count <= p.count {
-		return // overtaken by a newer one of the same life
-	}
-	p.count = m.Count
+	return p
+}
+
+// heardFrom records an answer as a heartbeat of its sender.
+func (c *coordinator) heardFrom(p *peer, m *Message) {
+	a := m.Answer
 	p.contact = c.now
 	p.isLate = false
 	c.compareClocks(p, a)
@@ -229,24 +260,6 @@ func (c *coordinator) answered(m *Message) {
 		p.wasSilent = false
 		c.note("info", "returned", "", "", "%s answers again", m.From)
 		c.touch()
-	}
-	p.applied, p.knows = a.Applied, max(a.Applied, a.Ahead)
-	c.stale = c.stale || c.resigned > 0 // decisions wait for what the heir knows
-	if p.otherThan(&a.Condition) || len(a.Shots) > 0 {
-		c.touch()
-	}
-	p.Condition = a.Condition
-	p.Healed = p.Healed && p.knows >= p.takenIn // else the word is on its way
-	if a.Version != p.version && a.Report != nil {
-		c.takeReport(m.From, p, a.Version, a.Report, a.Checks)
-	}
-	if ns := c.log.state.Nodes[m.From]; a.Busy && ns != nil && c.log.state.isVoter(ns.RaftID) {
-		c.log.answeredBy(ns.RaftID, c.term)
-	}
-	c.echo(m.From, p, a)
-	c.selfAnswer()
-	if a.View < c.replica.viewSeq && c.replica.view != nil {
-		c.replica.send(m.From, Message{View: c.replica.view})
 	}
 }
 

@@ -94,6 +94,23 @@ func (c *Core) Step(ev Event, now Instant) []Effect {
 	}
 	c.last = now
 
+	c.dispatch(ev)
+	if c.dead {
+		return c.effects // the log is damaged: do nothing more
+	}
+	c.settle()
+	if in := c.quorate(); in != c.linked {
+		c.linked, c.changed = in, true
+	}
+	if c.changed {
+		c.emit(Changed{})
+	}
+	c.emit(Wake{After: max(c.wake, time.Millisecond/4)})
+	return c.effects
+}
+
+// dispatch hands an event to the part that handles it.
+func (c *Core) dispatch(ev Event) {
 	switch ev := ev.(type) {
 	case Tick:
 	case Received:
@@ -138,18 +155,6 @@ func (c *Core) Step(ev Event, now Instant) []Effect {
 	case Leave:
 		c.startLeaving()
 	}
-	if c.dead {
-		return c.effects // the log is damaged: do nothing more
-	}
-	c.settle()
-	if in := c.quorate(); in != c.linked {
-		c.linked, c.changed = in, true
-	}
-	if c.changed {
-		c.emit(Changed{})
-	}
-	c.emit(Wake{After: max(c.wake, time.Millisecond/4)})
-	return c.effects
 }
 
 // settle does whatever the new situation calls for, until nothing changes.

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -178,6 +179,11 @@ func (c *coordinator) decideGroup(name string, g *groupState) {
 		c.decideStopped(name, g)
 		return
 	}
+	c.decideOwned(name, g, p)
+}
+
+// decideOwned takes a group from its owner if it should not stay there.
+func (c *coordinator) decideOwned(name string, g *groupState, p placement) {
 	release := func(why string) {
 		delete(c.timers.released, name)
 		if p := c.peers[g.Owner]; p != nil && p.report[name].State == GroupRunning {
@@ -326,10 +332,7 @@ func (c *coordinator) unfit(g *groupState, node string) (code ReasonCode, text s
 	}
 	cfg := c.replica.conf()
 	state := p.report[g.Group.Name].State // after a probe it is news only in the next step
-	lacks := p.report[g.Group.Name].Lacks
-	if look := c.look(g.Group.Name, node); look != "" && look != fitting && (node != g.Owner || !g.redefined()) {
-		lacks = look
-	}
+	lacks := c.missingOn(g, node, p)
 	if lacks != "" && (node != g.Owner || state != GroupRunning) {
 		return ReasonLacks, fmt.Sprintf("it cannot run on %s: %s", node, lacks)
 	}
@@ -340,17 +343,28 @@ func (c *coordinator) unfit(g *groupState, node string) (code ReasonCode, text s
 	if node == g.Owner || g.Restart && node == g.Last {
 		return "", "" // it has the group, or has stopped it only to start it again
 	}
-	if len(cfg.Ping) > 0 && p.NoPing {
-		anybody := len(c.log.state.Voters) < 3
-		for _, n := range cfg.Nodes {
-			q := c.peers[n.Name]
-			anybody = anybody || q != nil && !n.Witness && !q.NoPing && c.see(n.Name) == present
-		}
-		if anybody {
-			return ReasonNoPing, node + " reaches none of the ping hosts"
-		}
+	if len(cfg.Ping) > 0 && p.NoPing && !c.pingHostsDown() {
+		return ReasonNoPing, node + " reaches none of the ping hosts"
 	}
 	return "", ""
+}
+
+// missingOn returns what a node lacks to run a group, or "".
+func (c *coordinator) missingOn(g *groupState, node string, p *peer) string {
+	lacks := p.report[g.Group.Name].Lacks
+	if look := c.look(g.Group.Name, node); look != "" && look != fitting && (node != g.Owner || !g.redefined()) {
+		lacks = look
+	}
+	return lacks
+}
+
+// pingHostsDown reports whether the ping hosts themselves seem to be down: three or more
+// nodes vote, and no node reaches one.
+func (c *coordinator) pingHostsDown() bool {
+	return len(c.log.state.Voters) >= 3 && !slices.ContainsFunc(c.replica.conf().Nodes, func(n config.Node) bool {
+		p := c.peers[n.Name]
+		return p != nil && !n.Witness && !p.NoPing && c.see(n.Name) == present
+	})
 }
 
 // complains reports whether a node has something soft to say of a group. It

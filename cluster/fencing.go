@@ -283,6 +283,11 @@ func (c *coordinator) decideFencing(node string) {
 		c.decided(aboutNode(node), record{Kind: recordSpare, Node: node, Prev: sh.Index, Why: node + " answers again: it is not fenced"})
 		return
 	}
+	c.nextAttempt(node, ns, sh)
+}
+
+// nextAttempt proposes an attempt to fence a node, if one is still needed and none is running.
+func (c *coordinator) nextAttempt(node string, ns *nodeState, sh *shot) {
 	if sh.Executor == "" && sh.Index > 0 && sh.By == "" && !c.stillWanted(node, sh) {
 		c.decided(aboutNode(node), record{Kind: recordSpare, Node: node, Prev: sh.Index, Why: node + " is not fenced: nothing asks for it any longer"})
 		return
@@ -290,18 +295,8 @@ func (c *coordinator) decideFencing(node string) {
 	if sh.Executor == "" && !c.fenceable(node) {
 		return // it is in maintenance meanwhile
 	}
-	if sh.Executor != "" {
-		if p := c.peers[sh.Executor]; p != nil {
-			for _, res := range p.Shots {
-				if res.Index == sh.Index && !res.Begun {
-					c.decided(aboutNode(node), record{Kind: recordFenced, Node: node, Boot: sh.Boot, Executor: sh.Executor, Prev: sh.Index, Off: res.Off, Why: res.Reason})
-					return
-				}
-			}
-		}
-		if at := s.Nodes[sh.Executor]; at != nil && at.In && at.Start == sh.Start && c.see(sh.Executor) <= present {
-			return // it is at it
-		}
+	if sh.Executor != "" && c.followAttempt(node, sh) {
+		return
 	}
 	if sh.Tries > 0 && !c.due(c.timers.failedShots.start(fmt.Sprintf("%s %d %d", node, sh.Index, sh.Tries), c.now), fencePause) {
 		return
@@ -314,6 +309,21 @@ func (c *coordinator) decideFencing(node string) {
 		return
 	}
 	c.decided(aboutNode(node), record{Kind: recordShoot, Node: node, Boot: ns.Boot, Prev: sh.Index, Executor: executor, Why: sh.Why, Live: sh.Live, Group: c.askedBy(node, sh)})
+}
+
+// followAttempt proposes the executor's result once there is one. It returns false if the
+// executor was lost without a result.
+func (c *coordinator) followAttempt(node string, sh *shot) bool {
+	if p := c.peers[sh.Executor]; p != nil {
+		for _, res := range p.Shots {
+			if res.Index == sh.Index && !res.Begun {
+				c.decided(aboutNode(node), record{Kind: recordFenced, Node: node, Boot: sh.Boot, Executor: sh.Executor, Prev: sh.Index, Off: res.Off, Why: res.Reason})
+				return true
+			}
+		}
+	}
+	at := c.log.state.Nodes[sh.Executor]
+	return at != nil && at.In && at.Start == sh.Start && c.see(sh.Executor) <= present
 }
 
 // resetsItself reports whether a node stops feeding its watchdog when it finds the shot in

@@ -27,13 +27,7 @@ func (r *replica) beaten(m *Message, late bool) bool {
 	}
 	f := r.follow
 	if b.RaftID != r.log.id {
-		// Ids are given out upwards, and whoever gave this node its own knew the
-		// log at least that far: anything else was said before.
-		old := b.Term < f.term || b.Term == f.term && b.Sent.Boot < f.beat.Boot || b.Applied < r.log.applied ||
-			b.RaftID == 0 && m.Count < r.newest[m.From].count
-		if (b.RaftID > r.log.id || b.RaftID == 0) && !old && !r.disk.busy() {
-			r.expelled(m.From)
-		}
+		r.otherRaftID(m)
 		return false
 	}
 	if b.Term != f.term || m.From != f.from {
@@ -68,6 +62,18 @@ func (r *replica) beaten(m *Message, late bool) bool {
 		r.emit(Announce{Group: g})
 	}
 	return true
+}
+
+// otherRaftID handles a beat that names another raft id for this node than it has.
+func (r *replica) otherRaftID(m *Message) {
+	b, f := m.Beat, r.follow
+	// Ids are given out upwards, and whoever gave this node its own knew the
+	// log at least that far: anything else was said before.
+	old := b.Term < f.term || b.Term == f.term && b.Sent.Boot < f.beat.Boot || b.Applied < r.log.applied ||
+		b.RaftID == 0 && m.Count < r.newest[m.From].count
+	if (b.RaftID > r.log.id || b.RaftID == 0) && !old && !r.disk.busy() {
+		r.expelled(m.From)
+	}
 }
 
 // caughtUp notes when this node has everything that the newest beat spoke of: also

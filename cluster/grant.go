@@ -13,7 +13,6 @@ import (
 // notElsewhere alone.
 func (c *coordinator) tryGrant(name string, g *groupState, p placement) {
 	c.open++
-	requires := c.required(g)
 	// The node itself must have come to rest under the newest entry, or a
 	// restart would turn round half way down.
 	if r, known := c.peers[p.Node].report[name]; !known || r.State != GroupStopped || r.Index < g.Index {
@@ -22,7 +21,24 @@ func (c *coordinator) tryGrant(name string, g *groupState, p placement) {
 	if q := c.peers[p.Node]; q.knows < c.log.state.ConfigIndex && p.Node != c.node {
 		return // it does not know the configuration in force
 	}
-	clear, uncontested := true, true
+	clear, uncontested := c.nowhereElse(name, g, p.Node)
+	if !clear {
+		return
+	}
+	why := fmt.Sprintf("%s starts on %s: %s", name, p.Node, reasonFor(p, g.Last))
+	if g.Owner != "" {
+		why = fmt.Sprintf("%s is taken over from %s by %s: %s", name, g.Owner, p.Node, c.goneBecause(g.Owner))
+	}
+	c.decided(aboutGroup(name), record{Kind: recordGrant, Group: name, Node: p.Node, Prev: g.Index,
+		Requires: g.Group.Requires, Uncontested: uncontested, Handed: uncontested && c.hadJustNow(name, g), Why: why})
+}
+
+// nowhereElse applies notElsewhere to every node but the target, and to other groups that
+// used to contain one of the resources. uncontested means that no answer rests on silence.
+// Silent nodes that stand in the way are marked for fencing.
+func (c *coordinator) nowhereElse(name string, g *groupState, target string) (clear, uncontested bool) {
+	requires := c.required(g)
+	clear, uncontested = true, true
 	ask := func(of string, o *groupState, node string, requires config.Requires) {
 		ok, sure := c.notElsewhere(of, o, node, requires)
 		if !ok && (requires == config.RequiresFencing || c.log.state.node(node).Thaw > 0) && node != c.node && c.isSilent(node) {
@@ -31,7 +47,7 @@ func (c *coordinator) tryGrant(name string, g *groupState, p placement) {
 		clear, uncontested = clear && ok, uncontested && sure
 	}
 	for _, n := range c.mightRun(name, g) {
-		if n != p.Node {
+		if n != target {
 			ask(name, g, n, requires)
 		}
 	}
@@ -49,15 +65,7 @@ func (c *coordinator) tryGrant(name string, g *groupState, p placement) {
 			}
 		}
 	}
-	if !clear {
-		return
-	}
-	why := fmt.Sprintf("%s starts on %s: %s", name, p.Node, reasonFor(p, g.Last))
-	if g.Owner != "" {
-		why = fmt.Sprintf("%s is taken over from %s by %s: %s", name, g.Owner, p.Node, c.goneBecause(g.Owner))
-	}
-	c.decided(aboutGroup(name), record{Kind: recordGrant, Group: name, Node: p.Node, Prev: g.Index,
-		Requires: g.Group.Requires, Uncontested: uncontested, Handed: uncontested && c.hadJustNow(name, g), Why: why})
+	return clear, uncontested
 }
 
 // handover is how long an address that an owner has given back can be nobody else's.

@@ -23,43 +23,54 @@ func (c *coordinator) decideNode(n config.Node) {
 	if p == nil || p.contact.IsZero() || n.Name != c.node && c.isSilent(n.Name) {
 		return
 	}
+	c.decideInOrOut(n.Name, ns, p)
+	if voter, configured := c.replica.conf().Node(n.Name); configured && voter.Votes > 0 && !p.Leaving && ns.RaftID != 0 && !s.isVoter(ns.RaftID) && ns.here(p.boot, p.start) && c.mayCount(n.Name) {
+		c.promote(n.Name, ns.RaftID)
+	}
+}
+
+// decideInOrOut brings the log up to date with the answers of a node.
+func (c *coordinator) decideInOrOut(node string, ns *nodeState, p *peer) {
 	switch {
 	case p.Leaving:
-		c.decideGoodbye(n.Name, ns, p)
+		c.decideGoodbye(node, ns, p)
 	case p.out && !p.lives && ns.Fenced == p.boot:
 		// Its newest answer is from before it was fenced.
 	case ns.Fenced != "" && ns.Fenced == p.boot && !c.allStoppedOn(p):
 		// It was not off, or somebody was wrong to confirm it: it is taken in again
 		// when it has stopped everything.
-	case ns.here(p.boot, p.start) && !p.Healed && c.decideThaw(n.Name, ns, p):
+	case ns.here(p.boot, p.start) && !p.Healed && c.decideThaw(node, ns, p):
 	case p.Probed && ns.here(p.boot, p.start) && !p.Healed && p.Watchdog != ns.Watchdog:
 		why := ""
 		if p.Watchdog > 0 {
-			why = fmt.Sprintf("%s has armed its watchdog (%v)", n.Name, p.Watchdog)
+			why = fmt.Sprintf("%s has armed its watchdog (%v)", node, p.Watchdog)
 		}
-		c.decided(aboutNode(n.Name), record{Kind: recordArmed, Node: n.Name, Boot: p.boot, Watchdog: p.Watchdog, Why: why})
+		c.decided(aboutNode(node), record{Kind: recordArmed, Node: node, Boot: p.boot, Watchdog: p.Watchdog, Why: why})
 	case p.Probed && (!ns.here(p.boot, p.start) || p.Healed):
-		r := record{Kind: recordIn, Node: n.Name, Boot: p.boot, Start: p.start, Why: n.Name + " is in", Dropped: p.Dropped, Former: p.Former}
-		if ns.In && ns.Boot == p.boot {
-			r.Why = n.Name + ": its daemon was started again"
-		}
-		if p.Healed {
-			r.Adopt, r.Blocks = c.adoptions(n.Name, p), blocksOf(n.Name, p)
-		}
-		if !c.pending(aboutNode(n.Name)) {
-			c.decided(aboutNode(n.Name), r)
-			if p.Healed {
-				c.tellParted(n.Name, p, r.Adopt)
-			}
-			for _, a := range r.Adopt {
-				if c.pending(aboutNode(n.Name)) {
-					c.proposed.set(aboutGroup(a.Group), c.now)
-				}
-			}
-		}
+		c.proposeIn(node, ns, p)
 	}
-	if voter, configured := c.replica.conf().Node(n.Name); configured && voter.Votes > 0 && !p.Leaving && ns.RaftID != 0 && !s.isVoter(ns.RaftID) && ns.here(p.boot, p.start) && c.mayCount(n.Name) {
-		c.promote(n.Name, ns.RaftID)
+}
+
+// proposeIn proposes the record that takes a node in, with its groups if it comes from
+// another history.
+func (c *coordinator) proposeIn(node string, ns *nodeState, p *peer) {
+	r := record{Kind: recordIn, Node: node, Boot: p.boot, Start: p.start, Why: node + " is in", Dropped: p.Dropped, Former: p.Former}
+	if ns.In && ns.Boot == p.boot {
+		r.Why = node + ": its daemon was started again"
+	}
+	if p.Healed {
+		r.Adopt, r.Blocks = c.adoptions(node, p), blocksOf(node, p)
+	}
+	if !c.pending(aboutNode(node)) {
+		c.decided(aboutNode(node), r)
+		if p.Healed {
+			c.tellParted(node, p, r.Adopt)
+		}
+		for _, a := range r.Adopt {
+			if c.pending(aboutNode(node)) {
+				c.proposed.set(aboutGroup(a.Group), c.now)
+			}
+		}
 	}
 }
 
@@ -209,15 +220,7 @@ func (c *coordinator) takeIn(node string) {
 	}
 	// An id that has acknowledged anything is worth nothing without its store.
 	if w := c.welcomed[node]; ns.RaftID != 0 && w.id == ns.RaftID && w.start == f.start && c.log.match(ns.RaftID) == 0 {
-		if w.sent.IsZero() && c.replica.elect.forked && c.see(node) == awaited {
-			c.next = c.now // what the silent node had waits for this one's answer
-			c.wakeIn(0)
-		}
-		if w.sent.IsZero() || c.due(w.sent, c.replica.keepalive()/2) {
-			w.sent = c.now
-			c.welcomed[node] = w
-			c.replica.send(node, Message{Welcome: &Welcome{RaftID: ns.RaftID, Boot: f.boot, Start: f.start}})
-		}
+		c.sendWelcome(node, w, f.boot)
 		return
 	}
 	if s.isVoter(ns.RaftID) && len(s.Voters) == 1 {
@@ -228,6 +231,19 @@ func (c *coordinator) takeIn(node string) {
 	} else {
 		c.welcomed[node] = welcome{id: s.NextID, start: f.start}
 		c.proposeVoters(toLearner, s.NextID, node, "joins with an empty store")
+	}
+}
+
+// sendWelcome sends a node its new raft id, at most twice per keepalive.
+func (c *coordinator) sendWelcome(node string, w welcome, boot string) {
+	if w.sent.IsZero() && c.replica.elect.forked && c.see(node) == awaited {
+		c.next = c.now // what the silent node had waits for this one's answer
+		c.wakeIn(0)
+	}
+	if w.sent.IsZero() || c.due(w.sent, c.replica.keepalive()/2) {
+		w.sent = c.now
+		c.welcomed[node] = w
+		c.replica.send(node, Message{Welcome: &Welcome{RaftID: w.id, Boot: boot, Start: w.start}})
 	}
 }
 

@@ -38,41 +38,33 @@ func (c *Core) leaveStep() {
 		return
 	}
 	l := &c.host.leave
-	still := c.host.running()
-	if still == "" {
-		if kept := c.host.keptRunning(); kept != "" {
-			if c.host.idle() {
-				c.host.disarm()
-				c.exit("it leaves without a goodbye: " + kept + " is in maintenance or unmanaged, and runs on")
-			}
-			return
-		}
-	}
-	if still == "" && (!c.replica.log.hasState()) {
-		c.exit("nothing runs here; there was no cluster to say goodbye to")
-		return
-	}
-	if c.replica.log == nil {
+	still, log := c.host.running(), c.replica.log
+	if still != "" {
 		c.patience(still)
 		return
 	}
-	ns := c.replica.log.state.Nodes[c.node]
-	if still == "" && c.replica.log.soleVoter() {
-		c.exit("everything is stopped; the last voter has nobody to say goodbye to")
-		return
-	}
-	if still == "" && ns != nil && !ns.In {
-		if l.out.IsZero() {
-			l.out, l.index = c.now, c.replica.log.applied
+	switch kept := c.host.keptRunning(); {
+	case kept != "":
+		if c.host.idle() {
+			c.host.disarm()
+			c.exit("it leaves without a goodbye: " + kept + " is in maintenance or unmanaged, and runs on")
 		}
-		// A coordinator waits until a peer has its goodbye: somebody must know it.
+	case !log.hasState():
+		c.exit("nothing runs here; there was no cluster to say goodbye to")
+	case log.soleVoter():
+		c.exit("everything is stopped; the last voter has nobody to say goodbye to")
+	case log.state.Nodes[c.node] == nil || log.state.Nodes[c.node].In:
+		c.patience("")
+	default:
+		if l.out.IsZero() {
+			l.out, l.index = c.now, log.applied
+		}
+		// A coordinator waits until another node has applied its goodbye.
 		if c.lead == nil || c.lead.goodbyeKnown(l.index) || c.due(l.out, c.replica.deadtime()) {
 			c.replica.sayBye()
 			c.exit("goodbye said")
 		}
-		return
 	}
-	c.patience(still)
 }
 
 // patience gives up on a goodbye that cannot be said: nobody to say it to, or

@@ -96,7 +96,22 @@ func (c *coordinator) decideLosses() {
 			c.decided(aboutNode(node), record{Kind: recordLost, Node: node, Why: why})
 		}
 	}
-	here, lost := 0, ""
+	here, lost := c.countVoters()
+	if lost == "" || here != len(s.Voters)/2+1 || len(c.proposed) > 0 || s.Pending != nil {
+		return
+	}
+	others := slices.DeleteFunc(s.left(), func(n string) bool { return n == lost })
+	if len(s.Voters) < 3 || len(s.Voters) == 3 && (len(others) != 2 || s.pair(others).why != "") {
+		return
+	}
+	if c.proposeVoters(toLearner, s.node(lost).RaftID, lost, "it has been away for "+lostFor.String()) {
+		c.uncounted = lost
+	}
+}
+
+// countVoters returns how many voters are present, and the first that has been away for lostFor.
+func (c *coordinator) countVoters() (here int, lost string) {
+	s := c.log.state
 	for _, id := range s.Voters {
 		node := s.nodeByID(id)
 		switch see := c.see(node); {
@@ -112,16 +127,7 @@ func (c *coordinator) decideLosses() {
 			lost = node
 		}
 	}
-	if lost == "" || here != len(s.Voters)/2+1 || len(c.proposed) > 0 || s.Pending != nil {
-		return
-	}
-	others := slices.DeleteFunc(s.left(), func(n string) bool { return n == lost })
-	if len(s.Voters) < 3 || len(s.Voters) == 3 && (len(others) != 2 || s.pair(others).why != "") {
-		return
-	}
-	if c.proposeVoters(toLearner, s.node(lost).RaftID, lost, "it has been away for "+lostFor.String()) {
-		c.uncounted = lost
-	}
+	return here, lost
 }
 
 // partsPair says why the last two of more could no longer go on without each other under

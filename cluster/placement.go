@@ -52,6 +52,8 @@ type placement struct {
 //
 // A node that complains of something soft (soft: its interface has no carrier)
 // gives the group away only to one that does not.
+//
+//nolint:gocyclo // a list of rules in their order
 func place(s *state, g *groupState, see func(node string) presence, by eyes) placement {
 	p := placement{}
 	failbackReady, soft := by.failbackReady, by.soft

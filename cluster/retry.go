@@ -32,13 +32,7 @@ func (c *coordinator) decideRetry(name string, g *groupState, p placement) {
 		}
 		return
 	}
-	node := ""
-	var last int64
-	for _, r := range p.Reasons {
-		if f := g.failedOn(r.Node); r.Code == ReasonFailed && f != nil && (node == "" || f.Wall < last) {
-			node, last = r.Node, f.Wall
-		}
-	}
+	node := g.failedLongestAgo(p)
 	if p.Node != "" || p.Wait != "" || node == "" || len(g.Blocks) > 0 {
 		return
 	}
@@ -65,4 +59,17 @@ func (c *coordinator) decideRetry(name string, g *groupState, p placement) {
 			c.decided(aboutFailure(&r), r)
 		}
 	}
+}
+
+// failedLongestAgo returns the node with the oldest failure among those that placement
+// excludes for failures, or "".
+func (g *groupState) failedLongestAgo(p placement) string {
+	node := ""
+	var last int64
+	for _, r := range p.Reasons {
+		if f := g.failedOn(r.Node); r.Code == ReasonFailed && f != nil && (node == "" || f.Wall < last) {
+			node, last = r.Node, f.Wall
+		}
+	}
+	return node
 }

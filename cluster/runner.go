@@ -658,69 +658,81 @@ func (h *host) ended(r *runner, m *member, ev Result) {
 	}
 	switch ev.Action {
 	case Probe:
-		switch ev.Outcome {
-		case Running, Soft, Unmonitored:
-			m.state, m.reason = ResourceRunning, ""
-			m.next = h.now
-			if m.mute {
-				h.note("info", "found", r.name, m.res.Name, "%s/%s counts as running here: %s", r.name, m.res.Name, ev.Reason)
-				return
-			}
-			h.note("info", "found", r.name, m.res.Name, "%s/%s is running here already", r.name, m.res.Name)
-		case Stopped:
-			m.state, m.reason = ResourceStopped, ""
-		case Unable: // it was started here, and a doubt ends nothing
-			m.state, m.reason, m.soft, m.unprobed = ResourceRunning, "", unasked+ev.Reason, true
-			m.next = h.now.Add(lookAgain)
-			h.note("warn", "soft", r.name, m.res.Name, "%s/%s: %s", r.name, m.res.Name, m.soft)
-		default:
-			// Nobody knows whether it runs: it is stopped before anything else.
-			m.state = ResourceFailed
-			h.note("warn", "probe", r.name, m.res.Name, "%s/%s: the probe failed: %s", r.name, m.res.Name, ev.Reason)
-		}
+		h.probeEnded(r, m, ev)
 	case Start:
-		switch ev.Outcome {
-		case Contested:
-			m.state = ResourceStopped
-			if r.contest.IsZero() {
-				r.contest = h.now
-				h.note("info", "contested", r.name, m.res.Name, "%s/%s: another machine answers for it; it is tried again until the owner before must have let go", r.name, m.res.Name)
-			}
-			r.retry = h.now.Add(h.replica.keepalive() / 4)
-			if h.over(r.contest, h.replica.grace()+addressTail) {
-				m.state = ResourceFailed
-				r.contest = Instant{}
-				h.fail(r, m, FailureReport{Action: Start, Fatal: true, Reason: ev.Reason})
-			}
-		case Late:
-			m.state = ResourceFailed
-			r.retry = h.now.Add(h.replica.keepalive() / 4)
-		case Running, Unmonitored, Soft:
-			m.state, m.reason = ResourceRunning, ""
-			r.contest = Instant{}
-			m.next = h.now.Add(m.res.MonitorInterval)
-			h.note("info", "started", r.name, m.res.Name, "%s/%s started", r.name, m.res.Name)
-		default:
-			m.state = ResourceFailed
-			if r.cancel || r.lapsed || h.leaving {
-				return // it was cut short; no failure of the resource
-			}
-			h.note("error", "start", r.name, m.res.Name, "%s/%s: start failed: %s", r.name, m.res.Name, ev.Reason)
-			h.fail(r, m, FailureReport{Action: Start, Fatal: true, Reason: ev.Reason})
-		}
+		h.startEnded(r, m, ev)
 	case Stop:
-		if ev.Outcome == Stopped {
-			m.state = ResourceStopped
-			m.reason = ""
-			h.note("info", "stopped", r.name, m.res.Name, "%s/%s stopped", r.name, m.res.Name)
+		h.stopEnded(r, m, ev)
+	}
+}
+
+func (h *host) probeEnded(r *runner, m *member, ev Result) {
+	switch ev.Outcome {
+	case Running, Soft, Unmonitored:
+		m.state, m.reason = ResourceRunning, ""
+		m.next = h.now
+		if m.mute {
+			h.note("info", "found", r.name, m.res.Name, "%s/%s counts as running here: %s", r.name, m.res.Name, ev.Reason)
 			return
 		}
-		// A failed stop is never guessed away: nothing of the group starts
-		// anywhere until an operator has looked at it.
-		m.state = ResourceStopFailed
-		h.note("error", "stop", r.name, m.res.Name, "%s/%s: stop failed: %s", r.name, m.res.Name, ev.Reason)
-		h.fail(r, m, FailureReport{Action: Stop, Block: true, Reason: ev.Reason})
+		h.note("info", "found", r.name, m.res.Name, "%s/%s is running here already", r.name, m.res.Name)
+	case Stopped:
+		m.state, m.reason = ResourceStopped, ""
+	case Unable: // it was started here, and a doubt ends nothing
+		m.state, m.reason, m.soft, m.unprobed = ResourceRunning, "", unasked+ev.Reason, true
+		m.next = h.now.Add(lookAgain)
+		h.note("warn", "soft", r.name, m.res.Name, "%s/%s: %s", r.name, m.res.Name, m.soft)
+	default:
+		// Nobody knows whether it runs: it is stopped before anything else.
+		m.state = ResourceFailed
+		h.note("warn", "probe", r.name, m.res.Name, "%s/%s: the probe failed: %s", r.name, m.res.Name, ev.Reason)
 	}
+}
+
+func (h *host) startEnded(r *runner, m *member, ev Result) {
+	switch ev.Outcome {
+	case Contested:
+		m.state = ResourceStopped
+		if r.contest.IsZero() {
+			r.contest = h.now
+			h.note("info", "contested", r.name, m.res.Name, "%s/%s: another machine answers for it; it is tried again until the owner before must have let go", r.name, m.res.Name)
+		}
+		r.retry = h.now.Add(h.replica.keepalive() / 4)
+		if h.over(r.contest, h.replica.grace()+addressTail) {
+			m.state = ResourceFailed
+			r.contest = Instant{}
+			h.fail(r, m, FailureReport{Action: Start, Fatal: true, Reason: ev.Reason})
+		}
+	case Late:
+		m.state = ResourceFailed
+		r.retry = h.now.Add(h.replica.keepalive() / 4)
+	case Running, Unmonitored, Soft:
+		m.state, m.reason = ResourceRunning, ""
+		r.contest = Instant{}
+		m.next = h.now.Add(m.res.MonitorInterval)
+		h.note("info", "started", r.name, m.res.Name, "%s/%s started", r.name, m.res.Name)
+	default:
+		m.state = ResourceFailed
+		if r.cancel || r.lapsed || h.leaving {
+			return // it was cut short; no failure of the resource
+		}
+		h.note("error", "start", r.name, m.res.Name, "%s/%s: start failed: %s", r.name, m.res.Name, ev.Reason)
+		h.fail(r, m, FailureReport{Action: Start, Fatal: true, Reason: ev.Reason})
+	}
+}
+
+func (h *host) stopEnded(r *runner, m *member, ev Result) {
+	if ev.Outcome == Stopped {
+		m.state = ResourceStopped
+		m.reason = ""
+		h.note("info", "stopped", r.name, m.res.Name, "%s/%s stopped", r.name, m.res.Name)
+		return
+	}
+	// A failed stop is never guessed away: nothing of the group starts
+	// anywhere until an operator has looked at it.
+	m.state = ResourceStopFailed
+	h.note("error", "stop", r.name, m.res.Name, "%s/%s: stop failed: %s", r.name, m.res.Name, ev.Reason)
+	h.fail(r, m, FailureReport{Action: Stop, Block: true, Reason: ev.Reason})
 }
 
 // started reports whether a start of the resource here is on record: this node has been
@@ -777,37 +789,48 @@ func (h *host) monitored(r *runner, m *member, ev Result) {
 		h.touchGroup(r.name)
 		return
 	}
-	soft := ""
 	m.unjudged = false
-	if m.state == ResourceStopped {
-		lacks := ""
-		if ev.Outcome == Unable {
-			lacks = ev.Reason
-		}
-		if h.lack(r, m, lacks); lacks != "" {
-			m.next = h.now.Add(m.interval())
-		}
+	switch m.state {
+	case ResourceStopped:
+		h.monitoredStopped(r, m, ev)
+	case ResourceRunning:
+		h.monitoredRunning(r, m, ev)
 	}
+}
+
+// monitoredStopped handles the monitor result of a resource that should not be running.
+func (h *host) monitoredStopped(r *runner, m *member, ev Result) {
+	lacks := ""
+	if ev.Outcome == Unable {
+		lacks = ev.Reason
+	}
+	if h.lack(r, m, lacks); lacks != "" {
+		m.next = h.now.Add(m.interval())
+	}
+	soft := ""
+	switch ev.Outcome {
+	case Running, Soft:
+		m.state = ResourceRunning
+		h.touchGroup(r.name)
+		h.note("warn", "found", r.name, m.res.Name, "%s/%s runs here and was not started by Haven", r.name, m.res.Name)
+	case Stopped:
+		soft = ev.Reason
+	}
+	h.setSoft(r, m, soft)
+}
+
+// monitoredRunning handles the monitor result of a resource that should be running.
+func (h *host) monitoredRunning(r *runner, m *member, ev Result) {
+	soft := ""
 	switch {
-	case ev.Outcome == Unable && m.state == ResourceRunning && m.res.Address:
+	case ev.Outcome == Unable && m.res.Address:
 		// The kernel knows: it is gone, and cannot be here now. It has not failed.
 		m.state = ResourceStopped
 		h.lack(r, m, ev.Reason)
 		m.next = h.now.Add(m.interval())
 		return
-	case ev.Outcome == Unable && m.state == ResourceRunning:
+	case ev.Outcome == Unable:
 		soft = unasked + ev.Reason // a doubt ends nothing
-	case m.state == ResourceStopped:
-		switch ev.Outcome {
-		case Running, Soft:
-			m.state = ResourceRunning
-			h.touchGroup(r.name)
-			h.note("warn", "found", r.name, m.res.Name, "%s/%s runs here and was not started by Haven", r.name, m.res.Name)
-		case Stopped:
-			soft = ev.Reason
-		}
-	case m.state != ResourceRunning:
-		return
 	case ev.Outcome == Running || ev.Outcome == Unmonitored:
 		if m.reason != ev.Reason {
 			m.reason = ev.Reason
@@ -838,6 +861,11 @@ func (h *host) monitored(r *runner, m *member, ev Result) {
 			m.state = ResourceBlocked
 		}
 	}
+	h.setSoft(r, m, soft)
+}
+
+// setSoft records and logs a soft failure; "" clears it.
+func (h *host) setSoft(r *runner, m *member, soft string) {
 	if soft != m.soft {
 		m.soft = soft
 		h.touchGroup(r.name)

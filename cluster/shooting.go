@@ -26,12 +26,7 @@ func (h *host) shoot() {
 		return
 	}
 	s := h.replica.log.state
-	for target, sh := range h.shots {
-		if ns := s.Nodes[target]; sh.op == 0 && (ns == nil || ns.Shot == nil || ns.Shot.Index != sh.index) || sh.done && (ns == nil || shotIndex(ns) != sh.index) {
-			delete(h.shots, target)
-			h.touch()
-		}
-	}
+	h.dropOldAttempts(s)
 	for _, target := range h.replica.members() {
 		ns := s.Nodes[target]
 		if ns == nil || ns.Shot == nil || ns.Shot.Executor != h.node {
@@ -61,6 +56,16 @@ func (h *host) shoot() {
 		sh.op = h.opSeq
 		h.emit(Fence{ID: sh.op, Target: target, Devices: slices.DeleteFunc(h.replica.log.state.devicesOf(target), func(d config.FenceDevice) bool { return !shootable(d) }), Before: h.hold, Why: ns.Shot.Why})
 		h.note("warn", "fencing", "", "", "fencing %s: %s", target, ns.Shot.Why)
+	}
+}
+
+// dropOldAttempts forgets the attempts that the log no longer asks for, unless they are running.
+func (h *host) dropOldAttempts(s *state) {
+	for target, sh := range h.shots {
+		if ns := s.Nodes[target]; sh.op == 0 && (ns == nil || ns.Shot == nil || ns.Shot.Index != sh.index) || sh.done && (ns == nil || shotIndex(ns) != sh.index) {
+			delete(h.shots, target)
+			h.touch()
+		}
 	}
 }
 

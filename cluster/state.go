@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"haven/config"
@@ -354,6 +355,8 @@ func (n *nodeState) here(boot, start string) bool {
 
 // apply carries out one committed entry. The returned notice is for people and
 // already in the history; ok is false when the entry was void.
+//
+//nolint:gocyclo // one case for each kind of record
 func (s *state) apply(index uint64, r *record) (n Notice, ok bool) {
 	n = Notice{Wall: r.Wall, Level: "info", Kind: r.Kind, Index: index, Node: r.Node, Group: r.Group, Text: r.Why}
 	g := s.Groups[r.Group]
@@ -607,7 +610,7 @@ func (s *state) applyFailure(n Notice, r *record) (Notice, bool) {
 	}
 	// Only the node's newest daemon can still report; older numbers are done with.
 	for k := range g.Reported {
-		if len(k) > len(r.Node) && k[:len(r.Node)+1] == r.Node+" " && k != key {
+		if strings.HasPrefix(k, r.Node+" ") && k != key {
 			delete(g.Reported, k)
 		}
 	}

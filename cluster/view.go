@@ -194,7 +194,7 @@ func (c *Core) surveyGroups(s *Status) (all []*shown) {
 func (c *Core) surveyNode(n config.Node) NodeStatus {
 	st := c.replica.log.state
 	ns := st.Nodes[n.Name]
-	out := NodeStatus{Name: n.Name, Witness: n.Witness, State: NodeOffline}
+	out := NodeStatus{Name: n.Name, Witness: n.Witness}
 	if ns != nil {
 		out.Voter, out.Learner = st.isVoter(ns.RaftID), slices.Contains(st.Learners, ns.RaftID)
 		out.Boot, out.Standby, out.Maintenance = ns.Boot, ns.Standby, ns.Maintenance
@@ -231,23 +231,29 @@ func (c *Core) surveyNode(n config.Node) NodeStatus {
 	if unsteady {
 		out.Starts = len(c.lead.peers[n.Name].starts)
 	}
-	switch {
-	case out.Fenced:
-		out.State = NodeFenced
-	case unsteady && (p == present || p == awaited):
-		out.State = NodeRestarting
-	case p == present && ns != nil && ns.Maintenance:
-		out.State = NodeMaintenance
-	case p == present && ns != nil && ns.Standby:
-		out.State = NodeStandby
-	case p == present:
-		out.State = NodeOnline
-	case p == awaited:
-		out.State = NodePending
-	case ns != nil && ns.Known && !ns.In:
-		out.State = NodeLeft
-	}
+	out.State = ns.summarize(p, unsteady)
 	return out
+}
+
+// summarize returns the state of a node for the status. n may be nil.
+func (n *nodeState) summarize(p presence, unsteady bool) NodeState {
+	switch {
+	case n != nil && n.Fenced != "" && !n.In:
+		return NodeFenced
+	case unsteady && (p == present || p == awaited):
+		return NodeRestarting
+	case p == present && n != nil && n.Maintenance:
+		return NodeMaintenance
+	case p == present && n != nil && n.Standby:
+		return NodeStandby
+	case p == present:
+		return NodeOnline
+	case p == awaited:
+		return NodePending
+	case n != nil && n.Known && !n.In:
+		return NodeLeft
+	}
+	return NodeOffline
 }
 
 // surveyChecks is what every node says of its checks; where no coordinator is in
@@ -335,94 +341,9 @@ func (c *Core) surveyGroup(name string, g *groupState) GroupStatus {
 			out.Parted = append(out.Parted, *n.Parted)
 		}
 	}
-	reports := map[string]GroupReport{}
+	c.surveyResources(&out, g)
 	if c.replica.active() {
-		for node, p := range c.lead.peers {
-			if r, ok := p.report[name]; ok && !c.lead.isSilent(node) {
-				reports[node] = r
-			}
-		}
-	} else if r := c.host.runners[name]; r != nil && r.told.Group != "" {
-		reports[c.node] = r.told
-	}
-	nodes := slices.Sorted(maps.Keys(reports))
-	seen := g.Owner
-	for _, node := range nodes {
-		if r := reports[node]; r.State != GroupStopped && (seen == "" || seen != g.Owner || reports[seen].State == "" || r.State == GroupBlocked) {
-			seen = node
-		}
-	}
-	out.State = GroupUnknown
-	if r, ok := reports[seen]; ok {
-		out.State = r.State
-		out.Resources = slices.Clone(r.Resources)
-	}
-	for _, node := range nodes {
-		if node == seen {
-			continue
-		}
-		for _, r := range reports[node].Resources {
-			if r.State != ResourceStopped && r.State != ResourceUnknown {
-				out.Elsewhere = append(out.Elsewhere, r)
-			}
-		}
-	}
-	out.Permanent, out.Bound = reports[g.Owner].Permanent, reports[g.Owner].Worth.Sole
-	if !c.replica.active() && out.State == GroupStopped {
-		out.State = GroupUnknown // what runs elsewhere is not known here
-	} else if g.Owner == "" && (out.State == GroupUnknown || out.State == "" || len(reports) == 0 || out.State == GroupStopped) {
-		out.State = GroupStopped
-	}
-	if out.Resources == nil {
-		for _, r := range g.Group.Resources {
-			out.Resources = append(out.Resources, ResourceStatus{Name: r.Name, Agent: r.Agent, State: map[bool]ResourceState{true: ResourceUnknown, false: ResourceStopped}[g.Owner != ""]})
-		}
-	}
-	if c.replica.active() {
-		p := c.lead.place(name)
-		out.Why = p.Reasons
-		if why := c.lead.staysAsItWas(name, g); why != "" {
-			out.Why = append(out.Why, Reason{Code: ReasonAsItWas, Text: "it runs on as it was, because its new definition could run nowhere: " + why})
-		}
-		for _, n := range g.Group.Nodes {
-			if c.lead.see(n) == present && c.lead.look(name, n) == "" {
-				out.Looking = append(out.Looking, n)
-			}
-		}
-		if a := c.lead.retries[name]; a != nil {
-			out.NextTry = a.due
-		}
-		for i, f := range out.Failures {
-			out.Failures[i].Until = c.lead.until(g, f)
-		}
-		switch {
-		case p.Wait != "" && c.lead.see(p.Wait) != awaited: // a check of it has not been decided: the reasons say so
-		case p.Wait != "":
-			out.Why = append(out.Why, Reason{Node: p.Wait, Code: ReasonAwaited, Text: "waiting for " + p.Wait + " to answer"})
-		case p.Node != "" && p.Node != g.Owner:
-			for _, n := range c.lead.mightRun(name, g) {
-				if n == p.Node {
-					continue
-				}
-				if ok, _ := c.lead.notElsewhere(name, g, n, c.lead.required(g)); !ok {
-					out.Why = append(out.Why, Reason{Node: n, Code: ReasonWaitingStop, Text: fmt.Sprintf("%s is not known to have stopped it", n)})
-				}
-			}
-		}
-		if g.Owner == "" && out.State == GroupStopped && out.Wanted {
-			switch {
-			case c.lead.begins(name, g, p):
-				out.State = GroupStarting
-			case p.Node != "" || p.Wait != "":
-				out.State = GroupWaiting
-			case g.Halted != "":
-				out.State = GroupFailed
-			case slices.ContainsFunc(g.Group.Nodes, func(n string) bool { return g.failedOn(n) != nil }):
-				out.State = GroupFailed
-			default:
-				out.State = GroupWaiting
-			}
-		}
+		c.lead.explainPlacement(&out, g)
 	} else {
 		for _, n := range c.replica.conf().Nodes {
 			if sh := c.surveyShot(n.Name, st.Nodes[n.Name]); sh != nil {
@@ -443,22 +364,138 @@ func (c *Core) surveyGroup(name string, g *groupState) GroupStatus {
 	}
 	if len(g.Blocks) > 0 {
 		out.State = GroupBlocked
-		for _, b := range g.Blocks {
-			spared := st.spares(g, b.Node)
-			if spared == "" && c.replica.active() && !c.lead.canSpare(b.Node) {
-				spared = "nobody could decide without " + b.Node + ", so it is not fenced"
+		c.explainBlocks(&out, g)
+	}
+	return out
+}
+
+// surveyResources fills in what runs, from the reports that this node has.
+func (c *Core) surveyResources(out *GroupStatus, g *groupState) {
+	name := out.Name
+	reports := map[string]GroupReport{}
+	if c.replica.active() {
+		for node, p := range c.lead.peers {
+			if r, ok := p.report[name]; ok && !c.lead.isSilent(node) {
+				reports[node] = r
 			}
-			if b.Fence && spared == "" {
-				out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonFencing, Text: fmt.Sprintf("%s; %s is fenced for it", b.said(g), b.Node)})
-				continue
-			}
-			out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonBlocked, Text: fmt.Sprintf("%s (look there, then `haven resource cleanup %s`)", b.said(g), name)})
-			if b.Fence {
-				out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonSpared, Text: spared})
+		}
+	} else if r := c.host.runners[name]; r != nil && r.told.Group != "" {
+		reports[c.node] = r.told
+	}
+	out.takeReports(reports)
+	if !c.replica.active() && out.State == GroupStopped {
+		out.State = GroupUnknown // what runs elsewhere is not known here
+	} else if g.Owner == "" && (out.State == GroupUnknown || out.State == "" || len(reports) == 0 || out.State == GroupStopped) {
+		out.State = GroupStopped
+	}
+	if out.Resources == nil {
+		state := ResourceStopped
+		if g.Owner != "" {
+			state = ResourceUnknown
+		}
+		for _, r := range g.Group.Resources {
+			out.Resources = append(out.Resources, ResourceStatus{Name: r.Name, Agent: r.Agent, State: state})
+		}
+	}
+}
+
+// takeReports fills in the state and the resources from the nodes' reports. It prefers the
+// report of a node where the group is blocked, then the owner's.
+func (g *GroupStatus) takeReports(reports map[string]GroupReport) {
+	nodes := slices.Sorted(maps.Keys(reports))
+	seen := g.Owner
+	for _, node := range nodes {
+		if r := reports[node]; r.State != GroupStopped && (seen == "" || seen != g.Owner || reports[seen].State == "" || r.State == GroupBlocked) {
+			seen = node
+		}
+	}
+	g.State = GroupUnknown
+	if r, ok := reports[seen]; ok {
+		g.State = r.State
+		g.Resources = slices.Clone(r.Resources)
+	}
+	for _, node := range nodes {
+		if node == seen {
+			continue
+		}
+		for _, r := range reports[node].Resources {
+			if r.State != ResourceStopped && r.State != ResourceUnknown {
+				g.Elsewhere = append(g.Elsewhere, r)
 			}
 		}
 	}
-	return out
+	g.Permanent, g.Bound = reports[g.Owner].Permanent, reports[g.Owner].Worth.Sole
+}
+
+// explainPlacement adds what only the coordinator knows: where the group should run, and
+// what it waits for.
+func (c *coordinator) explainPlacement(out *GroupStatus, g *groupState) {
+	name := out.Name
+	p := c.place(name)
+	out.Why = p.Reasons
+	if why := c.staysAsItWas(name, g); why != "" {
+		out.Why = append(out.Why, Reason{Code: ReasonAsItWas, Text: "it runs on as it was, because its new definition could run nowhere: " + why})
+	}
+	for _, n := range g.Group.Nodes {
+		if c.see(n) == present && c.look(name, n) == "" {
+			out.Looking = append(out.Looking, n)
+		}
+	}
+	if a := c.retries[name]; a != nil {
+		out.NextTry = a.due
+	}
+	for i, f := range out.Failures {
+		out.Failures[i].Until = c.until(g, f)
+	}
+	switch {
+	case p.Wait != "" && c.see(p.Wait) != awaited: // a check of it has not been decided: the reasons say so
+	case p.Wait != "":
+		out.Why = append(out.Why, Reason{Node: p.Wait, Code: ReasonAwaited, Text: "waiting for " + p.Wait + " to answer"})
+	case p.Node != "" && p.Node != g.Owner:
+		for _, n := range c.mightRun(name, g) {
+			if n == p.Node {
+				continue
+			}
+			if ok, _ := c.notElsewhere(name, g, n, c.required(g)); !ok {
+				out.Why = append(out.Why, Reason{Node: n, Code: ReasonWaitingStop, Text: fmt.Sprintf("%s is not known to have stopped it", n)})
+			}
+		}
+	}
+	if g.Owner == "" && out.State == GroupStopped && out.Wanted {
+		out.State = c.ownerlessState(name, g, p)
+	}
+}
+
+// ownerlessState is the state of a stopped group that should run and has no owner.
+func (c *coordinator) ownerlessState(name string, g *groupState, p placement) GroupState {
+	switch {
+	case c.begins(name, g, p):
+		return GroupStarting
+	case p.Node != "" || p.Wait != "":
+		return GroupWaiting
+	case g.Halted != "", slices.ContainsFunc(g.Group.Nodes, func(n string) bool { return g.failedOn(n) != nil }):
+		return GroupFailed
+	}
+	return GroupWaiting
+}
+
+// explainBlocks adds a reason for each resource that blocks the group.
+func (c *Core) explainBlocks(out *GroupStatus, g *groupState) {
+	st, name := c.replica.log.state, out.Name
+	for _, b := range g.Blocks {
+		spared := st.spares(g, b.Node)
+		if spared == "" && c.replica.active() && !c.lead.canSpare(b.Node) {
+			spared = "nobody could decide without " + b.Node + ", so it is not fenced"
+		}
+		if b.Fence && spared == "" {
+			out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonFencing, Text: fmt.Sprintf("%s; %s is fenced for it", b.said(g), b.Node)})
+			continue
+		}
+		out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonBlocked, Text: fmt.Sprintf("%s (look there, then `haven resource cleanup %s`)", b.said(g), name)})
+		if b.Fence {
+			out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonSpared, Text: spared})
+		}
+	}
 }
 
 // waitingFor says what is missing for a coordinator, for a person at night.

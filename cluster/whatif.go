@@ -49,6 +49,8 @@ func (c *coordinator) whatIf(o *Order) *OrderResult {
 // fate is what becomes of a group without the node that is lost. Decides says whether the
 // others can still decide, shot what becomes of a group for which that node is fenced: then
 // nothing else runs there either.
+//
+//nolint:gocyclo // a list of cases in their order
 func (c *coordinator) fate(g *groupState, decides bool, shot *Transition) Transition {
 	name, owner := g.Group.Name, g.Owner
 	stays := func(format string, a ...any) Transition {
@@ -77,6 +79,12 @@ func (c *coordinator) fate(g *groupState, decides bool, shot *Transition) Transi
 	case p.Node == "":
 		return Transition{What: TransitionWait, Text: fmt.Sprintf("%s would wait for %s: %s", name, p.Wait, summary(p.Reasons))}
 	}
+	return c.failover(g, p, shot)
+}
+
+// failover predicts when a group would start on the node that placement has chosen.
+func (c *coordinator) failover(g *groupState, p placement, shot *Transition) Transition {
+	name, owner := g.Group.Name, g.Owner
 	for _, n := range c.mightRun(name, g) {
 		if ok, _ := c.notElsewhere(name, g, n, c.required(g)); !ok && n != c.lost && n != p.Node && n != owner {
 			return Transition{What: TransitionWait, To: p.Node, Text: fmt.Sprintf("%s would wait, and then start on %s: %s is not known to have stopped it", name, p.Node, n)}
@@ -99,7 +107,7 @@ func (c *coordinator) fate(g *groupState, decides bool, shot *Transition) Transi
 		}
 		return Transition{What: TransitionMove, To: p.Node, After: shot.After, Text: text}
 	case after.Never != "":
-		return stops("would run nowhere until %s is back: %s", owner, after.Never)
+		return Transition{What: TransitionStop, Text: fmt.Sprintf("%s would run nowhere until %s is back: %s", name, owner, after.Never)}
 	case after.Operator:
 		return Transition{What: TransitionWait, To: p.Node, After: &after, Text: fmt.Sprintf("%s would wait, and start on %s when you have made sure that %s is off: haven node confirm-fenced %[3]s", name, p.Node, owner)}
 	}

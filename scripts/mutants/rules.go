@@ -143,8 +143,8 @@ var mutants = []mutant{
 	},
 	{
 		core: true, rule: "a failed stop is not a stop", file: "runner.go",
-		old: "if ev.Outcome == Stopped {\n\t\t\tm.state = ResourceStopped",
-		new: "if true {\n\t\t\tm.state = ResourceStopped",
+		old: "if ev.Outcome == Stopped {\n\t\tm.state = ResourceStopped",
+		new: "if true {\n\t\tm.state = ResourceStopped",
 	},
 	{
 		rule: "what cannot be killed is not stopped (3)", file: "runner.go",
@@ -403,7 +403,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "ping hosts gate taking (14)", file: "decide.go",
-		old: "if len(cfg.Ping) > 0 && p.NoPing {",
+		old: "if len(cfg.Ping) > 0 && p.NoPing && !c.pingHostsDown() {",
 		new: "if false {",
 	},
 	{
@@ -954,7 +954,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "a start that comes too late is no failure", file: "runner.go",
-		old: "		case Late:\n			m.state = ResourceFailed\n			r.retry = h.now.Add(h.replica.keepalive() / 4)\n",
+		old: "\tcase Late:\n\t\tm.state = ResourceFailed\n\t\tr.retry = h.now.Add(h.replica.keepalive() / 4)\n",
 		new: "",
 	},
 	{
