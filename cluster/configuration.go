@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -265,66 +264,4 @@ func (c *coordinator) runsNothing(node string) bool {
 		}
 	}
 	return true
-}
-
-// preview says what a configuration would do to the groups, if it were in force
-// now.
-func (c *coordinator) preview(next *config.Cluster, digest string) []Transition {
-	s, err := unmarshalState(c.log.state.marshal())
-	if err != nil {
-		return nil
-	}
-	c = c.without("")
-	s.offer(c.log.applied+1, &Order{Config: next, Digest: digest})
-	if s.Pending != nil {
-		s.activate(c.log.applied + 1)
-	}
-	var changes []Transition
-	for _, g := range s.groups() {
-		if ch := c.previewGroup(s, g); ch.What != "" {
-			changes = append(changes, ch)
-		}
-	}
-	for _, n := range next.Nodes {
-		if _, known := c.log.state.Config.Node(n.Name); !known {
-			changes = append(changes, Transition{What: TransitionJoin, To: n.Name, Text: fmt.Sprintf("%s joins the cluster as soon as its daemon runs with this file and the key", n.Name)})
-		}
-	}
-	for _, n := range c.log.state.Config.Nodes {
-		if _, stays := next.Node(n.Name); !stays {
-			changes = append(changes, Transition{What: TransitionLeave, From: n.Name, Text: fmt.Sprintf("%s leaves the cluster once it has stopped everything, said goodbye or been fenced", n.Name)})
-		}
-	}
-	return changes
-}
-
-// previewGroup predicts what happens to a group in the future state s. What is empty if
-// nothing happens.
-func (c *coordinator) previewGroup(s *state, g *groupState) Transition {
-	name := g.Group.Name
-	old := c.log.state.Groups[name]
-	p := c.placeIn(s, g)
-	from := ""
-	if old != nil {
-		from = old.Owner
-	}
-	ch := Transition{Group: name, From: from, To: p.Node}
-	switch {
-	case g.Removed && from == "":
-		ch.What, ch.Text = TransitionRemove, name+" is removed; it does not run"
-	case g.Removed:
-		ch.What, ch.To, ch.Text = TransitionStop, "", fmt.Sprintf("%s is stopped on %s and removed", name, from)
-	case from == "" && p.Node != "" && (old == nil || old.Index == 0 || c.placeIn(c.log.state, old).Node == ""):
-		ch.What, ch.Text = TransitionStart, fmt.Sprintf("%s starts on %s", name, p.Node)
-	case from == "" && old == nil && p.Node == "" && p.Wait == "":
-		ch.What, ch.Text = TransitionNowhere, fmt.Sprintf("%s starts nowhere: %s", name, summary(p.Reasons))
-	case from == "":
-	case p.Node == "" && p.Wait == "":
-		ch.What, ch.Text = TransitionStop, fmt.Sprintf("%s stops on %s: %s", name, from, summary(p.Reasons))
-	case p.Node != "" && p.Node != from:
-		ch.What, ch.Text = TransitionMove, fmt.Sprintf("%s goes from %s to %s: %s", name, from, p.Node, reasonFor(p, from))
-	case g.Restart:
-		ch.What, ch.Text = TransitionRestart, fmt.Sprintf("%s is stopped on %s and started again: its resources change", name, from)
-	}
-	return ch
 }

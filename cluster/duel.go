@@ -143,39 +143,6 @@ func (d *duel) intend(it Intent, then func()) {
 	})
 }
 
-// mustHear reports whether this node, the last voter it knows of, has to hear
-// its peer first, or to shoot first itself: it has booted under boot_alone = "fence",
-// so the peer may have shot it and gone on; or it has heard the peer decide, or the
-// peer is the last voter of another history and has booted as well. Otherwise, under
-// "wait", the peer of a last voter never goes on by itself.
-func (r *replica) mustHear(peer string) bool {
-	cfg := r.ruling()
-	if len(cfg.Voters()) != 2 || cfg.TwoNode == config.Takeover || r.log.applied == 0 || r.elect.forked {
-		return false
-	}
-	if _, kin := r.kin[peer]; kin {
-		return false // it follows this node's log
-	}
-	f, heard := r.hellos[peer]
-	heard = heard && r.now.Longest(f.at) <= r.deadtime()
-	rival := heard && f.hello.Alone && f.lineage != r.id.Lineage
-	if !r.id.Outdone && (r.livesOn() || !rival && !(cfg.TwoFence() && cfg.BootAlone == config.BootFence)) {
-		return false
-	}
-	switch {
-	case !heard:
-		return true
-	case f.lineage == "":
-		return false // it has nothing
-	case f.hello.Lead || f.hello.Voters == 0:
-		return true // it decides, and the two are about to meet; or it has not said enough
-	case f.hello.Lives:
-		return true // only its daemon has begun anew: it will decide again, and its groups run
-	}
-	// Two last voters that have both just booted: nothing runs, one of them decides.
-	return f.hello.Alone && cfg.Rank(peer) < cfg.Rank(r.node)
-}
-
 // duelDelay is (2a + c) × fence_delay: a is 1 for the side whose groups weigh
 // less, c is 1 for the node that is not the first in [nodes]. One side has 0 or
 // 2, the other 1 or 3: they are never equal, and differ by at least one
@@ -257,15 +224,3 @@ func (d *duel) endDuel() {
 		d.intend(Intent{}, func() {})
 	}
 }
-
-// retiring reports whether this node stays alone of two: the other is no longer
-// configured, and has died before its vote was taken.
-func (h *raftLog) retiring(self, peer string) bool {
-	s, voters := h.state, h.state.Config.Voters()
-	ns := s.Nodes[peer]
-	return h.applied > 0 && len(voters) == 1 && voters[0] == self && len(s.Voters) == 2 && s.isVoter(h.id) && ns != nil && ns.Gone != nil && s.isVoter(ns.RaftID)
-}
-
-// livesOn reports whether this node has been in since its machine has booted: only
-// its daemon may have begun anew.
-func (r *replica) livesOn() bool { return r.log.state.node(r.node).Boot == r.opts.Boot }

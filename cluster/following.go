@@ -97,3 +97,10 @@ func (f *following) echoed(sent Instant) bool {
 func (r *replica) inContact() bool {
 	return (r.follow.from != "" || r.active()) && !r.follow.contact.IsZero() && !r.over(r.follow.contact, r.deadtime()+r.keepalive())
 }
+
+func (r *replica) beatLately() bool {
+	if r.follow.from == "" {
+		return false
+	}
+	return !r.over(r.follow.at, r.keepalive()+r.keepalive()/2)
+}

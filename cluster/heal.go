@@ -1,9 +1,6 @@
 package cluster
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // verdict is what a node does about a Hello from another lineage.
 type verdict int
@@ -118,14 +115,6 @@ func (r *replica) keepsTo(h *Hello) bool {
 	return r.inContact() && !(h.Heir && r.due(r.elect.heard, r.deadtime()-r.keepalive()))
 }
 
-// outlived is the lineage if it was given up for this node's; else it is empty.
-func (h *raftLog) outlived(lineage string) string {
-	if h == nil || lineage == "" || !slices.Contains(h.state.Outlived, lineage) {
-		return ""
-	}
-	return lineage
-}
-
 // setOutdone notes whether another history decides. It is stored: a daemon that begins
 // anew before the other has taken this node in must not decide by its own log either.
 func (r *replica) setOutdone(outdone bool) {
@@ -134,36 +123,6 @@ func (r *replica) setOutdone(outdone bool) {
 		id := r.id
 		r.disk.store(Store{Identity: &id})
 	}
-}
-
-// sibling reports whether a Hello comes from a history that was forked from the
-// same one as this node's, or from what has become of one.
-func (r *replica) sibling(m *Message) bool {
-	s, h := r.log.state, m.Hello
-	if m.Lineage == r.id.Lineage || h.Heir || slices.Contains(s.Past, m.Lineage) {
-		return false // the one comes from the other
-	}
-	return r.id.Parent != "" && m.Parent == r.id.Parent || h.Origin != "" && h.Origin == s.origin()
-}
-
-// origin is the lineage that this one comes from in the end: every fork keeps it.
-func (s *state) origin() string {
-	if len(s.Past) > 0 {
-		return s.Past[0]
-	}
-	return s.Lineage
-}
-
-// pastKept is how many lineages a state remembers to have come from.
-const pastKept = 20
-
-// descend begins a new lineage.
-func (s *state) descend(lineage string) {
-	s.Past = append(slices.Clone(s.Past), s.Lineage)
-	if len(s.Past) > pastKept {
-		s.Past = slices.Delete(s.Past, 1, 2)
-	}
-	s.Parent, s.Lineage, s.Forks = s.Lineage, lineage, s.Forks+1
 }
 
 // ledAtMeeting is how long this node had been coordinator of its lineage when it
@@ -286,19 +245,4 @@ func (r *replica) forgetHistory() {
 	r.unfollow()
 	r.id = Identity{Format: StoreFormat, Node: r.node}
 	r.touch()
-}
-
-// forkWall is when this lineage began, for telling which orders are its own.
-func (s *state) forkWall() int64 {
-	for _, n := range slices.Backward(s.History) {
-		if n.Kind == "forked" {
-			return n.Wall
-		}
-	}
-	return 0
-}
-
-// alone reports whether an order stored here is stored nowhere else.
-func (h *raftLog) alone() bool {
-	return h != nil && len(h.state.Voters) == 1 && len(h.state.ruling().Voters()) == 2
 }

@@ -1,6 +1,10 @@
 package cluster
 
-import "fmt"
+import (
+	"fmt"
+	"maps"
+	"slices"
+)
 
 // host is what may run on this node: its right to run anything, its side of every
 // group, the shots it carries out, and its watchdog. It acts on the newest entries
@@ -115,3 +119,27 @@ func (h *host) idle() bool {
 	}
 	return true
 }
+
+// probed reports whether everything here has been asked once whether it runs,
+// and whether there is a watchdog: a node is taken in only then, or a group
+// would start on the node that was the first to know.
+func (h *host) probed() bool {
+	if h.watchdogPending() {
+		return false
+	}
+	for _, r := range h.sorted() {
+		if r.any(ResourceUnknown) {
+			return false
+		}
+	}
+	return h.replica.log.hasState()
+}
+
+// here reports whether the log knows this very life of this node. Before that
+// nothing that runs is stopped for want of a grant: the coordinator has not
+// had its say about it yet.
+func (h *host) here() bool {
+	return h.replica.log != nil && !h.replica.heal.pending && h.replica.log.state.Nodes[h.node].here(h.opts.Boot, h.opts.Start)
+}
+
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

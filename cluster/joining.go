@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 
 	"haven/config"
 )
@@ -94,83 +92,6 @@ func (c *coordinator) promote(node string, id uint64) {
 	if c.log.match(id) == c.log.last() {
 		c.proposeVoters(toVoter, id, node, "it has the whole log")
 	}
-}
-
-// adoptions says what becomes of groups that a joining node runs without
-// owning them: what is left of a partition in which both sides went on. Nobody
-// has stopped anything yet; this record is the word they wait for. For a group
-// that both have one is kept: what cannot be stopped, then of storage the copy that has served
-// longer since the two parted, then what runs whole, what is not just stopping, the preferred node, who runs it longest.
-func (c *coordinator) adoptions(node string, p *peer) []adoption {
-	var out []adoption
-	s := c.log.state
-	for _, g := range s.groups() {
-		name := g.Group.Name
-		r, here := p.report[name]
-		if !here || r.State == GroupStopped || g.Owner == node || !g.Wanted || g.Removed || c.pending(aboutGroup(name)) ||
-			s.node(node).Standby || g.banned(node) {
-			continue
-		}
-		if g.Owner != "" {
-			if other := c.peers[g.Owner]; other != nil {
-				o, ok := other.report[name]
-				if o.Served = c.replica.apart(node, o.Since); ok && o.State != GroupStopped && !prefers(g, node, r, g.Owner, o) {
-					continue
-				}
-			}
-		}
-		out = append(out, adoption{Group: name, Node: node, Prev: g.Index})
-	}
-	return out
-}
-
-// blocksOf are the resources that a joining node cannot stop: the log that said
-// so is not this one.
-func blocksOf(node string, p *peer) []blockOf {
-	var out []blockOf
-	for _, name := range sortedKeys(p.report) {
-		for _, res := range p.report[name].Resources {
-			if res.State == ResourceStopFailed || res.State == ResourceBlocked {
-				out = append(out, blockOf{Group: name, Block: FailureOn{Node: node, Resource: res.Name, Reason: res.Reason}})
-			}
-		}
-	}
-	return out
-}
-
-// unstoppable reports whether a node cannot stop what it has of the group: that has failed,
-// or the program for it is missing there.
-func (r *GroupReport) unstoppable() bool {
-	return r.State == GroupBlocked || slices.ContainsFunc(r.Resources, func(res ResourceStatus) bool { return strings.HasPrefix(res.Reason, unasked) })
-}
-
-// prefers reports whether a group that runs on both a and b stays on a.
-func prefers(g *groupState, a string, ra GroupReport, b string, rb GroupReport) bool {
-	if b == g.Moved && !g.hasData() {
-		return false // an operator has put it there
-	}
-	if x, y := ra.unstoppable(), rb.unstoppable(); x != y {
-		return x
-	}
-	if g.hasData() && ra.Served != rb.Served && ra.State != GroupFailed && rb.State != GroupFailed {
-		return ra.Served > rb.Served
-	}
-	if (ra.State == GroupRunning) != (rb.State == GroupRunning) {
-		return ra.State == GroupRunning
-	}
-	if (ra.State == GroupStopping) != (rb.State == GroupStopping) {
-		return rb.State == GroupStopping // that one would have to begin anew
-	}
-	rank := func(n string) int {
-		if i := slices.Index(g.preferred(), n); i >= 0 {
-			return i
-		}
-		return len(g.preferred())
-	}
-	if x, y := rank(a), rank(b); x != y {
-		return x < y
-	}
-	return ra.Since < rb.Since
 }
 
 // decideGoodbye writes a leaving node out once it runs nothing. The goodbye is

@@ -1,6 +1,9 @@
 package cluster
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"maps"
+)
 
 // keepCommit stores the commit index now and then. It need not be stored for
 // safety, but a daemon restarted without any peer knows its grants by it.
@@ -36,4 +39,43 @@ func (r *replica) storeSaved(seq uint64) {
 		r.finish(rd)
 	}
 	r.acknowledge()
+}
+
+// begin stores a first or forked state, opens the log on it, and then goes on.
+func (r *replica) begin(s *state, id, index, term uint64, then func()) {
+	r.id = Identity{Format: StoreFormat, Node: r.node, Lineage: s.Lineage, Parent: s.Parent, RaftID: id}
+	r.endLead()
+	var failures map[uint64]Instant
+	if r.log != nil {
+		failures = r.log.failures
+	}
+	r.log = nil
+	r.unfollow()
+	r.elect.fresh = true
+	first := firstStored(r.id, s, index, term)
+	r.disk.after(Store{Reset: true, Identity: &first.Identity, Snapshot: first.Snapshot, HardState: first.HardState}, func() {
+		r.openLog(&first)
+		r.elect.tried = Instant{}
+		if r.log == nil {
+			return
+		}
+		maps.Copy(r.log.failures, failures)
+		if then != nil {
+			then()
+		}
+	})
+}
+
+func (r *replica) openLog(st *Stored) {
+	h, err := openRaftLog(st, electionTick(r.deadtime(), r.keepalive()))
+	if err != nil {
+		r.fatal(err.Error())
+		return
+	}
+	r.log, r.decided = h, decision{}
+	r.elect.restart(r.now)
+	r.elect.answered, r.elect.complete = Instant{}, false
+	r.touch()
+	r.kin = map[string]Instant{}
+	r.up.opened()
 }

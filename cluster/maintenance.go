@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"fmt"
-	"slices"
 )
 
 // frozen reports whether a group must not be touched: it, the node it runs on,
@@ -26,12 +25,6 @@ func (s *state) keepsUntouched(node string) bool {
 		}
 	}
 	return false
-}
-
-// mayRunOn reports whether the node has been given the group and was not heard
-// to stop it since.
-func (g *groupState) mayRunOn(node string) bool {
-	return g.Owner == node || slices.Contains(g.Ran, node)
 }
 
 // thaw notes who may still be treating something as in maintenance although it

@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // presence is how the coordinator sees a node just now.
@@ -254,4 +255,30 @@ func heedNeeds(p *placement, g *groupState, bound string, can map[string]bool, f
 		can[n] = !some
 	}
 	return "", true
+}
+
+// reasonFor says why a group gets its place. Where it had another one and nothing but its
+// order speaks for this one, that is why it cannot stay there.
+func reasonFor(p placement, before string) string {
+	var here, there Reason
+	for _, r := range p.Reasons {
+		switch r.Node {
+		case p.Node:
+			here = r
+		case before:
+			there = r
+		}
+	}
+	if here.Code == ReasonFirst && there.Excludes() {
+		return there.Text
+	}
+	return here.Text
+}
+
+func summary(reasons []Reason) string {
+	var t []string
+	for _, r := range reasons {
+		t = append(t, r.Text)
+	}
+	return strings.Join(t, "; ")
 }

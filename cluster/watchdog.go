@@ -170,11 +170,3 @@ func (s *state) stopBudget(node string) time.Duration {
 	}
 	return b
 }
-
-// everything is the group with the resources of earlier definitions that may
-// still run somewhere.
-func (g *groupState) everything() config.Group {
-	all := g.Group
-	all.Resources = append(slices.Clone(all.Resources), g.Old...)
-	return all
-}

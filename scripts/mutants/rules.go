@@ -4,7 +4,7 @@ package main
 // attack-NUMBER-….txt in cluster/testdata.
 var mutants = []mutant{
 	{
-		rule: "a coordinator that may have been deposed is mute (16)", file: "coordinator.go",
+		rule: "a coordinator that may have been deposed is mute (16)", file: "beats.go",
 		old: "return c.now.Longest(heard) > limit-limit/100",
 		new: "return c.now.Longest(heard) > 100*limit",
 	},
@@ -23,7 +23,7 @@ var mutants = []mutant{
 		rule: "\"stopped\" counts only for the newest entry (4)", file: "grant.go",
 		old:  "return p.Probed && r.State == GroupStopped && r.Index >= g.Index && node != g.Owner, true",
 		new:  "return p.Probed && r.State == GroupStopped, true",
-		also: []edit{{"runner.go", "r.permitIndex == g.Index && ", "g != nil && "}},
+		also: []edit{{"operate.go", "r.permitIndex == g.Index && ", "g != nil && "}},
 	},
 	{
 		core: true, rule: "no grant before the others are known to have stopped", file: "grant.go",
@@ -31,12 +31,12 @@ var mutants = []mutant{
 		new: "= clear, uncontested && sure",
 	},
 	{
-		rule: "silence under requires = nothing lasts deadtime", file: "coordinator.go",
+		rule: "silence under requires = nothing lasts deadtime", file: "presence.go",
 		old: "if node == c.node || !c.due(c.silentSince(node), c.replica.deadtime()) {",
 		new: "if node == c.node || !c.due(c.silentSince(node), c.replica.keepalive()) {",
 	},
 	{
-		rule: "... and no longer: an address is on another node a second after it", file: "coordinator.go",
+		rule: "... and no longer: an address is on another node a second after it", file: "presence.go",
 		old: "if node == c.node || !c.due(c.silentSince(node), c.replica.deadtime()) {",
 		new: "if node == c.node || !c.due(c.silentSince(node), 3*c.replica.deadtime()) {",
 	},
@@ -66,7 +66,7 @@ var mutants = []mutant{
 		new: "",
 	},
 	{
-		rule: "where only the daemon has begun anew the groups run (8)", file: "duel.go",
+		rule: "where only the daemon has begun anew the groups run (8)", file: "alone.go",
 		old: "\tcase f.hello.Lives:\n",
 		new: "\tcase false:\n",
 	},
@@ -142,12 +142,12 @@ var mutants = []mutant{
 		new: "return r.keepalive() * 5 / 4",
 	},
 	{
-		core: true, rule: "a failed stop is not a stop", file: "runner.go",
+		core: true, rule: "a failed stop is not a stop", file: "results.go",
 		old: "if ev.Outcome == Stopped {\n\t\tm.state = ResourceStopped",
 		new: "if true {\n\t\tm.state = ResourceStopped",
 	},
 	{
-		rule: "what cannot be killed is not stopped (3)", file: "runner.go",
+		rule: "what cannot be killed is not stopped (3)", file: "results.go",
 		old: "if ev.Outcome == Unfinished {",
 		new: "if ev.Outcome == Unfinished && ev.Action == Stop {",
 	},
@@ -156,8 +156,8 @@ var mutants = []mutant{
 		old: "case p.Node != \"\" && len(g.Blocks) == 0:",
 		new: "case p.Node != \"\":",
 		also: []edit{
-			{"state.go", "g.Index == r.Prev && len(g.Blocks) == 0", "g.Index == r.Prev"},
-			{"runner.go", "len(g.Blocks) > 0 || ", ""},
+			{"record.go", "g.Index == r.Prev && len(g.Blocks) == 0", "g.Index == r.Prev"},
+			{"operate.go", "len(g.Blocks) > 0 || ", ""},
 		},
 	},
 	{
@@ -176,17 +176,17 @@ var mutants = []mutant{
 		new: "\t\t\tif res := c.lead.accept(w.order); res != nil {\n\t\t\t\tc.reply(id, *res)\n\t\t\t} else {\n\t\t\t\tc.reply(id, OrderResult{Index: c.replica.log.last()})\n\t\t\t}",
 	},
 	{
-		core: true, rule: "a start needs an echo that names the newest grant (23)", file: "runner.go",
+		core: true, rule: "a start needs an echo that names the newest grant (23)", file: "operate.go",
 		old: "if r.permitIndex == g.Index && r.permitted.Boot >= r.decided.Boot {",
 		new: "if g != nil {",
 	},
 	{
-		rule: "that echo names the grant acted on (23)", file: "runner.go",
+		rule: "that echo names the grant acted on (23)", file: "operate.go",
 		old: "r.permitIndex == g.Index && ",
 		new: "g != nil && ",
 	},
 	{
-		rule: "a start carries a deadline (12)", file: "runner.go",
+		rule: "a start carries a deadline (12)", file: "operate.go",
 		old: "op.Before = h.hold",
 		new: "op.Before = h.hold.Add(1 << 42)",
 	},
@@ -206,7 +206,7 @@ var mutants = []mutant{
 		new: "for _, e := range entries[:0] {\n\t\tswitch {",
 	},
 	{
-		rule: "resources start in order", file: "runner.go",
+		rule: "resources start in order", file: "operate.go",
 		old: "\tfor i, m := range r.members {\n\t\tswitch m.state {\n\t\tcase ResourceRunning:\n\t\t\tcontinue",
 		new: "\tfor i, m := range slices.Backward(r.members) {\n\t\tswitch m.state {\n\t\tcase ResourceRunning:\n\t\t\tcontinue",
 	},
@@ -233,11 +233,11 @@ var mutants = []mutant{
 		new: "\tif false {\n\t\td.tries++",
 	},
 	{
-		rule: "a result counts for the boot that was meant (5)", file: "fencing.go",
+		rule: "a result counts for the boot that was meant (5)", file: "fencing_state.go",
 		old: "\tif !ns.mayLive(r.Boot) || r.Prev != 0 && (ns.Shot == nil || ns.Shot.Index != r.Prev) {",
 		new: "\tif ns == nil || !r.Off && ns.Shot == nil {",
 		also: []edit{
-			{"fencing.go", "\tns.Shot, ns.Watchdog, ns.Thaw, ns.Unaware, ns.Budget = nil, 0, 0, 0, 0\n}", "\tns.Watchdog, ns.Thaw, ns.Unaware, ns.Budget = 0, 0, 0, 0\n}"},
+			{"fencing_state.go", "\tns.Shot, ns.Watchdog, ns.Thaw, ns.Unaware, ns.Budget = nil, 0, 0, 0, 0\n}", "\tns.Watchdog, ns.Thaw, ns.Unaware, ns.Budget = 0, 0, 0, 0\n}"},
 		},
 	},
 	{
@@ -251,7 +251,7 @@ var mutants = []mutant{
 		},
 	},
 	{
-		rule: "a failed stop of what requires fencing fences the node", file: "fencing.go",
+		rule: "a failed stop of what requires fencing fences the node", file: "fencing_state.go",
 		old: "b.Node == node && b.Fence && !s.frozen(g) && ",
 		new: "false && ",
 	},
@@ -317,7 +317,7 @@ var mutants = []mutant{
 		rule: "nothing exclusive starts before the watchdog is in the log", file: "watchdog.go",
 		old:  "\tif h.dog.timeout > 0 {\n\t\treturn ns == nil || ns.Watchdog != h.dog.timeout\n\t}\n\treturn cfg",
 		new:  "\tif ns == nil || ns != nil {\n\t\treturn false\n\t}\n\treturn cfg",
-		also: []edit{{"decide.go", "if needsWatchdog(&g.Group, node, cfg) && p.Watchdog == 0 &&", "if false &&"}},
+		also: []edit{{"facts.go", "if needsWatchdog(&g.Group, node, cfg) && p.Watchdog == 0 &&", "if false &&"}},
 	},
 	{
 		rule: "a node fenced by its watchdog must have been reset", file: "fencing.go",
@@ -350,24 +350,24 @@ var mutants = []mutant{
 	},
 
 	{
-		rule: "an owner without the watchdog it needs now gives up what stopped (11)", file: "decide.go",
+		rule: "an owner without the watchdog it needs now gives up what stopped (11)", file: "facts.go",
 		old: "== config.WatchdogRequired && !runs {",
 		new: "== config.WatchdogRequired && !runs && node != g.Owner {",
 	},
 
 	// Who runs nothing.
 	{
-		rule: "a daemon that died before it was taken in has started nothing (20)", file: "coordinator.go",
+		rule: "a daemon that died before it was taken in has started nothing (20)", file: "presence.go",
 		old: "return p.boot != ns.Fenced && c.isSilent(node)",
 		new: "return p.boot != ns.Boot && c.isSilent(node)",
 	},
 	{
-		rule: "who has never been part of the cluster runs nothing of it", file: "coordinator.go",
+		rule: "who has never been part of the cluster runs nothing of it", file: "presence.go",
 		old: "return configured && n.Votes == 0 && ns.RaftID == 0 && c.isSilent(node)",
 		new: "return configured && n.Votes < 0",
 	},
 	{
-		rule: "an operator vouches for who was fenced and lived (5)", file: "decide.go",
+		rule: "an operator vouches for who was fenced and lived (5)", file: "presence.go",
 		old: "p.out, p.lives = true, false",
 		new: "p.out = true",
 	},
@@ -388,13 +388,13 @@ var mutants = []mutant{
 		core: true, rule: "what is in maintenance does not lapse (9)", file: "lifetime.go",
 		old:  "\tif untouched, _ := h.untouched(r); untouched {\n\t\treturn true\n\t}\n\tif h.survived()",
 		new:  "\tif h.survived()",
-		also: []edit{{"lifetime.go", "if r.stay.untouched || r.stay.outlives &&", "if r.stay.outlives &&"}, {"runner.go", "\tif untouched {\n\t\tr.wanting = false", "\tif untouched && !r.lapsed {\n\t\tr.wanting = false"}},
+		also: []edit{{"lifetime.go", "if r.stay.untouched || r.stay.outlives &&", "if r.stay.outlives &&"}, {"operate.go", "\tif untouched {\n\t\tr.wanting = false", "\tif untouched && !r.lapsed {\n\t\tr.wanting = false"}},
 	},
 	{
 		rule: "addresses in maintenance outlive the daemon", file: "lifetime.go",
 		old:  "\t\t\twant = LifetimeForever\n",
 		new:  "\t\t\twant = LifetimeHold\n",
-		also: []edit{{"runner.go", "r.lifetime == LifetimeForever && r.lifetimeSet", "true"}},
+		also: []edit{{"report.go", "r.lifetime == LifetimeForever && r.lifetimeSet", "true"}},
 	},
 	{
 		rule: "a maintenance survives the daemon (9)", file: "news.go",
@@ -402,7 +402,7 @@ var mutants = []mutant{
 		new: "}\n\t\tc.orderApplied",
 	},
 	{
-		rule: "ping hosts gate taking (14)", file: "decide.go",
+		rule: "ping hosts gate taking (14)", file: "facts.go",
 		old: "if len(cfg.Ping) > 0 && p.NoPing && !c.pingHostsDown() {",
 		new: "if false {",
 	},
@@ -412,7 +412,7 @@ var mutants = []mutant{
 		new: "if false {",
 	},
 	{
-		rule: "requires is the value stored with the grant (11)", file: "state.go",
+		rule: "requires is the value stored with the grant (11)", file: "group.go",
 		old: "\treturn g.Requires\n}\n\n// redefined",
 		new: "\treturn g.Group.Requires\n}\n\n// redefined",
 	},
@@ -462,17 +462,17 @@ var mutants = []mutant{
 		new: "w.sent = Instant{}",
 	},
 	{
-		rule: "who has left the configuration is asked for nothing (11)", file: "state.go",
+		rule: "who has left the configuration is asked for nothing (11)", file: "record.go",
 		old: "\t\t\t\tg.Ran = slices.DeleteFunc(g.Ran, gone)\n",
 		new: "",
 	},
 	{
-		rule: "only an address moves for a complaint", file: "runner.go",
+		rule: "only an address moves for a complaint", file: "report.go",
 		old: "rep.Soft || m.res.Address",
 		new: "true",
 	},
 	{
-		rule: "a complaint about an interface outlives the stop", file: "runner.go",
+		rule: "a complaint about an interface outlives the stop", file: "operate.go",
 		old: "if a != Stop {\n\t\tm.soft",
 		new: "if true {\n\t\tm.soft",
 	},
@@ -517,7 +517,7 @@ var mutants = []mutant{
 		new: "\tif !h.alone() || h.state.Config.TwoNode != config.Takeover {\n\t\treturn \"\"",
 	},
 	{
-		rule: "who went on alone gives way to a majority of the same origin (22)", file: "heal.go",
+		rule: "who went on alone gives way to a majority of the same origin (22)", file: "lineage.go",
 		old: "return r.id.Parent != \"\" && m.Parent == r.id.Parent || h.Origin != \"\" && h.Origin == s.origin()",
 		new: "return false",
 	},
@@ -597,21 +597,21 @@ var mutants = []mutant{
 		new: "\ts.Servers = nil\n",
 	},
 	{
-		rule: "a coordinator that hears again is not deposed for the silence before", file: "coordinator.go",
+		rule: "a coordinator that hears again is not deposed for the silence before", file: "peers.go",
 		old: "\t\tc.hearsAgain()\n",
 		new: "",
 	},
 	{
-		rule: "nobody waits for the word of a node that was removed", file: "state.go",
+		rule: "nobody waits for the word of a node that was removed", file: "record.go",
 		old: "\t\t\t\tg.Group.Nodes = slices.DeleteFunc(slices.Clone(g.Group.Nodes), gone)\n",
 		new: "",
 	},
 	{
-		rule: "a snapshot that a deaf coordinator could not send is sent later", file: "coordinator.go",
+		rule: "a snapshot that a deaf coordinator could not send is sent later", file: "peers.go",
 		old: "if c.deaf && !c.silenced && !c.isDeaf() {",
 		new: "if c.deaf {",
 		also: []edit{
-			{"coordinator.go", "\tc.deaf = false\n\tc.vouch()", "\tc.deaf = c.isDeaf()\n\tc.vouch()"},
+			{"beats.go", "\tc.deaf = false\n\tc.vouch()", "\tc.deaf = c.isDeaf()\n\tc.vouch()"},
 			{"raft.go", "\t\t\tr.log.raw.ReportSnapshot(m.GetTo(), raft.SnapshotFailure) // raft would wait for it for ever\n", ""},
 		},
 	},
@@ -621,27 +621,27 @@ var mutants = []mutant{
 		new: "if g.Owner != h.node {",
 	},
 	{
-		rule: "what has no usable status runs on under the next daemon", file: "runner.go",
+		rule: "what has no usable status runs on under the next daemon", file: "results.go",
 		old: "case Running, Soft, Unmonitored:",
 		new: "case Running, Soft:",
 	},
 	{
-		rule: "... and is not monitored there either", file: "runner.go",
+		rule: "... and is not monitored there either", file: "results.go",
 		old: "ev.Reason, ev.Outcome == Unmonitored, false",
 		new: "ev.Reason, ev.Outcome == Unmonitored && ev.Action == Start, false",
 	},
 	{
-		rule: "who has cleaned up is believed", file: "runner.go",
+		rule: "who has cleaned up is believed", file: "operate.go",
 		old: "op.Cleaned = m.cleaned",
 		new: "op.Cleaned = false",
 	},
 	{
-		rule: "fencing is required as soon as it is configured (11)", file: "state.go",
+		rule: "fencing is required as soon as it is configured (11)", file: "group.go",
 		old: "if g.Index == 0 || g.Requires == config.RequiresNothing && g.Group.Requires == config.RequiresFencing {",
 		new: "if g.Index == 0 {",
 	},
 	{
-		rule: "what is stopped only to be started again is not taken (14)", file: "decide.go",
+		rule: "what is stopped only to be started again is not taken (14)", file: "facts.go",
 		old: "node == g.Owner || g.Restart && node == g.Last {",
 		new: "node == g.Owner {",
 	},
@@ -656,12 +656,12 @@ var mutants = []mutant{
 		new: "if sh := r.up.shotAt(d.intent.Target); sh != nil && !sh.done {",
 	},
 	{
-		rule: "nothing waits for who counts as fenced and lives (5)", file: "coordinator.go",
+		rule: "nothing waits for who counts as fenced and lives (5)", file: "presence.go",
 		old: "case p != nil && ns != nil && ns.Fenced != \"\" && p.boot == ns.Fenced:",
 		new: "case false:",
 	},
 	{
-		rule: "... nor for itself, if it comes to decide (5)", file: "coordinator.go",
+		rule: "... nor for itself, if it comes to decide (5)", file: "presence.go",
 		old: "case c.leaving, c.own.survived():",
 		new: "case c.leaving:",
 	},
@@ -681,9 +681,9 @@ var mutants = []mutant{
 		new: "",
 	},
 	{
-		rule: "a log is laid aside until another is stored (14)", file: "formation.go",
-		old: "\t// The store keeps what it has until the first snapshot is there (pump).\n",
-		new: "\tr.laid = nil\n",
+		rule: "a log is laid aside until another is stored (14)", file: "hello.go",
+		old: "r.openLog(&Stored{Identity: r.id})",
+		new: "r.laid = nil\n\tr.openLog(&Stored{Identity: r.id})",
 	},
 	{
 		rule: "who came back without a vote may miss decisions (22)", file: "alone.go",
@@ -701,17 +701,17 @@ var mutants = []mutant{
 		new: "!slices.Contains(g.Group.Nodes, h.node) && g.Owner != h.node",
 	},
 	{
-		rule: "a failed stop of one that is taken out is heard of (11)", file: "decide.go",
+		rule: "a failed stop of one that is taken out is heard of (11)", file: "failures.go",
 		old: "func (c *coordinator) decideFailures(name string, g *groupState) {\n\tfor _, n := range c.replica.memberNodes() {",
 		new: "func (c *coordinator) decideFailures(name string, g *groupState) {\n\tfor _, n := range c.replica.conf().Nodes {",
 	},
 	{
-		rule: "storage is the same whatever options it has (11)", file: "state.go",
+		rule: "storage is the same whatever options it has (11)", file: "group.go",
 		old: "return slices.Contains(r.Claims, claim)",
 		new: "return false",
 	},
 	{
-		rule: "what has left another group's hands is no longer waited for (11)", file: "state.go",
+		rule: "what has left another group's hands is no longer waited for (11)", file: "record.go",
 		old: "if r.Uncontested && name != r.Group {",
 		new: "if false && name != \"\" {",
 	},
@@ -727,14 +727,14 @@ var mutants = []mutant{
 	},
 	{
 		rule: "... nor when it has booted once more (22)", file: "heal.go",
-		old: "\t\tr.disk.store(Store{Identity: &id})\n\t}\n}\n\n// sibling",
-		new: "\t\t_ = id\n\t}\n}\n\n// sibling",
+		old: "\t\tr.disk.store(Store{Identity: &id})",
+		new: "\t\t_ = id",
 	},
 	{
-		rule: "of two last voters that boot and hear each other one decides (22)", file: "duel.go",
+		rule: "of two last voters that boot and hear each other one decides (22)", file: "alone.go",
 		old:  "r.livesOn() || !rival && !(",
 		new:  "r.livesOn() || !(",
-		also: []edit{{"duel.go", "\trival := ", "\t_ = "}},
+		also: []edit{{"alone.go", "\trival := ", "\t_ = "}},
 	},
 	{
 		rule: "who has everything that the dead one spoke of goes on (14)", file: "news.go",
@@ -757,7 +757,7 @@ var mutants = []mutant{
 		new: "",
 	},
 	{
-		rule: "who waits for the other does not say that it will decide (22)", file: "formation.go",
+		rule: "who waits for the other does not say that it will decide (22)", file: "hello.go",
 		old: "r.livesOn() && !r.id.Outdone",
 		new: "r.livesOn()",
 	},
@@ -777,17 +777,17 @@ var mutants = []mutant{
 		new: "f.unproved == \"\"",
 	},
 	{
-		rule: "a service that comes and goes calls nothing back at once (15)", file: "decide.go",
+		rule: "a service that comes and goes calls nothing back at once (15)", file: "facts.go",
 		old: "if at := c.risen(g, node); at.Boot > since.Boot {",
 		new: "if at := c.risen(g, node); false {",
 	},
 	{
-		rule: "who has just begun does not know what was started here before", file: "runner.go",
+		rule: "who has just begun does not know what was started here before", file: "results.go",
 		old: "&& !h.opts.Hold.IsZero() && h.mayHaveStarted(r, m) {",
 		new: "&& false {",
 	},
 	{
-		rule: "nobody is fenced for what never ran there", file: "fencing.go",
+		rule: "nobody is fenced for what never ran there", file: "fencing_state.go",
 		old: "\tif !g.mayRunOn(node) {\n\t\treturn fmt",
 		new: "\tif false {\n\t\treturn fmt",
 	},
@@ -797,7 +797,7 @@ var mutants = []mutant{
 		new: "",
 	},
 	{
-		rule: "one cause does not fence one node after the other", file: "fencing.go",
+		rule: "one cause does not fence one node after the other", file: "fencing_state.go",
 		old: "if g.Fenced != \"\" && g.Fenced != but {",
 		new: "if false {",
 	},
@@ -847,22 +847,22 @@ var mutants = []mutant{
 		new: "true",
 	},
 	{
-		rule: "what could not be probed is probed when it can be", file: "runner.go",
+		rule: "what could not be probed is probed when it can be", file: "monitor.go",
 		old: "if m.unprobed && ev.Outcome != Unable {",
 		new: "if false {",
 	},
 	{
-		rule: "what a node lacks is looked for again", file: "runner.go",
+		rule: "what a node lacks is looked for again", file: "monitor.go",
 		old: "(m.res.Address || m.lacks != \"\")",
 		new: "m.res.Address",
 	},
 	{
-		rule: "what was missing before a maintenance and still is does not run", file: "runner.go",
+		rule: "what was missing before a maintenance and still is does not run", file: "results.go",
 		old: "m.lacks != \"\" || m.res.Address || ",
 		new: "m.res.Address || ",
 	},
 	{
-		rule: "of an address that is not here the kernel knows, after a restart too", file: "runner.go",
+		rule: "of an address that is not here the kernel knows, after a restart too", file: "results.go",
 		old: "m.res.Address || !h.started(r, m)",
 		new: "!h.started(r, m)",
 	},
@@ -877,22 +877,22 @@ var mutants = []mutant{
 		new: "p != nil {\n\t\t\tc.timers.released",
 	},
 	{
-		rule: "... and when it is started again", file: "runner.go",
+		rule: "... and when it is started again", file: "operate.go",
 		old: "g.Handed && m.under != g.Index",
 		new: "g.Handed",
 	},
 	{
-		rule: "what a node had for an earlier definition says nothing of this one", file: "decide.go",
+		rule: "what a node had for an earlier definition says nothing of this one", file: "inspection.go",
 		old: "p == nil || p.report[name].Looked != c.log.state.Digest {",
 		new: "p == nil {",
 	},
 	{
-		rule: "nothing runs from before a reboot", file: "runner.go",
+		rule: "nothing runs from before a reboot", file: "results.go",
 		old: "!g.mayRunOn(h.node) || ns != nil && ns.Boot != h.opts.Boot {",
 		new: "!g.mayRunOn(h.node) || ns == nil {",
 	},
 	{
-		rule: "what was started and cannot be asked runs on", file: "runner.go",
+		rule: "what was started and cannot be asked runs on", file: "results.go",
 		old: "m.state, m.reason, m.soft, m.unprobed = ResourceRunning, \"\", unasked",
 		new: "m.state, m.reason, m.soft, m.unprobed = ResourceFailed, \"\", unasked",
 	},
@@ -938,7 +938,7 @@ var mutants = []mutant{
 		new: "stays := !c.leavingNode(node)",
 	},
 	{
-		rule: "a majority that answers keeps a coordinator whose disk is busy", file: "coordinator.go",
+		rule: "a majority that answers keeps a coordinator whose disk is busy", file: "beats.go",
 		old: "if c.replica.disk.lags(c.replica.keepalive() / 2) {",
 		new: "if false {",
 	},
@@ -953,7 +953,7 @@ var mutants = []mutant{
 		new: "d.hangs",
 	},
 	{
-		rule: "a start that comes too late is no failure", file: "runner.go",
+		rule: "a start that comes too late is no failure", file: "results.go",
 		old: "\tcase Late:\n\t\tm.state = ResourceFailed\n\t\tr.retry = h.now.Add(h.replica.keepalive() / 4)\n",
 		new: "",
 	},
@@ -969,7 +969,7 @@ var mutants = []mutant{
 		also: []edit{{"following.go", "if b.Sent.Boot <= max(f.beat.Boot, f.deaf.Boot) {", "if false {"}},
 	},
 	{
-		rule: "a new daemon that answers a recorded beat has not been silent since (26)", file: "coordinator.go",
+		rule: "a new daemon that answers a recorded beat has not been silent since (26)", file: "peers.go",
 		old: "fresh.unheard = p.unheard //",
 		new: "fresh.unheard = Instant{} //",
 	},
@@ -1019,7 +1019,7 @@ var mutants = []mutant{
 		new: "false",
 	},
 	{
-		rule: "... and says what its history comes from", file: "formation.go",
+		rule: "... and says what its history comes from", file: "hello.go",
 		old: "if r.log == nil && r.id.Lineage != \"\" {",
 		new: "if false {",
 	},
@@ -1034,7 +1034,7 @@ var mutants = []mutant{
 		new: "slices",
 	},
 	{
-		rule: "a history that was given up stays so (27)", file: "formation.go",
+		rule: "a history that was given up stays so (27)", file: "hello.go",
 		old: "h.Outlived == r.id.Lineage",
 		new: "false",
 	},
@@ -1044,12 +1044,12 @@ var mutants = []mutant{
 		new: "if true { // without",
 	},
 	{
-		rule: "of two copies the one is kept that served longer", file: "joining.go",
+		rule: "of two copies the one is kept that served longer", file: "parted.go",
 		old: "if g.hasData() && ra.Served != rb.Served &&",
 		new: "if false &&",
 	},
 	{
-		rule: "who was the last voter once does not decide alone for that (27)", file: "formation.go",
+		rule: "who was the last voter once does not decide alone for that (27)", file: "hello.go",
 		old: "r.log.soleVoter() && h.Voters > 1 &&",
 		new: "false &&",
 	},

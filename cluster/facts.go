@@ -1,0 +1,130 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"haven/config"
+)
+
+// place is placement with this coordinator's eyes.
+func (c *coordinator) place(name string) placement {
+	return c.placeIn(c.log.state, c.log.state.Groups[name])
+}
+
+// placeIn is the same for a group of a state that may never be in force.
+func (c *coordinator) placeIn(s *state, g *groupState) placement {
+	return place(s, g, c.see, c.eyes(g))
+}
+
+func (c *coordinator) eyes(g *groupState) eyes {
+	name := g.Group.Name
+	return eyes{
+		failbackReady: func(node string) bool { return c.failbackReady(g, node) },
+		soft:          func(node string) bool { return c.complains(name, node) },
+		worth:         func(node string) Standing { return c.worth(name, node) },
+		unfit:         func(node string) (ReasonCode, string) { return c.unfit(g, node) },
+		fitness:       func(node string) fitness { return c.fitness(g, node) },
+		fault:         c.diskFault,
+	}
+}
+
+// unfit says why a node must not take a group though it is here: it reaches no
+// ping host, or lacks the watchdog that the group's safety rests on. Where a
+// majority of three or more votes decides and no node at all reaches a ping
+// host, it is the host that is down. An owner keeps what runs; but without the
+// watchdog that a new configuration requires it can start nothing of it again.
+func (c *coordinator) unfit(g *groupState, node string) (code ReasonCode, text string) {
+	p := c.peers[node]
+	if p == nil {
+		return "", ""
+	}
+	cfg := c.replica.conf()
+	state := p.report[g.Group.Name].State // after a probe it is news only in the next step
+	lacks := c.missingOn(g, node, p)
+	if lacks != "" && (node != g.Owner || state != GroupRunning) {
+		return ReasonLacks, fmt.Sprintf("it cannot run on %s: %s", node, lacks)
+	}
+	runs := node == g.Owner && (!p.Probed || state == GroupRunning || state == GroupUnknown || state == "")
+	if needsWatchdog(&g.Group, node, cfg) && p.Watchdog == 0 && cfg.Watchdog.Mode == config.WatchdogRequired && !runs {
+		return ReasonNoWatchdog, node + " has no armed watchdog (see its log)"
+	}
+	if node == g.Owner || g.Restart && node == g.Last {
+		return "", "" // it has the group, or has stopped it only to start it again
+	}
+	if len(cfg.Ping) > 0 && p.NoPing && !c.pingHostsDown() {
+		return ReasonNoPing, node + " reaches none of the ping hosts"
+	}
+	return "", ""
+}
+
+// missingOn returns what a node lacks to run a group, or "".
+func (c *coordinator) missingOn(g *groupState, node string, p *peer) string {
+	lacks := p.report[g.Group.Name].Lacks
+	if look := c.look(g.Group.Name, node); look != "" && look != fitting && (node != g.Owner || !g.redefined()) {
+		lacks = look
+	}
+	return lacks
+}
+
+// pingHostsDown reports whether the ping hosts themselves seem to be down: three or more
+// nodes vote, and no node reaches one.
+func (c *coordinator) pingHostsDown() bool {
+	return len(c.log.state.Voters) >= 3 && !slices.ContainsFunc(c.replica.conf().Nodes, func(n config.Node) bool {
+		p := c.peers[n.Name]
+		return p != nil && !n.Witness && !p.NoPing && c.see(n.Name) == present
+	})
+}
+
+// complains reports whether a node has something soft to say of a group. It
+// counts only when it has lasted for two monitors: the other nodes may be
+// about to say the same, and then nothing is won by moving.
+func (c *coordinator) complains(name, node string) bool {
+	key := name + " " + node
+	p := c.peers[node]
+	if p == nil || !p.report[name].Soft {
+		delete(c.timers.soft, key)
+		return false
+	}
+	since := c.timers.soft.start(key, c.now)
+	g := c.log.state.Groups[name]
+	if g == nil || g.Owner != node {
+		return true
+	}
+	var interval time.Duration
+	for _, r := range g.Group.Resources {
+		if r.Address {
+			interval = max(interval, r.MonitorInterval)
+		}
+	}
+	return c.due(since, 2*interval)
+}
+
+// Without a failback_delay there is nothing to double: a group that was started more
+// than often times within an hour has this one.
+const (
+	often    = 3 // at first, elsewhere, and back again
+	restless = 5 * time.Second
+)
+
+// failbackReady reports whether a preferred node has been in, with all that the group
+// needs, for failback_delay, which doubles with each failover of the group in the last
+// hour: a flapping node must not interrupt twice a flap.
+func (c *coordinator) failbackReady(g *groupState, node string) bool {
+	since := c.timers.ready.start(node, c.now)
+	if at := c.risen(g, node); at.Boot > since.Boot {
+		since = at
+	}
+	group := g.Group.Name
+	recent := c.failovers[group]
+	for len(recent) > 0 && c.now.Shortest(recent[0]) > time.Hour {
+		recent = recent[1:]
+	}
+	c.failovers[group] = recent
+	delay := c.replica.conf().FailbackDelay
+	if delay == 0 && len(recent) > often {
+		delay = restless
+	}
+	return delay == 0 || c.due(since, delay<<min(max(len(recent)-1, 0), 6))
+}

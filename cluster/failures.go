@@ -1,0 +1,177 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"haven/config"
+)
+
+// FailureOn is a resource that could not be stopped on a node: nothing of its
+// group starts anywhere until `cleanup`.
+type FailureOn struct {
+	Node     string `json:"node"`
+	Resource string `json:"resource"`
+	Reason   string `json:"reason"`
+	Fence    bool   `json:"fence,omitempty"` // the node is to be fenced for it
+}
+
+// said is the block in words: what failed, where and how.
+func (b FailureOn) said(g *groupState) string {
+	counted := func(f Failure) bool { return f.Resource == b.Resource && f.Node == b.Node && f.Reason == b.Reason }
+	if slices.ContainsFunc(g.Failures, counted) { // a failed stop is not
+		res, _ := g.resource(b.Resource)
+		return fmt.Sprintf("%s failed on %s, and on_failure = %q: %s", b.Resource, b.Node, res.OnFailure, b.Reason)
+	}
+	return fmt.Sprintf("%s could not be stopped on %s: %s", b.Resource, b.Node, b.Reason)
+}
+
+func (s *state) applyFailure(n Notice, r *record) (Notice, bool) {
+	g := s.Groups[r.Group]
+	key := r.Node + " " + r.Start
+	if g == nil || r.Failure == nil || g.Reported[key] >= r.Number {
+		return n, false
+	}
+	if g.Reported == nil {
+		g.Reported = map[string]int64{}
+	}
+	// Only the node's newest daemon can still report; older numbers are done with.
+	for k := range g.Reported {
+		if strings.HasPrefix(k, r.Node+" ") && k != key {
+			delete(g.Reported, k)
+		}
+	}
+	g.Reported[key] = r.Number
+	f := r.Failure
+	n.Resource, n.Level = f.Resource, "error"
+	if f.Block {
+		fence := g.requires() == config.RequiresFencing && len(s.devicesOf(r.Node)) > 0
+		g.Blocks = append(g.Blocks, FailureOn{Node: r.Node, Resource: f.Resource, Reason: f.Reason, Fence: fence})
+		n.Kind = "blocked"
+		if fence && s.spares(g, r.Node) == "" {
+			n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; that is a reason to fence %s", r.Group, f.Resource, r.Node, f.Reason, r.Node)
+			return n, true
+		}
+		n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; the group starts nowhere until `haven resource cleanup %s`",
+			r.Group, f.Resource, r.Node, f.Reason, r.Group)
+		return n, true
+	}
+	res, _ := g.resource(f.Resource)
+	i := slices.IndexFunc(g.Failures, func(x Failure) bool { return x.Resource == f.Resource && x.Node == r.Node })
+	if i < 0 {
+		g.Failures = append(g.Failures, Failure{Resource: f.Resource, Node: r.Node})
+		i = len(g.Failures) - 1
+	}
+	x := &g.Failures[i]
+	x.Count++
+	x.Limit = res.FailureLimit
+	if res.OnFailure == config.FailMove {
+		x.Limit = 1
+	}
+	x.Fatal = x.Fatal || f.Fatal
+	x.Action, x.Reason, x.Wall, x.Index = f.Action, f.Reason, r.Wall, n.Index
+	n.Text = fmt.Sprintf("%s/%s: %s failed on %s (failure %d): %s", r.Group, f.Resource, f.Action, r.Node, x.Count, f.Reason)
+	if !f.Fatal {
+		switch res.OnFailure {
+		case config.FailStop:
+			g.Halted = fmt.Sprintf("%s failed on %s (%s) and on_failure is \"stop\"", f.Resource, r.Node, f.Reason)
+			n.Text += fmt.Sprintf("; on_failure = \"stop\": it stays stopped until `haven resource start %s`", r.Group)
+		case config.FailBlock:
+			g.Blocks = append(g.Blocks, FailureOn{Node: r.Node, Resource: f.Resource, Reason: f.Reason})
+			n.Text += fmt.Sprintf("; on_failure = \"block\": nothing is touched until `haven resource cleanup %s`", r.Group)
+		case config.FailFence:
+			g.Blocks = append(g.Blocks, FailureOn{Node: r.Node, Resource: f.Resource, Reason: f.Reason, Fence: true})
+			n.Text += fmt.Sprintf("; on_failure = \"fence\": that is a reason to fence %s", r.Node)
+		}
+	}
+	slices.SortFunc(g.Failures, func(a, b Failure) int {
+		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Node, b.Node))
+	})
+	return n, true
+}
+
+// failedOn is the failure that keeps the group off the node, if any.
+func (g *groupState) failedOn(node string) *Failure {
+	for i := range g.Failures {
+		if f := &g.Failures[i]; f.Node == node && f.Excludes() {
+			return f
+		}
+	}
+	return nil
+}
+
+func (g *groupState) forgive(resource, node string) bool {
+	before := len(g.Failures)
+	g.Failures = slices.DeleteFunc(g.Failures, func(f Failure) bool {
+		return (resource == "" || f.Resource == resource) && (node == "" || f.Node == node)
+	})
+	return len(g.Failures) != before
+}
+
+func aboutFailure(r *record) string {
+	if r.Kind == recordExpire {
+		return "expire " + r.Group + " " + r.Failure.Resource + " " + r.Node
+	}
+	return fmt.Sprintf("failure %s %s %s %d", r.Group, r.Node, r.Start, r.Number)
+}
+
+// decideFailures puts reported failures into the log, and forgets old ones
+// after failure_timeout.
+func (c *coordinator) decideFailures(name string, g *groupState) {
+	for _, n := range c.replica.memberNodes() {
+		p := c.peers[n.Name]
+		if p == nil {
+			continue
+		}
+		for i := range p.report[name].Failures {
+			f := &p.report[name].Failures[i]
+			if g.Reported[n.Name+" "+p.start] >= f.Number {
+				continue
+			}
+			r := record{Kind: recordFailure, Group: name, Node: n.Name, Start: p.start, Failure: f, Number: f.Number, Why: f.Reason}
+			c.decided(aboutFailure(&r), r)
+		}
+	}
+	for _, f := range g.Failures {
+		res, ok := g.resource(f.Resource)
+		since, known := c.log.failures[f.Index]
+		if !known { // it came with a snapshot
+			since = c.now
+			c.log.failures[f.Index] = since
+			c.touchGroup(name)
+		}
+		if !ok || res.FailureTimeout > 0 && c.due(since, res.FailureTimeout) {
+			why := fmt.Sprintf("after %v", res.FailureTimeout)
+			if !ok {
+				why = "with it"
+			}
+			r := record{Kind: recordExpire, Group: name, Node: f.Node, Failure: &FailureReport{Resource: f.Resource},
+				Why: fmt.Sprintf("%s/%s: failures on %s are forgotten %s", name, f.Resource, f.Node, why)}
+			c.decided(aboutFailure(&r), r)
+		}
+	}
+}
+
+// failed notes when the newest entry, a failure, came. What has been forgotten of others goes.
+func (h *raftLog) failed(now Instant) {
+	known := map[uint64]Instant{h.applied: now}
+	for _, g := range h.state.Groups {
+		for _, f := range g.Failures {
+			if since, ok := h.failures[f.Index]; ok {
+				known[f.Index] = since
+			}
+		}
+	}
+	h.failures = known
+}
+
+// until is when a failure is forgotten by itself; 0: never, or not known yet.
+func (c *coordinator) until(g *groupState, f Failure) int64 {
+	res, _ := g.resource(f.Resource)
+	if since, known := c.log.failures[f.Index]; known && res.FailureTimeout > 0 {
+		return since.Add(res.FailureTimeout).Wall
+	}
+	return 0
+}

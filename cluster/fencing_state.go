@@ -1,0 +1,220 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"haven/config"
+)
+
+// shot is what the log says of a node that is to be fenced. Every try is an
+// entry of its own: its index is what the executor asks permission for, and
+// what its result is bound to, together with the boot that is meant.
+type shot struct {
+	Index    uint64 `json:"index"`
+	Boot     string `json:"boot"`               // the life of the node that is meant
+	Executor string `json:"executor,omitempty"` // who tries now; empty: nobody
+	Start    string `json:"start,omitempty"`    // of the executor's daemon: another knows nothing of the try
+	Why      string `json:"why"`
+	By       string `json:"by,omitempty"`
+	// Live says that the node is shot though it answers: an operator wants it, or
+	// something on it cannot be stopped.
+	Live   bool   `json:"live,omitempty"`
+	Tries  int    `json:"tries,omitempty"`  // that failed
+	Reason string `json:"reason,omitempty"` // of the newest failure
+}
+
+func shotIndex(ns *nodeState) uint64 {
+	if ns.Shot == nil {
+		return 0
+	}
+	return ns.Shot.Index
+}
+
+func (s *state) applyShoot(n Notice, index uint64, r *record) (Notice, bool) {
+	ns := s.Nodes[r.Node]
+	executor := cmp.Or(s.Nodes[r.Executor], &nodeState{}) // none where the node resets itself
+	if !ns.mayLive(r.Boot) || executor.Shot != nil {
+		return n, false // who is to be shot shoots nobody: one of two would be enough
+	}
+	next := shot{Boot: r.Boot, Why: r.Why, Live: r.Live}
+	switch {
+	case ns.Shot == nil && r.Prev != 0, ns.Shot != nil && ns.Shot.Index != r.Prev:
+		return n, false
+	case ns.Shot != nil:
+		next = *ns.Shot
+		if next.Executor != "" {
+			next.Tries, next.Reason = next.Tries+1, next.Executor+" was lost before it could say what came of it"
+		}
+	}
+	s.fencedFor(r)
+	next.Index, next.Executor, next.Start = index, r.Executor, executor.Start
+	ns.Shot = &next
+	n.Level, n.Kind = "warn", "fencing"
+	n.Text = fmt.Sprintf("%s is to be fenced by %s: %s", r.Node, cmp.Or(r.Executor, "its watchdog"), next.Why)
+	if next.Tries > 0 {
+		n.Text += fmt.Sprintf(" (try %d)", next.Tries+1)
+	}
+	return n, true
+}
+
+// applyFenced takes the result of a try. It counts only for the life of the
+// node that was meant: a shot's late success says nothing of the next one.
+func (s *state) applyFenced(n Notice, r *record) (Notice, bool) {
+	ns := s.Nodes[r.Node]
+	if !ns.mayLive(r.Boot) || r.Prev != 0 && (ns.Shot == nil || ns.Shot.Index != r.Prev) {
+		return n, false
+	}
+	n.Kind = "fencing"
+	if !r.Off {
+		ns.Shot.Tries++
+		ns.Shot.Executor, ns.Shot.Reason = "", r.Why
+		n.Level = "error"
+		n.Text = fmt.Sprintf("fencing of %s by %s failed: %s; what requires it stays where it is (if you have made sure that %s is off: `haven node confirm-fenced %s`)",
+			r.Node, r.Executor, r.Why, r.Node, r.Node)
+		return n, true
+	}
+	s.fencedFor(r)
+	s.off(r.Node, ns)
+	n.Level = "warn"
+	n.Text = fmt.Sprintf("%s has been fenced: %s", r.Node, r.Why)
+	return n, true
+}
+
+// applySpare ends a shot at a node that answers again.
+func (s *state) applySpare(n Notice, r *record) (Notice, bool) {
+	ns := s.Nodes[r.Node]
+	if ns == nil || ns.Shot == nil || ns.Shot.Index != r.Prev || ns.Shot.By != "" {
+		return n, false
+	}
+	ns.Shot = nil
+	n.Kind = "fencing"
+	return n, true
+}
+
+// fencedFor remembers the group for which a node that answers is fenced.
+func (s *state) fencedFor(r *record) {
+	if g := s.Groups[r.Group]; g != nil && r.Live {
+		g.Fenced = r.Node
+	}
+}
+
+// mustFence names a group that asks for a node to be fenced although it answers: it
+// cannot be stopped there, or failed under on_failure = "fence".
+func (s *state) mustFence(node string) (group string, block *FailureOn) {
+	for _, g := range s.groups() {
+		for i := range g.Blocks {
+			if b := &g.Blocks[i]; b.Node == node && b.Fence && !s.frozen(g) && s.spares(g, node) == "" {
+				return g.Group.Name, b
+			}
+		}
+	}
+	return "", nil
+}
+
+// spares says why a node is not fenced although a group that cannot be stopped there
+// asks for it; empty: it is. A doubt about what never ran there is no reason, and what is
+// wrong everywhere must not take one node after the other.
+func (s *state) spares(g *groupState, node string) string {
+	if !g.mayRunOn(node) {
+		return fmt.Sprintf("no start of %s on %s is on record, so nobody is fenced for it", g.Group.Name, node)
+	}
+	if group, before := s.fencedAlready(node); before != "" {
+		return fmt.Sprintf("%s has been fenced for %s, and the cause may be the same: nobody else is fenced until `haven resource cleanup %s`", before, group, group)
+	}
+	return ""
+}
+
+// fencedAlready names another node that was fenced for a failure which may still be there.
+func (s *state) fencedAlready(but string) (group, node string) {
+	for _, g := range s.groups() {
+		if g.Fenced != "" && g.Fenced != but {
+			return g.Group.Name, g.Fenced
+		}
+	}
+	return "", ""
+}
+
+// mayLive reports whether the node may be running something in that life: it is
+// in, or was configured to be here and has never been heard.
+func (n *nodeState) mayLive(boot string) bool {
+	return n != nil && n.Boot == boot && (n.In || !n.Known)
+}
+
+// off notes that a node runs nothing any more, in the life it was in.
+func (s *state) off(node string, ns *nodeState) {
+	ns.Fenced = ns.Boot
+	ns.In, ns.Known, ns.Shot, ns.Watchdog, ns.Thaw, ns.Unaware, ns.Budget = false, true, nil, 0, 0, 0, 0
+	s.unblock(node)
+}
+
+// unblock forgets what could not be stopped on a node that has been off since.
+func (s *state) unblock(node string) {
+	for _, g := range s.Groups {
+		g.Blocks = slices.DeleteFunc(g.Blocks, func(b FailureOn) bool { return b.Node == node })
+		g.endedOn(node)
+	}
+}
+
+// rebooted is told that a node is in another life than the log knew.
+func (s *state) rebooted(node string, ns *nodeState) {
+	for _, g := range s.Groups {
+		// It did to itself what it was to be fenced for.
+		g.Blocks = slices.DeleteFunc(g.Blocks, func(b FailureOn) bool { return b.Node == node && (b.Fence || ns.Shot != nil) })
+		g.endedOn(node)
+	}
+	ns.Shot, ns.Watchdog, ns.Thaw, ns.Unaware, ns.Budget = nil, 0, 0, 0, 0
+}
+
+func (s *state) fenceNode(o *committed) {
+	o.notice.Text = o.Node + " is to be fenced by order"
+	switch ns := s.Nodes[o.Node]; {
+	case ns == nil:
+		o.void = true
+	case !s.executorLeft(o.Node):
+		o.notice.Text = o.Node + " is not fenced: every other node is to be fenced itself"
+	case ns.mayLive(ns.Boot):
+		ns.Shot = &shot{Index: o.index, Boot: ns.Boot, Why: "ordered by " + o.By, By: o.By, Live: true}
+	}
+}
+
+func (s *state) confirmOff(o *committed) {
+	ns := s.Nodes[o.Node]
+	if o.void = ns == nil; o.void {
+		return
+	}
+	o.notice.Level, o.notice.Text = "warn", o.Node+" is off: confirmed by an operator"
+	if ns.mayLive(ns.Boot) {
+		s.off(o.Node, ns)
+	}
+	s.unblock(o.Node)
+}
+
+func (s *state) forgetNode(o *committed) {
+	s.confirmOff(o)
+	if ns := s.Nodes[o.Node]; ns != nil {
+		ns.Forgotten, ns.Start = true, ""
+		o.notice.Text = o.Node + " is given up: it loses its vote and joins anew if it comes back"
+	}
+}
+
+// executorLeft reports whether anybody could shoot the node: who is to be shot
+// himself shoots nobody.
+func (s *state) executorLeft(target string) bool {
+	for name, n := range s.Nodes {
+		if name != target && n.In && n.Shot == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// devicesOf are the devices that can fence a node, also one that is about to
+// leave the configuration.
+func (s *state) devicesOf(node string) []config.FenceDevice {
+	if ns := s.Nodes[node]; ns != nil && ns.Gone != nil {
+		return slices.Clone(ns.Devices)
+	}
+	return s.Config.Devices(node)
+}

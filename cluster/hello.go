@@ -1,0 +1,149 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+)
+
+// foreign is the last Hello of a node that is not of this lineage, or that
+// misses its coordinator.
+type foreign struct {
+	hello   Hello
+	lineage string
+	parent  string
+	boot    string
+	start   string
+	at      Instant
+}
+
+// sayHello speaks to the nodes this one shares no coordinator with: to form a
+// cluster, to be taken into one, to heal a fork.
+func (r *replica) sayHello() {
+	lonely := r.log == nil || r.lead == nil && !r.beatLately()
+	if !lonely {
+		return
+	}
+	if r.log == nil && r.id.Lineage != "" {
+		return // a first state is being stored: what that comes from can be said only then
+	}
+	if !r.helloed.IsZero() && !r.due(r.helloed, r.keepalive()/2) {
+		return
+	}
+	r.helloed = r.now
+	if r.id.Lineage == "" && len(r.file.Voters()) == 1 && !r.disk.busy() && !r.leaving {
+		r.formation.found() // nobody's Hello has to be waited for
+	}
+	for _, n := range r.others() {
+		r.greet(n)
+	}
+	for _, n := range r.acquaintances() {
+		r.greet(n.Name)
+	}
+}
+
+func (r *replica) greet(node string) {
+	h := &Hello{Digest: r.digest, Empty: r.id.Lineage == "", Lead: r.active(), StoreDelay: r.opts.StoreDelay,
+		Rank: r.conf().Rank(r.node)}
+	if r.log != nil {
+		h.Index = r.log.last()
+		h.Voters = len(r.log.state.Voters)
+		h.Alone = r.log.soleVoter()
+		h.Lives = r.livesOn() && !r.id.Outdone
+		h.Origin, h.Forks = r.log.state.origin(), r.log.state.Forks
+	}
+	if f, ok := r.hellos[node]; ok && f.lineage != r.id.Lineage && f.lineage != "" && r.log != nil {
+		h.Heir = slices.Contains(r.log.state.Past, f.lineage)
+		if r.active() {
+			h.Meet, h.MeetStart, h.Led = f.lineage, f.start, r.lead.ledAtMeeting(f.lineage, r.now)
+		}
+	}
+	h.Outlived = r.log.outlived(r.hellos[node].lineage)
+	r.send(node, Message{Hello: h})
+}
+
+// foreigner is a message other than a Hello from outside this lineage: it is
+// answered with a Hello, so that both sides learn of each other.
+func (r *replica) foreigner(m *Message) {
+	if m.Lineage == r.id.Lineage {
+		return
+	}
+	f := r.hellos[m.From]
+	if f.lineage != m.Lineage {
+		f = foreign{lineage: m.Lineage, parent: m.Parent, boot: m.Boot, start: m.Start}
+		r.hellos[m.From] = f
+	}
+	if f.at.IsZero() || r.now.Longest(f.at) >= r.keepalive()/8 {
+		f.at = r.now
+		r.hellos[m.From] = f
+		r.greet(m.From)
+	}
+}
+
+func (r *replica) hello(m *Message) {
+	h := m.Hello
+	if m.Lineage == r.id.Lineage && m.Lineage != "" {
+		r.kin[m.From] = r.now
+	}
+	old, known := r.hellos[m.From]
+	r.hellos[m.From] = foreign{hello: *h, lineage: m.Lineage, parent: m.Parent, boot: m.Boot, start: m.Start, at: r.now}
+	if r.disk.busy() || r.leaving {
+		return
+	}
+	r.introduce(m.From)
+	switch {
+	case r.id.Lineage == "" && m.Lineage == "":
+		if h.Digest != r.digest {
+			r.obstacle.explain(r.step, "the configuration of %s differs from the one here, and a cluster is formed only with the same one: compare the files, and run `haven configure reload` on both", m.From)
+			return
+		}
+		r.formation.found()
+	case r.id.Lineage == "":
+		if !known || old.lineage != m.Lineage {
+			r.greet(m.From)
+		}
+	case m.Lineage == "":
+		r.formation.refound()
+		r.stale = true // it is taken in: decide.go
+	case r.log != nil && h.Outlived == r.id.Lineage:
+		r.surrender(m.From)
+	case m.Lineage != r.id.Lineage:
+		r.meet(m)
+	case r.log != nil && r.log.soleVoter() && h.Voters > 1 && r.log.end().before(m.Applied):
+		r.expelled(m.From) // the other one votes again: this store is from before that
+	}
+}
+
+// welcomed makes this node a follower of the lineage that took it in.
+func (r *replica) welcomed(m *Message) {
+	w := m.Welcome
+	if r.id.Lineage != "" || r.disk.busy() || w.Boot != r.opts.Boot || w.Start != r.opts.Start || m.Lineage == "" {
+		return
+	}
+	r.id = Identity{Format: StoreFormat, Node: r.node, Lineage: m.Lineage, Parent: m.Parent, RaftID: w.RaftID}
+	// The store keeps what it has until the first snapshot is there (pump).
+	r.openLog(&Stored{Identity: r.id})
+}
+
+// obstacle is the reason why this node has no cluster.
+type obstacle struct {
+	why    string          // the newest reason
+	at     Instant         // when it last applied
+	logged map[string]bool // reasons that were logged
+}
+
+// explain says why there is no cluster yet: in the status the newest reason, in the log
+// each one once, since two nodes may give different ones by turns.
+func (o *obstacle) explain(s *step, format string, a ...any) {
+	before := o.why
+	o.why, o.at = fmt.Sprintf(format, a...), s.now
+	if o.why != before {
+		s.touch()
+	}
+	if !o.logged[o.why] {
+		if o.logged == nil {
+			o.logged = map[string]bool{}
+		}
+		o.logged[o.why] = true
+		s.note("warn", "waiting", "", "", "%s", o.why)
+	}
+}

@@ -1,0 +1,160 @@
+package cluster
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// peer is a node as the coordinator sees it in its own term.
+type peer struct {
+	Condition
+	boot, start string
+	count       uint64
+	contact     Instant // receipt of the newest answer
+	answered    Instant // send time of the newest own beat it answered
+	unheard     Instant // the same, but for pauses of this node: the begin of its silence
+	applied     uint64  // and stored
+	knows       uint64  // newest entry that it acts on
+	takenIn     uint64  // entry by which it was taken in
+	version     uint64
+	report      map[string]GroupReport
+	checks      map[string]CheckReport // by name
+	out         bool                   // its goodbye, or its fencing, in this life, is in the log
+	lives       bool                   // it has answered after it was fenced
+	late        int
+	isLate      bool
+	wasSilent   bool
+	starts      []Instant // of its daemon in this boot, beside the first, within a minute
+	unsteady    bool      // it ends and starts again
+	ahead       int64     // milliseconds that its clock for people is ahead of this node's
+}
+
+// answered takes a node's answer. It counts only in the term of a beat of this
+// leader, and echoes go out at once.
+func (c *coordinator) answered(m *Message) {
+	a := m.Answer
+	if !c.active || a.Term != c.term {
+		return
+	}
+	p := c.sender(m)
+	if p == nil || m.Count <= p.count {
+		return // overtaken by a newer one of the same life
+	}
+	p.count = m.Count
+	c.heardFrom(p, m)
+	p.applied, p.knows = a.Applied, max(a.Applied, a.Ahead)
+	c.stale = c.stale || c.resigned > 0 // decisions wait for what the heir knows
+	if p.otherThan(&a.Condition) || len(a.Shots) > 0 {
+		c.touch()
+	}
+	p.Condition = a.Condition
+	p.Healed = p.Healed && p.knows >= p.takenIn // else the word is on its way
+	if a.Version != p.version && a.Report != nil {
+		c.takeReport(m.From, p, a.Version, a.Report, a.Checks)
+	}
+	if ns := c.log.state.Nodes[m.From]; a.Busy && ns != nil && c.log.state.isVoter(ns.RaftID) {
+		c.log.answeredBy(ns.RaftID, c.term)
+	}
+	c.echo(m.From, p, a)
+	c.selfAnswer()
+	if a.View < c.replica.viewSeq && c.replica.view != nil {
+		c.replica.send(m.From, Message{View: c.replica.view})
+	}
+}
+
+// sender returns the peer that sent m; each start of a daemon is a new peer. It returns nil
+// for a late message of a previous daemon.
+func (c *coordinator) sender(m *Message) *peer {
+	p := c.peers[m.From]
+	if p == nil || p.boot != m.Boot || p.start != m.Start {
+		if p != nil && p.boot == m.Boot && earlier(m.Start, p.start) {
+			return nil
+		}
+		fresh := &peer{boot: m.Boot, start: m.Start, report: map[string]GroupReport{}}
+		if p != nil {
+			fresh.unheard = p.unheard // the first beat that a new daemon answers may be a recorded one
+		}
+		if p != nil && p.boot == m.Boot {
+			past := func(t Instant) bool { return c.now.Longest(t) > time.Minute }
+			fresh.starts, fresh.unsteady = append(slices.DeleteFunc(p.starts, past), c.now), p.unsteady
+		}
+		p = fresh
+		c.peers[m.From] = p
+		c.touch()
+	}
+	return p
+}
+
+// heardFrom records an answer as a heartbeat of its sender.
+func (c *coordinator) heardFrom(p *peer, m *Message) {
+	a := m.Answer
+	p.contact = c.now
+	p.isLate = false
+	c.compareClocks(p, a)
+	if c.deaf && !c.silenced && !c.isDeaf() {
+		c.hearsAgain()
+	}
+	if ns := c.log.state.Nodes[m.From]; p.out && !p.lives && ns != nil && !ns.In && ns.Fenced == m.Boot {
+		p.lives = true
+		c.note("error", "fencing", "", "", "%s counts as fenced and still answers: check its fence devices", m.From)
+		c.touch()
+	}
+	if a.Beat.Boot > p.answered.Boot {
+		p.answered = a.Beat
+	}
+	for _, heard := range []Instant{a.Beat, a.Deaf} {
+		if heard.Boot > p.unheard.Boot {
+			p.unheard = heard
+		}
+	}
+	if p.wasSilent && !c.isSilent(m.From) {
+		p.wasSilent = false
+		c.note("info", "returned", "", "", "%s answers again", m.From)
+		c.touch()
+	}
+}
+
+// clockTolerance is by how much two nodes' clocks may differ before that is shown.
+const clockTolerance = 5 * time.Second
+
+// compareClocks notes when a node's clock for people differs. Nothing is decided upon it. An
+// answer that took long says nothing.
+func (c *coordinator) compareClocks(p *peer, a *Answer) {
+	ahead := a.Sent.Wall - c.now.Wall
+	if max(ahead, -ahead) <= clockTolerance.Milliseconds() {
+		ahead = 0
+	}
+	if c.now.Longest(a.Beat) < time.Second && max(ahead-p.ahead, p.ahead-ahead) > clockTolerance.Milliseconds()/2 {
+		p.ahead = ahead
+		c.touch()
+	}
+}
+
+// takeReport replaces what is known of a node. When a group has stopped on a
+// node that does not own it, its owner announces its addresses once more:
+// neighbours may have learnt the other node's last.
+func (c *coordinator) takeReport(node string, p *peer, version uint64, rep []GroupReport, checks []CheckReport) {
+	c.takeChecks(node, p, checks)
+	p.version = version
+	for i := range rep {
+		r := &rep[i]
+		was, known := p.report[r.Group]
+		if known && sameReport(&was, r) {
+			continue
+		}
+		p.report[r.Group] = *r
+		g := c.log.state.Groups[r.Group]
+		if g != nil && g.Owner != "" && g.Owner != node && r.State == GroupStopped && known && was.State != GroupStopped {
+			c.announce[r.Group] = 3
+		}
+		c.touchGroup(r.Group)
+	}
+	if len(rep) < len(p.report) {
+		maps.DeleteFunc(p.report, func(group string, _ GroupReport) bool {
+			return !slices.ContainsFunc(rep, func(r GroupReport) bool { return r.Group == group })
+		})
+		c.touch()
+	}
+	c.changed, c.stale = true, true
+}

@@ -1,0 +1,159 @@
+package cluster
+
+import "time"
+
+// see is the presence of a node for placement.
+func (c *coordinator) see(node string) presence {
+	s := c.log.state
+	ns := s.Nodes[node]
+	if c.lost != "" && node == c.lost {
+		return silent
+	}
+	if node == c.node {
+		switch {
+		case c.leaving, c.own.survived():
+			return absent
+		case ns.here(c.opts.Boot, c.opts.Start):
+			return present
+		}
+		return awaited
+	}
+	p := c.peers[node]
+	switch {
+	case p != nil && p.Leaving:
+		return absent
+	case c.isOut(node):
+		return absent
+	case c.isSilent(node):
+		return silent
+	case p != nil && ns != nil && ns.Fenced != "" && p.boot == ns.Fenced:
+		return absent // it counts as fenced and answers: nothing waits for it
+	case p != nil && !p.contact.IsZero() && ns.here(p.boot, p.start):
+		return present
+	}
+	return awaited
+}
+
+// silentSince is the begin of a node's silence: the send time of the newest
+// beat it has answered in this term. A node that is heard but does not hear
+// counts as silent, because nobody can renew its grants. The leader whose
+// silence caused the election is counted from its last sign of life; everybody
+// else is given a full deadtime to answer the new coordinator.
+func (c *coordinator) silentSince(node string) Instant {
+	p := c.peers[node]
+	switch {
+	case p != nil && p.unheard.Boot > c.since.Boot:
+		return p.unheard
+	case node == c.previous && !c.previousHeard.IsZero() && (p == nil || p.answered.IsZero()):
+		return c.previousHeard
+	}
+	return c.since
+}
+
+// isSilent reports whether a node has answered nothing for deadtime: on no link,
+// and through no other node, since the membership layer sends through them what
+// does not arrive directly. A node never heard since this daemon started is
+// given initdead.
+func (c *coordinator) isSilent(node string) bool {
+	defer func(open int) { c.open = open }(c.open) // that is a change when it comes (heedPeers)
+	if c.lost != "" && node == c.lost {
+		return true
+	}
+	if node == c.node || !c.due(c.silentSince(node), c.replica.deadtime()) {
+		return false
+	}
+	if _, ever := c.replica.heard[node]; !ever {
+		return c.due(c.started, c.replica.conf().Initdead)
+	}
+	// A node of another history, or of none, is about to be taken in: it is
+	// there, and may still have a right of that history to what it runs.
+	if f, ok := c.replica.hellos[node]; ok && c.now.Longest(f.at) <= c.replica.deadtime() {
+		return c.due(c.since, c.replica.grace()+c.replica.deadtime())
+	}
+	return true
+}
+
+// isOut reports whether a node runs nothing: it has said goodbye, or counts as
+// fenced, and nothing has been heard of a later life of it; or it has no vote, has
+// never been part of this cluster, and is not heard. One with a vote may have gone on
+// alone and run everything.
+func (c *coordinator) isOut(node string) bool {
+	ns, p := c.log.state.Nodes[node], c.peers[node]
+	if ns == nil || ns.In {
+		return false
+	}
+	if !ns.Known {
+		n, configured := c.replica.conf().Node(node)
+		return configured && n.Votes == 0 && ns.RaftID == 0 && c.isSilent(node)
+	}
+	if p == nil || p.contact.IsZero() || p.out && !p.lives {
+		return true
+	}
+	// A later life, of the machine or of its daemon alone, that fell silent before it
+	// was taken in has started nothing. Only one that lives though it counts as
+	// fenced may have something left.
+	return p.boot != ns.Fenced && c.isSilent(node)
+}
+
+// unsteady is a daemon that has started so often within a minute, as long as the newest
+// start has not lasted.
+const (
+	unsteadyStarts = 5
+	steadyAfter    = 5 * time.Second
+)
+
+// heedPeers notes silences as they begin.
+func (c *coordinator) heedPeers() {
+	if !c.active {
+		return
+	}
+	for _, node := range c.replica.others() {
+		if now := c.see(node); now != c.seen[node] {
+			c.seen[node] = now
+			c.changes.toAll()
+		}
+		p := c.peers[node]
+		if p == nil {
+			p = &peer{report: map[string]GroupReport{}}
+			c.peers[node] = p
+		}
+		ns := c.log.state.Nodes[node]
+		if unsteady := len(p.starts) >= unsteadyStarts && !c.due(p.starts[len(p.starts)-1], steadyAfter); unsteady != p.unsteady {
+			p.unsteady = unsteady
+			c.touch()
+			if unsteady {
+				c.note("error", "unsteady", "", "", "the daemon of %s ends and starts again: %d times within a minute", node, len(p.starts))
+			}
+		}
+		if ns != nil && ns.In && !p.contact.IsZero() && !p.isLate && c.over(p.contact, c.replica.conf().Warntime) {
+			p.isLate = true
+			p.late++
+			c.note("warn", "late", "", "", "%s has been silent for %v (warntime)", node, c.replica.conf().Warntime)
+		}
+		if c.isSilent(node) && !p.wasSilent {
+			p.wasSilent = true
+			c.touch()
+			delete(c.timers.ready, node)
+			if ns != nil && ns.In {
+				c.note("error", "silent", "", "", "%s is silent: unheard for %v on every link", node, c.replica.deadtime())
+			}
+		}
+	}
+}
+
+// countedOff is told that the log takes a node for off: in the life this
+// coordinator knows it in, it has no more say.
+func (c *coordinator) countedOff(node string) {
+	ns := c.log.state.Nodes[node]
+	if p := c.peers[node]; p != nil && ns != nil && !ns.In && (p.boot == ns.Boot || p.contact.IsZero()) {
+		p.out, p.lives = true, false
+	}
+}
+
+func (c *coordinator) leavingNode(node string) bool {
+	if node == c.node {
+		return c.leaving
+	}
+	p := c.peers[node]
+	return p != nil && p.Leaving && !c.isSilent(node)
+}

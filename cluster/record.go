@@ -1,0 +1,263 @@
+package cluster
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"haven/config"
+)
+
+// record is one log entry's content.
+type record struct {
+	Format int    `json:"v,omitempty"` // 0 is 1
+	Kind   string `json:"k"`
+	Wall   int64  `json:"w,omitempty"` // of the proposer, for people
+	Why    string `json:"y,omitempty"`
+
+	Order *Order `json:"o,omitempty"`
+
+	Node  string `json:"n,omitempty"`
+	Boot  string `json:"b,omitempty"`
+	Start string `json:"s,omitempty"`
+
+	Group    string `json:"g,omitempty"`
+	Resource string `json:"m,omitempty"`
+	// Prev is the group's Index the decision was made on: when it has moved
+	// since, the decision is void.
+	Prev        uint64          `json:"p,omitempty"`
+	Requires    config.Requires `json:"q,omitempty"`
+	Uncontested bool            `json:"u,omitempty"`
+	Handed      bool            `json:"h,omitempty"`
+
+	Adopt   []adoption     `json:"a,omitempty"`
+	Blocks  []blockOf      `json:"c,omitempty"`
+	Dropped []Notice       `json:"d,omitempty"`
+	Parted  *PartedCopy    `json:"pc,omitempty"`
+	Former  string         `json:"z,omitempty"` // the lineage that the node has given up
+	Failure *FailureReport `json:"f,omitempty"`
+	Number  int64          `json:"i,omitempty"`
+
+	Executor string        `json:"e,omitempty"`
+	Live     bool          `json:"l,omitempty"`
+	Off      bool          `json:"x,omitempty"`
+	Watchdog time.Duration `json:"t,omitempty"`
+}
+
+// The kinds of records, and what their fields say. Prev is the entry that a decision was based
+// on: if there is a newer one about the same subject by then, the record is void.
+const (
+	recordOrder   = "order"   // Order
+	recordGrant   = "grant"   // Group goes to Node; Prev: of its newest grant or release
+	recordRelease = "release" // Group has no owner any more; Prev: the same
+	recordIn      = "in"      // Node is taken in with Boot and Start; after a heal also Adopt, Blocks, Dropped and Former
+	recordOut     = "out"     // Node has said goodbye in Boot and Start
+	recordFailure = "failure" // Failure of a resource of Group on Node; Number: see FailureReport
+	recordExpire  = "expire"  // the failures of a resource of Group on Node are forgotten
+	recordForget  = "forget"  // Group is no longer configured, and has stopped everywhere
+	recordStopped = "stopped" // Group has stopped on Node, and no node gets it now; an older version skips it: there the node stays on record
+	recordNewest  = "newest"  // Node alone has the newest data of Resource; no Node: several have it (newest.go)
+
+	// fencing.go; Prev: of the try before, or of the one that this is about
+	recordShoot  = "shoot"  // Executor is to fence Node in Boot
+	recordFenced = "fenced" // the result of that: Off
+	recordSpare  = "spare"  // Node need not be fenced any more
+
+	recordArmed    = "armed"    // Node has a Watchdog with this timeout in Boot (watchdog.go)
+	recordThawed   = "thawed"   // Node knows the log up to Prev, and with it the end of its maintenance (maintenance.go)
+	recordActivate = "activate" // the configuration of entry Prev is in force (configuration.go)
+	recordRemove   = "remove"   // Node is no longer part of the cluster (configuration.go)
+	recordLost     = "lost"     // for the history: Node has no vote until it is back (losses.go)
+)
+
+// recordFormat is the newest format of log entries this program reads. It writes
+// each entry in the oldest that can say it (record.format), so that a node with an
+// older version goes on in the cluster as long as it understands everything.
+const recordFormat = 3
+
+// format is 2 for orders about real servers, which version 1 does not know, and 3
+// for who has the newest data.
+func (r *record) format() int {
+	o := r.Order
+	switch {
+	case r.Kind == recordNewest, o != nil && o.Verb == OrderNewest:
+		return 3
+	case o != nil && o.Server != "":
+		return 2
+	}
+	return 1
+}
+
+// adoption makes a node the owner of a group it already runs.
+type adoption struct {
+	Group string `json:"g"`
+	Node  string `json:"n"`
+	Prev  uint64 `json:"p"`
+}
+
+// blockOf is what cannot be stopped on a node whose own log has said so, and
+// has been given up.
+type blockOf struct {
+	Group string    `json:"g"`
+	Block FailureOn `json:"b"`
+}
+
+// apply carries out one committed entry. The returned notice is for people and
+// already in the history; ok is false when the entry was void.
+//
+//nolint:gocyclo // one case for each kind of record
+func (s *state) apply(index uint64, r *record) (n Notice, ok bool) {
+	n = Notice{Wall: r.Wall, Level: "info", Kind: r.Kind, Index: index, Node: r.Node, Group: r.Group, Text: r.Why}
+	g := s.Groups[r.Group]
+	switch r.Kind {
+	case recordOrder:
+		n, ok = s.applyOrder(index, r)
+	case recordGrant:
+		ok = g != nil && g.Index == r.Prev && len(g.Blocks) == 0
+		if ok {
+			moved := g.Moved
+			g.grant(index, r.Node, r.Requires, r.Uncontested)
+			g.Handed = r.Handed
+			if moved != "" && g.Moved == "" {
+				n.Text += fmt.Sprintf("; the move to %s is over", moved)
+			}
+			if def, there := s.Config.Group(r.Group); there && r.Uncontested {
+				g.Group = def // with what withhold has kept back: nobody else has anything of it
+			}
+			for name, o := range s.Groups {
+				if r.Uncontested && name != r.Group { // it has left the group it was in
+					o.Old = slices.DeleteFunc(o.Old, func(x config.Resource) bool { return among(x, g.Group.Resources) })
+				}
+			}
+		}
+	case recordRelease:
+		ok = g != nil && g.Index == r.Prev && g.Owner != ""
+		if ok {
+			n.Node = g.Owner
+			g.Last, g.Owner, g.Index = g.Owner, "", index
+		}
+	case recordIn:
+		ok = true
+		n.Text += s.applyIn(index, r)
+	case recordOut:
+		ns := s.node(r.Node)
+		ok = ns.here(r.Boot, r.Start)
+		if ok {
+			ns.In, ns.Watchdog, ns.Budget = false, 0, 0
+		}
+	case recordFailure:
+		n, ok = s.applyFailure(n, r)
+	case recordExpire:
+		if ok = g != nil && g.forgive(r.Failure.Resource, r.Node); g != nil && r.Failure.Resource == "" && g.Fenced == r.Node {
+			g.Fenced, ok = "", true
+		}
+	case recordStopped:
+		if ok = g != nil && g.Index == r.Prev && g.Owner == ""; ok {
+			g.endedOn(r.Node)
+		}
+	case recordForget:
+		ok = g != nil && g.Removed && g.Owner == "" && g.Index == r.Prev
+		if ok {
+			delete(s.Groups, r.Group)
+			s.order = nil
+		}
+	case recordNewest:
+		n.Resource = r.Resource
+		if ok = g != nil && g.applyNewest(index, r); r.Parted != nil {
+			n.Level = "warn"
+		}
+	case recordShoot:
+		n, ok = s.applyShoot(n, index, r)
+	case recordFenced:
+		n, ok = s.applyFenced(n, r)
+	case recordSpare:
+		n, ok = s.applySpare(n, r)
+	case recordArmed:
+		ns := s.node(r.Node)
+		if ok = ns.In && ns.Boot == r.Boot; ok {
+			ns.Watchdog = r.Watchdog
+		}
+	case recordLost:
+		ok = true
+	case recordThawed:
+		ns := s.node(r.Node)
+		ok = max(ns.Thaw, ns.Unaware) > 0
+		if ns.Thaw <= r.Prev {
+			ns.Thaw = 0
+		}
+		if ns.Unaware <= r.Prev {
+			ns.Unaware = 0
+		}
+	case recordActivate:
+		if ok = s.Pending != nil && s.Pending.Index == r.Prev; ok {
+			s.activate(index)
+		}
+	case recordRemove:
+		ns := s.Nodes[r.Node]
+		if ok = ns != nil && ns.Gone != nil && ns.RaftID == 0; ok {
+			delete(s.Nodes, r.Node)
+			// It has stopped everything, and nobody can ask it any more. A group that is
+			// itself to be forgotten may still name it.
+			gone := func(n string) bool { return n == r.Node }
+			for _, g := range s.Groups {
+				g.Ran = slices.DeleteFunc(g.Ran, gone)
+				g.Group.Nodes = slices.DeleteFunc(slices.Clone(g.Group.Nodes), gone)
+			}
+		}
+	}
+	if ok && n.Text != "" {
+		s.remember(n)
+	}
+	for _, d := range r.Dropped {
+		d.Kind, d.Level, d.Index = "dropped", "warn", index
+		d.Text = "dropped when the two halves met again: " + d.Text
+		s.remember(d)
+		if d.Digest != "" {
+			s.supersede(d.Digest) // it still stands in that node's file
+		}
+	}
+	return n, ok
+}
+
+// applyIn takes a node in. It says which moves have ended with that.
+func (s *state) applyIn(index uint64, r *record) (ended string) {
+	ns := s.node(r.Node)
+	joined := !ns.In || ns.Boot != r.Boot
+	if ns.Boot != r.Boot {
+		s.rebooted(r.Node, ns)
+	}
+	s.outlive(r.Former)
+	ns.Fenced, ns.Forgotten = "", false
+	ns.In, ns.Known, ns.Boot, ns.Start = true, true, r.Boot, r.Start
+	for _, a := range r.Adopt {
+		if g := s.Groups[a.Group]; g != nil && g.Index == a.Prev {
+			g.Index, g.Owner, g.Requires, g.Handed, g.Unproven = index, a.Node, g.Group.Requires, false, true
+			g.ran(a.Node)
+			g.Newest, g.Insisted = nil, false // it goes on with its own copy
+			if g.hasData() && g.Moved != a.Node {
+				g.Moved = "" // that would be the other one
+			}
+		}
+	}
+	for _, b := range r.Blocks {
+		if g := s.Groups[b.Group]; g != nil && !slices.ContainsFunc(g.Blocks, func(f FailureOn) bool { return f.Node == b.Block.Node && f.Resource == b.Block.Resource }) {
+			g.Blocks = append(g.Blocks, b.Block)
+		}
+	}
+	if joined {
+		return s.endMoves(r.Node)
+	}
+	return ""
+}
+
+// endMoves ends the moves that hold only until the preferred node is back, and names them.
+func (s *state) endMoves(node string) (ended string) {
+	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
+		if g := s.Groups[name]; g.Group.AutoFailback && g.Moved != "" && g.Moved != node && slices.Contains(g.preferred(), node) {
+			ended += fmt.Sprintf("; the move of %s to %s is over", name, g.Moved)
+			g.Moved = ""
+		}
+	}
+	return ended
+}

@@ -1,0 +1,228 @@
+package cluster
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"haven/config"
+)
+
+// shown is a group as people see it.
+type shown struct {
+	as     uint64 // the change as of which it holds
+	status GroupStatus
+	text   string // the same in JSON, once it was asked for
+}
+
+// surveyGroups looks at the groups. A coordinator looks again only at those that a change
+// may concern, or time alone.
+func (c *Core) surveyGroups(s *Status) (all []*shown) {
+	switch {
+	case !c.replica.log.hasState():
+		for _, g := range c.replica.conf().Groups {
+			s.Groups = append(s.Groups, GroupStatus{Name: g.Name, Line: g.Text, State: GroupWaiting, Wanted: true, Requires: string(g.Requires),
+				Why: []Reason{{Code: ReasonNoCluster, Text: s.Waiting}}})
+		}
+	case c.replica.active():
+		groups := c.lead.groups()
+		for i := range groups {
+			m := &groups[i]
+			if changed, open := m.topic.changed(), c.open; m.shown == nil || m.shown.as != changed {
+				m.shown = &shown{status: c.surveyGroup(m.Group.Name, m.groupState)}
+				m.shown.as = c.lead.settledAt(m.groupState, changed, open)
+			}
+			all = append(all, m.shown)
+		}
+		s.Groups = slices.Grow(s.Groups, len(all))
+		for _, g := range all {
+			s.Groups = append(s.Groups, g.status)
+		}
+	default:
+		for _, g := range c.replica.log.state.groups() {
+			s.Groups = append(s.Groups, c.surveyGroup(g.Group.Name, g))
+		}
+	}
+	return all
+}
+
+func (c *Core) surveyGroup(name string, g *groupState) GroupStatus {
+	st := c.replica.log.state
+	out := GroupStatus{Name: name, Line: g.Group.Text, Owner: g.Owner, Grant: g.Index, Wanted: g.Wanted && !g.Removed,
+		Requires: string(g.Group.Requires), Moved: g.Moved, Bans: slices.Clone(g.Bans), Failures: slices.Clone(g.Failures), Maintenance: g.Maintenance, Unmanaged: g.Unmanaged,
+		Needs: slices.Clone(g.Group.Needs), Services: !g.Group.AddressesOnly()}
+	if g.Owner != "" {
+		out.Requires = string(g.Requires)
+	}
+	if g.Visit != nil {
+		out.Home = g.Visit.Home
+	}
+	for _, n := range g.Newest {
+		if n.Parted != nil {
+			out.Parted = append(out.Parted, *n.Parted)
+		}
+	}
+	c.surveyResources(&out, g)
+	if c.replica.active() {
+		c.lead.explainPlacement(&out, g)
+	} else {
+		for _, n := range c.replica.conf().Nodes {
+			if sh := c.surveyShot(n.Name, st.Nodes[n.Name]); sh != nil {
+				out.Why = append(out.Why, fencingReason(n.Name, sh))
+			}
+		}
+		out.Why = append(out.Why, Reason{Code: ReasonNoCoordinator, Text: "no coordinator is in contact with this node: " + c.waitingFor()})
+	}
+	if st.frozen(g) {
+		out.Why = append(out.Why, Reason{Code: ReasonFrozen, Text: "it is not touched: " + st.frozenBy(g)})
+	}
+	if c.replica.active() {
+		for _, n := range c.lead.mightRun(name, g) {
+			if sh := c.surveyShot(n, st.Nodes[n]); sh != nil && c.lead.required(g) == config.RequiresFencing {
+				out.Why = append(out.Why, fencingReason(n, sh))
+			}
+		}
+	}
+	if len(g.Blocks) > 0 {
+		out.State = GroupBlocked
+		c.explainBlocks(&out, g)
+	}
+	return out
+}
+
+// surveyResources fills in what runs, from the reports that this node has.
+func (c *Core) surveyResources(out *GroupStatus, g *groupState) {
+	name := out.Name
+	reports := map[string]GroupReport{}
+	if c.replica.active() {
+		for node, p := range c.lead.peers {
+			if r, ok := p.report[name]; ok && !c.lead.isSilent(node) {
+				reports[node] = r
+			}
+		}
+	} else if r := c.host.runners[name]; r != nil && r.told.Group != "" {
+		reports[c.node] = r.told
+	}
+	out.takeReports(reports)
+	if !c.replica.active() && out.State == GroupStopped {
+		out.State = GroupUnknown // what runs elsewhere is not known here
+	} else if g.Owner == "" && (out.State == GroupUnknown || out.State == "" || len(reports) == 0 || out.State == GroupStopped) {
+		out.State = GroupStopped
+	}
+	if out.Resources == nil {
+		state := ResourceStopped
+		if g.Owner != "" {
+			state = ResourceUnknown
+		}
+		for _, r := range g.Group.Resources {
+			out.Resources = append(out.Resources, ResourceStatus{Name: r.Name, Agent: r.Agent, State: state})
+		}
+	}
+}
+
+// takeReports fills in the state and the resources from the nodes' reports. It prefers the
+// report of a node where the group is blocked, then the owner's.
+func (g *GroupStatus) takeReports(reports map[string]GroupReport) {
+	nodes := slices.Sorted(maps.Keys(reports))
+	seen := g.Owner
+	for _, node := range nodes {
+		if r := reports[node]; r.State != GroupStopped && (seen == "" || seen != g.Owner || reports[seen].State == "" || r.State == GroupBlocked) {
+			seen = node
+		}
+	}
+	g.State = GroupUnknown
+	if r, ok := reports[seen]; ok {
+		g.State = r.State
+		g.Resources = slices.Clone(r.Resources)
+	}
+	for _, node := range nodes {
+		if node == seen {
+			continue
+		}
+		for _, r := range reports[node].Resources {
+			if r.State != ResourceStopped && r.State != ResourceUnknown {
+				g.Elsewhere = append(g.Elsewhere, r)
+			}
+		}
+	}
+	g.Permanent, g.Bound = reports[g.Owner].Permanent, reports[g.Owner].Worth.Sole
+}
+
+// explainPlacement adds what only the coordinator knows: where the group should run, and
+// what it waits for.
+func (c *coordinator) explainPlacement(out *GroupStatus, g *groupState) {
+	name := out.Name
+	p := c.place(name)
+	out.Why = p.Reasons
+	if why := c.staysAsItWas(name, g); why != "" {
+		out.Why = append(out.Why, Reason{Code: ReasonAsItWas, Text: "it runs on as it was, because its new definition could run nowhere: " + why})
+	}
+	for _, n := range g.Group.Nodes {
+		if c.see(n) == present && c.look(name, n) == "" {
+			out.Looking = append(out.Looking, n)
+		}
+	}
+	if a := c.retries[name]; a != nil {
+		out.NextTry = a.due
+	}
+	for i, f := range out.Failures {
+		out.Failures[i].Until = c.until(g, f)
+	}
+	switch {
+	case p.Wait != "" && c.see(p.Wait) != awaited: // a check of it has not been decided: the reasons say so
+	case p.Wait != "":
+		out.Why = append(out.Why, Reason{Node: p.Wait, Code: ReasonAwaited, Text: "waiting for " + p.Wait + " to answer"})
+	case p.Node != "" && p.Node != g.Owner:
+		for _, n := range c.mightRun(name, g) {
+			if n == p.Node {
+				continue
+			}
+			if ok, _ := c.notElsewhere(name, g, n, c.required(g)); !ok {
+				out.Why = append(out.Why, Reason{Node: n, Code: ReasonWaitingStop, Text: fmt.Sprintf("%s is not known to have stopped it", n)})
+			}
+		}
+	}
+	if g.Owner == "" && out.State == GroupStopped && out.Wanted {
+		out.State = c.ownerlessState(name, g, p)
+	}
+}
+
+// ownerlessState is the state of a stopped group that should run and has no owner.
+func (c *coordinator) ownerlessState(name string, g *groupState, p placement) GroupState {
+	switch {
+	case c.begins(name, g, p):
+		return GroupStarting
+	case p.Node != "" || p.Wait != "":
+		return GroupWaiting
+	case g.Halted != "", slices.ContainsFunc(g.Group.Nodes, func(n string) bool { return g.failedOn(n) != nil }):
+		return GroupFailed
+	}
+	return GroupWaiting
+}
+
+// explainBlocks adds a reason for each resource that blocks the group.
+func (c *Core) explainBlocks(out *GroupStatus, g *groupState) {
+	st, name := c.replica.log.state, out.Name
+	for _, b := range g.Blocks {
+		spared := st.spares(g, b.Node)
+		if spared == "" && c.replica.active() && !c.lead.canSpare(b.Node) {
+			spared = "nobody could decide without " + b.Node + ", so it is not fenced"
+		}
+		if b.Fence && spared == "" {
+			out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonFencing, Text: fmt.Sprintf("%s; %s is fenced for it", b.said(g), b.Node)})
+			continue
+		}
+		out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonBlocked, Text: fmt.Sprintf("%s (look there, then `haven resource cleanup %s`)", b.said(g), name)})
+		if b.Fence {
+			out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonSpared, Text: spared})
+		}
+	}
+}
+
+func fencingReason(node string, sh *FencingStatus) Reason {
+	text := fmt.Sprintf("%s has to be fenced first (%s)", node, sh.State)
+	if sh.Reason != "" {
+		text += fmt.Sprintf(": %s; if you have made sure that it is off: `haven node confirm-fenced %s`", sh.Reason, node)
+	}
+	return Reason{Node: node, Code: ReasonWaitingFencing, Text: text}
+}

@@ -1,0 +1,134 @@
+package cluster
+
+import (
+	"maps"
+	"slices"
+
+	"haven/config"
+)
+
+func (c *Core) surveyNode(n config.Node) NodeStatus {
+	st := c.replica.log.state
+	ns := st.Nodes[n.Name]
+	out := NodeStatus{Name: n.Name, Witness: n.Witness}
+	if ns != nil {
+		out.Voter, out.Learner = st.isVoter(ns.RaftID), slices.Contains(st.Learners, ns.RaftID)
+		out.Boot, out.Standby, out.Maintenance = ns.Boot, ns.Standby, ns.Maintenance
+		out.Fenced, out.Watchdog = ns.Fenced != "" && !ns.In, ns.Watchdog.Milliseconds()
+		out.Shot = c.surveyShot(n.Name, ns)
+	}
+	disk := c.replica.disk.DiskState
+	if n.Name != c.node {
+		disk = DiskState{}
+	}
+	p := absent
+	if c.replica.active() {
+		p = c.lead.see(n.Name)
+		if q := c.lead.peers[n.Name]; q != nil {
+			out.Late, out.NoPing, out.Ahead = q.late, q.NoPing, q.ahead
+			if n.Name != c.node && p != silent {
+				disk = q.Disk
+			}
+			if p == silent && ns != nil && ns.In {
+				out.SilentSince = c.lead.silentSince(n.Name).Wall
+			}
+			if q.Leaving && ns != nil && ns.In {
+				out.State = NodeLeaving
+				return out
+			}
+		}
+	} else if n.Name == c.node {
+		p = present
+	} else if c.replica.view == nil && c.replica.inContact() {
+		p = awaited // the coordinator has not said yet how it is
+	}
+	out.DiskFault, out.DiskLow = disk.Fault, disk.Low
+	unsteady := c.replica.active() && c.lead.peers[n.Name] != nil && c.lead.peers[n.Name].unsteady
+	if unsteady {
+		out.Starts = len(c.lead.peers[n.Name].starts)
+	}
+	out.State = ns.summarize(p, unsteady)
+	return out
+}
+
+// summarize returns the state of a node for the status. n may be nil.
+func (n *nodeState) summarize(p presence, unsteady bool) NodeState {
+	switch {
+	case n != nil && n.Fenced != "" && !n.In:
+		return NodeFenced
+	case unsteady && (p == present || p == awaited):
+		return NodeRestarting
+	case p == present && n != nil && n.Maintenance:
+		return NodeMaintenance
+	case p == present && n != nil && n.Standby:
+		return NodeStandby
+	case p == present:
+		return NodeOnline
+	case p == awaited:
+		return NodePending
+	case n != nil && n.Known && !n.In:
+		return NodeLeft
+	}
+	return NodeOffline
+}
+
+// surveyChecks is what every node says of its checks; where no coordinator is in
+// contact, this one alone.
+func (c *Core) surveyChecks(cfg *config.Cluster) []CheckStatus {
+	var all []CheckStatus
+	for _, check := range cfg.Checks {
+		for _, n := range cfg.Nodes {
+			if !cfg.RunsCheck(n.Name, check.Name) {
+				continue
+			}
+			st := CheckStatus{Name: check.Name, Node: n.Name, State: CheckUnknown}
+			reports := c.host.proved
+			if c.replica.active() {
+				reports = nil
+				if p := c.lead.peers[n.Name]; p != nil && !c.lead.isSilent(n.Name) {
+					reports = slices.Collect(maps.Values(p.checks))
+				}
+			} else if n.Name != c.node {
+				reports = nil
+			}
+			for _, r := range reports {
+				if r.Check == check.Name {
+					st.State, st.Reason, st.Since = CheckFailed, r.Reason, r.Since
+					if r.OK {
+						st.State = CheckOK
+					}
+				}
+			}
+			all = append(all, st)
+		}
+	}
+	return all
+}
+
+// surveyShot is the shot at a node that has not succeeded yet.
+func (c *Core) surveyShot(node string, ns *nodeState) *FencingStatus {
+	if ns != nil && ns.Shot != nil {
+		sh := ns.Shot
+		out := &FencingStatus{State: FencingWanted, Why: sh.Why, Executor: sh.Executor, Tries: sh.Tries, Reason: sh.Reason, By: sh.By}
+		switch {
+		case sh.Executor != "":
+			out.State = FencingRunning
+		case sh.Tries > 0:
+			out.State = FencingFailed
+		}
+		return out
+	}
+	// One of two that has lost the other: no entry of the log can say this.
+	d := &c.replica.duel
+	if d.since.IsZero() || node == c.node || c.replica.log.soleVoter() {
+		return nil
+	}
+	out := &FencingStatus{State: FencingDelayed, Why: "it is silent, and one of two goes on alone only when the other is off", Executor: c.node, Tries: d.tries, Reason: d.reason}
+	switch {
+	case d.op != 0:
+		out.State = FencingRunning
+	case d.tries > 0:
+		out.State = FencingFailed
+	}
+	return out
+}
