@@ -111,7 +111,9 @@ func (s *state) mustFence(node string) (group string, block *FailureOn) {
 // asks for it; empty: it is. A doubt about what never ran there is no reason, and what is
 // wrong everywhere must not take one node after the other.
 func (s *state) spares(g *groupState, node string) string {
-	if !g.mayRunOn(node) {
+	// An owner keeps its grant over a reboot, so the log alone cannot tell.
+	stray := slices.ContainsFunc(g.Blocks, func(b FailureOn) bool { return b.Node == node && b.Stray })
+	if !g.mayRunOn(node) || stray {
 		return fmt.Sprintf("no start of %s on %s is on record, so nobody is fenced for it", g.Group.Name, node)
 	}
 	if group, before := s.fencedAlready(node); before != "" {

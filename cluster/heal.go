@@ -23,7 +23,7 @@ func (r *replica) meet(m *Message) {
 		switch {
 		case r.active():
 			r.greet(m.From) // so that it learns who decides here
-		case h.Heir && r.log != nil && !r.keepsTo(h):
+		case h.Heir && r.log != nil && !r.keepsTo(m):
 			// This store is from before the other's history began: neither can elect
 			// anybody with the other's vote.
 			r.surrender(m.From)
@@ -55,7 +55,7 @@ func (r *replica) meet(m *Message) {
 		return
 	}
 	if !r.active() {
-		if r.follow.from != "" && r.keepsTo(h) {
+		if r.follow.from != "" && r.keepsTo(m) {
 			return // there is a coordinator here: it will meet the other
 		}
 		r.surrender(m.From)
@@ -93,7 +93,11 @@ func (r *replica) meet(m *Message) {
 // keepsTo reports whether this node stays with its coordinator though it has met another
 // history. One that comes from its own began because that coordinator was silent: it is
 // followed as soon as this node could vote for another one.
-func (r *replica) keepsTo(h *Hello) bool {
+func (r *replica) keepsTo(m *Message) bool {
+	h := m.Hello
+	if h.Heir && m.From == r.follow.from {
+		return false // its own coordinator has begun that history
+	}
 	return r.inContact() && !(h.Heir && r.due(r.elect.heard, r.deadtime()-r.keepalive()))
 }
 

@@ -161,6 +161,7 @@ type FailureReport struct {
 	Action   Action `json:"a"`
 	Fatal    bool   `json:"f,omitempty"`
 	Block    bool   `json:"b,omitempty"` // a failed stop: nothing may start elsewhere
+	Stray    bool   `json:"s,omitempty"` // the node has not run the group in this boot, whoever owns it
 	Reason   string `json:"t"`
 }
 

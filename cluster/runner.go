@@ -22,6 +22,7 @@ type runner struct {
 	at     int    // the member it is about
 	cancel bool   // it has been cancelled
 
+	served  bool // this daemon has run it as its owner
 	touched bool // it has started or stopped something
 
 	lapsed bool // the right to run it has lapsed and not all of it has stopped since
@@ -430,6 +431,7 @@ func (h *host) quiet(m *member) bool {
 // advanceUp starts what does not run, left to right. A member that failed is
 // restarted together with the later ones only.
 func (h *host) advanceUp(r *runner) {
+	r.served = r.served || h.here()
 	for i, m := range r.members {
 		switch m.state {
 		case ResourceRunning:
@@ -891,6 +893,7 @@ func (h *host) lifetimeEnded(r *runner, m *member) bool {
 func (h *host) fail(r *runner, m *member, f FailureReport) {
 	h.failSeq++
 	f.Number, f.Resource = h.failSeq, m.res.Name
+	f.Stray = !r.served && h.opts.Hold.IsZero() // no previous daemon of this boot had a hold
 	if f.Reason == "" {
 		f.Reason = "no reason given"
 	}

@@ -143,6 +143,7 @@ type FailureOn struct {
 	Resource string `json:"resource"`
 	Reason   string `json:"reason"`
 	Fence    bool   `json:"fence,omitempty"` // the node is to be fenced for it
+	Stray    bool   `json:"stray,omitempty"` // see FailureReport
 }
 
 // said is the block in words: what failed, where and how.
@@ -617,7 +618,7 @@ func (s *state) applyFailure(n Notice, r *record) (Notice, bool) {
 	n.Resource, n.Level = f.Resource, "error"
 	if f.Block {
 		fence := g.requires() == config.RequiresFencing && len(s.devicesOf(r.Node)) > 0
-		g.Blocks = append(g.Blocks, FailureOn{Node: r.Node, Resource: f.Resource, Reason: f.Reason, Fence: fence})
+		g.Blocks = append(g.Blocks, FailureOn{Node: r.Node, Resource: f.Resource, Reason: f.Reason, Fence: fence, Stray: f.Stray})
 		n.Kind = "blocked"
 		if fence && s.spares(g, r.Node) == "" {
 			n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; that is a reason to fence %s", r.Group, f.Resource, r.Node, f.Reason, r.Node)

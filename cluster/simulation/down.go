@@ -123,7 +123,9 @@ func (r *rules) expectFailover(dead *node) {
 		addresses := *def
 		addresses.Resources = slices.DeleteFunc(slices.Clone(def.Resources), func(res config.Resource) bool { return !res.Address })
 		w.after(limit, func() {
-			if r.disturbedAt == since && r.othersSteady(dead, calm) && !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.runs(&addresses) }) {
+			if r.disturbedAt == since && r.othersSteady(dead, calm) && !slices.ContainsFunc(w.nodes, func(n *node) bool {
+				return n.runs(&addresses) || n != dead && r.group(def.Name).troubled[n.name] > since
+			}) {
 				w.violate("I16", "%s is on no node %s after %s has lost its power", def.Name, limit, dead.name)
 			}
 		})

@@ -24,6 +24,7 @@ func Draw(seed uint64) *Script {
 	d.policies(seed)
 	d.needs(seed)
 	d.lacking(seed)
+	d.lying(seed)
 	d.disks(seed)
 	d.narrow(seed)
 	d.recordings(seed)

@@ -81,6 +81,23 @@ func (d *draw) statusless(seed uint64) {
 	}
 }
 
+// lying gives some nodes, from the start, a script whose status always says "running".
+func (d *draw) lying(seed uint64) {
+	d.r = newRandom(seed, 13)
+	key := pick(d, d.keys...)
+	if d.chance(0.9) || strings.Contains(key, ".") { // an address has no script
+		return
+	}
+	d.set++
+	end := time.Duration(d.r.Int64N(int64(d.s.Length)))
+	for _, n := range d.workers {
+		if d.chance(0.6) {
+			d.do(0, "fail %s %s claims", n, key)
+			d.do(end, "mend %s %s", n, key)
+		}
+	}
+}
+
 // lacking takes programs and interfaces away from nodes, often from all at
 // once.
 func (d *draw) lacking(seed uint64) {

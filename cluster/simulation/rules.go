@@ -25,7 +25,8 @@ import (
 //	I9  a group that could not be stopped starts nowhere else until a cleanup
 //	I10 nothing is started over and over
 //	I11 a group in maintenance is neither started, stopped nor taken over
-//	I12 a node that answers is not fenced without a cause, and a minority never fences
+//	I12 a node that answers is not fenced without a cause, nor for a group that has
+//	    not run there in its present boot; a minority never fences
 //	I13 two nodes do not both lose one fence race
 //	I14 no storage without the watchdog that is required, no reset without a cause
 //	I15 a group does not stay where its needs fail if another node meets them
@@ -80,6 +81,7 @@ type groupTruth struct {
 	overlapped time.Duration
 	keptBoth   time.Duration // when maintenance was last the cause of one
 
+	ran   map[*node]bool        // where it was started, or monitored by its owner, in the present boot
 	stuck map[*node]*failedStop // where it could not be stopped
 	clean time.Duration         // time of the last cleanup
 
@@ -117,7 +119,7 @@ func (r *rules) init(w *World) {
 func (r *rules) group(name string) *groupTruth {
 	g := r.groups[name]
 	if g == nil {
-		g = &groupTruth{name: name, alone: map[*node]time.Duration{}, troubled: map[string]time.Duration{}, stuck: map[*node]*failedStop{}}
+		g = &groupTruth{name: name, ran: map[*node]bool{}, alone: map[*node]time.Duration{}, troubled: map[string]time.Duration{}, stuck: map[*node]*failedStop{}}
 		r.groups[name] = g
 	}
 	return g
@@ -209,6 +211,10 @@ func (r *rules) ordered(o *operation) {
 		if owner, grant := o.n.ownerOf(op.Group); owner != o.n.name {
 			r.w.violate("I2", "%s orders the start of %s/%s, which by the newest entry it knows (%d) belongs to %q", o.n.name, op.Group, op.Resource.Name, grant, owner)
 		}
+	}
+	if g := r.group(op.Group); !g.ran[o.n] && (op.Action == cluster.Start || op.Action == cluster.Monitor && !op.Idle && o.n.held()) {
+		owner, _ := o.n.ownerOf(op.Group)
+		g.ran[o.n] = owner == o.n.name
 	}
 	r.inOrder(o)
 }
@@ -449,9 +455,7 @@ func (r *rules) ends(o *operation) {
 	if o.outcome == cluster.Unable && o.op.Action == cluster.Stop && o.r.ran && !o.r.def.Address {
 		r.blamed(r.group(o.op.Group), o.n, true)
 	}
-	// A running resource that has lost its program cannot be stopped either. One
-	// that was stopped earlier is no obstacle: the log records that.
-	if o.outcome == cluster.Failed || o.outcome == cluster.Unfinished || o.outcome == cluster.Unable && o.op.Action == cluster.Stop && o.r.present() {
+	if o.failed() {
 		g := r.group(o.op.Group)
 		g.troubled[o.n.name] = r.w.now
 		r.blamed(g, o.n, o.op.Action == cluster.Stop || o.outcome == cluster.Unfinished)
@@ -462,6 +466,16 @@ func (r *rules) ends(o *operation) {
 			r.recount(g.name)
 		}
 	}
+}
+
+// failed reports whether the operation counts as a failure. A resource that has lost its
+// program cannot be stopped. If it has died, that still holds up the stops before it. One that
+// was stopped earlier is no obstacle: the log records that.
+func (o *operation) failed() bool {
+	if o.outcome == cluster.Unable && o.op.Action == cluster.Stop {
+		return o.r.present() || o.r.ran && !o.r.def.Address && o.n.hasPartOf(o.op.Group)
+	}
+	return o.outcome == cluster.Failed || o.outcome == cluster.Unfinished
 }
 
 // watch makes a failed stop count for I9 once it has had five quiet seconds to
@@ -509,6 +523,7 @@ func (r *rules) died(p *resource) {
 func (r *rules) powerLost(n *node) {
 	for _, name := range r.names() {
 		delete(r.groups[name].stuck, n)
+		delete(r.groups[name].ran, n)
 	}
 	n.unmet = n.lied > 0 && slices.ContainsFunc(r.w.nodes, func(o *node) bool { return o != n && (r.w.hops(n, o) == 0 || r.w.hops(o, n) == 0) })
 	n.lied = 0

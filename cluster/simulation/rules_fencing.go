@@ -49,11 +49,24 @@ func (r *rules) checkFence(s *fenceOp) {
 		s.odd = true // its delay counts from its own boot, not from a silence that both have noticed
 	}
 	calm := 3*w.file.Deadtime + 5*time.Second
+	if r.neverRan(s) {
+		w.violate("I12", "%s fences %s for a group that has not run there in this boot: %s", n.name, e.Target, e.Why)
+		return
+	}
 	if s.target.awake() && r.steady(s.target, calm) && r.steady(n, calm) && r.quiet(calm) && !r.fencing.ordered[s.target] && !r.fencing.justified[s.target] {
 		w.violate("I12", "%s fences %s, which answers and has done nothing: %s", n.name, e.Target, e.Why)
 		return
 	}
 	r.checkFenceQuorum(s)
+}
+
+// neverRan reports whether the reason for fencing is a failure on the target, in its present
+// boot, of a group that has not run there.
+func (r *rules) neverRan(s *fenceOp) bool {
+	name, _, _ := strings.Cut(s.effect.Why, "/")
+	g, n := r.groups[name], s.target
+	return g != nil && g.stuck[n] != nil && !g.ran[n] && !n.hasPartOf(name) &&
+		slices.ContainsFunc(s.by.daemon.status().Nodes, func(ns cluster.NodeStatus) bool { return ns.Boot == n.bootID() })
 }
 
 // checkFenceQuorum checks that a minority does not fence, and marks fence races.
@@ -101,6 +114,9 @@ func (r *rules) fencedOff(s *fenceOp, sound bool) {
 // blamed records a failure that may justify fencing the node. For a changed
 // group any failure does, since another definition may be in force.
 func (r *rules) blamed(g *groupTruth, n *node, stop bool) {
+	if !g.ran[n] && !n.hasPartOf(g.name) {
+		return // no node is fenced for a group that never ran there
+	}
 	if stop || g.version != 1 || slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.OnFailure == config.FailFence }) {
 		r.fencing.justified[n] = true
 	}
@@ -119,6 +135,9 @@ func (r *rules) checkReset(n *node) {
 		return
 	}
 	for _, p := range n.resources {
+		if r.group(p.group).stuck[n] != nil {
+			return // the daemon cannot know that it is gone, and the other nodes count on the reset
+		}
 		if r.kept(n, r.group(p.group)) && p.stuck == nil && p.op == nil {
 			continue
 		}

@@ -788,8 +788,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "nobody is fenced for what never ran there", file: "fencing.go",
-		old: "\tif !g.mayRunOn(node) {\n\t\treturn fmt",
-		new: "\tif false {\n\t\treturn fmt",
+		old: "\tif !g.mayRunOn(node) || stray {\n\t\treturn fmt",
+		new: "\tif false && stray {\n\t\treturn fmt",
 	},
 	{
 		rule: "nobody is fenced for what has been stopped there", file: "decide.go",
@@ -1000,7 +1000,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "a store from before the other's history gives way, though nobody decides (27)", file: "heal.go",
-		old: "case h.Heir && r.log != nil && !r.keepsTo(h):",
+		old: "case h.Heir && r.log != nil && !r.keepsTo(m):",
 		new: "case false:",
 	},
 	{
@@ -1052,5 +1052,15 @@ var mutants = []mutant{
 		rule: "who was the last voter once does not decide alone for that (27)", file: "formation.go",
 		old: "r.log.soleVoter() && h.Voters > 1 &&",
 		new: "false &&",
+	},
+	{
+		rule: "an owner is not fenced for what it has not run since its boot", file: "fencing.go",
+		old: "b.Node == node && b.Stray",
+		new: "false",
+	},
+	{
+		rule: "a node follows its own coordinator into a new history at once", file: "heal.go",
+		old: "h.Heir && m.From == r.follow.from",
+		new: "false",
 	},
 }
