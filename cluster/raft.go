@@ -164,10 +164,18 @@ func (h *raftLog) stateAtEnd(fits func(*state) bool) (*state, error) {
 		panic("cluster: the state is always readable: " + err.Error())
 	}
 	s.Voters, s.Learners = slices.Clone(h.state.Voters), slices.Clone(h.state.Learners)
-	if h.applied == h.last() {
+	at := h.applied
+	if snap, _ := h.mem.Snapshot(); snap.GetMetadata().GetIndex() > at {
+		// A snapshot is on its way to the disk, and has replaced the entries before it.
+		if s, err = snapshotState(snap); err != nil || !fits(s) {
+			return nil, err
+		}
+		at = snap.GetMetadata().GetIndex()
+	}
+	if at == h.last() {
 		return s, nil
 	}
-	entries, err := h.mem.Entries(h.applied+1, h.last()+1, ^uint64(0))
+	entries, err := h.mem.Entries(at+1, h.last()+1, ^uint64(0))
 	if err != nil {
 		panic("cluster: log in memory has its end: " + err.Error())
 	}

@@ -1063,4 +1063,9 @@ var mutants = []mutant{
 		old: "h.Heir && m.From == r.follow.from",
 		new: "false",
 	},
+	{
+		rule: "the end of the log may lie behind a snapshot that is being stored", file: "raft.go",
+		old: "snap.GetMetadata().GetIndex() > at {",
+		new: "false {",
+	},
 }
