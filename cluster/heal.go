@@ -45,7 +45,7 @@ func (r *replica) meet(m *Message) {
 			r.setOutdone(true)
 		}
 		v = r.judgeCoordinator(m)
-	case h.Heir && !r.keepsTo(h):
+	case h.Heir && !r.keepsTo(m):
 		v = meetYield // this store predates the fork, so neither node can use the other's vote
 	}
 	switch v {
@@ -74,7 +74,7 @@ func (r *replica) judgeCoordinator(m *Message) verdict {
 		return meetConcede
 	case ofMany:
 		return meetApart // three voters never fork, so that is another cluster
-	case !r.active() && r.follow.from != "" && r.keepsTo(h):
+	case !r.active() && r.follow.from != "" && r.keepsTo(m):
 		return meetIgnore // the two coordinators will meet
 	case !r.active():
 		return meetYield
@@ -111,7 +111,11 @@ func (r *replica) losesTo(m *Message) bool {
 // keepsTo reports whether this node stays with its coordinator though it has met another
 // history. One that comes from its own began because that coordinator was silent: it is
 // followed as soon as this node could vote for another one.
-func (r *replica) keepsTo(h *Hello) bool {
+func (r *replica) keepsTo(m *Message) bool {
+	h := m.Hello
+	if h.Heir && m.From == r.follow.from {
+		return false // its own coordinator has begun that history
+	}
 	return r.inContact() && !(h.Heir && r.due(r.elect.heard, r.deadtime()-r.keepalive()))
 }
 

@@ -195,6 +195,7 @@ func (h *host) advanceDown(r *runner, first int) {
 // advanceUp starts what does not run, left to right. A member that failed is
 // restarted together with the later ones only.
 func (h *host) advanceUp(r *runner) {
+	r.served = r.served || h.here()
 	for i, m := range r.members {
 		switch m.state {
 		case ResourceRunning:

@@ -141,6 +141,7 @@ func (h *host) stopEnded(r *runner, m *member, ev Result) {
 func (h *host) fail(r *runner, m *member, f FailureReport) {
 	h.failSeq++
 	f.Number, f.Resource = h.failSeq, m.res.Name
+	f.Stray = !r.served && h.opts.Hold.IsZero() // no previous daemon of this boot had a hold
 	if f.Reason == "" {
 		f.Reason = "no reason given"
 	}

@@ -19,6 +19,7 @@ type runner struct {
 	at     int    // the member it is about
 	cancel bool   // it has been cancelled
 
+	served  bool // this daemon has run it as its owner
 	touched bool // it has started or stopped something
 
 	lapsed bool // the right to run it has lapsed and not all of it has stopped since
