@@ -12,11 +12,11 @@ var notYet = new(OrderResult)
 
 // accept checks an order and proposes it. It returns nil if the answer comes later.
 func (c *coordinator) accept(o Order) *OrderResult {
-	if c.silenced {
+	if c.saidBye {
 		return nil
 	}
 	if slices.Contains(c.log.state.Seen, o.ID) {
-		res := c.log.done(&o)
+		res := c.log.orderResult(&o)
 		res.Index = 0 // which entry it was is not remembered
 		return res
 	}
@@ -44,7 +44,7 @@ func (c *coordinator) accept(o Order) *OrderResult {
 		}
 		return refuse(CodeNoQuorum, "%s: %s", why, what)
 	}
-	c.decided("order "+o.ID, record{Kind: recordOrder, Order: &o})
+	c.proposeOnce("order "+o.ID, record{Kind: recordOrder, Order: &o})
 	return nil
 }
 
@@ -78,11 +78,11 @@ func (c *coordinator) checkConfig(o *Order) *OrderResult {
 	if peer := c.log.mayBeAloneToo(c.node); peer != "" && !slices.Equal(s.Config.Voters(), o.Config.Voters()) {
 		return refuse(CodeNowhere, "%s is away and may have gone on alone too; as long as nobody else votes, the two find together again: wait for it, or switch it off and say so (`haven node confirm-fenced %s`), and apply then", peer, peer)
 	}
-	if c.uncounted != "" {
+	if c.demoting != "" {
 		return notYet // a vote is being taken: whether two are left is known in a moment
 	}
 	if why := c.partsPair(o.Config); why != "" {
-		return refuse(CodeNowhere, "only %s are left of those that vote, and two nodes alone cannot have this configuration (%s): apply it when one more is back", strings.Join(s.left(), " and "), why)
+		return refuse(CodeNowhere, "only %s are left of those that vote, and two nodes alone cannot have this configuration (%s): apply it when one more is back", strings.Join(s.remainingVoters(), " and "), why)
 	}
 	if o.DryRun {
 		return &OrderResult{Text: "this is what would change", Changes: c.preview(o.Config, o.Digest), Unchanged: o.Digest == s.Digest && s.Pending == nil}
@@ -95,7 +95,7 @@ func (c *coordinator) checkConfig(o *Order) *OrderResult {
 
 func (c *coordinator) checkUnblocked(o *Order) *OrderResult {
 	if g := c.log.state.Groups[o.Group]; len(g.Blocks) > 0 {
-		return refuse(CodeNowhere, "%s is blocked: %s; look there, then `haven resource cleanup %s`", o.Group, g.Blocks[0].said(g), o.Group)
+		return refuse(CodeNowhere, "%s is blocked: %s; look there, then `haven resource cleanup %s`", o.Group, g.Blocks[0].describe(g), o.Group)
 	}
 	return nil
 }
@@ -130,7 +130,7 @@ func (c *coordinator) mustStay(o *Order) string {
 	}
 	for _, g := range c.log.state.groups() {
 		name := g.Group.Name
-		if why := c.worth(name, g.Owner).Sole; evicts(o, g) && g.Owner != "" && why != "" {
+		if why := c.standing(name, g.Owner).Sole; evicts(o, g) && g.Owner != "" && why != "" {
 			return fmt.Sprintf("%s must stay on %s just now: %s", name, g.Owner, why)
 		}
 	}
@@ -155,9 +155,9 @@ func (c *coordinator) checkMove(o *Order) *OrderResult {
 			continue
 		}
 		try.Moved = node
-		by := c.eyes(&try)
+		by := c.nodeFacts(&try)
 		by.failbackReady, by.soft = func(string) bool { return false }, func(string) bool { return false }
-		p := place(c.log.state, &try, c.see, by)
+		p := place(c.log.state, &try, c.presenceOf, by)
 		if p.Node == node {
 			o.Node = node
 			return nil

@@ -16,7 +16,7 @@ import (
 //	takeover  has an empty store          forks, and takes the peer in
 //	takeover  was never heard             forks after initdead, if boot_alone = "takeover"
 //	fence     has an empty store          forks, and takes the peer in
-//	fence     is silent                   fences the peer first (duel.go)
+//	fence     is silent                   fences the peer first (fence_race.go)
 //	stop      booted with an empty store  forks, if this daemon knew the peer before
 //	stop      is silent                   waits
 //
@@ -36,7 +36,7 @@ func (r *replica) goOnAlone() {
 		peer = voters[1]
 	}
 	if r.log != nil && r.log.soleVoter() && !r.mustHear(peer) {
-		r.duel.endDuel()
+		r.race.end()
 		return
 	}
 	if r.log != nil && !r.log.state.onlyVote(r.node, peer) {
@@ -46,24 +46,24 @@ func (r *replica) goOnAlone() {
 	case config.Takeover:
 		r.takeOver(peer)
 	case config.TwoNodeFence:
-		r.duel.fenceAndGoOn(peer)
+		r.race.fenceAndGoOn(peer)
 	case config.StopAlone:
 		// Only where this node has stayed: it may have what the peer has lost. And only
 		// a peer that has booted: what its old life runs nobody else would end.
-		_, stayed := r.kin[peer]
+		_, stayed := r.heardInLineage[peer]
 		if r.log != nil && stayed && r.log.state.isVoter(r.log.id) && r.newest[peer].boot != r.log.state.node(peer).Boot {
-			r.takesIn(peer)
+			r.forkForEmptyPeer(peer)
 		}
 	}
 }
 
-// takesIn goes on with a peer that lives and has lost its store: what is stored
+// forkForEmptyPeer goes on with a peer that lives and has lost its store: what is stored
 // here is all there is, and an empty store has no vote. What the peer still runs
 // it says when it is taken in.
-func (r *replica) takesIn(peer string) bool {
-	since, ever := r.kin[peer]
+func (r *replica) forkForEmptyPeer(peer string) bool {
+	since, ever := r.heardInLineage[peer]
 	f, ok := r.hellos[peer]
-	if !ok || !f.hello.Empty || r.now.Longest(f.at) > r.deadtime() || !r.due(r.started, r.deadtime()) || ever && !r.due(since, r.deadtime()) {
+	if !ok || !f.hello.Empty || r.now.Longest(f.at) > r.deadtime() || !r.surelyElapsed(r.started, r.deadtime()) || ever && !r.surelyElapsed(since, r.deadtime()) {
 		return false
 	}
 	r.fork(peer, r.now.Add(-r.deadtime()), fmt.Sprintf("%s has an empty store: this node goes on alone, and takes it in", peer), false)
@@ -72,31 +72,31 @@ func (r *replica) takesIn(peer string) bool {
 
 func (r *replica) takeOver(peer string) {
 	cfg := r.conf()
-	since, ever := r.kin[peer]
-	if ever && r.log != nil && r.whole() {
-		if !r.due(since, r.deadtime()) {
+	since, ever := r.heardInLineage[peer]
+	if ever && r.log != nil && r.upToDate() {
+		if !r.surelyElapsed(since, r.deadtime()) {
 			return
 		}
 	} else if f, ok := r.hellos[peer]; ok && r.log != nil && f.hello.Empty && r.now.Longest(f.at) <= r.deadtime() {
 		// The peer has lost its store: what is stored here is all there is. Where two of
 		// three form a cluster it is only about to have one.
-		if !r.due(r.started, r.deadtime()) || r.log.pristine() && len(cfg.Voters()) > 2 {
+		if !r.surelyElapsed(r.started, r.deadtime()) || r.log.pristine() && len(cfg.Voters()) > 2 {
 			return
 		}
 	} else {
 		// Booted alone: what is stored here may be older than what the peer has.
 		// Whether to go on all the same is this node's own choice.
-		if r.bootAlone() != config.BootTakeover || !r.due(r.started, cfg.Initdead) {
+		if r.bootAlone() != config.BootTakeover || !r.surelyElapsed(r.started, cfg.Initdead) {
 			return
 		}
-		if heard, ok := r.heard[peer]; ok && !r.due(heard, r.deadtime()) {
+		if heard, ok := r.heard[peer]; ok && !r.surelyElapsed(heard, r.deadtime()) {
 			return // it is there, and the two will find together
 		}
 	}
 	if r.log == nil {
 		if r.id.Lineage == "" {
 			r.note("warn", "alone", "", "", "%s has not been heard for initdead: this node forms the cluster alone", peer)
-			r.formation.foundAlone()
+			r.formation.createAlone()
 		}
 		return
 	}
@@ -109,12 +109,12 @@ func (r *replica) takeOver(peer string) {
 // mayBeAloneToo names the other of two voters while this one decides without it
 // and it may be doing the same. Two histories heal only while they know that they
 // are two (heal.go): who votes must not be changed in one of them.
-func (h *raftLog) mayBeAloneToo(self string) string {
-	if !h.alone() {
+func (l *raftLog) mayBeAloneToo(self string) string {
+	if !l.alone() {
 		return ""
 	}
-	for _, peer := range h.state.ruling().Voters() {
-		if ns := h.state.node(peer); peer != self && ns.mayLive(ns.Boot) {
+	for _, peer := range l.state.ruling().Voters() {
+		if ns := l.state.node(peer); peer != self && ns.mayLive(ns.Boot) {
 			return peer
 		}
 	}
@@ -131,11 +131,11 @@ func (h *raftLog) mayBeAloneToo(self string) string {
 // off says that the peer has been fenced, or that an operator vouches for it:
 // in the life it was in it runs nothing any more.
 func (r *replica) fork(peer string, since Instant, why string, off bool) bool {
-	h := r.log
-	if h.applied == 0 || !r.whole() && !off && r.bootAlone() != config.BootTakeover {
+	l := r.log
+	if l.applied == 0 || !r.upToDate() && !off && r.bootAlone() != config.BootTakeover {
 		return false // a learner without a complete copy
 	}
-	s, err := h.stateAtEnd(func(s *state) bool { return off || len(s.ruling().Voters()) == 2 })
+	s, err := l.stateAtEnd(func(s *state) bool { return off || len(s.ruling().Voters()) == 2 })
 	switch {
 	case err != nil:
 		// The peer may have acted on it: without it this would be another history.
@@ -147,38 +147,38 @@ func (r *replica) fork(peer string, since Instant, why string, off bool) bool {
 	if !s.onlyVote(r.node, peer) {
 		return false
 	}
-	if s.Pair >= h.applied && !off {
+	if s.Pair >= l.applied && !off {
 		return false // the peer may not know that they are two; what both have committed since would show it
 	}
 	s.descend(hex.EncodeToString(r.opts.Random(16)))
-	id := max(h.id, 1)
+	id := max(l.id, 1)
 	s.node(r.node).RaftID = id
 	s.node(peer).RaftID = 0
 	s.node(peer).Start = "" // when it returns it is taken in anew, with what it runs (adoptions)
 	s.Voters, s.Learners, s.Pair, s.Peer = []uint64{id}, nil, 0, peer
 	if ps := s.node(peer); off && ps.mayLive(ps.Boot) {
-		s.off(peer, ps)
+		s.markOff(peer, ps)
 	}
-	if s.node(r.node).Boot != r.opts.Boot || !r.whole() {
+	if s.node(r.node).Boot != r.opts.Boot || !r.upToDate() {
 		s.doubt(r.node, peer)
 		if f, met := r.hellos[peer]; !met || r.now.Longest(f.at) > r.deadtime() {
-			s.presumeNewest(h.last()+1, peer)
+			s.presumeNewest(l.last()+1, peer)
 		}
 	}
 	r.note("warn", "alone", "", "", "%s", why)
 	s.remember(Notice{Wall: r.now.Wall, Level: "warn", Kind: "forked", Node: r.node, Text: r.node + " went on alone without " + peer + ": " + why})
-	r.begin(s, id, h.last()+1, h.term()+1, func() {
+	r.beginLineage(s, id, l.last()+1, l.term()+1, func() {
 		// The peer's silence has lasted deadtime already.
 		r.elect.leader, r.heard[peer], r.elect.forked = peer, since, true
 	})
 	return true
 }
 
-// whole reports whether this node has all that has been decided in its history, as
+// upToDate reports whether this node has all that has been decided in its history, as
 // far as it can know: a learner may have been away since its goodbye, and a voter's store
 // may have gone back in time.
-func (r *replica) whole() bool {
-	return r.log.state.isVoter(r.log.id) && !r.lacks() || r.elect.complete
+func (r *replica) upToDate() bool {
+	return r.log.state.isVoter(r.log.id) && !r.lacksDecisions() || r.elect.complete
 }
 
 // onlyVote reports whether nobody votes but these two.
@@ -208,8 +208,8 @@ func (s *state) doubt(node, peer string) {
 }
 
 // alone reports whether an order stored here is stored nowhere else.
-func (h *raftLog) alone() bool {
-	return h != nil && len(h.state.Voters) == 1 && len(h.state.ruling().Voters()) == 2
+func (l *raftLog) alone() bool {
+	return l != nil && len(l.state.Voters) == 1 && len(l.state.ruling().Voters()) == 2
 }
 
 // mustHear reports whether this node, the last voter it knows of, has to hear
@@ -222,13 +222,13 @@ func (r *replica) mustHear(peer string) bool {
 	if len(cfg.Voters()) != 2 || cfg.TwoNode == config.Takeover || r.log.applied == 0 || r.elect.forked {
 		return false
 	}
-	if _, kin := r.kin[peer]; kin {
+	if _, kin := r.heardInLineage[peer]; kin {
 		return false // it follows this node's log
 	}
 	f, heard := r.hellos[peer]
 	heard = heard && r.now.Longest(f.at) <= r.deadtime()
 	rival := heard && f.hello.Alone && f.lineage != r.id.Lineage
-	if !r.id.Outdone && (r.livesOn() || !rival && !(cfg.TwoFence() && cfg.BootAlone == config.BootFence)) {
+	if !r.id.Outdone && (r.inSinceBoot() || !rival && !(cfg.TwoFence() && cfg.BootAlone == config.BootFence)) {
 		return false
 	}
 	switch {
@@ -245,14 +245,14 @@ func (r *replica) mustHear(peer string) bool {
 	return f.hello.Alone && cfg.Rank(peer) < cfg.Rank(r.node)
 }
 
-// livesOn reports whether this node has been in since its machine has booted: only
+// inSinceBoot reports whether this node has been in since its machine has booted: only
 // its daemon may have begun anew.
-func (r *replica) livesOn() bool { return r.log.state.node(r.node).Boot == r.opts.Boot }
+func (r *replica) inSinceBoot() bool { return r.log.state.node(r.node).Boot == r.opts.Boot }
 
 // retiring reports whether this node stays alone of two: the other is no longer
 // configured, and has died before its vote was taken.
-func (h *raftLog) retiring(self, peer string) bool {
-	s, voters := h.state, h.state.Config.Voters()
+func (l *raftLog) retiring(self, peer string) bool {
+	s, voters := l.state, l.state.Config.Voters()
 	ns := s.Nodes[peer]
-	return h.applied > 0 && len(voters) == 1 && voters[0] == self && len(s.Voters) == 2 && s.isVoter(h.id) && ns != nil && ns.Gone != nil && s.isVoter(ns.RaftID)
+	return l.applied > 0 && len(voters) == 1 && voters[0] == self && len(s.Voters) == 2 && s.isVoter(l.id) && ns != nil && ns.Gone != nil && s.isVoter(ns.RaftID)
 }

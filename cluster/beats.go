@@ -7,7 +7,7 @@ import (
 
 // beat sends the life sign that every node answers, once a keepalive.
 func (c *coordinator) beat() {
-	if c.silenced && c.leaving {
+	if c.saidBye && c.leaving {
 		return // its Bye has been said: the others elect without it
 	}
 	if !c.now.Reached(c.next) {
@@ -27,7 +27,7 @@ func (c *coordinator) beat() {
 		c.next = c.now.Add(c.replica.keepalive())
 	}
 	c.wakeIn(max(c.next.Boot-c.now.Boot, time.Millisecond))
-	if c.silenced {
+	if c.saidBye {
 		return // another one is to be elected; raft steps down if nobody is in time
 	}
 	c.sendBeats()
@@ -146,11 +146,11 @@ func (c *coordinator) vouch() {
 	}
 }
 
-// mute reports whether this coordinator may have been deposed. Every voter
+// leaseExpired reports whether this coordinator may have been deposed. Every voter
 // refuses its vote until D − k after the newest beat it answered, so nobody
 // else can have been elected while a majority's newest answer is younger than
 // that; 0.99 covers the clocks. Checked at each echo.
-func (c *coordinator) mute() bool {
+func (c *coordinator) leaseExpired() bool {
 	heard := c.heardMajority()
 	if heard.IsZero() {
 		return true
@@ -162,7 +162,7 @@ func (c *coordinator) mute() bool {
 // echo gives a node its own send time back, and the newest grant index of the
 // groups it asks for.
 func (c *coordinator) echo(node string, p *peer, a *Answer) {
-	if c.mute() || c.silenced {
+	if c.leaseExpired() || c.saidBye {
 		return
 	}
 	e := &Echo{Term: c.term, Boot: p.boot, Start: p.start, Sent: a.Sent, Version: p.version}
@@ -179,7 +179,7 @@ func (c *coordinator) echo(node string, p *peer, a *Answer) {
 // being given to another must not start on the old one.
 func (c *coordinator) confirm(p Permission) (uint64, bool) {
 	if p.Fence != "" {
-		return c.confirmShot(p.Fence)
+		return c.confirmFencing(p.Fence)
 	}
 	group := p.Start
 	g := c.log.state.Groups[group]
@@ -200,7 +200,7 @@ func (c *coordinator) confirm(p Permission) (uint64, bool) {
 // beat that a majority has answered, which is also the answer it needs before
 // it starts something itself.
 func (c *coordinator) selfAnswer() {
-	if !c.active || c.mute() || c.silenced {
+	if !c.active || c.leaseExpired() || c.saidBye {
 		return
 	}
 	c.own.contacted(c.heardMajority(), c.confirm)

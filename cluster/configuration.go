@@ -94,7 +94,7 @@ func (s *state) configure(index uint64, c *config.Cluster, digest string) {
 		if !sameResources(g.Group.Resources, def.Resources) {
 			g.outdate(def.Resources)
 			g.keepNewest(def.Resources)
-			g.Fenced = ""
+			g.FencedNode = ""
 			if g.Owner != "" {
 				// Who takes back what he has just changed interrupts nothing.
 				g.Restart = !sameResources(g.Granted, def.Resources)
@@ -145,7 +145,7 @@ func (g *groupState) outdate(next []config.Resource) {
 // with an earlier configuration that a reload has just offered to go back to.
 func (c *Core) followConfiguration() {
 	nodes := c.replica.memberNodes()
-	if more := c.replica.acquaintances(); len(more) > 0 { // rarely: this is looked at in every Step
+	if more := c.replica.introducedNodes(); len(more) > 0 { // rarely: this is looked at in every Step
 		nodes = slices.Concat(nodes, more)
 	}
 	same := slices.EqualFunc(nodes, c.contacts, func(a, b config.Node) bool {
@@ -184,7 +184,7 @@ func (c *coordinator) decideConfiguration() {
 	// A coordinator that is no longer configured lets another one decide: that one
 	// then moves its groups and removes it. What is still on its way would be a sign of
 	// life after its last word.
-	if ns := s.Nodes[c.node]; ns != nil && ns.Gone != nil && (len(s.Voters) > 1 || !s.isVoter(c.log.id)) && !c.silenced && s.Pending == nil && len(c.proposed) == 0 && c.goodbyeKnown(s.ConfigIndex) {
+	if ns := s.Nodes[c.node]; ns != nil && ns.Gone != nil && (len(s.Voters) > 1 || !s.isVoter(c.log.id)) && !c.saidBye && s.Pending == nil && len(c.proposed) == 0 && c.goodbyeKnown(s.ConfigIndex) {
 		c.replica.sayBye()
 	}
 }
@@ -204,7 +204,7 @@ func (c *coordinator) decideActivation(p *pending) {
 		}
 	}
 	if stored > len(voters)/2 && missing == 0 {
-		c.decided(aboutConfig, record{Kind: recordActivate, Prev: p.Index, Why: "configuration " + p.Digest + " is in force"})
+		c.proposeOnce(aboutConfig, record{Kind: recordActivate, Prev: p.Index, Why: "configuration " + p.Digest + " is in force"})
 	}
 }
 
@@ -229,7 +229,7 @@ func (c *coordinator) decideRemoval(name string) {
 			c.proposeVoters(toNobody, ns.RaftID, name, why)
 		}
 	case ns.Gone != nil:
-		c.decided(aboutNode(name), record{Kind: recordRemove, Node: name, Why: name + " is no longer part of the cluster"})
+		c.proposeOnce(aboutNode(name), record{Kind: recordRemove, Node: name, Why: name + " is no longer part of the cluster"})
 	}
 }
 
@@ -242,7 +242,7 @@ func (c *coordinator) leavesTwoInContact(leaver uint64) bool {
 		return true
 	}
 	for _, id := range s.Voters {
-		if node := s.nodeByID(id); id != leaver && node != c.node && c.see(node) != present {
+		if node := s.nodeByID(id); id != leaver && node != c.node && c.presenceOf(node) != present {
 			return false
 		}
 	}

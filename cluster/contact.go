@@ -1,25 +1,25 @@
 package cluster
 
-// spoken is what this node has told a coordinator.
-type spoken struct {
+// answerState is what this node has told a coordinator.
+type answerState struct {
 	to    *following
 	asked Instant // newest answer sent
 	told  uint64  // newest version of the report that it has
 	firm  uint64  // newest entry applied, and not forgotten in a crash
 }
 
-// spokenTo is about the coordinator that is heard now.
-func (h *host) spokenTo() *spoken {
-	if h.said.to != h.replica.follow {
-		h.said = spoken{to: h.replica.follow}
+// answerState is about the coordinator that is heard now.
+func (h *host) answerState() *answerState {
+	if h.sentTo.to != h.replica.follow {
+		h.sentTo = answerState{to: h.replica.follow}
 	}
-	return &h.said
+	return &h.sentTo
 }
 
 // answer tells the coordinator that this node lives, what runs here, and asks
 // for the newest grant of the groups that are about to start.
 func (h *host) answer() {
-	f, said := h.replica.follow, h.spokenTo()
+	f, said := h.replica.follow, h.answerState()
 	if f.from == "" {
 		return
 	}
@@ -27,12 +27,12 @@ func (h *host) answer() {
 		said.firm = h.replica.log.applied // who votes is stored with it
 	}
 	a := &Answer{Term: f.term, Beat: f.beat, Deaf: f.deaf, Sent: h.now, Applied: said.firm, View: f.view, Busy: h.replica.disk.lags(h.replica.keepalive() / 2),
-		Ask: h.runnerAsks(), Version: h.report, Condition: h.condition()}
+		Ask: h.wantedPermits(), Version: h.report, Condition: h.condition()}
 	if applied := h.replica.log.applied; applied > said.firm {
 		a.Ahead = applied
 	}
 	if said.told != h.report || h.report == 0 {
-		a.Report, a.Checks = h.reports(), h.proved
+		a.Report, a.Checks = h.reports(), h.reportedChecks
 	}
 	said.asked = h.now
 	h.replica.send(f.from, Message{Answer: a})
@@ -40,7 +40,7 @@ func (h *host) answer() {
 
 // condition is how this node is, beside its groups.
 func (h *host) condition() Condition {
-	return Condition{Probed: h.probed(), Shots: h.shotResults(), Watchdog: h.dog.timeout, NoPing: h.noPing, Disk: h.replica.disk.DiskState,
+	return Condition{Probed: h.probed(), Shots: h.fenceReports(), Watchdog: h.dog.timeout, NoPing: h.noPing, Disk: h.replica.disk.DiskState,
 		Leaving: h.leaving, Healed: h.replica.heal.pending, Dropped: h.replica.heal.dropped, Former: h.replica.heal.former}
 }
 
@@ -54,7 +54,7 @@ func (h *host) echoed(m *Message) {
 	if e.Boot != h.opts.Boot || e.Start != h.opts.Start {
 		return // a send time of an earlier life
 	}
-	h.spokenTo().told = e.Version
+	h.answerState().told = e.Version
 	index := map[Permission]uint64{}
 	for _, g := range e.Grants {
 		index[g.For] = g.Index
@@ -76,8 +76,8 @@ func (h *host) contacted(sent Instant, index func(Permission) (uint64, bool)) {
 			h.note("info", "contact", "", "", "in contact with a coordinator")
 		}
 	}
-	for target, sh := range h.shots {
-		if sh.op != 0 || sh.done {
+	for target, call := range h.fenceCalls {
+		if call.op != 0 || call.done {
 			continue
 		}
 		if i, ok := index(Permission{Fence: target}); ok && sent.Boot >= h.permits[target].sent.Boot {
@@ -85,10 +85,10 @@ func (h *host) contacted(sent Instant, index func(Permission) (uint64, bool)) {
 			h.stale = true
 		}
 	}
-	for _, r := range h.sorted() {
-		if i, ok := index(Permission{Start: r.name}); ok && sent.Boot >= r.permitted.Boot {
-			r.permitIndex, r.permitted = i, sent
-			h.stale = h.stale || r.wanting
+	for _, lg := range h.sorted() {
+		if i, ok := index(Permission{Start: lg.name}); ok && sent.Boot >= lg.permitted.Boot {
+			lg.permitIndex, lg.permitted = i, sent
+			h.stale = h.stale || lg.awaitsPermit
 		}
 	}
 }
@@ -107,11 +107,11 @@ func (h *host) checkLapse() {
 	h.lapsed = true
 	h.touch()
 	any, kept := false, false
-	for _, r := range h.sorted() {
-		if h.outlives(r) {
-			r.permitIndex, r.wanting = 0, false
-			kept = kept || !r.allStopped()
-		} else if r.lapse() {
+	for _, lg := range h.sorted() {
+		if h.outlives(lg) {
+			lg.permitIndex, lg.awaitsPermit = 0, false
+			kept = kept || !lg.allStopped()
+		} else if lg.lapse() {
 			any = true
 		}
 	}

@@ -21,17 +21,17 @@ type coordinator struct {
 	peers         map[string]*peer
 
 	seen      map[string]presence // as of the newest look
-	matters   []matter            // see groups
+	cache     []cachedGroup       // see groups
 	listed    uint64              // the change as of which they are
-	told      []string            // the newest view, in JSON: first what is not about groups, then each of them
+	lastView  []string            // the newest view, in JSON: first what is not about groups, then each of them
 	proposed  stopwatches         // by subject: one decision about a thing at a time
 	announce  map[string]int      // beats that still ask the owner to announce
 	failovers map[string][]Instant
-	retries   map[string]*again  // groups that were down for failures alone
-	welcomed  map[string]welcome // raft ids given to nodes with empty stores in this term
-	blamed    map[string]string  // silent nodes that keep a group from starting, and which
+	retries   map[string]*retryState // groups that were down for failures alone
+	welcomed  map[string]welcome     // raft ids given to nodes with empty stores in this term
+	toFence   map[string]string      // silent nodes that keep a group from starting, and which
 	timers    timers
-	uncounted string // whose vote is being taken for that
+	demoting  string // whose vote is being taken for that
 	lost      string // who counts as silent: only of a copy, see without
 }
 
@@ -40,7 +40,7 @@ func newCoordinator(r *replica, own *host) *coordinator {
 		step: r.step, leadership: r.lead, replica: r, log: r.log, own: own,
 		since: r.now, previous: r.elect.leader, next: r.now, peers: map[string]*peer{}, seen: map[string]presence{},
 		announce: map[string]int{}, failovers: map[string][]Instant{},
-		retries: map[string]*again{}, welcomed: map[string]welcome{},
+		retries: map[string]*retryState{}, welcomed: map[string]welcome{},
 	}
 	if c.previous == c.node {
 		c.previous = ""
@@ -50,7 +50,7 @@ func newCoordinator(r *replica, own *host) *coordinator {
 	for _, g := range own.reports() {
 		me.report[g.Group] = g
 	}
-	c.takeChecks(c.node, me, own.proved)
+	c.takeChecks(c.node, me, own.reportedChecks)
 	c.peers[c.node] = me
 	return c
 }
@@ -76,7 +76,7 @@ func (c *coordinator) pending(subject string) bool {
 // silently that comes too early in its term, so it is waited for only so long.
 func (c *coordinator) changing() bool {
 	since, ok := c.proposed[aboutVoters]
-	if ok && c.due(since, 2*c.replica.keepalive()) {
+	if ok && c.surelyElapsed(since, 2*c.replica.keepalive()) {
 		delete(c.proposed, aboutVoters)
 		return false
 	}
@@ -85,9 +85,9 @@ func (c *coordinator) changing() bool {
 
 const aboutVoters = "voters"
 
-// decided proposes a record, unless one about the same subject is pending. raft loses a
+// proposeOnce proposes a record, unless one about the same subject is pending. raft loses a
 // proposal only together with the leadership.
-func (c *coordinator) decided(subject string, r record) {
+func (c *coordinator) proposeOnce(subject string, r record) {
 	c.open++
 	if c.pending(subject) || !c.heirKnows() || c.undecidable() != "" {
 		return // what waits for a disk would come true when it may be right no longer
@@ -130,7 +130,7 @@ func (c *coordinator) recordApplied(rec *record, ok bool) {
 		for _, a := range rec.Adopt {
 			delete(c.proposed, aboutGroup(a.Group))
 		}
-	case recordShoot, recordSpare, recordArmed, recordThawed, recordRemove, recordLost:
+	case recordFence, recordSpare, recordArmed, recordThawed, recordRemove, recordLost:
 		delete(c.proposed, aboutNode(rec.Node))
 	case recordFenced:
 		delete(c.proposed, aboutNode(rec.Node))

@@ -68,7 +68,7 @@ func New(o Options, now Instant) (*Core, error) {
 		return nil, err
 	}
 	c.host = newHost(s, c.replica)
-	c.host.syncRunners()
+	c.host.syncGroups()
 	return c, nil
 }
 
@@ -136,17 +136,17 @@ func (c *Core) dispatch(ev Event) {
 	case Judged:
 		c.host.judged(ev)
 	case FenceResult:
-		if ev.ID != 0 && ev.ID == c.replica.duel.op {
-			c.replica.duel.duelEnded(ev)
+		if ev.ID != 0 && ev.ID == c.replica.race.op {
+			c.replica.race.fenceEnded(ev)
 		} else {
-			c.host.fenced(ev)
+			c.host.fenceEnded(ev)
 		}
 	case FenceHealth:
 		c.host.fenceChecked(ev)
 	case WatchdogArmed:
 		c.host.armed(ev)
 	case DiskState:
-		c.replica.diskSaid(ev)
+		c.replica.diskChanged(ev)
 	case Pinged:
 		c.host.noPing = !ev.OK
 		c.touch()
@@ -170,8 +170,8 @@ func (c *Core) settle() {
 	c.deliberate()
 	c.orders()
 	c.replica.goOnAlone()
-	c.replica.sayHello()
-	c.host.watchdog()
+	c.replica.sendHellos()
+	c.host.tendWatchdog()
 	c.leaveStep()
 	c.replica.pump()
 	c.refreshView()
@@ -198,7 +198,7 @@ func (c *Core) deliberate() {
 		if c.lead != nil {
 			c.lead.decide()
 		}
-		c.host.shoot()
+		c.host.executeFencing()
 		c.host.operate()
 		c.host.lifetimes()
 		c.reportChanges()
@@ -241,30 +241,30 @@ func (c *Core) pausedFor(d time.Duration) {
 // and index and still say different things.
 func (c *Core) received(m *Message) {
 	r := c.replica
-	ok, late := r.heeds(m)
+	ok, late := r.admit(m)
 	if !ok {
 		return
 	}
 	switch {
 	case m.Hello != nil:
-		r.hello(m)
+		r.helloFrom(m)
 		return
 	case m.Form != nil:
-		r.formation.form(m)
+		r.formation.formFrom(m)
 		return
 	case m.Welcome != nil:
-		r.welcomed(m)
+		r.welcomeFrom(m)
 		return
 	case m.Introduction != nil:
 		r.introducedBy(m)
 		return
 	}
 	if r.log == nil || m.Lineage != r.id.Lineage {
-		r.foreigner(m)
+		r.answerOutsider(m)
 		return
 	}
 	if !late {
-		r.kin[m.From] = c.now
+		r.heardInLineage[m.From] = c.now
 		r.together(m)
 		delete(r.hellos, m.From)
 	}
@@ -272,7 +272,7 @@ func (c *Core) received(m *Message) {
 	case m.Raft != nil:
 		r.stepRaft(m, late)
 	case m.Beat != nil:
-		if r.beaten(m, late) {
+		if r.beatFrom(m, late) {
 			c.host.answer()
 		}
 	case m.Answer != nil:

@@ -13,15 +13,15 @@ func (c *coordinator) decide() {
 	// Without a majority nothing can be decided, and what is put into the log all the
 	// same may be committed when it is no longer true. After its Bye a coordinator
 	// decides nothing: each new entry would be a sign of life.
-	if !c.active || c.replica.disk.busy() || c.undecidable() != "" || c.isDeaf() || c.silenced {
+	if !c.active || c.replica.disk.busy() || c.undecidable() != "" || c.isDeaf() || c.saidBye {
 		return
 	}
-	c.blamed = map[string]string{}
+	c.toFence = map[string]string{}
 	for _, n := range c.replica.memberNodes() {
 		c.decideNode(n)
 	}
 	for _, n := range c.replica.others() {
-		c.takeIn(n)
+		c.assignRaftID(n)
 	}
 	groups := c.groups()
 	for i := range groups {
@@ -36,39 +36,39 @@ func (c *coordinator) decide() {
 	c.decideLosses()
 }
 
-// matter is what a coordinator has concluded about a group.
-type matter struct {
+// cachedGroup is what a coordinator has concluded about a group.
+type cachedGroup struct {
 	*groupState
-	topic *topic
-	rests uint64 // the change as of which nothing is to be decided about it, whatever time it is; 0: something may be
-	shown *shown // to people, the newest
+	topic     *topic
+	settledAt uint64 // the change as of which nothing is to be decided about it, whatever time it is; 0: something may be
+	shown     *shown // to people, the newest
 }
 
 // settled reports whether nothing that may concern the group has changed since nothing was
 // to be decided about it.
-func (m *matter) settled() bool { return m.rests == m.topic.changed() }
+func (m *cachedGroup) settled() bool { return m.settledAt == m.topic.changed() }
 
 // groups are in the order of the log's state.
-func (c *coordinator) groups() []matter {
+func (c *coordinator) groups() []cachedGroup {
 	if c.listed != c.changes.common { // which ends what was concluded about any of them
 		c.listed = c.changes.common
-		c.matters = c.matters[:0]
+		c.cache = c.cache[:0]
 		for _, g := range c.log.state.groups() {
-			c.matters = append(c.matters, matter{groupState: g, topic: c.changes.topic(g.Group.Name)})
+			c.cache = append(c.cache, cachedGroup{groupState: g, topic: c.changes.topic(g.Group.Name)})
 		}
 	}
-	return c.matters
+	return c.cache
 }
 
-func (c *coordinator) decideAbout(m *matter) {
+func (c *coordinator) decideAbout(m *cachedGroup) {
 	name, g := m.Group.Name, m.groupState
 	changed, open := m.topic.changed(), c.open
-	c.decideAmnesty(name, g)
+	c.expireFencedNode(name, g)
 	c.decideFailures(name, g)
 	c.decideNewest(name, g)
 	c.decideReturn(name, g)
 	c.decideGroup(name, g)
-	m.rests = c.settledAt(g, changed, open)
+	m.settledAt = c.settledAt(g, changed, open)
 }
 
 // settledAt is the change as of which what was just concluded about a group holds whatever
@@ -89,12 +89,12 @@ func (c *coordinator) decideGroup(name string, g *groupState) {
 	if p.Wait != "" && !c.replica.isMember(p.Wait) {
 		c.open++ // it has been removed: nobody looks whether it falls silent (heedPeers)
 	}
-	c.greet(name, g)
+	c.noteNewGroup(name, g)
 	c.decideRetry(name, g, p)
 	if g.Owner == "" {
 		switch {
 		case g.Removed && len(g.Blocks) == 0 && c.stoppedEverywhere(g):
-			c.decided(aboutGroup(name), record{Kind: recordForget, Group: name, Prev: g.Index, Why: name + " is no longer configured and stopped everywhere"})
+			c.proposeOnce(aboutGroup(name), record{Kind: recordForget, Group: name, Prev: g.Index, Why: name + " is no longer configured and stopped everywhere"})
 		case p.Node != "" && len(g.Blocks) == 0:
 			c.tryGrant(name, g, p)
 		}
@@ -111,7 +111,7 @@ func (c *coordinator) decideOwned(name string, g *groupState, p placement) {
 		if p := c.peers[g.Owner]; p != nil && p.report[name].State == GroupRunning {
 			c.timers.released.set(name, c.now)
 		}
-		c.decided(aboutGroup(name), record{Kind: recordRelease, Group: name, Prev: g.Index, Why: why})
+		c.proposeOnce(aboutGroup(name), record{Kind: recordRelease, Group: name, Prev: g.Index, Why: why})
 	}
 	switch {
 	case !g.Wanted || g.Halted != "":
@@ -121,7 +121,7 @@ func (c *coordinator) decideOwned(name string, g *groupState, p placement) {
 	case g.Restart && c.staysAsItWas(name, g) == "":
 		release(fmt.Sprintf("%s is to be stopped and started again", name))
 	case p.Node == g.Owner || p.Wait != "" || len(g.Blocks) > 0:
-	case c.see(g.Owner) == silent || c.see(g.Owner) == absent && !c.leavingNode(g.Owner):
+	case c.presenceOf(g.Owner) == silent || c.presenceOf(g.Owner) == absent && !c.leavingNode(g.Owner):
 		// It cannot be asked: the group moves without it, as soon as that is safe.
 		if p.Node != "" {
 			c.tryGrant(name, g, p)
@@ -141,7 +141,7 @@ func (c *coordinator) decideStopped(name string, g *groupState) {
 	}
 	for _, n := range g.Ran {
 		if ok, sure := c.notElsewhere(name, g, n, config.RequiresFencing); ok && sure {
-			c.decided(aboutStopped(name, n), record{Kind: recordStopped, Group: name, Node: n, Prev: g.Index})
+			c.proposeOnce(aboutStopped(name, n), record{Kind: recordStopped, Group: name, Node: n, Prev: g.Index})
 		}
 	}
 }

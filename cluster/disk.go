@@ -25,29 +25,29 @@ type disk struct {
 	ahead    uint64            // newest that was not waited for
 }
 
-// hanging is how long a write may take until the disk counts as one that takes nothing.
-const hanging = 3 * time.Second
+// writeTimeout is how long a write may take until the disk counts as one that takes nothing.
+const writeTimeout = 3 * time.Second
 
 // lags reports whether a write has waited for longer than that.
 func (d *disk) lags(limit time.Duration) bool {
-	return d.storeSeq > d.saved && d.over(d.begun, limit)
+	return d.storeSeq > d.saved && d.maybeElapsed(d.begun, limit)
 }
 
 // watchDisk notices a write that is neither done nor refused.
 func (r *replica) watchDisk() {
 	d := &r.disk
-	if hangs := d.storeSeq > d.saved && (d.hangs || d.lags(hanging)); hangs != d.hangs {
+	if hangs := d.storeSeq > d.saved && (d.hangs || d.lags(writeTimeout)); hangs != d.hangs {
 		d.hangs = hangs
-		r.diskSaid(d.said)
+		r.diskChanged(d.said)
 	}
 }
 
-// diskSaid takes how the disk is now.
-func (r *replica) diskSaid(d DiskState) {
+// diskChanged takes how the disk is now.
+func (r *replica) diskChanged(d DiskState) {
 	was := r.disk.DiskState
 	r.disk.said = d
 	if d.Fault == "" && r.disk.hangs {
-		d.Fault = "a write has waited for the disk for more than " + hanging.String()
+		d.Fault = "a write has waited for the disk for more than " + writeTimeout.String()
 	}
 	r.disk.DiskState = d
 	switch {
@@ -59,7 +59,7 @@ func (r *replica) diskSaid(d DiskState) {
 	if d.Low != "" && was.Low == "" {
 		r.note("warn", "disk", "", "", "little room is left where the cluster's log is written: %s", d.Low)
 	}
-	r.goOn() // what waits for the disk now would wait until there is room
+	r.skipFailedStore() // what waits for the disk now would wait until there is room
 	r.touch()
 	r.up.nudge(true)
 }
@@ -67,15 +67,15 @@ func (r *replica) diskSaid(d DiskState) {
 // unsaved reports whether this node may know more than its disk.
 func (d *disk) unsaved() bool { return d.Fault != "" || d.saved < d.ahead }
 
-// goOn has a follower whose disk takes nothing act on what it could not store. It takes
+// skipFailedStore has a follower whose disk takes nothing act on what it could not store. It takes
 // that for lost as far as its messages go: they are not sent, and raft makes them anew.
-func (r *replica) goOn() {
-	h := r.log
-	if r.disk.Fault == "" || h == nil || h.ready == nil || !h.isFollower() {
+func (r *replica) skipFailedStore() {
+	l := r.log
+	if r.disk.Fault == "" || l == nil || l.ready == nil || !l.isFollower() {
 		return
 	}
-	rd := h.ready
-	h.ready, r.disk.ahead = nil, h.seq
+	rd := l.ready
+	l.ready, r.disk.ahead = nil, l.seq
 	r.finish(rd)
 }
 
@@ -88,7 +88,7 @@ func (c *coordinator) heedDisk() {
 		c.tested = 0
 		return
 	}
-	if !c.active || c.silenced {
+	if !c.active || c.saidBye {
 		return
 	}
 	if c.tested == 0 {

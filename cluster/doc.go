@@ -46,7 +46,7 @@
 //	formation.go    first formation, and how a node without a store joins
 //	alone.go        two nodes: going on without the other
 //	losses.go       voters shrink with the losses, down to the last two
-//	duel.go         two nodes: shooting the other first
+//	fence_race.go         two nodes: shooting the other first
 //	heal.go         two histories meet
 //
 // coordinator: what is decided. It exists while this node leads, for one log and one
@@ -67,9 +67,9 @@
 //
 //	host.go         what it holds
 //	contact.go      answers, the right to run, its lapse
-//	runner.go       one group: what to probe, start, stop, monitor next
+//	local.go       one group: what to probe, start, stop, monitor next
 //	lifetime.go     what is not touched, and what outlives the hold
-//	shooting.go     shots that the log orders this node to fire
+//	executor.go     shots that the log orders this node to fire
 //	watchdog.go     until when the watchdog may be fed
 //
 // What the log says is the replicated state, changed by entries alone: state.go, and
@@ -88,11 +88,11 @@
 //
 // Each rule stands in one place: a grant is proposed only when the group is
 // known not to run elsewhere (grant.go, notElsewhere); a start needs an echo
-// begun after its decision and naming the newest grant (runner.go, mayStart);
+// begun after its decision and naming the newest grant (local.go, mayStart);
 // a right to run lapses G after the newest own send time that was echoed
 // (contact.go, checkLapse); a coordinator that may have been deposed is mute
 // (coordinator.go, mute); a voter keeps its promise (elections.go, mayVote); a
-// failed stop blocks the group (runner.go, ended); a fork makes its node the
+// failed stop blocks the group (local.go, ended); a fork makes its node the
 // only voter of a new lineage (alone.go, fork), and another lineage's messages
 // never reach raft (core.go, received). docs/design.md tells the whole story.
 package cluster

@@ -58,13 +58,13 @@ func (r *replica) stepRaft(m *Message, late bool) {
 	case raftStored:
 		r.stale = true // a learner may have caught up
 		if !late && r.log.lostBy(in) {
-			r.log.askAnew(in.GetFrom())
+			r.log.resetProgress(in.GetFrom())
 		}
 	case raftVote:
-		if !r.mayVote() || r.unfit(in.candidate(r.log)) {
+		if !r.mayVote() || r.unelectable(in.candidate(r.log)) {
 			return
 		}
-		if r.lead != nil && r.lead.silenced {
+		if r.lead != nil && r.lead.saidBye {
 			in.handOver()
 		}
 	case raftSign:
@@ -97,29 +97,29 @@ func (r *replica) stepRaft(m *Message, late bool) {
 //	lacks a known decision          forgets the leader after D − k, and does not campaign
 //	otherwise                       forgets it too, and campaigns after D + rank × p/4
 func (r *replica) elections() {
-	h := r.log
-	if h != nil && r.lead != nil && !h.isLeader() {
+	l := r.log
+	if l != nil && r.lead != nil && !l.isLeader() {
 		r.deposed()
 	}
-	if h == nil || r.disk.busy() {
+	if l == nil || r.disk.busy() {
 		return
 	}
 	switch {
-	case h.isLeader():
+	case l.isLeader():
 		if r.lead == nil {
-			r.lead = &leadership{term: h.term(), led: r.now, met: map[string]int64{}}
+			r.lead = &leadership{term: l.term(), led: r.now, met: map[string]int64{}}
 			r.up.won()
 		}
-	case !h.state.isVoter(h.id) || h.ready != nil:
+	case !l.state.isVoter(l.id) || l.ready != nil:
 		// This node may be a voter without knowing it yet, and raft refuses to vote while
 		// it believes in a leader.
-		if h.ready == nil && h.follows() && r.due(r.elect.heard, r.deadtime()-r.keepalive()) {
-			h.forgetLeader()
+		if l.ready == nil && l.follows() && r.surelyElapsed(r.elect.heard, r.deadtime()-r.keepalive()) {
+			l.forgetLeader()
 		}
-	case h.soleVoter():
+	case l.soleVoter():
 		r.campaignAlone()
 	default:
-		if ns := h.state.Nodes[r.node]; ns != nil && ns.Gone != nil && !r.due(r.elect.heard, 3*r.deadtime()) {
+		if ns := l.state.Nodes[r.node]; ns != nil && ns.Gone != nil && !r.surelyElapsed(r.elect.heard, 3*r.deadtime()) {
 			return
 		}
 		r.campaignByRank()
@@ -135,12 +135,12 @@ func (r *replica) campaignAlone() {
 	}
 	// A sole voter that comes up listens first: while it was away its peer may
 	// have gone on alone too, and then two would start the same groups.
-	if len(r.ruling().Voters()) == 2 && !r.elect.forked && !r.due(r.elect.start, r.deadtime()) {
+	if len(r.ruling().Voters()) == 2 && !r.elect.forked && !r.surelyElapsed(r.elect.start, r.deadtime()) {
 		return
 	}
 	// A coordinator that gave its vote up may still echo on the strength of this
 	// node's answer, until its Bye.
-	if !r.elect.answered.IsZero() && !r.due(r.elect.answered, r.deadtime()-r.keepalive()) {
+	if !r.elect.answered.IsZero() && !r.surelyElapsed(r.elect.answered, r.deadtime()-r.keepalive()) {
 		return
 	}
 	r.log.campaign()
@@ -149,7 +149,7 @@ func (r *replica) campaignAlone() {
 
 // campaignByRank forgets a silent leader, and asks for votes when it is this node's turn.
 func (r *replica) campaignByRank() {
-	h := r.log
+	l := r.log
 	e := &r.elect
 	k := r.keepalive()
 	pace := config.Pace(r.conf())
@@ -157,27 +157,27 @@ func (r *replica) campaignByRank() {
 	if rank < 0 { // it is no longer configured
 		rank = time.Duration(len(r.conf().Nodes))
 	}
-	if h.isCandidate() {
+	if l.isCandidate() {
 		// A real election is not disturbed, but its messages may have been lost, or
 		// two candidates have split the votes: then the rank decides who tries first.
 		if e.since.IsZero() {
 			e.since = r.now
 		}
-		if !r.due(e.since, pace+r.slack()/4+rank*pace/2) {
+		if !r.surelyElapsed(e.since, pace+r.slack()/4+rank*pace/2) {
 			return
 		}
 	}
 	e.since = Instant{}
-	if !r.due(e.heard, r.deadtime()-k) {
+	if !r.surelyElapsed(e.heard, r.deadtime()-k) {
 		return
 	}
-	if h.follows() {
-		h.forgetLeader() // before all else: its raft would go on refusing its vote
+	if l.follows() {
+		l.forgetLeader() // before all else: its raft would go on refusing its vote
 	}
-	if r.unfit(h.end()) {
+	if r.unelectable(l.end()) {
 		return
 	}
-	if !r.due(e.heard, r.deadtime()+rank*pace/4) || !e.tried.IsZero() && !r.due(e.tried, pace/2+rank*pace/4) {
+	if !r.surelyElapsed(e.heard, r.deadtime()+rank*pace/4) || !e.tried.IsZero() && !r.surelyElapsed(e.tried, pace/2+rank*pace/4) {
 		return
 	}
 	if !r.mayVote() {
@@ -185,7 +185,7 @@ func (r *replica) campaignByRank() {
 		return
 	}
 	e.tried = r.now
-	h.campaign()
+	l.campaign()
 	r.pump()
 }
 
@@ -249,7 +249,7 @@ func (r *replica) sayBye() {
 	term := uint64(0)
 	if r.lead != nil {
 		term = r.lead.term
-		r.lead.silenced, r.lead.deaf = true, false
+		r.lead.saidBye, r.lead.deaf = true, false
 	}
 	for _, n := range r.others() {
 		r.send(n, Message{Bye: &Bye{Term: term}})

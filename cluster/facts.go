@@ -15,15 +15,15 @@ func (c *coordinator) place(name string) placement {
 
 // placeIn is the same for a group of a state that may never be in force.
 func (c *coordinator) placeIn(s *state, g *groupState) placement {
-	return place(s, g, c.see, c.eyes(g))
+	return place(s, g, c.presenceOf, c.nodeFacts(g))
 }
 
-func (c *coordinator) eyes(g *groupState) eyes {
+func (c *coordinator) nodeFacts(g *groupState) nodeFacts {
 	name := g.Group.Name
-	return eyes{
+	return nodeFacts{
 		failbackReady: func(node string) bool { return c.failbackReady(g, node) },
-		soft:          func(node string) bool { return c.complains(name, node) },
-		worth:         func(node string) Standing { return c.worth(name, node) },
+		soft:          func(node string) bool { return c.softFails(name, node) },
+		standing:      func(node string) Standing { return c.standing(name, node) },
 		unfit:         func(node string) (ReasonCode, string) { return c.unfit(g, node) },
 		fitness:       func(node string) fitness { return c.fitness(g, node) },
 		fault:         c.diskFault,
@@ -62,7 +62,7 @@ func (c *coordinator) unfit(g *groupState, node string) (code ReasonCode, text s
 // missingOn returns what a node lacks to run a group, or "".
 func (c *coordinator) missingOn(g *groupState, node string, p *peer) string {
 	lacks := p.report[g.Group.Name].Lacks
-	if look := c.look(g.Group.Name, node); look != "" && look != fitting && (node != g.Owner || !g.redefined()) {
+	if look := c.inspectionOf(g.Group.Name, node); look != "" && look != fitting && (node != g.Owner || !g.redefined()) {
 		lacks = look
 	}
 	return lacks
@@ -73,14 +73,14 @@ func (c *coordinator) missingOn(g *groupState, node string, p *peer) string {
 func (c *coordinator) pingHostsDown() bool {
 	return len(c.log.state.Voters) >= 3 && !slices.ContainsFunc(c.replica.conf().Nodes, func(n config.Node) bool {
 		p := c.peers[n.Name]
-		return p != nil && !n.Witness && !p.NoPing && c.see(n.Name) == present
+		return p != nil && !n.Witness && !p.NoPing && c.presenceOf(n.Name) == present
 	})
 }
 
-// complains reports whether a node has something soft to say of a group. It
+// softFails reports whether a node has something soft to say of a group. It
 // counts only when it has lasted for two monitors: the other nodes may be
 // about to say the same, and then nothing is won by moving.
-func (c *coordinator) complains(name, node string) bool {
+func (c *coordinator) softFails(name, node string) bool {
 	key := name + " " + node
 	p := c.peers[node]
 	if p == nil || !p.report[name].Soft {
@@ -98,14 +98,14 @@ func (c *coordinator) complains(name, node string) bool {
 			interval = max(interval, r.MonitorInterval)
 		}
 	}
-	return c.due(since, 2*interval)
+	return c.surelyElapsed(since, 2*interval)
 }
 
 // Without a failback_delay there is nothing to double: a group that was started more
 // than often times within an hour has this one.
 const (
-	often    = 3 // at first, elsewhere, and back again
-	restless = 5 * time.Second
+	flappingStarts = 3 // at first, elsewhere, and back again
+	flappingDelay  = 5 * time.Second
 )
 
 // failbackReady reports whether a preferred node has been in, with all that the group
@@ -113,7 +113,7 @@ const (
 // hour: a flapping node must not interrupt twice a flap.
 func (c *coordinator) failbackReady(g *groupState, node string) bool {
 	since := c.timers.ready.start(node, c.now)
-	if at := c.risen(g, node); at.Boot > since.Boot {
+	if at := c.recoveredAt(g, node); at.Boot > since.Boot {
 		since = at
 	}
 	group := g.Group.Name
@@ -123,8 +123,8 @@ func (c *coordinator) failbackReady(g *groupState, node string) bool {
 	}
 	c.failovers[group] = recent
 	delay := c.replica.conf().FailbackDelay
-	if delay == 0 && len(recent) > often {
-		delay = restless
+	if delay == 0 && len(recent) > flappingStarts {
+		delay = flappingDelay
 	}
-	return delay == 0 || c.due(since, delay<<min(max(len(recent)-1, 0), 6))
+	return delay == 0 || c.surelyElapsed(since, delay<<min(max(len(recent)-1, 0), 6))
 }

@@ -19,8 +19,8 @@ type FailureOn struct {
 	Stray    bool   `json:"stray,omitempty"` // see FailureReport
 }
 
-// said is the block in words: what failed, where and how.
-func (b FailureOn) said(g *groupState) string {
+// describe is the block in words: what failed, where and how.
+func (b FailureOn) describe(g *groupState) string {
 	counted := func(f Failure) bool { return f.Resource == b.Resource && f.Node == b.Node && f.Reason == b.Reason }
 	if slices.ContainsFunc(g.Failures, counted) { // a failed stop is not
 		res, _ := g.resource(b.Resource)
@@ -132,7 +132,7 @@ func (c *coordinator) decideFailures(name string, g *groupState) {
 				continue
 			}
 			r := record{Kind: recordFailure, Group: name, Node: n.Name, Start: p.start, Failure: f, Number: f.Number, Why: f.Reason}
-			c.decided(aboutFailure(&r), r)
+			c.proposeOnce(aboutFailure(&r), r)
 		}
 	}
 	for _, f := range g.Failures {
@@ -143,33 +143,33 @@ func (c *coordinator) decideFailures(name string, g *groupState) {
 			c.log.failures[f.Index] = since
 			c.touchGroup(name)
 		}
-		if !ok || res.FailureTimeout > 0 && c.due(since, res.FailureTimeout) {
+		if !ok || res.FailureTimeout > 0 && c.surelyElapsed(since, res.FailureTimeout) {
 			why := fmt.Sprintf("after %v", res.FailureTimeout)
 			if !ok {
 				why = "with it"
 			}
 			r := record{Kind: recordExpire, Group: name, Node: f.Node, Failure: &FailureReport{Resource: f.Resource},
 				Why: fmt.Sprintf("%s/%s: failures on %s are forgotten %s", name, f.Resource, f.Node, why)}
-			c.decided(aboutFailure(&r), r)
+			c.proposeOnce(aboutFailure(&r), r)
 		}
 	}
 }
 
 // failed notes when the newest entry, a failure, came. What has been forgotten of others goes.
-func (h *raftLog) failed(now Instant) {
-	known := map[uint64]Instant{h.applied: now}
-	for _, g := range h.state.Groups {
+func (l *raftLog) failed(now Instant) {
+	known := map[uint64]Instant{l.applied: now}
+	for _, g := range l.state.Groups {
 		for _, f := range g.Failures {
-			if since, ok := h.failures[f.Index]; ok {
+			if since, ok := l.failures[f.Index]; ok {
 				known[f.Index] = since
 			}
 		}
 	}
-	h.failures = known
+	l.failures = known
 }
 
-// until is when a failure is forgotten by itself; 0: never, or not known yet.
-func (c *coordinator) until(g *groupState, f Failure) int64 {
+// failureExpiry is when a failure is forgotten by itself; 0: never, or not known yet.
+func (c *coordinator) failureExpiry(g *groupState, f Failure) int64 {
 	res, _ := g.resource(f.Resource)
 	if since, known := c.log.failures[f.Index]; known && res.FailureTimeout > 0 {
 		return since.Add(res.FailureTimeout).Wall

@@ -8,8 +8,8 @@ import (
 	"haven/config"
 )
 
-// ShotResult is an executor's report of one try.
-type ShotResult struct {
+// FenceReport is an executor's report of one try.
+type FenceReport struct {
 	Index  uint64 `json:"i"`
 	Begun  bool   `json:"b,omitempty"` // it is under way, and the rest is not known
 	Off    bool   `json:"o"`
@@ -19,13 +19,13 @@ type ShotResult struct {
 // fencePause is how long after a failed try the next one begins.
 const fencePause = 10 * time.Second
 
-// amnesty is how long a node that was fenced for a failure keeps others from that. Then the
+// fencedNodeExpiry is how long a node that was fenced for a failure keeps others from that. Then the
 // group has run elsewhere for so long that the cause is taken for gone.
-const amnesty = time.Hour
+const fencedNodeExpiry = time.Hour
 
-// decideAmnesty forgets such a node after that time.
-func (c *coordinator) decideAmnesty(name string, g *groupState) {
-	if g.Fenced == "" {
+// expireFencedNode forgets such a node after that time.
+func (c *coordinator) expireFencedNode(name string, g *groupState) {
+	if g.FencedNode == "" {
 		delete(c.timers.fenced, name)
 		return
 	}
@@ -33,19 +33,19 @@ func (c *coordinator) decideAmnesty(name string, g *groupState) {
 		c.timers.fenced.set(name, c.now)
 	}
 	since := c.timers.fenced.start(name, c.now)
-	if !c.due(since, amnesty) {
+	if !c.surelyElapsed(since, fencedNodeExpiry) {
 		return
 	}
-	r := record{Kind: recordExpire, Group: name, Node: g.Fenced, Failure: &FailureReport{},
-		Why: fmt.Sprintf("%s has run for %v since %s was fenced for it: the cause is taken for gone", name, amnesty, g.Fenced)}
-	c.decided(aboutFailure(&r), r)
+	r := record{Kind: recordExpire, Group: name, Node: g.FencedNode, Failure: &FailureReport{},
+		Why: fmt.Sprintf("%s has run for %v since %s was fenced for it: the cause is taken for gone", name, fencedNodeExpiry, g.FencedNode)}
+	c.proposeOnce(aboutFailure(&r), r)
 }
 
-// blame notes that a group cannot start because a silent node has not been
+// markForFencing notes that a group cannot start because a silent node has not been
 // fenced.
-func (c *coordinator) blame(node, why string) {
-	if _, ok := c.blamed[node]; !ok {
-		c.blamed[node] = why
+func (c *coordinator) markForFencing(node, why string) {
+	if _, ok := c.toFence[node]; !ok {
+		c.toFence[node] = why
 	}
 }
 
@@ -63,98 +63,98 @@ func (c *coordinator) fenceable(node string) bool {
 func (c *coordinator) decideFencing(node string) {
 	s := c.log.state
 	ns := s.Nodes[node]
-	if ns == nil || !ns.mayLive(ns.Boot) || c.pending(aboutNode(node)) || c.replica.duel.op != 0 {
+	if ns == nil || !ns.mayLive(ns.Boot) || c.pending(aboutNode(node)) || c.replica.race.op != 0 {
 		return
 	}
 	if c.resetByWatchdog(node, ns) {
 		group, _ := s.mustFence(node)
-		c.decided(aboutNode(node), record{Kind: recordFenced, Node: node, Boot: ns.Boot, Prev: shotIndex(ns), Off: true, Live: group != "", Group: group,
+		c.proposeOnce(aboutNode(node), record{Kind: recordFenced, Node: node, Boot: ns.Boot, Prev: fenceIndex(ns), Off: true, Live: group != "", Group: group,
 			Why: "its watchdog must have reset it"})
 		return
 	}
-	sh := ns.Shot
-	if sh == nil {
-		why, live := c.wantsShot(node)
+	job := ns.Fencing
+	if job == nil {
+		why, live := c.fenceReason(node)
 		if why == "" || !c.fenceable(node) {
 			return
 		}
 		if live && slices.ContainsFunc(c.replica.members(), func(n string) bool { return c.pending(aboutNode(n)) }) {
 			return // that may be a shot for the same cause, which spares this node
 		}
-		sh = &shot{Why: why, Live: live}
-	} else if !sh.Live && node != c.node && !c.isSilent(node) && !c.begun(sh) {
+		job = &fenceJob{Why: why, Live: live}
+	} else if !job.Live && node != c.node && !c.isSilent(node) && !c.begun(job) {
 		// One that is under way is not called back: its result counts.
-		c.decided(aboutNode(node), record{Kind: recordSpare, Node: node, Prev: sh.Index, Why: node + " answers again: it is not fenced"})
+		c.proposeOnce(aboutNode(node), record{Kind: recordSpare, Node: node, Prev: job.Index, Why: node + " answers again: it is not fenced"})
 		return
 	}
-	c.nextAttempt(node, ns, sh)
+	c.nextAttempt(node, ns, job)
 }
 
 // nextAttempt proposes an attempt to fence a node, if one is still needed and none is running.
-func (c *coordinator) nextAttempt(node string, ns *nodeState, sh *shot) {
-	if sh.Executor == "" && sh.Index > 0 && sh.By == "" && !c.stillWanted(node, sh) {
-		c.decided(aboutNode(node), record{Kind: recordSpare, Node: node, Prev: sh.Index, Why: node + " is not fenced: nothing asks for it any longer"})
+func (c *coordinator) nextAttempt(node string, ns *nodeState, job *fenceJob) {
+	if job.Executor == "" && job.Index > 0 && job.By == "" && !c.stillWanted(node, job) {
+		c.proposeOnce(aboutNode(node), record{Kind: recordSpare, Node: node, Prev: job.Index, Why: node + " is not fenced: nothing asks for it any longer"})
 		return
 	}
-	if sh.Executor == "" && !c.fenceable(node) {
+	if job.Executor == "" && !c.fenceable(node) {
 		return // it is in maintenance meanwhile
 	}
-	if sh.Executor != "" && c.followAttempt(node, sh) {
+	if job.Executor != "" && c.followAttempt(node, job) {
 		return
 	}
-	if sh.Tries > 0 && !c.due(c.timers.failedShots.start(fmt.Sprintf("%s %d %d", node, sh.Index, sh.Tries), c.now), fencePause) {
+	if job.Tries > 0 && !c.surelyElapsed(c.timers.fenceFailed.start(fmt.Sprintf("%s %d %d", node, job.Index, job.Tries), c.now), fencePause) {
 		return
 	}
-	executor := c.executor(node, sh.Tries)
-	if !slices.ContainsFunc(c.log.state.devicesOf(node), shootable) {
+	executor := c.executor(node, job.Tries)
+	if !slices.ContainsFunc(c.log.state.devicesOf(node), callable) {
 		executor = ""
 	}
-	if executor == "" && (ns.Shot != nil || !c.resetsItself(node, sh)) {
+	if executor == "" && (ns.Fencing != nil || !c.resetsItself(node, job)) {
 		return
 	}
-	c.decided(aboutNode(node), record{Kind: recordShoot, Node: node, Boot: ns.Boot, Prev: sh.Index, Executor: executor, Why: sh.Why, Live: sh.Live, Group: c.askedBy(node, sh)})
+	c.proposeOnce(aboutNode(node), record{Kind: recordFence, Node: node, Boot: ns.Boot, Prev: job.Index, Executor: executor, Why: job.Why, Live: job.Live, Group: c.askedBy(node, job)})
 }
 
 // followAttempt proposes the executor's result once there is one. It returns false if the
 // executor was lost without a result.
-func (c *coordinator) followAttempt(node string, sh *shot) bool {
-	if p := c.peers[sh.Executor]; p != nil {
+func (c *coordinator) followAttempt(node string, job *fenceJob) bool {
+	if p := c.peers[job.Executor]; p != nil {
 		for _, res := range p.Shots {
-			if res.Index == sh.Index && !res.Begun {
-				c.decided(aboutNode(node), record{Kind: recordFenced, Node: node, Boot: sh.Boot, Executor: sh.Executor, Prev: sh.Index, Off: res.Off, Why: res.Reason})
+			if res.Index == job.Index && !res.Begun {
+				c.proposeOnce(aboutNode(node), record{Kind: recordFenced, Node: node, Boot: job.Boot, Executor: job.Executor, Prev: job.Index, Off: res.Off, Why: res.Reason})
 				return true
 			}
 		}
 	}
-	at := c.log.state.Nodes[sh.Executor]
-	return at != nil && at.In && at.Start == sh.Start && c.see(sh.Executor) <= present
+	at := c.log.state.Nodes[job.Executor]
+	return at != nil && at.In && at.Start == job.Start && c.presenceOf(job.Executor) <= present
 }
 
 // resetsItself reports whether a node stops feeding its watchdog when it finds the shot in
 // the log. That needs no executor, and cannot be called back.
-func (c *coordinator) resetsItself(node string, sh *shot) bool {
-	return sh.Live && c.log.state.node(node).Watchdog > 0 && watchdogFenced(c.replica.conf(), node)
+func (c *coordinator) resetsItself(node string, job *fenceJob) bool {
+	return job.Live && c.log.state.node(node).Watchdog > 0 && watchdogFenced(c.replica.conf(), node)
 }
 
 // askedBy is the group for whose failure a node is fenced; empty: there is none.
-func (c *coordinator) askedBy(node string, sh *shot) string {
-	if !sh.Live || sh.By != "" {
+func (c *coordinator) askedBy(node string, job *fenceJob) string {
+	if !job.Live || job.By != "" {
 		return ""
 	}
 	group, _ := c.log.state.mustFence(node)
 	return group
 }
 
-// shootable reports whether a device is something to be called.
-func shootable(d config.FenceDevice) bool { return d.Agent != config.FenceWatchdog }
+// callable reports whether a device is something to be called.
+func callable(d config.FenceDevice) bool { return d.Agent != config.FenceWatchdog }
 
-// wantsShot says why a node has to be fenced; empty: it need not.
-func (c *coordinator) wantsShot(node string) (why string, live bool) {
+// fenceReason says why a node has to be fenced; empty: it need not.
+func (c *coordinator) fenceReason(node string) (why string, live bool) {
 	if name, b := c.log.state.mustFence(node); b != nil && c.canSpare(node) {
 		return fmt.Sprintf("%s/%s: %s", name, b.Resource, b.Reason), true
 	}
 	if node != c.node && c.isSilent(node) {
-		return c.blamed[node], false
+		return c.toFence[node], false
 	}
 	return "", false
 }
@@ -178,23 +178,23 @@ func (c *coordinator) canSpare(node string) bool {
 // dependable reports whether a majority can count on a voter: it is here, can write, and is
 // not about to be fenced.
 func (c *coordinator) dependable(node string) bool {
-	return c.see(node) == present && c.diskFault(node) == "" && c.log.state.node(node).Shot == nil
+	return c.presenceOf(node) == present && c.diskFault(node) == "" && c.log.state.node(node).Fencing == nil
 }
 
 // begun reports whether the executor has said that it is shooting.
-func (c *coordinator) begun(sh *shot) bool {
-	p := c.peers[sh.Executor]
-	return p != nil && slices.ContainsFunc(p.Shots, func(r ShotResult) bool { return r.Index == sh.Index })
+func (c *coordinator) begun(job *fenceJob) bool {
+	p := c.peers[job.Executor]
+	return p != nil && slices.ContainsFunc(p.Shots, func(r FenceReport) bool { return r.Index == job.Index })
 }
 
 // stillWanted reports whether a shot that has failed is still asked for: by
 // something that cannot be stopped, or by a group that could be there.
-func (c *coordinator) stillWanted(node string, sh *shot) bool {
-	if sh.Live {
-		why, live := c.wantsShot(node)
-		return why != "" && live || c.resetsItself(node, sh)
+func (c *coordinator) stillWanted(node string, job *fenceJob) bool {
+	if job.Live {
+		why, live := c.fenceReason(node)
+		return why != "" && live || c.resetsItself(node, job)
 	}
-	if c.blamed[node] != "" {
+	if c.toFence[node] != "" {
 		return true
 	}
 	for name, g := range c.log.state.Groups {
@@ -210,7 +210,7 @@ func (c *coordinator) stillWanted(node string, sh *shot) bool {
 func (c *coordinator) executor(target string, tries int) string {
 	var able []string
 	for _, n := range append([]string{c.node}, c.replica.others()...) {
-		if n != target && c.see(n) == present && c.log.state.node(n).Shot == nil {
+		if n != target && c.presenceOf(n) == present && c.log.state.node(n).Fencing == nil {
 			able = append(able, n)
 		}
 	}
@@ -220,13 +220,13 @@ func (c *coordinator) executor(target string, tries int) string {
 	return able[tries%len(able)]
 }
 
-// confirmShot answers a request for permission to fence a node.
-func (c *coordinator) confirmShot(target string) (uint64, bool) {
+// confirmFencing answers a request for permission to fence a node.
+func (c *coordinator) confirmFencing(target string) (uint64, bool) {
 	ns := c.log.state.Nodes[target]
-	if ns == nil || ns.Shot == nil || c.pending(aboutNode(target)) || c.log.state.Maintenance || ns.Maintenance || !ns.Shot.Live && (target == c.node || !c.isSilent(target)) {
+	if ns == nil || ns.Fencing == nil || c.pending(aboutNode(target)) || c.log.state.Maintenance || ns.Maintenance || !ns.Fencing.Live && (target == c.node || !c.isSilent(target)) {
 		return 0, false
 	}
-	return ns.Shot.Index, true
+	return ns.Fencing.Index, true
 }
 
 // resetByWatchdog reports whether a silent node must have been reset: it was
@@ -238,8 +238,8 @@ func (c *coordinator) resetByWatchdog(node string, ns *nodeState) bool {
 		c.log.state.Maintenance || ns.Maintenance || ns.Thaw > 0 || c.log.state.keepsUntouched(node) {
 		return false
 	}
-	if why, _ := c.wantsShot(node); why == "" && ns.Shot == nil {
+	if why, _ := c.fenceReason(node); why == "" && ns.Fencing == nil {
 		return false
 	}
-	return c.due(c.lastRenewal(node), c.replica.grace()+c.log.state.stopBudget(node)+ns.Watchdog)
+	return c.surelyElapsed(c.lastRenewal(node), c.replica.grace()+c.log.state.stopBudget(node)+ns.Watchdog)
 }

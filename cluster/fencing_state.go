@@ -8,10 +8,10 @@ import (
 	"haven/config"
 )
 
-// shot is what the log says of a node that is to be fenced. Every try is an
+// fenceJob is what the log says of a node that is to be fenced. Every try is an
 // entry of its own: its index is what the executor asks permission for, and
 // what its result is bound to, together with the boot that is meant.
-type shot struct {
+type fenceJob struct {
 	Index    uint64 `json:"index"`
 	Boot     string `json:"boot"`               // the life of the node that is meant
 	Executor string `json:"executor,omitempty"` // who tries now; empty: nobody
@@ -25,32 +25,32 @@ type shot struct {
 	Reason string `json:"reason,omitempty"` // of the newest failure
 }
 
-func shotIndex(ns *nodeState) uint64 {
-	if ns.Shot == nil {
+func fenceIndex(ns *nodeState) uint64 {
+	if ns.Fencing == nil {
 		return 0
 	}
-	return ns.Shot.Index
+	return ns.Fencing.Index
 }
 
-func (s *state) applyShoot(n Notice, index uint64, r *record) (Notice, bool) {
+func (s *state) applyFence(n Notice, index uint64, r *record) (Notice, bool) {
 	ns := s.Nodes[r.Node]
 	executor := cmp.Or(s.Nodes[r.Executor], &nodeState{}) // none where the node resets itself
-	if !ns.mayLive(r.Boot) || executor.Shot != nil {
+	if !ns.mayLive(r.Boot) || executor.Fencing != nil {
 		return n, false // who is to be shot shoots nobody: one of two would be enough
 	}
-	next := shot{Boot: r.Boot, Why: r.Why, Live: r.Live}
+	next := fenceJob{Boot: r.Boot, Why: r.Why, Live: r.Live}
 	switch {
-	case ns.Shot == nil && r.Prev != 0, ns.Shot != nil && ns.Shot.Index != r.Prev:
+	case ns.Fencing == nil && r.Prev != 0, ns.Fencing != nil && ns.Fencing.Index != r.Prev:
 		return n, false
-	case ns.Shot != nil:
-		next = *ns.Shot
+	case ns.Fencing != nil:
+		next = *ns.Fencing
 		if next.Executor != "" {
 			next.Tries, next.Reason = next.Tries+1, next.Executor+" was lost before it could say what came of it"
 		}
 	}
 	s.fencedFor(r)
 	next.Index, next.Executor, next.Start = index, r.Executor, executor.Start
-	ns.Shot = &next
+	ns.Fencing = &next
 	n.Level, n.Kind = "warn", "fencing"
 	n.Text = fmt.Sprintf("%s is to be fenced by %s: %s", r.Node, cmp.Or(r.Executor, "its watchdog"), next.Why)
 	if next.Tries > 0 {
@@ -63,20 +63,20 @@ func (s *state) applyShoot(n Notice, index uint64, r *record) (Notice, bool) {
 // node that was meant: a shot's late success says nothing of the next one.
 func (s *state) applyFenced(n Notice, r *record) (Notice, bool) {
 	ns := s.Nodes[r.Node]
-	if !ns.mayLive(r.Boot) || r.Prev != 0 && (ns.Shot == nil || ns.Shot.Index != r.Prev) {
+	if !ns.mayLive(r.Boot) || r.Prev != 0 && (ns.Fencing == nil || ns.Fencing.Index != r.Prev) {
 		return n, false
 	}
 	n.Kind = "fencing"
 	if !r.Off {
-		ns.Shot.Tries++
-		ns.Shot.Executor, ns.Shot.Reason = "", r.Why
+		ns.Fencing.Tries++
+		ns.Fencing.Executor, ns.Fencing.Reason = "", r.Why
 		n.Level = "error"
 		n.Text = fmt.Sprintf("fencing of %s by %s failed: %s; what requires it stays where it is (if you have made sure that %s is off: `haven node confirm-fenced %s`)",
 			r.Node, r.Executor, r.Why, r.Node, r.Node)
 		return n, true
 	}
 	s.fencedFor(r)
-	s.off(r.Node, ns)
+	s.markOff(r.Node, ns)
 	n.Level = "warn"
 	n.Text = fmt.Sprintf("%s has been fenced: %s", r.Node, r.Why)
 	return n, true
@@ -85,10 +85,10 @@ func (s *state) applyFenced(n Notice, r *record) (Notice, bool) {
 // applySpare ends a shot at a node that answers again.
 func (s *state) applySpare(n Notice, r *record) (Notice, bool) {
 	ns := s.Nodes[r.Node]
-	if ns == nil || ns.Shot == nil || ns.Shot.Index != r.Prev || ns.Shot.By != "" {
+	if ns == nil || ns.Fencing == nil || ns.Fencing.Index != r.Prev || ns.Fencing.By != "" {
 		return n, false
 	}
-	ns.Shot = nil
+	ns.Fencing = nil
 	n.Kind = "fencing"
 	return n, true
 }
@@ -96,7 +96,7 @@ func (s *state) applySpare(n Notice, r *record) (Notice, bool) {
 // fencedFor remembers the group for which a node that answers is fenced.
 func (s *state) fencedFor(r *record) {
 	if g := s.Groups[r.Group]; g != nil && r.Live {
-		g.Fenced = r.Node
+		g.FencedNode = r.Node
 	}
 }
 
@@ -131,8 +131,8 @@ func (s *state) spares(g *groupState, node string) string {
 // fencedAlready names another node that was fenced for a failure which may still be there.
 func (s *state) fencedAlready(but string) (group, node string) {
 	for _, g := range s.groups() {
-		if g.Fenced != "" && g.Fenced != but {
-			return g.Group.Name, g.Fenced
+		if g.FencedNode != "" && g.FencedNode != but {
+			return g.Group.Name, g.FencedNode
 		}
 	}
 	return "", ""
@@ -144,10 +144,10 @@ func (n *nodeState) mayLive(boot string) bool {
 	return n != nil && n.Boot == boot && (n.In || !n.Known)
 }
 
-// off notes that a node runs nothing any more, in the life it was in.
-func (s *state) off(node string, ns *nodeState) {
-	ns.Fenced = ns.Boot
-	ns.In, ns.Known, ns.Shot, ns.Watchdog, ns.Thaw, ns.Unaware, ns.Budget = false, true, nil, 0, 0, 0, 0
+// markOff notes that a node runs nothing any more, in the life it was in.
+func (s *state) markOff(node string, ns *nodeState) {
+	ns.FencedBoot = ns.Boot
+	ns.In, ns.Known, ns.Fencing, ns.Watchdog, ns.Thaw, ns.Unaware, ns.Budget = false, true, nil, 0, 0, 0, 0
 	s.unblock(node)
 }
 
@@ -163,10 +163,10 @@ func (s *state) unblock(node string) {
 func (s *state) rebooted(node string, ns *nodeState) {
 	for _, g := range s.Groups {
 		// It did to itself what it was to be fenced for.
-		g.Blocks = slices.DeleteFunc(g.Blocks, func(b FailureOn) bool { return b.Node == node && (b.Fence || ns.Shot != nil) })
+		g.Blocks = slices.DeleteFunc(g.Blocks, func(b FailureOn) bool { return b.Node == node && (b.Fence || ns.Fencing != nil) })
 		g.endedOn(node)
 	}
-	ns.Shot, ns.Watchdog, ns.Thaw, ns.Unaware, ns.Budget = nil, 0, 0, 0, 0
+	ns.Fencing, ns.Watchdog, ns.Thaw, ns.Unaware, ns.Budget = nil, 0, 0, 0, 0
 }
 
 func (s *state) fenceNode(o *committed) {
@@ -177,7 +177,7 @@ func (s *state) fenceNode(o *committed) {
 	case !s.executorLeft(o.Node):
 		o.notice.Text = o.Node + " is not fenced: every other node is to be fenced itself"
 	case ns.mayLive(ns.Boot):
-		ns.Shot = &shot{Index: o.index, Boot: ns.Boot, Why: "ordered by " + o.By, By: o.By, Live: true}
+		ns.Fencing = &fenceJob{Index: o.index, Boot: ns.Boot, Why: "ordered by " + o.By, By: o.By, Live: true}
 	}
 }
 
@@ -188,7 +188,7 @@ func (s *state) confirmOff(o *committed) {
 	}
 	o.notice.Level, o.notice.Text = "warn", o.Node+" is off: confirmed by an operator"
 	if ns.mayLive(ns.Boot) {
-		s.off(o.Node, ns)
+		s.markOff(o.Node, ns)
 	}
 	s.unblock(o.Node)
 }
@@ -205,7 +205,7 @@ func (s *state) forgetNode(o *committed) {
 // himself shoots nobody.
 func (s *state) executorLeft(target string) bool {
 	for name, n := range s.Nodes {
-		if name != target && n.In && n.Shot == nil {
+		if name != target && n.In && n.Fencing == nil {
 			return true
 		}
 	}

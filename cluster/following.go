@@ -17,9 +17,9 @@ type following struct {
 // unfollow forgets the coordinator; what it has echoed counts on.
 func (r *replica) unfollow() { r.follow = &following{contact: r.follow.contact} }
 
-// beaten takes a coordinator's beat and reports whether it is to be answered. The
+// beatFrom takes a coordinator's beat and reports whether it is to be answered. The
 // answer is a promise not to vote for another for a while (mayVote).
-func (r *replica) beaten(m *Message, late bool) bool {
+func (r *replica) beatFrom(m *Message, late bool) bool {
 	b := m.Beat
 	term := r.log.term()
 	if b.Term < term || r.lead != nil {
@@ -95,12 +95,12 @@ func (f *following) echoed(sent Instant) bool {
 
 // inContact reports whether a coordinator with a majority has echoed lately.
 func (r *replica) inContact() bool {
-	return (r.follow.from != "" || r.active()) && !r.follow.contact.IsZero() && !r.over(r.follow.contact, r.deadtime()+r.keepalive())
+	return (r.follow.from != "" || r.active()) && !r.follow.contact.IsZero() && !r.maybeElapsed(r.follow.contact, r.deadtime()+r.keepalive())
 }
 
 func (r *replica) beatLately() bool {
 	if r.follow.from == "" {
 		return false
 	}
-	return !r.over(r.follow.at, r.keepalive()+r.keepalive()/2)
+	return !r.maybeElapsed(r.follow.at, r.keepalive()+r.keepalive()/2)
 }

@@ -9,18 +9,18 @@ import (
 // formation creates the first log of a cluster. The first voter makes the first state and
 // sends it to the others in a Form. When all have stored it, it calls an election.
 type formation struct {
-	replica   *replica
-	confirmed map[string]bool // nodes that an operator has confirmed to be off
-	stored    map[string]bool // voters that have stored the first state
+	replica      *replica
+	confirmedOff map[string]bool // nodes that an operator has confirmed to be off
+	stored       map[string]bool // voters that have stored the first state
 }
 
-// found starts a new cluster: every voter is there, has nothing stored and has
+// tryCreate starts a new cluster: every voter is there, has nothing stored and has
 // read the same configuration, and this node is the first of them. A node with
 // an empty store never forms a cluster without the others: what it has
 // forgotten, they may remember.
-func (fm *formation) found() {
+func (fm *formation) tryCreate() {
 	r := fm.replica
-	voters := fm.formers()
+	voters := fm.founders()
 	if len(voters) == 0 || voters[0] != r.node || r.laid != nil {
 		return
 	}
@@ -38,15 +38,15 @@ func (fm *formation) found() {
 	fm.create(delay)
 }
 
-// formers are the voters that have to be there for a first cluster: all of them
+// founders are the voters that have to be there for a first cluster: all of them
 // but those of which an operator has said that they are off.
-func (fm *formation) formers() []string {
-	return slices.DeleteFunc(fm.replica.file.Voters(), func(n string) bool { return fm.confirmed[n] })
+func (fm *formation) founders() []string {
+	return slices.DeleteFunc(fm.replica.file.Voters(), func(n string) bool { return fm.confirmedOff[n] })
 }
 
-// foundAlone starts a cluster of one of two nodes whose peer never turned up:
+// createAlone starts a cluster of one of two nodes whose peer never turned up:
 // only under boot_alone = "takeover".
-func (fm *formation) foundAlone() {
+func (fm *formation) createAlone() {
 	r := fm.replica
 	s := newState(r.file, r.digest, hex.EncodeToString(r.opts.Random(16)))
 	me := s.Nodes[r.node].RaftID
@@ -63,23 +63,23 @@ func (fm *formation) foundAlone() {
 	}
 	s.StoreDelay = time.Duration(r.opts.StoreDelay)
 	r.elect.forked = true
-	r.begin(s, me, 1, 1, nil)
+	r.beginLineage(s, me, 1, 1, nil)
 }
 
 func (fm *formation) create(delay int64) {
 	r := fm.replica
 	s := newState(r.file, r.digest, hex.EncodeToString(r.opts.Random(16)))
-	for n := range fm.confirmed { // it joins as a learner when it comes
+	for n := range fm.confirmedOff { // it joins as a learner when it comes
 		s.Voters = slices.DeleteFunc(s.Voters, func(id uint64) bool { return id == s.node(n).RaftID })
 		s.node(n).RaftID, s.node(n).Known = 0, true
 	}
 	for _, n := range r.file.Voters() {
-		if fm.confirmed[n] {
+		if fm.confirmedOff[n] {
 			s.presumeNewest(1, n) // that it is off does not say that it has nothing newer
 		}
 	}
 	s.StoreDelay = time.Duration(delay)
-	r.begin(s, s.Nodes[r.node].RaftID, 1, 1, fm.sendForms)
+	r.beginLineage(s, s.Nodes[r.node].RaftID, 1, 1, fm.sendForms)
 }
 
 // sendForms hands the first state to every voter.
@@ -89,22 +89,22 @@ func (fm *formation) sendForms() {
 	if first == nil {
 		return
 	}
-	for _, v := range fm.formers() {
+	for _, v := range fm.founders() {
 		if v != r.node {
 			r.send(v, Message{Form: &Form{Lineage: r.id.Lineage, Digest: r.digest, Initial: first}})
 		}
 	}
 }
 
-// refound sends the first state again to a voter that has not stored it, while
+// resendForms sends the first state again to a voter that has not stored it, while
 // nobody can have decided anything: every voter is heard, and each has either
 // nothing or just the first state.
-func (fm *formation) refound() {
+func (fm *formation) resendForms() {
 	r := fm.replica
 	if !r.log.pristine() || r.lead != nil || len(r.log.state.Voters) < 2 {
 		return
 	}
-	for _, v := range fm.formers() {
+	for _, v := range fm.founders() {
 		if v == r.node {
 			continue
 		}
@@ -116,14 +116,14 @@ func (fm *formation) refound() {
 	fm.sendForms()
 }
 
-// form stores the first state that the first voter hands out.
-func (fm *formation) form(m *Message) {
+// formFrom stores the first state that the first voter hands out.
+func (fm *formation) formFrom(m *Message) {
 	r := fm.replica
 	f := m.Form
 	if f.Stored {
 		delete(r.hellos, m.From) // its Hello without a store is history
 		if f.Lineage == r.id.Lineage && r.log != nil && r.lead == nil && r.log.pristine() {
-			fm.formed(m.From)
+			fm.storedBy(m.From)
 		}
 		return
 	}
@@ -139,17 +139,17 @@ func (fm *formation) form(m *Message) {
 		return
 	}
 	from := m.From
-	r.begin(s, s.Nodes[r.node].RaftID, 1, 1, func() {
+	r.beginLineage(s, s.Nodes[r.node].RaftID, 1, 1, func() {
 		r.send(from, Message{Form: &Form{Lineage: f.Lineage, Stored: true}})
 	})
 }
 
-// formed is told that a voter has the first state. When all have, this node
+// storedBy is told that a voter has the first state. When all have, this node
 // need not wait for anybody's silence to call the first election.
-func (fm *formation) formed(node string) {
+func (fm *formation) storedBy(node string) {
 	r := fm.replica
 	fm.stored[node] = true
-	for _, v := range fm.formers() {
+	for _, v := range fm.founders() {
 		if v != r.node && !fm.stored[v] {
 			return
 		}

@@ -29,7 +29,7 @@ func (c *coordinator) tryGrant(name string, g *groupState, p placement) {
 	if g.Owner != "" {
 		why = fmt.Sprintf("%s is taken over from %s by %s: %s", name, g.Owner, p.Node, c.goneBecause(g.Owner))
 	}
-	c.decided(aboutGroup(name), record{Kind: recordGrant, Group: name, Node: p.Node, Prev: g.Index,
+	c.proposeOnce(aboutGroup(name), record{Kind: recordGrant, Group: name, Node: p.Node, Prev: g.Index,
 		Requires: g.Group.Requires, Uncontested: uncontested, Handed: uncontested && c.hadJustNow(name, g), Why: why})
 }
 
@@ -42,7 +42,7 @@ func (c *coordinator) nowhereElse(name string, g *groupState, target string) (cl
 	ask := func(of string, o *groupState, node string, requires config.Requires) {
 		ok, sure := c.notElsewhere(of, o, node, requires)
 		if !ok && (requires == config.RequiresFencing || c.log.state.node(node).Thaw > 0) && node != c.node && c.isSilent(node) {
-			c.blame(node, fmt.Sprintf("it is silent, and %s cannot start elsewhere before it is off", name))
+			c.markForFencing(node, fmt.Sprintf("it is silent, and %s cannot start elsewhere before it is off", name))
 		}
 		clear, uncontested = clear && ok, uncontested && sure
 	}
@@ -89,10 +89,10 @@ func (c *coordinator) required(g *groupState) config.Requires {
 }
 
 func (c *coordinator) goneBecause(node string) string {
-	if ns := c.log.state.Nodes[node]; ns != nil && ns.Fenced != "" && !ns.In {
+	if ns := c.log.state.Nodes[node]; ns != nil && ns.FencedBoot != "" && !ns.In {
 		return node + " has been fenced"
 	}
-	if c.see(node) == silent {
+	if c.presenceOf(node) == silent {
 		return fmt.Sprintf("%s has been silent for %v", node, c.replica.deadtime())
 	}
 	return node + " is not here"
@@ -170,7 +170,7 @@ func (c *coordinator) surelyLapsed(node string, g *groupState) bool {
 	default:
 		return false
 	}
-	return c.due(c.lastRenewal(node), c.replica.grace()+budget+w)
+	return c.surelyElapsed(c.lastRenewal(node), c.replica.grace()+budget+w)
 }
 
 // stoppedEverywhere reports whether every node that could run a removed group

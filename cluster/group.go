@@ -45,11 +45,11 @@ type groupState struct {
 	Bans     []Ban       `json:"bans,omitempty"`
 	Failures []Failure   `json:"failures,omitempty"`
 	Blocks   []FailureOn `json:"blocks,omitempty"`
-	// Fenced is the node that was fenced because the group could not be stopped there.
+	// FencedNode is the node that was fenced because the group could not be stopped there.
 	// Nobody else is for such a cause until it is known to be gone (mustFence).
-	Fenced   string           `json:"fenced,omitempty"`
-	Reported map[string]int64 `json:"reported,omitempty"` // newest failure number applied, by node and daemon start
-	Cleaned  uint64           `json:"cleaned,omitempty"`  // entry of the newest cleanup
+	FencedNode string           `json:"fenced,omitempty"`
+	Reported   map[string]int64 `json:"reported,omitempty"` // newest failure number applied, by node and daemon start
+	Cleaned    uint64           `json:"cleaned,omitempty"`  // entry of the newest cleanup
 
 	// Newest says who alone has the newest data of the group's resources (newest.go).
 	Newest []newestCopy `json:"newest,omitempty"`
@@ -66,8 +66,8 @@ type groupState struct {
 }
 
 func (g *groupState) grant(index uint64, node string, requires config.Requires, uncontested bool) {
-	if before := cmp.Or(g.Owner, g.Last); uncontested && before != "" && before != g.Fenced {
-		g.Fenced = "" // it has been stopped in good order since
+	if before := cmp.Or(g.Owner, g.Last); uncontested && before != "" && before != g.FencedNode {
+		g.FencedNode = "" // it has been stopped in good order since
 	}
 	g.Index, g.Owner, g.Requires, g.Restart, g.Unproven = index, node, requires, false, false
 	g.Granted = g.Group.Resources

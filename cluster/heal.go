@@ -50,11 +50,11 @@ func (r *replica) meet(m *Message) {
 	}
 	switch v {
 	case meetAnswer:
-		r.greet(m.From)
+		r.sendHello(m.From)
 	case meetYield:
 		r.surrender(m.From)
 	case meetConcede:
-		r.greet(m.From)
+		r.sendHello(m.From)
 		r.surrender(m.From)
 	case meetApart:
 		r.obstacle.explain(r.step, "%s belongs to another cluster's history, and the two are kept apart: empty the state directory of the node whose history is not wanted, to let it join the other", m.From)
@@ -116,7 +116,7 @@ func (r *replica) keepsTo(m *Message) bool {
 	if h.Heir && m.From == r.follow.from {
 		return false // its own coordinator has begun that history
 	}
-	return r.inContact() && !(h.Heir && r.due(r.elect.heard, r.deadtime()-r.keepalive()))
+	return r.inContact() && !(h.Heir && r.surelyElapsed(r.elect.heard, r.deadtime()-r.keepalive()))
 }
 
 // setOutdone notes whether another history decides. It is stored: a daemon that begins
@@ -195,9 +195,9 @@ func (r *replica) surrender(to string) {
 	r.heal.begin(r.step, r.log.state, func(n Notice) bool { return n.Wall >= forked })
 	// The store keeps the old log until the winner has taken this node in: if it
 	// dies before that, nothing is lost.
-	r.laid = &laidAside{log: r.log, id: r.id, to: to, at: r.now, kin: r.kin}
+	r.laid = &laidAside{log: r.log, id: r.id, to: to, at: r.now, kin: r.heardInLineage}
 	r.forgetHistory()
-	r.greet(to)
+	r.sendHello(to)
 }
 
 // laidAside is a history that this node has given up but still has stored.
@@ -220,12 +220,12 @@ func (r *replica) takeBack() {
 	if h := r.heard[l.to]; h.Boot > heard.Boot {
 		heard = h
 	}
-	if !r.due(heard, r.deadtime()) {
+	if !r.surelyElapsed(heard, r.deadtime()) {
 		return
 	}
 	r.note("warn", "heal", "", "", "%s has fallen silent before it took this node in: this node goes back to its own log", l.to)
-	r.log, r.id, r.kin, r.laid, r.heal = l.log, l.id, l.kin, nil, healing{}
-	r.decided = decision{}
+	r.log, r.id, r.heardInLineage, r.laid, r.heal = l.log, l.id, l.kin, nil, healing{}
+	r.knownApplied = decision{}
 	r.unfollow()
 	r.elect.restart(r.now)
 	r.touch()
@@ -237,7 +237,7 @@ func (r *replica) restartEmpty(to string) {
 	r.forgetHistory()
 	id := r.id
 	r.disk.after(Store{Aside: true, Reset: true, Identity: &id}, func() {
-		r.greet(to)
+		r.sendHello(to)
 	})
 }
 

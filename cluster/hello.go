@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// foreign is the last Hello of a node that is not of this lineage, or that
+// lastHello is the last Hello of a node that is not of this lineage, or that
 // misses its coordinator.
-type foreign struct {
+type lastHello struct {
 	hello   Hello
 	lineage string
 	parent  string
@@ -16,9 +16,9 @@ type foreign struct {
 	at      Instant
 }
 
-// sayHello speaks to the nodes this one shares no coordinator with: to form a
+// sendHellos speaks to the nodes this one shares no coordinator with: to form a
 // cluster, to be taken into one, to heal a fork.
-func (r *replica) sayHello() {
+func (r *replica) sendHellos() {
 	lonely := r.log == nil || r.lead == nil && !r.beatLately()
 	if !lonely {
 		return
@@ -26,29 +26,29 @@ func (r *replica) sayHello() {
 	if r.log == nil && r.id.Lineage != "" {
 		return // a first state is being stored: what that comes from can be said only then
 	}
-	if !r.helloed.IsZero() && !r.due(r.helloed, r.keepalive()/2) {
+	if !r.lastHellos.IsZero() && !r.surelyElapsed(r.lastHellos, r.keepalive()/2) {
 		return
 	}
-	r.helloed = r.now
+	r.lastHellos = r.now
 	if r.id.Lineage == "" && len(r.file.Voters()) == 1 && !r.disk.busy() && !r.leaving {
-		r.formation.found() // nobody's Hello has to be waited for
+		r.formation.tryCreate() // nobody's Hello has to be waited for
 	}
 	for _, n := range r.others() {
-		r.greet(n)
+		r.sendHello(n)
 	}
-	for _, n := range r.acquaintances() {
-		r.greet(n.Name)
+	for _, n := range r.introducedNodes() {
+		r.sendHello(n.Name)
 	}
 }
 
-func (r *replica) greet(node string) {
+func (r *replica) sendHello(node string) {
 	h := &Hello{Digest: r.digest, Empty: r.id.Lineage == "", Lead: r.active(), StoreDelay: r.opts.StoreDelay,
 		Rank: r.conf().Rank(r.node)}
 	if r.log != nil {
 		h.Index = r.log.last()
 		h.Voters = len(r.log.state.Voters)
 		h.Alone = r.log.soleVoter()
-		h.Lives = r.livesOn() && !r.id.Outdone
+		h.Lives = r.inSinceBoot() && !r.id.Outdone
 		h.Origin, h.Forks = r.log.state.origin(), r.log.state.Forks
 	}
 	if f, ok := r.hellos[node]; ok && f.lineage != r.id.Lineage && f.lineage != "" && r.log != nil {
@@ -61,31 +61,31 @@ func (r *replica) greet(node string) {
 	r.send(node, Message{Hello: h})
 }
 
-// foreigner is a message other than a Hello from outside this lineage: it is
+// answerOutsider is a message other than a Hello from outside this lineage: it is
 // answered with a Hello, so that both sides learn of each other.
-func (r *replica) foreigner(m *Message) {
+func (r *replica) answerOutsider(m *Message) {
 	if m.Lineage == r.id.Lineage {
 		return
 	}
 	f := r.hellos[m.From]
 	if f.lineage != m.Lineage {
-		f = foreign{lineage: m.Lineage, parent: m.Parent, boot: m.Boot, start: m.Start}
+		f = lastHello{lineage: m.Lineage, parent: m.Parent, boot: m.Boot, start: m.Start}
 		r.hellos[m.From] = f
 	}
 	if f.at.IsZero() || r.now.Longest(f.at) >= r.keepalive()/8 {
 		f.at = r.now
 		r.hellos[m.From] = f
-		r.greet(m.From)
+		r.sendHello(m.From)
 	}
 }
 
-func (r *replica) hello(m *Message) {
+func (r *replica) helloFrom(m *Message) {
 	h := m.Hello
 	if m.Lineage == r.id.Lineage && m.Lineage != "" {
-		r.kin[m.From] = r.now
+		r.heardInLineage[m.From] = r.now
 	}
 	old, known := r.hellos[m.From]
-	r.hellos[m.From] = foreign{hello: *h, lineage: m.Lineage, parent: m.Parent, boot: m.Boot, start: m.Start, at: r.now}
+	r.hellos[m.From] = lastHello{hello: *h, lineage: m.Lineage, parent: m.Parent, boot: m.Boot, start: m.Start, at: r.now}
 	if r.disk.busy() || r.leaving {
 		return
 	}
@@ -96,13 +96,13 @@ func (r *replica) hello(m *Message) {
 			r.obstacle.explain(r.step, "the configuration of %s differs from the one here, and a cluster is formed only with the same one: compare the files, and run `haven configure reload` on both", m.From)
 			return
 		}
-		r.formation.found()
+		r.formation.tryCreate()
 	case r.id.Lineage == "":
 		if !known || old.lineage != m.Lineage {
-			r.greet(m.From)
+			r.sendHello(m.From)
 		}
 	case m.Lineage == "":
-		r.formation.refound()
+		r.formation.resendForms()
 		r.stale = true // it is taken in: decide.go
 	case r.log != nil && h.Outlived == r.id.Lineage:
 		r.surrender(m.From)
@@ -113,8 +113,8 @@ func (r *replica) hello(m *Message) {
 	}
 }
 
-// welcomed makes this node a follower of the lineage that took it in.
-func (r *replica) welcomed(m *Message) {
+// welcomeFrom makes this node a follower of the lineage that took it in.
+func (r *replica) welcomeFrom(m *Message) {
 	w := m.Welcome
 	if r.id.Lineage != "" || r.disk.busy() || w.Boot != r.opts.Boot || w.Start != r.opts.Start || m.Lineage == "" {
 		return

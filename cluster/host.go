@@ -17,26 +17,26 @@ type host struct {
 	lapsed bool    // that has ended
 	paused Instant // end of the newest pause
 
-	runners map[string]*runner
-	order   []*runner            // see sorted
-	listed  uint64               // the change as of which every group that may run here has one
-	looked  []*runner            // where something may have changed since the last look (operate)
-	failSeq int64                // of failures found here, over all groups
-	report  uint64               // version of reports
-	told    int                  // how many groups the newest has
-	looks   map[string]Inspected // by group, newest
-	checks  []CheckReport        // in the order in which they were first decided
-	proved  []CheckReport        // those of the report
-	said    spoken
+	groups         map[string]*localGroup
+	order          []*localGroup        // see sorted
+	listed         uint64               // the change as of which every group that may run here has one
+	visited        []*localGroup        // where something may have changed since the last look (operate)
+	failSeq        int64                // of failures found here, over all groups
+	report         uint64               // version of reports
+	reportedGroups int                  // how many groups the newest has
+	inspections    map[string]Inspected // by group, newest
+	checks         []CheckReport        // in the order in which they were first decided
+	reportedChecks []CheckReport        // those of the report
+	sentTo         answerState
 
-	shots    map[string]*shooting // by target
-	permits  map[string]permit    // for shots, by target
-	stunned  bool                 // told that it was fenced
-	devices  map[string]DeviceStatus
-	slowShot bool // told that fence_delay is short for a device
-	dog      dog
-	noPing   bool // this node reaches none of the ping hosts
-	leave    farewell
+	fenceCalls   map[string]*fenceCall // by target
+	permits      map[string]permit     // for shots, by target
+	warnedFenced bool                  // told that it was fenced
+	devices      map[string]DeviceStatus
+	warnedSlow   bool // told that fence_delay is short for a device
+	dog          watchdog
+	noPing       bool // this node reaches none of the ping hosts
+	leave        farewell
 }
 
 func newHost(s *step, r *replica) *host {
@@ -45,15 +45,15 @@ func newHost(s *step, r *replica) *host {
 		// What an earlier daemon of this boot left running may run on until its
 		// deadline; without one nothing here has a right to run.
 		hold: s.opts.Hold, lapsed: s.opts.Hold.IsZero() || s.now.Reached(s.opts.Hold),
-		runners: map[string]*runner{}, looks: map[string]Inspected{}, shots: map[string]*shooting{}, permits: map[string]permit{}, devices: map[string]DeviceStatus{},
+		groups: map[string]*localGroup{}, inspections: map[string]Inspected{}, fenceCalls: map[string]*fenceCall{}, permits: map[string]permit{}, devices: map[string]DeviceStatus{},
 	}
 }
 
 // sorted are the runners by name. Not to be changed.
-func (h *host) sorted() []*runner {
+func (h *host) sorted() []*localGroup {
 	if h.order == nil {
-		for _, name := range sortedKeys(h.runners) {
-			h.order = append(h.order, h.runners[name])
+		for _, name := range sortedKeys(h.groups) {
+			h.order = append(h.order, h.groups[name])
 		}
 	}
 	return h.order
@@ -63,24 +63,24 @@ func (h *host) sorted() []*runner {
 // alone, and says why.
 func (h *host) boundHere() []string {
 	var bound []string
-	for _, r := range h.sorted() {
-		if untouched, _ := h.untouched(r); untouched || r.allStopped() {
+	for _, lg := range h.sorted() {
+		if untouched, _ := h.untouched(lg); untouched || lg.allStopped() {
 			continue
 		}
 		var rep GroupReport
-		for _, m := range r.members {
-			rep.weigh(m.res.Name, m.worth)
+		for _, lr := range lg.resources {
+			rep.weigh(lr.def.Name, lr.standing)
 		}
 		if rep.Worth.Sole != "" {
-			bound = append(bound, fmt.Sprintf("%s (%s)", r.name, rep.Worth.Sole))
+			bound = append(bound, fmt.Sprintf("%s (%s)", lg.name, rep.Worth.Sole))
 		}
 	}
 	return bound
 }
 
 func (h *host) blocked() bool {
-	for _, r := range h.sorted() {
-		if r.any(ResourceStopFailed) {
+	for _, lg := range h.sorted() {
+		if lg.any(ResourceStopFailed) {
 			return true
 		}
 	}
@@ -89,12 +89,12 @@ func (h *host) blocked() bool {
 
 // running names a group that is not known to be stopped.
 func (h *host) running() string {
-	for _, r := range h.sorted() {
-		if untouched, _ := h.untouched(r); untouched && r.op == 0 {
+	for _, lg := range h.sorted() {
+		if untouched, _ := h.untouched(lg); untouched && lg.op == 0 {
 			continue
 		}
-		if !r.allStopped() || r.op != 0 {
-			return r.name
+		if !lg.allStopped() || lg.op != 0 {
+			return lg.name
 		}
 	}
 	return ""
@@ -102,9 +102,9 @@ func (h *host) running() string {
 
 // keptRunning names a group that runs here and is not to be touched.
 func (h *host) keptRunning() string {
-	for _, r := range h.sorted() {
-		if untouched, _ := h.untouched(r); untouched && !r.allStopped() {
-			return r.name
+	for _, lg := range h.sorted() {
+		if untouched, _ := h.untouched(lg); untouched && !lg.allStopped() {
+			return lg.name
 		}
 	}
 	return ""
@@ -112,8 +112,8 @@ func (h *host) keptRunning() string {
 
 // idle reports whether no operation is under way here.
 func (h *host) idle() bool {
-	for _, r := range h.sorted() {
-		if !r.idle() {
+	for _, lg := range h.sorted() {
+		if !lg.idle() {
 			return false
 		}
 	}
@@ -127,19 +127,19 @@ func (h *host) probed() bool {
 	if h.watchdogPending() {
 		return false
 	}
-	for _, r := range h.sorted() {
-		if r.any(ResourceUnknown) {
+	for _, lg := range h.sorted() {
+		if lg.any(ResourceUnknown) {
 			return false
 		}
 	}
 	return h.replica.log.hasState()
 }
 
-// here reports whether the log knows this very life of this node. Before that
+// isIn reports whether the log knows this very life of this node. Before that
 // nothing that runs is stopped for want of a grant: the coordinator has not
 // had its say about it yet.
-func (h *host) here() bool {
-	return h.replica.log != nil && !h.replica.heal.pending && h.replica.log.state.Nodes[h.node].here(h.opts.Boot, h.opts.Start)
+func (h *host) isIn() bool {
+	return h.replica.log != nil && !h.replica.heal.pending && h.replica.log.state.Nodes[h.node].isIn(h.opts.Boot, h.opts.Start)
 }
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

@@ -22,7 +22,7 @@ func (c *coordinator) decideNode(n config.Node) {
 		return
 	}
 	c.decideInOrOut(n.Name, ns, p)
-	if voter, configured := c.replica.conf().Node(n.Name); configured && voter.Votes > 0 && !p.Leaving && ns.RaftID != 0 && !s.isVoter(ns.RaftID) && ns.here(p.boot, p.start) && c.mayCount(n.Name) {
+	if voter, configured := c.replica.conf().Node(n.Name); configured && voter.Votes > 0 && !p.Leaving && ns.RaftID != 0 && !s.isVoter(ns.RaftID) && ns.isIn(p.boot, p.start) && c.mayCount(n.Name) {
 		c.promote(n.Name, ns.RaftID)
 	}
 }
@@ -32,19 +32,19 @@ func (c *coordinator) decideInOrOut(node string, ns *nodeState, p *peer) {
 	switch {
 	case p.Leaving:
 		c.decideGoodbye(node, ns, p)
-	case p.out && !p.lives && ns.Fenced == p.boot:
+	case p.out && !p.lives && ns.FencedBoot == p.boot:
 		// Its newest answer is from before it was fenced.
-	case ns.Fenced != "" && ns.Fenced == p.boot && !c.allStoppedOn(p):
+	case ns.FencedBoot != "" && ns.FencedBoot == p.boot && !c.allStoppedOn(p):
 		// It was not off, or somebody was wrong to confirm it: it is taken in again
 		// when it has stopped everything.
-	case ns.here(p.boot, p.start) && !p.Healed && c.decideThaw(node, ns, p):
-	case p.Probed && ns.here(p.boot, p.start) && !p.Healed && p.Watchdog != ns.Watchdog:
+	case ns.isIn(p.boot, p.start) && !p.Healed && c.decideThaw(node, ns, p):
+	case p.Probed && ns.isIn(p.boot, p.start) && !p.Healed && p.Watchdog != ns.Watchdog:
 		why := ""
 		if p.Watchdog > 0 {
 			why = fmt.Sprintf("%s has armed its watchdog (%v)", node, p.Watchdog)
 		}
-		c.decided(aboutNode(node), record{Kind: recordArmed, Node: node, Boot: p.boot, Watchdog: p.Watchdog, Why: why})
-	case p.Probed && (!ns.here(p.boot, p.start) || p.Healed):
+		c.proposeOnce(aboutNode(node), record{Kind: recordArmed, Node: node, Boot: p.boot, Watchdog: p.Watchdog, Why: why})
+	case p.Probed && (!ns.isIn(p.boot, p.start) || p.Healed):
 		c.proposeIn(node, ns, p)
 	}
 }
@@ -60,9 +60,9 @@ func (c *coordinator) proposeIn(node string, ns *nodeState, p *peer) {
 		r.Adopt, r.Blocks = c.adoptions(node, p), blocksOf(node, p)
 	}
 	if !c.pending(aboutNode(node)) {
-		c.decided(aboutNode(node), r)
+		c.proposeOnce(aboutNode(node), r)
 		if p.Healed {
-			c.tellParted(node, p, r.Adopt)
+			c.proposeParted(node, p, r.Adopt)
 		}
 		for _, a := range r.Adopt {
 			if c.pending(aboutNode(node)) {
@@ -108,7 +108,7 @@ func (c *coordinator) decideGoodbye(node string, ns *nodeState, p *peer) {
 		return
 	}
 	if ns.In {
-		c.decided(aboutNode(node), record{Kind: recordOut, Node: node, Boot: ns.Boot, Start: ns.Start, Why: node + " said goodbye"})
+		c.proposeOnce(aboutNode(node), record{Kind: recordOut, Node: node, Boot: ns.Boot, Start: ns.Start, Why: node + " said goodbye"})
 	}
 }
 
@@ -127,11 +127,11 @@ func (c *coordinator) heirKnows() bool {
 	return false
 }
 
-// takeIn gives a node without a store a new raft id in this lineage, first as
+// assignRaftID gives a node without a store a new raft id in this lineage, first as
 // a learner: what its old id may have promised is forgotten with its store.
-func (c *coordinator) takeIn(node string) {
+func (c *coordinator) assignRaftID(node string) {
 	f, known := c.replica.hellos[node]
-	if !c.active || c.silenced || !known || f.lineage != "" || c.now.Longest(f.at) > c.replica.deadtime() || c.changing() {
+	if !c.active || c.saidBye || !known || f.lineage != "" || c.now.Longest(f.at) > c.replica.deadtime() || c.changing() {
 		return
 	}
 	s := c.log.state
@@ -157,11 +157,11 @@ func (c *coordinator) takeIn(node string) {
 
 // sendWelcome sends a node its new raft id, at most twice per keepalive.
 func (c *coordinator) sendWelcome(node string, w welcome, boot string) {
-	if w.sent.IsZero() && c.replica.elect.forked && c.see(node) == awaited {
+	if w.sent.IsZero() && c.replica.elect.forked && c.presenceOf(node) == awaited {
 		c.next = c.now // what the silent node had waits for this one's answer
 		c.wakeIn(0)
 	}
-	if w.sent.IsZero() || c.due(w.sent, c.replica.keepalive()/2) {
+	if w.sent.IsZero() || c.surelyElapsed(w.sent, c.replica.keepalive()/2) {
 		w.sent = c.now
 		c.welcomed[node] = w
 		c.replica.send(node, Message{Welcome: &Welcome{RaftID: w.id, Boot: boot, Start: w.start}})

@@ -40,7 +40,7 @@ func (c *Core) leaveStep() {
 	l := &c.host.leave
 	still, log := c.host.running(), c.replica.log
 	if still != "" {
-		c.patience(still)
+		c.leaveWithoutGoodbye(still)
 		return
 	}
 	switch kept := c.host.keptRunning(); {
@@ -54,32 +54,32 @@ func (c *Core) leaveStep() {
 	case log.soleVoter():
 		c.exit("everything is stopped; the last voter has nobody to say goodbye to")
 	case log.state.Nodes[c.node] == nil || log.state.Nodes[c.node].In:
-		c.patience("")
+		c.leaveWithoutGoodbye("")
 	default:
 		if l.out.IsZero() {
 			l.out, l.index = c.now, log.applied
 		}
 		// A coordinator waits until another node has applied its goodbye.
-		if c.lead == nil || c.lead.goodbyeKnown(l.index) || c.due(l.out, c.replica.deadtime()) {
+		if c.lead == nil || c.lead.goodbyeKnown(l.index) || c.surelyElapsed(l.out, c.replica.deadtime()) {
 			c.replica.sayBye()
 			c.exit("goodbye said")
 		}
 	}
 }
 
-// patience gives up on a goodbye that cannot be said: nobody to say it to, or
+// leaveWithoutGoodbye gives up on a goodbye that cannot be said: nobody to say it to, or
 // something that cannot be stopped. The others then see this node silent.
-func (c *Core) patience(still string) {
+func (c *Core) leaveWithoutGoodbye(still string) {
 	limit := 2*c.replica.deadtime() + 2*time.Second
-	for _, r := range c.host.runners {
-		if r.op != 0 {
+	for _, lg := range c.host.groups {
+		if lg.op != 0 {
 			return // a stop under way has its own timeout
 		}
 	}
 	if still != "" && !c.host.blocked() {
 		return
 	}
-	if c.due(c.host.leave.since, limit) {
+	if c.surelyElapsed(c.host.leave.since, limit) {
 		if still != "" {
 			c.exit("it leaves without a goodbye: " + still + " could not be stopped and may still be running here")
 			return

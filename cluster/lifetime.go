@@ -5,13 +5,13 @@ import "haven/config"
 // untouched reports whether this node must neither start nor stop anything of a group,
 // because of a maintenance or because it is unmanaged; unwatched, whether it must not
 // monitor it either.
-func (h *host) untouched(r *runner) (untouched, unwatched bool) {
+func (h *host) untouched(lg *localGroup) (untouched, unwatched bool) {
 	if !h.replica.log.hasState() {
 		// Between two histories: what was said of it holds until something else is.
-		return r.stay.untouched, r.stay.unwatched
+		return lg.policy.untouched, lg.policy.unwatched
 	}
 	s := h.replica.log.state
-	g := s.Groups[r.name]
+	g := s.Groups[lg.name]
 	if g == nil {
 		return s.Maintenance, s.Maintenance
 	}
@@ -22,63 +22,63 @@ func (h *host) untouched(r *runner) (untouched, unwatched bool) {
 
 // thaw is called for every runner in turn: what was not watched is probed
 // before anything is done about it.
-func (h *host) thaw(r *runner, unwatched bool) {
-	if r.unwatched && !unwatched {
-		for _, m := range r.members {
-			if m.state != ResourceStopFailed {
-				m.state, m.reason, m.next = ResourceUnknown, "", Instant{}
+func (h *host) thaw(lg *localGroup, unwatched bool) {
+	if lg.unwatched && !unwatched {
+		for _, lr := range lg.resources {
+			if lr.state != ResourceStopFailed {
+				lr.state, lr.reason, lr.next = ResourceUnknown, "", Instant{}
 			}
 		}
-		h.touchGroup(r.name)
+		h.touchGroup(lg.name)
 	}
-	r.unwatched = unwatched
+	lg.unwatched = unwatched
 }
 
-// unjudged has what a monitor found failed while it was not to be touched monitored
+// recheckFailed has what a monitor found failed while it was not to be touched monitored
 // at once: until then it counts as running, and nothing is started beside it. What is
 // done about it is on_failure's to say, as ever.
-func (h *host) unjudged(r *runner) bool {
+func (h *host) recheckFailed(lg *localGroup) bool {
 	waits := false
-	for _, m := range r.members {
-		if m.unjudged && m.state == ResourceRunning && !m.mute {
-			m.again, waits = m.monitor == 0, true
+	for _, lr := range lg.resources {
+		if lr.failedUnmanaged && lr.state == ResourceRunning && !lr.noStatus {
+			lr.suspect, waits = lr.monitor == 0, true
 		}
 	}
 	return waits
 }
 
-// stay is what the log last said about a group here that runs on whatever
+// keepPolicy is what the log last said about a group here that runs on whatever
 // happens, for the time in which this node belongs to no history.
-type stay struct{ untouched, unwatched, outlives bool }
+type keepPolicy struct{ untouched, unwatched, outlives bool }
 
-// rememberStay takes note of that after each look.
-func (h *host) rememberStay(r *runner) {
+// rememberPolicy takes note of that after each look.
+func (h *host) rememberPolicy(lg *localGroup) {
 	if !h.replica.log.hasState() || h.replica.heal.pending {
 		return
 	}
-	r.stay.untouched, r.stay.unwatched = h.untouched(r)
-	r.stay.outlives = h.outlives(r)
+	lg.policy.untouched, lg.policy.unwatched = h.untouched(lg)
+	lg.policy.outlives = h.outlives(lg)
 	// What an earlier daemon of this boot left running may stay here although its
 	// hold has ended meanwhile; so may what was not to be touched.
-	if r.stay.untouched || r.stay.outlives && !r.touched && !h.opts.Hold.IsZero() {
-		r.lapsed = false
+	if lg.policy.untouched || lg.policy.outlives && !lg.touched && !h.opts.Hold.IsZero() {
+		lg.lapsed = false
 	}
 }
 
 // outlives reports whether what runs of a group runs on when this node's hold
 // ends: nobody may take it over before this node has been fenced, or before
 // its operator says so.
-func (h *host) outlives(r *runner) bool {
-	if untouched, _ := h.untouched(r); untouched {
+func (h *host) outlives(lg *localGroup) bool {
+	if untouched, _ := h.untouched(lg); untouched {
 		return true
 	}
-	if h.survived() {
+	if h.survivedFencing() {
 		return false
 	}
 	if !h.replica.log.hasState() || h.replica.heal.pending {
-		return r.stay.outlives // until the winner's word
+		return lg.policy.outlives // until the winner's word
 	}
-	g := h.replica.log.state.Groups[r.name]
+	g := h.replica.log.state.Groups[lg.name]
 	if g == nil || g.Owner != h.node {
 		return false
 	}
@@ -104,24 +104,24 @@ func (h *host) lifetimes() {
 	if !h.replica.log.hasState() {
 		return
 	}
-	for _, r := range h.looked {
+	for _, lg := range h.visited {
 		want := LifetimeHold
-		if untouched, _ := h.untouched(r); untouched {
+		if untouched, _ := h.untouched(lg); untouched {
 			want = LifetimeForever
-		} else if h.outlives(r) {
+		} else if h.outlives(lg) {
 			want = LifetimeDaemon
 		}
-		if want != r.lifetime {
-			r.lifetime, r.lifetimeSet = want, false
-			h.emit(SetLifetime{Group: r.name, Kind: want})
-			h.touchGroup(r.name)
+		if want != lg.lifetime {
+			lg.lifetime, lg.lifetimeSet = want, false
+			h.emit(SetLifetime{Group: lg.name, Kind: want})
+			h.touchGroup(lg.name)
 		}
 	}
 }
 
 func (h *host) lifetimeIsSet(ev LifetimeSet) {
-	if r := h.runners[ev.Group]; r != nil && r.lifetime == ev.Lifetime && !r.lifetimeSet {
-		r.lifetimeSet = true
-		h.touchGroup(r.name)
+	if lg := h.groups[ev.Group]; lg != nil && lg.lifetime == ev.Lifetime && !lg.lifetimeSet {
+		lg.lifetimeSet = true
+		h.touchGroup(lg.name)
 	}
 }

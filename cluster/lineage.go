@@ -5,11 +5,11 @@ import "slices"
 // sibling reports whether a Hello comes from a history that was forked from the
 // same one as this node's, or from what has become of one.
 func (r *replica) sibling(m *Message) bool {
-	s, h := r.log.state, m.Hello
-	if m.Lineage == r.id.Lineage || h.Heir || slices.Contains(s.Past, m.Lineage) {
+	s, l := r.log.state, m.Hello
+	if m.Lineage == r.id.Lineage || l.Heir || slices.Contains(s.Past, m.Lineage) {
 		return false // the one comes from the other
 	}
-	return r.id.Parent != "" && m.Parent == r.id.Parent || h.Origin != "" && h.Origin == s.origin()
+	return r.id.Parent != "" && m.Parent == r.id.Parent || l.Origin != "" && l.Origin == s.origin()
 }
 
 // origin is the lineage that this one comes from in the end: every fork keeps it.
@@ -33,8 +33,8 @@ func (s *state) descend(lineage string) {
 }
 
 // outlived is the lineage if it was given up for this node's; else it is empty.
-func (h *raftLog) outlived(lineage string) string {
-	if h == nil || lineage == "" || !slices.Contains(h.state.Outlived, lineage) {
+func (l *raftLog) outlived(lineage string) string {
+	if l == nil || lineage == "" || !slices.Contains(l.state.Outlived, lineage) {
 		return ""
 	}
 	return lineage
@@ -59,7 +59,7 @@ func (s *state) outlive(lineage string) {
 
 // pristine reports whether nothing has been decided in this lineage yet as far
 // as this node knows.
-func (h *raftLog) pristine() bool { return h != nil && h.last() == 1 && h.snapped == 1 }
+func (l *raftLog) pristine() bool { return l != nil && l.last() == 1 && l.snapped == 1 }
 
 // undecided reports whether nothing can have been decided in this lineage: this node
 // and those it has heard of it have just its first state, and no coordinator. That is

@@ -8,9 +8,9 @@ import (
 // keepCommit stores the commit index now and then. It need not be stored for
 // safety, but a daemon restarted without any peer knows its grants by it.
 func (r *replica) keepCommit() {
-	h := r.log
-	if h.ready == nil && h.committed() > h.commit {
-		r.disk.store(Store{HardState: h.hard()})
+	l := r.log
+	if l.ready == nil && l.committed() > l.commit {
+		r.disk.store(Store{HardState: l.hard()})
 	}
 }
 
@@ -33,16 +33,16 @@ func (r *replica) storeSaved(seq uint64) {
 		f()
 		r.stale = true // decisions and reports have waited for it
 	}
-	if h := r.log; h != nil && h.ready != nil && h.seq == seq {
-		rd := h.ready
-		h.ready = nil
+	if l := r.log; l != nil && l.ready != nil && l.seq == seq {
+		rd := l.ready
+		l.ready = nil
 		r.finish(rd)
 	}
 	r.acknowledge()
 }
 
-// begin stores a first or forked state, opens the log on it, and then goes on.
-func (r *replica) begin(s *state, id, index, term uint64, then func()) {
+// beginLineage stores a first or forked state, opens the log on it, and then goes on.
+func (r *replica) beginLineage(s *state, id, index, term uint64, then func()) {
 	r.id = Identity{Format: StoreFormat, Node: r.node, Lineage: s.Lineage, Parent: s.Parent, RaftID: id}
 	r.endLead()
 	var failures map[uint64]Instant
@@ -72,10 +72,10 @@ func (r *replica) openLog(st *Stored) {
 		r.fatal(err.Error())
 		return
 	}
-	r.log, r.decided = h, decision{}
+	r.log, r.knownApplied = h, decision{}
 	r.elect.restart(r.now)
 	r.elect.answered, r.elect.complete = Instant{}, false
 	r.touch()
-	r.kin = map[string]Instant{}
+	r.heardInLineage = map[string]Instant{}
 	r.up.opened()
 }

@@ -11,14 +11,14 @@ import (
 
 // Voters shrink with the losses. Of three nodes and more that are configured to vote only
 // two may be left that do, or one that has gone on without the other. Then the rules of two
-// nodes hold for these two (alone.go, duel.go).
+// nodes hold for these two (alone.go, fence_race.go).
 
 // ruling is the configuration by whose votes is decided: the one in force, or that of the
 // two that are left, as if only they had votes.
 func (s *state) ruling() *config.Cluster {
 	if s.ruled == nil {
 		s.ruled = &s.Config
-		if left := s.left(); len(left) == 2 && len(s.Voters) <= 2 && len(s.Config.Voters()) > 2 {
+		if left := s.remainingVoters(); len(left) == 2 && len(s.Voters) <= 2 && len(s.Config.Voters()) > 2 {
 			if p := s.pair(left); p.why == "" {
 				s.ruled = p.as
 			}
@@ -27,8 +27,8 @@ func (s *state) ruling() *config.Cluster {
 	return s.ruled
 }
 
-// left are the configured nodes that vote, and whom the last one has gone on without.
-func (s *state) left() []string {
+// remainingVoters are the configured nodes that vote, and whom the last one has gone on without.
+func (s *state) remainingVoters() []string {
 	return slices.DeleteFunc(s.Config.Voters(), func(n string) bool {
 		return !s.isVoter(s.node(n).RaftID) && (len(s.Voters) != 1 || n != s.Peer)
 	})
@@ -84,28 +84,28 @@ const lostFor = time.Minute
 // has everything.
 func (c *coordinator) decideLosses() {
 	s := c.log.state
-	if node := c.uncounted; node != "" && !c.changing() {
-		c.uncounted = ""
-		if left := s.left(); !slices.Contains(left, node) {
+	if node := c.demoting; node != "" && !c.changing() {
+		c.demoting = ""
+		if left := s.remainingVoters(); !slices.Contains(left, node) {
 			// Of two that are left each has to know it, and does when it has stored something
 			// behind the change (Pair).
 			why := fmt.Sprintf("%s has been away for %v and has no vote until it is back", node, lostFor)
 			if len(left) == 2 {
 				why += fmt.Sprintf("; %s go on as two nodes do", strings.Join(left, " and "))
 			}
-			c.decided(aboutNode(node), record{Kind: recordLost, Node: node, Why: why})
+			c.proposeOnce(aboutNode(node), record{Kind: recordLost, Node: node, Why: why})
 		}
 	}
 	here, lost := c.countVoters()
 	if lost == "" || here != len(s.Voters)/2+1 || len(c.proposed) > 0 || s.Pending != nil {
 		return
 	}
-	others := slices.DeleteFunc(s.left(), func(n string) bool { return n == lost })
+	others := slices.DeleteFunc(s.remainingVoters(), func(n string) bool { return n == lost })
 	if len(s.Voters) < 3 || len(s.Voters) == 3 && (len(others) != 2 || s.pair(others).why != "") {
 		return
 	}
 	if c.proposeVoters(toLearner, s.node(lost).RaftID, lost, "it has been away for "+lostFor.String()) {
-		c.uncounted = lost
+		c.demoting = lost
 	}
 }
 
@@ -114,7 +114,7 @@ func (c *coordinator) countVoters() (here int, lost string) {
 	s := c.log.state
 	for _, id := range s.Voters {
 		node := s.nodeByID(id)
-		switch see := c.see(node); {
+		switch see := c.presenceOf(node); {
 		case see == present:
 			here++
 			delete(c.timers.away, node)
@@ -123,7 +123,7 @@ func (c *coordinator) countVoters() (here int, lost string) {
 		case c.timers.away[node].IsZero():
 			c.timers.away.set(node, c.now)
 		}
-		if since := c.timers.away[node]; !since.IsZero() && c.due(since, lostFor) && lost == "" && s.node(node).Gone == nil {
+		if since := c.timers.away[node]; !since.IsZero() && c.surelyElapsed(since, lostFor) && lost == "" && s.node(node).Gone == nil {
 			lost = node
 		}
 	}
@@ -139,7 +139,7 @@ func (c *coordinator) partsPair(next *config.Cluster) string {
 		return ""
 	}
 	two := state{Config: *next}
-	return two.pair(s.left()).why
+	return two.pair(s.remainingVoters()).why
 }
 
 // mayCount reports whether a node that has everything may have a vote. While this one
@@ -147,11 +147,11 @@ func (c *coordinator) partsPair(next *config.Cluster) string {
 // where there can be none over there: where nobody else is missed.
 func (c *coordinator) mayCount(node string) bool {
 	peer := c.log.mayBeAloneToo(c.node)
-	return peer == "" || peer == node || !slices.ContainsFunc(c.replica.conf().Voters(), func(n string) bool { return n != peer && c.see(n) != present })
+	return peer == "" || peer == node || !slices.ContainsFunc(c.replica.conf().Voters(), func(n string) bool { return n != peer && c.presenceOf(n) != present })
 }
 
-// bears is how many of those that vote can be lost at once while the rest still decides.
-func (c *coordinator) bears() int {
+// tolerableLosses is how many of those that vote can be lost at once while the rest still decides.
+func (c *coordinator) tolerableLosses() int {
 	s, here := c.log.state, 0
 	for _, id := range s.Voters {
 		if c.dependable(s.nodeByID(id)) {

@@ -46,7 +46,7 @@ func (c *coordinator) decideThaw(node string, ns *nodeState, p *peer) bool {
 	if news == 0 || p.applied < news && node != c.node {
 		return false
 	}
-	c.decided(aboutNode(node), record{Kind: recordThawed, Node: node, Prev: news})
+	c.proposeOnce(aboutNode(node), record{Kind: recordThawed, Node: node, Prev: news})
 	return true
 }
 

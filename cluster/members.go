@@ -85,10 +85,10 @@ func (r *replica) introducedBy(m *Message) {
 	}
 }
 
-// acquaintances are the nodes this one has only been told of. It listens to them until
+// introducedNodes are the nodes this one has only been told of. It listens to them until
 // it has the configuration itself. They count for neither votes nor placement, and are
 // forgotten when this node becomes coordinator.
-func (r *replica) acquaintances() []config.Node {
+func (r *replica) introducedNodes() []config.Node {
 	i := &r.introduced
 	if len(i.nodes) == 0 {
 		return nil

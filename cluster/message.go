@@ -87,7 +87,7 @@ type Answer struct {
 // Condition is how a node is, beside its groups.
 type Condition struct {
 	Probed   bool          `json:"p"`           // everything there has been probed since its daemon started
-	Shots    []ShotResult  `json:"o,omitempty"` // of shots this node has fired, until the log has them
+	Shots    []FenceReport `json:"o,omitempty"` // of shots this node has fired, until the log has them
 	Watchdog time.Duration `json:"w,omitempty"` // this node's is armed, with this timeout
 	NoPing   bool          `json:"k,omitempty"` // this node reaches none of the ping hosts
 	Leaving  bool          `json:"x,omitempty"`

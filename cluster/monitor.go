@@ -10,188 +10,188 @@ import (
 // An address that does not run here is asked too: its interface may be down,
 // and then it had better stay where it is; and it may have been put here by
 // hand.
-func (h *host) monitor(r *runner, i int, m *member) {
-	standby := m.state == ResourceStopped && (m.res.Address || m.lacks != "")
-	if m.state != ResourceRunning && !standby || m.monitor != 0 || r.op != 0 && (standby || r.at == i) || m.mute {
+func (h *host) monitor(lg *localGroup, i int, lr *localResource) {
+	standby := lr.state == ResourceStopped && (lr.def.Address || lr.lacks != "")
+	if lr.state != ResourceRunning && !standby || lr.monitor != 0 || lg.op != 0 && (standby || lg.at == i) || lr.noStatus {
 		return
 	}
-	if m.again {
-		m.again = false
+	if lr.suspect {
+		lr.suspect = false
 	} else {
-		if m.res.MonitorInterval <= 0 && m.lacks == "" {
+		if lr.def.MonitorInterval <= 0 && lr.lacks == "" {
 			return
 		}
-		if left := m.next.Boot - h.now.Boot; left > 0 {
+		if left := lr.next.Boot - h.now.Boot; left > 0 {
 			h.wakeIn(left)
 			return
 		}
 	}
 	h.opSeq++
-	m.monitor, m.cut = h.opSeq, false
-	m.next = h.now.Add(m.interval())
-	h.emit(Operate{Operation{ID: m.monitor, Action: Monitor, Group: r.name, Resource: m.res, Earlier: r.earlier(i), Timeout: m.res.MonitorTimeout, Idle: standby}})
+	lr.monitor, lr.cancelled = h.opSeq, false
+	lr.next = h.now.Add(lr.interval())
+	h.emit(Operate{Operation{ID: lr.monitor, Action: Monitor, Group: lg.name, Resource: lr.def, Earlier: lg.earlier(i), Timeout: lr.def.MonitorTimeout, Idle: standby}})
 }
 
-// quiet reports whether no Monitor of the member is under way; one that is, is
+// cancelMonitor reports whether no Monitor of the member is under way; one that is, is
 // cut short.
-func (h *host) quiet(m *member) bool {
-	if m.monitor != 0 && !m.cut {
-		m.cut = true
-		h.emit(Cancel{ID: m.monitor})
+func (h *host) cancelMonitor(lr *localResource) bool {
+	if lr.monitor != 0 && !lr.cancelled {
+		lr.cancelled = true
+		h.emit(Cancel{ID: lr.monitor})
 	}
-	return m.monitor == 0
+	return lr.monitor == 0
 }
 
-// lookAgain is how long the first look after something that a node lacks waits, and the
+// recheckMin is how long the first look after something that a node lacks waits, and the
 // longest. What the machine itself notices (Suspect) waits for neither.
-const lookAgain, lookAgainMost = time.Second, 10 * time.Second
+const recheckMin, recheckMax = time.Second, 10 * time.Second
 
 // interval is the time to the next monitor.
-func (m *member) interval() time.Duration {
-	if m.lacks != "" {
-		return min(lookAgain<<min(m.looks, 5), lookAgainMost)
+func (lr *localResource) interval() time.Duration {
+	if lr.lacks != "" {
+		return min(recheckMin<<min(lr.lackCount, 5), recheckMax)
 	}
-	return m.res.MonitorInterval
+	return lr.def.MonitorInterval
 }
 
-// lack takes what this node lacks for a resource; empty: nothing. The node is out of the
+// setLacks takes what this node lacks for a resource; empty: nothing. The node is out of the
 // question for the group as long as that is so, and nothing has failed.
-func (h *host) lack(r *runner, m *member, reason string) {
+func (h *host) setLacks(lg *localGroup, lr *localResource, reason string) {
 	if reason == "" {
-		m.looks = 0
+		lr.lackCount = 0
 	} else {
-		m.looks++
+		lr.lackCount++
 	}
-	if m.lacks == reason {
+	if lr.lacks == reason {
 		return
 	}
 	switch {
-	case m.lacks == "":
-		h.note("warn", "lacks", r.name, m.res.Name, "%s/%s cannot run here: %s", r.name, m.res.Name, reason)
+	case lr.lacks == "":
+		h.note("warn", "lacks", lg.name, lr.def.Name, "%s/%s cannot run here: %s", lg.name, lr.def.Name, reason)
 	case reason == "":
-		h.note("info", "lacks", r.name, m.res.Name, "%s/%s could run here again", r.name, m.res.Name)
+		h.note("info", "lacks", lg.name, lr.def.Name, "%s/%s could run here again", lg.name, lr.def.Name)
 	}
-	m.lacks = reason
-	h.touchGroup(r.name)
+	lr.lacks = reason
+	h.touchGroup(lg.name)
 }
 
 func (h *host) suspected(group, resource string) {
-	if r := h.runners[group]; r != nil {
-		if m := r.member(resource); m != nil {
-			m.again = true
-			h.stir(group)
+	if lg := h.groups[group]; lg != nil {
+		if lr := lg.resource(resource); lr != nil {
+			lr.suspect = true
+			h.revisitGroup(group)
 		}
 	}
 }
 
-func (h *host) monitored(r *runner, m *member, ev Result) {
-	if m.cut {
-		m.cut = false
+func (h *host) monitored(lg *localGroup, lr *localResource, ev Result) {
+	if lr.cancelled {
+		lr.cancelled = false
 		return // this node ended it itself
 	}
-	if r.op != 0 && r.members[r.at] == m {
+	if lg.op != 0 && lg.resources[lg.at] == lr {
 		return // it is being started or stopped: what the monitor saw is old
 	}
 	if ev.Reason == "" && ev.Outcome != Stopped && ev.Outcome != Running && ev.Outcome != Unmonitored {
 		ev.Reason = "the monitor found it " + string(ev.Outcome)
 	}
-	if m.unprobed && ev.Outcome != Unable {
+	if lr.unprobed && ev.Outcome != Unable {
 		// Only a probe knows what is remembered of its start, such as that its status is of no use.
-		m.unprobed, m.soft, m.state, m.next = false, "", ResourceUnknown, Instant{}
-		h.touchGroup(r.name)
+		lr.unprobed, lr.soft, lr.state, lr.next = false, "", ResourceUnknown, Instant{}
+		h.touchGroup(lg.name)
 		return
 	}
-	m.unjudged = false
-	switch m.state {
+	lr.failedUnmanaged = false
+	switch lr.state {
 	case ResourceStopped:
-		h.monitoredStopped(r, m, ev)
+		h.monitoredStopped(lg, lr, ev)
 	case ResourceRunning:
-		h.monitoredRunning(r, m, ev)
+		h.monitoredRunning(lg, lr, ev)
 	}
 }
 
 // monitoredStopped handles the monitor result of a resource that should not be running.
-func (h *host) monitoredStopped(r *runner, m *member, ev Result) {
+func (h *host) monitoredStopped(lg *localGroup, lr *localResource, ev Result) {
 	lacks := ""
 	if ev.Outcome == Unable {
 		lacks = ev.Reason
 	}
-	if h.lack(r, m, lacks); lacks != "" {
-		m.next = h.now.Add(m.interval())
+	if h.setLacks(lg, lr, lacks); lacks != "" {
+		lr.next = h.now.Add(lr.interval())
 	}
 	soft := ""
 	switch ev.Outcome {
 	case Running, Soft:
-		m.state = ResourceRunning
-		h.touchGroup(r.name)
-		h.note("warn", "found", r.name, m.res.Name, "%s/%s runs here and was not started by Haven", r.name, m.res.Name)
+		lr.state = ResourceRunning
+		h.touchGroup(lg.name)
+		h.note("warn", "found", lg.name, lr.def.Name, "%s/%s runs here and was not started by Haven", lg.name, lr.def.Name)
 	case Stopped:
 		soft = ev.Reason
 	}
-	h.setSoft(r, m, soft)
+	h.setSoft(lg, lr, soft)
 }
 
 // monitoredRunning handles the monitor result of a resource that should be running.
-func (h *host) monitoredRunning(r *runner, m *member, ev Result) {
+func (h *host) monitoredRunning(lg *localGroup, lr *localResource, ev Result) {
 	soft := ""
 	switch {
-	case ev.Outcome == Unable && m.res.Address:
+	case ev.Outcome == Unable && lr.def.Address:
 		// The kernel knows: it is gone, and cannot be here now. It has not failed.
-		m.state = ResourceStopped
-		h.lack(r, m, ev.Reason)
-		m.next = h.now.Add(m.interval())
+		lr.state = ResourceStopped
+		h.setLacks(lg, lr, ev.Reason)
+		lr.next = h.now.Add(lr.interval())
 		return
 	case ev.Outcome == Unable:
 		soft = unasked + ev.Reason // a doubt ends nothing
 	case ev.Outcome == Running || ev.Outcome == Unmonitored:
-		if m.reason != ev.Reason {
-			m.reason = ev.Reason
-			h.touchGroup(r.name)
+		if lr.reason != ev.Reason {
+			lr.reason = ev.Reason
+			h.touchGroup(lg.name)
 		}
 	case ev.Outcome == Soft:
 		soft = ev.Reason
-	case ev.Outcome == Stopped && m.res.Address && h.lifetimeEnded(r, m):
+	case ev.Outcome == Stopped && lr.def.Address && h.lifetimeEnded(lg, lr):
 		// The kernel has taken it away: it is started again, and has not failed.
-		m.state, m.reason = ResourceFailed, "its kernel lifetime had ended"
-		h.touchGroup(r.name)
+		lr.state, lr.reason = ResourceFailed, "its kernel lifetime had ended"
+		h.touchGroup(lg.name)
 	default:
 		if ev.Reason == "" {
 			ev.Reason = "it has stopped by itself"
 		}
-		if m.reason != ev.Reason {
-			h.note("error", "failed", r.name, m.res.Name, "%s/%s: %s", r.name, m.res.Name, ev.Reason)
+		if lr.reason != ev.Reason {
+			h.note("error", "failed", lg.name, lr.def.Name, "%s/%s: %s", lg.name, lr.def.Name, ev.Reason)
 		}
-		m.reason = ev.Reason
-		if untouched, _ := h.untouched(r); untouched || m.res.OnFailure == config.FailIgnore {
-			m.unjudged = m.res.OnFailure != config.FailIgnore
-			h.touchGroup(r.name)
+		lr.reason = ev.Reason
+		if untouched, _ := h.untouched(lg); untouched || lr.def.OnFailure == config.FailIgnore {
+			lr.failedUnmanaged = lr.def.OnFailure != config.FailIgnore
+			h.touchGroup(lg.name)
 			return // it is shown, and that is all
 		}
-		h.fail(r, m, FailureReport{Action: Monitor, Reason: ev.Reason})
-		m.state = ResourceFailed
-		if m.res.OnFailure == config.FailBlock || m.res.OnFailure == config.FailFence {
-			m.state = ResourceBlocked
+		h.fail(lg, lr, FailureReport{Action: Monitor, Reason: ev.Reason})
+		lr.state = ResourceFailed
+		if lr.def.OnFailure == config.FailBlock || lr.def.OnFailure == config.FailFence {
+			lr.state = ResourceBlocked
 		}
 	}
-	h.setSoft(r, m, soft)
+	h.setSoft(lg, lr, soft)
 }
 
 // setSoft records and logs a soft failure; "" clears it.
-func (h *host) setSoft(r *runner, m *member, soft string) {
-	if soft != m.soft {
-		m.soft = soft
-		h.touchGroup(r.name)
+func (h *host) setSoft(lg *localGroup, lr *localResource, soft string) {
+	if soft != lr.soft {
+		lr.soft = soft
+		h.touchGroup(lg.name)
 		if soft != "" {
-			h.note("warn", "soft", r.name, m.res.Name, "%s/%s: %s", r.name, m.res.Name, soft)
+			h.note("warn", "soft", lg.name, lr.def.Name, "%s/%s: %s", lg.name, lr.def.Name, soft)
 		}
 	}
 }
 
 // lifetimeEnded reports whether an address that is gone went with its kernel
 // lifetime: the hold was about to end, or this daemon was not scheduled.
-func (h *host) lifetimeEnded(r *runner, m *member) bool {
-	if !h.paused.IsZero() && h.now.Longest(h.paused) <= m.res.MonitorInterval+time.Second {
+func (h *host) lifetimeEnded(lg *localGroup, lr *localResource) bool {
+	if !h.paused.IsZero() && h.now.Longest(h.paused) <= lr.def.MonitorInterval+time.Second {
 		return true
 	}
-	return r.lifetime == LifetimeHold && h.now.Longest(h.replica.follow.contact) > 2*h.replica.keepalive()
+	return lg.lifetime == LifetimeHold && h.now.Longest(h.replica.follow.contact) > 2*h.replica.keepalive()
 }

@@ -76,19 +76,19 @@ func (c *coordinator) fitness(g *groupState, node string) (f fitness) {
 		check, _ := c.replica.conf().ServiceCheck(need.Check)
 		key := node + " " + need.Check
 		var r CheckReport
-		decided := false
+		reported := false
 		if p := c.peers[node]; p != nil {
-			r, decided = p.checks[need.Check]
+			r, reported = p.checks[need.Check]
 		}
-		if decided {
-			delete(c.timers.undecided, key)
+		if reported {
+			delete(c.timers.noResult, key)
 			if r.OK {
 				continue
 			}
 		} else {
-			since := c.timers.undecided.start(key, c.now)
-			if !c.due(since, check.Interval+check.Timeout+time.Second) {
-				f.unproved, f.soon = need.Check, !c.due(since, firstVerdict)
+			since := c.timers.noResult.start(key, c.now)
+			if !c.surelyElapsed(since, check.Interval+check.Timeout+time.Second) {
+				f.unproved, f.soon = need.Check, !c.surelyElapsed(since, firstVerdict)
 				continue
 			}
 			r.Reason = "it has not been decided"
@@ -104,11 +104,11 @@ func (c *coordinator) fitness(g *groupState, node string) (f fitness) {
 	return f
 }
 
-// risen is when the newest of a group's needs was passed again on a node after it had
+// recoveredAt is when the newest of a group's needs was passed again on a node after it had
 // failed in this coordinator's time; zero: none was.
-func (c *coordinator) risen(g *groupState, node string) (since Instant) {
+func (c *coordinator) recoveredAt(g *groupState, node string) (since Instant) {
 	for _, need := range g.Group.Needs {
-		if at := c.timers.rose[node+" "+need.Check]; at.Boot > since.Boot {
+		if at := c.timers.recovered[node+" "+need.Check]; at.Boot > since.Boot {
 			since = at
 		}
 	}
@@ -122,7 +122,7 @@ func (c *coordinator) takeChecks(node string, p *peer, reports []CheckReport) {
 	for _, r := range reports {
 		p.checks[r.Check] = r
 		if was, known := old[r.Check]; known && !was.OK && r.OK {
-			c.timers.rose.set(node+" "+r.Check, c.now)
+			c.timers.recovered.set(node+" "+r.Check, c.now)
 		}
 	}
 	if !maps.Equal(old, p.checks) {

@@ -182,7 +182,7 @@ func (c *coordinator) decideNewest(name string, g *groupState) {
 			default:
 				continue
 			}
-			c.decided(aboutNewest(name, r.Resource), at)
+			c.proposeOnce(aboutNewest(name, r.Resource), at)
 		}
 	}
 }
@@ -191,26 +191,26 @@ func (c *coordinator) decideNewest(name string, g *groupState) {
 // that node has seen before says nothing any more, and a question may be under way
 // that was asked before.
 func (h *host) newestApplied(group, resource, node string) {
-	r := h.runners[group]
-	if node != h.node || r == nil {
+	lg := h.groups[group]
+	if node != h.node || lg == nil {
 		return
 	}
-	for _, m := range r.members {
-		if m.res.Name == resource {
-			m.whole, m.unsure = 0, true
+	for _, lr := range lg.resources {
+		if lr.def.Name == resource {
+			lr.whole, lr.unsure = 0, true
 		}
 	}
 }
 
 // sawCopy takes whether another copy has all that the member's has.
-func (h *host) sawCopy(m *member, whole bool) {
+func (h *host) sawCopy(lr *localResource, whole bool) {
 	switch {
-	case m.whole == 0 && !m.unsure && !whole:
+	case lr.whole == 0 && !lr.unsure && !whole:
 		return
-	case m.unsure || !whole:
-		m.whole, m.unsure = 0, false
-	case m.whole == 0 && h.replica.log != nil:
-		m.whole = h.replica.log.applied
+	case lr.unsure || !whole:
+		lr.whole, lr.unsure = 0, false
+	case lr.whole == 0 && h.replica.log != nil:
+		lr.whole = h.replica.log.applied
 	default:
 		return
 	}
@@ -218,7 +218,7 @@ func (h *host) sawCopy(m *member, whole bool) {
 }
 
 // copyOf is the report about the member's copy; ok is false when there is nothing to say.
-func (m *member) copyOf() (r CopyReport, ok bool) {
-	r = CopyReport{Resource: m.res.Name, Sole: m.worth.Sole != "" && m.state == ResourceRunning, Whole: m.whole}
+func (lr *localResource) copyOf() (r CopyReport, ok bool) {
+	r = CopyReport{Resource: lr.def.Name, Sole: lr.standing.Sole != "" && lr.state == ResourceRunning, Whole: lr.whole}
 	return r, r.Sole || r.Whole > 0
 }

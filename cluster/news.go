@@ -28,7 +28,7 @@ func (c *Core) activate() {
 func (c *Core) applied() {
 	c.changed, c.stale = true, true
 	c.replica.caughtUp()
-	c.host.syncRunners()
+	c.host.syncGroups()
 	if l := c.lead; l != nil && !l.active && l.log.firstOwnApplied(l.term) {
 		c.activate()
 	}
@@ -84,7 +84,7 @@ func (c *Core) votersChanged() {
 // reported anew.
 func (c *Core) opened() {
 	c.host.report = 0
-	c.host.syncRunners()
+	c.host.syncGroups()
 }
 
 // givenUp is called when this node gives its history up and has no other yet: what
@@ -98,19 +98,19 @@ func (c *Core) givenUp() {
 	}
 }
 
-// shotAt is this node's own shot at another, ordered by the log; nil: there is none.
-func (c *Core) shotAt(node string) *shooting { return c.host.shots[node] }
+// fenceCallFor is this node's own shot at another, ordered by the log; nil: there is none.
+func (c *Core) fenceCallFor(node string) *fenceCall { return c.host.fenceCalls[node] }
 
 // nudge sends an answer without waiting for a beat, at most every k/2 unless
 // there is something new to say.
 func (c *Core) nudge(urgent bool) {
-	last := &c.host.spokenTo().asked
+	last := &c.host.answerState().asked
 	if c.lead != nil {
 		last = &c.lead.sent
 	}
 	switch {
-	case c.lead != nil && c.lead.silenced, c.lead == nil && c.replica.follow.from == "":
-	case !urgent && !c.due(*last, c.replica.keepalive()/2):
+	case c.lead != nil && c.lead.saidBye, c.lead == nil && c.replica.follow.from == "":
+	case !urgent && !c.surelyElapsed(*last, c.replica.keepalive()/2):
 	case c.lead != nil:
 		c.lead.sendBeats()
 	default:
@@ -124,7 +124,7 @@ func (c *Core) reportChanges() {
 		return
 	}
 	if c.lead != nil {
-		c.lead.takeReport(c.node, c.lead.peers[c.node], c.host.report, c.host.reports(), c.host.proved)
+		c.lead.takeReport(c.node, c.lead.peers[c.node], c.host.report, c.host.reports(), c.host.reportedChecks)
 	} else {
 		c.nudge(true)
 	}

@@ -7,63 +7,63 @@ import (
 )
 
 // keeps reports whether what runs of the group may go on running.
-func (h *host) keeps(r *runner) bool {
-	if r.lapsed || h.leaving || h.survived() {
+func (h *host) keeps(lg *localGroup) bool {
+	if lg.lapsed || h.leaving || h.survivedFencing() {
 		return false
 	}
 	if !h.replica.log.hasState() {
-		return !h.lapsed || h.outlives(r)
+		return !h.lapsed || h.outlives(lg)
 	}
-	if !h.here() {
-		return !h.lapsed || (h.replica.heal.pending || !h.opts.Hold.IsZero()) && h.outlives(r)
+	if !h.isIn() {
+		return !h.lapsed || (h.replica.heal.pending || !h.opts.Hold.IsZero()) && h.outlives(lg)
 	}
-	g := h.replica.log.state.Groups[r.name]
-	return g != nil && g.Owner == h.node && (sameResources(g.Group.Resources, r.def.Resources) || sameResources(g.definition(h.node).Resources, r.def.Resources))
+	g := h.replica.log.state.Groups[lg.name]
+	return g != nil && g.Owner == h.node && (sameResources(g.Group.Resources, lg.def.Resources) || sameResources(g.definition(h.node).Resources, lg.def.Resources))
 }
 
 // ownedElsewhere reports whether the log has given the group to another node.
-func (h *host) ownedElsewhere(r *runner) bool {
+func (h *host) ownedElsewhere(lg *localGroup) bool {
 	if h.replica.log == nil {
 		return false
 	}
-	g := h.replica.log.state.Groups[r.name]
+	g := h.replica.log.state.Groups[lg.name]
 	return g != nil && g.Owner != "" && g.Owner != h.node
 }
 
 // mayStart reports whether the next start may begin, and asks for permission
 // if that is what is missing: an echo of a question begun after the decision
 // to start, naming the term and the grant that is acted on.
-func (h *host) mayStart(r *runner) bool {
-	if h.lapsed || !h.here() {
+func (h *host) mayStart(lg *localGroup) bool {
+	if h.lapsed || !h.isIn() {
 		return false
 	}
-	if !r.wanting {
-		r.wanting, r.decided = true, h.now
+	if !lg.awaitsPermit {
+		lg.awaitsPermit, lg.askedAt = true, h.now
 		h.replica.up.nudge(true)
 	}
-	g := h.replica.log.state.Groups[r.name]
+	g := h.replica.log.state.Groups[lg.name]
 	if h.lacksWatchdog(g) {
 		return false
 	}
-	if r.permitIndex == g.Index && r.permitted.Boot >= r.decided.Boot {
-		r.wanting = false
+	if lg.permitIndex == g.Index && lg.permitted.Boot >= lg.askedAt.Boot {
+		lg.awaitsPermit = false
 		return true
 	}
 	h.replica.up.nudge(false)
 	return false
 }
 
-// runnerAsks are the groups for which permission to start is wanted.
-func (h *host) runnerAsks() []Permission {
+// wantedPermits are the groups for which permission to start is wanted.
+func (h *host) wantedPermits() []Permission {
 	var ask []Permission
-	for _, target := range sortedKeys(h.shots) {
-		if sh := h.shots[target]; sh.op == 0 && !sh.done {
+	for _, target := range sortedKeys(h.fenceCalls) {
+		if call := h.fenceCalls[target]; call.op == 0 && !call.done {
 			ask = append(ask, Permission{Fence: target})
 		}
 	}
-	for _, r := range h.sorted() {
-		if r.wanting {
-			ask = append(ask, Permission{Start: r.name})
+	for _, lg := range h.sorted() {
+		if lg.awaitsPermit {
+			ask = append(ask, Permission{Start: lg.name})
 		}
 	}
 	return ask
@@ -72,84 +72,84 @@ func (h *host) runnerAsks() []Permission {
 // operate gives every group its next operation. One that rests is left alone until there
 // is a change that may concern it, or its next monitor is due.
 func (h *host) operate() {
-	h.looked = h.looked[:0]
-	for _, r := range h.sorted() {
-		changed := r.topic.changed()
-		if r.rests == changed && h.now.Boot < r.due {
-			h.wakeIn(r.due - h.now.Boot)
+	h.visited = h.visited[:0]
+	for _, lg := range h.sorted() {
+		changed := lg.topic.changed()
+		if lg.settledAt == changed && h.now.Boot < lg.due {
+			h.wakeIn(lg.due - h.now.Boot)
 			continue
 		}
-		h.looked = append(h.looked, r)
+		h.visited = append(h.visited, lg)
 		wake, effects := h.wake, len(h.effects)
 		h.wake = time.Hour
-		h.advance(r)
-		r.rests, r.due = 0, h.now.Boot+h.wake
-		if len(h.effects) == effects && !r.wanting && (r.retry.IsZero() || h.now.Reached(r.retry)) && r.lifetime != LifetimeForever {
-			r.rests = changed
+		h.advance(lg)
+		lg.settledAt, lg.due = 0, h.now.Boot+h.wake
+		if len(h.effects) == effects && !lg.awaitsPermit && (lg.retry.IsZero() || h.now.Reached(lg.retry)) && lg.lifetime != LifetimeForever {
+			lg.settledAt = changed
 		}
 		h.wake = min(h.wake, wake)
 	}
 	if h.replica.log != nil {
-		h.syncRunners()
+		h.syncGroups()
 	}
 }
 
-func (h *host) advance(r *runner) {
-	h.rememberStay(r)
-	if r.op != 0 {
+func (h *host) advance(lg *localGroup) {
+	h.rememberPolicy(lg)
+	if lg.op != 0 {
 		// Neither a lapse nor another owner waits for a slow start.
-		if (r.lapsed || h.ownedElsewhere(r)) && !r.cancel && r.members[r.at].state == ResourceStarting {
-			r.cancel = true
-			h.emit(Cancel{ID: r.op})
+		if (lg.lapsed || h.ownedElsewhere(lg)) && !lg.cancelled && lg.resources[lg.at].state == ResourceStarting {
+			lg.cancelled = true
+			h.emit(Cancel{ID: lg.op})
 		}
 		return
 	}
-	untouched, unwatched := h.untouched(r)
-	h.thaw(r, unwatched)
-	for i, m := range r.members {
-		if m.state == ResourceUnknown {
-			if wait := m.next.Boot - h.now.Boot; wait > 0 {
+	untouched, unwatched := h.untouched(lg)
+	h.thaw(lg, unwatched)
+	for i, lr := range lg.resources {
+		if lr.state == ResourceUnknown {
+			if wait := lr.next.Boot - h.now.Boot; wait > 0 {
 				h.wakeIn(wait)
-			} else if m.monitor == 0 {
-				h.run(r, i, Probe)
+			} else if lr.monitor == 0 {
+				h.run(lg, i, Probe)
 			}
 			return
 		}
 	}
-	if r.allStopped() {
-		r.lapsed = false
+	if lg.allStopped() {
+		lg.lapsed = false
 	}
 	if untouched {
-		r.wanting = false
-		for i, m := range r.members {
+		lg.awaitsPermit = false
+		for i, lr := range lg.resources {
 			if unwatched {
-				h.quiet(m)
+				h.cancelMonitor(lr)
 			} else {
-				h.monitor(r, i, m)
+				h.monitor(lg, i, lr)
 			}
 		}
 		return
 	}
-	if h.keeps(r) {
-		if !h.unjudged(r) {
-			h.advanceUp(r)
+	if h.keeps(lg) {
+		if !h.recheckFailed(lg) {
+			h.advanceUp(lg)
 		}
 	} else {
-		r.wanting, r.contest, r.retry = false, Instant{}, Instant{}
-		h.advanceDown(r, 0)
+		lg.awaitsPermit, lg.contest, lg.retry = false, Instant{}, Instant{}
+		h.advanceDown(lg, 0)
 	}
-	for i, m := range r.members {
-		h.monitor(r, i, m)
+	for i, lr := range lg.resources {
+		h.monitor(lg, i, lr)
 	}
 }
 
 // cancelStarts ends what was about to start: what permitted it is void.
 func (h *host) cancelStarts() {
-	for _, r := range h.sorted() {
-		r.wanting = false
-		if r.op != 0 && !r.cancel && r.members[r.at].state == ResourceStarting {
-			r.cancel = true
-			h.emit(Cancel{ID: r.op})
+	for _, lg := range h.sorted() {
+		lg.awaitsPermit = false
+		if lg.op != 0 && !lg.cancelled && lg.resources[lg.at].state == ResourceStarting {
+			lg.cancelled = true
+			h.emit(Cancel{ID: lg.op})
 		}
 	}
 }
@@ -158,34 +158,34 @@ func (h *host) cancelStarts() {
 // lapse the addresses go first: they are what another node would answer for.
 // A member that cannot be stopped holds those before it: they may be what it
 // stands on.
-func (h *host) advanceDown(r *runner, first int) {
-	order := make([]int, 0, len(r.members))
-	if r.lapsed {
-		for i := len(r.members) - 1; i >= first; i-- {
-			if r.members[i].res.Address {
+func (h *host) advanceDown(lg *localGroup, first int) {
+	order := make([]int, 0, len(lg.resources))
+	if lg.lapsed {
+		for i := len(lg.resources) - 1; i >= first; i-- {
+			if lg.resources[i].def.Address {
 				order = append(order, i)
 			}
 		}
 	}
-	for i := len(r.members) - 1; i >= first; i-- {
-		if !r.lapsed || !r.members[i].res.Address {
+	for i := len(lg.resources) - 1; i >= first; i-- {
+		if !lg.lapsed || !lg.resources[i].def.Address {
 			order = append(order, i)
 		}
 	}
 	for _, i := range order {
-		switch m := r.members[i]; m.state {
+		switch lr := lg.resources[i]; lr.state {
 		case ResourceStopped:
 		case ResourceStopFailed:
 			return
 		case ResourceBlocked:
 			// No policy lets a node run what it has no right to.
-			if !r.lapsed && !h.leaving && !h.ownedElsewhere(r) {
+			if !lg.lapsed && !h.leaving && !h.ownedElsewhere(lg) {
 				return
 			}
 			fallthrough
 		default:
-			if h.quiet(m) {
-				h.run(r, i, Stop)
+			if h.cancelMonitor(lr) {
+				h.run(lg, i, Stop)
 			}
 			return
 		}
@@ -194,54 +194,54 @@ func (h *host) advanceDown(r *runner, first int) {
 
 // advanceUp starts what does not run, left to right. A member that failed is
 // restarted together with the later ones only.
-func (h *host) advanceUp(r *runner) {
-	r.served = r.served || h.here()
-	for i, m := range r.members {
-		switch m.state {
+func (h *host) advanceUp(lg *localGroup) {
+	lg.served = lg.served || h.isIn()
+	for i, lr := range lg.resources {
+		switch lr.state {
 		case ResourceRunning:
 			continue
 		case ResourceStopFailed, ResourceBlocked:
 			return
 		case ResourceFailed:
-			h.advanceDown(r, i)
+			h.advanceDown(lg, i)
 			return
 		}
 		// Stopped. What comes after it stands on it and is stopped before it starts.
-		for _, later := range r.members[i+1:] {
+		for _, later := range lg.resources[i+1:] {
 			if later.state != ResourceStopped {
-				h.advanceDown(r, i+1)
+				h.advanceDown(lg, i+1)
 				return
 			}
 		}
-		if h.exhausted(r) || m.lacks != "" {
-			r.wanting = false
+		if h.exhausted(lg) || lr.lacks != "" {
+			lg.awaitsPermit = false
 			return // the coordinator takes the group away
 		}
-		if !r.retry.IsZero() && !h.now.Reached(r.retry) {
-			h.wakeIn(max(r.retry.Boot-h.now.Boot, 0))
+		if !lg.retry.IsZero() && !h.now.Reached(lg.retry) {
+			h.wakeIn(max(lg.retry.Boot-h.now.Boot, 0))
 			return
 		}
-		if h.quiet(m) && h.mayStart(r) {
-			h.run(r, i, Start)
+		if h.cancelMonitor(lr) && h.mayStart(lg) {
+			h.run(lg, i, Start)
 		}
 		return
 	}
-	r.wanting = false
-	if r.since == 0 {
-		r.since = 1
-		if r.touched {
-			r.since = h.now.Wall
+	lg.awaitsPermit = false
+	if lg.since == 0 {
+		lg.since = 1
+		if lg.touched {
+			lg.since = h.now.Wall
 		}
 	}
 }
 
 // exhausted reports whether this node has failed the group often enough that
 // it must not be tried here again.
-func (h *host) exhausted(r *runner) bool {
+func (h *host) exhausted(lg *localGroup) bool {
 	if h.replica.log == nil {
 		return true
 	}
-	g := h.replica.log.state.Groups[r.name]
+	g := h.replica.log.state.Groups[lg.name]
 	if g == nil || g.failedOn(h.node) != nil || len(g.Blocks) > 0 || !g.Wanted || g.Halted != "" {
 		return true
 	}
@@ -251,50 +251,50 @@ func (h *host) exhausted(r *runner) bool {
 			count[f.Resource] = f.Count
 		}
 	}
-	for _, f := range r.failures {
-		res := r.member(f.Resource)
+	for _, f := range lg.failures {
+		res := lg.resource(f.Resource)
 		count[f.Resource]++
 		if f.Fatal || f.Block || res == nil {
 			return true
 		}
-		switch res.res.OnFailure {
+		switch res.def.OnFailure {
 		case config.FailMove, config.FailStop, config.FailBlock, config.FailFence:
 			return true
 		}
-		if res.res.FailureLimit > 0 && count[f.Resource] >= res.res.FailureLimit {
+		if res.def.FailureLimit > 0 && count[f.Resource] >= res.def.FailureLimit {
 			return true
 		}
 	}
 	return false
 }
 
-func (h *host) run(r *runner, i int, a Action) {
-	m := r.members[i]
+func (h *host) run(lg *localGroup, i int, a Action) {
+	lr := lg.resources[i]
 	h.opSeq++
-	op := Operation{ID: h.opSeq, Action: a, Group: r.name, Resource: m.res, Earlier: r.earlier(i), Timeout: m.res.MonitorTimeout}
-	r.touched = r.touched || a != Probe
+	op := Operation{ID: h.opSeq, Action: a, Group: lg.name, Resource: lr.def, Earlier: lg.earlier(i), Timeout: lr.def.MonitorTimeout}
+	lg.touched = lg.touched || a != Probe
 	switch a {
 	case Probe:
-		op.Cleaned = m.cleaned
+		op.Cleaned = lr.cleaned
 	case Start:
-		m.state, m.began = ResourceStarting, true
-		op.Timeout = m.res.StartTimeout
+		lr.state, lr.began = ResourceStarting, true
+		op.Timeout = lr.def.StartTimeout
 		op.Before = h.hold
-		if g := h.replica.log.state.Groups[r.name]; g != nil {
-			op.Uncontested = g.Handed && m.under != g.Index // later somebody else may have come
-			m.under = g.Index
+		if g := h.replica.log.state.Groups[lg.name]; g != nil {
+			op.Uncontested = g.Handed && lr.grant != g.Index // later somebody else may have come
+			lr.grant = g.Index
 		}
 	case Stop:
-		m.state = ResourceStopping
-		op.Timeout = m.res.StopTimeout
-		if !h.keeps(r) {
-			r.since = 0
+		lr.state = ResourceStopping
+		op.Timeout = lr.def.StopTimeout
+		if !h.keeps(lg) {
+			lg.since = 0
 		}
 	}
-	r.op, r.at, r.cancel = op.ID, i, false
+	lg.op, lg.at, lg.cancelled = op.ID, i, false
 	if a != Stop {
-		m.soft = "" // an interface is still down after the stop: the group would come straight back
+		lr.soft = "" // an interface is still down after the stop: the group would come straight back
 	}
-	h.touchGroup(r.name)
+	h.touchGroup(lg.name)
 	h.emit(Operate{op})
 }

@@ -11,9 +11,9 @@ import (
 	"haven/config"
 )
 
-// orderPatience is how long an order waits for a coordinator before it is
+// orderTimeout is how long an order waits for a coordinator before it is
 // answered with what is missing.
-const orderPatience = 8 * time.Second
+const orderTimeout = 8 * time.Second
 
 // waitingOrder is an order given on this node that is not in the log yet.
 type waitingOrder struct {
@@ -45,7 +45,7 @@ func (c *Core) orders() {
 		w := c.waiting[id]
 		if w.stored > 0 {
 			where, ok := c.permanent(&w.order)
-			late := !ok && c.due(w.since, orderPatience)
+			late := !ok && c.surelyElapsed(w.since, orderTimeout)
 			if ok || late {
 				res := &OrderResult{Text: "done", Node: w.order.Node, Alone: c.replica.log.alone()}
 				if res.Alone {
@@ -62,11 +62,11 @@ func (c *Core) orders() {
 		if w.order.Verb == OrderConfirm && c.leader() == "" && c.confirmAlone(id, w) {
 			continue
 		}
-		if c.due(w.since, orderPatience) {
+		if c.surelyElapsed(w.since, orderTimeout) {
 			c.reply(id, c.noCoordinator())
 			continue
 		}
-		if !w.sent.IsZero() && !c.due(w.sent, c.replica.deadtime()) {
+		if !w.sent.IsZero() && !c.surelyElapsed(w.sent, c.replica.deadtime()) {
 			continue
 		}
 		switch to := c.leader(); {
@@ -106,7 +106,7 @@ func (c *Core) noCoordinator() OrderResult {
 	if c.replica.log == nil {
 		return OrderResult{Code: CodeNoDecider, Text: "there is no cluster yet: " + c.waitingFor()}
 	}
-	return OrderResult{Code: CodeNoQuorum, Text: "no coordinator answered within " + orderPatience.String() + ": " + c.waitingFor() +
+	return OrderResult{Code: CodeNoQuorum, Text: "no coordinator answered within " + orderTimeout.String() + ": " + c.waitingFor() +
 		"; the order may still be carried out if it was already stored (see `haven history`)"}
 }
 
@@ -135,21 +135,21 @@ func (c *Core) orderApplied(o *Order) {
 	case OrderMaintenance, OrderUnmanage:
 		w.stored = c.replica.log.applied // answered when addresses are permanent
 	default:
-		c.reply(o.ID, *c.replica.log.done(o))
+		c.reply(o.ID, *c.replica.log.orderResult(o))
 	}
 }
 
 const storedHere = "; stored on this node only, because the other one is away"
 
-// done is the answer to an order that is in the log.
-func (h *raftLog) done(o *Order) *OrderResult {
-	res := &OrderResult{Text: "done", Index: h.applied, Node: o.Node, Alone: h.alone()}
+// orderResult is the answer to an order that is in the log.
+func (l *raftLog) orderResult(o *Order) *OrderResult {
+	res := &OrderResult{Text: "done", Index: l.applied, Node: o.Node, Alone: l.alone()}
 	if o.Verb == OrderMove && o.Node != "" {
 		res.Text = fmt.Sprintf("%s moves to %s", o.Group, o.Node)
 	}
 	switch o.Verb {
 	case OrderDrain, OrderDisable, OrderEnable:
-		s := h.state
+		s := l.state
 		if why := s.unknownServer(&s.Config, ServerOrder{Director: o.Director, Server: o.Server}); why != "" {
 			res.Code, res.Text = CodeNoSuch, why // a configuration without it has come between
 			return res
@@ -249,9 +249,9 @@ func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 		if c.replica.id.Lineage != "" {
 			return false
 		}
-		c.replica.formation.confirmed[node] = true
-		voters := c.replica.formation.formers()
-		c.replica.formation.found()
+		c.replica.formation.confirmedOff[node] = true
+		voters := c.replica.formation.founders()
+		c.replica.formation.tryCreate()
 		switch {
 		case c.replica.id.Lineage != "":
 			c.reply(id, OrderResult{Text: "the cluster is formed without " + node})

@@ -24,15 +24,15 @@ type PartedCopy struct {
 // together notes until when this node and another one were in the same history.
 func (r *replica) together(m *Message) {
 	nodes := r.log.state.Nodes
-	if !r.heal.pending && nodes[r.node].here(r.opts.Boot, r.opts.Start) && nodes[m.From].here(m.Boot, m.Start) {
+	if !r.heal.pending && nodes[r.node].isIn(r.opts.Boot, r.opts.Start) && nodes[m.From].isIn(m.Boot, m.Start) {
 		r.met[m.From] = r.awake
 	}
 }
 
-// apart is for how many milliseconds a group that runs since then has served without
+// servedApart is for how many milliseconds a group that runs since then has served without
 // another node, until now, or until this node gave its history up. What it was not
 // scheduled does not count.
-func (r *replica) apart(other string, since int64) int64 {
+func (r *replica) servedApart(other string, since int64) int64 {
 	if since == 0 {
 		return 0
 	}
@@ -52,15 +52,15 @@ func (g *groupState) hasData() bool {
 	return slices.ContainsFunc(g.Group.Resources, func(r config.Resource) bool { return r.Exclusive || r.Replicated })
 }
 
-// tellParted puts into the log which copy is kept of what a joining node and its owner have
+// proposeParted puts into the log which copy is kept of what a joining node and its owner have
 // both written, and what is only in the other one. Nobody else gets the group until the two
 // copies are one again.
-func (c *coordinator) tellParted(node string, p *peer, adopted []adoption) {
+func (c *coordinator) proposeParted(node string, p *peer, adopted []adoption) {
 	for _, g := range c.log.state.groups() {
 		name := g.Group.Name
 		there, here := p.report[name].Served, int64(0)
 		if g.Owner != "" && g.Owner != node && c.peers[g.Owner] != nil {
-			here = c.replica.apart(node, c.peers[g.Owner].report[name].Since)
+			here = c.replica.servedApart(node, c.peers[g.Owner].report[name].Since)
 		}
 		if there == 0 || here == 0 {
 			continue
@@ -77,7 +77,7 @@ func (c *coordinator) tellParted(node string, p *peer, adopted []adoption) {
 			if n := g.newestOf(r.Name); n != nil && keeper == g.Owner {
 				known = n.Index
 			}
-			c.decided(aboutNewest(name, r.Name), record{Kind: recordNewest, Group: name, Resource: r.Name, Node: keeper, Prev: known, Parted: &parted,
+			c.proposeOnce(aboutNewest(name, r.Name), record{Kind: recordNewest, Group: name, Resource: r.Name, Node: keeper, Prev: known, Parted: &parted,
 				Why: fmt.Sprintf("%s and %s have both written %s/%s: the copy of %s is kept, which has served for %s since they parted; what %s has written in %s is only in its own copy",
 					node, g.Owner, name, r.Name, keeper, inWords(parted.Kept), parted.Node, inWords(parted.Served))})
 		}
@@ -106,7 +106,7 @@ func (c *coordinator) adoptions(node string, p *peer) []adoption {
 		if g.Owner != "" {
 			if other := c.peers[g.Owner]; other != nil {
 				o, ok := other.report[name]
-				if o.Served = c.replica.apart(node, o.Since); ok && o.State != GroupStopped && !prefers(g, node, r, g.Owner, o) {
+				if o.Served = c.replica.servedApart(node, o.Since); ok && o.State != GroupStopped && !prefers(g, node, r, g.Owner, o) {
 					continue
 				}
 			}

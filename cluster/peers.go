@@ -92,10 +92,10 @@ func (c *coordinator) heardFrom(p *peer, m *Message) {
 	p.contact = c.now
 	p.isLate = false
 	c.compareClocks(p, a)
-	if c.deaf && !c.silenced && !c.isDeaf() {
+	if c.deaf && !c.saidBye && !c.isDeaf() {
 		c.hearsAgain()
 	}
-	if ns := c.log.state.Nodes[m.From]; p.out && !p.lives && ns != nil && !ns.In && ns.Fenced == m.Boot {
+	if ns := c.log.state.Nodes[m.From]; p.out && !p.lives && ns != nil && !ns.In && ns.FencedBoot == m.Boot {
 		p.lives = true
 		c.note("error", "fencing", "", "", "%s counts as fenced and still answers: check its fence devices", m.From)
 		c.touch()

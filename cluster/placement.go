@@ -16,11 +16,11 @@ const (
 	absent                  // out: it said goodbye, or was never here
 )
 
-// eyes are what placement needs to know about a node, apart from whether it is there.
-type eyes struct {
+// nodeFacts are what placement needs to know about a node, apart from whether it is there.
+type nodeFacts struct {
 	failbackReady func(node string) bool
 	soft          func(node string) bool
-	worth         func(node string) Standing                       // of its copy of the group's data
+	standing      func(node string) Standing                       // of its copy of the group's data
 	unfit         func(node string) (code ReasonCode, text string) // why it must not take the group
 	fitness       func(node string) fitness                        // what the group's needs say of it
 	fault         func(node string) string                         // why it cannot write the cluster's log
@@ -55,7 +55,7 @@ type placement struct {
 // gives the group away only to one that does not.
 //
 //nolint:gocyclo // a list of rules in their order
-func place(s *state, g *groupState, see func(node string) presence, by eyes) placement {
+func place(s *state, g *groupState, see func(node string) presence, by nodeFacts) placement {
 	p := placement{}
 	failbackReady, soft := by.failbackReady, by.soft
 	eligible := func(node string) (Reason, bool) {
@@ -86,7 +86,7 @@ func place(s *state, g *groupState, see func(node string) presence, by eyes) pla
 		if code, text := by.unfit(node); code != "" {
 			return no(code, "%s", text)
 		}
-		if why := by.worth(node).Unfit; why != "" && node != g.Owner {
+		if why := by.standing(node).Unfit; why != "" && node != g.Owner {
 			return no(ReasonUnfit, "its data on %s: %s", node, why)
 		}
 		if n := g.older(node); n != nil && node != g.Owner {
@@ -134,7 +134,7 @@ func place(s *state, g *groupState, see func(node string) presence, by eyes) pla
 		fit[node] = by.fitness(node)
 	}
 	bound := "" // the owner, where no other node's data is whole
-	if g.Owner != "" && by.worth(g.Owner).Sole != "" {
+	if g.Owner != "" && by.standing(g.Owner).Sole != "" {
 		bound = g.Owner
 	}
 	away := "" // why the holder must give the group away
@@ -157,7 +157,7 @@ func place(s *state, g *groupState, see func(node string) presence, by eyes) pla
 	}
 	if can[holder] {
 		if bound != "" {
-			return choose(holder, ReasonBound, "it must stay here just now: "+by.worth(holder).Sole)
+			return choose(holder, ReasonBound, "it must stay here just now: "+by.standing(holder).Sole)
 		}
 		if soft(holder) {
 			for _, node := range nodes {
@@ -201,7 +201,7 @@ func place(s *state, g *groupState, see func(node string) presence, by eyes) pla
 		if first == "" {
 			first, best = node, node
 		}
-		if by.worth(node).Rank < by.worth(best).Rank {
+		if by.standing(node).Rank < by.standing(best).Rank {
 			best = node
 		}
 	}

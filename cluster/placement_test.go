@@ -145,9 +145,9 @@ func TestPlace(t *testing.T) {
 				}
 				return present
 			}
-			p := place(st, g, see, eyes{
+			p := place(st, g, see, nodeFacts{
 				failbackReady: func(n string) bool { return !among(s.unready)(n) }, soft: among(s.soft),
-				worth: func(n string) (w Standing) {
+				standing: func(n string) (w Standing) {
 					if among(s.bound)(n) {
 						w.Sole = "the peer has not all"
 					}

@@ -2,8 +2,8 @@ package cluster
 
 import "time"
 
-// see is the presence of a node for placement.
-func (c *coordinator) see(node string) presence {
+// presenceOf is the presence of a node for placement.
+func (c *coordinator) presenceOf(node string) presence {
 	s := c.log.state
 	ns := s.Nodes[node]
 	if c.lost != "" && node == c.lost {
@@ -11,9 +11,9 @@ func (c *coordinator) see(node string) presence {
 	}
 	if node == c.node {
 		switch {
-		case c.leaving, c.own.survived():
+		case c.leaving, c.own.survivedFencing():
 			return absent
-		case ns.here(c.opts.Boot, c.opts.Start):
+		case ns.isIn(c.opts.Boot, c.opts.Start):
 			return present
 		}
 		return awaited
@@ -26,9 +26,9 @@ func (c *coordinator) see(node string) presence {
 		return absent
 	case c.isSilent(node):
 		return silent
-	case p != nil && ns != nil && ns.Fenced != "" && p.boot == ns.Fenced:
+	case p != nil && ns != nil && ns.FencedBoot != "" && p.boot == ns.FencedBoot:
 		return absent // it counts as fenced and answers: nothing waits for it
-	case p != nil && !p.contact.IsZero() && ns.here(p.boot, p.start):
+	case p != nil && !p.contact.IsZero() && ns.isIn(p.boot, p.start):
 		return present
 	}
 	return awaited
@@ -59,16 +59,16 @@ func (c *coordinator) isSilent(node string) bool {
 	if c.lost != "" && node == c.lost {
 		return true
 	}
-	if node == c.node || !c.due(c.silentSince(node), c.replica.deadtime()) {
+	if node == c.node || !c.surelyElapsed(c.silentSince(node), c.replica.deadtime()) {
 		return false
 	}
 	if _, ever := c.replica.heard[node]; !ever {
-		return c.due(c.started, c.replica.conf().Initdead)
+		return c.surelyElapsed(c.started, c.replica.conf().Initdead)
 	}
 	// A node of another history, or of none, is about to be taken in: it is
 	// there, and may still have a right of that history to what it runs.
 	if f, ok := c.replica.hellos[node]; ok && c.now.Longest(f.at) <= c.replica.deadtime() {
-		return c.due(c.since, c.replica.grace()+c.replica.deadtime())
+		return c.surelyElapsed(c.since, c.replica.grace()+c.replica.deadtime())
 	}
 	return true
 }
@@ -92,7 +92,7 @@ func (c *coordinator) isOut(node string) bool {
 	// A later life, of the machine or of its daemon alone, that fell silent before it
 	// was taken in has started nothing. Only one that lives though it counts as
 	// fenced may have something left.
-	return p.boot != ns.Fenced && c.isSilent(node)
+	return p.boot != ns.FencedBoot && c.isSilent(node)
 }
 
 // unsteady is a daemon that has started so often within a minute, as long as the newest
@@ -108,7 +108,7 @@ func (c *coordinator) heedPeers() {
 		return
 	}
 	for _, node := range c.replica.others() {
-		if now := c.see(node); now != c.seen[node] {
+		if now := c.presenceOf(node); now != c.seen[node] {
 			c.seen[node] = now
 			c.changes.toAll()
 		}
@@ -118,14 +118,14 @@ func (c *coordinator) heedPeers() {
 			c.peers[node] = p
 		}
 		ns := c.log.state.Nodes[node]
-		if unsteady := len(p.starts) >= unsteadyStarts && !c.due(p.starts[len(p.starts)-1], steadyAfter); unsteady != p.unsteady {
+		if unsteady := len(p.starts) >= unsteadyStarts && !c.surelyElapsed(p.starts[len(p.starts)-1], steadyAfter); unsteady != p.unsteady {
 			p.unsteady = unsteady
 			c.touch()
 			if unsteady {
 				c.note("error", "unsteady", "", "", "the daemon of %s ends and starts again: %d times within a minute", node, len(p.starts))
 			}
 		}
-		if ns != nil && ns.In && !p.contact.IsZero() && !p.isLate && c.over(p.contact, c.replica.conf().Warntime) {
+		if ns != nil && ns.In && !p.contact.IsZero() && !p.isLate && c.maybeElapsed(p.contact, c.replica.conf().Warntime) {
 			p.isLate = true
 			p.late++
 			c.note("warn", "late", "", "", "%s has been silent for %v (warntime)", node, c.replica.conf().Warntime)

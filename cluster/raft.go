@@ -148,8 +148,8 @@ func snapshotState(snap *pb.Snapshot) (*state, error) {
 }
 
 // newestSnapshot is the present state for another node; nil: there is none.
-func (h *raftLog) newestSnapshot() []byte {
-	snap, err := memory{h.mem, h}.Snapshot()
+func (l *raftLog) newestSnapshot() []byte {
+	snap, err := memory{l.mem, l}.Snapshot()
 	if err != nil {
 		return nil
 	}
@@ -158,24 +158,24 @@ func (h *raftLog) newestSnapshot() []byte {
 
 // stateAtEnd is the state as it would be if every entry that is stored here were
 // committed. Where it does not fit at any entry it is nil.
-func (h *raftLog) stateAtEnd(fits func(*state) bool) (*state, error) {
-	s, err := unmarshalState(h.state.marshal())
+func (l *raftLog) stateAtEnd(fits func(*state) bool) (*state, error) {
+	s, err := unmarshalState(l.state.marshal())
 	if err != nil {
 		panic("cluster: the state is always readable: " + err.Error())
 	}
-	s.Voters, s.Learners = slices.Clone(h.state.Voters), slices.Clone(h.state.Learners)
-	at := h.applied
-	if snap, _ := h.mem.Snapshot(); snap.GetMetadata().GetIndex() > at {
+	s.Voters, s.Learners = slices.Clone(l.state.Voters), slices.Clone(l.state.Learners)
+	at := l.applied
+	if snap, _ := l.mem.Snapshot(); snap.GetMetadata().GetIndex() > at {
 		// A snapshot is on its way to the disk, and has replaced the entries before it.
 		if s, err = snapshotState(snap); err != nil || !fits(s) {
 			return nil, err
 		}
 		at = snap.GetMetadata().GetIndex()
 	}
-	if at == h.last() {
+	if at == l.last() {
 		return s, nil
 	}
-	entries, err := h.mem.Entries(at+1, h.last()+1, ^uint64(0))
+	entries, err := l.mem.Entries(at+1, l.last()+1, ^uint64(0))
 	if err != nil {
 		panic("cluster: log in memory has its end: " + err.Error())
 	}
@@ -202,10 +202,10 @@ func (h *raftLog) stateAtEnd(fits func(*state) bool) (*state, error) {
 // open makes the RawNode. Only the leader's is ever ticked (one tick a
 // keepalive), so CheckQuorum is the leader's own and elections are called by
 // elections.go.
-func (h *raftLog) open(electionTick int) error {
+func (l *raftLog) open(electionTick int) error {
 	raw, err := raft.NewRawNode(&raft.Config{
-		ID: h.id, ElectionTick: electionTick, HeartbeatTick: 1,
-		Storage: memory{h.mem, h}, Applied: h.applied,
+		ID: l.id, ElectionTick: electionTick, HeartbeatTick: 1,
+		Storage: memory{l.mem, l}, Applied: l.applied,
 		MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 256,
 		CheckQuorum: true, PreVote: true, DisableProposalForwarding: true,
 		Logger: quiet{},
@@ -213,24 +213,24 @@ func (h *raftLog) open(electionTick int) error {
 	if err != nil {
 		return fmt.Errorf("open the cluster's log: %w", err)
 	}
-	h.raw = raw
+	l.raw = raw
 	return nil
 }
 
-func (h *raftLog) restore(snap *pb.Snapshot) error {
+func (l *raftLog) restore(snap *pb.Snapshot) error {
 	s, err := snapshotState(snap)
 	if err != nil {
 		return err
 	}
-	h.state, h.applied = s, snap.GetMetadata().GetIndex()
+	l.state, l.applied = s, snap.GetMetadata().GetIndex()
 	return nil
 }
 
 // hasState reports whether there is a log and it has applied anything. h may be nil.
-func (h *raftLog) hasState() bool { return h != nil && h.applied > 0 }
+func (l *raftLog) hasState() bool { return l != nil && l.applied > 0 }
 
-func (h *raftLog) last() uint64 {
-	i, err := h.mem.LastIndex()
+func (l *raftLog) last() uint64 {
+	i, err := l.mem.LastIndex()
 	if err != nil {
 		panic("cluster: log in memory has a last index: " + err.Error())
 	}
@@ -239,51 +239,51 @@ func (h *raftLog) last() uint64 {
 
 // firstOwnApplied reports whether the leader of the term has had an entry of its own
 // applied here: then it knows all that was decided before it.
-func (h *raftLog) firstOwnApplied(term uint64) bool {
-	t, err := h.mem.Term(h.applied)
+func (l *raftLog) firstOwnApplied(term uint64) bool {
+	t, err := l.mem.Term(l.applied)
 	return err == nil && t == term
 }
 
-func (h *raftLog) isLeader() bool    { return h.raw.BasicStatus().RaftState == raft.StateLeader }
-func (h *raftLog) isFollower() bool  { return h.raw.BasicStatus().RaftState == raft.StateFollower }
-func (h *raftLog) isCandidate() bool { return h.raw.BasicStatus().RaftState == raft.StateCandidate }
+func (l *raftLog) isLeader() bool    { return l.raw.BasicStatus().RaftState == raft.StateLeader }
+func (l *raftLog) isFollower() bool  { return l.raw.BasicStatus().RaftState == raft.StateFollower }
+func (l *raftLog) isCandidate() bool { return l.raw.BasicStatus().RaftState == raft.StateCandidate }
 
 // term is the newest that this node has heard of.
-func (h *raftLog) term() uint64 { return h.raw.BasicStatus().HardState.GetTerm() }
+func (l *raftLog) term() uint64 { return l.raw.BasicStatus().HardState.GetTerm() }
 
 // follows reports whether raft believes that somebody leads.
-func (h *raftLog) follows() bool { return h.raw.BasicStatus().Lead != raft.None }
+func (l *raftLog) follows() bool { return l.raw.BasicStatus().Lead != raft.None }
 
 // leader is the node that raft believes to lead, if it is known.
-func (h *raftLog) leader() string {
-	if !h.follows() {
+func (l *raftLog) leader() string {
+	if !l.follows() {
 		return ""
 	}
-	return h.state.nodeByID(h.raw.BasicStatus().Lead)
+	return l.state.nodeByID(l.raw.BasicStatus().Lead)
 }
 
 // committed is the newest entry that raft knows to be stored by a majority.
-func (h *raftLog) committed() uint64 { return h.raw.BasicStatus().HardState.GetCommit() }
+func (l *raftLog) committed() uint64 { return l.raw.BasicStatus().HardState.GetCommit() }
 
 // propose offers an entry. It is lost together with the leadership.
-func (h *raftLog) propose(data []byte) bool { return h.raw.Propose(data) == nil }
+func (l *raftLog) propose(data []byte) bool { return l.raw.Propose(data) == nil }
 
 // tick is a leader's own clock: it steps down when it hears no majority for an
 // election timeout.
-func (h *raftLog) tick() { h.raw.Tick() }
+func (l *raftLog) tick() { l.raw.Tick() }
 
 // campaign asks for votes. It has no effect while a change of voters waits to be
 // applied.
-func (h *raftLog) campaign() { _ = h.raw.Campaign() }
+func (l *raftLog) campaign() { _ = l.raw.Campaign() }
 
 // forgetLeader lets this node vote for another before raft's own lease of the leader
 // has ended.
-func (h *raftLog) forgetLeader() { _ = h.raw.ForgetLeader() }
+func (l *raftLog) forgetLeader() { _ = l.raw.ForgetLeader() }
 
 // answeredBy tells raft of an answer that a voter has given to a coordinator's own
 // beat.
-func (h *raftLog) answeredBy(id, term uint64) {
-	_ = h.raw.Step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: new(id), To: new(h.id), Term: new(term)})
+func (l *raftLog) answeredBy(id, term uint64) {
+	_ = l.raw.Step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: new(id), To: new(l.id), Term: new(term)})
 }
 
 // raftKind is what a message of raft means to elections.
@@ -304,15 +304,15 @@ type incoming struct {
 
 // read takes a message of raft apart; ok is false where it is not for this voter: it
 // is meant for an id this node had earlier, or from one its sender no longer has.
-func (h *raftLog) read(m *Message) (in incoming, ok bool) {
+func (l *raftLog) read(m *Message) (in incoming, ok bool) {
 	in.Message = new(pb.Message)
-	if err := proto.Unmarshal(m.Raft, in.Message); err != nil || in.GetTo() != h.id || in.GetFrom() == 0 {
+	if err := proto.Unmarshal(m.Raft, in.Message); err != nil || in.GetTo() != l.id || in.GetFrom() == 0 {
 		return in, false
 	}
-	if known := h.state.nodeByID(in.GetFrom()); known != "" && known != m.From {
+	if known := l.state.nodeByID(in.GetFrom()); known != "" && known != m.From {
 		return in, false
 	}
-	h.routes[in.GetFrom()] = m.From
+	l.routes[in.GetFrom()] = m.From
 	switch in.GetType() {
 	case pb.MsgAppResp:
 		in.kind = raftStored
@@ -336,9 +336,9 @@ func (in incoming) handOver() { in.Context = []byte("CampaignTransfer") }
 
 // skipCommitted leaves out of an append what is committed here already. raft would leave the
 // message at that and acknowledge it, and a leader that must not hear of it sends no more.
-func (h *raftLog) skipCommitted(in incoming) {
+func (l *raftLog) skipCommitted(in incoming) {
 	first, last := in.GetIndex(), in.GetIndex()+uint64(len(in.GetEntries()))
-	if c := h.committed(); in.GetType() == pb.MsgApp && first < c && c <= last {
+	if c := l.committed(); in.GetType() == pb.MsgApp && first < c && c <= last {
 		known := in.Entries[:c-first]
 		in.Index, in.LogTerm, in.Entries = new(c), new(known[len(known)-1].GetTerm()), in.Entries[c-first:]
 	}
@@ -346,68 +346,68 @@ func (h *raftLog) skipCommitted(in incoming) {
 
 // candidate is where the log of the node ends that a vote is about: of who asks for it, or
 // of this node where others answer.
-func (in incoming) candidate(h *raftLog) Position {
+func (in incoming) candidate(l *raftLog) Position {
 	if in.GetType() == pb.MsgPreVoteResp {
-		return h.end()
+		return l.end()
 	}
 	return Position{in.GetLogTerm(), in.GetIndex()}
 }
 
 // askForLost makes a question of a leader's sign of life that speaks of entries which this
 // node has once had: raft would panic. The answer tells the leader how far the log here goes.
-func (h *raftLog) askForLost(in incoming) {
-	if in.GetType() == pb.MsgHeartbeat && in.GetCommit() > h.last() {
+func (l *raftLog) askForLost(in incoming) {
+	if in.GetType() == pb.MsgHeartbeat && in.GetCommit() > l.last() {
 		in.Type, in.Index, in.LogTerm = pb.MsgApp.Enum(), new(in.GetCommit()), new(in.GetTerm())
 	}
 }
 
 // lostBy reports whether a follower says that it lacks what it has acknowledged.
-func (h *raftLog) lostBy(in incoming) bool {
-	return in.GetReject() && in.GetRejectHint() < h.match(in.GetFrom())
+func (l *raftLog) lostBy(in incoming) bool {
+	return in.GetReject() && in.GetRejectHint() < l.match(in.GetFrom())
 }
 
-// askAnew has this leader find out again how much of the log a follower has. Raft has no
+// resetProgress has this leader find out again how much of the log a follower has. Raft has no
 // word for that, so the follower is taken out of the leader's own list and put back. The
 // vote of nobody, which is there meanwhile, sees that nothing counts as stored by a
 // majority that is not.
-func (h *raftLog) askAnew(id uint64) {
+func (l *raftLog) resetProgress(id uint64) {
 	const nobody = 1 << 62
 	back := toVoter
-	if !h.state.isVoter(id) {
+	if !l.state.isVoter(id) {
 		back = toLearner
 	}
 	for _, c := range []struct {
 		to roleChange
 		id uint64
 	}{{toVoter, nobody}, {toNobody, id}, {back, id}, {toNobody, nobody}} {
-		h.raw.ApplyConfChange(&pb.ConfChange{Type: c.to.Enum(), NodeId: new(c.id)})
+		l.raw.ApplyConfChange(&pb.ConfChange{Type: c.to.Enum(), NodeId: new(c.id)})
 	}
 }
 
 // contradicts reports whether the leader has another entry where one is committed here.
 // Raft would not notice. A leader of an earlier term has sent what came to nothing.
-func (h *raftLog) contradicts(in incoming) bool {
-	return in.GetType() == pb.MsgApp && in.GetTerm() >= h.term() && slices.ContainsFunc(in.GetEntries(), func(e *pb.Entry) bool {
-		term, err := h.mem.Term(e.GetIndex())
-		return e.GetIndex() <= h.committed() && err == nil && term != e.GetTerm()
+func (l *raftLog) contradicts(in incoming) bool {
+	return in.GetType() == pb.MsgApp && in.GetTerm() >= l.term() && slices.ContainsFunc(in.GetEntries(), func(e *pb.Entry) bool {
+		term, err := l.mem.Term(e.GetIndex())
+		return e.GetIndex() <= l.committed() && err == nil && term != e.GetTerm()
 	})
 }
 
 // step hands a message to raft. raft panics where this node's log cannot be what it has
 // said of it: that is the error.
-func (h *raftLog) step(in incoming) (err error) {
+func (l *raftLog) step(in incoming) (err error) {
 	defer func() {
 		if lost := recover(); lost != nil {
 			err = fmt.Errorf("the log stored here has lost entries it once had (%v): it must not vote with it; move the state directory aside and start again, the node then joins anew", lost)
 		}
 	}()
-	_ = h.raw.Step(in.Message) // an error is a message that came too late
+	_ = l.raw.Step(in.Message) // an error is a message that came too late
 	return nil
 }
 
 // match is how far a follower is known to have stored the log.
-func (h *raftLog) match(id uint64) (index uint64) {
-	h.raw.WithProgress(func(x uint64, _ raft.ProgressType, pr tracker.Progress) {
+func (l *raftLog) match(id uint64) (index uint64) {
+	l.raw.WithProgress(func(x uint64, _ raft.ProgressType, pr tracker.Progress) {
 		if x == id {
 			index = pr.Match
 		}
@@ -416,62 +416,62 @@ func (h *raftLog) match(id uint64) (index uint64) {
 }
 
 // soleVoter reports whether this node alone makes decisions.
-func (h *raftLog) soleVoter() bool { return len(h.state.Voters) == 1 && h.state.Voters[0] == h.id }
+func (l *raftLog) soleVoter() bool { return len(l.state.Voters) == 1 && l.state.Voters[0] == l.id }
 
 // pump hands raft's output on until it has nothing more to say or something
 // has to be stored first.
 func (r *replica) pump() {
-	h := r.log
-	r.goOn()
-	for h != nil && h.ready == nil && h.raw.HasReady() {
-		rd := h.raw.Ready()
+	l := r.log
+	r.skipFailedStore()
+	for l != nil && l.ready == nil && l.raw.HasReady() {
+		rd := l.raw.Ready()
 		if !raft.IsEmptySnap(rd.Snapshot) {
-			if err := h.mem.ApplySnapshot(rd.Snapshot); err != nil {
+			if err := l.mem.ApplySnapshot(rd.Snapshot); err != nil {
 				panic("cluster: raft gave a snapshot older than its own: " + err.Error())
 			}
 		}
 		if !raft.IsEmptyHardState(rd.HardState) {
-			_ = h.mem.SetHardState(rd.HardState) // never fails
+			_ = l.mem.SetHardState(rd.HardState) // never fails
 		}
-		if err := h.mem.Append(rd.Entries); err != nil {
+		if err := l.mem.Append(rd.Entries); err != nil {
 			panic("cluster: raft gave entries that do not follow: " + err.Error())
 		}
-		if (!rd.MustSync || h.applied == 0) && len(rd.Entries) == 0 && raft.IsEmptySnap(rd.Snapshot) {
+		if (!rd.MustSync || l.applied == 0) && len(rd.Entries) == 0 && raft.IsEmptySnap(rd.Snapshot) {
 			r.finish(&rd) // at most the commit index moved: it may be forgotten in a crash
 			continue
 		}
-		st := Store{HardState: h.hard()}
+		st := Store{HardState: l.hard()}
 		for _, e := range rd.Entries {
 			st.Entries = append(st.Entries, Entry{Index: e.GetIndex(), Data: mustMarshal(e)})
 		}
 		if !raft.IsEmptySnap(rd.Snapshot) {
 			st.Snapshot = mustMarshal(rd.Snapshot)
 			st.Reset = true // entries of ours after the snapshot may contradict it
-			if h.applied == 0 {
+			if l.applied == 0 {
 				id := r.id
 				st.Identity, st.Aside = &id, r.laid != nil
 			}
 		}
-		if h.isLeader() {
+		if l.isLeader() {
 			// A leader may tell the others while it writes: it counts itself only
 			// after Saved (Ongaro, "Consensus", 10.2.1).
 			r.sendAll(&rd)
 		}
-		h.ready = &rd
-		h.seq = r.disk.store(st)
-		r.goOn()
+		l.ready = &rd
+		l.seq = r.disk.store(st)
+		r.skipFailedStore()
 	}
 }
 
 // finish carries on with a Ready that is on stable storage.
 func (r *replica) finish(rd *raft.Ready) {
-	h := r.log
+	l := r.log
 	if !raft.IsEmptySnap(rd.Snapshot) {
-		if err := h.restore(rd.Snapshot); err != nil {
+		if err := l.restore(rd.Snapshot); err != nil {
 			r.fatal("the coordinator's snapshot cannot be read: " + err.Error())
 			return
 		}
-		h.snapped = h.applied
+		l.snapped = l.applied
 		r.laid = nil
 		r.touch()
 		r.up.applied()
@@ -480,7 +480,7 @@ func (r *replica) finish(rd *raft.Ready) {
 	for _, e := range rd.CommittedEntries {
 		r.applyEntry(e)
 	}
-	h.raw.Advance(*rd)
+	l.raw.Advance(*rd)
 	r.snapshot()
 }
 
@@ -503,7 +503,7 @@ func (r *replica) sendRaft(m *pb.Message) {
 		}
 		return
 	}
-	if r.lead != nil && r.lead.silenced && m.GetType() == pb.MsgHeartbeat {
+	if r.lead != nil && r.lead.saidBye && m.GetType() == pb.MsgHeartbeat {
 		return // no sign of life any more
 	}
 	if r.disk.unsaved() && promises(m) {
@@ -522,11 +522,11 @@ func (r *replica) sendRaft(m *pb.Message) {
 // acknowledge sends what the disk has now caught up with. Its leader may have no way to ask
 // again: its own disk may take nothing.
 func (r *replica) acknowledge() {
-	if h := r.log; h != nil && h.owed != nil && !r.disk.unsaved() {
-		if h.owed.GetTerm() == h.term() {
-			r.sendRaft(h.owed)
+	if l := r.log; l != nil && l.owed != nil && !r.disk.unsaved() {
+		if l.owed.GetTerm() == l.term() {
+			r.sendRaft(l.owed)
 		}
-		h.owed = nil
+		l.owed = nil
 	}
 }
 
@@ -541,20 +541,20 @@ func promises(m *pb.Message) bool {
 }
 
 func (r *replica) applyEntry(e *pb.Entry) {
-	h := r.log
-	h.applied = e.GetIndex()
+	l := r.log
+	l.applied = e.GetIndex()
 	switch e.GetType() {
 	case pb.EntryConfChange:
 		cc := new(pb.ConfChange)
 		if err := proto.Unmarshal(e.GetData(), cc); err != nil {
 			panic("cluster: committed change of voters cannot be read: " + err.Error())
 		}
-		conf := h.raw.ApplyConfChange(cc)
-		h.state.changeVoters(e.GetIndex(), cc, conf)
+		conf := l.raw.ApplyConfChange(cc)
+		l.state.changeVoters(e.GetIndex(), cc, conf)
 		r.up.votersChanged()
 		// Who votes must not be forgotten: a last voter that came back believing in
 		// two would wait for ever for a peer that believes in it.
-		r.disk.after(Store{HardState: h.hard()}, func() { r.up.nudge(true) }) // who gave up its vote waits for this
+		r.disk.after(Store{HardState: l.hard()}, func() { r.up.nudge(true) }) // who gave up its vote waits for this
 	case pb.EntryNormal:
 		if len(e.GetData()) > 0 {
 			rec, err := readRecord(e)
@@ -562,7 +562,7 @@ func (r *replica) applyEntry(e *pb.Entry) {
 				r.fatal(err.Error())
 				return
 			}
-			n, ok := h.state.apply(h.applied, rec)
+			n, ok := l.state.apply(l.applied, rec)
 			r.up.recordApplied(rec, n, ok)
 		}
 	}
@@ -621,34 +621,34 @@ func (s *state) changeVoters(index uint64, cc *pb.ConfChange, conf *pb.ConfState
 
 // snapshot keeps the stored log short.
 func (r *replica) snapshot() {
-	h := r.log
+	l := r.log
 	every := cmp.Or(r.opts.SnapshotEvery, snapshotEvery)
-	if h.applied-h.snapped < every {
+	if l.applied-l.snapped < every {
 		return
 	}
-	term, err := h.mem.Term(h.applied)
+	term, err := l.mem.Term(l.applied)
 	if err != nil {
 		return
 	}
-	snap := makeSnapshot(h.applied, term, h.state)
-	if _, err := h.mem.CreateSnapshot(h.applied, snap.GetMetadata().GetConfState(), snap.GetData()); err != nil {
+	snap := makeSnapshot(l.applied, term, l.state)
+	if _, err := l.mem.CreateSnapshot(l.applied, snap.GetMetadata().GetConfState(), snap.GetData()); err != nil {
 		return
 	}
-	h.snapped = h.applied
+	l.snapped = l.applied
 	// A follower that is a little behind still gets entries instead of everything.
-	keep := h.applied - every/2
-	if h.mem.Compact(keep) == nil {
-		r.disk.store(Store{Snapshot: mustMarshal(snap), HardState: h.hard(), Compact: h.applied})
+	keep := l.applied - every/2
+	if l.mem.Compact(keep) == nil {
+		r.disk.store(Store{Snapshot: mustMarshal(snap), HardState: l.hard(), Compact: l.applied})
 	}
 }
 
 // hard is raft's term, vote and commit index as they are now.
-func (h *raftLog) hard() []byte {
-	hs, _, err := h.mem.InitialState()
+func (l *raftLog) hard() []byte {
+	hs, _, err := l.mem.InitialState()
 	if err != nil {
 		panic("cluster: log in memory has a hard state: " + err.Error())
 	}
-	h.commit = hs.GetCommit()
+	l.commit = hs.GetCommit()
 	return mustMarshal(hs)
 }
 

@@ -24,28 +24,28 @@ type decision struct {
 
 // recall takes what a message says about the log.
 func (r *replica) recall(m *Message) {
-	if r.log != nil && m.Lineage == r.id.Lineage && !m.Applied.before(r.decided.Position) {
-		r.decided = decision{m.Applied, r.now}
+	if r.log != nil && m.Lineage == r.id.Lineage && !m.Applied.before(r.knownApplied.Position) {
+		r.knownApplied = decision{m.Applied, r.now}
 	}
 }
 
-// lacks reports whether something has been decided that is not stored here.
-func (r *replica) lacks() bool { return r.log.end().before(r.decided.Position) }
+// lacksDecisions reports whether something has been decided that is not stored here.
+func (r *replica) lacksDecisions() bool { return r.log.end().before(r.knownApplied.Position) }
 
-// unfit reports whether a node whose log ends there must not be elected: it lacks
+// unelectable reports whether a node whose log ends there must not be elected: it lacks
 // something that is decided. Where those that know it are gone for good, the others go on
 // without it, after initdead.
-func (r *replica) unfit(end Position) bool {
-	return end.before(r.decided.Position) && !r.due(r.decided.heard, r.conf().Initdead)
+func (r *replica) unelectable(end Position) bool {
+	return end.before(r.knownApplied.Position) && !r.surelyElapsed(r.knownApplied.heard, r.conf().Initdead)
 }
 
 // end is the place of the newest entry that is stored here.
-func (h *raftLog) end() Position { return h.position(h.last()) }
+func (l *raftLog) end() Position { return l.position(l.last()) }
 
 // newest is that of the newest one that is applied.
-func (h *raftLog) newest() Position { return h.position(h.applied) }
+func (l *raftLog) newest() Position { return l.position(l.applied) }
 
-func (h *raftLog) position(index uint64) Position {
-	term, _ := h.mem.Term(index) // of an empty log it is 0
+func (l *raftLog) position(index uint64) Position {
+	term, _ := l.mem.Term(index) // of an empty log it is 0
 	return Position{term, index}
 }

@@ -60,7 +60,7 @@ const (
 	recordNewest  = "newest"  // Node alone has the newest data of Resource; no Node: several have it (newest.go)
 
 	// fencing.go; Prev: of the try before, or of the one that this is about
-	recordShoot  = "shoot"  // Executor is to fence Node in Boot
+	recordFence  = "shoot"  // Executor is to fence Node in Boot
 	recordFenced = "fenced" // the result of that: Off
 	recordSpare  = "spare"  // Node need not be fenced any more
 
@@ -142,15 +142,15 @@ func (s *state) apply(index uint64, r *record) (n Notice, ok bool) {
 		n.Text += s.applyIn(index, r)
 	case recordOut:
 		ns := s.node(r.Node)
-		ok = ns.here(r.Boot, r.Start)
+		ok = ns.isIn(r.Boot, r.Start)
 		if ok {
 			ns.In, ns.Watchdog, ns.Budget = false, 0, 0
 		}
 	case recordFailure:
 		n, ok = s.applyFailure(n, r)
 	case recordExpire:
-		if ok = g != nil && g.forgive(r.Failure.Resource, r.Node); g != nil && r.Failure.Resource == "" && g.Fenced == r.Node {
-			g.Fenced, ok = "", true
+		if ok = g != nil && g.forgive(r.Failure.Resource, r.Node); g != nil && r.Failure.Resource == "" && g.FencedNode == r.Node {
+			g.FencedNode, ok = "", true
 		}
 	case recordStopped:
 		if ok = g != nil && g.Index == r.Prev && g.Owner == ""; ok {
@@ -167,8 +167,8 @@ func (s *state) apply(index uint64, r *record) (n Notice, ok bool) {
 		if ok = g != nil && g.applyNewest(index, r); r.Parted != nil {
 			n.Level = "warn"
 		}
-	case recordShoot:
-		n, ok = s.applyShoot(n, index, r)
+	case recordFence:
+		n, ok = s.applyFence(n, index, r)
 	case recordFenced:
 		n, ok = s.applyFenced(n, r)
 	case recordSpare:
@@ -228,7 +228,7 @@ func (s *state) applyIn(index uint64, r *record) (ended string) {
 		s.rebooted(r.Node, ns)
 	}
 	s.outlive(r.Former)
-	ns.Fenced, ns.Forgotten = "", false
+	ns.FencedBoot, ns.Forgotten = "", false
 	ns.In, ns.Known, ns.Boot, ns.Start = true, true, r.Boot, r.Start
 	for _, a := range r.Adopt {
 		if g := s.Groups[a.Group]; g != nil && g.Index == a.Prev {

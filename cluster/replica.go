@@ -22,19 +22,19 @@ type replica struct {
 	log  *raftLog // nil until this node belongs to a lineage
 	disk disk
 
-	count   uint64                   // of messages sent
-	heard   map[string]Instant       // newest message of each node, of whatever lineage
-	kin     map[string]Instant       // the same, of this node's own lineage only
-	newest  map[string]newest        // message of each node
-	met     map[string]time.Duration // when each node was last in the same history (step.awake)
-	parted  time.Duration            // the same, where that was before this daemon began
-	decided decision                 // the newest that is known in this lineage
-	hellos  map[string]foreign       // what nodes outside this lineage said last
-	helloed Instant                  // newest round of Hellos
+	count          uint64                   // of messages sent
+	heard          map[string]Instant       // newest message of each node, of whatever lineage
+	heardInLineage map[string]Instant       // the same, of this node's own lineage only
+	newest         map[string]newest        // message of each node
+	met            map[string]time.Duration // when each node was last in the same history (step.awake)
+	parted         time.Duration            // the same, where that was before this daemon began
+	knownApplied   decision                 // the newest that is known in this lineage
+	hellos         map[string]lastHello     // what nodes outside this lineage said last
+	lastHellos     Instant                  // newest round of Hellos
 
 	elect  election
 	follow *following // a new one for each coordinator
-	duel   duel       // two_node = "fence": the shot before going on alone
+	race   fenceRace  // two_node = "fence": the shot before going on alone
 
 	membership membership
 	introduced introduction
@@ -53,13 +53,13 @@ func newReplica(s *step, up observer) (*replica, error) {
 		step: s, up: up, follow: &following{},
 		file: s.opts.Config, digest: s.opts.Digest, id: s.opts.Stored.Identity,
 		disk:  disk{step: s, stores: map[uint64]func(){}},
-		heard: map[string]Instant{}, kin: map[string]Instant{}, hellos: map[string]foreign{}, newest: map[string]newest{},
+		heard: map[string]Instant{}, heardInLineage: map[string]Instant{}, hellos: map[string]lastHello{}, newest: map[string]newest{},
 		met: map[string]time.Duration{}, parted: s.awake,
 	}
 	r.id.Format, r.id.Node = StoreFormat, s.node
 	r.elect = election{heard: s.now, start: s.now}
-	r.duel = duel{replica: r, intent: s.opts.Stored.Intent}
-	r.formation = formation{replica: r, confirmed: map[string]bool{}, stored: map[string]bool{}}
+	r.race = fenceRace{replica: r, intent: s.opts.Stored.Intent}
+	r.formation = formation{replica: r, confirmedOff: map[string]bool{}, stored: map[string]bool{}}
 	if r.id.Lineage == "" {
 		return r, nil
 	}
@@ -85,19 +85,19 @@ type observer interface {
 	givenUp()          // this node belongs to no history any more
 	nudge(urgent bool) // there is something to say
 
-	// shotAt says what became of this node's own shot at a node while there was a
+	// fenceCallFor says what became of this node's own shot at a node while there was a
 	// coordinator; nil: there was none.
-	shotAt(node string) *shooting
+	fenceCallFor(node string) *fenceCall
 }
 
 // leadership is what elections and sending need to know of this node's own lead.
 type leadership struct {
-	term     uint64
-	led      Instant          // since when; never moved by a pause
-	active   bool             // the first own entry is committed and applied
-	deaf     bool             // no majority was heard at the newest beat
-	silenced bool             // it is leaving: it has stopped echoing for good
-	met      map[string]int64 // other lineages: how long this node had led at the first meeting
+	term    uint64
+	led     Instant          // since when; never moved by a pause
+	active  bool             // the first own entry is committed and applied
+	deaf    bool             // no majority was heard at the newest beat
+	saidBye bool             // it is leaving: it has stopped echoing for good
+	met     map[string]int64 // other lineages: how long this node had led at the first meeting
 }
 
 // conf is the configuration in force; the node's own file until there is a cluster.
@@ -162,11 +162,11 @@ type newest struct {
 	count       uint64
 }
 
-// heeds takes note of a message and reports whether it may be acted on: its sender
+// admit takes note of a message and reports whether it may be acted on: its sender
 // is known, and has said nothing else since where that matters. One that comes late, or
 // a second time, is no sign of life: it may have been recorded.
-func (r *replica) heeds(m *Message) (ok, late bool) {
-	if m.From == r.node || !r.isMember(m.From) && !slices.ContainsFunc(r.acquaintances(), func(n config.Node) bool { return n.Name == m.From }) {
+func (r *replica) admit(m *Message) (ok, late bool) {
+	if m.From == r.node || !r.isMember(m.From) && !slices.ContainsFunc(r.introducedNodes(), func(n config.Node) bool { return n.Name == m.From }) {
 		return false, false
 	}
 	n := r.newest[m.From]
@@ -188,12 +188,12 @@ func (r *replica) sleptThrough(later func(Instant) Instant) {
 	for n := range r.heard {
 		r.heard[n] = later(r.heard[n])
 	}
-	for n := range r.kin {
-		r.kin[n] = later(r.kin[n])
+	for n := range r.heardInLineage {
+		r.heardInLineage[n] = later(r.heardInLineage[n])
 	}
 	r.elect.heard = later(r.elect.heard)
 	r.disk.begun = r.now                      // what is written may wait here, behind others, for being noticed
-	r.duel.since, r.duel.tries = Instant{}, 0 // it may not shoot for a silence it slept through
+	r.race.since, r.race.tries = Instant{}, 0 // it may not shoot for a silence it slept through
 }
 
 // earlier compares two starts of a daemon in the same boot.

@@ -7,17 +7,17 @@ import (
 
 // renewReport looks at what runs here and reports whether that has changed.
 func (h *host) renewReport() bool {
-	renewed := h.report == 0 || h.told != len(h.runners)
-	for _, r := range h.looked {
-		if rep := h.reportOf(r); !sameReport(&rep, &r.told) {
-			r.told, renewed = rep, true
+	renewed := h.report == 0 || h.reportedGroups != len(h.groups)
+	for _, lg := range h.visited {
+		if rep := h.reportOf(lg); !sameReport(&rep, &lg.reported) {
+			lg.reported, renewed = rep, true
 		}
 	}
 	proved := h.checkReports()
-	if !renewed && slices.Equal(proved, h.proved) {
+	if !renewed && slices.Equal(proved, h.reportedChecks) {
 		return false
 	}
-	h.proved, h.told = proved, len(h.runners)
+	h.reportedChecks, h.reportedGroups = proved, len(h.groups)
 	h.report++
 	h.changed, h.stale = true, true
 	return true
@@ -25,51 +25,51 @@ func (h *host) renewReport() bool {
 
 // reports are those of all groups, as told last.
 func (h *host) reports() []GroupReport {
-	all := make([]GroupReport, 0, len(h.runners))
-	for _, r := range h.sorted() {
-		if r.told.Group != "" {
-			all = append(all, r.told)
+	all := make([]GroupReport, 0, len(h.groups))
+	for _, lg := range h.sorted() {
+		if lg.reported.Group != "" {
+			all = append(all, lg.reported)
 		}
 	}
 	return all
 }
 
-func (h *host) reportOf(r *runner) GroupReport {
+func (h *host) reportOf(lg *localGroup) GroupReport {
 	s := h.replica.log.state
-	rep := GroupReport{Group: r.name, State: h.stateOf(r), Since: r.since, Failures: slices.Clone(r.failures),
-		Permanent: r.lifetime == LifetimeForever && r.lifetimeSet && !h.replica.disk.busy()}
-	if g := s.Groups[r.name]; g != nil {
+	rep := GroupReport{Group: lg.name, State: h.stateOf(lg), Since: lg.since, Failures: slices.Clone(lg.failures),
+		Permanent: lg.lifetime == LifetimeForever && lg.lifetimeSet && !h.replica.disk.busy()}
+	if g := s.Groups[lg.name]; g != nil {
 		rep.Index = g.Index
 	}
 	if h.replica.heal.pending {
-		rep.Served = h.replica.apart(h.replica.follow.from, r.since)
+		rep.Served = h.replica.servedApart(h.replica.follow.from, lg.since)
 	}
-	if look, ok := h.looks[r.name]; ok && look.Digest == s.Digest {
+	if look, ok := h.inspections[lg.name]; ok && look.Digest == s.Digest {
 		rep.Look, rep.Looked = cmp.Or(look.Lacks, fitting), look.Digest
 	}
-	rep.Resources = make([]ResourceStatus, 0, len(r.members))
-	for _, m := range r.members {
-		why := m.reason
-		if m.lacks != "" {
-			why, rep.Lacks = m.lacks, cmp.Or(rep.Lacks, m.res.Name+": "+m.lacks)
+	rep.Resources = make([]ResourceStatus, 0, len(lg.resources))
+	for _, lr := range lg.resources {
+		why := lr.reason
+		if lr.lacks != "" {
+			why, rep.Lacks = lr.lacks, cmp.Or(rep.Lacks, lr.def.Name+": "+lr.lacks)
 		}
-		if m.soft != "" {
-			why, rep.Soft = m.soft, rep.Soft || m.res.Address
+		if lr.soft != "" {
+			why, rep.Soft = lr.soft, rep.Soft || lr.def.Address
 		}
-		rep.weigh(m.res.Name, m.worth)
-		if y, ok := m.copyOf(); ok {
+		rep.weigh(lr.def.Name, lr.standing)
+		if y, ok := lr.copyOf(); ok {
 			rep.Copies = append(rep.Copies, y)
 		}
-		rep.Resources = append(rep.Resources, ResourceStatus{Name: m.res.Name, Agent: m.res.Agent, Node: h.node, State: m.state, Reason: why, Detail: m.worth.Detail})
+		rep.Resources = append(rep.Resources, ResourceStatus{Name: lr.def.Name, Agent: lr.def.Agent, Node: h.node, State: lr.state, Reason: why, Detail: lr.standing.Detail})
 	}
 	return rep
 }
 
 // stateOf is the state as reported. A runner that still holds an old definition
 // knows nothing of the resources of the new one.
-func (h *host) stateOf(r *runner) GroupState {
-	state := r.state(h.keeps(r))
-	if g := h.replica.log.state.Groups[r.name]; state == GroupStopped && g != nil && !sameResources(r.def.Resources, g.Group.Resources) {
+func (h *host) stateOf(lg *localGroup) GroupState {
+	state := lg.state(h.keeps(lg))
+	if g := h.replica.log.state.Groups[lg.name]; state == GroupStopped && g != nil && !sameResources(lg.def.Resources, g.Group.Resources) {
 		return GroupUnknown
 	}
 	return state
@@ -77,22 +77,22 @@ func (h *host) stateOf(r *runner) GroupState {
 
 // state sums the group up for the report. "stopped" is a promise: everything
 // is known to be stopped and nothing is under way.
-func (r *runner) state(keeps bool) GroupState {
+func (lg *localGroup) state(keeps bool) GroupState {
 	switch {
-	case r.any(ResourceStopFailed), r.any(ResourceBlocked):
+	case lg.any(ResourceStopFailed), lg.any(ResourceBlocked):
 		return GroupBlocked
-	case r.any(ResourceUnknown):
+	case lg.any(ResourceUnknown):
 		return GroupUnknown
-	case r.op == 0 && r.allStopped() && !keeps:
+	case lg.op == 0 && lg.allStopped() && !keeps:
 		return GroupStopped
-	case r.all(ResourceRunning):
+	case lg.all(ResourceRunning):
 		if keeps {
 			return GroupRunning
 		}
 		return GroupStopping
-	case r.any(ResourceFailed) && r.op == 0:
+	case lg.any(ResourceFailed) && lg.op == 0:
 		return GroupFailed
-	case r.allStopped() && r.op == 0:
+	case lg.allStopped() && lg.op == 0:
 		return GroupStopped
 	case keeps:
 		return GroupStarting
@@ -102,8 +102,8 @@ func (r *runner) state(keeps bool) GroupState {
 
 // inspected takes what this node lacks for a group.
 func (h *host) inspected(ev Inspected) {
-	if h.looks[ev.Group] != ev {
-		h.looks[ev.Group] = ev
+	if h.inspections[ev.Group] != ev {
+		h.inspections[ev.Group] = ev
 		h.touchGroup(ev.Group)
 	}
 }

@@ -11,18 +11,18 @@ import (
 // result takes the end of an operation.
 func (h *host) result(ev Result) {
 	ev.Reason = strings.TrimPrefix(ev.Reason, string(ev.Action)+": ") // it is said beside it
-	for _, r := range h.sorted() {
-		if r.op == ev.ID {
-			r.op = 0
-			h.touchGroup(r.name)
-			h.ended(r, r.members[r.at], ev)
+	for _, lg := range h.sorted() {
+		if lg.op == ev.ID {
+			lg.op = 0
+			h.touchGroup(lg.name)
+			h.ended(lg, lg.resources[lg.at], ev)
 			return
 		}
-		for _, m := range r.members {
-			if m.monitor == ev.ID {
-				m.monitor = 0
-				h.stir(r.name)
-				h.monitored(r, m, ev)
+		for _, lr := range lg.resources {
+			if lr.monitor == ev.ID {
+				lr.monitor = 0
+				h.revisitGroup(lg.name)
+				h.monitored(lg, lr, ev)
 				return
 			}
 		}
@@ -32,58 +32,58 @@ func (h *host) result(ev Result) {
 // unasked begins the complaint about what was started here and now cannot be asked.
 const unasked = "it cannot be asked how it is: "
 
-func (h *host) ended(r *runner, m *member, ev Result) {
-	m.reason, m.mute, m.cleaned, m.unjudged, m.unprobed = ev.Reason, ev.Outcome == Unmonitored, false, false, false
-	if ev.Action == Probe && ev.Outcome == Unable && !m.res.Address && !h.opts.Hold.IsZero() && h.mayHaveStarted(r, m) {
+func (h *host) ended(lg *localGroup, lr *localResource, ev Result) {
+	lr.reason, lr.noStatus, lr.cleaned, lr.failedUnmanaged, lr.unprobed = ev.Reason, ev.Outcome == Unmonitored, false, false, false
+	if ev.Action == Probe && ev.Outcome == Unable && !lr.def.Address && !h.opts.Hold.IsZero() && h.mayHaveStarted(lg, lr) {
 		// A daemon of this boot may have started it, by an entry that this one has not heard is
 		// decided. It is asked again when that is known.
-		m.state, m.next = ResourceUnknown, h.now.Add(h.replica.keepalive())
+		lr.state, lr.next = ResourceUnknown, h.now.Add(h.replica.keepalive())
 		return
 	}
-	if ev.Outcome == Unable && (ev.Action == Start || m.lacks != "" || m.res.Address || !h.started(r, m)) {
+	if ev.Outcome == Unable && (ev.Action == Start || lr.lacks != "" || lr.def.Address || !h.started(lg, lr)) {
 		// Nothing of it can be here: nobody has started it, and nobody could have; it did not
 		// run when it was first found missing; or it is an address, of which the kernel knows.
-		m.state, m.reason = ResourceStopped, ""
-		h.lack(r, m, ev.Reason)
-		m.next = h.now.Add(m.interval())
+		lr.state, lr.reason = ResourceStopped, ""
+		h.setLacks(lg, lr, ev.Reason)
+		lr.next = h.now.Add(lr.interval())
 		return
 	}
-	h.lack(r, m, "")
+	h.setLacks(lg, lr, "")
 	if ev.Outcome == Unfinished {
-		m.state = ResourceStopFailed
-		h.fail(r, m, FailureReport{Action: ev.Action, Block: true, Reason: ev.Reason})
+		lr.state = ResourceStopFailed
+		h.fail(lg, lr, FailureReport{Action: ev.Action, Block: true, Reason: ev.Reason})
 		return
 	}
 	switch ev.Action {
 	case Probe:
-		h.probeEnded(r, m, ev)
+		h.probeEnded(lg, lr, ev)
 	case Start:
-		h.startEnded(r, m, ev)
+		h.startEnded(lg, lr, ev)
 	case Stop:
-		h.stopEnded(r, m, ev)
+		h.stopEnded(lg, lr, ev)
 	}
 }
 
-func (h *host) probeEnded(r *runner, m *member, ev Result) {
+func (h *host) probeEnded(lg *localGroup, lr *localResource, ev Result) {
 	switch ev.Outcome {
 	case Running, Soft, Unmonitored:
-		m.state, m.reason = ResourceRunning, ""
-		m.next = h.now
-		if m.mute {
-			h.note("info", "found", r.name, m.res.Name, "%s/%s counts as running here: %s", r.name, m.res.Name, ev.Reason)
+		lr.state, lr.reason = ResourceRunning, ""
+		lr.next = h.now
+		if lr.noStatus {
+			h.note("info", "found", lg.name, lr.def.Name, "%s/%s counts as running here: %s", lg.name, lr.def.Name, ev.Reason)
 			return
 		}
-		h.note("info", "found", r.name, m.res.Name, "%s/%s is running here already", r.name, m.res.Name)
+		h.note("info", "found", lg.name, lr.def.Name, "%s/%s is running here already", lg.name, lr.def.Name)
 	case Stopped:
-		m.state, m.reason = ResourceStopped, ""
+		lr.state, lr.reason = ResourceStopped, ""
 	case Unable: // it was started here, and a doubt ends nothing
-		m.state, m.reason, m.soft, m.unprobed = ResourceRunning, "", unasked+ev.Reason, true
-		m.next = h.now.Add(lookAgain)
-		h.note("warn", "soft", r.name, m.res.Name, "%s/%s: %s", r.name, m.res.Name, m.soft)
+		lr.state, lr.reason, lr.soft, lr.unprobed = ResourceRunning, "", unasked+ev.Reason, true
+		lr.next = h.now.Add(recheckMin)
+		h.note("warn", "soft", lg.name, lr.def.Name, "%s/%s: %s", lg.name, lr.def.Name, lr.soft)
 	default:
 		// Nobody knows whether it runs: it is stopped before anything else.
-		m.state = ResourceFailed
-		h.note("warn", "probe", r.name, m.res.Name, "%s/%s: the probe failed: %s", r.name, m.res.Name, ev.Reason)
+		lr.state = ResourceFailed
+		h.note("warn", "probe", lg.name, lr.def.Name, "%s/%s: the probe failed: %s", lg.name, lr.def.Name, ev.Reason)
 	}
 }
 
@@ -92,96 +92,96 @@ func (h *host) probeEnded(r *runner, m *member, ev Result) {
 // follows a lapse, taken together.
 const addressTail = 5 * time.Second
 
-func (h *host) startEnded(r *runner, m *member, ev Result) {
+func (h *host) startEnded(lg *localGroup, lr *localResource, ev Result) {
 	switch ev.Outcome {
 	case Contested:
-		m.state = ResourceStopped
-		if r.contest.IsZero() {
-			r.contest = h.now
-			h.note("info", "contested", r.name, m.res.Name, "%s/%s: another machine answers for it; it is tried again until the owner before must have let go", r.name, m.res.Name)
+		lr.state = ResourceStopped
+		if lg.contest.IsZero() {
+			lg.contest = h.now
+			h.note("info", "contested", lg.name, lr.def.Name, "%s/%s: another machine answers for it; it is tried again until the owner before must have let go", lg.name, lr.def.Name)
 		}
-		r.retry = h.now.Add(h.replica.keepalive() / 4)
-		if h.over(r.contest, h.replica.grace()+addressTail) {
-			m.state = ResourceFailed
-			r.contest = Instant{}
-			h.fail(r, m, FailureReport{Action: Start, Fatal: true, Reason: ev.Reason})
+		lg.retry = h.now.Add(h.replica.keepalive() / 4)
+		if h.maybeElapsed(lg.contest, h.replica.grace()+addressTail) {
+			lr.state = ResourceFailed
+			lg.contest = Instant{}
+			h.fail(lg, lr, FailureReport{Action: Start, Fatal: true, Reason: ev.Reason})
 		}
 	case Late:
-		m.state = ResourceFailed
-		r.retry = h.now.Add(h.replica.keepalive() / 4)
+		lr.state = ResourceFailed
+		lg.retry = h.now.Add(h.replica.keepalive() / 4)
 	case Running, Unmonitored, Soft:
-		m.state, m.reason = ResourceRunning, ""
-		r.contest = Instant{}
-		m.next = h.now.Add(m.res.MonitorInterval)
-		h.note("info", "started", r.name, m.res.Name, "%s/%s started", r.name, m.res.Name)
+		lr.state, lr.reason = ResourceRunning, ""
+		lg.contest = Instant{}
+		lr.next = h.now.Add(lr.def.MonitorInterval)
+		h.note("info", "started", lg.name, lr.def.Name, "%s/%s started", lg.name, lr.def.Name)
 	default:
-		m.state = ResourceFailed
-		if r.cancel || r.lapsed || h.leaving {
+		lr.state = ResourceFailed
+		if lg.cancelled || lg.lapsed || h.leaving {
 			return // it was cut short; no failure of the resource
 		}
-		h.note("error", "start", r.name, m.res.Name, "%s/%s: start failed: %s", r.name, m.res.Name, ev.Reason)
-		h.fail(r, m, FailureReport{Action: Start, Fatal: true, Reason: ev.Reason})
+		h.note("error", "start", lg.name, lr.def.Name, "%s/%s: start failed: %s", lg.name, lr.def.Name, ev.Reason)
+		h.fail(lg, lr, FailureReport{Action: Start, Fatal: true, Reason: ev.Reason})
 	}
 }
 
-func (h *host) stopEnded(r *runner, m *member, ev Result) {
+func (h *host) stopEnded(lg *localGroup, lr *localResource, ev Result) {
 	if ev.Outcome == Stopped {
-		m.state = ResourceStopped
-		m.reason = ""
-		h.note("info", "stopped", r.name, m.res.Name, "%s/%s stopped", r.name, m.res.Name)
+		lr.state = ResourceStopped
+		lr.reason = ""
+		h.note("info", "stopped", lg.name, lr.def.Name, "%s/%s stopped", lg.name, lr.def.Name)
 		return
 	}
 	// A failed stop is never guessed away: nothing of the group starts
 	// anywhere until an operator has looked at it.
-	m.state = ResourceStopFailed
-	h.note("error", "stop", r.name, m.res.Name, "%s/%s: stop failed: %s", r.name, m.res.Name, ev.Reason)
-	h.fail(r, m, FailureReport{Action: Stop, Block: true, Reason: ev.Reason})
+	lr.state = ResourceStopFailed
+	h.note("error", "stop", lg.name, lr.def.Name, "%s/%s: stop failed: %s", lg.name, lr.def.Name, ev.Reason)
+	h.fail(lg, lr, FailureReport{Action: Stop, Block: true, Reason: ev.Reason})
 }
 
-func (h *host) fail(r *runner, m *member, f FailureReport) {
+func (h *host) fail(lg *localGroup, lr *localResource, f FailureReport) {
 	h.failSeq++
-	f.Number, f.Resource = h.failSeq, m.res.Name
-	f.Stray = !r.served && h.opts.Hold.IsZero() // no previous daemon of this boot had a hold
+	f.Number, f.Resource = h.failSeq, lr.def.Name
+	f.Stray = !lg.served && h.opts.Hold.IsZero() // no previous daemon of this boot had a hold
 	if f.Reason == "" {
 		f.Reason = "no reason given"
 	}
-	r.failures = append(r.failures, f)
-	h.touchGroup(r.name)
+	lg.failures = append(lg.failures, f)
+	h.touchGroup(lg.name)
 }
 
 // started reports whether a start of the resource here is on record: this node has been
 // given the group with it in its present boot, and was not heard to have stopped it since.
-func (h *host) started(r *runner, m *member) bool {
-	return h.replica.log == nil || m.began || h.startedBy(h.replica.log.state, r, m)
+func (h *host) started(lg *localGroup, lr *localResource) bool {
+	return h.replica.log == nil || lr.began || h.startedBy(h.replica.log.state, lg, lr)
 }
 
-func (h *host) startedBy(s *state, r *runner, m *member) bool {
-	g := s.Groups[r.name]
+func (h *host) startedBy(s *state, lg *localGroup, lr *localResource) bool {
+	g := s.Groups[lg.name]
 	if ns := s.Nodes[h.node]; g == nil || !g.mayRunOn(h.node) || ns != nil && ns.Boot != h.opts.Boot {
 		return false
 	}
 	return g.Granted == nil || slices.ContainsFunc(slices.Concat(g.Granted, g.Old), func(res config.Resource) bool {
-		return sameResources([]config.Resource{res}, []config.Resource{m.res})
+		return sameResources([]config.Resource{res}, []config.Resource{lr.def})
 	})
 }
 
 // mayHaveStarted reports whether a start here is in an entry that is stored and that this
 // daemon has not heard is decided: an earlier one of this boot may have acted on it.
-func (h *host) mayHaveStarted(r *runner, m *member) bool {
+func (h *host) mayHaveStarted(lg *localGroup, lr *localResource) bool {
 	log := h.replica.log
-	if log == nil || log.applied == log.last() || h.started(r, m) {
+	if log == nil || log.applied == log.last() || h.started(lg, lr) {
 		return false
 	}
-	s, err := log.stateAtEnd(func(s *state) bool { return !h.startedBy(s, r, m) })
+	s, err := log.stateAtEnd(func(s *state) bool { return !h.startedBy(s, lg, lr) })
 	return s == nil && err == nil
 }
 
 // rememberStarts keeps what the log says of starts here: the next one is of another
 // history, which knows nothing of them.
 func (h *host) rememberStarts() {
-	for _, r := range h.runners {
-		for _, m := range r.members {
-			m.began = h.started(r, m)
+	for _, lg := range h.groups {
+		for _, lr := range lg.resources {
+			lr.began = h.started(lg, lr)
 		}
 	}
 }

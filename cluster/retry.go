@@ -7,11 +7,11 @@ import "time"
 // failed longest ago is tried again, instead of leaving the service down by a rule that is
 // there to protect it.
 
-// tryPause is the pause before the first such try. It doubles with each, up to the longest.
-const tryPause, tryPauseMost = time.Second, time.Minute
+// retryMin is the pause before the first such try. It doubles with each, up to the longest.
+const retryMin, retryMax = time.Second, time.Minute
 
-// again is how often a group has been tried again.
-type again struct {
+// retryState is how often a group has been tried again.
+type retryState struct {
 	tries int
 	since Instant // it has been down since then, or was tried last
 	due   int64   // when it is tried next, in Unix milliseconds; 0: it is not
@@ -20,14 +20,14 @@ type again struct {
 // decideRetry forgets the failures of one node when a group is down for failures alone.
 func (c *coordinator) decideRetry(name string, g *groupState, p placement) {
 	a := c.retries[name]
-	if g.Owner != "" && c.see(g.Owner) != silent && c.see(g.Owner) != absent {
+	if g.Owner != "" && c.presenceOf(g.Owner) != silent && c.presenceOf(g.Owner) != absent {
 		if a == nil {
 			return
 		}
 		a.due = 0
 		if c.peers[g.Owner] == nil || c.peers[g.Owner].report[name].State != GroupRunning {
 			a.since = c.now
-		} else if c.due(a.since, tryPauseMost) {
+		} else if c.surelyElapsed(a.since, retryMax) {
 			delete(c.retries, name) // it has held
 		}
 		return
@@ -37,17 +37,17 @@ func (c *coordinator) decideRetry(name string, g *groupState, p placement) {
 		return
 	}
 	if a == nil {
-		a = &again{since: c.now}
+		a = &retryState{since: c.now}
 		c.retries[name] = a
 	} else if a.due == 0 {
 		a.since = c.now
 	}
-	pause := min(tryPause<<min(a.tries, 6), tryPauseMost)
+	pause := min(retryMin<<min(a.tries, 6), retryMax)
 	if due := a.since.Add(pause).Wall; a.due != due {
 		a.due = due
 		c.touchGroup(name)
 	}
-	if !c.due(a.since, pause) {
+	if !c.surelyElapsed(a.since, pause) {
 		return
 	}
 	a.tries++
@@ -56,7 +56,7 @@ func (c *coordinator) decideRetry(name string, g *groupState, p placement) {
 		if f.Node == node {
 			r := record{Kind: recordExpire, Group: name, Node: node, Failure: &FailureReport{Resource: f.Resource},
 				Why: name + " is tried again on " + node + ": it runs nowhere, and failed there longest ago"}
-			c.decided(aboutFailure(&r), r)
+			c.proposeOnce(aboutFailure(&r), r)
 		}
 	}
 }

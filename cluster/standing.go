@@ -17,8 +17,8 @@ type Standing struct {
 	Detail string `json:"d,omitempty"`
 }
 
-// worth is what a node has reported of its copies of a group's data.
-func (c *coordinator) worth(group, node string) Standing {
+// standing is what a node has reported of its copies of a group's data.
+func (c *coordinator) standing(group, node string) Standing {
 	if p := c.peers[node]; p != nil {
 		return p.report[group].Worth
 	}
@@ -27,33 +27,33 @@ func (c *coordinator) worth(group, node string) Standing {
 
 // judged takes what this node's copy of a resource is worth.
 func (h *host) judged(ev Judged) {
-	r := h.runners[ev.Group]
-	if r == nil {
+	lg := h.groups[ev.Group]
+	if lg == nil {
 		return
 	}
-	for _, m := range r.members {
-		if m.res.Name != ev.Resource {
+	for _, lr := range lg.resources {
+		if lr.def.Name != ev.Resource {
 			continue
 		}
-		h.sawCopy(m, ev.Standing.Whole)
-		if m.worth == ev.Standing {
+		h.sawCopy(lr, ev.Standing.Whole)
+		if lr.standing == ev.Standing {
 			continue
 		}
 		say := func(kind, before, now, begins, ends string) {
 			switch {
 			case before == "" && now != "":
-				h.note("warn", kind, r.name, m.res.Name, "%s/%s "+begins+": %s", r.name, m.res.Name, now)
+				h.note("warn", kind, lg.name, lr.def.Name, "%s/%s "+begins+": %s", lg.name, lr.def.Name, now)
 			case before != "" && now == "":
-				h.note("info", kind, r.name, m.res.Name, "%s/%s "+ends, r.name, m.res.Name)
+				h.note("info", kind, lg.name, lr.def.Name, "%s/%s "+ends, lg.name, lr.def.Name)
 			}
 		}
-		if m.state == ResourceRunning {
-			say("bound", m.worth.Sole, ev.Standing.Sole, "must stay here", "may leave this node again")
+		if lr.state == ResourceRunning {
+			say("bound", lr.standing.Sole, ev.Standing.Sole, "must stay here", "may leave this node again")
 		} else {
-			say("unfit", m.worth.Unfit, ev.Standing.Unfit, "cannot start here", "could start here again")
+			say("unfit", lr.standing.Unfit, ev.Standing.Unfit, "cannot start here", "could start here again")
 		}
-		m.worth = ev.Standing
-		h.touchGroup(r.name)
+		lr.standing = ev.Standing
+		h.touchGroup(lg.name)
 	}
 }
 

@@ -66,8 +66,8 @@ type nodeState struct {
 	Budget      time.Duration `json:"budget,omitempty"`   // of earlier configurations, in this boot: how long a stop there may take
 	Thaw        uint64        `json:"thaw,omitempty"`     // a maintenance ended with this entry, and the node is not known to have it
 	Unaware     uint64        `json:"unaware,omitempty"`  // this entry made its watchdog its fence device, and it is not known to have it
-	Fenced      string        `json:"fenced,omitempty"`   // the boot in which it was fenced, or confirmed to be off
-	Shot        *shot         `json:"shot,omitempty"`     // it is to be fenced
+	FencedBoot  string        `json:"fenced,omitempty"`   // the boot in which it was fenced, or confirmed to be off
+	Fencing     *fenceJob     `json:"shot,omitempty"`     // it is to be fenced
 	Watchdog    time.Duration `json:"watchdog,omitempty"` // armed in Boot, with this timeout
 	// Gone is what a node was that is no longer configured: it is a member until
 	// it has stopped everything, said goodbye or been fenced.
@@ -176,8 +176,8 @@ func (s *state) groups() []*groupState {
 	return s.order
 }
 
-// here reports whether the node is in with just this life of its daemon.
-func (n *nodeState) here(boot, start string) bool {
+// isIn reports whether the node is in with just this life of its daemon.
+func (n *nodeState) isIn(boot, start string) bool {
 	return n != nil && n.In && n.Boot == boot && n.Start == start
 }
 

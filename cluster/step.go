@@ -34,11 +34,11 @@ func (s *step) touch() {
 // touchGroup is the same where it concerns no other group.
 func (s *step) touchGroup(name string) {
 	s.changed = true
-	s.stir(name)
+	s.revisitGroup(name)
 }
 
-// stir notes that something has happened to a group that people do not see.
-func (s *step) stir(name string) {
+// revisitGroup notes that something has happened to a group that people do not see.
+func (s *step) revisitGroup(name string) {
 	s.stale = true
 	s.changes.to(name)
 }
@@ -55,10 +55,10 @@ func (s *step) fatal(text string) {
 	s.dead = true
 }
 
-// due reports whether at least d has surely passed since then. For a node that wants to take
+// surelyElapsed reports whether at least d has surely passed since then. For a node that wants to take
 // something over. If it has not, the core is woken when it has, and the question counts as
 // open: what is concluded now about a group is looked at again then.
-func (s *step) due(since Instant, d time.Duration) bool {
+func (s *step) surelyElapsed(since Instant, d time.Duration) bool {
 	left := d - s.now.Shortest(since)
 	if left <= 0 {
 		return true
@@ -68,9 +68,9 @@ func (s *step) due(since Instant, d time.Duration) bool {
 	return false
 }
 
-// over reports whether d may have passed since then. For a node that has to let go. If it
+// maybeElapsed reports whether d may have passed since then. For a node that has to let go. If it
 // has not, the same follows as from due.
-func (s *step) over(since Instant, d time.Duration) bool {
+func (s *step) maybeElapsed(since Instant, d time.Duration) bool {
 	left := d - s.now.Longest(since)
 	if left <= 0 {
 		return true

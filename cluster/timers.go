@@ -25,12 +25,12 @@ func (w *stopwatches) set(key string, since Instant) {
 type timers struct {
 	ready       stopwatches // by node: it is in, for failback_delay
 	away        stopwatches // by node: this voter is silent or out
-	failedShots stopwatches // by node and attempt: fencing failed
+	fenceFailed stopwatches // by node and attempt: fencing failed
 
-	undecided stopwatches // by node and check: there is no result yet
-	rose      stopwatches // by node and check: it passes again
+	noResult  stopwatches // by node and check: there is no result yet
+	recovered stopwatches // by node and check: it passes again
 
-	greeted   stopwatches // by group: it was first seen and has never run; zero: it should run by now
+	firstSeen stopwatches // by group: it was first seen and has never run; zero: it should run by now
 	released  stopwatches // by group: it was released by an owner that ran it
 	fenced    stopwatches // by group: a node was fenced for its failure
 	soft      stopwatches // by group and node: the node reports a soft failure

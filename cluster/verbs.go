@@ -186,7 +186,7 @@ func (s *state) cleanUpGroup(o *committed) {
 		g.Unproven = g.Unproven || b.Node != g.Owner
 		return (o.Resource == "" || b.Resource == o.Resource) && (o.Node == "" || b.Node == o.Node)
 	})
-	g.Cleaned, g.Fenced = o.index, ""
+	g.Cleaned, g.FencedNode = o.index, ""
 }
 
 func (s *state) claimNewest(o *committed) {

@@ -45,7 +45,7 @@ func (c *Core) Status() *Status {
 // coordinator that may have been deposed it does not: another may have decided since.
 func (c *Core) quorate() bool {
 	if c.replica.active() {
-		return !c.lead.mute()
+		return !c.lead.leaseExpired()
 	}
 	return c.replica.inContact()
 }
@@ -79,7 +79,7 @@ func (c *Core) viewed(m *Message) {
 		c.replica.follow.view = m.View.Version
 		c.replica.view = m.View
 		if c.lead != nil {
-			c.lead.told = nil // a late word of the coordinator before: the present view goes out again
+			c.lead.lastView = nil // a late word of the coordinator before: the present view goes out again
 		}
 		c.touch()
 	}
@@ -99,10 +99,10 @@ func (c *Core) refreshView() {
 		}
 		texts = append(texts, g.text)
 	}
-	if slices.Equal(texts, c.lead.told) {
+	if slices.Equal(texts, c.lead.lastView) {
 		return
 	}
-	c.lead.told = texts
+	c.lead.lastView = texts
 	c.replica.viewSeq++
 	v.Version = c.replica.viewSeq
 	c.replica.view = v
@@ -140,7 +140,7 @@ func (c *Core) survey() *Status {
 	}
 	s.Devices = c.host.deviceStatus()
 	if c.replica.active() {
-		s.Coordinator, s.Quorum, s.Undecidable, s.Bears = c.node, true, c.lead.undecidable(), c.lead.bears()
+		s.Coordinator, s.Quorum, s.Undecidable, s.Bears = c.node, true, c.lead.undecidable(), c.lead.tolerableLosses()
 	} else if c.replica.inContact() {
 		s.Coordinator, s.Quorum = c.replica.follow.from, true
 	} else {

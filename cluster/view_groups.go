@@ -67,8 +67,8 @@ func (c *Core) surveyGroup(name string, g *groupState) GroupStatus {
 		c.lead.explainPlacement(&out, g)
 	} else {
 		for _, n := range c.replica.conf().Nodes {
-			if sh := c.surveyShot(n.Name, st.Nodes[n.Name]); sh != nil {
-				out.Why = append(out.Why, fencingReason(n.Name, sh))
+			if job := c.surveyFencing(n.Name, st.Nodes[n.Name]); job != nil {
+				out.Why = append(out.Why, fencingReason(n.Name, job))
 			}
 		}
 		out.Why = append(out.Why, Reason{Code: ReasonNoCoordinator, Text: "no coordinator is in contact with this node: " + c.waitingFor()})
@@ -78,8 +78,8 @@ func (c *Core) surveyGroup(name string, g *groupState) GroupStatus {
 	}
 	if c.replica.active() {
 		for _, n := range c.lead.mightRun(name, g) {
-			if sh := c.surveyShot(n, st.Nodes[n]); sh != nil && c.lead.required(g) == config.RequiresFencing {
-				out.Why = append(out.Why, fencingReason(n, sh))
+			if job := c.surveyFencing(n, st.Nodes[n]); job != nil && c.lead.required(g) == config.RequiresFencing {
+				out.Why = append(out.Why, fencingReason(n, job))
 			}
 		}
 	}
@@ -100,8 +100,8 @@ func (c *Core) surveyResources(out *GroupStatus, g *groupState) {
 				reports[node] = r
 			}
 		}
-	} else if r := c.host.runners[name]; r != nil && r.told.Group != "" {
-		reports[c.node] = r.told
+	} else if r := c.host.groups[name]; r != nil && r.reported.Group != "" {
+		reports[c.node] = r.reported
 	}
 	out.takeReports(reports)
 	if !c.replica.active() && out.State == GroupStopped {
@@ -158,7 +158,7 @@ func (c *coordinator) explainPlacement(out *GroupStatus, g *groupState) {
 		out.Why = append(out.Why, Reason{Code: ReasonAsItWas, Text: "it runs on as it was, because its new definition could run nowhere: " + why})
 	}
 	for _, n := range g.Group.Nodes {
-		if c.see(n) == present && c.look(name, n) == "" {
+		if c.presenceOf(n) == present && c.inspectionOf(name, n) == "" {
 			out.Looking = append(out.Looking, n)
 		}
 	}
@@ -166,10 +166,10 @@ func (c *coordinator) explainPlacement(out *GroupStatus, g *groupState) {
 		out.NextTry = a.due
 	}
 	for i, f := range out.Failures {
-		out.Failures[i].Until = c.until(g, f)
+		out.Failures[i].Until = c.failureExpiry(g, f)
 	}
 	switch {
-	case p.Wait != "" && c.see(p.Wait) != awaited: // a check of it has not been decided: the reasons say so
+	case p.Wait != "" && c.presenceOf(p.Wait) != awaited: // a check of it has not been decided: the reasons say so
 	case p.Wait != "":
 		out.Why = append(out.Why, Reason{Node: p.Wait, Code: ReasonAwaited, Text: "waiting for " + p.Wait + " to answer"})
 	case p.Node != "" && p.Node != g.Owner:
@@ -190,7 +190,7 @@ func (c *coordinator) explainPlacement(out *GroupStatus, g *groupState) {
 // ownerlessState is the state of a stopped group that should run and has no owner.
 func (c *coordinator) ownerlessState(name string, g *groupState, p placement) GroupState {
 	switch {
-	case c.begins(name, g, p):
+	case c.isNew(name, g, p):
 		return GroupStarting
 	case p.Node != "" || p.Wait != "":
 		return GroupWaiting
@@ -209,20 +209,20 @@ func (c *Core) explainBlocks(out *GroupStatus, g *groupState) {
 			spared = "nobody could decide without " + b.Node + ", so it is not fenced"
 		}
 		if b.Fence && spared == "" {
-			out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonFencing, Text: fmt.Sprintf("%s; %s is fenced for it", b.said(g), b.Node)})
+			out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonFencing, Text: fmt.Sprintf("%s; %s is fenced for it", b.describe(g), b.Node)})
 			continue
 		}
-		out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonBlocked, Text: fmt.Sprintf("%s (look there, then `haven resource cleanup %s`)", b.said(g), name)})
+		out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonBlocked, Text: fmt.Sprintf("%s (look there, then `haven resource cleanup %s`)", b.describe(g), name)})
 		if b.Fence {
 			out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonSpared, Text: spared})
 		}
 	}
 }
 
-func fencingReason(node string, sh *FencingStatus) Reason {
-	text := fmt.Sprintf("%s has to be fenced first (%s)", node, sh.State)
-	if sh.Reason != "" {
-		text += fmt.Sprintf(": %s; if you have made sure that it is off: `haven node confirm-fenced %s`", sh.Reason, node)
+func fencingReason(node string, job *FencingStatus) Reason {
+	text := fmt.Sprintf("%s has to be fenced first (%s)", node, job.State)
+	if job.Reason != "" {
+		text += fmt.Sprintf(": %s; if you have made sure that it is off: `haven node confirm-fenced %s`", job.Reason, node)
 	}
 	return Reason{Node: node, Code: ReasonWaitingFencing, Text: text}
 }

@@ -14,8 +14,8 @@ func (c *Core) surveyNode(n config.Node) NodeStatus {
 	if ns != nil {
 		out.Voter, out.Learner = st.isVoter(ns.RaftID), slices.Contains(st.Learners, ns.RaftID)
 		out.Boot, out.Standby, out.Maintenance = ns.Boot, ns.Standby, ns.Maintenance
-		out.Fenced, out.Watchdog = ns.Fenced != "" && !ns.In, ns.Watchdog.Milliseconds()
-		out.Shot = c.surveyShot(n.Name, ns)
+		out.Fenced, out.Watchdog = ns.FencedBoot != "" && !ns.In, ns.Watchdog.Milliseconds()
+		out.Shot = c.surveyFencing(n.Name, ns)
 	}
 	disk := c.replica.disk.DiskState
 	if n.Name != c.node {
@@ -23,7 +23,7 @@ func (c *Core) surveyNode(n config.Node) NodeStatus {
 	}
 	p := absent
 	if c.replica.active() {
-		p = c.lead.see(n.Name)
+		p = c.lead.presenceOf(n.Name)
 		if q := c.lead.peers[n.Name]; q != nil {
 			out.Late, out.NoPing, out.Ahead = q.late, q.NoPing, q.ahead
 			if n.Name != c.node && p != silent {
@@ -54,7 +54,7 @@ func (c *Core) surveyNode(n config.Node) NodeStatus {
 // summarize returns the state of a node for the status. n may be nil.
 func (n *nodeState) summarize(p presence, unsteady bool) NodeState {
 	switch {
-	case n != nil && n.Fenced != "" && !n.In:
+	case n != nil && n.FencedBoot != "" && !n.In:
 		return NodeFenced
 	case unsteady && (p == present || p == awaited):
 		return NodeRestarting
@@ -82,7 +82,7 @@ func (c *Core) surveyChecks(cfg *config.Cluster) []CheckStatus {
 				continue
 			}
 			st := CheckStatus{Name: check.Name, Node: n.Name, State: CheckUnknown}
-			reports := c.host.proved
+			reports := c.host.reportedChecks
 			if c.replica.active() {
 				reports = nil
 				if p := c.lead.peers[n.Name]; p != nil && !c.lead.isSilent(n.Name) {
@@ -105,29 +105,29 @@ func (c *Core) surveyChecks(cfg *config.Cluster) []CheckStatus {
 	return all
 }
 
-// surveyShot is the shot at a node that has not succeeded yet.
-func (c *Core) surveyShot(node string, ns *nodeState) *FencingStatus {
-	if ns != nil && ns.Shot != nil {
-		sh := ns.Shot
-		out := &FencingStatus{State: FencingWanted, Why: sh.Why, Executor: sh.Executor, Tries: sh.Tries, Reason: sh.Reason, By: sh.By}
+// surveyFencing is the shot at a node that has not succeeded yet.
+func (c *Core) surveyFencing(node string, ns *nodeState) *FencingStatus {
+	if ns != nil && ns.Fencing != nil {
+		job := ns.Fencing
+		out := &FencingStatus{State: FencingWanted, Why: job.Why, Executor: job.Executor, Tries: job.Tries, Reason: job.Reason, By: job.By}
 		switch {
-		case sh.Executor != "":
+		case job.Executor != "":
 			out.State = FencingRunning
-		case sh.Tries > 0:
+		case job.Tries > 0:
 			out.State = FencingFailed
 		}
 		return out
 	}
 	// One of two that has lost the other: no entry of the log can say this.
-	d := &c.replica.duel
-	if d.since.IsZero() || node == c.node || c.replica.log.soleVoter() {
+	fr := &c.replica.race
+	if fr.since.IsZero() || node == c.node || c.replica.log.soleVoter() {
 		return nil
 	}
-	out := &FencingStatus{State: FencingDelayed, Why: "it is silent, and one of two goes on alone only when the other is off", Executor: c.node, Tries: d.tries, Reason: d.reason}
+	out := &FencingStatus{State: FencingDelayed, Why: "it is silent, and one of two goes on alone only when the other is off", Executor: c.node, Tries: fr.tries, Reason: fr.reason}
 	switch {
-	case d.op != 0:
+	case fr.op != 0:
 		out.State = FencingRunning
-	case d.tries > 0:
+	case fr.tries > 0:
 		out.State = FencingFailed
 	}
 	return out

@@ -18,8 +18,8 @@ type visit struct {
 	For   time.Duration `json:"for"`
 }
 
-// homesick is how long a group that cannot go back yet is kept from staying where it is.
-const homesick = 10 * time.Minute
+// returnTimeout is how long a group that cannot go back yet is kept from staying where it is.
+const returnTimeout = 10 * time.Minute
 
 // visits reports whether the move of that entry is in force, and nobody has ordered
 // something else since.
@@ -49,7 +49,7 @@ func (c *coordinator) decideReturn(name string, g *groupState) {
 	}
 	key := fmt.Sprintf("%s %d", name, v.Index)
 	since := c.timers.visits.start(key, c.now)
-	if !c.due(since, v.For) || c.log.state.frozen(g) {
+	if !c.surelyElapsed(since, v.For) || c.log.state.frozen(g) {
 		return
 	}
 	o := Order{ID: "end of move " + key, Verb: OrderClear, Group: name, Node: cmp.Or(g.Moved, v.Home), By: "haven", Ends: v.Index}
@@ -58,9 +58,9 @@ func (c *coordinator) decideReturn(name string, g *groupState) {
 		back.Verb, back.Node, back.For = OrderMove, v.Home, v.For
 		if c.mustStay(&back) == "" && c.checkMove(&back) == nil {
 			o = back
-		} else if !c.due(since, v.For+homesick) {
+		} else if !c.surelyElapsed(since, v.For+returnTimeout) {
 			return
 		}
 	}
-	c.decided("order "+o.ID, record{Kind: recordOrder, Order: &o})
+	c.proposeOnce("order "+o.ID, record{Kind: recordOrder, Order: &o})
 }

@@ -12,7 +12,7 @@ import (
 
 // asked is all that a coordinator may ask of its own node. It asks the others by
 // Beat, Answer and Echo, and these say the same.
-var asked = []string{"condition", "contacted", "survived"}
+var asked = []string{"condition", "contacted", "survivedFencing"}
 
 // TestWalls guards what the compiler cannot: the replica alone changes what the
 // cluster has decided and who decides, and a coordinator treats its own node as it

@@ -7,15 +7,15 @@ import (
 	"haven/config"
 )
 
-// dog is this node's watchdog: the hardware resets the machine when nobody has
+// watchdog is this node's watchdog: the hardware resets the machine when nobody has
 // fed it for its timeout.
-type dog struct {
+type watchdog struct {
 	asked   bool
 	timeout time.Duration // as armed; 0: it is not
 	reason  string        // why it is not
 	fed     Instant       // until when it may be fed, as last told
-	bitten  bool          // a reset is wanted: it is fed no more
-	looked  bool          // this daemon has had a log: what ran here has its runner
+	starved bool          // a reset is wanted: it is fed no more
+	hadLog  bool          // this daemon has had a log: what ran here has its runner
 }
 
 // guarded reports whether the group's safety may rest on the armed watchdog of
@@ -45,26 +45,26 @@ func watchdogFenced(cfg *config.Cluster, node string) bool {
 	})
 }
 
-// watchdog arms it before anything exclusive can start here, and says until
+// tendWatchdog arms it before anything exclusive can start here, and says until
 // when it may be fed: while this node may run what it runs, while an orderly
 // stop is within its budget, and while it runs nothing of the kind.
-func (h *host) watchdog() {
-	cfg, d := h.replica.conf(), &h.dog
-	if d.timeout == 0 {
+func (h *host) tendWatchdog() {
+	cfg, w := h.replica.conf(), &h.dog
+	if w.timeout == 0 {
 		n, _ := cfg.Node(h.node)
 		// What an earlier daemon armed goes on counting: it is taken over at once.
-		if !d.asked && (h.opts.WatchdogOpen || cfg.Watchdog.On() && !n.Witness && h.replica.log.hasState()) {
-			d.asked = true
+		if !w.asked && (h.opts.WatchdogOpen || cfg.Watchdog.On() && !n.Witness && h.replica.log.hasState()) {
+			w.asked = true
 			h.emit(Arm{Watchdog: cfg.Watchdog})
 		}
 		return
 	}
 	until := h.feedUntil(cfg)
-	if d.bitten = d.bitten || h.shotByOwnWatchdog(cfg); d.bitten {
+	if w.starved = w.starved || h.mustSelfFence(cfg); w.starved {
 		until = h.now
 	}
-	if until.Boot > d.fed.Boot+h.replica.keepalive()/4 || d.bitten && d.fed.Boot > h.now.Boot {
-		d.fed = until
+	if until.Boot > w.fed.Boot+h.replica.keepalive()/4 || w.starved && w.fed.Boot > h.now.Boot {
+		w.fed = until
 		h.emit(Feed{Until: until})
 	}
 }
@@ -78,19 +78,19 @@ func (h *host) feedUntil(cfg *config.Cluster) Instant {
 	if h.hold.IsZero() {
 		return alive // in this boot nothing here has had a right to run, and nobody counts on a reset
 	}
-	if !h.dog.looked && len(h.runners) == 0 && !h.opts.Hold.IsZero() {
+	if !h.dog.hadLog && len(h.groups) == 0 && !h.opts.Hold.IsZero() {
 		return h.hold // the store was taken away: what an earlier daemon has left running is not known
 	}
-	for _, r := range h.sorted() {
-		inForce := r.def.Requires
-		if h.replica.log != nil && h.replica.log.state.Groups[r.name] != nil {
-			inForce = h.replica.log.state.Groups[r.name].Requires
+	for _, lg := range h.sorted() {
+		inForce := lg.def.Requires
+		if h.replica.log != nil && h.replica.log.state.Groups[lg.name] != nil {
+			inForce = h.replica.log.state.Groups[lg.name].Requires
 		}
-		if !guarded(&r.def, inForce, fencesNode) || r.allStopped() && r.op == 0 || h.outlives(r) {
+		if !guarded(&lg.def, inForce, fencesNode) || lg.allStopped() && lg.op == 0 || h.outlives(lg) {
 			continue
 		}
 		held = true
-		budget = max(budget, r.def.StopBudget())
+		budget = max(budget, lg.def.StopBudget())
 	}
 	if !held {
 		return alive
@@ -98,9 +98,9 @@ func (h *host) feedUntil(cfg *config.Cluster) Instant {
 	return h.hold.Add(budget)
 }
 
-// shotByOwnWatchdog reports whether the log wants this life of this node
+// mustSelfFence reports whether the log wants this life of this node
 // fenced, and its watchdog is what does it.
-func (h *host) shotByOwnWatchdog(cfg *config.Cluster) bool {
+func (h *host) mustSelfFence(cfg *config.Cluster) bool {
 	if h.replica.log == nil {
 		return false
 	}
@@ -110,7 +110,7 @@ func (h *host) shotByOwnWatchdog(cfg *config.Cluster) bool {
 	}
 	// Who hears of a shot for its silence is not silent: that one it is spared.
 	// A failure alone is not enough: only the coordinator knows whether the node can be spared.
-	return ns.Shot != nil && ns.Shot.Live
+	return ns.Fencing != nil && ns.Fencing.Live
 }
 
 // disarm closes the watchdog: the daemon ends, and nothing here depends on it.

@@ -15,7 +15,7 @@ import (
 func (c *coordinator) without(node string) *coordinator {
 	w, own := *c, *c.step
 	w.step, w.lost = &own, node
-	for _, since := range []*stopwatches{&w.timers.ready, &w.timers.soft, &w.timers.undecided} {
+	for _, since := range []*stopwatches{&w.timers.ready, &w.timers.soft, &w.timers.noResult} {
 		*since = maps.Clone(*since)
 	}
 	w.failovers = maps.Clone(w.failovers)
@@ -26,20 +26,20 @@ func (c *coordinator) without(node string) *coordinator {
 // decides when that happens, and changes nothing.
 func (c *coordinator) whatIf(o *Order) *OrderResult {
 	s, node := c.log.state, o.Node
-	if see := c.see(node); see != present {
+	if see := c.presenceOf(node); see != present {
 		return refuse(CodeNowhere, "%s is not here now: haven status --why says where the groups are without it", node)
 	}
 	res := &OrderResult{Text: "nothing has been done: this is what would happen", Node: node}
-	w, decides := c.without(node), !s.isVoter(s.node(node).RaftID) || c.bears() > 0
-	var shot *Transition
+	w, decides := c.without(node), !s.isVoter(s.node(node).RaftID) || c.tolerableLosses() > 0
+	var fenced *Transition
 	for _, g := range s.groups() {
 		if ch := w.fate(g, decides, nil); ch.After != nil && ch.After.Fencing > 0 {
-			ch.Group, shot = g.Group.Name, &ch
+			ch.Group, fenced = g.Group.Name, &ch
 			break
 		}
 	}
 	for _, g := range s.groups() {
-		ch := w.fate(g, decides, shot)
+		ch := w.fate(g, decides, fenced)
 		ch.Group, ch.From = g.Group.Name, g.Owner
 		res.Changes = append(res.Changes, ch)
 	}
@@ -51,7 +51,7 @@ func (c *coordinator) whatIf(o *Order) *OrderResult {
 // nothing else runs there either.
 //
 //nolint:gocyclo // a list of cases in their order
-func (c *coordinator) fate(g *groupState, decides bool, shot *Transition) Transition {
+func (c *coordinator) fate(g *groupState, decides bool, fenced *Transition) Transition {
 	name, owner := g.Group.Name, g.Owner
 	stays := func(format string, a ...any) Transition {
 		return Transition{What: TransitionStay, To: owner, Text: name + " " + fmt.Sprintf(format, a...)}
@@ -73,17 +73,17 @@ func (c *coordinator) fate(g *groupState, decides bool, shot *Transition) Transi
 	case !decides:
 		return stops("would run nowhere until %s is back: without it there is no majority", owner)
 	case len(g.Blocks) > 0:
-		return stops("would run nowhere: %s (look there, then `haven resource cleanup %s`)", g.Blocks[0].said(g), name)
+		return stops("would run nowhere: %s (look there, then `haven resource cleanup %s`)", g.Blocks[0].describe(g), name)
 	case p.Node == "" && p.Wait == "":
 		return stops("would run nowhere: %s", summary(p.Reasons))
 	case p.Node == "":
 		return Transition{What: TransitionWait, Text: fmt.Sprintf("%s would wait for %s: %s", name, p.Wait, summary(p.Reasons))}
 	}
-	return c.failover(g, p, shot)
+	return c.failover(g, p, fenced)
 }
 
 // failover predicts when a group would start on the node that placement has chosen.
-func (c *coordinator) failover(g *groupState, p placement, shot *Transition) Transition {
+func (c *coordinator) failover(g *groupState, p placement, fenced *Transition) Transition {
 	name, owner := g.Group.Name, g.Owner
 	for _, n := range c.mightRun(name, g) {
 		if ok, _ := c.notElsewhere(name, g, n, c.required(g)); !ok && n != c.lost && n != p.Node && n != owner {
@@ -100,12 +100,12 @@ func (c *coordinator) failover(g *groupState, p placement, shot *Transition) Tra
 		after.Armed = false // it has
 	}
 	switch {
-	case shot != nil && after.Fencing == 0 && (after.Never != "" || after.Least > shot.After.Least):
-		text := fmt.Sprintf("%s would start on %s when %s has been fenced for %s", name, p.Node, owner, shot.Group)
+	case fenced != nil && after.Fencing == 0 && (after.Never != "" || after.Least > fenced.After.Least):
+		text := fmt.Sprintf("%s would start on %s when %s has been fenced for %s", name, p.Node, owner, fenced.Group)
 		if after.Never == "" {
 			text += fmt.Sprintf(", or else after %s", after)
 		}
-		return Transition{What: TransitionMove, To: p.Node, After: shot.After, Text: text}
+		return Transition{What: TransitionMove, To: p.Node, After: fenced.After, Text: text}
 	case after.Never != "":
 		return Transition{What: TransitionStop, Text: fmt.Sprintf("%s would run nowhere until %s is back: %s", name, owner, after.Never)}
 	case after.Operator:

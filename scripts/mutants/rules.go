@@ -12,7 +12,7 @@ var mutants = []mutant{
 		rule: "votes are refused until D-k after the newest answered beat", file: "elections.go",
 		old:  "return r.elect.answered.IsZero() || r.now.Shortest(r.elect.answered) >= promise",
 		new:  "return true",
-		also: []edit{{"elections.go", "if !r.due(e.heard, r.deadtime()-k) {", "if !r.due(e.heard, k) {"}},
+		also: []edit{{"elections.go", "if !r.surelyElapsed(e.heard, r.deadtime()-k) {", "if !r.surelyElapsed(e.heard, k) {"}},
 	},
 	{
 		rule: "a restarted daemon holds its vote back", file: "elections.go",
@@ -23,7 +23,7 @@ var mutants = []mutant{
 		rule: "\"stopped\" counts only for the newest entry (4)", file: "grant.go",
 		old:  "return p.Probed && r.State == GroupStopped && r.Index >= g.Index && node != g.Owner, true",
 		new:  "return p.Probed && r.State == GroupStopped, true",
-		also: []edit{{"operate.go", "r.permitIndex == g.Index && ", "g != nil && "}},
+		also: []edit{{"operate.go", "lg.permitIndex == g.Index && ", "g != nil && "}},
 	},
 	{
 		core: true, rule: "no grant before the others are known to have stopped", file: "grant.go",
@@ -32,18 +32,18 @@ var mutants = []mutant{
 	},
 	{
 		rule: "silence under requires = nothing lasts deadtime", file: "presence.go",
-		old: "if node == c.node || !c.due(c.silentSince(node), c.replica.deadtime()) {",
-		new: "if node == c.node || !c.due(c.silentSince(node), c.replica.keepalive()) {",
+		old: "if node == c.node || !c.surelyElapsed(c.silentSince(node), c.replica.deadtime()) {",
+		new: "if node == c.node || !c.surelyElapsed(c.silentSince(node), c.replica.keepalive()) {",
 	},
 	{
 		rule: "... and no longer: an address is on another node a second after it", file: "presence.go",
-		old: "if node == c.node || !c.due(c.silentSince(node), c.replica.deadtime()) {",
-		new: "if node == c.node || !c.due(c.silentSince(node), 3*c.replica.deadtime()) {",
+		old: "if node == c.node || !c.surelyElapsed(c.silentSince(node), c.replica.deadtime()) {",
+		new: "if node == c.node || !c.surelyElapsed(c.silentSince(node), 3*c.replica.deadtime()) {",
 	},
 	{
 		core: true, rule: "surely lapsed is G + B + W later (1)", file: "grant.go",
-		old: "return c.due(c.lastRenewal(node), c.replica.grace()+budget+w)",
-		new: "return c.due(c.lastRenewal(node), c.replica.keepalive()+0*(w+budget))",
+		old: "return c.surelyElapsed(c.lastRenewal(node), c.replica.grace()+budget+w)",
+		new: "return c.surelyElapsed(c.lastRenewal(node), c.replica.keepalive()+0*(w+budget))",
 	},
 	{
 		core: true, rule: "surely lapsed counts from the own election (2)", file: "grant.go",
@@ -52,8 +52,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "only addresses surely lapse without a watchdog (1)", file: "grant.go",
-		old: "\tdefault:\n\t\treturn false\n\t}\n\treturn c.due(c.lastRenewal",
-		new: "\t}\n\treturn c.due(c.lastRenewal",
+		old: "\tdefault:\n\t\treturn false\n\t}\n\treturn c.surelyElapsed(c.lastRenewal",
+		new: "\t}\n\treturn c.surelyElapsed(c.lastRenewal",
 	},
 	{
 		rule: "a director counts as its addresses only from the next grant (1)", file: "configuration.go",
@@ -77,7 +77,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "without its store a node does not know what it runs", file: "watchdog.go",
-		old: "if !h.dog.looked && len(h.runners) == 0 && ",
+		old: "if !h.dog.hadLog && len(h.groups) == 0 && ",
 		new: "if false && ",
 	},
 	{
@@ -87,8 +87,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "what was seen of a copy before it was written alone says nothing", file: "newest.go",
-		old:  "m.whole, m.unsure = 0, true",
-		new:  "_ = m",
+		old:  "lr.whole, lr.unsure = 0, true",
+		new:  "_ = lr",
 		also: []edit{{"newest.go", "r.Whole >= known.Index", "r.Whole > 0"}},
 	},
 	{
@@ -118,13 +118,13 @@ var mutants = []mutant{
 	},
 	{
 		rule: "elections go by rank (17)", file: "elections.go",
-		old: "!r.due(e.heard, r.deadtime()+rank*pace/4)",
-		new: "!r.due(e.heard, r.deadtime())",
+		old: "!r.surelyElapsed(e.heard, r.deadtime()+rank*pace/4)",
+		new: "!r.surelyElapsed(e.heard, r.deadtime())",
 	},
 	{
 		rule: "a voter forgets a silent coordinator itself (17)", file: "elections.go",
-		old: "\tif h.follows() {\n\t\th.forgetLeader() // before",
-		new: "\tif false {\n\t\th.forgetLeader() // before",
+		old: "if l.follows() {\n\t\tl.forgetLeader()",
+		new: "if false {\n\t\tl.forgetLeader()",
 	},
 	{
 		rule: "who goes on alone is alone in its new log (19)", file: "alone.go",
@@ -143,8 +143,8 @@ var mutants = []mutant{
 	},
 	{
 		core: true, rule: "a failed stop is not a stop", file: "results.go",
-		old: "if ev.Outcome == Stopped {\n\t\tm.state = ResourceStopped",
-		new: "if true {\n\t\tm.state = ResourceStopped",
+		old: "if ev.Outcome == Stopped {\n\t\tlr.state = ResourceStopped",
+		new: "if true {\n\t\tlr.state = ResourceStopped",
 	},
 	{
 		rule: "what cannot be killed is not stopped (3)", file: "results.go",
@@ -177,12 +177,12 @@ var mutants = []mutant{
 	},
 	{
 		core: true, rule: "a start needs an echo that names the newest grant (23)", file: "operate.go",
-		old: "if r.permitIndex == g.Index && r.permitted.Boot >= r.decided.Boot {",
+		old: "if lg.permitIndex == g.Index && lg.permitted.Boot >= lg.askedAt.Boot {",
 		new: "if g != nil {",
 	},
 	{
 		rule: "that echo names the grant acted on (23)", file: "operate.go",
-		old: "r.permitIndex == g.Index && ",
+		old: "lg.permitIndex == g.Index && ",
 		new: "g != nil && ",
 	},
 	{
@@ -197,7 +197,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "entries are stored before they are answered", file: "raft.go",
-		old: "\t\th.ready = &rd\n\t\th.seq = r.disk.store(st)\n",
+		old: "\t\tl.ready = &rd\n\t\tl.seq = r.disk.store(st)\n",
 		new: "\t\tr.disk.store(st)\n\t\tr.finish(&rd)\n",
 	},
 	{
@@ -207,8 +207,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "resources start in order", file: "operate.go",
-		old: "\tfor i, m := range r.members {\n\t\tswitch m.state {\n\t\tcase ResourceRunning:\n\t\t\tcontinue",
-		new: "\tfor i, m := range slices.Backward(r.members) {\n\t\tswitch m.state {\n\t\tcase ResourceRunning:\n\t\t\tcontinue",
+		old: "\tfor i, lr := range lg.resources {\n\t\tswitch lr.state {\n\t\tcase ResourceRunning:\n\t\t\tcontinue",
+		new: "\tfor i := len(lg.resources) - 1; i >= 0; i-- {\n\t\tlr := lg.resources[i]\n\t\tswitch lr.state {\n\t\tcase ResourceRunning:\n\t\t\tcontinue",
 	},
 	{
 		rule: "a leaving node stops everything before its goodbye", file: "joining.go",
@@ -219,35 +219,35 @@ var mutants = []mutant{
 	// Fencing.
 	{
 		core: true, rule: "fencing: a silent owner has to be off", file: "grant.go",
-		old: "\treturn false, false\n}\n\n// surelyLapsed",
-		new: "\treturn true, false\n}\n\n// surelyLapsed",
+		old: "return false, false\n}",
+		new: "return true, false\n}",
 	},
 	{
 		core: true, rule: "a failed shot is no success", file: "fencing.go",
-		old: "Prev: sh.Index, Off: res.Off, Why",
-		new: "Prev: sh.Index, Off: true, Why",
+		old: "Prev: job.Index, Off: res.Off, Why",
+		new: "Prev: job.Index, Off: true, Why",
 	},
 	{
-		rule: "of two nodes too: a failed shot is no success", file: "duel.go",
-		old: "\tif !ev.Off {\n\t\td.tries++",
-		new: "\tif false {\n\t\td.tries++",
+		rule: "of two nodes too: a failed shot is no success", file: "fence_race.go",
+		old: "\tif !ev.Off {\n\t\tfr.tries++",
+		new: "\tif false {\n\t\tfr.tries++",
 	},
 	{
 		rule: "a result counts for the boot that was meant (5)", file: "fencing_state.go",
-		old: "\tif !ns.mayLive(r.Boot) || r.Prev != 0 && (ns.Shot == nil || ns.Shot.Index != r.Prev) {",
-		new: "\tif ns == nil || !r.Off && ns.Shot == nil {",
+		old: "\tif !ns.mayLive(r.Boot) || r.Prev != 0 && (ns.Fencing == nil || ns.Fencing.Index != r.Prev) {",
+		new: "\tif ns == nil || !r.Off && ns.Fencing == nil {",
 		also: []edit{
-			{"fencing_state.go", "\tns.Shot, ns.Watchdog, ns.Thaw, ns.Unaware, ns.Budget = nil, 0, 0, 0, 0\n}", "\tns.Watchdog, ns.Thaw, ns.Unaware, ns.Budget = 0, 0, 0, 0\n}"},
+			{"fencing_state.go", "\tns.Fencing, ns.Watchdog, ns.Thaw, ns.Unaware, ns.Budget = nil, 0, 0, 0, 0\n}", "\tns.Watchdog, ns.Thaw, ns.Unaware, ns.Budget = 0, 0, 0, 0\n}"},
 		},
 	},
 	{
 		rule: "who answers is not shot (15)", file: "fencing.go",
-		old: "\tif node != c.node && c.isSilent(node) {\n\t\treturn c.blamed",
-		new: "\tif node != c.node {\n\t\treturn c.blamed",
+		old: "\tif node != c.node && c.isSilent(node) {\n\t\treturn c.toFence",
+		new: "\tif node != c.node {\n\t\treturn c.toFence",
 		also: []edit{
 			{"grant.go", "> 0) && node != c.node && c.isSilent(node) {", "> 0) && node != c.node {"},
-			{"fencing.go", "} else if !sh.Live && node != c.node && !c.isSilent(node) && !c.begun(sh) {", "} else if false {"},
-			{"fencing.go", "|| !ns.Shot.Live && (target == c.node || !c.isSilent(target)) {", "{"},
+			{"fencing.go", "} else if !job.Live && node != c.node && !c.isSilent(node) && !c.begun(job) {", "} else if false {"},
+			{"fencing.go", "|| !ns.Fencing.Live && (target == c.node || !c.isSilent(target)) {", "{"},
 		},
 	},
 	{
@@ -256,27 +256,27 @@ var mutants = []mutant{
 		new: "false && ",
 	},
 	{
-		rule: "who was fenced and lives stops everything", file: "shooting.go",
-		old: "return ns != nil && ns.Fenced != \"\" && ns.Fenced == h.opts.Boot",
+		rule: "who was fenced and lives stops everything", file: "executor.go",
+		old: "return ns != nil && ns.FencedBoot != \"\" && ns.FencedBoot == h.opts.Boot",
 		new: "return ns == nil",
 	},
 	{
-		rule: "of two nodes one shoots later than the other (13)", file: "duel.go",
+		rule: "of two nodes one shoots later than the other (13)", file: "fence_race.go",
 		old: "return factor * unit",
 		new: "return 0 * factor * unit",
 	},
 	{
 		rule: "a pause in the delay begins it anew (13)", file: "replica.go",
-		old: "\tr.duel.since, r.duel.tries = Instant{}, 0 // it may not shoot for a silence it slept through\n",
+		old: "r.race.since, r.race.tries = Instant{}, 0",
 		new: "",
 	},
 	{
-		rule: "the intent is stored before the shot (21)", file: "duel.go",
-		old: "\tif !d.stored {\n",
+		rule: "the intent is stored before the shot (21)", file: "fence_race.go",
+		old: "\tif !fr.stored {\n",
 		new: "\tif r.opts.Stored.Intent = (Intent{Target: peer, TargetBoot: ns.Boot, Boot: r.opts.Boot}); false {\n",
 	},
 	{
-		rule: "who boots alone as one of two does not shoot (8)", file: "duel.go",
+		rule: "who boots alone as one of two does not shoot (8)", file: "fence_race.go",
 		old: "case r.bootAlone() == config.BootFence:",
 		new: "case true:",
 	},
@@ -289,7 +289,7 @@ var mutants = []mutant{
 		rule: "of two that shoot nothing moves by silence (24)", file: "grant.go",
 		old:  "if c.replica.ruling().TwoFence() {\n\t\treturn config.RequiresFencing",
 		new:  "if false {\n\t\treturn config.RequiresFencing",
-		also: []edit{{"decide.go", "|| c.isDeaf() || c.silenced {", "|| c.silenced {"}},
+		also: []edit{{"decide.go", "|| c.isDeaf() || c.saidBye {", "|| c.saidBye {"}},
 	},
 	{
 		rule: "what requires fencing runs on at the lapse (7)", file: "lifetime.go",
@@ -321,8 +321,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "a node fenced by its watchdog must have been reset", file: "fencing.go",
-		old: "return c.due(c.lastRenewal(node), c.replica.grace()+c.log.state.stopBudget(node)+ns.Watchdog)",
-		new: "return c.due(c.lastRenewal(node), c.replica.deadtime())",
+		old: "return c.surelyElapsed(c.lastRenewal(node), c.replica.grace()+c.log.state.stopBudget(node)+ns.Watchdog)",
+		new: "return c.surelyElapsed(c.lastRenewal(node), c.replica.deadtime())",
 	},
 	{
 		rule: "an armed watchdog keeps its rules without [watchdog] (1)", file: "watchdog.go",
@@ -358,7 +358,7 @@ var mutants = []mutant{
 	// Who runs nothing.
 	{
 		rule: "a daemon that died before it was taken in has started nothing (20)", file: "presence.go",
-		old: "return p.boot != ns.Fenced && c.isSilent(node)",
+		old: "return p.boot != ns.FencedBoot && c.isSilent(node)",
 		new: "return p.boot != ns.Boot && c.isSilent(node)",
 	},
 	{
@@ -386,15 +386,15 @@ var mutants = []mutant{
 	},
 	{
 		core: true, rule: "what is in maintenance does not lapse (9)", file: "lifetime.go",
-		old:  "\tif untouched, _ := h.untouched(r); untouched {\n\t\treturn true\n\t}\n\tif h.survived()",
-		new:  "\tif h.survived()",
-		also: []edit{{"lifetime.go", "if r.stay.untouched || r.stay.outlives &&", "if r.stay.outlives &&"}, {"operate.go", "\tif untouched {\n\t\tr.wanting = false", "\tif untouched && !r.lapsed {\n\t\tr.wanting = false"}},
+		old:  "\tif untouched, _ := h.untouched(lg); untouched {\n\t\treturn true\n\t}\n\tif h.survivedFencing()",
+		new:  "\tif h.survivedFencing()",
+		also: []edit{{"lifetime.go", "if lg.policy.untouched || lg.policy.outlives &&", "if lg.policy.outlives &&"}, {"operate.go", "\tif untouched {\n\t\tlg.awaitsPermit = false", "\tif untouched && !lg.lapsed {\n\t\tlg.awaitsPermit = false"}},
 	},
 	{
 		rule: "addresses in maintenance outlive the daemon", file: "lifetime.go",
 		old:  "\t\t\twant = LifetimeForever\n",
 		new:  "\t\t\twant = LifetimeHold\n",
-		also: []edit{{"report.go", "r.lifetime == LifetimeForever && r.lifetimeSet", "true"}},
+		also: []edit{{"report.go", "lg.lifetime == LifetimeForever && lg.lifetimeSet", "true"}},
 	},
 	{
 		rule: "a maintenance survives the daemon (9)", file: "news.go",
@@ -413,8 +413,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "requires is the value stored with the grant (11)", file: "group.go",
-		old: "\treturn g.Requires\n}\n\n// redefined",
-		new: "\treturn g.Group.Requires\n}\n\n// redefined",
+		old: "return g.Requires\n}",
+		new: "return g.Group.Requires\n}",
 	},
 	{
 		rule: "a new grant has the value of requires that is configured (11)", file: "grant.go",
@@ -438,12 +438,12 @@ var mutants = []mutant{
 	},
 	{
 		rule: "what has waited for the disk is decided when it is done", file: "log.go",
-		old: "r.stale = true // decisions",
-		new: "// decisions",
+		old: "r.stale = true",
+		new: "",
 	},
 	{
-		rule: "the intent stays while a shot of the log needs it (21)", file: "duel.go",
-		old: "if r.up.shotAt(d.intent.Target) != nil {",
+		rule: "the intent stays while a shot of the log needs it (21)", file: "fence_race.go",
+		old: "if r.up.fenceCallFor(fr.intent.Target) != nil {",
 		new: "if false {",
 	},
 	{
@@ -453,7 +453,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "the best copy of the data is started", file: "placement.go",
-		old: "by.worth(node).Rank < by.worth(best).Rank",
+		old: "by.standing(node).Rank < by.standing(best).Rank",
 		new: "false",
 	},
 	{
@@ -468,13 +468,13 @@ var mutants = []mutant{
 	},
 	{
 		rule: "only an address moves for a complaint", file: "report.go",
-		old: "rep.Soft || m.res.Address",
+		old: "rep.Soft || lr.def.Address",
 		new: "true",
 	},
 	{
 		rule: "a complaint about an interface outlives the stop", file: "operate.go",
-		old: "if a != Stop {\n\t\tm.soft",
-		new: "if true {\n\t\tm.soft",
+		old: "if a != Stop {\n\t\tlr.soft",
+		new: "if true {\n\t\tlr.soft",
 	},
 	{
 		rule: "a voter goes only when the two that stay are there (11)", file: "configuration.go",
@@ -483,7 +483,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "one of two goes on alone only when both know that they are two (11)", file: "alone.go",
-		old: "if s.Pair >= h.applied && !off {",
+		old: "if s.Pair >= l.applied && !off {",
 		new: "if false {",
 	},
 	{
@@ -503,28 +503,28 @@ var mutants = []mutant{
 	},
 	{
 		rule: "a coordinator that has said its Bye gives its vote (11)", file: "elections.go",
-		old: "if r.lead != nil && r.lead.silenced {",
+		old: "if r.lead != nil && r.lead.saidBye {",
 		new: "if false {",
 	},
 	{
 		rule: "who is no longer configured decides where nobody else can (11)", file: "elections.go",
-		old: " && !r.due(r.elect.heard, 3*r.deadtime()) {",
+		old: " && !r.surelyElapsed(r.elect.heard, 3*r.deadtime()) {",
 		new: " {",
 	},
 	{
 		rule: "... whatever the policy is by then (22)", file: "alone.go",
-		old: "\tif !h.alone() {\n\t\treturn \"\"",
-		new: "\tif !h.alone() || h.state.Config.TwoNode != config.Takeover {\n\t\treturn \"\"",
+		old: "\tif !l.alone() {\n\t\treturn \"\"",
+		new: "\tif !l.alone() || l.state.Config.TwoNode != config.Takeover {\n\t\treturn \"\"",
 	},
 	{
 		rule: "who went on alone gives way to a majority of the same origin (22)", file: "lineage.go",
-		old: "return r.id.Parent != \"\" && m.Parent == r.id.Parent || h.Origin != \"\" && h.Origin == s.origin()",
+		old: "return r.id.Parent != \"\" && m.Parent == r.id.Parent || l.Origin != \"\" && l.Origin == s.origin()",
 		new: "return false",
 	},
 	{
 		rule: "a vote is taken only after a while (28)", file: "losses.go",
-		old: "c.due(since, lostFor)",
-		new: "c.due(since, time.Millisecond)",
+		old: "c.surelyElapsed(since, lostFor)",
+		new: "c.surelyElapsed(since, time.Millisecond)",
 	},
 	{
 		rule: "two are left only where their file would be accepted (28)", file: "losses.go",
@@ -558,8 +558,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "... and whoever lives of the two knows that they are two (28)", file: "losses.go",
-		old: "\t\tif left := s.left(); !slices.Contains(left, node) {\n",
-		new: "\t\tif left := s.left(); false {\n",
+		old: "if left := s.remainingVoters(); !slices.Contains(left, node) {",
+		new: "if left := s.remainingVoters(); false {",
 	},
 	{
 		rule: "a daemon goes by the newest file it has had", file: "configuration.go",
@@ -583,12 +583,12 @@ var mutants = []mutant{
 	},
 	{
 		rule: "after its Bye a coordinator decides nothing (16)", file: "decide.go",
-		old: "c.isDeaf() || c.silenced {",
+		old: "c.isDeaf() || c.saidBye {",
 		new: "c.isDeaf() {",
 	},
 	{
 		rule: "the last of two can say that the retired one is off (11)", file: "orders.go",
-		old: "case c.replica.log.retiring(c.node, node): // it still votes",
+		old: "case c.replica.log.retiring(c.node, node):",
 		new: "case false:",
 	},
 	{
@@ -608,15 +608,15 @@ var mutants = []mutant{
 	},
 	{
 		rule: "a snapshot that a deaf coordinator could not send is sent later", file: "peers.go",
-		old: "if c.deaf && !c.silenced && !c.isDeaf() {",
+		old: "if c.deaf && !c.saidBye && !c.isDeaf() {",
 		new: "if c.deaf {",
 		also: []edit{
 			{"beats.go", "\tc.deaf = false\n\tc.vouch()", "\tc.deaf = c.isDeaf()\n\tc.vouch()"},
-			{"raft.go", "\t\t\tr.log.raw.ReportSnapshot(m.GetTo(), raft.SnapshotFailure) // raft would wait for it for ever\n", ""},
+			{"raft.go", "r.log.raw.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)", ""},
 		},
 	},
 	{
-		rule: "what an owner has of an earlier definition is asked for after a restart (11)", file: "runner.go",
+		rule: "what an owner has of an earlier definition is asked for after a restart (11)", file: "local.go",
 		old: "if !g.grantedTo(h.node) {",
 		new: "if g.Owner != h.node {",
 	},
@@ -632,7 +632,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "who has cleaned up is believed", file: "operate.go",
-		old: "op.Cleaned = m.cleaned",
+		old: "op.Cleaned = lr.cleaned",
 		new: "op.Cleaned = false",
 	},
 	{
@@ -646,29 +646,29 @@ var mutants = []mutant{
 		new: "node == g.Owner {",
 	},
 	{
-		rule: "a shot by order says nothing of the peer's next life (5)", file: "duel.go",
-		old: "sh.done && sh.result.Off && !d.bootedSince(peer)",
-		new: "sh.done && sh.result.Off",
+		rule: "a shot by order says nothing of the peer's next life (5)", file: "fence_race.go",
+		old: "call.done && call.result.Off && !fr.bootedSince(peer)",
+		new: "call.done && call.result.Off",
 	},
 	{
-		rule: "the intent stays until the result of a shot is in the log (21)", file: "duel.go",
-		old: "if r.up.shotAt(d.intent.Target) != nil {",
-		new: "if sh := r.up.shotAt(d.intent.Target); sh != nil && !sh.done {",
+		rule: "the intent stays until the result of a shot is in the log (21)", file: "fence_race.go",
+		old: "if r.up.fenceCallFor(fr.intent.Target) != nil {",
+		new: "if job := r.up.fenceCallFor(fr.intent.Target); job != nil && !job.done {",
 	},
 	{
 		rule: "nothing waits for who counts as fenced and lives (5)", file: "presence.go",
-		old: "case p != nil && ns != nil && ns.Fenced != \"\" && p.boot == ns.Fenced:",
+		old: "case p != nil && ns != nil && ns.FencedBoot != \"\" && p.boot == ns.FencedBoot:",
 		new: "case false:",
 	},
 	{
 		rule: "... nor for itself, if it comes to decide (5)", file: "presence.go",
-		old: "case c.leaving, c.own.survived():",
+		old: "case c.leaving, c.own.survivedFencing():",
 		new: "case c.leaving:",
 	},
 	{
 		rule: "who was off and meets nobody presumes that its copies are old", file: "alone.go",
-		old: "s.presumeNewest(h.last()+1, peer)",
-		new: "_ = h",
+		old: "s.presumeNewest(l.last()+1, peer)",
+		new: "_ = l",
 	},
 	{
 		rule: "who has heard another history decide does not decide by its own (22)", file: "heal.go",
@@ -677,8 +677,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "a log that was laid aside can decide again (14)", file: "news.go",
-		old: "c.activate() // a history that was taken back: it led there already",
-		new: "",
+		old: "\tif c.replica.log.firstOwnApplied(c.lead.term) {\n\t\tc.activate()",
+		new: "\tif c.replica.log.firstOwnApplied(c.lead.term) {\n\t\t",
 	},
 	{
 		rule: "a log is laid aside until another is stored (14)", file: "hello.go",
@@ -687,16 +687,16 @@ var mutants = []mutant{
 	},
 	{
 		rule: "who came back without a vote may miss decisions (22)", file: "alone.go",
-		old: "s.node(r.node).Boot != r.opts.Boot || !r.whole()",
+		old: "s.node(r.node).Boot != r.opts.Boot || !r.upToDate()",
 		new: "s.node(r.node).Boot != r.opts.Boot",
 	},
 	{
 		rule: "the word that a node is off is answered when it is stored (10)", file: "orders.go",
-		old: "c.replica.disk.after(Store{}, func() { // behind the new history: until that is stored nothing has been confirmed",
+		old: "c.replica.disk.after(Store{}, func() {",
 		new: "func(_ Store, then func()) { then() }(Store{}, func() {",
 	},
 	{
-		rule: "what a node may still run it asks for, though it is no longer to run it (11)", file: "runner.go",
+		rule: "what a node may still run it asks for, though it is no longer to run it (11)", file: "local.go",
 		old: "!slices.Contains(g.Group.Nodes, h.node) && !g.mayRunOn(h.node)",
 		new: "!slices.Contains(g.Group.Nodes, h.node) && g.Owner != h.node",
 	},
@@ -717,13 +717,13 @@ var mutants = []mutant{
 	},
 	{
 		rule: "a shot that failed is tried from another node, whatever asks for it (9)", file: "fencing.go",
-		old: "if c.blamed[node] != \"\" {",
+		old: "if c.toFence[node] != \"\" {",
 		new: "if false {",
 	},
 	{
 		rule: "... but a daemon that has had it does", file: "watchdog.go",
-		old: "if !h.dog.looked && len(h.runners) == 0 && ",
-		new: "if (!h.replica.log.hasState()) && len(h.runners) == 0 && ",
+		old: "if !h.dog.hadLog && len(h.groups) == 0 && ",
+		new: "if (!h.replica.log.hasState()) && len(h.groups) == 0 && ",
 	},
 	{
 		rule: "... nor when it has booted once more (22)", file: "heal.go",
@@ -732,8 +732,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "of two last voters that boot and hear each other one decides (22)", file: "alone.go",
-		old:  "r.livesOn() || !rival && !(",
-		new:  "r.livesOn() || !(",
+		old:  "r.inSinceBoot() || !rival && !(",
+		new:  "r.inSinceBoot() || !(",
 		also: []edit{{"alone.go", "\trival := ", "\t_ = "}},
 	},
 	{
@@ -743,13 +743,13 @@ var mutants = []mutant{
 	},
 	{
 		rule: "... and who has an empty store even more", file: "formation.go",
-		old: "s.presumeNewest(1, n) // an empty store knows even less than an old one",
-		new: "_ = n",
+		old: "\t\tif n != r.node {\n\t\t\ts.presumeNewest(1, n)",
+		new: "\t\tif n != r.node {\n\t\t\t_ = n",
 	},
 	{
 		rule: "... also when an operator says that the other is off", file: "formation.go",
-		old: "s.presumeNewest(1, n) // that it is off does not say that it has nothing newer",
-		new: "_ = n",
+		old: "\t\tif fm.confirmedOff[n] {\n\t\t\ts.presumeNewest(1, n)",
+		new: "\t\tif fm.confirmedOff[n] {\n\t\t\t_ = n",
 	},
 	{
 		rule: "another name of its group makes no new copy of an old one", file: "configuration.go",
@@ -758,8 +758,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "who waits for the other does not say that it will decide (22)", file: "hello.go",
-		old: "r.livesOn() && !r.id.Outdone",
-		new: "r.livesOn()",
+		old: "r.inSinceBoot() && !r.id.Outdone",
+		new: "r.inSinceBoot()",
 	},
 	{
 		rule: "a group leaves a node where something fails that it needs", file: "placement.go",
@@ -778,12 +778,12 @@ var mutants = []mutant{
 	},
 	{
 		rule: "a service that comes and goes calls nothing back at once (15)", file: "facts.go",
-		old: "if at := c.risen(g, node); at.Boot > since.Boot {",
-		new: "if at := c.risen(g, node); false {",
+		old: "if at := c.recoveredAt(g, node); at.Boot > since.Boot {",
+		new: "if at := c.recoveredAt(g, node); false {",
 	},
 	{
 		rule: "who has just begun does not know what was started here before", file: "results.go",
-		old: "&& !h.opts.Hold.IsZero() && h.mayHaveStarted(r, m) {",
+		old: "&& !h.opts.Hold.IsZero() && h.mayHaveStarted(lg, lr) {",
 		new: "&& false {",
 	},
 	{
@@ -798,7 +798,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "one cause does not fence one node after the other", file: "fencing_state.go",
-		old: "if g.Fenced != \"\" && g.Fenced != but {",
+		old: "if g.FencedNode != \"\" && g.FencedNode != but {",
 		new: "if false {",
 	},
 	{
@@ -813,17 +813,17 @@ var mutants = []mutant{
 	},
 	{
 		rule: "no majority counts on a node that is to be fenced", file: "fencing.go",
-		old: " && c.log.state.node(node).Shot == nil",
+		old: " && c.log.state.node(node).Fencing == nil",
 		new: "",
 	},
 	{
 		rule: "a node resets itself only at the coordinator's word", file: "watchdog.go",
-		old: "\treturn ns.Shot != nil && ns.Shot.Live\n",
-		new: "\t_, block := h.replica.log.state.mustFence(h.node)\n\treturn block != nil || ns.Shot != nil && ns.Shot.Live\n",
+		old: "\treturn ns.Fencing != nil && ns.Fencing.Live\n",
+		new: "\t_, block := h.replica.log.state.mustFence(h.node)\n\treturn block != nil || ns.Fencing != nil && ns.Fencing.Live\n",
 	},
 	{
 		rule: "an answer from before the fencing takes no node in", file: "joining.go",
-		old: "case p.out && !p.lives && ns.Fenced == p.boot:",
+		old: "case p.out && !p.lives && ns.FencedBoot == p.boot:",
 		new: "case false:",
 	},
 	{
@@ -843,28 +843,28 @@ var mutants = []mutant{
 	},
 	{
 		rule: "... also when it is down because its owner has died", file: "retry.go",
-		old: "c.see(g.Owner) != silent && c.see(g.Owner) != absent",
+		old: "c.presenceOf(g.Owner) != silent && c.presenceOf(g.Owner) != absent",
 		new: "true",
 	},
 	{
 		rule: "what could not be probed is probed when it can be", file: "monitor.go",
-		old: "if m.unprobed && ev.Outcome != Unable {",
+		old: "if lr.unprobed && ev.Outcome != Unable {",
 		new: "if false {",
 	},
 	{
 		rule: "what a node lacks is looked for again", file: "monitor.go",
-		old: "(m.res.Address || m.lacks != \"\")",
-		new: "m.res.Address",
+		old: "(lr.def.Address || lr.lacks != \"\")",
+		new: "lr.def.Address",
 	},
 	{
 		rule: "what was missing before a maintenance and still is does not run", file: "results.go",
-		old: "m.lacks != \"\" || m.res.Address || ",
-		new: "m.res.Address || ",
+		old: "lr.lacks != \"\" || lr.def.Address || ",
+		new: "lr.def.Address || ",
 	},
 	{
 		rule: "of an address that is not here the kernel knows, after a restart too", file: "results.go",
-		old: "m.res.Address || !h.started(r, m)",
-		new: "!h.started(r, m)",
+		old: "lr.def.Address || !h.started(lg, lr)",
+		new: "!h.started(lg, lr)",
 	},
 	{
 		rule: "a start asks whether a stranger has the address", file: "grant.go",
@@ -878,7 +878,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "... and when it is started again", file: "operate.go",
-		old: "g.Handed && m.under != g.Index",
+		old: "g.Handed && lr.grant != g.Index",
 		new: "g.Handed",
 	},
 	{
@@ -893,13 +893,13 @@ var mutants = []mutant{
 	},
 	{
 		rule: "what was started and cannot be asked runs on", file: "results.go",
-		old: "m.state, m.reason, m.soft, m.unprobed = ResourceRunning, \"\", unasked",
-		new: "m.state, m.reason, m.soft, m.unprobed = ResourceFailed, \"\", unasked",
+		old: "lr.state, lr.reason, lr.soft, lr.unprobed = ResourceRunning, \"\", unasked",
+		new: "lr.state, lr.reason, lr.soft, lr.unprobed = ResourceFailed, \"\", unasked",
 	},
 	{
 		rule: "who cannot store votes for nobody", file: "elections.go",
-		old:  "	if r.disk.unsaved() {\n		return false // nor",
-		new:  "	if false {\n		return false // nor",
+		old:  "if r.disk.unsaved() {\n\t\treturn false",
+		new:  "if false {\n\t\treturn false",
 		also: []edit{{"raft.go", "r.disk.unsaved() && promises(m)", "false"}},
 	},
 	{
@@ -909,13 +909,13 @@ var mutants = []mutant{
 	},
 	{
 		rule: "who cannot store learns what is decided", file: "disk.go",
-		old: "	rd := h.ready\n	h.ready, r.disk.ahead = nil, h.seq\n	r.finish(rd)\n",
+		old: "\trd := l.ready\n\tl.ready, r.disk.ahead = nil, l.seq\n\tr.finish(rd)\n",
 		new: "",
 	},
 	{
 		rule: "... also who has nothing of the log yet", file: "disk.go",
-		old: "h.ready == nil || !h.isFollower()",
-		new: "h.ready == nil || h.applied == 0 || !h.isFollower()",
+		old: "l.ready == nil || !l.isFollower()",
+		new: "l.ready == nil || l.applied == 0 || !l.isFollower()",
 	},
 	{
 		rule: "a coordinator that cannot write lets others decide", file: "disk.go",
@@ -949,12 +949,12 @@ var mutants = []mutant{
 	},
 	{
 		rule: "a write that hangs is a disk that takes nothing", file: "disk.go",
-		old: "(d.hangs || d.lags(hanging))",
+		old: "(d.hangs || d.lags(writeTimeout))",
 		new: "d.hangs",
 	},
 	{
 		rule: "a start that comes too late is no failure", file: "results.go",
-		old: "\tcase Late:\n\t\tm.state = ResourceFailed\n\t\tr.retry = h.now.Add(h.replica.keepalive() / 4)\n",
+		old: "\tcase Late:\n\t\tlr.state = ResourceFailed\n\t\tlg.retry = h.now.Add(h.replica.keepalive() / 4)\n",
 		new: "",
 	},
 	{
@@ -970,17 +970,17 @@ var mutants = []mutant{
 	},
 	{
 		rule: "a new daemon that answers a recorded beat has not been silent since (26)", file: "peers.go",
-		old: "fresh.unheard = p.unheard //",
-		new: "fresh.unheard = Instant{} //",
+		old: "fresh.unheard = p.unheard",
+		new: "fresh.unheard = Instant{}",
 	},
 	{
 		rule: "who lacks what is decided is not elected (27)", file: "recall.go",
-		old: "return end.before(r.decided.Position) && ",
+		old: "return end.before(r.knownApplied.Position) && ",
 		new: "return false && ",
 	},
 	{
 		rule: "who has forgotten something does not go on alone (27)", file: "alone.go",
-		old: "r.log.state.isVoter(r.log.id) && !r.lacks() ||",
+		old: "r.log.state.isVoter(r.log.id) && !r.lacksDecisions() ||",
 		new: "r.log.state.isVoter(r.log.id) ||",
 	},
 	{
@@ -996,7 +996,7 @@ var mutants = []mutant{
 	{
 		rule: "who lacks something forgets a silent coordinator all the same (27)", file: "elections.go",
 		old: "\te := &r.elect\n\tk := r.keepalive()\n",
-		new: "\tif r.unfit(h.end()) {\n\t\treturn\n\t}\n\te := &r.elect\n\tk := r.keepalive()\n",
+		new: "\tif r.unelectable(l.end()) {\n\t\treturn\n\t}\n\te := &r.elect\n\tk := r.keepalive()\n",
 	},
 	{
 		rule: "a store from before the other's history gives way, though nobody decides (27)", file: "heal.go",
@@ -1005,17 +1005,17 @@ var mutants = []mutant{
 	},
 	{
 		rule: "who may have a vote and not know it forgets a silent coordinator (15)", file: "elections.go",
-		old: "if h.ready == nil && h.follows() && r.due(",
-		new: "if false && r.due(",
+		old: "if l.ready == nil && l.follows() && r.surelyElapsed(",
+		new: "if false && r.surelyElapsed(",
 	},
 	{
 		rule: "who has no vote follows at once the one that went on alone", file: "heal.go",
-		old: "r.inContact() && !(h.Heir && r.due(r.elect.heard, r.deadtime()-r.keepalive()))",
+		old: "r.inContact() && !(h.Heir && r.surelyElapsed(r.elect.heard, r.deadtime()-r.keepalive()))",
 		new: "r.inContact()",
 	},
 	{
 		rule: "... which asks it without waiting for the next beat", file: "joining.go",
-		old: "c.replica.elect.forked && c.see(node) == awaited",
+		old: "c.replica.elect.forked && c.presenceOf(node) == awaited",
 		new: "false",
 	},
 	{
@@ -1030,7 +1030,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "... and what a deposed coordinator has sent contradicts nothing (27)", file: "raft.go",
-		old: "in.GetTerm() >= h.term() && slices",
+		old: "in.GetTerm() >= l.term() && slices",
 		new: "slices",
 	},
 	{
@@ -1040,8 +1040,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "... but not because one without a vote has left it (27)", file: "heal.go",
-		old: "if r.log.state.isVoter(r.log.id) { // without",
-		new: "if true { // without",
+		old: "if r.log.state.isVoter(r.log.id) {",
+		new: "if true {",
 	},
 	{
 		rule: "of two copies the one is kept that served longer", file: "parted.go",

@@ -8,11 +8,11 @@ import (
 	"haven/config"
 )
 
-// duel is how two_node = "fence" ends a silence: of two nodes that have lost
+// fenceRace is how two_node = "fence" ends a silence: of two nodes that have lost
 // each other one shoots the other and then goes on alone. Neither has a
 // majority, so this is the one decision that is not an entry of the log; what
 // makes it safe is that only the node whose shot succeeded goes on.
-type duel struct {
+type fenceRace struct {
 	replica *replica
 	intent  Intent // as stored
 	raceProgress
@@ -43,27 +43,27 @@ type raceProgress struct {
 //	is being fenced from here for a log entry  waits for the result
 //	was fenced from here, or is out            goes on alone
 //	otherwise                                  fences it after its delay
-func (d *duel) fenceAndGoOn(peer string) {
-	r := d.replica
+func (fr *fenceRace) fenceAndGoOn(peer string) {
+	r := fr.replica
 	cfg := r.ruling()
-	if d.op != 0 || !r.log.hasState() {
+	if fr.op != 0 || !r.log.hasState() {
 		return
 	}
-	if _, ever := r.kin[peer]; (!r.log.state.isVoter(r.log.id) || r.lacks()) && (ever || r.bootAlone() != config.BootFence) {
+	if _, ever := r.heardInLineage[peer]; (!r.log.state.isVoter(r.log.id) || r.lacksDecisions()) && (ever || r.bootAlone() != config.BootFence) {
 		return // a learner goes on alone only where it has booted alone; so does who has forgotten something
 	}
-	if r.takesIn(peer) {
+	if r.forkForEmptyPeer(peer) {
 		return
 	}
-	since, ever := r.kin[peer]
-	intent := d.intent
+	since, ever := r.heardInLineage[peer]
+	intent := fr.intent
 	unfinished := intent.Target == peer && intent.Boot == r.opts.Boot
 	switch {
 	case ever:
 	case unfinished:
 		since = r.started
 	case r.bootAlone() == config.BootFence:
-		if !r.due(r.started, cfg.Initdead) {
+		if !r.surelyElapsed(r.started, cfg.Initdead) {
 			return
 		}
 		since = r.started
@@ -73,82 +73,82 @@ func (d *duel) fenceAndGoOn(peer string) {
 	if heard, ok := r.heard[peer]; ok && heard.Boot > since.Boot {
 		since = heard // it lives, even if it is of another history by now
 	}
-	if !r.due(since, r.deadtime()) {
+	if !r.surelyElapsed(since, r.deadtime()) {
 		if _, heard := r.heard[peer]; heard {
-			d.endDuel() // it answers; only a silence from the start on leaves the intent as it is
+			fr.end() // it answers; only a silence from the start on leaves the intent as it is
 		}
 		return
 	}
-	d.peerIsSilent(peer, since)
+	fr.peerIsSilent(peer, since)
 }
 
 // peerIsSilent goes on alone if the peer is known to be off, and otherwise fences it.
-func (d *duel) peerIsSilent(peer string, since Instant) {
-	r := d.replica
+func (fr *fenceRace) peerIsSilent(peer string, since Instant) {
+	r := fr.replica
 	ns := r.log.state.node(peer)
 	if (r.log.state.Maintenance || ns.Maintenance) && ns.mayLive(ns.Boot) || len(r.ruling().Devices(peer)) == 0 {
 		return
 	}
-	if sh := r.up.shotAt(peer); sh != nil && (sh.op != 0 || sh.done && sh.result.Off && !d.bootedSince(peer)) {
+	if call := r.up.fenceCallFor(peer); call != nil && (call.op != 0 || call.done && call.result.Off && !fr.bootedSince(peer)) {
 		// This node has shot it already while there was a coordinator, perhaps the
 		// peer itself.
-		if sh.op == 0 {
-			r.fork(peer, since, fmt.Sprintf("%s has been fenced (%s): this node goes on alone", peer, sh.result.Reason), true)
+		if call.op == 0 {
+			r.fork(peer, since, fmt.Sprintf("%s has been fenced (%s): this node goes on alone", peer, call.result.Reason), true)
 		}
 		return
 	}
-	if _, ever := r.kin[peer]; ever && ns.Known && !ns.In && r.log.applied == r.log.last() {
+	if _, ever := r.heardInLineage[peer]; ever && ns.Known && !ns.In && r.log.applied == r.log.last() {
 		// It said goodbye, or has been fenced already: there is nobody to shoot.
 		r.fork(peer, since, fmt.Sprintf("%s is known to be off: this node goes on alone", peer), true)
 		return
 	}
-	d.fenceInTurn(peer)
+	fr.fenceInTurn(peer)
 }
 
 // fenceInTurn waits for this node's delay, stores the intent, and then calls the devices.
-func (d *duel) fenceInTurn(peer string) {
-	r := d.replica
+func (fr *fenceRace) fenceInTurn(peer string) {
+	r := fr.replica
 	cfg, ns := r.ruling(), r.log.state.node(peer)
-	delay := r.log.state.duelDelay(r.node, r.opts.Boot, peer)
-	if d.since.IsZero() {
-		d.since = r.now
+	delay := r.log.state.raceDelay(r.node, r.opts.Boot, peer)
+	if fr.since.IsZero() {
+		fr.since = r.now
 		if delay > 0 {
 			r.note("warn", "fencing", "", "", "%s has been silent for %v: it is to be fenced in %v, unless it answers, or fences this node first", peer, r.deadtime(), delay.Round(time.Millisecond))
 		}
 		r.touch()
 	}
 	// Each further try keeps its place in the order, four units later.
-	if !r.due(d.since, delay+time.Duration(d.tries)*4*duelUnit(r.conf())) {
+	if !r.surelyElapsed(fr.since, delay+time.Duration(fr.tries)*4*raceUnit(r.conf())) {
 		return
 	}
-	if !d.stored {
+	if !fr.stored {
 		// The life that was heard last: the log may know an earlier one only.
 		it := Intent{Target: peer, TargetBoot: cmp.Or(r.newest[peer].boot, ns.Boot), Boot: r.opts.Boot}
-		d.intend(it, func() { d.stored = true })
+		fr.storeIntent(it, func() { fr.stored = true })
 		return
 	}
 	r.opSeq++
-	d.op = r.opSeq
+	fr.op = r.opSeq
 	why := fmt.Sprintf("it has been silent for %v, and one of two goes on alone only when the other is off", r.deadtime())
 	r.note("warn", "fencing", "", "", "fencing %s: %s", peer, why)
-	r.emit(Fence{ID: d.op, Target: peer, Devices: cfg.Devices(peer), Before: r.now.Add(r.deadtime()), Why: why})
+	r.emit(Fence{ID: fr.op, Target: peer, Devices: cfg.Devices(peer), Before: r.now.Add(r.deadtime()), Why: why})
 	r.touch()
 }
 
-// intend stores what shot this node is about to fire; the zero value: none.
-func (d *duel) intend(it Intent, then func()) {
-	d.replica.disk.after(Store{Intent: &it}, func() {
-		d.intent = it
+// storeIntent stores what shot this node is about to fire; the zero value: none.
+func (fr *fenceRace) storeIntent(it Intent, then func()) {
+	fr.replica.disk.after(Store{Intent: &it}, func() {
+		fr.intent = it
 		then()
 	})
 }
 
-// duelDelay is (2a + c) × fence_delay: a is 1 for the side whose groups weigh
+// raceDelay is (2a + c) × fence_delay: a is 1 for the side whose groups weigh
 // less, c is 1 for the node that is not the first in [nodes]. One side has 0 or
 // 2, the other 1 or 3: they are never equal, and differ by at least one
 // fence_delay, in which the faster shot is over.
-func (s *state) duelDelay(self, boot, peer string) time.Duration {
-	unit := duelUnit(&s.Config)
+func (s *state) raceDelay(self, boot, peer string) time.Duration {
+	unit := raceUnit(&s.Config)
 	mine, theirs := 0, 0
 	for _, g := range s.Groups {
 		switch g.Owner {
@@ -159,7 +159,7 @@ func (s *state) duelDelay(self, boot, peer string) time.Duration {
 		}
 	}
 	factor := time.Duration(0)
-	if sh := s.node(self).Shot; sh != nil && sh.Boot == boot {
+	if job := s.node(self).Fencing; job != nil && job.Boot == boot {
 		factor = 4 // it is to be shot itself
 	}
 	if mine < theirs {
@@ -171,30 +171,30 @@ func (s *state) duelDelay(self, boot, peer string) time.Duration {
 	return factor * unit
 }
 
-// duelUnit is the same on both nodes: it comes from the configuration alone.
-func duelUnit(cfg *config.Cluster) time.Duration {
+// raceUnit is the same on both nodes: it comes from the configuration alone.
+func raceUnit(cfg *config.Cluster) time.Duration {
 	return max(cfg.FenceDelay, cfg.Deadtime)
 }
 
-func (d *duel) duelEnded(ev FenceResult) {
-	r := d.replica
-	d.op = 0
+func (fr *fenceRace) fenceEnded(ev FenceResult) {
+	r := fr.replica
+	fr.op = 0
 	r.touch()
-	peer := d.intent.Target
+	peer := fr.intent.Target
 	if r.log == nil || r.log.soleVoter() && !r.mustHear(peer) || peer == "" {
 		return
 	}
 	if !ev.Off {
-		d.tries++
-		d.reason = ev.Reason
+		fr.tries++
+		fr.reason = ev.Reason
 		r.note("error", "fencing", "", "", "fencing of %s failed: %s; what runs here runs on, nothing else starts (if you have made sure that %s is off: `haven node confirm-fenced %s`)", peer, ev.Reason, peer, peer)
 		return
 	}
-	if d.bootedSince(peer) {
-		d.endDuel()
+	if fr.bootedSince(peer) {
+		fr.end()
 		return
 	}
-	if !r.whole() && r.bootAlone() != config.BootFence {
+	if !r.upToDate() && r.bootAlone() != config.BootFence {
 		return
 	}
 	r.fork(peer, r.now.Add(-r.deadtime()), fmt.Sprintf("%s has been fenced (%s): this node goes on alone", peer, ev.Reason), true)
@@ -202,25 +202,25 @@ func (d *duel) duelEnded(ev FenceResult) {
 
 // bootedSince reports whether the peer has been heard in another life than the one
 // that this node's shot was meant for: it is not off for that.
-func (d *duel) bootedSince(peer string) bool {
-	meant, heard := d.intent.TargetBoot, d.replica.newest[peer].boot
+func (fr *fenceRace) bootedSince(peer string) bool {
+	meant, heard := fr.intent.TargetBoot, fr.replica.newest[peer].boot
 	return meant != "" && heard != "" && heard != meant
 }
 
-// endDuel forgets the shot: the peer answers, or is off.
-func (d *duel) endDuel() {
-	r := d.replica
-	if d.op != 0 || r.disk.busy() {
+// end forgets the shot: the peer answers, or is off.
+func (fr *fenceRace) end() {
+	r := fr.replica
+	if fr.op != 0 || r.disk.busy() {
 		return
 	}
-	if d.raceProgress != (raceProgress{}) {
-		d.raceProgress = raceProgress{}
+	if fr.raceProgress != (raceProgress{}) {
+		fr.raceProgress = raceProgress{}
 		r.touch()
 	}
-	if r.up.shotAt(d.intent.Target) != nil {
+	if r.up.fenceCallFor(fr.intent.Target) != nil {
 		return // a shot of the log needs it as well, until its result is in there
 	}
-	if d.intent != (Intent{}) {
-		d.intend(Intent{}, func() {})
+	if fr.intent != (Intent{}) {
+		fr.storeIntent(Intent{}, func() {})
 	}
 }

@@ -1,0 +1,171 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+
+	"haven/config"
+)
+
+// fenceCall is this node's part in a shot: it waits for permission, calls the
+// devices, and keeps the result until the log has it.
+type fenceCall struct {
+	index   uint64
+	askedAt Instant
+	op      uint64 // Fence under way; 0: not begun
+	done    bool
+	result  FenceReport
+}
+
+// executeFencing carries out the shots that the log orders this node to fire. Like a
+// start each needs an echo of a question begun after the decision, naming the
+// very entry: a node that was paused, or follows a deposed coordinator, does
+// not shoot.
+func (h *host) executeFencing() {
+	if !h.replica.log.hasState() {
+		return
+	}
+	s := h.replica.log.state
+	h.dropOldAttempts(s)
+	for _, target := range h.replica.members() {
+		ns := s.Nodes[target]
+		if ns == nil || ns.Fencing == nil || ns.Fencing.Executor != h.node {
+			continue
+		}
+		call := h.fenceCalls[target]
+		if call == nil {
+			call = &fenceCall{index: ns.Fencing.Index, askedAt: h.now}
+			h.fenceCalls[target] = call
+			h.replica.up.nudge(true)
+		}
+		if call.op != 0 || call.done || h.replica.race.op != 0 || h.lapsed || h.leaving || !h.isIn() {
+			continue
+		}
+		if p := h.permits[target]; p.index != call.index || p.sent.Boot < call.askedAt.Boot {
+			h.replica.up.nudge(false)
+			continue
+		}
+		if cfg := h.replica.ruling(); cfg.TwoFence() && slices.Contains(cfg.Voters(), target) && h.replica.race.intent.Target != target {
+			// One of two: if this daemon dies before the result is known, the next one
+			// has nobody to ask.
+			it := Intent{Target: target, TargetBoot: ns.Fencing.Boot, Boot: h.opts.Boot}
+			h.replica.race.storeIntent(it, func() {})
+			return
+		}
+		h.opSeq++
+		call.op = h.opSeq
+		h.emit(Fence{ID: call.op, Target: target, Devices: slices.DeleteFunc(h.replica.log.state.devicesOf(target), func(d config.FenceDevice) bool { return !callable(d) }), Before: h.hold, Why: ns.Fencing.Why})
+		h.note("warn", "fencing", "", "", "fencing %s: %s", target, ns.Fencing.Why)
+	}
+}
+
+// dropOldAttempts forgets the attempts that the log no longer asks for, unless they are running.
+func (h *host) dropOldAttempts(s *state) {
+	for target, call := range h.fenceCalls {
+		if ns := s.Nodes[target]; call.op == 0 && (ns == nil || ns.Fencing == nil || ns.Fencing.Index != call.index) || call.done && (ns == nil || fenceIndex(ns) != call.index) {
+			delete(h.fenceCalls, target)
+			h.touch()
+		}
+	}
+}
+
+// permit is the newest index that a coordinator has named for a shot, and the
+// send time of the question.
+type permit struct {
+	index uint64
+	sent  Instant
+}
+
+// fenceEnded takes the end of a Fence.
+func (h *host) fenceEnded(ev FenceResult) {
+	for _, call := range h.fenceCalls {
+		if call.op == ev.ID {
+			call.op, call.done = 0, true
+			call.result = FenceReport{Index: call.index, Off: ev.Off, Reason: ev.Reason}
+			if h.replica.lead == nil {
+				h.replica.up.nudge(true) // the coordinator is told at once
+			}
+			h.touch()
+			return
+		}
+	}
+}
+
+// fenceReports are what the coordinator has to hear of this node's shots.
+func (h *host) fenceReports() []FenceReport {
+	var out []FenceReport
+	for _, target := range sortedKeys(h.fenceCalls) {
+		switch call := h.fenceCalls[target]; {
+		case call.op != 0:
+			out = append(out, FenceReport{Index: call.index, Begun: true})
+		case call.done:
+			out = append(out, call.result)
+		}
+	}
+	return out
+}
+
+// survivedFencing reports whether this very life of the node counts as fenced: it was
+// not, and what others now run must stop here at once.
+func (h *host) survivedFencing() bool {
+	if h.replica.log == nil {
+		return false
+	}
+	ns := h.replica.log.state.Nodes[h.node]
+	return ns != nil && ns.FencedBoot != "" && ns.FencedBoot == h.opts.Boot
+}
+
+// heedFencing stops everything on a node that was told that it has been fenced
+// and still lives.
+func (h *host) heedFencing() {
+	if !h.survivedFencing() {
+		h.warnedFenced = false
+		return
+	}
+	if !h.warnedFenced {
+		h.warnedFenced = true
+		h.note("error", "fencing", "", "", "this node counts as fenced and still runs: it stops all its groups; check the fence devices of %s", h.node)
+		h.touch()
+	}
+	for _, lg := range h.sorted() {
+		if !lg.lapsed && !(lg.allStopped() && lg.op == 0) {
+			lg.lapsed = true
+			h.touch()
+		}
+	}
+}
+
+// fenceChecked notes how a fence device is.
+func (h *host) fenceChecked(ev FenceHealth) {
+	old, known := h.devices[ev.Device]
+	d := DeviceStatus{Name: ev.Device, State: CheckOK}
+	if !ev.OK {
+		d.State, d.Reason = CheckFailed, ev.Reason
+	} else if cfg := h.replica.ruling(); cfg.TwoFence() && h.replica.deadtime()+ev.Took > raceUnit(h.replica.conf()) && !h.warnedSlow {
+		h.warnedSlow = true
+		h.note("warn", "fencing", "", "", "fence device %s takes %v: with fence_delay %v both nodes may be fenced; it should be at least deadtime and what the device takes", ev.Device, ev.Took.Round(time.Millisecond), raceUnit(h.replica.conf()))
+	}
+	h.devices[ev.Device] = d
+	if !known || old.State != d.State {
+		h.touch()
+		if !ev.OK {
+			h.note("error", "fencing", "", "", "fence device %s does not work from here: %s", ev.Device, ev.Reason)
+		} else if known {
+			h.note("info", "fencing", "", "", "fence device %s works again", ev.Device)
+		}
+	}
+}
+
+// deviceStatus is every configured fence device as this node sees it.
+func (h *host) deviceStatus() []DeviceStatus {
+	var out []DeviceStatus
+	for _, d := range h.replica.conf().Fencing {
+		st := DeviceStatus{State: CheckUnknown}
+		if known, ok := h.devices[d.Name]; ok {
+			st = known
+		}
+		st.Name, st.Agent, st.Targets = d.Name, d.Agent, d.Targets
+		out = append(out, st)
+	}
+	return out
+}
