@@ -17,7 +17,7 @@ func (c *coordinator) accept(o Order) *OrderResult {
 	}
 	if slices.Contains(c.log.state.Seen, o.ID) {
 		res := c.log.orderResult(&o)
-		res.Index = 0 // which entry it was is not remembered
+		res.Index = 0 // the index of a repeated order is not kept
 		return res
 	}
 	v, known := verbs[o.Verb]
@@ -79,7 +79,7 @@ func (c *coordinator) checkConfig(o *Order) *OrderResult {
 		return refuse(CodeNowhere, "%s is away and may have gone on alone too; as long as nobody else votes, the two find together again: wait for it, or switch it off and say so (`haven node confirm-fenced %s`), and apply then", peer, peer)
 	}
 	if c.demoting != "" {
-		return notYet // a vote is being taken: whether two are left is known in a moment
+		return notYet // a voter is being demoted, which may leave only two
 	}
 	if why := c.partsPair(o.Config); why != "" {
 		return refuse(CodeNowhere, "only %s are left of those that vote, and two nodes alone cannot have this configuration (%s): apply it when one more is back", strings.Join(s.remainingVoters(), " and "), why)
@@ -121,8 +121,8 @@ func (c *coordinator) checkCleanup(o *Order) *OrderResult {
 	return nil
 }
 
-// mustStay says which group the order would take away from the only node whose
-// copy of its data is whole.
+// mustStay returns a refusal if the order would take a group from the only node with a
+// complete copy of its data, or "".
 func (c *coordinator) mustStay(o *Order) string {
 	evicts := verbs[o.Verb].evicts
 	if evicts == nil {
@@ -137,8 +137,8 @@ func (c *coordinator) mustStay(o *Order) string {
 	return ""
 }
 
-// checkMove finds the node of a move, and refuses one that could not be
-// carried out: an accepted move has an effect.
+// checkMove chooses the target of a move, and refuses a move that placement would not
+// follow.
 func (c *coordinator) checkMove(o *Order) *OrderResult {
 	if res := c.checkUnblocked(o); res != nil {
 		return res
@@ -171,7 +171,6 @@ func (c *coordinator) checkMove(o *Order) *OrderResult {
 	return refuse(CodeNowhere, "%s cannot be moved: %s", o.Group, summary(reasons))
 }
 
-// checkFence checks an order to shoot.
 func (c *coordinator) checkFence(o *Order) *OrderResult {
 	s := c.log.state
 	ns := s.Nodes[o.Node]
@@ -190,7 +189,7 @@ func (c *coordinator) checkFence(o *Order) *OrderResult {
 	return nil
 }
 
-// checkConfirm checks an operator's word that a node is off.
+// checkConfirm refuses to count a node as off while it answers.
 func (c *coordinator) checkConfirm(o *Order) *OrderResult {
 	if o.Node == c.node {
 		return refuse(CodeUnsafe, "%s is not off: it is the coordinator", o.Node)

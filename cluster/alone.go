@@ -40,7 +40,7 @@ func (r *replica) goOnAlone() {
 		return
 	}
 	if r.log != nil && !r.log.state.onlyVote(r.node, peer) {
-		return // a third still votes, and is all that the two hear of each other
+		return // a third voter may still connect the two
 	}
 	switch cfg.TwoNode {
 	case config.Takeover:
@@ -48,8 +48,8 @@ func (r *replica) goOnAlone() {
 	case config.TwoNodeFence:
 		r.race.fenceAndGoOn(peer)
 	case config.StopAlone:
-		// Only where this node has stayed: it may have what the peer has lost. And only
-		// a peer that has booted: what its old life runs nobody else would end.
+		// This daemon must have known the peer, or it may lack what the peer lost. The peer
+		// must have rebooted, because nothing else ends the groups it ran before.
 		_, stayed := r.heardInLineage[peer]
 		if r.log != nil && stayed && r.log.state.isVoter(r.log.id) && r.newest[peer].boot != r.log.state.node(peer).Boot {
 			r.forkForEmptyPeer(peer)
@@ -57,9 +57,8 @@ func (r *replica) goOnAlone() {
 	}
 }
 
-// forkForEmptyPeer goes on with a peer that lives and has lost its store: what is stored
-// here is all there is, and an empty store has no vote. What the peer still runs
-// it says when it is taken in.
+// forkForEmptyPeer goes on alone if the peer is up but has lost its store, and so its vote.
+// It reports whether that is the case. The peer reports its running groups when it joins.
 func (r *replica) forkForEmptyPeer(peer string) bool {
 	since, ever := r.heardInLineage[peer]
 	f, ok := r.hellos[peer]
@@ -70,6 +69,7 @@ func (r *replica) forkForEmptyPeer(peer string) bool {
 	return true
 }
 
+// takeOver implements the "takeover" rows of goOnAlone.
 func (r *replica) takeOver(peer string) {
 	cfg := r.conf()
 	since, ever := r.heardInLineage[peer]
@@ -78,19 +78,19 @@ func (r *replica) takeOver(peer string) {
 			return
 		}
 	} else if f, ok := r.hellos[peer]; ok && r.log != nil && f.hello.Empty && r.now.Longest(f.at) <= r.deadtime() {
-		// The peer has lost its store: what is stored here is all there is. Where two of
-		// three form a cluster it is only about to have one.
+		// The peer has lost its store, so this one is the only copy. The exception is two of
+		// three nodes forming a cluster: the peer is about to get its first state.
 		if !r.surelyElapsed(r.started, r.deadtime()) || r.log.pristine() && len(cfg.Voters()) > 2 {
 			return
 		}
 	} else {
-		// Booted alone: what is stored here may be older than what the peer has.
-		// Whether to go on all the same is this node's own choice.
+		// This node booted alone, so its store may be older than the peer's. Its own
+		// boot_alone setting decides.
 		if r.bootAlone() != config.BootTakeover || !r.surelyElapsed(r.started, cfg.Initdead) {
 			return
 		}
 		if heard, ok := r.heard[peer]; ok && !r.surelyElapsed(heard, r.deadtime()) {
-			return // it is there, and the two will find together
+			return // the peer is up, and the two will meet
 		}
 	}
 	if r.log == nil {
@@ -106,9 +106,9 @@ func (r *replica) takeOver(peer string) {
 	r.fork(peer, since, fmt.Sprintf("%s has been silent for %v: this node goes on alone (two_node = \"takeover\")", peer, r.deadtime().Round(time.Millisecond)), false)
 }
 
-// mayBeAloneToo names the other of two voters while this one decides without it
-// and it may be doing the same. Two histories heal only while they know that they
-// are two (heal.go): who votes must not be changed in one of them.
+// mayBeAloneToo returns the other of two voters if this node is alone and the other may be
+// too, or "". The voters must not change meanwhile: two histories heal only if both know
+// that there are two voters (heal.go).
 func (l *raftLog) mayBeAloneToo(self string) string {
 	if !l.alone() {
 		return ""
@@ -121,15 +121,13 @@ func (l *raftLog) mayBeAloneToo(self string) string {
 	return ""
 }
 
-// fork makes this node the only voter of a new lineage, in one transaction. It
-// takes its whole log as committed first: the peer may have committed any of
-// it. Only a node whose voters are then exactly itself and the peer may do
-// this (or, as the learner of a sole voter, itself with a complete copy). The
-// snapshot lies one entry and one term beyond the log, so that a peer whose
-// log ends the same cannot mistake the fork for its own history.
+// fork makes this node the only voter of a new lineage, in one transaction, and reports
+// whether it did. It treats its whole log as committed, because the peer may have committed
+// any of it. The log must then have no voters but this node and the peer; a learner also
+// needs a complete copy. The snapshot is one entry and one term beyond the log, so a peer
+// with the same log cannot mistake the fork for its own history.
 //
-// off says that the peer has been fenced, or that an operator vouches for it:
-// in the life it was in it runs nothing any more.
+// off means that the peer was fenced, or that an operator confirmed that it is off.
 func (r *replica) fork(peer string, since Instant, why string, off bool) bool {
 	l := r.log
 	if l.applied == 0 || !r.upToDate() && !off && r.bootAlone() != config.BootTakeover {
@@ -138,23 +136,23 @@ func (r *replica) fork(peer string, since Instant, why string, off bool) bool {
 	s, err := l.stateAtEnd(func(s *state) bool { return off || len(s.ruling().Voters()) == 2 })
 	switch {
 	case err != nil:
-		// The peer may have acted on it: without it this would be another history.
+		// The peer may have acted on the unreadable entry, so it cannot be skipped.
 		r.obstacle.explain(r.step, "%s does not go on alone: %v", r.node, err)
 		return false
 	case s == nil:
-		return false // the end of the log makes it a cluster of another size
+		return false // uncommitted entries change the number of voters
 	}
 	if !s.onlyVote(r.node, peer) {
 		return false
 	}
 	if s.Pair >= l.applied && !off {
-		return false // the peer may not know that they are two; what both have committed since would show it
+		return false // only a commit after that change proves that the peer knows of it
 	}
 	s.descend(hex.EncodeToString(r.opts.Random(16)))
 	id := max(l.id, 1)
 	s.node(r.node).RaftID = id
 	s.node(peer).RaftID = 0
-	s.node(peer).Start = "" // when it returns it is taken in anew, with what it runs (adoptions)
+	s.node(peer).Start = "" // when the peer returns, it must join again and report its groups (adoptions)
 	s.Voters, s.Learners, s.Pair, s.Peer = []uint64{id}, nil, 0, peer
 	if ps := s.node(peer); off && ps.mayLive(ps.Boot) {
 		s.markOff(peer, ps)
@@ -174,14 +172,14 @@ func (r *replica) fork(peer string, since Instant, why string, off bool) bool {
 	return true
 }
 
-// upToDate reports whether this node has all that has been decided in its history, as
-// far as it can know: a learner may have been away since its goodbye, and a voter's store
-// may have gone back in time.
+// upToDate reports whether this node has every decision of its history, as far as it can
+// tell. A learner may have been away since its goodbye, and a voter's store may have been
+// rolled back.
 func (r *replica) upToDate() bool {
 	return r.log.state.isVoter(r.log.id) && !r.lacksDecisions() || r.elect.complete
 }
 
-// onlyVote reports whether nobody votes but these two.
+// onlyVote reports whether there are no voters other than these two.
 func (s *state) onlyVote(one, other string) bool {
 	return !slices.ContainsFunc(s.Voters, func(id uint64) bool {
 		n := s.nodeByID(id)
@@ -207,23 +205,23 @@ func (s *state) doubt(node, peer string) {
 	}
 }
 
-// alone reports whether an order stored here is stored nowhere else.
+// alone reports whether one of two nodes is the only voter, so orders are stored on one node
+// only. l may be nil.
 func (l *raftLog) alone() bool {
 	return l != nil && len(l.state.Voters) == 1 && len(l.state.ruling().Voters()) == 2
 }
 
-// mustHear reports whether this node, the last voter it knows of, has to hear
-// its peer first, or to shoot first itself: it has booted under boot_alone = "fence",
-// so the peer may have shot it and gone on; or it has heard the peer decide, or the
-// peer is the last voter of another history and has booted as well. Otherwise, under
-// "wait", the peer of a last voter never goes on by itself.
+// mustHear reports whether this sole voter must hear or fence its peer before it decides.
+// That is so if it has booted under boot_alone = "fence" (the peer may have fenced it and
+// gone on), if it has heard the peer act as coordinator, or if the peer is the sole voter of
+// another history and has booted too. Otherwise, under "wait", the peer never goes on alone.
 func (r *replica) mustHear(peer string) bool {
 	cfg := r.ruling()
 	if len(cfg.Voters()) != 2 || cfg.TwoNode == config.Takeover || r.log.applied == 0 || r.elect.forked {
 		return false
 	}
 	if _, kin := r.heardInLineage[peer]; kin {
-		return false // it follows this node's log
+		return false // the peer follows this node's log
 	}
 	f, heard := r.hellos[peer]
 	heard = heard && r.now.Longest(f.at) <= r.deadtime()
@@ -235,22 +233,21 @@ func (r *replica) mustHear(peer string) bool {
 	case !heard:
 		return true
 	case f.lineage == "":
-		return false // it has nothing
+		return false // the peer's store is empty
 	case f.hello.Lead || f.hello.Voters == 0:
-		return true // it decides, and the two are about to meet; or it has not said enough
+		return true // the peer is a coordinator and the two will meet, or it has sent no Hello yet
 	case f.hello.Lives:
-		return true // only its daemon has begun anew: it will decide again, and its groups run
+		return true // only the peer's daemon restarted: its groups run, and it will decide again
 	}
-	// Two last voters that have both just booted: nothing runs, one of them decides.
+	// Both sole voters have just booted and run nothing, so the rank decides.
 	return f.hello.Alone && cfg.Rank(peer) < cfg.Rank(r.node)
 }
 
-// inSinceBoot reports whether this node has been in since its machine has booted: only
-// its daemon may have begun anew.
+// inSinceBoot reports whether the log has taken this node in during its current boot.
 func (r *replica) inSinceBoot() bool { return r.log.state.node(r.node).Boot == r.opts.Boot }
 
-// retiring reports whether this node stays alone of two: the other is no longer
-// configured, and has died before its vote was taken.
+// retiring reports whether self is the only configured voter, while the peer, which is no
+// longer configured, still has its vote.
 func (l *raftLog) retiring(self, peer string) bool {
 	s, voters := l.state, l.state.Config.Voters()
 	ns := s.Nodes[peer]

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// beat sends the life sign that every node answers, once a keepalive.
+// beat sends the heartbeat, once per keepalive.
 func (c *coordinator) beat() {
 	if c.saidBye && c.leaving {
-		return // its Bye has been said: the others elect without it
+		return // the other nodes elect a successor
 	}
 	if !c.now.Reached(c.next) {
 		c.wakeIn(max(c.next.Boot-c.now.Boot, 0))
 		return
 	}
-	if c.replica.disk.lags(c.replica.keepalive() / 2) { // raft asks nobody before it is written
+	if c.replica.disk.lags(c.replica.keepalive() / 2) { // raft sends no heartbeats while a write is pending
 		c.vouch()
 	}
 	c.log.tick()
@@ -28,7 +28,7 @@ func (c *coordinator) beat() {
 	}
 	c.wakeIn(max(c.next.Boot-c.now.Boot, time.Millisecond))
 	if c.saidBye {
-		return // another one is to be elected; raft steps down if nobody is in time
+		return // waiting for a successor; raft steps down if there is none in time
 	}
 	c.sendBeats()
 	c.replica.keepCommit()
@@ -59,11 +59,11 @@ func (c *coordinator) sendBeats() {
 			c.emit(Announce{Group: g.Group.Name})
 		}
 	}
-	// The coordinator answers its own beat like everybody else.
+	// The coordinator answers its own beat like any other node.
 	c.selfAnswer()
 }
 
-// announced are the groups whose owner has to announce them with this beat.
+// announced returns the groups that their owners must announce with this beat.
 func (c *coordinator) announced() (groups []*groupState) {
 	if len(c.announce) == 0 {
 		return nil
@@ -80,10 +80,10 @@ func (c *coordinator) announced() (groups []*groupState) {
 	return groups
 }
 
-// heardMajority is when the newest beat was sent that a majority of the voters
-// has answered in this term; zero when there is none.
+// heardMajority returns the send time of the newest beat that a majority has answered in
+// this term, or zero.
 func (c *coordinator) heardMajority() Instant {
-	times := make([]Instant, 0, 8) // on the stack: every Step asks
+	times := make([]Instant, 0, 8) // stays on the stack; this runs in every Step
 	for _, id := range c.log.state.Voters {
 		node := c.log.state.nodeByID(id)
 		if node == c.node {
@@ -101,10 +101,9 @@ func (c *coordinator) heardMajority() Instant {
 	return times[len(times)/2]
 }
 
-// isDeaf reports whether no majority of the voters has answered anything for two
-// keepalives. A coordinator that is heard and does not hear renews nobody's
-// right, so its beats must not keep the others from electing another in time:
-// until it hears a majority again it only asks for answers, and raft is silent.
+// isDeaf reports whether no majority has answered for two keepalives. A coordinator that
+// sends but cannot receive renews no holds, so its beats must not delay an election. Until
+// it hears a majority again, its beats only ask for answers, and raft sends nothing.
 func (c *coordinator) isDeaf() bool {
 	hearing := 0
 	for _, id := range c.log.state.Voters {
@@ -115,8 +114,8 @@ func (c *coordinator) isDeaf() bool {
 	return hearing <= len(c.log.state.Voters)/2
 }
 
-// hears reports whether a node has answered within two keepalives; it is given
-// the same time after this coordinator's election.
+// hears reports whether a node has answered within two keepalives, or this coordinator was
+// elected that recently.
 func (c *coordinator) hears(node string) bool {
 	last := c.led
 	if p := c.peers[node]; p != nil && p.contact.Boot > last.Boot {
@@ -125,11 +124,10 @@ func (c *coordinator) hears(node string) bool {
 	return c.now.Longest(last) <= 2*c.replica.keepalive()+c.replica.keepalive()/8
 }
 
-// hearsAgain ends the deafness of this coordinator. Raft has asked nobody
-// meanwhile, and would step down at its next count for want of answers, although
-// a majority has answered: it is told of these. A standby that was away for less
-// than deadtime must not cost the groups beside the coordinator a restart. A beat
-// goes out at once, because only its answers renew rights.
+// hearsAgain ends deafness. Raft sent no heartbeats meanwhile and would step down at its
+// next quorum check, so it is given the answers to the beats. Otherwise a standby that was
+// away for less than deadtime would make the coordinator's groups restart. A beat goes out
+// at once, because only its answers renew holds.
 func (c *coordinator) hearsAgain() {
 	c.deaf = false
 	c.vouch()
@@ -137,7 +135,7 @@ func (c *coordinator) hearsAgain() {
 	c.touch()
 }
 
-// vouch tells raft of the voters that have answered this coordinator.
+// vouch marks the voters that answer beats as active in raft.
 func (c *coordinator) vouch() {
 	for _, id := range c.log.state.Voters {
 		if node := c.log.state.nodeByID(id); node != c.node && c.hears(node) {
@@ -146,10 +144,10 @@ func (c *coordinator) vouch() {
 	}
 }
 
-// leaseExpired reports whether this coordinator may have been deposed. Every voter
-// refuses its vote until D − k after the newest beat it answered, so nobody
-// else can have been elected while a majority's newest answer is younger than
-// that; 0.99 covers the clocks. Checked at each echo.
+// leaseExpired reports whether another coordinator may have been elected. A voter refuses to
+// vote until D − k after the newest beat it answered, so no election can succeed while a
+// majority's answers are younger than that. One percent covers clock drift. Every echo
+// checks this.
 func (c *coordinator) leaseExpired() bool {
 	heard := c.heardMajority()
 	if heard.IsZero() {
@@ -174,9 +172,9 @@ func (c *coordinator) echo(node string, p *peer, a *Answer) {
 	c.replica.send(node, Message{Echo: e})
 }
 
-// confirm is the newest index about a group's owner. While a newer one is on
-// its way through the log nothing is confirmed: a node whose right is just
-// being given to another must not start on the old one.
+// confirm returns the index of the entry that permits a start or a fencing. It confirms
+// nothing while a newer entry is pending: a node must not start a group that is being
+// granted to another.
 func (c *coordinator) confirm(p Permission) (uint64, bool) {
 	if p.Fence != "" {
 		return c.confirmFencing(p.Fence)
@@ -196,9 +194,8 @@ func (c *coordinator) confirm(p Permission) (uint64, bool) {
 	return g.Index, true
 }
 
-// selfAnswer renews the coordinator's own grants: its contact is the newest
-// beat that a majority has answered, which is also the answer it needs before
-// it starts something itself.
+// selfAnswer is the echo for the coordinator's own node. Its hold and its permissions to
+// start count from the newest beat that a majority has answered.
 func (c *coordinator) selfAnswer() {
 	if !c.active || c.leaseExpired() || c.saidBye {
 		return

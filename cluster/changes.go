@@ -1,19 +1,19 @@
 package cluster
 
-// changes numbers what happens. What was concluded about a group holds until a newer change
-// may concern it: with many groups, an event costs what it concerns and not all of them.
-// Whoever changes something that decisions, reports or people look at says so (step.touch).
+// changes numbers all changes, to invalidate cached conclusions about groups. An event then
+// costs time only for the groups it affects. Code that changes an input of decisions,
+// reports or the status must call step.touch or step.touchGroup.
 type changes struct {
 	newest uint64
-	common uint64 // the newest that may concern every group
+	common uint64 // newest change that may affect every group
 	topics map[string]*topic
-	none   bool // for tests: nothing that was concluded holds
+	none   bool // for tests: disables the caches
 }
 
-// topic is a group in this respect.
+// topic tracks the changes of one group.
 type topic struct {
 	of     *changes
-	newest uint64 // change that concerns this group alone
+	newest uint64 // newest change of this group alone
 }
 
 func newChanges() changes { return changes{newest: 1, common: 1, topics: map[string]*topic{}} }

@@ -5,14 +5,14 @@ import "time"
 // Instant is one reading of a node's clocks. It only has a meaning on the node
 // and in the boot it was read.
 //
-// Two clocks are read because neither can be trusted alone: CLOCK_BOOTTIME
-// counts a suspend but is slewed by NTP, CLOCK_MONOTONIC_RAW is not slewed but
-// may stand still while the machine sleeps. Who must let go counts with the
-// larger difference (Longest), who may take with the smaller (Shortest).
+// Neither clock can be trusted alone: CLOCK_BOOTTIME counts a suspend but is slewed by NTP;
+// CLOCK_MONOTONIC_RAW is not slewed but may stop during a suspend. A node that must release
+// something uses the larger difference (Longest), and a node that takes over uses the
+// smaller (Shortest).
 type Instant struct {
 	Boot time.Duration `json:"boot"` // CLOCK_BOOTTIME
 	Raw  time.Duration `json:"raw"`  // CLOCK_MONOTONIC_RAW
-	Wall int64         `json:"wall"` // Unix milliseconds; shown to people, never decided upon
+	Wall int64         `json:"wall"` // Unix milliseconds; for display, never for timeouts
 }
 
 // Longest is the most time that can have passed since then.

@@ -16,7 +16,8 @@ type pending struct {
 	Source string         `json:"source,omitempty"`
 }
 
-// offer says over which configuration a reload has last offered this node's file.
+// offer identifies the configuration that was in force when a reload last offered this
+// node's file.
 type offer struct {
 	lineage string
 	index   uint64
@@ -26,8 +27,8 @@ type offer struct {
 // and still get the new one written there.
 const digestsKept = 20
 
-// offer takes a new configuration. Where the voters stay the same, the entry
-// that holds it is stored by a majority of them already.
+// offer makes a configuration pending. If the voters stay the same it is in force at once,
+// because a majority of them has stored this entry.
 func (s *state) offer(index uint64, o *Order) {
 	s.Pending = &pending{Index: index, Config: *o.Config, Digest: o.Digest, Source: o.Source}
 	if slices.Equal(s.Config.Voters(), o.Config.Voters()) {
@@ -47,7 +48,7 @@ func (s *state) activate(index uint64) {
 	for name, ns := range s.Nodes {
 		ns.Budget = s.stopBudget(name)
 		if ns.In && watchdogFenced(&p.Config, name) && !watchdogFenced(&s.Config, name) {
-			ns.Unaware = index // until it knows, it may keep what it runs, and be fed for it
+			ns.Unaware = index // until the node applies this, it may keep its groups and feed its watchdog
 		}
 	}
 	for _, old := range s.Config.Nodes {
@@ -61,16 +62,15 @@ func (s *state) activate(index uint64) {
 	s.configure(index, &p.Config, p.Digest)
 }
 
-// supersede notes that a node's file that holds this configuration is out of date.
+// supersede marks a configuration as outdated, so files that contain it may be replaced.
 func (s *state) supersede(digest string) {
 	s.Digests = append(s.Digests, digest)
 	s.Digests = s.Digests[max(0, len(s.Digests)-digestsKept):]
 }
 
-// configure puts a new configuration in force. A group whose resources changed
-// is stopped everywhere under its old definition before it starts under the
-// new one; a removed one is stopped and then forgotten. So are the orders about real
-// servers that are no longer there, at once.
+// configure puts a configuration in force. A group whose resources changed is stopped under
+// its old definition before it starts under the new one. A removed group is stopped and then
+// forgotten. Orders about removed real servers are dropped at once.
 func (s *state) configure(index uint64, c *config.Cluster, digest string) {
 	copies := s.copies()
 	s.Config, s.ConfigIndex, s.Digest = *c, index, digest
@@ -96,10 +96,10 @@ func (s *state) configure(index uint64, c *config.Cluster, digest string) {
 			g.keepNewest(def.Resources)
 			g.FencedNode = ""
 			if g.Owner != "" {
-				// Who takes back what he has just changed interrupts nothing.
+				// Reverting a change before it took effect restarts nothing.
 				g.Restart = !sameResources(g.Granted, def.Resources)
 			} else {
-				g.Index = index // what was said of the old resources says nothing of these
+				g.Index = index // invalidates the reports about the old resources
 			}
 		}
 		before := g.Group.Resources
@@ -110,10 +110,9 @@ func (s *state) configure(index uint64, c *config.Cluster, digest string) {
 	s.order, s.ruled, s.pairs = nil, nil, nil
 }
 
-// withhold keeps a resource from counting as one that does nothing without the
-// group's addresses until the group is granted anew while every other node says
-// that it has nothing of it. A node that has not heard of the new configuration
-// may still run it as it was: with a firewall mark, or for an address that stays.
+// withhold keeps a resource from gaining WithAddress (harmless without the group's
+// addresses) until the next uncontested grant. A node without the new configuration may
+// still run it the old way: with a firewall mark, or for an address that stays.
 func (g *groupState) withhold(before []config.Resource) {
 	g.Group.Resources = slices.Clone(g.Group.Resources)
 	for i := range g.Group.Resources {
@@ -124,7 +123,7 @@ func (g *groupState) withhold(before []config.Resource) {
 	}
 }
 
-// outdate notes what is in the definition in force and will not be in the next.
+// outdate adds to Old the resources that the next definition drops.
 func (g *groupState) outdate(next []config.Resource) {
 	in := func(r config.Resource, list []config.Resource) bool {
 		return slices.ContainsFunc(list, func(x config.Resource) bool {
@@ -139,13 +138,12 @@ func (g *groupState) outdate(next []config.Resource) {
 	g.Old = slices.DeleteFunc(g.Old, func(r config.Resource) bool { return in(r, next) })
 }
 
-// followConfiguration tells the driver what a configuration changes outside the
-// core: who the nodes are, and the file of a node that has had an earlier one.
-// A file that somebody has changed by hand is never written over; nor is one
-// with an earlier configuration that a reload has just offered to go back to.
+// followConfiguration emits the effects of a new configuration: the list of members, and the
+// new file if this node has an earlier one. It never overwrites a file that was edited by
+// hand, or one that a reload has just offered as a rollback.
 func (c *Core) followConfiguration() {
 	nodes := c.replica.memberNodes()
-	if more := c.replica.introducedNodes(); len(more) > 0 { // rarely: this is looked at in every Step
+	if more := c.replica.introducedNodes(); len(more) > 0 { // rare; avoids a copy in every Step
 		nodes = slices.Concat(nodes, more)
 	}
 	same := slices.EqualFunc(nodes, c.contacts, func(a, b config.Node) bool {
@@ -170,9 +168,8 @@ func (c *Core) followConfiguration() {
 	}
 }
 
-// decideConfiguration puts a pending configuration in force once a majority of
-// its voters has stored it, and lets nodes go that it no longer names: one
-// voter at a time, and only when they have stopped, are gone or fenced.
+// decideConfiguration activates a pending configuration and removes the nodes that it no
+// longer names: one voter at a time, and only once they run nothing.
 func (c *coordinator) decideConfiguration() {
 	s := c.log.state
 	if p := s.Pending; p != nil && !c.pending(aboutConfig) && c.log.mayBeAloneToo(c.node) == "" {
@@ -181,9 +178,9 @@ func (c *coordinator) decideConfiguration() {
 	for _, name := range slices.Sorted(maps.Keys(s.Nodes)) {
 		c.decideRemoval(name)
 	}
-	// A coordinator that is no longer configured lets another one decide: that one
-	// then moves its groups and removes it. What is still on its way would be a sign of
-	// life after its last word.
+	// A coordinator that is no longer configured hands over; its successor moves its groups
+	// and removes it. No proposal may be pending, because its messages would count as
+	// heartbeats after the Bye.
 	if ns := s.Nodes[c.node]; ns != nil && ns.Gone != nil && (len(s.Voters) > 1 || !s.isVoter(c.log.id)) && !c.saidBye && s.Pending == nil && len(c.proposed) == 0 && c.goodbyeKnown(s.ConfigIndex) {
 		c.replica.sayBye()
 	}
@@ -199,7 +196,7 @@ func (c *coordinator) decideActivation(p *pending) {
 		if ns := s.Nodes[v]; v == c.node || ns != nil && ns.RaftID != 0 && c.log.match(ns.RaftID) >= p.Index {
 			stored++
 		} else if !slices.Contains(s.Config.Voters(), v) {
-			// A new voter that is not there yet would be one more that can be lost.
+			// An absent new voter would only make the quorum harder to reach.
 			missing++
 		}
 	}
@@ -233,9 +230,8 @@ func (c *coordinator) decideRemoval(name string) {
 	}
 }
 
-// leavesTwoInContact reports whether the voters that stay without one can do so.
-// Of two voters one may go on alone when it loses the other (alone.go), and that
-// one must then know that they are two: it has to be there when the third goes.
+// leavesTwoInContact reports whether a voter can be removed safely. If two remain, either
+// may later go on alone (alone.go), so both must be present to learn that they are two.
 func (c *coordinator) leavesTwoInContact(leaver uint64) bool {
 	s := c.log.state
 	if len(s.Voters) != 3 {
@@ -251,8 +247,8 @@ func (c *coordinator) leavesTwoInContact(leaver uint64) bool {
 
 const aboutConfig = "configuration"
 
-// runsNothing reports whether a node that is there has said that it runs
-// nothing, knowing the newest entries.
+// runsNothing reports whether a node owns no group and has reported all of them stopped, as
+// of their newest entries.
 func (c *coordinator) runsNothing(node string) bool {
 	p := c.peers[node]
 	if p == nil || p.contact.IsZero() || !p.Probed {

@@ -1,14 +1,14 @@
 package cluster
 
-// answerState is what this node has told a coordinator.
+// answerState is what this node has sent to one coordinator.
 type answerState struct {
 	to    *following
 	asked Instant // newest answer sent
-	told  uint64  // newest version of the report that it has
-	firm  uint64  // newest entry applied, and not forgotten in a crash
+	told  uint64  // newest report version that the coordinator has confirmed
+	firm  uint64  // newest applied entry that would survive a crash
 }
 
-// answerState is about the coordinator that is heard now.
+// answerState returns the state for the current coordinator.
 func (h *host) answerState() *answerState {
 	if h.sentTo.to != h.replica.follow {
 		h.sentTo = answerState{to: h.replica.follow}
@@ -16,15 +16,14 @@ func (h *host) answerState() *answerState {
 	return &h.sentTo
 }
 
-// answer tells the coordinator that this node lives, what runs here, and asks
-// for the newest grant of the groups that are about to start.
+// answer sends this node's heartbeat, with its report and its requests for permission.
 func (h *host) answer() {
 	f, said := h.replica.follow, h.answerState()
 	if f.from == "" {
 		return
 	}
 	if !h.replica.disk.busy() {
-		said.firm = h.replica.log.applied // who votes is stored with it
+		said.firm = h.replica.log.applied // changes of voters up to here are on disk
 	}
 	a := &Answer{Term: f.term, Beat: f.beat, Deaf: f.deaf, Sent: h.now, Applied: said.firm, View: f.view, Busy: h.replica.disk.lags(h.replica.keepalive() / 2),
 		Ask: h.wantedPermits(), Version: h.report, Condition: h.condition()}
@@ -38,21 +37,20 @@ func (h *host) answer() {
 	h.replica.send(f.from, Message{Answer: a})
 }
 
-// condition is how this node is, beside its groups.
 func (h *host) condition() Condition {
-	return Condition{Probed: h.probed(), Shots: h.fenceReports(), Watchdog: h.dog.timeout, NoPing: h.noPing, Disk: h.replica.disk.DiskState,
+	return Condition{Probed: h.probed(), Shots: h.fenceReports(), Watchdog: h.watchdog.timeout, NoPing: h.noPing, Disk: h.replica.disk.DiskState,
 		Leaving: h.leaving, Healed: h.replica.heal.pending, Dropped: h.replica.heal.dropped, Former: h.replica.heal.former}
 }
 
-// echoed renews this node's right to run its groups: it holds until G after
-// the send time that came back, never after the time of receipt.
+// echoed renews the hold until G after the echoed send time. The time of receipt never
+// counts.
 func (h *host) echoed(m *Message) {
 	e, f := m.Echo, h.replica.follow
 	if h.replica.lead != nil || e.Term != f.term || e.Term < h.replica.log.term() || m.From != f.from {
 		return
 	}
 	if e.Boot != h.opts.Boot || e.Start != h.opts.Start {
-		return // a send time of an earlier life
+		return // meant for a previous daemon
 	}
 	h.answerState().told = e.Version
 	index := map[Permission]uint64{}
@@ -62,7 +60,8 @@ func (h *host) echoed(m *Message) {
 	h.contacted(e.Sent, func(p Permission) (uint64, bool) { i, ok := index[p]; return i, ok })
 }
 
-// contacted is a confirmed contact with a coordinator at the send time sent.
+// contacted renews the hold and records permissions, after a coordinator has confirmed the
+// send time sent.
 func (h *host) contacted(sent Instant, index func(Permission) (uint64, bool)) {
 	if h.replica.follow.echoed(sent) {
 		until := sent.Add(h.replica.grace())
@@ -93,9 +92,8 @@ func (h *host) contacted(sent Instant, index func(Permission) (uint64, bool)) {
 	}
 }
 
-// checkLapse ends this node's grants when its right to run them has run out.
-// Once lapsed, what ran is stopped: a later contact lets it start again, it
-// does not undo the lapse.
+// checkLapse stops this node's groups when its hold has ended. A later contact does not undo
+// the lapse: the groups stop, and may then start again.
 func (h *host) checkLapse() {
 	if h.lapsed {
 		return

@@ -1,38 +1,37 @@
 package cluster
 
-// coordinator decides what runs where, and knows what a leader knows beside the
-// log. It is made when an election is won and forgotten with the leadership:
-// nothing in it is taken over from an earlier term, because what runs where is
-// asked of the nodes.
+// coordinator decides what runs where. It is created when this node wins an election and
+// dropped with the leadership. It inherits nothing from earlier terms: it asks the nodes
+// what they run.
 type coordinator struct {
 	*step
 	*leadership
 	replica *replica
-	log     *raftLog // the one it was elected in
-	own     *host    // of this node; it is asked and answered as the others are
+	log     *raftLog // the log it was elected in
+	own     *host    // this node, which answers and gets echoes like any other
 
-	since         Instant // own election
-	previous      string  // the leader whose silence made the election,
-	previousHeard Instant // and its last sign of life
+	since         Instant // time of the election, shifted by pauses
+	previous      string  // the leader whose silence caused the election
+	previousHeard Instant // when that leader was last heard
 	next          Instant // when the next beat is due
-	resigned      uint64  // entry by which this node has no vote any more
-	tested        uint64  // entry that tells who can write while this node cannot
+	resigned      uint64  // entry that took this node's vote
+	tested        uint64  // entry that tests which nodes can write while this one cannot
 	sent          Instant // newest beat
 	peers         map[string]*peer
 
-	seen      map[string]presence // as of the newest look
+	seen      map[string]presence // as of the last heedPeers
 	cache     []cachedGroup       // see groups
-	listed    uint64              // the change as of which they are
-	lastView  []string            // the newest view, in JSON: first what is not about groups, then each of them
-	proposed  stopwatches         // by subject: one decision about a thing at a time
+	listed    uint64              // the change at which cache was built
+	lastView  []string            // in JSON: the status without groups, then each group
+	proposed  stopwatches         // pending proposals, at most one per subject
 	announce  map[string]int      // beats that still ask the owner to announce
 	failovers map[string][]Instant
 	retries   map[string]*retryState // groups that were down for failures alone
 	welcomed  map[string]welcome     // raft ids given to nodes with empty stores in this term
-	toFence   map[string]string      // silent nodes that keep a group from starting, and which
+	toFence   map[string]string      // silent nodes that keep a group from starting, with the reason
 	timers    timers
-	demoting  string // whose vote is being taken for that
-	lost      string // who counts as silent: only of a copy, see without
+	demoting  string // the node that is losing its vote for being away
+	lost      string // in a what-if copy, the node that counts as silent; see without
 }
 
 func newCoordinator(r *replica, own *host) *coordinator {
@@ -55,7 +54,7 @@ func newCoordinator(r *replica, own *host) *coordinator {
 	return c
 }
 
-// sleptThrough moves what silences are counted from by a pause of this node.
+// sleptThrough keeps a pause of this node from counting as silence of the others.
 func (c *coordinator) sleptThrough(later func(Instant) Instant) {
 	c.since, c.previousHeard = later(c.since), later(c.previousHeard)
 	for _, p := range c.peers {
@@ -66,14 +65,14 @@ func (c *coordinator) sleptThrough(later func(Instant) Instant) {
 func aboutGroup(g string) string { return "group " + g }
 func aboutNode(n string) string  { return "node " + n }
 
-// pending reports whether a decision about the subject is on its way.
+// pending reports whether a proposal about the subject is not committed yet.
 func (c *coordinator) pending(subject string) bool {
 	_, ok := c.proposed[subject]
 	return ok
 }
 
-// changing reports whether a change of voters is on its way. raft drops one
-// silently that comes too early in its term, so it is waited for only so long.
+// changing reports whether a change of voters is pending. It times out, because raft
+// silently drops a change that comes too early in its term.
 func (c *coordinator) changing() bool {
 	since, ok := c.proposed[aboutVoters]
 	if ok && c.surelyElapsed(since, 2*c.replica.keepalive()) {
@@ -90,7 +89,7 @@ const aboutVoters = "voters"
 func (c *coordinator) proposeOnce(subject string, r record) {
 	c.open++
 	if c.pending(subject) || !c.heirKnows() || c.undecidable() != "" {
-		return // what waits for a disk would come true when it may be right no longer
+		return // a proposal that waits for a disk may be wrong by the time it commits
 	}
 	if c.replica.propose(r) {
 		c.proposed.set(subject, c.now)
@@ -106,7 +105,7 @@ func (c *coordinator) proposeVoters(to roleChange, id uint64, node, why string) 
 	return ok
 }
 
-// recordApplied is told of each committed record: what was on its way is there.
+// recordApplied clears the pending proposal of a committed record, and updates the peers.
 func (c *coordinator) recordApplied(rec *record, ok bool) {
 	switch rec.Kind {
 	case recordGrant, recordRelease, recordForget:
@@ -124,7 +123,7 @@ func (c *coordinator) recordApplied(rec *record, ok bool) {
 				p.out, p.lives, p.takenIn = false, false, c.log.applied
 			}
 			if rec.Kind == recordOut && ok && p.Leaving {
-				p.out = true // a later life is a new peer
+				p.out = true // its next daemon is a new peer
 			}
 		}
 		for _, a := range rec.Adopt {
@@ -152,12 +151,12 @@ func (c *coordinator) recordApplied(rec *record, ok bool) {
 	}
 }
 
-// votersChanged is told of each committed change of voters.
+// votersChanged is called for each committed change of voters.
 func (c *coordinator) votersChanged() {
 	delete(c.proposed, aboutVoters)
 	c.resigned = 0
 	if !c.log.state.isVoter(c.log.id) {
 		c.resigned = c.log.applied
-		c.next = c.now // the answer to a beat says who knows it
+		c.next = c.now // the answers to a beat show which nodes have applied it
 	}
 }

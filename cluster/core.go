@@ -15,11 +15,10 @@ type Options struct {
 	Config config.Cluster // this node's file, checked and completed
 	Digest string         // of the file as read
 	Stored Stored         // what the store holds
-	// Hold is the deadline that an earlier daemon of the same boot left behind
-	// (the last Hold effect); zero when there was none in this boot.
+	// Hold is the last Hold effect of the previous daemon in this boot, or zero.
 	Hold Instant
-	// WatchdogOpen says that an earlier daemon of this boot has armed the watchdog:
-	// it has to be fed at once.
+	// WatchdogOpen means that a previous daemon of this boot armed the watchdog, so it must
+	// be fed at once.
 	WatchdogOpen bool
 	// StoreDelay is the measured 99th percentile of a commit of the store, in
 	// nanoseconds.
@@ -27,36 +26,35 @@ type Options struct {
 	// SnapshotEvery is how many applied entries make a new snapshot, after which the
 	// log keeps half as many; 0: 500. Only simulations need another value.
 	SnapshotEvery uint64
-	// Random gives n random bytes: lineages are made of them.
+	// Random returns n random bytes, for the names of lineages.
 	Random func(n int) []byte
 }
 
-// Core decides for one node. It is a value without goroutines, clocks, sockets
-// or files: Step is told what happened and when, and answers what to do. See
-// doc.go for the driver's duties. It is not safe for concurrent use.
+// Core decides for one node. It has no goroutines, clocks, sockets or files: Step takes an
+// event and the time, and returns effects. See the package comment for the driver's duties.
+// It is not safe for concurrent use.
 //
-// Three parts do the work, and Core passes on what they have to say to each
-// other: replica (who decides), coordinator (what is decided) and host (what may
-// run here).
+// Core connects three parts: replica (the log and elections), coordinator (decisions) and
+// host (this node's groups).
 type Core struct {
 	*step
 	replica *replica
 	host    *host
 	lead    *coordinator // not nil while this node's raft leads
 
-	last    Instant // of the Step before
-	rethink Instant // when time alone could make a difference
+	last    Instant // time of the previous Step
+	rethink Instant // next deadline of deliberate
 	linked  bool    // quorate at the end of the last Step
 	pauses  int
-	noted   Instant // when the newest pause was told
+	noted   Instant // when a pause was last logged
 
-	contacts []config.Node // as last told by Members
+	contacts []config.Node // as in the last Members effect
 	offered  offer
 	waiting  map[string]*waitingOrder // orders given here, not answered yet
 }
 
-// New makes the Core of a starting daemon. The first effects come with the
-// first Step.
+// New creates the Core of a starting daemon. It fails if the node is not configured or the
+// stored log is unreadable. The first effects come with the first Step.
 func New(o Options, now Instant) (*Core, error) {
 	if _, ok := o.Config.Node(o.Node); !ok {
 		return nil, fmt.Errorf("start the core: node %q is not in the configuration", o.Node)
@@ -72,8 +70,8 @@ func New(o Options, now Instant) (*Core, error) {
 	return c, nil
 }
 
-// Step takes one event and gives the effects to carry out. The slice is valid
-// until the next Step. now must never go back.
+// Step takes one event and returns the effects to carry out. The slice is valid until the
+// next Step. now must never go back.
 func (c *Core) Step(ev Event, now Instant) []Effect {
 	c.effects = c.effects[:0]
 	if c.dead {
@@ -81,8 +79,7 @@ func (c *Core) Step(ev Event, now Instant) []Effect {
 	}
 	c.now, c.changed = now, false
 	c.wake = c.replica.keepalive()
-	// A node that was not scheduled past its deadline is lapsed before it does
-	// anything else.
+	// A node that was paused beyond its hold must lapse before it does anything else.
 	c.host.checkLapse()
 	if now.Longest(c.last) > c.replica.gap() {
 		c.pausedFor(now.Longest(c.last))
@@ -157,7 +154,7 @@ func (c *Core) dispatch(ev Event) {
 	}
 }
 
-// settle does whatever the new situation calls for, until nothing changes.
+// settle gives each part its turn after an event, always in this order.
 func (c *Core) settle() {
 	c.replica.watchDisk()
 	c.replica.pump()
@@ -177,9 +174,8 @@ func (c *Core) settle() {
 	c.refreshView()
 }
 
-// deliberate does what may follow from what happened: most messages are life
-// signs that change nothing, and then it is enough to look again when a
-// deadline comes.
+// deliberate makes decisions and starts operations. Most events are heartbeats that change
+// nothing, so it runs only after a change or at a deadline.
 func (c *Core) deliberate() {
 	if !c.stale && !c.now.Reached(c.rethink) {
 		c.wakeIn(min(c.rethink.Boot-c.now.Boot, c.rethink.Raw-c.now.Raw))
@@ -187,7 +183,7 @@ func (c *Core) deliberate() {
 	}
 	outer := c.wake
 	c.wake = time.Minute
-	for range 4 { // each round can only follow from the one before; four are plenty
+	for range 4 { // each round reacts to the previous one; four are plenty
 		c.stale = false
 		before := len(c.effects)
 		if c.lead != nil {
@@ -211,10 +207,9 @@ func (c *Core) deliberate() {
 	c.wake = min(c.wake, outer)
 }
 
-// pausedFor is called when this node was not scheduled: what it knows is old.
-// It is mute as a coordinator until a majority has answered a new beat (coordinator.mute
-// sees to it), and it judges nobody by a silence it may have
-// slept through.
+// pausedFor handles a time in which this daemon was not scheduled, so its knowledge is out
+// of date. The pause does not count as silence of other nodes. A coordinator whose lease
+// expired meanwhile echoes again only after a majority has answered a new beat.
 func (c *Core) pausedFor(d time.Duration) {
 	c.pauses++
 	c.host.paused = c.now
@@ -223,7 +218,6 @@ func (c *Core) pausedFor(d time.Duration) {
 		c.noted = c.now
 	}
 	c.emit(DropInput{})
-	// What it did not live through counts for nobody's silence.
 	later := func(t Instant) Instant {
 		if t.IsZero() {
 			return t

@@ -6,13 +6,11 @@ import (
 	"haven/config"
 )
 
-// decide is the coordinator's work: it looks at what the log says and at what
-// the nodes say, and puts the next decisions into the log. It is called after
-// every event and decides nothing twice: what is on its way is in proposed.
+// decide compares the log with the nodes' reports and proposes the next entries. It can be
+// called any number of times, because proposeOnce drops duplicates.
 func (c *coordinator) decide() {
-	// Without a majority nothing can be decided, and what is put into the log all the
-	// same may be committed when it is no longer true. After its Bye a coordinator
-	// decides nothing: each new entry would be a sign of life.
+	// An entry proposed without quorum might commit when it is no longer true. After a Bye, a
+	// new entry would count as a heartbeat.
 	if !c.active || c.replica.disk.busy() || c.undecidable() != "" || c.isDeaf() || c.saidBye {
 		return
 	}
@@ -40,17 +38,17 @@ func (c *coordinator) decide() {
 type cachedGroup struct {
 	*groupState
 	topic     *topic
-	settledAt uint64 // the change as of which nothing is to be decided about it, whatever time it is; 0: something may be
-	shown     *shown // to people, the newest
+	settledAt uint64 // the change at which nothing was left to decide or wait for; 0: not settled
+	shown     *shown // cached status
 }
 
-// settled reports whether nothing that may concern the group has changed since nothing was
-// to be decided about it.
+// settled reports whether the group needs no decision, and nothing has changed since that
+// was found.
 func (m *cachedGroup) settled() bool { return m.settledAt == m.topic.changed() }
 
-// groups are in the order of the log's state.
+// groups returns the cached groups, in the order of state.groups.
 func (c *coordinator) groups() []cachedGroup {
-	if c.listed != c.changes.common { // which ends what was concluded about any of them
+	if c.listed != c.changes.common { // a change to all groups empties the cache
 		c.listed = c.changes.common
 		c.cache = c.cache[:0]
 		for _, g := range c.log.state.groups() {
@@ -71,8 +69,8 @@ func (c *coordinator) decideAbout(m *cachedGroup) {
 	m.settledAt = c.settledAt(g, changed, open)
 }
 
-// settledAt is the change as of which what was just concluded about a group holds whatever
-// time it is; 0: it does not. Open are the questions that were open before.
+// settledAt returns changed if the conclusion just reached may be cached, or 0 if time alone
+// can alter it. open is step.open from before the conclusion.
 func (c *coordinator) settledAt(g *groupState, changed uint64, open int) uint64 {
 	if c.open > open || g.Removed || len(g.Blocks) > 0 || c.retries[g.Group.Name] != nil {
 		return 0
@@ -87,7 +85,7 @@ func (c *coordinator) decideGroup(name string, g *groupState) {
 	}
 	p := c.place(name)
 	if p.Wait != "" && !c.replica.isMember(p.Wait) {
-		c.open++ // it has been removed: nobody looks whether it falls silent (heedPeers)
+		c.open++ // heedPeers does not watch a removed node, so do not cache
 	}
 	c.noteNewGroup(name, g)
 	c.decideRetry(name, g, p)
@@ -122,7 +120,7 @@ func (c *coordinator) decideOwned(name string, g *groupState, p placement) {
 		release(fmt.Sprintf("%s is to be stopped and started again", name))
 	case p.Node == g.Owner || p.Wait != "" || len(g.Blocks) > 0:
 	case c.presenceOf(g.Owner) == silent || c.presenceOf(g.Owner) == absent && !c.leavingNode(g.Owner):
-		// It cannot be asked: the group moves without it, as soon as that is safe.
+		// The owner cannot be asked to stop, so fail over as soon as that is safe.
 		if p.Node != "" {
 			c.tryGrant(name, g, p)
 		}
@@ -133,8 +131,8 @@ func (c *coordinator) decideOwned(name string, g *groupState, p placement) {
 	}
 }
 
-// decideStopped notes who has stopped a group that nobody is given now. A later daemon there
-// that cannot ask whether it runs would else take it for running, and fail to stop it.
+// decideStopped records which nodes have stopped a group that gets no new owner. Otherwise a
+// later daemon that cannot probe the group would treat it as running, and fail to stop it.
 func (c *coordinator) decideStopped(name string, g *groupState) {
 	if c.pending(aboutGroup(name)) {
 		return

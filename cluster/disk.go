@@ -5,35 +5,33 @@ import (
 	"time"
 )
 
-// A node whose disk takes nothing has no word in what is decided: it neither votes nor
-// decides, and nothing that it acknowledges may rest on what it could not store. It
-// follows all the same. What is committed is stored by a majority of others, so it is
-// true whether this node can write it down or not, and its groups are started, stopped
-// and moved as anywhere.
+// A node that cannot write to its disk neither votes nor decides, and acknowledges nothing
+// that it could not store. It still follows the log: a majority of other nodes has stored
+// every committed entry, so its groups start, stop and move as usual.
 
-// disk is what this node knows of the disk of its store.
+// disk tracks the writes to the store, and the health of its disk.
 type disk struct {
 	*step
 	DiskState
-	said  DiskState // by the driver
-	begun Instant   // since when the oldest write waits
-	hangs bool      // that is too long; until nothing waits any more
+	said  DiskState // as the driver reported it
+	begun Instant   // when the oldest pending write began to wait
+	hangs bool      // a write exceeded writeTimeout; cleared when none is pending
 
 	stores   map[uint64]func() // callbacks that wait for a Store that is not raft's
 	storeSeq uint64            // newest Store emitted
-	saved    uint64            // newest Store that is on it
-	ahead    uint64            // newest that was not waited for
+	saved    uint64            // newest Store on disk
+	ahead    uint64            // newest Store that was not waited for
 }
 
-// writeTimeout is how long a write may take until the disk counts as one that takes nothing.
+// writeTimeout is how long a write may take before the disk counts as failed.
 const writeTimeout = 3 * time.Second
 
-// lags reports whether a write has waited for longer than that.
+// lags reports whether a write has been pending for longer than limit.
 func (d *disk) lags(limit time.Duration) bool {
 	return d.storeSeq > d.saved && d.maybeElapsed(d.begun, limit)
 }
 
-// watchDisk notices a write that is neither done nor refused.
+// watchDisk detects a write that hangs.
 func (r *replica) watchDisk() {
 	d := &r.disk
 	if hangs := d.storeSeq > d.saved && (d.hangs || d.lags(writeTimeout)); hangs != d.hangs {
@@ -42,7 +40,7 @@ func (r *replica) watchDisk() {
 	}
 }
 
-// diskChanged takes how the disk is now.
+// diskChanged records and logs a new state of the disk.
 func (r *replica) diskChanged(d DiskState) {
 	was := r.disk.DiskState
 	r.disk.said = d
@@ -59,7 +57,7 @@ func (r *replica) diskChanged(d DiskState) {
 	if d.Low != "" && was.Low == "" {
 		r.note("warn", "disk", "", "", "little room is left where the cluster's log is written: %s", d.Low)
 	}
-	r.skipFailedStore() // what waits for the disk now would wait until there is room
+	r.skipFailedStore() // do not wait until the disk recovers
 	r.touch()
 	r.up.nudge(true)
 }
@@ -67,8 +65,8 @@ func (r *replica) diskChanged(d DiskState) {
 // unsaved reports whether this node may know more than its disk.
 func (d *disk) unsaved() bool { return d.Fault != "" || d.saved < d.ahead }
 
-// skipFailedStore has a follower whose disk takes nothing act on what it could not store. It takes
-// that for lost as far as its messages go: they are not sent, and raft makes them anew.
+// skipFailedStore lets a follower with a failed disk act on entries that it could not store.
+// sendRaft withholds their acknowledgements.
 func (r *replica) skipFailedStore() {
 	l := r.log
 	if r.disk.Fault == "" || l == nil || l.ready == nil || !l.isFollower() {
@@ -79,10 +77,10 @@ func (r *replica) skipFailedStore() {
 	r.finish(rd)
 }
 
-// heedDisk lets others decide when this coordinator's disk takes nothing. It has to know
-// that they can: a majority without it has stored an entry that it could not, and stays. Else,
-// as when all disks are full at once, it stays itself. Beats and echoes need no disk, and with
-// them everything runs on everywhere.
+// heedDisk hands over when this coordinator cannot write, but only if others can take over:
+// a majority without it has stored a test entry and is not leaving. Otherwise, for example
+// when all disks are full, it stays. Beats and echoes need no disk, so all groups keep
+// running.
 func (c *coordinator) heedDisk() {
 	if c.replica.disk.Fault == "" {
 		c.tested = 0
@@ -101,7 +99,7 @@ func (c *coordinator) heedDisk() {
 	can := 0
 	for _, id := range c.log.state.Voters {
 		node := c.log.state.nodeByID(id)
-		stays := c.leaving || !c.leavingNode(node) // or this one goes as well
+		stays := c.leaving || !c.leavingNode(node) // a leaving node counts if this one is leaving too
 		if node != c.node && stays && c.writes(node) && c.log.match(id) >= c.tested {
 			can++
 		}
@@ -112,7 +110,7 @@ func (c *coordinator) heedDisk() {
 	}
 }
 
-// diskFault is why a node cannot write, as it has said last; empty: it can.
+// diskFault returns why a node cannot write, as last reported, or "".
 func (c *coordinator) diskFault(node string) string {
 	if node == c.node {
 		return c.replica.disk.Fault
@@ -129,8 +127,8 @@ func (c *coordinator) writes(node string) bool {
 	return c.diskFault(node) == "" && (node == c.node || p != nil && !p.contact.IsZero() && c.hears(node))
 }
 
-// undecidable says why nothing can be decided although this coordinator hears a majority:
-// too many of it cannot store what would be decided. Empty: it can.
+// undecidable returns an explanation if failed disks leave no majority that can store
+// entries, or "".
 func (c *coordinator) undecidable() string {
 	can := 0
 	var faults []string
@@ -155,7 +153,7 @@ func (c *coordinator) undecidable() string {
 	return "too many nodes cannot write the cluster's log (" + strings.Join(faults, "; ") + ")"
 }
 
-// store emits a Store and gives its number.
+// store emits a Store and returns its number.
 func (d *disk) store(s Store) uint64 {
 	if d.saved == d.storeSeq {
 		d.begun = d.now

@@ -18,81 +18,91 @@
 //  2. Carry out the effects of a Step in their order, without blocking the next
 //     Step: operations, writes and sends run elsewhere.
 //  3. Carry out Stores one after the other, each as one transaction, and answer
-//     Saved only when it would survive a power cut. If a Store fails, say so with
+//     Saved only when it would survive a power cut. If a Store fails, report it with
 //     DiskState, keep it and those after it, and try again.
 //  4. Answer every Operate with one Result, also when it was cancelled.
 //  5. Remember the newest Hold for a daemon started again in the same boot, and
 //     arm the kernel lifetime of addresses by it.
-//  6. Before the first Step of a new daemon, end the operations that the daemon
-//     before has left running.
+//  6. Before the first Step of a new daemon, end the operations that the previous
+//     daemon has left running.
 //
 // # How it is put together
 //
-// Core passes events on to three parts, each of which can be read by itself.
-// Facts about the present Step are shared (step.go), and which groups they concern
-// (changes.go); everything else has one owner.
+// Core passes events to three parts, each of which can be read by itself. They share
+// the time and effects of the current Step (step.go) and a record of which groups have
+// changed (changes.go). All other state has one owner.
 //
-// replica: who decides. This node's copy of the log, its vote, and how a log begins,
-// forks and heals. It knows nothing of what runs here and decides nothing about groups.
+// The replica is this node's copy of the log and its vote:
 //
-//	replica.go      what it holds, timing, sending
-//	raft.go         the log as raft keeps it; the only file that knows raft
-//	log.go          nothing leaves before it is stored
-//	disk.go         a disk that takes nothing: no vote, and everything runs on
-//	elections.go    who campaigns when, and when a vote is refused
-//	recall.go       a store that has gone back in time
-//	following.go    the coordinator that is heard
-//	members.go      who the nodes are
-//	formation.go    first formation, and how a node without a store joins
-//	alone.go        two nodes: going on without the other
-//	losses.go       voters shrink with the losses, down to the last two
-//	fence_race.go         two nodes: shooting the other first
-//	heal.go         two histories meet
+//	replica.go        its state, timing, sending
+//	raft.go           the only file that imports raft
+//	log.go            opening the log, proposals
+//	disk.go           writes, and a disk that fails
+//	elections.go      when to campaign, and when to refuse a vote
+//	recall.go         a store that was rolled back
+//	following.go      contact with the coordinator
+//	members.go        the list of nodes
+//	hello.go          nodes without a common coordinator
+//	formation.go      the first log of a cluster
+//	alone.go          two nodes: going on without the peer
+//	fence_race.go     two nodes: fencing the peer first
+//	lineage.go        how histories are related
+//	heal.go           two histories meet
 //
-// coordinator: what is decided. It exists while this node leads, for one log and one
-// term. It looks at nodes and groups, and proposes entries.
+// The coordinator exists while this node leads, for one log and one term. It watches
+// nodes and groups, and proposes entries:
 //
-//	coordinator.go  beats, echoes, silence
-//	joining.go      who is in: joins, goodbyes, votes
-//	parted.go       of two copies that were both written, one is kept
-//	decide.go       releases, failures, failback
-//	grant.go        the rule of one owner: what must be known before a group starts elsewhere
-//	fencing.go      who is to be fenced, by whom, and what came of it
-//	accept.go       which orders can be carried out
-//	visit.go        moves that end by themselves
-//	whatif.go       what would become of the groups without a node
+//	coordinator.go    its state and pending proposals; timers.go has its delays
+//	beats.go          beats, echoes, the lease
+//	peers.go          answers and reports
+//	presence.go       which nodes are present, silent or out
+//	joining.go        joins, goodbyes, votes
+//	losses.go         lost nodes lose their votes
+//	parted.go         which side keeps a group after a partition
+//	decide.go         the order of decisions; releases
+//	placement.go      where a group should run, and why
+//	facts.go          inputs of placement, with needs.go, standing.go and inspection.go
+//	grant.go          the rule of one owner
+//	retry.go          groups that have failed on every node
+//	fencing.go        which node is fenced, and by which
+//	accept.go         checks of orders
+//	visit.go          timed moves
+//	whatif.go         predictions
 //
-// host: what may run here. This node's right to run anything, its groups, the shots it
-// carries out, its watchdog.
+// The host runs this node's groups:
 //
-//	host.go         what it holds
-//	contact.go      answers, the right to run, its lapse
-//	local.go       one group: what to probe, start, stop, monitor next
-//	lifetime.go     what is not touched, and what outlives the hold
-//	executor.go     shots that the log orders this node to fire
-//	watchdog.go     until when the watchdog may be fed
+//	host.go           its state
+//	contact.go        answers, the hold, the lapse
+//	local.go          the local state of groups and resources
+//	operate.go        the next probe, start or stop
+//	results.go        their results
+//	monitor.go        monitors and their results
+//	report.go         the report for the coordinator
+//	lifetime.go       groups that outlive the hold
+//	executor.go       fencing that the log assigns to this node
+//	watchdog.go       how long the watchdog may be fed
 //
-// What the log says is the replicated state, changed by entries alone: state.go, and
-// for one subject each configuration.go, maintenance.go, newest.go, servers.go.
-// placement.go says where a group ought to run, and why.
+// The replicated state (state.go, group.go) changes only by log entries (record.go,
+// verbs.go). Larger subjects have their own files: configuration.go, failures.go,
+// fencing_state.go, maintenance.go, newest.go, servers.go.
 //
-// Core itself has what concerns all three: Step (core.go), news of the log (news.go),
-// operators' orders (orders.go), the goodbye (leave.go), and Status (view.go).
+// Core itself has Step (core.go), the replica's events (news.go), orders (orders.go),
+// the shutdown (leave.go) and Status (view.go, view_nodes.go, view_groups.go).
 //
-// The parts meet in few places. The replica tells Core what became of the log
-// (observer). A coordinator speaks with its own node as with every other: the host
-// says its Condition and takes the echo (contacted). Host and coordinator read the
-// replica and change nothing in it; walls_test.go guards that.
+// The replica reports to Core through observer. A coordinator treats its own host like
+// any other node: it reads its Condition and gives it an echo (contacted). Host and
+// coordinator read the replica but do not assign to it; TestWalls checks that.
 //
 // # What keeps the data safe
 //
-// Each rule stands in one place: a grant is proposed only when the group is
-// known not to run elsewhere (grant.go, notElsewhere); a start needs an echo
-// begun after its decision and naming the newest grant (local.go, mayStart);
-// a right to run lapses G after the newest own send time that was echoed
-// (contact.go, checkLapse); a coordinator that may have been deposed is mute
-// (coordinator.go, mute); a voter keeps its promise (elections.go, mayVote); a
-// failed stop blocks the group (local.go, ended); a fork makes its node the
-// only voter of a new lineage (alone.go, fork), and another lineage's messages
-// never reach raft (core.go, received). docs/design.md tells the whole story.
+//   - A group is granted only when it is known not to run elsewhere (notElsewhere).
+//   - A start needs a fresh echo that names the newest grant (mayStart).
+//   - A hold ends G after the newest send time that was echoed (checkLapse).
+//   - A coordinator that may have been deposed does not echo (leaseExpired).
+//   - A voter keeps its promise not to vote (mayVote).
+//   - A failed stop blocks the group (stopEnded).
+//   - A fork starts a new lineage (fork), and messages of another lineage never
+//     reach raft (received).
+//
+// docs/design.md explains these rules.
 package cluster

@@ -27,7 +27,7 @@ type (
 		Aside     bool
 		Reset     bool
 		Identity  *Identity
-		Intent    *Intent // to be kept; the zero value: to be forgotten
+		Intent    *Intent // stored if not nil; the zero value deletes it
 		Snapshot  []byte  // marshalled raftpb.Snapshot, or nil
 		HardState []byte  // marshalled raftpb.HardState, or nil
 		Entries   []Entry // consecutive; stored entries at and after the first one's index are dropped first
@@ -40,13 +40,11 @@ type (
 	// Cancel kills everything an operation started. Its Result still comes.
 	Cancel struct{ ID uint64 }
 
-	// Hold says until when this node may run what it runs: the kernel lifetime
-	// of addresses follows it, and it is kept for a restarted daemon of the same
-	// boot. It comes again whenever it moves.
+	// Hold sets the time until which this node may run its groups. The kernel lifetime of
+	// addresses follows it, and the driver keeps it for a restarted daemon in the same boot.
 	Hold struct{ Until Instant }
 
-	// SetLifetime says what the kernel lifetime of a group's addresses follows from
-	// now on. LifetimeSet answers it.
+	// SetLifetime sets how long the kernel keeps a group's addresses. LifetimeSet answers it.
 	SetLifetime struct {
 		Group string
 		Kind  Lifetime
@@ -68,12 +66,11 @@ type (
 	// It may come again while the watchdog is open already.
 	Arm struct{ Watchdog config.Watchdog }
 
-	// Feed says until when the watchdog may be fed. It comes again whenever that
-	// moves. Nothing else feeds it.
+	// Feed sets the time until which the driver may feed the watchdog. Nothing else may feed
+	// it.
 	Feed struct{ Until Instant }
 
-	// Disarm closes the watchdog in the orderly way: nothing runs here any more
-	// that could do harm.
+	// Disarm closes the watchdog cleanly, once no group depends on it.
 	Disarm struct{}
 
 	// WriteConfig replaces this node's configuration file by one that an operator
@@ -99,7 +96,7 @@ type (
 	// Note is a line for the log, the history and `haven events`.
 	Note struct{ Note Notice }
 
-	// Changed says that Status would now show something else.
+	// Changed means that Status would now show something else.
 	Changed struct{}
 
 	// Wake asks for a Tick after this time at the latest. Each Step gives one.
@@ -109,8 +106,8 @@ type (
 	// node was not scheduled and they are old. Results and orders stay.
 	DropInput struct{}
 
-	// Exit ends the daemon: the goodbye is done, or cannot be. Failed: it cannot
-	// go on, and nobody has been told.
+	// Exit ends the daemon, after its goodbye or after giving up on one. Failed means a fatal
+	// error, of which the other nodes were not informed.
 	Exit struct {
 		Reason string
 		Failed bool
@@ -144,11 +141,12 @@ type Identity struct {
 	Lineage string `json:"lineage"` // 128 random bits in hex; empty: belongs to none yet
 	Parent  string `json:"parent"`  // the lineage this one was forked from
 	RaftID  uint64 `json:"raft_id"` // this node's voter or learner id in the lineage
-	// Outdone: another history was heard to decide while this one, of a last voter, did not.
+	// Outdone means that this sole voter heard the coordinator of another history while it
+	// was not coordinator itself.
 	Outdone bool `json:"outdone,omitempty"`
 }
 
-// Lifetime is what the kernel lifetime of a group's addresses follows.
+// Lifetime is how long the kernel keeps a group's addresses.
 type Lifetime string
 
 const (
@@ -160,12 +158,12 @@ const (
 	LifetimeForever Lifetime = "forever"
 )
 
-// Intent is a shot that one of two nodes is about to fire. It is stored before
-// the shot: a daemon started again in the same boot repeats it.
+// Intent records that one of two nodes is about to fence the other. It is stored first, so
+// that a daemon restarted in the same boot repeats the fencing.
 type Intent struct {
 	Target     string `json:"target,omitempty"`
-	TargetBoot string `json:"target_boot,omitempty"` // the life of the target that is meant
-	Boot       string `json:"boot,omitempty"`        // of the node that shoots
+	TargetBoot string `json:"target_boot,omitempty"` // the target's boot id
+	Boot       string `json:"boot,omitempty"`        // this node's boot id
 }
 
 // StoreFormat is the newest format of stored data this program writes and reads.
@@ -187,18 +185,18 @@ type Stored struct {
 	Entries   []Entry
 }
 
-// Notice is one line of what happened.
+// Notice is one event for the log and the history.
 type Notice struct {
 	Wall     int64  `json:"wall"`            // Unix milliseconds
 	Level    string `json:"level"`           // info, warn or error
-	Kind     string `json:"kind"`            // machine word: grant, lapse, failure, …
-	Index    uint64 `json:"index,omitempty"` // of the log entry it comes from; 0 for what only this node saw
+	Kind     string `json:"kind"`            // for programs: grant, lapse, failure, …
+	Index    uint64 `json:"index,omitempty"` // of its log entry; 0 for a local event
 	Node     string `json:"node,omitempty"`
 	Group    string `json:"group,omitempty"`
 	Resource string `json:"resource,omitempty"`
 	By       string `json:"by,omitempty"`     // who ordered it
 	Digest   string `json:"digest,omitempty"` // of the configuration that was ordered
 	Text     string `json:"text"`             // a sentence
-	// Replayed says that it was in this node's store when the daemon started: no news.
+	// Replayed means that the entry was already in the store when the daemon started.
 	Replayed bool `json:"-"`
 }

@@ -6,25 +6,25 @@ import (
 	"haven/config"
 )
 
-// election is this voter's part in electing coordinators. Elections are not
-// left to chance: followers' RawNodes are never ticked, they are told to forget
-// a silent leader and to campaign, each after a delay of its rank.
+// election is this node's state in elections. They use no random timeouts: a follower's raft
+// is never ticked. Instead it is made to forget a silent leader, and to campaign after a
+// delay that depends on its rank.
 type election struct {
-	heard    Instant // newest sign of life of the leader, or start of the daemon
-	leader   string  // whose life sign that was
+	heard    Instant // the leader's last heartbeat, or the start of the daemon
+	leader   string  // sender of that heartbeat
 	answered Instant // newest beat this node answered: its promise not to vote
-	by       string  // who was promised
-	daemon   newest  // and which daemon that was
+	by       string  // the coordinator that has the promise
+	daemon   newest  // its boot and daemon start
 	tried    Instant // newest Campaign
-	since    Instant // begin of a real candidacy
-	start    Instant // of the daemon: it does not know what the one before has promised
+	since    Instant // when this node became a candidate, after the pre-vote
+	start    Instant // of this daemon, which does not know the previous daemon's promises
 
-	complete bool // this node has had everything the coordinator had, in this daemon
-	fresh    bool // the lineage began in this daemon: no earlier one can have promised anything in it
+	complete bool // this daemon has caught up with the coordinator at least once
+	fresh    bool // the lineage began under this daemon, so there are no earlier promises
 	forked   bool // this daemon has gone on alone itself
 }
 
-// restart begins a new silence after a pause.
+// restart counts the leader's silence from now.
 func (e *election) restart(now Instant) { e.heard = now }
 
 // mayVote is the voter's promise: it refuses votes and pre-votes until D − k
@@ -36,7 +36,7 @@ func (e *election) restart(now Instant) { e.heard = now }
 // neither votes while it leads.
 func (r *replica) mayVote() bool {
 	if r.disk.unsaved() {
-		return false // nor could it remember for whom
+		return false // the vote could not be stored
 	}
 	if len(r.conf().Voters()) == 2 && len(r.log.state.Voters) == 2 {
 		return true
@@ -48,7 +48,7 @@ func (r *replica) mayVote() bool {
 	return r.elect.answered.IsZero() || r.now.Shortest(r.elect.answered) >= promise
 }
 
-// stepRaft hands a raft message on.
+// stepRaft passes a message to raft, unless it is about a vote that must be refused.
 func (r *replica) stepRaft(m *Message, late bool) {
 	in, ok := r.log.read(m)
 	if !ok {
@@ -138,8 +138,8 @@ func (r *replica) campaignAlone() {
 	if len(r.ruling().Voters()) == 2 && !r.elect.forked && !r.surelyElapsed(r.elect.start, r.deadtime()) {
 		return
 	}
-	// A coordinator that gave its vote up may still echo on the strength of this
-	// node's answer, until its Bye.
+	// A coordinator that gave up its vote may still hold a lease from this node's answer,
+	// until its Bye.
 	if !r.elect.answered.IsZero() && !r.surelyElapsed(r.elect.answered, r.deadtime()-r.keepalive()) {
 		return
 	}
@@ -158,8 +158,8 @@ func (r *replica) campaignByRank() {
 		rank = time.Duration(len(r.conf().Nodes))
 	}
 	if l.isCandidate() {
-		// A real election is not disturbed, but its messages may have been lost, or
-		// two candidates have split the votes: then the rank decides who tries first.
+		// Let a running election finish. If messages were lost or the vote was split, the rank
+		// decides which node retries first.
 		if e.since.IsZero() {
 			e.since = r.now
 		}
@@ -172,7 +172,7 @@ func (r *replica) campaignByRank() {
 		return
 	}
 	if l.follows() {
-		l.forgetLeader() // before all else: its raft would go on refusing its vote
+		l.forgetLeader() // first, or raft would keep refusing to vote
 	}
 	if r.unelectable(l.end()) {
 		return
@@ -194,8 +194,8 @@ func (r *replica) deposed() {
 	if r.lead.active {
 		r.note("warn", "coordinator", "", "", "no longer the coordinator")
 	}
-	// A winner that a rival has unseated before its first entry was committed tries again at
-	// once: the rival may lack that entry, and then cannot win.
+	// A winner that is unseated before its first commit retries at once: the rival may lack
+	// that entry, and then cannot win.
 	if r.lead.active || r.log.term() == r.lead.term {
 		r.elect.restart(r.now)
 	}
@@ -210,7 +210,7 @@ func (r *replica) endLead() {
 	r.up.lost()
 }
 
-// byeFrom is a coordinator's own word that it stops deciding.
+// byeFrom handles a coordinator's announcement that it has stopped deciding.
 func (r *replica) byeFrom(m *Message) {
 	if m.Bye.Term >= r.log.term() {
 		if r.follow.from == m.From {
@@ -220,16 +220,16 @@ func (r *replica) byeFrom(m *Message) {
 	}
 }
 
-// restarted hears from the node of a coordinator whether its daemon is still the
-// one that was promised. Starts have an order only within one boot.
+// restarted ends the promise to a coordinator whose daemon has restarted. Starts are ordered
+// only within one boot.
 func (r *replica) restarted(m *Message) {
 	if e := &r.elect; e.by == m.From && e.daemon.boot == m.Boot && earlier(e.daemon.start, m.Start) {
 		r.retired(m.From)
 	}
 }
 
-// retired is called when a coordinator decides and echoes no more: the promise made
-// to it is void, and nobody need wait for its silence.
+// retired ends the promise to a coordinator that has stopped echoing, and skips the wait for
+// its silence.
 func (r *replica) retired(coordinator string) {
 	e := &r.elect
 	if e.by == coordinator {
@@ -237,7 +237,7 @@ func (r *replica) retired(coordinator string) {
 	}
 	if e.leader == coordinator && r.lead == nil {
 		r.log.forgetLeader()
-		// A hair more than the percent that a clock may be off: the ranks still count.
+		// Just over deadtime plus the allowance for clock drift, so the ranks still apply.
 		e.heard = r.now.Add(-(r.deadtime() + r.deadtime()/98))
 		e.tried = Instant{}
 	}

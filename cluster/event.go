@@ -20,11 +20,11 @@ type (
 	// Saved answers Store: everything in it is on stable storage.
 	Saved struct{ Seq uint64 }
 
-	// DiskState says how the disk is that Stores are written to. It comes when that
-	// changes; until then it is well. It is also a part of what a node says of itself.
+	// DiskState is the health of the store's disk. The driver sends it on each change; until
+	// then the disk counts as healthy. It is also part of a node's Condition.
 	DiskState struct {
-		Fault string `json:"f,omitempty"` // for people: why nothing can be written; empty: it can
-		Low   string `json:"l,omitempty"` // for people: how little room is left; empty: enough
+		Fault string `json:"f,omitempty"` // why writes fail; empty if they work
+		Low   string `json:"l,omitempty"` // a warning about low disk space, or empty
 	}
 
 	// Result is the end of an operation. A Cancelled operation gives one too.
@@ -32,35 +32,35 @@ type (
 		ID      uint64
 		Action  Action
 		Outcome Outcome
-		Reason  string // for people: what failed and why
+		Reason  string // what failed and why
 	}
 
-	// Judged says what this node's copy of a resource's data is worth, whether the
-	// resource runs here or not. Until it comes it is as good as any.
+	// Judged reports the state of this node's copy of a resource's data, whether or not the
+	// resource runs here. Until then the copy counts as good.
 	Judged struct {
 		Group, Resource string
 		Standing        Standing
 	}
 
-	// Checked says what a check of this node has found: once when it is first
-	// decided, and whenever OK or Reason changes.
+	// Checked reports the result of a check on this node: the first one, and each change of
+	// OK or Reason.
 	Checked struct {
 		Check  string
 		OK     bool
-		Reason string // for people: what failed; of one that is OK its last words, if any
+		Reason string // what failed, or the last output of a passing check
 	}
 
-	// Inspected says whether this node has what a group needs to run as the configuration
-	// with that digest has it: its agents, scripts and programs. It comes for every group
-	// that may run here, after each change of the configuration and when the answer changes.
+	// Inspected reports whether this node has the agents, scripts and programs that a group
+	// needs in the configuration Digest. It comes for every group that may run here, after
+	// each new configuration and when the result changes.
 	Inspected struct {
 		Digest string
 		Group  string
-		Lacks  string // for people: what is missing, and what to do; empty: nothing
+		Lacks  string // what is missing, and what to do; empty: nothing
 	}
 
-	// Suspect says that a resource should be monitored now: its process ended,
-	// its address vanished.
+	// Suspect means that a resource should be monitored now: its process ended, its address
+	// vanished.
 	Suspect struct{ Group, Resource string }
 
 	// Ordered is an order an operator gave on this node.
@@ -80,14 +80,14 @@ type (
 	FenceResult struct {
 		ID     uint64
 		Off    bool
-		Reason string // for people: by what device, or what failed
+		Reason string // by what device, or what failed
 	}
 
 	// FenceHealth is what the newest check of a fence device from this node found.
 	FenceHealth struct {
 		Device string
 		OK     bool
-		Reason string        // for people: what failed
+		Reason string        // what failed
 		Took   time.Duration // by the agent's call
 	}
 

@@ -7,7 +7,7 @@ import (
 	"haven/config"
 )
 
-// fenceCall is this node's part in a shot: it waits for permission, calls the
+// fenceCall is a fencing attempt that this node executes. It waits for permission, calls the
 // devices, and keeps the result until the log has it.
 type fenceCall struct {
 	index   uint64
@@ -17,10 +17,9 @@ type fenceCall struct {
 	result  FenceReport
 }
 
-// executeFencing carries out the shots that the log orders this node to fire. Like a
-// start each needs an echo of a question begun after the decision, naming the
-// very entry: a node that was paused, or follows a deposed coordinator, does
-// not shoot.
+// executeFencing runs the attempts that the log assigns to this node. Like a start, each
+// needs an echo that names its entry and answers a request sent after the decision. So a
+// node that was paused, or follows a deposed coordinator, does not fence.
 func (h *host) executeFencing() {
 	if !h.replica.log.hasState() {
 		return
@@ -46,8 +45,7 @@ func (h *host) executeFencing() {
 			continue
 		}
 		if cfg := h.replica.ruling(); cfg.TwoFence() && slices.Contains(cfg.Voters(), target) && h.replica.race.intent.Target != target {
-			// One of two: if this daemon dies before the result is known, the next one
-			// has nobody to ask.
+			// With two nodes, a restarted daemon could not ask any other node for the result.
 			it := Intent{Target: target, TargetBoot: ns.Fencing.Boot, Boot: h.opts.Boot}
 			h.replica.race.storeIntent(it, func() {})
 			return
@@ -69,21 +67,21 @@ func (h *host) dropOldAttempts(s *state) {
 	}
 }
 
-// permit is the newest index that a coordinator has named for a shot, and the
-// send time of the question.
+// permit is the newest fencing entry that a coordinator has confirmed, and the send time of
+// the request.
 type permit struct {
 	index uint64
 	sent  Instant
 }
 
-// fenceEnded takes the end of a Fence.
+// fenceEnded records the result of a Fence effect.
 func (h *host) fenceEnded(ev FenceResult) {
 	for _, call := range h.fenceCalls {
 		if call.op == ev.ID {
 			call.op, call.done = 0, true
 			call.result = FenceReport{Index: call.index, Off: ev.Off, Reason: ev.Reason}
 			if h.replica.lead == nil {
-				h.replica.up.nudge(true) // the coordinator is told at once
+				h.replica.up.nudge(true) // report it at once
 			}
 			h.touch()
 			return
@@ -91,7 +89,7 @@ func (h *host) fenceEnded(ev FenceResult) {
 	}
 }
 
-// fenceReports are what the coordinator has to hear of this node's shots.
+// fenceReports returns this node's running and finished attempts, for the coordinator.
 func (h *host) fenceReports() []FenceReport {
 	var out []FenceReport
 	for _, target := range sortedKeys(h.fenceCalls) {
@@ -105,8 +103,8 @@ func (h *host) fenceReports() []FenceReport {
 	return out
 }
 
-// survivedFencing reports whether this very life of the node counts as fenced: it was
-// not, and what others now run must stop here at once.
+// survivedFencing reports whether the log counts this node as fenced in its current boot.
+// Other nodes may then be running its groups.
 func (h *host) survivedFencing() bool {
 	if h.replica.log == nil {
 		return false
@@ -115,8 +113,7 @@ func (h *host) survivedFencing() bool {
 	return ns != nil && ns.FencedBoot != "" && ns.FencedBoot == h.opts.Boot
 }
 
-// heedFencing stops everything on a node that was told that it has been fenced
-// and still lives.
+// heedFencing stops all groups on a node that counts as fenced but is still running.
 func (h *host) heedFencing() {
 	if !h.survivedFencing() {
 		h.warnedFenced = false
@@ -135,7 +132,7 @@ func (h *host) heedFencing() {
 	}
 }
 
-// fenceChecked notes how a fence device is.
+// fenceChecked records the health of a fence device.
 func (h *host) fenceChecked(ev FenceHealth) {
 	old, known := h.devices[ev.Device]
 	d := DeviceStatus{Name: ev.Device, State: CheckOK}

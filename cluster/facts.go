@@ -8,12 +8,12 @@ import (
 	"haven/config"
 )
 
-// place is placement with this coordinator's eyes.
+// place runs placement with this coordinator's knowledge of the nodes.
 func (c *coordinator) place(name string) placement {
 	return c.placeIn(c.log.state, c.log.state.Groups[name])
 }
 
-// placeIn is the same for a group of a state that may never be in force.
+// placeIn is place for a state that may be hypothetical.
 func (c *coordinator) placeIn(s *state, g *groupState) placement {
 	return place(s, g, c.presenceOf, c.nodeFacts(g))
 }
@@ -30,18 +30,16 @@ func (c *coordinator) nodeFacts(g *groupState) nodeFacts {
 	}
 }
 
-// unfit says why a node must not take a group though it is here: it reaches no
-// ping host, or lacks the watchdog that the group's safety rests on. Where a
-// majority of three or more votes decides and no node at all reaches a ping
-// host, it is the host that is down. An owner keeps what runs; but without the
-// watchdog that a new configuration requires it can start nothing of it again.
+// unfit returns why a present node must not take a group: it lacks a program or device, has
+// no watchdog although the group needs one, or reaches no ping host. An owner keeps a
+// running group, but cannot restart it without a watchdog that a new configuration requires.
 func (c *coordinator) unfit(g *groupState, node string) (code ReasonCode, text string) {
 	p := c.peers[node]
 	if p == nil {
 		return "", ""
 	}
 	cfg := c.replica.conf()
-	state := p.report[g.Group.Name].State // after a probe it is news only in the next step
+	state := p.report[g.Group.Name].State // lags one step behind a probe
 	lacks := c.missingOn(g, node, p)
 	if lacks != "" && (node != g.Owner || state != GroupRunning) {
 		return ReasonLacks, fmt.Sprintf("it cannot run on %s: %s", node, lacks)
@@ -51,7 +49,7 @@ func (c *coordinator) unfit(g *groupState, node string) (code ReasonCode, text s
 		return ReasonNoWatchdog, node + " has no armed watchdog (see its log)"
 	}
 	if node == g.Owner || g.Restart && node == g.Last {
-		return "", "" // it has the group, or has stopped it only to start it again
+		return "", "" // it owns the group, or is restarting it
 	}
 	if len(cfg.Ping) > 0 && p.NoPing && !c.pingHostsDown() {
 		return ReasonNoPing, node + " reaches none of the ping hosts"
@@ -77,9 +75,9 @@ func (c *coordinator) pingHostsDown() bool {
 	})
 }
 
-// softFails reports whether a node has something soft to say of a group. It
-// counts only when it has lasted for two monitors: the other nodes may be
-// about to say the same, and then nothing is won by moving.
+// softFails reports whether a node has a soft failure of a group. On the owner it counts
+// only after two monitor intervals: the other nodes may be about to report the same, and
+// then a move gains nothing.
 func (c *coordinator) softFails(name, node string) bool {
 	key := name + " " + node
 	p := c.peers[node]
@@ -101,16 +99,16 @@ func (c *coordinator) softFails(name, node string) bool {
 	return c.surelyElapsed(since, 2*interval)
 }
 
-// Without a failback_delay there is nothing to double: a group that was started more
-// than often times within an hour has this one.
+// Without a failback_delay, a group that was started more than flappingStarts times in an
+// hour uses flappingDelay.
 const (
-	flappingStarts = 3 // at first, elsewhere, and back again
+	flappingStarts = 3 // the first start, a failover and a failback
 	flappingDelay  = 5 * time.Second
 )
 
-// failbackReady reports whether a preferred node has been in, with all that the group
-// needs, for failback_delay, which doubles with each failover of the group in the last
-// hour: a flapping node must not interrupt twice a flap.
+// failbackReady reports whether a preferred node has been in, and has passed the group's
+// checks, for failback_delay. The delay doubles with each failover of the group in the last
+// hour, so that a flapping node does not cause two outages per flap.
 func (c *coordinator) failbackReady(g *groupState, node string) bool {
 	since := c.timers.ready.start(node, c.now)
 	if at := c.recoveredAt(g, node); at.Boot > since.Boot {

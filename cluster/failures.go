@@ -19,10 +19,10 @@ type FailureOn struct {
 	Stray    bool   `json:"stray,omitempty"` // see FailureReport
 }
 
-// describe is the block in words: what failed, where and how.
+// describe returns what failed, where and how.
 func (b FailureOn) describe(g *groupState) string {
 	counted := func(f Failure) bool { return f.Resource == b.Resource && f.Node == b.Node && f.Reason == b.Reason }
-	if slices.ContainsFunc(g.Failures, counted) { // a failed stop is not
+	if slices.ContainsFunc(g.Failures, counted) { // a failed stop is not in Failures
 		res, _ := g.resource(b.Resource)
 		return fmt.Sprintf("%s failed on %s, and on_failure = %q: %s", b.Resource, b.Node, res.OnFailure, b.Reason)
 	}
@@ -38,7 +38,7 @@ func (s *state) applyFailure(n Notice, r *record) (Notice, bool) {
 	if g.Reported == nil {
 		g.Reported = map[string]int64{}
 	}
-	// Only the node's newest daemon can still report; older numbers are done with.
+	// Only the node's current daemon can still report.
 	for k := range g.Reported {
 		if strings.HasPrefix(k, r.Node+" ") && k != key {
 			delete(g.Reported, k)
@@ -155,7 +155,7 @@ func (c *coordinator) decideFailures(name string, g *groupState) {
 	}
 }
 
-// failed notes when the newest entry, a failure, came. What has been forgotten of others goes.
+// failed records the time of the failure just applied, and drops the times of expired ones.
 func (l *raftLog) failed(now Instant) {
 	known := map[uint64]Instant{l.applied: now}
 	for _, g := range l.state.Groups {
@@ -168,7 +168,8 @@ func (l *raftLog) failed(now Instant) {
 	l.failures = known
 }
 
-// failureExpiry is when a failure is forgotten by itself; 0: never, or not known yet.
+// failureExpiry returns when a failure expires, in Unix milliseconds; 0 if never, or not
+// known yet.
 func (c *coordinator) failureExpiry(g *groupState, f Failure) int64 {
 	res, _ := g.resource(f.Resource)
 	if since, known := c.log.failures[f.Index]; known && res.FailureTimeout > 0 {

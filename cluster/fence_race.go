@@ -8,10 +8,9 @@ import (
 	"haven/config"
 )
 
-// fenceRace is how two_node = "fence" ends a silence: of two nodes that have lost
-// each other one shoots the other and then goes on alone. Neither has a
-// majority, so this is the one decision that is not an entry of the log; what
-// makes it safe is that only the node whose shot succeeded goes on.
+// fenceRace implements two_node = "fence": when two nodes lose contact, one fences the other
+// and goes on alone. Neither has quorum, so this decision cannot be a log entry. It is safe
+// because a node goes on only after its fencing has succeeded.
 type fenceRace struct {
 	replica *replica
 	intent  Intent // as stored
@@ -20,10 +19,10 @@ type fenceRace struct {
 
 // raceProgress is how far a fence race has come. The zero value means that there is none.
 type raceProgress struct {
-	since  Instant // the delay before the shot counts from here; zero: not yet
-	stored bool    // the intent is
+	since  Instant // start of the delay before fencing; zero: not started
+	stored bool    // the intent is on disk
 	op     uint64  // Fence under way
-	tries  int     // that failed
+	tries  int     // failed attempts
 	reason string
 }
 
@@ -50,7 +49,7 @@ func (fr *fenceRace) fenceAndGoOn(peer string) {
 		return
 	}
 	if _, ever := r.heardInLineage[peer]; (!r.log.state.isVoter(r.log.id) || r.lacksDecisions()) && (ever || r.bootAlone() != config.BootFence) {
-		return // a learner goes on alone only where it has booted alone; so does who has forgotten something
+		return // a learner, or a node that lacks decisions, goes on only after booting alone
 	}
 	if r.forkForEmptyPeer(peer) {
 		return
@@ -71,11 +70,11 @@ func (fr *fenceRace) fenceAndGoOn(peer string) {
 		return
 	}
 	if heard, ok := r.heard[peer]; ok && heard.Boot > since.Boot {
-		since = heard // it lives, even if it is of another history by now
+		since = heard // the peer is up, even if in another history
 	}
 	if !r.surelyElapsed(since, r.deadtime()) {
 		if _, heard := r.heard[peer]; heard {
-			fr.end() // it answers; only a silence from the start on leaves the intent as it is
+			fr.end() // keep the intent only if this daemon has never heard the peer
 		}
 		return
 	}
@@ -90,7 +89,7 @@ func (fr *fenceRace) peerIsSilent(peer string, since Instant) {
 		return
 	}
 	if call := r.up.fenceCallFor(peer); call != nil && (call.op != 0 || call.done && call.result.Off && !fr.bootedSince(peer)) {
-		// This node has shot it already while there was a coordinator, perhaps the
+		// This node has begun to fence the peer for a coordinator, which may have been the
 		// peer itself.
 		if call.op == 0 {
 			r.fork(peer, since, fmt.Sprintf("%s has been fenced (%s): this node goes on alone", peer, call.result.Reason), true)
@@ -98,7 +97,7 @@ func (fr *fenceRace) peerIsSilent(peer string, since Instant) {
 		return
 	}
 	if _, ever := r.heardInLineage[peer]; ever && ns.Known && !ns.In && r.log.applied == r.log.last() {
-		// It said goodbye, or has been fenced already: there is nobody to shoot.
+		// The peer said goodbye or is already fenced.
 		r.fork(peer, since, fmt.Sprintf("%s is known to be off: this node goes on alone", peer), true)
 		return
 	}
@@ -117,12 +116,12 @@ func (fr *fenceRace) fenceInTurn(peer string) {
 		}
 		r.touch()
 	}
-	// Each further try keeps its place in the order, four units later.
+	// Each retry comes four units later, which keeps the two nodes' turns apart.
 	if !r.surelyElapsed(fr.since, delay+time.Duration(fr.tries)*4*raceUnit(r.conf())) {
 		return
 	}
 	if !fr.stored {
-		// The life that was heard last: the log may know an earlier one only.
+		// Use the boot that was heard last; the log may know only an earlier one.
 		it := Intent{Target: peer, TargetBoot: cmp.Or(r.newest[peer].boot, ns.Boot), Boot: r.opts.Boot}
 		fr.storeIntent(it, func() { fr.stored = true })
 		return
@@ -135,7 +134,7 @@ func (fr *fenceRace) fenceInTurn(peer string) {
 	r.touch()
 }
 
-// storeIntent stores what shot this node is about to fire; the zero value: none.
+// storeIntent stores the intent and calls then. The zero value deletes it.
 func (fr *fenceRace) storeIntent(it Intent, then func()) {
 	fr.replica.disk.after(Store{Intent: &it}, func() {
 		fr.intent = it
@@ -143,10 +142,9 @@ func (fr *fenceRace) storeIntent(it Intent, then func()) {
 	})
 }
 
-// raceDelay is (2a + c) × fence_delay: a is 1 for the side whose groups weigh
-// less, c is 1 for the node that is not the first in [nodes]. One side has 0 or
-// 2, the other 1 or 3: they are never equal, and differ by at least one
-// fence_delay, in which the faster shot is over.
+// raceDelay is (2a + c) × fence_delay. a is 1 on the node that owns fewer groups; c is 1 on
+// the node that comes later in [nodes]. One side gets 0 or 2 and the other 1 or 3, so they
+// differ by at least one fence_delay, which is enough for the faster node to finish.
 func (s *state) raceDelay(self, boot, peer string) time.Duration {
 	unit := raceUnit(&s.Config)
 	mine, theirs := 0, 0
@@ -160,7 +158,7 @@ func (s *state) raceDelay(self, boot, peer string) time.Duration {
 	}
 	factor := time.Duration(0)
 	if job := s.node(self).Fencing; job != nil && job.Boot == boot {
-		factor = 4 // it is to be shot itself
+		factor = 4 // the log wants this node fenced
 	}
 	if mine < theirs {
 		factor += 2
@@ -200,14 +198,14 @@ func (fr *fenceRace) fenceEnded(ev FenceResult) {
 	r.fork(peer, r.now.Add(-r.deadtime()), fmt.Sprintf("%s has been fenced (%s): this node goes on alone", peer, ev.Reason), true)
 }
 
-// bootedSince reports whether the peer has been heard in another life than the one
-// that this node's shot was meant for: it is not off for that.
+// bootedSince reports whether the peer has been heard in another boot than the one that was
+// to be fenced. If so, it is not off.
 func (fr *fenceRace) bootedSince(peer string) bool {
 	meant, heard := fr.intent.TargetBoot, fr.replica.newest[peer].boot
 	return meant != "" && heard != "" && heard != meant
 }
 
-// end forgets the shot: the peer answers, or is off.
+// end ends the race, because the peer answers or is off.
 func (fr *fenceRace) end() {
 	r := fr.replica
 	if fr.op != 0 || r.disk.busy() {
@@ -218,7 +216,7 @@ func (fr *fenceRace) end() {
 		r.touch()
 	}
 	if r.up.fenceCallFor(fr.intent.Target) != nil {
-		return // a shot of the log needs it as well, until its result is in there
+		return // fencing ordered by the log needs the intent until its result is committed
 	}
 	if fr.intent != (Intent{}) {
 		fr.storeIntent(Intent{}, func() {})

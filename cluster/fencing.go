@@ -8,22 +8,23 @@ import (
 	"haven/config"
 )
 
-// FenceReport is an executor's report of one try.
+// FenceReport is an executor's report of the fencing attempt in entry Index. Off means
+// success.
 type FenceReport struct {
 	Index  uint64 `json:"i"`
-	Begun  bool   `json:"b,omitempty"` // it is under way, and the rest is not known
+	Begun  bool   `json:"b,omitempty"` // still running: Off and Reason are not set
 	Off    bool   `json:"o"`
 	Reason string `json:"t"`
 }
 
-// fencePause is how long after a failed try the next one begins.
+// fencePause is the pause after a failed attempt.
 const fencePause = 10 * time.Second
 
-// fencedNodeExpiry is how long a node that was fenced for a failure keeps others from that. Then the
-// group has run elsewhere for so long that the cause is taken for gone.
+// fencedNodeExpiry is how long fencing one node for a failure protects the others from being
+// fenced for failures. After that the cause is assumed to be gone.
 const fencedNodeExpiry = time.Hour
 
-// expireFencedNode forgets such a node after that time.
+// expireFencedNode clears FencedNode once the group has been unblocked for fencedNodeExpiry.
 func (c *coordinator) expireFencedNode(name string, g *groupState) {
 	if g.FencedNode == "" {
 		delete(c.timers.fenced, name)
@@ -41,7 +42,7 @@ func (c *coordinator) expireFencedNode(name string, g *groupState) {
 	c.proposeOnce(aboutFailure(&r), r)
 }
 
-// markForFencing notes that a group cannot start because a silent node has not been
+// markForFencing records that a group cannot start because a silent node has not been
 // fenced.
 func (c *coordinator) markForFencing(node, why string) {
 	if _, ok := c.toFence[node]; !ok {
@@ -49,17 +50,17 @@ func (c *coordinator) markForFencing(node, why string) {
 	}
 }
 
-// fenceable reports whether a node may be shot at all: it is in, there is a
-// device for it, and nobody works on it.
+// fenceable reports whether a node may be running something, has a fence device, and is not
+// in maintenance.
 func (c *coordinator) fenceable(node string) bool {
 	s := c.log.state
 	ns := s.Nodes[node]
 	return ns != nil && ns.mayLive(ns.Boot) && !s.Maintenance && !ns.Maintenance && len(c.log.state.devicesOf(node)) > 0
 }
 
-// decideFencing shoots, and takes the results of shots. A silent node is shot
-// only when something waits for it; one that answers only for a failure that
-// asks for it, or by order.
+// decideFencing proposes to fence a node, and records the results. A silent node is fenced
+// only if a group waits for it. A node that answers is fenced only for a failure that
+// requires it, or by order.
 func (c *coordinator) decideFencing(node string) {
 	s := c.log.state
 	ns := s.Nodes[node]
@@ -79,11 +80,11 @@ func (c *coordinator) decideFencing(node string) {
 			return
 		}
 		if live && slices.ContainsFunc(c.replica.members(), func(n string) bool { return c.pending(aboutNode(n)) }) {
-			return // that may be a shot for the same cause, which spares this node
+			return // the pending entry may fence another node for the same cause
 		}
 		job = &fenceJob{Why: why, Live: live}
 	} else if !job.Live && node != c.node && !c.isSilent(node) && !c.begun(job) {
-		// One that is under way is not called back: its result counts.
+		// A running attempt is not cancelled; its result counts.
 		c.proposeOnce(aboutNode(node), record{Kind: recordSpare, Node: node, Prev: job.Index, Why: node + " answers again: it is not fenced"})
 		return
 	}
@@ -97,7 +98,7 @@ func (c *coordinator) nextAttempt(node string, ns *nodeState, job *fenceJob) {
 		return
 	}
 	if job.Executor == "" && !c.fenceable(node) {
-		return // it is in maintenance meanwhile
+		return // it has entered maintenance since
 	}
 	if job.Executor != "" && c.followAttempt(node, job) {
 		return
@@ -130,8 +131,8 @@ func (c *coordinator) followAttempt(node string, job *fenceJob) bool {
 	return at != nil && at.In && at.Start == job.Start && c.presenceOf(job.Executor) <= present
 }
 
-// resetsItself reports whether a node stops feeding its watchdog when it finds the shot in
-// the log. That needs no executor, and cannot be called back.
+// resetsItself reports whether a node will stop feeding its watchdog when it applies the
+// entry. That needs no executor and cannot be cancelled.
 func (c *coordinator) resetsItself(node string, job *fenceJob) bool {
 	return job.Live && c.log.state.node(node).Watchdog > 0 && watchdogFenced(c.replica.conf(), node)
 }
@@ -145,10 +146,10 @@ func (c *coordinator) askedBy(node string, job *fenceJob) string {
 	return group
 }
 
-// callable reports whether a device is something to be called.
+// callable reports whether a device has an agent to call.
 func callable(d config.FenceDevice) bool { return d.Agent != config.FenceWatchdog }
 
-// fenceReason says why a node has to be fenced; empty: it need not.
+// fenceReason returns why a node must be fenced, or "". live means even though it answers.
 func (c *coordinator) fenceReason(node string) (why string, live bool) {
 	if name, b := c.log.state.mustFence(node); b != nil && c.canSpare(node) {
 		return fmt.Sprintf("%s/%s: %s", name, b.Resource, b.Reason), true
@@ -159,8 +160,8 @@ func (c *coordinator) fenceReason(node string) (why string, live bool) {
 	return "", false
 }
 
-// canSpare reports whether those that are left could still decide without a node that
-// answers. Of two that go on alone each can.
+// canSpare reports whether the cluster keeps quorum without a node. Either of two nodes that
+// may go on alone can be spared.
 func (c *coordinator) canSpare(node string) bool {
 	s := c.log.state
 	if ns := s.Nodes[node]; ns == nil || !s.isVoter(ns.RaftID) || len(s.Voters) <= 2 && c.replica.conf().TwoNode != config.StopAlone {
@@ -181,14 +182,14 @@ func (c *coordinator) dependable(node string) bool {
 	return c.presenceOf(node) == present && c.diskFault(node) == "" && c.log.state.node(node).Fencing == nil
 }
 
-// begun reports whether the executor has said that it is shooting.
+// begun reports whether the executor has reported that it started the attempt.
 func (c *coordinator) begun(job *fenceJob) bool {
 	p := c.peers[job.Executor]
 	return p != nil && slices.ContainsFunc(p.Shots, func(r FenceReport) bool { return r.Index == job.Index })
 }
 
-// stillWanted reports whether a shot that has failed is still asked for: by
-// something that cannot be stopped, or by a group that could be there.
+// stillWanted reports whether failed fencing is still needed, for a resource that cannot be
+// stopped or a group that may run on the node.
 func (c *coordinator) stillWanted(node string, job *fenceJob) bool {
 	if job.Live {
 		why, live := c.fenceReason(node)
@@ -205,8 +206,8 @@ func (c *coordinator) stillWanted(node string, job *fenceJob) bool {
 	return false
 }
 
-// executor is who shoots: the coordinator, unless it is the target; after a
-// failed try the next node that is here.
+// executor chooses the node that fences the target: first the coordinator, then the next
+// present node after each failure. It returns "" if there is none.
 func (c *coordinator) executor(target string, tries int) string {
 	var able []string
 	for _, n := range append([]string{c.node}, c.replica.others()...) {
@@ -229,10 +230,10 @@ func (c *coordinator) confirmFencing(target string) (uint64, bool) {
 	return ns.Fencing.Index, true
 }
 
-// resetByWatchdog reports whether a silent node must have been reset: it was
-// fed no longer than its hold and the stop budget, and then its timeout. That
-// holds only for a node that knows that its watchdog fences it, and that has
-// nothing it may not touch: for that it is fed as long as its daemon lives.
+// resetByWatchdog reports whether a silent node's watchdog must have reset it: its hold, its
+// stop budget and the watchdog timeout have passed. The node must know that its watchdog is
+// its fence device. It must also have no group in maintenance or unmanaged, because it keeps
+// feeding the watchdog for those.
 func (c *coordinator) resetByWatchdog(node string, ns *nodeState) bool {
 	if node == c.node || ns.Watchdog == 0 || !watchdogFenced(c.replica.conf(), node) || ns.Unaware > 0 || !c.isSilent(node) ||
 		c.log.state.Maintenance || ns.Maintenance || ns.Thaw > 0 || c.log.state.keepsUntouched(node) {

@@ -8,20 +8,20 @@ import (
 	"haven/config"
 )
 
-// fenceJob is what the log says of a node that is to be fenced. Every try is an
-// entry of its own: its index is what the executor asks permission for, and
-// what its result is bound to, together with the boot that is meant.
+// fenceJob is the log's record of a node that must be fenced. Each attempt has its own
+// entry. The executor asks permission for that index, and the result counts only for that
+// index and Boot.
 type fenceJob struct {
 	Index    uint64 `json:"index"`
-	Boot     string `json:"boot"`               // the life of the node that is meant
-	Executor string `json:"executor,omitempty"` // who tries now; empty: nobody
-	Start    string `json:"start,omitempty"`    // of the executor's daemon: another knows nothing of the try
+	Boot     string `json:"boot"`               // the target's boot id
+	Executor string `json:"executor,omitempty"` // the node that is trying now, if any
+	Start    string `json:"start,omitempty"`    // of the executor's daemon; a restarted one does not know the attempt
 	Why      string `json:"why"`
 	By       string `json:"by,omitempty"`
-	// Live says that the node is shot though it answers: an operator wants it, or
-	// something on it cannot be stopped.
+	// Live means that the node is fenced although it answers: by order, or because a resource
+	// cannot be stopped.
 	Live   bool   `json:"live,omitempty"`
-	Tries  int    `json:"tries,omitempty"`  // that failed
+	Tries  int    `json:"tries,omitempty"`  // failed attempts
 	Reason string `json:"reason,omitempty"` // of the newest failure
 }
 
@@ -34,9 +34,9 @@ func fenceIndex(ns *nodeState) uint64 {
 
 func (s *state) applyFence(n Notice, index uint64, r *record) (Notice, bool) {
 	ns := s.Nodes[r.Node]
-	executor := cmp.Or(s.Nodes[r.Executor], &nodeState{}) // none where the node resets itself
+	executor := cmp.Or(s.Nodes[r.Executor], &nodeState{}) // none if the node resets itself
 	if !ns.mayLive(r.Boot) || executor.Fencing != nil {
-		return n, false // who is to be shot shoots nobody: one of two would be enough
+		return n, false // a target must not be an executor, or two nodes could fence each other
 	}
 	next := fenceJob{Boot: r.Boot, Why: r.Why, Live: r.Live}
 	switch {
@@ -59,8 +59,8 @@ func (s *state) applyFence(n Notice, index uint64, r *record) (Notice, bool) {
 	return n, true
 }
 
-// applyFenced takes the result of a try. It counts only for the life of the
-// node that was meant: a shot's late success says nothing of the next one.
+// applyFenced applies the result of an attempt. It counts only for the targeted boot: a late
+// success proves nothing about the next one.
 func (s *state) applyFenced(n Notice, r *record) (Notice, bool) {
 	ns := s.Nodes[r.Node]
 	if !ns.mayLive(r.Boot) || r.Prev != 0 && (ns.Fencing == nil || ns.Fencing.Index != r.Prev) {
@@ -82,7 +82,7 @@ func (s *state) applyFenced(n Notice, r *record) (Notice, bool) {
 	return n, true
 }
 
-// applySpare ends a shot at a node that answers again.
+// applySpare cancels fencing that is no longer needed, unless an operator ordered it.
 func (s *state) applySpare(n Notice, r *record) (Notice, bool) {
 	ns := s.Nodes[r.Node]
 	if ns == nil || ns.Fencing == nil || ns.Fencing.Index != r.Prev || ns.Fencing.By != "" {
@@ -113,9 +113,9 @@ func (s *state) mustFence(node string) (group string, block *FailureOn) {
 	return "", nil
 }
 
-// spares says why a node is not fenced although a group that cannot be stopped there
-// asks for it; empty: it is. A doubt about what never ran there is no reason, and what is
-// wrong everywhere must not take one node after the other.
+// spares returns why a node is not fenced for a group that cannot be stopped there, or "". A
+// group that never ran there is no reason to fence, and a fault common to all nodes must not
+// get them fenced one by one.
 func (s *state) spares(g *groupState, node string) string {
 	// An owner keeps its grant over a reboot, so the log alone cannot tell.
 	stray := slices.ContainsFunc(g.Blocks, func(b FailureOn) bool { return b.Node == node && b.Stray })
@@ -138,20 +138,20 @@ func (s *state) fencedAlready(but string) (group, node string) {
 	return "", ""
 }
 
-// mayLive reports whether the node may be running something in that life: it is
-// in, or was configured to be here and has never been heard.
+// mayLive reports whether the node may be running something in that boot: it is in, or is
+// configured and has never joined.
 func (n *nodeState) mayLive(boot string) bool {
 	return n != nil && n.Boot == boot && (n.In || !n.Known)
 }
 
-// markOff notes that a node runs nothing any more, in the life it was in.
+// markOff records that a node is off, and runs nothing from its last known boot.
 func (s *state) markOff(node string, ns *nodeState) {
 	ns.FencedBoot = ns.Boot
 	ns.In, ns.Known, ns.Fencing, ns.Watchdog, ns.Thaw, ns.Unaware, ns.Budget = false, true, nil, 0, 0, 0, 0
 	s.unblock(node)
 }
 
-// unblock forgets what could not be stopped on a node that has been off since.
+// unblock clears the failed stops of a node that has been off since.
 func (s *state) unblock(node string) {
 	for _, g := range s.Groups {
 		g.Blocks = slices.DeleteFunc(g.Blocks, func(b FailureOn) bool { return b.Node == node })
@@ -159,10 +159,10 @@ func (s *state) unblock(node string) {
 	}
 }
 
-// rebooted is told that a node is in another life than the log knew.
+// rebooted clears the state that belonged to a node's previous boot.
 func (s *state) rebooted(node string, ns *nodeState) {
 	for _, g := range s.Groups {
-		// It did to itself what it was to be fenced for.
+		// The reboot had the same effect as fencing.
 		g.Blocks = slices.DeleteFunc(g.Blocks, func(b FailureOn) bool { return b.Node == node && (b.Fence || ns.Fencing != nil) })
 		g.endedOn(node)
 	}
@@ -201,8 +201,7 @@ func (s *state) forgetNode(o *committed) {
 	}
 }
 
-// executorLeft reports whether anybody could shoot the node: who is to be shot
-// himself shoots nobody.
+// executorLeft reports whether another node is in and is not to be fenced itself.
 func (s *state) executorLeft(target string) bool {
 	for name, n := range s.Nodes {
 		if name != target && n.In && n.Fencing == nil {

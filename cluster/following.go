@@ -3,18 +3,18 @@ package cluster
 // following is this node's contact with the coordinator that it hears.
 type following struct {
 	term uint64  // of the newest beat
-	from string  // who sent it
-	beat Instant // Sent of it, on the coordinator's clocks
-	deaf Instant // the same, of the newest that was no life sign
-	at   Instant // its receipt
+	from string  // the coordinator
+	beat Instant // send time of the newest beat, on the coordinator's clocks
+	deaf Instant // the same for beats marked Deaf
+	at   Instant // when beat was received
 	view uint64  // newest View received
 	goal uint64  // newest entry that the coordinator had applied at its newest beat
-	bye  bool    // it has said its Bye
+	bye  bool    // the coordinator has sent its Bye
 
-	contact Instant // newest own send time that was echoed, by whomever
+	contact Instant // newest own send time that any coordinator has echoed
 }
 
-// unfollow forgets the coordinator; what it has echoed counts on.
+// unfollow forgets the coordinator, but keeps the time of its last echo.
 func (r *replica) unfollow() { r.follow = &following{contact: r.follow.contact} }
 
 // beatFrom takes a coordinator's beat and reports whether it is to be answered. The
@@ -23,7 +23,7 @@ func (r *replica) beatFrom(m *Message, late bool) bool {
 	b := m.Beat
 	term := r.log.term()
 	if b.Term < term || r.lead != nil {
-		return false // deposed, and does not know it yet
+		return false // the sender is deposed and does not know it yet
 	}
 	f := r.follow
 	if b.RaftID != r.log.id {
@@ -39,16 +39,16 @@ func (r *replica) beatFrom(m *Message, late bool) bool {
 		r.touch()
 	}
 	if b.Sent.Boot <= max(f.beat.Boot, f.deaf.Boot) {
-		return false // answered already, or overtaken: it says nothing of how the coordinator is now
+		return false // a duplicate or late beat does not prove that the coordinator is alive
 	}
 	if late && f.bye {
-		return false // its Bye has overtaken it: a new promise would hold the election up for deadtime
+		return false // sent before the Bye; a new promise would delay the election by deadtime
 	}
 	f.goal = b.Applied
 	r.caughtUp()
 	if b.Deaf {
 		f.deaf = b.Sent
-		return true // neither a life sign nor a promise
+		return true // answer, but count no heartbeat and promise nothing
 	}
 	f.beat, f.at = b.Sent, r.now
 	e := &r.elect
@@ -67,8 +67,7 @@ func (r *replica) beatFrom(m *Message, late bool) bool {
 // otherRaftID handles a beat that names another raft id for this node than it has.
 func (r *replica) otherRaftID(m *Message) {
 	b, f := m.Beat, r.follow
-	// Ids are given out upwards, and whoever gave this node its own knew the
-	// log at least that far: anything else was said before.
+	// Raft ids only grow, so a beat with a lower id, or from a shorter log, is an old one.
 	old := b.Term < f.term || b.Term == f.term && b.Sent.Boot < f.beat.Boot || b.Applied < r.log.applied ||
 		b.RaftID == 0 && m.Count < r.newest[m.From].count
 	if (b.RaftID > r.log.id || b.RaftID == 0) && !old && !r.disk.busy() {
@@ -76,15 +75,15 @@ func (r *replica) otherRaftID(m *Message) {
 	}
 }
 
-// caughtUp notes when this node has everything that the newest beat spoke of: also
-// between two beats, for the next one may never come.
+// caughtUp records that this node has applied everything that the newest beat announced. It
+// also runs between beats, because the next one may never come.
 func (r *replica) caughtUp() {
 	if r.follow.from != "" && r.log.applied >= r.follow.goal {
 		r.elect.complete = true
 	}
 }
 
-// echoed takes an own send time that has come back, and reports whether it is news.
+// echoed records an echoed send time, and reports whether it is the newest.
 func (f *following) echoed(sent Instant) bool {
 	if sent.Boot <= f.contact.Boot {
 		return false

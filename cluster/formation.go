@@ -14,10 +14,9 @@ type formation struct {
 	stored       map[string]bool // voters that have stored the first state
 }
 
-// tryCreate starts a new cluster: every voter is there, has nothing stored and has
-// read the same configuration, and this node is the first of them. A node with
-// an empty store never forms a cluster without the others: what it has
-// forgotten, they may remember.
+// tryCreate creates a cluster if this node is the first founder, and all founders are up,
+// have empty stores and have the same configuration. It needs all of them, because one may
+// still have a log that this node has lost.
 func (fm *formation) tryCreate() {
 	r := fm.replica
 	voters := fm.founders()
@@ -38,14 +37,13 @@ func (fm *formation) tryCreate() {
 	fm.create(delay)
 }
 
-// founders are the voters that have to be there for a first cluster: all of them
-// but those of which an operator has said that they are off.
+// founders returns the voters needed to form a cluster: all but those confirmed to be off.
 func (fm *formation) founders() []string {
 	return slices.DeleteFunc(fm.replica.file.Voters(), func(n string) bool { return fm.confirmedOff[n] })
 }
 
-// createAlone starts a cluster of one of two nodes whose peer never turned up:
-// only under boot_alone = "takeover".
+// createAlone creates a cluster on one of two nodes whose peer never appeared, under
+// boot_alone = "takeover".
 func (fm *formation) createAlone() {
 	r := fm.replica
 	s := newState(r.file, r.digest, hex.EncodeToString(r.opts.Random(16)))
@@ -58,7 +56,7 @@ func (fm *formation) createAlone() {
 	s.Voters, s.Learners = []uint64{me}, nil
 	for _, n := range r.file.Voters() {
 		if n != r.node {
-			s.presumeNewest(1, n) // an empty store knows even less than an old one
+			s.presumeNewest(1, n) // an empty store cannot tell which copy is newer
 		}
 	}
 	s.StoreDelay = time.Duration(r.opts.StoreDelay)
@@ -75,7 +73,7 @@ func (fm *formation) create(delay int64) {
 	}
 	for _, n := range r.file.Voters() {
 		if fm.confirmedOff[n] {
-			s.presumeNewest(1, n) // that it is off does not say that it has nothing newer
+			s.presumeNewest(1, n) // a node that is off may still have newer data
 		}
 	}
 	s.StoreDelay = time.Duration(delay)
@@ -96,9 +94,8 @@ func (fm *formation) sendForms() {
 	}
 }
 
-// resendForms sends the first state again to a voter that has not stored it, while
-// nobody can have decided anything: every voter is heard, and each has either
-// nothing or just the first state.
+// resendForms repeats the first state, as long as no decision can exist: every founder is
+// heard, and has either an empty store or only the first state.
 func (fm *formation) resendForms() {
 	r := fm.replica
 	if !r.log.pristine() || r.lead != nil || len(r.log.state.Voters) < 2 {
@@ -121,7 +118,7 @@ func (fm *formation) formFrom(m *Message) {
 	r := fm.replica
 	f := m.Form
 	if f.Stored {
-		delete(r.hellos, m.From) // its Hello without a store is history
+		delete(r.hellos, m.From) // its store is no longer empty
 		if f.Lineage == r.id.Lineage && r.log != nil && r.lead == nil && r.log.pristine() {
 			fm.storedBy(m.From)
 		}
@@ -144,8 +141,8 @@ func (fm *formation) formFrom(m *Message) {
 	})
 }
 
-// storedBy is told that a voter has the first state. When all have, this node
-// need not wait for anybody's silence to call the first election.
+// storedBy records that a voter has the first state. Once all have it, the first election
+// starts without waiting for deadtime.
 func (fm *formation) storedBy(node string) {
 	r := fm.replica
 	fm.stored[node] = true

@@ -8,13 +8,12 @@ import (
 	"haven/config"
 )
 
-// tryGrant grants the group to its place when it is known not to run anywhere
-// else. This is the rule that keeps two owners apart: it stands here and in
-// notElsewhere alone.
+// tryGrant grants the group to the chosen node once it is known not to run anywhere else.
+// Together with notElsewhere, this is the rule that prevents two owners.
 func (c *coordinator) tryGrant(name string, g *groupState, p placement) {
 	c.open++
-	// The node itself must have come to rest under the newest entry, or a
-	// restart would turn round half way down.
+	// The target must itself be stopped as of the newest entry, or a restart could turn back
+	// halfway through its stop.
 	if r, known := c.peers[p.Node].report[name]; !known || r.State != GroupStopped || r.Index < g.Index {
 		return
 	}
@@ -68,19 +67,18 @@ func (c *coordinator) nowhereElse(name string, g *groupState, target string) (cl
 	return clear, uncontested
 }
 
-// handover is how long an address that an owner has given back can be nobody else's.
+// handover is how long after a release an address is assumed to be unused.
 const handover = 10 * time.Second
 
-// hadJustNow reports whether this cluster had the group until a moment ago. Else a
-// machine that is no node may have its address.
+// hadJustNow reports whether the cluster ran the group until a moment ago. If not, a machine
+// outside the cluster may have its address.
 func (c *coordinator) hadJustNow(name string, g *groupState) bool {
 	at := c.timers.released[name]
 	return g.Owner == "" && !at.IsZero() && c.now.Longest(at) < handover
 }
 
-// required is what must be known before a group may start elsewhere. Of two nodes that
-// shoot each other the other keeps everything at its lapse, so nothing there ends by
-// silence.
+// required returns the condition for starting a group elsewhere. Under two_node = "fence" it
+// is always fencing, because those nodes keep all groups when their hold ends.
 func (c *coordinator) required(g *groupState) config.Requires {
 	if c.replica.ruling().TwoFence() {
 		return config.RequiresFencing
@@ -98,8 +96,8 @@ func (c *coordinator) goneBecause(node string) string {
 	return node + " is not here"
 }
 
-// mightRun are the nodes that could run a group: those of its definition, those
-// that have run it and were not heard to stop, and whoever reports it.
+// mightRun returns the nodes that could be running a group: those in its definition,
+// previous owners that have not reported a stop, and any that report it.
 func (c *coordinator) mightRun(name string, g *groupState) []string {
 	nodes := slices.Clone(g.Group.Nodes)
 	for _, n := range g.Ran {
@@ -123,7 +121,7 @@ func (c *coordinator) mightRun(name string, g *groupState) []string {
 //	(a) it has answered "stopped" in its present boot and daemon start, knowing
 //	    the group's newest entry: it will begin nothing under an older one;
 //	(b) it is out: it said goodbye with everything stopped, or has been fenced in
-//	    the life it was in;
+//	    its last known boot;
 //	(c) requires = "quorum": it has surely lapsed and had time to stop;
 //	(d) requires = "nothing": it has been silent for deadtime.
 func (c *coordinator) notElsewhere(name string, g *groupState, node string, requires config.Requires) (ok, sure bool) {
@@ -133,12 +131,12 @@ func (c *coordinator) notElsewhere(name string, g *groupState, node string, requ
 	p := c.peers[node]
 	if p != nil && (node == c.node || !c.isSilent(node)) {
 		if r, known := p.report[name]; known && !p.contact.IsZero() {
-			// The owner's own "stopped" says nothing: it may be about to start.
+			// The owner's "stopped" does not count: it may be about to start.
 			return p.Probed && r.State == GroupStopped && r.Index >= g.Index && node != g.Owner, true
 		}
 	}
 	if ns := c.log.state.Nodes[node]; !c.isSilent(node) || c.log.state.frozen(g) || ns != nil && (ns.Maintenance || ns.Thaw > 0) {
-		return false, false // silence never counts for what is in maintenance
+		return false, false // silence never counts during maintenance
 	}
 	switch requires {
 	case config.RequiresNothing:
@@ -149,12 +147,10 @@ func (c *coordinator) notElsewhere(name string, g *groupState, node string, requ
 	return false, false
 }
 
-// surelyLapsed is rule (c). It counts from the later of the coordinator's own
-// election and the node's newest answer in this term: an earlier coordinator
-// may have renewed the node's grants until this one was elected. What is added
-// is G, the group's stop budget B, and what takes the resources away if the
-// node cannot: for addresses the kernel's lifetime (W). Anything else needs a
-// watchdog, without which a node never surely lapses.
+// surelyLapsed is rule (c): G + B + W have passed since lastRenewal. B is the stop budget. W
+// is the time until the resources are gone even if the daemon cannot stop them: the kernel
+// lifetime for addresses, the watchdog timeout for anything else. Without a watchdog, only
+// addresses surely lapse.
 func (c *coordinator) surelyLapsed(node string, g *groupState) bool {
 	all := g.everything()
 	budget := all.StopBudget()
@@ -165,7 +161,7 @@ func (c *coordinator) surelyLapsed(node string, g *groupState) bool {
 			w = 3 * time.Second
 		}
 	case ns != nil && ns.Watchdog > 0:
-		// It is fed as long as any stop on that node may take.
+		// The node feeds its watchdog for as long as its slowest group may take to stop.
 		w, budget = ns.Watchdog, c.log.state.stopBudget(node)
 	default:
 		return false
@@ -185,9 +181,9 @@ func (c *coordinator) stoppedEverywhere(g *groupState) bool {
 	return true
 }
 
-// lastRenewal is the latest that anybody can have renewed a node's hold: its
-// newest answer in this term, or this coordinator's election, before which
-// another may have.
+// lastRenewal returns the latest time at which a node's hold can have been renewed: its
+// newest answer in this term, or else this election, until which an earlier coordinator may
+// have done so.
 func (c *coordinator) lastRenewal(node string) Instant {
 	since := c.led
 	if p := c.peers[node]; p != nil && p.contact.Boot > since.Boot {

@@ -8,32 +8,31 @@ import (
 	"haven/config"
 )
 
-// groupState is what the log says of one group.
+// groupState is the replicated state of one group.
 type groupState struct {
 	// Index is the newest entry about who owns the group: a grant, a release or
 	// an adoption. It is the id of the grant.
 	Index uint64 `json:"index"`
 	Owner string `json:"owner,omitempty"`
-	Last  string `json:"last,omitempty"` // the owner before a release; it has a claim
-	// Ran are the nodes that may still run the group: its owner, and those before
-	// it that nobody has heard stop.
+	Last  string `json:"last,omitempty"` // the previous owner, which placement prefers
+	// Ran lists the nodes that may still run the group: the owner, and previous owners that
+	// have not reported a stop.
 	Ran []string `json:"ran,omitempty"`
 	// Requires is the value stored with the newest grant: it stays in force
 	// whatever the configuration says meanwhile.
 	Requires config.Requires `json:"requires"`
-	// Handed says that the owner before had just let go when it was granted: nobody else
-	// can have its addresses.
+	// Handed means that the previous owner stopped the group just before this grant, so no
+	// other machine can have its addresses.
 	Handed bool `json:"handed,omitempty"`
-	// Unproven says that the owner did not get the group by a grant that found it
-	// stopped elsewhere: it keeps what runs, and starts nothing of it until every
-	// other node is known to have stopped it (coordinator.confirm).
+	// Unproven means that the owner got the group without proof that it is stopped elsewhere.
+	// The owner keeps running resources, but starts none until that is proven
+	// (coordinator.confirm).
 	Unproven bool `json:"unproven,omitempty"`
 
 	Wanted  bool   `json:"wanted"`
 	Halted  string `json:"halted,omitempty"`  // the failure that stopped it (on_failure = "stop")
 	Restart bool   `json:"restart,omitempty"` // to be stopped and started again
-	// Granted are the resources as they were when the owner was given the group: what runs
-	// there until it is released.
+	// Granted lists the resources as of the grant. The owner runs these until the release.
 	Granted []config.Resource `json:"granted,omitempty"`
 	Removed bool              `json:"removed,omitempty"` // no longer configured; forgotten once stopped
 
@@ -45,18 +44,18 @@ type groupState struct {
 	Bans     []Ban       `json:"bans,omitempty"`
 	Failures []Failure   `json:"failures,omitempty"`
 	Blocks   []FailureOn `json:"blocks,omitempty"`
-	// FencedNode is the node that was fenced because the group could not be stopped there.
-	// Nobody else is for such a cause until it is known to be gone (mustFence).
+	// FencedNode was fenced because the group could not be stopped there. No other node is
+	// fenced for a failure until this is cleared (mustFence).
 	FencedNode string           `json:"fenced,omitempty"`
 	Reported   map[string]int64 `json:"reported,omitempty"` // newest failure number applied, by node and daemon start
 	Cleaned    uint64           `json:"cleaned,omitempty"`  // entry of the newest cleanup
 
-	// Newest says who alone has the newest data of the group's resources (newest.go).
+	// Newest lists the resources whose newest data is on one node only (newest.go).
 	Newest []newestCopy `json:"newest,omitempty"`
-	// Insisted says that an operator accepts an older copy on the node of Moved.
+	// Insisted means that an operator accepts an older copy on the node of Moved.
 	Insisted bool `json:"insisted,omitempty"`
-	// Unchecked says that an operator wants it on the node of Moved whatever the
-	// checks find there that it needs.
+	// Unchecked means that an operator wants the group on Moved even if its checks fail
+	// there.
 	Unchecked bool `json:"unchecked,omitempty"`
 
 	Group config.Group `json:"group"` // the definition in force
@@ -67,7 +66,7 @@ type groupState struct {
 
 func (g *groupState) grant(index uint64, node string, requires config.Requires, uncontested bool) {
 	if before := cmp.Or(g.Owner, g.Last); uncontested && before != "" && before != g.FencedNode {
-		g.FencedNode = "" // it has been stopped in good order since
+		g.FencedNode = "" // the group has stopped cleanly since
 	}
 	g.Index, g.Owner, g.Requires, g.Restart, g.Unproven = index, node, requires, false, false
 	g.Granted = g.Group.Resources
@@ -76,16 +75,16 @@ func (g *groupState) grant(index uint64, node string, requires config.Requires, 
 	}
 	g.ran(node)
 	if g.Insisted && g.Moved == node {
-		g.Newest = nil // from here on it is this node's copy that counts
+		g.Newest = nil // this node's copy counts from now on
 	}
 	g.Insisted = false
 	if g.Moved != node {
-		g.Moved = "" // the node it was moved to could not keep it: nothing hidden stays behind
+		g.Moved = "" // the target could not keep the group; leave no hidden constraint
 	}
 }
 
-// requires is the value stored with the newest grant. Where that is nothing, fencing counts
-// as soon as it is configured: it needs nothing of the owner, which may not have heard of it.
+// requires returns the value stored with the newest grant. A change from "nothing" to
+// "fencing" applies at once, because it works even if the owner has not heard of it.
 func (g *groupState) requires() config.Requires {
 	if g.Index == 0 || g.Requires == config.RequiresNothing && g.Group.Requires == config.RequiresFencing {
 		return g.Group.Requires
@@ -93,20 +92,19 @@ func (g *groupState) requires() config.Requires {
 	return g.Requires
 }
 
-// redefined reports whether the group is to be restarted because its resources are others
-// than those that run.
+// redefined reports whether the group awaits a restart because its resources have changed.
 func (g *groupState) redefined() bool {
 	return g.Restart && g.Owner != "" && g.Granted != nil && !sameResources(g.Granted, g.Group.Resources)
 }
 
-// grantedTo reports whether a node has been given the group with the definition that it is
-// to go by.
+// grantedTo reports whether the node owns the group by a grant for the resources that
+// definition returns.
 func (g *groupState) grantedTo(node string) bool {
 	return g.Owner == node && (!g.Restart || g.redefined()) && !g.Unproven
 }
 
-// definition is what a node goes by: the one in force, or what was granted to it as long as
-// that stays as it was.
+// definition returns the definition that a node acts on. An owner keeps the granted
+// resources until the group is restarted.
 func (g *groupState) definition(node string) config.Group {
 	def := g.Group
 	if g.Owner == node && g.redefined() {
@@ -121,7 +119,7 @@ func (g *groupState) ran(node string) {
 	}
 }
 
-// endedOn is told that the life of a node is over in which it may have run the group.
+// endedOn records that a previous owner no longer runs the group.
 func (g *groupState) endedOn(node string) {
 	g.Ran = slices.DeleteFunc(g.Ran, func(n string) bool { return n == node && n != g.Owner })
 }
@@ -142,8 +140,8 @@ func (g *groupState) banned(node string) bool {
 	return slices.ContainsFunc(g.Bans, func(b Ban) bool { return b.Node == node })
 }
 
-// had reports whether one of the resources was in the group before the configuration
-// changed, and may still run for that one.
+// had reports whether one of the resources belonged to this group in an earlier
+// configuration, and may still be running as part of it.
 func (g *groupState) had(resources []config.Resource) bool {
 	left := g.Old
 	if g.Removed {

@@ -108,9 +108,9 @@ func (r *replica) losesTo(m *Message) bool {
 	return theirs > mine || theirs == mine && h.Rank < r.conf().Rank(r.node)
 }
 
-// keepsTo reports whether this node stays with its coordinator though it has met another
-// history. One that comes from its own began because that coordinator was silent: it is
-// followed as soon as this node could vote for another one.
+// keepsTo reports whether this node stays with its coordinator after meeting another
+// history. A fork of its own history exists because that coordinator was silent, so this
+// node follows the fork as soon as it would be free to vote.
 func (r *replica) keepsTo(m *Message) bool {
 	h := m.Hello
 	if h.Heir && m.From == r.follow.from {
@@ -119,8 +119,8 @@ func (r *replica) keepsTo(m *Message) bool {
 	return r.inContact() && !(h.Heir && r.surelyElapsed(r.elect.heard, r.deadtime()-r.keepalive()))
 }
 
-// setOutdone notes whether another history decides. It is stored: a daemon that begins
-// anew before the other has taken this node in must not decide by its own log either.
+// setOutdone stores whether another history has a coordinator. A daemon that restarts before
+// it has joined that history must not decide from its own log either.
 func (r *replica) setOutdone(outdone bool) {
 	if r.id.Outdone != outdone {
 		r.id.Outdone = outdone
@@ -140,19 +140,18 @@ func (l *leadership) ledAtMeeting(lineage string, now Instant) int64 {
 	return led
 }
 
-// expelled is a node whose raft id is no longer its own: it was taken for one
-// without a store, or it came back with an old disk. What it may have promised
-// under that id counts no longer, so it joins anew.
+// expelled rejoins after this node has lost its raft id, because it was seen with an empty
+// store or came back with an old disk. Promises made under that id no longer count.
 func (r *replica) expelled(by string) {
 	r.note("warn", "rejoin", "", "", "the store of this node is no longer part of the cluster: it is set aside, and this node joins anew")
 	r.restartEmpty(by)
 }
 
-// overruled is a node that has committed, after an entry, what the others have decided
-// otherwise since: too many of them had lost it. They are the majority, so it joins anew.
+// overruled rejoins after the majority has lost entries that are committed here, and has
+// replaced them. after is the last common entry.
 func (r *replica) overruled(by string, after uint64) {
 	if r.disk.busy() || r.log.ready != nil {
-		return // it will be said again
+		return // the leader will repeat the message
 	}
 	r.note("error", "rejoin", "", "", "decisions that are stored here were lost by the others, and %s decides without them: this node sets its log aside and joins anew", by)
 	if s, err := r.log.stateAtEnd(func(*state) bool { return true }); err == nil {
@@ -181,14 +180,13 @@ func (h *healing) begin(at *step, s *state, lost func(Notice) bool) {
 	}
 }
 
-// surrender gives this node's lineage up for the other node's. What runs here
-// goes on running.
+// surrender gives up this node's lineage for that of another node. Its groups keep running.
 func (r *replica) surrender(to string) {
 	if r.disk.busy() || r.log.ready != nil {
 		return // the two will meet again in a moment
 	}
 	r.note("warn", "heal", "", "", "%s decides for the cluster: this node sets its own log aside and follows", to)
-	if r.log.state.isVoter(r.log.id) { // without one that has no vote it may go on
+	if r.log.state.isVoter(r.log.id) { // a lineage can continue without a learner
 		r.heal.former = r.id.Lineage
 	}
 	forked := r.log.state.forkWall()
@@ -204,7 +202,7 @@ func (r *replica) surrender(to string) {
 type laidAside struct {
 	log *raftLog
 	id  Identity
-	to  string // whom it gave way to
+	to  string // the winner
 	at  Instant
 	kin map[string]Instant
 }
@@ -241,7 +239,7 @@ func (r *replica) restartEmpty(to string) {
 	})
 }
 
-// forgetHistory leaves this node without a history, as far as it tells others.
+// forgetHistory drops the log and the lineage from memory. The store is unchanged.
 func (r *replica) forgetHistory() {
 	r.up.givenUp()
 	r.endLead()

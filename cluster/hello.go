@@ -5,8 +5,7 @@ import (
 	"slices"
 )
 
-// lastHello is the last Hello of a node that is not of this lineage, or that
-// misses its coordinator.
+// lastHello is the newest Hello of a node that has another lineage or no coordinator.
 type lastHello struct {
 	hello   Hello
 	lineage string
@@ -16,22 +15,22 @@ type lastHello struct {
 	at      Instant
 }
 
-// sendHellos speaks to the nodes this one shares no coordinator with: to form a
-// cluster, to be taken into one, to heal a fork.
+// sendHellos greets all nodes while this one has no coordinator, in order to form a cluster,
+// join one, or heal a fork.
 func (r *replica) sendHellos() {
 	lonely := r.log == nil || r.lead == nil && !r.beatLately()
 	if !lonely {
 		return
 	}
 	if r.log == nil && r.id.Lineage != "" {
-		return // a first state is being stored: what that comes from can be said only then
+		return // the lineage's origin is known only once its first state is stored
 	}
 	if !r.lastHellos.IsZero() && !r.surelyElapsed(r.lastHellos, r.keepalive()/2) {
 		return
 	}
 	r.lastHellos = r.now
 	if r.id.Lineage == "" && len(r.file.Voters()) == 1 && !r.disk.busy() && !r.leaving {
-		r.formation.tryCreate() // nobody's Hello has to be waited for
+		r.formation.tryCreate() // a single voter waits for no Hello
 	}
 	for _, n := range r.others() {
 		r.sendHello(n)
@@ -61,8 +60,8 @@ func (r *replica) sendHello(node string) {
 	r.send(node, Message{Hello: h})
 }
 
-// answerOutsider is a message other than a Hello from outside this lineage: it is
-// answered with a Hello, so that both sides learn of each other.
+// answerOutsider answers any other message from another lineage with a Hello, so that both
+// sides learn of each other.
 func (r *replica) answerOutsider(m *Message) {
 	if m.Lineage == r.id.Lineage {
 		return
@@ -79,6 +78,7 @@ func (r *replica) answerOutsider(m *Message) {
 	}
 }
 
+// helloFrom handles a Hello, depending on which of the two nodes has a lineage.
 func (r *replica) helloFrom(m *Message) {
 	h := m.Hello
 	if m.Lineage == r.id.Lineage && m.Lineage != "" {
@@ -103,13 +103,13 @@ func (r *replica) helloFrom(m *Message) {
 		}
 	case m.Lineage == "":
 		r.formation.resendForms()
-		r.stale = true // it is taken in: decide.go
+		r.stale = true // the coordinator runs assignRaftID
 	case r.log != nil && h.Outlived == r.id.Lineage:
 		r.surrender(m.From)
 	case m.Lineage != r.id.Lineage:
 		r.meet(m)
 	case r.log != nil && r.log.soleVoter() && h.Voters > 1 && r.log.end().before(m.Applied):
-		r.expelled(m.From) // the other one votes again: this store is from before that
+		r.expelled(m.From) // this store predates the peer's return as a voter
 	}
 }
 
@@ -120,7 +120,7 @@ func (r *replica) welcomeFrom(m *Message) {
 		return
 	}
 	r.id = Identity{Format: StoreFormat, Node: r.node, Lineage: m.Lineage, Parent: m.Parent, RaftID: w.RaftID}
-	// The store keeps what it has until the first snapshot is there (pump).
+	// The store keeps its old log until the first snapshot arrives (pump).
 	r.openLog(&Stored{Identity: r.id})
 }
 
@@ -131,8 +131,8 @@ type obstacle struct {
 	logged map[string]bool // reasons that were logged
 }
 
-// explain says why there is no cluster yet: in the status the newest reason, in the log
-// each one once, since two nodes may give different ones by turns.
+// explain sets the reason that the status shows. Each reason is logged only once, because
+// two may alternate.
 func (o *obstacle) explain(s *step, format string, a ...any) {
 	before := o.why
 	o.why, o.at = fmt.Sprintf(format, a...), s.now

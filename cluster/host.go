@@ -6,35 +6,34 @@ import (
 	"slices"
 )
 
-// host is what may run on this node: its right to run anything, its side of every
-// group, the shots it carries out, and its watchdog. It acts on the newest entries
-// that the replica has applied and answers the coordinator, whichever node that is.
+// host manages this node: its hold, its groups, the fencing it executes, and its watchdog.
+// It acts on the entries that the replica has applied, and answers the coordinator.
 type host struct {
 	*step
 	replica *replica
 
-	hold   Instant // until when this node may run what it runs
-	lapsed bool    // that has ended
+	hold   Instant // this node may run its groups until then
+	lapsed bool    // the hold has ended
 	paused Instant // end of the newest pause
 
 	groups         map[string]*localGroup
 	order          []*localGroup        // see sorted
-	listed         uint64               // the change as of which every group that may run here has one
-	visited        []*localGroup        // where something may have changed since the last look (operate)
-	failSeq        int64                // of failures found here, over all groups
+	listed         uint64               // the change at which groups was last completed
+	visited        []*localGroup        // groups that the last operate did not skip
+	failSeq        int64                // numbers the failures of all groups
 	report         uint64               // version of reports
-	reportedGroups int                  // how many groups the newest has
+	reportedGroups int                  // number of groups in the newest report
 	inspections    map[string]Inspected // by group, newest
-	checks         []CheckReport        // in the order in which they were first decided
-	reportedChecks []CheckReport        // those of the report
+	checks         []CheckReport        // in the order of their first results
+	reportedChecks []CheckReport        // as in the newest report
 	sentTo         answerState
 
 	fenceCalls   map[string]*fenceCall // by target
-	permits      map[string]permit     // for shots, by target
-	warnedFenced bool                  // told that it was fenced
+	permits      map[string]permit     // for fencing, by target
+	warnedFenced bool                  // has logged that this node survived fencing
 	devices      map[string]DeviceStatus
-	warnedSlow   bool // told that fence_delay is short for a device
-	dog          watchdog
+	warnedSlow   bool // has logged that fence_delay is too short for a device
+	watchdog     watchdog
 	noPing       bool // this node reaches none of the ping hosts
 	leave        farewell
 }
@@ -42,14 +41,14 @@ type host struct {
 func newHost(s *step, r *replica) *host {
 	return &host{
 		step: s, replica: r,
-		// What an earlier daemon of this boot left running may run on until its
-		// deadline; without one nothing here has a right to run.
+		// Groups left by the previous daemon may run until its hold ends. Without a hold, none
+		// may run.
 		hold: s.opts.Hold, lapsed: s.opts.Hold.IsZero() || s.now.Reached(s.opts.Hold),
 		groups: map[string]*localGroup{}, inspections: map[string]Inspected{}, fenceCalls: map[string]*fenceCall{}, permits: map[string]permit{}, devices: map[string]DeviceStatus{},
 	}
 }
 
-// sorted are the runners by name. Not to be changed.
+// sorted returns the groups by name. Callers must not modify the slice.
 func (h *host) sorted() []*localGroup {
 	if h.order == nil {
 		for _, name := range sortedKeys(h.groups) {
@@ -59,8 +58,8 @@ func (h *host) sorted() []*localGroup {
 	return h.order
 }
 
-// boundHere names the groups that run here and whose data is whole on this node
-// alone, and says why.
+// boundHere lists the running groups whose only complete copy of the data is here, with
+// reasons.
 func (h *host) boundHere() []string {
 	var bound []string
 	for _, lg := range h.sorted() {
@@ -120,9 +119,9 @@ func (h *host) idle() bool {
 	return true
 }
 
-// probed reports whether everything here has been asked once whether it runs,
-// and whether there is a watchdog: a node is taken in only then, or a group
-// would start on the node that was the first to know.
+// probed reports whether every resource has been probed and the watchdog's state is known. A
+// node is taken in only then; otherwise a group would start on whichever node found out
+// first.
 func (h *host) probed() bool {
 	if h.watchdogPending() {
 		return false
@@ -135,9 +134,8 @@ func (h *host) probed() bool {
 	return h.replica.log.hasState()
 }
 
-// isIn reports whether the log knows this very life of this node. Before that
-// nothing that runs is stopped for want of a grant: the coordinator has not
-// had its say about it yet.
+// isIn reports whether the log has taken in this start of the daemon. Until then no group is
+// stopped for lack of a grant, because the coordinator has not decided about it yet.
 func (h *host) isIn() bool {
 	return h.replica.log != nil && !h.replica.heal.pending && h.replica.log.state.Nodes[h.node].isIn(h.opts.Boot, h.opts.Start)
 }

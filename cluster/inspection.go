@@ -6,22 +6,22 @@ import (
 	"time"
 )
 
-// inspectionTimeout is how long a new definition waits for the nodes to look whether they have
-// what it needs.
+// inspectionTimeout is how long a new definition waits for the nodes to check that they can
+// run it.
 const inspectionTimeout = 5 * time.Second
 
-// inspectionOf is what a node found when it looked whether it has what a group needs as the
-// configuration in force has it; empty: it has not looked yet.
+// inspectionOf returns a node's result of inspecting the group's current definition:
+// fitting, what is missing, or "" if there is none yet.
 func (c *coordinator) inspectionOf(name, node string) string {
 	p := c.peers[node]
 	if p == nil || p.report[name].Looked != c.log.state.Digest {
-		return "" // what it said of an earlier definition says nothing of this one
+		return "" // a result for an earlier definition does not count
 	}
 	return p.report[name].Look
 }
 
-// noteNewGroup notes when a group that has never run was seen first: until the nodes have looked
-// at it, it is about to start, and nobody need be told that it does not run.
+// noteNewGroup times a group that has never run. Until inspectionTimeout it is shown as
+// starting, so that it raises no alert.
 func (c *coordinator) noteNewGroup(name string, g *groupState) {
 	since, known := c.timers.firstSeen[name]
 	switch {
@@ -41,8 +41,8 @@ func (c *coordinator) isNew(name string, g *groupState, p placement) bool {
 	return g.Index == 0 && (p.Node != "" || p.Wait != "") && (!known || !since.IsZero())
 }
 
-// staysAsItWas says why what runs of a group is not replaced by its new definition: that
-// could run nowhere. A mistake in a file ends no service.
+// staysAsItWas returns why a group keeps running under its old definition, or "". It does so
+// if no node can run the new one: a mistake in the file must not stop a service.
 func (c *coordinator) staysAsItWas(name string, g *groupState) string {
 	if !g.redefined() {
 		return ""
@@ -56,11 +56,11 @@ func (c *coordinator) staysAsItWas(name string, g *groupState) string {
 		case fitting:
 			return ""
 		case "":
-			// Each daemon has to look anew, and so has each for a further configuration.
+			// The timeout restarts with each daemon and each configuration.
 			key := fmt.Sprintf("%s %d %s", name, c.log.state.ConfigIndex, c.peers[node].start)
 			since := c.timers.redefined.start(key, c.now)
 			if c.surelyElapsed(since, inspectionTimeout) {
-				return "" // it cannot say: an older version
+				return "" // an older version, which reports no inspections
 			}
 			why = append(why, node+" has not looked yet")
 		default:

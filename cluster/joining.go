@@ -35,8 +35,7 @@ func (c *coordinator) decideInOrOut(node string, ns *nodeState, p *peer) {
 	case p.out && !p.lives && ns.FencedBoot == p.boot:
 		// Its newest answer is from before it was fenced.
 	case ns.FencedBoot != "" && ns.FencedBoot == p.boot && !c.allStoppedOn(p):
-		// It was not off, or somebody was wrong to confirm it: it is taken in again
-		// when it has stopped everything.
+		// It counts as fenced but is still up. It is taken in once it has stopped everything.
 	case ns.isIn(p.boot, p.start) && !p.Healed && c.decideThaw(node, ns, p):
 	case p.Probed && ns.isIn(p.boot, p.start) && !p.Healed && p.Watchdog != ns.Watchdog:
 		why := ""
@@ -82,9 +81,8 @@ func (c *coordinator) allStoppedOn(p *peer) bool {
 	return p.Probed
 }
 
-// promote makes a learner a voter again, as the last step: only when it has
-// everything and nothing else is on its way, so that the vote is never worth
-// more than what it has stored.
+// promote makes a learner a voter, once it has stored the whole log and no proposal is
+// pending.
 func (c *coordinator) promote(node string, id uint64) {
 	if c.changing() || len(c.proposed) > 0 {
 		return
@@ -94,10 +92,9 @@ func (c *coordinator) promote(node string, id uint64) {
 	}
 }
 
-// decideGoodbye writes a leaving node out once it runs nothing. The goodbye is
-// a log entry: while it is committed both sides are there, so two nodes cannot
-// both say it. Where those that stay would be no majority without the leaver,
-// it gives up its vote first; the last voter cannot.
+// decideGoodbye marks a leaving node as out once it runs nothing. The goodbye is a log
+// entry, so two nodes cannot each leave the groups to the other. One of two voters gives up
+// its vote first, so that the other keeps quorum.
 func (c *coordinator) decideGoodbye(node string, ns *nodeState, p *peer) {
 	s := c.log.state
 	if !c.runsNothing(node) || c.changing() {
@@ -112,9 +109,9 @@ func (c *coordinator) decideGoodbye(node string, ns *nodeState, p *peer) {
 	}
 }
 
-// heirKnows reports whether a coordinator may still write into the log after it has
-// given up its vote: only when a voter is known to have applied that. One that has it
-// stored and not committed needs this node's vote, which raft refuses to a shorter log.
+// heirKnows reports whether a coordinator that gives up its vote may append entries. A
+// remaining voter must have applied that change first. Otherwise that voter still needs this
+// node's vote, which raft refuses to a shorter log.
 func (c *coordinator) heirKnows() bool {
 	if c.resigned == 0 {
 		return !c.leaving || !c.pending(aboutVoters) || len(c.log.state.Voters) != 2
@@ -127,8 +124,8 @@ func (c *coordinator) heirKnows() bool {
 	return false
 }
 
-// assignRaftID gives a node without a store a new raft id in this lineage, first as
-// a learner: what its old id may have promised is forgotten with its store.
+// assignRaftID gives a node with an empty store a new raft id, as a learner. Its old id
+// cannot be reused, because the promises made under it are lost.
 func (c *coordinator) assignRaftID(node string) {
 	f, known := c.replica.hellos[node]
 	if !c.active || c.saidBye || !known || f.lineage != "" || c.now.Longest(f.at) > c.replica.deadtime() || c.changing() {
@@ -137,15 +134,15 @@ func (c *coordinator) assignRaftID(node string) {
 	s := c.log.state
 	ns := s.node(node)
 	if ns.Gone != nil {
-		return // it is to leave
+		return // it is being removed
 	}
-	// An id that has acknowledged anything is worth nothing without its store.
+	// The id is usable only if nothing has been acknowledged under it.
 	if w := c.welcomed[node]; ns.RaftID != 0 && w.id == ns.RaftID && w.start == f.start && c.log.match(ns.RaftID) == 0 {
 		c.sendWelcome(node, w, f.boot)
 		return
 	}
 	if s.isVoter(ns.RaftID) && len(s.Voters) == 1 {
-		return // the last vote is nobody's to take
+		return // the last voter cannot be removed
 	}
 	if ns.RaftID != 0 {
 		c.proposeVoters(toNobody, ns.RaftID, node, "its store is empty")
@@ -158,7 +155,7 @@ func (c *coordinator) assignRaftID(node string) {
 // sendWelcome sends a node its new raft id, at most twice per keepalive.
 func (c *coordinator) sendWelcome(node string, w welcome, boot string) {
 	if w.sent.IsZero() && c.replica.elect.forked && c.presenceOf(node) == awaited {
-		c.next = c.now // what the silent node had waits for this one's answer
+		c.next = c.now // the silent node's groups wait for this node's answer
 		c.wakeIn(0)
 	}
 	if w.sent.IsZero() || c.surelyElapsed(w.sent, c.replica.keepalive()/2) {
@@ -168,7 +165,7 @@ func (c *coordinator) sendWelcome(node string, w welcome, boot string) {
 	}
 }
 
-// welcome is a raft id given to one life of a node.
+// welcome is a raft id given to one start of a node's daemon.
 type welcome struct {
 	id    uint64
 	start string

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// farewell is how far this node is with leaving.
+// farewell is the progress of an orderly shutdown.
 type farewell struct {
 	since Instant
 	out   Instant // when its goodbye was applied here
@@ -31,8 +31,8 @@ func (c *Core) startLeaving() {
 	c.nudge(true)
 }
 
-// leaveStep ends the daemon when everything here has stopped and the goodbye
-// is known to the others, or cannot be said.
+// leaveStep ends the daemon once all groups have stopped and the other nodes know of the
+// goodbye, or a goodbye is impossible.
 func (c *Core) leaveStep() {
 	if !c.leaving || c.dead || c.replica.disk.busy() && !c.replica.disk.unsaved() {
 		return
@@ -67,8 +67,8 @@ func (c *Core) leaveStep() {
 	}
 }
 
-// leaveWithoutGoodbye gives up on a goodbye that cannot be said: nobody to say it to, or
-// something that cannot be stopped. The others then see this node silent.
+// leaveWithoutGoodbye exits after a timeout if there is no quorum, or if the group still
+// cannot be stopped. The other nodes then see this one as silent.
 func (c *Core) leaveWithoutGoodbye(still string) {
 	limit := 2*c.replica.deadtime() + 2*time.Second
 	for _, lg := range c.host.groups {

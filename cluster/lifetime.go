@@ -7,7 +7,7 @@ import "haven/config"
 // monitor it either.
 func (h *host) untouched(lg *localGroup) (untouched, unwatched bool) {
 	if !h.replica.log.hasState() {
-		// Between two histories: what was said of it holds until something else is.
+		// Between two histories, the last known policy applies.
 		return lg.policy.untouched, lg.policy.unwatched
 	}
 	s := h.replica.log.state
@@ -20,8 +20,7 @@ func (h *host) untouched(lg *localGroup) (untouched, unwatched bool) {
 	return unwatched || g.Unmanaged, unwatched
 }
 
-// thaw is called for every runner in turn: what was not watched is probed
-// before anything is done about it.
+// thaw has a group probed again when its maintenance ends.
 func (h *host) thaw(lg *localGroup, unwatched bool) {
 	if lg.unwatched && !unwatched {
 		for _, lr := range lg.resources {
@@ -34,9 +33,9 @@ func (h *host) thaw(lg *localGroup, unwatched bool) {
 	lg.unwatched = unwatched
 }
 
-// recheckFailed has what a monitor found failed while it was not to be touched monitored
-// at once: until then it counts as running, and nothing is started beside it. What is
-// done about it is on_failure's to say, as ever.
+// recheckFailed monitors at once the resources that failed while unmanaged, and reports
+// whether there are any. Until the result they count as running and nothing is started; then
+// on_failure applies as usual.
 func (h *host) recheckFailed(lg *localGroup) bool {
 	waits := false
 	for _, lr := range lg.resources {
@@ -47,27 +46,26 @@ func (h *host) recheckFailed(lg *localGroup) bool {
 	return waits
 }
 
-// keepPolicy is what the log last said about a group here that runs on whatever
-// happens, for the time in which this node belongs to no history.
+// keepPolicy caches the results of untouched and outlives, for the time in which this node
+// has no history.
 type keepPolicy struct{ untouched, unwatched, outlives bool }
 
-// rememberPolicy takes note of that after each look.
+// rememberPolicy updates the group's keepPolicy from the log.
 func (h *host) rememberPolicy(lg *localGroup) {
 	if !h.replica.log.hasState() || h.replica.heal.pending {
 		return
 	}
 	lg.policy.untouched, lg.policy.unwatched = h.untouched(lg)
 	lg.policy.outlives = h.outlives(lg)
-	// What an earlier daemon of this boot left running may stay here although its
-	// hold has ended meanwhile; so may what was not to be touched.
+	// A group left by the previous daemon may stay if it outlives the hold. So may one that
+	// is unmanaged or in maintenance.
 	if lg.policy.untouched || lg.policy.outlives && !lg.touched && !h.opts.Hold.IsZero() {
 		lg.lapsed = false
 	}
 }
 
-// outlives reports whether what runs of a group runs on when this node's hold
-// ends: nobody may take it over before this node has been fenced, or before
-// its operator says so.
+// outlives reports whether a group keeps running when the hold ends, because no other node
+// may take it over without fencing or an operator's order.
 func (h *host) outlives(lg *localGroup) bool {
 	if untouched, _ := h.untouched(lg); untouched {
 		return true
@@ -76,7 +74,7 @@ func (h *host) outlives(lg *localGroup) bool {
 		return false
 	}
 	if !h.replica.log.hasState() || h.replica.heal.pending {
-		return lg.policy.outlives // until the winner's word
+		return lg.policy.outlives // until the winner has taken this node in
 	}
 	g := h.replica.log.state.Groups[lg.name]
 	if g == nil || g.Owner != h.node {
@@ -85,21 +83,21 @@ func (h *host) outlives(lg *localGroup) bool {
 	return g.outlasts(h.replica.ruling(), h.node)
 }
 
-// outlasts reports whether a group runs on at a node whose right to it has lapsed.
+// outlasts reports whether a group keeps running on a node whose hold has ended.
 func (g *groupState) outlasts(cfg *config.Cluster, node string) bool {
 	switch {
 	case cfg.NoQuorum == config.QuorumStop || watchdogFenced(cfg, node):
 		return false
 	case g.Requires == config.RequiresFencing, cfg.TwoFence():
-		// One of two that shoots keeps everything: nobody else can decide before
-		// this node has surely been shot.
+		// Under two_node = "fence" all groups stay: the peer cannot decide before it has
+		// fenced this node.
 		return true
 	}
 	return g.Requires == config.RequiresNothing && cfg.NoQuorum == config.QuorumIgnore
 }
 
-// lifetimes tells what the kernel lifetime of addresses follows. It is set
-// before it is needed: at the lapse it would be too late.
+// lifetimes sets the kernel lifetime of each group's addresses in advance; at the lapse it
+// would be too late.
 func (h *host) lifetimes() {
 	if !h.replica.log.hasState() {
 		return

@@ -2,17 +2,17 @@ package cluster
 
 import "slices"
 
-// sibling reports whether a Hello comes from a history that was forked from the
-// same one as this node's, or from what has become of one.
+// sibling reports whether the sender's history and this node's are different forks of a
+// common ancestor.
 func (r *replica) sibling(m *Message) bool {
 	s, l := r.log.state, m.Hello
 	if m.Lineage == r.id.Lineage || l.Heir || slices.Contains(s.Past, m.Lineage) {
-		return false // the one comes from the other
+		return false // one descends from the other
 	}
 	return r.id.Parent != "" && m.Parent == r.id.Parent || l.Origin != "" && l.Origin == s.origin()
 }
 
-// origin is the lineage that this one comes from in the end: every fork keeps it.
+// origin returns the first ancestor of this lineage. All its forks share it.
 func (s *state) origin() string {
 	if len(s.Past) > 0 {
 		return s.Past[0]
@@ -20,7 +20,7 @@ func (s *state) origin() string {
 	return s.Lineage
 }
 
-// pastKept is how many lineages a state remembers to have come from.
+// pastKept is how many ancestors a state remembers.
 const pastKept = 20
 
 // descend begins a new lineage.
@@ -32,7 +32,7 @@ func (s *state) descend(lineage string) {
 	s.Parent, s.Lineage, s.Forks = s.Lineage, lineage, s.Forks+1
 }
 
-// outlived is the lineage if it was given up for this node's; else it is empty.
+// outlived returns lineage if it was given up for this log, or "". l may be nil.
 func (l *raftLog) outlived(lineage string) string {
 	if l == nil || lineage == "" || !slices.Contains(l.state.Outlived, lineage) {
 		return ""
@@ -40,7 +40,7 @@ func (l *raftLog) outlived(lineage string) string {
 	return lineage
 }
 
-// forkWall is when this lineage began, for telling which orders are its own.
+// forkWall returns when this lineage was forked, in Unix milliseconds, or 0.
 func (s *state) forkWall() int64 {
 	for _, n := range slices.Backward(s.History) {
 		if n.Kind == "forked" {
@@ -50,20 +50,19 @@ func (s *state) forkWall() int64 {
 	return 0
 }
 
-// outlive remembers that a lineage is over: a store that still has it is an old one.
+// outlive records that a lineage was given up, so a store that still has it is outdated.
 func (s *state) outlive(lineage string) {
 	if lineage != "" && !slices.Contains(s.Outlived, lineage) {
 		s.Outlived = append(s.Outlived[max(0, len(s.Outlived)-lineagesKept+1):len(s.Outlived):len(s.Outlived)], lineage)
 	}
 }
 
-// pristine reports whether nothing has been decided in this lineage yet as far
-// as this node knows.
+// pristine reports whether the log has only its first state. l may be nil.
 func (l *raftLog) pristine() bool { return l != nil && l.last() == 1 && l.snapped == 1 }
 
-// undecided reports whether nothing can have been decided in this lineage: this node
-// and those it has heard of it have just its first state, and no coordinator. That is
-// what is left of a first formation which others have gone on without since.
+// undecided reports whether this lineage cannot have any decisions: every known node of it
+// has only the first state, and there is no coordinator. An abandoned formation leaves such
+// a lineage.
 func (r *replica) undecided() bool {
 	if !r.log.pristine() || r.active() || r.follow.from != "" {
 		return false

@@ -7,64 +7,63 @@ import (
 	"haven/config"
 )
 
-// localGroup is this node's side of one group: what of it runs here, and what is
-// to be done about it. It acts on the newest entry about the group and on this
-// node's right to run anything, and has one operation under way at a time.
+// localGroup is the state of one group on this node. It follows the newest entry about the
+// group and this node's hold, and runs one start, stop or probe at a time.
 type localGroup struct {
 	name      string
 	def       config.Group // the definition being acted on; replaced only while all is stopped
 	resources []*localResource
 
 	op        uint64 // Start, Stop or Probe under way; 0: none
-	at        int    // the member it is about
-	cancelled bool   // it has been cancelled
+	at        int    // index of the resource that op acts on
+	cancelled bool   // op has been cancelled
 
 	served  bool // this daemon has run it as its owner
-	touched bool // it has started or stopped something
+	touched bool // this daemon has started or stopped one of its resources
 
-	lapsed bool // the right to run it has lapsed and not all of it has stopped since
+	lapsed bool // the hold ended, and the group has not fully stopped since
 
-	// permission to start: the newest grant index a coordinator has named, and
-	// the own send time of the question. A start needs one begun after its
-	// decision.
+	// Permission to start: the newest grant that a coordinator has confirmed, and the send
+	// time of that request. It counts only if sent at or after askedAt.
 	permitIndex  uint64
 	permitted    Instant
 	awaitsPermit bool
+	askedAt      Instant // when this node decided to start
 
-	// contest is when a start first found the resource on another machine, and
-	// retry when it is tried again.
+	// contest is when a start first found the resource on another machine, and retry when it
+	// is retried.
 	contest Instant
 	retry   Instant
-	askedAt Instant
 
 	policy      keepPolicy
-	unwatched   bool     // in maintenance when it was last looked at
+	unwatched   bool     // it was in maintenance at the last advance
 	lifetime    Lifetime // of its addresses, as wanted
 	lifetimeSet bool     // the kernel has it
 
 	failures []FailureReport // not yet in the log
 	cleaned  uint64          // newest cleanup carried out
-	since    int64           // it runs, but for restarts, in Unix milliseconds; 1: since before this daemon began
+	since    int64           // running since, ignoring restarts, in Unix milliseconds; 1: before this daemon started
 
 	topic     *topic
-	synced    uint64        // the change as of which it follows the log
-	settledAt uint64        // the change as of which nothing is to be done about it before due; 0: something is
+	synced    uint64        // the change at which it last followed the log
+	settledAt uint64        // the change at which it needed nothing before due; 0: not settled
 	due       time.Duration // on CLOCK_BOOTTIME
-	reported  GroupReport   // the newest
+	reported  GroupReport   // as last reported
 }
 
+// localResource is the state of one resource on this node.
 type localResource struct {
 	def       config.Resource
 	state     ResourceState
 	reason    string
-	soft      string   // a monitor's complaint that changes nothing
-	began     bool     // this daemon has called its start, or a history that it gave up has one on record
-	grant     uint64   // the grant under which it was called last
+	soft      string   // a soft failure, which causes no restart
+	began     bool     // this daemon started it, or an abandoned history records a start
+	grant     uint64   // the grant of its last start
 	lacks     string   // what this node lacks for it, as last seen; empty: nothing
 	lackCount int      // how often that has been seen in a row
 	standing  Standing // of this node's copy of its data
 	whole     uint64   // see CopyReport
-	unsure    bool     // the next verdict may have been asked for too early to say whole
+	unsure    bool     // the next Judged event may be too old to prove whole
 	monitor   uint64   // Monitor under way
 	next      Instant
 	noStatus  bool // it has no usable status
@@ -73,7 +72,7 @@ type localResource struct {
 	suspect   bool // a Suspect came: monitor at once
 	unprobed  bool // it was started here, and the probe could not ask it
 
-	failedUnmanaged bool // its monitor found it failed while it was not to be touched
+	failedUnmanaged bool // its monitor failed while it was unmanaged
 }
 
 func newLocalGroup(g config.Group, lapsed bool) *localGroup {
@@ -84,15 +83,15 @@ func newLocalGroup(g config.Group, lapsed bool) *localGroup {
 	return lg
 }
 
-// syncGroups makes the runners follow the state: one for each group this node
-// may run, and for each it still has something of.
+// syncGroups keeps a localGroup for each group that this node may run or still runs, and
+// updates it from the log.
 func (h *host) syncGroups() {
 	if !h.replica.log.hasState() {
 		return
 	}
-	h.dog.hadLog = true
+	h.watchdog.hadLog = true
 	s := h.replica.log.state
-	if h.listed != h.changes.common { // else no group has come
+	if h.listed != h.changes.common { // only such a change can add a group
 		h.listed = h.changes.common
 		for name, g := range s.Groups {
 			if h.groups[name] != nil || !slices.Contains(g.Group.Nodes, h.node) && !g.mayRunOn(h.node) {
@@ -115,7 +114,7 @@ func (h *host) syncGroups() {
 		lg.synced, lg.settledAt = changed, 0
 		if g := s.Groups[lg.name]; g != nil {
 			lg.follow(g, g.definition(h.node), g.grantedTo(h.node))
-			// What the log has, be it through a snapshot, need not be reported again.
+			// Drop the failures that the log has, including those from a snapshot.
 			stored := g.Reported[h.node+" "+h.opts.Start]
 			lg.failures = slices.DeleteFunc(lg.failures, func(f FailureReport) bool { return f.Number <= stored })
 		} else if lg.allStopped() && lg.idle() {
@@ -126,9 +125,8 @@ func (h *host) syncGroups() {
 	}
 }
 
-// follow takes over what the log says of the group: a definition whose
-// resources changed only once everything of the old one has stopped, and an
-// operator's cleanup.
+// follow applies a new definition and an operator's cleanup. Changed resources take effect
+// only after the old ones have stopped.
 func (lg *localGroup) follow(g *groupState, def config.Group, granted bool) {
 	if sameResources(lg.def.Resources, def.Resources) {
 		lg.def = def
@@ -136,8 +134,8 @@ func (lg *localGroup) follow(g *groupState, def config.Group, granted bool) {
 			lr.def = def.Resources[i]
 		}
 	} else if !lg.touched && lg.idle() && granted {
-		// This daemon has done nothing to the group yet, and the definition it knew
-		// was an old one (a snapshot's): what runs here was granted under the present.
+		// This daemon has not acted on the group yet, and knew an old definition from a
+		// snapshot. The running resources were granted under the current one.
 		fresh := newLocalGroup(def, lg.lapsed)
 		lg.def, lg.resources = fresh.def, fresh.resources
 	} else if lg.allStopped() && lg.idle() {
@@ -183,8 +181,7 @@ func (lg *localGroup) any(state ResourceState) bool {
 	return slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.state == state })
 }
 
-// lapse is told that this node's right to run groups has ended. It reports
-// whether anything has to be stopped.
+// lapse handles the end of the hold, and reports whether anything must be stopped.
 func (lg *localGroup) lapse() bool {
 	lg.permitIndex, lg.awaitsPermit = 0, false
 	if lg.allStopped() && lg.op == 0 {
@@ -194,7 +191,7 @@ func (lg *localGroup) lapse() bool {
 	return true
 }
 
-// earlier are the definitions that come before the member's.
+// earlier returns the definitions of the resources before the i-th.
 func (lg *localGroup) earlier(i int) []config.Resource {
 	var list []config.Resource
 	for _, lr := range lg.resources[:i] {

@@ -41,7 +41,7 @@ func (r *replica) storeSaved(seq uint64) {
 	r.acknowledge()
 }
 
-// beginLineage stores a first or forked state, opens the log on it, and then goes on.
+// beginLineage stores a first or forked state, opens the log on it, and calls then.
 func (r *replica) beginLineage(s *state, id, index, term uint64, then func()) {
 	r.id = Identity{Format: StoreFormat, Node: r.node, Lineage: s.Lineage, Parent: s.Parent, RaftID: id}
 	r.endLead()

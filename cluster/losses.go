@@ -9,12 +9,11 @@ import (
 	"haven/config"
 )
 
-// Voters shrink with the losses. Of three nodes and more that are configured to vote only
-// two may be left that do, or one that has gone on without the other. Then the rules of two
-// nodes hold for these two (alone.go, fence_race.go).
+// Lost nodes lose their votes. A cluster of three or more can shrink to two voters, and the
+// rules for two nodes then apply to them (alone.go, fence_race.go).
 
-// ruling is the configuration by whose votes is decided: the one in force, or that of the
-// two that are left, as if only they had votes.
+// ruling returns the configuration that decides about quorum: the one in force or, if only
+// two voters remain, a copy in which only they vote.
 func (s *state) ruling() *config.Cluster {
 	if s.ruled == nil {
 		s.ruled = &s.Config
@@ -27,7 +26,8 @@ func (s *state) ruling() *config.Cluster {
 	return s.ruled
 }
 
-// remainingVoters are the configured nodes that vote, and whom the last one has gone on without.
+// remainingVoters returns the configured voters that still vote, plus the peer of a sole
+// voter.
 func (s *state) remainingVoters() []string {
 	return slices.DeleteFunc(s.Config.Voters(), func(n string) bool {
 		return !s.isVoter(s.node(n).RaftID) && (len(s.Voters) != 1 || n != s.Peer)
@@ -37,11 +37,11 @@ func (s *state) remainingVoters() []string {
 // pair is what the configuration would be for two nodes alone.
 type pair struct {
 	as  *config.Cluster
-	why string // neither of them may go on alone; empty: each may
+	why string // why neither may go on alone; empty if both may
 }
 
-// pair says whether two of more may become a cluster of two: only where their file would be
-// accepted. What requires quorum or fencing is as safe as it is with two nodes.
+// pair checks whether two nodes of a larger cluster may act as a two-node cluster. That
+// configuration must be valid, so groups that require quorum or fencing stay safe.
 func (s *state) pair(nodes []string) pair {
 	key := strings.Join(nodes, " ")
 	p, known := s.pairs[key]
@@ -58,7 +58,7 @@ func (s *state) pair(nodes []string) pair {
 	return p
 }
 
-// ruling is the same for this node; its own file until there is a cluster.
+// ruling is state.ruling, or this node's file until there is a cluster.
 func (r *replica) ruling() *config.Cluster {
 	if r.log != nil && len(r.log.state.Config.Nodes) > 0 {
 		return r.log.state.ruling()
@@ -66,9 +66,9 @@ func (r *replica) ruling() *config.Cluster {
 	return &r.file
 }
 
-// bootAlone says what this node does that boots and does not hear its one peer. It stands in
-// its own file, so that an operator can choose while nobody answers. One of the last two of
-// more waits: the other may have a majority with a third by now.
+// bootAlone returns the policy for booting without hearing the peer. It comes from the local
+// file, so an operator can change it without quorum. The last two of a larger cluster always
+// wait: the peer may have a majority with a third node by now.
 func (r *replica) bootAlone() config.BootAlone {
 	if len(r.file.Voters()) > 2 || len(r.conf().Voters()) > 2 {
 		return config.BootWait
@@ -79,16 +79,15 @@ func (r *replica) bootAlone() config.BootAlone {
 // lostFor is how long a node has to be away before it may lose its vote.
 const lostFor = time.Minute
 
-// decideLosses takes the vote of a node that has been away for a while, where those that
-// are left could not lose another one. It votes again like any learner: when it is back and
-// has everything.
+// decideLosses demotes a voter that has been away for lostFor, if one more loss would cost
+// the quorum. Like any learner, it is promoted when it has caught up.
 func (c *coordinator) decideLosses() {
 	s := c.log.state
 	if node := c.demoting; node != "" && !c.changing() {
 		c.demoting = ""
 		if left := s.remainingVoters(); !slices.Contains(left, node) {
-			// Of two that are left each has to know it, and does when it has stored something
-			// behind the change (Pair).
+			// Committing one more entry proves that both remaining voters know of the change
+			// (state.Pair).
 			why := fmt.Sprintf("%s has been away for %v and has no vote until it is back", node, lostFor)
 			if len(left) == 2 {
 				why += fmt.Sprintf("; %s go on as two nodes do", strings.Join(left, " and "))
@@ -130,9 +129,8 @@ func (c *coordinator) countVoters() (here int, lost string) {
 	return here, lost
 }
 
-// partsPair says why the last two of more could no longer go on without each other under
-// another configuration; empty: they could, or there are others. The one that stays would
-// have no majority, whoever came back.
+// partsPair returns why the last two voters of a larger cluster could not go on alone under
+// the next configuration, or "". The survivor would then never regain quorum.
 func (c *coordinator) partsPair(next *config.Cluster) string {
 	s := c.log.state
 	if len(next.Voters()) < 3 || s.ruling() == &s.Config {
@@ -142,15 +140,15 @@ func (c *coordinator) partsPair(next *config.Cluster) string {
 	return two.pair(s.remainingVoters()).why
 }
 
-// mayCount reports whether a node that has everything may have a vote. While this one
-// decides alone and the other of two may do the same, a third makes a majority here only
-// where there can be none over there: where nobody else is missed.
+// mayCount reports whether a learner may be promoted. While this node is alone and its peer
+// may be too, a third node gets a vote only if all other voters are here. Otherwise both
+// sides could have a majority.
 func (c *coordinator) mayCount(node string) bool {
 	peer := c.log.mayBeAloneToo(c.node)
 	return peer == "" || peer == node || !slices.ContainsFunc(c.replica.conf().Voters(), func(n string) bool { return n != peer && c.presenceOf(n) != present })
 }
 
-// tolerableLosses is how many of those that vote can be lost at once while the rest still decides.
+// tolerableLosses returns how many voters can fail at once without stopping decisions.
 func (c *coordinator) tolerableLosses() int {
 	s, here := c.log.state, 0
 	for _, id := range s.Voters {

@@ -27,9 +27,8 @@ func (s *state) keepsUntouched(node string) bool {
 	return false
 }
 
-// thaw notes who may still be treating something as in maintenance although it
-// has just ended: until such a node is known to have the entry, its silence
-// says nothing.
+// thaw marks the nodes that may not know yet that a maintenance has ended. Their silence
+// proves nothing until they have applied the entry.
 func (s *state) thaw(index uint64, o *Order) {
 	for name, ns := range s.Nodes {
 		g := s.Groups[o.Group]
@@ -39,8 +38,8 @@ func (s *state) thaw(index uint64, o *Order) {
 	}
 }
 
-// decideThaw notes that a node knows of the end of its maintenance, or that its
-// watchdog fences it.
+// decideThaw records that a node knows of the end of its maintenance, or that its watchdog
+// fences it.
 func (c *coordinator) decideThaw(node string, ns *nodeState, p *peer) bool {
 	news := max(ns.Thaw, ns.Unaware)
 	if news == 0 || p.applied < news && node != c.node {
@@ -50,7 +49,7 @@ func (c *coordinator) decideThaw(node string, ns *nodeState, p *peer) bool {
 	return true
 }
 
-// frozenBy says what keeps a group from being touched, and how that ends.
+// frozenBy returns what keeps a group from being touched, and how that ends.
 func (s *state) frozenBy(g *groupState) string {
 	switch {
 	case s.Maintenance:

@@ -7,16 +7,15 @@ import (
 	"haven/config"
 )
 
-// members are all nodes this one is in contact with: those of the
-// configuration in force, of one that is on its way, and those that have not
-// left yet though they are no longer configured.
+// members are all nodes this one is in contact with: those of the configuration in force, of
+// one that is pending, and those that have not left yet though they are no longer
+// configured.
 func (r *replica) members() []string {
 	r.memberNodes()
 	return slices.Clone(r.membership.names)
 }
 
-// membership is who the members were when the log was applied so far: it is
-// asked for with every message.
+// membership caches the members as of an applied index. Every message needs them.
 type membership struct {
 	log     *raftLog
 	applied uint64
@@ -24,7 +23,7 @@ type membership struct {
 	names   []string
 }
 
-// memberNodes are the same with their addresses; not to be changed.
+// memberNodes returns the members with their addresses. Callers must not modify the slice.
 func (r *replica) memberNodes() []config.Node {
 	m := &r.membership
 	if r.log == nil || m.log != r.log || m.applied != r.log.applied || m.applied == 0 {
@@ -62,16 +61,15 @@ func (r *replica) findMembers() []config.Node {
 	return nodes
 }
 
-// introduction is what a node that was away has been told of the cluster.
+// introduction is the newest Introduction that this node has received.
 type introduction struct {
 	lineage string
 	index   uint64
 	nodes   []config.Node
 }
 
-// introduce tells a node that misses its coordinator who the nodes are now: the
-// one that decides may have been added while it was away, and then it knows
-// neither its name nor its address.
+// introduce sends the current members to a node that has no coordinator. The coordinator may
+// have been added while that node was away, and be unknown to it.
 func (r *replica) introduce(to string) {
 	if r.log != nil && r.lead == nil && r.beatLately() && r.follow.from != to && r.log.applied > 0 {
 		r.send(to, Message{Introduction: &Introduction{Index: r.log.state.ConfigIndex, Nodes: r.memberNodes()}})

@@ -17,9 +17,9 @@ const MessageFormat = 1
 // ErrNewerFormat is returned by DecodeMessage for a message of a newer Haven.
 var ErrNewerFormat = errors.New("message has a newer format than this program knows")
 
-// Message is what one core says to another. Exactly one of the pointers (or
-// Raft) is set. From, Boot, Start and Count tell who speaks: an older life or
-// an older message of the same life is dropped where order matters.
+// Message goes from one core to another. Exactly one of the pointers, or Raft, is set. From,
+// Boot, Start and Count identify the sender and the sequence, so late messages can be
+// dropped where order matters.
 type Message struct {
 	Format  int    `json:"f"`
 	From    string `json:"from"`
@@ -46,7 +46,7 @@ type Message struct {
 	Introduction *Introduction `json:"intro,omitempty"`
 }
 
-// Beat is the coordinator's life sign, sent to every node each keepalive.
+// Beat is the coordinator's heartbeat, sent to every node each keepalive.
 type Beat struct {
 	Term     uint64   `json:"t"`
 	Sent     Instant  `json:"s"` // on the coordinator's clocks; comes back in the Answer
@@ -54,26 +54,25 @@ type Beat struct {
 	View     uint64   `json:"v"`           // number of the newest View
 	RaftID   uint64   `json:"i"`           // the id this node has in the log
 	Announce []string `json:"g,omitempty"` // groups the node should announce again
-	// Deaf says that the coordinator hears no majority: it asks for answers, and
-	// this is no life sign.
+	// Deaf means that the coordinator hears no majority. The beat asks for an answer but does
+	// not delay an election.
 	Deaf bool `json:"d,omitempty"`
 }
 
-// Answer is a node's life sign: it answers a beat, or asks for an echo by itself.
+// Answer is a node's heartbeat: it answers a beat, or asks for an echo by itself.
 type Answer struct {
 	Term    uint64  `json:"t"`
 	Beat    Instant `json:"b"`          // Sent of the newest beat of this term, as received
-	Deaf    Instant `json:"e,omitzero"` // the same, of one that was no life sign
+	Deaf    Instant `json:"e,omitzero"` // the same for beats marked Deaf
 	Sent    Instant `json:"s"`          // on this node's clocks; comes back in the Echo
 	Applied uint64  `json:"a"`          // newest log entry applied here
 	View    uint64  `json:"v"`          // newest View received
-	// Ahead is the newest entry that this node acts on, where its disk does not take it; else 0.
+	// Ahead is the newest applied entry if that is beyond what is on disk; otherwise 0.
 	Ahead uint64 `json:"i,omitempty"`
-	// Busy says that raft may have an answer too, which waits for a slow disk.
+	// Busy means that raft's own response may be waiting for a slow disk.
 	Busy bool `json:"u,omitempty"`
 
-	// Ask names the groups for which this node wants to hear the newest grant
-	// index: it has decided to start something of them.
+	// Ask lists the starts and fencing attempts that wait for confirmation.
 	Ask []Permission `json:"q,omitempty"`
 
 	// Report is what runs here. It is left out when the coordinator has
@@ -84,17 +83,17 @@ type Answer struct {
 	Condition
 }
 
-// Condition is how a node is, beside its groups.
+// Condition is the state of a node, apart from its groups.
 type Condition struct {
-	Probed   bool          `json:"p"`           // everything there has been probed since its daemon started
-	Shots    []FenceReport `json:"o,omitempty"` // of shots this node has fired, until the log has them
-	Watchdog time.Duration `json:"w,omitempty"` // this node's is armed, with this timeout
+	Probed   bool          `json:"p"`           // all resources have been probed
+	Shots    []FenceReport `json:"o,omitempty"` // this node's fencing attempts, until the log has their results
+	Watchdog time.Duration `json:"w,omitempty"` // timeout of the armed watchdog, or 0
 	NoPing   bool          `json:"k,omitempty"` // this node reaches none of the ping hosts
 	Leaving  bool          `json:"x,omitempty"`
 	Disk     DiskState     `json:"z,omitzero"` // of its store
 
-	// Healed says that this node has given up a lineage and waits for the word
-	// about what it still runs of it.
+	// Healed means that this node has given up a lineage, and waits for the decision about
+	// the groups it still runs.
 	Healed bool `json:"h,omitempty"`
 	// Dropped are the orders of a lineage this node has given up in a heal; they
 	// go into the winner's history.
@@ -102,13 +101,13 @@ type Condition struct {
 	Former  string   `json:"f,omitempty"` // that lineage
 }
 
-// otherThan reports whether placement may see another node in it.
+// otherThan reports whether the conditions differ in a way that matters to placement.
 func (c *Condition) otherThan(d *Condition) bool {
 	return c.Probed != d.Probed || c.Leaving != d.Leaving || c.Watchdog != d.Watchdog || c.NoPing != d.NoPing || c.Disk != d.Disk
 }
 
-// Replaces reports whether the message says all that an earlier one of the same node to the
-// same node says: that need not be sent any more.
+// Replaces reports whether m makes it unnecessary to send old, an earlier message between
+// the same nodes.
 func (m *Message) Replaces(old *Message) bool {
 	switch {
 	case m.Beat != nil && old.Beat != nil:
@@ -119,7 +118,7 @@ func (m *Message) Replaces(old *Message) bool {
 	return m.View != nil && old.View != nil
 }
 
-// GroupReport is what a node says of one group.
+// GroupReport is the state of one group on one node.
 type GroupReport struct {
 	Group string     `json:"g"`
 	State GroupState `json:"s"`
@@ -127,25 +126,22 @@ type GroupReport struct {
 	// applied: it will never begin anything under an older one.
 	Index uint64 `json:"i"`
 	Since int64  `json:"w,omitempty"` // Unix milliseconds since when it runs
-	// Served is for how many milliseconds it has run here since this node parted from the
-	// one that takes it in again, where it has given up a history.
+	// Served is how long the group ran here during a partition, in milliseconds. It is set
+	// only while Healed.
 	Served int64 `json:"v,omitempty"`
-	// Soft says that an address complains, or would, of something that is no
-	// failure of its own: its interface has no carrier.
+	// Soft means that an address has or would have a soft failure, such as no carrier.
 	Soft bool `json:"c,omitempty"`
 	// Lacks says what the node lacks for the group; empty: nothing is known to be missing.
 	Lacks string `json:"l,omitempty"`
-	// Look is what the node found when it looked whether it has all that the definition
-	// needs in the configuration with the digest Looked: fitting, or what is missing. Empty:
-	// it has not looked yet.
+	// Look is the result of inspecting the group in the configuration with digest Looked:
+	// "ok", what is missing, or empty if there is no result yet.
 	Look   string `json:"k,omitempty"`
 	Looked string `json:"kd,omitempty"`
-	// Worth is what this node's copies of the group's data are worth together; its
-	// Detail is empty.
+	// Worth combines the Standing of all its resources, without Detail.
 	Worth Standing `json:"d,omitzero"`
-	// Copies are those of its resources of which there is something to say.
+	// Copies lists the resources whose copy is Sole or Whole.
 	Copies []CopyReport `json:"y,omitempty"`
-	// Permanent says that the group's addresses outlive this node's daemon.
+	// Permanent means that the group's addresses outlive this node's daemon.
 	Permanent bool             `json:"m,omitempty"`
 	Resources []ResourceStatus `json:"r,omitempty"`
 	Failures  []FailureReport  `json:"f,omitempty"` // not yet in the log
@@ -168,7 +164,7 @@ type FailureReport struct {
 // Echo gives a node its own send time back: its grants hold until G after it.
 type Echo struct {
 	Term    uint64       `json:"t"`
-	Boot    string       `json:"b"` // the life of the node that Sent belongs to
+	Boot    string       `json:"b"` // with Start, the daemon that Sent came from
 	Start   string       `json:"d"`
 	Sent    Instant      `json:"s"`
 	Version uint64       `json:"r"` // newest report received
@@ -181,11 +177,11 @@ type GrantIndex struct {
 	Index uint64     `json:"i"`
 }
 
-// Hello is what a node says each keepalive to the nodes it does not yet share
-// a cluster with, or whose coordinator it misses.
+// Hello is sent twice per keepalive by a node without a coordinator, and in reply to nodes
+// of another lineage.
 type Hello struct {
 	Digest     string `json:"d"`           // of the configuration file
-	Voters     int    `json:"n"`           // raft ids known; for messages
+	Voters     int    `json:"n"`           // number of voters in the sender's log
 	Empty      bool   `json:"e"`           // nothing stored
 	Lead       bool   `json:"c"`           // an active coordinator
 	Alone      bool   `json:"o"`           // the only voter of its lineage
@@ -193,13 +189,13 @@ type Hello struct {
 	Index      uint64 `json:"i"`
 	StoreDelay int64  `json:"d99,omitempty"` // 99th percentile of a store commit, nanoseconds
 	Meet       string `json:"m,omitempty"`   // the other lineage that has been met
-	MeetStart  string `json:"ms,omitempty"`  // and by which start of its daemon
+	MeetStart  string `json:"ms,omitempty"`  // the daemon start of the node that was met
 	Led        int64  `json:"led,omitempty"` // frozen at the meeting: nanoseconds as coordinator since the fork
 	Rank       int    `json:"rank"`
-	Outlived   string `json:"p,omitempty"`      // the lineage of who is greeted, where it was given up for this one
-	Origin     string `json:"origin,omitempty"` // the lineage from which this one comes in the end
+	Outlived   string `json:"p,omitempty"`      // the receiver's lineage, if it was given up for the sender's
+	Origin     string `json:"origin,omitempty"` // first ancestor of the sender's lineage
 	Forks      int    `json:"forks,omitempty"`  // how often it has been forked since
-	Heir       bool   `json:"heir,omitempty"`   // the lineage that has been met is one from which this one comes
+	Heir       bool   `json:"heir,omitempty"`   // the sender's lineage descends from the receiver's
 }
 
 // Form asks a voter with an empty store to join in founding a cluster.
@@ -213,7 +209,7 @@ type Form struct {
 // Welcome tells a node the raft id under which it follows in this lineage.
 type Welcome struct {
 	RaftID uint64 `json:"id"`
-	Boot   string `json:"b"` // the life it is meant for
+	Boot   string `json:"b"` // with Start, the daemon it is meant for
 	Start  string `json:"s"`
 }
 
@@ -230,13 +226,13 @@ type Refusal struct {
 	Result OrderResult `json:"r"`
 }
 
-// Bye is the last word of a daemon whose goodbye is in the log, or of a
-// coordinator that stops deciding: voters forget it at once.
+// Bye is the last message of a daemon that has left, or of a coordinator that hands over.
+// Voters then elect without waiting for deadtime.
 type Bye struct {
 	Term uint64 `json:"t"`
 }
 
-// Encode gives the bytes that go over the wire.
+// Encode returns the bytes that go over the wire.
 func (m *Message) Encode() ([]byte, error) {
 	m.Format = MessageFormat
 	b, err := json.Marshal(m)

@@ -6,10 +6,9 @@ import (
 	"haven/config"
 )
 
-// monitor asks a running member from time to time whether it still runs well.
-// An address that does not run here is asked too: its interface may be down,
-// and then it had better stay where it is; and it may have been put here by
-// hand.
+// monitor starts a resource's monitor when it is due. Stopped addresses are monitored too:
+// their interface may be down, which argues against moving here, or they may have been added
+// by hand.
 func (h *host) monitor(lg *localGroup, i int, lr *localResource) {
 	standby := lr.state == ResourceStopped && (lr.def.Address || lr.lacks != "")
 	if lr.state != ResourceRunning && !standby || lr.monitor != 0 || lg.op != 0 && (standby || lg.at == i) || lr.noStatus {
@@ -32,8 +31,8 @@ func (h *host) monitor(lg *localGroup, i int, lr *localResource) {
 	h.emit(Operate{Operation{ID: lr.monitor, Action: Monitor, Group: lg.name, Resource: lr.def, Earlier: lg.earlier(i), Timeout: lr.def.MonitorTimeout, Idle: standby}})
 }
 
-// cancelMonitor reports whether no Monitor of the member is under way; one that is, is
-// cut short.
+// cancelMonitor cancels a running monitor of the resource. It returns true if none is
+// running.
 func (h *host) cancelMonitor(lr *localResource) bool {
 	if lr.monitor != 0 && !lr.cancelled {
 		lr.cancelled = true
@@ -42,8 +41,8 @@ func (h *host) cancelMonitor(lr *localResource) bool {
 	return lr.monitor == 0
 }
 
-// recheckMin is how long the first look after something that a node lacks waits, and the
-// longest. What the machine itself notices (Suspect) waits for neither.
+// recheckMin and recheckMax bound the interval at which a missing program or device is
+// checked again. A Suspect event skips the wait.
 const recheckMin, recheckMax = time.Second, 10 * time.Second
 
 // interval is the time to the next monitor.
@@ -54,8 +53,8 @@ func (lr *localResource) interval() time.Duration {
 	return lr.def.MonitorInterval
 }
 
-// setLacks takes what this node lacks for a resource; empty: nothing. The node is out of the
-// question for the group as long as that is so, and nothing has failed.
+// setLacks records what this node lacks for a resource; "" clears it. A lack keeps the group
+// off the node, but is not a failure.
 func (h *host) setLacks(lg *localGroup, lr *localResource, reason string) {
 	if reason == "" {
 		lr.lackCount = 0
@@ -87,16 +86,17 @@ func (h *host) suspected(group, resource string) {
 func (h *host) monitored(lg *localGroup, lr *localResource, ev Result) {
 	if lr.cancelled {
 		lr.cancelled = false
-		return // this node ended it itself
+		return // this node cancelled it
 	}
 	if lg.op != 0 && lg.resources[lg.at] == lr {
-		return // it is being started or stopped: what the monitor saw is old
+		return // a start or stop has made the result obsolete
 	}
 	if ev.Reason == "" && ev.Outcome != Stopped && ev.Outcome != Running && ev.Outcome != Unmonitored {
 		ev.Reason = "the monitor found it " + string(ev.Outcome)
 	}
 	if lr.unprobed && ev.Outcome != Unable {
-		// Only a probe knows what is remembered of its start, such as that its status is of no use.
+		// Probe again: only a probe uses the record of the start, such as that the status is
+		// unusable.
 		lr.unprobed, lr.soft, lr.state, lr.next = false, "", ResourceUnknown, Instant{}
 		h.touchGroup(lg.name)
 		return
@@ -136,13 +136,14 @@ func (h *host) monitoredRunning(lg *localGroup, lr *localResource, ev Result) {
 	soft := ""
 	switch {
 	case ev.Outcome == Unable && lr.def.Address:
-		// The kernel knows: it is gone, and cannot be here now. It has not failed.
+		// The kernel confirms that the address is gone and cannot be here now. That is not a
+		// failure.
 		lr.state = ResourceStopped
 		h.setLacks(lg, lr, ev.Reason)
 		lr.next = h.now.Add(lr.interval())
 		return
 	case ev.Outcome == Unable:
-		soft = unasked + ev.Reason // a doubt ends nothing
+		soft = unasked + ev.Reason // an unknown state stops nothing
 	case ev.Outcome == Running || ev.Outcome == Unmonitored:
 		if lr.reason != ev.Reason {
 			lr.reason = ev.Reason
@@ -151,7 +152,7 @@ func (h *host) monitoredRunning(lg *localGroup, lr *localResource, ev Result) {
 	case ev.Outcome == Soft:
 		soft = ev.Reason
 	case ev.Outcome == Stopped && lr.def.Address && h.lifetimeEnded(lg, lr):
-		// The kernel has taken it away: it is started again, and has not failed.
+		// The kernel expired the address. Restart it without counting a failure.
 		lr.state, lr.reason = ResourceFailed, "its kernel lifetime had ended"
 		h.touchGroup(lg.name)
 	default:
@@ -165,7 +166,7 @@ func (h *host) monitoredRunning(lg *localGroup, lr *localResource, ev Result) {
 		if untouched, _ := h.untouched(lg); untouched || lr.def.OnFailure == config.FailIgnore {
 			lr.failedUnmanaged = lr.def.OnFailure != config.FailIgnore
 			h.touchGroup(lg.name)
-			return // it is shown, and that is all
+			return // only shown in the status
 		}
 		h.fail(lg, lr, FailureReport{Action: Monitor, Reason: ev.Reason})
 		lr.state = ResourceFailed

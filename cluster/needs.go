@@ -7,19 +7,18 @@ import (
 	"time"
 )
 
-// A group can need that something works on its node which belongs to the machine and
-// not to the group: a proxy that runs on every node, of which one has the address. Each
-// node checks it and reports; placement goes by that.
+// A group can depend on a service that belongs to the machine, such as a proxy that runs on
+// every node. Each node checks the service and reports the result, which placement uses.
 
-// CheckReport is what a node says of one of its checks.
+// CheckReport is the newest result of a check on one node.
 type CheckReport struct {
 	Check  string `json:"n"`
 	OK     bool   `json:"o"`
 	Reason string `json:"t,omitempty"`
-	Since  int64  `json:"w"` // of OK, in Unix milliseconds
+	Since  int64  `json:"w"` // when OK last changed, in Unix milliseconds
 }
 
-// checked takes what a check of this node has found.
+// checked records the result of a check.
 func (h *host) checked(ev Checked) {
 	i := slices.IndexFunc(h.checks, func(r CheckReport) bool { return r.Check == ev.Check })
 	switch {
@@ -45,7 +44,7 @@ func (h *host) checked(ev Checked) {
 	h.touch()
 }
 
-// checkReports are the checks that this node still has to make.
+// checkReports returns the results of the checks that are still configured.
 func (h *host) checkReports() []CheckReport {
 	cfg := h.replica.conf()
 	return slices.DeleteFunc(slices.Clone(h.checks), func(r CheckReport) bool {
@@ -54,23 +53,23 @@ func (h *host) checkReports() []CheckReport {
 	})
 }
 
-// firstVerdict is within what time a check is decided that does not hang.
+// firstVerdict is the time within which a check has its first result, unless it hangs.
 const firstVerdict = time.Second
 
-// fitness is what a group's needs say of a node.
+// fitness sums up the checks that a group needs, on one node.
 type fitness struct {
 	fails    string // the check that keeps the group away while another node could have it, and why; empty: none
-	unproved string // a check that has not been decided yet
-	soon     bool   // it can be decided at any moment: the checks begin with a probe
+	unproved string // a check without a result yet
+	soon     bool   // that result is expected at any moment
 	weight   int    // of the checks that fail and only make the node rank lower
 	lower    string // one of them, and why
 }
 
-// fitness goes by the node's newest report. Nobody waits for a verdict for longer than
-// it can take: a node that never gives one counts as failing.
+// fitness evaluates the node's newest report. A check without a result after its interval
+// and timeout counts as failed.
 func (c *coordinator) fitness(g *groupState, node string) (f fitness) {
 	if g.Unchecked && g.Moved == node {
-		return f // an operator wants it there all the same
+		return f // moved there with --force
 	}
 	for _, need := range g.Group.Needs {
 		check, _ := c.replica.conf().ServiceCheck(need.Check)
@@ -104,8 +103,8 @@ func (c *coordinator) fitness(g *groupState, node string) (f fitness) {
 	return f
 }
 
-// recoveredAt is when the newest of a group's needs was passed again on a node after it had
-// failed in this coordinator's time; zero: none was.
+// recoveredAt returns when one of the group's checks last recovered on a node in this term,
+// or zero.
 func (c *coordinator) recoveredAt(g *groupState, node string) (since Instant) {
 	for _, need := range g.Group.Needs {
 		if at := c.timers.recovered[node+" "+need.Check]; at.Boot > since.Boot {

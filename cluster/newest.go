@@ -8,34 +8,32 @@ import (
 	"haven/config"
 )
 
-// Two nodes with a copy each of a group's data (DRBD) write both, until one is lost
-// and the other goes on alone. The lost one does not know how old its copy gets. If
-// it came back while the other is off, and were started, everything written since
-// would be undone without a word. So the log remembers who alone has the newest data,
-// and nobody else is granted the group until that node has said that another copy is
-// whole again, or an operator insists.
+// With replicated storage (DRBD), both copies are written until one node is lost. That node
+// cannot know how old its copy is. If it came back alone and started the group, all later
+// writes would be silently lost. So the log records which node has the newest data. No other
+// node gets the group until that node reports a second complete copy, or an operator forces
+// a move.
 //
-// The storage says so itself: its owner reports it when it sees it (CopyReport), and
-// DRBD asks before it lets anybody write without the other copy (OrderNewest).
+// There are two sources: the owner's report (CopyReport), and DRBD's handler, which asks
+// before it allows writes without the peer (OrderNewest).
 
 // newestCopy says which node alone has the newest data of a resource.
 type newestCopy struct {
 	Resource string `json:"resource"`
 	Node     string `json:"node"`
 	Index    uint64 `json:"index"` // the entry that says so
-	// Presumed: it may have; nobody has said so (presumeNewest).
+	// Presumed means that this is an assumption, not a report (presumeNewest).
 	Presumed bool `json:"presumed,omitempty"`
-	// Parted is another copy that has been written as well, since the two nodes had parted.
+	// Parted is another copy that was also written during a partition.
 	Parted *PartedCopy `json:"parted,omitempty"`
 }
 
-// CopyReport is what a node says of its copy of a resource's data.
+// CopyReport describes a node's copy of a resource's data.
 type CopyReport struct {
 	Resource string `json:"r"`
-	// Sole: it runs here, and no other copy has all that this one has.
+	// Sole means that the resource runs here and no other copy is complete.
 	Sole bool `json:"s,omitempty"`
-	// Whole: another node's copy has been seen to have all of it; the newest entry
-	// this node had applied by then. 0: it has not.
+	// Whole is this node's applied index when it saw another complete copy, or 0.
 	Whole uint64 `json:"w,omitempty"`
 }
 
@@ -47,7 +45,7 @@ func (g *groupState) newestOf(resource string) *newestCopy {
 	return &g.Newest[i]
 }
 
-// older is why a node's copy must be taken for an old one; nil: it need not be.
+// older returns the record by which a node's copy is outdated, or nil.
 func (g *groupState) older(node string) *newestCopy {
 	i := slices.IndexFunc(g.Newest, func(n newestCopy) bool { return n.Node != node })
 	if i < 0 || g.Insisted && g.Moved == node {
@@ -56,7 +54,7 @@ func (g *groupState) older(node string) *newestCopy {
 	return &g.Newest[i]
 }
 
-// setNewest remembers who alone has the newest data; without a node that several have it.
+// setNewest records the only node with the newest data; "" means that several have it.
 func (g *groupState) setNewest(index uint64, resource, node string) {
 	g.Newest = slices.DeleteFunc(slices.Clone(g.Newest), func(n newestCopy) bool { return n.Resource == resource })
 	if node != "" {
@@ -64,8 +62,8 @@ func (g *groupState) setNewest(index uint64, resource, node string) {
 	}
 }
 
-// keepNewest takes over what is known into a new definition of the group: who changes
-// how the storage is written down has not made an old copy a new one.
+// keepNewest carries Newest over to a new definition: editing a resource does not bring an
+// old copy up to date.
 func (g *groupState) keepNewest(next []config.Resource) {
 	known := g.Newest
 	g.Newest = nil
@@ -82,13 +80,13 @@ func (g *groupState) keepNewest(next []config.Resource) {
 	}
 }
 
-// storedCopy is what is known of the newest copy of some storage.
+// storedCopy is a newestCopy with the definition of its resource.
 type storedCopy struct {
 	of config.Resource
 	newestCopy
 }
 
-// copies are those of all groups, on every node in the same order.
+// copies returns the records of all groups, in the same order on every node.
 func (s *state) copies() []storedCopy {
 	var all []storedCopy
 	for _, g := range s.groups() {
@@ -101,8 +99,7 @@ func (s *state) copies() []storedCopy {
 	return all
 }
 
-// inherit takes over what was known of storage that was in another group, or in this one
-// under another name.
+// inherit takes over the records of storage that was renamed or came from another group.
 func (g *groupState) inherit(known []storedCopy) {
 	for _, r := range g.Group.Resources {
 		for _, k := range known {
@@ -114,10 +111,10 @@ func (g *groupState) inherit(known []storedCopy) {
 	}
 }
 
-// presumeNewest is for a node that goes on alone after it was off, without having met
-// its peer: that may have written on without it, and have had nobody to tell; even where
-// this node had the newest, for an operator may have insisted. Which copy is the newer one
-// only the two copies know, once they are connected.
+// presumeNewest assumes that the peer has the newest data. A node does so if it goes on
+// alone after being off, without having met the peer. The peer may have written meanwhile,
+// even if this node had the newest copy, because an operator may have forced it. Only the
+// storage can tell, once it reconnects.
 func (s *state) presumeNewest(index uint64, peer string) {
 	for _, g := range s.Groups {
 		for _, r := range g.Group.Resources {
@@ -129,8 +126,8 @@ func (s *state) presumeNewest(index uint64, peer string) {
 	}
 }
 
-// applyNewest carries out a decision about what a node has reported. It is void when
-// another entry has come between: the report was of before.
+// applyNewest applies a recordNewest. It is void if another entry has made the report
+// obsolete.
 func (g *groupState) applyNewest(index uint64, r *record) bool {
 	var known uint64
 	if n := g.newestOf(r.Resource); n != nil {
@@ -152,7 +149,7 @@ func (c *coordinator) checkNewest(o *Order) *OrderResult {
 	if _, ok := g.resource(o.Resource); !ok {
 		return refuse(CodeNoSuch, "%s has no resource %q", o.Group, o.Resource)
 	}
-	if cmp.Or(g.Owner, g.Last) != o.Node { // the last one may still be writing while it stops
+	if cmp.Or(g.Owner, g.Last) != o.Node { // the previous owner may still write while it stops
 		return refuse(CodeNowhere, "%s does not have %s", o.Node, o.Group)
 	}
 	if n := g.newestOf(o.Resource); n != nil && n.Node != o.Node {
@@ -187,9 +184,9 @@ func (c *coordinator) decideNewest(name string, g *groupState) {
 	}
 }
 
-// newestApplied is told of an entry that names who alone has the newest data. What
-// that node has seen before says nothing any more, and a question may be under way
-// that was asked before.
+// newestApplied handles an entry that names the node with the newest data. That node
+// discards its earlier observations, and also the next one, which may have begun before the
+// entry.
 func (h *host) newestApplied(group, resource, node string) {
 	lg := h.groups[group]
 	if node != h.node || lg == nil {
@@ -202,7 +199,7 @@ func (h *host) newestApplied(group, resource, node string) {
 	}
 }
 
-// sawCopy takes whether another copy has all that the member's has.
+// sawCopy records whether another node has a complete copy of the resource's data.
 func (h *host) sawCopy(lr *localResource, whole bool) {
 	switch {
 	case lr.whole == 0 && !lr.unsure && !whole:
@@ -217,7 +214,7 @@ func (h *host) sawCopy(lr *localResource, whole bool) {
 	h.touch()
 }
 
-// copyOf is the report about the member's copy; ok is false when there is nothing to say.
+// copyOf returns the resource's CopyReport; ok is false if it is empty.
 func (lr *localResource) copyOf() (r CopyReport, ok bool) {
 	r = CopyReport{Resource: lr.def.Name, Sole: lr.standing.Sole != "" && lr.state == ResourceRunning, Whole: lr.whole}
 	return r, r.Sole || r.Whole > 0

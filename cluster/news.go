@@ -1,13 +1,13 @@
 package cluster
 
-// What the replica tells the others. Core is its observer.
+// Core implements observer, and passes the replica's events to the host and the coordinator.
 
-// won is called when this node's raft has come to lead.
+// won is called when this node becomes raft's leader.
 func (c *Core) won() {
 	c.lead = newCoordinator(c.replica, c.host)
 	c.touch()
 	if c.replica.log.firstOwnApplied(c.lead.term) {
-		c.activate() // a history that was taken back: it led there already
+		c.activate() // after takeBack: this node already led that log
 	}
 }
 
@@ -60,8 +60,8 @@ func (c *Core) recordApplied(rec *record, n Notice, ok bool) {
 		case OrderNewest:
 			c.host.newestApplied(rec.Order.Group, rec.Order.Resource, rec.Order.Node)
 		case OrderMaintenance, OrderReady, OrderUnmanage, OrderManage:
-			// A daemon restarted before it is in contact must know this: it would stop
-			// what it must not touch.
+			// Store the commit index, or a daemon that restarts without contact would stop
+			// groups that are in maintenance.
 			c.replica.disk.after(Store{HardState: c.replica.log.hard()}, func() {})
 		}
 		c.orderApplied(rec.Order)
@@ -80,15 +80,14 @@ func (c *Core) votersChanged() {
 	}
 }
 
-// opened is called when this node has another log than before: what runs here is
-// reported anew.
+// opened is called when this node switches to another log. It then sends a full report.
 func (c *Core) opened() {
 	c.host.report = 0
 	c.host.syncGroups()
 }
 
-// givenUp is called when this node gives its history up and has no other yet: what
-// permitted a start, and where an order was stored, counts no longer.
+// givenUp is called when this node abandons its history. Permissions to start become void,
+// and waiting orders must be sent again.
 func (c *Core) givenUp() {
 	c.host.cancelStarts()
 	c.host.rememberStarts()
@@ -98,11 +97,11 @@ func (c *Core) givenUp() {
 	}
 }
 
-// fenceCallFor is this node's own shot at another, ordered by the log; nil: there is none.
+// fenceCallFor returns this node's attempt to fence a node for the log, or nil.
 func (c *Core) fenceCallFor(node string) *fenceCall { return c.host.fenceCalls[node] }
 
-// nudge sends an answer without waiting for a beat, at most every k/2 unless
-// there is something new to say.
+// nudge sends an answer, or on the coordinator a beat, ahead of time. Unless urgent, it does
+// so at most twice per keepalive.
 func (c *Core) nudge(urgent bool) {
 	last := &c.host.answerState().asked
 	if c.lead != nil {

@@ -6,7 +6,7 @@ import (
 	"haven/config"
 )
 
-// keeps reports whether what runs of the group may go on running.
+// keeps reports whether the group may keep running here.
 func (h *host) keeps(lg *localGroup) bool {
 	if lg.lapsed || h.leaving || h.survivedFencing() {
 		return false
@@ -30,9 +30,9 @@ func (h *host) ownedElsewhere(lg *localGroup) bool {
 	return g != nil && g.Owner != "" && g.Owner != h.node
 }
 
-// mayStart reports whether the next start may begin, and asks for permission
-// if that is what is missing: an echo of a question begun after the decision
-// to start, naming the term and the grant that is acted on.
+// mayStart reports whether the next start may begin, and requests permission if necessary.
+// Permission is an echo that names the current grant and answers a request sent after the
+// decision to start.
 func (h *host) mayStart(lg *localGroup) bool {
 	if h.lapsed || !h.isIn() {
 		return false
@@ -53,7 +53,7 @@ func (h *host) mayStart(lg *localGroup) bool {
 	return false
 }
 
-// wantedPermits are the groups for which permission to start is wanted.
+// wantedPermits returns the starts and fencing attempts that wait for permission.
 func (h *host) wantedPermits() []Permission {
 	var ask []Permission
 	for _, target := range sortedKeys(h.fenceCalls) {
@@ -69,8 +69,8 @@ func (h *host) wantedPermits() []Permission {
 	return ask
 }
 
-// operate gives every group its next operation. One that rests is left alone until there
-// is a change that may concern it, or its next monitor is due.
+// operate starts the next operation of every group. It skips a settled group until something
+// changes or a monitor is due.
 func (h *host) operate() {
 	h.visited = h.visited[:0]
 	for _, lg := range h.sorted() {
@@ -94,6 +94,7 @@ func (h *host) operate() {
 	}
 }
 
+// advance starts the next operation of one group: a probe, a start, a stop or monitors.
 func (h *host) advance(lg *localGroup) {
 	h.rememberPolicy(lg)
 	if lg.op != 0 {
@@ -143,7 +144,7 @@ func (h *host) advance(lg *localGroup) {
 	}
 }
 
-// cancelStarts ends what was about to start: what permitted it is void.
+// cancelStarts cancels running and planned starts, whose permission is void.
 func (h *host) cancelStarts() {
 	for _, lg := range h.sorted() {
 		lg.awaitsPermit = false
@@ -154,10 +155,9 @@ func (h *host) cancelStarts() {
 	}
 }
 
-// advanceDown stops what runs, right to left, down to the member first. At a
-// lapse the addresses go first: they are what another node would answer for.
-// A member that cannot be stopped holds those before it: they may be what it
-// stands on.
+// advanceDown stops resources from right to left, down to index first. After a lapse the
+// addresses go first, because another node may take them over. A resource that cannot be
+// stopped keeps the earlier ones running, since it may depend on them.
 func (h *host) advanceDown(lg *localGroup, first int) {
 	order := make([]int, 0, len(lg.resources))
 	if lg.lapsed {
@@ -178,7 +178,7 @@ func (h *host) advanceDown(lg *localGroup, first int) {
 		case ResourceStopFailed:
 			return
 		case ResourceBlocked:
-			// No policy lets a node run what it has no right to.
+			// Even on_failure = "block" does not let a node keep a group it has lost.
 			if !lg.lapsed && !h.leaving && !h.ownedElsewhere(lg) {
 				return
 			}
@@ -192,8 +192,8 @@ func (h *host) advanceDown(lg *localGroup, first int) {
 	}
 }
 
-// advanceUp starts what does not run, left to right. A member that failed is
-// restarted together with the later ones only.
+// advanceUp starts resources from left to right. A failed resource is restarted together
+// with the later ones only.
 func (h *host) advanceUp(lg *localGroup) {
 	lg.served = lg.served || h.isIn()
 	for i, lr := range lg.resources {
@@ -206,7 +206,7 @@ func (h *host) advanceUp(lg *localGroup) {
 			h.advanceDown(lg, i)
 			return
 		}
-		// Stopped. What comes after it stands on it and is stopped before it starts.
+		// This one is stopped. Later resources depend on it, so stop them before it starts.
 		for _, later := range lg.resources[i+1:] {
 			if later.state != ResourceStopped {
 				h.advanceDown(lg, i+1)
@@ -268,6 +268,7 @@ func (h *host) exhausted(lg *localGroup) bool {
 	return false
 }
 
+// run emits a probe, start or stop of the group's i-th resource.
 func (h *host) run(lg *localGroup, i int, a Action) {
 	lr := lg.resources[i]
 	h.opSeq++
@@ -281,7 +282,7 @@ func (h *host) run(lg *localGroup, i int, a Action) {
 		op.Timeout = lr.def.StartTimeout
 		op.Before = h.hold
 		if g := h.replica.log.state.Groups[lg.name]; g != nil {
-			op.Uncontested = g.Handed && lr.grant != g.Index // later somebody else may have come
+			op.Uncontested = g.Handed && lr.grant != g.Index // only the first start; later, another machine may have the address
 			lr.grant = g.Index
 		}
 	case Stop:
@@ -293,7 +294,7 @@ func (h *host) run(lg *localGroup, i int, a Action) {
 	}
 	lg.op, lg.at, lg.cancelled = op.ID, i, false
 	if a != Stop {
-		lr.soft = "" // an interface is still down after the stop: the group would come straight back
+		lr.soft = "" // a stop keeps it, or the group would return to an interface that is still down
 	}
 	h.touchGroup(lg.name)
 	h.emit(Operate{op})

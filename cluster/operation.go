@@ -12,9 +12,9 @@ type Action string
 const (
 	// Probe asks whether the resource runs here; nothing is expected.
 	Probe Action = "probe"
-	// Start starts it. Starting what runs succeeds.
+	// Start starts it, and succeeds if it is already running.
 	Start Action = "start"
-	// Stop stops it. Stopping what does not run succeeds.
+	// Stop stops it, and succeeds if it is already stopped.
 	Stop Action = "stop"
 	// Monitor asks whether it still runs well.
 	Monitor Action = "monitor"
@@ -33,43 +33,42 @@ type Operation struct {
 	Earlier []config.Resource `json:"earlier,omitempty"`
 	Timeout time.Duration     `json:"timeout"` // past it everything the operation started is killed
 
-	// Before is the node's right to begin: a Start that has not been begun when
-	// it is reached fails without calling the agent. Zero for the other actions.
+	// Before is the end of the hold. A Start that has not begun by then fails without calling
+	// the agent. It is zero for other actions.
 	Before Instant `json:"before"`
-	// Uncontested says that the former owner has just confirmed its stop, so an
-	// address need not be probed for a duplicate.
+	// Uncontested means that the previous owner has just confirmed its stop, so an address
+	// need not be probed for a duplicate.
 	Uncontested bool `json:"uncontested,omitempty"`
-	// Idle says that the resource does not run here as far as is known: a Monitor then also
-	// asks whether it could.
+	// Idle means that the resource is believed to be stopped. A Monitor then also checks
+	// whether it could run.
 	Idle bool `json:"idle,omitempty"`
-	// Cleaned says that an operator has looked after what a failed start or stop
-	// has left, so a probe may believe the resource's status again.
+	// Cleaned means that an operator has cleaned up after a failed start or stop, so a probe
+	// may trust the resource's status again.
 	Cleaned bool `json:"cleaned,omitempty"`
 }
 
 // Outcome is what an operation found or left behind.
 type Outcome string
 
+// The outcomes of an operation.
 const (
-	Running Outcome = "running" // it runs and is well: a good start, probe or monitor
-	Stopped Outcome = "stopped" // it does not run: a good stop, or what a probe or monitor found
+	Running Outcome = "running" // running and healthy, after a start, probe or monitor
+	Stopped Outcome = "stopped" // not running, after a stop, probe or monitor
 	Failed  Outcome = "failed"  // the call failed, or it runs badly; Reason says why
 	// Unfinished is a call that could not be ended: something it started is
 	// still alive, or a mount may still complete. It is never "stopped".
 	Unfinished Outcome = "unfinished"
-	// Soft is a monitor's complaint that is no reason to restart or move, such as
-	// an interface without carrier. It is shown.
+	// Soft is a problem that causes no restart and counts as no failure, such as an interface
+	// without carrier. The status shows it.
 	Soft Outcome = "soft"
-	// Contested is a start that found the resource on another machine: an address
-	// that somebody answers for. It is tried again until the owner before must
-	// have let go.
+	// Contested is a start that found its address in use by another machine. It is retried
+	// until the previous owner must have released it.
 	Contested Outcome = "contested"
-	// Late is a start whose turn came when this node's right to begin had passed, or was about
-	// to. Nothing has failed: what it may have left is stopped, and it is tried again with a
-	// new right.
+	// Late is a start that could not begin in time for Before. It is not a failure: the
+	// resource is stopped, and retried with a new permission.
 	Late Outcome = "late"
-	// Unable says that this node lacks something that the resource needs: its program, an
-	// interface, a device. Nothing was done. It is asked again until that is there.
+	// Unable means that this node lacks a program, interface or device that the resource
+	// needs. Nothing was done. The check is repeated until it passes.
 	Unable Outcome = "unable"
 	// Unmonitored is a good start of a resource that has no usable status: it is
 	// running, and never monitored.

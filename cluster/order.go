@@ -9,9 +9,10 @@ import (
 // Verb is what an operator orders.
 type Verb string
 
+// The verbs, each with its arguments.
 const (
-	OrderStart   Verb = "start"   // GROUP: it is to run
-	OrderStop    Verb = "stop"    // GROUP: it is not to run
+	OrderStart   Verb = "start"   // GROUP: run it
+	OrderStop    Verb = "stop"    // GROUP: keep it stopped
 	OrderRestart Verb = "restart" // GROUP: stop it, then start it on the same node
 	OrderMove    Verb = "move"    // GROUP [NODE]: run it there until clear or until the preferred node joins
 	OrderBan     Verb = "ban"     // GROUP [NODE]: never run it there until clear; no node: where it runs now
@@ -21,23 +22,23 @@ const (
 	OrderOnline  Verb = "online"  // NODE: may run groups again
 	OrderConfig  Verb = "config"  // a new configuration
 
-	OrderMaintenance Verb = "maintenance" // GROUP, NODE or (neither) everything: touch nothing, watch nothing
+	OrderMaintenance Verb = "maintenance" // GROUP, NODE or the whole cluster: no starts, stops or monitors
 	OrderReady       Verb = "ready"       // GROUP, NODE or everything: out of maintenance, after a probe
-	OrderUnmanage    Verb = "unmanage"    // GROUP: touch nothing, but go on watching
-	OrderManage      Verb = "manage"      // GROUP: the end of that
+	OrderUnmanage    Verb = "unmanage"    // GROUP: no starts or stops, but keep monitoring
+	OrderManage      Verb = "manage"      // GROUP: undo unmanage
 	OrderFence       Verb = "fence"       // NODE: make sure that it is off
 	OrderConfirm     Verb = "confirm"     // NODE: the operator has made sure that it is off
 	OrderForget      Verb = "forget"      // NODE: it will never come back as it was; it gives up its vote
 	OrderNewest      Verb = "newest"      // GROUP RESOURCE NODE, given by its storage: from now on only this node's copy is written
 
-	OrderWhatIf Verb = "what-if" // NODE: do nothing, and say what would become of the groups if it lost its power now
+	OrderWhatIf Verb = "what-if" // NODE: predict the effect of a power cut there
 
-	OrderDrain   Verb = "drain"   // SERVER [DIRECTOR]: no new connections, those that are there go on
+	OrderDrain   Verb = "drain"   // SERVER [DIRECTOR]: no new connections; existing ones continue
 	OrderDisable Verb = "disable" // SERVER [DIRECTOR]: out of the table at once
-	OrderEnable  Verb = "enable"  // SERVER [DIRECTOR]: the end of both
+	OrderEnable  Verb = "enable"  // SERVER [DIRECTOR]: undo drain and disable
 )
 
-// Order is one operator's order. Giving the same ID twice has the effect of once.
+// Order is an operator's order. Orders with the same ID are applied once.
 type Order struct {
 	ID       string `json:"id"`
 	Verb     Verb   `json:"verb"`
@@ -53,12 +54,12 @@ type Order struct {
 	Config   *config.Cluster `json:"config,omitempty"`
 	Digest   string          `json:"digest,omitempty"` // of Config's source file
 	Source   string          `json:"source,omitempty"` // the file itself, if every node is to get it
-	// Force carries out what is refused because a group must not leave its node
-	// just now.
+	// Force lets a group leave the only complete copy of its data. A move then also ignores
+	// failing checks and an older copy.
 	Force bool `json:"force,omitempty"`
 	// For is how long a move lasts: then the group goes back to where it ran. 0: until clear.
 	For time.Duration `json:"for,omitempty"`
-	// Ends is the entry of such a move. Only a coordinator says so.
+	// Ends is the entry of the timed move that this order ends. Only a coordinator sets it.
 	Ends uint64 `json:"ends,omitempty"`
 	// DryRun asks only what a new configuration would change.
 	DryRun bool `json:"dry_run,omitempty"`
@@ -93,17 +94,16 @@ type OrderResult struct {
 	Text  string `json:"text"`            // a sentence for people
 	Index uint64 `json:"index,omitempty"` // the log entry that holds the order
 	Node  string `json:"node,omitempty"`  // where a move or ban was resolved to
-	// Alone says that the order is stored on this node only (a two-node cluster
-	// whose peer is away).
+	// Alone means that the order is stored on this node only (a two-node cluster whose peer
+	// is away).
 	Alone bool `json:"alone,omitempty"`
-	// Unchanged says that the order found everything as it wanted it.
+	// Unchanged means that the order had nothing to change.
 	Unchanged bool `json:"unchanged,omitempty"`
-	// Changes are what a new configuration would do, or does, to the groups, or the loss
-	// of a node.
+	// Changes lists the effects of a new configuration, or of the loss of a node.
 	Changes []Transition `json:"changes,omitempty"`
 }
 
-// Transition is what becomes of a group.
+// Transition is a predicted change of a group or node.
 type Transition struct {
 	Group string         `json:"group"`
 	What  TransitionKind `json:"what"`

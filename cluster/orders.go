@@ -11,8 +11,7 @@ import (
 	"haven/config"
 )
 
-// orderTimeout is how long an order waits for a coordinator before it is
-// answered with what is missing.
+// orderTimeout is how long an order waits for a coordinator before it fails.
 const orderTimeout = 8 * time.Second
 
 // waitingOrder is an order given on this node that is not in the log yet.
@@ -20,7 +19,7 @@ type waitingOrder struct {
 	order  Order
 	since  Instant
 	sent   Instant
-	stored uint64 // the entry that holds it, where that is not enough for an answer
+	stored uint64 // its entry, if the reply still waits for permanent addresses
 }
 
 // ordered takes an operator's order. It is answered when this node has applied
@@ -39,7 +38,7 @@ func (c *Core) reply(id string, r OrderResult) {
 	c.emit(Reply{ID: id, Result: r})
 }
 
-// orders sends what waits on its way, again from time to time.
+// orders submits waiting orders to the coordinator, retries them, and times them out.
 func (c *Core) orders() {
 	for _, id := range c.waitingIDs() {
 		w := c.waiting[id]
@@ -95,7 +94,7 @@ func (c *Core) leader() string {
 // waitingIDs are the orders that wait, in the order in which they were given.
 func (c *Core) waitingIDs() []string {
 	if len(c.waiting) == 0 {
-		return nil // nearly always, and every Step asks
+		return nil // the usual case; this runs in every Step
 	}
 	return slices.SortedFunc(maps.Keys(c.waiting), func(a, b string) int {
 		return cmp.Or(cmp.Compare(c.waiting[a].since.Boot, c.waiting[b].since.Boot), strings.Compare(a, b))
@@ -151,7 +150,7 @@ func (l *raftLog) orderResult(o *Order) *OrderResult {
 	case OrderDrain, OrderDisable, OrderEnable:
 		s := l.state
 		if why := s.unknownServer(&s.Config, ServerOrder{Director: o.Director, Server: o.Server}); why != "" {
-			res.Code, res.Text = CodeNoSuch, why // a configuration without it has come between
+			res.Code, res.Text = CodeNoSuch, why // a new configuration has removed the server
 			return res
 		}
 		res.Unchanged = s.unchanged == o.ID
@@ -163,8 +162,8 @@ func (l *raftLog) orderResult(o *Order) *OrderResult {
 	return res
 }
 
-// reload offers this node's file as the configuration. What a reload may not
-// change is refused and nothing happens.
+// reload offers this node's file as the configuration. It refuses the whole file if it
+// changes a setting that a reload may not.
 func (c *Core) reload(ev Reload) {
 	if !c.replica.log.hasState() {
 		c.replica.file, c.replica.digest = ev.Config, ev.Digest
@@ -185,7 +184,7 @@ func (c *Core) reload(ev Reload) {
 	c.ordered(Order{ID: ev.ID, Verb: OrderConfig, By: ev.By, Config: &ev.Config, Digest: ev.Digest})
 }
 
-// configuring reports whether another configuration offered here is on its way.
+// configuring reports whether another configuration offered here is pending.
 func (c *Core) configuring() bool {
 	for _, w := range c.waiting {
 		if w.order.Verb == OrderConfig {
@@ -195,10 +194,9 @@ func (c *Core) configuring() bool {
 	return false
 }
 
-// unchangeable says what cannot be changed while the cluster runs: by what
-// clock the nodes judge each other must never differ between two that are
-// apart. Who the nodes are, and how one of two may decide, is changed only for
-// all of them together (`configure apply`), not by one node's file.
+// unchangeable returns why a running cluster cannot take the next configuration, or "".
+// Timing must never differ between partitioned nodes. [nodes] and [quorum] change only on
+// all nodes together (applied), not by a reload.
 func unchangeable(old, next *config.Cluster, applied bool) string {
 	sameNodes := slices.EqualFunc(old.Nodes, next.Nodes, func(a, b config.Node) bool {
 		return a.Name == b.Name && a.Witness == b.Witness && a.Votes == b.Votes && slices.Equal(a.Addresses, b.Addresses)
@@ -221,9 +219,8 @@ func unchangeable(old, next *config.Cluster, applied bool) string {
 	return what + " cannot be changed while the cluster runs: nothing has been changed"
 }
 
-// confirmAlone is an operator's word that a node is off, given where nobody
-// decides: one of two nodes goes on alone, and a first cluster is formed
-// without it.
+// confirmAlone handles confirm-fenced without a coordinator: one of two nodes goes on alone,
+// or a cluster is formed without the node. It reports whether it has dealt with the order.
 func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 	node := w.order.Node
 	if c.replica.disk.unsaved() {
@@ -275,7 +272,7 @@ func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 		return false
 	}
 	delete(c.waiting, id)
-	c.replica.disk.after(Store{}, func() { // behind the new history: until that is stored nothing has been confirmed
+	c.replica.disk.after(Store{}, func() { // reply only once the fork is stored
 		c.reply(id, OrderResult{Text: fmt.Sprintf("confirmed: %s goes on alone; start %s again only when the two can hear each other", c.node, node), Alone: true})
 	})
 	return true

@@ -9,19 +9,18 @@ import (
 	"haven/config"
 )
 
-// Two nodes that have lost each other both go on, and both write, each into its own copy
-// of a group's data. When they meet again, one copy is kept: the one that has served
-// longer since they parted, for that is where more would be lost. Neither the preferred
-// node nor the one that ran the group before has a better claim.
+// In a partition, two nodes may both go on and write to their own copies of a group's data.
+// When they meet, the copy that has served longer during the partition is kept, because it
+// has more to lose. The preferred node and the previous owner have no priority.
 
-// PartedCopy is what a node has written on its own and is not in the copy that is kept.
+// PartedCopy is a copy that was written during a partition and was not kept.
 type PartedCopy struct {
 	Node   string `json:"node"`
-	Served int64  `json:"served_ms"` // for how long it had served since the two nodes parted
-	Kept   int64  `json:"kept_ms"`   // the same of the copy that is kept
+	Served int64  `json:"served_ms"` // how long it served during the partition, in milliseconds
+	Kept   int64  `json:"kept_ms"`   // the same for the copy that was kept
 }
 
-// together notes until when this node and another one were in the same history.
+// together records until when this node and another one were in the same history.
 func (r *replica) together(m *Message) {
 	nodes := r.log.state.Nodes
 	if !r.heal.pending && nodes[r.node].isIn(r.opts.Boot, r.opts.Start) && nodes[m.From].isIn(m.Boot, m.Start) {
@@ -29,15 +28,15 @@ func (r *replica) together(m *Message) {
 	}
 }
 
-// servedApart is for how many milliseconds a group that runs since then has served without
-// another node, until now, or until this node gave its history up. What it was not
-// scheduled does not count.
+// servedApart returns how many milliseconds a group, running since the given Unix
+// milliseconds, has served apart from the other node. It counts until now, or until this
+// node gave up its history. Pauses do not count.
 func (r *replica) servedApart(other string, since int64) int64 {
 	if since == 0 {
 		return 0
 	}
 	met, known := r.met[other]
-	if !known { // this daemon has begun since
+	if !known { // they parted before this daemon started
 		met = r.parted
 	}
 	until, wall := r.awake, r.now.Wall
@@ -52,9 +51,8 @@ func (g *groupState) hasData() bool {
 	return slices.ContainsFunc(g.Group.Resources, func(r config.Resource) bool { return r.Exclusive || r.Replicated })
 }
 
-// proposeParted puts into the log which copy is kept of what a joining node and its owner have
-// both written, and what is only in the other one. Nobody else gets the group until the two
-// copies are one again.
+// proposeParted records which copy is kept of data that both the owner and a joining node
+// have written. No other node gets the group until the copies are in sync.
 func (c *coordinator) proposeParted(node string, p *peer, adopted []adoption) {
 	for _, g := range c.log.state.groups() {
 		name := g.Group.Name
@@ -88,11 +86,9 @@ func inWords(ms int64) string {
 	return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond).String()
 }
 
-// adoptions says what becomes of groups that a joining node runs without
-// owning them: what is left of a partition in which both sides went on. Nobody
-// has stopped anything yet; this record is the word they wait for. For a group
-// that both have one is kept: what cannot be stopped, then of storage the copy that has served
-// longer since the two parted, then what runs whole, what is not just stopping, the preferred node, who runs it longest.
+// adoptions returns the groups that a node keeps when it joins after a partition in which
+// both sides went on. Neither side stops anything before this record. If both run a group,
+// prefers chooses.
 func (c *coordinator) adoptions(node string, p *peer) []adoption {
 	var out []adoption
 	s := c.log.state
@@ -116,8 +112,8 @@ func (c *coordinator) adoptions(node string, p *peer) []adoption {
 	return out
 }
 
-// blocksOf are the resources that a joining node cannot stop: the log that said
-// so is not this one.
+// blocksOf returns the resources that a joining node cannot stop. They were recorded only in
+// the log it gave up.
 func blocksOf(node string, p *peer) []blockOf {
 	var out []blockOf
 	for _, name := range sortedKeys(p.report) {
@@ -130,13 +126,16 @@ func blocksOf(node string, p *peer) []blockOf {
 	return out
 }
 
-// unstoppable reports whether a node cannot stop what it has of the group: that has failed,
-// or the program for it is missing there.
+// unstoppable reports whether a stop of the group has failed on the node, or the program for
+// it is missing.
 func (r *GroupReport) unstoppable() bool {
 	return r.State == GroupBlocked || slices.ContainsFunc(r.Resources, func(res ResourceStatus) bool { return strings.HasPrefix(res.Reason, unasked) })
 }
 
-// prefers reports whether a group that runs on both a and b stays on a.
+// prefers reports whether a group that runs on both a and b stays on a. A group without data
+// stays on b if it was moved there. Otherwise the first difference decides: cannot be
+// stopped, has served its data longer, runs completely, is not stopping, is the preferred
+// node, has run longer.
 func prefers(g *groupState, a string, ra GroupReport, b string, rb GroupReport) bool {
 	if b == g.Moved && !g.hasData() {
 		return false // an operator has put it there
@@ -151,7 +150,7 @@ func prefers(g *groupState, a string, ra GroupReport, b string, rb GroupReport) 
 		return ra.State == GroupRunning
 	}
 	if (ra.State == GroupStopping) != (rb.State == GroupStopping) {
-		return rb.State == GroupStopping // that one would have to begin anew
+		return rb.State == GroupStopping // that node would have to restart it
 	}
 	rank := func(n string) int {
 		if i := slices.Index(g.preferred(), n); i >= 0 {

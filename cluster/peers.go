@@ -13,25 +13,24 @@ type peer struct {
 	count       uint64
 	contact     Instant // receipt of the newest answer
 	answered    Instant // send time of the newest own beat it answered
-	unheard     Instant // the same, but for pauses of this node: the begin of its silence
-	applied     uint64  // and stored
+	unheard     Instant // start of its silence: answered, shifted by pauses of this node
+	applied     uint64  // newest entry that it has applied and stored
 	knows       uint64  // newest entry that it acts on
 	takenIn     uint64  // entry by which it was taken in
 	version     uint64
 	report      map[string]GroupReport
 	checks      map[string]CheckReport // by name
-	out         bool                   // its goodbye, or its fencing, in this life, is in the log
+	out         bool                   // the log has the goodbye or the fencing of this daemon
 	lives       bool                   // it has answered after it was fenced
 	late        int
 	isLate      bool
 	wasSilent   bool
-	starts      []Instant // of its daemon in this boot, beside the first, within a minute
-	unsteady    bool      // it ends and starts again
-	ahead       int64     // milliseconds that its clock for people is ahead of this node's
+	starts      []Instant // restarts of its daemon in the last minute, in this boot
+	unsteady    bool      // its daemon keeps restarting
+	ahead       int64     // offset of its wall clock, in milliseconds
 }
 
-// answered takes a node's answer. It counts only in the term of a beat of this
-// leader, and echoes go out at once.
+// answered handles an answer to a beat of this term, and echoes it at once.
 func (c *coordinator) answered(m *Message) {
 	a := m.Answer
 	if !c.active || a.Term != c.term {
@@ -39,17 +38,17 @@ func (c *coordinator) answered(m *Message) {
 	}
 	p := c.sender(m)
 	if p == nil || m.Count <= p.count {
-		return // overtaken by a newer one of the same life
+		return // a newer answer has arrived already
 	}
 	p.count = m.Count
 	c.heardFrom(p, m)
 	p.applied, p.knows = a.Applied, max(a.Applied, a.Ahead)
-	c.stale = c.stale || c.resigned > 0 // decisions wait for what the heir knows
+	c.stale = c.stale || c.resigned > 0 // see heirKnows
 	if p.otherThan(&a.Condition) || len(a.Shots) > 0 {
 		c.touch()
 	}
 	p.Condition = a.Condition
-	p.Healed = p.Healed && p.knows >= p.takenIn // else the word is on its way
+	p.Healed = p.Healed && p.knows >= p.takenIn // otherwise it is taken in and does not know it yet
 	if a.Version != p.version && a.Report != nil {
 		c.takeReport(m.From, p, a.Version, a.Report, a.Checks)
 	}
@@ -118,8 +117,8 @@ func (c *coordinator) heardFrom(p *peer, m *Message) {
 // clockTolerance is by how much two nodes' clocks may differ before that is shown.
 const clockTolerance = 5 * time.Second
 
-// compareClocks notes when a node's clock for people differs. Nothing is decided upon it. An
-// answer that took long says nothing.
+// compareClocks records the offset of a node's wall clock, for the status only. It ignores
+// slow answers.
 func (c *coordinator) compareClocks(p *peer, a *Answer) {
 	ahead := a.Sent.Wall - c.now.Wall
 	if max(ahead, -ahead) <= clockTolerance.Milliseconds() {

@@ -16,43 +16,42 @@ const (
 	absent                  // out: it said goodbye, or was never here
 )
 
-// nodeFacts are what placement needs to know about a node, apart from whether it is there.
+// nodeFacts is what placement needs to know about a node, apart from whether it is up.
 type nodeFacts struct {
 	failbackReady func(node string) bool
 	soft          func(node string) bool
 	standing      func(node string) Standing                       // of its copy of the group's data
 	unfit         func(node string) (code ReasonCode, text string) // why it must not take the group
-	fitness       func(node string) fitness                        // what the group's needs say of it
+	fitness       func(node string) fitness                        // results of the checks that the group needs
 	fault         func(node string) string                         // why it cannot write the cluster's log
 }
 
 // placement is where a group ought to run and why.
 type placement struct {
 	Node    string // empty: nowhere
-	Wait    string // a better node may still turn up: who; the group is left as it is
+	Wait    string // a better node that may still turn up; the group is left as it is
 	Reasons []Reason
 }
 
-// place says where a group ought to run. It looks only at the log's state and
-// at who is present: for the same input it gives the same answer on any node.
+// place returns where a group ought to run. It looks only at the log's state and at who is
+// present: for the same input it gives the same answer on any node.
 //
 // Order of preference: the node of a `move`; then the present owner, unless
 // auto_failback is on and a preferred node that comes before it is ready; then
 // the group's nodes in their order.
 //
-// A group whose data is whole on its owner alone leaves it only by an order that
-// insists. A node whose copy is unfit does not get it, and of those that could
-// start it the one with the best copy does.
+// If the owner has the only complete copy of the data, only a forced order moves the group.
+// A node with an unfit copy is excluded; among the others, the best copy wins.
 //
-// A node where a check fails that the group needs gets it only where it fails on all
-// that could run it: an address without its service is no worse than none, and a check
-// that is wrong itself takes nothing down.
+// A node where a needed check fails gets the group only if a check fails on every eligible
+// node. An address without its service is no worse than no address, and a broken check must
+// not cause an outage.
 //
-// A node that cannot write the cluster's log keeps what it has, and gets a group only where
-// no other could have it, or by order.
+// A node that cannot write the cluster's log keeps its groups, and gets more only by order
+// or as a last resort.
 //
-// A node that complains of something soft (soft: its interface has no carrier)
-// gives the group away only to one that does not.
+// A node with a soft failure, such as no carrier, gives the group only to a node without
+// one.
 //
 //nolint:gocyclo // a list of rules in their order
 func place(s *state, g *groupState, see func(node string) presence, by nodeFacts) placement {
@@ -111,8 +110,8 @@ func place(s *state, g *groupState, see func(node string) presence, by nodeFacts
 		p.Reasons = []Reason{{Code: ReasonHalted, Text: fmt.Sprintf("%s (`haven resource start %s`)", g.Halted, g.Group.Name)}}
 		return p
 	}
-	// After a release the former owner keeps its claim: a restart starts where
-	// the group ran, and nothing moves that need not.
+	// After a release the previous owner keeps its claim: a restart starts where the group
+	// ran, and nothing moves that need not.
 	holder := g.Owner
 	if holder == "" {
 		holder = g.Last
@@ -133,7 +132,7 @@ func place(s *state, g *groupState, see func(node string) presence, by nodeFacts
 	for _, node := range g.Group.Nodes {
 		fit[node] = by.fitness(node)
 	}
-	bound := "" // the owner, where no other node's data is whole
+	bound := "" // the owner, if it has the only complete copy
 	if g.Owner != "" && by.standing(g.Owner).Sole != "" {
 		bound = g.Owner
 	}
@@ -189,7 +188,7 @@ func place(s *state, g *groupState, see func(node string) presence, by nodeFacts
 	}
 	first, best := "", ""
 	for _, node := range nodes {
-		// Nothing starts on another node for the sake of a moment.
+		// Wait for a better node that is about to be ready.
 		soon := g.Owner == "" && fit[node].soon && p.Reasons[slices.Index(g.Group.Nodes, node)].Code == ReasonUnproved
 		if first == "" && (see(node) == awaited || soon) {
 			p.Wait = node
@@ -217,7 +216,7 @@ func place(s *state, g *groupState, see func(node string) presence, by nodeFacts
 	return choose(first, ReasonFirst, "first of its nodes that can run it")
 }
 
-// heedDisks takes the nodes away that cannot write, as long as one is left that can.
+// heedDisks excludes the nodes that cannot write, if an eligible node remains.
 func heedDisks(p *placement, g *groupState, can map[string]bool, fault func(node string) string) {
 	if !slices.ContainsFunc(g.Group.Nodes, func(n string) bool { return can[n] && fault(n) == "" }) {
 		return
@@ -230,9 +229,9 @@ func heedDisks(p *placement, g *groupState, can map[string]bool, fault func(node
 	}
 }
 
-// heedNeeds takes the nodes away where something fails that the group needs, as long as
-// one is left where nothing does; but not an owner that it is bound to. A group that runs nowhere waits for a first verdict: ok
-// is false then, and node the one that it waits for.
+// heedNeeds excludes the nodes where a needed check fails, if a healthy node remains. It
+// never excludes bound. If a group without an owner must wait for a first result, it returns
+// that node and false.
 func heedNeeds(p *placement, g *groupState, bound string, can map[string]bool, fit map[string]fitness) (node string, ok bool) {
 	well := func(n string) bool {
 		f := fit[n]
@@ -257,8 +256,8 @@ func heedNeeds(p *placement, g *groupState, bound string, can map[string]bool, f
 	return "", true
 }
 
-// reasonFor says why a group gets its place. Where it had another one and nothing but its
-// order speaks for this one, that is why it cannot stay there.
+// reasonFor explains a placement. If the new node is merely the next in line, it returns why
+// the group cannot stay on before.
 func reasonFor(p placement, before string) string {
 	var here, there Reason
 	for _, r := range p.Reasons {

@@ -34,11 +34,11 @@ func (c *coordinator) presenceOf(node string) presence {
 	return awaited
 }
 
-// silentSince is the begin of a node's silence: the send time of the newest
-// beat it has answered in this term. A node that is heard but does not hear
-// counts as silent, because nobody can renew its grants. The leader whose
-// silence caused the election is counted from its last sign of life; everybody
-// else is given a full deadtime to answer the new coordinator.
+// silentSince is the start of a node's silence: the send time of the newest beat it has
+// answered in this term. A node that is heard but does not hear counts as silent, because
+// nobody can renew its grants. The leader whose silence caused the election is counted from
+// its last heartbeat; every other node is given a full deadtime to answer the new
+// coordinator.
 func (c *coordinator) silentSince(node string) Instant {
 	p := c.peers[node]
 	switch {
@@ -55,7 +55,7 @@ func (c *coordinator) silentSince(node string) Instant {
 // does not arrive directly. A node never heard since this daemon started is
 // given initdead.
 func (c *coordinator) isSilent(node string) bool {
-	defer func(open int) { c.open = open }(c.open) // that is a change when it comes (heedPeers)
+	defer func(open int) { c.open = open }(c.open) // no need to disable caching: heedPeers reports the change
 	if c.lost != "" && node == c.lost {
 		return true
 	}
@@ -65,18 +65,17 @@ func (c *coordinator) isSilent(node string) bool {
 	if _, ever := c.replica.heard[node]; !ever {
 		return c.surelyElapsed(c.started, c.replica.conf().Initdead)
 	}
-	// A node of another history, or of none, is about to be taken in: it is
-	// there, and may still have a right of that history to what it runs.
+	// A node of another history, or of none, is about to join. It is up, and may still have a
+	// hold from that history.
 	if f, ok := c.replica.hellos[node]; ok && c.now.Longest(f.at) <= c.replica.deadtime() {
 		return c.surelyElapsed(c.since, c.replica.grace()+c.replica.deadtime())
 	}
 	return true
 }
 
-// isOut reports whether a node runs nothing: it has said goodbye, or counts as
-// fenced, and nothing has been heard of a later life of it; or it has no vote, has
-// never been part of this cluster, and is not heard. One with a vote may have gone on
-// alone and run everything.
+// isOut reports whether a node is known to run nothing. Either it said goodbye or was
+// fenced, and no later daemon of it is heard; or it has no vote, has never joined, and is
+// silent. A voter that has never joined may have gone on alone and run everything.
 func (c *coordinator) isOut(node string) bool {
 	ns, p := c.log.state.Nodes[node], c.peers[node]
 	if ns == nil || ns.In {
@@ -89,20 +88,19 @@ func (c *coordinator) isOut(node string) bool {
 	if p == nil || p.contact.IsZero() || p.out && !p.lives {
 		return true
 	}
-	// A later life, of the machine or of its daemon alone, that fell silent before it
-	// was taken in has started nothing. Only one that lives though it counts as
-	// fenced may have something left.
+	// A later daemon that fell silent before it was taken in has started nothing. Only a node
+	// that survived its fencing may still run something.
 	return p.boot != ns.FencedBoot && c.isSilent(node)
 }
 
-// unsteady is a daemon that has started so often within a minute, as long as the newest
-// start has not lasted.
+// A daemon is unsteady after unsteadyStarts restarts within a minute, until it has run for
+// steadyAfter.
 const (
 	unsteadyStarts = 5
 	steadyAfter    = 5 * time.Second
 )
 
-// heedPeers notes silences as they begin.
+// heedPeers detects and logs nodes that become late, silent or unsteady.
 func (c *coordinator) heedPeers() {
 	if !c.active {
 		return
@@ -141,8 +139,7 @@ func (c *coordinator) heedPeers() {
 	}
 }
 
-// countedOff is told that the log takes a node for off: in the life this
-// coordinator knows it in, it has no more say.
+// countedOff marks a peer as out after the log has recorded that its boot is off.
 func (c *coordinator) countedOff(node string) {
 	ns := c.log.state.Nodes[node]
 	if p := c.peers[node]; p != nil && ns != nil && !ns.In && (p.boot == ns.Boot || p.contact.IsZero()) {

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// snapshotEvery is Options.SnapshotEvery where nothing else is said.
+// snapshotEvery is the default of Options.SnapshotEvery.
 const snapshotEvery = 500
 
 // raftLog is this node's copy of the cluster's log: raft's RawNode, what it has
@@ -28,7 +28,7 @@ type raftLog struct {
 	id      uint64
 	applied uint64
 	state   *state
-	routes  map[uint64]string // who has spoken under a raft id, for a learner that has no state yet
+	routes  map[uint64]string // senders by raft id, for a learner that has no state yet
 
 	ready   *raft.Ready // being stored
 	seq     uint64      // the Store that carries it
@@ -37,7 +37,7 @@ type raftLog struct {
 	commit  uint64      // newest commit index that is stored
 	owed    *pb.Message // the newest acknowledgement that waits for a disk that is behind
 
-	failures map[uint64]Instant // since when a failure is known here, by its entry: whoever decides next counts on
+	failures map[uint64]Instant // when each failure entry was applied here, so a new coordinator can expire it on time
 }
 
 // memory is raft's view of the log. Its snapshot is made when it is asked for,
@@ -114,8 +114,8 @@ func openRaftLog(st *Stored, electionTick int) (*raftLog, error) {
 	return h, h.open(electionTick)
 }
 
-// firstStored is what a store holds at the begin of a lineage: a first or forked
-// state, as of an entry and a term.
+// firstStored is what a store holds at the start of a lineage: a first or forked state, as
+// of an entry and a term.
 func firstStored(id Identity, s *state, index, term uint64) Stored {
 	vote := uint64(0)
 	if len(s.Voters) == 1 {
@@ -156,8 +156,8 @@ func (l *raftLog) newestSnapshot() []byte {
 	return mustMarshal(snap)
 }
 
-// stateAtEnd is the state as it would be if every entry that is stored here were
-// committed. Where it does not fit at any entry it is nil.
+// stateAtEnd returns the state as it would be if every stored entry were committed. It
+// returns nil if fits rejects the state after any record.
 func (l *raftLog) stateAtEnd(fits func(*state) bool) (*state, error) {
 	s, err := unmarshalState(l.state.marshal())
 	if err != nil {
@@ -251,7 +251,7 @@ func (l *raftLog) isCandidate() bool { return l.raw.BasicStatus().RaftState == r
 // term is the newest that this node has heard of.
 func (l *raftLog) term() uint64 { return l.raw.BasicStatus().HardState.GetTerm() }
 
-// follows reports whether raft believes that somebody leads.
+// follows reports whether raft knows a leader.
 func (l *raftLog) follows() bool { return l.raw.BasicStatus().Lead != raft.None }
 
 // leader is the node that raft believes to lead, if it is known.
@@ -286,24 +286,24 @@ func (l *raftLog) answeredBy(id, term uint64) {
 	_ = l.raw.Step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: new(id), To: new(l.id), Term: new(term)})
 }
 
-// raftKind is what a message of raft means to elections.
+// raftKind classifies raft messages for elections.
 type raftKind int
 
 const (
 	raftOther  raftKind = iota
 	raftVote            // it asks for this node's vote, or makes it vote for itself
-	raftSign            // a leader's sign of life
+	raftSign            // a leader's heartbeat
 	raftStored          // a follower has stored something
 )
 
-// incoming is a message of raft from another node.
+// incoming is a raft message from another node.
 type incoming struct {
 	*pb.Message
 	kind raftKind
 }
 
-// read takes a message of raft apart; ok is false where it is not for this voter: it
-// is meant for an id this node had earlier, or from one its sender no longer has.
+// read decodes a raft message. ok is false if it is invalid, or uses an outdated id of the
+// sender or the receiver.
 func (l *raftLog) read(m *Message) (in incoming, ok bool) {
 	in.Message = new(pb.Message)
 	if err := proto.Unmarshal(m.Raft, in.Message); err != nil || in.GetTo() != l.id || in.GetFrom() == 0 {
@@ -328,14 +328,14 @@ func (l *raftLog) read(m *Message) (in incoming, ok bool) {
 	return in, true
 }
 
-// handOver marks a question for a vote as if the leader itself had called for the
-// election: such a one is given in spite of the leader's lease. The lease of a
-// coordinator that has said its Bye ended with it, and where only two vote the other
-// one needs this vote.
+// handOver marks a vote request as a leadership transfer, so that raft grants it despite the
+// leader's lease. That lease ended with the Bye, and with two voters the peer needs this
+// vote.
 func (in incoming) handOver() { in.Context = []byte("CampaignTransfer") }
 
-// skipCommitted leaves out of an append what is committed here already. raft would leave the
-// message at that and acknowledge it, and a leader that must not hear of it sends no more.
+// skipCommitted removes committed entries from an append. Otherwise raft would ignore the
+// rest and only acknowledge; that acknowledgement is withheld, so the leader would send
+// nothing newer.
 func (l *raftLog) skipCommitted(in incoming) {
 	first, last := in.GetIndex(), in.GetIndex()+uint64(len(in.GetEntries()))
 	if c := l.committed(); in.GetType() == pb.MsgApp && first < c && c <= last {
@@ -344,8 +344,8 @@ func (l *raftLog) skipCommitted(in incoming) {
 	}
 }
 
-// candidate is where the log of the node ends that a vote is about: of who asks for it, or
-// of this node where others answer.
+// candidate returns the end of the candidate's log: the sender's for a request, this node's
+// for a response.
 func (in incoming) candidate(l *raftLog) Position {
 	if in.GetType() == pb.MsgPreVoteResp {
 		return l.end()
@@ -353,23 +353,22 @@ func (in incoming) candidate(l *raftLog) Position {
 	return Position{in.GetLogTerm(), in.GetIndex()}
 }
 
-// askForLost makes a question of a leader's sign of life that speaks of entries which this
-// node has once had: raft would panic. The answer tells the leader how far the log here goes.
+// askForLost turns a heartbeat that commits entries this node has lost into an append,
+// because raft would panic. The rejection shows the leader where this log ends.
 func (l *raftLog) askForLost(in incoming) {
 	if in.GetType() == pb.MsgHeartbeat && in.GetCommit() > l.last() {
 		in.Type, in.Index, in.LogTerm = pb.MsgApp.Enum(), new(in.GetCommit()), new(in.GetTerm())
 	}
 }
 
-// lostBy reports whether a follower says that it lacks what it has acknowledged.
+// lostBy reports whether a follower has lost entries that it acknowledged.
 func (l *raftLog) lostBy(in incoming) bool {
 	return in.GetReject() && in.GetRejectHint() < l.match(in.GetFrom())
 }
 
-// resetProgress has this leader find out again how much of the log a follower has. Raft has no
-// word for that, so the follower is taken out of the leader's own list and put back. The
-// vote of nobody, which is there meanwhile, sees that nothing counts as stored by a
-// majority that is not.
+// resetProgress makes the leader probe a follower's log again. Raft has no call for that, so
+// the follower is removed from the leader's local configuration and added back. A dummy
+// voter keeps the quorum from shrinking meanwhile.
 func (l *raftLog) resetProgress(id uint64) {
 	const nobody = 1 << 62
 	back := toVoter
@@ -384,8 +383,8 @@ func (l *raftLog) resetProgress(id uint64) {
 	}
 }
 
-// contradicts reports whether the leader has another entry where one is committed here.
-// Raft would not notice. A leader of an earlier term has sent what came to nothing.
+// contradicts reports whether the leader sends an entry that differs from one committed
+// here, which raft would not notice. Messages of earlier terms do not count.
 func (l *raftLog) contradicts(in incoming) bool {
 	return in.GetType() == pb.MsgApp && in.GetTerm() >= l.term() && slices.ContainsFunc(in.GetEntries(), func(e *pb.Entry) bool {
 		term, err := l.mem.Term(e.GetIndex())
@@ -393,8 +392,8 @@ func (l *raftLog) contradicts(in incoming) bool {
 	})
 }
 
-// step hands a message to raft. raft panics where this node's log cannot be what it has
-// said of it: that is the error.
+// step passes a message to raft. If raft panics because this log has lost entries, it
+// returns that as an error.
 func (l *raftLog) step(in incoming) (err error) {
 	defer func() {
 		if lost := recover(); lost != nil {
@@ -418,8 +417,7 @@ func (l *raftLog) match(id uint64) (index uint64) {
 // soleVoter reports whether this node alone makes decisions.
 func (l *raftLog) soleVoter() bool { return len(l.state.Voters) == 1 && l.state.Voters[0] == l.id }
 
-// pump hands raft's output on until it has nothing more to say or something
-// has to be stored first.
+// pump processes raft's output until there is none, or a write must finish first.
 func (r *replica) pump() {
 	l := r.log
 	r.skipFailedStore()
@@ -484,7 +482,7 @@ func (r *replica) finish(rd *raft.Ready) {
 	r.snapshot()
 }
 
-// sendAll sends what raft has to say, once.
+// sendAll sends the messages of a Ready, once.
 func (r *replica) sendAll(rd *raft.Ready) {
 	for _, m := range rd.Messages {
 		r.sendRaft(m)
@@ -504,7 +502,7 @@ func (r *replica) sendRaft(m *pb.Message) {
 		return
 	}
 	if r.lead != nil && r.lead.saidBye && m.GetType() == pb.MsgHeartbeat {
-		return // no sign of life any more
+		return // no heartbeats after the Bye
 	}
 	if r.disk.unsaved() && promises(m) {
 		if m.GetType() == pb.MsgAppResp {
@@ -519,8 +517,8 @@ func (r *replica) sendRaft(m *pb.Message) {
 	}
 }
 
-// acknowledge sends what the disk has now caught up with. Its leader may have no way to ask
-// again: its own disk may take nothing.
+// acknowledge sends a withheld acknowledgement once the disk has caught up. The leader may
+// be unable to ask again, if its own disk has failed.
 func (r *replica) acknowledge() {
 	if l := r.log; l != nil && l.owed != nil && !r.disk.unsaved() {
 		if l.owed.GetTerm() == l.term() {
@@ -530,8 +528,8 @@ func (r *replica) acknowledge() {
 	}
 }
 
-// promises reports whether a message says that something is stored here, or asks for
-// what only who can store may ask for.
+// promises reports whether a message acknowledges entries, grants a vote or requests one.
+// All of these need a working disk.
 func promises(m *pb.Message) bool {
 	switch m.GetType() {
 	case pb.MsgAppResp, pb.MsgVoteResp, pb.MsgPreVoteResp:
@@ -552,9 +550,9 @@ func (r *replica) applyEntry(e *pb.Entry) {
 		conf := l.raw.ApplyConfChange(cc)
 		l.state.changeVoters(e.GetIndex(), cc, conf)
 		r.up.votersChanged()
-		// Who votes must not be forgotten: a last voter that came back believing in
-		// two would wait for ever for a peer that believes in it.
-		r.disk.after(Store{HardState: l.hard()}, func() { r.up.nudge(true) }) // who gave up its vote waits for this
+		// Store the commit index. A sole voter that restarted believing in two voters would
+		// wait for ever for its peer.
+		r.disk.after(Store{HardState: l.hard()}, func() { r.up.nudge(true) }) // a coordinator that gave up its vote waits for this
 	case pb.EntryNormal:
 		if len(e.GetData()) > 0 {
 			rec, err := readRecord(e)
@@ -569,9 +567,8 @@ func (r *replica) applyEntry(e *pb.Entry) {
 	r.up.applied()
 }
 
-// readRecord reads what an entry says. Its format comes first: a newer one may
-// mean something else by the same field, or give it another type, and json reads
-// on behind that.
+// readRecord decodes an entry. It checks the format before the JSON error, because a newer
+// format may change the type or meaning of a field.
 func readRecord(e *pb.Entry) (*record, error) {
 	r := new(record)
 	err := json.Unmarshal(e.GetData(), r)
@@ -584,7 +581,7 @@ func readRecord(e *pb.Entry) (*record, error) {
 	return r, nil
 }
 
-// change is what a change of voters says beside raft's own words.
+// change is the context of a raft ConfChange.
 type change struct {
 	Node string `json:"n"`
 	Why  string `json:"y"`
@@ -683,7 +680,7 @@ func electionTick(deadtime, keepalive time.Duration) int {
 	return int((deadtime + keepalive - 1) / keepalive)
 }
 
-// quiet drops raft's log lines: what matters of them is told by notices.
+// quiet drops raft's log lines. Notices cover the important events.
 type quiet struct{}
 
 func (quiet) Debug(...any)                   {}

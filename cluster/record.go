@@ -11,7 +11,7 @@ import (
 
 // record is one log entry's content.
 type record struct {
-	Format int    `json:"v,omitempty"` // 0 is 1
+	Format int    `json:"v,omitempty"` // 0 means 1
 	Kind   string `json:"k"`
 	Wall   int64  `json:"w,omitempty"` // of the proposer, for people
 	Why    string `json:"y,omitempty"`
@@ -59,7 +59,7 @@ const (
 	recordStopped = "stopped" // Group has stopped on Node, and no node gets it now; an older version skips it: there the node stays on record
 	recordNewest  = "newest"  // Node alone has the newest data of Resource; no Node: several have it (newest.go)
 
-	// fencing.go; Prev: of the try before, or of the one that this is about
+	// Fencing (fencing_state.go). Prev is the entry of the previous or current attempt.
 	recordFence  = "shoot"  // Executor is to fence Node in Boot
 	recordFenced = "fenced" // the result of that: Off
 	recordSpare  = "spare"  // Node need not be fenced any more
@@ -71,9 +71,8 @@ const (
 	recordLost     = "lost"     // for the history: Node has no vote until it is back (losses.go)
 )
 
-// recordFormat is the newest format of log entries this program reads. It writes
-// each entry in the oldest that can say it (record.format), so that a node with an
-// older version goes on in the cluster as long as it understands everything.
+// recordFormat is the newest entry format that this program reads. Each entry is written in
+// the oldest format that can express it, so older nodes keep working as long as possible.
 const recordFormat = 3
 
 // format is 2 for orders about real servers, which version 1 does not know, and 3
@@ -96,8 +95,7 @@ type adoption struct {
 	Prev  uint64 `json:"p"`
 }
 
-// blockOf is what cannot be stopped on a node whose own log has said so, and
-// has been given up.
+// blockOf is a failed stop that was recorded in an abandoned history.
 type blockOf struct {
 	Group string    `json:"g"`
 	Block FailureOn `json:"b"`
@@ -123,10 +121,10 @@ func (s *state) apply(index uint64, r *record) (n Notice, ok bool) {
 				n.Text += fmt.Sprintf("; the move to %s is over", moved)
 			}
 			if def, there := s.Config.Group(r.Group); there && r.Uncontested {
-				g.Group = def // with what withhold has kept back: nobody else has anything of it
+				g.Group = def // undo withhold: no other node runs any of it
 			}
 			for name, o := range s.Groups {
-				if r.Uncontested && name != r.Group { // it has left the group it was in
+				if r.Uncontested && name != r.Group { // these resources no longer run in their previous group
 					o.Old = slices.DeleteFunc(o.Old, func(x config.Resource) bool { return among(x, g.Group.Resources) })
 				}
 			}
@@ -197,8 +195,8 @@ func (s *state) apply(index uint64, r *record) (n Notice, ok bool) {
 		ns := s.Nodes[r.Node]
 		if ok = ns != nil && ns.Gone != nil && ns.RaftID == 0; ok {
 			delete(s.Nodes, r.Node)
-			// It has stopped everything, and nobody can ask it any more. A group that is
-			// itself to be forgotten may still name it.
+			// The node has stopped everything and can no longer be asked, so no group may wait
+			// for it, not even a removed one.
 			gone := func(n string) bool { return n == r.Node }
 			for _, g := range s.Groups {
 				g.Ran = slices.DeleteFunc(g.Ran, gone)
@@ -214,7 +212,7 @@ func (s *state) apply(index uint64, r *record) (n Notice, ok bool) {
 		d.Text = "dropped when the two halves met again: " + d.Text
 		s.remember(d)
 		if d.Digest != "" {
-			s.supersede(d.Digest) // it still stands in that node's file
+			s.supersede(d.Digest) // that node's file still has it
 		}
 	}
 	return n, ok
@@ -236,7 +234,7 @@ func (s *state) applyIn(index uint64, r *record) (ended string) {
 			g.ran(a.Node)
 			g.Newest, g.Insisted = nil, false // it goes on with its own copy
 			if g.hasData() && g.Moved != a.Node {
-				g.Moved = "" // that would be the other one
+				g.Moved = "" // the move would switch to the other copy
 			}
 		}
 	}

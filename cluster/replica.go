@@ -7,34 +7,33 @@ import (
 	"haven/config"
 )
 
-// replica is this node's copy of what the cluster has decided, and its voice in
-// who decides next: the log, the vote, and how a log begins, forks and heals. It
-// knows nothing of what runs here, and decides nothing about groups.
+// replica is this node's copy of the log and its vote. It also creates, forks and heals
+// logs. It does not know which groups run here, and decides nothing about them.
 type replica struct {
 	*step
 	up   observer
 	lead *leadership // not nil while this node's raft leads
 
-	file   config.Cluster // this node's own, or what was last written there
-	digest string         // of it
+	file   config.Cluster // this node's configuration file
+	digest string         // of file
 
 	id   Identity
 	log  *raftLog // nil until this node belongs to a lineage
 	disk disk
 
 	count          uint64                   // of messages sent
-	heard          map[string]Instant       // newest message of each node, of whatever lineage
+	heard          map[string]Instant       // when each node was last heard, in any lineage
 	heardInLineage map[string]Instant       // the same, of this node's own lineage only
-	newest         map[string]newest        // message of each node
+	newest         map[string]newest        // sequence number of each node's newest message
 	met            map[string]time.Duration // when each node was last in the same history (step.awake)
-	parted         time.Duration            // the same, where that was before this daemon began
-	knownApplied   decision                 // the newest that is known in this lineage
-	hellos         map[string]lastHello     // what nodes outside this lineage said last
+	parted         time.Duration            // replaces met for nodes that parted before this daemon started
+	knownApplied   decision                 // newest entry that any node of this lineage has applied
+	hellos         map[string]lastHello     // newest Hello of each node
 	lastHellos     Instant                  // newest round of Hellos
 
 	elect  election
 	follow *following // a new one for each coordinator
-	race   fenceRace  // two_node = "fence": the shot before going on alone
+	race   fenceRace  // for two_node = "fence"
 
 	membership membership
 	introduced introduction
@@ -71,29 +70,27 @@ func newReplica(s *step, up observer) (*replica, error) {
 	return r, err
 }
 
-// observer hears from the replica what has become of the log and of who decides.
-// Core is the only one.
+// observer receives the replica's events. Core implements it.
 type observer interface {
 	won()  // this node leads now
 	lost() // it leads no longer
 
 	applied()                                     // the applied index has moved
-	recordApplied(rec *record, n Notice, ok bool) // by this record
+	recordApplied(rec *record, n Notice, ok bool) // ok is false if the record was void
 	votersChanged()
 
-	opened()           // another log is this node's now
+	opened()           // this node has switched to another log
 	givenUp()          // this node belongs to no history any more
-	nudge(urgent bool) // there is something to say
+	nudge(urgent bool) // contact the coordinator now
 
-	// fenceCallFor says what became of this node's own shot at a node while there was a
-	// coordinator; nil: there was none.
+	// fenceCallFor returns this node's attempt to fence a node for the log, or nil.
 	fenceCallFor(node string) *fenceCall
 }
 
 // leadership is what elections and sending need to know of this node's own lead.
 type leadership struct {
 	term    uint64
-	led     Instant          // since when; never moved by a pause
+	led     Instant          // time of the election; not shifted by pauses
 	active  bool             // the first own entry is committed and applied
 	deaf    bool             // no majority was heard at the newest beat
 	saidBye bool             // it is leaving: it has stopped echoing for good
@@ -147,7 +144,7 @@ func (r *replica) send(to string, m Message) {
 	r.emit(Send{To: to, Message: m})
 }
 
-// others are the members but this one.
+// others returns the members other than this node.
 func (r *replica) others() []string {
 	return slices.DeleteFunc(r.members(), func(n string) bool { return n == r.node })
 }
@@ -156,22 +153,22 @@ func (r *replica) others() []string {
 // Only then does it decide, echo and count answers.
 func (r *replica) active() bool { return r.lead != nil && r.lead.active }
 
-// newest is the place of a message among those of one boot of a node.
+// newest orders the messages of one boot of a node.
 type newest struct {
 	boot, start string
 	count       uint64
 }
 
-// admit takes note of a message and reports whether it may be acted on: its sender
-// is known, and has said nothing else since where that matters. One that comes late, or
-// a second time, is no sign of life: it may have been recorded.
+// admit records a message and reports whether to handle it: the sender must be known, and
+// some kinds must not be late. A late or duplicate message is no heartbeat, because it may
+// be a replay.
 func (r *replica) admit(m *Message) (ok, late bool) {
 	if m.From == r.node || !r.isMember(m.From) && !slices.ContainsFunc(r.introducedNodes(), func(n config.Node) bool { return n.Name == m.From }) {
 		return false, false
 	}
 	n := r.newest[m.From]
 	if n.boot == m.Boot && (earlier(m.Start, n.start) || n.start == m.Start && m.Count <= n.count) {
-		// The sender may not be empty any more.
+		// These kinds describe a state, such as an empty store, that may have changed since.
 		return m.Hello == nil && m.Form == nil && m.Welcome == nil && m.Bye == nil, true
 	}
 	r.heard[m.From] = r.now
@@ -183,7 +180,7 @@ func (r *replica) admit(m *Message) (ok, late bool) {
 	return true, false
 }
 
-// sleptThrough moves what silences are counted from by a pause of this node.
+// sleptThrough keeps a pause of this node from counting as silence of the others.
 func (r *replica) sleptThrough(later func(Instant) Instant) {
 	for n := range r.heard {
 		r.heard[n] = later(r.heard[n])
@@ -192,8 +189,8 @@ func (r *replica) sleptThrough(later func(Instant) Instant) {
 		r.heardInLineage[n] = later(r.heardInLineage[n])
 	}
 	r.elect.heard = later(r.elect.heard)
-	r.disk.begun = r.now                      // what is written may wait here, behind others, for being noticed
-	r.race.since, r.race.tries = Instant{}, 0 // it may not shoot for a silence it slept through
+	r.disk.begun = r.now                      // the Saved event may already be queued
+	r.race.since, r.race.tries = Instant{}, 0 // never fence for a silence during a pause
 }
 
 // earlier compares two starts of a daemon in the same boot.

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// renewReport looks at what runs here and reports whether that has changed.
+// renewReport updates this node's report, and returns whether it has changed.
 func (h *host) renewReport() bool {
 	renewed := h.report == 0 || h.reportedGroups != len(h.groups)
 	for _, lg := range h.visited {
@@ -23,7 +23,7 @@ func (h *host) renewReport() bool {
 	return true
 }
 
-// reports are those of all groups, as told last.
+// reports returns the current reports of all groups.
 func (h *host) reports() []GroupReport {
 	all := make([]GroupReport, 0, len(h.groups))
 	for _, lg := range h.sorted() {
@@ -65,8 +65,8 @@ func (h *host) reportOf(lg *localGroup) GroupReport {
 	return rep
 }
 
-// stateOf is the state as reported. A runner that still holds an old definition
-// knows nothing of the resources of the new one.
+// stateOf returns the state to report. A stopped group with an old definition is unknown,
+// because its new resources are not probed yet.
 func (h *host) stateOf(lg *localGroup) GroupState {
 	state := lg.state(h.keeps(lg))
 	if g := h.replica.log.state.Groups[lg.name]; state == GroupStopped && g != nil && !sameResources(lg.def.Resources, g.Group.Resources) {
@@ -100,7 +100,7 @@ func (lg *localGroup) state(keeps bool) GroupState {
 	return GroupStopping
 }
 
-// inspected takes what this node lacks for a group.
+// inspected records what this node lacks for a group.
 func (h *host) inspected(ev Inspected) {
 	if h.inspections[ev.Group] != ev {
 		h.inspections[ev.Group] = ev

@@ -8,9 +8,9 @@ import (
 	"haven/config"
 )
 
-// result takes the end of an operation.
+// result handles the result of an operation.
 func (h *host) result(ev Result) {
-	ev.Reason = strings.TrimPrefix(ev.Reason, string(ev.Action)+": ") // it is said beside it
+	ev.Reason = strings.TrimPrefix(ev.Reason, string(ev.Action)+": ") // messages name the action themselves
 	for _, lg := range h.sorted() {
 		if lg.op == ev.ID {
 			lg.op = 0
@@ -29,20 +29,22 @@ func (h *host) result(ev Result) {
 	}
 }
 
-// unasked begins the complaint about what was started here and now cannot be asked.
+// unasked prefixes the reason of a started resource whose status cannot be checked. Other
+// nodes match this text, also across versions.
 const unasked = "it cannot be asked how it is: "
 
+// ended handles the result of a probe, start or stop.
 func (h *host) ended(lg *localGroup, lr *localResource, ev Result) {
 	lr.reason, lr.noStatus, lr.cleaned, lr.failedUnmanaged, lr.unprobed = ev.Reason, ev.Outcome == Unmonitored, false, false, false
 	if ev.Action == Probe && ev.Outcome == Unable && !lr.def.Address && !h.opts.Hold.IsZero() && h.mayHaveStarted(lg, lr) {
-		// A daemon of this boot may have started it, by an entry that this one has not heard is
-		// decided. It is asked again when that is known.
+		// The previous daemon may have started it, under an entry that this one has not
+		// applied yet. Probe again later.
 		lr.state, lr.next = ResourceUnknown, h.now.Add(h.replica.keepalive())
 		return
 	}
 	if ev.Outcome == Unable && (ev.Action == Start || lr.lacks != "" || lr.def.Address || !h.started(lg, lr)) {
-		// Nothing of it can be here: nobody has started it, and nobody could have; it did not
-		// run when it was first found missing; or it is an address, of which the kernel knows.
+		// The resource cannot be running: it was never started, or was stopped when the lack
+		// was first seen, or is an address, which the kernel would show.
 		lr.state, lr.reason = ResourceStopped, ""
 		h.setLacks(lg, lr, ev.Reason)
 		lr.next = h.now.Add(lr.interval())
@@ -76,20 +78,19 @@ func (h *host) probeEnded(lg *localGroup, lr *localResource, ev Result) {
 		h.note("info", "found", lg.name, lr.def.Name, "%s/%s is running here already", lg.name, lr.def.Name)
 	case Stopped:
 		lr.state, lr.reason = ResourceStopped, ""
-	case Unable: // it was started here, and a doubt ends nothing
+	case Unable: // it was started here, and an unknown state stops nothing
 		lr.state, lr.reason, lr.soft, lr.unprobed = ResourceRunning, "", unasked+ev.Reason, true
 		lr.next = h.now.Add(recheckMin)
 		h.note("warn", "soft", lg.name, lr.def.Name, "%s/%s: %s", lg.name, lr.def.Name, lr.soft)
 	default:
-		// Nobody knows whether it runs: it is stopped before anything else.
+		// Its state is unknown, so stop it first.
 		lr.state = ResourceFailed
 		h.note("warn", "probe", lg.name, lr.def.Name, "%s/%s: the probe failed: %s", lg.name, lr.def.Name, ev.Reason)
 	}
 }
 
-// addressTail is how long the kernel may keep the address of a node whose
-// daemon has died after that node's right to it has lapsed, and a stop that
-// follows a lapse, taken together.
+// addressTail is how long an address may outlast its node's hold: the rest of the kernel
+// lifetime, plus a stop.
 const addressTail = 5 * time.Second
 
 func (h *host) startEnded(lg *localGroup, lr *localResource, ev Result) {
@@ -117,7 +118,7 @@ func (h *host) startEnded(lg *localGroup, lr *localResource, ev Result) {
 	default:
 		lr.state = ResourceFailed
 		if lg.cancelled || lg.lapsed || h.leaving {
-			return // it was cut short; no failure of the resource
+			return // cancelled, so not a failure
 		}
 		h.note("error", "start", lg.name, lr.def.Name, "%s/%s: start failed: %s", lg.name, lr.def.Name, ev.Reason)
 		h.fail(lg, lr, FailureReport{Action: Start, Fatal: true, Reason: ev.Reason})
@@ -131,13 +132,13 @@ func (h *host) stopEnded(lg *localGroup, lr *localResource, ev Result) {
 		h.note("info", "stopped", lg.name, lr.def.Name, "%s/%s stopped", lg.name, lr.def.Name)
 		return
 	}
-	// A failed stop is never guessed away: nothing of the group starts
-	// anywhere until an operator has looked at it.
+	// After a failed stop the resource may still run, so the group is blocked everywhere.
 	lr.state = ResourceStopFailed
 	h.note("error", "stop", lg.name, lr.def.Name, "%s/%s: stop failed: %s", lg.name, lr.def.Name, ev.Reason)
 	h.fail(lg, lr, FailureReport{Action: Stop, Block: true, Reason: ev.Reason})
 }
 
+// fail queues a failure for the next report.
 func (h *host) fail(lg *localGroup, lr *localResource, f FailureReport) {
 	h.failSeq++
 	f.Number, f.Resource = h.failSeq, lr.def.Name
@@ -165,8 +166,8 @@ func (h *host) startedBy(s *state, lg *localGroup, lr *localResource) bool {
 	})
 }
 
-// mayHaveStarted reports whether a start here is in an entry that is stored and that this
-// daemon has not heard is decided: an earlier one of this boot may have acted on it.
+// mayHaveStarted reports whether an entry that is stored but not yet applied grants the
+// resource to this node. The previous daemon may have acted on it.
 func (h *host) mayHaveStarted(lg *localGroup, lr *localResource) bool {
 	log := h.replica.log
 	if log == nil || log.applied == log.last() || h.started(lg, lr) {
@@ -176,8 +177,8 @@ func (h *host) mayHaveStarted(lg *localGroup, lr *localResource) bool {
 	return s == nil && err == nil
 }
 
-// rememberStarts keeps what the log says of starts here: the next one is of another
-// history, which knows nothing of them.
+// rememberStarts copies the recorded starts from the log, because the next history will not
+// have them.
 func (h *host) rememberStarts() {
 	for _, lg := range h.groups {
 		for _, lr := range lg.resources {

@@ -2,19 +2,18 @@ package cluster
 
 import "time"
 
-// A failure has a cause, and causes pass. A node on which a group has failed is out of the
-// question for it, so that another one takes it; but when no node is left, the one that
-// failed longest ago is tried again, instead of leaving the service down by a rule that is
-// there to protect it.
+// Failures exclude a node so that another one takes the group. When no node is left, that
+// rule would only keep the service down. The cause may have gone, so the node that failed
+// longest ago is retried.
 
-// retryMin is the pause before the first such try. It doubles with each, up to the longest.
+// retryMin is the pause before the first retry. It doubles each time, up to retryMax.
 const retryMin, retryMax = time.Second, time.Minute
 
-// retryState is how often a group has been tried again.
+// retryState is the backoff of one group.
 type retryState struct {
 	tries int
-	since Instant // it has been down since then, or was tried last
-	due   int64   // when it is tried next, in Unix milliseconds; 0: it is not
+	since Instant // start of the pause, or of the group's current run
+	due   int64   // next retry, in Unix milliseconds; 0: none
 }
 
 // decideRetry forgets the failures of one node when a group is down for failures alone.
@@ -28,7 +27,7 @@ func (c *coordinator) decideRetry(name string, g *groupState, p placement) {
 		if c.peers[g.Owner] == nil || c.peers[g.Owner].report[name].State != GroupRunning {
 			a.since = c.now
 		} else if c.surelyElapsed(a.since, retryMax) {
-			delete(c.retries, name) // it has held
+			delete(c.retries, name) // the group is stable again
 		}
 		return
 	}

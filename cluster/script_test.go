@@ -15,9 +15,8 @@ import (
 
 var update = flag.Bool("update", false, "write what the scripts now give into testdata")
 
-// Each script in testdata is a story of a cluster, with what truly happens in
-// it. simulation.Play says what the words mean. No story may break a rule of the
-// simulation, whatever its expected output says.
+// Each script in testdata is a story with its expected output; see simulation.Play. No story
+// may break a rule of the simulation, whatever output it expects.
 func TestScripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil {
@@ -50,9 +49,8 @@ func TestScripts(t *testing.T) {
 	}
 }
 
-// What a Core has concluded about a group it does not think through again before something
-// changes. That must make no difference to one that looks at every group each time: else
-// somebody has changed something without saying so.
+// A Core caches its conclusions about groups. It must behave exactly like one without the
+// cache; a difference means that a call of touch is missing.
 func TestNothingIsOverlooked(t *testing.T) {
 	thorough := func(o cluster.Options, now cluster.Instant) (simulation.Core, error) {
 		core, err := cluster.New(o, now)

@@ -10,25 +10,25 @@ import (
 	"haven/config"
 )
 
-// ServerOrder is what an operator wants of real servers of a director until
-// something else is ordered of them.
+// ServerOrder is an operator's order about real servers. It applies until another one
+// replaces it.
 type ServerOrder struct {
 	Director string `json:"director,omitempty"` // empty: every director that has the server
 	Server   string `json:"server"`             // ADDRESS:PORT, or ADDRESS: every port there
-	// Want is OrderDrain or OrderDisable; or OrderEnable, an exception from an older
-	// order that says more.
+	// Want is OrderDrain, OrderDisable, or OrderEnable as an exception to an older, broader
+	// order.
 	Want Verb   `json:"want"`
 	By   string `json:"by"`
 	Wall int64  `json:"wall"`
 }
 
-// ServerOrders are those that hold, oldest first. Of several about one server the
-// newest counts.
+// ServerOrders lists the orders in force, oldest first. The newest order about a server
+// wins.
 type ServerOrders []ServerOrder
 
-// Of is the order that holds for a director's real server; ok is false: none, it
-// serves. A server without a port of its own is asked for with the port that it
-// serves on, 0 under a firewall mark.
+// Of returns the order in force for a director's real server; ok is false if the server is
+// enabled. For a server without its own port, pass the port it serves on, or 0 under a
+// firewall mark.
 func (l ServerOrders) Of(director string, server netip.AddrPort) (o ServerOrder, ok bool) {
 	for _, o := range slices.Backward(l) {
 		if o.covers(ServerOrder{Director: director, Server: serverName(server)}) {
@@ -38,12 +38,12 @@ func (l ServerOrders) Of(director string, server netip.AddrPort) (o ServerOrder,
 	return ServerOrder{}, false
 }
 
-// serverOrdersKept is how many orders about servers hold at the same time at most:
-// each is told to every node with every change of the status.
+// serverOrdersKept limits the orders about servers, because every status update carries all
+// of them.
 const serverOrdersKept = 1000
 
-// ParseServer reads the address of a real server, with or without its port, and
-// gives it as orders name it.
+// ParseServer parses ADDRESS or ADDRESS:PORT and returns the canonical form that orders use.
+// Zones and port 0 are errors.
 func ParseServer(text string) (string, error) {
 	if a, err := netip.ParseAddr(text); err == nil && a.Zone() == "" {
 		return a.Unmap().String(), nil
@@ -71,12 +71,12 @@ func addressOf(server string) string {
 	return server
 }
 
-// covers reports whether everything that x is about is what o is about.
+// covers reports whether o applies to every server that x applies to.
 func (o ServerOrder) covers(x ServerOrder) bool {
 	return (o.Director == "" || o.Director == x.Director) && (o.Server == x.Server || o.Server == addressOf(x.Server))
 }
 
-// meets reports whether there may be a server that both are about.
+// meets reports whether both orders may apply to the same server.
 func (o ServerOrder) meets(x ServerOrder) bool {
 	return (o.Director == "" || x.Director == "" || o.Director == x.Director) &&
 		(o.Server == x.Server || o.Server == addressOf(x.Server) || x.Server == addressOf(o.Server))
@@ -88,7 +88,7 @@ func (l ServerOrders) with(o ServerOrder) ServerOrders {
 	return slices.Clip(append(next, o)).tidy()
 }
 
-// tidy leaves exceptions out where nothing is left that they are from.
+// tidy drops exceptions to orders that no longer exist.
 func (l ServerOrders) tidy() ServerOrders {
 	var next ServerOrders
 	for _, o := range l {
@@ -106,7 +106,7 @@ func (l ServerOrders) changes(o ServerOrder) bool {
 		case old.covers(o):
 			return old.Want != o.Want
 		case old.meets(o) && old.Want != o.Want:
-			return true // it says otherwise of a part
+			return true // it differs for some of the servers
 		}
 	}
 	return o.Want != OrderEnable
@@ -116,7 +116,7 @@ func (l ServerOrders) changes(o ServerOrder) bool {
 func (s *state) orderServer(o *committed) {
 	want := ServerOrder{Director: o.Director, Server: o.Server, Want: o.Verb, By: o.By, Wall: o.notice.Wall}
 	if s.unknownServer(&s.Config, want) != "" {
-		o.void = true // a new configuration has come between
+		o.void = true // a new configuration has removed the server
 		return
 	}
 	if !s.Servers.changes(want) {
@@ -142,7 +142,8 @@ func fileDirectors(c *config.Cluster) bool {
 	})
 }
 
-// unknownServer says why there is no such server; empty: there is, or may be.
+// unknownServer returns a refusal if the order names no configured server, or "" if the
+// server may exist.
 func (s *state) unknownServer(c *config.Cluster, o ServerOrder) string {
 	files := fileDirectors(c)
 	d, known := c.Director(o.Director)
@@ -199,10 +200,10 @@ func serversOf(d config.Director) []string {
 	return names
 }
 
-// namesShown is how many names a refusal offers instead of one that is not there.
+// namesShown is how many names a refusal suggests.
 const namesShown = 8
 
-// listed are the names that there are, those that are most like the wanted one first.
+// listed formats the existing names, the most similar to wanted first.
 func listed(names []string, wanted string) string {
 	if len(names) == 0 {
 		return "there is none"
@@ -260,7 +261,7 @@ func undoServer(o *Order) string {
 	return "haven ipvs enable " + o.Server
 }
 
-// serverDone tells what an order about a server has brought about.
+// serverDone returns the reply to an order about a server.
 func serverDone(o *Order, unchanged bool) string {
 	where, undo := in(o.Director), undoServer(o)
 	switch {

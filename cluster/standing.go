@@ -1,17 +1,15 @@
 package cluster
 
-// Standing is what one node's copy of a resource's data is worth. The storage
-// itself knows it; the core only goes by it.
+// Standing is the state of one node's copy of a resource's data, as the storage reports it.
 type Standing struct {
-	// Rank orders the nodes that could start the resource when its owner cannot: 0
-	// is as good as can be, larger ones come later.
+	// Rank orders the candidates for a failover: 0 is best.
 	Rank int `json:"r,omitempty"`
 	// Unfit says why the resource must not be started here now; empty: it may be.
 	Unfit string `json:"u,omitempty"`
 	// Sole says why no other node could take over from this one now, so that the
 	// group must not leave it by choice; empty: one could.
 	Sole string `json:"s,omitempty"`
-	// Whole says that another node has been seen to have all that this one has.
+	// Whole means that another node is known to have a complete copy.
 	Whole bool `json:"w,omitempty"`
 	// Detail is one line for people.
 	Detail string `json:"d,omitempty"`
@@ -25,7 +23,7 @@ func (c *coordinator) standing(group, node string) Standing {
 	return Standing{}
 }
 
-// judged takes what this node's copy of a resource is worth.
+// judged records and logs the state of this node's copy of a resource's data.
 func (h *host) judged(ev Judged) {
 	lg := h.groups[ev.Group]
 	if lg == nil {
@@ -57,7 +55,7 @@ func (h *host) judged(ev Judged) {
 	}
 }
 
-// weigh adds what a member's copy of its data is worth: the worst counts.
+// weigh merges a resource's Standing into the group's. The worst one counts.
 func (rep *GroupReport) weigh(name string, s Standing) {
 	rep.Worth.Rank = max(rep.Worth.Rank, s.Rank)
 	if rep.Worth.Unfit == "" && s.Unfit != "" {

@@ -30,30 +30,31 @@ type state struct {
 	History     []Notice               `json:"history"` // oldest first
 	Voters      []uint64               `json:"voters"`
 	Learners    []uint64               `json:"learners"`
-	// Pair is the entry that left two voters of more. What is committed after it
-	// both of them have stored.
+	// Pair is the entry that reduced the voters to two. Both have stored any entry committed
+	// after it.
 	Pair uint64 `json:"pair,omitempty"`
-	// Peer is whom the last voter goes on without: one more that votes ends it.
+	// Peer is the node that a sole voter goes on without. It is cleared when there is a
+	// second voter.
 	Peer string `json:"peer,omitempty"`
-	// Past are the lineages that this one comes from: the first, then the newest.
+	// Past lists this lineage's ancestors: the first, then the most recent ones.
 	Past  []string `json:"past,omitempty"`
-	Forks int      `json:"forks,omitempty"` // how many they were
+	Forks int      `json:"forks,omitempty"` // number of ancestors
 
 	Maintenance bool            `json:"maintenance,omitempty"` // of the whole cluster
 	Hands       map[string]Hand `json:"hands,omitempty"`       // who ordered what last, see Status
 	Source      string          `json:"source,omitempty"`      // the file that was applied to all nodes, if one was
 	Digests     []string        `json:"digests,omitempty"`     // of the configurations before, oldest first
 	Pending     *pending        `json:"pending,omitempty"`     // a configuration that is not in force yet
-	Servers     ServerOrders    `json:"servers,omitempty"`     // what operators want of real servers
+	Servers     ServerOrders    `json:"servers,omitempty"`     // orders about real servers
 
-	// unchanged is the newest order that found everything as it wanted it.
+	// unchanged is the id of the newest order that had nothing to change.
 	unchanged string
 	order     []*groupState   // see groups
 	ruled     *config.Cluster // see ruling
-	pairs     map[string]pair // the same, of any two: see pair
+	pairs     map[string]pair // see pair
 }
 
-// nodeState is what the log says of one node.
+// nodeState is the replicated state of one node.
 type nodeState struct {
 	RaftID  uint64 `json:"raft_id,omitempty"`
 	In      bool   `json:"in"` // false: out, it said goodbye with everything stopped, or was never here
@@ -63,19 +64,19 @@ type nodeState struct {
 	Standby bool   `json:"standby,omitempty"`
 
 	Maintenance bool          `json:"maintenance,omitempty"`
-	Budget      time.Duration `json:"budget,omitempty"`   // of earlier configurations, in this boot: how long a stop there may take
+	Budget      time.Duration `json:"budget,omitempty"`   // longest stop budget of earlier configurations in this boot
 	Thaw        uint64        `json:"thaw,omitempty"`     // a maintenance ended with this entry, and the node is not known to have it
 	Unaware     uint64        `json:"unaware,omitempty"`  // this entry made its watchdog its fence device, and it is not known to have it
 	FencedBoot  string        `json:"fenced,omitempty"`   // the boot in which it was fenced, or confirmed to be off
 	Fencing     *fenceJob     `json:"shot,omitempty"`     // it is to be fenced
 	Watchdog    time.Duration `json:"watchdog,omitempty"` // armed in Boot, with this timeout
-	// Gone is what a node was that is no longer configured: it is a member until
-	// it has stopped everything, said goodbye or been fenced.
+	// Gone is the last definition of a node that is no longer configured. It stays a member
+	// until it has stopped everything, said goodbye or been fenced.
 	Gone *config.Node `json:"gone,omitempty"`
-	// Devices are those that could fence it when it was configured last.
+	// Devices lists the fence devices of a node that is Gone.
 	Devices []config.FenceDevice `json:"devices,omitempty"`
-	// Forgotten says that an operator has given it up: it loses its vote, and
-	// what it has stored.
+	// Forgotten means that an operator has given it up: it loses its vote, and what it has
+	// stored.
 	Forgotten bool `json:"forgotten,omitempty"`
 }
 
@@ -85,7 +86,7 @@ const (
 	ordersKept   = 256
 )
 
-// stateFormat is the same of the whole state.
+// stateFormat is the newest snapshot format that this program reads.
 const stateFormat = 3
 
 func newState(c config.Cluster, digest, lineage string) *state {
@@ -125,7 +126,7 @@ func (s *state) marshal() []byte {
 func unmarshalState(b []byte) (*state, error) {
 	s := new(state)
 	err := json.Unmarshal(b, s)
-	if s.Format > stateFormat { // first: of a newer one a field may have another type
+	if s.Format > stateFormat { // before err: a newer format may change a field's type
 		return nil, fmt.Errorf("read stored state: format %d is newer than this program knows (%d): install the newer version again", s.Format, stateFormat)
 	}
 	if err != nil {
@@ -137,7 +138,7 @@ func unmarshalState(b []byte) (*state, error) {
 	return s, nil
 }
 
-// node gives the entry for a node, which is made when it is missing.
+// node returns a node's state, and creates it if necessary.
 func (s *state) node(name string) *nodeState {
 	n := s.Nodes[name]
 	if n == nil {
@@ -159,7 +160,8 @@ func (s *state) nodeByID(id uint64) string {
 
 func (s *state) isVoter(id uint64) bool { return id != 0 && slices.Contains(s.Voters, id) }
 
-// groups are in the order of the configuration, removed ones last. Not to be changed.
+// groups returns the groups in configuration order, removed ones last. Callers must not
+// modify the slice.
 func (s *state) groups() []*groupState {
 	if s.order == nil {
 		for _, def := range s.Config.Groups {
@@ -176,7 +178,7 @@ func (s *state) groups() []*groupState {
 	return s.order
 }
 
-// isIn reports whether the node is in with just this life of its daemon.
+// isIn reports whether the log has taken in this boot and daemon start of the node.
 func (n *nodeState) isIn(boot, start string) bool {
 	return n != nil && n.In && n.Boot == boot && n.Start == start
 }

@@ -12,36 +12,36 @@ import (
 type Status struct {
 	Version     uint64 `json:"version"` // of the coordinator's view; rises with every change
 	Cluster     string `json:"cluster"`
-	Node        string `json:"node"`                  // who answers
+	Node        string `json:"node"`                  // the node that made this status
 	Coordinator string `json:"coordinator,omitempty"` // empty: none known
 	Term        uint64 `json:"term"`
 	Index       uint64 `json:"index"`  // newest log entry applied here
 	Quorum      bool   `json:"quorum"` // a coordinator with a majority is in contact with this node
-	Alone       bool   `json:"alone"`  // the coordinator is the last of two that decide
-	// Bears is how many more of the nodes that vote can be lost at once while the rest goes on
-	// deciding: 0 also where no coordinator is known.
+	Alone       bool   `json:"alone"`  // the coordinator is one of two nodes and decides alone
+	// Bears is how many more voters can fail at once without stopping decisions. It is 0
+	// without a coordinator.
 	Bears   int    `json:"losses_borne"`
 	Lineage string `json:"history_id"` // of the lineage: first eight digits
 	Digest  string `json:"digest"`     // of the configuration in force
-	// FileDiffers says that this node's file is not the configuration in force.
+	// FileDiffers means that this node's file is not the configuration in force.
 	FileDiffers bool   `json:"file_differs,omitempty"`
-	Waiting     string `json:"waiting,omitempty"` // why there is no cluster yet: who is missed
+	Waiting     string `json:"waiting,omitempty"` // why there is no coordinator
 	// Undecidable says why nothing can be decided although there is a majority: too many
 	// of its nodes cannot write.
 	Undecidable string `json:"undecidable,omitempty"`
 
-	// Maintenance says that the whole cluster is in maintenance.
+	// Maintenance means that the whole cluster is in maintenance.
 	Maintenance bool `json:"maintenance,omitempty"`
 	// Hands says who gave the orders that still hold, and when; by HandKey.
 	Hands map[string]Hand `json:"ordered_by,omitempty"`
-	// Servers are the orders about real servers of directors that hold.
+	// Servers lists the orders in force about real servers.
 	Servers ServerOrders `json:"server_orders,omitempty"`
 	// Pending is the digest of a configuration that is stored but not in force yet.
 	Pending string `json:"pending,omitempty"`
 	// Devices are the fence devices as this node's own checks found them.
 	Devices []DeviceStatus `json:"devices,omitempty"`
 
-	// Checks are the configured checks, each with what every node that runs it says.
+	// Checks has the result of each check on each node that runs it.
 	Checks []CheckStatus `json:"checks,omitempty"`
 
 	Nodes  []NodeStatus  `json:"nodes"`
@@ -53,7 +53,7 @@ type CheckStatus struct {
 	Name   string     `json:"name"`
 	Node   string     `json:"node"`
 	State  CheckState `json:"state"`
-	Reason string     `json:"reason,omitempty"` // what failed; of one that is ok its last words, if any
+	Reason string     `json:"reason,omitempty"` // what failed, or the last output of a passing check
 	Since  int64      `json:"since,omitempty"`  // of the state, in Unix milliseconds by the node's own clock
 }
 
@@ -72,33 +72,32 @@ type NodeStatus struct {
 	// Silent is how long that was ago when the status was asked for, in
 	// milliseconds; the daemon fills it in.
 	Silent int64 `json:"silent_ms,omitempty"`
-	Starts int   `json:"starts,omitempty"` // how often its daemon has started again within a minute, while it is restarting
+	Starts int   `json:"starts,omitempty"` // restarts of its daemon within a minute, in NodeRestarting
 	// Ahead is by how many milliseconds its clock is ahead of the coordinator's, where that
 	// is more than five seconds; negative: behind.
 	Ahead int64 `json:"clock_ahead_ms,omitempty"`
-	// Ended is why its daemon has ended last, in its own words, while it is not there; the
-	// daemon that is asked fills it in.
+	// Ended is the exit reason of an absent node's daemon. The local daemon fills it in.
 	Ended string `json:"ended,omitempty"`
 	Late  int    `json:"late,omitempty"` // silences longer than warntime since the coordinator was elected
 
 	Maintenance bool `json:"maintenance,omitempty"`
-	// Fenced says that it was fenced, or confirmed to be off, and has not come back since.
+	// Fenced means that it was fenced, or confirmed to be off, and has not come back since.
 	Fenced   bool           `json:"fenced,omitempty"`
 	Shot     *FencingStatus `json:"shot,omitempty"`        // it is to be fenced
 	Watchdog int64          `json:"watchdog_ms,omitempty"` // armed, with this timeout
 	NoPing   bool           `json:"no_ping,omitempty"`     // it reaches none of the ping hosts
-	// DiskFault is why the node cannot write its part of the cluster's log; DiskLow how
-	// little room is left for that, where it is little.
+	// DiskFault is why the node cannot write the cluster's log. DiskLow warns of low disk
+	// space.
 	DiskFault string `json:"disk_fault,omitempty"`
 	DiskLow   string `json:"disk_low,omitempty"`
 }
 
-// FencingStatus is a shot at a node that has not succeeded yet.
+// FencingStatus describes fencing that has not succeeded yet.
 type FencingStatus struct {
 	State    FencingState `json:"state"`
 	Why      string       `json:"why"` // why the node has to be fenced
 	Executor string       `json:"executor,omitempty"`
-	Tries    int          `json:"tries,omitempty"`  // that failed
+	Tries    int          `json:"tries,omitempty"`  // failed attempts
 	Reason   string       `json:"reason,omitempty"` // of the newest failure, and what to do
 	By       string       `json:"by,omitempty"`     // who ordered it
 }
@@ -122,8 +121,8 @@ type GroupStatus struct {
 	// Wanted is false after `resource stop`.
 	Wanted   bool   `json:"wanted"`
 	Requires string `json:"requires"`
-	// Services says that it has more than addresses: something that may end right after
-	// its start.
+	// Services means that the group has resources other than addresses, which may fail right
+	// after their start.
 	Services bool `json:"services,omitempty"`
 	// Needs are the checks that the group needs, as configured.
 	Needs []config.Need `json:"needs,omitempty"`
@@ -138,24 +137,23 @@ type GroupStatus struct {
 	// Bound says why the group must not leave its owner by choice just now: Sole of
 	// the owner's Standing.
 	Bound string `json:"bound,omitempty"`
-	// Parted are other copies of its data, with something in them that is not in the owner's:
-	// both nodes had written while they were apart.
+	// Parted lists copies of its data that were written during a partition, and have changes
+	// that the owner's copy lacks.
 	Parted []PartedCopy `json:"parted,omitempty"`
-	// Permanent says that the owner has made its addresses outlive its daemon.
+	// Permanent means that the owner has made its addresses outlive its daemon.
 	Permanent bool  `json:"permanent,omitempty"`
 	Bans      []Ban `json:"bans,omitempty"`
 
 	Resources []ResourceStatus `json:"resources"`
-	// Elsewhere is what further nodes say they have of the group, known while a
-	// coordinator is in contact: for a moment after two halves have met again, and
-	// for as long as an order keeps it from being stopped there.
+	// Elsewhere lists its resources that are active on other nodes: briefly after a
+	// partition, or while an order prevents their stop. It needs contact with a coordinator.
 	Elsewhere []ResourceStatus `json:"elsewhere,omitempty"`
 	Failures  []Failure        `json:"failures,omitempty"`
-	// NextTry is when a group that runs nowhere because of failures is tried again, in
-	// Unix milliseconds by the coordinator's clock; 0: it is not.
+	// NextTry is when a group that runs nowhere because of failures is retried, in Unix
+	// milliseconds by the coordinator's clock; 0: it is not.
 	NextTry int64 `json:"next_try,omitempty"`
-	// Looking are the nodes that have not said yet whether they have what the group needs as
-	// the configuration in force has it.
+	// Looking lists the nodes that have not yet reported whether they can run the current
+	// definition.
 	Looking []string `json:"looking,omitempty"`
 	// Why explains the placement, one reason a node, most preferred first.
 	Why []Reason `json:"why"`
@@ -204,7 +202,7 @@ type Failure struct {
 	Node     string `json:"node"`
 	Count    int    `json:"count"`
 	Limit    int    `json:"limit"`
-	Fatal    bool   `json:"fatal,omitempty"` // a failed start: this node is out of the question until cleanup or failure_timeout
+	Fatal    bool   `json:"fatal,omitempty"` // a failed start, which excludes the node until cleanup or failure_timeout
 	Action   Action `json:"action"`
 	Reason   string `json:"reason"`
 	Wall     int64  `json:"wall"`            // of the last one

@@ -12,32 +12,32 @@ type step struct {
 	node    string // this node's name
 	now     Instant
 	started Instant
-	awake   time.Duration // CLOCK_BOOTTIME without what this daemon was not scheduled
+	awake   time.Duration // CLOCK_BOOTTIME minus this daemon's pauses
 
 	effects []Effect
 	wake    time.Duration // the next Step is due then at the latest
 	changed bool          // Status would show something else
-	stale   bool          // something happened that decisions may follow from
+	stale   bool          // deliberate has to run
 	changes changes
-	open    int    // rises with each question that is left to time or to others
-	opSeq   uint64 // of operations and shots
+	open    int    // counts unexpired timers and proposals; a conclusion that raised it is not cached
+	opSeq   uint64 // numbers operations and Fence effects
 	leaving bool
 	dead    bool
 }
 
-// touch notes that something has changed which decisions and people look at.
+// touch records a change that may affect the status and any decision.
 func (s *step) touch() {
 	s.changed, s.stale = true, true
 	s.changes.toAll()
 }
 
-// touchGroup is the same where it concerns no other group.
+// touchGroup is touch for one group.
 func (s *step) touchGroup(name string) {
 	s.changed = true
 	s.revisitGroup(name)
 }
 
-// revisitGroup notes that something has happened to a group that people do not see.
+// revisitGroup is touchGroup for a change that the status does not show.
 func (s *step) revisitGroup(name string) {
 	s.stale = true
 	s.changes.to(name)
@@ -55,9 +55,9 @@ func (s *step) fatal(text string) {
 	s.dead = true
 }
 
-// surelyElapsed reports whether at least d has surely passed since then. For a node that wants to take
-// something over. If it has not, the core is woken when it has, and the question counts as
-// open: what is concluded now about a group is looked at again then.
+// surelyElapsed reports whether at least d has passed on both clocks. Use it before taking
+// something over. A false result has side effects: it schedules a wake-up for the deadline,
+// and raises open so that the caller's conclusion is not cached.
 func (s *step) surelyElapsed(since Instant, d time.Duration) bool {
 	left := d - s.now.Shortest(since)
 	if left <= 0 {
@@ -68,8 +68,8 @@ func (s *step) surelyElapsed(since Instant, d time.Duration) bool {
 	return false
 }
 
-// maybeElapsed reports whether d may have passed since then. For a node that has to let go. If it
-// has not, the same follows as from due.
+// maybeElapsed reports whether d has passed on either clock. Use it for giving something up.
+// It has the same side effects as surelyElapsed.
 func (s *step) maybeElapsed(since Instant, d time.Duration) bool {
 	left := d - s.now.Longest(since)
 	if left <= 0 {

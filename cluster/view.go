@@ -10,7 +10,7 @@ import (
 	"haven/config"
 )
 
-// Status is what this node knows. It is a fresh copy.
+// Status returns a copy of this node's view of the cluster.
 func (c *Core) Status() *Status {
 	s := c.survey()
 	if c.replica.active() {
@@ -29,7 +29,7 @@ func (c *Core) Status() *Status {
 			w.Servers = s.Servers
 		}
 		for i := range w.Groups {
-			// What the log says is known here, perhaps before the coordinator's view comes.
+			// The local log may be ahead of the coordinator's view.
 			g := &w.Groups[i]
 			if own := c.replica.log.state.Groups[g.Name]; own != nil && own.Index > g.Grant {
 				g.Owner, g.Grant = own.Owner, own.Index
@@ -41,8 +41,8 @@ func (c *Core) Status() *Status {
 	return s
 }
 
-// quorate reports whether a majority stands behind what this node knows. Behind a
-// coordinator that may have been deposed it does not: another may have decided since.
+// quorate reports whether this node has quorum. A coordinator whose lease has expired does
+// not: another may have been elected.
 func (c *Core) quorate() bool {
 	if c.replica.active() {
 		return !c.lead.leaseExpired()
@@ -50,7 +50,7 @@ func (c *Core) quorate() bool {
 	return c.replica.inContact()
 }
 
-// History is what has been decided, oldest first, as far as it is kept.
+// History returns the retained decisions, oldest first. Callers must not modify them.
 func (c *Core) History() []Notice {
 	if c.replica.log == nil {
 		return nil
@@ -62,7 +62,7 @@ func (c *Core) History() []Notice {
 // while there is no cluster.
 func (c *Core) Config() config.Cluster { return *c.replica.conf() }
 
-// Digest names what Config returns. That of the status is the coordinator's, who may be ahead.
+// Digest returns the digest of Config. Status.Digest is the coordinator's, and may be newer.
 func (c *Core) Digest() string {
 	if l := c.replica.log; l != nil && len(l.state.Config.Nodes) > 0 {
 		return l.state.Digest
@@ -79,14 +79,13 @@ func (c *Core) viewed(m *Message) {
 		c.replica.follow.view = m.View.Version
 		c.replica.view = m.View
 		if c.lead != nil {
-			c.lead.lastView = nil // a late word of the coordinator before: the present view goes out again
+			c.lead.lastView = nil // a late view of the previous coordinator; resend the current one
 		}
 		c.touch()
 	}
 }
 
-// refreshView makes a new view when something in it has changed and sends it
-// to everybody.
+// refreshView sends the coordinator's view to all nodes if it has changed.
 func (c *Core) refreshView() {
 	if !c.changed || !c.replica.active() {
 		return
@@ -113,7 +112,7 @@ func (c *Core) refreshView() {
 	}
 }
 
-// survey looks at everything from this node but the groups.
+// survey builds the status, without the groups.
 func (c *Core) survey() *Status {
 	cfg := c.replica.conf()
 	s := &Status{Cluster: cfg.Name, Node: c.node, Digest: c.replica.digest}
@@ -153,7 +152,7 @@ func (c *Core) survey() *Status {
 	return s
 }
 
-// waitingFor says what is missing for a coordinator, for a person at night.
+// waitingFor explains to an operator why there is no coordinator.
 func (c *Core) waitingFor() string {
 	if v := c.replica.view; v != nil && v.Undecidable != "" && c.quorate() {
 		return v.Undecidable

@@ -8,15 +8,14 @@ import (
 	"haven/config"
 )
 
-// shown is a group as people see it.
+// shown is the cached status of a group.
 type shown struct {
-	as     uint64 // the change as of which it holds
+	as     uint64 // the change for which it is valid
 	status GroupStatus
-	text   string // the same in JSON, once it was asked for
+	text   string // status in JSON, made on demand
 }
 
-// surveyGroups looks at the groups. A coordinator looks again only at those that a change
-// may concern, or time alone.
+// surveyGroups adds the groups to the status. A coordinator caches those that are settled.
 func (c *Core) surveyGroups(s *Status) (all []*shown) {
 	switch {
 	case !c.replica.log.hasState():
@@ -105,7 +104,7 @@ func (c *Core) surveyResources(out *GroupStatus, g *groupState) {
 	}
 	out.takeReports(reports)
 	if !c.replica.active() && out.State == GroupStopped {
-		out.State = GroupUnknown // what runs elsewhere is not known here
+		out.State = GroupUnknown // it may run on another node
 	} else if g.Owner == "" && (out.State == GroupUnknown || out.State == "" || len(reports) == 0 || out.State == GroupStopped) {
 		out.State = GroupStopped
 	}
@@ -169,7 +168,7 @@ func (c *coordinator) explainPlacement(out *GroupStatus, g *groupState) {
 		out.Failures[i].Until = c.failureExpiry(g, f)
 	}
 	switch {
-	case p.Wait != "" && c.presenceOf(p.Wait) != awaited: // a check of it has not been decided: the reasons say so
+	case p.Wait != "" && c.presenceOf(p.Wait) != awaited: // waiting for a check, as the reasons already show
 	case p.Wait != "":
 		out.Why = append(out.Why, Reason{Node: p.Wait, Code: ReasonAwaited, Text: "waiting for " + p.Wait + " to answer"})
 	case p.Node != "" && p.Node != g.Owner:

@@ -40,7 +40,7 @@ func (c *Core) surveyNode(n config.Node) NodeStatus {
 	} else if n.Name == c.node {
 		p = present
 	} else if c.replica.view == nil && c.replica.inContact() {
-		p = awaited // the coordinator has not said yet how it is
+		p = awaited // no view from the coordinator yet
 	}
 	out.DiskFault, out.DiskLow = disk.Fault, disk.Low
 	unsteady := c.replica.active() && c.lead.peers[n.Name] != nil && c.lead.peers[n.Name].unsteady
@@ -72,8 +72,8 @@ func (n *nodeState) summarize(p presence, unsteady bool) NodeState {
 	return NodeOffline
 }
 
-// surveyChecks is what every node says of its checks; where no coordinator is in
-// contact, this one alone.
+// surveyChecks returns the check results of all nodes on the coordinator, and only the local
+// ones elsewhere.
 func (c *Core) surveyChecks(cfg *config.Cluster) []CheckStatus {
 	var all []CheckStatus
 	for _, check := range cfg.Checks {
@@ -105,7 +105,7 @@ func (c *Core) surveyChecks(cfg *config.Cluster) []CheckStatus {
 	return all
 }
 
-// surveyFencing is the shot at a node that has not succeeded yet.
+// surveyFencing returns the unfinished fencing of a node, or nil.
 func (c *Core) surveyFencing(node string, ns *nodeState) *FencingStatus {
 	if ns != nil && ns.Fencing != nil {
 		job := ns.Fencing
@@ -118,7 +118,7 @@ func (c *Core) surveyFencing(node string, ns *nodeState) *FencingStatus {
 		}
 		return out
 	}
-	// One of two that has lost the other: no entry of the log can say this.
+	// A fence race has no log entry.
 	fr := &c.replica.race
 	if fr.since.IsZero() || node == c.node || c.replica.log.soleVoter() {
 		return nil

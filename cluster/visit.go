@@ -8,26 +8,26 @@ import (
 	"haven/config"
 )
 
-// A move can have an end: the cluster itself takes the group back then, whatever has become
-// of who ordered it.
+// A move can have a time limit. The cluster itself then moves the group back, even if the
+// client that gave the order is gone.
 
-// visit is a move with an end.
+// visit is a timed move.
 type visit struct {
 	Index uint64        `json:"index"` // its entry
 	Home  string        `json:"home"`  // where the group ran before
 	For   time.Duration `json:"for"`
 }
 
-// returnTimeout is how long a group that cannot go back yet is kept from staying where it is.
+// returnTimeout is how long the move back is retried before the group is left where it is.
 const returnTimeout = 10 * time.Minute
 
-// visits reports whether the move of that entry is in force, and nobody has ordered
-// something else since.
+// visits reports whether the timed move of that entry is still in force.
 func (g *groupState) visits(index uint64) bool {
 	return g != nil && g.Visit != nil && g.Visit.Index == index
 }
 
-// visit notes the end that a move has, and says so. Before is the one that it ends itself.
+// visit records a move's time limit, and returns a text for the history. before is the timed
+// move that this one replaces.
 func (g *groupState) visit(index uint64, o *Order, before *visit) string {
 	if o.For <= 0 {
 		return ""
@@ -40,8 +40,8 @@ func (g *groupState) visit(index uint64, o *Order, before *visit) string {
 	return fmt.Sprintf(" for %s, then back to %s", config.Span(o.For), g.Visit.Home)
 }
 
-// decideReturn ends such a move: the group goes back by a move that lasts as long, so that
-// nothing of either stays behind.
+// decideReturn ends a timed move. The move back has the same time limit, so no constraint is
+// left behind.
 func (c *coordinator) decideReturn(name string, g *groupState) {
 	v := g.Visit
 	if v == nil {

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// asked is all that a coordinator may ask of its own node. It asks the others by
-// Beat, Answer and Echo, and these say the same.
+// asked lists the methods that a coordinator may call on its own host. They correspond to
+// the Beat, Answer and Echo that it exchanges with other nodes.
 var asked = []string{"condition", "contacted", "survivedFencing"}
 
 // TestWalls guards what the compiler cannot: the replica alone changes what the

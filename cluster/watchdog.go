@@ -7,22 +7,21 @@ import (
 	"haven/config"
 )
 
-// watchdog is this node's watchdog: the hardware resets the machine when nobody has
-// fed it for its timeout.
+// watchdog is the state of this node's watchdog, which resets the machine unless it is fed
+// within its timeout.
 type watchdog struct {
 	asked   bool
-	timeout time.Duration // as armed; 0: it is not
-	reason  string        // why it is not
-	fed     Instant       // until when it may be fed, as last told
-	starved bool          // a reset is wanted: it is fed no more
-	hadLog  bool          // this daemon has had a log: what ran here has its runner
+	timeout time.Duration // 0 if not armed
+	reason  string        // why it is not armed
+	fed     Instant       // as in the last Feed effect
+	starved bool          // feeding has stopped, to force a reset
+	hadLog  bool          // this daemon has had a log, so it knows the groups that may run here
 }
 
-// guarded reports whether the group's safety may rest on the armed watchdog of
-// the node that runs it, whatever the configuration has become since it was
-// armed: more than addresses, and not taken over by silence alone. Where the
-// watchdog is what fences the node, that is everything but addresses: once it
-// counts as fenced, nothing may be left there, not even what could not be stopped.
+// guarded reports whether other nodes may rely on an armed watchdog to end the group, even
+// if the watchdog is no longer configured. That applies to groups with more than addresses
+// that have storage or require quorum or fencing. If the watchdog is the node's fence
+// device, it applies to everything but addresses: a fenced node must have nothing left.
 func guarded(g *config.Group, inForce config.Requires, fencesNode bool) bool {
 	exclusive := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive })
 	strict := g.Requires == config.RequiresQuorum || g.Requires == config.RequiresFencing ||
@@ -30,9 +29,9 @@ func guarded(g *config.Group, inForce config.Requires, fencesNode bool) bool {
 	return !g.AddressesOnly() && (exclusive || strict || fencesNode)
 }
 
-// needsWatchdog reports whether a node must not take the group without one, where
-// it is required: storage, and what only the watchdog fences. Anything else may
-// run without; then the node never surely lapses.
+// needsWatchdog reports whether a group needs the configured watchdog on a node: it has
+// storage, or requires fencing by the watchdog. Other groups may run without one, but then
+// never surely lapse.
 func needsWatchdog(g *config.Group, node string, cfg *config.Cluster) bool {
 	return cfg.Watchdog.On() && (slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive }) ||
 		g.Requires == config.RequiresFencing && watchdogFenced(cfg, node))
@@ -45,14 +44,13 @@ func watchdogFenced(cfg *config.Cluster, node string) bool {
 	})
 }
 
-// tendWatchdog arms it before anything exclusive can start here, and says until
-// when it may be fed: while this node may run what it runs, while an orderly
-// stop is within its budget, and while it runs nothing of the kind.
+// tendWatchdog arms the watchdog before any exclusive resource can start, and then extends
+// the time for which the driver may feed it.
 func (h *host) tendWatchdog() {
-	cfg, w := h.replica.conf(), &h.dog
+	cfg, w := h.replica.conf(), &h.watchdog
 	if w.timeout == 0 {
 		n, _ := cfg.Node(h.node)
-		// What an earlier daemon armed goes on counting: it is taken over at once.
+		// A watchdog that the previous daemon armed is still running, so take it over at once.
 		if !w.asked && (h.opts.WatchdogOpen || cfg.Watchdog.On() && !n.Witness && h.replica.log.hasState()) {
 			w.asked = true
 			h.emit(Arm{Watchdog: cfg.Watchdog})
@@ -69,17 +67,17 @@ func (h *host) tendWatchdog() {
 	}
 }
 
-// feedUntil is until when the watchdog may be fed.
+// feedUntil returns the end of the hold plus the stop budget while a guarded group runs.
+// Otherwise the watchdog is fed for as long as the daemon's loop runs.
 func (h *host) feedUntil(cfg *config.Cluster) Instant {
-	// The daemon's own life: as long as its loop turns.
 	alive := h.now.Add(3*h.replica.keepalive() + time.Second)
 	var budget time.Duration
 	held, fencesNode := false, watchdogFenced(cfg, h.node)
 	if h.hold.IsZero() {
-		return alive // in this boot nothing here has had a right to run, and nobody counts on a reset
+		return alive // no hold in this boot, so no node relies on a reset
 	}
-	if !h.dog.hadLog && len(h.groups) == 0 && !h.opts.Hold.IsZero() {
-		return h.hold // the store was taken away: what an earlier daemon has left running is not known
+	if !h.watchdog.hadLog && len(h.groups) == 0 && !h.opts.Hold.IsZero() {
+		return h.hold // the store is gone, so the previous daemon's groups are unknown
 	}
 	for _, lg := range h.sorted() {
 		inForce := lg.def.Requires
@@ -98,8 +96,8 @@ func (h *host) feedUntil(cfg *config.Cluster) Instant {
 	return h.hold.Add(budget)
 }
 
-// mustSelfFence reports whether the log wants this life of this node
-// fenced, and its watchdog is what does it.
+// mustSelfFence reports whether the log wants this boot of the node fenced by its own
+// watchdog.
 func (h *host) mustSelfFence(cfg *config.Cluster) bool {
 	if h.replica.log == nil {
 		return false
@@ -108,28 +106,28 @@ func (h *host) mustSelfFence(cfg *config.Cluster) bool {
 	if ns == nil || ns.Boot != h.opts.Boot || !watchdogFenced(cfg, h.node) {
 		return false
 	}
-	// Who hears of a shot for its silence is not silent: that one it is spared.
-	// A failure alone is not enough: only the coordinator knows whether the node can be spared.
+	// Fencing for silence does not count: a node that receives the entry is not silent. Nor
+	// does a failure alone: only the coordinator knows whether the node can be spared.
 	return ns.Fencing != nil && ns.Fencing.Live
 }
 
 // disarm closes the watchdog: the daemon ends, and nothing here depends on it.
 func (h *host) disarm() {
-	if h.dog.timeout > 0 {
-		h.dog.timeout = 0
+	if h.watchdog.timeout > 0 {
+		h.watchdog.timeout = 0
 		h.emit(Disarm{})
 	}
 }
 
 func (h *host) armed(ev WatchdogArmed) {
-	h.dog.timeout, h.dog.reason = ev.Timeout, ev.Reason
+	h.watchdog.timeout, h.watchdog.reason = ev.Timeout, ev.Reason
 	if ev.Timeout == 0 {
 		if h.replica.conf().Watchdog.Mode == config.WatchdogRequired {
 			h.note("error", "watchdog", "", "", "the watchdog cannot be armed: %s; nothing with storage starts here", ev.Reason)
 		} else if h.replica.conf().Watchdog.On() {
 			h.note("warn", "watchdog", "", "", "there is no watchdog: %s", ev.Reason)
 		}
-		h.dog.asked = true // the next daemon tries again
+		h.watchdog.asked = true // the next daemon tries again
 	} else {
 		h.note("info", "watchdog", "", "", "the watchdog is armed: it resets this machine %v after the last life sign of this daemon", ev.Timeout)
 	}
@@ -142,25 +140,25 @@ func (h *host) armed(ev WatchdogArmed) {
 func (h *host) watchdogPending() bool {
 	cfg := h.replica.conf()
 	n, _ := cfg.Node(h.node)
-	return cfg.Watchdog.On() && !n.Witness && h.dog.timeout == 0 && h.dog.reason == ""
+	return cfg.Watchdog.On() && !n.Witness && h.watchdog.timeout == 0 && h.watchdog.reason == ""
 }
 
-// lacksWatchdog says why a group must not start on this node; empty: it may.
-// What others count on is in the log: the start waits until it is there.
+// lacksWatchdog reports whether a group must not start here for lack of a watchdog. Other
+// nodes rely on the timeout in the log, so the start also waits for that entry.
 func (h *host) lacksWatchdog(g *groupState) bool {
 	cfg := h.replica.conf()
 	if !needsWatchdog(&g.Group, h.node, cfg) {
 		return false
 	}
 	ns := h.replica.log.state.Nodes[h.node]
-	if h.dog.timeout > 0 {
-		return ns == nil || ns.Watchdog != h.dog.timeout
+	if h.watchdog.timeout > 0 {
+		return ns == nil || ns.Watchdog != h.watchdog.timeout
 	}
-	return cfg.Watchdog.Mode == config.WatchdogRequired || h.dog.asked && h.dog.reason == ""
+	return cfg.Watchdog.Mode == config.WatchdogRequired || h.watchdog.asked && h.watchdog.reason == ""
 }
 
-// stopBudget counts what the node's life may still know of earlier
-// configurations: it may not have heard of this one.
+// stopBudget returns the longest time that a group may take to stop on a node. It includes
+// earlier configurations, because the node may not have the current one.
 func (s *state) stopBudget(node string) time.Duration {
 	b := s.node(node).Budget
 	for _, g := range s.Groups {

@@ -9,9 +9,8 @@ import (
 	"haven/config"
 )
 
-// without is a copy of this coordinator for which a node has fallen silent; empty: none has.
-// It is only asked: what it notes while it concludes, such as since when something has been
-// seen, is forgotten with it.
+// without returns a copy of the coordinator in which node, unless empty, is silent. It is
+// for predictions: timers that placement starts in the copy do not affect the original.
 func (c *coordinator) without(node string) *coordinator {
 	w, own := *c, *c.step
 	w.step, w.lost = &own, node
@@ -22,8 +21,8 @@ func (c *coordinator) without(node string) *coordinator {
 	return &w
 }
 
-// whatIf says what would become of each group if a node lost its power now. It asks what
-// decides when that happens, and changes nothing.
+// whatIf predicts what happens to each group if a node loses power now. It uses the real
+// rules, and changes nothing.
 func (c *coordinator) whatIf(o *Order) *OrderResult {
 	s, node := c.log.state, o.Node
 	if see := c.presenceOf(node); see != present {
@@ -46,9 +45,9 @@ func (c *coordinator) whatIf(o *Order) *OrderResult {
 	return res
 }
 
-// fate is what becomes of a group without the node that is lost. Decides says whether the
-// others can still decide, shot what becomes of a group for which that node is fenced: then
-// nothing else runs there either.
+// fate predicts what happens to a group without the lost node. decides is whether the other
+// nodes keep quorum. fenced is the transition of a group for which the node would be fenced,
+// or nil; that fencing frees the other groups too.
 //
 //nolint:gocyclo // a list of cases in their order
 func (c *coordinator) fate(g *groupState, decides bool, fenced *Transition) Transition {
@@ -60,7 +59,7 @@ func (c *coordinator) fate(g *groupState, decides bool, fenced *Transition) Tran
 		return Transition{What: TransitionStop, Text: name + " " + fmt.Sprintf(format, a...)}
 	}
 	p := c.place(name)
-	p.Reasons = slices.DeleteFunc(p.Reasons, func(r Reason) bool { return r.Node == c.lost }) // what is asked is no answer
+	p.Reasons = slices.DeleteFunc(p.Reasons, func(r Reason) bool { return r.Node == c.lost }) // the loss itself needs no explanation
 	switch cfg := c.replica.conf(); {
 	case owner == "" && (p.Node == "" || !decides || c.log.state.frozen(g)):
 		return stays("does not run, and would not then: %s", summary(p.Reasons))
@@ -97,7 +96,7 @@ func (c *coordinator) failover(g *groupState, p placement, fenced *Transition) T
 	def.Requires = c.required(g)
 	after := config.TakeoverFrom(c.replica.ruling(), &def, owner)
 	if ns := c.log.state.Nodes[owner]; ns != nil && ns.Watchdog > 0 {
-		after.Armed = false // it has
+		after.Armed = false // it is armed already
 	}
 	switch {
 	case fenced != nil && after.Fencing == 0 && (after.Never != "" || after.Least > fenced.After.Least):
@@ -114,8 +113,7 @@ func (c *coordinator) failover(g *groupState, p placement, fenced *Transition) T
 	return Transition{What: TransitionMove, To: p.Node, After: &after, Text: fmt.Sprintf("%s would start on %s after %s", name, p.Node, after)}
 }
 
-// preview says what a configuration would do to the groups, if it were in force
-// now.
+// preview returns what a configuration would do to the groups, if it were in force now.
 func (c *coordinator) preview(next *config.Cluster, digest string) []Transition {
 	s, err := unmarshalState(c.log.state.marshal())
 	if err != nil {

@@ -1,10 +1,9 @@
-// Command mutants takes the rules of the deciding core away, one at a time, and
-// sees that the simulator or a scripted test notices. A mutant is a replacement
-// in one source file of package cluster, made for the compiler only (go build
-// -overlay): the sources stay as they are, and the core has no hooks for it.
+// Command mutants removes the rules of the core one at a time, and checks that a script or
+// the simulator fails. A mutant is a text replacement in package cluster that only the
+// compiler sees (go build -overlay), so the core needs no test hooks.
 //
-// Run it at the root of the module. It fails if a mutant is not noticed, no longer
-// fits the source, or runs into its time limit: then nothing has been decided.
+// Run it at the root of the module. It fails if a mutant is not detected, no longer matches
+// the source, or exceeds its time limit.
 package main
 
 import (
@@ -25,11 +24,10 @@ import (
 type mutant struct {
 	rule string // which rule is taken away
 	file string // in cluster/
-	old  string // stands there exactly once
+	old  string // must occur exactly once in file
 	new  string
-	core bool // one of the few that -core tries: of one owner, and found by the scripts
-	// also is what else has to go: some rules hold in two places, and each alone
-	// would do.
+	core bool // run by -core: it guards against two owners, and a script detects it
+	// also lists further edits, for rules that are enforced in several places.
 	also []edit
 }
 
@@ -61,7 +59,7 @@ func run(first, seeds uint64, only string, core bool, limit time.Duration, all b
 	}
 	defer os.RemoveAll(dir)
 
-	// Without a fault nothing may be found.
+	// The unchanged core must pass.
 	sound := mutant{rule: "none (the core as it is)"}
 	if got, err := sound.try(dir, first, 40, limit, true); err != nil || got.found() || got.late {
 		if err != nil {
@@ -99,7 +97,7 @@ func run(first, seeds uint64, only string, core bool, limit time.Duration, all b
 	return errors.Join(failures...)
 }
 
-// finding is who noticed.
+// finding records which tests detected a mutant.
 type finding struct {
 	scripts []string
 	sim     string

@@ -4,7 +4,7 @@ package main
 // attack-NUMBER-….txt in cluster/testdata.
 var mutants = []mutant{
 	{
-		rule: "a coordinator that may have been deposed is mute (16)", file: "beats.go",
+		rule: "a coordinator that may have been deposed does not echo (16)", file: "beats.go",
 		old: "return c.now.Longest(heard) > limit-limit/100",
 		new: "return c.now.Longest(heard) > 100*limit",
 	},
@@ -61,23 +61,23 @@ var mutants = []mutant{
 		new: "\t\t_ = before\n",
 	},
 	{
-		rule: "who goes on alone after it was off counts on nothing it knew (22)", file: "alone.go",
+		rule: "a node that goes on alone after it was off counts on nothing it knew (22)", file: "alone.go",
 		old: "\t\ts.doubt(r.node, peer)\n",
 		new: "",
 	},
 	{
-		rule: "where only the daemon has begun anew the groups run (8)", file: "alone.go",
+		rule: "where only the daemon has restarted the groups run (8)", file: "alone.go",
 		old: "\tcase f.hello.Lives:\n",
 		new: "\tcase false:\n",
 	},
 	{
-		rule: "of three voters two do not shoot each other", file: "alone.go",
+		rule: "of three voters two do not fence each other", file: "alone.go",
 		old: "if r.log != nil && !r.log.state.onlyVote(r.node, peer) {",
 		new: "if false {",
 	},
 	{
 		rule: "without its store a node does not know what it runs", file: "watchdog.go",
-		old: "if !h.dog.hadLog && len(h.groups) == 0 && ",
+		old: "if !h.watchdog.hadLog && len(h.groups) == 0 && ",
 		new: "if false && ",
 	},
 	{
@@ -97,7 +97,7 @@ var mutants = []mutant{
 		new: "\tif true {\n\t\th.wakeIn(",
 	},
 	{
-		rule: "who lets go counts with the larger of two clocks (6)", file: "clock.go",
+		rule: "a node that lets go counts with the larger of two clocks (6)", file: "clock.go",
 		old: "return t.Boot >= deadline.Boot || t.Raw >= deadline.Raw",
 		new: "return t.Boot >= deadline.Boot && t.Raw >= deadline.Raw",
 	},
@@ -127,12 +127,12 @@ var mutants = []mutant{
 		new: "if false {\n\t\tl.forgetLeader()",
 	},
 	{
-		rule: "who goes on alone is alone in its new log (19)", file: "alone.go",
+		rule: "a node that goes on alone is alone in its new log (19)", file: "alone.go",
 		old: "s.Voters, s.Learners, s.Pair, s.Peer = []uint64{id}, nil, 0, peer",
 		new: "s.Pair, s.Peer = 0, peer",
 	},
 	{
-		rule: "frequent life signs leave an election its time", file: "elections.go",
+		rule: "frequent heartbeats leave an election its time", file: "elections.go",
 		old: "pace := config.Pace(r.conf())",
 		new: "pace := config.Pace(&config.Cluster{Keepalive: r.keepalive()})",
 	},
@@ -201,7 +201,7 @@ var mutants = []mutant{
 		new: "\t\tr.disk.store(st)\n\t\tr.finish(&rd)\n",
 	},
 	{
-		rule: "who goes on alone takes its whole log as committed (8)", file: "raft.go",
+		rule: "a node that goes on alone takes its whole log as committed (8)", file: "raft.go",
 		old: "for _, e := range entries {\n\t\tswitch {",
 		new: "for _, e := range entries[:0] {\n\t\tswitch {",
 	},
@@ -223,12 +223,12 @@ var mutants = []mutant{
 		new: "return true, false\n}",
 	},
 	{
-		core: true, rule: "a failed shot is no success", file: "fencing.go",
+		core: true, rule: "failed fencing is no success", file: "fencing.go",
 		old: "Prev: job.Index, Off: res.Off, Why",
 		new: "Prev: job.Index, Off: true, Why",
 	},
 	{
-		rule: "of two nodes too: a failed shot is no success", file: "fence_race.go",
+		rule: "of two nodes too: failed fencing is no success", file: "fence_race.go",
 		old: "\tif !ev.Off {\n\t\tfr.tries++",
 		new: "\tif false {\n\t\tfr.tries++",
 	},
@@ -241,7 +241,7 @@ var mutants = []mutant{
 		},
 	},
 	{
-		rule: "who answers is not shot (15)", file: "fencing.go",
+		rule: "a node that answers is not fenced (15)", file: "fencing.go",
 		old: "\tif node != c.node && c.isSilent(node) {\n\t\treturn c.toFence",
 		new: "\tif node != c.node {\n\t\treturn c.toFence",
 		also: []edit{
@@ -256,37 +256,37 @@ var mutants = []mutant{
 		new: "false && ",
 	},
 	{
-		rule: "who was fenced and lives stops everything", file: "executor.go",
+		rule: "a node that was fenced and lives stops everything", file: "executor.go",
 		old: "return ns != nil && ns.FencedBoot != \"\" && ns.FencedBoot == h.opts.Boot",
 		new: "return ns == nil",
 	},
 	{
-		rule: "of two nodes one shoots later than the other (13)", file: "fence_race.go",
+		rule: "of two nodes one fences later than the other (13)", file: "fence_race.go",
 		old: "return factor * unit",
 		new: "return 0 * factor * unit",
 	},
 	{
-		rule: "a pause in the delay begins it anew (13)", file: "replica.go",
+		rule: "a pause in the delay restarts it (13)", file: "replica.go",
 		old: "r.race.since, r.race.tries = Instant{}, 0",
 		new: "",
 	},
 	{
-		rule: "the intent is stored before the shot (21)", file: "fence_race.go",
+		rule: "the intent is stored before fencing (21)", file: "fence_race.go",
 		old: "\tif !fr.stored {\n",
 		new: "\tif r.opts.Stored.Intent = (Intent{Target: peer, TargetBoot: ns.Boot, Boot: r.opts.Boot}); false {\n",
 	},
 	{
-		rule: "who boots alone as one of two does not shoot (8)", file: "fence_race.go",
+		rule: "a node that boots alone as one of two does not fence (8)", file: "fence_race.go",
 		old: "case r.bootAlone() == config.BootFence:",
 		new: "case true:",
 	},
 	{
-		rule: "the fork puts out whom it has shot", file: "alone.go",
+		rule: "the fork puts out the fenced peer", file: "alone.go",
 		old: "if ps := s.node(peer); off && ps.mayLive(ps.Boot) {",
 		new: "if ps := s.node(peer); false && ps.mayLive(ps.Boot) {",
 	},
 	{
-		rule: "of two that shoot nothing moves by silence (24)", file: "grant.go",
+		rule: "of two in a fence race nothing moves by silence (24)", file: "grant.go",
 		old:  "if c.replica.ruling().TwoFence() {\n\t\treturn config.RequiresFencing",
 		new:  "if false {\n\t\treturn config.RequiresFencing",
 		also: []edit{{"decide.go", "|| c.isDeaf() || c.saidBye {", "|| c.saidBye {"}},
@@ -297,7 +297,7 @@ var mutants = []mutant{
 		new: "case cfg.TwoFence()",
 	},
 	{
-		rule: "of two that shoot everything runs on at the lapse (24)", file: "lifetime.go",
+		rule: "of two in a fence race everything runs on at the lapse (24)", file: "lifetime.go",
 		old: "case g.Requires == config.RequiresFencing, cfg.TwoFence():",
 		new: "case g.Requires == config.RequiresFencing:",
 	},
@@ -315,7 +315,7 @@ var mutants = []mutant{
 	},
 	{
 		rule: "nothing exclusive starts before the watchdog is in the log", file: "watchdog.go",
-		old:  "\tif h.dog.timeout > 0 {\n\t\treturn ns == nil || ns.Watchdog != h.dog.timeout\n\t}\n\treturn cfg",
+		old:  "\tif h.watchdog.timeout > 0 {\n\t\treturn ns == nil || ns.Watchdog != h.watchdog.timeout\n\t}\n\treturn cfg",
 		new:  "\tif ns == nil || ns != nil {\n\t\treturn false\n\t}\n\treturn cfg",
 		also: []edit{{"facts.go", "if needsWatchdog(&g.Group, node, cfg) && p.Watchdog == 0 &&", "if false &&"}},
 	},
@@ -339,12 +339,12 @@ var mutants = []mutant{
 		new: "(exclusive || strict)",
 	},
 	{
-		rule: "no reset is assumed of who may not know of it (11)", file: "fencing.go",
+		rule: "no reset is assumed of a node that may not know of it (11)", file: "fencing.go",
 		old: "ns.Unaware > 0 || ",
 		new: "",
 	},
 	{
-		rule: "no reset is assumed of who may have something untouched (9)", file: "fencing.go",
+		rule: "no reset is assumed of a node that may have something untouched (9)", file: "fencing.go",
 		old: " || c.log.state.keepsUntouched(node) {",
 		new: " {",
 	},
@@ -362,12 +362,12 @@ var mutants = []mutant{
 		new: "return p.boot != ns.Boot && c.isSilent(node)",
 	},
 	{
-		rule: "who has never been part of the cluster runs nothing of it", file: "presence.go",
+		rule: "a node that has never been part of the cluster runs nothing of it", file: "presence.go",
 		old: "return configured && n.Votes == 0 && ns.RaftID == 0 && c.isSilent(node)",
 		new: "return configured && n.Votes < 0",
 	},
 	{
-		rule: "an operator vouches for who was fenced and lived (5)", file: "presence.go",
+		rule: "an operator vouches for a node that was fenced and lived (5)", file: "presence.go",
 		old: "p.out, p.lives = true, false",
 		new: "p.out = true",
 	},
@@ -442,7 +442,7 @@ var mutants = []mutant{
 		new: "",
 	},
 	{
-		rule: "the intent stays while a shot of the log needs it (21)", file: "fence_race.go",
+		rule: "the intent stays while fencing by the log needs it (21)", file: "fence_race.go",
 		old: "if r.up.fenceCallFor(fr.intent.Target) != nil {",
 		new: "if false {",
 	},
@@ -462,7 +462,7 @@ var mutants = []mutant{
 		new: "w.sent = Instant{}",
 	},
 	{
-		rule: "who has left the configuration is asked for nothing (11)", file: "record.go",
+		rule: "a node that has left the configuration is asked for nothing (11)", file: "record.go",
 		old: "\t\t\t\tg.Ran = slices.DeleteFunc(g.Ran, gone)\n",
 		new: "",
 	},
@@ -497,7 +497,7 @@ var mutants = []mutant{
 		new: "!c.pending(aboutConfig) {",
 	},
 	{
-		rule: "who was away is told who the nodes are now", file: "members.go",
+		rule: "a node that was away is told who the nodes are now", file: "members.go",
 		old: "r.introduced = introduction{m.Lineage, i.Index, i.Nodes}",
 		new: "_ = i",
 	},
@@ -507,7 +507,7 @@ var mutants = []mutant{
 		new: "if false {",
 	},
 	{
-		rule: "who is no longer configured decides where nobody else can (11)", file: "elections.go",
+		rule: "a node that is no longer configured decides where nobody else can (11)", file: "elections.go",
 		old: " && !r.surelyElapsed(r.elect.heard, 3*r.deadtime()) {",
 		new: " {",
 	},
@@ -517,7 +517,7 @@ var mutants = []mutant{
 		new: "\tif !l.alone() || l.state.Config.TwoNode != config.Takeover {\n\t\treturn \"\"",
 	},
 	{
-		rule: "who went on alone gives way to a majority of the same origin (22)", file: "lineage.go",
+		rule: "a node that went on alone gives way to a majority of the same origin (22)", file: "lineage.go",
 		old: "return r.id.Parent != \"\" && m.Parent == r.id.Parent || l.Origin != \"\" && l.Origin == s.origin()",
 		new: "return false",
 	},
@@ -552,7 +552,7 @@ var mutants = []mutant{
 		new: "",
 	},
 	{
-		rule: "who was away follows those that went on (28)", file: "heal.go",
+		rule: "a node that was away follows those that went on (28)", file: "heal.go",
 		old: "len(r.log.state.Voters) > 1 && !h.Heir",
 		new: "len(r.log.state.Voters) > 1",
 	},
@@ -631,7 +631,7 @@ var mutants = []mutant{
 		new: "ev.Reason, ev.Outcome == Unmonitored && ev.Action == Start, false",
 	},
 	{
-		rule: "who has cleaned up is believed", file: "operate.go",
+		rule: "an operator who has cleaned up is believed", file: "operate.go",
 		old: "op.Cleaned = lr.cleaned",
 		new: "op.Cleaned = false",
 	},
@@ -646,17 +646,17 @@ var mutants = []mutant{
 		new: "node == g.Owner {",
 	},
 	{
-		rule: "a shot by order says nothing of the peer's next life (5)", file: "fence_race.go",
+		rule: "fencing by order says nothing of the peer's next boot (5)", file: "fence_race.go",
 		old: "call.done && call.result.Off && !fr.bootedSince(peer)",
 		new: "call.done && call.result.Off",
 	},
 	{
-		rule: "the intent stays until the result of a shot is in the log (21)", file: "fence_race.go",
+		rule: "the intent stays until the result of fencing is in the log (21)", file: "fence_race.go",
 		old: "if r.up.fenceCallFor(fr.intent.Target) != nil {",
 		new: "if job := r.up.fenceCallFor(fr.intent.Target); job != nil && !job.done {",
 	},
 	{
-		rule: "nothing waits for who counts as fenced and lives (5)", file: "presence.go",
+		rule: "nothing waits for a node that counts as fenced and lives (5)", file: "presence.go",
 		old: "case p != nil && ns != nil && ns.FencedBoot != \"\" && p.boot == ns.FencedBoot:",
 		new: "case false:",
 	},
@@ -666,12 +666,12 @@ var mutants = []mutant{
 		new: "case c.leaving:",
 	},
 	{
-		rule: "who was off and meets nobody presumes that its copies are old", file: "alone.go",
+		rule: "a node that was off and meets nobody presumes that its copies are old", file: "alone.go",
 		old: "s.presumeNewest(l.last()+1, peer)",
 		new: "_ = l",
 	},
 	{
-		rule: "who has heard another history decide does not decide by its own (22)", file: "heal.go",
+		rule: "a node that has heard another history decide does not decide by its own (22)", file: "heal.go",
 		old: "if !r.active() && r.log.soleVoter() {",
 		new: "if false {",
 	},
@@ -686,7 +686,7 @@ var mutants = []mutant{
 		new: "r.laid = nil\n\tr.openLog(&Stored{Identity: r.id})",
 	},
 	{
-		rule: "who came back without a vote may miss decisions (22)", file: "alone.go",
+		rule: "a node that came back without a vote may miss decisions (22)", file: "alone.go",
 		old: "s.node(r.node).Boot != r.opts.Boot || !r.upToDate()",
 		new: "s.node(r.node).Boot != r.opts.Boot",
 	},
@@ -716,13 +716,13 @@ var mutants = []mutant{
 		new: "if false && name != \"\" {",
 	},
 	{
-		rule: "a shot that failed is tried from another node, whatever asks for it (9)", file: "fencing.go",
+		rule: "fencing that failed is tried from another node, whatever asks for it (9)", file: "fencing.go",
 		old: "if c.toFence[node] != \"\" {",
 		new: "if false {",
 	},
 	{
 		rule: "... but a daemon that has had it does", file: "watchdog.go",
-		old: "if !h.dog.hadLog && len(h.groups) == 0 && ",
+		old: "if !h.watchdog.hadLog && len(h.groups) == 0 && ",
 		new: "if (!h.replica.log.hasState()) && len(h.groups) == 0 && ",
 	},
 	{
@@ -737,12 +737,12 @@ var mutants = []mutant{
 		also: []edit{{"alone.go", "\trival := ", "\t_ = "}},
 	},
 	{
-		rule: "who has everything that the dead one spoke of goes on (14)", file: "news.go",
+		rule: "a node that has everything that the dead one spoke of goes on (14)", file: "news.go",
 		old: "\tc.replica.caughtUp()\n",
 		new: "",
 	},
 	{
-		rule: "... and who has an empty store even more", file: "formation.go",
+		rule: "... and a node that has an empty store even more", file: "formation.go",
 		old: "\t\tif n != r.node {\n\t\t\ts.presumeNewest(1, n)",
 		new: "\t\tif n != r.node {\n\t\t\t_ = n",
 	},
@@ -757,7 +757,7 @@ var mutants = []mutant{
 		new: "",
 	},
 	{
-		rule: "who waits for the other does not say that it will decide (22)", file: "hello.go",
+		rule: "a node that waits for the other does not say that it will decide (22)", file: "hello.go",
 		old: "r.inSinceBoot() && !r.id.Outdone",
 		new: "r.inSinceBoot()",
 	},
@@ -782,17 +782,17 @@ var mutants = []mutant{
 		new: "if at := c.recoveredAt(g, node); false {",
 	},
 	{
-		rule: "who has just begun does not know what was started here before", file: "results.go",
+		rule: "a node that has just begun does not know what was started here before", file: "results.go",
 		old: "&& !h.opts.Hold.IsZero() && h.mayHaveStarted(lg, lr) {",
 		new: "&& false {",
 	},
 	{
-		rule: "nobody is fenced for what never ran there", file: "fencing_state.go",
+		rule: "no node is fenced for what never ran there", file: "fencing_state.go",
 		old: "\tif !g.mayRunOn(node) || stray {\n\t\treturn fmt",
 		new: "\tif false && stray {\n\t\treturn fmt",
 	},
 	{
-		rule: "nobody is fenced for what has been stopped there", file: "decide.go",
+		rule: "no node is fenced for what has been stopped there", file: "decide.go",
 		old: "\t\tc.decideStopped(name, g)\n",
 		new: "",
 	},
@@ -827,7 +827,7 @@ var mutants = []mutant{
 		new: "case false:",
 	},
 	{
-		rule: "nobody is fenced without whom nobody decides", file: "fencing.go",
+		rule: "no node is fenced without whom nobody decides", file: "fencing.go",
 		old: "\treturn left > len(s.Voters)/2\n",
 		new: "\treturn left > 0\n",
 	},
@@ -867,7 +867,7 @@ var mutants = []mutant{
 		new: "!h.started(lg, lr)",
 	},
 	{
-		rule: "a start asks whether a stranger has the address", file: "grant.go",
+		rule: "a start asks whether another machine has the address", file: "grant.go",
 		old: "uncontested && c.hadJustNow(name, g)",
 		new: "uncontested",
 	},
@@ -897,7 +897,7 @@ var mutants = []mutant{
 		new: "lr.state, lr.reason, lr.soft, lr.unprobed = ResourceFailed, \"\", unasked",
 	},
 	{
-		rule: "who cannot store votes for nobody", file: "elections.go",
+		rule: "a node that cannot store votes for nobody", file: "elections.go",
 		old:  "if r.disk.unsaved() {\n\t\treturn false",
 		new:  "if false {\n\t\treturn false",
 		also: []edit{{"raft.go", "r.disk.unsaved() && promises(m)", "false"}},
@@ -908,12 +908,12 @@ var mutants = []mutant{
 		new: "false",
 	},
 	{
-		rule: "who cannot store learns what is decided", file: "disk.go",
+		rule: "a node that cannot store learns what is decided", file: "disk.go",
 		old: "\trd := l.ready\n\tl.ready, r.disk.ahead = nil, l.seq\n\tr.finish(rd)\n",
 		new: "",
 	},
 	{
-		rule: "... also who has nothing of the log yet", file: "disk.go",
+		rule: "... also a node that has nothing of the log yet", file: "disk.go",
 		old: "l.ready == nil || !l.isFollower()",
 		new: "l.ready == nil || l.applied == 0 || !l.isFollower()",
 	},
@@ -928,7 +928,7 @@ var mutants = []mutant{
 		new: "node != c.node && stays",
 	},
 	{
-		rule: "a coordinator that cannot write does not count on who is leaving", file: "disk.go",
+		rule: "a coordinator that cannot write does not count on a node that is leaving", file: "disk.go",
 		old: "stays := c.leaving || !c.leavingNode(node)",
 		new: "stays := true",
 	},
@@ -948,7 +948,7 @@ var mutants = []mutant{
 		new: "if why := c.undecidable(); false {",
 	},
 	{
-		rule: "a write that hangs is a disk that takes nothing", file: "disk.go",
+		rule: "a write that hangs is a failed disk", file: "disk.go",
 		old: "(d.hangs || d.lags(writeTimeout))",
 		new: "d.hangs",
 	},
@@ -963,7 +963,7 @@ var mutants = []mutant{
 		new: "		c.changed, c.stale = true, true\n",
 	},
 	{
-		rule: "an overtaken message is no sign of life (26)", file: "replica.go",
+		rule: "an overtaken message is no heartbeat (26)", file: "replica.go",
 		old:  "n.start == m.Start && m.Count <= n.count) {",
 		new:  "n.start == m.Start && m.Count < 0*n.count) {",
 		also: []edit{{"following.go", "if b.Sent.Boot <= max(f.beat.Boot, f.deaf.Boot) {", "if false {"}},
@@ -974,12 +974,12 @@ var mutants = []mutant{
 		new: "fresh.unheard = Instant{}",
 	},
 	{
-		rule: "who lacks what is decided is not elected (27)", file: "recall.go",
+		rule: "a node that lacks what is decided is not elected (27)", file: "recall.go",
 		old: "return end.before(r.knownApplied.Position) && ",
 		new: "return false && ",
 	},
 	{
-		rule: "who has forgotten something does not go on alone (27)", file: "alone.go",
+		rule: "a node that has forgotten something does not go on alone (27)", file: "alone.go",
 		old: "r.log.state.isVoter(r.log.id) && !r.lacksDecisions() ||",
 		new: "r.log.state.isVoter(r.log.id) ||",
 	},
@@ -994,7 +994,7 @@ var mutants = []mutant{
 		new: "if false {",
 	},
 	{
-		rule: "who lacks something forgets a silent coordinator all the same (27)", file: "elections.go",
+		rule: "a node that lacks something forgets a silent coordinator all the same (27)", file: "elections.go",
 		old: "\te := &r.elect\n\tk := r.keepalive()\n",
 		new: "\tif r.unelectable(l.end()) {\n\t\treturn\n\t}\n\te := &r.elect\n\tk := r.keepalive()\n",
 	},
@@ -1004,12 +1004,12 @@ var mutants = []mutant{
 		new: "case false:",
 	},
 	{
-		rule: "who may have a vote and not know it forgets a silent coordinator (15)", file: "elections.go",
+		rule: "a node that may have a vote and not know it forgets a silent coordinator (15)", file: "elections.go",
 		old: "if l.ready == nil && l.follows() && r.surelyElapsed(",
 		new: "if false && r.surelyElapsed(",
 	},
 	{
-		rule: "who has no vote follows at once the one that went on alone", file: "heal.go",
+		rule: "a node that has no vote follows at once the one that went on alone", file: "heal.go",
 		old: "r.inContact() && !(h.Heir && r.surelyElapsed(r.elect.heard, r.deadtime()-r.keepalive()))",
 		new: "r.inContact()",
 	},
@@ -1049,7 +1049,7 @@ var mutants = []mutant{
 		new: "if false &&",
 	},
 	{
-		rule: "who was the last voter once does not decide alone for that (27)", file: "hello.go",
+		rule: "a node that was the last voter once does not decide alone for that (27)", file: "hello.go",
 		old: "r.log.soleVoter() && h.Voters > 1 &&",
 		new: "false &&",
 	},

@@ -39,7 +39,7 @@ func main() {
 	}
 }
 
-// single runs one seed, telling everything that happens or the script alone.
+// single runs one seed, and prints its trace or its script.
 func single(seed uint64, trace bool, shrink int) int {
 	opts := simulation.Options{Seed: seed, Noise: true, Codec: 16}
 	script := simulation.Draw(seed)
@@ -67,7 +67,7 @@ func single(seed uint64, trace bool, shrink int) int {
 	return 0
 }
 
-// play names the scripts that do not go as they say.
+// play prints the scripts whose output differs from the recorded one.
 func play(dir string, stop int) int {
 	differ, err := simulation.Differ(dir, stop)
 	if err != nil {
