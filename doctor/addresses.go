@@ -70,6 +70,11 @@ var clouds = []struct{ file, text, name, page, mover string }{
 
 // cloud finds groups whose address the cloud does not hear of.
 func cloud(_ context.Context, m *Machine) []cause {
+	// A guest cannot see what its port allows. So this is said only before there is a cluster.
+	if m.Cluster == nil && strings.HasPrefix(m.read("/sys/class/dmi/id/product_name"), "OpenStack") {
+		return because("for each node: openstack port set --allowed-address ip-address=ADDRESS PORT; docs/clouds.md#openstack",
+			"this machine is in OpenStack, which drops an address that its port does not allow")
+	}
 	for _, c := range clouds {
 		if !strings.Contains(m.read("/sys/class/dmi/id/"+c.file), c.text) || c.name == "Hetzner" && m.read("/sys/class/dmi/id/product_name") != "vServer" {
 			continue // a dedicated server is in a network like any other
@@ -159,10 +164,8 @@ func cable(_ context.Context, m *Machine) []cause {
 	card := map[string]int{}
 	for n, a := range m.own() {
 		for _, i := range m.on([]netip.Addr{a}) {
-			name := i.Name
-			for lower := m.glob("/sys/class/net/" + name + "/lower_*"); len(lower) == 1; lower = m.glob("/sys/class/net/" + name + "/lower_*") {
-				name = strings.TrimPrefix(path.Base(lower[0]), "lower_")
-			}
+			stack := m.stack(i.Name)
+			name := stack[len(stack)-1]
 			if first, ok := card[name]; ok {
 				return because("a card and a switch of its own for one of them", "links %d and %d both leave this machine by %s", first, n, name)
 			}

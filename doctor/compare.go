@@ -31,6 +31,7 @@ var comparisons = []comparison{
 // facts are what is compared with other nodes.
 func facts(ctx context.Context, m *Machine) map[string]string {
 	known := map[string]string{}
+	bootFacts(m, known)
 	if at := m.reboots(); at != "" {
 		known["automatic reboot"] = at
 	}
@@ -108,12 +109,13 @@ func (m *Machine) reboots() string {
 // drift is how far the clocks of two nodes may be apart. An answer takes a moment.
 const drift = 2 * time.Second
 
-// Compare adds to the first examination what follows from all of them together. came is when
+// Compare adds to the examinations what follows from all of them together. came is when
 // each of them came, in Unix milliseconds.
 func Compare(all []control.Examination, came []int64) {
 	found := func(check string, level control.Level, symptom, do, format string, a ...any) {
 		all[0].Findings = append(all[0].Findings, control.Finding{Check: check, Level: level, Symptom: symptom, Cause: fmt.Sprintf(format, a...), Do: do})
 	}
+	switches(all)
 	first := map[string]control.Examination{} // that knows a fact
 	for i, e := range all {
 		if off := time.Duration(came[i]-e.Wall) * time.Millisecond; e.Unknown == "" && off.Abs() > drift {

@@ -31,6 +31,8 @@ func because(do, format string, a ...any) []cause {
 	return []cause{{fmt.Sprintf(format, a...), do}}
 }
 
+const takenForDead = "life signs come late: a node that is well counts as dead, and loses its groups"
+
 // checks are ordered by how many outages they would have prevented.
 var checks = []check{
 	{"links", control.Warn, "nodes do not hear each other: two owners, or nobody decides", links},
@@ -47,6 +49,13 @@ var checks = []check{
 	{"filter", control.Crit, "nothing comes in on the second link, which then is none", filter},
 	{"neighbours", control.Warn, "some clients reach an address, some do not", neighbours},
 	{"cable", control.Warn, "both links are lost at once", cable},
+	{"bridges", control.Warn, deafAtBoot, bridges},
+	{"pauses", control.Warn, takenForDead, pauses},
+	{"steal", control.Warn, takenForDead, steal},
+	{"quota", control.Warn, takenForDead, quota},
+	{"swap", control.Warn, takenForDead, swap},
+	{"disk", control.Warn, "orders and takeovers are slow, and groups may stop during an election", disk},
+	{"upgrade", control.Warn, "the new version starts for the first time when nobody watches", upgrade},
 	{"watchdog", control.Warn, "havend cannot arm the watchdog: a node that hangs is not reset", watchdog},
 	{"clock", control.Warn, "logs cannot be compared, and certificates fail", clock},
 	{"silence", control.Warn, "the first failure is noticed when the second one ends the service", silence},

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"haven/config"
 	"haven/control"
@@ -118,6 +119,7 @@ var scenes = []scene{
 
 	{name: "an address in AWS", check: "cloud", cause: "this machine is in AWS, and nothing tells the cloud where the address of db is", do: "ocf:heartbeat:aws-vpc-move-ip", files: map[string]string{"/sys/class/dmi/id/sys_vendor": "Amazon EC2\n"}},
 	{name: "AWS, before there is a cluster", check: "cloud", cause: "does not move by itself", files: map[string]string{"/sys/class/dmi/id/sys_vendor": "Amazon EC2\n"}, change: func(m *Machine) { m.Cluster = nil }},
+	{name: "OpenStack, before there is a cluster", check: "cloud", do: "--allowed-address", files: map[string]string{"/sys/class/dmi/id/product_name": "OpenStack Nova\n"}, change: func(m *Machine) { m.Cluster = nil }},
 	{name: "an address with its agent", files: map[string]string{"/sys/class/dmi/id/sys_vendor": "Amazon EC2\n"},
 		change: func(m *Machine) {
 			m.Cluster.Groups[0].Resources = append(m.Cluster.Groups[0].Resources, config.Resource{Agent: "ocf:heartbeat:aws-vpc-move-ip"})
@@ -125,6 +127,7 @@ var scenes = []scene{
 
 	{name: "havend is not enabled", check: "daemon", cause: "not started at boot", do: "systemctl enable havend", programs: map[string]string{show("havend"): unitText("havend", "active", "disabled")}},
 	{name: "havend before its first start", programs: map[string]string{show("havend"): unitText("havend", "inactive", "disabled")}},
+	{name: "havend has been replaced", check: "upgrade", cause: "/usr/sbin/havend has been replaced", do: "haven node renew", files: map[string]string{"/proc/self/exe": "-> /usr/sbin/havend (deleted)"}, change: running},
 	{name: "havend has failed", check: "daemon", cause: "has ended with an error", do: "journalctl -u havend", programs: map[string]string{show("havend"): unitText("havend", "failed", "enabled")}},
 
 	{name: "AppArmor", check: "confinement", cause: "AppArmor has refused mariadb /srv/mysql/ in the last day", do: "docs/confinement.md", programs: map[string]string{
@@ -153,6 +156,31 @@ var scenes = []scene{
 
 	{name: "two links on one card", check: "cable", cause: "links 0 and 1 both leave this machine by eth0", files: map[string]string{"/sys/class/net/eth1/lower_eth0": ""}},
 
+	{name: "spanning tree, ifupdown", check: "bridges", cause: "br0 forwards nothing for 30s", do: `bridge_stp off in /etc/network/interfaces; else initdead = "60s"`, files: bridge("1", "/etc/network/interfaces")},
+	{name: "spanning tree, netplan", check: "bridges", do: "stp: false", files: bridge("1", "/etc/netplan/lan.yaml")},
+	{name: "spanning tree, networkd", check: "bridges", do: "STP=no", files: bridge("1", "/etc/systemd/network/br0.netdev")},
+	{name: "spanning tree, NetworkManager", check: "bridges", do: `nmcli connection modify "Bridge 1" bridge.stp no`, files: bridge("1", "/etc/network/interfaces"),
+		programs: map[string]string{"nmcli -g GENERAL.CONNECTION device show br0": "Bridge 1\n"}},
+	{name: "spanning tree that initdead outlasts", files: bridge("1", "/etc/network/interfaces"), change: func(m *Machine) { m.Cluster.Initdead = time.Minute }},
+	{name: "a bridge without spanning tree", files: bridge("0", "/etc/network/interfaces")},
+
+	{name: "a paused guest", check: "pauses", cause: "stood still for 3s", do: "on its host (kvm): take snapshots", programs: map[string]string{"systemd-detect-virt --vm": "kvm\n"}, change: paused(time.Hour)},
+	{name: "a paused machine", check: "pauses", cause: "deadtime is 2s", do: "journalctl --since @", change: paused(time.Hour)},
+	{name: "a pause long ago", change: paused(25 * time.Hour)},
+	{name: "a crowded host", check: "steal", cause: "20% of the time", do: "reserve processors", files: map[string]string{"/proc/stat": "cpu  100 0 100 600 0 0 0 200 50 0\n"}},
+	{name: "a host with room", files: map[string]string{"/proc/stat": "cpu  100 0 100 790 0 0 0 10 0 0\n"}},
+
+	{name: "a quota on the unit", check: "quota", cause: "havend.service has a CPU quota of 20%", do: "systemctl set-property havend.service CPUQuota=",
+		files:    map[string]string{"/sys/fs/cgroup/ha.slice/havend.service/cpu.max": "20000 100000\n", "/sys/fs/cgroup/ha.slice/cpu.max": "max 100000\n"},
+		programs: map[string]string{"systemctl show --property=ControlGroup --value havend.service": "/ha.slice/havend.service\n"}},
+	{name: "a quota on the container", check: "quota", cause: "this container has a CPU quota of 150%", do: "cpuset", files: map[string]string{"/sys/fs/cgroup/cpu.max": "150000 100000\n"}},
+	{name: "a daemon in swap", check: "swap", cause: "2048 kB", do: "MemorySwapMax=0", files: map[string]string{"/proc/self/status": "VmSwap:\t    2048 kB\n"}, change: running},
+	{name: "a daemon in memory", files: map[string]string{"/proc/self/status": "VmRSS:\t 9000 kB\nVmSwap:\t       0 kB\n"}, change: running},
+
+	{name: "a slow disk", check: "disk", cause: "takes 80ms, at worst 300ms", do: "move /var/lib/haven to a disk", change: writing(300, 60, 80)},
+	{name: "a disk that hangs", check: "disk", cause: "at worst 2s", change: writing(1, 1, 2000)},
+	{name: "one slower write", change: writing(1, 200, 2)},
+
 	{name: "systemd has the watchdog", check: "watchdog", cause: "systemd has the only watchdog (RuntimeWatchdogSec=10s)", do: "RuntimeWatchdogSec=0", files: map[string]string{"/sys/class/watchdog/watchdog0": ""},
 		programs: map[string]string{"systemctl show --property=RuntimeWatchdogUSec": "RuntimeWatchdogUSec=10s\n"}, change: guarded},
 	{name: "no watchdog", check: "watchdog", cause: "has no watchdog", do: "softdog", change: guarded},
@@ -163,6 +191,25 @@ var scenes = []scene{
 	{name: "no clock service in a container", files: map[string]string{"/run/systemd/container": "lxc"}, programs: map[string]string{show(clocks...): ""}},
 
 	{name: "nobody is told", check: "silence", cause: "nobody is told", do: "haven alerts test", change: func(m *Machine) { m.Cluster.Alerts = nil }},
+}
+
+func running(m *Machine) { m.Daemon = &Daemon{} }
+
+func paused(ago time.Duration) func(*Machine) {
+	return func(m *Machine) { m.Daemon = &Daemon{Pause: &Pause{3 * time.Second, time.Now().Add(-ago)}} }
+}
+
+func writing(milliseconds ...int) func(*Machine) {
+	var times []time.Duration
+	for _, n := range milliseconds {
+		times = append(times, time.Duration(n)*time.Millisecond)
+	}
+	return func(m *Machine) { m.TimeWrites = func(context.Context, string) []time.Duration { return times } }
+}
+
+// bridge puts br0 below the first link.
+func bridge(stp, madeBy string) map[string]string {
+	return map[string]string{"/sys/class/net/eth0/lower_br0": "", "/sys/class/net/br0/bridge/stp_state": stp, "/sys/class/net/br0/bridge/forward_delay": "1500", madeBy: ""}
 }
 
 func guarded(m *Machine) { m.Cluster.Watchdog.Mode = config.WatchdogAutomatic }
@@ -213,7 +260,13 @@ func (s *scene) machine(t *testing.T) *Machine {
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+		var err error
+		if target, link := strings.CutPrefix(text, "-> "); link {
+			err = os.Symlink(target, path)
+		} else {
+			err = os.WriteFile(path, []byte(text), 0o644)
+		}
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -231,16 +284,52 @@ email = ["ops@example.org"]
 	}
 	c := &loaded.Cluster
 	c.Groups[0].Resources[0].Address = true // as the agents say
-	m := &Machine{Root: root, Host: "n1", Cluster: c, Node: "n1", Interfaces: []Interface{
+	m := &Machine{Root: root, StateDir: "/var/lib/haven", Host: "n1", Cluster: c, Node: "n1", Interfaces: []Interface{
 		{"eth0", []netip.Prefix{netip.MustParsePrefix("10.0.0.11/24")}}, {"eth1", []netip.Prefix{netip.MustParsePrefix("192.168.9.11/24")}}},
 		Ask: func(_ context.Context, program string, args ...string) (string, bool) {
 			text, ok := programs[strings.Join(append([]string{program}, args...), " ")]
 			return text, ok
 		}}
+	writing(1)(m)
 	if s.change != nil {
 		s.change(m)
 	}
 	return m
+}
+
+// TestTimeWrites: a real disk is measured, and nothing stays on it.
+func TestTimeWrites(t *testing.T) {
+	dir := t.TempDir()
+	if len(timeWrites(t.Context(), dir)) == 0 {
+		t.Error("nothing was measured")
+	}
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("left %v, %v", left, err)
+	}
+}
+
+// TestSwitches: to hear nobody is a fault only right after a boot, and if somebody was there.
+func TestSwitches(t *testing.T) {
+	const s = time.Second
+	for _, x := range []struct {
+		name                       string
+		started, heard, ageOfOther time.Duration
+		found                      bool
+	}{
+		{"a port that opens late", 10 * s, 40 * s, 2 * time.Hour, true},
+		{"the other started later", 10 * s, 40 * s, time.Hour - 40*s, false},
+		{"heard at once", 10 * s, 11 * s, 2 * time.Hour, false},
+		{"too long for spanning tree", 10 * s, 200 * s, 2 * time.Hour, false},
+		{"long after the boot", 1000 * s, 1030 * s, 2 * time.Hour, false},
+	} {
+		m := new(scene).machine(t)
+		m.Daemon = &Daemon{Started: x.started, Heard: x.heard, Now: time.Hour}
+		all := []control.Examination{{Node: "n2", Facts: map[string]string{factAge: x.ageOfOther.String()}}, Look(t.Context(), m, "1.2.3", false)}
+		Compare(all, []int64{0, all[1].Wall})
+		if f := all[1].Findings; (len(f) == 1) != x.found || x.found && !strings.Contains(f[0].Cause, "n1 heard nobody for 30s, although n2 was up") {
+			t.Errorf("%s: found %+v", x.name, f)
+		}
+	}
 }
 
 // TestCompare: what two nodes say of themselves is no fault, and what they have in common, or

@@ -21,7 +21,10 @@ type Machine struct {
 	Root string // where its files are; empty: /
 	// Ask runs a program that only tells something and gives its standard output. It is not
 	// ok where the program is not there, fails, or takes too long.
-	Ask        func(ctx context.Context, program string, args ...string) (text string, ok bool)
+	Ask func(ctx context.Context, program string, args ...string) (text string, ok bool)
+	// TimeWrites says how long some writes to the disk of a directory take; none: it cannot be written.
+	TimeWrites func(ctx context.Context, dir string) []time.Duration
+	StateDir   string // of the cluster's log
 	Interfaces []Interface
 	Host       string // as in uname -n
 
@@ -29,6 +32,14 @@ type Machine struct {
 	Node    string          // this machine in Cluster; empty: it is not in it
 	Doubts  config.Problems // what its configuration has been found to lack
 	Links   []control.Link  // where a daemon runs
+	Daemon  *Daemon         // nil: this program is not the daemon
+}
+
+// Daemon is what havend knows of its own past.
+type Daemon struct {
+	// When it started, when it first heard another node (0: never), and now; all since the boot.
+	Started, Heard, Now time.Duration
+	Pause               *Pause // the newest that came near deadtime; nil: none
 }
 
 // Interface is a network interface with addresses.
@@ -38,8 +49,8 @@ type Interface struct {
 }
 
 // This is the machine that the program runs on. What it is in a cluster is the caller's to say.
-func This(r process.Runner) *Machine {
-	m := &Machine{Ask: asking(r)}
+func This(r process.Runner, stateDir string) *Machine {
+	m := &Machine{Ask: asking(r), TimeWrites: timeWrites, StateDir: stateDir}
 	m.Host, _ = os.Hostname() // an error leaves it empty, and then nothing is said of it
 	all, _ := net.Interfaces()
 	for _, i := range all {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -55,6 +56,15 @@ func daemon(ctx context.Context, m *Machine) []cause {
 		return because("journalctl -u havend -n 20 says why; then systemctl restart havend", "havend has ended with an error, and is not started again")
 	case u.active() && u["UnitFileState"] == "disabled":
 		return because("systemctl enable havend", "havend is not started at boot")
+	}
+	return nil
+}
+
+// upgrade finds a daemon whose program has been replaced (proc_pid_exe(5)).
+func upgrade(_ context.Context, m *Machine) []cause {
+	link, _ := os.Readlink(m.Root + "/proc/self/exe")
+	if file, replaced := strings.CutSuffix(link, " (deleted)"); replaced && m.Daemon != nil {
+		return because("haven node renew, which leaves the services running", "%s has been replaced, and the old daemon still runs", file)
 	}
 	return nil
 }

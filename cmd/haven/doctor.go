@@ -70,7 +70,7 @@ func lookAlone(ctx context.Context, files bool) (control.Examination, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, aloneTime)
 	defer cancel()
-	m := doctor.This(resources.Programs{Purpose: "doctor"})
+	m := doctor.This(resources.Programs{Purpose: "doctor"}, defaultState)
 	s := source{file: defaultConfig, agents: true}
 	r, err := s.read()
 	if r != nil {
@@ -80,6 +80,25 @@ func lookAlone(ctx context.Context, files bool) (control.Examination, error) {
 		m.Doubt(err)
 	}
 	return doctor.Look(ctx, m, release.Version(), files), nil
+}
+
+// forewarn shows what doctor finds on a machine that is about to become a node. It refuses
+// nothing: who comes from keepalived has it running until Haven is ready.
+func (c *cli) forewarn(ctx context.Context) {
+	if c.json {
+		return
+	}
+	own, _ := c.machine(ctx, false) // what cannot be found out is no finding
+	for _, f := range own.Findings {
+		c.printFinding(f, "")
+	}
+}
+
+func (c *cli) printFinding(f control.Finding, where string) {
+	c.printf("%s: %s%s\n    leads to: %s\n", f.Level, where, f.Cause, f.Symptom)
+	if f.Do != "" {
+		c.printf("    do: %s\n", f.Do)
+	}
 }
 
 func worst(all []control.Examination) control.Level {
@@ -120,10 +139,7 @@ func (c *cli) printExaminations(all []control.Examination, alone bool) {
 			if where != "" {
 				where += ": "
 			}
-			c.printf("%s: %s%s\n    leads to: %s\n", f.Level, where, f.Cause, f.Symptom)
-			if f.Do != "" {
-				c.printf("    do: %s\n", f.Do)
-			}
+			c.printFinding(f, where)
 		}
 	}
 	for _, e := range all {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"os/signal"
@@ -52,6 +53,14 @@ Where something fails, nothing stays behind. A cluster that is here already is l
 			if _, err := config.Parse(defaultConfig, []byte(text)); err != nil {
 				return fail(control.CodeUsage, "this makes no good configuration:\n%v", err)
 			}
+			if err := c.untouched(cmd.Context()); err != nil {
+				return err
+			}
+			c.forewarn(cmd.Context())
+			if len(args) == 1 && !c.json && elsewhere(args[0]) {
+				c.printFinding(control.Finding{Level: control.Warn, Cause: args[0] + " is in no network of this machine",
+					Symptom: "clients may not find it", Do: "if that is a mistake: haven leave, then haven init with a free address of your own network"}, "")
+			}
 			if err := c.become(cmd.Context(), text, func() error { return key.Generate(defaultKey) }, nil); err != nil {
 				return err
 			}
@@ -64,6 +73,18 @@ Where something fails, nothing stays behind. A cluster that is here already is l
 	cmd.Flags().StringVar(&name, "name", "haven", "the cluster's name, which cannot be changed later")
 	cmd.Flags().StringArrayVar(&addresses, "address", nil, "this machine's address on a network between the nodes; once for each of up to three (default: the one in the service address's network, or else the one it uses for the world)")
 	return cmd
+}
+
+// elsewhere reports whether a service address is in none of this machine's networks, as one is
+// that was copied from an example. It starts all the same: a router may know the way.
+func elsewhere(service string) bool {
+	service, _, _ = strings.Cut(service, "/")
+	ip := net.ParseIP(service)
+	own, err := net.InterfaceAddrs()
+	return ip != nil && err == nil && !slices.ContainsFunc(own, func(a net.Addr) bool {
+		network, ok := a.(*net.IPNet)
+		return ok && network.Contains(ip)
+	})
 }
 
 // usualAddress is where this machine is seen by those who use a service address, or else from
@@ -145,6 +166,7 @@ func (c *cli) join(ctx context.Context, g *invitation.Guest, address string) (er
 			c.printf(format+"\n", a...)
 		}
 	}
+	c.forewarn(ctx)
 	if c.asks {
 		fmt.Fprint(c.err, "token: ")
 	}

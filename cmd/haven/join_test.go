@@ -80,3 +80,11 @@ func TestUsualAddress(t *testing.T) {
 		t.Error("the service address itself is taken for this machine's own")
 	}
 }
+
+func TestAddressElsewhere(t *testing.T) {
+	for service, want := range map[string]bool{"127.0.0.100/8": false, "203.0.113.100/24": true} {
+		if got := elsewhere(service); got != want {
+			t.Errorf("%s: %t", service, got)
+		}
+	}
+}

@@ -48,6 +48,7 @@ type daemon struct {
 	directing *directing
 	host      *invitation.Host // lets machines in that bring a token
 	journal   *control.Journal
+	past      past
 
 	alerts  *alerts.Alerter
 	notices *alerts.Notices
@@ -116,6 +117,7 @@ func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 	}
 	now := membership.Now()
 	d.start = startID(now.Boot)
+	d.past.started = now.Boot
 	hold := store.ReadHold(d.holdFile(), d.boot)
 	d.guard = watchdog.NewGuard(watchdog.GuardOptions{Mark: filepath.Join(s.runDir, "watchdog"), Boot: d.boot, Deliver: d.inbox.put, Now: membership.Now, Log: log})
 	d.core, err = cluster.New(cluster.Options{

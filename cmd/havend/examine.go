@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"haven/cluster"
 	"haven/control"
 	"haven/doctor"
+	"haven/membership"
 	"haven/release"
 	"haven/resources"
 )
@@ -23,6 +25,20 @@ const (
 	lookTime   = 15 * time.Second // for a machine to look at itself
 	answerTime = 18 * time.Second // for a node to say what it has seen
 )
+
+// past is what the loop notes for doctor.Daemon.
+type past struct {
+	started time.Duration
+	heard   atomic.Int64
+	pause   atomic.Pointer[doctor.Pause]
+}
+
+// noteLate keeps a pause that came near deadtime.
+func (d *daemon) noteLate(late time.Duration) {
+	if c := d.inForce.Load(); c != nil && late >= c.config.Deadtime/2 {
+		d.past.pause.Store(&doctor.Pause{Length: late, End: time.Now()})
+	}
+}
 
 // Examine looks at this machine, and has the other nodes look at theirs. This node comes first.
 func (d *daemon) Examine(ctx context.Context, files bool) []control.Examination {
@@ -83,7 +99,8 @@ func (d *daemon) answerExamination(ctx context.Context, files bool) answer {
 func (d *daemon) examine(ctx context.Context, files bool) control.Examination {
 	ctx, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
-	m := doctor.This(resources.Programs{Dir: d.settings.runDir, Boot: d.boot, Purpose: "doctor"})
+	m := doctor.This(resources.Programs{Dir: d.settings.runDir, Boot: d.boot, Purpose: "doctor"}, d.settings.stateDir)
+	m.Daemon = &doctor.Daemon{Started: d.past.started, Heard: time.Duration(d.past.heard.Load()), Now: membership.Now().Boot, Pause: d.past.pause.Load()}
 	m.Cluster, m.Node = &d.inForce.Load().config, d.source.Node
 	m.Links = slices.DeleteFunc(d.Links(), func(l control.Link) bool { return d.isOut(l.Peer) })
 	src, err := d.settings.load(withFencing(ctx))

@@ -119,6 +119,10 @@ func (d *daemon) step(ev cluster.Event) (o outcome) {
 	now := membership.Now()
 	if late := now.Boot - d.due; d.due > 0 && late >= 0 {
 		d.metrics.Late(late)
+		d.noteLate(late)
+	}
+	if _, ok := ev.(cluster.Received); ok {
+		d.past.heard.CompareAndSwap(0, int64(now.Boot))
 	}
 	for _, e := range d.core.Step(ev, now) {
 		switch e := e.(type) {

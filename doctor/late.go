@@ -1,0 +1,151 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"haven/config"
+	"haven/control"
+)
+
+// Pause is a time in which the daemon wanted to run and could not.
+type Pause struct {
+	Length time.Duration
+	End    time.Time
+}
+
+// pauses finds a machine that has stood still in the last day.
+func pauses(ctx context.Context, m *Machine) []cause {
+	if m.Daemon == nil || m.Daemon.Pause == nil || time.Since(m.Daemon.Pause.End) > 24*time.Hour {
+		return nil
+	}
+	p := m.Daemon.Pause
+	do := fmt.Sprintf("journalctl --since @%d --until @%d shows what the machine did then", p.End.Add(-p.Length-time.Minute).Unix(), p.End.Add(time.Minute).Unix())
+	if kind, guest := m.Ask(ctx, "systemd-detect-virt", "--vm"); guest {
+		do = fmt.Sprintf("on its host (%s): take snapshots and backups without memory; before a live migration: haven node standby %s", strings.TrimSpace(kind), m.Node)
+	}
+	return because(do, "havend stood still for %s, %s ago; deadtime is %s", control.Span(p.Length), control.Span(time.Since(p.End)), control.Span(m.Cluster.Deadtime))
+}
+
+// steal finds a guest whose host has given a tenth of its time to others (proc_stat(5)).
+func steal(_ context.Context, m *Machine) []cause {
+	fields := strings.Fields(m.read("/proc/stat"))
+	if len(fields) < 9 {
+		return nil
+	}
+	var all int64
+	for _, f := range fields[1:9] {
+		all += number(f)
+	}
+	percent := 100 * number(fields[8]) / max(all, 1)
+	if percent < 10 {
+		return nil
+	}
+	return because("on its host: reserve processors for this guest, or move it; in a cloud: take a type with dedicated processors",
+		"since its boot this guest has waited %d%% of the time for its host's processors", percent)
+}
+
+// quota finds limits on the daemon's control group and on those above it. When one is used up,
+// the daemon waits whatever its precedence.
+func quota(ctx context.Context, m *Machine) (found []cause) {
+	group, _ := m.Ask(ctx, "systemctl", "show", "--property=ControlGroup", "--value", "havend.service")
+	if group = strings.TrimSpace(group); !path.IsAbs(group) {
+		group = "/system.slice" // where it will run
+	}
+	for ; ; group = path.Dir(group) {
+		who, do := path.Base(group), "systemctl set-property "+path.Base(group)+" CPUQuota="
+		if group == "/" {
+			who, do = "this container", "on its host: give it whole processors (a cpuset) in place of the quota"
+		}
+		limit, period, _ := strings.Cut(m.read("/sys/fs/cgroup"+group+"/cpu.max"), " ")
+		if number(limit) > 0 && number(period) > 0 {
+			found = append(found, because(do, "%s has a CPU quota of %d%%: when that is used up, havend waits", who, 100*number(limit)/number(period))...)
+		}
+		if group == "/" {
+			return found
+		}
+	}
+}
+
+// swap finds a daemon that has to wait for its own memory.
+func swap(_ context.Context, m *Machine) []cause {
+	_, rest, _ := strings.Cut(m.read("/proc/self/status"), "VmSwap:")
+	size, _, _ := strings.Cut(rest, "kB")
+	if m.Daemon == nil || number(size) == 0 {
+		return nil
+	}
+	return because("systemctl set-property havend.service MemorySwapMax=0; then haven node renew", "%d kB of havend's memory are in swap", number(size))
+}
+
+// number is 0 for what is none.
+func number(text string) int64 {
+	n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+	return n
+}
+
+const (
+	writes    = 50
+	writeTime = 2 * time.Second  // for all of them
+	slowWrite = config.Slack / 4 // what an election allows for one
+	longWrite = time.Second      // even once is too often
+)
+
+// disk finds a slow one under the cluster's log.
+func disk(ctx context.Context, m *Machine) []cause {
+	dir := m.StateDir
+	if !m.has(dir) {
+		dir = path.Dir(dir) // where the first start will make it
+	}
+	times := slices.Sorted(slices.Values(m.TimeWrites(ctx, dir)))
+	if len(times) == 0 {
+		return nil
+	}
+	usual, worst := times[len(times)/2], times[len(times)-1]
+	if usual <= slowWrite && worst < longWrite {
+		return nil
+	}
+	return because(fmt.Sprintf("systemctl stop havend, which hands its groups over; move %s to a disk that neither DRBD nor a database uses, and mount that there; systemctl start havend", m.StateDir),
+		"a write to the disk of %s takes %s, at worst %s; up to %s is good", m.StateDir, control.Span(usual), control.Span(worst), control.Span(slowWrite))
+}
+
+// timeWrites measures synced writes to a file without a name, which cannot stay behind.
+func timeWrites(ctx context.Context, dir string) (times []time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, writeTime)
+	defer cancel()
+	written := make(chan time.Time, writes)
+	last := time.Now()
+	go func() { // nothing interrupts a write to a disk that hangs
+		defer close(written)
+		f, err := os.OpenFile(dir, os.O_WRONLY|unix.O_TMPFILE|unix.O_DSYNC, 0o600)
+		if err != nil {
+			return
+		}
+		defer f.Close()
+		block := make([]byte, 4096)
+		for i := 0; i < writes && ctx.Err() == nil; i++ {
+			if _, err := f.WriteAt(block, 0); err != nil {
+				return
+			}
+			written <- time.Now()
+		}
+	}()
+	for {
+		select {
+		case at, ok := <-written:
+			if !ok {
+				return times
+			}
+			times, last = append(times, at.Sub(last)), at
+		case <-ctx.Done():
+			return append(times, time.Since(last))
+		}
+	}
+}

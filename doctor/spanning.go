@@ -1,0 +1,97 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/control"
+)
+
+const deafAtBoot = "a node that boots hears nobody at first, and takes the others for dead"
+
+// bridges finds links over a bridge whose spanning tree holds a port back for longer than
+// initdead. A port listens for one forward delay, and learns for another.
+func bridges(ctx context.Context, m *Machine) (found []cause) {
+	if m.Cluster == nil {
+		return nil
+	}
+	for _, i := range m.on(m.own()) {
+		for _, name := range m.stack(i.Name) {
+			dir := "/sys/class/net/" + name + "/bridge/"
+			shut := 2 * time.Duration(number(m.read(dir+"forward_delay"))) * time.Second / 100
+			if m.read(dir+"stp_state") == "1" && shut >= m.Cluster.Initdead { // 2 is a daemon's, and rapid
+				found = append(found, because(fmt.Sprintf("if it closes no loop: ip link set %s type bridge stp_state 0, and %s; else %s", name, m.noSpanningTree(ctx, name), outwait(shut)),
+					"the spanning tree of %s forwards nothing for %s after a port comes up; initdead is %s", name, control.Span(shut), control.Span(m.Cluster.Initdead))...)
+			}
+		}
+	}
+	return found
+}
+
+// noSpanningTree is the setting for the program that makes a bridge at boot.
+func (m *Machine) noSpanningTree(ctx context.Context, bridge string) string {
+	connection, _ := m.Ask(ctx, "nmcli", "-g", "GENERAL.CONNECTION", "device", "show", bridge)
+	switch connection = strings.TrimSpace(connection); {
+	case connection != "":
+		return fmt.Sprintf("nmcli connection modify %q bridge.stp no", connection)
+	case len(m.glob("/etc/netplan/*.yaml")) > 0:
+		return "stp: false in its parameters in /etc/netplan"
+	case len(m.glob("/etc/systemd/network/*.netdev")) > 0:
+		return "STP=no in its .netdev in /etc/systemd/network"
+	}
+	return "bridge_stp off in /etc/network/interfaces"
+}
+
+func outwait(shut time.Duration) string {
+	return fmt.Sprintf(`initdead = "%.0fs" in haven.toml`, 2*shut.Seconds())
+}
+
+// stack is an interface and those below it, as far as there is only one: a VLAN, its bridge, its card.
+func (m *Machine) stack(name string) []string {
+	if lower := m.glob("/sys/class/net/" + name + "/lower_*"); len(lower) == 1 {
+		return append([]string{name}, m.stack(strings.TrimPrefix(path.Base(lower[0]), "lower_"))...)
+	}
+	return []string{name}
+}
+
+// A switch's spanning tree shows only in its effect. These facts are durations.
+const (
+	factAge  = "age of the daemon"
+	factDeaf = "deaf at boot"
+)
+
+// bootFacts adds what switches needs.
+func bootFacts(m *Machine, known map[string]string) {
+	const (
+		booting = 5 * time.Minute // a daemon that starts later finds its ports open
+		longest = time.Minute     // spanning tree takes up to 50 s: more has another cause
+	)
+	d := m.Daemon
+	if d == nil {
+		return
+	}
+	known[factAge] = (d.Now - d.Started).Round(time.Second).String()
+	if deaf := d.Heard - d.Started; d.Started < booting && deaf >= m.Cluster.Initdead && deaf <= longest {
+		known[factDeaf] = deaf.Round(time.Second).String()
+	}
+}
+
+// switches finds nodes that heard nobody after their boot, although somebody was there.
+func switches(all []control.Examination) {
+	fact := func(e control.Examination, name string) time.Duration {
+		d, _ := time.ParseDuration(e.Facts[name]) // 0 where it is not known
+		return d
+	}
+	for i, e := range all {
+		older := slices.IndexFunc(all, func(o control.Examination) bool { return fact(o, factAge) > fact(e, factAge) })
+		if deaf := fact(e, factDeaf); deaf > 0 && older >= 0 {
+			all[i].Findings = append(all[i].Findings, control.Finding{Check: "switches", Level: control.Warn, Symptom: deafAtBoot,
+				Cause: fmt.Sprintf("after its boot %s heard nobody for %s, although %s was up: that looks like the spanning tree of a switch", e.Node, control.Span(deaf), all[older].Node),
+				Do:    "make its port on the switch an edge port (portfast); else " + outwait(deaf)})
+		}
+	}
+}
