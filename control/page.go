@@ -113,7 +113,7 @@ type view struct {
 
 func (s *Server) view(r Report, still bool) *view {
 	v := &view{Report: r, Still: still, Now: s.now(), Directors: s.daemon.Directors(), Ordered: ByHand(r.Status), records: s.records()}
-	for i := range 5 {
+	for i := range 4 {
 		v.Hours = append(v.Hours, v.Now.Add(-pageSpan*time.Duration(4-i)/4).Format("15:04"))
 	}
 	for _, g := range r.Groups {

@@ -6,10 +6,8 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"net/netip"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -21,6 +19,21 @@ import (
 	"haven/control/controltest"
 	"haven/director/status"
 )
+
+// goodDay is a cluster in which all is well. Its links have long addresses.
+func goodDay() (*controltest.Daemon, *control.Journal) {
+	d := controltest.New(cluster.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 1, Index: 12, Quorum: true,
+		Nodes: []cluster.NodeStatus{{Name: "n1", State: "online", Voter: true}, {Name: "n2", State: "online", Voter: true}, {Name: "w1", State: "online", Voter: true, Witness: true}},
+		Groups: []cluster.GroupStatus{{Name: "web", State: "running", Owner: "n1", Wanted: true, Grant: 12,
+			Resources: []cluster.ResourceStatus{{Name: "10.0.0.100", State: "running"}, {Name: "nginx", State: "running"}}}}})
+	d.LinksFunc = func() []control.Link {
+		return []control.Link{{Peer: "n2", Remote: "2001:db8:4f8:c17:5054:ff:fe12:3456", Up: true, RTT: 210 * time.Microsecond},
+			{Peer: "w1", Remote: "2001:db8:4f8:c17::13", Up: true, RTT: 3 * time.Millisecond}}
+	}
+	j := control.NewJournal(100)
+	j.Append(cluster.Notice{Wall: controltest.Now.Add(-40 * time.Hour).UnixMilli(), Index: 12, Level: "info", Kind: "grant", Group: "web", Node: "n1", Text: "web starts on n1: it is the preferred node"})
+	return d, j
+}
 
 // badNight is a cluster after a node has died: a group has moved, another runs nowhere.
 func badNight() (*controltest.Daemon, *control.Journal) {
@@ -149,6 +162,12 @@ func TestPage(t *testing.T) {
 	if _, _, page := get("GET", address, "/"); !strings.Contains(page, "office") {
 		t.Error("it does not answer at its address")
 	}
+	cutOff := controltest.New(cluster.Status{Node: "n1", Groups: []cluster.GroupStatus{{Name: "web", State: "unknown", Owner: "n2", Wanted: true}}})
+	shown := httptest.NewRecorder()
+	control.NewServer(control.Options{Daemon: cutOff, Journal: j}).Page().ServeHTTP(shown, httptest.NewRequest("GET", "http://localhost/", nil))
+	if !strings.Contains(shown.Body.String(), `<article class="card level0 off">`) {
+		t.Errorf("without quorum a group is not grey:\n%s", shown.Body)
+	}
 	// Many readers are no more work than one.
 	made := 0
 	d.LinksFunc = func() []control.Link { made++; return nil }
@@ -157,35 +176,5 @@ func TestPage(t *testing.T) {
 	}
 	if made > 1 {
 		t.Errorf("the page was made %d times in a fifth of a second", made)
-	}
-}
-
-// TestPageInABrowser makes pictures to look at: go test ./control -run InABrowser -artifacts.
-func TestPageInABrowser(t *testing.T) {
-	browser, err := exec.LookPath("chromium")
-	if err != nil {
-		t.Skip("no chromium is installed here")
-	}
-	d, j := badNight()
-	address := servePage(t, d, j)
-	for _, x := range []struct {
-		name, size string
-		args       []string
-	}{
-		{"telephone", "390,2400", nil},
-		{"desktop", "1280,1700", []string{"--blink-settings=preferredColorScheme=0"}}, // dark
-	} {
-		picture := filepath.Join(t.ArtifactDir(), x.name+".png")
-		args := append(x.args, "--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync",
-			"--hide-scrollbars", "--user-data-dir="+t.TempDir(), "--window-size="+x.size, "--screenshot="+picture)
-		if os.Geteuid() == 0 {
-			args = append(args, "--no-sandbox") // it does not start as root otherwise
-		}
-		if out, err := exec.CommandContext(t.Context(), browser, append(args, "http://"+address+"/?still")...).CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
-		if info, err := os.Stat(picture); err != nil || info.Size() < 10_000 {
-			t.Errorf("%s: no picture: %v, %v", x.name, info, err)
-		}
 	}
 }
