@@ -80,10 +80,10 @@ func TestDashboard(t *testing.T) {
 	type source struct{ Type, UID string }
 	var board struct {
 		Panels []struct {
-			ID         int
-			Title      string
-			Datasource source
-			Targets    []struct{ Expr string }
+			ID          int
+			Title, Type string
+			Datasource  source
+			Targets     []struct{ Expr string }
 		}
 	}
 	if err := json.Unmarshal(text, &board); err != nil {
@@ -93,6 +93,8 @@ func TestDashboard(t *testing.T) {
 	fill := strings.NewReplacer("$cluster", "office", "$group", ".*", "$instance", ".*")
 	recorded := strings.Builder{}
 	recorded.WriteString("groups:\n  - name: dashboard\n    rules:\n")
+	// Grafana paints a number that is missing green: so these have one, also when no node answers.
+	silent := "tests:\n  - interval: 1m\n    promql_expr_test:\n"
 	ids := map[int]bool{}
 	for _, p := range board.Panels {
 		if ids[p.ID] {
@@ -104,6 +106,9 @@ func TestDashboard(t *testing.T) {
 		}
 		for i, q := range p.Targets {
 			fmt.Fprintf(&recorded, "      - {record: 'panel:%d:%d', expr: %q}\n", p.ID, i, fill.Replace(q.Expr))
+			if p.Type == "stat" {
+				silent += fmt.Sprintf("      - {expr: %q, exp_samples: [{labels: '{}', value: 1}]}\n", "count("+fill.Replace(q.Expr)+")")
+			}
 		}
 	}
 	file := filepath.Join(t.TempDir(), "dashboard.yml")
@@ -111,4 +116,8 @@ func TestDashboard(t *testing.T) {
 		t.Fatal(err)
 	}
 	promtool(t, "check", "rules", file)
+	if err := os.WriteFile(file, []byte(silent), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	promtool(t, "test", "rules", file)
 }
