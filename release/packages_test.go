@@ -19,6 +19,8 @@ const contents = `-rw-r--r-- /etc/needrestart/conf.d/haven.conf
 -rwxr-xr-x /usr/sbin/havend
 -rw-r--r-- /usr/share/bash-completion/completions/haven
 -rw-r--r-- /usr/share/doc/haven/copyright
+-rw-r--r-- /usr/share/doc/haven/grafana/haven.json
+-rw-r--r-- /usr/share/doc/haven/prometheus/haven.rules.yml
 -rw-r--r-- /usr/share/fish/vendor_completions.d/haven.fish
 -rw-r--r-- /usr/share/man/man5/haven.toml.5.gz
 -rw-r--r-- /usr/share/man/man8/haven.8.gz
