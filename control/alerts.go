@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// alertTime is how long a test of all alerts may take: the longest timeout of one,
-// and a moment.
+// alertTime is the timeout for testing all alerts: the longest timeout of an alert, plus a margin.
 const alertTime = 5*time.Minute + 10*time.Second
 
 // AlertTest asks for a test of one alert, or of all where Name is empty.
@@ -16,7 +15,7 @@ type AlertTest struct {
 	Name string `json:"name,omitempty"`
 }
 
-// AlertTested is what came of one way of one alert.
+// AlertTested is the result of testing one channel of one alert.
 type AlertTested struct {
 	Alert string        `json:"alert"`
 	Via   string        `json:"via"` // exec or mail
@@ -30,16 +29,16 @@ func (s *Server) testAlerts(w http.ResponseWriter, r *http.Request) {
 	if !decode(w, r, &t) {
 		return
 	}
-	if s.tellTest == nil {
-		s.found(w, nil, fmt.Errorf("%w: this daemon has no alerts", ErrNotFound))
+	if s.alertTest == nil {
+		s.respond(w, nil, fmt.Errorf("%w: this daemon has no alerts", ErrNotFound))
 		return
 	}
-	tested, err := s.tellTest(r.Context(), t.Name, by(r.Context()))
-	s.found(w, tested, err)
+	tested, err := s.alertTest(r.Context(), t.Name, by(r.Context()))
+	s.respond(w, tested, err)
 }
 
-// TestAlerts has the daemon send a test alert by one [alerts.NAME], or by all where
-// name is empty. An alert that fails is an AlertTested with that Error, no error.
+// TestAlerts has the daemon send a test to [alerts.NAME], or to all alerts if name is empty. A
+// failed delivery is reported in AlertTested.Error, not as an error.
 func (c *Client) TestAlerts(ctx context.Context, name string) ([]AlertTested, error) {
 	return call[[]AlertTested](ctx, c, alertTime, http.MethodPost, "/v1/alerts/test", AlertTest{Name: name})
 }

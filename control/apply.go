@@ -9,19 +9,17 @@ import (
 	"haven/config"
 )
 
-// applyLimit is how many bytes an Application may have as JSON: a file of the
-// greatest size, most of whose characters stand for themselves.
+// applyLimit is the size limit of an Application as JSON, in bytes: the largest file, with some escaping.
 const applyLimit = 2*config.MaxFile + 64<<10
 
-// Application is a configuration file that is to be in force on every node.
+// Application is a request to apply a configuration file to every node.
 type Application struct {
 	File string `json:"file"` // its name, for messages
 	Text string `json:"text"`
 	// DryRun only asks what it would change.
 	DryRun bool `json:"dry_run,omitempty"`
-	// Base is the digest of the configuration that was in force when the
-	// consequences were looked at. When another one is by now, nothing is done
-	// (cluster.CodeAgain). Empty: whatever is in force is replaced.
+	// Base is the digest of the configuration that was in force at the dry run. If another is in force
+	// now, the request fails with cluster.CodeAgain. Empty skips this check.
 	Base string `json:"base,omitempty"`
 }
 
@@ -36,12 +34,12 @@ type Applied struct {
 	Diff     []config.Change `json:"diff,omitempty"`   // in the configuration; Changes is what becomes of the groups
 	Mistakes config.Problems `json:"mistakes,omitempty"`
 	Warnings config.Problems `json:"warnings,omitempty"`
-	// Lacks are the groups of the file that could not run on some node as it is now: before
-	// the file is in force on the one that has checked it.
+	// Lacks lists the groups that some node cannot run at present. Until the file is in force, it
+	// covers only the node that checked the file.
 	Lacks []Lack `json:"lacks,omitempty"`
 }
 
-// Lack is what a node does not have that a group needs.
+// Lack is something that a group needs and a node does not have.
 type Lack struct {
 	Group string `json:"group"`
 	Node  string `json:"node"`
@@ -64,8 +62,8 @@ func (c *Client) Apply(ctx context.Context, a Application) (Applied, error) {
 	return call[Applied](ctx, c, orderTime, http.MethodPost, "/v1/config", a)
 }
 
-// Missing are the voters that are not in contact, each with how it is: a
-// configuration that stays pending waits for them.
+// Missing returns the voters that are not in contact, each with its state. A pending configuration
+// waits for them.
 func Missing(s cluster.Status) []string {
 	var names []string
 	for _, n := range s.Nodes {

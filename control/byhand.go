@@ -2,17 +2,16 @@ package control
 
 import "haven/cluster"
 
-// Ordered is something that an operator has ordered, that still holds, and that somebody may
-// have forgotten.
+// Ordered is an operator's order that is still in force.
 type Ordered struct {
 	Text string // what was ordered
-	Then string // what becomes of it by itself, after who ordered it; often empty
+	Then string // how it expires, printed after By; often empty
 	By   string // empty: not known any more
 	Wall int64  // when, in Unix milliseconds
 	Undo string // the command that undoes it; empty: nothing does
 }
 
-// ByHand are the orders that hold.
+// ByHand returns the operators' orders that are still in force.
 func ByHand(s cluster.Status) []Ordered {
 	var all []Ordered
 	add := func(h cluster.Hand, undo, text string) {
@@ -59,7 +58,7 @@ func ByHand(s cluster.Status) []Ordered {
 		}
 		h := cluster.Hand{By: o.By, Wall: o.Wall}
 		switch o.Want {
-		case cluster.OrderEnable: // an exception from one above it
+		case cluster.OrderEnable: // an exception to a broader order
 			add(h, "", what+" was enabled all the same")
 		default:
 			add(h, cluster.Order{Verb: o.Want, Server: o.Server, Director: o.Director}.Undo(), what+" was "+Done(o.Want))
@@ -68,7 +67,7 @@ func ByHand(s cluster.Status) []Ordered {
 	return all
 }
 
-// back says where a move that has an end leads in the end.
+// back describes where a group returns after a temporary move.
 func back(g cluster.GroupStatus) string {
 	switch g.Home {
 	case "":
@@ -79,7 +78,7 @@ func back(g cluster.GroupStatus) string {
 	return "; it goes back to " + g.Home + " by itself"
 }
 
-// Done is an order about a server as what has been done with it.
+// Done returns the past participle of an order for a real server, such as "drained".
 func Done(v cluster.Verb) string {
 	switch v {
 	case cluster.OrderDrain:

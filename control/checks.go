@@ -9,8 +9,8 @@ import (
 	"haven/config"
 )
 
-// check judges a check that fails on a node by what follows for the groups that need it.
-// Where nothing does, it is no problem.
+// check rates a failing check by its effect on the groups that need it. A check without effect is
+// not reported.
 func (a *assessment) check(c cluster.CheckStatus) {
 	if c.State != cluster.CheckFailed || !a.status.Quorum {
 		return
@@ -23,7 +23,7 @@ func (a *assessment) check(c cluster.CheckStatus) {
 		if i < 0 || !g.Wanted {
 			continue
 		}
-		l, what := a.without(g, g.Needs[i], c.Node)
+		l, what := a.checkEffect(g, g.Needs[i], c.Node)
 		if l == OK {
 			continue
 		}
@@ -43,9 +43,9 @@ func (a *assessment) check(c cluster.CheckStatus) {
 		Do: fmt.Sprintf("remove the cause on %s, the rest follows by itself; haven check %s shows every node", c.Node, c.Name)})
 }
 
-// without is what a node is to a group when a check that the group needs fails there,
-// and how bad that is. OK: the group would not be there anyway.
-func (a *assessment) without(g cluster.GroupStatus, need config.Need, node string) (Level, string) {
+// checkEffect returns the level and the format of the message for a check that a group needs and
+// that fails on node. The level is OK if the group would not run there anyway.
+func (a *assessment) checkEffect(g cluster.GroupStatus, need config.Need, node string) (Level, string) {
 	var here cluster.Reason
 	if i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool { return w.Node == node }); i >= 0 {
 		here = g.Why[i]

@@ -22,10 +22,9 @@ import (
 	"haven/cluster"
 )
 
-// Client talks to a daemon. It is safe for use by many goroutines. Every error
-// it returns is an *Error: with cluster.CodeDisconnected when no daemon answers,
-// cluster.CodeNoPermission when the socket is not for this user, cluster.CodeTimeout when ctx
-// or the call's own deadline ended first, and otherwise as the daemon says.
+// Client talks to a daemon. It is safe for concurrent use. Every error it returns is an *Error,
+// with cluster.CodeDisconnected if no daemon answers, cluster.CodeNoPermission if the user may not
+// open the socket, cluster.CodeTimeout if a deadline passed, or else the daemon's code.
 type Client struct {
 	socket string
 	http   *http.Client
@@ -50,12 +49,12 @@ func Dial(socket string) *Client {
 // Socket is the path the client talks to.
 func (c *Client) Socket() string { return c.socket }
 
-// Close gives up idle connections.
+// Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// Status asks how the cluster is.
+// Status returns the cluster's state as the node sees it.
 func (c *Client) Status(ctx context.Context) (Report, error) {
-	return call[Report](ctx, c, lookTime, http.MethodGet, "/v1/status", nil)
+	return call[Report](ctx, c, queryTime, http.MethodGet, "/v1/status", nil)
 }
 
 // Order gives an order; an empty ID is filled in. An order that the cluster
@@ -72,8 +71,8 @@ func (c *Client) Reload(ctx context.Context) (cluster.OrderResult, error) {
 	return call[cluster.OrderResult](ctx, c, orderTime, http.MethodPost, "/v1/reload", nil)
 }
 
-// History asks for the records kept, oldest first: those of one group, or all
-// where group is empty; the newest limit of them, or all where limit is 0.
+// History returns the stored records, oldest first. A non-empty group selects that group's
+// records; a positive limit selects the newest.
 func (c *Client) History(ctx context.Context, group string, limit int) ([]Record, error) {
 	q := url.Values{}
 	if group != "" {
@@ -82,27 +81,27 @@ func (c *Client) History(ctx context.Context, group string, limit int) ([]Record
 	if limit > 0 {
 		q.Set("limit", strconv.Itoa(limit))
 	}
-	return call[[]Record](ctx, c, lookTime, http.MethodGet, "/v1/history?"+q.Encode(), nil)
+	return call[[]Record](ctx, c, queryTime, http.MethodGet, "/v1/history?"+q.Encode(), nil)
 }
 
-// Links asks for the node's links.
+// Links returns the node's links.
 func (c *Client) Links(ctx context.Context) ([]Link, error) {
-	return call[[]Link](ctx, c, lookTime, http.MethodGet, "/v1/links", nil)
+	return call[[]Link](ctx, c, queryTime, http.MethodGet, "/v1/links", nil)
 }
 
-// Configuration asks for what is in force and the node's file.
+// Configuration returns the configuration in force and the node's file.
 func (c *Client) Configuration(ctx context.Context) (Configuration, error) {
-	return call[Configuration](ctx, c, lookTime, http.MethodGet, "/v1/config", nil)
+	return call[Configuration](ctx, c, queryTime, http.MethodGet, "/v1/config", nil)
 }
 
-// Agents asks which agents there are.
+// Agents lists the agents available on the node.
 func (c *Client) Agents(ctx context.Context) ([]AgentSummary, error) {
-	return call[[]AgentSummary](ctx, c, lookTime, http.MethodGet, "/v1/agents", nil)
+	return call[[]AgentSummary](ctx, c, queryTime, http.MethodGet, "/v1/agents", nil)
 }
 
-// Agent asks what a name stands for.
+// Agent describes an agent. An unknown name gives cluster.CodeNoSuch.
 func (c *Client) Agent(ctx context.Context, name string) (AgentInfo, error) {
-	return call[AgentInfo](ctx, c, lookTime, http.MethodGet, "/v1/agents/"+url.PathEscape(name), nil)
+	return call[AgentInfo](ctx, c, queryTime, http.MethodGet, "/v1/agents/"+url.PathEscape(name), nil)
 }
 
 // TestAgent runs one operation by hand.
@@ -132,11 +131,11 @@ func (c *Client) Events(ctx context.Context, after uint64) iter.Seq2[Record, err
 }
 
 func call[T any](ctx context.Context, c *Client, limit time.Duration, method, path string, body any) (T, error) {
-	// The server's own deadline ends first and says more.
+	// Let the server's deadline expire first: its error is more specific.
 	ctx, cancel := context.WithTimeout(ctx, limit+readTime)
 	defer cancel()
 	v, err := once[T](ctx, c, method, path, body)
-	// An order is carried out once, however often it comes.
+	// Retrying an order is safe: the cluster executes each ID once.
 	if _, order := body.(cluster.Order); busy(err) && (order || method == http.MethodGet) {
 		return once[T](ctx, c, method, path, body)
 	}
@@ -189,7 +188,7 @@ func (c *Client) do(ctx context.Context, method, path string, body any) (*http.R
 	return nil, &e
 }
 
-// explain tells an operator what a failed connection means.
+// explain turns a connection error into a message with a remedy.
 func (c *Client) explain(ctx context.Context, err error) *Error {
 	var op *net.OpError
 	cut := !errors.As(err, &op) || op.Op != "dial" // there was a connection
@@ -200,7 +199,7 @@ func (c *Client) explain(ctx context.Context, err error) *Error {
 		return &Error{Code: cluster.CodeError, Text: "interrupted"}
 	case errors.Is(err, fs.ErrPermission):
 		return &Error{Code: cluster.CodeNoPermission, Text: fmt.Sprintf("no permission to talk to havend at %s: be root, or a member of group %s", c.socket, group)}
-	case cut && c.lives():
+	case cut && c.listening():
 		return &Error{Code: cluster.CodeAgain, busy: true, Text: fmt.Sprintf("havend at %s lives, and had no time to answer: this machine is busy; try again", c.socket)}
 	case cut:
 		return &Error{Code: cluster.CodeDisconnected, Text: fmt.Sprintf("havend at %s ended while it was asked: journalctl -u havend -n 20", c.socket)}
@@ -208,15 +207,14 @@ func (c *Client) explain(ctx context.Context, err error) *Error {
 	return &Error{Code: cluster.CodeDisconnected, Text: fmt.Sprintf("havend does not answer at %s: is it running? systemctl status havend; journalctl -u havend -n 20", c.socket)}
 }
 
-// busy reports whether a daemon that lives has broken a connection off: it, or who asked
-// it, was too slow.
+// busy reports whether a running daemon closed the connection because it or the client was too slow.
 func busy(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && e.busy
 }
 
-// lives reports whether a daemon listens.
-func (c *Client) lives() bool {
+// listening reports whether the socket accepts connections.
+func (c *Client) listening() bool {
 	conn, err := net.DialTimeout("unix", c.socket, 2*time.Second)
 	if err != nil {
 		return false
@@ -225,8 +223,8 @@ func (c *Client) lives() bool {
 	return true
 }
 
-// follow reads a stream of server-sent events whose data is JSON. One that is broken off
-// goes on with a new connection, whose path may depend on what has come.
+// follow reads a stream of server-sent events with JSON data. If a busy daemon closes the stream,
+// follow calls path again and reconnects.
 func follow[T any](ctx context.Context, c *Client, path func() string) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		for came := true; came; {
@@ -243,14 +241,13 @@ func follow[T any](ctx context.Context, c *Client, path func() string) iter.Seq2
 	}
 }
 
-// connection is what one connection of a stream brings. Its last pair carries the error
-// that has ended it.
+// connection yields the events of one connection, and finally the error that ended it.
 func connection[T any](ctx context.Context, c *Client, path string) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var none T
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		// A daemon that is alive says something at least every aliveTime.
+		// A running daemon sends something at least every aliveTime.
 		quiet := time.AfterFunc(3*aliveTime, cancel)
 		defer quiet.Stop()
 		response, err := c.do(ctx, http.MethodGet, path, nil)

@@ -9,13 +9,12 @@ import (
 	"haven/director/status"
 )
 
-// DefaultSocket is where the daemon listens unless it is told otherwise.
+// DefaultSocket is the default path of the daemon's socket.
 const DefaultSocket = "/run/haven/haven.sock"
 
-// Daemon is what the server needs of the program it speaks for. All methods
-// are called from many goroutines at once.
+// Daemon is the server's view of havend. All methods must be safe for concurrent use.
 type Daemon interface {
-	// Status is the newest copy. It never waits.
+	// Status returns a copy of the newest status. It never blocks.
 	Status() cluster.Status
 	// Changed is closed when Status, or the Up of a link, has changed since the
 	// call. Take the channel first, then read, and nothing is missed.
@@ -25,20 +24,19 @@ type Daemon interface {
 	Order(ctx context.Context, o cluster.Order) (cluster.OrderResult, error)
 	// Reload reads the node's own file again and offers it to the cluster.
 	Reload(ctx context.Context, by string) (cluster.OrderResult, error)
-	// Apply checks a configuration file and offers it to the cluster, or asks
-	// only what it would change. Mistakes in the file are an Applied, no error.
+	// Apply checks a configuration file and offers it to the cluster, or does a dry run. Mistakes in
+	// the file are reported in Applied, not as an error.
 	Apply(ctx context.Context, by string, a Application) (Applied, error)
 	// Links are the paths to the other nodes, by peer and link.
 	Links() []Link
-	// Directors are the virtual services of this node and their real servers: it
-	// checks them also where the group runs elsewhere.
+	// Directors returns this node's virtual services and real servers. The node checks them even while
+	// the group runs elsewhere.
 	Directors() []status.Director
-	// Configuration is what is in force, and this node's file beside it.
+	// Configuration returns the configuration in force and this node's file.
 	Configuration(ctx context.Context) (Configuration, error)
-	// Agents are the agents that can be named here, by name.
+	// Agents lists the agents available on this node, sorted by name.
 	Agents(ctx context.Context) ([]AgentSummary, error)
-	// Agent tells what a name in a group's line stands for. An unknown name is
-	// an error that wraps ErrNotFound.
+	// Agent resolves a name from a group's line. The error for an unknown name wraps ErrNotFound.
 	Agent(ctx context.Context, name string) (AgentInfo, error)
 	// TestAgent runs one operation of an agent by hand, outside the cluster's
 	// knowledge. A failed operation is an AgentRun, not an error.
@@ -57,9 +55,8 @@ type Link struct {
 	Sent      uint64        `json:"sent"`       // probes sent
 	Lost      uint64        `json:"lost"`       // probes not answered
 	Port      int           `json:"port"`       // of both ends
-	// Carries is how large a packet arrives at the peer, in bytes with its IP header; 0:
-	// not measured yet. MTU is how large ones this machine sends: that of the interface,
-	// or less where a router on the way has asked for it.
+	// Carries is the largest packet that reaches the peer, in bytes with the IP header, or 0 if not
+	// measured yet. MTU is the largest packet this machine sends: the path MTU that the kernel knows.
 	Carries int `json:"carries,omitempty"`
 	MTU     int `json:"mtu,omitempty"`
 	// Trouble is why it is down, as far as that is known: key, cluster, newer, name, own,
@@ -71,11 +68,11 @@ type Link struct {
 type Configuration struct {
 	InForce config.Cluster `json:"in_force"`
 	Digest  string         `json:"digest"` // of the source InForce was read from
-	Source  string         `json:"source"` // this node's file, or the directory of heartbeat's three
-	// Heartbeat says that Source is a directory with ha.cf, haresources and authkeys.
+	Source  string         `json:"source"` // this node's file, or the directory of Heartbeat's files
+	// Heartbeat is true if Source is a directory with ha.cf, haresources and authkeys.
 	Heartbeat bool `json:"heartbeat,omitempty"`
-	// File is Source as it reads now, completed like InForce; nil where it
-	// cannot be read, and then FileError says why.
+	// File is the current content of Source, with defaults filled in like InForce. If Source cannot be
+	// read, File is nil and FileError has the reason.
 	File      *config.Cluster `json:"file,omitempty"`
 	FileError string          `json:"file_error,omitempty"`
 }
@@ -87,7 +84,7 @@ type AgentSummary struct {
 	Text string `json:"text,omitempty"`
 }
 
-// AgentInfo says what a name in a group's line was found to be.
+// AgentInfo describes the agent that a name in a group's line resolves to.
 type AgentInfo struct {
 	Name      string           `json:"name"`
 	Kind      string           `json:"kind"`
@@ -117,7 +114,7 @@ type AgentCall struct {
 	Params map[string]string `json:"params,omitempty"`
 }
 
-// AgentRun is how it went.
+// AgentRun is the result of an AgentCall.
 type AgentRun struct {
 	Outcome cluster.Outcome `json:"outcome"`
 	Reason  string          `json:"reason,omitempty"`
@@ -125,7 +122,7 @@ type AgentRun struct {
 	Took    time.Duration   `json:"took"`             // nanoseconds
 }
 
-// Report is a node's answer to "how is the cluster?".
+// Report is the cluster's state as one node sees it, with that node's links and verdict.
 type Report struct {
 	cluster.Status
 	Wall   int64  `json:"wall"` // Unix milliseconds when this was answered

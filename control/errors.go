@@ -10,14 +10,14 @@ import (
 // are answered with cluster.CodeNoSuch.
 var ErrNotFound = errors.New("not found")
 
-// Error is an answer that is not what was asked for. Code is the exit code the
-// command line ends with, Text a sentence for people. A Daemon that returns one
-// decides both; any other error but ErrNotFound is answered with cluster.CodeError.
+// Error is a failed request. Code is the exit code for the command line, and Text the message. An
+// Error from a Daemon is passed on as it is; other errors, except ErrNotFound, get
+// cluster.CodeError.
 type Error struct {
 	Code cluster.Code `json:"code"`
 	Text string       `json:"text"`
 
-	busy bool // the daemon lives, and has broken the connection off
+	busy bool // the daemon is running, but closed the connection
 }
 
 func (e *Error) Error() string { return e.Text }

@@ -12,20 +12,19 @@ import (
 	"haven/cluster"
 )
 
-// ours answers only who means this daemon. `ssh -L 8080:/run/haven/haven.sock n1` puts the
-// API on a port of a laptop, where every web page that is open there could ask it: such a
-// page gives itself away by its Origin, by a form's Content-Type, or, where its own name was
-// made to lead here (DNS rebinding), by the Host.
-func ours(h http.Handler) http.Handler {
+// sameOrigin rejects requests from foreign web pages. `ssh -L 8080:/run/haven/haven.sock n1`
+// exposes the API on a laptop's port, where any open page could call it. Such a request is
+// recognised by its Origin, by a form's Content-Type or, after DNS rebinding, by its Host.
+func sameOrigin(h http.Handler) http.Handler {
 	origin := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asks := *r
-		if r.URL.Path != "/" { // a link may lead to the page; the rest is work for the nodes, whoever can read the answer
+		if r.URL.Path != "/" { // links to the page are fine; any other GET causes work, so check it like a POST
 			asks.Method = http.MethodPost
 		}
 		kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 		switch {
-		case r.Host != "haven" && !meant(r.Host): // with a port it would be a browser's, and a neighbour may call himself so
+		case r.Host != "haven" && !trustedHost(r.Host): // "haven:PORT" comes from a browser, and another host may claim that name
 			refuse(w, http.StatusMisdirectedRequest, cluster.CodeNoPermission, fmt.Sprintf("this daemon is not called %q: ask http://localhost or http://haven", r.Host))
 		case origin.Check(&asks) != nil:
 			refuse(w, http.StatusForbidden, cluster.CodeNoPermission, "a web page from elsewhere asks and orders nothing here")
@@ -37,9 +36,9 @@ func ours(h http.Handler) http.Handler {
 	})
 }
 
-// meant reports whether a Host is an address, localhost or one of these names: none that
-// somebody else can make lead here.
-func meant(host string, names ...string) bool {
+// trustedHost reports whether host is an address, localhost or one of names, so that an attacker
+// cannot have rebound it.
+func trustedHost(host string, names ...string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}

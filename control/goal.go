@@ -11,13 +11,10 @@ import (
 	"haven/cluster"
 )
 
-// Wait follows the cluster until an order that was accepted has had its effect,
-// or never will as things are. It answers with the order's result: Code 0 and
-// what is now the case, or why it could not be. When ctx ends first, Code is
-// cluster.CodeTimeout and Text what it still waited for.
-//
-// It polls nothing: each change of the status is looked at once. What has just been
-// started has to hold for a moment.
+// Wait watches the status until an accepted order has taken effect, or cannot. The result has Code
+// 0 and the new state, or the reason for the failure. If ctx expires first, Code is
+// cluster.CodeTimeout and Text names what was still pending. A newly started service must stay up
+// for two seconds.
 func (c *Client) Wait(ctx context.Context, o cluster.Order, accepted cluster.OrderResult) (cluster.OrderResult, error) {
 	goal := goal{order: o, accepted: accepted}
 	still := "nothing was heard yet"
@@ -43,7 +40,7 @@ func (c *Client) Wait(ctx context.Context, o cluster.Order, accepted cluster.Ord
 		case v.final && !v.fresh:
 			return goal.result(v.code, v.text), nil
 		case v.final && held == nil:
-			held = time.AfterFunc(holds, end)
+			held = time.AfterFunc(settleTime, end)
 		case !v.final && held != nil && held.Stop():
 			held = nil
 		}
@@ -54,12 +51,12 @@ func (c *Client) Wait(ctx context.Context, o cluster.Order, accepted cluster.Ord
 	return accepted, &Error{Code: cluster.CodeDisconnected, Text: "the daemon's stream ended"}
 }
 
-// goal is what an order is to bring about.
+// goal tracks the state that an order should reach.
 type goal struct {
 	order    cluster.Order
 	accepted cluster.OrderResult
 	inForce  bool // a move has been seen in force
-	shot     bool // a shot has been seen under way
+	fencing  bool // fencing has been seen in progress
 	boot     string
 }
 
@@ -69,14 +66,14 @@ func (g *goal) result(code cluster.Code, text string) cluster.OrderResult {
 	return r
 }
 
-// holds is how long a service has to run before it is said that it does. It is monitored
-// within that time: many a script says that it has started what ends at once.
-const holds = 2 * time.Second
+// settleTime is how long a service must run before Wait reports success. It is monitored within
+// that time: many scripts report a successful start of a process that exits at once.
+const settleTime = 2 * time.Second
 
-// verdict is whether a status is the end of the wait, and in words what it says.
+// verdict is the result of comparing one status with the goal.
 type verdict struct {
 	final bool
-	fresh bool // it has only just come to that, and has to hold
+	fresh bool // just started: must stay up for settleTime
 	code  cluster.Code
 	text  string
 }
@@ -89,9 +86,9 @@ func failed(code cluster.Code, format string, a ...any) verdict {
 	return verdict{final: true, code: code, text: fmt.Sprintf(format, a...)}
 }
 
-// runs says that a group runs. Its grant tells whether it did before the order.
+// runs is the verdict for a running group. The grant shows whether it started after the order.
 func (g *goal) runs(x cluster.GroupStatus) verdict {
-	v := done("group %s runs%s", x.Name, on(x.Owner))
+	v := done("group %s runs%s", x.Name, On(x.Owner))
 	v.fresh = x.Services && x.Grant > g.accepted.Index
 	return v
 }
@@ -112,7 +109,7 @@ func (g *goal) judge(s cluster.Status) verdict {
 	case cluster.OrderForget:
 		return g.forgotten(s)
 	case cluster.OrderDrain, cluster.OrderDisable, cluster.OrderEnable:
-		// What has become of the connections is no matter of the cluster's: Directors tells it.
+		// The cluster does not track connections; Client.Directors shows them.
 		return done("%s", g.accepted.Text)
 	case cluster.OrderMaintenance, cluster.OrderReady:
 		if g.order.Group == "" {
@@ -130,7 +127,7 @@ func (g *goal) judge(s cluster.Status) verdict {
 	}
 	if group.State == cluster.GroupBlocked && g.order.Verb != cluster.OrderCleanup && !beingFenced(group) {
 		return failed(cluster.CodeError, "group %s is blocked%s%s: remove the cause, then: haven resource cleanup %s",
-			group.Name, on(group.Owner), because(group), group.Name)
+			group.Name, On(group.Owner), because(group), group.Name)
 	}
 	switch g.order.Verb {
 	case cluster.OrderStop:
@@ -147,8 +144,7 @@ func (g *goal) judge(s cluster.Status) verdict {
 	return g.running(group)
 }
 
-// running is the goal of start and restart. A restart is only seen in a newer
-// grant: that it runs may be the old state.
+// running is the goal of start and restart. Only a newer grant proves a restart.
 func (g *goal) running(x cluster.GroupStatus) verdict {
 	switch {
 	case !x.Wanted:
@@ -156,22 +152,22 @@ func (g *goal) running(x cluster.GroupStatus) verdict {
 	case x.State == cluster.GroupRunning && x.Owner != "" && (g.order.Verb == cluster.OrderStart || x.Grant > g.accepted.Index):
 		return g.runs(x)
 	}
-	return g.elsewhere(x)
+	return g.notRunning(x)
 }
 
-// elsewhere is a group that does not yet run as it should: is there a node for it?
-func (g *goal) elsewhere(x cluster.GroupStatus) verdict {
+// notRunning is the verdict for a group that does not run yet. It is final if no node is eligible.
+func (g *goal) notRunning(x cluster.GroupStatus) verdict {
 	if nowhere(x) {
 		return failed(cluster.CodeNowhere, "group %s does not run: no node can have it%s", x.Name, because(x))
 	}
-	return pending("group %s is %s%s%s", x.Name, x.State, on(x.Owner), because(x))
+	return pending("group %s is %s%s%s", x.Name, x.State, On(x.Owner), because(x))
 }
 
 func (g *goal) stopped(x cluster.GroupStatus) verdict {
 	if !x.Wanted && x.State == cluster.GroupStopped {
 		return done("group %s is stopped", x.Name)
 	}
-	return pending("group %s is %s%s%s", x.Name, x.State, on(x.Owner), because(x))
+	return pending("group %s is %s%s%s", x.Name, x.State, On(x.Owner), because(x))
 }
 
 func (g *goal) moved(x cluster.GroupStatus) verdict {
@@ -198,7 +194,7 @@ func (g *goal) moved(x cluster.GroupStatus) verdict {
 			return failed(cluster.CodeNowhere, "group %s cannot run on %s: %s", x.Name, to, w.Text)
 		}
 	}
-	return g.elsewhere(x)
+	return g.notRunning(x)
 }
 
 func (g *goal) banned(x cluster.GroupStatus) verdict {
@@ -210,16 +206,16 @@ func (g *goal) banned(x cluster.GroupStatus) verdict {
 	case !slices.ContainsFunc(x.Bans, func(b cluster.Ban) bool { return from == "" || b.Node == from }):
 		return pending("the ban of group %s is not in force yet", x.Name)
 	case from != "" && x.Owner == from && x.State != cluster.GroupStopped:
-		return pending("group %s is %s%s", x.Name, x.State, on(x.Owner))
+		return pending("group %s is %s%s", x.Name, x.State, On(x.Owner))
 	case !x.Wanted && x.State == cluster.GroupStopped:
-		return done("group %s is banned%s, and stopped by order", x.Name, on(from))
+		return done("group %s is banned%s, and stopped by order", x.Name, On(from))
 	case x.State == cluster.GroupRunning:
 		return g.runs(x)
 	}
 	if nowhere(x) {
-		return done("group %s is banned%s and does not run: no other node can have it%s; undo: %s", x.Name, on(from), because(x), Undo(g.order, g.accepted))
+		return done("group %s is banned%s and does not run: no other node can have it%s; undo: %s", x.Name, On(from), because(x), Undo(g.order, g.accepted))
 	}
-	return g.elsewhere(x)
+	return g.notRunning(x)
 }
 
 func (g *goal) cleared(x cluster.GroupStatus) verdict {
@@ -255,13 +251,12 @@ func (g *goal) cleaned(x cluster.GroupStatus) verdict {
 		return v
 	}
 	if x.State == cluster.GroupBlocked || x.State == cluster.GroupFailed || x.State == cluster.GroupUnknown {
-		return pending("group %s is %s%s%s", x.Name, x.State, on(x.Owner), because(x))
+		return pending("group %s is %s%s%s", x.Name, x.State, On(x.Owner), because(x))
 	}
 	return g.settled(x)
 }
 
-// settled is the goal of orders that only take something away: whatever
-// follows from it has come to rest.
+// settled is the goal of clear and cleanup: the group has reached a stable state.
 func (g *goal) settled(x cluster.GroupStatus) verdict {
 	switch {
 	case x.State == cluster.GroupRunning:
@@ -269,7 +264,7 @@ func (g *goal) settled(x cluster.GroupStatus) verdict {
 	case !x.Wanted && x.State == cluster.GroupStopped:
 		return done("group %s is stopped by order", x.Name)
 	}
-	return g.elsewhere(x)
+	return g.notRunning(x)
 }
 
 func (g *goal) node(s cluster.Status) verdict {
@@ -290,7 +285,7 @@ func (g *goal) node(s cluster.Status) verdict {
 	if n.State == cluster.NodeOnline || n.State == cluster.NodePending {
 		return pending("node %s is %s", n.Name, n.State)
 	}
-	var homeless []string
+	var stopping []string
 	for _, x := range s.Groups {
 		here := x.Owner == n.Name && x.State != cluster.GroupStopped && x.State != cluster.GroupWaiting
 		for _, r := range x.Resources {
@@ -302,18 +297,18 @@ func (g *goal) node(s cluster.Status) verdict {
 		case here:
 			return pending("group %s is %s on %s%s", x.Name, x.State, n.Name, because(x))
 		case nowhere(x):
-			homeless = append(homeless, x.Name)
+			stopping = append(stopping, x.Name)
 		case x.Wanted && x.State != cluster.GroupRunning && x.State != cluster.GroupFailed && x.State != cluster.GroupBlocked:
-			return pending("group %s is %s%s%s", x.Name, x.State, on(x.Owner), because(x))
+			return pending("group %s is %s%s%s", x.Name, x.State, On(x.Owner), because(x))
 		}
 	}
-	if len(homeless) > 0 {
-		return done("node %s runs nothing; no other node can have %s: it is down; undo: %s", n.Name, strings.Join(homeless, ", "), Undo(g.order, g.accepted))
+	if len(stopping) > 0 {
+		return done("node %s runs nothing; no other node can have %s: it is down; undo: %s", n.Name, strings.Join(stopping, ", "), Undo(g.order, g.accepted))
 	}
 	return done("node %s runs nothing", n.Name)
 }
 
-// off is the goal of a shot, and of a word that stands for one.
+// off is the goal of fence and confirm-fenced.
 func (g *goal) off(s cluster.Status) verdict {
 	n, ok := node(s, g.order.Node)
 	if !ok {
@@ -329,24 +324,24 @@ func (g *goal) off(s cluster.Status) verdict {
 		return done("node %s was off; it has been started again", n.Name)
 	case x == nil && g.order.Verb == cluster.OrderConfirm && !Present(n):
 		return done("node %s counts as off", n.Name)
-	case x == nil && g.shot && Present(n):
+	case x == nil && g.fencing && Present(n):
 		return failed(cluster.CodeError, "node %s was not fenced: it is %s, and no fencing is in progress", n.Name, n.State)
 	case x == nil:
 		return pending("node %s is not being fenced yet", n.Name)
-	case x.Tries >= shotPatience:
+	case x.Tries >= fencingTries:
 		return failed(cluster.CodeError, "node %s could not be fenced in %d tries: %s; it is tried again and again; if you have made sure that it is off: haven node confirm-fenced %s", n.Name, x.Tries, x.Reason, n.Name)
 	default:
-		g.shot = true
-		return pending("%s", Shot(n))
+		g.fencing = true
+		return pending("%s", fencingText(n))
 	}
 }
 
-// shotPatience is how many failed tries of a shot are enough to say so. Each is
-// by another node.
-const shotPatience = 2
+// fencingTries is the number of failed fencing attempts after which Wait gives up. Each attempt is
+// made by a different node.
+const fencingTries = 2
 
-// Shot says of a node that is to be fenced how far that is.
-func Shot(n cluster.NodeStatus) string {
+// fencingText describes the progress of fencing a node.
+func fencingText(n cluster.NodeStatus) string {
 	x := n.Shot
 	text := fmt.Sprintf("node %s has to be fenced", n.Name)
 	switch x.State {
@@ -403,7 +398,7 @@ func (g *goal) maintenance(s cluster.Status) verdict {
 	return done("%s is out of maintenance", what)
 }
 
-// untouched is the goal for one group that is to be left alone, or no longer.
+// untouched is the goal of maintenance, ready, unmanage and manage for one group.
 func (g *goal) untouched(x cluster.GroupStatus) verdict {
 	word, is := "in maintenance", x.Maintenance
 	if g.order.Verb == cluster.OrderUnmanage || g.order.Verb == cluster.OrderManage {
@@ -419,7 +414,7 @@ func (g *goal) untouched(x cluster.GroupStatus) verdict {
 	case x.State == cluster.GroupUnknown:
 		return pending("group %s is asked for", x.Name)
 	}
-	return done("group %s is no longer %s; it is %s%s", x.Name, word, x.State, map[bool]string{true: on(x.Owner)}[x.State == cluster.GroupRunning])
+	return done("group %s is no longer %s; it is %s%s", x.Name, word, x.State, map[bool]string{true: On(x.Owner)}[x.State == cluster.GroupRunning])
 }
 
 func node(s cluster.Status, name string) (cluster.NodeStatus, bool) {
@@ -430,8 +425,7 @@ func node(s cluster.Status, name string) (cluster.NodeStatus, bool) {
 	return s.Nodes[i], true
 }
 
-// nowhere reports whether a group that is to run has no node, and will have
-// none until somebody does something.
+// nowhere reports whether a wanted group is excluded from every node, and so needs an operator.
 func nowhere(x cluster.GroupStatus) bool {
 	if !x.Wanted || x.State == cluster.GroupRunning || x.State == cluster.GroupStarting || x.State == cluster.GroupStopping {
 		return false
@@ -449,8 +443,7 @@ func nowhere(x cluster.GroupStatus) bool {
 	return excluded > 0
 }
 
-// beingFenced reports whether what blocks a group ends by itself: its node is
-// shot for it.
+// beingFenced reports whether a blocked group's node is being fenced, which will unblock it.
 func beingFenced(x cluster.GroupStatus) bool {
 	return slices.ContainsFunc(x.Why, func(r cluster.Reason) bool { return r.Code == cluster.ReasonFencing })
 }

@@ -10,14 +10,13 @@ import (
 	"haven/director/status"
 )
 
-// Level says how bad something is. Its values are the exit codes of a Nagios
-// plugin, and of `haven status -s`.
+// Level is a severity. Its values are the exit codes of a Nagios plugin, and of `haven status -s`.
 type Level int
 
 const (
-	OK   Level = 0 // every group does what it is to do, and could do so elsewhere
-	Warn Level = 1 // the groups run, but something is amiss or less is in reserve
-	Crit Level = 2 // a group that is to run does not, or nobody can decide
+	OK   Level = 0 // every group is in its wanted state and could fail over
+	Warn Level = 1 // the groups run, but there is a fault or less redundancy
+	Crit Level = 2 // a wanted group is down, or the cluster cannot decide
 )
 
 func (l Level) String() string {
@@ -38,14 +37,14 @@ type Health struct {
 	Problems []Problem `json:"problems,omitempty"`
 }
 
-// Problem is one thing that is not as it should be.
+// Problem is one fault, with its remedy.
 type Problem struct {
 	Level Level  `json:"level"`
 	Text  string `json:"text"`
 	Since int64  `json:"since,omitempty"` // in Unix milliseconds, where that is known
-	Retry int64  `json:"retry,omitempty"` // when it is tried again by itself, in Unix milliseconds
+	Retry int64  `json:"retry,omitempty"` // next automatic retry, in Unix milliseconds
 	Do    string `json:"do,omitempty"`    // what to do about it: a command, or what to look at
-	Group string `json:"group,omitempty"` // whose problem it is
+	Group string `json:"group,omitempty"` // the affected group, if any
 }
 
 // Assess judges what a node knows about the cluster, its own links and directors.
@@ -53,10 +52,10 @@ type Problem struct {
 // problem. The worst problems come first.
 func Assess(s cluster.Status, links []Link, directors ...status.Director) Health {
 	a := &assessment{status: s, links: links}
-	a.decider()
+	a.quorum()
 	a.disks()
 	for _, n := range s.Nodes {
-		a.shotAt(n) // before what waits for it
+		a.fencing(n) // before the groups that wait for it
 	}
 	for _, g := range s.Groups {
 		a.about = g.Name
@@ -104,7 +103,7 @@ func Assess(s cluster.Status, links []Link, directors ...status.Director) Health
 	return Health{}.with(s, a.problems)
 }
 
-// with is the verdict with more problems.
+// with returns h with more problems added.
 func (h Health) with(s cluster.Status, more []Problem) Health {
 	h.Problems = slices.Concat(h.Problems, more)
 	slices.SortStableFunc(h.Problems, func(x, y Problem) int { return int(y.Level) - int(x.Level) })
@@ -115,8 +114,8 @@ func (h Health) with(s cluster.Status, more []Problem) Health {
 	return h
 }
 
-// About is the report on some groups alone. Of the rest only what keeps everything from
-// running is told.
+// About restricts the report to some groups. Of the other problems it keeps only critical ones
+// that belong to no group.
 func (r Report) About(groups []string) Report {
 	named := func(name string) bool { return slices.Contains(groups, name) }
 	r.Groups = slices.DeleteFunc(slices.Clone(r.Groups), func(g cluster.GroupStatus) bool { return !named(g.Name) })
@@ -126,8 +125,8 @@ func (r Report) About(groups []string) Report {
 	return r
 }
 
-// DownLinks are the links that are down to nodes that are there: of a node that
-// is away every link is down, and that is said once, of the node.
+// DownLinks returns the links that are down, except those to absent nodes, which are reported as a
+// problem of the node.
 func DownLinks(s cluster.Status, links []Link) []Link {
 	var down []Link
 	for _, l := range links {
@@ -141,7 +140,7 @@ func DownLinks(s cluster.Status, links []Link) []Link {
 	return down
 }
 
-// narrow tells of links that lose large packets; once, where those to several nodes do alike.
+// narrow reports links that lose large packets. It merges peers with the same limits.
 func (a *assessment) narrow() {
 	var told []Link
 	for _, l := range a.links {
@@ -175,7 +174,7 @@ func (a *assessment) add(l Level, text, do string) {
 // knows.
 func NotFormed(s cluster.Status) bool { return s.Waiting != "" && s.Index == 0 }
 
-func (a *assessment) decider() {
+func (a *assessment) quorum() {
 	switch s := a.status; {
 	case NotFormed(s):
 		do := "start havend on the nodes that are missed; haven link shows who is heard"
@@ -192,7 +191,7 @@ func (a *assessment) decider() {
 	}
 }
 
-// runsHere says what a node without quorum has of the groups.
+// runsHere describes the groups that a node without quorum still runs.
 func (a *assessment) runsHere() string {
 	has := func(state func(cluster.ResourceState) bool) []string {
 		var names []string
@@ -214,7 +213,7 @@ func (a *assessment) runsHere() string {
 	return ""
 }
 
-// bringBack says how many of which voters have to come back for a majority.
+// bringBack is the remedy for lost quorum: which voters must return, and how many.
 func (a *assessment) bringBack() string {
 	here, votes := 0, 0
 	var missed []string
@@ -258,7 +257,7 @@ func (a *assessment) bringBack() string {
 	return way
 }
 
-// unheard are the voters that the core misses.
+// unheard returns the voters that the core does not hear.
 func (a *assessment) unheard() []string {
 	_, names, ok := strings.Cut(a.status.Waiting, "not heard: ")
 	if !ok {
@@ -267,7 +266,7 @@ func (a *assessment) unheard() []string {
 	return strings.Split(names, ", ")
 }
 
-// explained says why nodes are not heard, and what to try; empty: that is not known of any.
+// explained returns the known reasons why nodes are not heard, with remedies, or "".
 func (a *assessment) explained(nodes []string) string {
 	var known, ways []string
 	for _, n := range nodes {
@@ -293,10 +292,10 @@ func (a *assessment) group(g cluster.GroupStatus) {
 		return
 	}
 	switch {
-	case g.State == cluster.GroupBlocked && a.shot(g.Owner) != nil:
-		// Said of the node: the block ends when it has been fenced.
+	case g.State == cluster.GroupBlocked && a.fencingOf(g.Owner) != nil:
+		// Reported with the node: fencing it ends the block.
 	case g.State == cluster.GroupBlocked:
-		text := fmt.Sprintf("group %s is blocked%s%s", g.Name, on(g.Owner), because(g))
+		text := fmt.Sprintf("group %s is blocked%s%s", g.Name, On(g.Owner), because(g))
 		for _, w := range g.Why {
 			if w.Code == cluster.ReasonSpared {
 				text += "; " + w.Text
@@ -308,28 +307,28 @@ func (a *assessment) group(g cluster.GroupStatus) {
 		if g.NextTry > 0 {
 			do = "remove the cause; it is tried again by itself, and at once with: haven resource cleanup " + g.Name
 		}
-		a.add(Crit, fmt.Sprintf("group %s has failed%s%s", g.Name, on(g.Owner), because(g)), do)
+		a.add(Crit, fmt.Sprintf("group %s has failed%s%s", g.Name, On(g.Owner), because(g)), do)
 		a.problems[len(a.problems)-1].Retry = g.NextTry
 	case !g.Wanted:
 	case g.State == cluster.GroupRunning:
 		a.lacking(g)
 		for _, r := range g.Resources {
 			if r.State == cluster.ResourceFailed || r.Reason != "" {
-				do := fmt.Sprintf("remove the cause%s; or: haven resource move %s", on(r.Node), g.Name)
+				do := fmt.Sprintf("remove the cause%s; or: haven resource move %s", On(r.Node), g.Name)
 				if r.Agent == "drbddisk" { // its other copy may not be one to move to
-					do = fmt.Sprintf("haven drbd status%s, and on the other node, says what to do", on(r.Node))
+					do = fmt.Sprintf("haven drbd status%s, and on the other node, says what to do", On(r.Node))
 				}
-				a.add(Warn, fmt.Sprintf("%s/%s%s%s", g.Name, r.Name, on(r.Node), colon(r.Reason)), do)
+				a.add(Warn, fmt.Sprintf("%s/%s%s%s", g.Name, r.Name, On(r.Node), colon(r.Reason)), do)
 			}
 		}
 	case g.State == cluster.GroupStarting || g.State == cluster.GroupStopping:
-		a.add(Warn, fmt.Sprintf("group %s is %s%s", g.Name, g.State, on(g.Owner)), "")
+		a.add(Warn, fmt.Sprintf("group %s is %s%s", g.Name, g.State, On(g.Owner)), "")
 	case NotFormed(a.status), !a.status.Quorum:
-		// Said already: nobody here can know.
+		// The missing quorum is reported already.
 	default:
 		do := remedy(g)
-		g.Why = slices.DeleteFunc(slices.Clone(g.Why), func(w cluster.Reason) bool { return w.Code == cluster.ReasonWaitingFencing }) // said of the node
-		if a.shot(g.Owner) != nil {
+		g.Why = slices.DeleteFunc(slices.Clone(g.Why), func(w cluster.Reason) bool { return w.Code == cluster.ReasonWaitingFencing }) // reported with the node
+		if a.fencingOf(g.Owner) != nil {
 			do = fmt.Sprintf("it starts elsewhere as soon as %s is off", g.Owner)
 		}
 		text := fmt.Sprintf("group %s does not run%s", g.Name, because(g))
@@ -340,7 +339,7 @@ func (a *assessment) group(g cluster.GroupStatus) {
 	}
 }
 
-// parted says of which copies something is not in the one that is kept.
+// parted reports copies of the data with writes that the surviving copy does not have.
 func (a *assessment) parted(g cluster.GroupStatus) {
 	for _, p := range g.Parted {
 		span := func(ms int64) time.Duration {
@@ -351,7 +350,7 @@ func (a *assessment) parted(g cluster.GroupStatus) {
 	}
 }
 
-// lacking judges where a group that runs could not, for want of something.
+// lacking reports nodes that lack something that a running group needs.
 func (a *assessment) lacking(g cluster.GroupStatus) {
 	say := func(text, do string) { a.add(Warn, "group "+g.Name+" "+strings.TrimPrefix(text, "it "), do) }
 	if i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool { return w.Code == cluster.ReasonAsItWas }); i >= 0 {
@@ -363,10 +362,10 @@ func (a *assessment) lacking(g cluster.GroupStatus) {
 	}
 }
 
-// elsewhere judges what further nodes have of a group. They stop it by
-// themselves, unless an order forbids it: then only whoever gave it can.
+// elsewhere reports resources found on nodes other than the owner. Those nodes stop them
+// automatically, unless an order forbids it.
 func (a *assessment) elsewhere(g cluster.GroupStatus, untouched, undo string) {
-	if len(g.Elsewhere) == 0 || g.State == cluster.GroupBlocked { // then it is said what could not be stopped
+	if len(g.Elsewhere) == 0 || g.State == cluster.GroupBlocked { // a blocked group reports its failed stop
 		return
 	}
 	var parts []string
@@ -385,7 +384,7 @@ func (a *assessment) elsewhere(g cluster.GroupStatus, untouched, undo string) {
 	a.add(Warn, text+" and is to stop it", "")
 }
 
-// untouched says why a group is left alone, and what ends that; empty: it is not.
+// untouched returns why Haven leaves a group alone and the command that ends this, or empty strings.
 func (a *assessment) untouched(g cluster.GroupStatus) (why, undo string) {
 	owner, _ := node(a.status, g.Owner)
 	switch {
@@ -401,8 +400,7 @@ func (a *assessment) untouched(g cluster.GroupStatus) (why, undo string) {
 	return "", ""
 }
 
-// leftAlone judges a group that is not touched. That was ordered; but a failure
-// that will not be put right is said.
+// leftAlone reports failures that Haven does not recover from because of maintenance or unmanage.
 func (a *assessment) leftAlone(g cluster.GroupStatus, why, undo string) {
 	if owner, ok := node(a.status, g.Owner); ok && !Present(owner) && a.status.Quorum {
 		a.add(Warn, fmt.Sprintf("group %s is not taken over from %s, which is %s: %s", g.Name, g.Owner, owner.State, why), undo)
@@ -411,10 +409,10 @@ func (a *assessment) leftAlone(g cluster.GroupStatus, why, undo string) {
 	if g.State == cluster.GroupRunning || g.State == cluster.GroupUnknown || !g.Wanted {
 		return
 	}
-	a.add(Warn, fmt.Sprintf("group %s is %s%s%s, and nothing is done about it: %s", g.Name, g.State, on(g.Owner), because(g), why), undo)
+	a.add(Warn, fmt.Sprintf("group %s is %s%s%s, and nothing is done about it: %s", g.Name, g.State, On(g.Owner), because(g), why), undo)
 }
 
-func (a *assessment) shot(name string) *cluster.FencingStatus {
+func (a *assessment) fencingOf(name string) *cluster.FencingStatus {
 	n, _ := node(a.status, name)
 	return n.Shot
 }
@@ -431,12 +429,12 @@ func (a *assessment) device(d cluster.DeviceStatus) {
 		"look at the device, the network to it, and its parameters in [fencing."+d.Name+"]")
 }
 
-// shotAt judges a node that is to be fenced.
-func (a *assessment) shotAt(n cluster.NodeStatus) {
+// fencing reports a node that has to be fenced.
+func (a *assessment) fencing(n cluster.NodeStatus) {
 	if n.Shot == nil {
 		return
 	}
-	text := Shot(n)
+	text := fencingText(n)
 	if n.Shot.Why != "" {
 		text += " (" + n.Shot.Why + ")"
 	}
@@ -476,13 +474,13 @@ func (a *assessment) node(n cluster.NodeStatus) {
 	}
 	switch {
 	case n.Shot != nil:
-		return // said already
+		return // reported already
 	case n.Fenced && !Present(n):
 		a.add(Warn, fmt.Sprintf("node %s has been fenced and is off", n.Name), "haven history says why; mend that, then switch it on")
 		return
 	}
 	if !a.status.Quorum && !NotFormed(a.status) && n.Name != a.status.Node {
-		return // not known here; said already
+		return // unknown without quorum, which is reported already
 	}
 	switch n.State {
 	case cluster.NodeRestarting:
@@ -511,7 +509,7 @@ func (a *assessment) node(n cluster.NodeStatus) {
 		a.add(Warn, fmt.Sprintf("node %s is leaving the cluster", n.Name), "")
 	case cluster.NodePending:
 		if NotFormed(a.status) {
-			return // so are all that are heard
+			return // every node is pending then
 		}
 		a.add(Warn, fmt.Sprintf("node %s is heard but not in the cluster yet", n.Name), "if it stays so, there: journalctl -u havend")
 	}
@@ -523,7 +521,7 @@ func (a *assessment) alone() {
 	}
 }
 
-// failures are news only while the group runs all the same.
+// failures reports past failures, unless the group itself is reported as down.
 func (a *assessment) failures(g cluster.GroupStatus) {
 	if g.State != cluster.GroupRunning && g.Wanted || g.State == cluster.GroupBlocked || g.State == cluster.GroupFailed {
 		return
@@ -534,7 +532,7 @@ func (a *assessment) failures(g cluster.GroupStatus) {
 	}
 }
 
-func on(node string) string {
+func On(node string) string {
 	if node == "" {
 		return ""
 	}
@@ -548,7 +546,7 @@ func colon(reason string) string {
 	return ": " + reason
 }
 
-// Times is how often something happened, in words.
+// Times returns "once" or "N times".
 func Times(n int) string {
 	if n == 1 {
 		return "once"
@@ -556,8 +554,8 @@ func Times(n int) string {
 	return fmt.Sprintf("%d times", n)
 }
 
-// because is why a group does not do what it is to do: what its resources
-// say, or else why no node may have it.
+// because explains why a group is not in its wanted state: by a resource's error, or else by the
+// reasons against the nodes.
 func because(g cluster.GroupStatus) string {
 	for _, r := range g.Resources {
 		if r.Reason != "" && r.State != cluster.ResourceRunning {
@@ -571,8 +569,8 @@ func because(g cluster.GroupStatus) string {
 	return ": " + strings.Join(reasons, "; ")
 }
 
-// together are reasons as phrases, those with one of the codes, or all that speak against
-// a node. What is the same on several nodes is said once.
+// together formats the reasons against nodes, restricted to codes if any are given. It merges
+// reasons that are equal on several nodes.
 func together(why []cluster.Reason, codes ...cluster.ReasonCode) []string {
 	type phrase struct {
 		before, after string
@@ -583,7 +581,7 @@ func together(why []cluster.Reason, codes ...cluster.ReasonCode) []string {
 		switch w.Code {
 		case cluster.ReasonReady, cluster.ReasonFirst, cluster.ReasonBest, cluster.ReasonWell, cluster.ReasonOwner, cluster.ReasonBound, cluster.ReasonLink, cluster.ReasonMoved, cluster.ReasonFailback: // reasons for a node
 			continue
-		case cluster.ReasonFrozen, cluster.ReasonSpared: // said beside it
+		case cluster.ReasonFrozen, cluster.ReasonSpared: // reported separately
 			continue
 		}
 		if len(codes) > 0 && !slices.Contains(codes, w.Code) {
@@ -609,7 +607,7 @@ func together(why []cluster.Reason, codes ...cluster.ReasonCode) []string {
 	return said
 }
 
-// list are names as people write them.
+// list joins names as "a, b and c".
 func list(names []string) string {
 	last := len(names) - 1
 	if last == 0 {
@@ -708,7 +706,7 @@ func summary(s cluster.Status, problems []Problem) string {
 	return text + untouchedInAll(s, alone)
 }
 
-// untouchedInAll is what is left alone by order, for the summary.
+// untouchedInAll summarises maintenance and unmanaged groups.
 func untouchedInAll(s cluster.Status, nodes int) string {
 	if s.Maintenance {
 		return "; MAINTENANCE of the whole cluster: nothing is started, stopped or watched"
@@ -738,7 +736,7 @@ func untouchedInAll(s cluster.Status, nodes int) string {
 	return text
 }
 
-// Count is a number of things, in words.
+// Count returns n and the noun, in the plural unless n is 1.
 func Count(n int, noun string) string {
 	switch {
 	case n == 1:
@@ -749,7 +747,7 @@ func Count(n int, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// Span is a duration as exact as people need it.
+// Span formats a duration, rounded for display.
 func Span(d time.Duration) string {
 	switch {
 	case d < time.Millisecond:

@@ -14,9 +14,9 @@ type Invitation struct {
 	Until   int64  `json:"until"`   // Unix milliseconds
 }
 
-// Inviter is a Daemon that lets machines in, and that leaves.
+// Inviter is a Daemon that supports haven invite and haven leave.
 type Inviter interface {
-	// Invite makes a token for one machine; that of an earlier call is worthless then.
+	// Invite creates a token for one machine, and invalidates the previous token.
 	Invite(ctx context.Context, by string) (Invitation, error)
 	// Part has another node take this one out of the configuration.
 	Part(ctx context.Context, by string) (cluster.OrderResult, error)
@@ -33,7 +33,7 @@ func (s *Server) inviter(w http.ResponseWriter) (Inviter, bool) {
 func (s *Server) invite(w http.ResponseWriter, r *http.Request) {
 	if d, ok := s.inviter(w); ok {
 		invitation, err := d.Invite(r.Context(), by(r.Context()))
-		s.found(w, invitation, err)
+		s.respond(w, invitation, err)
 	}
 }
 
@@ -46,11 +46,10 @@ func (s *Server) part(w http.ResponseWriter, r *http.Request) {
 
 // Invite has the daemon make a token with which one machine can join.
 func (c *Client) Invite(ctx context.Context) (Invitation, error) {
-	return call[Invitation](ctx, c, lookTime, http.MethodPost, "/v1/invitations", nil)
+	return call[Invitation](ctx, c, queryTime, http.MethodPost, "/v1/invitations", nil)
 }
 
-// Part has the node taken out of the configuration by another one. Its daemon runs on, and
-// is to be stopped.
+// Part asks another node to remove this one from the configuration. The caller must then stop the daemon.
 func (c *Client) Part(ctx context.Context) (cluster.OrderResult, error) {
 	return call[cluster.OrderResult](ctx, c, orderTime, http.MethodPost, "/v1/part", nil)
 }

@@ -11,7 +11,7 @@ import (
 	"haven/director/status"
 )
 
-// DirectorReport is what one node says of its directors.
+// DirectorReport is the state of one node's directors.
 type DirectorReport struct {
 	Node      string            `json:"node"`
 	Wall      int64             `json:"wall"` // Unix milliseconds when this was answered
@@ -20,7 +20,7 @@ type DirectorReport struct {
 
 // Directors asks for the node's directors: their services and real servers.
 func (c *Client) Directors(ctx context.Context) (DirectorReport, error) {
-	return call[DirectorReport](ctx, c, lookTime, http.MethodGet, "/v1/directors", nil)
+	return call[DirectorReport](ctx, c, queryTime, http.MethodGet, "/v1/directors", nil)
 }
 
 func (s *Server) directors(w http.ResponseWriter, _ *http.Request) {
@@ -31,9 +31,8 @@ func (s *Server) directors(w http.ResponseWriter, _ *http.Request) {
 	answer(w, http.StatusOK, DirectorReport{Node: s.daemon.Status().Node, Wall: s.now().UnixMilli(), Directors: list})
 }
 
-// detailed puts beside the resources of directors how many of their servers are up.
-// Only this node's own checks are known here, and where the group runs elsewhere
-// that is said.
+// detailed adds to each director's resource how many servers are up. The counts come from this
+// node's checks, and are marked so if the group runs elsewhere.
 func detailed(s cluster.Status, directors []status.Director) cluster.Status {
 	if len(directors) == 0 {
 		return s
@@ -64,8 +63,7 @@ func detailed(s cluster.Status, directors []status.Director) cluster.Status {
 // serversNamed is how many servers a problem names.
 const serversNamed = 3
 
-// director judges the real servers of a director. What an operator has drained or
-// disabled is no problem; nor is what has not been decided yet.
+// director reports the problems of a director. It ignores drained, disabled and unchecked servers.
 func (a *assessment) director(d status.Director) {
 	do := "haven ipvs status " + d.Name
 	if d.Trouble != "" {
@@ -93,7 +91,7 @@ func (a *assessment) director(d status.Director) {
 	}
 }
 
-// below says why a service has less than its quorum.
+// below explains why a service is below its quorum.
 func below(v status.Service) string {
 	own := status.Director{Services: []status.Service{{Servers: v.Servers}}}
 	text := own.Count().String()
@@ -103,8 +101,7 @@ func below(v status.Service) string {
 	return text
 }
 
-// downServers are a director's servers that are down and that nobody has ordered
-// away, each with the reason.
+// downServers lists the servers that are down, with reasons, except drained and disabled ones.
 func downServers(d status.Director) []string {
 	var named, down []string
 	for _, v := range d.Services {

@@ -10,7 +10,7 @@ import (
 
 // Record is a notice with its place in this daemon's journal.
 type Record struct {
-	Seq uint64 `json:"seq"` // from 1, one more each; a daemon that is started again counts anew
+	Seq uint64 `json:"seq"` // counts from 1, again after a restart
 	cluster.Notice
 }
 
@@ -18,16 +18,17 @@ type Record struct {
 // longer; its Seq is that of the newest of them.
 const KindMissed = "missed"
 
-// Journal keeps the newest notices, and with Keep and Restore those of earlier daemons too. Append never waits, whoever reads; a reader
-// that falls too far behind is told how many it has missed.
+// Journal keeps the newest notices; Keep and Restore carry them across restarts. Append never
+// waits for a reader: one that falls too far behind gets a KindMissed record. A Journal is safe
+// for concurrent use.
 type Journal struct {
 	mu     sync.Mutex
 	ring   []Record
 	last   uint64        // Seq of the newest
 	change chan struct{} // closed by the next Append
 
-	index    uint64 // the highest of an entry of the log
-	restored uint64 // Seq of the newest that an earlier daemon has noted
+	index    uint64 // highest log index seen
+	restored uint64 // Seq of the last restored record
 }
 
 // NewJournal makes a journal that keeps the newest n notices.
@@ -35,8 +36,7 @@ func NewJournal(n int) *Journal {
 	return &Journal{ring: make([]Record, 0, max(n, 1)), change: make(chan struct{})}
 }
 
-// Append adds a notice. One of the cluster's log that is kept already is left out: a daemon that
-// is started again reads it again.
+// Append adds a notice. It skips duplicates from the cluster's log, which a restarted daemon replays.
 func (j *Journal) Append(n cluster.Notice) {
 	n.Replayed = false
 	j.mu.Lock()
@@ -56,8 +56,7 @@ func (j *Journal) Append(n cluster.Notice) {
 	j.change = make(chan struct{})
 }
 
-// Has reports whether a notice of the cluster's log is kept. It is quick with the newest, and
-// with those that are newer.
+// Has reports whether the journal contains a notice from the cluster's log. It is fast for recent notices.
 func (j *Journal) Has(n cluster.Notice) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -89,15 +88,15 @@ func (j *Journal) Records() []Record {
 	return records
 }
 
-// Subscribe begins a reading after the record with this Seq; 0 means the
-// oldest kept, and so does a Seq that this daemon has not come to yet.
+// Subscribe starts reading after the record with Seq after. With 0, or a Seq not reached yet, it
+// starts at the oldest record.
 func (j *Journal) Subscribe(after uint64) *Subscription {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if after > j.last {
 		after = 0
 	}
-	// What is asked for from the start is asked for as far as it is kept.
+	// Starting at the oldest record misses nothing.
 	if after == 0 {
 		after = j.last - uint64(len(j.ring))
 	}

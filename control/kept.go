@@ -11,12 +11,11 @@ import (
 	"haven/cluster"
 )
 
-// keptBytes is how large a journal's file gets. The one before it is kept beside it, as
-// PATH.old: together they have some thousand notices.
+// keptBytes is the size at which the journal's file is rotated to PATH.old. The two files hold a
+// few thousand notices.
 const keptBytes = 512 << 10
 
-// Restore takes up what Keep has written before this daemon began. Lines that a power cut has
-// left unfinished are passed over.
+// Restore loads the notices that Keep wrote in earlier daemons. It skips lines truncated by a power cut.
 func (j *Journal) Restore(path string) error {
 	for _, file := range []string{path + ".old", path} {
 		b, err := os.ReadFile(file)
@@ -36,9 +35,8 @@ func (j *Journal) Restore(path string) error {
 	return nil
 }
 
-// Keep writes what comes to a file, until ctx ends, so that the journal outlives the daemon.
-// What cannot be written is tried again with the next notice. Nothing is synced: after a power
-// cut the cluster's log still has the newest decisions.
+// Keep appends new notices to a file until ctx ends. It retries a failed write with the next
+// notice. It does not sync: after a power cut the cluster's log still has the newest decisions.
 func (j *Journal) Keep(ctx context.Context, path string) {
 	sub := j.Subscribe(j.restored)
 	for ended := false; ; {
@@ -46,7 +44,7 @@ func (j *Journal) Keep(ctx context.Context, path string) {
 		r, ok, change := sub.take()
 		for ; ok; r, ok, change = sub.take() {
 			if b, err := json.Marshal(r.Notice); err == nil && r.Kind != KindMissed {
-				lines = append(append(lines, '\n'), b...) // the break is first: it ends what was left unfinished
+				lines = append(append(lines, '\n'), b...) // a leading newline ends a truncated line
 			}
 		}
 		if len(lines) > 0 && extend(path, lines) != nil {

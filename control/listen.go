@@ -14,18 +14,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// group may talk to the daemon beside root, where it exists. Its members are as good as
-// root: the API runs programs.
+// group, if it exists, may use the socket. Membership is equivalent to root: the API runs programs.
 const group = "haven"
 
-// Listen makes the daemon's socket: mode 0660, owned by group "haven" where
-// that group exists, its directory made with mode 0755 where it is missing.
-//
-// A socket that a dead daemon left behind is replaced. A living daemon is never
-// pushed aside: then the error says who listens. PATH.lock beside the socket is
-// locked (flock(2)) as long as the listener lives, so that two daemons started
-// at the same time cannot both take the place of a dead one. Close removes the
-// socket.
+// Listen creates the daemon's socket with mode 0660, owned by group "haven" if that exists. It
+// creates a missing directory with mode 0755. It replaces a stale socket, but fails if another
+// process listens there. The listener holds a flock(2) on PATH.lock, so that two daemons starting
+// at once cannot both replace a stale socket. Close removes the socket.
 func Listen(path string) (net.Listener, error) {
 	if err := makeDir(filepath.Dir(path)); err != nil {
 		return nil, fmt.Errorf("listen on %s: make its directory: %w", path, err)
@@ -42,7 +37,7 @@ func Listen(path string) (net.Listener, error) {
 	return l, nil
 }
 
-// makeDir makes a directory that everybody can pass, whatever the umask.
+// makeDir creates a directory with mode 0755, whatever the umask.
 func makeDir(dir string) error {
 	if _, err := os.Stat(dir); err == nil || !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -86,8 +81,7 @@ func listen(path string, lock *os.File) (net.Listener, error) {
 			return nil, fmt.Errorf("is a daemon still behind it? %w", err)
 		}
 	}
-	// The socket gets its mode and owner under another name: it is never there
-	// with the wrong ones.
+	// Set mode and owner under a temporary name, so that the socket never has the wrong ones.
 	fresh := path + "~"
 	if err := os.Remove(fresh); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -114,7 +108,7 @@ func settle(fresh, path string) error {
 		if err != nil {
 			return fmt.Errorf("group %s has the id %q: %w", group, g.Gid, err)
 		}
-		// Only root may give a file away; for anybody else the socket stays his own.
+		// A daemon that is not root may be unable to change the group; that is no error.
 		if err := os.Chown(fresh, -1, gid); err != nil && os.Geteuid() == 0 && !errors.Is(err, unix.EINVAL) {
 			return fmt.Errorf("give it to group %s: %w", group, err)
 		}
@@ -130,7 +124,7 @@ type listener struct {
 
 func (l *listener) Addr() net.Addr { return &net.UnixAddr{Name: l.path, Net: "unix"} }
 
-// Close removes the socket and lets another daemon have the place.
+// Close removes the socket and releases the lock.
 func (l *listener) Close() error {
 	err := l.UnixListener.Close()
 	if !errors.Is(err, net.ErrClosed) {

@@ -20,13 +20,13 @@ func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusNotFound, cluster.CodeNoSuch, "this daemon has no metrics")
 		return
 	}
-	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(lookTime))
+	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(queryTime))
 	s.metrics.ServeHTTP(w, r)
 }
 
 // Metrics asks for the node's metrics, in Prometheus' text format.
 func (c *Client) Metrics(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookTime+readTime)
+	ctx, cancel := context.WithTimeout(ctx, queryTime+readTime)
 	defer cancel()
 	response, err := c.do(ctx, http.MethodGet, "/metrics", nil)
 	if err != nil {

@@ -9,8 +9,7 @@ import (
 	"haven/cluster"
 )
 
-// NodeState is all that is to be said of a node; empty: it is online, and that
-// is all.
+// NodeState describes a node for display. It returns "" for a node that is simply online.
 func NodeState(n cluster.NodeStatus) string {
 	var words []string
 	say := func(format string, a ...any) { words = append(words, fmt.Sprintf(format, a...)) }
@@ -35,7 +34,7 @@ func NodeState(n cluster.NodeStatus) string {
 		say("%s", n.State)
 	}
 	if n.Shot != nil {
-		say("%s", ShotWords(n.Shot))
+		say("%s", FencingSummary(n.Shot))
 	}
 	if n.Fenced && !Present(n) {
 		say("OFF (fenced)")
@@ -64,8 +63,8 @@ func NodeState(n cluster.NodeStatus) string {
 	return strings.Join(words, ", ")
 }
 
-// ShotWords is how far a shot is, in short; the verdict has the rest.
-func ShotWords(x *cluster.FencingStatus) string {
+// FencingSummary describes the progress of fencing in a few words. Health has the details.
+func FencingSummary(x *cluster.FencingStatus) string {
 	text := "to be fenced"
 	switch x.State {
 	case cluster.FencingDelayed:

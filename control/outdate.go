@@ -8,7 +8,7 @@ import (
 	"haven/cluster"
 )
 
-// outdateTime is for another node's DRBD to answer.
+// outdateTime is the timeout for another node's DRBD to answer.
 const outdateTime = 20 * time.Second
 
 // Outdating asks that a node marks its copy of a DRBD resource as outdated.
@@ -47,7 +47,7 @@ func (s *Server) outdate(w http.ResponseWriter, r *http.Request) {
 	}
 	out, err := d.Outdate(r.Context(), o)
 	s.log.Info("api: outdate a copy of DRBD on another node", "node", o.Node, "resource", o.Resource, "by", by(r.Context()), "code", out.Code, "answer", out.Text, "error", err)
-	s.found(w, out, err)
+	s.respond(w, out, err)
 }
 
 // Outdate asks a node to mark its copy of a DRBD resource as outdated.

@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	pageAge     = time.Second    // after which it is made anew
-	pageEvents  = 20             // of the newest are shown
-	pageSpan    = 24 * time.Hour // which the timeline covers
-	pageMoment  = time.Minute    // without an owner is not shown
-	pageOwners  = 4              // that a group has had last are named
+	pageAge     = time.Second    // how long a rendered page is cached
+	pageEvents  = 20             // number of events shown
+	pageSpan    = 24 * time.Hour // length of the timeline
+	pageMoment  = time.Minute    // shorter gaps in ownership are not shown
+	pageOwners  = 4              // number of recent owners named
 	pageColours = 6              // of nodes in the timeline
 )
 
@@ -46,13 +46,13 @@ var pagePolicy = func() string {
 	return "default-src 'none'; img-src data:; style-src 'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 }()
 
-// Page shows the cluster in a browser: for people, to read, without a script. Names that could
-// have been made to lead here from elsewhere are refused, except for those of the nodes.
-func (s *Server) Page() http.Handler { return within(lookTime, s.page) }
+// Page returns the handler of the read-only status page, which uses no JavaScript. To prevent DNS
+// rebinding, it refuses host names other than localhost, haven and the nodes' names.
+func (s *Server) Page() http.Handler { return within(queryTime, s.page) }
 
 func (s *Server) page(w http.ResponseWriter, r *http.Request) {
 	p, err := s.newestPage(r.URL.Query().Has("still"))
-	if !meant(r.Host, p.names...) {
+	if !trustedHost(r.Host, p.names...) {
 		http.Error(w, fmt.Sprintf("This node is not called %q: open its page by its address, or by its name in the cluster.", r.Host), http.StatusMisdirectedRequest)
 		return
 	}
@@ -66,14 +66,14 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request) {
 		"X-Content-Type-Options": "nosniff", "Referrer-Policy": "no-referrer"} {
 		w.Header().Set(name, value)
 	}
-	w.Write(p.html) // an error here means that nobody listens any longer
+	w.Write(p.html) // fails only if the client has gone
 }
 
-// shownPage is one for everybody who asks within pageAge: the daemon runs before all other
-// programs, and whoever may read its page must not be able to keep it busy.
+// shownPage is a rendered page, cached for pageAge. The daemon runs at top priority, so readers
+// must not be able to keep it busy.
 type shownPage struct {
 	made  time.Time
-	names []string // under which it may be read
+	names []string // accepted host names
 	html  []byte
 }
 
@@ -100,7 +100,7 @@ func (s *Server) newestPage(still bool) (shownPage, error) {
 // view is what the page shows.
 type view struct {
 	Report
-	Still     bool // it is not loaded again by itself
+	Still     bool // no auto-refresh
 	Now       time.Time
 	Directors []status.Director
 	Owned     []ownedGroup
@@ -125,7 +125,7 @@ func (s *Server) view(r Report, still bool) *view {
 	return v
 }
 
-// Clock is a time for people who read the page now.
+// Clock formats Unix milliseconds, more briefly for recent times.
 func (v *view) Clock(wall int64) string {
 	t := time.UnixMilli(wall).In(v.Now.Location())
 	switch ago := v.Now.Sub(t).Abs(); {
@@ -137,21 +137,21 @@ func (v *view) Clock(wall int64) string {
 	return t.Format("2 Jan 2006 15:04")
 }
 
-// Stamp is the same for programs.
+// Stamp formats Unix milliseconds as RFC 3339.
 func (v *view) Stamp(wall int64) string {
 	return time.UnixMilli(wall).In(v.Now.Location()).Format(time.RFC3339)
 }
 
-// Colour is that of a node in the timeline.
+// Colour returns the index of a node's colour in the timeline.
 func (v *view) Colour(node string) int {
 	return slices.IndexFunc(v.Nodes, func(n cluster.NodeStatus) bool { return n.Name == node }) % pageColours
 }
 
-// ownedGroup is a group with who has had it.
+// ownedGroup is a group with its past owners.
 type ownedGroup struct {
 	cluster.GroupStatus
 	Level   Level  // of the worst problem with it
-	Since   int64  // of its owner, or of its having none; 0: not known
+	Since   int64  // last change of ownership; 0: unknown
 	Because string // why it went there
 	Spans   []owned
 	Before  int // more spans, which are not named
@@ -176,7 +176,7 @@ func (v *view) owned(g cluster.GroupStatus) ownedGroup {
 	at := owned{From: begin}
 	ends := func(wall int64) {
 		if at.To = min(wall, now); at.Node != "" && at.To > begin {
-			// A restart cannot be seen in a day.
+			// A restart is too short to show on a timeline of a day.
 			if i := len(o.Spans) - 1; i >= 0 && o.Spans[i].Node == at.Node && at.From-o.Spans[i].To < pageMoment.Milliseconds() {
 				at.From, at.Known = o.Spans[i].From, o.Spans[i].Known
 				o.Spans = o.Spans[:i]
@@ -195,7 +195,7 @@ func (v *view) owned(g cluster.GroupStatus) ownedGroup {
 			o.Since, o.Because = r.Wall, r.Text
 		}
 		if r.Kind == "release" {
-			at.Node = cmp.Or(at.Node, r.Node) // of what came before it nothing may be kept
+			at.Node = cmp.Or(at.Node, r.Node) // the grant may have left the journal
 		}
 		ends(r.Wall)
 		at = owned{From: r.Wall, Known: true}
@@ -209,16 +209,16 @@ func (v *view) owned(g cluster.GroupStatus) ownedGroup {
 	return o
 }
 
-// Last are the newest owners, the last one first.
+// Last returns the most recent owners, newest first.
 func (o ownedGroup) Last() []owned {
 	last := slices.Clone(o.Spans[o.Before:])
 	slices.Reverse(last)
 	return last
 }
 
-// Words say how the group is.
+// Words describes the group's state.
 func (o ownedGroup) Words() string {
-	words := string(o.State) + on(o.Owner)
+	words := string(o.State) + On(o.Owner)
 	switch {
 	case o.State == cluster.GroupStopped && !o.Wanted:
 		words = "stopped by order"
@@ -236,7 +236,7 @@ func (o ownedGroup) Words() string {
 	return words
 }
 
-// Parts are its resources, with those that are in another state than the group.
+// Parts lists the group's resources, with their states where they differ from the group's.
 func (o ownedGroup) Parts() string {
 	var parts []string
 	for _, r := range o.Resources {

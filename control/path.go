@@ -7,8 +7,7 @@ import (
 	"strings"
 )
 
-// troubles are what a Link's Trouble stands for, the one that says most first: what is the
-// matter, and what to try in order.
+// troubles gives the cause and the remedies for each value of Link.Trouble, most specific first.
 var troubles = []trouble{
 	{"key", "PEER uses another key", "sha256sum /etc/haven/key on both nodes; copy the right one (scp -p), then there: systemctl restart havend"},
 	{"cluster", "PEER belongs to a cluster of another name", "compare the name in /etc/haven/haven.toml on both nodes"},
@@ -23,11 +22,11 @@ var troubles = []trouble{
 
 type trouble struct{ code, what, do string }
 
-// Narrow says that the network loses packets which this machine takes for small enough.
+// Narrow reports whether the link loses packets that are within this machine's MTU.
 func (l Link) Narrow() bool { return l.Up && l.Carries > 0 && l.Carries < l.MTU }
 
-// Explain says why nothing, or not everything, arrives over a link, and what to try in
-// order; empty: that is not known.
+// Explain returns why a link loses some or all packets, and the remedies in order. Both are empty
+// if no cause is known.
 func (l Link) Explain() (what, do string) {
 	if l.Narrow() {
 		return fmt.Sprintf("packets of more than %d bytes are lost on the way to %s, and this node sends up to %d", l.Carries, l.Peer, l.MTU),
@@ -44,7 +43,7 @@ func (l Link) rank() int {
 	return slices.IndexFunc(troubles, func(t trouble) bool { return t.code == l.Trouble && !l.Up })
 }
 
-// explain is the same for a node: the link whose trouble says most speaks for it.
+// explain is Explain for the link to a node that has the most specific trouble.
 func explain(links []Link, node string) (what, do string) {
 	best := len(troubles)
 	for _, l := range links {

@@ -15,7 +15,7 @@ import (
 
 type peerKey struct{}
 
-// withPeer notes who is at the other end of a connection.
+// withPeer stores the connection's user in the context.
 func withPeer(ctx context.Context, c net.Conn) context.Context {
 	who, err := peer(c)
 	if err != nil {
@@ -24,14 +24,14 @@ func withPeer(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, peerKey{}, who)
 }
 
-// by is who asks.
+// by returns the user who sent the request.
 func by(ctx context.Context) string {
 	who, _ := ctx.Value(peerKey{}).(string)
 	return who
 }
 
-// peer names the user behind a connection to a unix socket, as of connect(2):
-// SO_PEERCRED, unix(7). Several people may be root, so who logged in is named too.
+// peer names the user who connected to a unix socket (SO_PEERCRED, unix(7)). For root it adds the
+// login user, because several people may be root.
 func peer(c net.Conn) (string, error) {
 	u, ok := c.(*net.UnixConn)
 	if !ok {
@@ -60,9 +60,8 @@ func peer(c net.Conn) (string, error) {
 	return userName(cred.Uid), nil
 }
 
-// loginUID is as whom the user behind a process logged in, which su and sudo
-// keep (/proc/PID/loginuid, proc(5)). Not known for a process of another pid
-// namespace, nor for one that nobody's login started.
+// loginUID returns the login user of a process, which su and sudo preserve (/proc/PID/loginuid,
+// proc(5)). It is unknown in another pid namespace and outside a login session.
 func loginUID(pid int32) (uint32, bool) {
 	if pid <= 0 {
 		return 0, false

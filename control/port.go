@@ -13,17 +13,17 @@ import (
 	"golang.org/x/net/netutil"
 )
 
-// Limits of a port: whoever it is that asks, he is no part of the cluster.
+// Limits of a port, whose clients are unauthenticated.
 const (
 	reopening   = 30 * time.Second // between two tries to open an address
 	connections = 32
 	answering   = 10 * time.Second
 )
 
-// Port serves something to read on a TCP address of the configuration in force. An address
-// that cannot be opened is a Trouble, and tried again every 30 s; it ends nothing.
+// Port serves a read-only handler on a configured TCP address. If it cannot listen, it reports
+// that in Trouble and retries every 30 s. It is safe for concurrent use.
 type Port struct {
-	name    string // of what is there
+	name    string // for messages
 	handler http.Handler
 	log     *slog.Logger
 
@@ -36,15 +36,15 @@ type Port struct {
 	closed  bool
 }
 
-// NewPort makes a port that is open nowhere. Its name says for people what is there; nothing
-// but the one pattern is answered (http.ServeMux).
+// NewPort returns a port that does not listen yet. name is used in messages. Only requests that
+// match pattern (see http.ServeMux) are served.
 func NewPort(name, pattern string, h http.Handler, l *slog.Logger) *Port {
 	mux := http.NewServeMux()
 	mux.Handle(pattern, h)
 	return &Port{name: name, handler: mux, log: l}
 }
 
-// Configure listens on this address from now on; empty: on none.
+// Configure moves the port to address. An empty address stops listening.
 func (l *Port) Configure(address string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -57,7 +57,7 @@ func (l *Port) Configure(address string) {
 	}
 }
 
-// shut ends what is open or is going to be.
+// shut closes the server and cancels a pending retry.
 func (l *Port) shut() {
 	if l.retry != nil {
 		l.retry.Stop()
@@ -98,26 +98,26 @@ func (l *Port) try() {
 	go server.Serve(netutil.LimitListener(listener, connections)) // ends with Close
 }
 
-// quiet drops what the server says of its clients.
+// quiet discards the server's log of client errors.
 type quiet struct{}
 
 func (quiet) Write(p []byte) (int, error) { return len(p), nil }
 
-// Trouble is why the address is not open although it is to be; empty: all is well.
+// Trouble returns why the port cannot listen, or "".
 func (l *Port) Trouble() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.trouble
 }
 
-// Addr is where it is open; nil: nowhere.
+// Addr returns the listening address, or nil.
 func (l *Port) Addr() net.Addr {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.open
 }
 
-// Close ends the port and whoever is being answered.
+// Close closes the port and its connections for good.
 func (l *Port) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

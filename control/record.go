@@ -6,7 +6,7 @@ import (
 	"unicode"
 )
 
-// Sentence is the record for people: of whom, what, where and by whose order.
+// Sentence formats the record with its group, node and operator.
 func (r Record) Sentence() string { return r.subject() + r.Text + r.where() + r.orderedBy() }
 
 // subject names the group, unless the sentence does.
@@ -41,7 +41,7 @@ func (r Record) orderedBy() string {
 	return " (ordered by " + r.By + ")"
 }
 
-// OnceOnly leaves out what this node saw of a failure where the log tells the same.
+// OnceOnly drops local records of failures that the cluster's log also has.
 func OnceOnly(records []Record) []Record {
 	return slices.DeleteFunc(slices.Clone(records), func(r Record) bool {
 		reason := strings.TrimPrefix(r.Text, r.Group+"/"+r.Resource+": ")

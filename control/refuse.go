@@ -5,8 +5,7 @@ import (
 	"sync/atomic"
 )
 
-// Refusal answers whatever is asked at a daemon's socket with one error: the daemon lives
-// and cannot begin yet.
+// Refusal answers every request on a daemon's socket with one error, while the daemon cannot start up.
 type Refusal struct {
 	why    atomic.Pointer[Error]
 	server *http.Server
@@ -19,7 +18,7 @@ func Refuse(path string, why Error) (*Refusal, error) {
 		return nil, err
 	}
 	r := new(Refusal)
-	r.Say(why)
+	r.Set(why)
 	r.server = &http.Server{ReadHeaderTimeout: readTime, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		e := r.why.Load()
 		refuse(w, http.StatusServiceUnavailable, e.Code, e.Text)
@@ -28,8 +27,8 @@ func Refuse(path string, why Error) (*Refusal, error) {
 	return r, nil
 }
 
-// Say replaces the error.
-func (r *Refusal) Say(why Error) { r.why.Store(&why) }
+// Set replaces the error.
+func (r *Refusal) Set(why Error) { r.why.Store(&why) }
 
-// Close gives the socket to whoever listens next.
+// Close releases the socket.
 func (r *Refusal) Close() error { return r.server.Close() }

@@ -24,15 +24,15 @@ import (
 const (
 	readTime   = 5 * time.Second  // to send a request
 	writeTime  = 5 * time.Second  // to take an answer, or one event of a stream
-	lookTime   = 10 * time.Second // for the daemon to say what it knows
+	queryTime  = 10 * time.Second // for a query
 	orderTime  = 30 * time.Second // for the cluster to store an order
 	testTime   = 10 * time.Minute // for an operation run by hand; the agent's own timeout is shorter
-	aliveTime  = 10 * time.Second // between signs of life on a quiet stream
-	finishTime = time.Second      // for requests under way when the server is to end
+	aliveTime  = 10 * time.Second // between keepalives on a quiet stream
+	finishTime = time.Second      // for running requests at shutdown
 	bodyLimit  = 1 << 20          // bytes
 )
 
-// Options is what a Server is made of.
+// Options configures a Server. Daemon and Journal are required.
 type Options struct {
 	Daemon  Daemon
 	Journal *Journal
@@ -54,40 +54,40 @@ type Server struct {
 	now     func() time.Time
 	mux     *http.ServeMux
 
-	tellTest func(ctx context.Context, name, by string) ([]AlertTested, error)
-	metrics  http.Handler
-	troubles func() []Problem
+	alertTest func(ctx context.Context, name, by string) ([]AlertTested, error)
+	metrics   http.Handler
+	troubles  func() []Problem
 
 	closing chan struct{} // closed when streams are to end
 
 	paging sync.Mutex
-	pages  map[bool]shownPage // the newest; true: one that stands still
+	pages  map[bool]shownPage // cache; the key is true for the page without auto-refresh
 }
 
 // NewServer makes a server; Serve runs it, once.
 func NewServer(o Options) *Server {
 	s := &Server{daemon: o.Daemon, journal: o.Journal, log: o.Log, now: o.Now,
-		mux: http.NewServeMux(), closing: make(chan struct{}), pages: map[bool]shownPage{}, tellTest: o.TestAlerts, metrics: o.Metrics, troubles: o.Troubles}
+		mux: http.NewServeMux(), closing: make(chan struct{}), pages: map[bool]shownPage{}, alertTest: o.TestAlerts, metrics: o.Metrics, troubles: o.Troubles}
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
 	}
 	if s.now == nil {
 		s.now = time.Now
 	}
-	s.mux.Handle("GET /v1/status", within(lookTime, s.status))
+	s.mux.Handle("GET /v1/status", within(queryTime, s.status))
 	s.mux.Handle("POST /v1/orders", within(orderTime, s.order))
 	s.mux.Handle("POST /v1/reload", within(orderTime, s.reload))
-	s.mux.Handle("GET /v1/history", within(lookTime, s.history))
-	s.mux.Handle("GET /v1/links", within(lookTime, s.links))
-	s.mux.Handle("GET /v1/directors", within(lookTime, s.directors))
+	s.mux.Handle("GET /v1/history", within(queryTime, s.history))
+	s.mux.Handle("GET /v1/links", within(queryTime, s.links))
+	s.mux.Handle("GET /v1/directors", within(queryTime, s.directors))
 	s.mux.Handle("GET /v1/examination", within(examineTime, s.examine))
-	s.mux.Handle("GET /v1/config", within(lookTime, s.configuration))
+	s.mux.Handle("GET /v1/config", within(queryTime, s.configuration))
 	s.mux.Handle("POST /v1/config", within(orderTime, s.apply))
-	s.mux.Handle("GET /v1/agents", within(lookTime, s.agents))
-	s.mux.Handle("GET /v1/agents/{name}", within(lookTime, s.agent))
+	s.mux.Handle("GET /v1/agents", within(queryTime, s.agents))
+	s.mux.Handle("GET /v1/agents/{name}", within(queryTime, s.agent))
 	s.mux.Handle("POST /v1/agents/{name}/test", within(testTime, s.testAgent))
 	s.mux.Handle("POST /v1/drbd/outdate", within(outdateTime, s.outdate))
-	s.mux.Handle("POST /v1/invitations", within(lookTime, s.invite))
+	s.mux.Handle("POST /v1/invitations", within(queryTime, s.invite))
 	s.mux.Handle("POST /v1/part", within(orderTime, s.part))
 	s.mux.Handle("POST /v1/alerts/test", within(alertTime, s.testAlerts))
 	s.mux.HandleFunc("GET /metrics", s.serveMetrics)
@@ -104,7 +104,7 @@ func NewServer(o Options) *Server {
 // requests get a second to finish. It closes l.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	server := &http.Server{
-		Handler:           ours(s.mux),
+		Handler:           sameOrigin(s.mux),
 		ReadHeaderTimeout: readTime,
 		IdleTimeout:       time.Minute,
 		MaxHeaderBytes:    64 << 10,
@@ -119,12 +119,12 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 		return fmt.Errorf("serve the API on %s: %w", l.Addr(), err)
 	case <-ctx.Done():
 	}
-	l.Close() // first: whoever is cut off now finds nobody
+	l.Close() // first, so that disconnected clients cannot reconnect
 	close(s.closing)
 	finish, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTime)
 	defer cancel()
 	if server.Shutdown(finish) != nil {
-		server.Close() // whoever is still there is cut off
+		server.Close() // drop the remaining connections
 	}
 	<-served
 	return nil
@@ -199,8 +199,7 @@ func (s *Server) reload(w http.ResponseWriter, r *http.Request) {
 	s.result(w, r, result, err, "reload")
 }
 
-// result answers with what became of an order. An order that was refused is
-// an answer like any other: its Code says so.
+// result writes the result of an order. A refused order is a normal answer with a non-zero Code.
 func (s *Server) result(w http.ResponseWriter, r *http.Request, result any, err error, what string) {
 	switch {
 	case err == nil:
@@ -210,7 +209,7 @@ func (s *Server) result(w http.ResponseWriter, r *http.Request, result any, err 
 			fmt.Sprintf("%s: not answered within %v: it may still be carried out; see haven history", what, orderTime))
 	default:
 		s.log.Warn("api: "+what, "by", by(r.Context()), "error", err)
-		s.found(w, nil, err)
+		s.respond(w, nil, err)
 	}
 }
 
@@ -232,8 +231,7 @@ func (s *Server) history(w http.ResponseWriter, r *http.Request) {
 	answer(w, http.StatusOK, records)
 }
 
-// records are those of the journal, oldest first: what was decided while this node was away
-// comes late.
+// records returns the journal sorted by time: decisions made while this node was away arrive late.
 func (s *Server) records() []Record {
 	records := s.journal.Records()
 	slices.SortStableFunc(records, func(a, b Record) int { return cmp.Compare(a.Wall, b.Wall) })
@@ -242,7 +240,7 @@ func (s *Server) records() []Record {
 
 func (s *Server) configuration(w http.ResponseWriter, r *http.Request) {
 	c, err := s.daemon.Configuration(r.Context())
-	s.found(w, c, err)
+	s.respond(w, c, err)
 }
 
 func (s *Server) agents(w http.ResponseWriter, r *http.Request) {
@@ -250,12 +248,12 @@ func (s *Server) agents(w http.ResponseWriter, r *http.Request) {
 	if list == nil {
 		list = []AgentSummary{}
 	}
-	s.found(w, list, err)
+	s.respond(w, list, err)
 }
 
 func (s *Server) agent(w http.ResponseWriter, r *http.Request) {
 	info, err := s.daemon.Agent(r.Context(), r.PathValue("name"))
-	s.found(w, info, err)
+	s.respond(w, info, err)
 }
 
 func (s *Server) testAgent(w http.ResponseWriter, r *http.Request) {
@@ -271,11 +269,11 @@ func (s *Server) testAgent(w http.ResponseWriter, r *http.Request) {
 	}
 	s.log.Info("api: agent run by hand", "agent", r.PathValue("name"), "action", call.Action, "by", by(r.Context()))
 	run, err := s.daemon.TestAgent(r.Context(), r.PathValue("name"), call)
-	s.found(w, run, err)
+	s.respond(w, run, err)
 }
 
-// found answers with a value, or with the error of looking for it.
-func (s *Server) found(w http.ResponseWriter, v any, err error) {
+// respond writes v, or err if it is not nil.
+func (s *Server) respond(w http.ResponseWriter, v any, err error) {
 	var e *Error
 	switch {
 	case err == nil:
@@ -329,5 +327,5 @@ func write(w http.ResponseWriter, status int, b []byte) {
 	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTime))
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	w.Write(append(b, '\n')) // an error here means that nobody listens any longer
+	w.Write(append(b, '\n')) // fails only if the client has gone
 }

@@ -11,8 +11,7 @@ import (
 	"haven/cluster"
 )
 
-// watchStatus sends the present Report, and a new one after each change. What
-// changes faster than the reader reads is left out: he always gets the newest.
+// watchStatus sends the current Report, and a new one after each change. A slow reader skips to the newest.
 func (s *Server) watchStatus(w http.ResponseWriter, r *http.Request) {
 	out := s.stream(w)
 	for {
@@ -57,8 +56,8 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// stream writes server-sent events. Each write has its deadline: a reader that
-// does not read is cut off, and nobody but his own goroutine waited for him.
+// stream writes server-sent events. Each write has a deadline, so a stalled reader is disconnected
+// and blocks only its own goroutine.
 type stream struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
@@ -85,8 +84,7 @@ func (s *stream) send(event string, id uint64, v any) bool {
 	return s.write([]byte(text + "data: " + string(b) + "\n\n"))
 }
 
-// wait waits for news and meanwhile shows that the daemon is alive. False: the
-// stream is over.
+// wait sends keepalives until news is ready. It returns false if the stream has ended.
 func (s *stream) wait(ctx context.Context, news <-chan struct{}) bool {
 	alive := time.NewTicker(aliveTime)
 	defer alive.Stop()

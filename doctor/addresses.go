@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// inactive is when a change of a network manager's settings is put in force.
+// inactive is the safe time to reload a network manager.
 const inactive = "while this node runs no group"
 
 // networkd removes addresses that it did not set, unless it is told to keep them
@@ -20,7 +20,7 @@ func networkd(ctx context.Context, m *Machine) (found []cause) {
 		_, file, ok := strings.Cut(text, "Network File: ")
 		file, _, _ = strings.Cut(file, "\n")
 		if file = strings.TrimSpace(file); !ok || !strings.HasPrefix(file, "/") {
-			continue // another program's
+			continue // not managed by networkd
 		}
 		files := []string{file}
 		for _, dir := range []string{"/usr/lib", "/run", "/etc"} {
@@ -59,8 +59,8 @@ func networkManager(ctx context.Context, m *Machine) []cause {
 		"NetworkManager takes the addresses of %s away when the carrier is lost", strings.Join(managed, ", "))
 }
 
-// clouds are where packets do not follow ARP, by what the firmware says of the machine, and
-// what in a group's line moves its address there.
+// clouds are the platforms that ignore ARP, each with its DMI signature and the resource that
+// moves an address there.
 var clouds = []struct{ file, text, name, page, mover string }{
 	{"chassis_asset_tag", "7783-7084-3265-9085-8269-3286-77", "Azure", "azure", "answer"},
 	{"product_name", "Google Compute Engine", "Google Cloud", "google-cloud", "answer"},
@@ -68,9 +68,9 @@ var clouds = []struct{ file, text, name, page, mover string }{
 	{"sys_vendor", "Hetzner", "Hetzner", "hetzner", "the script floating-ip"},
 }
 
-// cloud finds groups whose address the cloud does not hear of.
+// cloud finds groups that do not move their address in the cloud's network.
 func cloud(_ context.Context, m *Machine) []cause {
-	// A guest cannot see what its port allows. So this is said only before there is a cluster.
+	// A guest cannot see what its port allows, so warn only before there is a cluster.
 	if m.Cluster == nil && strings.HasPrefix(m.read("/sys/class/dmi/id/product_name"), "OpenStack") {
 		return because("for each node: openstack port set --allowed-address ip-address=ADDRESS PORT; docs/clouds.md#openstack",
 			"this machine is in OpenStack, which drops an address that its port does not allow")
@@ -103,19 +103,18 @@ func cloud(_ context.Context, m *Machine) []cause {
 	return nil
 }
 
-// kernel is a setting of an interface for IPv4: the larger of its own and that of all counts.
+// kernel returns an IPv4 sysctl of an interface: the larger of its own value and that of "all".
 func (m *Machine) kernel(name, of string) string {
 	dir := "/proc/sys/net/ipv4/conf/"
 	return max(m.read(dir+of+"/"+name), m.read(dir+"all/"+name)) // one digit each
 }
 
-// lasting sets a value of the kernel now and at each boot.
-func lasting(settings ...string) string {
+// sysctlCommand returns a command that applies settings now and at each boot.
+func sysctlCommand(settings ...string) string {
 	return fmt.Sprintf(`printf '%s\n' >> /etc/sysctl.d/90-haven.conf; sysctl --system`, strings.Join(settings, `\n`))
 }
 
-// filter finds links whose packets come in where the kernel would not send the answer: with
-// rp_filter = 1 it drops them.
+// filter finds links with asymmetric routes, whose packets rp_filter = 1 drops.
 func filter(ctx context.Context, m *Machine) (found []cause) {
 	if m.Cluster == nil {
 		return nil
@@ -133,7 +132,7 @@ func filter(ctx context.Context, m *Machine) (found []cause) {
 				continue
 			}
 			told[here[0].Name] = true
-			found = append(found, because(lasting("net.ipv4.conf."+here[0].Name+".rp_filter = 2"),
+			found = append(found, because(sysctlCommand("net.ipv4.conf."+here[0].Name+".rp_filter = 2"),
 				"%s drops what comes from %s (%s): the way back is by another interface, and rp_filter is 1", here[0].Name, peer.Name, address)...)
 		}
 	}
@@ -147,7 +146,7 @@ func neighbours(_ context.Context, m *Machine) []cause {
 		for _, p := range i.Prefixes {
 			p = p.Masked()
 			if other := seen[p]; p.Addr().Is4() && p.Bits() < 32 && other != "" && other != i.Name && (m.kernel("arp_ignore", i.Name) == "0" || m.kernel("arp_ignore", other) == "0") {
-				return because(lasting("net.ipv4.conf.all.arp_ignore = 1", "net.ipv4.conf.all.arp_announce = 2"),
+				return because(sysctlCommand("net.ipv4.conf.all.arp_ignore = 1", "net.ipv4.conf.all.arp_announce = 2"),
 					"%s and %s are both in %s, and each answers for the addresses of the other", other, i.Name, p)
 			}
 			seen[p] = i.Name

@@ -15,8 +15,8 @@ import (
 // comparison is what two nodes should, or should not, have in common.
 type comparison struct {
 	check   string
-	fact    string // how the names of such facts begin
-	alike   bool   // two nodes that have the same are at fault, else two that differ
+	fact    string // prefix of the fact's name
+	alike   bool   // true: equal values are the fault; false: different ones
 	level   control.Level
 	symptom string
 	do      string
@@ -28,7 +28,7 @@ var comparisons = []comparison{
 	{"reboots", "automatic reboot", true, control.Warn, "all nodes are down at once", `another hour on one of them: Unattended-Upgrade::Automatic-Reboot-Time in /etc/apt/apt.conf.d`},
 }
 
-// facts are what is compared with other nodes.
+// facts collects the values to compare with other nodes.
 func facts(ctx context.Context, m *Machine) map[string]string {
 	known := map[string]string{}
 	bootFacts(m, known)
@@ -50,7 +50,7 @@ func facts(ctx context.Context, m *Machine) map[string]string {
 	return known
 }
 
-// services are the units that may be resources of groups; stored: of groups with storage.
+// services returns the units that may be resources of groups; if stored is set, only of groups with storage.
 func (m *Machine) services(stored bool) (names []string) {
 	if m.Cluster == nil {
 		return nil
@@ -87,7 +87,7 @@ func (m *Machine) owner(ctx context.Context, unit string) (name, version string)
 
 var rebooting = regexp.MustCompile(`(?m)^\s*Unattended-Upgrade::Automatic-Reboot(-Time)?\s+"([^"]*)"`)
 
-// reboots is when unattended-upgrades boots this machine by itself; empty: it does not.
+// reboots returns when unattended-upgrades reboots this machine, or "" if it does not.
 func (m *Machine) reboots() string {
 	on, at := false, "right after upgrades"
 	for _, path := range m.glob("/etc/apt/apt.conf.d/*") {
@@ -106,17 +106,17 @@ func (m *Machine) reboots() string {
 	return at
 }
 
-// drift is how far the clocks of two nodes may be apart. An answer takes a moment.
+// drift is the tolerated clock difference between nodes. It allows for the answer's latency.
 const drift = 2 * time.Second
 
-// Compare adds to the examinations what follows from all of them together. came is when
-// each of them came, in Unix milliseconds.
+// Compare adds the findings that result from comparing the nodes. came[i] is when all[i] arrived,
+// in Unix milliseconds.
 func Compare(all []control.Examination, came []int64) {
 	found := func(check string, level control.Level, symptom, do, format string, a ...any) {
 		all[0].Findings = append(all[0].Findings, control.Finding{Check: check, Level: level, Symptom: symptom, Cause: fmt.Sprintf(format, a...), Do: do})
 	}
 	switches(all)
-	first := map[string]control.Examination{} // that knows a fact
+	first := map[string]control.Examination{} // the first node with each fact
 	for i, e := range all {
 		if off := time.Duration(came[i]-e.Wall) * time.Millisecond; e.Unknown == "" && off.Abs() > drift {
 			found("clocks", control.Warn, "logs cannot be compared, and certificates fail", "timedatectl on both: which one is wrong? what Haven decides does not depend on it",

@@ -1,6 +1,5 @@
-// Package doctor looks for what has taken services down on other people's machines: a
-// firewall, a program that takes addresses away, a second cluster manager. It reads files and
-// asks programs, and changes nothing.
+// Package doctor checks a machine for common causes of outages: a firewall, a program that removes
+// addresses, a second cluster manager. It reads files and runs queries, and changes nothing.
 package doctor
 
 import (
@@ -19,14 +18,14 @@ type check struct {
 	name    string
 	level   control.Level // Crit: a failover, or the next boot, takes a service down
 	symptom string        // what people see when it goes wrong
-	// look finds the causes on a machine, each with the remedy for the system that it has.
-	// What cannot be found out is no cause.
-	look func(ctx context.Context, m *Machine) []cause
+	// find returns the causes on a machine, each with a remedy for its system. It reports nothing that
+	// it cannot determine.
+	find func(ctx context.Context, m *Machine) []cause
 }
 
 type cause struct{ text, do string }
 
-// because is one cause. The remedy is a command, or where to look.
+// because returns a single cause with the remedy do.
 func because(do, format string, a ...any) []cause {
 	return []cause{{fmt.Sprintf(format, a...), do}}
 }
@@ -65,7 +64,7 @@ var checks = []check{
 func examine(ctx context.Context, m *Machine) []control.Finding {
 	found := []control.Finding{}
 	for _, c := range checks {
-		for _, why := range c.look(ctx, m) {
+		for _, why := range c.find(ctx, m) {
 			found = append(found, control.Finding{Check: c.name, Level: c.level, Symptom: c.symptom, Cause: why.text, Do: why.do})
 		}
 	}
@@ -76,28 +75,28 @@ func examine(ctx context.Context, m *Machine) []control.Finding {
 	return found
 }
 
-// Look examines a machine. files asks for what a bug report wants, too.
-func Look(ctx context.Context, m *Machine, version string, files bool) control.Examination {
+// Examine runs all checks on a machine. If files is set, it also collects the files for a bug report.
+func Examine(ctx context.Context, m *Machine, version string, files bool) control.Examination {
 	e := control.Examination{Node: m.Node, Version: version, Findings: examine(ctx, m), Facts: facts(ctx, m)}
 	if files {
 		e.Files = texts(ctx, m)
 	}
-	e.Wall = time.Now().UnixMilli() // as late as can be: clocks are compared by it
+	e.Wall = time.Now().UnixMilli() // last, because clocks are compared by it
 	return e
 }
 
-// Doubt notes why the configuration cannot be used.
-func (m *Machine) Doubt(err error) {
+// AddProblem records why the configuration cannot be used.
+func (m *Machine) AddProblem(err error) {
 	var mistakes config.Problems
 	if !errors.As(err, &mistakes) {
 		mistakes = config.Problems{{What: err.Error()}}
 	}
-	m.Doubts = append(m.Doubts, mistakes...)
+	m.Problems = append(m.Problems, mistakes...)
 }
 
-// configuration is what the agents of this machine and the file itself say.
+// configuration reports the mistakes and warnings from reading the configuration.
 func configuration(_ context.Context, m *Machine) (found []cause) {
-	for _, p := range m.Doubts {
+	for _, p := range m.Problems {
 		where := ""
 		if p.File != "" && p.Line > 0 {
 			where = fmt.Sprintf("%s:%d: ", p.File, p.Line)
@@ -111,7 +110,7 @@ func configuration(_ context.Context, m *Machine) (found []cause) {
 	return found
 }
 
-// links are those that bring nothing, or not everything.
+// links finds links that lose some or all packets.
 func links(_ context.Context, m *Machine) (found []cause) {
 	for _, l := range m.Links {
 		if what, do := l.Explain(); what != "" {
@@ -121,7 +120,7 @@ func links(_ context.Context, m *Machine) (found []cause) {
 	return found
 }
 
-// silence is a cluster that tells nobody.
+// silence finds a cluster without alerts and metrics.
 func silence(_ context.Context, m *Machine) []cause {
 	if m.Cluster == nil || len(m.Cluster.Alerts) > 0 || m.Cluster.Metrics != "" {
 		return nil

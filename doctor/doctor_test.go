@@ -111,7 +111,7 @@ var scenes = []scene{
 
 	{name: "a doubt of the configuration", check: "configuration", cause: "haven.toml:6: systemd unit nginx.service is enabled", do: "haven configure verify",
 		change: func(m *Machine) {
-			m.Doubts = config.Problems{{Place: config.Place{File: "haven.toml", Line: 6}, What: "systemd unit nginx.service is enabled"}}
+			m.Problems = config.Problems{{Place: config.Place{File: "haven.toml", Line: 6}, What: "systemd unit nginx.service is enabled"}}
 		}},
 
 	{name: "keepalived", check: "managers", cause: "keepalived runs", do: "systemctl disable --now keepalived", programs: map[string]string{show(rivals...): unitText("keepalived", "active", "enabled")}},
@@ -324,7 +324,7 @@ func TestSwitches(t *testing.T) {
 	} {
 		m := new(scene).machine(t)
 		m.Daemon = &Daemon{Started: x.started, Heard: x.heard, Now: time.Hour}
-		all := []control.Examination{{Node: "n2", Facts: map[string]string{factAge: x.ageOfOther.String()}}, Look(t.Context(), m, "1.2.3", false)}
+		all := []control.Examination{{Node: "n2", Facts: map[string]string{factAge: x.ageOfOther.String()}}, Examine(t.Context(), m, "1.2.3", false)}
 		Compare(all, []int64{0, all[1].Wall})
 		if f := all[1].Findings; (len(f) == 1) != x.found || x.found && !strings.Contains(f[0].Cause, "n1 heard nobody for 30s, although n2 was up") {
 			t.Errorf("%s: found %+v", x.name, f)
@@ -341,7 +341,7 @@ func TestCompare(t *testing.T) {
 			"dpkg-query --search */systemd/system/mariadb.service":     "mariadb-server: /lib/systemd/system/mariadb.service\n",
 			"dpkg-query --show --showformat=${Version} mariadb-server": "1:10.11.6"},
 		change: func(m *Machine) { m.Cluster.Groups[0].Resources[1].Exclusive = true }}
-	n1 := Look(t.Context(), s.machine(t), "1.2.3", false)
+	n1 := Examine(t.Context(), s.machine(t), "1.2.3", false)
 	n2, n3 := n1, control.Examination{Node: "n3", Unknown: "it is offline"}
 	n2.Node, n2.Facts = "n2", map[string]string{"user mysql": "113:118", "package mariadb-server": "1:10.11.3", "automatic reboot": "at 02:00"}
 	all := []control.Examination{n1, n2, n3}

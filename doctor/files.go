@@ -5,8 +5,7 @@ import (
 	"strings"
 )
 
-// files are what a bug report wants to know of a machine. None of them lists processes: a
-// command line may hold a password.
+// files are collected for a bug report. None lists processes: a command line may hold a password.
 var files = []struct {
 	name    string
 	command string // a program with its arguments, or the path of a file

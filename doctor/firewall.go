@@ -52,8 +52,8 @@ func firewalld(ctx context.Context, m *Machine) (found []cause) {
 	return found
 }
 
-// admits reports whether a zone lets both protocols in at a port, or another zone that is for
-// certain senders. A rule that may is taken for one that does.
+// admits reports whether the named zone, or any source-based zone, allows the port for UDP and
+// TCP. In doubt it assumes that a rule allows it.
 func admits(zones, name, port string) bool {
 	for zone := range strings.SplitSeq(zones, "\n\n") {
 		fields := map[string][]string{}
@@ -81,7 +81,7 @@ func admits(zones, name, port string) bool {
 	return false
 }
 
-// within reports whether a port is among others: 694, 600-700, 600:700.
+// within reports whether port matches a port or range: 694, 600-700, 600:700.
 func within(ports, port string) bool {
 	first, last, ranged := strings.Cut(strings.ReplaceAll(ports, ":", "-"), "-")
 	if !ranged {
@@ -125,7 +125,7 @@ var (
 	table = regexp.MustCompile(`(?m)^table (\S+ \S+) \{`)
 	chain = regexp.MustCompile(`(?ms)^\tchain (\S+) \{$(.*?)^\t\}$`)
 	count = regexp.MustCompile(`counter packets \d+ bytes \d+ ?`)
-	// shuts is a last rule that lets nothing more in.
+	// shuts matches a final rule that drops or rejects everything.
 	shuts = regexp.MustCompile(`\n\s*(drop|reject)( with [^\n]*)?\s*$`)
 )
 
@@ -170,9 +170,8 @@ func nft(m *Machine, rules string) []cause {
 	return nil
 }
 
-// accepts reports whether a line of nft's rules may let the other nodes in: it names the
-// port, or no port and a link's interface or network. What nft cannot show of iptables'
-// rules may say anything.
+// accepts reports whether an nft rule may admit the other nodes: it names the port, or no port and
+// a link's interface or network. An iptables rule that nft cannot display counts as accepting.
 func (m *Machine) accepts(line string) bool {
 	if lower := strings.ToLower(line); strings.Contains(lower, "xt match") || strings.Contains(lower, "# xt_") {
 		return true

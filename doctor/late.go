@@ -22,7 +22,7 @@ type Pause struct {
 	End    time.Time
 }
 
-// pauses finds a machine that has stood still in the last day.
+// pauses finds a stall of the daemon in the last day.
 func pauses(ctx context.Context, m *Machine) []cause {
 	if m.Daemon == nil || m.Daemon.Pause == nil || time.Since(m.Daemon.Pause.End) > 24*time.Hour {
 		return nil
@@ -53,8 +53,8 @@ func steal(_ context.Context, m *Machine) []cause {
 		"since its boot this guest has waited %d%% of the time for its host's processors", percent)
 }
 
-// quota finds limits on the daemon's control group and on those above it. When one is used up,
-// the daemon waits whatever its precedence.
+// quota finds CPU quotas on the daemon's control group and its parents. An exhausted quota
+// throttles the daemon whatever its priority.
 func quota(ctx context.Context, m *Machine) (found []cause) {
 	group, _ := m.Ask(ctx, "systemctl", "show", "--property=ControlGroup", "--value", "havend.service")
 	if group = strings.TrimSpace(group); !path.IsAbs(group) {
@@ -75,7 +75,7 @@ func quota(ctx context.Context, m *Machine) (found []cause) {
 	}
 }
 
-// swap finds a daemon that has to wait for its own memory.
+// swap finds a daemon whose memory is partly swapped out.
 func swap(_ context.Context, m *Machine) []cause {
 	_, rest, _ := strings.Cut(m.read("/proc/self/status"), "VmSwap:")
 	size, _, _ := strings.Cut(rest, "kB")
@@ -85,7 +85,7 @@ func swap(_ context.Context, m *Machine) []cause {
 	return because("systemctl set-property havend.service MemorySwapMax=0; then haven node renew", "%d kB of havend's memory are in swap", number(size))
 }
 
-// number is 0 for what is none.
+// number parses an integer, or returns 0.
 func number(text string) int64 {
 	n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
 	return n
@@ -98,7 +98,7 @@ const (
 	longWrite = time.Second      // even once is too often
 )
 
-// disk finds a slow one under the cluster's log.
+// disk finds a slow disk under the cluster's log.
 func disk(ctx context.Context, m *Machine) []cause {
 	dir := m.StateDir
 	if !m.has(dir) {
@@ -116,7 +116,7 @@ func disk(ctx context.Context, m *Machine) []cause {
 		"a write to the disk of %s takes %s, at worst %s; up to %s is good", m.StateDir, control.Span(usual), control.Span(worst), control.Span(slowWrite))
 }
 
-// timeWrites measures synced writes to a file without a name, which cannot stay behind.
+// timeWrites measures synced writes to an unnamed file, which leaves nothing behind.
 func timeWrites(ctx context.Context, dir string) (times []time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, writeTime)
 	defer cancel()

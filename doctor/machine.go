@@ -16,23 +16,23 @@ import (
 	"haven/process"
 )
 
-// Machine is what is looked at.
+// Machine is the machine under examination.
 type Machine struct {
 	Root string // where its files are; empty: /
-	// Ask runs a program that only tells something and gives its standard output. It is not
-	// ok where the program is not there, fails, or takes too long.
+	// Ask runs a read-only program and returns its standard output. ok is false if the program is
+	// missing, fails or times out.
 	Ask func(ctx context.Context, program string, args ...string) (text string, ok bool)
-	// TimeWrites says how long some writes to the disk of a directory take; none: it cannot be written.
+	// TimeWrites returns the durations of some synced writes in dir, or none if it is not writable.
 	TimeWrites func(ctx context.Context, dir string) []time.Duration
 	StateDir   string // of the cluster's log
 	Interfaces []Interface
 	Host       string // as in uname -n
 
-	Cluster *config.Cluster // nil: there is none yet
-	Node    string          // this machine in Cluster; empty: it is not in it
-	Doubts  config.Problems // what its configuration has been found to lack
-	Links   []control.Link  // where a daemon runs
-	Daemon  *Daemon         // nil: this program is not the daemon
+	Cluster  *config.Cluster // nil: there is none yet
+	Node     string          // this machine in Cluster; empty: it is not in it
+	Problems config.Problems // mistakes and warnings in its configuration
+	Links    []control.Link  // where a daemon runs
+	Daemon   *Daemon         // nil: this program is not the daemon
 }
 
 // Daemon is what havend knows of its own past.
@@ -48,10 +48,10 @@ type Interface struct {
 	Prefixes []netip.Prefix
 }
 
-// This is the machine that the program runs on. What it is in a cluster is the caller's to say.
+// This returns the local machine. The caller fills in the fields about the cluster.
 func This(r process.Runner, stateDir string) *Machine {
 	m := &Machine{Ask: asking(r), TimeWrites: timeWrites, StateDir: stateDir}
-	m.Host, _ = os.Hostname() // an error leaves it empty, and then nothing is said of it
+	m.Host, _ = os.Hostname() // on error it stays empty, and its check is skipped
 	all, _ := net.Interfaces()
 	for _, i := range all {
 		addresses, err := i.Addrs()
@@ -71,7 +71,7 @@ func This(r process.Runner, stateDir string) *Machine {
 	return m
 }
 
-// askTime is how long one program may take to tell something.
+// askTime is the timeout of one program.
 const askTime = 3 * time.Second
 
 func asking(r process.Runner) func(context.Context, string, ...string) (string, bool) {
@@ -87,7 +87,7 @@ func asking(r process.Runner) func(context.Context, string, ...string) (string, 
 	}
 }
 
-// read is a file without blanks around it; empty: it is not there.
+// read returns a file's trimmed content, or "" if it cannot be read.
 func (m *Machine) read(path string) string {
 	b, _ := os.ReadFile(filepath.Join("/", m.Root, path))
 	return strings.TrimSpace(string(b))
@@ -98,7 +98,7 @@ func (m *Machine) has(path string) bool {
 	return err == nil
 }
 
-// glob are the paths that match a pattern, as on the machine.
+// glob returns the matching paths, without Root.
 func (m *Machine) glob(pattern string) []string {
 	paths, _ := filepath.Glob(filepath.Join("/", m.Root, pattern)) // the patterns are right
 	for i := range paths {
@@ -119,7 +119,7 @@ func (m *Machine) setting(key string, paths ...string) (value string) {
 	return value
 }
 
-// unit is what systemd says of a unit.
+// unit holds the properties of a systemd unit.
 type unit map[string]string
 
 func (u unit) loaded() bool  { return u["LoadState"] == "loaded" }
@@ -152,7 +152,7 @@ func (m *Machine) units(ctx context.Context, names ...string) map[string]unit {
 	return units
 }
 
-// port is what the nodes speak to each other through.
+// port returns the cluster's port.
 func (m *Machine) port() int {
 	if m.Cluster == nil {
 		return config.DefaultPort
@@ -170,7 +170,8 @@ func (m *Machine) near(addresses []netip.Addr) []Interface {
 	return m.where(func(p netip.Prefix) bool { return slices.ContainsFunc(addresses, p.Contains) })
 }
 
-// where without a cluster gives all that one could use: not the bridges and tunnels of containers.
+// where returns the interfaces with a matching prefix. Without a cluster it returns all except
+// bridges and tunnels, which usually belong to containers.
 func (m *Machine) where(is func(netip.Prefix) bool) (found []Interface) {
 	for _, i := range m.Interfaces {
 		usable := !m.has("/sys/class/net/"+i.Name+"/bridge") && !m.has("/sys/class/net/"+i.Name+"/tun_flags")
@@ -181,7 +182,7 @@ func (m *Machine) where(is func(netip.Prefix) bool) (found []Interface) {
 	return found
 }
 
-// own are this node's addresses of its links.
+// own returns this node's link addresses.
 func (m *Machine) own() (own []netip.Addr) {
 	if m.Cluster != nil {
 		n, _ := m.Cluster.Node(m.Node)
@@ -190,7 +191,7 @@ func (m *Machine) own() (own []netip.Addr) {
 	return own
 }
 
-// moving are the addresses of the groups that this node may have.
+// moving returns the addresses of the groups that this node may run.
 func (m *Machine) moving() (moving []netip.Addr) {
 	if m.Cluster == nil {
 		return nil
@@ -205,7 +206,7 @@ func (m *Machine) moving() (moving []netip.Addr) {
 	return moving
 }
 
-// parse reads words such as 10.0.0.100/24/eth0, and leaves out what is no address.
+// parse reads words such as 10.0.0.100/24/eth0, and skips those that are not addresses.
 func parse(words []string) (addresses []netip.Addr) {
 	for _, w := range words {
 		w, _, _ = strings.Cut(w, "/")

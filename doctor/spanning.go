@@ -23,7 +23,7 @@ func bridges(ctx context.Context, m *Machine) (found []cause) {
 		for _, name := range m.stack(i.Name) {
 			dir := "/sys/class/net/" + name + "/bridge/"
 			shut := 2 * time.Duration(number(m.read(dir+"forward_delay"))) * time.Second / 100
-			if m.read(dir+"stp_state") == "1" && shut >= m.Cluster.Initdead { // 2 is a daemon's, and rapid
+			if m.read(dir+"stp_state") == "1" && shut >= m.Cluster.Initdead { // 2 is rapid STP, run by a daemon
 				found = append(found, because(fmt.Sprintf("if it closes no loop: ip link set %s type bridge stp_state 0, and %s; else %s", name, m.noSpanningTree(ctx, name), outwait(shut)),
 					"the spanning tree of %s forwards nothing for %s after a port comes up; initdead is %s", name, control.Span(shut), control.Span(m.Cluster.Initdead))...)
 			}
@@ -80,7 +80,7 @@ func bootFacts(m *Machine, known map[string]string) {
 	}
 }
 
-// switches finds nodes that heard nobody after their boot, although somebody was there.
+// switches finds nodes that heard no other node after boot, although one was up.
 func switches(all []control.Examination) {
 	fact := func(e control.Examination, name string) time.Duration {
 		d, _ := time.ParseDuration(e.Facts[name]) // 0 where it is not known

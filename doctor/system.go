@@ -13,8 +13,7 @@ import (
 	"haven/config"
 )
 
-// rivals are other programs that decide who has an address or a service. Corosync alone
-// decides nothing, and Proxmox needs it.
+// rivals are other programs that move addresses or services. Corosync alone does not, and Proxmox needs it.
 var rivals = []string{"pacemaker", "heartbeat", "keepalived", "ldirectord", "sbd", "drbd-reactor", "ucarp", "vrrpd"}
 
 // managers finds rivals that run, or will.
@@ -48,7 +47,7 @@ func (m *Machine) runs(unit string) bool {
 		})
 }
 
-// daemon finds a havend that is not there, or will not be after the next boot.
+// daemon finds a havend that has failed, or is not enabled at boot.
 func daemon(ctx context.Context, m *Machine) []cause {
 	u := m.units(ctx, "havend")["havend"]
 	switch {
@@ -91,7 +90,7 @@ func hostname(_ context.Context, m *Machine) []cause {
 	return nil
 }
 
-// names finds devices and servers of the configuration whose names nobody resolves.
+// names finds fence devices and mail servers whose host names do not resolve.
 func names(ctx context.Context, m *Machine) (found []cause) {
 	if m.Cluster == nil {
 		return nil
@@ -108,7 +107,7 @@ func names(ctx context.Context, m *Machine) (found []cause) {
 		all = append(all, named{host, "[alerts." + a.Name + "]"})
 	}
 	if _, ok := m.Ask(ctx, "getent", "ahosts", "localhost"); !ok {
-		return nil // it cannot be found out
+		return nil // getent does not work here
 	}
 	for _, n := range all {
 		if n.name == "" || n.name == "localhost" || len(parse([]string{n.name})) > 0 {
@@ -121,7 +120,7 @@ func names(ctx context.Context, m *Machine) (found []cause) {
 	return found
 }
 
-// watchdog finds one that systemd has opened for itself.
+// watchdog finds a watchdog device that is missing or held by systemd.
 func watchdog(ctx context.Context, m *Machine) []cause {
 	if m.Cluster == nil || !m.Cluster.Watchdog.On() {
 		return nil
@@ -138,10 +137,10 @@ func watchdog(ctx context.Context, m *Machine) []cause {
 	return nil
 }
 
-// clocks set a machine's clock; the last that is installed is the simplest to start.
+// clocks are the time services. The last one installed is the simplest to start.
 var clocks = []string{"chrony", "chronyd", "ntp", "ntpd", "ntpsec", "openntpd", "systemd-timesyncd"}
 
-// clock finds a machine whose clock nobody sets. That of a container is its host's.
+// clock finds an unsynchronised clock. It skips containers, which use their host's.
 func clock(ctx context.Context, m *Machine) []cause {
 	units := m.units(ctx, clocks...)
 	active, known := false, m.has("/run/systemd/system") && !m.has("/run/systemd/container")
@@ -172,9 +171,9 @@ var (
 	quoted  = regexp.MustCompile(`\b(comm|name|path)="([^"]*)"`)
 )
 
-// confinement finds services of groups that SELinux or AppArmor has refused something.
+// confinement finds SELinux and AppArmor denials for the services of groups.
 func confinement(ctx context.Context, m *Machine) (found []cause) {
-	names := map[string]string{} // of units, by their programs as the kernel cuts them
+	names := map[string]string{} // unit names by comm, which the kernel truncates
 	for name, u := range m.units(ctx, m.services(false)...) {
 		if path := program.FindStringSubmatch(u["ExecStart"]); path != nil {
 			base := path[1][strings.LastIndexByte(path[1], '/')+1:]

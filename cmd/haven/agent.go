@@ -226,7 +226,7 @@ func (c *cli) printRun(name string, action cluster.Action, run control.AgentRun)
 	c.printf("%s\n", text)
 }
 
-// outcomeCode is 0 for what the action is to give, and for a probe whatever it found.
+// outcomeCode maps the outcome of an action to the exit code of haven agent test.
 func outcomeCode(action cluster.Action, o cluster.Outcome) error {
 	switch {
 	case o == cluster.Running && action != cluster.Stop, o == cluster.Unmonitored, o == cluster.Soft:

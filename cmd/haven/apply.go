@@ -66,15 +66,15 @@ With --dry-run it ends with the command that applies just what was shown: it doe
 	return cmd
 }
 
-// codeChanged is how `configure apply --exit-code` ends where something has changed.
+// codeChanged is the exit code of `configure apply --exit-code` after a change.
 const codeChanged = 2
 
-// readFile reads what is to be applied. The daemon may run elsewhere in the
-// file system: it gets the text, and the name for its messages.
+// readFile reads the file to apply. The daemon may see another file system, so it gets the text,
+// and uses the name only in messages.
 func (c *cli) readFile(name string) (file, text string, err error) {
 	var b []byte
 	if name == "-" {
-		name, c.asks = "standard input", false // nobody can answer there
+		name, c.asks = "standard input", false // stdin cannot also answer a prompt
 		if b, err = io.ReadAll(io.LimitReader(c.in, config.MaxFile+1)); err == nil && len(b) > config.MaxFile {
 			err = fmt.Errorf("%s has more than %d bytes", name, config.MaxFile)
 		}
@@ -87,9 +87,8 @@ func (c *cli) readFile(name string) (file, text string, err error) {
 	return name, string(b), nil
 }
 
-// apply looks at the consequences first, and gives the order after. It says
-// whether that has changed anything, or would. To is the digest that the file has to
-// have; empty: whatever it has.
+// apply shows a dry run, then applies the file. It reports whether anything changed, or would
+// change. If to is not empty, the file must have that digest.
 func (c *cli) apply(ctx context.Context, client *control.Client, a control.Application, to string, f *forcing, timeout time.Duration) (changed bool, err error) {
 	real := a
 	a.DryRun = true
@@ -107,11 +106,11 @@ func (c *cli) apply(ctx context.Context, client *control.Client, a control.Appli
 		seen.DryRun = real.DryRun
 		err := c.applied(seen)
 		if err == nil && seen.Changed && !c.json {
-			c.printf("to apply just that: haven configure apply --from %s --to %s %s\n", seen.Base, seen.Digest, word(a.File))
+			c.printf("to apply just that: haven configure apply --from %s --to %s %s\n", seen.Base, seen.Digest, shellWord(a.File))
 		}
 		return seen.Changed, err
 	}
-	if texts := doubtful(a.File, seen); len(texts) > 0 {
+	if texts := risks(a.File, seen); len(texts) > 0 {
 		if err := c.confirm(ctx, f, "yes", strings.Join(texts, "\n")); err != nil {
 			return false, err
 		}
@@ -131,8 +130,8 @@ func (c *cli) apply(ctx context.Context, client *control.Client, a control.Appli
 	return done.Changed, c.applied(done)
 }
 
-// word is a file as a shell takes it.
-func word(file string) string {
+// shellWord quotes a file name for the shell.
+func shellWord(file string) string {
 	switch {
 	case file == "standard input":
 		return "-"
@@ -142,9 +141,9 @@ func word(file string) string {
 	return file
 }
 
-// doubtful says what somebody who has made a mistake did not mean: groups that run and would
-// no longer, or that could not run on the node that has checked the file.
-func doubtful(file string, a control.Applied) (texts []string) {
+// risks lists the effects that need confirmation: running groups that would stop, or that could
+// not run on the node that checked the file.
+func risks(file string, a control.Applied) (texts []string) {
 	var stopped []string
 	for _, x := range a.Changes {
 		if x.What == cluster.TransitionStop {
@@ -162,19 +161,17 @@ func doubtful(file string, a control.Applied) (texts []string) {
 	return texts
 }
 
-// lookTime is how long the nodes are waited for to say whether they have what a new
-// configuration needs.
-const lookTime = 5 * time.Second
+// lacksTime is how long to wait for the nodes to report what they lack for a new configuration.
+const lacksTime = 5 * time.Second
 
-// lacks waits until every node has looked at the groups that have changed, and says what is
-// missing where.
+// lacks waits until every node has checked the changed groups, and returns what is missing where.
 func (c *cli) lacks(ctx context.Context, client *control.Client, diff []config.Change) (lacks []control.Lack) {
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
+	ctx, cancel := context.WithTimeout(ctx, lacksTime)
 	defer cancel()
 	told := ""
 	for report, err := range client.Watch(ctx) {
 		if err != nil {
-			break // what is known is said
+			break // return the results so far
 		}
 		lacks = nil
 		var looking []string
@@ -201,7 +198,7 @@ func (c *cli) lacks(ctx context.Context, client *control.Client, diff []config.C
 	return lacks
 }
 
-// showApplication shows what a file changes, before it does.
+// showApplication prints the result of the dry run.
 func (c *cli) showApplication(file string, a control.Applied, dryRun bool) {
 	for _, p := range a.Mistakes {
 		fmt.Fprintf(c.err, "%s\n", p)
@@ -231,7 +228,7 @@ func (c *cli) showApplication(file string, a control.Applied, dryRun bool) {
 	}
 }
 
-// applied says what became of an application.
+// applied prints the final result and returns its exit code.
 func (c *cli) applied(a control.Applied) error {
 	switch {
 	case c.json:
@@ -257,8 +254,7 @@ func (c *cli) applied(a control.Applied) error {
 	return nil
 }
 
-// untilInForce waits until the configuration is in force, and says meanwhile
-// what it waits for.
+// untilInForce waits until the configuration is in force, and prints what it is waiting for.
 func (c *cli) untilInForce(ctx context.Context, client *control.Client, a control.Applied, timeout time.Duration) cluster.OrderResult {
 	r := a.OrderResult
 	end := func(code cluster.Code, format string, args ...any) cluster.OrderResult {

@@ -55,7 +55,7 @@ Exit codes: 0 none of them fails, 1 one does, 105 there is no such check.`,
 	}
 }
 
-// printNeeds says which groups need a check, and where they are.
+// printNeeds prints the groups that need a check, and where they run.
 func (c *cli) printNeeds(s cluster.Status, check string) {
 	for _, g := range s.Groups {
 		for _, n := range g.Needs {
@@ -91,7 +91,7 @@ func (c *cli) printChecks(s cluster.Status, checks []cluster.CheckStatus) {
 	c.table(rows...)
 }
 
-// unknownCheck is why nobody knows how a check on a node is.
+// unknownCheck explains why a node's check has no result.
 func unknownCheck(s cluster.Status, node string) string {
 	for _, n := range s.Nodes {
 		if n.Name == node && !control.Present(n) {

@@ -20,30 +20,29 @@ import (
 	"haven/control"
 )
 
-// cli is one call of the program: what it reads and writes, and the options
-// every command has.
+// cli is one invocation of the program: its input, output and global options.
 type cli struct {
 	in       io.Reader
 	out, err io.Writer
 	now      func() time.Time
 	zone     *time.Location
 	asks     bool // in is a terminal
-	terminal bool // out is one
+	terminal bool // out is a terminal
 	color    bool
 	size     func() (rows, columns int) // of the terminal
 
-	every time.Duration // between two looks while something is waited for that nobody tells of; 0: serversEvery
+	every time.Duration // polling interval; 0: serversEvery
 
 	drbd   *drbd.Kernel      // nil: this node's
-	syslog func(text string) // what handlers did; nil: it is not noted
+	syslog func(text string) // logs for the DRBD handlers; may be nil
 
 	restart func(context.Context) error // of this node's daemon
-	// machine looks at this machine where no daemon answers.
+	// machine examines this machine when no daemon answers.
 	machine func(ctx context.Context, files bool) (control.Examination, error)
 
 	socket string
 	json   bool
-	helped error // what help was asked for and does not exist
+	helped error // set if help was requested for an unknown command
 }
 
 // run carries out the arguments and returns the exit code.
@@ -94,7 +93,7 @@ func noCluster() bool {
 	return true
 }
 
-// exit ends the program with a code when everything has been said.
+// exit is an error that only sets the exit code; the message has been printed already.
 type exit int
 
 func (e exit) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
@@ -115,7 +114,7 @@ func (c *cli) printJSON(v any) {
 	}
 }
 
-// client is for one command; whoever takes it closes it.
+// client returns a new client, which the caller must close.
 func (c *cli) client() *control.Client { return control.Dial(c.socket) }
 
 // table prints rows in columns.
@@ -131,12 +130,12 @@ func (c *cli) table(rows ...[]string) {
 	}
 }
 
-// precise is clock with milliseconds, in which a failover is over.
+// precise is like clock, with milliseconds: a failover can take less than a second.
 func (c *cli) precise(wall int64) string {
 	return time.UnixMilli(wall).In(c.zone).Format("2006-01-02 15:04:05.000")
 }
 
-// clock shows a time of the cluster to people.
+// clock formats Unix milliseconds as local time.
 func (c *cli) clock(wall int64) string {
 	if wall == 0 {
 		return "never"
@@ -144,8 +143,8 @@ func (c *cli) clock(wall int64) string {
 	return time.UnixMilli(wall).In(c.zone).Format("2006-01-02 15:04:05")
 }
 
-// A noun is a command that only has verbs below it. Left to itself cobra prints
-// help for an unknown verb and reports success.
+// noun sets up a command that only has subcommands. By default cobra would print help for an
+// unknown subcommand and report success.
 func (c *cli) noun(cmd *cobra.Command, verbs ...*cobra.Command) *cobra.Command {
 	cmd.AddCommand(verbs...)
 	cmd.Args = cobra.ArbitraryArgs

@@ -35,8 +35,8 @@ func (c *cli) completionCommand() *cobra.Command {
 // completionTime is how long a key press may wait for names.
 const completionTime = 500 * time.Millisecond
 
-// ask asks the daemon for what completes a word, such as (*control.Client).Status.
-// Without a daemon there is nothing to offer.
+// ask calls a client method, such as (*control.Client).Status, for completion. It returns the zero
+// value if no daemon answers.
 func ask[T any](c *cli, cmd *cobra.Command, what func(*control.Client, context.Context) (T, error)) T {
 	ctx := cmd.Context()
 	if ctx == nil {
@@ -60,7 +60,7 @@ func (c *cli) live(cmd *cobra.Command) control.Report {
 
 const noFiles = cobra.ShellCompDirectiveNoFileComp
 
-// offer are the names that begin with the word and are not there yet.
+// offer returns the names that start with word and are not taken.
 func offer(names, taken []string, word string) ([]string, cobra.ShellCompDirective) {
 	return slices.DeleteFunc(names, func(name string) bool {
 		return !strings.HasPrefix(name, word) || slices.Contains(taken, name)

@@ -174,7 +174,7 @@ node's daemon reads. Exit codes as of diff(1): 0 the same, 1 different; else tro
 					return err
 				}
 				if d.File, file = s.path(), &loaded.Cluster; loaded.Digest == configuration.Digest {
-					file = &configuration.InForce // what is left out was completed when it came into force
+					file = &configuration.InForce // includes the defaults filled in when it was applied
 				}
 			}
 			if file == nil {
@@ -214,7 +214,7 @@ func (c *cli) printDiff(changes []config.Change) {
 	}
 }
 
-// unreadable makes an error of reading a file one with the right exit code.
+// unreadable adds the matching exit code to an error from reading a file.
 func unreadable(err error) error {
 	code := cluster.CodeError
 	switch {

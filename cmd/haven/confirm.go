@@ -11,8 +11,7 @@ import (
 	"haven/cluster"
 )
 
-// forcing is the option of every command that asks before it does something
-// that cannot be taken back.
+// forcing is the --force option of commands that ask before an irreversible action.
 type forcing struct{ force bool }
 
 func (f *forcing) flags(cmd *cobra.Command) *cobra.Command {
@@ -20,8 +19,8 @@ func (f *forcing) flags(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// confirm says what will happen and has the operator type a word. Where nobody
-// can be asked it is an error that says how to do it all the same.
+// confirm prints text and has the operator type word. Without a terminal it returns an error that
+// suggests --force.
 func (c *cli) confirm(ctx context.Context, f *forcing, word, text string) error {
 	switch {
 	case f.force:
@@ -31,7 +30,7 @@ func (c *cli) confirm(ctx context.Context, f *forcing, word, text string) error 
 	}
 	fmt.Fprintf(c.err, "%s\nType %s to go on: ", text, word)
 	typed := make(chan string, 1)
-	go func() { // a read from a terminal cannot be called off
+	go func() { // a read from a terminal cannot be cancelled
 		line, _ := bufio.NewReader(c.in).ReadString('\n')
 		typed <- strings.TrimSpace(line)
 	}()

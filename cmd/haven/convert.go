@@ -31,7 +31,7 @@ type conversion struct {
 	Words    []string        `json:"words,omitempty"`
 	Mistakes config.Problems `json:"mistakes,omitempty"`
 	Warnings config.Problems `json:"warnings,omitempty"`
-	Lost     []string        `json:"lost,omitempty"` // what the text cannot say
+	Lost     []string        `json:"lost,omitempty"` // settings that haven.toml cannot express
 }
 
 func (c *cli) convertHeartbeatCommand() *cobra.Command {
@@ -137,7 +137,7 @@ Exit codes: 0 done, 66 it is not there, 78 it has mistakes.`,
 			default:
 				made := f.Convert()
 				v.Text, v.Words, v.Warnings, v.Lost = config.FormatFragment(&config.Cluster{Directors: made.Directors, Alerts: made.Alerts}), made.Words, f.Warnings, made.Lost
-				if slices.ContainsFunc(made.Directors, secretive) {
+				if slices.ContainsFunc(made.Directors, hasPassword) {
 					v.Warnings = append(v.Warnings, config.Problem{Place: config.Place{File: args[0]}, What: "its passwords stand in what is printed, as they did in it", Fix: `password_file = "/etc/haven/check.pass" in place of password, secret_file of secret: files with mode 0600 on every node that may run the director`})
 				}
 			}
@@ -158,8 +158,8 @@ func (c *cli) showConversion(v conversion) error {
 	return nil
 }
 
-// secretive reports whether a check of a director has its password in clear.
-func secretive(d config.Director) bool {
+// hasPassword reports whether a check of the director has a password in clear text.
+func hasPassword(d config.Director) bool {
 	has := func(h *config.HealthCheck) bool { return h != nil && (h.Password != "" || h.Secret != "") }
 	return has(&d.Check) || slices.ContainsFunc(d.Servers, func(s config.RealServer) bool { return has(s.Check) })
 }

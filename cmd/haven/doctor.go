@@ -48,7 +48,7 @@ Exit codes: 0 nothing was found, 1 something could go wrong, 2 a failover or the
 	}
 }
 
-// examine asks the daemon. Where there is none it looks itself, at this machine alone.
+// examine asks the daemon to examine all nodes. Without a daemon it examines only this machine.
 func (c *cli) examine(ctx context.Context, files bool) (all []control.Examination, alone bool, err error) {
 	client := c.client()
 	defer client.Close()
@@ -61,11 +61,11 @@ func (c *cli) examine(ctx context.Context, files bool) (all []control.Examinatio
 	return []control.Examination{own}, true, err
 }
 
-// aloneTime is for this machine to be looked at.
+// aloneTime is the timeout of examineAlone.
 const aloneTime = 20 * time.Second
 
-// lookAlone looks at this machine without a daemon, and with its configuration if there is one.
-func lookAlone(ctx context.Context, files bool) (control.Examination, error) {
+// examineAlone examines this machine without a daemon, using its configuration if there is one.
+func examineAlone(ctx context.Context, files bool) (control.Examination, error) {
 	if os.Geteuid() != 0 {
 		return control.Examination{}, fail(cluster.CodeNoPermission, "no daemon answers, and only root can look at everything on this machine: be root")
 	}
@@ -75,21 +75,21 @@ func lookAlone(ctx context.Context, files bool) (control.Examination, error) {
 	s := source{file: defaultConfig, agents: true}
 	r, err := s.read()
 	if r != nil {
-		m.Cluster, m.Node, m.Doubts = &r.Loaded.Cluster, r.Node, r.Warnings
+		m.Cluster, m.Node, m.Problems = &r.Loaded.Cluster, r.Node, r.Warnings
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		m.Doubt(err)
+		m.AddProblem(err)
 	}
-	return doctor.Look(ctx, m, release.Version(), files), nil
+	return doctor.Examine(ctx, m, release.Version(), files), nil
 }
 
-// forewarn shows what doctor finds on a machine that is about to become a node. It refuses
-// nothing: who comes from keepalived has it running until Haven is ready.
+// forewarn prints the doctor's findings on a machine that is about to become a node. They are only
+// warnings: during a migration, keepalived runs until Haven is ready.
 func (c *cli) forewarn(ctx context.Context) {
 	if c.json {
 		return
 	}
-	own, _ := c.machine(ctx, false) // what cannot be found out is no finding
+	own, _ := c.machine(ctx, false) // a failed examination has no findings
 	for _, f := range own.Findings {
 		c.printFinding(f, "")
 	}

@@ -15,7 +15,7 @@ import (
 	"haven/resources"
 )
 
-// drbdTime is how long this node's DRBD may take to say how it is.
+// drbdTime is the timeout of a DRBD status query.
 const drbdTime = 10 * time.Second
 
 func (c *cli) drbdCommand() *cobra.Command {
@@ -132,8 +132,7 @@ says UpToDate. It is noted in the system's log, as fence-peer is.`,
 	}
 }
 
-// note tells what a handler did: to whoever called it, and to the system's log,
-// for DRBD keeps what its handlers print to itself.
+// note logs a handler's action to standard error, and to syslog because DRBD hides handlers' output.
 func (c *cli) note(text string) {
 	fmt.Fprintf(c.err, "haven drbd: %s\n", text)
 	if c.syslog != nil {
@@ -143,7 +142,7 @@ func (c *cli) note(text string) {
 
 var errNoEnvironment = errors.New("DRBD_RESOURCE and the peer (DRBD_PEER, DRBD_PEERS, or DRBD_PEER_NODE_ID with DRBD_NODE_ID_n) are not in the environment: this is a handler that DRBD calls; by hand, haven drbd status")
 
-// program is where this program is, for files that name it.
+// program returns the path of this executable.
 func program() string {
 	path, err := os.Executable()
 	if err != nil {

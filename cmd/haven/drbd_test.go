@@ -123,7 +123,7 @@ func TestJudgePeer(t *testing.T) {
 		{"silent", "fencing", func(s *cluster.Status, c *config.Cluster) {
 			fallenSilent(s)
 			c.Fencing = []config.FenceDevice{{Name: "x", Targets: []string{"n2"}}}
-		}, true, peerShoot, 0},
+		}, true, peerFence, 0},
 		{"silent, no device", "fencing", func(s *cluster.Status, _ *config.Cluster) { fallenSilent(s) }, true, peerWait, 0},
 		{"silent, resource-only", "fencing", func(s *cluster.Status, c *config.Cluster) {
 			fallenSilent(s)

@@ -16,7 +16,7 @@ import (
 	"haven/control"
 )
 
-// drill is a group that fails over on purpose.
+// drill is a deliberate failover of one group.
 type drill struct {
 	forcing
 	how      string
@@ -29,26 +29,26 @@ type drill struct {
 	inForce  *config.Cluster
 	group    cluster.GroupStatus
 	def      config.Group
-	resource *config.Resource // that ends, of how = service
+	resource *config.Resource // the one that --how service stops
 	meter    *meter
 }
 
-// drilled is what came of it.
+// drilled is the result of a drill.
 type drilled struct {
 	Group    string        `json:"group"`
 	How      string        `json:"how"`
 	Home     string        `json:"home"`         // where it ran
 	To       string        `json:"to,omitempty"` // where it ran meanwhile
-	Measured string        `json:"measured"`     // what was asked every 100 ms
+	Measured string        `json:"measured"`     // the address or command probed every 100 ms
 	Promised time.Duration `json:"promised"`     // the longest outage that the configuration allows
 	Stages   []stage       `json:"stages"`
 	There    outage        `json:"there"`
-	Back     *outage       `json:"back,omitempty"` // of its way home; missing: it did not leave
+	Back     *outage       `json:"back,omitempty"` // during failback; nil if the group did not move
 }
 
-// stage is something that was seen to happen.
+// stage is an observed step of the failover.
 type stage struct {
-	After time.Duration `json:"after"` // the order
+	After time.Duration `json:"after"` // since the order
 	Text  string        `json:"text"`
 }
 
@@ -102,7 +102,7 @@ func (c *cli) drill(ctx context.Context, client *control.Client, d *drill, word 
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
-	if err := d.look(ctx, client, word); err != nil {
+	if err := d.prepare(ctx, client, word); err != nil {
 		return err
 	}
 	why, err := d.unsafe(ctx, client)
@@ -147,7 +147,7 @@ func (c *cli) drill(ctx context.Context, client *control.Client, d *drill, word 
 		}
 	}
 	worst := out.There.Away
-	if out.Back != nil && d.how == byMove { // the same once more
+	if out.Back != nil && d.how == byMove { // the failback has the same limit
 		worst = max(worst, out.Back.Away)
 	}
 	if worst > limit {
@@ -159,8 +159,8 @@ func (c *cli) drill(ctx context.Context, client *control.Client, d *drill, word 
 	return nil
 }
 
-// look finds out what the drill is about.
-func (d *drill) look(ctx context.Context, client *control.Client, word string) error {
+// prepare finds the group and its last service, and chooses the meter.
+func (d *drill) prepare(ctx context.Context, client *control.Client, word string) error {
 	var err error
 	if d.report, err = client.Status(ctx); err != nil {
 		return err
@@ -196,7 +196,7 @@ func (d *drill) look(ctx context.Context, client *control.Client, word string) e
 	return nil
 }
 
-// unsafe says why the group must not be failed over now.
+// unsafe returns the reasons not to fail the group over now.
 func (d *drill) unsafe(ctx context.Context, client *control.Client) (why []string, err error) {
 	add := func(format string, a ...any) { why = append(why, fmt.Sprintf(format, a...)) }
 	s, g := d.report.Status, d.group
@@ -242,7 +242,7 @@ func (d *drill) unsafe(ctx context.Context, client *control.Client) (why []strin
 			add("%s", r.Text)
 		}
 		for _, x := range r.Changes {
-			if ends(x) {
+			if causesOutage(x) {
 				add("%s", x.Text)
 			}
 		}
@@ -287,7 +287,7 @@ func (d *drill) unsafePower(add func(string, ...any)) {
 	}
 }
 
-// promise is how long the group may be away by the configuration, at most.
+// promise returns the longest outage that the configuration allows, and an explanation.
 func (d *drill) promise() (time.Duration, string) {
 	stop, start := d.def.StopBudget(), time.Duration(0)
 	for _, r := range d.def.Resources {
@@ -377,7 +377,7 @@ func (c *cli) failOver(ctx context.Context, client *control.Client, d *drill) (o
 				} else if since.IsZero() {
 					since = time.Now()
 				}
-				if text := seen(s, s.Groups[i], home); text != told && text != "" {
+				if text := stageText(s, s.Groups[i], home); text != told && text != "" {
 					told = text
 					out.Stages = append(out.Stages, stage{After: time.Since(began), Text: text})
 					if !c.json {
@@ -426,7 +426,7 @@ func (c *cli) failOver(ctx context.Context, client *control.Client, d *drill) (o
 	return out, order(cluster.Order{Verb: cluster.OrderClear, Group: name, Node: home})
 }
 
-// failures are why a group did not run on the other nodes.
+// failures explains why a group did not run on the other nodes.
 func failures(g cluster.GroupStatus, home string) string {
 	var all []string
 	for _, f := range g.Failures {
@@ -437,7 +437,7 @@ func failures(g cluster.GroupStatus, home string) string {
 	return cmp.Or(strings.Join(all, "; "), "haven history "+g.Name)
 }
 
-// watch gives the status after each change; it is closed when the daemon has ended.
+// watch sends the status after each change. The channel is closed when the stream ends.
 func (d *drill) watch(ctx context.Context, client *control.Client) <-chan cluster.Status {
 	all := make(chan cluster.Status)
 	go func() {
@@ -456,8 +456,8 @@ func (d *drill) watch(ctx context.Context, client *control.Client) <-chan cluste
 	return all
 }
 
-// seen is where a drill has got to; empty: between two stages.
-func seen(s cluster.Status, g cluster.GroupStatus, home string) string {
+// stageText describes the current stage of a drill, or returns "" between stages.
+func stageText(s cluster.Status, g cluster.GroupStatus, home string) string {
 	var parts []string
 	switch g.State {
 	case cluster.GroupStopping, cluster.GroupStarting, cluster.GroupRunning, cluster.GroupFailed, cluster.GroupBlocked:

@@ -20,7 +20,7 @@ func (c *cli) eventsCommand() *cobra.Command {
 				for r, err := range client.Events(cmd.Context(), 0) {
 					if err != nil {
 						if cmd.Context().Err() == context.Canceled {
-							return nil // interrupted: that is how it ends
+							return nil // an interrupt is the normal way to end
 						}
 						return err
 					}

@@ -13,9 +13,9 @@ import (
 	"haven/control"
 )
 
-// grave is an order about a node that cannot be taken back: the operator is told
-// what it means and types the node's name.
-func (c *cli) grave(verb cluster.Verb, use, short, long string, meaning func(context.Context, *control.Client, control.Report, cluster.NodeStatus) (string, error), aliases ...string) *cobra.Command {
+// irreversibleOrder returns the command for a node order that cannot be undone. It explains the
+// consequences and has the operator type the node's name.
+func (c *cli) irreversibleOrder(verb cluster.Verb, use, short, long string, meaning func(context.Context, *control.Client, control.Report, cluster.NodeStatus) (string, error), aliases ...string) *cobra.Command {
 	var w waiting
 	var f forcing
 	return f.flags(w.flags(&cobra.Command{
@@ -51,7 +51,7 @@ func (c *cli) grave(verb cluster.Verb, use, short, long string, meaning func(con
 }
 
 func (c *cli) fenceCommand() *cobra.Command {
-	return c.grave(cluster.OrderFence, "fence NODE", "Make sure that a node is off: its fence devices switch it off",
+	return c.irreversibleOrder(cluster.OrderFence, "fence NODE", "Make sure that a node is off: its fence devices switch it off",
 		`Has the node's fence devices switch it off, at once and without warning, and sees to it
 that it is off; a device with action "reboot" switches it on again afterwards. What ran
 there is started elsewhere. With --wait it returns when the node is off.`,
@@ -65,12 +65,12 @@ there is started elsewhere. With --wait it returns when the node is off.`,
 				return "", fail(cluster.CodeNowhere, "there is no fence device for %s: no [fencing.NAME] has it among its targets; switch it off yourself, then: haven node confirm-fenced %s", n.Name, n.Name)
 			}
 			text := fmt.Sprintf("node %s is %s%s.\n", n.Name, n.State, thisNode(r, n)) + runsThere(r, n)
-			return text + fmt.Sprintf("Fencing switches it off at once and without warning, %s.\nWhat runs there ends, and is started on another node that can have it.", by(devices)), nil
+			return text + fmt.Sprintf("Fencing switches it off at once and without warning, %s.\nWhat runs there ends, and is started on another node that can have it.", describeDevices(devices)), nil
 		})
 }
 
-// by tells the devices of a node, level by level.
-func by(devices []config.FenceDevice) string {
+// describeDevices lists a node's fence devices, level by level.
+func describeDevices(devices []config.FenceDevice) string {
 	var levels []string
 	last := 0
 	for _, d := range devices {
@@ -115,7 +115,7 @@ func groupsOf(s cluster.Status, node string) []string {
 }
 
 func (c *cli) confirmCommand() *cobra.Command {
-	return c.grave(cluster.OrderConfirm, "confirm-fenced NODE", "Say that you have made sure that a node is off",
+	return c.irreversibleOrder(cluster.OrderConfirm, "confirm-fenced NODE", "Say that you have made sure that a node is off",
 		`For a node that cannot be fenced: you have made sure, with your own eyes or by its
 management board, that it is powered off, or that it has been reset since it was last
 heard. The cluster believes you, and starts elsewhere what waits for it.`,
@@ -133,7 +133,7 @@ what is on it is destroyed, and nothing will warn you. Not hearing from %s is no
 }
 
 func (c *cli) forgetCommand() *cobra.Command {
-	return c.grave(cluster.OrderForget, "forget NODE", "Give a node up that will never come back as it was: it loses its vote",
+	return c.irreversibleOrder(cluster.OrderForget, "forget NODE", "Give a node up that will never come back as it was: it loses its vote",
 		`For a node whose disk or machine is lost: it counts as off, gives up its vote, and what it
 has stored no longer counts. When it comes back it joins anew. To take it out of the
 cluster for good, take it out of the file: haven configure apply.`,
@@ -151,7 +151,7 @@ If it only is to be away for a while, leave it: haven node confirm-fenced %s say
 		}, "delete")
 }
 
-// lastHeard is how long a node has been away, as a predicate.
+// lastHeard completes the sentence "node NAME ..." for a node that is not in contact.
 func lastHeard(n cluster.NodeStatus) string {
 	switch {
 	case n.Fenced:

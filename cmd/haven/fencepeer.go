@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	fencePeerTime    = 25 * time.Second // less than a start's timeout, within which it is asked
-	fencePeerLook    = 300 * time.Millisecond
-	fencePeerPatient = time.Second // between two looks of a Primary that waits for longer
+	fencePeerTime     = 25 * time.Second // shorter than the timeout of the start that calls the handler
+	fencePeerPoll     = 300 * time.Millisecond
+	fencePeerSlowPoll = time.Second // polling interval while writes stay frozen
 )
 
 func (c *cli) fencePeerCommand() *cobra.Command {
@@ -66,7 +66,7 @@ func (c *cli) stonith(resource string) bool {
 	return ok && r.Fencing() == "resource-and-stonith"
 }
 
-// peerCall is what DRBD says about a call of a handler.
+// peerCall holds the parameters that DRBD passes to a handler.
 type peerCall struct{ resource, peer string }
 
 // peerFromEnvironment reads what DRBD 8.4 (DRBD_PEER, DRBD_PEERS) and 9 (a node
@@ -95,13 +95,12 @@ type fencePeer struct {
 	note    func(string)
 	stonith bool
 
-	shot bool // fencing has been ordered
+	ordered bool // fencing has been ordered
 }
 
-// run asks until there is an answer. Everything that is not known for sure is 1:
-// DRBD then keeps writes frozen until it meets the peer again, or does not promote.
-// Nothing calls the handler a second time, so it gives up only where nothing is frozen.
-// When the two have met in the meantime, DRBD ignores what is answered.
+// run polls until there is an answer. Any doubt gives exit code 1: DRBD then keeps writes frozen
+// until it reconnects, or does not promote. DRBD never calls the handler again, so run gives up
+// only if no writes are frozen. If the peer has reconnected meanwhile, DRBD ignores the answer.
 func (f *fencePeer) run(ctx context.Context, limit time.Duration) drbd.Answer {
 	a := f.wait(ctx, limit)
 	frozen := false
@@ -109,20 +108,20 @@ func (f *fencePeer) run(ctx context.Context, limit time.Duration) drbd.Answer {
 		if !frozen {
 			f.note(fmt.Sprintf("%s: writes stay frozen until it is known what became of %s: %s", f.resource, f.peer, a.Text))
 		}
-		// A peer that is silent long after it was lost is one that boots: it is not shot any more.
+		// A peer that is silent long after it was lost is booting: do not fence it now.
 		frozen, f.stonith = true, false
-		if process.Pause(ctx, fencePeerPatient) != nil {
+		if process.Pause(ctx, fencePeerSlowPoll) != nil {
 			break
 		}
-		if _, known, ok := f.look(ctx); ok {
+		if _, known, ok := f.poll(ctx); ok {
 			a = known
 		}
 	}
 	return a
 }
 
-// frozen reports whether writes of this node wait for the answer; before is what it was
-// when DRBD last said so.
+// frozen reports whether writes on this node wait for the answer. If DRBD cannot be queried, it
+// returns before.
 func (f *fencePeer) frozen(ctx context.Context, before bool) bool {
 	for range 3 {
 		limited, cancel := context.WithTimeout(ctx, drbdTime)
@@ -141,27 +140,27 @@ func (f *fencePeer) secondary(ctx context.Context) bool {
 	return err == nil && !all[0].Primary()
 }
 
-// wait asks again and again until there is an answer or no time left.
+// wait polls until there is an answer or the limit has passed.
 func (f *fencePeer) wait(ctx context.Context, limit time.Duration) drbd.Answer {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	last := "the cluster has not been asked"
 	for {
-		text, a, ok := f.look(ctx)
+		text, a, ok := f.poll(ctx)
 		if ok {
 			return a
 		}
 		if text != "" && ctx.Err() == nil {
 			last = text
 		}
-		if process.Pause(ctx, fencePeerLook) != nil {
+		if process.Pause(ctx, fencePeerPoll) != nil {
 			return drbd.Answer{Code: drbd.PeerUnknown, Text: "not known in time: " + last}
 		}
 	}
 }
 
-// look asks once. Without an answer it says what is waited for.
-func (f *fencePeer) look(ctx context.Context) (text string, a drbd.Answer, ok bool) {
+// poll asks once. If there is no answer yet, text explains why.
+func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, fencePeerTime)
 	defer cancel()
 	report, err := f.client.Status(ctx)
@@ -172,7 +171,7 @@ func (f *fencePeer) look(ctx context.Context) (text string, a drbd.Answer, ok bo
 	if err != nil {
 		return "this node's havend: " + err.Error(), a, false
 	}
-	v := judgePeer(report, &configuration.InForce, f.peerCall, f.stonith && !f.shot)
+	v := judgePeer(report, &configuration.InForce, f.peerCall, f.stonith && !f.ordered)
 	switch v.next {
 	case peerKnown:
 		if v.answer.Code == drbd.PeerDown || v.answer.Code == drbd.PeerFenced {
@@ -194,8 +193,8 @@ func (f *fencePeer) look(ctx context.Context) (text string, a drbd.Answer, ok bo
 			return f.goOnAlone(ctx, report.Node, &configuration.InForce, drbd.Answer{Code: got.Code, Text: f.peer + ": " + got.Text})
 		}
 		return f.peer + ": " + got.Text, a, false
-	case peerShoot:
-		f.shot = true
+	case peerFence:
+		f.ordered = true
 		f.note(fmt.Sprintf("%s: %s is silent and drbd.conf says resource-and-stonith: fencing it", f.resource, f.peer))
 		result, err := f.client.Order(ctx, cluster.Order{Verb: cluster.OrderFence, Node: f.peer})
 		var e *control.Error
@@ -209,9 +208,9 @@ func (f *fencePeer) look(ctx context.Context) (text string, a drbd.Answer, ok bo
 	return v.text, a, false
 }
 
-// goOnAlone has the cluster remember that this node alone has the newest data, before
-// anything is written that the peer does not get: it cannot mark its copy as old, and
-// must not be started with it when it is back and this node is off.
+// goOnAlone records in the cluster that only this node has the newest data, before the peer misses
+// any write. The peer cannot outdate its own copy, and must not start with it if it returns while
+// this node is off.
 func (f *fencePeer) goOnAlone(ctx context.Context, node string, in *config.Cluster, known drbd.Answer) (text string, a drbd.Answer, ok bool) {
 	g, r, found := groupOf(in, f.resource)
 	if !found {
@@ -223,8 +222,8 @@ func (f *fencePeer) goOnAlone(ctx context.Context, node string, in *config.Clust
 		return "this node's havend: " + err.Error(), a, false
 	case result.Code == cluster.CodeOK:
 		if known.Code == drbd.PeerDown {
-			// The log has outdated its copy. Upon a 5 DRBD promotes only what is UpToDate, not
-			// a Consistent copy: one that has come up without its peer.
+			// The log entry outdates the peer's copy. After exit code 5 DRBD promotes only an UpToDate disk,
+			// not a Consistent one, which came up without its peer.
 			known.Code = drbd.PeerOutdated
 		}
 		return "", known, true
@@ -234,13 +233,13 @@ func (f *fencePeer) goOnAlone(ctx context.Context, node string, in *config.Clust
 	return "", drbd.Answer{Code: drbd.PeerUnknown, Text: result.Text}, true
 }
 
-// ask has the peer outdate its copy. It ends also when the peer falls silent
-// meanwhile: the cluster then knows more.
+// ask has the peer outdate its copy. It gives up if the peer falls silent, so that the cluster can
+// answer instead.
 func (f *fencePeer) ask(ctx context.Context) (control.Outdated, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
-		again := time.NewTicker(fencePeerLook)
+		again := time.NewTicker(fencePeerPoll)
 		defer again.Stop()
 		for {
 			select {
@@ -259,14 +258,14 @@ func (f *fencePeer) ask(ctx context.Context) (control.Outdated, error) {
 	return f.client.Outdate(ctx, control.Outdating{Node: f.peer, Resource: f.resource})
 }
 
-// What is to be done next about a peer.
+// peerNext is the handler's next step.
 type peerNext int
 
 const (
 	peerWait  peerNext = iota // the cluster does not know yet
 	peerKnown                 // there is an answer
-	peerAsk                   // it is there: it can outdate its copy itself
-	peerShoot                 // it is silent, and nobody fences it yet
+	peerAsk                   // the peer is in contact and can outdate its own copy
+	peerFence                 // the peer is silent and not being fenced yet
 )
 
 type peerVerdict struct {
@@ -275,7 +274,7 @@ type peerVerdict struct {
 	text   string // what is waited for
 }
 
-// judgePeer says what the cluster knows of the peer.
+// judgePeer derives the next step from the cluster's view of the peer.
 func judgePeer(r control.Report, in *config.Cluster, p peerCall, shoot bool) peerVerdict {
 	known := func(code int, format string, args ...any) peerVerdict {
 		return peerVerdict{next: peerKnown, answer: drbd.Answer{Code: code, Text: fmt.Sprintf(format, args...)}}
@@ -291,7 +290,7 @@ func judgePeer(r control.Report, in *config.Cluster, p peerCall, shoot bool) pee
 	g, _, found := groupOf(in, p.resource)
 	switch {
 	case control.Present(n):
-		// Also where there is no coordinator: it is its own word that counts.
+		// This needs no coordinator: the peer answers for itself.
 		return peerVerdict{next: peerAsk}
 	case !r.Quorum:
 		return wait("there is no coordinator to say what became of %s; haven status says what to do", p.peer)
@@ -317,10 +316,10 @@ func judgePeer(r control.Report, in *config.Cluster, p peerCall, shoot bool) pee
 	case len(in.Devices(p.peer)) == 0:
 		return wait("%s is silent, and there is no fence device for it. When you have made sure that it is off: haven node confirm-fenced %s", p.peer, p.peer)
 	}
-	return peerVerdict{next: peerShoot, text: fmt.Sprintf("%s is being fenced", p.peer)}
+	return peerVerdict{next: peerFence, text: fmt.Sprintf("%s is being fenced", p.peer)}
 }
 
-// reasonOf is why a shot has not succeeded, to be added to a text.
+// reasonOf returns the reason why fencing failed, as a suffix for a message.
 func reasonOf(s *cluster.FencingStatus) string {
 	if s.Reason == "" {
 		return ""

@@ -176,7 +176,7 @@ func (c *cli) printService(d *status.Director, v status.Service) {
 	}
 }
 
-// weight is a server's weight now, and what it is to be where that is another.
+// weight formats a server's current weight, with the configured one if it differs.
 func weight(role status.Role, r status.Server) string {
 	switch {
 	case !role.InTable():
@@ -189,7 +189,7 @@ func weight(role status.Role, r status.Server) string {
 	return fmt.Sprint(r.Weight)
 }
 
-// serverNotes says why a server does not serve, or serves less than it ought to.
+// serverNotes explains why a server gets no traffic, or less than configured.
 func (c *cli) serverNotes(r status.Server) string {
 	var notes []string
 	if r.Ordered != "" {
@@ -205,7 +205,7 @@ func (c *cli) serverNotes(r status.Server) string {
 	return strings.Join(notes, "; ")
 }
 
-// serverName is a real server as people name it: without a port where it has none of its own.
+// serverName formats a real server's address, without the port if it has none.
 func serverName(r status.Server) string {
 	if r.Address.Port() == 0 {
 		return r.Address.Addr().String()
@@ -213,7 +213,7 @@ func serverName(r status.Server) string {
 	return r.Address.String()
 }
 
-// number is a rate with as many digits as mean something.
+// number formats a rate, with one decimal below 10.
 func number(f float64) string {
 	if f < 10 {
 		return fmt.Sprintf("%.1f", f)

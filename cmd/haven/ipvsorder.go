@@ -15,7 +15,7 @@ import (
 	"haven/director/status"
 )
 
-// serverTexts tell what orders about real servers do.
+// serverTexts are the help texts of the orders for real servers.
 var serverTexts = map[cluster.Verb]string{
 	cluster.OrderDrain: `Gives a real server weight zero: it gets no new connections, and those that it has go on.
 --wait shows how many are left, and returns when there are none.
@@ -33,7 +33,7 @@ var serverTexts = map[cluster.Verb]string{
 It holds on whatever node the director runs. haven status lists what there is to end.`,
 }
 
-// stays says how long drain and disable hold.
+// stays ends the help texts of drain and disable.
 const stays = `
 
 The order holds on whatever node the director runs, and after a reboot of all, until it
@@ -70,9 +70,8 @@ func (c *cli) serverOrder(verb cluster.Verb, use, short string) *cobra.Command {
 	return cmd
 }
 
-// giveServers gives orders about real servers. What they do to connections is
-// known on the node that has the table: there is nothing to wait for elsewhere, and
-// that is said before anything is ordered.
+// giveServers sends orders for real servers. Only the node with the IPVS table sees the
+// connections, so on other nodes --wait is refused before any order is sent.
 func (c *cli) giveServers(ctx context.Context, client *control.Client, w *waiting, orders []cluster.Order) error {
 	if w.timeout <= 0 {
 		return usage("--timeout %v: a time above 0, such as 30s", w.timeout)
@@ -104,7 +103,7 @@ func (c *cli) giveServers(ctx context.Context, client *control.Client, w *waitin
 			}
 		}
 		code = cmp.Or(code, r.Code)
-		c.tell(o, r)
+		c.printResult(o, r)
 	}
 	if code != cluster.CodeOK {
 		return exit(code)
@@ -120,7 +119,7 @@ type place struct {
 
 func (p place) String() string { return serverName(p.server) + " in " + p.director.Name }
 
-// places are what an order is about, as this node has it.
+// places returns the real servers on this node that an order affects.
 func places(o cluster.Order, r control.DirectorReport) []place {
 	about := cluster.ServerOrders{{Director: o.Director, Server: o.Server, Want: cluster.OrderDrain}}
 	var found []place
@@ -137,7 +136,7 @@ func places(o cluster.Order, r control.DirectorReport) []place {
 	return found
 }
 
-// concerns names what an order is about where it does not say so itself.
+// concerns returns a remark if an order affects several servers, or none.
 func concerns(o cluster.Order, r control.DirectorReport) string {
 	var names []string
 	for _, p := range places(o, r) {
@@ -154,7 +153,7 @@ func concerns(o cluster.Order, r control.DirectorReport) string {
 	return ""
 }
 
-// canWait says why there would be nothing to see on this node.
+// canWait returns an error if this node cannot observe the order's effect.
 func canWait(o cluster.Order, r control.DirectorReport) error {
 	found := places(o, r)
 	switch {
@@ -166,12 +165,10 @@ func canWait(o cluster.Order, r control.DirectorReport) error {
 	return nil
 }
 
-// serversEvery is how often the servers are looked at during a wait: nothing tells
-// of a connection that ends.
+// serversEvery is the polling interval of --wait: there is no event for a closed connection.
 const serversEvery = time.Second
 
-// waitForServer looks at this node's table until the order has had its effect, and
-// says on the way how far it is.
+// waitForServer polls this node's table until the order has taken effect, and prints the progress.
 func (c *cli) waitForServer(ctx context.Context, client *control.Client, w *waiting, o cluster.Order, accepted cluster.OrderResult) (cluster.OrderResult, error) {
 	again := time.NewTicker(cmp.Or(c.every, serversEvery))
 	defer again.Stop()
@@ -218,8 +215,7 @@ func (c *cli) waitForServer(ctx context.Context, client *control.Client, w *wait
 	}
 }
 
-// effect says how far an order is with the servers that it is about; finished: it
-// has had its effect.
+// effect describes the progress of an order, and reports whether it has taken effect.
 func effect(o cluster.Order, node string, found []place) (text string, finished bool) {
 	if len(found) == 0 {
 		return fmt.Sprintf("%s is in no director on %s any longer", o.Server, node), true

@@ -20,14 +20,15 @@ import (
 	"haven/cluster"
 	"haven/config"
 	"haven/config/key"
+	"haven/control"
 	"haven/invitation"
 	"haven/release"
 )
 
-// defaultState is where the daemon keeps the cluster's log unless it is told otherwise.
+// defaultState is the default directory of the cluster's log.
 const defaultState = "/var/lib/haven"
 
-// startTime is for a daemon to start and to be in a cluster.
+// startTime is how long a daemon may take to start and join a cluster.
 const startTime = time.Minute
 
 func (c *cli) initCommand() *cobra.Command {
@@ -56,7 +57,7 @@ Where something fails, nothing stays behind. A cluster that is here already is l
 				return err
 			}
 			c.forewarn(cmd.Context())
-			if len(args) == 1 && !c.json && elsewhere(args[0]) {
+			if len(args) == 1 && !c.json && outsideNetworks(args[0]) {
 				c.printFinding(control.Finding{Level: control.Warn, Cause: args[0] + " is in no network of this machine",
 					Symptom: "clients may not find it", Do: "if that is a mistake: haven leave, then haven init with a free address of your own network"}, "")
 			}
@@ -74,9 +75,9 @@ Where something fails, nothing stays behind. A cluster that is here already is l
 	return cmd
 }
 
-// elsewhere reports whether a service address is in none of this machine's networks, as one is
-// that was copied from an example. It starts all the same: a router may know the way.
-func elsewhere(service string) bool {
+// outsideNetworks reports whether a service address is in none of this machine's networks, for
+// instance because it was copied from an example. That is only a warning: it may be routed here.
+func outsideNetworks(service string) bool {
 	service, _, _ = strings.Cut(service, "/")
 	ip := net.ParseIP(service)
 	own, err := net.InterfaceAddrs()
@@ -86,8 +87,8 @@ func elsewhere(service string) bool {
 	})
 }
 
-// usualAddress is where this machine is seen by those who use a service address, or else from
-// far away.
+// usualAddress returns this machine's source address towards the service address, or else that of
+// its default route.
 func usualAddress(service string) ([]string, error) {
 	service, _, _ = strings.Cut(service, "/")
 	for _, to := range []string{service, "192.0.2.1", "2001:db8::1"} {
@@ -180,7 +181,7 @@ func (c *cli) join(ctx context.Context, g *invitation.Guest, address string) (er
 	defer granted.Close()
 	writeKey := func() error { return key.Key(granted.Keys).Write(defaultKey) }
 	joined := func() error {
-		if err := granted.Wait(); err != nil && !c.isNode(ctx, granted.File) { // the last word may be lost
+		if err := granted.Wait(); err != nil && !c.isNode(ctx, granted.File) { // the final message may have been lost
 			return err
 		}
 		return nil
@@ -202,7 +203,7 @@ func (c *cli) join(ctx context.Context, g *invitation.Guest, address string) (er
 	return enable(ctx)
 }
 
-// untouched is an error where something of a cluster is here that would be lost.
+// untouched returns an error if this machine has cluster files or a daemon that init or join would replace.
 func (c *cli) untouched(ctx context.Context) error {
 	if os.Geteuid() != 0 {
 		return fail(cluster.CodeNoPermission, "only root can make this machine a node: be root")
@@ -226,17 +227,17 @@ func (c *cli) untouched(ctx context.Context) error {
 	return nil
 }
 
-// become makes this machine a node with this configuration: its files, then its daemon. joined waits
-// for the others to agree; nil: there are none. On an error all that it has made is gone.
+// become makes this machine a node: it writes the files and starts the daemon. joined waits for
+// the other nodes to agree; it is nil for the first node. On error become removes all it created.
 func (c *cli) become(ctx context.Context, text string, writeKey, joined func() error) (err error) {
 	if err := c.untouched(ctx); err != nil {
 		return err
 	}
-	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // half a node is worse than nobody who reads how it ends
+	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // finish even if the terminal goes away
 	if err := os.MkdirAll(filepath.Dir(defaultConfig), 0o755); err != nil {
 		return fail(cluster.CodeError, "%v", err)
 	}
-	if err := writeKey(); err != nil { // also where somebody else does the same at this moment
+	if err := writeKey(); err != nil { // also fails if another init or join is running
 		return fail(cluster.CodeError, "%v", err)
 	}
 	defer func() {
@@ -267,7 +268,7 @@ func (c *cli) become(ctx context.Context, text string, writeKey, joined func() e
 	return err
 }
 
-// enable has the daemon start at boot. The node is one all the same.
+// enable makes the daemon start at boot. A failure does not undo init or join.
 func enable(ctx context.Context) error {
 	if err := systemctl(ctx, "enable", "havend.service"); err != nil {
 		return fail(cluster.CodeError, "this machine is a node, but its daemon will not start at boot: %v", err)
@@ -285,8 +286,8 @@ func writeNew(path, text string) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// isNode reports whether this machine's own daemon is in the cluster, with the file it was given in
-// force there. That counts also where ctx has ended: the others count on this node then.
+// isNode reports whether the local daemon has joined, with file in force. It checks even if ctx is
+// done, because the other nodes then already count on this one.
 func (c *cli) isNode(ctx context.Context, file string) bool {
 	client := c.client()
 	defer client.Close()
@@ -311,7 +312,7 @@ func (c *cli) untilFormed(ctx context.Context) error {
 	return errors.New("the daemon has ended: journalctl -u havend -n 20")
 }
 
-// removeNode removes what makes this machine a node. The key would let it in again.
+// removeNode removes the configuration, the state and the key, with which the machine could rejoin.
 func removeNode() (err error) {
 	paths := []string{defaultKey, defaultConfig}
 	of, _ := os.ReadDir(defaultState)
@@ -356,7 +357,7 @@ func (c *cli) leave(ctx context.Context, f *forcing, w *waiting) error {
 	}
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // as in become
 	if len(report.Nodes) > 1 {
-		// The others look again; what they would refuse is known before anything moves.
+		// The other nodes repeat this check. Fail here, before any group moves.
 		text, err := config.ReadLimited(defaultConfig)
 		if err == nil {
 			_, err = config.DropNode(string(text), report.Node)
@@ -370,7 +371,7 @@ func (c *cli) leave(ctx context.Context, f *forcing, w *waiting) error {
 				return err
 			}
 		}
-		ctx = context.WithoutCancel(ctx) // when the others have let it go, the rest has to follow
+		ctx = context.WithoutCancel(ctx) // once the node is removed, the cleanup must run
 		r, err := client.Part(ctx)
 		if err == nil && r.Code != cluster.CodeOK {
 			err = fail(r.Code, "%s\n%s is still a node, in standby: haven node online", r.Text, report.Node)

@@ -83,7 +83,7 @@ func TestUsualAddress(t *testing.T) {
 
 func TestAddressElsewhere(t *testing.T) {
 	for service, want := range map[string]bool{"127.0.0.100/8": false, "203.0.113.100/24": true} {
-		if got := elsewhere(service); got != want {
+		if got := outsideNetworks(service); got != want {
 			t.Errorf("%s: %t", service, got)
 		}
 	}

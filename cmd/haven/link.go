@@ -48,8 +48,7 @@ func (c *cli) linkCommand() *cobra.Command {
 	}
 }
 
-// upWord is how a link is. The node behind it may have been silent for deadtime
-// before the link itself counts as down.
+// upWord returns a link's state. The peer may be silent for deadtime before the link counts as down.
 func upWord(s cluster.Status, l control.Link) string {
 	silent := slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.Name == l.Peer && n.State == cluster.NodeOffline && s.Quorum })
 	switch {
@@ -68,7 +67,7 @@ func rtt(l control.Link) string {
 	return fmt.Sprintf("%.2f ms", l.RTT.Seconds()*1000)
 }
 
-// carries is how large a packet arrives.
+// carries formats the size of the largest packet that arrives.
 func carries(l control.Link) string {
 	switch {
 	case l.Carries == 0:

@@ -1,6 +1,5 @@
-// Command haven shows what a Haven cluster does and tells it what to do. It is
-// a thin client of the API that havend serves on a unix socket; see
-// docs/commands.md.
+// Command haven shows and controls a Haven cluster. It is a thin client of the API that havend
+// serves on a unix socket; see docs/commands.md.
 package main
 
 import (
@@ -19,7 +18,7 @@ func main() {
 	c.asks = isTerminal(os.Stdin)
 	c.syslog = noteInSyslog
 	c.restart = restartDaemon
-	c.machine = lookAlone
+	c.machine = examineAlone
 	c.terminal = isTerminal(os.Stdout)
 	c.size = func() (int, int) { return terminalSize(os.Stdout) }
 	c.color = c.terminal && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"

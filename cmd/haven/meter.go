@@ -14,11 +14,11 @@ import (
 	"time"
 )
 
-// meter asks again and again whether a service answers, as its clients would.
+// meter probes a service repeatedly, as a client would.
 type meter struct {
-	what string // that is asked, for people
+	what string // the address or command, for messages
 	ask  func(context.Context) error
-	most int // tries under way at once
+	most int // limit on concurrent probes
 
 	mu    sync.Mutex
 	tries []try
@@ -31,11 +31,11 @@ type try struct {
 
 const (
 	meterEvery = 100 * time.Millisecond
-	meterLimit = time.Second // for an answer; a service that has answered for as long is back
+	meterLimit = time.Second // timeout of a probe; also how long a service must answer to count as back
 )
 
-// connections is a meter that connects to an address, or to address:port. Without a port a
-// refusal is an answer too: the address is there.
+// connections returns a meter that connects to an address or address:port. Without a port, a
+// refused connection counts as an answer: the address is up.
 func connections(address string) *meter {
 	target, anyPort := address, false
 	if _, _, err := net.SplitHostPort(address); err != nil {
@@ -90,7 +90,7 @@ func (m *meter) run(ctx context.Context) {
 			defer func() { <-slots }()
 			t := try{at: time.Now()}
 			if t.err = m.once(ctx); ctx.Err() != nil {
-				return // it was called off
+				return // cancelled
 			}
 			m.mu.Lock()
 			defer m.mu.Unlock()
@@ -101,7 +101,7 @@ func (m *meter) run(ctx context.Context) {
 
 // outage is what clients have noticed of a change.
 type outage struct {
-	Away   time.Duration `json:"away"` // from the first try that failed until the first one that was answered after all of those
+	Away   time.Duration `json:"away"` // from the first failure to the first success after the last failure
 	Failed int           `json:"failed"`
 	Tries  int           `json:"tries"`
 	Reason string        `json:"reason,omitempty"` // of the last failure
@@ -109,7 +109,7 @@ type outage struct {
 	over bool // the service has answered for a while since
 }
 
-// since is what was noticed of what began then.
+// since summarises the probes started at or after begin.
 func (m *meter) since(begin time.Time) (o outage) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -117,7 +117,7 @@ func nodeRemarks(s cluster.Status, n cluster.NodeStatus) []string {
 		remarks = append(remarks, "no vote")
 	}
 	if n.Shot != nil {
-		remarks = append(remarks, control.ShotWords(n.Shot))
+		remarks = append(remarks, control.FencingSummary(n.Shot))
 	}
 	if n.Fenced && n.State != cluster.NodeFenced && !control.Present(n) {
 		remarks = append(remarks, "off")

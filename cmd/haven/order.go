@@ -15,7 +15,7 @@ import (
 	"haven/control"
 )
 
-// waiting are the options of every command that gives an order.
+// waiting holds the options --wait and --timeout.
 type waiting struct {
 	wait    bool
 	timeout time.Duration
@@ -27,8 +27,7 @@ func (w *waiting) flags(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// insisting is the option of orders that are refused while a group must not
-// leave its node.
+// insisting is the --force option of orders that are refused while a group must stay on its node.
 type insisting struct{ force bool }
 
 func (i *insisting) flags(verb cluster.Verb, cmd *cobra.Command) *cobra.Command {
@@ -42,10 +41,9 @@ func (i *insisting) flags(verb cluster.Verb, cmd *cobra.Command) *cobra.Command 
 	return cmd
 }
 
-// give gives orders and says what became of each. The orders are all given
-// before any is waited for. The first that failed decides the exit code.
-//
-// before is the cluster as it was: what an order takes down is said at once.
+// give sends all orders, then waits for each if asked to, and prints the results. The first
+// failure sets the exit code. It uses before, the earlier status, to warn of groups that will
+// stop.
 func (c *cli) give(ctx context.Context, client *control.Client, w *waiting, before cluster.Status, orders ...cluster.Order) error {
 	if w.timeout <= 0 {
 		return usage("--timeout %v: a time above 0, such as 30s", w.timeout)
@@ -68,11 +66,11 @@ func (c *cli) give(ctx context.Context, client *control.Client, w *waiting, befo
 				r.Text = fmt.Sprintf("not done after %v: %s; the order stands", w.timeout, strings.TrimPrefix(r.Text, "timed out: "))
 			}
 		}
-		if homeless := control.Homeless(before, orders, i); !w.wait && r.Code == cluster.CodeOK && len(homeless) > 0 {
-			r.Text = ordered(o, r) + "; no other node can have " + strings.Join(homeless, ", ") + ": it stops; undo: " + control.Undo(o, r)
+		if stopping := control.WouldStop(before, orders, i); !w.wait && r.Code == cluster.CodeOK && len(stopping) > 0 {
+			r.Text = ordered(o, r) + "; no other node can have " + strings.Join(stopping, ", ") + ": it stops; undo: " + control.Undo(o, r)
 		}
-		if unwell := control.Unwell(before, orders, i); r.Code == cluster.CodeOK && len(unwell) > 0 {
-			r.Text = ordered(o, r) + "; a check fails on every other node for " + strings.Join(unwell, ", ") + ": haven check; undo: " + control.Undo(o, r)
+		if failing := control.WouldFailCheck(before, orders, i); r.Code == cluster.CodeOK && len(failing) > 0 {
+			r.Text = ordered(o, r) + "; a check fails on every other node for " + strings.Join(failing, ", ") + ": haven check; undo: " + control.Undo(o, r)
 		}
 		if i := slices.IndexFunc(before.Groups, func(g cluster.GroupStatus) bool {
 			return o.Verb == cluster.OrderStop && g.Name == o.Group && g.Bound != ""
@@ -80,7 +78,7 @@ func (c *cli) give(ctx context.Context, client *control.Client, w *waiting, befo
 			r.Text = ordered(o, r) + "; start it again on " + before.Groups[i].Owner + ", whose data is the newest: " + before.Groups[i].Bound
 		}
 		code = cmp.Or(code, r.Code)
-		c.tell(o, r)
+		c.printResult(o, r)
 	}
 	if code != cluster.CodeOK {
 		return exit(code)
@@ -88,7 +86,7 @@ func (c *cli) give(ctx context.Context, client *control.Client, w *waiting, befo
 	return nil
 }
 
-// orderAll gives the orders, and has what the cluster answers to each.
+// orderAll sends the orders and returns the cluster's answers.
 func (c *cli) orderAll(ctx context.Context, client *control.Client, w *waiting, orders []cluster.Order) ([]cluster.OrderResult, error) {
 	results := make([]cluster.OrderResult, len(orders))
 	for i, o := range orders {
@@ -104,7 +102,7 @@ func (c *cli) orderAll(ctx context.Context, client *control.Client, w *waiting, 
 	return results, nil
 }
 
-func (c *cli) tell(o cluster.Order, r cluster.OrderResult) {
+func (c *cli) printResult(o cluster.Order, r cluster.OrderResult) {
 	if c.json {
 		c.printJSON(r)
 		return
@@ -119,8 +117,8 @@ func (c *cli) tell(o cluster.Order, r cluster.OrderResult) {
 	}
 }
 
-// ordered is what became of an order. "done" alone does not say what: it is
-// stored, and may still have to take effect.
+// ordered formats a result. A bare "done" would mislead: the order is stored, but may not have
+// taken effect yet.
 func ordered(o cluster.Order, r cluster.OrderResult) string {
 	if text, ok := strings.CutPrefix(r.Text, "done"); ok {
 		return words(o, r) + ": ordered" + text
@@ -128,7 +126,7 @@ func ordered(o cluster.Order, r cluster.OrderResult) string {
 	return r.Text
 }
 
-// words is an order in words, with the node the cluster made of it.
+// words describes an order, including the node that the cluster chose.
 func words(o cluster.Order, r cluster.OrderResult) string {
 	what := o.Group + o.Server + " " + cmp.Or(o.Node, r.Node)
 	if what == " " {
@@ -141,9 +139,8 @@ func words(o cluster.Order, r cluster.OrderResult) string {
 	return strings.Join(strings.Fields(verb+" "+what), " ")
 }
 
-// findGroup finds what an operator means by a word: a group, or GROUP/RESOURCE.
-// Groups read from a haresources file have the names of addresses and may have
-// slashes themselves.
+// findGroup resolves GROUP or GROUP/RESOURCE. Groups from a haresources file are named after
+// addresses, so their names may contain slashes.
 func findGroup(s cluster.Status, word string) (group cluster.GroupStatus, resource string, err error) {
 	byName := func(name string) (cluster.GroupStatus, bool) {
 		i := slices.IndexFunc(s.Groups, func(g cluster.GroupStatus) bool { return g.Name == name })
@@ -213,7 +210,7 @@ func findNode(s cluster.Status, name string) error {
 	return fail(cluster.CodeNoSuch, "there is no node %s: there is %s", name, strings.Join(names, ", "))
 }
 
-// wholeGroup is for orders that only a group can be given.
+// wholeGroup is like findGroup, but rejects GROUP/RESOURCE.
 func wholeGroup(s cluster.Status, verb cluster.Verb, word string) (cluster.GroupStatus, error) {
 	g, resource, err := findGroup(s, word)
 	if err == nil && resource != "" {
@@ -222,7 +219,7 @@ func wholeGroup(s cluster.Status, verb cluster.Verb, word string) (cluster.Group
 	return g, err
 }
 
-// asError makes an answer that is not ok an error.
+// asError converts err to a control.Error, by default with CodeError.
 func asError(err error) *control.Error {
 	var e *control.Error
 	if errors.As(err, &e) {

@@ -11,7 +11,7 @@ import (
 	"haven/control"
 )
 
-// page is the status for people, laid out as crm_mon's, below a verdict.
+// page renders haven status: a verdict, then the layout of crm_mon.
 type page struct {
 	*cli
 	why        bool
@@ -38,7 +38,7 @@ func (p *page) render(r control.Report) string {
 	return p.b.String()
 }
 
-// verdict is what somebody woken at night reads first.
+// verdict prints the level and the problems, worst first.
 func (p *page) verdict(h control.Health) {
 	word := h.Level.String()
 	if p.color {
@@ -56,7 +56,7 @@ func (p *page) verdict(h control.Health) {
 	}
 }
 
-// more is since when there is a problem, when Haven tries again, and what to do about it.
+// more prints when a problem began, when Haven retries, and the remedy.
 func (p *page) more(x control.Problem) {
 	if x.Since > 0 {
 		p.line("    since: %s", p.clock(x.Since))
@@ -228,7 +228,7 @@ func (p *page) groups(s cluster.Status) {
 	}
 }
 
-// groupFlags says of a group what its resources do not.
+// groupFlags formats the state of a group that its resource lines do not show.
 func groupFlags(g cluster.GroupStatus) string {
 	var flags []string
 	switch {
@@ -256,8 +256,7 @@ func groupFlags(g cluster.GroupStatus) string {
 	return " " + strings.Join(flags, " ")
 }
 
-// stoppedHere reports whether a node that does not know of the others has all of the group
-// stopped itself.
+// stoppedHere reports whether the group is stopped on this node and unknown on the others.
 func stoppedHere(g cluster.GroupStatus) bool {
 	return g.State == cluster.GroupUnknown && len(g.Resources) > 0 &&
 		!slices.ContainsFunc(g.Resources, func(r cluster.ResourceStatus) bool { return r.Node == "" || r.State != cluster.ResourceStopped })
@@ -307,8 +306,7 @@ func (p *page) reasons(g cluster.GroupStatus) {
 	}
 }
 
-// requires says when a group may start elsewhere, for somebody who does not
-// have the configuration before him.
+// requires explains when a group may fail over.
 func requires(word string) string {
 	switch word {
 	case "nothing":
@@ -341,7 +339,7 @@ func (p *page) failures(s cluster.Status) {
 	}
 }
 
-// ends is when a failure is forgotten, in words.
+// ends describes when a failure expires.
 func (p *page) ends(f cluster.Failure) string {
 	if f.Until == 0 {
 		return "a cleanup"
@@ -349,8 +347,7 @@ func (p *page) ends(f cluster.Failure) string {
 	return p.clock(f.Until) + ", or a cleanup"
 }
 
-// byHand lists what operators ordered and somebody may have forgotten, each
-// with what undoes it.
+// byHand prints the operators' orders still in force, each with its undo command.
 func (p *page) byHand(s cluster.Status) {
 	for i, h := range control.ByHand(s) {
 		if i == 0 {

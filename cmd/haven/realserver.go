@@ -16,7 +16,6 @@ import (
 // byHand is the owner of what realserver-setup puts on lo.
 const byHand = "realserver-setup"
 
-// realserverSetupCommand belongs below haven ipvs.
 func (c *cli) realserverSetupCommand() *cobra.Command {
 	var remove bool
 	var form, runDir string
@@ -131,7 +130,7 @@ func (c *cli) removeRealserver(host *realserver.Host, addrs []netip.Addr) error 
 
 func (c *cli) showChanged(changed []string, err error) {
 	switch {
-	case err != nil && len(changed) == 0: // the error says it
+	case err != nil && len(changed) == 0: // the caller reports the error
 	case c.json:
 		if changed == nil {
 			changed = []string{}

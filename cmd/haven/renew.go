@@ -37,7 +37,7 @@ func (c *cli) renew(ctx context.Context, w *waiting) error {
 	if err != nil {
 		return err
 	}
-	var resting bool // in maintenance by somebody's order, and left so
+	var resting bool // already in maintenance, and stays so
 	for _, n := range report.Nodes {
 		switch {
 		case n.Name == report.Node:
@@ -70,7 +70,7 @@ func systemctl(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// run runs a command to its end. An error has all that it has printed, in one line.
+// run runs a command. An error includes the command's output on one line.
 func run(command *exec.Cmd) error {
 	out, err := command.CombinedOutput()
 	if err != nil {

@@ -23,8 +23,8 @@ import (
 	"haven/release"
 )
 
-// told are the files of a report that are what a command prints.
-var told = []struct {
+// commandFiles are the files of a report that hold the output of a command.
+var commandFiles = []struct {
 	name, what string
 	command    []string
 }{
@@ -37,7 +37,7 @@ var told = []struct {
 	{"metrics.txt", "the metrics of this node", []string{"metrics"}},
 }
 
-// recent is how much of the history stands in the summary.
+// recent is the number of history records in the summary.
 const recent = 50
 
 // part is one file of a report.
@@ -111,13 +111,13 @@ func (c *cli) gather(ctx context.Context) ([]part, error) {
 			parts = append(parts, part{Name: name, What: what, Size: len(text), text: text})
 		}
 	}
-	findings := c.print(func(c *cli) { c.printExaminations(all, alone) })
+	findings := c.capture(func(c *cli) { c.printExaminations(all, alone) })
 	summary := fmt.Sprintf("haven %s, %s\n\n== haven status --why\n%s\n== haven doctor\n%s\n== haven history --limit %d\n%s", release.Full(), c.now().Format("2006-01-02 15:04:05 -0700"),
-		c.says(ctx, "status", "--why"), findings, recent, c.says(ctx, "history", fmt.Sprintf("--limit=%d", recent)))
+		c.outputOf(ctx, "status", "--why"), findings, recent, c.outputOf(ctx, "history", fmt.Sprintf("--limit=%d", recent)))
 	add("summary.txt", "how the cluster is, what haven doctor finds, what happened last: read this first", summary)
-	for _, t := range told {
+	for _, t := range commandFiles {
 		if !alone {
-			add(t.name, t.what, c.says(ctx, t.command...))
+			add(t.name, t.what, c.outputOf(ctx, t.command...))
 		}
 	}
 	for _, e := range all {
@@ -128,13 +128,13 @@ func (c *cli) gather(ctx context.Context) ([]part, error) {
 	return parts, nil
 }
 
-// says is what a command prints, errors included.
-func (c *cli) says(ctx context.Context, args ...string) string {
-	return c.print(func(c *cli) { c.run(ctx, append([]string{"--socket", c.socket}, args...)) })
+// outputOf runs a haven command and returns its output, including errors.
+func (c *cli) outputOf(ctx context.Context, args ...string) string {
+	return c.capture(func(c *cli) { c.run(ctx, append([]string{"--socket", c.socket}, args...)) })
 }
 
-// print is what is printed for a file, not for a terminal.
-func (c *cli) print(do func(*cli)) string {
+// capture returns what do prints, as plain text.
+func (c *cli) capture(do func(*cli)) string {
 	var b bytes.Buffer
 	inner := *c
 	inner.out, inner.err, inner.terminal, inner.color, inner.json = &b, &b, false, false, false
@@ -142,7 +142,7 @@ func (c *cli) print(do func(*cli)) string {
 	return b.String()
 }
 
-// hiding takes out the secrets of the daemon's configuration and of this machine's file.
+// hiding returns a function that removes the secrets of the daemon's configuration and of the local file.
 func (c *cli) hiding(ctx context.Context) func(string) string {
 	client := c.client()
 	defer client.Close()
@@ -162,8 +162,8 @@ func (c *cli) hiding(ctx context.Context) func(string) string {
 	return hide
 }
 
-// archive writes the files below a directory. It never writes over a file, and leaves none
-// that is not whole.
+// archive writes the parts below dir into a tar.gz file. It never overwrites a file, and removes
+// an incomplete one.
 func archive(path, dir string, parts []part, at time.Time) (err error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if errors.Is(err, fs.ErrExist) {

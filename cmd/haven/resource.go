@@ -12,7 +12,7 @@ import (
 )
 
 func (c *cli) resourceCommand() *cobra.Command {
-	status := c.statusCommand() // where somebody may look for it
+	status := c.statusCommand() // operators may expect it here too
 	status.Hidden, status.Aliases = true, []string{"list", "show"}
 	return c.noun(&cobra.Command{
 		Use:   "resource",
@@ -110,7 +110,7 @@ func (c *cli) placeOrder(verb cluster.Verb, use, short string, aliases ...string
 				o.Node = words[1]
 			}
 			if verb == cluster.OrderClear && report.Quorum && nothingToClear(g, o.Node) {
-				c.tell(o, cluster.OrderResult{Text: fmt.Sprintf("nothing to clear: group %s has neither been moved nor banned%s", g.Name, on(o.Node)), Unchanged: true})
+				c.printResult(o, cluster.OrderResult{Text: fmt.Sprintf("nothing to clear: group %s has neither been moved nor banned%s", g.Name, on(o.Node)), Unchanged: true})
 				return nil
 			}
 			return c.give(cmd.Context(), client, &w, report.Status, o)
@@ -199,7 +199,7 @@ func (c *cli) locateCommand() *cobra.Command {
 				switch {
 				case l.State == "unknown":
 					code = cmp.Or(code, cluster.CodeNoQuorum)
-					text = fmt.Sprintf("whether %s is running is not known on %s: %s", word, report.Node, ignorance(report.Status))
+					text = fmt.Sprintf("whether %s is running is not known on %s: %s", word, report.Node, whyUnknown(report.Status))
 				case l.Node == "":
 					code = cmp.Or(code, cluster.CodeNotRunning)
 					text = fmt.Sprintf("%s is not running (%s)", word, l.State)
@@ -218,8 +218,8 @@ func (c *cli) locateCommand() *cobra.Command {
 	}
 }
 
-// ignorance is why a node does not know what runs.
-func ignorance(s cluster.Status) string {
+// whyUnknown explains why this node does not know a group's state.
+func whyUnknown(s cluster.Status) string {
 	if s.Quorum {
 		return "nobody has said so yet; haven status --why"
 	}

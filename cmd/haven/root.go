@@ -34,7 +34,7 @@ var chapters = []struct{ title, commands string }{
 	{"More:", "ipvs drbd metrics completion help"},
 }
 
-// flagError says what a flag takes, instead of how its value failed to parse.
+// flagError replaces a parse error by a description of the expected value.
 func flagError(err error) error {
 	var invalid *pflag.InvalidValueError
 	if !errors.As(err, &invalid) {
@@ -47,8 +47,7 @@ func flagError(err error) error {
 	return usage("--%s %q: it takes %s", invalid.GetFlag().Name, invalid.GetValue(), takes)
 }
 
-// shortcuts let a verb that only groups or only nodes have do without its noun:
-// haven move web n2.
+// shortcuts makes the noun optional for verbs that only groups or only nodes have: haven move web n2.
 func (c *cli) shortcuts(root *cobra.Command) {
 	groups, nodes := c.resourceCommand().Commands(), c.nodeCommand().Commands()
 	for i, of := range [][]*cobra.Command{groups, nodes} {
@@ -114,7 +113,7 @@ func (c *cli) root() *cobra.Command {
 	c.shortcuts(root)
 	root.FParseErrWhitelist.UnknownFlags = false
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return flagError(err) })
-	// A noun can be run only to say that it needs a verb.
+	// A noun is runnable only to report the missing verb.
 	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), "{{if .Runnable}}", "{{if and .Runnable (not .HasAvailableSubCommands)}}", 1))
 	root.SetHelpCommand(&cobra.Command{
 		Use:     "help [COMMAND…]",

@@ -9,8 +9,7 @@ import (
 // evening is the hour at which a night begins.
 const evening = 18
 
-// since is the time that somebody means who looks back: "last night", "yesterday", "2h", "03:00",
-// or a time as haven prints it.
+// since parses the value of --since: "last night", "yesterday", "2h", "03:00", or a time as haven prints it.
 func since(text string, now time.Time) (time.Time, error) {
 	midnight := time.Date(now.Year(), now.Month(), now.Day(), 0, 0, 0, 0, now.Location())
 	word := strings.ToLower(strings.Join(strings.Fields(text), " "))

@@ -14,18 +14,17 @@ import (
 	"haven/resources"
 )
 
-// source is where a configuration is read from without a daemon, and what its
-// files cannot say. It reads as havend does with the same options.
+// source reads a configuration without a daemon, as havend does with the same options.
 type source struct {
 	file       string
 	heartbeat  string // directory of heartbeat's three files; empty: it is a file
 	node       string // this node's name; empty: the host's
 	splitBrain string
 	convert    bool // it is printed as a haven.toml, and not run
-	agents     bool // the fence agents of this machine are asked what they need
+	agents     bool // validate fence devices against the local agents
 }
 
-// check holds the fence devices against the agents of this machine.
+// check validates the fence devices against this machine's fence agents.
 func (s *source) check(c *config.Cluster, at config.Locate) (mistakes, warnings config.Problems) {
 	if !s.agents {
 		return nil, nil
@@ -40,7 +39,7 @@ func (s *source) flags(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// hints are the flags for what heartbeat's files cannot say.
+// hints adds the flags for settings that Heartbeat's files cannot express.
 func (s *source) hints(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&s.node, "node", "", "this node's name (default: the host's)")
 	cmd.Flags().StringVar(&s.splitBrain, "split-brain", "", `"accepted": heartbeat's groups with storage may run without fencing`)
@@ -63,7 +62,7 @@ func (s *source) name(args []string) error {
 	return nil
 }
 
-// path names the source for people.
+// path names the source in messages.
 func (s *source) path() string {
 	if s.heartbeat != "" {
 		return s.heartbeat
@@ -71,9 +70,8 @@ func (s *source) path() string {
 	return s.file
 }
 
-// load reads the source and fills in what the agents of this machine add.
-// Mistakes in it are an error of type config.Problems; there may be warnings
-// beside them.
+// load reads the source and adds the defaults of this machine's agents. It returns mistakes as an
+// error of type config.Problems, possibly together with warnings.
 func (s *source) load() (*config.Loaded, config.Problems, error) {
 	r, err := s.read()
 	var warnings, mistakes config.Problems

@@ -54,7 +54,7 @@ or 2 (CRIT). Without -s the exit code says only whether the daemon answered.`,
 	return cmd
 }
 
-// only is the report on the groups that the words name, or the whole one without any.
+// only restricts the report to the named groups, if any.
 func only(r control.Report, words []string) (control.Report, error) {
 	var groups []string
 	for _, word := range words {
@@ -83,7 +83,7 @@ func (c *cli) page(r control.Report, why, groups bool) string {
 	return page.render(r)
 }
 
-// simpleStatus is a Nagios plugin's answer. That nobody answers is critical.
+// simpleStatus answers like a Nagios plugin. An unreachable daemon is critical.
 func (c *cli) simpleStatus(r control.Report, err error) error {
 	if err != nil {
 		r.Health = control.Health{Level: control.Crit, Summary: asError(err).Text}
@@ -103,7 +103,7 @@ func (c *cli) watchStatus(ctx context.Context, client *control.Client, why bool,
 	for report, err := range client.Watch(ctx) {
 		if err != nil {
 			if ctx.Err() != nil && errors.Is(ctx.Err(), context.Canceled) {
-				return nil // interrupted: that is how it ends
+				return nil // an interrupt is the normal way to end
 			}
 			return err
 		}
@@ -122,15 +122,14 @@ func (c *cli) watchStatus(ctx context.Context, client *control.Client, why bool,
 	return nil
 }
 
-// fit cuts a text to what the terminal has room for: what matters most is at its top, and
-// would scroll away.
+// fit truncates text to the terminal's height, so that the verdict at the top stays visible.
 func (c *cli) fit(text string) string {
 	rows, columns := c.size()
 	if rows < 2 || columns < 1 {
 		return text
 	}
 	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
-	room := rows - 1 // the cursor stands in the last one
+	room := rows - 1 // the last row is for the cursor
 	for i, line := range lines {
 		if room -= max(1, (utf8.RuneCountInString(line)+columns-1)/columns); room < 0 || room == 0 && i < len(lines)-1 {
 			return strings.Join(lines[:i], "\n") + fmt.Sprintf("\n… %s: haven status\n", control.Count(len(lines)-i, "more line"))

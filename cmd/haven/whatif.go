@@ -33,7 +33,7 @@ Exit code 113: a group that runs would run nowhere, or wait for somebody.`,
 				return err
 			case r.Code != cluster.CodeOK && !c.json:
 				return fail(r.Code, "%s", r.Text)
-			case r.Code == cluster.CodeOK && slices.ContainsFunc(r.Changes, ends):
+			case r.Code == cluster.CodeOK && slices.ContainsFunc(r.Changes, causesOutage):
 				r.Code = cluster.CodeNowhere
 			}
 			if c.json {
@@ -52,7 +52,7 @@ Exit code 113: a group that runs would run nowhere, or wait for somebody.`,
 	}
 }
 
-// ends reports whether a group that runs would run no longer, or only with somebody's help.
-func ends(x cluster.Transition) bool {
+// causesOutage reports whether a running group would stop, or wait for an operator.
+func causesOutage(x cluster.Transition) bool {
 	return x.From != "" && (x.What == cluster.TransitionStop || x.What == cluster.TransitionWait)
 }

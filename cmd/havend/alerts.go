@@ -13,7 +13,7 @@ import (
 	"haven/resources"
 )
 
-// alertPatience is how long the end of the daemon waits until its last alerts are told.
+// alertPatience is how long shutdown waits for the last alerts to be sent.
 const alertPatience = 2 * time.Second
 
 func (d *daemon) makeAlerts(node string) {
@@ -22,7 +22,7 @@ func (d *daemon) makeAlerts(node string) {
 	d.notices = alerts.NewNotices(node, d.moved)
 }
 
-// keepAlerts has nothing to start: nobody is told before startOperations.
+// keepAlerts only registers the shutdown: no alert is sent before startOperations.
 func (d *daemon) keepAlerts(context.Context) (func(), error) {
 	return func() {
 		ctx, cancel := context.WithTimeout(context.Background(), alertPatience)
@@ -31,22 +31,22 @@ func (d *daemon) keepAlerts(context.Context) (func(), error) {
 	}, nil
 }
 
-// tell sends what only this node has noticed; what the log says follows with the status.
-func (d *daemon) tell(n cluster.Notice) {
+// alertNotice sends the alerts for a local notice. Those for log entries follow in alertStatus.
+func (d *daemon) alertNotice(n cluster.Notice) {
 	for _, e := range d.notices.Take(n) {
 		d.alerts.Send(e)
 	}
 }
 
-// seen sends what the log says, where this node is the one to tell it.
-func (d *daemon) seen(s *cluster.Status) {
+// alertStatus sends the alerts for log entries, if this node is responsible for them.
+func (d *daemon) alertStatus(s *cluster.Status) {
 	for _, e := range d.notices.Seen(s) {
 		d.alerts.Send(e)
 	}
 }
 
-// tellDirected sends what has happened to a director; only the active one speaks.
-func (d *daemon) tellDirected(e director.Event) {
+// alertDirector handles a director's event. Only the active director sends alerts.
+func (d *daemon) alertDirector(e director.Event) {
 	if e.Kind == director.EventDrifted {
 		d.metrics.Repaired(e.Director)
 	}
@@ -58,8 +58,8 @@ func (d *daemon) tellDirected(e director.Event) {
 	}
 }
 
-// moved is told when a group has gone from one node to another, or is only
-// given up: from then on another node speaks for its directors.
+// moved is called when a group has moved or was released. From then on another node sends the
+// alerts of its directors.
 func (d *daemon) moved(group, from, to string) {
 	if to != "" {
 		d.metrics.Moved(group)

@@ -19,8 +19,8 @@ import (
 	"haven/resources"
 )
 
-// This file is the daemon as the control server sees it. Nothing here touches
-// the core: orders go in as events, and what is read are copies.
+// This file implements control.Daemon. Requests never touch the core: orders go in as events, and
+// readers get copies.
 
 // inForce is the configuration in force on this node.
 type inForce struct {
@@ -45,15 +45,15 @@ func (d *daemon) publish() {
 		d.directing.Configure(d.units(&c))
 	}
 	d.recall(s.Index)
-	d.back(s)
+	d.forgetExits(s)
 	d.directing.SetFrozen(frozenGroups(s, d.source.Node))
 	d.directing.SetOrders(s.Servers)
-	d.seen(s)
+	d.alertStatus(s)
 	d.announceChange()
 }
 
-// recall notes what was decided while this node was away: a snapshot of the log brings it without
-// notices, and so does a node that comes back with orders of its own.
+// recall adds to the journal what was decided while this node was away. Such decisions arrive
+// without notices: in a snapshot, or from a returning node with orders of its own.
 func (d *daemon) recall(index uint64) {
 	if index == d.recalled {
 		return
@@ -66,8 +66,8 @@ func (d *daemon) recall(index uint64) {
 	}
 }
 
-// frozenGroups says which groups nobody touches on a node: those in maintenance, by
-// themselves, by the node or by the cluster, and those that are not managed.
+// frozenGroups returns a test for groups that must not be touched on a node: unmanaged groups, and
+// those under group, node or cluster maintenance.
 func frozenGroups(st *cluster.Status, node string) func(group string) bool {
 	if st == nil {
 		return func(string) bool { return false }
@@ -78,7 +78,7 @@ func frozenGroups(st *cluster.Status, node string) func(group string) bool {
 	}
 }
 
-// Config, Frozen and Changed are the cluster as resources see it (resources.View).
+// Config implements resources.View, together with Frozen and Changed.
 func (d *daemon) Config() (*config.Cluster, string) {
 	if f := d.inForce.Load(); f != nil {
 		return &f.config, f.digest
@@ -160,14 +160,14 @@ func (d *daemon) reply(id string, r cluster.OrderResult) {
 	d.mu.Unlock()
 	select {
 	case ch <- r:
-	default: // nobody waits any more
+	default: // the caller has given up
 	}
 }
 
 const unusable = "the configuration cannot be used, nothing has been changed:\n"
 
-// Reload reads this node's file again. A file with a mistake changes nothing, and is shown
-// until another one has been read.
+// Reload rereads this node's file. An invalid file changes nothing, and the status shows the error
+// until the next reload.
 func (d *daemon) Reload(ctx context.Context, by string) (cluster.OrderResult, error) {
 	r, err := d.reload(ctx, by)
 	refused := ""
@@ -183,7 +183,7 @@ func (d *daemon) Reload(ctx context.Context, by string) (cluster.OrderResult, er
 }
 
 func (d *daemon) reload(ctx context.Context, by string) (cluster.OrderResult, error) {
-	// One at a time: the file of the later one is in force in the end.
+	// Serialise reloads, so that the last one wins.
 	d.reloading.Lock()
 	defer d.reloading.Unlock()
 	src, err := d.settings.load(withFencing(ctx))
@@ -208,9 +208,8 @@ func (d *daemon) reload(ctx context.Context, by string) (cluster.OrderResult, er
 	return r, err
 }
 
-// Apply offers a file that an operator has sent. It is held against the same
-// rules as this node's own at the start: a file with a mistake never leaves
-// this node.
+// Apply offers an operator's file to the cluster. It first runs the same checks as at startup, so
+// an invalid file never leaves this node.
 func (d *daemon) Apply(ctx context.Context, by string, a control.Application) (control.Applied, error) {
 	d.reloading.Lock()
 	defer d.reloading.Unlock()
@@ -283,7 +282,7 @@ func (d *daemon) Configuration(context.Context) (control.Configuration, error) {
 	if src, err := d.settings.load(nil); err != nil {
 		c.FileError = err.Error()
 	} else if c.File = &src.Loaded.Cluster; src.Loaded.Digest == f.digest {
-		c.File = &f.config // what is left out was completed when it came into force
+		c.File = &f.config // includes the defaults filled in when it was applied
 	}
 	return c, nil
 }
@@ -296,7 +295,7 @@ func (d *daemon) Agents(context.Context) ([]control.AgentSummary, error) {
 			continue // it was removed meanwhile
 		}
 		text := found.Path
-		if found.Kind != agents.OCF { // a hundred of them would have to be run for it
+		if found.Kind != agents.OCF { // an OCF summary needs a run of the agent, and there are a hundred
 			text = found.Agent.Metadata(config.Resource{}).Summary
 		}
 		out = append(out, control.AgentSummary{Name: name, Kind: string(found.Kind), Text: text})
@@ -322,9 +321,9 @@ func (d *daemon) Agent(_ context.Context, name string) (control.AgentInfo, error
 	return out, nil
 }
 
-// tried is what a name stands for that is to be tried by hand: a resource of the
-// configuration in force, or an agent. What the call says comes first.
-func tried(c *config.Cluster, name string, call control.AgentCall) (group string, r config.Resource) {
+// resourceToTest resolves the NAME of haven agent test: a configured resource, or else an agent.
+// The call's arguments and parameters override the configured ones.
+func resourceToTest(c *config.Cluster, name string, call control.AgentCall) (group string, r config.Resource) {
 	group, r, ok := c.Defined(name)
 	if !ok {
 		return "test", config.Resource{Name: name, Agent: name, Args: call.Args, Params: call.Params}
@@ -343,7 +342,7 @@ func tried(c *config.Cluster, name string, call control.AgentCall) (group string
 }
 
 func (d *daemon) TestAgent(ctx context.Context, name string, call control.AgentCall) (control.AgentRun, error) {
-	group, r := tried(&d.inForce.Load().config, name, call)
+	group, r := resourceToTest(&d.inForce.Load().config, name, call)
 	if _, err := d.Agent(ctx, r.Agent); err != nil {
 		return control.AgentRun{}, err
 	}

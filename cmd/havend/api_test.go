@@ -13,14 +13,14 @@ import (
 func TestTried(t *testing.T) {
 	c := &config.Cluster{Groups: []config.Group{{Name: "web", Resources: []config.Resource{
 		{Name: "nginx", Agent: "nginx"}, {Name: "www", Agent: "exec", Params: map[string]string{"command": "sleep 1", "user": "www"}}}}}}
-	group, r := tried(c, "www", control.AgentCall{Params: map[string]string{"user": "root"}})
+	group, r := resourceToTest(c, "www", control.AgentCall{Params: map[string]string{"user": "root"}})
 	if group != "web" || r.Agent != "exec" || !maps.Equal(r.Params, map[string]string{"command": "sleep 1", "user": "root"}) {
 		t.Errorf("www: %s %+v", group, r)
 	}
 	if c.Groups[0].Resources[1].Params["user"] != "www" {
 		t.Error("the configuration has been changed")
 	}
-	if group, r := tried(c, "nginx", control.AgentCall{Args: []string{"a"}}); group != "test" || r.Agent != "nginx" || len(r.Args) != 1 {
+	if group, r := resourceToTest(c, "nginx", control.AgentCall{Args: []string{"a"}}); group != "test" || r.Agent != "nginx" || len(r.Args) != 1 {
 		t.Errorf("nginx: %s %+v", group, r)
 	}
 }

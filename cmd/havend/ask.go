@@ -9,20 +9,18 @@ import (
 	"time"
 )
 
-// Daemons ask each other a few things that are no business of the core: they
-// change nothing that it decides about. Such a packet begins with askMark,
-// which no message of the core does, and membership has made sure that it comes
-// from a node of this cluster. It may be lost, so it is repeated until it is
-// answered, and answered once for all its repetitions.
+// askMark is the first byte of a question between daemons; no message of the core starts with it.
+// Questions bypass the core, and membership has authenticated the sender. A question is repeated
+// until it is answered, but executed only once.
 const askMark = 0x01
 
-// askFormat is the newest format of questions and answers that this program
-// speaks. A newer question is answered with that, a newer answer is none.
+// askFormat is the newest format of questions and answers that this version knows. It answers a
+// newer question in this format, and ignores a newer answer.
 const askFormat = 1
 
 const (
 	askEvery  = 300 * time.Millisecond
-	askLimit  = 20 * time.Second // for one answer to be found
+	askLimit  = 20 * time.Second // timeout for computing an answer
 	askMemory = time.Minute      // how long an answer is kept for a repetition
 	askMost   = 64               // answers kept
 )
@@ -33,8 +31,8 @@ type question struct {
 	ID       string  `json:"id"`
 	From     string  `json:"from"`
 	Verb     string  `json:"verb,omitempty"`     // outdate, part, ended, examine
-	Resource string  `json:"resource,omitempty"` // of part: who has ordered it
-	Text     string  `json:"text,omitempty"`     // of ended: why
+	Resource string  `json:"resource,omitempty"` // for part: the operator
+	Text     string  `json:"text,omitempty"`     // for ended: the reason
 	Answer   *answer `json:"answer,omitempty"`
 }
 
@@ -54,7 +52,7 @@ type asks struct {
 	given   map[string]*given
 }
 
-// given is an answer to a question, as soon as it is known.
+// given caches the answer to a question; answer is nil while it is computed.
 type given struct {
 	answer *answer
 	at     time.Time
@@ -102,7 +100,7 @@ func (a *asks) put(to string, q question) {
 // receive takes a question or an answer. It does not wait.
 func (a *asks) receive(b []byte) {
 	var q question
-	err := json.Unmarshal(b, &q) // what it can read it has read, whatever else a newer one means
+	err := json.Unmarshal(b, &q) // even on error, the known fields of a newer format are filled in
 	newer := q.Format > askFormat
 	if err != nil && !newer || q.ID == "" || q.From == "" || newer && q.Answer != nil {
 		return
@@ -113,7 +111,7 @@ func (a *asks) receive(b []byte) {
 		if ch := a.waiting[q.ID]; ch != nil {
 			select {
 			case ch <- *q.Answer:
-			default: // it has one
+			default: // duplicate answer
 			}
 		}
 		return
@@ -131,7 +129,7 @@ func (a *asks) receive(b []byte) {
 		}
 	}
 	if len(a.given) >= askMost {
-		return // it is asked again
+		return // the sender retries
 	}
 	a.given[key] = &given{at: time.Now()}
 	go func() {

@@ -29,8 +29,8 @@ import (
 	"haven/resources"
 )
 
-// daemon is the parts and the loop that feeds the core: one goroutine steps
-// it, everything slow runs outside and comes back as an event.
+// daemon holds the core and the parts around it. One goroutine steps the core; slow work runs
+// elsewhere and returns its result as an event.
 type daemon struct {
 	settings *settings
 	source   *source
@@ -43,10 +43,10 @@ type daemon struct {
 	store   *store.Store
 	guard   *watchdog.Guard
 	pinger  *ping.Prober
-	fencer  *fencing.Fencer // nil until what an earlier daemon left has ended
+	fencer  *fencing.Fencer // nil until the previous daemon's operations have ended
 
 	directing *directing
-	host      *invitation.Host // lets machines in that bring a token
+	host      *invitation.Host // admits machines that present a token
 	journal   *control.Journal
 	past      past
 
@@ -58,30 +58,30 @@ type daemon struct {
 
 	boot, start string
 	inbox       *queue[cluster.Event]
-	outbox      *outbox // the loop's own, as are the next four
+	outbox      *outbox // only the loop uses this field and the next four
 	answers     []cluster.Reply
-	recalled    uint64        // the log's entry up to which the journal has what was decided
-	restated    bool          // the status is another than published
+	recalled    uint64        // log index up to which the journal is complete
+	unpublished bool          // the status has changed since publish
 	due         time.Duration // when the core wants its next step, on CLOCK_BOOTTIME
-	asks        *asks         // between daemons, past the core
+	asks        *asks         // questions between daemons, which bypass the core
 	stores      *queue[cluster.Store]
 	holds       chan cluster.Instant
 	rewrites    chan cluster.WriteConfig
-	failed      chan error // a part that cannot go on
+	failed      chan error // fatal errors of the parts
 
 	status    atomic.Pointer[cluster.Status]
 	inForce   atomic.Pointer[inForce]
 	read      atomic.Value // digest of this node's file as it was last read, or written
 	edited    atomic.Bool  // it has been edited since, and was not replaced
-	refused   atomic.Value // why the newest reload has changed nothing; empty: it was good
+	refused   atomic.Value // why the last reload failed, or ""
 	reloading sync.Mutex
 	mu        sync.Mutex
 	changed   chan struct{}
 	replies   map[string]chan cluster.OrderResult
-	ended     map[string]string // why the daemons of other nodes have ended, in their own words
+	ended     map[string]string // exit reasons reported by other nodes' daemons
 }
 
-// newDaemon opens everything that can be wrong before anything is started.
+// newDaemon loads the configuration and opens the store, so that errors show before anything starts.
 func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 	src, err := s.load(nil)
 	if err != nil {
@@ -148,7 +148,7 @@ func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 	}
 	d.manager = resources.New(options)
 	if !hold.IsZero() {
-		// The addresses of the daemon before are kept alive as long as it had the right.
+		// Keep the previous daemon's addresses alive until its hold lapses.
 		d.manager.Hold(hold)
 	}
 	return d, nil
@@ -158,7 +158,7 @@ func (d *daemon) holdFile() string { return filepath.Join(d.settings.runDir, "ho
 
 func (d *daemon) historyFile() string { return filepath.Join(d.settings.stateDir, "history") }
 
-// run is the daemon's life.
+// run starts the parts, runs the loop until it ends, and stops them.
 func (d *daemon) run(ctx context.Context, signals <-chan os.Signal) error {
 	d.began = d.core.Config()
 	if d.began.Realtime {
@@ -173,7 +173,7 @@ func (d *daemon) run(ctx context.Context, signals <-chan os.Signal) error {
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady+"\nSTATUS=")
 	err = d.loop(ctx, signals)
 	if err != nil {
-		d.sayWhy(err)
+		d.announceExit(err)
 	}
 	return err
 }

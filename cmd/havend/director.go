@@ -21,12 +21,12 @@ import (
 	"haven/resources"
 )
 
-// directing is the daemon's directors and what they check servers with.
+// directing holds the daemon's directors and their health check engine.
 type directing struct {
 	*director.Directors
 	engine *checks.Engine
-	// files are where the ldirectord.cf of a resource was last found: one that is
-	// moved away does not take what it has described with it.
+	// files remembers the path of each resource's ldirectord.cf, so that its virtual services survive
+	// if the file is moved away.
 	files map[string]string
 }
 
@@ -74,7 +74,7 @@ func (d *daemon) newDirecting() (*directing, error) {
 	return x, nil
 }
 
-// run follows everything until the context ends. The tables stay.
+// run runs the directors until ctx ends. It leaves the IPVS tables in place.
 func (x *directing) run(ctx context.Context) {
 	x.Run(ctx)
 	x.engine.Close()
@@ -108,7 +108,7 @@ func (d *daemon) units(c *config.Cluster) []director.Unit {
 func (d *daemon) ldirectordFile(group string, r config.Resource) string {
 	found, err := d.source.Registry.Find(r.Agent)
 	if err != nil {
-		return "" // its start will say so
+		return "" // the start will report the error
 	}
 	a, ok := found.Agent.(*ldirectordagent.Agent)
 	if !ok {
@@ -120,16 +120,16 @@ func (d *daemon) ldirectordFile(group string, r config.Resource) string {
 	}
 	path := d.directing.files[key]
 	if path == "" && d.directing.Recorded(group, r.Name) {
-		path = a.Expected(r) // an earlier daemon had it: its table waits for what the probe says
+		path = a.Expected(r) // the previous daemon ran it: keep its table until the probe
 	}
 	return path
 }
 
-// directed tells people what has happened to a director: of what every node that
-// checks the servers sees, only the active one speaks.
+// directed reports a director's event. Every node checks the servers, but only the active one adds
+// to the history.
 func (d *daemon) directed(e director.Event) {
 	n := cluster.Notice{Wall: time.Now().UnixMilli(), Level: e.Level, Kind: string(e.Kind), Node: d.source.Node, Group: e.Group, Resource: e.Resource, Text: e.Text}
-	d.tellDirected(e)
+	d.alertDirector(e)
 	if !e.Active {
 		d.log.Debug("on standby: "+e.Text, "group", e.Group, "resource", e.Resource)
 		return
@@ -146,5 +146,5 @@ func (d *daemon) firstInterface() (string, error) {
 	return director.FirstInterface(c, d.source.Node)
 }
 
-// Directors are this node's, for the control server.
+// Directors implements control.Daemon.
 func (d *daemon) Directors() []status.Director { return d.directing.Status() }

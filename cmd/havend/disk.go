@@ -18,17 +18,17 @@ import (
 )
 
 const (
-	// diskRetry is the pause before a disk that takes nothing is tried again.
+	// diskRetry is the retry interval after a failed write.
 	diskRetry = time.Second
-	// diskLook is how often its room is looked at.
-	diskLook = 10 * time.Second
-	// diskPatience is how long the end of the daemon waits for a disk that hangs.
+	// diskCheck is the interval between checks of the free disk space.
+	diskCheck = 10 * time.Second
+	// diskPatience is how long shutdown waits for a hung disk.
 	diskPatience = 3 * time.Second
 )
 
-// awaitStore opens the store. One that cannot be read, or made, is tried again and again: a
-// daemon that ends would only be started again, in vain, and could tell nobody why. delay is
-// what a commit takes, where the store belongs to no cluster yet.
+// awaitStore opens the store, and retries until it can. Exiting would only cause a restart loop in
+// which haven status could not show the reason. delay is the duration of a commit, measured only
+// if the store belongs to no cluster yet.
 func (d *daemon) awaitStore() (stored cluster.Stored, delay time.Duration, err error) {
 	var refusal *control.Refusal
 	for said := ""; ; time.Sleep(diskRetry) {
@@ -43,12 +43,12 @@ func (d *daemon) awaitStore() (stored cluster.Stored, delay time.Duration, err e
 		if why.Text != said {
 			said = why.Text
 			d.log.Error(said)
-			// Started is all that it can be.
+			// Report readiness, since startup can get no further.
 			_, _ = sd.SdNotify(false, sd.SdNotifyReady+"\nSTATUS="+strings.ReplaceAll(said, "\n", " "))
 		}
 		_, _ = sd.SdNotify(false, sd.SdNotifyWatchdog)
 		if refusal != nil {
-			refusal.Say(why)
+			refusal.Set(why)
 		} else if refusal, err = control.Refuse(d.settings.socket, why); err != nil {
 			return stored, delay, err
 		}
@@ -69,28 +69,27 @@ func (d *daemon) openStore() (stored cluster.Stored, delay time.Duration, err er
 	if err != nil || stored.Identity.Lineage != "" {
 		return stored, 0, err
 	}
-	// How slow the disk is becomes part of what a new cluster agrees on.
+	// A new cluster includes the disk's latency in its agreed timing.
 	if delay, err = d.store.Measure(20); err != nil {
 		_ = d.store.Close()
 	}
 	return stored, delay, err
 }
 
-// logDisk is where Store effects end: the store, and what the core knows of its disk.
+// logDisk executes Store effects and reports the state of the disk to the core.
 type logDisk struct {
 	store interface {
 		Save(cluster.Store) error
 		Look() (store.Room, error)
 	}
-	dir     string
-	deliver func(cluster.Event)
-	told    cluster.DiskState
-	waiting []uint64 // Stores that are not on the disk yet
+	dir      string
+	deliver  func(cluster.Event)
+	reported cluster.DiskState
+	waiting  []uint64 // Stores that are not on the disk yet
 }
 
-// write carries out Store effects in their order until the context ends. A disk that takes
-// nothing is tried again and again; the core knows what to do without it. The error is one
-// that no repetition mends.
+// write executes Store effects in order until ctx ends. It retries a failing disk indefinitely,
+// while the core copes without it. It returns only errors that a retry cannot fix.
 func (l *logDisk) write(ctx context.Context, stores *queue[cluster.Store]) error {
 	look := time.NewTimer(0)
 	defer look.Stop()
@@ -100,8 +99,8 @@ func (l *logDisk) write(ctx context.Context, stores *queue[cluster.Store]) error
 			return nil
 		case <-look.C:
 			room, err := l.store.Look()
-			l.heed(err, room)
-			look.Reset(diskLook)
+			l.report(err, room)
+			look.Reset(diskCheck)
 		case <-stores.ready:
 			for _, s := range stores.take(nil, math.MaxInt) {
 				err := l.store.Save(s)
@@ -109,26 +108,26 @@ func (l *logDisk) write(ctx context.Context, stores *queue[cluster.Store]) error
 					return fmt.Errorf("write the cluster's log: %w", err)
 				}
 				l.waiting = append(l.waiting, s.Seq)
-				l.heed(err, store.Room{})
+				l.report(err, store.Room{})
 			}
 		}
-		if l.told.Fault != "" {
+		if l.reported.Fault != "" {
 			look.Reset(diskRetry)
 		}
 	}
 }
 
-// heed tells the core what has become of its Stores, and how the disk is.
-func (l *logDisk) heed(err error, room store.Room) {
-	now := cluster.DiskState{Low: l.told.Low}
+// report delivers the disk's state and the completed Stores to the core.
+func (l *logDisk) report(err error, room store.Room) {
+	now := cluster.DiskState{Low: l.reported.Low}
 	if err != nil {
 		now.Fault = fault(l.dir, err)
 	}
 	if room.Size > 0 {
 		now.Low = low(l.dir, room)
 	}
-	if now != l.told {
-		l.told = now
+	if now != l.reported {
+		l.reported = now
 		l.deliver(now)
 	}
 	if err != nil {
@@ -140,7 +139,7 @@ func (l *logDisk) heed(err error, room store.Room) {
 	l.waiting = l.waiting[:0]
 }
 
-// fault is why a disk takes nothing, in short.
+// fault shortens a write error.
 func fault(dir string, err error) string {
 	var errno syscall.Errno
 	if errors.As(err, &errno) {
@@ -149,8 +148,8 @@ func fault(dir string, err error) string {
 	return err.Error()
 }
 
-// low says how little room there is when it is less than a twentieth and less than a
-// gibibyte; else it is empty. Whole percents do not change all the time.
+// low describes the free disk space if it is below both 5% and 1 GiB, and returns "" otherwise.
+// Whole percentages keep the text stable.
 func low(dir string, r store.Room) string {
 	if r.Free >= r.Size/20 || r.Free >= 1<<30 {
 		return ""
@@ -158,9 +157,9 @@ func low(dir string, r store.Room) string {
 	return fmt.Sprintf("%d %% of the file system of %s", 100*r.Free/r.Size, dir)
 }
 
-// startStoring begins to write the cluster's log. Its end closes the store.
+// startStoring starts the writer of the cluster's log, which closes the store when it ends.
 func (d *daemon) startStoring(ctx context.Context) (func(), error) {
-	return patiently(diskPatience, func(ctx context.Context) {
+	return backgroundWithin(diskPatience, func(ctx context.Context) {
 		l := &logDisk{store: d.store, dir: d.settings.stateDir, deliver: d.inbox.put}
 		if err := l.write(ctx, d.stores); err != nil {
 			d.fail(err)
@@ -169,8 +168,7 @@ func (d *daemon) startStoring(ctx context.Context) (func(), error) {
 	})(ctx)
 }
 
-// hold passes on until when this node may run what it runs; only the newest
-// counts.
+// hold passes a new hold to the resource manager and to writeHolds, replacing an unwritten one.
 func (d *daemon) hold(until cluster.Instant) {
 	d.manager.Hold(until)
 	select {
@@ -180,11 +178,11 @@ func (d *daemon) hold(until cluster.Instant) {
 	d.holds <- until
 }
 
-// writeHolds keeps the deadline for a daemon that is started again in this boot.
+// writeHolds saves the hold for a daemon that restarts within this boot.
 func (d *daemon) writeHolds(ctx context.Context) {
 	file := store.NewHoldFile(d.holdFile(), d.boot)
 	defer file.Close()
-	told := false // it comes with every beat
+	told := false // warn once: a hold arrives with every beat
 	for {
 		select {
 		case <-ctx.Done():

@@ -31,7 +31,7 @@ func (d *daemon) Outdate(ctx context.Context, o control.Outdating) (control.Outd
 	return control.Outdated{Code: got.Code, Text: got.Text}, err
 }
 
-// answer answers what another daemon asks.
+// answer handles a question from another daemon.
 func (d *daemon) answer(ctx context.Context, q question) answer {
 	if q.Verb == verbEnded {
 		d.hasEnded(q.From, q.Text)

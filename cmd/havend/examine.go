@@ -17,13 +17,13 @@ import (
 	"haven/resources"
 )
 
-// verbExamine asks another node to look at its machine. Its Resource is "files" where those are
-// wanted too.
+// verbExamine asks another node to examine its machine. Resource is "files" to request the files
+// for a report too.
 const verbExamine = "examine"
 
 const (
-	lookTime   = 15 * time.Second // for a machine to look at itself
-	answerTime = 18 * time.Second // for a node to say what it has seen
+	examineTime = 15 * time.Second // for the local checks
+	answerTime  = 18 * time.Second // for another node's answer
 )
 
 // past is what the loop notes for doctor.Daemon.
@@ -40,7 +40,7 @@ func (d *daemon) noteLate(late time.Duration) {
 	}
 }
 
-// Examine looks at this machine, and has the other nodes look at theirs. This node comes first.
+// Examine runs the doctor's checks on all nodes. This node's result comes first.
 func (d *daemon) Examine(ctx context.Context, files bool) []control.Examination {
 	others := slices.DeleteFunc(d.Status().Nodes, func(n cluster.NodeStatus) bool { return n.Name == d.source.Node })
 	all := make([]control.Examination, 1+len(others))
@@ -86,7 +86,7 @@ func (d *daemon) askExamination(ctx context.Context, n cluster.NodeStatus, files
 	return e
 }
 
-// answerExamination is this node's answer to another one.
+// answerExamination handles verbExamine.
 func (d *daemon) answerExamination(ctx context.Context, files bool) answer {
 	b, err := json.Marshal(d.examine(ctx, files))
 	if err != nil {
@@ -95,9 +95,9 @@ func (d *daemon) answerExamination(ctx context.Context, files bool) answer {
 	return answer{int(cluster.CodeOK), string(b)}
 }
 
-// examine looks at this machine.
+// examine runs the doctor's checks on this machine.
 func (d *daemon) examine(ctx context.Context, files bool) control.Examination {
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
+	ctx, cancel := context.WithTimeout(ctx, examineTime)
 	defer cancel()
 	m := doctor.This(resources.Programs{Dir: d.settings.runDir, Boot: d.boot, Purpose: "doctor"}, d.settings.stateDir)
 	m.Daemon = &doctor.Daemon{Started: d.past.started, Heard: time.Duration(d.past.heard.Load()), Now: membership.Now().Boot, Pause: d.past.pause.Load()}
@@ -105,11 +105,11 @@ func (d *daemon) examine(ctx context.Context, files bool) control.Examination {
 	m.Links = slices.DeleteFunc(d.Links(), func(l control.Link) bool { return d.isOut(l.Peer) })
 	src, err := d.settings.load(withFencing(ctx))
 	if err != nil {
-		m.Doubt(err)
+		m.AddProblem(err)
 	} else {
-		m.Doubts = src.Warnings
+		m.Problems = src.Warnings
 	}
-	return doctor.Look(ctx, m, release.Version(), files)
+	return doctor.Examine(ctx, m, release.Version(), files)
 }
 
 // isOut reports whether a node is away on purpose.

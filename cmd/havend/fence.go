@@ -11,7 +11,7 @@ import (
 	"haven/resources"
 )
 
-// startFencing begins to watch over the fence devices.
+// startFencing starts the fencer, which also monitors the fence devices.
 func (d *daemon) startFencing(ctx context.Context) (func(), error) {
 	d.fencer = fencing.New(fencing.Options{
 		Node:    d.source.Node,
@@ -23,8 +23,8 @@ func (d *daemon) startFencing(ctx context.Context) (func(), error) {
 	})
 	d.fencer.Configure(d.began)
 	go func() {
-		// A daemon starts also with fence agents that do not fit: to stay away would
-		// help nobody. A reload or an apply with the same mistakes is refused.
+		// At startup, mistakes in fence devices are only warnings: a missing node would be worse. Reload
+		// and apply reject the same mistakes.
 		mistakes, warnings := checkFencing(ctx, &d.began, config.Nowhere)
 		for _, p := range append(mistakes, warnings...) {
 			d.log.Warn(oneLine(p))
@@ -33,7 +33,7 @@ func (d *daemon) startFencing(ctx context.Context) (func(), error) {
 	return d.fencer.Close, nil
 }
 
-// checkFencing holds the fence devices against the agents of this machine.
+// checkFencing validates the fence devices against this machine's fence agents.
 func checkFencing(ctx context.Context, c *config.Cluster, at config.Locate) (mistakes, warnings config.Problems) {
 	p := fencing.Programs{Runner: resources.Programs{Purpose: "fencing"}}
 	return p.Check(ctx, c, at)

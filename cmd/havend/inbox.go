@@ -7,8 +7,7 @@ import (
 	"haven/cluster"
 )
 
-// queue holds events for the loop, or what the loop has for others, until they take it.
-// Whoever delivers never waits.
+// queue is an unbounded queue to or from the loop. put never blocks.
 type queue[T any] struct {
 	mu    sync.Mutex
 	items []T
@@ -27,8 +26,7 @@ func (q *queue[T]) put(item T) {
 	}
 }
 
-// take adds what has come to some items, the oldest first and at most so many; ready says
-// so when there are more.
+// take appends up to most items to to, oldest first. It signals ready again if items remain.
 func (q *queue[T]) take(to []T, most int) []T {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -44,7 +42,7 @@ func (q *queue[T]) take(to []T, most int) []T {
 	return to
 }
 
-// withoutMessages leaves messages out: after a pause they are old.
+// withoutMessages drops received messages, which are stale after a pause.
 func withoutMessages(events []cluster.Event) []cluster.Event {
 	return slices.DeleteFunc(events, func(ev cluster.Event) bool {
 		_, old := ev.(cluster.Received)

@@ -49,7 +49,8 @@ func (d *daemon) Invite(_ context.Context, by string) (control.Invitation, error
 	return control.Invitation{Token: token, Address: address, Until: until.UnixMilli()}, nil
 }
 
-// text is this node's file where that is the configuration in force, and its digest.
+// text returns this node's file and its digest. It fails unless the file is the configuration in
+// force and the cluster can change it.
 func (d *daemon) text() (text, digest string, err error) {
 	if d.settings.heartbeat != "" {
 		return "", "", errors.New("this cluster runs from heartbeat's files: nodes are added to them by hand, or to the haven.toml that haven configure show prints")
@@ -72,8 +73,8 @@ func (d *daemon) text() (text, digest string, err error) {
 	return string(b), file.Digest, nil
 }
 
-// change applies a text that was made from the one with that digest. It does not end with ctx: an
-// order that is on its way is carried out, and only who has the answer can take it back.
+// change applies text, which was derived from the configuration with digest base. It ignores
+// cancellation: a sent order is executed anyway, and the caller needs the result to undo it.
 func (d *daemon) change(ctx context.Context, by, text, base string) (control.Applied, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer cancel()
@@ -87,8 +88,9 @@ func (d *daemon) change(ctx context.Context, by, text, base string) (control.App
 	return a, err
 }
 
-// add puts a configuration with one node more in force. The node gets its file as soon as that
-// is stored: it comes into force when the node has stored it too. Until then it can be taken back.
+// add applies a configuration with one more node. Once that is stored, hand gives the node its
+// file. The configuration comes into force when the new node has stored it too; until then add can
+// undo it.
 func (d *daemon) add(ctx context.Context, n config.Node, by string, hand func(file string) error) error {
 	before, base, err := d.text()
 	if err != nil {
@@ -113,7 +115,7 @@ func (d *daemon) add(ctx context.Context, n config.Node, by string, hand func(fi
 	case undone == nil:
 		return err
 	case d.inForce.Load().digest == applied.Digest:
-		return nil // the last word was that it is a node
+		return nil // the node has joined after all
 	}
 	return fmt.Errorf("%w; and %s is still in a configuration that is pending: apply one without it (%w)", err, n.Name, undone)
 }
@@ -132,7 +134,7 @@ func (d *daemon) awaitInForce(ctx context.Context, digest string) error {
 	}
 }
 
-// verbPart asks another daemon to take the one that asks out of the configuration.
+// verbPart asks another daemon to remove the sender from the configuration.
 const verbPart = "part"
 
 // Part has another node take this one out.
@@ -151,7 +153,7 @@ func (d *daemon) Part(ctx context.Context, by string) (cluster.OrderResult, erro
 	return cluster.OrderResult{Code: cluster.CodeAgain, Text: "no other node is there that could go on without this one"}, nil
 }
 
-// dismiss takes a node out where somebody has said that it leaves.
+// dismiss handles verbPart: it removes a leaving node from the configuration.
 func (d *daemon) dismiss(ctx context.Context, node, by string) answer {
 	before, base, err := d.text()
 	var without string

@@ -8,13 +8,12 @@ import (
 	"haven/control"
 )
 
-// verbEnded is the last word of a daemon that cannot go on. It is no goodbye: what the node
-// runs goes on.
+// verbEnded reports a daemon's fatal error. Unlike after a goodbye, the node's resources keep running.
 const verbEnded = "ended"
 
-// sayWhy tells the other nodes why this daemon ends: who looks there for what is wrong sees
-// only that it is gone, or that it comes and goes.
-func (d *daemon) sayWhy(err error) {
+// announceExit sends a fatal error to the other nodes. Their status would otherwise show only that
+// this node is offline or restarting.
+func (d *daemon) announceExit(err error) {
 	q := question{ID: rand.Text(), From: d.source.Node, Verb: verbEnded, Text: err.Error()}
 	for _, n := range d.began.Nodes {
 		if n.Name != d.source.Node {
@@ -23,7 +22,7 @@ func (d *daemon) sayWhy(err error) {
 	}
 }
 
-// hasEnded takes another daemon's last word. One that ends again and again says it once.
+// hasEnded records another daemon's fatal error. A repeated error is recorded once.
 func (d *daemon) hasEnded(node, why string) {
 	d.mu.Lock()
 	news := d.ended[node] != why
@@ -36,8 +35,8 @@ func (d *daemon) hasEnded(node, why string) {
 	d.announceChange()
 }
 
-// back forgets the last words of daemons that are there again.
-func (d *daemon) back(s *cluster.Status) {
+// forgetExits drops the fatal errors of daemons that are in contact again.
+func (d *daemon) forgetExits(s *cluster.Status) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, n := range s.Nodes {

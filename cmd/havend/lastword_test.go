@@ -23,7 +23,7 @@ func TestLastWord(t *testing.T) {
 	if got := d.Status().Nodes; got[1].Ended != "no space left" || got[0].Ended != "" || len(d.journal.Records()) != 1 {
 		t.Errorf("%+v, %v", got, d.journal.Records())
 	}
-	d.back(status("online"))
+	d.forgetExits(status("online"))
 	status("offline")
 	if got := d.Status().Nodes[1].Ended; got != "" {
 		t.Errorf("it was there since, and still %q", got)

@@ -60,13 +60,13 @@ func (h *journalHandler) Handle(_ context.Context, r slog.Record) error {
 	return send(fields)
 }
 
-// journalSocket is unconnected, so that a journald that is started again has what follows.
+// journalSocket is unconnected, so that it survives a restart of journald.
 var journalSocket = sync.OnceValues(func() (int, error) {
 	return unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 })
 
-// send never waits: journal.Send does while journald's queue is full, and with it whoever
-// logs, the deciding loop and the watchdog's feeder among them. What does not fit is lost.
+// send drops the record if journald's queue is full. journal.Send would block the caller instead,
+// which may be the loop or the goroutine that feeds the watchdog.
 func send(fields map[string]string) error {
 	fd, err := journalSocket()
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"haven/membership"
 )
 
-// received adds the messages that have come to the events.
+// received appends the queued messages to events.
 func (d *daemon) received(events []cluster.Event) []cluster.Event {
 	for range len(d.members.Messages()) {
 		events = d.unpack(<-d.members.Messages(), events)
@@ -24,7 +24,7 @@ func (d *daemon) received(events []cluster.Event) []cluster.Event {
 
 func (d *daemon) unpack(packet []byte, events []cluster.Event) []cluster.Event {
 	if len(packet) > 0 && packet[0] == askMark {
-		if d.inForce.Load() != nil { // else this daemon is not up yet: it is asked again
+		if d.inForce.Load() != nil { // before that the daemon is not up, and the sender retries
 			d.asks.receive(packet[1:])
 		}
 		return events
@@ -39,11 +39,11 @@ func (d *daemon) unpack(packet []byte, events []cluster.Event) []cluster.Event {
 	return events
 }
 
-// roundEvents is how many of its own events the loop handles in a round. Hundreds come at once
-// where there are as many groups; life signs do not wait for all of them.
+// roundEvents limits the local events handled in one round. Hundreds of groups produce hundreds of
+// events at once, and heartbeats must not wait for them all.
 const roundEvents = 50
 
-// loop steps the core. It ends with an error or when the core has said Exit.
+// loop steps the core until an error occurs or the core emits Exit.
 func (d *daemon) loop(ctx context.Context, signals <-chan os.Signal) error {
 	alive := pulse{give: func() { _, _ = sd.SdNotify(false, sd.SdNotifyWatchdog) }}
 	alive.limit, _ = sd.SdWatchdogEnabled(false)
@@ -70,7 +70,7 @@ func (d *daemon) loop(ctx context.Context, signals <-chan os.Signal) error {
 		for i := 0; i < len(events); i++ {
 			o := d.step(events[i])
 			if o.failed || o.exit {
-				d.tellAll()
+				d.flush()
 			}
 			if o.failed {
 				return errors.New(o.reason)
@@ -84,19 +84,19 @@ func (d *daemon) loop(ctx context.Context, signals <-chan os.Signal) error {
 			}
 			after = o.wake
 		}
-		after = min(after, d.tellAll())
+		after = min(after, d.flush())
 		if next := alive.turned(after); len(events) > 0 {
 			timer.Reset(next)
 		}
 	}
 }
 
-// tellAll makes known what has come of a round: to the other nodes, to people, and at last to
-// those who gave an order, for they look next how things are. It says when there is more.
-func (d *daemon) tellAll() (again time.Duration) {
+// flush ends a round: it sends messages, publishes the status, and only then answers orders,
+// because their clients read the status next. It returns when to call it again.
+func (d *daemon) flush() (again time.Duration) {
 	again = d.outbox.flush()
-	if d.restated {
-		d.restated = false
+	if d.unpublished {
+		d.unpublished = false
 		d.publish()
 	}
 	for _, r := range d.answers {
@@ -160,7 +160,7 @@ func (d *daemon) step(ev cluster.Event) (o outcome) {
 		case cluster.Note:
 			d.note(e.Note)
 		case cluster.Changed:
-			d.restated = true
+			d.unpublished = true
 		case cluster.Wake:
 			o.wake, d.due = e.After, now.Boot+e.After
 		case cluster.DropInput:
@@ -179,12 +179,11 @@ func (d *daemon) fail(err error) {
 	}
 }
 
-// end is the orderly end: whoever asked is answered, the others are told.
+// end announces an orderly shutdown to systemd and the other nodes.
 func (d *daemon) end(reason string) error {
 	d.log.Info("havend ends", "reason", reason)
 	_, _ = sd.SdNotify(false, sd.SdNotifyStopping)
-	// The goodbye that counts is in the log; this one only spares the others'
-	// member lists a suspicion.
+	// The binding goodbye is in the log. This one only keeps the other member lists from suspecting this node.
 	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
 	defer cancel()
 	if err := d.members.Goodbye(ctx); err != nil {
@@ -219,7 +218,7 @@ func (d *daemon) signal(sig os.Signal) {
 
 func (d *daemon) note(n cluster.Notice) {
 	d.journal.Append(n)
-	d.tell(n)
+	d.alertNotice(n)
 	if n.Replayed {
 		return // it has been logged when it happened
 	}

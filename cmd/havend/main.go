@@ -16,7 +16,7 @@ import (
 	"haven/release"
 )
 
-// Exit codes (sysexits(3)): what a supervisor need not retry is told apart.
+// Exit codes as in sysexits(3), so that a supervisor knows when a restart is useless.
 const (
 	exitOK     = 0
 	exitError  = 1
@@ -46,7 +46,7 @@ func run(args []string) int {
 	return exitOK
 }
 
-// refuse prints why the daemon does not run, for a person.
+// refuse prints a fatal error and returns its exit code.
 func refuse(err error) int {
 	var problems config.Problems
 	if errors.As(err, &problems) {

@@ -11,7 +11,6 @@ import (
 	"haven/release"
 )
 
-// makeMetrics makes what Prometheus reads.
 func (d *daemon) makeMetrics() {
 	d.metrics = metrics.New(metrics.Source{
 		Version: release.Version(), Status: d.Status, Links: d.Links, Directors: d.Directors, Alerts: d.alerts.Counts,
@@ -20,19 +19,17 @@ func (d *daemon) makeMetrics() {
 	d.scrapes = control.NewPort("metrics", "GET /metrics", d.metrics.Handler(), d.log)
 }
 
-// startMetrics opens its address.
 func (d *daemon) startMetrics(context.Context) (func(), error) {
 	d.scrapes.Configure(d.began.Metrics)
 	return d.scrapes.Close, nil
 }
 
-// startPage opens the address of the page for the browser.
 func (d *daemon) startPage(context.Context) (func(), error) {
 	d.page.Configure(d.began.Page)
 	return d.page.Close, nil
 }
 
-// deliver takes what comes back from outside the loop.
+// deliver passes an event to the loop, and counts finished operations.
 func (d *daemon) deliver(ev cluster.Event) {
 	if r, ok := ev.(cluster.Result); ok {
 		d.metrics.Ended(r)
@@ -40,7 +37,7 @@ func (d *daemon) deliver(ev cluster.Event) {
 	d.inbox.put(ev)
 }
 
-// troubles are this daemon's own, which the cluster knows nothing of.
+// troubles returns this daemon's local problems, which the core does not know.
 func (d *daemon) troubles() []control.Problem {
 	var all []control.Problem
 	for _, p := range []*control.Port{d.scrapes, d.page} {

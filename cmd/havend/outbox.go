@@ -8,17 +8,16 @@ import (
 	"haven/cluster"
 )
 
-// packetSize is how much goes to a node in one packet: beside its headers it
-// fits into the smallest packet that IPv6 asks a network to carry. A longer
-// message has its own, which membership cuts up.
+// packetSize is the payload limit for batching, in bytes; with headers it fits IPv6's minimum MTU.
+// A longer message is sent alone, and membership splits it.
 const packetSize = 1050
 
-// viewPause is how long a node gets no further view after one, for each of its bytes. To
-// read one takes about a fiftieth of that.
+// viewPause is the pause between two views sent to a node, per byte of the first. Decoding takes
+// about a fiftieth of that.
 const viewPause = time.Microsecond
 
-// outbox gathers what the core says in one round of the loop: most of it comes
-// in pairs for the same node, and each packet costs both nodes some wakeups.
+// outbox batches the messages of one round of the loop. Most come in pairs for the same node, and
+// each packet costs both nodes some wakeups.
 type outbox struct {
 	send     func(to string, packet []byte)
 	log      *slog.Logger
@@ -30,15 +29,13 @@ func newOutbox(send func(to string, packet []byte), log *slog.Logger) *outbox {
 	return &outbox{send: send, log: log, messages: map[string][]cluster.Message{}, viewed: map[string]time.Time{}}
 }
 
-// put adds a message for a node. Messages for one node stay in their order. One that says
-// all that an earlier one said takes its place: with many groups they are long, and much
-// happens in a round.
+// put queues a message for a node, in order. It drops earlier messages that the new one
+// supersedes: with many groups they are long and frequent.
 func (o *outbox) put(to string, m cluster.Message) {
 	o.messages[to] = append(slices.DeleteFunc(o.messages[to], func(old cluster.Message) bool { return m.Replaces(&old) }), m)
 }
 
-// flush sends what was put, and says after what time it is to be called again: views of
-// many groups do not follow each other at once.
+// flush sends the queued messages, except views held back by viewPause. It returns when to call it again.
 func (o *outbox) flush() (again time.Duration) {
 	again = time.Hour
 	now := time.Now()

@@ -17,13 +17,12 @@ import (
 // part is something that runs beside the loop.
 type part struct {
 	name string
-	// start begins it. What it returns ends it, and waits until it has ended; the
-	// context has ended before.
+	// start starts the part. end is called after ctx is cancelled; it stops the part and waits for it.
 	start func(ctx context.Context) (end func(), err error)
 }
 
-// startParts starts one after the other. end ends the context of all of them, then the
-// parts, the last one first. A part that does not start ends those before it.
+// startParts starts the parts in order. end cancels their context and stops them in reverse order.
+// If a part fails to start, the earlier ones are stopped.
 func startParts(ctx context.Context, parts []part) (end func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var ends []func()
@@ -44,7 +43,7 @@ func startParts(ctx context.Context, parts []part) (end func(), err error) {
 	return end, nil
 }
 
-// background starts what runs until its context ends.
+// background makes a start function for a goroutine that runs until its context ends.
 func background(run func(context.Context)) func(context.Context) (func(), error) {
 	return func(ctx context.Context) (func(), error) {
 		ended := make(chan struct{})
@@ -53,8 +52,8 @@ func background(run func(context.Context)) func(context.Context) (func(), error)
 	}
 }
 
-// patiently is the same for what may wait for a disk: the end waits no longer than that.
-func patiently(limit time.Duration, run func(context.Context)) func(context.Context) (func(), error) {
+// backgroundWithin is like background, but shutdown waits at most limit: run may hang on a disk.
+func backgroundWithin(limit time.Duration, run func(context.Context)) func(context.Context) (func(), error) {
 	return func(ctx context.Context) (func(), error) {
 		ended := make(chan struct{})
 		go func() { defer close(ended); run(ctx) }()
@@ -70,40 +69,38 @@ func patiently(limit time.Duration, run func(context.Context)) func(context.Cont
 // parts are in the order in which they start; they end from the last to the first.
 func (d *daemon) parts() []part {
 	return []part{
-		// The last to end: whatever ends the daemon is worth telling.
+		// Stops last, so that the reason for the shutdown is still sent.
 		{"alerts", d.keepAlerts},
-		// A watchdog that the daemon before has left armed resets this machine unless it
-		// is fed soon. While the others end it is still fed, as long as the core allows.
+		// A watchdog armed by the previous daemon resets this machine unless it is fed soon. During
+		// shutdown it is fed for as long as the core allows.
 		{"watchdog", d.startGuard},
-		// The first status, which comes with the control socket, says whom to ping.
+		// Before the control socket, whose first status configures the ping hosts.
 		{"pings", d.startPings},
-		// Over the control socket people see the links, and ask other nodes.
+		// The control socket needs it to show links and to ask other nodes.
 		{"membership", d.startMembership},
-		// People get answers while operations of the daemon before are ended, which may
-		// take a minute.
+		// Before operations: stopping those of the previous daemon may take a minute.
 		{"control socket", d.startControl},
-		// All that follow run programs or ask what runs here. An orphan of the daemon
-		// before could still change that, so it is ended first.
+		// The later parts run programs or probe resources. Operations left by the previous daemon could
+		// interfere, so they are stopped first.
 		{"operations", d.startOperations},
 		{"directors", background(d.directing.run)},
 		{"services", background(d.runServices)},
-		// Prometheus sees how the resources end.
+		// Stops after resources, so that Prometheus sees their shutdown.
 		{"metrics", d.startMetrics},
 		{"page", d.startPage},
-		// At the end it may take 20 seconds to take back what was prepared.
+		// Its shutdown may take 20 seconds to undo preparations.
 		{"resources", background(func(ctx context.Context) { d.manager.Follow(ctx, d) })},
-		// At the end nobody waits for the result of a shot: it does not go on for these
-		// 20 seconds.
+		// Stops before resources: after the loop has ended, fencing must not continue for those 20 seconds.
 		{"fencing", d.startFencing},
-		// The loop, which begins after these and ends before them, tells them what to write.
+		// These write for the loop, which starts after them and ends before them.
 		{"log", d.startStoring},
-		{"deadline", patiently(diskPatience, d.writeHolds)},
-		{"configuration file", patiently(diskPatience, d.writeConfigs)},
-		{"history", patiently(time.Second, func(ctx context.Context) { d.journal.Keep(ctx, d.historyFile()) })},
+		{"deadline", backgroundWithin(diskPatience, d.writeHolds)},
+		{"configuration file", backgroundWithin(diskPatience, d.writeConfigs)},
+		{"history", backgroundWithin(time.Second, func(ctx context.Context) { d.journal.Keep(ctx, d.historyFile()) })},
 	}
 }
 
-// guardPatience is how long the end of the daemon waits for its watchdog.
+// guardPatience is how long shutdown waits for the watchdog to close.
 const guardPatience = 3 * time.Second
 
 func (d *daemon) startGuard(context.Context) (func(), error) {
@@ -165,8 +162,8 @@ func (d *daemon) startControl(ctx context.Context) (func(), error) {
 	})(ctx)
 }
 
-// startOperations ends what an earlier daemon has left running. From then on this one
-// may run programs: alerts are told with them.
+// startOperations stops the operations left by the previous daemon. After that this daemon may run
+// programs, including those of alerts.
 func (d *daemon) startOperations(ctx context.Context) (func(), error) {
 	limited, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

@@ -2,16 +2,15 @@ package main
 
 import "time"
 
-// pulse shows systemd's watchdog that the loop turns: a stuck core must not look
-// alive.
+// pulse notifies systemd's watchdog from the loop, so that a stuck core does not look alive.
 type pulse struct {
-	limit time.Duration // how long systemd waits for a sign of life; 0: it does not
+	limit time.Duration // systemd's WatchdogSec; 0: disabled
 	given time.Time
 	give  func()
 }
 
-// turned is called at each turn of the loop, with how long the core may rest, and
-// returns how long the loop may: that may be less, for systemd does not wait so long.
+// turned is called in each round with the time the core may sleep. It returns the time the loop
+// may sleep, which is shorter if systemd needs a notification first.
 func (p *pulse) turned(rest time.Duration) time.Duration {
 	if p.limit == 0 {
 		return rest

@@ -10,11 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// goRealtime asks the kernel to run this process before others and to keep its
-// memory resident. What is not allowed is said once; the daemon runs without it.
-//
-// MCL_ONFAULT locks what is used: locking everything makes ten times as much
-// resident (mlockall(2)).
+// goRealtime raises the priority of this process and locks its memory. If that is denied, it warns
+// once and continues. MCL_ONFAULT locks only pages in use; locking all would make ten times as
+// much resident (mlockall(2)).
 func goRealtime(log *slog.Logger) {
 	var denied []string
 	if err := unix.Mlockall(unix.MCL_CURRENT | unix.MCL_FUTURE | unix.MCL_ONFAULT); err != nil {
@@ -23,7 +21,7 @@ func goRealtime(log *slog.Logger) {
 	if err := leastNice(); err != nil {
 		denied = append(denied, "niceness -20: "+err.Error())
 	}
-	// No failure of another program is worth killing the node's guard for.
+	// The OOM killer must not pick havend when another program exhausts memory.
 	if err := os.WriteFile("/proc/self/oom_score_adj", []byte("-1000"), 0o644); err != nil {
 		denied = append(denied, "oom_score_adj: "+err.Error())
 	}
@@ -32,13 +30,11 @@ func goRealtime(log *slog.Logger) {
 	}
 }
 
-// leastNice gives every thread the highest precedence among ordinary ones; threads made
-// later inherit it from the one that makes them (sched(7)).
-//
-// No real-time policy: there a thread of Go's runtime that spins until another one is done
-// keeps that one waiting for a whole time slice, a tenth of a second (docs/design.md).
+// leastNice sets every thread to nice -20; later threads inherit it (sched(7)). It avoids
+// real-time policies: under them a spinning thread of Go's runtime blocks the thread it waits for
+// during a whole time slice of 100 ms (docs/design.md).
 func leastNice() error {
-	// Who asks for short turns has them sooner, since Linux 6.12. Earlier ones do not heed it.
+	// Since Linux 6.12, a thread with a short slice is scheduled sooner. Older kernels ignore this.
 	const slice = 100 * time.Microsecond
 	threads, err := os.ReadDir("/proc/self/task")
 	if err != nil {
@@ -54,8 +50,8 @@ func leastNice() error {
 			return err
 		}
 	}
-	// Where the kernel groups processes by session, that counts only within one, and a session
-	// has a niceness of its own. Of a person's it is not this program's to change.
+	// With autogroups, niceness counts only within a session, and the session has its own. Raise that
+	// too, unless it is a user's terminal session.
 	if terminal, err := os.Open("/dev/tty"); err == nil {
 		terminal.Close()
 	} else {

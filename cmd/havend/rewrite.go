@@ -41,9 +41,8 @@ func (d *daemon) writeConfigs(ctx context.Context) {
 	}
 }
 
-// rewrite replaces this node's configuration file by one that was applied to
-// the cluster. What does not succeed is told: the cluster has the new
-// configuration all the same.
+// rewrite replaces this node's file by a configuration that was applied to the cluster. Failures
+// are only logged: the configuration is in force regardless.
 func (d *daemon) rewrite(w cluster.WriteConfig) {
 	if d.settings.heartbeat != "" {
 		d.log.Warn("a configuration was applied to the cluster; this node runs from heartbeat's files, which are not rewritten: start it with a haven.toml, as haven configure show prints it",
@@ -75,16 +74,15 @@ func (d *daemon) rewrite(w cluster.WriteConfig) {
 func (d *daemon) isEdited(next string) bool {
 	text, err := config.ReadLimited(d.settings.config)
 	if err != nil {
-		return false // removed, or not readable: writing will tell
+		return false // missing or unreadable: the write reports any error
 	}
 	file, err := config.Parse(d.settings.config, text)
 	return err != nil || file.Digest != next && file.Digest != d.read.Load()
 }
 
-// replaceConfig puts the text into the file in one step, and what it had into
-// FILE.old, whose path it returns; empty: the file has that text already. A
-// symbolic link is followed: what it points to is replaced. Mode and owner stay.
-// On an error the file is as it was.
+// replaceConfig atomically replaces the file by text, and saves the old content as FILE.old. It
+// returns that path, or "" if the file has that text already. It follows symbolic links and keeps
+// mode and owner. On error the file is unchanged.
 func replaceConfig(file, text string) (old string, err error) {
 	path, err := filepath.EvalSymlinks(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -120,8 +118,8 @@ func replaceConfig(file, text string) (old string, err error) {
 	return old, nil
 }
 
-// writeWhole replaces a file in one step that a power cut cannot tear. It gets
-// mode and owner of like, or 0600: it may hold passwords.
+// writeWhole replaces a file atomically, even across a power cut. The file gets the mode and owner
+// of like, or 0600 because it may hold passwords.
 func writeWhole(path, text string, like fs.FileInfo) (err error) {
 	dir := filepath.Dir(path)
 	f, err := os.CreateTemp(dir, "."+filepath.Base(path)+".*")
@@ -156,7 +154,7 @@ func writeWhole(path, text string, like fs.FileInfo) (err error) {
 	if err != nil {
 		return err
 	}
-	// The name too has to reach the disk.
+	// Sync the rename too.
 	d, err := os.Open(dir)
 	if err != nil {
 		return err

@@ -10,8 +10,8 @@ import (
 	"haven/services"
 )
 
-// runServices checks what the groups need that this node may run, and keeps the units
-// running that are wanted everywhere.
+// runServices runs the checks needed by groups that this node may run, and keeps the `everywhere`
+// units running.
 func (d *daemon) runServices(ctx context.Context) {
 	var units systemd.Units
 	programs := resources.Programs{Dir: d.settings.runDir, Boot: d.boot, Purpose: "check"}
@@ -21,7 +21,7 @@ func (d *daemon) runServices(ctx context.Context) {
 	}, d)
 }
 
-// Attended reports whether somebody may be at work on this node (services.View).
+// Attended reports whether an operator may be working on this node (services.View).
 func (d *daemon) Attended() bool {
 	s := d.status.Load()
 	return s.Maintenance || slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool {

@@ -21,9 +21,8 @@ type source struct {
 	keys [][]byte
 }
 
-// load reads the files. Nothing is started with a file that has a mistake.
-// check may find more of them; nil: none, and the daemon has to start also where
-// an OCF agent is another version than elsewhere.
+// load reads and validates the files. check adds further validation. If it is nil, load is
+// lenient: the daemon must start even if an OCF agent's version differs from other nodes'.
 func (s *settings) load(check func(*config.Cluster, config.Locate) (mistakes, warnings config.Problems)) (*source, error) {
 	r, err := standard.Source{File: s.config, Heartbeat: s.heartbeat, SplitBrain: s.splitBrain != "", Node: s.node, RunDir: s.runDir, Programs: resources.Programs{Purpose: "meta-data"}, Lenient: check == nil, Check: check}.Read()
 	if err != nil {
@@ -47,9 +46,8 @@ func (s *settings) load(check func(*config.Cluster, config.Locate) (mistakes, wa
 	return src, nil
 }
 
-// atStart names what a daemon takes from its files only when it starts, and what has
-// changed there since: began is the configuration that it started with. Where a
-// cluster runs, most of it cannot change at all.
+// atStart lists the settings that are read only at startup and now differ from began and keys.
+// Most of them cannot change at all in a running cluster.
 func (s *source) atStart(began *config.Cluster, keys [][]byte) []string {
 	now := &s.Loaded.Cluster
 	var changed []string
@@ -80,7 +78,7 @@ func oneLine(p config.Problem) string {
 	return strings.Join(strings.Fields(text), " ")
 }
 
-// warn logs what is worth saying of the files, a line each.
+// warn logs each warning about the files on one line.
 func (s *source) warn(log *slog.Logger) {
 	for _, w := range s.Warnings {
 		log.Warn(oneLine(w), "file", w.File, "line", w.Line)

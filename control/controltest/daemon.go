@@ -1,4 +1,4 @@
-// Package controltest has a daemon that is none, for tests of what talks to one.
+// Package controltest provides a fake daemon for testing clients of the API.
 package controltest
 
 import (
@@ -18,8 +18,7 @@ import (
 	"haven/director/status"
 )
 
-// Daemon is a control.Daemon made of functions. A function that is missing
-// makes its method answer with nothing, or with an error that says so.
+// Daemon is a control.Daemon made of functions. If a function is nil, its method returns nothing or an error.
 type Daemon struct {
 	OrderFunc         func(ctx context.Context, o cluster.Order) (cluster.OrderResult, error)
 	ReloadFunc        func(ctx context.Context, by string) (cluster.OrderResult, error)
@@ -57,12 +56,10 @@ func (d *Daemon) Set(s cluster.Status) {
 	d.changed = make(chan struct{})
 }
 
-// Asked gives a token each time somebody has asked for changes: a test that
-// has taken one knows that somebody watches.
+// Asked receives a token for each call of Changed, so that a test can wait for a watcher.
 func (d *Daemon) Asked() <-chan struct{} { return d.asked }
 
-// Read gives a token each time somebody has read the status: a test that has
-// taken one and sets another knows that nothing is skipped.
+// Read receives a token for each call of Status, so that a test can wait before it sets the next status.
 func (d *Daemon) Read() <-chan struct{} { return d.read }
 
 func (d *Daemon) Status() cluster.Status {

@@ -44,12 +44,12 @@ func TestHomeless(t *testing.T) {
 		{"", 0, []cluster.Order{{Verb: cluster.OrderBan, Group: "spare", Node: "n1"}}},
 		{"", 0, []cluster.Order{{Verb: cluster.OrderStop, Group: "last"}}},
 	} {
-		if got := strings.Join(Homeless(s, c.orders, c.which), " "); got != c.want {
+		if got := strings.Join(WouldStop(s, c.orders, c.which), " "); got != c.want {
 			t.Errorf("%+v: %q, want %q", c.orders[c.which], got, c.want)
 		}
 	}
 	for node, want := range map[string]string{"n1": "", "n2": "", "n3": "unwell"} {
-		if got := strings.Join(Unwell(s, []cluster.Order{standby(node)}, 0), " "); got != want {
+		if got := strings.Join(WouldFailCheck(s, []cluster.Order{standby(node)}, 0), " "); got != want {
 			t.Errorf("standby of %s leaves %q only nodes where a check fails, want %q", node, got, want)
 		}
 	}
