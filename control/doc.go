@@ -1,12 +1,10 @@
-// Package control is how people and programs talk to a node's daemon: HTTP and
-// JSON on a unix socket, a server for the daemon and a Go client for the
-// command line.
+// Package control is the API of a node's daemon: HTTP and JSON on a unix socket. It has the
+// server for the daemon and a Go client for the command line.
 //
-// The server knows the daemon only as the Daemon interface, and the daemon
-// never waits for the server: Status is a copy, the Journal is a ring that
-// readers follow at their own pace, and a reader that does not read is cut off.
-// Who asks is taken from the socket (SO_PEERCRED, unix(7)), never from the
-// request.
+// The server sees the daemon only through the Daemon interface, and never blocks it: Status
+// is a copy, the Journal is a ring that readers follow at their own pace, and a stalled reader
+// is disconnected. The user's identity comes from the socket (SO_PEERCRED, unix(7)), never
+// from the request.
 //
 // Routes, all below /v1:
 //

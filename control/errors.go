@@ -20,4 +20,5 @@ type Error struct {
 	busy bool // the daemon is running, but closed the connection
 }
 
+// Error returns Text.
 func (e *Error) Error() string { return e.Text }

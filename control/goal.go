@@ -340,28 +340,6 @@ func (g *goal) off(s cluster.Status) verdict {
 // made by a different node.
 const fencingTries = 2
 
-// fencingText describes the progress of fencing a node.
-func fencingText(n cluster.NodeStatus) string {
-	x := n.Shot
-	text := fmt.Sprintf("node %s has to be fenced", n.Name)
-	switch x.State {
-	case cluster.FencingDelayed:
-		text += ", after the delay that lets one of two nodes win"
-	case cluster.FencingRunning:
-		text = fmt.Sprintf("node %s is being fenced", n.Name)
-		if x.Executor != "" {
-			text += " by " + x.Executor
-		}
-	}
-	if x.Tries > 0 {
-		text += fmt.Sprintf(", and that has failed %s", Times(x.Tries))
-		if x.Reason != "" {
-			text += ": " + x.Reason
-		}
-	}
-	return text
-}
-
 func (g *goal) forgotten(s cluster.Status) verdict {
 	n, ok := node(s, g.order.Node)
 	if ok && n.Voter {
@@ -380,8 +358,7 @@ func (g *goal) maintenance(s cluster.Status) verdict {
 		}
 		what, is = "node "+n.Name, n.Maintenance
 	}
-	switch {
-	case is != on:
+	if is != on {
 		return pending("%s: the order is not in force yet", what)
 	}
 	for _, x := range s.Groups {

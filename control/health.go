@@ -13,12 +13,14 @@ import (
 // Level is a severity. Its values are the exit codes of a Nagios plugin, and of `haven status -s`.
 type Level int
 
+// The levels, from best to worst.
 const (
 	OK   Level = 0 // every group is in its wanted state and could fail over
 	Warn Level = 1 // the groups run, but there is a fault or less redundancy
 	Crit Level = 2 // a wanted group is down, or the cluster cannot decide
 )
 
+// String returns OK, WARN or CRIT.
 func (l Level) String() string {
 	switch l {
 	case OK:
@@ -532,131 +534,11 @@ func (a *assessment) failures(g cluster.GroupStatus) {
 	}
 }
 
-func On(node string) string {
-	if node == "" {
-		return ""
-	}
-	return " on " + node
-}
-
 func colon(reason string) string {
 	if reason == "" {
 		return " has failed"
 	}
 	return ": " + reason
-}
-
-// Times returns "once" or "N times".
-func Times(n int) string {
-	if n == 1 {
-		return "once"
-	}
-	return fmt.Sprintf("%d times", n)
-}
-
-// because explains why a group is not in its wanted state: by a resource's error, or else by the
-// reasons against the nodes.
-func because(g cluster.GroupStatus) string {
-	for _, r := range g.Resources {
-		if r.Reason != "" && r.State != cluster.ResourceRunning {
-			return fmt.Sprintf(": %s: %s", r.Name, r.Reason)
-		}
-	}
-	reasons := together(g.Why)
-	if len(reasons) == 0 {
-		return ""
-	}
-	return ": " + strings.Join(reasons, "; ")
-}
-
-// together formats the reasons against nodes, restricted to codes if any are given. It merges
-// reasons that are equal on several nodes.
-func together(why []cluster.Reason, codes ...cluster.ReasonCode) []string {
-	type phrase struct {
-		before, after string
-		nodes         []string
-	}
-	var phrases []phrase
-	for _, w := range why {
-		switch w.Code {
-		case cluster.ReasonReady, cluster.ReasonFirst, cluster.ReasonBest, cluster.ReasonWell, cluster.ReasonOwner, cluster.ReasonBound, cluster.ReasonLink, cluster.ReasonMoved, cluster.ReasonFailback: // reasons for a node
-			continue
-		case cluster.ReasonFrozen, cluster.ReasonSpared: // reported separately
-			continue
-		}
-		if len(codes) > 0 && !slices.Contains(codes, w.Code) {
-			continue
-		}
-		p := phrase{before: Because(w)}
-		if before, after, ok := strings.Cut(p.before, " on "+w.Node+": "); ok && w.Node != "" {
-			p = phrase{before, after, []string{w.Node}}
-		}
-		if i := slices.IndexFunc(phrases, func(q phrase) bool { return q.before == p.before && q.after == p.after }); i >= 0 {
-			phrases[i].nodes = append(phrases[i].nodes, p.nodes...)
-		} else {
-			phrases = append(phrases, p)
-		}
-	}
-	var said []string
-	for _, p := range phrases {
-		if len(p.nodes) > 0 {
-			p.before += " on " + list(p.nodes) + ": " + p.after
-		}
-		said = append(said, p.before)
-	}
-	return said
-}
-
-// list joins names as "a, b and c".
-func list(names []string) string {
-	last := len(names) - 1
-	if last == 0 {
-		return names[0]
-	}
-	return strings.Join(names[:last], ", ") + " and " + names[last]
-}
-
-// Because is a reason as a phrase that names its node once, without the command
-// in brackets that some carry.
-func Because(w cluster.Reason) string {
-	text := w.Text
-	if i := strings.LastIndex(text, " (`"); i >= 0 && strings.HasSuffix(text, "`)") {
-		text = text[:i]
-	}
-	if w.Node == "" || strings.Contains(text, w.Node) {
-		return text
-	}
-	return w.Node + ": " + text
-}
-
-// remedy is what makes a node available again for a group that does not run.
-func remedy(g cluster.GroupStatus) string {
-	if i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool { return w.Code == cluster.ReasonOlder }); i >= 0 {
-		return fmt.Sprintf("bring the node with the newest data back; only if it is lost for good, and what was written last with it: haven resource move %s %s --force", g.Name, g.Why[i].Node)
-	}
-	var commands []string
-	for _, w := range g.Why {
-		command := ""
-		switch w.Code {
-		case cluster.ReasonBanned:
-			command = fmt.Sprintf("haven resource clear %s %s", g.Name, w.Node)
-		case cluster.ReasonStandby:
-			command = fmt.Sprintf("haven node online %s", w.Node)
-		case cluster.ReasonFailed:
-			command = fmt.Sprintf("haven resource cleanup %s", g.Name)
-		case cluster.ReasonNeeds, cluster.ReasonUnproved:
-			command = "haven check"
-		case cluster.ReasonLacks:
-			command = "remove the cause: it then starts by itself"
-		}
-		if command != "" && !slices.Contains(commands, command) {
-			commands = append(commands, command)
-		}
-	}
-	if len(commands) == 0 {
-		return "haven status --why"
-	}
-	return strings.Join(commands, ", or: ")
 }
 
 func summary(s cluster.Status, problems []Problem) string {
@@ -734,28 +616,4 @@ func untouchedInAll(s cluster.Status, nodes int) string {
 		text += "; unmanaged: " + Count(unmanaged, "group")
 	}
 	return text
-}
-
-// Count returns n and the noun, in the plural unless n is 1.
-func Count(n int, noun string) string {
-	switch {
-	case n == 1:
-		return "1 " + noun
-	case strings.HasSuffix(noun, "s"):
-		noun += "e" // witnesses
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
-// Span formats a duration, rounded for display.
-func Span(d time.Duration) string {
-	switch {
-	case d < time.Millisecond:
-		return d.Round(10 * time.Microsecond).String()
-	case d < time.Second:
-		return d.Round(time.Millisecond).String()
-	case d < time.Minute:
-		return d.Round(100 * time.Millisecond).String()
-	}
-	return d.Round(time.Second).String()
 }

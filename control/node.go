@@ -82,3 +82,25 @@ func FencingSummary(x *cluster.FencingStatus) string {
 	}
 	return text
 }
+
+// fencingText describes the progress of fencing a node.
+func fencingText(n cluster.NodeStatus) string {
+	x := n.Shot
+	text := fmt.Sprintf("node %s has to be fenced", n.Name)
+	switch x.State {
+	case cluster.FencingDelayed:
+		text += ", after the delay that lets one of two nodes win"
+	case cluster.FencingRunning:
+		text = fmt.Sprintf("node %s is being fenced", n.Name)
+		if x.Executor != "" {
+			text += " by " + x.Executor
+		}
+	}
+	if x.Tries > 0 {
+		text += fmt.Sprintf(", and that has failed %s", Times(x.Tries))
+		if x.Reason != "" {
+			text += ": " + x.Reason
+		}
+	}
+	return text
+}

@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"fmt"
+	"io"
 	"log"
 	"log/slog"
 	"net"
@@ -92,16 +93,11 @@ func (l *Port) try() {
 	l.trouble, l.retry, l.open = "", nil, listener.Addr()
 	server := &http.Server{
 		Handler: l.handler, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 5 * time.Second, WriteTimeout: answering,
-		IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10, ErrorLog: log.New(quiet{}, "", 0),
+		IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10, ErrorLog: log.New(io.Discard, "", 0),
 	}
 	l.server = server
 	go server.Serve(netutil.LimitListener(listener, connections)) // ends with Close
 }
-
-// quiet discards the server's log of client errors.
-type quiet struct{}
-
-func (quiet) Write(p []byte) (int, error) { return len(p), nil }
 
 // Trouble returns why the port cannot listen, or "".
 func (l *Port) Trouble() string {

@@ -66,7 +66,7 @@ func (c *cli) printNeeds(s cluster.Status, check string) {
 			if n.Weight > 0 {
 				how = fmt.Sprintf(" with weight %d", n.Weight)
 			}
-			c.printf("group %s needs it%s, and is %s%s\n", g.Name, how, g.State, on(g.Owner))
+			c.printf("group %s needs it%s, and is %s%s\n", g.Name, how, g.State, control.On(g.Owner))
 		}
 	}
 }
@@ -74,7 +74,7 @@ func (c *cli) printNeeds(s cluster.Status, check string) {
 func (c *cli) printChecks(s cluster.Status, checks []cluster.CheckStatus) {
 	rows := [][]string{{"CHECK", "NODE", "STATE", "SINCE", "LAST WORDS"}}
 	for _, x := range checks {
-		state, since, words := x.State, "-", x.Reason
+		state, since, words := string(x.State), "-", x.Reason
 		switch x.State {
 		case cluster.CheckFailed:
 			state = "FAILED"
@@ -86,7 +86,7 @@ func (c *cli) printChecks(s cluster.Status, checks []cluster.CheckStatus) {
 		if x.Since > 0 {
 			since = c.clock(x.Since)
 		}
-		rows = append(rows, []string{x.Name, x.Node, string(state), since, words})
+		rows = append(rows, []string{x.Name, x.Node, state, since, words})
 	}
 	c.table(rows...)
 }

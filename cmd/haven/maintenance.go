@@ -43,7 +43,7 @@ func (c *cli) groupMaintenanceCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			g, err := wholeGroup(report.Status, "maintenance", words[0])
+			g, err := wholeGroup(report.Status, cluster.OrderMaintenance, words[0])
 			if err != nil {
 				return err
 			}

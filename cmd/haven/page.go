@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -77,7 +78,7 @@ func (p *page) summary(r control.Report) {
 	case control.NotFormed(r.Status):
 		p.line("  * Coordinator: NONE - there is no cluster yet")
 	case r.Coordinator == "" || !r.Quorum:
-		p.line("  * Coordinator: %s - partition WITHOUT quorum", orNone(r.Coordinator))
+		p.line("  * Coordinator: %s - partition WITHOUT quorum", cmp.Or(r.Coordinator, "NONE"))
 	case r.Alone:
 		p.line("  * Coordinator: %s - ALONE, its peer is away", r.Coordinator)
 	default:
@@ -132,20 +133,13 @@ func (p *page) summary(r control.Report) {
 	}
 }
 
-func orNone(name string) string {
-	if name == "" {
-		return "NONE"
-	}
-	return name
-}
-
 func (p *page) nodes(s cluster.Status) {
 	p.line("")
 	p.line("Node List:")
-	list := func(state, title string, witness bool) {
+	list := func(title string, witness bool) {
 		var names []string
 		for _, n := range s.Nodes {
-			if n.State == cluster.NodeState(state) && n.Witness == witness && control.NodeState(n) == "" {
+			if n.State == cluster.NodeOnline && n.Witness == witness && control.NodeState(n) == "" {
 				names = append(names, n.Name)
 			}
 		}
@@ -158,8 +152,8 @@ func (p *page) nodes(s cluster.Status) {
 			p.line("  * Node %s: %s%s", n.Name, state, witnessWord(n))
 		}
 	}
-	list("online", "Online", false)
-	list("online", "Witness online", true)
+	list("Online", false)
+	list("Witness online", true)
 	var armed []string
 	for _, n := range s.Nodes {
 		if n.Watchdog > 0 {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/cluster"
+	"haven/control"
 )
 
 func (c *cli) resourceCommand() *cobra.Command {
@@ -110,7 +111,7 @@ func (c *cli) placeOrder(verb cluster.Verb, use, short string, aliases ...string
 				o.Node = words[1]
 			}
 			if verb == cluster.OrderClear && report.Quorum && nothingToClear(g, o.Node) {
-				c.printResult(o, cluster.OrderResult{Text: fmt.Sprintf("nothing to clear: group %s has neither been moved nor banned%s", g.Name, on(o.Node)), Unchanged: true})
+				c.printResult(o, cluster.OrderResult{Text: fmt.Sprintf("nothing to clear: group %s has neither been moved nor banned%s", g.Name, control.On(o.Node)), Unchanged: true})
 				return nil
 			}
 			return c.give(cmd.Context(), client, &w, report.Status, o)
@@ -129,13 +130,6 @@ func nothingToClear(g cluster.GroupStatus, node string) bool {
 		return false
 	}
 	return !slices.ContainsFunc(g.Bans, func(b cluster.Ban) bool { return node == "" || b.Node == node })
-}
-
-func on(node string) string {
-	if node == "" {
-		return ""
-	}
-	return " on " + node
 }
 
 func (c *cli) cleanupCommand() *cobra.Command {
@@ -197,7 +191,7 @@ func (c *cli) locateCommand() *cobra.Command {
 				l := locate(g, resource)
 				text := fmt.Sprintf("%s is running on: %s", word, l.Node)
 				switch {
-				case l.State == "unknown":
+				case l.State == string(cluster.GroupUnknown):
 					code = cmp.Or(code, cluster.CodeNoQuorum)
 					text = fmt.Sprintf("whether %s is running is not known on %s: %s", word, report.Node, whyUnknown(report.Status))
 				case l.Node == "":

@@ -62,6 +62,7 @@ func (d *Daemon) Asked() <-chan struct{} { return d.asked }
 // Read receives a token for each call of Status, so that a test can wait before it sets the next status.
 func (d *Daemon) Read() <-chan struct{} { return d.read }
 
+// Status returns the status given to New or Set.
 func (d *Daemon) Status() cluster.Status {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -72,6 +73,7 @@ func (d *Daemon) Status() cluster.Status {
 	return d.status
 }
 
+// Changed returns a channel that the next Set closes.
 func (d *Daemon) Changed() <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -82,6 +84,7 @@ func (d *Daemon) Changed() <-chan struct{} {
 	return d.changed
 }
 
+// Order calls OrderFunc.
 func (d *Daemon) Order(ctx context.Context, o cluster.Order) (cluster.OrderResult, error) {
 	if d.OrderFunc == nil {
 		return cluster.OrderResult{}, missing("Order")
@@ -89,6 +92,7 @@ func (d *Daemon) Order(ctx context.Context, o cluster.Order) (cluster.OrderResul
 	return d.OrderFunc(ctx, o)
 }
 
+// Reload calls ReloadFunc.
 func (d *Daemon) Reload(ctx context.Context, by string) (cluster.OrderResult, error) {
 	if d.ReloadFunc == nil {
 		return cluster.OrderResult{}, missing("Reload")
@@ -96,6 +100,7 @@ func (d *Daemon) Reload(ctx context.Context, by string) (cluster.OrderResult, er
 	return d.ReloadFunc(ctx, by)
 }
 
+// Apply calls ApplyFunc.
 func (d *Daemon) Apply(ctx context.Context, by string, a control.Application) (control.Applied, error) {
 	if d.ApplyFunc == nil {
 		return control.Applied{}, missing("Apply")
@@ -103,6 +108,7 @@ func (d *Daemon) Apply(ctx context.Context, by string, a control.Application) (c
 	return d.ApplyFunc(ctx, by, a)
 }
 
+// Links calls LinksFunc.
 func (d *Daemon) Links() []control.Link {
 	if d.LinksFunc == nil {
 		return nil
@@ -110,6 +116,7 @@ func (d *Daemon) Links() []control.Link {
 	return d.LinksFunc()
 }
 
+// Directors calls DirectorsFunc.
 func (d *Daemon) Directors() []status.Director {
 	if d.DirectorsFunc == nil {
 		return nil
@@ -117,6 +124,7 @@ func (d *Daemon) Directors() []status.Director {
 	return d.DirectorsFunc()
 }
 
+// Configuration calls ConfigurationFunc.
 func (d *Daemon) Configuration(ctx context.Context) (control.Configuration, error) {
 	if d.ConfigurationFunc == nil {
 		return control.Configuration{}, missing("Configuration")
@@ -124,6 +132,7 @@ func (d *Daemon) Configuration(ctx context.Context) (control.Configuration, erro
 	return d.ConfigurationFunc(ctx)
 }
 
+// Agents calls AgentsFunc.
 func (d *Daemon) Agents(ctx context.Context) ([]control.AgentSummary, error) {
 	if d.AgentsFunc == nil {
 		return nil, missing("Agents")
@@ -131,6 +140,7 @@ func (d *Daemon) Agents(ctx context.Context) ([]control.AgentSummary, error) {
 	return d.AgentsFunc(ctx)
 }
 
+// Agent calls AgentFunc.
 func (d *Daemon) Agent(ctx context.Context, name string) (control.AgentInfo, error) {
 	if d.AgentFunc == nil {
 		return control.AgentInfo{}, missing("Agent")
@@ -138,6 +148,7 @@ func (d *Daemon) Agent(ctx context.Context, name string) (control.AgentInfo, err
 	return d.AgentFunc(ctx, name)
 }
 
+// TestAgent calls TestAgentFunc.
 func (d *Daemon) TestAgent(ctx context.Context, name string, call control.AgentCall) (control.AgentRun, error) {
 	if d.TestAgentFunc == nil {
 		return control.AgentRun{}, missing("TestAgent")
@@ -145,6 +156,7 @@ func (d *Daemon) TestAgent(ctx context.Context, name string, call control.AgentC
 	return d.TestAgentFunc(ctx, name, call)
 }
 
+// Examine calls ExamineFunc.
 func (d *Daemon) Examine(_ context.Context, files bool) []control.Examination {
 	if d.ExamineFunc == nil {
 		return nil
