@@ -267,12 +267,12 @@ func (g *goal) settled(x cluster.GroupStatus) verdict {
 	return g.notRunning(x)
 }
 
+// node is the goal of standby and online.
 func (g *goal) node(s cluster.Status) verdict {
-	i := slices.IndexFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.Name == g.order.Node })
-	if i < 0 {
+	n, ok := node(s, g.order.Node)
+	if !ok {
 		return failed(cluster.CodeNoSuch, "there is no node %s any longer", g.order.Node)
 	}
-	n := s.Nodes[i]
 	if g.order.Verb == cluster.OrderOnline {
 		switch n.State {
 		case cluster.NodeOnline:
@@ -285,6 +285,11 @@ func (g *goal) node(s cluster.Status) verdict {
 	if n.State == cluster.NodeOnline || n.State == cluster.NodePending {
 		return pending("node %s is %s", n.Name, n.State)
 	}
+	return g.vacated(s, n)
+}
+
+// vacated waits until every group has left a standby node and, if it can, runs elsewhere.
+func (g *goal) vacated(s cluster.Status, n cluster.NodeStatus) verdict {
 	var stopping []string
 	for _, x := range s.Groups {
 		here := x.Owner == n.Name && x.State != cluster.GroupStopped && x.State != cluster.GroupWaiting

@@ -314,31 +314,41 @@ func (a *assessment) group(g cluster.GroupStatus) {
 	case !g.Wanted:
 	case g.State == cluster.GroupRunning:
 		a.lacking(g)
-		for _, r := range g.Resources {
-			if r.State == cluster.ResourceFailed || r.Reason != "" {
-				do := fmt.Sprintf("remove the cause%s; or: haven resource move %s", On(r.Node), g.Name)
-				if r.Agent == "drbddisk" { // its other copy may not be one to move to
-					do = fmt.Sprintf("haven drbd status%s, and on the other node, says what to do", On(r.Node))
-				}
-				a.add(Warn, fmt.Sprintf("%s/%s%s%s", g.Name, r.Name, On(r.Node), colon(r.Reason)), do)
-			}
-		}
+		a.degraded(g)
 	case g.State == cluster.GroupStarting || g.State == cluster.GroupStopping:
 		a.add(Warn, fmt.Sprintf("group %s is %s%s", g.Name, g.State, On(g.Owner)), "")
 	case NotFormed(a.status), !a.status.Quorum:
 		// The missing quorum is reported already.
 	default:
-		do := remedy(g)
-		g.Why = slices.DeleteFunc(slices.Clone(g.Why), func(w cluster.Reason) bool { return w.Code == cluster.ReasonWaitingFencing }) // reported with the node
-		if a.fencingOf(g.Owner) != nil {
-			do = fmt.Sprintf("it starts elsewhere as soon as %s is off", g.Owner)
-		}
-		text := fmt.Sprintf("group %s does not run%s", g.Name, because(g))
-		if owner, ok := node(a.status, g.Owner); ok && g.State == cluster.GroupUnknown && !Present(owner) {
-			text = fmt.Sprintf("group %s may still run on %s, and runs nowhere else%s", g.Name, g.Owner, because(g))
-		}
-		a.add(Crit, text, do)
+		a.notRunning(g)
 	}
+}
+
+// degraded reports the faulty resources of a running group.
+func (a *assessment) degraded(g cluster.GroupStatus) {
+	for _, r := range g.Resources {
+		if r.State == cluster.ResourceFailed || r.Reason != "" {
+			do := fmt.Sprintf("remove the cause%s; or: haven resource move %s", On(r.Node), g.Name)
+			if r.Agent == "drbddisk" { // its other copy may not be one to move to
+				do = fmt.Sprintf("haven drbd status%s, and on the other node, says what to do", On(r.Node))
+			}
+			a.add(Warn, fmt.Sprintf("%s/%s%s%s", g.Name, r.Name, On(r.Node), colon(r.Reason)), do)
+		}
+	}
+}
+
+// notRunning reports a wanted group that waits for a node.
+func (a *assessment) notRunning(g cluster.GroupStatus) {
+	do := remedy(g)
+	g.Why = slices.DeleteFunc(slices.Clone(g.Why), func(w cluster.Reason) bool { return w.Code == cluster.ReasonWaitingFencing }) // reported with the node
+	if a.fencingOf(g.Owner) != nil {
+		do = fmt.Sprintf("it starts elsewhere as soon as %s is off", g.Owner)
+	}
+	text := fmt.Sprintf("group %s does not run%s", g.Name, because(g))
+	if owner, ok := node(a.status, g.Owner); ok && g.State == cluster.GroupUnknown && !Present(owner) {
+		text = fmt.Sprintf("group %s may still run on %s, and runs nowhere else%s", g.Name, g.Owner, because(g))
+	}
+	a.add(Crit, text, do)
 }
 
 // parted reports copies of the data with writes that the surviving copy does not have.
@@ -492,19 +502,7 @@ func (a *assessment) node(n cluster.NodeStatus) {
 		}
 		a.add(Warn, text, "there: journalctl -u havend -n 50; what the node runs goes on")
 	case cluster.NodeOffline:
-		text := fmt.Sprintf("node %s is offline", n.Name)
-		if n.Silent > 0 {
-			text += ", silent for " + Span(time.Duration(n.Silent)*time.Millisecond)
-		}
-		if n.Ended != "" {
-			a.add(Warn, text+"; its daemon has ended: "+n.Ended, "there: remove the cause, then: systemctl start havend")
-			return
-		}
-		if what, do := explain(a.links, n.Name); what != "" {
-			a.add(Warn, text+": "+what, do)
-			return
-		}
-		a.add(Warn, text, "is it powered on? then there: systemctl start havend, which also ends what a dead daemon left running; here: haven link")
+		a.offline(n)
 	case cluster.NodeLeft:
 		a.add(Warn, fmt.Sprintf("node %s has left the cluster", n.Name), "when it is to come back, there: systemctl start havend")
 	case cluster.NodeLeaving:
@@ -515,6 +513,23 @@ func (a *assessment) node(n cluster.NodeStatus) {
 		}
 		a.add(Warn, fmt.Sprintf("node %s is heard but not in the cluster yet", n.Name), "if it stays so, there: journalctl -u havend")
 	}
+}
+
+// offline reports a silent node, with the cause if it is known.
+func (a *assessment) offline(n cluster.NodeStatus) {
+	text := fmt.Sprintf("node %s is offline", n.Name)
+	if n.Silent > 0 {
+		text += ", silent for " + Span(time.Duration(n.Silent)*time.Millisecond)
+	}
+	if n.Ended != "" {
+		a.add(Warn, text+"; its daemon has ended: "+n.Ended, "there: remove the cause, then: systemctl start havend")
+		return
+	}
+	if what, do := explain(a.links, n.Name); what != "" {
+		a.add(Warn, text+": "+what, do)
+		return
+	}
+	a.add(Warn, text, "is it powered on? then there: systemctl start havend, which also ends what a dead daemon left running; here: haven link")
 }
 
 func (a *assessment) alone() {

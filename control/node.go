@@ -12,47 +12,30 @@ import (
 // NodeState describes a node for display. It returns "" for a node that is simply online.
 func NodeState(n cluster.NodeStatus) string {
 	var words []string
-	say := func(format string, a ...any) { words = append(words, fmt.Sprintf(format, a...)) }
-	switch n.State {
-	case cluster.NodeOnline, cluster.NodeMaintenance, cluster.NodeFenced: // below
-	case cluster.NodeRestarting:
-		say("RESTARTING again and again")
-	case cluster.NodePending:
-		say("pending (heard, not in the cluster yet)")
-	case cluster.NodeLeft:
-		if !n.Fenced {
-			say("left (said goodbye)")
-		}
-	case cluster.NodeOffline:
-		switch {
-		case n.Shot != nil:
-			say("UNCLEAN (offline)")
-		case !n.Fenced:
-			say("OFFLINE")
-		}
-	default:
-		say("%s", n.State)
+	add := func(format string, a ...any) { words = append(words, fmt.Sprintf(format, a...)) }
+	if word := stateWord(n); word != "" {
+		add("%s", word)
 	}
 	if n.Shot != nil {
-		say("%s", FencingSummary(n.Shot))
+		add("%s", FencingSummary(n.Shot))
 	}
 	if n.Fenced && !Present(n) {
-		say("OFF (fenced)")
+		add("OFF (fenced)")
 	}
 	if n.Silent > 0 && n.State == cluster.NodeOffline {
-		say("silent for %s", Span(time.Duration(n.Silent)*time.Millisecond))
+		add("silent for %s", Span(time.Duration(n.Silent)*time.Millisecond))
 	}
 	if n.Standby && n.State != cluster.NodeStandby {
-		say("standby by order")
+		add("standby by order")
 	}
 	if n.Maintenance {
-		say("maintenance")
+		add("maintenance")
 	}
 	if n.NoPing {
-		say("reaches no ping host")
+		add("reaches no ping host")
 	}
 	if n.DiskFault != "" {
-		say("cannot write its disk")
+		add("cannot write its disk")
 	}
 	if len(words) > 0 && (n.State == cluster.NodeOnline || n.State == cluster.NodeMaintenance) {
 		words = slices.Insert(words, 0, "online")
@@ -61,6 +44,31 @@ func NodeState(n cluster.NodeStatus) string {
 		}
 	}
 	return strings.Join(words, ", ")
+}
+
+// stateWord names a node's state, or returns "" if the rest of NodeState implies it.
+func stateWord(n cluster.NodeStatus) string {
+	switch n.State {
+	case cluster.NodeOnline, cluster.NodeMaintenance, cluster.NodeFenced:
+	case cluster.NodeRestarting:
+		return "RESTARTING again and again"
+	case cluster.NodePending:
+		return "pending (heard, not in the cluster yet)"
+	case cluster.NodeLeft:
+		if !n.Fenced {
+			return "left (said goodbye)"
+		}
+	case cluster.NodeOffline:
+		switch {
+		case n.Shot != nil:
+			return "UNCLEAN (offline)"
+		case !n.Fenced:
+			return "OFFLINE"
+		}
+	default:
+		return string(n.State)
+	}
+	return ""
 }
 
 // FencingSummary describes the progress of fencing in a few words. Health has the details.

@@ -1,9 +1,7 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -211,11 +209,7 @@ func (d *drill) unsafe(ctx context.Context, client *control.Client) (why []strin
 			add("%s is away from home, perhaps for another drill: it goes back to %s by itself", x.Name, x.Home)
 		}
 	}
-	touched := s.Maintenance || g.Maintenance || g.Unmanaged || len(g.Bans) > 0 || g.Moved != "" && g.Home == ""
-	for _, n := range s.Nodes {
-		touched = touched || (n.Maintenance || n.Standby) && slices.Contains(d.def.Nodes, n.Name)
-	}
-	if touched {
+	if d.hasOrders() {
 		add("something was ordered by hand, and has to be undone first: haven status")
 	}
 	switch {
@@ -251,6 +245,16 @@ func (d *drill) unsafe(ctx context.Context, client *control.Client) (why []strin
 		add("%s does not answer even now: %v (--at ADDRESS:PORT or --command says how clients reach it)", d.meter.what, err)
 	}
 	return why, nil
+}
+
+// hasOrders reports whether an operator's order affects the group or its nodes.
+func (d *drill) hasOrders() bool {
+	s, g := d.report.Status, d.group
+	touched := s.Maintenance || g.Maintenance || g.Unmanaged || len(g.Bans) > 0 || g.Moved != "" && g.Home == ""
+	for _, n := range s.Nodes {
+		touched = touched || (n.Maintenance || n.Standby) && slices.Contains(d.def.Nodes, n.Name)
+	}
+	return touched
 }
 
 func (d *drill) unsafeService(add func(string, ...any)) {
@@ -314,171 +318,4 @@ func (d *drill) plan() string {
 		return fmt.Sprintf("%s is switched off and on again; when it is back, and after %s at the earliest, the cluster takes %s back there", owner, config.Span(d.stay), name)
 	}
 	return fmt.Sprintf("%s goes from %s to another node; after %s the cluster takes it back", name, owner, config.Span(d.stay))
-}
-
-// failOver does it. The way back is in the cluster's log before anything happens.
-func (c *cli) failOver(ctx context.Context, client *control.Client, d *drill) (out drilled, err error) {
-	name, home := d.group.Name, d.group.Owner
-	out = drilled{Group: name, How: d.how, Home: home, Measured: d.meter.what}
-	ctx, end := context.WithCancel(ctx)
-	defer end()
-	go d.meter.run(ctx)
-
-	order := func(o cluster.Order) (err error) {
-		r, err := client.Order(ctx, o)
-		if err == nil && r.Code != cluster.CodeOK {
-			err = fail(r.Code, "%s", r.Text)
-		}
-		return err
-	}
-	move := cluster.Order{Verb: cluster.OrderMove, Group: name, For: d.stay}
-	if d.how != byMove {
-		move.Node = home // it stays there, and comes back there
-	}
-	began := time.Now()
-	watch := d.watch(ctx, client)
-	if err := order(move); err != nil {
-		return out, err
-	}
-	switch d.how {
-	case byService:
-		run, err := client.TestAgent(ctx, name+"/"+d.resource.Name, control.AgentCall{Action: cluster.Stop})
-		if err != nil {
-			return out, err
-		}
-		if run.Outcome != cluster.Stopped {
-			return out, fail(cluster.CodeError, "%s could not be stopped: %s %s", d.resource.Name, run.Outcome, run.Reason)
-		}
-	case byPower:
-		if err := order(cluster.Order{Verb: cluster.OrderFence, Node: home}); err != nil {
-			return out, err
-		}
-	}
-
-	// until follows the cluster until something is the case and clients are served.
-	told := ""
-	until := func(what string, done func(cluster.GroupStatus) bool) error {
-		tick := time.NewTicker(meterEvery)
-		defer tick.Stop()
-		for since := (time.Time{}); ; { // when it came to be the case
-			select {
-			case <-ctx.Done():
-				return c.away(ctx, d, what)
-			case s, ok := <-watch:
-				if !ok {
-					return c.away(ctx, d, what)
-				}
-				i := slices.IndexFunc(s.Groups, func(g cluster.GroupStatus) bool { return g.Name == name })
-				if i < 0 {
-					return fail(cluster.CodeNoSuch, "there is no group %s any longer", name)
-				}
-				if is := done(s.Groups[i]); !is {
-					since = time.Time{}
-				} else if since.IsZero() {
-					since = time.Now()
-				}
-				if text := stageText(s, s.Groups[i], home); text != told && text != "" {
-					told = text
-					out.Stages = append(out.Stages, stage{After: time.Since(began), Text: text})
-					if !c.json {
-						c.printf("  +%-6s %s\n", fmt.Sprintf("%.1fs", time.Since(began).Seconds()), text)
-					}
-				}
-			case <-tick.C:
-			}
-			if !since.IsZero() && d.meter.since(since).over {
-				return nil
-			}
-		}
-	}
-	var last cluster.GroupStatus
-	again := func(g cluster.GroupStatus) bool {
-		last = g
-		if d.how == byService && !slices.ContainsFunc(g.Failures, func(f cluster.Failure) bool { return f.Resource == d.resource.Name }) || g.State != cluster.GroupRunning {
-			return false // nobody has noticed yet, or it is on its way
-		}
-		if g.Owner != home || d.how == byService {
-			out.To = g.Owner
-		}
-		return out.To != "" || g.Grant > d.group.Grant
-	}
-	if err := until("it runs again", again); err != nil {
-		return out, err
-	}
-	out.There = d.meter.since(began)
-	if d.how == byService { // else the failure could keep it from its home
-		if err := order(cluster.Order{Verb: cluster.OrderCleanup, Group: name, Resource: d.resource.Name}); err != nil {
-			return out, err
-		}
-	}
-	if out.To == "" {
-		return out, fail(cluster.CodeNowhere, "%s could not run elsewhere, and is back on %s: %s; it was %s", name, home, failures(last, home), out.There)
-	}
-	if out.To != home {
-		left := time.Now()
-		if err := until("it is back on "+home, func(g cluster.GroupStatus) bool { return g.State == cluster.GroupRunning && g.Owner == home }); err != nil {
-			return out, err
-		}
-		back := d.meter.since(left)
-		out.Back = &back
-	}
-	// What is left of the drill would end by itself; without it the next one can begin.
-	return out, order(cluster.Order{Verb: cluster.OrderClear, Group: name, Node: home})
-}
-
-// failures explains why a group did not run on the other nodes.
-func failures(g cluster.GroupStatus, home string) string {
-	var all []string
-	for _, f := range g.Failures {
-		if f.Node != home {
-			all = append(all, fmt.Sprintf("%s of %s failed on %s: %s", f.Action, f.Resource, f.Node, f.Reason))
-		}
-	}
-	return cmp.Or(strings.Join(all, "; "), "haven history "+g.Name)
-}
-
-// watch sends the status after each change. The channel is closed when the stream ends.
-func (d *drill) watch(ctx context.Context, client *control.Client) <-chan cluster.Status {
-	all := make(chan cluster.Status)
-	go func() {
-		defer close(all)
-		for report, err := range client.Watch(ctx) {
-			if err != nil {
-				return
-			}
-			select {
-			case all <- report.Status:
-			case <-ctx.Done():
-				return
-			}
-		}
-	}()
-	return all
-}
-
-// stageText describes the current stage of a drill, or returns "" between stages.
-func stageText(s cluster.Status, g cluster.GroupStatus, home string) string {
-	var parts []string
-	switch g.State {
-	case cluster.GroupStopping, cluster.GroupStarting, cluster.GroupRunning, cluster.GroupFailed, cluster.GroupBlocked:
-		parts = append(parts, g.Name+" is "+string(g.State)+control.On(g.Owner))
-	}
-	for _, n := range s.Nodes {
-		if n.Name == home && !control.Present(n) {
-			parts = append(parts, home+" is "+string(n.State))
-		}
-	}
-	return strings.Join(parts, ", ")
-}
-
-// away is the end of a drill that nobody waits for any longer.
-func (c *cli) away(ctx context.Context, d *drill, what string) error {
-	code, why := cluster.CodeError, "interrupted"
-	switch {
-	case ctx.Err() == nil:
-		code, why = cluster.CodeDisconnected, "the daemon has ended"
-	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		code, why = cluster.CodeTimeout, fmt.Sprintf("not done after %v", d.timeout)
-	}
-	return fail(code, "%s, before %s; the cluster takes %s back to %s by itself: haven status", why, what, d.group.Name, d.group.Owner)
 }

@@ -215,6 +215,19 @@ func (c *cli) waitForServer(ctx context.Context, client *control.Client, w *wait
 	}
 }
 
+// pending reports whether an order has yet to take effect on the server.
+func (p place) pending(verb cluster.Verb) bool {
+	s := p.server
+	switch verb {
+	case cluster.OrderDrain:
+		return s.Ordered == "" || s.Active > 0 || s.InTable && s.Weight > 0
+	case cluster.OrderDisable:
+		return s.Ordered != string(cluster.OrderDisable) || s.InTable
+	}
+	serves := s.InTable && (s.Weight > 0 || s.Configured == 0)
+	return s.Ordered != "" || p.director.Role.InTable() && s.State == status.ServerUp && !serves || s.State == status.ServerUnproven
+}
+
 // effect describes the progress of an order, and reports whether it has taken effect.
 func effect(o cluster.Order, node string, found []place) (text string, finished bool) {
 	if len(found) == 0 {
@@ -225,17 +238,7 @@ func effect(o cluster.Order, node string, found []place) (text string, finished 
 	for _, p := range found {
 		s := p.server
 		active, inactive = active+s.Active, inactive+s.Inactive
-		wait := false
-		switch o.Verb {
-		case cluster.OrderDrain:
-			wait = s.Ordered == "" || s.Active > 0 || s.InTable && s.Weight > 0
-		case cluster.OrderDisable:
-			wait = s.Ordered != string(cluster.OrderDisable) || s.InTable
-		default:
-			serves := s.InTable && (s.Weight > 0 || s.Configured == 0)
-			wait = s.Ordered != "" || p.director.Role.InTable() && s.State == status.ServerUp && !serves || s.State == status.ServerUnproven
-		}
-		if name := p.String(); wait && !slices.Contains(still, name) {
+		if name := p.String(); p.pending(o.Verb) && !slices.Contains(still, name) {
 			still = append(still, name)
 		}
 	}

@@ -115,6 +115,9 @@ type outcome struct {
 	reason string
 }
 
+// step gives one event to the core and carries out its effects.
+//
+//nolint:gocyclo // one case for each effect
 func (d *daemon) step(ev cluster.Event) (o outcome) {
 	now := membership.Now()
 	if late := now.Boot - d.due; d.due > 0 && late >= 0 {

@@ -1,0 +1,211 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/cluster"
+	"haven/control"
+)
+
+// drillRun is a drill in progress.
+type drillRun struct {
+	*drill
+	cli      *cli
+	client   *control.Client
+	statuses <-chan cluster.Status
+	began    time.Time
+	stage    string // the last one printed
+	out      drilled
+}
+
+// failOver runs a drill and measures its outages.
+func (c *cli) failOver(ctx context.Context, client *control.Client, d *drill) (drilled, error) {
+	ctx, end := context.WithCancel(ctx)
+	defer end()
+	go d.meter.run(ctx)
+	r := drillRun{drill: d, cli: c, client: client, began: time.Now(), statuses: d.watch(ctx, client),
+		out: drilled{Group: d.group.Name, How: d.how, Home: d.group.Owner, Measured: d.meter.what}}
+	for _, step := range []func(context.Context) error{r.injectFault, r.awaitRecovery, r.awaitFailback} {
+		if err := step(ctx); err != nil {
+			return r.out, err
+		}
+	}
+	// The temporary move would expire anyway; clearing it allows the next drill at once.
+	return r.out, r.order(ctx, cluster.Order{Verb: cluster.OrderClear, Group: d.group.Name, Node: d.group.Owner})
+}
+
+// order sends an order, and treats a refusal as an error.
+func (r *drillRun) order(ctx context.Context, o cluster.Order) error {
+	result, err := r.client.Order(ctx, o)
+	if err == nil && result.Code != cluster.CodeOK {
+		err = fail(result.Code, "%s", result.Text)
+	}
+	return err
+}
+
+// injectFault first stores the failback in the cluster's log, then causes the failure.
+func (r *drillRun) injectFault(ctx context.Context) error {
+	name, home := r.group.Name, r.group.Owner
+	move := cluster.Order{Verb: cluster.OrderMove, Group: name, For: r.stay}
+	if r.how != byMove {
+		move.Node = home // moves nothing now, but brings the group back later
+	}
+	if err := r.order(ctx, move); err != nil {
+		return err
+	}
+	switch r.how {
+	case byService:
+		run, err := r.client.TestAgent(ctx, name+"/"+r.resource.Name, control.AgentCall{Action: cluster.Stop})
+		if err == nil && run.Outcome != cluster.Stopped {
+			err = fail(cluster.CodeError, "%s could not be stopped: %s %s", r.resource.Name, run.Outcome, run.Reason)
+		}
+		return err
+	case byPower:
+		return r.order(ctx, cluster.Order{Verb: cluster.OrderFence, Node: home})
+	}
+	return nil
+}
+
+// awaitRecovery waits until the group runs again after the fault.
+func (r *drillRun) awaitRecovery(ctx context.Context) error {
+	name, home := r.group.Name, r.group.Owner
+	var last cluster.GroupStatus
+	again := func(g cluster.GroupStatus) bool {
+		last = g
+		noticed := r.how != byService || slices.ContainsFunc(g.Failures, func(f cluster.Failure) bool { return f.Resource == r.resource.Name })
+		if !noticed || g.State != cluster.GroupRunning {
+			return false
+		}
+		if g.Owner != home || r.how == byService {
+			r.out.To = g.Owner
+		}
+		return r.out.To != "" || g.Grant > r.group.Grant
+	}
+	if err := r.until(ctx, "it runs again", again); err != nil {
+		return err
+	}
+	r.out.There = r.meter.since(r.began)
+	if r.how == byService { // the recorded failure could prevent the failback
+		if err := r.order(ctx, cluster.Order{Verb: cluster.OrderCleanup, Group: name, Resource: r.resource.Name}); err != nil {
+			return err
+		}
+	}
+	if r.out.To == "" {
+		return fail(cluster.CodeNowhere, "%s could not run elsewhere, and is back on %s: %s; it was %s", name, home, failures(last, home), r.out.There)
+	}
+	return nil
+}
+
+// awaitFailback waits until a group that has moved is back on its original node.
+func (r *drillRun) awaitFailback(ctx context.Context) error {
+	home, left := r.group.Owner, time.Now()
+	if r.out.To == home {
+		return nil
+	}
+	if err := r.until(ctx, "it is back on "+home, func(g cluster.GroupStatus) bool { return g.State == cluster.GroupRunning && g.Owner == home }); err != nil {
+		return err
+	}
+	back := r.meter.since(left)
+	r.out.Back = &back
+	return nil
+}
+
+// until records the stages until done is true and the service answers again.
+func (r *drillRun) until(ctx context.Context, what string, done func(cluster.GroupStatus) bool) error {
+	name, home := r.group.Name, r.group.Owner
+	tick := time.NewTicker(meterEvery)
+	defer tick.Stop()
+	for since := (time.Time{}); ; { // when done became true
+		select {
+		case <-ctx.Done():
+			return r.abandoned(ctx, what)
+		case s, ok := <-r.statuses:
+			if !ok {
+				return r.abandoned(ctx, what)
+			}
+			i := slices.IndexFunc(s.Groups, func(g cluster.GroupStatus) bool { return g.Name == name })
+			if i < 0 {
+				return fail(cluster.CodeNoSuch, "there is no group %s any longer", name)
+			}
+			if is := done(s.Groups[i]); !is {
+				since = time.Time{}
+			} else if since.IsZero() {
+				since = time.Now()
+			}
+			if text := stageText(s, s.Groups[i], home); text != r.stage && text != "" {
+				r.stage = text
+				r.out.Stages = append(r.out.Stages, stage{After: time.Since(r.began), Text: text})
+				if !r.cli.json {
+					r.cli.printf("  +%-6s %s\n", fmt.Sprintf("%.1fs", time.Since(r.began).Seconds()), text)
+				}
+			}
+		case <-tick.C:
+		}
+		if !since.IsZero() && r.meter.since(since).over {
+			return nil
+		}
+	}
+}
+
+// abandoned returns the error for a drill that was interrupted, timed out or lost its daemon.
+func (r *drillRun) abandoned(ctx context.Context, what string) error {
+	code, why := cluster.CodeError, "interrupted"
+	switch {
+	case ctx.Err() == nil:
+		code, why = cluster.CodeDisconnected, "the daemon has ended"
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		code, why = cluster.CodeTimeout, fmt.Sprintf("not done after %v", r.timeout)
+	}
+	return fail(code, "%s, before %s; the cluster takes %s back to %s by itself: haven status", why, what, r.group.Name, r.group.Owner)
+}
+
+// failures explains why a group did not run on the other nodes.
+func failures(g cluster.GroupStatus, home string) string {
+	var all []string
+	for _, f := range g.Failures {
+		if f.Node != home {
+			all = append(all, fmt.Sprintf("%s of %s failed on %s: %s", f.Action, f.Resource, f.Node, f.Reason))
+		}
+	}
+	return cmp.Or(strings.Join(all, "; "), "haven history "+g.Name)
+}
+
+// watch sends the status after each change. The channel is closed when the stream ends.
+func (d *drill) watch(ctx context.Context, client *control.Client) <-chan cluster.Status {
+	all := make(chan cluster.Status)
+	go func() {
+		defer close(all)
+		for report, err := range client.Watch(ctx) {
+			if err != nil {
+				return
+			}
+			select {
+			case all <- report.Status:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return all
+}
+
+// stageText describes the current stage of a drill, or returns "" between stages.
+func stageText(s cluster.Status, g cluster.GroupStatus, home string) string {
+	var parts []string
+	switch g.State {
+	case cluster.GroupStopping, cluster.GroupStarting, cluster.GroupRunning, cluster.GroupFailed, cluster.GroupBlocked:
+		parts = append(parts, g.Name+" is "+string(g.State)+control.On(g.Owner))
+	}
+	for _, n := range s.Nodes {
+		if n.Name == home && !control.Present(n) {
+			parts = append(parts, home+" is "+string(n.State))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
