@@ -59,7 +59,7 @@ func ByHand(s cluster.Status) []Ordered {
 		h := cluster.Hand{By: o.By, Wall: o.Wall}
 		switch o.Want {
 		case cluster.OrderEnable: // an exception to a broader order
-			add(h, "", what+" was enabled all the same")
+			add(h, "", what+" was enabled as an exception")
 		default:
 			add(h, cluster.Order{Verb: o.Want, Server: o.Server, Director: o.Director}.Undo(), what+" was "+Done(o.Want))
 		}
@@ -73,7 +73,7 @@ func back(g cluster.GroupStatus) string {
 	case "":
 		return ""
 	case g.Moved:
-		return ": it goes back there, and that ends by itself"
+		return ": it returns there, and the move then expires"
 	}
 	return "; it goes back to " + g.Home + " by itself"
 }

@@ -40,7 +40,7 @@ func (a *assessment) check(c cluster.CheckStatus) {
 		text += fmt.Sprintf("; "+what+" %s", c.Node, strings.Join(groups[what], ", "))
 	}
 	a.problems = append(a.problems, Problem{Level: level, Text: text, Since: c.Since,
-		Do: fmt.Sprintf("remove the cause on %s, the rest follows by itself; haven check %s shows every node", c.Node, c.Name)})
+		Do: fmt.Sprintf("fix the cause on %s, and Haven recovers automatically; haven check %s shows every node", c.Node, c.Name)})
 }
 
 // checkEffect returns the level and the format of the message for a check that a group needs and
@@ -64,7 +64,7 @@ func (a *assessment) checkEffect(g cluster.GroupStatus, need config.Need, node s
 	case runs:
 		return Crit, "%s still runs"
 	case here.Code == cluster.ReasonNeeds:
-		return Warn, "%s cannot have"
+		return Warn, "%s cannot run"
 	}
 	return OK, ""
 }

@@ -198,11 +198,11 @@ func (c *Client) explain(ctx context.Context, err error) *Error {
 	case ctx.Err() != nil:
 		return &Error{Code: cluster.CodeError, Text: "interrupted"}
 	case errors.Is(err, fs.ErrPermission):
-		return &Error{Code: cluster.CodeNoPermission, Text: fmt.Sprintf("no permission to talk to havend at %s: be root, or a member of group %s", c.socket, group)}
+		return &Error{Code: cluster.CodeNoPermission, Text: fmt.Sprintf("no permission to talk to havend at %s: run this as root, or as a member of group %s", c.socket, group)}
 	case cut && c.listening():
-		return &Error{Code: cluster.CodeAgain, busy: true, Text: fmt.Sprintf("havend at %s lives, and had no time to answer: this machine is busy; try again", c.socket)}
+		return &Error{Code: cluster.CodeAgain, busy: true, Text: fmt.Sprintf("havend at %s is running but did not answer: this machine is busy; try again", c.socket)}
 	case cut:
-		return &Error{Code: cluster.CodeDisconnected, Text: fmt.Sprintf("havend at %s ended while it was asked: journalctl -u havend -n 20", c.socket)}
+		return &Error{Code: cluster.CodeDisconnected, Text: fmt.Sprintf("havend at %s exited during the request: journalctl -u havend -n 20", c.socket)}
 	}
 	return &Error{Code: cluster.CodeDisconnected, Text: fmt.Sprintf("havend does not answer at %s: is it running? systemctl status havend; journalctl -u havend -n 20", c.socket)}
 }
@@ -273,7 +273,7 @@ func connection[T any](ctx context.Context, c *Client, path string) iter.Seq2[T,
 			}
 			var v T
 			if err := json.Unmarshal([]byte(data), &v); err != nil {
-				yield(none, &Error{Code: cluster.CodeError, Text: fmt.Sprintf("havend at %s sent what is not understood: %v", c.socket, err)})
+				yield(none, &Error{Code: cluster.CodeError, Text: fmt.Sprintf("havend at %s sent an invalid event: %v", c.socket, err)})
 				return
 			}
 			if !yield(v, nil) {

@@ -42,7 +42,7 @@ type Examiner interface {
 func (s *Server) examine(w http.ResponseWriter, r *http.Request) {
 	d, ok := s.daemon.(Examiner)
 	if !ok {
-		s.respond(w, nil, errors.New("this daemon examines nothing"))
+		s.respond(w, nil, errors.New("this daemon does not support haven doctor"))
 		return
 	}
 	answer(w, http.StatusOK, d.Examine(r.Context(), r.FormValue("files") != ""))

@@ -27,7 +27,7 @@ func sameOrigin(h http.Handler) http.Handler {
 		case r.Host != "haven" && !trustedHost(r.Host): // "haven:PORT" comes from a browser, and another host may claim that name
 			refuse(w, http.StatusMisdirectedRequest, cluster.CodeNoPermission, fmt.Sprintf("this daemon is not called %q: ask http://localhost or http://haven", r.Host))
 		case origin.Check(&asks) != nil:
-			refuse(w, http.StatusForbidden, cluster.CodeNoPermission, "a web page from elsewhere asks and orders nothing here")
+			refuse(w, http.StatusForbidden, cluster.CodeNoPermission, "cross-origin requests are not allowed")
 		case kind != "" && kind != "application/json":
 			refuse(w, http.StatusUnsupportedMediaType, cluster.CodeUsage, fmt.Sprintf("the request has the Content-Type %s, and needs application/json", kind))
 		default:

@@ -17,7 +17,7 @@ import (
 // for two seconds.
 func (c *Client) Wait(ctx context.Context, o cluster.Order, accepted cluster.OrderResult) (cluster.OrderResult, error) {
 	goal := goal{order: o, accepted: accepted}
-	still := "nothing was heard yet"
+	still := "no status received yet"
 	watch, end := context.WithCancel(ctx)
 	defer end()
 	var held *time.Timer // ends the watch; nil: it does not run
@@ -99,7 +99,7 @@ func pending(format string, a ...any) verdict {
 
 func (g *goal) judge(s cluster.Status) verdict {
 	if s.Index < g.accepted.Index {
-		return pending("%s has not come to the order yet", s.Node)
+		return pending("%s has not applied the order yet", s.Node)
 	}
 	switch g.order.Verb {
 	case cluster.OrderStandby, cluster.OrderOnline:
@@ -126,7 +126,7 @@ func (g *goal) judge(s cluster.Status) verdict {
 		return g.untouched(group)
 	}
 	if group.State == cluster.GroupBlocked && g.order.Verb != cluster.OrderCleanup && !beingFenced(group) {
-		return failed(cluster.CodeError, "group %s is blocked%s%s: remove the cause, then: haven resource cleanup %s",
+		return failed(cluster.CodeError, "group %s is blocked%s%s: fix the cause, then: haven resource cleanup %s",
 			group.Name, On(group.Owner), because(group), group.Name)
 	}
 	switch g.order.Verb {
@@ -158,7 +158,7 @@ func (g *goal) running(x cluster.GroupStatus) verdict {
 // notRunning is the verdict for a group that does not run yet. It is final if no node is eligible.
 func (g *goal) notRunning(x cluster.GroupStatus) verdict {
 	if nowhere(x) {
-		return failed(cluster.CodeNowhere, "group %s does not run: no node can have it%s", x.Name, because(x))
+		return failed(cluster.CodeNowhere, "group %s does not run: no node can run it%s", x.Name, because(x))
 	}
 	return pending("group %s is %s%s%s", x.Name, x.State, On(x.Owner), because(x))
 }
@@ -213,7 +213,7 @@ func (g *goal) banned(x cluster.GroupStatus) verdict {
 		return g.runs(x)
 	}
 	if nowhere(x) {
-		return done("group %s is banned%s and does not run: no other node can have it%s; undo: %s", x.Name, On(from), because(x), Undo(g.order, g.accepted))
+		return done("group %s is banned%s and does not run: no other node can run it%s; undo: %s", x.Name, On(from), because(x), Undo(g.order, g.accepted))
 	}
 	return g.notRunning(x)
 }
@@ -298,7 +298,7 @@ func (g *goal) vacated(s cluster.Status, n cluster.NodeStatus) verdict {
 		}
 		switch {
 		case here && x.State == cluster.GroupBlocked && !beingFenced(x):
-			return failed(cluster.CodeError, "group %s is blocked on %s%s: remove the cause, then: haven resource cleanup %s", x.Name, n.Name, because(x), x.Name)
+			return failed(cluster.CodeError, "group %s is blocked on %s%s: fix the cause, then: haven resource cleanup %s", x.Name, n.Name, because(x), x.Name)
 		case here:
 			return pending("group %s is %s on %s%s", x.Name, x.State, n.Name, because(x))
 		case nowhere(x):
@@ -308,7 +308,7 @@ func (g *goal) vacated(s cluster.Status, n cluster.NodeStatus) verdict {
 		}
 	}
 	if len(stopping) > 0 {
-		return done("node %s runs nothing; no other node can have %s: it is down; undo: %s", n.Name, strings.Join(stopping, ", "), Undo(g.order, g.accepted))
+		return done("node %s runs nothing; no other node can run %s: it is down; undo: %s", n.Name, strings.Join(stopping, ", "), Undo(g.order, g.accepted))
 	}
 	return done("node %s runs nothing", n.Name)
 }
@@ -334,7 +334,7 @@ func (g *goal) off(s cluster.Status) verdict {
 	case x == nil:
 		return pending("node %s is not being fenced yet", n.Name)
 	case x.Tries >= fencingTries:
-		return failed(cluster.CodeError, "node %s could not be fenced in %d tries: %s; it is tried again and again; if you have made sure that it is off: haven node confirm-fenced %s", n.Name, x.Tries, x.Reason, n.Name)
+		return failed(cluster.CodeError, "node %s could not be fenced in %d tries: %s; Haven keeps retrying; if you have made sure that it is off: haven node confirm-fenced %s", n.Name, x.Tries, x.Reason, n.Name)
 	default:
 		g.fencing = true
 		return pending("%s", fencingText(n))
@@ -350,7 +350,7 @@ func (g *goal) forgotten(s cluster.Status) verdict {
 	if ok && n.Voter {
 		return pending("node %s has not given up its vote yet", n.Name)
 	}
-	return done("node %s is given up: it has no vote, and joins anew if it comes back", g.order.Node)
+	return done("node %s is given up: it has no vote, and joins as a new node if it returns", g.order.Node)
 }
 
 // maintenance is the goal for a node or the whole cluster.
@@ -371,7 +371,7 @@ func (g *goal) maintenance(s cluster.Status) verdict {
 		case concerned && on && !x.Permanent:
 			return pending("group %s: its addresses do not yet outlive the daemon of %s", x.Name, x.Owner)
 		case concerned && !on && x.State == cluster.GroupUnknown:
-			return pending("group %s is asked for", x.Name)
+			return pending("group %s is being probed", x.Name)
 		}
 	}
 	if on {
@@ -394,7 +394,7 @@ func (g *goal) untouched(x cluster.GroupStatus) verdict {
 	case on:
 		return done("group %s is %s; undo: %s", x.Name, word, Undo(g.order, g.accepted))
 	case x.State == cluster.GroupUnknown:
-		return pending("group %s is asked for", x.Name)
+		return pending("group %s is being probed", x.Name)
 	}
 	return done("group %s is no longer %s; it is %s%s", x.Name, word, x.State, map[bool]string{true: On(x.Owner)}[x.State == cluster.GroupRunning])
 }

@@ -85,7 +85,7 @@ func Assess(s cluster.Status, links []Link, directors ...status.Director) Health
 	for _, l := range DownLinks(s, links) {
 		what, do := l.Explain()
 		if what == "" {
-			do = "haven link; then the cable, the switch or the firewall of that path"
+			do = "run haven link; then check the cable, switch and firewall of that link"
 		} else {
 			what = ": " + what
 		}
@@ -95,7 +95,7 @@ func Assess(s cluster.Status, links []Link, directors ...status.Director) Health
 	if s.Pending != "" {
 		text := "configuration " + s.Pending + " is stored and not in force yet: it waits for every new voter, and for a majority of all"
 		if missing := Missing(s); len(missing) > 0 {
-			text += "; not there: " + strings.Join(missing, ", ")
+			text += "; missing: " + strings.Join(missing, ", ")
 		}
 		a.add(Warn, text, "bring them back; or apply another configuration")
 	}
@@ -179,13 +179,13 @@ func NotFormed(s cluster.Status) bool { return s.Waiting != "" && s.Index == 0 }
 func (a *assessment) quorum() {
 	switch s := a.status; {
 	case NotFormed(s):
-		do := "start havend on the nodes that are missed; haven link shows who is heard"
+		do := "start havend on the missing nodes; haven link shows which nodes are reachable"
 		if known := a.explained(a.unheard()); known != "" {
 			do = known
 		}
 		a.add(Crit, "there is no cluster yet: "+s.Waiting, do)
 	case !s.Quorum:
-		text := fmt.Sprintf("%s is without quorum: it starts nothing%s, and what it knows of the others may be old", s.Node, a.runsHere())
+		text := fmt.Sprintf("%s is without quorum: it starts nothing%s, and its view of the other nodes may be out of date", s.Node, a.runsHere())
 		if s.Waiting != "" {
 			text += " (" + s.Waiting + ")"
 		}
@@ -248,13 +248,13 @@ func (a *assessment) bringBack() string {
 	case need > 1:
 		enough = "all of them are needed"
 	}
-	how := "power, network (haven link), systemctl start havend there"
+	how := "check power and network (haven link), run systemctl start havend there"
 	if known := a.explained(missed); known != "" {
 		how = known
 	}
-	way := fmt.Sprintf("bring %s back: %s; %s, and the groups then run by themselves", strings.Join(missed, " or "), how, enough)
+	way := fmt.Sprintf("bring %s back: %s; %s, and the groups then start automatically", strings.Join(missed, " or "), how, enough)
 	if votes == 2 {
-		way += fmt.Sprintf(". Only if it is off and cannot come back: haven node confirm-fenced %s, and this node goes on with what it has", missed[0])
+		way += fmt.Sprintf(". Only if it is off and cannot come back: haven node confirm-fenced %s, and this node continues with its own state", missed[0])
 	}
 	return way
 }
@@ -303,11 +303,11 @@ func (a *assessment) group(g cluster.GroupStatus) {
 				text += "; " + w.Text
 			}
 		}
-		a.add(Crit, text, fmt.Sprintf("remove the cause, make sure nothing of it runs, then: haven resource cleanup %s", g.Name))
+		a.add(Crit, text, fmt.Sprintf("fix the cause, make sure that all its resources have stopped, then: haven resource cleanup %s", g.Name))
 	case g.State == cluster.GroupFailed:
-		do := "remove the cause, then: haven resource cleanup " + g.Name
+		do := "fix the cause, then: haven resource cleanup " + g.Name
 		if g.NextTry > 0 {
-			do = "remove the cause; it is tried again by itself, and at once with: haven resource cleanup " + g.Name
+			do = "fix the cause; Haven retries automatically, or at once after: haven resource cleanup " + g.Name
 		}
 		a.add(Crit, fmt.Sprintf("group %s has failed%s%s", g.Name, On(g.Owner), because(g)), do)
 		a.problems[len(a.problems)-1].Retry = g.NextTry
@@ -328,7 +328,7 @@ func (a *assessment) group(g cluster.GroupStatus) {
 func (a *assessment) degraded(g cluster.GroupStatus) {
 	for _, r := range g.Resources {
 		if r.State == cluster.ResourceFailed || r.Reason != "" {
-			do := fmt.Sprintf("remove the cause%s; or: haven resource move %s", On(r.Node), g.Name)
+			do := fmt.Sprintf("fix the cause%s; or: haven resource move %s", On(r.Node), g.Name)
 			if r.Agent == "drbddisk" { // its other copy may not be one to move to
 				do = fmt.Sprintf("haven drbd status%s, and on the other node, says what to do", On(r.Node))
 			}
@@ -358,7 +358,7 @@ func (a *assessment) parted(g cluster.GroupStatus) {
 			return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond)
 		}
 		a.add(Warn, fmt.Sprintf("group %s: what %s wrote in %s, while the nodes were apart, is only in its own copy; the one that is kept had served for %s", g.Name, p.Node, span(p.Served), span(p.Kept)),
-			fmt.Sprintf("save what is worth it on %s, then let it be overwritten: haven drbd status there says how", p.Node))
+			fmt.Sprintf("save the data you need on %s, then discard that copy: haven drbd status there shows how", p.Node))
 	}
 }
 
@@ -366,11 +366,11 @@ func (a *assessment) parted(g cluster.GroupStatus) {
 func (a *assessment) lacking(g cluster.GroupStatus) {
 	say := func(text, do string) { a.add(Warn, "group "+g.Name+" "+strings.TrimPrefix(text, "it "), do) }
 	if i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool { return w.Code == cluster.ReasonAsItWas }); i >= 0 {
-		say(g.Why[i].Text, "correct the file, then: haven configure apply FILE; or remove the cause on one of the nodes: that is noticed by itself")
+		say(g.Why[i].Text, "correct the file, then: haven configure apply FILE; or fix the cause on one of the nodes: Haven notices that automatically")
 		return
 	}
 	for _, text := range together(g.Why, cluster.ReasonLacks) {
-		say(text, "remove the cause: that is noticed by itself")
+		say(text, "fix the cause: Haven notices that automatically")
 	}
 }
 
@@ -385,7 +385,7 @@ func (a *assessment) elsewhere(g cluster.GroupStatus, untouched, undo string) {
 		if i > 0 && r.Node == g.Elsewhere[i-1].Node {
 			parts[len(parts)-1] += ", " + r.Name
 		} else {
-			parts = append(parts, r.Node+" too has "+r.Name)
+			parts = append(parts, r.Node+" also runs "+r.Name)
 		}
 	}
 	text := fmt.Sprintf("group %s: %s", g.Name, strings.Join(parts, "; "))
@@ -393,7 +393,7 @@ func (a *assessment) elsewhere(g cluster.GroupStatus, untouched, undo string) {
 		a.add(Crit, fmt.Sprintf("%s, and it is not stopped there: %s", text, untouched), undo)
 		return
 	}
-	a.add(Warn, text+" and is to stop it", "")
+	a.add(Warn, text+" and will stop it", "")
 }
 
 // untouched returns why Haven leaves a group alone and the command that ends this, or empty strings.
@@ -421,7 +421,7 @@ func (a *assessment) leftAlone(g cluster.GroupStatus, why, undo string) {
 	if g.State == cluster.GroupRunning || g.State == cluster.GroupUnknown || !g.Wanted {
 		return
 	}
-	a.add(Warn, fmt.Sprintf("group %s is %s%s%s, and nothing is done about it: %s", g.Name, g.State, On(g.Owner), because(g), why), undo)
+	a.add(Warn, fmt.Sprintf("group %s is %s%s%s, and Haven does not recover it: %s", g.Name, g.State, On(g.Owner), because(g), why), undo)
 }
 
 func (a *assessment) fencingOf(name string) *cluster.FencingStatus {
@@ -437,8 +437,8 @@ func (a *assessment) device(d cluster.DeviceStatus) {
 	if d.Reason != "" {
 		text += ": " + d.Reason
 	}
-	a.add(Warn, text+fmt.Sprintf("; %s could not be fenced with it from %s", strings.Join(d.Targets, ", "), a.status.Node),
-		"look at the device, the network to it, and its parameters in [fencing."+d.Name+"]")
+	a.add(Warn, text+fmt.Sprintf("; %s cannot be fenced with it from %s", strings.Join(d.Targets, ", "), a.status.Node),
+		"check the device, the network to it, and its parameters in [fencing."+d.Name+"]")
 }
 
 // fencing reports a node that has to be fenced.
@@ -451,13 +451,13 @@ func (a *assessment) fencing(n cluster.NodeStatus) {
 		text += " (" + n.Shot.Why + ")"
 	}
 	if waiting := a.waitingFor(n.Name); len(waiting) > 0 {
-		text += "; until it is off these start nowhere: " + strings.Join(waiting, ", ")
+		text += "; these groups cannot start until it is off: " + strings.Join(waiting, ", ")
 	}
 	if n.Shot.Tries == 0 && n.Shot.State != cluster.FencingFailed {
 		a.add(Warn, text, "")
 		return
 	}
-	a.add(Crit, text, fmt.Sprintf("if you have made sure that it is off: haven node confirm-fenced %s; it is tried again by itself", n.Name))
+	a.add(Crit, text, fmt.Sprintf("if you have made sure that it is off: haven node confirm-fenced %s; otherwise Haven keeps retrying", n.Name))
 }
 
 // waitingFor are the groups that cannot start before a node is off.
@@ -473,7 +473,7 @@ func (a *assessment) waitingFor(name string) []string {
 
 func (a *assessment) node(n cluster.NodeStatus) {
 	if n.NoPing {
-		a.add(Warn, fmt.Sprintf("node %s reaches none of the ping hosts: it takes no group over", n.Name), "look at its network: the switch, the gateway, ping in the configuration")
+		a.add(Warn, fmt.Sprintf("node %s reaches none of the ping hosts: it takes no group over", n.Name), "check its network: the switch, the gateway, ping in the configuration")
 	}
 	if n.Ahead != 0 && Present(n) {
 		way := "ahead of"
@@ -481,14 +481,14 @@ func (a *assessment) node(n cluster.NodeStatus) {
 			way = "behind"
 		}
 		off := time.Duration(max(n.Ahead, -n.Ahead)) * time.Millisecond
-		a.add(Warn, fmt.Sprintf("the clock of node %s is %s %s that of %s: times in the history cannot be compared (Haven itself does not go by it)", n.Name, Span(off.Round(time.Second)), way, a.status.Coordinator),
-			"on both: timedatectl; then the time service, such as chronyc tracking")
+		a.add(Warn, fmt.Sprintf("the clock of node %s is %s %s that of %s: times in the history cannot be compared (Haven's decisions do not depend on it)", n.Name, Span(off.Round(time.Second)), way, a.status.Coordinator),
+			"run timedatectl on both; then check the time service, for example with chronyc tracking")
 	}
 	switch {
 	case n.Shot != nil:
 		return // reported already
 	case n.Fenced && !Present(n):
-		a.add(Warn, fmt.Sprintf("node %s has been fenced and is off", n.Name), "haven history says why; mend that, then switch it on")
+		a.add(Warn, fmt.Sprintf("node %s has been fenced and is off", n.Name), "haven history shows why; fix the cause, then power the node on")
 		return
 	}
 	if !a.status.Quorum && !NotFormed(a.status) && n.Name != a.status.Node {
@@ -496,22 +496,22 @@ func (a *assessment) node(n cluster.NodeStatus) {
 	}
 	switch n.State {
 	case cluster.NodeRestarting:
-		text := fmt.Sprintf("the daemon of node %s ends and starts again, %s within a minute", n.Name, Times(n.Starts))
+		text := fmt.Sprintf("the daemon of node %s keeps restarting, %s within a minute", n.Name, Times(n.Starts))
 		if n.Ended != "" {
 			text += ": " + n.Ended
 		}
-		a.add(Warn, text, "there: journalctl -u havend -n 50; what the node runs goes on")
+		a.add(Warn, text, "on that node: journalctl -u havend -n 50; its groups keep running")
 	case cluster.NodeOffline:
 		a.offline(n)
 	case cluster.NodeLeft:
-		a.add(Warn, fmt.Sprintf("node %s has left the cluster", n.Name), "when it is to come back, there: systemctl start havend")
+		a.add(Warn, fmt.Sprintf("node %s has left the cluster", n.Name), "to bring it back, run on it: systemctl start havend")
 	case cluster.NodeLeaving:
 		a.add(Warn, fmt.Sprintf("node %s is leaving the cluster", n.Name), "")
 	case cluster.NodePending:
 		if NotFormed(a.status) {
 			return // every node is pending then
 		}
-		a.add(Warn, fmt.Sprintf("node %s is heard but not in the cluster yet", n.Name), "if it stays so, there: journalctl -u havend")
+		a.add(Warn, fmt.Sprintf("node %s is heard but not in the cluster yet", n.Name), "if this persists, run on it: journalctl -u havend")
 	}
 }
 
@@ -522,14 +522,14 @@ func (a *assessment) offline(n cluster.NodeStatus) {
 		text += ", silent for " + Span(time.Duration(n.Silent)*time.Millisecond)
 	}
 	if n.Ended != "" {
-		a.add(Warn, text+"; its daemon has ended: "+n.Ended, "there: remove the cause, then: systemctl start havend")
+		a.add(Warn, text+"; its daemon has ended: "+n.Ended, "on that node: fix the cause, then: systemctl start havend")
 		return
 	}
 	if what, do := explain(a.links, n.Name); what != "" {
 		a.add(Warn, text+": "+what, do)
 		return
 	}
-	a.add(Warn, text, "is it powered on? then there: systemctl start havend, which also ends what a dead daemon left running; here: haven link")
+	a.add(Warn, text, "is it powered on? then run systemctl start havend on it, which also stops resources left by a dead daemon; on this node: haven link")
 }
 
 func (a *assessment) alone() {
@@ -545,7 +545,7 @@ func (a *assessment) failures(g cluster.GroupStatus) {
 	}
 	for _, f := range g.Failures {
 		a.add(Warn, fmt.Sprintf("%s/%s failed %s on %s: %s", g.Name, f.Resource, Times(f.Count), f.Node, f.Reason),
-			fmt.Sprintf("remove the cause, then: haven resource cleanup %s/%s", g.Name, f.Resource))
+			fmt.Sprintf("fix the cause, then: haven resource cleanup %s/%s", g.Name, f.Resource))
 	}
 }
 
@@ -606,7 +606,7 @@ func summary(s cluster.Status, problems []Problem) string {
 // untouchedInAll summarises maintenance and unmanaged groups.
 func untouchedInAll(s cluster.Status, nodes int) string {
 	if s.Maintenance {
-		return "; MAINTENANCE of the whole cluster: nothing is started, stopped or watched"
+		return "; MAINTENANCE of the whole cluster: nothing is started, stopped or monitored"
 	}
 	maintenance, unmanaged := 0, 0
 	for _, g := range s.Groups {

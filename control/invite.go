@@ -25,7 +25,7 @@ type Inviter interface {
 func (s *Server) inviter(w http.ResponseWriter) (Inviter, bool) {
 	d, ok := s.daemon.(Inviter)
 	if !ok {
-		refuse(w, http.StatusNotFound, cluster.CodeUsage, "this daemon lets nobody in")
+		refuse(w, http.StatusNotFound, cluster.CodeUsage, "this daemon does not support invitations")
 	}
 	return d, ok
 }

@@ -83,7 +83,7 @@ func (a *assessment) director(d status.Director) {
 		case v.FallbackInUse:
 			a.add(Warn, fmt.Sprintf("director %s: the fallback server %s serves %s: %s", d.Name, v.Fallback, v.Virtual, below(v)), do)
 		default:
-			a.add(Crit, fmt.Sprintf("director %s: nobody serves %s: %s", d.Name, v.Virtual, below(v)), do)
+			a.add(Crit, fmt.Sprintf("director %s: no server is available for %s: %s", d.Name, v.Virtual, below(v)), do)
 		}
 	}
 	if len(down) > 0 {

@@ -78,7 +78,7 @@ func listen(path string, lock *os.File) (net.Listener, error) {
 			return nil, errors.New("another program listens there already: stop it, or choose another --socket")
 		}
 		if !errors.Is(err, unix.ECONNREFUSED) {
-			return nil, fmt.Errorf("is a daemon still behind it? %w", err)
+			return nil, fmt.Errorf("cannot tell whether a daemon still uses it: %w", err)
 		}
 	}
 	// Set mode and owner under a temporary name, so that the socket never has the wrong ones.

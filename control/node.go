@@ -51,7 +51,7 @@ func stateWord(n cluster.NodeStatus) string {
 	switch n.State {
 	case cluster.NodeOnline, cluster.NodeMaintenance, cluster.NodeFenced:
 	case cluster.NodeRestarting:
-		return "RESTARTING again and again"
+		return "RESTARTING repeatedly"
 	case cluster.NodePending:
 		return "pending (heard, not in the cluster yet)"
 	case cluster.NodeLeft:

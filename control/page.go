@@ -57,8 +57,8 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if err != nil {
-		s.log.Error("api: the page cannot be made", "error", err)
-		http.Error(w, "The page cannot be made: haven status shows the same.", http.StatusInternalServerError)
+		s.log.Error("api: the page cannot be rendered", "error", err)
+		http.Error(w, "The page cannot be rendered: haven status shows the same.", http.StatusInternalServerError)
 		return
 	}
 	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTime))

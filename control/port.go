@@ -73,7 +73,7 @@ func (l *Port) try() {
 	listener, err := new(net.ListenConfig).Listen(context.Background(), "tcp", l.address)
 	if err != nil {
 		if l.trouble == "" {
-			l.log.Warn("the address for "+l.name+" cannot be opened; it is tried again", "address", l.address, "every", reopening, "error", err)
+			l.log.Warn("the address for "+l.name+" cannot be opened; retrying", "address", l.address, "every", reopening, "error", err)
 		}
 		l.trouble = fmt.Sprintf("the address for %s cannot be opened: %v", l.name, err)
 		var timer *time.Timer

@@ -77,7 +77,7 @@ func Because(w cluster.Reason) string {
 // remedy is what makes a node available again for a group that does not run.
 func remedy(g cluster.GroupStatus) string {
 	if i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool { return w.Code == cluster.ReasonOlder }); i >= 0 {
-		return fmt.Sprintf("bring the node with the newest data back; only if it is lost for good, and what was written last with it: haven resource move %s %s --force", g.Name, g.Why[i].Node)
+		return fmt.Sprintf("bring the node with the newest data back; only if it is lost for good and you accept losing the latest writes: haven resource move %s %s --force", g.Name, g.Why[i].Node)
 	}
 	var commands []string
 	for _, w := range g.Why {
@@ -92,7 +92,7 @@ func remedy(g cluster.GroupStatus) string {
 		case cluster.ReasonNeeds, cluster.ReasonUnproved:
 			command = "haven check"
 		case cluster.ReasonLacks:
-			command = "remove the cause: it then starts by itself"
+			command = "fix the cause: the group then starts automatically"
 		}
 		if command != "" && !slices.Contains(commands, command) {
 			commands = append(commands, command)

@@ -299,7 +299,7 @@ func decodeUpTo(w http.ResponseWriter, r *http.Request, v any, limit int64) bool
 	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, limit))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
-		refuse(w, http.StatusBadRequest, cluster.CodeUsage, fmt.Sprintf("%s: the request is not what it should be: %v", r.URL.Path, err))
+		refuse(w, http.StatusBadRequest, cluster.CodeUsage, fmt.Sprintf("%s: invalid request: %v", r.URL.Path, err))
 		return false
 	}
 	control.SetReadDeadline(time.Time{})

@@ -133,7 +133,7 @@ func filter(ctx context.Context, m *Machine) (found []cause) {
 			}
 			told[here[0].Name] = true
 			found = append(found, because(sysctlCommand("net.ipv4.conf."+here[0].Name+".rp_filter = 2"),
-				"%s drops what comes from %s (%s): the way back is by another interface, and rp_filter is 1", here[0].Name, peer.Name, address)...)
+				"%s drops packets from %s (%s): the return route uses another interface, and rp_filter is 1", here[0].Name, peer.Name, address)...)
 		}
 	}
 	return found
@@ -166,7 +166,7 @@ func cable(_ context.Context, m *Machine) []cause {
 			stack := m.stack(i.Name)
 			name := stack[len(stack)-1]
 			if first, ok := card[name]; ok {
-				return because("a card and a switch of its own for one of them", "links %d and %d both leave this machine by %s", first, n, name)
+				return because("give one of them its own network card and switch", "links %d and %d both leave this machine by %s", first, n, name)
 			}
 			card[name] = n
 		}

@@ -23,9 +23,9 @@ type comparison struct {
 }
 
 var comparisons = []comparison{
-	{"users", "user ", false, control.Crit, "after a takeover a service may not read its own files", "the same numbers on both: usermod -u, groupmod -g, and chown of what the old ones own"},
-	{"packages", "package ", false, control.Warn, "after a takeover a service does not understand its data or its configuration", "the same version on both: upgrade the node without the group first"},
-	{"reboots", "automatic reboot", true, control.Warn, "all nodes are down at once", `another hour on one of them: Unattended-Upgrade::Automatic-Reboot-Time in /etc/apt/apt.conf.d`},
+	{"users", "user ", false, control.Crit, "after a takeover a service may not read its own files", "use the same IDs on both: usermod -u, groupmod -g, then chown the files with the old IDs"},
+	{"packages", "package ", false, control.Warn, "after a takeover a service does not understand its data or its configuration", "install the same version on both: upgrade the node without the group first"},
+	{"reboots", "automatic reboot", true, control.Warn, "all nodes are down at once", `set another time on one of them: Unattended-Upgrade::Automatic-Reboot-Time in /etc/apt/apt.conf.d`},
 }
 
 // facts collects the values to compare with other nodes.
@@ -119,7 +119,7 @@ func Compare(all []control.Examination, came []int64) {
 	first := map[string]control.Examination{} // the first node with each fact
 	for i, e := range all {
 		if off := time.Duration(came[i]-e.Wall) * time.Millisecond; e.Unknown == "" && off.Abs() > drift {
-			found("clocks", control.Warn, "logs cannot be compared, and certificates fail", "timedatectl on both: which one is wrong? what Haven decides does not depend on it",
+			found("clocks", control.Warn, "logs cannot be compared, and certificates fail", "timedatectl on both: which one is wrong? Haven's decisions do not depend on it",
 				"the clocks of %s and %s are %s apart", all[0].Node, e.Node, control.Span(off.Abs()))
 		}
 		for _, fact := range slices.Sorted(maps.Keys(e.Facts)) {

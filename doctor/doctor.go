@@ -30,22 +30,22 @@ func because(do, format string, a ...any) []cause {
 	return []cause{{fmt.Sprintf(format, a...), do}}
 }
 
-const takenForDead = "life signs come late: a node that is well counts as dead, and loses its groups"
+const takenForDead = "heartbeats are late: a healthy node is declared dead and loses its groups"
 
 // checks are ordered by how many outages they would have prevented.
 var checks = []check{
-	{"links", control.Warn, "nodes do not hear each other: two owners, or nobody decides", links},
+	{"links", control.Warn, "nodes do not hear each other: two owners, or no quorum", links},
 	{"firewall", control.Crit, "nodes do not hear each other, perhaps only after the next boot", firewall},
-	{"networkd", control.Warn, "a group's address is away for a moment at each update or restart of systemd-networkd", networkd},
+	{"networkd", control.Warn, "a group's address disappears briefly at each update or restart of systemd-networkd", networkd},
 	{"networkmanager", control.Warn, "a group's address is gone after its cable was out for some seconds", networkManager},
 	{"configuration", control.Warn, "a group does not start here, or starts without being asked", configuration},
 	{"managers", control.Crit, "two cluster managers take the same address, or stop each other's services", managers},
 	{"cloud", control.Warn, "clients do not find an address that has moved", cloud},
-	{"daemon", control.Crit, "this node has no part in the cluster, and takes nothing over", daemon},
+	{"daemon", control.Crit, "this node is not in the cluster, and takes nothing over", daemon},
 	{"confinement", control.Warn, "a service does not start here, although it does on the other node", confinement},
 	{"hostname", control.Crit, "havend does not start: it does not find this machine in [nodes]", hostname},
-	{"names", control.Warn, "what is called by its name cannot be reached, just when it is needed", names},
-	{"filter", control.Crit, "nothing comes in on the second link, which then is none", filter},
+	{"names", control.Warn, "a fence device or mail server is unreachable when it is needed", names},
+	{"filter", control.Crit, "the second link receives nothing, so there is no redundancy", filter},
 	{"neighbours", control.Warn, "some clients reach an address, some do not", neighbours},
 	{"cable", control.Warn, "both links are lost at once", cable},
 	{"bridges", control.Warn, deafAtBoot, bridges},
@@ -54,10 +54,10 @@ var checks = []check{
 	{"quota", control.Warn, takenForDead, quota},
 	{"swap", control.Warn, takenForDead, swap},
 	{"disk", control.Warn, "orders and takeovers are slow, and groups may stop during an election", disk},
-	{"upgrade", control.Warn, "the new version starts for the first time when nobody watches", upgrade},
+	{"upgrade", control.Warn, "the new version first starts unattended", upgrade},
 	{"watchdog", control.Warn, "havend cannot arm the watchdog: a node that hangs is not reset", watchdog},
 	{"clock", control.Warn, "logs cannot be compared, and certificates fail", clock},
-	{"silence", control.Warn, "the first failure is noticed when the second one ends the service", silence},
+	{"silence", control.Warn, "a failure goes unnoticed until a second one takes the service down", silence},
 }
 
 // examine carries out every check.
@@ -70,7 +70,7 @@ func examine(ctx context.Context, m *Machine) []control.Finding {
 	}
 	if ctx.Err() != nil {
 		found = append(found, control.Finding{Check: "time", Level: control.Warn, Symptom: "checks are missing here",
-			Cause: "this machine did not answer in time", Do: "look whether it is overloaded: uptime; then haven doctor again"})
+			Cause: "this machine did not answer in time", Do: "check whether it is overloaded: uptime; then haven doctor again"})
 	}
 	return found
 }
@@ -125,5 +125,5 @@ func silence(_ context.Context, m *Machine) []cause {
 	if m.Cluster == nil || len(m.Cluster.Alerts) > 0 || m.Cluster.Metrics != "" {
 		return nil
 	}
-	return because(`email = ["YOU@example.org"] in [alerts.me] of haven.toml; then haven alerts test`, "nobody is told when something fails: there are no [alerts] and no metrics")
+	return because(`email = ["YOU@example.org"] in [alerts.me] of haven.toml; then haven alerts test`, "failures are not reported: there are no [alerts] and no metrics")
 }

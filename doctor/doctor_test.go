@@ -69,20 +69,20 @@ var scenes = []scene{
 	{name: "a good machine"},
 	{name: "before there is a cluster", change: func(m *Machine) { m.Cluster, m.Node = nil, "" }},
 
-	{name: "a link that is refused", check: "links", cause: "link 1 to n2 (192.168.9.11 - 192.168.9.12): the machine of n2 is there", do: "systemctl start havend",
+	{name: "a link that is refused", check: "links", cause: "link 1 to n2 (192.168.9.11 - 192.168.9.12): n2 is up", do: "systemctl start havend",
 		change: func(m *Machine) {
 			m.Links = []control.Link{{Peer: "n2", Link: 1, Local: "192.168.9.11", Remote: "192.168.9.12", Port: 694, Trouble: "refused"}}
 		}},
 
-	{name: "firewalld", check: "firewall", cause: "firewalld keeps UDP or TCP port 694 shut on eth0 (zone public)", do: "firewall-cmd --permanent --zone=public --add-port=694/udp --add-port=694/tcp && firewall-cmd --reload",
+	{name: "firewalld", check: "firewall", cause: "firewalld blocks UDP or TCP port 694 on eth0 (zone public)", do: "firewall-cmd --permanent --zone=public --add-port=694/udp --add-port=694/tcp && firewall-cmd --reload",
 		programs: map[string]string{"firewall-cmd --state": "running\n", "firewall-cmd --get-default-zone": "public\n", "firewall-cmd --list-all-zones": zone("ssh", ""), "firewall-cmd --permanent --list-all-zones": zone("ssh", "")}},
-	{name: "firewalld, UDP alone", check: "firewall", cause: "shut on eth0",
+	{name: "firewalld, UDP alone", check: "firewall", cause: "blocks UDP or TCP port 694 on eth0",
 		programs: map[string]string{"firewall-cmd --state": "running\n", "firewall-cmd --get-default-zone": "public\n", "firewall-cmd --list-all-zones": zone("ssh", "694/udp"), "firewall-cmd --permanent --list-all-zones": zone("ssh", "694/udp")}},
 	{name: "firewalld, open until the next boot", check: "firewall", cause: "only until the next boot or reload",
 		programs: map[string]string{"firewall-cmd --state": "running\n", "firewall-cmd --get-default-zone": "public\n", "firewall-cmd --list-all-zones": zone("ssh haven", ""), "firewall-cmd --permanent --list-all-zones": zone("ssh", "")}},
 	{name: "firewalld, open",
 		programs: map[string]string{"firewall-cmd --state": "running\n", "firewall-cmd --get-default-zone": "public\n", "firewall-cmd --list-all-zones": zone("ssh", "600-700/udp 694/tcp"), "firewall-cmd --permanent --list-all-zones": zone("haven", "")}},
-	{name: "ufw", check: "firewall", cause: "ufw keeps UDP or TCP port 694 shut", do: "ufw allow from 10.0.0.0/24 to any port 694; ufw allow from 192.168.9.0/24 to any port 694",
+	{name: "ufw", check: "firewall", cause: "ufw blocks UDP or TCP port 694", do: "ufw allow from 10.0.0.0/24 to any port 694; ufw allow from 192.168.9.0/24 to any port 694",
 		programs: map[string]string{"ufw status verbose": ufwText("22/tcp                     ALLOW IN    Anywhere\n694/udp                    ALLOW IN    10.0.0.0/24\nAnywhere                   ALLOW OUT   Anywhere")}},
 	{name: "ufw, open", programs: map[string]string{"ufw status verbose": ufwText("694 (Haven)                ALLOW IN    10.0.0.0/24")}},
 	{name: "ufw, open for a node", programs: map[string]string{"ufw status verbose": ufwText("Anywhere                   ALLOW IN    10.0.0.12")}},
@@ -130,11 +130,11 @@ var scenes = []scene{
 	{name: "havend has been replaced", check: "upgrade", cause: "/usr/sbin/havend has been replaced", do: "haven node renew", files: map[string]string{"/proc/self/exe": "-> /usr/sbin/havend (deleted)"}, change: running},
 	{name: "havend has failed", check: "daemon", cause: "has ended with an error", do: "journalctl -u havend", programs: map[string]string{show("havend"): unitText("havend", "failed", "enabled")}},
 
-	{name: "AppArmor", check: "confinement", cause: "AppArmor has refused mariadb /srv/mysql/ in the last day", do: "docs/confinement.md", programs: map[string]string{
+	{name: "AppArmor", check: "confinement", cause: "AppArmor has denied mariadb access to /srv/mysql/ in the last day", do: "docs/confinement.md", programs: map[string]string{
 		show("mariadb"): unitText("mariadb", "inactive", "disabled") + "ExecStart={ path=/usr/sbin/mariadbd ; argv[]=/usr/sbin/mariadbd }\n",
 		"journalctl --dmesg --since=-24h --output=cat --no-pager --grep=DENIED|denied": `audit: type=1400 audit(1.2:3): apparmor="DENIED" operation="open" profile="/usr/sbin/cupsd" name="/x" pid=2 comm="cupsd"` + "\n" +
 			`audit: type=1400 audit(1.2:3): apparmor="DENIED" operation="open" profile="/usr/sbin/mariadbd" name="/srv/mysql/" pid=1 comm="mariadbd" requested_mask="r"` + "\n"}},
-	{name: "SELinux", check: "confinement", cause: "SELinux has refused mariadb ibdata1", programs: map[string]string{
+	{name: "SELinux", check: "confinement", cause: "SELinux has denied mariadb access to ibdata1", programs: map[string]string{
 		show("mariadb"): unitText("mariadb", "inactive", "disabled") + "ExecStart={ path=/usr/sbin/mariadbd ; argv[]=/usr/sbin/mariadbd }\n",
 		"ausearch --input-logs --message AVC --start yesterday": `type=AVC msg=audit(1.2:3): avc:  denied  { read } for  pid=1 comm="mariadbd" name="ibdata1" dev="drbd0" ino=3 scontext=x` + "\n"}},
 
@@ -147,7 +147,7 @@ var scenes = []scene{
 		}},
 	{name: "a mail server that resolves", programs: map[string]string{"getent ahosts mail.example.org": "192.0.2.1 STREAM\n"}, change: func(m *Machine) { m.Cluster.Alerts[0].SMTP = "mail.example.org:25" }},
 
-	{name: "strict rp_filter", check: "filter", cause: "eth1 drops what comes from n2 (192.168.9.12)", do: "net.ipv4.conf.eth1.rp_filter = 2",
+	{name: "strict rp_filter", check: "filter", cause: "eth1 drops packets from n2 (192.168.9.12)", do: "net.ipv4.conf.eth1.rp_filter = 2",
 		files: map[string]string{"/proc/sys/net/ipv4/conf/eth1/rp_filter": "1"}, programs: map[string]string{"ip route get 192.168.9.12": "192.168.9.12 via 10.0.0.1 dev eth0 src 10.0.0.11\n"}},
 	{name: "loose rp_filter", files: map[string]string{"/proc/sys/net/ipv4/conf/eth1/rp_filter": "2"}, programs: map[string]string{"ip route get 192.168.9.12": "192.168.9.12 via 10.0.0.1 dev eth0 src 10.0.0.11\n"}},
 
@@ -164,7 +164,7 @@ var scenes = []scene{
 	{name: "spanning tree that initdead outlasts", files: bridge("1", "/etc/network/interfaces"), change: func(m *Machine) { m.Cluster.Initdead = time.Minute }},
 	{name: "a bridge without spanning tree", files: bridge("0", "/etc/network/interfaces")},
 
-	{name: "a paused guest", check: "pauses", cause: "stood still for 3s", do: "on its host (kvm): take snapshots", programs: map[string]string{"systemd-detect-virt --vm": "kvm\n"}, change: paused(time.Hour)},
+	{name: "a paused guest", check: "pauses", cause: "stalled for 3s", do: "on its host (kvm): take snapshots", programs: map[string]string{"systemd-detect-virt --vm": "kvm\n"}, change: paused(time.Hour)},
 	{name: "a paused machine", check: "pauses", cause: "deadtime is 2s", do: "journalctl --since @", change: paused(time.Hour)},
 	{name: "a pause long ago", change: paused(25 * time.Hour)},
 	{name: "a crowded host", check: "steal", cause: "20% of the time", do: "reserve processors", files: map[string]string{"/proc/stat": "cpu  100 0 100 600 0 0 0 200 50 0\n"}},
@@ -186,11 +186,11 @@ var scenes = []scene{
 	{name: "no watchdog", check: "watchdog", cause: "has no watchdog", do: "softdog", change: guarded},
 	{name: "a watchdog for havend", files: map[string]string{"/sys/class/watchdog/watchdog0": ""}, programs: map[string]string{"systemctl show --property=RuntimeWatchdogUSec": "RuntimeWatchdogUSec=0\n"}, change: guarded},
 
-	{name: "no clock service", check: "clock", cause: "nothing sets the clock", do: "systemctl enable --now systemd-timesyncd", programs: map[string]string{show(clocks...): unitText("systemd-timesyncd", "inactive", "disabled")}},
-	{name: "a clock service without a server", check: "clock", cause: "has not managed to", do: "UDP port 123", programs: map[string]string{"timedatectl show --property=NTPSynchronized": "NTPSynchronized=no\n"}},
+	{name: "no clock service", check: "clock", cause: "no time service runs", do: "systemctl enable --now systemd-timesyncd", programs: map[string]string{show(clocks...): unitText("systemd-timesyncd", "inactive", "disabled")}},
+	{name: "a clock service without a server", check: "clock", cause: "has not synchronised", do: "UDP port 123", programs: map[string]string{"timedatectl show --property=NTPSynchronized": "NTPSynchronized=no\n"}},
 	{name: "no clock service in a container", files: map[string]string{"/run/systemd/container": "lxc"}, programs: map[string]string{show(clocks...): ""}},
 
-	{name: "nobody is told", check: "silence", cause: "nobody is told", do: "haven alerts test", change: func(m *Machine) { m.Cluster.Alerts = nil }},
+	{name: "nobody is told", check: "silence", cause: "failures are not reported", do: "haven alerts test", change: func(m *Machine) { m.Cluster.Alerts = nil }},
 }
 
 func running(m *Machine) { m.Daemon = &Daemon{} }
@@ -326,7 +326,7 @@ func TestSwitches(t *testing.T) {
 		m.Daemon = &Daemon{Started: x.started, Heard: x.heard, Now: time.Hour}
 		all := []control.Examination{{Node: "n2", Facts: map[string]string{factAge: x.ageOfOther.String()}}, Examine(t.Context(), m, "1.2.3", false)}
 		Compare(all, []int64{0, all[1].Wall})
-		if f := all[1].Findings; (len(f) == 1) != x.found || x.found && !strings.Contains(f[0].Cause, "n1 heard nobody for 30s, although n2 was up") {
+		if f := all[1].Findings; (len(f) == 1) != x.found || x.found && !strings.Contains(f[0].Cause, "n1 heard no other node for 30s, although n2 was up") {
 			t.Errorf("%s: found %+v", x.name, f)
 		}
 	}

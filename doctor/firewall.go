@@ -44,7 +44,7 @@ func firewalld(ctx context.Context, m *Machine) (found []cause) {
 		do := fmt.Sprintf("firewall-cmd --permanent --zone=%s --add-port=%s/udp --add-port=%[2]s/tcp && firewall-cmd --reload", zone, port)
 		switch {
 		case !admits(now, zone, port):
-			found = append(found, cause{fmt.Sprintf("firewalld keeps UDP or TCP port %s shut on %s (zone %s)", port, i.Name, zone), do})
+			found = append(found, cause{fmt.Sprintf("firewalld blocks UDP or TCP port %s on %s (zone %s)", port, i.Name, zone), do})
 		case !admits(later, zone, port):
 			found = append(found, cause{fmt.Sprintf("firewalld lets port %s through on %s (zone %s) only until the next boot or reload", port, i.Name, zone), do})
 		}
@@ -118,7 +118,7 @@ func ufw(m *Machine, status string) []cause {
 	for _, i := range m.on(m.own()) {
 		do = append(do, fmt.Sprintf("ufw allow from %s to any port %s", i.Prefixes[0].Masked(), port))
 	}
-	return because(strings.Join(do, "; "), "ufw keeps UDP or TCP port %s shut", port)
+	return because(strings.Join(do, "; "), "ufw blocks UDP or TCP port %s", port)
 }
 
 var (

@@ -32,7 +32,7 @@ func pauses(ctx context.Context, m *Machine) []cause {
 	if kind, guest := m.Ask(ctx, "systemd-detect-virt", "--vm"); guest {
 		do = fmt.Sprintf("on its host (%s): take snapshots and backups without memory; before a live migration: haven node standby %s", strings.TrimSpace(kind), m.Node)
 	}
-	return because(do, "havend stood still for %s, %s ago; deadtime is %s", control.Span(p.Length), control.Span(time.Since(p.End)), control.Span(m.Cluster.Deadtime))
+	return because(do, "havend was stalled for %s, %s ago; deadtime is %s", control.Span(p.Length), control.Span(time.Since(p.End)), control.Span(m.Cluster.Deadtime))
 }
 
 // steal finds a guest whose host has given a tenth of its time to others (proc_stat(5)).

@@ -11,7 +11,7 @@ import (
 	"haven/control"
 )
 
-const deafAtBoot = "a node that boots hears nobody at first, and takes the others for dead"
+const deafAtBoot = "a booting node hears no other node at first, and declares them dead"
 
 // bridges finds links over a bridge whose spanning tree holds a port back for longer than
 // initdead. A port listens for one forward delay, and learns for another.
@@ -90,7 +90,7 @@ func switches(all []control.Examination) {
 		older := slices.IndexFunc(all, func(o control.Examination) bool { return fact(o, factAge) > fact(e, factAge) })
 		if deaf := fact(e, factDeaf); deaf > 0 && older >= 0 {
 			all[i].Findings = append(all[i].Findings, control.Finding{Check: "switches", Level: control.Warn, Symptom: deafAtBoot,
-				Cause: fmt.Sprintf("after its boot %s heard nobody for %s, although %s was up: that looks like the spanning tree of a switch", e.Node, control.Span(deaf), all[older].Node),
+				Cause: fmt.Sprintf("after its boot %s heard no other node for %s, although %s was up: that looks like the spanning tree of a switch", e.Node, control.Span(deaf), all[older].Node),
 				Do:    "make its port on the switch an edge port (portfast); else " + outwait(deaf)})
 		}
 	}

@@ -114,7 +114,7 @@ func names(ctx context.Context, m *Machine) (found []cause) {
 			continue
 		}
 		if _, ok := m.Ask(ctx, "getent", "ahosts", n.name); !ok {
-			found = append(found, cause{fmt.Sprintf("%s of %s does not resolve to an address here", n.name, n.what), "its address in place of the name, or a line in /etc/hosts"})
+			found = append(found, cause{fmt.Sprintf("%s of %s does not resolve to an address here", n.name, n.what), "use its address instead of the name, or add it to /etc/hosts"})
 		}
 	}
 	return found
@@ -152,7 +152,7 @@ func clock(ctx context.Context, m *Machine) []cause {
 	}
 	if active {
 		if text, _ := m.Ask(ctx, "timedatectl", "show", "--property=NTPSynchronized"); strings.TrimSpace(text) == "NTPSynchronized=no" {
-			return because("chronyc sources, or timedatectl timesync-status: are its servers reached? UDP port 123", "the service that sets this machine's clock has not managed to; what Haven decides does not depend on it")
+			return because("chronyc sources, or timedatectl timesync-status: are its servers reached? UDP port 123", "the time service has not synchronised this machine's clock; Haven's decisions do not depend on it")
 		}
 		return nil
 	}
@@ -162,7 +162,7 @@ func clock(ctx context.Context, m *Machine) []cause {
 			do = "systemctl enable --now " + s
 		}
 	}
-	return because(do, "nothing sets the clock of this machine; what Haven decides does not depend on it")
+	return because(do, "no time service runs on this machine; Haven's decisions do not depend on it")
 }
 
 var (
@@ -196,7 +196,7 @@ func confinement(ctx context.Context, m *Machine) (found []cause) {
 		}
 		if name := names[words["comm"]]; name != "" {
 			delete(names, words["comm"]) // once is enough
-			found = append(found, cause{fmt.Sprintf("%s has refused %s %s in the last day", who, name, what), "docs/confinement.md has the line for it; do not switch " + who + " off"})
+			found = append(found, cause{fmt.Sprintf("%s has denied %s access to %s in the last day", who, name, what), "docs/confinement.md has the line for it; do not switch " + who + " off"})
 		}
 	}
 	return found

@@ -17,7 +17,7 @@ import (
 func (c *cli) agentCommand() *cobra.Command {
 	return c.noun(&cobra.Command{
 		Use:   "agent",
-		Short: "The kinds of resources this node knows, and running one by hand",
+		Short: "List, describe and test this node's resource agents",
 	}, c.agentListCommand(), c.agentInfoCommand(), c.agentTestCommand())
 }
 
@@ -51,7 +51,7 @@ func (c *cli) agentListCommand() *cobra.Command {
 func (c *cli) agentInfoCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:               "info NAME",
-		Short:             "Say what a name in a group's line stands for here",
+		Short:             "Describe the agent behind a name in a group's line",
 		Example:           "  haven agent info IPaddr2",
 		Args:              between(1, 1, "which agent?"),
 		ValidArgsFunction: c.completeAgents,
@@ -124,10 +124,10 @@ func (c *cli) printAgent(a control.AgentInfo) {
 		c.printf("  in a group's line: %s\n", a.Usage)
 	}
 	if a.Address {
-		c.printf("  an address: it leaves a dead node by its kernel lifetime\n")
+		c.printf("  an address: it expires in the kernel if havend dies\n")
 	}
 	if a.Exclusive {
-		c.printf("  exclusive: it must never be in two places\n")
+		c.printf("  exclusive: it must never run on two nodes\n")
 	}
 	var timing []string
 	for _, action := range slices.Sorted(maps.Keys(a.Timeouts)) {
@@ -167,9 +167,8 @@ func (c *cli) agentTestCommand() *cobra.Command {
 		Example: "  haven agent test web/nginx monitor",
 		Long: `Runs probe, start, stop or monitor of an agent on this node, as the daemon would.
 NAME is an agent, a resource as [resources.NAME] defines it, or GROUP/RESOURCE. Words with = are parameters,
-others the words after ::. The cluster does not know of it: do not start what it runs elsewhere.
-
-Exit codes: 0 as it should be, 7 it does not run, 1 it failed.`,
+the others are the arguments after ::. This bypasses the cluster: do not start a resource that runs elsewhere.
+Exit codes: 0 success, 7 not running, 1 failed.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
 				return usage("%s: which agent, and probe, start, stop or monitor?", cmd.CommandPath())

@@ -10,20 +10,20 @@ import (
 func (c *cli) alertsCommand() *cobra.Command {
 	return c.noun(&cobra.Command{
 		Use:   "alerts",
-		Short: "Who is told when something happens: try it",
+		Short: "Test the configured alerts",
 	}, c.alertsTestCommand())
 }
 
 func (c *cli) alertsTestCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "test [NAME]",
-		Short:   "Send a test alert from this node, by one [alerts.NAME] or by all",
+		Short:   "Send a test alert from this node, to one [alerts.NAME] or to all",
 		Example: "  haven alerts test\n  haven alerts test ops",
-		Long: `Has this node's daemon run the programs and send the mails of its alerts with an event
-"test", whatever events and level they are for, and says what came of each. A mail is
-tried once: what a mail server puts off for a while is an error here.
+		Long: `Sends the event "test" from this node to the alerts' programs and mail addresses, ignoring
+their event and level filters, and prints each result. Mail is not retried, so a temporary
+rejection counts as an error.
 
-Exit codes: 0 all have been told, 1 somebody has not, 105 there is no such alert.`,
+Exit codes: 0 all sent, 1 at least one failed, 105 there is no such alert.`,
 		Args: between(0, 1, "which alert?"), ValidArgsFunction: c.completeAlert,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			name := ""
@@ -46,15 +46,15 @@ Exit codes: 0 all have been told, 1 somebody has not, 105 there is no such alert
 				c.printJSON(tested)
 			} else {
 				for _, t := range tested {
-					what := "told"
+					what := "sent"
 					if t.Error != "" {
-						what = "NOT TOLD: " + t.Error
+						what = "NOT SENT: " + t.Error
 					}
 					c.printf("%s: %s to %s: %s (%s)\n", t.Alert, t.Via, t.To, what, control.Span(t.Took))
 				}
 			}
 			if failed > 0 {
-				return fail(cluster.CodeError, "%d of %d could not be told", failed, len(tested))
+				return fail(cluster.CodeError, "%d of %d could not be sent", failed, len(tested))
 			}
 			return nil
 		},

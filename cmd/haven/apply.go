@@ -23,27 +23,26 @@ func (c *cli) applyCommand() *cobra.Command {
 	var timeout time.Duration
 	cmd := f.flags(&cobra.Command{
 		Use:   "apply FILE",
-		Short: "Put a configuration file in force on every node",
-		Long: `Has the daemon check a file (- is standard input), shows what it changes and what
-becomes of the groups, and gives it to the whole cluster: each node's own file is replaced,
-the old one is kept beside it as FILE.old. It is in force once majorities of the old and
-of the new voters have stored it; that is waited for.
+		Short: "Apply a configuration file to every node",
+		Long: `Checks a file (- is standard input), shows the changes and their effect on the groups, and
+applies it to the whole cluster. Each node's file is replaced; the old one is kept as FILE.old.
+The command waits until majorities of the old and of the new voters have stored it.
 
-A file that changes nothing is no error: exit code 0, "nothing has changed", and with
---json "changed": false. With --exit-code it ends with 2 where something has changed, or
-would with --dry-run. Before a running group is stopped for good, or gets resources that
-could not run on this node, it asks, unless --force. Once it is in force it says which other
-nodes lack something that the changed groups need.
+It asks for confirmation, unless --force, if a running group would stop for good or could no
+longer run on this node. Afterwards it lists the nodes that lack something for the changed groups.
 
-With --dry-run it ends with the command that applies just what was shown: it does nothing
-(exit code 75) when the file has changed since, or the configuration in force has.
+An unchanged file is not an error: exit code 0, "nothing has changed", and with --json
+"changed": false. With --exit-code a change gives exit code 2, also with --dry-run.
 
-  haven configure apply --dry-run haven.toml     what would happen? and the command for just that
+--dry-run prints a command that applies exactly what was shown. That command does nothing
+(exit code 75) if the file or the configuration in force has changed since.
+
+  haven configure apply --dry-run haven.toml     preview the changes
   haven configure apply haven.toml`,
 		Args: between(1, 1, "which file?"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if timeout <= 0 {
-				return usage("--timeout %v: a time above 0, such as 30s", timeout)
+				return usage("--timeout %v: expected a duration above 0, such as 30s", timeout)
 			}
 			file, text, err := c.readFile(args[0])
 			if err != nil {
@@ -61,7 +60,7 @@ With --dry-run it ends with the command that applies just what was shown: it doe
 	cmd.Flags().BoolVarP(&dryRun, "dry-run", "n", false, "only show what would happen")
 	cmd.Flags().StringVar(&from, "from", "", "only if this configuration is in force")
 	cmd.Flags().StringVar(&to, "to", "", "only if FILE is this configuration")
-	cmd.Flags().BoolVar(&tell, "exit-code", false, "end with 2 if something has changed, with 0 if nothing has")
+	cmd.Flags().BoolVar(&tell, "exit-code", false, "exit with 2 if something changed, otherwise with 0")
 	cmd.Flags().DurationVar(&timeout, "timeout", time.Minute, "how long to wait until it is in force; then exit code 124")
 	return cmd
 }
@@ -97,7 +96,7 @@ func (c *cli) apply(ctx context.Context, client *control.Client, a control.Appli
 		return false, err
 	}
 	if seen.Code == cluster.CodeOK && to != "" && seen.Digest != to {
-		return false, fail(cluster.CodeAgain, "%s has changed: it is configuration %s now, not %s; look again: haven configure apply --dry-run %[1]s", a.File, seen.Digest, to)
+		return false, fail(cluster.CodeAgain, "%s has changed: it is configuration %s now, not %s; review it again: haven configure apply --dry-run %[1]s", a.File, seen.Digest, to)
 	}
 	if !c.json {
 		c.showApplication(a.File, seen, real.DryRun)
@@ -106,7 +105,7 @@ func (c *cli) apply(ctx context.Context, client *control.Client, a control.Appli
 		seen.DryRun = real.DryRun
 		err := c.applied(seen)
 		if err == nil && seen.Changed && !c.json {
-			c.printf("to apply just that: haven configure apply --from %s --to %s %s\n", seen.Base, seen.Digest, shellWord(a.File))
+			c.printf("to apply exactly this: haven configure apply --from %s --to %s %s\n", seen.Base, seen.Digest, shellWord(a.File))
 		}
 		return seen.Changed, err
 	}
@@ -152,7 +151,7 @@ func risks(file string, a control.Applied) (texts []string) {
 		}
 		i := slices.IndexFunc(a.Lacks, func(l control.Lack) bool { return l.Group == x.Group })
 		if i >= 0 && x.From != "" {
-			texts = append(texts, fmt.Sprintf("Group %s runs, and as %s has it it could not run on %s: %s.", x.Group, file, a.Lacks[i].Node, a.Lacks[i].Text))
+			texts = append(texts, fmt.Sprintf("Group %s is running, but as defined in %s it could not run on %s: %s.", x.Group, file, a.Lacks[i].Node, a.Lacks[i].Text))
 		}
 	}
 	if len(stopped) > 0 {
@@ -192,7 +191,7 @@ func (c *cli) lacks(ctx context.Context, client *control.Client, diff []config.C
 		slices.Sort(looking)
 		if text := strings.Join(slices.Compact(looking), ", "); text != told && !c.json {
 			told = text
-			c.printf("waiting for %s to look whether everything is there\n", text)
+			c.printf("waiting for %s to check the groups' requirements\n", text)
 		}
 	}
 	return lacks
@@ -216,13 +215,13 @@ func (c *cli) showApplication(file string, a control.Applied, dryRun bool) {
 	c.printf("%s %s:\n", file, verb)
 	c.printDiff(a.Diff)
 	if len(a.Diff) == 0 {
-		c.printf("  nothing that can be seen in the configuration\n")
+		c.printf("  no visible change in the configuration\n")
 	}
 	if len(a.Changes) == 0 {
-		c.printf("No group is touched.\n")
+		c.printf("No group is affected.\n")
 		return
 	}
-	c.printf("What follows:\n")
+	c.printf("Effects:\n")
 	for _, x := range a.Changes {
 		c.printf("  %s\n", x.Text)
 	}
@@ -261,11 +260,11 @@ func (c *cli) untilInForce(ctx context.Context, client *control.Client, a contro
 		r.Code, r.Text = code, fmt.Sprintf(format, args...)
 		return r
 	}
-	told, waits := "", "nothing was heard of it yet"
+	told, waits := "", "no status received yet"
 	for report, err := range client.Watch(ctx) {
 		switch {
 		case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
-			return end(cluster.CodeTimeout, "configuration %s is not in force after %v: %s; it stays stored, and comes into force by itself; haven status shows it", a.Digest, timeout, waits)
+			return end(cluster.CodeTimeout, "configuration %s is not in force after %v: %s; it stays pending and comes into force automatically; see haven status", a.Digest, timeout, waits)
 		case err != nil:
 			return end(asError(err).Code, "%s (configuration %s is stored: %s)", asError(err).Text, a.Digest, r.Text)
 		case report.Index < a.Index:
@@ -277,9 +276,9 @@ func (c *cli) untilInForce(ctx context.Context, client *control.Client, a contro
 		case report.Pending != "" && report.Pending != a.Digest:
 			return end(cluster.CodeError, "configuration %s has been replaced by %s, which is pending", a.Digest, report.Pending)
 		}
-		waits = "every new voter, and a majority of the old and of all, have to store it"
+		waits = "it must be stored by every new voter, a majority of the old voters and a majority of all"
 		if missing := control.Missing(report.Status); len(missing) > 0 {
-			waits += "; not there: " + strings.Join(missing, ", ")
+			waits += "; missing: " + strings.Join(missing, ", ")
 		}
 		if report.Pending != "" && told != waits {
 			told = waits

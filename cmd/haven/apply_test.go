@@ -155,7 +155,7 @@ func TestApplyATypingError(t *testing.T) {
 	x := newScene(t, office())
 	got := x.applying(restart)
 	text, code := x.haven(t, "configure", "apply", file)
-	if code != int(cluster.CodeUnsafe) || len(*got) != 1 || !strings.Contains(text, "Group web runs, and as "+file+" has it it could not run on n1: ngnix: agent") {
+	if code != int(cluster.CodeUnsafe) || len(*got) != 1 || !strings.Contains(text, "Group web is running, but as defined in "+file+" it could not run on n1: ngnix: agent") {
 		t.Errorf("exit code %d after %d questions:\n%s", code, len(*got), text)
 	}
 
@@ -185,7 +185,7 @@ func TestLacks(t *testing.T) {
 	client := control.Dial(x.socket)
 	defer client.Close()
 	got := (&cli{out: &out}).lacks(t.Context(), client, []config.Change{{Group: "web"}})
-	if len(got) != 1 || got[0].Text != "it runs on as it was" || out.String() != "waiting for n1, n2 to look whether everything is there\n" {
+	if len(got) != 1 || got[0].Text != "it runs on as it was" || out.String() != "waiting for n1, n2 to check the groups' requirements\n" {
 		t.Errorf("%+v\n%s", got, out.String())
 	}
 }

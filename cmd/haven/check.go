@@ -14,12 +14,12 @@ import (
 func (c *cli) checkCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check [NAME]",
-		Short: "What the checks of [checks.NAME] say on every node",
-		Long: `Shows the checks that groups need, on every node that may have such a group: their
-state, since when it is so, and their last words. Of one check it also says which groups
-need it, and where they are.
+		Short: "Show the results of [checks.NAME] on every node",
+		Long: `Shows the checks that groups need, on every node that may run such a group: the state,
+the time of the last change, and the last message. With NAME it also shows which groups
+need the check, and where they run.
 
-Exit codes: 0 none of them fails, 1 one does, 105 there is no such check.`,
+Exit codes: 0 no check fails, 1 a check fails, 105 there is no such check.`,
 		Example: "  haven check\n  haven check haproxy",
 		Args:    between(0, 1, "which check?"), ValidArgsFunction: c.completeCheck,
 		RunE: func(cmd *cobra.Command, names []string) error {
@@ -72,7 +72,7 @@ func (c *cli) printNeeds(s cluster.Status, check string) {
 }
 
 func (c *cli) printChecks(s cluster.Status, checks []cluster.CheckStatus) {
-	rows := [][]string{{"CHECK", "NODE", "STATE", "SINCE", "LAST WORDS"}}
+	rows := [][]string{{"CHECK", "NODE", "STATE", "SINCE", "MESSAGE"}}
 	for _, x := range checks {
 		state, since, words := string(x.State), "-", x.Reason
 		switch x.State {
@@ -98,7 +98,7 @@ func unknownCheck(s cluster.Status, node string) string {
 			return node + " is " + string(n.State)
 		}
 	}
-	return "not decided yet"
+	return "no result yet"
 }
 
 // checkNames are the names of the checks, each once.
@@ -117,7 +117,7 @@ func noCheck(s cluster.Status, name string) error {
 	if len(names) == 0 {
 		return fail(cluster.CodeNoSuch, "there is no check %s: no group needs one", name)
 	}
-	return fail(cluster.CodeNoSuch, "there is no check %s that a group needs: there is %s", name, strings.Join(names, ", "))
+	return fail(cluster.CodeNoSuch, "there is no check %s that a group needs: choose from %s", name, strings.Join(names, ", "))
 }
 
 // completeCheck offers a check as the only argument.

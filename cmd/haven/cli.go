@@ -73,7 +73,7 @@ func (c *cli) end(err error) int {
 		e = &control.Error{Code: cluster.CodeUsage, Text: err.Error()} // cobra's own complaints are about usage
 	}
 	if e.Code == cluster.CodeDisconnected && c.socket == control.DefaultSocket && noCluster() {
-		e.Text = fmt.Sprintf("havend does not answer, and there is no %s: haven init makes a cluster of this machine, haven join ADDRESS has it join one", defaultConfig)
+		e.Text = fmt.Sprintf("havend does not answer, and there is no %s: create a cluster with haven init, or join one with haven join ADDRESS", defaultConfig)
 	}
 	if c.json {
 		c.printJSON(e)
@@ -180,10 +180,10 @@ func unknownVerb(cmd *cobra.Command, args []string) error {
 		}
 	}
 	if len(args) == 0 && !cmd.HasParent() {
-		return usage("what? one of %s; haven status shows how the cluster is, haven --help all commands", strings.Join(verbs, ", "))
+		return usage("missing command: one of %s; try haven status or haven --help", strings.Join(verbs, ", "))
 	}
 	if len(args) == 0 {
-		return usage("%s: what? one of %s (%s --help)", cmd.CommandPath(), strings.Join(verbs, ", "), cmd.CommandPath())
+		return usage("%s: missing command: one of %s (%s --help)", cmd.CommandPath(), strings.Join(verbs, ", "), cmd.CommandPath())
 	}
 	near := cmd.SuggestionsFor(args[0])
 	for _, noun := range cmd.Root().Commands() {

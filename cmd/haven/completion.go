@@ -21,7 +21,7 @@ func (c *cli) completionCommand() *cobra.Command {
 	}
 	return c.noun(&cobra.Command{
 		Use:   "completion",
-		Short: "Completion of commands, groups and nodes in the shell",
+		Short: "Print a shell completion script",
 	},
 		shell("bash", "source <(haven completion bash)",
 			func(root *cobra.Command) error { return root.GenBashCompletionV2(c.out, true) }),

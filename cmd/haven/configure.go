@@ -39,8 +39,10 @@ func (c *cli) verifyCommand() *cobra.Command {
 		Use:     "verify [FILE]",
 		Short:   "Check a configuration (" + defaultConfig + ") without a daemon",
 		Example: "  haven configure verify\n  haven configure verify --node n2 new.toml",
-		Long: `Checks everything that can be checked without a running cluster, also which agents
-there are on this machine, and says how long a takeover takes by it. Exit codes: 0 good (there may be warnings), 66 it is not there, 78 it has mistakes.`,
+		Long: `Checks everything that needs no running cluster, including the agents on this machine,
+and prints the resulting failover times.
+
+Exit codes: 0 valid (possibly with warnings), 66 file not found, 78 it has mistakes.`,
 		Args: between(0, 1, "which file?"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := s.name(args); err != nil {
@@ -114,7 +116,7 @@ func (c *cli) showConfigCommand() *cobra.Command {
 func (c *cli) reloadCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "reload",
-		Short:   "Have this node's daemon read its own file again",
+		Short:   "Reload this node's configuration file",
 		Example: "  haven configure reload",
 		Long: `The daemon reads its file again and offers it to the cluster, as after SIGHUP; this is
 what systemctl reload havend does. A file with a mistake changes nothing.`,
@@ -148,10 +150,10 @@ func (c *cli) diffCommand() *cobra.Command {
 	var s source
 	cmd := &cobra.Command{
 		Use:     "diff [FILE]",
-		Short:   "Say what a file would change in what is in force",
+		Short:   "Compare a file with the configuration in force",
 		Example: "  haven configure diff\n  haven configure diff new.toml",
 		Long: `Compares a file with the configuration in force; without FILE it is the one this
-node's daemon reads. Exit codes as of diff(1): 0 the same, 1 different; else trouble.`,
+node's daemon reads. Exit codes as for diff(1): 0 equal, 1 different; others are errors.`,
 		Args: between(0, 1, "which file?"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := c.client()
@@ -200,7 +202,7 @@ node's daemon reads. Exit codes as of diff(1): 0 the same, 1 different; else tro
 
 func (c *cli) printChanges(d difference) {
 	if len(d.Changes) == 0 {
-		c.printf("%s is what is in force\n", d.File)
+		c.printf("%s matches the configuration in force\n", d.File)
 		return
 	}
 	c.printf("%s would change:\n", d.File)

@@ -15,7 +15,7 @@ import (
 type forcing struct{ force bool }
 
 func (f *forcing) flags(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().BoolVarP(&f.force, "force", "F", false, "do not ask: it is meant")
+	cmd.Flags().BoolVarP(&f.force, "force", "F", false, "do not ask for confirmation")
 	return cmd
 }
 
@@ -26,9 +26,9 @@ func (c *cli) confirm(ctx context.Context, f *forcing, word, text string) error 
 	case f.force:
 		return nil
 	case !c.asks:
-		return fail(cluster.CodeUnsafe, "%s\nnothing has been done: standard input is no terminal to ask on; if it is meant, say --force", text)
+		return fail(cluster.CodeUnsafe, "%s\nnothing has been done: standard input is not a terminal; use --force to skip the confirmation", text)
 	}
-	fmt.Fprintf(c.err, "%s\nType %s to go on: ", text, word)
+	fmt.Fprintf(c.err, "%s\nType %s to continue: ", text, word)
 	typed := make(chan string, 1)
 	go func() { // a read from a terminal cannot be cancelled
 		line, _ := bufio.NewReader(c.in).ReadString('\n')

@@ -40,12 +40,12 @@ func (c *cli) convertHeartbeatCommand() *cobra.Command {
 		Use:     "heartbeat [DIR]",
 		Short:   "Print ha.cf and haresources (" + heartbeatDirectory + ") as a haven.toml",
 		Example: "  haven convert heartbeat > haven.toml",
-		Long: `Prints ha.cf and haresources as a haven.toml, with everything that they leave to its
-default; what is different or has no counterpart goes to standard error.
+		Long: `Prints ha.cf and haresources as a haven.toml, including their defaults.
+Differences and unsupported settings are reported on standard error.
 
 They need not be converted to be used: havend --heartbeat DIR reads them in place.
 
-Exit codes: 0 done, 66 they are not there, 78 they have mistakes.`,
+Exit codes: 0 done, 66 files not found, 78 they have mistakes.`,
 		Args: between(0, 1, "which directory?"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			s.heartbeat = heartbeatDirectory
@@ -80,15 +80,13 @@ func (c *cli) convertKeepalivedCommand() *cobra.Command {
 		Short:   "Print the keepalived.conf of each node as groups, checks, directors and alerts",
 		Example: "  haven convert keepalived n1.conf n2.conf > groups.toml",
 		Long: `Prints the keepalived.conf files of a cluster's nodes as [groups], [checks.NAME],
-[ipvs.NAME] and [alerts.NAME] for a haven.toml. Each node has its own file: what they do not agree
-on, what is different and what has no counterpart goes to standard error.
+[ipvs.NAME] and [alerts.NAME] for a haven.toml. Give one file per node. Conflicts between the
+files, differences and unsupported settings are reported on standard error.
+Tracked scripts are read from their path, or from the file's directory. A script that stops
+keepalived when a service is down becomes a check of that service.
+The node's name comes from NODE= or the file name: n1=keepalived.conf and n1.conf both mean n1.
 
-Scripts that are tracked are read where they stand, or beside the file that names them: one that
-stops keepalived when a service is down becomes a check of that service.
-
-A node is called as before the =, or as its file: n1=keepalived.conf is n1, and so is n1.conf.
-
-Exit codes: 0 done, 66 one is not there, 78 they have mistakes.`,
+Exit codes: 0 done, 66 file not found, 78 they have mistakes.`,
 		Args: between(1, math.MaxInt, "which files?"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			var sources []keepalived.Source
@@ -120,12 +118,12 @@ func (c *cli) convertLdirectordCommand() *cobra.Command {
 		Short:   "Print an ldirectord.cf as [ipvs.NAME] tables",
 		Example: "  haven convert ldirectord /etc/ha.d/ldirectord.cf",
 		Long: `Prints the virtual services of an ldirectord.cf as [ipvs.NAME] tables for a haven.toml,
-with the words that a group's line needs for them; what is different or has no
-counterpart goes to standard error.
+with the words that a group's line needs for them. Differences and unsupported
+settings are reported on standard error.
 
 It need not be converted to be used: ldirectord::FILE in a group's line reads it in place.
 
-Exit codes: 0 done, 66 it is not there, 78 it has mistakes.`,
+Exit codes: 0 done, 66 file not found, 78 it has mistakes.`,
 		Args: between(1, 1, "which file?"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			v := conversion{File: args[0]}
@@ -138,7 +136,7 @@ Exit codes: 0 done, 66 it is not there, 78 it has mistakes.`,
 				made := f.Convert()
 				v.Text, v.Words, v.Warnings, v.Lost = config.FormatFragment(&config.Cluster{Directors: made.Directors, Alerts: made.Alerts}), made.Words, f.Warnings, made.Lost
 				if slices.ContainsFunc(made.Directors, hasPassword) {
-					v.Warnings = append(v.Warnings, config.Problem{Place: config.Place{File: args[0]}, What: "its passwords stand in what is printed, as they did in it", Fix: `password_file = "/etc/haven/check.pass" in place of password, secret_file of secret: files with mode 0600 on every node that may run the director`})
+					v.Warnings = append(v.Warnings, config.Problem{Place: config.Place{File: args[0]}, What: "the output contains this file's passwords in clear text", Fix: `password_file = "/etc/haven/check.pass" in place of password, secret_file in place of secret: files with mode 0600 on every node that may run the director`})
 				}
 			}
 			return c.showConversion(v)

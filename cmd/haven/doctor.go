@@ -20,14 +20,14 @@ import (
 func (c *cli) doctorCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "doctor",
-		Short: "Look for what has taken services down elsewhere, on every node",
-		Long: `Looks for what has taken services down on other people's machines: a firewall, a program that
-takes addresses away, a second cluster manager, a service that starts by itself at boot. It says what
-was found, what that leads to, and what to do on this very machine. It changes nothing.
+		Short: "Check every node for common causes of outages",
+		Long: `Checks for common causes of outages: a firewall, a program that removes addresses, a second
+cluster manager, a service that is enabled at boot. It prints each finding with its consequence
+and a remedy for that machine. It changes nothing.
 
-Every node looks at itself. Where no daemon runs yet, this machine alone is looked at.
+Every node checks itself. If no daemon runs yet, only this machine is checked.
 
-Exit codes: 0 nothing was found, 1 something could go wrong, 2 a failover or the next boot will.`,
+Exit codes: 0 no findings, 1 warnings, 2 a failover or the next boot will cause an outage.`,
 		Example: "  haven doctor",
 		Args:    none, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -67,7 +67,7 @@ const aloneTime = 20 * time.Second
 // examineAlone examines this machine without a daemon, using its configuration if there is one.
 func examineAlone(ctx context.Context, files bool) (control.Examination, error) {
 	if os.Geteuid() != 0 {
-		return control.Examination{}, fail(cluster.CodeNoPermission, "no daemon answers, and only root can look at everything on this machine: be root")
+		return control.Examination{}, fail(cluster.CodeNoPermission, "no daemon answers, and only root can run the checks without it: run this as root")
 	}
 	ctx, cancel := context.WithTimeout(ctx, aloneTime)
 	defer cancel()
@@ -145,7 +145,7 @@ func (c *cli) printExaminations(all []control.Examination, alone bool) {
 	}
 	for _, e := range all {
 		if e.Unknown != "" {
-			c.printf("WARN: %s could not be asked: %s\n    do: haven doctor there\n", e.Node, e.Unknown)
+			c.printf("WARN: %s could not be asked: %s\n    do: run haven doctor on that node\n", e.Node, e.Unknown)
 		}
 	}
 	where := "on " + strings.Join(looked, ", ")
@@ -155,6 +155,6 @@ func (c *cli) printExaminations(all []control.Examination, alone bool) {
 	if len(found) == 0 {
 		c.printf("nothing was found %s\n", where)
 	} else {
-		c.printf("%s found %s\n", control.Count(len(found), "thing"), where)
+		c.printf("%s found %s\n", control.Count(len(found), "problem"), where)
 	}
 }

@@ -9,8 +9,8 @@ import (
 )
 
 func examined() []control.Examination {
-	silent := control.Finding{Check: "silence", Level: control.Warn, Symptom: "the first failure is noticed when the second one ends the service",
-		Cause: "nobody is told when something fails: there are no [alerts] and no metrics", Do: "email = [\"YOU@example.org\"] in [alerts.me] of haven.toml; then haven alerts test"}
+	silent := control.Finding{Check: "silence", Level: control.Warn, Symptom: "a failure goes unnoticed until a second one takes the service down",
+		Cause: "failures are not reported: there are no [alerts] and no metrics", Do: "email = [\"YOU@example.org\"] in [alerts.me] of haven.toml; then haven alerts test"}
 	shut := control.Finding{Check: "firewall", Level: control.Crit, Symptom: "nodes do not hear each other, perhaps only after the next boot",
 		Cause: "firewalld lets port 694 through on eth0 (zone public) only until the next boot or reload",
 		Do:    "firewall-cmd --permanent --zone=public --add-port=694/udp --add-port=694/tcp && firewall-cmd --reload"}

@@ -21,7 +21,7 @@ const drbdTime = 10 * time.Second
 func (c *cli) drbdCommand() *cobra.Command {
 	return c.noun(&cobra.Command{
 		Use:   "drbd",
-		Short: "This node's DRBD: its status, and what DRBD itself asks the cluster",
+		Short: "Show this node's DRBD status; handlers for drbd.conf",
 	}, c.drbdStatusCommand(), c.fencePeerCommand(), c.unfencePeerCommand())
 }
 
@@ -37,10 +37,10 @@ func (c *cli) drbdStatusCommand() *cobra.Command {
 		Use:     "status [RESOURCE]",
 		Short:   "Show this node's DRBD resources: roles, disks, connections, resynchronisation",
 		Example: "  haven drbd status",
-		Long: `Shows the DRBD resources of this node as its kernel has them, DRBD 8.4 and 9 alike, what
-is amiss with them, and what to do about it. It needs no daemon, but to be root.
+		Long: `Shows the kernel's state of this node's DRBD resources (DRBD 8.4 or 9), with any problems
+and their remedies. It needs root, but no daemon.
 
-Exit codes: 0 all is well, 1 something is amiss, or it could not be found out.`,
+Exit codes: 0 healthy, 1 there is a problem, or the state is unknown.`,
 		Args: between(0, 1, "which resource?"), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), drbdTime)
@@ -117,9 +117,9 @@ func (c *cli) unfencePeerCommand() *cobra.Command {
 		Use:     "unfence-peer",
 		Short:   "DRBD's handler after-resync-target: this node's copy is good again",
 		Example: `  in drbd.conf: handlers { after-resync-target "` + program() + ` drbd unfence-peer"; }`,
-		Long: `DRBD calls it on the node that has been brought up to date. Haven writes down no ban when
+		Long: `DRBD calls it on the node that has been brought up to date. Haven records no ban when
 a copy is outdated, so there is none to remove: the node can take over as soon as its disk
-says UpToDate. It is noted in the system's log, as fence-peer is.`,
+is UpToDate. Like fence-peer, this handler logs to syslog.`,
 		Args: none, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(*cobra.Command, []string) error {
 			p, err := peerFromEnvironment()

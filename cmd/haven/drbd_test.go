@@ -345,7 +345,7 @@ func TestFencePeerFrozen(t *testing.T) {
 			}
 			x.daemon.OrderFunc = func(context.Context, cluster.Order) (cluster.OrderResult, error) { return cluster.OrderResult{}, nil }
 			text, code := x.haven(t, "drbd", "fence-peer", "--timeout", limit.String())
-			if code != c.code || !strings.Contains(text, "r0: writes stay frozen until it is known what became of n2: not known in time: n2 is silent") {
+			if code != c.code || !strings.Contains(text, "r0: writes stay frozen until the state of n2 is known: not known in time: n2 is silent") {
 				t.Errorf("exit code %d: %s", code, text)
 			}
 			if time.Since(begun) < limit {

@@ -60,19 +60,19 @@ func (c *cli) drillCommand() *cobra.Command {
 	d := &drill{}
 	cmd := d.flags(&cobra.Command{
 		Use:   "drill GROUP",
-		Short: "Fail a group over on purpose, measure how long it is away, and have it taken back",
-		Long: `Fails a group over on purpose, and measures every 100 ms how long clients miss it:
+		Short: "Fail a group over on purpose, measure the outage, and fail back",
+		Long: `Fails a group over on purpose, and probes it every 100 ms to measure the outage:
 
-  --how move       it is stopped in order, and started on another node (the default)
-  --how service    its last service is stopped behind the cluster's back; on the group's node
-  --how power      its node is fenced, and starts again; from any other node
+  --how move       stop it cleanly and start it on another node (the default)
+  --how service    stop its last service outside the cluster's control; run this on the owner
+  --how power      fence and reboot its owner; run this on another node
 
-First the way back is stored in the cluster: it takes the group home after --stay, also when
-this command has been interrupted or killed by then, or as soon as the node is there again.
+The failback is stored in the cluster first, so it happens even if this command is killed.
+The group returns after --stay, or later as soon as its node is back.
 
-It is refused where it is not safe (107), and says why: unless all is well, another node can
-take the group, nothing was ordered by hand, and something answers now. --dry-run only says
-what would happen. Exit code 1: the group was away for longer than the configuration allows.`,
+The drill is refused (107) unless the status is OK, another node can run the group, no operator's
+order affects it, and the service answers now. --dry-run only prints the plan.
+Exit code 1: the outage was longer than the configuration allows.`,
 		Example:           "  haven drill web --at 10.0.0.100:80\n  haven drill db --how power --command 'mysqladmin -h 10.0.0.101 ping'",
 		Args:              between(1, 1, "which group?"),
 		ValidArgsFunction: c.completeGroup,
@@ -82,12 +82,12 @@ what would happen. Exit code 1: the group was away for longer than the configura
 			return c.drill(cmd.Context(), client, d, words[0])
 		},
 	})
-	cmd.Flags().StringVar(&d.how, "how", byMove, "what happens to it: move, service or power")
+	cmd.Flags().StringVar(&d.how, "how", byMove, "the kind of failure: move, service or power")
 	cmd.Flags().StringVar(&d.address, "at", "", "where clients connect, ADDRESS[:PORT]; the group's address unless given")
-	cmd.Flags().StringVar(&d.command, "command", "", "ask with this shell command instead: exit code 0 within a second is an answer")
-	cmd.Flags().DurationVar(&d.stay, "stay", 30*time.Second, "when the cluster takes it back")
-	cmd.Flags().DurationVar(&d.timeout, "timeout", 10*time.Minute, "how long to wait for all of it; then exit code 124")
-	cmd.Flags().BoolVarP(&d.dryRun, "dry-run", "n", false, "only say what would happen")
+	cmd.Flags().StringVar(&d.command, "command", "", "probe with this shell command instead; it must exit with 0 within a second")
+	cmd.Flags().DurationVar(&d.stay, "stay", 30*time.Second, "time until the failback")
+	cmd.Flags().DurationVar(&d.timeout, "timeout", 10*time.Minute, "time limit for the whole drill; then exit code 124")
+	cmd.Flags().BoolVarP(&d.dryRun, "dry-run", "n", false, "only show what would happen")
 	return cmd
 }
 
@@ -125,7 +125,7 @@ func (c *cli) drill(ctx context.Context, client *control.Client, d *drill, word 
 	if d.how != byMove {
 		text := "This is a real failure: clients of " + d.group.Name + " will notice."
 		if d.how == byPower {
-			text = fmt.Sprintf("This is a real failure: %s loses its power, and runs %s.", d.group.Owner, strings.Join(groupsOf(d.report.Status, d.group.Owner), ", "))
+			text = fmt.Sprintf("This is a real failure: %s will be powered off, and it runs %s.", d.group.Owner, strings.Join(groupsOf(d.report.Status, d.group.Owner), ", "))
 		}
 		if err := c.confirm(ctx, &d.forcing, d.group.Name, text); err != nil {
 			return err
@@ -199,18 +199,18 @@ func (d *drill) unsafe(ctx context.Context, client *control.Client) (why []strin
 	add := func(format string, a ...any) { why = append(why, fmt.Sprintf(format, a...)) }
 	s, g := d.report.Status, d.group
 	if h := d.report.Health; h.Level != control.OK {
-		add("not all is well (haven status): %s", h.Summary)
+		add("the cluster is not healthy (haven status): %s", h.Summary)
 	}
 	if s.Pending != "" {
 		add("a new configuration is pending")
 	}
 	for _, x := range s.Groups {
 		if x.Home != "" {
-			add("%s is away from home, perhaps for another drill: it goes back to %s by itself", x.Name, x.Home)
+			add("%s has been moved temporarily, perhaps by another drill: it returns to %s automatically", x.Name, x.Home)
 		}
 	}
 	if d.hasOrders() {
-		add("something was ordered by hand, and has to be undone first: haven status")
+		add("an operator's order is in force and must be undone first: haven status")
 	}
 	switch {
 	case g.State != cluster.GroupRunning || g.Owner == "":
@@ -221,7 +221,7 @@ func (d *drill) unsafe(ctx context.Context, client *control.Client) (why []strin
 	case len(g.Parted) > 0:
 		add("two copies of its data differ")
 	case !g.Movable():
-		add("no other node can have it: haven status --why %s", g.Name)
+		add("no other node can run it: haven status --why %s", g.Name)
 	}
 	switch d.how {
 	case byService:
@@ -260,9 +260,9 @@ func (d *drill) hasOrders() bool {
 func (d *drill) unsafeService(add func(string, ...any)) {
 	switch r := d.resource; {
 	case d.group.Owner != d.report.Node:
-		add("it runs on %s: give the command there", d.group.Owner)
+		add("it runs on %s: run this command there", d.group.Owner)
 	case r == nil:
-		add("it has no service that is watched: nobody would start it again")
+		add("it has no monitored service that the cluster would restart")
 	case r.OnFailure != config.FailRestart && r.OnFailure != config.FailMove:
 		add("%s has on_failure = %q: the cluster would not start it again", r.Name, r.OnFailure)
 	}
@@ -272,7 +272,7 @@ func (d *drill) unsafeService(add func(string, ...any)) {
 func (d *drill) unsafePower(add func(string, ...any)) {
 	owner, able := d.group.Owner, false
 	if owner == d.report.Node {
-		add("this node would lose its power: give the command on another one")
+		add("this node would lose its power: run this command on another node")
 	}
 	for _, f := range d.inForce.Devices(owner) {
 		if f.Agent == config.FenceManual || f.Agent == config.FenceWatchdog {
@@ -313,7 +313,7 @@ func (d *drill) plan() string {
 	name, owner := d.group.Name, d.group.Owner
 	switch d.how {
 	case byService:
-		return fmt.Sprintf("%s of %s is stopped on %s, and the cluster has to notice; where it goes elsewhere, the cluster takes it back after %s", d.resource.Name, name, owner, config.Span(d.stay))
+		return fmt.Sprintf("%s of %s is stopped on %s, and the cluster has to notice; if the group moves, the cluster takes it back after %s", d.resource.Name, name, owner, config.Span(d.stay))
 	case byPower:
 		return fmt.Sprintf("%s is switched off and on again; when it is back, and after %s at the earliest, the cluster takes %s back there", owner, config.Span(d.stay), name)
 	}

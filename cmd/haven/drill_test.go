@@ -139,12 +139,12 @@ func TestDrillIsRefused(t *testing.T) {
 		want      string
 	}{
 		{"all is well", "move", func(*cluster.Status) {}, 0, "nothing has been done: --dry-run"},
-		{"a node is missing", "move", func(s *cluster.Status) { s.Nodes[2].State = "offline" }, 107, "not all is well"},
-		{"a ban", "move", func(s *cluster.Status) { group(s, "web").Bans = []cluster.Ban{{Node: "n1"}} }, 107, "ordered by hand"},
-		{"another drill", "move", func(s *cluster.Status) { group(s, "db").Moved, group(s, "db").Home = "n2", "n1" }, 107, "db is away from home"},
+		{"a node is missing", "move", func(s *cluster.Status) { s.Nodes[2].State = "offline" }, 107, "the cluster is not healthy"},
+		{"a ban", "move", func(s *cluster.Status) { group(s, "web").Bans = []cluster.Ban{{Node: "n1"}} }, 107, "an operator's order is in force"},
+		{"another drill", "move", func(s *cluster.Status) { group(s, "db").Moved, group(s, "db").Home = "n2", "n1" }, 107, "db has been moved temporarily"},
 		{"the only whole copy", "move", func(s *cluster.Status) { group(s, "web").Bound = "n1 is being brought up to date" }, 107, "must stay on n2"},
 		{"nobody else can have it", "move", func(s *cluster.Status) { group(s, "web").Why[1].Code = "lacks" }, 107, "no other node"},
-		{"a service elsewhere", "service", func(*cluster.Status) {}, 107, "it runs on n2: give the command there"},
+		{"a service elsewhere", "service", func(*cluster.Status) {}, 107, "it runs on n2: run this command there"},
 		{"a service here", "service", func(s *cluster.Status) { s.Node = "n2" }, 0, "nginx of web is stopped on n2"},
 		{"no fence device", "power", func(*cluster.Status) {}, 107, "no fence device"},
 		{"an unknown way", "flood", func(*cluster.Status) {}, 64, "move, service or power"},

@@ -10,7 +10,7 @@ func (c *cli) eventsCommand() *cobra.Command {
 	var follow bool
 	cmd := &cobra.Command{
 		Use:     "events",
-		Short:   "What this node's daemon notes, one line an event",
+		Short:   "Print this node's events, one per line",
 		Example: "  haven events --follow",
 		Args:    none, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -46,6 +46,6 @@ func (c *cli) eventsCommand() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "go on with what is new, until interrupted")
+	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new events until interrupted")
 	return cmd
 }

@@ -51,10 +51,10 @@ func (c *cli) irreversibleOrder(verb cluster.Verb, use, short, long string, mean
 }
 
 func (c *cli) fenceCommand() *cobra.Command {
-	return c.irreversibleOrder(cluster.OrderFence, "fence NODE", "Make sure that a node is off: its fence devices switch it off",
-		`Has the node's fence devices switch it off, at once and without warning, and sees to it
-that it is off; a device with action "reboot" switches it on again afterwards. What ran
-there is started elsewhere. With --wait it returns when the node is off.`,
+	return c.irreversibleOrder(cluster.OrderFence, "fence NODE", "Power a node off with its fence devices",
+		`Powers the node off at once and without warning, and verifies that it is off. A device with
+action "reboot" then powers it on again. The node's groups fail over.
+With --wait the command returns when the node is off.`,
 		func(ctx context.Context, client *control.Client, r control.Report, n cluster.NodeStatus) (string, error) {
 			configuration, err := client.Configuration(ctx)
 			if err != nil {
@@ -65,7 +65,7 @@ there is started elsewhere. With --wait it returns when the node is off.`,
 				return "", fail(cluster.CodeNowhere, "there is no fence device for %s: no [fencing.NAME] has it among its targets; switch it off yourself, then: haven node confirm-fenced %s", n.Name, n.Name)
 			}
 			text := fmt.Sprintf("node %s is %s%s.\n", n.Name, n.State, thisNode(r, n)) + runsThere(r, n)
-			return text + fmt.Sprintf("Fencing switches it off at once and without warning, %s.\nWhat runs there ends, and is started on another node that can have it.", describeDevices(devices)), nil
+			return text + fmt.Sprintf("Fencing switches it off at once and without warning, %s.\nIts groups fail over to other nodes that can run them.", describeDevices(devices)), nil
 		})
 }
 
@@ -115,38 +115,38 @@ func groupsOf(s cluster.Status, node string) []string {
 }
 
 func (c *cli) confirmCommand() *cobra.Command {
-	return c.irreversibleOrder(cluster.OrderConfirm, "confirm-fenced NODE", "Say that you have made sure that a node is off",
-		`For a node that cannot be fenced: you have made sure, with your own eyes or by its
-management board, that it is powered off, or that it has been reset since it was last
-heard. The cluster believes you, and starts elsewhere what waits for it.`,
+	return c.irreversibleOrder(cluster.OrderConfirm, "confirm-fenced NODE", "Confirm that a node is powered off",
+		`Use this if a node cannot be fenced. First verify, in person or on its management board,
+that it is powered off, or has been reset since it was last heard. The cluster trusts you,
+and starts the node's groups elsewhere.`,
 		func(_ context.Context, _ *control.Client, r control.Report, n cluster.NodeStatus) (string, error) {
 			if control.Present(n) {
 				return "", fail(cluster.CodeUnsafe, "node %s is not off: it is in contact (%s); haven node fence %s switches it off", n.Name, n.State, n.Name)
 			}
 			return fmt.Sprintf(`node %s %s.
-%sYou are about to say: I have made sure that %s is powered off, or has been reset since then.
-The cluster believes it and starts elsewhere, at once, what may still run there.
+%sYou are about to confirm that %s is powered off, or has been reset since then.
+The cluster will trust this and start that node's groups elsewhere at once.
 If %s still runs, two nodes then use the same addresses and write to the same storage:
-what is on it is destroyed, and nothing will warn you. Not hearing from %s is no proof.`,
+the data will be destroyed without warning. Not hearing from %s is no proof.`,
 				n.Name, lastHeard(n), runsThere(r, n), n.Name, n.Name, n.Name), nil
 		}, "clearstate")
 }
 
 func (c *cli) forgetCommand() *cobra.Command {
-	return c.irreversibleOrder(cluster.OrderForget, "forget NODE", "Give a node up that will never come back as it was: it loses its vote",
-		`For a node whose disk or machine is lost: it counts as off, gives up its vote, and what it
-has stored no longer counts. When it comes back it joins anew. To take it out of the
-cluster for good, take it out of the file: haven configure apply.`,
+	return c.irreversibleOrder(cluster.OrderForget, "forget NODE", "Give up a lost node: it loses its vote and its stored state",
+		`Use this if a node's disk or machine is lost. The node counts as off and loses its vote, and
+its stored state no longer counts. If it returns, it joins as a new node. To remove it for good,
+delete it from the file and run haven configure apply.`,
 		func(_ context.Context, _ *control.Client, r control.Report, n cluster.NodeStatus) (string, error) {
 			if control.Present(n) {
 				return "", fail(cluster.CodeUnsafe, "node %s is in contact (%s): it is not lost; to take it out: systemctl stop havend there first", n.Name, n.State)
 			}
 			return fmt.Sprintf(`node %s %s.
-%sYou are about to say: %s is off, and will never come back as it was.
+%sYou are about to confirm that %s is off, and will never come back as it was.
 It loses its vote: fewer nodes then decide. Orders that only it has stored are lost.
-What may still run there is started elsewhere at once. If %s still runs, two nodes then use the
-same addresses and write to the same storage: what is on it is destroyed.
-If it only is to be away for a while, leave it: haven node confirm-fenced %s says that it is off.`,
+Its groups start elsewhere at once. If %s still runs, two nodes then use the
+same addresses and write to the same storage: the data will be destroyed.
+If it is only off for a while, use this instead: haven node confirm-fenced %s`,
 				n.Name, lastHeard(n), runsThere(r, n), n.Name, n.Name, n.Name), nil
 		}, "delete")
 }

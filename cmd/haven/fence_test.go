@@ -81,7 +81,7 @@ func TestConfirmationInterrupted(t *testing.T) {
 	x.devices()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	asked := &gate{want: "Type n2 to go on: ", seen: make(chan struct{})}
+	asked := &gate{want: "Type n2 to continue: ", seen: make(chan struct{})}
 	var out bytes.Buffer
 	block := make(chan struct{})
 	defer close(block)

@@ -36,8 +36,8 @@ peer is fenced. Where drbd.conf says resource-and-stonith and the group requires
 a peer that has fallen silent is ordered to be fenced. No file is ever changed; where the
 peer is off, the cluster remembers that this node alone has the newest data.
 
-As long as a Primary's writes are frozen and its peer is not back it waits on, however long
-it takes somebody to say "haven node confirm-fenced PEER": then they go on by themselves.
+While a Primary's writes are frozen and its peer is away, the handler waits without a time
+limit. Writes resume after "haven node confirm-fenced PEER".
 
 Exit codes, for DRBD: 3 the peer's copy is inconsistent, 4 the peer is outdated, 5 it is
 down, 6 it is Primary, 7 it has been fenced; any other: not known, DRBD does not go on.`,
@@ -55,7 +55,7 @@ down, 6 it is Primary, 7 it has been fenced; any other: not known, DRBD does not
 			return exit(a.Code)
 		},
 	}
-	cmd.Flags().DurationVar(&limit, "timeout", fencePeerTime, "how long to wait for the cluster to know; a Primary whose writes are frozen waits on")
+	cmd.Flags().DurationVar(&limit, "timeout", fencePeerTime, "how long to wait for an answer; unlimited while a Primary's writes are frozen")
 	return cmd
 }
 
@@ -106,7 +106,7 @@ func (f *fencePeer) run(ctx context.Context, limit time.Duration) drbd.Answer {
 	frozen := false
 	for a.Code == drbd.PeerUnknown && ctx.Err() == nil && f.frozen(ctx, frozen) {
 		if !frozen {
-			f.note(fmt.Sprintf("%s: writes stay frozen until it is known what became of %s: %s", f.resource, f.peer, a.Text))
+			f.note(fmt.Sprintf("%s: writes stay frozen until the state of %s is known: %s", f.resource, f.peer, a.Text))
 		}
 		// A peer that is silent long after it was lost is booting: do not fence it now.
 		frozen, f.stonith = true, false
@@ -180,7 +180,7 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 		return "", v.answer, true
 	case peerAsk:
 		if g, _, found := groupOf(&configuration.InForce, f.resource); found && owner(report, g.Name) != report.Node && f.secondary(ctx) {
-			return fmt.Sprintf("this node does not have group %s, and the copy on %s may be newer", g.Name, f.peer), a, false
+			return fmt.Sprintf("this node does not own group %s, and the copy on %s may be newer", g.Name, f.peer), a, false
 		}
 		got, err := f.ask(ctx)
 		if err != nil {
@@ -284,7 +284,7 @@ func judgePeer(r control.Report, in *config.Cluster, p peerCall, shoot bool) pee
 	}
 	i := slices.IndexFunc(r.Nodes, func(n cluster.NodeStatus) bool { return n.Name == p.peer })
 	if i < 0 {
-		return known(drbd.PeerUnknown, "%s is no node of the cluster: \"on %s\" in drbd.conf has to be a node's name", p.peer, p.peer)
+		return known(drbd.PeerUnknown, "%s is not a node of the cluster: \"on %s\" in drbd.conf has to be a node's name", p.peer, p.peer)
 	}
 	n := r.Nodes[i]
 	g, _, found := groupOf(in, p.resource)
@@ -293,7 +293,7 @@ func judgePeer(r control.Report, in *config.Cluster, p peerCall, shoot bool) pee
 		// This needs no coordinator: the peer answers for itself.
 		return peerVerdict{next: peerAsk}
 	case !r.Quorum:
-		return wait("there is no coordinator to say what became of %s; haven status says what to do", p.peer)
+		return wait("there is no coordinator, so the state of %s is unknown; see haven status", p.peer)
 	case n.Fenced:
 		return known(drbd.PeerFenced, "%s has been fenced, or confirmed to be off, and is not back", p.peer)
 	case n.State == cluster.NodeLeft:
@@ -303,14 +303,14 @@ func judgePeer(r control.Report, in *config.Cluster, p peerCall, shoot bool) pee
 	case n.State != cluster.NodeOffline:
 		return wait("%s is %s", p.peer, n.State)
 	case !found:
-		return known(drbd.PeerUnknown, "%s is silent, and no group of the cluster has the DRBD resource %s: nobody knows whether it is Primary there", p.peer, p.resource)
+		return known(drbd.PeerUnknown, "%s is silent, and no group of the cluster has the DRBD resource %s: it may be Primary there", p.peer, p.resource)
 	case g.Requires == config.RequiresNothing:
 		return known(drbd.PeerDown, "%s is silent, and group %s requires nothing more: it counts as down", p.peer, g.Name)
 	case g.Requires == config.RequiresQuorum:
 		if owner(r, g.Name) == r.Node {
 			return known(drbd.PeerDown, "%s is silent, and this node has group %s by the majority's decision: %s may run it no longer", p.peer, g.Name, p.peer)
 		}
-		return wait("%s is silent, and this node does not have group %s", p.peer, g.Name)
+		return wait("%s is silent, and this node does not own group %s", p.peer, g.Name)
 	case !shoot:
 		return wait("%s is silent and has not been fenced; group %s requires fencing. When you have made sure that it is off: haven node confirm-fenced %s", p.peer, g.Name, p.peer)
 	case len(in.Devices(p.peer)) == 0:

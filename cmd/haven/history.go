@@ -14,10 +14,10 @@ func (c *cli) historyCommand() *cobra.Command {
 	var from string
 	cmd := &cobra.Command{
 		Use:   "history [GROUP]",
-		Short: "What happened, to a group or at all, oldest first",
-		Long: `Shows what the cluster has decided: orders and who gave them, where groups went and why,
-failures. Every node has all of that, and keeps some thousand notices of it, whatever
-daemons end. What only one node has seen stands in the history of that node.
+		Short: "Show the history of the cluster or a group, oldest first",
+		Long: `Shows the cluster's decisions: orders and who gave them, where groups moved and why, and
+failures. Every node keeps the last few thousand records, also across restarts. Local events
+appear only in the history of the node that saw them.
 
   haven history --since "last night"
   haven history web --since 2h`,
@@ -70,15 +70,15 @@ daemons end. What only one node has seen stands in the history of that node.
 			switch {
 			case len(records) > 0:
 			case begin > 0:
-				c.printf("nothing has been noted since %s\n", c.clock(begin))
+				c.printf("no events recorded since %s\n", c.clock(begin))
 			default:
-				c.printf("nothing has been noted\n")
+				c.printf("no events recorded\n")
 			}
 			return nil
 		},
 	}
 	cmd.Flags().IntVarP(&limit, "limit", "n", 0, "only the newest N; 0: all that are kept")
-	cmd.Flags().StringVar(&from, "since", "", "only what is newer: \"last night\", yesterday, 2h, 3d, 03:00, \"2026-03-14 02:00\"")
+	cmd.Flags().StringVar(&from, "since", "", "only records newer than this: \"last night\", yesterday, 2h, 3d, 03:00, \"2026-03-14 02:00\"")
 	return cmd
 }
 

@@ -17,13 +17,13 @@ import (
 func (c *cli) ipvsCommand() *cobra.Command {
 	return c.noun(&cobra.Command{
 		Use:   "ipvs",
-		Short: "Virtual services and their real servers: how they are; drain, disable, enable",
+		Short: "Show virtual services; drain, disable and enable real servers",
 	},
 		c.ipvsStatusCommand(),
 		c.realserverSetupCommand(),
-		c.serverOrder(cluster.OrderDrain, "drain SERVER…", "Give a real server no new connections; those that it has go on"),
+		c.serverOrder(cluster.OrderDrain, "drain SERVER…", "Send no new connections to a real server; existing ones continue"),
 		c.serverOrder(cluster.OrderDisable, "disable SERVER…", "Take a real server out of the table at once"),
-		c.serverOrder(cluster.OrderEnable, "enable SERVER…", "The end of drain and disable: let a real server serve while it is up"),
+		c.serverOrder(cluster.OrderEnable, "enable SERVER…", "Undo drain or disable"),
 	)
 }
 
@@ -32,9 +32,9 @@ func (c *cli) ipvsStatusCommand() *cobra.Command {
 		Use:     "status [DIRECTOR]",
 		Short:   "Show this node's virtual services and real servers, and why a server does not serve",
 		Example: "  haven ipvs status",
-		Long: `Shows the directors of this node: their virtual services, and of each real server what
-the checks say of it and since when, its weight in the kernel's table now and as
-configured, its connections, and what an operator has ordered of it.
+		Long: `Shows this node's directors and their virtual services. For each real server it shows the
+health and its last change, the current and configured weights, the connections, and any
+operator's order.
 
 A node where the group does not run checks the servers too, and has no table: weights
 and connections are those of the node where it runs.`,
@@ -83,7 +83,7 @@ func noDirector(node string, all []status.Director, name string) error {
 	if len(names) == 0 {
 		return fail(cluster.CodeNoSuch, "there is no director %s: %s has none", name, node)
 	}
-	return fail(cluster.CodeNoSuch, "there is no director %s: there is %s", name, strings.Join(names, ", "))
+	return fail(cluster.CodeNoSuch, "there is no director %s: choose from %s", name, strings.Join(names, ", "))
 }
 
 func (c *cli) printDirector(d *status.Director, s cluster.Status) {
@@ -92,7 +92,7 @@ func (c *cli) printDirector(d *status.Director, s cluster.Status) {
 	case status.RoleActive:
 		head += "active on " + s.Node
 	case status.RoleEverywhere:
-		head += fmt.Sprintf("on every node, and so on %s", s.Node)
+		head += fmt.Sprintf("on every node, including %s", s.Node)
 	default:
 		head += "standby on " + s.Node
 		if i := slices.IndexFunc(s.Groups, func(g cluster.GroupStatus) bool { return g.Name == d.Group }); i >= 0 {
@@ -121,7 +121,7 @@ func (c *cli) printDirector(d *status.Director, s cluster.Status) {
 		}
 	}
 	if d.Repaired > 0 {
-		c.printf("  the table was changed by others, and put right at %s: %s\n", c.clock(d.Repaired), d.Drift)
+		c.printf("  the table was changed outside Haven, and restored at %s: %s\n", c.clock(d.Repaired), d.Drift)
 	}
 	if d.Trouble != "" {
 		c.printf("  ! %s\n", d.Trouble)
@@ -170,7 +170,7 @@ func (c *cli) printService(d *status.Director, v status.Service) {
 	if v.Fallback != "" {
 		text := "not in use"
 		if v.FallbackInUse {
-			text = "it SERVES"
+			text = "IN USE"
 		}
 		c.printf("    fallback %s: %s\n", v.Fallback, text)
 	}

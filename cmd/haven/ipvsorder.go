@@ -17,26 +17,26 @@ import (
 
 // serverTexts are the help texts of the orders for real servers.
 var serverTexts = map[cluster.Verb]string{
-	cluster.OrderDrain: `Gives a real server weight zero: it gets no new connections, and those that it has go on.
+	cluster.OrderDrain: `Gives a real server weight zero: it gets no new connections, and existing ones continue.
 --wait shows how many are left, and returns when there are none.
 
   haven ipvs drain 10.0.0.21:80 --wait     before work on it; undo: haven ipvs enable 10.0.0.21:80
   haven ipvs drain 10.0.0.21               every port of it, in every director
   haven ipvs drain 10.0.0.21 --director www` + stays,
-	cluster.OrderDisable: `Takes a real server out of the kernel's table at once, with the connections that it has.
+	cluster.OrderDisable: `Takes a real server out of the kernel's table at once, and drops its connections.
 
   haven ipvs disable 10.0.0.21:80          undo: haven ipvs enable 10.0.0.21:80` + stays,
-	cluster.OrderEnable: `Ends drain and disable: the server serves while its checks say that it is up.
+	cluster.OrderEnable: `Ends drain and disable: the server gets traffic while its checks pass.
 
   haven ipvs enable 10.0.0.21:80 --wait
 
-It holds on whatever node the director runs. haven status lists what there is to end.`,
+This applies wherever the director runs. haven status lists drained and disabled servers.`,
 }
 
 // stays ends the help texts of drain and disable.
 const stays = `
 
-The order holds on whatever node the director runs, and after a reboot of all, until it
+The order applies wherever the director runs, and survives a reboot of all nodes, until it
 is undone or the server is taken out of the configuration.`
 
 // serverOrder is an order about real servers.
@@ -74,7 +74,7 @@ func (c *cli) serverOrder(verb cluster.Verb, use, short string) *cobra.Command {
 // connections, so on other nodes --wait is refused before any order is sent.
 func (c *cli) giveServers(ctx context.Context, client *control.Client, w *waiting, orders []cluster.Order) error {
 	if w.timeout <= 0 {
-		return usage("--timeout %v: a time above 0, such as 30s", w.timeout)
+		return usage("--timeout %v: expected a duration above 0, such as 30s", w.timeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
@@ -206,9 +206,9 @@ func (c *cli) waitForServer(ctx context.Context, client *control.Client, w *wait
 			if ctx.Err() == context.Canceled {
 				return accepted, fail(cluster.CodeError, "interrupted; the order stands: %s", accepted.Text)
 			}
-			text := fmt.Sprintf("not done after %v: %s; the order stands", w.timeout, cmp.Or(last, "nothing was heard yet"))
+			text := fmt.Sprintf("not done after %v: %s; the order stands", w.timeout, cmp.Or(last, "no status received yet"))
 			if o.Verb == cluster.OrderDrain {
-				text += "; what is left is cut off by: haven ipvs disable " + o.Server
+				text += "; to drop the remaining connections: haven ipvs disable " + o.Server
 			}
 			return result(cluster.CodeTimeout, text), nil
 		}
@@ -252,7 +252,7 @@ func effect(o cluster.Order, node string, found []place) (text string, finished 
 	case o.Verb == cluster.OrderDrain:
 		text := o.Server + " is drained: no active connection is left"
 		if inactive > 0 {
-			text += fmt.Sprintf(" (%d that have ended are still remembered)", inactive)
+			text += fmt.Sprintf(" (%d closed ones are still tracked)", inactive)
 		}
 		return text, true
 	case o.Verb == cluster.OrderDisable:

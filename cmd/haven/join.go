@@ -35,10 +35,10 @@ func (c *cli) initCommand() *cobra.Command {
 	var name string
 	var addresses []string
 	cmd := &cobra.Command{
-		Use: "init [SERVICE-ADDRESS/BITS]", Short: "Make a cluster of this machine alone, to which others join",
-		Long: `Makes a key and a haven.toml, starts the daemon, and says what to type on the next machine.
-With an address that clients are to use, the cluster has a group "web" that keeps it up.
-Where something fails, nothing stays behind. A cluster that is here already is left alone.`,
+		Use: "init [SERVICE-ADDRESS/BITS]", Short: "Create a cluster with this machine as its first node",
+		Long: `Creates a key and a haven.toml, starts the daemon, and prints the command for the next machine.
+With SERVICE-ADDRESS the cluster gets a group "web" that keeps this address up.
+On failure it removes what it created. It never touches an existing cluster.`,
 		Example: "  haven init 10.0.0.100/24\n  haven init --name office --address 10.0.0.11 --address 192.168.9.11",
 		Args:    between(0, 1, "which address?"), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -51,7 +51,7 @@ Where something fails, nothing stays behind. A cluster that is here already is l
 			}
 			text := config.First(name, host, addresses, strings.Join(args, ""))
 			if _, err := config.Parse(defaultConfig, []byte(text)); err != nil {
-				return fail(cluster.CodeUsage, "this makes no good configuration:\n%v", err)
+				return fail(cluster.CodeUsage, "the resulting configuration is invalid:\n%v", err)
 			}
 			if err := c.untouched(cmd.Context()); err != nil {
 				return err
@@ -71,7 +71,7 @@ Where something fails, nothing stays behind. A cluster that is here already is l
 		},
 	}
 	cmd.Flags().StringVar(&name, "name", "haven", "the cluster's name, which cannot be changed later")
-	cmd.Flags().StringArrayVar(&addresses, "address", nil, "this machine's address on a network between the nodes; once for each of up to three (default: the one in the service address's network, or else the one it uses for the world)")
+	cmd.Flags().StringArrayVar(&addresses, "address", nil, "this machine's address on a network between the nodes; once for each of up to three (default: the one in the service address's network, or else that of its default route)")
 	return cmd
 }
 
@@ -100,14 +100,14 @@ func usualAddress(service string) ([]string, error) {
 			return []string{own}, nil
 		}
 	}
-	return nil, errors.New("this machine has no route to the world: say with --address at which address the other nodes see it")
+	return nil, errors.New("this machine has no default route: use --address to give the address at which the other nodes reach it")
 }
 
 func (c *cli) inviteCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "invite", Short: "Make a token with which one machine can join",
-		Long: `Makes a token that one machine can join with, once and within an hour. It is as good as the
-cluster's key while it lasts. A new one makes the one before worthless.`,
+		Use: "invite", Short: "Create a token that lets one machine join",
+		Long: `Creates a token that lets one machine join, once and within an hour. Until then, protect it
+like the cluster's key. A new token invalidates the previous one.`,
 		Example: "  haven invite",
 		Args:    none, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.invite(cmd.Context()) },
@@ -132,11 +132,10 @@ func (c *cli) invite(ctx context.Context) error {
 func (c *cli) joinCommand() *cobra.Command {
 	g := invitation.Guest{Version: release.Version()}
 	cmd := &cobra.Command{
-		Use: "join ADDRESS", Short: "Make this machine a node of the cluster that a node at ADDRESS belongs to",
-		Long: `Makes this machine a node. The token that haven init or haven invite has printed there is read from
-standard input. Before anything is written, on either side, both look whether they reach each
-other over UDP and TCP on every link. Where something fails, nothing stays behind, and the token
-is still good.`,
+		Use: "join ADDRESS", Short: "Join the cluster of the node at ADDRESS",
+		Long: `Makes this machine a node. It reads the token printed by haven init or haven invite from standard
+input. Before either side writes anything, both check that they reach each other over UDP and TCP
+on every link. On failure nothing is left behind, and the token stays valid.`,
 		Example: "  haven join 10.0.0.11\n  haven join --witness 10.0.0.11 < token",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
@@ -197,7 +196,7 @@ func (c *cli) join(ctx context.Context, g *invitation.Guest, address string) (er
 	} else {
 		c.printf("%s is a node of %s: haven status\n", g.Name, granted.Cluster)
 		if in, err := config.Parse(defaultConfig, []byte(granted.File)); err == nil && len(in.Cluster.Voters()) == 2 {
-			c.printf("Two nodes cannot tell a dead one from a cut network, in which both run the groups. A third machine that only votes\nends that, the smallest there is: haven invite, and there haven join --witness ADDRESS\n")
+			c.printf("Two nodes cannot tell a dead peer from a network partition, in which both would run the groups. A witness, however\nsmall, solves that: run haven invite here, and on a third machine haven join --witness ADDRESS\n")
 		}
 	}
 	return enable(ctx)
@@ -206,12 +205,12 @@ func (c *cli) join(ctx context.Context, g *invitation.Guest, address string) (er
 // untouched returns an error if this machine has cluster files or a daemon that init or join would replace.
 func (c *cli) untouched(ctx context.Context) error {
 	if os.Geteuid() != 0 {
-		return fail(cluster.CodeNoPermission, "only root can make this machine a node: be root")
+		return fail(cluster.CodeNoPermission, "only root can make this machine a node: run this as root")
 	}
 	client := c.client()
 	defer client.Close()
 	if r, err := client.Status(ctx); err == nil {
-		return fail(cluster.CodeError, "this machine is a node of %s already: haven leave ends that", r.Cluster)
+		return fail(cluster.CodeError, "this machine is a node of %s already: run haven leave first", r.Cluster)
 	}
 	paths := []string{defaultConfig, defaultKey}
 	if of, err := os.ReadDir(defaultState); err == nil && len(of) > 0 {
@@ -219,7 +218,7 @@ func (c *cli) untouched(ctx context.Context) error {
 	}
 	for _, path := range paths {
 		if _, err := os.Lstat(path); err == nil {
-			return fail(cluster.CodeError, "%s is there, from another cluster: nothing has been changed; move it away if it is not needed", path)
+			return fail(cluster.CodeError, "%s exists, from another cluster: nothing has been changed; move it away if it is not needed", path)
 		} else if !errors.Is(err, os.ErrNotExist) {
 			return fail(cluster.CodeError, "%v", err)
 		}
@@ -246,7 +245,7 @@ func (c *cli) become(ctx context.Context, text string, writeKey, joined func() e
 			defer cancel()
 			stopped := systemctl(undo, "stop", "havend.service")
 			if left := errors.Join(stopped, removeNode()); left != nil {
-				err = fail(cluster.CodeError, "%v\nthis is left of the attempt, remove it: %v", err, left)
+				err = fail(cluster.CodeError, "%v\nthe cleanup failed, finish it by hand: %v", err, left)
 			} else {
 				err = fail(cluster.CodeError, "%v\nnothing has been left behind", err)
 			}
@@ -330,14 +329,14 @@ func (c *cli) leaveCommand() *cobra.Command {
 	w := waiting{wait: true}
 	cmd := f.flags(&cobra.Command{
 		Use: "leave", Short: "Take this machine out of its cluster for good",
-		Long: `Has the groups of this node go elsewhere, takes it out of the configuration of the others, stops its
+		Long: `Moves this node's groups away, removes the node from the cluster's configuration, stops its
 daemon and removes its key and its copy of the cluster's log. Its haven.toml is kept as
 haven.toml.left. For a while only: haven node standby.`,
 		Example: "  haven leave",
 		Args:    none, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.leave(cmd.Context(), &f, &w) },
 	})
-	cmd.Flags().DurationVar(&w.timeout, "timeout", time.Minute, "how long the groups may take to go elsewhere; then exit code 124, and it stays")
+	cmd.Flags().DurationVar(&w.timeout, "timeout", time.Minute, "how long the groups may take to move; then exit code 124, and the node stays")
 	return cmd
 }
 
@@ -350,7 +349,7 @@ func (c *cli) leave(ctx context.Context, f *forcing, w *waiting) error {
 	}
 	text := fmt.Sprintf("%s leaves the cluster %s for good.", report.Node, report.Cluster)
 	if len(report.Nodes) == 1 {
-		text = fmt.Sprintf("%s is the only node of %s: its groups stop, and the cluster is no more.", report.Node, report.Cluster)
+		text = fmt.Sprintf("%s is the only node of %s: its groups stop, and the cluster is deleted.", report.Node, report.Cluster)
 	}
 	if err := c.confirm(ctx, f, "yes", text); err != nil {
 		return err
@@ -363,7 +362,7 @@ func (c *cli) leave(ctx context.Context, f *forcing, w *waiting) error {
 			_, err = config.DropNode(string(text), report.Node)
 		}
 		if err != nil {
-			return fail(cluster.CodeBadConfig, "%s without %s could not be used: nothing has been changed; mend this first with haven configure apply:\n%v", defaultConfig, report.Node, err)
+			return fail(cluster.CodeBadConfig, "%s without %s could not be used: nothing has been changed; fix this first with haven configure apply:\n%v", defaultConfig, report.Node, err)
 		}
 		witness := slices.ContainsFunc(report.Nodes, func(n cluster.NodeStatus) bool { return n.Name == report.Node && n.Witness })
 		if !witness {
@@ -384,7 +383,7 @@ func (c *cli) leave(ctx context.Context, f *forcing, w *waiting) error {
 		return fail(cluster.CodeError, "%v; the cluster goes on without this node: stop the daemon, then remove %s", err, defaultKey)
 	}
 	if err := errors.Join(os.Rename(defaultConfig, defaultConfig+".left"), removeNode()); err != nil {
-		return fail(cluster.CodeError, "the cluster goes on without this node, but here something is left: %v", err)
+		return fail(cluster.CodeError, "the cluster goes on without this node, but the local cleanup failed: %v", err)
 	}
 	if c.json {
 		c.printJSON(struct {

@@ -24,7 +24,7 @@ func (inviting) Part(context.Context, string) (cluster.OrderResult, error) {
 
 func TestInvite(t *testing.T) {
 	x := newScene(t, office())
-	if text, code := x.haven(t, "invite"); code == 0 || !strings.Contains(text, "lets nobody in") {
+	if text, code := x.haven(t, "invite"); code == 0 || !strings.Contains(text, "does not support invitations") {
 		t.Errorf("an older daemon: exit code %d, %s", code, text)
 	}
 	x.socket = controltest.Serve(t, inviting{x.daemon}, x.journal)

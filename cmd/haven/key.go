@@ -13,7 +13,7 @@ const defaultKey = "/etc/haven/key"
 func (c *cli) keyCommand() *cobra.Command {
 	return c.noun(&cobra.Command{
 		Use:   "key",
-		Short: "The secret that the nodes share",
+		Short: "Manage the key that the nodes share",
 	}, &cobra.Command{
 		Use:     "generate [FILE]",
 		Short:   "Make a new key file (" + defaultKey + "); copy it to every node",
@@ -33,7 +33,7 @@ func (c *cli) keyCommand() *cobra.Command {
 				}{path})
 				return nil
 			}
-			c.printf("%s made, mode 0600: copy it to every node; whoever has it is in the cluster\n", path)
+			c.printf("%s made, mode 0600: copy it to every node; anyone who has it can act as a node\n", path)
 			return nil
 		},
 	})

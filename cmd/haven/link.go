@@ -14,7 +14,7 @@ import (
 func (c *cli) linkCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "link",
-		Short:   "The network paths from this node to the others",
+		Short:   "Show the network links from this node to the others",
 		Example: "  haven link",
 		Args:    none, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {

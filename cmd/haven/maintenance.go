@@ -6,16 +6,16 @@ import (
 	"haven/cluster"
 )
 
-const maintenanceText = `In maintenance nothing is started, stopped or watched, and addresses stay even when the
+const maintenanceText = `In maintenance nothing is started, stopped or monitored, and addresses stay even when the
 daemon ends: the daemons can be stopped, updated and started under running services.
-When it ends, what runs is asked for before anything is done.`
+When maintenance ends, Haven probes the resources before it acts.`
 
 func (c *cli) groupMaintenanceCommand() *cobra.Command {
 	var w waiting
 	return w.flags(&cobra.Command{
 		Use:   "maintenance GROUP [on|off]",
-		Short: "Leave a group alone: start, stop and watch nothing of it (off: the end of that)",
-		Long: "Puts a group in maintenance (on, unless said otherwise), or takes it out again.\n" + maintenanceText + `
+		Short: "Do not start, stop or monitor a group, until off",
+		Long: "Puts a group in maintenance (on, the default), or takes it out again.\n" + maintenanceText + `
 
   haven resource maintenance web
   haven resource maintenance web off --wait`,
@@ -60,7 +60,7 @@ func (c *cli) nodeMaintenanceCommand(verb cluster.Verb, use, short string) *cobr
 		ValidArgsFunction: c.completeNodes,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if all && len(names) > 0 {
-				return usage("%s: --all is the whole cluster: without %s", cmd.CommandPath(), names[0])
+				return usage("%s: --all means the whole cluster: leave out %s", cmd.CommandPath(), names[0])
 			}
 			client := c.client()
 			defer client.Close()

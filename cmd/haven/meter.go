@@ -138,7 +138,7 @@ func (m *meter) since(begin time.Time) (o outage) {
 
 func (o outage) String() string {
 	if o.Failed == 0 {
-		return fmt.Sprintf("nobody noticed: all %d tries were answered", o.Tries)
+		return fmt.Sprintf("no outage: all %d tries were answered", o.Tries)
 	}
 	return fmt.Sprintf("away for %v: %d of %d tries failed", o.Away.Round(10*time.Millisecond), o.Failed, o.Tries)
 }

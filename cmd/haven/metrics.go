@@ -7,10 +7,10 @@ import (
 func (c *cli) metricsCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "metrics",
-		Short:   "What Prometheus reads of this node, as text",
+		Short:   "Print this node's Prometheus metrics",
 		Example: "  haven metrics | grep haven_group_state",
 		Long: `Prints this node's metrics in Prometheus' text format. With metrics = ":9694" in the
-configuration every node shows them to Prometheus itself.`,
+configuration every node also serves them over HTTP.`,
 		Args: none, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client := c.client()

@@ -15,12 +15,12 @@ import (
 func (c *cli) nodeCommand() *cobra.Command {
 	return c.noun(&cobra.Command{
 		Use:   "node",
-		Short: "Take nodes out of work and back, and list them",
+		Short: "List and manage nodes: standby, maintenance, fencing",
 	},
-		c.nodeOrder(cluster.OrderStandby, "standby [NODE…]", "Let a node (this one) run nothing: its groups go elsewhere"),
-		c.nodeOrder(cluster.OrderOnline, "online [NODE…]", "Let a node (this one) run groups again"),
-		c.nodeMaintenanceCommand(cluster.OrderMaintenance, "maintenance [NODE…|--all]", "Leave alone what runs on a node (this one), or in the whole cluster"),
-		c.nodeMaintenanceCommand(cluster.OrderReady, "ready [NODE…|--all]", "The end of a maintenance"),
+		c.nodeOrder(cluster.OrderStandby, "standby [NODE…]", "Move all groups off a node (default: this one) and keep them off"),
+		c.nodeOrder(cluster.OrderOnline, "online [NODE…]", "Let a node (default: this one) run groups again"),
+		c.nodeMaintenanceCommand(cluster.OrderMaintenance, "maintenance [NODE…|--all]", "Put a node (default: this one) or the whole cluster in maintenance"),
+		c.nodeMaintenanceCommand(cluster.OrderReady, "ready [NODE…|--all]", "End maintenance"),
 		c.renewCommand(),
 		c.fenceCommand(),
 		c.confirmCommand(),
@@ -71,7 +71,7 @@ func nodeOrders(report control.Report, verb cluster.Verb, names []string) ([]clu
 
 func (c *cli) nodeListCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "list [NODE…]", Short: "List the nodes and how they are", Example: "  haven node list", Aliases: []string{"show", "status"},
+		Use: "list [NODE…]", Short: "List the nodes and their states", Example: "  haven node list", Aliases: []string{"show", "status"},
 		ValidArgsFunction: c.completeNodes,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			client := c.client()

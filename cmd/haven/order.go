@@ -22,7 +22,7 @@ type waiting struct {
 }
 
 func (w *waiting) flags(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().BoolVar(&w.wait, "wait", false, "return when the order has had its effect, or say why it could not")
+	cmd.Flags().BoolVar(&w.wait, "wait", false, "wait until the order has taken effect or failed")
 	cmd.Flags().DurationVar(&w.timeout, "timeout", time.Minute, "how long to wait; then exit code 124")
 	return cmd
 }
@@ -31,9 +31,9 @@ func (w *waiting) flags(cmd *cobra.Command) *cobra.Command {
 type insisting struct{ force bool }
 
 func (i *insisting) flags(verb cluster.Verb, cmd *cobra.Command) *cobra.Command {
-	also := "also if only this node's copy of the data is whole"
+	also := "even if the owner has the only complete copy of the data"
 	if verb == cluster.OrderMove {
-		also += ", or a check that the group needs fails there"
+		also += ", or a check that the group needs fails on the target"
 	}
 	if verb.Forceable() {
 		cmd.Flags().BoolVarP(&i.force, "force", "F", false, also)
@@ -46,7 +46,7 @@ func (i *insisting) flags(verb cluster.Verb, cmd *cobra.Command) *cobra.Command 
 // stop.
 func (c *cli) give(ctx context.Context, client *control.Client, w *waiting, before cluster.Status, orders ...cluster.Order) error {
 	if w.timeout <= 0 {
-		return usage("--timeout %v: a time above 0, such as 30s", w.timeout)
+		return usage("--timeout %v: expected a duration above 0, such as 30s", w.timeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
@@ -67,7 +67,7 @@ func (c *cli) give(ctx context.Context, client *control.Client, w *waiting, befo
 			}
 		}
 		if stopping := control.WouldStop(before, orders, i); !w.wait && r.Code == cluster.CodeOK && len(stopping) > 0 {
-			r.Text = ordered(o, r) + "; no other node can have " + strings.Join(stopping, ", ") + ": it stops; undo: " + control.Undo(o, r)
+			r.Text = ordered(o, r) + "; no other node can run " + strings.Join(stopping, ", ") + ": it stops; undo: " + control.Undo(o, r)
 		}
 		if failing := control.WouldFailCheck(before, orders, i); r.Code == cluster.CodeOK && len(failing) > 0 {
 			r.Text = ordered(o, r) + "; a check fails on every other node for " + strings.Join(failing, ", ") + ": haven check; undo: " + control.Undo(o, r)
@@ -195,7 +195,7 @@ func noGroup(s cluster.Status, word string) error {
 	case len(names) == 0:
 		return fail(cluster.CodeNoSuch, "there is no group %s: the cluster has none", word)
 	}
-	return fail(cluster.CodeNoSuch, "there is no group %s: there is %s", word, strings.Join(names, ", "))
+	return fail(cluster.CodeNoSuch, "there is no group %s: choose from %s", word, strings.Join(names, ", "))
 }
 
 // findNode checks a node's name.
@@ -207,14 +207,14 @@ func findNode(s cluster.Status, name string) error {
 		}
 		names = append(names, n.Name)
 	}
-	return fail(cluster.CodeNoSuch, "there is no node %s: there is %s", name, strings.Join(names, ", "))
+	return fail(cluster.CodeNoSuch, "there is no node %s: choose from %s", name, strings.Join(names, ", "))
 }
 
 // wholeGroup is like findGroup, but rejects GROUP/RESOURCE.
 func wholeGroup(s cluster.Status, verb cluster.Verb, word string) (cluster.GroupStatus, error) {
 	g, resource, err := findGroup(s, word)
 	if err == nil && resource != "" {
-		err = usage("the resources of a group live together: haven resource %s %s", verb, g.Name)
+		err = usage("this order applies only to a whole group: haven resource %s %s", verb, g.Name)
 	}
 	return g, err
 }

@@ -63,7 +63,7 @@ func (p *page) more(x control.Problem) {
 		p.line("    since: %s", p.clock(x.Since))
 	}
 	if x.Retry > 0 {
-		p.line("    tried again: %s", p.clock(x.Retry))
+		p.line("    next retry: %s", p.clock(x.Retry))
 	}
 	if x.Do != "" {
 		p.line("    do: %s", x.Do)
@@ -125,11 +125,11 @@ func (p *page) summary(r control.Report) {
 		p.line("  * Configuration: %s is in force; %s is PENDING", r.Digest, r.Pending)
 	}
 	if r.FileDiffers {
-		p.line("  * Configuration: the file on %s is not what is in force", r.Node)
+		p.line("  * Configuration: the file on %s differs from the configuration in force", r.Node)
 	}
 	if r.Maintenance {
 		p.line("")
-		p.line("  *** The whole cluster is in MAINTENANCE: nothing is started, stopped or watched ***")
+		p.line("  *** The whole cluster is in MAINTENANCE: nothing is started, stopped or monitored ***")
 	}
 }
 
@@ -304,11 +304,11 @@ func (p *page) reasons(g cluster.GroupStatus) {
 func requires(word string) string {
 	switch word {
 	case "nothing":
-		return "starts elsewhere deadtime after its node has fallen silent (requires nothing)"
+		return "fails over when its owner has been silent for deadtime (requires nothing)"
 	case "quorum":
-		return "starts elsewhere when a silent node has surely let go (requires quorum)"
+		return "fails over when a silent owner must have stopped it (requires quorum)"
 	case "fencing":
-		return "starts elsewhere when a silent node has been fenced (requires fencing)"
+		return "fails over when a silent owner has been fenced (requires fencing)"
 	}
 	return "requires " + word
 }
@@ -328,7 +328,7 @@ func (p *page) failures(s cluster.Status) {
 			}
 			p.line("  * %s/%s on %s: %s", g.Name, f.Resource, f.Node, verdict)
 			p.line("    %s at %s: %s", f.Action, p.clock(f.Wall), f.Reason)
-			p.line("    forget it: haven resource cleanup %s/%s", g.Name, f.Resource)
+			p.line("    to clear: haven resource cleanup %s/%s", g.Name, f.Resource)
 		}
 	}
 }

@@ -21,20 +21,20 @@ func (c *cli) realserverSetupCommand() *cobra.Command {
 	var form, runDir string
 	cmd := &cobra.Command{
 		Use:     "realserver-setup ADDRESS… [--remove] [--print FORM]",
-		Short:   "Make this machine a real server: the director's address on lo, silent",
+		Short:   "Make this machine a real server: put the director's address on lo, without ARP",
 		Example: "  haven ipvs realserver-setup 10.0.0.100\n  haven ipvs realserver-setup 10.0.0.100 --print systemd",
 		Long: `For a machine outside of the cluster that a director forwards to by direct routing. It puts
 the director's addresses on lo as host addresses, and before that raises arp_ignore to 1
-and arp_announce to 2, so that the machine does not answer ARP for them. It needs no
-daemon, but to be root; what it does it shows. A reboot undoes it.
+and arp_announce to 2, so that the machine does not answer ARP for them. It needs root,
+but no daemon, and prints each change. A reboot undoes it.
 
 --remove takes the addresses off again and gives the settings the values they had.
 
---print changes nothing and prints what does the same at every boot: a systemd unit
+--print changes nothing and prints a permanent setup: a systemd unit
 (systemd), files for systemd-networkd (networkd) or ifupdown (ifupdown), each with the
 settings, or only those (sysctl). None of them needs Haven on that machine.
 
-On a node of the cluster it is the agent realserver that does this.`,
+On a node of the cluster use the agent realserver instead.`,
 		Args: atLeast(1, "which addresses?"), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(_ *cobra.Command, words []string) error {
 			var addrs []netip.Addr
@@ -62,7 +62,7 @@ On a node of the cluster it is the agent realserver that does this.`,
 	}
 	cmd.Flags().BoolVar(&remove, "remove", false, "take the addresses off lo again")
 	cmd.Flags().StringVar(&form, "print", "", "print what makes it permanent: "+strings.Join(realserver.Forms, ", "))
-	cmd.Flags().StringVar(&runDir, "run-dir", "/run/haven", "where to remember what was found, emptied by a boot")
+	cmd.Flags().StringVar(&runDir, "run-dir", "/run/haven", "directory for the previous settings; must be emptied at boot")
 	_ = cmd.RegisterFlagCompletionFunc("print", cobra.FixedCompletions(realserver.Forms, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }

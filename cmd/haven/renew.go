@@ -16,7 +16,7 @@ import (
 func (c *cli) renewCommand() *cobra.Command {
 	w := waiting{wait: true}
 	cmd := &cobra.Command{
-		Use: "renew", Short: "Restart this node's daemon under running services, so that an installed version takes over",
+		Use: "renew", Short: "Restart this node's daemon with the installed version; services keep running",
 		Long: `Restarts this node's daemon so that the installed version takes over. No group is stopped or
 moved: the node is in maintenance meanwhile. Packages do this when they are upgraded.
 

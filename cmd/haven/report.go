@@ -52,15 +52,15 @@ func (c *cli) reportCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "report [FILE]",
 		Short: "Put all that a bug report needs into one archive, without secrets",
-		Long: `Gathers what somebody needs who is to find out what went wrong: the state of the cluster and its
-history, what haven doctor finds, and of every node that answers its journal, addresses and routes.
-It says what is in the archive, then writes it: FILE, or haven-report-TIME.tar.gz in this directory,
+		Long: `Collects the cluster's state and history, the findings of haven doctor, and the journal, addresses
+and routes of every node that answers.
+It lists the contents, then writes FILE, or haven-report-TIME.tar.gz in this directory,
 readable by you alone. Nothing is sent anywhere.
 
-Keys are not read. Passwords, what fence agents, checks and programs are started with, and whatever
-looks like a secret are replaced by REMOVED. Names and addresses stay. Read it before you give it away.
+Keys are not read. Passwords, the arguments of fence agents, checks and programs, and anything that
+looks like a secret are replaced by REMOVED. Names and addresses stay. Read it before you share it.
 
-Exit codes: 0 it is written, 1 it could not be.`,
+Exit codes: 0 written, 1 failed.`,
 		Example: "  haven report",
 		Args:    between(0, 1, "which file?"),
 		RunE: func(cmd *cobra.Command, names []string) error {
@@ -92,7 +92,7 @@ Exit codes: 0 it is written, 1 it could not be.`,
 				}{path, parts})
 				return nil
 			}
-			c.printf("Secrets are replaced by REMOVED. Read it before you give it away: tar xzf %s, then the files in %s\n%[1]s\n", path, name)
+			c.printf("Secrets are replaced by REMOVED. Read it before you share it: tar xzf %s, then the files in %s\n%[1]s\n", path, name)
 			return nil
 		},
 	}
@@ -114,7 +114,7 @@ func (c *cli) gather(ctx context.Context) ([]part, error) {
 	findings := c.capture(func(c *cli) { c.printExaminations(all, alone) })
 	summary := fmt.Sprintf("haven %s, %s\n\n== haven status --why\n%s\n== haven doctor\n%s\n== haven history --limit %d\n%s", release.Full(), c.now().Format("2006-01-02 15:04:05 -0700"),
 		c.outputOf(ctx, "status", "--why"), findings, recent, c.outputOf(ctx, "history", fmt.Sprintf("--limit=%d", recent)))
-	add("summary.txt", "how the cluster is, what haven doctor finds, what happened last: read this first", summary)
+	add("summary.txt", "status, findings of haven doctor, recent history: read this first", summary)
 	for _, t := range commandFiles {
 		if !alone {
 			add(t.name, t.what, c.outputOf(ctx, t.command...))
@@ -167,7 +167,7 @@ func (c *cli) hiding(ctx context.Context) func(string) string {
 func archive(path, dir string, parts []part, at time.Time) (err error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s is there already: name another file", path)
+		return fmt.Errorf("%s already exists: name another file", path)
 	}
 	if err != nil {
 		return err

@@ -23,12 +23,12 @@ func (c *cli) resourceCommand() *cobra.Command {
 		c.groupsOrder(cluster.OrderStop, "stop GROUP…", "Stop a group, and keep it stopped until start"),
 		c.groupsOrder(cluster.OrderRestart, "restart GROUP…", "Stop a group and start it again on the same node"),
 		c.placeOrder(cluster.OrderMove, "move GROUP [NODE]", "Run a group on another node until clear, or until its preferred node joins", "migrate"),
-		c.placeOrder(cluster.OrderBan, "ban GROUP [NODE]", "Never run a group on a node (where it runs now) until clear"),
-		c.placeOrder(cluster.OrderClear, "clear GROUP [NODE]", "Forget moves and bans made by hand", "unmove", "unmigrate", "unban"),
+		c.placeOrder(cluster.OrderBan, "ban GROUP [NODE]", "Keep a group off a node (default: its owner) until clear"),
+		c.placeOrder(cluster.OrderClear, "clear GROUP [NODE]", "Remove a group's moves and bans", "unmove", "unmigrate", "unban"),
 		c.cleanupCommand(),
 		c.groupMaintenanceCommand(),
-		c.groupsOrder(cluster.OrderUnmanage, "unmanage GROUP…", "Start and stop nothing of a group, but go on watching it"),
-		c.groupsOrder(cluster.OrderManage, "manage GROUP…", "The end of unmanage"),
+		c.groupsOrder(cluster.OrderUnmanage, "unmanage GROUP…", "Keep monitoring a group, but do not start or stop it"),
+		c.groupsOrder(cluster.OrderManage, "manage GROUP…", "Undo unmanage"),
 		c.locateCommand(),
 		status,
 	)
@@ -101,7 +101,7 @@ func (c *cli) placeOrder(verb cluster.Verb, use, short string, aliases ...string
 				return err
 			}
 			if lasting < 0 || lasting == 0 && cmd.Flags().Changed("for") {
-				return usage("--for %v: a time above 0, such as 10m", lasting)
+				return usage("--for %v: expected a duration above 0, such as 10m", lasting)
 			}
 			o := cluster.Order{Verb: verb, Group: g.Name, Force: insist.force, For: lasting}
 			if len(words) == 2 {
@@ -118,7 +118,7 @@ func (c *cli) placeOrder(verb cluster.Verb, use, short string, aliases ...string
 		},
 	}))
 	if verb == cluster.OrderMove {
-		cmd.Flags().DurationVar(&lasting, "for", 0, "then it goes back to where it runs now, by itself")
+		cmd.Flags().DurationVar(&lasting, "for", 0, "move the group back automatically after this time")
 	}
 	return cmd
 }
@@ -136,7 +136,7 @@ func (c *cli) cleanupCommand() *cobra.Command {
 	var w waiting
 	return w.flags(&cobra.Command{
 		Use:               "cleanup GROUP[/RESOURCE]…",
-		Short:             "Forget failures, ask again what runs, and let a blocked group go on",
+		Short:             "Clear failures, probe the resources again, and unblock the group",
 		Example:           examples[cluster.OrderCleanup],
 		Args:              atLeast(1, "which group?"),
 		ValidArgsFunction: c.completeGroups(true),
@@ -171,7 +171,7 @@ type location struct {
 func (c *cli) locateCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:               "locate GROUP[/RESOURCE]…",
-		Short:             "Say where a group or resource runs; exit code 7: it does not, 106: not known here",
+		Short:             "Show where a group or resource runs; exit code 7: not running, 106: unknown",
 		Example:           "  haven resource locate web",
 		Args:              atLeast(1, "which group?"),
 		ValidArgsFunction: c.completeGroups(true),
@@ -215,7 +215,7 @@ func (c *cli) locateCommand() *cobra.Command {
 // whyUnknown explains why this node does not know a group's state.
 func whyUnknown(s cluster.Status) string {
 	if s.Quorum {
-		return "nobody has said so yet; haven status --why"
+		return "no node has reported it yet; haven status --why"
 	}
 	return "it is without quorum; ask on another node"
 }
@@ -253,7 +253,7 @@ func between(low, high int, question string) cobra.PositionalArgs {
 			return usage("%s: %s (%s)", cmd.CommandPath(), question, cmd.UseLine())
 		}
 		if len(args) > high {
-			return usage("%s: what is %q? (%s)", cmd.CommandPath(), args[high], cmd.UseLine())
+			return usage("%s: unexpected argument %q (%s)", cmd.CommandPath(), args[high], cmd.UseLine())
 		}
 		return nil
 	}
@@ -262,7 +262,7 @@ func between(low, high int, question string) cobra.PositionalArgs {
 // none is for commands without arguments.
 func none(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return usage("%s takes no argument, and %q is one", cmd.CommandPath(), args[0])
+		return usage("%s takes no argument, but got %q", cmd.CommandPath(), args[0])
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"haven/release"
 )
 
-const rootText = `haven shows what a Haven cluster does and tells it what to do.
+const rootText = `haven shows and controls a Haven cluster.
 
   haven status             is everything fine? what runs where? what to do about it?
   haven status web         and why there?
@@ -27,10 +27,10 @@ without --force, 113 no node can run it, 114 no coordinator, 124 timed out.`
 
 // chapters are the parts of haven --help.
 var chapters = []struct{ title, commands string }{
-	{"How is it, and why:", "status history events check link doctor report"},
-	{"Say what is to run where:", "resource node what-if drill"},
-	{"Nodes that come and go:", "init invite join leave key"},
-	{"What is configured:", "configure agent convert alerts"},
+	{"Status and diagnosis:", "status history events check link doctor report"},
+	{"Groups and nodes:", "resource node what-if drill"},
+	{"Membership:", "init invite join leave key"},
+	{"Configuration:", "configure agent convert alerts"},
 	{"More:", "ipvs drbd metrics completion help"},
 }
 
@@ -65,7 +65,7 @@ func (c *cli) shortcuts(root *cobra.Command) {
 func (c *cli) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:               "haven",
-		Short:             "Show and steer a Haven cluster",
+		Short:             "Show and control a Haven cluster",
 		Long:              rootText,
 		Version:           release.Full(),
 		SilenceErrors:     true,

@@ -51,7 +51,7 @@ func (s *source) name(args []string) error {
 	case s.heartbeat != "" && len(args) > 0:
 		return usage("--heartbeat %s or the file %s: one of the two", s.heartbeat, args[0])
 	case s.splitBrain != "" && s.splitBrain != "accepted":
-		return usage("--split-brain %q: the only word for it is accepted", s.splitBrain)
+		return usage("--split-brain %q: the only valid value is accepted", s.splitBrain)
 	case s.splitBrain != "" && s.heartbeat == "":
 		return usage(`--split-brain goes with --heartbeat; a haven.toml says split_brain = "accepted" in the group`)
 	}

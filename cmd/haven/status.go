@@ -20,9 +20,9 @@ func (c *cli) statusCommand() *cobra.Command {
 		Example: "  haven status\n  haven status web        and why is it there?\n  haven status --watch",
 		Long: `Shows whether everything is fine and what to do if it is not, then the nodes,
 the groups, what has failed, what was ordered by hand, and the links that are down.
-With groups it says of them alone how they are, and why they are where they are.
+With GROUP it shows only those groups, with the reasons for their placement.
 
-With -s it prints one line for a monitoring system and ends with 0 (OK), 1 (WARN)
+With -s it prints one line for a monitoring system and exits with 0 (OK), 1 (WARN)
 or 2 (CRIT). Without -s the exit code says only whether the daemon answered.`,
 		ValidArgsFunction: c.completeGroups(false),
 		RunE: func(cmd *cobra.Command, words []string) error {

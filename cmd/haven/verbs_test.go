@@ -67,7 +67,7 @@ func night(j *control.Journal) {
 
 func TestHistory(t *testing.T) {
 	x := newScene(t, office())
-	if text, code := x.haven(t, "history"); code != 0 || text != "nothing has been noted\n" {
+	if text, code := x.haven(t, "history"); code != 0 || text != "no events recorded\n" {
 		t.Errorf("an empty history: %d %q", code, text)
 	}
 	night(x.journal)
@@ -211,7 +211,7 @@ func TestConfigureShowAndDiff(t *testing.T) {
 	b.WriteString(x.show(t, "configure show", "configure diff"))
 	text, _ := x.haven(t, "configure", "show")
 	if again, err := config.Parse("shown", []byte(text)); err != nil || len(config.Diff(&again.Cluster, &answer.InForce)) > 0 {
-		t.Errorf("what show prints is not what is in force: %v", err)
+		t.Errorf("what show prints differs from the configuration in force: %v", err)
 	}
 	file.FailbackDelay = time.Minute
 	file.Groups = nil
@@ -282,7 +282,7 @@ func TestConfigureFiles(t *testing.T) {
 		{"configure verify --node n9 " + good, 78, good + ": there is no node n9"},
 		{"configure verify " + storage, 78, storage},
 		{"configure verify " + dir, 1, "not a regular file"},
-		{"configure diff " + good, 0, good + " is what is in force\n"},
+		{"configure diff " + good, 0, good + " matches the configuration in force\n"},
 		{"configure diff " + bad, 78, bad + " cannot be compared, it has mistakes:\n" + bad + ":"},
 		{"configure diff " + write("more.toml", smallConfig+"mail = \"n1 10.0.0.102/24\"\n"), 1, "  + "},
 	} {
@@ -325,7 +325,7 @@ func TestConfigureVerifyHeartbeat(t *testing.T) {
 func TestKeyGenerate(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "key")
 	x := &scene{}
-	if text, code := x.haven(t, "key", "generate", path); code != 0 || text != path+" made, mode 0600: copy it to every node; whoever has it is in the cluster\n" {
+	if text, code := x.haven(t, "key", "generate", path); code != 0 || text != path+" made, mode 0600: copy it to every node; anyone who has it can act as a node\n" {
 		t.Errorf("%d %q", code, text)
 	}
 	k, err := key.Read(path)

@@ -11,19 +11,18 @@ import (
 func (c *cli) whatIfCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "what-if NODE down",
-		Short: "Say who would run what if a node lost its power now, and do nothing",
-		Long: `Asks the coordinator what would become of each group if a node lost its power now: who
-would run it, after how long, what would not run, and why. It answers as it would decide,
-with what it knows at this moment, and nothing happens. The start of a group comes on top of
-the times.
+		Short: "Predict where the groups would run if a node lost power now",
+		Long: `Asks the coordinator what would happen to each group if a node lost power now: where it would
+run and after how long, or why it would not. The coordinator uses its real rules and its current
+state, but changes nothing. The times do not include starting the group.
 
-Exit code 113: a group that runs would run nowhere, or wait for somebody.`,
+Exit code 113: a group that runs would run nowhere, or wait for an operator.`,
 		Example:           "  haven what-if n1 down && haven node standby n1 --wait",
 		Args:              between(2, 2, "which node? and then: down"),
 		ValidArgsFunction: c.completeNode,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if words[1] != "down" {
-				return usage("what if %s is %q? What can be asked is: haven what-if %[1]s down", words[0], words[1])
+				return usage("what if %s is %q? The only supported question is: haven what-if %[1]s down", words[0], words[1])
 			}
 			client := c.client()
 			defer client.Close()

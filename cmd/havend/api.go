@@ -203,7 +203,7 @@ func (d *daemon) reload(ctx context.Context, by string) (cluster.OrderResult, er
 		d.edited.Store(false)
 	}
 	if changed := src.atStart(&d.began, d.source.keys); err == nil && r.Code == cluster.CodeOK && len(changed) > 0 {
-		r.Text += "; restart havend on this node for what it reads only when it starts: " + strings.Join(changed, ", ")
+		r.Text += "; restart havend on this node to apply these settings: " + strings.Join(changed, ", ")
 	}
 	return r, err
 }
@@ -239,7 +239,7 @@ func (d *daemon) Apply(ctx context.Context, by string, a control.Application) (c
 		return out, err
 	}
 	if err := r.CheckNode(); err != nil {
-		return refuse(cluster.CodeError, "%v; a node is taken out of the cluster by an apply on one that stays", err)
+		return refuse(cluster.CodeError, "%v; to remove a node, apply the file on a node that stays", err)
 	}
 	for _, p := range r.Lacks {
 		out.Lacks = append(out.Lacks, control.Lack{Group: p.Group, Node: r.Node, Text: p.Resource + ": " + p.Text})
@@ -250,7 +250,7 @@ func (d *daemon) Apply(ctx context.Context, by string, a control.Application) (c
 		out.Diff = config.Diff(&in.config, &r.Loaded.Cluster)
 	}
 	if a.Base != "" && a.Base != in.digest {
-		return refuse(cluster.CodeAgain, "another configuration has come into force meanwhile (%s, not %s): look again at what %s would change", in.digest, a.Base, a.File)
+		return refuse(cluster.CodeAgain, "another configuration has come into force meanwhile (%s, not %s): review again what %s would change", in.digest, a.Base, a.File)
 	}
 	o := cluster.Order{ID: d.newID(), Verb: cluster.OrderConfig, By: by, Config: &r.Loaded.Cluster, Digest: r.Loaded.Digest, Source: a.Text, DryRun: a.DryRun}
 	out.OrderResult, err = d.ask(ctx, o.ID, cluster.Ordered{Order: o})

@@ -113,7 +113,7 @@ func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 		}
 	}()
 	if err := d.journal.Restore(d.historyFile()); err != nil {
-		log.Warn("the history of earlier days cannot be read; what the cluster's log has of it is shown all the same", "error", err)
+		log.Warn("cannot read the history file; showing only the history in the cluster's log", "error", err)
 	}
 	now := membership.Now()
 	d.start = startID(now.Boot)

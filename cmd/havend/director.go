@@ -53,7 +53,7 @@ func (d *daemon) newDirecting() (*directing, error) {
 				d.log.Warn("connections to servers that are gone hang until they time out", "error", err)
 			}
 			if len(changed) > 0 {
-				d.log.Info("settings of IPVS that were 0 before", "set", strings.Join(changed, ", "))
+				d.log.Info("enabled IPVS sysctls that were 0", "set", strings.Join(changed, ", "))
 			}
 		},
 	})

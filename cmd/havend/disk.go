@@ -39,7 +39,7 @@ func (d *daemon) awaitStore() (stored cluster.Stored, delay time.Duration, err e
 			}
 			return stored, delay, err
 		}
-		why := control.Error{Code: cluster.CodeUnavailable, Text: fmt.Sprintf("havend waits for its disk, and has no part in the cluster until then: %v", err)}
+		why := control.Error{Code: cluster.CodeUnavailable, Text: fmt.Sprintf("havend waits for its disk, and cannot join the cluster until it works: %v", err)}
 		if why.Text != said {
 			said = why.Text
 			d.log.Error(said)
@@ -190,7 +190,7 @@ func (d *daemon) writeHolds(ctx context.Context) {
 		case until := <-d.holds:
 			err := file.Write(until)
 			if err != nil && !told {
-				d.log.Warn("the deadline of this node's grants could not be noted: a restarted daemon will stop its groups", "error", err)
+				d.log.Warn("cannot save this node's hold: if havend restarts, it will stop its groups", "error", err)
 			}
 			told = err != nil
 		}

@@ -26,7 +26,7 @@ func (d *daemon) Outdate(ctx context.Context, o control.Outdating) (control.Outd
 	}
 	got, err := d.asks.ask(ctx, o.Node, "outdate", o.Resource)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return control.Outdated{}, &control.Error{Code: cluster.CodeTimeout, Text: fmt.Sprintf("node %s has not answered: its daemon is not there, or cannot be reached on any link", o.Node)}
+		return control.Outdated{}, &control.Error{Code: cluster.CodeTimeout, Text: fmt.Sprintf("node %s has not answered: its daemon is not running, or cannot be reached on any link", o.Node)}
 	}
 	return control.Outdated{Code: got.Code, Text: got.Text}, err
 }

@@ -57,7 +57,7 @@ func (d *daemon) text() (text, digest string, err error) {
 	}
 	st := d.status.Load()
 	if !st.Quorum || st.Pending != "" || st.Undecidable != "" {
-		return "", "", &control.Error{Code: cluster.CodeNoQuorum, Text: "nodes come and go only while the cluster can decide and no other configuration is pending: haven status"}
+		return "", "", &control.Error{Code: cluster.CodeNoQuorum, Text: "nodes can join or leave only while the cluster can decide and no other configuration is pending: haven status"}
 	}
 	b, err := config.ReadLimited(d.settings.config)
 	if err != nil {
@@ -139,7 +139,7 @@ const verbPart = "part"
 
 // Part has another node take this one out.
 func (d *daemon) Part(ctx context.Context, by string) (cluster.OrderResult, error) {
-	d.log.Info("this node is to be taken out of the configuration", "by", by)
+	d.log.Info("asking another node to remove this node from the configuration", "by", by)
 	for _, n := range d.Status().Nodes {
 		if n.Name == d.source.Node || !control.Present(n) {
 			continue
@@ -150,7 +150,7 @@ func (d *daemon) Part(ctx context.Context, by string) (cluster.OrderResult, erro
 		}
 		return cluster.OrderResult{Code: cluster.Code(a.Code), Text: n.Name + " says: " + a.Text}, nil
 	}
-	return cluster.OrderResult{Code: cluster.CodeAgain, Text: "no other node is there that could go on without this one"}, nil
+	return cluster.OrderResult{Code: cluster.CodeAgain, Text: "no other node is in contact to remove this one"}, nil
 }
 
 // dismiss handles verbPart: it removes a leaving node from the configuration.

@@ -31,7 +31,7 @@ func (d *daemon) unpack(packet []byte, events []cluster.Event) []cluster.Event {
 	}
 	messages, err := cluster.DecodePacket(packet)
 	if err != nil {
-		d.log.Warn("a message was not understood and is dropped", "error", err)
+		d.log.Warn("dropping a message that cannot be decoded", "error", err)
 	}
 	for _, m := range messages {
 		events = append(events, cluster.Received{Message: m})
@@ -152,7 +152,7 @@ func (d *daemon) step(ev cluster.Event) (o outcome) {
 			d.guard.Disarm()
 		case cluster.Members:
 			if err := d.members.SetNodes(e.Nodes); err != nil {
-				d.log.Error("this node stays in contact with the nodes it had", "error", err)
+				d.log.Error("cannot update the list of nodes; keeping the previous one", "error", err)
 			}
 		case cluster.WriteConfig:
 			d.rewriteLater(e)
@@ -184,7 +184,7 @@ func (d *daemon) fail(err error) {
 
 // end announces an orderly shutdown to systemd and the other nodes.
 func (d *daemon) end(reason string) error {
-	d.log.Info("havend ends", "reason", reason)
+	d.log.Info("havend is stopping", "reason", reason)
 	_, _ = sd.SdNotify(false, sd.SdNotifyStopping)
 	// The binding goodbye is in the log. This one only keeps the other member lists from suspecting this node.
 	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)

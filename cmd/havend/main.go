@@ -78,7 +78,7 @@ func parse(args []string) (*settings, int) {
 	f.StringVar(&s.splitBrain, "split-brain", "", "`accepted`: heartbeat's groups with storage may run without fencing")
 	f.StringVar(&s.node, "node", "", "this node's `name` (default: the host's, or heartbeat's nodeinfo)")
 	f.StringVar(&s.stateDir, "state-dir", "/var/lib/haven", "`directory` of the cluster's log")
-	f.StringVar(&s.runDir, "run-dir", "/run/haven", "`directory` of what is only of use in this boot")
+	f.StringVar(&s.runDir, "run-dir", "/run/haven", "`directory` for runtime files, emptied at boot")
 	f.StringVar(&s.socket, "socket", "", "`path` of the control socket (default: RUN-DIR/haven.sock)")
 	f.StringVar(&s.key, "key", "/etc/haven/key", "the key `file`, mode 0600 (`haven key generate`)")
 	f.BoolVar(&s.verbose, "verbose", false, "log more")
@@ -103,7 +103,7 @@ func parse(args []string) (*settings, int) {
 		return nil, exitUsage
 	}
 	if s.splitBrain != "" && s.splitBrain != "accepted" {
-		fmt.Fprintf(os.Stderr, "havend: --split-brain %q: the only word for it is accepted\n", s.splitBrain)
+		fmt.Fprintf(os.Stderr, "havend: --split-brain %q: the only valid value is accepted\n", s.splitBrain)
 		return nil, exitUsage
 	}
 	if s.splitBrain != "" && s.heartbeat == "" {

@@ -42,12 +42,12 @@ func (d *daemon) troubles() []control.Problem {
 	var all []control.Problem
 	for _, p := range []*control.Port{d.scrapes, d.page} {
 		if text := p.Trouble(); text != "" {
-			all = append(all, control.Problem{Level: control.Warn, Text: text, Do: "another address or port in the configuration; ss -ltnp shows who has this one"})
+			all = append(all, control.Problem{Level: control.Warn, Text: text, Do: "configure another address or port; ss -ltnp shows which process uses this one"})
 		}
 	}
 	if why := d.refused.Load().(string); why != "" {
 		first, _, _ := strings.Cut(strings.TrimPrefix(why, unusable), "\n")
-		all = append(all, control.Problem{Level: control.Warn, Text: "the newest reload on " + d.source.Node + " has changed nothing: " + first, Do: "haven configure verify; correct the file, then: haven configure reload"})
+		all = append(all, control.Problem{Level: control.Warn, Text: "the last reload on " + d.source.Node + " has changed nothing: " + first, Do: "haven configure verify; correct the file, then: haven configure reload"})
 	}
 	return all
 }

@@ -146,7 +146,7 @@ func (d *daemon) startControl(ctx context.Context) (func(), error) {
 	d.page = control.NewPort("the page", "GET /{$}", server.Page(), d.log)
 	return background(func(ctx context.Context) {
 		if err != nil {
-			d.log.Error("nobody can ask this daemon how it is, or order anything here, until there is room; it does all the rest", "error", err)
+			d.log.Error("no disk space for the control socket: haven commands fail on this node until space is freed; havend keeps running", "error", err)
 		}
 		for err != nil {
 			select {

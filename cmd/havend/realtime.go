@@ -26,7 +26,7 @@ func goRealtime(log *slog.Logger) {
 		denied = append(denied, "oom_score_adj: "+err.Error())
 	}
 	if len(denied) > 0 {
-		log.Warn("running without precedence over other programs: on a busy machine life signs may come late", "denied", strings.Join(denied, "; "))
+		log.Warn("cannot raise havend's priority: heartbeats may be late on a busy machine", "denied", strings.Join(denied, "; "))
 	}
 }
 

@@ -62,7 +62,7 @@ func (d *daemon) rewrite(w cluster.WriteConfig) {
 	}
 	switch {
 	case err != nil:
-		d.log.Error("the configuration that was applied to the cluster could not be written to this node's file; it is in force all the same. Put it there before havend starts again: haven configure show on any node prints it",
+		d.log.Error("the applied configuration is in force, but could not be written to this node's file. Before havend restarts, save the output of haven configure show there",
 			"file", d.settings.config, "digest", w.Digest, "error", err)
 	case old != "":
 		d.log.Info("this node's file has been replaced by the configuration that was applied to the cluster", "file", d.settings.config, "digest", w.Digest, "old", old)

@@ -132,13 +132,13 @@ func TestAlertsAreTested(t *testing.T) {
 	t.Parallel()
 	c := begin(t, twoNodes, options{rest: telling + "[alerts.broken]\nexec = \"/etc/no-such-program\"\n"})
 	c.formed()
-	if out := c.ok("n2", "alerts", "test", "ops"); !strings.Contains(out, "ops: exec to /etc/alert.sh: told") {
+	if out := c.ok("n2", "alerts", "test", "ops"); !strings.Contains(out, "ops: exec to /etc/alert.sh: sent") {
 		t.Errorf("it says %q", out)
 	}
 	if lines := c.told("node/test/info group= node=n2 by n2: "); len(lines) != 1 {
 		t.Errorf("the alert was told %d times", len(lines))
 	}
-	if out := c.ends(1, "n2", "alerts", "test"); !strings.Contains(out, "broken: exec to /etc/no-such-program: NOT TOLD") {
+	if out := c.ends(1, "n2", "alerts", "test"); !strings.Contains(out, "broken: exec to /etc/no-such-program: NOT SENT") {
 		t.Errorf("it says %q", out)
 	}
 	if out := c.ends(105, "n2", "alerts", "test", "nobody"); !strings.Contains(out, "broken") {

@@ -100,7 +100,7 @@ func TestFullDiskTakesOver(t *testing.T) {
 		c.Lab.Node("n1").PowerCut()
 		c.runsOn("n2", c.others("n1")...)
 		c.soon("the full disk is told", func() error {
-			if out, _, err := c.Haven("n2", "status"); err != nil || !contains(out, "node n2 has little room left") {
+			if out, _, err := c.Haven("n2", "status"); err != nil || !contains(out, "node n2 is low on disk space") {
 				return fmt.Errorf("%s %w", out, err)
 			}
 			return nil

@@ -33,7 +33,7 @@ func TestEveryNodeIsExamined(t *testing.T) {
 		if e.Unknown != "" || e.Version == "" || time.Since(time.UnixMilli(e.Wall)) > time.Minute {
 			t.Errorf("%s: %+v", name, e)
 		}
-		if !strings.Contains(causes(e), "nobody is told") {
+		if !strings.Contains(causes(e), "failures are not reported") {
 			t.Errorf("%s has found %s", name, causes(e))
 		}
 	}

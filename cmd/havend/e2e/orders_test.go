@@ -136,7 +136,7 @@ func TestReload(t *testing.T) {
 		c.must(c.SetConfig("nonsense = 1\n"))
 		reload()
 		c.ends(78, "n1", "configure", "reload")
-		if out, _, err := c.Haven("n1", "status"); err != nil || !strings.Contains(out, "the newest reload on n1 has changed nothing") {
+		if out, _, err := c.Haven("n1", "status"); err != nil || !strings.Contains(out, "the last reload on n1 has changed nothing") {
 			t.Errorf("status does not say that the file was refused: %v\n%s", err, out)
 		}
 		c.stays("nothing changes", func() error {
@@ -158,7 +158,7 @@ func TestReloadBeforeThereIsACluster(t *testing.T) {
 	c.must(c.Daemon("n1").Signal(syscall.SIGHUP))
 	c.soon("the log says what to do", func() error {
 		text, err := os.ReadFile(c.Daemon("n1").Log)
-		if err == nil && !strings.Contains(string(text), "there is no cluster yet; restart havend on this node for what it reads only when it starts: port") {
+		if err == nil && !strings.Contains(string(text), "there is no cluster yet; restart havend on this node to apply these settings: port") {
 			err = fmt.Errorf("it does not")
 		}
 		return err
