@@ -97,6 +97,10 @@ func TestInitJoinLeave(t *testing.T) {
 	c.must(c.Lab.Node("n2").CutLink(1))
 	refuses("n2", join(token), "10.77.2.")
 	c.must(c.Lab.Node("n2").MendLink(1))
+	c.soon("the link carries again", func() error { // the kernels still wait for answers to ARP that were lost
+		_, err := c.types("n2", "bash -c ': </dev/tcp/10.77.2.11/694'")
+		return err
+	})
 	// The operator's own file stays, and the connection to his terminal may end.
 	does("n2", "echo mine >/etc/haven/haven.toml.old; echo 'kill -HUP $PPID; exit 1' >/run/broken")
 	refuses("n2", join(token), "nothing has been left behind")
