@@ -71,9 +71,10 @@ type daemon struct {
 
 	status    atomic.Pointer[cluster.Status]
 	inForce   atomic.Pointer[inForce]
-	read      atomic.Value // digest of this node's file as it was last read, or written
-	edited    atomic.Bool  // it has been edited since, and was not replaced
-	refused   atomic.Value // why the newest reload has changed nothing; empty: it was good
+	read      atomic.Value                            // digest of this node's file as it was last read, or written
+	edited    atomic.Bool                             // it has been edited since, and was not replaced
+	refused   atomic.Value                            // why the newest reload has changed nothing; empty: it was good
+	parted    atomic.Pointer[context.CancelCauseFunc] // ends the wait of Part
 	reloading sync.Mutex
 	mu        sync.Mutex
 	changed   chan struct{}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"time"
 
@@ -138,17 +139,33 @@ const verbPart = "part"
 // Part has another node take this one out.
 func (d *daemon) Part(ctx context.Context, by string) (cluster.OrderResult, error) {
 	d.log.Info("this node is to be taken out of the configuration", "by", by)
-	for _, n := range d.Status().Nodes {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	d.parted.Store(&cancel)
+	for _, n := range d.status.Load().Nodes {
 		if n.Name == d.source.Node || !control.Present(n) {
 			continue
 		}
 		a, err := d.asks.ask(ctx, n.Name, verbPart, by)
+		if errors.Is(err, errParted) {
+			return cluster.OrderResult{Text: errParted.Error()}, nil
+		}
 		if err != nil {
 			return cluster.OrderResult{}, err
 		}
 		return cluster.OrderResult{Code: a.Code, Text: n.Name + " says: " + a.Text}, nil
 	}
 	return cluster.OrderResult{Code: control.CodeAgain, Text: "no other node is there that could go on without this one"}, nil
+}
+
+var errParted = errors.New("this node is out of the configuration")
+
+// noteMembers tells Part when this node is out. The answer that it waits for may never come:
+// the others send nothing to a node that they have forgotten.
+func (d *daemon) noteMembers(nodes []config.Node) {
+	if end := d.parted.Load(); end != nil && !slices.ContainsFunc(nodes, func(n config.Node) bool { return n.Name == d.source.Node }) {
+		(*end)(errParted)
+	}
 }
 
 // dismiss takes a node out where somebody has said that it leaves.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -45,6 +46,19 @@ func TestGuestGivesUpEarly(t *testing.T) {
 		}
 		if nodes, err := ordered(d, added); (err == nil) != late || !slices.Equal(nodes, want) {
 			t.Errorf("a node by then: %t; %v; configurations with %v nodes were ordered", late, err, nodes)
+		}
+	}
+}
+
+// Without an answer a node has left if, and only if, it has seen itself taken out.
+func TestPartWithoutAnswer(t *testing.T) {
+	for left, nodes := range map[bool][]config.Node{true: {{Name: "n1"}}, false: {{Name: "n1"}, {Name: "n2"}}} {
+		d := &daemon{source: &source{Reading: &standard.Reading{Node: "n2"}}, log: slog.New(slog.DiscardHandler)}
+		d.status.Store(&cluster.Status{Nodes: []cluster.NodeStatus{{Name: "n1", State: "online"}}})
+		ctx, giveUp := context.WithCancel(t.Context())
+		d.asks = newAsks("n2", func(string, []byte) { d.noteMembers(nodes); giveUp() }, nil)
+		if _, err := d.Part(ctx, "alice"); (err == nil) != left {
+			t.Errorf("with %d nodes left: %v", len(nodes), err)
 		}
 	}
 }

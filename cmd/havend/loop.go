@@ -148,6 +148,7 @@ func (d *daemon) step(ev cluster.Event) (o outcome) {
 		case cluster.Disarm:
 			d.guard.Disarm()
 		case cluster.Members:
+			d.noteMembers(e.Nodes)
 			if err := d.members.SetNodes(e.Nodes); err != nil {
 				d.log.Error("this node stays in contact with the nodes it had", "error", err)
 			}
