@@ -151,6 +151,7 @@ func (d *daemon) step(ev cluster.Event) (o outcome) {
 		case cluster.Disarm:
 			d.guard.Disarm()
 		case cluster.Members:
+			d.noteMembers(e.Nodes)
 			if err := d.members.SetNodes(e.Nodes); err != nil {
 				d.log.Error("cannot update the list of nodes; keeping the previous one", "error", err)
 			}
