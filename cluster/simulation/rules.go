@@ -479,11 +479,12 @@ func (o *operation) failed() bool {
 }
 
 // watch makes a failed stop count for I9 once it has had five quiet seconds to
-// get into the log.
+// get into the log. Without a coordinator it cannot, and then a later probe may
+// rightly find that nothing is left.
 func (r *rules) watch(g *groupTruth, n *node, f *failedStop) {
 	quiet := 5*time.Second + r.w.file.Deadtime
 	r.w.after(quiet, func() {
-		f.known = g.stuck[n] == f && r.quiet(quiet) && n.upFor(quiet)
+		f.known = g.stuck[n] == f && r.quiet(quiet) && n.upFor(quiet) && (r.w.decided() != nil || n.hasPartOf(g.name))
 	})
 }
 
