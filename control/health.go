@@ -10,16 +10,17 @@ import (
 	"haven/director/status"
 )
 
-// Level says how bad something is. Its values are the exit codes of a Nagios
-// plugin, and of `haven status -s`.
+// Level is a severity. Its values are the exit codes of a Nagios plugin, and of `haven status -s`.
 type Level int
 
+// The levels, from best to worst.
 const (
-	OK   Level = 0 // every group does what it is to do, and could do so elsewhere
-	Warn Level = 1 // the groups run, but something is amiss or less is in reserve
-	Crit Level = 2 // a group that is to run does not, or nobody can decide
+	OK   Level = 0 // every group is in its wanted state and could fail over
+	Warn Level = 1 // the groups run, but there is a fault or less redundancy
+	Crit Level = 2 // a wanted group is down, or the cluster cannot decide
 )
 
+// String returns OK, WARN or CRIT.
 func (l Level) String() string {
 	switch l {
 	case OK:
@@ -38,14 +39,14 @@ type Health struct {
 	Problems []Problem `json:"problems,omitempty"`
 }
 
-// Problem is one thing that is not as it should be.
+// Problem is one fault, with its remedy.
 type Problem struct {
 	Level Level  `json:"level"`
 	Text  string `json:"text"`
 	Since int64  `json:"since,omitempty"` // in Unix milliseconds, where that is known
-	Retry int64  `json:"retry,omitempty"` // when it is tried again by itself, in Unix milliseconds
+	Retry int64  `json:"retry,omitempty"` // next automatic retry, in Unix milliseconds
 	Do    string `json:"do,omitempty"`    // what to do about it: a command, or what to look at
-	Group string `json:"group,omitempty"` // whose problem it is
+	Group string `json:"group,omitempty"` // the affected group, if any
 }
 
 // Assess judges what a node knows about the cluster, its own links and directors.
@@ -53,10 +54,10 @@ type Problem struct {
 // problem. The worst problems come first.
 func Assess(s cluster.Status, links []Link, directors ...status.Director) Health {
 	a := &assessment{status: s, links: links}
-	a.decider()
+	a.quorum()
 	a.disks()
 	for _, n := range s.Nodes {
-		a.shotAt(n) // before what waits for it
+		a.fencing(n) // before the groups that wait for it
 	}
 	for _, g := range s.Groups {
 		a.about = g.Name
@@ -84,7 +85,7 @@ func Assess(s cluster.Status, links []Link, directors ...status.Director) Health
 	for _, l := range DownLinks(s, links) {
 		what, do := l.Explain()
 		if what == "" {
-			do = "haven link; then the cable, the switch or the firewall of that path"
+			do = "run haven link; then check the cable, switch and firewall of that link"
 		} else {
 			what = ": " + what
 		}
@@ -94,7 +95,7 @@ func Assess(s cluster.Status, links []Link, directors ...status.Director) Health
 	if s.Pending != "" {
 		text := "configuration " + s.Pending + " is stored and not in force yet: it waits for every new voter, and for a majority of all"
 		if missing := Missing(s); len(missing) > 0 {
-			text += "; not there: " + strings.Join(missing, ", ")
+			text += "; missing: " + strings.Join(missing, ", ")
 		}
 		a.add(Warn, text, "bring them back; or apply another configuration")
 	}
@@ -104,7 +105,7 @@ func Assess(s cluster.Status, links []Link, directors ...status.Director) Health
 	return Health{}.with(s, a.problems)
 }
 
-// with is the verdict with more problems.
+// with returns h with more problems added.
 func (h Health) with(s cluster.Status, more []Problem) Health {
 	h.Problems = slices.Concat(h.Problems, more)
 	slices.SortStableFunc(h.Problems, func(x, y Problem) int { return int(y.Level) - int(x.Level) })
@@ -115,8 +116,8 @@ func (h Health) with(s cluster.Status, more []Problem) Health {
 	return h
 }
 
-// About is the report on some groups alone. Of the rest only what keeps everything from
-// running is told.
+// About restricts the report to some groups. Of the other problems it keeps only critical ones
+// that belong to no group.
 func (r Report) About(groups []string) Report {
 	named := func(name string) bool { return slices.Contains(groups, name) }
 	r.Groups = slices.DeleteFunc(slices.Clone(r.Groups), func(g cluster.GroupStatus) bool { return !named(g.Name) })
@@ -126,8 +127,8 @@ func (r Report) About(groups []string) Report {
 	return r
 }
 
-// DownLinks are the links that are down to nodes that are there: of a node that
-// is away every link is down, and that is said once, of the node.
+// DownLinks returns the links that are down, except those to absent nodes, which are reported as a
+// problem of the node.
 func DownLinks(s cluster.Status, links []Link) []Link {
 	var down []Link
 	for _, l := range links {
@@ -141,7 +142,7 @@ func DownLinks(s cluster.Status, links []Link) []Link {
 	return down
 }
 
-// narrow tells of links that lose large packets; once, where those to several nodes do alike.
+// narrow reports links that lose large packets. It merges peers with the same limits.
 func (a *assessment) narrow() {
 	var told []Link
 	for _, l := range a.links {
@@ -175,16 +176,16 @@ func (a *assessment) add(l Level, text, do string) {
 // knows.
 func NotFormed(s cluster.Status) bool { return s.Waiting != "" && s.Index == 0 }
 
-func (a *assessment) decider() {
+func (a *assessment) quorum() {
 	switch s := a.status; {
 	case NotFormed(s):
-		do := "start havend on the nodes that are missed; haven link shows who is heard"
+		do := "start havend on the missing nodes; haven link shows which nodes are reachable"
 		if known := a.explained(a.unheard()); known != "" {
 			do = known
 		}
 		a.add(Crit, "there is no cluster yet: "+s.Waiting, do)
 	case !s.Quorum:
-		text := fmt.Sprintf("%s is without quorum: it starts nothing%s, and what it knows of the others may be old", s.Node, a.runsHere())
+		text := fmt.Sprintf("%s is without quorum: it starts nothing%s, and its view of the other nodes may be out of date", s.Node, a.runsHere())
 		if s.Waiting != "" {
 			text += " (" + s.Waiting + ")"
 		}
@@ -192,7 +193,7 @@ func (a *assessment) decider() {
 	}
 }
 
-// runsHere says what a node without quorum has of the groups.
+// runsHere describes the groups that a node without quorum still runs.
 func (a *assessment) runsHere() string {
 	has := func(state func(cluster.ResourceState) bool) []string {
 		var names []string
@@ -214,7 +215,7 @@ func (a *assessment) runsHere() string {
 	return ""
 }
 
-// bringBack says how many of which voters have to come back for a majority.
+// bringBack is the remedy for lost quorum: which voters must return, and how many.
 func (a *assessment) bringBack() string {
 	here, votes := 0, 0
 	var missed []string
@@ -247,18 +248,18 @@ func (a *assessment) bringBack() string {
 	case need > 1:
 		enough = "all of them are needed"
 	}
-	how := "power, network (haven link), systemctl start havend there"
+	how := "check power and network (haven link), run systemctl start havend there"
 	if known := a.explained(missed); known != "" {
 		how = known
 	}
-	way := fmt.Sprintf("bring %s back: %s; %s, and the groups then run by themselves", strings.Join(missed, " or "), how, enough)
+	way := fmt.Sprintf("bring %s back: %s; %s, and the groups then start automatically", strings.Join(missed, " or "), how, enough)
 	if votes == 2 {
-		way += fmt.Sprintf(". Only if it is off and cannot come back: haven node confirm-fenced %s, and this node goes on with what it has", missed[0])
+		way += fmt.Sprintf(". Only if it is off and cannot come back: haven node confirm-fenced %s, and this node continues with its own state", missed[0])
 	}
 	return way
 }
 
-// unheard are the voters that the core misses.
+// unheard returns the voters that the core does not hear.
 func (a *assessment) unheard() []string {
 	_, names, ok := strings.Cut(a.status.Waiting, "not heard: ")
 	if !ok {
@@ -267,7 +268,7 @@ func (a *assessment) unheard() []string {
 	return strings.Split(names, ", ")
 }
 
-// explained says why nodes are not heard, and what to try; empty: that is not known of any.
+// explained returns the known reasons why nodes are not heard, with remedies, or "".
 func (a *assessment) explained(nodes []string) string {
 	var known, ways []string
 	for _, n := range nodes {
@@ -293,80 +294,90 @@ func (a *assessment) group(g cluster.GroupStatus) {
 		return
 	}
 	switch {
-	case g.State == cluster.GroupBlocked && a.shot(g.Owner) != nil:
-		// Said of the node: the block ends when it has been fenced.
+	case g.State == cluster.GroupBlocked && a.fencingOf(g.Owner) != nil:
+		// Reported with the node: fencing it ends the block.
 	case g.State == cluster.GroupBlocked:
-		text := fmt.Sprintf("group %s is blocked%s%s", g.Name, on(g.Owner), because(g))
+		text := fmt.Sprintf("group %s is blocked%s%s", g.Name, On(g.Owner), because(g))
 		for _, w := range g.Why {
 			if w.Code == cluster.ReasonSpared {
 				text += "; " + w.Text
 			}
 		}
-		a.add(Crit, text, fmt.Sprintf("remove the cause, make sure nothing of it runs, then: haven resource cleanup %s", g.Name))
+		a.add(Crit, text, fmt.Sprintf("fix the cause, make sure that all its resources have stopped, then: haven resource cleanup %s", g.Name))
 	case g.State == cluster.GroupFailed:
-		do := "remove the cause, then: haven resource cleanup " + g.Name
+		do := "fix the cause, then: haven resource cleanup " + g.Name
 		if g.NextTry > 0 {
-			do = "remove the cause; it is tried again by itself, and at once with: haven resource cleanup " + g.Name
+			do = "fix the cause; Haven retries automatically, or at once after: haven resource cleanup " + g.Name
 		}
-		a.add(Crit, fmt.Sprintf("group %s has failed%s%s", g.Name, on(g.Owner), because(g)), do)
+		a.add(Crit, fmt.Sprintf("group %s has failed%s%s", g.Name, On(g.Owner), because(g)), do)
 		a.problems[len(a.problems)-1].Retry = g.NextTry
 	case !g.Wanted:
 	case g.State == cluster.GroupRunning:
 		a.lacking(g)
-		for _, r := range g.Resources {
-			if r.State == cluster.ResourceFailed || r.Reason != "" {
-				do := fmt.Sprintf("remove the cause%s; or: haven resource move %s", on(r.Node), g.Name)
-				if r.Agent == "drbddisk" { // its other copy may not be one to move to
-					do = fmt.Sprintf("haven drbd status%s, and on the other node, says what to do", on(r.Node))
-				}
-				a.add(Warn, fmt.Sprintf("%s/%s%s%s", g.Name, r.Name, on(r.Node), colon(r.Reason)), do)
-			}
-		}
+		a.degraded(g)
 	case g.State == cluster.GroupStarting || g.State == cluster.GroupStopping:
-		a.add(Warn, fmt.Sprintf("group %s is %s%s", g.Name, g.State, on(g.Owner)), "")
+		a.add(Warn, fmt.Sprintf("group %s is %s%s", g.Name, g.State, On(g.Owner)), "")
 	case NotFormed(a.status), !a.status.Quorum:
-		// Said already: nobody here can know.
+		// The missing quorum is reported already.
 	default:
-		do := remedy(g)
-		g.Why = slices.DeleteFunc(slices.Clone(g.Why), func(w cluster.Reason) bool { return w.Code == cluster.ReasonWaitingFencing }) // said of the node
-		if a.shot(g.Owner) != nil {
-			do = fmt.Sprintf("it starts elsewhere as soon as %s is off", g.Owner)
-		}
-		text := fmt.Sprintf("group %s does not run%s", g.Name, because(g))
-		if owner, ok := node(a.status, g.Owner); ok && g.State == cluster.GroupUnknown && !Present(owner) {
-			text = fmt.Sprintf("group %s may still run on %s, and runs nowhere else%s", g.Name, g.Owner, because(g))
-		}
-		a.add(Crit, text, do)
+		a.notRunning(g)
 	}
 }
 
-// parted says of which copies something is not in the one that is kept.
+// degraded reports the faulty resources of a running group.
+func (a *assessment) degraded(g cluster.GroupStatus) {
+	for _, r := range g.Resources {
+		if r.State == cluster.ResourceFailed || r.Reason != "" {
+			do := fmt.Sprintf("fix the cause%s; or: haven resource move %s", On(r.Node), g.Name)
+			if r.Agent == "drbddisk" { // its other copy may not be one to move to
+				do = fmt.Sprintf("haven drbd status%s, and on the other node, says what to do", On(r.Node))
+			}
+			a.add(Warn, fmt.Sprintf("%s/%s%s%s", g.Name, r.Name, On(r.Node), colon(r.Reason)), do)
+		}
+	}
+}
+
+// notRunning reports a wanted group that waits for a node.
+func (a *assessment) notRunning(g cluster.GroupStatus) {
+	do := remedy(g)
+	g.Why = slices.DeleteFunc(slices.Clone(g.Why), func(w cluster.Reason) bool { return w.Code == cluster.ReasonWaitingFencing }) // reported with the node
+	if a.fencingOf(g.Owner) != nil {
+		do = fmt.Sprintf("it starts elsewhere as soon as %s is off", g.Owner)
+	}
+	text := fmt.Sprintf("group %s does not run%s", g.Name, because(g))
+	if owner, ok := node(a.status, g.Owner); ok && g.State == cluster.GroupUnknown && !Present(owner) {
+		text = fmt.Sprintf("group %s may still run on %s, and runs nowhere else%s", g.Name, g.Owner, because(g))
+	}
+	a.add(Crit, text, do)
+}
+
+// parted reports copies of the data with writes that the surviving copy does not have.
 func (a *assessment) parted(g cluster.GroupStatus) {
 	for _, p := range g.Parted {
 		span := func(ms int64) time.Duration {
 			return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond)
 		}
 		a.add(Warn, fmt.Sprintf("group %s: what %s wrote in %s, while the nodes were apart, is only in its own copy; the one that is kept had served for %s", g.Name, p.Node, span(p.Served), span(p.Kept)),
-			fmt.Sprintf("save what is worth it on %s, then let it be overwritten: haven drbd status there says how", p.Node))
+			fmt.Sprintf("save the data you need on %s, then discard that copy: haven drbd status there shows how", p.Node))
 	}
 }
 
-// lacking judges where a group that runs could not, for want of something.
+// lacking reports nodes that lack something that a running group needs.
 func (a *assessment) lacking(g cluster.GroupStatus) {
 	say := func(text, do string) { a.add(Warn, "group "+g.Name+" "+strings.TrimPrefix(text, "it "), do) }
 	if i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool { return w.Code == cluster.ReasonAsItWas }); i >= 0 {
-		say(g.Why[i].Text, "correct the file, then: haven configure apply FILE; or remove the cause on one of the nodes: that is noticed by itself")
+		say(g.Why[i].Text, "correct the file, then: haven configure apply FILE; or fix the cause on one of the nodes: Haven notices that automatically")
 		return
 	}
 	for _, text := range together(g.Why, cluster.ReasonLacks) {
-		say(text, "remove the cause: that is noticed by itself")
+		say(text, "fix the cause: Haven notices that automatically")
 	}
 }
 
-// elsewhere judges what further nodes have of a group. They stop it by
-// themselves, unless an order forbids it: then only whoever gave it can.
+// elsewhere reports resources found on nodes other than the owner. Those nodes stop them
+// automatically, unless an order forbids it.
 func (a *assessment) elsewhere(g cluster.GroupStatus, untouched, undo string) {
-	if len(g.Elsewhere) == 0 || g.State == cluster.GroupBlocked { // then it is said what could not be stopped
+	if len(g.Elsewhere) == 0 || g.State == cluster.GroupBlocked { // a blocked group reports its failed stop
 		return
 	}
 	var parts []string
@@ -374,7 +385,7 @@ func (a *assessment) elsewhere(g cluster.GroupStatus, untouched, undo string) {
 		if i > 0 && r.Node == g.Elsewhere[i-1].Node {
 			parts[len(parts)-1] += ", " + r.Name
 		} else {
-			parts = append(parts, r.Node+" too has "+r.Name)
+			parts = append(parts, r.Node+" also runs "+r.Name)
 		}
 	}
 	text := fmt.Sprintf("group %s: %s", g.Name, strings.Join(parts, "; "))
@@ -382,10 +393,10 @@ func (a *assessment) elsewhere(g cluster.GroupStatus, untouched, undo string) {
 		a.add(Crit, fmt.Sprintf("%s, and it is not stopped there: %s", text, untouched), undo)
 		return
 	}
-	a.add(Warn, text+" and is to stop it", "")
+	a.add(Warn, text+" and will stop it", "")
 }
 
-// untouched says why a group is left alone, and what ends that; empty: it is not.
+// untouched returns why Haven leaves a group alone and the command that ends this, or empty strings.
 func (a *assessment) untouched(g cluster.GroupStatus) (why, undo string) {
 	owner, _ := node(a.status, g.Owner)
 	switch {
@@ -401,8 +412,7 @@ func (a *assessment) untouched(g cluster.GroupStatus) (why, undo string) {
 	return "", ""
 }
 
-// leftAlone judges a group that is not touched. That was ordered; but a failure
-// that will not be put right is said.
+// leftAlone reports failures that Haven does not recover from because of maintenance or unmanage.
 func (a *assessment) leftAlone(g cluster.GroupStatus, why, undo string) {
 	if owner, ok := node(a.status, g.Owner); ok && !Present(owner) && a.status.Quorum {
 		a.add(Warn, fmt.Sprintf("group %s is not taken over from %s, which is %s: %s", g.Name, g.Owner, owner.State, why), undo)
@@ -411,10 +421,10 @@ func (a *assessment) leftAlone(g cluster.GroupStatus, why, undo string) {
 	if g.State == cluster.GroupRunning || g.State == cluster.GroupUnknown || !g.Wanted {
 		return
 	}
-	a.add(Warn, fmt.Sprintf("group %s is %s%s%s, and nothing is done about it: %s", g.Name, g.State, on(g.Owner), because(g), why), undo)
+	a.add(Warn, fmt.Sprintf("group %s is %s%s%s, and Haven does not recover it: %s", g.Name, g.State, On(g.Owner), because(g), why), undo)
 }
 
-func (a *assessment) shot(name string) *cluster.FencingStatus {
+func (a *assessment) fencingOf(name string) *cluster.FencingStatus {
 	n, _ := node(a.status, name)
 	return n.Shot
 }
@@ -427,27 +437,27 @@ func (a *assessment) device(d cluster.DeviceStatus) {
 	if d.Reason != "" {
 		text += ": " + d.Reason
 	}
-	a.add(Warn, text+fmt.Sprintf("; %s could not be fenced with it from %s", strings.Join(d.Targets, ", "), a.status.Node),
-		"look at the device, the network to it, and its parameters in [fencing."+d.Name+"]")
+	a.add(Warn, text+fmt.Sprintf("; %s cannot be fenced with it from %s", strings.Join(d.Targets, ", "), a.status.Node),
+		"check the device, the network to it, and its parameters in [fencing."+d.Name+"]")
 }
 
-// shotAt judges a node that is to be fenced.
-func (a *assessment) shotAt(n cluster.NodeStatus) {
+// fencing reports a node that has to be fenced.
+func (a *assessment) fencing(n cluster.NodeStatus) {
 	if n.Shot == nil {
 		return
 	}
-	text := Shot(n)
+	text := fencingText(n)
 	if n.Shot.Why != "" {
 		text += " (" + n.Shot.Why + ")"
 	}
 	if waiting := a.waitingFor(n.Name); len(waiting) > 0 {
-		text += "; until it is off these start nowhere: " + strings.Join(waiting, ", ")
+		text += "; these groups cannot start until it is off: " + strings.Join(waiting, ", ")
 	}
 	if n.Shot.Tries == 0 && n.Shot.State != cluster.FencingFailed {
 		a.add(Warn, text, "")
 		return
 	}
-	a.add(Crit, text, fmt.Sprintf("if you have made sure that it is off: haven node confirm-fenced %s; it is tried again by itself", n.Name))
+	a.add(Crit, text, fmt.Sprintf("if you have made sure that it is off: haven node confirm-fenced %s; otherwise Haven keeps retrying", n.Name))
 }
 
 // waitingFor are the groups that cannot start before a node is off.
@@ -463,7 +473,7 @@ func (a *assessment) waitingFor(name string) []string {
 
 func (a *assessment) node(n cluster.NodeStatus) {
 	if n.NoPing {
-		a.add(Warn, fmt.Sprintf("node %s reaches none of the ping hosts: it takes no group over", n.Name), "look at its network: the switch, the gateway, ping in the configuration")
+		a.add(Warn, fmt.Sprintf("node %s reaches none of the ping hosts: it takes no group over", n.Name), "check its network: the switch, the gateway, ping in the configuration")
 	}
 	if n.Ahead != 0 && Present(n) {
 		way := "ahead of"
@@ -471,50 +481,55 @@ func (a *assessment) node(n cluster.NodeStatus) {
 			way = "behind"
 		}
 		off := time.Duration(max(n.Ahead, -n.Ahead)) * time.Millisecond
-		a.add(Warn, fmt.Sprintf("the clock of node %s is %s %s that of %s: times in the history cannot be compared (Haven itself does not go by it)", n.Name, Span(off.Round(time.Second)), way, a.status.Coordinator),
-			"on both: timedatectl; then the time service, such as chronyc tracking")
+		a.add(Warn, fmt.Sprintf("the clock of node %s is %s %s that of %s: times in the history cannot be compared (Haven's decisions do not depend on it)", n.Name, Span(off.Round(time.Second)), way, a.status.Coordinator),
+			"run timedatectl on both; then check the time service, for example with chronyc tracking")
 	}
 	switch {
 	case n.Shot != nil:
-		return // said already
+		return // reported already
 	case n.Fenced && !Present(n):
-		a.add(Warn, fmt.Sprintf("node %s has been fenced and is off", n.Name), "haven history says why; mend that, then switch it on")
+		a.add(Warn, fmt.Sprintf("node %s has been fenced and is off", n.Name), "haven history shows why; fix the cause, then power the node on")
 		return
 	}
 	if !a.status.Quorum && !NotFormed(a.status) && n.Name != a.status.Node {
-		return // not known here; said already
+		return // unknown without quorum, which is reported already
 	}
 	switch n.State {
 	case cluster.NodeRestarting:
-		text := fmt.Sprintf("the daemon of node %s ends and starts again, %s within a minute", n.Name, Times(n.Starts))
+		text := fmt.Sprintf("the daemon of node %s keeps restarting, %s within a minute", n.Name, Times(n.Starts))
 		if n.Ended != "" {
 			text += ": " + n.Ended
 		}
-		a.add(Warn, text, "there: journalctl -u havend -n 50; what the node runs goes on")
+		a.add(Warn, text, "on that node: journalctl -u havend -n 50; its groups keep running")
 	case cluster.NodeOffline:
-		text := fmt.Sprintf("node %s is offline", n.Name)
-		if n.Silent > 0 {
-			text += ", silent for " + Span(time.Duration(n.Silent)*time.Millisecond)
-		}
-		if n.Ended != "" {
-			a.add(Warn, text+"; its daemon has ended: "+n.Ended, "there: remove the cause, then: systemctl start havend")
-			return
-		}
-		if what, do := explain(a.links, n.Name); what != "" {
-			a.add(Warn, text+": "+what, do)
-			return
-		}
-		a.add(Warn, text, "is it powered on? then there: systemctl start havend, which also ends what a dead daemon left running; here: haven link")
+		a.offline(n)
 	case cluster.NodeLeft:
-		a.add(Warn, fmt.Sprintf("node %s has left the cluster", n.Name), "when it is to come back, there: systemctl start havend")
+		a.add(Warn, fmt.Sprintf("node %s has left the cluster", n.Name), "to bring it back, run on it: systemctl start havend")
 	case cluster.NodeLeaving:
 		a.add(Warn, fmt.Sprintf("node %s is leaving the cluster", n.Name), "")
 	case cluster.NodePending:
 		if NotFormed(a.status) {
-			return // so are all that are heard
+			return // every node is pending then
 		}
-		a.add(Warn, fmt.Sprintf("node %s is heard but not in the cluster yet", n.Name), "if it stays so, there: journalctl -u havend")
+		a.add(Warn, fmt.Sprintf("node %s is heard but not in the cluster yet", n.Name), "if this persists, run on it: journalctl -u havend")
 	}
+}
+
+// offline reports a silent node, with the cause if it is known.
+func (a *assessment) offline(n cluster.NodeStatus) {
+	text := fmt.Sprintf("node %s is offline", n.Name)
+	if n.Silent > 0 {
+		text += ", silent for " + Span(time.Duration(n.Silent)*time.Millisecond)
+	}
+	if n.Ended != "" {
+		a.add(Warn, text+"; its daemon has ended: "+n.Ended, "on that node: fix the cause, then: systemctl start havend")
+		return
+	}
+	if what, do := explain(a.links, n.Name); what != "" {
+		a.add(Warn, text+": "+what, do)
+		return
+	}
+	a.add(Warn, text, "is it powered on? then run systemctl start havend on it, which also stops resources left by a dead daemon; on this node: haven link")
 }
 
 func (a *assessment) alone() {
@@ -523,22 +538,15 @@ func (a *assessment) alone() {
 	}
 }
 
-// failures are news only while the group runs all the same.
+// failures reports past failures, unless the group itself is reported as down.
 func (a *assessment) failures(g cluster.GroupStatus) {
 	if g.State != cluster.GroupRunning && g.Wanted || g.State == cluster.GroupBlocked || g.State == cluster.GroupFailed {
 		return
 	}
 	for _, f := range g.Failures {
 		a.add(Warn, fmt.Sprintf("%s/%s failed %s on %s: %s", g.Name, f.Resource, Times(f.Count), f.Node, f.Reason),
-			fmt.Sprintf("remove the cause, then: haven resource cleanup %s/%s", g.Name, f.Resource))
+			fmt.Sprintf("fix the cause, then: haven resource cleanup %s/%s", g.Name, f.Resource))
 	}
-}
-
-func on(node string) string {
-	if node == "" {
-		return ""
-	}
-	return " on " + node
 }
 
 func colon(reason string) string {
@@ -546,119 +554,6 @@ func colon(reason string) string {
 		return " has failed"
 	}
 	return ": " + reason
-}
-
-// Times is how often something happened, in words.
-func Times(n int) string {
-	if n == 1 {
-		return "once"
-	}
-	return fmt.Sprintf("%d times", n)
-}
-
-// because is why a group does not do what it is to do: what its resources
-// say, or else why no node may have it.
-func because(g cluster.GroupStatus) string {
-	for _, r := range g.Resources {
-		if r.Reason != "" && r.State != cluster.ResourceRunning {
-			return fmt.Sprintf(": %s: %s", r.Name, r.Reason)
-		}
-	}
-	reasons := together(g.Why)
-	if len(reasons) == 0 {
-		return ""
-	}
-	return ": " + strings.Join(reasons, "; ")
-}
-
-// together are reasons as phrases, those with one of the codes, or all that speak against
-// a node. What is the same on several nodes is said once.
-func together(why []cluster.Reason, codes ...cluster.ReasonCode) []string {
-	type phrase struct {
-		before, after string
-		nodes         []string
-	}
-	var phrases []phrase
-	for _, w := range why {
-		switch w.Code {
-		case cluster.ReasonReady, cluster.ReasonFirst, cluster.ReasonBest, cluster.ReasonWell, cluster.ReasonOwner, cluster.ReasonBound, cluster.ReasonLink, cluster.ReasonMoved, cluster.ReasonFailback: // reasons for a node
-			continue
-		case cluster.ReasonFrozen, cluster.ReasonSpared: // said beside it
-			continue
-		}
-		if len(codes) > 0 && !slices.Contains(codes, w.Code) {
-			continue
-		}
-		p := phrase{before: Because(w)}
-		if before, after, ok := strings.Cut(p.before, " on "+w.Node+": "); ok && w.Node != "" {
-			p = phrase{before, after, []string{w.Node}}
-		}
-		if i := slices.IndexFunc(phrases, func(q phrase) bool { return q.before == p.before && q.after == p.after }); i >= 0 {
-			phrases[i].nodes = append(phrases[i].nodes, p.nodes...)
-		} else {
-			phrases = append(phrases, p)
-		}
-	}
-	var said []string
-	for _, p := range phrases {
-		if len(p.nodes) > 0 {
-			p.before += " on " + list(p.nodes) + ": " + p.after
-		}
-		said = append(said, p.before)
-	}
-	return said
-}
-
-// list are names as people write them.
-func list(names []string) string {
-	last := len(names) - 1
-	if last == 0 {
-		return names[0]
-	}
-	return strings.Join(names[:last], ", ") + " and " + names[last]
-}
-
-// Because is a reason as a phrase that names its node once, without the command
-// in brackets that some carry.
-func Because(w cluster.Reason) string {
-	text := w.Text
-	if i := strings.LastIndex(text, " (`"); i >= 0 && strings.HasSuffix(text, "`)") {
-		text = text[:i]
-	}
-	if w.Node == "" || strings.Contains(text, w.Node) {
-		return text
-	}
-	return w.Node + ": " + text
-}
-
-// remedy is what makes a node available again for a group that does not run.
-func remedy(g cluster.GroupStatus) string {
-	if i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool { return w.Code == cluster.ReasonOlder }); i >= 0 {
-		return fmt.Sprintf("bring the node with the newest data back; only if it is lost for good, and what was written last with it: haven resource move %s %s --force", g.Name, g.Why[i].Node)
-	}
-	var commands []string
-	for _, w := range g.Why {
-		command := ""
-		switch w.Code {
-		case cluster.ReasonBanned:
-			command = fmt.Sprintf("haven resource clear %s %s", g.Name, w.Node)
-		case cluster.ReasonStandby:
-			command = fmt.Sprintf("haven node online %s", w.Node)
-		case cluster.ReasonFailed:
-			command = fmt.Sprintf("haven resource cleanup %s", g.Name)
-		case cluster.ReasonNeeds, cluster.ReasonUnproved:
-			command = "haven check"
-		case cluster.ReasonLacks:
-			command = "remove the cause: it then starts by itself"
-		}
-		if command != "" && !slices.Contains(commands, command) {
-			commands = append(commands, command)
-		}
-	}
-	if len(commands) == 0 {
-		return "haven status --why"
-	}
-	return strings.Join(commands, ", or: ")
 }
 
 func summary(s cluster.Status, problems []Problem) string {
@@ -708,10 +603,10 @@ func summary(s cluster.Status, problems []Problem) string {
 	return text + untouchedInAll(s, alone)
 }
 
-// untouchedInAll is what is left alone by order, for the summary.
+// untouchedInAll summarises maintenance and unmanaged groups.
 func untouchedInAll(s cluster.Status, nodes int) string {
 	if s.Maintenance {
-		return "; MAINTENANCE of the whole cluster: nothing is started, stopped or watched"
+		return "; MAINTENANCE of the whole cluster: nothing is started, stopped or monitored"
 	}
 	maintenance, unmanaged := 0, 0
 	for _, g := range s.Groups {
@@ -736,28 +631,4 @@ func untouchedInAll(s cluster.Status, nodes int) string {
 		text += "; unmanaged: " + Count(unmanaged, "group")
 	}
 	return text
-}
-
-// Count is a number of things, in words.
-func Count(n int, noun string) string {
-	switch {
-	case n == 1:
-		return "1 " + noun
-	case strings.HasSuffix(noun, "s"):
-		noun += "e" // witnesses
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
-// Span is a duration as exact as people need it.
-func Span(d time.Duration) string {
-	switch {
-	case d < time.Millisecond:
-		return d.Round(10 * time.Microsecond).String()
-	case d < time.Second:
-		return d.Round(time.Millisecond).String()
-	case d < time.Minute:
-		return d.Round(100 * time.Millisecond).String()
-	}
-	return d.Round(time.Second).String()
 }

@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"fmt"
+	"io"
 	"log"
 	"log/slog"
 	"net"
@@ -13,17 +14,17 @@ import (
 	"golang.org/x/net/netutil"
 )
 
-// Limits of a port: whoever it is that asks, he is no part of the cluster.
+// Limits of a port, whose clients are unauthenticated.
 const (
 	reopening   = 30 * time.Second // between two tries to open an address
 	connections = 32
 	answering   = 10 * time.Second
 )
 
-// Port serves something to read on a TCP address of the configuration in force. An address
-// that cannot be opened is a Trouble, and tried again every 30 s; it ends nothing.
+// Port serves a read-only handler on a configured TCP address. If it cannot listen, it reports
+// that in Trouble and retries every 30 s. It is safe for concurrent use.
 type Port struct {
-	name    string // of what is there
+	name    string // for messages
 	handler http.Handler
 	log     *slog.Logger
 
@@ -36,15 +37,15 @@ type Port struct {
 	closed  bool
 }
 
-// NewPort makes a port that is open nowhere. Its name says for people what is there; nothing
-// but the one pattern is answered (http.ServeMux).
+// NewPort returns a port that does not listen yet. name is used in messages. Only requests that
+// match pattern (see http.ServeMux) are served.
 func NewPort(name, pattern string, h http.Handler, l *slog.Logger) *Port {
 	mux := http.NewServeMux()
 	mux.Handle(pattern, h)
 	return &Port{name: name, handler: mux, log: l}
 }
 
-// Configure listens on this address from now on; empty: on none.
+// Configure moves the port to address. An empty address stops listening.
 func (l *Port) Configure(address string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -57,7 +58,7 @@ func (l *Port) Configure(address string) {
 	}
 }
 
-// shut ends what is open or is going to be.
+// shut closes the server and cancels a pending retry.
 func (l *Port) shut() {
 	if l.retry != nil {
 		l.retry.Stop()
@@ -72,7 +73,7 @@ func (l *Port) try() {
 	listener, err := new(net.ListenConfig).Listen(context.Background(), "tcp", l.address)
 	if err != nil {
 		if l.trouble == "" {
-			l.log.Warn("the address for "+l.name+" cannot be opened; it is tried again", "address", l.address, "every", reopening, "error", err)
+			l.log.Warn("the address for "+l.name+" cannot be opened; retrying", "address", l.address, "every", reopening, "error", err)
 		}
 		l.trouble = fmt.Sprintf("the address for %s cannot be opened: %v", l.name, err)
 		var timer *time.Timer
@@ -92,32 +93,27 @@ func (l *Port) try() {
 	l.trouble, l.retry, l.open = "", nil, listener.Addr()
 	server := &http.Server{
 		Handler: l.handler, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 5 * time.Second, WriteTimeout: answering,
-		IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10, ErrorLog: log.New(quiet{}, "", 0),
+		IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10, ErrorLog: log.New(io.Discard, "", 0),
 	}
 	l.server = server
 	go server.Serve(netutil.LimitListener(listener, connections)) // ends with Close
 }
 
-// quiet drops what the server says of its clients.
-type quiet struct{}
-
-func (quiet) Write(p []byte) (int, error) { return len(p), nil }
-
-// Trouble is why the address is not open although it is to be; empty: all is well.
+// Trouble returns why the port cannot listen, or "".
 func (l *Port) Trouble() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.trouble
 }
 
-// Addr is where it is open; nil: nowhere.
+// Addr returns the listening address, or nil.
 func (l *Port) Addr() net.Addr {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.open
 }
 
-// Close ends the port and whoever is being answered.
+// Close closes the port and its connections for good.
 func (l *Port) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

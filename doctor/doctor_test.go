@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"haven/config"
 	"haven/control"
@@ -68,20 +69,20 @@ var scenes = []scene{
 	{name: "a good machine"},
 	{name: "before there is a cluster", change: func(m *Machine) { m.Cluster, m.Node = nil, "" }},
 
-	{name: "a link that is refused", check: "links", cause: "link 1 to n2 (192.168.9.11 - 192.168.9.12): the machine of n2 is there", do: "systemctl start havend",
+	{name: "a link that is refused", check: "links", cause: "link 1 to n2 (192.168.9.11 - 192.168.9.12): n2 is up", do: "systemctl start havend",
 		change: func(m *Machine) {
 			m.Links = []control.Link{{Peer: "n2", Link: 1, Local: "192.168.9.11", Remote: "192.168.9.12", Port: 694, Trouble: "refused"}}
 		}},
 
-	{name: "firewalld", check: "firewall", cause: "firewalld keeps UDP or TCP port 694 shut on eth0 (zone public)", do: "firewall-cmd --permanent --zone=public --add-port=694/udp --add-port=694/tcp && firewall-cmd --reload",
+	{name: "firewalld", check: "firewall", cause: "firewalld blocks UDP or TCP port 694 on eth0 (zone public)", do: "firewall-cmd --permanent --zone=public --add-port=694/udp --add-port=694/tcp && firewall-cmd --reload",
 		programs: map[string]string{"firewall-cmd --state": "running\n", "firewall-cmd --get-default-zone": "public\n", "firewall-cmd --list-all-zones": zone("ssh", ""), "firewall-cmd --permanent --list-all-zones": zone("ssh", "")}},
-	{name: "firewalld, UDP alone", check: "firewall", cause: "shut on eth0",
+	{name: "firewalld, UDP alone", check: "firewall", cause: "blocks UDP or TCP port 694 on eth0",
 		programs: map[string]string{"firewall-cmd --state": "running\n", "firewall-cmd --get-default-zone": "public\n", "firewall-cmd --list-all-zones": zone("ssh", "694/udp"), "firewall-cmd --permanent --list-all-zones": zone("ssh", "694/udp")}},
 	{name: "firewalld, open until the next boot", check: "firewall", cause: "only until the next boot or reload",
 		programs: map[string]string{"firewall-cmd --state": "running\n", "firewall-cmd --get-default-zone": "public\n", "firewall-cmd --list-all-zones": zone("ssh haven", ""), "firewall-cmd --permanent --list-all-zones": zone("ssh", "")}},
 	{name: "firewalld, open",
 		programs: map[string]string{"firewall-cmd --state": "running\n", "firewall-cmd --get-default-zone": "public\n", "firewall-cmd --list-all-zones": zone("ssh", "600-700/udp 694/tcp"), "firewall-cmd --permanent --list-all-zones": zone("haven", "")}},
-	{name: "ufw", check: "firewall", cause: "ufw keeps UDP or TCP port 694 shut", do: "ufw allow from 10.0.0.0/24 to any port 694; ufw allow from 192.168.9.0/24 to any port 694",
+	{name: "ufw", check: "firewall", cause: "ufw blocks UDP or TCP port 694", do: "ufw allow from 10.0.0.0/24 to any port 694; ufw allow from 192.168.9.0/24 to any port 694",
 		programs: map[string]string{"ufw status verbose": ufwText("22/tcp                     ALLOW IN    Anywhere\n694/udp                    ALLOW IN    10.0.0.0/24\nAnywhere                   ALLOW OUT   Anywhere")}},
 	{name: "ufw, open", programs: map[string]string{"ufw status verbose": ufwText("694 (Haven)                ALLOW IN    10.0.0.0/24")}},
 	{name: "ufw, open for a node", programs: map[string]string{"ufw status verbose": ufwText("Anywhere                   ALLOW IN    10.0.0.12")}},
@@ -110,7 +111,7 @@ var scenes = []scene{
 
 	{name: "a doubt of the configuration", check: "configuration", cause: "haven.toml:6: systemd unit nginx.service is enabled", do: "haven configure verify",
 		change: func(m *Machine) {
-			m.Doubts = config.Problems{{Place: config.Place{File: "haven.toml", Line: 6}, What: "systemd unit nginx.service is enabled"}}
+			m.Problems = config.Problems{{Place: config.Place{File: "haven.toml", Line: 6}, What: "systemd unit nginx.service is enabled"}}
 		}},
 
 	{name: "keepalived", check: "managers", cause: "keepalived runs", do: "systemctl disable --now keepalived", programs: map[string]string{show(rivals...): unitText("keepalived", "active", "enabled")}},
@@ -118,6 +119,7 @@ var scenes = []scene{
 
 	{name: "an address in AWS", check: "cloud", cause: "this machine is in AWS, and nothing tells the cloud where the address of db is", do: "ocf:heartbeat:aws-vpc-move-ip", files: map[string]string{"/sys/class/dmi/id/sys_vendor": "Amazon EC2\n"}},
 	{name: "AWS, before there is a cluster", check: "cloud", cause: "does not move by itself", files: map[string]string{"/sys/class/dmi/id/sys_vendor": "Amazon EC2\n"}, change: func(m *Machine) { m.Cluster = nil }},
+	{name: "OpenStack, before there is a cluster", check: "cloud", do: "--allowed-address", files: map[string]string{"/sys/class/dmi/id/product_name": "OpenStack Nova\n"}, change: func(m *Machine) { m.Cluster = nil }},
 	{name: "an address with its agent", files: map[string]string{"/sys/class/dmi/id/sys_vendor": "Amazon EC2\n"},
 		change: func(m *Machine) {
 			m.Cluster.Groups[0].Resources = append(m.Cluster.Groups[0].Resources, config.Resource{Agent: "ocf:heartbeat:aws-vpc-move-ip"})
@@ -125,13 +127,14 @@ var scenes = []scene{
 
 	{name: "havend is not enabled", check: "daemon", cause: "not started at boot", do: "systemctl enable havend", programs: map[string]string{show("havend"): unitText("havend", "active", "disabled")}},
 	{name: "havend before its first start", programs: map[string]string{show("havend"): unitText("havend", "inactive", "disabled")}},
+	{name: "havend has been replaced", check: "upgrade", cause: "/usr/sbin/havend has been replaced", do: "haven node renew", files: map[string]string{"/proc/self/exe": "-> /usr/sbin/havend (deleted)"}, change: running},
 	{name: "havend has failed", check: "daemon", cause: "has ended with an error", do: "journalctl -u havend", programs: map[string]string{show("havend"): unitText("havend", "failed", "enabled")}},
 
-	{name: "AppArmor", check: "confinement", cause: "AppArmor has refused mariadb /srv/mysql/ in the last day", do: "docs/confinement.md", programs: map[string]string{
+	{name: "AppArmor", check: "confinement", cause: "AppArmor has denied mariadb access to /srv/mysql/ in the last day", do: "docs/confinement.md", programs: map[string]string{
 		show("mariadb"): unitText("mariadb", "inactive", "disabled") + "ExecStart={ path=/usr/sbin/mariadbd ; argv[]=/usr/sbin/mariadbd }\n",
 		"journalctl --dmesg --since=-24h --output=cat --no-pager --grep=DENIED|denied": `audit: type=1400 audit(1.2:3): apparmor="DENIED" operation="open" profile="/usr/sbin/cupsd" name="/x" pid=2 comm="cupsd"` + "\n" +
 			`audit: type=1400 audit(1.2:3): apparmor="DENIED" operation="open" profile="/usr/sbin/mariadbd" name="/srv/mysql/" pid=1 comm="mariadbd" requested_mask="r"` + "\n"}},
-	{name: "SELinux", check: "confinement", cause: "SELinux has refused mariadb ibdata1", programs: map[string]string{
+	{name: "SELinux", check: "confinement", cause: "SELinux has denied mariadb access to ibdata1", programs: map[string]string{
 		show("mariadb"): unitText("mariadb", "inactive", "disabled") + "ExecStart={ path=/usr/sbin/mariadbd ; argv[]=/usr/sbin/mariadbd }\n",
 		"ausearch --input-logs --message AVC --start yesterday": `type=AVC msg=audit(1.2:3): avc:  denied  { read } for  pid=1 comm="mariadbd" name="ibdata1" dev="drbd0" ino=3 scontext=x` + "\n"}},
 
@@ -144,7 +147,7 @@ var scenes = []scene{
 		}},
 	{name: "a mail server that resolves", programs: map[string]string{"getent ahosts mail.example.org": "192.0.2.1 STREAM\n"}, change: func(m *Machine) { m.Cluster.Alerts[0].SMTP = "mail.example.org:25" }},
 
-	{name: "strict rp_filter", check: "filter", cause: "eth1 drops what comes from n2 (192.168.9.12)", do: "net.ipv4.conf.eth1.rp_filter = 2",
+	{name: "strict rp_filter", check: "filter", cause: "eth1 drops packets from n2 (192.168.9.12)", do: "net.ipv4.conf.eth1.rp_filter = 2",
 		files: map[string]string{"/proc/sys/net/ipv4/conf/eth1/rp_filter": "1"}, programs: map[string]string{"ip route get 192.168.9.12": "192.168.9.12 via 10.0.0.1 dev eth0 src 10.0.0.11\n"}},
 	{name: "loose rp_filter", files: map[string]string{"/proc/sys/net/ipv4/conf/eth1/rp_filter": "2"}, programs: map[string]string{"ip route get 192.168.9.12": "192.168.9.12 via 10.0.0.1 dev eth0 src 10.0.0.11\n"}},
 
@@ -153,16 +156,60 @@ var scenes = []scene{
 
 	{name: "two links on one card", check: "cable", cause: "links 0 and 1 both leave this machine by eth0", files: map[string]string{"/sys/class/net/eth1/lower_eth0": ""}},
 
+	{name: "spanning tree, ifupdown", check: "bridges", cause: "br0 forwards nothing for 30s", do: `bridge_stp off in /etc/network/interfaces; else initdead = "60s"`, files: bridge("1", "/etc/network/interfaces")},
+	{name: "spanning tree, netplan", check: "bridges", do: "stp: false", files: bridge("1", "/etc/netplan/lan.yaml")},
+	{name: "spanning tree, networkd", check: "bridges", do: "STP=no", files: bridge("1", "/etc/systemd/network/br0.netdev")},
+	{name: "spanning tree, NetworkManager", check: "bridges", do: `nmcli connection modify "Bridge 1" bridge.stp no`, files: bridge("1", "/etc/network/interfaces"),
+		programs: map[string]string{"nmcli -g GENERAL.CONNECTION device show br0": "Bridge 1\n"}},
+	{name: "spanning tree that initdead outlasts", files: bridge("1", "/etc/network/interfaces"), change: func(m *Machine) { m.Cluster.Initdead = time.Minute }},
+	{name: "a bridge without spanning tree", files: bridge("0", "/etc/network/interfaces")},
+
+	{name: "a paused guest", check: "pauses", cause: "stalled for 3s", do: "on its host (kvm): take snapshots", programs: map[string]string{"systemd-detect-virt --vm": "kvm\n"}, change: paused(time.Hour)},
+	{name: "a paused machine", check: "pauses", cause: "deadtime is 2s", do: "journalctl --since @", change: paused(time.Hour)},
+	{name: "a pause long ago", change: paused(25 * time.Hour)},
+	{name: "a crowded host", check: "steal", cause: "20% of the time", do: "reserve processors", files: map[string]string{"/proc/stat": "cpu  100 0 100 600 0 0 0 200 50 0\n"}},
+	{name: "a host with room", files: map[string]string{"/proc/stat": "cpu  100 0 100 790 0 0 0 10 0 0\n"}},
+
+	{name: "a quota on the unit", check: "quota", cause: "havend.service has a CPU quota of 20%", do: "systemctl set-property havend.service CPUQuota=",
+		files:    map[string]string{"/sys/fs/cgroup/ha.slice/havend.service/cpu.max": "20000 100000\n", "/sys/fs/cgroup/ha.slice/cpu.max": "max 100000\n"},
+		programs: map[string]string{"systemctl show --property=ControlGroup --value havend.service": "/ha.slice/havend.service\n"}},
+	{name: "a quota on the container", check: "quota", cause: "this container has a CPU quota of 150%", do: "cpuset", files: map[string]string{"/sys/fs/cgroup/cpu.max": "150000 100000\n"}},
+	{name: "a daemon in swap", check: "swap", cause: "2048 kB", do: "MemorySwapMax=0", files: map[string]string{"/proc/self/status": "VmSwap:\t    2048 kB\n"}, change: running},
+	{name: "a daemon in memory", files: map[string]string{"/proc/self/status": "VmRSS:\t 9000 kB\nVmSwap:\t       0 kB\n"}, change: running},
+
+	{name: "a slow disk", check: "disk", cause: "takes 80ms, at worst 300ms", do: "move /var/lib/haven to a disk", change: writing(300, 60, 80)},
+	{name: "a disk that hangs", check: "disk", cause: "at worst 2s", change: writing(1, 1, 2000)},
+	{name: "one slower write", change: writing(1, 200, 2)},
+
 	{name: "systemd has the watchdog", check: "watchdog", cause: "systemd has the only watchdog (RuntimeWatchdogSec=10s)", do: "RuntimeWatchdogSec=0", files: map[string]string{"/sys/class/watchdog/watchdog0": ""},
 		programs: map[string]string{"systemctl show --property=RuntimeWatchdogUSec": "RuntimeWatchdogUSec=10s\n"}, change: guarded},
 	{name: "no watchdog", check: "watchdog", cause: "has no watchdog", do: "softdog", change: guarded},
 	{name: "a watchdog for havend", files: map[string]string{"/sys/class/watchdog/watchdog0": ""}, programs: map[string]string{"systemctl show --property=RuntimeWatchdogUSec": "RuntimeWatchdogUSec=0\n"}, change: guarded},
 
-	{name: "no clock service", check: "clock", cause: "nothing sets the clock", do: "systemctl enable --now systemd-timesyncd", programs: map[string]string{show(clocks...): unitText("systemd-timesyncd", "inactive", "disabled")}},
-	{name: "a clock service without a server", check: "clock", cause: "has not managed to", do: "UDP port 123", programs: map[string]string{"timedatectl show --property=NTPSynchronized": "NTPSynchronized=no\n"}},
+	{name: "no clock service", check: "clock", cause: "no time service runs", do: "systemctl enable --now systemd-timesyncd", programs: map[string]string{show(clocks...): unitText("systemd-timesyncd", "inactive", "disabled")}},
+	{name: "a clock service without a server", check: "clock", cause: "has not synchronised", do: "UDP port 123", programs: map[string]string{"timedatectl show --property=NTPSynchronized": "NTPSynchronized=no\n"}},
 	{name: "no clock service in a container", files: map[string]string{"/run/systemd/container": "lxc"}, programs: map[string]string{show(clocks...): ""}},
 
-	{name: "nobody is told", check: "silence", cause: "nobody is told", do: "haven alerts test", change: func(m *Machine) { m.Cluster.Alerts = nil }},
+	{name: "nobody is told", check: "silence", cause: "failures are not reported", do: "haven alerts test", change: func(m *Machine) { m.Cluster.Alerts = nil }},
+}
+
+func running(m *Machine) { m.Daemon = &Daemon{} }
+
+func paused(ago time.Duration) func(*Machine) {
+	return func(m *Machine) { m.Daemon = &Daemon{Pause: &Pause{3 * time.Second, time.Now().Add(-ago)}} }
+}
+
+func writing(milliseconds ...int) func(*Machine) {
+	var times []time.Duration
+	for _, n := range milliseconds {
+		times = append(times, time.Duration(n)*time.Millisecond)
+	}
+	return func(m *Machine) { m.TimeWrites = func(context.Context, string) []time.Duration { return times } }
+}
+
+// bridge puts br0 below the first link.
+func bridge(stp, madeBy string) map[string]string {
+	return map[string]string{"/sys/class/net/eth0/lower_br0": "", "/sys/class/net/br0/bridge/stp_state": stp, "/sys/class/net/br0/bridge/forward_delay": "1500", madeBy: ""}
 }
 
 func guarded(m *Machine) { m.Cluster.Watchdog.Mode = config.WatchdogAutomatic }
@@ -213,7 +260,13 @@ func (s *scene) machine(t *testing.T) *Machine {
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+		var err error
+		if target, link := strings.CutPrefix(text, "-> "); link {
+			err = os.Symlink(target, path)
+		} else {
+			err = os.WriteFile(path, []byte(text), 0o644)
+		}
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -231,16 +284,52 @@ email = ["ops@example.org"]
 	}
 	c := &loaded.Cluster
 	c.Groups[0].Resources[0].Address = true // as the agents say
-	m := &Machine{Root: root, Host: "n1", Cluster: c, Node: "n1", Interfaces: []Interface{
+	m := &Machine{Root: root, StateDir: "/var/lib/haven", Host: "n1", Cluster: c, Node: "n1", Interfaces: []Interface{
 		{"eth0", []netip.Prefix{netip.MustParsePrefix("10.0.0.11/24")}}, {"eth1", []netip.Prefix{netip.MustParsePrefix("192.168.9.11/24")}}},
 		Ask: func(_ context.Context, program string, args ...string) (string, bool) {
 			text, ok := programs[strings.Join(append([]string{program}, args...), " ")]
 			return text, ok
 		}}
+	writing(1)(m)
 	if s.change != nil {
 		s.change(m)
 	}
 	return m
+}
+
+// TestTimeWrites: a real disk is measured, and nothing stays on it.
+func TestTimeWrites(t *testing.T) {
+	dir := t.TempDir()
+	if len(timeWrites(t.Context(), dir)) == 0 {
+		t.Error("nothing was measured")
+	}
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("left %v, %v", left, err)
+	}
+}
+
+// TestSwitches: to hear nobody is a fault only right after a boot, and if somebody was there.
+func TestSwitches(t *testing.T) {
+	const s = time.Second
+	for _, x := range []struct {
+		name                       string
+		started, heard, ageOfOther time.Duration
+		found                      bool
+	}{
+		{"a port that opens late", 10 * s, 40 * s, 2 * time.Hour, true},
+		{"the other started later", 10 * s, 40 * s, time.Hour - 40*s, false},
+		{"heard at once", 10 * s, 11 * s, 2 * time.Hour, false},
+		{"too long for spanning tree", 10 * s, 200 * s, 2 * time.Hour, false},
+		{"long after the boot", 1000 * s, 1030 * s, 2 * time.Hour, false},
+	} {
+		m := new(scene).machine(t)
+		m.Daemon = &Daemon{Started: x.started, Heard: x.heard, Now: time.Hour}
+		all := []control.Examination{{Node: "n2", Facts: map[string]string{factAge: x.ageOfOther.String()}}, Examine(t.Context(), m, "1.2.3", false)}
+		Compare(all, []int64{0, all[1].Wall})
+		if f := all[1].Findings; (len(f) == 1) != x.found || x.found && !strings.Contains(f[0].Cause, "n1 heard no other node for 30s, although n2 was up") {
+			t.Errorf("%s: found %+v", x.name, f)
+		}
+	}
 }
 
 // TestCompare: what two nodes say of themselves is no fault, and what they have in common, or
@@ -252,7 +341,7 @@ func TestCompare(t *testing.T) {
 			"dpkg-query --search */systemd/system/mariadb.service":     "mariadb-server: /lib/systemd/system/mariadb.service\n",
 			"dpkg-query --show --showformat=${Version} mariadb-server": "1:10.11.6"},
 		change: func(m *Machine) { m.Cluster.Groups[0].Resources[1].Exclusive = true }}
-	n1 := Look(t.Context(), s.machine(t), "1.2.3", false)
+	n1 := Examine(t.Context(), s.machine(t), "1.2.3", false)
 	n2, n3 := n1, control.Examination{Node: "n3", Unknown: "it is offline"}
 	n2.Node, n2.Facts = "n2", map[string]string{"user mysql": "113:118", "package mariadb-server": "1:10.11.3", "automatic reboot": "at 02:00"}
 	all := []control.Examination{n1, n2, n3}

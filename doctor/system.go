@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,8 +13,7 @@ import (
 	"haven/config"
 )
 
-// rivals are other programs that decide who has an address or a service. Corosync alone
-// decides nothing, and Proxmox needs it.
+// rivals are other programs that move addresses or services. Corosync alone does not, and Proxmox needs it.
 var rivals = []string{"pacemaker", "heartbeat", "keepalived", "ldirectord", "sbd", "drbd-reactor", "ucarp", "vrrpd"}
 
 // managers finds rivals that run, or will.
@@ -47,7 +47,7 @@ func (m *Machine) runs(unit string) bool {
 		})
 }
 
-// daemon finds a havend that is not there, or will not be after the next boot.
+// daemon finds a havend that has failed, or is not enabled at boot.
 func daemon(ctx context.Context, m *Machine) []cause {
 	u := m.units(ctx, "havend")["havend"]
 	switch {
@@ -55,6 +55,15 @@ func daemon(ctx context.Context, m *Machine) []cause {
 		return because("journalctl -u havend -n 20 says why; then systemctl restart havend", "havend has ended with an error, and is not started again")
 	case u.active() && u["UnitFileState"] == "disabled":
 		return because("systemctl enable havend", "havend is not started at boot")
+	}
+	return nil
+}
+
+// upgrade finds a daemon whose program has been replaced (proc_pid_exe(5)).
+func upgrade(_ context.Context, m *Machine) []cause {
+	link, _ := os.Readlink(m.Root + "/proc/self/exe")
+	if file, replaced := strings.CutSuffix(link, " (deleted)"); replaced && m.Daemon != nil {
+		return because("haven node renew, which leaves the services running", "%s has been replaced, and the old daemon still runs", file)
 	}
 	return nil
 }
@@ -81,7 +90,7 @@ func hostname(_ context.Context, m *Machine) []cause {
 	return nil
 }
 
-// names finds devices and servers of the configuration whose names nobody resolves.
+// names finds fence devices and mail servers whose host names do not resolve.
 func names(ctx context.Context, m *Machine) (found []cause) {
 	if m.Cluster == nil {
 		return nil
@@ -98,20 +107,20 @@ func names(ctx context.Context, m *Machine) (found []cause) {
 		all = append(all, named{host, "[alerts." + a.Name + "]"})
 	}
 	if _, ok := m.Ask(ctx, "getent", "ahosts", "localhost"); !ok {
-		return nil // it cannot be found out
+		return nil // getent does not work here
 	}
 	for _, n := range all {
 		if n.name == "" || n.name == "localhost" || len(parse([]string{n.name})) > 0 {
 			continue
 		}
 		if _, ok := m.Ask(ctx, "getent", "ahosts", n.name); !ok {
-			found = append(found, cause{fmt.Sprintf("%s of %s does not resolve to an address here", n.name, n.what), "its address in place of the name, or a line in /etc/hosts"})
+			found = append(found, cause{fmt.Sprintf("%s of %s does not resolve to an address here", n.name, n.what), "use its address instead of the name, or add it to /etc/hosts"})
 		}
 	}
 	return found
 }
 
-// watchdog finds one that systemd has opened for itself.
+// watchdog finds a watchdog device that is missing or held by systemd.
 func watchdog(ctx context.Context, m *Machine) []cause {
 	if m.Cluster == nil || !m.Cluster.Watchdog.On() {
 		return nil
@@ -128,10 +137,10 @@ func watchdog(ctx context.Context, m *Machine) []cause {
 	return nil
 }
 
-// clocks set a machine's clock; the last that is installed is the simplest to start.
+// clocks are the time services. The last one installed is the simplest to start.
 var clocks = []string{"chrony", "chronyd", "ntp", "ntpd", "ntpsec", "openntpd", "systemd-timesyncd"}
 
-// clock finds a machine whose clock nobody sets. That of a container is its host's.
+// clock finds an unsynchronised clock. It skips containers, which use their host's.
 func clock(ctx context.Context, m *Machine) []cause {
 	units := m.units(ctx, clocks...)
 	active, known := false, m.has("/run/systemd/system") && !m.has("/run/systemd/container")
@@ -143,7 +152,7 @@ func clock(ctx context.Context, m *Machine) []cause {
 	}
 	if active {
 		if text, _ := m.Ask(ctx, "timedatectl", "show", "--property=NTPSynchronized"); strings.TrimSpace(text) == "NTPSynchronized=no" {
-			return because("chronyc sources, or timedatectl timesync-status: are its servers reached? UDP port 123", "the service that sets this machine's clock has not managed to; what Haven decides does not depend on it")
+			return because("chronyc sources, or timedatectl timesync-status: are its servers reached? UDP port 123", "the time service has not synchronised this machine's clock; Haven's decisions do not depend on it")
 		}
 		return nil
 	}
@@ -153,7 +162,7 @@ func clock(ctx context.Context, m *Machine) []cause {
 			do = "systemctl enable --now " + s
 		}
 	}
-	return because(do, "nothing sets the clock of this machine; what Haven decides does not depend on it")
+	return because(do, "no time service runs on this machine; Haven's decisions do not depend on it")
 }
 
 var (
@@ -162,9 +171,9 @@ var (
 	quoted  = regexp.MustCompile(`\b(comm|name|path)="([^"]*)"`)
 )
 
-// confinement finds services of groups that SELinux or AppArmor has refused something.
+// confinement finds SELinux and AppArmor denials for the services of groups.
 func confinement(ctx context.Context, m *Machine) (found []cause) {
-	names := map[string]string{} // of units, by their programs as the kernel cuts them
+	names := map[string]string{} // unit names by comm, which the kernel truncates
 	for name, u := range m.units(ctx, m.services(false)...) {
 		if path := program.FindStringSubmatch(u["ExecStart"]); path != nil {
 			base := path[1][strings.LastIndexByte(path[1], '/')+1:]
@@ -187,7 +196,7 @@ func confinement(ctx context.Context, m *Machine) (found []cause) {
 		}
 		if name := names[words["comm"]]; name != "" {
 			delete(names, words["comm"]) // once is enough
-			found = append(found, cause{fmt.Sprintf("%s has refused %s %s in the last day", who, name, what), "docs/confinement.md has the line for it; do not switch " + who + " off"})
+			found = append(found, cause{fmt.Sprintf("%s has denied %s access to %s in the last day", who, name, what), "docs/confinement.md has the line for it; do not switch " + who + " off"})
 		}
 	}
 	return found

@@ -14,12 +14,12 @@ import (
 func (c *cli) checkCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check [NAME]",
-		Short: "What the checks of [checks.NAME] say on every node",
-		Long: `Shows the checks that groups need, on every node that may have such a group: their
-state, since when it is so, and their last words. Of one check it also says which groups
-need it, and where they are.
+		Short: "Show the results of [checks.NAME] on every node",
+		Long: `Shows the checks that groups need, on every node that may run such a group: the state,
+the time of the last change, and the last message. With NAME it also shows which groups
+need the check, and where they run.
 
-Exit codes: 0 none of them fails, 1 one does, 105 there is no such check.`,
+Exit codes: 0 no check fails, 1 a check fails, 105 there is no such check.`,
 		Example: "  haven check\n  haven check haproxy",
 		Args:    between(0, 1, "which check?"), ValidArgsFunction: c.completeCheck,
 		RunE: func(cmd *cobra.Command, names []string) error {
@@ -55,7 +55,7 @@ Exit codes: 0 none of them fails, 1 one does, 105 there is no such check.`,
 	}
 }
 
-// printNeeds says which groups need a check, and where they are.
+// printNeeds prints the groups that need a check, and where they run.
 func (c *cli) printNeeds(s cluster.Status, check string) {
 	for _, g := range s.Groups {
 		for _, n := range g.Needs {
@@ -66,15 +66,15 @@ func (c *cli) printNeeds(s cluster.Status, check string) {
 			if n.Weight > 0 {
 				how = fmt.Sprintf(" with weight %d", n.Weight)
 			}
-			c.printf("group %s needs it%s, and is %s%s\n", g.Name, how, g.State, on(g.Owner))
+			c.printf("group %s needs it%s, and is %s%s\n", g.Name, how, g.State, control.On(g.Owner))
 		}
 	}
 }
 
 func (c *cli) printChecks(s cluster.Status, checks []cluster.CheckStatus) {
-	rows := [][]string{{"CHECK", "NODE", "STATE", "SINCE", "LAST WORDS"}}
+	rows := [][]string{{"CHECK", "NODE", "STATE", "SINCE", "MESSAGE"}}
 	for _, x := range checks {
-		state, since, words := x.State, "-", x.Reason
+		state, since, words := string(x.State), "-", x.Reason
 		switch x.State {
 		case cluster.CheckFailed:
 			state = "FAILED"
@@ -86,19 +86,19 @@ func (c *cli) printChecks(s cluster.Status, checks []cluster.CheckStatus) {
 		if x.Since > 0 {
 			since = c.clock(x.Since)
 		}
-		rows = append(rows, []string{x.Name, x.Node, string(state), since, words})
+		rows = append(rows, []string{x.Name, x.Node, state, since, words})
 	}
 	c.table(rows...)
 }
 
-// unknownCheck is why nobody knows how a check on a node is.
+// unknownCheck explains why a node's check has no result.
 func unknownCheck(s cluster.Status, node string) string {
 	for _, n := range s.Nodes {
 		if n.Name == node && !control.Present(n) {
 			return node + " is " + string(n.State)
 		}
 	}
-	return "not decided yet"
+	return "no result yet"
 }
 
 // checkNames are the names of the checks, each once.
@@ -117,7 +117,7 @@ func noCheck(s cluster.Status, name string) error {
 	if len(names) == 0 {
 		return fail(cluster.CodeNoSuch, "there is no check %s: no group needs one", name)
 	}
-	return fail(cluster.CodeNoSuch, "there is no check %s that a group needs: there is %s", name, strings.Join(names, ", "))
+	return fail(cluster.CodeNoSuch, "there is no check %s that a group needs: choose from %s", name, strings.Join(names, ", "))
 }
 
 // completeCheck offers a check as the only argument.

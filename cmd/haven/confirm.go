@@ -11,27 +11,26 @@ import (
 	"haven/cluster"
 )
 
-// forcing is the option of every command that asks before it does something
-// that cannot be taken back.
+// forcing is the --force option of commands that ask before an irreversible action.
 type forcing struct{ force bool }
 
 func (f *forcing) flags(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().BoolVarP(&f.force, "force", "F", false, "do not ask: it is meant")
+	cmd.Flags().BoolVarP(&f.force, "force", "F", false, "do not ask for confirmation")
 	return cmd
 }
 
-// confirm says what will happen and has the operator type a word. Where nobody
-// can be asked it is an error that says how to do it all the same.
+// confirm prints text and has the operator type word. Without a terminal it returns an error that
+// suggests --force.
 func (c *cli) confirm(ctx context.Context, f *forcing, word, text string) error {
 	switch {
 	case f.force:
 		return nil
 	case !c.asks:
-		return fail(cluster.CodeUnsafe, "%s\nnothing has been done: standard input is no terminal to ask on; if it is meant, say --force", text)
+		return fail(cluster.CodeUnsafe, "%s\nnothing has been done: standard input is not a terminal; use --force to skip the confirmation", text)
 	}
-	fmt.Fprintf(c.err, "%s\nType %s to go on: ", text, word)
+	fmt.Fprintf(c.err, "%s\nType %s to continue: ", text, word)
 	typed := make(chan string, 1)
-	go func() { // a read from a terminal cannot be called off
+	go func() { // a read from a terminal cannot be cancelled
 		line, _ := bufio.NewReader(c.in).ReadString('\n')
 		typed <- strings.TrimSpace(line)
 	}()

@@ -123,7 +123,7 @@ func TestJudgePeer(t *testing.T) {
 		{"silent", "fencing", func(s *cluster.Status, c *config.Cluster) {
 			fallenSilent(s)
 			c.Fencing = []config.FenceDevice{{Name: "x", Targets: []string{"n2"}}}
-		}, true, peerShoot, 0},
+		}, true, peerFence, 0},
 		{"silent, no device", "fencing", func(s *cluster.Status, _ *config.Cluster) { fallenSilent(s) }, true, peerWait, 0},
 		{"silent, resource-only", "fencing", func(s *cluster.Status, c *config.Cluster) {
 			fallenSilent(s)
@@ -345,7 +345,7 @@ func TestFencePeerFrozen(t *testing.T) {
 			}
 			x.daemon.OrderFunc = func(context.Context, cluster.Order) (cluster.OrderResult, error) { return cluster.OrderResult{}, nil }
 			text, code := x.haven(t, "drbd", "fence-peer", "--timeout", limit.String())
-			if code != c.code || !strings.Contains(text, "r0: writes stay frozen until it is known what became of n2: not known in time: n2 is silent") {
+			if code != c.code || !strings.Contains(text, "r0: writes stay frozen until the state of n2 is known: not known in time: n2 is silent") {
 				t.Errorf("exit code %d: %s", code, text)
 			}
 			if time.Since(begun) < limit {

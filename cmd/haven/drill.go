@@ -1,9 +1,7 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,7 +14,7 @@ import (
 	"haven/control"
 )
 
-// drill is a group that fails over on purpose.
+// drill is a deliberate failover of one group.
 type drill struct {
 	forcing
 	how      string
@@ -29,26 +27,26 @@ type drill struct {
 	inForce  *config.Cluster
 	group    cluster.GroupStatus
 	def      config.Group
-	resource *config.Resource // that ends, of how = service
+	resource *config.Resource // the one that --how service stops
 	meter    *meter
 }
 
-// drilled is what came of it.
+// drilled is the result of a drill.
 type drilled struct {
 	Group    string        `json:"group"`
 	How      string        `json:"how"`
 	Home     string        `json:"home"`         // where it ran
 	To       string        `json:"to,omitempty"` // where it ran meanwhile
-	Measured string        `json:"measured"`     // what was asked every 100 ms
+	Measured string        `json:"measured"`     // the address or command probed every 100 ms
 	Promised time.Duration `json:"promised"`     // the longest outage that the configuration allows
 	Stages   []stage       `json:"stages"`
 	There    outage        `json:"there"`
-	Back     *outage       `json:"back,omitempty"` // of its way home; missing: it did not leave
+	Back     *outage       `json:"back,omitempty"` // during failback; nil if the group did not move
 }
 
-// stage is something that was seen to happen.
+// stage is an observed step of the failover.
 type stage struct {
-	After time.Duration `json:"after"` // the order
+	After time.Duration `json:"after"` // since the order
 	Text  string        `json:"text"`
 }
 
@@ -62,19 +60,19 @@ func (c *cli) drillCommand() *cobra.Command {
 	d := &drill{}
 	cmd := d.flags(&cobra.Command{
 		Use:   "drill GROUP",
-		Short: "Fail a group over on purpose, measure how long it is away, and have it taken back",
-		Long: `Fails a group over on purpose, and measures every 100 ms how long clients miss it:
+		Short: "Fail a group over on purpose, measure the outage, and fail back",
+		Long: `Fails a group over on purpose, and probes it every 100 ms to measure the outage:
 
-  --how move       it is stopped in order, and started on another node (the default)
-  --how service    its last service is stopped behind the cluster's back; on the group's node
-  --how power      its node is fenced, and starts again; from any other node
+  --how move       stop it cleanly and start it on another node (the default)
+  --how service    stop its last service outside the cluster's control; run this on the owner
+  --how power      fence and reboot its owner; run this on another node
 
-First the way back is stored in the cluster: it takes the group home after --stay, also when
-this command has been interrupted or killed by then, or as soon as the node is there again.
+The failback is stored in the cluster first, so it happens even if this command is killed.
+The group returns after --stay, or later as soon as its node is back.
 
-It is refused where it is not safe (107), and says why: unless all is well, another node can
-take the group, nothing was ordered by hand, and something answers now. --dry-run only says
-what would happen. Exit code 1: the group was away for longer than the configuration allows.`,
+The drill is refused (107) unless the status is OK, another node can run the group, no operator's
+order affects it, and the service answers now. --dry-run only prints the plan.
+Exit code 1: the outage was longer than the configuration allows.`,
 		Example:           "  haven drill web --at 10.0.0.100:80\n  haven drill db --how power --command 'mysqladmin -h 10.0.0.101 ping'",
 		Args:              between(1, 1, "which group?"),
 		ValidArgsFunction: c.completeGroup,
@@ -84,12 +82,12 @@ what would happen. Exit code 1: the group was away for longer than the configura
 			return c.drill(cmd.Context(), client, d, words[0])
 		},
 	})
-	cmd.Flags().StringVar(&d.how, "how", byMove, "what happens to it: move, service or power")
+	cmd.Flags().StringVar(&d.how, "how", byMove, "the kind of failure: move, service or power")
 	cmd.Flags().StringVar(&d.address, "at", "", "where clients connect, ADDRESS[:PORT]; the group's address unless given")
-	cmd.Flags().StringVar(&d.command, "command", "", "ask with this shell command instead: exit code 0 within a second is an answer")
-	cmd.Flags().DurationVar(&d.stay, "stay", 30*time.Second, "when the cluster takes it back")
-	cmd.Flags().DurationVar(&d.timeout, "timeout", 10*time.Minute, "how long to wait for all of it; then exit code 124")
-	cmd.Flags().BoolVarP(&d.dryRun, "dry-run", "n", false, "only say what would happen")
+	cmd.Flags().StringVar(&d.command, "command", "", "probe with this shell command instead; it must exit with 0 within a second")
+	cmd.Flags().DurationVar(&d.stay, "stay", 30*time.Second, "time until the failback")
+	cmd.Flags().DurationVar(&d.timeout, "timeout", 10*time.Minute, "time limit for the whole drill; then exit code 124")
+	cmd.Flags().BoolVarP(&d.dryRun, "dry-run", "n", false, "only show what would happen")
 	return cmd
 }
 
@@ -102,7 +100,7 @@ func (c *cli) drill(ctx context.Context, client *control.Client, d *drill, word 
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
-	if err := d.look(ctx, client, word); err != nil {
+	if err := d.prepare(ctx, client, word); err != nil {
 		return err
 	}
 	why, err := d.unsafe(ctx, client)
@@ -127,7 +125,7 @@ func (c *cli) drill(ctx context.Context, client *control.Client, d *drill, word 
 	if d.how != byMove {
 		text := "This is a real failure: clients of " + d.group.Name + " will notice."
 		if d.how == byPower {
-			text = fmt.Sprintf("This is a real failure: %s loses its power, and runs %s.", d.group.Owner, strings.Join(groupsOf(d.report.Status, d.group.Owner), ", "))
+			text = fmt.Sprintf("This is a real failure: %s will be powered off, and it runs %s.", d.group.Owner, strings.Join(groupsOf(d.report.Status, d.group.Owner), ", "))
 		}
 		if err := c.confirm(ctx, &d.forcing, d.group.Name, text); err != nil {
 			return err
@@ -147,7 +145,7 @@ func (c *cli) drill(ctx context.Context, client *control.Client, d *drill, word 
 		}
 	}
 	worst := out.There.Away
-	if out.Back != nil && d.how == byMove { // the same once more
+	if out.Back != nil && d.how == byMove { // the failback has the same limit
 		worst = max(worst, out.Back.Away)
 	}
 	if worst > limit {
@@ -159,8 +157,8 @@ func (c *cli) drill(ctx context.Context, client *control.Client, d *drill, word 
 	return nil
 }
 
-// look finds out what the drill is about.
-func (d *drill) look(ctx context.Context, client *control.Client, word string) error {
+// prepare finds the group and its last service, and chooses the meter.
+func (d *drill) prepare(ctx context.Context, client *control.Client, word string) error {
 	var err error
 	if d.report, err = client.Status(ctx); err != nil {
 		return err
@@ -196,27 +194,23 @@ func (d *drill) look(ctx context.Context, client *control.Client, word string) e
 	return nil
 }
 
-// unsafe says why the group must not be failed over now.
+// unsafe returns the reasons not to fail the group over now.
 func (d *drill) unsafe(ctx context.Context, client *control.Client) (why []string, err error) {
 	add := func(format string, a ...any) { why = append(why, fmt.Sprintf(format, a...)) }
 	s, g := d.report.Status, d.group
 	if h := d.report.Health; h.Level != control.OK {
-		add("not all is well (haven status): %s", h.Summary)
+		add("the cluster is not healthy (haven status): %s", h.Summary)
 	}
 	if s.Pending != "" {
 		add("a new configuration is pending")
 	}
 	for _, x := range s.Groups {
 		if x.Home != "" {
-			add("%s is away from home, perhaps for another drill: it goes back to %s by itself", x.Name, x.Home)
+			add("%s has been moved temporarily, perhaps by another drill: it returns to %s automatically", x.Name, x.Home)
 		}
 	}
-	touched := s.Maintenance || g.Maintenance || g.Unmanaged || len(g.Bans) > 0 || g.Moved != "" && g.Home == ""
-	for _, n := range s.Nodes {
-		touched = touched || (n.Maintenance || n.Standby) && slices.Contains(d.def.Nodes, n.Name)
-	}
-	if touched {
-		add("something was ordered by hand, and has to be undone first: haven status")
+	if d.hasOrders() {
+		add("an operator's order is in force and must be undone first: haven status")
 	}
 	switch {
 	case g.State != cluster.GroupRunning || g.Owner == "":
@@ -227,7 +221,7 @@ func (d *drill) unsafe(ctx context.Context, client *control.Client) (why []strin
 	case len(g.Parted) > 0:
 		add("two copies of its data differ")
 	case !g.Movable():
-		add("no other node can have it: haven status --why %s", g.Name)
+		add("no other node can run it: haven status --why %s", g.Name)
 	}
 	switch d.how {
 	case byService:
@@ -242,7 +236,7 @@ func (d *drill) unsafe(ctx context.Context, client *control.Client) (why []strin
 			add("%s", r.Text)
 		}
 		for _, x := range r.Changes {
-			if ends(x) {
+			if causesOutage(x) {
 				add("%s", x.Text)
 			}
 		}
@@ -253,12 +247,22 @@ func (d *drill) unsafe(ctx context.Context, client *control.Client) (why []strin
 	return why, nil
 }
 
+// hasOrders reports whether an operator's order affects the group or its nodes.
+func (d *drill) hasOrders() bool {
+	s, g := d.report.Status, d.group
+	touched := s.Maintenance || g.Maintenance || g.Unmanaged || len(g.Bans) > 0 || g.Moved != "" && g.Home == ""
+	for _, n := range s.Nodes {
+		touched = touched || (n.Maintenance || n.Standby) && slices.Contains(d.def.Nodes, n.Name)
+	}
+	return touched
+}
+
 func (d *drill) unsafeService(add func(string, ...any)) {
 	switch r := d.resource; {
 	case d.group.Owner != d.report.Node:
-		add("it runs on %s: give the command there", d.group.Owner)
+		add("it runs on %s: run this command there", d.group.Owner)
 	case r == nil:
-		add("it has no service that is watched: nobody would start it again")
+		add("it has no monitored service that the cluster would restart")
 	case r.OnFailure != config.FailRestart && r.OnFailure != config.FailMove:
 		add("%s has on_failure = %q: the cluster would not start it again", r.Name, r.OnFailure)
 	}
@@ -268,7 +272,7 @@ func (d *drill) unsafeService(add func(string, ...any)) {
 func (d *drill) unsafePower(add func(string, ...any)) {
 	owner, able := d.group.Owner, false
 	if owner == d.report.Node {
-		add("this node would lose its power: give the command on another one")
+		add("this node would lose its power: run this command on another node")
 	}
 	for _, f := range d.inForce.Devices(owner) {
 		if f.Agent == config.FenceManual || f.Agent == config.FenceWatchdog {
@@ -287,7 +291,7 @@ func (d *drill) unsafePower(add func(string, ...any)) {
 	}
 }
 
-// promise is how long the group may be away by the configuration, at most.
+// promise returns the longest outage that the configuration allows, and an explanation.
 func (d *drill) promise() (time.Duration, string) {
 	stop, start := d.def.StopBudget(), time.Duration(0)
 	for _, r := range d.def.Resources {
@@ -309,176 +313,9 @@ func (d *drill) plan() string {
 	name, owner := d.group.Name, d.group.Owner
 	switch d.how {
 	case byService:
-		return fmt.Sprintf("%s of %s is stopped on %s, and the cluster has to notice; where it goes elsewhere, the cluster takes it back after %s", d.resource.Name, name, owner, config.Span(d.stay))
+		return fmt.Sprintf("%s of %s is stopped on %s, and the cluster has to notice; if the group moves, the cluster takes it back after %s", d.resource.Name, name, owner, config.Span(d.stay))
 	case byPower:
 		return fmt.Sprintf("%s is switched off and on again; when it is back, and after %s at the earliest, the cluster takes %s back there", owner, config.Span(d.stay), name)
 	}
 	return fmt.Sprintf("%s goes from %s to another node; after %s the cluster takes it back", name, owner, config.Span(d.stay))
-}
-
-// failOver does it. The way back is in the cluster's log before anything happens.
-func (c *cli) failOver(ctx context.Context, client *control.Client, d *drill) (out drilled, err error) {
-	name, home := d.group.Name, d.group.Owner
-	out = drilled{Group: name, How: d.how, Home: home, Measured: d.meter.what}
-	ctx, end := context.WithCancel(ctx)
-	defer end()
-	go d.meter.run(ctx)
-
-	order := func(o cluster.Order) (err error) {
-		r, err := client.Order(ctx, o)
-		if err == nil && r.Code != cluster.CodeOK {
-			err = fail(r.Code, "%s", r.Text)
-		}
-		return err
-	}
-	move := cluster.Order{Verb: cluster.OrderMove, Group: name, For: d.stay}
-	if d.how != byMove {
-		move.Node = home // it stays there, and comes back there
-	}
-	began := time.Now()
-	watch := d.watch(ctx, client)
-	if err := order(move); err != nil {
-		return out, err
-	}
-	switch d.how {
-	case byService:
-		run, err := client.TestAgent(ctx, name+"/"+d.resource.Name, control.AgentCall{Action: cluster.Stop})
-		if err != nil {
-			return out, err
-		}
-		if run.Outcome != cluster.Stopped {
-			return out, fail(cluster.CodeError, "%s could not be stopped: %s %s", d.resource.Name, run.Outcome, run.Reason)
-		}
-	case byPower:
-		if err := order(cluster.Order{Verb: cluster.OrderFence, Node: home}); err != nil {
-			return out, err
-		}
-	}
-
-	// until follows the cluster until something is the case and clients are served.
-	told := ""
-	until := func(what string, done func(cluster.GroupStatus) bool) error {
-		tick := time.NewTicker(meterEvery)
-		defer tick.Stop()
-		for since := (time.Time{}); ; { // when it came to be the case
-			select {
-			case <-ctx.Done():
-				return c.away(ctx, d, what)
-			case s, ok := <-watch:
-				if !ok {
-					return c.away(ctx, d, what)
-				}
-				i := slices.IndexFunc(s.Groups, func(g cluster.GroupStatus) bool { return g.Name == name })
-				if i < 0 {
-					return fail(cluster.CodeNoSuch, "there is no group %s any longer", name)
-				}
-				if is := done(s.Groups[i]); !is {
-					since = time.Time{}
-				} else if since.IsZero() {
-					since = time.Now()
-				}
-				if text := seen(s, s.Groups[i], home); text != told && text != "" {
-					told = text
-					out.Stages = append(out.Stages, stage{After: time.Since(began), Text: text})
-					if !c.json {
-						c.printf("  +%-6s %s\n", fmt.Sprintf("%.1fs", time.Since(began).Seconds()), text)
-					}
-				}
-			case <-tick.C:
-			}
-			if !since.IsZero() && d.meter.since(since).over {
-				return nil
-			}
-		}
-	}
-	var last cluster.GroupStatus
-	again := func(g cluster.GroupStatus) bool {
-		last = g
-		if d.how == byService && !slices.ContainsFunc(g.Failures, func(f cluster.Failure) bool { return f.Resource == d.resource.Name }) || g.State != cluster.GroupRunning {
-			return false // nobody has noticed yet, or it is on its way
-		}
-		if g.Owner != home || d.how == byService {
-			out.To = g.Owner
-		}
-		return out.To != "" || g.Grant > d.group.Grant
-	}
-	if err := until("it runs again", again); err != nil {
-		return out, err
-	}
-	out.There = d.meter.since(began)
-	if d.how == byService { // else the failure could keep it from its home
-		if err := order(cluster.Order{Verb: cluster.OrderCleanup, Group: name, Resource: d.resource.Name}); err != nil {
-			return out, err
-		}
-	}
-	if out.To == "" {
-		return out, fail(cluster.CodeNowhere, "%s could not run elsewhere, and is back on %s: %s; it was %s", name, home, failures(last, home), out.There)
-	}
-	if out.To != home {
-		left := time.Now()
-		if err := until("it is back on "+home, func(g cluster.GroupStatus) bool { return g.State == cluster.GroupRunning && g.Owner == home }); err != nil {
-			return out, err
-		}
-		back := d.meter.since(left)
-		out.Back = &back
-	}
-	// What is left of the drill would end by itself; without it the next one can begin.
-	return out, order(cluster.Order{Verb: cluster.OrderClear, Group: name, Node: home})
-}
-
-// failures are why a group did not run on the other nodes.
-func failures(g cluster.GroupStatus, home string) string {
-	var all []string
-	for _, f := range g.Failures {
-		if f.Node != home {
-			all = append(all, fmt.Sprintf("%s of %s failed on %s: %s", f.Action, f.Resource, f.Node, f.Reason))
-		}
-	}
-	return cmp.Or(strings.Join(all, "; "), "haven history "+g.Name)
-}
-
-// watch gives the status after each change; it is closed when the daemon has ended.
-func (d *drill) watch(ctx context.Context, client *control.Client) <-chan cluster.Status {
-	all := make(chan cluster.Status)
-	go func() {
-		defer close(all)
-		for report, err := range client.Watch(ctx) {
-			if err != nil {
-				return
-			}
-			select {
-			case all <- report.Status:
-			case <-ctx.Done():
-				return
-			}
-		}
-	}()
-	return all
-}
-
-// seen is where a drill has got to; empty: between two stages.
-func seen(s cluster.Status, g cluster.GroupStatus, home string) string {
-	var parts []string
-	switch g.State {
-	case cluster.GroupStopping, cluster.GroupStarting, cluster.GroupRunning, cluster.GroupFailed, cluster.GroupBlocked:
-		parts = append(parts, g.Name+" is "+string(g.State)+on(g.Owner))
-	}
-	for _, n := range s.Nodes {
-		if n.Name == home && !control.Present(n) {
-			parts = append(parts, home+" is "+string(n.State))
-		}
-	}
-	return strings.Join(parts, ", ")
-}
-
-// away is the end of a drill that nobody waits for any longer.
-func (c *cli) away(ctx context.Context, d *drill, what string) error {
-	code, why := cluster.CodeError, "interrupted"
-	switch {
-	case ctx.Err() == nil:
-		code, why = cluster.CodeDisconnected, "the daemon has ended"
-	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		code, why = cluster.CodeTimeout, fmt.Sprintf("not done after %v", d.timeout)
-	}
-	return fail(code, "%s, before %s; the cluster takes %s back to %s by itself: haven status", why, what, d.group.Name, d.group.Owner)
 }

@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	fencePeerTime    = 25 * time.Second // less than a start's timeout, within which it is asked
-	fencePeerLook    = 300 * time.Millisecond
-	fencePeerPatient = time.Second // between two looks of a Primary that waits for longer
+	fencePeerTime     = 25 * time.Second // shorter than the timeout of the start that calls the handler
+	fencePeerPoll     = 300 * time.Millisecond
+	fencePeerSlowPoll = time.Second // polling interval while writes stay frozen
 )
 
 func (c *cli) fencePeerCommand() *cobra.Command {
@@ -36,8 +36,8 @@ peer is fenced. Where drbd.conf says resource-and-stonith and the group requires
 a peer that has fallen silent is ordered to be fenced. No file is ever changed; where the
 peer is off, the cluster remembers that this node alone has the newest data.
 
-As long as a Primary's writes are frozen and its peer is not back it waits on, however long
-it takes somebody to say "haven node confirm-fenced PEER": then they go on by themselves.
+While a Primary's writes are frozen and its peer is away, the handler waits without a time
+limit. Writes resume after "haven node confirm-fenced PEER".
 
 Exit codes, for DRBD: 3 the peer's copy is inconsistent, 4 the peer is outdated, 5 it is
 down, 6 it is Primary, 7 it has been fenced; any other: not known, DRBD does not go on.`,
@@ -55,7 +55,7 @@ down, 6 it is Primary, 7 it has been fenced; any other: not known, DRBD does not
 			return exit(a.Code)
 		},
 	}
-	cmd.Flags().DurationVar(&limit, "timeout", fencePeerTime, "how long to wait for the cluster to know; a Primary whose writes are frozen waits on")
+	cmd.Flags().DurationVar(&limit, "timeout", fencePeerTime, "how long to wait for an answer; unlimited while a Primary's writes are frozen")
 	return cmd
 }
 
@@ -66,7 +66,7 @@ func (c *cli) stonith(resource string) bool {
 	return ok && r.Fencing() == "resource-and-stonith"
 }
 
-// peerCall is what DRBD says about a call of a handler.
+// peerCall holds the parameters that DRBD passes to a handler.
 type peerCall struct{ resource, peer string }
 
 // peerFromEnvironment reads what DRBD 8.4 (DRBD_PEER, DRBD_PEERS) and 9 (a node
@@ -95,34 +95,33 @@ type fencePeer struct {
 	note    func(string)
 	stonith bool
 
-	shot bool // fencing has been ordered
+	ordered bool // fencing has been ordered
 }
 
-// run asks until there is an answer. Everything that is not known for sure is 1:
-// DRBD then keeps writes frozen until it meets the peer again, or does not promote.
-// Nothing calls the handler a second time, so it gives up only where nothing is frozen.
-// When the two have met in the meantime, DRBD ignores what is answered.
+// run polls until there is an answer. Any doubt gives exit code 1: DRBD then keeps writes frozen
+// until it reconnects, or does not promote. DRBD never calls the handler again, so run gives up
+// only if no writes are frozen. If the peer has reconnected meanwhile, DRBD ignores the answer.
 func (f *fencePeer) run(ctx context.Context, limit time.Duration) drbd.Answer {
 	a := f.wait(ctx, limit)
 	frozen := false
 	for a.Code == drbd.PeerUnknown && ctx.Err() == nil && f.frozen(ctx, frozen) {
 		if !frozen {
-			f.note(fmt.Sprintf("%s: writes stay frozen until it is known what became of %s: %s", f.resource, f.peer, a.Text))
+			f.note(fmt.Sprintf("%s: writes stay frozen until the state of %s is known: %s", f.resource, f.peer, a.Text))
 		}
-		// A peer that is silent long after it was lost is one that boots: it is not shot any more.
+		// A peer that is silent long after it was lost is booting: do not fence it now.
 		frozen, f.stonith = true, false
-		if process.Pause(ctx, fencePeerPatient) != nil {
+		if process.Pause(ctx, fencePeerSlowPoll) != nil {
 			break
 		}
-		if _, known, ok := f.look(ctx); ok {
+		if _, known, ok := f.poll(ctx); ok {
 			a = known
 		}
 	}
 	return a
 }
 
-// frozen reports whether writes of this node wait for the answer; before is what it was
-// when DRBD last said so.
+// frozen reports whether writes on this node wait for the answer. If DRBD cannot be queried, it
+// returns before.
 func (f *fencePeer) frozen(ctx context.Context, before bool) bool {
 	for range 3 {
 		limited, cancel := context.WithTimeout(ctx, drbdTime)
@@ -141,27 +140,27 @@ func (f *fencePeer) secondary(ctx context.Context) bool {
 	return err == nil && !all[0].Primary()
 }
 
-// wait asks again and again until there is an answer or no time left.
+// wait polls until there is an answer or the limit has passed.
 func (f *fencePeer) wait(ctx context.Context, limit time.Duration) drbd.Answer {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	last := "the cluster has not been asked"
 	for {
-		text, a, ok := f.look(ctx)
+		text, a, ok := f.poll(ctx)
 		if ok {
 			return a
 		}
 		if text != "" && ctx.Err() == nil {
 			last = text
 		}
-		if process.Pause(ctx, fencePeerLook) != nil {
+		if process.Pause(ctx, fencePeerPoll) != nil {
 			return drbd.Answer{Code: drbd.PeerUnknown, Text: "not known in time: " + last}
 		}
 	}
 }
 
-// look asks once. Without an answer it says what is waited for.
-func (f *fencePeer) look(ctx context.Context) (text string, a drbd.Answer, ok bool) {
+// poll asks once. If there is no answer yet, text explains why.
+func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, fencePeerTime)
 	defer cancel()
 	report, err := f.client.Status(ctx)
@@ -172,7 +171,7 @@ func (f *fencePeer) look(ctx context.Context) (text string, a drbd.Answer, ok bo
 	if err != nil {
 		return "this node's havend: " + err.Error(), a, false
 	}
-	v := judgePeer(report, &configuration.InForce, f.peerCall, f.stonith && !f.shot)
+	v := judgePeer(report, &configuration.InForce, f.peerCall, f.stonith && !f.ordered)
 	switch v.next {
 	case peerKnown:
 		if v.answer.Code == drbd.PeerDown || v.answer.Code == drbd.PeerFenced {
@@ -181,7 +180,7 @@ func (f *fencePeer) look(ctx context.Context) (text string, a drbd.Answer, ok bo
 		return "", v.answer, true
 	case peerAsk:
 		if g, _, found := groupOf(&configuration.InForce, f.resource); found && owner(report, g.Name) != report.Node && f.secondary(ctx) {
-			return fmt.Sprintf("this node does not have group %s, and the copy on %s may be newer", g.Name, f.peer), a, false
+			return fmt.Sprintf("this node does not own group %s, and the copy on %s may be newer", g.Name, f.peer), a, false
 		}
 		got, err := f.ask(ctx)
 		if err != nil {
@@ -194,8 +193,8 @@ func (f *fencePeer) look(ctx context.Context) (text string, a drbd.Answer, ok bo
 			return f.goOnAlone(ctx, report.Node, &configuration.InForce, drbd.Answer{Code: got.Code, Text: f.peer + ": " + got.Text})
 		}
 		return f.peer + ": " + got.Text, a, false
-	case peerShoot:
-		f.shot = true
+	case peerFence:
+		f.ordered = true
 		f.note(fmt.Sprintf("%s: %s is silent and drbd.conf says resource-and-stonith: fencing it", f.resource, f.peer))
 		result, err := f.client.Order(ctx, cluster.Order{Verb: cluster.OrderFence, Node: f.peer})
 		var e *control.Error
@@ -209,9 +208,9 @@ func (f *fencePeer) look(ctx context.Context) (text string, a drbd.Answer, ok bo
 	return v.text, a, false
 }
 
-// goOnAlone has the cluster remember that this node alone has the newest data, before
-// anything is written that the peer does not get: it cannot mark its copy as old, and
-// must not be started with it when it is back and this node is off.
+// goOnAlone records in the cluster that only this node has the newest data, before the peer misses
+// any write. The peer cannot outdate its own copy, and must not start with it if it returns while
+// this node is off.
 func (f *fencePeer) goOnAlone(ctx context.Context, node string, in *config.Cluster, known drbd.Answer) (text string, a drbd.Answer, ok bool) {
 	g, r, found := groupOf(in, f.resource)
 	if !found {
@@ -223,8 +222,8 @@ func (f *fencePeer) goOnAlone(ctx context.Context, node string, in *config.Clust
 		return "this node's havend: " + err.Error(), a, false
 	case result.Code == cluster.CodeOK:
 		if known.Code == drbd.PeerDown {
-			// The log has outdated its copy. Upon a 5 DRBD promotes only what is UpToDate, not
-			// a Consistent copy: one that has come up without its peer.
+			// The log entry outdates the peer's copy. After exit code 5 DRBD promotes only an UpToDate disk,
+			// not a Consistent one, which came up without its peer.
 			known.Code = drbd.PeerOutdated
 		}
 		return "", known, true
@@ -234,13 +233,13 @@ func (f *fencePeer) goOnAlone(ctx context.Context, node string, in *config.Clust
 	return "", drbd.Answer{Code: drbd.PeerUnknown, Text: result.Text}, true
 }
 
-// ask has the peer outdate its copy. It ends also when the peer falls silent
-// meanwhile: the cluster then knows more.
+// ask has the peer outdate its copy. It gives up if the peer falls silent, so that the cluster can
+// answer instead.
 func (f *fencePeer) ask(ctx context.Context) (control.Outdated, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
-		again := time.NewTicker(fencePeerLook)
+		again := time.NewTicker(fencePeerPoll)
 		defer again.Stop()
 		for {
 			select {
@@ -259,14 +258,14 @@ func (f *fencePeer) ask(ctx context.Context) (control.Outdated, error) {
 	return f.client.Outdate(ctx, control.Outdating{Node: f.peer, Resource: f.resource})
 }
 
-// What is to be done next about a peer.
+// peerNext is the handler's next step.
 type peerNext int
 
 const (
 	peerWait  peerNext = iota // the cluster does not know yet
 	peerKnown                 // there is an answer
-	peerAsk                   // it is there: it can outdate its copy itself
-	peerShoot                 // it is silent, and nobody fences it yet
+	peerAsk                   // the peer is in contact and can outdate its own copy
+	peerFence                 // the peer is silent and not being fenced yet
 )
 
 type peerVerdict struct {
@@ -275,7 +274,7 @@ type peerVerdict struct {
 	text   string // what is waited for
 }
 
-// judgePeer says what the cluster knows of the peer.
+// judgePeer derives the next step from the cluster's view of the peer.
 func judgePeer(r control.Report, in *config.Cluster, p peerCall, shoot bool) peerVerdict {
 	known := func(code int, format string, args ...any) peerVerdict {
 		return peerVerdict{next: peerKnown, answer: drbd.Answer{Code: code, Text: fmt.Sprintf(format, args...)}}
@@ -285,16 +284,16 @@ func judgePeer(r control.Report, in *config.Cluster, p peerCall, shoot bool) pee
 	}
 	i := slices.IndexFunc(r.Nodes, func(n cluster.NodeStatus) bool { return n.Name == p.peer })
 	if i < 0 {
-		return known(drbd.PeerUnknown, "%s is no node of the cluster: \"on %s\" in drbd.conf has to be a node's name", p.peer, p.peer)
+		return known(drbd.PeerUnknown, "%s is not a node of the cluster: \"on %s\" in drbd.conf has to be a node's name", p.peer, p.peer)
 	}
 	n := r.Nodes[i]
 	g, _, found := groupOf(in, p.resource)
 	switch {
 	case control.Present(n):
-		// Also where there is no coordinator: it is its own word that counts.
+		// This needs no coordinator: the peer answers for itself.
 		return peerVerdict{next: peerAsk}
 	case !r.Quorum:
-		return wait("there is no coordinator to say what became of %s; haven status says what to do", p.peer)
+		return wait("there is no coordinator, so the state of %s is unknown; see haven status", p.peer)
 	case n.Fenced:
 		return known(drbd.PeerFenced, "%s has been fenced, or confirmed to be off, and is not back", p.peer)
 	case n.State == cluster.NodeLeft:
@@ -304,23 +303,23 @@ func judgePeer(r control.Report, in *config.Cluster, p peerCall, shoot bool) pee
 	case n.State != cluster.NodeOffline:
 		return wait("%s is %s", p.peer, n.State)
 	case !found:
-		return known(drbd.PeerUnknown, "%s is silent, and no group of the cluster has the DRBD resource %s: nobody knows whether it is Primary there", p.peer, p.resource)
+		return known(drbd.PeerUnknown, "%s is silent, and no group of the cluster has the DRBD resource %s: it may be Primary there", p.peer, p.resource)
 	case g.Requires == config.RequiresNothing:
 		return known(drbd.PeerDown, "%s is silent, and group %s requires nothing more: it counts as down", p.peer, g.Name)
 	case g.Requires == config.RequiresQuorum:
 		if owner(r, g.Name) == r.Node {
 			return known(drbd.PeerDown, "%s is silent, and this node has group %s by the majority's decision: %s may run it no longer", p.peer, g.Name, p.peer)
 		}
-		return wait("%s is silent, and this node does not have group %s", p.peer, g.Name)
+		return wait("%s is silent, and this node does not own group %s", p.peer, g.Name)
 	case !shoot:
 		return wait("%s is silent and has not been fenced; group %s requires fencing. When you have made sure that it is off: haven node confirm-fenced %s", p.peer, g.Name, p.peer)
 	case len(in.Devices(p.peer)) == 0:
 		return wait("%s is silent, and there is no fence device for it. When you have made sure that it is off: haven node confirm-fenced %s", p.peer, p.peer)
 	}
-	return peerVerdict{next: peerShoot, text: fmt.Sprintf("%s is being fenced", p.peer)}
+	return peerVerdict{next: peerFence, text: fmt.Sprintf("%s is being fenced", p.peer)}
 }
 
-// reasonOf is why a shot has not succeeded, to be added to a text.
+// reasonOf returns the reason why fencing failed, as a suffix for a message.
 func reasonOf(s *cluster.FencingStatus) string {
 	if s.Reason == "" {
 		return ""

@@ -15,28 +15,28 @@ import (
 	"haven/director/status"
 )
 
-// serverTexts tell what orders about real servers do.
+// serverTexts are the help texts of the orders for real servers.
 var serverTexts = map[cluster.Verb]string{
-	cluster.OrderDrain: `Gives a real server weight zero: it gets no new connections, and those that it has go on.
+	cluster.OrderDrain: `Gives a real server weight zero: it gets no new connections, and existing ones continue.
 --wait shows how many are left, and returns when there are none.
 
   haven ipvs drain 10.0.0.21:80 --wait     before work on it; undo: haven ipvs enable 10.0.0.21:80
   haven ipvs drain 10.0.0.21               every port of it, in every director
   haven ipvs drain 10.0.0.21 --director www` + stays,
-	cluster.OrderDisable: `Takes a real server out of the kernel's table at once, with the connections that it has.
+	cluster.OrderDisable: `Takes a real server out of the kernel's table at once, and drops its connections.
 
   haven ipvs disable 10.0.0.21:80          undo: haven ipvs enable 10.0.0.21:80` + stays,
-	cluster.OrderEnable: `Ends drain and disable: the server serves while its checks say that it is up.
+	cluster.OrderEnable: `Ends drain and disable: the server gets traffic while its checks pass.
 
   haven ipvs enable 10.0.0.21:80 --wait
 
-It holds on whatever node the director runs. haven status lists what there is to end.`,
+This applies wherever the director runs. haven status lists drained and disabled servers.`,
 }
 
-// stays says how long drain and disable hold.
+// stays ends the help texts of drain and disable.
 const stays = `
 
-The order holds on whatever node the director runs, and after a reboot of all, until it
+The order applies wherever the director runs, and survives a reboot of all nodes, until it
 is undone or the server is taken out of the configuration.`
 
 // serverOrder is an order about real servers.
@@ -70,12 +70,11 @@ func (c *cli) serverOrder(verb cluster.Verb, use, short string) *cobra.Command {
 	return cmd
 }
 
-// giveServers gives orders about real servers. What they do to connections is
-// known on the node that has the table: there is nothing to wait for elsewhere, and
-// that is said before anything is ordered.
+// giveServers sends orders for real servers. Only the node with the IPVS table sees the
+// connections, so on other nodes --wait is refused before any order is sent.
 func (c *cli) giveServers(ctx context.Context, client *control.Client, w *waiting, orders []cluster.Order) error {
 	if w.timeout <= 0 {
-		return usage("--timeout %v: a time above 0, such as 30s", w.timeout)
+		return usage("--timeout %v: expected a duration above 0, such as 30s", w.timeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
@@ -104,7 +103,7 @@ func (c *cli) giveServers(ctx context.Context, client *control.Client, w *waitin
 			}
 		}
 		code = cmp.Or(code, r.Code)
-		c.tell(o, r)
+		c.printResult(o, r)
 	}
 	if code != cluster.CodeOK {
 		return exit(code)
@@ -120,7 +119,7 @@ type place struct {
 
 func (p place) String() string { return serverName(p.server) + " in " + p.director.Name }
 
-// places are what an order is about, as this node has it.
+// places returns the real servers on this node that an order affects.
 func places(o cluster.Order, r control.DirectorReport) []place {
 	about := cluster.ServerOrders{{Director: o.Director, Server: o.Server, Want: cluster.OrderDrain}}
 	var found []place
@@ -137,7 +136,7 @@ func places(o cluster.Order, r control.DirectorReport) []place {
 	return found
 }
 
-// concerns names what an order is about where it does not say so itself.
+// concerns returns a remark if an order affects several servers, or none.
 func concerns(o cluster.Order, r control.DirectorReport) string {
 	var names []string
 	for _, p := range places(o, r) {
@@ -154,7 +153,7 @@ func concerns(o cluster.Order, r control.DirectorReport) string {
 	return ""
 }
 
-// canWait says why there would be nothing to see on this node.
+// canWait returns an error if this node cannot observe the order's effect.
 func canWait(o cluster.Order, r control.DirectorReport) error {
 	found := places(o, r)
 	switch {
@@ -166,12 +165,10 @@ func canWait(o cluster.Order, r control.DirectorReport) error {
 	return nil
 }
 
-// serversEvery is how often the servers are looked at during a wait: nothing tells
-// of a connection that ends.
+// serversEvery is the polling interval of --wait: there is no event for a closed connection.
 const serversEvery = time.Second
 
-// waitForServer looks at this node's table until the order has had its effect, and
-// says on the way how far it is.
+// waitForServer polls this node's table until the order has taken effect, and prints the progress.
 func (c *cli) waitForServer(ctx context.Context, client *control.Client, w *waiting, o cluster.Order, accepted cluster.OrderResult) (cluster.OrderResult, error) {
 	again := time.NewTicker(cmp.Or(c.every, serversEvery))
 	defer again.Stop()
@@ -209,17 +206,29 @@ func (c *cli) waitForServer(ctx context.Context, client *control.Client, w *wait
 			if ctx.Err() == context.Canceled {
 				return accepted, fail(cluster.CodeError, "interrupted; the order stands: %s", accepted.Text)
 			}
-			text := fmt.Sprintf("not done after %v: %s; the order stands", w.timeout, cmp.Or(last, "nothing was heard yet"))
+			text := fmt.Sprintf("not done after %v: %s; the order stands", w.timeout, cmp.Or(last, "no status received yet"))
 			if o.Verb == cluster.OrderDrain {
-				text += "; what is left is cut off by: haven ipvs disable " + o.Server
+				text += "; to drop the remaining connections: haven ipvs disable " + o.Server
 			}
 			return result(cluster.CodeTimeout, text), nil
 		}
 	}
 }
 
-// effect says how far an order is with the servers that it is about; finished: it
-// has had its effect.
+// pending reports whether an order has yet to take effect on the server.
+func (p place) pending(verb cluster.Verb) bool {
+	s := p.server
+	switch verb {
+	case cluster.OrderDrain:
+		return s.Ordered == "" || s.Active > 0 || s.InTable && s.Weight > 0
+	case cluster.OrderDisable:
+		return s.Ordered != string(cluster.OrderDisable) || s.InTable
+	}
+	serves := s.InTable && (s.Weight > 0 || s.Configured == 0)
+	return s.Ordered != "" || p.director.Role.InTable() && s.State == status.ServerUp && !serves || s.State == status.ServerUnproven
+}
+
+// effect describes the progress of an order, and reports whether it has taken effect.
 func effect(o cluster.Order, node string, found []place) (text string, finished bool) {
 	if len(found) == 0 {
 		return fmt.Sprintf("%s is in no director on %s any longer", o.Server, node), true
@@ -229,17 +238,7 @@ func effect(o cluster.Order, node string, found []place) (text string, finished 
 	for _, p := range found {
 		s := p.server
 		active, inactive = active+s.Active, inactive+s.Inactive
-		wait := false
-		switch o.Verb {
-		case cluster.OrderDrain:
-			wait = s.Ordered == "" || s.Active > 0 || s.InTable && s.Weight > 0
-		case cluster.OrderDisable:
-			wait = s.Ordered != string(cluster.OrderDisable) || s.InTable
-		default:
-			serves := s.InTable && (s.Weight > 0 || s.Configured == 0)
-			wait = s.Ordered != "" || p.director.Role.InTable() && s.State == status.ServerUp && !serves || s.State == status.ServerUnproven
-		}
-		if name := p.String(); wait && !slices.Contains(still, name) {
+		if name := p.String(); p.pending(o.Verb) && !slices.Contains(still, name) {
 			still = append(still, name)
 		}
 	}
@@ -253,7 +252,7 @@ func effect(o cluster.Order, node string, found []place) (text string, finished 
 	case o.Verb == cluster.OrderDrain:
 		text := o.Server + " is drained: no active connection is left"
 		if inactive > 0 {
-			text += fmt.Sprintf(" (%d that have ended are still remembered)", inactive)
+			text += fmt.Sprintf(" (%d closed ones are still tracked)", inactive)
 		}
 		return text, true
 	case o.Verb == cluster.OrderDisable:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"os/signal"
@@ -19,24 +20,25 @@ import (
 	"haven/cluster"
 	"haven/config"
 	"haven/config/key"
+	"haven/control"
 	"haven/invitation"
 	"haven/release"
 )
 
-// defaultState is where the daemon keeps the cluster's log unless it is told otherwise.
+// defaultState is the default directory of the cluster's log.
 const defaultState = "/var/lib/haven"
 
-// startTime is for a daemon to start and to be in a cluster.
+// startTime is how long a daemon may take to start and join a cluster.
 const startTime = time.Minute
 
 func (c *cli) initCommand() *cobra.Command {
 	var name string
 	var addresses []string
 	cmd := &cobra.Command{
-		Use: "init [SERVICE-ADDRESS/BITS]", Short: "Make a cluster of this machine alone, to which others join",
-		Long: `Makes a key and a haven.toml, starts the daemon, and says what to type on the next machine.
-With an address that clients are to use, the cluster has a group "web" that keeps it up.
-Where something fails, nothing stays behind. A cluster that is here already is left alone.`,
+		Use: "init [SERVICE-ADDRESS/BITS]", Short: "Create a cluster with this machine as its first node",
+		Long: `Creates a key and a haven.toml, starts the daemon, and prints the command for the next machine.
+With SERVICE-ADDRESS the cluster gets a group "web" that keeps this address up.
+On failure it removes what it created. It never touches an existing cluster.`,
 		Example: "  haven init 10.0.0.100/24\n  haven init --name office --address 10.0.0.11 --address 192.168.9.11",
 		Args:    between(0, 1, "which address?"), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -49,7 +51,15 @@ Where something fails, nothing stays behind. A cluster that is here already is l
 			}
 			text := config.First(name, host, addresses, strings.Join(args, ""))
 			if _, err := config.Parse(defaultConfig, []byte(text)); err != nil {
-				return fail(cluster.CodeUsage, "this makes no good configuration:\n%v", err)
+				return fail(cluster.CodeUsage, "the resulting configuration is invalid:\n%v", err)
+			}
+			if err := c.untouched(cmd.Context()); err != nil {
+				return err
+			}
+			c.forewarn(cmd.Context())
+			if len(args) == 1 && !c.json && outsideNetworks(args[0]) {
+				c.printFinding(control.Finding{Level: control.Warn, Cause: args[0] + " is in no network of this machine",
+					Symptom: "clients may not find it", Do: "if that is a mistake: haven leave, then haven init with a free address of your own network"}, "")
 			}
 			if err := c.become(cmd.Context(), text, func() error { return key.Generate(defaultKey) }, nil); err != nil {
 				return err
@@ -61,12 +71,24 @@ Where something fails, nothing stays behind. A cluster that is here already is l
 		},
 	}
 	cmd.Flags().StringVar(&name, "name", "haven", "the cluster's name, which cannot be changed later")
-	cmd.Flags().StringArrayVar(&addresses, "address", nil, "this machine's address on a network between the nodes; once for each of up to three (default: the one in the service address's network, or else the one it uses for the world)")
+	cmd.Flags().StringArrayVar(&addresses, "address", nil, "this machine's address on a network between the nodes; once for each of up to three (default: the one in the service address's network, or else that of its default route)")
 	return cmd
 }
 
-// usualAddress is where this machine is seen by those who use a service address, or else from
-// far away.
+// outsideNetworks reports whether a service address is in none of this machine's networks, for
+// instance because it was copied from an example. That is only a warning: it may be routed here.
+func outsideNetworks(service string) bool {
+	service, _, _ = strings.Cut(service, "/")
+	ip := net.ParseIP(service)
+	own, err := net.InterfaceAddrs()
+	return ip != nil && err == nil && !slices.ContainsFunc(own, func(a net.Addr) bool {
+		network, ok := a.(*net.IPNet)
+		return ok && network.Contains(ip)
+	})
+}
+
+// usualAddress returns this machine's source address towards the service address, or else that of
+// its default route.
 func usualAddress(service string) ([]string, error) {
 	service, _, _ = strings.Cut(service, "/")
 	for _, to := range []string{service, "192.0.2.1", "2001:db8::1"} {
@@ -78,14 +100,14 @@ func usualAddress(service string) ([]string, error) {
 			return []string{own}, nil
 		}
 	}
-	return nil, errors.New("this machine has no route to the world: say with --address at which address the other nodes see it")
+	return nil, errors.New("this machine has no default route: use --address to give the address at which the other nodes reach it")
 }
 
 func (c *cli) inviteCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "invite", Short: "Make a token with which one machine can join",
-		Long: `Makes a token that one machine can join with, once and within an hour. It is as good as the
-cluster's key while it lasts. A new one makes the one before worthless.`,
+		Use: "invite", Short: "Create a token that lets one machine join",
+		Long: `Creates a token that lets one machine join, once and within an hour. Until then, protect it
+like the cluster's key. A new token invalidates the previous one.`,
 		Example: "  haven invite",
 		Args:    none, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.invite(cmd.Context()) },
@@ -110,11 +132,10 @@ func (c *cli) invite(ctx context.Context) error {
 func (c *cli) joinCommand() *cobra.Command {
 	g := invitation.Guest{Version: release.Version()}
 	cmd := &cobra.Command{
-		Use: "join ADDRESS", Short: "Make this machine a node of the cluster that a node at ADDRESS belongs to",
-		Long: `Makes this machine a node. The token that haven init or haven invite has printed there is read from
-standard input. Before anything is written, on either side, both look whether they reach each
-other over UDP and TCP on every link. Where something fails, nothing stays behind, and the token
-is still good.`,
+		Use: "join ADDRESS", Short: "Join the cluster of the node at ADDRESS",
+		Long: `Makes this machine a node. It reads the token printed by haven init or haven invite from standard
+input. Before either side writes anything, both check that they reach each other over UDP and TCP
+on every link. On failure nothing is left behind, and the token stays valid.`,
 		Example: "  haven join 10.0.0.11\n  haven join --witness 10.0.0.11 < token",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
@@ -144,6 +165,7 @@ func (c *cli) join(ctx context.Context, g *invitation.Guest, address string) (er
 			c.printf(format+"\n", a...)
 		}
 	}
+	c.forewarn(ctx)
 	if c.asks {
 		fmt.Fprint(c.err, "token: ")
 	}
@@ -158,7 +180,7 @@ func (c *cli) join(ctx context.Context, g *invitation.Guest, address string) (er
 	defer granted.Close()
 	writeKey := func() error { return key.Key(granted.Keys).Write(defaultKey) }
 	joined := func() error {
-		if err := granted.Wait(); err != nil && !c.isNode(ctx, granted.File) { // the last word may be lost
+		if err := granted.Wait(); err != nil && !c.isNode(ctx, granted.File) { // the final message may have been lost
 			return err
 		}
 		return nil
@@ -174,21 +196,21 @@ func (c *cli) join(ctx context.Context, g *invitation.Guest, address string) (er
 	} else {
 		c.printf("%s is a node of %s: haven status\n", g.Name, granted.Cluster)
 		if in, err := config.Parse(defaultConfig, []byte(granted.File)); err == nil && len(in.Cluster.Voters()) == 2 {
-			c.printf("Two nodes cannot tell a dead one from a cut network, in which both run the groups. A third machine that only votes\nends that, the smallest there is: haven invite, and there haven join --witness ADDRESS\n")
+			c.printf("Two nodes cannot tell a dead peer from a network partition, in which both would run the groups. A witness, however\nsmall, solves that: run haven invite here, and on a third machine haven join --witness ADDRESS\n")
 		}
 	}
 	return enable(ctx)
 }
 
-// untouched is an error where something of a cluster is here that would be lost.
+// untouched returns an error if this machine has cluster files or a daemon that init or join would replace.
 func (c *cli) untouched(ctx context.Context) error {
 	if os.Geteuid() != 0 {
-		return fail(cluster.CodeNoPermission, "only root can make this machine a node: be root")
+		return fail(cluster.CodeNoPermission, "only root can make this machine a node: run this as root")
 	}
 	client := c.client()
 	defer client.Close()
 	if r, err := client.Status(ctx); err == nil {
-		return fail(cluster.CodeError, "this machine is a node of %s already: haven leave ends that", r.Cluster)
+		return fail(cluster.CodeError, "this machine is a node of %s already: run haven leave first", r.Cluster)
 	}
 	paths := []string{defaultConfig, defaultKey}
 	if of, err := os.ReadDir(defaultState); err == nil && len(of) > 0 {
@@ -196,7 +218,7 @@ func (c *cli) untouched(ctx context.Context) error {
 	}
 	for _, path := range paths {
 		if _, err := os.Lstat(path); err == nil {
-			return fail(cluster.CodeError, "%s is there, from another cluster: nothing has been changed; move it away if it is not needed", path)
+			return fail(cluster.CodeError, "%s exists, from another cluster: nothing has been changed; move it away if it is not needed", path)
 		} else if !errors.Is(err, os.ErrNotExist) {
 			return fail(cluster.CodeError, "%v", err)
 		}
@@ -204,17 +226,17 @@ func (c *cli) untouched(ctx context.Context) error {
 	return nil
 }
 
-// become makes this machine a node with this configuration: its files, then its daemon. joined waits
-// for the others to agree; nil: there are none. On an error all that it has made is gone.
+// become makes this machine a node: it writes the files and starts the daemon. joined waits for
+// the other nodes to agree; it is nil for the first node. On error become removes all it created.
 func (c *cli) become(ctx context.Context, text string, writeKey, joined func() error) (err error) {
 	if err := c.untouched(ctx); err != nil {
 		return err
 	}
-	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // half a node is worse than nobody who reads how it ends
+	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // finish even if the terminal goes away
 	if err := os.MkdirAll(filepath.Dir(defaultConfig), 0o755); err != nil {
 		return fail(cluster.CodeError, "%v", err)
 	}
-	if err := writeKey(); err != nil { // also where somebody else does the same at this moment
+	if err := writeKey(); err != nil { // also fails if another init or join is running
 		return fail(cluster.CodeError, "%v", err)
 	}
 	defer func() {
@@ -223,7 +245,7 @@ func (c *cli) become(ctx context.Context, text string, writeKey, joined func() e
 			defer cancel()
 			stopped := systemctl(undo, "stop", "havend.service")
 			if left := errors.Join(stopped, removeNode()); left != nil {
-				err = fail(cluster.CodeError, "%v\nthis is left of the attempt, remove it: %v", err, left)
+				err = fail(cluster.CodeError, "%v\nthe cleanup failed, finish it by hand: %v", err, left)
 			} else {
 				err = fail(cluster.CodeError, "%v\nnothing has been left behind", err)
 			}
@@ -245,7 +267,7 @@ func (c *cli) become(ctx context.Context, text string, writeKey, joined func() e
 	return err
 }
 
-// enable has the daemon start at boot. The node is one all the same.
+// enable makes the daemon start at boot. A failure does not undo init or join.
 func enable(ctx context.Context) error {
 	if err := systemctl(ctx, "enable", "havend.service"); err != nil {
 		return fail(cluster.CodeError, "this machine is a node, but its daemon will not start at boot: %v", err)
@@ -263,8 +285,8 @@ func writeNew(path, text string) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// isNode reports whether this machine's own daemon is in the cluster, with the file it was given in
-// force there. That counts also where ctx has ended: the others count on this node then.
+// isNode reports whether the local daemon has joined, with file in force. It checks even if ctx is
+// done, because the other nodes then already count on this one.
 func (c *cli) isNode(ctx context.Context, file string) bool {
 	client := c.client()
 	defer client.Close()
@@ -289,7 +311,7 @@ func (c *cli) untilFormed(ctx context.Context) error {
 	return errors.New("the daemon has ended: journalctl -u havend -n 20")
 }
 
-// removeNode removes what makes this machine a node. The key would let it in again.
+// removeNode removes the configuration, the state and the key, with which the machine could rejoin.
 func removeNode() (err error) {
 	paths := []string{defaultKey, defaultConfig}
 	of, _ := os.ReadDir(defaultState)
@@ -307,14 +329,14 @@ func (c *cli) leaveCommand() *cobra.Command {
 	w := waiting{wait: true}
 	cmd := f.flags(&cobra.Command{
 		Use: "leave", Short: "Take this machine out of its cluster for good",
-		Long: `Has the groups of this node go elsewhere, takes it out of the configuration of the others, stops its
+		Long: `Moves this node's groups away, removes the node from the cluster's configuration, stops its
 daemon and removes its key and its copy of the cluster's log. Its haven.toml is kept as
 haven.toml.left. For a while only: haven node standby.`,
 		Example: "  haven leave",
 		Args:    none, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.leave(cmd.Context(), &f, &w) },
 	})
-	cmd.Flags().DurationVar(&w.timeout, "timeout", time.Minute, "how long the groups may take to go elsewhere; then exit code 124, and it stays")
+	cmd.Flags().DurationVar(&w.timeout, "timeout", time.Minute, "how long the groups may take to move; then exit code 124, and the node stays")
 	return cmd
 }
 
@@ -327,20 +349,20 @@ func (c *cli) leave(ctx context.Context, f *forcing, w *waiting) error {
 	}
 	text := fmt.Sprintf("%s leaves the cluster %s for good.", report.Node, report.Cluster)
 	if len(report.Nodes) == 1 {
-		text = fmt.Sprintf("%s is the only node of %s: its groups stop, and the cluster is no more.", report.Node, report.Cluster)
+		text = fmt.Sprintf("%s is the only node of %s: its groups stop, and the cluster is deleted.", report.Node, report.Cluster)
 	}
 	if err := c.confirm(ctx, f, "yes", text); err != nil {
 		return err
 	}
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // as in become
 	if len(report.Nodes) > 1 {
-		// The others look again; what they would refuse is known before anything moves.
+		// The other nodes repeat this check. Fail here, before any group moves.
 		text, err := config.ReadLimited(defaultConfig)
 		if err == nil {
 			_, err = config.DropNode(string(text), report.Node)
 		}
 		if err != nil {
-			return fail(cluster.CodeBadConfig, "%s without %s could not be used: nothing has been changed; mend this first with haven configure apply:\n%v", defaultConfig, report.Node, err)
+			return fail(cluster.CodeBadConfig, "%s without %s could not be used: nothing has been changed; fix this first with haven configure apply:\n%v", defaultConfig, report.Node, err)
 		}
 		witness := slices.ContainsFunc(report.Nodes, func(n cluster.NodeStatus) bool { return n.Name == report.Node && n.Witness })
 		if !witness {
@@ -348,7 +370,7 @@ func (c *cli) leave(ctx context.Context, f *forcing, w *waiting) error {
 				return err
 			}
 		}
-		ctx = context.WithoutCancel(ctx) // when the others have let it go, the rest has to follow
+		ctx = context.WithoutCancel(ctx) // once the node is removed, the cleanup must run
 		r, err := client.Part(ctx)
 		if err == nil && r.Code != cluster.CodeOK {
 			err = fail(r.Code, "%s\n%s is still a node, in standby: haven node online", r.Text, report.Node)
@@ -361,7 +383,7 @@ func (c *cli) leave(ctx context.Context, f *forcing, w *waiting) error {
 		return fail(cluster.CodeError, "%v; the cluster goes on without this node: stop the daemon, then remove %s", err, defaultKey)
 	}
 	if err := errors.Join(os.Rename(defaultConfig, defaultConfig+".left"), removeNode()); err != nil {
-		return fail(cluster.CodeError, "the cluster goes on without this node, but here something is left: %v", err)
+		return fail(cluster.CodeError, "the cluster goes on without this node, but the local cleanup failed: %v", err)
 	}
 	if c.json {
 		c.printJSON(struct {

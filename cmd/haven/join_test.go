@@ -24,7 +24,7 @@ func (inviting) Part(context.Context, string) (cluster.OrderResult, error) {
 
 func TestInvite(t *testing.T) {
 	x := newScene(t, office())
-	if text, code := x.haven(t, "invite"); code == 0 || !strings.Contains(text, "lets nobody in") {
+	if text, code := x.haven(t, "invite"); code == 0 || !strings.Contains(text, "does not support invitations") {
 		t.Errorf("an older daemon: exit code %d, %s", code, text)
 	}
 	x.socket = controltest.Serve(t, inviting{x.daemon}, x.journal)
@@ -78,5 +78,13 @@ func TestUsualAddress(t *testing.T) {
 	}
 	if got, err := usualAddress("127.0.0.1/8"); err == nil && got[0] == "127.0.0.1" {
 		t.Error("the service address itself is taken for this machine's own")
+	}
+}
+
+func TestAddressElsewhere(t *testing.T) {
+	for service, want := range map[string]bool{"127.0.0.100/8": false, "203.0.113.100/24": true} {
+		if got := outsideNetworks(service); got != want {
+			t.Errorf("%s: %t", service, got)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -11,7 +12,7 @@ import (
 	"haven/control"
 )
 
-// page is the status for people, laid out as crm_mon's, below a verdict.
+// page renders haven status: a verdict, then the layout of crm_mon.
 type page struct {
 	*cli
 	why        bool
@@ -38,7 +39,7 @@ func (p *page) render(r control.Report) string {
 	return p.b.String()
 }
 
-// verdict is what somebody woken at night reads first.
+// verdict prints the level and the problems, worst first.
 func (p *page) verdict(h control.Health) {
 	word := h.Level.String()
 	if p.color {
@@ -56,13 +57,13 @@ func (p *page) verdict(h control.Health) {
 	}
 }
 
-// more is since when there is a problem, when Haven tries again, and what to do about it.
+// more prints when a problem began, when Haven retries, and the remedy.
 func (p *page) more(x control.Problem) {
 	if x.Since > 0 {
 		p.line("    since: %s", p.clock(x.Since))
 	}
 	if x.Retry > 0 {
-		p.line("    tried again: %s", p.clock(x.Retry))
+		p.line("    next retry: %s", p.clock(x.Retry))
 	}
 	if x.Do != "" {
 		p.line("    do: %s", x.Do)
@@ -77,7 +78,7 @@ func (p *page) summary(r control.Report) {
 	case control.NotFormed(r.Status):
 		p.line("  * Coordinator: NONE - there is no cluster yet")
 	case r.Coordinator == "" || !r.Quorum:
-		p.line("  * Coordinator: %s - partition WITHOUT quorum", orNone(r.Coordinator))
+		p.line("  * Coordinator: %s - partition WITHOUT quorum", cmp.Or(r.Coordinator, "NONE"))
 	case r.Alone:
 		p.line("  * Coordinator: %s - ALONE, its peer is away", r.Coordinator)
 	default:
@@ -124,28 +125,21 @@ func (p *page) summary(r control.Report) {
 		p.line("  * Configuration: %s is in force; %s is PENDING", r.Digest, r.Pending)
 	}
 	if r.FileDiffers {
-		p.line("  * Configuration: the file on %s is not what is in force", r.Node)
+		p.line("  * Configuration: the file on %s differs from the configuration in force", r.Node)
 	}
 	if r.Maintenance {
 		p.line("")
-		p.line("  *** The whole cluster is in MAINTENANCE: nothing is started, stopped or watched ***")
+		p.line("  *** The whole cluster is in MAINTENANCE: nothing is started, stopped or monitored ***")
 	}
-}
-
-func orNone(name string) string {
-	if name == "" {
-		return "NONE"
-	}
-	return name
 }
 
 func (p *page) nodes(s cluster.Status) {
 	p.line("")
 	p.line("Node List:")
-	list := func(state, title string, witness bool) {
+	list := func(title string, witness bool) {
 		var names []string
 		for _, n := range s.Nodes {
-			if n.State == cluster.NodeState(state) && n.Witness == witness && control.NodeState(n) == "" {
+			if n.State == cluster.NodeOnline && n.Witness == witness && control.NodeState(n) == "" {
 				names = append(names, n.Name)
 			}
 		}
@@ -158,8 +152,8 @@ func (p *page) nodes(s cluster.Status) {
 			p.line("  * Node %s: %s%s", n.Name, state, witnessWord(n))
 		}
 	}
-	list("online", "Online", false)
-	list("online", "Witness online", true)
+	list("Online", false)
+	list("Witness online", true)
 	var armed []string
 	for _, n := range s.Nodes {
 		if n.Watchdog > 0 {
@@ -228,7 +222,7 @@ func (p *page) groups(s cluster.Status) {
 	}
 }
 
-// groupFlags says of a group what its resources do not.
+// groupFlags formats the state of a group that its resource lines do not show.
 func groupFlags(g cluster.GroupStatus) string {
 	var flags []string
 	switch {
@@ -256,8 +250,7 @@ func groupFlags(g cluster.GroupStatus) string {
 	return " " + strings.Join(flags, " ")
 }
 
-// stoppedHere reports whether a node that does not know of the others has all of the group
-// stopped itself.
+// stoppedHere reports whether the group is stopped on this node and unknown on the others.
 func stoppedHere(g cluster.GroupStatus) bool {
 	return g.State == cluster.GroupUnknown && len(g.Resources) > 0 &&
 		!slices.ContainsFunc(g.Resources, func(r cluster.ResourceStatus) bool { return r.Node == "" || r.State != cluster.ResourceStopped })
@@ -307,16 +300,15 @@ func (p *page) reasons(g cluster.GroupStatus) {
 	}
 }
 
-// requires says when a group may start elsewhere, for somebody who does not
-// have the configuration before him.
+// requires explains when a group may fail over.
 func requires(word string) string {
 	switch word {
 	case "nothing":
-		return "starts elsewhere deadtime after its node has fallen silent (requires nothing)"
+		return "fails over when its owner has been silent for deadtime (requires nothing)"
 	case "quorum":
-		return "starts elsewhere when a silent node has surely let go (requires quorum)"
+		return "fails over when a silent owner must have stopped it (requires quorum)"
 	case "fencing":
-		return "starts elsewhere when a silent node has been fenced (requires fencing)"
+		return "fails over when a silent owner has been fenced (requires fencing)"
 	}
 	return "requires " + word
 }
@@ -336,12 +328,12 @@ func (p *page) failures(s cluster.Status) {
 			}
 			p.line("  * %s/%s on %s: %s", g.Name, f.Resource, f.Node, verdict)
 			p.line("    %s at %s: %s", f.Action, p.clock(f.Wall), f.Reason)
-			p.line("    forget it: haven resource cleanup %s/%s", g.Name, f.Resource)
+			p.line("    to clear: haven resource cleanup %s/%s", g.Name, f.Resource)
 		}
 	}
 }
 
-// ends is when a failure is forgotten, in words.
+// ends describes when a failure expires.
 func (p *page) ends(f cluster.Failure) string {
 	if f.Until == 0 {
 		return "a cleanup"
@@ -349,8 +341,7 @@ func (p *page) ends(f cluster.Failure) string {
 	return p.clock(f.Until) + ", or a cleanup"
 }
 
-// byHand lists what operators ordered and somebody may have forgotten, each
-// with what undoes it.
+// byHand prints the operators' orders still in force, each with its undo command.
 func (p *page) byHand(s cluster.Status) {
 	for i, h := range control.ByHand(s) {
 		if i == 0 {

@@ -12,7 +12,7 @@ import (
 	"haven/release"
 )
 
-const rootText = `haven shows what a Haven cluster does and tells it what to do.
+const rootText = `haven shows and controls a Haven cluster.
 
   haven status             is everything fine? what runs where? what to do about it?
   haven status web         and why there?
@@ -27,14 +27,14 @@ without --force, 113 no node can run it, 114 no coordinator, 124 timed out.`
 
 // chapters are the parts of haven --help.
 var chapters = []struct{ title, commands string }{
-	{"How is it, and why:", "status history events check link doctor report"},
-	{"Say what is to run where:", "resource node what-if drill"},
-	{"Nodes that come and go:", "init invite join leave key"},
-	{"What is configured:", "configure agent convert alerts"},
+	{"Status and diagnosis:", "status history events check link doctor report"},
+	{"Groups and nodes:", "resource node what-if drill"},
+	{"Membership:", "init invite join leave key"},
+	{"Configuration:", "configure agent convert alerts"},
 	{"More:", "ipvs drbd metrics completion help"},
 }
 
-// flagError says what a flag takes, instead of how its value failed to parse.
+// flagError replaces a parse error by a description of the expected value.
 func flagError(err error) error {
 	var invalid *pflag.InvalidValueError
 	if !errors.As(err, &invalid) {
@@ -47,8 +47,7 @@ func flagError(err error) error {
 	return usage("--%s %q: it takes %s", invalid.GetFlag().Name, invalid.GetValue(), takes)
 }
 
-// shortcuts let a verb that only groups or only nodes have do without its noun:
-// haven move web n2.
+// shortcuts makes the noun optional for verbs that only groups or only nodes have: haven move web n2.
 func (c *cli) shortcuts(root *cobra.Command) {
 	groups, nodes := c.resourceCommand().Commands(), c.nodeCommand().Commands()
 	for i, of := range [][]*cobra.Command{groups, nodes} {
@@ -66,7 +65,7 @@ func (c *cli) shortcuts(root *cobra.Command) {
 func (c *cli) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:               "haven",
-		Short:             "Show and steer a Haven cluster",
+		Short:             "Show and control a Haven cluster",
 		Long:              rootText,
 		Version:           release.Full(),
 		SilenceErrors:     true,
@@ -114,7 +113,7 @@ func (c *cli) root() *cobra.Command {
 	c.shortcuts(root)
 	root.FParseErrWhitelist.UnknownFlags = false
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return flagError(err) })
-	// A noun can be run only to say that it needs a verb.
+	// A noun is runnable only to report the missing verb.
 	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), "{{if .Runnable}}", "{{if and .Runnable (not .HasAvailableSubCommands)}}", 1))
 	root.SetHelpCommand(&cobra.Command{
 		Use:     "help [COMMAND…]",

@@ -6,25 +6,41 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"haven/cluster"
 	"haven/control"
 	"haven/doctor"
+	"haven/membership"
 	"haven/release"
 	"haven/resources"
 )
 
-// verbExamine asks another node to look at its machine. Its Resource is "files" where those are
-// wanted too.
+// verbExamine asks another node to examine its machine. Resource is "files" to request the files
+// for a report too.
 const verbExamine = "examine"
 
 const (
-	lookTime   = 15 * time.Second // for a machine to look at itself
-	answerTime = 18 * time.Second // for a node to say what it has seen
+	examineTime = 15 * time.Second // for the local checks
+	answerTime  = 18 * time.Second // for another node's answer
 )
 
-// Examine looks at this machine, and has the other nodes look at theirs. This node comes first.
+// past is what the loop notes for doctor.Daemon.
+type past struct {
+	started time.Duration
+	heard   atomic.Int64
+	pause   atomic.Pointer[doctor.Pause]
+}
+
+// noteLate keeps a pause that came near deadtime.
+func (d *daemon) noteLate(late time.Duration) {
+	if c := d.inForce.Load(); c != nil && late >= c.config.Deadtime/2 {
+		d.past.pause.Store(&doctor.Pause{Length: late, End: time.Now()})
+	}
+}
+
+// Examine runs the doctor's checks on all nodes. This node's result comes first.
 func (d *daemon) Examine(ctx context.Context, files bool) []control.Examination {
 	others := slices.DeleteFunc(d.Status().Nodes, func(n cluster.NodeStatus) bool { return n.Name == d.source.Node })
 	all := make([]control.Examination, 1+len(others))
@@ -70,7 +86,7 @@ func (d *daemon) askExamination(ctx context.Context, n cluster.NodeStatus, files
 	return e
 }
 
-// answerExamination is this node's answer to another one.
+// answerExamination handles verbExamine.
 func (d *daemon) answerExamination(ctx context.Context, files bool) answer {
 	b, err := json.Marshal(d.examine(ctx, files))
 	if err != nil {
@@ -79,20 +95,21 @@ func (d *daemon) answerExamination(ctx context.Context, files bool) answer {
 	return answer{int(cluster.CodeOK), string(b)}
 }
 
-// examine looks at this machine.
+// examine runs the doctor's checks on this machine.
 func (d *daemon) examine(ctx context.Context, files bool) control.Examination {
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
+	ctx, cancel := context.WithTimeout(ctx, examineTime)
 	defer cancel()
-	m := doctor.This(resources.Programs{Dir: d.settings.runDir, Boot: d.boot, Purpose: "doctor"})
+	m := doctor.This(resources.Programs{Dir: d.settings.runDir, Boot: d.boot, Purpose: "doctor"}, d.settings.stateDir)
+	m.Daemon = &doctor.Daemon{Started: d.past.started, Heard: time.Duration(d.past.heard.Load()), Now: membership.Now().Boot, Pause: d.past.pause.Load()}
 	m.Cluster, m.Node = &d.inForce.Load().config, d.source.Node
 	m.Links = slices.DeleteFunc(d.Links(), func(l control.Link) bool { return d.isOut(l.Peer) })
 	src, err := d.settings.load(withFencing(ctx))
 	if err != nil {
-		m.Doubt(err)
+		m.AddProblem(err)
 	} else {
-		m.Doubts = src.Warnings
+		m.Problems = src.Warnings
 	}
-	return doctor.Look(ctx, m, release.Version(), files)
+	return doctor.Examine(ctx, m, release.Version(), files)
 }
 
 // isOut reports whether a node is away on purpose.

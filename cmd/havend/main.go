@@ -16,7 +16,7 @@ import (
 	"haven/release"
 )
 
-// Exit codes (sysexits(3)): what a supervisor need not retry is told apart.
+// Exit codes as in sysexits(3), so that a supervisor knows when a restart is useless.
 const (
 	exitOK     = 0
 	exitError  = 1
@@ -46,7 +46,7 @@ func run(args []string) int {
 	return exitOK
 }
 
-// refuse prints why the daemon does not run, for a person.
+// refuse prints a fatal error and returns its exit code.
 func refuse(err error) int {
 	var problems config.Problems
 	if errors.As(err, &problems) {
@@ -78,7 +78,7 @@ func parse(args []string) (*settings, int) {
 	f.StringVar(&s.splitBrain, "split-brain", "", "`accepted`: heartbeat's groups with storage may run without fencing")
 	f.StringVar(&s.node, "node", "", "this node's `name` (default: the host's, or heartbeat's nodeinfo)")
 	f.StringVar(&s.stateDir, "state-dir", "/var/lib/haven", "`directory` of the cluster's log")
-	f.StringVar(&s.runDir, "run-dir", "/run/haven", "`directory` of what is only of use in this boot")
+	f.StringVar(&s.runDir, "run-dir", "/run/haven", "`directory` for runtime files, emptied at boot")
 	f.StringVar(&s.socket, "socket", "", "`path` of the control socket (default: RUN-DIR/haven.sock)")
 	f.StringVar(&s.key, "key", "/etc/haven/key", "the key `file`, mode 0600 (`haven key generate`)")
 	f.BoolVar(&s.verbose, "verbose", false, "log more")
@@ -103,7 +103,7 @@ func parse(args []string) (*settings, int) {
 		return nil, exitUsage
 	}
 	if s.splitBrain != "" && s.splitBrain != "accepted" {
-		fmt.Fprintf(os.Stderr, "havend: --split-brain %q: the only word for it is accepted\n", s.splitBrain)
+		fmt.Fprintf(os.Stderr, "havend: --split-brain %q: the only valid value is accepted\n", s.splitBrain)
 		return nil, exitUsage
 	}
 	if s.splitBrain != "" && s.heartbeat == "" {

@@ -1,4 +1,4 @@
-// Package controltest has a daemon that is none, for tests of what talks to one.
+// Package controltest provides a fake daemon for testing clients of the API.
 package controltest
 
 import (
@@ -18,8 +18,7 @@ import (
 	"haven/director/status"
 )
 
-// Daemon is a control.Daemon made of functions. A function that is missing
-// makes its method answer with nothing, or with an error that says so.
+// Daemon is a control.Daemon made of functions. If a function is nil, its method returns nothing or an error.
 type Daemon struct {
 	OrderFunc         func(ctx context.Context, o cluster.Order) (cluster.OrderResult, error)
 	ReloadFunc        func(ctx context.Context, by string) (cluster.OrderResult, error)
@@ -57,14 +56,13 @@ func (d *Daemon) Set(s cluster.Status) {
 	d.changed = make(chan struct{})
 }
 
-// Asked gives a token each time somebody has asked for changes: a test that
-// has taken one knows that somebody watches.
+// Asked receives a token for each call of Changed, so that a test can wait for a watcher.
 func (d *Daemon) Asked() <-chan struct{} { return d.asked }
 
-// Read gives a token each time somebody has read the status: a test that has
-// taken one and sets another knows that nothing is skipped.
+// Read receives a token for each call of Status, so that a test can wait before it sets the next status.
 func (d *Daemon) Read() <-chan struct{} { return d.read }
 
+// Status returns the status given to New or Set.
 func (d *Daemon) Status() cluster.Status {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -75,6 +73,7 @@ func (d *Daemon) Status() cluster.Status {
 	return d.status
 }
 
+// Changed returns a channel that the next Set closes.
 func (d *Daemon) Changed() <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -85,6 +84,7 @@ func (d *Daemon) Changed() <-chan struct{} {
 	return d.changed
 }
 
+// Order calls OrderFunc.
 func (d *Daemon) Order(ctx context.Context, o cluster.Order) (cluster.OrderResult, error) {
 	if d.OrderFunc == nil {
 		return cluster.OrderResult{}, missing("Order")
@@ -92,6 +92,7 @@ func (d *Daemon) Order(ctx context.Context, o cluster.Order) (cluster.OrderResul
 	return d.OrderFunc(ctx, o)
 }
 
+// Reload calls ReloadFunc.
 func (d *Daemon) Reload(ctx context.Context, by string) (cluster.OrderResult, error) {
 	if d.ReloadFunc == nil {
 		return cluster.OrderResult{}, missing("Reload")
@@ -99,6 +100,7 @@ func (d *Daemon) Reload(ctx context.Context, by string) (cluster.OrderResult, er
 	return d.ReloadFunc(ctx, by)
 }
 
+// Apply calls ApplyFunc.
 func (d *Daemon) Apply(ctx context.Context, by string, a control.Application) (control.Applied, error) {
 	if d.ApplyFunc == nil {
 		return control.Applied{}, missing("Apply")
@@ -106,6 +108,7 @@ func (d *Daemon) Apply(ctx context.Context, by string, a control.Application) (c
 	return d.ApplyFunc(ctx, by, a)
 }
 
+// Links calls LinksFunc.
 func (d *Daemon) Links() []control.Link {
 	if d.LinksFunc == nil {
 		return nil
@@ -113,6 +116,7 @@ func (d *Daemon) Links() []control.Link {
 	return d.LinksFunc()
 }
 
+// Directors calls DirectorsFunc.
 func (d *Daemon) Directors() []status.Director {
 	if d.DirectorsFunc == nil {
 		return nil
@@ -120,6 +124,7 @@ func (d *Daemon) Directors() []status.Director {
 	return d.DirectorsFunc()
 }
 
+// Configuration calls ConfigurationFunc.
 func (d *Daemon) Configuration(ctx context.Context) (control.Configuration, error) {
 	if d.ConfigurationFunc == nil {
 		return control.Configuration{}, missing("Configuration")
@@ -127,6 +132,7 @@ func (d *Daemon) Configuration(ctx context.Context) (control.Configuration, erro
 	return d.ConfigurationFunc(ctx)
 }
 
+// Agents calls AgentsFunc.
 func (d *Daemon) Agents(ctx context.Context) ([]control.AgentSummary, error) {
 	if d.AgentsFunc == nil {
 		return nil, missing("Agents")
@@ -134,6 +140,7 @@ func (d *Daemon) Agents(ctx context.Context) ([]control.AgentSummary, error) {
 	return d.AgentsFunc(ctx)
 }
 
+// Agent calls AgentFunc.
 func (d *Daemon) Agent(ctx context.Context, name string) (control.AgentInfo, error) {
 	if d.AgentFunc == nil {
 		return control.AgentInfo{}, missing("Agent")
@@ -141,6 +148,7 @@ func (d *Daemon) Agent(ctx context.Context, name string) (control.AgentInfo, err
 	return d.AgentFunc(ctx, name)
 }
 
+// TestAgent calls TestAgentFunc.
 func (d *Daemon) TestAgent(ctx context.Context, name string, call control.AgentCall) (control.AgentRun, error) {
 	if d.TestAgentFunc == nil {
 		return control.AgentRun{}, missing("TestAgent")
@@ -148,6 +156,7 @@ func (d *Daemon) TestAgent(ctx context.Context, name string, call control.AgentC
 	return d.TestAgentFunc(ctx, name, call)
 }
 
+// Examine calls ExamineFunc.
 func (d *Daemon) Examine(_ context.Context, files bool) []control.Examination {
 	if d.ExamineFunc == nil {
 		return nil
