@@ -28,7 +28,7 @@ func (c *coordinator) accept(o Order) *OrderResult {
 		return res
 	}
 	if why := c.mustStay(&o); why != "" && !o.Force {
-		return refuse(CodeNowhere, "%s (the same with --force does it all the same)", why)
+		return refuse(CodeNowhere, "%s (use --force to do it anyway)", why)
 	}
 	if v.check != nil {
 		if res := v.check(c, &o); res == notYet {
@@ -38,7 +38,7 @@ func (c *coordinator) accept(o Order) *OrderResult {
 		}
 	}
 	if why := c.undecidable(); why != "" {
-		what := "nothing can be decided until they can, and what runs runs on"
+		what := "nothing can be decided until they can; groups keep running"
 		if c.pending("order " + o.ID) {
 			what = "the order waits, and is carried out when they can"
 		}
@@ -76,13 +76,13 @@ func (c *coordinator) checkConfig(o *Order) *OrderResult {
 		return refuse(CodeBadConfig, "%s", why)
 	}
 	if peer := c.log.mayBeAloneToo(c.node); peer != "" && !slices.Equal(s.Config.Voters(), o.Config.Voters()) {
-		return refuse(CodeNowhere, "%s is away and may have gone on alone too; as long as nobody else votes, the two find together again: wait for it, or switch it off and say so (`haven node confirm-fenced %s`), and apply then", peer, peer)
+		return refuse(CodeNowhere, "%s is away and may have gone on alone too; the voters cannot change until the two have met: wait for it, or switch it off and confirm that (`haven node confirm-fenced %s`), then apply again", peer, peer)
 	}
 	if c.demoting != "" {
 		return notYet // a voter is being demoted, which may leave only two
 	}
 	if why := c.partsPair(o.Config); why != "" {
-		return refuse(CodeNowhere, "only %s are left of those that vote, and two nodes alone cannot have this configuration (%s): apply it when one more is back", strings.Join(s.remainingVoters(), " and "), why)
+		return refuse(CodeNowhere, "only %s still vote, and this configuration is not valid for two nodes (%s): apply it when another node is back", strings.Join(s.remainingVoters(), " and "), why)
 	}
 	if o.DryRun {
 		return &OrderResult{Text: "this is what would change", Changes: c.preview(o.Config, o.Digest), Unchanged: o.Digest == s.Digest && s.Pending == nil}
@@ -95,7 +95,7 @@ func (c *coordinator) checkConfig(o *Order) *OrderResult {
 
 func (c *coordinator) checkUnblocked(o *Order) *OrderResult {
 	if g := c.log.state.Groups[o.Group]; len(g.Blocks) > 0 {
-		return refuse(CodeNowhere, "%s is blocked: %s; look there, then `haven resource cleanup %s`", o.Group, g.Blocks[0].describe(g), o.Group)
+		return refuse(CodeNowhere, "%s is blocked: %s; check that node, then `haven resource cleanup %s`", o.Group, g.Blocks[0].describe(g), o.Group)
 	}
 	return nil
 }
@@ -180,11 +180,11 @@ func (c *coordinator) checkFence(o *Order) *OrderResult {
 	case c.isOut(o.Node):
 		return &OrderResult{Text: o.Node + " is out already: it runs nothing", Unchanged: true}
 	case ns == nil || !ns.mayLive(ns.Boot):
-		return refuse(CodeNowhere, "%s counts as off, and has been heard since: switch it off by hand, and say so (`haven node confirm-fenced %s`)", o.Node, o.Node)
+		return refuse(CodeNowhere, "%s counts as off, but has been heard since: switch it off by hand, and confirm that (`haven node confirm-fenced %s`)", o.Node, o.Node)
 	case s.Maintenance || ns.Maintenance:
 		return refuse(CodeNowhere, "%s is in maintenance: nothing is fenced (`haven node ready` ends it)", o.Node)
 	case c.executor(o.Node, 0) == "":
-		return refuse(CodeNowhere, "no other node is here to fence %s", o.Node)
+		return refuse(CodeNowhere, "no other node is online to fence %s", o.Node)
 	}
 	return nil
 }

@@ -117,6 +117,6 @@ func (h *host) checkLapse() {
 		h.note("error", "lapse", "", "", "no contact with a coordinator for %v: this node stops its groups, because another node may start them", h.replica.grace())
 	}
 	if kept {
-		h.note("error", "lapse", "", "", "no contact with a coordinator for %v: groups that cannot be taken over before this node is fenced run on; no group is started", h.replica.grace())
+		h.note("error", "lapse", "", "", "no contact with a coordinator for %v: groups that cannot be taken over without fencing keep running; no group is started", h.replica.grace())
 	}
 }

@@ -117,7 +117,7 @@ func (c *coordinator) decideOwned(name string, g *groupState, p placement) {
 	case c.leavingNode(g.Owner):
 		release(fmt.Sprintf("%s leaves, and %s with it", g.Owner, name))
 	case g.Restart && c.staysAsItWas(name, g) == "":
-		release(fmt.Sprintf("%s is to be stopped and started again", name))
+		release(fmt.Sprintf("%s is being restarted", name))
 	case p.Node == g.Owner || p.Wait != "" || len(g.Blocks) > 0:
 	case c.presenceOf(g.Owner) == silent || c.presenceOf(g.Owner) == absent && !c.leavingNode(g.Owner):
 		// The owner cannot be asked to stop, so fail over as soon as that is safe.

@@ -50,12 +50,12 @@ func (r *replica) diskChanged(d DiskState) {
 	r.disk.DiskState = d
 	switch {
 	case d.Fault != "" && was.Fault == "":
-		r.note("error", "disk", "", "", "the cluster's log cannot be written here: %s; this node has no vote until it can, and what runs here runs on", d.Fault)
+		r.note("error", "disk", "", "", "the cluster's log cannot be written here: %s; this node has no vote until that is fixed; its groups keep running", d.Fault)
 	case d.Fault == "" && was.Fault != "":
 		r.note("warn", "disk", "", "", "the cluster's log can be written here again")
 	}
 	if d.Low != "" && was.Low == "" {
-		r.note("warn", "disk", "", "", "little room is left where the cluster's log is written: %s", d.Low)
+		r.note("warn", "disk", "", "", "low disk space for the cluster's log: %s", d.Low)
 	}
 	r.skipFailedStore() // do not wait until the disk recovers
 	r.touch()
@@ -105,7 +105,7 @@ func (c *coordinator) heedDisk() {
 		}
 	}
 	if can > len(c.log.state.Voters)/2 {
-		c.note("warn", "coordinator", "", "", "another node is to decide: this one cannot write the cluster's log")
+		c.note("warn", "coordinator", "", "", "handing over to another coordinator: this node cannot write the cluster's log")
 		c.replica.sayBye()
 	}
 }

@@ -140,7 +140,7 @@ func (h *host) fenceChecked(ev FenceHealth) {
 		d.State, d.Reason = CheckFailed, ev.Reason
 	} else if cfg := h.replica.ruling(); cfg.TwoFence() && h.replica.deadtime()+ev.Took > raceUnit(h.replica.conf()) && !h.warnedSlow {
 		h.warnedSlow = true
-		h.note("warn", "fencing", "", "", "fence device %s takes %v: with fence_delay %v both nodes may be fenced; it should be at least deadtime and what the device takes", ev.Device, ev.Took.Round(time.Millisecond), raceUnit(h.replica.conf()))
+		h.note("warn", "fencing", "", "", "fence device %s takes %v: with fence_delay %v both nodes may be fenced; it should be at least deadtime plus the device's time", ev.Device, ev.Took.Round(time.Millisecond), raceUnit(h.replica.conf()))
 	}
 	h.devices[ev.Device] = d
 	if !known || old.State != d.State {

@@ -146,7 +146,7 @@ func (c *coordinator) decideFailures(name string, g *groupState) {
 		if !ok || res.FailureTimeout > 0 && c.surelyElapsed(since, res.FailureTimeout) {
 			why := fmt.Sprintf("after %v", res.FailureTimeout)
 			if !ok {
-				why = "with it"
+				why = "with the resource"
 			}
 			r := record{Kind: recordExpire, Group: name, Node: f.Node, Failure: &FailureReport{Resource: f.Resource},
 				Why: fmt.Sprintf("%s/%s: failures on %s are forgotten %s", name, f.Resource, f.Node, why)}

@@ -128,7 +128,7 @@ func (fr *fenceRace) fenceInTurn(peer string) {
 	}
 	r.opSeq++
 	fr.op = r.opSeq
-	why := fmt.Sprintf("it has been silent for %v, and one of two goes on alone only when the other is off", r.deadtime())
+	why := fmt.Sprintf("it has been silent for %v, and must be off before the other node goes on alone", r.deadtime())
 	r.note("warn", "fencing", "", "", "fencing %s: %s", peer, why)
 	r.emit(Fence{ID: fr.op, Target: peer, Devices: cfg.Devices(peer), Before: r.now.Add(r.deadtime()), Why: why})
 	r.touch()
@@ -185,7 +185,7 @@ func (fr *fenceRace) fenceEnded(ev FenceResult) {
 	if !ev.Off {
 		fr.tries++
 		fr.reason = ev.Reason
-		r.note("error", "fencing", "", "", "fencing of %s failed: %s; what runs here runs on, nothing else starts (if you have made sure that %s is off: `haven node confirm-fenced %s`)", peer, ev.Reason, peer, peer)
+		r.note("error", "fencing", "", "", "fencing of %s failed: %s; groups here keep running, no others start (if you have made sure that %s is off: `haven node confirm-fenced %s`)", peer, ev.Reason, peer, peer)
 		return
 	}
 	if fr.bootedSince(peer) {

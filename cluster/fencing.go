@@ -38,7 +38,7 @@ func (c *coordinator) expireFencedNode(name string, g *groupState) {
 		return
 	}
 	r := record{Kind: recordExpire, Group: name, Node: g.FencedNode, Failure: &FailureReport{},
-		Why: fmt.Sprintf("%s has run for %v since %s was fenced for it: the cause is taken for gone", name, fencedNodeExpiry, g.FencedNode)}
+		Why: fmt.Sprintf("%s has run for %v since %s was fenced for it: the cause is assumed to be gone", name, fencedNodeExpiry, g.FencedNode)}
 	c.proposeOnce(aboutFailure(&r), r)
 }
 
@@ -94,7 +94,7 @@ func (c *coordinator) decideFencing(node string) {
 // nextAttempt proposes an attempt to fence a node, if one is still needed and none is running.
 func (c *coordinator) nextAttempt(node string, ns *nodeState, job *fenceJob) {
 	if job.Executor == "" && job.Index > 0 && job.By == "" && !c.stillWanted(node, job) {
-		c.proposeOnce(aboutNode(node), record{Kind: recordSpare, Node: node, Prev: job.Index, Why: node + " is not fenced: nothing asks for it any longer"})
+		c.proposeOnce(aboutNode(node), record{Kind: recordSpare, Node: node, Prev: job.Index, Why: node + " is not fenced: fencing is no longer needed"})
 		return
 	}
 	if job.Executor == "" && !c.fenceable(node) {

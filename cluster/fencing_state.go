@@ -45,7 +45,7 @@ func (s *state) applyFence(n Notice, index uint64, r *record) (Notice, bool) {
 	case ns.Fencing != nil:
 		next = *ns.Fencing
 		if next.Executor != "" {
-			next.Tries, next.Reason = next.Tries+1, next.Executor+" was lost before it could say what came of it"
+			next.Tries, next.Reason = next.Tries+1, next.Executor+" was lost before it reported the result"
 		}
 	}
 	s.fencedFor(r)
@@ -71,7 +71,7 @@ func (s *state) applyFenced(n Notice, r *record) (Notice, bool) {
 		ns.Fencing.Tries++
 		ns.Fencing.Executor, ns.Fencing.Reason = "", r.Why
 		n.Level = "error"
-		n.Text = fmt.Sprintf("fencing of %s by %s failed: %s; what requires it stays where it is (if you have made sure that %s is off: `haven node confirm-fenced %s`)",
+		n.Text = fmt.Sprintf("fencing of %s by %s failed: %s; groups that require fencing are not moved (if you have made sure that %s is off: `haven node confirm-fenced %s`)",
 			r.Node, r.Executor, r.Why, r.Node, r.Node)
 		return n, true
 	}
@@ -120,10 +120,10 @@ func (s *state) spares(g *groupState, node string) string {
 	// An owner keeps its grant over a reboot, so the log alone cannot tell.
 	stray := slices.ContainsFunc(g.Blocks, func(b FailureOn) bool { return b.Node == node && b.Stray })
 	if !g.mayRunOn(node) || stray {
-		return fmt.Sprintf("no start of %s on %s is on record, so nobody is fenced for it", g.Group.Name, node)
+		return fmt.Sprintf("no start of %s on %s is on record, so no node is fenced for it", g.Group.Name, node)
 	}
 	if group, before := s.fencedAlready(node); before != "" {
-		return fmt.Sprintf("%s has been fenced for %s, and the cause may be the same: nobody else is fenced until `haven resource cleanup %s`", before, group, group)
+		return fmt.Sprintf("%s has been fenced for %s, and the cause may be the same: no other node is fenced until `haven resource cleanup %s`", before, group, group)
 	}
 	return ""
 }
@@ -197,7 +197,7 @@ func (s *state) forgetNode(o *committed) {
 	s.confirmOff(o)
 	if ns := s.Nodes[o.Node]; ns != nil {
 		ns.Forgotten, ns.Start = true, ""
-		o.notice.Text = o.Node + " is given up: it loses its vote and joins anew if it comes back"
+		o.notice.Text = o.Node + " is given up: it loses its vote and rejoins if it comes back"
 	}
 }
 

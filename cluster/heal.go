@@ -143,7 +143,7 @@ func (l *leadership) ledAtMeeting(lineage string, now Instant) int64 {
 // expelled rejoins after this node has lost its raft id, because it was seen with an empty
 // store or came back with an old disk. Promises made under that id no longer count.
 func (r *replica) expelled(by string) {
-	r.note("warn", "rejoin", "", "", "the store of this node is no longer part of the cluster: it is set aside, and this node joins anew")
+	r.note("warn", "rejoin", "", "", "the store of this node is no longer part of the cluster: it is set aside, and this node rejoins")
 	r.restartEmpty(by)
 }
 
@@ -153,7 +153,7 @@ func (r *replica) overruled(by string, after uint64) {
 	if r.disk.busy() || r.log.ready != nil {
 		return // the leader will repeat the message
 	}
-	r.note("error", "rejoin", "", "", "decisions that are stored here were lost by the others, and %s decides without them: this node sets its log aside and joins anew", by)
+	r.note("error", "rejoin", "", "", "the other nodes have lost decisions that are stored here, and %s decides without them: this node sets its log aside and rejoins", by)
 	if s, err := r.log.stateAtEnd(func(*state) bool { return true }); err == nil {
 		r.heal.begin(r.step, s, func(n Notice) bool { return n.Index > after })
 	}

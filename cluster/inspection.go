@@ -62,7 +62,7 @@ func (c *coordinator) staysAsItWas(name string, g *groupState) string {
 			if c.surelyElapsed(since, inspectionTimeout) {
 				return "" // an older version, which reports no inspections
 			}
-			why = append(why, node+" has not looked yet")
+			why = append(why, node+" has not checked yet")
 		default:
 			why = append(why, node+": "+look)
 		}

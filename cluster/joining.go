@@ -53,7 +53,7 @@ func (c *coordinator) decideInOrOut(node string, ns *nodeState, p *peer) {
 func (c *coordinator) proposeIn(node string, ns *nodeState, p *peer) {
 	r := record{Kind: recordIn, Node: node, Boot: p.boot, Start: p.start, Why: node + " is in", Dropped: p.Dropped, Former: p.Former}
 	if ns.In && ns.Boot == p.boot {
-		r.Why = node + ": its daemon was started again"
+		r.Why = node + ": its daemon was restarted"
 	}
 	if p.Healed {
 		r.Adopt, r.Blocks = c.adoptions(node, p), blocksOf(node, p)

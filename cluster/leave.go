@@ -47,12 +47,12 @@ func (c *Core) leaveStep() {
 	case kept != "":
 		if c.host.idle() {
 			c.host.disarm()
-			c.exit("it leaves without a goodbye: " + kept + " is in maintenance or unmanaged, and runs on")
+			c.exit("it leaves without a goodbye: " + kept + " is in maintenance or unmanaged, and keeps running")
 		}
 	case !log.hasState():
 		c.exit("nothing runs here; there was no cluster to say goodbye to")
 	case log.soleVoter():
-		c.exit("everything is stopped; the last voter has nobody to say goodbye to")
+		c.exit("everything is stopped; this node is the last voter and needs no goodbye")
 	case log.state.Nodes[c.node] == nil || log.state.Nodes[c.node].In:
 		c.leaveWithoutGoodbye("")
 	default:
@@ -84,7 +84,7 @@ func (c *Core) leaveWithoutGoodbye(still string) {
 			c.exit("it leaves without a goodbye: " + still + " could not be stopped and may still be running here")
 			return
 		}
-		c.exit("it leaves without a goodbye: nobody could confirm it")
+		c.exit("it leaves without a goodbye: no coordinator confirmed it")
 	}
 }
 

@@ -90,7 +90,7 @@ func (c *coordinator) decideLosses() {
 			// (state.Pair).
 			why := fmt.Sprintf("%s has been away for %v and has no vote until it is back", node, lostFor)
 			if len(left) == 2 {
-				why += fmt.Sprintf("; %s go on as two nodes do", strings.Join(left, " and "))
+				why += fmt.Sprintf("; %s continue as a two-node cluster", strings.Join(left, " and "))
 			}
 			c.proposeOnce(aboutNode(node), record{Kind: recordLost, Node: node, Why: why})
 		}

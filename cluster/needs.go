@@ -34,7 +34,7 @@ func (h *host) checked(ev Checked) {
 		if r.OK != ev.OK {
 			r.OK, r.Since = ev.OK, h.now.Wall
 			if ev.OK {
-				h.note("info", "check", "", "", "check %s is passed again", ev.Check)
+				h.note("info", "check", "", "", "check %s passes again", ev.Check)
 			} else {
 				h.note("warn", "check", "", "", "check %s fails: %s", ev.Check, ev.Reason)
 			}
@@ -90,7 +90,7 @@ func (c *coordinator) fitness(g *groupState, node string) (f fitness) {
 				f.unproved, f.soon = need.Check, !c.surelyElapsed(since, firstVerdict)
 				continue
 			}
-			r.Reason = "it has not been decided"
+			r.Reason = "it has no result"
 		}
 		why := fmt.Sprintf("check %s fails on %s: %s", need.Check, node, r.Reason)
 		if need.Weight > 0 {

@@ -175,7 +175,7 @@ func (c *coordinator) decideNewest(name string, g *groupState) {
 				at.Why = fmt.Sprintf("%s alone has the newest data of %s/%s from now on", n, name, r.Resource)
 			case known != nil && known.Node == n && r.Whole >= known.Index:
 				at.Prev = known.Index
-				at.Why = fmt.Sprintf("%s/%s has a second whole copy again", name, r.Resource)
+				at.Why = fmt.Sprintf("%s/%s has a second complete copy again", name, r.Resource)
 			default:
 				continue
 			}

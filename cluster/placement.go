@@ -89,11 +89,11 @@ func place(s *state, g *groupState, see func(node string) presence, by nodeFacts
 			return no(ReasonUnfit, "its data on %s: %s", node, why)
 		}
 		if n := g.older(node); n != nil && node != g.Owner {
-			why := fmt.Sprintf("%s alone has the newest of %s", n.Node, n.Resource)
+			why := fmt.Sprintf("%s alone has the newest data of %s", n.Node, n.Resource)
 			if n.Presumed {
 				why = fmt.Sprintf("%s may have written %s while %s was off", n.Node, n.Resource, node)
 			}
-			return no(ReasonOlder, "its data on %s may be old: %s (`haven resource move %s %s --force`, only if that is lost for good)",
+			return no(ReasonOlder, "its data on %s may be old: %s (`haven resource move %s %s --force`, only if the newer data is lost for good)",
 				node, why, g.Group.Name, node)
 		}
 		return Reason{Node: node, Code: ReasonReady, Text: node + " could run it"}, true
@@ -182,9 +182,9 @@ func place(s *state, g *groupState, see func(node string) presence, by nodeFacts
 			return choose(holder, ReasonOwner, "it ran here last")
 		}
 		if why := fit[holder].fails; why != "" {
-			return choose(holder, ReasonOwner, why+"; and wherever else it could run")
+			return choose(holder, ReasonOwner, why+"; checks also fail wherever else it could run")
 		}
-		return choose(holder, ReasonOwner, "it runs here and nothing asks for a change")
+		return choose(holder, ReasonOwner, "it runs here and has no reason to move")
 	}
 	first, best := "", ""
 	for _, node := range nodes {
@@ -246,7 +246,7 @@ func heedNeeds(p *placement, g *groupState, bound string, can map[string]bool, f
 		case f.fails != "":
 			p.Reasons[i] = Reason{Node: n, Code: ReasonNeeds, Text: f.fails}
 		default:
-			p.Reasons[i] = Reason{Node: n, Code: ReasonUnproved, Text: fmt.Sprintf("check %s has not been decided on %s yet", f.unproved, n)}
+			p.Reasons[i] = Reason{Node: n, Code: ReasonUnproved, Text: fmt.Sprintf("check %s has no result on %s yet", f.unproved, n)}
 			if !some && g.Owner == "" {
 				return n, false
 			}

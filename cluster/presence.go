@@ -120,7 +120,7 @@ func (c *coordinator) heedPeers() {
 			p.unsteady = unsteady
 			c.touch()
 			if unsteady {
-				c.note("error", "unsteady", "", "", "the daemon of %s ends and starts again: %d times within a minute", node, len(p.starts))
+				c.note("error", "unsteady", "", "", "the daemon of %s keeps restarting: %d times within a minute", node, len(p.starts))
 			}
 		}
 		if ns != nil && ns.In && !p.contact.IsZero() && !p.isLate && c.maybeElapsed(p.contact, c.replica.conf().Warntime) {

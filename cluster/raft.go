@@ -397,7 +397,7 @@ func (l *raftLog) contradicts(in incoming) bool {
 func (l *raftLog) step(in incoming) (err error) {
 	defer func() {
 		if lost := recover(); lost != nil {
-			err = fmt.Errorf("the log stored here has lost entries it once had (%v): it must not vote with it; move the state directory aside and start again, the node then joins anew", lost)
+			err = fmt.Errorf("the log stored here has lost entries it once had (%v): this node must not vote with it; move the state directory aside and start again, the node then rejoins", lost)
 		}
 	}()
 	_ = l.raw.Step(in.Message) // an error is a message that came too late

@@ -99,7 +99,7 @@ func (h *host) startEnded(lg *localGroup, lr *localResource, ev Result) {
 		lr.state = ResourceStopped
 		if lg.contest.IsZero() {
 			lg.contest = h.now
-			h.note("info", "contested", lg.name, lr.def.Name, "%s/%s: another machine answers for it; it is tried again until the owner before must have let go", lg.name, lr.def.Name)
+			h.note("info", "contested", lg.name, lr.def.Name, "%s/%s: another machine answers for it; retrying until the previous owner must have released it", lg.name, lr.def.Name)
 		}
 		lg.retry = h.now.Add(h.replica.keepalive() / 4)
 		if h.maybeElapsed(lg.contest, h.replica.grace()+addressTail) {

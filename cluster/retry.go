@@ -54,7 +54,7 @@ func (c *coordinator) decideRetry(name string, g *groupState, p placement) {
 	for _, f := range g.Failures {
 		if f.Node == node {
 			r := record{Kind: recordExpire, Group: name, Node: node, Failure: &FailureReport{Resource: f.Resource},
-				Why: name + " is tried again on " + node + ": it runs nowhere, and failed there longest ago"}
+				Why: name + " is retried on " + node + ": it runs nowhere, and failed there longest ago"}
 			c.proposeOnce(aboutFailure(&r), r)
 		}
 	}

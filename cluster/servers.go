@@ -50,7 +50,7 @@ func ParseServer(text string) (string, error) {
 	}
 	ap, err := netip.ParseAddrPort(text)
 	if err != nil || ap.Addr().Zone() != "" || ap.Port() == 0 {
-		return "", fmt.Errorf("%q is no server: an address, or address:port (of IPv6 [address]:port)", text)
+		return "", fmt.Errorf("%q is not a server: use an address, or address:port (for IPv6 [address]:port)", text)
 	}
 	return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port()).String(), nil
 }
@@ -249,7 +249,7 @@ func (c *coordinator) checkServer(o *Order) *OrderResult {
 		return refuse(CodeNoSuch, "%s", why)
 	}
 	if len(s.Servers.with(want)) > serverOrdersKept {
-		return refuse(CodeNowhere, "orders about %d servers hold already, and more are not kept: enable some, or take them out of the configuration", serverOrdersKept)
+		return refuse(CodeNowhere, "orders about %d servers are in force, which is the limit: enable some, or take them out of the configuration", serverOrdersKept)
 	}
 	return nil
 }
@@ -270,11 +270,11 @@ func serverDone(o *Order, unchanged bool) string {
 	case unchanged && o.Verb == OrderDisable:
 		return fmt.Sprintf("%s is disabled already%s", o.Server, where)
 	case unchanged:
-		return fmt.Sprintf("nothing to undo: nobody has drained or disabled %s%s", o.Server, where)
+		return fmt.Sprintf("nothing to undo: no order has drained or disabled %s%s", o.Server, where)
 	case o.Verb == OrderDrain:
-		return fmt.Sprintf("%s is drained%s: it gets no new connections, those that it has go on; undo: %s", o.Server, where, undo)
+		return fmt.Sprintf("%s is drained%s: it gets no new connections, existing ones continue; undo: %s", o.Server, where, undo)
 	case o.Verb == OrderDisable:
 		return fmt.Sprintf("%s is disabled%s: it is out of the table at once; undo: %s", o.Server, where, undo)
 	}
-	return fmt.Sprintf("%s is enabled%s: it serves while its checks say that it is up", o.Server, where)
+	return fmt.Sprintf("%s is enabled%s: it serves while its checks pass", o.Server, where)
 }

@@ -154,7 +154,7 @@ func (c *coordinator) explainPlacement(out *GroupStatus, g *groupState) {
 	p := c.place(name)
 	out.Why = p.Reasons
 	if why := c.staysAsItWas(name, g); why != "" {
-		out.Why = append(out.Why, Reason{Code: ReasonAsItWas, Text: "it runs on as it was, because its new definition could run nowhere: " + why})
+		out.Why = append(out.Why, Reason{Code: ReasonAsItWas, Text: "it keeps its old definition, because no node can run the new one: " + why})
 	}
 	for _, n := range g.Group.Nodes {
 		if c.presenceOf(n) == present && c.inspectionOf(name, n) == "" {
@@ -205,13 +205,13 @@ func (c *Core) explainBlocks(out *GroupStatus, g *groupState) {
 	for _, b := range g.Blocks {
 		spared := st.spares(g, b.Node)
 		if spared == "" && c.replica.active() && !c.lead.canSpare(b.Node) {
-			spared = "nobody could decide without " + b.Node + ", so it is not fenced"
+			spared = "there would be no quorum without " + b.Node + ", so it is not fenced"
 		}
 		if b.Fence && spared == "" {
 			out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonFencing, Text: fmt.Sprintf("%s; %s is fenced for it", b.describe(g), b.Node)})
 			continue
 		}
-		out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonBlocked, Text: fmt.Sprintf("%s (look there, then `haven resource cleanup %s`)", b.describe(g), name)})
+		out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonBlocked, Text: fmt.Sprintf("%s (check that node, then `haven resource cleanup %s`)", b.describe(g), name)})
 		if b.Fence {
 			out.Why = append(out.Why, Reason{Node: b.Node, Code: ReasonSpared, Text: spared})
 		}

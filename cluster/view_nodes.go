@@ -123,7 +123,7 @@ func (c *Core) surveyFencing(node string, ns *nodeState) *FencingStatus {
 	if fr.since.IsZero() || node == c.node || c.replica.log.soleVoter() {
 		return nil
 	}
-	out := &FencingStatus{State: FencingDelayed, Why: "it is silent, and one of two goes on alone only when the other is off", Executor: c.node, Tries: fr.tries, Reason: fr.reason}
+	out := &FencingStatus{State: FencingDelayed, Why: "it is silent, and must be off before the other node goes on alone", Executor: c.node, Tries: fr.tries, Reason: fr.reason}
 	switch {
 	case fr.op != 0:
 		out.State = FencingRunning

@@ -123,13 +123,13 @@ func (h *host) armed(ev WatchdogArmed) {
 	h.watchdog.timeout, h.watchdog.reason = ev.Timeout, ev.Reason
 	if ev.Timeout == 0 {
 		if h.replica.conf().Watchdog.Mode == config.WatchdogRequired {
-			h.note("error", "watchdog", "", "", "the watchdog cannot be armed: %s; nothing with storage starts here", ev.Reason)
+			h.note("error", "watchdog", "", "", "the watchdog cannot be armed: %s; groups with storage do not start here", ev.Reason)
 		} else if h.replica.conf().Watchdog.On() {
 			h.note("warn", "watchdog", "", "", "there is no watchdog: %s", ev.Reason)
 		}
 		h.watchdog.asked = true // the next daemon tries again
 	} else {
-		h.note("info", "watchdog", "", "", "the watchdog is armed: it resets this machine %v after the last life sign of this daemon", ev.Timeout)
+		h.note("info", "watchdog", "", "", "the watchdog is armed: it resets this machine %v after this daemon stops feeding it", ev.Timeout)
 	}
 	h.replica.up.nudge(true)
 	h.touch()

@@ -26,7 +26,7 @@ func (c *coordinator) without(node string) *coordinator {
 func (c *coordinator) whatIf(o *Order) *OrderResult {
 	s, node := c.log.state, o.Node
 	if see := c.presenceOf(node); see != present {
-		return refuse(CodeNowhere, "%s is not here now: haven status --why says where the groups are without it", node)
+		return refuse(CodeNowhere, "%s is not here now: haven status --why shows where the groups run without it", node)
 	}
 	res := &OrderResult{Text: "nothing has been done: this is what would happen", Node: node}
 	w, decides := c.without(node), !s.isVoter(s.node(node).RaftID) || c.tolerableLosses() > 0
@@ -62,7 +62,7 @@ func (c *coordinator) fate(g *groupState, decides bool, fenced *Transition) Tran
 	p.Reasons = slices.DeleteFunc(p.Reasons, func(r Reason) bool { return r.Node == c.lost }) // the loss itself needs no explanation
 	switch cfg := c.replica.conf(); {
 	case owner == "" && (p.Node == "" || !decides || c.log.state.frozen(g)):
-		return stays("does not run, and would not then: %s", summary(p.Reasons))
+		return stays("does not run, and would stay stopped: %s", summary(p.Reasons))
 	case owner != c.lost && !decides && !c.log.state.frozen(g) && !g.outlasts(cfg, owner):
 		return stops("would stop on %s after %s: without %s there is no majority", owner, config.Span(config.Grace(cfg).Round(100*time.Millisecond)), c.lost)
 	case owner != "" && owner != c.lost && (!decides || p.Node == owner || p.Wait != "" || c.log.state.frozen(g)):
@@ -72,7 +72,7 @@ func (c *coordinator) fate(g *groupState, decides bool, fenced *Transition) Tran
 	case !decides:
 		return stops("would run nowhere until %s is back: without it there is no majority", owner)
 	case len(g.Blocks) > 0:
-		return stops("would run nowhere: %s (look there, then `haven resource cleanup %s`)", g.Blocks[0].describe(g), name)
+		return stops("would run nowhere: %s (check that node, then `haven resource cleanup %s`)", g.Blocks[0].describe(g), name)
 	case p.Node == "" && p.Wait == "":
 		return stops("would run nowhere: %s", summary(p.Reasons))
 	case p.Node == "":

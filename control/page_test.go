@@ -49,7 +49,7 @@ func badNight() (*controltest.Daemon, *control.Journal) {
 		Groups: []cluster.GroupStatus{
 			{Name: "web", State: "running", Owner: "n1", Wanted: true, Grant: 180,
 				Resources: []cluster.ResourceStatus{resource("10.0.0.100", "IPaddr2", "n1", "running"), resource("nginx", "nginx", "n1", "running")},
-				Why:       []cluster.Reason{{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"}, {Node: "n1", Code: "owner", Text: "it runs here and nothing asks for a change"}}},
+				Why:       []cluster.Reason{{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"}, {Node: "n1", Code: "owner", Text: "it runs here and has no reason to move"}}},
 			{Name: "db", State: "waiting", Wanted: true, Grant: 97, Requires: "fencing",
 				Resources: []cluster.ResourceStatus{resource("10.0.0.101", "IPaddr2", "", "stopped"), resource("mariadb", "mariadb", "", "stopped")},
 				Why: []cluster.Reason{{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"},

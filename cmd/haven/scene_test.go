@@ -128,13 +128,13 @@ func office() cluster.Status {
 			{Name: "web", Line: "n2 10.0.0.100/24 nginx", State: "running", Owner: "n2", Grant: 180, Wanted: true, Requires: "nothing",
 				Resources: []cluster.ResourceStatus{resource("10.0.0.100", "IPaddr2", "n2"), resource("nginx", "nginx", "n2")},
 				Why: []cluster.Reason{
-					{Node: "n2", Code: "owner", Text: "it runs here and nothing asks for a change"},
+					{Node: "n2", Code: "owner", Text: "it runs here and has no reason to move"},
 					{Node: "n1", Code: "ready", Text: "n1 could run it"},
 				}},
 			{Name: "db", Line: "n1 10.0.0.101/24/eth0 Filesystem::/dev/vg0/db::/var/lib/mysql::xfs mysql", State: "running", Owner: "n1", Grant: 97, Wanted: true, Requires: "quorum",
 				Resources: []cluster.ResourceStatus{resource("10.0.0.101", "IPaddr2", "n1"), resource("Filesystem", "Filesystem", "n1"), resource("mysql", "mysql", "n1")},
 				Why: []cluster.Reason{
-					{Node: "n1", Code: "owner", Text: "it runs here and nothing asks for a change"},
+					{Node: "n1", Code: "owner", Text: "it runs here and has no reason to move"},
 					{Node: "n2", Code: "ready", Text: "n2 could run it"},
 				}},
 		},

@@ -88,7 +88,7 @@ var situations = []struct {
 			return cluster.Reason{Node: node, Code: "lacks", Text: "it cannot run on " + node + ": ngnix: agent \"ngnix\": no such agent; did you mean nginx?"}
 		}
 		nowhere(group(s, "web"), lacks("n2"), lacks("n1"))
-		group(s, "db").Why = append(group(s, "db").Why, cluster.Reason{Code: "as-it-was", Text: "it runs on as it was, because its new definition could run nowhere: n1: mysql: its program is missing"})
+		group(s, "db").Why = append(group(s, "db").Why, cluster.Reason{Code: "as-it-was", Text: "it keeps its old definition, because no node can run the new one: n1: mysql: its program is missing"})
 	}, nil, 2},
 	{"alone", func(s *cluster.Status) {
 		s.Nodes = s.Nodes[:2]
@@ -111,7 +111,7 @@ var situations = []struct {
 	{"failed-there", func(s *cluster.Status) {
 		g := group(s, "web")
 		put(g, "running", "n1")
-		g.Why = []cluster.Reason{{Node: "n2", Code: "failed", Text: "nginx failed 3 times on n2, limit 3: its process has ended (`haven resource cleanup web`)"}, {Node: "n1", Code: "owner", Text: "it runs here and nothing asks for a change"}}
+		g.Why = []cluster.Reason{{Node: "n2", Code: "failed", Text: "nginx failed 3 times on n2, limit 3: its process has ended (`haven resource cleanup web`)"}, {Node: "n1", Code: "owner", Text: "it runs here and has no reason to move"}}
 		g.Failures = []cluster.Failure{{Resource: "nginx", Node: "n2", Count: 3, Limit: 3, Action: cluster.Monitor, Reason: "its process has ended", Wall: now3am - 4*minute, Until: now3am + 6*minute}}
 	}, nil, 1},
 	{"lacks", func(s *cluster.Status) {
@@ -122,15 +122,15 @@ var situations = []struct {
 	{"as-it-was", func(s *cluster.Status) {
 		g := group(s, "web")
 		g.Line = "n2 10.0.0.100/24 ngnix"
-		g.Why = []cluster.Reason{{Node: "n2", Code: "owner", Text: "it runs here and nothing asks for a change"}, {Node: "n1", Code: "lacks", Text: "it cannot run on n1: ngnix: no such agent"},
-			{Code: "as-it-was", Text: "it runs on as it was, because its new definition could run nowhere: n1: ngnix: no such agent; n2: ngnix: no such agent"}}
+		g.Why = []cluster.Reason{{Node: "n2", Code: "owner", Text: "it runs here and has no reason to move"}, {Node: "n1", Code: "lacks", Text: "it cannot run on n1: ngnix: no such agent"},
+			{Code: "as-it-was", Text: "it keeps its old definition, because no node can run the new one: n1: ngnix: no such agent; n2: ngnix: no such agent"}}
 	}, nil, 1},
 	{"not-fenced", func(s *cluster.Status) {
 		g := group(s, "db")
 		g.State, g.Requires = "blocked", "fencing"
 		g.Resources[1].State, g.Resources[1].Reason = "stop-failed", "/var/lib/mysql is busy: mysqld (pid 4711)"
-		g.Why = append(g.Why, cluster.Reason{Node: "n1", Code: "blocked", Text: "Filesystem could not be stopped on n1: /var/lib/mysql is busy: mysqld (pid 4711) (look there, then `haven resource cleanup db`)"},
-			cluster.Reason{Node: "n1", Code: "spared", Text: "nobody could decide without n1, so it is not fenced"})
+		g.Why = append(g.Why, cluster.Reason{Node: "n1", Code: "blocked", Text: "Filesystem could not be stopped on n1: /var/lib/mysql is busy: mysqld (pid 4711) (check that node, then `haven resource cleanup db`)"},
+			cluster.Reason{Node: "n1", Code: "spared", Text: "there would be no quorum without n1, so it is not fenced"})
 	}, nil, 2},
 	{"blocked", func(s *cluster.Status) {
 		g := group(s, "db")
@@ -216,7 +216,7 @@ var situations = []struct {
 		for _, n := range []string{"n1", "n2"} {
 			checked(s, "haproxy", n, "unknown", "")
 		}
-		nowhere(group(s, "web"), cluster.Reason{Node: "n2", Code: "unproved", Text: "check haproxy has not been decided on n2 yet"},
+		nowhere(group(s, "web"), cluster.Reason{Node: "n2", Code: "unproved", Text: "check haproxy has no result on n2 yet"},
 			cluster.Reason{Node: "n1", Code: "ready", Text: "n1 could run it"}, cluster.Reason{Node: "n2", Code: "awaited", Text: "waiting for n2 to answer"})
 	}, nil, 2},
 	{"file-differs", func(s *cluster.Status) { s.FileDiffers = true }, nil, 1},
