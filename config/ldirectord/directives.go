@@ -367,7 +367,12 @@ func program(name string, field func(*options) *[]string) func(*value) {
 }
 
 func setExecute(v *value) {
-	v.warn(v.place, fmt.Sprintf("execute started another ldirectord for %s, and Haven runs none: the services of that file are missing", v.text), fmt.Sprintf("ldirectord::%s in the group's line too", strings.Fields(v.text)[0]))
+	words := strings.Fields(v.text)
+	if len(words) == 0 {
+		v.wrong(v.place, "execute names no file", "remove the line")
+		return
+	}
+	v.warn(v.place, fmt.Sprintf("execute started another ldirectord for %s, and Haven runs none: the services of that file are missing", v.text), fmt.Sprintf("ldirectord::%s in the group's line too", words[0]))
 }
 
 func setMaintenance(v *value) {
