@@ -61,7 +61,7 @@ var plugins = map[string]plugin{
 	"baytech":          byOutlet("fence_baytech", "ip, username and password"),
 	"external/riloe":   {refused: "the protocol depends on the controller's generation", fix: inToml(`agent = "fence_ilo" (or fence_ilo3_ssh, fence_ilo4, fence_ilo5), targets = ["NODE"], params with ip, username and password`)},
 	"external/libvirt": {refused: "a hypervisor is reached in many ways", fix: inToml(`agent = "fence_virsh" or "fence_virt", targets = ["NODE"], ports = { NODE = "DOMAIN" }`)},
-	"external/sbd":     {refused: "Haven has no shared disk", fix: inToml(`agent = "watchdog", a witness and [watchdog]; or agent = "fence_sbd"`)},
+	"external/sbd":     {refused: "Haven has no shared disk", fix: inToml(`agent = "watchdog", a witness and [watchdog]`)},
 	"ssh":              {refused: "it asks the node itself to go down, which a hung node cannot do: " + noFenceDevice, fix: "a device that switches the power, or stonith_host * meatware and the nodes"},
 	"external/ssh":     {refused: "it asks the node itself to go down, which a hung node cannot do: " + noFenceDevice, fix: "a device that switches the power, or stonith_host * meatware and the nodes"},
 	"null":             {refused: "it does nothing and reports success: " + noFenceDevice, fix: "a device that switches the power, or stonith_host * meatware and the nodes"},
