@@ -108,13 +108,13 @@ func asWhole[T any](describe func(*T) string) func(a, b *T) []string {
 }
 
 // diffMap compares two tables of strings. how describes a changed value.
-func diffMap(noun string, a, b map[string]string, how func(a, b string) string) []string {
+func diffMap(noun string, a, b map[string]string, how func(key string) string) []string {
 	var changes []string
 	for _, key := range sortedKeys(a) {
 		if v, ok := b[key]; !ok {
 			changes = append(changes, key+" removed")
 		} else if v != a[key] {
-			changes = append(changes, key+" "+how(a[key], v))
+			changes = append(changes, key+" "+how(key))
 		}
 	}
 	for _, key := range sortedKeys(b) {
@@ -180,7 +180,7 @@ func diffGroups(old, new *Cluster) []Change {
 			changes = append(changes, Change{Kind: kind, Group: v.name, What: fmt.Sprintf("group %s %s: %s", v.name, kind, details)})
 		}
 		if v.old == nil {
-			add(Added, v.new.Text)
+			add(Added, redact(v.new.Text))
 		} else if v.new == nil {
 			add(Removed, "it is stopped")
 		} else if fields := diffGroup(v.old, v.new); len(fields) > 0 {
@@ -210,7 +210,7 @@ func diffGroup(a, b *Group) []string {
 func diffLine(a, b *Group) []string {
 	preferred := func(g *Group) string { return commas(g.Nodes[:min(g.Preferred, len(g.Nodes))]) }
 	return slices.Concat(
-		changed("line", strconv.Quote(a.Text), strconv.Quote(b.Text)),
+		changedRedacted("line", strconv.Quote(a.Text), strconv.Quote(b.Text)),
 		changed("nodes", commas(a.Nodes), commas(b.Nodes)),
 		changed("preferred nodes", preferred(a), preferred(b)),
 	)
@@ -227,8 +227,32 @@ func diffResource(a, b *Resource) []string {
 	)
 }
 
+// diffParams compares a resource's parameters without printing secrets.
 func diffParams(a, b map[string]string) []string {
-	return diffMap("parameter", a, b, func(a, b string) string { return fmt.Sprintf("%q → %q", a, b) })
+	return diffMap("parameter", a, b, func(key string) string {
+		if hidden.MatchString(key) && !isPath(key) {
+			return "changed"
+		}
+		return fmt.Sprintf("%q → %q", redact(a[key]), redact(b[key]))
+	})
+}
+
+func diffArgs(a, b []string) []string {
+	text := func(args []string) string {
+		if len(args) == 0 {
+			return ""
+		}
+		return quoteList(args)
+	}
+	return changedRedacted("args", text(a), text(b))
+}
+
+// changedRedacted is like changed, for values that may contain secrets.
+func changedRedacted(label, a, b string) []string {
+	if a != b && redact(a) == redact(b) {
+		return []string{label + " changed"}
+	}
+	return changed(label, redact(a), redact(b))
 }
 
 func diffMonitor(a, b *Resource) []string {

@@ -105,7 +105,7 @@ func listKey[T any](name string, at func(*T) *[]string, read func(t table, key s
 func mapKey[T any](name string, at func(*T) *map[string]string, noun, example string) field[T, map[string]string] {
 	read := func(t table, key string) map[string]string { return t.textTable(key, example) }
 	return valueKey(name, at, read, quoteTable).comparedBy(func(a, b map[string]string) []string {
-		return diffMap(noun, a, b, func(_, _ string) string { return "changed" })
+		return diffMap(noun, a, b, func(string) string { return "changed" })
 	})
 }
 

@@ -65,7 +65,7 @@ var groupKeys = section[Group]{
 // resourceKeys is [resources.NAME].
 var resourceKeys = section[Resource]{
 	textKey("agent", func(r *Resource) *string { return &r.Agent }, "exec").alwaysWritten(),
-	valueKey("args", func(r *Resource) *[]string { return &r.Args }, list(`args = ["r0"]`), quoteList).normalized(withoutEmpty),
+	valueKey("args", func(r *Resource) *[]string { return &r.Args }, list(`args = ["r0"]`), quoteList).normalized(withoutEmpty).comparedBy(diffArgs),
 	mapKey("params", func(r *Resource) *map[string]string { return &r.Params }, "parameter", `params = { key = "value" }`).comparedBy(diffParams),
 	timeoutKey("start", func(r *Resource) *time.Duration { return &r.StartTimeout }),
 	timeoutKey("stop", func(r *Resource) *time.Duration { return &r.StopTimeout }),

@@ -54,22 +54,25 @@ func (c *Cluster) Hiding() func(string) string {
 		}
 	}
 	known := strings.NewReplacer(words...)
-	return func(text string) string {
-		text = named.ReplaceAllStringFunc(known.Replace(text), func(found string) string {
-			m := named.FindStringSubmatch(found)
-			if isPath(m[1]) {
-				return found
-			}
-			if strings.HasSuffix(found, `"`) {
-				return m[1] + m[2] + `"` + removed + `"`
-			}
-			return m[1] + m[2] + removed
-		})
-		for _, p := range patterns {
-			text = p.find.ReplaceAllString(text, p.put)
+	return func(text string) string { return redact(known.Replace(text)) }
+}
+
+// redact removes anything that looks like a secret from a text.
+func redact(text string) string {
+	text = named.ReplaceAllStringFunc(text, func(found string) string {
+		m := named.FindStringSubmatch(found)
+		if isPath(m[1]) {
+			return found
 		}
-		return text
+		if strings.HasSuffix(found, `"`) {
+			return m[1] + m[2] + `"` + removed + `"`
+		}
+		return m[1] + m[2] + removed
+	})
+	for _, p := range patterns {
+		text = p.find.ReplaceAllString(text, p.put)
 	}
+	return text
 }
 
 // isPath reports whether a key has the path of a file that holds a secret, or of a program
