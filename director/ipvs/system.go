@@ -110,6 +110,22 @@ func (k *System) do(ctx context.Context, what string, f func(*session) error) er
 	return nil
 }
 
+// query is do for a call with a result. A channel carries the result, because a call that
+// timed out may still finish later.
+func query[T any](ctx context.Context, k *System, what string, f func(*session) (T, error)) (T, error) {
+	result := make(chan T, 1)
+	err := k.do(ctx, what, func(s *session) error {
+		value, err := f(s)
+		result <- value
+		return err
+	})
+	if err != nil {
+		var none T
+		return none, err
+	}
+	return <-result, nil
+}
+
 // bounded runs a call to the kernel, which cannot be interrupted. One that does
 // not return in time is left behind, its sockets closed.
 func bounded[T any](ctx context.Context, k *System, f func() (T, error)) (T, error) {
@@ -229,18 +245,14 @@ func explain(err error) error {
 // appear.
 func (k *System) List(ctx context.Context) (list []Service, err error) {
 	for range 2 {
-		list = nil
-		err = k.do(ctx, "list the IPVS table", func(s *session) (err error) { list, err = s.list(); return err })
+		list, err = query(ctx, k, "list the IPVS table", (*session).list)
 		// ENOENT means that the module was unloaded or reloaded.
 		if !errors.Is(err, unix.ENOENT) {
 			break
 		}
 		k.Close()
 	}
-	if err != nil {
-		return nil, err
-	}
-	return list, nil
+	return list, err
 }
 
 func (s *session) list() ([]Service, error) {
@@ -341,9 +353,8 @@ func (k *System) DeleteServer(ctx context.Context, v config.Virtual, a netip.Add
 }
 
 // Daemons implements [Kernel].
-func (k *System) Daemons(ctx context.Context) (s Sync, err error) {
-	err = k.do(ctx, "list the synchronisation daemons of IPVS", func(x *session) (err error) { s, err = x.generic.daemons(x.family); return err })
-	return s, err
+func (k *System) Daemons(ctx context.Context) (Sync, error) {
+	return query(ctx, k, "list the synchronisation daemons of IPVS", func(x *session) (Sync, error) { return x.generic.daemons(x.family) })
 }
 
 // StartDaemon implements [Kernel].
