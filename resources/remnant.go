@@ -19,10 +19,11 @@ type remnant struct {
 
 var errNotReturned = errors.New("an earlier operation's agent has not returned")
 
-func (r remnant) end() error {
+func (r *remnant) end() error {
 	if r.returned != nil {
 		select {
 		case <-r.returned:
+			r.returned = nil // the report comes only once, and the kill may need a retry
 		default:
 			return errNotReturned
 		}
