@@ -59,8 +59,8 @@ type hang struct {
 	span
 }
 
-func newRig(c drawn, p trial.Programs, out *log) (r *rig, err error) {
-	r = &rig{drawn: c, hosts: map[string]*host{}, first: map[int]int{}, ended: make(chan struct{}), log: out}
+func newRig(c drawn, p trial.Programs, out *log) (_ *rig, err error) {
+	r := &rig{drawn: c, hosts: map[string]*host{}, first: map[int]int{}, ended: make(chan struct{}), log: out}
 	defer func() {
 		if err != nil {
 			r.close()
