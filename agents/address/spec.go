@@ -2,7 +2,9 @@ package address
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -99,7 +101,8 @@ func FromResource(r config.Resource) (Spec, error) {
 
 // setParams applies all parameters but the address itself.
 func (s *Spec) setParams(params map[string]string) error {
-	for name, value := range params {
+	for _, name := range slices.Sorted(maps.Keys(params)) {
+		value := params[name]
 		var err error
 		switch name {
 		case "ip", "ipv6addr":

@@ -5,8 +5,10 @@ package delay
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
@@ -45,7 +47,8 @@ func read(r config.Resource) (times, error) {
 		return times{}, fmt.Errorf("delay takes at most three arguments, got %d", len(r.Args))
 	}
 	copy(values, r.Args)
-	for name, v := range r.Params {
+	for _, name := range slices.Sorted(maps.Keys(r.Params)) {
+		v := r.Params[name]
 		known := false
 		for i, n := range names {
 			if n == name {

@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -87,7 +88,8 @@ func read(r config.Resource) (definition, error) {
 			d.connect = wait
 		}
 	}
-	for key, v := range r.Params {
+	for _, key := range slices.Sorted(maps.Keys(r.Params)) {
+		v := r.Params[key]
 		if key != "resource" && key != "connect_wait" {
 			return d, fmt.Errorf("drbddisk: %s = %q: unknown parameter; known: resource, connect_wait", key, v)
 		}

@@ -3,6 +3,7 @@ package realserver
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -19,7 +20,8 @@ const maxAddresses = 256
 // (realserver::172.16.3.76) or from the parameter ip.
 func Addresses(r config.Resource) ([]netip.Addr, error) {
 	words := r.Args
-	for name, v := range r.Params {
+	for _, name := range slices.Sorted(maps.Keys(r.Params)) {
+		v := r.Params[name]
 		if name != "ip" {
 			return nil, fmt.Errorf("realserver: unknown parameter %q; known: ip", name)
 		}
