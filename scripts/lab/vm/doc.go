@@ -10,9 +10,11 @@
 //
 // The root disk is an overlay of an ext4 image made from a root tree
 // (haven/scripts/lab/image); the kernel's modules are a second disk that all
-// share; then the scenario's own disks. All survive power cuts, and a write
-// that was not flushed may be lost with one, as on a disk with a volatile
-// cache. Debian's packages are fetched once into the user's cache directory;
+// share; then the scenario's own disks. A power cut loses the guest's page
+// cache. The scenario's disks keep every write that reached them, flushed or
+// not; the root disk may lose writes that were not flushed.
+//
+// Debian's packages are fetched once into the user's cache directory;
 // afterwards no network is used.
 //
 // The kernel starts this program as /init. It loads the drivers, mounts the
