@@ -3,6 +3,7 @@ package resources
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"haven/agents"
@@ -17,6 +18,8 @@ const (
 	// inspectEvery is the normal interval. inspectSoon applies while something is missing,
 	// because a group may be waiting for it.
 	inspectEvery, inspectSoon = 30 * time.Second, time.Second
+	// inspectAtOnce limits concurrent inspections, because each may run a program.
+	inspectAtOnce = 16
 	// missedQueue is large enough for every group of the largest configuration.
 	missedQueue = 1000
 )
@@ -47,11 +50,9 @@ func (m *Manager) inspectGroups(ctx context.Context, v View) {
 				}
 			}
 		}
+		m.inspectDue(ctx, all, digest)
 		wait := inspectEvery
 		for _, x := range all {
-			if !time.Now().Before(x.due) {
-				m.inspect(ctx, x, digest)
-			}
 			wait = min(wait, time.Until(x.due))
 		}
 		select {
@@ -66,6 +67,27 @@ func (m *Manager) inspectGroups(ctx context.Context, v View) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// inspectDue inspects the groups that are due. Groups that lack something are inspected
+// concurrently, so that the timeouts of silent servers do not add up.
+func (m *Manager) inspectDue(ctx context.Context, all []*inspection, digest string) {
+	var running sync.WaitGroup
+	slots := make(chan struct{}, inspectAtOnce)
+	for _, x := range all {
+		switch {
+		case time.Now().Before(x.due):
+		case x.resource == "":
+			m.inspect(ctx, x, digest)
+		default:
+			slots <- struct{}{}
+			running.Go(func() {
+				m.inspect(ctx, x, digest)
+				<-slots
+			})
+		}
+	}
+	running.Wait()
 }
 
 // inspectNow triggers an inspection of a group. Once that finds something missing, it repeats
