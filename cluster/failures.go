@@ -123,8 +123,8 @@ func aboutFailure(r *record) string {
 func (c *coordinator) decideFailures(name string, g *groupState) {
 	for _, n := range c.replica.memberNodes() {
 		p := c.peers[n.Name]
-		if p == nil {
-			continue
+		if p == nil || c.log.state.node(n.Name).Boot != p.boot {
+			continue // the entry that takes a new boot in clears the blocks before it
 		}
 		for i := range p.report[name].Failures {
 			f := &p.report[name].Failures[i]

@@ -95,12 +95,14 @@ func (fm *formation) sendForms() {
 }
 
 // resendForms repeats the first state, as long as no decision can exist: every founder is
-// heard, and has either an empty store or only the first state.
+// heard, and has either an empty store or only the first state. If no other founder has it
+// and one has another configuration by now, the formation starts over.
 func (fm *formation) resendForms() {
 	r := fm.replica
 	if !r.log.pristine() || r.lead != nil || len(r.log.state.Voters) < 2 {
 		return
 	}
+	shared, differs := false, ""
 	for _, v := range fm.founders() {
 		if v == r.node {
 			continue
@@ -109,6 +111,14 @@ func (fm *formation) resendForms() {
 		if !ok || r.now.Longest(f.at) > 2*r.deadtime() || f.lineage != "" && (f.lineage != r.id.Lineage || f.hello.Index > 1) {
 			return
 		}
+		shared = shared || f.lineage != ""
+		if f.hello.Digest != r.digest {
+			differs = v
+		}
+	}
+	if differs != "" && !shared {
+		r.restartEmpty(differs)
+		return
 	}
 	fm.sendForms()
 }

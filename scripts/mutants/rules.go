@@ -1068,4 +1068,14 @@ var mutants = []mutant{
 		old: "snap.GetMetadata().GetIndex() > at {",
 		new: "false {",
 	},
+	{
+		rule: "a first state that no other founder takes is given up", file: "formation.go",
+		old: "differs != \"\" && !shared",
+		new: "false && !shared",
+	},
+	{
+		rule: "a failure is logged after the boot in which it happened", file: "failures.go",
+		old: "p == nil || c.log.state.node(n.Name).Boot != p.boot",
+		new: "p == nil",
+	},
 }
