@@ -31,6 +31,9 @@ func (c *coordinator) beat() {
 		return // waiting for a successor; raft steps down if there is none in time
 	}
 	c.sendBeats()
+	if c.tested > 0 {
+		c.replica.resendEntries() // the hand-over in heedDisk waits for them
+	}
 	c.replica.keepCommit()
 }
 

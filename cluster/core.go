@@ -254,7 +254,9 @@ func (c *Core) received(m *Message) {
 		return
 	}
 	if r.log == nil || m.Lineage != r.id.Lineage {
-		r.answerOutsider(m)
+		if !late { // a recording would make a dead node seem about to join
+			r.answerOutsider(m)
+		}
 		return
 	}
 	if !late {

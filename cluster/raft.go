@@ -17,6 +17,9 @@ import (
 // snapshotEvery is the default of Options.SnapshotEvery.
 const snapshotEvery = 500
 
+// maxAppend is how many bytes of entries go into one message.
+const maxAppend = 1 << 20
+
 // raftLog is this node's copy of the cluster's log: raft's RawNode, what it has
 // stored, and the state that the applied entries have made.
 //
@@ -206,7 +209,7 @@ func (l *raftLog) open(electionTick int) error {
 	raw, err := raft.NewRawNode(&raft.Config{
 		ID: l.id, ElectionTick: electionTick, HeartbeatTick: 1,
 		Storage: memory{l.mem, l}, Applied: l.applied,
-		MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 256,
+		MaxSizePerMsg: maxAppend, MaxInflightMsgs: 256,
 		CheckQuorum: true, PreVote: true, DisableProposalForwarding: true,
 		Logger: quiet{},
 	})
@@ -480,6 +483,23 @@ func (r *replica) finish(rd *raft.Ready) {
 	}
 	l.raw.Advance(*rd)
 	r.snapshot()
+}
+
+// resendEntries sends the voters the entries that they lack. raft does that itself, but not
+// while the leader's own write is pending.
+func (r *replica) resendEntries() {
+	l := r.log
+	first, _ := l.mem.FirstIndex() // never fails
+	for _, id := range l.state.Voters {
+		after := l.position(max(l.match(id), first-1))
+		if id == l.id || after.Index >= l.last() {
+			continue
+		}
+		if entries, err := l.mem.Entries(after.Index+1, l.last()+1, maxAppend); err == nil {
+			r.sendRaft(&pb.Message{Type: pb.MsgApp.Enum(), From: new(l.id), To: new(id), Term: new(l.term()),
+				Index: new(after.Index), LogTerm: new(after.Term), Entries: entries, Commit: new(l.applied)})
+		}
+	}
 }
 
 // sendAll sends the messages of a Ready, once.

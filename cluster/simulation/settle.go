@@ -121,6 +121,9 @@ func (w *World) Endure(away []*node) {
 	w.calm()
 	w.rest(w.settleTime() + lateness)
 	w.vouch()
+	if n := w.member(); n != nil && n.daemon.status().Lineage == "" {
+		w.reoffer() // a cluster forms only when all nodes have read the same file
+	}
 	w.away = away
 	for _, n := range away {
 		_ = n.crash()

@@ -1078,4 +1078,14 @@ var mutants = []mutant{
 		old: "p == nil || c.log.state.node(n.Name).Boot != p.boot",
 		new: "p == nil",
 	},
+	{
+		rule: "a coordinator that cannot write still sends missing entries", file: "raft.go",
+		old: "id == l.id || after.Index >= l.last()",
+		new: "true",
+	},
+	{
+		rule: "a recording from another history delays no failover (26)", file: "core.go",
+		old: "if !late { // a recording",
+		new: "if true { // a recording",
+	},
 }
