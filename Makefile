@@ -62,10 +62,9 @@ race: ## the unit tests under the race detector (needs gcc)
 	CGO_ENABLED=1 scripts/gotest $(TESTFLAGS) -race -timeout 20m -- $(FAST)
 
 .PHONY: lint
-lint: ## gofmt, go vet, staticcheck
+lint: ## gofmt, and the linters of .golangci.yml
 	@unformatted=$$(gofmt -l .); [ -z "$$unformatted" ] || { echo "gofmt -w $$unformatted"; exit 1; }
-	go vet ./...
-	go tool -modfile=tools/go.mod staticcheck ./...
+	go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0 run
 
 .PHONY: sim
 sim: ## whole clusters in simulation, SEEDS=n of them; a failing seed prints its shortest script

@@ -313,7 +313,7 @@ func (s *scanner) value(path []string, found func(entry)) (span, bool) {
 	s.depth++
 	defer func() { s.depth-- }()
 	begin := s.pos
-	ok := true
+	var ok bool
 	switch {
 	case strings.HasPrefix(s.text[begin:], `"""`), strings.HasPrefix(s.text[begin:], `'''`):
 		ok = s.longString()

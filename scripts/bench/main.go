@@ -24,7 +24,7 @@ import (
 
 func main() {
 	if len(os.Args) == 2 && os.Args[1] == busyLoop {
-		//lint:ignore SA5002 burning a core is what this process is for
+		//nolint:staticcheck // burning a core is what this process is for
 		for {
 		}
 	}

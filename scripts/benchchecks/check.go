@@ -62,7 +62,6 @@ func check(words string) error {
 	}})
 	defer e.Close()
 	e.Set(targets)
-	targets = nil
 	var f figures
 	select {
 	case <-ready:
