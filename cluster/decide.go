@@ -89,6 +89,9 @@ func (c *coordinator) decideGroup(name string, g *groupState) {
 	}
 	c.noteNewGroup(name, g)
 	c.decideRetry(name, g, p)
+	if p.Node != "" {
+		c.fenceSilentBlockers(name, g)
+	}
 	if g.Owner == "" {
 		switch {
 		case g.Removed && len(g.Blocks) == 0 && c.stoppedEverywhere(g):

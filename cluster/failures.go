@@ -17,6 +17,7 @@ type FailureOn struct {
 	Reason   string `json:"reason"`
 	Fence    bool   `json:"fence,omitempty"` // the node is to be fenced for it
 	Stray    bool   `json:"stray,omitempty"` // see FailureReport
+	Boot     string `json:"boot,omitempty"`  // in which the stop failed; the log may learn of that boot only later
 }
 
 // describe returns what failed, where and how.
@@ -49,7 +50,7 @@ func (s *state) applyFailure(n Notice, r *record) (Notice, bool) {
 	n.Resource, n.Level = f.Resource, "error"
 	if f.Block {
 		fence := g.requires() == config.RequiresFencing && len(s.devicesOf(r.Node)) > 0
-		g.Blocks = append(g.Blocks, FailureOn{Node: r.Node, Resource: f.Resource, Reason: f.Reason, Fence: fence, Stray: f.Stray})
+		g.Blocks = append(g.Blocks, FailureOn{Node: r.Node, Resource: f.Resource, Reason: f.Reason, Fence: fence, Stray: f.Stray, Boot: r.Boot})
 		n.Kind = "blocked"
 		if fence && s.spares(g, r.Node) == "" {
 			n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; that is a reason to fence %s", r.Group, f.Resource, r.Node, f.Reason, r.Node)
@@ -123,15 +124,15 @@ func aboutFailure(r *record) string {
 func (c *coordinator) decideFailures(name string, g *groupState) {
 	for _, n := range c.replica.memberNodes() {
 		p := c.peers[n.Name]
-		if p == nil || c.log.state.node(n.Name).Boot != p.boot {
-			continue // the entry that takes a new boot in clears the blocks before it
+		if p == nil {
+			continue
 		}
 		for i := range p.report[name].Failures {
 			f := &p.report[name].Failures[i]
 			if g.Reported[n.Name+" "+p.start] >= f.Number {
 				continue
 			}
-			r := record{Kind: recordFailure, Group: name, Node: n.Name, Start: p.start, Failure: f, Number: f.Number, Why: f.Reason}
+			r := record{Kind: recordFailure, Group: name, Node: n.Name, Boot: p.boot, Start: p.start, Failure: f, Number: f.Number, Why: f.Reason}
 			c.proposeOnce(aboutFailure(&r), r)
 		}
 	}

@@ -42,11 +42,22 @@ func (c *coordinator) expireFencedNode(name string, g *groupState) {
 	c.proposeOnce(aboutFailure(&r), r)
 }
 
+// fenceSilentBlockers has nodes fenced that were spared while they answered and have fallen
+// silent since, if nothing else blocks the group.
+func (c *coordinator) fenceSilentBlockers(name string, g *groupState) {
+	if slices.ContainsFunc(g.Blocks, func(b FailureOn) bool { return !b.Fence || !c.isSilent(b.Node) }) {
+		return
+	}
+	for _, b := range g.Blocks {
+		c.markForFencing(b.Node, name)
+	}
+}
+
 // markForFencing records that a group cannot start because a silent node has not been
 // fenced.
-func (c *coordinator) markForFencing(node, why string) {
+func (c *coordinator) markForFencing(node, group string) {
 	if _, ok := c.toFence[node]; !ok {
-		c.toFence[node] = why
+		c.toFence[node] = fmt.Sprintf("it is silent, and %s cannot start elsewhere before it is off", group)
 	}
 }
 
@@ -93,15 +104,17 @@ func (c *coordinator) decideFencing(node string) {
 
 // nextAttempt proposes an attempt to fence a node, if one is still needed and none is running.
 func (c *coordinator) nextAttempt(node string, ns *nodeState, job *fenceJob) {
-	if job.Executor == "" && job.Index > 0 && job.By == "" && !c.stillWanted(node, job) {
+	if job.Executor != "" && c.followAttempt(node, job) {
+		return
+	}
+	// The loss of an executor may leave a majority that needs the target.
+	reconsider := job.Executor == "" || job.Live && !c.isSilent(node)
+	if reconsider && job.Index > 0 && job.By == "" && !c.stillWanted(node, job) {
 		c.proposeOnce(aboutNode(node), record{Kind: recordSpare, Node: node, Prev: job.Index, Why: node + " is not fenced: fencing is no longer needed"})
 		return
 	}
 	if job.Executor == "" && !c.fenceable(node) {
 		return // it has entered maintenance since
-	}
-	if job.Executor != "" && c.followAttempt(node, job) {
-		return
 	}
 	if job.Tries > 0 && !c.surelyElapsed(c.timers.fenceFailed.start(fmt.Sprintf("%s %d %d", node, job.Index, job.Tries), c.now), fencePause) {
 		return

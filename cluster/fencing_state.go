@@ -160,10 +160,10 @@ func (s *state) unblock(node string) {
 }
 
 // rebooted clears the state that belonged to a node's previous boot.
-func (s *state) rebooted(node string, ns *nodeState) {
+func (s *state) rebooted(node, boot string, ns *nodeState) {
 	for _, g := range s.Groups {
 		// The reboot had the same effect as fencing.
-		g.Blocks = slices.DeleteFunc(g.Blocks, func(b FailureOn) bool { return b.Node == node && (b.Fence || ns.Fencing != nil) })
+		g.Blocks = slices.DeleteFunc(g.Blocks, func(b FailureOn) bool { return b.Node == node && b.Boot != boot && (b.Fence || ns.Fencing != nil) })
 		g.endedOn(node)
 	}
 	ns.Fencing, ns.Watchdog, ns.Thaw, ns.Unaware, ns.Budget = nil, 0, 0, 0, 0

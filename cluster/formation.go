@@ -95,8 +95,8 @@ func (fm *formation) sendForms() {
 }
 
 // resendForms repeats the first state, as long as no decision can exist: every founder is
-// heard, and has either an empty store or only the first state. If no other founder has it
-// and one has another configuration by now, the formation starts over.
+// heard, and has either an empty store or only a first state. If no other founder has this
+// one, and one has another, or another configuration, the formation starts over.
 func (fm *formation) resendForms() {
 	r := fm.replica
 	if !r.log.pristine() || r.lead != nil || len(r.log.state.Voters) < 2 {
@@ -108,11 +108,12 @@ func (fm *formation) resendForms() {
 			continue
 		}
 		f, ok := r.hellos[v]
-		if !ok || r.now.Longest(f.at) > 2*r.deadtime() || f.lineage != "" && (f.lineage != r.id.Lineage || f.hello.Index > 1) {
+		other := f.lineage != "" && f.lineage != r.id.Lineage
+		if !ok || r.now.Longest(f.at) > 2*r.deadtime() || f.hello.Index > 1 || other && f.hello.Index == 0 {
 			return
 		}
-		shared = shared || f.lineage != ""
-		if f.hello.Digest != r.digest {
+		shared = shared || f.lineage == r.id.Lineage
+		if other || f.hello.Digest != r.digest {
 			differs = v
 		}
 	}
@@ -144,6 +145,9 @@ func (fm *formation) formFrom(m *Message) {
 	s, err := readFirst(f.Initial)
 	if err != nil || s.Lineage != f.Lineage || s.Nodes[r.node] == nil {
 		return
+	}
+	if s.Nodes[r.node].RaftID == 0 {
+		return // this node was confirmed to be off when the state was made: it joins later
 	}
 	from := m.From
 	r.beginLineage(s, s.Nodes[r.node].RaftID, 1, 1, func() {

@@ -41,7 +41,7 @@ func (c *coordinator) nowhereElse(name string, g *groupState, target string) (cl
 	ask := func(of string, o *groupState, node string, requires config.Requires) {
 		ok, sure := c.notElsewhere(of, o, node, requires)
 		if !ok && (requires == config.RequiresFencing || c.log.state.node(node).Thaw > 0) && node != c.node && c.isSilent(node) {
-			c.markForFencing(node, fmt.Sprintf("it is silent, and %s cannot start elsewhere before it is off", name))
+			c.markForFencing(node, name)
 		}
 		clear, uncontested = clear && ok, uncontested && sure
 	}

@@ -223,7 +223,7 @@ func (s *state) applyIn(index uint64, r *record) (ended string) {
 	ns := s.node(r.Node)
 	joined := !ns.In || ns.Boot != r.Boot
 	if ns.Boot != r.Boot {
-		s.rebooted(r.Node, ns)
+		s.rebooted(r.Node, r.Boot, ns)
 	}
 	s.outlive(r.Former)
 	ns.FencedBoot, ns.Forgotten = "", false

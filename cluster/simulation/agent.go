@@ -35,6 +35,7 @@ type resource struct {
 	// The current daemon's knowledge.
 	believe   bool // known to run
 	unasked   bool // the last check was Unable: if started here, it counts as running
+	claimed   bool // its status has said "running" whatever was true
 	unstopped bool // the last stop was Unable: if started here, the stop has failed
 	changed   time.Duration
 
@@ -323,7 +324,7 @@ func (o *operation) finishCheck() {
 	case t.unable:
 		o.outcome, o.reason = cluster.Unable, "its program is missing"
 	case t.claims:
-		o.outcome = cluster.Running
+		o.outcome, r.claimed = cluster.Running, true
 	case t.hangMonitor:
 		o.outcome, o.reason = cluster.Failed, "the monitor hangs"
 	case t.noStatus || r.state == truthStopped:

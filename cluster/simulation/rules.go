@@ -455,6 +455,10 @@ func (r *rules) ends(o *operation) {
 	if o.outcome == cluster.Unable && o.op.Action == cluster.Stop && o.r.ran && !o.r.def.Address {
 		r.blamed(r.group(o.op.Group), o.n, true)
 	}
+	if o.op.Action == cluster.Monitor && o.outcome == cluster.Stopped && o.r.claimed {
+		o.r.claimed = false
+		r.died(o.r) // that is how it looks when a status stops lying
+	}
 	if o.failed() {
 		g := r.group(o.op.Group)
 		g.troubled[o.n.name] = r.w.now

@@ -1074,9 +1074,9 @@ var mutants = []mutant{
 		new: "false && !shared",
 	},
 	{
-		rule: "a failure is logged after the boot in which it happened", file: "failures.go",
-		old: "p == nil || c.log.state.node(n.Name).Boot != p.boot",
-		new: "p == nil",
+		rule: "a boot clears only the blocks of earlier boots", file: "fencing_state.go",
+		old: "b.Boot != boot",
+		new: "true",
 	},
 	{
 		rule: "a coordinator that cannot write still sends missing entries", file: "raft.go",
@@ -1087,5 +1087,25 @@ var mutants = []mutant{
 		rule: "a recording from another history delays no failover (26)", file: "core.go",
 		old: "if !late { // a recording",
 		new: "if true { // a recording",
+	},
+	{
+		rule: "fencing is reconsidered when its executor is lost", file: "fencing.go",
+		old: "|| job.Live && !c.isSilent(node)",
+		new: "",
+	},
+	{
+		rule: "a spared node is fenced when it falls silent", file: "decide.go",
+		old: "c.fenceSilentBlockers(name, g)",
+		new: "",
+	},
+	{
+		rule: "two first states do not wait for each other", file: "formation.go",
+		old: "other && f.hello.Index == 0",
+		new: "other",
+	},
+	{
+		rule: "a node takes no first state that was made without it", file: "formation.go",
+		old: "s.Nodes[r.node].RaftID == 0",
+		new: "false",
 	},
 }
