@@ -37,6 +37,7 @@ type Grant struct {
 // Problems lists the reasons why a machine cannot join, as sentences.
 type Problems []string
 
+// Error lists the problems, one per line.
 func (p Problems) Error() string { return strings.Join(p, "\n") }
 
 // ErrRefused is returned if the host rejected the token or did not issue it.

@@ -15,7 +15,7 @@ import (
 	"haven/config"
 )
 
-// anew arms an address as after a change of the node, and says what was mended.
+// recheck arms an address as after a change of the node, and returns what was fixed.
 func recheck(t *testing.T, a *Agent, word string) string {
 	t.Helper()
 	armed := a.Arm(t.Context(), []config.Resource{call(word).Resource}, lasting(time.Minute), true)[0]

@@ -31,6 +31,7 @@ type Tally struct {
 // Rate returns the simulated hours per real minute.
 func (t *Tally) Rate() float64 { return t.Hours / t.Took.Minutes() }
 
+// String summarizes the campaign in one line.
 func (t *Tally) String() string {
 	return fmt.Sprintf("%d seeds, %d failed, %.1f simulated hours in %s: %.0f simulated hours a minute",
 		t.Seeds, t.Failed, t.Hours, t.Took.Round(100*time.Millisecond), t.Rate())

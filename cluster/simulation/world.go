@@ -49,6 +49,7 @@ type Violation struct {
 	Text string
 }
 
+// Error names the broken rule and the simulated time.
 func (v *Violation) Error() string {
 	return fmt.Sprintf("rule %s broken at %s: %s", v.Rule, formatTime(v.At), v.Text)
 }

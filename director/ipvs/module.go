@@ -20,6 +20,7 @@ type MissingError struct {
 	Reason error  // why it could not be loaded; nil: loading succeeded, but it is still missing
 }
 
+// Error names the missing module and says how to get it.
 func (e *MissingError) Error() string {
 	what := "this node's kernel has no IPVS"
 	if scheduler, ok := strings.CutPrefix(e.Module, "ip_vs_"); ok {
@@ -35,6 +36,7 @@ func (e *MissingError) Error() string {
 	return fmt.Sprintf("%s: %s; it comes with the distribution's kernel package, in a container load it on the host", what, reason)
 }
 
+// Unwrap returns Reason, which may be nil.
 func (e *MissingError) Unwrap() error { return e.Reason }
 
 // loadTimeout bounds one modprobe.

@@ -110,6 +110,7 @@ func (t *Table) Apply(ctx context.Context, want []Service, mine []config.Virtual
 // applied.
 type ServiceErrors map[config.Virtual]error
 
+// Error lists the errors, one per line.
 func (e ServiceErrors) Error() string { return errors.Join(e.Unwrap()...).Error() }
 
 // Unwrap returns the errors, sorted by service.

@@ -26,7 +26,7 @@ const (
 	fillDisk = "dd if=/dev/zero of=%s/filler bs=4k 2>/dev/null; df %s | grep -q 100%"
 )
 
-// begins with stores on small file systems of their own.
+// beginOnDisks starts a cluster with its stores on small file systems of their own.
 func beginOnDisks(t *testing.T, shape topology, size string) *cluster {
 	t.Helper()
 	c := begin(t, shape, options{start: []string{}})
