@@ -488,7 +488,7 @@ func (o *operation) failed() bool {
 func (r *rules) watch(g *groupTruth, n *node, f *failedStop) {
 	quiet := 5*time.Second + r.w.file.Deadtime
 	r.w.after(quiet, func() {
-		f.known = g.stuck[n] == f && r.quiet(quiet) && n.upFor(quiet) && (r.w.decided() != nil || n.hasPartOf(g.name))
+		f.known = g.stuck[n] == f && r.quiet(quiet) && n.upFor(quiet) && r.w.decided() != nil && (r.w.decided() != nil || n.hasPartOf(g.name))
 	})
 }
 
