@@ -310,6 +310,7 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			name: "a failed stop taken for a stop", rule: "I9", group: `"n1 httpd" requires=quorum`, more: []string{"fail n1 web/httpd stop"},
 			on: func(f *fake, ev cluster.Event) []cluster.Effect {
 				mine(f)
+				f.leader = "n1"
 				switch {
 				case f.first && f.opts.Node == "n1":
 					return []cluster.Effect{f.hold(time.Hour), f.operate(cluster.Start, 0)}

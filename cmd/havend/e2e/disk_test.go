@@ -123,6 +123,7 @@ func TestReadOnlyDisk(t *testing.T) {
 			}
 			return nil
 		})
+		c.runsOn("n1", c.others("n1")...) // the new daemon may report its disk before its probes
 		c.stays("the group stays", func() error { return c.webIsOn("n1", c.others("n1")...) })
 		if c.pid("n1", "web") != pid {
 			t.Error("the service was restarted")
