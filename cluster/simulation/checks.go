@@ -182,10 +182,20 @@ func (r *rules) watchNeeds() {
 			}
 		}
 		where := r.better(def)
+		if where != "" && slices.ContainsFunc(w.nodes, func(n *node) bool { return n.hangsInStop(def) }) {
+			where = "" // it may start nowhere before that stop has ended
+		}
 		if lasts := w.lasts(&g.worse, where != "" && r.quiet(limit+2*r.lease()) && w.now-r.orderedAt >= limit+r.lease()); lasts > limit {
 			w.violate("I15", "%s is on no node where what it needs works for %s, and could be on %s", def.Name, lasts, where)
 		}
 	}
+}
+
+// hangsInStop reports whether a stop of one of the group's resources hangs on the node.
+func (n *node) hangsInStop(def *config.Group) bool {
+	return slices.ContainsFunc(n.resources, func(p *resource) bool {
+		return p.group == def.Name && p.op != nil && p.op.op.Action == cluster.Stop && n.trouble(p.key).hangStop
+	})
 }
 
 // better returns a node that the group should move to, if it runs on none that

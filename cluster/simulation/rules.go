@@ -102,7 +102,12 @@ type groupTruth struct {
 // failedStop is a stop that failed, or a start that cannot be killed.
 type failedStop struct {
 	known bool // it has had time to get into the log
+	at    time.Duration
 }
+
+// lostBy reports whether the node cannot know of the failure: it has lost its disk since,
+// and has formed a cluster alone.
+func (f *failedStop) lostBy(n *node) bool { return n.disk.lost > f.at && n.daemon.status().Alone }
 
 func (r *rules) init(w *World) {
 	r.w = w
@@ -313,7 +318,7 @@ func (r *rules) beginsStart(o *operation) {
 		return
 	}
 	for _, other := range w.nodes {
-		if f := g.stuck[other]; f != nil && f.known && other != n {
+		if f := g.stuck[other]; f != nil && f.known && other != n && !f.lostBy(n) {
 			w.violate("I9", "%s starts %s, which could not be stopped on %s", n.name, name, other.name)
 			return
 		}
@@ -464,7 +469,7 @@ func (r *rules) ends(o *operation) {
 		g.troubled[o.n.name] = r.w.now
 		r.blamed(g, o.n, o.op.Action == cluster.Stop || o.outcome == cluster.Unfinished)
 		if (o.op.Action == cluster.Stop && !o.cancelled || o.outcome == cluster.Unfinished) && o.alive() {
-			f := &failedStop{}
+			f := &failedStop{at: r.w.now}
 			g.stuck[o.n] = f
 			r.watch(g, o.n, f)
 			r.recount(g.name)
