@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"haven/cluster"
+	"haven/control"
 	"haven/scripts/lab"
 )
 
@@ -15,6 +17,9 @@ import (
 func (r *rig) atRest(wrong *[]string) error {
 	reports, err := r.agreedStatus()
 	if err != nil {
+		return err
+	}
+	if err := sameOrders(reports); err != nil {
 		return err
 	}
 	for _, name := range r.all() {
@@ -38,6 +43,19 @@ func (r *rig) atRest(wrong *[]string) error {
 	}
 	if len(r.present()) == len(r.groups) {
 		return r.inOnePlace(r.extra, nil)
+	}
+	return nil
+}
+
+// sameOrders returns nil if all nodes are at the same log entry and show the same orders. A
+// node shows the coordinator's view, which arrives a moment after an order is acknowledged.
+func sameOrders(reports map[string]cluster.Status) error {
+	first := ""
+	for name, s := range reports {
+		first = cmp.Or(first, name)
+		if other := reports[first]; s.Index != other.Index || !slices.Equal(control.ByHand(s), control.ByHand(other)) {
+			return fmt.Errorf("%s is at entry %d with the orders %v, %s at %d with %v", name, s.Index, control.ByHand(s), first, other.Index, control.ByHand(other))
+		}
 	}
 	return nil
 }
