@@ -57,9 +57,11 @@ test: build ## every test: units, a short simulation, and real daemons in networ
 e2e: build ## only the tests with real daemons (E2E_RUN=regexp chooses, RACE=1 builds them with the race detector)
 	$(if $(RACE),HAVEN_E2E_RACE=1) scripts/gotest $(TESTFLAGS) -timeout 20m -count 1 -parallel $(strip $(PARALLEL)) $(if $(E2E_RUN),-v -run '$(E2E_RUN)') -- $(E2E)
 
+# TestPowerCutAtEveryWrite has one goroutine for each cluster, and takes minutes under the
+# race detector. `make test` runs it.
 .PHONY: race
 race: ## the unit tests under the race detector (needs gcc)
-	CGO_ENABLED=1 scripts/gotest $(TESTFLAGS) -race -timeout 20m -- $(FAST)
+	CGO_ENABLED=1 scripts/gotest $(TESTFLAGS) -race -timeout 20m -skip '^TestPowerCutAtEveryWrite$$' -- $(FAST)
 
 .PHONY: lint
 lint: ## gofmt, and the linters of .golangci.yml
