@@ -10,8 +10,8 @@ import (
 	"haven/config"
 )
 
-// TestDocumentation holds docs/agents.md against the agents: its words are
-// accepted, and every parameter stands in it with its default.
+// TestDocumentation checks docs/agents.md against the agents: its resource words are
+// accepted, and it lists every parameter with its default.
 func TestDocumentation(t *testing.T) {
 	b, err := os.ReadFile("../docs/agents.md")
 	if err != nil {
@@ -33,7 +33,7 @@ func TestDocumentation(t *testing.T) {
 		}
 		for _, p := range agents.Complete(cluster(r), reg) {
 			if p.Warning && (p.Lacks || name == "drbddisk" || name == "ldirectord" || name == "ipvs") {
-				continue // the program is the reader's, the kernel, drbd.conf and ldirectord.cf too
+				continue // the reader supplies the program, the kernel, drbd.conf and ldirectord.cf
 			}
 			if p.Warning && name == "realserver" && strings.Contains(p.Text, "no address of the group is") {
 				continue // the word stands alone here
@@ -65,7 +65,7 @@ func TestDocumentation(t *testing.T) {
 	}
 }
 
-// TestOCFDocumentation: what the page says of OCF agents is what is done.
+// TestOCFDocumentation: OCF agents behave as the page describes.
 func TestOCFDocumentation(t *testing.T) {
 	b, err := os.ReadFile("../docs/agents.md")
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"haven/config"
 )
 
-// TestBrings: what may come with an earlier resource is not missing, and what is installed on
-// a node comes with none.
+// TestBrings: what an earlier resource may provide is not missing, but no resource provides
+// what is installed on a node.
 func TestBrings(t *testing.T) {
 	link := filepath.Join(t.TempDir(), "app")
 	if err := os.Symlink("/srv/app/run", link); err != nil {

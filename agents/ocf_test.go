@@ -118,7 +118,7 @@ func TestCompleteOCF(t *testing.T) {
 	if len(problems) != 1 || !problems[0].Warning || strings.Contains(problems[0].Text, "meta-data") {
 		t.Errorf("with all times written: %v", problems)
 	}
-	// One that cannot work here is a mistake everywhere.
+	// An agent that cannot work here is an error on every node.
 	for _, reg := range []*agents.Registry{with.registry(false), without.registry(true)} {
 		problems := agents.Complete(cluster(config.Resource{Name: "x", Agent: "ocf:linbit:drbd"}), reg)
 		if len(problems) != 1 || problems[0].Warning || !strings.Contains(problems[0].Text, "use drbddisk::RESOURCE") {
@@ -127,7 +127,7 @@ func TestCompleteOCF(t *testing.T) {
 	}
 }
 
-// TestIsStorage: what opens a disk itself is known by its name, in any spelling.
+// TestIsStorage: an agent that opens a disk itself is recognised by name, in any spelling.
 func TestIsStorage(t *testing.T) {
 	for name, want := range map[string]bool{
 		"ocf:heartbeat:ManageRAID": true, "ocf:heartbeat:mdraid": true, "raid1": true, "ocf:heartbeat:scsi2reservation": true, "ocf:heartbeat:oraasm": true,

@@ -137,7 +137,7 @@ func TestFindUnits(t *testing.T) {
 		{name: "pg@main", kind: agents.Systemd, path: units + "/pg@.service", found: "pg@main.service"},
 		{name: "export.mount", kind: agents.Systemd, path: units + "/export.mount", found: "export.mount"},
 		{name: "IPaddr2", kind: agents.Native, found: "IPaddr2"},
-		{name: "systemd:nowhere", kind: agents.Systemd, found: "nowhere.service"}, // the agent says what is missing
+		{name: "systemd:nowhere", kind: agents.Systemd, found: "nowhere.service"}, // the agent reports what is missing
 		{name: "nowhere", wrong: "there is no systemd unit file of that name either"},
 		{name: "systemd:pg@", wrong: "is a template"},
 		{name: "systemd:user.slice", wrong: "cannot be run as a resource"},
@@ -198,8 +198,8 @@ func TestComplete(t *testing.T) {
 	}
 }
 
-// TestExclusiveByDefinition: an agent of storage may say of a definition that it
-// is none.
+// TestExclusiveByDefinition: a storage agent may declare that a definition
+// is not storage.
 func TestExclusiveByDefinition(t *testing.T) {
 	words := map[string]bool{"/dev/drbd0::/srv::ext4": true, "LABEL=x::/srv": true, "filer:/x::/srv::nfs": false, "tmpfs::/srv::tmpfs": false, "/a::/srv::none::bind": false}
 	for word, want := range words {

@@ -10,7 +10,7 @@ import (
 	"haven/config"
 )
 
-// TestShared: what two groups have in common, one of them ends for the other.
+// TestShared: if two groups share something, one group stops it for the other too.
 func TestShared(t *testing.T) {
 	n := newNode(t)
 	n.put(t, n.init, "nginx", 0o755)

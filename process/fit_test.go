@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestUnfit: what cannot be run is told without running it, with the file that is the reason
+// TestUnfit: a program that cannot run is reported without running it, with the file at fault
 // and the remedy.
 func TestUnfit(t *testing.T) {
 	dir := t.TempDir()

@@ -74,7 +74,7 @@ func TestWait(t *testing.T) {
 	case <-time.After(5 * time.Second):
 		t.Fatal("its end was not noticed")
 	}
-	if !p.Ended() { // a zombie: nobody has waited for it yet
+	if !p.Ended() { // a zombie: not reaped yet
 		t.Error("a zombie counts as alive")
 	}
 	cmd.Wait()
@@ -126,7 +126,7 @@ func TestSessionOfAMember(t *testing.T) {
 	}
 }
 
-// TestScopeHasABeginning: what began before a scope is not of it, whatever its session.
+// TestScopeHasABeginning: a process older than a scope is not part of it, whatever its session.
 func TestScopeHasABeginning(t *testing.T) {
 	p, err := Read(os.Getppid())
 	if err != nil {
@@ -138,8 +138,8 @@ func TestScopeHasABeginning(t *testing.T) {
 	}
 }
 
-// TestNumberOfASessionComesAgain: who leads a session with the number of one that
-// has ended is somebody else, such as a database that was started meanwhile.
+// TestNumberOfASessionComesAgain: the leader of a session that reuses the id of one that
+// has ended is an unrelated process, such as a database that was started meanwhile.
 func TestNumberOfASessionComesAgain(t *testing.T) {
 	cmd := exec.Command("/bin/sleep", "600")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}

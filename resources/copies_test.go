@@ -12,7 +12,7 @@ import (
 	"haven/config"
 )
 
-// judge is an agent that knows what a copy is worth.
+// judge is an agent that can rate a copy.
 type judge struct {
 	fakeAgent
 	mu    sync.Mutex
@@ -29,7 +29,7 @@ func (j *judge) CopyState(_ context.Context, c *agents.Call) agents.CopyState {
 	return agents.CopyState{Sole: j.sole}
 }
 
-// TestJudgeCopies: a copy is asked about again and again; a configuration that comes into force changes what is asked.
+// TestJudgeCopies: a copy is queried repeatedly; a new configuration changes what is queried.
 func TestJudgeCopies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := &judge{}
@@ -62,7 +62,7 @@ func TestJudgeCopies(t *testing.T) {
 		j.mu.Lock()
 		j.sole = ""
 		j.mu.Unlock()
-		time.Sleep(10*copyEvery - copySoon/2) // not in the middle of a question
+		time.Sleep(10*copyEvery - copySoon/2) // not during a query
 		cancel()
 		<-done
 		if len(told) != len(j.asked) || told[0] != "nfs/drbddisk n2 is away" || told[len(told)-1] != "nfs/drbddisk " {

@@ -33,7 +33,7 @@ func (b *bench) restart(change ...func(*resources.Options)) {
 	}
 }
 
-// What has no usable status runs from its start to its stop, also for the next
+// A resource without a usable status counts as running from start to stop, also for the next
 // daemon of this boot.
 func TestWithoutStatusOutlivesTheDaemon(t *testing.T) {
 	b := newBench(t)
@@ -59,8 +59,8 @@ func TestWithoutStatusOutlivesTheDaemon(t *testing.T) {
 	}
 }
 
-// After a failed stop nobody knows what is left, until a stop succeeds or an
-// operator says that he has looked after it.
+// After a failed stop the state is unknown until a stop succeeds or an
+// operator confirms the cleanup.
 func TestFailedStopIsNotForgotten(t *testing.T) {
 	b := newBench(t)
 	r := b.script("svc", withoutStatus)
@@ -77,8 +77,8 @@ func TestFailedStopIsNotForgotten(t *testing.T) {
 	b.want(cluster.Stopped, cluster.Probe, r)
 }
 
-// A start that its daemon did not see the end of may have done anything. A status
-// that says "running" settles it.
+// A start whose daemon ended first may have done anything. A status
+// of "running" settles it.
 func TestStartCutShortIsNotForgotten(t *testing.T) {
 	b := newBench(t)
 	r := b.script("hang", withoutStatus)

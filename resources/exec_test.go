@@ -22,7 +22,7 @@ func (b *bench) command(params ...string) config.Resource {
 	return r
 }
 
-// pid is the last one that a command has written into the file, in its own time.
+// pid waits for a command to write to the file and returns the last pid in it.
 func (b *bench) pid(file string) int {
 	b.t.Helper()
 	var lines []string
@@ -84,7 +84,7 @@ func TestExec(t *testing.T) {
 	b.gone("pids", 2)
 }
 
-// TestExecReason: what an earlier start has printed is no reason for this one's failure.
+// TestExecReason: an earlier start's output is not given as the reason for this one's failure.
 func TestExecReason(t *testing.T) {
 	b := newBench(t)
 	r := b.command("command", "test -e DIR/again || echo old trouble; touch DIR/again; exit 1", "check", "false")
@@ -100,7 +100,7 @@ func TestExecReason(t *testing.T) {
 	b.want(cluster.Stopped, cluster.Stop, r)
 }
 
-// TestFirstLook: what says that it has started is looked at soon, not only after its
+// TestFirstLook: a resource that reports a successful start is checked soon, not only after its
 // interval.
 func TestFirstLook(t *testing.T) {
 	b := newBench(t)
@@ -211,7 +211,7 @@ while :; do sleep 1; done`)
 	b.want(cluster.Stopped, cluster.Stop, r)
 	b.gone("pids", 3)
 
-	// The leader is gone, its child is not: that is no "stopped".
+	// The leader is gone, its child is not: that is not "stopped".
 	r = b.command("command", `echo $$ >> DIR/more; setsid sh -c 'echo $$ >> DIR/more; while :; do sleep 1; done' & while :; do sleep 1; done`)
 	b.want(cluster.Running, cluster.Start, r)
 	until(t, 5*time.Second, "two processes", func() bool { return len(b.lines("more")) == 2 })

@@ -6,7 +6,7 @@ import (
 	"haven/config"
 )
 
-// What the loop of standby_loop.go calls, for the tests from outside.
+// Exports what the loop in standby_loop.go calls, for the external tests.
 
 type StandbyResource = standbyResource
 

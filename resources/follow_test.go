@@ -32,7 +32,7 @@ func (v *fakeView) Frozen(group string) bool {
 func (v *fakeView) Changed() <-chan struct{} { v.mu.Lock(); defer v.mu.Unlock(); return v.changed }
 func (v *fakeView) groups(g ...config.Group) { v.do(func() { v.config = &config.Cluster{Groups: g} }) }
 
-// do changes something and tells.
+// do makes a change and signals it.
 func (v *fakeView) do(f func()) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -66,7 +66,7 @@ func TestGateEnvironment(t *testing.T) {
 	}
 }
 
-// TestGateUser: a program can run with the rights of somebody who has few, and with no
+// TestGateUser: a program can run as an unprivileged user, and with no
 // group of the daemon's.
 func TestGateUser(t *testing.T) {
 	g, err := newGate(process.Command{Path: "/bin/true", User: "nobody"}, nil, nil)

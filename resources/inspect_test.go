@@ -17,7 +17,7 @@ import (
 	"haven/config"
 )
 
-// needy is an agent of which this node may lack something.
+// needy is an agent whose prerequisites this node may lack.
 type needy struct {
 	fakeAgent
 	mu    sync.Mutex
@@ -47,8 +47,8 @@ func (a *needy) hang(resource string) {
 	a.hangs = resource
 }
 
-// TestInspectGroups: each configuration is held against this node, what is missing is looked
-// for every second, and nobody waits for a look that hangs.
+// TestInspectGroups: each configuration is checked against this node, anything missing is
+// rechecked every second, and a hanging check blocks nothing.
 func TestInspectGroups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
@@ -122,7 +122,7 @@ func TestInspectGroups(t *testing.T) {
 	})
 }
 
-// TestMissedByAStart: what goes between two looks, and is missed by a start, is found within
+// TestMissedByAStart: something that vanishes between two checks, and that a start needs, is found within
 // a second when it is back.
 func TestMissedByAStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

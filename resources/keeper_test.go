@@ -39,7 +39,7 @@ func remove(t *testing.T) {
 	}
 }
 
-// slow sets deadtime to what long lifetimes go with.
+// slow sets a deadtime that suits long lifetimes.
 func slow(o *resources.Options) { o.Deadtime = 2 * time.Second }
 
 func TestPutBack(t *testing.T) {
@@ -61,7 +61,7 @@ func TestPutBack(t *testing.T) {
 	never(t, 700*time.Millisecond, func() bool { return present(t) })
 }
 
-// never watches that something does not become true.
+// never checks that a condition does not become true.
 func never(t *testing.T, span time.Duration, bad func() bool) {
 	t.Helper()
 	for end := time.Now().Add(span); time.Now().Before(end); <-time.After(10 * time.Millisecond) {
@@ -109,7 +109,7 @@ func TestLapse(t *testing.T) {
 	}
 	never(t, 300*time.Millisecond, func() bool { return present(t) })
 	// A new right revives nothing: another node may have the address by now. The
-	// core is told, and may start it.
+	// core is notified and may start it.
 	b.Hold(now().Add(time.Hour))
 	select {
 	case s := <-b.suspects:
@@ -130,7 +130,7 @@ func TestShortRight(t *testing.T) {
 	b.Hold(now().Add(400 * time.Millisecond))
 	b.want(cluster.Running, cluster.Start, vip)
 	last := now()
-	for range 40 { // two seconds of beats
+	for range 40 { // two seconds of heartbeats
 		b.Hold(now().Add(400 * time.Millisecond))
 		<-time.After(50 * time.Millisecond)
 		gap := now().Longest(last)
@@ -140,7 +140,7 @@ func TestShortRight(t *testing.T) {
 		}
 	}
 	lapse := now().Add(350 * time.Millisecond)
-	var seen time.Duration // after the lapse, when it was there the last time
+	var seen time.Duration // when it was last seen, after the lapse
 	until(t, 3*time.Second, "gone", func() bool {
 		look := now().Longest(lapse)
 		if !present(t) {
@@ -149,7 +149,7 @@ func TestShortRight(t *testing.T) {
 		seen = look
 		return false
 	})
-	if seen > 1900*time.Millisecond { // 1.2 s, and what the kernel's worker may be late by on a busy machine
+	if seen > 1900*time.Millisecond { // 1.2 s, plus the kernel worker's delay on a busy machine
 		t.Errorf("still there %s after the lapse", seen)
 	}
 }
@@ -236,7 +236,7 @@ func TestErrorsOfHold(t *testing.T) {
 	}
 }
 
-// TestMonitorAfterARemoval: whoever monitors at that very moment finds it put back.
+// TestMonitorAfterARemoval: a monitor at that very moment finds the address restored.
 func TestMonitorAfterARemoval(t *testing.T) {
 	b := lab(t, slow)
 	b.Hold(now().Add(time.Hour))
@@ -247,8 +247,8 @@ func TestMonitorAfterARemoval(t *testing.T) {
 	}
 }
 
-// TestNetworkRestart takes the interface away with all its addresses: the address is out of
-// care, for another node may have it now. What comes back is told at once.
+// TestNetworkRestart removes the interface with all its addresses: the address is no longer
+// managed, because another node may have it now. What comes back is reported at once.
 func TestNetworkRestart(t *testing.T) {
 	b := lab(t, slow)
 	b.Hold(now().Add(time.Hour))

@@ -20,7 +20,7 @@ type held struct {
 
 // TestLifetimeWaitsForStarts: an address that is just being started with a
 // lifetime that was right when the start began has to have the new one before
-// that is told.
+// the change is reported.
 func TestLifetimeWaitsForStarts(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -62,7 +62,7 @@ func TestLifetimeWaitsForStarts(t *testing.T) {
 	})
 }
 
-// TestLifetimeOfAFailedArming is told only when the kernel has taken it.
+// TestLifetimeOfAFailedArming is reported only when the kernel has accepted it.
 func TestLifetimeOfAFailedArming(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()

@@ -96,7 +96,7 @@ func TestHoldUsesTheFasterClock(t *testing.T) {
 	}
 }
 
-// TestShortRights tells when a second may be armed although less is left.
+// TestShortRights checks when a second may be armed although less is left.
 func TestShortRights(t *testing.T) {
 	clock := cluster.Instant{Boot: time.Hour, Raw: time.Hour}
 	for _, c := range []struct {
@@ -121,7 +121,7 @@ func TestShortRights(t *testing.T) {
 	}
 }
 
-// fakeHolder records what it is told, and can be slow about it.
+// fakeHolder records its calls and can be slow.
 type fakeHolder struct {
 	before func()
 	armed  []time.Duration
@@ -150,8 +150,8 @@ func (f *fakeHolder) Announce(context.Context, ...config.Resource) error {
 	return nil
 }
 
-// TestAnnouncementTimes: a start has announced already; what was found here is
-// not announced before the core says so.
+// TestAnnouncementTimes: a start has announced already; an address found here is
+// not announced until the core asks for it.
 func TestAnnouncementTimes(t *testing.T) {
 	for _, started := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -173,8 +173,8 @@ func TestAnnouncementTimes(t *testing.T) {
 	}
 }
 
-// TestPausedWhileArming pauses the machine between the question what may be
-// armed and the kernel's getting it.
+// TestPausedWhileArming pauses the machine between deciding what may be
+// armed and passing it to the kernel.
 func TestPausedWhileArming(t *testing.T) {
 	for _, c := range []struct {
 		pause time.Duration

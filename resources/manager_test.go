@@ -102,7 +102,7 @@ func (b *bench) registry() *agents.Registry {
 	return standard.New(standard.Options{Dir: b.dir, ResourceDirs: []string{b.scripts}, InitDir: b.init})
 }
 
-// begin runs an operation and gives the channel of its result.
+// begin runs an operation and returns its result channel.
 func (b *bench) begin(op cluster.Operation) (uint64, <-chan cluster.Result) {
 	b.mu.Lock()
 	b.id++
@@ -142,7 +142,7 @@ func (b *bench) want(outcome cluster.Outcome, action cluster.Action, r config.Re
 	return res
 }
 
-// script writes an executable script and gives a resource that uses it.
+// script writes an executable script and returns a resource that uses it.
 func (b *bench) script(name, text string, args ...string) config.Resource {
 	b.t.Helper()
 	return b.put(b.scripts, name, text, args...)
@@ -172,7 +172,7 @@ func (b *bench) lines(name string) []string {
 func until(t testing.TB, limit time.Duration, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(limit); ; <-time.After(5 * time.Millisecond) {
-		late := time.Now().After(end) // before the look: a busy machine looks late
+		late := time.Now().After(end) // before the check: a busy machine checks late
 		if ok() {
 			return
 		}

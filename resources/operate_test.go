@@ -12,7 +12,7 @@ import (
 	"haven/config"
 )
 
-// fakeAgent does what its functions say.
+// fakeAgent delegates to its functions.
 type fakeAgent struct {
 	start, stop, monitor func(context.Context, *agents.Call) agents.Report
 }
@@ -25,7 +25,7 @@ func (f *fakeAgent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	return f.monitor(ctx, c)
 }
 
-// with runs a test in a bubble of time with a Manager whose only agent is a.
+// with runs a test in a synctest bubble with a Manager whose only agent is a.
 func with(t *testing.T, a agents.Agent, f func(m *Manager, results <-chan cluster.Result)) {
 	t.Helper()
 	dir := t.TempDir()
@@ -84,7 +84,7 @@ func TestAgentThatDoesNotReturn(t *testing.T) {
 		if took := time.Since(began); took != 10*time.Second+returnTime {
 			t.Errorf("after %s", took)
 		}
-		// Until it has returned nothing can be said of the resource.
+		// Until it returns, the resource's state is unknown.
 		m.Run(op(2, cluster.Stop))
 		if r := <-results; r.Outcome != cluster.Unfinished || !strings.Contains(r.Reason, "has not returned") {
 			t.Errorf("got %+v", r)
@@ -98,7 +98,7 @@ func TestAgentThatDoesNotReturn(t *testing.T) {
 	})
 }
 
-// TestLateStart is a start that says "running" after its deadline: the core
+// TestLateStart is a start that returns "running" after its deadline: the core
 // may have given it up.
 func TestLateStart(t *testing.T) {
 	with(t, &fakeAgent{start: func(ctx context.Context, _ *agents.Call) agents.Report {
@@ -146,7 +146,7 @@ func TestGroupsAreIndependent(t *testing.T) {
 	})
 }
 
-// TestUnfinished: what an agent could not bring to its end is neither failed nor
+// TestUnfinished: an operation that an agent could not finish is neither failed nor
 // stopped, and its reason is kept.
 func TestUnfinished(t *testing.T) {
 	unfinished := func(context.Context, *agents.Call) agents.Report {
@@ -162,7 +162,7 @@ func TestUnfinished(t *testing.T) {
 	})
 }
 
-// waitingAgent says that its resource has ended.
+// waitingAgent reports that its resource has ended.
 type waitingAgent struct {
 	fakeAgent
 	waited chan bool
@@ -174,8 +174,8 @@ func (w *waitingAgent) Wait(ctx context.Context, _ *agents.Call) error {
 	return ctx.Err()
 }
 
-// TestDoneAtOnce: what is not monitored is not waited for either. It may have done
-// its work and left nothing running, and that is no news.
+// TestDoneAtOnce: an unmonitored resource is not waited for either. It may have done
+// its work and left nothing running, which is not reported.
 func TestDoneAtOnce(t *testing.T) {
 	waited := make(chan bool, 1)
 	state := agents.Unmonitored

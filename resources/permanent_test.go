@@ -33,8 +33,8 @@ func lasts(t *testing.T) (seconds int, forever bool) {
 	return x.ValidLft, uint32(x.ValidLft) == 1<<32-1
 }
 
-// TestPermanent: what is under maintenance outlives the daemon, and the next
-// daemon takes it over and gives it back its lifetime in the end.
+// TestPermanent: an address under maintenance outlives the daemon, and the next
+// daemon adopts it and finally restores its lifetime.
 func TestPermanent(t *testing.T) {
 	b := lab(t, slow)
 	b.Hold(now().Add(3 * time.Second))
@@ -49,7 +49,7 @@ func TestPermanent(t *testing.T) {
 
 	b.Manager = b.manager(slow)
 	t.Cleanup(b.Close)
-	b.set(cluster.LifetimeForever) // nothing in care yet: at once
+	b.set(cluster.LifetimeForever) // nothing is managed yet: immediate
 	gone := make(chan bool, 1)
 	stop := make(chan bool)
 	go func() {
@@ -81,7 +81,7 @@ func TestPermanent(t *testing.T) {
 	until(t, 5*time.Second, "gone with the right to it", func() bool { return !present(t) })
 }
 
-// TestPermanentIsNotTouched: somebody who maintains a node may take an address away.
+// TestPermanentIsNotTouched: an operator may remove an address during maintenance.
 func TestPermanentIsNotTouched(t *testing.T) {
 	b := lab(t, slow)
 	b.Hold(now().Add(time.Hour))
@@ -110,7 +110,7 @@ func TestNewAddressHasTheGroupsLifetime(t *testing.T) {
 	}
 }
 
-// TestLifetimeOfTheDaemon: what is kept without a right to it stays as long as
+// TestLifetimeOfTheDaemon: an address kept without a right to it stays as long as
 // the daemon lives, and goes soon after.
 func TestLifetimeOfTheDaemon(t *testing.T) {
 	b := lab(t, slow)

@@ -41,7 +41,7 @@ func (p *preparer) Release(context.Context) (bool, error) {
 }
 
 // TestPreparations: what this node may run is prepared once for each
-// configuration, and everything is taken back at the end.
+// configuration, and everything is undone at the end.
 func TestPreparations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex

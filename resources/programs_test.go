@@ -36,7 +36,7 @@ func TestPrograms(t *testing.T) {
 	}
 }
 
-// TestPredecessorsPrograms: what a daemon that was killed has left running is
+// TestPredecessorsPrograms: programs that a killed daemon left running are
 // ended by the next one: a fence agent must not switch a node off later.
 func TestPredecessorsPrograms(t *testing.T) {
 	dir := t.TempDir()

@@ -9,7 +9,7 @@ import (
 )
 
 // A run directory that takes no files, as on a full /run, lets everything be watched and
-// stopped. Only a start has to wait: a node with room does it.
+// stopped. Only a start has to wait: a node with disk space does it.
 func TestRunDirectoryWithoutRoom(t *testing.T) {
 	b := newBench(t)
 	r := b.script("svc", "#!/bin/sh\ncase $1 in start) touch DIR/up;; stop) rm -f DIR/up;; status) [ -e DIR/up ] && echo running || echo stopped;; esac\n")

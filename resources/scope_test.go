@@ -196,7 +196,7 @@ func TestPredecessor(t *testing.T) {
 	if n := b.alive("pids"); n != 5 {
 		t.Fatalf("%d processes have outlived the daemon, want 5", n)
 	}
-	// The middle of another boot's operation is history.
+	// An unfinished operation from another boot is ignored.
 	old := filepath.Join(b.dir, "operations", "old.json")
 	if err := os.WriteFile(old, []byte(`{"token":"x","boot":"another-boot","processes":[{"pid":`+strconv.Itoa(os.Getpid())+`}]}`), 0o600); err != nil {
 		t.Fatal(err)
@@ -210,14 +210,14 @@ func TestPredecessor(t *testing.T) {
 	}
 }
 
-// TestPredecessorNotEnded: where there is no time left to end what the daemon before was
-// doing, the next operation of the resource does, and does not take it for stopped before.
+// TestPredecessorNotEnded: if there is no time left to end what the previous daemon was
+// doing, the resource's next operation ends it; until then it does not count as stopped.
 func TestPredecessorNotEnded(t *testing.T) {
 	b := newBench(t)
 	r := b.script("slow", "case $1 in start) echo $$ >>DIR/pids; sleep 20; touch DIR/up;; status) [ -e DIR/up ] && echo running || echo stopped;; esac\n")
 	b.begin(cluster.Operation{Action: cluster.Start, Resource: r})
 	until(t, 20*time.Second, "the start under way", func() bool { return len(b.lines("pids")) == 1 })
-	os.RemoveAll(filepath.Join(b.dir, "doubts")) // agents that are no scripts have none
+	os.RemoveAll(filepath.Join(b.dir, "doubts")) // only script agents have one
 	b.Manager = b.manager()
 	defer b.Manager.Close()
 	late, cancel := context.WithCancel(t.Context())

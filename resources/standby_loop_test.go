@@ -14,7 +14,7 @@ import (
 	"haven/config"
 )
 
-// scriptedStandbys are standbys with everything around them made up.
+// scriptedStandbys are standbys with fake dependencies.
 type scriptedStandbys struct {
 	standbyLoop
 	view    *fakeView
@@ -62,14 +62,14 @@ func newScriptedStandbys() *scriptedStandbys {
 	return s
 }
 
-// do changes something and tells.
+// do makes a change and signals it.
 func (s *scriptedStandbys) do(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.view.do(f)
 }
 
-// said are the calls since it was last asked, when everything has come to rest.
+// said returns the calls made since it was last called, once everything is idle.
 func (s *scriptedStandbys) said() string {
 	synctest.Wait()
 	s.mu.Lock()
@@ -83,8 +83,8 @@ func lvsGroup(name string, agent string, nodes ...string) config.Group {
 	return config.Group{Name: name, Nodes: nodes, Resources: []config.Resource{{Name: "rs", Agent: agent}, {Name: "web", Agent: "systemd:nginx"}}}
 }
 
-// TestStandbys: what may run here and does not is stood for, again and again;
-// what the configuration no longer has is taken back, once it does not run.
+// TestStandbys: standby work is repeated for resources that may run here but do not;
+// it is undone for a resource removed from the configuration, once that does not run.
 func TestStandbys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScriptedStandbys()
@@ -140,7 +140,7 @@ func TestStandbys(t *testing.T) {
 		time.Sleep(standbyEvery)
 		want("taken back", "stand c/rs")
 
-		// The same name, another agent: its own is taken back first.
+		// Same name, different agent: the old standby work is undone first.
 		s.do(func() {
 			s.records = []standbyResource{{Group: "c", Resource: config.Resource{Name: "rs", Agent: "realserver"}}}
 			s.view.config = &config.Cluster{Groups: []config.Group{lvsGroup("c", "IPaddr2", "n1")}}
@@ -165,7 +165,7 @@ func TestStandbys(t *testing.T) {
 		want("it succeeds", "retire c/rs")
 		time.Sleep(10 * standbyEvery)
 		want("nothing is left", "")
-		// A stop that comes late leaves something standing.
+		// A late stop leaves standby state behind.
 		s.mu.Lock()
 		s.records = []standbyResource{{Group: "a", Resource: config.Resource{Name: "rs", Agent: "realserver"}}}
 		s.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 	"haven/resources"
 )
 
-// standby is an agent whose operations and standing work end when told to.
+// standby is an agent whose operations and standby work end on request.
 type standby struct {
 	mu      sync.Mutex
 	calls   []string
@@ -25,7 +25,7 @@ type standby struct {
 	hold    chan struct{} // what Standby waits for; nil: nothing
 	entered chan struct{}
 	slow    chan struct{} // what a Monitor waits for; nil: nothing
-	deaf    bool          // Standby does not heed its context
+	deaf    bool          // Standby ignores its context
 	fails   error
 	state   agents.Outcome // of the next operation; empty: as asked
 }
@@ -127,7 +127,7 @@ func stand(t *testing.T, m *resources.Manager, want bool) {
 	}
 }
 
-// TestStandOnlyWhereStopped: nothing is done before a probe or a stop has said
+// TestStandOnlyWhereStopped: nothing is done before a probe or a stop has reported
 // that the resource does not run here, nor once a start has begun.
 func TestStandOnlyWhereStopped(t *testing.T) {
 	b, a, _ := newStandbyBench(t)
@@ -157,7 +157,7 @@ func TestStandOnlyWhereStopped(t *testing.T) {
 		t.Error("nobody is told that it has been stopped")
 	}
 	stand(t, b.Manager, true)
-	a.state = agents.Failed // of a start that failed something may be there
+	a.state = agents.Failed // a failed start may have left something behind
 	b.want(cluster.Failed, cluster.Start, lo)
 	stand(t, b.Manager, false)
 	b.want(cluster.Failed, cluster.Monitor, lo)
@@ -175,7 +175,7 @@ func TestStandOnlyWhereStopped(t *testing.T) {
 	}
 }
 
-// TestOperationEndsStanding: an operation cuts the standing work short and begins
+// TestOperationEndsStanding: an operation cancels the standby work and begins
 // when the agent has returned.
 func TestOperationEndsStanding(t *testing.T) {
 	b, a, _ := newStandbyBench(t)
@@ -184,7 +184,7 @@ func TestOperationEndsStanding(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { _, err := b.Stand(context.Background(), "web", lo); ended <- err }()
 	<-a.entered
-	stand(t, b.Manager, false) // it is at it
+	stand(t, b.Manager, false) // it is in progress
 	<-b.Idle()                 // of the probe
 	b.want(cluster.Stopped, cluster.Monitor, lo)
 	if err := <-ended; !errors.Is(err, context.Canceled) {
@@ -206,8 +206,8 @@ func TestOperationEndsStanding(t *testing.T) {
 	}
 }
 
-// TestOperationInTheWay: where an operation is under way each time, somebody is
-// told when it has ended.
+// TestOperationInTheWay: if an operation is running at each attempt, a notification
+// is sent when it ends.
 func TestOperationInTheWay(t *testing.T) {
 	b, a, _ := newStandbyBench(t)
 	b.want(cluster.Stopped, cluster.Probe, lo)
@@ -226,7 +226,7 @@ func TestOperationInTheWay(t *testing.T) {
 	stand(t, b.Manager, true)
 }
 
-// TestStandingThatDoesNotEnd: the operation is unfinished, for what the agent is
+// TestStandingThatDoesNotEnd: the operation is unfinished, because what the agent is
 // doing may undo it; when it has ended things go on.
 func TestStandingThatDoesNotEnd(t *testing.T) {
 	b, a, _ := newStandbyBench(t)
@@ -252,7 +252,7 @@ func TestStandingThatDoesNotEnd(t *testing.T) {
 	}
 }
 
-// TestStoppedStands: what a stop leaves is taken back like what Stand did.
+// TestStoppedStands: what a stop leaves behind is undone like the work of Stand.
 func TestStoppedStands(t *testing.T) {
 	b, _, _ := newStandbyBench(t)
 	for _, step := range []struct {
@@ -270,8 +270,8 @@ func TestStoppedStands(t *testing.T) {
 	}
 }
 
-// TestRetire: what stands is written down before it is done, so that the next
-// daemon can take it back; not while the resource runs.
+// TestRetire: standby work is recorded before it is done, so that the next
+// daemon can undo it, though not while the resource runs.
 func TestRetire(t *testing.T) {
 	b, a, with := newStandbyBench(t)
 	b.want(cluster.Stopped, cluster.Probe, lo)

@@ -21,7 +21,7 @@ import (
 	"haven/director/checks"
 )
 
-// says is what a check of the node itself says; empty: all is well.
+// says returns the result of a check of the node itself; empty: all is well.
 func says(t *testing.T, kind config.CheckType, subject string) string {
 	t.Helper()
 	target := checks.Target{Check: config.HealthCheck{Type: kind}, Subject: subject}
@@ -74,7 +74,7 @@ func TestProcess(t *testing.T) {
 	}
 	expect(t, config.CheckProcess, program, "") // as after an update
 	cmd.Process.Kill()
-	// Nobody has waited for it: it is a zombie from now on.
+	// It has not been reaped: it is a zombie from now on.
 	for end := time.Now().Add(10 * time.Second); says(t, config.CheckProcess, name) == ""; {
 		if time.Now().After(end) {
 			t.Fatal("a process that has ended still runs")
@@ -136,7 +136,7 @@ func TestInterfaceAndRoute(t *testing.T) {
 	expect(t, config.CheckInterface, "cable", "interface cable is down")
 }
 
-// TestQuestionHangs: one that is not answered is given up in time, and no second one asked.
+// TestQuestionHangs: an unanswered query times out, and no second one is sent.
 func TestQuestionHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		asked := 0
@@ -157,13 +157,13 @@ func TestQuestionHangs(t *testing.T) {
 		hangs <- nil
 		synctest.Wait()
 		time.AfterFunc(time.Millisecond, func() { hangs <- fmt.Errorf("gone") })
-		if got := probe(); got != "gone 2" { // not what the late answer said
+		if got := probe(); got != "gone 2" { // not the late answer
 			t.Error(got)
 		}
 	})
 }
 
-// next is the next thing that is told.
+// next returns the next report.
 func next(t *testing.T, told <-chan cluster.Event) cluster.Checked {
 	t.Helper()
 	select {

@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(namespace.Main(m)) }
 
-// stage is a node whose units are as the test says, in fake time.
+// stage is a node whose units the test controls, in fake time.
 type stage struct {
 	*testing.T
 	began time.Time
@@ -29,7 +29,7 @@ type stage struct {
 	config   *config.Cluster
 	attended bool
 	changed  chan struct{}
-	states   map[string]string // units that do not run, and how they are
+	states   map[string]string // units that do not run, and their states
 	asked    map[string]int
 	events   []string
 	kept     []string
@@ -65,7 +65,7 @@ func (s *stage) Changed() <-chan struct{} {
 	return s.changed
 }
 
-// set changes the world, and lets what follows happen.
+// set makes a change and lets it take effect.
 func (s *stage) set(f func()) {
 	s.mu.Lock()
 	f()
@@ -102,7 +102,7 @@ func (s *stage) keep(ctx context.Context, unit string) {
 	s.mu.Unlock()
 }
 
-// expect holds what has been told since against what is wanted, in any order.
+// expect compares the new reports with the expected ones, in any order.
 func (s *stage) expect(want ...string) {
 	s.Helper()
 	synctest.Wait()
@@ -153,7 +153,7 @@ func TestChecks(t *testing.T) {
 	})
 }
 
-// TestReasons: another reason is told, and one that changes all the time only now and then.
+// TestReasons: a new reason is reported, but one that keeps changing only now and then.
 func TestReasons(t *testing.T) {
 	play(t, func(s *stage) {
 		s.states["db"] = "#"
@@ -168,7 +168,7 @@ func TestReasons(t *testing.T) {
 	})
 }
 
-// TestNewConfiguration: what is known of a check outlives it, and is told again.
+// TestNewConfiguration: a check's state survives a configuration change and is reported again.
 func TestNewConfiguration(t *testing.T) {
 	play(t, func(s *stage) {
 		s.set(func() { s.config = clusterOf(unitCheck("web", "haproxy"), unitCheck("db", "db")) })
@@ -192,7 +192,7 @@ func TestNewConfiguration(t *testing.T) {
 	})
 }
 
-// TestEverywhere: units are kept running while nobody is at work on the node.
+// TestEverywhere: units are kept running unless an operator is working on the node.
 func TestEverywhere(t *testing.T) {
 	play(t, func(s *stage) {
 		kept := func(want ...string) {

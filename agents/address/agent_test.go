@@ -331,7 +331,7 @@ func TestLinkDown(t *testing.T) {
 func eventually(t *testing.T, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(5 * time.Second); ; <-time.After(5 * time.Millisecond) {
-		late := time.Now().After(end) // before the look: a busy machine looks late
+		late := time.Now().After(end) // before the check: a busy machine checks late
 		if ok() {
 			return
 		}
@@ -402,7 +402,7 @@ func TestAnnounce(t *testing.T) {
 	if r := requests(); r != 2*burst {
 		t.Errorf("announced again: %d requests, want %d", r, 2*burst)
 	}
-	// The host believes the announcement without asking: a stale entry is replaced.
+	// The host accepts the announcement without asking: a stale entry is replaced.
 	h.Do(func() {
 		l, err := netlink.LinkByName("v1")
 		if err != nil {
@@ -454,7 +454,7 @@ func TestLifetime(t *testing.T) {
 	}
 	armed := time.Now()
 	for _, w := range words {
-		var seen time.Duration // when it was there the last time
+		var seen time.Duration // when it was last seen
 		eventually(t, func() bool {
 			look := time.Since(armed)
 			there := a.Monitor(t.Context(), call(w)).Outcome != agents.Stopped
@@ -466,7 +466,7 @@ func TestLifetime(t *testing.T) {
 		if since := time.Since(began); since < time.Second {
 			t.Errorf("%s is gone after %s already", w, since)
 		}
-		if seen > 1900*time.Millisecond { // 1.2 s, and what the kernel's worker may be late by on a busy machine
+		if seen > 1900*time.Millisecond { // 1.2 s, plus the kernel worker's delay on a busy machine
 			t.Errorf("%s is still there after %s", w, seen)
 		}
 	}
@@ -518,7 +518,7 @@ func TestWatch(t *testing.T) {
 	hints, ended := make(chan bool, 16), make(chan error, 1)
 	go func() { ended <- a.Watch(ctx, func() { hints <- true }) }()
 	select {
-	case <-hints: // what was removed before is looked for, and what follows is seen
+	case <-hints: // an earlier removal is found by a check, and later ones are seen
 	case <-time.After(10 * time.Second):
 		t.Fatal("no hint when the watch began")
 	}

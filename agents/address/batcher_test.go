@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 )
 
-// Who comes while an answer is being made shares the next one: that has begun after all of
-// their questions.
+// Callers that arrive while an answer is being computed share the next one, which starts after
+// all of their requests.
 func TestTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var shared batcher[int]

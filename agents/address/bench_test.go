@@ -10,7 +10,7 @@ import (
 	"haven/config"
 )
 
-// BenchmarkArm is what renewing the lifetimes costs each time.
+// BenchmarkArm measures one renewal of the lifetimes.
 func BenchmarkArm(b *testing.B) {
 	for _, n := range []int{1, 100} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {

@@ -40,7 +40,7 @@ func unconfigure(t *testing.T, link, address string) {
 	}
 }
 
-// source is the address from which the node itself would speak to another.
+// source returns the source address that the node would use to reach another.
 func source(t *testing.T, to string) string {
 	t.Helper()
 	routes, err := netlink.RouteGet(net.ParseIP(to))
@@ -105,7 +105,7 @@ func TestOwnAddressComesAndGoes(t *testing.T) {
 }
 
 // TestNarrowRouteBesideAWiderNet: the node's own address comes later and has a larger net. A
-// route to the smaller one would go before its own.
+// route to the smaller one would take precedence over its own.
 func TestNarrowRouteBesideAWiderNet(t *testing.T) {
 	cable(t, nil, nil)
 	a := New()
@@ -141,7 +141,7 @@ func TestNetMoves(t *testing.T) {
 				t.Fatal(err)
 			}
 			unconfigure(t, "v0", family.own)
-			recheck(t, a, family.ip) // nobody has its net for a moment
+			recheck(t, a, family.ip) // for a moment no interface has its net
 			namespace.Configure(t, "br0", []string{family.own})
 			if fixed := recheck(t, a, family.ip); fixed != "its subnet has moved to interface br0" {
 				t.Errorf("mended: %q", fixed)
@@ -186,7 +186,7 @@ func TestDefaultRouteIsNoNet(t *testing.T) {
 	wantAddresses(t, "v0", "10.9.0.1/24", "10.9.0.100/32")
 }
 
-// TestAnotherHardwareAddress has to be told to the neighbours.
+// TestAnotherHardwareAddress: the change must be announced to the neighbours.
 func TestAnotherHardwareAddress(t *testing.T) {
 	cable(t, []string{"10.9.0.1/24"}, nil)
 	a := New()
@@ -204,7 +204,7 @@ func TestAnotherHardwareAddress(t *testing.T) {
 	}
 }
 
-// TestWatchSees what an address rests on, and is silent where only its lifetime is renewed.
+// TestWatchSees what an address depends on, and ignores a mere renewal of its lifetime.
 func TestWatchSees(t *testing.T) {
 	cable(t, []string{"10.9.0.1/24"}, nil)
 	a := New()

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// FuzzNeighbours gives what anybody on the link may answer to the question who has an address.
+// FuzzNeighbours fuzzes the replies that any host on the link may send to an address query.
 func FuzzNeighbours(f *testing.F) {
 	mac := net.HardwareAddr{2, 0x77, 0, 0, 1, 11}
 	four, six := netip.MustParseAddr("10.0.0.100"), netip.MustParseAddr("fd00::100")

@@ -60,7 +60,7 @@ func TestAnswer(t *testing.T) {
 	}
 }
 
-// TestSilentCallers: whoever connects and says nothing makes way for a probe, and for the daemon.
+// TestSilentCallers: a client that connects and sends nothing makes way for a probe, and for the daemon.
 func TestSilentCallers(t *testing.T) {
 	free, err := net.Listen("tcp", ":0")
 	if err != nil {

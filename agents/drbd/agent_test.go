@@ -15,7 +15,7 @@ import (
 	"haven/process"
 )
 
-// operate runs one operation in a bubble of time, with the deadline it would have.
+// operate runs one operation in a synctest bubble, with its normal deadline.
 func (h *host) operate(f func(context.Context, *agents.Call) agents.Report, limit time.Duration) (r agents.Report, took time.Duration) {
 	h.t.Helper()
 	synctest.Test(h.t, func(t *testing.T) {
@@ -37,7 +37,7 @@ func TestStart(t *testing.T) {
 		recording string
 		steps     func(h *host) map[string]func() process.Output
 		state     agents.Outcome
-		reason    string // holds this
+		reason    string // contains this
 		asks      string
 		atLeast   time.Duration
 		atMost    time.Duration
@@ -99,9 +99,9 @@ func TestStart(t *testing.T) {
 	}
 }
 
-// TestStartUnmet: a copy that has just come up says UpToDate (fencing dont-care),
-// although it is as old as the node's last life. It waits for its peer, learns
-// better, and is not made Primary. Where nobody comes it is what there is.
+// TestStartUnmet: a copy that has just come up reports UpToDate (fencing dont-care),
+// although it dates from when the node last ran. It waits for its peer, finds that it is
+// stale, and is not made Primary. If no peer connects, the copy is used.
 func TestStartUnmet(t *testing.T) {
 	h := newHost(t, "proc/waiting")
 	a := h.agent()
@@ -124,13 +124,13 @@ func TestStartUnmet(t *testing.T) {
 	if r, took := h.operate(a.Start, 60*time.Second); r.Outcome != agents.Running || took < 5*time.Second || took > 7*time.Second {
 		t.Errorf("got %+v after %v", r, took)
 	}
-	// What was Primary here is the newest there is.
+	// A copy that was Primary here is the newest.
 	h.record("proc/waiting")
 	h.answers(map[string]func() process.Output{"drbdadm primary r0": h.becomes("proc/alone")})
 	if r, took := h.operate(a.Start, 60*time.Second); r.Outcome != agents.Running || took > time.Second {
 		t.Errorf("once more: got %+v after %v", r, took)
 	}
-	// Nobody comes where the peer is StandAlone, and of a short start something has to be left.
+	// A StandAlone peer never connects, and the wait must not use up a short start timeout.
 	h = newHost(t, "proc/waiting")
 	h.put("/proc/drbd", strings.Replace(recorded(t, "proc/waiting"), "cs:WFConnection", "cs:StandAlone", 1), 0o644)
 	h.answers(map[string]func() process.Output{"drbdadm primary r0": h.becomes("proc/alone")})
@@ -144,7 +144,7 @@ func TestStartUnmet(t *testing.T) {
 	}
 	h = newHost(t, "proc/waiting")
 	a = h.agent()
-	// A meeting counts until the resource is down.
+	// Contact with the peer counts until the resource is down.
 	h.record("proc/secondary")
 	a.CopyState(t.Context(), h.call())
 	h.record("proc/waiting")
@@ -160,7 +160,7 @@ func TestStartUnmet(t *testing.T) {
 }
 
 // TestStartAfterDeath is a failover by power cut: the kernel does not know yet
-// that the peer is dead, refuses, and finds out by what it was asked.
+// that the peer is dead, refuses, and finds out through that request.
 func TestStartAfterDeath(t *testing.T) {
 	h := newHost(t, "proc/secondary")
 	tries := 0
@@ -219,7 +219,7 @@ func TestStop(t *testing.T) {
 	}
 }
 
-// TestStopVolumes: DRBD 8.4 is told of each volume.
+// TestStopVolumes: DRBD 8.4 gets a command for each volume.
 func TestStopVolumes(t *testing.T) {
 	h := newHost(t, "proc/volumes")
 	h.put("/etc/drbd.conf", "", 0o644)
@@ -232,8 +232,8 @@ func TestStopVolumes(t *testing.T) {
 
 func newHostAgent(t *testing.T, recording string) *Agent { return newHost(t, recording).agent() }
 
-// TestStopHeld: the kernel refuses as long as somebody holds the device, and the
-// reason names who.
+// TestStopHeld: the kernel refuses while the device is held, and the
+// reason names the holder.
 func TestStopHeld(t *testing.T) {
 	h := newHost(t, "proc/connected")
 	h.put("/proc/4711/comm", "mysqld\n", 0o644)
@@ -249,7 +249,7 @@ func TestStopHeld(t *testing.T) {
 	if took < 15*time.Second || took >= 20*time.Second || len(h.asks) < 10 {
 		t.Errorf("%d tries in %v", len(h.asks), took)
 	}
-	// It is let go of in the end.
+	// It is eventually released.
 	h.answers(map[string]func() process.Output{"drbdsetup secondary 0": func() process.Output {
 		if len(h.asks) < 15 {
 			return busy()
@@ -286,8 +286,8 @@ func TestMonitor(t *testing.T) {
 	}
 }
 
-// TestUnreadableConf: somebody has saved half of a file, for whatever resource, and
-// drbdadm refuses everything. What runs goes on, and it can be stopped.
+// TestUnreadableConf: the file of some resource is half saved, and
+// drbdadm refuses everything. A running resource keeps running and can be stopped.
 func TestUnreadableConf(t *testing.T) {
 	for _, c := range []struct {
 		name             string
@@ -371,7 +371,7 @@ func TestMonitorNine(t *testing.T) {
 	}
 }
 
-// TestSplitBrain: the kernel's log says what StandAlone does not.
+// TestSplitBrain: the kernel's log shows what StandAlone does not.
 func TestSplitBrain(t *testing.T) {
 	const log = `6,412,8812345,-;drbd r0: conn( Connected -> NetworkFailure ) 
 6,413,8812399,-;drbd r1: Handshake successful: Agreed network protocol version 101
@@ -520,8 +520,8 @@ func TestOutdateUnreadable(t *testing.T) {
 }
 
 // TestAddressWasAway: DRBD 8 gives its connection up for ever when its address is away for a
-// moment. It is connected again, Primary or not, once the address is there; what somebody
-// has disconnected is not.
+// moment. It is reconnected, Primary or not, once the address is back; a resource
+// disconnected by hand is not.
 func TestAddressWasAway(t *testing.T) {
 	const lost = `6,412,8812345,-;drbd r0: conn( NetworkFailure -> Unconnected )
 6,413,8812346,-;drbd r0: conn( Unconnected -> WFConnection )

@@ -10,8 +10,8 @@ import (
 	"haven/config"
 )
 
-// TestDocumentation holds docs/drbd.md against the agent: there is nothing to say
-// about its drbd.conf, the old words are recognised, and the codes and times are these.
+// TestDocumentation checks docs/drbd.md against the agent: no problem is reported
+// for its drbd.conf, the old words are recognised, and the codes and times match.
 func TestDocumentation(t *testing.T) {
 	b, err := os.ReadFile("../../docs/drbd.md")
 	if err != nil {

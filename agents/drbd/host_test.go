@@ -20,10 +20,10 @@ import (
 type host struct {
 	root string
 	t    *testing.T
-	// do carries out a command other than the questions for names and minors; nil: none is expected.
+	// do runs a command other than the queries for names and minors; nil: none is expected.
 	do   func(command string) process.Output
 	asks []string // the commands that were carried out
-	// unreadable says that drbdadm refuses whatever it is asked, for an error in drbd.conf.
+	// unreadable makes drbdadm refuse every command because of an error in drbd.conf.
 	unreadable bool
 	shown      string // what drbdsetup show prints
 }
@@ -138,7 +138,7 @@ func (h *host) call() *agents.Call {
 	return &agents.Call{Group: "g", Resource: config.Resource{Name: "drbddisk", Agent: "drbddisk", Args: []string{"r0"}}, Runner: h, Log: slog.New(slog.NewTextHandler(io.Discard, nil))}
 }
 
-// answers makes a do of commands and what becomes of /proc/drbd by them.
+// answers builds a do function from commands and their effects on /proc/drbd.
 func (h *host) answers(steps map[string]func() process.Output) {
 	h.do = func(command string) process.Output {
 		f := steps[command]

@@ -169,7 +169,7 @@ func FuzzNine(f *testing.F) {
 	})
 }
 
-// check holds any status against what must be true of every one.
+// check verifies the invariants of a status.
 func check(t *testing.T, s *Status) {
 	t.Helper()
 	_ = s.String()

@@ -12,7 +12,7 @@ import (
 	"haven/config"
 )
 
-// verified is what is said about drbddisk in a line on a cluster of these nodes.
+// verified returns the findings for drbddisk in a line on a cluster of these nodes.
 func verified(t *testing.T, h *host, c *config.Cluster, line string) []string {
 	t.Helper()
 	return verifiedUnder(t, config.RequiresFencing, h, c, line)
@@ -45,7 +45,7 @@ func pairOf(a, b string) *config.Cluster {
 		Fencing: []config.FenceDevice{{Name: "ipmi", Targets: []string{a, b}}}}
 }
 
-// TestVerifySeed holds the configuration of an old page, notes and all, against
+// TestVerifySeed checks the configuration of an old page, notes and all, against
 // the cluster that it is for.
 func TestVerifySeed(t *testing.T) {
 	h := newHost(t, "")
@@ -75,7 +75,7 @@ func TestVerifySeed(t *testing.T) {
 	}
 }
 
-// good is a drbd.conf there is nothing to say about.
+// good is a drbd.conf without problems.
 const good = `global { usage-count no; }
 common {
 	handlers { fence-peer "/usr/local/bin/haven drbd fence-peer"; after-resync-target "/usr/local/bin/haven drbd unfence-peer"; }
@@ -95,7 +95,7 @@ func TestVerify(t *testing.T) {
 	for _, c := range []struct {
 		name, old, new string // what is changed in the good one
 		line           string
-		want           string // one sentence holds this; empty: nothing is said
+		want           string // one sentence contains this; empty: nothing is reported
 	}{
 		{name: "good", old: "#", new: "#"},
 		{name: "no such resource", line: "drbddisk::r1", want: "drbd.conf has no resource r1; it has: r0"},
@@ -160,7 +160,7 @@ func TestVerifyNode(t *testing.T) {
 	if got := strings.Join(verified(t, h, c, "drbddisk"), "\n"); !strings.Contains(got, "without a name it stands for every resource of drbd.conf (r0)") {
 		t.Errorf("got %s", got)
 	}
-	// Without a device a peer's death is known only where the watchdog sees to it.
+	// Without a device a peer is known to be dead only if the watchdog guarantees it.
 	for requires, want := range map[config.Requires]bool{config.RequiresNothing: true, config.RequiresQuorum: false} {
 		c = pairOf("n1", "n2")
 		c.Fencing = nil
@@ -200,7 +200,7 @@ func TestConfIncludes(t *testing.T) {
 	}
 }
 
-// TestConfNine reads volumes, and addresses that stand in connections.
+// TestConfNine reads volumes, and addresses inside connections.
 func TestConfNine(t *testing.T) {
 	c := ParseConf("nine.conf", recorded(t, "conf/nine.conf"))
 	r, ok := c.Resource("r0")

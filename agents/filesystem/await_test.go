@@ -16,7 +16,7 @@ import (
 	"haven/process"
 )
 
-// failing runs no program, and says that each has failed.
+// failing runs no program and reports each as failed.
 type failing struct{ process.Spawner }
 
 func (failing) Run(context.Context, process.Command) (process.Output, error) {
@@ -33,7 +33,7 @@ func unmountable(t *testing.T, args ...string) (*Agent, *agents.Call) {
 	return a, &agents.Call{Resource: config.Resource{Agent: "Filesystem", Args: args}, Runner: failing{}, Log: slog.New(slog.DiscardHandler)}
 }
 
-// TestAwaits: what a start has missed is lacking until it is there. Any other failure is one.
+// TestAwaits: what a start found missing is lacking until it appears. Other failures are real failures.
 func TestAwaits(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -207,7 +207,7 @@ func TestNetworkMount(t *testing.T) {
 }
 
 // nfs is a kernel that mounts by a table in a file. It shows what is bound from a
-// mount of NFS as the kernel does: / is the root, and the source tells the rest.
+// mount of NFS as the kernel does: / is the root, and the source has the rest.
 type nfs struct {
 	proc  string
 	lines []string
@@ -256,7 +256,7 @@ func TestBoundNFS(t *testing.T) {
 	want("start", a.Start, agents.Running, 3)
 	want("monitor", a.Monitor, agents.Running, 3)
 	want("stop", a.Stop, agents.Stopped, 2)
-	// What the kernel calls by another name is unmounted all the same.
+	// A mount that the kernel names differently is still unmounted.
 	c.Resource.Args = []string{"alias:/x/www", dir + "/bound", "nfs4"}
 	want("start by another name", a.Start, agents.Failed, 3)
 	want("probe by another name", a.Monitor, agents.Failed, 3)
@@ -300,8 +300,8 @@ func TestEncode(t *testing.T) {
 	}
 }
 
-// TestLacks: what is missing is told before anything is mounted, unless an earlier resource
-// may bring it.
+// TestLacks: anything missing is reported before mounting, unless an earlier resource
+// may provide it.
 func TestLacks(t *testing.T) {
 	bin, proc := t.TempDir(), t.TempDir()
 	if err := errors.Join(os.WriteFile(bin+"/mount", nil, 0o700), os.WriteFile(proc+"/filesystems", []byte("nodev\ttmpfs\n\text4\n"), 0o600)); err != nil {
@@ -367,7 +367,7 @@ func TestVerify(t *testing.T) {
 	}
 }
 
-// TestKernelHolders: what no signal helps against is said.
+// TestKernelHolders: holders that no signal can remove are reported.
 func TestKernelHolders(t *testing.T) {
 	a := &Agent{Proc: t.TempDir(), Sys: t.TempDir()}
 	for name, text := range map[string]string{

@@ -15,7 +15,7 @@ import (
 )
 
 // disk makes a disk with ext4 on it: a loop device, which only root has.
-// HAVEN_TEST_DISKS=required forbids to skip.
+// HAVEN_TEST_DISKS=required forbids skipping.
 func disk(t testing.TB) (device, image string) {
 	t.Helper()
 	return diskOf(t, 16<<20, "mkfs.ext4", "-q", "-L", "haven test")
@@ -141,7 +141,7 @@ func TestTypes(t *testing.T) {
 }
 
 // TestSubvolumes: two subvolumes of one btrfs are two resources of a group. The
-// first one's stop answers for the device.
+// first one's stop is responsible for the device.
 func TestSubvolumes(t *testing.T) {
 	device, _ := diskOf(t, 128<<20, "mkfs.btrfs", "-q")
 	b := newBench(t)
@@ -215,7 +215,7 @@ func TestImage(t *testing.T) {
 }
 
 // TestErrors: the kernel makes a file system read-only when it finds errors;
-// e2fsck mends it at the next start.
+// e2fsck fixes it at the next start.
 func TestErrors(t *testing.T) {
 	device, _ := disk(t)
 	b := newBench(t)
@@ -237,7 +237,7 @@ func TestErrors(t *testing.T) {
 	if state := run(t, "dumpe2fs", "-h", device); strings.Contains(state, "with errors") {
 		t.Error("nothing was mended")
 	}
-	// What e2fsck cannot mend is not mounted.
+	// A file system that e2fsck cannot fix is not mounted.
 	f, err := os.OpenFile(device, os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inside says that this process has mounts and process numbers of its own:
-// whatever a mistake here would kill or unmount, it is not the machine's.
+// inside means that this process has its own mount and PID namespaces,
+// so a mistake here cannot kill or unmount anything on the host.
 const inside = "HAVEN_TEST_MOUNTS"
 
 func TestMain(m *testing.M) {

@@ -55,7 +55,7 @@ func newBench(t testing.TB, change ...func(*filesystem.Agent)) *bench {
 	return b
 }
 
-// restart is a daemon that was killed and begins anew.
+// restart simulates killing and restarting the daemon.
 func (b *bench) restart() {
 	if b.manager != nil {
 		b.manager.Close()
@@ -101,7 +101,7 @@ func (b *bench) do(action cluster.Action, r config.Resource, timeout time.Durati
 	return cluster.Result{}
 }
 
-// want runs an operation and looks at its end.
+// want runs an operation and checks its result.
 func (b *bench) want(action cluster.Action, r config.Resource, outcome cluster.Outcome, reasons ...string) cluster.Result {
 	b.t.Helper()
 	x := b.do(action, r, 15*time.Second)
@@ -174,7 +174,7 @@ func mountedOn(dir string) int {
 	return n
 }
 
-// helper is a process that holds something, and says when it does.
+// helper is a process that holds something and reports when it does.
 type helper struct {
 	*exec.Cmd
 	id    process.ID
@@ -292,7 +292,7 @@ func TestTmpfs(t *testing.T) {
 	b.want(cluster.Monitor, r, cluster.Stopped)
 }
 
-// TestByHand: what somebody unmounts, hides or remounts is noticed, the first
+// TestByHand: a manual unmount, overmount or remount is noticed, the first
 // two at once.
 func TestByHand(t *testing.T) {
 	b := newBench(t)
@@ -394,7 +394,7 @@ func TestNested(t *testing.T) {
 }
 
 // TestHolders: whatever way a process holds the mount, it is found and ended,
-// and nobody else is.
+// and no other process is.
 func TestHolders(t *testing.T) {
 	for _, c := range []struct{ what, path string }{
 		{"open", "/file"}, {"stubborn", "/file"}, {"directory", ""}, {"root", ""}, {"map", "/file"}, {"socket", "/sock"}, {"open", "/below/file"},
@@ -431,8 +431,8 @@ func TestHolders(t *testing.T) {
 	}
 }
 
-// TestNotKilled: with kill = no, and where it is ourselves, the stop fails and
-// names who it is.
+// TestNotKilled: with kill = no, or if the holder is this process, the stop fails and
+// names the holder.
 func TestNotKilled(t *testing.T) {
 	b := newBench(t)
 	dir := place(t)
@@ -514,8 +514,8 @@ func TestBind(t *testing.T) {
 	b.want(cluster.Start, r, cluster.Failed, "something else is mounted")
 }
 
-// TestHangingProgram: what does not end is killed at the deadline, and that is
-// no stop.
+// TestHangingProgram: a hanging program is killed at the deadline, which does not
+// count as a stop.
 func TestHangingProgram(t *testing.T) {
 	fake := t.TempDir()
 	b := newBench(t, func(a *filesystem.Agent) { a.Path = append([]string{fake}, a.Path...) })

@@ -60,7 +60,7 @@ func find(t *testing.T, tr *Tree, name string) agents.Agent {
 	return a
 }
 
-// TestEnvironment pins down all that an agent is told.
+// TestEnvironment pins down everything passed to an agent.
 func TestEnvironment(t *testing.T) {
 	tr := tree(t, "acme:thing")
 	a := find(t, tr, "ocf:acme:thing")
@@ -123,7 +123,7 @@ func TestExitCodes(t *testing.T) {
 		4:   {unable, unable, failed, unable},
 		5:   {unable, unable, unable, unable},
 		6:   {unable, unable, failed, unable},
-		7:   {failed, stopped, stopped, stopped}, // the monitor that is asked after the stop says it too
+		7:   {failed, stopped, stopped, stopped}, // the monitor after the stop returns it too
 		8:   {failed, failed, soft, soft},
 		9:   {failed, failed, failed, failed},
 		10:  {failed, failed, failed, failed},
@@ -156,7 +156,7 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-// TestStopSaysNotRunning: 7 is no answer to a stop, so it is asked whether that is so.
+// TestStopSaysNotRunning: 7 is not a valid result of a stop, so it is verified.
 func TestStopSaysNotRunning(t *testing.T) {
 	a := find(t, tree(t, "acme:thing"), "ocf:acme:thing")
 	for exit, want := range map[int]agents.Outcome{7: agents.Stopped, 0: agents.Failed, 1: agents.Failed, 190: agents.Failed, 5: agents.Stopped} {
@@ -296,7 +296,7 @@ func TestFind(t *testing.T) {
 	}
 }
 
-// TestMetadataIsRemembered until the file is another one; what was only slow is asked again.
+// TestMetadataIsRemembered until the file changes; a query that was only slow is retried.
 func TestMetadataIsRemembered(t *testing.T) {
 	tr := tree(t, "acme:thing")
 	var asked int
@@ -333,7 +333,7 @@ func TestMetadataIsRemembered(t *testing.T) {
 	}
 }
 
-// TestSilentAgent: one that does not describe itself is not waited for at every question.
+// TestSilentAgent: an agent that returns no meta-data does not delay every query.
 func TestSilentAgent(t *testing.T) {
 	tr := tree(t, "acme:thing")
 	synctest.Test(t, func(t *testing.T) {
@@ -392,7 +392,7 @@ func verify(a agents.Agent, r config.Resource) string {
 	return strings.Join(a.(agents.Verifier).Verify(nil, &config.Group{Resources: []config.Resource{r}}, 0), "\n")
 }
 
-// TestLacksUntilMounted: what an agent misses may be on the file system of an earlier
+// TestLacksUntilMounted: what an agent lacks may be on the file system of an earlier
 // resource; then only its start can tell.
 func TestLacksUntilMounted(t *testing.T) {
 	a := find(t, tree(t, "acme:thing"), "ocf:acme:thing")

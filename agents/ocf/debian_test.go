@@ -84,7 +84,7 @@ func (n *node) do(action cluster.Action, r config.Resource) cluster.Result {
 	}
 }
 
-// want runs an operation, and wants words in the reason.
+// want runs an operation and expects the given words in the reason.
 func (n *node) want(outcome cluster.Outcome, action cluster.Action, r config.Resource, words ...string) {
 	n.t.Helper()
 	res := n.do(action, r)
@@ -237,8 +237,8 @@ func TestDebianFilesystem(t *testing.T) {
 	n.want(cluster.Running, cluster.Start, r)
 	n.want(cluster.Stopped, cluster.Stop, r)
 
-	// Without modprobe the agent says "not installed", to a stop too, mounted or
-	// not. That is no good stop.
+	// Without modprobe the agent returns "not installed", even for a stop, mounted or
+	// not. That is not a successful stop.
 	n.want(cluster.Running, cluster.Start, r)
 	program, err := filepath.EvalSymlinks("/sbin/modprobe")
 	if err == nil {
@@ -261,7 +261,7 @@ func TestDebianFilesystem(t *testing.T) {
 }
 
 // TestDebianNotInstalled: on a node without the program a probe finds nothing,
-// and a start says that it is no use.
+// and a start reports that it cannot work.
 func TestDebianNotInstalled(t *testing.T) {
 	needAgents(t)
 	n := newNode(t)
@@ -355,7 +355,7 @@ func get(t *testing.T, url string) string {
 	return string(b)
 }
 
-// nothingLeft wants no process with that in its command line.
+// nothingLeft checks that no process has the text in its command line.
 func nothingLeft(t *testing.T, name string) {
 	t.Helper()
 	if out, _ := exec.Command("pgrep", "-af", name).Output(); len(out) > 0 {
@@ -389,7 +389,7 @@ http {
 	n.want(cluster.Stopped, cluster.Stop, r)
 	nothingLeft(t, "nginx")
 
-	// The port is taken: the start fails with what the agent says.
+	// The port is in use: the start fails with the agent's message.
 	l, err := net.Listen("tcp", "127.0.0.1:8089")
 	if err != nil {
 		t.Fatal(err)
@@ -490,8 +490,8 @@ func TestDebianByOldName(t *testing.T) {
 	}
 }
 
-// TestDebianMetadata reads what every agent of the package says of itself, and
-// holds the catalog against it.
+// TestDebianMetadata reads the meta-data of every agent in the package and
+// checks the catalog against it.
 func TestDebianMetadata(t *testing.T) {
 	t.Parallel()
 	needAgents(t)

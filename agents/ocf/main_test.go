@@ -50,7 +50,7 @@ func again(next string) *exec.Cmd {
 	return cmd
 }
 
-// machine is the first process of the namespaces: it makes what a machine has,
+// machine is the first process of the namespaces: it sets up the system,
 // starts the tests and waits for every process that has lost its parent. When it
 // ends the kernel ends all others.
 func machine() int {
@@ -94,7 +94,7 @@ func machine() int {
 }
 
 // needAgents skips where Debian's agents or the namespaces are missing, unless
-// whoever runs the tests has said that they are there.
+// the test run requires them.
 func needAgents(t *testing.T, programs ...string) {
 	t.Helper()
 	missing := ""

@@ -376,7 +376,7 @@ func TestContested(t *testing.T) {
 	}
 }
 
-// TestAnnounced: the neighbour believes the announcement of a director whose
+// TestAnnounced: the neighbour accepts the announcement of a director whose
 // settings are those of a real server, and reaches it.
 func TestAnnounced(t *testing.T) {
 	n := newNode(t)

@@ -11,7 +11,7 @@ import (
 )
 
 // TestDocumentation: the example of docs/realserver.md can be used as it is, in
-// both forms, and there is nothing to say against it.
+// both forms, and no problem is reported.
 func TestDocumentation(t *testing.T) {
 	b, err := os.ReadFile("../../docs/realserver.md")
 	if err != nil {
@@ -30,7 +30,7 @@ func TestDocumentation(t *testing.T) {
 		}
 		for _, p := range agents.Complete(&l.Cluster, standard.New(standard.Options{Dir: t.TempDir()})) {
 			if strings.Contains(p.Text, "IPVS") || strings.Contains(p.Text, "ip_vs") {
-				continue // what this machine's kernel has is not the page's business
+				continue // the local kernel's features do not matter for the page
 			}
 			t.Errorf("%s: %v", text, p)
 		}

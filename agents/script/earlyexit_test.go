@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestQuits: an init script that ends before it looks at its action is known without calling
-// it, and none is thought to that does not surely do so.
+// TestQuits: an init script that exits before it checks its action is detected without running
+// it, but only if it is certain to do so.
 func TestQuits(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{

@@ -9,8 +9,8 @@ import (
 	"haven/config"
 )
 
-// TestProblems: what the agents find wrong is shown where it stands, as the
-// file's own mistakes are.
+// TestProblems: problems that agents find are shown with their position, like the
+// file's own errors.
 func TestProblems(t *testing.T) {
 	r, err := Source{File: "haven.toml", RunDir: t.TempDir(), Text: `cluster = "office"
 [nodes]

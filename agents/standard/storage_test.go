@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestReplicated: of DRBD each node has a copy, which may be an old one; of other storage none has.
+// TestReplicated: with DRBD each node has a copy, possibly stale; with other storage none has.
 func TestReplicated(t *testing.T) {
 	c, err := Source{File: "haven.toml", RunDir: t.TempDir(), Text: `cluster = "office"
 [nodes]
@@ -24,8 +24,8 @@ data = { line = "n1 10.0.0.100 drbddisk::r0 Filesystem::/dev/drbd0::/srv", split
 	}
 }
 
-// TestStorageIsGuarded: a file system on a device is taken only where something
-// keeps two nodes from writing it, one that may be shared anywhere.
+// TestStorageIsGuarded: a file system on a device is accepted only if something
+// keeps two nodes from writing it; a shareable one is always accepted.
 func TestStorageIsGuarded(t *testing.T) {
 	const nodes = "cluster = \"office\"\n[nodes]\nn1 = [\"10.0.0.11\"]\nn2 = [\"10.0.0.12\"]\n"
 	for _, c := range []struct{ name, text, wrong string }{

@@ -18,7 +18,7 @@ import (
 
 const web = "web.service"
 
-// expect holds a report against a state and parts of its reason.
+// expect checks a report's state and parts of its reason.
 func expect(t *testing.T, r agents.Report, state agents.Outcome, parts ...string) {
 	t.Helper()
 	if r.Outcome != state {
@@ -49,7 +49,7 @@ func TestStartAndStop(t *testing.T) {
 				t.Errorf("%s: %v\n%s", path, err, b)
 			}
 		}
-		r, _ = try(a.Start) // what runs is not started again, and nothing is read again
+		r, _ = try(a.Start) // a running unit is not started again, and nothing is reloaded
 		expect(t, r, agents.Running)
 		if got := w.called(); got != "start web.service" {
 			t.Errorf("calls: %s", got)
@@ -74,7 +74,7 @@ func TestStartAndStop(t *testing.T) {
 			t.Errorf("%s is left", dir)
 		}
 		w.called()
-		// One that systemd knows all the time is read anew with all others: not by a
+		// A unit that systemd keeps loaded needs a full reload. That is not done by a
 		// start, if it has been prepared, nor by a stop.
 		w.set(u, func(u *unit) { u.pinned = true })
 		for range 2 {
@@ -117,7 +117,7 @@ func TestStartAndStop(t *testing.T) {
 	})
 }
 
-// TestReleaseAtShutdown: while the machine goes down nothing is read anew.
+// TestReleaseAtShutdown: nothing is reloaded during a shutdown.
 func TestReleaseAtShutdown(t *testing.T) {
 	within(t, func(t *testing.T, w *world) {
 		w.put(&unit{state: state{ID: web, Type: "notify"}, pinned: true})
@@ -225,7 +225,7 @@ func TestVerify(t *testing.T) {
 	})
 }
 
-// TestResults: how a job ends is how the start ends, with the reason.
+// TestResults: the job's result becomes the start's result, with the reason.
 func TestResults(t *testing.T) {
 	within(t, func(t *testing.T, w *world) {
 		for _, c := range []struct {
@@ -263,8 +263,8 @@ func TestResults(t *testing.T) {
 	})
 }
 
-// TestEndsAtOnce: systemd says done when a simple service has been started, and
-// its end is heard of a moment later.
+// TestEndsAtOnce: systemd reports done when a simple service has been started, and
+// reports its exit a moment later.
 func TestEndsAtOnce(t *testing.T) {
 	within(t, func(t *testing.T, w *world) {
 		w.put(&unit{state: state{ID: web, Type: "simple"}, start: func(w *world, u *unit, job uint32) {
@@ -301,7 +301,7 @@ func TestStartBeyondItsDeadline(t *testing.T) {
 			t.Errorf("it was not killed, or too late: %s", took)
 		}
 
-		// unless it must not be: then nobody knows how it will end.
+		// unless that is forbidden: then the outcome is unknown.
 		w.put(&unit{state: state{ID: web, Type: "notify", Kills: false}, start: never, stop: never})
 		r, took = try(w.agent(t, "web").Start)
 		expect(t, r, agents.Unfinished, "it does not stop: it is still deactivating")
@@ -313,8 +313,8 @@ func TestStartBeyondItsDeadline(t *testing.T) {
 	})
 }
 
-// TestLostConnection: systemd or the bus executes itself anew while a job is
-// under way; what has become of it is told by the unit.
+// TestLostConnection: systemd or the bus re-executes while a job is
+// running; the unit's state gives the job's result.
 func TestLostConnection(t *testing.T) {
 	for _, active := range []string{"active", "failed"} {
 		within(t, func(t *testing.T, w *world) {
@@ -322,7 +322,7 @@ func TestLostConnection(t *testing.T) {
 				time.Sleep(time.Second)
 				go w.drop(2 * time.Second)
 				time.Sleep(time.Second)
-				w.end(u, job, "done", active) // while nobody can hear of it
+				w.end(u, job, "done", active) // while no connection can receive the signal
 			}})
 			r, took := try(w.agent(t, "web").Start)
 			if active == "active" {
@@ -475,7 +475,7 @@ func TestMonitor(t *testing.T) {
 }
 
 // TestReloadsAreShared: units that are started at the same time wait for one
-// reading of all files, or for the next.
+// reload, or for the next.
 func TestReloadsAreShared(t *testing.T) {
 	within(t, func(t *testing.T, w *world) {
 		w.slow = time.Second
@@ -506,7 +506,7 @@ func TestReloadsAreShared(t *testing.T) {
 	})
 }
 
-// TestFoundRunning: what was started by hand is taken over by its monitor, and a
+// TestFoundRunning: a unit started by hand is adopted by its monitor, and a
 // probe touches nothing.
 func TestFoundRunning(t *testing.T) {
 	within(t, func(t *testing.T, w *world) {

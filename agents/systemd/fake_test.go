@@ -21,8 +21,8 @@ import (
 	"haven/process"
 )
 
-// world is a systemd whose units do what their functions say. It lives in a
-// bubble of time.
+// world is a fake systemd whose units are driven by functions. It runs in a
+// synctest bubble.
 type world struct {
 	root string
 
@@ -33,7 +33,7 @@ type world struct {
 	calls []string
 	away  bool // it cannot be reached
 	deaf  bool // jobs end without a signal
-	loud  bool // connections bring what happens to all units
+	loud  bool // connections deliver the events of all units
 	dials int
 	slow  time.Duration // how long it takes to read all files
 }
@@ -48,7 +48,7 @@ type unit struct {
 	kill        func(w *world, u *unit)
 }
 
-// fakeBus is one connection: the signals it was to bring go with it.
+// fakeBus is one connection; its pending signals are lost with it.
 type fakeBus struct {
 	w    *world
 	done map[uint32][]chan<- string
@@ -64,7 +64,7 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-// put adds a unit; what is left out is that of a healthy service that is stopped.
+// put adds a unit; unset fields default to a healthy, stopped service.
 func (w *world) put(u *unit) *unit {
 	if u.Load == "" {
 		u.Load = "loaded"
@@ -148,7 +148,7 @@ func (w *world) agent(t *testing.T, name string) *Agent {
 	return a.(*Agent)
 }
 
-// called are the calls since it was last asked.
+// called returns the calls made since it was last called.
 func (w *world) called() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -157,7 +157,7 @@ func (w *world) called() string {
 	return s
 }
 
-// begin takes a call: it is noted, or the connection is found to be lost.
+// begin records a call, or finds that the connection is lost.
 func (c *fakeBus) begin(name string, call ...string) (*unit, error) {
 	if c.lost {
 		return nil, dbus.ErrClosed
@@ -187,7 +187,7 @@ func (c *fakeBus) Inspect(_ context.Context, name string) (state, error) {
 	if err != nil {
 		return state{}, err
 	}
-	if u.down() && !u.pinned { // it is read anew
+	if u.down() && !u.pinned { // it is reloaded
 		c.w.read(u)
 	}
 	s := u.state
@@ -205,7 +205,7 @@ func (c *fakeBus) queue(name, what string, done chan<- string) (uint32, error) {
 	if u.Load == "not-found" {
 		return 0, dbus.Error{Name: "org.freedesktop.systemd1.NoSuchUnit"}
 	}
-	if u.Job != 0 && u.queued == what { // the same again is the same job
+	if u.Job != 0 && u.queued == what { // a repeated request gets the same job
 		c.done[u.Job] = append(c.done[u.Job], done)
 		return u.Job, nil
 	}
@@ -324,7 +324,7 @@ func (runner) Spawn(context.Context, process.Command) (int, error) { return 0, e
 
 var errDeadline = errors.New("timed out after 10s")
 
-// try runs one operation with a deadline of 10 s, and says how long it took.
+// try runs one operation with a deadline of 10 s and returns how long it took.
 func try(operation func(context.Context, *agents.Call) agents.Report) (agents.Report, time.Duration) {
 	ctx, cancel := context.WithTimeoutCause(context.Background(), 10*time.Second, errDeadline)
 	defer cancel()
@@ -333,7 +333,7 @@ func try(operation func(context.Context, *agents.Call) agents.Report) (agents.Re
 	return r, time.Since(began)
 }
 
-// within runs a test with its world in a bubble of time.
+// within runs a test with its world in a synctest bubble.
 func within(t *testing.T, f func(t *testing.T, w *world)) {
 	t.Helper()
 	w := newWorld(t)

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// keep keeps the unit web until release is called, which says what was logged.
+// keep keeps the unit web running until release is called, which returns the log.
 func (w *world) keep(t *testing.T) (release func() string) {
 	t.Helper()
 	var said bytes.Buffer
@@ -31,7 +31,7 @@ func (w *world) keep(t *testing.T) (release func() string) {
 	}
 }
 
-// starts are when a unit is started, as seconds after the beginning.
+// starts records a unit's start times, in seconds from the beginning.
 type starts struct {
 	mu    sync.Mutex
 	began time.Time
@@ -44,7 +44,7 @@ func (s *starts) add() {
 	s.at = append(s.at, int(time.Since(s.began).Round(time.Second).Seconds()))
 }
 
-// take are those since it was last asked.
+// take returns the starts since the last call.
 func (s *starts) take() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -53,7 +53,7 @@ func (s *starts) take() string {
 	return at
 }
 
-// TestKeep: what is down is started, with growing pauses, and never stopped.
+// TestKeep: a unit that is down is started, with growing pauses, and never stopped.
 func TestKeep(t *testing.T) {
 	within(t, func(t *testing.T, w *world) {
 		s := starts{began: time.Now()}
@@ -70,7 +70,7 @@ func TestKeep(t *testing.T) {
 			u.start = func(w *world, u *unit, job uint32) { s.add(); w.end(u, job, "done", "active") }
 		})
 		time.Sleep(2 * time.Minute)
-		for range 2 { // it has run for a minute: the pauses begin anew
+		for range 2 { // it has run for a minute: the pauses are reset
 			s.take()
 			w.set(u, func(u *unit) { u.Active = "failed" })
 			time.Sleep(10 * time.Second)
@@ -117,13 +117,13 @@ func TestKeepNotices(t *testing.T) {
 	})
 }
 
-// TestKeepLeavesToOthers: what systemd does with the unit comes first, a shutdown too, and
-// what cannot be started is told once.
+// TestKeepLeavesToOthers: systemd's own work on the unit takes precedence, as does a shutdown.
+// A unit that cannot be started is reported once.
 func TestKeepLeavesToOthers(t *testing.T) {
 	within(t, func(t *testing.T, w *world) {
 		u := w.put(&unit{state: state{ID: web, Type: "notify", Active: "activating", Sub: "auto-restart"}})
 		release := w.keep(t)
-		time.Sleep(time.Minute + checkStopped/2) // never in the moment of a look
+		time.Sleep(time.Minute + checkStopped/2) // never at the same time as a check
 		down := w.put(&unit{state: state{ID: "shutdown.target", Active: "inactive", Job: 7}})
 		w.set(u, func(u *unit) { u.Active, u.Sub = "inactive", "dead" })
 		time.Sleep(time.Minute)

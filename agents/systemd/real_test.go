@@ -21,7 +21,7 @@ import (
 	"haven/scripts/scenario"
 )
 
-// machine is a host that runs systemd and is there to be tormented, and the
+// machine is a disposable host that runs systemd, and the
 // executor of a daemon on it.
 type machine struct {
 	t       *testing.T
@@ -84,7 +84,7 @@ func (m *machine) systemctl(args ...string) string {
 	return out
 }
 
-// reloads is how often systemd has said that it reads all files anew.
+// reloads counts the reloads that systemd has reported.
 func (m *machine) reloads() string {
 	m.t.Helper()
 	out, err := exec.Command("sh", "-c", "journalctl --sync; journalctl --quiet --boot --output=cat _PID=1 | grep -c '^Reloading'").CombinedOutput()
@@ -117,7 +117,7 @@ func (m *machine) result() cluster.Result {
 	}
 }
 
-// run runs an operation with 20 s, and holds its result against what is wanted.
+// run runs an operation with a deadline of 20 s and checks its result.
 func (m *machine) run(action cluster.Action, unit string, want cluster.Outcome, parts ...string) time.Duration {
 	m.t.Helper()
 	return m.runFor(20*time.Second, action, unit, want, parts...)
@@ -154,7 +154,7 @@ func (m *machine) holds(want cluster.Outcome, parts ...string) {
 	}
 }
 
-// soon waits until something is so.
+// soon waits for a condition.
 func (m *machine) soon(what string, so func() error) {
 	m.t.Helper()
 	deadline := time.Now().Add(20 * time.Second)
@@ -177,11 +177,11 @@ func slowly(seconds int) string {
 	return fmt.Sprintf("[Service]\nType=notify\nNotifyAccess=all\nExecStart=/bin/sh -c 'sleep %d; systemd-notify --ready; exec sleep infinity'\n", seconds)
 }
 
-// stubborn is never ready and does not listen to SIGTERM.
+// stubborn is never ready and ignores SIGTERM.
 const stubborn = "[Service]\nType=notify\nTimeoutSec=infinity\nExecStart=/bin/sh -c 'trap \"\" TERM; echo I never start; while :; do sleep 1; done'\n"
 
-// TestReal proves the agent on a real systemd. It stops D-Bus and makes
-// systemd execute itself anew, so it wants a machine that was made for it: with
+// TestReal tests the agent on a real systemd. It stops D-Bus and makes
+// systemd re-execute, so it needs a dedicated machine: with
 // HAVEN_TEST_SYSTEMD=lab it makes one, a container, and runs itself in there with
 // HAVEN_TEST_SYSTEMD=1.
 func TestReal(t *testing.T) {
@@ -348,7 +348,7 @@ func realOneshot(t *testing.T) {
 	m.run(cluster.Stop, "test-t@one", cluster.Stopped)
 }
 
-// realSlowStart: what a start has begun when its deadline comes is undone.
+// realSlowStart: a start that reaches its deadline is undone.
 func realSlowStart(t *testing.T) {
 	m := newMachine(t)
 	m.unit("test-slow.service", slowly(600))
@@ -434,8 +434,8 @@ func realEnabled(t *testing.T) {
 	m.systemctl("disable", "--runtime", "test-boot.service")
 }
 
-// realUpheaval: systemd reads its files, executes itself anew, and D-Bus is
-// restarted or away, all in the middle of a start: the job is not lost.
+// realUpheaval: systemd reloads and re-executes, and D-Bus is
+// restarted or down, all in the middle of a start: the job is not lost.
 func realUpheaval(t *testing.T) {
 	m := newMachine(t)
 	m.unit("test-slow.service", slowly(3))
@@ -498,7 +498,7 @@ ExecStart=/bin/sh -c "trap '' TERM; while :; do sleep 0.1; done"
 }
 
 // realKept is a unit that is kept running: its own Restart= stays, it is started after
-// whatever ends it, and it outlives who keeps it.
+// any kind of exit, and it outlives its keeper.
 func realKept(t *testing.T) {
 	m := newMachine(t)
 	const unit = "test-kept.service"

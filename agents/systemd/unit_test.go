@@ -76,7 +76,7 @@ func TestUnitFile(t *testing.T) {
 		"pg@main":       "/lib/systemd/system/pg@.service",
 		"pg@special":    "/etc/systemd/system/pg@special.service",
 		"masked":        "/etc/systemd/system/masked.service",
-		"old":           "", // made of an init script
+		"old":           "", // generated from an init script
 		"nowhere":       "",
 	} {
 		a, path, err := u.Unit(name)
