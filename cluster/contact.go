@@ -38,7 +38,7 @@ func (h *host) answer() {
 }
 
 func (h *host) condition() Condition {
-	return Condition{Probed: h.probed(), Shots: h.fenceReports(), Watchdog: h.watchdog.timeout, NoPing: h.noPing, Disk: h.replica.disk.DiskState,
+	return Condition{Probed: h.probed(), Fencings: h.fenceReports(), Watchdog: h.watchdog.timeout, NoPing: h.noPing, Disk: h.replica.disk.DiskState,
 		Leaving: h.leaving, Healed: h.replica.heal.pending, Dropped: h.replica.heal.dropped, Former: h.replica.heal.former}
 }
 

@@ -133,7 +133,7 @@ func (c *coordinator) nextAttempt(node string, ns *nodeState, job *fenceJob) {
 // executor was lost without a result.
 func (c *coordinator) followAttempt(node string, job *fenceJob) bool {
 	if p := c.peers[job.Executor]; p != nil {
-		for _, res := range p.Shots {
+		for _, res := range p.Fencings {
 			if res.Index == job.Index && !res.Begun {
 				c.proposeOnce(aboutNode(node), record{Kind: recordFenced, Node: node, Boot: job.Boot, Executor: job.Executor, Prev: job.Index, Off: res.Off, Why: res.Reason})
 				return true
@@ -198,7 +198,7 @@ func (c *coordinator) dependable(node string) bool {
 // begun reports whether the executor has reported that it started the attempt.
 func (c *coordinator) begun(job *fenceJob) bool {
 	p := c.peers[job.Executor]
-	return p != nil && slices.ContainsFunc(p.Shots, func(r FenceReport) bool { return r.Index == job.Index })
+	return p != nil && slices.ContainsFunc(p.Fencings, func(r FenceReport) bool { return r.Index == job.Index })
 }
 
 // stillWanted reports whether failed fencing is still needed, for a resource that cannot be

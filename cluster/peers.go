@@ -44,7 +44,7 @@ func (c *coordinator) answered(m *Message) {
 	c.heardFrom(p, m)
 	p.applied, p.knows = a.Applied, max(a.Applied, a.Ahead)
 	c.stale = c.stale || c.resigned > 0 // see heirKnows
-	if p.otherThan(&a.Condition) || len(a.Shots) > 0 {
+	if p.otherThan(&a.Condition) || len(a.Fencings) > 0 {
 		c.touch()
 	}
 	p.Condition = a.Condition

@@ -61,8 +61,8 @@ type FencingState string
 
 // The states of a fencing that has not succeeded yet.
 const (
-	FencingWanted  FencingState = "wanted"   // no executor is chosen yet
-	FencingDelayed FencingState = "delayed"  // one of two nodes waits for its turn in the fence race
-	FencingRunning FencingState = "shooting" // the devices are being called
-	FencingFailed  FencingState = "failed"   // it will be retried
+	FencingWanted  FencingState = "wanted"      // no executor is chosen yet
+	FencingDelayed FencingState = "delayed"     // one of two nodes waits for its turn in the fence race
+	FencingRunning FencingState = "in-progress" // the devices are being called
+	FencingFailed  FencingState = "failed"      // it will be retried
 )

@@ -83,7 +83,7 @@ type NodeStatus struct {
 	Maintenance bool `json:"maintenance,omitempty"`
 	// Fenced means that it was fenced, or confirmed to be off, and has not come back since.
 	Fenced   bool           `json:"fenced,omitempty"`
-	Shot     *FencingStatus `json:"shot,omitempty"`        // it is to be fenced
+	Fencing  *FencingStatus `json:"shot,omitempty"`        // it is to be fenced
 	Watchdog int64          `json:"watchdog_ms,omitempty"` // armed, with this timeout
 	NoPing   bool           `json:"no_ping,omitempty"`     // it reaches none of the ping hosts
 	// DiskFault is why the node cannot write the cluster's log. DiskLow warns of low disk

@@ -15,7 +15,7 @@ func (c *Core) surveyNode(n config.Node) NodeStatus {
 		out.Voter, out.Learner = st.isVoter(ns.RaftID), slices.Contains(st.Learners, ns.RaftID)
 		out.Boot, out.Standby, out.Maintenance = ns.Boot, ns.Standby, ns.Maintenance
 		out.Fenced, out.Watchdog = ns.FencedBoot != "" && !ns.In, ns.Watchdog.Milliseconds()
-		out.Shot = c.surveyFencing(n.Name, ns)
+		out.Fencing = c.surveyFencing(n.Name, ns)
 	}
 	disk := c.replica.disk.DiskState
 	if n.Name != c.node {

@@ -30,7 +30,7 @@ type Wait struct {
 	Most  time.Duration `json:"most,omitempty"`
 	// Fencing is the longest additional time for one attempt to fence the owner. Most devices answer
 	// within seconds. Zero: no fencing.
-	Fencing time.Duration `json:"shot,omitempty"`
+	Fencing time.Duration `json:"fencing,omitempty"`
 	// Watchdog is true if no watchdog timeout is configured, so the driver's default must be added.
 	Watchdog bool `json:"watchdog,omitempty"`
 	// Armed is true if the watchdog is optional and the wait ends only if the owner armed one.

@@ -322,7 +322,7 @@ func (g *goal) off(s cluster.Status) verdict {
 	if g.boot == "" {
 		g.boot = n.Boot
 	}
-	switch x := n.Shot; {
+	switch x := n.Fencing; {
 	case n.Fenced:
 		return done("node %s is off", n.Name)
 	case x == nil && n.Boot != g.boot:

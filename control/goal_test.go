@@ -49,7 +49,7 @@ func TestGoal(t *testing.T) {
 	}
 	shot := func(state string, tries int) func(*cluster.NodeStatus) {
 		return func(n *cluster.NodeStatus) {
-			n.Shot = &cluster.FencingStatus{State: cluster.FencingState(state), Tries: tries, Executor: "n1", Reason: "it timed out"}
+			n.Fencing = &cluster.FencingStatus{State: cluster.FencingState(state), Tries: tries, Executor: "n1", Reason: "it timed out"}
 		}
 	}
 	all := func(groups ...G) cluster.Status {
@@ -122,14 +122,14 @@ func TestGoal(t *testing.T) {
 		{"online", cluster.Order{Verb: cluster.OrderOnline, Node: "n2"}, "",
 			[]cluster.Status{status(50, "standby"), status(50, "pending"), status(50, "online")}, 0, "node n2 is online"},
 		{"fence", cluster.Order{Verb: cluster.OrderFence, Node: "n2"}, "",
-			[]cluster.Status{n2("online", nil), n2("online", shot("wanted", 0)), n2("offline", shot("shooting", 0)), n2("offline", shot("failed", 1)),
+			[]cluster.Status{n2("online", nil), n2("online", shot("wanted", 0)), n2("offline", shot("in-progress", 0)), n2("offline", shot("failed", 1)),
 				n2("fenced", func(n *cluster.NodeStatus) { n.Fenced = true })}, 0, "node n2 is off"},
 		{"fence of a node that comes back", cluster.Order{Verb: cluster.OrderFence, Node: "n2"}, "",
-			[]cluster.Status{n2("online", shot("shooting", 0)), n2("online", func(n *cluster.NodeStatus) { n.Boot = "b2" })}, 0, "node n2 was off; it has been started again"},
+			[]cluster.Status{n2("online", shot("in-progress", 0)), n2("online", func(n *cluster.NodeStatus) { n.Boot = "b2" })}, 0, "node n2 was off; it has been started again"},
 		{"fence that fails", cluster.Order{Verb: cluster.OrderFence, Node: "n2"}, "",
-			[]cluster.Status{n2("online", shot("shooting", 1)), n2("online", shot("failed", 2))}, 1, "node n2 could not be fenced in 2 tries: it timed out"},
+			[]cluster.Status{n2("online", shot("in-progress", 1)), n2("online", shot("failed", 2))}, 1, "node n2 could not be fenced in 2 tries: it timed out"},
 		{"fence that is given up", cluster.Order{Verb: cluster.OrderFence, Node: "n2"}, "",
-			[]cluster.Status{n2("online", shot("shooting", 0)), n2("online", nil)}, 1, "node n2 was not fenced"},
+			[]cluster.Status{n2("online", shot("in-progress", 0)), n2("online", nil)}, 1, "node n2 was not fenced"},
 		{"confirm", cluster.Order{Verb: cluster.OrderConfirm, Node: "n2"}, "",
 			[]cluster.Status{n2("offline", shot("failed", 1)), n2("fenced", func(n *cluster.NodeStatus) { n.Fenced = true })}, 0, "node n2 is off"},
 		{"forget", cluster.Order{Verb: cluster.OrderForget, Node: "n2"}, "",

@@ -426,7 +426,7 @@ func (a *assessment) leftAlone(g cluster.GroupStatus, why, undo string) {
 
 func (a *assessment) fencingOf(name string) *cluster.FencingStatus {
 	n, _ := node(a.status, name)
-	return n.Shot
+	return n.Fencing
 }
 
 func (a *assessment) device(d cluster.DeviceStatus) {
@@ -443,17 +443,17 @@ func (a *assessment) device(d cluster.DeviceStatus) {
 
 // fencing reports a node that has to be fenced.
 func (a *assessment) fencing(n cluster.NodeStatus) {
-	if n.Shot == nil {
+	if n.Fencing == nil {
 		return
 	}
 	text := fencingText(n)
-	if n.Shot.Why != "" {
-		text += " (" + n.Shot.Why + ")"
+	if n.Fencing.Why != "" {
+		text += " (" + n.Fencing.Why + ")"
 	}
 	if waiting := a.waitingFor(n.Name); len(waiting) > 0 {
 		text += "; these groups cannot start until it is off: " + strings.Join(waiting, ", ")
 	}
-	if n.Shot.Tries == 0 && n.Shot.State != cluster.FencingFailed {
+	if n.Fencing.Tries == 0 && n.Fencing.State != cluster.FencingFailed {
 		a.add(Warn, text, "")
 		return
 	}
@@ -485,7 +485,7 @@ func (a *assessment) node(n cluster.NodeStatus) {
 			"run timedatectl on both; then check the time service, for example with chronyc tracking")
 	}
 	switch {
-	case n.Shot != nil:
+	case n.Fencing != nil:
 		return // reported already
 	case n.Fenced && !Present(n):
 		a.add(Warn, fmt.Sprintf("node %s has been fenced and is off", n.Name), "haven history shows why; fix the cause, then power the node on")

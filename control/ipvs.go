@@ -14,7 +14,7 @@ import (
 // DirectorReport is the state of one node's directors.
 type DirectorReport struct {
 	Node      string            `json:"node"`
-	Wall      int64             `json:"wall"` // Unix milliseconds when this was answered
+	Wall      int64             `json:"timestamp"` // Unix milliseconds when this was answered
 	Directors []status.Director `json:"directors"`
 }
 

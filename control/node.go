@@ -16,8 +16,8 @@ func NodeState(n cluster.NodeStatus) string {
 	if word := stateWord(n); word != "" {
 		add("%s", word)
 	}
-	if n.Shot != nil {
-		add("%s", FencingSummary(n.Shot))
+	if n.Fencing != nil {
+		add("%s", FencingSummary(n.Fencing))
 	}
 	if n.Fenced && !Present(n) {
 		add("OFF (fenced)")
@@ -60,7 +60,7 @@ func stateWord(n cluster.NodeStatus) string {
 		}
 	case cluster.NodeOffline:
 		switch {
-		case n.Shot != nil:
+		case n.Fencing != nil:
 			return "UNCLEAN (offline)"
 		case !n.Fenced:
 			return "OFFLINE"
@@ -93,7 +93,7 @@ func FencingSummary(x *cluster.FencingStatus) string {
 
 // fencingText describes the progress of fencing a node.
 func fencingText(n cluster.NodeStatus) string {
-	x := n.Shot
+	x := n.Fencing
 	text := fmt.Sprintf("node %s has to be fenced", n.Name)
 	switch x.State {
 	case cluster.FencingDelayed:

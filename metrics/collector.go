@@ -206,7 +206,7 @@ func (c *collector) cluster(put putter, links []control.Link, directors []status
 		put(nodeState, 1, n.Name, string(n.State))
 		put(nodeUp, truth(control.Present(n)), n.Name)
 		put(nodeLate, float64(n.Late), n.Name)
-		put(nodeFencing, truth(n.Shot != nil), n.Name)
+		put(nodeFencing, truth(n.Fencing != nil), n.Name)
 		if control.Present(n) {
 			put(nodeDisk, truth(n.DiskFault == ""), n.Name)
 			put(nodeLow, truth(n.DiskLow != ""), n.Name)

@@ -34,7 +34,7 @@ func full() Source {
 		Version: "1.2",
 		Status: func() cluster.Status {
 			return cluster.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 4, Index: 99, Quorum: true, Pending: "abc", FileDiffers: true,
-				Nodes: []cluster.NodeStatus{{Name: "n1", State: "online", Voter: true, Boot: "b"}, {Name: "n2", State: "offline", Voter: true, Late: 3, Shot: &cluster.FencingStatus{}}},
+				Nodes: []cluster.NodeStatus{{Name: "n1", State: "online", Voter: true, Boot: "b"}, {Name: "n2", State: "offline", Voter: true, Late: 3, Fencing: &cluster.FencingStatus{}}},
 				Groups: []cluster.GroupStatus{{Name: "web", State: "running", Owner: "n1", Wanted: true, Resources: []cluster.ResourceStatus{{Name: "site", State: "running"}},
 					Failures: []cluster.Failure{{Resource: "site", Node: "n2", Count: 2}}}, {Name: "db", State: "stopped"}},
 				Checks:  []cluster.CheckStatus{{Name: "haproxy", Node: "n1", State: "ok"}, {Name: "haproxy", Node: "n2", State: "failed"}, {Name: "new", Node: "n1", State: "unknown"}},

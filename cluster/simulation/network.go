@@ -185,7 +185,7 @@ func deepen(m *cluster.Message) {
 		a := *m.Answer
 		a.Ask = clip(a.Ask)
 		a.Dropped = clip(a.Dropped)
-		a.Shots = clip(a.Shots)
+		a.Fencings = clip(a.Fencings)
 		a.Report = clip(a.Report)
 		for i := range a.Report {
 			a.Report[i].Resources = clip(a.Report[i].Resources)

@@ -130,7 +130,7 @@ func TestJudgePeer(t *testing.T) {
 			c.Fencing = []config.FenceDevice{{Name: "x", Targets: []string{"n2"}}}
 		}, false, peerWait, 0},
 		{"being shot", "fencing", func(s *cluster.Status, c *config.Cluster) {
-			fallenSilent(s).Shot = &cluster.FencingStatus{State: "shooting", Why: "nfs requires fencing"}
+			fallenSilent(s).Fencing = &cluster.FencingStatus{State: "in-progress", Why: "nfs requires fencing"}
 			c.Fencing = []config.FenceDevice{{Name: "x", Targets: []string{"n2"}}}
 		}, true, peerWait, 0},
 		{"takeover", "nothing", func(s *cluster.Status, _ *config.Cluster) { fallenSilent(s) }, true, peerKnown, 5},

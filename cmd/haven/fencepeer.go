@@ -275,7 +275,7 @@ type peerVerdict struct {
 }
 
 // judgePeer derives the next step from the cluster's view of the peer.
-func judgePeer(r control.Report, in *config.Cluster, p peerCall, shoot bool) peerVerdict {
+func judgePeer(r control.Report, in *config.Cluster, p peerCall, mayFence bool) peerVerdict {
 	known := func(code int, format string, args ...any) peerVerdict {
 		return peerVerdict{next: peerKnown, answer: drbd.Answer{Code: code, Text: fmt.Sprintf(format, args...)}}
 	}
@@ -298,8 +298,8 @@ func judgePeer(r control.Report, in *config.Cluster, p peerCall, shoot bool) pee
 		return known(drbd.PeerFenced, "%s has been fenced, or confirmed to be off, and is not back", p.peer)
 	case n.State == cluster.NodeLeft:
 		return known(drbd.PeerDown, "%s has left the cluster with everything stopped, and starts nothing before it is back in it", p.peer)
-	case n.Shot != nil:
-		return wait("%s is to be fenced (%s): %s", p.peer, n.Shot.State, n.Shot.Why+reasonOf(n.Shot))
+	case n.Fencing != nil:
+		return wait("%s is to be fenced (%s): %s", p.peer, n.Fencing.State, n.Fencing.Why+reasonOf(n.Fencing))
 	case n.State != cluster.NodeOffline:
 		return wait("%s is %s", p.peer, n.State)
 	case !found:
@@ -311,7 +311,7 @@ func judgePeer(r control.Report, in *config.Cluster, p peerCall, shoot bool) pee
 			return known(drbd.PeerDown, "%s is silent, and this node has group %s by the majority's decision: %s may run it no longer", p.peer, g.Name, p.peer)
 		}
 		return wait("%s is silent, and this node does not own group %s", p.peer, g.Name)
-	case !shoot:
+	case !mayFence:
 		return wait("%s is silent and has not been fenced; group %s requires fencing. When you have made sure that it is off: haven node confirm-fenced %s", p.peer, g.Name, p.peer)
 	case len(in.Devices(p.peer)) == 0:
 		return wait("%s is silent, and there is no fence device for it. When you have made sure that it is off: haven node confirm-fenced %s", p.peer, p.peer)

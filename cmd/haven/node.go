@@ -89,7 +89,7 @@ func (c *cli) nodeListCommand() *cobra.Command {
 				return len(names) > 0 && !slices.Contains(names, n.Name)
 			})
 			if c.json {
-				c.printJSON(nodes)
+				c.printJSON(control.Nodes(nodes))
 				return nil
 			}
 			var rows [][]string
@@ -116,8 +116,8 @@ func nodeRemarks(s cluster.Status, n cluster.NodeStatus) []string {
 	case !n.Voter && n.State != cluster.NodeLeft:
 		remarks = append(remarks, "no vote")
 	}
-	if n.Shot != nil {
-		remarks = append(remarks, control.FencingSummary(n.Shot))
+	if n.Fencing != nil {
+		remarks = append(remarks, control.FencingSummary(n.Fencing))
 	}
 	if n.Fenced && n.State != cluster.NodeFenced && !control.Present(n) {
 		remarks = append(remarks, "off")

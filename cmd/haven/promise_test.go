@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"os"
 	"reflect"
 	"regexp"
@@ -28,8 +29,12 @@ func TestPromisedJSON(t *testing.T) {
 			continue
 		}
 		delete(printed, heading)
+		var tree any
+		if err := json.Unmarshal(everyField(t, of), &tree); err != nil {
+			t.Fatal(err)
+		}
 		for _, m := range regexp.MustCompile("(?m)^\\| `([^`]+)` \\| (\\w+) \\| ").FindAllStringSubmatch(rows, -1) {
-			if got := typeOf(reflect.TypeOf(of), m[1]); got != m[2] {
+			if got := typeOf(tree, m[1]); got != m[2] {
 				t.Errorf("%s: %s was promised as %s, and is %s", heading, m[1], m[2], got)
 			}
 		}
@@ -39,31 +44,77 @@ func TestPromisedJSON(t *testing.T) {
 	}
 }
 
-// typeOf is the type that a name such as groups[].state has in the JSON of a value.
-func typeOf(of reflect.Type, path string) string {
-	first, rest, deeper := strings.Cut(path, ".")
-	name, list := strings.CutSuffix(first, "[]")
-	for _, f := range reflect.VisibleFields(of) {
-		if tag, _, _ := strings.Cut(f.Tag.Get("json"), ","); tag != name {
-			continue
+// TestNoInnerWords: the names of the stored and wire formats stay out of the JSON for programs.
+func TestNoInnerWords(t *testing.T) {
+	inner := regexp.MustCompile(`"\w*(wall|shot|hands|lineage)\w*":`)
+	for _, of := range []any{control.Report{}, control.Record{}, control.Nodes{}, control.Examination{}, control.DirectorReport{},
+		control.Applied{}, control.Configuration{}, cluster.OrderResult{}} {
+		if word := inner.Find(everyField(t, of)); word != nil {
+			t.Errorf("%T has %s", of, word)
 		}
-		is := f.Type
-		if list && is.Kind() == reflect.Slice {
-			is = is.Elem()
-		}
-		switch {
-		case deeper && is.Kind() == reflect.Struct:
-			return typeOf(is, rest)
-		case is.Kind() == reflect.String:
-			return "text"
-		case is.Kind() == reflect.Bool:
-			return "boolean"
-		case is.Kind() == reflect.Map:
-			return "object"
-		case is.ConvertibleTo(reflect.TypeFor[float64]()):
-			return "number"
-		}
-		return is.String()
 	}
-	return "nowhere"
+}
+
+// everyField returns the JSON of a value of the same type in which no field is empty.
+func everyField(t *testing.T, of any) []byte {
+	t.Helper()
+	v := reflect.New(reflect.TypeOf(of))
+	fill(v.Elem())
+	b, err := json.Marshal(v.Interface())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+func fill(v reflect.Value) {
+	switch kind := v.Kind(); {
+	case !v.CanSet():
+	case kind == reflect.Struct:
+		for _, field := range v.Fields() {
+			fill(field)
+		}
+	case kind == reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		fill(v.Elem())
+	case kind == reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		fill(v.Index(0))
+	case kind == reflect.Map:
+		element := reflect.New(v.Type().Elem()).Elem()
+		fill(element)
+		v.Set(reflect.MakeMap(v.Type()))
+		v.SetMapIndex(reflect.Zero(v.Type().Key()), element)
+	case kind == reflect.String:
+		v.SetString("x")
+	case kind == reflect.Bool:
+		v.SetBool(true)
+	case v.CanInt(), v.CanUint(), v.CanFloat():
+		v.Set(reflect.ValueOf(1).Convert(v.Type()))
+	}
+}
+
+// typeOf is the type that a name such as groups[].state has in decoded JSON.
+func typeOf(v any, path string) string {
+	for step := range strings.SplitSeq(path, ".") {
+		name, each := strings.CutSuffix(step, "[]")
+		object, _ := v.(map[string]any)
+		v = object[name]
+		if list, ok := v.([]any); ok != each {
+			return "missing"
+		} else if ok {
+			v = list[0]
+		}
+	}
+	switch v.(type) {
+	case string:
+		return "text"
+	case bool:
+		return "boolean"
+	case float64:
+		return "number"
+	case map[string]any:
+		return "object"
+	}
+	return "missing"
 }

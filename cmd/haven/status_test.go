@@ -222,14 +222,14 @@ var situations = []struct {
 	{"file-differs", func(s *cluster.Status) { s.FileDiffers = true }, nil, 1},
 	{"fencing", func(s *cluster.Status) {
 		s.Nodes[1] = cluster.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 4_000,
-			Shot: &cluster.FencingStatus{State: "shooting", Executor: "n1", Why: "db requires fencing"}}
+			Fencing: &cluster.FencingStatus{State: "in-progress", Executor: "n1", Why: "db requires fencing"}}
 		s.Devices = []cluster.DeviceStatus{{Name: "ipmi1", Agent: "fence_ipmilan", Targets: []string{"n1"}, State: "unknown"}, {Name: "ipmi2", Agent: "fence_ipmilan", Targets: []string{"n2"}, State: "ok"}}
 		nowhere(group(s, "web"), cluster.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"})
 		group(s, "web").Owner = "n2"
 	}, nil, 2},
 	{"cannot-be-fenced", func(s *cluster.Status) {
 		s.Nodes[1] = cluster.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000,
-			Shot: &cluster.FencingStatus{State: "failed", Why: "web requires fencing", Tries: 3, Reason: "ipmi2 from n1: timed out after 1m0s"}}
+			Fencing: &cluster.FencingStatus{State: "failed", Why: "web requires fencing", Tries: 3, Reason: "ipmi2 from n1: timed out after 1m0s"}}
 		s.Devices = []cluster.DeviceStatus{{Name: "ipmi2", Agent: "fence_ipmilan", Targets: []string{"n2"}, State: "failed", Reason: "monitor: exit code 1: Unable to connect"}}
 		put(group(s, "web"), "unknown", "n2")
 		group(s, "web").Why = append(group(s, "web").Why[:0], cluster.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"}, cluster.Reason{Node: "n1", Code: "first", Text: "first of its nodes that can run it"},

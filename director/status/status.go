@@ -103,7 +103,7 @@ type Server struct {
 	// OrderedWall record who gave it and when.
 	Ordered     string `json:"ordered,omitempty"`
 	OrderedBy   string `json:"ordered_by,omitempty"`
-	OrderedWall int64  `json:"ordered_wall,omitempty"`
+	OrderedWall int64  `json:"ordered_at,omitempty"`
 }
 
 // Traffic holds the counters since the service or server was added to the

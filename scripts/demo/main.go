@@ -167,7 +167,7 @@ func (s *show) visit() error {
 }
 
 func (s *show) cutPower() error {
-	s.title("The power of n1 is cut: its links are dead, and every process of it.")
+	s.title("The power of n1 is cut: its links and all its processes are gone.")
 	at := s.lab.Node("n1").PowerCut()
 	return s.takenOver(at, "n2")
 }

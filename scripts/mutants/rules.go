@@ -893,8 +893,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "what was started and cannot be asked runs on", file: "results.go",
-		old: "lr.state, lr.reason, lr.soft, lr.unprobed = ResourceRunning, \"\", unasked",
-		new: "lr.state, lr.reason, lr.soft, lr.unprobed = ResourceFailed, \"\", unasked",
+		old: "lr.state, lr.reason, lr.soft, lr.unprobed = ResourceRunning, \"\", noStatus",
+		new: "lr.state, lr.reason, lr.soft, lr.unprobed = ResourceFailed, \"\", noStatus",
 	},
 	{
 		rule: "a node that cannot store votes for nobody", file: "elections.go",

@@ -16,7 +16,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the expected outputs anew")
+var update = flag.Bool("update", false, "write the expected outputs again")
 
 // Run runs every case of the file as a subtest. A file without cases fails.
 func Run(t *testing.T, path string, f func(t *testing.T, name, input string) string) {
