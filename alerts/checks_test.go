@@ -10,11 +10,11 @@ import (
 	"haven/config"
 )
 
-// A check of this node that fails is told at once and once, whatever it does until it
-// has been good for a minute; and again when it becomes worse.
+// A failed check on this node is reported immediately. Until it has passed for a minute,
+// it is reported again only if the situation gets worse.
 func TestChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newTelling(t, config.Alert{Name: "ops", Level: config.AlertWarn, Repeat: time.Hour}, config.Alert{Name: "pager", Level: config.AlertError})
+		x := newRecordingAlerter(t, config.Alert{Name: "ops", Level: config.AlertWarn, Repeat: time.Hour}, config.Alert{Name: "pager", Level: config.AlertError})
 		s := NewNotices("n2", func(string, string, string) {})
 		n2, other := "online", "ready"
 		state := func(of1, of2 string, lasts time.Duration) {
@@ -30,44 +30,44 @@ func TestChecks(t *testing.T) {
 			}
 			time.Sleep(lasts)
 		}
-		told := func(ops, pager []string) {
+		wantAlerts := func(ops, pager []string) {
 			t.Helper()
 			synctest.Wait()
 			if a, b := x.texts("ops"), x.texts("pager"); !slices.Equal(a, ops) || !slices.Equal(b, pager) {
-				t.Errorf("told %q and %q, want %q and %q", a, b, ops, pager)
+				t.Errorf("reported %q and %q, want %q and %q", a, b, ops, pager)
 			}
 		}
 		const fails, back, stuck = "check haproxy fails on n2: refused", "check haproxy passes again on n2", "check haproxy fails on n2: refused; no other node can have web"
 
-		state("failed", "unknown", time.Minute) // of another node, and not decided
+		state("failed", "unknown", time.Minute) // failed on n1, still unknown on this node
 		state("ok", "ok", time.Hour)
-		told(nil, nil)
+		wantAlerts(nil, nil)
 		state("ok", "failed", 0)
-		told([]string{fails}, nil)
+		wantAlerts([]string{fails}, nil)
 		for range 5 { // it flaps
 			state("ok", "ok", checkHolds-time.Second)
 			state("ok", "failed", time.Second)
 			state("ok", "unknown", time.Second)
 		}
-		told([]string{fails}, nil)
+		wantAlerts([]string{fails}, nil)
 		state("ok", "ok", checkHolds)
-		told([]string{fails, back}, nil)
-		state("ok", "ok", 2*time.Hour) // nobody is reminded of it
+		wantAlerts([]string{fails, back}, nil)
+		state("ok", "ok", 2*time.Hour) // no reminder after recovery
 
 		state("ok", "failed", time.Second)
 		state("ok", "ok", time.Second)
 		other = "needs"
 		state("failed", "failed", time.Second)
-		told([]string{fails, back, fails, stuck}, []string{stuck})
+		wantAlerts([]string{fails, back, fails, stuck}, []string{stuck})
 		other = "ready"
 		state("ok", "failed", time.Second)
 		state("ok", "ok", checkHolds)
-		told([]string{fails, back, fails, stuck, back}, []string{stuck, back})
+		wantAlerts([]string{fails, back, fails, stuck, back}, []string{stuck, back})
 
 		n2 = "standby"
 		state("ok", "failed", 2*checkHolds)
 		state("ok", "ok", 2*checkHolds)
-		told([]string{fails, back, fails, stuck, back}, []string{stuck, back})
+		wantAlerts([]string{fails, back, fails, stuck, back}, []string{stuck, back})
 		x.Close(t.Context())
 	})
 }

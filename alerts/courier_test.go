@@ -17,7 +17,7 @@ import (
 
 var silent = slog.New(slog.DiscardHandler)
 
-// carried notes what a courier has carried, and when.
+// carried records a courier's deliveries and their times.
 type carried struct {
 	mu   sync.Mutex
 	runs [][]string
@@ -69,7 +69,7 @@ func (c *carried) mail() *courier {
 	return &courier{name: "ops", via: "mail", carry: c.carry, timeout: 30 * time.Second, gather: gathering, most: maxLines, retries: mailRetries, log: silent}
 }
 
-func TestWhatComesWithinASecondIsOneMail(t *testing.T) {
+func TestEventsWithinASecondShareAMail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got carried
 		c := got.mail()
@@ -108,7 +108,7 @@ func TestProgramsGetEachEventInOrder(t *testing.T) {
 	})
 }
 
-func TestTooManyDropTheOldestAndAreSaid(t *testing.T) {
+func TestOverflowDropsOldestAndIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got carried
 		c := &courier{node: "n1", carry: got.carry, timeout: time.Second, most: 1, log: silent}
@@ -125,7 +125,7 @@ func TestTooManyDropTheOldestAndAreSaid(t *testing.T) {
 		synctest.Wait()
 		all := slices.Concat(got.all()...)
 		if all[0] != "first" || !strings.HasPrefix(all[1], "10 earlier events were dropped") || !slices.Equal(all[2:], numbered(10, queued+10)) {
-			t.Errorf("carried %v", all)
+			t.Errorf("delivered %v", all)
 		}
 		if n := c.counted(); n.Dropped != 10 {
 			t.Errorf("counted %+v", n)
@@ -138,7 +138,7 @@ func TestAMailIsTriedAgainAndThenGivenUp(t *testing.T) {
 	for _, x := range []struct {
 		name         string
 		err          error
-		good         int // from this try on; 0: never
+		good         int // first attempt that succeeds; 0: none
 		pauses       []time.Duration
 		sent, failed uint64
 	}{
@@ -175,7 +175,7 @@ func TestAMailIsTriedAgainAndThenGivenUp(t *testing.T) {
 	}
 }
 
-func TestCloseCarriesWhatWaits(t *testing.T) {
+func TestCloseDeliversQueuedEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got carried
 		c := got.mail()
@@ -184,7 +184,7 @@ func TestCloseCarriesWhatWaits(t *testing.T) {
 		began := time.Now()
 		c.close(t.Context())
 		if !slices.EqualFunc(got.all(), [][]string{{"0", "1"}}, slices.Equal) || time.Since(began) != 0 {
-			t.Errorf("carried %v after %v", got.all(), time.Since(began))
+			t.Errorf("delivered %v after %v", got.all(), time.Since(began))
 		}
 	})
 }
@@ -222,21 +222,21 @@ func TestEachRunHasItsOwnDeadline(t *testing.T) {
 		putAll(c, 0, 2)
 		time.Sleep(time.Minute)
 		if at := got.times(); len(at) != 1 || at[0].Sub(began) != 3*time.Second {
-			t.Errorf("the second came at %v, begun at %v", at, began)
+			t.Errorf("second event delivered at %v, test started at %v", at, began)
 		}
 		c.close(t.Context())
 	})
 }
 
-// telling is an Alerter whose mails and programs only note what they got.
-type telling struct {
+// recordingAlerter is an Alerter that records events instead of sending them.
+type recordingAlerter struct {
 	*Alerter
 	got map[string]*carried // by alert
 }
 
-// newTelling configures alerts; each has one courier that carries events one by one.
-func newTelling(t *testing.T, alerts ...config.Alert) *telling {
-	x := &telling{Alerter: New(Options{Node: "n1", Log: silent}), got: map[string]*carried{}}
+// newRecordingAlerter gives each alert one courier, which delivers events one by one.
+func newRecordingAlerter(t *testing.T, alerts ...config.Alert) *recordingAlerter {
+	x := &recordingAlerter{Alerter: New(Options{Node: "n1", Log: silent}), got: map[string]*carried{}}
 	for _, c := range alerts {
 		w := &alert{config: c, cluster: "office", again: map[string]*time.Timer{}}
 		x.got[c.Name] = new(carried)
@@ -248,11 +248,11 @@ func newTelling(t *testing.T, alerts ...config.Alert) *telling {
 	return x
 }
 
-func (x *telling) texts(name string) []string { return slices.Concat(x.got[name].all()...) }
+func (x *recordingAlerter) texts(name string) []string { return slices.Concat(x.got[name].all()...) }
 
-func TestWhoIsToldOfWhat(t *testing.T) {
+func TestFilterByLevelAndKind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newTelling(t, config.Alert{Name: "all", Level: config.AlertInfo}, config.Alert{Name: "bad", Level: config.AlertError},
+		x := newRecordingAlerter(t, config.Alert{Name: "all", Level: config.AlertInfo}, config.Alert{Name: "bad", Level: config.AlertError},
 			config.Alert{Name: "nodes", Level: config.AlertWarn, Events: []config.AlertKind{config.AlertNode, config.AlertFencing}})
 		for _, e := range []Event{
 			{Kind: config.AlertGroup, Level: config.AlertWarn, Text: "moved"},
@@ -266,7 +266,7 @@ func TestWhoIsToldOfWhat(t *testing.T) {
 		synctest.Wait()
 		for name, want := range map[string]string{"all": "moved lost joined shot down", "bad": "lost down", "nodes": "lost shot"} {
 			if got := strings.Join(x.texts(name), " "); got != want {
-				t.Errorf("%s was told %q, want %q", name, got, want)
+				t.Errorf("%s received %q, want %q", name, got, want)
 			}
 		}
 		x.Close(t.Context())
@@ -274,7 +274,7 @@ func TestWhoIsToldOfWhat(t *testing.T) {
 	})
 }
 
-func TestWhatLasts(t *testing.T) {
+func TestLastingEvents(t *testing.T) {
 	down := func(text string) Event {
 		return Event{Kind: config.AlertServer, What: "down", Level: config.AlertError, Text: text, Lasting: "director\nweb\n" + text}
 	}
@@ -284,7 +284,7 @@ func TestWhatLasts(t *testing.T) {
 		return e
 	}
 	synctest.Test(t, func(t *testing.T) {
-		x := newTelling(t, config.Alert{Name: "once", Level: config.AlertWarn}, config.Alert{Name: "again", Level: config.AlertWarn, Repeat: time.Minute})
+		x := newRecordingAlerter(t, config.Alert{Name: "once", Level: config.AlertWarn}, config.Alert{Name: "again", Level: config.AlertWarn, Repeat: time.Minute})
 		x.Send(down("s1"))
 		x.Send(down("s1"))
 		x.Send(down("s2"))
@@ -315,7 +315,7 @@ func TestAnotherConfigurationLosesNothing(t *testing.T) {
 	first := a.alerts[0]
 	a.Configure(&config.Cluster{Name: "office", Alerts: []config.Alert{same}})
 	if a.alerts[0] != first {
-		t.Error("an alert that has not changed was begun anew")
+		t.Error("an unchanged alert was restarted")
 	}
 	two := one
 	two.Exec = []string{"/bin/two"}
@@ -329,7 +329,7 @@ func TestAnotherConfigurationLosesNothing(t *testing.T) {
 	}
 	a.Configure(&config.Cluster{Name: "office", Alerts: []config.Alert{one}})
 	if len(a.alerts) > 0 {
-		t.Error("configured after its end")
+		t.Error("Configure took effect after Close")
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"haven/director"
 )
 
-// TestDocumentation: docs/alerts.md has the kinds, words, variables and limits that there are.
+// docs/alerts.md must list the kinds, event names, variables and limits of the code.
 func TestDocumentation(t *testing.T) {
 	text, err := os.ReadFile("../docs/alerts.md")
 	if err != nil {
@@ -37,7 +37,7 @@ func TestDocumentation(t *testing.T) {
 	}
 	for _, v := range (Event{}).environment(sender{}) {
 		if name, _, _ := strings.Cut(v, "="); !strings.Contains(page, "`"+name+"`") {
-			t.Errorf("%s is not there", name)
+			t.Errorf("%s is not documented", name)
 		}
 	}
 	words := func(d time.Duration) string {
@@ -53,7 +53,7 @@ func TestDocumentation(t *testing.T) {
 		fmt.Sprintf("%d events wait", queued), fmt.Sprintf("at most %d bytes", longest), "when that has lasted for " + words(checkHolds), "within a second one mail", "`timeout` (" + words(config.DefaultAlertTimeout) + ")",
 	} {
 		if !strings.Contains(page, want) && !strings.Contains(page, strings.Replace(want, "within a second one mail", "within a second is one mail", 1)) {
-			t.Errorf("the page does not say %q", want)
+			t.Errorf("the page does not contain %q", want)
 		}
 	}
 }

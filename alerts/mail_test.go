@@ -28,13 +28,13 @@ import (
 	"haven/config"
 )
 
-// mailServer speaks SMTP as far as an alert does.
+// mailServer implements as much SMTP as alerts need.
 type mailServer struct {
 	*testing.T
 	net.Listener
 	starttls, implicit, login bool
 	refuse                    map[string]string // address → the answer to its RCPT
-	silentAt                  string            // the verb that is never answered; "greeting" for none at all
+	silentAt                  string            // the verb that is never answered; "greeting": send nothing at all
 	drip                      bool              // the greeting comes byte by byte, for ever
 
 	certificate tls.Certificate
@@ -43,7 +43,7 @@ type mailServer struct {
 	ended       sync.WaitGroup
 }
 
-// received is a mail that the server has taken.
+// received is a mail that the server has accepted.
 type received struct {
 	from, to, data string
 	encrypted      bool
@@ -103,7 +103,7 @@ func (s *mailServer) talk(c net.Conn) {
 				return
 			}
 			select {
-			case <-time.After(20 * time.Millisecond): // this server's own pace
+			case <-time.After(20 * time.Millisecond): // simulates a slow server
 			case <-s.Context().Done():
 				return
 			}
@@ -257,7 +257,7 @@ See haven status for the current state and haven history for other events.
 	}
 }
 
-func TestTheWayToTheMailServer(t *testing.T) {
+func TestMailTLSAndLogin(t *testing.T) {
 	password := filepath.Join(t.TempDir(), "pass")
 	if err := os.WriteFile(password, []byte("s3cret\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -270,19 +270,19 @@ func TestTheWayToTheMailServer(t *testing.T) {
 		login     bool
 		trusted   bool
 		encrypted bool
-		wrong     string // in the error; empty: it is sent
+		wrong     string // expected in the error; empty: the mail is sent
 	}{
 		{name: "nothing offered, nothing asked", server: &mailServer{}, tls: config.TLSOffered},
-		{name: "offered, by whomever", server: &mailServer{starttls: true}, tls: config.TLSOffered, encrypted: true},
+		{name: "offered, untrusted certificate", server: &mailServer{starttls: true}, tls: config.TLSOffered, encrypted: true},
 		{name: "offered and not wanted", server: &mailServer{starttls: true}, tls: config.TLSNone},
 		{name: "required and not offered", server: &mailServer{}, tls: config.TLSRequired, wrong: "STARTTLS"},
-		{name: "required, and the certificate is nobody's", server: &mailServer{starttls: true}, tls: config.TLSRequired, wrong: "certificate"},
+		{name: "required, untrusted certificate", server: &mailServer{starttls: true}, tls: config.TLSRequired, wrong: "certificate"},
 		{name: "required and good", server: &mailServer{starttls: true}, tls: config.TLSRequired, trusted: true, encrypted: true},
-		{name: "implicit, and the certificate is nobody's", server: &mailServer{implicit: true}, tls: config.TLSImplicit, wrong: "certificate"},
+		{name: "implicit, untrusted certificate", server: &mailServer{implicit: true}, tls: config.TLSImplicit, wrong: "certificate"},
 		{name: "implicit and good", server: &mailServer{implicit: true}, tls: config.TLSImplicit, trusted: true, encrypted: true},
 		{name: "a login", server: &mailServer{starttls: true, login: true}, tls: config.TLSRequired, trusted: true, encrypted: true, login: true},
 		{name: "a login over implicit TLS", server: &mailServer{implicit: true, login: true}, tls: config.TLSImplicit, trusted: true, encrypted: true, login: true},
-		{name: "a login on this machine in the open", server: &mailServer{login: true}, tls: config.TLSNone, login: true},
+		{name: "a cleartext login on localhost", server: &mailServer{login: true}, tls: config.TLSNone, login: true},
 		{name: "a login that is not offered", server: &mailServer{starttls: true}, tls: config.TLSOffered, login: true, wrong: "AUTH"},
 	} {
 		t.Run(x.name, func(t *testing.T) {
@@ -303,7 +303,7 @@ func TestTheWayToTheMailServer(t *testing.T) {
 					t.Errorf("the error is %v", err)
 				}
 				if got := s.taken(); len(got) > 0 {
-					t.Errorf("sent all the same: %+v", got)
+					t.Errorf("mail was sent: %+v", got)
 				}
 				return
 			}
@@ -321,7 +321,7 @@ func TestTheWayToTheMailServer(t *testing.T) {
 	}
 }
 
-// A password that anybody can read is told, not used: it is no secret any more.
+// A world-readable password file is reported as an error, and no mail is sent.
 func TestThePasswordIsOpenToOthers(t *testing.T) {
 	password := filepath.Join(t.TempDir(), "pass")
 	if err := os.WriteFile(password, []byte("s3cret\n"), 0o644); err != nil {
@@ -333,11 +333,12 @@ func TestThePasswordIsOpenToOthers(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 	if got := s.taken(); len(got) > 0 {
-		t.Errorf("sent all the same: %+v", got)
+		t.Errorf("mail was sent: %+v", got)
 	}
 }
 
-// Nobody's mail waits for an address that is refused, and nobody gets one twice.
+// A refused address does not hold up the other recipients, and a retry sends them no
+// duplicate.
 func TestOneAddressIsRefused(t *testing.T) {
 	s := (&mailServer{refuse: map[string]string{"gone@example.org": "550 5.1.1 no such mailbox"}}).start(t)
 	p := s.post(func(a *config.Alert) { a.Email = []string{"gone@example.org", "ops@example.org"} })
@@ -411,7 +412,7 @@ func TestAMailServerThatIsNotThere(t *testing.T) {
 	}
 }
 
-// A mail that is taken but for whose goodbye nobody answers has arrived.
+// An accepted mail counts as sent even if the server never answers QUIT.
 func TestNoGoodbye(t *testing.T) {
 	s := (&mailServer{silentAt: "QUIT"}).start(t)
 	if err := s.post(nil).once(t, time.Second, lost); err != nil {
@@ -422,8 +423,8 @@ func TestNoGoodbye(t *testing.T) {
 	}
 }
 
-// FuzzEvent: whatever an event says, a mail stays one mail with its headers, and
-// a program's environment stays what it is.
+// FuzzEvent checks that an event's content cannot inject mail headers or environment
+// variables.
 func FuzzEvent(f *testing.F) {
 	f.Add("n1 is silent", "web", "from")
 	f.Add("x\r\nBcc: all@example.org\r\n\r\n.\r\n", "a\x00b", "=?utf-8?q?x?=")

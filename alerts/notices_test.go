@@ -13,7 +13,7 @@ import (
 	"haven/director"
 )
 
-// log is a notice of the log, local one of this node.
+// log returns a notice from the cluster's log; local returns one from this node.
 func log(kind, group, node, text string) cluster.Notice {
 	return cluster.Notice{Level: "info", Kind: kind, Index: 7, Group: group, Node: node, Text: text, Wall: 1000}
 }
@@ -34,7 +34,7 @@ func status(coordinator string, lost ...string) *cluster.Status {
 	return s
 }
 
-// short is an event as kind/what/level node.
+// short formats each event as "kind/what/level node".
 func short(events []Event) string {
 	var words []string
 	for _, e := range events {
@@ -50,34 +50,34 @@ func TestNotices(t *testing.T) {
 		name   string
 		before []cluster.Notice
 		notice cluster.Notice
-		want   string // empty: nothing
+		want   string // empty: no event
 	}{
 		{"a group starts for the first time", nil, log("grant", "web", "n1", "web starts on n1"), "group/starts/info n1"},
 		{"a group starts again where it was", []cluster.Notice{log("grant", "web", "n1", "")}, log("grant", "web", "n1", "web starts on n1"), "group/starts/info n1"},
 		{"a group moves", []cluster.Notice{log("grant", "web", "n1", ""), log("release", "web", "n1", "")}, log("grant", "web", "n2", "web starts on n2"), "group/moved/warn n2"},
 		{"a resource fails", nil, error(log("failure", "web", "n1", "web/site: monitor failed")), "group/failed/error n1"},
-		{"which its node says too", nil, local("error", "failed", "web", "web/site: dead"), ""},
+		{"the local notice of a failure is ignored", nil, local("error", "failed", "web", "web/site: dead"), ""},
 		{"a stop fails", nil, error(log("blocked", "web", "n1", "web/site cannot be stopped")), "group/blocked/error n1"},
 		{"a soft complaint", nil, local("warn", "soft", "web", "web/db: slow"), "group/soft/warn n2"},
 		{"a node is lost", nil, local("error", "silent", "", "n1 is silent: unheard for 2s"), "node/lost/error n1"},
-		{"and answers", []cluster.Notice{local("error", "silent", "", "n1 is silent")}, local("info", "returned", "", "n1 answers again"), "node/back/warn n1"},
-		{"and boots", []cluster.Notice{local("error", "silent", "", "n1 is silent")}, log("in", "", "n1", "n1 is in"), "node/back/warn n1"},
-		{"and is back once", []cluster.Notice{local("error", "silent", "", "n1 is silent"), local("info", "returned", "", "n1 answers again")}, log("in", "", "n1", "n1 is in"), "node/joined/info n1"},
+		{"a lost node answers", []cluster.Notice{local("error", "silent", "", "n1 is silent")}, local("info", "returned", "", "n1 answers again"), "node/back/warn n1"},
+		{"a lost node reboots", []cluster.Notice{local("error", "silent", "", "n1 is silent")}, log("in", "", "n1", "n1 is in"), "node/back/warn n1"},
+		{"a return is reported once", []cluster.Notice{local("error", "silent", "", "n1 is silent"), local("info", "returned", "", "n1 answers again")}, log("in", "", "n1", "n1 is in"), "node/joined/info n1"},
 		{"a node says goodbye", nil, log("out", "", "n1", "n1 said goodbye"), "node/left/info n1"},
 		{"a late beat", nil, local("warn", "late", "", "n3 has been silent for 1s"), "node/late/info n3"},
 		{"this node is alone", nil, local("error", "lapse", "", "no contact"), "quorum/lost/error n2"},
-		{"and no longer", []cluster.Notice{local("error", "lapse", "", "no contact")}, local("info", "contact", "", "in contact"), "quorum/regained/warn n2"},
+		{"contact is regained", []cluster.Notice{local("error", "lapse", "", "no contact")}, local("info", "contact", "", "in contact"), "quorum/regained/warn n2"},
 		{"a daemon finds its cluster", nil, local("info", "contact", "", "in contact"), "quorum/contact/info n2"},
-		{"a shot is decided", nil, warn(log("fencing", "", "n1", "n1 is to be fenced by n2: silent")), "fencing/decided/info n1"},
-		{"and fired", nil, local("warn", "fencing", "", "fencing n1: silent"), "fencing/fencing/warn n2"},
-		{"and hits", nil, warn(log("fencing", "", "n1", "n1 has been fenced: by pdu")), "fencing/fenced/warn n1"},
-		{"or not", nil, error(log("fencing", "", "n1", "fencing of n1 by n2 failed")), "fencing/failed/error n1"},
+		{"fencing is decided", nil, warn(log("fencing", "", "n1", "n1 is to be fenced by n2: silent")), "fencing/decided/info n1"},
+		{"fencing starts", nil, local("warn", "fencing", "", "fencing n1: silent"), "fencing/fencing/warn n2"},
+		{"fencing succeeds", nil, warn(log("fencing", "", "n1", "n1 has been fenced: by pdu")), "fencing/fenced/warn n1"},
+		{"fencing fails", nil, error(log("fencing", "", "n1", "fencing of n1 by n2 failed")), "fencing/failed/error n1"},
 		{"a device does not work", nil, local("error", "fencing", "", "fence device pdu does not work from here"), "fencing/failed/error n2"},
 		{"an order", nil, log("order", "web", "n2", "move web to n2"), "order/order/info n2"},
 		{"a configuration", nil, log("activate", "", "", "configuration abc is in force"), "configuration/activate/info "},
-		{"a director says it itself", nil, local("error", "server-down", "web", "10.0.0.21:80 is down"), ""},
-		{"the status says it of a check", nil, local("warn", "check", "", "check haproxy fails"), ""},
-		{"a notice of tomorrow", nil, local("warn", "tomorrow", "", "something"), "node/tomorrow/warn n2"},
+		{"a director sends its own events", nil, local("error", "server-down", "web", "10.0.0.21:80 is down"), ""},
+		{"check events come from the status", nil, local("warn", "check", "", "check haproxy fails"), ""},
+		{"an unknown kind of notice", nil, local("warn", "tomorrow", "", "something"), "node/tomorrow/warn n2"},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			s := NewNotices("n2", func(string, string, string) {})
@@ -106,9 +106,9 @@ func TestNotices(t *testing.T) {
 	}
 }
 
-// What the log says comes to every node, and one tells it: the coordinator, or the
-// next one where there is none.
-func TestOneNodeTells(t *testing.T) {
+// Every node gets the log's notices, but only the coordinator reports them. If there is no
+// coordinator, the next one does.
+func TestOnlyTheCoordinatorReports(t *testing.T) {
 	moved := 0
 	s := NewNotices("n2", func(_, _, to string) {
 		if to != "" {
@@ -119,39 +119,39 @@ func TestOneNodeTells(t *testing.T) {
 	told := func(status *cluster.Status) string { return short(s.Seen(status)) }
 	s.Take(grant("n1"))
 	if got := told(status("n1")); got != "" {
-		t.Errorf("told by another node than the coordinator: %v", got)
+		t.Errorf("reported by a node that is not the coordinator: %v", got)
 	}
 	s.Take(grant("n2"))
 	if got := told(status("")); got != "" {
-		t.Errorf("told while nobody is the coordinator: %v", got)
+		t.Errorf("reported without a coordinator: %v", got)
 	}
 	if got := told(status("n2")); got != "group/moved/warn n2" {
-		t.Errorf("the next coordinator tells %q", got)
+		t.Errorf("the next coordinator reported %q", got)
 	}
 	if got := told(status("n2")); got != "" {
-		t.Errorf("told twice: %v", got)
+		t.Errorf("reported twice: %v", got)
 	}
 	s.Take(grant("n1"))
 	if got := told(status("")); got != "group/moved/warn n1" {
-		t.Errorf("the coordinator that loses its office tells %q", got)
+		t.Errorf("the outgoing coordinator reported %q", got)
 	}
 	s.Take(grant("n3"))
 	if got := told(status("")) + told(status("n3")) + told(status("n2")); got != "" {
-		t.Errorf("told although another one has: %v", got)
+		t.Errorf("repeated another coordinator's report: %v", got)
 	}
 	if moved != 3 {
 		t.Errorf("%d moves counted", moved)
 	}
 }
 
-func TestWhatIsNoNews(t *testing.T) {
+func TestReplayedNoticesAreNotReported(t *testing.T) {
 	s := NewNotices("n2", func(string, string, string) { t.Error("counted as a move") })
 	for _, n := range []string{"n1", "n3"} {
 		g := log("grant", "web", n, "web goes to "+n)
 		g.Replayed = true
 		s.Take(g)
 		if got := s.Seen(status("n2")); len(got) > 0 {
-			t.Errorf("told again: %v", short(got))
+			t.Errorf("a replayed notice was reported: %v", short(got))
 		}
 	}
 	s.Take(log("grant", "web", "n3", "web starts on n3"))
@@ -160,8 +160,8 @@ func TestWhatIsNoNews(t *testing.T) {
 	}
 }
 
-// A new coordinator knows from the status what it has not seen itself.
-func TestWhatTheStatusTells(t *testing.T) {
+// A new coordinator learns owners and lost nodes from the status if it missed the notices.
+func TestNewCoordinatorUsesTheStatus(t *testing.T) {
 	s := NewNotices("n2", func(string, string, string) {})
 	st := status("n1", "n3")
 	st.Groups = []cluster.GroupStatus{{Name: "web", Owner: "n1"}}
@@ -174,7 +174,7 @@ func TestWhatTheStatusTells(t *testing.T) {
 	if got := short(s.Seen(status("n2"))); got != "group/moved/warn n2" {
 		t.Errorf("got %q", got)
 	}
-	// Before a cluster has formed nobody is lost.
+	// A node that has never joined does not count as lost.
 	s = NewNotices("n2", func(string, string, string) {})
 	st = status("n1", "n3")
 	st.Nodes[2].Boot = ""
@@ -214,11 +214,10 @@ func TestDirectors(t *testing.T) {
 	}
 }
 
-// A server that goes down with the group's move is told once by each node that
-// has the table, and nobody is reminded of it on the node that gave it up.
+// A node that releases a group stops repeating the alerts about the group's real servers.
 func TestAGroupGoesAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newTelling(t, config.Alert{Name: "ops", Level: config.AlertWarn, Repeat: time.Minute})
+		x := newRecordingAlerter(t, config.Alert{Name: "ops", Level: config.AlertWarn, Repeat: time.Minute})
 		s := NewNotices("n2", func(group, from, to string) {
 			if from == "n2" {
 				x.Forget(DirectorsOf(group))
@@ -229,7 +228,7 @@ func TestAGroupGoesAway(t *testing.T) {
 		s.Take(log("release", "web", "n2", ""))
 		time.Sleep(10 * time.Minute)
 		if got := x.texts("ops"); !slices.Equal(got, []string{"down"}) {
-			t.Errorf("told %q", got)
+			t.Errorf("reported %q", got)
 		}
 		x.Close(t.Context())
 	})

@@ -17,7 +17,7 @@ import (
 	"haven/resources"
 )
 
-// recorder runs nothing, and knows what it was to run.
+// recorder records commands instead of running them.
 type recorder struct {
 	mu   sync.Mutex
 	runs []process.Command
@@ -128,14 +128,14 @@ func TestAProgramThatHangsIsKilled(t *testing.T) {
 	if _, err := fmt.Sscan(string(b), &child); err != nil {
 		t.Fatal(err)
 	}
-	// A dead child may wait for somebody to reap it.
+	// The killed child may still be a zombie.
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", child))
 	if err == nil && !strings.Contains(string(stat), ") Z ") {
-		t.Errorf("its child %d lives: %s", child, stat)
+		t.Errorf("child %d is still running: %s", child, stat)
 	}
 }
 
-func TestWhatAProgramSaysIsInTheError(t *testing.T) {
+func TestProgramOutputIsInTheError(t *testing.T) {
 	for _, x := range []struct{ name, text, want string }{
 		{"fails", "echo no pager here >&2; exit 3", "ended with exit code 3: no pager here"},
 		{"fails in silence", "exit 1", "ended with exit code 1 and printed nothing"},
@@ -148,7 +148,7 @@ func TestWhatAProgramSaysIsInTheError(t *testing.T) {
 	}
 	err := program(resources.Programs{Purpose: "alert"}, office, []string{"/nowhere/alert.sh"})(t.Context(), []Event{{Text: "x"}}, nil)
 	if err == nil || !strings.Contains(err.Error(), "/nowhere/alert.sh") {
-		t.Errorf("a program that is not there: %v", err)
+		t.Errorf("missing program: %v", err)
 	}
 }
 

@@ -12,8 +12,9 @@ import (
 	"haven/config"
 )
 
-// BenchmarkStep is one event in a cluster at rest: life signs, and each address looked at
-// every five seconds. What the driver asks for after it (Status) is part of it.
+// BenchmarkStep measures one event in an idle cluster, which only exchanges heartbeats and
+// monitors each address every five seconds. It includes the driver's Status call after a
+// change.
 func BenchmarkStep(b *testing.B) {
 	for _, groups := range []int{10, 100, 500} {
 		b.Run(fmt.Sprintf("groups=%d", groups), func(b *testing.B) {
@@ -32,7 +33,8 @@ func BenchmarkStep(b *testing.B) {
 	}
 }
 
-// BenchmarkStart is everything from three empty stores until all groups run.
+// BenchmarkStart measures a cold start, from three empty stores until all groups are
+// started.
 func BenchmarkStart(b *testing.B) {
 	for _, groups := range []int{10, 100, 500} {
 		b.Run(fmt.Sprintf("groups=%d", groups), func(b *testing.B) {
@@ -50,8 +52,8 @@ func BenchmarkStart(b *testing.B) {
 	}
 }
 
-// processor is the time that this process has had of all processors, garbage collection
-// included: on a busy machine it says more than the clock.
+// processor returns the CPU time of this process, including garbage collection. On a busy
+// machine it is more reliable than wall time.
 func processor() time.Duration {
 	var u unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {
@@ -60,8 +62,8 @@ func processor() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// rig is two nodes and a witness without anything around them: every message arrives after
-// a tenth of a millisecond, and every operation and every write ends well after one.
+// rig runs the cores of two nodes and a witness without I/O. Messages arrive after 0.1 ms.
+// Operations and writes succeed after 1 ms.
 type rig struct {
 	now     time.Duration
 	cores   map[string]*cluster.Core
@@ -141,10 +143,10 @@ func (r *rig) wake(node string, after time.Duration) {
 	r.deliver(after, node, nil)
 }
 
-// step hands over the next event.
+// step delivers the next event.
 func (r *rig) step() {
 	next := heap.Pop(&r.pending).(arrival)
-	for next.ev == nil && r.wakes[next.node] != next.at { // it was woken for something else meanwhile
+	for next.ev == nil && r.wakes[next.node] != next.at { // a newer Wake has replaced this one
 		next = heap.Pop(&r.pending).(arrival)
 	}
 	r.now = next.at

@@ -1,4 +1,4 @@
 package cluster
 
-// Reconsider makes a Core look at every group each time, whatever has changed.
+// Reconsider disables the cache, so the Core re-evaluates unchanged groups too.
 func (c *Core) Reconsider() { c.changes.none = true }

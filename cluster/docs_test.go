@@ -9,9 +9,8 @@ import (
 	"testing"
 )
 
-// TestFailureScenarios: docs/failure-scenarios.md names tests, scripts and
-// scenarios that are there, each row at least one, and none of the end-to-end
-// tests and scripts is missing in it.
+// TestFailureScenarios: each row of docs/failure-scenarios.md names at least one test,
+// script or scenario, and they all exist. The page lists every end-to-end test and script.
 func TestFailureScenarios(t *testing.T) {
 	text, err := os.ReadFile("../docs/failure-scenarios.md")
 	if err != nil {
@@ -47,10 +46,10 @@ func TestFailureScenarios(t *testing.T) {
 	}
 	for name := range named {
 		if !there[name] {
-			t.Errorf("the page names %s, which is not there", name)
+			t.Errorf("the page names %s, which does not exist", name)
 		}
 	}
-	// The last column of a row is what shows it, whatever kind of test that is.
+	// The last column names the tests that cover the row. They may be of any kind.
 	for line := range strings.Lines(string(text)) {
 		cells := strings.Split(strings.TrimSuffix(strings.TrimSpace(line), "|"), "|")
 		if !strings.HasPrefix(line, "| ") || strings.HasPrefix(line, "| what happens") {
@@ -58,11 +57,11 @@ func TestFailureScenarios(t *testing.T) {
 		}
 		shown := regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(cells[len(cells)-1], -1)
 		if len(shown) == 0 {
-			t.Errorf("nothing shows it: %s", line)
+			t.Errorf("the row names no test: %s", line)
 		}
 		for _, m := range shown {
 			if !there[m[1]] && !shows(t, m[1]) {
-				t.Errorf("the page names %s, which is not there", m[1])
+				t.Errorf("the page names %s, which does not exist", m[1])
 			}
 		}
 	}
@@ -71,7 +70,7 @@ func TestFailureScenarios(t *testing.T) {
 			t.Errorf("the page has no row for %s", name)
 		}
 	}
-	// What has its row under a heading has five columns, or it is not shown as one.
+	// A row needs five columns to render correctly.
 	for line := range strings.Lines(string(text)) {
 		if strings.HasPrefix(line, "|") && strings.Count(line, "|") != 6 {
 			t.Errorf("not five columns: %s", line)
@@ -79,7 +78,7 @@ func TestFailureScenarios(t *testing.T) {
 	}
 }
 
-// TestSecurity: each row of docs/security.md names what shows it, and that is there.
+// TestSecurity: each row of docs/security.md names at least one test, and they all exist.
 func TestSecurity(t *testing.T) {
 	text, err := os.ReadFile("../docs/security.md")
 	if err != nil {
@@ -98,7 +97,7 @@ func TestSecurity(t *testing.T) {
 		}
 		shown := regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(cells[2], -1)
 		if len(shown) == 0 {
-			t.Errorf("nothing shows it: %s", line)
+			t.Errorf("the row names no test: %s", line)
 		}
 		for _, m := range shown {
 			name := m[1]
@@ -106,7 +105,7 @@ func TestSecurity(t *testing.T) {
 				name = "cmd/havend/e2e." + name
 			}
 			if _, err := os.Stat(filepath.Join("testdata", name)); err != nil && !shows(t, name) {
-				t.Errorf("the page names %s, which is not there", m[1])
+				t.Errorf("the page names %s, which does not exist", m[1])
 			}
 		}
 	}
@@ -115,8 +114,8 @@ func TestSecurity(t *testing.T) {
 	}
 }
 
-// TestNamedCode: the pages for those who change Haven name files and functions that are
-// there. What a row of docs/walkthrough.md says of a function names only what stands in it.
+// TestNamedCode: the files and functions named in the developer docs exist. If a table row
+// starts with a function, the row's other identifiers must appear in that function.
 func TestNamedCode(t *testing.T) {
 	for page, least := range map[string]int{"../CONTRIBUTING.md": 15, "../docs/design.md": 60, "../docs/walkthrough.md": 60} {
 		text, err := os.ReadFile(page)
@@ -149,8 +148,8 @@ func TestNamedCode(t *testing.T) {
 	}
 }
 
-// declared is the source of a function or type of that name, or the whole file if there is no
-// name. A file without a directory is one of package cluster.
+// declared returns the source of the named function or type, or the whole file if name is
+// empty. A file without a directory is in package cluster.
 func declared(file, name string) (string, error) {
 	path := filepath.Join("..", file)
 	if !strings.Contains(file, "/") {
@@ -160,7 +159,7 @@ func declared(file, name string) (string, error) {
 	if err != nil || name == "" {
 		return string(source), err
 	}
-	// A declaration ends on its own line, or with the first brace at the start of one.
+	// A declaration is a single line, or ends at the first closing brace in column one.
 	found := regexp.MustCompile(`(?m)^(?:func (?:\([^)]*\) )?|type )`+name+`\b(?:.*\}$|[\s\S]*?^\})`).FindAllString(string(source), -1)
 	if found == nil {
 		return "", fmt.Errorf("there is no %s in %s", name, file)
@@ -168,8 +167,8 @@ func declared(file, name string) (string, error) {
 	return strings.Join(found, "\n"), nil
 }
 
-// shows reports whether a name is that of a scenario of the labs, or, as
-// PACKAGE.Test… or PACKAGE.Fuzz…, of a test in a package.
+// shows reports whether name is an existing lab scenario, or an existing test written as
+// PACKAGE.Test… or PACKAGE.Fuzz….
 func shows(t *testing.T, name string) bool {
 	dir, test, ok := strings.Cut(name, ".")
 	if !ok {

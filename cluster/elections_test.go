@@ -2,8 +2,9 @@ package cluster
 
 import "testing"
 
-// TestPromiseToADeadDaemon: only a later daemon of the same boot proves that the one
-// a voter has answered is dead. Any other word may be an old one that came late.
+// TestPromiseToADeadDaemon: a voter's promise to a coordinator ends when it hears from a
+// later daemon of the same node and boot. A message from another boot or an earlier daemon
+// proves nothing, because it may have been delayed.
 func TestPromiseToADeadDaemon(t *testing.T) {
 	for _, m := range []struct {
 		Message

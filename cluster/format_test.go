@@ -11,8 +11,7 @@ import (
 	"haven/config"
 )
 
-// What a newer Haven has written is named as that, also where it has given a
-// field another type.
+// Data from a newer Haven is reported as a newer format, even if a field has changed type.
 func TestNewerFormatsAreNamed(t *testing.T) {
 	if _, err := unmarshalState([]byte(`{"format":9,"lineage":["a","b"]}`)); err == nil || !strings.Contains(err.Error(), "format 9 is newer") {
 		t.Errorf("a state: %v", err)
@@ -23,9 +22,9 @@ func TestNewerFormatsAreNamed(t *testing.T) {
 	}
 }
 
-// One of two nodes whose log ends with an entry that it cannot read does not go
-// on alone: the other may have acted on that.
-func TestNobodyGoesOnAloneWithoutTheEndOfTheLog(t *testing.T) {
+// A node of a pair does not continue alone if it cannot read the last entry of its log. Its
+// peer may have acted on that entry.
+func TestUnreadableLastEntryPreventsRunningAlone(t *testing.T) {
 	for _, c := range []struct {
 		end   string
 		alone bool

@@ -13,10 +13,10 @@ import (
 	"testing"
 )
 
-// mayImport says which parts of Haven a part may import, by their directories
-// below the module: each stands for the packages in it that are not named
-// themselves, and a part's own packages it may always import. Imports point one
-// way: what decides and what starts things know only the configuration.
+// mayImport lists the parts of Haven that each part may import. A part is a directory,
+// including its subdirectories that have no entry of their own. Imports within a part are
+// always allowed. Imports point one way: in particular, cluster and agents do not import
+// each other.
 var mayImport = map[string][]string{
 	"config":     {},
 	"cluster":    {"config"},
@@ -33,24 +33,24 @@ var mayImport = map[string][]string{
 	"alerts":     {"config", "cluster", "process", "director"},
 	"metrics":    {"cluster", "control", "alerts", "director/checks", "director/status"},
 	"doctor":     {"config", "process", "control"},
-	// The director's parts know neither each other nor clusters.
+	// The director's subpackages import neither each other nor cluster.
 	"director/checks":     {"config", "process", "membership/ping/echo"},
 	"director/ipvs":       {"config"},
 	"director/realserver": {"process"},
-	// The command line shows how the servers are, and does not carry the database
-	// and LDAP clients that director/checks needs to find out.
+	// The CLI shows server health without linking the database and LDAP clients of
+	// director/checks.
 	"director/status": {"config"},
-	// Sockets for pings are no matter of clusters: checks ping servers with them too.
+	// director/checks also uses the ping sockets, so they must not depend on cluster.
 	"membership/ping/echo": {},
 	"cmd/haven":            {"config", "cluster", "agents", "process", "resources", "fencing", "director/realserver", "control", "director/status", "doctor", "invitation", "release"},
 }
 
-// unruled are the directories whose packages may import every part: havend wires them,
-// and scripts try them.
+// unruled lists the directories that may import any part: havend wires the parts together,
+// and scripts test them.
 var unruled = []string{"cmd/havend", "scripts"}
 
-// part is the part that a directory belongs to: the longest that is named, or else
-// its first element.
+// part returns the part that dir belongs to: its longest prefix in mayImport, or else its
+// first element.
 func part(dir string) string {
 	for at := dir; at != "."; at = path.Dir(at) {
 		if _, ok := mayImport[at]; ok {
@@ -61,11 +61,11 @@ func part(dir string) string {
 	return first
 }
 
-// pure are all the modules outside Haven that the deciding core may import.
+// pure lists the external modules that the core may import.
 var pure = []string{"go.etcd.io/raft/v3", "google.golang.org/protobuf"}
 
-// impure are packages of the standard library that touch the world outside;
-// the deciding core knows nothing of sockets, clocks, files or processes.
+// impure lists the standard packages that the core must not import, because they do I/O or
+// are not deterministic.
 var impure = []string{"net", "net/http", "os", "os/exec", "os/signal", "path/filepath", "syscall", "math/rand", "math/rand/v2", "log", "log/slog"}
 
 func TestImportsPointOneWay(t *testing.T) {
@@ -93,7 +93,7 @@ func TestImportsPointOneWay(t *testing.T) {
 		allowed, ruled := mayImport[from]
 		if !ruled {
 			if !slices.ContainsFunc(unruled, func(d string) bool { return strings.HasPrefix(dir+"/", d+"/") }) {
-				t.Errorf("%s: the table has no line for %s", relative, dir)
+				t.Errorf("%s: mayImport has no entry for %s", relative, dir)
 			}
 			return nil
 		}
@@ -116,13 +116,13 @@ func TestImportsPointOneWay(t *testing.T) {
 					t.Errorf("%s imports %s; %s may import only %v", relative, name, from, allowed)
 				}
 			case core && strings.Contains(first, ".") && relative != "cluster/raft.go":
-				t.Errorf("%s imports %s; raft.go alone knows raft", relative, name)
+				t.Errorf("%s imports %s; only raft.go may import external modules", relative, name)
 			case core && strings.Contains(first, "."):
 				if !slices.ContainsFunc(pure, func(m string) bool { return name == m || strings.HasPrefix(name, m+"/") }) {
 					t.Errorf("%s imports %s; the core may import only %v and the standard library", relative, name, pure)
 				}
 			case core && slices.Contains(impure, name):
-				t.Errorf("%s imports %s: the core decides and touches nothing", relative, name)
+				t.Errorf("%s imports %s: the core must be deterministic and do no I/O", relative, name)
 			}
 		}
 		return nil
@@ -137,8 +137,8 @@ func TestImportsPointOneWay(t *testing.T) {
 	}
 }
 
-// TestPicture: the picture of the packages in docs/design.md has every part, each above all
-// that it may import.
+// TestPicture: the package diagram in docs/design.md shows every part above the parts that
+// it may import.
 func TestPicture(t *testing.T) {
 	text, err := os.ReadFile("../docs/design.md")
 	if err != nil {
@@ -156,7 +156,7 @@ func TestPicture(t *testing.T) {
 	}
 	for from, parts := range mayImport {
 		if _, there := layers[from]; !there {
-			t.Errorf("%s is missing", from)
+			t.Errorf("%s is missing from the diagram", from)
 		}
 		for _, to := range parts {
 			if layers[to] <= layers[from] {
@@ -166,7 +166,7 @@ func TestPicture(t *testing.T) {
 	}
 	for each := range layers {
 		if _, ruled := mayImport[each]; !ruled && !slices.Contains(unruled, each) {
-			t.Errorf("there is no %s", each)
+			t.Errorf("the diagram shows an unknown part %s", each)
 		}
 	}
 }

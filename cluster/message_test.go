@@ -19,14 +19,14 @@ func TestMessageOfANewerFormatIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	newer := strings.Replace(string(b), `"f":1`, `"f":2`, 1)
-	// Of a newer one a field may also have another type.
+	// A newer format may also change the type of a field.
 	for _, text := range []string{newer, strings.Replace(newer, `"bye":{}`, `"bye":"now"`, 1)} {
 		if _, err := DecodeMessage([]byte(text)); !errors.Is(err, ErrNewerFormat) {
 			t.Errorf("%s: got %v, want ErrNewerFormat", text, err)
 		}
 	}
 	if _, err := DecodeMessage(b); err != nil {
-		t.Errorf("the present format: %v", err)
+		t.Errorf("the current format: %v", err)
 	}
 }
 
@@ -46,8 +46,8 @@ func TestPacketOfSeveralMessages(t *testing.T) {
 	}
 }
 
-// lone is a core of two nodes that has gone on alone and leads, or one of
-// three that follows, with one group.
+// lone returns n1 of a two-node cluster with one group, after two seconds without its peer.
+// If alone is set, n1 has become coordinator; otherwise it is still waiting.
 func lone(t testing.TB, alone bool) (*Core, Instant) {
 	t.Helper()
 	cfg := config.Cluster{Name: "c", Keepalive: 50 * time.Millisecond, Deadtime: 150 * time.Millisecond, Warntime: 75 * time.Millisecond,
@@ -87,8 +87,8 @@ func lone(t testing.TB, alone bool) (*Core, Instant) {
 	return c, now
 }
 
-// FuzzReceived feeds a core whatever another node with the key could send:
-// it may be dropped, but it must not end the daemon or make it hold its tongue.
+// FuzzReceived feeds a core arbitrary messages from an authenticated peer. The core may
+// drop them but must not panic.
 func FuzzReceived(f *testing.F) {
 	add := func(m Message) {
 		m.From, m.Boot, m.Start, m.Count = "n2", "b2", "s2", 1

@@ -7,8 +7,8 @@ import (
 	"haven/config"
 )
 
-// Each line is one situation: what the log says, who is there, and where the
-// group ought to be and why.
+// Each case gives the cluster state, the condition of the nodes, and the expected placement
+// and reason.
 func TestPlace(t *testing.T) {
 	type situation struct {
 		name     string
@@ -18,7 +18,7 @@ func TestPlace(t *testing.T) {
 		failback bool
 		stopped  bool
 		halted   string
-		standby  string // nodes, by blanks
+		standby  string // space-separated nodes
 		banned   string
 		failed   string
 		silent   string
@@ -26,30 +26,30 @@ func TestPlace(t *testing.T) {
 		absent   string
 		soft     string
 		bound    string
-		newest   string // the node that alone has the newest data
+		newest   string // the only node that has the newest data
 		insisted bool
 		unfit    string
 		worse    string
-		unready  string // preferred, but not long enough back
-		ill      string // a check fails that the group needs
-		unproved string // it has not been decided yet
-		soon     string // it will be in a moment
-		lower    string // one fails that only counts as a weight
-		full     string // the disk takes nothing
+		unready  string // preferred, but failback_delay has not passed
+		ill      string // a required check fails
+		unproved string // a check has no result yet
+		soon     string // that result is expected shortly
+		lower    string // a weighted check fails
+		full     string // the disk is full
 		want     string // node, or "wait NODE", or "nowhere"
-		code     string // of the reason given for it, or of one of the reasons
+		code     string // one of the reasons must have this code
 	}
 	for _, s := range []situation{
 		{name: "first start: the preferred node", want: "n1", code: "first"},
 		{name: "the preferred node is silent", silent: "n1", want: "n2", code: "first"},
-		{name: "it said goodbye", absent: "n1", want: "n2", code: "not-in"},
-		{name: "it may still turn up", awaited: "n1", want: "wait n1", code: "awaited"},
-		{name: "one further down may still turn up", awaited: "n3", want: "n1", code: "first"},
-		{name: "what runs is left alone", owner: "n2", want: "n2", code: "owner"},
+		{name: "the preferred node has left", absent: "n1", want: "n2", code: "not-in"},
+		{name: "the preferred node is awaited", awaited: "n1", want: "wait n1", code: "awaited"},
+		{name: "a lower-ranked node is awaited", awaited: "n3", want: "n1", code: "first"},
+		{name: "a running group stays on its owner", owner: "n2", want: "n2", code: "owner"},
 		{name: "auto_failback", owner: "n2", failback: true, want: "n1", code: "failback"},
 		{name: "auto_failback waits for failback_delay", owner: "n2", failback: true, unready: "n1", want: "n2", code: "owner"},
 		{name: "no failback to a node in standby", owner: "n2", failback: true, standby: "n1", want: "n2", code: "standby"},
-		{name: "only preferred nodes call a group back", owner: "n3", failback: true, silent: "n1", want: "n3", code: "owner"},
+		{name: "failback only to preferred nodes", owner: "n3", failback: true, silent: "n1", want: "n3", code: "owner"},
 		{name: "the owner is silent", owner: "n1", silent: "n1", want: "n2", code: "silent"},
 		{name: "the owner has not answered the new coordinator yet", owner: "n2", awaited: "n2", want: "wait n2"},
 		{name: "the owner in standby", owner: "n1", standby: "n1", want: "n2", code: "standby"},
@@ -63,38 +63,38 @@ func TestPlace(t *testing.T) {
 		{name: "stopped by order", owner: "n1", stopped: true, want: "nowhere", code: "stopped"},
 		{name: "stopped by a failure", owner: "n1", halted: "db failed", want: "nowhere", code: "halted"},
 		{name: "the owner's link is down, another's is not", owner: "n1", soft: "n1", want: "n2", code: "link"},
-		{name: "everybody's link is down: nothing is won by moving", owner: "n1", soft: "n1 n2 n3", want: "n1", code: "owner"},
+		{name: "all links are down: no move", owner: "n1", soft: "n1 n2 n3", want: "n1", code: "owner"},
 		{name: "no failback to a node whose link is down", owner: "n2", failback: true, soft: "n1", want: "n2", code: "owner"},
 		{name: "bound to its owner: no failback", owner: "n2", failback: true, bound: "n2", want: "n2", code: "bound"},
 		{name: "bound to its owner: its link does not count", owner: "n1", soft: "n1", bound: "n1", want: "n1", code: "bound"},
-		{name: "bound, and moved by an order that insists", owner: "n1", moved: "n2", bound: "n1", want: "n2", code: "moved"},
-		{name: "bound, and in standby by an order that insists", owner: "n1", standby: "n1", bound: "n1", want: "n2", code: "standby"},
+		{name: "bound, and moved by a forced order", owner: "n1", moved: "n2", bound: "n1", want: "n2", code: "moved"},
+		{name: "bound, and in standby by a forced order", owner: "n1", standby: "n1", bound: "n1", want: "n2", code: "standby"},
 		{name: "a first start where the data is newest", worse: "n1", want: "n2", code: "best"},
-		{name: "the newest data may still turn up", worse: "n2", awaited: "n1", want: "wait n1"},
+		{name: "the node with the newest data is awaited", worse: "n2", awaited: "n1", want: "wait n1"},
 		{name: "outdated on the preferred node", unfit: "n1", want: "n2", code: "unfit"},
 		{name: "no failback to outdated data", owner: "n2", failback: true, unfit: "n1", want: "n2", code: "unfit"},
 		{name: "outdated everywhere", unfit: "n1 n2 n3", want: "nowhere", code: "unfit"},
-		{name: "what runs is judged by its monitor", owner: "n1", unfit: "n1", want: "n1", code: "owner"},
+		{name: "outdated data does not move a running group", owner: "n1", unfit: "n1", want: "n1", code: "owner"},
 		{name: "an old copy", owner: "n1", silent: "n1", newest: "n1", want: "nowhere", code: "older"},
-		{name: "an old copy, and an order that insists", owner: "n1", silent: "n1", newest: "n1", moved: "n2", insisted: true, want: "n2", code: "moved"},
-		{name: "an old copy, and an order that insisted on another node", owner: "n1", silent: "n1", newest: "n1", moved: "n3", insisted: true, standby: "n3", want: "nowhere", code: "older"},
+		{name: "an old copy, and a forced order", owner: "n1", silent: "n1", newest: "n1", moved: "n2", insisted: true, want: "n2", code: "moved"},
+		{name: "an old copy, and a forced move to another node", owner: "n1", silent: "n1", newest: "n1", moved: "n3", insisted: true, standby: "n3", want: "nowhere", code: "older"},
 		{name: "the newest copy is back", last: "n1", newest: "n1", want: "n1", code: "older"},
 		{name: "a check fails on the owner", owner: "n1", ill: "n1", want: "n2", code: "well"},
 		{name: "a check fails on the next one too", owner: "n1", ill: "n1 n2", want: "n3", code: "well"},
-		{name: "a check fails everywhere: nothing is won by moving", owner: "n2", ill: "n1 n2 n3", want: "n2", code: "owner"},
+		{name: "a check fails everywhere: no move", owner: "n2", ill: "n1 n2 n3", want: "n2", code: "owner"},
 		{name: "a check fails wherever it could go", owner: "n2", ill: "n2 n3", silent: "n1", want: "n2", code: "owner"},
 		{name: "a check fails everywhere, and the owner is gone", owner: "n1", silent: "n1", ill: "n2 n3", want: "n2", code: "first"},
 		{name: "released because a check failed", last: "n1", ill: "n1", want: "n2", code: "needs"},
-		{name: "a takeover to a node that is well", owner: "n1", silent: "n1", ill: "n2", want: "n3", code: "needs"},
+		{name: "a takeover to a healthy node", owner: "n1", silent: "n1", ill: "n2", want: "n3", code: "needs"},
 		{name: "no failback to a node where a check fails", owner: "n2", failback: true, ill: "n1", want: "n2", code: "needs"},
-		{name: "an owner whose checks are not decided keeps it", owner: "n1", unproved: "n1", want: "n1", code: "owner"},
-		{name: "a first start waits for a verdict", unproved: "n1 n2 n3", want: "wait n1", code: "unproved"},
-		{name: "a first start where it is decided", unproved: "n1", want: "n2", code: "unproved"},
-		{name: "a first start where a better node is about to be decided", unproved: "n1", soon: "n1", want: "wait n1", code: "unproved"},
-		{name: "a first start before a worse node is decided", unproved: "n2", soon: "n2", want: "n1", code: "first"},
-		{name: "a takeover waits for no verdict", owner: "n3", silent: "n3", unproved: "n1", soon: "n1", want: "n2", code: "unproved"},
+		{name: "an owner without check results keeps the group", owner: "n1", unproved: "n1", want: "n1", code: "owner"},
+		{name: "a first start waits for a check result", unproved: "n1 n2 n3", want: "wait n1", code: "unproved"},
+		{name: "a first start on a node with check results", unproved: "n1", want: "n2", code: "unproved"},
+		{name: "a first start waits for a better node's imminent result", unproved: "n1", soon: "n1", want: "wait n1", code: "unproved"},
+		{name: "a first start does not wait for a worse node's result", unproved: "n2", soon: "n2", want: "n1", code: "first"},
+		{name: "a takeover waits for no check result", owner: "n3", silent: "n3", unproved: "n1", soon: "n1", want: "n2", code: "unproved"},
 		{name: "a restart waits for no other node", last: "n2", unproved: "n1", soon: "n1", want: "n2", code: "owner"},
-		{name: "a first verdict is still to come elsewhere", owner: "n1", ill: "n1", unproved: "n2 n3", want: "n1", code: "owner"},
+		{name: "a first check result is still to come elsewhere", owner: "n1", ill: "n1", unproved: "n2 n3", want: "n1", code: "owner"},
 		{name: "a weight moves nothing by itself", owner: "n1", lower: "n1", want: "n1", code: "owner"},
 		{name: "a weight with auto_failback", owner: "n1", lower: "n1", failback: true, want: "n2", code: "failback"},
 		{name: "a weight at a takeover", owner: "n1", silent: "n1", lower: "n2", want: "n3", code: "first"},
@@ -103,7 +103,7 @@ func TestPlace(t *testing.T) {
 		{name: "bound, and a check fails there", owner: "n1", bound: "n1", ill: "n1", want: "n1", code: "bound"},
 		{name: "a full disk moves nothing", owner: "n1", full: "n1", want: "n1", code: "owner"},
 		{name: "a takeover by a node that can write", owner: "n1", silent: "n1", full: "n2", want: "n3", code: "disk"},
-		{name: "a takeover where nobody can write", owner: "n1", silent: "n1", full: "n2 n3", want: "n2", code: "first"},
+		{name: "a takeover when all disks are full", owner: "n1", silent: "n1", full: "n2 n3", want: "n2", code: "first"},
 		{name: "no failback to a full disk", owner: "n2", failback: true, full: "n1", want: "n2", code: "disk"},
 		{name: "moved by hand to a full disk", owner: "n1", moved: "n2", full: "n2", want: "n2", code: "moved"},
 		{name: "bound to a node that is silent", owner: "n1", silent: "n1", bound: "n1", want: "n2", code: "silent"},
@@ -193,7 +193,7 @@ func TestPlace(t *testing.T) {
 			for _, r := range p.Reasons {
 				found = found || r.Code == ReasonCode(s.code)
 				if got == "nowhere" && r.Node != "" && !r.Excludes() {
-					t.Errorf("no node can have it, and %q does not say so of %s", r.Code, r.Node)
+					t.Errorf("the group is placed nowhere, but reason %q does not exclude %s", r.Code, r.Node)
 				}
 			}
 			if !found {
@@ -203,7 +203,8 @@ func TestPlace(t *testing.T) {
 	}
 }
 
-// TestPrefers: of two nodes that both have a group when they meet again one keeps it.
+// TestPrefers checks which node keeps a group that is active on both after a partition
+// heals.
 func TestPrefers(t *testing.T) {
 	g := &groupState{Group: config.Group{Name: "mail", Nodes: []string{"n1", "n2"}, Preferred: 1}}
 	for _, c := range []struct {
@@ -212,11 +213,11 @@ func TestPrefers(t *testing.T) {
 		moved  string
 		want   string
 	}{
-		{"the preferred one", GroupReport{State: GroupRunning, Since: 2}, GroupReport{State: GroupRunning, Since: 1}, "", "n1"},
-		{"where it was ordered to", GroupReport{State: GroupRunning}, GroupReport{State: GroupRunning}, "n2", "n2"},
-		{"what cannot be stopped", GroupReport{State: GroupRunning}, GroupReport{State: GroupBlocked}, "", "n2"},
-		{"what runs whole", GroupReport{State: GroupStarting}, GroupReport{State: GroupRunning}, "", "n2"},
-		{"what is not just stopping", GroupReport{State: GroupStopping}, GroupReport{State: GroupStarting}, "", "n2"},
+		{"the preferred node", GroupReport{State: GroupRunning, Since: 2}, GroupReport{State: GroupRunning, Since: 1}, "", "n1"},
+		{"the target of a move", GroupReport{State: GroupRunning}, GroupReport{State: GroupRunning}, "n2", "n2"},
+		{"blocked beats running", GroupReport{State: GroupRunning}, GroupReport{State: GroupBlocked}, "", "n2"},
+		{"running beats starting", GroupReport{State: GroupStarting}, GroupReport{State: GroupRunning}, "", "n2"},
+		{"starting beats stopping", GroupReport{State: GroupStopping}, GroupReport{State: GroupStarting}, "", "n2"},
 	} {
 		g.Moved = c.moved
 		got := "n2"

@@ -13,10 +13,10 @@ import (
 	"haven/cluster/simulation"
 )
 
-var update = flag.Bool("update", false, "write what the scripts now give into testdata")
+var update = flag.Bool("update", false, "rewrite the expected output of the scripts in testdata")
 
-// Each script in testdata is a story with its expected output; see simulation.Play. No story
-// may break a rule of the simulation, whatever output it expects.
+// Each script in testdata is a scenario with its expected output; see simulation.Play. A
+// script that violates an invariant of the simulation fails even if its output matches.
 func TestScripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil {
@@ -43,7 +43,7 @@ func TestScripts(t *testing.T) {
 				return
 			}
 			if diff := cmp.Diff(string(text), got); diff != "" {
-				t.Errorf("it went otherwise (-told, +now; `go test ./cluster -update` if that is right):\n%s", diff)
+				t.Errorf("output differs (-want +got; accept it with `go test ./cluster -update`):\n%s", diff)
 			}
 		})
 	}
@@ -51,8 +51,8 @@ func TestScripts(t *testing.T) {
 
 // A Core caches its conclusions about groups. It must behave exactly like one without the
 // cache; a difference means that a call of touch is missing.
-func TestNothingIsOverlooked(t *testing.T) {
-	thorough := func(o cluster.Options, now cluster.Instant) (simulation.Core, error) {
+func TestCacheDoesNotChangeBehaviour(t *testing.T) {
+	uncached := func(o cluster.Options, now cluster.Instant) (simulation.Core, error) {
 		core, err := cluster.New(o, now)
 		if err == nil {
 			core.Reconsider()
@@ -62,13 +62,13 @@ func TestNothingIsOverlooked(t *testing.T) {
 	for seed := uint64(1); seed <= 4; seed++ {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			t.Parallel()
-			told := func(start simulation.NewCore) (lines []string) {
+			trace := func(start simulation.NewCore) (lines []string) {
 				w := simulation.NewWorld(simulation.Options{Seed: seed, Noise: true, New: start, Trace: func(line string) { lines = append(lines, line) }})
 				simulation.Draw(seed).Play(w)
 				return lines
 			}
-			if diff := cmp.Diff(told(thorough), told(nil)); diff != "" {
-				t.Errorf("it went otherwise than if every group had been looked at each time (-thorough, +now):\n%s", diff)
+			if diff := cmp.Diff(trace(uncached), trace(nil)); diff != "" {
+				t.Errorf("the cache changes the trace (-uncached +cached):\n%s", diff)
 			}
 		})
 	}

@@ -10,31 +10,31 @@ import (
 	"haven/config"
 )
 
-// What operators order one after the other, and what then holds of each server.
+// Each case applies a sequence of orders and checks the resulting state of each server.
 func TestServerOrders(t *testing.T) {
 	for _, c := range []struct {
 		name   string
-		orders string // VERB SERVER [DIRECTOR], by commas; "!" in front: it changes nothing
-		holds  string // DIRECTOR SERVER VERB, of those that are ordered away
-		kept   int    // orders that are remembered
+		orders string // comma-separated VERB SERVER [DIRECTOR]; a leading "!" marks a no-op
+		holds  string // DIRECTOR SERVER VERB for each drained or disabled server
+		kept   int    // number of stored orders
 	}{
 		{"nothing", "!enable 10.0.0.1,!enable 10.0.0.1:80 www", "", 0},
 		{"a port", "drain 10.0.0.1:80,!drain 10.0.0.1:80 www", "www 10.0.0.1:80 drain, tls 10.0.0.1:80 drain", 1},
 		{"every port", "drain 10.0.0.1 www,!drain 10.0.0.1:80 www", "www 10.0.0.1:80 drain, www 10.0.0.1:443 drain", 1},
 		{"the newest counts", "drain 10.0.0.1:80 www,disable 10.0.0.1:80 www", "www 10.0.0.1:80 disable", 1},
 		{"undone", "disable 10.0.0.1:80 www,enable 10.0.0.1:80 www", "", 0},
-		{"undone by more", "drain 10.0.0.1:80 www,disable 10.0.0.1:443 tls,enable 10.0.0.1", "", 0},
+		{"undone by a broader order", "drain 10.0.0.1:80 www,disable 10.0.0.1:443 tls,enable 10.0.0.1", "", 0},
 		{"not undone by others", "drain 10.0.0.1:80 www,!enable 10.0.0.1:80 tls,!enable 10.0.0.1:443 www,!enable 10.0.0.10", "www 10.0.0.1:80 drain", 1},
 		{"an exception", "drain 10.0.0.1,enable 10.0.0.1:80 www,!enable 10.0.0.1:80 www", "www 10.0.0.1:443 drain, tls 10.0.0.1:80 drain, tls 10.0.0.1:443 drain", 2},
 		{"an exception undone", "drain 10.0.0.1,enable 10.0.0.1:80 www,drain 10.0.0.1:80 www", "www 10.0.0.1:80 drain, www 10.0.0.1:443 drain, tls 10.0.0.1:80 drain, tls 10.0.0.1:443 drain", 2},
-		{"an exception goes with its rule", "drain 10.0.0.1,enable 10.0.0.1:80 www,enable 10.0.0.1", "", 0},
+		{"an exception is removed with its rule", "drain 10.0.0.1,enable 10.0.0.1:80 www,enable 10.0.0.1", "", 0},
 		{"an exception of an exception", "disable 10.0.0.1,enable 10.0.0.1 www,drain 10.0.0.1:80 www", "www 10.0.0.1:80 drain, tls 10.0.0.1:80 disable, tls 10.0.0.1:443 disable", 3},
-		{"the whole covers the parts", "drain 10.0.0.1:80 www,disable 10.0.0.1:443,drain 10.0.0.1", "www 10.0.0.1:80 drain, www 10.0.0.1:443 drain, tls 10.0.0.1:80 drain, tls 10.0.0.1:443 drain", 1},
-		{"they cross", "drain 10.0.0.1 www,disable 10.0.0.1:80", "www 10.0.0.1:80 disable, www 10.0.0.1:443 drain, tls 10.0.0.1:80 disable", 2},
-		{"half of a cross undone", "drain 10.0.0.1 www,disable 10.0.0.1:80,enable 10.0.0.1 www", "tls 10.0.0.1:80 disable", 2},
-		{"a cross undone", "drain 10.0.0.1 www,disable 10.0.0.1:80,enable 10.0.0.1 www,enable 10.0.0.1:80", "", 0},
-		{"a mark's server", "drain fd00::1 mark,!drain fd00::1 mark", "mark fd00::1 drain", 1},
-		{"a port says nothing of a mark's", "drain [fd00::1]:80", "", 1},
+		{"a broad order replaces narrow ones", "drain 10.0.0.1:80 www,disable 10.0.0.1:443,drain 10.0.0.1", "www 10.0.0.1:80 drain, www 10.0.0.1:443 drain, tls 10.0.0.1:80 drain, tls 10.0.0.1:443 drain", 1},
+		{"overlapping orders", "drain 10.0.0.1 www,disable 10.0.0.1:80", "www 10.0.0.1:80 disable, www 10.0.0.1:443 drain, tls 10.0.0.1:80 disable", 2},
+		{"one overlapping order undone", "drain 10.0.0.1 www,disable 10.0.0.1:80,enable 10.0.0.1 www", "tls 10.0.0.1:80 disable", 2},
+		{"both overlapping orders undone", "drain 10.0.0.1 www,disable 10.0.0.1:80,enable 10.0.0.1 www,enable 10.0.0.1:80", "", 0},
+		{"a fwmark server", "drain fd00::1 mark,!drain fd00::1 mark", "mark fd00::1 drain", 1},
+		{"an order with a port skips a fwmark server", "drain [fd00::1]:80", "", 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var l ServerOrders
@@ -43,7 +43,7 @@ func TestServerOrders(t *testing.T) {
 				words := append(strings.Fields(text), "")
 				o := ServerOrder{Want: Verb(words[0]), Server: words[1], Director: words[2]}
 				if l.changes(o) == idle {
-					t.Errorf("%q: that it changes nothing is said to be %v", text, !idle)
+					t.Errorf("%q: treated as a no-op: %v", text, !idle)
 				}
 				if idle {
 					continue
@@ -51,7 +51,7 @@ func TestServerOrders(t *testing.T) {
 				before := slices.Clone(l)
 				next := l.with(o)
 				if !slices.Equal(before, l) {
-					t.Errorf("%q writes over what is shared: %v was %v", text, l, before)
+					t.Errorf("%q modified the shared slice: %v was %v", text, l, before)
 				}
 				l = next
 			}
@@ -64,7 +64,7 @@ func TestServerOrders(t *testing.T) {
 				}
 			}
 			if got := strings.Join(holds, ", "); got != c.holds {
-				t.Errorf("there holds %q, want %q: %+v", got, c.holds, l)
+				t.Errorf("orders in effect: %q, want %q: %+v", got, c.holds, l)
 			}
 			if len(l) != c.kept {
 				t.Errorf("%d orders are kept, want %d: %+v", len(l), c.kept, l)
@@ -86,7 +86,8 @@ func TestParseServer(t *testing.T) {
 	}
 }
 
-// FuzzParseServer: what is read is read again as the same, and means itself.
+// FuzzParseServer: ParseServer is idempotent, and an order for the parsed name applies to
+// that server.
 func FuzzParseServer(f *testing.F) {
 	for _, s := range []string{"10.0.0.1", "10.0.0.1:80", "[fd00::1]:443", "::ffff:1.2.3.4", "fe80::1%eth0", "1.2.3.4:0"} {
 		f.Add(s)
@@ -97,7 +98,7 @@ func FuzzParseServer(f *testing.F) {
 			return
 		}
 		if again, err := ParseServer(name); err != nil || again != name {
-			t.Errorf("%q is %q, and that is %q, %v", text, name, again, err)
+			t.Errorf("%q parses to %q, which parses to %q, %v", text, name, again, err)
 		}
 		var l ServerOrders
 		l = l.with(ServerOrder{Server: name, Want: OrderDrain})
@@ -106,13 +107,13 @@ func FuzzParseServer(f *testing.F) {
 			server = netip.AddrPortFrom(netip.MustParseAddr(name), 8080)
 		}
 		if o, ok := l.Of("www", server); !ok || o.Want != OrderDrain {
-			t.Errorf("%q is not about %s", name, server)
+			t.Errorf("an order for %q does not apply to %s", name, server)
 		}
 	})
 }
 
-// A node with an older version goes on until there is something that it would
-// not understand, and then says so.
+// Format 2 is written only when there are server orders, so a node with an older version
+// keeps working until the first such order.
 func TestServerOrdersHaveTheirFormat(t *testing.T) {
 	for format, o := range map[int]*Order{1: {Verb: OrderStop, Group: "web"}, 2: {Verb: OrderEnable, Server: "10.0.0.1"}} {
 		if r := (&record{Kind: recordOrder, Order: o}); r.format() != format {
@@ -126,7 +127,7 @@ func TestServerOrdersHaveTheirFormat(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := unmarshalState(s.marshal()); err != nil {
-			t.Errorf("it is not read again: %v", err)
+			t.Errorf("cannot read the state back: %v", err)
 		}
 		return head.Format
 	}
@@ -145,16 +146,16 @@ func TestServerOrdersHaveTheirFormat(t *testing.T) {
 	}
 	want := ServerOrders{{Director: "www", Server: "10.0.0.1:80", Want: OrderDrain, By: "alice", Wall: 9}}
 	if again, err := unmarshalState(s.marshal()); err != nil || !slices.Equal(again.Servers, want) {
-		t.Errorf("%+v is read again, want %+v (%v)", again.Servers, want, err)
+		t.Errorf("read back %+v, want %+v (%v)", again.Servers, want, err)
 	}
-	// The same again is no news; given twice it is carried out once.
+	// An equal order with a new ID adds no history entry. A repeated ID is ignored.
 	if text, ok := order("2", OrderDrain); text != "" || !ok || s.unchanged != "2" || len(s.History) != 1 {
-		t.Errorf("the same again: %q, %v, unchanged is %q, history %v", text, ok, s.unchanged, s.History)
+		t.Errorf("repeated drain: %q, %v, unchanged is %q, history %v", text, ok, s.unchanged, s.History)
 	}
 	if _, ok := order("3", OrderEnable); !ok || len(s.Servers) > 0 {
 		t.Errorf("enabled: %+v", s.Servers)
 	}
 	if _, ok := order("1", OrderDrain); ok || len(s.Servers) > 0 {
-		t.Errorf("a doubled order is carried out again: %+v", s.Servers)
+		t.Errorf("a duplicate order was applied again: %+v", s.Servers)
 	}
 }

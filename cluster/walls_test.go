@@ -14,9 +14,9 @@ import (
 // the Beat, Answer and Echo that it exchanges with other nodes.
 var asked = []string{"condition", "contacted", "survivedFencing"}
 
-// TestWalls guards what the compiler cannot: the replica alone changes what the
-// cluster has decided and who decides, and a coordinator treats its own node as it
-// treats the others. Core, which passes news on between the three, may do both.
+// TestWalls checks two rules that the compiler cannot. Host and coordinator never assign to
+// the replica's fields. A coordinator accesses its own host only through the methods in
+// asked. Core connects the three and is exempt.
 func TestWalls(t *testing.T) {
 	files, err := filepath.Glob("*.go")
 	if err != nil {
@@ -51,12 +51,12 @@ func TestWalls(t *testing.T) {
 				case *ast.AssignStmt:
 					for _, to := range n.Lhs {
 						if path := selectors(to); slices.Contains(path[:max(len(path)-1, 0)], "replica") {
-							t.Errorf("%s: %s changes %s: only the replica does that", set.Position(n.Pos()), f.Name.Name, strings.Join(path, "."))
+							t.Errorf("%s: %s changes %s: only the replica may change it", set.Position(n.Pos()), f.Name.Name, strings.Join(path, "."))
 						}
 					}
 				case *ast.SelectorExpr:
 					if path := selectors(n); len(path) > 2 && path[1] == "own" && !slices.Contains(asked, path[2]) {
-						t.Errorf("%s: %s asks its own node for %s: no other node is asked that", set.Position(n.Pos()), f.Name.Name, path[2])
+						t.Errorf("%s: %s uses own.%s: a coordinator must treat its own node like any other", set.Position(n.Pos()), f.Name.Name, path[2])
 					}
 				}
 				return true
@@ -66,12 +66,12 @@ func TestWalls(t *testing.T) {
 	for _, machine := range []string{"replica", "coordinator", "host", "Core"} {
 		t.Logf("%s has %d methods", machine, methods[machine])
 		if methods[machine] == 0 {
-			t.Errorf("no method of %s was looked at", machine)
+			t.Errorf("no method of %s was checked", machine)
 		}
 	}
 }
 
-// selectors is x.y.z as its names.
+// selectors splits the expression x.y.z into its names.
 func selectors(e ast.Expr) []string {
 	switch e := e.(type) {
 	case *ast.Ident:

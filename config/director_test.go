@@ -17,7 +17,7 @@ import (
 	"haven/config/internal/golden"
 )
 
-// addresses compares what has no exported fields.
+// addresses lets cmp compare netip types, which have no exported fields.
 var addresses = cmpopts.EquateComparable(netip.Addr{}, netip.AddrPort{})
 
 const samplePool = `
@@ -52,7 +52,7 @@ func TestDirector(t *testing.T) {
 		t.Error(d)
 	}
 	if group, resource, ok := l.Cluster.DirectorGroup("www"); group != "web" || resource != "ipvs" || !ok {
-		t.Errorf("it runs as %s/%s, %t", group, resource, ok)
+		t.Errorf("DirectorGroup returned %s/%s, %t", group, resource, ok)
 	}
 }
 
@@ -138,21 +138,22 @@ sync = { interface = "eth1" }
 	}
 }
 
-// TestDirectorMistakes: what is refused of [ipvs.NAME], and what is warned about.
+// TestDirectorMistakes covers the mistakes and warnings for [ipvs.NAME].
 func TestDirectorMistakes(t *testing.T) {
 	testMistakes(t, "testdata/ipvs.txt")
 }
 
-// testMistakes: a file of cases as in mistakes.txt, each problem with its line.
+// testMistakes runs a golden file in the format of testdata/mistakes.txt. Every mistake
+// must have a line number.
 func testMistakes(t *testing.T, path string) {
 	golden.Run(t, path, func(t *testing.T, name, input string) string {
 		l, err := Parse("haven.toml", []byte(whole(input)))
 		if strings.HasPrefix(name, "warnings: ") {
 			if err != nil {
-				t.Fatalf("a warning is no mistake: %v", err)
+				t.Fatalf("want only warnings, got: %v", err)
 			}
 			if len(l.Warnings) == 0 {
-				t.Fatal("nothing is warned about")
+				t.Fatal("no warning found")
 			}
 			return l.Warnings.Error()
 		}
@@ -162,15 +163,15 @@ func testMistakes(t *testing.T, path string) {
 		}
 		for _, p := range problems {
 			if p.What == "" || p.Fix == "" || p.Line == 0 {
-				t.Errorf("problem without line, sentence or fix: %+v", p)
+				t.Errorf("problem without line, description or fix: %+v", p)
 			}
 		}
 		return err.Error()
 	})
 }
 
-// TestStoredWithoutDirectors: a configuration stored before there were directors
-// is read as it was.
+// TestStoredWithoutDirectors: a configuration stored by a version without directors keeps
+// its digest. One with directors survives a JSON round trip.
 func TestStoredWithoutDirectors(t *testing.T) {
 	old := mustParse(t, whole("")).Cluster
 	text, err := json.Marshal(&old)
@@ -178,7 +179,7 @@ func TestStoredWithoutDirectors(t *testing.T) {
 		t.Fatal(err)
 	}
 	if strings.Contains(string(text), "ipvs") || strings.Contains(string(text), "with_address") {
-		t.Fatalf("its digest is another one than before: %s", text)
+		t.Fatalf("unused director fields change the digest: %s", text)
 	}
 	var stored Cluster
 	if err := json.Unmarshal(text, &stored); err != nil {
@@ -229,8 +230,8 @@ func TestDiffDirectors(t *testing.T) {
 	}
 }
 
-// TestWithAddress: a director counts as an address only with all its virtual
-// addresses in its group, as kernel addresses, and without firewall marks.
+// TestWithAddress: a director counts as an address only if it has no firewall marks and all
+// its virtual addresses are kernel addresses in its group.
 func TestWithAddress(t *testing.T) {
 	for _, c := range []struct {
 		line, virtual string
@@ -245,7 +246,7 @@ func TestWithAddress(t *testing.T) {
 		{"n1 10.0.0.100 ipvs::www", `["10.0.0.100:80", "fwmark:1"]`, false},
 		{"n1 ipvs::www", `"10.0.0.100:80"`, false},
 		{"n1 10.0.0.100 ipvs::www nginx", `"10.0.0.100:80"`, false},
-		{"n1 ocf:heartbeat:IPaddr2::ip=10.0.0.100 ipvs::www", `"10.0.0.100:80"`, false}, // a script's, without a lifetime
+		{"n1 ocf:heartbeat:IPaddr2::ip=10.0.0.100 ipvs::www", `"10.0.0.100:80"`, false}, // set by a script, so it has no lifetime
 		{"n1 10.0.0.100 ldirectord::www.cf", `"10.0.0.100:80"`, true},
 		{"n1 ldirectord::www.cf", `"10.0.0.100:80"`, false},
 		{"n1 realserver::10.0.0.100 10.0.0.100 ldirectord", `"10.0.0.100:80"`, true},
@@ -256,7 +257,7 @@ func TestWithAddress(t *testing.T) {
 			"\npersistence = \"5m\"\nservers = [\"10.0.0.21\"]\ncheck = \"ping\"\n").Cluster
 		g := &l.Groups[0]
 		if g.AddressesOnly() {
-			t.Errorf("%s: known before the traits are", c.line)
+			t.Errorf("%s: AddressesOnly is true before the traits are known", c.line)
 		}
 		traits(&l)
 		for i := range g.Resources {
@@ -269,8 +270,8 @@ func TestWithAddress(t *testing.T) {
 	}
 }
 
-// TestSettledTakeover: a group of addresses and their director is taken over by
-// time alone, and one more service in it ends that.
+// TestSettledTakeover: a group of only addresses and their director fails over from a
+// cut-off node after a timeout. With an additional service it does not.
 func TestSettledTakeover(t *testing.T) {
 	for line, want := range map[string]bool{"n1 10.0.0.100 ipvs::www": true, "n1 10.0.0.100 ipvs::www nginx": false} {
 		l := mustParse(t, "cluster = \"c\"\n[nodes]\nn1 = [\"10.0.0.11\"]\nn2 = [\"10.0.0.12\"]\nn3 = [\"10.0.0.13\"]\n[groups]\nweb = { line = \""+line+"\", requires = \"quorum\" }\n"+
@@ -283,7 +284,7 @@ func TestSettledTakeover(t *testing.T) {
 	}
 }
 
-// TestSyncID: always one the kernel takes, and not the same for everybody.
+// TestSyncID: the ID is stable, is in the kernel's range and varies with the cluster name.
 func TestSyncID(t *testing.T) {
 	seen := map[int]bool{}
 	for _, name := range []string{"", "office", "web", "a", "b", "c", "d", "lb.example.com"} {
@@ -298,8 +299,8 @@ func TestSyncID(t *testing.T) {
 	}
 }
 
-// TestCheckKeys: every key of a check is HealthCheck's name in JSON, and the
-// reference has it.
+// TestCheckKeys: the TOML keys of a check match the JSON names of HealthCheck, and
+// docs/configuration.md lists them all.
 func TestCheckKeys(t *testing.T) {
 	text, err := os.ReadFile("../docs/configuration.md")
 	if err != nil {
@@ -319,21 +320,21 @@ func TestCheckKeys(t *testing.T) {
 	known := checkKeys.names()
 	slices.Sort(known)
 	if d := cmp.Diff(keys, known); d != "" {
-		t.Errorf("HealthCheck has other fields than the file has keys: %s", d)
+		t.Errorf("the fields of HealthCheck differ from the TOML keys: %s", d)
 	}
 	for _, key := range known {
 		if !regexp.MustCompile("(?m)^\\| [^|]*`" + key + "`").Match(text) {
-			t.Errorf("docs/configuration.md has no word for %s of a check", key)
+			t.Errorf("docs/configuration.md does not list the check key %s", key)
 		}
 	}
 	for _, kind := range CheckTypes {
 		if !strings.Contains(string(text), "`"+string(kind)+"`") {
-			t.Errorf("docs/configuration.md has no word for the check %s", kind)
+			t.Errorf("docs/configuration.md does not list the check type %s", kind)
 		}
 	}
 }
 
-// FuzzServer: a server that is read is written so that it is read again.
+// FuzzServer: a parsed server can be printed and parsed back to the same value.
 func FuzzServer(f *testing.F) {
 	for _, s := range []string{"10.0.0.21:80", "10.0.0.22 weight=2 forward=nat upper=100 lower=50", "10.0.0.30-10.0.0.39:80", "[2001:db8::1]:80", "2001:db8::1-2001:db8::9", "local", "local:80", "10.0.0.1->10.0.0.3:80", "10.0.0.1-3"} {
 		f.Add(s)

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// TestDocumentation: every TOML block of the pages is a configuration without
-// mistakes. A block may leave out the name, the nodes and the groups.
+// TestDocumentation: every TOML block in these pages parses without mistakes or warnings. A
+// block may omit the cluster name, the nodes and the groups.
 func TestDocumentation(t *testing.T) {
 	for page, least := range map[string]int{"configuration.md": 5, "guide.md": 1, "alerts.md": 1, "metrics.md": 1} {
 		text, err := os.ReadFile("../docs/" + page)
@@ -89,8 +89,8 @@ func TestKeysAreDocumented(t *testing.T) {
 	}
 }
 
-// TestWhatHappens: the tables of what happens when a node is lost have every
-// combination once, and what they call refused or warned about is.
+// TestWhatHappens checks the tables under "What happens when a node is lost". Each
+// combination of settings appears once, and is refused or warned about as documented.
 func TestWhatHappens(t *testing.T) {
 	text, err := os.ReadFile("../docs/configuration.md")
 	if err != nil {
@@ -100,9 +100,9 @@ func TestWhatHappens(t *testing.T) {
 	two, more, found := strings.Cut(section, "\n**Three votes or more")
 	more, _, ok := strings.Cut(more, "\n**One of two nodes boots")
 	if !found || !ok {
-		t.Fatal("the section has not its three tables")
+		t.Fatal("the section lacks one of its three tables")
 	}
-	// words are the quoted words of a cell, or all of them.
+	// words returns the backquoted words of a cell. If there are none, it returns all.
 	words := func(cell string, all ...string) []string {
 		var words []string
 		for _, m := range regexp.MustCompile("`(\\w+)`").FindAllStringSubmatch(cell, -1) {
@@ -115,7 +115,7 @@ func TestWhatHappens(t *testing.T) {
 	}
 	rows := func(table string) [][]string {
 		var rows [][]string
-		for _, line := range regexp.MustCompile("(?m)^\\| `.*$").FindAllString(table, -1)[1:] { // the first is the head
+		for _, line := range regexp.MustCompile("(?m)^\\| `.*$").FindAllString(table, -1)[1:] { // skip the header
 			rows = append(rows, strings.Split(strings.Trim(line, "| "), " | "))
 		}
 		return rows
@@ -195,7 +195,7 @@ func TestWhatHappens(t *testing.T) {
 	}
 }
 
-// TestSamples: every haven.toml in etc is right, without a warning.
+// TestSamples: every TOML file in etc loads without mistakes or warnings.
 func TestSamples(t *testing.T) {
 	n := 0
 	err := filepath.WalkDir("../etc", func(path string, d fs.DirEntry, err error) error {

@@ -12,10 +12,10 @@ import (
 	"pgregory.net/rapid"
 )
 
-// ignoreLines compares what files say, not where they say it.
+// ignoreLines makes cmp ignore source line numbers.
 var ignoreLines = cmp.Options{cmpopts.IgnoreFields(Resource{}, "Line"), cmpopts.IgnoreFields(FenceDevice{}, "Line"), cmpopts.IgnoreFields(Director{}, "Line"), cmpopts.IgnoreFields(Alert{}, "Line"), cmpopts.IgnoreFields(ServiceCheck{}, "Line")}
 
-// clusterText draws a haven.toml without mistakes, in the ways people write them.
+// clusterText generates a valid haven.toml with varied syntax.
 func clusterText(t *rapid.T) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
@@ -191,7 +191,7 @@ func clusterText(t *rapid.T) string {
 	return b.String()
 }
 
-// serviceChecksText draws [checks.c0], [checks.c1], … without mistakes.
+// serviceChecksText generates valid tables [checks.c0], [checks.c1], …
 func serviceChecksText(t *rapid.T) []string {
 	var all []string
 	for i := range rapid.IntRange(0, 4).Draw(t, "checks") {
@@ -208,7 +208,7 @@ func serviceChecksText(t *rapid.T) []string {
 	return all
 }
 
-// needsText draws the needs of a group where there are so many checks.
+// needsText generates a group's needs from the given number of checks.
 func needsText(t *rapid.T, checks int) string {
 	var all []string
 	for i := range checks {
@@ -217,7 +217,7 @@ func needsText(t *rapid.T, checks int) string {
 	return "[" + strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), ", ") + "]"
 }
 
-// directorsText draws [ipvs.d0], [ipvs.d1], … without mistakes.
+// directorsText generates valid tables [ipvs.d0], [ipvs.d1], …
 func directorsText(t *rapid.T) []string {
 	maybe := func(label string) bool { return rapid.Bool().Draw(t, label) }
 	pick := func(label string, from ...string) string { return rapid.SampledFrom(from).Draw(t, label) }
@@ -268,7 +268,7 @@ func directorsText(t *rapid.T) []string {
 	return all
 }
 
-// TestFormatParses: what Format prints is the same configuration.
+// TestFormatParses: the output of Format parses back to the same configuration.
 func TestFormatParses(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := clusterText(t)
@@ -291,7 +291,7 @@ func TestFormatParses(t *testing.T) {
 			t.Fatal("Format is not canonical")
 		}
 		if m, _ := Check(&l.Cluster, Nowhere); len(m) > 0 {
-			t.Fatalf("what loads does not pass the checks: %v", m)
+			t.Fatalf("the file loads but fails Check: %v", m)
 		}
 		if d := Diff(&l.Cluster, &again.Cluster); len(d) > 0 {
 			t.Fatalf("Diff of equal configurations: %v", d)
@@ -299,7 +299,7 @@ func TestFormatParses(t *testing.T) {
 	})
 }
 
-// TestDiffSeesEverything: two configurations with different digests differ.
+// TestDiffSeesEverything: Diff reports a change exactly when the digests differ.
 func TestDiffSeesEverything(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var c [2]Cluster
@@ -317,8 +317,8 @@ func TestDiffSeesEverything(t *testing.T) {
 	})
 }
 
-// TestFormatOfCompleted: what the agents filled in does not keep the file from
-// being read again, and shows where the file has a word for it.
+// TestFormatOfCompleted: a configuration completed by the agents can still be printed and
+// parsed. The added values appear where haven.toml has a key for them.
 func TestFormatOfCompleted(t *testing.T) {
 	c := mustParse(t, whole("[groups]\nweb = \"n1 10.0.0.100 drbddisk::r0 nginx\"\n")).Cluster
 	for i := range c.Groups[0].Resources {
@@ -400,7 +400,7 @@ failure_limit = 1
 	}
 	moved := mustParse(t, strings.Replace(before, "[groups]", "\n\n[groups]", 1)).Cluster
 	if d := Diff(&old, &moved); d != nil {
-		t.Errorf("lines in files count: %v", d)
+		t.Errorf("Diff depends on line numbers: %v", d)
 	}
 }
 
@@ -418,8 +418,8 @@ func TestSpan(t *testing.T) {
 	}
 }
 
-// FuzzParse: whatever the text, no panic; mistakes have a sentence and a line
-// that exists; what loads passes the checks and survives being printed.
+// FuzzParse: Parse never panics. Every mistake has a description, a fix and a valid line
+// number. A file that loads passes Check and survives a round trip through Format.
 func FuzzParse(f *testing.F) {
 	f.Add("")
 	f.Add(whole(""))
@@ -461,8 +461,8 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// FuzzScan: the own scan finds every key that the decoder finds, or stops at
-// what is not TOML; it never panics.
+// FuzzScan: scan never panics. In valid TOML it finds every key that the TOML library
+// finds.
 func FuzzScan(f *testing.F) {
 	f.Add("a.b = { c = [1, { d = 2 }], \"e\\u0041\" = '''x'''}\n[[x]]\n y = 1979-05-27 07:32:00Z\n[[x]]\n[x.z]\n")
 	f.Add("'a' = \"\"\"\"\" \\\"\"\"\"\"\nb=1#\n\"\\x41\\e\" = [[], [\n1,]]\r\n")
@@ -474,7 +474,7 @@ func FuzzScan(f *testing.F) {
 		}
 		for _, k := range keys {
 			found := slices.ContainsFunc(d.entries, func(e entry) bool {
-				// Inside a list the scan's path has the member's number too.
+				// Inside a list, the path from scan also includes the element's index.
 				path := slices.DeleteFunc(slices.Clone(e.path), func(p string) bool { return strings.HasPrefix(p, "[") })
 				return len(path) >= len(k) && slices.Equal(path[:len(k)], k)
 			})

@@ -73,18 +73,18 @@ needs = ["uplink"]
 		t.Error(d)
 	}
 	if line := l.Cluster.Checks[1].Line; line != 11 {
-		t.Errorf("mysqld stands in line %d", line)
+		t.Errorf("mysqld is reported at line %d", line)
 	}
 	if p := l.At("groups", "db", "needs", "[1]"); !strings.HasPrefix(p.Excerpt[p.Column-1:], `{ check = "worker"`) {
 		t.Errorf("%+v", p)
 	}
 }
 
-// TestServiceCheckMistakes: what is refused of [checks.NAME] and needs, and what is warned about.
+// TestServiceCheckMistakes covers the mistakes and warnings for [checks.NAME] and needs.
 func TestServiceCheckMistakes(t *testing.T) { testMistakes(t, "testdata/checks.txt") }
 
-// TestStoredWithoutChecks: a configuration without checks has the digest that it
-// had before there were any.
+// TestStoredWithoutChecks: unused check fields stay out of the JSON, so a configuration
+// stored by a version without checks keeps its digest.
 func TestStoredWithoutChecks(t *testing.T) {
 	text, err := json.Marshal(&mustParse(t, whole("")).Cluster)
 	if err != nil {

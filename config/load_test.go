@@ -18,7 +18,7 @@ import (
 	"haven/config/internal/golden"
 )
 
-// whole makes a whole file of a piece of one.
+// whole adds a cluster name, nodes and groups to a fragment that lacks them.
 func whole(piece string) string {
 	if !regexp.MustCompile(`(?m)^cluster\b`).MatchString(piece) {
 		piece = "cluster = \"office\"\n" + piece
@@ -46,7 +46,7 @@ func TestMistakes(t *testing.T) {
 		l, err := Parse("haven.toml", []byte(whole(input)))
 		if strings.HasPrefix(name, "warnings: ") {
 			if err != nil {
-				t.Fatalf("a warning is no mistake: %v", err)
+				t.Fatalf("want only warnings, got: %v", err)
 			}
 			return l.Warnings.Error()
 		}
@@ -56,10 +56,10 @@ func TestMistakes(t *testing.T) {
 		}
 		for _, p := range problems {
 			if p.File != "haven.toml" || p.What == "" || p.Fix == "" {
-				t.Errorf("problem without file, sentence or fix: %+v", p)
+				t.Errorf("problem without file, description or fix: %+v", p)
 			}
 			if p.Line == 0 && p.Excerpt != "" || p.Line > 0 && p.Excerpt == "" {
-				t.Errorf("line and excerpt go together: %+v", p)
+				t.Errorf("problem has only one of line and excerpt: %+v", p)
 			}
 		}
 		return err.Error()
@@ -103,7 +103,8 @@ web = "n1 10.0.0.100/24"
 	}
 }
 
-// TestTiming: profiles, single values over them, and what follows from deadtime.
+// TestTiming: explicit values override the profile, and the defaults of warntime and
+// initdead are derived from deadtime.
 func TestTiming(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct {
@@ -276,7 +277,7 @@ func TestDefinedNameWins(t *testing.T) {
 	}
 }
 
-// traits says which resources are storage and which addresses, as the agents would.
+// traits marks resources as storage or addresses, in place of agents.Complete.
 func traits(c *Cluster) {
 	for i := range c.Groups {
 		for j := range c.Groups[i].Resources {
@@ -287,14 +288,15 @@ func traits(c *Cluster) {
 	}
 }
 
-// TestSettle: what groups with storage require, and what is refused of them.
+// TestSettle covers the default of requires for groups with storage, and the settings that
+// are refused for them.
 func TestSettle(t *testing.T) {
 	golden.Run(t, "testdata/settle.txt", func(t *testing.T, name, input string) string {
 		l := mustParse(t, whole(input))
 		before := l.Cluster
 		before.Groups = slices.Clone(before.Groups)
 		if m, w := Settle(&before, l.At); len(m)+len(w) > 0 && !strings.Contains(input, "ignore") && !strings.Contains(input, "quorum") && len(before.Fencing) == 0 {
-			t.Errorf("traits are not known yet: %v %v", m, w)
+			t.Errorf("problems reported before the traits are known: %v %v", m, w)
 		}
 		traits(&l.Cluster)
 		mistakes, warnings := Settle(&l.Cluster, l.At)
@@ -310,7 +312,7 @@ func TestSettle(t *testing.T) {
 		}
 		again, _ := Settle(&l.Cluster, l.At)
 		if d := cmp.Diff(mistakes, again); d != "" {
-			t.Errorf("settled twice: %s", d)
+			t.Errorf("a second Settle finds different mistakes: %s", d)
 		}
 		if len(mistakes) == 0 {
 			printed := Format(&l.Cluster)
@@ -318,23 +320,23 @@ func TestSettle(t *testing.T) {
 			traits(&back.Cluster)
 			Settle(&back.Cluster, back.At)
 			if d := Diff(&l.Cluster, &back.Cluster); len(d) > 0 {
-				t.Errorf("what is printed is another configuration:\n%s\n%v", printed, d)
+				t.Errorf("the printed configuration differs from the original:\n%s\n%v", printed, d)
 			}
 		}
 		return b.String()
 	})
 }
 
-// TestWrittenRequires: a value written down makes another file than the same
-// value left out, for Settle treats them differently.
+// TestWrittenRequires: an explicit requires changes the file's digest even if it equals the
+// default, because Settle treats the two differently.
 func TestWrittenRequires(t *testing.T) {
 	a := mustParse(t, whole("[groups]\nweb = \"n1 10.0.0.100\"\n"))
 	b := mustParse(t, whole("[groups]\nweb = { line = \"n1 10.0.0.100\", requires = \"nothing\" }\n"))
 	if a.Digest == b.Digest {
-		t.Error("the same digest")
+		t.Error("an explicit requires does not change the digest")
 	}
 	if again := mustParse(t, Format(&b.Cluster)); again.Digest != b.Digest {
-		t.Errorf("printed without it:\n%s", Format(&b.Cluster))
+		t.Errorf("Format dropped the explicit requires:\n%s", Format(&b.Cluster))
 	}
 	if a.Cluster.Digest() != b.Cluster.Digest() {
 		t.Error("the values differ")
@@ -368,8 +370,8 @@ func TestLoadFile(t *testing.T) {
 	}
 }
 
-// TestSameFileSameDigest: blanks, comments and the order of tables make no
-// difference; the order of nodes does, for it is their rank.
+// TestSameFileSameDigest: whitespace, comments and the order of tables do not affect the
+// digest. The order of nodes does, because it sets their rank.
 func TestSameFileSameDigest(t *testing.T) {
 	a := mustParse(t, "cluster = \"x\"\n[nodes]\nn1 = [\"10.0.0.1\"]\nn2 = [\"10.0.0.2\"]\n[groups]\ng = \"n1  10.0.0.100\"\n")
 	b := mustParse(t, "# a comment\r\ncluster = 'x'\r\n\r\n[groups]\r\ng = { line = \"n1 10.0.0.100\" }\r\n[nodes]\r\nn1 = [ \"10.0.0.1\", ]\r\nn2 = [\"10.0.0.2\"]\r\n")
@@ -378,11 +380,11 @@ func TestSameFileSameDigest(t *testing.T) {
 		t.Error(cmp.Diff(a.Cluster, b.Cluster))
 	}
 	if a.Digest == c.Digest {
-		t.Error("the order of nodes makes no difference")
+		t.Error("the order of nodes does not affect the digest")
 	}
 }
 
-// decodedKeys are the keys that the decoder finds.
+// decodedKeys returns the keys that the TOML library finds in text.
 func decodedKeys(text string) ([][]string, error) {
 	var v map[string]any
 	meta, err := toml.Decode(text, &v)

@@ -17,7 +17,7 @@ n2 = [
 web = "n1 10.0.0.100/24"
 `
 
-// A node comes and goes, and nothing else in the file changes.
+// Adding or dropping a node leaves the rest of the file unchanged.
 func TestAddAndDropNode(t *testing.T) {
 	for _, text := range []string{commented, "cluster = \"a\"\n[groups]\n[nodes]\nn1 = [\"10.0.0.11\"]"} {
 		for _, n := range []Node{
@@ -32,7 +32,7 @@ func TestAddAndDropNode(t *testing.T) {
 				t.Errorf("with %s:\n%s", n.Name, with)
 			}
 			if without, err := DropNode(with, n.Name); err != nil || strings.TrimSpace(without) != strings.TrimSpace(text) {
-				t.Errorf("%v, and without it:\n%s", err, without)
+				t.Errorf("error %v, after DropNode:\n%s", err, without)
 			}
 		}
 	}
@@ -45,7 +45,7 @@ func TestAddAndDropNodeRefuse(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
 		{"its name is taken", commented, "n2"},
 		{"an inline table", "cluster = \"a\"\nnodes = { n1 = [\"10.0.0.11\"] }\n", ""},
-		{"a table a node", "cluster = \"a\"\n[nodes.n1]\naddresses = [\"10.0.0.11\"]\n", "by hand"},
+		{"one table per node", "cluster = \"a\"\n[nodes.n1]\naddresses = [\"10.0.0.11\"]\n", "by hand"},
 	} {
 		if text, err := AddNode(c.text, Node{Name: "n2", Addresses: []string{"10.0.0.19"}, Votes: 1}); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v\n%s", c.name, err, text)
@@ -55,6 +55,6 @@ func TestAddAndDropNodeRefuse(t *testing.T) {
 		t.Errorf("a node that a group names: %v", err)
 	}
 	if _, err := DropNode(commented, "n4"); err == nil {
-		t.Error("a node that is not there was taken out")
+		t.Error("DropNode accepted an unknown node")
 	}
 }

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestPair: two of more are a cluster by themselves only with what a file of two may have.
+// TestPair: two nodes of a larger cluster may continue as a pair only if the settings are
+// valid for a two-node cluster.
 func TestPair(t *testing.T) {
 	for _, test := range []struct{ file, one, other, why string }{
 		{"[groups]\nweb = \"n1 10.0.0.100\"\n", "n1", "n2", ""},
@@ -20,7 +21,7 @@ func TestPair(t *testing.T) {
 			t.Errorf("%s and %s: %q, want %q\n%s", test.one, test.other, why, test.why, test.file)
 		}
 		if len(two.Voters()) != 2 || len(l.Cluster.Voters()) != 3 {
-			t.Errorf("%v and %v vote", two.Voters(), l.Cluster.Voters())
+			t.Errorf("voters of the pair: %v, of the cluster: %v", two.Voters(), l.Cluster.Voters())
 		}
 	}
 }

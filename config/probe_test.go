@@ -9,9 +9,8 @@ import (
 	"haven/director/checks"
 )
 
-// TestChecksHaveProbes: each type of check with each key, as far as the file may
-// have it, is one that a probe can be made of. What the file allows and no probe
-// understands would only be found when it is too late.
+// TestChecksHaveProbes: checks.Prepare accepts every combination of check type and key that
+// Parse accepts. Otherwise a valid file would fail only at run time.
 func TestChecksHaveProbes(t *testing.T) {
 	needs := map[config.CheckType]string{
 		config.CheckRadius: `, login = "x", password = "x", secret = "x"`,
@@ -36,7 +35,7 @@ func TestChecksHaveProbes(t *testing.T) {
 			allowed++
 			target := checks.Target{Server: netip.MustParseAddrPort("10.0.0.21:80"), Check: l.Cluster.Directors[0].Check}
 			if _, err := checks.Prepare(target, checks.Options{}); err != nil && !strings.Contains(err.Error(), "nothing here runs programs") {
-				t.Errorf("%s is allowed, and no probe can be made of it: %v", check, err)
+				t.Errorf("%s parses, but Prepare rejects it: %v", check, err)
 			}
 		}
 	}

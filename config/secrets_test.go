@@ -9,8 +9,8 @@ import (
 	"haven/config"
 )
 
-// TestHiding: no secret of a configuration is left in it, nor in a text that repeats it, and
-// what is none stays.
+// TestHiding: secrets are removed from the printed configuration and from other text that
+// quotes them. Other values are kept.
 func TestHiding(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "pass")
 	if err := os.WriteFile(file, []byte("CANARY-in-a-file\n"), 0o600); err != nil {
@@ -67,11 +67,11 @@ command = ["/etc/alive", "CANARY-check-exec", "CANARY-two"]
 	got := hide(config.Format(c))
 	for _, want := range []string{`ip = "10.0.0.90"`, `exec = ["/etc/pager"`, `password_file = "` + file, `binary = "/usr/sbin/mysqld"`, "exec::/usr/bin/worker", `command = ["/etc/alive"`, "10.0.0.100/24"} {
 		if !strings.Contains(got, want) {
-			t.Errorf("%s is gone:\n%s", want, got)
+			t.Errorf("%s is not a secret but was hidden:\n%s", want, got)
 		}
 	}
 	if _, err := config.Parse("haven.toml", []byte(got)); err != nil {
-		t.Errorf("it cannot be read any more: %v", err)
+		t.Errorf("the redacted configuration does not parse: %v", err)
 	}
 	if quiet := "10:00 node n2 is offline: silent for 2 s; /etc/haven/key has mode 0600\n"; (*config.Cluster)(nil).Hiding()(quiet) != quiet {
 		t.Errorf("%q was changed", quiet)

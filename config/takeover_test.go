@@ -7,8 +7,8 @@ import (
 	"haven/config/internal/golden"
 )
 
-// TestTakeover: the times that follow from a file, as `haven configure verify`
-// prints them. Every stop takes a minute at most.
+// TestTakeover checks the failover times that `haven configure verify` prints. The stop
+// timeout is 5 s for addresses and one minute for other resources.
 func TestTakeover(t *testing.T) {
 	golden.Run(t, "testdata/takeover.txt", func(t *testing.T, _, input string) string {
 		l := mustParse(t, whole(input))
@@ -30,7 +30,8 @@ func TestTakeover(t *testing.T) {
 	})
 }
 
-// TestGrace: G of the profiles, and where life signs are far more frequent than deadtime needs.
+// TestGrace checks Grace and DelayLimit for each profile, and for a keepalive much shorter
+// than deadtime requires.
 func TestGrace(t *testing.T) {
 	for profile, want := range map[string][2]time.Duration{
 		"normal": {3636 * time.Millisecond, 37857142}, "fast": {454500 * time.Microsecond, 5714285}, "classic": {36461 * time.Millisecond, 145 * time.Millisecond},
@@ -44,7 +45,8 @@ func TestGrace(t *testing.T) {
 		if got := [2]time.Duration{Grace(c), DelayLimit(c)}; got != want {
 			t.Errorf("%s: G and the longest delay are %v, want %v", profile, got, want)
 		}
-		// The inequality itself, with the longest delay.
+		// DelayLimit must be the largest delay that satisfies the inequalities in its
+		// comment.
 		k, pace, f := c.Keepalive, Pace(c), Slack/4
 		if left := 2*k + pace/2 + 10*time.Millisecond + 7*DelayLimit(c) + 3*f; left > 3*pace+Slack || left < 3*pace+Slack-7 && DelayLimit(c) < pace/4 {
 			t.Errorf("%s: %v is not about %v", profile, left, 3*pace+Slack)

@@ -15,9 +15,9 @@ import (
 	"haven/control/controltest"
 )
 
-// TestPageInABrowser: the browser takes the style, nothing is wider than the screen, a
-// screen reader gets the verdict, and an old page says so.
-// For pictures to look at: go test ./control -run InABrowser -artifacts.
+// TestPageInABrowser: the browser applies the style, nothing is wider than the screen, a
+// screen reader gets the verdict, and a stale page shows a warning.
+// For screenshots: go test ./control -run InABrowser -artifacts.
 func TestPageInABrowser(t *testing.T) {
 	b := openBrowser(t)
 	for _, c := range []struct {
@@ -63,14 +63,14 @@ func TestPageInABrowser(t *testing.T) {
 		fresh := b.text(`document.getAnimations().forEach(a => a.currentTime = 15000); ` + warning)
 		old := b.text(`document.getAnimations().forEach(a => a.currentTime = 31000); ` + warning)
 		if fresh != "hidden" || old != "visible" {
-			t.Errorf("%s: the warning of its age is %s after 15 s, and %s after 31 s", c.name, fresh, old)
+			t.Errorf("%s: the stale-page warning is %s after 15 s, and %s after 31 s", c.name, fresh, old)
 		}
 	}
 }
 
 type object = map[string]any
 
-// browser is a tab of Chromium, steered by the DevTools protocol over two pipes.
+// browser is a tab of Chromium, controlled by the DevTools protocol over two pipes.
 type browser struct {
 	t    *testing.T
 	to   *os.File
@@ -100,7 +100,7 @@ func openBrowser(t *testing.T) *browser {
 	b.must(err)
 	from, out, err := os.Pipe()
 	b.must(err)
-	short, err := os.MkdirTemp("/tmp", "") // it makes a socket there, whose path must not be long
+	short, err := os.MkdirTemp("/tmp", "") // Chromium's socket there needs a short path
 	b.must(err)
 	var said strings.Builder
 	cmd.Stderr, cmd.ExtraFiles, cmd.SysProcAttr = &said, []*os.File{in, out}, &syscall.SysProcAttr{Setpgid: true}
@@ -169,7 +169,7 @@ func (b *browser) call(method string, params object, result any) {
 	}
 }
 
-// text is the value of a script.
+// text evaluates a script that returns a string.
 func (b *browser) text(script string) string {
 	var got struct{ Result struct{ Type, Value string } }
 	b.call("Runtime.evaluate", object{"expression": script, "awaitPromise": true}, &got)

@@ -12,7 +12,8 @@ import (
 	"haven/control/controltest"
 )
 
-// The socket may be forwarded to a port of a machine on which somebody reads web pages.
+// The socket may be forwarded to a TCP port on a machine with a browser. Pages from other
+// sites must not reach the API that way.
 func TestForeignPagesAreRefused(t *testing.T) {
 	d := controltest.New(healthy())
 	ordered := 0
@@ -36,15 +37,15 @@ func TestForeignPagesAreRefused(t *testing.T) {
 		{"by an address", "GET", "[::1]:8080", "", [2]string{}, 200},
 		{"a page of the same origin", "POST", "localhost:8080", body, [2]string{"Origin", "http://localhost:8080"}, 200},
 		{"another page's script", "POST", "localhost:8080", body, [2]string{"Origin", "https://example.org"}, 403},
-		{"one of another port", "POST", "localhost:8080", body, [2]string{"Origin", "http://localhost:3000"}, 403},
+		{"a script from another port", "POST", "localhost:8080", body, [2]string{"Origin", "http://localhost:3000"}, 403},
 		{"another page's picture", "GET", "localhost:8080", "", [2]string{"Sec-Fetch-Site", "cross-site"}, 403},
 		{"a page in a sandbox", "POST", "localhost:8080", body, [2]string{"Origin", "null"}, 403},
-		{"what a browser says of it", "POST", "localhost:8080", body, [2]string{"Sec-Fetch-Site", "cross-site"}, 403},
+		{"marked cross-site by the browser", "POST", "localhost:8080", body, [2]string{"Sec-Fetch-Site", "cross-site"}, 403},
 		{"a form, from an old browser", "POST", "localhost:8080", form, [2]string{}, 415},
 		{"a form that is plain text", "POST", "localhost:8080", "text/plain", [2]string{}, 415},
-		{"a name that was made to lead here", "POST", "example.org:8080", body, [2]string{"Origin", "http://example.org:8080"}, 421},
+		{"DNS rebinding", "POST", "example.org:8080", body, [2]string{"Origin", "http://example.org:8080"}, 421},
 		{"a neighbour that calls itself haven", "POST", "haven:8080", body, [2]string{"Origin", "http://haven:8080"}, 421},
-		{"the same, which only reads", "GET", "example.org:8080", "", [2]string{}, 421},
+		{"DNS rebinding, read only", "GET", "example.org:8080", "", [2]string{}, 421},
 	} {
 		path, before := "/v1/status", ordered
 		if x.method == "POST" {

@@ -11,14 +11,14 @@ import (
 	"haven/cluster"
 )
 
-// deaf is a daemon that accepts every order.
-type deaf struct{ Daemon }
+// acceptingDaemon is a daemon that accepts every order.
+type acceptingDaemon struct{ Daemon }
 
-func (deaf) Order(context.Context, cluster.Order) (cluster.OrderResult, error) {
+func (acceptingDaemon) Order(context.Context, cluster.Order) (cluster.OrderResult, error) {
 	return cluster.OrderResult{Text: "done"}, nil
 }
 
-func (deaf) TestAgent(context.Context, string, AgentCall) (AgentRun, error) {
+func (acceptingDaemon) TestAgent(context.Context, string, AgentCall) (AgentRun, error) {
 	return AgentRun{Outcome: cluster.Running}, nil
 }
 
@@ -34,11 +34,11 @@ func FuzzRequest(f *testing.F) {
 	f.Add("GET", "/v2", "")
 	journal := NewJournal(3)
 	journal.Append(cluster.Notice{Group: "web", Text: "started"})
-	s := NewServer(Options{Daemon: deaf{}, Journal: journal})
+	s := NewServer(Options{Daemon: acceptingDaemon{}, Journal: journal})
 	f.Fuzz(func(t *testing.T, method, path, body string) {
 		served := strings.HasPrefix(path, "/v1/orders") || strings.HasPrefix(path, "/v1/history") || strings.HasPrefix(path, "/v1/agents/") && strings.HasSuffix(path, "/test")
 		if !served && strings.HasPrefix(path, "/v1/") {
-			t.Skip("it asks for more than this daemon has")
+			t.Skip("the fake daemon does not implement this path")
 		}
 		r, err := http.NewRequestWithContext(t.Context(), method, "http://haven"+path, strings.NewReader(body))
 		if err != nil || !strings.HasPrefix(path, "/") {
@@ -51,7 +51,7 @@ func FuzzRequest(f *testing.F) {
 		w := httptest.NewRecorder()
 		s.mux.ServeHTTP(w, r)
 		if w.Code >= 300 && w.Code < 400 {
-			return // to the clean form of the path
+			return // a redirect to the clean form of the path
 		}
 		var e Error
 		if !json.Valid(w.Body.Bytes()) {

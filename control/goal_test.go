@@ -7,9 +7,8 @@ import (
 	"haven/cluster"
 )
 
-// Each case gives an order at log index 50 and then shows one status after the
-// other; the goal must be judged
-// reached, or out of reach, with the last one and not before.
+// Each case gives an order at log index 50, followed by a series of statuses. The goal must
+// be judged reached or unreachable at the last status, and not before.
 func TestGoal(t *testing.T) {
 	type G = cluster.GroupStatus
 	status := func(index uint64, node2 string, groups ...G) cluster.Status {
@@ -30,7 +29,7 @@ func TestGoal(t *testing.T) {
 	failing := func(g *G) {
 		g.Failures = []cluster.Failure{{Resource: "db", Node: "n1", Action: cluster.Start, Reason: "broken"}}
 	}
-	anew := func(g *G) { g.Failures[0].Index = 51 }
+	again := func(g *G) { g.Failures[0].Index = 51 }
 	why := func(reasons ...string) func(*G) {
 		return func(g *G) {
 			for i := 0; i < len(reasons); i += 2 {
@@ -38,7 +37,7 @@ func TestGoal(t *testing.T) {
 			}
 		}
 	}
-	// n2 is another node than the others know: off, shot at, without a vote …
+	// n2 returns a status with node n2 modified: off, being fenced, without a vote, etc.
 	n2 := func(state string, change func(*cluster.NodeStatus), groups ...G) cluster.Status {
 		s := status(50, state, groups...)
 		s.Nodes[1].Boot, s.Nodes[1].Voter = "b1", true
@@ -47,7 +46,7 @@ func TestGoal(t *testing.T) {
 		}
 		return s
 	}
-	shot := func(state string, tries int) func(*cluster.NodeStatus) {
+	fencing := func(state string, tries int) func(*cluster.NodeStatus) {
 		return func(n *cluster.NodeStatus) {
 			n.Shot = &cluster.FencingStatus{State: cluster.FencingState(state), Tries: tries, Executor: "n1", Reason: "it timed out"}
 		}
@@ -72,7 +71,7 @@ func TestGoal(t *testing.T) {
 	}{
 		{"start", cluster.Order{Verb: cluster.OrderStart, Group: "web"}, "",
 			[]cluster.Status{on(web("stopped", "", unwanted)), on(web("stopped", "")), on(web("starting", "n1")), on(web("running", "n1"))}, 0, "group web runs on n1"},
-		{"start is not the state before it", cluster.Order{Verb: cluster.OrderStart, Group: "web"}, "",
+		{"start ignores an older status", cluster.Order{Verb: cluster.OrderStart, Group: "web"}, "",
 			[]cluster.Status{status(49, "online", web("running", "n2")), on(web("running", "n1"))}, 0, "group web runs on n1"},
 		{"start with no node for it", cluster.Order{Verb: cluster.OrderStart, Group: "web"}, "",
 			[]cluster.Status{on(web("waiting", "", why("n1", "awaited", "n2", "standby"))), on(web("waiting", "", why("n1", "failed", "n2", "standby")))},
@@ -106,10 +105,10 @@ func TestGoal(t *testing.T) {
 		{"cleanup", cluster.Order{Verb: cluster.OrderCleanup, Group: "web"}, "",
 			[]cluster.Status{on(web("blocked", "n1", failing)), on(web("blocked", "n1")), on(web("unknown", "n1")), on(web("running", "n1"))}, 0, "group web runs on n1"},
 		{"cleanup that fails again", cluster.Order{Verb: cluster.OrderCleanup, Group: "web"}, "",
-			[]cluster.Status{on(web("failed", "", failing)), on(web("starting", "n1")), on(web("stopping", "n1", failing, anew)), on(web("failed", "", failing, anew))},
+			[]cluster.Status{on(web("failed", "", failing)), on(web("starting", "n1")), on(web("stopping", "n1", failing, again)), on(web("failed", "", failing, again))},
 			1, "group web does not run; start of db failed again on n1: broken"},
 		{"cleanup that fails again there", cluster.Order{Verb: cluster.OrderCleanup, Group: "web"}, "",
-			[]cluster.Status{on(web("failed", "", failing)), on(web("starting", "n2", failing, anew)), on(web("running", "n2", failing, anew))},
+			[]cluster.Status{on(web("failed", "", failing)), on(web("starting", "n2", failing, again)), on(web("running", "n2", failing, again))},
 			0, "group web runs on n2; start of db failed again on n1: broken"},
 		{"cleanup of a stopped group", cluster.Order{Verb: cluster.OrderCleanup, Group: "web", Resource: "db"}, "",
 			[]cluster.Status{on(web("blocked", "n1", unwanted, failing)), on(web("stopped", "", unwanted))}, 0, "group web is stopped by order"},
@@ -122,16 +121,16 @@ func TestGoal(t *testing.T) {
 		{"online", cluster.Order{Verb: cluster.OrderOnline, Node: "n2"}, "",
 			[]cluster.Status{status(50, "standby"), status(50, "pending"), status(50, "online")}, 0, "node n2 is online"},
 		{"fence", cluster.Order{Verb: cluster.OrderFence, Node: "n2"}, "",
-			[]cluster.Status{n2("online", nil), n2("online", shot("wanted", 0)), n2("offline", shot("shooting", 0)), n2("offline", shot("failed", 1)),
+			[]cluster.Status{n2("online", nil), n2("online", fencing("wanted", 0)), n2("offline", fencing("shooting", 0)), n2("offline", fencing("failed", 1)),
 				n2("fenced", func(n *cluster.NodeStatus) { n.Fenced = true })}, 0, "node n2 is off"},
 		{"fence of a node that comes back", cluster.Order{Verb: cluster.OrderFence, Node: "n2"}, "",
-			[]cluster.Status{n2("online", shot("shooting", 0)), n2("online", func(n *cluster.NodeStatus) { n.Boot = "b2" })}, 0, "node n2 was off; it has been started again"},
+			[]cluster.Status{n2("online", fencing("shooting", 0)), n2("online", func(n *cluster.NodeStatus) { n.Boot = "b2" })}, 0, "node n2 was off; it has been started again"},
 		{"fence that fails", cluster.Order{Verb: cluster.OrderFence, Node: "n2"}, "",
-			[]cluster.Status{n2("online", shot("shooting", 1)), n2("online", shot("failed", 2))}, 1, "node n2 could not be fenced in 2 tries: it timed out"},
+			[]cluster.Status{n2("online", fencing("shooting", 1)), n2("online", fencing("failed", 2))}, 1, "node n2 could not be fenced in 2 tries: it timed out"},
 		{"fence that is given up", cluster.Order{Verb: cluster.OrderFence, Node: "n2"}, "",
-			[]cluster.Status{n2("online", shot("shooting", 0)), n2("online", nil)}, 1, "node n2 was not fenced"},
+			[]cluster.Status{n2("online", fencing("shooting", 0)), n2("online", nil)}, 1, "node n2 was not fenced"},
 		{"confirm", cluster.Order{Verb: cluster.OrderConfirm, Node: "n2"}, "",
-			[]cluster.Status{n2("offline", shot("failed", 1)), n2("fenced", func(n *cluster.NodeStatus) { n.Fenced = true })}, 0, "node n2 is off"},
+			[]cluster.Status{n2("offline", fencing("failed", 1)), n2("fenced", func(n *cluster.NodeStatus) { n.Fenced = true })}, 0, "node n2 is off"},
 		{"forget", cluster.Order{Verb: cluster.OrderForget, Node: "n2"}, "",
 			[]cluster.Status{n2("offline", nil), n2("offline", func(n *cluster.NodeStatus) { n.Voter = false })}, 0, "node n2 is given up"},
 		{"maintenance of a group", cluster.Order{Verb: cluster.OrderMaintenance, Group: "web"}, "",
@@ -159,7 +158,7 @@ func TestGoal(t *testing.T) {
 			last := len(c.statuses) - 1
 			for i, s := range c.statuses[:last] {
 				if v := g.judge(s); v.final || v.text == "" {
-					t.Fatalf("status %d is the end, or is not put in words: %+v", i, v)
+					t.Fatalf("the verdict on status %d is final or has no text: %+v", i, v)
 				}
 			}
 			v := g.judge(c.statuses[last])

@@ -34,7 +34,8 @@ func TestWords(t *testing.T) {
 	}
 }
 
-// TestParted: what is in another copy alone is told in figures, with where it is.
+// TestParted: the warning about diverged copies names the node, and how long each copy
+// served.
 func TestParted(t *testing.T) {
 	h := Assess(cluster.Status{Node: "n1", Quorum: true, Index: 1, Groups: []cluster.GroupStatus{{
 		Name: "nfs", State: "running", Owner: "n2", Wanted: true, Parted: []cluster.PartedCopy{{Node: "n1", Served: 1040, Kept: 14000}},

@@ -41,9 +41,10 @@ func TestDirectors(t *testing.T) {
 	want := served(status.RoleActive, status.ServerUp, status.ServerDown)
 	d.DirectorsFunc = func() []status.Director { return []status.Director{want} }
 	if r, err = client.Directors(t.Context()); err != nil || !reflect.DeepEqual(r.Directors, []status.Director{want}) {
-		t.Errorf("they changed on their way: %+v, %v", r.Directors, err)
+		t.Errorf("the directors changed in transit: %+v, %v", r.Directors, err)
 	}
-	// Beside its resource, and the daemon's own status is not written to.
+	// The summary appears beside the director's resource. The daemon's own status is not
+	// modified.
 	report, err := client.Status(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -72,7 +73,7 @@ func TestOrdersAboutServers(t *testing.T) {
 		if err != nil || r.Text != "10.0.0.21 is it" || got.Verb != verb || got.Server != "10.0.0.21" || got.Director != "www" || got.By == "" {
 			t.Errorf("%s: %+v, %v; the daemon is given %+v", verb, r, err, got)
 		}
-		// To the cluster it is done when it is stored: nothing there is waited for.
+		// The order is complete once it is stored, so Wait returns at once.
 		if w, err := client.Wait(t.Context(), o, r); err != nil || w.Code != 0 || w.Text != r.Text {
 			t.Errorf("%s --wait: %+v, %v", verb, w, err)
 		}
@@ -85,8 +86,8 @@ func TestOrdersAboutServers(t *testing.T) {
 	}
 }
 
-// The verdict on directors: what is down is said once each, by name; what was ordered
-// is no fault; and only the node with the table says that nobody serves.
+// The verdict names a down server only once. A drained server is no fault. Only the node
+// with the IPVS table reports that a service has no server.
 func TestAssessDirectors(t *testing.T) {
 	up, down, unproven := status.ServerUp, status.ServerDown, status.ServerUnproven
 	ordered := func(d status.Director, which int, verb string) status.Director {
@@ -117,11 +118,11 @@ func TestAssessDirectors(t *testing.T) {
 		{"many down", served(status.RoleActive, down, down, down, down, down, up), control.Warn,
 			"director www: 5 of 6 servers down: 10.0.0.21:80 (refused), 10.0.0.22:80 (refused), 10.0.0.23:80 (refused), 2 more"},
 		{"drained", ordered(served(status.RoleActive, up, down), 1, "drain"), control.OK, ""},
-		{"nobody serves", lost(served(status.RoleActive, down)), control.Crit,
+		{"no server available", lost(served(status.RoleActive, down)), control.Crit,
 			"director www: no server is available for tcp 10.0.0.100:80: 0 of 1 servers up, 1 down | director www: 1 of 1 servers down: 10.0.0.21:80 (refused)"},
 		{"all drained, and a quorum of two", lost(ordered(served(status.RoleActive, up, up), 0, "drain")), control.Crit,
 			"director www: no server is available for tcp 10.0.0.100:80: 1 of 2 servers up, 1 drained; their weight is 1, below the quorum of 2"},
-		{"only seen", lost(served(status.RoleStandby, down)), control.Warn, "director www: 1 of 1 servers down, as n1 sees them: 10.0.0.21:80 (refused)"},
+		{"on a standby node", lost(served(status.RoleStandby, down)), control.Warn, "director www: 1 of 1 servers down, as n1 sees them: 10.0.0.21:80 (refused)"},
 		{"trouble", status.Director{Name: "www", Role: status.RoleActive, Trouble: "no IPVS", Sync: &status.Sync{Trouble: "no eth0"}}, control.Warn,
 			"director www on n1: no IPVS | director www on n1: connections are not synchronised: no eth0"},
 	} {

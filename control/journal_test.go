@@ -42,7 +42,7 @@ func TestSubscription(t *testing.T) {
 	next := func(s *Subscription) Record {
 		t.Helper()
 		ctx, cancel := context.WithCancel(t.Context())
-		cancel() // nothing may have to be waited for
+		cancel() // Next must not need to wait
 		r, err := s.Next(ctx)
 		if err != nil {
 			t.Fatalf("Next: %v", err)
@@ -68,7 +68,7 @@ func TestSubscription(t *testing.T) {
 		}
 	}
 	if r := next(j.Subscribe(1)); r.Kind != KindMissed {
-		t.Errorf("Subscribe(1) begins with %+v, want the news that 2 is missed", r)
+		t.Errorf("Subscribe(1) begins with %+v, want a notice that 2 was missed", r)
 	}
 }
 
@@ -97,7 +97,8 @@ func TestSubscriptionWaits(t *testing.T) {
 	})
 }
 
-// What has been noted is there again after a restart, once, in spite of a power cut.
+// Records survive a restart without duplicates, even if a power cut truncated the last
+// line.
 func TestJournalOutlivesTheDaemon(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "history")
 	run := func(notes func(j *Journal)) (texts string) {
@@ -107,7 +108,7 @@ func TestJournalOutlivesTheDaemon(t *testing.T) {
 		}
 		notes(j)
 		ctx, cancel := context.WithCancel(t.Context())
-		cancel() // what is left is written all the same
+		cancel() // Keep still writes the pending records
 		j.Keep(ctx, path)
 		for _, r := range j.Records() {
 			texts += r.Text + " "

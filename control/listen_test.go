@@ -57,13 +57,13 @@ func TestListenMakesSocket(t *testing.T) {
 		t.Errorf("Addr is %s", l.Addr())
 	}
 	if entries, _ := os.ReadDir(filepath.Dir(path)); len(entries) != 2 {
-		t.Errorf("beside the socket and its lock there is more: %v", entries)
+		t.Errorf("want only the socket and its lock, got: %v", entries)
 	}
 	l.Close()
 	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("after Close the socket is still there: %v", err)
 	}
-	mustListen(t, path) // and the place is free
+	mustListen(t, path) // the path can be used again
 }
 
 func TestListenReplacesDeadSocket(t *testing.T) {
@@ -83,7 +83,7 @@ func TestListenReplacesDeadSocket(t *testing.T) {
 	mustListen(t, path)
 	c, err := net.Dial("unix", path)
 	if err != nil {
-		t.Fatalf("the new one does not answer: %v", err)
+		t.Fatalf("the new socket does not answer: %v", err)
 	}
 	c.Close()
 }
@@ -94,7 +94,7 @@ func TestListenRefuses(t *testing.T) {
 		l, err := Listen(path)
 		if err == nil {
 			l.Close()
-			t.Fatalf("Listen took the place")
+			t.Fatalf("Listen succeeded on a path in use")
 		}
 		if !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), path) {
 			t.Errorf("the error is %q; want %q in it, and the path", err, want)
@@ -105,7 +105,7 @@ func TestListenRefuses(t *testing.T) {
 		mustListen(t, path)
 		refused(t, path, "another daemon listens there already")
 		if _, err := net.Dial("unix", path); err != nil {
-			t.Errorf("the first one is gone: %v", err)
+			t.Errorf("the first listener is gone: %v", err)
 		}
 	})
 	t.Run("other program", func(t *testing.T) {

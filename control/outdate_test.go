@@ -38,7 +38,7 @@ func TestOutdate(t *testing.T) {
 			t.Errorf("%+v: %v, want code %d", o, err, code)
 		}
 	}
-	// A daemon that does not reach others says so.
+	// A daemon without an Outdate method gives an error.
 	plain := control.Dial(controltest.Serve(t, daemon.Daemon, control.NewJournal(1)))
 	defer plain.Close()
 	if _, err := plain.Outdate(t.Context(), control.Outdating{Node: "n2", Resource: "r0"}); err == nil {

@@ -93,7 +93,7 @@ func badNight() (*controltest.Daemon, *control.Journal) {
 	return d, j
 }
 
-// servePage serves the page as the configuration's key page does.
+// servePage serves the status page on a TCP port, as the setting "page" does.
 func servePage(t *testing.T, d *controltest.Daemon, j *control.Journal) (address string) {
 	t.Helper()
 	server := control.NewServer(control.Options{Daemon: d, Journal: j, Now: func() time.Time { return controltest.Now }})
@@ -149,7 +149,7 @@ func TestPage(t *testing.T) {
 		t.Errorf("the policy does not fit the page: %s", policy)
 	}
 	if _, _, page := get("GET", "localhost", "/?still"); strings.Contains(page, `http-equiv="refresh"`) {
-		t.Error("the page does not stand still")
+		t.Error("the page refreshes in spite of ?still")
 	}
 	for _, x := range []struct {
 		method, host, path string
@@ -160,7 +160,7 @@ func TestPage(t *testing.T) {
 		}
 	}
 	if _, _, page := get("GET", address, "/"); !strings.Contains(page, "office") {
-		t.Error("it does not answer at its address")
+		t.Error("the page is not served at its IP address")
 	}
 	cutOff := controltest.New(cluster.Status{Node: "n1", Groups: []cluster.GroupStatus{{Name: "web", State: "unknown", Owner: "n2", Wanted: true}}})
 	shown := httptest.NewRecorder()
@@ -168,7 +168,7 @@ func TestPage(t *testing.T) {
 	if !strings.Contains(shown.Body.String(), `<article class="card level0 off">`) {
 		t.Errorf("without quorum a group is not grey:\n%s", shown.Body)
 	}
-	// Many readers are no more work than one.
+	// The page is cached, so many readers cost no more than one.
 	made := 0
 	d.LinksFunc = func() []control.Link { made++; return nil }
 	for begin := time.Now(); time.Since(begin) < 200*time.Millisecond; {

@@ -17,15 +17,15 @@ func TestPort(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var said strings.Builder
-	l := NewPort("metrics", "GET /metrics", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "here") }), slog.New(slog.NewTextHandler(&said, nil)))
+	var logged strings.Builder
+	l := NewPort("metrics", "GET /metrics", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "here") }), slog.New(slog.NewTextHandler(&logged, nil)))
 	defer l.Close()
 	if l.Addr() != nil || l.Trouble() != "" {
 		t.Errorf("open at %v, %q", l.Addr(), l.Trouble())
 	}
 	l.Configure(taken.Addr().String())
-	if l.Addr() != nil || !strings.Contains(l.Trouble(), "address already in use") || !strings.Contains(said.String(), taken.Addr().String()) {
-		t.Errorf("open at %v, %q; said %s", l.Addr(), l.Trouble(), said.String())
+	if l.Addr() != nil || !strings.Contains(l.Trouble(), "address already in use") || !strings.Contains(logged.String(), taken.Addr().String()) {
+		t.Errorf("open at %v, %q; logged %s", l.Addr(), l.Trouble(), logged.String())
 	}
 	taken.Close()
 	l.mu.Lock()
@@ -55,11 +55,11 @@ func TestPort(t *testing.T) {
 	first := l.Addr().String()
 	l.Configure("127.0.0.1:0")
 	if l.Addr().String() == first {
-		t.Error("still at the address before")
+		t.Error("still at the previous address")
 	}
 	if c, err := net.DialTimeout("tcp", first, time.Second); err == nil {
 		c.Close()
-		t.Error("the address before is still open")
+		t.Error("the previous address is still open")
 	}
 	l.Configure("")
 	if l.Addr() != nil {
@@ -84,7 +84,7 @@ func TestPortTriesAgain(t *testing.T) {
 		second := l.retry
 		l.mu.Unlock()
 		if second == nil || second == first {
-			t.Error("it was not tried again")
+			t.Error("the port did not retry")
 		}
 		l.Close()
 	})

@@ -59,7 +59,7 @@ func TestStatus(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !reflect.DeepEqual(r.Status, healthy()) {
-		t.Errorf("status changed on its way: %+v", r.Status)
+		t.Errorf("status changed in transit: %+v", r.Status)
 	}
 	if r.Wall != controltest.Now.UnixMilli() || len(r.Links) != 1 || r.Links[0] != link || r.Health.Level != control.OK {
 		t.Errorf("report is %+v", r)
@@ -114,7 +114,7 @@ func TestOrderErrors(t *testing.T) {
 	}
 }
 
-// A file goes through as it is, with who sent it, up to the size a file may have.
+// A file of up to the maximum size reaches the daemon unchanged, with the sender's name.
 func TestApply(t *testing.T) {
 	d := controltest.New(healthy())
 	var got control.Application
@@ -287,7 +287,7 @@ func TestEventsFollow(t *testing.T) {
 	}
 }
 
-// A reader that takes nothing must hold up neither the journal nor another reader.
+// A stalled reader must block neither the journal nor another reader.
 func TestSlowReaderHoldsUpNobody(t *testing.T) {
 	j := control.NewJournal(50)
 	socket := controltest.Serve(t, controltest.New(healthy()), j)
@@ -312,7 +312,7 @@ func TestSlowReaderHoldsUpNobody(t *testing.T) {
 		}
 		break
 	}
-	// What the slow one finds later ends, since he was cut off or skips ahead.
+	// When the slow reader resumes, it gets either EOF or a notice of missed records.
 	slow.SetReadDeadline(time.Now().Add(20 * time.Second))
 	b := bufio.NewReader(slow)
 	for missed := false; !missed; {
@@ -366,7 +366,7 @@ func TestClientErrors(t *testing.T) {
 		wantError(t, err, 77, "no permission")
 	}
 
-	// A daemon that hangs: it accepts and says nothing.
+	// A hung daemon: the connection succeeds, but no answer comes.
 	hung, err := net.Listen("unix", filepath.Join(dir, "hung"))
 	if err != nil {
 		t.Fatal(err)
@@ -381,13 +381,13 @@ func TestClientErrors(t *testing.T) {
 	}
 }
 
-// hasty breaks off the next connections that it is told to.
-type hasty struct {
+// droppingListener closes new connections at once, as many as broken specifies.
+type droppingListener struct {
 	net.Listener
 	broken atomic.Int32
 }
 
-func (l *hasty) Accept() (net.Conn, error) {
+func (l *droppingListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()
 		if err != nil || l.broken.Add(-1) < 0 {
@@ -397,8 +397,9 @@ func (l *hasty) Accept() (net.Conn, error) {
 	}
 }
 
-// What a busy daemon breaks off is asked again; it has not ended, and nobody says so.
-func TestBrokenOff(t *testing.T) {
+// The client retries when a busy daemon drops the connection. If that keeps failing, it
+// reports the machine as busy, not the daemon as stopped.
+func TestDroppedConnectionIsRetried(t *testing.T) {
 	dir, err := os.MkdirTemp("", "haven")
 	if err != nil {
 		t.Fatal(err)
@@ -410,7 +411,7 @@ func TestBrokenOff(t *testing.T) {
 	}
 	d := controltest.New(healthy())
 	d.OrderFunc = func(context.Context, cluster.Order) (cluster.OrderResult, error) { return cluster.OrderResult{}, nil }
-	broken := &hasty{Listener: l}
+	broken := &droppingListener{Listener: l}
 	controltest.ServeOn(t, broken, d, control.NewJournal(1))
 	socket := l.Addr().String()
 	broken.broken.Store(1)
@@ -426,7 +427,7 @@ func TestBrokenOff(t *testing.T) {
 	wantError(t, err, 75, "this machine is busy")
 }
 
-// A stream that a living daemon has broken off goes on.
+// The client resumes a stream that a running daemon has dropped.
 func TestStreamGoesOn(t *testing.T) {
 	l, err := net.Listen("unix", filepath.Join(t.TempDir(), "s"))
 	if err != nil {
@@ -466,7 +467,7 @@ func TestWait(t *testing.T) {
 	defer cancel()
 	r, err := client.Wait(short, order, accepted)
 	if err != nil || r.Code != 124 || r.Text != "timed out: group web is stopping on n1" || r.Index != 40 {
-		t.Errorf("in vain: %+v, %v", r, err)
+		t.Errorf("after a timeout: %+v, %v", r, err)
 	}
 
 	long, cancel := context.WithTimeout(t.Context(), 20*time.Second)

@@ -7,7 +7,7 @@ import (
 	"haven/cluster"
 )
 
-func TestHomeless(t *testing.T) {
+func TestWouldStop(t *testing.T) {
 	reasons := func(codes ...string) (why []cluster.Reason) {
 		for i, code := range codes {
 			why = append(why, cluster.Reason{Node: []string{"n1", "n2", "n3"}[i], Code: cluster.ReasonCode(code)})
@@ -55,10 +55,10 @@ func TestHomeless(t *testing.T) {
 	}
 }
 
-// How many of which nodes have to come back for a majority.
+// The advice names the missing nodes, and how many of them are needed for quorum.
 func TestBringBack(t *testing.T) {
 	for _, c := range []struct {
-		voters, heard string // heard: on a link, or "-" and who is not heard in the core's words
+		voters, heard string // heard: peers with a link up; after "-", peers the core does not hear
 		want          string
 	}{
 		{"n1 n2 w1", "-n2, w1", "bring n2 or w1 back: check power and network (haven link), run systemctl start havend there; one of them is enough"},

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A director that was moved away and is a real server now has the address on lo: it has gone
-// from there all the same.
+// After a move, the previous director may be a real server with the address on lo. That
+// must not count as having the address.
 func TestAddressesOnLoAreNotReachable(t *testing.T) {
 	var all []netlink.Addr
 	for i, text := range []string{"10.0.0.100/32", "2001:db8::100/128", "10.0.0.101/24", "2001:db8::101/64"} {

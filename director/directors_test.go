@@ -46,7 +46,7 @@ func newSite(t *testing.T) *site {
 	return s
 }
 
-// boot starts a daemon; the table and the run directory are as the one before left them.
+// boot starts a daemon on the table and run directory that the previous daemon left.
 func (s *site) boot() {
 	s.targets = map[string]string{}
 	d, err := New(Options{
@@ -118,7 +118,7 @@ func (s *site) Health(key string) (checks.Health, bool) {
 	return h, ok
 }
 
-// is says how servers are from now on.
+// is sets the health of servers and waits for the directors to react.
 func (s *site) is(up bool, servers ...string) {
 	s.mu.Lock()
 	for _, x := range servers {
@@ -149,7 +149,7 @@ func (s *site) holds() bool {
 	return s.held > 0
 }
 
-// table is the kernel's, a line for each service: "tcp 10.0.0.100:80 21:1 22:0".
+// table returns the kernel's table, one line per service: "tcp 10.0.0.100:80 21:1 22:0".
 func (s *site) table() string {
 	var lines []string
 	for _, x := range s.kernel.Services() {
@@ -169,7 +169,7 @@ func (s *site) table() string {
 func (s *site) want(table string) {
 	s.t.Helper()
 	if got := s.table(); got != table {
-		s.t.Fatalf("the table is\n%s\nand not\n%s", got, table)
+		s.t.Fatalf("the table is\n%s\nwant\n%s", got, table)
 	}
 }
 
@@ -180,7 +180,7 @@ func (s *site) start() {
 	}
 }
 
-// kinds are the events so far that an active node tells, emptied.
+// kinds returns the kinds of the events reported while active, and clears all events.
 func (s *site) kinds() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -217,7 +217,7 @@ func web(d config.Director) []Unit {
 
 const a, b, sorry = "10.0.0.21:80", "10.0.0.22:80", "10.0.0.77:80"
 
-// play runs a story in fake time.
+// play runs a scenario in fake time.
 func play(t *testing.T, story func(t *testing.T, s *site)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
@@ -251,15 +251,15 @@ func TestStandbyKnowsTheServersBeforeItTakesOver(t *testing.T) {
 		s.is(true, a)
 		s.is(false, b)
 		if got := s.kinds(); got != "" {
-			t.Fatal("a standby tells people ", got)
+			t.Fatal("a standby reported events: ", got)
 		}
 		s.start()
 		s.want("tcp 10.0.0.100:80 21:1")
 	})
 }
 
-// A standby has no table, and so nothing that its fallback could serve.
-func TestFallbackOfAStandbyServesNobody(t *testing.T) {
+// A standby has no table, so it must not report its fallback as in use.
+func TestStandbyDoesNotUseItsFallback(t *testing.T) {
 	play(t, func(t *testing.T, s *site) {
 		d := pair("10.0.0.100:80", "10.0.0.21")
 		d.Fallback = &config.RealServer{Address: netip.MustParseAddrPort("10.0.0.77:0"), Forward: config.ForwardRoute, Weight: 1}
@@ -340,8 +340,8 @@ func TestTwoDirectorsOfAGroupWaitOnce(t *testing.T) {
 	})
 }
 
-// TestTheSameServiceTwice: two resources have it, one of them perhaps by a file of
-// its own that nobody compared. The first one's holds as long as it is there.
+// Two resources can define the same service, for example if one reads its own file. The
+// first resource's definition applies until that resource stops.
 func TestTheSameServiceTwice(t *testing.T) {
 	play(t, func(t *testing.T, s *site) {
 		other := pair("10.0.0.100:80", "10.0.0.22")
@@ -355,7 +355,7 @@ func TestTheSameServiceTwice(t *testing.T) {
 		}
 		const shadowWarning = "tcp 10.0.0.100:80 is in the table as director www of group web has it, so its definition here has no effect: take it out of one of the two"
 		if said != shadowWarning {
-			t.Errorf("said %q", said)
+			t.Errorf("Start returned %q", said)
 		}
 		s.want("tcp 10.0.0.100:80 21:1")
 		if st := s.Status(); st[0].Trouble != "" || st[1].Trouble != shadowWarning {
@@ -391,7 +391,7 @@ func TestTableLeavesThoughTheAddressStays(t *testing.T) {
 	})
 }
 
-func TestFallbackServesWhileNobodyElseDoes(t *testing.T) {
+func TestFallbackServesWhileAllServersAreDown(t *testing.T) {
 	play(t, func(t *testing.T, s *site) {
 		d := pair("10.0.0.100:80", "10.0.0.21", "10.0.0.22")
 		d.Fallback = &config.RealServer{Address: netip.MustParseAddrPort("10.0.0.77:0"), Forward: config.ForwardRoute, Weight: 1}
@@ -467,7 +467,7 @@ func TestSlowStart(t *testing.T) {
 		s.Configure(web(d))
 		s.is(true, a, b)
 		s.start()
-		s.want("tcp 10.0.0.100:80 21:100 22:100") // at the beginning nobody has to warm up
+		s.want("tcp 10.0.0.100:80 21:100 22:100") // no slow start at first
 		s.is(false, b)
 		s.is(true, b)
 		s.want("tcp 10.0.0.100:80 21:100 22:10")
@@ -497,14 +497,14 @@ func TestDrainAndDisable(t *testing.T) {
 	})
 }
 
-func TestOtherPeoplesChangesAreUndoneAndTold(t *testing.T) {
+func TestOutsideChangesAreUndoneAndReported(t *testing.T) {
 	play(t, func(t *testing.T, s *site) {
 		s.Configure(web(pair("10.0.0.100:80", "10.0.0.21", "10.0.0.22")))
 		s.is(true, a, b)
 		s.start()
 		s.kinds()
 		foreign := ipvs.Service{Virtual: config.Virtual{Protocol: "udp", Address: netip.MustParseAddrPort("10.0.0.9:53")}, Scheduler: "rr"}
-		s.kernel.Set(foreign) // ipvsadm --clear, and something of their own
+		s.kernel.Set(foreign) // ipvsadm --clear, then a foreign service is added
 		time.Sleep(checkEvery + time.Second)
 		synctest.Wait()
 		s.want("tcp 10.0.0.100:80 21:1 22:1\nudp 10.0.0.9:53")
@@ -567,7 +567,7 @@ func TestRestartedDaemonTakesOutWhatIsNoLongerConfigured(t *testing.T) {
 	})
 }
 
-func TestProbeOfANodeThatNeverHadIt(t *testing.T) {
+func TestProbeOfANodeWithoutIPVS(t *testing.T) {
 	play(t, func(t *testing.T, s *site) {
 		s.kernel.Unload(&ipvs.MissingError{})
 		s.Configure(web(pair("10.0.0.100:80", "10.0.0.21")))
@@ -579,7 +579,7 @@ func TestProbeOfANodeThatNeverHadIt(t *testing.T) {
 			t.Fatal("started without IPVS")
 		}
 		if err := s.Stop(t.Context(), "web", "ipvs"); err != nil {
-			t.Fatal("what never started cannot be stopped: ", err)
+			t.Fatal("stop of a director that never started: ", err)
 		}
 	})
 }
@@ -589,13 +589,13 @@ func TestChangedConfigurationKeepsWhatStays(t *testing.T) {
 		s.Configure(web(pair("10.0.0.100:80", "10.0.0.21", "10.0.0.22")))
 		s.is(true, a, b)
 		s.start()
-		s.kernel.Calls() // forgotten
+		s.kernel.Calls() // discard the calls so far
 		s.Configure(web(pair("10.0.0.100:80", "10.0.0.21*5", "10.0.0.22", "10.0.0.23")))
 		s.is(true, "10.0.0.23:80")
 		s.want("tcp 10.0.0.100:80 21:5 22:1 23:1")
 		for _, call := range s.kernel.Calls() {
 			if strings.Contains(call, "delete") || strings.Contains(call, "10.0.0.22") {
-				t.Fatal("connections of what stays are touched: ", call)
+				t.Fatal("a call deletes an entry or touches the unchanged server: ", call)
 			}
 		}
 	})
@@ -641,7 +641,7 @@ func TestSyncFollowsTheGroup(t *testing.T) {
 		}
 		s.stop()
 		s.boot()
-		s.Configure(nil) // by a daemon that has not started it
+		s.Configure(nil) // the previous daemon started the sync daemon
 		synctest.Wait()
 		if got := daemons(); got != "no master; no backup" {
 			t.Fatal(got)
@@ -677,14 +677,14 @@ func TestFileIsFollowed(t *testing.T) {
 		if got := s.kinds(); got != "file-refused" {
 			t.Fatal(got)
 		}
-		// One line, for alerts, the log and status, with how to see the rest.
+		// Alerts, the log and status need one line. It names the command for the details.
 		want := path + ":2: wrong (and 1 more mistake; haven configure verify shows how to fix it); the previous version stays in force"
 		if got := s.Status()[0].Trouble; got != want {
 			t.Fatalf("got %q, want %q", got, want)
 		}
 		sample()
 		if got := s.kinds(); got != "" {
-			t.Fatal("said again: ", got)
+			t.Fatal("reported again: ", got)
 		}
 		if err := os.Rename(path, path+".away"); err != nil {
 			t.Fatal(err)

@@ -18,7 +18,7 @@ import (
 	"haven/director/ipvs"
 )
 
-// in is a unit of another name, or of another group.
+// in returns a unit with the given group and resource name.
 func in(group, resource string, d config.Director) Unit {
 	return Unit{Group: group, Resource: resource, Directors: []config.Director{d}}
 }
@@ -27,8 +27,8 @@ func fallback() *config.RealServer {
 	return &config.RealServer{Address: netip.MustParseAddrPort("10.0.0.77:0"), Forward: config.ForwardRoute, Weight: 1}
 }
 
-// obstruct has the kernel ask f before each change, from now on. Call it before the
-// directors have touched the table.
+// obstruct returns a setter for a hook that can fail or delay each change in the kernel.
+// Call it before the directors touch the table.
 func (s *site) obstruct() (set func(f func(call string, server netip.AddrPort) error)) {
 	var now atomic.Pointer[func(string, netip.AddrPort) error]
 	s.kernel.Before = func(call string, _ config.Virtual, server netip.AddrPort) error {
@@ -46,7 +46,7 @@ func (s *site) obstruct() (set func(f func(call string, server netip.AddrPort) e
 	}
 }
 
-func TestMaintenanceUndoesNobodysChanges(t *testing.T) {
+func TestMaintenanceKeepsManualChanges(t *testing.T) {
 	play(t, func(t *testing.T, s *site) {
 		s.Configure(web(pair("10.0.0.100:80", "10.0.0.21", "10.0.0.22", "10.0.0.23")))
 		s.is(true, a, b, "10.0.0.23:80")
@@ -59,7 +59,7 @@ func TestMaintenanceUndoesNobodysChanges(t *testing.T) {
 		s.kernel.Set(byHand...)
 		pass()
 		s.want("tcp 10.0.0.100:80 21:7 22:1 23:1")
-		s.is(false, b) // a dead server is no maintenance
+		s.is(false, b) // a dead server is removed even in maintenance
 		s.want("tcp 10.0.0.100:80 21:7 23:1")
 		s.SetOrders(cluster.ServerOrders{{Server: "10.0.0.23:80", Want: cluster.OrderDrain}})
 		synctest.Wait()
@@ -85,7 +85,7 @@ func TestMaintenanceUndoesNobodysChanges(t *testing.T) {
 	})
 }
 
-func TestWhatIsWrongIsToldByTheNodeThatTakesOver(t *testing.T) {
+func TestNewOwnerReportsExistingFailures(t *testing.T) {
 	play(t, func(t *testing.T, s *site) {
 		d := pair("10.0.0.100:80", "10.0.0.21", "10.0.0.22")
 		d.Fallback, d.Hooks.Fallback = fallback(), []string{"/bin/fallback"}
@@ -94,7 +94,7 @@ func TestWhatIsWrongIsToldByTheNodeThatTakesOver(t *testing.T) {
 		s.is(false, a)
 		s.is(false, b)
 		if got := s.kinds(); got != "" {
-			t.Fatal("told on standby: ", got)
+			t.Fatal("reported on standby: ", got)
 		}
 		s.Ahead(t.Context(), "web")
 		s.start()
@@ -115,7 +115,7 @@ func TestWhatIsWrongIsToldByTheNodeThatTakesOver(t *testing.T) {
 	})
 }
 
-func TestServersThatNeverWereUpAreTold(t *testing.T) {
+func TestServersThatWereNeverUpAreReported(t *testing.T) {
 	play(t, func(t *testing.T, s *site) {
 		d := pair("10.0.0.100:80", "10.0.0.21", "10.0.0.22")
 		d.Hooks.QuorumDown, d.Hooks.QuorumUp = []string{"/down"}, []string{"/up"}
@@ -123,7 +123,7 @@ func TestServersThatNeverWereUpAreTold(t *testing.T) {
 		s.start()
 		s.is(false, a)
 		if got := s.kinds(); got != "server-down" {
-			t.Fatal("before it is known how all are: ", got)
+			t.Fatal("events while one server is unchecked: ", got)
 		}
 		s.is(false, b)
 		pass()
@@ -140,7 +140,8 @@ func TestServersThatNeverWereUpAreTold(t *testing.T) {
 	})
 }
 
-// Without a group nobody starts it: the node with the address is the one that speaks.
+// A director without a group is never started. The node that has its address reports the
+// events and runs the sync master.
 func TestDirectorOfNoGroupIsWhereItsAddressIs(t *testing.T) {
 	play(t, func(t *testing.T, s *site) {
 		d := pair("10.0.0.100:80", "10.0.0.21")
@@ -156,7 +157,7 @@ func TestDirectorOfNoGroupIsWhereItsAddressIs(t *testing.T) {
 		}
 		daemons("no master; backup interface eth0, id 7")
 		if got := s.kinds(); got != "" {
-			t.Fatal("told without the address: ", got)
+			t.Fatal("reported without the address: ", got)
 		}
 		s.has("10.0.0.100")
 		pass()
@@ -176,14 +177,14 @@ func TestDirectorOfNoGroupIsWhereItsAddressIs(t *testing.T) {
 		s.is(true, a)
 		s.want("tcp 10.0.0.100:80 21:1")
 		if got := s.kinds(); got != "" {
-			t.Fatal("told without the address: ", got)
+			t.Fatal("reported without the address: ", got)
 		}
 		s.has("10.0.0.100")
 		pass()
 		s.kinds()
 		s.Configure(nil)
 		if n := len(s.events); n != 1 || s.events[0].Kind != EventLeft {
-			t.Fatal("what lasts would be told for ever: ", s.events)
+			t.Fatal("want one EventLeft, to end the open alerts: ", s.events)
 		}
 	})
 }
@@ -209,7 +210,7 @@ func TestStopOfAStartThatFailedBeforeTheDirector(t *testing.T) {
 		s.is(true, a)
 		s.Ahead(t.Context(), "web")
 		s.has("10.0.0.100")
-		for range 2 { // tried again
+		for range 2 { // the stop is retried
 			if err := s.Stop(t.Context(), "web", "ipvs"); err != nil {
 				t.Fatal(err)
 			}
@@ -289,7 +290,7 @@ func TestConfigurationIsFollowedInMaintenance(t *testing.T) {
 	})
 }
 
-// pass lets time pass in which directors look at the table a few times.
+// pass waits long enough for the directors to check the table a few times.
 func pass() { time.Sleep(3 * checkEvery); synctest.Wait() }
 
 func TestTableStaysWhileAStopMakesNewConnectionsWait(t *testing.T) {
@@ -301,7 +302,7 @@ func TestTableStaysWhileAStopMakesNewConnectionsWait(t *testing.T) {
 		ended := make(chan error, 1)
 		go func() { ended <- s.Stop(t.Context(), "web", "ipvs") }()
 		time.Sleep(handoverTime / 2)
-		s.is(false, b) // has the table looked at
+		s.is(false, b) // triggers a table update
 		s.want("tcp 10.0.0.100:80 21:1")
 		if err := <-ended; err != nil {
 			t.Fatal(err)
@@ -329,7 +330,7 @@ func TestTableWaitsForAGroupThatIsSlowToStop(t *testing.T) {
 		if s.holds() {
 			t.Fatal("new connections wait for a slow group")
 		}
-		time.Sleep(time.Minute) // a file system between the director and the address
+		time.Sleep(time.Minute) // a file system is slow to stop, before the address
 		synctest.Wait()
 		s.want("tcp 10.0.0.100:80 21:1")
 		s.has()
@@ -338,7 +339,8 @@ func TestTableWaitsForAGroupThatIsSlowToStop(t *testing.T) {
 	})
 }
 
-// The daemon ends just after the address of a slow group has gone: nobody looks again.
+// The daemon exits just after a slow group has removed its address, before the next poll.
+// It must clear the table on exit.
 func TestTableDoesNotOutliveTheDaemonOfAStoppedGroup(t *testing.T) {
 	play(t, func(t *testing.T, s *site) {
 		units := web(pair("10.0.0.100:80", "10.0.0.21"))
@@ -359,7 +361,7 @@ func TestTableDoesNotOutliveTheDaemonOfAStoppedGroup(t *testing.T) {
 	})
 }
 
-func TestNobodyElsesConnectionsWaitForAStop(t *testing.T) {
+func TestStopDoesNotDelayOtherServices(t *testing.T) {
 	everywhere := pair("10.0.0.200:80", "10.0.0.22")
 	everywhere.Everywhere = true
 	for name, other := range map[string]func(s *site, own []Unit){
@@ -379,14 +381,14 @@ func TestNobodyElsesConnectionsWaitForAStop(t *testing.T) {
 					t.Fatal(err)
 				}
 				if s.holds() {
-					t.Fatal("others' new connections wait")
+					t.Fatal("new connections to other services wait")
 				}
 			})
 		})
 	}
 }
 
-func TestTableStaysUntilTheStopThoughTheConfigurationHasItNoMore(t *testing.T) {
+func TestRemovedDirectorKeepsItsTableUntilStopped(t *testing.T) {
 	play(t, func(t *testing.T, s *site) {
 		s.Configure(web(pair("10.0.0.100:80", "10.0.0.21", "10.0.0.22")))
 		s.is(true, a, b)
@@ -394,7 +396,7 @@ func TestTableStaysUntilTheStopThoughTheConfigurationHasItNoMore(t *testing.T) {
 		s.has("10.0.0.100")
 		s.Configure(nil)
 		pass()
-		s.is(false, b) // and it is followed until then
+		s.is(false, b) // health changes still apply until the stop
 		s.want("tcp 10.0.0.100:80 21:1")
 		if err := s.Stop(t.Context(), "web", "ipvs"); err != nil {
 			t.Fatal(err)
@@ -532,7 +534,7 @@ func TestRestartedDaemonKeepsATableThatIsEverywhere(t *testing.T) {
 	})
 }
 
-func TestRestartedDaemonKeepsWhatDrainsAndWeights(t *testing.T) {
+func TestRestartedDaemonKeepsDrainsAndWeights(t *testing.T) {
 	play(t, func(t *testing.T, s *site) {
 		d := pair("10.0.0.100:80", "10.0.0.21", "10.0.0.22", "10.0.0.23")
 		s.Configure(web(d))
@@ -561,7 +563,7 @@ func TestRestartedDaemonKeepsWhatDrainsAndWeights(t *testing.T) {
 			t.Fatal("connections are cut: ", calls)
 		}
 		if got := s.kinds(); got != "" {
-			t.Fatal("what was up before is told again: ", got)
+			t.Fatal("servers that were already up are reported again: ", got)
 		}
 		s.is(false, a)
 		if got := s.kinds(); got != "server-down" {
@@ -603,13 +605,13 @@ func TestServersThatAreUpServeUntilTheFallbackDoes(t *testing.T) {
 		s.Configure(web(d))
 		s.is(true, a)
 		s.start()
-		s.want("tcp 10.0.0.100:80 21:1") // of b nothing is known yet
+		s.want("tcp 10.0.0.100:80 21:1") // b has no check result yet
 		s.is(false, b)
 		s.want("tcp 10.0.0.100:80 77:1")
 	})
 }
 
-func TestFallbackThatIsAServerTooIsNotSaidToLeave(t *testing.T) {
+func TestRestartReportsNothingForAFallbackThatIsAlsoAServer(t *testing.T) {
 	play(t, func(t *testing.T, s *site) {
 		d := pair("10.0.0.100:80", "10.0.0.21", "10.0.0.77")
 		d.Fallback = fallback()
@@ -693,7 +695,7 @@ func TestRestartedDaemonKeepsTheTableOfAFileThatItCannotRead(t *testing.T) {
 		pass()
 		s.want("tcp 10.0.0.100:80 21:1")
 		if _, _, err := s.Monitor(t.Context(), "web", "ipvs", true); err == nil {
-			t.Fatal("nobody says that the file cannot be read")
+			t.Fatal("Monitor does not report the unreadable file")
 		}
 		s.want("tcp 10.0.0.100:80 21:1")
 		if err := s.Stop(t.Context(), "web", "ipvs"); err != nil {
@@ -758,7 +760,7 @@ func TestReloadIsNotLostWhileTheFileIsRead(t *testing.T) {
 	})
 }
 
-func TestTroubleEndsWithWhatWantedTheTable(t *testing.T) {
+func TestTroubleEndsWhenTheDirectorStops(t *testing.T) {
 	play(t, func(t *testing.T, s *site) {
 		s.kernel.Unload(&ipvs.MissingError{Module: "ip_vs"})
 		s.Configure(web(pair("10.0.0.100:80", "10.0.0.21")))
@@ -775,7 +777,7 @@ func TestTroubleEndsWithWhatWantedTheTable(t *testing.T) {
 	})
 }
 
-func TestSettingsGoWithIPVS(t *testing.T) {
+func TestSettingsAreReappliedAfterIPVSReload(t *testing.T) {
 	play(t, func(t *testing.T, s *site) {
 		s.Configure(web(pair("10.0.0.100:80", "10.0.0.21")))
 		s.is(true, a)
@@ -786,7 +788,7 @@ func TestSettingsGoWithIPVS(t *testing.T) {
 		s.kernel.Load()
 		pass()
 		if s.want("tcp 10.0.0.100:80 21:1"); s.settles != 2 {
-			t.Errorf("set %d times", s.settles)
+			t.Errorf("settings applied %d times, want 2", s.settles)
 		}
 	})
 }
@@ -798,7 +800,7 @@ func TestStopWhereIPVSHasGone(t *testing.T) {
 		s.start()
 		s.kernel.Unload(&ipvs.MissingError{Module: "ip_vs"})
 		if err := s.Stop(t.Context(), "web", "ipvs"); err != nil {
-			t.Fatal("there is nothing left, and it cannot be stopped: ", err)
+			t.Fatal("stop after IPVS was unloaded: ", err)
 		}
 		s.stop()
 		s.boot()
@@ -841,7 +843,7 @@ func TestOperationsDoNotOutliveTheirDeadlineBehindASlowKernel(t *testing.T) {
 			time.Sleep(time.Minute)
 			return errors.New("hung")
 		})
-		s.is(false, a) // the daemon itself is held up now
+		s.is(false, a) // the daemon now blocks in the kernel call
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		began := time.Now()
@@ -861,7 +863,7 @@ func TestOperationsDoNotOutliveTheirDeadlineBehindASlowKernel(t *testing.T) {
 	})
 }
 
-// A director that this kernel cannot have fails its own group, and no other one.
+// A director that the kernel does not support fails only its own group.
 func TestWrongDirectorTakesDownNoOther(t *testing.T) {
 	for name, everywhere := range map[string]bool{"of a group": false, "everywhere": true} {
 		t.Run(name, func(t *testing.T) {
@@ -890,7 +892,7 @@ func TestWrongDirectorTakesDownNoOther(t *testing.T) {
 				}
 				for _, group := range []string{"shop", "web"} {
 					if err := s.Stop(t.Context(), group, "ipvs"); err != nil {
-						t.Error("a stop fails for what never was there: ", err)
+						t.Error("stop failed because of a service that was never added: ", err)
 					}
 				}
 				s.want("")
@@ -899,7 +901,8 @@ func TestWrongDirectorTakesDownNoOther(t *testing.T) {
 	}
 }
 
-// named has the site's files opened by open, for whom DNS is missing or slow.
+// named returns a unit that reads a file, and calls open before each read. open simulates
+// failing or slow DNS.
 func (s *site) named(open func() error) (units []Unit) {
 	path := filepath.Join(s.t.TempDir(), "www.cf")
 	if err := os.WriteFile(path, []byte("10.0.0.21 10.0.0.22"), 0o600); err != nil {
@@ -932,10 +935,10 @@ func TestFileIsReadAgainOnceItsNamesAreKnown(t *testing.T) {
 			time.Sleep(5 * retryEvery)
 			synctest.Wait()
 			if n := len(s.events); n != 1 {
-				t.Fatalf("told %d times: %v", n, s.events)
+				t.Fatalf("reported %d times: %v", n, s.events)
 			}
 			dns.Store(true)
-			if !started { // by itself
+			if !started { // the read is retried without a Start
 				time.Sleep(retryEvery + checkEvery)
 				synctest.Wait()
 				if st := s.Status(); len(st) != 1 || st[0].Trouble != "" {
@@ -950,7 +953,7 @@ func TestFileIsReadAgainOnceItsNamesAreKnown(t *testing.T) {
 	}
 }
 
-func TestSlowNamesHoldUpNoDeadServer(t *testing.T) {
+func TestSlowDNSDoesNotDelayRemovingADeadServer(t *testing.T) {
 	play(t, func(t *testing.T, s *site) {
 		answered := make(chan struct{})
 		defer close(answered)
@@ -969,7 +972,7 @@ func TestSlowNamesHoldUpNoDeadServer(t *testing.T) {
 	})
 }
 
-// listing has something happen after the first look at the table.
+// listing is a Table that calls then once, after the first List.
 type listing struct {
 	Table
 	then func()
@@ -984,7 +987,7 @@ func (l *listing) List(ctx context.Context) ([]ipvs.Service, error) {
 	return list, err
 }
 
-func TestRestartedDaemonKeepsATableThatItIsToldOfWhileItLooks(t *testing.T) {
+func TestRestartedDaemonKeepsAServiceConfiguredDuringList(t *testing.T) {
 	play(t, func(t *testing.T, s *site) {
 		tls := pair("10.0.0.100:443", "10.0.0.21")
 		tls.Everywhere = true

@@ -13,9 +13,9 @@ import (
 	"haven/director/checks"
 )
 
-// TestStoriesAtRandom: whatever happens in whatever order, while the group's address is here
-// and the director has been started (or is being started or stopped) its service is in the table,
-// and once it is stopped, the address is gone and time has passed, nothing is left.
+// Two invariants hold for any order of events. While the director is started or stopping
+// and the node has the group's address, the service is in the table. Some time after the
+// director has stopped and the address has gone, the table is empty.
 func TestStoriesAtRandom(t *testing.T) {
 	for seed := range uint64(40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -75,7 +75,7 @@ func TestStoriesAtRandom(t *testing.T) {
 								synctest.Wait()
 							}
 							if s.table() == "" {
-								t.Fatal(story, ": stopped without table")
+								t.Fatal(story, ": the table was cleared before the address was removed")
 							}
 							s.has()
 							active, here = false, false
@@ -110,13 +110,13 @@ func TestStoriesAtRandom(t *testing.T) {
 					}
 					synctest.Wait()
 					if here && active && s.table() == "" {
-						t.Fatal(story, ": the address without a table")
+						t.Fatal(story, ": the address is present but the table is empty")
 					}
 					if !here && !active {
 						time.Sleep(leaveTime + time.Second)
 						synctest.Wait()
 						if s.table() != "" || s.held != 0 {
-							t.Fatal(story, ": left: ", s.table(), s.held)
+							t.Fatal(story, ": left over: ", s.table(), s.held)
 						}
 					}
 				}

@@ -7,18 +7,18 @@ import (
 	"haven/director/ipvs"
 )
 
-// The kernel's counters end at 32 bits, those of bytes at 64. Each goes back to zero by
-// ipvsadm -Z, and when somebody's ipvsadm -C has been undone.
+// The kernel's counters wrap at 32 bits, its byte counters at 64. They are reset by
+// ipvsadm -Z, and when Haven restores the table after an ipvsadm -C.
 func TestCountersThatGoBack(t *testing.T) {
 	const far = 1<<32 - 100
 	for name, c := range map[string]struct {
 		was, is     ipvs.Stats
-		connections uint64 // more
+		connections uint64 // expected increase
 		bytes       uint64
 	}{
-		"on it goes":        {ipvs.Stats{Connections: 5, BytesIn: 7}, ipvs.Stats{Connections: 8, BytesIn: 9}, 3, 2},
-		"the end of 32":     {ipvs.Stats{Connections: far, BytesIn: 7}, ipvs.Stats{Connections: 50, BytesIn: 7}, 150, 0},
-		"set back":          {ipvs.Stats{Connections: 1000, BytesIn: 5000}, ipvs.Stats{Connections: 2, BytesIn: 30}, 2, 30},
+		"increase":          {ipvs.Stats{Connections: 5, BytesIn: 7}, ipvs.Stats{Connections: 8, BytesIn: 9}, 3, 2},
+		"32-bit wrap":       {ipvs.Stats{Connections: far, BytesIn: 7}, ipvs.Stats{Connections: 50, BytesIn: 7}, 150, 0},
+		"reset":             {ipvs.Stats{Connections: 1000, BytesIn: 5000}, ipvs.Stats{Connections: 2, BytesIn: 30}, 2, 30},
 		"more than 32 bits": {ipvs.Stats{BytesIn: 1}, ipvs.Stats{BytesIn: 1 + 6<<32}, 0, 6 << 32},
 	} {
 		now := time.Unix(1e9, 0)

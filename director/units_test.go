@@ -7,7 +7,8 @@ import (
 	"haven/config"
 )
 
-// A director that no group names is on every node, if it is everywhere; verify takes it so.
+// A director with Everywhere set and no group runs on every node except witnesses. Verify
+// assumes the same.
 func TestUnitOfADirectorThatIsEverywhere(t *testing.T) {
 	c := &config.Cluster{
 		Nodes:     []config.Node{{Name: "n1"}, {Name: "n2"}, {Name: "w", Witness: true}},
@@ -23,7 +24,7 @@ func TestUnitOfADirectorThatIsEverywhere(t *testing.T) {
 			}
 		}
 		if got = strings.TrimSpace(got); got != want {
-			t.Errorf("%s has %q and not %q", node, got, want)
+			t.Errorf("%s has %q, want %q", node, got, want)
 		}
 	}
 }

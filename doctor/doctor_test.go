@@ -14,15 +14,15 @@ import (
 	"haven/control"
 )
 
-// scene is a machine as its files and programs show it. What a case names replaces what a
-// good machine has; an empty text takes it away.
+// scene describes a machine by its files and the output of its programs. Its entries
+// replace those of good.
 type scene struct {
 	name     string
-	check    string // that finds something; empty: none does
-	cause    string // a part of what it says
+	check    string // the check that must report a finding; empty: none
+	cause    string // a part of the reported cause
 	do       string // a part of the remedy
 	files    map[string]string
-	programs map[string]string // by command line; what is not there fails
+	programs map[string]string // by command line; any other command fails
 	change   func(*Machine)
 }
 
@@ -109,7 +109,7 @@ var scenes = []scene{
 		programs: map[string]string{"nmcli -t -f DEVICE,STATE device": "eth0:connected\n"}},
 	{name: "NetworkManager without the interface", programs: map[string]string{"nmcli -t -f DEVICE,STATE device": "eth0:unmanaged\n"}},
 
-	{name: "a doubt of the configuration", check: "configuration", cause: "haven.toml:6: systemd unit nginx.service is enabled", do: "haven configure verify",
+	{name: "a configuration warning", check: "configuration", cause: "haven.toml:6: systemd unit nginx.service is enabled", do: "haven configure verify",
 		change: func(m *Machine) {
 			m.Problems = config.Problems{{Place: config.Place{File: "haven.toml", Line: 6}, What: "systemd unit nginx.service is enabled"}}
 		}},
@@ -152,7 +152,7 @@ var scenes = []scene{
 	{name: "loose rp_filter", files: map[string]string{"/proc/sys/net/ipv4/conf/eth1/rp_filter": "2"}, programs: map[string]string{"ip route get 192.168.9.12": "192.168.9.12 via 10.0.0.1 dev eth0 src 10.0.0.11\n"}},
 
 	{name: "two interfaces in one network", check: "neighbours", cause: "eth0 and eth2 are both in 10.0.0.0/24", do: "net.ipv4.conf.all.arp_ignore = 1", change: thirdCard},
-	{name: "two that answer for themselves", files: map[string]string{"/proc/sys/net/ipv4/conf/all/arp_ignore": "1"}, change: thirdCard},
+	{name: "two interfaces with arp_ignore", files: map[string]string{"/proc/sys/net/ipv4/conf/all/arp_ignore": "1"}, change: thirdCard},
 
 	{name: "two links on one card", check: "cable", cause: "links 0 and 1 both leave this machine by eth0", files: map[string]string{"/sys/class/net/eth1/lower_eth0": ""}},
 
@@ -167,8 +167,8 @@ var scenes = []scene{
 	{name: "a paused guest", check: "pauses", cause: "stalled for 3s", do: "on its host (kvm): take snapshots", programs: map[string]string{"systemd-detect-virt --vm": "kvm\n"}, change: paused(time.Hour)},
 	{name: "a paused machine", check: "pauses", cause: "deadtime is 2s", do: "journalctl --since @", change: paused(time.Hour)},
 	{name: "a pause long ago", change: paused(25 * time.Hour)},
-	{name: "a crowded host", check: "steal", cause: "20% of the time", do: "reserve processors", files: map[string]string{"/proc/stat": "cpu  100 0 100 600 0 0 0 200 50 0\n"}},
-	{name: "a host with room", files: map[string]string{"/proc/stat": "cpu  100 0 100 790 0 0 0 10 0 0\n"}},
+	{name: "an overloaded host", check: "steal", cause: "20% of the time", do: "reserve processors", files: map[string]string{"/proc/stat": "cpu  100 0 100 600 0 0 0 200 50 0\n"}},
+	{name: "a host with spare CPU", files: map[string]string{"/proc/stat": "cpu  100 0 100 790 0 0 0 10 0 0\n"}},
 
 	{name: "a quota on the unit", check: "quota", cause: "havend.service has a CPU quota of 20%", do: "systemctl set-property havend.service CPUQuota=",
 		files:    map[string]string{"/sys/fs/cgroup/ha.slice/havend.service/cpu.max": "20000 100000\n", "/sys/fs/cgroup/ha.slice/cpu.max": "max 100000\n"},
@@ -190,7 +190,7 @@ var scenes = []scene{
 	{name: "a clock service without a server", check: "clock", cause: "has not synchronised", do: "UDP port 123", programs: map[string]string{"timedatectl show --property=NTPSynchronized": "NTPSynchronized=no\n"}},
 	{name: "no clock service in a container", files: map[string]string{"/run/systemd/container": "lxc"}, programs: map[string]string{show(clocks...): ""}},
 
-	{name: "nobody is told", check: "silence", cause: "failures are not reported", do: "haven alerts test", change: func(m *Machine) { m.Cluster.Alerts = nil }},
+	{name: "no alerts", check: "silence", cause: "failures are not reported", do: "haven alerts test", change: func(m *Machine) { m.Cluster.Alerts = nil }},
 }
 
 func running(m *Machine) { m.Daemon = &Daemon{} }
@@ -226,8 +226,8 @@ func zone(services, ports string) string {
 	return "trusted\n  target: ACCEPT\n  interfaces: \n  sources: \n  services: \n\npublic (default, active)\n  target: default\n  interfaces: \n  sources: \n  services: " + services + "\n  ports: " + ports + "\n  protocols: \n  rich rules: \n"
 }
 
-// TestChecks: every check finds its cause on a machine that has it, names the remedy for that
-// system, and is silent elsewhere.
+// TestChecks: every check finds its fault on a machine that has it, names the remedy for
+// that system, and reports nothing on other machines.
 func TestChecks(t *testing.T) {
 	tried := map[string]bool{}
 	for _, s := range scenes {
@@ -283,7 +283,7 @@ email = ["ops@example.org"]
 		t.Fatal(err)
 	}
 	c := &loaded.Cluster
-	c.Groups[0].Resources[0].Address = true // as the agents say
+	c.Groups[0].Resources[0].Address = true // normally set from the agent's metadata
 	m := &Machine{Root: root, StateDir: "/var/lib/haven", Host: "n1", Cluster: c, Node: "n1", Interfaces: []Interface{
 		{"eth0", []netip.Prefix{netip.MustParsePrefix("10.0.0.11/24")}}, {"eth1", []netip.Prefix{netip.MustParsePrefix("192.168.9.11/24")}}},
 		Ask: func(_ context.Context, program string, args ...string) (string, bool) {
@@ -297,7 +297,7 @@ email = ["ops@example.org"]
 	return m
 }
 
-// TestTimeWrites: a real disk is measured, and nothing stays on it.
+// TestTimeWrites measures a real disk. No file may be left behind.
 func TestTimeWrites(t *testing.T) {
 	dir := t.TempDir()
 	if len(timeWrites(t.Context(), dir)) == 0 {
@@ -308,7 +308,8 @@ func TestTimeWrites(t *testing.T) {
 	}
 }
 
-// TestSwitches: to hear nobody is a fault only right after a boot, and if somebody was there.
+// TestSwitches: hearing no peer is a fault only right after a boot, and only if a peer was
+// up.
 func TestSwitches(t *testing.T) {
 	const s = time.Second
 	for _, x := range []struct {
@@ -332,8 +333,8 @@ func TestSwitches(t *testing.T) {
 	}
 }
 
-// TestCompare: what two nodes say of themselves is no fault, and what they have in common, or
-// do not, may be.
+// TestCompare: some faults show only when nodes are compared: different clocks, packages or
+// user IDs, or the same reboot time.
 func TestCompare(t *testing.T) {
 	s := scene{files: map[string]string{"/etc/apt/apt.conf.d/50unattended-upgrades": "//Unattended-Upgrade::Automatic-Reboot \"false\";\nUnattended-Upgrade::Automatic-Reboot \"true\";\nUnattended-Upgrade::Automatic-Reboot-Time \"02:00\";\n"},
 		programs: map[string]string{
@@ -362,6 +363,6 @@ users: user mysql is 112:118 on n1, and 113:118 on n2`
 	n1.Findings = nil
 	all = []control.Examination{n1, n2}
 	if Compare(all, []int64{n1.Wall, n2.Wall}); len(all[0].Findings) > 0 {
-		t.Errorf("alike, and found %+v", all[0].Findings)
+		t.Errorf("identical nodes: found %+v", all[0].Findings)
 	}
 }

@@ -13,12 +13,12 @@ import (
 	"haven/config"
 )
 
-func TestShot(t *testing.T) {
+func TestFence(t *testing.T) {
 	bubble(t, func(t *testing.T, s *stage) {
 		d := device("a", 1, "n1")
 		d.Ports = map[string]string{"n1": "17"}
 		d.Params = map[string]string{"ip": "10.0.0.1", "Action": "x"}
-		wantResult(t, s.shootAt("n1", d), true, "switched off by a")
+		wantResult(t, s.fenceNode("n1", d), true, "switched off by a")
 		s.quiet()
 		s.wantCalls("fence_a off n1", "fence_a status n1", "fence_a on n1")
 		want := []string{"ip=10.0.0.1", "nodename=n1", "plug=17", "action=off"}
@@ -26,24 +26,24 @@ func TestShot(t *testing.T) {
 			t.Errorf("sent %q, want %q", got, want)
 		}
 		if len(s.heard()) > 0 {
-			t.Errorf("told %q", s.heard())
+			t.Errorf("reported %q", s.heard())
 		}
 	})
 }
 
-func TestShotWithoutSwitchingOn(t *testing.T) {
+func TestFenceWithoutSwitchingOn(t *testing.T) {
 	bubble(t, func(t *testing.T, s *stage) {
 		d := device("a", 1, "n1")
 		d.Action = "off"
-		wantResult(t, s.shootAt("n1", d), true)
+		wantResult(t, s.fenceNode("n1", d), true)
 		s.quiet()
 		s.wantCalls("fence_a off n1", "fence_a status n1")
 	})
 }
 
-// TestParametersCannotChangeTheShot: of two lines with one name the agents take
-// the last, and without an action they reboot.
-func TestParametersCannotChangeTheShot(t *testing.T) {
+// Parameters must not override the action. Agents use the last line with a given name, and
+// reboot if they get no action.
+func TestParametersCannotChangeTheAction(t *testing.T) {
 	for _, params := range []map[string]string{
 		{"action": "status"}, {"option": "on"}, {"x": "1\naction=on"}, {"y\naction": "on"}, {"z=": "1"},
 	} {
@@ -58,8 +58,8 @@ func TestParametersCannotChangeTheShot(t *testing.T) {
 	}
 }
 
-// TestSeenOff: what the agent answers to "off" is not enough.
-func TestSeenOff(t *testing.T) {
+// A successful "off" is not enough: "status" must confirm it.
+func TestStatusMustConfirmOff(t *testing.T) {
 	bubble(t, func(t *testing.T, s *stage) {
 		polls := 0
 		s.Do = func(c call) answer {
@@ -70,21 +70,21 @@ func TestSeenOff(t *testing.T) {
 			}
 			return answer{}
 		}
-		wantResult(t, s.shootAt("n1", device("a", 1, "n1")), true)
+		wantResult(t, s.fenceNode("n1", device("a", 1, "n1")), true)
 		if polls != 6 {
 			t.Errorf("%d polls", polls)
 		}
 	})
 	bubble(t, func(t *testing.T, s *stage) {
-		s.Do = func(call) answer { return answer{} } // on for ever
+		s.Do = func(call) answer { return answer{} } // status always reports on
 		began := time.Now()
-		wantResult(t, s.shootAt("n1", device("a", 1, "n1")), false, "a (fence_a)", "still on", "timed out after 1m0s")
+		wantResult(t, s.fenceNode("n1", device("a", 1, "n1")), false, "a (fence_a)", "still on", "timed out after 1m0s")
 		if took := time.Since(began); took != 60*time.Second {
 			t.Errorf("took %s", took)
 		}
 		s.quiet()
 		if slices.Contains(s.asked(), "fence_a on n1") {
-			t.Error("switched on after a failed shot")
+			t.Error("switched on after fencing failed")
 		}
 	})
 	bubble(t, func(t *testing.T, s *stage) {
@@ -94,13 +94,12 @@ func TestSeenOff(t *testing.T) {
 			}
 			return answer{}
 		}
-		wantResult(t, s.shootAt("n1", device("a", 1, "n1")), false, "status did not confirm it", "status failed with exit code 1: no route to host", "was switched off at a")
+		wantResult(t, s.fenceNode("n1", device("a", 1, "n1")), false, "status did not confirm it", "status failed with exit code 1: no route to host", "was switched off at a")
 		s.wantCalls("fence_a off n1", "fence_a status n1", "fence_a status n1", "fence_a status n1")
 	})
 }
 
-// TestTimeOutIsNoSuccess, at whatever moment it comes, and the next level gets
-// its turn at once.
+// A timeout in "off" or "status" is a failure, and the next level is tried at once.
 func TestTimeOutIsNoSuccess(t *testing.T) {
 	for _, hangs := range []string{"off", "status"} {
 		bubble(t, func(t *testing.T, s *stage) {
@@ -111,7 +110,7 @@ func TestTimeOutIsNoSuccess(t *testing.T) {
 				return s.power(c)
 			}
 			began := time.Now()
-			wantResult(t, s.shootAt("n1", device("a", 1, "n1")), false, hangs, "timed out after 1m0s")
+			wantResult(t, s.fenceNode("n1", device("a", 1, "n1")), false, hangs, "timed out after 1m0s")
 			if took := time.Since(began); took != 60*time.Second {
 				t.Errorf("%s hangs: took %s", hangs, took)
 			}
@@ -124,7 +123,7 @@ func TestTimeOutIsNoSuccess(t *testing.T) {
 				return s.power(c)
 			}
 			began := time.Now()
-			wantResult(t, s.shootAt("n1", device("b", 2, "n1"), device("a", 1, "n1")), true, "by b")
+			wantResult(t, s.fenceNode("n1", device("b", 2, "n1"), device("a", 1, "n1")), true, "by b")
 			if took := time.Since(began); took != 60*time.Second {
 				t.Errorf("%s hangs: took %s", hangs, took)
 			}
@@ -145,7 +144,7 @@ func TestRetries(t *testing.T) {
 				}
 				return s.power(c)
 			}
-			r := s.shootAt("n1", device("a", 1, "n1"))
+			r := s.fenceNode("n1", device("a", 1, "n1"))
 			if fails <= 2 {
 				wantResult(t, r, true)
 			} else {
@@ -162,14 +161,14 @@ func TestRetries(t *testing.T) {
 	}
 }
 
-// TestTwoPowerSupplies: all off before any is on again.
+// All power supplies must be off before any is switched on again.
 func TestTwoPowerSupplies(t *testing.T) {
 	bubble(t, func(t *testing.T, s *stage) {
-		wantResult(t, s.shootAt("n1", device("a", 1, "n1"), device("b", 1, "n1")), true, "a and b")
+		wantResult(t, s.fenceNode("n1", device("a", 1, "n1"), device("b", 1, "n1")), true, "a and b")
 		s.quiet()
 		s.wantCalls("fence_a off n1", "fence_a status n1", "fence_b off n1", "fence_b status n1", "fence_a on n1", "fence_b on n1")
 	})
-	// One of them is not enough.
+	// Switching off only one supply is a failure.
 	bubble(t, func(t *testing.T, s *stage) {
 		s.Do = func(c call) answer {
 			if c.agent == "fence_b" {
@@ -177,13 +176,13 @@ func TestTwoPowerSupplies(t *testing.T) {
 			}
 			return s.power(c)
 		}
-		wantResult(t, s.shootAt("n1", device("a", 1, "n1"), device("b", 1, "n1")), false, "b (fence_b): off failed", "broken", "was switched off at a, and stays off there")
+		wantResult(t, s.fenceNode("n1", device("a", 1, "n1"), device("b", 1, "n1")), false, "b (fence_b): off failed", "broken", "was switched off at a, and stays off there")
 		s.quiet()
 		if slices.Contains(s.asked(), "fence_a on n1") {
-			t.Error("switched on after a failed shot")
+			t.Error("switched on after fencing failed")
 		}
 	})
-	// The next level does it, and what the first has switched off comes on as well.
+	// Level 2 succeeds. The supply that level 1 switched off is switched on again too.
 	bubble(t, func(t *testing.T, s *stage) {
 		s.Do = func(c call) answer {
 			if c.agent == "fence_b" {
@@ -191,15 +190,15 @@ func TestTwoPowerSupplies(t *testing.T) {
 			}
 			return s.power(c)
 		}
-		wantResult(t, s.shootAt("n1", device("a", 1, "n1"), device("b", 1, "n1"), device("c", 2, "n1")), true, "by c")
+		wantResult(t, s.fenceNode("n1", device("a", 1, "n1"), device("b", 1, "n1"), device("c", 2, "n1")), true, "by c")
 		s.quiet()
 		s.wantCalls("fence_a off n1", "fence_a status n1", "fence_b off n1", "fence_b off n1", "fence_b off n1",
 			"fence_c off n1", "fence_c status n1", "fence_a on n1", "fence_c on n1")
 	})
 }
 
-// TestFailureToSwitchOnIsTold: it does not count.
-func TestFailureToSwitchOnIsTold(t *testing.T) {
+// A failure to switch the node on again is reported, but the node counts as fenced.
+func TestFailureToSwitchOnIsReported(t *testing.T) {
 	bubble(t, func(t *testing.T, s *stage) {
 		s.Do = func(c call) answer {
 			if c.action == "on" {
@@ -207,15 +206,15 @@ func TestFailureToSwitchOnIsTold(t *testing.T) {
 			}
 			return s.power(c)
 		}
-		wantResult(t, s.shootAt("n1", device("a", 1, "n1")), true)
+		wantResult(t, s.fenceNode("n1", device("a", 1, "n1")), true)
 		s.quiet()
 		if len(s.heard()) != 1 || !strings.Contains(s.heard()[0], "n1") || !strings.Contains(s.heard()[0], "fuse") {
-			t.Errorf("told %q", s.heard())
+			t.Errorf("reported %q", s.heard())
 		}
 	})
 }
 
-// TestResultDoesNotWaitForSwitchingOn: a takeover must not.
+// Failover must not wait until the fenced node is switched on again.
 func TestResultDoesNotWaitForSwitchingOn(t *testing.T) {
 	bubble(t, func(t *testing.T, s *stage) {
 		s.Do = func(c call) answer {
@@ -225,7 +224,7 @@ func TestResultDoesNotWaitForSwitchingOn(t *testing.T) {
 			return s.power(c)
 		}
 		began := time.Now()
-		wantResult(t, s.shootAt("n1", device("a", 1, "n1")), true)
+		wantResult(t, s.fenceNode("n1", device("a", 1, "n1")), true)
 		if took := time.Since(began); took > 0 {
 			t.Errorf("took %s", took)
 		}
@@ -238,31 +237,31 @@ func TestNativeAgents(t *testing.T) {
 	manual := config.FenceDevice{Name: "operator", Agent: config.FenceManual, Level: 1}
 	watchdog := config.FenceDevice{Name: "wd", Agent: config.FenceWatchdog, Level: 1}
 	bubble(t, func(t *testing.T, s *stage) {
-		wantResult(t, s.shootAt("n1", manual), false, "haven node confirm-fenced n1")
-		wantResult(t, s.shootAt("n1", watchdog), false, "is decided by the cluster")
-		// Nothing is switched off in vain.
-		wantResult(t, s.shootAt("n1", device("a", 1, "n1"), manual), false, "haven node confirm-fenced n1")
+		wantResult(t, s.fenceNode("n1", manual), false, "haven node confirm-fenced n1")
+		wantResult(t, s.fenceNode("n1", watchdog), false, "is decided by the cluster")
+		// A level that cannot succeed switches nothing off.
+		wantResult(t, s.fenceNode("n1", device("a", 1, "n1"), manual), false, "haven node confirm-fenced n1")
 		s.wantCalls()
-		wantResult(t, s.shootAt("n1", manual, device("a", 2, "n1")), true, "by a")
+		wantResult(t, s.fenceNode("n1", manual, device("a", 2, "n1")), true, "by a")
 		s.quiet()
 	})
 	bubble(t, func(t *testing.T, s *stage) {
 		s.Do = func(call) answer { return answer{exit: 1, out: "broken"} }
 		manual.Level = 9
-		wantResult(t, s.shootAt("n1", device("a", 1, "n1"), manual), false, "broken; operator waits", "haven node confirm-fenced n1")
+		wantResult(t, s.fenceNode("n1", device("a", 1, "n1"), manual), false, "broken; operator waits", "haven node confirm-fenced n1")
 	})
 }
 
 func TestNothingIsCalled(t *testing.T) {
 	bubble(t, func(t *testing.T, s *stage) {
-		wantResult(t, s.shootAt("n1"), false, "no fence device for n1")
-		wantResult(t, s.shootAt("n0", device("a", 1, "n0")), false, "does not fence itself")
+		wantResult(t, s.fenceNode("n1"), false, "no fence device for n1")
+		wantResult(t, s.fenceNode("n0", device("a", 1, "n0")), false, "does not fence itself")
 		missing := device("a", 1, "n1")
 		missing.Agent = "fence_nowhere"
-		wantResult(t, s.shootAt("n1", missing), false, "there is no fence agent fence_nowhere in "+s.dir, "fence-agents")
+		wantResult(t, s.fenceNode("n1", missing), false, "there is no fence agent fence_nowhere in "+s.dir, "fence-agents")
 		for _, name := range []string{"reboot", "../fence_a", "fence_", "fence_a b", "fence_/x"} {
 			missing.Agent = name
-			wantResult(t, s.shootAt("n1", missing), false, "not the name of a fence agent")
+			wantResult(t, s.fenceNode("n1", missing), false, "not the name of a fence agent")
 		}
 		for _, d := range []time.Duration{0, -time.Second} {
 			s.Fence(cluster.Fence{ID: 1, Target: "n1", Devices: []config.FenceDevice{device("a", 1, "n1")}, Before: s.now.Add(d)})
@@ -275,8 +274,8 @@ func TestNothingIsCalled(t *testing.T) {
 	})
 }
 
-// TestOneShotAtATime: at one target; others do not wait.
-func TestOneShotAtATime(t *testing.T) {
+// Attempts on one target run one at a time. Different targets are fenced in parallel.
+func TestOneAttemptPerTarget(t *testing.T) {
 	slow := func(s *stage) func(c call) answer {
 		return func(c call) answer {
 			a := s.power(c)
@@ -314,7 +313,7 @@ func TestOneShotAtATime(t *testing.T) {
 			t.Errorf("%d programs at a time, took %s", s.busiest(), time.Since(began))
 		}
 	})
-	// A second shot does not wait until the target is on again.
+	// A second attempt does not wait until the target is on again.
 	bubble(t, func(t *testing.T, s *stage) {
 		s.Do = func(c call) answer {
 			if c.action == "on" {
@@ -323,20 +322,20 @@ func TestOneShotAtATime(t *testing.T) {
 			return s.power(c)
 		}
 		began := time.Now()
-		wantResult(t, s.shootAt("n1", device("a", 1, "n1")), true)
+		wantResult(t, s.fenceNode("n1", device("a", 1, "n1")), true)
 		time.Sleep(time.Second)
-		wantResult(t, s.shootAt("n1", device("a", 1, "n1")), true)
+		wantResult(t, s.fenceNode("n1", device("a", 1, "n1")), true)
 		if took := time.Since(began); took != time.Second || s.busiest() != 1 {
 			t.Errorf("took %s, %d programs at a time", took, s.busiest())
 		}
 		s.quiet()
 		if len(s.heard()) != 1 {
-			t.Errorf("told %q; the first was only interrupted", s.heard())
+			t.Errorf("reported %q, want one report: an interrupted switch-on is not a failure", s.heard())
 		}
 	})
 }
 
-func TestCloseEndsShots(t *testing.T) {
+func TestCloseEndsAttempts(t *testing.T) {
 	bubble(t, func(t *testing.T, s *stage) {
 		s.Do = func(call) answer { return answer{hang: true} }
 		s.Fence(cluster.Fence{ID: 1, Target: "n1", Devices: []config.FenceDevice{device("a", 1, "n1")}})
@@ -352,7 +351,8 @@ func TestCloseEndsShots(t *testing.T) {
 	})
 }
 
-// TestPlugNames: what the metadata wants, and both names where there is none.
+// The metadata decides whether the agent gets "plug" or "port". Without metadata it gets
+// both.
 func TestPlugNames(t *testing.T) {
 	tests := []struct{ metadata, want string }{
 		{plainMetadata, "nodename=n1 plug=5"},
@@ -365,7 +365,7 @@ func TestPlugNames(t *testing.T) {
 			s.Describe = func(string) string { return test.metadata }
 			d := device("a", 1, "n1")
 			d.Action, d.Ports = "off", map[string]string{"n1": "5", "n2": "6"}
-			wantResult(t, s.shootAt("n1", d), true)
+			wantResult(t, s.fenceNode("n1", d), true)
 			if got := strings.Join(s.seen()[0].lines, " "); got != test.want+" action=off" {
 				t.Errorf("sent %q, want %q", got, test.want)
 			}
@@ -391,7 +391,7 @@ func TestFileParameters(t *testing.T) {
 		d := device("a", 1, "n1")
 		d.Retries = 0
 		d.Params = map[string]string{"password_file": good, "identity_file": "/does/not/exist"}
-		r := s.shootAt("n1", d)
+		r := s.fenceNode("n1", d)
 		wantResult(t, r, false, "login with *** failed")
 		want := []string{"identity_file=/does/not/exist", `password=s3cret = "x"`, "nodename=n1", "plug=n1", "action=off"}
 		if got := s.seen()[0].lines; !slices.Equal(got, want) {
@@ -413,7 +413,7 @@ func TestFileParameters(t *testing.T) {
 			d := device("a", 1, "n1")
 			d.Params = map[string]string{"password_file": path}
 			d.Retries = 0
-			r := s.shootAt("n1", d)
+			r := s.fenceNode("n1", d)
 			wantResult(t, r, false, "password_file", what)
 			s.wantCalls()
 		})

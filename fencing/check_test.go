@@ -104,13 +104,13 @@ func TestCheck(t *testing.T) {
 					t.Errorf("%s %q, want %q", got.kind, text, got.want)
 				}
 			}
-			s.wantCalls() // no device is asked
+			s.wantCalls() // Check contacts no device
 		})
 	}
 }
 
-// TestDevicesOfOneAgent: the answer of an agent that is asked for several devices is
-// quickest where there is none.
+// Devices with the same agent share one metadata query, and each must get its result. A
+// missing agent makes the query return fastest, which exposes races.
 func TestDevicesOfOneAgent(t *testing.T) {
 	var c config.Cluster
 	for i := range 20 {
@@ -121,7 +121,7 @@ func TestDevicesOfOneAgent(t *testing.T) {
 	at := func(...string) config.Place { return config.Place{} }
 	for range 100 {
 		if mistakes, _ := (&Programs{}).Check(t.Context(), &c, at); len(mistakes) != len(c.Fencing) {
-			t.Fatalf("%d of %d devices are wrong", len(mistakes), len(c.Fencing))
+			t.Fatalf("%d of %d devices were reported as wrong", len(mistakes), len(c.Fencing))
 		}
 	}
 }

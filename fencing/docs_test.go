@@ -10,8 +10,8 @@ import (
 	"haven/resources"
 )
 
-// TestDocumentation: every configuration of the page is right, also for the
-// agents that it names, but for the passwords' files.
+// Every configuration in docs/fencing.md must be valid and match its agents' metadata.
+// Missing password files are ignored.
 func TestDocumentation(t *testing.T) {
 	text, err := os.ReadFile("../docs/fencing.md")
 	if err != nil {

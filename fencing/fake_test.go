@@ -16,7 +16,7 @@ import (
 	"haven/process"
 )
 
-// call is what a fake agent was asked.
+// call is one invocation of a fake agent.
 type call struct {
 	agent, action string
 	words         map[string]string
@@ -24,12 +24,12 @@ type call struct {
 	at            time.Time
 }
 
-// String is short, for comparing sequences: fence_a off n1.
+// String returns a short form for comparing sequences: fence_a off n1.
 func (c call) String() string {
 	return strings.TrimSpace(c.agent + " " + c.action + " " + c.words["nodename"])
 }
 
-// answer is what a fake agent does.
+// answer is a fake agent's response to a call.
 type answer struct {
 	exit int
 	out  string
@@ -37,21 +37,21 @@ type answer struct {
 	took time.Duration // before it answers
 }
 
-// stage is a Fencer with fake agents, in a bubble of synctest.
+// stage is a Fencer with fake agents.
 type stage struct {
 	*Fencer
 	t   testing.TB
 	dir string
 
-	// Do is what each agent does; nil: switches on and off as it is told.
+	// Do answers the calls of all agents; nil: the power method does.
 	Do func(c call) answer
-	// Describe is an agent's metadata; nil: one with plug and monitor.
+	// Describe returns an agent's metadata; nil: plainMetadata.
 	Describe func(agent string) string
 
 	mu      sync.Mutex
 	calls   []call
 	running int // programs
-	most    int // programs at a time
+	most    int // peak of running
 	off     map[string]bool
 	results chan cluster.FenceResult
 	health  chan cluster.FenceHealth
@@ -102,7 +102,7 @@ func newStage(t testing.TB) *stage {
 	return s
 }
 
-// Run is the Runner.
+// Run implements the Fencer's Runner.
 func (s *stage) Run(ctx context.Context, c process.Command) (process.Output, error) {
 	if err := ctx.Err(); err != nil {
 		return process.Output{}, context.Cause(ctx)
@@ -150,7 +150,7 @@ func (s *stage) Run(ctx context.Context, c process.Command) (process.Output, err
 	return process.Output{Exit: a.exit, All: a.out}, nil
 }
 
-// power is an agent that works.
+// power simulates a working power switch.
 func (s *stage) power(c call) answer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -168,7 +168,7 @@ func (s *stage) power(c call) answer {
 	return answer{}
 }
 
-// asked are the calls so far, metadata left out.
+// asked returns the calls of seen in their short form.
 func (s *stage) asked() []string {
 	var list []string
 	for _, c := range s.seen() {
@@ -177,21 +177,21 @@ func (s *stage) asked() []string {
 	return list
 }
 
-// seen are the calls so far, metadata left out.
+// seen returns the calls so far, except those for metadata.
 func (s *stage) seen() []call {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.calls)
 }
 
-// heard is what was told.
+// heard returns the messages passed to Options.Tell.
 func (s *stage) heard() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.told)
 }
 
-// busy is how many programs run, busiest how many have run at a time.
+// busy returns the number of running programs; busiest returns its peak.
 func (s *stage) busy() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -211,7 +211,7 @@ func (s *stage) wantCalls(want ...string) {
 	}
 }
 
-// device is one that works with the agent fence_NAME.
+// device returns a fence device that uses the agent fence_NAME.
 func device(name string, level int, targets ...string) config.FenceDevice {
 	return config.FenceDevice{
 		Name: name, Agent: "fence_" + name, Targets: targets, Level: level, Action: "reboot",
@@ -219,18 +219,18 @@ func device(name string, level int, targets ...string) config.FenceDevice {
 	}
 }
 
-// shootAt shoots and waits for the result, and for nothing after it.
-func (s *stage) shootAt(target string, devices ...config.FenceDevice) cluster.FenceResult {
+// fenceNode fences target and waits for the result, but not for the switch-on.
+func (s *stage) fenceNode(target string, devices ...config.FenceDevice) cluster.FenceResult {
 	s.t.Helper()
 	s.Fence(cluster.Fence{ID: 7, Target: target, Devices: devices, Why: "test"})
 	r := <-s.results
 	if r.ID != 7 {
-		s.t.Errorf("result of %d", r.ID)
+		s.t.Errorf("result has ID %d, want 7", r.ID)
 	}
 	return r
 }
 
-// quiet waits until nothing goes on, and checks that no second result came.
+// quiet lets background work finish, and checks that no second result came.
 func (s *stage) quiet() {
 	s.t.Helper()
 	time.Sleep(10 * time.Minute)
@@ -242,7 +242,7 @@ func (s *stage) quiet() {
 	}
 }
 
-// bubble runs a test where time passes by itself.
+// bubble runs a test with a new stage in a synctest bubble.
 func bubble(t *testing.T, f func(t *testing.T, s *stage)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) { f(t, newStage(t)) })

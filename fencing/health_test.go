@@ -41,7 +41,7 @@ func TestHealth(t *testing.T) {
 	})
 }
 
-// TestHealthOff: a device whose target is off answers 2, and is well.
+// Exit code 2 means that the target is off. The device is healthy.
 func TestHealthOff(t *testing.T) {
 	bubble(t, func(t *testing.T, s *stage) {
 		s.Do = func(call) answer { return answer{exit: 2} }
@@ -52,8 +52,7 @@ func TestHealthOff(t *testing.T) {
 	})
 }
 
-// TestHealthByStatus: an agent without monitor is asked about a target that is
-// not this node.
+// An agent without "monitor" is checked with "status", for a target other than this node.
 func TestHealthByStatus(t *testing.T) {
 	bubble(t, func(t *testing.T, s *stage) {
 		s.Describe = func(string) string {
@@ -108,10 +107,10 @@ func TestHealthFails(t *testing.T) {
 	})
 }
 
-func TestHealthOfWhom(t *testing.T) {
+func TestWhichDevicesAreChecked(t *testing.T) {
 	bubble(t, func(t *testing.T, s *stage) {
 		s.Configure(configuration(
-			device("a", 1, "n0"), // only this node: others check it
+			device("a", 1, "n0"), // fences only this node, so other nodes check it
 			device("b", 1, "n0", "n1"),
 			config.FenceDevice{Name: "m", Agent: config.FenceManual, Targets: []string{"n1"}},
 			config.FenceDevice{Name: "w", Agent: config.FenceWatchdog, Targets: []string{"n1"}},
@@ -128,8 +127,8 @@ func TestHealthOfWhom(t *testing.T) {
 	})
 }
 
-// TestConfigure: what has not changed keeps its pace, what has is checked
-// soon, and what is gone is not checked any more.
+// An unchanged device keeps its check schedule, a changed device is checked soon, and a
+// removed device is no longer checked.
 func TestConfigure(t *testing.T) {
 	bubble(t, func(t *testing.T, s *stage) {
 		count := func() map[string]int {
@@ -145,7 +144,7 @@ func TestConfigure(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		synctest.Wait()
 		if n := count(); n["a"] != 1 || n["b"] != 1 || n["c"] != 1 {
-			t.Errorf("at first %v", n)
+			t.Errorf("initial checks: %v", n)
 		}
 		same.Line = 77
 		changed.Params = map[string]string{"ip": "10.0.0.2"}
@@ -153,7 +152,7 @@ func TestConfigure(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		synctest.Wait()
 		if n := count(); n["a"] != 0 || n["b"] != 1 || n["c"] != 0 {
-			t.Errorf("after the change %v", n)
+			t.Errorf("checks after the change: %v", n)
 		}
 		if last := s.seen()[len(s.seen())-1]; last.words["ip"] != "10.0.0.2" {
 			t.Errorf("asked %q", last.lines)
@@ -161,14 +160,13 @@ func TestConfigure(t *testing.T) {
 		s.Configure(configuration())
 		s.quiet()
 		if n := count(); len(n) != 0 {
-			t.Errorf("after the end %v", n)
+			t.Errorf("checks after removing all devices: %v", n)
 		}
 	})
 }
 
-// TestShotGoesFirst: it ends a check of its device, and no check begins
-// meanwhile.
-func TestShotGoesFirst(t *testing.T) {
+// Fencing cancels a running check of its device, and no check starts until it is done.
+func TestFencingPreemptsHealthCheck(t *testing.T) {
 	bubble(t, func(t *testing.T, s *stage) {
 		s.Do = func(c call) answer {
 			switch c.action {
@@ -188,7 +186,7 @@ func TestShotGoesFirst(t *testing.T) {
 			t.Fatalf("asked %q", got)
 		}
 		began := time.Now()
-		wantResult(t, s.shootAt("n1", d), true)
+		wantResult(t, s.fenceNode("n1", d), true)
 		if took := time.Since(began); took != 59*time.Second || s.busiest() != 1 {
 			t.Errorf("took %s, %d programs at a time", took, s.busiest())
 		}

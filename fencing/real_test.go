@@ -52,8 +52,8 @@ func newTheatre(t testing.TB) *theatre {
 	return s
 }
 
-// agent writes a fence agent. The script finds the action in $action, all that
-// was sent in $in, and a directory of its own in $dir.
+// agent writes a fence agent. The script finds the action in $action, its whole input in
+// $in, and the test's directory in $dir.
 func (s *theatre) agent(t testing.TB, name, script string) {
 	t.Helper()
 	text := fmt.Sprintf(`#!/bin/sh
@@ -72,7 +72,7 @@ fi
 	}
 }
 
-func (s *theatre) shoot(t testing.TB, d ...config.FenceDevice) cluster.FenceResult {
+func (s *theatre) fenceN1(t testing.TB, d ...config.FenceDevice) cluster.FenceResult {
 	t.Helper()
 	s.Fence(cluster.Fence{ID: 1, Target: "n1", Devices: d})
 	return s.result(t)
@@ -89,7 +89,7 @@ func (s *theatre) result(t testing.TB) cluster.FenceResult {
 	}
 }
 
-// ended fails if any of the processes whose numbers are in the file lives.
+// ended fails if a process whose PID is in the file is still running.
 func (s *theatre) ended(t testing.TB, file string, least int) {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(s.dir, file))
@@ -98,7 +98,7 @@ func (s *theatre) ended(t testing.TB, file string, least int) {
 	}
 	numbers := strings.Fields(string(b))
 	if len(numbers) < least {
-		t.Fatalf("%d processes noted, want %d", len(numbers), least)
+		t.Fatalf("%d PIDs recorded, want %d", len(numbers), least)
 	}
 	for _, text := range numbers {
 		pid, err := strconv.Atoi(text)
@@ -126,7 +126,7 @@ exit 0
 `)
 	d := device("x", 1, "n1")
 	d.Params = map[string]string{"ip": "10.0.0.1 with = and \"quotes\"", "password": "p"}
-	wantResult(t, s.shoot(t, d), true, "switched off by x")
+	wantResult(t, s.fenceN1(t, d), true, "switched off by x")
 	done := filepath.Join(s.dir, "done")
 	eventually(t, func() bool { _, err := os.Stat(done); return err == nil })
 	b, err := os.ReadFile(done)
@@ -142,7 +142,7 @@ exit 0
 	}
 }
 
-// checked is the next result of a check.
+// checked waits for the next health check result.
 func (s *theatre) checked(t testing.TB) cluster.FenceHealth {
 	t.Helper()
 	select {
@@ -159,14 +159,14 @@ func eventually(t testing.TB, ok func() bool) {
 	deadline := time.Now().Add(30 * time.Second)
 	for !ok() {
 		if time.Now().After(deadline) {
-			t.Fatal("not within 30 s")
+			t.Fatal("condition not met within 30 s")
 		}
-		time.Sleep(5 * time.Millisecond) // a file: there is nothing to wait on
+		time.Sleep(5 * time.Millisecond) // callers wait for a file, so poll
 	}
 }
 
-// TestHangingAgent: it ignores SIGTERM and has children in sessions of their
-// own, and nothing of it is left.
+// The agent ignores SIGTERM and has two children, one in its own session. All three must
+// be killed at the timeout.
 func TestHangingAgent(t *testing.T) {
 	s := newTheatre(t)
 	s.agent(t, "fence_x", `trap '' TERM HUP INT
@@ -180,7 +180,7 @@ sleep 600
 	d := device("x", 1, "n1")
 	d.Timeout = 3 * time.Second
 	began := time.Now()
-	wantResult(t, s.shoot(t, d), false, "off: timed out after 3s")
+	wantResult(t, s.fenceN1(t, d), false, "off: timed out after 3s")
 	if took := time.Since(began); took < 3*time.Second || took > 20*time.Second {
 		t.Errorf("took %s", took)
 	}
@@ -190,7 +190,7 @@ sleep 600
 	s.ended(t, "pids", 3)
 }
 
-// TestCloseEndsPrograms of a shot under way.
+// Close kills the programs of a fencing attempt in progress.
 func TestCloseEndsPrograms(t *testing.T) {
 	s := newTheatre(t)
 	s.agent(t, "fence_x", `trap '' TERM
@@ -207,7 +207,7 @@ sleep 600
 	}
 }
 
-// TestFlood: an agent that writes without end, and one that never reads.
+// An agent may print megabytes, or never read its input.
 func TestFlood(t *testing.T) {
 	s := newTheatre(t)
 	s.agent(t, "fence_x", `[ $action = status ] && exit 2
@@ -217,10 +217,10 @@ echo; echo "the end" >&2
 `)
 	d := device("x", 1, "n1")
 	d.Action = "off"
-	wantResult(t, s.shoot(t, d), true)
+	wantResult(t, s.fenceN1(t, d), true)
 	s.agent(t, "fence_y", `yes "no end" | head -c 3000000; echo; echo "what matters" >&2; exit 1`)
 	d.Agent, d.Retries = "fence_y", 0
-	r := s.shoot(t, d)
+	r := s.fenceN1(t, d)
 	wantResult(t, r, false, "exit code 1", "what matters")
 	if len(r.Reason) > 2000 {
 		t.Errorf("a reason of %d bytes", len(r.Reason))
@@ -229,7 +229,7 @@ echo; echo "the end" >&2
 		t.Fatal(err)
 	}
 	d.Agent, d.Params = "fence_z", map[string]string{"x": strings.Repeat("y", 1<<20)}
-	wantResult(t, s.shoot(t, d), false, "exit code 1: deaf")
+	wantResult(t, s.fenceN1(t, d), false, "exit code 1: deaf")
 }
 
 func TestAgentsThatCannotRun(t *testing.T) {
@@ -243,16 +243,16 @@ func TestAgentsThatCannotRun(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(s.dir, "fence_x"), []byte(text), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		wantResult(t, s.shoot(t, d), false, "x (fence_x): off", want)
+		wantResult(t, s.fenceN1(t, d), false, "x (fence_x): off", want)
 	}
 	if err := os.Chmod(filepath.Join(s.dir, "fence_x"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	wantResult(t, s.shoot(t, d), false, "not executable: chmod +x")
+	wantResult(t, s.fenceN1(t, d), false, "not executable: chmod +x")
 }
 
-// needFenceAgents skips, unless whoever runs the tests has said that the
-// package is there.
+// needFenceAgents skips the test if the package fence-agents is missing. With
+// HAVEN_TEST_FENCE_AGENTS=required it fails the test instead.
 func needFenceAgents(t *testing.T) {
 	t.Helper()
 	if _, err := os.Stat("/usr/sbin/fence_dummy"); err != nil {
@@ -263,7 +263,7 @@ func needFenceAgents(t *testing.T) {
 	}
 }
 
-// TestFenceDummy: Debian's own agent for tests, unchanged.
+// TestFenceDummy runs Debian's unmodified test agent.
 func TestFenceDummy(t *testing.T) {
 	needFenceAgents(t)
 	s := newTheatre(t)
@@ -273,13 +273,13 @@ func TestFenceDummy(t *testing.T) {
 	}
 	state := func() string { b, _ := os.ReadFile(status); return string(b) }
 	d := config.FenceDevice{Name: "dummy", Agent: "fence_dummy", Targets: []string{"n1"}, Level: 1, Action: "off", Timeout: time.Minute, Params: map[string]string{"status_file": status}}
-	wantResult(t, s.shoot(t, d), true, "switched off by dummy")
+	wantResult(t, s.fenceN1(t, d), true, "switched off by dummy")
 	if state() != "off" {
-		t.Errorf("it is %q", state())
+		t.Errorf("power state is %q", state())
 	}
-	wantResult(t, s.shoot(t, d), true) // already off is off
+	wantResult(t, s.fenceN1(t, d), true) // a node that is already off counts as fenced
 	d.Action = "reboot"
-	wantResult(t, s.shoot(t, d), true)
+	wantResult(t, s.fenceN1(t, d), true)
 	eventually(t, func() bool { return state() == "on" })
 
 	d.MonitorInterval = time.Hour
@@ -288,21 +288,20 @@ func TestFenceDummy(t *testing.T) {
 		t.Errorf("health %+v", h)
 	}
 	d.Params = map[string]string{"status_file": status, "type": "fail", "power_timeout": "1"}
-	wantResult(t, s.shoot(t, d), false, "dummy (fence_dummy): off failed with exit code 1: Failed: Timed out waiting to power OFF")
+	wantResult(t, s.fenceN1(t, d), false, "dummy (fence_dummy): off failed with exit code 1: Failed: Timed out waiting to power OFF")
 	if state() != "on" {
-		t.Errorf("it is %q", state())
+		t.Errorf("power state is %q", state())
 	}
-	// A device that takes longer than its timeout has not done it.
+	// Fencing fails if the device exceeds its timeout.
 	d.Params = map[string]string{"status_file": status, "delay": "30"}
 	d.Timeout = 3 * time.Second
-	wantResult(t, s.shoot(t, d), false, "timed out after 3s")
+	wantResult(t, s.fenceN1(t, d), false, "timed out after 3s")
 	if state() != "on" {
-		t.Errorf("it is %q", state())
+		t.Errorf("power state is %q", state())
 	}
 }
 
-// TestDeviceAway: what a real agent says of a device that is not there, without
-// the password.
+// A real agent's error for an unreachable device is reported, without the password.
 func TestDeviceAway(t *testing.T) {
 	needFenceAgents(t)
 	s := newTheatre(t)
@@ -312,12 +311,11 @@ func TestDeviceAway(t *testing.T) {
 	if h := s.checked(t); h.OK || !strings.Contains(h.Reason, "monitor failed with exit code 1") || !strings.Contains(h.Reason, "Max retries exceeded") || strings.Contains(h.Reason, "hush") {
 		t.Errorf("health %+v", h)
 	}
-	wantResult(t, s.shoot(t, d), false, "off failed with exit code 1", "Max retries exceeded")
+	wantResult(t, s.fenceN1(t, d), false, "off failed with exit code 1", "Max retries exceeded")
 }
 
-// TestAllMetadata: every agent of the package describes itself on standard
-// input in a way that is understood. What they can is pinned down, as far as a
-// shot and the check count on it.
+// Every agent in fence-agents must return metadata that Haven can parse. The test also
+// pins the capabilities that fencing and Check rely on.
 func TestAllMetadata(t *testing.T) {
 	needFenceAgents(t)
 	paths, err := filepath.Glob("/usr/sbin/fence_*")
@@ -335,7 +333,7 @@ func TestAllMetadata(t *testing.T) {
 			slots <- struct{}{}
 			defer func() { <-slots }()
 			m, err := p.Metadata(t.Context(), name)
-			if name == "fence_ack_manual" { // a question at a terminal
+			if name == "fence_ack_manual" { // prompts at a terminal
 				if err == nil {
 					t.Errorf("%s: got %+v", name, m)
 				}
@@ -374,12 +372,12 @@ func TestAllMetadata(t *testing.T) {
 	t.Logf("%d agents; cut off only: %s; without status: %s", len(known), strings.Join(fabric, " "), strings.Join(mute, " "))
 	for _, name := range []string{"fence_scsi", "fence_mpath", "fence_brocade"} {
 		if !strings.Contains(strings.Join(fabric, " "), name) {
-			t.Errorf("%s counts as one that switches power", name)
+			t.Errorf("%s is not recognized as a fabric agent", name)
 		}
 	}
 }
 
-// TestDescriptionHangs: the time of an agent's own description is limited too.
+// A metadata query also ends at its deadline.
 func TestDescriptionHangs(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "fence_x"), []byte("#!/bin/sh\nsleep 600\n"), 0o755); err != nil {

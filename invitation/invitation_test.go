@@ -91,7 +91,7 @@ func (x *office) invite() string {
 	return token
 }
 
-// ask lets a machine at 127.0.31.2 ask.
+// ask sends a join request from a machine at 127.0.31.2.
 func (x *office) ask(address, token string) (*Grant, error) {
 	g := Guest{Name: "n2", Addresses: []string{"127.0.31.2"}, Version: "1", Say: func(string, ...any) {}}
 	ctx, cancel := context.WithTimeout(x.t.Context(), 20*time.Second)
@@ -111,7 +111,8 @@ func (x *office) joins(token string) {
 	}
 }
 
-// A token lets one machine in, however it was typed, and nobody after that. A failed attempt does not use it up.
+// A token admits exactly one machine. Case, spaces and hyphens do not matter. A failed
+// attempt does not use it up.
 func TestTokenIsUsedOnce(t *testing.T) {
 	t.Parallel()
 	x := newOffice(t)
@@ -138,7 +139,7 @@ func TestNewTokenReplacesTheOld(t *testing.T) {
 	if _, err := x.ask(x.address, old); !errors.Is(err, ErrRefused) {
 		t.Errorf("the old token: %v", err)
 	}
-	x.expire(old) // it says nothing about the new one
+	x.expire(old) // must not affect the new token
 	x.joins(token)
 }
 
@@ -152,7 +153,8 @@ func TestTokenExpires(t *testing.T) {
 	}
 }
 
-// Somebody in the middle who speaks TLS with both, and hands on all that they say, learns nothing and lets nobody in.
+// A man in the middle that terminates TLS on both sides and relays the data gets nothing
+// from the host, and no machine joins.
 func TestManInTheMiddle(t *testing.T) {
 	t.Parallel()
 	x := newOffice(t)
@@ -187,16 +189,17 @@ func TestManInTheMiddle(t *testing.T) {
 		}
 	}()
 	if _, err := x.ask(l.Addr().String(), token); !errors.Is(err, ErrRefused) {
-		t.Errorf("through somebody in the middle: %v", err)
+		t.Errorf("through a man in the middle: %v", err)
 	}
 	if back.Load() != 0 || x.added.Load() != 0 {
-		t.Errorf("the host has said %d bytes to him", back.Load())
+		t.Errorf("the host sent %d bytes to the man in the middle", back.Load())
 	}
 	x.joins(token)
 }
 
-// Who says nothing, or nonsense, keeps few turns for a short time, and does not use the token up.
-func TestManyStrangers(t *testing.T) {
+// Unauthenticated peers that send nothing or garbage hold only a few slots, for a short
+// time. They do not use the token up.
+func TestManyUnauthenticatedPeers(t *testing.T) {
 	t.Parallel()
 	x := newOffice(t)
 	token := x.invite()
@@ -215,20 +218,21 @@ func TestManyStrangers(t *testing.T) {
 			ended <- struct{}{}
 		}()
 		if n := len(x.turns); n > turns {
-			t.Fatalf("%d strangers are listened to", n)
+			t.Fatalf("%d unauthenticated peers hold a slot", n)
 		}
 	}
 	for range cap(ended) {
 		select {
 		case <-ended:
 		case <-time.After(10 * time.Second):
-			t.Fatal("a stranger is still listened to")
+			t.Fatal("an unauthenticated peer is still connected")
 		}
 	}
 	x.joins(token)
 }
 
-// Who cannot be reached is told on which side, and gets nothing.
+// A guest whose port is in use gets an error with its address, and does not join. The token
+// stays valid.
 func TestUnreachableGuest(t *testing.T) {
 	t.Parallel()
 	x := newOffice(t)
@@ -244,7 +248,7 @@ func TestUnreachableGuest(t *testing.T) {
 	x.joins(token)
 }
 
-// Whatever becomes of TLS, a grant is read with the token alone, and on its own connection.
+// Even if TLS is broken, a grant opens only with the token and on its own connection.
 func TestSealedGrantNeedsTheToken(t *testing.T) {
 	s := &session{"TOKEN", []byte("this connection")}
 	sealed, err := s.seal(grant{Keys: [][]byte{[]byte("the key")}})
@@ -256,7 +260,7 @@ func TestSealedGrantNeedsTheToken(t *testing.T) {
 	}
 	for _, other := range []*session{{"TOKEM", s.bound}, {s.token, []byte("another")}} {
 		if _, err := other.open(sealed); err == nil {
-			t.Errorf("%+v opens it", other)
+			t.Errorf("%+v opens the grant", other)
 		}
 	}
 }

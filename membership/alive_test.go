@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// TestOnlyNamesAreInClear listens in the place of a node.
+// Only the cluster and node names are readable on the wire. The test listens at n2's
+// address.
 func TestOnlyNamesAreInClear(t *testing.T) {
 	l := newLab(t, 2, 1)
 	there, err := net.ListenPacket("udp", fmt.Sprintf("127.0.1.2:%d", l.port))
@@ -31,15 +32,14 @@ func TestOnlyNamesAreInClear(t *testing.T) {
 			t.Fatalf("%+v, %v", f, err)
 		}
 		if bytes.Contains(b[:n], []byte("secret")) {
-			t.Error("what a message says stands in clear")
+			t.Error("the message was sent in cleartext")
 		}
 		sent = f.kind == kindPacket
 	}
 }
 
-// TestRecordingsReviveNothing gives a node what was recorded of earlier lives of another,
-// which are more than it remembers: the other does not count as heard, nothing reaches
-// memberlist, and nothing is passed on.
+// The test replays packets from more previous daemons of n2 than a node can remember. n2
+// must not count as heard, and no packet may reach memberlist or be relayed.
 func TestRecordingsReviveNothing(t *testing.T) {
 	tr, _ := fuzzPair(t)
 	from := netip.MustParseAddr("127.0.1.2")
@@ -52,30 +52,30 @@ func TestRecordingsReviveNothing(t *testing.T) {
 		}
 		lives = append(lives, s)
 	}
-	earlier, _ := fuzzPair(t) // the daemon that ran here when they were recorded
+	earlier, _ := fuzzPair(t) // n1's daemon at the time of the recording
 	answer := earlier.roster.Load().peers["n2"].links[0].nextProbe(earlier.now()).append(nil)
 	for range 3 {
 		for _, s := range lives {
 			packet := seal(s, kindPacket, []byte("packet"))
 			for _, b := range [][]byte{packet, seal(s, kindRelay, []byte("\x02n3"), packet), seal(s, kindForwarded, packet),
 				seal(s, kindProbe, probe{seq: 1}.append(nil)), seal(s, kindEcho, answer),
-				seal(s, kindEcho, probe{seq: sized | ethernetPacket, sent: tr.now()}.append(nil))} { // anybody can guess that one
+				seal(s, kindEcho, probe{seq: sized | ethernetPacket, sent: tr.now()}.append(nil))} { // an MTU probe is predictable
 				tr.receive(0, b, from)
 			}
 		}
 	}
 	if heard := n2.heard.Load(); heard != 0 || len(tr.packets) != 0 || tr.counts.relayed.Load() != 0 || len(tr.senders.known) != 0 {
-		t.Fatalf("heard %d, %d packets taken, %d relayed, %d lives believed", heard, len(tr.packets), tr.counts.relayed.Load(), len(tr.senders.known))
+		t.Fatalf("heard %d, %d packets accepted, %d relayed, %d instances known", heard, len(tr.packets), tr.counts.relayed.Load(), len(tr.senders.known))
 	}
-	// One of them lives after all: what it has sent is taken, once.
+	// One daemon proves to be alive: its queued packets are accepted, each once.
 	meet(tr, lives[0], "n2")
 	if got := len(tr.packets); got != 3 || n2.heard.Load() == 0 {
-		t.Errorf("%d packets of a node that has answered are taken, want 3", got)
+		t.Errorf("%d packets of a node that has answered were accepted, want 3", got)
 	}
 }
 
-// TestSilenceEndsBelief: what a node had sent while it was cut off is no sign of life later.
-func TestSilenceEndsBelief(t *testing.T) {
+// Delayed packets from a node that has gone silent do not prove that it is alive.
+func TestSilentPeerMustAnswerAgain(t *testing.T) {
 	tr, s := fuzzPair(t)
 	from := netip.MustParseAddr("127.0.1.2")
 	meet(tr, s, "n2")
@@ -86,27 +86,27 @@ func TestSilenceEndsBelief(t *testing.T) {
 	tr.receive(0, answer, from)
 	tr.receive(0, unheard, from)
 	if now := tr.roster.Load().peers["n2"].heard.Load(); now != heard || len(tr.packets) != 0 {
-		t.Error("a late packet of a silent node was taken")
+		t.Error("a late packet of a silent node was accepted")
 	}
 	meet(tr, s, "n2")
 	if len(tr.packets) != 1 {
-		t.Error("the node is back, and what has waited for its answer is not taken")
+		t.Error("the node is back, but its queued packet was not accepted")
 	}
 }
 
-// TestWaitingPacketsAreBounded: whoever has recordings can send them as often as he likes.
+// The queue needs a limit, because an attacker can replay packets without end.
 func TestWaitingPacketsAreBounded(t *testing.T) {
 	var w waiting
 	for i := range 100 {
 		w.add(waitingFrame{instance: instance{byte(i)}, at: int64(i), datagram: make([]byte, 1<<16)})
 	}
 	if w.size > maxWaiting || len(w.frames) != maxWaiting>>16 {
-		t.Errorf("%d bytes in %d packets wait", w.size, len(w.frames))
+		t.Errorf("%d bytes in %d packets are queued", w.size, len(w.frames))
 	}
 	if got := w.take(instance{99}, 99); len(got) != 1 {
-		t.Errorf("%d of the newest are there", len(got))
+		t.Errorf("%d packets of the newest instance are queued, want 1", len(got))
 	}
 	if w.take(instance{}, int64(time.Hour)); w.size != 0 || len(w.frames) != 0 {
-		t.Errorf("%d bytes are kept for ever", w.size)
+		t.Errorf("%d bytes did not expire", w.size)
 	}
 }

@@ -42,7 +42,7 @@ func benchmarkRoundTrip(b *testing.B, links, size int) {
 	}
 }
 
-// There and back: two Sends, two messages taken.
+// A round trip is two messages, each sent and received.
 func BenchmarkRoundTrip(b *testing.B)         { benchmarkRoundTrip(b, 1, 300) }
 func BenchmarkRoundTripTwoLinks(b *testing.B) { benchmarkRoundTrip(b, 2, 300) }
 func BenchmarkRoundTrip8K(b *testing.B)       { benchmarkRoundTrip(b, 1, 8192) }

@@ -13,7 +13,7 @@ import (
 	"haven/config"
 )
 
-// fuzzPair is a transport without sockets and a peer's sealer.
+// fuzzPair returns a transport without sockets and a peer's sealer.
 func fuzzPair(t testing.TB) (*transport, *sealer) {
 	nodes := []config.Node{{Name: "n1", Addresses: []string{"127.0.1.1"}}, {Name: "n2", Addresses: []string{"127.0.1.2"}}, {Name: "n3", Addresses: []string{"127.0.1.3"}}}
 	o := Options{Node: "n1", Nodes: nodes, Port: 694, Cluster: "lab", Keys: [][]byte{testKey}, Keepalive: time.Second}
@@ -26,7 +26,7 @@ func fuzzPair(t testing.TB) (*transport, *sealer) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The same in every process of a fuzz run.
+	// All processes of a fuzz run need the same id.
 	s.id = instance{1, 2, 3}
 	if s.aead, err = tr.senders.keys[0].frameAEAD(s.id); err != nil {
 		t.Fatal(err)
@@ -34,7 +34,7 @@ func fuzzPair(t testing.TB) (*transport, *sealer) {
 	return tr, s
 }
 
-// meet lets the peer answer a probe, as one that lives does.
+// meet makes the peer answer a probe, which proves that it is alive.
 func meet(tr *transport, s *sealer, name string) {
 	l := tr.roster.Load().peers[name].links[0]
 	tr.receive(0, seal(s, kindEcho, l.nextProbe(tr.now()).append(nil)), l.remote.Addr())
@@ -44,8 +44,8 @@ func seal(s *sealer, kind frameKind, body ...[]byte) []byte {
 	return s.seal(append(s.begin(nil, kind), bytes.Join(body, nil)...))
 }
 
-// FuzzReceive gives bytes of the network to a node: nothing may panic, nothing that is
-// not authentic may reach memberlist, and what is kept stays bounded.
+// FuzzReceive passes arbitrary datagrams to a node. The node must not panic, only
+// authentic packets may reach memberlist, and memory use must stay bounded.
 func FuzzReceive(f *testing.F) {
 	near, s := fuzzPair(f)
 	alone, _ := fuzzPair(f) // it has never heard the sender
@@ -78,12 +78,12 @@ func FuzzReceive(f *testing.F) {
 		}
 		drain(tr.packets)
 		if n := len(tr.senders.known); n > 2*instancesPerNode || tr.waiting.size > maxWaiting || len(tr.rejections.last) > maxRejections {
-			t.Fatalf("%d lives, %d waiting bytes and %d strangers are remembered", n, tr.waiting.size, len(tr.rejections.last))
+			t.Fatalf("%d instances, %d queued bytes and %d rejected senders are remembered", n, tr.waiting.size, len(tr.rejections.last))
 		}
 	})
 }
 
-// monologue is the connection of a stranger who says one thing and hears nothing.
+// monologue is a connection that yields fixed bytes and discards all writes.
 type monologue struct {
 	net.Conn
 	*bytes.Reader
@@ -96,8 +96,8 @@ func (m monologue) SetDeadline(time.Time) error { return nil }
 func (m monologue) RemoteAddr() net.Addr        { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 1} }
 func (m monologue) Close() error                { close(m.over); return nil }
 
-// FuzzStream gives bytes of the network to memberlist, as a connection: nothing may panic,
-// nothing may be delivered, and no connection may be left.
+// FuzzStream passes arbitrary bytes to memberlist as a TCP stream. memberlist must close
+// the connection, without a panic and without delivering a message.
 func FuzzStream(f *testing.F) {
 	l := newLab(f, 2, 1)
 	n1 := l.start("n1", func(o *Options) { o.Logger = nil })
@@ -136,9 +136,8 @@ func drain(c chan *memberlist.Packet) {
 	}
 }
 
-// FuzzBody gives authentic frames with any body: a node of another version, or
-// one gone mad, must not bring this one down, and no frame goes further than
-// one hop.
+// FuzzBody sends authentic frames with arbitrary bodies. A faulty peer, or one of another
+// version, must not crash this node.
 func FuzzBody(f *testing.F) {
 	_, s := fuzzPair(f)
 	packet := seal(s, kindPacket, []byte("packet"))
@@ -159,7 +158,8 @@ func FuzzBody(f *testing.F) {
 	})
 }
 
-// FuzzFrame checks that what is parsed is what was sealed.
+// FuzzFrame checks that a sealed frame parses back unchanged, and that a flipped bit is
+// detected.
 func FuzzFrame(f *testing.F) {
 	f.Add("lab", "n2", byte(1), []byte("body"))
 	f.Add("", "", byte(0), []byte{})

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// visitors notes who comes.
+// visitors records the connections and datagrams of guests.
 type visitors struct {
 	streams chan string
 	knocks  chan int
@@ -30,7 +30,8 @@ func (v *visitors) Heard(link int, datagram []byte) bool {
 	return true
 }
 
-// TestGuests: who speaks TLS is let through only while somebody is expected, and the nodes go on speaking.
+// TLS connections are admitted only while a guest is expected. Traffic between the nodes
+// is not affected.
 func TestGuests(t *testing.T) {
 	l := newLab(t, 2, 1)
 	all := l.startAll()
@@ -53,7 +54,7 @@ func TestGuests(t *testing.T) {
 	turnedAway := func(conn net.Conn) {
 		t.Helper()
 		if n, _ := conn.Read(make([]byte, 1)); n != 0 {
-			t.Error("a stranger was answered")
+			t.Error("an unauthenticated peer got an answer")
 		}
 	}
 	large := strings.Repeat("large", 10_000)
@@ -66,7 +67,7 @@ func TestGuests(t *testing.T) {
 		conn := says("\x16abcd")
 		if expected {
 			if got := <-v.streams; got != "\x16abcd" {
-				t.Errorf("a guest was heard to say %q", got)
+				t.Errorf("received %q from the guest", got)
 			}
 			knock, err := net.Dial("udp", at)
 			if err != nil {
@@ -75,7 +76,7 @@ func TestGuests(t *testing.T) {
 			defer knock.Close()
 			fmt.Fprint(knock, "knock")
 			if link := <-v.knocks; link != 0 {
-				t.Errorf("it knocked on link %d", link)
+				t.Errorf("the guest's datagram arrived on link %d", link)
 			}
 		}
 		turnedAway(conn)
@@ -84,6 +85,6 @@ func TestGuests(t *testing.T) {
 		n1.expect(t, large)
 	}
 	if len(v.streams) > 0 {
-		t.Error("a guest came in who was not expected")
+		t.Error("an unexpected guest was admitted")
 	}
 }

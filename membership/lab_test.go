@@ -24,7 +24,7 @@ type lab struct {
 
 	mu   sync.Mutex
 	cut  map[way]bool
-	most [maxLinks]int // larger packets are lost; 0: none are
+	most [maxLinks]int // larger packets are dropped; 0: no limit
 }
 
 // way is one direction over one link.
@@ -48,7 +48,7 @@ func newLab(t testing.TB, nodes, links int) *lab {
 
 func freePort(t testing.TB, nodes []config.Node) int {
 	for range 100 {
-		port := 20000 + rand.N(12000) // below the range of outgoing connections
+		port := 20000 + rand.N(12000) // below the ephemeral port range
 		free := true
 		for _, n := range nodes {
 			for _, a := range n.Addresses {
@@ -73,14 +73,14 @@ func freePort(t testing.TB, nodes []config.Node) int {
 	return 0
 }
 
-// carry sets how large a packet each link carries.
+// carry sets the path MTU of each link.
 func (l *lab) carry(most ...int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	copy(l.most[:], most)
 }
 
-// set cuts or mends one direction over the given links.
+// set cuts or restores one direction of the given links.
 func (l *lab) set(from, to string, cut bool, links ...int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -98,7 +98,7 @@ type labNode struct {
 	*Membership
 	name    string
 	inbox   chan string
-	taker   func([]byte) // nil: what comes goes into inbox
+	taker   func([]byte) // nil: messages go to inbox
 	links   chan LinkStatus
 	peers   chan Peer
 	log     *logBuffer
@@ -120,7 +120,7 @@ func (l *lab) options(name string, change func(*Options)) (Options, *labNode) {
 		OnPeer: func(p Peer) { put(n, n.peers, p) },
 		Logger: slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 		cut: func(d direction, link int, peer string, size int) bool {
-			// Only senders cut, so that one switch is one direction.
+			// Drop at the sender only, so that each entry of l.cut affects one direction.
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			return d == outbound && (l.cut[way{name, peer, link}] || l.most[link] > 0 && size+20+8 > l.most[link])
@@ -163,7 +163,7 @@ func (l *lab) begin(o Options, n *labNode) *labNode {
 	return n
 }
 
-// take gives the messages to the test, or to its own taker.
+// take passes received messages to taker, or to inbox if there is no taker.
 func (n *labNode) take() {
 	for {
 		select {
@@ -179,8 +179,7 @@ func (n *labNode) take() {
 	}
 }
 
-// put hands something to the test, which no longer takes anything when it is
-// over.
+// put sends v to the test, and gives up when the test ends.
 func put[T any](n *labNode, to chan<- T, v T) {
 	select {
 	case to <- v:
@@ -256,7 +255,7 @@ func (n *labNode) expect(t testing.TB, text string) {
 	}
 }
 
-// waitLink waits until a link is as wanted.
+// waitLink waits until a link has the given state.
 func (n *labNode) waitLink(t testing.TB, peer string, link int, up bool) (status LinkStatus) {
 	t.Helper()
 	until(t, fmt.Sprintf("%s: link %d to %s up=%t", n.name, link, peer, up), func() bool {
@@ -287,7 +286,7 @@ func (n *labNode) linkReport(t testing.TB, peer string, link int, up bool) LinkS
 	}
 }
 
-// waitPeer waits until memberlist's opinion of a peer is as wanted.
+// waitPeer waits until memberlist's view of a peer satisfies want.
 func (n *labNode) waitPeer(t testing.TB, want func(Peer) bool) (peer Peer) {
 	t.Helper()
 	until(t, fmt.Sprintf("a change of %s's peers", n.name), func() bool {
@@ -313,7 +312,7 @@ func (n *labNode) peerReport(t testing.TB, want func(Peer) bool) {
 				return
 			}
 		case <-deadline:
-			t.Fatalf("%s: awaited report of a peer did not come: %+v", n.name, n.Peers())
+			t.Fatalf("%s: timed out waiting for a peer report: %+v", n.name, n.Peers())
 		}
 	}
 }
@@ -325,7 +324,7 @@ func gone(name string) func(Peer) bool {
 	return func(p Peer) bool { return p.Name == name && !p.Alive }
 }
 
-// until polls what no event tells.
+// until polls a condition that has no event to wait on.
 func until(t testing.TB, what string, done func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -336,7 +335,7 @@ func until(t testing.TB, what string, done func() bool) {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			t.Fatalf("waited in vain for %s", what)
+			t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }

@@ -22,7 +22,7 @@ func TestSendWorksFromTheFirstMoment(t *testing.T) {
 	l := newLab(t, 2, 1)
 	n2 := l.start("n2", func(o *Options) { o.Keepalive = time.Hour })
 	n1 := l.start("n1", nil)
-	// memberlist cannot have joined yet: nothing has been waited for.
+	// Send without waiting for memberlist to join.
 	n1.Send("n2", []byte("hello"))
 	n2.expect(t, "hello")
 	n2.Send("n1", []byte("answer"))
@@ -40,7 +40,7 @@ func TestEveryMessageArrivesOnceOverTwoLinks(t *testing.T) {
 	got := make(map[string]int)
 	for i := range count {
 		n1.Send("n2", fmt.Appendf(nil, "m%d", i))
-		select { // one at a time: this is about copies, not about bursts
+		select { // one at a time: this tests duplicates, not bursts
 		case text := <-n2.inbox:
 			got[text]++
 		case <-time.After(5 * time.Second):
@@ -58,7 +58,7 @@ func TestEveryMessageArrivesOnceOverTwoLinks(t *testing.T) {
 		t.Errorf("%d different messages arrived, want %d", len(got), count)
 	}
 	// The other link's reader may still be behind.
-	until(t, "a second copy of each message was dropped", func() bool { return n2.Counts().Duplicates >= count })
+	until(t, "the duplicate of each message to be dropped", func() bool { return n2.Counts().Duplicates >= count })
 }
 
 func TestOneLinkCutLosesNothing(t *testing.T) {
@@ -102,7 +102,7 @@ func TestBurstDoesNotStall(t *testing.T) {
 		case text := <-all[1].inbox:
 			seen[text] = true
 		case <-timeout:
-			// The kernel may drop where its buffer is small, memberlist queues 1024.
+			// The kernel may drop packets if its buffer is small; memberlist queues 1024.
 			if len(seen) < count*9/10 {
 				t.Fatalf("%d of %d messages of a burst arrived: %+v", len(seen), count, all[1].Counts())
 			}
@@ -137,10 +137,10 @@ func TestRelayThroughThirdNode(t *testing.T) {
 	}
 	for _, s := range n2.Links() {
 		if s.Peer == "n1" && s.Up {
-			t.Errorf("relayed messages count as a sign of life of link %d", s.Link)
+			t.Errorf("relayed messages keep link %d up", s.Link)
 		}
 	}
-	// A copy through n3 and a direct one are still one message.
+	// A message that arrives both directly and through n3 is delivered once.
 	l.both("n1", "n2", false, 1)
 	n1.Send("n2", []byte("twice"))
 	n2.expect(t, "twice")
@@ -230,8 +230,8 @@ func TestPeersJoinLeaveAndReturn(t *testing.T) {
 	}
 	n1.waitPeer(t, gone("n2"))
 	n3.Close()
-	n1.waitPeer(t, gone("n3")) // found out by probing
-	// A new life of n2 under the old name and address.
+	n1.waitPeer(t, gone("n3")) // detected by probing
+	// n2 restarts with the same name and address.
 	again := l.start("n2", nil)
 	n1.waitPeer(t, func(p Peer) bool { return p.Name == "n2" && p.Alive && p.Start == again.options.Start })
 }
@@ -242,7 +242,7 @@ func TestFastRestartIsSeen(t *testing.T) {
 	n1, n2 := all[0], all[1]
 	n1.waitPeer(t, alive("n2"))
 	n2.Close()
-	again := l.start("n2", nil) // at once, before anybody can miss it
+	again := l.start("n2", nil) // before n1 can detect the failure
 	n1.Send("n2", []byte("new life"))
 	again.expect(t, "new life")
 	again.Send("n1", []byte("yes"))
@@ -297,7 +297,7 @@ func TestWrongKeyIsNamedAndKeptOut(t *testing.T) {
 	until(t, "second rejected packet", func() bool { return n1.Counts().KeptOut >= 2 })
 	expectSilence(t, n1)
 	if n := strings.Count(n1.log.String(), "uses another key"); n != 1 {
-		t.Errorf("said %d times within a minute", n)
+		t.Errorf("logged %d times within a minute", n)
 	}
 	for _, p := range n1.Peers() {
 		if p.Alive {
@@ -306,18 +306,18 @@ func TestWrongKeyIsNamedAndKeptOut(t *testing.T) {
 	}
 	for _, s := range n1.Links() {
 		if s.Up {
-			t.Errorf("the stranger's packets count as life of link %d", s.Link)
+			t.Errorf("packets with the wrong key keep link %d up", s.Link)
 		}
 	}
 }
 
-// troubled waits until the first link says what is wrong.
+// troubled waits until the first link reports the given trouble.
 func (m *labNode) troubled(t *testing.T, want Trouble) {
 	t.Helper()
-	until(t, "a link that is troubled: "+string(want), func() bool { return m.Links()[0].Trouble == want })
+	until(t, "link trouble "+string(want), func() bool { return m.Links()[0].Trouble == want })
 }
 
-// Why nothing is heard: nobody listens there, this node's own address is missing.
+// A link reports TroubleRefused while the peer's port is closed.
 func TestTroubles(t *testing.T) {
 	l := newLab(t, 2, 1)
 	n1 := l.start("n1", nil)
@@ -350,7 +350,7 @@ func TestWrongClusterIsNamedAndKeptOut(t *testing.T) {
 	expectSilence(t, n1)
 }
 
-// TestStreamsAreKeptOut checks the other way in: memberlist's own TCP protocol.
+// A foreign host cannot get in through memberlist's own TCP protocol either.
 func TestStreamsAreKeptOut(t *testing.T) {
 	for _, c := range []struct{ name, label, want string }{
 		{"label", "elsewhere", "belongs to another cluster"},
@@ -373,7 +373,7 @@ func TestStreamsAreKeptOut(t *testing.T) {
 			n1.log.waitFor(t, c.want)
 			expectSilence(t, n1)
 			if slices.ContainsFunc(n1.Peers(), func(p Peer) bool { return p.Alive }) {
-				t.Error("the stranger is a member")
+				t.Error("the foreign host is a member")
 			}
 		})
 	}
@@ -401,15 +401,15 @@ func TestUnknownNodeIsKeptOut(t *testing.T) {
 func TestConflictingNamesAreLoggedAndCounted(t *testing.T) {
 	l := newLab(t, 3, 1)
 	n1 := l.start("n1", nil)
-	// A machine at n3's address that believes to be n2.
+	// A machine at n3's address claims to be n2.
 	confused := []config.Node{l.nodes[0], {Name: "n2", Addresses: l.nodes[2].Addresses}}
 	wrong := l.start("n2", func(o *Options) { o.Nodes = confused })
 	wrong.Send("n1", []byte("hello"))
 	n1.log.waitFor(t, "two machines have the same name")
 	if n1.Counts().Conflicts == 0 {
-		t.Error("not counted")
+		t.Error("the name conflict was not counted")
 	}
-	// A machine that believes to be n1.
+	// Another machine claims to be n1.
 	l.start("n1", func(o *Options) {
 		o.Nodes = []config.Node{{Name: "n1", Addresses: l.nodes[1].Addresses}, {Name: "n3", Addresses: l.nodes[0].Addresses}}
 	})
@@ -436,7 +436,7 @@ func TestGarbageReplayTruncationAndHugePackets(t *testing.T) {
 	}
 	defer outside.Close()
 
-	// Packets as n1 makes them, kept from the network.
+	// Build authentic packets with n1's sealer.
 	s := n1.transport.sealer
 	make := func(kind frameKind, body []byte) []byte { return s.seal(append(s.begin(nil, kind), body...)) }
 	good := make(kindProbe, probe{link: 0, seq: 1}.append(nil))
@@ -456,7 +456,7 @@ func TestGarbageReplayTruncationAndHugePackets(t *testing.T) {
 	}
 	until(t, "the attempts to be counted", func() bool { return n2.Counts().KeptOut >= kept+uint64(len(attempts)) })
 
-	// Authentic frames with bodies that mean nothing do no harm.
+	// Authentic frames with invalid bodies do no harm.
 	for _, body := range [][]byte{nil, {0}, {255}, []byte("\x02n1x"), []byte("\x02n2Hv\x01\x01"), make(kindRelay, nil)} {
 		for kind := range frameKind(8) {
 			outside.Write(make(kind, body))
@@ -475,7 +475,7 @@ func TestGarbageReplayTruncationAndHugePackets(t *testing.T) {
 	n2.expect(t, "still well")
 }
 
-func TestReplaysAreNoSignOfLife(t *testing.T) {
+func TestReplaysDoNotKeepALinkUp(t *testing.T) {
 	l := newLab(t, 2, 1)
 	all := l.startAll()
 	n1, n2 := all[0], all[1]
@@ -488,7 +488,7 @@ func TestReplaysAreNoSignOfLife(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer replay.Close()
-	replay.Write(old) // the first time it counts
+	replay.Write(old) // only the first copy counts
 	stop := time.NewTicker(10 * time.Millisecond)
 	defer stop.Stop()
 	deadline := time.After(5 * time.Second)
@@ -614,8 +614,8 @@ func TestDropQueued(t *testing.T) {
 	}
 }
 
-// TestRestartAfterKill: a daemon that was killed leaves connections behind, and
-// its successor must have its links back in milliseconds.
+// A killed daemon leaves TCP connections behind. The next daemon must still be able to
+// open its links at once.
 func TestRestartAfterKill(t *testing.T) {
 	if port, err := strconv.Atoi(os.Getenv("HAVEN_TEST_VICTIM")); err == nil {
 		l := newLab(t, 2, 1)
@@ -623,7 +623,7 @@ func TestRestartAfterKill(t *testing.T) {
 		n2 := l.start("n2", nil)
 		n2.waitPeer(t, alive("n1"))
 		n2.Send("n1", []byte(strings.Repeat("over TCP", 10000)))
-		<-t.Context().Done() // to be killed
+		<-t.Context().Done() // wait to be killed
 		return
 	}
 	l := newLab(t, 2, 1)

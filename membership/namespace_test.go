@@ -17,8 +17,8 @@ import (
 
 const inNamespace = "HAVEN_TEST_IN_NAMESPACE"
 
-// alone runs the calling test again in user and network namespaces of its own,
-// where lo is down and belongs to it. It reports whether this is that run.
+// alone reruns the calling test in new user and network namespaces, where lo is down and
+// the test may configure it. It returns true in the inner run.
 func alone(t *testing.T) bool {
 	t.Helper()
 	if os.Getenv(inNamespace) != "" {
@@ -68,9 +68,8 @@ func loopbackUp(t *testing.T) {
 	}
 }
 
-// TestIPv6AndLateAddress: one link is IPv6, the other IPv4, and an address of
-// each node appears only after the start, as at boot. The third node's address
-// on link 0 never appears.
+// One link is IPv6, the other IPv4. The IPv4 addresses appear only after the nodes have
+// started, as can happen at boot.
 func TestIPv6AndLateAddress(t *testing.T) {
 	if !alone(t) {
 		return
@@ -87,7 +86,7 @@ func TestIPv6AndLateAddress(t *testing.T) {
 	}
 	n1, n2 := l.start("n1", nil), l.start("n2", nil)
 	n1.log.waitFor(t, "link 1 cannot be opened at 10.9.0.1:694: no interface of this machine has it; trying again every second")
-	n1.waitLink(t, "n2", 0, true) // before both heard each other nothing reaches the other
+	n1.waitLink(t, "n2", 0, true) // messages pass only after the nodes have heard each other
 	n2.waitLink(t, "n1", 0, true)
 	for i := range 10 {
 		text := fmt.Sprint("over IPv6 ", i)
@@ -109,7 +108,7 @@ func TestIPv6AndLateAddress(t *testing.T) {
 		t.Errorf("link came up %s after its address", d)
 	}
 	if n := strings.Count(n1.log.String(), "cannot be opened"); n != 1 {
-		t.Errorf("said %d times that a link cannot be opened", n)
+		t.Errorf("logged %d times that a link cannot be opened", n)
 	}
 	l.both("n1", "n2", true, 0)
 	n1.Send("n2", []byte("over IPv4"))

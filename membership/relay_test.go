@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// TestRelayGoesOneHop: a node forwards only packets of the node that asks, and
-// nothing that asks to be forwarded again.
+// A node relays only the requester's own packets, and never a nested relay request.
 func TestRelayGoesOneHop(t *testing.T) {
 	tr, s := fuzzPair(t)
 	other, err := newSealer(tr.senders.keys[0], "lab", "n3")
@@ -24,8 +23,8 @@ func TestRelayGoesOneHop(t *testing.T) {
 		{"own packet for n3", seal(s, kindRelay, []byte("\x02n3"), packet), 1},
 		{"own packet for itself", seal(s, kindRelay, []byte("\x02n2"), packet), 0},
 		{"packet for the relay", seal(s, kindRelay, []byte("\x02n1"), packet), 0},
-		{"packet for nobody", seal(s, kindRelay, []byte("\x02n9"), packet), 0},
-		{"somebody else's packet", seal(s, kindRelay, []byte("\x02n3"), seal(other, kindPacket, []byte("packet"))), 0},
+		{"packet for an unknown node", seal(s, kindRelay, []byte("\x02n9"), packet), 0},
+		{"another node's packet", seal(s, kindRelay, []byte("\x02n3"), seal(other, kindPacket, []byte("packet"))), 0},
 		{"relay request", seal(s, kindRelay, []byte("\x02n3"), seal(s, kindRelay, []byte("\x02n3"), packet)), 0},
 		{"forwarded packet", seal(s, kindRelay, []byte("\x02n3"), seal(s, kindForwarded, packet)), 0},
 		{"probe", seal(s, kindRelay, []byte("\x02n3"), seal(s, kindProbe, probe{}.append(nil))), 0},
@@ -36,14 +35,14 @@ func TestRelayGoesOneHop(t *testing.T) {
 			t.Errorf("%s: relayed %d times, want %d", c.what, got, c.relayed)
 		}
 	}
-	// What was forwarded to this node ends here.
+	// A forwarded frame is not relayed again.
 	before := tr.counts.relayed.Load()
 	tr.receive(0, seal(other, kindForwarded, seal(s, kindRelay, []byte("\x02n3"), packet)), netip.MustParseAddr("127.0.1.3"))
 	if tr.counts.relayed.Load() != before || len(tr.packets) != 0 {
-		t.Error("a forwarded relay request was taken")
+		t.Error("a forwarded relay request was accepted")
 	}
 	tr.receive(0, seal(other, kindForwarded, packet), netip.MustParseAddr("127.0.1.3"))
 	if len(tr.packets) != 1 {
-		t.Error("a forwarded packet was not taken")
+		t.Error("a forwarded packet was not accepted")
 	}
 }

@@ -45,7 +45,7 @@ func (n *labNode) undisturbed(t *testing.T, peer string) {
 			continue
 		case p := <-n.peers:
 			if p.Name == peer && !p.Alive {
-				t.Errorf("%s: %s was held for lost", n.name, peer)
+				t.Errorf("%s: %s was reported as lost", n.name, peer)
 			}
 			continue
 		default:
@@ -92,7 +92,7 @@ func TestNodesComeAndGo(t *testing.T) {
 	n1.undisturbed(t, "n2")
 	n2.undisturbed(t, "n1")
 
-	// Out again: whatever it says is not heard, nor is it spoken to.
+	// Remove n3 again: no message passes in either direction.
 	setNodes(t, two, n1, n2)
 	if slices.ContainsFunc(n1.Links(), func(s LinkStatus) bool { return s.Peer == "n3" }) || len(n1.Peers()) != 1 {
 		t.Errorf("still known: %+v, %+v", n1.Links(), n1.Peers())
@@ -112,7 +112,7 @@ func TestNodesComeAndGo(t *testing.T) {
 	n2.expect(t, "between us")
 	n1.undisturbed(t, "n2")
 
-	// And back, whatever memberlist thinks of it by now.
+	// Adding n3 back must work whether or not memberlist has declared it dead.
 	setNodes(t, l.nodes, n1, n2)
 	n1.waitPeer(t, alive("n3"))
 	n3.waitPeer(t, alive("n1"))
@@ -123,7 +123,7 @@ func TestNodesComeAndGo(t *testing.T) {
 	n1.expect(t, "again")
 }
 
-// emptyInboxes forgets what was received.
+// emptyInboxes discards the received messages.
 func emptyInboxes(nodes ...*labNode) {
 	for _, n := range nodes {
 		for len(n.inbox) > 0 {
@@ -132,8 +132,8 @@ func emptyInboxes(nodes ...*labNode) {
 	}
 }
 
-// TestBackBeforeAnybodyNoticed: a node is taken out and put in again while
-// memberlist still holds it for alive and so announces nothing.
+// A node is removed and added back while memberlist still considers it alive, so
+// memberlist sends no event.
 func TestBackBeforeAnybodyNoticed(t *testing.T) {
 	l := newLab(t, 2, 1)
 	all := l.startAll()
@@ -168,7 +168,7 @@ func TestLinksFollow(t *testing.T) {
 	n1.waitLink(t, "n2", 0, true)
 	n2.waitLink(t, "n1", 0, true)
 
-	// A second link; one node hears of it before the other.
+	// Add a second link, on one node before the other.
 	setNodes(t, with(0, 1), n1)
 	n1.Send("n2", []byte("over the old one"))
 	n2.expect(t, "over the old one")
@@ -181,7 +181,7 @@ func TestLinksFollow(t *testing.T) {
 	n2.expect(t, "over the new one")
 	l.both("n1", "n2", false, 0)
 
-	// The first one gets other addresses.
+	// Change the addresses of the first link.
 	setNodes(t, with(2, 1), n1, n2)
 	for _, n := range []*labNode{n1, n2} {
 		peer := map[string]string{"n1": "n2", "n2": "n1"}[n.name]
@@ -203,7 +203,7 @@ func TestLinksFollow(t *testing.T) {
 		c.Close()
 	}
 
-	// Down to one, at another place in the list.
+	// Keep only the second link, which becomes link 0.
 	setNodes(t, with(1), n1, n2)
 	n1.waitLink(t, "n2", 0, true)
 	n2.waitLink(t, "n1", 0, true)
@@ -230,7 +230,7 @@ func TestWrongChanges(t *testing.T) {
 		}
 	}
 	if len(n1.Peers()) != 1 {
-		t.Error("a refused change has changed something")
+		t.Error("a refused change altered the peer list")
 	}
 	n1.Close()
 	if err := n1.SetNodes(l.nodes); !errors.Is(err, net.ErrClosed) {
@@ -238,8 +238,8 @@ func TestWrongChanges(t *testing.T) {
 	}
 }
 
-// TestChangesUnderLoad changes the nodes while everybody speaks, for the race
-// detector and for deadlocks.
+// TestChangesUnderLoad changes the node list while all nodes send, to find data races and
+// deadlocks.
 func TestChangesUnderLoad(t *testing.T) {
 	l := newLab(t, 3, 2)
 	all := l.startAll()
@@ -283,7 +283,7 @@ func TestChangesUnderLoad(t *testing.T) {
 	all[0].waitLink(t, "n3", 1, true)
 	all[2].waitLink(t, "n1", 0, true)
 	emptyInboxes(all...)
-	again := time.NewTicker(100 * time.Millisecond) // a queue may still be full of the noise
+	again := time.NewTicker(100 * time.Millisecond) // a queue may still be full
 	defer again.Stop()
 	deadline := time.After(10 * time.Second)
 	for got := ""; got != "at last"; {
@@ -292,7 +292,7 @@ func TestChangesUnderLoad(t *testing.T) {
 		case <-again.C:
 			all[0].Send("n3", []byte("at last"))
 		case <-deadline:
-			t.Fatal("nothing comes any more")
+			t.Fatal("no message arrives after the changes")
 		}
 	}
 }

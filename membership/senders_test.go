@@ -29,7 +29,7 @@ func TestWindow(t *testing.T) {
 	})
 }
 
-func TestOldLivesAreForgottenFirst(t *testing.T) {
+func TestOldInstancesAreForgottenFirst(t *testing.T) {
 	k, err := deriveKeys(testKey)
 	if err != nil {
 		t.Fatal(err)
@@ -55,12 +55,12 @@ func TestOldLivesAreForgottenFirst(t *testing.T) {
 		}
 		frames = append(frames, seal(life, kindPacket))
 		if !accept(frames[len(frames)-1]) {
-			t.Fatal("first frame of a life refused")
+			t.Fatal("first frame of a new instance refused")
 		}
 	}
 	for _, b := range frames {
 		if accept(b) {
-			t.Error("copy accepted")
+			t.Error("duplicate accepted")
 		}
 	}
 	for range 100 {
@@ -71,11 +71,11 @@ func TestOldLivesAreForgottenFirst(t *testing.T) {
 		accept(seal(life, kindPacket))
 	}
 	if len(s.known) > instancesPerNode {
-		t.Errorf("%d lives of one node are remembered", len(s.known))
+		t.Errorf("%d instances of one node are remembered", len(s.known))
 	}
 }
 
-func TestStrangersAreBounded(t *testing.T) {
+func TestRejectedSendersAreBounded(t *testing.T) {
 	s := &rejections{journal: newJournal(slog.New(slog.DiscardHandler))}
 	due := 0
 	for i := range 3 * maxRejections {
@@ -84,7 +84,7 @@ func TestStrangersAreBounded(t *testing.T) {
 		}
 	}
 	if due != maxRejections || len(s.last) != maxRejections {
-		t.Errorf("%d of forged addresses named, %d remembered, want %d", due, len(s.last), maxRejections)
+		t.Errorf("%d forged addresses logged, %d remembered, want %d", due, len(s.last), maxRejections)
 	}
 }
 

@@ -7,9 +7,8 @@ import (
 	"testing"
 )
 
-// TestSpan: whatever a way carries is found, to the byte, and found again when it
-// changes, also where now and then a packet is lost.
-func TestSpan(t *testing.T) {
+// The search finds the exact path MTU and follows changes, despite occasional packet loss.
+func TestMTUSearch(t *testing.T) {
 	for _, mtu := range []int{576, 1000, 1280, 1420, 1500, 9000, 65535} {
 		for _, most := range []int{576, 900, 1280, 1350, 1500, 1504, 8999, 9000, 65535} {
 			var s mtuSearch
@@ -21,7 +20,7 @@ func TestSpan(t *testing.T) {
 					}
 					size := s.next(mtu)
 					if size < min(mtu, minPacket) || size > mtu {
-						t.Fatalf("tries %d where %d are possible", size, mtu)
+						t.Fatalf("probes with %d bytes, mtu is %d", size, mtu)
 					}
 					if size <= most && round%17 != 0 {
 						s.arrived(size)
@@ -32,18 +31,18 @@ func TestSpan(t *testing.T) {
 			for _, most := range []int{most, 700, most} {
 				play(most, 200)
 				if got, want := s.carries(), min(mtu, most); !s.known() || got != want {
-					t.Errorf("mtu %d, carried are %d: found %d: %+v", mtu, want, got, s)
+					t.Errorf("mtu %d, path MTU %d: found %d: %+v", mtu, want, got, s)
 				}
 				if safe > max(most, minPacket) {
-					t.Errorf("mtu %d, carried are %d: messages would take %d", mtu, most, safe)
+					t.Errorf("mtu %d, path MTU %d: messages would use %d bytes", mtu, most, safe)
 				}
 			}
 		}
 	}
 }
 
-// Nothing is learnt where the peer does not answer at all.
-func TestSpanOfASilentPeer(t *testing.T) {
+// The path MTU is not probed, and keeps its value, while the peer is silent.
+func TestMTUSearchWithSilentPeer(t *testing.T) {
 	var s mtuSearch
 	if s.due(true); s.next(1500) != 1500 {
 		t.Fatalf("%+v", s)
@@ -51,7 +50,7 @@ func TestSpanOfASilentPeer(t *testing.T) {
 	s.arrived(1500)
 	for range 100 {
 		if s.due(false) {
-			t.Fatal("it is measured")
+			t.Fatal("a silent peer is probed")
 		}
 	}
 	if s.carries() != 1500 {
@@ -59,8 +58,8 @@ func TestSpanOfASilentPeer(t *testing.T) {
 	}
 }
 
-// The interfaces carry more than the network: every message arrives all the same,
-// directly and through another node, and the size is found and named.
+// The path MTU is below the interface MTU. Every message still arrives, directly or
+// relayed, and the path MTU is found and logged.
 func TestNetworkCarriesLess(t *testing.T) {
 	l := newLab(t, 3, 2)
 	l.carry(1500, 1500)
@@ -96,7 +95,8 @@ func TestNetworkCarriesLess(t *testing.T) {
 	messages("again")
 }
 
-// One link is a tunnel that carries less than IPv6 asks for: it is enough when the other is lost.
+// One link is a tunnel with an MTU below the IPv6 minimum. It carries the messages alone
+// when the other link fails.
 func TestTunnel(t *testing.T) {
 	l := newLab(t, 2, 2)
 	l.carry(700)
@@ -111,8 +111,8 @@ func TestTunnel(t *testing.T) {
 	all[1].expect(t, text)
 }
 
-// An older version cannot put parts together: it gets a frame as it is.
-func TestPartsAreForWhoKnowsThem(t *testing.T) {
+// An older version cannot reassemble parts, so it gets frames unsplit.
+func TestOlderPeersGetWholeFrames(t *testing.T) {
 	tr, s := fuzzPair(t)
 	socket, err := listenUDP(t.Context(), netip.MustParseAddrPort("127.0.0.1:0"))
 	if err != nil {
@@ -147,7 +147,7 @@ func TestPartsAreForWhoKnowsThem(t *testing.T) {
 	}
 }
 
-// Parts come in any order, mixed, and some never.
+// Parts may be reordered, interleaved with those of other frames, or lost.
 func TestAssembly(t *testing.T) {
 	var a assembly
 	part := func(seq, number, count byte, text string) string {
@@ -165,7 +165,7 @@ func TestAssembly(t *testing.T) {
 		}
 	}
 	if part(5, 0, 2, "a") != "" {
-		t.Error("half a frame")
+		t.Error("an incomplete frame was returned")
 	}
 	for seq := range byte(100) {
 		part(100+seq, 0, 2, "never whole")
@@ -174,6 +174,6 @@ func TestAssembly(t *testing.T) {
 		t.Errorf("%d frames are kept", len(a.partial))
 	}
 	if got := part(5, 1, 2, "b"); got != "" {
-		t.Errorf("forgotten, and yet %q", got)
+		t.Errorf("an evicted frame was completed: %q", got)
 	}
 }

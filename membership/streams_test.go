@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// flood opens connections to n1 from an address. Each announces a long message that is
-// never complete, and sends as much as is taken.
+// flood opens connections to n1 from an address. Each announces a long message, sends up
+// to 4 MiB of it and never completes it.
 func (l *lab) flood(from string, connections int) (ended chan bool) {
 	l.t.Helper()
 	head := binary.BigEndian.AppendUint32([]byte("\xf4\x03lab\x0a"), maxMessage)
@@ -33,9 +33,9 @@ func (l *lab) flood(from string, connections int) (ended chan bool) {
 	return ended
 }
 
-// TestStreamsOfStrangersAreBounded: somebody without the key gets a few connections and a few
-// kilobytes, for a short time, and the nodes go on speaking.
-func TestStreamsOfStrangersAreBounded(t *testing.T) {
+// An unauthenticated peer gets only a few connections, for a short time. The nodes keep
+// exchanging messages.
+func TestUnauthenticatedStreamsAreBounded(t *testing.T) {
 	l := newLab(t, 2, 1)
 	all := l.startAll()
 	n1, n2 := all[0], all[1]
@@ -49,9 +49,9 @@ func TestStreamsOfStrangersAreBounded(t *testing.T) {
 		return n1.transport.streamsOf(netip.MustParseAddr("127.0.9.9"))
 	}
 	large := strings.Repeat("large", 100_000)
-	for i := range many { // the stranger ends none of them
+	for i := range many { // n1 must close them all: the client closes none
 		if n := open(); n > maxStreams {
-			t.Errorf("%d connections of a stranger are open", n)
+			t.Errorf("%d connections of an unauthenticated peer are open", n)
 		}
 		if i%10 == 0 {
 			n2.Send("n1", []byte(large))
@@ -61,12 +61,11 @@ func TestStreamsOfStrangersAreBounded(t *testing.T) {
 	}
 	n1.log.waitFor(t, "connection from 127.0.9.9")
 	if n := strings.Count(n1.log.String(), "127.0.9.9: "); n != 1 {
-		t.Errorf("named %d times within a minute", n)
+		t.Errorf("logged %d times within a minute", n)
 	}
 }
 
-// TestRecordedStream: a long message that somebody has recorded is taken only from where a
-// node is heard.
+// A replayed long message is accepted only from the address of a live node.
 func TestRecordedStream(t *testing.T) {
 	l := newLab(t, 2, 1)
 	there, err := net.Listen("tcp", fmt.Sprintf("127.0.1.2:%d", l.port))
@@ -77,7 +76,7 @@ func TestRecordedStream(t *testing.T) {
 	text := strings.Repeat("x", maxDatagram+1)
 	n1.Send("n2", []byte(text))
 	var stream []byte
-	for len(stream) < len(text) { // the others are attempts to join
+	for len(stream) < len(text) { // shorter streams are join attempts
 		c, err := there.Accept()
 		if err != nil {
 			t.Fatal(err)
@@ -97,7 +96,7 @@ func TestRecordedStream(t *testing.T) {
 		}
 		defer c.Close()
 		c.Write(stream)
-		c.Read(make([]byte, 1)) // until it is over
+		c.Read(make([]byte, 1)) // wait until n2 closes the connection
 	}
 	play("127.0.9.9")
 	expectSilence(t, n2)
@@ -105,8 +104,8 @@ func TestRecordedStream(t *testing.T) {
 	n2.expect(t, text)
 }
 
-// TestOneLongMessageAtATime: who has taken the address of a node, or is a user there,
-// can send one long message at a time.
+// An attacker who spoofs a node's address, or has an account on that node, can send only
+// one long message at a time.
 func TestOneLongMessageAtATime(t *testing.T) {
 	l := newLab(t, 3, 1)
 	all := l.startAll()

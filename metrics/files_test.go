@@ -19,8 +19,7 @@ const (
 )
 
 // TestFilesNameMetrics: the rules, their tests and the dashboard name only metrics that
-// there are; the series that the tests make up have the labels of the real ones; and
-// each alert is tested.
+// exist. The test series have the same labels as the real ones. Every alert is tested.
 func TestFilesNameMetrics(t *testing.T) {
 	found := shown(t)
 	texts := map[string]string{}
@@ -50,7 +49,7 @@ func TestFilesNameMetrics(t *testing.T) {
 	}
 	for _, m := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(texts[rules], -1) {
 		if !strings.Contains(texts[ruleTests], `alertname="`+m[1]+`"`) {
-			t.Errorf("no test has %s fire", m[1])
+			t.Errorf("no test makes %s fire", m[1])
 		}
 	}
 }
@@ -70,8 +69,8 @@ func TestRules(t *testing.T) {
 	promtool(t, "test", "rules", ruleTests)
 }
 
-// TestDashboard: Prometheus understands every query, and Grafana needs to be told
-// nothing but which Prometheus it is.
+// TestDashboard: every query is valid PromQL, and Grafana needs no setting except the data
+// source.
 func TestDashboard(t *testing.T) {
 	text, err := os.ReadFile(dashboard)
 	if err != nil {
@@ -89,11 +88,12 @@ func TestDashboard(t *testing.T) {
 	if err := json.Unmarshal(text, &board); err != nil {
 		t.Fatal(err)
 	}
-	// A query is a recording rule to promtool; what Grafana fills in is filled in here.
+	// promtool checks each query as a recording rule, with Grafana's variables filled in.
 	fill := strings.NewReplacer("$cluster", "office", "$group", ".*", "$instance", ".*")
 	recorded := strings.Builder{}
 	recorded.WriteString("groups:\n  - name: dashboard\n    rules:\n")
-	// Grafana paints a number that is missing green: so these have one, also when no node answers.
+	// Grafana shows a missing value in green. So stat panels must have a value even when no
+	// node answers.
 	silent := "tests:\n  - interval: 1m\n    promql_expr_test:\n"
 	ids := map[int]bool{}
 	for _, p := range board.Panels {
@@ -102,7 +102,7 @@ func TestDashboard(t *testing.T) {
 		}
 		ids[p.ID] = true
 		if want := (source{"prometheus", "${datasource}"}); p.Datasource != want || len(p.Targets) == 0 {
-			t.Errorf("%s: asks %v %d things", p.Title, p.Datasource, len(p.Targets))
+			t.Errorf("%s: data source %v, %d queries", p.Title, p.Datasource, len(p.Targets))
 		}
 		for i, q := range p.Targets {
 			fmt.Fprintf(&recorded, "      - {record: 'panel:%d:%d', expr: %q}\n", p.ID, i, fill.Replace(q.Expr))

@@ -107,13 +107,13 @@ func TestValues(t *testing.T) {
 	}
 	for _, line := range lines {
 		if strings.Contains(line, `="new"`) || strings.HasPrefix(line, `haven_link_rtt_seconds{link="1"`) || strings.HasPrefix(line, `haven_link_packet_bytes{link="1"`) {
-			t.Errorf("what is not known is shown: %s", line)
+			t.Errorf("an unknown value is exported: %s", line)
 		}
 	}
 }
 
-// One impossible value hides nothing else.
-func TestWhatCannotBeShown(t *testing.T) {
+// An invalid or duplicate label value does not hide the other metrics.
+func TestInvalidLabels(t *testing.T) {
 	s := full()
 	s.Directors = func() []status.Director { return []status.Director{{Name: "bad\xff"}, {Name: "www"}, {Name: "www"}} }
 	text := scrape(t, New(s))
@@ -128,7 +128,8 @@ func TestNothingToShow(t *testing.T) {
 	}
 }
 
-// A group's moves are 0 before its first one, or Prometheus would not see that one.
+// The move counter is exported as 0 before the first move. Otherwise Prometheus would miss
+// that move.
 func TestNotMovedYet(t *testing.T) {
 	m := New(full())
 	scrape(t, m)
@@ -144,13 +145,13 @@ func TestOperationsAreTimed(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		r := cluster.Result{ID: 7, Action: cluster.Stop, Outcome: cluster.Failed}
 		m.Ended(r)
-		m.Ended(r)                            // once is enough
+		m.Ended(r)                            // counted only once
 		m.Ended(cluster.Result{ID: 8})        // never begun
 		for i := range uint64(maxBegun + 5) { // never ended
 			m.Began(cluster.Operation{ID: 100 + i})
 		}
 		if len(m.begun) != maxBegun {
-			t.Errorf("%d operations are waited for", len(m.begun))
+			t.Errorf("%d operations are pending", len(m.begun))
 		}
 		text := scrape(t, m)
 		for _, want := range []string{`haven_operation_duration_seconds_sum{action="stop",agent="db",outcome="failed"} 3`, `haven_operation_duration_seconds_count{action="stop",agent="db",outcome="failed"} 1`} {
@@ -161,8 +162,8 @@ func TestOperationsAreTimed(t *testing.T) {
 	})
 }
 
-// TestDocumentation: docs/metrics.md has what there is, with its type and labels, and
-// nothing else; and everything has a value in TestValues' source.
+// TestDocumentation: docs/metrics.md lists exactly the existing metrics, with their types
+// and labels. Every metric has a value in filled.
 func TestDocumentation(t *testing.T) {
 	page, err := os.ReadFile("../docs/metrics.md")
 	if err != nil {
@@ -180,7 +181,7 @@ func TestDocumentation(t *testing.T) {
 		if got, ok := documented[name]; !ok {
 			t.Errorf("docs/metrics.md has no row for %s: | `%s` | %s |", name, name, want)
 		} else if got != want {
-			t.Errorf("%s is %q on the page, and %q", name, got, want)
+			t.Errorf("%s is %q in docs/metrics.md, want %q", name, got, want)
 		}
 	}
 	for name := range documented {
@@ -200,8 +201,8 @@ func TestDocumentation(t *testing.T) {
 	}
 }
 
-// shown are Haven's metrics that have a value in filled, by name, each with its type
-// and its labels, as docs/metrics.md writes them.
+// shown maps each Haven metric that has a value in filled to its type and labels, in the
+// format of docs/metrics.md.
 func shown(t *testing.T) map[string]string {
 	t.Helper()
 	families, err := filled().registry.Gather()

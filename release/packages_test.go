@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// contents is what every package and archive has, but for the pages in /usr/share/doc.
+// contents lists the files of every package and archive, except the pages and examples in
+// /usr/share/doc.
 const contents = `-rw-r--r-- /etc/needrestart/conf.d/haven.conf
 -rw-r--r-- /etc/ufw/applications.d/haven
 -rwxr-xr-x /usr/bin/haven
@@ -29,11 +30,11 @@ const contents = `-rw-r--r-- /etc/needrestart/conf.d/haven.conf
 -rw-r--r-- /usr/share/zsh/vendor-completions/_haven
 `
 
-// TestPackages makes the packages once more of the programs that `make dist` has built.
+// TestPackages builds the packages again from the programs that `make dist` has built.
 func TestPackages(t *testing.T) {
 	before := os.Getenv("HAVEN_TEST_DIST")
 	if before == "" {
-		t.Skip("it needs what make dist has made: make dist-test")
+		t.Skip("needs the output of make dist: run make dist-test")
 	}
 	again := t.TempDir()
 	shell(t, "VERSION=$(../scripts/version) ../scripts/dist "+again)
@@ -49,7 +50,7 @@ func TestPackages(t *testing.T) {
 		deb, rpm string
 		machine  elf.Machine
 	}{{"amd64", "x86_64", elf.EM_X86_64}, {"arm64", "aarch64", elf.EM_AARCH64}} {
-		// One line a file that is no directory: its mode and path.
+		// Each command prints one line per regular file: its mode and path.
 		for kind, list := range map[string]string{
 			"deb":     "dpkg-deb -c apt/pool/*_" + arch.deb + ".deb | awk '/^-/ { print $1, substr($6, 2) }'",
 			"rpm":     "rpm -qp --queryformat '[%{FILEMODES:perms} %{FILENAMES}\n]' yum/*." + arch.rpm + ".rpm | grep ^-",
@@ -62,7 +63,7 @@ func TestPackages(t *testing.T) {
 					t.Errorf("only %d pages and examples", n)
 				}
 				if got = pages.ReplaceAllString(got, ""); got != contents {
-					t.Errorf("it has\n%s", got)
+					t.Errorf("unexpected contents:\n%s", got)
 				}
 			})
 		}

@@ -10,7 +10,7 @@ import (
 
 func TestFull(t *testing.T) {
 	if got, want := Full(), "unknown ("+runtime.Version()+")"; got != want {
-		t.Errorf("of a test: %q, want %q", got, want)
+		t.Errorf("in a test binary: %q, want %q", got, want)
 	}
 	version, commit, date = "1.2.3", "7b7dcef", "2026-12-22"
 	defer func() { version, commit, date = "", "", "" }()
@@ -19,7 +19,7 @@ func TestFull(t *testing.T) {
 	}
 }
 
-// The build asks scripts/version.
+// scripts/version derives the version of a build from the git tags.
 func TestVersionOfATree(t *testing.T) {
 	dir := t.TempDir()
 	script, err := os.ReadFile("../scripts/version")

@@ -82,7 +82,7 @@ func (c *Campaign) Run() *Tally {
 	}()
 	go func() { wait.Wait(); close(results) }()
 
-	begun, said := time.Now(), time.Now()
+	begun, printed := time.Now(), time.Now()
 	t := &Tally{}
 	for r := range results {
 		t.Seeds++
@@ -99,8 +99,8 @@ func (c *Campaign) Run() *Tally {
 				close(quit)
 			}
 		}
-		if time.Since(said) > 10*time.Second {
-			said = time.Now()
+		if time.Since(printed) > 10*time.Second {
+			printed = time.Now()
 			print(fmt.Sprintf("%d of %d seeds, %d failed, %.0f simulated hours, %.0f a minute", t.Seeds, c.Seeds, t.Failed, t.Hours, t.Rate()))
 		}
 	}

@@ -19,7 +19,7 @@ func (c *command) check() error {
 	w := c.w
 	s := config.ServiceCheck{Name: c.next(), HealthCheck: config.HealthCheck{Type: config.CheckTCP, Port: 80, Interval: time.Second, Timeout: time.Second, Fall: 1, Rise: 1}}
 	if _, there := w.file.ServiceCheck(s.Name); there || s.Name == "" {
-		return fmt.Errorf("a name is wanted that no other check has")
+		return fmt.Errorf("a check needs a unique name")
 	}
 	err := c.options(func(key, value string) (err error) {
 		switch key {
@@ -186,7 +186,7 @@ func (r *rules) watchNeeds() {
 			where = "" // it may start nowhere before that stop has ended
 		}
 		if lasts := w.lasts(&g.worse, where != "" && r.quiet(limit+2*r.lease()) && w.now-r.orderedAt >= limit+r.lease()); lasts > limit {
-			w.violate("I15", "%s is on no node where what it needs works for %s, and could be on %s", def.Name, lasts, where)
+			w.violate("I15", "%s has not run on a node that meets its needs for %s, but could be on %s", def.Name, lasts, where)
 		}
 	}
 }

@@ -153,7 +153,7 @@ func init() {
 				return err
 			}
 			if c.next() == "known" && !n.remembered() {
-				return fmt.Errorf("the others do not know all that %s has stored", n.name)
+				return fmt.Errorf("the other nodes do not know everything that %s has stored", n.name)
 			}
 			return n.restore()
 		},
@@ -270,7 +270,7 @@ func (c *command) nodes() ([]*node, error) {
 // nodesBut reads nodes up to the last words, which are left.
 func (c *command) nodesBut(last int) ([]*node, error) {
 	if len(c.words) < last {
-		return nil, fmt.Errorf("something is missing")
+		return nil, fmt.Errorf("too few arguments")
 	}
 	rest := c.words[len(c.words)-last:]
 	c.words = c.words[:len(c.words)-last]
@@ -290,7 +290,7 @@ func (c *command) duration(none time.Duration) (time.Duration, error) {
 func (c *command) probability(p *float64) error {
 	f, err := strconv.ParseFloat(c.next(), 64)
 	if err != nil || f < 0 || f > 1 {
-		return fmt.Errorf("a probability between 0 and 1 is wanted")
+		return fmt.Errorf("expected a probability between 0 and 1")
 	}
 	c.w.rules.disturb()
 	*p = f
@@ -330,7 +330,7 @@ func split(line string) ([]string, error) {
 		}
 	}
 	if quoted {
-		return nil, fmt.Errorf("unfinished quotation: %s", line)
+		return nil, fmt.Errorf("unclosed quote: %s", line)
 	}
 	if in {
 		words = append(words, word.String())
@@ -431,7 +431,7 @@ func (c *command) operator() error {
 			return err
 		}
 		if n.powered {
-			return fmt.Errorf("%s runs: nobody confirms that it is off", n.name)
+			return fmt.Errorf("cannot confirm that %s is off: it has power", n.name)
 		}
 		at := w.anyNode()
 		if word := c.next(); word != "" {
@@ -440,7 +440,7 @@ func (c *command) operator() error {
 			}
 		}
 		if at == nil || at.daemon == nil {
-			return fmt.Errorf("no daemon runs to which it could be said")
+			return fmt.Errorf("no daemon is running to take the order")
 		}
 		w.order(at, cluster.Order{Verb: cluster.OrderConfirm, Node: n.name})
 	case "tend":

@@ -133,11 +133,11 @@ var exclusives = []string{"drbddisk", "Filesystem", "LVM"}
 func (c *command) group() error {
 	w := c.w
 	if len(w.nodes) == 0 {
-		return fmt.Errorf("cluster comes first")
+		return fmt.Errorf("the cluster command must come first")
 	}
 	name, line := c.next(), strings.Fields(c.next())
 	if len(line) < 2 {
-		return fmt.Errorf("a preferred node and a resource are wanted")
+		return fmt.Errorf("a group needs a preferred node and a resource")
 	}
 	g := config.Group{Name: name, Requires: config.RequiresNothing, Text: strings.Join(line, " ")}
 	preferred := strings.Split(line[0], ",")

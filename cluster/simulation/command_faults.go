@@ -30,7 +30,7 @@ func (n *node) replace() error {
 	}
 	for _, peer := range n.w.voters() {
 		if len(n.w.voters()) == 2 && peer != n && !peer.copies(n) {
-			return fmt.Errorf("%s holds no copy of what %s has stored: without it nobody could ever decide again", peer.name, n.name)
+			return fmt.Errorf("%s has no copy of the store of %s: the cluster could never decide again", peer.name, n.name)
 		}
 	}
 	n.disk = disk{life: n.disk.life + 1, lost: n.ended}
@@ -81,7 +81,7 @@ func (c *command) links(cut bool) error {
 	c.w.rules.disturb()
 	if len(c.words) == 0 {
 		if cut {
-			return fmt.Errorf("what is to be cut?")
+			return fmt.Errorf("which nodes?")
 		}
 		net.heal()
 		return nil
@@ -229,7 +229,7 @@ func (c *command) fail() error {
 		case word == "soft":
 			t.soft = true
 		default:
-			return fmt.Errorf("unknown way to fail %q", word)
+			return fmt.Errorf("unknown failure mode %q", word)
 		}
 	}
 	return nil
@@ -257,7 +257,7 @@ func (c *command) judge() error {
 		case word == "whole":
 			ev.Standing.Whole = true
 		default:
-			return fmt.Errorf("unknown worth %q", word)
+			return fmt.Errorf("unknown data state %q", word)
 		}
 	}
 	if n.daemon == nil {
@@ -303,7 +303,7 @@ func (c *command) die() error {
 	}
 	r := n.byKey[c.next()]
 	if r == nil || r.state != truthRunning {
-		return fmt.Errorf("it does not run there")
+		return fmt.Errorf("the resource does not run on that node")
 	}
 	r.die(c.next() == "silently")
 	return nil

@@ -91,7 +91,7 @@ func (n *node) writeConfig(e cluster.WriteConfig) {
 	w := n.w
 	file, ok := w.ops.newest[e.Digest]
 	if !ok || e.Text != "file "+e.Digest {
-		w.violate("contract", "%s writes the text %q as configuration %s, which nobody has offered", n.name, e.Text, e.Digest)
+		w.violate("contract", "%s writes the text %q as configuration %s, which was never offered", n.name, e.Text, e.Digest)
 		return
 	}
 	life := n.daemon.life
@@ -211,7 +211,7 @@ func (c *command) removeNode() error {
 	}
 	file.Fencing = slices.DeleteFunc(file.Fencing, func(d config.FenceDevice) bool { return len(d.Targets) == 0 })
 	if !slices.ContainsFunc(file.Nodes, func(n config.Node) bool { return !n.Witness }) || len(file.Voters()) == 0 {
-		return fmt.Errorf("nobody would be left")
+		return fmt.Errorf("no voter, or no node that can run groups, would be left")
 	}
 	w.file = file
 	w.ops.newest[file.Digest()] = file

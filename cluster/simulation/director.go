@@ -17,7 +17,7 @@ func (c *command) director() error {
 	w := c.w
 	name, servers := c.next(), strings.Fields(c.next())
 	if len(w.nodes) == 0 || name == "" {
-		return fmt.Errorf("a cluster, and a name for the director, come first")
+		return fmt.Errorf("a director needs a name, and the cluster command must come first")
 	}
 	d := config.Director{Name: name, Scheduler: "rr", Quorum: 1, Check: config.HealthCheck{
 		Type: config.CheckTCP, Interval: config.DefaultCheckInterval, Timeout: config.DefaultCheckTimeout, Fall: 1, Rise: 1}}

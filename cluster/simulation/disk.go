@@ -14,18 +14,18 @@ import (
 // disk is the store of a node. Transactions are written one after the other;
 // each is atomic.
 type disk struct {
-	stored cluster.Stored
-	aside  []cluster.Stored // set aside when the node joined another lineage
-	queue  []cluster.Store
-	life   uint64        // of the queue: rises when it is emptied by a crash
-	slow   time.Duration // a transaction takes this much longer
-	full   bool          // writes fail
-	filled time.Duration // since when
-	freed  time.Duration // when space was last freed
-	told   string        // the fault last reported to the core
-	lost   time.Duration // when the last daemon on the replaced disk ended; zero: never replaced
-	backup *cluster.Stored
-	alone  bool // the backup may be of a last voter, which decides alone at boot
+	stored   cluster.Stored
+	aside    []cluster.Stored // set aside when the node joined another lineage
+	queue    []cluster.Store
+	life     uint64        // of the queue: rises when it is emptied by a crash
+	slow     time.Duration // a transaction takes this much longer
+	full     bool          // writes fail
+	filled   time.Duration // since when
+	freed    time.Duration // when space was last freed
+	reported string        // the fault last reported to the core
+	lost     time.Duration // when the last daemon on the replaced disk ended; zero: never replaced
+	backup   *cluster.Stored
+	alone    bool // the backup may be of a last voter, which decides alone at boot
 }
 
 // usualStore and tardyStore bound a transaction on a healthy disk. The cores
@@ -90,8 +90,8 @@ func (n *node) writeNext() {
 
 // diskIs reports a change of the disk's state to the core.
 func (n *node) diskIs(fault string) {
-	if n.disk.told != fault {
-		n.disk.told = fault
+	if n.disk.reported != fault {
+		n.disk.reported = fault
 		n.feed(cluster.DiskState{Fault: fault})
 	}
 }
@@ -129,7 +129,7 @@ func (n *node) tear() {
 	q := n.disk.queue
 	n.disk.queue = nil
 	n.disk.life++
-	n.disk.told = ""
+	n.disk.reported = ""
 	if len(q) == 0 || n.disk.full {
 		return
 	}
@@ -209,7 +209,7 @@ func (n *node) contents() cluster.Stored {
 func (n *node) keep() error {
 	st := n.contents()
 	if st.Identity.Lineage == "" {
-		return fmt.Errorf("%s has nothing to keep", n.name)
+		return fmt.Errorf("%s has no store to back up", n.name)
 	}
 	n.disk.backup, n.disk.alone = &st, n.daemon == nil || n.daemon.status().Alone
 	return nil

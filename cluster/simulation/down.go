@@ -28,7 +28,7 @@ func (r *rules) watchDown() {
 			where = r.free(def)
 		}
 		if lasts := w.lasts(&g.down, where != ""); lasts > recoveryTime {
-			w.violate("I16", "%s has run nowhere for %s, and could run on %s", def.Name, lasts, where)
+			w.violate("I16", "%s has been down for %s, but could run on %s", def.Name, lasts, where)
 		}
 	}
 }
@@ -126,7 +126,7 @@ func (r *rules) expectFailover(dead *node) {
 			if r.disturbedAt == since && r.othersSteady(dead, calm) && !slices.ContainsFunc(w.nodes, func(n *node) bool {
 				return n.runs(&addresses) || n != dead && r.group(def.Name).troubled[n.name] > since
 			}) {
-				w.violate("I16", "%s is on no node %s after %s has lost its power", def.Name, limit, dead.name)
+				w.violate("I16", "%s is still down %s after %s lost power", def.Name, limit, dead.name)
 			}
 		})
 	}

@@ -10,7 +10,7 @@ import (
 
 var seeds = flag.Uint64("seeds", 40, "how many seeds TestSeeds runs")
 
-// A seed is worth nothing if it does not lead to the same run each time.
+// A failing seed must be reproducible, however often messages go through the codec.
 func TestTheSameSeedGivesTheSameRun(t *testing.T) {
 	play := func(seed uint64, codec int) (trace []string, steps uint64) {
 		opts := Options{Seed: seed, Noise: true, Codec: codec}
@@ -26,7 +26,7 @@ func TestTheSameSeedGivesTheSameRun(t *testing.T) {
 			for i < min(len(first), len(second)) && first[i] == second[i] {
 				i++
 			}
-			t.Errorf("seed %d: %d steps, then %d; the traces part at line %d:\n%q\n%q", seed, steps, again, i,
+			t.Errorf("seed %d: %d steps, then %d; the traces differ at line %d:\n%q\n%q", seed, steps, again, i,
 				first[i:min(i+3, len(first))], second[i:min(i+3, len(second))])
 		}
 	}
@@ -46,7 +46,7 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// What an operator could not put into a file is not worth simulating.
+// Draw must produce only configurations that package config accepts.
 func TestDrawnConfigurationsAreAccepted(t *testing.T) {
 	for seed := uint64(1); seed <= 400; seed++ {
 		s := Draw(seed)

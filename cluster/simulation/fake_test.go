@@ -12,8 +12,7 @@ import (
 	"haven/config"
 )
 
-// fake is a core made of a function; what it does is up to the test. It is
-// woken every 100 ms.
+// fake is a core whose behaviour the test supplies. It is woken every 100 ms.
 type fake struct {
 	opts   cluster.Options
 	now    cluster.Instant
@@ -45,7 +44,7 @@ func (f *fake) Status() *cluster.Status {
 
 func (f *fake) hold(d time.Duration) cluster.Effect { return cluster.Hold{Until: f.now.Add(d)} }
 
-// operate runs an operation of the numbered resource of the only group.
+// operate runs an operation on resource i of the only group.
 func (f *fake) operate(a cluster.Action, i int) cluster.Effect {
 	g := f.opts.Config.Groups[0]
 	f.id++
@@ -81,7 +80,7 @@ func entry(text string) cluster.Store {
 	return cluster.Store{Seq: 1, Identity: &cluster.Identity{Lineage: "l"}, HardState: hard, Entries: []cluster.Entry{{Index: 1, Data: data}}}
 }
 
-// world makes a world of fakes and runs the lines.
+// fakes builds a world of fake cores and runs the script lines.
 func fakes(t *testing.T, on func(f *fake, ev cluster.Event) []cluster.Effect, lines ...string) (*World, map[string]*fake) {
 	t.Helper()
 	cores := map[string]*fake{}

@@ -313,7 +313,7 @@ func (n *node) checkDevices() {
 func (c *command) fence() error {
 	w := c.w
 	if len(w.nodes) == 0 {
-		return fmt.Errorf("cluster comes first")
+		return fmt.Errorf("the cluster command must come first")
 	}
 	name := c.next()
 	def := config.FenceDevice{Name: name, Agent: "fence_simulated", Level: 1, Action: "reboot", Timeout: 10 * time.Second, MonitorInterval: time.Minute}
@@ -352,7 +352,7 @@ func (c *command) fence() error {
 		}
 	}
 	if len(def.Targets) == 0 {
-		return fmt.Errorf("targets are wanted")
+		return fmt.Errorf("a fence device needs targets")
 	}
 	w.file.Fencing = append(slices.Clone(w.file.Fencing), def)
 	if w.started() {

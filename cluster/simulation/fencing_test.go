@@ -8,8 +8,7 @@ import (
 	"haven/cluster"
 )
 
-// after runs something in the numbered step of n1's daemon, which begins about
-// so many tenths of a second after its start.
+// after calls do in the given step of n1's daemon. Steps are about 100 ms apart.
 func after(steps int, do func(f *fake) cluster.Effect) behaviour {
 	return func(f *fake, ev cluster.Event) []cluster.Effect {
 		if f.opts.Node == "n1" && len(f.seen) == steps {
@@ -28,14 +27,14 @@ func heard[E cluster.Event](f *fake) (events []E) {
 	return events
 }
 
-// words are the lines of a script written in one.
+// words splits a comma-separated script into its lines.
 func words(script string) []string { return strings.Split(script, ", ") }
 
-func TestShots(t *testing.T) {
+func TestFenceDevices(t *testing.T) {
 	tests := []struct {
 		name, action string
 		lines        []string
-		off          bool // n1 is told
+		off          bool // in the result that n1 gets
 		answered     bool
 		boots        int // of n2, half a minute later
 		powered      bool
@@ -48,10 +47,10 @@ func TestShots(t *testing.T) {
 		{"it acts after it has failed", "reboot", []string{"device pdu late=5s"}, false, true, 2, true},
 		{"it is dead", "reboot", []string{"device pdu dead"}, false, true, 1, true},
 		{"it lies", "reboot", []string{"device pdu lies"}, true, true, 1, true},
-		{"it is dark with its node", "reboot", []string{"crash n2"}, false, true, 1, false},
+		{"it loses power with its node", "reboot", []string{"crash n2"}, false, true, 1, false},
 		{"the target is off already", "reboot", []string{"device pdu2 ok", "crash n2"}, false, true, 1, false},
-		{"nobody is there to be told", "off", []string{"run 2.65s", "kill n1"}, false, false, 1, false},
-		{"who shoots loses power first", "off", []string{"run 2s", "crash n1"}, false, false, 1, true},
+		{"the executor's daemon dies before the result", "off", []string{"run 2.65s", "kill n1"}, false, false, 1, false},
+		{"the executor loses power first", "off", []string{"run 2s", "crash n1"}, false, false, 1, true},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -67,25 +66,25 @@ func TestShots(t *testing.T) {
 			}
 			results := heard[cluster.FenceResult](cores["n1"])
 			if got := len(results) == 1; got != tt.answered || got && results[0].Off != tt.off {
-				t.Errorf("n1 is told %+v; want an answer %t, off %t", results, tt.answered, tt.off)
+				t.Errorf("n1 got %+v; want a result %t, off %t", results, tt.answered, tt.off)
 			}
 			if n := w.byName["n2"]; n.boots != tt.boots || n.powered != tt.powered {
-				t.Errorf("n2 has booted %d times and is on %t; want %d, %t", n.boots, n.powered, tt.boots, tt.powered)
+				t.Errorf("n2: %d boots, powered %t; want %d, %t", n.boots, n.powered, tt.boots, tt.powered)
 			}
 		})
 	}
 }
 
-// A shot that acts late hits whatever boot the target is in by then.
-func TestALateShotHitsTheNextBoot(t *testing.T) {
+// A fence device that acts late cuts the power even if the target has rebooted since.
+func TestLateFencingHitsTheNextBoot(t *testing.T) {
 	fenceOrder := after(30, func(f *fake) cluster.Effect { return f.fenceOrder("n2", "reboot") })
 	w, _ := fakes(t, fenceOrder, "cluster nodes=n1,n2", "fence pdu targets=n1,n2", "device pdu late=20s", "boot all", "run 5s", "crash n2", "boot n2", "run 10s")
 	if n := w.byName["n2"]; n.boots != 2 || !n.powered {
-		t.Fatalf("n2 has booted %d times and is on %t before", n.boots, n.powered)
+		t.Fatalf("n2 before the device acts: %d boots, powered %t; want 2, true", n.boots, n.powered)
 	}
 	w.Run(15 * time.Second)
 	if n := w.byName["n2"]; n.boots != 3 || !n.powered {
-		t.Errorf("n2 has booted %d times and is on %t after the late shot", n.boots, n.powered)
+		t.Errorf("n2 after the device has acted: %d boots, powered %t; want 3, true", n.boots, n.powered)
 	}
 }
 
@@ -114,8 +113,8 @@ func TestWatchdogs(t *testing.T) {
 		{"the daemon comes back in time", "watchdog n1 ok", []string{"run 20s", "kill n1", "run 5s", "restart n1", "run 1m"}, 10 * time.Second, 1},
 		{"the daemon is frozen", "watchdog n1 ok", []string{"run 20s", "pause n1", "run 9s"}, 10 * time.Second, 1},
 		{"the daemon is frozen too long", "watchdog n1 ok", []string{"run 20s", "pause n1", "run 1m"}, 10 * time.Second, 2},
-		{"the machine stands still", "watchdog n1 ok", []string{"run 20s", "halt n1 30s", "run 1m"}, 10 * time.Second, 2},
-		{"the machine stands still, and it too", "watchdog n1 dozes", []string{"run 20s", "halt n1 30s", "run 1m"}, 10 * time.Second, 1},
+		{"the machine is halted", "watchdog n1 ok", []string{"run 20s", "halt n1 30s", "run 1m"}, 10 * time.Second, 2},
+		{"the machine and its watchdog are halted", "watchdog n1 dozes", []string{"run 20s", "halt n1 30s", "run 1m"}, 10 * time.Second, 1},
 		{"the power is cut", "watchdog n1 ok", []string{"run 20s", "crash n1", "run 1m"}, 10 * time.Second, 1},
 	}
 	for _, tt := range tests {
@@ -142,7 +141,7 @@ func TestWatchdogs(t *testing.T) {
 }
 
 func TestPingHosts(t *testing.T) {
-	told := func(f *fake) (words string) {
+	results := func(f *fake) (words string) {
 		for _, p := range heard[cluster.Pinged](f) {
 			words += map[bool]string{true: "+", false: "-"}[p.OK]
 		}
@@ -157,8 +156,8 @@ func TestPingHosts(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := told(cores["n1"]); got != want {
-			t.Errorf("%s: n1 is told %q, want %q", script, got, want)
+		if got := results(cores["n1"]); got != want {
+			t.Errorf("%s: n1 got %q, want %q", script, got, want)
 		}
 	}
 }
@@ -194,16 +193,15 @@ func TestLifetimes(t *testing.T) {
 			}
 		}
 		if got := ran(w.byName["n1"], "web/10.0.0.1"); got != tt.stays {
-			t.Errorf("%q, %s: it is there %t, want %t", tt.kind, tt.lines, got, tt.stays)
+			t.Errorf("%q, %s: address present %t, want %t", tt.kind, tt.lines, got, tt.stays)
 		}
 		if set := heard[cluster.LifetimeSet](n1); len(set) != 1 || set[0].Lifetime != tt.kind {
-			t.Errorf("%q: n1 is told %+v", tt.kind, set)
+			t.Errorf("%q: n1 got %+v", tt.kind, set)
 		}
 	}
 }
 
-// A node is in contact only with the members it has been told, and is so only
-// if they think the same.
+// Two nodes are in contact only if each lists the other as a member.
 func TestMembers(t *testing.T) {
 	on := func(f *fake, ev cluster.Event) []cluster.Effect {
 		if f.first && f.opts.Node == "n1" {
@@ -214,12 +212,12 @@ func TestMembers(t *testing.T) {
 	_, cores := fakes(t, on, "cluster nodes=n1,n2,n3", "boot all", "run 2s")
 	for node, want := range map[string]bool{"n1": true, "n2": true, "n3": true} {
 		if got := received(cores[node]) > 0; got != want {
-			t.Errorf("%s hears somebody: %t", node, got)
+			t.Errorf("%s receives messages: %t", node, got)
 		}
 	}
 	for _, ev := range cores["n3"].seen {
 		if r, ok := ev.(cluster.Received); ok && r.Message.From == "n1" {
-			t.Fatal("n3 hears n1, which does not know it any more")
+			t.Fatal("n3 hears n1, which no longer lists it as a member")
 		}
 	}
 }

@@ -166,7 +166,7 @@ func (w *World) copyMessage(m *cluster.Message) *cluster.Message {
 	}
 	d, err := cluster.DecodeMessage(b)
 	if err != nil {
-		w.violate("codec", "decode what %s encoded: %v: %s", m.From, err, b)
+		w.violate("codec", "decode a message of %s: %v: %s", m.From, err, b)
 		return nil
 	}
 	return &d

@@ -10,8 +10,8 @@ import (
 	"haven/cluster"
 )
 
-// Most messages are copied field by field because the codec is slow. A field
-// the copy forgets, or shares, would hide a fault of the core.
+// Most messages are copied field by field because the codec is slow. A copy that omits
+// a field or shares memory could hide a bug in the core.
 func TestCopiesAreWhatTheCodecMakes(t *testing.T) {
 	words := rapid.SliceOfN(rapid.StringMatching(`[a-z]{1,4}`), 0, 3)
 	instant := rapid.Custom(func(t *rapid.T) cluster.Instant {
@@ -47,7 +47,7 @@ func TestCopiesAreWhatTheCodecMakes(t *testing.T) {
 		copyJSON := NewWorld(Options{Codec: 1}).copyMessage(&m)
 		quick := NewWorld(Options{Codec: 9}).copyMessage(&m)
 		if diff := cmp.Diff(copyJSON, quick); diff != "" {
-			t.Fatalf("the codec makes -, the copy +:\n%s", diff)
+			t.Fatalf("the copy differs (-codec +copy):\n%s", diff)
 		}
 		if a := quick.Answer; a != nil && len(a.Report) > 0 {
 			a.Report[0].Failures[0].Reason = "changed"

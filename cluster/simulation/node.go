@@ -58,7 +58,7 @@ type node struct {
 // daemon is one run of havend: a core and what drives it.
 type daemon struct {
 	core   Core
-	said   *cluster.Status // cached until the next step
+	cached *cluster.Status // cached until the next step
 	life   uint64
 	start  string
 	begun  time.Duration
@@ -90,10 +90,10 @@ func (n *node) bootID() string { return n.name + "-b" + strconv.Itoa(n.boots) }
 // status returns the core's status. Only a step changes it. Callers share it
 // and must not change it.
 func (d *daemon) status() *cluster.Status {
-	if d.said == nil {
-		d.said = d.core.Status()
+	if d.cached == nil {
+		d.cached = d.core.Status()
 	}
-	return d.said
+	return d.cached
 }
 
 // awake reports whether the daemon is running and not paused.
@@ -171,7 +171,7 @@ func (n *node) startDaemon() error {
 		return fmt.Errorf("the daemon of %s cannot be started: powered %t, running %t", n.name, n.powered, n.daemon != nil)
 	}
 	if n.stopped {
-		return fmt.Errorf("the daemon of %s cannot be started: the machine stands still", n.name)
+		return fmt.Errorf("the daemon of %s cannot be started: the machine is suspended", n.name)
 	}
 	if !n.listed() {
 		return fmt.Errorf("the daemon of %s cannot be started: %s is not in its file", n.name, n.name)
@@ -412,7 +412,7 @@ func (n *node) step(ev cluster.Event) {
 	w.steps++
 	w.rules.before(n, ev)
 	woke := false
-	d.said = nil
+	d.cached = nil
 	for _, e := range d.core.Step(ev, n.clocks()) {
 		if _, ok := e.(cluster.Wake); ok {
 			woke = true
@@ -420,7 +420,7 @@ func (n *node) step(ev cluster.Event) {
 		n.carryOut(d, e)
 	}
 	if !woke && d.exited == "" {
-		w.violate("contract", "%s: a step for %T gave no Wake", n.name, ev)
+		w.violate("contract", "%s: a step for %T returned no Wake", n.name, ev)
 		return
 	}
 	if d.exited != "" {

@@ -96,7 +96,7 @@ func (w *World) reload(n *node) *given {
 func (ops *operators) reply(w *World, n *node, id string, result cluster.OrderResult) {
 	g := ops.byID[id]
 	if g == nil || g.node != n.name {
-		w.violate("contract", "%s answers order %q, which nobody gave there", n.name, id)
+		w.violate("contract", "%s answers order %q, which it never received", n.name, id)
 		return
 	}
 	if g.answered {
@@ -245,7 +245,7 @@ func (w *World) lost(s *cluster.Status) string {
 			return g.effects(w)[key] == now && (!g.done(w) || g.result.Index == 0 || g.at+g.took >= f.last.at)
 		})
 		if !excused {
-			return fmt.Sprintf("%q, acknowledged by %s in entry %d, is gone: %s is %s", f.last.words(), f.last.node, f.last.result.Index, key, now)
+			return fmt.Sprintf("%q, acknowledged by %s in entry %d, is lost: %s is %s", f.last.words(), f.last.node, f.last.result.Index, key, now)
 		}
 	}
 	return ""

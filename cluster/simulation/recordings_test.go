@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// TestRecordedPackets takes the power from one coordinator after the other while every
-// packet is followed by an old one, also of those that are dead: others decide as soon as
-// without that, and no rule is broken.
+// TestRecordedPackets crashes one coordinator after another. Every packet is followed by
+// a replayed one, which may come from a dead node. The replays must neither delay the
+// election nor break a rule.
 func TestRecordedPackets(t *testing.T) {
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -35,7 +35,7 @@ func TestRecordedPackets(t *testing.T) {
 					}
 				}
 				if coordinator == nil {
-					t.Fatal("nobody decides")
+					t.Fatal("there is no coordinator")
 				}
 				do("crash " + coordinator.name)
 				do("run 3500ms") // deadtime, ranks, and an election
@@ -44,7 +44,7 @@ func TestRecordedPackets(t *testing.T) {
 						continue
 					}
 					if c := n.daemon.status().Coordinator; c == "" || c == coordinator.name {
-						t.Fatalf("%v after its death %s takes %q for the coordinator", 3500*time.Millisecond, n.name, c)
+						t.Fatalf("%v after the coordinator crashed, %s shows coordinator %q; want a new one", 3500*time.Millisecond, n.name, c)
 					}
 				}
 				do("boot " + coordinator.name)

@@ -208,13 +208,13 @@ func (r *rules) ordered(o *operation) {
 		one, two := other.op.Action != cluster.Monitor, op.Action != cluster.Monitor
 		same := other.op.Resource.Name == op.Resource.Name
 		if one && two || same && (one || two) {
-			r.w.violate("contract", "%s orders %s of %s/%s while %s of %s is under way", o.n.name,
+			r.w.violate("contract", "%s orders %s of %s/%s while %s of %s is in progress", o.n.name,
 				op.Action, op.Group, op.Resource.Name, other.op.Action, other.op.Resource.Name)
 		}
 	}
 	if op.Action == cluster.Start {
 		if owner, grant := o.n.ownerOf(op.Group); owner != o.n.name {
-			r.w.violate("I2", "%s orders the start of %s/%s, which by the newest entry it knows (%d) belongs to %q", o.n.name, op.Group, op.Resource.Name, grant, owner)
+			r.w.violate("I2", "%s orders the start of %s/%s, but its newest grant (entry %d) belongs to %q", o.n.name, op.Group, op.Resource.Name, grant, owner)
 		}
 	}
 	if g := r.group(op.Group); !g.ran[o.n] && (op.Action == cluster.Start || op.Action == cluster.Monitor && !op.Idle && o.n.held()) {
@@ -267,7 +267,7 @@ func (r *rules) inOrder(o *operation) {
 				o.op.Resource.Address && (lapsed || p.changed < n.lapsed) {
 				continue
 			}
-			w.violate("I3", "%s stops %s before %s, which runs", n.name, name, after.Name)
+			w.violate("I3", "%s stops %s while the later resource %s still runs", n.name, name, after.Name)
 			return
 		}
 	}
@@ -304,13 +304,13 @@ func (r *rules) beginsStart(o *operation) {
 		return
 	}
 	if o.op.Before.Boot > n.hold.Boot || o.op.Before.Raw > n.hold.Raw {
-		w.violate("I2", "%s may begin %s until after its own hold ends", n.name, name)
+		w.violate("I2", "%s starts %s with a deadline after the end of its hold", n.name, name)
 		return
 	}
 	// A group released between the order and its begin has no owner. The next
 	// owner waits for the stop.
 	if owner, grant := n.ownerOf(o.op.Group); owner != n.name && owner != "" {
-		w.violate("I2", "%s starts %s, which by the newest entry it knows (%d) belongs to %q", n.name, name, grant, owner)
+		w.violate("I2", "%s starts %s, but its newest grant (entry %d) belongs to %q", n.name, name, grant, owner)
 		return
 	}
 	if c, ok := w.file.Node(n.name); ok && c.Witness {
@@ -366,9 +366,9 @@ func (r *rules) checkStopCause(o *operation) {
 	if !independent && r.quorumAtRisk(n) {
 		return
 	}
-	why := "it is well, nothing failed and nobody ordered it"
+	why := "the group is healthy, and there was no failure and no order"
 	if !n.held() {
-		why = "its right to run it has lapsed, though a majority was there"
+		why = "its hold has lapsed, though a majority was up"
 	}
 	w.violate("I8", "%s stops %s/%s: %s", n.name, g.name, o.op.Resource.Name, why)
 }
@@ -565,7 +565,7 @@ func (r *rules) before(n *node, ev cluster.Event) {
 // checked.
 func (r *rules) exits(n *node, reason string) {
 	if !n.daemon.leaving && n.wanted() {
-		r.w.violate("contract", "%s exits unasked: %s", n.name, reason)
+		r.w.violate("contract", "%s exits without a request to leave: %s", n.name, reason)
 		return
 	}
 	for _, p := range n.resources {

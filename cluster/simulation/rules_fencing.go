@@ -30,18 +30,18 @@ func (r *rules) checkFence(s *fenceOp) {
 	n, w, e := s.by, r.w, &s.effect
 	switch {
 	case s.target == nil:
-		w.violate("contract", "%s fences %q, which is no node", n.name, e.Target)
+		w.violate("contract", "%s fences %q, which is not a node", n.name, e.Target)
 		return
 	case s.target == n:
 		w.violate("I12", "%s fences itself", n.name)
 		return
 	case len(e.Devices) == 0 || e.Before.IsZero():
-		w.violate("contract", "%s fences %s with %d devices, to begin before %v", n.name, e.Target, len(e.Devices), e.Before)
+		w.violate("contract", "%s fences %s without a device or without a deadline: %d devices, deadline %v", n.name, e.Target, len(e.Devices), e.Before)
 		return
 	}
 	for i, d := range e.Devices {
 		if !slices.Contains(d.Targets, e.Target) || i > 0 && d.Level < e.Devices[i-1].Level {
-			w.violate("contract", "%s fences %s with %s: not for it, or out of order", n.name, e.Target, d.Name)
+			w.violate("contract", "%s fences %s with %s: the device is not for that target, or the levels are out of order", n.name, e.Target, d.Name)
 			return
 		}
 	}
@@ -54,7 +54,7 @@ func (r *rules) checkFence(s *fenceOp) {
 		return
 	}
 	if s.target.awake() && r.steady(s.target, calm) && r.steady(n, calm) && r.quiet(calm) && !r.fencing.ordered[s.target] && !r.fencing.justified[s.target] {
-		w.violate("I12", "%s fences %s, which answers and has done nothing: %s", n.name, e.Target, e.Why)
+		w.violate("I12", "%s fences %s, which answers and has had no failure: %s", n.name, e.Target, e.Why)
 		return
 	}
 	r.checkFenceQuorum(s)
@@ -108,7 +108,7 @@ func (r *rules) fencedOff(s *fenceOp, sound bool) {
 		return
 	}
 	// Both nodes lost the same fence race.
-	w.violate("I13", "%s and %s have shot each other: ordered %s and %s ago", s.by.name, s.target.name, w.now-s.ordered, w.now-k.by.ordered)
+	w.violate("I13", "%s and %s have fenced each other: ordered %s and %s ago", s.by.name, s.target.name, w.now-s.ordered, w.now-k.by.ordered)
 }
 
 // blamed records a failure that may justify fencing the node. For a changed
@@ -131,7 +131,7 @@ func (r *rules) checkReset(n *node) {
 		return
 	}
 	if n.held() && w.now-n.lapsed > while && n.upFor(while+r.lease()) {
-		w.violate("I14", "%s is reset by its watchdog though its daemon was there and its right to run things held", n.name)
+		w.violate("I14", "%s is reset by its watchdog, though its daemon was running and its hold was valid", n.name)
 		return
 	}
 	for _, p := range n.resources {
@@ -145,7 +145,7 @@ func (r *rules) checkReset(n *node) {
 			return
 		}
 	}
-	w.violate("I14", "%s is reset by its watchdog though its daemon was there and nothing that may not stay runs on it", n.name)
+	w.violate("I14", "%s is reset by its watchdog, though its daemon was running and no resource had to stop", n.name)
 }
 
 // guardedBy checks that storage does not start without a required watchdog

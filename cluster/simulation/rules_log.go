@@ -25,7 +25,7 @@ func (r *rules) applied(n *node, s *cluster.Store) {
 	}
 	var hs raftpb.HardState
 	if err := proto.Unmarshal(st.HardState, &hs); err != nil {
-		r.w.violate("store", "%s stores a hard state nobody can read: %v", n.name, err)
+		r.w.violate("store", "%s stores an unreadable hard state: %v", n.name, err)
 		return
 	}
 	commit := hs.GetCommit()
@@ -47,7 +47,7 @@ func (r *rules) applied(n *node, s *cluster.Store) {
 			continue
 		}
 		if !bytes.Equal(known, e.Data) && !sameEntry(known, e.Data) {
-			r.w.violate("I4", "%s has another entry %d committed in lineage %.8s than the others", n.name, e.Index, c.lineage)
+			r.w.violate("I4", "%s: committed entry %d of lineage %.8s differs from the one committed earlier", n.name, e.Index, c.lineage)
 			return
 		}
 	}

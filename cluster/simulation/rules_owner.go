@@ -107,7 +107,7 @@ func (r *rules) beginOverlap(g *groupTruth, on []*node) {
 		return
 	}
 	if !resumed && r.quiet(2*r.lease()+g.def.StopBudget()+10*time.Second) && on[0].upFor(r.lease()) && on[1].upFor(r.lease()) {
-		r.w.violate("I1", "%s is on %s, and nothing had been silent", g.name, g.where)
+		r.w.violate("I1", "%s is on %s, though no node had been silent", g.name, g.where)
 		return
 	}
 	r.w.after(r.overlapLimit(g), func() { r.overlapped(g, turn) })
@@ -165,7 +165,7 @@ func (r *rules) checkKeptCopy(o *operation) {
 			continue
 		}
 		if mine, kept := g.alone[n], g.alone[other]; mine > kept+2*r.w.file.Deadtime+time.Second {
-			r.w.violate("I17", "%s stops %s, which it has served for %s, for the copy of %s, which has served for %s", n.name, g.name, mine, other.name, kept)
+			r.w.violate("I17", "%s stops %s, which it has served for %s; the copy on %s is kept, but has served for only %s", n.name, g.name, mine, other.name, kept)
 		}
 	}
 }
@@ -269,7 +269,7 @@ func (r *rules) overlapped(g *groupTruth, turn uint64) {
 		w.after(left, func() { r.overlapped(g, turn) })
 		return
 	}
-	w.violate("I1", "%s has been on %s for %s, allowed are %s", g.name, g.where, w.now-g.since, limit)
+	w.violate("I1", "%s has been on %s for %s; the limit is %s", g.name, g.where, w.now-g.since, limit)
 }
 
 // healTime is how long two halves of a split may take to become one again.

@@ -10,7 +10,7 @@ import (
 
 type behaviour = func(f *fake, ev cluster.Event) []cluster.Effect
 
-// at does something in the first step of a node's daemon.
+// at calls do in the first step of a node's daemon.
 func at(node string, do func(f *fake) []cluster.Effect) behaviour {
 	return func(f *fake, ev cluster.Event) []cluster.Effect {
 		if f.first && f.opts.Node == node {
@@ -20,8 +20,8 @@ func at(node string, do func(f *fake) []cluster.Effect) behaviour {
 	}
 }
 
-// Every rule has a core that breaks it and that it catches; otherwise a
-// campaign without a violation says nothing.
+// Each case is a core that breaks one rule, and that rule must catch it. A rule that
+// never fires would let every campaign pass.
 func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 	mine := func(f *fake) { f.owners["web"] = f.opts.Node }
 	tests := []struct {
@@ -52,7 +52,7 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			},
 		},
 		{
-			name: "taken over though nothing was silent", rule: "I1", text: "nothing had been silent", group: `"n1 httpd"`,
+			name: "taken over though no node was silent", rule: "I1", text: "no node had been silent", group: `"n1 httpd"`,
 			on: func(f *fake, ev cluster.Event) []cluster.Effect {
 				mine(f)
 				if f.first {
@@ -65,7 +65,7 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			},
 		},
 		{
-			name: "two owners under fencing, one of which stands still", rule: "I1", text: "requires fencing", group: `"n1 10.0.0.1" requires=fencing`,
+			name: "two owners under fencing, one of them suspended", rule: "I1", text: "requires fencing", group: `"n1 10.0.0.1" requires=fencing`,
 			more: []string{"run 1s", "suspend n1"},
 			on: func(f *fake, ev cluster.Event) []cluster.Effect {
 				mine(f)
@@ -76,7 +76,7 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			},
 		},
 		{
-			name: "two owners where one of two shoots first", rule: "I1", text: "n1 and n2", group: `"n1 httpd" requires=nothing`,
+			name: "two owners under two_node=fence", rule: "I1", text: "n1 and n2", group: `"n1 httpd" requires=nothing`,
 			more: []string{"cluster nodes=n1,n2 two_node=fence", "cut n1 n2"},
 			on: func(f *fake, ev cluster.Event) []cluster.Effect {
 				mine(f)
@@ -134,10 +134,10 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			},
 		},
 		{
-			name: "a permanent address goes", rule: "I11", text: "the kernel of n1 removes", group: `"n1 10.0.0.1"`, more: []string{"run 1s", "order n1 maintenance web", "run 5s", "kill n1"},
+			name: "an address expires in maintenance", rule: "I11", text: "the kernel of n1 removes", group: `"n1 10.0.0.1"`, more: []string{"run 1s", "order n1 maintenance web", "run 5s", "kill n1"},
 			on: func(f *fake, ev cluster.Event) []cluster.Effect {
 				f.index = 7
-				if o, ok := ev.(cluster.Ordered); ok { // but it forgets SetLifetime
+				if o, ok := ev.(cluster.Ordered); ok { // the bug: no SetLifetime
 					return []cluster.Effect{cluster.Reply{ID: o.Order.ID, Result: cluster.OrderResult{Index: 7}}}
 				}
 				mine(f)
@@ -148,7 +148,7 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			},
 		},
 		{
-			name: "a shot at a node that answers", rule: "I12", text: "which answers", group: `"n1 httpd"`,
+			name: "fencing a node that answers", rule: "I12", text: "which answers", group: `"n1 httpd"`,
 			on: func(f *fake, ev cluster.Event) []cluster.Effect {
 				if f.opts.Node == "n1" && len(f.seen) == 300 {
 					return []cluster.Effect{f.fenceOrder("n2", "reboot")}
@@ -157,11 +157,11 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			},
 		},
 		{
-			name: "a shot at itself", rule: "I12", text: "itself", group: `"n1 httpd"`,
+			name: "a node fences itself", rule: "I12", text: "itself", group: `"n1 httpd"`,
 			on: at("n1", func(f *fake) []cluster.Effect { return []cluster.Effect{f.fenceOrder("n1", "reboot")} }),
 		},
 		{
-			name: "a shot from a minority", rule: "I12", text: "only 1 of 3 voters", group: `"n1 httpd"`, more: []string{"cluster nodes=n1,n2,n3", "cut n1"},
+			name: "a minority fences", rule: "I12", text: "only 1 of 3 voters", group: `"n1 httpd"`, more: []string{"cluster nodes=n1,n2,n3", "cut n1"},
 			on: func(f *fake, ev cluster.Event) []cluster.Effect {
 				if f.opts.Node == "n1" && len(f.seen) == 300 {
 					return []cluster.Effect{f.fenceOrder("n2", "reboot")}
@@ -170,7 +170,7 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			},
 		},
 		{
-			name: "both shoot", rule: "I13", text: "have shot each other", group: `"n1 httpd"`, more: []string{"cluster nodes=n1,n2 two_node=fence fence_delay=12s", "cut n1"},
+			name: "both nodes lose a fence race", rule: "I13", text: "have fenced each other", group: `"n1 httpd"`, more: []string{"cluster nodes=n1,n2 two_node=fence fence_delay=12s", "cut n1"},
 			on: func(f *fake, ev cluster.Event) []cluster.Effect {
 				if len(f.seen) == 40 {
 					return []cluster.Effect{f.fenceOrder(map[string]string{"n1": "n2", "n2": "n1"}[f.opts.Node], "off")}
@@ -186,7 +186,7 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			}),
 		},
 		{
-			name: "a watchdog nobody feeds", rule: "I14", text: "nothing that may not stay", group: `"n1 httpd"`,
+			name: "a watchdog that is no longer fed", rule: "I14", text: "no resource had to stop", group: `"n1 httpd"`,
 			on: func(f *fake, ev cluster.Event) []cluster.Effect {
 				switch {
 				case f.opts.Node != "n1":
@@ -199,7 +199,7 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			},
 		},
 		{
-			name: "a file nobody has offered", rule: "contract", text: "which nobody has offered", group: `"n1 httpd"`,
+			name: "a file that was never offered", rule: "contract", text: "which was never offered", group: `"n1 httpd"`,
 			on: at("n1", func(f *fake) []cluster.Effect { return []cluster.Effect{cluster.WriteConfig{Text: "x", Digest: "y"}} }),
 		},
 		{
@@ -207,7 +207,7 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			on: at("n1", func(f *fake) []cluster.Effect { mine(f); return []cluster.Effect{f.operate(cluster.Start, 0)} }),
 		},
 		{
-			name: "start of what belongs to another", rule: "I2", text: "belongs to", group: `"n1 10.0.0.1"`,
+			name: "start of another node's group", rule: "I2", text: "belongs to", group: `"n1 10.0.0.1"`,
 			on: at("n1", func(f *fake) []cluster.Effect {
 				f.owners["web"] = "n2"
 				return []cluster.Effect{f.hold(time.Hour), f.operate(cluster.Start, 0)}
@@ -221,7 +221,7 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			}),
 		},
 		{
-			name: "wrong order of stops", rule: "I3", text: "which runs", group: `"n1 httpd ftpd"`,
+			name: "wrong order of stops", rule: "I3", text: "still runs", group: `"n1 httpd ftpd"`,
 			on: func(f *fake, ev cluster.Event) []cluster.Effect {
 				mine(f)
 				if f.opts.Node != "n1" {
@@ -279,7 +279,7 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			on: at("n1", func(*fake) []cluster.Effect { return nil }),
 		},
 		{
-			name: "a needless stop", rule: "I8", text: "it is well", group: `"n1 10.0.0.1"`,
+			name: "a needless stop", rule: "I8", text: "the group is healthy", group: `"n1 10.0.0.1"`,
 			on: func(f *fake, ev cluster.Event) []cluster.Effect {
 				mine(f)
 				switch {
@@ -293,7 +293,7 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			},
 		},
 		{
-			name: "a stop because its disk is full, though who decides is there", rule: "I8", text: "has lapsed", group: `"n1 httpd"`, more: []string{"run 1s", "full n1"},
+			name: "a stop because its disk is full, though the coordinator is up", rule: "I8", text: "has lapsed", group: `"n1 httpd"`, more: []string{"run 1s", "full n1"},
 			on: func(f *fake, ev cluster.Event) []cluster.Effect {
 				mine(f)
 				switch {
@@ -307,7 +307,7 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			},
 		},
 		{
-			name: "a failed stop taken for a stop", rule: "I9", group: `"n1 httpd" requires=quorum`, more: []string{"fail n1 web/httpd stop"},
+			name: "a failed stop treated as successful", rule: "I9", group: `"n1 httpd" requires=quorum`, more: []string{"fail n1 web/httpd stop"},
 			on: func(f *fake, ev cluster.Event) []cluster.Effect {
 				mine(f)
 				f.leader = "n1"
@@ -344,14 +344,14 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			},
 		},
 		{
-			name: "nobody starts a group", rule: "I16", text: "could run on n1", group: `"n1 httpd"`,
+			name: "a group is never started", rule: "I16", text: "could run on n1", group: `"n1 httpd"`,
 			on: func(f *fake, ev cluster.Event) []cluster.Effect {
 				f.owners["web"], f.leader = "", "n1"
 				return nil
 			},
 		},
 		{
-			name: "nobody takes an address over from a dead node", rule: "I16", text: "is on no node 3s after n1 has lost its power", group: `"n1 10.0.0.100"`,
+			name: "no failover of a dead node's address", rule: "I16", text: "is still down 3s after n1 lost power", group: `"n1 10.0.0.100"`,
 			more: []string{"cluster nodes=n1,n2,n3 profile=normal", "run 30s", "crash n1"},
 			on: func(f *fake, ev cluster.Event) []cluster.Effect {
 				f.owners["web"], f.leader = "n1", "n3"
@@ -404,7 +404,7 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			}
 			b := w.Broken()
 			if b == nil {
-				t.Fatalf("nothing was found")
+				t.Fatalf("no violation was reported")
 			}
 			if b.Rule != tt.rule || !strings.Contains(b.Text, tt.text) {
 				t.Errorf("found %v; want rule %s and %q", b, tt.rule, tt.text)

@@ -110,7 +110,7 @@ func (w *World) Settle() {
 	// It must stay at rest, apart from failbacks.
 	w.Run(5*w.file.Deadtime + 10*time.Second)
 	if trouble := w.rest(w.settleTime()); trouble != nil {
-		w.violate(trouble.Rule, "after it had been at rest: %s", trouble.Text)
+		w.violate(trouble.Rule, "after the cluster had settled: %s", trouble.Text)
 	}
 }
 
@@ -339,7 +339,7 @@ func (w *World) cleanup(group string) {
 		}
 		w.Run(w.file.Deadtime)
 	}
-	w.violate("I7", "a cleanup of %s is not taken %s after the last fault: %d %s", group, w.now-w.rules.disturbedAt, answer.result.Code, answer.result.Text)
+	w.violate("I7", "a cleanup of %s is still not accepted %s after the last fault: %d %s", group, w.now-w.rules.disturbedAt, answer.result.Code, answer.result.Text)
 }
 
 func (w *World) anyNode() *node {
@@ -390,7 +390,7 @@ func (w *World) checkRest() *Violation {
 		}
 	}
 	if first.Digest == w.file.Digest() && w.away == nil && voters != len(w.file.Voters()) {
-		return w.notAtRest("%d of %d voters vote", voters, len(w.file.Voters()))
+		return w.notAtRest("%d nodes have a vote, want %d", voters, len(w.file.Voters()))
 	}
 	for _, gs := range first.Groups {
 		if trouble := w.checkGroup(first, &gs); trouble != nil {
@@ -402,7 +402,7 @@ func (w *World) checkRest() *Violation {
 	for _, n := range w.nodes {
 		for _, r := range n.resources {
 			if r.present() && w.rules.group(r.group).troubled[n.name] == 0 && !slices.ContainsFunc(first.Groups, func(g cluster.GroupStatus) bool { return g.Name == r.group }) {
-				return w.notAtRest("%s runs on %s and is in no group any more", r.key, n.name)
+				return w.notAtRest("%s runs on %s, but its group has been removed", r.key, n.name)
 			}
 		}
 	}
@@ -426,7 +426,7 @@ func (w *World) agreedStatus() (*cluster.Status, *Violation) {
 		case s.Coordinator == "":
 			return nil, w.notAtRest("%s knows no coordinator: %s", n.name, s.Waiting)
 		case !s.Quorum:
-			return nil, w.notAtRest("%s is not in contact with a coordinator of a majority", n.name)
+			return nil, w.notAtRest("%s has no quorum", n.name)
 		case first == nil:
 			first = s
 		case s.Coordinator != first.Coordinator || s.Term != first.Term || s.Lineage != first.Lineage:
@@ -436,7 +436,7 @@ func (w *World) agreedStatus() (*cluster.Status, *Violation) {
 			return nil, w.notAtRest("%s has configuration %s in force, %s has %s", first.Node, first.Digest, n.name, s.Digest)
 		}
 		if lost := w.lost(s); lost != "" {
-			return nil, &Violation{Rule: "I6", At: w.now, Text: fmt.Sprintf("as %s shows it, %s", n.name, lost)}
+			return nil, &Violation{Rule: "I6", At: w.now, Text: fmt.Sprintf("in the status of %s: %s", n.name, lost)}
 		}
 	}
 	if first == nil {
@@ -448,7 +448,7 @@ func (w *World) agreedStatus() (*cluster.Status, *Violation) {
 func (w *World) checkGroup(first *cluster.Status, gs *cluster.GroupStatus) *Violation {
 	def, ok := w.definition(first.Digest, gs.Name)
 	if !ok {
-		return w.notAtRest("%s shows a group %s that the configuration in force has not", first.Node, gs.Name)
+		return w.notAtRest("%s shows a group %s that is not in the configuration in force", first.Node, gs.Name)
 	}
 	on, can := w.locate(first, gs, def)
 	why := make([]string, 0, len(gs.Why))
@@ -460,13 +460,13 @@ func (w *World) checkGroup(first *cluster.Status, gs *cluster.GroupStatus) *Viol
 	switch {
 	case !gs.Wanted || len(can) == 0 || slices.ContainsFunc(gs.Why, func(r cluster.Reason) bool { return r.Code == cluster.ReasonHalted }):
 		if len(on) > 0 {
-			return w.notAtRest("%s is to run nowhere (wanted %t, possible on %v) but is on %s", gs.Name, gs.Wanted, can, strings.Join(on, ", "))
+			return w.notAtRest("%s should not run (wanted %t, possible on %v) but is on %s", gs.Name, gs.Wanted, can, strings.Join(on, ", "))
 		}
 	case len(on) != 1 || !strings.HasSuffix(on[0], whole):
-		return w.notAtRest("%s is to run once, on one of %v, and is on [%s]: %s shows it %s on %q: %s",
+		return w.notAtRest("%s should run on exactly one of %v, but is on [%s]: %s shows it as %s on %q: %s",
 			gs.Name, can, strings.Join(on, ", "), first.Node, gs.State, gs.Owner, reasons)
 	case !strings.HasPrefix(on[0], gs.Owner+" ") || gs.State != cluster.GroupRunning:
-		return w.notAtRest("%s runs on %s, and %s shows it %s on %q", gs.Name, on[0], first.Node, gs.State, gs.Owner)
+		return w.notAtRest("%s runs on %s, but %s shows it as %s on %q", gs.Name, on[0], first.Node, gs.State, gs.Owner)
 	case len(gs.Elsewhere) > 0:
 		return w.notAtRest("%s shows %s of %s on %s too", first.Node, gs.Elsewhere[0].Name, gs.Name, gs.Elsewhere[0].Node)
 	case !slices.Contains(can, gs.Owner):

@@ -56,10 +56,10 @@ func Play(text string, opts Options) (string, *World) {
 }
 
 type player struct {
-	w      *World
-	began  time.Duration // of the block
-	output []string
-	told   bool // the violation has been output
+	w        *World
+	began    time.Duration // of the block
+	output   []string
+	reported bool // the violation has been output
 }
 
 func (p *player) trace(line string) {
@@ -89,7 +89,7 @@ func (p *player) printf(format string, args ...any) {
 func (p *player) command(line string) {
 	w := p.w
 	words, _ := split(line)
-	look := map[string]func([]string) error{
+	query := map[string]func([]string) error{
 		"status": p.status, "why": p.why, "owners": p.owners, "log": p.log, "history": p.history, "failures": p.failures, "outage": p.outage,
 	}[words[0]]
 	var err error
@@ -97,8 +97,8 @@ func (p *player) command(line string) {
 		defer w.catch()
 		switch {
 		case w.broken != nil && words[0] != "owners": // skip everything after a violation
-		case look != nil:
-			err = look(words[1:])
+		case query != nil:
+			err = query(words[1:])
 		default:
 			err = w.Do(line)
 		}
@@ -106,8 +106,8 @@ func (p *player) command(line string) {
 	if err != nil {
 		p.printf("error: %v", err)
 	}
-	if b := w.broken; b != nil && !p.told {
-		p.told = true
+	if b := w.broken; b != nil && !p.reported {
+		p.reported = true
 		p.printf("VIOLATION %v", b)
 	}
 }

@@ -194,7 +194,7 @@ func (c *command) ping() error {
 	}
 	word := c.next()
 	if word != "up" && word != "down" {
-		return fmt.Errorf("up or down is wanted")
+		return fmt.Errorf("expected up or down")
 	}
 	for _, n := range nodes {
 		n.pingChanged(word == "up")

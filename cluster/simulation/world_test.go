@@ -18,7 +18,7 @@ func received(f *fake) (n int) {
 	return n
 }
 
-// chatter sends a message to every other node in each step a timer makes.
+// chatter sends a message to every other node at each tick.
 func chatter(f *fake, ev cluster.Event) []cluster.Effect {
 	if _, tick := ev.(cluster.Tick); !tick {
 		return nil
@@ -36,9 +36,9 @@ func TestNetwork(t *testing.T) {
 	tests := []struct {
 		name   string
 		lines  []string
-		n1, n2 bool // hear the other
+		n1, n2 bool // whether the node hears its peer
 	}{
-		{"whole", nil, true, true},
+		{"no fault", nil, true, true},
 		{"cut", []string{"cut n1 n2"}, false, false},
 		{"cut from all", []string{"cut n1"}, false, false},
 		{"one way", []string{"cut n1>n2"}, true, false},
@@ -46,8 +46,8 @@ func TestNetwork(t *testing.T) {
 		{"both links", []string{"cut link=1 n1 n2", "cut link=2 n1 n2"}, false, false},
 		{"healed", []string{"cut n1", "heal n1"}, true, true},
 		{"everything is lost", []string{"loss 1"}, false, false},
-		{"long messages are lost", []string{"narrow 1000"}, true, true},
-		{"these are long", []string{"narrow 10"}, false, false},
+		{"messages below the size limit", []string{"narrow 1000"}, true, true},
+		{"messages above the size limit", []string{"narrow 10"}, false, false},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -87,7 +87,7 @@ func TestClocks(t *testing.T) {
 	n := w.byName["n1"]
 	before := n.clocks()
 	if boot, raw := before.Boot-10*time.Second, before.Raw-10*time.Second; boot != 100400*time.Millisecond || raw != 99600*time.Millisecond {
-		t.Errorf("after 100 s the clocks say %s and %s", boot, raw)
+		t.Errorf("after 100 s the clocks read %s and %s", boot, raw)
 	}
 	if err := w.Do("suspend n1 50s"); err != nil {
 		t.Fatal(err)
@@ -101,7 +101,7 @@ func TestClocks(t *testing.T) {
 		t.Errorf("CLOCK_MONOTONIC_RAW counted %s, though it stood still for 50 s", d)
 	}
 	if d := after.Longest(before); d < 60*time.Second {
-		t.Errorf("longest is %s", d)
+		t.Errorf("Longest is %s, want at least a minute", d)
 	}
 	if err := w.Do("crash n1"); err != nil {
 		t.Fatal(err)
@@ -110,12 +110,11 @@ func TestClocks(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := n.clocks().Boot; got > 11*time.Second {
-		t.Errorf("after a boot the clock says %s", got)
+		t.Errorf("after a boot the clock reads %s", got)
 	}
 }
 
-// owner starts the first resource once and holds it for so long at a time, as
-// long as it is stepped.
+// owner makes n1 start the first resource once and renew its hold in every step.
 func owner(hold time.Duration) behaviour {
 	return func(f *fake, ev cluster.Event) []cluster.Effect {
 		f.owners["web"] = f.opts.Node
@@ -133,7 +132,7 @@ func TestAddressesGoWithTheirDaemon(t *testing.T) {
 	tests := []struct {
 		name        string
 		end         string
-		here, there time.Duration // still there so long after, gone then
+		here, there time.Duration // after end: when the address is still present, and when it is gone
 	}{
 		{"killed", "kill n1", 1900 * time.Millisecond, 3600 * time.Millisecond},
 		{"frozen", "pause n1", 1900 * time.Millisecond, 3600 * time.Millisecond},
@@ -151,7 +150,7 @@ func TestAddressesGoWithTheirDaemon(t *testing.T) {
 				}
 			}
 			if !ran(n, "web/10.0.0.1") {
-				t.Fatal("the address is not there to begin with")
+				t.Fatal("the address is missing at the start")
 			}
 			w.Run(tt.here)
 			if !ran(n, "web/10.0.0.1") {
@@ -160,7 +159,7 @@ func TestAddressesGoWithTheirDaemon(t *testing.T) {
 			if tt.there > 0 {
 				w.Run(tt.there - tt.here)
 				if ran(n, "web/10.0.0.1") {
-					t.Errorf("the address is there %s later", tt.there)
+					t.Errorf("the address is still present %s later", tt.there)
 				}
 			}
 		})
@@ -171,7 +170,7 @@ func TestServicesOutliveTheDaemonAndNotTheBoot(t *testing.T) {
 	w, _ := fakes(t, owner(3600*time.Millisecond), "cluster nodes=n1,n2", `group web "n1 httpd"`, "boot all", "run 10s", "kill n1", "run 1h")
 	n := w.byName["n1"]
 	if !ran(n, "web/httpd") {
-		t.Error("the service went with the daemon")
+		t.Error("the service stopped when the daemon died")
 	}
 	for _, line := range []string{"crash n1", "boot n1"} {
 		if err := w.Do(line); err != nil {
@@ -204,7 +203,7 @@ func TestAFrozenDaemonFindsItsQueue(t *testing.T) {
 		}
 		got := received(cores["n1"]) - before
 		if drop && got > 1 || !drop && got < 25 {
-			t.Errorf("dropping %t: it finds %d messages", drop, got)
+			t.Errorf("drop %t: the resumed daemon received %d messages", drop, got)
 		}
 	}
 }
@@ -213,7 +212,7 @@ func TestATransactionIsThereWholeOrNotAtAll(t *testing.T) {
 	on := at("n1", func(*fake) []cluster.Effect { return []cluster.Effect{entry("one")} })
 	w, cores := fakes(t, on, "cluster nodes=n1,n2", "boot n1", "crash n1", "boot n1")
 	if got := cores["n1"].opts.Stored; len(got.Entries) != 0 || got.Identity.Lineage != "" {
-		t.Errorf("half a transaction: %+v", got)
+		t.Errorf("an interrupted transaction left data: %+v", got)
 	}
 	w.Run(time.Second)
 	for _, line := range []string{"crash n1", "boot n1"} {
@@ -222,7 +221,7 @@ func TestATransactionIsThereWholeOrNotAtAll(t *testing.T) {
 		}
 	}
 	if got := cores["n1"].opts.Stored; len(got.Entries) != 1 || got.Identity.Lineage != "l" {
-		t.Errorf("a finished transaction is not there: %+v", got)
+		t.Errorf("a finished transaction was lost: %+v", got)
 	}
 }
 
@@ -235,7 +234,7 @@ func TestAStartThatComesTooLateIsNotBegun(t *testing.T) {
 	}
 	w, cores := fakes(t, on, "cluster nodes=n1,n2", `group web "n1 httpd"`, "boot n1", "pause n1 2s", "run 5s")
 	if ran(w.byName["n1"], "web/httpd") {
-		t.Error("it was started after its deadline")
+		t.Error("the resource was started after its deadline")
 	}
 	var late bool
 	for _, ev := range cores["n1"].seen {
@@ -244,19 +243,19 @@ func TestAStartThatComesTooLateIsNotBegun(t *testing.T) {
 		}
 	}
 	if !late {
-		t.Error("nobody was told")
+		t.Error("the core got no result with the outcome Late")
 	}
 }
 
-// What cannot be killed may complete when nobody expects it any more.
+// A start that cannot be killed may complete long after its timeout.
 func TestALateStart(t *testing.T) {
 	w, _ := fakes(t, owner(time.Hour), "cluster nodes=n1,n2", `group web "n1 nfs" start=2s`, "fail n1 web/nfs hang-start immortal", "boot n1", "run 10s")
 	n := w.byName["n1"]
 	if r := n.byKey["web/nfs"]; r.state == truthRunning || !r.present() {
-		t.Error("a start that hangs in the kernel is neither there nor away")
+		t.Error("while its start hangs, the resource must be present but not running")
 	}
 	w.Run(time.Minute)
 	if !ran(n, "web/nfs") {
-		t.Error("it never completed")
+		t.Error("the start never completed")
 	}
 }

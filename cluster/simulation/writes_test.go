@@ -6,14 +6,13 @@ import (
 )
 
 // TestPowerCutAtEveryWrite cuts the power right before and right after each
-// write of the cluster's log while orders are given: of the node that writes,
-// of it and as many others as leave a majority, and of all nodes. Then all come
-// back, and every order that was acknowledged has to be in force (rule I6 and
-// what Settle looks at).
+// write of the cluster's log while orders are given. The cut hits the writing node,
+// the largest minority that includes it, or all nodes. After the nodes have booted,
+// every acknowledged order must be in force (rule I6 and the checks of Settle).
 func TestPowerCutAtEveryWrite(t *testing.T) {
 	for _, c := range []struct {
 		name, nodes string
-		others      int // that lose their power too
+		others      int // nodes that lose power along with the writer
 	}{
 		{"one of three", "n1,n2,n3", 0},
 		{"all of three", "n1,n2,n3", 2},

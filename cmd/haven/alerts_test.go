@@ -21,7 +21,7 @@ func TestAlertsTest(t *testing.T) {
 	x.daemon.TestAlertsFunc = func(_ context.Context, name, by string) ([]control.AlertTested, error) {
 		switch {
 		case by == "":
-			t.Error("nobody asks")
+			t.Error("the request names no user")
 		case name == "ops":
 			return all[:1], nil
 		case name != "":
@@ -59,7 +59,7 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-// What is amiss with the daemon itself is in the verdict on its node.
+// A problem of the daemon itself counts in the verdict on its node.
 func TestTroubles(t *testing.T) {
 	x := newScene(t, office())
 	if text, code := x.haven(t, "status", "-s"); code != 0 {

@@ -17,8 +17,9 @@ import (
 
 const newDigest = "55aa0c1d22e3f401"
 
-// applying lets the daemon answer applications as one that has checked the file
-// would: a dry run with the consequences, the order itself with seen.
+// applying makes the daemon answer apply requests as if it had checked the file, and
+// records them. After a request that is no dry run, each read of the status advances to the
+// next step of after.
 func (x *scene) applying(changes []cluster.Transition, after ...func(s *cluster.Status)) *[]control.Application {
 	var got []control.Application
 	x.daemon.ApplyFunc = func(_ context.Context, by string, a control.Application) (control.Applied, error) {
@@ -120,11 +121,11 @@ func TestApply(t *testing.T) {
 		}
 		text, code := x.haven(t, words...)
 		if code != c.code || len(*got) != c.asked {
-			t.Errorf("%s: exit code %d and %d questions, want %d and %d:\n%s", c.command, code, len(*got), c.code, c.asked, text)
+			t.Errorf("%s: exit code %d and %d requests, want %d and %d:\n%s", c.command, code, len(*got), c.code, c.asked, text)
 		}
 		for i, a := range *got {
 			if a.DryRun != (i == 0) || a.Text == "" || i == 1 && a.Base != office().Digest {
-				t.Errorf("%s: question %d is %+v", c.command, i, a)
+				t.Errorf("%s: request %d is %+v", c.command, i, a)
 			}
 		}
 		if strings.HasPrefix(c.command, "--json") {
@@ -144,8 +145,8 @@ func TestApply(t *testing.T) {
 	golden(t, "apply", b.String())
 }
 
-// TestApplyATypingError: a running group does not get what could not run here, unless somebody
-// insists; then it is said on which nodes something is missing, as soon as they have looked.
+// TestApplyATypingError: changing a running group so that it cannot run on this node needs
+// --force. The command then warns about each node that lacks something.
 func TestApplyATypingError(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "haven.toml")
 	if err := os.WriteFile(file, []byte("ngnix"), 0o600); err != nil {
@@ -156,7 +157,7 @@ func TestApplyATypingError(t *testing.T) {
 	got := x.applying(restart)
 	text, code := x.haven(t, "configure", "apply", file)
 	if code != int(cluster.CodeUnsafe) || len(*got) != 1 || !strings.Contains(text, "Group web is running, but as defined in "+file+" it could not run on n1: ngnix: agent") {
-		t.Errorf("exit code %d after %d questions:\n%s", code, len(*got), text)
+		t.Errorf("exit code %d after %d requests:\n%s", code, len(*got), text)
 	}
 
 	x = newScene(t, office())
@@ -170,7 +171,7 @@ func TestApplyATypingError(t *testing.T) {
 	}
 }
 
-// TestLacks: it is waited for until every node has looked.
+// TestLacks: lacks waits until every node has checked the groups' requirements.
 func TestLacks(t *testing.T) {
 	s := office()
 	group(&s, "web").Looking = []string{"n2", "n1"}

@@ -10,7 +10,7 @@ import (
 	"haven/config"
 )
 
-// What is converted is a haven.toml's, and says the same.
+// The converted text matches the golden file and is valid as part of a haven.toml.
 func TestConvertLdirectord(t *testing.T) {
 	const directory = "/etc/ha.d"
 	dir := t.TempDir()
@@ -28,7 +28,7 @@ func TestConvertLdirectord(t *testing.T) {
 		"--json convert ldirectord "+dir+"/ldirectord.cf", "convert ldirectord", "convert heartbeat "+dir+"/none", "convert heartbeat --split-brain no", "convert pacemaker x")
 	golden(t, "convert/converted", strings.ReplaceAll(got, dir, directory))
 
-	// A password comes along, and that is said without showing it.
+	// A password is converted too. The warning about it does not show it.
 	if err := os.WriteFile(filepath.Join(dir, "login.cf"), []byte("quiescent=no\nvirtual=10.0.0.100:3306\n    real=10.0.0.31:3306 gate\n    service=mysql\n    login=\"monitor\"\n    passwd=\"hush\"\n    request=\"SELECT 1\"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -50,17 +50,18 @@ func TestConvertLdirectord(t *testing.T) {
 			t.Fatalf("%s\n%v", whole, e)
 		}
 		if len(loaded.Cluster.Directors) == 0 {
-			t.Error("no director has come through")
+			t.Error("the converted configuration has no director")
 		}
 		for _, w := range loaded.Warnings {
-			if strings.Contains(w.What, "address") { // the group has them before the directors
+			if strings.Contains(w.What, "address") { // the group must list addresses before directors
 				t.Error(w)
 			}
 		}
 	}
 }
 
-// The files of two nodes become one text; what it says is tested where it is made.
+// The files of two nodes become one configuration. Package config/keepalived tests the
+// conversion itself.
 func TestConvertKeepalived(t *testing.T) {
 	const seeds = "../../config/keepalived/testdata/"
 	dir := t.TempDir() + "/"
@@ -82,7 +83,7 @@ func TestConvertKeepalived(t *testing.T) {
 	golden(t, "convert/keepalived", strings.ReplaceAll(got, dir, ""))
 }
 
-// What havend refuses to run is converted all the same, with what to write.
+// A configuration that havend would refuse is still converted, with hints on how to fix it.
 func TestConvertHeartbeat(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{

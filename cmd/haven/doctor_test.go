@@ -39,7 +39,8 @@ func TestDoctor(t *testing.T) {
 	}
 }
 
-// TestDoctorAlone: before the first start the machine is looked at without a daemon.
+// TestDoctorAlone: without a daemon, as before the first start, doctor checks the local
+// machine.
 func TestDoctorAlone(t *testing.T) {
 	x := &scene{machine: func(context.Context, bool) (control.Examination, error) {
 		return control.Examination{Findings: []control.Finding{{Check: "managers", Level: control.Crit, Symptom: "two cluster managers take the same address, or stop each other's services",

@@ -17,7 +17,7 @@ import (
 	"haven/process"
 )
 
-// recorded is a node's DRBD as a recording has it.
+// recorded fakes drbdadm and drbdsetup. nine is a recorded status of DRBD 9.
 type recorded struct{ nine string }
 
 func (r recorded) Run(_ context.Context, c process.Command) (process.Output, error) {
@@ -33,8 +33,8 @@ func (r recorded) Run(_ context.Context, c process.Command) (process.Output, err
 	}
 }
 
-// drbdHost is a node's files, with a recording of package drbd as /proc/drbd, or
-// of drbdsetup.
+// drbdHost fakes a node with DRBD. The recording, from agents/drbd/testdata, becomes
+// /proc/drbd or, for DRBD 9, the output of drbdsetup.
 func drbdHost(t *testing.T, recording string) *drbd.Kernel {
 	t.Helper()
 	root := t.TempDir()
@@ -87,7 +87,7 @@ func TestDRBDStatus(t *testing.T) {
 	golden(t, "drbd", b.String())
 }
 
-// disks is a cluster with a DRBD resource in a group of n1's.
+// disks returns a cluster in which n1 owns a group with a DRBD resource.
 func disks(requires config.Requires) (cluster.Status, config.Cluster) {
 	s := office()
 	s.Groups = s.Groups[1:]
@@ -97,24 +97,25 @@ func disks(requires config.Requires) (cluster.Status, config.Cluster) {
 	return s, c
 }
 
-// fallenSilent makes n2 one that has fallen silent.
+// fallenSilent marks n2 as silent.
 func fallenSilent(s *cluster.Status) *cluster.NodeStatus {
 	s.Nodes[1] = cluster.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 4_000}
 	return &s.Nodes[1]
 }
 
-// TestJudgePeer: what the cluster knows of a peer, and what DRBD is told.
+// TestJudgePeer: the cluster's view of the peer decides the next step and the answer to
+// DRBD.
 func TestJudgePeer(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		requires config.Requires
 		change   func(s *cluster.Status, c *config.Cluster)
-		shoot    bool
+		mayFence bool
 		next     peerNext
 		code     int
 	}{
-		{"there", "fencing", nil, true, peerAsk, 0},
-		{"there, and no coordinator", "fencing", func(s *cluster.Status, _ *config.Cluster) { s.Quorum = false }, true, peerAsk, 0},
+		{"online", "fencing", nil, true, peerAsk, 0},
+		{"online, and no coordinator", "fencing", func(s *cluster.Status, _ *config.Cluster) { s.Quorum = false }, true, peerAsk, 0},
 		{"silent, and no coordinator", "nothing", func(s *cluster.Status, _ *config.Cluster) { fallenSilent(s); s.Quorum = false }, true, peerWait, 0},
 		{"fenced, and no coordinator", "fencing", func(s *cluster.Status, _ *config.Cluster) { fallenSilent(s).Fenced = true; s.Quorum = false }, true, peerWait, 0},
 		{"fenced", "fencing", func(s *cluster.Status, _ *config.Cluster) { n := fallenSilent(s); n.State, n.Fenced = "fenced", true }, true, peerKnown, 7},
@@ -129,7 +130,7 @@ func TestJudgePeer(t *testing.T) {
 			fallenSilent(s)
 			c.Fencing = []config.FenceDevice{{Name: "x", Targets: []string{"n2"}}}
 		}, false, peerWait, 0},
-		{"being shot", "fencing", func(s *cluster.Status, c *config.Cluster) {
+		{"being fenced", "fencing", func(s *cluster.Status, c *config.Cluster) {
 			fallenSilent(s).Shot = &cluster.FencingStatus{State: "shooting", Why: "nfs requires fencing"}
 			c.Fencing = []config.FenceDevice{{Name: "x", Targets: []string{"n2"}}}
 		}, true, peerWait, 0},
@@ -137,13 +138,13 @@ func TestJudgePeer(t *testing.T) {
 		{"majority, and it is ours", "quorum", func(s *cluster.Status, _ *config.Cluster) { fallenSilent(s) }, true, peerKnown, 5},
 		{"majority, and it is not ours", "quorum", func(s *cluster.Status, _ *config.Cluster) { fallenSilent(s); s.Groups[0].Owner = "n2" }, true, peerWait, 0},
 		{"no group has it", "nothing", func(s *cluster.Status, c *config.Cluster) { fallenSilent(s); c.Groups = nil }, true, peerKnown, 1},
-		{"no node of ours", "nothing", func(s *cluster.Status, _ *config.Cluster) { s.Nodes = s.Nodes[:1] }, true, peerKnown, 1},
+		{"peer is not a cluster node", "nothing", func(s *cluster.Status, _ *config.Cluster) { s.Nodes = s.Nodes[:1] }, true, peerKnown, 1},
 	} {
 		s, in := disks(c.requires)
 		if c.change != nil {
 			c.change(&s, &in)
 		}
-		v := judgePeer(control.Report{Status: s}, &in, peerCall{"r0", "n2"}, c.shoot)
+		v := judgePeer(control.Report{Status: s}, &in, peerCall{"r0", "n2"}, c.mayFence)
 		if v.next != c.next || v.answer.Code != c.code {
 			t.Errorf("%s: %+v, want next %d, code %d", c.name, v, c.next, c.code)
 		}
@@ -163,7 +164,8 @@ func (r reaching) Outdate(ctx context.Context, o control.Outdating) (control.Out
 	return r.outdate(ctx, o)
 }
 
-// TestFencePeer runs the handler as DRBD does: with an environment, for an exit code.
+// TestFencePeer runs the handler as DRBD does: the input is in the environment, and the
+// answer is the exit code.
 func TestFencePeer(t *testing.T) {
 	type outdated = func(ctx context.Context, o control.Outdating) (control.Outdated, error)
 	answer := func(code int) outdated {
@@ -181,16 +183,16 @@ func TestFencePeer(t *testing.T) {
 		outdate outdated
 		change  func(s *cluster.Status)
 		limit   string
-		refused cluster.OrderResult // of the order that remembers who has the newest data
+		refused cluster.OrderResult // result of OrderNewest
 		code    int
 		text    string
-		alone   bool // the log is to remember that this node goes on alone
+		alone   bool // the log must record that only this node has the newest data
 	}{
 		{name: "outdated", env: eight, outdate: answer(4), code: 4, text: "r0: fence-peer n2 answers 4: n2: says so"},
 		{name: "DRBD 9", env: map[string]string{"DRBD_RESOURCE": "r0", "DRBD_MY_NODE_ID": "0", "DRBD_PEER_NODE_ID": "1", "DRBD_NODE_ID_0": "n1", "DRBD_NODE_ID_1": "n2"}, outdate: answer(4), code: 4},
 		{name: "8.3", env: map[string]string{"DRBD_RESOURCE": "r0", "DRBD_PEERS": "n2"}, outdate: answer(3), code: 3},
 		{name: "primary", env: eight, outdate: answer(6), code: 6},
-		{name: "nobody knows", env: eight, outdate: answer(1), limit: "500ms", code: 1, text: "not known in time: n2: says so"},
+		{name: "state unknown", env: eight, outdate: answer(1), limit: "500ms", code: 1, text: "not known in time: n2: says so"},
 		{name: "silent", env: eight, change: func(s *cluster.Status) { fallenSilent(s) }, limit: "500ms", code: 1, text: "haven node confirm-fenced n2"},
 		{name: "fenced", env: eight, change: func(s *cluster.Status) { fallenSilent(s).Fenced = true }, code: 7, alone: true},
 		{name: "fenced, and newer", env: eight, change: func(s *cluster.Status) { fallenSilent(s).Fenced = true },
@@ -232,14 +234,14 @@ func TestFencePeer(t *testing.T) {
 				t.Errorf("exit code %d, want %d: %s", code, c.code, text)
 			}
 			if remembered != c.alone {
-				t.Errorf("that this node goes on alone is remembered: %v", remembered)
+				t.Errorf("OrderNewest was sent: %v", remembered)
 			}
 		})
 	}
 }
 
-// TestPromotedByHand: "drbdadm primary" on a node that does not have the group does not
-// make the other one mark its copy, which may be the newer one, as outdated.
+// TestPromotedByHand: "drbdadm primary" on a node that does not own the group must not
+// outdate the peer's copy, which may be newer.
 func TestPromotedByHand(t *testing.T) {
 	t.Setenv("DRBD_RESOURCE", "r0")
 	t.Setenv("DRBD_PEER", "n2")
@@ -249,7 +251,7 @@ func TestPromotedByHand(t *testing.T) {
 	x.drbd = drbdHost(t, "proc/consistent")
 	x.daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) { return control.Configuration{InForce: in}, nil }
 	x.socket = controltest.Serve(t, reaching{x.daemon, func(context.Context, control.Outdating) (control.Outdated, error) {
-		t.Error("the other one is outdated")
+		t.Error("the peer was asked to outdate its copy")
 		return control.Outdated{Code: 4}, nil
 	}}, x.journal)
 	if text, code := x.haven(t, "drbd", "fence-peer", "--timeout", "500ms"); code != 1 || !strings.Contains(text, "the copy on n2 may be newer") {
@@ -257,9 +259,9 @@ func TestPromotedByHand(t *testing.T) {
 	}
 }
 
-// TestFencePeerShoots: with resource-and-stonith a silent peer is ordered to be
-// fenced, once, and the answer waits for it.
-func TestFencePeerShoots(t *testing.T) {
+// TestFencePeerOrdersFencing: with resource-and-stonith the handler orders the fencing of a
+// silent peer once, and waits for the result.
+func TestFencePeerOrdersFencing(t *testing.T) {
 	for k, v := range map[string]string{"DRBD_RESOURCE": "r0", "DRBD_PEER": "n2"} {
 		t.Setenv(k, v)
 	}
@@ -288,7 +290,7 @@ func TestFencePeerShoots(t *testing.T) {
 	if code != 7 || orders != 1 {
 		t.Errorf("exit code %d after %d orders: %s", code, orders, text)
 	}
-	// Without a daemon nothing is known.
+	// Without a daemon the peer's state is unknown.
 	x = newScene(t, s)
 	x.drbd, x.socket = drbdHost(t, "proc/alone"), ""
 	if text, code := x.haven(t, "drbd", "fence-peer", "--timeout", "100ms"); code != 1 || !strings.Contains(text, "havend") {
@@ -296,8 +298,8 @@ func TestFencePeerShoots(t *testing.T) {
 	}
 }
 
-// TestFencePeerFrozen: a Primary whose writes are frozen waits on when its time is
-// over: until somebody has looked after the peer, or its writes go on without an answer.
+// TestFencePeerFrozen: on a Primary with frozen writes the handler waits past its timeout,
+// until the peer is fenced or DRBD resumes the writes.
 func TestFencePeerFrozen(t *testing.T) {
 	for _, c := range []struct {
 		name, then string
@@ -306,7 +308,7 @@ func TestFencePeerFrozen(t *testing.T) {
 	}{
 		{"confirmed", "proc/frozen", true, 7},
 		{"connected again", "proc/connected", false, 1},
-		{"no word from DRBD in between", "", true, 7},
+		{"DRBD status unreadable", "", true, 7},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for k, v := range map[string]string{"DRBD_RESOURCE": "r0", "DRBD_PEER": "n2"} {
@@ -324,14 +326,14 @@ func TestFencePeerFrozen(t *testing.T) {
 			x := newScene(t, s)
 			x.drbd = drbdHost(t, "proc/frozen")
 			limit := 500 * time.Millisecond
-			var begun time.Time // at the first question: the command's own time runs already
+			var begun time.Time // set at the first request, when the command's timer already runs
 			late := false
 			x.daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) {
 				if begun.IsZero() {
 					begun = time.Now()
 				}
 				if !late {
-					late = time.Since(begun) > limit // its time is over with this answer
+					late = time.Since(begun) > limit // the command's timeout has passed
 				} else {
 					after := s
 					after.Nodes = append([]cluster.NodeStatus(nil), s.Nodes...)
@@ -349,7 +351,7 @@ func TestFencePeerFrozen(t *testing.T) {
 				t.Errorf("exit code %d: %s", code, text)
 			}
 			if time.Since(begun) < limit {
-				t.Error("it did not wait")
+				t.Error("the handler returned before its timeout")
 			}
 		})
 	}
@@ -366,7 +368,8 @@ func TestFencePeerEnds(t *testing.T) {
 	}
 }
 
-// TestFencePeerFallsSilent: a peer that dies while it is asked is not waited for.
+// TestFencePeerFallsSilent: the handler stops waiting for a peer that dies during the
+// outdate request.
 func TestFencePeerFallsSilent(t *testing.T) {
 	for k, v := range map[string]string{"DRBD_RESOURCE": "r0", "DRBD_PEER": "n2"} {
 		t.Setenv(k, v)

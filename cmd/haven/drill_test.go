@@ -14,7 +14,7 @@ import (
 	"haven/control"
 )
 
-// service is what clients connect to.
+// service is a TCP listener that stands in for the group's service.
 type service struct {
 	net.Listener
 	asked chan struct{} // one token for each connection
@@ -52,8 +52,8 @@ func drillable(t *testing.T) *scene {
 	return x
 }
 
-// moved plays a cluster that carries out a move with an end. Its groups go through these
-// states: one a step, each seen by whoever watches.
+// moved fakes a cluster that carries out a temporary move. Group web goes through steps;
+// each step lasts until a client has read the status.
 func (x *scene) moved(t *testing.T, l service, steps ...func(*cluster.GroupStatus)) *[]cluster.Order {
 	var orders []cluster.Order
 	at := l.Addr().String()
@@ -70,7 +70,7 @@ func (x *scene) moved(t *testing.T, l service, steps ...func(*cluster.GroupStatu
 				g.Grant += uint64(i + 1)
 				if g.State != "running" {
 					l.Close()
-					time.Sleep(3 * meterEvery) // what clients notice is a time
+					time.Sleep(3 * meterEvery) // long enough to be measured as an outage
 				} else {
 					l = served(t, at)
 				}
@@ -91,12 +91,13 @@ func (x *scene) moved(t *testing.T, l service, steps ...func(*cluster.GroupStatu
 	return &orders
 }
 
-// is a state of the group on a node.
+// is returns a step that puts the group in a state on a node.
 func is(state, node string) func(*cluster.GroupStatus) {
 	return func(g *cluster.GroupStatus) { put(g, state, node) }
 }
 
-// TestDrill: the group is away while nobody listens, and the cluster brings it back.
+// TestDrill: the drill measures an outage while the port is closed. The cluster itself
+// moves the group back.
 func TestDrill(t *testing.T) {
 	l := served(t, "127.0.0.1:0")
 	at := l.Addr().String()
@@ -115,7 +116,7 @@ func TestDrill(t *testing.T) {
 	}
 }
 
-// TestDrillFindsWhatIsMissing: a group that cannot run elsewhere is what a drill is for.
+// TestDrillFindsWhatIsMissing: the drill reports a group that cannot start on another node.
 func TestDrillFindsWhatIsMissing(t *testing.T) {
 	l := served(t, "127.0.0.1:0")
 	x := drillable(t)
@@ -129,7 +130,7 @@ func TestDrillFindsWhatIsMissing(t *testing.T) {
 	}
 }
 
-// TestDrillIsRefused: nothing is ordered where it would not be safe, or only looked at.
+// TestDrillIsRefused: a dry run refuses an unsafe drill, and sends no order except what-if.
 func TestDrillIsRefused(t *testing.T) {
 	at := served(t, "127.0.0.1:0").Addr().String()
 	for _, c := range []struct {
@@ -143,7 +144,7 @@ func TestDrillIsRefused(t *testing.T) {
 		{"a ban", "move", func(s *cluster.Status) { group(s, "web").Bans = []cluster.Ban{{Node: "n1"}} }, 107, "an operator's order is in force"},
 		{"another drill", "move", func(s *cluster.Status) { group(s, "db").Moved, group(s, "db").Home = "n2", "n1" }, 107, "db has been moved temporarily"},
 		{"the only whole copy", "move", func(s *cluster.Status) { group(s, "web").Bound = "n1 is being brought up to date" }, 107, "must stay on n2"},
-		{"nobody else can have it", "move", func(s *cluster.Status) { group(s, "web").Why[1].Code = "lacks" }, 107, "no other node"},
+		{"no other node can run it", "move", func(s *cluster.Status) { group(s, "web").Why[1].Code = "lacks" }, 107, "no other node"},
 		{"a service elsewhere", "service", func(*cluster.Status) {}, 107, "it runs on n2: run this command there"},
 		{"a service here", "service", func(s *cluster.Status) { s.Node = "n2" }, 0, "nginx of web is stopped on n2"},
 		{"no fence device", "power", func(*cluster.Status) {}, 107, "no fence device"},
@@ -155,7 +156,7 @@ func TestDrillIsRefused(t *testing.T) {
 		x.daemon.Set(s)
 		x.daemon.OrderFunc = func(_ context.Context, o cluster.Order) (cluster.OrderResult, error) {
 			if o.Verb != cluster.OrderWhatIf {
-				t.Errorf("%s: it orders %+v", c.name, o)
+				t.Errorf("%s: unexpected order %+v", c.name, o)
 			}
 			return cluster.OrderResult{}, nil
 		}
@@ -165,8 +166,9 @@ func TestDrillIsRefused(t *testing.T) {
 	}
 }
 
-// TestDrillIsLeft: who does not wait any longer is told that the cluster takes the group back.
-func TestDrillIsLeft(t *testing.T) {
+// TestDrillTimesOut: after a timeout the command reports that the cluster will move the
+// group back.
+func TestDrillTimesOut(t *testing.T) {
 	x := drillable(t)
 	x.daemon.OrderFunc = func(context.Context, cluster.Order) (cluster.OrderResult, error) { return cluster.OrderResult{}, nil }
 	text, code := x.haven(t, "drill", "web", "--at", served(t, "127.0.0.1:0").Addr().String(), "--stay", "1s", "--timeout", "1100ms")
@@ -175,7 +177,8 @@ func TestDrillIsLeft(t *testing.T) {
 	}
 }
 
-// TestDrillPower: a node that would stay off, or whose groups could go nowhere, keeps its power.
+// TestDrillPower: a power drill is refused if the node would stay off, or if one of its
+// groups could run nowhere.
 func TestDrillPower(t *testing.T) {
 	at := served(t, "127.0.0.1:0").Addr().String()
 	x := drillable(t)
@@ -201,7 +204,7 @@ func TestDrillPower(t *testing.T) {
 	}
 	dry(0, "n2 is switched off and on again")
 	if text, code := x.haven(t, "drill", "web", "--how", "power", "--at", at); code != int(cluster.CodeUnsafe) || !strings.Contains(text, "--force") {
-		t.Errorf("nobody was asked: exit code %d:\n%s", code, text)
+		t.Errorf("without confirmation: exit code %d:\n%s", code, text)
 	}
 	action = "off"
 	dry(107, "n2 would stay off")

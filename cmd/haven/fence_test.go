@@ -25,7 +25,7 @@ func (x *scene) devices() {
 	}
 }
 
-// away is the office with n2 silent: nobody knows what it does.
+// away returns the office cluster with n2 silent and the state of its group unknown.
 func away() cluster.Status {
 	s := office()
 	s.Nodes[1] = cluster.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000}
@@ -33,7 +33,7 @@ func away() cluster.Status {
 	return s
 }
 
-// What cannot be taken back is asked for, by the node's name and nothing else.
+// An irreversible order needs --force or a confirmation. Only the node's name confirms it.
 func TestConfirmation(t *testing.T) {
 	var b strings.Builder
 	for _, c := range []struct {
@@ -75,7 +75,7 @@ func TestConfirmation(t *testing.T) {
 	golden(t, "confirm", b.String())
 }
 
-// An interrupted question ends the command, though nobody has typed anything.
+// An interrupt at the prompt ends the command without waiting for input.
 func TestConfirmationInterrupted(t *testing.T) {
 	x := newScene(t, away())
 	x.devices()
@@ -95,7 +95,7 @@ func TestConfirmationInterrupted(t *testing.T) {
 	}
 }
 
-// silent is a terminal on which nobody types.
+// silent is a terminal with no input: Read blocks until the channel is closed.
 type silent chan struct{}
 
 func (s silent) Read([]byte) (int, error) {

@@ -100,8 +100,8 @@ func TestIPVSStatus(t *testing.T) {
 	}
 }
 
-// haven status says in a line how a director's servers are, and why the verdict is
-// what it is.
+// haven status sums up a director's servers in one line, and gives the reason for the
+// verdict.
 func TestStatusOfServers(t *testing.T) {
 	fallback := without(pool(), 1, 2)
 	fallback.Services[0].FallbackInUse, fallback.Services[0].QuorumLost, fallback.Services[0].Weight = true, true, 0
@@ -141,8 +141,8 @@ func TestStatusOfServers(t *testing.T) {
 	}
 }
 
-// acting is a daemon whose directors go on as an order has its effect: each look at
-// them sees the next state, the last one for ever.
+// acting fakes a director on which an order takes effect. Each query returns the next
+// state; the last state repeats.
 func (x *scene) acting(states ...status.Director) {
 	var mu sync.Mutex
 	at := 0
@@ -155,7 +155,7 @@ func (x *scene) acting(states ...status.Director) {
 	}
 }
 
-// one is the director with its first server as a test wants it.
+// one returns a director with a single server, modified by change.
 func one(change func(s *status.Server)) status.Director {
 	d := without(pool(), 0)
 	change(&d.Services[0].Servers[0])

@@ -11,7 +11,7 @@ import (
 	"haven/control/controltest"
 )
 
-// inviting is a daemon that lets machines in, and says what becomes of nodes that leave.
+// inviting is a daemon that issues invitations. It panics if asked to leave the cluster.
 type inviting struct{ *controltest.Daemon }
 
 func (inviting) Invite(context.Context, string) (control.Invitation, error) {
@@ -19,7 +19,7 @@ func (inviting) Invite(context.Context, string) (control.Invitation, error) {
 }
 
 func (inviting) Part(context.Context, string) (cluster.OrderResult, error) {
-	panic("nobody has said yes")
+	panic("leave was not confirmed")
 }
 
 func TestInvite(t *testing.T) {
@@ -36,14 +36,14 @@ func TestInvite(t *testing.T) {
 			t.Errorf("haven %s: exit code %d, %s", c.args, code, text)
 		}
 	}
-	// Nobody leaves by mistake.
+	// Leaving needs a confirmation.
 	if text, code := x.haven(t, "leave"); code != int(cluster.CodeUnsafe) || !strings.Contains(text, "n1 leaves the cluster office for good") {
 		t.Errorf("leave without a terminal: exit code %d, %s", code, text)
 	}
 }
 
-// Where the last word is lost, this machine's daemon says whether it is a node: only with the file that it was
-// given, and not where it has gone on alone.
+// If the last message of a join is lost, isNode asks the local daemon. The machine has
+// joined only if the file it received is in force and it does not run alone.
 func TestIsNode(t *testing.T) {
 	file := config.First("office", "n1", []string{"127.0.0.1"}, "")
 	given, err := config.Parse("", []byte(file))
@@ -55,8 +55,8 @@ func TestIsNode(t *testing.T) {
 		change func(*cluster.Status)
 		want   bool
 	}{
-		{"it is", func(*cluster.Status) {}, true},
-		{"taken out again, and still there", func(s *cluster.Status) { s.Digest = "before" }, false},
+		{"joined", func(*cluster.Status) {}, true},
+		{"removed again, daemon still running", func(s *cluster.Status) { s.Digest = "before" }, false},
 		{"not in force yet", func(s *cluster.Status) { s.Pending = given.Digest }, false},
 		{"a cluster of its own", func(s *cluster.Status) { s.Alone = true }, false},
 	} {

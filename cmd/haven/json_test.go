@@ -15,7 +15,7 @@ import (
 	"haven/control/controltest"
 )
 
-// otherwise are commands whose output for programs is in no golden file.
+// otherwise lists the commands whose JSON output is in no golden file, with the reason.
 var otherwise = map[string]string{
 	"init": "as invite", "join": "e2e.TestInitJoinLeave", "leave": "e2e.TestInitJoinLeave",
 	"metrics":           "Prometheus has a format of its own",
@@ -24,7 +24,7 @@ var otherwise = map[string]string{
 	"completion bash":   "a script", "completion zsh": "a script", "completion fish": "a script",
 }
 
-// TestJSON keeps what each command prints for programs, and an example in its help.
+// TestJSON: every command has its JSON output in a golden file, and an example in its help.
 func TestJSON(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) string {

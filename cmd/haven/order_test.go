@@ -39,7 +39,7 @@ func (x *scene) obey(effect func(s *cluster.Status, o cluster.Order) cluster.Ord
 	return &got
 }
 
-// Every verb gives the order it says, and tells what the cluster answers.
+// Every verb sends the matching order and prints the cluster's answer.
 func TestOrders(t *testing.T) {
 	for _, c := range []struct {
 		args string
@@ -96,7 +96,7 @@ func TestOrders(t *testing.T) {
 			}
 			for i := range *got {
 				if o := &(*got)[i]; o.ID == "" || o.By == "" {
-					t.Errorf("order %+v has no ID or nobody gave it", o)
+					t.Errorf("order %+v has no ID or no user", o)
 				} else {
 					o.ID, o.By = "", ""
 				}
@@ -166,7 +166,7 @@ func TestUsage(t *testing.T) {
 	golden(t, "usage", b.String())
 }
 
-// What somebody types who does not know the nouns works, or says what to type.
+// A command with a missing or wrong noun either works or suggests the right command.
 func TestNaturalGuesses(t *testing.T) {
 	x := newScene(t, office())
 	got := x.obey(func(*cluster.Status, cluster.Order) cluster.OrderResult {
@@ -250,7 +250,7 @@ func TestWait(t *testing.T) {
 		show(x, command)
 	}
 
-	// What takes a service down says so.
+	// An order that takes a service down prints a warning.
 	s := office()
 	s.Nodes[1].State = "offline"
 	group(&s, "db").Why[1] = cluster.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"}
@@ -262,7 +262,7 @@ func TestWait(t *testing.T) {
 		show(x, command)
 	}
 
-	// So does what leaves it only nodes where it does not work.
+	// So does an order that leaves the group only nodes where a check fails.
 	group(&s, "db").Why[1] = cluster.Reason{Node: "n2", Code: "needs", Text: "check mysqld fails on n2"}
 	x.daemon.Set(s)
 	show(x, "node standby n1")
@@ -292,7 +292,7 @@ func TestWaitIsPrompt(t *testing.T) {
 	}
 }
 
-// A service runs when it has run for a moment: what ends at once is no success.
+// --wait succeeds only if the service stays up for a moment after its start.
 func TestWaitUntilItHolds(t *testing.T) {
 	order := func(s *cluster.Status, _ cluster.Order) cluster.OrderResult {
 		put(group(s, "web"), "stopping", "n2")

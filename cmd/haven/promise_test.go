@@ -24,7 +24,7 @@ func TestPromisedJSON(t *testing.T) {
 		heading, rows, _ := strings.Cut(part, "\n")
 		of, ok := printed[heading]
 		if !ok {
-			t.Errorf("nothing prints %q", heading)
+			t.Errorf("no type is listed for section %q", heading)
 			continue
 		}
 		delete(printed, heading)

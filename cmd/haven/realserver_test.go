@@ -9,7 +9,7 @@ import (
 	"haven/cluster"
 )
 
-// TestRealserverSetup: what can be said without touching the machine.
+// TestRealserverSetup covers the cases that do not change the machine.
 func TestRealserverSetup(t *testing.T) {
 	x := &scene{}
 	for _, c := range []struct {
@@ -41,10 +41,10 @@ func TestRealserverSetup(t *testing.T) {
 	}
 }
 
-// TestRealserverSetupNeedsRoot: an error says what it takes, and nothing is left.
+// TestRealserverSetupNeedsRoot: the error names the missing capability.
 func TestRealserverSetupNeedsRoot(t *testing.T) {
 	if os.Getuid() == 0 {
-		t.Skip("this test is root, and would change the machine")
+		t.Skip("this test runs as root, and would change the machine")
 	}
 	text, code := (&scene{}).haven(t, "ipvs", "realserver-setup", "10.0.0.100", "--run-dir", t.TempDir())
 	if code != int(cluster.CodeError) || !strings.Contains(text, "CAP_NET_ADMIN") {

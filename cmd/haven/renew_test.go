@@ -9,7 +9,8 @@ import (
 	"haven/cluster"
 )
 
-// The daemon is restarted in maintenance, which ends afterwards unless somebody else ordered it.
+// renew restarts the daemon in maintenance. It then ends the maintenance, unless the node
+// was in maintenance before.
 func TestRenew(t *testing.T) {
 	for _, c := range []struct {
 		name    string

@@ -16,7 +16,7 @@ import (
 	"haven/control"
 )
 
-// unpacked reads a report: its files in their order, and what is in them.
+// unpacked returns the file names of a report, in order, and their contents.
 func unpacked(t *testing.T, path string) (names []string, texts map[string]string) {
 	t.Helper()
 	f, err := os.Open(path)
@@ -49,7 +49,8 @@ func unpacked(t *testing.T, path string) (names []string, texts map[string]strin
 	}
 }
 
-// TestReport: one archive has what is needed, the summary first, and no secret.
+// TestReport: the archive starts with the summary, has the logs, configuration, history and
+// metrics, and contains no secret.
 func TestReport(t *testing.T) {
 	s := office()
 	group(&s, "web").Line = "n2 10.0.0.100/24 exec::/usr/bin/worker::CANARY-line"
@@ -99,7 +100,7 @@ func TestReport(t *testing.T) {
 	}
 }
 
-// TestReportAlone: where no daemon runs the report has this machine.
+// TestReportAlone: without a daemon the report covers the local machine.
 func TestReportAlone(t *testing.T) {
 	x := &scene{machine: func(_ context.Context, files bool) (control.Examination, error) {
 		return control.Examination{Files: map[string]string{"havend.log": "havend: /etc/haven/haven.toml has mistakes\n"}}, nil

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// gate is a writer that tells when a text has gone through it.
+// gate is a writer that closes seen once want has been written.
 type gate struct {
 	mu   sync.Mutex
 	b    bytes.Buffer

@@ -21,12 +21,12 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files and the examples in docs/commands.md")
 
-// scene is a cluster somebody looks at: a daemon, its journal, and a terminal.
+// scene is the environment of a command: a fake daemon, its journal, and a terminal.
 type scene struct {
 	daemon  *controltest.Daemon
 	journal *control.Journal
 	socket  string // empty: no daemon runs
-	typed   string // on a terminal; empty: there is none
+	typed   string // terminal input; empty: no terminal
 	drbd    *drbd.Kernel
 	restart func(context.Context) error
 	machine func(context.Context, bool) (control.Examination, error)
@@ -47,7 +47,7 @@ func newScene(t *testing.T, s cluster.Status) *scene {
 	return x
 }
 
-// haven runs the program. Output and errors come as on a terminal, one after the other.
+// haven runs the program. It returns stdout and stderr interleaved, as on a terminal.
 func (x *scene) haven(t *testing.T, args ...string) (text string, code int) {
 	t.Helper()
 	var both bytes.Buffer
@@ -68,7 +68,7 @@ func (x *scene) run(t *testing.T, out, err *bytes.Buffer, args ...string) int {
 	return c.run(ctx, append([]string{"--socket", socket}, args...))
 }
 
-// show is what a terminal shows of some commands, one after the other.
+// show runs the commands and returns a terminal transcript.
 func (x *scene) show(t *testing.T, commands ...string) string {
 	t.Helper()
 	var b strings.Builder
@@ -141,7 +141,7 @@ func office() cluster.Status {
 	}
 }
 
-// needing makes the office's groups need checks, all of which are well.
+// needing makes the office's groups depend on checks, all of which pass.
 func needing(s *cluster.Status) {
 	group(s, "web").Needs = []config.Need{{Check: "haproxy"}}
 	group(s, "db").Needs = []config.Need{{Check: "replica", Weight: 5}}
@@ -154,7 +154,7 @@ func needing(s *cluster.Status) {
 
 const refused = "127.0.0.1:80: connection refused"
 
-// checked shows a check on a node in another state.
+// checked sets the state of a check on a node.
 func checked(s *cluster.Status, name, node, state, words string) {
 	for i, x := range s.Checks {
 		if x.Name == name && x.Node == node {
@@ -186,7 +186,7 @@ func group(s *cluster.Status, name string) *cluster.GroupStatus {
 	panic("no group " + name)
 }
 
-// put shows a whole group in one state on a node.
+// put sets the state and node of a group and all its resources.
 func put(g *cluster.GroupStatus, state, node string) {
 	g.State, g.Owner = cluster.GroupState(state), node
 	for i := range g.Resources {
@@ -194,7 +194,7 @@ func put(g *cluster.GroupStatus, state, node string) {
 	}
 }
 
-// nowhere shows a group that no node can have.
+// nowhere marks a group as waiting because no node can run it.
 func nowhere(g *cluster.GroupStatus, why ...cluster.Reason) {
 	put(g, "stopped", "")
 	g.State, g.Why = "waiting", why

@@ -11,7 +11,7 @@ import (
 	"haven/control"
 )
 
-// situations are clusters as somebody may find them.
+// situations are cluster states, each with a golden file in testdata/status.
 var situations = []struct {
 	name   string
 	change func(s *cluster.Status)
@@ -67,7 +67,7 @@ var situations = []struct {
 			l[i].Up = false
 		}
 	}, 2},
-	{"cut-off", func(s *cluster.Status) { // it has stopped db, and cannot stop web
+	{"cut-off", func(s *cluster.Status) { // n1 has stopped db, and cannot stop web
 		s.Coordinator, s.Quorum, s.Waiting = "", false, "not heard: n2, w1"
 		s.Nodes[1].State, s.Nodes[2].State = "offline", "offline"
 		put(group(s, "web"), "stopping", "n1")
@@ -192,7 +192,7 @@ var situations = []struct {
 		}
 		group(s, "web").Why[1] = cluster.Reason{Node: "n1", Code: "needs", Text: "check haproxy fails on n1: " + refused}
 	}, nil, 2},
-	{"check-fails-of-nobody", func(s *cluster.Status) { // nothing follows from it
+	{"check-fails-of-nobody", func(s *cluster.Status) { // n1 is in standby: no group is affected
 		needing(s)
 		checked(s, "haproxy", "n1", "failed", refused)
 		s.Nodes[0].State, s.Nodes[0].Standby = "standby", true
@@ -360,7 +360,7 @@ func TestStatusJSON(t *testing.T) {
 	}
 }
 
-// Watching shows the cluster again when it has changed, and ends with the daemon.
+// --watch redraws the status when it changes. An interrupt ends it with exit code 0.
 func TestStatusWatch(t *testing.T) {
 	s := office()
 	x := newScene(t, s)
@@ -372,7 +372,7 @@ func TestStatusWatch(t *testing.T) {
 	c := &cli{out: out, err: &errs, zone: time.UTC, terminal: true, color: true, size: func() (int, int) { return 24, 80 }}
 	ctx, cancel := limited(t)
 	go func() {
-		<-x.daemon.Asked() // the first one is on its way
+		<-x.daemon.Asked() // the watch has started
 		s := office()
 		put(group(&s, "web"), "starting", "n1")
 		x.daemon.Set(s)
@@ -387,7 +387,7 @@ func TestStatusWatch(t *testing.T) {
 	}
 }
 
-// What is longer than the terminal does not push the verdict out of it.
+// Long output is cut, so that the verdict does not scroll off the screen.
 func TestWatchFitsTheTerminal(t *testing.T) {
 	c := &cli{size: func() (int, int) { return 5, 10 }}
 	for text, want := range map[string]string{

@@ -52,7 +52,7 @@ func TestLink(t *testing.T) {
 	}
 }
 
-// night is what a journal may say after a bad night.
+// night fills a journal with a move, a resource failure and a failover.
 func night(j *control.Journal) {
 	for _, n := range []cluster.Notice{
 		{Wall: now3am - 200*minute, Level: "info", Kind: "order", Index: 170, Group: "web", By: "alice", Text: "group web is to run on n2"},
@@ -82,11 +82,11 @@ func TestHistory(t *testing.T) {
 	}
 	x.journal.Append(cluster.Notice{Wall: now3am - 20*minute, Level: "info", Kind: "in", Text: "n2 is in"})
 	if text, _ := x.haven(t, "history"); strings.Index(text, "n2 is in") > strings.Index(text, "n2 has been silent") || !strings.Contains(text, "n2 is in") {
-		t.Errorf("what came late is not in its place:\n%s", text)
+		t.Errorf("a late record is not sorted by its time:\n%s", text)
 	}
 }
 
-// Who ordered what cannot be taken back stands beside it.
+// The history shows the user who gave an order, and the node of an event.
 func TestHistoryNamesWhoAndWhere(t *testing.T) {
 	x := newScene(t, office())
 	for i, n := range []cluster.Notice{
@@ -242,7 +242,7 @@ func TestConfigureReload(t *testing.T) {
 		return cluster.OrderResult{Code: 78, Text: "the configuration cannot be used"}, nil
 	}
 	if text, code := x.haven(t, "configure", "reload"); code != 78 || text != "haven: the configuration cannot be used\n" {
-		t.Errorf("a refused one: %d %q", code, text)
+		t.Errorf("a refused reload: %d %q", code, text)
 	}
 }
 

@@ -15,7 +15,7 @@ func TestWhatIf(t *testing.T) {
 		r := cluster.OrderResult{Text: "nothing has been done: this is what would happen", Node: o.Node}
 		switch {
 		case o.Verb != cluster.OrderWhatIf:
-			t.Errorf("it orders %+v", o)
+			t.Errorf("unexpected order %+v", o)
 		case o.Node == "n1":
 			r.Changes = []cluster.Transition{
 				{Group: "web", What: "stay", From: "n2", To: "n2", Text: "web would stay on n2"},

@@ -47,7 +47,7 @@ func TestManualShowsWhatIsPrinted(t *testing.T) {
 	}
 }
 
-// printedBy finds what a golden file says a command prints, the n-th time.
+// printedBy returns the n-th transcript of a command in a golden file.
 func printedBy(file, command, n string) (string, error) {
 	text, err := os.ReadFile(filepath.Join("testdata", file+".txt"))
 	if err != nil {
@@ -66,7 +66,7 @@ func printedBy(file, command, n string) (string, error) {
 	return "", fmt.Errorf("testdata/%s.txt has no %q", file, command)
 }
 
-// Every command has its place in the manual.
+// The manual mentions every command and alias.
 func TestManualIsComplete(t *testing.T) {
 	text, err := os.ReadFile(manual)
 	if err != nil {
@@ -92,7 +92,7 @@ func TestManualIsComplete(t *testing.T) {
 	walk((&cli{}).root())
 }
 
-// Links between the pages lead somewhere, down to the heading.
+// Every link between the pages points to an existing file and heading.
 func TestLinks(t *testing.T) {
 	pages, err := filepath.Glob("../../docs/*.md")
 	if err != nil || len(pages) == 0 {
@@ -102,7 +102,7 @@ func TestLinks(t *testing.T) {
 	if err != nil || len(tops) == 0 {
 		t.Fatal(tops, err)
 	}
-	headings := map[string]string{} // of a page, as links write them, each between line ends
+	headings := map[string]string{} // anchors by page, each between newlines
 	for _, page := range append(pages, tops...) {
 		text, err := os.ReadFile(page)
 		if err != nil {
@@ -127,7 +127,7 @@ func TestLinks(t *testing.T) {
 				target = filepath.Join(filepath.Dir(page), file)
 			}
 			if _, err := os.Stat(target); err != nil || heading != "" && !strings.Contains(headings[target], "\n"+heading+"\n") {
-				t.Errorf("%s: %s leads nowhere", filepath.Base(page), m[1])
+				t.Errorf("%s: link %s is broken", filepath.Base(page), m[1])
 			}
 		}
 	}

@@ -9,8 +9,9 @@ import (
 	"haven/control"
 )
 
-// TestTried: what is run by hand is the resource as it is configured, where the name is one.
-func TestTried(t *testing.T) {
+// TestResourceToTest: a manual agent test uses the resource defined under that name.
+// Any other name is taken as the name of an agent.
+func TestResourceToTest(t *testing.T) {
 	c := &config.Cluster{Groups: []config.Group{{Name: "web", Resources: []config.Resource{
 		{Name: "nginx", Agent: "nginx"}, {Name: "www", Agent: "exec", Params: map[string]string{"command": "sleep 1", "user": "www"}}}}}}
 	group, r := resourceToTest(c, "www", control.AgentCall{Params: map[string]string{"user": "root"}})
@@ -25,8 +26,8 @@ func TestTried(t *testing.T) {
 	}
 }
 
-// TestFrozenGroups: maintenance of the cluster, of this node or of the group, and a
-// group that is not managed.
+// TestFrozenGroups: a group is frozen if it is unmanaged, or if the cluster, this node or
+// the group is in maintenance.
 func TestFrozenGroups(t *testing.T) {
 	for _, c := range []struct {
 		name     string

@@ -14,7 +14,7 @@ import (
 // wire connects two daemons, and loses packets.
 type wire struct {
 	mu    sync.Mutex
-	lose  int // so many of the next
+	lose  int // number of packets still to drop
 	sent  int
 	nodes map[string]*asks
 }
@@ -35,19 +35,19 @@ func (w *wire) send(to string, packet []byte) {
 	}
 }
 
-// pair makes n1, which asks, and n2, which answers after a while.
+// pair connects two nodes and returns n1. n2 answers each question after a second.
 func pair(w *wire, calls *atomic.Int32) *asks {
 	n1 := newAsks("n1", w.send, nil)
 	n2 := newAsks("n2", w.send, func(ctx context.Context, q question) answer {
 		calls.Add(1)
-		time.Sleep(time.Second) // DRBD takes its time
+		time.Sleep(time.Second) // DRBD is slow
 		return answer{4, q.Resource + " for " + q.From}
 	})
 	w.nodes = map[string]*asks{"n1": n1, "n2": n2}
 	return n1
 }
 
-// TestAsk: whatever packets are lost, the question is carried out once, and answered.
+// TestAsk: despite packet loss, a question is executed once and answered.
 func TestAsk(t *testing.T) {
 	for lose := range 6 {
 		synctest.Test(t, func(t *testing.T) {
@@ -64,8 +64,8 @@ func TestAsk(t *testing.T) {
 	}
 }
 
-// TestAskOfANewerHaven: its question is answered, though nothing but its name and
-// number can be read; its answer to a question of this one is none.
+// TestAskOfANewerHaven: a question in a newer format is answered, even if only its sender
+// and ID can be parsed. An answer in a newer format is ignored.
 func TestAskOfANewerHaven(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got []question
@@ -85,8 +85,8 @@ func TestAskOfANewerHaven(t *testing.T) {
 	})
 }
 
-// TestAskNobody ends with the context.
-func TestAskNobody(t *testing.T) {
+// TestAskWithoutAnswer: an unanswered question is retried until the context ends.
+func TestAskWithoutAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &wire{}
 		n1 := pair(w, new(atomic.Int32))
@@ -96,12 +96,12 @@ func TestAskNobody(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 		if w.sent < 5 || len(n1.waiting) != 0 {
-			t.Errorf("%d packets, %d still waited for", w.sent, len(n1.waiting))
+			t.Errorf("%d packets, %d questions still pending", w.sent, len(n1.waiting))
 		}
 	})
 }
 
-// TestAskMany: a flood of questions is bounded, and forgotten after a while.
+// TestAskMany: a node accepts at most askMost questions, and forgets them after askMemory.
 func TestAskMany(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int32

@@ -26,8 +26,8 @@ type idle struct{}
 func (idle) Set([]checks.Target)                 {}
 func (idle) Health(string) (checks.Health, bool) { return checks.Health{}, false }
 
-// A file that has gone while the daemon was away is no reason to take the table out: a node
-// that has had one of it waits for what the probe says.
+// An ldirectord.cf was deleted while the daemon was down. If the previous daemon recorded
+// an IPVS table for it, the node keeps that table until the probe.
 func TestUnitOfAFileThatHasGone(t *testing.T) {
 	dir := t.TempDir()
 	ha := filepath.Join(dir, "ha.d")
@@ -45,7 +45,7 @@ func TestUnitOfAFileThatHasGone(t *testing.T) {
 		{Name: "ldirectord", Agent: "ldirectord", Args: []string{"www.cf"}},
 	}}}}
 	if units := daemon().units(c); len(units) != 0 {
-		t.Fatal("there is no file, and there was none: ", units)
+		t.Fatal("units for a file that never existed: ", units)
 	}
 	if err := os.MkdirAll(filepath.Join(dir, "ipvs"), 0o755); err != nil {
 		t.Fatal(err)
@@ -58,8 +58,8 @@ func TestUnitOfAFileThatHasGone(t *testing.T) {
 	}
 }
 
-// One machine, its ldirectord.cf, and the haven.toml that the documentation has for it: a
-// director as under ldirectord alone.
+// With the haven.toml from docs/ldirectord.md and an ldirectord.cf, a single machine works
+// like a standalone ldirectord.
 func TestOneMachineWithItsLdirectordFile(t *testing.T) {
 	server, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

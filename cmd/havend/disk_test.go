@@ -18,7 +18,7 @@ import (
 	"haven/membership/store"
 )
 
-// failing is a store whose disk takes nothing while broken is set.
+// failing is a store whose writes fail while broken is set.
 type failing struct {
 	broken error
 	room   store.Room
@@ -27,13 +27,13 @@ type failing struct {
 func (f *failing) Save(cluster.Store) error  { return f.broken }
 func (f *failing) Look() (store.Room, error) { return f.room, f.broken }
 
-// TestDiskThatTakesNothing: the core is told once, nothing counts as saved meanwhile, and
-// then everything in its order.
-func TestDiskThatTakesNothing(t *testing.T) {
+// TestUnwritableDisk: the core gets the fault once, and no write is confirmed. When the
+// disk works again, all writes are confirmed in order.
+func TestUnwritableDisk(t *testing.T) {
 	disk := &failing{broken: fmt.Errorf("write store: %w", syscall.ENOSPC), room: store.Room{Size: 1 << 40, Free: 1 << 39}}
-	said := make(chan string, 20)
+	events := make(chan string, 20)
 	stores := newQueue[cluster.Store]()
-	l := &logDisk{store: disk, dir: "/var/lib/haven", deliver: func(ev cluster.Event) { said <- fmt.Sprintf("%+v", ev) }}
+	l := &logDisk{store: disk, dir: "/var/lib/haven", deliver: func(ev cluster.Event) { events <- fmt.Sprintf("%+v", ev) }}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() { ended <- l.write(ctx, stores) }()
@@ -41,7 +41,7 @@ func TestDiskThatTakesNothing(t *testing.T) {
 		t.Helper()
 		var got []string
 		for range want {
-			got = append(got, <-said)
+			got = append(got, <-events)
 		}
 		if !slices.Equal(got, want) {
 			t.Fatalf("got  %q\nwant %q", got, want)
@@ -51,17 +51,17 @@ func TestDiskThatTakesNothing(t *testing.T) {
 	stores.put(cluster.Store{Seq: 1})
 	stores.put(cluster.Store{Seq: 2})
 	cancel()
-	if err := <-ended; err != nil || len(said) > 0 {
-		t.Fatalf("%v, said %d more", err, len(said))
+	if err := <-ended; err != nil || len(events) > 0 {
+		t.Fatalf("%v, %d more events", err, len(events))
 	}
-	disk.broken, disk.room.Free = nil, 1<<25 // the same disk, for whoever writes next
+	disk.broken, disk.room.Free = nil, 1<<25 // the disk works again, with little space
 	ctx, cancel = context.WithCancel(t.Context())
 	defer cancel()
 	go func() { ended <- l.write(ctx, stores) }()
 	stores.put(cluster.Store{Seq: 3})
 	var saved []string
-	for low := false; !low || len(saved) < 3; { // the look and the writes begin in any order
-		switch ev := <-said; {
+	for low := false; !low || len(saved) < 3; { // the disk check and the writes start in any order
+		switch ev := <-events; {
 		case strings.HasPrefix(ev, "{Seq:"):
 			saved = append(saved, ev)
 		case strings.HasPrefix(ev, "{Fault: "):
@@ -76,7 +76,7 @@ func TestDiskThatTakesNothing(t *testing.T) {
 	disk.broken = store.ErrMisfit
 	stores.put(cluster.Store{Seq: 4})
 	if err := <-ended; !errors.Is(err, store.ErrMisfit) {
-		t.Errorf("what no repetition mends: %v", err)
+		t.Errorf("got %v, want ErrMisfit, which a retry cannot fix", err)
 	}
 }
 
@@ -85,7 +85,7 @@ func TestLow(t *testing.T) {
 		room store.Room
 		want string
 	}{
-		{store.Room{Size: 100 << 30, Free: 3 << 30}, ""}, // 3 %, and plenty
+		{store.Room{Size: 100 << 30, Free: 3 << 30}, ""}, // only 3 %, but 3 GiB is enough
 		{store.Room{Size: 10 << 30, Free: 600 << 20}, ""},
 		{store.Room{Size: 10 << 30, Free: 400 << 20}, "3 % of the file system of /s"},
 		{store.Room{Size: 10 << 30}, "0 % of the file system of /s"},
@@ -96,7 +96,8 @@ func TestLow(t *testing.T) {
 	}
 }
 
-// TestStoreThatCannotBeOpened: the daemon waits and says why, and goes on by itself.
+// TestStoreThatCannotBeOpened: the daemon waits, reports why, and continues as soon as it
+// can open the store.
 func TestStoreThatCannotBeOpened(t *testing.T) {
 	dir := t.TempDir()
 	d := &daemon{settings: &settings{stateDir: filepath.Join(dir, "state"), runDir: dir, socket: filepath.Join(dir, "socket")}, source: &source{Reading: &standard.Reading{Node: "n1"}}, log: slog.New(slog.DiscardHandler)}
@@ -112,7 +113,7 @@ func TestStoreThatCannotBeOpened(t *testing.T) {
 		var e *control.Error
 		if errors.As(err, &e) && e.Code == cluster.CodeUnavailable {
 			if !strings.Contains(e.Text, "havend waits for its disk") || !strings.Contains(e.Text, "is not a directory") {
-				t.Errorf("it says: %s", e.Text)
+				t.Errorf("unexpected error text: %s", e.Text)
 			}
 			break
 		}

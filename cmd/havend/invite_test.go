@@ -13,7 +13,8 @@ import (
 	"haven/config"
 )
 
-// A guest that gives up while the configuration with it is on its way: nobody counts on it afterwards.
+// A joining node gives up while the configuration that adds it is pending. The node is
+// removed again, unless that configuration is already in force.
 func TestGuestGivesUpEarly(t *testing.T) {
 	text := config.First("office", "n1", []string{"127.0.0.1"}, "")
 	file := filepath.Join(t.TempDir(), "haven.toml")
@@ -30,7 +31,7 @@ func TestGuestGivesUpEarly(t *testing.T) {
 	d.inForce.Store(&inForce{loaded.Cluster, loaded.Digest})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	for _, late := range []bool{false, true} { // it is a node by then
+	for _, late := range []bool{false, true} { // late: n2 is already a member
 		added := make(chan error, 1)
 		go func() {
 			added <- d.add(ctx, config.Node{Name: "n2", Addresses: []string{"127.0.0.2"}, Votes: 1}, "alice", func(with string) error {
@@ -45,12 +46,13 @@ func TestGuestGivesUpEarly(t *testing.T) {
 			want = want[:1]
 		}
 		if nodes, err := ordered(d, added); (err == nil) != late || !slices.Equal(nodes, want) {
-			t.Errorf("a node by then: %t; %v; configurations with %v nodes were ordered", late, err, nodes)
+			t.Errorf("already a member: %t; %v; configurations with %v nodes were ordered", late, err, nodes)
 		}
 	}
 }
 
-// Without an answer a node has left if, and only if, it has seen itself taken out.
+// If a request to leave gets no answer, it succeeds only if the node has seen its own
+// removal from the member list.
 func TestPartWithoutAnswer(t *testing.T) {
 	for left, nodes := range map[bool][]config.Node{true: {{Name: "n1"}}, false: {{Name: "n1"}, {Name: "n2"}}} {
 		d := &daemon{source: &source{Reading: &standard.Reading{Node: "n2"}}, log: slog.New(slog.DiscardHandler)}
@@ -63,7 +65,8 @@ func TestPartWithoutAnswer(t *testing.T) {
 	}
 }
 
-// ordered accepts every order until one that gives them has ended, and says how many nodes each had.
+// ordered accepts every order until a result arrives on end. It returns the number of
+// nodes in each order's configuration.
 func ordered(d *daemon, end <-chan error) (nodes []int, err error) {
 	for {
 		select {

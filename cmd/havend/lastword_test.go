@@ -7,8 +7,8 @@ import (
 	"haven/control"
 )
 
-// TestLastWord: why another daemon has ended is told once, shown as long as its node is not
-// there, and forgotten then.
+// TestLastWord: the exit reason of a peer's daemon is logged once. The status shows it
+// until that node is online again.
 func TestLastWord(t *testing.T) {
 	d := &daemon{journal: control.NewJournal(9), changed: make(chan struct{}), ended: map[string]string{}}
 	status := func(state string) *cluster.Status {
@@ -26,6 +26,6 @@ func TestLastWord(t *testing.T) {
 	d.forgetExits(status("online"))
 	status("offline")
 	if got := d.Status().Nodes[1].Ended; got != "" {
-		t.Errorf("it was there since, and still %q", got)
+		t.Errorf("n2 has been online since, but its exit reason is still %q", got)
 	}
 }

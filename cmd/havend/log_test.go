@@ -11,14 +11,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestJournalBusy: while journald's queue is full, nothing that logs waits for it. The
-// deciding loop and the watchdog's feeder log.
+// TestJournalBusy: logging does not block while journald's queue is full. Otherwise it
+// would stall the main loop and the watchdog feeder.
 func TestJournalBusy(t *testing.T) {
 	if os.Getenv("HAVEN_TEST_JOURNAL") == "" {
 		if os.Geteuid() != 0 {
 			t.Skip("a mount namespace needs root")
 		}
-		// A /run of its own, in which nobody else logs.
+		// Use a private /run, so that no other program logs to the socket.
 		cmd := exec.Command("unshare", "-m", "sh", "-c", `mount -t tmpfs none /run && mkdir -p /run/systemd/journal && exec "$0" -test.run '^TestJournalBusy$' -test.v`, os.Args[0])
 		cmd.Env = append(os.Environ(), "HAVEN_TEST_JOURNAL=1")
 		if out, err := cmd.CombinedOutput(); err != nil {
@@ -51,6 +51,6 @@ func TestJournalBusy(t *testing.T) {
 	select {
 	case <-done:
 	case <-time.After(3 * time.Second):
-		t.Fatal("whoever logs hangs as long as journald does")
+		t.Fatal("logging blocks while journald's queue is full")
 	}
 }

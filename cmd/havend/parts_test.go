@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestOrderOfParts: the parts start from the top down and end from the bottom up. Why
-// each has its place is said in daemon.parts.
+// TestOrderOfParts: the parts start in this order and stop in reverse. daemon.parts
+// explains the order.
 func TestOrderOfParts(t *testing.T) {
 	order := []string{
 		"alerts",
@@ -35,44 +35,44 @@ func TestOrderOfParts(t *testing.T) {
 	for _, name := range slices.Backward(order) {
 		want = append(want, "end "+name)
 	}
-	parts, said := recorded(new(daemon).parts())
+	parts, events := recorded(new(daemon).parts())
 	end, err := startParts(t.Context(), parts)
 	if err != nil {
 		t.Fatal(err)
 	}
 	end()
-	if !slices.Equal(*said, want) {
-		t.Errorf("got  %q\nwant %q", *said, want)
+	if !slices.Equal(*events, want) {
+		t.Errorf("got  %q\nwant %q", *events, want)
 	}
 }
 
-// TestPartThatDoesNotStart: those before it end, and those after it never start.
+// TestPartThatDoesNotStart: the earlier parts stop, and the later ones never start.
 func TestPartThatDoesNotStart(t *testing.T) {
-	parts, said := recorded([]part{{name: "a"}, {name: "b"}, {name: "c"}, {name: "d"}})
+	parts, events := recorded([]part{{name: "a"}, {name: "b"}, {name: "c"}, {name: "d"}})
 	broken := errors.New("the port is taken")
 	parts[2].start = func(context.Context) (func(), error) { return nil, broken }
 	if _, err := startParts(t.Context(), parts); !errors.Is(err, broken) {
 		t.Error(err)
 	}
-	if want := []string{"start a", "start b", "end b", "end a"}; !slices.Equal(*said, want) {
-		t.Errorf("got  %q\nwant %q", *said, want)
+	if want := []string{"start a", "start b", "end b", "end a"}; !slices.Equal(*events, want) {
+		t.Errorf("got  %q\nwant %q", *events, want)
 	}
 }
 
-// recorded are parts that only say when they start and end. None is ended before the
-// context of all has.
+// recorded replaces the parts with stubs that record their start and end. A stub adds an
+// extra line if it ends before the shared context is cancelled.
 func recorded(parts []part) ([]part, *[]string) {
-	said := new([]string)
+	events := new([]string)
 	for i, p := range parts {
 		parts[i].start = func(ctx context.Context) (func(), error) {
-			*said = append(*said, "start "+p.name)
+			*events = append(*events, "start "+p.name)
 			return func() {
 				if ctx.Err() == nil {
-					*said = append(*said, "the context goes on")
+					*events = append(*events, "the context goes on")
 				}
-				*said = append(*said, "end "+p.name)
+				*events = append(*events, "end "+p.name)
 			}, nil
 		}
 	}
-	return parts, said
+	return parts, events
 }

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestPulse: systemd hears in time of a loop whose core has nothing to do for long,
-// and of one that is woken all the time, and is not told at every turn.
+// TestPulse: the loop pings the systemd watchdog in time, whether it is idle or busy, but
+// not on every iteration.
 func TestPulse(t *testing.T) {
 	const limit = 10 * time.Second
 	for _, rest := range []time.Duration{time.Millisecond, 3 * time.Second, 10 * time.Second, time.Minute} {
@@ -19,15 +19,15 @@ func TestPulse(t *testing.T) {
 			}
 			for i, at := range given[1:] {
 				if gap := at.Sub(given[i]); gap > limit/2 || gap < limit/3 {
-					t.Fatalf("a core that rests for %v: %v between two signs of life", rest, gap)
+					t.Fatalf("core idle for %v: %v between two watchdog pings", rest, gap)
 				}
 			}
 			if len(given) < 30 {
-				t.Errorf("a core that rests for %v: %d signs of life in three minutes", rest, len(given))
+				t.Errorf("core idle for %v: %d watchdog pings in three minutes", rest, len(given))
 			}
 		})
 	}
 	if got := (&pulse{}).turned(time.Minute); got != time.Minute {
-		t.Errorf("without a watchdog the loop rests for %v", got)
+		t.Errorf("without a watchdog the loop sleeps for %v", got)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"haven/control"
 )
 
-// files are the names and texts of what is in a directory.
+// files returns the contents of the files in a directory, by name.
 func files(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
@@ -50,7 +50,7 @@ func TestReplaceConfig(t *testing.T) {
 		if len(got) > 2 {
 			t.Errorf("left behind: %v", got)
 		}
-		if step.text == "one" { // a mode of the operator's own
+		if step.text == "one" { // the operator changes the mode
 			if st, err := os.Stat(file); err != nil || st.Mode() != 0o600 {
 				t.Errorf("others may read a new file: %v, %v", st.Mode(), err)
 			}
@@ -87,7 +87,7 @@ func TestReplaceConfigBehindALink(t *testing.T) {
 	}
 }
 
-// TestConfigCannotBeWritten: the file stays, and the operator is told what to do.
+// TestConfigCannotBeWritten: the file is unchanged, and the log names the fix.
 func TestConfigCannotBeWritten(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "haven.toml")
@@ -117,8 +117,8 @@ func TestConfigCannotBeWritten(t *testing.T) {
 	}
 }
 
-// TestEditedFileIsLeftAlone: what somebody has written since the daemon read its file is
-// not replaced; a file as it was read is, and so is one of which only a comment is new.
+// TestEditedFileIsLeftAlone: a file that was edited after the daemon read it is not
+// replaced, unless only comments changed or it already has the new configuration.
 func TestEditedFileIsLeftAlone(t *testing.T) {
 	const one = "cluster = \"office\"\n[nodes]\nn1 = [\"10.0.0.11\"]\n"
 	next := one + "[groups]\nweb = \"n1 10.0.0.100\"\n"
@@ -133,7 +133,7 @@ func TestEditedFileIsLeftAlone(t *testing.T) {
 		name, there string
 		kept        bool
 	}{
-		{"as it was read", one, false}, {"a comment more", "# mine\n" + one, false}, {"as it is to be", next, false},
+		{"as it was read", one, false}, {"comment added", "# mine\n" + one, false}, {"already up to date", next, false},
 		{"another group", one + "[groups]\nftp = \"n1 10.0.0.101\"\n", true}, {"half written", one + "[groups", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {

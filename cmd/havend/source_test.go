@@ -24,7 +24,7 @@ func TestOneLine(t *testing.T) {
 	}
 }
 
-// TestAtStart: a reload names what only another start of the daemon takes up.
+// TestAtStart: a reload lists the changed settings that need a restart of the daemon.
 func TestAtStart(t *testing.T) {
 	dir := t.TempDir()
 	s := settings{config: filepath.Join(dir, "haven.toml"), key: filepath.Join(dir, "key"), node: "n1", runDir: dir}

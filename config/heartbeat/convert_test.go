@@ -13,7 +13,8 @@ import (
 	"haven/config/internal/told"
 )
 
-// TestLinesOfANode: they start one after the other and stay together, as in Heartbeat.
+// TestLinesOfANode: all haresources lines of a node form one group, so they start in order
+// and stay together, as in Heartbeat.
 func TestLinesOfANode(t *testing.T) {
 	dir := directory(t, base, "n1 Filesystem::/dev/sdb1::/srv httpd\nn2 10.0.0.101 httpd\nN1 10.0.0.100 \\\n  mysql httpd\n", goodKeys)
 	l, err := Load(dir, Options{Node: "n1", Network: pair, SplitBrainAccepted: true})
@@ -25,7 +26,7 @@ func TestLinesOfANode(t *testing.T) {
 		for _, r := range g.Resources {
 			got = append(got, fmt.Sprintf("%s: %s of line %d", g.Name, r.Name, r.Line))
 			if p := config.Where(&l.Cluster, l.At, g.Name, r.Name); r.Name != "httpd" && (p.Line != r.Line || p.Length >= len(p.Excerpt)) {
-				t.Errorf("%s is looked for at %+v", r.Name, p)
+				t.Errorf("%s has the wrong position %+v", r.Name, p)
 			}
 		}
 	}
@@ -42,11 +43,12 @@ func TestLinesOfANode(t *testing.T) {
 	}
 }
 
-// TestConvert: nothing is refused that Heartbeat runs, and nothing is left out in silence.
+// TestConvert: conversion accepts settings that only Heartbeat supports, and reports those
+// that it leaves out.
 func TestConvert(t *testing.T) {
 	for _, test := range []struct {
 		name, hacf, haresources string
-		want                    string // in what is printed
+		want                    string // expected in the output
 		said                    string
 	}{
 		{"crc", base, "n1 10.0.0.100\n", `"n1 10.0.0.100"`, ""},
@@ -61,7 +63,7 @@ func TestConvert(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			dir := directory(t, test.hacf, test.haresources, "auth 1\n1 crc\n")
-			if err := os.Chmod(filepath.Join(dir, "authkeys"), 0o644); err != nil { // a copy
+			if err := os.Chmod(filepath.Join(dir, "authkeys"), 0o644); err != nil { // a copied file may have lost mode 0600
 				t.Fatal(err)
 			}
 			l, err := Load(dir, Options{Node: "n1", Network: pair, Convert: true})
@@ -82,7 +84,8 @@ func TestConvert(t *testing.T) {
 	}
 }
 
-// TestConvertElsewhere: on a machine that is no node the addresses are left to be written.
+// TestConvertElsewhere: on a machine outside the cluster, unknown node addresses become
+// placeholders.
 func TestConvertElsewhere(t *testing.T) {
 	dir := directory(t, "node n1 n2\nucast eth0 10.0.0.11\nucast eth0 10.0.0.12\nbcast eth1\nauto_failback on\n", "n1 10.0.0.100\n", goodKeys)
 	for _, test := range []struct{ hosts, want, said string }{
@@ -102,7 +105,7 @@ func TestConvertElsewhere(t *testing.T) {
 	}
 }
 
-// TestPluginFile: a stonith line says what a stonith_host line does, in a file of its own.
+// TestPluginFile: stonith works like stonith_host, but reads its parameters from a file.
 func TestPluginFile(t *testing.T) {
 	dir := directory(t, base+"stonith meatware /etc/ha.d/meatware-of-a-test.cfg\n", "n1 10.0.0.100\n", goodKeys)
 	if _, err := Load(dir, Options{Node: "n1", Network: pair}); err == nil || !strings.Contains(err.Error(), "ha.cf:4: stonith: ") {
@@ -120,7 +123,7 @@ func TestPluginFile(t *testing.T) {
 	}
 }
 
-// TestEveryWordIsTold: no directive and no value of ha.cf and haresources is read and lost.
+// TestEveryWordIsTold: no directive or value of ha.cf or haresources is dropped silently.
 func TestEveryWordIsTold(t *testing.T) {
 	const hacf = `keepalive 700ms
 deadtime 8

@@ -10,8 +10,7 @@ import (
 	"haven/config"
 )
 
-// TestDocumentation: the table of directives in the reference says of each what
-// the reader does with it.
+// TestDocumentation: the table of directives in docs/configuration.md matches Directives.
 func TestDocumentation(t *testing.T) {
 	text, err := os.ReadFile("../../docs/configuration.md")
 	if err != nil {
@@ -39,11 +38,11 @@ func TestDocumentation(t *testing.T) {
 		delete(documented, name)
 	}
 	for name := range documented {
-		t.Errorf("%s is documented and not known", name)
+		t.Errorf("%s is documented but unknown to the parser", name)
 	}
 }
 
-// TestExample: the example for users is the pair that the tests load.
+// TestExample: the example in etc/examples is identical to testdata/seed004.
 func TestExample(t *testing.T) {
 	for _, name := range []string{"ha.cf", "haresources", "authkeys"} {
 		want, err := os.ReadFile(filepath.Join("testdata/seed004", name))

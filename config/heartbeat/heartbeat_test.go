@@ -31,7 +31,7 @@ func (f fakeNetwork) Resolve(ctx context.Context, name string) ([]netip.Addr, er
 }
 func (f fakeNetwork) Prefixes(iface string) ([]netip.Prefix, error) { return f.prefixes(iface) }
 
-// machine makes a fake of lines like "eth0 10.0.0.1/24" and "host 10.0.0.1".
+// machine builds a fakeNetwork from lines like "host 10.0.0.1" and "eth0 10.0.0.1/24".
 func machine(hosts, interfaces string) fakeNetwork {
 	find := func(table, key string) []string {
 		var found []string
@@ -142,7 +142,7 @@ func TestSeed(t *testing.T) {
 		t.Error(d)
 	}
 	if loaded[0].Digest != loaded[1].Digest || !bytes.Equal(loaded[0].Key, loaded[1].Key) {
-		t.Error("the two nodes do not come to the same configuration and key")
+		t.Error("the two nodes load different configurations or keys")
 	}
 	if len(loaded[0].Key) != 32 || loaded[0].Node != "lvsdr" {
 		t.Errorf("key of %d bytes, node %q", len(loaded[0].Key), loaded[0].Node)
@@ -172,7 +172,7 @@ func TestFiles(t *testing.T) {
 		switch kind, _, _ := strings.Cut(name, ":"); kind {
 		case "ha.cf":
 			hacf = input
-		case "ha.cf+": // below a good one
+		case "ha.cf+": // appended to a valid ha.cf
 			hacf = base + input
 		case "haresources":
 			haresources = input
@@ -198,7 +198,7 @@ func TestFiles(t *testing.T) {
 		if strings.Contains(out, "not-for-the-terminal") {
 			t.Error("a secret is printed")
 		}
-		// The key's warning is in every case; once is enough.
+		// Every case gets the authkeys warning. Keep it only in the authkeys cases.
 		if !strings.HasPrefix(name, "authkeys") {
 			out = strings.Split(out, dir+"/authkeys:2")[0]
 		}
@@ -206,7 +206,7 @@ func TestFiles(t *testing.T) {
 	})
 }
 
-// TestTimes: what counts as a time in ha.cf.
+// TestTimes covers the syntax of durations in ha.cf.
 func TestTimes(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		"2": 2 * time.Second, "0.5": 500 * time.Millisecond, ".25": 250 * time.Millisecond, "500ms": 500 * time.Millisecond,
@@ -223,7 +223,7 @@ func TestTimes(t *testing.T) {
 	}
 }
 
-// TestCluster: what directives mean.
+// TestCluster checks how ha.cf directives map to config.Cluster.
 func TestCluster(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct {
@@ -324,7 +324,8 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-// TestUnresolved says what to add where an address is not known.
+// TestUnresolved: if a node's address cannot be determined, the error explains why or how
+// to fix it.
 func TestUnresolved(t *testing.T) {
 	for _, c := range []struct{ name, media, hosts, interfaces, want string }{
 		{"no such interface", "bcast eth7", "n2 10.0.0.12", "eth0 10.0.0.11/24", "bcast eth7: interface eth7: no such network interface"},
@@ -334,7 +335,7 @@ func TestUnresolved(t *testing.T) {
 		{"second link unknown", "bcast eth0 eth1", "n2 10.0.0.12", "eth0 10.0.0.11/24\neth1 10.1.0.11/24", "in 10.1.0.0/24: ADDRESS n2"},
 		{"ucast to an unknown name", "ucast eth0 n9", "", "eth0 10.0.0.11/24", "ucast eth0 n9: the name has no IPv4 address"},
 		{"ucast for ourselves only", "ucast eth0 10.0.0.11", "", "eth0 10.0.0.11/24", "ucast eth0 and the address of n2, on every node"},
-		{"ucast to two strangers", "ucast eth0 10.0.0.12\nucast eth0 10.0.0.13", "", "eth0 10.0.0.11/24", "cannot determine which node has this address"},
+		{"ucast to two unknown hosts", "ucast eth0 10.0.0.12\nucast eth0 10.0.0.13", "", "eth0 10.0.0.11/24", "cannot determine which node has this address"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := directory(t, "node n1 n2\n"+c.media+"\nauto_failback on\n", "n1 10.0.0.100\n", goodKeys)
@@ -346,7 +347,7 @@ func TestUnresolved(t *testing.T) {
 	}
 }
 
-// TestResolveTimeout: a name server that never answers ends with the timeout.
+// TestResolveTimeout: Load times out if the name server never answers.
 func TestResolveTimeout(t *testing.T) {
 	slow := machine("", "eth0 10.0.0.11/24")
 	slow.resolve = func(ctx context.Context, _ string) ([]netip.Addr, error) {
@@ -359,7 +360,7 @@ func TestResolveTimeout(t *testing.T) {
 	}
 }
 
-// TestMachine: the machine's own loopback is always there.
+// TestMachine runs the real Machine against loopback, which exists on every host.
 func TestMachine(t *testing.T) {
 	prefixes, err := Machine{}.Prefixes("lo")
 	if err != nil {
@@ -369,7 +370,7 @@ func TestMachine(t *testing.T) {
 		t.Errorf("lo has %v", prefixes)
 	}
 	if _, err := (Machine{}).Prefixes("no-such-iface"); err == nil {
-		t.Error("an interface that is not there has addresses")
+		t.Error("no error for a missing interface")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
@@ -378,7 +379,7 @@ func TestMachine(t *testing.T) {
 	}
 }
 
-// TestHaresources: the grammar, one consequence after the other.
+// TestHaresources covers the syntax of haresources.
 func TestHaresources(t *testing.T) {
 	type line struct{ group, text string }
 	for _, c := range []struct {
@@ -386,7 +387,7 @@ func TestHaresources(t *testing.T) {
 		want       []line
 	}{
 		{"spaces, tabs, comments", "# head\n\n  \t n1 \t 10.0.0.3   web # the web\n", []line{{"10.0.0.3", "n1 10.0.0.3 web"}}},
-		{"node without case, resources with", "N1 MailTo::Root\n", []line{{"MailTo::Root", "n1 MailTo::Root"}}},
+		{"only node names ignore case", "N1 MailTo::Root\n", []line{{"MailTo::Root", "n1 MailTo::Root"}}},
 		{"continued line", "n1 10.0.0.3 \\\n  web \\\n  mail\nn2 10.0.0.4\n", []line{{"10.0.0.3", "n1 10.0.0.3 web mail"}, {"10.0.0.4", "n2 10.0.0.4"}}},
 		{"no blank at the join", "n1 my\\\nsql\n", []line{{"mysql", "n1 mysql"}}},
 		{"comment in a continued line", "n1 10.0.0.3 \\\n  web # web\n  n2 10.0.0.4\n", []line{{"10.0.0.3", "n1 10.0.0.3 web"}, {"10.0.0.4", "n2 10.0.0.4"}}},
@@ -454,7 +455,7 @@ func TestManyNodes(t *testing.T) {
 	}
 }
 
-// TestAuthkeys: which keys come out.
+// TestAuthkeys checks which keys are derived from authkeys, and their order.
 func TestAuthkeys(t *testing.T) {
 	keys := func(text string, allowCRC bool) [][]byte {
 		ak := parseAuthkeys("authkeys", text, allowCRC)
@@ -475,10 +476,10 @@ func TestAuthkeys(t *testing.T) {
 		{"# c\n\n  auth 1\n\t1 sha1 aaa\r\n", a},
 		{"auth 1\n2 md5 bbb\n1 sha1 aaa\n", [][]byte{a[0], b[0]}},
 		{"2 md5 bbb\nauth 1\n1 sha1 aaa\n", [][]byte{a[0], b[0]}},
-		{"auth 1\n1 sha1 aaa\nauth 2\n2 md5 bbb\n", [][]byte{b[0], a[0]}}, // the last auth whose key follows
+		{"auth 1\n1 sha1 aaa\nauth 2\n2 md5 bbb\n", [][]byte{b[0], a[0]}}, // the last auth line followed by its key wins
 		{"auth 1\n1 sha1 aaa\nauth 2\n", a},
-		{"auth 1\n1 sha1 aaa\n3 crc\n", a}, // never accepted beside a real key
-		{"a 1\n1 sha1 aaa\n", a},           // any line that begins with an a
+		{"auth 1\n1 sha1 aaa\n3 crc\n", a}, // crc is ignored if there is a real key
+		{"a 1\n1 sha1 aaa\n", a},           // any line starting with "a" is an auth line
 		{"auth 0\n0 sha1 aaa\n15 md5 bbb\n", [][]byte{a[0], b[0]}},
 		{"auth 1\n1 sha1 old\n1 sha1 aaa\n", a},
 	} {
@@ -487,7 +488,7 @@ func TestAuthkeys(t *testing.T) {
 		}
 	}
 	if s := keys("auth 1\n1 sha1 bbb\n", false); bytes.Equal(s[0], b[0]) {
-		t.Error("the method makes no difference")
+		t.Error("sha1 and md5 derive the same key")
 	}
 	if crc := keys("auth 1\n1 crc\n", true); len(crc) != 1 || len(crc[0]) != 32 {
 		t.Errorf("crc where it is allowed: %x", crc)
@@ -539,7 +540,7 @@ func TestMissingFiles(t *testing.T) {
 	}
 }
 
-// TestAllMistakesTogether: the three files are looked at in one go.
+// TestAllMistakesTogether: one Load reports the mistakes of all three files.
 func TestAllMistakesTogether(t *testing.T) {
 	dir := directory(t, "node n1 n2\nbcast eth0\nkeepalive 0.001\nhbaping x\ncluster our,office\ncluster a/b\n", "n3 10.0.0.100\nn2 10.0.0.100\n", "auth 1\n")
 	_, err := Load(dir, Options{Node: "n9", Network: pair})
@@ -565,7 +566,7 @@ func FuzzHaCF(f *testing.F) {
 		if len(cf.mistakes) > 0 {
 			return
 		}
-		// Names are Check's to refuse; times and ports are right by now.
+		// parseHaCF validates times and ports but leaves names to Check, so use valid names.
 		c := cf.cluster()
 		c.Name, c.Nodes = "fuzz", []config.Node{{Name: "n1", Addresses: []string{"100::1"}, Votes: 1}}
 		if mistakes, _ := config.Check(&c, config.Nowhere); len(mistakes) > 0 {
@@ -622,7 +623,7 @@ func checkProblems(t *testing.T, ps config.Problems, text string) {
 	_ = ps.Error()
 }
 
-// TestLimits of Heartbeat's own parser.
+// TestLimits: the limits of Heartbeat's own parser apply.
 func TestLimits(t *testing.T) {
 	var nodes strings.Builder
 	for i := range 101 {
@@ -646,7 +647,7 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// TestSafety: what stonith_host, watchdog and ping lines become.
+// TestSafety checks the conversion of stonith_host, watchdog and ping lines.
 func TestSafety(t *testing.T) {
 	hosts := fakeNetwork{prefixes: pair.prefixes, resolve: func(ctx context.Context, name string) ([]netip.Addr, error) {
 		if name == "router" {
@@ -701,7 +702,7 @@ stonith_host n1 ipmilan n1 10.0.9.1 623 straight operator root secret
 	}
 }
 
-// TestNoPasswordIsPrinted: a stonith_host line may hold one.
+// TestNoPasswordIsPrinted: an error about a stonith_host line hides its password.
 func TestNoPasswordIsPrinted(t *testing.T) {
 	_, err := Load(directory(t, base+"stonith_host * external/ipmi n1 10.0.9.1 admin not-for-the-terminal lan\n", "n1 10.0.0.100\n", goodKeys), Options{Node: "n1", Network: pair})
 	if err == nil || !strings.Contains(err.Error(), "ha.cf:4: stonith_host") || strings.Contains(err.Error(), "not-for-the-terminal") {
@@ -709,13 +710,13 @@ func TestNoPasswordIsPrinted(t *testing.T) {
 	}
 }
 
-// TestLastOfThree: Heartbeat's last node runs everything however the others were lost, and
-// Haven's does not.
+// TestLastOfThree: with three nodes the parser warns about quorum. Heartbeat's last node
+// always runs everything; Haven's stops if two nodes fail at once.
 func TestLastOfThree(t *testing.T) {
-	for nodes, told := range map[string]bool{"node a b\n": false, "node a b c\n": true} {
+	for nodes, want := range map[string]bool{"node a b\n": false, "node a b c\n": true} {
 		cf := parseHaCF("ha.cf", nodes, false)
-		if said := slices.ContainsFunc(cf.warnings, func(p config.Problem) bool { return strings.HasPrefix(p.What, "with three or more nodes") }); said != told {
-			t.Errorf("%q: said is %t: %v", nodes, said, cf.warnings)
+		if warned := slices.ContainsFunc(cf.warnings, func(p config.Problem) bool { return strings.HasPrefix(p.What, "with three or more nodes") }); warned != want {
+			t.Errorf("%q: warned is %t: %v", nodes, warned, cf.warnings)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func convert(t testing.TB, texts ...string) *Converted {
 	return c
 }
 
-// parse reads what was converted as a haven.toml; nodes is its table.
+// parse loads the converter's output as a haven.toml. nodes is the body of [nodes].
 func parse(t testing.TB, c *Converted, nodes string) *config.Loaded {
 	t.Helper()
 	text := "cluster = \"web\"\n[nodes]\n" + nodes + config.FormatFragment(&c.Cluster)
@@ -50,7 +50,7 @@ func parse(t testing.TB, c *Converted, nodes string) *config.Loaded {
 	return loaded
 }
 
-// TestSeeds: what people have published becomes what they meant.
+// TestSeeds converts published keepalived configurations.
 func TestSeeds(t *testing.T) {
 	for _, test := range []struct {
 		seed      string
@@ -157,7 +157,7 @@ func TestSeeds(t *testing.T) {
 
 const small = "vrrp_instance web {\n  virtual_router_id 1\n  virtual_ipaddress {\n    10.0.0.100/24\n  }\n}\n"
 
-// TestGrammar: the same instance, written in every way that keepalived takes.
+// TestGrammar writes the same instance in each syntax that keepalived accepts.
 func TestGrammar(t *testing.T) {
 	const want = "n1 10.0.0.100/24"
 	for name, text := range map[string]string{
@@ -211,7 +211,7 @@ func TestInclude(t *testing.T) {
 	}
 }
 
-// TestMistakes: what cannot be read is shown with its line.
+// TestMistakes: invalid files are refused, and syntax errors include the line number.
 func TestMistakes(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                   "has only comments",
@@ -242,7 +242,7 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
-// vrrp is an instance with a priority and further lines.
+// vrrp returns a vrrp_instance block. more holds additional lines.
 func vrrp(name string, router, priority int, more string) string {
 	return fmt.Sprintf("vrrp_instance %s {\n interface eth0\n virtual_router_id %d\n priority %d\n %s\n}\n", name, router, priority, more)
 }
@@ -257,8 +257,8 @@ func TestGroups(t *testing.T) {
 	}{
 		{"order", vrrp("web", 1, 90, vip), vrrp("web", 1, 100, vip), `web = { line = "n2,n1 10.0.0.100/24/eth0", auto_failback = true }`, ""},
 		{"names differ", vrrp("web", 1, 100, vip), vrrp("VI_1", 1, 90, vip), `web = { line = "n1,n2 10.0.0.100/24/eth0", auto_failback = true }`, ""},
-		{"stays", vrrp("web", 1, 100, "nopreempt\n"+vip), vrrp("web", 1, 90, vip), `web = "n1,n2 10.0.0.100/24/eth0"`, ""},
-		{"stays in vain", vrrp("web", 1, 100, vip), vrrp("web", 1, 90, "nopreempt\n"+vip), `web = { line = "n1,n2 10.0.0.100/24/eth0", auto_failback = true }`, "nopreempt of web is on n2"},
+		{"nopreempt", vrrp("web", 1, 100, "nopreempt\n"+vip), vrrp("web", 1, 90, vip), `web = "n1,n2 10.0.0.100/24/eth0"`, ""},
+		{"nopreempt on the backup", vrrp("web", 1, 100, vip), vrrp("web", 1, 90, "nopreempt\n"+vip), `web = { line = "n1,n2 10.0.0.100/24/eth0", auto_failback = true }`, "nopreempt of web is on n2"},
 		{"owner", vrrp("web", 1, 100, "state MASTER\nnopreempt\n"+vip), vrrp("web", 1, 90, vip), `web = { line = "n1,n2 10.0.0.100/24/eth0", auto_failback = true }`, "nopreempt has no effect with state MASTER"},
 		{"contradiction", vrrp("web", 1, 100, vip), vrrp("web", 1, 90, "state MASTER\n"+vip), `web = { line = "n1,n2 10.0.0.100/24/eth0", auto_failback = true }`, "priority decides"},
 		{"equal", vrrp("web", 1, 100, vip), vrrp("web", 1, 100, vip), `web = { line = "n1,n2 10.0.0.100/24/eth0", auto_failback = true }`, "the same priority"},
@@ -290,7 +290,7 @@ func TestGroups(t *testing.T) {
 	}
 }
 
-// TestDirectors: what a virtual_server has becomes lines of [ipvs.NAME].
+// TestDirectors: the settings of a virtual_server are converted to keys of [ipvs.NAME].
 func TestDirectors(t *testing.T) {
 	for _, test := range []struct {
 		name, head, options, server string
@@ -311,7 +311,7 @@ func TestDirectors(t *testing.T) {
 		{"mark", "fwmark 7", "protocol TCP", "TCP_CHECK {\n}", []string{"[ipvs.fwmark-7]", `virtual = "fwmark:7"`}, ""},
 		{"unchecked", "10.0.0.100 80", "protocol TCP", "", []string{`check = "on"`}, "is not checked"},
 		{"several addresses", "group www", "protocol TCP", "TCP_CHECK {\n}", []string{"[ipvs.www]", `virtual = ["10.0.0.100:80", "10.0.0.101:80", "10.0.0.100:443"]`}, ""},
-		{"nobody's address", "10.0.0.200 80", "protocol TCP", "TCP_CHECK {\n}", []string{`virtual = "10.0.0.200:80"`}, "no vrrp_instance has the address"},
+		{"address in no instance", "10.0.0.200 80", "protocol TCP", "TCP_CHECK {\n}", []string{`virtual = "10.0.0.200:80"`}, "no vrrp_instance has the address"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			text := small + "virtual_server_group www {\n 10.0.0.100-101 80\n 10.0.0.100 443\n}\n" +
@@ -334,8 +334,8 @@ func TestDirectors(t *testing.T) {
 	}
 }
 
-// TestLeftOut: no keyword is both translated and left out, and each that is left
-// out is said once.
+// TestLeftOut: no keyword is both translated and left out. A keyword that is left out is
+// reported once.
 func TestLeftOut(t *testing.T) {
 	seen := map[string]bool{}
 	for _, each := range leftOut {
@@ -366,8 +366,8 @@ func TestLeftOut(t *testing.T) {
 	}
 }
 
-// FuzzLoad: whatever the text, there is no panic, every problem is in the file,
-// and what is printed can be read, or else it is said that it cannot.
+// FuzzLoad: the converter never panics, and every problem has a valid position. The output
+// either parses or comes with a warning that it needs a fix.
 func FuzzLoad(f *testing.F) {
 	files, err := filepath.Glob("testdata/*/*.conf")
 	if err != nil || len(files) == 0 {
@@ -384,11 +384,11 @@ func FuzzLoad(f *testing.F) {
 	f.Add(strings.Replace(rarer, "include ", "!", 1))
 	f.Fuzz(func(t *testing.T, text string) {
 		if strings.Contains(text, "include") {
-			t.Skip("other files are no matter of the text")
+			t.Skip("include would read other files")
 		}
 		r := newReader()
 		c, err := r.convert([]*node{r.node(Source{"n1", "n1.conf"}, text)})
-		if two := newReader(); err == nil { // what one file says can be joined with itself
+		if two := newReader(); err == nil { // the same file must also work on two nodes
 			if _, err := two.convert([]*node{two.node(Source{"n1", "n1.conf"}, text), two.node(Source{"n2", "n2.conf"}, text)}); err != nil && !strings.Contains(text, "@") {
 				t.Fatal(err)
 			}
@@ -414,14 +414,14 @@ func FuzzLoad(f *testing.F) {
 	})
 }
 
-// TestLastOfThree: keepalived's last node keeps its addresses however the others were
-// lost, and Haven's does not.
+// TestLastOfThree: with three nodes the converter warns about quorum. keepalived's last
+// node always keeps its addresses; Haven's stops if two nodes fail at once.
 func TestLastOfThree(t *testing.T) {
 	file := vrrp("web", 1, 100, "virtual_ipaddress {\n 10.0.0.100/24\n}\n")
-	for nodes, told := range map[int]bool{2: false, 3: true} {
+	for nodes, want := range map[int]bool{2: false, 3: true} {
 		c := convert(t, []string{file, file, file}[:nodes]...)
-		if said := slices.ContainsFunc(c.Warnings, func(p config.Problem) bool { return strings.HasPrefix(p.What, "with three or more nodes") }); said != told {
-			t.Errorf("%d nodes: said is %t: %v", nodes, said, c.Warnings)
+		if warned := slices.ContainsFunc(c.Warnings, func(p config.Problem) bool { return strings.HasPrefix(p.What, "with three or more nodes") }); warned != want {
+			t.Errorf("%d nodes: warned is %t: %v", nodes, warned, c.Warnings)
 		}
 	}
 }

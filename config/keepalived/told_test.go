@@ -10,8 +10,8 @@ import (
 	"haven/config/internal/told"
 )
 
-// everything is a file with every keyword that means something here, with values that are
-// not the usual ones. %s is the node's number.
+// everything uses the common keywords, with non-default values. %[1]s is the node's number
+// and %[2]s is the last digit of its priority.
 const everything = `$PORT=3128
 global_defs {
   notification_email {
@@ -152,7 +152,7 @@ virtual_server 10.0.0.101 $PORT {
 }
 `
 
-// rarer is a file with what is left.
+// rarer uses the less common keywords.
 const rarer = `vrrp_script load {
   script "/usr/local/bin/load"
   weight -5 reverse
@@ -262,7 +262,7 @@ virtual_server 10.0.0.102 53 {
 include /etc/keepalived/none.conf
 `
 
-// TestEveryWordIsTold: no keyword and no value is read and lost.
+// TestEveryWordIsTold: the converter drops no keyword or value silently.
 func TestEveryWordIsTold(t *testing.T) {
 	read := func(texts ...string) (string, config.Problems) {
 		r := newReader()
@@ -276,7 +276,7 @@ func TestEveryWordIsTold(t *testing.T) {
 			return err.Error(), nil
 		}
 		for i := range c.Warnings {
-			c.Warnings[i].Excerpt = "" // the words themselves have to say it
+			c.Warnings[i].Excerpt = "" // quoting the line does not count as reporting it
 		}
 		return config.FormatFragment(&c.Cluster) + strings.Join(c.Lost, "\n"), c.Warnings
 	}
@@ -286,13 +286,13 @@ func TestEveryWordIsTold(t *testing.T) {
 		"example.org", "enable_script_security", // the other node's file has them too
 	)
 	told.EveryWord(t, rarer, func(text string) (string, config.Problems) { return read(text) },
-		"weight -5:reverse",                         // what tracks it says another weight
-		"drain weight:weight", "eth4 weight:weight", // a node where it fails does not own the group, whatever that weighs
-		"enable_sni", // always so
+		"weight -5:reverse",                         // track_script overrides this weight
+		"drain weight:weight", "eth4 weight:weight", // a failed check moves the group regardless of its weight
+		"enable_sni", // always on in Haven
 	)
 }
 
-// TestAdvice: what has no counterpart is a warning with lines to paste, and they are right.
+// TestAdvice: a setting without an equivalent produces a warning with lines to paste.
 func TestAdvice(t *testing.T) {
 	const vip = "virtual_ipaddress {\n10.0.0.100/24\n}\n"
 	alone := func(more string) string { return vrrp("web", 1, 100, more+"\n"+vip) }
@@ -309,16 +309,16 @@ func TestAdvice(t *testing.T) {
 		name  string
 		files []string
 		said  []string // in one warning
-		made  string   // in what is printed
+		made  string   // expected in the output
 	}{
-		{"a program at the move", both(alone("notify_master /opt/promote.sh\nnotify_backup \"/opt/demote.sh db\" postgres")),
+		{"notify programs", both(alone("notify_master /opt/promote.sh\nnotify_backup \"/opt/demote.sh db\" postgres")),
 			[]string{"notify_master /opt/promote.sh, notify_backup /opt/demote.sh db postgres of web", "/etc/systemd/system/web-notify.service", "ExecStart=/opt/promote.sh\nExecStop=-/sbin/runuser -u postgres -- /opt/demote.sh db\n", `line = "n1,n2 10.0.0.100/24/eth0 systemd:web-notify"`}, ""},
 		{"one program for all states", both(alone("notify /opt/any.sh")), []string{"ExecStart=/opt/any.sh INSTANCE web MASTER 100\nExecStop=-/opt/any.sh INSTANCE web BACKUP 100\n"}, ""},
 		{"a program that starts a service", both(alone("notify_master \"/usr/bin/systemctl start haproxy\"\nnotify_backup \"/usr/bin/systemctl stop haproxy\"")), []string{`line = "n1,n2 10.0.0.100/24/eth0 haproxy"`}, ""},
-		{"a service, and more at its end", both(alone("notify_master \"systemctl start haproxy\"\nnotify_backup /opt/tidy.sh")), []string{"ExecStart=/bin/true\nExecStop=-/opt/tidy.sh\n", `eth0 haproxy systemd:web-notify"`}, ""},
+		{"a service and a cleanup program", both(alone("notify_master \"systemctl start haproxy\"\nnotify_backup /opt/tidy.sh")), []string{"ExecStart=/bin/true\nExecStop=-/opt/tidy.sh\n", `eth0 haproxy systemd:web-notify"`}, ""},
 		{"a user and the shell", both(alone("notify \"/opt/any.sh > /run/x\" ha")), []string{`ExecStart=/bin/sh -c "/sbin/runuser -u ha -- /bin/sh -c '/opt/any.sh > /run/x INSTANCE web MASTER 100'"`}, ""},
 		{"programs that differ", []string{alone("notify_master /opt/a.sh"), alone("notify_master /opt/b.sh")}, []string{"notify_master /opt/a.sh of web", "notify_master /opt/b.sh on n2"}, ""},
-		{"the shell's signs", both(alone("notify_master \"echo $(date) 100% > /run/x\"")), []string{`ExecStart=/bin/sh -c "echo $$(date) 100%% > /run/x"`}, ""},
+		{"shell metacharacters", both(alone("notify_master \"echo $(date) 100% > /run/x\"")), []string{`ExecStart=/bin/sh -c "echo $$(date) 100%% > /run/x"`}, ""},
 		{"a group without addresses", both(vrrp("cloud", 1, 100, "notify_master /opt/claim.sh")), []string{"notify_master /opt/claim.sh of cloud", `line = "n1,n2 systemd:cloud-notify"`}, ""},
 		{"routes", both(alone("virtual_routes {\n10.9.0.0/16 via 10.0.0.1 no_track\n}")), []string{"virtual_routes 10.9.0.0/16 via 10.0.0.1", "ExecStart=/sbin/ip route replace 10.9.0.0/16 via 10.0.0.1\nExecStop=-/sbin/ip route del 10.9.0.0/16 via 10.0.0.1\n"}, ""},
 		{"a program for servers", both(server("protocol TCP\nquorum_up /opt/up.sh", "notify_down /opt/down.sh\nTCP_CHECK {\n}")), []string{"notify_down /opt/down.sh, quorum_up /opt/up.sh", `hooks = { server_down = ["/opt/down.sh"], quorum_up = ["/opt/up.sh"] }`}, ""},
@@ -327,28 +327,28 @@ func TestAdvice(t *testing.T) {
 
 		{"an interface without addresses", both(vrrp("web", 1, 100, "virtual_ipaddress {\n10.0.0.100/24 dev eth1\n}\ntrack_interface {\neth0\n}")), nil, `needs = ["eth0"]`},
 		{"the interface that VRRP runs over", both(vrrp("web", 1, 100, "virtual_ipaddress {\n10.0.0.100/24 dev eth1\n}")), nil, `needs = ["eth0"]`},
-		{"interfaces of other names", []string{alone("track_interface {\neth7\n}"), alone("track_interface {\nens7\n}")}, nil, `"cat /sys/class/net/eth7/carrier /sys/class/net/ens7/carrier 2>/dev/null | grep -q 1"`},
+		{"interface names differ", []string{alone("track_interface {\neth7\n}"), alone("track_interface {\nens7\n}")}, nil, `"cat /sys/class/net/eth7/carrier /sys/class/net/ens7/carrier 2>/dev/null | grep -q 1"`},
 		{"an interface of one node", []string{alone("track_interface {\neth7\n}"), alone("")}, []string{"eth7 is tracked on n1 only", `needs = ["eth7"] of web`, "[checks.eth7]\ntype = \"interface\"\ninterval = \"1s\"\ntimeout = \"1s\"\ninterface = \"eth7\""}, ""},
 
 		{"a udp service", both(server("protocol UDP", "")), []string{"not checked", `check = "dns"`}, ""},
-		{"a udp service that does not say so", both(server("", "")), []string{"not checked", `check = "dns"`}, ""},
+		{"a udp service without protocol", both(server("", "")), []string{"not checked", `check = "dns"`}, ""},
 		{"a tcp service", both(server("protocol TCP", "")), []string{"not checked", `check = "tcp"`}, ""},
 		{"a check without a counterpart", both(server("protocol TCP", "BFD_CHECK {\nname x\n}")), []string{"BFD_CHECK name x has no equivalent", `interval = "9s", timeout = "5s"`}, ""},
 
-		{"a script that is not here", both(script("/opt/chk_haproxy.sh -v")), []string{"Its name suggests that it checks haproxy", "[checks.chk]\ntype = \"exec\"\ninterval = \"7s\"\nfall = 4\nrise = 2\nuser = \"watcher\"\ncommand = [\"/opt/chk_haproxy.sh\", \"-v\"]"}, `process = "haproxy"`},
-		{"a script that ends keepalived", both(script("test -e /run/x || systemctl stop keepalived")), []string{"its test is not recognised", "[checks.chk]\ntype = \"tcp\"\ninterval = \"7s\"\nfall = 4\nrise = 2\nport = 80"}, ""},
+		{"a missing script", both(script("/opt/chk_haproxy.sh -v")), []string{"Its name suggests that it checks haproxy", "[checks.chk]\ntype = \"exec\"\ninterval = \"7s\"\nfall = 4\nrise = 2\nuser = \"watcher\"\ncommand = [\"/opt/chk_haproxy.sh\", \"-v\"]"}, `process = "haproxy"`},
+		{"a script that stops keepalived", both(script("test -e /run/x || systemctl stop keepalived")), []string{"its test is not recognised", "[checks.chk]\ntype = \"tcp\"\ninterval = \"7s\"\nfall = 4\nrise = 2\nport = 80"}, ""},
 		{"no quotes", both(strings.Replace(script("killall -0 haproxy"), `"killall -0 haproxy"`, "killall -0 haproxy", 1)), []string{"keepalived runs killall alone"}, `process = "haproxy"`},
 		{"single quotes", both(strings.Replace(script("x"), `"x"`, "'killall -0 haproxy'", 1)), nil, `process = "haproxy"`},
 		{"single quotes of a server's check", both(server("protocol TCP", "MISC_CHECK {\nmisc_path 'pidof rsyslogd'\n}")), nil, `command = ["/bin/sh", "-c", "pidof rsyslogd"]`},
 
 		{"a wrong priority", []string{strings.Replace(alone("state MASTER"), "priority 100", "priority 300", 1), strings.Replace(alone(""), "priority 100", "priority 150", 1)}, []string{`priority "300"`, "100 is taken"}, `"n2,n1 `},
 		{"no priority", []string{strings.Replace(alone("state MASTER"), "priority 100", "", 1), strings.Replace(alone(""), "priority 100", "priority 150", 1)}, nil, `"n1,n2 `},
-		{"the interface of all", both("global_defs {\ndefault_interface eth3\n}\n" + strings.Replace(alone(""), "interface eth0", "", 1)), nil, "10.0.0.100/24/eth3"},
+		{"default interface", both("global_defs {\ndefault_interface eth3\n}\n" + strings.Replace(alone(""), "interface eth0", "", 1)), nil, "10.0.0.100/24/eth3"},
 		{"a name in quotes", both(strings.Replace(script("killall -0 haproxy"), "vrrp_script chk", `vrrp_script "chk"`, 1)), nil, `needs = ["chk"]`},
 		{"a variable for one node", []string{"@n1 $P=150\n@n2 $P=90\n" + strings.Replace(alone(""), "priority 100", "priority $P", 1), "@n1 $P=150\n@n2 $P=90\n" + strings.Replace(alone(""), "priority 100", "priority ${P}", 1)}, nil, `"n1,n2 `},
-		{"lines for nobody", both("@lb1 $P=150\n" + alone("")), []string{"@lb1 is for a node that no file is named after", "lb1=FILE"}, ""},
+		{"lines for an unknown node", both("@lb1 $P=150\n" + alone("")), []string{"@lb1 is for a node that no file is named after", "lb1=FILE"}, ""},
 		{"a script that is not defined", both("vrrp_script chk {\nscript \"killall -0 haproxy\"\n}\n" + alone("track_script {\nnone\n}")), []string{"there is no vrrp_script none"}, ""},
-		{"and what else is said then", both("vrrp_script chk {\nscript \"killall -0 haproxy\"\n}\n" + alone("track_script {\nnone\n}")), []string{"no vrrp_instance tracks vrrp_script chk"}, ""},
+		{"a script that is not tracked", both("vrrp_script chk {\nscript \"killall -0 haproxy\"\n}\n" + alone("track_script {\nnone\n}")), []string{"no vrrp_instance tracks vrrp_script chk"}, ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c := convert(t, test.files...)
@@ -365,8 +365,8 @@ func TestAdvice(t *testing.T) {
 	}
 }
 
-// TestOwnService: a virtual_server whose one server is the node itself is there for its
-// check, which moves the address.
+// TestOwnService: a virtual_server whose only real server is the local node exists just to
+// trigger failover. It is converted to a check instead of a director.
 func TestOwnService(t *testing.T) {
 	node := func(n, priority int) string {
 		return vrrp("db", 1, priority, "virtual_ipaddress {\n10.0.0.100/24\n}") +
@@ -382,7 +382,7 @@ func TestOwnService(t *testing.T) {
 	if said := c.Warnings.Error(); !strings.Contains(said, "has the node itself for its one server (10.0.0.11:3306, 10.0.0.12:3306)") || !strings.Contains(said, "listen on 10.0.0.100") {
 		t.Error(said)
 	}
-	// One node's file says it by what happens when the server is down.
+	// With only one file, this is recognised by a notify_down that stops keepalived.
 	for program, own := range map[string]bool{"kill -9 $(cat /var/run/keepalived.pid)": true, "systemctl stop keepalived": true, "logger down": false} {
 		c := convert(t, strings.Replace(node(1, 100), "notify_down /opt/stop-keepalived.sh", `notify_down "`+program+`"`, 1))
 		if (len(c.Cluster.Directors) == 0) != own {
@@ -396,7 +396,7 @@ func TestOwnService(t *testing.T) {
 	}
 }
 
-// TestTemplates are called what they are.
+// TestTemplates: a file with unfilled placeholders is reported as a template.
 func TestTemplates(t *testing.T) {
 	for _, value := range []string{"{{ nic }}", "<NIC>", "<your interface>", "${NIC:-eth0}", "%NIC%", "@NIC@", "{% if x %}", "__NIC__"} {
 		_, err := load(t, strings.Replace(vrrp("web", 1, 100, "virtual_ipaddress {\n10.0.0.100\n}"), "eth0", value, 1))

@@ -12,18 +12,18 @@ import (
 	"haven/config"
 )
 
-// watched is an instance of two nodes that tracks something.
+// watched returns a vrrp_instance with priority 100 and the given track block.
 func watched(track string) string {
 	return vrrp("web", 1, 100, track+"\nvirtual_ipaddress {\n10.0.0.100/24\n}")
 }
 
-// TestScripts: what a vrrp_script asks becomes a check; a program is run only where
-// nothing else says the same.
+// TestScripts: a vrrp_script is converted to a built-in check where possible, and to an
+// exec check otherwise.
 func TestScripts(t *testing.T) {
 	const nobody = "runs as the user nobody here"
 	for _, test := range []struct {
 		script string   // as in the file
-		body   string   // of /opt/check.sh, beside the file; empty: it is not there
+		body   string   // content of check.sh, written next to n1.conf; empty: no such file
 		want   []string // lines of the check; nil: there is none
 		said   string
 	}{
@@ -44,7 +44,7 @@ func TestScripts(t *testing.T) {
 		{`"/opt/check.sh"`, "", []string{`type = "exec"`, `command = ["/opt/check.sh"]`}, "cannot be read here: it is run as it is"},
 		{`"/opt/chk_mysql.sh"`, "", []string{`type = "mysql"`}, "Its name suggests that it checks mysql"},
 		{`"/bin/bash /opt/haproxy_check.sh"`, "", []string{`type = "process"`, `process = "haproxy"`}, "Its name suggests that it checks haproxy"},
-		// The widespread ones.
+		// Scripts in common use.
 		{`"/opt/check.sh"`, "A=`ps -C nginx --no-header |wc -l`\nif [ $A -eq 0 ];then\n  /usr/local/nginx/sbin/nginx\n  sleep 2\n  if [ `ps -C nginx --no-header |wc -l` -eq 0 ];then\n    killall keepalived\n  fi\nfi\n",
 			[]string{`type = "process"`, `process = "nginx"`}, "It started nginx again, too"},
 		{`"/opt/check.sh"`, "if [ \"$(ps -ef | grep \"nginx: master process\" | grep -v grep )\" == \"\" ]\nthen\n systemctl start nginx.service\n sleep 5\n service keepalived stop\nfi\n",
@@ -93,7 +93,7 @@ func TestScripts(t *testing.T) {
 	}
 }
 
-// TestTracks: what the nodes track becomes the needs of their group.
+// TestTracks: tracked scripts, processes, interfaces and files become the group's needs.
 func TestTracks(t *testing.T) {
 	const (
 		chk     = "vrrp_script chk {\n script \"killall -0 haproxy\"\n weight WEIGHT\n}\n"
@@ -109,14 +109,14 @@ func TestTracks(t *testing.T) {
 	for _, test := range []struct {
 		name, first, second string
 		want                string
-		said                string // empty: nothing
+		said                string // expected warning; empty: none
 	}{
 		{"no weight", weighed("0") + watched(track), weighed("0") + second(track), needs(`["chk"]`) + "\n" + usual, ""},
-		{"enough", weighed("-20") + watched(track), weighed("-20") + second(track), needs(`["chk"]`) + "\n" + usual, ""},
-		{"enough when it is well", weighed("11") + watched(track), weighed("11") + second(track), needs(`["chk"]`) + "\n" + usual, ""},
-		{"too little", weighed("-10") + watched(track), weighed("-10") + second(track), needs(`["chk"]`) + "\n" + usual, "chk never moved web with keepalived: a weight of -10 leaves n1 with priority 90, and n2 has 90"},
-		{"of the instance", weighed("0") + watched("track_script {\nchk weight 2\n}"), weighed("0") + second(track), needs(`["chk"]`) + "\n" + usual, "chk never moved web"},
-		{"the other stays", weighed("-20") + watched(track), weighed("-20") + second("nopreempt\n"+track), needs(`["chk"]`) + "\n" + usual, "with nopreempt n2 takes nothing over"},
+		{"negative weight", weighed("-20") + watched(track), weighed("-20") + second(track), needs(`["chk"]`) + "\n" + usual, ""},
+		{"positive weight", weighed("11") + watched(track), weighed("11") + second(track), needs(`["chk"]`) + "\n" + usual, ""},
+		{"weight too small", weighed("-10") + watched(track), weighed("-10") + second(track), needs(`["chk"]`) + "\n" + usual, "chk never moved web with keepalived: a weight of -10 leaves n1 with priority 90, and n2 has 90"},
+		{"weight set in the instance", weighed("0") + watched("track_script {\nchk weight 2\n}"), weighed("0") + second(track), needs(`["chk"]`) + "\n" + usual, "chk never moved web"},
+		{"nopreempt on the backup", weighed("-20") + watched(track), weighed("-20") + second("nopreempt\n"+track), needs(`["chk"]`) + "\n" + usual, "with nopreempt n2 takes nothing over"},
 		{"the owner", weighed("-20") + strings.Replace(watched(track), "priority 100", "priority 255", 1), weighed("-20") + second(track), needs(`["chk"]`) + "\n" + usual, "priority 255, of n1, is never lowered"},
 		{"in reverse", weighed("5 reverse") + watched(track), weighed("0") + second("track_script {\nchk weight 5 reverse\n}"), `web = { line = "n1,n2 10.0.0.100/24/eth0", auto_failback = true }` + "\n", "chk is tracked in reverse"},
 		{"quoted names", strings.ReplaceAll(weighed("0")+watched(track), "chk", `"chk ha proxy"`), strings.ReplaceAll(weighed("0")+second(track), "chk", `"chk ha proxy"`), needs(`["chk-ha-proxy"]`) + "\n" + strings.Replace(usual, "chk", "chk-ha-proxy", 1), ""},
@@ -131,12 +131,12 @@ func TestTracks(t *testing.T) {
 		{"a process with arguments", "vrrp_track_process p {\n process \"/usr/sbin/haproxy -f /x\"\n quorum 2\n}\n" + watched("track_process {\np\n}"), second("track_process {\np\n}"),
 			needs(`["p"]`) + "\n" + strings.NewReplacer("chk", "p", `"haproxy"`, `"/usr/sbin/haproxy"`).Replace(usual), "whatever its arguments are"},
 		{"interfaces", watched("track_interface {\neth0\neth1\n}"), second("track_interface {\neth0\neth1 weight 20\n}"), needs(`["eth1"]`) + "\n" + "[checks.eth1]\ntype = \"interface\"\ninterval = \"1s\"\ntimeout = \"1s\"\ninterface = \"eth1\"\n", ""},
-		{"interfaces of other names", watched("track_interface {\neth1\n}"), second("track_interface {\nens4\n}"), needs(`["uplink"]`) + "\n" + "[checks.uplink]\ntype = \"exec\"\ninterval = \"1s\"\ntimeout = \"1s\"\ncommand = [\"/bin/sh\", \"-c\", \"cat /sys/class/net/eth1/carrier /sys/class/net/ens4/carrier 2>/dev/null | grep -q 1\"]\n", ""},
-		{"a file that ends it", "vrrp_track_file down {\n file /run/down\n weight 0\n init_file 0\n}\n" + watched("track_file {\ndown\n}"), "vrrp_track_file down {\n file /run/down\n weight 0\n}\n" + second("track_file {\ndown\n}"),
+		{"interface names differ", watched("track_interface {\neth1\n}"), second("track_interface {\nens4\n}"), needs(`["uplink"]`) + "\n" + "[checks.uplink]\ntype = \"exec\"\ninterval = \"1s\"\ntimeout = \"1s\"\ncommand = [\"/bin/sh\", \"-c\", \"cat /sys/class/net/eth1/carrier /sys/class/net/ens4/carrier 2>/dev/null | grep -q 1\"]\n", ""},
+		{"a file with weight 0", "vrrp_track_file down {\n file /run/down\n weight 0\n init_file 0\n}\n" + watched("track_file {\ndown\n}"), "vrrp_track_file down {\n file /run/down\n weight 0\n}\n" + second("track_file {\ndown\n}"),
 			needs(`["down"]`) + "\n" + "[checks.down]\ntype = \"exec\"\ninterval = \"1s\"\ntimeout = \"1s\"\ncommand = [\"/bin/sh\", \"-c\", \"! grep -qs '[1-9]' '/run/down'\"]\n", ""},
-		{"a file that weighs", "track_file load {\n file \"/run/load\"\n weight -20\n}\n" + watched("track_file {\nload\n}"), "track_file load {\n file /run/load\n weight -20\n}\n" + second("track_file {\nload\n}"),
+		{"a file with a weight", "track_file load {\n file \"/run/load\"\n weight -20\n}\n" + watched("track_file {\nload\n}"), "track_file load {\n file /run/load\n weight -20\n}\n" + second("track_file {\nload\n}"),
 			needs(`["load"]`) + "\n" + "[checks.load]\ntype = \"exec\"\ninterval = \"1s\"\ntimeout = \"1s\"\ncommand = [\"/bin/sh\", \"-c\", \"! grep -qs '^ *[1-9]' '/run/load'\"]\n", "the number in /run/load was added to the priority"},
-		{"those of a sync group", weighed("0") + "vrrp_sync_group web {\n group {\n web\n }\n " + track + "\n}\n" + watched(""), weighed("0") + "vrrp_sync_group web {\n group {\n web\n }\n " + track + "\n}\n" + second(""), needs(`["chk"]`) + "\n" + usual, ""},
+		{"tracked by a sync group", weighed("0") + "vrrp_sync_group web {\n group {\n web\n }\n " + track + "\n}\n" + watched(""), weighed("0") + "vrrp_sync_group web {\n group {\n web\n }\n " + track + "\n}\n" + second(""), needs(`["chk"]`) + "\n" + usual, ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c := convert(t, test.first, test.second)
@@ -152,7 +152,7 @@ func TestTracks(t *testing.T) {
 	}
 }
 
-// TestScriptUser: who runs the programs of a file is said once in it.
+// TestScriptUser: script_user applies to both vrrp_script and MISC_CHECK.
 func TestScriptUser(t *testing.T) {
 	c := convert(t, "global_defs {\n script_user root\n}\nvrrp_script chk {\n script \"true && true\"\n}\n"+watched("track_script {\nchk\n}")+
 		"virtual_server 10.0.0.100 80 {\n protocol TCP\n real_server 10.0.0.21 80 {\n MISC_CHECK {\n misc_path \"/bin/true\"\n }\n }\n}\n")

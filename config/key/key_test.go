@@ -65,7 +65,7 @@ func TestGenerate(t *testing.T) {
 		t.Error("two keys are equal")
 	}
 	if err := Generate(filepath.Join(path, "x")); err == nil {
-		t.Error("a file was made below a file")
+		t.Error("Generate accepted a path below a regular file")
 	}
 }
 
@@ -137,7 +137,7 @@ func TestReadNoRegularFile(t *testing.T) {
 func TestReadOwner(t *testing.T) {
 	path := write(t, one, 0o600)
 	if err := os.Chown(path, 12345, -1); err != nil {
-		t.Skipf("only root can give a file away: %v", err)
+		t.Skipf("chown needs root: %v", err)
 	}
 	if _, err := Read(path); err == nil || !strings.Contains(err.Error(), "belongs to user 12345") || !strings.Contains(err.Error(), "chown root") {
 		t.Errorf("%v", err)

@@ -11,8 +11,8 @@ import (
 	"haven/config"
 )
 
-// TestDocumentation: the page's table says of each directive what becomes of
-// it, and its example is good.
+// TestDocumentation: the table in docs/ldirectord.md matches Directives, and the example on
+// that page parses without warnings.
 func TestDocumentation(t *testing.T) {
 	text, err := os.ReadFile("../../docs/ldirectord.md")
 	if err != nil {
@@ -40,7 +40,7 @@ func TestDocumentation(t *testing.T) {
 		delete(documented, name)
 	}
 	for name := range documented {
-		t.Errorf("%s is documented and not known", name)
+		t.Errorf("%s is documented but unknown to the parser", name)
 	}
 
 	examples := regexp.MustCompile("(?s)\n```ldirectord\n(.*?)```\n").FindAllSubmatch(text, -1)
@@ -52,7 +52,8 @@ func TestDocumentation(t *testing.T) {
 	}
 }
 
-// TestAdvice: what the table says of a directive is what the reader does with it.
+// TestAdvice: directives listed as refused cause an error, and those listed as ignored
+// cause a warning.
 func TestAdvice(t *testing.T) {
 	const good = "quiescent=no\nfork=no\nvirtual=10.0.0.100:80\n    real=10.0.0.21:80 gate\n    checktype=connect\n"
 	names, advice := Directives()
@@ -63,7 +64,7 @@ func TestAdvice(t *testing.T) {
 		case advice[name] == config.Refused:
 			_, err = Parse("ldirectord.cf", []byte(line+good), known)
 			if err == nil {
-				t.Errorf("%s is taken", name)
+				t.Errorf("%s is accepted", name)
 			}
 			continue
 		case advice[name] != config.Ignored:
@@ -83,18 +84,19 @@ func TestAdvice(t *testing.T) {
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		} else if !regexp.MustCompile(name + " has no effect: ").MatchString(f.Warnings.Error()) {
-			t.Errorf("%s is ignored without a word: %v", name, f.Warnings)
+			t.Errorf("%s is ignored without a warning: %v", name, f.Warnings)
 		}
 	}
 }
 
-// TestExample: the example for users is the seed's file, mended.
+// TestExample: the example in etc/examples is testdata/seed004.cf with its indentation
+// restored.
 func TestExample(t *testing.T) {
 	seed, err := os.ReadFile("testdata/seed004.cf")
 	if err != nil {
 		t.Fatal(err)
 	}
-	want, _ := mend(seed)
+	want, _ := fixIndentation(seed)
 	got, err := os.ReadFile("../../etc/examples/seed004-heartbeat/ldirectord.cf")
 	if err != nil {
 		t.Fatal(err)

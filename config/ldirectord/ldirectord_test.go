@@ -44,13 +44,12 @@ var known = hosts{
 	"www.example.com": "192.0.2.80",
 }
 
-// TestFiles: every mistake, every warning and what becomes of a file, as an
-// operator sees it.
+// TestFiles compares the parsed directors, mistakes and warnings with golden files.
 func TestFiles(t *testing.T) {
 	for _, name := range []string{"grammar", "directives", "servers", "checks"} {
 		t.Run(name, func(t *testing.T) {
 			golden.Run(t, "testdata/"+name+".txt", func(t *testing.T, name, input string) string {
-				// Blanks at the end and CR cannot be seen in a file of cases.
+				// Placeholders keep trailing whitespace and CR visible in the golden files.
 				input = strings.NewReplacer("<CR>", "\r", "<TAB>", "\t", "<BLANK>", " ").Replace(input)
 				f, err := Parse("ldirectord.cf", []byte(input), known)
 				if err != nil {
@@ -67,7 +66,7 @@ func TestFiles(t *testing.T) {
 	}
 }
 
-// show writes a file's meaning, and its warnings.
+// show formats a parsed file and its warnings.
 func show(f *File) string {
 	var b strings.Builder
 	fields := func(name string, v any) {
@@ -119,15 +118,15 @@ func clear(c config.HealthCheck) config.HealthCheck {
 	return c
 }
 
-// noPrograms is never run: a check is only made.
+// noPrograms is never called: the tests prepare checks but do not run them.
 type noPrograms struct{ process.Runner }
 
-// checkDirectors judges the directors by the rules that hold for haven.toml too.
+// checkDirectors validates the directors with the rules for haven.toml.
 func checkDirectors(t *testing.T, f *File) {
 	t.Helper()
 	for i, d := range f.Directors {
 		if d.Name == "" || d.Name != d.Virtual[0].Text() || slices.ContainsFunc(f.Directors[:i], func(e config.Director) bool { return e.Name == d.Name }) {
-			t.Errorf("the name %q of director %d is not its service's, or not its own", d.Name, i)
+			t.Errorf("the name %q of director %d does not match its service or is not unique", d.Name, i)
 		}
 	}
 	for _, d := range f.Directors {
@@ -141,7 +140,7 @@ func checkDirectors(t *testing.T, f *File) {
 				target.Virtual = d.Virtual[0]
 			}
 			if _, err := checks.Prepare(target, checks.Options{Programs: noPrograms{}}); err != nil {
-				t.Errorf("%s, server %s: the check cannot be made: %v", d.Name, s, err)
+				t.Errorf("%s, server %s: cannot prepare the check: %v", d.Name, s, err)
 			}
 		}
 	}
@@ -156,7 +155,7 @@ func checkDirectors(t *testing.T, f *File) {
 	mistakes, _ := config.Check(&c, config.Nowhere)
 	for _, m := range mistakes {
 		if strings.Contains(m.What, "is one of its virtual addresses") {
-			continue // the kernel takes it for this node itself; so did ldirectord
+			continue // the kernel treats this server as the local node, as ldirectord did
 		}
 		if strings.Contains(m.What, "director \"d") || strings.Contains(m.What, "server") || strings.Contains(m.What, "virtual") {
 			t.Errorf("%s; %s", m.What, m.Fix)
@@ -175,8 +174,8 @@ func parse(t testing.TB, text string) *File {
 
 var addresses = cmpopts.EquateComparable(netip.Addr{}, netip.AddrPort{})
 
-// mendedSeed is what the seed's author had on his disk.
-var mendedSeed = []config.Director{{
+// fixedSeed is the result of parsing seed004.cf with its indentation restored.
+var fixedSeed = []config.Director{{
 	Name: "172.16.3.76:80", Virtual: []config.Virtual{{Protocol: "tcp", Address: netip.MustParseAddrPort("172.16.3.76:80")}}, Scheduler: "rr", Quiescent: true, Quorum: 1,
 	Servers: []config.RealServer{
 		{Address: netip.MustParseAddrPort("172.16.3.73:80"), Forward: config.ForwardRoute, Weight: 1},
@@ -186,8 +185,8 @@ var mendedSeed = []config.Director{{
 	Line:  6,
 }}
 
-// TestSeed: the file of a real pair, byte for byte as a web page printed it,
-// without its indentation. The error has the text that is right.
+// TestSeed parses the file of a real pair exactly as a web page published it, without
+// indentation. The error must include the corrected text.
 func TestSeed(t *testing.T) {
 	text, err := os.ReadFile("testdata/seed004.cf")
 	if err != nil {
@@ -205,29 +204,28 @@ func TestSeed(t *testing.T) {
 	if d := cmp.Diff(string(want), ps.Error()+"\n"); d != "" {
 		t.Error(d)
 	}
-	// What an operator does who takes the error's text as it is.
+	// Paste the block from the error into the file, as an operator would.
 	_, block, _ := strings.Cut(ps[0].Fix, ":\n")
 	above, _, _ := strings.Cut(string(text), "virtual=")
-	mendedText, n := mend(text)
-	if n != 1 || string(mendedText) != above+block+"\n" {
-		t.Errorf("%d mended:\n%s\nand the error shows:\n%s", n, mendedText, block)
+	fixedText, n := fixIndentation(text)
+	if n != 1 || string(fixedText) != above+block+"\n" {
+		t.Errorf("%d fixed:\n%s\nand the error shows:\n%s", n, fixedText, block)
 	}
-	f := parse(t, string(mendedText))
-	if d := cmp.Diff(mendedSeed, f.Directors, addresses); d != "" {
+	f := parse(t, string(fixedText))
+	if d := cmp.Diff(fixedSeed, f.Directors, addresses); d != "" {
 		t.Error(d)
 	}
 	if !f.Autoreload || len(f.Warnings) != 1 || !strings.Contains(f.Warnings[0].What, "logfile") {
 		t.Errorf("autoreload %t, warnings:\n%v", f.Autoreload, f.Warnings)
 	}
-	if again, n := mend(mendedText); n != 0 || string(again) != string(mendedText) {
-		t.Errorf("mended twice (%d):\n%s", n, again)
+	if again, n := fixIndentation(fixedText); n != 0 || string(again) != string(fixedText) {
+		t.Errorf("fixed twice (%d):\n%s", n, again)
 	}
 }
 
-// mend gives a file whose virtual services have lost their indentation it back,
-// and says how many had. Everything else stays as it is.
-// An operator does this by hand, with the blocks that the errors show.
-func mend(text []byte) ([]byte, int) {
+// fixIndentation indents the virtual services that have lost their indentation, and returns
+// how many it fixed. An operator does this by hand, using the blocks shown in the errors.
+func fixIndentation(text []byte) ([]byte, int) {
 	r := &reader{notes: map[string]*note{}}
 	lines := r.lines(string(text))
 	all := spans(lines)
@@ -249,9 +247,9 @@ func mend(text []byte) ([]byte, int) {
 	return []byte(strings.Join(out, "\n")), len(all)
 }
 
-// TestMend: a file that loses all its indentation, and its blank lines or not,
-// means the same once it is mended.
-func TestMend(t *testing.T) {
+// TestFixIndentation: after fixIndentation, an unindented file parses like the original,
+// with or without its blank lines.
+func TestFixIndentation(t *testing.T) {
 	const good = `checktimeout=3
 quiescent=no
 fallback=127.0.0.1:80
@@ -281,19 +279,19 @@ virtual6=[2001:db8::100]:80
 			if err == nil || strings.Count(err.Error(), "have lost their indentation") != 2 {
 				t.Errorf("%v", err)
 			}
-			mended, n := mend([]byte(lost))
+			fixed, n := fixIndentation([]byte(lost))
 			if n != 2 {
-				t.Errorf("%d mended", n)
+				t.Errorf("%d fixed", n)
 			}
-			got := parse(t, string(mended))
+			got := parse(t, string(fixed))
 			if d := cmp.Diff(want.Directors, got.Directors, addresses, cmpopts.IgnoreFields(config.Director{}, "Line")); d != "" {
-				t.Errorf("%s\n%s", mended, d)
+				t.Errorf("%s\n%s", fixed, d)
 			}
 		})
 	}
 }
 
-// TestFind: the places and their order.
+// TestFind checks the search path and its order.
 func TestFind(t *testing.T) {
 	dir := t.TempDir()
 	write := func(parts ...string) string {
@@ -334,7 +332,7 @@ func TestFind(t *testing.T) {
 	}
 }
 
-// slow never answers before the time is up.
+// slow is a resolver that blocks until its context ends.
 type slow struct{ asked int }
 
 func (s *slow) Resolve(ctx context.Context, _ string) ([]netip.Addr, error) {
@@ -343,7 +341,7 @@ func (s *slow) Resolve(ctx context.Context, _ string) ([]netip.Addr, error) {
 	return nil, ctx.Err()
 }
 
-// TestResolver: names cost five seconds together at most, and each is asked for once.
+// TestResolver: all lookups share a five-second timeout, and each name is resolved once.
 func TestResolver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var text strings.Builder
@@ -377,7 +375,7 @@ func (c counted) Resolve(ctx context.Context, name string) ([]netip.Addr, error)
 	return c.hosts.Resolve(ctx, name)
 }
 
-// TestBounds: what a file may cost.
+// TestBounds covers the size limits of a file and of its error message.
 func TestBounds(t *testing.T) {
 	repeat := func(n int, f func(i int) string) string {
 		var b strings.Builder
@@ -410,7 +408,7 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-// TestSecrets are never shown.
+// TestSecrets: errors and warnings never quote a password.
 func TestSecrets(t *testing.T) {
 	const text = "virtual=10.0.0.100:80\nreal=10.0.0.21:80 gate\npasswd=\"not-for-the-terminal\"\n    secret = not-for-the-terminal \"\n\tpasswd=not-for-the-terminal\x01\n passwd not-for-the-terminal\npasswd  not-for-the-terminal\npaswd not-for-the-terminal\n#passwd=\"not-for-the-terminal\"\n"
 	_, err := Parse("ldirectord.cf", []byte(text), known)
@@ -448,7 +446,8 @@ func TestMaintenance(t *testing.T) {
 	}
 }
 
-// TestPattern: Perl's expressions in RE2's words. matches and misses are answers.
+// TestPattern checks the translation of Perl regular expressions to RE2. matches and misses
+// are sample server responses.
 func TestPattern(t *testing.T) {
 	for _, c := range []struct {
 		perl, expect, match string
@@ -502,8 +501,8 @@ func TestPattern(t *testing.T) {
 
 func compiled(s string) *regexp.Regexp { return regexp.MustCompile(s) }
 
-// FuzzParse: the reader is total and bounded, every problem is in the file, and
-// a file without mistakes gives directors that are right.
+// FuzzParse: Parse never panics, every problem has a valid position, and a file without
+// mistakes yields valid directors.
 func FuzzParse(f *testing.F) {
 	seed, err := os.ReadFile("testdata/seed004.cf")
 	if err != nil {
@@ -540,9 +539,9 @@ func FuzzParse(f *testing.F) {
 				t.Fatalf("control characters in %q", p.String())
 			}
 		}
-		mended, n := mend([]byte(text))
-		if _, again := mend(mended); again > n {
-			t.Fatalf("mending %q makes it worse: %q", text, mended)
+		fixed, n := fixIndentation([]byte(text))
+		if _, again := fixIndentation(fixed); again > n {
+			t.Fatalf("fixing %q makes it worse: %q", text, fixed)
 		}
 		if file == nil {
 			return
@@ -553,12 +552,12 @@ func FuzzParse(f *testing.F) {
 		checkDirectors(t, file)
 		again, err := Parse("ldirectord.cf", []byte(text), known)
 		if err != nil || !cmp.Equal(file, again, cmp.AllowUnexported(File{}), addresses) {
-			t.Fatalf("read twice, it says something else: %v", err)
+			t.Fatalf("a second Parse gives a different result: %v", err)
 		}
 	})
 }
 
-// TestAlerts: who gets a mail, and about what.
+// TestAlerts checks the mail recipients and settings of each virtual service.
 func TestAlerts(t *testing.T) {
 	f := parse(t, "emailalert=ops@example.org\nsmtp=mail.example.org\nvirtual=10.0.0.100:80\n real=10.0.0.21:80 gate\nvirtual=10.0.0.100:81\n real=10.0.0.21:81 gate\n emailalert=www@example.org\n emailalertfreq=60\nvirtual=10.0.0.100:82\n real=10.0.0.21:82 gate\n emailalertstatus=stopping\n")
 	var got []string

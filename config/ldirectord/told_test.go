@@ -8,8 +8,7 @@ import (
 	"haven/config/internal/told"
 )
 
-// TestEveryWordIsTold: what haven convert ldirectord prints and says has every directive and
-// value of a file.
+// TestEveryWordIsTold: `haven convert ldirectord` drops no directive or value silently.
 func TestEveryWordIsTold(t *testing.T) {
 	const text = `checktimeout = 6
 negotiatetimeout = 7
@@ -75,12 +74,13 @@ virtual=10.0.0.102:5060
 		c := f.Convert()
 		return config.FormatFragment(&config.Cluster{Directors: c.Directors, Alerts: c.Alerts}) + strings.Join(append(c.Words, c.Lost...), "\n"), f.Warnings
 	},
-		"/alive:,",    // a blank does as well
-		"service=sip", // by its port
+		"/alive:,",    // the comma is optional
+		"service=sip", // implied by the port
 	)
 }
 
-// TestLocalUser: root gets a mail as well.
+// TestLocalUser: Convert turns the recipient root into root@localhost and reports it. A
+// file used in place keeps root.
 func TestLocalUser(t *testing.T) {
 	f, err := Parse("ldirectord.cf", []byte("quiescent=no\nemailalert=root,ops@example.org\nvirtual=10.0.0.100:80\n    real=10.0.0.21:80 gate\n"), nil)
 	if err != nil {

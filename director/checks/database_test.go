@@ -23,7 +23,7 @@ import (
 	"haven/config"
 )
 
-// mysqlPacket is one packet of MySQL.
+// mysqlPacket prefixes body with a MySQL packet header.
 func mysqlPacket(number byte, body string) []byte {
 	return append([]byte{byte(len(body)), byte(len(body) >> 8), byte(len(body) >> 16), number}, body...)
 }
@@ -55,8 +55,8 @@ func TestMySQL(t *testing.T) {
 		serve  func(net.Conn)
 		reason string
 	}{
-		{"nobody is let in", config.HealthCheck{}, serveMySQL(denied), ""},
-		{"anybody is let in", config.HealthCheck{}, serveMySQL(ok), ""},
+		{"no login, access denied", config.HealthCheck{}, serveMySQL(denied), ""},
+		{"no login, access granted", config.HealthCheck{}, serveMySQL(ok), ""},
 		{"login", config.HealthCheck{Login: "joe", Password: "x"}, serveMySQL(ok), ""},
 		{"login denied", config.HealthCheck{Login: "joe", Password: "x"}, serveMySQL(denied), `the login of joe: error 1045: "Access denied for user 'haven'"`},
 		{"server is full", config.HealthCheck{}, func(conn net.Conn) {
@@ -65,12 +65,12 @@ func TestMySQL(t *testing.T) {
 		{"node is blocked", config.HealthCheck{}, func(conn net.Conn) {
 			conn.Write(mysqlPacket(0, "\xff\x69\x04Host '10.0.0.1' is blocked"))
 		}, `the login of haven: error 1129: "Host '10.0.0.1' is blocked"`},
-		{"node is a stranger", config.HealthCheck{}, func(conn net.Conn) {
+		{"node is not allowed", config.HealthCheck{}, func(conn net.Conn) {
 			conn.Write(mysqlPacket(0, "\xff\x6a\x04Host '10.0.0.1' is not allowed to connect"))
 		}, ""},
 		{"hangs up", config.HealthCheck{}, func(conn net.Conn) { conn.Write(mysqlGreeting[:20]) }, "the server has closed the connection"},
 		{"something else", config.HealthCheck{}, func(conn net.Conn) { io.WriteString(conn, "220 smtp\r\n") }, "the server announces a packet of 3158578 bytes: it does not speak the protocol of MySQL, or the check's query is for far too much"},
-		{"senseless", config.HealthCheck{}, func(conn net.Conn) { conn.Write(mysqlPacket(9, "senseless")) }, "the server does not speak the protocol of MySQL"},
+		{"malformed greeting", config.HealthCheck{}, func(conn net.Conn) { conn.Write(mysqlPacket(9, "senseless")) }, "the server does not speak the protocol of MySQL"},
 		{"no TLS", config.HealthCheck{Verify: true}, serveMySQL(ok), "TLS requested but server does not support TLS"},
 		{"silent", config.HealthCheck{Timeout: 100 * time.Millisecond}, func(conn net.Conn) { io.Copy(io.Discard, conn) }, "no answer in time"},
 	} {
@@ -82,7 +82,7 @@ func TestMySQL(t *testing.T) {
 	}
 }
 
-// servePg plays PostgreSQL with the driver's own messages.
+// servePg is a fake PostgreSQL server built from the driver's message types.
 func servePg(t *testing.T, secure byte, answers func(b *pgproto3.Backend, start *pgproto3.StartupMessage)) func(net.Conn) {
 	return func(conn net.Conn) {
 		b := pgproto3.NewBackend(conn, conn)
@@ -93,7 +93,7 @@ func servePg(t *testing.T, secure byte, answers func(b *pgproto3.Backend, start 
 		}
 		start, ok := m.(*pgproto3.StartupMessage)
 		if !ok {
-			t.Logf("the beginning is %T: %v", m, err)
+			t.Logf("the first message is %T: %v", m, err)
 			return
 		}
 		answers(b, start)
@@ -147,7 +147,7 @@ func TestPgSQL(t *testing.T) {
 		serve  func(net.Conn)
 		reason string
 	}{
-		{"asks who", config.HealthCheck{}, servePg(t, 'N', func(b *pgproto3.Backend, _ *pgproto3.StartupMessage) {
+		{"asks for a password", config.HealthCheck{}, servePg(t, 'N', func(b *pgproto3.Backend, _ *pgproto3.StartupMessage) {
 			b.Send(&pgproto3.AuthenticationMD5Password{})
 		}), ""},
 		{"lets in", config.HealthCheck{}, servePg(t, 'N', func(b *pgproto3.Backend, _ *pgproto3.StartupMessage) { b.Send(&pgproto3.AuthenticationOk{}) }), ""},
@@ -170,7 +170,7 @@ func TestPgSQL(t *testing.T) {
 			c.check.Type = config.CheckPgSQL
 			v := once(t, listen(t, c.serve), c.check)
 			if c.name == "something else without a login" {
-				// What is still unread when the server hangs up makes it a reset, on some days.
+				// The reason varies: a close with unread data causes a reset.
 				if v.OK || v.Reason == "" {
 					t.Errorf("%+v", v)
 				}
@@ -181,7 +181,7 @@ func TestPgSQL(t *testing.T) {
 	}
 }
 
-// TestPgSQLTLS logs in over TLS, and verifies the server where it is to.
+// The probe logs in over TLS, and verifies the certificate if Verify is set.
 func TestPgSQLTLS(t *testing.T) {
 	t.Parallel()
 	pair, authority := mailCertificate(t, "db.example")
@@ -194,7 +194,7 @@ func TestPgSQLTLS(t *testing.T) {
 		s := tls.Server(conn, &tls.Config{Certificates: []tls.Certificate{pair}})
 		b := pgproto3.NewBackend(s, s)
 		if _, err := b.ReceiveStartupMessage(); err != nil {
-			return // it does not like the certificate
+			return // the client rejected the certificate
 		}
 		b.Send(&pgproto3.AuthenticationOk{})
 		b.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
@@ -213,7 +213,7 @@ func TestPgSQLTLS(t *testing.T) {
 	}
 }
 
-// saying is a connection to a server that says something, hears everything and hangs up.
+// saying returns a connection whose server sends text, discards its input and closes.
 func saying(text []byte) net.Conn {
 	here, there := net.Pipe()
 	go io.Copy(io.Discard, there)
@@ -221,7 +221,7 @@ func saying(text []byte) net.Conn {
 	return here
 }
 
-// FuzzDatabases has MySQL's stream of packets followed, and PostgreSQL's first answer read, whatever they are.
+// FuzzDatabases feeds arbitrary server output to mysqlWire, pgKnock and both drivers.
 func FuzzDatabases(f *testing.F) {
 	f.Add(mysqlGreeting, 3)
 	f.Add(append(bytes.Clone(mysqlGreeting), mysqlPacket(2, "\xff\x15\x04#28000no")...), 7)
@@ -243,7 +243,7 @@ func FuzzDatabases(f *testing.F) {
 			err = w.follow(rest[:n])
 			rest = rest[n:]
 		}
-		// The same, in one piece.
+		// For comparison, parse the stream in one piece.
 		longest := 0
 		for rest := stream; len(rest) >= 4; {
 			n := int(rest[0]) | int(rest[1])<<8 | int(rest[2])<<16
@@ -280,12 +280,13 @@ func FuzzDatabases(f *testing.F) {
 			t.Errorf("a row in %q", stream)
 		}
 		if ctx.Err() != nil {
-			t.Error("it has waited on")
+			t.Error("a probe kept waiting after the server closed")
 		}
 	})
 }
 
-// databaseServer runs a real server as nobody until the test ends, and waits for the line that says that it is ready.
+// databaseServer runs a real server as user nobody until the test ends. It waits for a log
+// line that contains ready.
 func databaseServer(t *testing.T, ready string, words ...string) {
 	t.Helper()
 	cmd := exec.Command(words[0], words[1:]...)
@@ -301,7 +302,7 @@ func databaseServer(t *testing.T, ready string, words ...string) {
 	}
 	in.Close()
 	t.Cleanup(func() {
-		cmd.Process.Signal(syscall.SIGQUIT) // both end at once, with the processes of their own
+		cmd.Process.Signal(syscall.SIGQUIT) // stops either server at once, with its children
 		defer time.AfterFunc(5*time.Second, func() { cmd.Process.Kill() }).Stop()
 		cmd.Wait()
 		out.Close()
@@ -319,7 +320,7 @@ func databaseServer(t *testing.T, ready string, words ...string) {
 	t.Fatalf("%s does not become ready:\n%s", words[0], strings.Join(log, "\n"))
 }
 
-// asNobody runs a program to its end.
+// asNobody runs a program as user nobody and waits for it.
 func asNobody(t *testing.T, stdin string, words ...string) {
 	t.Helper()
 	cmd := exec.Command(words[0], words[1:]...)
@@ -330,8 +331,8 @@ func asNobody(t *testing.T, stdin string, words ...string) {
 	}
 }
 
-// needDatabase skips where the programs are missing or cannot be run as nobody, unless whoever runs the tests has
-// said that they are there, as for the agents that use the same.
+// needDatabase skips the test if the programs are missing or cannot run as user nobody.
+// With HAVEN_TEST_RESOURCE_AGENTS=required it fails instead, as the agent tests do.
 func needDatabase(t *testing.T, programs ...string) (dir string, to netip.AddrPort) {
 	t.Helper()
 	missing := ""
@@ -349,7 +350,7 @@ func needDatabase(t *testing.T, programs ...string) (dir string, to netip.AddrPo
 	if missing != "" {
 		t.Skip(missing)
 	}
-	dir, err := os.MkdirTemp("/tmp", "haven-checks-") // t.TempDir's parents are root's alone
+	dir, err := os.MkdirTemp("/tmp", "haven-checks-") // only root can enter t.TempDir's parents
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -365,7 +366,7 @@ func needDatabase(t *testing.T, programs ...string) (dir string, to netip.AddrPo
 	return dir, l.Addr().(*net.TCPAddr).AddrPort()
 }
 
-// mariaServer starts a MariaDB that has carried out the lines of SQL.
+// mariaServer starts MariaDB and initialises it with the SQL lines.
 func mariaServer(t *testing.T, lines []string, options ...string) (dir string, to netip.AddrPort) {
 	t.Helper()
 	dir, to = needDatabase(t, "/usr/sbin/mariadbd", "/usr/bin/mariadb-install-db")
@@ -380,7 +381,8 @@ func mariaServer(t *testing.T, lines []string, options ...string) (dir string, t
 	return dir, to
 }
 
-// TestRealMariaDB checks MariaDB: with a query, and more often without a login than its max_connect_errors.
+// TestRealMariaDB probes a real MariaDB. Probes without a login must not count towards
+// max_connect_errors.
 func TestRealMariaDB(t *testing.T) {
 	t.Parallel()
 	_, to := mariaServer(t, []string{
@@ -388,12 +390,12 @@ func TestRealMariaDB(t *testing.T) {
 		"create user joe@'%' identified by 's3cret';", "grant select on shop.* to joe@'%';",
 	}, "--max-connect-errors=3")
 	databaseChecks(t, config.CheckMySQL, to, `the login of joe: error 1045: "Access denied for user 'joe'@'`)
-	// From the loopback interface nobody is ever blocked: from the node's own address.
+	// MariaDB never blocks loopback clients, so use the node's own address.
 	if own := ownAddress(); own.IsValid() {
 		for range 10 {
 			wantVerdict(t, once(t, netip.AddrPortFrom(own, to.Port()), config.HealthCheck{Type: config.CheckMySQL}), "")
 		}
-		// What a check that hangs up after the greeting would come to.
+		// For comparison: a client that disconnects after the greeting gets blocked.
 		for range 10 {
 			conn, err := net.Dial("tcp", netip.AddrPortFrom(own, to.Port()).String())
 			if err != nil {
@@ -403,7 +405,7 @@ func TestRealMariaDB(t *testing.T) {
 			conn.Close()
 		}
 		if v := once(t, netip.AddrPortFrom(own, to.Port()), config.HealthCheck{Type: config.CheckMySQL}); !strings.Contains(v.Reason, "1129") {
-			t.Logf("this server does not block who hangs up: %+v", v) // it could not look this node's name up
+			t.Logf("this server does not block clients that disconnect early: %+v", v) // it could not resolve this node's name
 		}
 	}
 }
@@ -428,7 +430,7 @@ func ownAddress() netip.Addr {
 	return netip.Addr{}
 }
 
-// TestRealPostgreSQL checks PostgreSQL, whose passwords are asked for with SCRAM.
+// TestRealPostgreSQL probes a real PostgreSQL with SCRAM authentication.
 func TestRealPostgreSQL(t *testing.T) {
 	t.Parallel()
 	const bin = "/usr/lib/postgresql/15/bin/"
@@ -443,7 +445,7 @@ func TestRealPostgreSQL(t *testing.T) {
 	databaseChecks(t, config.CheckPgSQL, to, `the login of joe: FATAL 28P01 "password authentication failed for user \"joe\""`)
 }
 
-// databaseChecks are the same for both.
+// databaseChecks runs the cases that MariaDB and PostgreSQL share.
 func databaseChecks(t *testing.T, kind config.CheckType, to netip.AddrPort, denied string) {
 	t.Helper()
 	login := config.HealthCheck{Type: kind, Login: "joe", Password: "s3cret", Database: "shop"}

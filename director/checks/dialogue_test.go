@@ -26,7 +26,8 @@ import (
 	"haven/config"
 )
 
-// listen is a TCP server of the loopback interface that has each of its connections served, and its address.
+// listen starts a TCP server on loopback and returns its address. It serves one connection
+// at a time.
 func listen(t testing.TB, serve func(conn net.Conn)) netip.AddrPort {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -50,7 +51,7 @@ func listen(t testing.TB, serve func(conn net.Conn)) netip.AddrPort {
 	return l.Addr().(*net.TCPAddr).AddrPort()
 }
 
-// listenUDP is a UDP server that answers each datagram with those that answer makes of it.
+// listenUDP starts a UDP server that replies with the datagrams that answer returns.
 func listenUDP(t testing.TB, answer func(packet []byte) [][]byte) netip.AddrPort {
 	t.Helper()
 	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.MustParseAddrPort("127.0.0.1:0")))
@@ -94,11 +95,12 @@ func once(t testing.TB, to netip.AddrPort, c config.HealthCheck) Verdict {
 func wantVerdict(t testing.TB, v Verdict, reason string) {
 	t.Helper()
 	if v.OK != (reason == "") || v.Reason != reason || v.Weight != NoWeight {
-		t.Errorf("up %v because of %q (weight %d), want up %v because of %q", v.OK, v.Reason, v.Weight, reason == "", reason)
+		t.Errorf("up %v with reason %q (weight %d), want up %v with reason %q", v.OK, v.Reason, v.Weight, reason == "", reason)
 	}
 }
 
-// act plays a server: it says "S: …", wants to hear exactly "C: …", and in the end hears the client out.
+// act runs a server script: it sends "S: …" lines and expects "C: …" lines exactly. The
+// client must send nothing after the script ends.
 func act(t testing.TB, conn net.Conn, script string) {
 	r := bufio.NewReader(conn)
 	for line := range strings.Lines(script) {
@@ -108,7 +110,7 @@ func act(t testing.TB, conn net.Conn, script string) {
 		} else if text, ok := strings.CutPrefix(line, "C: "); ok {
 			got, err := r.ReadString('\n')
 			if err != nil || got != text+"\r\n" {
-				t.Errorf("the client says %q (%v), want %q", got, err, text)
+				t.Errorf("the client sent %q (%v), want %q", got, err, text)
 				return
 			}
 		} else if line == "reset" {
@@ -117,15 +119,15 @@ func act(t testing.TB, conn net.Conn, script string) {
 		} else if line == "close" {
 			return
 		} else if line != "" {
-			t.Errorf("what is %q in a script?", line)
+			t.Errorf("unknown script line %q", line)
 		}
 	}
 	if rest, err := io.ReadAll(r); err == nil && len(rest) > 0 {
-		t.Errorf("the client says %q besides", rest)
+		t.Errorf("the client sent %q after the script ended", rest)
 	}
 }
 
-// TestDialogues has servers of the protocols in lines that work and others that do not.
+// TestDialogues probes healthy and failing servers of the line-based protocols.
 func TestDialogues(t *testing.T) {
 	t.Parallel()
 	login := func(c config.CheckType) config.HealthCheck {
@@ -155,7 +157,7 @@ func TestDialogues(t *testing.T) {
 		{"imap", config.HealthCheck{Type: "imap"}, "S: * OK [CAPABILITY IMAP4rev1] ready\nC: h2 LOGOUT", ""},
 		{"imap lower case", config.HealthCheck{Type: "imap"}, "S: * ok ready\nC: h2 LOGOUT", ""},
 		{"imap login", login("imap"), "S: * OK\nC: h1 LOGIN \"joe\" \"s\\\"e\\\\c ret\"\nS: * CAPABILITY X\nS: h1 OK in\nC: h2 LOGOUT", ""},
-		{"imap knows already", login("imap"), "S: * PREAUTH hello joe\nC: h2 LOGOUT", ""},
+		{"imap preauthenticated", login("imap"), "S: * PREAUTH hello joe\nC: h2 LOGOUT", ""},
 		{"imap refuses", login("imap"), "S: * OK\nC: h1 LOGIN \"joe\" \"s\\\"e\\\\c ret\"\nS: h1 NO [AUTHENTICATIONFAILED] no", `the answer to LOGIN is "NO [AUTHENTICATIONFAILED] no", not OK`},
 		{"imap ends", login("imap"), "S: * OK\nC: h1 LOGIN \"joe\" \"s\\\"e\\\\c ret\"\nS: * BYE shutting down", `the answer to LOGIN is "* BYE shutting down"`},
 		{"imap is full", config.HealthCheck{Type: "imap"}, "S: * BYE too many", `the greeting is "* BYE too many", not * OK`},
@@ -169,10 +171,10 @@ func TestDialogues(t *testing.T) {
 		{"ftp", config.HealthCheck{Type: "ftp"}, "S: 220 ftp\nC: USER anonymous\nS: 331 mail?\nC: PASS haven@\nS: 230-hello\nS:  you\nS: 230 in\nC: QUIT", ""},
 		{"ftp in a while", config.HealthCheck{Type: "ftp"}, "S: 120 wait\nS: 220 ftp\nC: USER anonymous\nS: 230 in\nC: QUIT", ""},
 		{"ftp refuses", login("ftp"), "S: 220 ftp\nC: USER joe\nS: 331 ?\nC: PASS s\"e\\c ret\nS: 530 no", `the answer to PASS is "530 no", not 230`},
-		{"ftp anonymous not", config.HealthCheck{Type: "ftp"}, "S: 220 ftp\nC: USER anonymous\nS: 530 no", `the answer to USER anonymous is "530 no", not 331`},
+		{"ftp refuses anonymous", config.HealthCheck{Type: "ftp"}, "S: 220 ftp\nC: USER anonymous\nS: 530 no", `the answer to USER anonymous is "530 no", not 331`},
 		{"ftp no such file", config.HealthCheck{Type: "ftp", Send: "x"}, "S: 220 ftp\nC: USER anonymous\nS: 230 in\nC: TYPE I\nS: 500 no", `the answer to TYPE I is "500 no", not 200`},
 		{"ftp no passive mode", config.HealthCheck{Type: "ftp", Send: "x"}, "S: 220 ftp\nC: USER anonymous\nS: 230 in\nC: TYPE I\nS: 200 ok\nC: EPSV\nS: 500 no\nC: PASV\nS: 425 no", `the answer to PASV is "425 no": no port is in it`},
-		{"ftp senseless port", config.HealthCheck{Type: "ftp", Send: "x"}, "S: 220 ftp\nC: USER anonymous\nS: 230 in\nC: TYPE I\nS: 200 ok\nC: EPSV\nS: 229 (|||70000|)", `the answer to EPSV is "229 (|||70000|)": no port is in it`},
+		{"ftp invalid port", config.HealthCheck{Type: "ftp", Send: "x"}, "S: 220 ftp\nC: USER anonymous\nS: 230 in\nC: TYPE I\nS: 200 ok\nC: EPSV\nS: 229 (|||70000|)", `the answer to EPSV is "229 (|||70000|)": no port is in it`},
 
 		{"redis", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: +PONG", ""},
 		{"redis login", config.HealthCheck{Type: "redis", Password: "x"}, "C: *2\nC: $4\nC: AUTH\nC: $1\nC: x\nS: +OK\nC: *1\nC: $4\nC: PING\nS: +PONG", ""},
@@ -199,7 +201,7 @@ func TestDialogues(t *testing.T) {
 	}
 }
 
-// mailCertificate is a certificate for a name, and the file of the authority that has signed it: itself.
+// mailCertificate returns a self-signed certificate for name, and a CA file that holds it.
 func mailCertificate(t testing.TB, name string) (tls.Certificate, string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -218,7 +220,7 @@ func mailCertificate(t testing.TB, name string) (tls.Certificate, string) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, file
 }
 
-// TestDialogueTLS has imaps and pops verify, or not, who the server is.
+// imaps and pops use TLS. The certificate is verified only if Verify is set.
 func TestDialogueTLS(t *testing.T) {
 	t.Parallel()
 	pair, authority := mailCertificate(t, "mail.example")
@@ -259,7 +261,7 @@ func TestFTPFetches(t *testing.T) {
 			data := listen(t, func(conn net.Conn) { io.WriteString(conn, c.content) })
 			passive := "C: EPSV\nS: 229 here (|||" + fmt.Sprint(data.Port()) + "|)"
 			if c.passive == "pasv" {
-				// Another machine than the one asked: it must not be believed.
+				// The reply names another host. The probe must ignore that address.
 				passive = "C: EPSV\nS: 500 what\nC: PASV\nS: 227 here (192,0,2,1," + fmt.Sprint(data.Port()>>8) + "," + fmt.Sprint(data.Port()&255) + ")."
 			}
 			end := "\nS: 226 done\nC: QUIT"
@@ -273,7 +275,7 @@ func TestFTPFetches(t *testing.T) {
 			wantVerdict(t, once(t, to, check), c.reason)
 		})
 	}
-	// A file that breaks off is none, whatever came of it.
+	// An aborted transfer fails the check, even if data arrived.
 	data := listen(t, func(conn net.Conn) { io.WriteString(conn, "all is") })
 	to := listen(t, func(conn net.Conn) {
 		act(t, conn, "S: 220 ftp\nC: USER anonymous\nS: 230 in\nC: TYPE I\nS: 200 ok\nC: EPSV\nS: 229 (|||"+fmt.Sprint(data.Port())+"|)\nC: RETR status\nS: 150 comes\nS: 426 broken")
@@ -281,8 +283,8 @@ func TestFTPFetches(t *testing.T) {
 	wantVerdict(t, once(t, to, config.HealthCheck{Type: config.CheckFTP, Send: "status"}), `the end of RETR status is "426 broken", not 226`)
 }
 
-// TestSecretFiles reads a password at each probe. One with a line end would be a command: it is
-// refused, wherever it stands.
+// A probe reads its password from the file. A line break could inject a command, so such a
+// password is refused, in the file or in the configuration.
 func TestSecretFiles(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "password")
@@ -316,7 +318,7 @@ func TestSecretFiles(t *testing.T) {
 	}
 }
 
-// TestSenselessChecks are refused before anything is asked.
+// Prepare rejects invalid checks before any server is contacted.
 func TestSenselessChecks(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -344,7 +346,7 @@ func TestSenselessChecks(t *testing.T) {
 	}
 }
 
-// TestHostileServers costs a probe no more than its timeout, and little memory.
+// A hostile server costs a probe no more than its timeout, and little memory.
 func TestHostileServers(t *testing.T) {
 	checks := []config.HealthCheck{
 		{Type: "smtp"}, {Type: "ftp"}, {Type: "imap"}, {Type: "imaps"}, {Type: "pop"}, {Type: "pops"}, {Type: "nntp"}, {Type: "ldap"}, {Type: "ldaps"},
@@ -402,10 +404,10 @@ func TestHostileServers(t *testing.T) {
 			if v.OK != (c.Type == "imap" && strings.HasPrefix(h.name, "untagged")) || !v.OK && v.Reason == "" || len(v.Reason) > 400 {
 				t.Errorf("%s, %s: %+v", h.name, c.Type, v)
 			}
-			if took > c.Timeout+5*time.Second { // the seconds are for a busy machine
+			if took > c.Timeout+5*time.Second { // margin for a busy machine
 				t.Errorf("%s, %s: took %v of %v", h.name, c.Type, took, c.Timeout)
 			}
-			// All that was allocated, also what is free again; more of it with the race detector.
+			// TotalAlloc includes freed memory, and is higher with the race detector.
 			if n := after.TotalAlloc - before.TotalAlloc; n > 64<<20 {
 				t.Errorf("%s, %s: took %d MiB", h.name, c.Type, n>>20)
 			}
@@ -413,14 +415,14 @@ func TestHostileServers(t *testing.T) {
 	}
 }
 
-// said is a server that has said everything already and hears nothing.
+// said is a fake connection: tests give it fixed server output and discard the writes.
 type said struct {
 	io.Reader
 	io.Writer
 }
 
-// FuzzDialogues has a server say anything in each of the protocols in lines: whoever is found up must have
-// said the word for it.
+// FuzzDialogues feeds arbitrary server output to each line-based protocol. A server is up
+// only if its output contains the protocol's success reply.
 func FuzzDialogues(f *testing.F) {
 	for _, s := range []string{
 		"220-a\r\n220 b\r\n250 c\r\n", "220 a\r\n331 b\r\n230 c\r\n200 d\r\n229 (|||9|)\r\n", "* OK\r\n* X\r\nh1 OK\r\n", "+OK\r\n+OK\r\n+OK\r\n", "200 a\r\n381 b\r\n281 c\r\n", "+PONG\r\n",

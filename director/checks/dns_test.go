@@ -17,7 +17,7 @@ func dnsServer(t *testing.T, answer func(w dns.ResponseWriter, q *dns.Msg)) neti
 	t.Helper()
 	var packets net.PacketConn
 	var streams net.Listener
-	for range 20 { // the port that UDP is given can be taken in TCP
+	for range 20 { // the free UDP port may be in use for TCP
 		var err error
 		if packets, err = net.ListenPacket("udp", "127.0.0.1:0"); err != nil {
 			t.Fatal(err)
@@ -101,7 +101,7 @@ func TestDNS(t *testing.T) {
 	}
 }
 
-// FuzzDNS unpacks and judges any packet.
+// Only a response with the query's ID and the expected record may count as up.
 func FuzzDNS(f *testing.F) {
 	q := new(dns.Msg).SetQuestion("www.example.", dns.TypeA)
 	q.Id = 0x6162
@@ -128,7 +128,7 @@ func FuzzDNS(f *testing.F) {
 			return
 		}
 		if a.Id != q.Id || !a.Response {
-			t.Errorf("an answer: %v", a)
+			t.Errorf("wrongly accepted as the answer: %v", a)
 		}
 		if p.(*dnsProbe).judge(a) == nil && !strings.Contains(a.String(), "192.0.2.10") {
 			t.Errorf("up with %v", a)

@@ -12,18 +12,19 @@ import (
 	"haven/director/checks"
 )
 
-// TestDocumentation: each type has a row with its port, and each example is a check that a probe can be made of.
+// docs/checks.md lists every check type with its default port, and Prepare accepts every
+// example.
 func TestDocumentation(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../docs/checks.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	said := map[string]string{} // type: port
+	documented := map[string]string{} // type: port
 	for _, row := range regexp.MustCompile("(?m)^\\| (`[a-z]+`(?:, `[a-z]+`)*) \\|([ 0-9,]*)\\|").FindAllStringSubmatch(string(text), -1) {
 		ports := strings.Split(row[2], ",")
 		for i, name := range strings.Split(row[1], ", ") {
-			said[strings.Trim(name, "`")] = strings.TrimSpace(ports[min(i, len(ports)-1)])
+			documented[strings.Trim(name, "`")] = strings.TrimSpace(ports[min(i, len(ports)-1)])
 		}
 	}
 	for _, kind := range config.CheckTypes {
@@ -31,7 +32,7 @@ func TestDocumentation(t *testing.T) {
 		if p := kind.Port(); p != 0 {
 			port = strconv.Itoa(int(p))
 		}
-		if got, ok := said[string(kind)]; !ok || got != port {
+		if got, ok := documented[string(kind)]; !ok || got != port {
 			t.Errorf("the port of %s is %q; its row (%v) has %q", kind, port, ok, got)
 		}
 	}

@@ -16,19 +16,19 @@ import (
 	"haven/config"
 )
 
-// stage is a world of servers that are probed in fake time.
+// stage simulates servers that are probed in fake time.
 type stage struct {
 	mu      sync.Mutex
 	began   time.Time
-	play    func(ctx context.Context, server netip.AddrPort, n int) Verdict // of the n-th whole probe
-	probes  map[netip.AddrPort][]time.Duration                              // when whole probes began
+	play    func(ctx context.Context, server netip.AddrPort, n int) Verdict // result of the n-th full probe
+	probes  map[netip.AddrPort][]time.Duration                              // start times of full probes
 	simple  map[netip.AddrPort][]time.Duration
-	now     int // under way
+	now     int // probes running
 	most    int
 	overlap bool
 	under   map[netip.AddrPort]bool
 	changes []string
-	slow    time.Duration // what Changed takes
+	slow    time.Duration // how long Changed takes
 }
 
 func newStage(play func(ctx context.Context, server netip.AddrPort, n int) Verdict) *stage {
@@ -73,13 +73,13 @@ func (s *stage) engine(o Options) *Engine {
 	return newEngine(o, s.prepare)
 }
 
-// pass lets time pass, and everything that then happens.
+// pass advances fake time and waits until all goroutines are idle.
 func pass(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
 
-// aCheck is a check of a type that the stage plays.
+// aCheck returns a default check for the stage, modified by change.
 func aCheck(change func(*config.HealthCheck)) config.HealthCheck {
 	c := config.HealthCheck{Type: config.CheckSMTP, Interval: 2 * time.Second, Timeout: 3 * time.Second, Fall: 1, Rise: 1}
 	if change != nil {
@@ -100,7 +100,7 @@ func targetsOf(n int, c config.HealthCheck) []Target {
 	return targets
 }
 
-// verdicts plays a script for one server: + is good, - is bad; the last goes on.
+// verdicts plays a script for one server: + passes, - fails. The last result repeats.
 func verdicts(script string) func(context.Context, netip.AddrPort, int) Verdict {
 	return func(_ context.Context, _ netip.AddrPort, n int) Verdict {
 		if script[min(n, len(script)-1)] == '+' {
@@ -116,15 +116,15 @@ func TestStates(t *testing.T) {
 		check        func(*config.HealthCheck)
 		changes      []string
 	}{
-		{"up at the first proof, down at the first failure", "+-+", nil, []string{"0s up", "2s down", "4s up"}},
-		{"down is told too", "-", nil, []string{"0s down"}},
+		{"up at the first success, down at the first failure", "+-+", nil, []string{"0s up", "2s down", "4s up"}},
+		{"an initial down is reported", "-", nil, []string{"0s down"}},
 		{"fall", "+--+---+", func(c *config.HealthCheck) { c.Fall = 3 }, []string{"0s up", "12s down", "14s up"}},
-		{"the first proof needs its fall", "--+", func(c *config.HealthCheck) { c.Fall = 3 }, []string{"4s up"}},
+		{"fall applies to a new target", "--+", func(c *config.HealthCheck) { c.Fall = 3 }, []string{"4s up"}},
 		{"rise", "-++-+++-", func(c *config.HealthCheck) { c.Rise = 3 }, []string{"0s down", "12s up", "14s down"}},
-		{"a failed probe is repeated, then counts", "+---+", func(c *config.HealthCheck) { c.Retry, c.RetryDelay = 2, 100*time.Millisecond }, []string{"0s up", "2.2s down", "4s up"}},
-		{"a repetition that is good forgives", "+-+--+--+", func(c *config.HealthCheck) { c.Retry, c.RetryDelay = 2, 100*time.Millisecond }, []string{"0s up"}},
-		{"nothing is repeated of a server that is down", "--+", func(c *config.HealthCheck) { c.Retry, c.RetryDelay = 5, 100*time.Millisecond }, []string{"0s down", "4s up"}},
-		{"repetitions and fall", "+----+", func(c *config.HealthCheck) { c.Fall, c.Retry, c.RetryDelay = 2, 1, 300*time.Millisecond }, []string{"0s up", "4.3s down", "6s up"}},
+		{"a failed probe is retried, then counts", "+---+", func(c *config.HealthCheck) { c.Retry, c.RetryDelay = 2, 100*time.Millisecond }, []string{"0s up", "2.2s down", "4s up"}},
+		{"a successful retry cancels the failure", "+-+--+--+", func(c *config.HealthCheck) { c.Retry, c.RetryDelay = 2, 100*time.Millisecond }, []string{"0s up"}},
+		{"no retries for a server that is down", "--+", func(c *config.HealthCheck) { c.Retry, c.RetryDelay = 5, 100*time.Millisecond }, []string{"0s down", "4s up"}},
+		{"retries and fall", "+----+", func(c *config.HealthCheck) { c.Fall, c.Retry, c.RetryDelay = 2, 1, 300*time.Millisecond }, []string{"0s up", "4.3s down", "6s up"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -140,7 +140,7 @@ func TestStates(t *testing.T) {
 				h, known := e.Health(target.Key())
 				s.mu.Unlock()
 				if !known || h.Up || h.Proved || h.Weight != NoWeight {
-					t.Errorf("before its first proof: %+v, %v", h, known)
+					t.Errorf("before its first probe: %+v, %v", h, known)
 				}
 				pass(15 * time.Second)
 				if !slices.Equal(s.changes, test.changes) {
@@ -203,13 +203,13 @@ func TestScheduleIsFixed(t *testing.T) {
 			want[i] *= time.Second
 		}
 		if !slices.Equal(got, want) || s.overlap {
-			t.Errorf("probed at %v, want %v (the beats of 8 s and 18 s are skipped); overlapping: %v", got, want, s.overlap)
+			t.Errorf("probed at %v, want %v (the probes at 8 s and 18 s are skipped); overlapping: %v", got, want, s.overlap)
 		}
 	})
 }
 
-// TestHangingServerLosesNoInterval: with a timeout as long as the interval fall counts
-// one interval each.
+// If the timeout equals the interval, a hanging server is down after Fall intervals. No
+// probe is skipped on the way.
 func TestHangingServerLosesNoInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStage(func(ctx context.Context, _ netip.AddrPort, n int) Verdict {
@@ -227,7 +227,7 @@ func TestHangingServerLosesNoInterval(t *testing.T) {
 		if want := []string{"0s up", "5s down"}; !slices.Equal(s.changes, want) {
 			t.Errorf("changes %q, want %q", s.changes, want)
 		}
-		// Once it is down there is no hurry.
+		// Once the server is down, a probe that times out skips the next slot.
 		want := []time.Duration{0, 1, 2, 3, 4, 6, 8, 10}
 		for i := range want {
 			want[i] *= time.Second
@@ -291,7 +291,8 @@ func TestConnects(t *testing.T) {
 			}
 			st.take(v, simple, c, now, 0)
 		}
-		// A whole one first; three that connect; after a failure whole ones only, until one is good.
+		// One full probe (W), then three connect-only probes (c). After a failure, all
+		// probes are full until one passes.
 		if want := "WcccWccWWWcccW"; string(word) != want {
 			t.Errorf("%s, want %s", word, want)
 		}
@@ -311,7 +312,7 @@ func TestConnectsUseTheSimpleProbe(t *testing.T) {
 		<-probed
 	}
 	if s := e.Stats(); s.Probes < 11 || s.Failed != 0 {
-		t.Errorf("after three whole probes %d were made (%d failed), want 11 or more", s.Probes, s.Failed)
+		t.Errorf("after three full probes %d were made (%d failed), want 11 or more", s.Probes, s.Failed)
 	}
 }
 
@@ -327,26 +328,26 @@ func TestSetKeepsWhatStays(t *testing.T) {
 		before, _ := e.Health(kept.Key())
 		e.Set(append([]Target{aTarget(100, aCheck(nil))}, kept, kept))
 		if h, _ := e.Health(kept.Key()); h != before || !h.Up {
-			t.Errorf("the health of what stays is %+v, was %+v", h, before)
+			t.Errorf("the health of the kept target is %+v, was %+v", h, before)
 		}
 		if _, known := e.Health(gone.Key()); known {
-			t.Error("what has gone is still known")
+			t.Error("the removed target is still known")
 		}
-		s.mu.Lock() // what is new is probed at once
+		s.mu.Lock() // the new target's probe may be running
 		n := len(s.probes[gone.Server])
 		s.mu.Unlock()
 		pass(10 * time.Second)
 		if len(s.probes[gone.Server]) != n {
-			t.Error("what has gone is still probed")
+			t.Error("the removed target is still probed")
 		}
 		times := s.probes[kept.Server]
 		for i := 2; i < len(times); i++ {
 			if times[i]-times[i-1] != 2*time.Second {
-				t.Errorf("what stays was probed at %v", times)
+				t.Errorf("the kept target was probed at %v", times)
 			}
 		}
 		if len(times) != 8 && len(times) != 9 {
-			t.Errorf("what stays was probed %d times in 15 s", len(times))
+			t.Errorf("the kept target was probed %d times in 15 s", len(times))
 		}
 		if got := e.Stats().Targets; got != 2 {
 			t.Errorf("%d targets, want 2", got)
@@ -354,7 +355,7 @@ func TestSetKeepsWhatStays(t *testing.T) {
 	})
 }
 
-// A probe under way of a target that is gone ends at once, and is not told.
+// Removing a target cancels its running probe, and the result is not reported.
 func TestSetEndsProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ended := time.Duration(0)
@@ -371,12 +372,12 @@ func TestSetEndsProbes(t *testing.T) {
 		e.Set(nil)
 		pass(10 * time.Second)
 		if ended != time.Second || len(s.changes) > 0 {
-			t.Errorf("the probe ended after %s, told: %v", ended, s.changes)
+			t.Errorf("the probe ended after %s, reported: %v", ended, s.changes)
 		}
 	})
 }
 
-// A check that only has another rhythm proves the same: nothing is forgotten.
+// A server keeps its health if only the timing of its check changes.
 func TestSetInherits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStage(verdicts("+"))
@@ -387,12 +388,12 @@ func TestSetInherits(t *testing.T) {
 		other := aTarget(0, aCheck(func(c *config.HealthCheck) { c.Interval, c.Fall, c.Retry = 7*time.Second, 5, 2 }))
 		e.Set([]Target{other})
 		if h, _ := e.Health(other.Key()); !h.Up || !h.Proved {
-			t.Errorf("with another rhythm the server is %+v", h)
+			t.Errorf("after a change of timing the health is %+v, want up", h)
 		}
 		asked := aTarget(0, aCheck(func(c *config.HealthCheck) { c.Expect = "something else" }))
 		e.Set([]Target{asked})
 		if h, _ := e.Health(asked.Key()); h.Up || h.Proved {
-			t.Errorf("with another question the server is %+v without an answer", h)
+			t.Errorf("after a change of Expect the health is %+v, want unproved", h)
 		}
 	})
 }
@@ -411,20 +412,20 @@ func TestAtOnce(t *testing.T) {
 		if st := e.Stats(); st.Running != 4 || st.Waiting != 16 {
 			t.Errorf("%d probes under way and %d waiting, want 4 and 16", st.Running, st.Waiting)
 		}
-		e.Set(targets[10:]) // of those that wait some are gone
+		e.Set(targets[10:]) // removes some waiting targets
 		pass(18 * time.Second)
 		if s.most != 4 || s.overlap {
 			t.Errorf("%d probes were under way at once, want 4", s.most)
 		}
 		for _, target := range targets[10:] {
 			if h, _ := e.Health(target.Key()); !h.Proved || h.Up || h.Probes == 0 {
-				t.Errorf("%s has not had its turn: %+v", target.Server, h)
+				t.Errorf("%s was not probed and marked down: %+v", target.Server, h)
 			}
 		}
 	})
 }
 
-// Programs that hang hold up programs, and nothing else.
+// Hanging exec checks delay only other exec checks.
 func TestProgramsHaveALaneOfTheirOwn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStage(func(ctx context.Context, server netip.AddrPort, _ int) Verdict {
@@ -453,7 +454,7 @@ func TestProgramsHaveALaneOfTheirOwn(t *testing.T) {
 	})
 }
 
-// Who listens slowly delays what it is told of, and no other server's probes.
+// A slow Changed callback delays only the probes of the server that changed.
 func TestChangedIsSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStage(func(_ context.Context, server netip.AddrPort, n int) Verdict {
@@ -468,12 +469,12 @@ func TestChangedIsSlow(t *testing.T) {
 		flaps, steady := aTarget(0, aCheck(nil)), aTarget(1, aCheck(nil))
 		e.Set([]Target{flaps, steady})
 		pass(30 * time.Second)
-		s.mu.Lock() // Changed is just telling something
+		s.mu.Lock() // Changed may be running
 		defer s.mu.Unlock()
 		if n := len(s.probes[steady.Server]); n < 13 {
 			t.Errorf("the steady server was probed %d times", n)
 		}
-		// Each change is told, and in order.
+		// Every change is reported, in order.
 		var words []string
 		for i, c := range s.changes {
 			if strings.HasSuffix(c, "down") || i < 2 || strings.HasSuffix(s.changes[i-1], "down") {
@@ -481,7 +482,7 @@ func TestChangedIsSlow(t *testing.T) {
 			}
 		}
 		if len(words) != len(s.changes) || len(words) < 7 {
-			t.Errorf("told %v", s.changes)
+			t.Errorf("reported %v", s.changes)
 		}
 	})
 }
@@ -494,7 +495,7 @@ func TestChangedMaySet(t *testing.T) {
 		e = newEngine(Options{Changed: func(key string, h Health) {
 			calls++
 			if known, _ := e.Health(key); known != h {
-				t.Errorf("told %+v, is %+v", h, known)
+				t.Errorf("reported %+v, Health returns %+v", h, known)
 			}
 			e.Set(nil)
 			e.Retry(key)
@@ -503,7 +504,7 @@ func TestChangedMaySet(t *testing.T) {
 		e.Set(targetsOf(5, aCheck(nil)))
 		pass(time.Minute)
 		if calls != 1 || e.Stats().Targets != 0 {
-			t.Errorf("told %d times, %d targets left", calls, e.Stats().Targets)
+			t.Errorf("reported %d times, %d targets left", calls, e.Stats().Targets)
 		}
 	})
 }
@@ -538,10 +539,10 @@ func TestRetry(t *testing.T) {
 		e.Set([]Target{target})
 		pass(3 * time.Second)
 		if !e.Retry(target.Key()) || e.Retry("nobody") {
-			t.Error("Retry knows the wrong targets")
+			t.Error("Retry must return true for a known target and false for an unknown one")
 		}
 		pass(7*time.Second + 100*time.Millisecond)
-		e.Retry(target.Key()) // in the midst of a probe
+		e.Retry(target.Key()) // during a probe
 		pass(12 * time.Second)
 		want := []time.Duration{0, 3 * time.Second, 10 * time.Second, 10500 * time.Millisecond, 20 * time.Second}
 		if got := s.probes[target.Server]; !slices.Equal(got, want) {
@@ -550,7 +551,7 @@ func TestRetry(t *testing.T) {
 	})
 }
 
-// TestEager: a new target is decided soon, and then as any other.
+// With Eager, a new target gets its first state quickly, then follows the normal schedule.
 func TestEager(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStage(func(_ context.Context, server netip.AddrPort, n int) Verdict {
@@ -578,7 +579,7 @@ func TestEager(t *testing.T) {
 	})
 }
 
-func TestProbeBreaksDown(t *testing.T) {
+func TestProbePanics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStage(func(context.Context, netip.AddrPort, int) Verdict { panic("index out of range") })
 		e := s.engine(Options{})
@@ -669,6 +670,6 @@ func TestStats(t *testing.T) {
 	}
 	var none Histogram
 	if none.Quantile(0.5) != 0 {
-		t.Error("the median of nothing is not 0")
+		t.Error("the median of an empty histogram is not 0")
 	}
 }

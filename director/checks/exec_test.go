@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// programs are programs that are played.
+// programs is a fake program runner.
 type programs func(ctx context.Context, c process.Command) (process.Output, error)
 
 func (p programs) Run(ctx context.Context, c process.Command) (process.Output, error) {
@@ -115,12 +115,12 @@ func TestSenselessExecChecks(t *testing.T) {
 		}
 	}
 	if _, err := Prepare(Target{Check: config.HealthCheck{Type: config.CheckExec, Command: []string{"/bin/check"}}}, Options{}); err == nil {
-		t.Error("without anything that runs programs the check can be made")
+		t.Error("an exec check was accepted without Options.Programs")
 	}
 }
 
-// TestExecUser runs a real program as the user that a check names: with its groups
-// and its home, and nothing of the daemon's.
+// A real program runs as the check's user, with that user's groups and home. Its
+// oom_score_adj is 0.
 func TestExecUser(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root may become another user")
@@ -133,9 +133,9 @@ func TestExecUser(t *testing.T) {
 	}
 }
 
-// TestExecPolicy: a program is no real-time process, as the daemon is that starts it.
+// A program does not inherit the daemon's real-time scheduling policy.
 func TestExecPolicy(t *testing.T) {
-	runtime.LockOSThread() // the policy is the thread's, which ends with the test
+	runtime.LockOSThread() // the policy is per thread, and this one ends with the test
 	if err := unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_RR, Priority: 1}, 0); err != nil {
 		runtime.UnlockOSThread()
 		t.Skip("no real-time priority here:", err)

@@ -28,7 +28,7 @@ import (
 	"haven/config"
 )
 
-// site is a web server with what the tests ask for. Its log has what it was asked.
+// site starts a web server with the test pages. The channel receives its requests.
 func site(secure bool, t *testing.T) (*httptest.Server, netip.AddrPort, chan *http.Request) {
 	t.Helper()
 	asked := make(chan *http.Request, 100)
@@ -92,7 +92,7 @@ func TestHTTP(t *testing.T) {
 		{"pattern", config.HealthCheck{Path: "/test.html", Match: `^<h1>T\w+`}, ""},
 		{"other pattern", config.HealthCheck{Path: "/test.html", Match: `^T\w+`}, `the page, "<h1>Test Page</h1>", does not match "^T\\w+"`},
 		{"both", config.HealthCheck{Path: "/test.html", Match: `Test`, Expect: "Page"}, ""},
-		{"both, but the text", config.HealthCheck{Path: "/test.html", Match: `Test`, Expect: "page"}, `the page, "<h1>Test Page</h1>", does not contain "page"`},
+		{"both, with the wrong text", config.HealthCheck{Path: "/test.html", Match: `Test`, Expect: "page"}, `the page, "<h1>Test Page</h1>", does not contain "page"`},
 		{"sha256", config.HealthCheck{Path: "/test.html", Digest: fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(page)))}, ""},
 		{"md5", config.HealthCheck{Path: "/test.html", Digest: fmt.Sprintf("md5:%X", md5.Sum([]byte(page)))}, ""},
 		{"another digest", config.HealthCheck{Path: "/", Digest: fmt.Sprintf("md5:%x", md5.Sum([]byte(page)))}, fmt.Sprintf("the page has another digest: %x", md5.Sum([]byte("home")))},
@@ -102,8 +102,8 @@ func TestHTTP(t *testing.T) {
 		{"a redirect is no answer", config.HealthCheck{Path: "/near"}, "status 302 Found"},
 		{"a redirect is an answer", config.HealthCheck{Path: "/near", Status: []string{"302"}}, ""},
 		{"a redirect is followed", config.HealthCheck{Path: "/near", Redirects: true, Expect: "Test"}, ""},
-		{"the server has the name", config.HealthCheck{Path: "/named", Redirects: true, Host: "www.example.com", Expect: "Test"}, ""},
-		{"round and round", config.HealthCheck{Path: "/loop", Redirects: true}, "redirected more than 7 times"},
+		{"a redirect to the check's host", config.HealthCheck{Path: "/named", Redirects: true, Host: "www.example.com", Expect: "Test"}, ""},
+		{"redirect loop", config.HealthCheck{Path: "/loop", Redirects: true}, "redirected more than 7 times"},
 		{"away from HTTP", config.HealthCheck{Path: "/elsewhere", Redirects: true}, `redirected to "ftp://example.com/": only http and https are followed`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -135,7 +135,7 @@ func TestHTTPS(t *testing.T) {
 		change(&c)
 		return once(t, to, c)
 	}
-	wantVerdict(t, check(func(c *config.HealthCheck) {}), "") // nobody asks who it is
+	wantVerdict(t, check(func(c *config.HealthCheck) {}), "") // no verification by default
 	wantVerdict(t, check(func(c *config.HealthCheck) { c.Verify, c.CA = true, ca }), "")
 	wantVerdict(t, check(func(c *config.HealthCheck) { c.Verify, c.CA, c.Host = true, ca, "example.com:444" }), "")
 	wantVerdict(t, check(func(c *config.HealthCheck) {
@@ -154,17 +154,17 @@ func TestHTTPS(t *testing.T) {
 	if r := <-asked; r.TLS.ServerName != "sni.example.com" {
 		t.Errorf("asked for %q", r.TLS.ServerName)
 	}
-	// A server that speaks no TLS, and one that speaks nothing else.
+	// An https check of a plain server, and an http check of a TLS server.
 	_, plain, _ := site(false, t)
 	if v := once(t, plain, config.HealthCheck{Type: config.CheckHTTPS}); v.OK || !strings.HasPrefix(v.Reason, "TLS: ") {
-		t.Errorf("https of a server without: %+v", v)
+		t.Errorf("https check of a server without TLS: %+v", v)
 	}
 	if v := once(t, to, config.HealthCheck{Type: config.CheckHTTP}); v.OK || v.Reason != "status 400 Bad Request" {
-		t.Errorf("http of a server with TLS: %+v", v)
+		t.Errorf("http check of a server with TLS: %+v", v)
 	}
 }
 
-// From http to https on the same host the redirect stays on the server.
+// A redirect from http to https with the same host name goes to the same real server.
 func TestRedirectToHTTPS(t *testing.T) {
 	_, secure, asked := site(true, t)
 	plain := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -176,7 +176,7 @@ func TestRedirectToHTTPS(t *testing.T) {
 	if r := <-asked; r.TLS == nil || r.TLS.ServerName != "www.haven.test" {
 		t.Errorf("followed with %+v", r.TLS)
 	}
-	// A host that is an address is gone to.
+	// A redirect to an IP address connects to that address.
 	_, there, asked := site(false, t)
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, "http://"+there.String()+"/test.html", http.StatusFound)
@@ -205,7 +205,7 @@ func TestHTTPProxy(t *testing.T) {
 			if err != nil {
 				return
 			}
-			go func() { io.Copy(there, said); there.Close() }() // its first byte may have been read already
+			go func() { io.Copy(there, said); there.Close() }() // the first byte may be buffered already
 			io.Copy(here, there)
 			here.Close()
 			return
@@ -227,12 +227,12 @@ func TestHTTPProxy(t *testing.T) {
 		t.Errorf("the server was asked for %s", r.Host)
 	}
 	wantVerdict(t, once(t, secure, config.HealthCheck{Type: config.CheckHTTPS, Proxy: at, Path: "/test.html", Expect: "Test"}), "")
-	nobody := netip.AddrPortFrom(to.Addr(), 1)
-	wantVerdict(t, once(t, nobody, config.HealthCheck{Type: config.CheckHTTPS, Proxy: at}), "the proxy answers CONNECT with status 502 Bad Gateway")
-	wantVerdict(t, once(t, to, config.HealthCheck{Type: config.CheckHTTP, Proxy: nobody.String()}), fmt.Sprintf("the proxy %s: connection refused", nobody))
-	// A server that is a proxy itself is asked for a whole URL.
+	closedPort := netip.AddrPortFrom(to.Addr(), 1)
+	wantVerdict(t, once(t, closedPort, config.HealthCheck{Type: config.CheckHTTPS, Proxy: at}), "the proxy answers CONNECT with status 502 Bad Gateway")
+	wantVerdict(t, once(t, to, config.HealthCheck{Type: config.CheckHTTP, Proxy: closedPort.String()}), fmt.Sprintf("the proxy %s: connection refused", closedPort))
+	// A check of a proxy server requests an absolute URL.
 	wantVerdict(t, once(t, netip.MustParseAddrPort(at), config.HealthCheck{Type: config.CheckHTTP, Path: "http://www.haven.test/test.html", Expect: "Test"}), "")
-	want := []string{"GET http://www.haven.test/test.html", "CONNECT " + secure.String(), "CONNECT " + nobody.String(), "GET http://www.haven.test/test.html"}
+	want := []string{"GET http://www.haven.test/test.html", "CONNECT " + secure.String(), "CONNECT " + closedPort.String(), "GET http://www.haven.test/test.html"}
 	for _, w := range want {
 		if got := <-said; got != w {
 			t.Errorf("the proxy was asked %q, want %q", got, w)
@@ -274,16 +274,16 @@ func TestSenselessHTTPChecks(t *testing.T) {
 		"10.0.0.9":      {Server: netip.MustParseAddrPort("10.0.0.1:0"), Check: config.HealthCheck{Type: config.CheckHTTP, Address: netip.MustParseAddr("10.0.0.9")}},
 	} {
 		if g, err := firstPage(check); err != nil || g.host != host {
-			t.Errorf("%s is called %q (%v), want %q", check.Server, g.host, err, host)
+			t.Errorf("%s has Host %q (%v), want %q", check.Server, g.host, err, host)
 		}
 	}
 }
 
-// hostile are servers that mean harm. Each may cost the timeout, and a little memory.
+// hostile lists malicious servers. Each may cost a probe its timeout and a little memory.
 var hostile = map[string]struct {
 	serve  func(conn net.Conn)
-	reason string // of http; begins with it
-	quick  bool   // it is found out before the timeout
+	reason string // expected prefix of the reason, for http
+	quick  bool   // the probe fails before the timeout
 }{
 	"silent": {func(conn net.Conn) { io.Copy(io.Discard, conn) }, "no answer in time", false},
 	"resets": {func(conn net.Conn) { conn.(*net.TCPConn).SetLinger(0) }, "the server has", true},
@@ -341,7 +341,7 @@ var hostile = map[string]struct {
 	}, "the page is cut off: the server has closed the connection", true},
 }
 
-// flood sends until nobody reads any more.
+// flood sends b repeatedly until a write fails.
 func flood(conn net.Conn, b []byte) {
 	b = bytes.Repeat(b, 1+4096/len(b))
 	for {
@@ -351,7 +351,7 @@ func flood(conn net.Conn, b []byte) {
 	}
 }
 
-// drip sends a byte now and then.
+// drip sends text slowly, one byte at a time.
 func drip(conn net.Conn, text string) {
 	for i := range text {
 		if _, err := io.WriteString(conn, text[i:i+1]); err != nil {
@@ -380,31 +380,30 @@ func TestHostileHTTP(t *testing.T) {
 				took := time.Since(began)
 				runtime.ReadMemStats(&after)
 				if v.OK || v.Reason == "" {
-					t.Errorf("it counts as up: %+v", v)
+					t.Errorf("want down with a reason: %+v", v)
 				}
-				if check.Type == config.CheckHTTP && !strings.HasPrefix(v.Reason, h.reason) && took < timeout { // a slow machine does not come to the end of it
-					t.Errorf("because of %q, want %q", v.Reason, h.reason)
+				if check.Type == config.CheckHTTP && !strings.HasPrefix(v.Reason, h.reason) && took < timeout { // a slow machine may time out first
+					t.Errorf("reason %q, want %q", v.Reason, h.reason)
 				}
 				if took > timeout+5*time.Second { // the machine may be busy
-					t.Errorf("it cost %s, the timeout is %s", took, timeout)
+					t.Errorf("the probe took %s, the timeout is %s", took, timeout)
 				}
 				if cost := after.TotalAlloc - before.TotalAlloc; cost > 4<<20 {
-					t.Errorf("it cost %d KiB of memory", cost>>10)
+					t.Errorf("the probe allocated %d KiB", cost>>10)
 				}
 			})
 		}
 	}
 }
 
-// An endless page is not held against a server of which no more is asked than
-// that it answers.
+// An endless page passes a check that does not examine the body.
 func TestEndlessPageIsAnAnswer(t *testing.T) {
 	to := listen(t, hostile["endless body"].serve)
 	wantVerdict(t, once(t, to, config.HealthCheck{Type: config.CheckHTTP}), "")
 	wantVerdict(t, once(t, to, config.HealthCheck{Type: config.CheckHTTP, Digest: "md5:00000000000000000000000000000000"}), errTooMuch.Error())
 }
 
-// A probe ends at once when its target is gone, wherever it waits.
+// A cancelled probe ends at once, whether it waits for the TLS handshake or the response.
 func TestProbesEndAtOnce(t *testing.T) {
 	for name, c := range map[string]config.HealthCheck{"http": {Type: config.CheckHTTP}, "https": {Type: config.CheckHTTPS}} {
 		t.Run(name, func(t *testing.T) {
@@ -422,13 +421,13 @@ func TestProbesEndAtOnce(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 			go func() { <-inside; cancel() }()
 			if v := p.Probe(ctx); v.OK {
-				t.Error("a server that says nothing is up")
+				t.Error("a silent server is up")
 			}
 		})
 	}
 }
 
-// FuzzAnswer compares with net/http: what that takes as an answer is read to be the same.
+// If readHead and net/http both accept a response, they agree on its status and body.
 func FuzzAnswer(f *testing.F) {
 	f.Add([]byte("HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nTest"), "GET")
 	f.Add([]byte("HTTP/1.0 404 Not Found\n\nnothing"), "GET")
@@ -465,7 +464,7 @@ func FuzzAnswer(f *testing.F) {
 	})
 }
 
-// longLine says that a line does not fit into the test's small buffer, and is cut.
+// longLine reports whether a line is too long for the test's small buffer.
 func longLine(text []byte) bool {
 	for line := range bytes.Lines(text) {
 		if len(line) > 60 {
@@ -475,7 +474,7 @@ func longLine(text []byte) bool {
 	return false
 }
 
-// FuzzWatch reads a page in pieces of any size: the text is found where it is.
+// watch finds the wanted text however the page is split into reads.
 func FuzzWatch(f *testing.F) {
 	f.Add([]byte("<h1>Test Page</h1>"), []byte("Test Page"), uint64(1))
 	f.Add([]byte("aaaaaaab"), []byte("aab"), uint64(2))
@@ -498,7 +497,7 @@ func FuzzWatch(f *testing.F) {
 	})
 }
 
-// FuzzHTTPCheck prepares any check and writes its request: it stays one request.
+// No setting of a check can inject lines into its request.
 func FuzzHTTPCheck(f *testing.F) {
 	f.Add("/", "", "", "", "")
 	f.Add("/a b?c=d", "www.example.com:81", "200-299", "md5:00000000000000000000000000000000", "HEAD")
@@ -523,7 +522,7 @@ func FuzzHTTPCheck(f *testing.F) {
 	})
 }
 
-// FuzzRedirect follows any Location: it stays one request, or is an error.
+// Any Location header leads to one well-formed request or to an error.
 func FuzzRedirect(f *testing.F) {
 	for _, l := range []string{"/x", "test.html", "https://10.0.0.2/", "http://[::1]:0/", "//a b/", "http://10.0.0.1:80/%0d%0a", "?", "http://u:p@10.0.0.1/"} {
 		f.Add(l)

@@ -15,7 +15,7 @@ import (
 	"haven/config"
 )
 
-// ldapMessage is one answer: a number, and what is answered.
+// ldapMessage encodes a response with the given message ID and operation.
 func ldapMessage(id int64, op ber.Tag, parts ...*ber.Packet) []byte {
 	m := ber.Encode(ber.ClassUniversal, ber.TypeConstructed, ber.TagSequence, nil, "")
 	m.AppendChild(ber.NewInteger(ber.ClassUniversal, ber.TypePrimitive, ber.TagInteger, id, ""))
@@ -65,7 +65,7 @@ func serveLDAP(t *testing.T) func(net.Conn) {
 				}
 				conn.Write(ldapResult(id, 5, code, ""))
 			default:
-				t.Errorf("the request %d", ask.Tag)
+				t.Errorf("unexpected request %d", ask.Tag)
 			}
 		}
 	}
@@ -98,8 +98,8 @@ func TestLDAP(t *testing.T) {
 	}
 }
 
-// FuzzLDAP has whole probes answered with anything, their bind or their search, after which the server hangs up:
-// none must wait on, or be up without a good answer.
+// FuzzLDAP answers a probe's bind or search with arbitrary bytes, then closes. The probe
+// must not keep waiting, or pass without a valid answer.
 func FuzzLDAP(f *testing.F) {
 	entry := ldapMessage(2, 4, ldapText("dc=example"), ber.Encode(ber.ClassUniversal, ber.TypeConstructed, ber.TagSequence, nil, ""))
 	f.Add(ldapResult(1, 1, 0, ""), false)
@@ -129,7 +129,7 @@ func FuzzLDAP(f *testing.F) {
 			there.Write(answer)
 		}()
 		check := config.HealthCheck{Type: config.CheckLDAP}
-		// Of a result the library looks at its number and its code, whatever operation it is of.
+		// The library checks a result's message ID and code, but not its operation.
 		good := slices.ContainsFunc(answer, func(b byte) bool { return b&0xe0 == 0x60 })
 		if search {
 			check.Send, good = "dc=example", bytes.Contains(answer, []byte{0x64}) // an entry
@@ -143,7 +143,7 @@ func FuzzLDAP(f *testing.F) {
 			t.Errorf("the reason is %q", err)
 		}
 		if ctx.Err() != nil {
-			t.Errorf("it has waited on: %v", err)
+			t.Errorf("the probe kept waiting after the server closed: %v", err)
 		}
 		here.Close()
 		<-done

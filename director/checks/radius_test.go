@@ -12,14 +12,15 @@ import (
 	"haven/config"
 )
 
-// radiusServer is the other side, written anew: it verifies what the check signs, and signs its answer.
+// radiusServer shares no code with the check. It verifies the request's signature and
+// signs its answer.
 func radiusServer(t *testing.T, secret string, answer func(user, pass string) (code byte, attributes []byte)) netip.AddrPort {
 	return listenUDP(t, func(p []byte) [][]byte {
 		var user, pass string
 		ours := make([]byte, md5.Size)
 		unsigned := bytes.Clone(p)
 		if len(p) < 20 || int(binary.BigEndian.Uint16(p[2:])) != len(p) || p[20] != 80 {
-			t.Errorf("the packet % x", p)
+			t.Errorf("malformed packet % x", p)
 			return nil
 		}
 		for a := p[20:]; len(a) > 0; a = a[a[1]:] {
@@ -46,10 +47,10 @@ func radiusServer(t *testing.T, secret string, answer func(user, pass string) (c
 		sum := hmac.New(md5.New, []byte(secret))
 		sum.Write(unsigned)
 		if !hmac.Equal(sum.Sum(nil), ours) {
-			return nil // as a server does that was asked with another secret
+			return nil // a real server also ignores a request with the wrong secret
 		}
 		if (p[0] == 12) != (user == "") {
-			t.Errorf("the code %d for %q", p[0], user)
+			t.Errorf("wrong code %d for user %q", p[0], user)
 		}
 		code, attributes := answer(user, pass)
 		a := append([]byte{code, p[1], 0, 0}, p[4:20]...)
@@ -102,13 +103,13 @@ func TestRadius(t *testing.T) {
 		}
 		wantVerdict(t, once(t, to, c.check), c.reason)
 	}
-	// One that signs with another secret.
+	// The answer is not signed with our secret.
 	to = listenUDP(t, func(p []byte) [][]byte {
 		return [][]byte{append([]byte{2, p[1], 0, 20}, make([]byte, 16)...)}
 	})
 	wantVerdict(t, once(t, to, config.HealthCheck{Type: config.CheckRadius, Secret: "x", Timeout: fast}),
 		"no answer in time, only unrelated packets: an answer that is not signed with our secret: the server has a different one, or the answer is forged")
-	// Nobody there, in UDP: the kernel says so at once.
+	// The UDP port is closed, which the kernel reports at once.
 	wantVerdict(t, once(t, listen(t, nil), config.HealthCheck{Type: config.CheckRadius, Secret: "x"}), "connection refused")
 }
 
@@ -118,11 +119,12 @@ func TestRadiusHides(t *testing.T) {
 	authenticator := []byte("\x0f\x40\x3f\x94\x73\x97\x80\x57\xbd\x83\xd5\xcb\x98\xf4\x22\x7a")
 	got, err := radiusHide("arctangent", []byte("xyzzy5461"), authenticator)
 	if want := "\x0d\xbe\x70\x8d\x93\xd4\x13\xce\x31\x96\xe4\x3f\x78\x2a\x0a\xee"; err != nil || string(got) != want {
-		t.Errorf("hidden is % x (%v), want % x", got, err, want)
+		t.Errorf("the hidden password is % x (%v), want % x", got, err, want)
 	}
 }
 
-// TestRadiusMessageAuthenticator signs an answer as whoever forges one can (CVE-2024-3596), without what only the secret gives.
+// An answer with a valid Response Authenticator but a wrong Message-Authenticator is
+// rejected. An attacker can forge the first without the secret (CVE-2024-3596).
 func TestRadiusMessageAuthenticator(t *testing.T) {
 	t.Parallel()
 	to := listenUDP(t, func(p []byte) [][]byte {
@@ -137,8 +139,8 @@ func TestRadiusMessageAuthenticator(t *testing.T) {
 		"no answer in time, only unrelated packets: an answer whose Message-Authenticator is wrong")
 }
 
-// TestDatagramAgain loses the first two packets: the third is the same.
-func TestDatagramAgain(t *testing.T) {
+// The server drops the first two packets. Each retransmission must be identical.
+func TestDatagramIsRetransmitted(t *testing.T) {
 	t.Parallel()
 	var seen [][]byte
 	to := listenUDP(t, func(p []byte) [][]byte {
@@ -146,7 +148,7 @@ func TestDatagramAgain(t *testing.T) {
 			return nil
 		}
 		if !bytes.Equal(seen[0], seen[1]) || !bytes.Equal(seen[0], p) {
-			t.Error("it is not sent again but anew")
+			t.Error("a retransmission differs from the first packet")
 		}
 		a := append([]byte{2, p[1], 0, 20}, p[4:20]...)
 		signed := md5.Sum(append(bytes.Clone(a), 'x'))
@@ -156,7 +158,7 @@ func TestDatagramAgain(t *testing.T) {
 	wantVerdict(t, once(t, to, config.HealthCheck{Type: config.CheckRadius, Secret: "x", Timeout: 3 * time.Second}), "")
 }
 
-// FuzzRadius reads any packet as an answer: who does not know the secret must not be believed.
+// No packet is accepted as an answer unless it is signed with the secret.
 func FuzzRadius(f *testing.F) {
 	request, err := radiusPacket("joe", "x", []byte("secret"), netip.MustParseAddr("127.0.0.1"))
 	if err != nil {
@@ -177,7 +179,7 @@ func FuzzRadius(f *testing.F) {
 		}
 		a, err := radiusAnswer(request, b, []byte("secret"))
 		if err == nil && !sign {
-			t.Errorf("a packet that nobody has signed is an answer: %+v", a)
+			t.Errorf("an unsigned packet was accepted: %+v", a)
 		}
 	})
 }

@@ -87,7 +87,7 @@ func TestReplication(t *testing.T) {
 			}
 		}
 		if c.server.asked > 1 && c.server.columns != nil {
-			t.Errorf("%s: it was not remembered", c.server.understands)
+			t.Errorf("%s: the supported query was not remembered", c.server.understands)
 		}
 	}
 }
@@ -103,7 +103,7 @@ func TestRealReplication(t *testing.T) {
 		asNobody(t, text, "/usr/bin/mariadb", "--no-defaults", "--user=root", "--socket="+dir+"/socket")
 	}
 	check := config.HealthCheck{Type: config.CheckMySQL, Login: "joe", Password: "s3cret", Behind: time.Second}
-	// soon probes the replica until it says so.
+	// soon probes the replica until it gets the given verdict.
 	soon := func(ok bool, reason string) {
 		t.Helper()
 		var v Verdict

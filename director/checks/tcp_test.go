@@ -22,12 +22,12 @@ func TestTCP(t *testing.T) {
 	})
 	wantVerdict(t, once(t, to, config.HealthCheck{Type: config.CheckTCP, Source: netip.MustParseAddr("127.0.0.9")}), "")
 	if got := (<-from).Addr(); got != netip.MustParseAddr("127.0.0.9") {
-		t.Errorf("it came from %s", got)
+		t.Errorf("the probe came from %s", got)
 	}
 	if err := <-heard; err == nil {
-		t.Error("the connection was shut down and not reset: this node remembers it for a minute")
+		t.Error("the connection was closed, not reset: it stays in TIME_WAIT for a minute")
 	}
-	// Address and port of the check are gone to, not the server's.
+	// The check's address and port override the server's.
 	elsewhere := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), 1)
 	wantVerdict(t, once(t, elsewhere, config.HealthCheck{Type: config.CheckTCP, Port: int(to.Port())}), "")
 	<-from
@@ -36,11 +36,11 @@ func TestTCP(t *testing.T) {
 	wantVerdict(t, once(t, elsewhere, config.HealthCheck{Type: config.CheckTCP}), "connection refused")
 	wantVerdict(t, once(t, to, config.HealthCheck{Type: config.CheckTCP, Source: netip.MustParseAddr("192.0.2.9")}), "the address the check comes from is not on this node, or its ports are used up")
 	if _, err := Prepare(Target{Server: netip.MustParseAddrPort("10.0.0.1:0"), Check: config.HealthCheck{Type: config.CheckTCP}}, Options{}); err == nil {
-		t.Error("a check without a port is no error")
+		t.Error("a check without a port was accepted")
 	}
 }
 
-// What comes too late does not connect.
+// A probe whose deadline has passed reports a timeout.
 func TestTCPWithoutAnAnswer(t *testing.T) {
 	ctx, cancel := context.WithDeadline(t.Context(), time.Now().Add(-time.Second))
 	defer cancel()
@@ -87,19 +87,19 @@ func TestPing(t *testing.T) {
 	if !v.OK {
 		var c net.ListenConfig
 		if conn, err := c.ListenPacket(t.Context(), "ip4:icmp", "127.0.0.1"); err != nil {
-			t.Skipf("no pings without rights to them: %v (%s)", err, v.Reason)
+			t.Skipf("no permission to ping: %v (%s)", err, v.Reason)
 		} else {
 			conn.Close()
 		}
 	}
 	wantVerdict(t, v, "")
 	wantVerdict(t, once(t, netip.AddrPortFrom(loopback, 80), config.HealthCheck{Type: config.CheckPing, Source: netip.MustParseAddr("127.0.0.7")}), "")
-	// From the loopback interface nobody else is reached: silence, or the kernel says so.
+	// A loopback source reaches no other host: the ping times out or the kernel rejects it.
 	v = once(t, netip.MustParseAddrPort("192.0.2.1:0"), config.HealthCheck{Type: config.CheckPing, Source: loopback, Timeout: 300 * time.Millisecond})
 	if v.OK || v.Reason == "" {
-		t.Errorf("nobody's address answers: %+v", v)
+		t.Errorf("ping of an unreachable address: %+v", v)
 	}
-	// A reply to one request is none to another, also of the same server.
+	// A reply counts only for its own request, even from the same server.
 	round, replied, err := pings.expect(false)
 	if err != nil {
 		t.Fatal(err)
@@ -108,7 +108,7 @@ func TestPing(t *testing.T) {
 	if err := pings.send(false, netip.Addr{}, loopback, round+1000); err != nil {
 		t.Fatal(err)
 	}
-	wantVerdict(t, once(t, netip.AddrPortFrom(loopback, 0), config.HealthCheck{Type: config.CheckPing}), "") // after that reply
+	wantVerdict(t, once(t, netip.AddrPortFrom(loopback, 0), config.HealthCheck{Type: config.CheckPing}), "") // the earlier reply arrives first
 	select {
 	case from := <-replied:
 		t.Errorf("a reply to another request counted, from %s", from)
@@ -117,7 +117,7 @@ func TestPing(t *testing.T) {
 	pings.mu.Lock()
 	defer pings.mu.Unlock()
 	if n := len(pings.side[0].await); n != 1 {
-		t.Errorf("%d pings are waited for, want the one of this test", n)
+		t.Errorf("%d pings are pending, want only this test's", n)
 	}
 }
 
@@ -138,7 +138,7 @@ func TestSimpleProbes(t *testing.T) {
 			t.Errorf("%s connects with %T", kind, p)
 		}
 	}
-	// What has no port of its own takes the protocol's.
+	// A server without a port is probed on the protocol's default port.
 	p, err := prepareSimple(Target{Server: netip.MustParseAddrPort("10.0.0.1:0"), Check: config.HealthCheck{Type: config.CheckPgSQL}}, Options{})
 	if err != nil || p.(*tcpProbe).to.Port() != 5432 {
 		t.Errorf("%+v, %v", p, err)

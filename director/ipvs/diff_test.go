@@ -15,7 +15,8 @@ func virtual(protocol, address string) config.Virtual {
 	return config.Virtual{Protocol: protocol, Address: netip.MustParseAddrPort(address)}
 }
 
-// service has servers written as "10.0.0.21:80 2": the weight is 1 where left out.
+// service builds a TCP service. A server is written "10.0.0.21:80 2". The default weight
+// is 1.
 func service(address, scheduler string, servers ...string) ipvs.Service {
 	s := ipvs.Service{Virtual: virtual("tcp", address), Scheduler: scheduler}
 	for _, text := range servers {
@@ -29,7 +30,7 @@ func service(address, scheduler string, servers ...string) ipvs.Service {
 	return s
 }
 
-// nat makes the servers of a service NAT's.
+// nat switches all servers of a service to NAT forwarding.
 func nat(s ipvs.Service) ipvs.Service {
 	for i := range s.Servers {
 		s.Servers[i].Forward = config.ForwardNAT
@@ -42,7 +43,7 @@ func with(s ipvs.Service, f func(*ipvs.Service)) ipvs.Service {
 	return s
 }
 
-// From one table to another: in words, and in calls to the kernel.
+// Each case gives two tables, their difference as text, and the expected kernel calls.
 func TestFromTo(t *testing.T) {
 	web := service("10.0.0.100:80", "rr", "10.0.0.21:80", "10.0.0.22:80")
 	other := service("10.0.0.200:80", "wlc", "10.0.0.31:80")
@@ -78,7 +79,7 @@ func TestFromTo(t *testing.T) {
 				delete server tcp 10.0.0.100:80 10.0.0.22:80`,
 		},
 		{
-			name: "one comes back while the other fails: first the one that comes",
+			name: "one weight is raised before the other is lowered",
 			have: []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:80 1", "10.0.0.22:80 0")},
 			want: []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:80 0", "10.0.0.22:80 1")},
 			words: `tcp 10.0.0.100:80: server 10.0.0.22:80 has weight 0 instead of 1
@@ -105,7 +106,7 @@ func TestFromTo(t *testing.T) {
 			calls: `update server tcp 10.0.0.100:80 10.0.0.21:80`,
 		},
 		{
-			name: "Haven's goes, others' stays", have: []ipvs.Service{web, other, mark},
+			name: "own services are deleted, foreign ones stay", have: []ipvs.Service{web, other, mark},
 			want: nil, mine: []config.Virtual{web.Virtual, mark.Virtual, mark.Virtual, virtual("udp", "10.0.0.100:53")},
 			words: `tcp 10.0.0.100:80 is there and not wanted
 				fwmark 7 ipv6 is there and not wanted`,
@@ -119,11 +120,11 @@ func TestFromTo(t *testing.T) {
 			calls: `add service fwmark 7`,
 		},
 		{
-			name: "ports that direct routing does not have", have: []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:80")},
+			name: "direct routing uses the service's port", have: []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:80")},
 			want: []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:0")},
 		},
 		{
-			name: "somebody's server with a port that direct routing does not have", have: []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:8080")},
+			name: "a directly routed server with another port is replaced", have: []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:8080")},
 			want: []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:0")},
 			words: `tcp 10.0.0.100:80: server 10.0.0.21:80 is missing
 				tcp 10.0.0.100:80: server 10.0.0.21:8080 is there and not wanted`,
@@ -141,7 +142,7 @@ func TestFromTo(t *testing.T) {
 				delete server tcp 10.0.0.100:80 10.0.0.21:80`,
 		},
 		{
-			name: "bits without persistence are nothing", have: []ipvs.Service{service("10.0.0.100:80", "rr")},
+			name: "bits are ignored without persistence", have: []ipvs.Service{service("10.0.0.100:80", "rr")},
 			want: []ipvs.Service{with(service("10.0.0.100:80", "rr"), func(s *ipvs.Service) { s.Bits = 24 })},
 		},
 		{
@@ -168,7 +169,7 @@ func TestFromTo(t *testing.T) {
 			wantLines(t, "done", strings.Split(done.String(), "\n"), c.words)
 			wantLines(t, "calls", k.Calls(), c.calls)
 			if done, err = table.Apply(t.Context(), c.want, c.mine); err != nil || len(done) > 0 {
-				t.Errorf("a second time: %v, %v", done, err)
+				t.Errorf("second Apply: %v, %v", done, err)
 			}
 		})
 	}

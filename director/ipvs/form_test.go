@@ -12,7 +12,7 @@ import (
 	"haven/config"
 )
 
-// A server's address is of unexported fields.
+// cmp needs a comparer because netip.AddrPort has unexported fields.
 var addresses = cmp.Comparer(func(a, b netip.AddrPort) bool { return a == b })
 
 func TestNetmask(t *testing.T) {
@@ -65,13 +65,14 @@ func TestFlags(t *testing.T) {
 	}
 }
 
-// What goes to moby/ipvs comes back the same, with the flag that the kernel adds.
+// A service survives conversion to moby/ipvs and back, even with the flag that the kernel
+// adds.
 func TestFormThereAndBack(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawService(t, "s").Normal()
 		m := toMoby(s)
 		m.Flags |= flagHashed
-		if s.Mark != 0 { // not listed of a mark
+		if s.Mark != 0 { // the kernel omits these fields for a fwmark service
 			m.Address, m.Protocol, m.Port = nil, 0, 0
 		}
 		got, err := fromMoby(m)
@@ -89,7 +90,7 @@ func TestFormThereAndBack(t *testing.T) {
 			got.Servers = s.Servers
 		}
 		if d := cmp.Diff(s, got, addresses, comparePrefixes); d != "" {
-			t.Fatalf("it comes back differently:\n%s", d)
+			t.Fatalf("the round trip changed the service:\n%s", d)
 		}
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 )
 
-// daemonMessage is what the kernel lists of a daemon.
+// daemonMessage builds the message in which the kernel lists a sync daemon.
 func daemonMessage(r Role, d Daemon) []byte {
 	a := daemonAttr(r)
 	a.AddRtAttr(attrDaemonInterface, nl.ZeroTerminated(d.Interface))
@@ -29,7 +29,7 @@ func TestParseDaemon(t *testing.T) {
 	for n := range m {
 		var cut Sync
 		if err := parseDaemon(m[:n], &cut); err == nil && cut.Master != nil && *cut.Master == (Daemon{"eth0", 7}) {
-			t.Errorf("%d of %d bytes were read as whole", n, len(m))
+			t.Errorf("%d of %d bytes were parsed as a complete message", n, len(m))
 		}
 	}
 }
@@ -43,7 +43,7 @@ func FuzzDaemon(f *testing.F) {
 		if parseDaemon(message, &s) != nil {
 			return
 		}
-		for _, r := range []Role{Master, Backup} { // what was read can be written and read again
+		for _, r := range []Role{Master, Backup} { // a parsed daemon survives a round trip
 			var again Sync
 			if d := s.Of(r); d == nil {
 				continue

@@ -24,7 +24,7 @@ func TestHold(t *testing.T) {
 		}
 	}
 	if _, err := h.Begin(); err == nil {
-		t.Fatal("held without settings")
+		t.Fatal("Begin succeeded without the sysctl files")
 	}
 	set("drop_packet", "1\n")
 	set("am_droprate", "10\n")
@@ -38,11 +38,11 @@ func TestHold(t *testing.T) {
 	}
 	want("3", "1")
 	if _, err := h.Begin(); err == nil {
-		t.Fatal("held twice: what is put back in the end would be the holding")
+		t.Fatal("a second Begin succeeded: it would save the hold's values as the originals")
 	}
 	release()
 	want("1", "10")
-	// A daemon that is killed in between.
+	// The daemon is killed before it releases the hold.
 	if _, err := h.Begin(); err != nil {
 		t.Fatal(err)
 	}
@@ -51,9 +51,9 @@ func TestHold(t *testing.T) {
 	}
 	want("1", "10")
 	if err := h.Leftover(); err != nil {
-		t.Fatal("nothing is left over: ", err)
+		t.Fatal("Leftover with nothing to restore: ", err)
 	}
-	// One that was killed while it wrote the settings down.
+	// The daemon is killed while it saves the settings.
 	set("hold.json", "{")
 	if err := h.Leftover(); err != nil {
 		t.Fatal(err)

@@ -31,7 +31,7 @@ func TestLacks(t *testing.T) {
 	}
 	put(dep, "kernel/net/netfilter/ipvs/ip_vs_rr.ko.xz: kernel/net/netfilter/nfnetlink.ko\n")
 	if got := lacks(root); got == "" {
-		t.Fatal("a scheduler is not IPVS")
+		t.Fatal("a scheduler module was taken for ip_vs")
 	}
 	put(dep, "kernel/net/netfilter/ipvs/ip_vs.ko.xz: kernel/net/netfilter/nf_conntrack.ko\n")
 	if got := lacks(root); got != "" {

@@ -23,11 +23,12 @@ import (
 	"haven/director/ipvs"
 )
 
-// insist is set where the kernel is known to have IPVS: there nothing is skipped.
+// insist names the environment variable that turns skips into failures. Set it where the
+// kernel is known to have IPVS.
 const insist = "HAVEN_TEST_IPVS"
 
-// namespace is a new network namespace with lo up, as a file. IPVS wants root of
-// the machine, so it cannot be one in a user namespace.
+// namespace creates a network namespace with lo up and returns its path. IPVS needs real
+// root, so a user namespace does not work.
 func namespace(t *testing.T) string {
 	t.Helper()
 	type result struct {
@@ -44,8 +45,8 @@ func namespace(t *testing.T) string {
 			}
 		}
 		made <- result{fmt.Sprintf("/proc/self/task/%d/ns/net", unix.Gettid()), err}
-		// It stays to the end of the process: the kernel takes seconds to take one with
-		// connections apart, and other tests' calls wait meanwhile.
+		// Keep the namespace until the process exits. The kernel takes seconds to destroy
+		// one that has connections, and blocks other tests' calls meanwhile.
 		select {}
 	}()
 	r := <-made
@@ -77,8 +78,8 @@ func system(t *testing.T) (*ipvs.System, string) {
 	return k, ns
 }
 
-// Everything that can be said of a service and its servers is in the kernel as
-// it was said, and a second Apply finds nothing to do.
+// Every option of a service and its servers reaches the kernel unchanged. A second Apply
+// changes nothing.
 func TestRealEverything(t *testing.T) {
 	k, _ := system(t)
 	var want []ipvs.Service
@@ -148,17 +149,17 @@ func TestRealEverything(t *testing.T) {
 		}
 	}
 	if done, err := table.Apply(t.Context(), want, mine); err != nil || len(done) > 0 {
-		t.Errorf("a second time: %v\n%s", err, done)
+		t.Errorf("second Apply: %v\n%s", err, done)
 	}
 	if done, err := table.Apply(t.Context(), nil, mine); err != nil || len(done) != len(want) {
-		t.Errorf("taking all out: %d changes, %v", len(done), err)
+		t.Errorf("deleting all services: %d changes, %v", len(done), err)
 	}
 	if list, err := table.List(t.Context()); err != nil || len(list) > 0 {
 		t.Errorf("left: %v, %v", list, err)
 	}
 }
 
-// The real kernel follows from any table to any other, and others' services stay.
+// Apply takes the real kernel from any table to any other, and keeps foreign services.
 func TestRealAnything(t *testing.T) {
 	k, _ := system(t)
 	table := ipvs.New(k)
@@ -204,7 +205,7 @@ func TestRealAnything(t *testing.T) {
 	})
 }
 
-// The kernel's answers are what the one in memory answers.
+// The real kernel returns the same errors as ipvstest.Kernel.
 func TestRealAnswers(t *testing.T) {
 	k, ns := system(t)
 	ctx := t.Context()
@@ -227,14 +228,14 @@ func TestRealAnswers(t *testing.T) {
 	wantIs("add server twice", k.AddServer(ctx, web.Virtual, server), ipvs.ErrExists)
 	wantIs("a lower threshold above", k.UpdateServer(ctx, web.Virtual, altered(server, func(r *ipvs.Server) { r.Lower = 1 })), unix.ERANGE)
 	wantIs("a negative weight", k.UpdateServer(ctx, web.Virtual, altered(server, func(r *ipvs.Server) { r.Weight = -1 })), unix.ERANGE)
-	// The kernel itself does not care for a port that direct routing does not have.
+	// Direct routing cannot change the port, but the kernel accepts a different one.
 	odd := ipvs.Server{Address: netip.MustParseAddrPort("10.0.0.22:8080"), Forward: config.ForwardRoute, Weight: 1}
 	wantIs("direct routing with a port of its own", k.AddServer(ctx, web.Virtual, odd), nil)
 	list, err := k.List(ctx)
 	if err != nil || len(list) != 1 || !slices.ContainsFunc(list[0].Servers, func(r ipvs.Server) bool { return r.Address == odd.Address }) {
 		t.Errorf("listed: %v, %v", list, err)
 	}
-	// … and a table that wants it otherwise gets it.
+	// Apply can replace such a server.
 	if _, err := ipvs.New(k).Apply(ctx, []ipvs.Service{service("10.0.0.100:80", "wlc", "10.0.0.22:0")}, nil); err != nil {
 		t.Error(err)
 	}
@@ -265,10 +266,10 @@ func altered(r ipvs.Server, f func(*ipvs.Server)) ipvs.Server {
 	return r
 }
 
-// Connections go to a server while everything else about its service changes.
+// An open connection stays with its server while the service is reconfigured.
 func TestRealTraffic(t *testing.T) {
 	k, ns := system(t)
-	// All on lo of the namespace: clients, director and servers, by NAT to this host.
+	// Clients, director and servers all use the namespace's lo, with NAT forwarding.
 	inside(t, ns, func() error {
 		lo, err := netlink.LinkByName("lo")
 		if err != nil {
@@ -295,7 +296,7 @@ func TestRealTraffic(t *testing.T) {
 				if err != nil {
 					return
 				}
-				go func() { // the server's name, for each byte
+				go func() { // reply to each byte with the server's address
 					defer c.Close()
 					b := make([]byte, 1)
 					for {
@@ -377,7 +378,7 @@ func TestRealTraffic(t *testing.T) {
 			t.Errorf("a new connection went to %s, whose weight is 0", got)
 		}
 	}
-	// Counters come every two seconds.
+	// The kernel updates the counters every two seconds.
 	for end := time.Now().Add(10 * time.Second); ; time.Sleep(100 * time.Millisecond) {
 		list, err := table.List(t.Context())
 		if err != nil || len(list) != 1 {
@@ -446,7 +447,7 @@ func TestRealSync(t *testing.T) {
 		}
 	}
 	if err := k.StopDaemon(t.Context(), ipvs.Master); !errors.Is(err, ipvs.ErrMissing) {
-		t.Errorf("stop what does not run: got %v", err)
+		t.Errorf("stop of a daemon that is not running: got %v", err)
 	}
 	if err := k.StartDaemon(t.Context(), ipvs.Master, *v0); err != nil {
 		t.Fatal(err)
@@ -458,12 +459,12 @@ func TestRealSync(t *testing.T) {
 		t.Error(err)
 	}
 	if got, err := table.Daemons(t.Context()); err != nil || got.Master == nil {
-		t.Errorf("somebody else's was stopped: %s, %v", got, err)
+		t.Errorf("a foreign sync daemon was stopped: %s, %v", got, err)
 	}
 	if err := k.StopDaemon(t.Context(), ipvs.Master); err != nil {
 		t.Error(err)
 	}
-	// Stopped before it has run, which the kernel does not acknowledge.
+	// The kernel does not acknowledge the stop of a sync daemon that has not run yet.
 	for range 50 {
 		if err := errors.Join(k.StartDaemon(t.Context(), ipvs.Master, *v0), k.StopDaemon(t.Context(), ipvs.Master)); err != nil {
 			t.Fatal(err)
@@ -475,7 +476,7 @@ func TestRealSync(t *testing.T) {
 	}
 }
 
-// What ipvsadm has put into this namespace (scripts/scenarios/ipvs-table.txt) is read as ipvsadm meant it.
+// List correctly reads a table that ipvsadm created (scripts/scenarios/ipvs-table.txt).
 func TestRealForeign(t *testing.T) {
 	k := ipvs.NewSystem(ipvs.Options{})
 	defer k.Close()
@@ -491,13 +492,13 @@ func TestRealForeign(t *testing.T) {
 		Servers: []ipvs.Server{{Address: netip.MustParseAddrPort("10.77.1.21:80"), Forward: config.ForwardRoute, Weight: 3, Upper: 100, Lower: 50}},
 	}}
 	if d := cmp.Diff(want, list, comparers); d != "" {
-		t.Errorf("read otherwise:\n%s", d)
+		t.Errorf("List differs (-want +got):\n%s", d)
 	}
 }
 
-// The module is unloaded under a running daemon, and loaded again: that is told,
-// where moby/ipvs would talk to nobody. It changes the whole machine, so it is
-// asked for by name.
+// If ip_vs is reloaded under a running daemon, moby/ipvs keeps the old netlink family ID.
+// Calls must then fail with a clear error. The test affects the whole machine, so it runs
+// only on request.
 func TestRealReload(t *testing.T) {
 	if os.Getenv(insist) != "reload" {
 		t.Skipf("unloads the kernel's IPVS: only with %s=reload", insist)
@@ -517,7 +518,7 @@ func TestRealReload(t *testing.T) {
 	if err := command("sh", "-c", "ipvsadm -C; rmmod $(lsmod | grep -o '^ip_vs_[a-z]*') 2>/dev/null; rmmod ip_vs"); err != nil {
 		t.Fatal(err)
 	}
-	// The kernel loads it by itself when it is asked for IPVS.
+	// The kernel reloads the module on the next IPVS request.
 	if list, err := k.List(t.Context()); err == nil || !strings.Contains(err.Error(), "restart havend") {
 		t.Errorf("loaded again: got %v, %v", list, err)
 	}

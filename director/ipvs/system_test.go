@@ -20,12 +20,12 @@ func needNone(t *testing.T) {
 	}
 	defer g.close()
 	if n, err := g.family(); err != nil || n != 0 {
-		t.Skipf("this kernel has IPVS loaded (family %d, %v), the test is about one that has not", n, err)
+		t.Skipf("this kernel has IPVS loaded (family %d, %v), the test needs one without", n, err)
 	}
 }
 
-// Without IPVS everything is an error that says what to do, and moby/ipvs,
-// with which everything would succeed, is never reached.
+// Without IPVS, every call returns an error that names the fix. No call may reach
+// moby/ipvs, which would report success.
 func TestWithoutIPVS(t *testing.T) {
 	needNone(t)
 	loaded := []string{}
@@ -43,7 +43,7 @@ func TestWithoutIPVS(t *testing.T) {
 		"add server": k.AddServer(t.Context(), v, Server{}), "start daemon": k.StartDaemon(t.Context(), Master, Daemon{"lo", 1}),
 	} {
 		var missing *MissingError
-		// The message begins with it: what was to be done has no part in the reason.
+		// The message starts with the cause. The failed operation does not matter.
 		if !errors.As(err, &missing) || missing.Module != "ip_vs" || !strings.Contains(err.Error(), "/lib/modules/6.1.0-40-amd64") || !strings.HasPrefix(err.Error(), "this node's kernel has no IPVS: ") {
 			t.Errorf("%s: got %v", name, err)
 		}
@@ -58,7 +58,7 @@ func TestWithoutIPVS(t *testing.T) {
 	}
 }
 
-// A module that loads and does not answer is missing too.
+// A module that loads but does not answer counts as missing.
 func TestLoadedAndNotThere(t *testing.T) {
 	needNone(t)
 	k := NewSystem(Options{Load: func(context.Context, string) error { return nil }})
@@ -68,8 +68,7 @@ func TestLoadedAndNotThere(t *testing.T) {
 	}
 }
 
-// Calls that never return are left behind, some of them; then no new one is begun,
-// until one returns.
+// Up to maxStuck hung calls are abandoned. After that, new calls fail until one returns.
 func TestStuckCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := NewSystem(Options{})
@@ -92,7 +91,7 @@ func TestStuckCalls(t *testing.T) {
 		close(free)
 		synctest.Wait()
 		if err := try(); err != nil {
-			t.Errorf("all have returned, and: %v", err)
+			t.Errorf("after the hung calls returned: %v", err)
 		}
 	})
 }

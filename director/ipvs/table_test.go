@@ -41,14 +41,13 @@ func serves(s ipvs.Service) bool {
 	return slices.ContainsFunc(s.Servers, func(r ipvs.Server) bool { return r.Weight > 0 })
 }
 
-// Whatever is there and whatever is wanted: afterwards the table is what is
-// wanted and what is others', others' was never touched, no service that serves
-// before and after stood without a server in between, and what stays is changed
-// in place.
+// From any table, Apply reaches any wanted table without touching foreign services. A
+// service that has a usable server before and after has one at every step. Entries that
+// stay are updated in place.
 func TestApplyAnything(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		have, want := drawTable(t, "have"), drawTable(t, "want")
-		for i := range have { // ipvsadm too has given them a port
+		for i := range have { // ipvsadm also fills in the ports
 			have[i] = have[i].Normal()
 		}
 		var mine []config.Virtual
@@ -63,7 +62,7 @@ func TestApplyAnything(t *testing.T) {
 		k.After = func(call string, v config.Virtual, server netip.AddrPort) {
 			w, isWanted := wanted[v]
 			if !isWanted && (call != "delete service" || !slices.Contains(mine, v)) {
-				t.Fatalf("%s %s: it is others'", call, v)
+				t.Fatalf("%s %s: the service is foreign", call, v)
 			}
 			if isWanted && call == "delete service" {
 				t.Fatalf("%s %s: it is wanted", call, v)
@@ -75,7 +74,7 @@ func TestApplyAnything(t *testing.T) {
 				t.Fatalf("%s %s %s: it is wanted", call, v, server)
 			}
 			if old, ok := before[v]; ok && serves(old) && serves(w) && !serves(byVirtual(k.Services())[v]) {
-				t.Fatalf("%s %s %s: nothing serves any more", call, v, server)
+				t.Fatalf("%s %s %s: no usable server is left", call, v, server)
 			}
 		}
 		table := ipvs.New(k)
@@ -94,22 +93,22 @@ func TestApplyAnything(t *testing.T) {
 			}
 			left, there := end[v]
 			if own := slices.Contains(mine, v); own == there {
-				t.Fatalf("%s: mine %v, and afterwards there %v", v, own, there)
+				t.Fatalf("%s: own service %v, still present %v", v, own, there)
 			} else if !own {
 				if d := cmp.Diff(s, left, comparers); d != "" {
-					t.Fatalf("%s is others' and was changed:\n%s", v, d)
+					t.Fatalf("%s is foreign and was changed:\n%s", v, d)
 				}
 			}
 		}
 		k.Calls()
 		if done, err := table.Apply(context.Background(), want, mine); err != nil || len(done) > 0 || len(k.Calls()) > 0 {
-			t.Fatalf("a second time: %v, %v", done, err)
+			t.Fatalf("second Apply: %v, %v", done, err)
 		}
 	})
 }
 
-// Whatever call fails, a service that serves and is to serve goes on serving; and
-// once nothing fails any more, all is as wanted.
+// A service that has a usable server, and should keep one, does so whichever call fails.
+// Once calls succeed again, Apply reaches the wanted table.
 func TestApplyWithFailures(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		have, want := drawTable(t, "have"), drawTable(t, "want")
@@ -129,7 +128,7 @@ func TestApplyWithFailures(t *testing.T) {
 		}
 		k.After = func(call string, v config.Virtual, server netip.AddrPort) {
 			if old, ok := before[v]; ok && serves(old) && serves(wanted[v]) && !serves(byVirtual(k.Services())[v]) {
-				t.Fatalf("%s %s %s: nothing serves any more", call, v, server)
+				t.Fatalf("%s %s %s: no usable server is left", call, v, server)
 			}
 		}
 		table := ipvs.New(k)
@@ -141,12 +140,13 @@ func TestApplyWithFailures(t *testing.T) {
 			t.Fatal(err)
 		}
 		if left := ipvs.Diff(k.Services(), want); len(left) > 0 {
-			t.Fatalf("it is not as wanted: %v", left)
+			t.Fatalf("the table is not as wanted: %v", left)
 		}
 	})
 }
 
-// After a failure a service keeps its last server if it is to have any, and only then.
+// After a failed call, a service keeps its last usable server, unless the wanted service
+// has none.
 func TestApplyAfterAFailure(t *testing.T) {
 	for _, c := range []struct {
 		name       string
@@ -154,12 +154,12 @@ func TestApplyAfterAFailure(t *testing.T) {
 		fails      string
 		calls      string // of the first pass
 	}{
-		{"the new one does not come", []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:80", "10.0.0.22:80")},
+		{"adding the new server fails", []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:80", "10.0.0.22:80")},
 			[]ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.23:80")}, "add server",
 			"delete server tcp 10.0.0.100:80 10.0.0.21:80"},
-		{"the quiet one is not raised", []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:80", "10.0.0.22:80 0")},
+		{"raising a weight from 0 fails", []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:80", "10.0.0.22:80 0")},
 			[]ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:80 0", "10.0.0.22:80")}, "update server", ""},
-		{"none is to serve", []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:80")},
+		{"no usable server is wanted", []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:80")},
 			[]ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.22:80 0")}, "add server",
 			"delete server tcp 10.0.0.100:80 10.0.0.21:80"},
 		{"no service, no servers", nil, []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:80")}, "add service", ""},
@@ -187,15 +187,15 @@ func TestApplyAfterAFailure(t *testing.T) {
 	}
 }
 
-func TestApplySomebodyElse(t *testing.T) {
+func TestApplyWithOutsideChanges(t *testing.T) {
 	web := service("10.0.0.100:80", "rr", "10.0.0.21:80")
 	k := &ipvstest.Kernel{}
 	k.After = func(call string, v config.Virtual, server netip.AddrPort) { k.Set() } // ipvsadm -C
 	_, err := ipvs.New(k).Apply(t.Context(), []ipvs.Service{web}, nil)
 	if err == nil {
-		t.Fatal("that nothing stays was not noticed")
+		t.Fatal("Apply succeeded although the table is cleared after each call")
 	}
-	// One that interferes once is put right.
+	// Apply corrects a single outside change.
 	k = &ipvstest.Kernel{}
 	once := false
 	k.After = func(call string, v config.Virtual, server netip.AddrPort) {
@@ -213,7 +213,7 @@ func TestApplySomebodyElse(t *testing.T) {
 		tcp 10.0.0.100:80 has scheduler wlc instead of rr`)
 }
 
-// What appears or disappears between the listing and the change is no failure.
+// Apply tolerates entries that appear or disappear between its listing and its change.
 func TestApplyRaces(t *testing.T) {
 	web := service("10.0.0.100:80", "rr", "10.0.0.21:80 2", "10.0.0.22:80")
 	for _, c := range []struct {
@@ -249,7 +249,7 @@ func TestApplyRaces(t *testing.T) {
 				t.Fatalf("%s was never called", c.at)
 			}
 			if left := ipvs.Diff(k.Services(), []ipvs.Service{web}); len(left) > 0 {
-				t.Errorf("it is not as wanted: %v", left)
+				t.Errorf("the table is not as wanted: %v", left)
 			}
 		})
 	}
@@ -298,7 +298,7 @@ func TestApplyWithoutIPVS(t *testing.T) {
 	}
 }
 
-// It stands in the first line of haven status, twice where two nodes lack it.
+// The message appears in the first line of haven status, once per node without IPVS.
 func TestMissingIsShort(t *testing.T) {
 	const remedy = "; it comes with the distribution's kernel package, in a container load it on the host"
 	for _, c := range []struct {
@@ -315,7 +315,7 @@ func TestMissingIsShort(t *testing.T) {
 	}
 }
 
-// A scheduler that is not there keeps only its own service from being made.
+// A missing scheduler fails only the service that uses it.
 func TestApplyWithoutScheduler(t *testing.T) {
 	k := &ipvstest.Kernel{Schedulers: []string{"rr"}}
 	web, mail := service("10.0.0.100:80", "mh", "10.0.0.21:80"), service("10.0.0.100:25", "rr", "10.0.0.21:25")
@@ -326,14 +326,14 @@ func TestApplyWithoutScheduler(t *testing.T) {
 	}
 	var failed ipvs.ServiceErrors
 	if !errors.As(err, &failed) || len(failed) != 1 || failed[web.Virtual] == nil {
-		t.Errorf("it is said of %v", failed)
+		t.Errorf("failed services: %v, want only web", failed)
 	}
 	if left := ipvs.Diff(k.Services(), []ipvs.Service{mail}); len(left) > 0 {
 		t.Errorf("mail is not as wanted: %v", left)
 	}
 }
 
-// A caller waits for his turn no longer than his deadline.
+// Apply waits for a concurrent Apply only until its own deadline.
 func TestApplyWaitsForItsTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := &ipvstest.Kernel{}
@@ -378,8 +378,8 @@ func TestSetSync(t *testing.T) {
 			end: ipvs.Sync{Master: eth0}, calls: "start daemon master eth0 1\nstop daemon backup"},
 		{name: "another interface", have: ipvs.Sync{Master: eth1}, want: ipvs.Sync{Master: eth0}, end: ipvs.Sync{Master: eth0},
 			calls: "stop daemon master\nstart daemon master eth0 1"},
-		{name: "somebody else's goes on", have: ipvs.Sync{Master: eth1, Backup: eth1}, mine: []ipvs.Daemon{*eth0}, end: ipvs.Sync{Master: eth1, Backup: eth1}},
-		{name: "somebody else's goes on beside ours", have: ipvs.Sync{Master: eth1}, want: ipvs.Sync{Backup: eth0}, end: ipvs.Sync{Master: eth1, Backup: eth0},
+		{name: "a foreign daemon keeps running", have: ipvs.Sync{Master: eth1, Backup: eth1}, mine: []ipvs.Daemon{*eth0}, end: ipvs.Sync{Master: eth1, Backup: eth1}},
+		{name: "a foreign daemon keeps running beside ours", have: ipvs.Sync{Master: eth1}, want: ipvs.Sync{Backup: eth0}, end: ipvs.Sync{Master: eth1, Backup: eth0},
 			calls: "start daemon backup eth0 1"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -394,7 +394,7 @@ func TestSetSync(t *testing.T) {
 			}
 		})
 	}
-	t.Run("what was started is known", func(t *testing.T) {
+	t.Run("stops the daemons it started", func(t *testing.T) {
 		k := &ipvstest.Kernel{}
 		table := ipvs.New(k)
 		if err := errors.Join(table.SetSync(t.Context(), ipvs.Sync{Master: eth0, Backup: eth0}), table.SetSync(t.Context(), ipvs.Sync{})); err != nil {
@@ -404,7 +404,7 @@ func TestSetSync(t *testing.T) {
 			t.Errorf("%s still runs", got)
 		}
 	})
-	t.Run("its interface is another", func(t *testing.T) {
+	t.Run("the interface is recreated", func(t *testing.T) {
 		k, interfaceState := &ipvstest.Kernel{}, "2 1500 10.0.0.1"
 		table := ipvs.New(k)
 		table.SetInterfaceState(func(string) string { return interfaceState })
@@ -419,7 +419,7 @@ func TestSetSync(t *testing.T) {
 		k := &ipvstest.Kernel{}
 		k.After = func(string, config.Virtual, netip.AddrPort) { k.SetDaemons(ipvs.Sync{Master: eth1}) }
 		if err := ipvs.New(k).SetSync(t.Context(), ipvs.Sync{Master: eth0}); err == nil {
-			t.Error("that it runs on another interface was not noticed")
+			t.Error("SetSync succeeded although the daemon runs on another interface")
 		}
 	})
 	t.Run("refused", func(t *testing.T) {

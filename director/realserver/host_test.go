@@ -37,7 +37,7 @@ func newMachine(t *testing.T) *machine {
 	n := namespace.NewHost(t)
 	namespace.Connect(t, "v0", []string{"10.9.0.1/24", "2001:db8::1/64"}, n, "v1", []string{"10.9.0.2/24", "2001:db8::2/64"})
 	namespace.Configure(t, "lo", nil)
-	n.Do(func() { // one unanswered request is answer enough, and soon
+	n.Do(func() { // give up after one unanswered request, to keep the tests fast
 		for _, s := range []string{"ipv4/neigh/v1/mcast_solicit=1", "ipv4/neigh/v1/retrans_time_ms=300", "ipv6/neigh/v1/mcast_solicit=1", "ipv6/neigh/v1/retrans_time_ms=300"} {
 			name, value, _ := strings.Cut(s, "=")
 			if err := os.WriteFile("/proc/sys/net/"+name, []byte(value), 0); err != nil {
@@ -103,7 +103,7 @@ func (m *machine) wantSettings(values ...int) {
 	}
 }
 
-// wantLoopback says what lo has besides its own addresses.
+// wantLoopback checks the addresses on lo, ignoring loopback addresses.
 func (m *machine) wantLoopback(addrs ...netip.Addr) {
 	m.t.Helper()
 	k, err := openKernel()
@@ -134,7 +134,7 @@ func (m *machine) wantLoopback(addrs ...netip.Addr) {
 	}
 }
 
-// done fails the test for an error.
+// done fails the test on an error, and otherwise returns the changes.
 func (m *machine) done(changed []string, err error) []string {
 	m.t.Helper()
 	if err != nil {
@@ -161,7 +161,7 @@ func (m *machine) answers(a netip.Addr) bool {
 		}
 		entry := &netlink.Neigh{LinkIndex: l.Attrs().Index, IP: a.AsSlice()}
 		_ = netlink.NeighDel(entry)
-		// One datagram makes the kernel ask; see newMachine how often.
+		// A datagram triggers address resolution. newMachine limits the retries.
 		c, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(a, 9)))
 		if err != nil {
 			m.t.Error(err)
@@ -193,7 +193,7 @@ func (m *machine) answers(a netip.Addr) bool {
 			}
 			<-time.After(10 * time.Millisecond)
 		}
-		m.t.Errorf("whether %s is answered for has not come out", a)
+		m.t.Errorf("address resolution for %s neither succeeded nor failed", a)
 	})
 	return resolved
 }
@@ -205,8 +205,8 @@ func (m *machine) wantAnswer(a netip.Addr, want bool) {
 	}
 }
 
-// TestSilentOnLoopback: the machine takes packets for the address and tells
-// nobody that it has it; without the settings it would.
+// The machine has the addresses on lo but answers no ARP request or neighbour solicitation
+// for them.
 func TestSilentOnLoopback(t *testing.T) {
 	m := newMachine(t)
 	m.done(m.Put("x", vip, vip6))
@@ -216,33 +216,33 @@ func TestSilentOnLoopback(t *testing.T) {
 	m.wantAnswer(vip6, false)
 	m.wantAnswer(netip.MustParseAddr("10.9.0.1"), true)
 
-	m.set(0, 0, 0, 0) // what the settings are good for
+	m.set(0, 0, 0, 0) // without the settings it answers ARP
 	m.wantAnswer(vip, true)
 	if changed := m.done(m.Put("x", vip, vip6)); len(changed) != 4 {
-		t.Errorf("somebody had changed the settings; changed now: %q", changed)
+		t.Errorf("Put changed %q, want all 4 settings restored", changed)
 	}
 	m.wantAnswer(vip, false)
 	if changed := m.done(m.Put("x", vip, vip6)); len(changed) > 0 {
-		t.Errorf("nothing was to be changed, and was: %q", changed)
+		t.Errorf("Put changed %q, want no change", changed)
 	}
 
 	m.done(m.Release("x"))
 	m.wantLoopback()
 	m.wantSettings(0, 0, 0, 0)
 	if _, err := os.Stat(m.file()); !os.IsNotExist(err) {
-		t.Errorf("the state is left: %v", err)
+		t.Errorf("the state file still exists: %v", err)
 	}
 }
 
-// TestDirector lifts the address and gives it to an interface: with the settings
-// as they are that answers for it.
+// A director moves the address from lo to an interface. It then answers ARP for the
+// address, with the settings unchanged.
 func TestDirector(t *testing.T) {
 	m := newMachine(t)
 	m.done(m.Put("x", vip, other))
 	m.done(m.Lift("x", vip))
 	m.wantLoopback(other)
 	if got, err := m.Lifted("x"); err != nil || !slices.Equal(got, []netip.Addr{vip}) {
-		t.Errorf("lifted are %v, %v", got, err)
+		t.Errorf("Lifted returned %v, %v", got, err)
 	}
 	namespace.Configure(t, "v0", []string{"10.9.0.100/32"})
 	m.wantSettings(1, 2, 1, 2)
@@ -261,8 +261,8 @@ func TestDirector(t *testing.T) {
 	m.wantAnswer(vip, false)
 }
 
-// TestOwners: what somebody else asks for stays, and one who has not lifted an
-// address does not bring it back.
+// An address stays while any owner wants it. Only the owner that lifted an address can put
+// it back.
 func TestOwners(t *testing.T) {
 	m := newMachine(t)
 	m.done(m.Put("setup", vip))
@@ -271,11 +271,11 @@ func TestOwners(t *testing.T) {
 	m.done(m.Put("setup", vip))
 	m.wantLoopback(other)
 	if _, err := m.Lift("mail", vip); err == nil || !strings.Contains(err.Error(), "web has taken 10.9.0.100 off it already") {
-		t.Errorf("lifted by two: %v", err)
+		t.Errorf("Lift by a second owner: %v", err)
 	}
 	m.done(m.Release("web"))
 	m.wantLoopback(vip)
-	m.done(m.Release("setup", other)) // not its own
+	m.done(m.Release("setup", other)) // setup does not own this address
 	m.wantLoopback(vip)
 	m.done(m.Release("setup", vip))
 	m.wantLoopback()
@@ -284,8 +284,8 @@ func TestOwners(t *testing.T) {
 	m.wantLoopback(other, vip6)
 }
 
-// TestWhatWasThereStays: addresses that somebody else has put on lo, and
-// settings that are larger than needed or have been changed since.
+// Release keeps addresses that were on lo before. It also keeps settings that were higher
+// than needed or have been changed since.
 func TestWhatWasThereStays(t *testing.T) {
 	m := newMachine(t)
 	namespace.Configure(t, "lo", []string{"10.9.0.100/32"})
@@ -299,13 +299,14 @@ func TestWhatWasThereStays(t *testing.T) {
 	m.wantSettings(2, 2, 1, 2)
 	m.done(m.Lift("x", vip))
 	m.wantLoopback(other)
-	m.set(2, 2, 3, 2) // somebody wants more of one
+	m.set(2, 2, 3, 2) // an admin raises one setting
 	m.done(m.Release("x"))
 	m.wantSettings(2, 0, 3, 1)
 	m.wantLoopback(vip)
 }
 
-// TestPutBack: somebody takes the address away, or puts it on lo of a director.
+// Put and Lift undo outside changes: an address removed from lo, or added to lo on a
+// director.
 func TestPutBack(t *testing.T) {
 	m := newMachine(t)
 	m.done(m.Put("x", vip))
@@ -331,7 +332,7 @@ func TestPutBack(t *testing.T) {
 	m.wantLoopback()
 }
 
-// TestOnlyIPv6 needs no ARP settings.
+// IPv6 addresses need no ARP settings.
 func TestOnlyIPv6(t *testing.T) {
 	m := newMachine(t)
 	m.done(m.Put("x", vip6))
@@ -339,7 +340,7 @@ func TestOnlyIPv6(t *testing.T) {
 	m.wantLoopback(vip6)
 }
 
-// TestAnotherBoot: what was asked for in it is forgotten.
+// State from an earlier boot is ignored.
 func TestAnotherBoot(t *testing.T) {
 	m := newMachine(t)
 	if err := os.MkdirAll(m.Dir, 0o755); err != nil {
@@ -350,13 +351,13 @@ func TestAnotherBoot(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := m.Lifted("x"); err != nil || len(got) > 0 {
-		t.Errorf("lifted are %v, %v", got, err)
+		t.Errorf("Lifted returned %v, %v", got, err)
 	}
 	m.done(m.Put("x", other))
 	m.wantLoopback(other)
 }
 
-// TestBrokenState touches nothing.
+// With a corrupt state file, operations fail and change nothing.
 func TestBrokenState(t *testing.T) {
 	m := newMachine(t)
 	if err := os.MkdirAll(m.Dir, 0o755); err != nil {
@@ -378,7 +379,7 @@ func TestBrokenState(t *testing.T) {
 	m.wantSettings(0, 0, 0, 0)
 }
 
-// TestOneAtATime: another process that holds the lock is waited for.
+// An operation waits up to 3 s for another process to release the lock.
 func TestOneAtATime(t *testing.T) {
 	m := newMachine(t)
 	unlock, err := m.lock()
@@ -456,8 +457,8 @@ func FuzzParseAddress(f *testing.F) {
 	})
 }
 
-// FuzzState: whatever the file holds, nothing but our settings and addresses fit
-// for lo come out of it.
+// For any input, parseState returns only addresses that are valid on lo, and no setting
+// name with "..".
 func FuzzState(f *testing.F) {
 	f.Add([]byte(`{"boot":"b","addresses":{"10.9.0.100":{"owners":["x"],"lifted":"x","found":true}},"settings":{"all/arp_ignore":0}}`))
 	f.Add([]byte(`{"addresses":{"10.9.0.100":null}}`))

@@ -10,8 +10,7 @@ import (
 	"testing"
 )
 
-// TestPermanentDoesTheSame runs the commands of the printed texts: the machine
-// then has what Put gives it.
+// The commands that Permanent prints have the same effect as Put.
 func TestPermanentDoesTheSame(t *testing.T) {
 	for _, form := range []string{"systemd", "ifupdown"} {
 		t.Run(form, func(t *testing.T) {
@@ -51,8 +50,7 @@ func TestPermanentDoesTheSame(t *testing.T) {
 	}
 }
 
-// TestPermanentSettings: the printed settings are those that Put makes, and where
-// there is no IPv4 there are none.
+// Permanent prints the settings that Put applies, and none if all addresses are IPv6.
 func TestPermanentSettings(t *testing.T) {
 	for _, form := range Forms {
 		text, err := Permanent(form, []netip.Addr{vip})
@@ -82,8 +80,8 @@ func TestPermanentSettings(t *testing.T) {
 	}
 }
 
-// TestPermanentIsTaken: systemd itself has nothing to say against the unit.
-func TestPermanentIsTaken(t *testing.T) {
+// systemd-analyze accepts the unit.
+func TestSystemdAcceptsPermanentUnit(t *testing.T) {
 	analyze, err := exec.LookPath("systemd-analyze")
 	if err != nil {
 		t.Skip("systemd-analyze is not on this machine")

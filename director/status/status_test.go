@@ -12,7 +12,7 @@ func TestCount(t *testing.T) {
 	for want, s := range map[string]Director{
 		"0 of 0 servers up": {},
 		"1 of 1 servers up": {Services: []Service{{Servers: []Server{server("10.0.0.1:80", ServerUp, "")}}}},
-		// The same server in two services is one, and as it is where it is worst.
+		// A server in two services counts once, with its worst state.
 		"0 of 1 servers up, 1 down": {Services: []Service{
 			{Servers: []Server{server("10.0.0.1:80", ServerUp, "")}},
 			{Servers: []Server{server("10.0.0.1:80", ServerDown, "")}}}},

@@ -4,7 +4,7 @@
 #
 #	./install.sh            install or upgrade
 #	./install.sh remove     stop the daemon, which hands its groups over, and remove the files
-#	./install.sh purge      the configuration, the key and the cluster's log too
+#	./install.sh purge      also remove the configuration, the key and the cluster's log
 set -eu
 cd "$(dirname "$0")"
 if dpkg-query -W haven >/dev/null 2>&1 || rpm -q haven >/dev/null 2>&1; then
@@ -16,7 +16,7 @@ install)
 	before=
 	[ ! -e /usr/sbin/havend ] || before=another
 	(cd files && find . -type d -exec sh -c 'for d; do [ -d "/$d" ] || install -d -m 755 "/$d"; done' sh {} + &&
-		# Each file in one step: the daemon may be started at any moment.
+		# Replace each file atomically: the daemon may be started at any moment.
 		find . -type f -exec sh -c 'for f; do cp -p "$f" "/$f.new" && chown 0:0 "/$f.new" && mv -f "/$f.new" "/$f"; done' sh {} +)
 	sh package/installed configure "$before"
 	;;

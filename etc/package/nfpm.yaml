@@ -1,5 +1,5 @@
-# What Haven's deb and rpm packages contain. scripts/dist makes them, and the archive from the same
-# tree: it sets the variables.
+# What Haven's deb and rpm packages contain. scripts/dist builds them and the archive.
+# scripts/package exports the variables.
 name: haven
 version: ${VERSION}
 arch: ${ARCH}
@@ -27,7 +27,7 @@ contents:
   - {src: "${MADE}/haven.toml.5.gz", dst: /usr/share/man/man5/haven.toml.5.gz, expand: true, file_info: {mode: 0644}}
   - {src: "${MADE}/haven.bash", dst: /usr/share/bash-completion/completions/haven, expand: true, file_info: {mode: 0644}}
   - {src: "${MADE}/haven.fish", dst: /usr/share/fish/vendor_completions.d/haven.fish, expand: true, file_info: {mode: 0644}}
-  # Debian's zsh looks in the first, the others' in the second.
+  # Debian's zsh uses the first path; other distributions use the second.
   - {src: "${MADE}/haven.zsh", dst: /usr/share/zsh/vendor-completions/_haven, expand: true, file_info: {mode: 0644}}
   - {src: "${MADE}/haven.zsh", dst: /usr/share/zsh/site-functions/_haven, expand: true, file_info: {mode: 0644}}
 
@@ -36,7 +36,7 @@ contents:
 
 rpm:
   buildhost: localhost
-# For the scripts.
+# Dependencies of the package scripts.
 overrides:
   deb:
     depends: [passwd]

@@ -1,6 +1,6 @@
 # promtool test rules haven.rules.test.yml
 #
-# What fires is read from Prometheus' own series ALERTS. Values are written as promtool does:
+# Firing alerts are read from Prometheus' series ALERTS. Values use promtool's notation:
 # 1x40 is 1, forty-one times; 0+1x40 rises by one each time.
 rule_files: [haven.rules.yml]
 evaluation_interval: 15s
@@ -25,14 +25,14 @@ tests:
       - {series: 'haven_link_probes_total{cluster="office",instance="n1",link="0",peer="n2"}', values: 0+100x240}
       - {series: 'haven_link_probes_lost_total{cluster="office",instance="n1",link="0",peer="n2"}', values: 0x240}
       - {series: 'haven_alerts_failed_total{cluster="office",instance="n1",alert="ops",via="mail"}', values: 0x240}
-      # Down as seen from a node that only stands by: the active one decides.
+      # The standby director sees a server as down; only the active director counts.
       - {series: 'haven_director_role{cluster="office",instance="n1",director="www",role="standby"}', values: 1x240}
       - {series: 'haven_director_server_up{cluster="office",instance="n1",director="www",service="tcp 10.0.0.100:80",server="10.0.0.21:80"}', values: 0x240}
     promql_expr_test:
       - {expr: 'ALERTS', eval_time: 1h, exp_samples: []}
 
-  # n1 of the office is cut off: it has stopped web, and believes that it owns it. n2 runs it.
-  # In the lab a group of the same name runs nowhere, and another one is blocked.
+  # In "office", n1 is cut off: it has stopped web, but still reports owning it. n2 runs it.
+  # In "lab", a group of the same name runs nowhere, and another one is blocked.
   - name: two clusters with groups of one name
     interval: 15s
     input_series:
@@ -139,7 +139,7 @@ tests:
           - {labels: '{alertname="HavenLinkLossy", link="0", peer="n2"}', value: 1}
           - {labels: '{alertname="HavenLinkDown", link="1", peer="n2"}', value: 1}
 
-  # Both nodes count each move. One is news, three in an hour are too many.
+  # Both nodes count each move. One move is reported; three in an hour are too many.
   - name: a group that goes to and fro
     interval: 1m
     input_series:

@@ -1,12 +1,12 @@
 # Alerting rules for Prometheus. docs/metrics.md says how to use them.
 #
-# Every series needs a label "cluster", which the scrape configuration there gives it: else two
+# Every series needs a label "cluster", set by the scrape configuration there. Without it, two
 # clusters with a group "web" hide each other's faults. Cluster-wide rules query
 # nodes with quorum only, because a node that is cut off has stale data.
 #
 #   critical   clients notice it, or soon will: page the operator
 #   warning    it can wait until morning
-#   info       worth a line in a channel
+#   info       post it to a chat channel
 groups:
   - name: haven
     rules:
@@ -45,7 +45,7 @@ groups:
           summary: "A resource of group {{ $labels.group }} of cluster {{ $labels.cluster }} could not be stopped, so the group starts nowhere."
           do: "haven status names the resource. Make sure that nothing of it runs, then: haven resource cleanup {{ $labels.group }}"
 
-      # A node that is cut off and has stopped the group still believes that it owns it, so it has to run too.
+      # Count running groups only: a cut-off node still reports owning a group that it stopped.
       - alert: HavenTwoOwners
         expr: count by (cluster, group) (haven_group_here == 1 and on (cluster, instance, group) haven_group_state{state="running"}) > 1
         for: 1m

@@ -18,8 +18,8 @@ import (
 	"haven/scripts/lab"
 )
 
-// The tests of this file run a daemon of a few lines on a node of a lab, whose
-// watchdog kills everything on the node.
+// The tests in this file run a minimal daemon on a lab node. The node's watchdog kills all
+// its processes.
 
 const feederVariable = "HAVEN_TEST_FEEDER"
 
@@ -30,7 +30,8 @@ func TestMain(m *testing.M) {
 	lab.Main(m.Run)
 }
 
-// feeder opens the watchdog and feeds it for FOR. SIGTERM: it disarms and ends.
+// feeder opens the watchdog and feeds it for the duration in $FOR. On SIGTERM it disarms
+// the watchdog and exits.
 func feeder(path string) int {
 	stop, done := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer done()
@@ -59,7 +60,7 @@ func feeder(path string) int {
 	return 0
 }
 
-// node is a node with a watchdog of 1.5 s of its own.
+// node returns a lab node whose watchdog has a default timeout of 1.5 s.
 func node(t *testing.T) *lab.Node {
 	t.Helper()
 	if err := lab.Available(); err != nil {
@@ -77,7 +78,7 @@ func node(t *testing.T) *lab.Node {
 	return l.Node("n1")
 }
 
-// feed starts a feeder and waits until it says so.
+// feed starts a feeder and waits until it has armed the watchdog.
 func feed(t *testing.T, n *lab.Node, name, span string, env ...string) *lab.Process {
 	t.Helper()
 	self, err := filepath.EvalSymlinks("/proc/self/exe")
@@ -99,7 +100,7 @@ func said(t *testing.T, p *lab.Process, what string) {
 		if err != nil || strings.Contains(string(b), what) {
 			return err
 		}
-		return fmt.Errorf("it has not said %q:\n%s", what, b)
+		return fmt.Errorf("the feeder has not logged %q:\n%s", what, b)
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +134,7 @@ func TestNodeIsResetAfterUntil(t *testing.T) {
 	began := time.Now()
 	p := feed(t, n, "feeder", "2500ms")
 	at := reset(t, n, 10*time.Second)
-	if took := at.Sub(began); took < 3*time.Second { // fed at the latest at 2.5 s, and at 2.25 s at the earliest
+	if took := at.Sub(began); took < 3*time.Second { // the last feed is between 2.25 s and 2.5 s
 		t.Errorf("reset after %s: it was not fed", took)
 	}
 	if p.Running() {
@@ -143,7 +144,7 @@ func TestNodeIsResetAfterUntil(t *testing.T) {
 		t.Fatal(err)
 	}
 	if counting, _ := n.WatchdogState(); counting {
-		t.Error("it counts after a boot before anybody has opened it")
+		t.Error("the watchdog is armed after a boot, before it was opened")
 	}
 }
 
@@ -173,7 +174,7 @@ func TestSuccessorTakesItOver(t *testing.T) {
 	p.Kill()
 	next := feed(t, n, "next", "1h", "INHERITED=1")
 	noReset(t, n, 2500*time.Millisecond)
-	// Only one at a time.
+	// Only one daemon may have the watchdog open.
 	if _, err := Open(Options{Device: n.Watchdog(), Now: membership.Now}); err == nil || !strings.Contains(err.Error(), "another daemon is connected") {
 		t.Errorf("opened twice: %v", err)
 	}
@@ -202,19 +203,18 @@ func TestProgramBehindTheSocketEnds(t *testing.T) {
 	}
 	s := w.device.(*socket)
 	if allocs := testing.AllocsPerRun(100, func() { s.feed() }); allocs != 0 {
-		t.Errorf("%v allocations a feed", allocs)
+		t.Errorf("%v allocations per feed", allocs)
 	}
-	n.PowerCut() // takes its watchdog along
+	n.PowerCut() // also ends the node's watchdog
 	w.Feed(membership.Now().Add(time.Hour))
 	select {
 	case <-lost:
 	case <-time.After(3 * time.Second):
-		t.Fatal("not told")
+		t.Fatal("Lost was not called")
 	}
 }
 
-// A Guard leaves the watchdog counting unless it is told to disarm it, and the next
-// one takes it over.
+// Closing a Guard without Disarm leaves the watchdog armed. The next Guard takes it over.
 func TestGuardTakesOver(t *testing.T) {
 	n := node(t)
 	armed := make(chan cluster.WatchdogArmed, 1)
@@ -227,7 +227,7 @@ func TestGuardTakesOver(t *testing.T) {
 	}
 	first := guard()
 	if first.Inherited() {
-		t.Error("nobody was here before")
+		t.Error("the first Guard reports an inherited watchdog")
 	}
 	first.Start()
 	first.Arm(config.Watchdog{Device: n.Watchdog(), Timeout: time.Second})
@@ -237,18 +237,18 @@ func TestGuardTakesOver(t *testing.T) {
 	first.Feed(membership.Now().Add(time.Hour))
 	first.Close(t.Context())
 	if counting, _ := n.WatchdogState(); !counting {
-		t.Error("it was disarmed without an order")
+		t.Error("Close disarmed the watchdog without Disarm")
 	}
 
 	second := guard()
 	if !second.Inherited() {
-		t.Error("the next one does not know of it")
+		t.Error("the second Guard did not inherit the watchdog")
 	}
 	second.Start()
-	noReset(t, n, 2500*time.Millisecond) // fed for the hour that the first was given
+	noReset(t, n, 2500*time.Millisecond) // the first Guard's one-hour deadline still applies
 	second.Disarm()
 	second.Close(t.Context())
 	if counting, _ := n.WatchdogState(); counting || guard().Inherited() {
-		t.Error("it is still armed after the order to disarm it")
+		t.Error("the watchdog is still armed after Disarm")
 	}
 }

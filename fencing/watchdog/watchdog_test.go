@@ -17,17 +17,17 @@ import (
 	"haven/cluster"
 )
 
-// fake is a device that resets after its timeout, in the bubble's time.
+// fake is a watchdog device that records its feeds and timeouts.
 type fake struct {
 	mu      sync.Mutex
 	has     time.Duration
-	last    time.Time // fed
+	last    time.Time // of the last feed
 	feeds   []time.Duration
 	asked   []time.Duration
 	closed  string
 	began   time.Time
 	round   func(time.Duration) time.Duration
-	before  func() // called in each feed, before the device has it
+	before  func() // called at the start of each feed
 	feedErr error
 }
 
@@ -75,21 +75,21 @@ func (f *fake) close(disarm bool) error {
 	return nil
 }
 
-// bites is the moment of the reset if nothing feeds it any more.
-func (f *fake) bites() time.Duration {
+// resetsAt returns the time of the reset if the device is not fed again.
+func (f *fake) resetsAt() time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.last.Add(f.has).Sub(f.began)
 }
 
-// times are the moments it was fed.
+// times returns the times of all feeds.
 func (f *fake) times() []time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.feeds)
 }
 
-// clock is the bubble's time as an Instant.
+// clock returns a clock that follows time.Now, also in a synctest bubble.
 func clock(began time.Time) func() cluster.Instant {
 	return func() cluster.Instant {
 		d := time.Hour + time.Since(began)
@@ -105,10 +105,10 @@ func TestFedUntilAndNoLonger(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Second) // before the first Feed nothing is allowed
+		time.Sleep(time.Second) // no deadline is set before the first Feed
 		w.Feed(now().Add(30 * time.Second))
 		time.Sleep(time.Minute)
-		if at := f.bites(); at > 39*time.Second || at < 37*time.Second {
+		if at := f.resetsAt(); at > 39*time.Second || at < 37*time.Second {
 			t.Errorf("would reset at %s; it was to be fed until 31 s, with a timeout of 8 s", at)
 		}
 		fed := f.times()
@@ -117,19 +117,19 @@ func TestFedUntilAndNoLonger(t *testing.T) {
 				t.Errorf("not fed for %s, a quarter of its timeout is 2 s: %v", gap, fed)
 			}
 		}
-		// Allowed again, as after a stop in order.
+		// A new deadline resumes feeding, as after a clean stop.
 		w.Feed(now().Add(10 * time.Second))
 		synctest.Wait()
 		fed = f.times()
 		if at := fed[len(fed)-1]; at != time.Since(f.began) {
 			t.Errorf("not fed at once: last at %s", at)
 		}
-		// And the core may take it back at any time.
+		// The core may revoke the deadline at any time.
 		w.Feed(now())
 		n := len(f.times())
 		time.Sleep(10 * time.Second)
 		if len(f.times()) != n {
-			t.Error("fed although that was taken back")
+			t.Error("fed after the deadline was revoked")
 		}
 		if err := w.Disarm(); err != nil || f.closed != "disarmed" {
 			t.Errorf("%v, %s", err, f.closed)
@@ -137,7 +137,7 @@ func TestFedUntilAndNoLonger(t *testing.T) {
 	})
 }
 
-// TestEitherClockEnds: a suspend shows on one clock only.
+// Feeding stops when either clock passes the deadline: a suspend advances only one clock.
 func TestEitherClockEnds(t *testing.T) {
 	for name, ahead := range map[string]cluster.Instant{"boot": {Boot: time.Minute}, "raw": {Raw: time.Minute}} {
 		synctest.Test(t, func(t *testing.T) {
@@ -169,7 +169,7 @@ func TestEitherClockEnds(t *testing.T) {
 	}
 }
 
-// TestRounding: what the driver has is announced and used, not what was asked.
+// The driver's actual timeout is announced and used, not the requested one.
 func TestRounding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
@@ -181,7 +181,7 @@ func TestRounding(t *testing.T) {
 		}
 		w.Feed(now().Add(time.Hour))
 		time.Sleep(10500 * time.Millisecond)
-		if n := len(f.times()); n != 12 { // at once twice, then each second
+		if n := len(f.times()); n != 12 { // twice at the start, then every second
 			t.Errorf("fed %d times in 10.5 s: %v", n, f.times())
 		}
 		w.Abandon()
@@ -191,18 +191,18 @@ func TestRounding(t *testing.T) {
 	})
 }
 
-// TestInherited: the others count on the timeout that an earlier daemon
-// announced, and on its not being fed past what that daemon was told.
+// Other nodes rely on the timeout that the previous daemon announced, and on feeding
+// having stopped at that daemon's deadline.
 func TestInherited(t *testing.T) {
 	const w0 = 60 * time.Second
 	for _, c := range []struct {
-		name  string
-		until time.Duration // from the start of the new daemon
-		asked []time.Duration
-		bites time.Duration
+		name     string
+		until    time.Duration // from the start of the new daemon
+		asked    []time.Duration
+		resetsAt time.Duration
 	}{
 		{"still allowed", 5 * time.Second, nil, w0},
-		{"never told", -time.Hour - 1, nil, w0},
+		{"no deadline", -time.Hour - 1, nil, w0},
 		{"past it", -10500 * time.Millisecond, []time.Duration{49 * time.Second}, 49 * time.Second},
 		{"long past it", -58900 * time.Millisecond, []time.Duration{time.Second}, time.Second},
 	} {
@@ -210,17 +210,17 @@ func TestInherited(t *testing.T) {
 			f := newFake()
 			now := clock(f.began)
 			m := Mark{Device: "fake", Timeout: w0}
-			if c.name != "never told" {
+			if c.name != "no deadline" {
 				m.Until = now().Add(c.until)
 			}
 			w, err := start(Options{Inherited: &m, Now: now}, f)
 			if err != nil || w.Timeout() != w0 || !slices.Equal(f.asked, c.asked) || len(f.times()) != 1 {
 				t.Errorf("%s: %v, announces %s, asked for %v, fed %v", c.name, err, w.Timeout(), f.asked, f.times())
 			}
-			if f.bites() != c.bites {
-				t.Errorf("%s: would reset at %s, want %s", c.name, f.bites(), c.bites)
+			if f.resetsAt() != c.resetsAt {
+				t.Errorf("%s: would reset at %s, want %s", c.name, f.resetsAt(), c.resetsAt)
 			}
-			w.Feed(now().Add(time.Second)) // nothing here needs it any more
+			w.Feed(now().Add(time.Second)) // a new deadline restores the full timeout
 			time.Sleep(time.Second)
 			if has, _ := f.timeout(); has != w0 {
 				t.Errorf("%s: the timeout stays at %s", c.name, has)
@@ -235,9 +235,9 @@ func TestInherited(t *testing.T) {
 	}
 }
 
-// TestPausedBetweenLookAndFeed stops the process for a while at the worst
-// moment. The reset must come when it would have come without that feed.
-func TestPausedBetweenLookAndFeed(t *testing.T) {
+// The process is paused between the deadline check and the feed. The late feed must not
+// delay the reset past the deadline plus the timeout.
+func TestPausedBetweenCheckAndFeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
 		now := clock(f.began)
@@ -250,10 +250,10 @@ func TestPausedBetweenLookAndFeed(t *testing.T) {
 		f.mu.Unlock()
 		w.Feed(now().Add(2 * time.Second))
 		time.Sleep(15 * time.Second)
-		if at := f.bites(); at != 22*time.Second {
+		if at := f.resetsAt(); at != 22*time.Second {
 			t.Errorf("would reset at %s, want 2 s + 20 s", at)
 		}
-		// If it lives until then, it has its whole timeout again.
+		// A new deadline before the reset restores the full timeout.
 		f.mu.Lock()
 		f.before = nil
 		f.mu.Unlock()
@@ -283,7 +283,7 @@ func TestVanishedDevice(t *testing.T) {
 		f.mu.Unlock()
 		time.Sleep(3 * time.Second)
 		f.mu.Lock()
-		f.feedErr = nil // a passing error is no loss
+		f.feedErr = nil // a transient error does not mean the device is lost
 		f.mu.Unlock()
 		time.Sleep(3 * time.Second)
 		select {
@@ -299,10 +299,10 @@ func TestVanishedDevice(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		if len(lost) != 0 {
-			t.Error("told twice")
+			t.Error("Lost was called twice")
 		}
 		if n := strings.Count(log.String(), "cannot feed the watchdog"); n != 1 {
-			t.Errorf("said %d times:\n%s", n, &log)
+			t.Errorf("logged %d times:\n%s", n, &log)
 		}
 		w.Abandon()
 	})
@@ -314,7 +314,7 @@ func TestNothingIsAllocated(t *testing.T) {
 	w := &Watchdog{o: Options{Now: clock(f.began), Log: slog.New(slog.DiscardHandler)}, device: f, timeout: time.Second, wake: make(chan struct{}, 1)}
 	until := w.o.Now().Add(time.Hour)
 	if n := testing.AllocsPerRun(1000, func() { w.Feed(until); w.turn() }); n != 0 {
-		t.Errorf("%v allocations a feed", n)
+		t.Errorf("%v allocations per feed", n)
 	}
 }
 
@@ -375,15 +375,15 @@ func TestMark(t *testing.T) {
 	}
 }
 
-// TestFeederIsAsUrgentAsTheProcess: its thread may have been made before the
-// process got its precedence.
+// The feeder must run at the process's priority, even if its thread was created before the
+// priority was raised.
 func TestFeederIsAsUrgentAsTheProcess(t *testing.T) {
 	before, err := unix.SchedGetAttr(os.Getpid(), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := unix.SchedSetAttr(os.Getpid(), &unix.SchedAttr{Nice: -7}, 0); err != nil {
-		t.Skip("precedence is not allowed here: ", err)
+		t.Skip("raising the priority is not allowed here: ", err)
 	}
 	defer unix.SchedSetAttr(os.Getpid(), before, 0)
 	f := newFake()

@@ -7,9 +7,8 @@ import (
 	"haven/membership/ping"
 )
 
-// Follow whether this machine reaches at least one of its routers. The output
-// is not checked, because a ping needs CAP_NET_RAW or a group in
-// net.ipv4.ping_group_range.
+// Track whether this machine reaches at least one of its routers. The output is not
+// checked, because a ping needs CAP_NET_RAW or a group in net.ipv4.ping_group_range.
 func Example() {
 	results := make(chan cluster.Pinged, 1)
 	prober := ping.Start(ping.Options{Deliver: func(p cluster.Pinged) {

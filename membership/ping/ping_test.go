@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(namespace.Main(m)) }
 
-// world is a network of hosts that answer or not.
+// world is a fake network whose hosts can be up or down.
 type world struct {
 	mu       sync.Mutex
 	up       map[string]bool
@@ -61,7 +61,7 @@ func (f *fakeSender) send(to netip.Addr, token, round uint64) error {
 	if f.w.up[to.String()] {
 		time.AfterFunc(f.w.delay, func() { f.heard(answer{to, token, round}) })
 	}
-	f.heard(answer{to, token + 1, round}) // somebody else's ping
+	f.heard(answer{to, token + 1, round}) // a reply to another process's ping
 	return nil
 }
 
@@ -74,7 +74,7 @@ func (f *fakeSender) broken() bool {
 }
 func (f *fakeSender) close() {}
 
-// in runs a test in a bubble of time, with nobody up.
+// in runs a test in a synctest bubble. All hosts start down.
 func in(t *testing.T, f func(w *world, p *Prober)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{up: map[string]bool{}, delay: 10 * time.Millisecond, began: time.Now()}
@@ -96,8 +96,8 @@ func in(t *testing.T, f func(w *world, p *Prober)) {
 	})
 }
 
-// want compares what was told since the last call: ok or not, and when, in
-// seconds rounded down since the beginning.
+// want checks the results reported since the last call, and their times in whole seconds
+// since the start of the test.
 func (w *world) want(t *testing.T, oks []bool, seconds []int) {
 	t.Helper()
 	synctest.Wait()
@@ -109,7 +109,7 @@ func (w *world) want(t *testing.T, oks []bool, seconds []int) {
 		got, at = append(got, e.OK), append(at, int(w.at[i]/time.Second))
 	}
 	if !slices.Equal(got, oks) || !slices.Equal(at, seconds) {
-		t.Errorf("told %v at %v s, want %v at %v s", got, at, oks, seconds)
+		t.Errorf("reported %v at %v s, want %v at %v s", got, at, oks, seconds)
 	}
 	w.reported, w.at = nil, nil
 }
@@ -124,9 +124,9 @@ func TestOneThatAnswersIsEnough(t *testing.T) {
 		w.set("10.0.0.2", false)
 		time.Sleep(30 * time.Second)
 		w.want(t, nil, nil)
-		w.set("10.0.0.1", false) // at 60.5 s; the newest answer came at 60 s and a little
+		w.set("10.0.0.1", false) // at 60.5 s; the last reply came just after 60 s
 		time.Sleep(10 * time.Second)
-		w.want(t, []bool{false}, []int{67}) // missed at 62, told 5 s later
+		w.want(t, []bool{false}, []int{67}) // detected at 62 s, reported 5 s later
 	})
 }
 
@@ -136,17 +136,17 @@ func TestNobodyAnswersFromTheStart(t *testing.T) {
 		time.Sleep(20500 * time.Millisecond)
 		w.mu.Lock()
 		if len(w.reported) != 1 || w.reported[0].Reason != "no ping host answers: 10.0.0.1 (no answer), fd00::1 (no answer)" {
-			t.Errorf("told %+v", w.reported)
+			t.Errorf("reported %+v", w.reported)
 		}
 		w.mu.Unlock()
 		w.want(t, []bool{false}, []int{3})
 		w.set("fd00::1", true)
 		time.Sleep(20 * time.Second)
-		w.want(t, []bool{true}, []int{26}) // there are answers from 21 s on
+		w.want(t, []bool{true}, []int{26}) // replies start at 21 s
 	})
 }
 
-// TestFlapping: what does not last is not told.
+// Short outages are not reported.
 func TestFlapping(t *testing.T) {
 	in(t, func(w *world, p *Prober) {
 		w.set("10.0.0.1", true)
@@ -159,7 +159,7 @@ func TestFlapping(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		w.want(t, []bool{true}, []int{0})
-		w.slow(900 * time.Millisecond) // which is not silent
+		w.slow(900 * time.Millisecond) // a slow host still counts as up
 		time.Sleep(30 * time.Second)
 		w.slow(3 * time.Second)
 		time.Sleep(30 * time.Second)
@@ -167,15 +167,15 @@ func TestFlapping(t *testing.T) {
 	})
 }
 
-func TestConfigureAnew(t *testing.T) {
+func TestReconfigure(t *testing.T) {
 	in(t, func(w *world, p *Prober) {
 		time.Sleep(9500 * time.Millisecond)
 		if w.pings() != 0 {
-			t.Error("pings without hosts")
+			t.Error("pings were sent with no host configured")
 		}
 		w.set("10.0.0.1", true)
 		p.Configure([]string{"10.0.0.1"})
-		p.Configure([]string{"10.0.0.1"}) // the same: nothing begins anew
+		p.Configure([]string{"10.0.0.1"}) // the same hosts: probing does not restart
 		time.Sleep(10 * time.Second)
 		w.want(t, []bool{true}, []int{9})
 		p.Configure([]string{"10.0.0.9"})
@@ -187,7 +187,7 @@ func TestConfigureAnew(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		w.want(t, nil, nil)
 		if w.pings() != sent {
-			t.Error("pings without hosts")
+			t.Error("pings were sent with no host configured")
 		}
 	})
 }
@@ -201,7 +201,7 @@ func TestNotAllowedToPing(t *testing.T) {
 		time.Sleep(3500 * time.Millisecond)
 		w.mu.Lock()
 		if len(w.reported) != 1 || w.reported[0].OK || !strings.Contains(w.reported[0].Reason, "10.0.0.1 (operation not permitted)") {
-			t.Errorf("told %+v", w.reported)
+			t.Errorf("reported %+v", w.reported)
 		}
 		w.err = nil
 		w.up["10.0.0.1"] = true
@@ -223,7 +223,7 @@ func TestNotAllowedToPing(t *testing.T) {
 	})
 }
 
-// TestReal pings a host at the other end of a cable.
+// TestReal pings a host in another network namespace.
 func TestReal(t *testing.T) {
 	namespace.Need(t)
 	h := namespace.NewHost(t)
@@ -237,22 +237,22 @@ func TestReal(t *testing.T) {
 		}
 		p.Close()
 	}
-	// Nobody is there, and no route at all; then somebody is.
+	// One address is unused and the other has no route. Later the first one comes up.
 	reported := make(chan cluster.Pinged, 1)
 	p := Start(Options{Deliver: func(e cluster.Pinged) { reported <- e }})
 	defer p.Close()
 	p.Configure([]string{"10.9.0.77", "10.200.0.1"})
 	e := next(t, reported)
 	if e.OK || !strings.Contains(e.Reason, "10.9.0.77 (no answer") || !strings.Contains(e.Reason, "10.200.0.1 (") || !strings.Contains(e.Reason, "network is unreachable") {
-		t.Errorf("told %+v", e)
+		t.Errorf("reported %+v", e)
 	}
 	began := time.Now()
 	h.Do(func() { namespace.Configure(t, "v1", []string{"10.9.0.77/24"}) })
 	if e := next(t, reported); !e.OK || e.Reason != "ping host 10.9.0.77 answers" {
-		t.Errorf("told %+v", e)
+		t.Errorf("reported %+v", e)
 	}
 	if took := time.Since(began); took < dampening {
-		t.Errorf("told after %s", took)
+		t.Errorf("reported after %s", took)
 	}
 }
 
@@ -262,7 +262,7 @@ func next(t *testing.T, reported <-chan cluster.Pinged) cluster.Pinged {
 	case e := <-reported:
 		return e
 	case <-time.After(20 * time.Second):
-		t.Fatal("nothing told within 20 s")
+		t.Fatal("nothing reported within 20 s")
 		return cluster.Pinged{}
 	}
 }

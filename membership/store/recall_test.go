@@ -31,8 +31,8 @@ func saveEntry(t *testing.T, s *Store, index uint64) {
 	}
 }
 
-// TestBackupPutBack: a store that goes back to an earlier state while the machine is up is
-// replaced by what this boot has confirmed; after a boot nothing is left to compare with.
+// If a backup is restored while the machine is up, the copy from this boot replaces it.
+// After a reboot there is no valid copy, so the backup is used.
 func TestBackupPutBack(t *testing.T) {
 	dir, copied := t.TempDir(), filepath.Join(t.TempDir(), "run", "store")
 	if err := os.Mkdir(filepath.Dir(copied), 0o755); err != nil {
@@ -40,7 +40,7 @@ func TestBackupPutBack(t *testing.T) {
 	}
 	s, _, returned := recalled(t, dir, copied, "b1")
 	if returned {
-		t.Error("a new store has nothing to remember")
+		t.Error("a new store was replaced by the copy")
 	}
 	if err := s.Save(cluster.Store{Identity: &cluster.Identity{Format: cluster.StoreFormat, Node: "n1", Lineage: "l1"}}); err != nil {
 		t.Fatal(err)
@@ -78,14 +78,14 @@ func TestBackupPutBack(t *testing.T) {
 	s.Close()
 	restore()
 	if got, returned := reopen("b1"); !returned || diff(want, got) != "" {
-		t.Errorf("put back while the machine was up: noticed %t; %s", returned, diff(want, got))
+		t.Errorf("backup restored while the machine was up: detected %t; %s", returned, diff(want, got))
 	}
 	saveEntry(t, s, 12)
 	want = s.held
 	s.Close()
-	restore() // once more: what is counted must not begin anew with the new file
+	restore() // again: the transaction count must not restart with the new file
 	if got, returned := reopen("b1"); !returned || diff(want, got) != "" {
-		t.Errorf("put back again: noticed %t; %s", returned, diff(want, got))
+		t.Errorf("backup restored again: detected %t; %s", returned, diff(want, got))
 	}
 	s.Close()
 	torn, err := os.OpenFile(copied, os.O_WRONLY|os.O_APPEND, 0)
@@ -96,16 +96,17 @@ func TestBackupPutBack(t *testing.T) {
 	torn.Close()
 	restore()
 	if got, returned := reopen("b1"); !returned || diff(want, got) != "" {
-		t.Errorf("put back, and the copy was torn: noticed %t; %s", returned, diff(want, got))
+		t.Errorf("backup restored, copy torn: detected %t; %s", returned, diff(want, got))
 	}
 	s.Close()
 	restore()
 	if got, returned := reopen("b2"); returned || diff(want, got) == "" {
-		t.Error("nothing of another boot is remembered")
+		t.Error("the copy from another boot was used")
 	}
 }
 
-// TestStoreMovedAway: who moves the state directory away wants a new node.
+// An operator who moves the state directory away wants a new node, so the copy is not
+// used.
 func TestStoreMovedAway(t *testing.T) {
 	dir, copied := t.TempDir(), filepath.Join(t.TempDir(), "store")
 	s, _, _ := recalled(t, dir, copied, "b1")
@@ -116,6 +117,6 @@ func TestStoreMovedAway(t *testing.T) {
 	s, got, returned := recalled(t, t.TempDir(), copied, "b1")
 	defer s.Close()
 	if returned || got.Identity.Lineage != "" {
-		t.Errorf("what was moved away is back: %+v", got.Identity)
+		t.Errorf("the store was moved away, but its identity is back: %+v", got.Identity)
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"haven/cluster"
 )
 
-// mounted runs the calling test again in user and mount namespaces of its own, with a
-// tmpfs of that size on the directory that it returns; empty: this is not that run.
+// mounted reruns the calling test in new user and mount namespaces. In the inner run it
+// returns a directory on a tmpfs of the given size; in the outer run it returns "".
 func mounted(t *testing.T, size string) string {
 	t.Helper()
 	const inside = "HAVEN_TEST_MOUNTED"
@@ -50,8 +50,8 @@ func mount(t *testing.T, dir string, flags uintptr, data string) {
 	}
 }
 
-// fill leaves nothing free in a directory's file system.
-func fill(t *testing.T, dir string) (room func()) {
+// fill uses up the disk space of dir's file system. The returned function frees it.
+func fill(t *testing.T, dir string) (free func()) {
 	t.Helper()
 	f, err := os.Create(filepath.Join(dir, "filler"))
 	if err != nil {
@@ -66,7 +66,7 @@ func fill(t *testing.T, dir string) (room func()) {
 	return func() { os.Remove(f.Name()) }
 }
 
-// entry is a Save as most are.
+// entry returns a typical argument for Save.
 func entry(i uint64) cluster.Store {
 	w := cluster.Store{HardState: fmt.Append(nil, "hard ", i), Entries: []cluster.Entry{{Index: i, Data: fmt.Append(nil, strings.Repeat("entry ", 100), i)}}}
 	if i%100 == 0 {
@@ -75,7 +75,7 @@ func entry(i uint64) cluster.Store {
 	return w
 }
 
-// The store has its own room: on a full disk it goes on.
+// The store reserves disk space, so it keeps working on a full disk.
 func TestFullDisk(t *testing.T) {
 	dir := mounted(t, "32m")
 	if dir == "" {
@@ -105,16 +105,16 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// Without any reserve it holds what it is given until there is room; a daemon that starts
-// meanwhile finds an earlier state.
-func TestNoRoomAtAll(t *testing.T) {
+// Without reserved space, the store keeps writes in memory until disk space is free. A
+// daemon that starts meanwhile finds the last state that reached the disk.
+func TestFullDiskWithoutReserve(t *testing.T) {
 	dir := mounted(t, "600k")
 	if dir == "" {
 		return
 	}
 	state := filepath.Join(dir, "state")
 	s, _ := mustOpen(t, state)
-	room := fill(t, dir)
+	free := fill(t, dir)
 	var m model
 	failed, written := 0, cluster.Stored{}
 	save := func(w cluster.Store) {
@@ -133,19 +133,19 @@ func TestNoRoomAtAll(t *testing.T) {
 		save(entry(i))
 	}
 	if failed == 0 {
-		t.Fatal("everything found room")
+		t.Fatal("no Save ran out of disk space")
 	}
 	again, stored := mustOpen(t, state)
 	again.Close()
 	if d := diff(written, stored); d != "" {
-		t.Errorf("a daemon that starts now does not find what was written last: %s", d)
+		t.Errorf("a daemon that starts now does not find the last written state: %s", d)
 	}
 	save(cluster.Store{Aside: true, Reset: true, Identity: &cluster.Identity{Format: 1, Node: "n1", Lineage: "abc"}})
 	save(entry(7))
 	if err := s.Flush(); !errors.Is(err, unix.ENOSPC) {
-		t.Errorf("flushed without room: %v", err)
+		t.Errorf("flushed without disk space: %v", err)
 	}
-	room()
+	free()
 	if err := s.Flush(); err != nil {
 		t.Fatal(err)
 	}
@@ -164,8 +164,8 @@ func TestNoRoomAtAll(t *testing.T) {
 	}
 }
 
-// A store on a file system that is read-only is read, and written when that has ended. So
-// is one whose file system was not there for a while.
+// A store on a read-only file system can be read. Pending writes reach the disk once the
+// file system is writable, even if it was unmounted in between.
 func TestReadOnly(t *testing.T) {
 	dir := mounted(t, "32m")
 	if dir == "" {
@@ -191,16 +191,16 @@ func TestReadOnly(t *testing.T) {
 		t.Errorf("saved to a read-only file system: %v", err)
 	}
 	if _, err := s.Look(); !errors.Is(err, unix.EROFS) {
-		t.Errorf("looked at a read-only file system: %v", err)
+		t.Errorf("Look on a read-only file system: %v", err)
 	}
 
-	// Nothing keeps the file system busy, and nothing is written below its mount point.
+	// While its file system is away, the store must not write to the bare mount point.
 	other := t.TempDir()
 	if err := unix.Mount(dir, other, "", unix.MS_MOVE, ""); err != nil {
 		t.Fatal(err)
 	}
 	if err := save(3); err == nil || !strings.Contains(err.Error(), "is its file system mounted?") {
-		t.Errorf("saved below the mount point: %v", err)
+		t.Errorf("saved to the bare mount point: %v", err)
 	}
 	if err := unix.Mount(other, dir, "", unix.MS_MOVE, ""); err != nil {
 		t.Fatal(err)
@@ -219,8 +219,8 @@ func TestReadOnly(t *testing.T) {
 	}
 }
 
-// A file system that fails under the store is given up, so that it can be unmounted, mended
-// and mounted again. What was saved meanwhile is then written.
+// The store closes its files when the file system fails, so that an operator can unmount,
+// repair and remount it. Pending writes then reach the disk.
 func TestDeadDisk(t *testing.T) {
 	dir, image := t.TempDir(), filepath.Join(t.TempDir(), "image")
 	run := func(name string, args ...string) error {
@@ -263,7 +263,7 @@ func TestDeadDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.Flush(); err == nil {
-		t.Fatal("saved below the mount point")
+		t.Fatal("saved to the bare mount point")
 	}
 	if err := remount(); err != nil {
 		t.Fatal(err)

@@ -44,7 +44,7 @@ func (m *model) save(w cluster.Store) {
 	m.Entries = slices.DeleteFunc(slices.Clone(m.Entries), func(e cluster.Entry) bool { return e.Index <= w.Compact })
 }
 
-// next is the index that may follow, lowest and highest.
+// next returns the range of indexes at which the next append may start.
 func (m *model) next() (lowest, highest uint64) {
 	if len(m.Entries) == 0 {
 		return 1, 1000
@@ -52,7 +52,7 @@ func (m *model) next() (lowest, highest uint64) {
 	return m.Entries[0].Index, m.Entries[len(m.Entries)-1].Index + 1
 }
 
-// draw makes a Store effect that the core could give.
+// draw generates a Store effect that the core could emit.
 func (m *model) draw(t *rapid.T) cluster.Store {
 	var w cluster.Store
 	w.Aside = rapid.IntRange(0, 20).Draw(t, "aside") == 0
@@ -64,8 +64,8 @@ func (m *model) draw(t *rapid.T) cluster.Store {
 		}
 	}
 	if rapid.IntRange(0, 4).Draw(t, "with intent") == 0 {
-		w.Intent = &cluster.Intent{} // to be forgotten
-		if rapid.Bool().Draw(t, "a shot") {
+		w.Intent = &cluster.Intent{} // clears the intent
+		if rapid.Bool().Draw(t, "with target") {
 			w.Intent = &cluster.Intent{Target: "n2", TargetBoot: rapid.StringMatching(`[0-9a-f]{8}`).Draw(t, "boot"), Boot: "b1"}
 		}
 	}
@@ -106,7 +106,7 @@ func mustOpen(t interface {
 	return s, stored
 }
 
-// diff says in short how two contents differ; empty is as good as nil.
+// diff describes the first difference, or returns "". Empty and nil slices are equal.
 func diff(want, got cluster.Stored) string {
 	switch {
 	case want.Identity != got.Identity:
@@ -184,10 +184,10 @@ func TestManySavesWithoutReopening(t *testing.T) {
 	}
 }
 
-// TestPowerCut applies the writes of one transaction partly. bbolt writes the
-// changed pages, syncs, writes one of the two meta pages, syncs (its tx.go,
-// Commit): so before the first sync any part of the pages may be on the disk,
-// and then any part of the meta page.
+// TestPowerCut applies only some of a transaction's writes. bbolt writes the changed
+// pages, syncs, writes one of the two meta pages and syncs again (Commit in bbolt's
+// tx.go). So before the first sync any part of the pages may be on the disk, and after it
+// any part of the meta page.
 func TestPowerCut(t *testing.T) {
 	const sector = 512
 	page := os.Getpagesize()
@@ -261,7 +261,7 @@ func readFile(t *rapid.T, path string) []byte {
 	return b
 }
 
-// sample is a directory with a store of some content, closed.
+// sample returns a directory with a closed, non-empty store, and the store's content.
 func sample(t testing.TB) (dir string, content cluster.Stored) {
 	t.Helper()
 	dir = t.TempDir()
@@ -311,7 +311,7 @@ func TestTruncatedFile(t *testing.T) {
 	if err := os.WriteFile(path, whole, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s, _, err := Open(dir, "n1") // no attempt has kept a lock
+	s, _, err := Open(dir, "n1") // a failed Open must not keep the lock
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -337,8 +337,8 @@ func TestDamagedBytes(t *testing.T) {
 		s, stored, err := Open(dir, "n1")
 		if err == nil {
 			s.Close()
-			// Unused bytes, or one of the two meta pages: the content must be what it was
-			// or, with the newest meta page gone, what it was a transaction before.
+			// The damage hit unused bytes or a meta page. The content must be unchanged,
+			// except that losing the newest meta page rolls back one transaction.
 			if d := diff(content, stored); d != "" && at >= 2*os.Getpagesize() {
 				t.Errorf("damaged at %d, opened with other content:\n%s", at, d)
 			}
@@ -443,7 +443,7 @@ func TestRefusals(t *testing.T) {
 			t.Fatal("a hole in the log was stored")
 		}
 		if err := s.Save(cluster.Store{Entries: append(entry(2), entry(4)...)}); err == nil {
-			t.Fatal("entries that do not follow on each other were stored")
+			t.Fatal("non-consecutive entries were stored")
 		}
 		if err := s.Save(cluster.Store{Entries: entry(2)}); err != nil {
 			t.Fatal(err)
@@ -507,7 +507,7 @@ func TestModesAndMeasure(t *testing.T) {
 	}
 	t.Logf("99th percentile of a commit here: %s", p99)
 	if _, err := s.Measure(0); err == nil {
-		t.Error("measured nothing, successfully")
+		t.Error("Measure(0) returned no error")
 	}
 }
 
@@ -530,11 +530,11 @@ func TestHold(t *testing.T) {
 	}
 	write(cluster.Instant{Boot: math.MaxInt64, Raw: math.MaxInt64, Wall: math.MaxInt64})
 	write(want)
-	if err := os.RemoveAll(filepath.Dir(path)); err != nil { // somebody tidies up
+	if err := os.RemoveAll(filepath.Dir(path)); err != nil { // as a cleanup of /run would
 		t.Fatal(err)
 	}
 	write(want)
-	// What was there before is longer.
+	// Overwrite a longer file.
 	if err := os.WriteFile(path, []byte(strings.Repeat("x", 1000)), 0o600); err != nil {
 		t.Fatal(err)
 	}

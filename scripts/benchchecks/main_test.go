@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A comparison without the others is none, where nothing else was asked for.
+// If only the comparison is requested and the peers cannot be measured, bench fails.
 func TestPeersHaveToBeMeasured(t *testing.T) {
 	if _, err := os.Stat("/proc/net/ip_vs"); err == nil {
 		t.Skip("this kernel has IPVS: the peers would be measured")

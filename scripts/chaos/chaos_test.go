@@ -22,8 +22,8 @@ func TestMain(m *testing.M) {
 	lab.Main(m.Run)
 }
 
-// watched is a rig without daemons: two nodes, a group "web" with two services,
-// everybody who watches.
+// watched builds a rig without daemons: two nodes, a group "web" with two services, and
+// all observers.
 func watched(t *testing.T, requires string) (*rig, *observer) {
 	t.Helper()
 	if err := lab.Available(); err != nil {
@@ -73,7 +73,7 @@ func expect(t *testing.T, wrong []string, words ...string) {
 	text := strings.Join(wrong, "\n")
 	for _, w := range words {
 		if !strings.Contains(text, w) {
-			t.Errorf("no audit speaks of %q:\n%s", w, text)
+			t.Errorf("no audit reports %q:\n%s", w, text)
 		}
 	}
 	if len(words) == 0 && len(wrong) > 0 {
@@ -105,8 +105,8 @@ func TestOneOwnerPasses(t *testing.T) {
 	expect(t, r.auditOwners(o, []string{"power cut"}, newTable()))
 }
 
-// Two owners are seen by the lock, by the kernels, by ARP; and excused by nobody
-// where the group requires fencing.
+// The lock, the kernels and ARP each detect two owners. No fault excuses two owners of a
+// group that requires fencing.
 func TestTwoOwnersAreSeen(t *testing.T) {
 	for _, requires := range []string{"fencing", "quorum", "nothing"} {
 		t.Run(requires, func(t *testing.T) {
@@ -127,16 +127,16 @@ func TestTwoOwnersAreSeen(t *testing.T) {
 				wrong = r.auditOwners(o, []string{"power cut"}, newTable())
 				text := strings.Join(wrong, "\n")
 				if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(text, w) }) {
-					return fmt.Errorf("not all is seen yet")
+					return fmt.Errorf("some findings are still missing")
 				}
 				return nil
 			})
 			o.end()
 			expect(t, wrong, words...)
 			if err := r.inOnePlace(r.groups[0], []string{"n1", "n2"}); err == nil {
-				t.Error("it counts as one place")
+				t.Error("inOnePlace accepts two owners")
 			}
-			// In a partition that is excused for a while, and only there.
+			// A partition excuses two owners for a while, if the group requires nothing.
 			unclear := r.auditOwners(o, []string{"cut off"}, newTable())
 			if requires == "nothing" && len(unclear) > 0 {
 				t.Errorf("not excused: %v", unclear)
@@ -144,7 +144,7 @@ func TestTwoOwnersAreSeen(t *testing.T) {
 			if requires != "nothing" && len(unclear) == 0 {
 				t.Error("excused by a partition")
 			}
-			// A stop that hangs excuses no group that requires more.
+			// A hanging stop does not excuse a group that requires quorum or fencing.
 			r.hung = []hang{{"web", "n1", span{o.begin, time.Now()}}}
 			hung := r.auditOwners(o, []string{"cut off", "stop hangs"}, newTable())
 			if (requires != "nothing") != strings.Contains(strings.Join(hung, "\n"), "service web1 ran") {
@@ -154,7 +154,7 @@ func TestTwoOwnersAreSeen(t *testing.T) {
 	}
 }
 
-// A wrong order of starts and stops is seen.
+// The ledger detects starts and stops in the wrong order.
 func TestOrderIsSeen(t *testing.T) {
 	r, _ := watched(t, "nothing")
 	r.service(t, "n1", "web2", "start")
@@ -165,13 +165,13 @@ func TestOrderIsSeen(t *testing.T) {
 	expect(t, r.ledger.complaints(), "web1 was stopped on n1 before web2")
 	for _, s := range r.ledger.since(time.Now()) {
 		if s.Service == "web1" {
-			t.Error("web1 lives after its stop")
+			t.Error("web1 still runs after its stop")
 		}
 	}
 }
 
-// An owner that is cut off and whose stop hangs runs until somebody has looked at
-// it: its services, and not its address, another group, or one on other nodes.
+// If the stop hangs on a cut-off owner, its services run until the operator steps in. The
+// audit excuses these services, but not the address, other groups or other nodes.
 func TestAStopThatHangsIsExcused(t *testing.T) {
 	r, o := watched(t, "nothing")
 	web, long := r.groups[0], span{o.begin, o.begin.Add(time.Minute)}
@@ -199,7 +199,7 @@ func TestAStopThatHangsIsExcused(t *testing.T) {
 	}
 }
 
-// A stop that is to hang hangs.
+// The file hang.NODE.SERVICE makes a stop hang.
 func TestStopHangs(t *testing.T) {
 	r, _ := watched(t, "nothing")
 	r.service(t, "n1", "web1", "start")
@@ -214,7 +214,7 @@ func TestStopHangs(t *testing.T) {
 	}
 }
 
-// What was acknowledged has to be in force; what was not is left open.
+// An acknowledged order must show in the status. A refused order need not.
 func TestBeliefs(t *testing.T) {
 	status := func(wanted, standby bool, banned ...string) cluster.Status {
 		s := cluster.Status{

@@ -41,7 +41,7 @@ func eventually(t *testing.T, what string, condition func() error) {
 	}
 }
 
-// give puts an address on a node's first interface as an owner would have it.
+// give adds an address to a node's first interface, as an owner would.
 func give(t *testing.T, n *Node, a netip.Addr) {
 	t.Helper()
 	bits := 24
@@ -94,9 +94,9 @@ func TestPowerCutMovesNothingByItself(t *testing.T) {
 
 			off := n1.PowerCut()
 			if n1.HasAddress(vip) || n1.PID() != 0 {
-				t.Error("a node without power still has something")
+				t.Error("a node without power still has its address or a process")
 			}
-			give(t, n2, vip) // nobody announces it
+			give(t, n2, vip) // without an announcement
 			eventually(t, "the other answers ARP", func() error {
 				if s, ok := watch.Last(); ok && l.NodeOf(s.MAC) == "n2" {
 					return nil
@@ -182,7 +182,7 @@ func TestRebootKeepsFilesAndChangesTheRest(t *testing.T) {
 	}
 }
 
-func TestLinksAndPathsAreCutAndMended(t *testing.T) {
+func TestLinksAndPathsAreCutAndRestored(t *testing.T) {
 	l := build(t, Topology{Nodes: []NodeSpec{{Name: "n1"}, {Name: "n2"}, {Name: "n3"}}})
 	n1, n2 := l.Node("n1"), l.Node("n2")
 	for _, n := range l.Nodes() {
@@ -233,7 +233,7 @@ func TestLinksAndPathsAreCutAndMended(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !reach(n1, n2) {
-		t.Error("the mended path does not work")
+		t.Error("the restored path does not work")
 	}
 }
 
@@ -250,8 +250,8 @@ func TestProcessesArePausedAndKilled(t *testing.T) {
 	}
 	defer probe.Stop()
 	for _, stop := range []struct {
-		what             string
-		pause, carryOnTo func() error
+		what          string
+		pause, resume func() error
 	}{
 		{"one process", echo.Pause, echo.Resume},
 		{"the node", n.Pause, n.Resume},
@@ -268,7 +268,7 @@ func TestProcessesArePausedAndKilled(t *testing.T) {
 			return nil
 		})
 		begin = time.Now()
-		if err := stop.carryOnTo(); err != nil {
+		if err := stop.resume(); err != nil {
 			t.Fatal(err)
 		}
 		eventually(t, "it answers after "+stop.what+" was resumed", answered(probe, "n1", begin))
@@ -282,7 +282,7 @@ func TestProcessesArePausedAndKilled(t *testing.T) {
 	}
 }
 
-// The fence agent, run as a cluster manager runs it, on one node against another.
+// One node calls the fence agent against another, as a cluster manager would.
 func TestFenceAgent(t *testing.T) {
 	l := build(t, Topology{Nodes: []NodeSpec{{Name: "n1"}, {Name: "n2"}}})
 	n1, n2 := l.Node("n1"), l.Node("n2")
@@ -343,10 +343,10 @@ func TestFenceAgent(t *testing.T) {
 			t.Errorf("%s was booted, boot %s, before %s", name, n2.BootID(), boot)
 		}
 	default:
-		t.Error("nothing was told of the boot")
+		t.Error("the power-on handler was not called")
 	}
 	requests := l.Power().Requests()
 	if last := requests[len(requests)-1]; last.Action != "on" || last.From != "n1" || last.Target != "n2" || last.Done.IsZero() || last.Boot != "" {
-		t.Errorf("the last shot: %+v", last)
+		t.Errorf("the last request: %+v", last)
 	}
 }

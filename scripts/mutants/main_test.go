@@ -15,8 +15,7 @@ import (
 	"testing"
 )
 
-// TestMutantsFit: what a mutant takes away stands in the core as it is now, and what is left
-// is a program.
+// TestMutantsFit: every mutant still applies to the core, and the result type-checks.
 func TestMutantsFit(t *testing.T) {
 	t.Chdir("../..")
 	check := checker(t)
@@ -38,8 +37,8 @@ func TestMutantsFit(t *testing.T) {
 	}
 }
 
-// checker checks the types of package cluster with some files replaced by others. What it
-// imports is compiled once.
+// checker returns a function that type-checks package cluster with some files replaced.
+// The imports are compiled only once.
 func checker(t *testing.T) func(replace map[string]string) error {
 	list, err := exec.Command("go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./cluster").Output()
 	if err != nil {

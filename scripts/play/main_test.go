@@ -10,7 +10,7 @@ import (
 	"haven/scripts/scenario"
 )
 
-// TestPlayAll: one of several that fails has a second chance, and no more.
+// TestPlayAll: if exactly one of several scenarios fails, it is retried once.
 func TestPlayAll(t *testing.T) {
 	for _, c := range []struct{ play, fail, want, played string }{
 		{play: "a b", played: "a b"},
@@ -33,7 +33,7 @@ func TestPlayAll(t *testing.T) {
 			return nil
 		})
 		if strings.Join(got, " ") != c.want || strings.Join(played, " ") != c.played {
-			t.Errorf("of %q %q fail: failed %q, played %q; want %q, %q", c.play, c.fail, got, played, c.want, c.played)
+			t.Errorf("scenarios %q, failing %q: failed %q, played %q; want %q, %q", c.play, c.fail, got, played, c.want, c.played)
 		}
 	}
 }

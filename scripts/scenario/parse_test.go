@@ -155,8 +155,8 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
-// TestScenarios reads every scenario there is. What takes minutes, on real kernels,
-// has its row in docs/labs.md, for whoever chooses.
+// TestScenarios parses all scenarios. Scenarios on real kernels take minutes, so each
+// needs a row in docs/labs.md that helps to choose among them.
 func TestScenarios(t *testing.T) {
 	page, err := os.ReadFile("../../docs/labs.md")
 	if err != nil {
@@ -173,7 +173,7 @@ func TestScenarios(t *testing.T) {
 			continue
 		}
 		for _, step := range s.Steps {
-			// What is in bin is built before it is played.
+			// Files in bin/ are built just before a scenario is played.
 			if do, ok := step.do.(copyStep); ok && do.host == "" && !strings.HasPrefix(do.from, "bin/") {
 				if _, err := os.Stat(filepath.Join("../..", do.from)); err != nil {
 					t.Errorf("%s:%d: %v", file, step.Line, err)
@@ -187,8 +187,7 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
-// FuzzParse: whatever the text, every step and every mistake stands in a line
-// of it, as written.
+// FuzzParse: for any input, steps and errors quote their source line exactly.
 func FuzzParse(f *testing.F) {
 	f.Add(head + "config\n  x = 1\nstart all\nexpect within 1s group a runs on n1\n")
 	f.Add(head + "run n1 exits 3: a: b\nwatch c1 w: x\nstall w below 1s\nexpect n1: x prints y\n")
@@ -212,7 +211,7 @@ func FuzzParse(f *testing.F) {
 		}
 		var problems config.Problems
 		if s != nil || !errors.As(err, &problems) {
-			t.Fatalf("a mistake without a place: %v", err)
+			t.Fatalf("an error without a position: %v", err)
 		}
 		for _, p := range problems {
 			if p.Line != 0 {

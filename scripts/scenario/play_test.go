@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// fakeLab has hosts that only write down what is done to them.
+// fakeLab has hosts that only record the calls they get.
 type fakeLab struct {
 	mu   sync.Mutex
 	done []string
@@ -110,7 +110,7 @@ func TestPlaySaysWhatFailed(t *testing.T) {
 		}
 	}
 	if slices.Contains(l.done, "power-cut n1") {
-		t.Error("it went on after the failure")
+		t.Error("the scenario continued after the failure")
 	}
 }
 
@@ -122,11 +122,11 @@ func TestClaimsAboutGroups(t *testing.T) {
 	for _, c := range []struct {
 		claim   string
 		answers map[string]string
-		want    string // part of the error; empty: it is true
+		want    string // part of the error; empty: the claim holds
 	}{
 		{"runs on n2", map[string]string{"n2": status("n2", "n2", "n2", "running")}, ""},
 		{"runs on n2", map[string]string{"n2": status("n2", "n2", "n2", "starting")}, "n2 says: group web is starting"},
-		{"runs on n2", map[string]string{"n1": status("n1", "n1", "n2", "running")}, "does not run on n2"}, // it does not say so itself
+		{"runs on n2", map[string]string{"n1": status("n1", "n1", "n2", "running")}, "does not run on n2"}, // n2 itself does not report it
 		{"runs on n2", map[string]string{"n1": status("n1", "", "n1", "running"), "n2": status("n2", "n2", "n2", "running")}, "n1 says"},
 		{"runs on n1,n2", map[string]string{"n1": status("n1", "", "n2", "running"), "n2": status("n2", "n2", "n2", "running")}, ""},
 		{"runs on n1,n2", map[string]string{"n1": status("n1", "", "n1", "running"), "n2": status("n2", "n2", "n2", "running")}, "n1 and n2"},
@@ -171,10 +171,10 @@ func TestExpectWithin(t *testing.T) {
 		t.Errorf("asked %d times: %v\n%s", asked, err, printed)
 	}
 	if _, err := playText(t, l, "expect within 100ms n1: never\n"); err == nil || !strings.Contains(err.Error(), "not within 100ms") {
-		t.Errorf("what never happens was found to have happened: %v", err)
+		t.Errorf("expect within: want a timeout, got: %v", err)
 	}
 	if _, err := playText(t, l, "expect for 100ms n1: never\n"); err == nil {
-		t.Error("what is not so was found to be so all the time")
+		t.Error("expect for: a false claim passed")
 	}
 }
 
@@ -219,10 +219,10 @@ func TestStallOf(t *testing.T) {
 		err   bool
 	}{
 		{"10.0 5.0 5.5 8.0 9.9", 0, 2500 * time.Millisecond, 3, false},
-		{"10.0 2.0 5.5 8.0 9.9", 0, 3500 * time.Millisecond, 3, false}, // the time before the first counts too
+		{"10.0 2.0 5.5 8.0 9.9", 0, 3500 * time.Millisecond, 3, false}, // the time before the first success counts too
 		{"10.0 5.0 5.5 8.0 9.9", 6, 2 * time.Second, 2, false},
 		{"10.0 5.0 5.5 8.0", 9, time.Second, 0, false},
-		{"10.0 5.0 5.5 8.0 10.5", 0, 2500 * time.Millisecond, 2, false}, // after the look
+		{"10.0 5.0 5.5 8.0 10.5", 0, 2500 * time.Millisecond, 2, false}, // 10.5 is after the check began
 		{"10.0 5.0", 0, 0, 0, true},
 		{"10.0 x", 0, 0, 0, true},
 	} {

@@ -61,9 +61,9 @@ func TestVisits(t *testing.T) {
 		t.Error(err)
 	}
 	if err := run(t.Context(), []string{"connect", "-n", "1", "127.0.0.1:1"}, &strings.Builder{}); err == nil {
-		t.Error("nobody is there")
+		t.Error("connect succeeded without a server")
 	}
 	if err := run(t.Context(), []string{"gap", "-for", "200ms", "-most", "100ms", "127.0.0.1:1"}, &strings.Builder{}); err == nil {
-		t.Error("nobody has answered, and that is not too long")
+		t.Error("gap succeeded without a server")
 	}
 }

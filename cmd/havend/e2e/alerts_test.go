@@ -10,20 +10,19 @@ import (
 	"time"
 )
 
-// teller is the program of the tests' alert: each event becomes a line of
-// "alerts", from whichever node.
-const teller = `#!/bin/sh
+// alertScript appends each alert, from any node, as a line to the file "alerts".
+const alertScript = `#!/bin/sh
 echo "$HAVEN_KIND/$HAVEN_EVENT/$HAVEN_LEVEL group=$HAVEN_GROUP node=$HAVEN_NODE by $HAVEN_SENDER: $HAVEN_TEXT" >>%s/alerts
 `
 
-const telling = `
+const alertConfig = `
 [alerts.ops]
 exec = "/etc/alert.sh"
 level = "info"
 `
 
-// told are the alerts so far that begin so.
-func (c *cluster) told(begin string) (lines []string) {
+// alerts returns the alerts sent so far that have the given prefix.
+func (c *cluster) alerts(begin string) (lines []string) {
 	text, err := os.ReadFile(filepath.Join(c.dir, "alerts"))
 	if err != nil && !os.IsNotExist(err) {
 		c.Fatal(err)
@@ -36,31 +35,31 @@ func (c *cluster) told(begin string) (lines []string) {
 	return lines
 }
 
-// once waits for an alert, and then sees that it has come only once.
+// once waits for an alert with each prefix, then checks that none is repeated.
 func (c *cluster) once(begins ...string) {
 	c.Helper()
 	for _, begin := range begins {
 		c.soon("alert "+begin, func() error {
-			if len(c.told(begin)) == 0 {
-				return fmt.Errorf("nobody has told it")
+			if len(c.alerts(begin)) == 0 {
+				return fmt.Errorf("not sent")
 			}
 			return nil
 		})
 	}
 	c.stays("each alert came once", func() error {
 		for _, begin := range begins {
-			if lines := c.told(begin); len(lines) != 1 {
-				return fmt.Errorf("told %d times:\n%s", len(lines), strings.Join(lines, "\n"))
+			if lines := c.alerts(begin); len(lines) != 1 {
+				return fmt.Errorf("reported %d times:\n%s", len(lines), strings.Join(lines, "\n"))
 			}
 		}
 		return nil
 	})
 }
 
-// Whatever happens is told by one node, whoever sees it.
-func TestEachHappeningIsToldOnce(t *testing.T) {
+// Only one node sends the alert for an event, however many nodes see the event.
+func TestEachEventIsReportedOnce(t *testing.T) {
 	inShapes(t, []topology{andWitness, threeNodes}, func(t *testing.T, shape topology) {
-		c := begin(t, shape, options{rest: telling})
+		c := begin(t, shape, options{rest: alertConfig})
 		c.formed()
 		c.runsOn("n1", shape.all()...)
 		c.once("group/starts/info group=web node=n1 by ")
@@ -75,51 +74,51 @@ func TestEachHappeningIsToldOnce(t *testing.T) {
 		c.boot("n2")
 		c.formed()
 		c.once("node/back/warn group= node=n2 by ")
-		if again := c.told("group/moved/"); len(again) != 2 {
+		if again := c.alerts("group/moved/"); len(again) != 2 {
 			t.Errorf("moves:\n%s", strings.Join(again, "\n"))
 		}
 	})
 }
 
-// The coordinator, which tells what the log says, is lost itself.
-func TestTheLossOfTheCoordinatorIsTold(t *testing.T) {
+// The coordinator sends the alerts for log entries. Its own loss is reported too.
+func TestLossOfTheCoordinatorIsReported(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
-		c := begin(t, shape, options{rest: telling})
+		c := begin(t, shape, options{rest: alertConfig})
 		c.formed()
 		c.runsOn("n1", shape.all()...)
 		c.Lab.Node("n1").PowerCut()
 		c.runsOn("n2", c.others("n1")...)
 		c.once("group/moved/warn group=web node=n2 by ")
-		if lines := c.told("node/lost/error group= node=n1 "); len(lines) != 1 {
-			t.Errorf("the loss was told %d times: %q", len(lines), lines)
+		if lines := c.alerts("node/lost/error group= node=n1 "); len(lines) != 1 {
+			t.Errorf("the loss was reported %d times: %q", len(lines), lines)
 		}
 	})
 }
 
-// A shot is told when it is fired and when it has hit, each by one node.
-func TestAShotIsTold(t *testing.T) {
+// Fencing causes one alert when it starts and one when it succeeds.
+func TestFencingIsReported(t *testing.T) {
 	inShapes(t, []topology{andWitness, threeNodes}, func(t *testing.T, shape topology) {
-		c := begin(t, shape, options{rest: telling, fencing: true, groups: map[string]string{"web": `{ line = "n1 10.77.1.100/24 site", requires = "fencing" }`}})
+		c := begin(t, shape, options{rest: alertConfig, fencing: true, groups: map[string]string{"web": `{ line = "n1 10.77.1.100/24 site", requires = "fencing" }`}})
 		c.formed()
 		c.runsOn("n1", shape.all()...)
 		c.Lab.Node("n1").PowerCut()
 		c.once("fencing/fenced/warn group= node=n1 by ", "group/moved/warn group=web node=n2 by ")
-		fired := 0
-		for _, line := range c.told("fencing/fencing/warn group= node=") {
+		started := 0
+		for _, line := range c.alerts("fencing/fencing/warn group= node=") {
 			if strings.Contains(line, ": fencing n1: ") {
-				fired++
+				started++
 			}
 		}
-		if fired != 1 {
-			t.Errorf("the shot was told %d times: %q", fired, c.told("fencing/"))
+		if started != 1 {
+			t.Errorf("the start of fencing was reported %d times: %q", started, c.alerts("fencing/"))
 		}
 	})
 }
 
-// A failure is told once, with what the log knows of it.
-func TestAFailureIsToldOnce(t *testing.T) {
+// A resource failure causes one alert, which names the group and the node.
+func TestAFailureIsReportedOnce(t *testing.T) {
 	t.Parallel()
-	c := begin(t, threeNodes, options{rest: telling})
+	c := begin(t, threeNodes, options{rest: alertConfig})
 	c.formed()
 	c.runsOn("n1", threeNodes.nodes...)
 	pid := c.pid("n1", "web")
@@ -130,24 +129,23 @@ func TestAFailureIsToldOnce(t *testing.T) {
 
 func TestAlertsAreTested(t *testing.T) {
 	t.Parallel()
-	c := begin(t, twoNodes, options{rest: telling + "[alerts.broken]\nexec = \"/etc/no-such-program\"\n"})
+	c := begin(t, twoNodes, options{rest: alertConfig + "[alerts.broken]\nexec = \"/etc/no-such-program\"\n"})
 	c.formed()
 	if out := c.ok("n2", "alerts", "test", "ops"); !strings.Contains(out, "ops: exec to /etc/alert.sh: sent") {
-		t.Errorf("it says %q", out)
+		t.Errorf("unexpected output %q", out)
 	}
-	if lines := c.told("node/test/info group= node=n2 by n2: "); len(lines) != 1 {
-		t.Errorf("the alert was told %d times", len(lines))
+	if lines := c.alerts("node/test/info group= node=n2 by n2: "); len(lines) != 1 {
+		t.Errorf("the alert was reported %d times", len(lines))
 	}
 	if out := c.ends(1, "n2", "alerts", "test"); !strings.Contains(out, "broken: exec to /etc/no-such-program: NOT SENT") {
-		t.Errorf("it says %q", out)
+		t.Errorf("unexpected output %q", out)
 	}
 	if out := c.ends(105, "n2", "alerts", "test", "nobody"); !strings.Contains(out, "broken") {
-		t.Errorf("it says %q", out)
+		t.Errorf("unexpected output %q", out)
 	}
 }
 
-// Prometheus reads from the address of the configuration what haven metrics
-// prints.
+// The metrics are available from `haven metrics`, and over HTTP at the configured address.
 func TestMetrics(t *testing.T) {
 	t.Parallel()
 	c := begin(t, twoNodes, options{more: `metrics = ":9694"`})

@@ -17,38 +17,37 @@ import (
 	"haven/scripts/lab/trial"
 )
 
-// The timing of the tests. Deadtime leaves room for a busy machine: what is
-// tested is what happens, not how fast; `make bench` measures.
+// The timing of the tests. Deadtime allows for a busy machine: these tests check
+// behaviour, and `make bench` measures speed.
 const (
 	keepalive = 200 * time.Millisecond
 	deadtime  = 1500 * time.Millisecond
-	// blink is the longest that a client may wait where nothing fails over: shorter
-	// than any failover, and long enough for a busy machine.
+	// blink is the longest outage allowed without a failover. It is shorter than any
+	// failover, and long enough for a busy machine.
 	blink = deadtime - keepalive
-	// soon is when everything has to have happened that takes a deadtime, a
-	// lapse or an election.
+	// soon is the timeout for anything that takes a deadtime, a lapse or an election.
 	soon = 30 * time.Second
-	// quiet is how long a test looks on where nothing may happen: longer than a
-	// lapse and a failover after it.
+	// quiet is how long a test checks that nothing changes. It is longer than a lapse plus
+	// a failover.
 	quiet = 4 * time.Second
 	// lapse is longer than a node's grants hold without an echo.
 	lapse = 3 * time.Second
 	// overlap is the longest that two nodes may answer for an address after a
 	// daemon died or froze: the kernel's lifetime of the address, and a tick.
 	overlap = 3300 * time.Millisecond
-	// together is how far apart the answers of two nodes may lie and still count
-	// as given at the same time: shorter than any move there and back.
+	// together is the largest gap at which answers of two nodes count as simultaneous. It
+	// is shorter than any move there and back.
 	together = 30 * time.Millisecond
 )
 
-// twoOwners begins the message of a failure that no lateness explains. A test that has
-// said it is not run once more: scripts/gotest looks for these words.
+// twoOwners is the prefix for failures that a slow machine cannot explain. scripts/gotest
+// does not retry a test that prints it.
 const twoOwners = "two owners: "
 
-// topology is one of the shapes every situation is tried in.
+// topology is a cluster layout in which tests run.
 type topology struct {
 	name    string
-	nodes   []string // those that run groups come first
+	nodes   []string // the nodes that run groups
 	witness string
 }
 
@@ -74,7 +73,7 @@ func inShapes(t *testing.T, shapes []topology, test func(t *testing.T, shape top
 	}
 }
 
-// all are the names of all nodes, the witness included.
+// all returns the names of all nodes, including the witness.
 func (s topology) all() []string {
 	if s.witness == "" {
 		return s.nodes
@@ -82,7 +81,7 @@ func (s topology) all() []string {
 	return append(slices.Clone(s.nodes), s.witness)
 }
 
-// cluster is a running cluster and what a test needs to know of it.
+// cluster is a running test cluster.
 type cluster struct {
 	*testing.T
 	*trial.Cluster
@@ -93,24 +92,24 @@ type cluster struct {
 
 type options struct {
 	links    int
-	deadtime time.Duration     // 0: that of the others
+	deadtime time.Duration     // 0: the constant deadtime
 	more     string            // lines at the top of the configuration
 	groups   map[string]string // name → line or table, as TOML writes it
 	rest     string            // further tables
 	start    []string          // daemons to start; nil: all; empty: none
-	// watchdog gives every node one with this timeout, and the configuration a
-	// [watchdog].
+	// watchdog, if set, gives every node a watchdog with this timeout, and adds [watchdog]
+	// to the configuration.
 	watchdog time.Duration
 	fencing  bool // a fence device for all nodes that run groups
 }
 
 // services are the resource scripts that exist on every node; see service.
-// Raid1 is storage by its name.
+// Haven treats Raid1 as storage because of its name.
 var services = []string{"web", "db", "mail", "Raid1"}
 
-// service is a heartbeat-style resource script. Its process is a sleep; what it
-// did is a line in the journal. Files in the directory "faults", NODE.SERVICE.X,
-// make a start fail or a stop hang.
+// service is a Heartbeat-style resource script that runs a sleep process and logs its
+// actions to the file "journal". A file faults/NODE.SERVICE.ACTION makes the start fail or
+// the stop hang.
 const service = `#!/bin/sh
 # a service that consists of one process
 dir=%s
@@ -151,8 +150,7 @@ var (
 	mailAddress = netip.MustParseAddr("10.77.1.101")
 )
 
-// webGroup is the group most tests are about: preferred on n1, an address and a
-// watched service.
+// webGroup is the default group: an address and a monitored service, preferred on n1.
 var webGroup = map[string]string{"web": `"n1 10.77.1.100/24 site"`}
 
 const site = `
@@ -172,11 +170,11 @@ timeout = "3s"
 retries = 0
 `
 
-// firmware is how long a node takes from its power to its kernel: longer than
-// the others need to go on without it.
+// firmware is the time from power-on to boot. It is longer than the other nodes need to
+// continue without the node.
 const firmware = 2500 * time.Millisecond
 
-// begin builds a cluster, starts its daemons and ends it with the test.
+// begin builds a cluster and starts its daemons. The test's cleanup removes the cluster.
 func begin(t *testing.T, shape topology, o options) *cluster {
 	t.Helper()
 	if err := lab.Available(); err != nil {
@@ -188,7 +186,7 @@ func begin(t *testing.T, shape topology, o options) *cluster {
 	}
 	o.links = max(o.links, 1)
 	script := fmt.Sprintf(service, dir)
-	etc := map[string]string{"alert.sh": fmt.Sprintf(teller, dir)}
+	etc := map[string]string{"alert.sh": fmt.Sprintf(alertScript, dir)}
 	for _, name := range services {
 		etc["ha.d/resource.d/"+name] = script
 	}
@@ -232,8 +230,8 @@ func begin(t *testing.T, shape topology, o options) *cluster {
 	return c
 }
 
-// judgeLogs fails the test for what no daemon may print, and shows everything
-// when it has failed.
+// judgeLogs fails the test if a daemon logged a data race or a crash. It prints all logs
+// if the test has failed.
 func judgeLogs(t *testing.T, c *trial.Cluster, dir string) {
 	logs := c.Logs()
 	for _, bad := range []string{"WARNING: DATA RACE", "panic: ", "fatal error: "} {
@@ -261,7 +259,7 @@ func memoryDir(t *testing.T) string {
 	return dir
 }
 
-// configuration writes haven.toml.
+// configuration returns the text of haven.toml.
 func (c *cluster) configuration(o options) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "cluster = %q\nkeepalive = %q\ndeadtime = %q\ninitdead = \"5s\"\nrealtime = %v\n%s\n\n[nodes]\n", "e2e", keepalive, cmp.Or(o.deadtime, deadtime), lab.Realtime(), o.more)
@@ -315,7 +313,7 @@ func (c *cluster) soon(what string, condition func() error) {
 	}
 }
 
-// stays looks on for a while.
+// stays checks that condition holds throughout the quiet period.
 func (c *cluster) stays(what string, condition func() error) {
 	c.Helper()
 	if err := lab.Throughout(quiet, condition); err != nil {
@@ -323,7 +321,7 @@ func (c *cluster) stays(what string, condition func() error) {
 	}
 }
 
-// formed waits until every node that was started sees all of them.
+// formed waits until the given nodes (default: all) see each other online.
 func (c *cluster) formed(nodes ...string) {
 	c.Helper()
 	if len(nodes) == 0 {
@@ -339,8 +337,8 @@ func (c *cluster) formed(nodes ...string) {
 	})
 }
 
-// runsOn waits until the group "web" runs on a node and nowhere else: its
-// address, its service, and what the given nodes' daemons say.
+// runsOn waits until only owner has the address and the service of the group "web", and
+// the asked nodes report that owner.
 func (c *cluster) runsOn(owner string, asked ...string) {
 	c.Helper()
 	c.soon("web runs on "+owner, func() error { return c.webIsOn(owner, asked...) })
@@ -361,8 +359,8 @@ func (c *cluster) webIsOn(owner string, asked ...string) error {
 	return nil
 }
 
-// only is nil when the address and the service are on this node alone; "" for
-// nowhere.
+// only checks that owner, and no other node, has the address and the service. An empty
+// owner means that no node has them.
 func (c *cluster) only(owner string, address netip.Addr, service string) error {
 	for _, n := range c.shape.nodes {
 		if has := c.Lab.Node(n).HasAddress(address); has != (n == owner) {
@@ -375,7 +373,7 @@ func (c *cluster) only(owner string, address netip.Addr, service string) error {
 	return nil
 }
 
-// pid is the process of a service as its node numbers it, and 0 for none.
+// pid returns the PID of a service in its node's namespace, or "" without a PID file.
 func (c *cluster) pid(node, service string) string {
 	root := fmt.Sprintf("/proc/%d/root", c.Lab.Node(node).PID())
 	text, err := os.ReadFile(filepath.Join(root, "run/service."+service))
@@ -402,7 +400,7 @@ func (c *cluster) reboot(node string) {
 	c.boot(node)
 }
 
-// boot boots a node that is off, and starts what starts by itself.
+// boot powers a node on, and starts its echo server and its daemon.
 func (c *cluster) boot(node string) {
 	c.Helper()
 	c.must(c.Lab.Node(node).PowerOn())
@@ -426,13 +424,13 @@ func (c *cluster) up(nodes ...string) {
 	}
 }
 
-// count is how often the journal has an event of a service on a node; "" for
-// any node.
+// count returns how often the journal lists an event of a service on a node. An empty node
+// matches all nodes.
 func (c *cluster) count(node, service, event string) int {
 	return len(c.times(node, service, event))
 }
 
-// times are when the events were.
+// times returns the times of the matching events in the journal; see count.
 func (c *cluster) times(node, service, event string) (times []time.Time) {
 	text, err := os.ReadFile(filepath.Join(c.dir, "journal"))
 	if err != nil {
@@ -448,9 +446,8 @@ func (c *cluster) times(node, service, event string) (times []time.Time) {
 	return times
 }
 
-// fault makes a script fail: the start or the stop of a service on a node.
-// mend undoes it.
-func (c *cluster) fault(node, service, action string) (mend func()) {
+// fault makes the start of a service fail, or its stop hang, until fix is called.
+func (c *cluster) fault(node, service, action string) (fix func()) {
 	c.Helper()
 	path := filepath.Join(c.dir, "faults", node+"."+service+"."+action)
 	c.must(os.WriteFile(path, nil, 0o644))
@@ -463,7 +460,7 @@ func (c *cluster) ok(node string, args ...string) string {
 	return c.ends(0, node, args...)
 }
 
-// ends runs a command line that has to end with a code.
+// ends runs haven and checks its exit code.
 func (c *cluster) ends(code int, node string, args ...string) string {
 	c.Helper()
 	out, got, err := c.Haven(node, args...)
@@ -482,7 +479,7 @@ func (c *cluster) report(node string) control.Report {
 	return r
 }
 
-// coordinator waits for all the nodes to agree on one.
+// coordinator waits until the nodes agree on a coordinator, and returns its name.
 func (c *cluster) coordinator(nodes ...string) (name string) {
 	c.Helper()
 	c.soon("the nodes agree on a coordinator", func() error {
@@ -493,7 +490,7 @@ func (c *cluster) coordinator(nodes ...string) (name string) {
 				return err
 			}
 			if r.Coordinator == "" || name != "" && r.Coordinator != name {
-				return fmt.Errorf("%s says coordinator %q, another says %q", n, r.Coordinator, name)
+				return fmt.Errorf("%s reports coordinator %q, another node %q", n, r.Coordinator, name)
 			}
 			name = r.Coordinator
 		}
@@ -502,12 +499,12 @@ func (c *cluster) coordinator(nodes ...string) (name string) {
 	return name
 }
 
-// others are all nodes without one.
+// others returns all nodes except the given one.
 func (c *cluster) others(without string) []string {
 	return slices.DeleteFunc(slices.Clone(c.shape.all()), func(n string) bool { return n == without })
 }
 
-// watch follows who answers for the group's address.
+// watch records which nodes answer ARP for the group's address.
 func (c *cluster) watch() *lab.Watch {
 	c.Helper()
 	w, err := c.Lab.Client().WatchAddress(vip, 5*time.Millisecond)
@@ -516,7 +513,7 @@ func (c *cluster) watch() *lab.Watch {
 	return w
 }
 
-// probe follows when the group's address is reachable.
+// probe records when the group's address is reachable.
 func (c *cluster) probe() *lab.Probe {
 	c.Helper()
 	p, err := c.Lab.Client().Probe(vip, 5*time.Millisecond)
@@ -536,7 +533,8 @@ func (c *cluster) answers(p *lab.Probe, node string, since time.Time) {
 	})
 }
 
-// announced waits until a node has announced the address unasked.
+// announced waits until a node has sent a gratuitous ARP or an unsolicited neighbour
+// advertisement.
 func (c *cluster) announced(w *lab.Watch, node string, since time.Time) {
 	c.Helper()
 	c.soon(node+" announces the address", func() error {
@@ -560,13 +558,13 @@ func (c *cluster) holder(w *lab.Watch, node string, since time.Time) {
 	})
 }
 
-// atMostBoth fails when two nodes answered for the address for longer than a
-// limit; 0 for not at all.
+// atMostBoth fails the test if two nodes answered for the address at the same time for
+// longer than limit.
 func (c *cluster) atMostBoth(w *lab.Watch, limit time.Duration) {
 	c.Helper()
 	for _, both := range w.Overlaps(together) {
 		if both.Length() > limit {
-			c.Errorf(twoOwners+"both answered for %v, from %s to %s; allowed are %v",
+			c.Errorf(twoOwners+"both answered for %v, from %s to %s; the limit is %v",
 				both.Length().Round(time.Millisecond), both.From.Format(time.StampMilli), both.To.Format(time.StampMilli), limit)
 		}
 	}

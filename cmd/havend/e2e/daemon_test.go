@@ -10,9 +10,8 @@ import (
 	"time"
 )
 
-// The owner's daemon is paused for longer than its lapse: the kernel takes its
-// address away, another node takes over, and when it resumes it stops what it
-// ran and starts nothing.
+// The owner's daemon is paused past its lapse. The kernel removes the address and another
+// node takes over. After the daemon resumes, only one owner remains.
 func TestDaemonPausedAndResumed(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		c := begin(t, shape, options{})
@@ -22,7 +21,7 @@ func TestDaemonPausedAndResumed(t *testing.T) {
 		c.holder(watch, "n1", time.Time{})
 		paused := time.Now()
 		c.must(c.Daemon("n1").Pause())
-		c.soon("n2 takes over, the kernel of n1 lets go, and the lapse is over", func() error {
+		c.soon("n2 takes over, the address expires on n1, and the lapse is over", func() error {
 			if c.Lab.Node("n1").HasAddress(vip) || !c.Lab.Node("n2").HasAddress(vip) || time.Since(paused) < lapse {
 				return fmt.Errorf("not yet")
 			}
@@ -41,7 +40,7 @@ func TestDaemonPausedAndResumed(t *testing.T) {
 			}
 			return c.webIsOn("n2", shape.all()...)
 		})
-		c.stays("it stays so", func() error { return c.only(owner, vip, "web") })
+		c.stays("the owner does not change", func() error { return c.only(owner, vip, "web") })
 		c.atMostBoth(watch, overlap)
 		if shape.name != twoNodes.name {
 			if owner != "n2" {
@@ -49,18 +48,18 @@ func TestDaemonPausedAndResumed(t *testing.T) {
 			}
 			for _, both := range watch.Overlaps(together) {
 				if both.To.After(resumed) {
-					t.Errorf(twoOwners+"both answered after it resumed, for %v", both.Length())
+					t.Errorf(twoOwners+"both answered after n1 resumed, for %v", both.Length())
 				}
 			}
 		}
 	})
 }
 
-// The owner's daemon is killed and started again at once: nobody notices.
+// The owner's daemon is killed and restarted at once: the group keeps running.
 func TestDaemonKilledAndRestarted(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
-		// The address outlives its daemon by as many whole seconds as fit: here three,
-		// one with the others' deadtime, and a busy machine needs that for the start.
+		// The address lifetime is in whole seconds: three with this deadtime, one with the
+		// default. A busy machine needs more than one second to start the daemon.
 		c := begin(t, shape, options{deadtime: 3 * time.Second})
 		c.formed()
 		c.runsOn("n1", shape.all()...)
@@ -83,8 +82,8 @@ func TestDaemonKilledAndRestarted(t *testing.T) {
 	})
 }
 
-// The owner's daemon is killed for good: the kernel takes the address away and
-// another node takes over.
+// The owner's daemon is killed and stays down: the kernel removes the address and another
+// node takes over.
 func TestDaemonKilled(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		c := begin(t, shape, options{groups: map[string]string{"web": `"n1 10.77.1.100/24"`}})
@@ -93,7 +92,7 @@ func TestDaemonKilled(t *testing.T) {
 		watch := c.watch()
 		c.holder(watch, "n1", time.Time{})
 		c.Daemon("n1").Kill()
-		c.soon("n2 takes over and the kernel of n1 lets go", func() error {
+		c.soon("n2 takes over and the address expires on n1", func() error {
 			if c.Lab.Node("n1").HasAddress(vip) || !c.Lab.Node("n2").HasAddress(vip) {
 				return fmt.Errorf("not yet")
 			}
@@ -104,7 +103,7 @@ func TestDaemonKilled(t *testing.T) {
 	})
 }
 
-// The owner's daemon is told to stop: its groups are handed over at once.
+// The owner's daemon is stopped gracefully: it hands its groups over at once.
 func TestGracefulStop(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		c := begin(t, shape, options{})
@@ -117,7 +116,7 @@ func TestGracefulStop(t *testing.T) {
 		c.runsOn("n2", c.others("n1")...)
 		c.answers(probe, "n2", stopped)
 		if o := probe.Outage(stopped); o >= deadtime {
-			t.Errorf("the client waited %v: that is no hand-over", o)
+			t.Errorf("the client waited %v: too long for a handover", o)
 		}
 		c.atMostBoth(watch, 0)
 		for _, n := range c.report("n2").Nodes {
@@ -131,8 +130,8 @@ func TestGracefulStop(t *testing.T) {
 	})
 }
 
-// All daemons are told to stop at the same time: everything stops, and starts
-// again.
+// All daemons get SIGTERM at the same time: the group stops. It runs again after the
+// daemons start.
 func TestGracefulStopOfAll(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		c := begin(t, shape, options{})
@@ -160,7 +159,7 @@ func TestGracefulStopOfAll(t *testing.T) {
 	})
 }
 
-// A second daemon on the same state refuses to start and disturbs nobody.
+// A second daemon on the same state directory refuses to start. The first is unaffected.
 func TestSecondDaemonRefuses(t *testing.T) {
 	t.Parallel()
 	c := begin(t, twoNodes, options{})
@@ -179,7 +178,7 @@ func TestSecondDaemonRefuses(t *testing.T) {
 }
 
 // A node with another key, or of another cluster, is named in the log and kept out.
-func TestStrangersAreKeptOut(t *testing.T) {
+func TestForeignHostsAreKeptOut(t *testing.T) {
 	for _, wrong := range []string{"key", "cluster"} {
 		t.Run(wrong, func(t *testing.T) {
 			t.Parallel()
@@ -193,7 +192,7 @@ func TestStrangersAreKeptOut(t *testing.T) {
 				c.ok("n1", "key", "generate", filepath.Join(c.dir, "key"))
 			}
 			c.must(c.Start("n3"))
-			c.soon("the stranger is named in the log", func() error {
+			c.soon("the foreign host is named in the log", func() error {
 				for _, n := range []string{"n1", "n2"} {
 					text, err := os.ReadFile(c.Daemon(n).Log)
 					if err != nil {
@@ -205,7 +204,7 @@ func TestStrangersAreKeptOut(t *testing.T) {
 				}
 				return nil
 			})
-			c.stays("nobody forms a cluster with it", func() error {
+			c.stays("no node forms a cluster with n3", func() error {
 				for _, n := range []string{"n1", "n2"} {
 					if r, err := c.Status(n); err == nil && r.Waiting == "" {
 						return fmt.Errorf("%s is in a cluster", n)

@@ -20,7 +20,7 @@ func (c *cluster) onDisk(node, command string) {
 	}
 }
 
-// Its own file system for the store, of that size; and what leaves nothing of it.
+// ownDisk mounts a separate file system of a given size for the store. fillDisk fills it.
 const (
 	ownDisk  = "mkdir -p %s && mount -t tmpfs -o mode=700,size=%%s store %s"
 	fillDisk = "dd if=/dev/zero of=%s/filler bs=4k 2>/dev/null; df %s | grep -q 100%"
@@ -39,8 +39,8 @@ func beginOnDisks(t *testing.T, shape topology, size string) *cluster {
 	return c
 }
 
-// All disks are full, and what is to be stored needs more than the nodes have reserved.
-// Everything runs on, and goes on when there is room.
+// All disks are full, and an order needs more space than the nodes have reserved. The
+// groups keep running, and the order is carried out once there is disk space.
 func TestAllDisksFull(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		c := beginOnDisks(t, shape, "600k")
@@ -50,7 +50,7 @@ func TestAllDisksFull(t *testing.T) {
 			c.onDisk(n, fillDisk)
 		}
 		full := time.Now()
-		// Few entries are as large as a configuration with a long story in it.
+		// Pad the configuration with comments to get a large log entry.
 		large := filepath.Join(c.dir, "large.toml")
 		story := strings.Repeat("# "+strings.Repeat("story ", 20)+"\n", 2500)
 		c.must(os.WriteFile(large, []byte(story+c.configuration(options{links: 1, groups: map[string]string{"web": `"n1 10.77.1.100/24 site"`, "db": `"n2 db"`}})), 0o644))
@@ -59,19 +59,19 @@ func TestAllDisksFull(t *testing.T) {
 			t.Errorf("the order is answered with:\n%s", out)
 		}
 		if out := c.ends(106, "n2", "resource", "move", "web", "n2"); !contains(out, "no space left on device") {
-			t.Errorf("a further one:\n%s", out)
+			t.Errorf("the second order is answered with:\n%s", out)
 		}
 		for _, n := range shape.all() {
 			if out := c.ends(2, n, "status", "-s"); !contains(out, "nothing can be decided") {
-				t.Errorf("%s says:\n%s", n, out)
+				t.Errorf("status on %s:\n%s", n, out)
 			}
 		}
-		c.stays("everything runs on", func() error { return c.webIsOn("n1", shape.all()...) })
+		c.stays("web keeps running", func() error { return c.webIsOn("n1", shape.all()...) })
 		for _, n := range shape.all() {
 			c.onDisk(n, "mount -o remount,size=64m %s")
 		}
 		c.soon("the order is carried out", func() error { return c.Runs("n1", "db", "n2") })
-		c.soon("nothing is amiss", func() error {
+		c.soon("the status is healthy", func() error {
 			if out, code, err := c.Haven("n1", "status", "-s"); err != nil || code != 0 {
 				return fmt.Errorf("%s %w", out, err)
 			}
@@ -88,18 +88,19 @@ func TestAllDisksFull(t *testing.T) {
 	})
 }
 
-// One disk is full, and the other node loses its power: the reserve is enough to take over.
+// The standby's disk is full and the owner loses power: the reserved disk space is enough
+// for the failover.
 func TestFullDiskTakesOver(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		c := beginOnDisks(t, shape, "32m")
-		c.soon("room is reserved", func() error {
+		c.soon("disk space is reserved", func() error {
 			_, err := os.Stat(fmt.Sprintf("/proc/%d/root%s/reserve", c.Lab.Node("n2").PID(), trial.StateDir(c.Lab.Node("n2"))))
 			return err
 		})
 		c.onDisk("n2", fillDisk)
 		c.Lab.Node("n1").PowerCut()
 		c.runsOn("n2", c.others("n1")...)
-		c.soon("the full disk is told", func() error {
+		c.soon("the full disk is reported", func() error {
 			if out, _, err := c.Haven("n2", "status"); err != nil || !contains(out, "node n2 is low on disk space") {
 				return fmt.Errorf("%s %w", out, err)
 			}
@@ -108,8 +109,8 @@ func TestFullDiskTakesOver(t *testing.T) {
 	})
 }
 
-// The owner's disk has become read-only, and its daemon is started again: the group stays,
-// and is moved by order.
+// The owner's daemon restarts on a read-only disk: the group keeps running and can still
+// be moved.
 func TestReadOnlyDisk(t *testing.T) {
 	inShapes(t, []topology{andWitness, threeNodes}, func(t *testing.T, shape topology) {
 		c := beginOnDisks(t, shape, "32m")
@@ -117,7 +118,7 @@ func TestReadOnlyDisk(t *testing.T) {
 		c.Daemon("n1").Kill()
 		c.onDisk("n1", "mount -o remount,ro %s")
 		c.must(c.Start("n1"))
-		c.soon("it says so", func() error {
+		c.soon("the read-only disk is reported", func() error {
 			if out, _, err := c.Haven("n2", "status"); err != nil || !contains(out, "node n1 cannot write the cluster's log") || !contains(out, "read-only file system") {
 				return fmt.Errorf("%s %w", out, err)
 			}
@@ -132,7 +133,7 @@ func TestReadOnlyDisk(t *testing.T) {
 		c.runsOn("n2", shape.all()...)
 		c.onDisk("n1", "mount -o remount,rw %s")
 		c.formed()
-		c.soon("it votes again", func() error {
+		c.soon("n1 votes again", func() error {
 			if out, code, err := c.Haven("n1", "status", "-s"); err != nil || code != 0 {
 				return fmt.Errorf("%s %w", out, err)
 			}

@@ -8,8 +8,8 @@ import (
 	"haven/scripts/lab"
 )
 
-// A group is failed over on purpose, in order, by a service that ends and by a power cut, and
-// is back each time; also when nobody is left who had ordered it.
+// Drills with a graceful move, a service failure and a power cut. The group is back on n1
+// after each, even if the drill command is killed halfway.
 func TestDrill(t *testing.T) {
 	t.Parallel()
 	c := begin(t, andWitness, withFencing(andWitness))
@@ -20,7 +20,7 @@ func TestDrill(t *testing.T) {
 	}
 	drill := func(from, noticed string, more ...string) {
 		t.Helper()
-		c.soon("all is well", func() error {
+		c.soon("the dry run passes", func() error {
 			_, err := c.Lab.Node(from).Run(time.Minute, c.Programs.Haven, args(append(more, "--dry-run")...)...)
 			return err
 		})
@@ -31,8 +31,8 @@ func TestDrill(t *testing.T) {
 		}
 		c.runsOn("n1", "n1", "n2", "w1")
 	}
-	// Clients reach the address from w1 as from outside. What takes less than a tenth of a
-	// second they may not notice.
+	// w1 reaches the address like an outside client. It may miss an outage shorter than
+	// 0.1 s.
 	drill("w1", "back: ")
 
 	killed, err := c.Lab.Node("w1").Start(lab.Command{Name: "drill", Path: c.Programs.Haven, Args: args()})
@@ -44,11 +44,11 @@ func TestDrill(t *testing.T) {
 	starts := c.count("n1", "web", "started")
 	drill("n1", "there: ", "--how", "service", "--command", "kill -0 $(cat /run/service.web)")
 	if n := c.count("n1", "web", "started"); n != starts+1 {
-		t.Errorf("the service that had ended was started %d times", n-starts)
+		t.Errorf("the failed service was started %d times", n-starts)
 	}
 
 	watch := c.watch()
 	drill("w1", "there: away for", "--how", "power")
-	c.shotOnce("n1", "") // n2 has run it before
+	c.fencedOnce("n1", "") // n2 already ran web in the earlier drills
 	c.atMostBoth(watch, 0)
 }

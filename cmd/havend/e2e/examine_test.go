@@ -11,7 +11,7 @@ import (
 	"haven/control"
 )
 
-// Every node looks at its own machine, and says so to the one that is asked.
+// For `haven doctor`, every node checks its own machine and reports to the calling node.
 func TestEveryNodeIsExamined(t *testing.T) {
 	t.Parallel()
 	c := begin(t, andWitness, options{})
@@ -42,12 +42,12 @@ func TestEveryNodeIsExamined(t *testing.T) {
 	out := c.ok("n1", "report", path)
 	for _, n := range c.shape.all() {
 		if !strings.Contains(out, n+"/kernel.txt") {
-			t.Errorf("the report has nothing of %s:\n%s", n, out)
+			t.Errorf("the report has no kernel.txt from %s:\n%s", n, out)
 		}
 	}
 
 	c.Lab.Node("n2").PowerCut()
-	c.soon("n2 is missed", func() error {
+	c.soon("n1 sees that n2 is down", func() error {
 		for _, n := range c.report("n1").Nodes {
 			if n.Name == "n2" && control.Present(n) {
 				return fmt.Errorf("n2 is %s", n.State)

@@ -107,7 +107,7 @@ func TestFailback(t *testing.T) {
 	}
 }
 
-// Every node loses its power at once: what was ordered still holds.
+// All nodes lose power at once: earlier orders still apply after the reboot.
 func TestAllNodesRebootedAtOnce(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		c := begin(t, shape, options{groups: map[string]string{
@@ -131,7 +131,7 @@ func TestAllNodesRebootedAtOnce(t *testing.T) {
 		c.must(c.Start())
 		c.formed()
 		c.runsOn("n2", shape.all()...)
-		c.stays("what was stopped stays stopped, what was banned stays away", func() error {
+		c.stays("db stays stopped, web stays off n1", func() error {
 			for _, n := range shape.nodes {
 				if c.serves(n, "db") {
 					return fmt.Errorf("db runs on %s", n)
@@ -143,7 +143,7 @@ func TestAllNodesRebootedAtOnce(t *testing.T) {
 	})
 }
 
-// The address, in IPv6.
+// An IPv6 address fails over and is announced.
 func TestPowerCutIPv6(t *testing.T) {
 	t.Parallel()
 	c := begin(t, andWitness, options{groups: map[string]string{"six": `"n1 IPv6addr::fd77:1::100/64"`}})

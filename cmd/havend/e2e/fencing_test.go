@@ -9,13 +9,13 @@ import (
 	"haven/scripts/lab"
 )
 
-// fencedGroup is "web" with what it takes that it is never in two places.
+// fencedGroup is "web" with fencing required, so that it never runs on two nodes.
 var fencedGroup = map[string]string{"web": `{ line = "n1 10.77.1.100/24 site", requires = "fencing" }`}
 
-// delay is the unit of the wait before one of two nodes shoots the other.
+// delay is the fence_delay, which decides a fence race between two nodes.
 const delay = 2 * time.Second
 
-// withFencing are the options of a cluster that fences.
+// withFencing returns the options for a cluster with fencing.
 func withFencing(shape topology) options {
 	o := options{fencing: true, groups: fencedGroup}
 	if shape.name == twoNodes.name {
@@ -24,8 +24,8 @@ func withFencing(shape topology) options {
 	return o
 }
 
-// shots are the times at which a node's power was cut by the fence device.
-func (c *cluster) shots(target string) (times []time.Time) {
+// fenceTimes returns the times at which the fence device powered a node off.
+func (c *cluster) fenceTimes(target string) (times []time.Time) {
 	for _, s := range c.Lab.Power().Requests() {
 		if s.Target == target && s.Action == "off" && !s.Done.IsZero() {
 			times = append(times, s.Done)
@@ -34,22 +34,22 @@ func (c *cluster) shots(target string) (times []time.Time) {
 	return times
 }
 
-// shotOnce fails unless exactly one node was shot, once, and the service was
-// started on another only after that; "" for one that ran it before.
-func (c *cluster) shotOnce(target, starter string) {
+// fencedOnce checks that target was fenced once, that no other node was fenced, and that
+// starter started the service only afterwards. An empty starter skips the last check.
+func (c *cluster) fencedOnce(target, starter string) {
 	c.Helper()
 	for _, n := range c.shape.nodes {
-		if shots := c.shots(n); n == target && len(shots) != 1 || n != target && len(shots) > 0 {
-			c.Errorf("%s was shot %d times", n, len(shots))
+		if fenced := c.fenceTimes(n); n == target && len(fenced) != 1 || n != target && len(fenced) > 0 {
+			c.Errorf("%s was fenced %d times", n, len(fenced))
 		}
 	}
-	if shots, starts := c.shots(target), c.times(starter, "web", "started"); starter != "" && len(shots) > 0 && len(starts) > 0 && starts[0].Before(shots[0]) {
-		c.Errorf(twoOwners+"%s started the service %v before %s was off", starter, shots[0].Sub(starts[0]), target)
+	if fenced, starts := c.fenceTimes(target), c.times(starter, "web", "started"); starter != "" && len(fenced) > 0 && len(starts) > 0 && starts[0].Before(fenced[0]) {
+		c.Errorf(twoOwners+"%s started the service %v before %s was off", starter, fenced[0].Sub(starts[0]), target)
 	}
 }
 
-// The owner of a group that requires fencing loses its power: it is shot before
-// the group starts elsewhere, is turned on again, and comes back.
+// The owner of a group that requires fencing loses power. It is fenced before the group
+// starts elsewhere, then boots and rejoins.
 func TestPowerCutWithFencing(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		c := begin(t, shape, withFencing(shape))
@@ -60,15 +60,15 @@ func TestPowerCutWithFencing(t *testing.T) {
 		off := c.Lab.Node("n1").PowerCut()
 		c.runsOn("n2", c.others("n1")...)
 		c.answers(probe, "n2", off)
-		c.formed() // the device has turned it on
+		c.formed() // the fence device has powered n1 on
 		c.stays("the group stays", func() error { return c.webIsOn("n2", shape.all()...) })
-		c.shotOnce("n1", "n2")
+		c.fencedOnce("n1", "n2")
 		c.atMostBoth(watch, 0)
 	})
 }
 
-// The owner is cut off from the others: it is kept running until it is shot, and
-// the group starts elsewhere after that.
+// The owner is cut off from the other nodes: the group starts elsewhere only after the
+// owner is fenced.
 func TestOwnerCutOffWithFencing(t *testing.T) {
 	inShapes(t, []topology{andWitness, threeNodes}, func(t *testing.T, shape topology) {
 		c := begin(t, shape, withFencing(shape))
@@ -76,20 +76,20 @@ func TestOwnerCutOffWithFencing(t *testing.T) {
 		c.runsOn("n1", shape.all()...)
 		watch := c.watch()
 		c.holder(watch, "n1", time.Time{})
-		mend := c.cutOff("n1")
+		fix := c.cutOff("n1")
 		c.runsOn("n2", c.others("n1")...)
-		c.shotOnce("n1", "n2")
-		mend()
+		c.fencedOnce("n1", "n2")
+		fix()
 		c.formed()
 		c.stays("the group stays", func() error { return c.webIsOn("n2", shape.all()...) })
-		c.shotOnce("n1", "n2")
+		c.fencedOnce("n1", "n2")
 		c.atMostBoth(watch, 0)
 	})
 }
 
-// cutOff cuts a node off from the other nodes, not from the client. A node
-// that boots forgets its half of the cut.
-func (c *cluster) cutOff(node string) (mend func()) {
+// cutOff cuts a node off from the other nodes, but not from the client. A reboot removes
+// that node's side of the cut.
+func (c *cluster) cutOff(node string) (fix func()) {
 	c.Helper()
 	n := c.Lab.Node(node)
 	for _, name := range c.others(node) {
@@ -104,8 +104,7 @@ func (c *cluster) cutOff(node string) (mend func()) {
 	}
 }
 
-// Two nodes lose sight of each other: one is shot, the one with the group
-// survives, and nothing ever runs twice.
+// A fence race between two nodes: the owner wins, and the group never runs on both.
 func TestTwoNodesFenceEachOther(t *testing.T) {
 	for _, owner := range twoNodes.nodes {
 		t.Run("owner "+owner, func(t *testing.T) {
@@ -119,21 +118,21 @@ func TestTwoNodesFenceEachOther(t *testing.T) {
 			c.answers(probe, owner, time.Time{})
 			other := c.others(owner)[0]
 			cut := time.Now()
-			mend := c.cutOff("n1")
-			c.soon(other+" is shot", func() error {
-				if len(c.shots(other)) == 0 {
+			fix := c.cutOff("n1")
+			c.soon(other+" is fenced", func() error {
+				if len(c.fenceTimes(other)) == 0 {
 					return fmt.Errorf("not yet")
 				}
 				return nil
 			})
-			c.stays("the owner goes on", func() error { return c.only(owner, vip, "web") })
+			c.stays("the owner keeps the group", func() error { return c.only(owner, vip, "web") })
 			if o := probe.Outage(cut); o > blink {
 				t.Errorf("the client waited %v", o)
 			}
-			mend()
+			fix()
 			c.formed()
 			c.runsOn(owner, "n1", "n2")
-			c.shotOnce(other, "")
+			c.fencedOnce(other, "")
 			if n := c.count("", "web", "started"); n != 1 {
 				t.Errorf("the service was started %d times", n)
 			}
@@ -142,9 +141,8 @@ func TestTwoNodesFenceEachOther(t *testing.T) {
 	}
 }
 
-// Fencing never works: the cut-off owner goes on, nothing starts elsewhere, and
-// the status says what to do. When the operator has turned the owner off and
-// says so, the group starts.
+// Fencing always fails. The cut-off owner keeps the group, and the status shows what to
+// do. The group fails over once the operator has powered the owner off and confirmed it.
 func TestFencingNeverWorks(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		c := begin(t, shape, withFencing(shape))
@@ -153,8 +151,8 @@ func TestFencingNeverWorks(t *testing.T) {
 		watch := c.watch()
 		c.holder(watch, "n1", time.Time{})
 		c.Lab.Power().Behave("lab", lab.Behaviour{Fail: true})
-		mend := c.cutOff("n1")
-		c.soon("the status says what to do", func() error {
+		fix := c.cutOff("n1")
+		c.soon("the status shows what to do", func() error {
 			out, code, err := c.Haven("n2", "status")
 			if err != nil {
 				return err
@@ -165,26 +163,26 @@ func TestFencingNeverWorks(t *testing.T) {
 			return nil
 		})
 		c.ends(2, "n2", "status", "-s")
-		c.stays("the owner goes on and nobody else starts", func() error { return c.only("n1", vip, "web") })
+		c.stays("web runs only on n1", func() error { return c.only("n1", vip, "web") })
 		c.Lab.Node("n1").PowerCut()
-		c.stays("a dead node is not known to be dead", func() error {
+		c.stays("no failover without confirmation", func() error {
 			if c.serves("n2", "web") {
-				return fmt.Errorf(twoOwners + "web runs on n2, and n1 may be alive for all that n2 knows")
+				return fmt.Errorf(twoOwners + "web runs on n2, but n1 is not confirmed as fenced")
 			}
 			return nil
 		})
 		if out, code, err := c.Haven("n2", "node", "confirm-fenced", "n1"); err != nil || code == 0 {
-			t.Errorf("it was confirmed without a word: %v\n%s", err, out)
+			t.Errorf("confirm-fenced without --force was not refused: %v\n%s", err, out)
 		}
 		c.ok("n2", "node", "confirm-fenced", "n1", "--force")
 		c.runsOn("n2", c.others("n1")...)
 		for _, n := range shape.nodes {
-			if len(c.shots(n)) > 0 {
-				t.Errorf("%s was shot by a device that does not work", n)
+			if len(c.fenceTimes(n)) > 0 {
+				t.Errorf("%s was fenced by a device that does not work", n)
 			}
 		}
 		c.Lab.Power().Behave("lab", lab.Behaviour{})
-		mend()
+		fix()
 		c.boot("n1")
 		c.formed()
 		c.runsOn("n2", shape.all()...)
@@ -192,31 +190,31 @@ func TestFencingNeverWorks(t *testing.T) {
 	})
 }
 
-// A stop that fails of a group that requires fencing: its node is shot.
+// A node is fenced if it fails to stop a group that requires fencing.
 func TestFailedStopIsFenced(t *testing.T) {
 	inShapes(t, []topology{andWitness, threeNodes}, func(t *testing.T, shape topology) {
 		c := begin(t, shape, withFencing(shape))
 		c.formed()
 		c.runsOn("n1", shape.all()...)
 		watch := c.watch()
-		mend := c.fault("n1", "web", "stop")
+		fix := c.fault("n1", "web", "stop")
 		c.ok("n2", "resource", "move", "web", "n2")
-		c.soon("n1 is shot", func() error {
-			if len(c.shots("n1")) == 0 {
+		c.soon("n1 is fenced", func() error {
+			if len(c.fenceTimes("n1")) == 0 {
 				return fmt.Errorf("not yet")
 			}
 			return nil
 		})
-		mend()
+		fix()
 		c.runsOn("n2", c.others("n1")...)
-		c.shotOnce("n1", "n2")
+		c.fencedOnce("n1", "n2")
 		c.formed()
 		c.runsOn("n2", shape.all()...)
 		c.atMostBoth(watch, 0)
 	})
 }
 
-// An operator has a healthy node fenced.
+// An operator fences a healthy node.
 func TestNodeFence(t *testing.T) {
 	t.Parallel()
 	o := withFencing(threeNodes)
@@ -228,6 +226,6 @@ func TestNodeFence(t *testing.T) {
 	c.ok("n1", "node", "fence", "n3", "--force", "--wait")
 	c.runsOn("n2", "n1", "n2")
 	c.formed()
-	c.shotOnce("n3", "n2")
+	c.fencedOnce("n3", "n2")
 	c.atMostBoth(watch, 0)
 }

@@ -8,8 +8,8 @@ import (
 	"haven/scripts/lab/trial"
 )
 
-// What has happened is known on every node: after all daemons have been started again, and to one
-// that was away meanwhile and has lost its disk. The page for the browser shows it.
+// Every node has the history after all daemons restart, even a node that was down and lost
+// its store. The web page shows the running group.
 func TestHistoryOutlivesDaemons(t *testing.T) {
 	t.Parallel()
 	c := begin(t, andWitness, options{more: `page = ":9695"`})
@@ -31,12 +31,12 @@ func TestHistoryOutlivesDaemons(t *testing.T) {
 		out := c.ok(node, "history", "--since", "10m")
 		for _, want := range words {
 			if strings.Count(out, want) != 1 {
-				t.Errorf("%s tells %d times of %q:\n%s", node, strings.Count(out, want), want, out)
+				t.Errorf("the history on %s has %d matches for %q:\n%s", node, strings.Count(out, want), want, out)
 			}
 		}
 	}
 	const stopped = "web is to stop on n1"
-	has("n1", stopped, "n2 said goodbye", "n1 leaves: goodbye said") // the last is what only n1 has seen
+	has("n1", stopped, "n2 said goodbye", "n1 leaves: goodbye said") // only n1 saw the last event
 	has("n2", stopped)
 	has("w1", stopped)
 	page, err := c.Lab.Node("n2").Run(5*time.Second, "/bin/bash", "-c", `exec 3<>/dev/tcp/127.0.0.1/9695; printf 'GET / HTTP/1.0\r\n\r\n' >&3; cat <&3`)

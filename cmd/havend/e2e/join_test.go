@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// systemctl does for havend.service what systemd does.
+// systemctl is a fake systemctl that starts and stops havend.
 const systemctl = `#!/bin/sh
 dir=%s/$(uname -n)
 alive() { kill -0 "$(cat /run/havend.pid 2>/dev/null)" 2>/dev/null; }
@@ -39,12 +39,12 @@ func (c *cluster) fresh(node string) {
 	}
 }
 
-// types runs a line of shell on a node, in which haven is the program under test.
+// types runs a shell command on a node, with the haven under test in PATH.
 func (c *cluster) types(node, line string) (string, error) {
 	return c.Lab.Node(node).Run(2*time.Minute, "/bin/sh", "-c", "PATH="+filepath.Dir(c.Programs.Haven)+":$PATH; "+line)
 }
 
-// untouched fails where something of a cluster is on a node.
+// untouched fails the test if a node has a key, a configuration, state or a daemon.
 func (c *cluster) untouched(node string) {
 	c.Helper()
 	const nothing = `ls -A /etc/haven /var/lib/haven; [ ! -e /etc/haven/key ] && [ ! -e /etc/haven/haven.toml ] && [ -z "$(ls -A /var/lib/haven)" ] && ! kill -0 "$(cat /run/havend.pid)"`
@@ -53,7 +53,8 @@ func (c *cluster) untouched(node string) {
 	}
 }
 
-// From three fresh machines to a cluster, with nothing but what the guide says; and out of it again.
+// Three fresh machines form a cluster with only the commands from the guide. Then two of
+// them leave.
 func TestInitJoinLeave(t *testing.T) {
 	t.Parallel()
 	c := begin(t, threeNodes, options{links: 2, start: []string{}})
@@ -97,15 +98,16 @@ func TestInitJoinLeave(t *testing.T) {
 	c.must(c.Lab.Node("n2").Cut(1))
 	refuses("n2", join(token), "10.77.2.")
 	c.must(c.Lab.Node("n2").Join(1))
-	c.soon("the link carries again", func() error { // the kernels still wait for answers to ARP that were lost
+	c.soon("the link works again", func() error { // the kernels still wait for lost ARP replies
 		_, err := c.types("n2", "bash -c ': </dev/tcp/10.77.2.11/694'")
 		return err
 	})
-	// The operator's own file stays, and the connection to his terminal may end.
+	// A failed join cleans up even if the terminal hangs up, and keeps the operator's own
+	// file.
 	does("n2", "echo mine >/etc/haven/haven.toml.old; echo 'kill -HUP $PPID; exit 1' >/run/broken")
 	refuses("n2", join(token), "nothing has been left behind")
 	does("n2", "rm /run/broken /etc/haven/haven.toml.old")
-	c.soon("n1 counts on nobody", func() error {
+	c.soon("n1 is the only member", func() error {
 		if r, err := c.Status("n1"); err != nil || r.Pending != "" || len(r.Nodes) != 1 {
 			return fmt.Errorf("%v, pending %q, %+v", err, r.Pending, r.Nodes)
 		}

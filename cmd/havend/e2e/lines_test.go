@@ -9,8 +9,8 @@ import (
 	"haven/scripts/lab"
 )
 
-// TestLinesOfHaresources: a disk in the first line of a node and the service on it in the
-// second start one after the other, and stay together.
+// TestLinesOfHaresources: a node has two lines in haresources, a disk and a service that
+// needs it. They start in that order and stay on the same node.
 func TestLinesOfHaresources(t *testing.T) {
 	t.Parallel()
 	if err := lab.Available(); err != nil {
@@ -22,7 +22,7 @@ func TestLinesOfHaresources(t *testing.T) {
 		"ha.d/ha.cf":       "keepalive 200ms\ndeadtime 1\ninitdead 10\nbcast eth0\nauto_failback off\nnode n1 n2\n",
 		"ha.d/haresources": "n1 disk\nn1 service\n",
 		"ha.d/authkeys":    "auth 1\n1 sha1 of-a-test\n",
-		// Each fails where the other one is not as it has to be.
+		// The scripts fail if they are started or stopped in the wrong order.
 		"ha.d/resource.d/disk":    "#!/bin/sh\ncase $1 in\nstart) sleep 1; touch /run/disk ;;\nstop) [ ! -e /run/service ] && rm -f /run/disk ;;\n" + fmt.Sprintf(status, "disk"),
 		"ha.d/resource.d/service": "#!/bin/sh\ncase $1 in\nstart) [ -e /run/disk ] && touch /run/service ;;\nstop) rm -f /run/service ;;\n" + fmt.Sprintf(status, "service"),
 	}

@@ -11,7 +11,7 @@ import (
 	"haven/scripts/lab/trial"
 )
 
-// programs are what the tests run.
+// programs are the binaries under test.
 var programs trial.Programs
 
 func TestMain(m *testing.M) {

@@ -10,8 +10,8 @@ import (
 	"haven/scripts/lab/trial"
 )
 
-// What is in maintenance outlives its daemon, address and all, and the next
-// daemon takes it over without a gap.
+// A group in maintenance keeps running without a daemon, including its address. The next
+// daemon adopts it without an outage.
 func TestMaintenanceOutlivesTheDaemon(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		c := begin(t, shape, options{})
@@ -21,15 +21,15 @@ func TestMaintenanceOutlivesTheDaemon(t *testing.T) {
 		c.ok("n2", "resource", "maintenance", "web")
 		watch, probe := c.watch(), c.probe()
 		c.answers(probe, "n1", time.Time{})
-		c.Daemon("n1").Kill() // acknowledged is acknowledged
+		c.Daemon("n1").Kill() // at once: an acknowledged order must already apply
 		killed := time.Now()
-		c.stays("it stays on n1, without a daemon", func() error { return c.only("n1", vip, "web") })
-		c.stays("it still does", func() error { return c.only("n1", vip, "web") })
+		c.stays("web stays on n1, without a daemon", func() error { return c.only("n1", vip, "web") })
+		c.stays("web is still on n1", func() error { return c.only("n1", vip, "web") })
 		c.must(c.Start("n1"))
 		c.formed()
 		c.ok("n2", "resource", "maintenance", "web", "off")
 		c.runsOn("n1", shape.all()...)
-		c.stays("it stays", func() error { return c.only("n1", vip, "web") })
+		c.stays("web stays on n1 after maintenance", func() error { return c.only("n1", vip, "web") })
 		if c.pid("n1", "web") != pid {
 			t.Error("the service was restarted")
 		}
@@ -37,7 +37,7 @@ func TestMaintenanceOutlivesTheDaemon(t *testing.T) {
 			t.Errorf("the client waited %v", o)
 		}
 		c.atMostBoth(watch, 0)
-		// The kernel lets go again when the daemon dies.
+		// After maintenance, the address expires again when the daemon dies.
 		c.Daemon("n1").Kill()
 		c.soon("the kernel takes the address away", func() error {
 			if c.Lab.Node("n1").HasAddress(vip) {
@@ -48,8 +48,8 @@ func TestMaintenanceOutlivesTheDaemon(t *testing.T) {
 	})
 }
 
-// A configuration that was applied on one node reaches the files of all, also of
-// one that was away.
+// A configuration applied on one node is written to every node's file, even if a node was
+// down at the time.
 func TestAppliedConfigurationReachesTheFiles(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		c := begin(t, shape, options{})
@@ -90,7 +90,7 @@ func TestAppliedConfigurationReachesTheFiles(t *testing.T) {
 		if away != "" {
 			c.must(c.Start(away))
 			c.formed()
-			c.soon("the file of who was away is replaced", func() error { return written(away) })
+			c.soon("the file of the restarted node is replaced", func() error { return written(away) })
 		}
 		c.runsOn("n1", shape.all()...)
 	})

@@ -31,7 +31,7 @@ func TestMoveBanStandbyOnline(t *testing.T) {
 			return nil
 		})
 		c.runsOn("n1", shape.all()...)
-		// Banned from n2: it is no way out, not even in need.
+		// The ban holds even if n2 is the only node left.
 		if shape.name != threeNodes.name {
 			c.ok("n1", "node", "standby", "n1", "--wait")
 			c.soon("web stops", func() error { return c.only("", vip, "web") })
@@ -89,7 +89,7 @@ func TestReload(t *testing.T) {
 			c.soon(n+" has read the same file again", func() error {
 				text, err := os.ReadFile(c.Daemon(n).Log)
 				if err == nil && !strings.Contains(string(text), "nothing has changed") {
-					err = fmt.Errorf("its log does not say so")
+					err = fmt.Errorf("not in the log")
 				}
 				return err
 			})
@@ -131,13 +131,13 @@ func TestReload(t *testing.T) {
 			return nil
 		})
 
-		// A file with a mistake is refused and changes nothing; who reloads is told, and
-		// so is who looks later.
+		// An invalid file is refused and changes nothing. Both the reload command and the
+		// status report that.
 		c.must(c.SetConfig("nonsense = 1\n"))
 		reload()
 		c.ends(78, "n1", "configure", "reload")
 		if out, _, err := c.Haven("n1", "status"); err != nil || !strings.Contains(out, "the last reload on n1 has changed nothing") {
-			t.Errorf("status does not say that the file was refused: %v\n%s", err, out)
+			t.Errorf("status does not report that the file was refused: %v\n%s", err, out)
 		}
 		c.stays("nothing changes", func() error {
 			if err := c.only("n1", mailAddress, "mail"); err != nil {
@@ -148,18 +148,18 @@ func TestReload(t *testing.T) {
 	})
 }
 
-// Before there is a cluster a reload takes everything, but some of it counts only
-// when the daemon starts again, and the answer names that.
+// Before the cluster has formed, a reload accepts any change. The log names the settings
+// that need a restart.
 func TestReloadBeforeThereIsACluster(t *testing.T) {
 	t.Parallel()
 	c := begin(t, twoNodes, options{start: []string{"n1"}})
 	c.up("n1")
 	c.must(c.SetConfig(strings.Replace(c.configuration(c.options), "keepalive = ", "port = 1694\nkeepalive = ", 1)))
 	c.must(c.Daemon("n1").Signal(syscall.SIGHUP))
-	c.soon("the log says what to do", func() error {
+	c.soon("the log asks for a restart", func() error {
 		text, err := os.ReadFile(c.Daemon("n1").Log)
 		if err == nil && !strings.Contains(string(text), "there is no cluster yet; restart havend on this node to apply these settings: port") {
-			err = fmt.Errorf("it does not")
+			err = fmt.Errorf("not in the log")
 		}
 		return err
 	})

@@ -33,8 +33,8 @@ func TestOneOfTwoLinksCut(t *testing.T) {
 	})
 }
 
-// link is nil when a node sees a link to a peer up or down, and the other
-// links up.
+// link checks that the asked node reports one link to peer in the given state, and all
+// other links as up.
 func (c *cluster) link(asked, peer string, number int, up bool) error {
 	r, err := c.Status(asked)
 	if err != nil {
@@ -56,13 +56,13 @@ func (c *cluster) link(asked, peer string, number int, up bool) error {
 	return nil
 }
 
-// A cable is back, or the network behind a switch, where no carrier tells: the nodes hear
-// each other at once, and not when the kernel asks for the other's hardware address again.
+// A link is restored, either the cable or the network behind the switch (no carrier
+// change). The nodes regain contact at once, without waiting for the kernel's ARP retry.
 func TestCableIsBack(t *testing.T) {
 	t.Parallel()
 	for _, what := range []struct {
-		name      string
-		cut, mend func(*lab.Node, int) error
+		name     string
+		cut, fix func(*lab.Node, int) error
 	}{
 		{"cable", (*lab.Node).Cut, (*lab.Node).Join},
 		{"network behind the switch", (*lab.Node).CutUplink, (*lab.Node).JoinUplink},
@@ -74,30 +74,30 @@ func TestCableIsBack(t *testing.T) {
 			var took []time.Duration
 			for range 5 {
 				c.must(what.cut(c.Lab.Node("n1"), 1))
-				for _, n := range c.Lab.Nodes() { // as after a longer time
+				for _, n := range c.Lab.Nodes() { // as after a long outage
 					c.must(second(n.Run(10*time.Second, "/bin/sh", "-c", "ip neigh flush dev eth1")))
 				}
 				for _, n := range [][2]string{{"n1", "n2"}, {"n2", "n1"}} {
 					c.soon("the link shows down", func() error { return c.link(n[0], n[1], 1, false) })
 				}
-				c.must(what.mend(c.Lab.Node("n1"), 1)) // which may take a while itself
-				mended := time.Now()
+				c.must(what.fix(c.Lab.Node("n1"), 1)) // may be slow, so it is not timed
+				fixed := time.Now()
 				for _, n := range [][2]string{{"n1", "n2"}, {"n2", "n1"}} {
 					c.soon("the link shows up", func() error { return c.link(n[0], n[1], 1, true) })
 				}
-				took = append(took, time.Since(mended))
+				took = append(took, time.Since(fixed))
 			}
 			slices.Sort(took)
 			t.Log("heard after ", took)
-			if took[1] > 400*time.Millisecond { // a busy machine may be late; without a fresh question most take 0.8 s
+			if took[1] > 400*time.Millisecond { // allows for a busy machine; without a new ARP request most take 0.8 s
 				t.Errorf("it took %v", took)
 			}
 		})
 	}
 }
 
-// The owner's links are all cut, and healed: there is one owner at the end,
-// who was not restarted and announces its addresses.
+// All links of the owner are cut and restored. One owner remains. It announces the
+// address, and does not restart the service.
 func TestAllLinksCutAndHealed(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		c := begin(t, shape, options{links: 2})
@@ -115,8 +115,8 @@ func TestAllLinksCutAndHealed(t *testing.T) {
 			return c.Runs("n2", "web", "n2")
 		})
 		if shape.name != twoNodes.name {
-			// The minority lets go at its lapse.
-			c.soon("n1 lets go", func() error { return c.only("n2", vip, "web") })
+			// The node without quorum stops the group at its lapse.
+			c.soon("n1 stops the group", func() error { return c.only("n2", vip, "web") })
 		}
 		before := map[string]int{"n1": c.count("n1", "web", "started"), "n2": c.count("n2", "web", "started")}
 		healed := time.Now()
@@ -136,13 +136,13 @@ func TestAllLinksCutAndHealed(t *testing.T) {
 		if shape.name != twoNodes.name && owner != "n2" {
 			t.Errorf("%s is the owner at the end", owner)
 		}
-		c.stays("it stays so", func() error { return c.only(owner, vip, "web") })
+		c.stays("the owner does not change", func() error { return c.only(owner, vip, "web") })
 		if n := c.count(owner, "web", "started"); n != before[owner] {
 			t.Errorf("%s was restarted", owner)
 		}
 		announced := watch.Announcements(healed)
 		if len(announced) == 0 {
-			t.Fatal("nobody announced the address after the heal")
+			t.Fatal("no node announced the address after the heal")
 		}
 		if last := c.Lab.NodeOf(announced[len(announced)-1].MAC); last != owner {
 			t.Errorf("the last announcement is %s's, the owner is %s", last, owner)
@@ -151,8 +151,8 @@ func TestAllLinksCutAndHealed(t *testing.T) {
 	})
 }
 
-// The owner is cut off from the other nodes, but not from its clients: how long
-// both answer is bounded.
+// The owner is cut off from the other nodes, but not from its clients. The previous and
+// the new owner both answer only for a limited time.
 func TestOwnerCutOffFromItsPeersOnly(t *testing.T) {
 	inShapes(t, []topology{andWitness, threeNodes}, func(t *testing.T, shape topology) {
 		c := begin(t, shape, options{})
@@ -182,8 +182,8 @@ func TestOwnerCutOffFromItsPeersOnly(t *testing.T) {
 	})
 }
 
-// One path between two of three nodes is cut, one way: everybody is still heard
-// by somebody, and nothing moves.
+// The path between two of three nodes is cut, one way or both ways. Both still reach the
+// third node, so nothing moves.
 func TestPathBetweenTwoNodesCut(t *testing.T) {
 	inShapes(t, []topology{andWitness, threeNodes}, func(t *testing.T, shape topology) {
 		for _, ways := range []string{"one way", "both ways"} {

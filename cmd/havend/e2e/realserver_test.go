@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lvsGroups are the two ways to write a director's address that is on lo of the
-// nodes that do not run it.
+// lvsGroups are the two ways to configure a director's address so that the standby nodes
+// have it on lo.
 var lvsGroups = map[string]struct {
 	group string
 	rest  string
@@ -23,7 +23,7 @@ var lvsGroups = map[string]struct {
 	"lvs_support": {group: `"n1 vip"`, rest: "\n[resources.vip]\nagent = \"IPaddr2\"\nparams = { ip = \"10.77.1.100\", cidr_netmask = \"24\", lvs_support = \"true\" }\n"},
 }
 
-// inEveryForm runs a test with each of them on two nodes.
+// inEveryForm runs a test on two nodes, once for each of lvsGroups.
 func inEveryForm(t *testing.T, test func(t *testing.T, c *cluster)) {
 	t.Parallel()
 	for name, g := range lvsGroups {
@@ -34,14 +34,14 @@ func inEveryForm(t *testing.T, test func(t *testing.T, c *cluster)) {
 	}
 }
 
-// The places a node's kernel has an address in.
+// The results of place.
 const (
 	nowhere     = ""
 	onLoopback  = "lo"
 	onInterface = "link"
 )
 
-// place asks the node's kernel.
+// place returns where a node's kernel has the address.
 func (c *cluster) place(node string, address netip.Addr) string {
 	list, err := c.Lab.Node(node).Addresses()
 	if err != nil {
@@ -53,7 +53,7 @@ func (c *cluster) place(node string, address netip.Addr) string {
 			continue
 		}
 		where := onInterface
-		if x.LinkIndex == 1 { // in every network namespace
+		if x.LinkIndex == 1 { // lo has index 1 in every network namespace
 			where = onLoopback
 		}
 		if ones, bits := x.Mask.Size(); ones != bits {
@@ -65,8 +65,8 @@ func (c *cluster) place(node string, address netip.Addr) string {
 	return strings.Join(places, " and ")
 }
 
-// arpIgnore is the node's setting for all interfaces. The process is one of the
-// node's: only there /proc/sys/net is that node's.
+// arpIgnore returns the node's arp_ignore for all interfaces. It runs cat on the node,
+// because /proc/sys/net depends on the reader's network namespace.
 func (c *cluster) arpIgnore(node string) string {
 	out, err := c.Lab.Node(node).Run(5*time.Second, "/bin/cat", "/proc/sys/net/ipv4/conf/all/arp_ignore")
 	if err != nil {
@@ -75,8 +75,8 @@ func (c *cluster) arpIgnore(node string) string {
 	return strings.TrimSpace(out)
 }
 
-// isDirector is nil when the address is on one node's interface and on the
-// others' lo.
+// isDirector checks that the address is on the director's interface, and on lo on the
+// other nodes.
 func (c *cluster) isDirector(director string) error {
 	for _, n := range c.shape.nodes {
 		want := onLoopback
@@ -95,8 +95,8 @@ func (c *cluster) directs(director string) {
 	c.soon(director+" is the director, the others are real servers", func() error { return c.isDirector(director) })
 }
 
-// The standby has the address on lo without the group ever having run there, and
-// is silent about it; a move exchanges the two; what is taken off lo comes back.
+// The standby has the address on lo, although the group never ran there, and does not
+// answer ARP for it. A move swaps the roles. An address removed from lo is restored.
 func TestRealserver(t *testing.T) {
 	inEveryForm(t, func(t *testing.T, c *cluster) {
 		watch := c.watch()
@@ -106,7 +106,7 @@ func TestRealserver(t *testing.T) {
 			t.Errorf("arp_ignore on n2, a real server, is %q", got)
 		}
 		c.holder(watch, "n1", time.Now())
-		c.stays("it remains so", func() error { return c.isDirector("n1") })
+		c.stays("n1 stays the director", func() error { return c.isDirector("n1") })
 
 		c.ok("n1", "resource", "move", "lvs", "n2", "--wait")
 		c.directs("n2")
@@ -120,25 +120,25 @@ func TestRealserver(t *testing.T) {
 		c.must(c.Lab.Node("n1").RemoveAddress(vip))
 		c.directs("n2")
 		if took := time.Since(removed); took > 5*time.Second { // tens of milliseconds on an idle machine
-			t.Errorf("it took %v until it was on lo again", took)
+			t.Errorf("it took %v to restore the address on lo", took)
 		}
 
 		ordered := time.Now()
 		c.ok("n1", "node", "standby", "n2", "--wait")
-		c.directs("n1") // a node in standby goes on as a real server
+		c.directs("n1") // a node in standby remains a real server
 		c.atMostBoth(watch, 0)
-		answered := false // by n2; what was sent before is read before
+		answered := false // by n2; earlier replies of n1 are read first
 		for _, s := range watch.Sightings() {
 			answered = answered || s.At.After(moved) && c.Lab.NodeOf(s.MAC) == "n2"
 			if answered && s.At.Before(ordered) && c.Lab.NodeOf(s.MAC) == "n1" {
-				t.Errorf("n1 answered for it as a real server, %v after the move", s.At.Sub(moved))
+				t.Errorf("n1 answered ARP as a real server, %v after the move", s.At.Sub(moved))
 			}
 		}
 	})
 }
 
-// The director's power is cut: the standby takes over; when the other boots it
-// is a real server as soon as its daemon has asked what runs there.
+// The director loses power and the standby takes over. After booting, the previous
+// director becomes a real server once its daemon has probed the resources.
 func TestRealserverPowerCut(t *testing.T) {
 	inEveryForm(t, func(t *testing.T, c *cluster) {
 		watch := c.watch()
@@ -158,15 +158,15 @@ func TestRealserverPowerCut(t *testing.T) {
 	})
 }
 
-// The director's daemon is killed and stays dead: its address expires, nothing
-// comes to lo, for its table may still be there; the next daemon puts it there.
+// The director's daemon is killed. The address expires and is not added to lo, because the
+// IPVS table may still exist. The next daemon adds it to lo.
 func TestRealserverDaemonKilled(t *testing.T) {
 	inEveryForm(t, func(t *testing.T, c *cluster) {
 		watch := c.watch()
 		c.formed()
 		c.directs("n1")
 		c.must(c.Daemon("n1").Signal(unix.SIGKILL))
-		c.soon("n2 takes over, n1 has it nowhere", func() error {
+		c.soon("n2 takes over, the address expires on n1", func() error {
 			if one, two := c.place("n1", vip), c.place("n2", vip); one != nowhere || two != onInterface {
 				return fmt.Errorf("%q on n1, %q on n2", one, two)
 			}
@@ -175,15 +175,15 @@ func TestRealserverDaemonKilled(t *testing.T) {
 		c.must(c.Start("n1"))
 		c.formed()
 		c.directs("n2")
-		// A daemon that is stopped in order leaves a real server behind.
+		// After a graceful stop of its daemon, the node remains a real server.
 		c.must(c.Stop("n1", soon))
 		c.stays("without a daemon", func() error { return c.isDirector("n2") })
 		c.atMostBoth(watch, overlap)
 	})
 }
 
-// A configuration without the group takes the address off lo and gives the
-// settings back what they were.
+// Removing the group from the configuration removes the address from lo and restores the
+// sysctls.
 func TestRealserverRetired(t *testing.T) {
 	inEveryForm(t, func(t *testing.T, c *cluster) {
 		c.formed()
@@ -211,7 +211,7 @@ func TestRealserverSetup(t *testing.T) {
 	c := begin(t, twoNodes, options{start: []string{}})
 	watch := c.watch()
 	setup := func(node string, args ...string) (string, error) {
-		// On the node itself: it asks no daemon.
+		// Run on the node itself: this command does not use a daemon.
 		return c.Lab.Node(node).Run(10*time.Second, c.Programs.Haven, append([]string{"ipvs", "realserver-setup", vip.String()}, args...)...)
 	}
 	out, err := setup("n1")
@@ -227,7 +227,7 @@ func TestRealserverSetup(t *testing.T) {
 	if out, err := setup("n1"); err != nil || !strings.Contains(out, "nothing to change") {
 		t.Errorf("the second time: %v\n%s", err, out)
 	}
-	c.stays("nobody answers for it", func() error {
+	c.stays("no node answers ARP for the address", func() error {
 		if s, ok := watch.Last(); ok {
 			return fmt.Errorf("%s answers", c.Lab.NodeOf(s.MAC))
 		}

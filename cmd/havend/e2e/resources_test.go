@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// A service is killed under us: it is restarted where it is, the address in
-// front of it stays.
+// A killed service is restarted on the same node, and the group's address stays up.
 func TestServiceKilled(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		c := begin(t, shape, options{})
@@ -26,7 +25,7 @@ func TestServiceKilled(t *testing.T) {
 			return c.webIsOn("n1", shape.all()...)
 		})
 		if o := probe.Outage(killed); o > blink {
-			t.Errorf("the address was away for %v", o)
+			t.Errorf("the address was down for %v", o)
 		}
 		c.soon("the failure is shown", func() error {
 			for _, g := range c.report("n2").Groups {
@@ -36,13 +35,13 @@ func TestServiceKilled(t *testing.T) {
 					}
 				}
 			}
-			return fmt.Errorf("it is not")
+			return fmt.Errorf("not in the status")
 		})
 		c.ok("n2", "resource", "cleanup", "web", "--wait")
 	})
 }
 
-// A service that fails again and again moves when it has failed too often here.
+// A service moves to another node when it reaches failure_limit.
 func TestServiceKilledTooOften(t *testing.T) {
 	t.Parallel()
 	c := begin(t, andWitness, options{})
@@ -67,7 +66,7 @@ func TestServiceKilledTooOften(t *testing.T) {
 	}
 }
 
-// An address is taken away by somebody: it is put back within a second.
+// An address that another program removes is restored, without a restart of the service.
 func TestAddressRemoved(t *testing.T) {
 	t.Parallel()
 	c := begin(t, andWitness, options{})
@@ -75,7 +74,7 @@ func TestAddressRemoved(t *testing.T) {
 	c.runsOn("n1")
 	removed := time.Now()
 	c.must(c.Lab.Node("n1").RemoveAddress(vip))
-	c.soon("it is put back", func() error {
+	c.soon("the address is restored", func() error {
 		if !c.Lab.Node("n1").HasAddress(vip) {
 			return fmt.Errorf("not yet")
 		}
@@ -90,41 +89,41 @@ func TestAddressRemoved(t *testing.T) {
 	}
 }
 
-// A service that cannot start here starts there.
+// A service that cannot start on its preferred node starts on another.
 func TestStartsThereButNotHere(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		c := begin(t, shape, options{start: []string{}})
-		mend := c.fault("n1", "web", "start")
+		fix := c.fault("n1", "web", "start")
 		c.must(c.Start())
 		c.formed()
 		c.runsOn("n2", shape.all()...)
 		refused := c.count("n1", "web", "refused")
-		c.stays("it is not tried again and again", func() error {
+		c.stays("the start is not retried on n1", func() error {
 			if n := c.count("n1", "web", "refused"); n != refused {
 				return fmt.Errorf("%d starts on n1 instead of %d", n, refused)
 			}
 			return c.only("n2", vip, "web")
 		})
-		mend()
+		fix()
 		c.ok("n1", "resource", "cleanup", "web", "--wait")
 		c.ok("n1", "resource", "move", "web", "n1", "--wait")
 		c.runsOn("n1", shape.all()...)
 	})
 }
 
-// A service that starts nowhere: it is said clearly, it is tried again ever more rarely, and
-// it runs when the cause is gone.
+// A service fails to start on every node. The status reports it, the start is retried with
+// backoff, and the service runs after the fix and a cleanup.
 func TestFailsEverywhere(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		c := begin(t, shape, options{start: []string{}})
-		var mends []func()
+		var fixes []func()
 		for _, n := range shape.nodes {
-			mends = append(mends, c.fault(n, "web", "start"))
+			fixes = append(fixes, c.fault(n, "web", "start"))
 		}
 		c.must(c.Start())
 		c.formed()
 		everywhere := len(shape.nodes)
-		c.soon("it has been tried everywhere, and three times again", func() error {
+		c.soon("one start on each node, then three retries", func() error {
 			if n := c.count("", "web", "refused"); n < everywhere+3 {
 				return fmt.Errorf("%d starts", n)
 			}
@@ -136,10 +135,10 @@ func TestFailsEverywhere(t *testing.T) {
 				t.Errorf("try %d came after %s, not %s", i, got, pause)
 			}
 		}
-		c.soon("nothing is left of it", func() error { return c.only("", vip, "web") })
+		c.soon("web is stopped on all nodes", func() error { return c.only("", vip, "web") })
 		c.ends(2, "n1", "status", "-s")
-		for _, mend := range mends {
-			mend()
+		for _, fix := range fixes {
+			fix()
 		}
 		c.ok("n1", "resource", "cleanup", "web", "--wait")
 		c.soon("it runs", func() error {
@@ -156,14 +155,14 @@ func TestFailsEverywhere(t *testing.T) {
 	})
 }
 
-// A stop that hangs is never guessed to have worked: the group is blocked and
-// starts nowhere else until somebody has looked at it.
+// A hanging stop never counts as successful: the group is blocked and starts nowhere else
+// until the operator runs cleanup.
 func TestStopHangs(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		c := begin(t, shape, options{})
 		c.formed()
 		c.runsOn("n1", shape.all()...)
-		mend := c.fault("n1", "web", "stop")
+		fix := c.fault("n1", "web", "stop")
 		if out, code, err := c.Haven("n1", "resource", "move", "web", "n2", "--wait"); err != nil || code == 0 {
 			t.Errorf("the move succeeded: %v\n%s", err, out)
 		}
@@ -173,15 +172,15 @@ func TestStopHangs(t *testing.T) {
 					return nil
 				}
 			}
-			return fmt.Errorf("it is not")
+			return fmt.Errorf("not in the status")
 		})
 		c.stays("it does not start elsewhere", func() error {
 			if c.count("n2", "web", "started") > 0 || c.Lab.Node("n2").HasAddress(vip) {
-				return fmt.Errorf(twoOwners + "it did")
+				return fmt.Errorf(twoOwners + "web started on n2")
 			}
 			return nil
 		})
-		mend()
+		fix()
 		c.ok("n1", "resource", "cleanup", "web", "--wait")
 		c.runsOn("n2", shape.all()...)
 	})

@@ -50,8 +50,8 @@ func TestAllDaemonsRestartedInMaintenance(t *testing.T) {
 	})
 }
 
-// A new configuration is applied that adds a group, changes one and removes
-// one; what did not change is not touched.
+// A new configuration adds a group, changes one and removes one. The unchanged group is
+// not restarted.
 func TestApplyGroups(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		groups := map[string]string{
@@ -76,7 +76,7 @@ func TestApplyGroups(t *testing.T) {
 		c.must(c.only("n1", vip, "web"))
 		for _, g := range []string{"mail", "new", "db"} {
 			if !contains(out, g) {
-				t.Errorf("the dry run does not speak of %s:\n%s", g, out)
+				t.Errorf("the dry run does not mention %s:\n%s", g, out)
 			}
 		}
 		c.ok("n2", "configure", "apply", "--force", file)

@@ -11,9 +11,8 @@ import (
 	"haven/scripts/scenario"
 )
 
-// TestScenarios plays what the labs with a real systemd and real kernels play,
-// as far as it needs neither. HAVEN_TEST_SCENARIOS=required makes a missing
-// package a failure.
+// TestScenarios plays the lab scenarios that need neither systemd nor their own kernel.
+// HAVEN_TEST_SCENARIOS=required makes a missing package a failure.
 func TestScenarios(t *testing.T) {
 	if err := lab.Available(); err != nil {
 		t.Skip("no namespaces: ", err)

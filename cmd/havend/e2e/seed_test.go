@@ -14,13 +14,12 @@ import (
 	"haven/scripts/lab/trial"
 )
 
-// The pair of LVS directors that a reader of ha.cf, haresources and authkeys
-// has to be able to take over as they are: keepalive 2, deadtime 30, initdead
-// 120, auto_failback on.
+// A pair of LVS directors whose ha.cf, haresources and authkeys must work unchanged:
+// keepalive 2, deadtime 30, initdead 120, auto_failback on.
 const (
 	seedFiles = "../../../config/heartbeat/testdata/seed004"
 	seedHosts = "127.0.0.1 localhost\n172.16.3.75 lvsdr\n172.16.3.73 lvsdrbak\n"
-	// lvsDR of the document has a start and a stop and no status.
+	// The original lvsDR script has start and stop, but no status.
 	seedScript = `#!/bin/sh
 case $1 in
 start) echo "$(uname -n) %[2]s started" >>%[1]s/journal; touch /run/%[2]s ;;
@@ -30,7 +29,7 @@ esac
 `
 	seedStatus = `status) if [ -e /run/%s ]; then echo running; else echo stopped; exit 3; fi ;;
 `
-	// seedPatience is a deadtime and what comes with it.
+	// seedPatience covers the deadtime and the failover.
 	seedPatience = 90 * time.Second
 )
 
@@ -85,7 +84,7 @@ func TestHeartbeatFilesOfTheDirectors(t *testing.T) {
 			return err
 		}
 		if len(report.Groups) != 1 || report.Groups[0].State != "running" || report.Groups[0].Owner != owner {
-			return fmt.Errorf("%s says: %+v", owner, report.Groups)
+			return fmt.Errorf("%s reports: %+v", owner, report.Groups)
 		}
 		return nil
 	}
@@ -134,8 +133,8 @@ func TestHeartbeatFilesOfTheDirectors(t *testing.T) {
 		t.Error(err)
 	}
 
-	// The status of lvsDR says nothing. That it runs is known all the same: to the
-	// next daemon, and when maintenance ends.
+	// lvsDR has no status action. Haven must still know that it runs, after a daemon
+	// restart and after maintenance.
 	journal := func() string {
 		text, err := os.ReadFile(filepath.Join(dir, "journal"))
 		if err != nil {
@@ -166,7 +165,7 @@ func TestHeartbeatFilesOfTheDirectors(t *testing.T) {
 		t.Errorf("the scripts were called again:\n%s", strings.TrimPrefix(now, before))
 	}
 
-	// As a haven.toml the same files say the same.
+	// Converting the files to haven.toml gives the same configuration.
 	text, err := l.Node("lvsdr").Run(soon, "/bin/sh", "-c", programs.Haven+" convert heartbeat 2>/run/warnings")
 	if err != nil {
 		t.Fatalf("%v\n%s", err, text)
@@ -176,7 +175,7 @@ func TestHeartbeatFilesOfTheDirectors(t *testing.T) {
 		t.Fatalf("%v\n%s", err, text)
 	}
 	if g := converted.Cluster.Groups; len(g) != 1 || g[0].Text != report.Groups[0].Line || !g[0].AutoFailback || converted.Cluster.Deadtime != 30*time.Second {
-		t.Errorf("it has become another cluster:\n%s", text)
+		t.Errorf("the converted configuration differs:\n%s", text)
 	}
 	if o := probe.Outage(killed); o > 5*time.Second {
 		t.Errorf("the client waited %v for a restart of the daemon", o)
@@ -186,7 +185,7 @@ func TestHeartbeatFilesOfTheDirectors(t *testing.T) {
 	}
 }
 
-// heartbeatLab has machines with Heartbeat's files, and daemons that read them as they are.
+// heartbeatLab builds a lab whose daemons read Heartbeat's files directly.
 func heartbeatLab(t *testing.T, topology lab.Topology) (*lab.Lab, *trial.Cluster) {
 	t.Helper()
 	l, err := lab.New(topology)

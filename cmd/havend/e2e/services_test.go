@@ -12,10 +12,10 @@ import (
 	"haven/scripts/lab"
 )
 
-// proxyVariable makes this program the little server that runs on every node.
+// proxyVariable, if set in the environment, makes the test binary run proxy.
 const proxyVariable = "HAVEN_E2E_PROXY"
 
-// proxy greets whoever comes.
+// proxy sends one line to each client.
 func proxy() int {
 	l, err := net.Listen("tcp", ":8080")
 	for err == nil {
@@ -29,7 +29,7 @@ func proxy() int {
 	return 1
 }
 
-// What a failure of the proxy may take, and its return: two probes, and one more second.
+// proxyBound limits the move after the proxy fails or recovers: two checks plus a second.
 const (
 	proxyInterval = 250 * time.Millisecond
 	proxyTimeout  = 500 * time.Millisecond
@@ -47,8 +47,9 @@ fall = 2
 rise = 2
 `
 
-// An address is where the proxy works that runs on every node: it leaves a node where that is
-// killed or hangs, and comes back. Where it works nowhere the address stays.
+// A proxy runs on every node, and the address needs it. The address leaves a node whose
+// proxy dies or hangs, and returns when it recovers. If all proxies fail, the address
+// stays.
 func TestAddressFollowsAService(t *testing.T) {
 	inShapes(t, []topology{twoNodes, andWitness}, func(t *testing.T, shape topology) {
 		c := begin(t, shape, options{
@@ -66,14 +67,14 @@ func TestAddressFollowsAService(t *testing.T) {
 		c.formed()
 		probe, watch := c.probe(), c.watch()
 		c.answers(probe, "n1", time.Time{})
-		// moves waits until the node answers, and judges how long that took.
+		// moves waits until the node answers, and checks how long that took.
 		moves := func(node string, since time.Time, limit time.Duration) {
 			t.Helper()
 			c.answers(probe, node, since)
 			for _, r := range probe.Replies() {
 				if took := r.At.Sub(since); took > 0 && r.Answer == node {
 					if took > limit {
-						t.Errorf("%s answers after %v; allowed are %v", node, took, limit)
+						t.Errorf("%s answers after %v; the limit is %v", node, took, limit)
 					}
 					return
 				}
@@ -109,8 +110,9 @@ func TestAddressFollowsAService(t *testing.T) {
 	})
 }
 
-// A load balancer is answered by the owner alone: not for long after a group has moved, and
-// again when the owner's daemon has been killed and is back. For that nothing else is restarted.
+// Only the owner passes a load balancer's health check, also after a move. The check fails
+// while the owner's daemon is down. It passes again after the daemon restarts, without a
+// restart of the other resources.
 func TestLoadBalancerIsAnsweredByTheOwner(t *testing.T) {
 	inShapes(t, []topology{andWitness}, func(t *testing.T, shape topology) {
 		c := begin(t, shape, options{deadtime: 3 * time.Second, groups: map[string]string{"web": `"n1 10.77.1.100/24 web answer::61000"`}})
@@ -151,7 +153,7 @@ func TestLoadBalancerIsAnsweredByTheOwner(t *testing.T) {
 		}
 		for _, g := range c.report("n1").Groups {
 			if len(g.Failures) > 0 {
-				t.Errorf("it counts as a failure: %v", g.Failures)
+				t.Errorf("the restart counts as a failure: %v", g.Failures)
 			}
 		}
 		c.ok("n2", "resource", "move", "web", "n2", "--wait")

@@ -10,8 +10,8 @@ import (
 
 func contains(text, word string) bool { return strings.Contains(text, word) }
 
-// A third node is added to two by a new configuration, joins and votes; then the
-// first one leaves for good, and what it ran goes elsewhere.
+// A new configuration adds a third node, which joins and votes. Then the first node is
+// removed, and its group moves.
 func TestVoterAddedAndRemoved(t *testing.T) {
 	t.Parallel()
 	c := begin(t, threeNodes, options{start: []string{}})
@@ -48,7 +48,7 @@ func TestVoterAddedAndRemoved(t *testing.T) {
 	c.runsOn("n1", "n1", "n2")
 	watch := c.watch()
 
-	// A new voter has to be there before the configuration is in force.
+	// A new voter must be running before the configuration takes effect.
 	c.must(c.SetConfig(with("n1", "n2", "n3"), "n3"))
 	c.must(c.Start("n3"))
 	apply("n2", with("n1", "n2", "n3"))
@@ -57,9 +57,9 @@ func TestVoterAddedAndRemoved(t *testing.T) {
 	if n := c.count("", "web", "started"); n != 1 {
 		t.Errorf("the service was started %d times", n)
 	}
-	// Two of three go on.
+	// Two of three nodes have quorum.
 	c.Daemon("n2").Kill()
-	c.stays("web runs on", func() error { return c.only("n1", vip, "web") })
+	c.stays("web keeps running", func() error { return c.only("n1", vip, "web") })
 	c.ok("n3", "resource", "ban", "web", "n2")
 	c.must(c.Start("n2"))
 	c.formed()
@@ -69,6 +69,6 @@ func TestVoterAddedAndRemoved(t *testing.T) {
 	c.runsOn("n2", "n2", "n3")
 	c.soon("n1 is no voter", func() error { return c.Online("n2", "n2", "n3") })
 	c.Lab.Node("n1").PowerCut()
-	c.stays("nobody misses n1", func() error { return c.webIsOn("n2", "n2", "n3") })
+	c.stays("the loss of n1 changes nothing", func() error { return c.webIsOn("n2", "n2", "n3") })
 	c.atMostBoth(watch, 0)
 }

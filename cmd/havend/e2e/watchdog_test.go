@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// guarded is a cluster whose storage rests on watchdogs of two seconds; it runs
-// on n1.
+// guarded starts a cluster with a storage group on n1, protected by 2 s watchdogs.
 func guarded(t *testing.T, shape topology) *cluster {
 	c := begin(t, shape, options{
 		groups:   map[string]string{"disk": `"n1 Raid1"`},
@@ -54,7 +53,7 @@ var withMajority = []topology{andWitness, threeNodes}
 
 // The owner's daemon is killed and does not come back: the watchdog resets the
 // node, and only then the storage starts elsewhere.
-func TestWatchdogResetsWhatNobodyGuards(t *testing.T) {
+func TestWatchdogResetsANodeWithoutDaemon(t *testing.T) {
 	inShapes(t, withMajority, func(t *testing.T, shape topology) {
 		c := guarded(t, shape)
 		c.Daemon("n1").Kill()
@@ -74,13 +73,13 @@ func TestWatchdogResetsWhatNobodyGuards(t *testing.T) {
 		c.soon("n2 takes over", func() error { return c.diskIsOn("n2", c.others("n1")...) })
 		c.reboot("n1")
 		c.formed()
-		c.stays("it stays so", func() error { return c.diskIsOn("n2") })
+		c.stays("the owner does not change", func() error { return c.diskIsOn("n2") })
 		c.noResets()
 	})
 }
 
-// The owner's daemon is killed and started again: the next one takes the
-// watchdog over, and nothing happens.
+// The owner's daemon is killed and restarted: the new daemon takes over the watchdog, and
+// the node is not reset.
 func TestWatchdogIsTakenOver(t *testing.T) {
 	inShapes(t, withMajority, func(t *testing.T, shape topology) {
 		c := guarded(t, shape)
@@ -98,13 +97,13 @@ func TestWatchdogIsTakenOver(t *testing.T) {
 	})
 }
 
-// The owner is cut off: it stops its storage in good order and is not reset.
+// The owner is cut off: it stops its storage cleanly and is not reset.
 func TestCutOffOwnerIsNotReset(t *testing.T) {
 	inShapes(t, withMajority, func(t *testing.T, shape topology) {
 		c := guarded(t, shape)
 		c.must(c.Lab.Node("n1").Cut(0))
 		c.soon("n2 takes over", func() error { return c.diskIsOn("n2", c.others("n1")...) })
-		c.stays("it stays so", func() error { return c.diskIsOn("n2") })
+		c.stays("the owner does not change", func() error { return c.diskIsOn("n2") })
 		c.noResets()
 		c.must(c.Lab.Node("n1").Join(0))
 		c.formed()
@@ -112,7 +111,7 @@ func TestCutOffOwnerIsNotReset(t *testing.T) {
 	})
 }
 
-// The owner cannot stop what it has to stop: the watchdog does.
+// The owner is cut off and its stop hangs: the watchdog resets the node.
 func TestWatchdogEndsAStopThatHangs(t *testing.T) {
 	inShapes(t, withMajority, func(t *testing.T, shape topology) {
 		c := guarded(t, shape)
@@ -130,7 +129,7 @@ func TestWatchdogEndsAStopThatHangs(t *testing.T) {
 	})
 }
 
-// A daemon that ends in good order disarms the watchdog: the node lives on.
+// A graceful stop of the daemon disarms the watchdog, so the node is not reset.
 func TestGracefulStopDisarms(t *testing.T) {
 	inShapes(t, withMajority, func(t *testing.T, shape topology) {
 		c := guarded(t, shape)
@@ -139,13 +138,13 @@ func TestGracefulStopDisarms(t *testing.T) {
 		if counting, _ := c.Lab.Node("n1").WatchdogState(); counting {
 			t.Error("the watchdog is counting after the daemon's end")
 		}
-		c.stays("it stays so", func() error { return c.diskIsOn("n2") })
+		c.stays("the owner does not change", func() error { return c.diskIsOn("n2") })
 		c.noResets()
 		c.must(c.Start("n1"))
 		c.formed()
-		c.soon("it is armed again", func() error {
+		c.soon("the watchdog is armed again", func() error {
 			if counting, _ := c.Lab.Node("n1").WatchdogState(); !counting {
-				return fmt.Errorf("it is not")
+				return fmt.Errorf("not armed")
 			}
 			return nil
 		})

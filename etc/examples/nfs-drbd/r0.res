@@ -4,7 +4,7 @@ resource r0 {
 	disk      /dev/vg0/nfs;
 	meta-disk internal;
 
-	# Before a node writes without the other one, DRBD asks Haven whether that is safe.
+	# Before a node writes without its peer, DRBD asks Haven whether that is safe.
 	handlers {
 		fence-peer "/usr/local/bin/haven drbd fence-peer";
 		after-resync-target "/usr/local/bin/haven drbd unfence-peer";

@@ -2,7 +2,7 @@ package echo
 
 import "testing"
 
-// FuzzReply gives what anybody on the network may send instead of an answer.
+// FuzzReply parses arbitrary bytes, which any host may send in place of a reply.
 func FuzzReply(f *testing.F) {
 	reply := []byte{0, 0, 0, 0, 0, 1, 0, 2, 0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 0, 0, 0, 0, 0, 9}
 	f.Add(false, reply)

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// What cpio(5) says of the format "newc", read back.
+// The archive can be read back as the "newc" format of cpio(5).
 func TestTheInitramfsIsAnArchive(t *testing.T) {
 	var b bytes.Buffer
 	w := &cpio{w: bufio.NewWriter(&b)}

@@ -17,8 +17,7 @@ import (
 	"haven/scripts/scenario"
 )
 
-// connected is a channel to the program that runs in a machine, which here does
-// what it is told on this one.
+// connected returns a channel to the guest program, which runs on the host in these tests.
 func connected(t *testing.T) (*channel, net.Conn) {
 	t.Helper()
 	lab, machine := net.Pipe()
@@ -80,7 +79,7 @@ func TestAScriptIsKilledAtItsDeadline(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	if _, _, err := c.run(ctx, "echo $$ > "+file+"; sleep 1000"); !errors.Is(err, context.DeadlineExceeded) {
-		t.Fatal("the script should have come to its deadline:", err)
+		t.Fatal("the script should have timed out:", err)
 	}
 	out, code, err := c.run(t.Context(), "for i in $(seq 100); do kill -0 $(cat "+file+") || exit 0; sleep 0.1; done; echo it lives; exit 1")
 	if err != nil || code != 0 {
@@ -105,7 +104,7 @@ func TestFilesArriveWhole(t *testing.T) {
 		}
 	}
 	if err := c.put(t.Context(), "/proc/no/such", nil, 0o644); err == nil {
-		t.Error("a file was written that cannot be")
+		t.Error("put succeeded for an unwritable path")
 	}
 }
 
