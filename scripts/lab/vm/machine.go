@@ -148,7 +148,7 @@ func (m *Machine) start() (_ *power, err error) {
 	_ = os.Remove(shell)
 	args := []string{
 		"-name", m.name, "-M", "pc", "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
-		"-accel", "tcg,thread=multi,tb-size=256", "-cpu", "max", "-smp", "1", "-m", fmt.Sprint(m.lab.options.Memory),
+		"-accel", "tcg,thread=multi,tb-size=256", "-cpu", processor, "-smp", "1", "-m", fmt.Sprint(m.lab.options.Memory),
 		"-kernel", m.lab.kernel.image, "-initrd", filepath.Join(m.dir, "initramfs"), "-append", commandLine,
 		"-chardev", "file,id=console,append=on,path=" + m.consoleFile(), "-serial", "chardev:console",
 		"-chardev", fmt.Sprintf("socket,id=monitor,fd=%d", pass(control)), "-mon", "chardev=monitor,mode=control",
@@ -209,9 +209,14 @@ func (m *Machine) start() (_ *power, err error) {
 	return p, nil
 }
 
-// commandLine is the kernel's.
+// processor leaves out the features that are slow when emulated: AVX, five levels of page
+// tables, and string instructions that copy a byte at a time (ERMS).
+const processor = "qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq,+rdrand,+rdtscp,+arat"
+
+// commandLine is the kernel's. With random addresses (no norandmaps) QEMU translates a
+// program's code again each time it starts.
 const commandLine = "console=ttyS0 loglevel=4 panic=-1 oops=panic mitigations=off audit=0 net.ifnames=0 random.trust_cpu=on " +
-	"no_timer_check raid=noautodetect systemd.show_status=false systemd.unit=multi-user.target systemd.default_timeout_start_sec=120"
+	"norandmaps init_on_alloc=0 no_timer_check raid=noautodetect systemd.show_status=false systemd.unit=multi-user.target systemd.default_timeout_start_sec=120"
 
 // ended cleans up after QEMU has exited.
 func (m *Machine) ended(p *power, output string) {
