@@ -143,7 +143,7 @@ func (h *host) monitoredRunning(lg *localGroup, lr *localResource, ev Result) {
 		lr.next = h.now.Add(lr.interval())
 		return
 	case ev.Outcome == Unable:
-		soft = noStatus + ev.Reason // an unknown state stops nothing
+		soft = cannotCheck + ev.Reason // an unknown state stops nothing
 	case ev.Outcome == Running || ev.Outcome == Unmonitored:
 		if lr.reason != ev.Reason {
 			lr.reason = ev.Reason

@@ -30,8 +30,8 @@ func (r *replica) together(m *Message) {
 
 // servedApart returns how many milliseconds a group, running since the given Unix
 // milliseconds, has served apart from the other node. It counts until now, or until this
-// node gave up its history. Pauses do not count.
-func (r *replica) servedApart(other string, since int64) int64 {
+// node gave up its history. Pauses and outages do not count.
+func (r *replica) servedApart(other string, since int64, out outages) int64 {
 	if since == 0 {
 		return 0
 	}
@@ -43,7 +43,21 @@ func (r *replica) servedApart(other string, since int64) int64 {
 	if r.heal.pending {
 		until, wall = r.heal.gaveUp, r.heal.gaveUpWall
 	}
-	return max(min((until-met).Milliseconds(), wall-since), 0)
+	ran := min((until - met).Milliseconds(), wall-since)
+	if ran <= 0 {
+		return 0
+	}
+	// Even without clients the copy has changed, so the result is not 0.
+	return max(ran-out.within(until-time.Duration(ran)*time.Millisecond, until).Milliseconds(), 1)
+}
+
+// ownerServed is servedApart for a group's owner. Only this node's own outages are known.
+func (c *coordinator) ownerServed(g *groupState, other string) int64 {
+	var out outages
+	if g.Owner == c.node {
+		out = c.replica.outages[g.Group.Name]
+	}
+	return c.replica.servedApart(other, c.peers[g.Owner].report[g.Group.Name].Since, out)
 }
 
 // hasData reports whether a group holds storage.
@@ -58,7 +72,7 @@ func (c *coordinator) proposeParted(node string, p *peer, adopted []adoption) {
 		name := g.Group.Name
 		there, here := p.report[name].Served, int64(0)
 		if g.Owner != "" && g.Owner != node && c.peers[g.Owner] != nil {
-			here = c.replica.servedApart(node, c.peers[g.Owner].report[name].Since)
+			here = c.ownerServed(g, node)
 		}
 		if there == 0 || here == 0 {
 			continue
@@ -102,7 +116,7 @@ func (c *coordinator) adoptions(node string, p *peer) []adoption {
 		if g.Owner != "" {
 			if other := c.peers[g.Owner]; other != nil {
 				o, ok := other.report[name]
-				if o.Served = c.replica.servedApart(node, o.Since); ok && o.State != GroupStopped && !prefers(g, node, r, g.Owner, o) {
+				if o.Served = c.ownerServed(g, node); ok && o.State != GroupStopped && !prefers(g, node, r, g.Owner, o) {
 					continue
 				}
 			}
@@ -130,7 +144,7 @@ func blocksOf(node string, p *peer) []blockOf {
 // it is missing.
 func (r *GroupReport) unstoppable() bool {
 	return r.State == GroupBlocked || slices.ContainsFunc(r.Resources, func(res ResourceStatus) bool {
-		return strings.HasPrefix(res.Reason, noStatus) || strings.HasPrefix(res.Reason, noStatusBefore)
+		return strings.HasPrefix(res.Reason, cannotCheck) || strings.HasPrefix(res.Reason, cannotCheckBefore)
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 func (h *host) renewReport() bool {
 	renewed := h.report == 0 || h.reportedGroups != len(h.groups)
 	for _, lg := range h.visited {
+		h.replica.noteReach(lg.name, h.outOfReach(lg))
 		if rep := h.reportOf(lg); !sameReport(&rep, &lg.reported) {
 			lg.reported, renewed = rep, true
 		}
@@ -42,7 +43,7 @@ func (h *host) reportOf(lg *localGroup) GroupReport {
 		rep.Index = g.Index
 	}
 	if h.replica.heal.pending {
-		rep.Served = h.replica.servedApart(h.replica.follow.from, lg.since)
+		rep.Served = h.replica.servedApart(h.replica.follow.from, lg.since, h.replica.outages[lg.name])
 	}
 	if look, ok := h.inspections[lg.name]; ok && look.Digest == s.Digest {
 		rep.Look, rep.Looked = cmp.Or(look.Lacks, fitting), look.Digest

@@ -29,11 +29,11 @@ func (h *host) result(ev Result) {
 	}
 }
 
-// noStatus prefixes the reason of a started resource whose status cannot be checked. Other
+// cannotCheck prefixes the reason of a started resource whose status cannot be checked. Other
 // nodes match this text.
 const (
-	noStatus       = "its status cannot be checked: "
-	noStatusBefore = "it cannot be asked how it is: " // older daemons send this
+	cannotCheck       = "its status cannot be checked: "
+	cannotCheckBefore = "it cannot be asked how it is: " // older daemons send this
 )
 
 // ended handles the result of a probe, start or stop.
@@ -82,7 +82,7 @@ func (h *host) probeEnded(lg *localGroup, lr *localResource, ev Result) {
 	case Stopped:
 		lr.state, lr.reason = ResourceStopped, ""
 	case Unable: // it was started here, and an unknown state stops nothing
-		lr.state, lr.reason, lr.soft, lr.unprobed = ResourceRunning, "", noStatus+ev.Reason, true
+		lr.state, lr.reason, lr.soft, lr.unprobed = ResourceRunning, "", cannotCheck+ev.Reason, true
 		lr.next = h.now.Add(recheckMin)
 		h.note("warn", "soft", lg.name, lr.def.Name, "%s/%s: %s", lg.name, lr.def.Name, lr.soft)
 	default:

@@ -227,6 +227,7 @@ func (c *command) fail() error {
 			}
 			defer n.reinspect()
 		case word == "soft":
+			c.w.rules.measureAll()
 			t.soft = true
 		default:
 			return fmt.Errorf("unknown failure mode %q", word)
@@ -279,6 +280,7 @@ func (c *command) fix() error {
 // fix ends the faults of a resource, or of all if key is empty. The daemon is
 // notified of prerequisites that have returned.
 func (n *node) fix(key string) {
+	n.w.rules.measureAll()
 	back := false
 	for _, k := range slices.Sorted(maps.Keys(n.faults)) {
 		if key != "" && k != key {

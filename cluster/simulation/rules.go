@@ -32,8 +32,8 @@ import (
 //	I15 a group does not stay where its needs fail if another node meets them
 //	I16 a group that is down runs again soon after the cause has passed, and the address of a
 //	    node that dies is on another one a second after deadtime
-//	I17 of two copies of a group's data that were both written, the one is kept that
-//	    has served longer since the nodes parted
+//	I17 of two copies of a group's data that were both written, the one with more
+//	    acknowledged writes is kept; clients write steadily to every node they reach
 //
 // and "contract", "codec", "store", "start", "spin", "panic" for a core that
 // does not keep to its interface.
@@ -88,7 +88,8 @@ type groupTruth struct {
 	troubled map[string]time.Duration // node: when something failed there last
 	starts   []time.Duration          // of the first resource, lately
 
-	alone    map[*node]time.Duration // how long each has served it whole since the newest start
+	written  map[*node]time.Duration // how long clients have written to each since the newest start
+	hidden   bool                    // since then, a node has served it out of their reach
 	measured time.Duration           // when that was last counted
 	serving  []*node                 // since then
 
@@ -124,7 +125,7 @@ func (r *rules) init(w *World) {
 func (r *rules) group(name string) *groupTruth {
 	g := r.groups[name]
 	if g == nil {
-		g = &groupTruth{name: name, ran: map[*node]bool{}, alone: map[*node]time.Duration{}, troubled: map[string]time.Duration{}, stuck: map[*node]*failedStop{}}
+		g = &groupTruth{name: name, ran: map[*node]bool{}, written: map[*node]time.Duration{}, troubled: map[string]time.Duration{}, stuck: map[*node]*failedStop{}}
 		r.groups[name] = g
 	}
 	return g
@@ -278,7 +279,8 @@ func (r *rules) begins(o *operation) {
 	case cluster.Start:
 		if g := r.group(o.op.Group); g.place(o.op.Resource.Name) == 0 {
 			r.measure(g)
-			clear(g.alone)
+			clear(g.written)
+			g.hidden = false
 		}
 		r.regranted(o)
 		r.beginsStart(o)
@@ -493,7 +495,7 @@ func (o *operation) failed() bool {
 func (r *rules) watch(g *groupTruth, n *node, f *failedStop) {
 	quiet := 5*time.Second + r.w.file.Deadtime
 	r.w.after(quiet, func() {
-		f.known = g.stuck[n] == f && r.quiet(quiet) && n.upFor(quiet) && r.w.decided() != nil && (r.w.decided() != nil || n.hasPartOf(g.name))
+		f.known = g.stuck[n] == f && r.quiet(quiet) && n.upFor(quiet) && r.w.decided() != nil
 	})
 }
 

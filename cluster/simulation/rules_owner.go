@@ -122,7 +122,11 @@ func (r *rules) measure(g *groupTruth) {
 		}
 	}
 	for _, n := range g.serving {
-		g.alone[n] += r.w.now - g.measured
+		if n.reachable(g) {
+			g.written[n] += r.w.now - g.measured
+		} else {
+			g.hidden = true
+		}
 	}
 	g.serving, g.measured = serving, r.w.now
 	whole := len(serving) > 0
@@ -135,6 +139,31 @@ func (r *rules) measure(g *groupTruth) {
 	}
 	g.whole = whole
 }
+
+// measureAll must be called before the result of reachable changes.
+func (r *rules) measureAll() {
+	for _, g := range r.groups {
+		r.measure(g)
+	}
+}
+
+// reachable reports whether clients reach the group on this node. They are where the ping
+// hosts are.
+func (n *node) reachable(g *groupTruth) bool {
+	addresses, down := 0, 0
+	for _, def := range g.def.Resources {
+		if def.Address {
+			addresses++
+			if n.trouble(g.name + "/" + def.Name).soft {
+				down++
+			}
+		}
+	}
+	return (down == 0 || down < addresses) && !(n.noPing && len(n.file.Ping) > 0)
+}
+
+// writeEvery is how often clients get a write acknowledged.
+const writeEvery = 50 * time.Millisecond
 
 // serves reports whether the node runs the whole group.
 func (n *node) serves(g *groupTruth) bool {
@@ -153,19 +182,28 @@ func (n *node) serves(g *groupTruth) bool {
 func (r *rules) checkKeptCopy(o *operation) {
 	n, g := o.n, r.group(o.op.Group)
 	storage := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Exclusive })
-	if !storage || g.version != 1 || !n.serves(g) || !n.held() || n.daemon.leaving || r.orderedAt > 0 || len(g.troubled) > 0 {
+	if !storage || g.version != 1 || !n.serves(g) || !n.held() || n.daemon.leaving || len(g.troubled) > 0 {
 		return
 	}
-	if g.def.AutoFailback && !slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Replicated }) {
+	replicated := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Replicated })
+	if g.def.AutoFailback && !replicated {
 		return // only a replicated disk reveals two copies: the group fails back
 	}
+	if r.orderedAt > 0 && (!replicated || r.orderedAt > g.since-time.Minute) {
+		return // an operator may have chosen
+	}
 	r.measure(g)
+	// The nodes learn late that they have parted, met, or are out of reach.
+	unsure := 2*r.w.file.Deadtime + time.Second
+	if g.hidden {
+		unsure += dampening
+	}
 	for _, other := range r.w.nodes {
 		if other == n || !other.serves(g) || !other.awake() {
 			continue
 		}
-		if mine, kept := g.alone[n], g.alone[other]; mine > kept+2*r.w.file.Deadtime+time.Second {
-			r.w.violate("I17", "%s stops %s, which it has served for %s; the copy on %s is kept, but has served for only %s", n.name, g.name, mine, other.name, kept)
+		if lost, kept := g.written[n], g.written[other]; lost > kept+unsure {
+			r.w.violate("I17", "%s stops %s and loses %d acknowledged writes, to keep %d of %s", n.name, g.name, lost/writeEvery, kept/writeEvery, other.name)
 		}
 	}
 }

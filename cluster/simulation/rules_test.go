@@ -102,6 +102,20 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 			},
 		},
 		{
+			name: "the copy with more writes is given up", rule: "I17", text: "n2 stops web and loses", group: `"n1 drbddisk::r0" requires=nothing copies`,
+			more: []string{"cluster nodes=n1,n2 two_node=takeover", "cut n1 n2", "run 1s", "migrate n1 20s"},
+			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+				mine(f)
+				switch {
+				case f.first:
+					return []cluster.Effect{f.hold(time.Hour), f.operate(cluster.Start, 0)}
+				case f.opts.Node == "n2" && len(f.seen) == 220:
+					return []cluster.Effect{f.operate(cluster.Stop, 0)}
+				}
+				return nil
+			},
+		},
+		{
 			name: "started in maintenance", rule: "I11", text: "has been in maintenance", group: `"n1 httpd"`, more: []string{"run 1s", "order n1 maintenance web", "run 20s"},
 			on: func(f *fake, ev cluster.Event) []cluster.Effect {
 				mine(f)

@@ -159,6 +159,7 @@ func (n *node) pingChanged(ok bool) {
 	if n.noPing == !ok {
 		return
 	}
+	n.w.rules.measureAll()
 	n.noPing = !ok
 	if n.daemon == nil || len(n.file.Ping) == 0 {
 		return

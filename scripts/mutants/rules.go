@@ -893,8 +893,8 @@ var mutants = []mutant{
 	},
 	{
 		rule: "what was started and cannot be asked runs on", file: "results.go",
-		old: "lr.state, lr.reason, lr.soft, lr.unprobed = ResourceRunning, \"\", noStatus",
-		new: "lr.state, lr.reason, lr.soft, lr.unprobed = ResourceFailed, \"\", noStatus",
+		old: "lr.state, lr.reason, lr.soft, lr.unprobed = ResourceRunning, \"\", cannotCheck",
+		new: "lr.state, lr.reason, lr.soft, lr.unprobed = ResourceFailed, \"\", cannotCheck",
 	},
 	{
 		rule: "a node that cannot store votes for nobody", file: "elections.go",
@@ -1047,6 +1047,21 @@ var mutants = []mutant{
 		rule: "of two copies the one is kept that served longer", file: "parted.go",
 		old: "if g.hasData() && ra.Served != rb.Served &&",
 		new: "if false &&",
+	},
+	{
+		rule: "a copy without a carrier does not serve", file: "reach.go",
+		old: "return down && !up ||",
+		new: "return down && !up && false ||",
+	},
+	{
+		rule: "a copy that reaches no ping host does not serve", file: "reach.go",
+		old: "|| h.noPing &&",
+		new: "|| false &&",
+	},
+	{
+		rule: "an outage that a new daemon finds began when the nodes parted", file: "reach.go",
+		old: "r.awake-r.started.Boot < firstResults",
+		new: "false",
 	},
 	{
 		rule: "a node that was the last voter once does not decide alone for that (27)", file: "hello.go",
