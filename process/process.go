@@ -41,11 +41,19 @@ func (p Process) String() string {
 
 // Read reads a process from /proc/PID/stat.
 func Read(pid int) (Process, error) {
-	b, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
+	// Every stop reads the whole process table, and os.ReadFile makes three times as many
+	// system calls.
+	fd, err := unix.Open("/proc/"+strconv.Itoa(pid)+"/stat", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return Process{}, fmt.Errorf("read process %d: %w", pid, err)
 	}
-	return parse(pid, b)
+	defer unix.Close(fd)
+	var line [2048]byte // 52 numbers and a name
+	n, err := unix.Read(fd, line[:])
+	if err != nil {
+		return Process{}, fmt.Errorf("read process %d: %w", pid, err)
+	}
+	return parse(pid, line[:n])
 }
 
 // parse reads a stat line. The command may hold blanks and parentheses, so
@@ -68,8 +76,8 @@ func parse(pid int, b []byte) (Process, error) {
 	return p, errors.Join(errs[:]...)
 }
 
-// List reads the process table. Processes that end meanwhile are left out.
-func List() ([]Process, error) {
+// PIDs lists the processes that exist now.
+func PIDs() ([]int, error) {
 	dir, err := os.Open("/proc")
 	if err != nil {
 		return nil, fmt.Errorf("list processes: %w", err)
@@ -79,12 +87,23 @@ func List() ([]Process, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list processes: %w", err)
 	}
-	list := make([]Process, 0, len(names))
+	var pids []int
 	for _, name := range names {
-		pid, err := strconv.Atoi(name)
-		if err != nil {
-			continue
+		if pid, err := strconv.Atoi(name); err == nil {
+			pids = append(pids, pid)
 		}
+	}
+	return pids, nil
+}
+
+// List reads the process table. Processes that end meanwhile are left out.
+func List() ([]Process, error) {
+	pids, err := PIDs()
+	if err != nil {
+		return nil, err
+	}
+	list := make([]Process, 0, len(pids))
+	for _, pid := range pids {
 		if p, err := Read(pid); err == nil {
 			list = append(list, p)
 		}

@@ -113,3 +113,15 @@ func TestServer(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyHelpersLeaveProcesses(t *testing.T) {
+	a, _ := unmountable(t)
+	if err := os.WriteFile(a.Path[0]+"/mount.ntfs", nil, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for fstype, want := range map[string]bool{"ext4": false, "xfs": false, "": true, "ntfs": true, "fuse.sshfs": true, "nfs4": true} {
+		if got := a.mayLeaveProcess(fstype); got != want {
+			t.Errorf("%q: %v, want %v", fstype, got, want)
+		}
+	}
+}

@@ -57,14 +57,14 @@ func (a *Agent) views() ([]view, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, err := process.List()
+	pids, err := process.PIDs()
 	if err != nil {
 		return nil, err
 	}
 	views := []view{own}
 	seen := map[string]bool{}
-	for _, p := range list {
-		dir := filepath.Join(a.Proc, strconv.Itoa(p.PID))
+	for _, pid := range pids {
+		dir := filepath.Join(a.Proc, strconv.Itoa(pid))
 		name, err := os.Readlink(filepath.Join(dir, "ns/mnt"))
 		if err != nil || name == own.name {
 			continue // ended, a kernel thread, or here
@@ -87,7 +87,7 @@ func (a *Agent) views() ([]view, error) {
 				t[i].point = strings.TrimSuffix(filepath.Join(root, t[i].point), "/")
 			}
 		}
-		views = append(views, view{name: name, pid: p.PID, mounts: t})
+		views = append(views, view{name: name, pid: pid, mounts: t})
 	}
 	return views, nil
 }

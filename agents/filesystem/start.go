@@ -78,8 +78,7 @@ func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x devic
 	if len(d.options) > 0 {
 		args = append(args, "-o", strings.Join(d.options, ","))
 	}
-	// Lasting: a FUSE mount leaves its server process running.
-	out, err := c.Runner.Run(ctx, process.Command{Path: mountProgram, Args: append(args, x.path, d.directory), Lasting: true})
+	out, err := c.Runner.Run(ctx, process.Command{Path: mountProgram, Args: append(args, x.path, d.directory), Lasting: a.mayLeaveProcess(d.fstype)})
 	switch {
 	case err != nil:
 		return agents.Fail("start: mount %s on %s: %w", x.path, d.directory, err)
@@ -103,6 +102,14 @@ func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x devic
 		}
 	}
 	return a.verdict(d, x, here.mounts)
+}
+
+// mayLeaveProcess reports whether a mount may leave a process running, such as a FUSE server.
+// Only mount(8)'s external helpers do. Other mounts need no systemd scope, which takes longer
+// to create than the mount itself.
+func (a *Agent) mayLeaveProcess(fstype string) bool {
+	_, err := a.program("mount." + fstype)
+	return err == nil || fstype == "" || !slices.Contains(diskTypes, fstype)
 }
 
 // asError converts text to an error; nil if it is empty.

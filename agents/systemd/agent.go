@@ -315,7 +315,7 @@ func (a *Agent) halt(ctx context.Context, t *session, unit string, gentle time.D
 	defer cancel()
 	// During shutdown a normal stop job would wait for havend to exit.
 	stop := bus.Stop
-	if order, err := t.query(limited, target); err == nil && order.Job != 0 {
+	if order, err := t.peek(limited, target); err == nil && order.Job != 0 {
 		stop = bus.StopNow
 	}
 	result, err = t.job(limited, unit, stop)
@@ -327,7 +327,7 @@ func (a *Agent) halt(ctx context.Context, t *session, unit string, gentle time.D
 	}
 	over := func(s state) bool { return s.down() || s.up() && s.Job == 0 }
 	if err == nil || errors.Is(err, errGone) {
-		if s, err = t.until(limited, t.query, unit, over); err == nil {
+		if s, err = t.until(limited, t.peek, unit, over); err == nil {
 			if !s.down() {
 				s, err = t.inspect(ctx, unit)
 			}
@@ -361,7 +361,7 @@ func (a *Agent) halt(ctx context.Context, t *session, unit string, gentle time.D
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	t := a.units.session()
 	defer t.close()
-	s, err := t.query(ctx, a.unit)
+	s, err := t.peek(ctx, a.unit)
 	if err != nil {
 		return agents.Lack("stop: %w", err)
 	}

@@ -17,6 +17,9 @@ import (
 
 // bus is a connection to systemd (org.freedesktop.systemd1(5)).
 type bus interface {
+	// Peek reads only ID, Load, Active, Sub and Job. It is much faster than Query, for which
+	// systemd searches its directories.
+	Peek(ctx context.Context, unit string) (state, error)
 	// Query reads the properties common to all unit types, loading the unit if needed. Inspect
 	// reads all properties, which takes twice as long.
 	Query(ctx context.Context, unit string) (state, error)
@@ -143,6 +146,18 @@ func (c *connection) Quiet() bool { return !c.private }
 func (c *connection) Close() {
 	c.Conn.Close()
 	c.end()
+}
+
+func (c *connection) Peek(ctx context.Context, unit string) (state, error) {
+	list, err := c.ListUnitsByNamesContext(ctx, []string{unit})
+	if err != nil {
+		return state{}, err
+	}
+	if len(list) != 1 { // systemd skips a name that it cannot use; Query tells why
+		return c.Query(ctx, unit)
+	}
+	u := list[0]
+	return state{ID: u.Name, Load: u.LoadState, Active: u.ActiveState, Sub: u.SubState, Job: u.JobId}, nil
 }
 
 func (c *connection) Query(ctx context.Context, unit string) (state, error) {

@@ -172,6 +172,11 @@ func (c *fakeBus) begin(name string, call ...string) (*unit, error) {
 	return u, nil
 }
 
+func (c *fakeBus) Peek(ctx context.Context, name string) (state, error) {
+	s, err := c.Inspect(ctx, name)
+	return state{ID: s.ID, Load: s.Load, Active: s.Active, Sub: s.Sub, Job: s.Job}, err
+}
+
 func (c *fakeBus) Query(ctx context.Context, name string) (state, error) {
 	s, err := c.Inspect(ctx, name)
 	return state{

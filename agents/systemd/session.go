@@ -97,6 +97,10 @@ func (t *session) once(ctx context.Context, question func(context.Context, bus) 
 	return question(limited, t.bus)
 }
 
+func (t *session) peek(ctx context.Context, unit string) (state, error) {
+	return t.read(ctx, unit, bus.Peek)
+}
+
 func (t *session) query(ctx context.Context, unit string) (state, error) {
 	return t.read(ctx, unit, bus.Query)
 }
@@ -115,7 +119,7 @@ func (t *session) read(ctx context.Context, unit string, how func(bus, context.C
 
 // shutdown reports whether this machine is going down.
 func (t *session) shutdown(ctx context.Context) bool {
-	s, err := t.query(ctx, "shutdown.target")
+	s, err := t.peek(ctx, "shutdown.target")
 	return err == nil && s.Job != 0
 }
 
@@ -151,7 +155,7 @@ func (t *session) job(ctx context.Context, unit string, queue func(bus, context.
 		case <-time.After(jobTime):
 		}
 		// The result never arrives if the connection was lost.
-		s, err := t.query(ctx, unit)
+		s, err := t.peek(ctx, unit)
 		if err != nil {
 			return "", err
 		}

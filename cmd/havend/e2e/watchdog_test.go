@@ -68,7 +68,7 @@ func TestWatchdogResetsANodeWithoutDaemon(t *testing.T) {
 			t.Errorf("reset %v after the daemon's death; its watchdog has 2 s", took)
 		}
 		if c.serves("n2", "Raid1") {
-			t.Error("n2 had the storage before n1 was reset")
+			t.Error(twoOwners + "n2 had the storage before n1 was reset")
 		}
 		c.soon("n2 takes over", func() error { return c.diskIsOn("n2", c.others("n1")...) })
 		c.reboot("n1")
@@ -123,7 +123,7 @@ func TestWatchdogEndsAStopThatHangs(t *testing.T) {
 			t.Fatal("the node was not reset")
 		}
 		if c.serves("n2", "Raid1") {
-			t.Error("n2 had the storage before n1 was reset")
+			t.Error(twoOwners + "n2 had the storage before n1 was reset")
 		}
 		c.soon("n2 takes over", func() error { return c.diskIsOn("n2", c.others("n1")...) })
 	})
