@@ -38,8 +38,8 @@ dist: build ## packages (deb, rpm), archives and repositories of both architectu
 	$(foreach arch,amd64 arm64,GOARCH=$(arch) go build $(GOFLAGS_BUILD) -o bin/$(arch)/ ./cmd/havend ./cmd/haven &&) VERSION=$(VERSION) scripts/dist dist
 
 .PHONY: dist-test
-dist-test: dist ## builds the packages and checks their contents
-	HAVEN_TEST_DIST=$(CURDIR)/dist scripts/gotest $(TESTFLAGS) -count 1 -run '^TestPackages$$' -- ./release
+dist-test: dist ## builds the packages and checks their contents; as root also their installation
+	HAVEN_TEST_DIST=$(CURDIR)/dist scripts/gotest $(TESTFLAGS) -count 1 -run '^TestPackages' -- ./release
 
 .PHONY: demo
 demo: build ## two nodes, a witness and a client on this machine: watch a failover (KEEP=1 leaves it up)

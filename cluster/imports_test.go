@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -66,7 +67,9 @@ var pure = []string{"go.etcd.io/raft/v3", "google.golang.org/protobuf"}
 
 // impure lists the standard packages that the core must not import, because they do I/O or
 // are not deterministic.
-var impure = []string{"net", "net/http", "os", "os/exec", "os/signal", "path/filepath", "syscall", "math/rand", "math/rand/v2", "log", "log/slog"}
+var impure = []string{"net", "net/http", "os", "os/exec", "os/signal", "path/filepath", "syscall", "crypto/rand", "math/rand", "math/rand/v2", "log", "log/slog"}
+
+var clock = regexp.MustCompile(`\btime\.(Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTimer|NewTicker)\(`)
 
 func TestImportsPointOneWay(t *testing.T) {
 	root := ".."
@@ -103,6 +106,9 @@ func TestImportsPointOneWay(t *testing.T) {
 			return err
 		}
 		core := dir == "cluster"
+		if text, _ := os.ReadFile(file); core && clock.Match(text) {
+			t.Errorf("%s calls %s): the core gets the time from Step", relative, clock.Find(text))
+		}
 		for _, spec := range parsed.Imports {
 			name, err := strconv.Unquote(spec.Path.Value)
 			if err != nil {

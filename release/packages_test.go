@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -79,6 +80,37 @@ func TestPackages(t *testing.T) {
 				if libraries, _ := f.ImportedLibraries(); f.Machine != arch.machine || len(libraries) > 0 {
 					t.Errorf("%s is for %s and needs %q", name, f.Machine, libraries)
 				}
+			}
+		})
+	}
+}
+
+// TestPackagesInstall installs and removes Haven in each documented way, on an overlay of this
+// machine's root. The scenario systemd-package does so under a running cluster.
+func TestPackagesInstall(t *testing.T) {
+	if os.Getenv("HAVEN_TEST_DIST") == "" || os.Getuid() != 0 {
+		t.Skip("it needs root, and the packages: make dist-test")
+	}
+	const overlay = `mount -t tmpfs tmpfs "$1"
+cd "$1"
+mkdir upper work root
+mount -t overlay overlay -o lowerdir=/,upperdir=upper,workdir=work root
+mount -t tmpfs tmpfs root/run
+mount --rbind /dev root/dev
+mount --bind -o ro "$HAVEN_TEST_DIST" root/mnt
+chroot root sh -ec "$2"`
+	for name, way := range map[string]struct{ install, remove string }{
+		"archive": {"tar xf /mnt/*-" + runtime.GOARCH + ".tar.gz -C /run; /run/haven-*/install.sh; /run/haven-*/install.sh", "/run/haven-*/install.sh purge"},
+		"apt": {"rm -f /etc/apt/sources.list.d/*; echo 'deb [trusted=yes] file:/mnt/apt stable main' >/etc/apt/sources.list; apt-get update; apt-get install -y haven",
+			"apt-get purge -y haven"},
+		// rpm does not know Debian's packages, so it cannot check dependencies.
+		"rpm": {"rpm -i --nodeps /mnt/yum/*.$(uname -m).rpm", "rpm -e --nodeps haven"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			script := way.install + "; /usr/bin/haven --version; test -x /usr/sbin/havend; getent group haven; " +
+				way.remove + "; test ! -e /usr/sbin/havend; test ! -e /usr/lib/systemd/system/havend.service"
+			if out, err := exec.Command("unshare", "--mount", "sh", "-ec", overlay, "sh", t.TempDir(), script).CombinedOutput(); err != nil {
+				t.Errorf("%v\n%s", err, out)
 			}
 		})
 	}

@@ -335,7 +335,7 @@ func (o *operation) finishCheck() {
 	case t.failMonitor:
 		o.outcome, o.reason = cluster.Failed, "it runs badly"
 	case t.soft:
-		o.outcome, o.reason = cluster.Soft, "it has something to complain of"
+		o.outcome, o.reason = cluster.Soft, "its monitor warns"
 	default:
 		o.outcome = cluster.Running
 	}

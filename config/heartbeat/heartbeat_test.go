@@ -191,7 +191,7 @@ func TestFiles(t *testing.T) {
 			out = "refused\n" + err.Error()
 		} else {
 			out = "accepted\n" + l.Warnings.Error()
-			if name == "authkeys" {
+			if strings.HasPrefix(name, "authkeys") {
 				out += fmt.Sprintf("\n%d keys", len(l.Keys))
 			}
 		}

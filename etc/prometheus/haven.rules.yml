@@ -77,7 +77,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node }} is not in cluster {{ $labels.cluster }}. The others run what it ran, with one reserve less."
+          summary: "Node {{ $labels.node }} is not in cluster {{ $labels.cluster }}. The other nodes run its groups, with less redundancy."
           do: "Is it on? Then there: systemctl status havend"
 
       # All links of a lost node are down: HavenNodeLost reports that once.
@@ -148,14 +148,14 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The daemon on {{ $labels.instance }} is {{ $value | humanizeDuration }} late with what it has to do. Close to deadtime the node would count as lost."
+          summary: "The daemon on {{ $labels.instance }} is {{ $value | humanizeDuration }} late. Close to deadtime the node would count as lost."
           do: "Look for what keeps that machine busy, or for a hypervisor that pauses it."
 
       - alert: HavenNobodyTold
         expr: increase(haven_alerts_failed_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "Alert {{ $labels.alert }} on {{ $labels.instance }} could not tell people by {{ $labels.via }} what happened."
+          summary: "Alert {{ $labels.alert }} on {{ $labels.instance }} could not be delivered by {{ $labels.via }}."
           do: "There: haven alerts test"
 
       - alert: HavenMaintenanceForgotten
@@ -166,7 +166,7 @@ groups:
         for: 4h
         labels: {severity: warning}
         annotations:
-          summary: "Maintenance in cluster {{ $labels.cluster }} has lasted for four hours. What is in maintenance does not fail over."
+          summary: "Maintenance in cluster {{ $labels.cluster }} has lasted for four hours. Groups in maintenance do not fail over."
           do: "haven status shows what it is, and the command that ends it."
 
       # Any other problem: a full disk, a file that differs, a clock that is wrong.
@@ -175,5 +175,5 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Something is amiss in cluster {{ $labels.cluster }}."
+          summary: "There is a problem in cluster {{ $labels.cluster }}."
           do: "haven status says what, and what to do about it."

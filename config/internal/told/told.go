@@ -47,12 +47,12 @@ func EveryWord(t *testing.T, text string, read func(text string) (printed string
 				used[unsaid[u]] = true
 				continue
 			}
-			t.Errorf("line %d: %s: nothing tells of %q", i+1, strings.TrimSpace(line), w)
+			t.Errorf("line %d: %s: %q is ignored without a warning", i+1, strings.TrimSpace(line), w)
 		}
 	}
 	for _, u := range unsaid {
 		if !used[u] {
-			t.Errorf("%q is told by now", u)
+			t.Errorf("the exception %q is no longer needed", u)
 		}
 	}
 	if t.Failed() {
