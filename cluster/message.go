@@ -126,9 +126,10 @@ type GroupReport struct {
 	// applied: it will never begin anything under an older one.
 	Index uint64 `json:"i"`
 	Since int64  `json:"w,omitempty"` // Unix milliseconds since when it runs
-	// Served is how long the group ran here during a partition, in milliseconds. It is set
-	// only while Healed.
-	Served int64 `json:"v,omitempty"`
+	// Served is how long the group served here during a partition, and Unpinged how much of that
+	// without a ping host, in milliseconds. They are set only while Healed.
+	Served   int64 `json:"v,omitempty"`
+	Unpinged int64 `json:"vp,omitempty"`
 	// Soft means that an address has or would have a soft failure, such as no carrier.
 	Soft bool `json:"c,omitempty"`
 	// Lacks says what the node lacks for the group; empty: nothing is known to be missing.

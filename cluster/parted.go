@@ -20,44 +20,15 @@ type PartedCopy struct {
 	Kept   int64  `json:"kept_ms"`   // the same for the copy that was kept
 }
 
-// together records until when this node and another one were in the same history.
-func (r *replica) together(m *Message) {
-	nodes := r.log.state.Nodes
-	if !r.heal.pending && nodes[r.node].isIn(r.opts.Boot, r.opts.Start) && nodes[m.From].isIn(m.Boot, m.Start) {
-		r.met[m.From] = r.awake
+// compareService returns how many milliseconds a group has served on a joining node and on its
+// owner since they parted; 0 where it does not run.
+func (c *coordinator) compareService(g *groupState, node string, p *peer) (there, here int64) {
+	r := p.report[g.Group.Name]
+	joiner, owner := served{r.Served, r.Unpinged}, served{}
+	if o := c.peers[g.Owner]; o != nil && g.Owner != node {
+		owner = c.replica.servedApart(g.Owner, node, o.report[g.Group.Name])
 	}
-}
-
-// servedApart returns how many milliseconds a group, running since the given Unix
-// milliseconds, has served apart from the other node. It counts until now, or until this
-// node gave up its history. Pauses and outages do not count.
-func (r *replica) servedApart(other string, since int64, out outages) int64 {
-	if since == 0 {
-		return 0
-	}
-	met, known := r.met[other]
-	if !known { // they parted before this daemon started
-		met = r.parted
-	}
-	until, wall := r.awake, r.now.Wall
-	if r.heal.pending {
-		until, wall = r.heal.gaveUp, r.heal.gaveUpWall
-	}
-	ran := min((until - met).Milliseconds(), wall-since)
-	if ran <= 0 {
-		return 0
-	}
-	// Even without clients the copy has changed, so the result is not 0.
-	return max(ran-out.within(until-time.Duration(ran)*time.Millisecond, until).Milliseconds(), 1)
-}
-
-// ownerServed is servedApart for a group's owner. Only this node's own outages are known.
-func (c *coordinator) ownerServed(g *groupState, other string) int64 {
-	var out outages
-	if g.Owner == c.node {
-		out = c.replica.outages[g.Group.Name]
-	}
-	return c.replica.servedApart(other, c.peers[g.Owner].report[g.Group.Name].Since, out)
+	return joiner.against(owner), owner.against(joiner)
 }
 
 // hasData reports whether a group holds storage.
@@ -70,10 +41,7 @@ func (g *groupState) hasData() bool {
 func (c *coordinator) proposeParted(node string, p *peer, adopted []adoption) {
 	for _, g := range c.log.state.groups() {
 		name := g.Group.Name
-		there, here := p.report[name].Served, int64(0)
-		if g.Owner != "" && g.Owner != node && c.peers[g.Owner] != nil {
-			here = c.ownerServed(g, node)
-		}
+		there, here := c.compareService(g, node, p)
 		if there == 0 || here == 0 {
 			continue
 		}
@@ -116,7 +84,7 @@ func (c *coordinator) adoptions(node string, p *peer) []adoption {
 		if g.Owner != "" {
 			if other := c.peers[g.Owner]; other != nil {
 				o, ok := other.report[name]
-				if o.Served = c.ownerServed(g, node); ok && o.State != GroupStopped && !prefers(g, node, r, g.Owner, o) {
+				if r.Served, o.Served = c.compareService(g, node, p); ok && o.State != GroupStopped && !prefers(g, node, r, g.Owner, o) {
 					continue
 				}
 			}
@@ -143,9 +111,7 @@ func blocksOf(node string, p *peer) []blockOf {
 // unstoppable reports whether a stop of the group has failed on the node, or the program for
 // it is missing.
 func (r *GroupReport) unstoppable() bool {
-	return r.State == GroupBlocked || slices.ContainsFunc(r.Resources, func(res ResourceStatus) bool {
-		return strings.HasPrefix(res.Reason, cannotCheck) || strings.HasPrefix(res.Reason, cannotCheckBefore)
-	})
+	return r.State == GroupBlocked || slices.ContainsFunc(r.Resources, func(res ResourceStatus) bool { return strings.HasPrefix(res.Reason, cannotCheckOnWire) })
 }
 
 // prefers reports whether a group that runs on both a and b stays on a. A group without data

@@ -27,7 +27,7 @@ type replica struct {
 	newest         map[string]newest        // sequence number of each node's newest message
 	met            map[string]time.Duration // when each node was last in the same history (step.awake)
 	parted         time.Duration            // replaces met for nodes that parted before this daemon started
-	outages        map[string]outages       // by group
+	service        map[string][]span        // when each group served here, oldest first
 	knownApplied   decision                 // newest entry that any node of this lineage has applied
 	hellos         map[string]lastHello     // newest Hello of each node
 	lastHellos     Instant                  // newest round of Hellos
@@ -54,7 +54,7 @@ func newReplica(s *step, up observer) (*replica, error) {
 		file: s.opts.Config, digest: s.opts.Digest, id: s.opts.Stored.Identity,
 		disk:  disk{step: s, stores: map[uint64]func(){}},
 		heard: map[string]Instant{}, heardInLineage: map[string]Instant{}, hellos: map[string]lastHello{}, newest: map[string]newest{},
-		met: map[string]time.Duration{}, parted: s.awake, outages: map[string]outages{},
+		met: map[string]time.Duration{}, parted: s.awake, service: map[string][]span{},
 	}
 	r.id.Format, r.id.Node = StoreFormat, s.node
 	r.elect = election{heard: s.now, start: s.now}

@@ -3,13 +3,14 @@ package cluster
 import (
 	"cmp"
 	"slices"
+	"strings"
 )
 
 // renewReport updates this node's report, and returns whether it has changed.
 func (h *host) renewReport() bool {
 	renewed := h.report == 0 || h.reportedGroups != len(h.groups)
 	for _, lg := range h.visited {
-		h.replica.noteReach(lg.name, h.outOfReach(lg))
+		h.replica.noteService(lg.name, lg.serves(), h.noPing && len(h.replica.conf().Ping) > 0)
 		if rep := h.reportOf(lg); !sameReport(&rep, &lg.reported) {
 			lg.reported, renewed = rep, true
 		}
@@ -43,7 +44,8 @@ func (h *host) reportOf(lg *localGroup) GroupReport {
 		rep.Index = g.Index
 	}
 	if h.replica.heal.pending {
-		rep.Served = h.replica.servedApart(h.replica.follow.from, lg.since, h.replica.outages[lg.name])
+		apart := h.replica.servedApart(h.node, h.replica.follow.from, rep)
+		rep.Served, rep.Unpinged = apart.total, apart.unpinged
 	}
 	if look, ok := h.inspections[lg.name]; ok && look.Digest == s.Digest {
 		rep.Look, rep.Looked = cmp.Or(look.Lacks, fitting), look.Digest
@@ -55,7 +57,7 @@ func (h *host) reportOf(lg *localGroup) GroupReport {
 			why, rep.Lacks = lr.lacks, cmp.Or(rep.Lacks, lr.def.Name+": "+lr.lacks)
 		}
 		if lr.soft != "" {
-			why, rep.Soft = lr.soft, rep.Soft || lr.def.Address
+			why, rep.Soft = strings.Replace(lr.soft, cannotCheck, cannotCheckOnWire, 1), rep.Soft || lr.def.Address
 		}
 		rep.weigh(lr.def.Name, lr.standing)
 		if y, ok := lr.copyOf(); ok {
@@ -110,6 +112,6 @@ func (h *host) inspected(ev Inspected) {
 }
 
 func sameReport(x, y *GroupReport) bool {
-	return x.Group == y.Group && x.State == y.State && x.Index == y.Index && x.Since == y.Since && x.Served == y.Served && x.Soft == y.Soft && x.Lacks == y.Lacks && x.Look == y.Look && x.Looked == y.Looked && x.Worth == y.Worth && x.Permanent == y.Permanent &&
+	return x.Group == y.Group && x.State == y.State && x.Index == y.Index && x.Since == y.Since && x.Served == y.Served && x.Unpinged == y.Unpinged && x.Soft == y.Soft && x.Lacks == y.Lacks && x.Look == y.Look && x.Looked == y.Looked && x.Worth == y.Worth && x.Permanent == y.Permanent &&
 		slices.Equal(x.Resources, y.Resources) && slices.Equal(x.Copies, y.Copies) && slices.Equal(x.Failures, y.Failures)
 }

@@ -29,11 +29,11 @@ func (h *host) result(ev Result) {
 	}
 }
 
-// cannotCheck prefixes the reason of a started resource whose status cannot be checked. Other
-// nodes match this text.
+// cannotCheck prefixes the reason of a started resource whose status cannot be checked. In a
+// report cannotCheckOnWire replaces it, because coordinators of all versions match that text.
 const (
 	cannotCheck       = "its status cannot be checked: "
-	cannotCheckBefore = "it cannot be asked how it is: " // older daemons send this
+	cannotCheckOnWire = "it cannot be asked how it is: "
 )
 
 // ended handles the result of a probe, start or stop.

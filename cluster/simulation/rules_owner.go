@@ -148,7 +148,7 @@ func (r *rules) measureAll() {
 }
 
 // reachable reports whether clients reach the group on this node. They are where the ping
-// hosts are.
+// hosts are, unless no node reaches those.
 func (n *node) reachable(g *groupTruth) bool {
 	addresses, down := 0, 0
 	for _, def := range g.def.Resources {
@@ -159,7 +159,8 @@ func (n *node) reachable(g *groupTruth) bool {
 			}
 		}
 	}
-	return (down == 0 || down < addresses) && !(n.noPing && len(n.file.Ping) > 0)
+	cutOff := n.noPing && len(n.file.Ping) > 0 && slices.ContainsFunc(g.serving, func(o *node) bool { return !o.noPing })
+	return (down == 0 || down < addresses) && !cutOff
 }
 
 // writeEvery is how often clients get a write acknowledged.

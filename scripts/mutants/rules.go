@@ -1049,19 +1049,19 @@ var mutants = []mutant{
 		new: "if false &&",
 	},
 	{
-		rule: "a copy without a carrier does not serve", file: "reach.go",
-		old: "return down && !up ||",
-		new: "return down && !up && false ||",
+		rule: "a copy without a carrier does not serve", file: "served.go",
+		old: "running && lr.soft == \"\"",
+		new: "running",
 	},
 	{
-		rule: "a copy that reaches no ping host does not serve", file: "reach.go",
-		old: "|| h.noPing &&",
-		new: "|| false &&",
+		rule: "a copy that reaches no ping host does not serve", file: "served.go",
+		old: "s.unpinged += ms",
+		new: "s.unpinged = 0",
 	},
 	{
-		rule: "an outage that a new daemon finds began when the nodes parted", file: "reach.go",
-		old: "r.awake-r.started.Boot < firstResults",
-		new: "false",
+		rule: "ping hosts that neither node reaches say nothing about the copies", file: "served.go",
+		old: "min(s.unpinged, other.total-other.unpinged)",
+		new: "s.unpinged",
 	},
 	{
 		rule: "a node that was the last voter once does not decide alone for that (27)", file: "hello.go",

@@ -1,0 +1,107 @@
+package cluster
+
+import (
+	"math"
+	"time"
+)
+
+// This file measures how long a copy of a group's data has served clients since two nodes
+// parted. That is not how long the group has run: a pulled cable parts a node from its peer and
+// from its clients alike, and its idle copy must not win (parted.go).
+
+// served is a time of service, in milliseconds.
+type served struct {
+	total    int64
+	unpinged int64 // the part of total in which the node reached no ping host
+}
+
+// against returns the time to compare with the other copy's. A node that reached no ping host
+// probably had no clients. But the ping hosts may have been down themselves, so no more is
+// deducted than the time in which the other node reached them.
+func (s served) against(other served) int64 {
+	if s.total == 0 {
+		return 0
+	}
+	return max(s.total-min(s.unpinged, other.total-other.unpinged), 1)
+}
+
+// span is a time in which a group served on this node, on step.awake.
+type span struct {
+	from, to time.Duration
+	unpinged bool
+}
+
+const (
+	ongoing   = time.Duration(math.MaxInt64)
+	spansKept = 1000
+)
+
+// serves reports whether the group has storage that runs and, if it has addresses, one with a
+// carrier.
+func (lg *localGroup) serves() bool {
+	var storage, addressed, carrier bool
+	for _, lr := range lg.resources {
+		switch running := lr.state == ResourceRunning; {
+		case lr.def.Address:
+			addressed, carrier = true, carrier || running && lr.soft == ""
+		case lr.def.Exclusive || lr.def.Replicated:
+			if storage = true; !running {
+				return false
+			}
+		}
+	}
+	return storage && (carrier || !addressed)
+}
+
+// noteService records whether a group serves on this node from now on.
+func (r *replica) noteService(group string, serves, unpinged bool) {
+	spans := r.service[group]
+	if n := len(spans); n > 0 && spans[n-1].to == ongoing {
+		if serves && unpinged == spans[n-1].unpinged {
+			return
+		}
+		spans[n-1].to = r.awake
+	}
+	if serves {
+		r.service[group] = append(spans[max(len(spans)-spansKept, 0):], span{r.awake, ongoing, unpinged})
+	}
+}
+
+// together records until when this node and another one were in the same history.
+func (r *replica) together(m *Message) {
+	nodes := r.log.state.Nodes
+	if !r.heal.pending && nodes[r.node].isIn(r.opts.Boot, r.opts.Start) && nodes[m.From].isIn(m.Boot, m.Start) {
+		r.met[m.From] = r.awake
+	}
+}
+
+// servedApart returns how long a group has served on a node since this node parted from the
+// other one. It counts until now, or until this node gave up its history. Pauses do not count.
+// Where this daemon has not seen the group, on a third node or before a restart, all the time
+// that it has run counts.
+func (r *replica) servedApart(on, other string, report GroupReport) (s served) {
+	met, known := r.met[other]
+	if !known { // they parted before this daemon started
+		met = r.parted
+	}
+	until, wall := r.awake, r.now.Wall
+	if r.heal.pending {
+		until, wall = r.heal.gaveUp, r.heal.gaveUpWall
+	}
+	ran := min((until - met).Milliseconds(), wall-report.Since)
+	if report.Since == 0 || ran <= 0 {
+		return s
+	}
+	if on != r.node {
+		return served{total: ran}
+	}
+	s.total = max(ran-(until-r.started.Boot).Milliseconds(), 0)
+	for _, x := range r.service[report.Group] {
+		ms := max(min(x.to, until)-max(x.from, met), 0).Milliseconds()
+		if s.total += ms; x.unpinged {
+			s.unpinged += ms
+		}
+	}
+	s.total = max(s.total, 1) // even without clients the copy has changed
+	return s
+}
