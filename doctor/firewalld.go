@@ -1,0 +1,171 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"haven/config"
+)
+
+// firewalld asks for what is open now, and for what will be after the next reload or boot.
+func firewalld(ctx context.Context, m *Machine) []cause {
+	now, ok := m.Ask(ctx, "firewall-cmd", "--list-all-zones")
+	later, also := m.Ask(ctx, "firewall-cmd", "--permanent", "--list-all-zones")
+	if !ok || !also {
+		return nil
+	}
+	zoneOf := map[string]string{}
+	for _, i := range m.on(m.own()) {
+		name, ok := m.Ask(ctx, "firewall-cmd", "--get-zone-of-interface="+i.Name)
+		if !ok {
+			name, _ = m.Ask(ctx, "firewall-cmd", "--get-default-zone")
+		}
+		zoneOf[i.Name] = strings.TrimSpace(name)
+	}
+	if found := closedZones(m, now, zoneOf, "firewalld blocks %s (zone %s)%s"); found != nil {
+		return found
+	}
+	return closedZones(m, later, zoneOf, "firewalld lets %s (zone %s) through only until the next boot or reload, then blocks it%s")
+}
+
+func closedZones(m *Machine, text string, zoneOf map[string]string, format string) []cause {
+	all := parseZones(text)
+	drifts := m.setting("AllowZoneDrifting", "/etc/firewalld/firewalld.conf") == "yes"
+	zones := func(p packet) []firewallZone { return p.zones(all, zoneOf[p.in], drifts) }
+	dropped := m.blocked(func(p packet) (ok bool, rule string) {
+		ok = true // if its zone is not known
+		for _, z := range zones(p) {
+			if ok, rule = z.passes(p); ok {
+				break
+			}
+		}
+		return ok, rule
+	})
+	if len(dropped) == 0 {
+		return nil
+	}
+	name := func(p packet) string { z := zones(p); return z[len(z)-1].name }
+	do := commands(dropped, func(p packet) string {
+		do := "firewall-cmd --permanent --zone=" + name(p)
+		for _, protocol := range []string{"udp", "tcp"} {
+			if p.rule == "" {
+				do += fmt.Sprintf(" --add-port=%d/%s", p.port, protocol)
+			} else { // an open port would come after the rule that drops
+				do += fmt.Sprintf(" --add-rich-rule='rule priority=-32768 family=%s source address=%s port port=%d protocol=%s accept'", p.family("ipv4", "ipv6"), p.source(), p.port, protocol)
+			}
+		}
+		return do
+	})
+	return because(do+" && firewall-cmd --reload", format, dropped[0], name(dropped[0]), dropped[0].blame())
+}
+
+type firewallZone struct {
+	name   string
+	fields map[string][]string
+	rules  []richRule // in the order in which they apply
+}
+
+type richRule struct {
+	text, conditions string
+	priority         int64
+	accepts          bool
+}
+
+var (
+	richLine      = regexp.MustCompile(`^rule(?: priority="(-?\d+)")?(.*?)(?: (?:log|nflog|audit)\b.*)? (accept|drop|reject)(?: type="[^"]*")?( limit .*)?$`)
+	richCondition = regexp.MustCompile(` ([^=]+)="([^"]*)"`)
+)
+
+func parseZones(text string) (zones []firewallZone) {
+	for block := range strings.SplitSeq(text, "\n\n") {
+		words := strings.Fields(block)
+		if len(words) == 0 {
+			continue
+		}
+		z := firewallZone{name: words[0], fields: map[string][]string{}}
+		for line := range strings.Lines(block) {
+			line = strings.TrimSpace(line)
+			if r := richLine.FindStringSubmatch(line); r != nil {
+				z.rules = append(z.rules, richRule{line, r[2] + r[4], number(r[1]), r[3] == "accept"})
+			} else if key, value, ok := strings.Cut(line, ":"); ok {
+				z.fields[key] = strings.Fields(value)
+			}
+		}
+		// At priority 0 the rules that deny come first (firewalld.richlanguage(5)).
+		slices.SortStableFunc(z.rules, func(a, b richRule) int {
+			return cmp.Or(cmp.Compare(a.priority, b.priority), cmp.Compare(sure(a.accepts && a.priority == 0), sure(b.accepts && b.priority == 0)))
+		})
+		zones = append(zones, z)
+	}
+	return zones
+}
+
+// zones returns the zones that may get p, the likeliest last. The zone of a source replaces that
+// of the interface, unless packets drift from one to the other, as they could before firewalld 1.0.
+func (p packet) zones(all []firewallZone, ofInterface string, drifts bool) []firewallZone {
+	by := map[match][]firewallZone{}
+	for _, z := range all {
+		holds := anyOf(z.fields["sources"], p.fromAddress)
+		by[holds] = append(by[holds], z)
+	}
+	if by[yes] != nil && !drifts {
+		return slices.Concat(by[maybe], by[yes])
+	}
+	if i := slices.IndexFunc(all, func(z firewallZone) bool { return z.name == ofInterface }); i >= 0 {
+		return slices.Concat(by[maybe], all[i:i+1], by[yes])
+	}
+	return nil
+}
+
+func (z firewallZone) passes(p packet) (ok bool, rule string) {
+	open := max(anyOf(z.fields["services"], p.toService), anyOf(z.fields["protocols"], p.hasProtocol), anyOf(z.fields["ports"], func(text string) match {
+		ports, protocol, _ := strings.Cut(text, "/")
+		return min(p.toPort(ports), p.hasProtocol(protocol))
+	})) != no
+	for _, r := range z.rules {
+		holds := p.matchesRich(r.conditions)
+		if open && r.priority > 0 || r.accepts && holds != no {
+			return true, ""
+		}
+		if holds == yes {
+			return false, r.text
+		}
+	}
+	return open || slices.Contains(z.fields["target"], "ACCEPT"), ""
+}
+
+func (p packet) toService(name string) match {
+	return sure(name == "haven" && p.port == config.DefaultPort)
+}
+
+func (p packet) matchesRich(conditions string) match {
+	all := yes
+	for _, c := range richCondition.FindAllStringSubmatch(conditions, -1) {
+		holds, key := maybe, strings.ToLower(c[1])
+		switch strings.Replace(key, " not ", " ", 1) {
+		case "family":
+			holds = sure(c[2] == p.family("ipv4", "ipv6"))
+		case "source address":
+			holds = p.fromAddress(c[2])
+		case "destination address":
+			holds = p.toAddress(c[2])
+		case "service name":
+			holds = p.toService(c[2])
+		case "port port":
+			holds = p.toPort(c[2])
+		case "protocol", "protocol value":
+			holds = p.hasProtocol(c[2])
+		case "icmp-type name":
+			holds = no
+		}
+		if strings.Contains(key, " not ") {
+			holds = holds.not()
+		}
+		all = min(all, holds)
+	}
+	return all
+}

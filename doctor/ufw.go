@@ -1,0 +1,67 @@
+package doctor
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+var (
+	ufwRule = regexp.MustCompile(`(?m)^([^#\n]*) (ALLOW|LIMIT|DENY|REJECT) IN ([^#\n]*)`)
+	// ufwNote matches "(v6)", "(log)" and the name of an application.
+	ufwNote     = regexp.MustCompile(`\(.*\)`)
+	ufwProtocol = regexp.MustCompile(`^(.*)/([a-z]\w*)$`)
+)
+
+// ufw reads what `ufw status verbose` prints.
+func ufw(m *Machine, status string) []cause {
+	dropped := m.blocked(func(p packet) (bool, string) { return p.passesUfw(status) })
+	if len(dropped) == 0 {
+		return nil
+	}
+	allow := "allow"
+	if strings.Contains(status, " DENY IN ") || strings.Contains(status, " REJECT IN ") {
+		allow = "prepend allow" // the first rule that matches decides
+	}
+	do := commands(dropped, func(p packet) string { return fmt.Sprintf("ufw %s from %s to any port %d", allow, p.source(), p.port) })
+	return because(do, "ufw blocks %s%s", dropped[0], dropped[0].blame())
+}
+
+func (p packet) passesUfw(status string) (ok bool, rule string) {
+	for _, r := range ufwRule.FindAllStringSubmatch(status, -1) {
+		v6 := strings.Contains(r[0], "(v6)")
+		for _, a := range parse(strings.Fields(r[0])) {
+			v6 = a.Is6()
+		}
+		holds := min(sure(v6 == p.to.Addr().Is6()), p.ufwColumn(r[1], p.toAddress, p.toPort), p.ufwColumn(r[3], p.fromAddress, unknown))
+		if holds != no && (r[2] == "ALLOW" || r[2] == "LIMIT") {
+			return true, ""
+		}
+		if holds == yes {
+			return false, r[0]
+		}
+	}
+	return strings.Contains(status, "allow (incoming)"), ""
+}
+
+func unknown(string) match { return maybe }
+
+// ufwColumn matches the column To or From, such as "10.0.0.11 600:700,800/udp on eth0".
+func (p packet) ufwColumn(text string, address, port func(string) match) match {
+	holds := yes
+	text, name, bound := strings.Cut(ufwNote.ReplaceAllString(text, ""), " on ")
+	if bound {
+		holds = p.onInterface(strings.TrimSpace(name))
+	}
+	for word := range strings.FieldsSeq(text) {
+		if parts := ufwProtocol.FindStringSubmatch(word); parts != nil {
+			word, holds = parts[1], min(holds, p.hasProtocol(parts[2]))
+		}
+		if len(parse([]string{word})) > 0 {
+			holds = min(holds, address(word))
+		} else if word != "Anywhere" {
+			holds = min(holds, anyOf(strings.Split(word, ","), port))
+		}
+	}
+	return holds
+}
