@@ -12,6 +12,9 @@ import (
 // inactive is the safe time to reload a network manager.
 const inactive = "while this node runs no group"
 
+// netplanSections are by the kernel's type of an interface.
+var netplanSections = map[string]string{"": "ethernets", "bond": "bonds", "bridge": "bridges", "vlan": "vlans"}
+
 // networkd removes addresses that it did not set, unless it is told to keep them
 // (systemd.network(5), KeepConfiguration=).
 func networkd(ctx context.Context, m *Machine) (found []cause) {
@@ -32,8 +35,10 @@ func networkd(ctx context.Context, m *Machine) (found []cause) {
 		}
 		dir := "/etc/systemd/network/" + path.Base(file) + ".d"
 		do := fmt.Sprintf(`mkdir -p %s; printf '[Network]\nKeepConfiguration=yes\n' > %[1]s/haven.conf; then, %s: networkctl reload`, dir, inactive)
-		if strings.Contains(file, "netplan") {
-			do = fmt.Sprintf("critical: true for %s in /etc/netplan; then, %s: netplan apply", i.Name, inactive)
+		section := netplanSections[m.setting("DEVTYPE", "/sys/class/net/"+i.Name+"/uevent")]
+		if id, ok := strings.CutPrefix(strings.TrimSuffix(path.Base(file), ".network"), "10-netplan-"); ok && section != "" {
+			// A file of its own, because cloud-init overwrites the one it made.
+			do = fmt.Sprintf(`(umask 077; echo 'network: {%s: {%s: {critical: true}}}' > /etc/netplan/zz-haven-%[2]s.yaml); then, %s: netplan apply`, section, id, inactive)
 		}
 		found = append(found, cause{"systemd-networkd removes addresses from " + i.Name + " that it has not set itself", do})
 	}

@@ -99,7 +99,7 @@ var scenes = []scene{
 
 	{name: "networkd", check: "networkd", cause: "removes addresses from eth0", do: "/etc/systemd/network/lan.network.d/haven.conf",
 		programs: map[string]string{"networkctl --no-pager status eth0": "* 2: eth0\n       Link File: n/a\n    Network File: /etc/systemd/network/lan.network\n"}},
-	{name: "netplan", check: "networkd", do: "critical: true for eth0 in /etc/netplan",
+	{name: "netplan", check: "networkd", do: "echo 'network: {ethernets: {eth0: {critical: true}}}' > /etc/netplan/zz-haven-eth0.yaml); then, while",
 		programs: map[string]string{"networkctl --no-pager status eth0": "    Network File: /run/systemd/network/10-netplan-eth0.network\n"}},
 	{name: "networkd that keeps addresses", files: map[string]string{"/etc/systemd/network/lan.network.d/haven.conf": "[Network]\nKeepConfiguration=yes\n"},
 		programs: map[string]string{"networkctl --no-pager status eth0": "    Network File: /etc/systemd/network/lan.network\n"}},
