@@ -64,6 +64,20 @@ func networkManager(ctx context.Context, m *Machine) []cause {
 		"NetworkManager takes the addresses of %s away when the carrier is lost", strings.Join(managed, ", "))
 }
 
+// cloudSetup finds an nm-cloud-setup that removes addresses which it did not set. It keeps them
+// since NetworkManager 1.42.
+func cloudSetup(ctx context.Context, m *Machine) []cause {
+	if _, active := m.Ask(ctx, "systemctl", "is-active", "nm-cloud-setup.timer"); !active || m.Cluster != nil && len(m.moving()) == 0 {
+		return nil
+	}
+	text, _ := m.Ask(ctx, "nmcli", "--version")
+	var minor int
+	if _, err := fmt.Sscanf(text, "nmcli tool, version 1.%d", &minor); err != nil || minor >= 42 {
+		return nil
+	}
+	return because("systemctl disable --now nm-cloud-setup.timer nm-cloud-setup.service", "nm-cloud-setup of NetworkManager 1.%d removes addresses that it has not set itself", minor)
+}
+
 // clouds are the platforms that ignore ARP, each with its DMI signature and the resource that
 // moves an address there.
 var clouds = []struct{ file, text, name, page, mover string }{

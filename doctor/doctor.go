@@ -38,6 +38,7 @@ var checks = []check{
 	{"firewall", control.Crit, "nodes do not hear each other, perhaps only after the next boot", firewall},
 	{"networkd", control.Warn, "a group's address disappears briefly at each update or restart of systemd-networkd", networkd},
 	{"networkmanager", control.Warn, "a group's address is gone after its cable was out for some seconds", networkManager},
+	{"nm-cloud-setup", control.Warn, "a group's address disappears from time to time", cloudSetup},
 	{"configuration", control.Warn, "a group does not start here, or starts without being asked", configuration},
 	{"managers", control.Crit, "two cluster managers take the same address, or stop each other's services", managers},
 	{"cloud", control.Warn, "clients do not find an address that has moved", cloud},

@@ -109,6 +109,8 @@ var scenes = []scene{
 	{name: "NetworkManager on a server", files: map[string]string{"/usr/lib/NetworkManager/conf.d/00-server.conf": "[main]\nno-auto-default=*\nignore-carrier=*\n"},
 		programs: map[string]string{"nmcli -t -f DEVICE,STATE device": "eth0:connected\n"}},
 	{name: "NetworkManager without the interface", programs: map[string]string{"nmcli -t -f DEVICE,STATE device": "eth0:unmanaged\n"}},
+	{name: "an old nm-cloud-setup", check: "nm-cloud-setup", do: "disable --now nm-cloud-setup.timer", programs: map[string]string{"systemctl is-active nm-cloud-setup.timer": "active", "nmcli --version": "nmcli tool, version 1.40.16-1.el8"}},
+	{name: "a new nm-cloud-setup", programs: map[string]string{"systemctl is-active nm-cloud-setup.timer": "active", "nmcli --version": "nmcli tool, version 1.42.4"}},
 
 	{name: "a configuration warning", check: "configuration", cause: "haven.toml:6: systemd unit nginx.service is enabled", do: "haven configure verify",
 		change: func(m *Machine) {
@@ -175,6 +177,9 @@ var scenes = []scene{
 		files:    map[string]string{"/sys/fs/cgroup/ha.slice/havend.service/cpu.max": "20000 100000\n", "/sys/fs/cgroup/ha.slice/cpu.max": "max 100000\n"},
 		programs: map[string]string{"systemctl show --property=ControlGroup --value havend.service": "/ha.slice/havend.service\n"}},
 	{name: "a quota on the container", check: "quota", cause: "this container has a CPU quota of 150%", do: "cpuset", files: map[string]string{"/sys/fs/cgroup/cpu.max": "150000 100000\n"}},
+	{name: "a quota with cgroup v1", check: "quota", cause: "system.slice has a CPU quota of 50%", files: map[string]string{
+		"/sys/fs/cgroup/cpu/system.slice/cpu.cfs_quota_us": "50000", "/sys/fs/cgroup/cpu/system.slice/cpu.cfs_period_us": "100000",
+		"/sys/fs/cgroup/cpu/cpu.cfs_quota_us": "-1", "/sys/fs/cgroup/cpu/cpu.cfs_period_us": "100000"}},
 	{name: "a daemon in swap", check: "swap", cause: "2048 kB", do: "MemorySwapMax=0", files: map[string]string{"/proc/self/status": "VmSwap:\t    2048 kB\n"}, change: running},
 	{name: "a daemon in memory", files: map[string]string{"/proc/self/status": "VmRSS:\t 9000 kB\nVmSwap:\t       0 kB\n"}, change: running},
 

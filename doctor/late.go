@@ -66,6 +66,9 @@ func quota(ctx context.Context, m *Machine) (found []cause) {
 			who, do = "this container", "on its host: give it whole processors (a cpuset) in place of the quota"
 		}
 		limit, period, _ := strings.Cut(m.read("/sys/fs/cgroup"+group+"/cpu.max"), " ")
+		if v1 := "/sys/fs/cgroup/cpu" + group; limit == "" {
+			limit, period = m.read(v1+"/cpu.cfs_quota_us"), m.read(v1+"/cpu.cfs_period_us")
+		}
 		if number(limit) > 0 && number(period) > 0 {
 			found = append(found, because(do, "%s has a CPU quota of %d%%: when that is used up, havend waits", who, 100*number(limit)/number(period))...)
 		}
