@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -16,7 +17,13 @@ type journal struct {
 	logger  *slog.Logger
 	lines   chan journalLine
 	rewrite func(text string) bool // gets each memberlist line; true: handled, do not log it
+	refuted atomic.Int64           // alive messages about this node that were not its own
 }
+
+// ordinaryRefutations is how many refuted alive messages a restart explains: the peers
+// still gossip about earlier daemons. More keep their warning, as the only sign of a
+// second machine with this node's name and address.
+const ordinaryRefutations = 3
 
 type journalLine struct {
 	level slog.Level
@@ -61,6 +68,9 @@ func (j *journal) run(ctx context.Context) {
 // Write logs one line from memberlist: "[LEVEL] memberlist: text".
 func (j *journal) Write(line []byte) (int, error) {
 	level, text := memberlistLine(string(line))
+	if strings.HasPrefix(text, "Refuting an alive message") && j.refuted.Add(1) <= ordinaryRefutations {
+		level = slog.LevelDebug
+	}
 	if j.rewrite == nil || !j.rewrite(text) {
 		j.log(level, text, slog.String("from", "memberlist"))
 	}

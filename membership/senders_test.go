@@ -106,3 +106,14 @@ func TestMemberlistLines(t *testing.T) {
 		}
 	}
 }
+
+// A daemon refutes an alive message after each restart. That is a warning only if it goes on.
+func TestRefutingAfterARestartIsNoWarning(t *testing.T) {
+	j := newJournal(slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})))
+	for i, want := range []slog.Level{slog.LevelDebug, slog.LevelDebug, slog.LevelDebug, slog.LevelWarn} {
+		_, _ = j.Write([]byte("[WARN] memberlist: Refuting an alive message for 'n1' (10.0.0.1:694)\n"))
+		if got := (<-j.lines).level; got != want {
+			t.Errorf("line %d is %s, want %s", i+1, got, want)
+		}
+	}
+}
