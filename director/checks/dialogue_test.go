@@ -283,8 +283,8 @@ func TestFTPFetches(t *testing.T) {
 	wantVerdict(t, once(t, to, config.HealthCheck{Type: config.CheckFTP, Send: "status"}), `the end of RETR status is "426 broken", not 226`)
 }
 
-// A probe reads its password from the file. A line break could inject a command, so such a
-// password is refused, in the file or in the configuration.
+// A probe reads its password from the file each time. A line break could inject a command, so
+// such a password is refused, in the file or in the configuration.
 func TestSecretFiles(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "password")
@@ -297,10 +297,14 @@ func TestSecretFiles(t *testing.T) {
 	want := make(chan string, 1)
 	to := listen(t, func(conn net.Conn) { act(t, conn, "S: +OK\nC: USER joe\nS: +OK\n"+<-want) })
 	check := config.HealthCheck{Type: config.CheckPOP, Login: "joe", PasswordFile: file}
+	probe, err := Prepare(Target{Server: to, Check: check}, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, p := range []string{"one", "two"} {
 		write(p+"\n", 0o600)
 		want <- "C: PASS " + p + "\nS: +OK\nC: QUIT"
-		wantVerdict(t, once(t, to, check), "")
+		wantVerdict(t, probe.Probe(t.Context()), "")
 	}
 	want <- ""
 	wantVerdict(t, once(t, to, config.HealthCheck{Type: config.CheckPOP, Login: "joe", Password: "x\r\nDELE 1"}), "nothing was sent: there is a line end in the login, the password or what is to be sent")

@@ -97,6 +97,7 @@ func (e *Engine) Close() {
 		t.probes(func(p Probe) { closeProbe(p) })
 	}
 	e.targets = map[string]*target{}
+	e.stats.Targets, e.network, e.program = 0, lane{}, lane{}
 }
 
 // Set replaces the targets. Equal targets count once. An existing target

@@ -302,17 +302,21 @@ func TestConnects(t *testing.T) {
 func TestConnectsUseTheSimpleProbe(t *testing.T) {
 	l := listen(t, func(net.Conn) {})
 	whole := 0
-	probed := make(chan struct{}, 100)
+	third := make(chan struct{})
 	e := newEngine(Options{}, func(Target, Options) (Probe, error) {
-		return ProbeFunc(func(context.Context) Verdict { whole++; probed <- struct{}{}; return good() }), nil
+		return ProbeFunc(func(ctx context.Context) Verdict {
+			if whole++; whole == 3 {
+				close(third)
+				<-ctx.Done() // so that the counters stand still
+			}
+			return good()
+		}), nil
 	})
 	defer e.Close()
-	e.Set([]Target{{Server: l, Check: aCheck(func(c *config.HealthCheck) { c.Interval, c.Connects = 10*time.Millisecond, 4 })}})
-	for range 3 {
-		<-probed
-	}
-	if s := e.Stats(); s.Probes < 11 || s.Failed != 0 {
-		t.Errorf("after three full probes %d were made (%d failed), want 11 or more", s.Probes, s.Failed)
+	e.Set([]Target{{Server: l, Check: aCheck(func(c *config.HealthCheck) { c.Interval, c.Timeout, c.Connects = 10*time.Millisecond, time.Hour, 4 })}})
+	<-third
+	if s := e.Stats(); s.Probes != 11 || s.Failed != 0 {
+		t.Errorf("the third full probe is probe %d (%d failed), want 11", s.Probes, s.Failed)
 	}
 }
 
@@ -631,8 +635,8 @@ func TestClose(t *testing.T) {
 		}
 		e.Close()
 		e.Set(targetsOf(10, aCheck(nil)))
-		if e.Stats().Targets != 10 || len(s.changes) > 0 {
-			t.Errorf("after Close: %+v, %v", e.Stats(), s.changes)
+		if got := e.Stats(); got.Targets != 0 || got.Running != 0 || got.Waiting != 0 || len(s.changes) > 0 {
+			t.Errorf("after Close: %+v, %v", got, s.changes)
 		}
 		e.mu.Lock()
 		defer e.mu.Unlock()

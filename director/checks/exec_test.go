@@ -120,11 +120,19 @@ func TestSenselessExecChecks(t *testing.T) {
 }
 
 // A real program runs as the check's user, with that user's groups and home. Its
-// oom_score_adj is 0.
+// oom_score_adj is 0, whatever the daemon's is.
 func TestExecUser(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root may become another user")
 	}
+	score, err := os.ReadFile("/proc/self/oom_score_adj")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile("/proc/self/oom_score_adj", []byte("300"), 0); err != nil {
+		t.Fatal(err)
+	}
+	defer os.WriteFile("/proc/self/oom_score_adj", score, 0)
 	out, err := (&resources.Programs{Purpose: "a check"}).Run(t.Context(), process.Command{
 		Path: "/bin/sh", Args: []string{"-c", `id -un; id -Gn; echo "$HOME $USER"; cat /proc/self/oom_score_adj`}, User: "daemon",
 	})

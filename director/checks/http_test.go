@@ -364,15 +364,21 @@ func drip(conn net.Conn, text string) {
 func readRequest(conn net.Conn) { _, _ = http.ReadRequest(bufio.NewReader(conn)) }
 
 func TestHostileHTTP(t *testing.T) {
-	const timeout = 400 * time.Millisecond
 	for name, h := range hostile {
+		timeout := 400 * time.Millisecond
+		if h.quick {
+			timeout = time.Minute // only a probe that hangs gets there
+		}
 		for _, check := range []config.HealthCheck{
 			{Type: config.CheckHTTP, Expect: "Best Page", Timeout: timeout},
 			{Type: config.CheckHTTP, Match: "(a+)+(b|c)*Best Page", Timeout: timeout, Redirects: true},
 			{Type: config.CheckHTTPS, Timeout: timeout},
 		} {
 			t.Run(fmt.Sprintf("%s %s %s", name, check.Type, check.Match), func(t *testing.T) {
-				to := listen(t, h.serve)
+				to := listen(t, func(conn net.Conn) {
+					conn.SetDeadline(time.Now().Add(timeout + 10*time.Second)) // the probe must give up first
+					h.serve(conn)
+				})
 				var before, after runtime.MemStats
 				runtime.ReadMemStats(&before)
 				began := time.Now()
@@ -382,7 +388,11 @@ func TestHostileHTTP(t *testing.T) {
 				if v.OK || v.Reason == "" {
 					t.Errorf("want down with a reason: %+v", v)
 				}
-				if check.Type == config.CheckHTTP && !strings.HasPrefix(v.Reason, h.reason) && took < timeout { // a slow machine may time out first
+				timedOut := strings.Contains(v.Reason, " in time")
+				if h.quick && (timedOut || took >= timeout) {
+					t.Errorf("the probe waited for its timeout: %s", v.Reason)
+				}
+				if check.Type == config.CheckHTTP && !strings.HasPrefix(v.Reason, h.reason) && !timedOut { // a slow machine may time out at an earlier step
 					t.Errorf("reason %q, want %q", v.Reason, h.reason)
 				}
 				if took > timeout+5*time.Second { // the machine may be busy
