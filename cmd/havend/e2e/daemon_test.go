@@ -206,7 +206,13 @@ func TestForeignHostsAreKeptOut(t *testing.T) {
 			})
 			c.stays("no node forms a cluster with n3", func() error {
 				for _, n := range []string{"n1", "n2"} {
-					if r, err := c.Status(n); err == nil && r.Waiting == "" {
+					var waiting string
+					c.soon(n+" answers", func() error {
+						r, err := c.Status(n)
+						waiting = r.Waiting
+						return err
+					})
+					if waiting == "" {
 						return fmt.Errorf("%s is in a cluster", n)
 					}
 				}

@@ -23,11 +23,21 @@ func guarded(t *testing.T, shape topology) *cluster {
 	return c
 }
 
+// diskIsOn checks that only owner has the storage, and that the asked nodes report it.
+// Two owners end the test at once, because soon would wait for that error to go away.
 func (c *cluster) diskIsOn(owner string, asked ...string) error {
+	var on []string
 	for _, n := range c.shape.nodes {
-		if serves := c.serves(n, "Raid1"); serves != (n == owner) {
-			return fmt.Errorf("storage on %s: %v, wanted on %q", n, serves, owner)
+		if c.serves(n, "Raid1") {
+			on = append(on, n)
 		}
+	}
+	// Look at the first again: the storage may have moved during the loop.
+	if len(on) > 1 && c.serves(on[0], "Raid1") {
+		c.Fatalf(twoOwners+"storage on %v", on)
+	}
+	if len(on) != 1 || on[0] != owner {
+		return fmt.Errorf("storage on %v, wanted on %s", on, owner)
 	}
 	for _, n := range asked {
 		if err := c.Runs(n, "disk", owner); err != nil {
