@@ -44,8 +44,10 @@ func TestListenMakesSocket(t *testing.T) {
 	if info.Mode() != os.ModeSocket|0o660 {
 		t.Errorf("mode is %v", info.Mode())
 	}
-	if dir, err := os.Stat(filepath.Dir(path)); err != nil || dir.Mode().Perm() != 0o755 {
-		t.Errorf("its directory: %v %v", dir.Mode(), err)
+	if dir, err := os.Stat(filepath.Dir(path)); err != nil {
+		t.Error(err)
+	} else if dir.Mode().Perm() != 0o755 {
+		t.Errorf("its directory has mode %v", dir.Mode())
 	}
 	if g, err := user.LookupGroup(group); err == nil && os.Geteuid() == 0 {
 		gid, _ := strconv.Atoi(g.Gid)

@@ -48,14 +48,13 @@ func TestFenceDevices(t *testing.T) {
 		{"it is dead", "reboot", []string{"device pdu dead"}, false, true, 1, true},
 		{"it lies", "reboot", []string{"device pdu lies"}, true, true, 1, true},
 		{"it loses power with its node", "reboot", []string{"crash n2"}, false, true, 1, false},
-		{"the target is off already", "reboot", []string{"device pdu2 ok", "crash n2"}, false, true, 1, false},
 		{"the executor's daemon dies before the result", "off", []string{"run 2.65s", "kill n1"}, false, false, 1, false},
 		{"the executor loses power first", "off", []string{"run 2s", "crash n1"}, false, false, 1, true},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			fenceOrder := after(30, func(f *fake) cluster.Effect { return f.fenceOrder("n2", tt.action) })
-			w, cores := fakes(t, fenceOrder, "cluster nodes=n1,n2 fence_delay=1m", "fence pdu targets=n1,n2 power=n2", "fence pdu2 targets=n1", "boot all", "run 1s")
+			w, cores := fakes(t, fenceOrder, "cluster nodes=n1,n2 fence_delay=1m", "fence pdu targets=n1,n2 power=n2", "boot all", "run 1s")
 			for _, line := range append(tt.lines, "run 30s") {
 				if err := w.Do(line); err != nil {
 					t.Fatal(err)
@@ -72,6 +71,18 @@ func TestFenceDevices(t *testing.T) {
 				t.Errorf("n2: %d boots, powered %t; want %d, %t", n.boots, n.powered, tt.boots, tt.powered)
 			}
 		})
+	}
+}
+
+// A device with its own power supply confirms a target that has lost power. The target stays off.
+func TestFenceTargetThatIsOffAlready(t *testing.T) {
+	fenceOrder := after(30, func(f *fake) cluster.Effect { return f.fenceOrder("n2", "reboot") })
+	w, cores := fakes(t, fenceOrder, "cluster nodes=n1,n2", "fence pdu targets=n1,n2", "boot all", "run 1s", "crash n2", "run 30s")
+	if results := heard[cluster.FenceResult](cores["n1"]); len(results) != 1 || !results[0].Off {
+		t.Errorf("n1 got %+v; want one result, off", results)
+	}
+	if n := w.byName["n2"]; n.boots != 1 || n.powered {
+		t.Errorf("n2: %d boots, powered %t; want 1, false", n.boots, n.powered)
 	}
 }
 

@@ -24,8 +24,10 @@ func unpacked(t *testing.T, path string) (names []string, texts map[string]strin
 		t.Fatal(err)
 	}
 	defer f.Close()
-	if info, err := f.Stat(); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("mode %v, %v", info.Mode(), err)
+	if info, err := f.Stat(); err != nil {
+		t.Error(err)
+	} else if info.Mode().Perm() != 0o600 {
+		t.Errorf("mode %v", info.Mode())
 	}
 	z, err := gzip.NewReader(f)
 	if err != nil {

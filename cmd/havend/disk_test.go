@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"haven/agents/standard"
 	"haven/cluster"
@@ -108,7 +109,7 @@ func TestStoreThatCannotBeOpened(t *testing.T) {
 	go func() { _, _, err := d.awaitStore(); opened <- err }()
 	client := control.Dial(d.settings.socket)
 	defer client.Close()
-	for {
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		_, err := client.Status(t.Context())
 		var e *control.Error
 		if errors.As(err, &e) && e.Code == cluster.CodeUnavailable {
@@ -116,6 +117,9 @@ func TestStoreThatCannotBeOpened(t *testing.T) {
 				t.Errorf("unexpected error text: %s", e.Text)
 			}
 			break
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("the daemon does not say why it waits: %v", err)
 		}
 	}
 	if err := os.Remove(d.settings.stateDir); err != nil {

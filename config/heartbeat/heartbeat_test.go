@@ -250,7 +250,12 @@ func TestCluster(t *testing.T) {
 			c.Keepalive, c.Deadtime, c.Warntime, c.Initdead = 1666*ms, 5000*ms, 2500*ms, 12000*ms
 		}},
 		{"warntime beyond deadtime", base + "warntime 60\n", func(c *config.Cluster) { c.Warntime = 30000 * ms }},
-		{"commas, tabs, CRLF, comments", "\tnode N1,n2 # both\r\n\f bcast eth0,eth1\r\n#udpport 1\nauto_failback#\n auto_failback ON\n", nil},
+		{"commas, tabs, CRLF, comments", "\tnode N1,n2 # both\r\n\f bcast eth0,eth1\r\n#udpport 1\n auto_failback OFF#on\n", func(c *config.Cluster) {
+			c.Nodes[0].Addresses = []string{"10.0.0.11", "10.1.0.11"}
+			c.Nodes[1].Addresses = []string{"10.0.0.12", "10.1.0.12"}
+			c.Groups[0].AutoFailback = false
+		}},
+		{"a comment is no value", base + "auto_failback#on\n", nil},
 		{"several node lines", "node n1\nnode n2\nbcast eth0\nauto_failback on\n", func(c *config.Cluster) {}},
 		{"port, name, realtime", "udpport 1694\ncluster office\nrealtime off\n" + base, func(c *config.Cluster) {
 			c.Port, c.Name, c.Realtime = 1694, "office", false
@@ -264,7 +269,6 @@ func TestCluster(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if c.want == nil {
-				// A lone "auto_failback#" has no value.
 				_, err := Load(directory(t, c.hacf, "n1 10.0.0.100\n", goodKeys), Options{Node: "n1", Network: pair})
 				if err == nil || !strings.Contains(err.Error(), "auto_failback has no value") || strings.Count(err.Error(), "fix:") != 1 {
 					t.Errorf("%v", err)
