@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math/big"
 	"net"
@@ -170,8 +171,7 @@ func (h *Host) complain(from net.Addr, err error) {
 	}
 }
 
-// prove exchanges the proofs of the token, and reserves the token for this
-// guest.
+// prove starts TLS and exchanges the proofs of the token.
 func (h *Host) prove(conn net.Conn) (s *session, secure *tls.Conn, by string, err error) {
 	conn.SetDeadline(time.Now().Add(proofTime))
 	h.mu.Lock()
@@ -185,25 +185,31 @@ func (h *Host) prove(conn net.Conn) (s *session, secure *tls.Conn, by string, er
 		return nil, nil, "", err
 	}
 	if s, err = bind(token, secure); err == nil {
-		err = s.expect(secure, guestProof)
+		err = h.exchange(s, secure)
 	}
-	if err != nil {
-		return nil, nil, "", err
+	return s, secure, by, err
+}
+
+// exchange checks the guest's proof, reserves the token for it, and answers
+// with the host's proof.
+func (h *Host) exchange(s *session, guest io.ReadWriter) error {
+	if err := s.expect(guest, guestProof); err != nil {
+		return err
 	}
 	h.mu.Lock()
-	taken := h.guest || h.token != token
+	taken := h.guest || h.token != s.token
 	h.guest = h.guest || !taken
 	h.mu.Unlock()
 	if taken {
-		return nil, nil, "", errors.New("another machine is joining with it")
+		return errors.New("another machine is joining with it")
 	}
-	if _, err := secure.Write(s.secret(hostProof)); err != nil {
+	if _, err := guest.Write(s.secret(hostProof)); err != nil {
 		h.mu.Lock()
 		h.guest = false
 		h.mu.Unlock()
-		return nil, nil, "", err
+		return err
 	}
-	return s, secure, by, nil
+	return nil
 }
 
 // receive checks the links to a guest and adds it to the cluster.

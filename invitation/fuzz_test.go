@@ -1,0 +1,41 @@
+package invitation
+
+import (
+	"bytes"
+	"io"
+	"testing"
+)
+
+// FuzzProof passes arbitrary bytes to a host, as the content of a TLS connection and as a
+// datagram. Only the right proof gets an answer or changes the host. Memory cannot grow,
+// because the host reads no more than a proof.
+func FuzzProof(f *testing.F) {
+	s := &session{"TOKEN", []byte("this connection")}
+	proof, knock := s.secret(guestProof), s.secret(guestKnock)
+	f.Add([]byte{})
+	f.Add(proof)
+	f.Add(proof[:len(proof)-1])
+	f.Add(knock)
+	f.Add(s.secret(hostProof))
+	f.Add((&session{s.token, []byte("another")}).secret(guestProof))
+	f.Add(bytes.Repeat([]byte("long"), 20))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		h, k := &Host{token: s.token}, &knocking{secret: knock}
+		h.knock.Store(k)
+		in, out := bytes.NewReader(b), new(bytes.Buffer)
+		err := h.exchange(s, struct {
+			io.Reader
+			io.Writer
+		}{in, out})
+		right := bytes.HasPrefix(b, proof)
+		if (err == nil) != right || h.guest != right || (out.Len() > 0) != right || h.token != s.token {
+			t.Fatalf("%x: error %v, answer %x, token %q, reserved: %t", b, err, out.Bytes(), h.token, h.guest)
+		}
+		if n := len(b) - in.Len(); n > len(proof) {
+			t.Fatalf("%d bytes were read for a proof", n)
+		}
+		if want := bytes.Equal(b, knock); h.Heard(0, b) != want || k.heard[0].Load() != want {
+			t.Fatalf("%x counts as a knock: %t", b, !want)
+		}
+	})
+}
