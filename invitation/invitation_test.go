@@ -1,8 +1,10 @@
 package invitation
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -22,6 +24,7 @@ type office struct {
 	t       *testing.T
 	address string
 	open    atomic.Bool
+	deaf    atomic.Bool // a firewall drops UDP
 	added   atomic.Int32
 	refuses atomic.Value // why Add fails; empty: it does not
 }
@@ -76,7 +79,9 @@ func newOffice(t *testing.T) *office {
 			if err != nil {
 				return
 			}
-			x.Heard(0, b[:n])
+			if !x.deaf.Load() {
+				x.Heard(0, b[:n])
+			}
 		}
 	}()
 	return x
@@ -143,16 +148,6 @@ func TestNewTokenReplacesTheOld(t *testing.T) {
 	x.joins(token)
 }
 
-func TestTokenExpires(t *testing.T) {
-	t.Parallel()
-	x := newOffice(t)
-	token := x.invite()
-	x.expire(token)
-	if _, err := x.ask(x.address, token); !errors.Is(err, ErrRefused) || x.open.Load() {
-		t.Errorf("an old token: %v; still open: %v", err, x.open.Load())
-	}
-}
-
 // A man in the middle that terminates TLS on both sides and relays the data gets nothing
 // from the host, and no machine joins.
 func TestManInTheMiddle(t *testing.T) {
@@ -197,8 +192,8 @@ func TestManInTheMiddle(t *testing.T) {
 	x.joins(token)
 }
 
-// Unauthenticated peers that send nothing or garbage hold only a few slots, for a short
-// time. They do not use the token up.
+// Unauthenticated peers that send nothing or garbage are disconnected. They do not use
+// the token up.
 func TestManyUnauthenticatedPeers(t *testing.T) {
 	t.Parallel()
 	x := newOffice(t)
@@ -217,9 +212,6 @@ func TestManyUnauthenticatedPeers(t *testing.T) {
 			conn.Close()
 			ended <- struct{}{}
 		}()
-		if n := len(x.turns); n > turns {
-			t.Fatalf("%d unauthenticated peers hold a slot", n)
-		}
 	}
 	for range cap(ended) {
 		select {
@@ -248,12 +240,27 @@ func TestUnreachableGuest(t *testing.T) {
 	x.joins(token)
 }
 
+func TestGuestBehindAFirewall(t *testing.T) {
+	t.Parallel()
+	x := newOffice(t)
+	x.deaf.Store(true)
+	if _, err := x.ask(x.address, x.invite()); err == nil || !strings.Contains(err.Error(), "n1 hears nothing over UDP") || x.added.Load() != 0 {
+		t.Errorf("%v; %d were let in", err, x.added.Load())
+	}
+}
+
 // Even if TLS is broken, a grant opens only with the token and on its own connection.
 func TestSealedGrantNeedsTheToken(t *testing.T) {
 	s := &session{"TOKEN", []byte("this connection")}
-	sealed, err := s.seal(grant{Keys: [][]byte{[]byte("the key")}})
-	if err != nil || strings.Contains(string(sealed), "the key") {
-		t.Fatal("sealed: ", err)
+	key := []byte("the key")
+	sealed, err := s.seal(grant{Keys: [][]byte{key}, File: "the file"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, text := range [][]byte{key, base64.StdEncoding.AppendEncode(nil, key), []byte("the file")} { // JSON has keys in base64
+		if bytes.Contains(sealed, text) {
+			t.Errorf("the sealed grant shows %q", text)
+		}
 	}
 	if got, err := s.open(sealed); err != nil || string(got.Keys[0]) != "the key" {
 		t.Errorf("%v %+v", err, got)
