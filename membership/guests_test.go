@@ -88,3 +88,58 @@ func TestGuests(t *testing.T) {
 		t.Error("an unexpected guest was admitted")
 	}
 }
+
+// sort reads only one byte, so this tries every input instead of fuzzing. The receiver
+// still gets that byte, and no connection is left over.
+func TestSortEveryFirstByte(t *testing.T) {
+	tr, _ := fuzzPair(t)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	v := &visitors{streams: make(chan string, 1)}
+	for _, gone := range []bool{false, true} {
+		tr.sort(incoming(t, tr, listener, ""), gone, v)
+		for first := range 256 {
+			text := string([]byte{byte(first)}) + "abcd"
+			tr.sort(incoming(t, tr, listener, text), gone, v)
+			forMemberlist := len(tr.streams) > 0
+			if forMemberlist != (first != clientHello && !gone) {
+				t.Fatalf("%q, gone: %t; passed to memberlist: %t", text, gone, forMemberlist)
+			}
+			if forMemberlist {
+				v.Connected(<-tr.streams)
+			} else if first != clientHello {
+				continue
+			}
+			if got := <-v.streams; got != text {
+				t.Fatalf("received %q, want %q", got, text)
+			}
+		}
+	}
+	until(t, "all connections to be closed", func() bool {
+		tr.mu.Lock()
+		defer tr.mu.Unlock()
+		return len(tr.conns) == 0
+	})
+}
+
+// incoming returns an accepted connection whose peer has sent text and hung up.
+func incoming(t *testing.T, tr *transport, listener net.Listener, text string) net.Conn {
+	t.Helper()
+	peer, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer peer.Close()
+	fmt.Fprint(peer, text)
+	conn, err := listener.Accept()
+	if err == nil {
+		conn, err = tr.track(conn, true)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return conn
+}

@@ -148,15 +148,20 @@ func TestRelayThroughThirdNode(t *testing.T) {
 	n2.expect(t, "after")
 }
 
+// n1 still hears n2, so it relays only because n2 says that it does not hear n1.
 func TestOneWayCutIsRelayed(t *testing.T) {
 	l := newLab(t, 3, 1)
-	all := l.startAll()
-	n1, n2 := all[0], all[1]
+	n1 := l.start("n1", func(o *Options) { o.Keepalive = time.Minute }) // n2 never counts as silent
+	n2 := l.start("n2", nil)
+	l.start("n3", nil)
 	n1.waitLink(t, "n3", 0, true)
 	n1.waitLink(t, "n2", 0, true)
-	l.set("n2", "n1", true, 0)
-	n1.waitLink(t, "n2", 0, false)
+	n2.waitLink(t, "n1", 0, true)
 	l.set("n1", "n2", true, 0)
+	n2.waitLink(t, "n1", 0, false)
+	n2.Send("n1", []byte("this way works"))
+	n1.expect(t, "this way works")
+	until(t, "n1 to learn of the cut", func() bool { return n1.transport.isDeaf(n1.transport.roster.Load().peers["n2"]) })
 	n1.Send("n2", []byte("by n3"))
 	n2.expect(t, "by n3")
 }
@@ -329,6 +334,23 @@ func TestTroubles(t *testing.T) {
 	n1.troubled(t, TroubleRefused)
 }
 
+func TestOldKeyIsRefusedAfterRotation(t *testing.T) {
+	l := newLab(t, 2, 1)
+	old, fresh := testKey, []byte("the key that comes after the old")
+	n1 := l.start("n1", func(o *Options) { o.Keys = [][]byte{old, fresh} })
+	n2 := l.start("n2", func(o *Options) { o.Keys = [][]byte{old} })
+	n2.Send("n1", []byte("before"))
+	n1.expect(t, "before")
+	n1.Close()
+	n1 = l.start("n1", func(o *Options) { o.Keys = [][]byte{fresh} })
+	n2.Send("n1", []byte("after"))
+	n1.Send("n2", []byte("a secret"))
+	for _, n := range []*labNode{n1, n2} {
+		n.log.waitFor(t, "uses another key, kept out")
+		expectSilence(t, n)
+	}
+}
+
 func TestOldAndNewKeyDuringRotation(t *testing.T) {
 	l := newLab(t, 2, 1)
 	old, fresh := testKey, []byte("the key that comes after the old")
@@ -426,10 +448,34 @@ func TestNewerProtocolIsNamed(t *testing.T) {
 	}
 }
 
+// record returns the packet in which n1 sends text to n2, which must not run yet.
+func (l *lab) record(n1 *labNode, text string) []byte {
+	l.t.Helper()
+	there, err := net.ListenPacket("udp", fmt.Sprintf("127.0.1.2:%d", l.port))
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	defer there.Close()
+	there.SetReadDeadline(time.Now().Add(10 * time.Second))
+	n1.Send("n2", []byte(text))
+	b := make([]byte, 1<<16)
+	for {
+		n, _, err := there.ReadFrom(b)
+		if err != nil {
+			l.t.Fatal(err)
+		}
+		if f, err := parseFrame(b[:n]); err == nil && f.kind == kindPacket {
+			return b[:n]
+		}
+	}
+}
+
 func TestGarbageReplayTruncationAndHugePackets(t *testing.T) {
 	l := newLab(t, 2, 1)
-	all := l.startAll()
-	n1, n2 := all[0], all[1]
+	n1 := l.start("n1", nil)
+	recorded := l.record(n1, "once")
+	n2 := l.start("n2", nil)
+	n2.waitLink(t, "n1", 0, true)
 	outside, err := net.Dial("udp", fmt.Sprintf("127.0.1.2:%d", l.port))
 	if err != nil {
 		t.Fatal(err)
@@ -462,15 +508,14 @@ func TestGarbageReplayTruncationAndHugePackets(t *testing.T) {
 			outside.Write(make(kind, body))
 		}
 	}
-	// A replay is delivered once.
-	n1.list.SendToAddress(memberlist.Address{Addr: messageAddress, Name: "n2"}, []byte("once"))
+	// A message is delivered once, however often its packet arrives.
+	outside.Write(recorded)
 	n2.expect(t, "once")
 	duplicates := n2.Counts().Duplicates
-	echo := make(kindPacket, []byte("no packet of memberlist"))
 	for range 5 {
-		outside.Write(echo)
+		outside.Write(recorded)
 	}
-	until(t, "replays to be counted", func() bool { return n2.Counts().Duplicates >= duplicates+4 })
+	until(t, "replays to be counted", func() bool { return n2.Counts().Duplicates >= duplicates+5 })
 	n1.Send("n2", []byte("still well"))
 	n2.expect(t, "still well")
 }

@@ -36,6 +36,7 @@ func TestOldInstancesAreForgottenFirst(t *testing.T) {
 	}
 	s := newSenders([]keys{k})
 	var frames [][]byte
+	var order []instance // least recently heard first
 	accept := func(b []byte) bool {
 		f, err := parseFrame(b)
 		if err != nil {
@@ -53,7 +54,7 @@ func TestOldInstancesAreForgottenFirst(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		frames = append(frames, seal(life, kindPacket))
+		frames, order = append(frames, seal(life, kindPacket)), append(order, life.id)
 		if !accept(frames[len(frames)-1]) {
 			t.Fatal("first frame of a new instance refused")
 		}
@@ -63,12 +64,20 @@ func TestOldInstancesAreForgottenFirst(t *testing.T) {
 			t.Error("duplicate accepted")
 		}
 	}
+	accept(frames[0])
+	order = append(order[1:], order[0])
 	for range 100 {
 		life, err := newSealer(k, "lab", "n2")
 		if err != nil {
 			t.Fatal(err)
 		}
 		accept(seal(life, kindPacket))
+		order = append(order[1:], life.id)
+		for _, id := range order {
+			if s.known[id] == nil {
+				t.Fatal("an instance was forgotten before an older one")
+			}
+		}
 	}
 	if len(s.known) > instancesPerNode {
 		t.Errorf("%d instances of one node are remembered", len(s.known))

@@ -1,13 +1,16 @@
 package membership
 
 import (
+	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -130,4 +133,19 @@ func TestOneLongMessageAtATime(t *testing.T) {
 	if n := long(); n > 1 {
 		t.Errorf("%d long messages come from one node", n)
 	}
+}
+
+func TestUnauthenticatedStreamIsCutShort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tr, _ := fuzzPair(t)
+		conn, err := tr.track(monologue{Reader: bytes.NewReader(make([]byte, 1<<20))}, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		n, err := io.Copy(io.Discard, conn)
+		if took := time.Since(began); n != 8<<10 || took != 1500*time.Millisecond || !errors.Is(err, errUnauthenticated) {
+			t.Errorf("read %d bytes in %v: %v", n, took, err)
+		}
+	})
 }
