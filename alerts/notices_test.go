@@ -233,3 +233,28 @@ func TestAGroupGoesAway(t *testing.T) {
 		x.Close(t.Context())
 	})
 }
+
+// If two copies were both written, data may be lost, so the operator gets an alert. The
+// routine notice of the same kind stays below the level warn.
+func TestBothCopiesWritten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newRecordingAlerter(t, config.Alert{Name: "ops", Level: config.AlertWarn, Events: []config.AlertKind{config.AlertGroup}})
+		defer x.Close(t.Context())
+		s := NewNotices("n2", func(string, string, string) {})
+		both := log("newest", "db", "n1", "n2 and n1 have both written db/data")
+		both.Level = "warn"
+		s.Take(log("newest", "db", "n1", "n1 alone has the newest data"))
+		s.Take(both)
+		events := s.Seen(status("n2"))
+		if got := short(events); got != "group/newest/info n1, group/newest/warn n1" {
+			t.Errorf("got %q", got)
+		}
+		for _, e := range events {
+			x.Send(e)
+		}
+		synctest.Wait()
+		if got := x.texts("ops"); !slices.Equal(got, []string{both.Text}) {
+			t.Errorf("reported %q", got)
+		}
+	})
+}
