@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,6 +53,16 @@ func TestPort(t *testing.T) {
 			t.Errorf("%s: %d, %v", path, code, err)
 		}
 	}
+	for path, want := range map[string]int{"/metrics": 405, "/v1/orders": 404} {
+		r, err := http.Post(fmt.Sprintf("http://%s%s", l.Addr(), path), "application/json", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Body.Close()
+		if r.StatusCode != want {
+			t.Errorf("POST %s: %d, want %d", path, r.StatusCode, want)
+		}
+	}
 	first := l.Addr().String()
 	l.Configure("127.0.0.1:0")
 	if l.Addr().String() == first {
@@ -88,4 +99,35 @@ func TestPortTriesAgain(t *testing.T) {
 		}
 		l.Close()
 	})
+}
+
+// A port serves 32 connections at a time. The others wait until one of those ends.
+func TestPortLimitsConnections(t *testing.T) {
+	const limit, clients = 32, 64
+	var served atomic.Int32
+	entered, leave := make(chan int32, clients), make(chan struct{})
+	defer close(leave)
+	l := NewPort("metrics", "GET /metrics", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		entered <- served.Add(1)
+		<-leave
+		served.Add(-1)
+	}), slog.New(slog.DiscardHandler))
+	defer l.Close()
+	l.Configure("127.0.0.1:0")
+	for range clients {
+		conn, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		fmt.Fprint(conn, "GET /metrics HTTP/1.0\r\n\r\n")
+	}
+	for i := range clients {
+		if i >= limit {
+			leave <- struct{}{}
+		}
+		if n := <-entered; n > limit {
+			t.Fatalf("%d connections are served at a time", n)
+		}
+	}
 }

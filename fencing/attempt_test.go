@@ -419,3 +419,25 @@ func TestFileParameters(t *testing.T) {
 		})
 	}
 }
+
+func TestPasswordIsNotInTheProcessList(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "password")
+	if err := os.WriteFile(file, []byte("s3cret\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, params := range []map[string]string{{"password": "s3cret"}, {"password_file": file}} {
+		bubble(t, func(t *testing.T, s *stage) {
+			d := device("a", 1, "n1")
+			d.Params = params
+			s.fenceNode("n1", d)
+			if calls := s.seen(); len(calls) == 0 || calls[0].words["password"] != "s3cret" {
+				t.Errorf("%v: the password is not on standard input", params)
+			}
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if visible := strings.Join(s.visible, " "); strings.Contains(visible, "s3cret") {
+				t.Errorf("%v: ps shows %q", params, visible)
+			}
+		})
+	}
+}

@@ -50,8 +50,9 @@ type stage struct {
 
 	mu      sync.Mutex
 	calls   []call
-	running int // programs
-	most    int // peak of running
+	visible []string // arguments and environment of all programs, which ps can show
+	running int      // programs
+	most    int      // peak of running
 	off     map[string]bool
 	results chan cluster.FenceResult
 	health  chan cluster.FenceHealth
@@ -107,6 +108,9 @@ func (s *stage) Run(ctx context.Context, c process.Command) (process.Output, err
 	if err := ctx.Err(); err != nil {
 		return process.Output{}, context.Cause(ctx)
 	}
+	s.mu.Lock()
+	s.visible = append(append(s.visible, c.Args...), c.Env...)
+	s.mu.Unlock()
 	k := call{agent: filepath.Base(c.Path), words: map[string]string{}, at: time.Now()}
 	for line := range strings.Lines(c.Stdin) {
 		line = strings.TrimSuffix(line, "\n")

@@ -1,11 +1,14 @@
 package resources
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"golang.org/x/sys/unix"
 
 	"haven/process"
 )
@@ -77,5 +80,46 @@ func TestGateUser(t *testing.T) {
 	as := g.cmd.SysProcAttr.Credential
 	if as == nil || as.Uid == 0 || as.Gid == 0 || as.NoSetGroups || slices.Contains(as.Groups, 0) {
 		t.Errorf("it runs as %+v", as)
+	}
+	plain, err := newGate(process.Command{Path: "/bin/true"}, nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer plain.close()
+	if as := plain.cmd.SysProcAttr.Credential; as != nil {
+		t.Errorf("without a user it runs as %+v, not as the daemon", as)
+	}
+}
+
+// The waiting shell gets the priority that it would inherit from a daemon. The program must
+// not have it.
+func TestGateResetsPriority(t *testing.T) {
+	for name, inherited := range map[string]unix.SchedAttr{
+		"real time": {Policy: unix.SCHED_RR, Priority: 1},
+		"nice":      {Nice: -5},
+		"batch":     {Policy: unix.SCHED_BATCH}, // needs no privileges
+	} {
+		t.Run(name, func(t *testing.T) {
+			g, err := newGate(process.Command{Path: "/bin/sh", Args: []string{"-c", "cut -d' ' -f19,41 /proc/self/stat"}}, environment("test", nil), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer g.close()
+			var out strings.Builder
+			g.cmd.Stdout = &out
+			if err := g.start(); err != nil {
+				t.Fatal(err)
+			}
+			refused := unix.SchedSetAttr(g.cmd.Process.Pid, &inherited, 0)
+			if err := errors.Join(g.pass(), g.cmd.Wait()); err != nil {
+				t.Fatal(err)
+			}
+			if refused != nil {
+				t.Skipf("this priority cannot be set: %v", refused)
+			}
+			if out.String() != "0 0\n" {
+				t.Errorf("nice value and policy are %q, want 0 0", out.String())
+			}
+		})
 	}
 }

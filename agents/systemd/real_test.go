@@ -198,6 +198,7 @@ func TestReal(t *testing.T) {
 		run  func(*testing.T)
 	}{
 		{"service", realService},
+		{"limits", realLimits},
 		{"death", realDeath},
 		{"failures", realFailures},
 		{"oneshot", realOneshot},
@@ -239,6 +240,18 @@ func inContainer(t *testing.T) {
 	if err != nil || code != 0 {
 		t.Errorf("exit code %d, %v; its console:\n%s", code, err, host.Console())
 	}
+}
+
+// A service has the limits of its own unit, not those of the process that asks for its start.
+func realLimits(t *testing.T) {
+	m := newMachine(t)
+	m.unit("test-limits.service", sleeper+"Type=exec\nLimitNOFILE=123\n")
+	m.run(cluster.Start, "test-limits", cluster.Running)
+	limits, err := os.ReadFile("/proc/" + m.show("test-limits.service", "MainPID") + "/limits")
+	if err != nil || !strings.Contains(strings.Join(strings.Fields(string(limits)), " "), "Max open files 123 123 ") {
+		t.Errorf("%v\n%s", err, limits)
+	}
+	m.run(cluster.Stop, "test-limits", cluster.Stopped)
 }
 
 func realService(t *testing.T) {
