@@ -19,11 +19,14 @@ func ufw(m *Machine, status string) []cause {
 	if len(dropped) == 0 {
 		return nil
 	}
-	allow := "allow"
-	if strings.Contains(status, " DENY IN ") || strings.Contains(status, " REJECT IN ") {
-		allow = "prepend allow" // the first rule that matches decides
-	}
-	do := commands(dropped, func(p packet) string { return fmt.Sprintf("ufw %s from %s to any port %d", allow, p.source(), p.port) })
+	do := commands(dropped, func(p packet) string {
+		allow := fmt.Sprintf("allow from %s to any port %d", p.source(), p.port)
+		if strings.Contains(status, " DENY IN ") || strings.Contains(status, " REJECT IN ") {
+			// The first rule that matches decides, and ufw does not move a rule that it has already.
+			return "ufw delete " + allow + "; ufw prepend " + allow
+		}
+		return "ufw " + allow
+	})
 	return because(do, "ufw blocks %s%s", dropped[0], dropped[0].blame())
 }
 
