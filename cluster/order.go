@@ -112,6 +112,9 @@ type Transition struct {
 	Text  string         `json:"text"` // a sentence for people
 	// After is how long after the loss of From it may start on To.
 	After *config.Wait `json:"after,omitempty"`
+	// Within is the longest that the stop and the start can take by their timeouts, if a new
+	// configuration moves or restarts the group.
+	Within time.Duration `json:"within,omitempty"`
 }
 
 // TransitionKind is what happens in a Transition.

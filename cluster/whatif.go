@@ -168,8 +168,20 @@ func (c *coordinator) previewGroup(s *state, g *groupState) Transition {
 		ch.What, ch.Text = TransitionStop, fmt.Sprintf("%s stops on %s: %s", name, from, summary(p.Reasons))
 	case p.Node != "" && p.Node != from:
 		ch.What, ch.Text = TransitionMove, fmt.Sprintf("%s goes from %s to %s: %s", name, from, p.Node, reasonFor(p, from))
+		ch.Within = stopAndStart(old, g)
 	case g.Restart:
 		ch.What, ch.Text = TransitionRestart, fmt.Sprintf("%s is stopped on %s and started again: its resources change", name, from)
+		ch.Within = stopAndStart(old, g)
 	}
 	return ch
+}
+
+// stopAndStart is how long a group's stop and its next start can take by their timeouts.
+func stopAndStart(old, next *groupState) time.Duration {
+	stop := next.Group.StopBudget()
+	if !sameResources(old.Granted, next.Group.Resources) { // changed resources are stopped by an earlier definition
+		granted := config.Group{Resources: old.Granted}
+		stop = max(old.Group.StopBudget(), granted.StopBudget())
+	}
+	return stop + next.Group.StartBudget()
 }

@@ -316,6 +316,15 @@ func (g *Group) StopBudget() time.Duration {
 	return b
 }
 
+// StartBudget is the sum of the resources' start timeouts.
+func (g *Group) StartBudget() time.Duration {
+	var b time.Duration
+	for _, r := range g.Resources {
+		b += r.StartTimeout
+	}
+	return b
+}
+
 // AddressesOnly reports whether the group has only addresses and resources that have no effect
 // without them. The kernel removes the addresses if the daemon dies.
 func (g *Group) AddressesOnly() bool {

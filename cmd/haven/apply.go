@@ -151,7 +151,7 @@ func risks(file string, a control.Applied) (texts []string) {
 		}
 		i := slices.IndexFunc(a.Lacks, func(l control.Lack) bool { return l.Group == x.Group })
 		if i >= 0 && x.From != "" {
-			texts = append(texts, fmt.Sprintf("Group %s is running, but as defined in %s it could not run on %s: %s.", x.Group, file, a.Lacks[i].Node, a.Lacks[i].Text))
+			texts = append(texts, fmt.Sprintf("Group %s is running, but as defined in %s it could not run on %s: %s", x.Group, file, a.Lacks[i].Node, a.Lacks[i].Text))
 		}
 	}
 	if len(stopped) > 0 {
@@ -223,6 +223,9 @@ func (c *cli) showApplication(file string, a control.Applied, dryRun bool) {
 	}
 	c.printf("Effects:\n")
 	for _, x := range a.Changes {
+		if x.Within > 0 {
+			x.Text += fmt.Sprintf("; the stop and the start take at most %s by their timeouts", config.Span(x.Within))
+		}
 		c.printf("  %s\n", x.Text)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"haven/cluster"
 	"haven/config"
@@ -201,5 +202,23 @@ func TestApplyFromStandardInput(t *testing.T) {
 	x.typed = strings.Repeat("#", config.MaxFile+1)
 	if text, code := x.haven(t, "configure", "apply", "-"); code != 1 || !strings.Contains(text, "more than") || len(*got) != 1 {
 		t.Errorf("a file that is too large: %d %q", code, text)
+	}
+}
+
+func TestApplySaysHowLong(t *testing.T) {
+	var out strings.Builder
+	var a control.Applied
+	a.Changes = []cluster.Transition{{What: "move", Text: "web goes from n2 to n1", Within: 40 * time.Second}}
+	(&cli{out: &out}).showApplication("haven.toml", a, true)
+	if want := "  web goes from n2 to n1; the stop and the start take at most 40s by their timeouts\n"; !strings.HasSuffix(out.String(), want) {
+		t.Errorf("got:\n%s", &out)
+	}
+}
+
+func TestRiskEndsWithQuestion(t *testing.T) {
+	a := control.Applied{Lacks: []control.Lack{{Group: "web", Node: "n1", Text: "did you mean nginx?"}}}
+	a.Changes = []cluster.Transition{{Group: "web", What: "restart", From: "n2"}}
+	if got := risks("haven.toml", a); len(got) != 1 || !strings.HasSuffix(got[0], "nginx?") {
+		t.Errorf("got %q", got)
 	}
 }
