@@ -35,10 +35,13 @@ type drill struct {
 type drilled struct {
 	Group    string        `json:"group"`
 	How      string        `json:"how"`
-	Home     string        `json:"home"`         // where it ran
-	To       string        `json:"to,omitempty"` // where it ran meanwhile
-	Measured string        `json:"measured"`     // the address or command probed every 100 ms
-	Promised time.Duration `json:"promised"`     // the longest outage that the configuration allows
+	Home     string        `json:"home"`           // where it ran
+	To       string        `json:"to,omitempty"`   // where it ran meanwhile
+	Measured string        `json:"measured"`       // the address or command probed every 100 ms
+	From     string        `json:"from"`           // the node that probes
+	CanOwn   bool          `json:"can_own"`        // From can run the group, so its probes may bypass the network
+	Note     string        `json:"note,omitempty"` // what to do about that
+	Promised time.Duration `json:"promised"`       // the longest outage that the configuration allows
 	Stages   []stage       `json:"stages"`
 	There    outage        `json:"there"`
 	Back     *outage       `json:"back,omitempty"` // during failback; nil if the group did not move
@@ -67,6 +70,9 @@ func (c *cli) drillCommand() *cobra.Command {
   --how service    stop its last service outside the cluster's control; run this on the owner
   --how power      fence and reboot its owner; run this on another node
 
+The probes come from this node. To measure from outside, run the drill on a witness, or use
+--command 'ssh CLIENT ...'. --how service needs --at with a port, or --command.
+
 The failback is stored in the cluster first, so it happens even if this command is killed.
 The group returns after --stay, or later as soon as its node is back.
 
@@ -92,11 +98,8 @@ Exit code 1: the outage was longer than the configuration allows.`,
 }
 
 func (c *cli) drill(ctx context.Context, client *control.Client, d *drill, word string) error {
-	if !slices.Contains([]string{byMove, byService, byPower}, d.how) {
-		return usage("--how %q: it takes move, service or power", d.how)
-	}
-	if d.stay < time.Second || d.timeout <= d.stay {
-		return usage("--stay %v --timeout %v: at least 1s, and less than the timeout", d.stay, d.timeout)
+	if err := d.checkFlags(); err != nil {
+		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
@@ -112,11 +115,11 @@ func (c *cli) drill(ctx context.Context, client *control.Client, d *drill, word 
 	}
 	limit, promise := d.promise()
 	if !c.json {
-		c.printf("%s\npromised: %s\nmeasured: %s, from %s\n", d.plan(), promise, d.meter.what, d.report.Node)
+		c.printPlan(d, promise)
 	}
 	if d.dryRun {
 		if c.json {
-			c.printJSON(drilled{Group: d.group.Name, How: d.how, Home: d.group.Owner, Measured: d.meter.what, Promised: limit, Stages: []stage{}})
+			c.printJSON(d.planned())
 			return nil
 		}
 		c.printf("nothing has been done: --dry-run\n")
@@ -132,7 +135,6 @@ func (c *cli) drill(ctx context.Context, client *control.Client, d *drill, word 
 		}
 	}
 	out, err := c.failOver(ctx, client, d)
-	out.Promised = limit
 	if err != nil {
 		return err
 	}
@@ -153,6 +155,19 @@ func (c *cli) drill(ctx context.Context, client *control.Client, d *drill, word 
 			fmt.Fprintf(c.err, "haven: %s was away for longer than promised: %s\n", d.group.Name, promise)
 		}
 		return exit(cluster.CodeError)
+	}
+	return nil
+}
+
+func (d *drill) checkFlags() error {
+	if !slices.Contains([]string{byMove, byService, byPower}, d.how) {
+		return usage("--how %q: it takes move, service or power", d.how)
+	}
+	if d.stay < time.Second || d.timeout <= d.stay {
+		return usage("--stay %v --timeout %v: at least 1s, and less than the timeout", d.stay, d.timeout)
+	}
+	if d.how == byService && d.command == "" && !hasPort(d.address) {
+		return usage("--how service needs --at ADDRESS:PORT or --command: the address alone answers even while the service is down")
 	}
 	return nil
 }
@@ -293,10 +308,7 @@ func (d *drill) unsafePower(add func(string, ...any)) {
 
 // promise returns the longest outage that the configuration allows, and an explanation.
 func (d *drill) promise() (time.Duration, string) {
-	stop, start := d.def.StopBudget(), time.Duration(0)
-	for _, r := range d.def.Resources {
-		start += r.StartTimeout
-	}
+	stop, start := d.def.StopBudget(), d.def.StartBudget()
 	switch d.how {
 	case byService:
 		limit := d.resource.MonitorInterval + d.resource.MonitorTimeout + stop + start
@@ -307,6 +319,38 @@ func (d *drill) promise() (time.Duration, string) {
 		return limit, fmt.Sprintf("it starts elsewhere after %s; with its start at most %s by the timeouts", w, config.Span(limit.Round(100*time.Millisecond)))
 	}
 	return stop + start, fmt.Sprintf("a stop and a start: at most %s by their timeouts", config.Span(stop+start))
+}
+
+// planned returns the part of the result that is known before the drill.
+func (d *drill) planned() drilled {
+	limit, _ := d.promise()
+	return drilled{Group: d.group.Name, How: d.how, Home: d.group.Owner, Measured: d.meter.what,
+		From: d.report.Node, CanOwn: d.canOwn(), Note: d.note(), Promised: limit, Stages: []stage{}}
+}
+
+func (d *drill) canOwn() bool { return slices.Contains(d.def.Nodes, d.report.Node) }
+
+// note says how to measure from outside, or returns "" if this node does so already. An owner
+// reaches its own address even if a firewall or a stale ARP entry keeps every client away.
+func (d *drill) note() string {
+	if !d.canOwn() {
+		return ""
+	}
+	remedy := "run the drill on a witness, or use --command 'ssh CLIENT ...'"
+	switch {
+	case d.command != "":
+		remedy = "the command must ask from another machine, as with 'ssh CLIENT ...'"
+	case d.how == byService: // it cannot be run on a witness
+		remedy = "use --command 'ssh CLIENT ...'"
+	}
+	return fmt.Sprintf("%s can own %s, and then reaches it without the network; to measure from outside, %s", d.report.Node, d.group.Name, remedy)
+}
+
+func (c *cli) printPlan(d *drill, promise string) {
+	c.printf("%s\npromised: %s\nmeasured: %s, from %s\n", d.plan(), promise, d.meter.what, d.report.Node)
+	if note := d.note(); note != "" {
+		c.printf("note: %s\n", note)
+	}
 }
 
 func (d *drill) plan() string {

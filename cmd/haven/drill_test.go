@@ -116,6 +116,45 @@ func TestDrill(t *testing.T) {
 	}
 }
 
+func TestDrillJSON(t *testing.T) {
+	l := served(t, "127.0.0.1:0")
+	at := l.Addr().String()
+	x := drillable(t)
+	x.moved(t, l, is("starting", "n1"), is("running", "n1"), is("starting", "n2"), is("running", "n2"))
+	text := strings.ReplaceAll(x.show(t, "--json drill web --stay 1s --at "+at), at, "10.0.0.100:80")
+	text = regexp.MustCompile(`"reason":"[^"]+"`).ReplaceAllString(text, `"reason":"connection refused"`)
+	golden(t, "drill-json", regexp.MustCompile(`"(after|away|failed|tries)":[1-9]\d*`).ReplaceAllString(text, `"$1":1`))
+}
+
+// TestDrillProbes: a drill says when its probes may bypass the network, and refuses probes that
+// cannot notice a stopped service.
+func TestDrillProbes(t *testing.T) {
+	at := " --at " + served(t, "127.0.0.1:0").Addr().String()
+	witness := office().Nodes[2].Name
+	for _, c := range []struct {
+		node, args string
+		code       int
+		want       string
+	}{
+		{"n1", at, 0, "run the drill on a witness, or use --command 'ssh"},
+		{"n1", "--json" + at, 0, `"from":"n1","can_own":true,"note":"n1 can own web`},
+		{witness, at, 0, "from " + witness + "\nnothing has been done"},
+		{witness, "--json" + at, 0, `"can_own":false,"promised"`},
+		{"n2", "--how service" + at, 0, "from outside, use --command 'ssh"},
+		{"n2", "--how service --command true", 0, "the command must ask from another machine"},
+		{"n2", "--how service --at 127.0.0.1", 64, "needs --at ADDRESS:PORT or --command"},
+		{"n2", "--how service --at ::1", 64, "needs --at ADDRESS:PORT or --command"},
+		{"n2", "--how service", 64, "needs --at ADDRESS:PORT or --command"},
+	} {
+		x, s := drillable(t), office()
+		s.Node = c.node
+		x.daemon.Set(s)
+		if text, code := x.haven(t, strings.Fields("drill web --dry-run "+c.args)...); code != c.code || !strings.Contains(text, c.want) {
+			t.Errorf("%s on %s: exit code %d:\n%s", c.args, c.node, code, text)
+		}
+	}
+}
+
 // TestDrillFindsWhatIsMissing: the drill reports a group that cannot start on another node.
 func TestDrillFindsWhatIsMissing(t *testing.T) {
 	l := served(t, "127.0.0.1:0")
@@ -130,7 +169,8 @@ func TestDrillFindsWhatIsMissing(t *testing.T) {
 	}
 }
 
-// TestDrillIsRefused: a dry run refuses an unsafe drill, and sends no order except what-if.
+// TestDrillIsRefused: an unsafe drill is refused, even with --force, and sends no order except
+// what-if. A dry run gives the same answer.
 func TestDrillIsRefused(t *testing.T) {
 	at := served(t, "127.0.0.1:0").Addr().String()
 	for _, c := range []struct {
@@ -160,8 +200,14 @@ func TestDrillIsRefused(t *testing.T) {
 			}
 			return cluster.OrderResult{}, nil
 		}
-		if text, code := x.haven(t, "drill", "web", "--dry-run", "--how", c.how, "--at", at); code != c.code || !strings.Contains(text, c.want) {
-			t.Errorf("%s: exit code %d:\n%s", c.name, code, text)
+		flags := []string{"--dry-run"}
+		if c.code != 0 {
+			flags = append(flags, "--force")
+		}
+		for _, flag := range flags {
+			if text, code := x.haven(t, "drill", "web", flag, "--how", c.how, "--at", at); code != c.code || !strings.Contains(text, c.want) {
+				t.Errorf("%s, %s: exit code %d:\n%s", c.name, flag, code, text)
+			}
 		}
 	}
 }

@@ -29,8 +29,7 @@ func (c *cli) failOver(ctx context.Context, client *control.Client, d *drill) (d
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	go d.meter.run(ctx)
-	r := drillRun{drill: d, cli: c, client: client, began: time.Now(), statuses: d.watch(ctx, client),
-		out: drilled{Group: d.group.Name, How: d.how, Home: d.group.Owner, Measured: d.meter.what}}
+	r := drillRun{drill: d, cli: c, client: client, began: time.Now(), statuses: d.watch(ctx, client), out: d.planned()}
 	for _, step := range []func(context.Context) error{r.injectFault, r.awaitRecovery, r.awaitFailback} {
 		if err := step(ctx); err != nil {
 			return r.out, err

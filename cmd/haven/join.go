@@ -188,18 +188,24 @@ func (c *cli) join(ctx context.Context, g *invitation.Guest, address string) (er
 	if err := c.become(ctx, granted.File, writeKey, joined); err != nil {
 		return err
 	}
-	if c.json {
-		c.printJSON(struct {
-			Cluster string `json:"cluster"`
-			Node    string `json:"node"`
-		}{granted.Cluster, g.Name})
-	} else {
-		c.printf("%s is a node of %s: haven status\n", g.Name, granted.Cluster)
-		if in, err := config.Parse(defaultConfig, []byte(granted.File)); err == nil && len(in.Cluster.Voters()) == 2 {
-			c.printf("Two nodes cannot tell a dead peer from a network partition, in which both would run the groups. A witness, however\nsmall, solves that: run haven invite here, and on a third machine haven join --witness ADDRESS\n")
-		}
-	}
+	c.printJoined(granted.Cluster, g.Name, granted.File)
 	return enable(ctx)
+}
+
+type joinResult struct {
+	Cluster string `json:"cluster"`
+	Node    string `json:"node"`
+}
+
+func (c *cli) printJoined(name, node, file string) {
+	if c.json {
+		c.printJSON(joinResult{name, node})
+		return
+	}
+	c.printf("%s is a node of %s: haven status\n", node, name)
+	if in, err := config.Parse(defaultConfig, []byte(file)); err == nil && len(in.Cluster.Voters()) == 2 {
+		c.printf("Two nodes cannot tell a dead peer from a network partition, in which both would run the groups. A witness, however\nsmall, solves that: run haven invite here, and on a third machine haven join --witness ADDRESS\n")
+	}
 }
 
 // untouched returns an error if this machine has cluster files or a daemon that init or join would replace.
@@ -385,12 +391,18 @@ func (c *cli) leave(ctx context.Context, f *forcing, w *waiting) error {
 	if err := errors.Join(os.Rename(defaultConfig, defaultConfig+".left"), removeNode()); err != nil {
 		return fail(cluster.CodeError, "the cluster goes on without this node, but the local cleanup failed: %v", err)
 	}
-	if c.json {
-		c.printJSON(struct {
-			Left string `json:"left"`
-		}{report.Cluster})
-		return nil
-	}
-	c.printf("%s has left %s; its configuration is kept as %s.left\n", report.Node, report.Cluster, defaultConfig)
+	c.printLeft(report.Cluster, report.Node)
 	return nil
+}
+
+type leaveResult struct {
+	Left string `json:"left"`
+}
+
+func (c *cli) printLeft(name, node string) {
+	if c.json {
+		c.printJSON(leaveResult{name})
+		return
+	}
+	c.printf("%s has left %s; its configuration is kept as %s.left\n", node, name, defaultConfig)
 }

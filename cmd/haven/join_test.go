@@ -42,6 +42,23 @@ func TestInvite(t *testing.T) {
 	}
 }
 
+// TestJoinJSON pins the results of init, join and leave. It calls only their last steps, because
+// the commands change the machine; e2e.TestInitJoinLeave runs them whole.
+func TestJoinJSON(t *testing.T) {
+	x := newScene(t, office())
+	var out strings.Builder
+	c := &cli{out: &out, err: &out, json: true, socket: controltest.Serve(t, inviting{x.daemon}, x.journal)}
+	out.WriteString("$ haven --json init\n")
+	if err := c.invite(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	out.WriteString("$ haven --json join 10.0.0.11\n")
+	c.printJoined("office", "n2", "")
+	out.WriteString("$ haven --json leave --force\n")
+	c.printLeft("office", "n2")
+	golden(t, "join", out.String())
+}
+
 // If the last message of a join is lost, isNode asks the local daemon. The machine has
 // joined only if the file it received is in force and it does not run alone.
 func TestIsNode(t *testing.T) {

@@ -15,10 +15,8 @@ import (
 	"haven/control/controltest"
 )
 
-// otherwise lists the commands whose JSON output is in no golden file, with the reason.
+// otherwise lists the commands that have no JSON form, with the reason. docs/json.md names them.
 var otherwise = map[string]string{
-	"init": "as invite", "join": "e2e.TestInitJoinLeave", "leave": "e2e.TestInitJoinLeave",
-	"metrics":           "Prometheus has a format of its own",
 	"drbd fence-peer":   "DRBD reads the exit code",
 	"drbd unfence-peer": "DRBD reads the exit code",
 	"completion bash":   "a script", "completion zsh": "a script", "completion fish": "a script",
@@ -72,6 +70,13 @@ func TestJSON(t *testing.T) {
 	lost := newScene(t, dead)
 	lost.daemon.OrderFunc = x.daemon.OrderFunc
 	text += lost.show(t, "--json node confirm-fenced n2 --force", "--json node forget n2 --force")
+	x.daemon.MetricsText = `# TYPE haven_cluster_quorum gauge
+haven_cluster_quorum 1
+haven_group_state{group="web",state="running"} 1
+escaped{text="a \"b\"} 2,\n\\n",le="+Inf"} 1.5e+09
+undefined NaN
+`
+	text += x.show(t, "--json metrics")
 	x.socket = controltest.Serve(t, inviting{x.daemon}, x.journal)
 	text += x.show(t, "--json invite")
 	balancer := directorScene(t, balanced(), pool())

@@ -38,7 +38,7 @@ const (
 // refused connection counts as an answer: the address is up.
 func connections(address string) *meter {
 	target, anyPort := address, false
-	if _, _, err := net.SplitHostPort(address); err != nil {
+	if !hasPort(address) {
 		target, anyPort = net.JoinHostPort(strings.Trim(address, "[]"), "9"), true
 	}
 	return &meter{what: address, most: 20, ask: func(ctx context.Context) error {
@@ -51,6 +51,11 @@ func connections(address string) *meter {
 		}
 		return err
 	}}
+}
+
+func hasPort(address string) bool {
+	_, _, err := net.SplitHostPort(address)
+	return err == nil
 }
 
 // commands is a meter that runs a command: exit code 0 is an answer.

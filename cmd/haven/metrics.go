@@ -1,6 +1,11 @@
 package main
 
 import (
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+
 	"github.com/spf13/cobra"
 )
 
@@ -10,7 +15,7 @@ func (c *cli) metricsCommand() *cobra.Command {
 		Short:   "Print this node's Prometheus metrics",
 		Example: "  haven metrics | grep haven_group_state",
 		Long: `Prints this node's metrics in Prometheus' text format. With metrics = ":9694" in the
-configuration every node also serves them over HTTP.`,
+configuration every node also serves them over HTTP. --json prints a list of samples.`,
 		Args: none, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client := c.client()
@@ -19,8 +24,39 @@ configuration every node also serves them over HTTP.`,
 			if err != nil {
 				return err
 			}
-			c.printf("%s", text)
+			if c.json {
+				c.printJSON(samples(text))
+			} else {
+				c.printf("%s", text)
+			}
 			return nil
 		},
 	}
+}
+
+// sample is one line of the metrics.
+type sample struct {
+	Name   string            `json:"name"`
+	Labels map[string]string `json:"labels"`
+	Value  float64           `json:"value"`
+}
+
+// samples reads Prometheus' text format. It leaves out NaN and infinite values, which JSON lacks.
+func samples(text string) []sample {
+	line := regexp.MustCompile(`(?m)^([\w:]+)(\{.*\})? (\S+)`)
+	label := regexp.MustCompile(`(\w+)="((?:[^"\\]|\\.)*)"`)
+	unescape := strings.NewReplacer(`\\`, `\`, `\"`, `"`, `\n`, "\n")
+	all := []sample{}
+	for _, m := range line.FindAllStringSubmatch(text, -1) {
+		value, err := strconv.ParseFloat(m[3], 64)
+		if err != nil || math.IsNaN(value) || math.IsInf(value, 0) {
+			continue
+		}
+		s := sample{Name: m[1], Labels: map[string]string{}, Value: value}
+		for _, l := range label.FindAllStringSubmatch(m[2], -1) {
+			s.Labels[l[1]] = unescape.Replace(l[2])
+		}
+		all = append(all, s)
+	}
+	return all
 }

@@ -20,7 +20,9 @@ func TestPromisedJSON(t *testing.T) {
 	}
 	printed := map[string]any{"haven status": control.Report{}, "haven history, haven events": control.Record{},
 		"haven check": cluster.CheckStatus{}, "haven link": control.Link{}, "Errors": control.Error{},
-		"haven doctor": control.Examination{}, "haven what-if": cluster.OrderResult{}}
+		"haven doctor": control.Examination{}, "haven what-if": cluster.OrderResult{},
+		"haven metrics": sample{}, "haven drill": drilled{}, "haven init, haven invite": control.Invitation{},
+		"haven join": joinResult{}, "haven leave": leaveResult{}}
 	for _, part := range strings.Split(string(text), "\n## ")[1:] {
 		heading, rows, _ := strings.Cut(part, "\n")
 		of, ok := printed[heading]
