@@ -160,7 +160,10 @@ func (a *Agent) launch(ctx context.Context, t *session, unit string) (s state, r
 	if err != nil && !errors.Is(err, errGone) {
 		return s, result, err
 	}
-	if s, err = t.inspect(ctx, unit); err == nil && s.up() && settles(s) {
+	if s, err = t.peekMain(ctx, unit); err == nil && !s.up() {
+		s, err = t.inspect(ctx, unit) // for the reason
+	}
+	if err == nil && s.up() && settles(s) {
 		s, err = a.settled(ctx, t, s)
 	}
 	if err == nil && ctx.Err() != nil {
@@ -479,7 +482,7 @@ func (a *Agent) Wait(ctx context.Context, _ *agents.Call) error {
 func (a *Agent) poll(ctx context.Context, wanted func(state) bool) (state, error) {
 	t := a.units.session()
 	defer t.close()
-	return t.until(ctx, t.inspect, a.unit, wanted)
+	return t.until(ctx, t.peekMain, a.unit, wanted)
 }
 
 // describe formats the state as systemctl does.

@@ -20,6 +20,8 @@ type bus interface {
 	// Peek reads only ID, Load, Active, Sub and Job. It is much faster than Query, for which
 	// systemd searches its directories.
 	Peek(ctx context.Context, unit string) (state, error)
+	// PeekMain also reads a service's Type and Main.
+	PeekMain(ctx context.Context, unit string) (state, error)
 	// Query reads the properties common to all unit types, loading the unit if needed. Inspect
 	// reads all properties, which takes twice as long.
 	Query(ctx context.Context, unit string) (state, error)
@@ -61,7 +63,7 @@ type state struct {
 	Stale     bool     // its files have changed since systemd has read them
 	Unmet     bool     // a condition of its last start was not met, so it was not started
 
-	// Only Inspect sets the following fields.
+	// Query does not set the following fields.
 
 	Type    string // of a service: simple, notify, oneshot, …
 	Remains bool   // a service without processes counts as active
@@ -158,6 +160,25 @@ func (c *connection) Peek(ctx context.Context, unit string) (state, error) {
 	}
 	u := list[0]
 	return state{ID: u.Name, Load: u.LoadState, Active: u.ActiveState, Sub: u.SubState, Job: u.JobId}, nil
+}
+
+func (c *connection) PeekMain(ctx context.Context, unit string) (state, error) {
+	if !strings.HasSuffix(unit, ".service") {
+		return c.Peek(ctx, unit)
+	}
+	properties := map[string]any{}
+	for _, name := range []string{"Type", "MainPID"} {
+		p, err := c.GetServicePropertyContext(ctx, unit, name)
+		if err != nil {
+			return state{}, err
+		}
+		properties[name] = p.Value.Value()
+	}
+	// The state comes last: a service that has just died must not look active without a process.
+	s, err := c.Peek(ctx, unit)
+	service := read(properties)
+	s.Type, s.Main = service.Type, service.Main
+	return s, err
 }
 
 func (c *connection) Query(ctx context.Context, unit string) (state, error) {

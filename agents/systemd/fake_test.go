@@ -177,6 +177,11 @@ func (c *fakeBus) Peek(ctx context.Context, name string) (state, error) {
 	return state{ID: s.ID, Load: s.Load, Active: s.Active, Sub: s.Sub, Job: s.Job}, err
 }
 
+func (c *fakeBus) PeekMain(ctx context.Context, name string) (state, error) {
+	s, err := c.Inspect(ctx, name)
+	return state{ID: s.ID, Load: s.Load, Active: s.Active, Sub: s.Sub, Job: s.Job, Type: s.Type, Main: s.Main}, err
+}
+
 func (c *fakeBus) Query(ctx context.Context, name string) (state, error) {
 	s, err := c.Inspect(ctx, name)
 	return state{

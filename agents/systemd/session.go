@@ -101,6 +101,10 @@ func (t *session) peek(ctx context.Context, unit string) (state, error) {
 	return t.read(ctx, unit, bus.Peek)
 }
 
+func (t *session) peekMain(ctx context.Context, unit string) (state, error) {
+	return t.read(ctx, unit, bus.PeekMain)
+}
+
 func (t *session) query(ctx context.Context, unit string) (state, error) {
 	return t.read(ctx, unit, bus.Query)
 }
