@@ -58,7 +58,7 @@ func (c *coordinator) proposeParted(node string, p *peer, adopted []adoption) {
 				known = n.Index
 			}
 			c.proposeOnce(aboutNewest(name, r.Name), record{Kind: recordNewest, Group: name, Resource: r.Name, Node: keeper, Prev: known, Parted: &parted,
-				Why: fmt.Sprintf("%s and %s have both written %s/%s: the copy of %s is kept, which has served for %s since they parted; what %s has written in %s is only in its own copy",
+				Why: fmt.Sprintf("%s and %s have both written %s/%s: the copy of %s is kept, which has served for %s since they parted; %s has served for %s, and all its writes since then are only in its own copy",
 					node, g.Owner, name, r.Name, keeper, inWords(parted.Kept), parted.Node, inWords(parted.Served))})
 		}
 	}

@@ -17,7 +17,7 @@ type served struct {
 
 // against returns the time to compare with the other copy's. A node that reached no ping host
 // probably had no clients. But the ping hosts may have been down themselves, so no more is
-// deducted than the time in which the other node reached them.
+// deducted than the time in which the other node served and reached them.
 func (s served) against(other served) int64 {
 	if s.total == 0 {
 		return 0

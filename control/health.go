@@ -357,7 +357,7 @@ func (a *assessment) parted(g cluster.GroupStatus) {
 		span := func(ms int64) time.Duration {
 			return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond)
 		}
-		a.add(Warn, fmt.Sprintf("group %s: what %s wrote in %s, while the nodes were apart, is only in its own copy; the one that is kept had served for %s", g.Name, p.Node, span(p.Served), span(p.Kept)),
+		a.add(Warn, fmt.Sprintf("group %s: the writes of %s during the split are only in its own copy; it served clients for %s, and the kept copy for %s", g.Name, p.Node, span(p.Served), span(p.Kept)),
 			fmt.Sprintf("save the data you need on %s, then discard that copy: haven drbd status there shows how", p.Node))
 	}
 }

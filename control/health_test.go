@@ -40,7 +40,7 @@ func TestParted(t *testing.T) {
 	h := Assess(cluster.Status{Node: "n1", Quorum: true, Index: 1, Groups: []cluster.GroupStatus{{
 		Name: "nfs", State: "running", Owner: "n2", Wanted: true, Parted: []cluster.PartedCopy{{Node: "n1", Served: 1040, Kept: 14000}},
 	}}}, nil)
-	want := "group nfs: what n1 wrote in 1s, while the nodes were apart, is only in its own copy; the one that is kept had served for 14s"
+	want := "group nfs: the writes of n1 during the split are only in its own copy; it served clients for 1s, and the kept copy for 14s"
 	if h.Level != Warn || len(h.Problems) != 1 || h.Problems[0].Text != want {
 		t.Errorf("got %+v", h)
 	}

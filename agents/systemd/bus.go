@@ -178,6 +178,9 @@ func (c *connection) PeekMain(ctx context.Context, unit string) (state, error) {
 	s, err := c.Peek(ctx, unit)
 	service := read(properties)
 	s.Type, s.Main = service.Type, service.Main
+	if s.up() && s.Main == 0 && s.Type != "oneshot" { // it may have started between the reads
+		return c.Inspect(ctx, unit)
+	}
 	return s, err
 }
 
