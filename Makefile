@@ -73,8 +73,8 @@ sim: ## whole clusters in simulation, SEEDS=n of them; a failing seed prints its
 	go run ./scripts/sim -seeds $(strip $(SEEDS))
 
 .PHONY: sim-mutants
-sim-mutants: ## removes the core's rules one at a time: a script or the simulator has to notice each (CORE=1: ten of them)
-	go run ./scripts/mutants $(if $(CORE),-core)
+sim-mutants: ## removes the core's rules one at a time: a script has to notice each
+	go run ./scripts/mutants
 
 .PHONY: fuzz
 fuzz: ## every fuzz target with FUZZTIME inputs each

@@ -1,39 +1,28 @@
 package simulation
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 )
 
-// Differ plays the transcripts in a directory, shortest first, and returns
-// those whose output differs or that break a rule. It stops after most of them;
-// 0 means no limit.
-func Differ(dir string, most int) (differ []string, err error) {
-	files, err := filepath.Glob(filepath.Join(dir, "*.txt"))
+// Differ plays the transcripts that match a pattern of filepath.Glob, and returns
+// the names of those whose output differs or that break a rule.
+func Differ(pattern string) (differ []string, err error) {
+	files, err := filepath.Glob(pattern)
 	if err != nil {
-		return nil, fmt.Errorf("list transcripts in %s: %w", dir, err)
+		return nil, fmt.Errorf("list transcripts %s: %w", pattern, err)
 	}
 	if len(files) == 0 {
-		return nil, fmt.Errorf("there are no transcripts in %s", dir)
+		return nil, fmt.Errorf("there is no transcript %s", pattern)
 	}
-	texts := map[string]string{}
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			return nil, fmt.Errorf("read transcript: %w", err)
 		}
-		texts[file] = string(text)
-	}
-	slices.SortStableFunc(files, func(a, b string) int { return cmp.Compare(len(texts[a]), len(texts[b])) })
-	for _, file := range files {
-		if got, w := Play(texts[file], Options{}); got != texts[file] || w.Broken() != nil {
+		if got, w := Play(string(text), Options{}); got != string(text) || w.Broken() != nil {
 			differ = append(differ, filepath.Base(file))
-		}
-		if most > 0 && len(differ) == most {
-			break
 		}
 	}
 	return differ, nil

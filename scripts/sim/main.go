@@ -17,15 +17,15 @@ func main() {
 	from := flag.Uint64("from", 1, "the first seed")
 	one := flag.Uint64("seed", 0, "run only this seed and print its script")
 	trace := flag.Bool("trace", false, "with -seed: print everything that happens")
-	scripts := flag.String("scripts", "", "instead of seeds, play the scripts in this directory and name those that go otherwise")
+	scripts := flag.String("scripts", "", "instead of seeds, play the scripts that match this pattern, and name those that fail")
 	workers := flag.Int("workers", 0, "how many at once; 0: one a processor")
 	shrink := flag.Int("shrink", 400, "how many runs a search for the shortest script may take; 0: print the whole script")
-	stop := flag.Int("stop", 5, "give up after so many failing seeds or scripts; 0: never")
+	stop := flag.Int("stop", 5, "give up after so many failing seeds; 0: never")
 	flag.Parse()
 	debug.SetGCPercent(-1) // worlds are small; memory is cheaper than time
 	debug.SetMemoryLimit(256 << 20)
 	if *scripts != "" {
-		os.Exit(play(*scripts, *stop))
+		os.Exit(play(*scripts))
 	}
 	if *one > 0 {
 		os.Exit(single(*one, *trace, *shrink))
@@ -68,8 +68,8 @@ func single(seed uint64, trace bool, shrink int) int {
 }
 
 // play prints the scripts whose output differs from the recorded one.
-func play(dir string, stop int) int {
-	differ, err := simulation.Differ(dir, stop)
+func play(pattern string) int {
+	differ, err := simulation.Differ(pattern)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 2
