@@ -55,7 +55,7 @@ func (c *coordinator) checkNames(v verb, o *Order) *OrderResult {
 	switch {
 	case o.Node == "" && v.about == aNode:
 		return refuse(CodeUsage, "%s needs a node", o.Verb)
-	case o.Node != "" && !configured && !(v.retired && c.replica.isMember(o.Node)):
+	case o.Node != "" && !configured && !(v.retired && c.replica.roster.has(o.Node)):
 		return refuse(CodeNoSuch, "there is no node %q", o.Node)
 	case n.Witness && !v.witness:
 		return refuse(CodeNowhere, "%s is a witness and runs nothing", o.Node)

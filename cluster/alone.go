@@ -23,8 +23,8 @@ import (
 // Under "takeover", a node that may lack decisions acts as if it had never heard the peer.
 func (r *replica) goOnAlone() {
 	cfg := r.ruling()
-	if r.laid != nil {
-		r.takeBack()
+	if r.heal.laid != nil {
+		r.heal.takeBack()
 		return
 	}
 	voters := cfg.Voters()
@@ -61,8 +61,8 @@ func (r *replica) goOnAlone() {
 // It reports whether that is the case. The peer reports its running groups when it joins.
 func (r *replica) forkForEmptyPeer(peer string) bool {
 	since, ever := r.heardInLineage[peer]
-	f, ok := r.hellos[peer]
-	if !ok || !f.hello.Empty || r.now.Longest(f.at) > r.deadtime() || !r.surelyElapsed(r.started, r.deadtime()) || ever && !r.surelyElapsed(since, r.deadtime()) {
+	f, ok := r.greeter.recent(peer)
+	if !ok || !f.hello.Empty || !r.surelyElapsed(r.started, r.deadtime()) || ever && !r.surelyElapsed(since, r.deadtime()) {
 		return false
 	}
 	r.fork(peer, r.now.Add(-r.deadtime()), fmt.Sprintf("%s has an empty store: this node goes on alone, and takes it in", peer), false)
@@ -77,7 +77,7 @@ func (r *replica) takeOver(peer string) {
 		if !r.surelyElapsed(since, r.deadtime()) {
 			return
 		}
-	} else if f, ok := r.hellos[peer]; ok && r.log != nil && f.hello.Empty && r.now.Longest(f.at) <= r.deadtime() {
+	} else if f, ok := r.greeter.recent(peer); ok && r.log != nil && f.hello.Empty {
 		// The peer has lost its store, so this one is the only copy. The exception is two of
 		// three nodes forming a cluster: the peer is about to get its first state.
 		if !r.surelyElapsed(r.started, r.deadtime()) || r.log.pristine() && len(cfg.Voters()) > 2 {
@@ -159,15 +159,16 @@ func (r *replica) fork(peer string, since Instant, why string, off bool) bool {
 	}
 	if s.node(r.node).Boot != r.opts.Boot || !r.upToDate() {
 		s.doubt(r.node, peer)
-		if f, met := r.hellos[peer]; !met || r.now.Longest(f.at) > r.deadtime() {
+		if _, met := r.greeter.recent(peer); !met {
 			s.presumeNewest(l.last()+1, peer)
 		}
 	}
 	r.note("warn", "alone", "", "", "%s", why)
 	s.remember(Notice{Wall: r.now.Wall, Level: "warn", Kind: "forked", Node: r.node, Text: r.node + " went on alone without " + peer + ": " + why})
 	r.beginLineage(s, id, l.last()+1, l.term()+1, func() {
-		// The peer's silence has lasted deadtime already.
-		r.elect.leader, r.heard[peer], r.elect.forked = peer, since, true
+		r.elect.wentAlone()
+		r.elect.replaces(peer)
+		r.heard[peer] = since // its silence has lasted deadtime already
 	})
 	return true
 }
@@ -176,7 +177,7 @@ func (r *replica) fork(peer string, since Instant, why string, off bool) bool {
 // tell. A learner may have been away since its goodbye, and a voter's store may have been
 // rolled back.
 func (r *replica) upToDate() bool {
-	return r.log.state.isVoter(r.log.id) && !r.lacksDecisions() || r.elect.complete
+	return r.log.state.isVoter(r.log.id) && !r.elect.lacksDecisions() || r.elect.complete
 }
 
 // onlyVote reports whether there are no voters other than these two.
@@ -223,8 +224,7 @@ func (r *replica) mustHear(peer string) bool {
 	if _, kin := r.heardInLineage[peer]; kin {
 		return false // the peer follows this node's log
 	}
-	f, heard := r.hellos[peer]
-	heard = heard && r.now.Longest(f.at) <= r.deadtime()
+	f, heard := r.greeter.recent(peer)
 	rival := heard && f.hello.Alone && f.lineage != r.id.Lineage
 	if !r.id.Outdone && (r.inSinceBoot() || !rival && !(cfg.TwoFence() && cfg.BootAlone == config.BootFence)) {
 		return false

@@ -45,7 +45,7 @@ func (c *coordinator) sendBeats() {
 		c.touch()
 	}
 	announced := c.announced()
-	for _, node := range c.replica.others() {
+	for _, node := range c.replica.roster.others() {
 		b := &Beat{Term: c.term, Sent: c.now, Applied: c.log.applied, View: c.replica.viewSeq, Deaf: c.deaf}
 		if ns := c.log.state.Nodes[node]; ns != nil {
 			b.RaftID = ns.RaftID

@@ -142,8 +142,8 @@ func (g *groupState) outdate(next []config.Resource) {
 // new file if this node has an earlier one. It never overwrites a file that was edited by
 // hand, or one that a reload has just offered as a rollback.
 func (c *Core) followConfiguration() {
-	nodes := c.replica.memberNodes()
-	if more := c.replica.introducedNodes(); len(more) > 0 { // rare; avoids a copy in every Step
+	nodes := c.replica.roster.nodes()
+	if more := c.replica.roster.introducedNodes(); len(more) > 0 { // rare; avoids a copy in every Step
 		nodes = slices.Concat(nodes, more)
 	}
 	same := slices.EqualFunc(nodes, c.contacts, func(a, b config.Node) bool {

@@ -158,7 +158,7 @@ func (c *Core) dispatch(ev Event) {
 func (c *Core) settle() {
 	c.replica.watchDisk()
 	c.replica.pump()
-	c.replica.elections()
+	c.replica.elect.run()
 	if c.lead != nil {
 		c.lead.beat()
 	}
@@ -167,7 +167,7 @@ func (c *Core) settle() {
 	c.deliberate()
 	c.orders()
 	c.replica.goOnAlone()
-	c.replica.sendHellos()
+	c.replica.greeter.sendHellos()
 	c.host.tendWatchdog()
 	c.leaveStep()
 	c.replica.pump()
@@ -241,32 +241,32 @@ func (c *Core) received(m *Message) {
 	}
 	switch {
 	case m.Hello != nil:
-		r.helloFrom(m)
+		r.greeter.helloFrom(m)
 		return
 	case m.Form != nil:
 		r.formation.formFrom(m)
 		return
 	case m.Welcome != nil:
-		r.welcomeFrom(m)
+		r.greeter.welcomeFrom(m)
 		return
 	case m.Introduction != nil:
-		r.introducedBy(m)
+		r.roster.introducedBy(m)
 		return
 	}
 	if r.log == nil || m.Lineage != r.id.Lineage {
 		if !late { // a recording would make a dead node seem about to join
-			r.answerOutsider(m)
+			r.greeter.answerOutsider(m)
 		}
 		return
 	}
 	if !late {
 		r.heardInLineage[m.From] = c.now
 		r.together(m)
-		delete(r.hellos, m.From)
+		r.greeter.forget(m.From)
 	}
 	switch {
 	case m.Raft != nil:
-		r.stepRaft(m, late)
+		r.elect.stepRaft(m, late)
 	case m.Beat != nil:
 		if r.beatFrom(m, late) {
 			c.host.answer()
@@ -282,7 +282,7 @@ func (c *Core) received(m *Message) {
 	case m.Refusal != nil:
 		c.refused(m)
 	case m.Bye != nil:
-		r.byeFrom(m)
+		r.elect.byeFrom(m)
 	case m.View != nil:
 		c.viewed(m)
 	}

@@ -15,10 +15,10 @@ func (c *coordinator) decide() {
 		return
 	}
 	c.toFence = map[string]string{}
-	for _, n := range c.replica.memberNodes() {
+	for _, n := range c.replica.roster.nodes() {
 		c.decideNode(n)
 	}
-	for _, n := range c.replica.others() {
+	for _, n := range c.replica.roster.others() {
 		c.assignRaftID(n)
 	}
 	groups := c.groups()
@@ -27,7 +27,7 @@ func (c *coordinator) decide() {
 			c.decideAbout(m)
 		}
 	}
-	for _, n := range c.replica.members() {
+	for _, n := range c.replica.roster.members() {
 		c.decideFencing(n)
 	}
 	c.decideConfiguration()
@@ -84,7 +84,7 @@ func (c *coordinator) decideGroup(name string, g *groupState) {
 		return
 	}
 	p := c.place(name)
-	if p.Wait != "" && !c.replica.isMember(p.Wait) {
+	if p.Wait != "" && !c.replica.roster.has(p.Wait) {
 		c.open++ // heedPeers does not watch a removed node, so do not cache
 	}
 	c.noteNewGroup(name, g)

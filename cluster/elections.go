@@ -10,6 +10,8 @@ import (
 // is never ticked. Instead it is made to forget a silent leader, and to campaign after a
 // delay that depends on its rank.
 type election struct {
+	replica *replica
+
 	heard    Instant // the leader's last heartbeat, or the start of the daemon
 	leader   string  // sender of that heartbeat
 	answered Instant // newest beat this node answered: its promise not to vote
@@ -22,10 +24,43 @@ type election struct {
 	complete bool // this daemon has caught up with the coordinator at least once
 	fresh    bool // the lineage began under this daemon, so there are no earlier promises
 	forked   bool // this daemon has gone on alone itself
+
+	knownApplied decision // newest entry that any node of this lineage has applied
 }
 
 // restart counts the leader's silence from now.
-func (e *election) restart(now Instant) { e.heard = now }
+func (e *election) restart() { e.heard = e.replica.now }
+
+// sleptThrough keeps a pause of this node from counting as the leader's silence.
+func (e *election) sleptThrough(later func(Instant) Instant) { e.heard = later(e.heard) }
+
+// logResumed is called when this node returns to a log that it had laid aside.
+func (e *election) logResumed() {
+	e.restart()
+	e.knownApplied = decision{}
+}
+
+// logOpened is called for a new log, in which this node has promised nothing yet.
+func (e *election) logOpened() {
+	e.logResumed()
+	e.answered, e.complete = Instant{}, false
+}
+
+// lineageBegins is called before this daemon stores the first state of a lineage.
+func (e *election) lineageBegins() { e.fresh = true }
+
+// wentAlone is called when this daemon makes itself the only voter.
+func (e *election) wentAlone() { e.forked = true }
+
+// replaces names the node whose silence has caused the coming election.
+func (e *election) replaces(leader string) { e.leader = leader }
+
+// promise counts a beat as the leader's heartbeat, and promises its sender not to vote for a
+// while (mayVote).
+func (e *election) promise(beat *Message) {
+	e.heard, e.leader = e.replica.now, beat.From
+	e.answered, e.by, e.daemon = e.replica.now, beat.From, newest{boot: beat.Boot, start: beat.Start}
+}
 
 // mayVote is the voter's promise: it refuses votes and pre-votes until D − k
 // after the newest beat it answered, because the coordinator echoes on the
@@ -34,7 +69,8 @@ func (e *election) restart(now Instant) { e.heard = now }
 //
 // Where only two nodes vote the promise is needless: an election needs both, and
 // neither votes while it leads.
-func (r *replica) mayVote() bool {
+func (e *election) mayVote() bool {
+	r := e.replica
 	if r.disk.unsaved() {
 		return false // the vote could not be stored
 	}
@@ -42,14 +78,15 @@ func (r *replica) mayVote() bool {
 		return true
 	}
 	promise := r.deadtime() - r.keepalive()
-	if r.now.Shortest(r.elect.start) < promise && !r.elect.fresh && !r.log.soleVoter() {
+	if r.now.Shortest(e.start) < promise && !e.fresh && !r.log.soleVoter() {
 		return false
 	}
-	return r.elect.answered.IsZero() || r.now.Shortest(r.elect.answered) >= promise
+	return e.answered.IsZero() || r.now.Shortest(e.answered) >= promise
 }
 
 // stepRaft passes a message to raft, unless it is about a vote that must be refused.
-func (r *replica) stepRaft(m *Message, late bool) {
+func (e *election) stepRaft(m *Message, late bool) {
+	r := e.replica
 	in, ok := r.log.read(m)
 	if !ok {
 		return
@@ -61,7 +98,7 @@ func (r *replica) stepRaft(m *Message, late bool) {
 			r.log.resetProgress(in.GetFrom())
 		}
 	case raftVote:
-		if !r.mayVote() || r.unelectable(in.candidate(r.log)) {
+		if !e.mayVote() || e.unelectable(in.candidate(r.log)) {
 			return
 		}
 		if r.lead != nil && r.lead.saidBye {
@@ -69,14 +106,14 @@ func (r *replica) stepRaft(m *Message, late bool) {
 		}
 	case raftSign:
 		if in.GetTerm() >= r.log.term() && !late {
-			r.elect.heard, r.elect.leader = r.now, m.From
+			e.heard, e.leader = r.now, m.From
 		}
 	}
 	if r.disk.unsaved() {
 		r.log.skipCommitted(in)
 	}
 	if r.log.contradicts(in) {
-		r.overruled(m.From, in.GetIndex())
+		r.heal.overruled(m.From, in.GetIndex())
 		return
 	}
 	r.log.askForLost(in)
@@ -85,7 +122,7 @@ func (r *replica) stepRaft(m *Message, late bool) {
 	}
 }
 
-// elections does this node's part in electing a coordinator. The first matching row
+// run does this node's part in electing a coordinator. The first matching row
 // applies; docs/design.md defines D, k and p.
 //
 //	this node                       does
@@ -96,7 +133,8 @@ func (r *replica) stepRaft(m *Message, late bool) {
 //	is a candidate                  gives the election time to finish
 //	lacks a known decision          forgets the leader after D − k, and does not campaign
 //	otherwise                       forgets it too, and campaigns after D + rank × p/4
-func (r *replica) elections() {
+func (e *election) run() {
+	r := e.replica
 	l := r.log
 	if l != nil && r.lead != nil && !l.isLeader() {
 		r.deposed()
@@ -113,21 +151,22 @@ func (r *replica) elections() {
 	case !l.state.isVoter(l.id) || l.ready != nil:
 		// This node may be a voter without knowing it yet, and raft refuses to vote while
 		// it believes in a leader.
-		if l.ready == nil && l.follows() && r.surelyElapsed(r.elect.heard, r.deadtime()-r.keepalive()) {
+		if l.ready == nil && l.follows() && r.surelyElapsed(e.heard, r.deadtime()-r.keepalive()) {
 			l.forgetLeader()
 		}
 	case l.soleVoter():
-		r.campaignAlone()
+		e.campaignAlone()
 	default:
-		if ns := l.state.Nodes[r.node]; ns != nil && ns.Gone != nil && !r.surelyElapsed(r.elect.heard, 3*r.deadtime()) {
+		if ns := l.state.Nodes[r.node]; ns != nil && ns.Gone != nil && !r.surelyElapsed(e.heard, 3*r.deadtime()) {
 			return
 		}
-		r.campaignByRank()
+		e.campaignByRank()
 	}
 }
 
 // campaignAlone elects the only voter, unless its peer may be deciding too.
-func (r *replica) campaignAlone() {
+func (e *election) campaignAlone() {
+	r := e.replica
 	for _, peer := range r.ruling().Voters() {
 		if peer != r.node && r.mustHear(peer) {
 			return
@@ -135,12 +174,12 @@ func (r *replica) campaignAlone() {
 	}
 	// A sole voter that comes up listens first: while it was away its peer may
 	// have gone on alone too, and then two would start the same groups.
-	if len(r.ruling().Voters()) == 2 && !r.elect.forked && !r.surelyElapsed(r.elect.start, r.deadtime()) {
+	if len(r.ruling().Voters()) == 2 && !e.forked && !r.surelyElapsed(e.start, r.deadtime()) {
 		return
 	}
 	// A coordinator that gave up its vote may still hold a lease from this node's answer,
 	// until its Bye.
-	if !r.elect.answered.IsZero() && !r.surelyElapsed(r.elect.answered, r.deadtime()-r.keepalive()) {
+	if !e.answered.IsZero() && !r.surelyElapsed(e.answered, r.deadtime()-r.keepalive()) {
 		return
 	}
 	r.log.campaign()
@@ -148,9 +187,9 @@ func (r *replica) campaignAlone() {
 }
 
 // campaignByRank forgets a silent leader, and asks for votes when it is this node's turn.
-func (r *replica) campaignByRank() {
+func (e *election) campaignByRank() {
+	r := e.replica
 	l := r.log
-	e := &r.elect
 	k := r.keepalive()
 	pace := config.Pace(r.conf())
 	rank := time.Duration(r.conf().Rank(r.node))
@@ -174,13 +213,13 @@ func (r *replica) campaignByRank() {
 	if l.follows() {
 		l.forgetLeader() // first, or raft would keep refusing to vote
 	}
-	if r.unelectable(l.end()) {
+	if e.unelectable(l.end()) {
 		return
 	}
 	if !r.surelyElapsed(e.heard, r.deadtime()+rank*pace/4) || !e.tried.IsZero() && !r.surelyElapsed(e.tried, pace/2+rank*pace/4) {
 		return
 	}
-	if !r.mayVote() {
+	if !e.mayVote() {
 		r.wakeIn(k / 4)
 		return
 	}
@@ -197,7 +236,7 @@ func (r *replica) deposed() {
 	// A winner that is unseated before its first commit retries at once: the rival may lack
 	// that entry, and then cannot win.
 	if r.lead.active || r.log.term() == r.lead.term {
-		r.elect.restart(r.now)
+		r.elect.restart()
 	}
 	r.endLead()
 	r.view = nil
@@ -211,27 +250,28 @@ func (r *replica) endLead() {
 }
 
 // byeFrom handles a coordinator's announcement that it has stopped deciding.
-func (r *replica) byeFrom(m *Message) {
+func (e *election) byeFrom(m *Message) {
+	r := e.replica
 	if m.Bye.Term >= r.log.term() {
 		if r.follow.from == m.From {
 			r.follow.bye = true
 		}
-		r.retired(m.From)
+		e.retired(m.From)
 	}
 }
 
 // restarted ends the promise to a coordinator whose daemon has restarted. Starts are ordered
 // only within one boot.
-func (r *replica) restarted(m *Message) {
-	if e := &r.elect; e.by == m.From && e.daemon.boot == m.Boot && earlier(e.daemon.start, m.Start) {
-		r.retired(m.From)
+func (e *election) restarted(m *Message) {
+	if e := &e.replica.elect; e.by == m.From && e.daemon.boot == m.Boot && earlier(e.daemon.start, m.Start) {
+		e.retired(m.From)
 	}
 }
 
 // retired ends the promise to a coordinator that has stopped echoing, and skips the wait for
 // its silence.
-func (r *replica) retired(coordinator string) {
-	e := &r.elect
+func (e *election) retired(coordinator string) {
+	r := e.replica
 	if e.by == coordinator {
 		e.answered, e.by = Instant{}, ""
 	}
@@ -251,7 +291,16 @@ func (r *replica) sayBye() {
 		term = r.lead.term
 		r.lead.saidBye, r.lead.deaf = true, false
 	}
-	for _, n := range r.others() {
+	for _, n := range r.roster.others() {
 		r.send(n, Message{Bye: &Bye{Term: term}})
+	}
+}
+
+// caughtUp records that this node has applied everything that the newest beat announced. It
+// also runs between beats, because the next one may never come.
+func (e *election) caughtUp() {
+	r := e.replica
+	if r.follow.from != "" && r.log.applied >= r.follow.goal {
+		e.complete = true
 	}
 }

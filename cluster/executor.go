@@ -26,7 +26,7 @@ func (h *host) executeFencing() {
 	}
 	s := h.replica.log.state
 	h.dropOldAttempts(s)
-	for _, target := range h.replica.members() {
+	for _, target := range h.replica.roster.members() {
 		ns := s.Nodes[target]
 		if ns == nil || ns.Fencing == nil || ns.Fencing.Executor != h.node {
 			continue

@@ -122,7 +122,7 @@ func aboutFailure(r *record) string {
 // decideFailures puts reported failures into the log, and forgets old ones
 // after failure_timeout.
 func (c *coordinator) decideFailures(name string, g *groupState) {
-	for _, n := range c.replica.memberNodes() {
+	for _, n := range c.replica.roster.nodes() {
 		p := c.peers[n.Name]
 		if p == nil {
 			continue

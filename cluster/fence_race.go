@@ -48,7 +48,7 @@ func (fr *fenceRace) fenceAndGoOn(peer string) {
 	if fr.op != 0 || !r.log.hasState() {
 		return
 	}
-	if _, ever := r.heardInLineage[peer]; (!r.log.state.isVoter(r.log.id) || r.lacksDecisions()) && (ever || r.bootAlone() != config.BootFence) {
+	if _, ever := r.heardInLineage[peer]; (!r.log.state.isVoter(r.log.id) || r.elect.lacksDecisions()) && (ever || r.bootAlone() != config.BootFence) {
 		return // a learner, or a node that lacks decisions, goes on only after booting alone
 	}
 	if r.forkForEmptyPeer(peer) {
@@ -222,3 +222,6 @@ func (fr *fenceRace) end() {
 		fr.storeIntent(Intent{}, func() {})
 	}
 }
+
+// sleptThrough restarts the delay: a node never fences for a silence during its own pause.
+func (fr *fenceRace) sleptThrough() { fr.since, fr.tries = Instant{}, 0 }

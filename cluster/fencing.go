@@ -90,7 +90,7 @@ func (c *coordinator) decideFencing(node string) {
 		if why == "" || !c.fenceable(node) {
 			return
 		}
-		if live && slices.ContainsFunc(c.replica.members(), func(n string) bool { return c.pending(aboutNode(n)) }) {
+		if live && slices.ContainsFunc(c.replica.roster.members(), func(n string) bool { return c.pending(aboutNode(n)) }) {
 			return // the pending entry may fence another node for the same cause
 		}
 		job = &fenceJob{Why: why, Live: live}
@@ -223,7 +223,7 @@ func (c *coordinator) stillWanted(node string, job *fenceJob) bool {
 // present node after each failure. It returns "" if there is none.
 func (c *coordinator) executor(target string, tries int) string {
 	var able []string
-	for _, n := range append([]string{c.node}, c.replica.others()...) {
+	for _, n := range append([]string{c.node}, c.replica.roster.others()...) {
 		if n != target && c.presenceOf(n) == present && c.log.state.node(n).Fencing == nil {
 			able = append(able, n)
 		}

@@ -45,19 +45,16 @@ func (r *replica) beatFrom(m *Message, late bool) bool {
 		return false // sent before the Bye; a new promise would delay the election by deadtime
 	}
 	f.goal = b.Applied
-	r.caughtUp()
+	r.elect.caughtUp()
 	if b.Deaf {
 		f.deaf = b.Sent
 		return true // answer, but count no heartbeat and promise nothing
 	}
 	f.beat, f.at = b.Sent, r.now
-	e := &r.elect
-	e.heard, e.leader = r.now, m.From
+	r.elect.promise(m)
 	if b.Term > term {
-		// raft has not heard of the term yet: the promise below is all that counts.
-		r.touch()
+		r.touch() // raft has not heard of the term yet: the promise is all that counts
 	}
-	e.answered, e.by, e.daemon = r.now, m.From, newest{boot: m.Boot, start: m.Start}
 	for _, g := range b.Announce {
 		r.emit(Announce{Group: g})
 	}
@@ -71,15 +68,7 @@ func (r *replica) otherRaftID(m *Message) {
 	old := b.Term < f.term || b.Term == f.term && b.Sent.Boot < f.beat.Boot || b.Applied < r.log.applied ||
 		b.RaftID == 0 && m.Count < r.newest[m.From].count
 	if (b.RaftID > r.log.id || b.RaftID == 0) && !old && !r.disk.busy() {
-		r.expelled(m.From)
-	}
-}
-
-// caughtUp records that this node has applied everything that the newest beat announced. It
-// also runs between beats, because the next one may never come.
-func (r *replica) caughtUp() {
-	if r.follow.from != "" && r.log.applied >= r.follow.goal {
-		r.elect.complete = true
+		r.heal.expelled(m.From)
 	}
 }
 

@@ -20,12 +20,12 @@ type formation struct {
 func (fm *formation) tryCreate() {
 	r := fm.replica
 	voters := fm.founders()
-	if len(voters) == 0 || voters[0] != r.node || r.laid != nil {
+	if len(voters) == 0 || voters[0] != r.node || r.heal.laid != nil {
 		return
 	}
 	delay := r.opts.StoreDelay
 	for _, v := range voters[1:] {
-		f, ok := r.hellos[v]
+		f, ok := r.greeter.hellos[v]
 		if !ok || f.lineage != "" || r.now.Longest(f.at) > 2*r.deadtime() {
 			return
 		}
@@ -60,7 +60,7 @@ func (fm *formation) createAlone() {
 		}
 	}
 	s.StoreDelay = time.Duration(r.opts.StoreDelay)
-	r.elect.forked = true
+	r.elect.wentAlone()
 	r.beginLineage(s, me, 1, 1, nil)
 }
 
@@ -107,7 +107,7 @@ func (fm *formation) resendForms() {
 		if v == r.node {
 			continue
 		}
-		f, ok := r.hellos[v]
+		f, ok := r.greeter.hellos[v]
 		other := f.lineage != "" && f.lineage != r.id.Lineage
 		if !ok || r.now.Longest(f.at) > 2*r.deadtime() || f.hello.Index > 1 || other && f.hello.Index == 0 {
 			return
@@ -129,7 +129,7 @@ func (fm *formation) formFrom(m *Message) {
 	r := fm.replica
 	f := m.Form
 	if f.Stored {
-		delete(r.hellos, m.From) // its store is no longer empty
+		r.greeter.forget(m.From) // its store is no longer empty
 		if f.Lineage == r.id.Lineage && r.log != nil && r.lead == nil && r.log.pristine() {
 			fm.storedBy(m.From)
 		}
@@ -139,7 +139,7 @@ func (fm *formation) formFrom(m *Message) {
 		r.send(m.From, Message{Form: &Form{Lineage: f.Lineage, Stored: true}})
 		return
 	}
-	if r.id.Lineage != "" || r.disk.busy() || r.laid != nil || f.Digest != r.digest {
+	if r.id.Lineage != "" || r.disk.busy() || r.heal.laid != nil || f.Digest != r.digest {
 		return
 	}
 	s, err := readFirst(f.Initial)

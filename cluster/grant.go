@@ -105,7 +105,7 @@ func (c *coordinator) mightRun(name string, g *groupState) []string {
 			nodes = append(nodes, n)
 		}
 	}
-	for _, n := range c.replica.memberNodes() {
+	for _, n := range c.replica.roster.nodes() {
 		if p := c.peers[n.Name]; p != nil && !slices.Contains(nodes, n.Name) {
 			if _, ok := p.report[name]; ok {
 				nodes = append(nodes, n.Name)

@@ -2,6 +2,20 @@ package cluster
 
 import "time"
 
+// healer decides which of two histories stays when they meet, and gives this node's up if it
+// loses.
+type healer struct {
+	replica *replica
+	laid    *laidAside // a log that was given up, until the winner's snapshot is stored
+	healing
+}
+
+// replaced is called when the store has the winner's log: there is no way back now.
+func (hl *healer) replaced() { hl.laid = nil }
+
+// takenIn is called when the log has taken this daemon in.
+func (hl *healer) takenIn() { hl.healing = healing{} }
+
 // verdict is what a node does about a Hello from another lineage.
 type verdict int
 
@@ -34,7 +48,8 @@ const (
 //
 // The loser sets its log aside and joins as a learner. No group is stopped before the
 // winner commits the record that takes the loser in (see adoptions).
-func (r *replica) meet(m *Message) {
+func (hl *healer) meet(m *Message) {
+	r := hl.replica
 	v := meetIgnore
 	switch h := m.Hello; {
 	case r.log.outlived(m.Lineage) != "", !h.Lead && r.active():
@@ -42,43 +57,44 @@ func (r *replica) meet(m *Message) {
 	case r.log == nil:
 	case h.Lead:
 		if !r.active() && r.log.soleVoter() {
-			r.setOutdone(true)
+			hl.setOutdone(true)
 		}
-		v = r.judgeCoordinator(m)
-	case h.Heir && !r.keepsTo(m):
+		v = hl.judgeCoordinator(m)
+	case h.Heir && !hl.keepsTo(m):
 		v = meetYield // this store predates the fork, so neither node can use the other's vote
 	}
 	switch v {
 	case meetAnswer:
-		r.sendHello(m.From)
+		r.greeter.sendHello(m.From)
 	case meetYield:
-		r.surrender(m.From)
+		hl.surrender(m.From)
 	case meetConcede:
-		r.sendHello(m.From)
-		r.surrender(m.From)
+		r.greeter.sendHello(m.From)
+		hl.surrender(m.From)
 	case meetApart:
 		r.obstacle.explain(r.step, "%s belongs to another cluster's history, and the two are kept apart: empty the state directory of the node whose history is not wanted, to let it join the other", m.From)
 	}
 }
 
 // judgeCoordinator is the part of meet's table in which the other node is a coordinator.
-func (r *replica) judgeCoordinator(m *Message) verdict {
+func (hl *healer) judgeCoordinator(m *Message) verdict {
+	r := hl.replica
 	h := m.Hello
 	ofMany := len(r.conf().Voters()) > 2 && len(r.log.state.Voters) > 1 && !h.Heir
 	switch {
 	case h.Meet != r.id.Lineage || h.MeetStart != r.opts.Start:
 		return meetAnswer
-	case ofMany && h.Alone && r.sibling(m):
+	case ofMany && h.Alone && hl.sibling(m):
 		return meetAnswer // it forked when there were two voters, and will yield
-	case ofMany && r.undecided():
+	case ofMany && hl.undecided():
 		return meetConcede
 	case ofMany:
 		return meetApart // three voters never fork, so that is another cluster
-	case !r.active() && r.follow.from != "" && r.keepsTo(m):
+	case !r.active() && r.follow.from != "" && hl.keepsTo(m):
 		return meetIgnore // the two coordinators will meet
 	case !r.active():
 		return meetYield
-	case r.losesTo(m):
+	case hl.losesTo(m):
 		return meetConcede
 	}
 	return meetAnswer
@@ -93,9 +109,10 @@ func (r *replica) judgeCoordinator(m *Message) verdict {
 //  3. the history with more forks: between two forks, two nodes confirmed its decisions;
 //  4. the node that had been coordinator for longer when they first met;
 //  5. the node that comes first in [nodes].
-func (r *replica) losesTo(m *Message) bool {
+func (hl *healer) losesTo(m *Message) bool {
+	r := hl.replica
 	h, alone := m.Hello, r.log.soleVoter()
-	if alone && h.Voters > 1 && r.sibling(m) {
+	if alone && h.Voters > 1 && hl.sibling(m) {
 		return true
 	}
 	if alone != h.Alone {
@@ -111,7 +128,8 @@ func (r *replica) losesTo(m *Message) bool {
 // keepsTo reports whether this node stays with its coordinator after meeting another
 // history. A fork of its own history exists because that coordinator was silent, so this
 // node follows the fork as soon as it would be free to vote.
-func (r *replica) keepsTo(m *Message) bool {
+func (hl *healer) keepsTo(m *Message) bool {
+	r := hl.replica
 	h := m.Hello
 	if h.Heir && m.From == r.follow.from {
 		return false // its own coordinator has begun that history
@@ -121,7 +139,8 @@ func (r *replica) keepsTo(m *Message) bool {
 
 // setOutdone stores whether another history has a coordinator. A daemon that restarts before
 // it has joined that history must not decide from its own log either.
-func (r *replica) setOutdone(outdone bool) {
+func (hl *healer) setOutdone(outdone bool) {
+	r := hl.replica
 	if r.id.Outdone != outdone {
 		r.id.Outdone = outdone
 		id := r.id
@@ -142,20 +161,22 @@ func (l *leadership) ledAtMeeting(lineage string, now Instant) int64 {
 
 // expelled rejoins after this node has lost its raft id, because it was seen with an empty
 // store or came back with an old disk. Promises made under that id no longer count.
-func (r *replica) expelled(by string) {
+func (hl *healer) expelled(by string) {
+	r := hl.replica
 	r.note("warn", "rejoin", "", "", "the store of this node is no longer part of the cluster: it is set aside, and this node rejoins")
 	r.restartEmpty(by)
 }
 
 // overruled rejoins after the majority has lost entries that are committed here, and has
 // replaced them. after is the last common entry.
-func (r *replica) overruled(by string, after uint64) {
+func (hl *healer) overruled(by string, after uint64) {
+	r := hl.replica
 	if r.disk.busy() || r.log.ready != nil {
 		return // the leader will repeat the message
 	}
 	r.note("error", "rejoin", "", "", "the other nodes have lost decisions that are stored here, and %s decides without them: this node sets its log aside and rejoins", by)
 	if s, err := r.log.stateAtEnd(func(*state) bool { return true }); err == nil {
-		r.heal.begin(r.step, s, func(n Notice) bool { return n.Index > after })
+		hl.begin(r.step, s, func(n Notice) bool { return n.Index > after })
 	}
 	r.restartEmpty(by)
 }
@@ -181,21 +202,22 @@ func (h *healing) begin(at *step, s *state, lost func(Notice) bool) {
 }
 
 // surrender gives up this node's lineage for that of another node. Its groups keep running.
-func (r *replica) surrender(to string) {
+func (hl *healer) surrender(to string) {
+	r := hl.replica
 	if r.disk.busy() || r.log.ready != nil {
 		return // the two will meet again in a moment
 	}
 	r.note("warn", "heal", "", "", "%s decides for the cluster: this node sets its own log aside and follows", to)
 	if r.log.state.isVoter(r.log.id) { // a lineage can continue without a learner
-		r.heal.former = r.id.Lineage
+		hl.former = r.id.Lineage
 	}
 	forked := r.log.state.forkWall()
-	r.heal.begin(r.step, r.log.state, func(n Notice) bool { return n.Wall >= forked })
+	hl.begin(r.step, r.log.state, func(n Notice) bool { return n.Wall >= forked })
 	// The store keeps the old log until the winner has taken this node in: if it
 	// dies before that, nothing is lost.
-	r.laid = &laidAside{log: r.log, id: r.id, to: to, at: r.now, kin: r.heardInLineage}
+	hl.laid = &laidAside{log: r.log, id: r.id, to: to, at: r.now, kin: r.heardInLineage}
 	r.forgetHistory()
-	r.sendHello(to)
+	r.greeter.sendHello(to)
 }
 
 // laidAside is a history that this node has given up but still has stored.
@@ -209,8 +231,9 @@ type laidAside struct {
 
 // takeBack returns to a history that was laid aside when the winner of the heal
 // has fallen silent before it took this node in.
-func (r *replica) takeBack() {
-	l := r.laid
+func (hl *healer) takeBack() {
+	r := hl.replica
+	l := hl.laid
 	if l == nil || r.disk.busy() || r.log != nil && r.log.ready != nil {
 		return
 	}
@@ -222,29 +245,9 @@ func (r *replica) takeBack() {
 		return
 	}
 	r.note("warn", "heal", "", "", "%s has fallen silent before it took this node in: this node goes back to its own log", l.to)
-	r.log, r.id, r.heardInLineage, r.laid, r.heal = l.log, l.id, l.kin, nil, healing{}
-	r.knownApplied = decision{}
+	r.log, r.id, r.heardInLineage, hl.laid, hl.healing = l.log, l.id, l.kin, nil, healing{}
 	r.unfollow()
-	r.elect.restart(r.now)
+	r.elect.logResumed()
 	r.touch()
 	r.up.opened()
-}
-
-// restartEmpty sets the store aside and says Hello without one.
-func (r *replica) restartEmpty(to string) {
-	r.forgetHistory()
-	id := r.id
-	r.disk.after(Store{Aside: true, Reset: true, Identity: &id}, func() {
-		r.sendHello(to)
-	})
-}
-
-// forgetHistory drops the log and the lineage from memory. The store is unchanged.
-func (r *replica) forgetHistory() {
-	r.up.givenUp()
-	r.endLead()
-	r.log, r.view = nil, nil
-	r.unfollow()
-	r.id = Identity{Format: StoreFormat, Node: r.node}
-	r.touch()
 }

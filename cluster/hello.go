@@ -5,6 +5,22 @@ import (
 	"slices"
 )
 
+// greeter exchanges Hellos with the nodes that have no coordinator in common with this one.
+type greeter struct {
+	replica *replica
+	hellos  map[string]lastHello // by node
+	greeted Instant              // when this node last greeted all others
+}
+
+// recent returns a node's newest Hello, and whether it came within deadtime.
+func (g *greeter) recent(node string) (lastHello, bool) {
+	f, ok := g.hellos[node]
+	return f, ok && g.replica.now.Longest(f.at) <= g.replica.deadtime()
+}
+
+// forget drops the Hello of a node that has joined this lineage since.
+func (g *greeter) forget(node string) { delete(g.hellos, node) }
+
 // lastHello is the newest Hello of a node that has another lineage or no coordinator.
 type lastHello struct {
 	hello   Hello
@@ -17,7 +33,8 @@ type lastHello struct {
 
 // sendHellos greets all nodes while this one has no coordinator, in order to form a cluster,
 // join one, or heal a fork.
-func (r *replica) sendHellos() {
+func (g *greeter) sendHellos() {
+	r := g.replica
 	lonely := r.log == nil || r.lead == nil && !r.beatLately()
 	if !lonely {
 		return
@@ -25,22 +42,23 @@ func (r *replica) sendHellos() {
 	if r.log == nil && r.id.Lineage != "" {
 		return // the lineage's origin is known only once its first state is stored
 	}
-	if !r.lastHellos.IsZero() && !r.surelyElapsed(r.lastHellos, r.keepalive()/2) {
+	if !g.greeted.IsZero() && !r.surelyElapsed(g.greeted, r.keepalive()/2) {
 		return
 	}
-	r.lastHellos = r.now
+	g.greeted = r.now
 	if r.id.Lineage == "" && len(r.file.Voters()) == 1 && !r.disk.busy() && !r.leaving {
 		r.formation.tryCreate() // a single voter waits for no Hello
 	}
-	for _, n := range r.others() {
-		r.sendHello(n)
+	for _, n := range r.roster.others() {
+		g.sendHello(n)
 	}
-	for _, n := range r.introducedNodes() {
-		r.sendHello(n.Name)
+	for _, n := range r.roster.introducedNodes() {
+		g.sendHello(n.Name)
 	}
 }
 
-func (r *replica) sendHello(node string) {
+func (g *greeter) sendHello(node string) {
+	r := g.replica
 	h := &Hello{Digest: r.digest, Empty: r.id.Lineage == "", Lead: r.active(), StoreDelay: r.opts.StoreDelay,
 		Rank: r.conf().Rank(r.node)}
 	if r.log != nil {
@@ -50,46 +68,48 @@ func (r *replica) sendHello(node string) {
 		h.Lives = r.inSinceBoot() && !r.id.Outdone
 		h.Origin, h.Forks = r.log.state.origin(), r.log.state.Forks
 	}
-	if f, ok := r.hellos[node]; ok && f.lineage != r.id.Lineage && f.lineage != "" && r.log != nil {
+	if f, ok := g.hellos[node]; ok && f.lineage != r.id.Lineage && f.lineage != "" && r.log != nil {
 		h.Heir = slices.Contains(r.log.state.Past, f.lineage)
 		if r.active() {
 			h.Meet, h.MeetStart, h.Led = f.lineage, f.start, r.lead.ledAtMeeting(f.lineage, r.now)
 		}
 	}
-	h.Outlived = r.log.outlived(r.hellos[node].lineage)
+	h.Outlived = r.log.outlived(g.hellos[node].lineage)
 	r.send(node, Message{Hello: h})
 }
 
 // answerOutsider answers any other message from another lineage with a Hello, so that both
 // sides learn of each other.
-func (r *replica) answerOutsider(m *Message) {
+func (g *greeter) answerOutsider(m *Message) {
+	r := g.replica
 	if m.Lineage == r.id.Lineage {
 		return
 	}
-	f := r.hellos[m.From]
+	f := g.hellos[m.From]
 	if f.lineage != m.Lineage {
 		f = lastHello{lineage: m.Lineage, parent: m.Parent, boot: m.Boot, start: m.Start}
-		r.hellos[m.From] = f
+		g.hellos[m.From] = f
 	}
 	if f.at.IsZero() || r.now.Longest(f.at) >= r.keepalive()/8 {
 		f.at = r.now
-		r.hellos[m.From] = f
-		r.sendHello(m.From)
+		g.hellos[m.From] = f
+		g.sendHello(m.From)
 	}
 }
 
 // helloFrom handles a Hello, depending on which of the two nodes has a lineage.
-func (r *replica) helloFrom(m *Message) {
+func (g *greeter) helloFrom(m *Message) {
+	r := g.replica
 	h := m.Hello
 	if m.Lineage == r.id.Lineage && m.Lineage != "" {
 		r.heardInLineage[m.From] = r.now
 	}
-	old, known := r.hellos[m.From]
-	r.hellos[m.From] = lastHello{hello: *h, lineage: m.Lineage, parent: m.Parent, boot: m.Boot, start: m.Start, at: r.now}
+	old, known := g.hellos[m.From]
+	g.hellos[m.From] = lastHello{hello: *h, lineage: m.Lineage, parent: m.Parent, boot: m.Boot, start: m.Start, at: r.now}
 	if r.disk.busy() || r.leaving {
 		return
 	}
-	r.introduce(m.From)
+	r.roster.introduce(m.From)
 	switch {
 	case r.id.Lineage == "" && m.Lineage == "":
 		if h.Digest != r.digest {
@@ -99,22 +119,23 @@ func (r *replica) helloFrom(m *Message) {
 		r.formation.tryCreate()
 	case r.id.Lineage == "":
 		if !known || old.lineage != m.Lineage {
-			r.sendHello(m.From)
+			g.sendHello(m.From)
 		}
 	case m.Lineage == "":
 		r.formation.resendForms()
 		r.stale = true // the coordinator runs assignRaftID
 	case r.log != nil && h.Outlived == r.id.Lineage:
-		r.surrender(m.From)
+		r.heal.surrender(m.From)
 	case m.Lineage != r.id.Lineage:
-		r.meet(m)
+		r.heal.meet(m)
 	case r.log != nil && r.log.soleVoter() && h.Voters > 1 && r.log.end().before(m.Applied):
-		r.expelled(m.From) // this store predates the peer's return as a voter
+		r.heal.expelled(m.From) // this store predates the peer's return as a voter
 	}
 }
 
 // welcomeFrom makes this node a follower of the lineage that took it in.
-func (r *replica) welcomeFrom(m *Message) {
+func (g *greeter) welcomeFrom(m *Message) {
+	r := g.replica
 	w := m.Welcome
 	if r.id.Lineage != "" || r.disk.busy() || w.Boot != r.opts.Boot || w.Start != r.opts.Start || m.Lineage == "" {
 		return

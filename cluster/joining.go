@@ -127,8 +127,8 @@ func (c *coordinator) heirKnows() bool {
 // assignRaftID gives a node with an empty store a new raft id, as a learner. Its old id
 // cannot be reused, because the promises made under it are lost.
 func (c *coordinator) assignRaftID(node string) {
-	f, known := c.replica.hellos[node]
-	if !c.active || c.saidBye || !known || f.lineage != "" || c.now.Longest(f.at) > c.replica.deadtime() || c.changing() {
+	f, known := c.replica.greeter.recent(node)
+	if !c.active || c.saidBye || !known || f.lineage != "" || c.changing() {
 		return
 	}
 	s := c.log.state
@@ -176,7 +176,7 @@ type welcome struct {
 // entry: none of them will take this node's absence for silence.
 func (c *coordinator) goodbyeKnown(index uint64) bool {
 	known := false
-	for _, n := range c.replica.others() {
+	for _, n := range c.replica.roster.others() {
 		p := c.peers[n]
 		if p == nil || p.contact.IsZero() || c.isSilent(n) {
 			continue

@@ -4,7 +4,8 @@ import "slices"
 
 // sibling reports whether the sender's history and this node's are different forks of a
 // common ancestor.
-func (r *replica) sibling(m *Message) bool {
+func (hl *healer) sibling(m *Message) bool {
+	r := hl.replica
 	s, l := r.log.state, m.Hello
 	if m.Lineage == r.id.Lineage || l.Heir || slices.Contains(s.Past, m.Lineage) {
 		return false // one descends from the other
@@ -63,11 +64,12 @@ func (l *raftLog) pristine() bool { return l != nil && l.last() == 1 && l.snappe
 // undecided reports whether this lineage cannot have any decisions: every known node of it
 // has only the first state, and there is no coordinator. An abandoned formation leaves such
 // a lineage.
-func (r *replica) undecided() bool {
+func (hl *healer) undecided() bool {
+	r := hl.replica
 	if !r.log.pristine() || r.active() || r.follow.from != "" {
 		return false
 	}
-	for _, f := range r.hellos {
+	for _, f := range r.greeter.hellos {
 		if f.lineage == r.id.Lineage && f.hello.Index > 1 {
 			return false
 		}

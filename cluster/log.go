@@ -51,11 +51,10 @@ func (r *replica) beginLineage(s *state, id, index, term uint64, then func()) {
 	}
 	r.log = nil
 	r.unfollow()
-	r.elect.fresh = true
+	r.elect.lineageBegins()
 	first := firstStored(r.id, s, index, term)
 	r.disk.after(Store{Reset: true, Identity: &first.Identity, Snapshot: first.Snapshot, HardState: first.HardState}, func() {
 		r.openLog(&first)
-		r.elect.tried = Instant{}
 		if r.log == nil {
 			return
 		}
@@ -72,10 +71,28 @@ func (r *replica) openLog(st *Stored) {
 		r.fatal(err.Error())
 		return
 	}
-	r.log, r.knownApplied = h, decision{}
-	r.elect.restart(r.now)
-	r.elect.answered, r.elect.complete = Instant{}, false
+	r.log = h
+	r.elect.logOpened()
 	r.touch()
 	r.heardInLineage = map[string]Instant{}
 	r.up.opened()
+}
+
+// restartEmpty sets the store aside and says Hello without one.
+func (r *replica) restartEmpty(to string) {
+	r.forgetHistory()
+	id := r.id
+	r.disk.after(Store{Aside: true, Reset: true, Identity: &id}, func() {
+		r.greeter.sendHello(to)
+	})
+}
+
+// forgetHistory drops the log and the lineage from memory. The store is unchanged.
+func (r *replica) forgetHistory() {
+	r.up.givenUp()
+	r.endLead()
+	r.log, r.view = nil, nil
+	r.unfollow()
+	r.id = Identity{Format: StoreFormat, Node: r.node}
+	r.touch()
 }

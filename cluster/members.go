@@ -7,12 +7,19 @@ import (
 	"haven/config"
 )
 
+// roster knows which nodes this one talks to.
+type roster struct {
+	replica    *replica
+	cache      membership
+	introduced introduction
+}
+
 // members are all nodes this one is in contact with: those of the configuration in force, of
 // one that is pending, and those that have not left yet though they are no longer
 // configured.
-func (r *replica) members() []string {
-	r.memberNodes()
-	return slices.Clone(r.membership.names)
+func (ro *roster) members() []string {
+	ro.nodes()
+	return slices.Clone(ro.cache.names)
 }
 
 // membership caches the members as of an applied index. Every message needs them.
@@ -23,11 +30,12 @@ type membership struct {
 	names   []string
 }
 
-// memberNodes returns the members with their addresses. Callers must not modify the slice.
-func (r *replica) memberNodes() []config.Node {
-	m := &r.membership
+// nodes returns the members with their addresses. Callers must not modify the slice.
+func (ro *roster) nodes() []config.Node {
+	r := ro.replica
+	m := &ro.cache
 	if r.log == nil || m.log != r.log || m.applied != r.log.applied || m.applied == 0 {
-		*m = membership{log: r.log, nodes: r.findMembers()}
+		*m = membership{log: r.log, nodes: ro.find()}
 		if r.log != nil {
 			m.applied = r.log.applied
 		}
@@ -38,7 +46,8 @@ func (r *replica) memberNodes() []config.Node {
 	return m.nodes
 }
 
-func (r *replica) findMembers() []config.Node {
+func (ro *roster) find() []config.Node {
+	r := ro.replica
 	nodes := slices.Clone(r.conf().Nodes)
 	if r.log == nil {
 		return nodes
@@ -70,24 +79,27 @@ type introduction struct {
 
 // introduce sends the current members to a node that has no coordinator. The coordinator may
 // have been added while that node was away, and be unknown to it.
-func (r *replica) introduce(to string) {
+func (ro *roster) introduce(to string) {
+	r := ro.replica
 	if r.log != nil && r.lead == nil && r.beatLately() && r.follow.from != to && r.log.applied > 0 {
-		r.send(to, Message{Introduction: &Introduction{Index: r.log.state.ConfigIndex, Nodes: r.memberNodes()}})
+		r.send(to, Message{Introduction: &Introduction{Index: r.log.state.ConfigIndex, Nodes: ro.nodes()}})
 	}
 }
 
-func (r *replica) introducedBy(m *Message) {
-	i, old := m.Introduction, &r.introduced
+func (ro *roster) introducedBy(m *Message) {
+	r := ro.replica
+	i, old := m.Introduction, &ro.introduced
 	if (r.id.Lineage == "" || r.id.Lineage == m.Lineage) && (old.lineage != m.Lineage || old.index <= i.Index) {
-		r.introduced = introduction{m.Lineage, i.Index, i.Nodes}
+		ro.introduced = introduction{m.Lineage, i.Index, i.Nodes}
 	}
 }
 
 // introducedNodes are the nodes this one has only been told of. It listens to them until
 // it has the configuration itself. They count for neither votes nor placement, and are
 // forgotten when this node becomes coordinator.
-func (r *replica) introducedNodes() []config.Node {
-	i := &r.introduced
+func (ro *roster) introducedNodes() []config.Node {
+	r := ro.replica
+	i := &ro.introduced
 	if len(i.nodes) == 0 {
 		return nil
 	}
@@ -95,10 +107,15 @@ func (r *replica) introducedNodes() []config.Node {
 		*i = introduction{}
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(i.nodes), func(n config.Node) bool { return r.isMember(n.Name) })
+	return slices.DeleteFunc(slices.Clone(i.nodes), func(n config.Node) bool { return ro.has(n.Name) })
 }
 
-func (r *replica) isMember(name string) bool {
-	r.memberNodes()
-	return slices.Contains(r.membership.names, name)
+func (ro *roster) has(name string) bool {
+	ro.nodes()
+	return slices.Contains(ro.cache.names, name)
+}
+
+// others returns the members other than this node.
+func (ro *roster) others() []string {
+	return slices.DeleteFunc(ro.members(), func(n string) bool { return n == ro.replica.node })
 }

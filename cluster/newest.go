@@ -162,7 +162,7 @@ func aboutNewest(group, resource string) string { return "newest " + group + "/"
 
 // decideNewest puts into the log what the nodes have seen of their copies.
 func (c *coordinator) decideNewest(name string, g *groupState) {
-	for _, n := range c.replica.members() {
+	for _, n := range c.replica.roster.members() {
 		p := c.peers[n]
 		if p == nil || n != c.node && c.isSilent(n) {
 			continue

@@ -18,7 +18,7 @@ func (c *Core) lost() { c.lead = nil }
 // and from now on it beats, echoes and decides.
 func (c *Core) activate() {
 	c.lead.active = true
-	c.replica.setOutdone(false)
+	c.replica.heal.setOutdone(false)
 	c.lead.next = c.now
 	c.note("info", "coordinator", "", "", "coordinator of term %d", c.lead.term)
 	c.touch()
@@ -27,7 +27,7 @@ func (c *Core) activate() {
 // applied is called when the applied index has moved.
 func (c *Core) applied() {
 	c.changed, c.stale = true, true
-	c.replica.caughtUp()
+	c.replica.elect.caughtUp()
 	c.host.syncGroups()
 	if l := c.lead; l != nil && !l.active && l.log.firstOwnApplied(l.term) {
 		c.activate()
@@ -67,7 +67,7 @@ func (c *Core) recordApplied(rec *record, n Notice, ok bool) {
 		c.orderApplied(rec.Order)
 	case recordIn:
 		if rec.Node == c.node && rec.Start == c.opts.Start {
-			c.replica.heal = healing{}
+			c.replica.heal.takenIn()
 		}
 	}
 }

@@ -234,7 +234,7 @@ func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 		c.reply(id, OrderResult{Code: CodeUnsafe, Text: node + " is this node, and it is not off"})
 		return true
 	}
-	if !c.replica.isMember(node) {
+	if !c.replica.roster.has(node) {
 		c.reply(id, OrderResult{Code: CodeNoSuch, Text: fmt.Sprintf("there is no node %q", node)})
 		return true
 	}

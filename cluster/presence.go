@@ -67,7 +67,7 @@ func (c *coordinator) isSilent(node string) bool {
 	}
 	// A node of another history, or of none, is about to join. It is up, and may still have a
 	// hold from that history.
-	if f, ok := c.replica.hellos[node]; ok && c.now.Longest(f.at) <= c.replica.deadtime() {
+	if _, ok := c.replica.greeter.recent(node); ok {
 		return c.surelyElapsed(c.since, c.replica.grace()+c.replica.deadtime())
 	}
 	return true
@@ -105,7 +105,7 @@ func (c *coordinator) heedPeers() {
 	if !c.active {
 		return
 	}
-	for _, node := range c.replica.others() {
+	for _, node := range c.replica.roster.others() {
 		if now := c.presenceOf(node); now != c.seen[node] {
 			c.seen[node] = now
 			c.changes.toAll()

@@ -450,7 +450,7 @@ func (r *replica) pump() {
 			st.Reset = true // entries of ours after the snapshot may contradict it
 			if l.applied == 0 {
 				id := r.id
-				st.Identity, st.Aside = &id, r.laid != nil
+				st.Identity, st.Aside = &id, r.heal.laid != nil
 			}
 		}
 		if l.isLeader() {
@@ -473,7 +473,7 @@ func (r *replica) finish(rd *raft.Ready) {
 			return
 		}
 		l.snapped = l.applied
-		r.laid = nil
+		r.heal.replaced()
 		r.touch()
 		r.up.applied()
 	}

@@ -24,19 +24,20 @@ type decision struct {
 }
 
 // recall records the applied position of a message's sender.
-func (r *replica) recall(m *Message) {
-	if r.log != nil && m.Lineage == r.id.Lineage && !m.Applied.before(r.knownApplied.Position) {
-		r.knownApplied = decision{m.Applied, r.now}
+func (e *election) recall(m *Message) {
+	r := e.replica
+	if r.log != nil && m.Lineage == r.id.Lineage && !m.Applied.before(e.knownApplied.Position) {
+		e.knownApplied = decision{m.Applied, r.now}
 	}
 }
 
 // lacksDecisions reports whether something has been decided that is not stored here.
-func (r *replica) lacksDecisions() bool { return r.log.end().before(r.knownApplied.Position) }
+func (e *election) lacksDecisions() bool { return e.replica.log.end().before(e.knownApplied.Position) }
 
 // unelectable reports whether a log that ends at end lacks a known decision. If the nodes
 // that have it stay away for initdead, the others go on without it.
-func (r *replica) unelectable(end Position) bool {
-	return end.before(r.knownApplied.Position) && !r.surelyElapsed(r.knownApplied.heard, r.conf().Initdead)
+func (e *election) unelectable(end Position) bool {
+	return end.before(e.knownApplied.Position) && !e.replica.surelyElapsed(e.knownApplied.heard, e.replica.conf().Initdead)
 }
 
 // end returns the position of the last stored entry.

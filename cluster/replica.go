@@ -28,21 +28,17 @@ type replica struct {
 	met            map[string]time.Duration // when each node was last in the same history (step.awake)
 	parted         time.Duration            // replaces met for nodes that parted before this daemon started
 	service        map[string][]span        // when each group served here, oldest first
-	knownApplied   decision                 // newest entry that any node of this lineage has applied
-	hellos         map[string]lastHello     // newest Hello of each node
-	lastHellos     Instant                  // newest round of Hellos
 
-	elect  election
-	follow *following // a new one for each coordinator
-	race   fenceRace  // for two_node = "fence"
+	follow   *following // a new one for each coordinator
+	obstacle obstacle
 
-	membership membership
-	introduced introduction
-	formation  formation
-	obstacle   obstacle
-
-	laid *laidAside // a log that was given up, until the winner has taken this node in
-	heal healing
+	// Each part has its own state, which only its own methods change.
+	roster    roster
+	elect     election
+	greeter   greeter
+	formation formation
+	race      fenceRace // for two_node = "fence"
+	heal      healer
 
 	view    *Status // of the coordinator
 	viewSeq uint64
@@ -53,11 +49,13 @@ func newReplica(s *step, up observer) (*replica, error) {
 		step: s, up: up, follow: &following{},
 		file: s.opts.Config, digest: s.opts.Digest, id: s.opts.Stored.Identity,
 		disk:  disk{step: s, stores: map[uint64]func(){}},
-		heard: map[string]Instant{}, heardInLineage: map[string]Instant{}, hellos: map[string]lastHello{}, newest: map[string]newest{},
+		heard: map[string]Instant{}, heardInLineage: map[string]Instant{}, newest: map[string]newest{},
 		met: map[string]time.Duration{}, parted: s.awake, service: map[string][]span{},
 	}
 	r.id.Format, r.id.Node = StoreFormat, s.node
-	r.elect = election{heard: s.now, start: s.now}
+	r.roster, r.heal = roster{replica: r}, healer{replica: r}
+	r.elect = election{replica: r, heard: s.now, start: s.now}
+	r.greeter = greeter{replica: r, hellos: map[string]lastHello{}}
 	r.race = fenceRace{replica: r, intent: s.opts.Stored.Intent}
 	r.formation = formation{replica: r, confirmedOff: map[string]bool{}, stored: map[string]bool{}}
 	if r.id.Lineage == "" {
@@ -145,11 +143,6 @@ func (r *replica) send(to string, m Message) {
 	r.emit(Send{To: to, Message: m})
 }
 
-// others returns the members other than this node.
-func (r *replica) others() []string {
-	return slices.DeleteFunc(r.members(), func(n string) bool { return n == r.node })
-}
-
 // active reports whether this node leads and the first entry of its own is applied.
 // Only then does it decide, echo and count answers.
 func (r *replica) active() bool { return r.lead != nil && r.lead.active }
@@ -164,7 +157,7 @@ type newest struct {
 // some kinds must not be late. A late or duplicate message is no heartbeat, because it may
 // be a replay.
 func (r *replica) admit(m *Message) (ok, late bool) {
-	if m.From == r.node || !r.isMember(m.From) && !slices.ContainsFunc(r.introducedNodes(), func(n config.Node) bool { return n.Name == m.From }) {
+	if m.From == r.node || !r.roster.has(m.From) && !slices.ContainsFunc(r.roster.introducedNodes(), func(n config.Node) bool { return n.Name == m.From }) {
 		return false, false
 	}
 	n := r.newest[m.From]
@@ -173,10 +166,10 @@ func (r *replica) admit(m *Message) (ok, late bool) {
 		return m.Hello == nil && m.Form == nil && m.Welcome == nil && m.Bye == nil, true
 	}
 	r.heard[m.From] = r.now
-	r.recall(m)
+	r.elect.recall(m)
 	r.newest[m.From] = newest{m.Boot, m.Start, m.Count}
 	if r.log != nil {
-		r.restarted(m)
+		r.elect.restarted(m)
 	}
 	return true, false
 }
@@ -189,9 +182,9 @@ func (r *replica) sleptThrough(later func(Instant) Instant) {
 	for n := range r.heardInLineage {
 		r.heardInLineage[n] = later(r.heardInLineage[n])
 	}
-	r.elect.heard = later(r.elect.heard)
-	r.disk.begun = r.now                      // the Saved event may already be queued
-	r.race.since, r.race.tries = Instant{}, 0 // never fence for a silence during a pause
+	r.elect.sleptThrough(later)
+	r.race.sleptThrough()
+	r.disk.begun = r.now // the Saved event may already be queued
 }
 
 // earlier compares two starts of a daemon in the same boot.

@@ -105,7 +105,7 @@ func (c *Core) refreshView() {
 	c.replica.viewSeq++
 	v.Version = c.replica.viewSeq
 	c.replica.view = v
-	for _, n := range c.replica.others() {
+	for _, n := range c.replica.roster.others() {
 		if p := c.lead.peers[n]; p != nil && !p.contact.IsZero() {
 			c.replica.send(n, Message{View: v})
 		}
@@ -145,7 +145,7 @@ func (c *Core) survey() *Status {
 	} else {
 		s.Waiting = c.waitingFor()
 	}
-	for _, n := range c.replica.memberNodes() {
+	for _, n := range c.replica.roster.nodes() {
 		s.Nodes = append(s.Nodes, c.surveyNode(n))
 	}
 	s.Checks = c.surveyChecks(cfg)
@@ -170,7 +170,7 @@ func (c *Core) waitingFor() string {
 		}
 		if at, ok := c.replica.heard[v]; !ok || c.now.Longest(at) > c.replica.deadtime() {
 			missed = append(missed, v)
-		} else if f, ok := c.replica.hellos[v]; ok && f.hello.Empty && c.replica.log != nil && c.replica.conf().TwoNode == config.StopAlone && len(c.replica.conf().Voters()) == 2 {
+		} else if f, ok := c.replica.greeter.hellos[v]; ok && f.hello.Empty && c.replica.log != nil && c.replica.conf().TwoNode == config.StopAlone && len(c.replica.conf().Voters()) == 2 {
 			return fmt.Sprintf("%s has an empty store, and may have decided something that %s does not know: to continue with this node's log, stop havend on %[1]s, `haven node confirm-fenced %[1]s`, and start it again", v, c.node)
 		}
 	}

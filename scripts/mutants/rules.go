@@ -12,14 +12,14 @@ var mutants = []mutant{
 	{
 		rule:   "votes are refused until D-k after the newest answered beat",
 		script: "story-bye-overtakes-a-beat", file: "elections.go",
-		old:  "return r.elect.answered.IsZero() || r.now.Shortest(r.elect.answered) >= promise",
+		old:  "return e.answered.IsZero() || r.now.Shortest(e.answered) >= promise",
 		new:  "return true",
 		also: []edit{{"elections.go", "if !r.surelyElapsed(e.heard, r.deadtime()-k) {", "if !r.surelyElapsed(e.heard, k) {"}},
 	},
 	{
 		rule:   "a restarted daemon holds its vote back",
 		script: "attack-11-two-while-one-is-away", file: "elections.go",
-		old: "if r.now.Shortest(r.elect.start) < promise && !r.elect.fresh && !r.log.soleVoter() {",
+		old: "if r.now.Shortest(e.start) < promise && !e.fresh && !r.log.soleVoter() {",
 		new: "if false {",
 	},
 	{
@@ -317,7 +317,7 @@ var mutants = []mutant{
 	{
 		rule:   "a pause in the delay restarts it (13)",
 		script: "attack-12-pause-before-fencing", file: "replica.go",
-		old: "r.race.since, r.race.tries = Instant{}, 0",
+		old: "r.race.sleptThrough()",
 		new: "",
 	},
 	{
@@ -587,7 +587,7 @@ var mutants = []mutant{
 	{
 		rule:   "a node that was away is told who the nodes are now",
 		script: "story-away-while-one-was-added", file: "members.go",
-		old: "r.introduced = introduction{m.Lineage, i.Index, i.Nodes}",
+		old: "ro.introduced = introduction{m.Lineage, i.Index, i.Nodes}",
 		new: "_ = i",
 	},
 	{
@@ -599,7 +599,7 @@ var mutants = []mutant{
 	{
 		rule:   "a node that is no longer configured decides where nobody else can (11)",
 		script: "attack-11-retired-leads-again", file: "elections.go",
-		old: " && !r.surelyElapsed(r.elect.heard, 3*r.deadtime()) {",
+		old: " && !r.surelyElapsed(e.heard, 3*r.deadtime()) {",
 		new: " {",
 	},
 	{
@@ -808,7 +808,7 @@ var mutants = []mutant{
 		rule:   "a log is laid aside until another is stored (14)",
 		script: "attack-14-winner-dies", file: "hello.go",
 		old: "r.openLog(&Stored{Identity: r.id})",
-		new: "r.laid = nil\n\tr.openLog(&Stored{Identity: r.id})",
+		new: "r.heal.laid = nil\n\tr.openLog(&Stored{Identity: r.id})",
 	},
 	{
 		rule:   "a node that came back without a vote may miss decisions (22)",
@@ -831,7 +831,7 @@ var mutants = []mutant{
 	{
 		rule:   "a failed stop of one that is taken out is heard of (11)",
 		script: "attack-11-failed-stop-of-one-removed-and-no-fencing", file: "failures.go",
-		old: "func (c *coordinator) decideFailures(name string, g *groupState) {\n\tfor _, n := range c.replica.memberNodes() {",
+		old: "func (c *coordinator) decideFailures(name string, g *groupState) {\n\tfor _, n := range c.replica.roster.nodes() {",
 		new: "func (c *coordinator) decideFailures(name string, g *groupState) {\n\tfor _, n := range c.replica.conf().Nodes {",
 	},
 	{
@@ -874,7 +874,7 @@ var mutants = []mutant{
 	{
 		rule:   "a node that has everything that the dead one spoke of goes on (14)",
 		script: "attack-14-winner-dies-later", file: "news.go",
-		old: "\tc.replica.caughtUp()\n",
+		old: "\tc.replica.elect.caughtUp()\n",
 		new: "",
 	},
 	{
@@ -1158,13 +1158,13 @@ var mutants = []mutant{
 	{
 		rule:   "a node that lacks what is decided is not elected (27)",
 		script: "attack-27-what-came-to-nothing", file: "recall.go",
-		old: "return end.before(r.knownApplied.Position) && ",
+		old: "return end.before(e.knownApplied.Position) && ",
 		new: "return false && ",
 	},
 	{
 		rule:   "a node that has forgotten something does not go on alone (27)",
 		script: "attack-27-of-two", file: "alone.go",
-		old: "r.log.state.isVoter(r.log.id) && !r.lacksDecisions() ||",
+		old: "r.log.state.isVoter(r.log.id) && !r.elect.lacksDecisions() ||",
 		new: "r.log.state.isVoter(r.log.id) ||",
 	},
 	{
@@ -1182,13 +1182,13 @@ var mutants = []mutant{
 	{
 		rule:   "a node that lacks something forgets a silent coordinator all the same (27)",
 		script: "attack-27-silent-coordinator", file: "elections.go",
-		old: "\te := &r.elect\n\tk := r.keepalive()\n",
-		new: "\tif r.unelectable(l.end()) {\n\t\treturn\n\t}\n\te := &r.elect\n\tk := r.keepalive()\n",
+		old: "\tk := r.keepalive()\n",
+		new: "\tif e.unelectable(l.end()) {\n\t\treturn\n\t}\n\tk := r.keepalive()\n",
 	},
 	{
 		rule:   "a store from before the other's history gives way, though nobody decides (27)",
 		script: "attack-27-from-before-the-fork", file: "heal.go",
-		old: "case h.Heir && !r.keepsTo(m):",
+		old: "case h.Heir && !hl.keepsTo(m):",
 		new: "case false:",
 	},
 	{
@@ -1218,7 +1218,7 @@ var mutants = []mutant{
 	{
 		rule:   "a first state without a decision gives way",
 		script: "story-confirmed-after-the-first-state", file: "heal.go",
-		old: "case ofMany && r.undecided():",
+		old: "case ofMany && hl.undecided():",
 		new: "case false:",
 	},
 	{
