@@ -78,10 +78,10 @@ func (c *coordinator) checkConfig(o *Order) *OrderResult {
 	if peer := c.log.mayBeAloneToo(c.node); peer != "" && !slices.Equal(s.Config.Voters(), o.Config.Voters()) {
 		return refuse(CodeNowhere, "%s is away and may have gone on alone too; the voters cannot change until the two have met: wait for it, or switch it off and confirm that (`haven node confirm-fenced %s`), then apply again", peer, peer)
 	}
-	if c.demoting != "" {
+	if c.admission.demoting != "" {
 		return notYet // a voter is being demoted, which may leave only two
 	}
-	if why := c.partsPair(o.Config); why != "" {
+	if why := c.admission.partsPair(o.Config); why != "" {
 		return refuse(CodeNowhere, "only %s still vote, and this configuration is not valid for two nodes (%s): apply it when another node is back", strings.Join(s.remainingVoters(), " and "), why)
 	}
 	if o.DryRun {
@@ -130,7 +130,7 @@ func (c *coordinator) mustStay(o *Order) string {
 	}
 	for _, g := range c.log.state.groups() {
 		name := g.Group.Name
-		if why := c.standing(name, g.Owner).Sole; evicts(o, g) && g.Owner != "" && why != "" {
+		if why := c.placer.standing(name, g.Owner).Sole; evicts(o, g) && g.Owner != "" && why != "" {
 			return fmt.Sprintf("%s must stay on %s just now: %s", name, g.Owner, why)
 		}
 	}
@@ -155,7 +155,7 @@ func (c *coordinator) checkMove(o *Order) *OrderResult {
 			continue
 		}
 		try.Moved = node
-		by := c.nodeFacts(&try)
+		by := c.placer.nodeFacts(&try)
 		by.failbackReady, by.soft = func(string) bool { return false }, func(string) bool { return false }
 		p := place(c.log.state, &try, c.presenceOf, by)
 		if p.Node == node {
@@ -183,7 +183,7 @@ func (c *coordinator) checkFence(o *Order) *OrderResult {
 		return refuse(CodeNowhere, "%s counts as off, but has been heard since: switch it off by hand, and confirm that (`haven node confirm-fenced %s`)", o.Node, o.Node)
 	case s.Maintenance || ns.Maintenance:
 		return refuse(CodeNowhere, "%s is in maintenance: nothing is fenced (`haven node ready` ends it)", o.Node)
-	case c.executor(o.Node, 0) == "":
+	case c.fencer.chooseExecutor(o.Node, 0) == "":
 		return refuse(CodeNowhere, "no other node is online to fence %s", o.Node)
 	}
 	return nil

@@ -5,32 +5,48 @@ import (
 	"time"
 )
 
+// lease sends the coordinator's beats, and echoes the answers for as long as no other
+// coordinator can have been elected.
+type lease struct {
+	coordinator *coordinator
+	next        Instant        // when the next beat is due
+	sent        Instant        // newest beat
+	announce    map[string]int // by group: beats that still ask the owner to announce it
+}
+
+// beatNow makes the next beat due.
+func (ls *lease) beatNow() { ls.next = ls.coordinator.now }
+
+// announceAgain has the next three beats ask a group's owner to announce its addresses.
+func (ls *lease) announceAgain(group string) { ls.announce[group] = 3 }
+
 // beat sends the heartbeat, once per keepalive.
-func (c *coordinator) beat() {
+func (ls *lease) beat() {
+	c := ls.coordinator
 	if c.saidBye && c.leaving {
 		return // the other nodes elect a successor
 	}
-	if !c.now.Reached(c.next) {
-		c.wakeIn(max(c.next.Boot-c.now.Boot, 0))
+	if !c.now.Reached(ls.next) {
+		c.wakeIn(max(ls.next.Boot-c.now.Boot, 0))
 		return
 	}
 	if c.replica.disk.lags(c.replica.keepalive() / 2) { // raft sends no heartbeats while a write is pending
-		c.vouch()
+		ls.vouch()
 	}
 	c.log.tick()
 	if !c.log.isLeader() { // no majority heard for an election timeout
 		c.replica.deposed()
 		return
 	}
-	c.next = c.next.Add(c.replica.keepalive())
-	if c.now.Reached(c.next) { // late: no burst to catch up
-		c.next = c.now.Add(c.replica.keepalive())
+	ls.next = ls.next.Add(c.replica.keepalive())
+	if c.now.Reached(ls.next) { // late: no burst to catch up
+		ls.next = c.now.Add(c.replica.keepalive())
 	}
-	c.wakeIn(max(c.next.Boot-c.now.Boot, time.Millisecond))
+	c.wakeIn(max(ls.next.Boot-c.now.Boot, time.Millisecond))
 	if c.saidBye {
 		return // waiting for a successor; raft steps down if there is none in time
 	}
-	c.sendBeats()
+	ls.sendBeats()
 	if c.tested > 0 {
 		c.replica.resendEntries() // the hand-over in heedDisk waits for them
 	}
@@ -38,13 +54,14 @@ func (c *coordinator) beat() {
 }
 
 // sendBeats asks every node for an answer now.
-func (c *coordinator) sendBeats() {
-	c.sent = c.now
-	if deaf := c.isDeaf(); deaf != c.deaf {
+func (ls *lease) sendBeats() {
+	c := ls.coordinator
+	ls.sent = c.now
+	if deaf := ls.isDeaf(); deaf != c.deaf {
 		c.deaf = deaf
 		c.touch()
 	}
-	announced := c.announced()
+	announced := ls.announced()
 	for _, node := range c.replica.roster.others() {
 		b := &Beat{Term: c.term, Sent: c.now, Applied: c.log.applied, View: c.replica.viewSeq, Deaf: c.deaf}
 		if ns := c.log.state.Nodes[node]; ns != nil {
@@ -63,34 +80,35 @@ func (c *coordinator) sendBeats() {
 		}
 	}
 	// The coordinator answers its own beat like any other node.
-	c.selfAnswer()
+	ls.selfAnswer()
 }
 
 // announced returns the groups that their owners must announce with this beat.
-func (c *coordinator) announced() (groups []*groupState) {
-	if len(c.announce) == 0 {
+func (ls *lease) announced() (groups []*groupState) {
+	if len(ls.announce) == 0 {
 		return nil
 	}
-	for _, g := range c.log.state.groups() {
-		if left := c.announce[g.Group.Name]; left > 0 {
+	for _, g := range ls.coordinator.log.state.groups() {
+		if left := ls.announce[g.Group.Name]; left > 0 {
 			groups = append(groups, g)
-			c.announce[g.Group.Name]--
+			ls.announce[g.Group.Name]--
 		}
 	}
 	if len(groups) == 0 {
-		clear(c.announce)
+		clear(ls.announce)
 	}
 	return groups
 }
 
 // heardMajority returns the send time of the newest beat that a majority has answered in
 // this term, or zero.
-func (c *coordinator) heardMajority() Instant {
+func (ls *lease) heardMajority() Instant {
+	c := ls.coordinator
 	times := make([]Instant, 0, 8) // stays on the stack; this runs in every Step
 	for _, id := range c.log.state.Voters {
 		node := c.log.state.nodeByID(id)
 		if node == c.node {
-			times = append(times, c.sent)
+			times = append(times, ls.sent)
 		} else if p := c.peers[node]; p != nil && p.boot != "" {
 			times = append(times, p.answered)
 		} else {
@@ -107,10 +125,11 @@ func (c *coordinator) heardMajority() Instant {
 // isDeaf reports whether no majority has answered for two keepalives. A coordinator that
 // sends but cannot receive renews no holds, so its beats must not delay an election. Until
 // it hears a majority again, its beats only ask for answers, and raft sends nothing.
-func (c *coordinator) isDeaf() bool {
+func (ls *lease) isDeaf() bool {
+	c := ls.coordinator
 	hearing := 0
 	for _, id := range c.log.state.Voters {
-		if node := c.log.state.nodeByID(id); node == c.node || c.hears(node) {
+		if node := c.log.state.nodeByID(id); node == c.node || ls.hears(node) {
 			hearing++
 		}
 	}
@@ -119,7 +138,8 @@ func (c *coordinator) isDeaf() bool {
 
 // hears reports whether a node has answered within two keepalives, or this coordinator was
 // elected that recently.
-func (c *coordinator) hears(node string) bool {
+func (ls *lease) hears(node string) bool {
+	c := ls.coordinator
 	last := c.led
 	if p := c.peers[node]; p != nil && p.contact.Boot > last.Boot {
 		last = p.contact
@@ -131,28 +151,31 @@ func (c *coordinator) hears(node string) bool {
 // next quorum check, so it is given the answers to the beats. Otherwise a standby that was
 // away for less than deadtime would make the coordinator's groups restart. A beat goes out
 // at once, because only its answers renew holds.
-func (c *coordinator) hearsAgain() {
+func (ls *lease) hearsAgain() {
+	c := ls.coordinator
 	c.deaf = false
-	c.vouch()
-	c.sendBeats()
+	ls.vouch()
+	ls.sendBeats()
 	c.touch()
 }
 
 // vouch marks the voters that answer beats as active in raft.
-func (c *coordinator) vouch() {
+func (ls *lease) vouch() {
+	c := ls.coordinator
 	for _, id := range c.log.state.Voters {
-		if node := c.log.state.nodeByID(id); node != c.node && c.hears(node) {
+		if node := c.log.state.nodeByID(id); node != c.node && ls.hears(node) {
 			c.log.answeredBy(id, c.term)
 		}
 	}
 }
 
-// leaseExpired reports whether another coordinator may have been elected. A voter refuses to
+// expired reports whether another coordinator may have been elected. A voter refuses to
 // vote until D − k after the newest beat it answered, so no election can succeed while a
 // majority's answers are younger than that. One percent covers clock drift. Every echo
 // checks this.
-func (c *coordinator) leaseExpired() bool {
-	heard := c.heardMajority()
+func (ls *lease) expired() bool {
+	c := ls.coordinator
+	heard := ls.heardMajority()
 	if heard.IsZero() {
 		return true
 	}
@@ -162,13 +185,14 @@ func (c *coordinator) leaseExpired() bool {
 
 // echo gives a node its own send time back, and the newest grant index of the
 // groups it asks for.
-func (c *coordinator) echo(node string, p *peer, a *Answer) {
-	if c.leaseExpired() || c.saidBye {
+func (ls *lease) echo(node string, p *peer, a *Answer) {
+	c := ls.coordinator
+	if ls.expired() || c.saidBye {
 		return
 	}
 	e := &Echo{Term: c.term, Boot: p.boot, Start: p.start, Sent: a.Sent, Version: p.version}
 	for _, g := range a.Ask {
-		if i, ok := c.confirm(g); ok {
+		if i, ok := ls.confirm(g); ok {
 			e.Grants = append(e.Grants, GrantIndex{g, i})
 		}
 	}
@@ -178,9 +202,10 @@ func (c *coordinator) echo(node string, p *peer, a *Answer) {
 // confirm returns the index of the entry that permits a start or a fencing. It confirms
 // nothing while a newer entry is pending: a node must not start a group that is being
 // granted to another.
-func (c *coordinator) confirm(p Permission) (uint64, bool) {
+func (ls *lease) confirm(p Permission) (uint64, bool) {
+	c := ls.coordinator
 	if p.Fence != "" {
-		return c.confirmFencing(p.Fence)
+		return c.fencer.confirmFencing(p.Fence)
 	}
 	group := p.Start
 	g := c.log.state.Groups[group]
@@ -199,9 +224,10 @@ func (c *coordinator) confirm(p Permission) (uint64, bool) {
 
 // selfAnswer is the echo for the coordinator's own node. Its hold and its permissions to
 // start count from the newest beat that a majority has answered.
-func (c *coordinator) selfAnswer() {
-	if !c.active || c.leaseExpired() || c.saidBye {
+func (ls *lease) selfAnswer() {
+	c := ls.coordinator
+	if !c.active || ls.expired() || c.saidBye {
 		return
 	}
-	c.own.contacted(c.heardMajority(), c.confirm)
+	c.own.contacted(ls.heardMajority(), ls.confirm)
 }

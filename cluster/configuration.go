@@ -170,25 +170,27 @@ func (c *Core) followConfiguration() {
 
 // decideConfiguration activates a pending configuration and removes the nodes that it no
 // longer names: one voter at a time, and only once they run nothing.
-func (c *coordinator) decideConfiguration() {
+func (ad *admission) decideConfiguration() {
+	c := ad.coordinator
 	s := c.log.state
 	if p := s.Pending; p != nil && !c.pending(aboutConfig) && c.log.mayBeAloneToo(c.node) == "" {
-		c.decideActivation(p)
+		ad.decideActivation(p)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Nodes)) {
-		c.decideRemoval(name)
+		ad.decideRemoval(name)
 	}
 	// A coordinator that is no longer configured hands over; its successor moves its groups
 	// and removes it. No proposal may be pending, because its messages would count as
 	// heartbeats after the Bye.
-	if ns := s.Nodes[c.node]; ns != nil && ns.Gone != nil && (len(s.Voters) > 1 || !s.isVoter(c.log.id)) && !c.saidBye && s.Pending == nil && len(c.proposed) == 0 && c.goodbyeKnown(s.ConfigIndex) {
+	if ns := s.Nodes[c.node]; ns != nil && ns.Gone != nil && (len(s.Voters) > 1 || !s.isVoter(c.log.id)) && !c.saidBye && s.Pending == nil && len(c.proposed) == 0 && ad.goodbyeKnown(s.ConfigIndex) {
 		c.replica.sayBye()
 	}
 }
 
 // decideActivation puts a pending configuration in force once all its new voters and a
 // majority of all its voters have stored it.
-func (c *coordinator) decideActivation(p *pending) {
+func (ad *admission) decideActivation(p *pending) {
+	c := ad.coordinator
 	s := c.log.state
 	stored, missing := 0, 0
 	voters := p.Config.Voters()
@@ -207,23 +209,24 @@ func (c *coordinator) decideActivation(p *pending) {
 
 // decideRemoval takes the raft id from a node that is no longer configured or was given up,
 // and then removes an unconfigured node from the state.
-func (c *coordinator) decideRemoval(name string) {
+func (ad *admission) decideRemoval(name string) {
+	c := ad.coordinator
 	s := c.log.state
 	ns := s.Nodes[name]
-	if (ns.Gone == nil && !ns.Forgotten) || c.changing() || c.pending(aboutNode(name)) || name == c.node {
+	if (ns.Gone == nil && !ns.Forgotten) || ad.changing() || c.pending(aboutNode(name)) || name == c.node {
 		return
 	}
-	if ns.In && !c.runsNothing(name) {
+	if ns.In && !ad.runsNothing(name) {
 		return
 	}
 	switch {
 	case ns.RaftID != 0:
-		if !s.isVoter(ns.RaftID) || len(s.Voters) > 1 && c.leavesTwoInContact(ns.RaftID) {
+		if !s.isVoter(ns.RaftID) || len(s.Voters) > 1 && ad.leavesTwoInContact(ns.RaftID) {
 			why := "it is no longer configured"
 			if ns.Forgotten {
 				why = "it has been given up by order"
 			}
-			c.proposeVoters(toNobody, ns.RaftID, name, why)
+			ad.proposeVoters(toNobody, ns.RaftID, name, why)
 		}
 	case ns.Gone != nil:
 		c.proposeOnce(aboutNode(name), record{Kind: recordRemove, Node: name, Why: name + " is no longer part of the cluster"})
@@ -232,7 +235,8 @@ func (c *coordinator) decideRemoval(name string) {
 
 // leavesTwoInContact reports whether a voter can be removed safely. If two remain, either
 // may later go on alone (alone.go), so both must be present to learn that they are two.
-func (c *coordinator) leavesTwoInContact(leaver uint64) bool {
+func (ad *admission) leavesTwoInContact(leaver uint64) bool {
+	c := ad.coordinator
 	s := c.log.state
 	if len(s.Voters) != 3 {
 		return true
@@ -249,7 +253,8 @@ const aboutConfig = "configuration"
 
 // runsNothing reports whether a node owns no group and has reported all of them stopped, as
 // of their newest entries.
-func (c *coordinator) runsNothing(node string) bool {
+func (ad *admission) runsNothing(node string) bool {
+	c := ad.coordinator
 	p := c.peers[node]
 	if p == nil || p.contact.IsZero() || !p.Probed {
 		return false

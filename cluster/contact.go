@@ -38,7 +38,7 @@ func (h *host) answer() {
 }
 
 func (h *host) condition() Condition {
-	return Condition{Probed: h.probed(), Fencings: h.fenceReports(), Watchdog: h.watchdog.timeout, NoPing: h.noPing, Disk: h.replica.disk.DiskState,
+	return Condition{Probed: h.probed(), Fencings: h.executor.fenceReports(), Watchdog: h.watchdog.timeout, NoPing: h.noPing, Disk: h.replica.disk.DiskState,
 		Leaving: h.leaving, Healed: h.replica.heal.pending, Dropped: h.replica.heal.dropped, Former: h.replica.heal.former}
 }
 
@@ -75,15 +75,7 @@ func (h *host) contacted(sent Instant, index func(Permission) (uint64, bool)) {
 			h.note("info", "contact", "", "", "in contact with a coordinator")
 		}
 	}
-	for target, call := range h.fenceCalls {
-		if call.op != 0 || call.done {
-			continue
-		}
-		if i, ok := index(Permission{Fence: target}); ok && sent.Boot >= h.permits[target].sent.Boot {
-			h.permits[target] = permit{i, sent}
-			h.stale = true
-		}
-	}
+	h.executor.permitted(sent, index)
 	for _, lg := range h.sorted() {
 		if i, ok := index(Permission{Start: lg.name}); ok && sent.Boot >= lg.permitted.Boot {
 			lg.permitIndex, lg.permitted = i, sent

@@ -13,34 +13,34 @@ type coordinator struct {
 	since         Instant // time of the election, shifted by pauses
 	previous      string  // the leader whose silence caused the election
 	previousHeard Instant // when that leader was last heard
-	next          Instant // when the next beat is due
-	resigned      uint64  // entry that took this node's vote
 	tested        uint64  // entry that tests which nodes can write while this one cannot
-	sent          Instant // newest beat
 	peers         map[string]*peer
+	seen          map[string]presence // as of the last heedPeers
+	lost          string              // in a prediction, the node that counts as silent
 
-	seen      map[string]presence // as of the last heedPeers
-	cache     []cachedGroup       // see groups
-	listed    uint64              // the change at which cache was built
-	lastView  []string            // in JSON: the status without groups, then each group
-	proposed  stopwatches         // pending proposals, at most one per subject
-	announce  map[string]int      // beats that still ask the owner to announce
-	failovers map[string][]Instant
-	retries   map[string]*retryState // groups that were down for failures alone
-	welcomed  map[string]welcome     // raft ids given to nodes with empty stores in this term
-	toFence   map[string]string      // silent nodes that keep a group from starting, with the reason
-	timers    timers
-	demoting  string // the node that is losing its vote for being away
-	lost      string // in a what-if copy, the node that counts as silent; see without
+	cache    []cachedGroup // see groups
+	listed   uint64        // the change at which cache was built
+	lastView []string      // in JSON: the status without groups, then each group
+	proposed stopwatches   // pending proposals, at most one per subject
+	released stopwatches   // by group: it was released by an owner that ran it
+	visits   stopwatches   // by group and entry: a timed move is in force
+
+	// Each part has its own state, which only its own methods change.
+	lease     lease
+	admission admission
+	placer    placer
+	fencer    fencer
 }
 
 func newCoordinator(r *replica, own *host) *coordinator {
 	c := &coordinator{
 		step: r.step, leadership: r.lead, replica: r, log: r.log, own: own,
-		since: r.now, previous: r.elect.leader, next: r.now, peers: map[string]*peer{}, seen: map[string]presence{},
-		announce: map[string]int{}, failovers: map[string][]Instant{},
-		retries: map[string]*retryState{}, welcomed: map[string]welcome{},
+		since: r.now, previous: r.elect.leader, peers: map[string]*peer{}, seen: map[string]presence{},
 	}
+	c.lease = lease{coordinator: c, next: r.now, announce: map[string]int{}}
+	c.admission = admission{coordinator: c, welcomed: map[string]welcome{}}
+	c.placer = placer{coordinator: c, failovers: map[string][]Instant{}, retries: map[string]*retryState{}}
+	c.fencer = fencer{coordinator: c}
 	if c.previous == c.node {
 		c.previous = ""
 	}
@@ -49,7 +49,7 @@ func newCoordinator(r *replica, own *host) *coordinator {
 	for _, g := range own.reports() {
 		me.report[g.Group] = g
 	}
-	c.takeChecks(c.node, me, own.reportedChecks)
+	c.placer.takeChecks(c.node, me, own.reportedChecks)
 	c.peers[c.node] = me
 	return c
 }
@@ -71,38 +71,16 @@ func (c *coordinator) pending(subject string) bool {
 	return ok
 }
 
-// changing reports whether a change of voters is pending. It times out, because raft
-// silently drops a change that comes too early in its term.
-func (c *coordinator) changing() bool {
-	since, ok := c.proposed[aboutVoters]
-	if ok && c.surelyElapsed(since, 2*c.replica.keepalive()) {
-		delete(c.proposed, aboutVoters)
-		return false
-	}
-	return ok
-}
-
-const aboutVoters = "voters"
-
 // proposeOnce proposes a record, unless one about the same subject is pending. raft loses a
 // proposal only together with the leadership.
 func (c *coordinator) proposeOnce(subject string, r record) {
 	c.open++
-	if c.pending(subject) || !c.heirKnows() || c.undecidable() != "" {
+	if c.pending(subject) || !c.admission.heirKnows() || c.undecidable() != "" {
 		return // a proposal that waits for a disk may be wrong by the time it commits
 	}
 	if c.replica.propose(r) {
 		c.proposed.set(subject, c.now)
 	}
-}
-
-// proposeVoters proposes a new role for a raft id, and reports whether raft took the proposal.
-func (c *coordinator) proposeVoters(to roleChange, id uint64, node, why string) bool {
-	ok := c.replica.proposeChange(to, id, node, why)
-	if ok {
-		c.proposed.set(aboutVoters, c.now)
-	}
-	return ok
 }
 
 // recordApplied clears the pending proposal of a committed record, and updates the peers.
@@ -111,7 +89,7 @@ func (c *coordinator) recordApplied(rec *record, ok bool) {
 	case recordGrant, recordRelease, recordForget:
 		delete(c.proposed, aboutGroup(rec.Group))
 		if rec.Kind == recordGrant && ok {
-			c.failovers[rec.Group] = append(c.failovers[rec.Group], c.now)
+			c.placer.granted(rec.Group)
 		}
 	case recordStopped:
 		delete(c.proposed, aboutStopped(rec.Group, rec.Node))
@@ -148,15 +126,5 @@ func (c *coordinator) recordApplied(rec *record, ok bool) {
 		case OrderConfirm, OrderForget:
 			c.countedOff(rec.Order.Node)
 		}
-	}
-}
-
-// votersChanged is called for each committed change of voters.
-func (c *coordinator) votersChanged() {
-	delete(c.proposed, aboutVoters)
-	c.resigned = 0
-	if !c.log.state.isVoter(c.log.id) {
-		c.resigned = c.log.applied
-		c.next = c.now // the answers to a beat show which nodes have applied it
 	}
 }

@@ -34,7 +34,7 @@ type Options struct {
 // event and the time, and returns effects. See the package comment for the driver's duties.
 // It is not safe for concurrent use.
 //
-// Core connects three parts: replica (the log and elections), coordinator (decisions) and
+// Core connects three machines: replica (the log and elections), coordinator (decisions) and
 // host (this node's groups).
 type Core struct {
 	*step
@@ -136,12 +136,12 @@ func (c *Core) dispatch(ev Event) {
 		if ev.ID != 0 && ev.ID == c.replica.race.op {
 			c.replica.race.fenceEnded(ev)
 		} else {
-			c.host.fenceEnded(ev)
+			c.host.executor.fenceEnded(ev)
 		}
 	case FenceHealth:
-		c.host.fenceChecked(ev)
+		c.host.executor.fenceChecked(ev)
 	case WatchdogArmed:
-		c.host.armed(ev)
+		c.host.watchdog.armed(ev)
 	case DiskState:
 		c.replica.diskChanged(ev)
 	case Pinged:
@@ -154,21 +154,21 @@ func (c *Core) dispatch(ev Event) {
 	}
 }
 
-// settle gives each part its turn after an event, always in this order.
+// settle gives each machine its turn after an event, always in this order.
 func (c *Core) settle() {
 	c.replica.watchDisk()
 	c.replica.pump()
 	c.replica.elect.run()
 	if c.lead != nil {
-		c.lead.beat()
+		c.lead.lease.beat()
 	}
-	c.host.heedFencing()
+	c.host.executor.heedFencing()
 	c.followConfiguration()
 	c.deliberate()
 	c.orders()
 	c.replica.goOnAlone()
 	c.replica.greeter.sendHellos()
-	c.host.tendWatchdog()
+	c.host.watchdog.tend()
 	c.leaveStep()
 	c.replica.pump()
 	c.refreshView()
@@ -194,7 +194,7 @@ func (c *Core) deliberate() {
 		if c.lead != nil {
 			c.lead.decide()
 		}
-		c.host.executeFencing()
+		c.host.executor.executeFencing()
 		c.host.operate()
 		c.host.lifetimes()
 		c.reportChanges()
@@ -261,7 +261,7 @@ func (c *Core) received(m *Message) {
 	}
 	if !late {
 		r.heardInLineage[m.From] = c.now
-		r.together(m)
+		r.service.together(m)
 		r.greeter.forget(m.From)
 	}
 	switch {

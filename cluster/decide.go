@@ -11,15 +11,15 @@ import (
 func (c *coordinator) decide() {
 	// An entry proposed without quorum might commit when it is no longer true. After a Bye, a
 	// new entry would count as a heartbeat.
-	if !c.active || c.replica.disk.busy() || c.undecidable() != "" || c.isDeaf() || c.saidBye {
+	if !c.active || c.replica.disk.busy() || c.undecidable() != "" || c.lease.isDeaf() || c.saidBye {
 		return
 	}
-	c.toFence = map[string]string{}
+	c.fencer.unmark()
 	for _, n := range c.replica.roster.nodes() {
-		c.decideNode(n)
+		c.admission.decideNode(n)
 	}
 	for _, n := range c.replica.roster.others() {
-		c.assignRaftID(n)
+		c.admission.assignRaftID(n)
 	}
 	groups := c.groups()
 	for i := range groups {
@@ -28,10 +28,10 @@ func (c *coordinator) decide() {
 		}
 	}
 	for _, n := range c.replica.roster.members() {
-		c.decideFencing(n)
+		c.fencer.decideFencing(n)
 	}
-	c.decideConfiguration()
-	c.decideLosses()
+	c.admission.decideConfiguration()
+	c.admission.decideLosses()
 }
 
 // cachedGroup is what a coordinator has concluded about a group.
@@ -61,7 +61,7 @@ func (c *coordinator) groups() []cachedGroup {
 func (c *coordinator) decideAbout(m *cachedGroup) {
 	name, g := m.Group.Name, m.groupState
 	changed, open := m.topic.changed(), c.open
-	c.expireFencedNode(name, g)
+	c.fencer.expireFencedNode(name, g)
 	c.decideFailures(name, g)
 	c.decideNewest(name, g)
 	c.decideReturn(name, g)
@@ -72,7 +72,7 @@ func (c *coordinator) decideAbout(m *cachedGroup) {
 // settledAt returns changed if the conclusion just reached may be cached, or 0 if time alone
 // can alter it. open is step.open from before the conclusion.
 func (c *coordinator) settledAt(g *groupState, changed uint64, open int) uint64 {
-	if c.open > open || g.Removed || len(g.Blocks) > 0 || c.retries[g.Group.Name] != nil {
+	if c.open > open || g.Removed || len(g.Blocks) > 0 || c.placer.retries[g.Group.Name] != nil {
 		return 0
 	}
 	return changed
@@ -83,14 +83,14 @@ func (c *coordinator) decideGroup(name string, g *groupState) {
 	if c.pending(aboutGroup(name)) || c.log.state.frozen(g) {
 		return
 	}
-	p := c.place(name)
+	p := c.placer.place(name)
 	if p.Wait != "" && !c.replica.roster.has(p.Wait) {
 		c.open++ // heedPeers does not watch a removed node, so do not cache
 	}
-	c.noteNewGroup(name, g)
-	c.decideRetry(name, g, p)
+	c.placer.noteNewGroup(name, g)
+	c.placer.decideRetry(name, g, p)
 	if p.Node != "" {
-		c.fenceSilentBlockers(name, g)
+		c.fencer.fenceSilentBlockers(name, g)
 	}
 	if g.Owner == "" {
 		switch {
@@ -108,9 +108,9 @@ func (c *coordinator) decideGroup(name string, g *groupState) {
 // decideOwned takes a group from its owner if it should not stay there.
 func (c *coordinator) decideOwned(name string, g *groupState, p placement) {
 	release := func(why string) {
-		delete(c.timers.released, name)
+		delete(c.released, name)
 		if p := c.peers[g.Owner]; p != nil && p.report[name].State == GroupRunning {
-			c.timers.released.set(name, c.now)
+			c.released.set(name, c.now)
 		}
 		c.proposeOnce(aboutGroup(name), record{Kind: recordRelease, Group: name, Prev: g.Index, Why: why})
 	}
@@ -119,7 +119,7 @@ func (c *coordinator) decideOwned(name string, g *groupState, p placement) {
 		release(fmt.Sprintf("%s is to stop on %s", name, g.Owner))
 	case c.leavingNode(g.Owner):
 		release(fmt.Sprintf("%s leaves, and %s with it", g.Owner, name))
-	case g.Restart && c.staysAsItWas(name, g) == "":
+	case g.Restart && c.placer.staysAsItWas(name, g) == "":
 		release(fmt.Sprintf("%s is being restarted", name))
 	case p.Node == g.Owner || p.Wait != "" || len(g.Blocks) > 0:
 	case c.presenceOf(g.Owner) == silent || c.presenceOf(g.Owner) == absent && !c.leavingNode(g.Owner):

@@ -124,7 +124,7 @@ func (c *coordinator) diskFault(node string) string {
 // writes reports whether a voter is there and can write.
 func (c *coordinator) writes(node string) bool {
 	p := c.peers[node]
-	return c.diskFault(node) == "" && (node == c.node || p != nil && !p.contact.IsZero() && c.hears(node))
+	return c.diskFault(node) == "" && (node == c.node || p != nil && !p.contact.IsZero() && c.lease.hears(node))
 }
 
 // undecidable returns an explanation if failed disks leave no majority that can store

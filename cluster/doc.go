@@ -28,9 +28,10 @@
 //
 // # How it is put together
 //
-// Core passes events to three parts, each of which can be read by itself. They share
+// Core passes events to three machines, each of which can be read by itself. They share
 // the time and effects of the current Step (step.go) and a record of which groups have
-// changed (changes.go). All other state has one owner.
+// changed (changes.go). All other state has one owner: a machine, or one of its parts,
+// which are named on the right.
 //
 // The replica is this node's copy of the log and its vote:
 //
@@ -38,36 +39,39 @@
 //	raft.go           the only file that imports raft
 //	log.go            opening the log, proposals
 //	disk.go           writes, and a disk that fails
-//	elections.go      when to campaign, and when to refuse a vote
-//	recall.go         a store that was rolled back
+//	leadership.go     this node's own lead
 //	following.go      contact with the coordinator
-//	members.go        the list of nodes
-//	hello.go          nodes without a common coordinator
-//	formation.go      the first log of a cluster
 //	alone.go          two nodes: going on without the peer
-//	fence_race.go     two nodes: fencing the peer first
-//	lineage.go        how histories are related
-//	heal.go           two histories meet
+//	members.go        the list of nodes                             roster
+//	elections.go      when to campaign, and when to refuse a vote   election
+//	recall.go         a store that was rolled back                  election
+//	hello.go          nodes without a common coordinator            greeter
+//	formation.go      the first log of a cluster                    formation
+//	fence_race.go     two nodes: fencing the peer first             fenceRace
+//	heal.go           two histories meet                            healer
+//	lineage.go        how histories are related                     healer
+//	served.go         how long each copy of the data has served     service
 //
 // The coordinator exists while this node leads, for one log and one term. It watches
 // nodes and groups, and proposes entries:
 //
-//	coordinator.go    its state and pending proposals; timers.go has its delays
-//	beats.go          beats, echoes, the lease
+//	coordinator.go    its state and pending proposals
 //	peers.go          answers and reports
 //	presence.go       which nodes are present, silent or out
-//	joining.go        joins, goodbyes, votes
-//	losses.go         lost nodes lose their votes
-//	parted.go         which side keeps a group after a partition
 //	decide.go         the order of decisions; releases
 //	placement.go      where a group should run, and why
-//	facts.go          inputs of placement, with needs.go, standing.go and inspection.go
 //	grant.go          the rule of one owner
-//	retry.go          groups that have failed on every node
-//	fencing.go        which node is fenced, and by which
+//	parted.go         which side keeps a group after a partition
 //	accept.go         checks of orders
 //	visit.go          timed moves
 //	whatif.go         predictions
+//	beats.go          beats and echoes                              lease
+//	joining.go        joins, goodbyes, votes                        admission
+//	losses.go         lost nodes lose their votes                   admission
+//	facts.go          inputs of placement; more are in needs.go,    placer
+//	                  standing.go and inspection.go
+//	retry.go          groups that have failed on every node         placer
+//	fencing.go        which node is fenced, and by which            fencer
 //
 // The host runs this node's groups:
 //
@@ -79,8 +83,8 @@
 //	monitor.go        monitors and their results
 //	report.go         the report for the coordinator
 //	lifetime.go       groups that outlive the hold
-//	executor.go       fencing that the log assigns to this node
-//	watchdog.go       how long the watchdog may be fed
+//	executor.go       fencing that the log assigns to this node     executor
+//	watchdog.go       how long the watchdog may be fed              watchdog
 //
 // The replicated state (state.go, group.go) changes only by log entries (record.go,
 // verbs.go). Larger subjects have their own files: configuration.go, failures.go,
@@ -91,14 +95,15 @@
 //
 // The replica reports to Core through observer. A coordinator treats its own host like
 // any other node: it reads its Condition and gives it an echo (contacted). Host and
-// coordinator read the replica but do not assign to it; TestWalls checks that.
+// coordinator read the replica but do not change it, and only a part's own methods change
+// its fields. TestWalls checks that.
 //
 // # What keeps the data safe
 //
 //   - A group is granted only when it is known not to run elsewhere (notElsewhere).
 //   - A start needs a fresh echo that names the newest grant (mayStart).
 //   - A hold ends G after the newest send time that was echoed (checkLapse).
-//   - A coordinator that may have been deposed does not echo (leaseExpired).
+//   - A coordinator that may have been deposed does not echo (lease.expired).
 //   - A voter keeps its promise not to vote (mayVote).
 //   - A failed stop blocks the group (stopEnded).
 //   - A fork starts a new lineage (fork), and messages of another lineage never

@@ -228,27 +228,6 @@ func (e *election) campaignByRank() {
 	r.pump()
 }
 
-// deposed ends this node's lead.
-func (r *replica) deposed() {
-	if r.lead.active {
-		r.note("warn", "coordinator", "", "", "no longer the coordinator")
-	}
-	// A winner that is unseated before its first commit retries at once: the rival may lack
-	// that entry, and then cannot win.
-	if r.lead.active || r.log.term() == r.lead.term {
-		r.elect.restart()
-	}
-	r.endLead()
-	r.view = nil
-	r.unfollow()
-	r.touch()
-}
-
-func (r *replica) endLead() {
-	r.lead = nil
-	r.up.lost()
-}
-
 // byeFrom handles a coordinator's announcement that it has stopped deciding.
 func (e *election) byeFrom(m *Message) {
 	r := e.replica
@@ -263,7 +242,7 @@ func (e *election) byeFrom(m *Message) {
 // restarted ends the promise to a coordinator whose daemon has restarted. Starts are ordered
 // only within one boot.
 func (e *election) restarted(m *Message) {
-	if e := &e.replica.elect; e.by == m.From && e.daemon.boot == m.Boot && earlier(e.daemon.start, m.Start) {
+	if e.by == m.From && e.daemon.boot == m.Boot && earlier(e.daemon.start, m.Start) {
 		e.retired(m.From)
 	}
 }
@@ -280,19 +259,6 @@ func (e *election) retired(coordinator string) {
 		// Just over deadtime plus the allowance for clock drift, so the ranks still apply.
 		e.heard = r.now.Add(-(r.deadtime() + r.deadtime()/98))
 		e.tried = Instant{}
-	}
-}
-
-// sayBye tells the voters that this node echoes no more: they need not wait
-// for its silence.
-func (r *replica) sayBye() {
-	term := uint64(0)
-	if r.lead != nil {
-		term = r.lead.term
-		r.lead.saidBye, r.lead.deaf = true, false
-	}
-	for _, n := range r.roster.others() {
-		r.send(n, Message{Bye: &Bye{Term: term}})
 	}
 }
 

@@ -7,6 +7,16 @@ import (
 	"haven/config"
 )
 
+// executor carries out the fencing that the log assigns to this node.
+type executor struct {
+	host         *host
+	calls        map[string]*fenceCall // by target
+	permits      map[string]permit     // by target
+	devices      map[string]DeviceStatus
+	warnedSlow   bool // has logged that fence_delay is too short for a device
+	warnedFenced bool // has logged that this node survived fencing
+}
+
 // fenceCall is a fencing attempt that this node executes. It waits for permission, calls the
 // devices, and keeps the result until the log has it.
 type fenceCall struct {
@@ -20,27 +30,28 @@ type fenceCall struct {
 // executeFencing runs the attempts that the log assigns to this node. Like a start, each
 // needs an echo that names its entry and answers a request sent after the decision. So a
 // node that was paused, or follows a deposed coordinator, does not fence.
-func (h *host) executeFencing() {
+func (x *executor) executeFencing() {
+	h := x.host
 	if !h.replica.log.hasState() {
 		return
 	}
 	s := h.replica.log.state
-	h.dropOldAttempts(s)
+	x.dropOldAttempts(s)
 	for _, target := range h.replica.roster.members() {
 		ns := s.Nodes[target]
 		if ns == nil || ns.Fencing == nil || ns.Fencing.Executor != h.node {
 			continue
 		}
-		call := h.fenceCalls[target]
+		call := x.calls[target]
 		if call == nil {
 			call = &fenceCall{index: ns.Fencing.Index, askedAt: h.now}
-			h.fenceCalls[target] = call
+			x.calls[target] = call
 			h.replica.up.nudge(true)
 		}
 		if call.op != 0 || call.done || h.replica.race.op != 0 || h.lapsed || h.leaving || !h.isIn() {
 			continue
 		}
-		if p := h.permits[target]; p.index != call.index || p.sent.Boot < call.askedAt.Boot {
+		if p := x.permits[target]; p.index != call.index || p.sent.Boot < call.askedAt.Boot {
 			h.replica.up.nudge(false)
 			continue
 		}
@@ -58,11 +69,11 @@ func (h *host) executeFencing() {
 }
 
 // dropOldAttempts forgets the attempts that the log no longer asks for, unless they are running.
-func (h *host) dropOldAttempts(s *state) {
-	for target, call := range h.fenceCalls {
+func (x *executor) dropOldAttempts(s *state) {
+	for target, call := range x.calls {
 		if ns := s.Nodes[target]; call.op == 0 && (ns == nil || ns.Fencing == nil || ns.Fencing.Index != call.index) || call.done && (ns == nil || fenceIndex(ns) != call.index) {
-			delete(h.fenceCalls, target)
-			h.touch()
+			delete(x.calls, target)
+			x.host.touch()
 		}
 	}
 }
@@ -74,9 +85,23 @@ type permit struct {
 	sent  Instant
 }
 
+// permitted records the permissions to fence that came with the echo of the send time sent.
+func (x *executor) permitted(sent Instant, index func(Permission) (uint64, bool)) {
+	for target, call := range x.calls {
+		if call.op != 0 || call.done {
+			continue
+		}
+		if i, ok := index(Permission{Fence: target}); ok && sent.Boot >= x.permits[target].sent.Boot {
+			x.permits[target] = permit{i, sent}
+			x.host.stale = true
+		}
+	}
+}
+
 // fenceEnded records the result of a Fence effect.
-func (h *host) fenceEnded(ev FenceResult) {
-	for _, call := range h.fenceCalls {
+func (x *executor) fenceEnded(ev FenceResult) {
+	h := x.host
+	for _, call := range x.calls {
 		if call.op == ev.ID {
 			call.op, call.done = 0, true
 			call.result = FenceReport{Index: call.index, Off: ev.Off, Reason: ev.Reason}
@@ -90,10 +115,10 @@ func (h *host) fenceEnded(ev FenceResult) {
 }
 
 // fenceReports returns this node's running and finished attempts, for the coordinator.
-func (h *host) fenceReports() []FenceReport {
+func (x *executor) fenceReports() []FenceReport {
 	var out []FenceReport
-	for _, target := range sortedKeys(h.fenceCalls) {
-		switch call := h.fenceCalls[target]; {
+	for _, target := range sortedKeys(x.calls) {
+		switch call := x.calls[target]; {
 		case call.op != 0:
 			out = append(out, FenceReport{Index: call.index, Begun: true})
 		case call.done:
@@ -114,13 +139,14 @@ func (h *host) survivedFencing() bool {
 }
 
 // heedFencing stops all groups on a node that counts as fenced but is still running.
-func (h *host) heedFencing() {
+func (x *executor) heedFencing() {
+	h := x.host
 	if !h.survivedFencing() {
-		h.warnedFenced = false
+		x.warnedFenced = false
 		return
 	}
-	if !h.warnedFenced {
-		h.warnedFenced = true
+	if !x.warnedFenced {
+		x.warnedFenced = true
 		h.note("error", "fencing", "", "", "this node counts as fenced and still runs: it stops all its groups; check the fence devices of %s", h.node)
 		h.touch()
 	}
@@ -133,16 +159,17 @@ func (h *host) heedFencing() {
 }
 
 // fenceChecked records the health of a fence device.
-func (h *host) fenceChecked(ev FenceHealth) {
-	old, known := h.devices[ev.Device]
+func (x *executor) fenceChecked(ev FenceHealth) {
+	h := x.host
+	old, known := x.devices[ev.Device]
 	d := DeviceStatus{Name: ev.Device, State: CheckOK}
 	if !ev.OK {
 		d.State, d.Reason = CheckFailed, ev.Reason
-	} else if cfg := h.replica.ruling(); cfg.TwoFence() && h.replica.deadtime()+ev.Took > raceUnit(h.replica.conf()) && !h.warnedSlow {
-		h.warnedSlow = true
+	} else if cfg := h.replica.ruling(); cfg.TwoFence() && h.replica.deadtime()+ev.Took > raceUnit(h.replica.conf()) && !x.warnedSlow {
+		x.warnedSlow = true
 		h.note("warn", "fencing", "", "", "fence device %s takes %v: with fence_delay %v both nodes may be fenced; it should be at least deadtime plus the device's time", ev.Device, ev.Took.Round(time.Millisecond), raceUnit(h.replica.conf()))
 	}
-	h.devices[ev.Device] = d
+	x.devices[ev.Device] = d
 	if !known || old.State != d.State {
 		h.touch()
 		if !ev.OK {
@@ -154,11 +181,11 @@ func (h *host) fenceChecked(ev FenceHealth) {
 }
 
 // deviceStatus is every configured fence device as this node sees it.
-func (h *host) deviceStatus() []DeviceStatus {
+func (x *executor) deviceStatus() []DeviceStatus {
 	var out []DeviceStatus
-	for _, d := range h.replica.conf().Fencing {
+	for _, d := range x.host.replica.conf().Fencing {
 		st := DeviceStatus{State: CheckUnknown}
-		if known, ok := h.devices[d.Name]; ok {
+		if known, ok := x.devices[d.Name]; ok {
 			st = known
 		}
 		st.Name, st.Agent, st.Targets = d.Name, d.Agent, d.Targets

@@ -2,45 +2,77 @@ package cluster
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"haven/config"
 )
 
+// placer collects what placement needs to know beside the log, and keeps its delays.
+type placer struct {
+	coordinator *coordinator
+	failovers   map[string][]Instant   // by group: its grants in the last hour
+	retries     map[string]*retryState // groups that were down for failures alone
+
+	ready     stopwatches // by node: it is in, for failback_delay
+	noResult  stopwatches // by node and check: there is no result yet
+	recovered stopwatches // by node and check: it passes again
+	soft      stopwatches // by group and node: the node reports a soft failure
+	firstSeen stopwatches // by group: it was first seen and has never run; zero: it should run by now
+	redefined stopwatches // by group, configuration and daemon: the new definition awaits inspection
+}
+
+// granted counts a grant for failbackReady.
+func (pl *placer) granted(group string) {
+	pl.failovers[group] = append(pl.failovers[group], pl.coordinator.now)
+}
+
+// fellSilent restarts a node's failback_delay.
+func (pl *placer) fellSilent(node string) { delete(pl.ready, node) }
+
+// copyFor returns a placer for a prediction. The delays that it starts do not affect this one.
+func (pl *placer) copyFor(c *coordinator) placer {
+	p := *pl
+	p.coordinator, p.failovers = c, maps.Clone(p.failovers)
+	p.ready, p.soft, p.noResult = maps.Clone(p.ready), maps.Clone(p.soft), maps.Clone(p.noResult)
+	return p
+}
+
 // place runs placement with this coordinator's knowledge of the nodes.
-func (c *coordinator) place(name string) placement {
-	return c.placeIn(c.log.state, c.log.state.Groups[name])
+func (pl *placer) place(name string) placement {
+	return pl.placeIn(pl.coordinator.log.state, pl.coordinator.log.state.Groups[name])
 }
 
 // placeIn is place for a state that may be hypothetical.
-func (c *coordinator) placeIn(s *state, g *groupState) placement {
-	return place(s, g, c.presenceOf, c.nodeFacts(g))
+func (pl *placer) placeIn(s *state, g *groupState) placement {
+	return place(s, g, pl.coordinator.presenceOf, pl.nodeFacts(g))
 }
 
-func (c *coordinator) nodeFacts(g *groupState) nodeFacts {
+func (pl *placer) nodeFacts(g *groupState) nodeFacts {
 	name := g.Group.Name
 	return nodeFacts{
-		failbackReady: func(node string) bool { return c.failbackReady(g, node) },
-		soft:          func(node string) bool { return c.softFails(name, node) },
-		standing:      func(node string) Standing { return c.standing(name, node) },
-		unfit:         func(node string) (ReasonCode, string) { return c.unfit(g, node) },
-		fitness:       func(node string) fitness { return c.fitness(g, node) },
-		fault:         c.diskFault,
+		failbackReady: func(node string) bool { return pl.failbackReady(g, node) },
+		soft:          func(node string) bool { return pl.softFails(name, node) },
+		standing:      func(node string) Standing { return pl.standing(name, node) },
+		unfit:         func(node string) (ReasonCode, string) { return pl.unfit(g, node) },
+		fitness:       func(node string) fitness { return pl.fitness(g, node) },
+		fault:         pl.coordinator.diskFault,
 	}
 }
 
 // unfit returns why a present node must not take a group: it lacks a program or device, has
 // no watchdog although the group needs one, or reaches no ping host. An owner keeps a
 // running group, but cannot restart it without a watchdog that a new configuration requires.
-func (c *coordinator) unfit(g *groupState, node string) (code ReasonCode, text string) {
+func (pl *placer) unfit(g *groupState, node string) (code ReasonCode, text string) {
+	c := pl.coordinator
 	p := c.peers[node]
 	if p == nil {
 		return "", ""
 	}
 	cfg := c.replica.conf()
 	state := p.report[g.Group.Name].State // lags one step behind a probe
-	lacks := c.missingOn(g, node, p)
+	lacks := pl.missingOn(g, node, p)
 	if lacks != "" && (node != g.Owner || state != GroupRunning) {
 		return ReasonLacks, fmt.Sprintf("it cannot run on %s: %s", node, lacks)
 	}
@@ -51,16 +83,16 @@ func (c *coordinator) unfit(g *groupState, node string) (code ReasonCode, text s
 	if node == g.Owner || g.Restart && node == g.Last {
 		return "", "" // it owns the group, or is restarting it
 	}
-	if len(cfg.Ping) > 0 && p.NoPing && !c.pingHostsDown() {
+	if len(cfg.Ping) > 0 && p.NoPing && !pl.pingHostsDown() {
 		return ReasonNoPing, node + " reaches none of the ping hosts"
 	}
 	return "", ""
 }
 
 // missingOn returns what a node lacks to run a group, or "".
-func (c *coordinator) missingOn(g *groupState, node string, p *peer) string {
+func (pl *placer) missingOn(g *groupState, node string, p *peer) string {
 	lacks := p.report[g.Group.Name].Lacks
-	if look := c.inspectionOf(g.Group.Name, node); look != "" && look != fitting && (node != g.Owner || !g.redefined()) {
+	if look := pl.inspectionOf(g.Group.Name, node); look != "" && look != fitting && (node != g.Owner || !g.redefined()) {
 		lacks = look
 	}
 	return lacks
@@ -68,7 +100,8 @@ func (c *coordinator) missingOn(g *groupState, node string, p *peer) string {
 
 // pingHostsDown reports whether the ping hosts themselves seem to be down: three or more
 // nodes vote, and no node reaches one.
-func (c *coordinator) pingHostsDown() bool {
+func (pl *placer) pingHostsDown() bool {
+	c := pl.coordinator
 	return len(c.log.state.Voters) >= 3 && !slices.ContainsFunc(c.replica.conf().Nodes, func(n config.Node) bool {
 		p := c.peers[n.Name]
 		return p != nil && !n.Witness && !p.NoPing && c.presenceOf(n.Name) == present
@@ -78,14 +111,15 @@ func (c *coordinator) pingHostsDown() bool {
 // softFails reports whether a node has a soft failure of a group. On the owner it counts
 // only after two monitor intervals: the other nodes may be about to report the same, and
 // then a move gains nothing.
-func (c *coordinator) softFails(name, node string) bool {
+func (pl *placer) softFails(name, node string) bool {
+	c := pl.coordinator
 	key := name + " " + node
 	p := c.peers[node]
 	if p == nil || !p.report[name].Soft {
-		delete(c.timers.soft, key)
+		delete(pl.soft, key)
 		return false
 	}
-	since := c.timers.soft.start(key, c.now)
+	since := pl.soft.start(key, c.now)
 	g := c.log.state.Groups[name]
 	if g == nil || g.Owner != node {
 		return true
@@ -109,17 +143,18 @@ const (
 // failbackReady reports whether a preferred node has been in, and has passed the group's
 // checks, for failback_delay. The delay doubles with each failover of the group in the last
 // hour, so that a flapping node does not cause two outages per flap.
-func (c *coordinator) failbackReady(g *groupState, node string) bool {
-	since := c.timers.ready.start(node, c.now)
-	if at := c.recoveredAt(g, node); at.Boot > since.Boot {
+func (pl *placer) failbackReady(g *groupState, node string) bool {
+	c := pl.coordinator
+	since := pl.ready.start(node, c.now)
+	if at := pl.recoveredAt(g, node); at.Boot > since.Boot {
 		since = at
 	}
 	group := g.Group.Name
-	recent := c.failovers[group]
+	recent := pl.failovers[group]
 	for len(recent) > 0 && c.now.Shortest(recent[0]) > time.Hour {
 		recent = recent[1:]
 	}
-	c.failovers[group] = recent
+	pl.failovers[group] = recent
 	delay := c.replica.conf().FailbackDelay
 	if delay == 0 && len(recent) > flappingStarts {
 		delay = flappingDelay

@@ -17,6 +17,17 @@ type FenceReport struct {
 	Reason string `json:"t"`
 }
 
+// fencer decides which nodes are fenced, and by which node.
+type fencer struct {
+	coordinator *coordinator
+	toFence     map[string]string // silent nodes that keep a group from starting, with the reason
+	failed      stopwatches       // by node and attempt: fencing failed
+	fenced      stopwatches       // by group: a node was fenced for its failure
+}
+
+// unmark forgets which nodes are in the way. Each round of decisions finds them anew.
+func (f *fencer) unmark() { f.toFence = map[string]string{} }
+
 // fencePause is the pause after a failed attempt.
 const fencePause = 10 * time.Second
 
@@ -25,15 +36,16 @@ const fencePause = 10 * time.Second
 const fencedNodeExpiry = time.Hour
 
 // expireFencedNode clears FencedNode once the group has been unblocked for fencedNodeExpiry.
-func (c *coordinator) expireFencedNode(name string, g *groupState) {
+func (f *fencer) expireFencedNode(name string, g *groupState) {
+	c := f.coordinator
 	if g.FencedNode == "" {
-		delete(c.timers.fenced, name)
+		delete(f.fenced, name)
 		return
 	}
 	if len(g.Blocks) > 0 {
-		c.timers.fenced.set(name, c.now)
+		f.fenced.set(name, c.now)
 	}
-	since := c.timers.fenced.start(name, c.now)
+	since := f.fenced.start(name, c.now)
 	if !c.surelyElapsed(since, fencedNodeExpiry) {
 		return
 	}
@@ -44,26 +56,27 @@ func (c *coordinator) expireFencedNode(name string, g *groupState) {
 
 // fenceSilentBlockers has nodes fenced that were spared while they answered and have fallen
 // silent since, if nothing else blocks the group.
-func (c *coordinator) fenceSilentBlockers(name string, g *groupState) {
-	if slices.ContainsFunc(g.Blocks, func(b FailureOn) bool { return !b.Fence || !c.isSilent(b.Node) }) {
+func (f *fencer) fenceSilentBlockers(name string, g *groupState) {
+	if slices.ContainsFunc(g.Blocks, func(b FailureOn) bool { return !b.Fence || !f.coordinator.isSilent(b.Node) }) {
 		return
 	}
 	for _, b := range g.Blocks {
-		c.markForFencing(b.Node, name)
+		f.markForFencing(b.Node, name)
 	}
 }
 
 // markForFencing records that a group cannot start because a silent node has not been
 // fenced.
-func (c *coordinator) markForFencing(node, group string) {
-	if _, ok := c.toFence[node]; !ok {
-		c.toFence[node] = fmt.Sprintf("it is silent, and %s cannot start elsewhere before it is off", group)
+func (f *fencer) markForFencing(node, group string) {
+	if _, ok := f.toFence[node]; !ok {
+		f.toFence[node] = fmt.Sprintf("it is silent, and %s cannot start elsewhere before it is off", group)
 	}
 }
 
 // fenceable reports whether a node may be running something, has a fence device, and is not
 // in maintenance.
-func (c *coordinator) fenceable(node string) bool {
+func (f *fencer) fenceable(node string) bool {
+	c := f.coordinator
 	s := c.log.state
 	ns := s.Nodes[node]
 	return ns != nil && ns.mayLive(ns.Boot) && !s.Maintenance && !ns.Maintenance && len(c.log.state.devicesOf(node)) > 0
@@ -72,13 +85,14 @@ func (c *coordinator) fenceable(node string) bool {
 // decideFencing proposes to fence a node, and records the results. A silent node is fenced
 // only if a group waits for it. A node that answers is fenced only for a failure that
 // requires it, or by order.
-func (c *coordinator) decideFencing(node string) {
+func (f *fencer) decideFencing(node string) {
+	c := f.coordinator
 	s := c.log.state
 	ns := s.Nodes[node]
 	if ns == nil || !ns.mayLive(ns.Boot) || c.pending(aboutNode(node)) || c.replica.race.op != 0 {
 		return
 	}
-	if c.resetByWatchdog(node, ns) {
+	if f.resetByWatchdog(node, ns) {
 		group, _ := s.mustFence(node)
 		c.proposeOnce(aboutNode(node), record{Kind: recordFenced, Node: node, Boot: ns.Boot, Prev: fenceIndex(ns), Off: true, Live: group != "", Group: group,
 			Why: "its watchdog must have reset it"})
@@ -86,52 +100,54 @@ func (c *coordinator) decideFencing(node string) {
 	}
 	job := ns.Fencing
 	if job == nil {
-		why, live := c.fenceReason(node)
-		if why == "" || !c.fenceable(node) {
+		why, live := f.fenceReason(node)
+		if why == "" || !f.fenceable(node) {
 			return
 		}
 		if live && slices.ContainsFunc(c.replica.roster.members(), func(n string) bool { return c.pending(aboutNode(n)) }) {
 			return // the pending entry may fence another node for the same cause
 		}
 		job = &fenceJob{Why: why, Live: live}
-	} else if !job.Live && node != c.node && !c.isSilent(node) && !c.begun(job) {
+	} else if !job.Live && node != c.node && !c.isSilent(node) && !f.begun(job) {
 		// A running attempt is not cancelled; its result counts.
 		c.proposeOnce(aboutNode(node), record{Kind: recordSpare, Node: node, Prev: job.Index, Why: node + " answers again: it is not fenced"})
 		return
 	}
-	c.nextAttempt(node, ns, job)
+	f.nextAttempt(node, ns, job)
 }
 
 // nextAttempt proposes an attempt to fence a node, if one is still needed and none is running.
-func (c *coordinator) nextAttempt(node string, ns *nodeState, job *fenceJob) {
-	if job.Executor != "" && c.followAttempt(node, job) {
+func (f *fencer) nextAttempt(node string, ns *nodeState, job *fenceJob) {
+	c := f.coordinator
+	if job.Executor != "" && f.followAttempt(node, job) {
 		return
 	}
 	// The loss of an executor may leave a majority that needs the target.
 	reconsider := job.Executor == "" || job.Live && !c.isSilent(node)
-	if reconsider && job.Index > 0 && job.By == "" && !c.stillWanted(node, job) {
+	if reconsider && job.Index > 0 && job.By == "" && !f.stillWanted(node, job) {
 		c.proposeOnce(aboutNode(node), record{Kind: recordSpare, Node: node, Prev: job.Index, Why: node + " is not fenced: fencing is no longer needed"})
 		return
 	}
-	if job.Executor == "" && !c.fenceable(node) {
+	if job.Executor == "" && !f.fenceable(node) {
 		return // it has entered maintenance since
 	}
-	if job.Tries > 0 && !c.surelyElapsed(c.timers.fenceFailed.start(fmt.Sprintf("%s %d %d", node, job.Index, job.Tries), c.now), fencePause) {
+	if job.Tries > 0 && !c.surelyElapsed(f.failed.start(fmt.Sprintf("%s %d %d", node, job.Index, job.Tries), c.now), fencePause) {
 		return
 	}
-	executor := c.executor(node, job.Tries)
+	executor := f.chooseExecutor(node, job.Tries)
 	if !slices.ContainsFunc(c.log.state.devicesOf(node), callable) {
 		executor = ""
 	}
-	if executor == "" && (ns.Fencing != nil || !c.resetsItself(node, job)) {
+	if executor == "" && (ns.Fencing != nil || !f.resetsItself(node, job)) {
 		return
 	}
-	c.proposeOnce(aboutNode(node), record{Kind: recordFence, Node: node, Boot: ns.Boot, Prev: job.Index, Executor: executor, Why: job.Why, Live: job.Live, Group: c.askedBy(node, job)})
+	c.proposeOnce(aboutNode(node), record{Kind: recordFence, Node: node, Boot: ns.Boot, Prev: job.Index, Executor: executor, Why: job.Why, Live: job.Live, Group: f.askedBy(node, job)})
 }
 
 // followAttempt proposes the executor's result once there is one. It returns false if the
 // executor was lost without a result.
-func (c *coordinator) followAttempt(node string, job *fenceJob) bool {
+func (f *fencer) followAttempt(node string, job *fenceJob) bool {
+	c := f.coordinator
 	if p := c.peers[job.Executor]; p != nil {
 		for _, res := range p.Fencings {
 			if res.Index == job.Index && !res.Begun {
@@ -146,16 +162,16 @@ func (c *coordinator) followAttempt(node string, job *fenceJob) bool {
 
 // resetsItself reports whether a node will stop feeding its watchdog when it applies the
 // entry. That needs no executor and cannot be cancelled.
-func (c *coordinator) resetsItself(node string, job *fenceJob) bool {
-	return job.Live && c.log.state.node(node).Watchdog > 0 && watchdogFenced(c.replica.conf(), node)
+func (f *fencer) resetsItself(node string, job *fenceJob) bool {
+	return job.Live && f.coordinator.log.state.node(node).Watchdog > 0 && watchdogFenced(f.coordinator.replica.conf(), node)
 }
 
 // askedBy is the group for whose failure a node is fenced; empty: there is none.
-func (c *coordinator) askedBy(node string, job *fenceJob) string {
+func (f *fencer) askedBy(node string, job *fenceJob) string {
 	if !job.Live || job.By != "" {
 		return ""
 	}
-	group, _ := c.log.state.mustFence(node)
+	group, _ := f.coordinator.log.state.mustFence(node)
 	return group
 }
 
@@ -163,19 +179,21 @@ func (c *coordinator) askedBy(node string, job *fenceJob) string {
 func callable(d config.FenceDevice) bool { return d.Agent != config.FenceWatchdog }
 
 // fenceReason returns why a node must be fenced, or "". live means even though it answers.
-func (c *coordinator) fenceReason(node string) (why string, live bool) {
-	if name, b := c.log.state.mustFence(node); b != nil && c.canSpare(node) {
+func (f *fencer) fenceReason(node string) (why string, live bool) {
+	c := f.coordinator
+	if name, b := c.log.state.mustFence(node); b != nil && f.canSpare(node) {
 		return fmt.Sprintf("%s/%s: %s", name, b.Resource, b.Reason), true
 	}
 	if node != c.node && c.isSilent(node) {
-		return c.toFence[node], false
+		return f.toFence[node], false
 	}
 	return "", false
 }
 
 // canSpare reports whether the cluster keeps quorum without a node. Either of two nodes that
 // may go on alone can be spared.
-func (c *coordinator) canSpare(node string) bool {
+func (f *fencer) canSpare(node string) bool {
+	c := f.coordinator
 	s := c.log.state
 	if ns := s.Nodes[node]; ns == nil || !s.isVoter(ns.RaftID) || len(s.Voters) <= 2 && c.replica.conf().TwoNode != config.StopAlone {
 		return true
@@ -189,26 +207,21 @@ func (c *coordinator) canSpare(node string) bool {
 	return left > len(s.Voters)/2
 }
 
-// dependable reports whether a majority can count on a voter: it is here, can write, and is
-// not about to be fenced.
-func (c *coordinator) dependable(node string) bool {
-	return c.presenceOf(node) == present && c.diskFault(node) == "" && c.log.state.node(node).Fencing == nil
-}
-
 // begun reports whether the executor has reported that it started the attempt.
-func (c *coordinator) begun(job *fenceJob) bool {
-	p := c.peers[job.Executor]
+func (f *fencer) begun(job *fenceJob) bool {
+	p := f.coordinator.peers[job.Executor]
 	return p != nil && slices.ContainsFunc(p.Fencings, func(r FenceReport) bool { return r.Index == job.Index })
 }
 
 // stillWanted reports whether failed fencing is still needed, for a resource that cannot be
 // stopped or a group that may run on the node.
-func (c *coordinator) stillWanted(node string, job *fenceJob) bool {
+func (f *fencer) stillWanted(node string, job *fenceJob) bool {
+	c := f.coordinator
 	if job.Live {
-		why, live := c.fenceReason(node)
-		return why != "" && live || c.resetsItself(node, job)
+		why, live := f.fenceReason(node)
+		return why != "" && live || f.resetsItself(node, job)
 	}
-	if c.toFence[node] != "" {
+	if f.toFence[node] != "" {
 		return true
 	}
 	for name, g := range c.log.state.Groups {
@@ -219,9 +232,10 @@ func (c *coordinator) stillWanted(node string, job *fenceJob) bool {
 	return false
 }
 
-// executor chooses the node that fences the target: first the coordinator, then the next
+// chooseExecutor chooses the node that fences the target: first the coordinator, then the next
 // present node after each failure. It returns "" if there is none.
-func (c *coordinator) executor(target string, tries int) string {
+func (f *fencer) chooseExecutor(target string, tries int) string {
+	c := f.coordinator
 	var able []string
 	for _, n := range append([]string{c.node}, c.replica.roster.others()...) {
 		if n != target && c.presenceOf(n) == present && c.log.state.node(n).Fencing == nil {
@@ -235,7 +249,8 @@ func (c *coordinator) executor(target string, tries int) string {
 }
 
 // confirmFencing answers a request for permission to fence a node.
-func (c *coordinator) confirmFencing(target string) (uint64, bool) {
+func (f *fencer) confirmFencing(target string) (uint64, bool) {
+	c := f.coordinator
 	ns := c.log.state.Nodes[target]
 	if ns == nil || ns.Fencing == nil || c.pending(aboutNode(target)) || c.log.state.Maintenance || ns.Maintenance || !ns.Fencing.Live && (target == c.node || !c.isSilent(target)) {
 		return 0, false
@@ -247,12 +262,13 @@ func (c *coordinator) confirmFencing(target string) (uint64, bool) {
 // stop budget and the watchdog timeout have passed. The node must know that its watchdog is
 // its fence device. It must also have no group in maintenance or unmanaged, because it keeps
 // feeding the watchdog for those.
-func (c *coordinator) resetByWatchdog(node string, ns *nodeState) bool {
+func (f *fencer) resetByWatchdog(node string, ns *nodeState) bool {
+	c := f.coordinator
 	if node == c.node || ns.Watchdog == 0 || !watchdogFenced(c.replica.conf(), node) || ns.Unaware > 0 || !c.isSilent(node) ||
 		c.log.state.Maintenance || ns.Maintenance || ns.Thaw > 0 || c.log.state.keepsUntouched(node) {
 		return false
 	}
-	if why, _ := c.fenceReason(node); why == "" && ns.Fencing == nil {
+	if why, _ := f.fenceReason(node); why == "" && ns.Fencing == nil {
 		return false
 	}
 	return c.surelyElapsed(c.lastRenewal(node), c.replica.grace()+c.log.state.stopBudget(node)+ns.Watchdog)

@@ -37,6 +37,9 @@ func (fm *formation) tryCreate() {
 	fm.create(delay)
 }
 
+// confirmOff lets the cluster be formed without a node that an operator has confirmed to be off.
+func (fm *formation) confirmOff(node string) { fm.confirmedOff[node] = true }
+
 // founders returns the voters needed to form a cluster: all but those confirmed to be off.
 func (fm *formation) founders() []string {
 	return slices.DeleteFunc(fm.replica.file.Voters(), func(n string) bool { return fm.confirmedOff[n] })

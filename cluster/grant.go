@@ -41,7 +41,7 @@ func (c *coordinator) nowhereElse(name string, g *groupState, target string) (cl
 	ask := func(of string, o *groupState, node string, requires config.Requires) {
 		ok, sure := c.notElsewhere(of, o, node, requires)
 		if !ok && (requires == config.RequiresFencing || c.log.state.node(node).Thaw > 0) && node != c.node && c.isSilent(node) {
-			c.markForFencing(node, name)
+			c.fencer.markForFencing(node, name)
 		}
 		clear, uncontested = clear && ok, uncontested && sure
 	}
@@ -73,7 +73,7 @@ const handover = 10 * time.Second
 // hadJustNow reports whether the cluster ran the group until a moment ago. If not, a machine
 // outside the cluster may have its address.
 func (c *coordinator) hadJustNow(name string, g *groupState) bool {
-	at := c.timers.released[name]
+	at := c.released[name]
 	return g.Owner == "" && !at.IsZero() && c.now.Longest(at) < handover
 }
 

@@ -17,6 +17,7 @@ type host struct {
 	paused Instant // end of the newest pause
 
 	groups         map[string]*localGroup
+	hadLog         bool                 // this daemon has had a log, so it knows the groups that may run here
 	order          []*localGroup        // see sorted
 	listed         uint64               // the change at which groups was last completed
 	visited        []*localGroup        // groups that the last operate did not skip
@@ -28,24 +29,25 @@ type host struct {
 	reportedChecks []CheckReport        // as in the newest report
 	sentTo         answerState
 
-	fenceCalls   map[string]*fenceCall // by target
-	permits      map[string]permit     // for fencing, by target
-	warnedFenced bool                  // has logged that this node survived fencing
-	devices      map[string]DeviceStatus
-	warnedSlow   bool // has logged that fence_delay is too short for a device
-	watchdog     watchdog
-	noPing       bool // this node reaches none of the ping hosts
-	leave        farewell
+	noPing bool // this node reaches none of the ping hosts
+	leave  farewell
+
+	// Each part has its own state, which only its own methods change.
+	executor executor
+	watchdog watchdog
 }
 
 func newHost(s *step, r *replica) *host {
-	return &host{
+	h := &host{
 		step: s, replica: r,
 		// Groups left by the previous daemon may run until its hold ends. Without a hold, none
 		// may run.
 		hold: s.opts.Hold, lapsed: s.opts.Hold.IsZero() || s.now.Reached(s.opts.Hold),
-		groups: map[string]*localGroup{}, inspections: map[string]Inspected{}, fenceCalls: map[string]*fenceCall{}, permits: map[string]permit{}, devices: map[string]DeviceStatus{},
+		groups: map[string]*localGroup{}, inspections: map[string]Inspected{},
 	}
+	h.executor = executor{host: h, calls: map[string]*fenceCall{}, permits: map[string]permit{}, devices: map[string]DeviceStatus{}}
+	h.watchdog = watchdog{host: h}
+	return h
 }
 
 // sorted returns the groups by name. Callers must not modify the slice.
@@ -123,7 +125,7 @@ func (h *host) idle() bool {
 // node is taken in only then; otherwise a group would start on whichever node found out
 // first.
 func (h *host) probed() bool {
-	if h.watchdogPending() {
+	if h.watchdog.pending() {
 		return false
 	}
 	for _, lg := range h.sorted() {

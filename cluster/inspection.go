@@ -12,7 +12,8 @@ const inspectionTimeout = 5 * time.Second
 
 // inspectionOf returns a node's result of inspecting the group's current definition:
 // fitting, what is missing, or "" if there is none yet.
-func (c *coordinator) inspectionOf(name, node string) string {
+func (pl *placer) inspectionOf(name, node string) string {
+	c := pl.coordinator
 	p := c.peers[node]
 	if p == nil || p.report[name].Looked != c.log.state.Digest {
 		return "" // a result for an earlier definition does not count
@@ -22,28 +23,30 @@ func (c *coordinator) inspectionOf(name, node string) string {
 
 // noteNewGroup times a group that has never run. Until inspectionTimeout it is shown as
 // starting, so that it raises no alert.
-func (c *coordinator) noteNewGroup(name string, g *groupState) {
-	since, known := c.timers.firstSeen[name]
+func (pl *placer) noteNewGroup(name string, g *groupState) {
+	c := pl.coordinator
+	since, known := pl.firstSeen[name]
 	switch {
 	case g.Index > 0:
-		delete(c.timers.firstSeen, name)
+		delete(pl.firstSeen, name)
 	case !known:
-		c.timers.firstSeen.set(name, c.now)
+		pl.firstSeen.set(name, c.now)
 	case !since.IsZero() && c.surelyElapsed(since, inspectionTimeout):
-		c.timers.firstSeen.set(name, Instant{})
+		pl.firstSeen.set(name, Instant{})
 		c.touchGroup(name)
 	}
 }
 
 // isNew reports whether a group has just been configured, and has a place or waits for one.
-func (c *coordinator) isNew(name string, g *groupState, p placement) bool {
-	since, known := c.timers.firstSeen[name]
+func (pl *placer) isNew(name string, g *groupState, p placement) bool {
+	since, known := pl.firstSeen[name]
 	return g.Index == 0 && (p.Node != "" || p.Wait != "") && (!known || !since.IsZero())
 }
 
 // staysAsItWas returns why a group keeps running under its old definition, or "". It does so
 // if no node can run the new one: a mistake in the file must not stop a service.
-func (c *coordinator) staysAsItWas(name string, g *groupState) string {
+func (pl *placer) staysAsItWas(name string, g *groupState) string {
+	c := pl.coordinator
 	if !g.redefined() {
 		return ""
 	}
@@ -52,13 +55,13 @@ func (c *coordinator) staysAsItWas(name string, g *groupState) string {
 		if c.presenceOf(node) != present {
 			continue
 		}
-		switch look := c.inspectionOf(name, node); look {
+		switch look := pl.inspectionOf(name, node); look {
 		case fitting:
 			return ""
 		case "":
 			// The timeout restarts with each daemon and each configuration.
 			key := fmt.Sprintf("%s %d %s", name, c.log.state.ConfigIndex, c.peers[node].start)
-			since := c.timers.redefined.start(key, c.now)
+			since := pl.redefined.start(key, c.now)
 			if c.surelyElapsed(since, inspectionTimeout) {
 				return "" // an older version, which reports no inspections
 			}

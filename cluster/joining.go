@@ -6,8 +6,18 @@ import (
 	"haven/config"
 )
 
+// admission decides which nodes are in, and which of them vote.
+type admission struct {
+	coordinator *coordinator
+	welcomed    map[string]welcome // raft ids given to nodes with empty stores in this term
+	resigned    uint64             // entry that took this node's vote
+	away        stopwatches        // by node: this voter is silent or out
+	demoting    string             // the node that is losing its vote for being away
+}
+
 // decideNode takes a node in, lets it go, or changes its vote.
-func (c *coordinator) decideNode(n config.Node) {
+func (ad *admission) decideNode(n config.Node) {
+	c := ad.coordinator
 	s := c.log.state
 	ns := s.node(n.Name)
 	p := c.peers[n.Name]
@@ -21,36 +31,37 @@ func (c *coordinator) decideNode(n config.Node) {
 	if p == nil || p.contact.IsZero() || n.Name != c.node && c.isSilent(n.Name) {
 		return
 	}
-	c.decideInOrOut(n.Name, ns, p)
-	if voter, configured := c.replica.conf().Node(n.Name); configured && voter.Votes > 0 && !p.Leaving && ns.RaftID != 0 && !s.isVoter(ns.RaftID) && ns.isIn(p.boot, p.start) && c.mayCount(n.Name) {
-		c.promote(n.Name, ns.RaftID)
+	ad.decideInOrOut(n.Name, ns, p)
+	if voter, configured := c.replica.conf().Node(n.Name); configured && voter.Votes > 0 && !p.Leaving && ns.RaftID != 0 && !s.isVoter(ns.RaftID) && ns.isIn(p.boot, p.start) && ad.mayCount(n.Name) {
+		ad.promote(n.Name, ns.RaftID)
 	}
 }
 
 // decideInOrOut brings the log up to date with the answers of a node.
-func (c *coordinator) decideInOrOut(node string, ns *nodeState, p *peer) {
+func (ad *admission) decideInOrOut(node string, ns *nodeState, p *peer) {
 	switch {
 	case p.Leaving:
-		c.decideGoodbye(node, ns, p)
+		ad.decideGoodbye(node, ns, p)
 	case p.out && !p.lives && ns.FencedBoot == p.boot:
 		// Its newest answer is from before it was fenced.
-	case ns.FencedBoot != "" && ns.FencedBoot == p.boot && !c.allStoppedOn(p):
+	case ns.FencedBoot != "" && ns.FencedBoot == p.boot && !ad.allStoppedOn(p):
 		// It counts as fenced but is still up. It is taken in once it has stopped everything.
-	case ns.isIn(p.boot, p.start) && !p.Healed && c.decideThaw(node, ns, p):
+	case ns.isIn(p.boot, p.start) && !p.Healed && ad.decideThaw(node, ns, p):
 	case p.Probed && ns.isIn(p.boot, p.start) && !p.Healed && p.Watchdog != ns.Watchdog:
 		why := ""
 		if p.Watchdog > 0 {
 			why = fmt.Sprintf("%s has armed its watchdog (%v)", node, p.Watchdog)
 		}
-		c.proposeOnce(aboutNode(node), record{Kind: recordArmed, Node: node, Boot: p.boot, Watchdog: p.Watchdog, Why: why})
+		ad.coordinator.proposeOnce(aboutNode(node), record{Kind: recordArmed, Node: node, Boot: p.boot, Watchdog: p.Watchdog, Why: why})
 	case p.Probed && (!ns.isIn(p.boot, p.start) || p.Healed):
-		c.proposeIn(node, ns, p)
+		ad.proposeIn(node, ns, p)
 	}
 }
 
 // proposeIn proposes the record that takes a node in, with its groups if it comes from
 // another history.
-func (c *coordinator) proposeIn(node string, ns *nodeState, p *peer) {
+func (ad *admission) proposeIn(node string, ns *nodeState, p *peer) {
+	c := ad.coordinator
 	r := record{Kind: recordIn, Node: node, Boot: p.boot, Start: p.start, Why: node + " is in", Dropped: p.Dropped, Former: p.Former}
 	if ns.In && ns.Boot == p.boot {
 		r.Why = node + ": its daemon was restarted"
@@ -72,7 +83,7 @@ func (c *coordinator) proposeIn(node string, ns *nodeState, p *peer) {
 }
 
 // allStoppedOn reports whether a node says that it runs nothing.
-func (c *coordinator) allStoppedOn(p *peer) bool {
+func (ad *admission) allStoppedOn(p *peer) bool {
 	for _, r := range p.report {
 		if r.State != GroupStopped {
 			return false
@@ -83,25 +94,27 @@ func (c *coordinator) allStoppedOn(p *peer) bool {
 
 // promote makes a learner a voter, once it has stored the whole log and no proposal is
 // pending.
-func (c *coordinator) promote(node string, id uint64) {
-	if c.changing() || len(c.proposed) > 0 {
+func (ad *admission) promote(node string, id uint64) {
+	c := ad.coordinator
+	if ad.changing() || len(c.proposed) > 0 {
 		return
 	}
 	if c.log.match(id) == c.log.last() {
-		c.proposeVoters(toVoter, id, node, "it has the whole log")
+		ad.proposeVoters(toVoter, id, node, "it has the whole log")
 	}
 }
 
 // decideGoodbye marks a leaving node as out once it runs nothing. The goodbye is a log
 // entry, so two nodes cannot each leave the groups to the other. One of two voters gives up
 // its vote first, so that the other keeps quorum.
-func (c *coordinator) decideGoodbye(node string, ns *nodeState, p *peer) {
+func (ad *admission) decideGoodbye(node string, ns *nodeState, p *peer) {
+	c := ad.coordinator
 	s := c.log.state
-	if !c.runsNothing(node) || c.changing() {
+	if !ad.runsNothing(node) || ad.changing() {
 		return
 	}
 	if s.isVoter(ns.RaftID) && len(s.Voters) == 2 {
-		c.proposeVoters(toLearner, ns.RaftID, node, "goodbye")
+		ad.proposeVoters(toLearner, ns.RaftID, node, "goodbye")
 		return
 	}
 	if ns.In {
@@ -112,12 +125,13 @@ func (c *coordinator) decideGoodbye(node string, ns *nodeState, p *peer) {
 // heirKnows reports whether a coordinator that gives up its vote may append entries. A
 // remaining voter must have applied that change first. Otherwise that voter still needs this
 // node's vote, which raft refuses to a shorter log.
-func (c *coordinator) heirKnows() bool {
-	if c.resigned == 0 {
+func (ad *admission) heirKnows() bool {
+	c := ad.coordinator
+	if ad.resigned == 0 {
 		return !c.leaving || !c.pending(aboutVoters) || len(c.log.state.Voters) != 2
 	}
 	for _, id := range c.log.state.Voters {
-		if p := c.peers[c.log.state.nodeByID(id)]; p != nil && p.applied >= c.resigned {
+		if p := c.peers[c.log.state.nodeByID(id)]; p != nil && p.applied >= ad.resigned {
 			return true
 		}
 	}
@@ -126,9 +140,10 @@ func (c *coordinator) heirKnows() bool {
 
 // assignRaftID gives a node with an empty store a new raft id, as a learner. Its old id
 // cannot be reused, because the promises made under it are lost.
-func (c *coordinator) assignRaftID(node string) {
+func (ad *admission) assignRaftID(node string) {
+	c := ad.coordinator
 	f, known := c.replica.greeter.recent(node)
-	if !c.active || c.saidBye || !known || f.lineage != "" || c.changing() {
+	if !c.active || c.saidBye || !known || f.lineage != "" || ad.changing() {
 		return
 	}
 	s := c.log.state
@@ -137,30 +152,31 @@ func (c *coordinator) assignRaftID(node string) {
 		return // it is being removed
 	}
 	// The id is usable only if nothing has been acknowledged under it.
-	if w := c.welcomed[node]; ns.RaftID != 0 && w.id == ns.RaftID && w.start == f.start && c.log.match(ns.RaftID) == 0 {
-		c.sendWelcome(node, w, f.boot)
+	if w := ad.welcomed[node]; ns.RaftID != 0 && w.id == ns.RaftID && w.start == f.start && c.log.match(ns.RaftID) == 0 {
+		ad.sendWelcome(node, w, f.boot)
 		return
 	}
 	if s.isVoter(ns.RaftID) && len(s.Voters) == 1 {
 		return // the last voter cannot be removed
 	}
 	if ns.RaftID != 0 {
-		c.proposeVoters(toNobody, ns.RaftID, node, "its store is empty")
+		ad.proposeVoters(toNobody, ns.RaftID, node, "its store is empty")
 	} else {
-		c.welcomed[node] = welcome{id: s.NextID, start: f.start}
-		c.proposeVoters(toLearner, s.NextID, node, "joins with an empty store")
+		ad.welcomed[node] = welcome{id: s.NextID, start: f.start}
+		ad.proposeVoters(toLearner, s.NextID, node, "joins with an empty store")
 	}
 }
 
 // sendWelcome sends a node its new raft id, at most twice per keepalive.
-func (c *coordinator) sendWelcome(node string, w welcome, boot string) {
+func (ad *admission) sendWelcome(node string, w welcome, boot string) {
+	c := ad.coordinator
 	if w.sent.IsZero() && c.replica.elect.forked && c.presenceOf(node) == awaited {
-		c.next = c.now // the silent node's groups wait for this node's answer
+		c.lease.beatNow() // the silent node's groups wait for this node's answer
 		c.wakeIn(0)
 	}
 	if w.sent.IsZero() || c.surelyElapsed(w.sent, c.replica.keepalive()/2) {
 		w.sent = c.now
-		c.welcomed[node] = w
+		ad.welcomed[node] = w
 		c.replica.send(node, Message{Welcome: &Welcome{RaftID: w.id, Boot: boot, Start: w.start}})
 	}
 }
@@ -174,7 +190,8 @@ type welcome struct {
 
 // goodbyeKnown reports whether every other voter in contact has applied the
 // entry: none of them will take this node's absence for silence.
-func (c *coordinator) goodbyeKnown(index uint64) bool {
+func (ad *admission) goodbyeKnown(index uint64) bool {
+	c := ad.coordinator
 	known := false
 	for _, n := range c.replica.roster.others() {
 		p := c.peers[n]
@@ -189,3 +206,38 @@ func (c *coordinator) goodbyeKnown(index uint64) bool {
 	}
 	return known
 }
+
+// changing reports whether a change of voters is pending. It times out, because raft
+// silently drops a change that comes too early in its term.
+func (ad *admission) changing() bool {
+	c := ad.coordinator
+	since, ok := c.proposed[aboutVoters]
+	if ok && c.surelyElapsed(since, 2*c.replica.keepalive()) {
+		delete(c.proposed, aboutVoters)
+		return false
+	}
+	return ok
+}
+
+// proposeVoters proposes a new role for a raft id, and reports whether raft took the proposal.
+func (ad *admission) proposeVoters(to roleChange, id uint64, node, why string) bool {
+	c := ad.coordinator
+	ok := c.replica.proposeChange(to, id, node, why)
+	if ok {
+		c.proposed.set(aboutVoters, c.now)
+	}
+	return ok
+}
+
+// votersChanged is called for each committed change of voters.
+func (ad *admission) votersChanged() {
+	c := ad.coordinator
+	delete(c.proposed, aboutVoters)
+	ad.resigned = 0
+	if !c.log.state.isVoter(c.log.id) {
+		ad.resigned = c.log.applied
+		c.lease.beatNow() // the answers to a beat show which nodes have applied it
+	}
+}
+
+const aboutVoters = "voters"

@@ -46,7 +46,7 @@ func (c *Core) leaveStep() {
 	switch kept := c.host.keptRunning(); {
 	case kept != "":
 		if c.host.idle() {
-			c.host.disarm()
+			c.host.watchdog.disarm()
 			c.exit("it leaves without a goodbye: " + kept + " is in maintenance or unmanaged, and keeps running")
 		}
 	case !log.hasState():
@@ -60,7 +60,7 @@ func (c *Core) leaveStep() {
 			l.out, l.index = c.now, log.applied
 		}
 		// A coordinator waits until another node has applied its goodbye.
-		if c.lead == nil || c.lead.goodbyeKnown(l.index) || c.surelyElapsed(l.out, c.replica.deadtime()) {
+		if c.lead == nil || c.lead.admission.goodbyeKnown(l.index) || c.surelyElapsed(l.out, c.replica.deadtime()) {
 			c.replica.sayBye()
 			c.exit("goodbye said")
 		}
@@ -90,7 +90,7 @@ func (c *Core) leaveWithoutGoodbye(still string) {
 
 func (c *Core) exit(reason string) {
 	if c.host.running() == "" && c.host.keptRunning() == "" {
-		c.host.disarm()
+		c.host.watchdog.disarm()
 	}
 	c.note("info", "left", "", "", "%s leaves: %s", c.node, reason)
 	c.emit(Exit{Reason: reason})

@@ -89,7 +89,7 @@ func (h *host) syncGroups() {
 	if !h.replica.log.hasState() {
 		return
 	}
-	h.watchdog.hadLog = true
+	h.hadLog = true
 	s := h.replica.log.state
 	if h.listed != h.changes.common { // only such a change can add a group
 		h.listed = h.changes.common

@@ -81,10 +81,11 @@ const lostFor = time.Minute
 
 // decideLosses demotes a voter that has been away for lostFor, if one more loss would cost
 // the quorum. Like any learner, it is promoted when it has caught up.
-func (c *coordinator) decideLosses() {
+func (ad *admission) decideLosses() {
+	c := ad.coordinator
 	s := c.log.state
-	if node := c.demoting; node != "" && !c.changing() {
-		c.demoting = ""
+	if node := ad.demoting; node != "" && !ad.changing() {
+		ad.demoting = ""
 		if left := s.remainingVoters(); !slices.Contains(left, node) {
 			// Committing one more entry proves that both remaining voters know of the change
 			// (state.Pair).
@@ -95,7 +96,7 @@ func (c *coordinator) decideLosses() {
 			c.proposeOnce(aboutNode(node), record{Kind: recordLost, Node: node, Why: why})
 		}
 	}
-	here, lost := c.countVoters()
+	here, lost := ad.countVoters()
 	if lost == "" || here != len(s.Voters)/2+1 || len(c.proposed) > 0 || s.Pending != nil {
 		return
 	}
@@ -103,26 +104,27 @@ func (c *coordinator) decideLosses() {
 	if len(s.Voters) < 3 || len(s.Voters) == 3 && (len(others) != 2 || s.pair(others).why != "") {
 		return
 	}
-	if c.proposeVoters(toLearner, s.node(lost).RaftID, lost, "it has been away for "+lostFor.String()) {
-		c.demoting = lost
+	if ad.proposeVoters(toLearner, s.node(lost).RaftID, lost, "it has been away for "+lostFor.String()) {
+		ad.demoting = lost
 	}
 }
 
 // countVoters returns how many voters are present, and the first that has been away for lostFor.
-func (c *coordinator) countVoters() (here int, lost string) {
+func (ad *admission) countVoters() (here int, lost string) {
+	c := ad.coordinator
 	s := c.log.state
 	for _, id := range s.Voters {
 		node := s.nodeByID(id)
 		switch see := c.presenceOf(node); {
 		case see == present:
 			here++
-			delete(c.timers.away, node)
+			delete(ad.away, node)
 		case see == awaited:
-			delete(c.timers.away, node)
-		case c.timers.away[node].IsZero():
-			c.timers.away.set(node, c.now)
+			delete(ad.away, node)
+		case ad.away[node].IsZero():
+			ad.away.set(node, c.now)
 		}
-		if since := c.timers.away[node]; !since.IsZero() && c.surelyElapsed(since, lostFor) && lost == "" && s.node(node).Gone == nil {
+		if since := ad.away[node]; !since.IsZero() && c.surelyElapsed(since, lostFor) && lost == "" && s.node(node).Gone == nil {
 			lost = node
 		}
 	}
@@ -131,8 +133,8 @@ func (c *coordinator) countVoters() (here int, lost string) {
 
 // partsPair returns why the last two voters of a larger cluster could not go on alone under
 // the next configuration, or "". The survivor would then never regain quorum.
-func (c *coordinator) partsPair(next *config.Cluster) string {
-	s := c.log.state
+func (ad *admission) partsPair(next *config.Cluster) string {
+	s := ad.coordinator.log.state
 	if len(next.Voters()) < 3 || s.ruling() == &s.Config {
 		return ""
 	}
@@ -143,13 +145,15 @@ func (c *coordinator) partsPair(next *config.Cluster) string {
 // mayCount reports whether a learner may be promoted. While this node is alone and its peer
 // may be too, a third node gets a vote only if all other voters are here. Otherwise both
 // sides could have a majority.
-func (c *coordinator) mayCount(node string) bool {
+func (ad *admission) mayCount(node string) bool {
+	c := ad.coordinator
 	peer := c.log.mayBeAloneToo(c.node)
 	return peer == "" || peer == node || !slices.ContainsFunc(c.replica.conf().Voters(), func(n string) bool { return n != peer && c.presenceOf(n) != present })
 }
 
 // tolerableLosses returns how many voters can fail at once without stopping decisions.
-func (c *coordinator) tolerableLosses() int {
+func (ad *admission) tolerableLosses() int {
+	c := ad.coordinator
 	s, here := c.log.state, 0
 	for _, id := range s.Voters {
 		if c.dependable(s.nodeByID(id)) {

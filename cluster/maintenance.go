@@ -40,7 +40,8 @@ func (s *state) thaw(index uint64, o *Order) {
 
 // decideThaw records that a node knows of the end of its maintenance, or that its watchdog
 // fences it.
-func (c *coordinator) decideThaw(node string, ns *nodeState, p *peer) bool {
+func (ad *admission) decideThaw(node string, ns *nodeState, p *peer) bool {
+	c := ad.coordinator
 	news := max(ns.Thaw, ns.Unaware)
 	if news == 0 || p.applied < news && node != c.node {
 		return false

@@ -67,7 +67,8 @@ type fitness struct {
 
 // fitness evaluates the node's newest report. A check without a result after its interval
 // and timeout counts as failed.
-func (c *coordinator) fitness(g *groupState, node string) (f fitness) {
+func (pl *placer) fitness(g *groupState, node string) (f fitness) {
+	c := pl.coordinator
 	if g.Unchecked && g.Moved == node {
 		return f // moved there with --force
 	}
@@ -80,12 +81,12 @@ func (c *coordinator) fitness(g *groupState, node string) (f fitness) {
 			r, reported = p.checks[need.Check]
 		}
 		if reported {
-			delete(c.timers.noResult, key)
+			delete(pl.noResult, key)
 			if r.OK {
 				continue
 			}
 		} else {
-			since := c.timers.noResult.start(key, c.now)
+			since := pl.noResult.start(key, c.now)
 			if !c.surelyElapsed(since, check.Interval+check.Timeout+time.Second) {
 				f.unproved, f.soon = need.Check, !c.surelyElapsed(since, firstVerdict)
 				continue
@@ -105,9 +106,9 @@ func (c *coordinator) fitness(g *groupState, node string) (f fitness) {
 
 // recoveredAt returns when one of the group's checks last recovered on a node in this term,
 // or zero.
-func (c *coordinator) recoveredAt(g *groupState, node string) (since Instant) {
+func (pl *placer) recoveredAt(g *groupState, node string) (since Instant) {
 	for _, need := range g.Group.Needs {
-		if at := c.timers.recovered[node+" "+need.Check]; at.Boot > since.Boot {
+		if at := pl.recovered[node+" "+need.Check]; at.Boot > since.Boot {
 			since = at
 		}
 	}
@@ -115,13 +116,14 @@ func (c *coordinator) recoveredAt(g *groupState, node string) (since Instant) {
 }
 
 // takeChecks replaces what is known of a node's checks.
-func (c *coordinator) takeChecks(node string, p *peer, reports []CheckReport) {
+func (pl *placer) takeChecks(node string, p *peer, reports []CheckReport) {
+	c := pl.coordinator
 	old := p.checks
 	p.checks = map[string]CheckReport{}
 	for _, r := range reports {
 		p.checks[r.Check] = r
 		if was, known := old[r.Check]; known && !was.OK && r.OK {
-			c.timers.recovered.set(node+" "+r.Check, c.now)
+			pl.recovered.set(node+" "+r.Check, c.now)
 		}
 	}
 	if !maps.Equal(old, p.checks) {

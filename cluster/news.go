@@ -19,7 +19,7 @@ func (c *Core) lost() { c.lead = nil }
 func (c *Core) activate() {
 	c.lead.active = true
 	c.replica.heal.setOutdone(false)
-	c.lead.next = c.now
+	c.lead.lease.beatNow()
 	c.note("info", "coordinator", "", "", "coordinator of term %d", c.lead.term)
 	c.touch()
 }
@@ -76,7 +76,7 @@ func (c *Core) recordApplied(rec *record, n Notice, ok bool) {
 func (c *Core) votersChanged() {
 	c.touch()
 	if c.lead != nil {
-		c.lead.votersChanged()
+		c.lead.admission.votersChanged()
 	}
 }
 
@@ -98,20 +98,20 @@ func (c *Core) givenUp() {
 }
 
 // fenceCallFor returns this node's attempt to fence a node for the log, or nil.
-func (c *Core) fenceCallFor(node string) *fenceCall { return c.host.fenceCalls[node] }
+func (c *Core) fenceCallFor(node string) *fenceCall { return c.host.executor.calls[node] }
 
 // nudge sends an answer, or on the coordinator a beat, ahead of time. Unless urgent, it does
 // so at most twice per keepalive.
 func (c *Core) nudge(urgent bool) {
 	last := &c.host.answerState().asked
 	if c.lead != nil {
-		last = &c.lead.sent
+		last = &c.lead.lease.sent
 	}
 	switch {
 	case c.lead != nil && c.lead.saidBye, c.lead == nil && c.replica.follow.from == "":
 	case !urgent && !c.surelyElapsed(*last, c.replica.keepalive()/2):
 	case c.lead != nil:
-		c.lead.sendBeats()
+		c.lead.lease.sendBeats()
 	default:
 		c.host.answer()
 	}

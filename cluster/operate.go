@@ -42,7 +42,7 @@ func (h *host) mayStart(lg *localGroup) bool {
 		h.replica.up.nudge(true)
 	}
 	g := h.replica.log.state.Groups[lg.name]
-	if h.lacksWatchdog(g) {
+	if h.watchdog.lacking(g) {
 		return false
 	}
 	if lg.permitIndex == g.Index && lg.permitted.Boot >= lg.askedAt.Boot {
@@ -56,8 +56,8 @@ func (h *host) mayStart(lg *localGroup) bool {
 // wantedPermits returns the starts and fencing attempts that wait for permission.
 func (h *host) wantedPermits() []Permission {
 	var ask []Permission
-	for _, target := range sortedKeys(h.fenceCalls) {
-		if call := h.fenceCalls[target]; call.op == 0 && !call.done {
+	for _, target := range sortedKeys(h.executor.calls) {
+		if call := h.executor.calls[target]; call.op == 0 && !call.done {
 			ask = append(ask, Permission{Fence: target})
 		}
 	}

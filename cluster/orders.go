@@ -246,7 +246,7 @@ func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 		if c.replica.id.Lineage != "" {
 			return false
 		}
-		c.replica.formation.confirmedOff[node] = true
+		c.replica.formation.confirmOff(node)
 		voters := c.replica.formation.founders()
 		c.replica.formation.tryCreate()
 		switch {

@@ -26,7 +26,7 @@ func (c *coordinator) compareService(g *groupState, node string, p *peer) (there
 	r := p.report[g.Group.Name]
 	joiner, owner := served{r.Served, r.Unpinged}, served{}
 	if o := c.peers[g.Owner]; o != nil && g.Owner != node {
-		owner = c.replica.servedApart(g.Owner, node, o.report[g.Group.Name])
+		owner = c.replica.service.apart(g.Owner, node, o.report[g.Group.Name])
 	}
 	return joiner.against(owner), owner.against(joiner)
 }

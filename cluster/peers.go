@@ -43,7 +43,7 @@ func (c *coordinator) answered(m *Message) {
 	p.count = m.Count
 	c.heardFrom(p, m)
 	p.applied, p.knows = a.Applied, max(a.Applied, a.Ahead)
-	c.stale = c.stale || c.resigned > 0 // see heirKnows
+	c.stale = c.stale || c.admission.resigned > 0 // see heirKnows
 	if p.otherThan(&a.Condition) || len(a.Fencings) > 0 {
 		c.touch()
 	}
@@ -55,8 +55,8 @@ func (c *coordinator) answered(m *Message) {
 	if ns := c.log.state.Nodes[m.From]; a.Busy && ns != nil && c.log.state.isVoter(ns.RaftID) {
 		c.log.answeredBy(ns.RaftID, c.term)
 	}
-	c.echo(m.From, p, a)
-	c.selfAnswer()
+	c.lease.echo(m.From, p, a)
+	c.lease.selfAnswer()
 	if a.View < c.replica.viewSeq && c.replica.view != nil {
 		c.replica.send(m.From, Message{View: c.replica.view})
 	}
@@ -91,8 +91,8 @@ func (c *coordinator) heardFrom(p *peer, m *Message) {
 	p.contact = c.now
 	p.isLate = false
 	c.compareClocks(p, a)
-	if c.deaf && !c.saidBye && !c.isDeaf() {
-		c.hearsAgain()
+	if c.deaf && !c.saidBye && !c.lease.isDeaf() {
+		c.lease.hearsAgain()
 	}
 	if ns := c.log.state.Nodes[m.From]; p.out && !p.lives && ns != nil && !ns.In && ns.FencedBoot == m.Boot {
 		p.lives = true
@@ -134,7 +134,7 @@ func (c *coordinator) compareClocks(p *peer, a *Answer) {
 // node that does not own it, its owner announces its addresses once more:
 // neighbours may have learnt the other node's last.
 func (c *coordinator) takeReport(node string, p *peer, version uint64, rep []GroupReport, checks []CheckReport) {
-	c.takeChecks(node, p, checks)
+	c.placer.takeChecks(node, p, checks)
 	p.version = version
 	for i := range rep {
 		r := &rep[i]
@@ -145,7 +145,7 @@ func (c *coordinator) takeReport(node string, p *peer, version uint64, rep []Gro
 		p.report[r.Group] = *r
 		g := c.log.state.Groups[r.Group]
 		if g != nil && g.Owner != "" && g.Owner != node && r.State == GroupStopped && known && was.State != GroupStopped {
-			c.announce[r.Group] = 3
+			c.lease.announceAgain(r.Group)
 		}
 		c.touchGroup(r.Group)
 	}

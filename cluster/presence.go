@@ -131,7 +131,7 @@ func (c *coordinator) heedPeers() {
 		if c.isSilent(node) && !p.wasSilent {
 			p.wasSilent = true
 			c.touch()
-			delete(c.timers.ready, node)
+			c.placer.fellSilent(node)
 			if ns != nil && ns.In {
 				c.note("error", "silent", "", "", "%s is silent: unheard for %v on every link", node, c.replica.deadtime())
 			}
@@ -153,4 +153,10 @@ func (c *coordinator) leavingNode(node string) bool {
 	}
 	p := c.peers[node]
 	return p != nil && p.Leaving && !c.isSilent(node)
+}
+
+// dependable reports whether a majority can count on a voter: it is here, can write, and is
+// not about to be fenced.
+func (c *coordinator) dependable(node string) bool {
+	return c.presenceOf(node) == present && c.diskFault(node) == "" && c.log.state.node(node).Fencing == nil
 }

@@ -21,13 +21,10 @@ type replica struct {
 	log  *raftLog // nil until this node belongs to a lineage
 	disk disk
 
-	count          uint64                   // of messages sent
-	heard          map[string]Instant       // when each node was last heard, in any lineage
-	heardInLineage map[string]Instant       // the same, of this node's own lineage only
-	newest         map[string]newest        // sequence number of each node's newest message
-	met            map[string]time.Duration // when each node was last in the same history (step.awake)
-	parted         time.Duration            // replaces met for nodes that parted before this daemon started
-	service        map[string][]span        // when each group served here, oldest first
+	count          uint64             // of messages sent
+	heard          map[string]Instant // when each node was last heard, in any lineage
+	heardInLineage map[string]Instant // the same, of this node's own lineage only
+	newest         map[string]newest  // sequence number of each node's newest message
 
 	follow   *following // a new one for each coordinator
 	obstacle obstacle
@@ -39,6 +36,7 @@ type replica struct {
 	formation formation
 	race      fenceRace // for two_node = "fence"
 	heal      healer
+	service   service
 
 	view    *Status // of the coordinator
 	viewSeq uint64
@@ -50,7 +48,6 @@ func newReplica(s *step, up observer) (*replica, error) {
 		file: s.opts.Config, digest: s.opts.Digest, id: s.opts.Stored.Identity,
 		disk:  disk{step: s, stores: map[uint64]func(){}},
 		heard: map[string]Instant{}, heardInLineage: map[string]Instant{}, newest: map[string]newest{},
-		met: map[string]time.Duration{}, parted: s.awake, service: map[string][]span{},
 	}
 	r.id.Format, r.id.Node = StoreFormat, s.node
 	r.roster, r.heal = roster{replica: r}, healer{replica: r}
@@ -58,15 +55,14 @@ func newReplica(s *step, up observer) (*replica, error) {
 	r.greeter = greeter{replica: r, hellos: map[string]lastHello{}}
 	r.race = fenceRace{replica: r, intent: s.opts.Stored.Intent}
 	r.formation = formation{replica: r, confirmedOff: map[string]bool{}, stored: map[string]bool{}}
-	if r.id.Lineage == "" {
-		return r, nil
+	if r.id.Lineage != "" {
+		var err error
+		if r.log, err = openRaftLog(&s.opts.Stored, electionTick(s.opts.Config.Deadtime, s.opts.Config.Keepalive)); err != nil {
+			return nil, err
+		}
 	}
-	var err error
-	r.log, err = openRaftLog(&s.opts.Stored, electionTick(s.opts.Config.Deadtime, s.opts.Config.Keepalive))
-	if err == nil && r.log.alone() {
-		r.parted -= time.Duration(s.now.Wall-r.log.state.forkWall()) * time.Millisecond
-	}
-	return r, err
+	r.service = newService(r)
+	return r, nil
 }
 
 // observer receives the replica's events. Core implements it.
@@ -84,16 +80,6 @@ type observer interface {
 
 	// fenceCallFor returns this node's attempt to fence a node for the log, or nil.
 	fenceCallFor(node string) *fenceCall
-}
-
-// leadership is what elections and sending need to know of this node's own lead.
-type leadership struct {
-	term    uint64
-	led     Instant          // time of the election; not shifted by pauses
-	active  bool             // the first own entry is committed and applied
-	deaf    bool             // no majority was heard at the newest beat
-	saidBye bool             // it is leaving: it has stopped echoing for good
-	met     map[string]int64 // other lineages: how long this node had led at the first meeting
 }
 
 // conf is the configuration in force; the node's own file until there is a cluster.
@@ -142,10 +128,6 @@ func (r *replica) send(to string, m Message) {
 	}
 	r.emit(Send{To: to, Message: m})
 }
-
-// active reports whether this node leads and the first entry of its own is applied.
-// Only then does it decide, echo and count answers.
-func (r *replica) active() bool { return r.lead != nil && r.lead.active }
 
 // newest orders the messages of one boot of a node.
 type newest struct {

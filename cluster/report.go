@@ -10,7 +10,7 @@ import (
 func (h *host) renewReport() bool {
 	renewed := h.report == 0 || h.reportedGroups != len(h.groups)
 	for _, lg := range h.visited {
-		h.replica.noteService(lg.name, lg.serves(), h.noPing && len(h.replica.conf().Ping) > 0)
+		h.replica.service.note(lg.name, lg.serves(), h.noPing && len(h.replica.conf().Ping) > 0)
 		if rep := h.reportOf(lg); !sameReport(&rep, &lg.reported) {
 			lg.reported, renewed = rep, true
 		}
@@ -44,7 +44,7 @@ func (h *host) reportOf(lg *localGroup) GroupReport {
 		rep.Index = g.Index
 	}
 	if h.replica.heal.pending {
-		apart := h.replica.servedApart(h.node, h.replica.follow.from, rep)
+		apart := h.replica.service.apart(h.node, h.replica.follow.from, rep)
 		rep.Served, rep.Unpinged = apart.total, apart.unpinged
 	}
 	if look, ok := h.inspections[lg.name]; ok && look.Digest == s.Digest {

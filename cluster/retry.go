@@ -17,8 +17,9 @@ type retryState struct {
 }
 
 // decideRetry forgets the failures of one node when a group is down for failures alone.
-func (c *coordinator) decideRetry(name string, g *groupState, p placement) {
-	a := c.retries[name]
+func (pl *placer) decideRetry(name string, g *groupState, p placement) {
+	c := pl.coordinator
+	a := pl.retries[name]
 	if g.Owner != "" && c.presenceOf(g.Owner) != silent && c.presenceOf(g.Owner) != absent {
 		if a == nil {
 			return
@@ -27,7 +28,7 @@ func (c *coordinator) decideRetry(name string, g *groupState, p placement) {
 		if c.peers[g.Owner] == nil || c.peers[g.Owner].report[name].State != GroupRunning {
 			a.since = c.now
 		} else if c.surelyElapsed(a.since, retryMax) {
-			delete(c.retries, name) // the group is stable again
+			delete(pl.retries, name) // the group is stable again
 		}
 		return
 	}
@@ -37,7 +38,7 @@ func (c *coordinator) decideRetry(name string, g *groupState, p placement) {
 	}
 	if a == nil {
 		a = &retryState{since: c.now}
-		c.retries[name] = a
+		pl.retries[name] = a
 	} else if a.due == 0 {
 		a.since = c.now
 	}

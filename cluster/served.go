@@ -25,6 +25,22 @@ func (s served) against(other served) int64 {
 	return max(s.total-min(s.unpinged, other.total-other.unpinged), 1)
 }
 
+// service records when each group has served on this node. All its times are on step.awake.
+type service struct {
+	replica *replica
+	spans   map[string][]span        // by group, oldest first
+	met     map[string]time.Duration // when each node was last in the same history
+	parted  time.Duration            // replaces met for nodes that parted before this daemon started
+}
+
+func newService(r *replica) service {
+	sv := service{replica: r, spans: map[string][]span{}, met: map[string]time.Duration{}, parted: r.awake}
+	if r.log.alone() {
+		sv.parted -= time.Duration(r.now.Wall-r.log.state.forkWall()) * time.Millisecond
+	}
+	return sv
+}
+
 // span is a time in which a group served on this node, on step.awake.
 type span struct {
 	from, to time.Duration
@@ -53,9 +69,10 @@ func (lg *localGroup) serves() bool {
 	return storage && (carrier || !addressed)
 }
 
-// noteService records whether a group serves on this node from now on.
-func (r *replica) noteService(group string, serves, unpinged bool) {
-	spans := r.service[group]
+// note records whether a group serves on this node from now on.
+func (sv *service) note(group string, serves, unpinged bool) {
+	r := sv.replica
+	spans := sv.spans[group]
 	if n := len(spans); n > 0 && spans[n-1].to == ongoing {
 		if serves && unpinged == spans[n-1].unpinged {
 			return
@@ -63,26 +80,28 @@ func (r *replica) noteService(group string, serves, unpinged bool) {
 		spans[n-1].to = r.awake
 	}
 	if serves {
-		r.service[group] = append(spans[max(len(spans)-spansKept, 0):], span{r.awake, ongoing, unpinged})
+		sv.spans[group] = append(spans[max(len(spans)-spansKept, 0):], span{r.awake, ongoing, unpinged})
 	}
 }
 
 // together records until when this node and another one were in the same history.
-func (r *replica) together(m *Message) {
+func (sv *service) together(m *Message) {
+	r := sv.replica
 	nodes := r.log.state.Nodes
 	if !r.heal.pending && nodes[r.node].isIn(r.opts.Boot, r.opts.Start) && nodes[m.From].isIn(m.Boot, m.Start) {
-		r.met[m.From] = r.awake
+		sv.met[m.From] = r.awake
 	}
 }
 
-// servedApart returns how long a group has served on a node since this node parted from the
+// apart returns how long a group has served on a node since this node parted from the
 // other one. It counts until now, or until this node gave up its history. Pauses do not count.
 // Where this daemon has not seen the group, on a third node or before a restart, all the time
 // that it has run counts.
-func (r *replica) servedApart(on, other string, report GroupReport) (s served) {
-	met, known := r.met[other]
+func (sv *service) apart(on, other string, report GroupReport) (s served) {
+	r := sv.replica
+	met, known := sv.met[other]
 	if !known { // they parted before this daemon started
-		met = r.parted
+		met = sv.parted
 	}
 	until, wall := r.awake, r.now.Wall
 	if r.heal.pending {
@@ -96,7 +115,7 @@ func (r *replica) servedApart(on, other string, report GroupReport) (s served) {
 		return served{total: ran}
 	}
 	s.total = max(ran-(until-r.started.Boot).Milliseconds(), 0)
-	for _, x := range r.service[report.Group] {
+	for _, x := range sv.spans[report.Group] {
 		ms := max(min(x.to, until)-max(x.from, met), 0).Milliseconds()
 		if s.total += ms; x.unpinged {
 			s.unpinged += ms

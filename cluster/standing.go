@@ -16,8 +16,8 @@ type Standing struct {
 }
 
 // standing is what a node has reported of its copies of a group's data.
-func (c *coordinator) standing(group, node string) Standing {
-	if p := c.peers[node]; p != nil {
+func (pl *placer) standing(group, node string) Standing {
+	if p := pl.coordinator.peers[node]; p != nil {
 		return p.report[group].Worth
 	}
 	return Standing{}

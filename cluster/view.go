@@ -45,7 +45,7 @@ func (c *Core) Status() *Status {
 // not: another may have been elected.
 func (c *Core) quorate() bool {
 	if c.replica.active() {
-		return !c.lead.leaseExpired()
+		return !c.lead.lease.expired()
 	}
 	return c.replica.inContact()
 }
@@ -137,9 +137,9 @@ func (c *Core) survey() *Status {
 	if st.Pending != nil {
 		s.Pending = st.Pending.Digest
 	}
-	s.Devices = c.host.deviceStatus()
+	s.Devices = c.host.executor.deviceStatus()
 	if c.replica.active() {
-		s.Coordinator, s.Quorum, s.Undecidable, s.Bears = c.node, true, c.lead.undecidable(), c.lead.tolerableLosses()
+		s.Coordinator, s.Quorum, s.Undecidable, s.Bears = c.node, true, c.lead.undecidable(), c.lead.admission.tolerableLosses()
 	} else if c.replica.inContact() {
 		s.Coordinator, s.Quorum = c.replica.follow.from, true
 	} else {

@@ -161,17 +161,17 @@ func (g *GroupStatus) takeReports(reports map[string]GroupReport) {
 // what it waits for.
 func (c *coordinator) explainPlacement(out *GroupStatus, g *groupState) {
 	name := out.Name
-	p := c.place(name)
+	p := c.placer.place(name)
 	out.Why = p.Reasons
-	if why := c.staysAsItWas(name, g); why != "" {
+	if why := c.placer.staysAsItWas(name, g); why != "" {
 		out.Why = append(out.Why, Reason{Code: ReasonAsItWas, Text: "it keeps its old definition, because no node can run the new one: " + why})
 	}
 	for _, n := range g.Group.Nodes {
-		if c.presenceOf(n) == present && c.inspectionOf(name, n) == "" {
+		if c.presenceOf(n) == present && c.placer.inspectionOf(name, n) == "" {
 			out.Looking = append(out.Looking, n)
 		}
 	}
-	if a := c.retries[name]; a != nil {
+	if a := c.placer.retries[name]; a != nil {
 		out.NextTry = a.due
 	}
 	for i, f := range out.Failures {
@@ -199,7 +199,7 @@ func (c *coordinator) explainPlacement(out *GroupStatus, g *groupState) {
 // ownerlessState is the state of a stopped group that should run and has no owner.
 func (c *coordinator) ownerlessState(name string, g *groupState, p placement) GroupState {
 	switch {
-	case c.isNew(name, g, p):
+	case c.placer.isNew(name, g, p):
 		return GroupStarting
 	case p.Node != "" || p.Wait != "":
 		return GroupWaiting
@@ -214,7 +214,7 @@ func (c *Core) explainBlocks(out *GroupStatus, g *groupState) {
 	st, name := c.replica.log.state, out.Name
 	for _, b := range g.Blocks {
 		spared := st.spares(g, b.Node)
-		if spared == "" && c.replica.active() && !c.lead.canSpare(b.Node) {
+		if spared == "" && c.replica.active() && !c.lead.fencer.canSpare(b.Node) {
 			spared = "there would be no quorum without " + b.Node + ", so it is not fenced"
 		}
 		if b.Fence && spared == "" {

@@ -48,7 +48,7 @@ func (c *coordinator) decideReturn(name string, g *groupState) {
 		return
 	}
 	key := fmt.Sprintf("%s %d", name, v.Index)
-	since := c.timers.visits.start(key, c.now)
+	since := c.visits.start(key, c.now)
 	if !c.surelyElapsed(since, v.For) || c.log.state.frozen(g) {
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,9 +15,19 @@ import (
 // the Beat, Answer and Echo that it exchanges with other nodes.
 var asked = []string{"condition", "contacted", "survivedFencing"}
 
-// TestWalls checks two rules that the compiler cannot. Host and coordinator never assign to
-// the replica's fields. A coordinator accesses its own host only through the methods in
-// asked. Core connects the three and is exempt.
+// parts lists the fields in which replica, coordinator and host keep their parts.
+var parts = []string{"roster", "elect", "greeter", "formation", "race", "heal", "service", "lease", "admission", "placer", "fencer", "executor", "watchdog"}
+
+// machineOf says to which of the three a type belongs.
+var machineOf = map[string]string{
+	"replica": "replica", "Core": "Core",
+	"coordinator": "coordinator", "lease": "coordinator", "admission": "coordinator", "placer": "coordinator", "fencer": "coordinator", "prediction": "coordinator",
+	"host": "host", "executor": "host", "watchdog": "host",
+}
+
+// TestWalls checks three rules that the compiler cannot. Only a part's own methods change its
+// fields. Host and coordinator never change the replica's fields. A coordinator accesses its
+// own host only through the methods in asked.
 func TestWalls(t *testing.T) {
 	files, err := filepath.Glob("*.go")
 	if err != nil {
@@ -37,38 +48,48 @@ func TestWalls(t *testing.T) {
 			if !ok || f.Recv == nil {
 				continue
 			}
-			star, ok := f.Recv.List[0].Type.(*ast.StarExpr)
-			if !ok {
-				continue
-			}
-			machine := star.X.(*ast.Ident).Name
-			methods[machine]++
-			if machine != "host" && machine != "coordinator" {
-				continue
-			}
+			receiver := selectors(f.Recv.List[0].Type)[0]
+			methods[receiver]++
+			machine := machineOf[receiver]
 			ast.Inspect(f.Body, func(n ast.Node) bool {
-				switch n := n.(type) {
-				case *ast.AssignStmt:
-					for _, to := range n.Lhs {
-						if path := selectors(to); slices.Contains(path[:max(len(path)-1, 0)], "replica") {
-							t.Errorf("%s: %s changes %s: only the replica may change it", set.Position(n.Pos()), f.Name.Name, strings.Join(path, "."))
+				for _, e := range changedBy(n) {
+					path := selectors(e)
+					for _, through := range path[:max(len(path)-1, 0)] {
+						if slices.Contains(parts, through) || through == "replica" && (machine == "host" || machine == "coordinator") {
+							t.Errorf("%s: %s changes %s: only the methods of %s may change it", set.Position(n.Pos()), f.Name.Name, strings.Join(path, "."), through)
 						}
 					}
-				case *ast.SelectorExpr:
-					if path := selectors(n); len(path) > 2 && path[1] == "own" && !slices.Contains(asked, path[2]) {
-						t.Errorf("%s: %s uses own.%s: a coordinator must treat its own node like any other", set.Position(n.Pos()), f.Name.Name, path[2])
+				}
+				if e, ok := n.(*ast.SelectorExpr); ok && machine == "coordinator" {
+					if path := selectors(e.X); len(path) > 1 && path[len(path)-1] == "own" && !slices.Contains(asked, e.Sel.Name) {
+						t.Errorf("%s: %s uses own.%s: a coordinator must treat its own node like any other", set.Position(n.Pos()), f.Name.Name, e.Sel.Name)
 					}
 				}
 				return true
 			})
 		}
 	}
-	for _, machine := range []string{"replica", "coordinator", "host", "Core"} {
+	for _, machine := range slices.Sorted(maps.Keys(machineOf)) {
 		t.Logf("%s has %d methods", machine, methods[machine])
 		if methods[machine] == 0 {
 			t.Errorf("no method of %s was checked", machine)
 		}
 	}
+}
+
+// changedBy returns what a statement or a call of delete or clear changes.
+func changedBy(n ast.Node) []ast.Expr {
+	switch n := n.(type) {
+	case *ast.AssignStmt:
+		return n.Lhs
+	case *ast.IncDecStmt:
+		return []ast.Expr{n.X}
+	case *ast.CallExpr:
+		if f, ok := n.Fun.(*ast.Ident); ok && (f.Name == "delete" || f.Name == "clear") {
+			return n.Args[:1]
+		}
+	}
+	return nil
 }
 
 // selectors splits the expression x.y.z into its names.
@@ -79,6 +100,8 @@ func selectors(e ast.Expr) []string {
 	case *ast.SelectorExpr:
 		return append(selectors(e.X), e.Sel.Name)
 	case *ast.IndexExpr:
+		return selectors(e.X)
+	case *ast.StarExpr:
 		return selectors(e.X)
 	}
 	return nil

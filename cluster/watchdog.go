@@ -10,12 +10,13 @@ import (
 // watchdog is the state of this node's watchdog, which resets the machine unless it is fed
 // within its timeout.
 type watchdog struct {
+	host *host
+
 	asked   bool
 	timeout time.Duration // 0 if not armed
 	reason  string        // why it is not armed
 	fed     Instant       // as in the last Feed effect
 	starved bool          // feeding has stopped, to force a reset
-	hadLog  bool          // this daemon has had a log, so it knows the groups that may run here
 }
 
 // guarded reports whether other nodes may rely on an armed watchdog to end the group, even
@@ -44,10 +45,11 @@ func watchdogFenced(cfg *config.Cluster, node string) bool {
 	})
 }
 
-// tendWatchdog arms the watchdog before any exclusive resource can start, and then extends
+// tend arms the watchdog before any exclusive resource can start, and then extends
 // the time for which the driver may feed it.
-func (h *host) tendWatchdog() {
-	cfg, w := h.replica.conf(), &h.watchdog
+func (w *watchdog) tend() {
+	h := w.host
+	cfg := h.replica.conf()
 	if w.timeout == 0 {
 		n, _ := cfg.Node(h.node)
 		// A watchdog that the previous daemon armed is still running, so take it over at once.
@@ -57,8 +59,8 @@ func (h *host) tendWatchdog() {
 		}
 		return
 	}
-	until := h.feedUntil(cfg)
-	if w.starved = w.starved || h.mustSelfFence(cfg); w.starved {
+	until := w.feedUntil(cfg)
+	if w.starved = w.starved || w.mustSelfFence(cfg); w.starved {
 		until = h.now
 	}
 	if until.Boot > w.fed.Boot+h.replica.keepalive()/4 || w.starved && w.fed.Boot > h.now.Boot {
@@ -69,14 +71,15 @@ func (h *host) tendWatchdog() {
 
 // feedUntil returns the end of the hold plus the stop budget while a guarded group runs.
 // Otherwise the watchdog is fed for as long as the daemon's loop runs.
-func (h *host) feedUntil(cfg *config.Cluster) Instant {
+func (w *watchdog) feedUntil(cfg *config.Cluster) Instant {
+	h := w.host
 	alive := h.now.Add(3*h.replica.keepalive() + time.Second)
 	var budget time.Duration
 	held, fencesNode := false, watchdogFenced(cfg, h.node)
 	if h.hold.IsZero() {
 		return alive // no hold in this boot, so no node relies on a reset
 	}
-	if !h.watchdog.hadLog && len(h.groups) == 0 && !h.opts.Hold.IsZero() {
+	if !h.hadLog && len(h.groups) == 0 && !h.opts.Hold.IsZero() {
 		return h.hold // the store is gone, so the previous daemon's groups are unknown
 	}
 	for _, lg := range h.sorted() {
@@ -98,7 +101,8 @@ func (h *host) feedUntil(cfg *config.Cluster) Instant {
 
 // mustSelfFence reports whether the log wants this boot of the node fenced by its own
 // watchdog.
-func (h *host) mustSelfFence(cfg *config.Cluster) bool {
+func (w *watchdog) mustSelfFence(cfg *config.Cluster) bool {
+	h := w.host
 	if h.replica.log == nil {
 		return false
 	}
@@ -112,22 +116,23 @@ func (h *host) mustSelfFence(cfg *config.Cluster) bool {
 }
 
 // disarm closes the watchdog: the daemon ends, and nothing here depends on it.
-func (h *host) disarm() {
-	if h.watchdog.timeout > 0 {
-		h.watchdog.timeout = 0
-		h.emit(Disarm{})
+func (w *watchdog) disarm() {
+	if w.timeout > 0 {
+		w.timeout = 0
+		w.host.emit(Disarm{})
 	}
 }
 
-func (h *host) armed(ev WatchdogArmed) {
-	h.watchdog.timeout, h.watchdog.reason = ev.Timeout, ev.Reason
+func (w *watchdog) armed(ev WatchdogArmed) {
+	h := w.host
+	w.timeout, w.reason = ev.Timeout, ev.Reason
 	if ev.Timeout == 0 {
 		if h.replica.conf().Watchdog.Mode == config.WatchdogRequired {
 			h.note("error", "watchdog", "", "", "the watchdog cannot be armed: %s; groups with storage do not start here", ev.Reason)
 		} else if h.replica.conf().Watchdog.On() {
 			h.note("warn", "watchdog", "", "", "there is no watchdog: %s", ev.Reason)
 		}
-		h.watchdog.asked = true // the next daemon tries again
+		w.asked = true // the next daemon tries again
 	} else {
 		h.note("info", "watchdog", "", "", "the watchdog is armed: it resets this machine %v after this daemon stops feeding it", ev.Timeout)
 	}
@@ -135,26 +140,28 @@ func (h *host) armed(ev WatchdogArmed) {
 	h.touch()
 }
 
-// watchdogPending reports whether this node does not know yet whether it has a
+// pending reports whether this node does not know yet whether it has a
 // watchdog.
-func (h *host) watchdogPending() bool {
+func (w *watchdog) pending() bool {
+	h := w.host
 	cfg := h.replica.conf()
 	n, _ := cfg.Node(h.node)
-	return cfg.Watchdog.On() && !n.Witness && h.watchdog.timeout == 0 && h.watchdog.reason == ""
+	return cfg.Watchdog.On() && !n.Witness && w.timeout == 0 && w.reason == ""
 }
 
-// lacksWatchdog reports whether a group must not start here for lack of a watchdog. Other
+// lacking reports whether a group must not start here for lack of a watchdog. Other
 // nodes rely on the timeout in the log, so the start also waits for that entry.
-func (h *host) lacksWatchdog(g *groupState) bool {
+func (w *watchdog) lacking(g *groupState) bool {
+	h := w.host
 	cfg := h.replica.conf()
 	if !needsWatchdog(&g.Group, h.node, cfg) {
 		return false
 	}
 	ns := h.replica.log.state.Nodes[h.node]
-	if h.watchdog.timeout > 0 {
-		return ns == nil || ns.Watchdog != h.watchdog.timeout
+	if w.timeout > 0 {
+		return ns == nil || ns.Watchdog != w.timeout
 	}
-	return cfg.Watchdog.Mode == config.WatchdogRequired || h.watchdog.asked && h.watchdog.reason == ""
+	return cfg.Watchdog.Mode == config.WatchdogRequired || w.asked && w.reason == ""
 }
 
 // stopBudget returns the longest time that a group may take to stop on a node. It includes

@@ -2,23 +2,23 @@ package cluster
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"haven/config"
 )
 
-// without returns a copy of the coordinator in which node, unless empty, is silent. It is
-// for predictions: timers that placement starts in the copy do not affect the original.
-func (c *coordinator) without(node string) *coordinator {
+// prediction is a copy of the coordinator on which the real rules can run without effect.
+// Only its placer is its own. It must not use the other parts, which propose entries and send
+// messages for the real coordinator.
+type prediction struct{ *coordinator }
+
+// without returns a prediction in which node, unless empty, is silent.
+func (c *coordinator) without(node string) prediction {
 	w, own := *c, *c.step
 	w.step, w.lost = &own, node
-	for _, since := range []*stopwatches{&w.timers.ready, &w.timers.soft, &w.timers.noResult} {
-		*since = maps.Clone(*since)
-	}
-	w.failovers = maps.Clone(w.failovers)
-	return &w
+	w.placer = c.placer.copyFor(&w)
+	return prediction{&w}
 }
 
 // whatIf predicts what happens to each group if a node loses power now. It uses the real
@@ -29,7 +29,7 @@ func (c *coordinator) whatIf(o *Order) *OrderResult {
 		return refuse(CodeNowhere, "%s is not here now: haven status --why shows where the groups run without it", node)
 	}
 	res := &OrderResult{Text: "nothing has been done: this is what would happen", Node: node}
-	w, decides := c.without(node), !s.isVoter(s.node(node).RaftID) || c.tolerableLosses() > 0
+	w, decides := c.without(node), !s.isVoter(s.node(node).RaftID) || c.admission.tolerableLosses() > 0
 	var fenced *Transition
 	for _, g := range s.groups() {
 		if ch := w.fate(g, decides, nil); ch.After != nil && ch.After.Fencing > 0 {
@@ -50,7 +50,7 @@ func (c *coordinator) whatIf(o *Order) *OrderResult {
 // or nil; that fencing frees the other groups too.
 //
 //nolint:gocyclo // a list of cases in their order
-func (c *coordinator) fate(g *groupState, decides bool, fenced *Transition) Transition {
+func (c prediction) fate(g *groupState, decides bool, fenced *Transition) Transition {
 	name, owner := g.Group.Name, g.Owner
 	stays := func(format string, a ...any) Transition {
 		return Transition{What: TransitionStay, To: owner, Text: name + " " + fmt.Sprintf(format, a...)}
@@ -58,7 +58,7 @@ func (c *coordinator) fate(g *groupState, decides bool, fenced *Transition) Tran
 	stops := func(format string, a ...any) Transition {
 		return Transition{What: TransitionStop, Text: name + " " + fmt.Sprintf(format, a...)}
 	}
-	p := c.place(name)
+	p := c.placer.place(name)
 	p.Reasons = slices.DeleteFunc(p.Reasons, func(r Reason) bool { return r.Node == c.lost }) // the loss itself needs no explanation
 	switch cfg := c.replica.conf(); {
 	case owner == "" && (p.Node == "" || !decides || c.log.state.frozen(g)):
@@ -82,7 +82,7 @@ func (c *coordinator) fate(g *groupState, decides bool, fenced *Transition) Tran
 }
 
 // failover predicts when a group would start on the node that placement has chosen.
-func (c *coordinator) failover(g *groupState, p placement, fenced *Transition) Transition {
+func (c prediction) failover(g *groupState, p placement, fenced *Transition) Transition {
 	name, owner := g.Group.Name, g.Owner
 	for _, n := range c.mightRun(name, g) {
 		if ok, _ := c.notElsewhere(name, g, n, c.required(g)); !ok && n != c.lost && n != p.Node && n != owner {
@@ -119,14 +119,14 @@ func (c *coordinator) preview(next *config.Cluster, digest string) []Transition 
 	if err != nil {
 		return nil
 	}
-	c = c.without("")
+	w := c.without("")
 	s.offer(c.log.applied+1, &Order{Config: next, Digest: digest})
 	if s.Pending != nil {
 		s.activate(c.log.applied + 1)
 	}
 	var changes []Transition
 	for _, g := range s.groups() {
-		if ch := c.previewGroup(s, g); ch.What != "" {
+		if ch := w.previewGroup(s, g); ch.What != "" {
 			changes = append(changes, ch)
 		}
 	}
@@ -145,10 +145,10 @@ func (c *coordinator) preview(next *config.Cluster, digest string) []Transition 
 
 // previewGroup predicts what happens to a group in the future state s. What is empty if
 // nothing happens.
-func (c *coordinator) previewGroup(s *state, g *groupState) Transition {
+func (c prediction) previewGroup(s *state, g *groupState) Transition {
 	name := g.Group.Name
 	old := c.log.state.Groups[name]
-	p := c.placeIn(s, g)
+	p := c.placer.placeIn(s, g)
 	from := ""
 	if old != nil {
 		from = old.Owner
@@ -159,7 +159,7 @@ func (c *coordinator) previewGroup(s *state, g *groupState) Transition {
 		ch.What, ch.Text = TransitionRemove, name+" is removed; it does not run"
 	case g.Removed:
 		ch.What, ch.To, ch.Text = TransitionStop, "", fmt.Sprintf("%s is stopped on %s and removed", name, from)
-	case from == "" && p.Node != "" && (old == nil || old.Index == 0 || c.placeIn(c.log.state, old).Node == ""):
+	case from == "" && p.Node != "" && (old == nil || old.Index == 0 || c.placer.placeIn(c.log.state, old).Node == ""):
 		ch.What, ch.Text = TransitionStart, fmt.Sprintf("%s starts on %s", name, p.Node)
 	case from == "" && old == nil && p.Node == "" && p.Wait == "":
 		ch.What, ch.Text = TransitionNowhere, fmt.Sprintf("%s starts nowhere: %s", name, summary(p.Reasons))

@@ -92,7 +92,7 @@ var mutants = []mutant{
 	{
 		rule:   "without its store a node does not know what it runs",
 		script: "attack-10-store-taken-away", file: "watchdog.go",
-		old: "if !h.watchdog.hadLog && len(h.groups) == 0 && ",
+		old: "if !h.hadLog && len(h.groups) == 0 && ",
 		new: "if false && ",
 	},
 	{
@@ -253,8 +253,8 @@ var mutants = []mutant{
 	{
 		rule:   "a leaving node stops everything before its goodbye",
 		script: "story-lacks-and-leaving", file: "joining.go",
-		old: "if !c.runsNothing(node) || c.changing() {",
-		new: "if c.changing() {",
+		old: "if !ad.runsNothing(node) || ad.changing() {",
+		new: "if ad.changing() {",
 	},
 
 	// Fencing.
@@ -288,11 +288,11 @@ var mutants = []mutant{
 	{
 		rule:   "a node that answers is not fenced (15)",
 		script: "story-fencing-fails", file: "fencing.go",
-		old: "\tif node != c.node && c.isSilent(node) {\n\t\treturn c.toFence",
-		new: "\tif node != c.node {\n\t\treturn c.toFence",
+		old: "\tif node != c.node && c.isSilent(node) {\n\t\treturn f.toFence",
+		new: "\tif node != c.node {\n\t\treturn f.toFence",
 		also: []edit{
 			{"grant.go", "> 0) && node != c.node && c.isSilent(node) {", "> 0) && node != c.node {"},
-			{"fencing.go", "} else if !job.Live && node != c.node && !c.isSilent(node) && !c.begun(job) {", "} else if false {"},
+			{"fencing.go", "} else if !job.Live && node != c.node && !c.isSilent(node) && !f.begun(job) {", "} else if false {"},
 			{"fencing.go", "|| !ns.Fencing.Live && (target == c.node || !c.isSilent(target)) {", "{"},
 		},
 	},
@@ -343,7 +343,7 @@ var mutants = []mutant{
 		script: "attack-24-silence-is-not-enough", file: "grant.go",
 		old:  "if c.replica.ruling().TwoFence() {\n\t\treturn config.RequiresFencing",
 		new:  "if false {\n\t\treturn config.RequiresFencing",
-		also: []edit{{"decide.go", "|| c.isDeaf() || c.saidBye {", "|| c.saidBye {"}},
+		also: []edit{{"decide.go", "|| c.lease.isDeaf() || c.saidBye {", "|| c.saidBye {"}},
 	},
 	{
 		rule:   "what requires fencing runs on at the lapse (7)",
@@ -374,7 +374,7 @@ var mutants = []mutant{
 	{
 		rule:   "nothing exclusive starts before the watchdog is in the log",
 		script: "story-watchdog-missing", file: "watchdog.go",
-		old:  "\tif h.watchdog.timeout > 0 {\n\t\treturn ns == nil || ns.Watchdog != h.watchdog.timeout\n\t}\n\treturn cfg",
+		old:  "\tif w.timeout > 0 {\n\t\treturn ns == nil || ns.Watchdog != w.timeout\n\t}\n\treturn cfg",
 		new:  "\tif ns == nil || ns != nil {\n\t\treturn false\n\t}\n\treturn cfg",
 		also: []edit{{"facts.go", "if needsWatchdog(&g.Group, node, cfg) && p.Watchdog == 0 &&", "if false &&"}},
 	},
@@ -473,13 +473,13 @@ var mutants = []mutant{
 	{
 		rule:   "ping hosts gate taking (14)",
 		script: "attack-14-ping", file: "facts.go",
-		old: "if len(cfg.Ping) > 0 && p.NoPing && !c.pingHostsDown() {",
+		old: "if len(cfg.Ping) > 0 && p.NoPing && !pl.pingHostsDown() {",
 		new: "if false {",
 	},
 	{
 		rule:   "a node leaves only stopped, gone or fenced (11)",
 		script: "attack-11-owner-removed", file: "configuration.go",
-		old: "if ns.In && !c.runsNothing(name) {",
+		old: "if ns.In && !ad.runsNothing(name) {",
 		new: "if false {",
 	},
 	{
@@ -563,7 +563,7 @@ var mutants = []mutant{
 	{
 		rule:   "a voter goes only when the two that stay are there (11)",
 		script: "attack-11-two-while-one-is-away", file: "configuration.go",
-		old: "len(s.Voters) > 1 && c.leavesTwoInContact(ns.RaftID) {",
+		old: "len(s.Voters) > 1 && ad.leavesTwoInContact(ns.RaftID) {",
 		new: "len(s.Voters) > 1 {",
 	},
 	{
@@ -635,8 +635,8 @@ var mutants = []mutant{
 	{
 		rule:   "the last two get no configuration that would part them (28)",
 		script: "attack-28-configuration-for-more", file: "accept.go",
-		old: "if why := c.partsPair(o.Config); why != \"\" {",
-		new: "if why := c.partsPair(o.Config); false {",
+		old: "if why := c.admission.partsPair(o.Config); why != \"\" {",
+		new: "if why := c.admission.partsPair(o.Config); false {",
 	},
 	{
 		rule:   "what two have confirmed outlives what one has decided alone (28)",
@@ -682,15 +682,15 @@ var mutants = []mutant{
 	},
 	{
 		rule:   "a winner that a rival unseats tries again at once",
-		script: "story-rival-unseats-the-winner", file: "elections.go",
+		script: "story-rival-unseats-the-winner", file: "leadership.go",
 		old: "if r.lead.active || r.log.term() == r.lead.term {",
 		new: "if true {",
 	},
 	{
 		rule:   "after its Bye a coordinator decides nothing (16)",
 		script: "attack-16-decides-after-its-bye", file: "decide.go",
-		old: "c.isDeaf() || c.saidBye {",
-		new: "c.isDeaf() {",
+		old: "c.lease.isDeaf() || c.saidBye {",
+		new: "c.lease.isDeaf() {",
 	},
 	{
 		rule:   "the last of two can say that the retired one is off (11)",
@@ -707,7 +707,7 @@ var mutants = []mutant{
 	{
 		rule:   "a coordinator that hears again is not deposed for the silence before",
 		script: "attack-24-silence-is-not-enough", file: "peers.go",
-		old: "\t\tc.hearsAgain()\n",
+		old: "\t\tc.lease.hearsAgain()\n",
 		new: "",
 	},
 	{
@@ -719,10 +719,10 @@ var mutants = []mutant{
 	{
 		rule:   "a snapshot that a deaf coordinator could not send is sent later",
 		script: "story-deaf-and-behind", file: "peers.go",
-		old: "if c.deaf && !c.saidBye && !c.isDeaf() {",
+		old: "if c.deaf && !c.saidBye && !c.lease.isDeaf() {",
 		new: "if c.deaf {",
 		also: []edit{
-			{"beats.go", "\tc.deaf = false\n\tc.vouch()", "\tc.deaf = c.isDeaf()\n\tc.vouch()"},
+			{"beats.go", "\tc.deaf = false\n\tls.vouch()", "\tc.deaf = ls.isDeaf()\n\tls.vouch()"},
 			{"raft.go", "r.log.raw.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)", ""},
 		},
 	},
@@ -849,13 +849,13 @@ var mutants = []mutant{
 	{
 		rule:   "fencing that failed is tried from another node, whatever asks for it (9)",
 		script: "attack-09-ready-and-a-path-that-fails", file: "fencing.go",
-		old: "if c.toFence[node] != \"\" {",
+		old: "if f.toFence[node] != \"\" {",
 		new: "if false {",
 	},
 	{
 		rule:   "... but a daemon that has had it does",
 		script: "story-removed-with-a-watchdog", file: "watchdog.go",
-		old: "if !h.watchdog.hadLog && len(h.groups) == 0 && ",
+		old: "if !h.hadLog && len(h.groups) == 0 && ",
 		new: "if (!h.replica.log.hasState()) && len(h.groups) == 0 && ",
 	},
 	{
@@ -922,8 +922,8 @@ var mutants = []mutant{
 	{
 		rule:   "a service that comes and goes calls nothing back at once (15)",
 		script: "story-needs-flapping", file: "facts.go",
-		old: "if at := c.recoveredAt(g, node); at.Boot > since.Boot {",
-		new: "if at := c.recoveredAt(g, node); false {",
+		old: "if at := pl.recoveredAt(g, node); at.Boot > since.Boot {",
+		new: "if at := pl.recoveredAt(g, node); false {",
 	},
 	{
 		rule:   "a node that has just begun does not know what was started here before",
@@ -957,13 +957,13 @@ var mutants = []mutant{
 	},
 	{
 		rule:   "no majority counts on a node that cannot write",
-		script: "story-not-fenced-beside-a-full-disk", file: "fencing.go",
+		script: "story-not-fenced-beside-a-full-disk", file: "presence.go",
 		old: " && c.diskFault(node) == \"\"",
 		new: "",
 	},
 	{
 		rule:   "no majority counts on a node that is to be fenced",
-		script: "story-not-fenced-beside-another", file: "fencing.go",
+		script: "story-not-fenced-beside-another", file: "presence.go",
 		old: " && c.log.state.node(node).Fencing == nil",
 		new: "",
 	},
@@ -988,13 +988,13 @@ var mutants = []mutant{
 	{
 		rule:   "what can run nowhere ends no service",
 		script: "attack-11-as-it-was-and-a-failure", file: "decide.go",
-		old: "case g.Restart && c.staysAsItWas(name, g) == \"\":\n",
+		old: "case g.Restart && c.placer.staysAsItWas(name, g) == \"\":\n",
 		new: "case g.Restart:\n",
 	},
 	{
 		rule:   "a group that is down for failures is tried again",
 		script: "story-failed-before-the-owner-dies", file: "decide.go",
-		old: "\tc.decideRetry(name, g, p)\n",
+		old: "\tc.placer.decideRetry(name, g, p)\n",
 		new: "",
 	},
 	{
@@ -1036,8 +1036,8 @@ var mutants = []mutant{
 	{
 		rule:   "... also after an owner that never had it",
 		script: "story-a-foreign-host-has-the-address", file: "decide.go",
-		old: "p != nil && p.report[name].State == GroupRunning {\n\t\t\tc.timers.released",
-		new: "p != nil {\n\t\t\tc.timers.released",
+		old: "p != nil && p.report[name].State == GroupRunning {\n\t\t\tc.released",
+		new: "p != nil {\n\t\t\tc.released",
 	},
 	{
 		rule:   "... and when it is started again",
@@ -1320,7 +1320,7 @@ var mutants = []mutant{
 	{
 		rule:   "a spared node is fenced when it falls silent",
 		script: "story-spared-and-silent", file: "decide.go",
-		old: "c.fenceSilentBlockers(name, g)",
+		old: "c.fencer.fenceSilentBlockers(name, g)",
 		new: "",
 	},
 	{
