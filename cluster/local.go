@@ -7,6 +7,9 @@ import (
 	"haven/config"
 )
 
+// beforeThisDaemon stands for the start time of a group that a daemon has found running.
+const beforeThisDaemon = 1
+
 // localGroup is the state of one group on this node. It follows the newest entry about the
 // group and this node's hold, and runs one start, stop or probe at a time.
 type localGroup struct {
@@ -42,7 +45,7 @@ type localGroup struct {
 
 	failures []FailureReport // not yet in the log
 	cleaned  uint64          // newest cleanup carried out
-	since    int64           // running since, ignoring restarts, in Unix milliseconds; 1: before this daemon started
+	since    int64           // running since, ignoring restarts, in Unix milliseconds, or beforeThisDaemon
 
 	topic     *topic
 	synced    uint64        // the change at which it last followed the log

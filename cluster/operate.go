@@ -228,7 +228,7 @@ func (h *host) advanceUp(lg *localGroup) {
 	}
 	lg.awaitsPermit = false
 	if lg.since == 0 {
-		lg.since = 1
+		lg.since = beforeThisDaemon
 		if lg.touched {
 			lg.since = h.now.Wall
 		}

@@ -66,7 +66,7 @@ func newReplica(s *step, up observer) (*replica, error) {
 	var err error
 	r.log, err = openRaftLog(&s.opts.Stored, electionTick(s.opts.Config.Deadtime, s.opts.Config.Keepalive))
 	if err == nil && r.log.alone() {
-		r.parted -= time.Duration(s.now.Wall-r.log.state.forkWall()) * time.Millisecond
+		r.parted -= time.Duration(max(s.now.Wall-r.log.state.forkWall(), 0)) * time.Millisecond
 	}
 	return r, err
 }

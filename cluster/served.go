@@ -88,14 +88,15 @@ func (r *replica) servedApart(on, other string, report GroupReport) (s served) {
 	if r.heal.pending {
 		until, wall = r.heal.gaveUp, r.heal.gaveUpWall
 	}
-	ran := min((until - met).Milliseconds(), wall-report.Since)
-	if report.Since == 0 || ran <= 0 {
+	if report.Since == 0 || until-met < time.Millisecond {
 		return s
 	}
 	if on != r.node {
-		return served{total: ran}
+		return served{total: max(min((until-met).Milliseconds(), wall-report.Since), 0)}
 	}
-	s.total = max(ran-(until-r.started.Boot).Milliseconds(), 0)
+	if report.Since == beforeThisDaemon {
+		s.total = max(r.started.Boot-met, 0).Milliseconds()
+	}
 	for _, x := range r.service[report.Group] {
 		ms := max(min(x.to, until)-max(x.from, met), 0).Milliseconds()
 		if s.total += ms; x.unpinged {

@@ -31,6 +31,9 @@ run 30s
 		"after an earlier move":    {"B", "order A move data A; run 2m; unplug A; cut A; run 1m; mend A"},
 		"the idle daemon restarts": {"B", "unplug A; cut A; run 1m; kill A; restart A; run 10s; mend A"},
 		"the busy daemon restarts": {"A", "cut A; run 10s; unplug B; run 2m; unplug A; run 2s; kill A; restart A; run 5s; mend A; mend B"},
+		"its clock is set back":    {"B", "unplug A; cut A; run 1m; wallclock B -1h; run 10s; mend A"},
+		"and its daemon restarts":  {"B", "unplug A; cut A; run 1m; wallclock B -1h; kill B; restart B; run 1m; mend A"},
+		"the idle clock jumps":     {"B", "unplug A; cut A; run 1m; wallclock A 1h; run 10s; mend A"},
 		"the busy group restarts":  {"B", "unplug A; cut A; run 2m; mend A; run 30s; order B stop data; run 2s; order B start data; run 5s"},
 	} {
 		t.Run(name, func(t *testing.T) {

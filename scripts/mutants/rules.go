@@ -1064,6 +1064,11 @@ var mutants = []mutant{
 		new: "s.unpinged",
 	},
 	{
+		rule: "the wall clock does not say how long a copy has served", file: "served.go",
+		old: "if on != r.node {",
+		new: "if on != r.node || wall < report.Since {",
+	},
+	{
 		rule: "a node that was the last voter once does not decide alone for that (27)", file: "hello.go",
 		old: "r.log.soleVoter() && h.Voters > 1 &&",
 		new: "false &&",
