@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,12 +22,12 @@ type PartedCopy struct {
 }
 
 // compareService returns how many milliseconds a group has served on a joining node and on its
-// owner since they parted; 0 where it does not run.
+// owner since they parted. For a group without an owner, this node takes the owner's place.
 func (c *coordinator) compareService(g *groupState, node string, p *peer) (there, here int64) {
 	r := p.report[g.Group.Name]
 	joiner, owner := served{r.Served, r.Unpinged}, served{}
-	if o := c.peers[g.Owner]; o != nil && g.Owner != node {
-		owner = c.replica.servedApart(g.Owner, node, o.report[g.Group.Name])
+	if ours := cmp.Or(g.Owner, c.node); c.peers[ours] != nil && ours != node {
+		owner = c.replica.servedApart(ours, node, c.peers[ours].report[g.Group.Name])
 	}
 	return joiner.against(owner), owner.against(joiner)
 }
@@ -37,7 +38,8 @@ func (g *groupState) hasData() bool {
 }
 
 // proposeParted records which copy is kept of data that both the owner and a joining node
-// have written. No other node gets the group until the copies are in sync.
+// have written: the one on which the group goes on, or else the one that has served longer.
+// No other node gets the group until the copies are in sync.
 func (c *coordinator) proposeParted(node string, p *peer, adopted []adoption) {
 	for _, g := range c.log.state.groups() {
 		name := g.Group.Name
@@ -45,21 +47,22 @@ func (c *coordinator) proposeParted(node string, p *peer, adopted []adoption) {
 		if there == 0 || here == 0 {
 			continue
 		}
-		keeper, parted := g.Owner, PartedCopy{Node: node, Served: there, Kept: here}
-		if slices.ContainsFunc(adopted, func(a adoption) bool { return a.Group == name }) {
-			keeper, parted = node, PartedCopy{Node: g.Owner, Served: here, Kept: there}
+		ours, moves := cmp.Or(g.Owner, c.node), slices.ContainsFunc(adopted, func(a adoption) bool { return a.Group == name })
+		keeper, parted := ours, PartedCopy{Node: node, Served: there, Kept: here}
+		if moves || (g.Owner == "" || !g.Wanted) && there > here {
+			keeper, parted = node, PartedCopy{Node: ours, Served: here, Kept: there}
 		}
 		for _, r := range g.Group.Resources {
 			if !r.Replicated {
 				continue
 			}
 			known := uint64(0)
-			if n := g.newestOf(r.Name); n != nil && keeper == g.Owner {
+			if n := g.newestOf(r.Name); n != nil && !moves { // an adoption clears the record
 				known = n.Index
 			}
 			c.proposeOnce(aboutNewest(name, r.Name), record{Kind: recordNewest, Group: name, Resource: r.Name, Node: keeper, Prev: known, Parted: &parted,
 				Why: fmt.Sprintf("%s and %s have both written %s/%s: the copy of %s is kept, which has served for %s since they parted; %s has served for %s, and all its writes since then are only in its own copy",
-					node, g.Owner, name, r.Name, keeper, inWords(parted.Kept), parted.Node, inWords(parted.Served))})
+					node, ours, name, r.Name, keeper, inWords(parted.Kept), parted.Node, inWords(parted.Served))})
 		}
 	}
 }

@@ -78,7 +78,7 @@ func (r *replica) together(m *Message) {
 // servedApart returns how long a group has served on a node since this node parted from the
 // other one. It counts until now, or until this node gave up its history. Pauses do not count.
 // Where this daemon has not seen the group, on a third node or before a restart, all the time
-// that it has run counts.
+// that it has run counts. A group that has stopped since counts only between two nodes.
 func (r *replica) servedApart(on, other string, report GroupReport) (s served) {
 	met, known := r.met[other]
 	if !known { // they parted before this daemon started
@@ -88,7 +88,9 @@ func (r *replica) servedApart(on, other string, report GroupReport) (s served) {
 	if r.heal.pending {
 		until, wall = r.heal.gaveUp, r.heal.gaveUpWall
 	}
-	if report.Since == 0 || until-met < time.Millisecond {
+	// Only two nodes know when they parted: followers do not talk to each other.
+	runs, two := report.Since != 0, r.log.alone() && (r.log.state.Peer == r.node || r.log.state.Peer == other)
+	if until-met < time.Millisecond || !runs && (!two || on != r.node) {
 		return s
 	}
 	if on != r.node {
@@ -103,6 +105,8 @@ func (r *replica) servedApart(on, other string, report GroupReport) (s served) {
 			s.unpinged += ms
 		}
 	}
-	s.total = max(s.total, 1) // even without clients the copy has changed
+	if runs {
+		s.total = max(s.total, 1) // even without clients the copy has changed
+	}
 	return s
 }

@@ -34,6 +34,8 @@ run 30s
 		"its clock is set back":    {"B", "unplug A; cut A; run 1m; wallclock B -1h; run 10s; mend A"},
 		"and its daemon restarts":  {"B", "unplug A; cut A; run 1m; wallclock B -1h; kill B; restart B; run 1m; mend A"},
 		"the idle clock jumps":     {"B", "unplug A; cut A; run 1m; wallclock A 1h; run 10s; mend A"},
+		"the idle one is stopped":  {"B", "unplug A; cut A; run 1m; order A stop data; run 5s; mend A"},
+		"both are stopped":         {"B", "unplug A; cut A; run 1m; order A stop data; order B stop data; run 5s; mend A"},
 		"the busy group restarts":  {"B", "unplug A; cut A; run 2m; mend A; run 30s; order B stop data; run 2s; order B start data; run 5s"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -1069,6 +1069,16 @@ var mutants = []mutant{
 		new: "if on != r.node || wall < report.Since {",
 	},
 	{
+		rule: "a copy that has stopped since the split has still served", file: "served.go",
+		old: "!runs && (!two || on != r.node)",
+		new: "!runs || !two && false",
+	},
+	{
+		rule: "a group that runs nowhere after a heal keeps the copy that served longer", file: "parted.go",
+		old: "moves || (g.Owner == \"\" || !g.Wanted) && there > here {",
+		new: "moves {",
+	},
+	{
 		rule: "a node that was the last voter once does not decide alone for that (27)", file: "hello.go",
 		old: "r.log.soleVoter() && h.Voters > 1 &&",
 		new: "false &&",
