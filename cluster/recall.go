@@ -25,16 +25,21 @@ type decision struct {
 
 // recall records the applied position of a message's sender.
 func (r *replica) recall(m *Message) {
-	if r.log != nil && m.Lineage == r.id.Lineage && !m.Applied.before(r.knownApplied.Position) {
-		r.knownApplied = decision{m.Applied, r.now}
+	if r.log == nil || m.Lineage != r.id.Lineage || m.Applied.before(r.knownApplied.Position) {
+		return
 	}
+	// A node that is configured without a vote is never elected, so it must not prolong the wait.
+	if n, configured := r.conf().Node(m.From); configured && n.Votes == 0 && m.Applied == r.knownApplied.Position {
+		return
+	}
+	r.knownApplied = decision{m.Applied, r.now}
 }
 
 // lacksDecisions reports whether something has been decided that is not stored here.
 func (r *replica) lacksDecisions() bool { return r.log.end().before(r.knownApplied.Position) }
 
 // unelectable reports whether a log that ends at end lacks a known decision. If the nodes
-// that have it stay away for initdead, the others go on without it.
+// that have it and can be elected stay away for initdead, the others go on without it.
 func (r *replica) unelectable(end Position) bool {
 	return end.before(r.knownApplied.Position) && !r.surelyElapsed(r.knownApplied.heard, r.conf().Initdead)
 }

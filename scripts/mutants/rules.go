@@ -979,6 +979,11 @@ var mutants = []mutant{
 		new: "return false && ",
 	},
 	{
+		rule: "a node without a vote does not hold up elections for ever (27)", file: "recall.go",
+		old: "configured && n.Votes == 0 &&",
+		new: "configured && n.Votes < 0 &&",
+	},
+	{
 		rule: "a node that has forgotten something does not go on alone (27)", file: "alone.go",
 		old: "r.log.state.isVoter(r.log.id) && !r.lacksDecisions() ||",
 		new: "r.log.state.isVoter(r.log.id) ||",
