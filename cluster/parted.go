@@ -44,12 +44,16 @@ func (c *coordinator) proposeParted(node string, p *peer, adopted []adoption) {
 	for _, g := range c.log.state.groups() {
 		name := g.Group.Name
 		there, here := c.compareService(g, node, p)
+		ours, moves := cmp.Or(g.Owner, c.node), slices.ContainsFunc(adopted, func(a adoption) bool { return a.Group == name })
+		idle := !moves && (g.Owner == "" || !g.Wanted)
+		if idle && there > 0 && here == 0 {
+			c.proposeSoleWriter(g, node)
+		}
 		if there == 0 || here == 0 {
 			continue
 		}
-		ours, moves := cmp.Or(g.Owner, c.node), slices.ContainsFunc(adopted, func(a adoption) bool { return a.Group == name })
 		keeper, parted := ours, PartedCopy{Node: node, Served: there, Kept: here}
-		if moves || (g.Owner == "" || !g.Wanted) && there > here {
+		if moves || idle && there > here {
 			keeper, parted = node, PartedCopy{Node: ours, Served: here, Kept: there}
 		}
 		for _, r := range g.Group.Resources {
@@ -63,6 +67,17 @@ func (c *coordinator) proposeParted(node string, p *peer, adopted []adoption) {
 			c.proposeOnce(aboutNewest(name, r.Name), record{Kind: recordNewest, Group: name, Resource: r.Name, Node: keeper, Prev: known, Parted: &parted,
 				Why: fmt.Sprintf("%s and %s have both written %s/%s: the copy of %s is kept, which has served for %s since they parted; %s has served for %s, and all its writes since then are only in its own copy",
 					node, ours, name, r.Name, keeper, inWords(parted.Kept), parted.Node, inWords(parted.Served))})
+		}
+	}
+}
+
+// proposeSoleWriter records that only a joining node has written the data of a group. The log
+// that said so was given up. An existing record stays: this side may have written before a reboot.
+func (c *coordinator) proposeSoleWriter(g *groupState, node string) {
+	for _, r := range g.Group.Resources {
+		if name := g.Group.Name; r.Replicated && g.newestOf(r.Name) == nil {
+			c.proposeOnce(aboutNewest(name, r.Name), record{Kind: recordNewest, Group: name, Resource: r.Name, Node: node,
+				Why: fmt.Sprintf("%s has written %s/%s while the nodes were apart, and alone has its newest data", node, name, r.Name)})
 		}
 	}
 }

@@ -1080,8 +1080,13 @@ var mutants = []mutant{
 	},
 	{
 		rule: "a group that runs nowhere after a heal keeps the copy that served longer", file: "parted.go",
-		old: "moves || (g.Owner == \"\" || !g.Wanted) && there > here {",
+		old: "moves || idle && there > here {",
 		new: "moves {",
+	},
+	{
+		rule: "what only the losing half has written is the newest data", file: "parted.go",
+		old: "if idle && there > 0 && here == 0 {",
+		new: "if false {",
 	},
 	{
 		rule: "a node that was the last voter once does not decide alone for that (27)", file: "hello.go",
