@@ -162,3 +162,22 @@ autojoin none
 	told.EveryWord(t, hacf, func(text string) (string, config.Problems) { return read(text, haresources) })
 	told.EveryWord(t, haresources, func(text string) (string, config.Problems) { return read(hacf, text) })
 }
+
+// TestTemplates: what is wrong with a line of a template is put down to the template.
+func TestTemplates(t *testing.T) {
+	for word, files := range map[string][2]string{
+		"{{ vip }}":   {base, "n1 {{ vip }}\n"},
+		"${IP:-none}": {base, "n1 ${IP:-none}\n"},
+		"<VIP>":       {base, "n1 IPaddr::<VIP>/24\n"},
+		"<NIC>":       {base + "ucast <NIC> 10.0.0.12\n", "n1 10.0.0.100\n"},
+		"{{ port }}":  {base + "udpport {{ port }}\n", "n1 10.0.0.100\n"},
+	} {
+		l, err := Load(directory(t, files[0], files[1], goodKeys), Options{Node: "n1", Network: pair, Convert: true})
+		if err == nil {
+			err = l.Warnings
+		}
+		if !strings.Contains(err.Error(), "a template, in which "+word+" stands for a value") {
+			t.Errorf("%s: %v", word, err)
+		}
+	}
+}

@@ -59,6 +59,9 @@ func (rs *haresources) lines(text string) []logical {
 		p := rs.place(number, line)
 		l.places = append(l.places, p)
 		line, _, _ = strings.Cut(line, "#")
+		if word := config.Placeholder(line); word != "" { // it would pass for the name of a script
+			rs.warn(p.On(word), "the line is taken as it is", "the rendered file, as each node has it in /etc/ha.d")
+		}
 		line, joined := strings.CutSuffix(line, `\`)
 		l.text += line
 		if !joined {

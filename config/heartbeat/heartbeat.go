@@ -104,6 +104,7 @@ func Load(dir string, o Options) (*config.Loaded, error) {
 	}
 	if len(checked.Nodes) == 0 {
 		inOrder(mistakes, paths)
+		mistakes.NameTemplates()
 		return nil, mistakes // Check would only add follow-up errors
 	}
 	at := func(path ...string) config.Place { return locate(cf, rs, path) }
@@ -111,6 +112,8 @@ func Load(dir string, o Options) (*config.Loaded, error) {
 	mistakes, warnings = append(mistakes, m...), append(warnings, w...)
 	inOrder(mistakes, paths)
 	inOrder(warnings, paths)
+	mistakes.NameTemplates()
+	warnings.NameTemplates()
 	if len(mistakes) > 0 {
 		return nil, mistakes
 	}

@@ -101,8 +101,11 @@ func (r *reader) warnHooks(g *group, made *config.Group) {
 	if len(first) == 0 {
 		return
 	}
-	var words, start, stop []string
+	var words, start, stop, unused []string
 	for _, h := range first {
+		if h.start == "" && h.stop == "" {
+			unused = append(unused, h.text)
+		}
 		if unit := onlyStarts(h); unit != "" {
 			words = append(words, unit)
 		} else if h.start != "" {
@@ -130,6 +133,9 @@ func (r *reader) warnHooks(g *group, made *config.Group) {
 	what := fmt.Sprintf("%s of %s: keepalived runs this when the addresses move; Haven needs a resource in the group for it, which the output lacks", strings.Join(texts, ", "), g.name)
 	if len(more) > 0 {
 		what += "; not the same everywhere: " + strings.Join(more, ", ")
+	}
+	if len(unused) > 0 {
+		what += "; a resource has one way to stop, so the fix leaves out " + strings.Join(unused, ", ")
 	}
 	r.warn(first[0].place, what, fix)
 }

@@ -34,8 +34,9 @@ var (
 	include    = regexp.MustCompile(`^include([rmwba]?)[ \t]+(.+)$`)
 	password   = regexp.MustCompile(`(?i)([a-z_]*pass[a-z_]*[ \t]+|\bkey[ \t]+).*`)
 	secret     = regexp.MustCompile(`(?i)^auth|pass|^key$`)
-	// placeholder matches a placeholder in an Ansible, Go, shell or hand-written template.
-	placeholder = regexp.MustCompile(`\{\{.*?\}\}|\{%.*?%\}|\$\{\w+[:#%/^,+?-][^}]*\}|(?:^|[\s/"'])(?:<[A-Za-z_][\w -]*>|<%.*?%>|%+[A-Za-z_]\w*%+|@[A-Z_]\w*@|__[A-Z]\w*__)(?:$|[\s/"'])`)
+	// program matches a line with a command. Braces in it may be the command's own, as in
+	// docker inspect -f '{{.State.Running}}'.
+	program = regexp.MustCompile(`^(?:@\S+\s+)?(?:script|misc_path|notify\w*|quorum_up|quorum_down)\s+"`)
 )
 
 // parse reads a file as the block of a statement without words.
@@ -56,9 +57,8 @@ func (p *parser) file(name, text string) {
 	for i := 0; i < len(lines); i++ {
 		place := whole(name, i+1, strings.TrimSuffix(lines[i], "\r"))
 		line := strings.TrimSpace(uncommented(lines[i]))
-		if word := strings.Trim(placeholder.FindString(line), " \t/\"'"); word != "" {
+		if p.unrendered(place, line) {
 			p.template = true
-			p.wrong(place.On(word), fmt.Sprintf("the file is a template: %s stands for a value", legible(word)), "the rendered file, as each node has it in /etc/keepalived")
 			return
 		}
 		holds := true
@@ -92,6 +92,21 @@ func (p *parser) file(name, text string) {
 			p.line(place, strings.TrimSpace(l))
 		}
 	}
+}
+
+// unrendered reports a placeholder in a line, and returns whether it proves the file a template.
+func (p *parser) unrendered(place config.Place, line string) bool {
+	const fix = "the rendered file, as each node has it in /etc/keepalived"
+	word := config.Placeholder(line)
+	switch {
+	case word == "":
+		return false
+	case program.MatchString(line):
+		p.warn(place.On(word), fmt.Sprintf("%s stays in the command as it is", legible(word)), "if the file is a template: "+fix)
+		return false
+	}
+	p.wrong(place.On(word), fmt.Sprintf("the file is a template: %s stands for a value", legible(word)), fix)
+	return true
 }
 
 // uncommented cuts the line at the first ! or # that is neither quoted nor escaped.

@@ -29,11 +29,18 @@ func (r *reader) ownServices(nodes []*node) {
 		if len(all) < len(nodes) || len(nodes) == 1 && !all[0].endsKeepalived() {
 			continue
 		}
-		var servers []string
+		var servers, hooks []string
 		for i, own := range all {
 			p := &tracker{ServiceCheck: own.localCheck(), keyword: "virtual_server", place: own.place}
 			owners[i].tracks = append(owners[i].tracks, track{tracker: p, place: own.place})
 			servers = append(servers, own.Servers[0].String())
+			for _, h := range own.hooks {
+				if !slices.Contains(hooks, h.text) {
+					hooks = append(hooks, h.text)
+					r.warn(h.place, fmt.Sprintf("%s is left out: a check moves the address by itself", h.text),
+						"nothing, if the program only stops or starts keepalived; otherwise an [alerts.NAME] that runs it")
+				}
+			}
 			nodes[i].directors = slices.DeleteFunc(nodes[i].directors, func(other director) bool { return other.Name == own.Name })
 		}
 		r.warn(d.place, fmt.Sprintf("virtual_server %s has the node itself for its one server (%s): that is a service of the node itself, and a check of it takes its place; the address is where it is healthy", d.Virtual[0], strings.Join(servers, ", ")),

@@ -379,7 +379,8 @@ func TestOwnService(t *testing.T) {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 	parse(t, c, "n1 = [\"10.0.0.11\"]\nn2 = [\"10.0.0.12\"]\n")
-	if said := c.Warnings.Error(); !strings.Contains(said, "has the node itself for its one server (10.0.0.11:3306, 10.0.0.12:3306)") || !strings.Contains(said, "listen on 10.0.0.100") {
+	if said := c.Warnings.Error(); !strings.Contains(said, "has the node itself for its one server (10.0.0.11:3306, 10.0.0.12:3306)") || !strings.Contains(said, "listen on 10.0.0.100") ||
+		strings.Count(said, "notify_down /opt/stop-keepalived.sh is left out") != 1 {
 		t.Error(said)
 	}
 	// With only one file, this is recognised by a notify_down that stops keepalived.
@@ -406,5 +407,26 @@ func TestTemplates(t *testing.T) {
 	}
 	if _, err := load(t, "vrrp_script a {\n script \"</dev/tcp/127.0.0.1/80 2>&1\"\n}\n"+watched("track_script {\na\n}")); err != nil {
 		t.Error(err)
+	}
+}
+
+// TestBracesInCommands: keepalived runs these, so they do not make the file a template.
+func TestBracesInCommands(t *testing.T) {
+	for command, word := range map[string]string{
+		"/usr/bin/docker inspect -f '{{.State.Running}}' web": "{{.State.Running}}",
+		"/bin/sh -c 'test -e ${F:-/x}'":                       "${F:-/x}",
+	} {
+		c := convert(t, "vrrp_script a {\n script \""+command+"\"\n}\n"+watched("track_script {\na\n}"))
+		if got := config.FormatFragment(&c.Cluster); !strings.Contains(got, word) || !strings.Contains(c.Warnings.Error(), word+" stays in the command") {
+			t.Errorf("%s\n%v", got, c.Warnings)
+		}
+	}
+}
+
+// TestOneStopHook: the warning names the programs that its unit does not run.
+func TestOneStopHook(t *testing.T) {
+	said := convert(t, watched("notify_backup /opt/demote\nnotify_fault /opt/page")).Warnings.Error()
+	if !strings.Contains(said, "ExecStop=-/opt/demote") || !strings.Contains(said, "the fix leaves out notify_fault /opt/page") {
+		t.Error(said)
 	}
 }

@@ -137,6 +137,7 @@ func Parse(file string, text []byte, resolve Resolver) (*File, error) {
 	r.finish()
 	f.Warnings = r.warnings
 	if len(r.mistakes) > 0 {
+		r.mistakes.NameTemplates()
 		return nil, r.mistakes
 	}
 	return f, nil

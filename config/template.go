@@ -1,0 +1,24 @@
+package config
+
+import (
+	"regexp"
+	"strings"
+)
+
+var placeholder = regexp.MustCompile(`\{\{.*?\}\}|\{%.*?%\}|\$\{\w+[:#%/^,+?-][^}]*\}|(?:^|[\s/"'=:])(?:<[A-Za-z_][\w -]*>|<%.*?%>|%+[A-Za-z_]\w*%+|@[A-Z_]\w*@|__[A-Z]\w*__)(?:$|[\s/"':])`)
+
+// Placeholder returns the first word of a line that looks like a placeholder of an Ansible, Go,
+// shell or hand-written template, such as {{ x }} or <NIC>, or "".
+func Placeholder(line string) string {
+	return strings.Trim(placeholder.FindString(line), " \t/\"'=:")
+}
+
+// NameTemplates adds the likely cause to each problem whose line has a placeholder. It modifies ps.
+func (ps Problems) NameTemplates() {
+	for i := range ps {
+		uncommented, _, _ := strings.Cut(ps[i].Excerpt, " #")
+		if word := Placeholder(uncommented); word != "" {
+			ps[i].What += "; the file looks like a template, in which " + printable(word) + " stands for a value"
+		}
+	}
+}
