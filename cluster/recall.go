@@ -26,16 +26,21 @@ type decision struct {
 // recall records the applied position of a message's sender.
 func (e *election) recall(m *Message) {
 	r := e.replica
-	if r.log != nil && m.Lineage == r.id.Lineage && !m.Applied.before(e.knownApplied.Position) {
-		e.knownApplied = decision{m.Applied, r.now}
+	if r.log == nil || m.Lineage != r.id.Lineage || m.Applied.before(e.knownApplied.Position) {
+		return
 	}
+	// A node that is configured without a vote is never elected, so it must not prolong the wait.
+	if n, configured := r.conf().Node(m.From); configured && n.Votes == 0 && m.Applied == e.knownApplied.Position {
+		return
+	}
+	e.knownApplied = decision{m.Applied, r.now}
 }
 
 // lacksDecisions reports whether something has been decided that is not stored here.
 func (e *election) lacksDecisions() bool { return e.replica.log.end().before(e.knownApplied.Position) }
 
 // unelectable reports whether a log that ends at end lacks a known decision. If the nodes
-// that have it stay away for initdead, the others go on without it.
+// that have it and can be elected stay away for initdead, the others go on without it.
 func (e *election) unelectable(end Position) bool {
 	return end.before(e.knownApplied.Position) && !e.replica.surelyElapsed(e.knownApplied.heard, e.replica.conf().Initdead)
 }

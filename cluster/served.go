@@ -36,7 +36,7 @@ type service struct {
 func newService(r *replica) service {
 	sv := service{replica: r, spans: map[string][]span{}, met: map[string]time.Duration{}, parted: r.awake}
 	if r.log.alone() {
-		sv.parted -= time.Duration(r.now.Wall-r.log.state.forkWall()) * time.Millisecond
+		sv.parted -= time.Duration(max(r.now.Wall-r.log.state.forkWall(), 0)) * time.Millisecond
 	}
 	return sv
 }
@@ -96,7 +96,7 @@ func (sv *service) together(m *Message) {
 // apart returns how long a group has served on a node since this node parted from the
 // other one. It counts until now, or until this node gave up its history. Pauses do not count.
 // Where this daemon has not seen the group, on a third node or before a restart, all the time
-// that it has run counts.
+// that it has run counts. A group that has stopped since counts only between two nodes.
 func (sv *service) apart(on, other string, report GroupReport) (s served) {
 	r := sv.replica
 	met, known := sv.met[other]
@@ -107,20 +107,25 @@ func (sv *service) apart(on, other string, report GroupReport) (s served) {
 	if r.heal.pending {
 		until, wall = r.heal.gaveUp, r.heal.gaveUpWall
 	}
-	ran := min((until - met).Milliseconds(), wall-report.Since)
-	if report.Since == 0 || ran <= 0 {
+	// Only two nodes know when they parted: followers do not talk to each other.
+	runs, two := report.Since != 0, r.log.alone() && (r.log.state.Peer == r.node || r.log.state.Peer == other)
+	if until-met < time.Millisecond || !runs && (!two || on != r.node) {
 		return s
 	}
 	if on != r.node {
-		return served{total: ran}
+		return served{total: max(min((until-met).Milliseconds(), wall-report.Since), 0)}
 	}
-	s.total = max(ran-(until-r.started.Boot).Milliseconds(), 0)
+	if report.Since == beforeThisDaemon {
+		s.total = max(r.started.Boot-met, 0).Milliseconds()
+	}
 	for _, x := range sv.spans[report.Group] {
 		ms := max(min(x.to, until)-max(x.from, met), 0).Milliseconds()
 		if s.total += ms; x.unpinged {
 			s.unpinged += ms
 		}
 	}
-	s.total = max(s.total, 1) // even without clients the copy has changed
+	if runs {
+		s.total = max(s.total, 1) // even without clients the copy has changed
+	}
 	return s
 }

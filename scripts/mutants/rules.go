@@ -1162,6 +1162,12 @@ var mutants = []mutant{
 		new: "return false && ",
 	},
 	{
+		rule:   "a node without a vote does not hold up elections for ever (27)",
+		script: "attack-27-only-a-learner-knows", file: "recall.go",
+		old: "configured && n.Votes == 0 &&",
+		new: "configured && n.Votes < 0 &&",
+	},
+	{
 		rule:   "a node that has forgotten something does not go on alone (27)",
 		script: "attack-27-of-two", file: "alone.go",
 		old: "r.log.state.isVoter(r.log.id) && !r.elect.lacksDecisions() ||",
@@ -1262,6 +1268,30 @@ var mutants = []mutant{
 		script: "story-copies-and-a-dead-ping-host", file: "served.go",
 		old: "min(s.unpinged, other.total-other.unpinged)",
 		new: "s.unpinged",
+	},
+	{
+		rule:   "the wall clock does not say how long a copy has served",
+		script: "story-copies-and-a-wrong-clock", file: "served.go",
+		old: "if on != r.node {",
+		new: "if on != r.node || wall < report.Since {",
+	},
+	{
+		rule:   "a copy that has stopped since the split has still served",
+		script: "story-stopped-copy", file: "served.go",
+		old: "!runs && (!two || on != r.node)",
+		new: "!runs || !two && false",
+	},
+	{
+		rule:   "a group that runs nowhere after a heal keeps the copy that served longer",
+		script: "story-stopped-copy", file: "parted.go",
+		old: "moves || idle && there > here {",
+		new: "moves {",
+	},
+	{
+		rule:   "what only the losing half has written is the newest data",
+		script: "story-started-on-the-losing-half", file: "parted.go",
+		old: "if idle && there > 0 && here == 0 {",
+		new: "if false {",
 	},
 	{
 		rule:   "a node that was the last voter once does not decide alone for that (27)",
