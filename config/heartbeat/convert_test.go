@@ -54,6 +54,8 @@ func TestConvert(t *testing.T) {
 		{"crc", base, "n1 10.0.0.100\n", `"n1 10.0.0.100"`, ""},
 		{"a command that is kept running", base + "respawn hacluster /opt/watch -f\n", "n1 10.0.0.100\n", "", "User=hacluster\nExecStart=/opt/watch -f\n"},
 		{"a command that must not end", base + "failfast root /opt/watch\n", "n1 10.0.0.100\n", "", "failfast"},
+		{"a ping host that is a node", base + "ping n2 10.0.0.1\n", "n1 10.0.0.100\n", `ping = ["10.0.0.1"]`, "ping: n2 is the node n2"},
+		{"its address in a ping group", base + "ping_group g 10.0.0.12 10.0.0.1\n", "n1 10.0.0.100\n", `ping = ["10.0.0.1"]`, "ping: 10.0.0.12 is the node n2"},
 		{"another link", base + "tipc eth1\n", "n1 10.0.0.100\n", "", "tipc: Haven has no TIPC links: it is left out"},
 		{"an outlet by its name", base + "stonith_host * apcmaster 10.0.9.10 apc apc\n", "n1 10.0.0.100\n", "[fencing.operator]\nagent = \"manual\"\ntargets = [\"n1\", \"n2\"]", "ports = { NODE = \"OUTLET\" }"},
 		{"one of two devices", base + "stonith_host * external/ipmi n2 10.0.9.2 admin secret lan\nstonith_host * rps10 /dev/ttyS5 n1 0\n", "n1 10.0.0.100\n", "targets = [\"n1\"]", "no supported device can fence n1"},
