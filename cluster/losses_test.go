@@ -1,0 +1,47 @@
+package cluster_test
+
+import (
+	"testing"
+
+	"haven/cluster"
+	"haven/cluster/simulation"
+)
+
+// TestLossesBorne: the status says how many more nodes can be lost, while five die one after
+// the other. The figure drops with a loss, and rises again when the lost nodes' votes are gone.
+func TestLossesBorne(t *testing.T) {
+	var last *cluster.Core // of n5
+	w := simulation.NewWorld(simulation.Options{New: func(o cluster.Options, now cluster.Instant) (simulation.Core, error) {
+		core, err := cluster.New(o, now)
+		if o.Node == "n5" {
+			last = core
+		}
+		return core, err
+	}})
+	do := func(lines ...string) {
+		for _, line := range lines {
+			if err := w.Do(line); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	do("cluster nodes=n1,n2,n3,n4,n5 profile=normal", `group web "n1 10.0.0.100"`)
+	for _, x := range []struct {
+		event         string
+		soon, settled int
+	}{
+		{"boot all", 2, 2},
+		{"crash n1", 1, 1},
+		{"crash n2", 0, 1},
+		{"crash n3", 0, 1},
+		{"crash n4", 0, 0},
+		{"boot n1 n2 n3 n4", 2, 2},
+	} {
+		do(x.event, "run 10s")
+		soon := last.Status().Bears
+		do("run 80s")
+		if settled := last.Status().Bears; soon != x.soon || settled != x.settled {
+			t.Errorf("after %s: %d losses are borne, and %d later; want %d and %d", x.event, soon, settled, x.soon, x.settled)
+		}
+	}
+}
