@@ -14,7 +14,7 @@ func program(r process.Runner, s sender, words []string) carrier {
 			out, err := r.Run(ctx, process.Command{Path: words[0], Args: words[1:], Env: e.environment(s), Stdin: e.document(s)})
 			switch {
 			case ctx.Err() == context.DeadlineExceeded:
-				return fmt.Errorf("%s was still running at its timeout and has been killed: make it quicker, or give the alert a longer timeout", words[0])
+				return fmt.Errorf("%s was still running at its timeout and has been killed: make it faster, or give the alert a longer timeout", words[0])
 			case err != nil:
 				return fmt.Errorf("run %s: %w", words[0], err)
 			case out.Exit != 0:

@@ -34,7 +34,7 @@ func TestChecksHaveProbes(t *testing.T) {
 			}
 			allowed++
 			target := checks.Target{Server: netip.MustParseAddrPort("10.0.0.21:80"), Check: l.Cluster.Directors[0].Check}
-			if _, err := checks.Prepare(target, checks.Options{}); err != nil && !strings.Contains(err.Error(), "nothing here runs programs") {
+			if _, err := checks.Prepare(target, checks.Options{}); err != nil && !strings.Contains(err.Error(), "this check has no runner for programs") {
 				t.Errorf("%s parses, but Prepare rejects it: %v", check, err)
 			}
 		}

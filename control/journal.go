@@ -137,7 +137,7 @@ func (s *Subscription) take() (Record, bool, <-chan struct{}) {
 		s.seen = before
 		return Record{Seq: before, Notice: cluster.Notice{
 			Wall: j.ring[j.place(before+1)].Wall, Level: "warn", Kind: KindMissed,
-			Text: fmt.Sprintf("%d notices before this one are not kept any longer", missed),
+			Text: fmt.Sprintf("%d earlier notices are no longer stored", missed),
 		}}, true, nil
 	}
 	s.seen++

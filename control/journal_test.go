@@ -54,7 +54,7 @@ func TestSubscription(t *testing.T) {
 		j.Append(notice(i))
 	}
 	r := next(early)
-	if r.Kind != KindMissed || r.Seq != 2 || r.Text != "2 notices before this one are not kept any longer" {
+	if r.Kind != KindMissed || r.Seq != 2 || r.Text != "2 earlier notices are no longer stored" {
 		t.Errorf("a reader that was too slow gets %+v", r)
 	}
 	for want := uint64(3); want <= 5; want++ {

@@ -37,12 +37,12 @@ func (s *Server) outdate(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if o.Node == "" || o.Resource == "" {
-		refuse(w, http.StatusBadRequest, cluster.CodeUsage, "outdate which resource on which node?")
+		refuse(w, http.StatusBadRequest, cluster.CodeUsage, "an outdate request needs a resource and a node")
 		return
 	}
 	d, ok := s.daemon.(Outdater)
 	if !ok {
-		refuse(w, http.StatusNotFound, cluster.CodeUsage, "this daemon does not reach the DRBD of other nodes")
+		refuse(w, http.StatusNotFound, cluster.CodeUsage, "this daemon cannot outdate DRBD copies on other nodes")
 		return
 	}
 	out, err := d.Outdate(r.Context(), o)

@@ -10,7 +10,7 @@ import (
 // troubles gives the cause and the remedies for each value of Link.Trouble, most specific first.
 var troubles = []trouble{
 	{"key", "PEER uses another key", "sha256sum /etc/haven/key on both nodes; copy the right one (scp -p), then on the node that got it: systemctl restart havend"},
-	{"cluster", "PEER belongs to a cluster of another name", "compare the name in /etc/haven/haven.toml on both nodes"},
+	{"cluster", "PEER belongs to a cluster with a different name", "compare the name in /etc/haven/haven.toml on both nodes"},
 	{"newer", "PEER runs a newer Haven, which this node does not understand", "install the newer version here"},
 	{"name", "the node at REMOTE has a name that is not in [nodes]", "on that node: uname -n; compare /etc/haven/haven.toml on both nodes"},
 	{"own", "this node's own address LOCAL cannot be used", "ip address; journalctl -u havend"},

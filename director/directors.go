@@ -187,7 +187,7 @@ func (d *Directors) take(ctx context.Context) error {
 	case d.work <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("wait for an earlier change of the IPVS table, which the kernel is slow with: %w", context.Cause(ctx))
+		return fmt.Errorf("wait for the kernel to finish an earlier change of the IPVS table: %w", context.Cause(ctx))
 	}
 }
 

@@ -87,7 +87,7 @@ func (d *Directors) readFile(ctx context.Context, u *unit) error {
 	case w.turn <- struct{}{}:
 		defer func() { <-w.turn }()
 	case <-ctx.Done():
-		return fmt.Errorf("wait for %s to be read, which its host names may hold up: %w", w.path, context.Cause(ctx))
+		return fmt.Errorf("wait for %s to be read (its host names may be slow to resolve): %w", w.path, context.Cause(ctx))
 	}
 	d.mu.Lock()
 	w = *from

@@ -332,7 +332,7 @@ func (p *pool) updateFallback(d *decision) {
 			e.Text = fmt.Sprintf("the fallback server %s serves %s", e.Server, p.virtual)
 		} else {
 			e.Kind, e.Level = EventFallbackOut, "info"
-			e.Text = fmt.Sprintf("the fallback server of %s has left", p.virtual)
+			e.Text = fmt.Sprintf("the fallback server of %s is no longer in use", p.virtual)
 		}
 		d.events = append(d.events, e)
 	}

@@ -58,7 +58,7 @@ func (s *attempt) off(ctx context.Context) (bool, string) {
 		return false, "a node does not fence itself"
 	}
 	if !s.fence.Before.IsZero() && s.f.o.Now().Reached(s.fence.Before) {
-		return false, "not begun in time: this node may no longer decide it"
+		return false, "not begun in time: this node's permission to fence has expired"
 	}
 	var failures []string
 	for _, level := range levels(s.fence.Devices) {

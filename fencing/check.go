@@ -111,7 +111,7 @@ func (k *checker) abilities() {
 	d, m := k.device, k.metadata
 	switch {
 	case m.fabric():
-		k.wrong("agent", d.Agent+" cuts a node off from its storage or network and leaves it running: its groups would still be there", "a device that switches the power")
+		k.wrong("agent", d.Agent+" cuts a node off from its storage or network and leaves it running: its groups would keep running", "a device that switches the power")
 	case !m.Can("off"):
 		k.wrong("agent", d.Agent+" has no action off", "another agent")
 	case !m.Can("status"):

@@ -76,7 +76,7 @@ func (g *Guest) prove(ctx context.Context, address, token string) (*session, *tl
 		case err == nil:
 			return s, conn, nil
 		case errors.As(err, &network) && network.Op == "dial":
-			return nil, nil, fmt.Errorf("%s cannot be reached over TCP: %w; is a firewall between the two? haven doctor there names its line", address, err)
+			return nil, nil, fmt.Errorf("%s cannot be reached over TCP: %w; if a firewall is in the way, haven doctor on that node shows how to open it", address, err)
 		}
 		if last = err; errors.Is(err, ErrRefused) {
 			break
@@ -155,7 +155,7 @@ func (g *Guest) introduce(ctx context.Context, s *session, w *wire) (*Grant, err
 		return nil, err
 	}
 	if problems = append(problems, judged.Problems...); len(problems) > 0 {
-		return nil, append(problems, fmt.Sprintf("let UDP and TCP port %d through between the two, in both directions: haven doctor on each names the line for its firewall", hello.Port))
+		return nil, append(problems, fmt.Sprintf("let UDP and TCP port %d through between the two, in both directions: haven doctor on each shows the firewall command", hello.Port))
 	}
 	g.Say("UDP and TCP port %d are open both ways on %d link%s", hello.Port, len(own.Addresses), map[bool]string{true: "s"}[len(own.Addresses) > 1])
 	end() // the daemon needs the port
@@ -171,7 +171,7 @@ func (g *Guest) introduce(ctx context.Context, s *session, w *wire) (*Grant, err
 	}
 	got, err := s.open(admitted.Sealed)
 	if err != nil {
-		return nil, fmt.Errorf("read what %s has given: %w", hello.Host, err)
+		return nil, fmt.Errorf("read the answer of %s: %w", hello.Host, err)
 	}
 	return &Grant{Cluster: hello.Cluster, Host: hello.Host, Keys: got.Keys, File: got.File, wire: w}, nil
 }

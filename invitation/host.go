@@ -80,7 +80,7 @@ func (h *Host) Invite(by string) (token string, until time.Time, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.guest {
-		return "", until, errors.New("a machine is joining with the last token: wait until it is in")
+		return "", until, errors.New("a machine is joining with the last token: wait until it has joined")
 	}
 	h.forget()
 	h.token, h.by, until = newToken(), by, time.Now().Add(Life)
@@ -154,7 +154,7 @@ func (h *Host) Connected(conn net.Conn) {
 	defer h.mu.Unlock()
 	h.guest = false
 	if err != nil {
-		h.o.Log.Warn("a machine has not joined, and the token is still good", "node", name, "from", conn.RemoteAddr(), "error", err)
+		h.o.Log.Warn("a machine failed to join; the token is still valid", "node", name, "from", conn.RemoteAddr(), "error", err)
 		return
 	}
 	h.forget()
@@ -167,7 +167,7 @@ func (h *Host) complain(from net.Addr, err error) {
 	defer h.mu.Unlock()
 	if time.Since(h.named) > time.Minute {
 		h.named = time.Now()
-		h.o.Log.Warn("a machine that wants to join has not shown the token; further attempts are not logged for a minute", "from", from, "error", err)
+		h.o.Log.Warn("a machine tried to join without a valid token; further attempts are not logged for a minute", "from", from, "error", err)
 	}
 }
 

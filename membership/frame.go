@@ -48,7 +48,7 @@ const (
 )
 
 var (
-	errForeign   = errors.New("not a packet of Haven")
+	errForeign   = errors.New("not a Haven packet")
 	errNewer     = errors.New("packet of a newer protocol than this program knows")
 	errTruncated = errors.New("truncated packet")
 )

@@ -260,7 +260,7 @@ func (t *transport) receive(link int, b []byte, source netip.Addr) {
 	if at := p.links[link].remote.Addr(); at != source {
 		t.counts.conflicts.Add(1)
 		t.rejections.report(source, reasonConflict, slog.LevelError,
-			"node %s speaks from %s on link %d, but %s is configured for it: two machines have the same name, or their haven.toml differ", p.name, source, link, at)
+			"node %s sends from %s on link %d, but %s is configured for it: two machines have the same name, or their haven.toml differ", p.name, source, link, at)
 	}
 	if !t.senders.live(&f, t.now()) && !t.proves(&f, link, p) {
 		t.challenge(&f, b, link, source, p)

@@ -61,7 +61,7 @@ func New(s Source) *Metrics {
 			Help:    "How long operations of agents took, from the decision to the result.",
 			Buckets: []float64{.005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 120, 300}}, []string{"agent", "action", "outcome"}),
 		moves: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "haven_group_moves_total",
-			Help: "How often a group has gone from one node to another since this daemon started, by order or by itself."}, []string{"group"}),
+			Help: "Moves and failovers of a group since this daemon started."}, []string{"group"}),
 		repairs: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "haven_director_repairs_total",
 			Help: "How often an external change to a director's table was undone since this daemon started."}, []string{"director"}),
 	}

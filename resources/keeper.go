@@ -462,12 +462,12 @@ func (k *keeper) arm(ctx context.Context, h agents.Holder, keys []string, kind c
 			k.broken = true
 			if x.failed != a.Err.Error() {
 				x.failed = a.Err.Error()
-				log.Error("cannot keep a resource in the kernel", "error", a.Err)
+				log.Error("cannot renew or restore an address", "error", a.Err)
 				k.o.Deliver(cluster.Suspect{Group: x.group, Resource: x.resource.Name})
 			}
 			continue
 		case a.Fixed != "":
-			log.Warn("restored a resource after an outside change", "because", a.Fixed)
+			log.Warn("restored an address after an outside change", "because", a.Fixed)
 			x.next, x.step = time.Now(), 0
 		}
 		x.failed, x.kind = "", kind
@@ -490,7 +490,7 @@ func (k *keeper) announceDue(ctx context.Context) time.Duration {
 	}
 	for holder, resources := range due {
 		if err := holder.Announce(ctx, resources...); err != nil {
-			k.o.Log.Warn("cannot announce", "error", err)
+			k.o.Log.Warn("cannot announce an address; neighbours may keep sending to its previous owner", "error", err)
 		}
 	}
 	return max(next, time.Millisecond)

@@ -456,7 +456,7 @@ func (m *Manager) watch(key string, w agents.Waiter, c *agents.Call) {
 			return // stopped on purpose, or closing
 		}
 		if err != nil {
-			m.o.Log.Warn("cannot watch a resource; it is still monitored", "group", call.Group, "resource", call.Resource.Name, "error", err)
+			m.o.Log.Warn("cannot watch for the exit of a resource; its next monitor will detect it", "group", call.Group, "resource", call.Resource.Name, "error", err)
 			return
 		}
 		m.o.Log.Warn("resource has ended by itself", "group", call.Group, "resource", call.Resource.Name)

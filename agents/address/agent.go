@@ -149,7 +149,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 			return a.startFailed(s, err)
 		}
 		if other != nil {
-			return agents.Report{Outcome: agents.Contested, Reason: fmt.Sprintf("start address %s: %s answers for it on %s; find out which machine that is and take the address from it", s, other, p.link.Attrs().Name)}
+			return agents.Report{Outcome: agents.Contested, Reason: fmt.Sprintf("start address %s: %s answers for it on %s; find that machine and remove the address there", s, other, p.link.Attrs().Name)}
 		}
 	}
 	if ctx.Err() != nil {
@@ -208,7 +208,7 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 		}
 	}
 	if len(others) > 0 {
-		return agents.Fail("stop address %s: this node has %s, which this definition does not describe and so is not removed", s, k.describe(others))
+		return agents.Fail("stop address %s: this node has %s, which does not match the definition, so Haven leaves it", s, k.describe(others))
 	}
 	return a.lowered(c, s)
 }

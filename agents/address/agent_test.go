@@ -245,7 +245,7 @@ func TestElsewhereOnThisNode(t *testing.T) {
 	for _, word := range []string{"10.8.0.100/24/v0", "10.8.0.100/16/w0", "10.8.0.100/16"} {
 		want(t, agents.Failed, a.Start(t.Context(), call(word)), "already has 10.8.0.100/24 on w0")
 		want(t, agents.Failed, a.Monitor(t.Context(), call(word)), "has 10.8.0.100/24 on w0 instead")
-		want(t, agents.Failed, a.Stop(t.Context(), call(word)), "is not removed")
+		want(t, agents.Failed, a.Stop(t.Context(), call(word)), "so Haven leaves it")
 	}
 	wantAddresses(t, "w0", "10.8.0.100/24")
 	// As written there, it is adopted as it is.

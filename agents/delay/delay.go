@@ -26,7 +26,7 @@ type Agent struct {
 func (*Agent) Metadata(r config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:    "Delay",
-		Summary: "waits before going on, at start and at stop",
+		Summary: "waits for a while at start and at stop",
 		Usage:   "Delay[::start[::stop[::status]]]",
 		Params: []agents.Param{
 			{Name: "startdelay", Default: "10", Doc: "seconds a start takes; fractions are allowed"},

@@ -402,7 +402,7 @@ func TestSplitBrain(t *testing.T) {
 	// DRBD 9 writes it in its own way.
 	s := Status{Resource: "r0", Version: "9.2.14", Configured: true, Role: "Secondary", Volumes: []Disk{{}}, Peers: []Peer{{Name: "n2", Connection: "StandAlone"}}}
 	h.put("/dev/kmsg", "1,9,88,-;drbd r0/0 drbd0 n2: Split-Brain detected but unresolved, dropping connection!\n", 0o644)
-	if got := h.kernel().divergence(&s); !strings.Contains(got, "On the node whose changes are to be thrown away: drbdadm secondary r0; drbdadm disconnect r0; drbdadm connect --discard-my-data r0; then on the node whose data is to be kept: drbdadm connect r0") {
+	if got := h.kernel().divergence(&s); !strings.Contains(got, "On the node whose changes are to be discarded: drbdadm secondary r0; drbdadm disconnect r0; drbdadm connect --discard-my-data r0; then on the node whose data is to be kept: drbdadm connect r0") {
 		t.Errorf("got %s", got)
 	}
 	s.Version = "8.3.11"

@@ -42,7 +42,7 @@ func diverged(k *Kernel, s *Status) string {
 // solution lists the commands that resolve a split brain, and the node for each. They
 // discard the changes of the node that is not Primary.
 func (k *Kernel) solution(s *Status, p *Peer) string {
-	keep, discard := "the node whose data is to be kept", "the node whose changes are to be thrown away"
+	keep, discard := "the node whose data is to be kept", "the node whose changes are to be discarded"
 	if s.Primary() {
 		keep, discard = "this node", "on "+p.name()
 		if p.Name == "" {

@@ -71,7 +71,7 @@ func (s *Status) diskVerdict(spent time.Duration) (verdict, string) {
 		return never, fmt.Sprintf("its disk stays %s: check journalctl -k", disk)
 	case disk == upToDate, disk == consistent:
 		if !s.anyConnected() && spent < late[disk] {
-			return waiting, fmt.Sprintf("its disk is %s and %s is unreachable: a better copy goes first", disk, s.peerNames())
+			return waiting, fmt.Sprintf("its disk is %s and %s is unreachable: a better copy is preferred", disk, s.peerNames())
 		}
 		return ready, ""
 	case disk == outdated:
@@ -182,7 +182,7 @@ func demote(ctx context.Context, k *Kernel, s Status) error {
 			for _, d := range s.Volumes {
 				minors = append(minors, d.Minor)
 			}
-			text := "found nothing that holds it open"
+			text := "found no process or device that holds it open"
 			if who := k.Holders(minors); len(who) > 0 {
 				text = "it is held open by " + strings.Join(who, ", ")
 			}

@@ -102,7 +102,7 @@ func (v *verifier) files() {
 func (v *verifier) resources() {
 	names := v.names(v.resource)
 	if Resource(v.resource) == "" && v.shared() {
-		v.warn("without a name it stands for every resource of drbd.conf (%s), and other groups have some of them: write drbddisk::NAME", strings.Join(names, ", "))
+		v.warn("without a name it manages every resource of drbd.conf (%s), and other groups have some of them: write drbddisk::NAME", strings.Join(names, ", "))
 	}
 	for _, name := range names {
 		r, ok := v.conf.Resource(name)
@@ -262,7 +262,7 @@ func (v *verifier) policies(r *ConfResource) {
 	case policy == "dont-care" && has:
 		v.warn("%s: resource %s has a fence-peer handler, but no fencing policy, so that it is never called: write fencing resource-and-stonith in %s", hs.at(), r.Name, v.section())
 	case policy == "dont-care" && !v.group.SplitBrain:
-		v.warn(`%s: resource %s has no fencing policy: when only the replication fails, the standby does not know that its copy gets older, and becomes Primary with old data when this node dies: fencing resource-and-stonith in %s, and handlers { fence-peer "/usr/local/bin/haven drbd fence-peer"; after-resync-target "/usr/local/bin/haven drbd unfence-peer"; }`,
+		v.warn(`%s: resource %s has no fencing policy: when only the replication fails, the standby does not know that its copy is out of date, and becomes Primary with old data when this node dies: fencing resource-and-stonith in %s, and handlers { fence-peer "/usr/local/bin/haven drbd fence-peer"; after-resync-target "/usr/local/bin/haven drbd unfence-peer"; }`,
 			at(r.File, r.Line), r.Name, v.section())
 	case policy != "dont-care" && !has:
 		v.warn(`%s: fencing %s without a fence-peer handler: the peer can never be outdated, and a failover with this peer away is refused: handlers { fence-peer "/usr/local/bin/haven drbd fence-peer"; }`, where.at(), policy)
@@ -277,23 +277,23 @@ func (v *verifier) policies(r *ConfResource) {
 	}
 	v.handlers(r, handler, hs)
 	if quorum, s, ok := r.option("options", "quorum"); ok && quorum != "off" && (has || policy != "dont-care") {
-		v.warn("%s: quorum %s and a fencing policy or handler, both: use one of the two; with two copies it is fencing", s.at(), quorum)
+		v.warn("%s: quorum %s together with a fencing policy or handler: use only one of them; with two copies, use fencing", s.at(), quorum)
 	}
 }
 
 // options warns about options that can lose data or block a boot.
 func (v *verifier) options(r *ConfResource) {
 	if s, ok := r.on("net", "allow-two-primaries"); ok {
-		v.warn("%s: allow-two-primaries: DRBD then lets both nodes write, and a filesystem such as ext4 or xfs is destroyed when they do: take it out; Haven has one owner", s.at())
+		v.warn("%s: allow-two-primaries: DRBD then lets both nodes write, which destroys a file system such as ext4 or xfs: remove it; a group has only one owner", s.at())
 	}
 	if s, ok := r.on("startup", "become-primary-on"); ok {
-		v.warn("%s: become-primary-on makes a node Primary at boot, whatever the cluster has decided: take it out", s.at())
+		v.warn("%s: become-primary-on makes a node Primary at boot, whatever the cluster has decided: remove it", s.at())
 	}
 	if protocol, s, ok := r.protocol(); ok && (protocol == "A" || protocol == "B") {
 		v.warn("%s: protocol %s: a write is acknowledged before the other copy has it on disk, and is lost in a failover: protocol C", s.at(), protocol)
 	}
 	if value, s, ok := r.option("disk", "on-io-error"); ok && value == "pass_on" {
-		v.warn("%s: on-io-error pass_on: an error of the disk reaches the filesystem although the other copy is good: on-io-error detach", s.at())
+		v.warn("%s: on-io-error pass_on: a disk error reaches the file system although the other copy is good: on-io-error detach", s.at())
 	}
 	if value, s, ok := r.option("options", "auto-promote"); strings.HasPrefix(v.version, "9") && (!ok || value != "no") {
 		place := at(r.File, r.Line)
@@ -361,7 +361,7 @@ func (v *verifier) afterSplitBrain(r *ConfResource) {
 				if p.key == "after-sb-0pri" {
 					good = "discard-zero-changes"
 				}
-				v.warn("%s: %s %s throws away one node's writes without asking: %s %s; haven status then shows the split brain and how to resolve it", s.at(), p.key, value, p.key, good)
+				v.warn("%s: %s %s discards one node's writes without asking: %s %s; haven status then shows the split brain and how to resolve it", s.at(), p.key, value, p.key, good)
 			}
 		}
 	}
@@ -391,7 +391,7 @@ var moved = map[string]string{
 
 // old warns about obsolete keywords and names their replacements.
 func (v *verifier) old(r *ConfResource) {
-	verdict := "DRBD 8.4 still takes it, DRBD 9 does not"
+	verdict := "DRBD 8.4 still accepts it, DRBD 9 does not"
 	if strings.HasPrefix(v.version, "9") {
 		verdict = "DRBD 9, which runs here, refuses it"
 	}

@@ -53,10 +53,10 @@ func TestVerifySeed(t *testing.T) {
 	h.put("/etc/rc3.d/S70drbd", "", 0o755)
 	got := verified(t, h, pairOf("manager", "manager_bak"), "192.168.0.3 drbddisk::r0 Filesystem::/dev/drbd0::/export::xfs nfs")
 	want := []string{
-		`drbddisk: /etc/drbd.conf:7: resource r0 has no fencing policy: when only the replication fails, the standby does not know that its copy gets older, and becomes Primary with old data when this node dies: fencing resource-and-stonith in disk { } (DRBD 9: net { }), and handlers { fence-peer "/usr/local/bin/haven drbd fence-peer"; after-resync-target "/usr/local/bin/haven drbd unfence-peer"; }`,
+		`drbddisk: /etc/drbd.conf:7: resource r0 has no fencing policy: when only the replication fails, the standby does not know that its copy is out of date, and becomes Primary with old data when this node dies: fencing resource-and-stonith in disk { } (DRBD 9: net { }), and handlers { fence-peer "/usr/local/bin/haven drbd fence-peer"; after-resync-target "/usr/local/bin/haven drbd unfence-peer"; }`,
 		`drbddisk: /etc/drbd.conf:7: resource r0 has no wfc-timeout: where DRBD is brought up by its init script, a node that boots alone waits for its peer for ever: startup { wfc-timeout 15; degr-wfc-timeout 15; outdated-wfc-timeout 15; }`,
-		`drbddisk: /etc/drbd.conf:5: syncer { } is from DRBD 8.3 and before; DRBD 8.4 still takes it, DRBD 9 does not: write disk { resync-rate 300M; }`,
-		`drbddisk: /etc/drbd.conf:17: syncer { } is from DRBD 8.3 and before; DRBD 8.4 still takes it, DRBD 9 does not: write disk { resync-rate 300M; } disk { al-extents 257; }`,
+		`drbddisk: /etc/drbd.conf:5: syncer { } is from DRBD 8.3 and before; DRBD 8.4 still accepts it, DRBD 9 does not: write disk { resync-rate 300M; }`,
+		`drbddisk: /etc/drbd.conf:17: syncer { } is from DRBD 8.3 and before; DRBD 8.4 still accepts it, DRBD 9 does not: write disk { resync-rate 300M; } disk { al-extents 257; }`,
 		`drbddisk: /etc/drbd.conf:2: "(是否参加使用者统计,yes为参加)" is not a comment: write # before it`,
 		`drbddisk: /etc/drbd.conf:8: "(数据同步协议,C为收到数据并写入后返回,确认成功)" is not a comment: write # before it`,
 		`drbddisk: /etc/drbd.conf:11: "(由于实验环境下两台服务器硬盘大小不同,所以需要设置drbd的大小)" is not a comment: write # before it`,
@@ -118,12 +118,12 @@ func TestVerify(t *testing.T) {
 		{name: "two primaries", old: "protocol C;", new: "protocol C; allow-two-primaries;", want: "allow-two-primaries: DRBD then lets both nodes write"},
 		{name: "no two primaries", old: "protocol C;", new: "protocol C; allow-two-primaries no;"},
 		{name: "protocol A", old: "protocol C;", new: "protocol A;", want: "is lost in a failover: protocol C"},
-		{name: "data thrown away", old: "after-sb-0pri discard-zero-changes", new: "after-sb-1pri discard-secondary", want: "after-sb-1pri discard-secondary throws away one node's writes without asking"},
-		{name: "least changes", old: "discard-zero-changes", new: "discard-least-changes", want: "after-sb-0pri discard-least-changes throws away"},
-		{name: "quorum as well", old: "net {", new: "options { quorum majority; }\n	net {", want: "quorum majority and a fencing policy or handler, both"},
+		{name: "data thrown away", old: "after-sb-0pri discard-zero-changes", new: "after-sb-1pri discard-secondary", want: "after-sb-1pri discard-secondary discards one node's writes without asking"},
+		{name: "least changes", old: "discard-zero-changes", new: "discard-least-changes", want: "after-sb-0pri discard-least-changes discards"},
+		{name: "quorum as well", old: "net {", new: "options { quorum majority; }\n	net {", want: "quorum majority together with a fencing policy or handler"},
 		{name: "at boot", old: "wfc-timeout 15; degr", new: "become-primary-on both; wfc-timeout 15; degr", want: "become-primary-on makes a node Primary at boot"},
 		{name: "waits for ever", old: "wfc-timeout 15; degr", new: "degr", want: "has no wfc-timeout"},
-		{name: "pass_on", old: "on-io-error detach", new: "on-io-error pass_on", want: "on-io-error pass_on: an error of the disk reaches the filesystem"},
+		{name: "pass_on", old: "on-io-error detach", new: "on-io-error pass_on", want: "on-io-error pass_on: a disk error reaches the file system"},
 		{name: "usage", old: "usage-count no", new: "usage-count ask", want: "usage-count ask: drbdadm reports to a server"},
 		{name: "no braces", old: "global { usage-count no; }", new: "global { usage-count no; } }", want: "/etc/drbd.conf:1: this } closes nothing"},
 		{name: "old words", old: "on-io-error detach", new: "on-io-error detach; no-disk-barrier", want: "no-disk-barrier is from DRBD 8.3 and before: write disk-barrier no"},
@@ -157,7 +157,7 @@ func TestVerifyNode(t *testing.T) {
 	}
 	c := pairOf("n1", "n2")
 	c.Groups = []config.Group{{Name: "other", Resources: []config.Resource{{Name: "d", Agent: "drbddisk", Args: []string{"r0"}}}}}
-	if got := strings.Join(verified(t, h, c, "drbddisk"), "\n"); !strings.Contains(got, "without a name it stands for every resource of drbd.conf (r0)") {
+	if got := strings.Join(verified(t, h, c, "drbddisk"), "\n"); !strings.Contains(got, "without a name it manages every resource of drbd.conf (r0)") {
 		t.Errorf("got %s", got)
 	}
 	// Without a device a peer is known to be dead only if the watchdog guarantees it.

@@ -48,7 +48,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 			{Name: "check", Doc: "shell command that exits with 0 while the service is healthy; left out: the command's process is alive"},
 			{Name: "user", Doc: "user to run command and check as; left out: as the daemon"},
 			{Name: "directory", Default: "/", Doc: "working directory of command and check"},
-			{Name: "settle", Default: "100ms", Doc: "without a check: how long the command must stay alive for a good start"},
+			{Name: "settle", Default: "100ms", Doc: "without a check: how long the command must stay alive for the start to succeed"},
 			{Name: "stop_wait", Default: "half of the stop timeout", Doc: "time between SIGTERM and SIGKILL"},
 			{Name: "log", Default: "RUNDIR/exec/GROUP+RESOURCE.log", Doc: "file the output is appended to; emptied by a monitor when it is larger than 4 MiB"},
 		},
@@ -214,7 +214,7 @@ func (a *Agent) load(c *agents.Call) (service, bool, error) {
 	}
 	var s service
 	if err := json.Unmarshal(b, &s); err != nil || s.PID <= 0 || s.Token == "" {
-		return service{}, false, fmt.Errorf("read process id: %s is damaged; end the command by hand and remove the file", a.file(c))
+		return service{}, false, fmt.Errorf("read process id: %s is damaged; stop the command by hand and remove the file", a.file(c))
 	}
 	return s, true, nil
 }

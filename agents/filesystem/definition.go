@@ -162,7 +162,7 @@ func (d *definition) settle(values map[string]string) error {
 			return fmt.Errorf("option %q: want comma-separated options, as for mount -o", o)
 		}
 		if o == "remount" || o == "move" {
-			return fmt.Errorf("option %q changes a mount that is there already", o)
+			return fmt.Errorf("option %q changes an existing mount", o)
 		}
 	}
 	return d.classify()

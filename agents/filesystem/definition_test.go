@@ -57,7 +57,7 @@ func TestDefinition(t *testing.T) {
 		{args: "-t ext4::/a", wrong: "no option of mount"},
 		{args: "srv::/a::bind", wrong: "absolute path of the directory to bind"},
 		{args: "/a::/a::bind", wrong: "bound to itself"},
-		{args: "/dev/x::/a::ext4::remount,ro", wrong: "changes a mount"},
+		{args: "/dev/x::/a::ext4::remount,ro", wrong: "changes an existing mount"},
 		{args: "/dev/x::/a::ext4::-o ro", wrong: "as for mount -o"},
 		{args: "/dev/x::/a", params: map[string]string{"device": "/dev/y"}, wrong: "device is given twice"},
 		{args: "/dev/x::/a", params: map[string]string{"chek": "1"}, wrong: "unknown parameter; known: device"},
@@ -362,7 +362,7 @@ func TestVerify(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := verify("/dev/x::/y"); !strings.Contains(got, "mount namespace of its own") {
+	if got := verify("/dev/x::/y"); !strings.Contains(got, "its own mount namespace") {
 		t.Errorf("in a namespace: %q", got)
 	}
 }

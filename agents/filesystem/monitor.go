@@ -79,7 +79,7 @@ func (a *Agent) verdict(d definition, x device, t table) agents.Report {
 	}
 	switch {
 	case has(m.super, "shutdown"):
-		return agents.Fail("the kernel has shut the file system on %s down after errors (see dmesg)", d.directory)
+		return agents.Fail("the kernel has shut down the file system on %s after errors (see dmesg)", d.directory)
 	case d.readOnly() || slices.Contains(constantTypes, m.fstype):
 	case has(m.super, "ro") || has(m.super, "emergency_ro"):
 		return agents.Fail("the file system on %s is read-only: the kernel has found errors (see dmesg), or the device cannot be written", d.directory)

@@ -37,7 +37,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("start: something else is mounted on %s: %s; unmount it, or choose another directory", d.directory, on[len(on)-1])
 	}
 	if path := d.missingPath(c); path != "" {
-		return a.await(key, awaited{path: path, why: path + " is missing: make it, or mount what it is on first"})
+		return a.await(key, awaited{path: path, why: path + " is missing: create it, or mount its file system first"})
 	}
 	if x.missing != nil {
 		return agents.Fail("start: %w", x.missing)
@@ -141,7 +141,7 @@ func (a *Agent) directory(d definition) error {
 	info, err := os.Stat(d.directory)
 	if errors.Is(err, os.ErrNotExist) {
 		if err = os.Mkdir(d.directory, 0o755); errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("directory %s: %s is missing: make it, or mount what it is on first", d.directory, filepath.Dir(d.directory))
+			return fmt.Errorf("directory %s: %s is missing: create it, or mount its file system first", d.directory, filepath.Dir(d.directory))
 		} else if err != nil {
 			return fmt.Errorf("make the directory: %w", err)
 		}
@@ -209,7 +209,7 @@ func (a *Agent) e2fsck(ctx context.Context, c *agents.Call, d *definition, x dev
 		if d.fsck == "force" {
 			return err
 		}
-		c.Log.Warn("file system is mounted without having been checked", "group", c.Group, "resource", c.Resource.Name, "error", err)
+		c.Log.Warn("mounting a file system without checking it", "group", c.Group, "resource", c.Resource.Name, "error", err)
 		return nil
 	}
 	args := []string{"-p", x.path}

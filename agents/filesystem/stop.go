@@ -223,7 +223,7 @@ func (s *stopper) signalHolders(ctx context.Context, wait time.Duration) error {
 			continue
 		}
 		if s.signalled[h.ID] != sig {
-			s.call.Log.Warn("a process keeps a file system from being unmounted", "group", s.call.Group, "resource", s.call.Resource.Name,
+			s.call.Log.Warn("a process prevents an unmount", "group", s.call.Group, "resource", s.call.Resource.Name,
 				"process", h.String(), "signal", sig.String())
 			if err := h.Signal(sig); err != nil {
 				return err

@@ -412,7 +412,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Report{Outcome: agents.Running, Reason: text}
 	}
 	if result == misconfigured {
-		text += "; it would fail like this on every node: its definition has to be changed"
+		text += "; it would fail like this on every node: correct its definition"
 	}
 	if result.lacks() {
 		idle := *c

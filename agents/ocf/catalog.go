@@ -96,7 +96,7 @@ var unusable = map[string][2]string{
 	"heartbeat:ethmonitor":              {attributes, "the native IPaddr2, which checks its interface, and ping = [\"ADDRESS\"] in haven.toml"},
 	"heartbeat:ovsmonitor":              {attributes, "the native IPaddr2, which checks its interface, and ping = [\"ADDRESS\"] in haven.toml"},
 	"pacemaker:ifspeed":                 {attributes, "the native IPaddr2, which checks its interface"},
-	"pacemaker:attribute":               {attributes, "nothing: there is no such thing in Haven"},
+	"pacemaker:attribute":               {attributes, "nothing: Haven has no equivalent"},
 	"heartbeat:SysInfo":                 {attributes, "a monitoring system"},
 	"pacemaker:SysInfo":                 {attributes, "a monitoring system"},
 	"pacemaker:HealthCPU":               {attributes, "a monitoring system, and haven node standby NODE"},

@@ -86,7 +86,7 @@ func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) (warnings []st
 		return nil
 	}
 	if s.enabled() {
-		warnings = append(warnings, fmt.Sprintf("systemd unit %s is enabled: it is started at boot, whether or not this node is to run it; systemctl disable %[1]s", a.unit))
+		warnings = append(warnings, fmt.Sprintf("systemd unit %s is enabled: it is started at boot, even if this node is not the owner; systemctl disable %[1]s", a.unit))
 	}
 	for _, trigger := range s.Triggers {
 		if other, err := t.query(ctx, trigger); err == nil && other.enabled() {
@@ -176,7 +176,7 @@ func (a *Agent) launch(ctx context.Context, t *session, unit string) (s state, r
 func (a *Agent) notUp(s state, result string) string {
 	switch {
 	case s.down() && s.Unmet:
-		return "a condition of the unit is not met, so that systemd has not started it: systemctl status " + a.unit
+		return "a condition of the unit is not met, so systemd has not started it: systemctl status " + a.unit
 	case result == "":
 		return "its job is gone"
 	case result == "done":
@@ -434,7 +434,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	case s.up():
 		if !c.Probe && !slices.Contains(s.DropIns, a.units.dropIn(s.ID)) { // it was started by hand, or at boot
 			if err := a.adopt(ctx, t, s, c); err != nil {
-				c.Log.Warn("cannot order a running unit before havend", "unit", a.unit, "error", err)
+				c.Log.Warn("cannot set the shutdown order of a running unit; it may be stopped before havend", "unit", a.unit, "error", err)
 			}
 		}
 		return agents.Report{Outcome: agents.Running}

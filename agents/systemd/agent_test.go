@@ -200,7 +200,7 @@ func TestVerify(t *testing.T) {
 		}{
 			{state{File: "disabled", Kills: true}, ""},
 			{state{File: "static", Kills: true, StopTimeout: forever}, ""},
-			{state{File: "enabled", Kills: true}, "web.service is enabled: it is started at boot, whether or not this node is to run it; systemctl disable web.service"},
+			{state{File: "enabled", Kills: true}, "web.service is enabled: it is started at boot, even if this node is not the owner; systemctl disable web.service"},
 			{state{File: "disabled", StopTimeout: 15 * time.Minute}, "may take 15m0s to stop, but its stop timeout here is 1m0s"},
 		} {
 			c.s.ID = web

@@ -61,7 +61,7 @@ func (d *daemon) openStore() (stored cluster.Stored, delay time.Duration, err er
 	}
 	stored, returned, err := d.store.Recall(filepath.Join(d.settings.runDir, "store"), d.boot)
 	if returned {
-		d.log.Warn("the cluster's log was put back to an earlier state while this machine was running: its newest state, which is still in memory, is used instead", "directory", d.settings.stateDir)
+		d.log.Warn("the cluster's log on disk was put back to an earlier state while this machine was running: using the newer copy in memory", "directory", d.settings.stateDir)
 	}
 	if err != nil {
 		_ = d.store.Close()

@@ -22,7 +22,7 @@ func (d *daemon) Outdate(ctx context.Context, o control.Outdating) (control.Outd
 	case !ok:
 		return control.Outdated{}, fmt.Errorf("%w: there is no node %s", control.ErrNotFound, o.Node)
 	case o.Node == d.source.Node:
-		return control.Outdated{}, &control.Error{Code: cluster.CodeUsage, Text: "this node's own copy is not outdated for a peer"}
+		return control.Outdated{}, &control.Error{Code: cluster.CodeUsage, Text: "a node cannot outdate its own copy through the cluster"}
 	}
 	got, err := d.asks.ask(ctx, o.Node, "outdate", o.Resource)
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -51,7 +51,7 @@ func (d *daemon) answer(ctx context.Context, q question) answer {
 	}
 	k := drbd.Kernel{Runner: resources.Programs{Dir: d.settings.runDir, Boot: d.boot, Purpose: "drbd"}}
 	got := k.Outdate(ctx, q.Resource)
-	d.log.Warn("a peer that is Primary without this node asks to outdate this node's copy", "resource", q.Resource, "peer", q.From, "code", got.Code, "answer", got.Text)
+	d.log.Warn("a disconnected Primary asks this node to mark its DRBD copy as outdated", "resource", q.Resource, "peer", q.From, "code", got.Code, "answer", got.Text)
 	return answer{got.Code, got.Text}
 }
 

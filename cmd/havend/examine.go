@@ -81,7 +81,7 @@ func (d *daemon) askExamination(ctx context.Context, n cluster.NodeStatus, files
 		return unknown("%s", got.Text)
 	}
 	if err := json.Unmarshal([]byte(got.Text), &e); err != nil {
-		return unknown("its answer is not understood: %v", err)
+		return unknown("its answer cannot be decoded: %v", err)
 	}
 	return e
 }

@@ -153,7 +153,7 @@ func (d *daemon) step(ev cluster.Event) (o outcome) {
 		case cluster.Members:
 			d.noteMembers(e.Nodes)
 			if err := d.members.SetNodes(e.Nodes); err != nil {
-				d.log.Error("cannot update the list of nodes; keeping the previous one", "error", err)
+				d.log.Error("cannot use the new list of nodes; keeping the previous one. Check [nodes]", "error", err)
 			}
 		case cluster.WriteConfig:
 			d.rewriteLater(e)

@@ -53,7 +53,7 @@ func (o *outbox) flush() (again time.Duration) {
 			}
 			switch {
 			case err != nil:
-				o.log.Error("a message could not be sent", "to", to, "error", err)
+				o.log.Error("dropping a message that cannot be encoded", "to", to, "error", err)
 			case packet == nil:
 				packet = b
 			case len(packet)+1+len(b) > packetSize:

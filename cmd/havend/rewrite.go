@@ -45,7 +45,7 @@ func (d *daemon) writeConfigs(ctx context.Context) {
 // are only logged: the configuration is in force regardless.
 func (d *daemon) rewrite(w cluster.WriteConfig) {
 	if d.settings.heartbeat != "" {
-		d.log.Warn("a configuration was applied to the cluster; this node runs from heartbeat's files, which are not rewritten: start it with a haven.toml, as haven configure show prints it",
+		d.log.Warn("a configuration was applied to the cluster; this node runs from heartbeat's files, which are not rewritten: start it with the haven.toml that haven configure show prints",
 			"directory", d.settings.heartbeat, "digest", w.Digest)
 		return
 	}
@@ -65,7 +65,7 @@ func (d *daemon) rewrite(w cluster.WriteConfig) {
 		d.log.Error("the applied configuration is in force, but could not be written to this node's file. Before havend restarts, save the output of haven configure show there",
 			"file", d.settings.config, "digest", w.Digest, "error", err)
 	case old != "":
-		d.log.Info("this node's file has been replaced by the configuration that was applied to the cluster", "file", d.settings.config, "digest", w.Digest, "old", old)
+		d.log.Info("this node's file has been replaced by the applied configuration", "file", d.settings.config, "digest", w.Digest, "old", old)
 	}
 }
 

@@ -69,7 +69,7 @@ func TestMySQL(t *testing.T) {
 			conn.Write(mysqlPacket(0, "\xff\x6a\x04Host '10.0.0.1' is not allowed to connect"))
 		}, ""},
 		{"hangs up", config.HealthCheck{}, func(conn net.Conn) { conn.Write(mysqlGreeting[:20]) }, "the server has closed the connection"},
-		{"something else", config.HealthCheck{}, func(conn net.Conn) { io.WriteString(conn, "220 smtp\r\n") }, "the server announces a packet of 3158578 bytes: it does not speak the protocol of MySQL, or the check's query is for far too much"},
+		{"something else", config.HealthCheck{}, func(conn net.Conn) { io.WriteString(conn, "220 smtp\r\n") }, "the server announces a packet of 3158578 bytes: it does not speak the protocol of MySQL, or the check's query returns too much data"},
 		{"malformed greeting", config.HealthCheck{}, func(conn net.Conn) { conn.Write(mysqlPacket(9, "senseless")) }, "the server does not speak the protocol of MySQL"},
 		{"no TLS", config.HealthCheck{Verify: true}, serveMySQL(ok), "TLS requested but server does not support TLS"},
 		{"silent", config.HealthCheck{Timeout: 100 * time.Millisecond}, func(conn net.Conn) { io.Copy(io.Discard, conn) }, "no answer in time"},
@@ -161,9 +161,9 @@ func TestPgSQL(t *testing.T) {
 		{"NULL", with(query, "NULL", ""), servePg(t, 'N', enter), ""},
 		{"no row fits", with(query, "three", ""), servePg(t, 'N', enter), `none of the 2 rows is what is expected: the first "1\tNULL" does not contain "three"`},
 		{"no TLS", config.HealthCheck{Verify: true}, servePg(t, 'N', refuse("28000")), "verify: the server does not speak TLS"},
-		{"something else", config.HealthCheck{Login: "x"}, func(conn net.Conn) { io.WriteString(conn, "220 smtp\r\n") }, `asked whether there is TLS the server answers '2', not S or N: it does not speak the protocol of PostgreSQL`},
+		{"something else", config.HealthCheck{Login: "x"}, func(conn net.Conn) { io.WriteString(conn, "220 smtp\r\n") }, `the server answers the TLS request with '2', not S or N: it does not speak the protocol of PostgreSQL`},
 		{"something else without a login", config.HealthCheck{}, func(conn net.Conn) { act(t, conn, "S: 220 smtp\nclose") }, ""},
-		{"silent", config.HealthCheck{Timeout: 100 * time.Millisecond}, func(conn net.Conn) { io.Copy(io.Discard, conn) }, "the answer to the beginning of a login: no answer in time"},
+		{"silent", config.HealthCheck{Timeout: 100 * time.Millisecond}, func(conn net.Conn) { io.Copy(io.Discard, conn) }, "the answer to the startup message: no answer in time"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

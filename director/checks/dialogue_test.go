@@ -332,7 +332,7 @@ func TestSenselessChecks(t *testing.T) {
 		{config.HealthCheck{Type: "smtp", Verify: true}, "verify: the smtp check does not speak TLS, so there is no certificate"},
 		{config.HealthCheck{Type: "dns", Record: "B"}, `record "B" is not a DNS record type such as A, AAAA, PTR, SOA, NS, MX, TXT or SRV`},
 		{config.HealthCheck{Type: "dns", Send: "a..b"}, `send "a..b" is not a DNS name`},
-		{config.HealthCheck{Type: "dns", Match: "("}, "match \"(\" is no regular expression: error parsing regexp: missing closing ): `(`"},
+		{config.HealthCheck{Type: "dns", Match: "("}, "match \"(\" is not a regular expression: error parsing regexp: missing closing ): `(`"},
 		{config.HealthCheck{Type: "radius", Login: "x"}, "the radius check needs the secret it shares with the server: secret or secret_file"},
 		{config.HealthCheck{Type: "sip", Send: "OPTIONS"}, `send "OPTIONS": a sip check sends OPTIONS over udp or tcp, and send says over which`},
 		{config.HealthCheck{Type: "sip", Login: "a\r\nb"}, `"a\r\nb" cannot be part of a SIP address`},

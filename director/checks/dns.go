@@ -76,7 +76,7 @@ func (p *dnsProbe) Probe(ctx context.Context) Verdict {
 	answer, err := p.exchange(ctx, "udp", q)
 	if err == nil && answer.Truncated {
 		if answer, err = p.exchange(ctx, "tcp", q); err != nil {
-			err = step("asked again over TCP, since the answer was cut off", err)
+			err = step("asked again over TCP, because the answer was truncated", err)
 		}
 	}
 	if err != nil {
@@ -136,7 +136,7 @@ func dnsAnswer(q *dns.Msg, b []byte) (*dns.Msg, error) {
 	}
 	switch {
 	case a.Id != q.Id:
-		return nil, errors.New("a packet with another number than the question's")
+		return nil, errors.New("a packet whose ID does not match the query")
 	case !a.Response:
 		return nil, errors.New("a packet that is a question")
 	case len(a.Question) == 0 && a.Rcode != dns.RcodeSuccess:

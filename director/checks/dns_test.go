@@ -94,7 +94,7 @@ func TestDNS(t *testing.T) {
 		{config.HealthCheck{Send: "none.example"}, "DNS A of none.example.: answered NXDOMAIN"},
 		{config.HealthCheck{Send: "broken.example"}, "DNS A of broken.example.: answered SERVFAIL"},
 		{config.HealthCheck{Send: "strange.example", Timeout: time.Second}, "DNS A of strange.example.: no answer in time, only unrelated packets: a packet that answers another question"},
-		{config.HealthCheck{Send: "late.example", Timeout: time.Second}, "DNS A of late.example.: no answer in time, only unrelated packets: a packet with another number than the question's"},
+		{config.HealthCheck{Send: "late.example", Timeout: time.Second}, "DNS A of late.example.: no answer in time, only unrelated packets: a packet whose ID does not match the query"},
 	} {
 		c.check.Type = config.CheckDNS
 		wantVerdict(t, once(t, to, c.check), c.reason)

@@ -56,7 +56,7 @@ func TestDocumentation(t *testing.T) {
 		d := l.Cluster.Directors[0]
 		for _, s := range d.Servers {
 			_, err := checks.Prepare(checks.Target{Server: netip.MustParseAddrPort("10.0.0.21:80"), Check: d.CheckOf(s)}, checks.Options{})
-			if err != nil && !strings.Contains(err.Error(), "nothing here runs programs") {
+			if err != nil && !strings.Contains(err.Error(), "this check has no runner for programs") {
 				t.Errorf("%s\n%v", f, err)
 			}
 		}

@@ -338,7 +338,7 @@ func (e *Engine) ask(ctx context.Context, t *target, simple bool) (v Verdict) {
 	defer func() {
 		if r := recover(); r != nil {
 			e.o.Log.Error("a check panicked on the server's answer; the probe counts as failed", "check", t.Check.Type, "server", t.Server, "panic", r, "stack", string(debug.Stack()))
-			v = bad("the check itself broke down: %v", r)
+			v = bad("the check itself crashed: %v", r)
 		}
 	}()
 	p := &t.whole
@@ -349,7 +349,7 @@ func (e *Engine) ask(ctx context.Context, t *target, simple bool) (v Verdict) {
 	if *p == nil {
 		made, err := prepare(t.Target, e.o)
 		if err != nil {
-			return bad("the check cannot be made: %v", err) // retried next time: a missing file may appear
+			return bad("the check cannot be set up: %v", err) // retried next time: a missing file may appear
 		}
 		*p = made
 	}

@@ -27,10 +27,10 @@ func prepareExec(t Target, o Options) (Probe, error) {
 		return nil, errors.New("the exec check has no command")
 	}
 	if !filepath.IsAbs(c.Command[0]) {
-		return nil, fmt.Errorf("the exec check's program is %q: give its whole path", c.Command[0])
+		return nil, fmt.Errorf("the exec check's program is %q: give its absolute path", c.Command[0])
 	}
 	if o.Programs == nil {
-		return nil, errors.New("nothing here runs programs")
+		return nil, errors.New("this check has no runner for programs")
 	}
 	server, port := t.Server.Addr(), int(t.Server.Port())
 	if c.Address.IsValid() {

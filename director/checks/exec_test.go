@@ -106,7 +106,7 @@ func TestExecVerdicts(t *testing.T) {
 func TestSenselessExecChecks(t *testing.T) {
 	for want, c := range map[string]config.HealthCheck{
 		"has no command":               {},
-		`"check": give its whole path`: {Command: []string{"check"}},
+		`"check": give its absolute path`: {Command: []string{"check"}},
 		`convention "monit" is no`:     {Command: []string{"/bin/check"}, Convention: "monit"},
 	} {
 		c.Type = config.CheckExec

@@ -299,7 +299,7 @@ func tunnel(conn net.Conn, r *bufio.Reader, g page) error {
 		return fmt.Errorf("the proxy answers CONNECT with status %s", a.line())
 	}
 	if r.Buffered() > 0 {
-		return errors.New("the proxy has sent something before it was asked")
+		return errors.New("the proxy has sent data before the request")
 	}
 	return nil
 }

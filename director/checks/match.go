@@ -24,7 +24,7 @@ func newMatcher(c config.HealthCheck) (matcher, error) {
 	}
 	re, err := regexp.Compile(c.Match)
 	if err != nil {
-		return m, fmt.Errorf("match %q is no regular expression: %w", c.Match, err)
+		return m, fmt.Errorf("match %q is not a regular expression: %w", c.Match, err)
 	}
 	m.match = re
 	return m, nil

@@ -144,7 +144,7 @@ func (p *mysqlProbe) talk(ctx context.Context, conf *mysql.Config) (err error) {
 	defer conn.Close()
 	asker, ok := conn.(driver.QueryerContext)
 	if !ok {
-		return errors.New("the MySQL driver cannot ask queries")
+		return errors.New("the MySQL driver does not support queries")
 	}
 	if most := p.t.Check.Behind; most > 0 {
 		if err := p.replication.ask(ctx, asker, most); err != nil {
@@ -261,7 +261,7 @@ func (w *mysqlWire) follow(b []byte) error {
 		w.have = 0
 		w.body = int(w.header[0]) | int(w.header[1])<<8 | int(w.header[2])<<16
 		if w.body > maxMySQLPacket {
-			return fmt.Errorf("the server announces a packet of %d bytes: it does not speak the protocol of MySQL, or the check's query is for far too much", w.body)
+			return fmt.Errorf("the server announces a packet of %d bytes: it does not speak the protocol of MySQL, or the check's query returns too much data", w.body)
 		}
 	}
 	return nil

@@ -107,7 +107,7 @@ func pgAskTLS(conn io.ReadWriter) (bool, error) {
 	}
 	var b [1]byte
 	if _, err := io.ReadFull(conn, b[:]); err != nil {
-		return false, step("the answer whether there is TLS", err)
+		return false, step("the answer to the TLS request", err)
 	}
 	switch b[0] {
 	case 'S':
@@ -115,7 +115,7 @@ func pgAskTLS(conn io.ReadWriter) (bool, error) {
 	case 'N':
 		return false, nil
 	}
-	return false, fmt.Errorf("asked whether there is TLS the server answers %q, not S or N: it does not speak the protocol of PostgreSQL", b[0])
+	return false, fmt.Errorf("the server answers the TLS request with %q, not S or N: it does not speak the protocol of PostgreSQL", b[0])
 }
 
 // pgKnock starts a login. It returns nil if the server asks for credentials,
@@ -127,12 +127,12 @@ func pgKnock(conn io.ReadWriter, database string) error {
 	start := []byte("\x00\x00\x00\x00\x00\x03\x00\x00" + "user\x00haven\x00" + "database\x00" + database + "\x00" + "application_name\x00haven\x00\x00")
 	binary.BigEndian.PutUint32(start, uint32(len(start)))
 	if _, err := conn.Write(start); err != nil {
-		return step("beginning to log in", err)
+		return step("sending the startup message", err)
 	}
 	for r := bufio.NewReader(conn); ; {
 		kind, body, err := readPgMessage(r)
 		if err != nil {
-			return step("the answer to the beginning of a login", err)
+			return step("the answer to the startup message", err)
 		}
 		switch kind {
 		case 'v': // it speaks another minor version: the real answer follows
@@ -150,7 +150,7 @@ func pgKnock(conn io.ReadWriter, database string) error {
 			}
 			return fmt.Errorf("the server refuses connections: %s %s", code, excerpt([]byte(message)))
 		}
-		return fmt.Errorf("the answer to the beginning of a login is of the type %q, which means nothing", kind)
+		return fmt.Errorf("the answer to the startup message has the unknown type %q", kind)
 	}
 }
 

@@ -132,7 +132,7 @@ func address(t Target) (netip.Addr, error) {
 		addr = t.Check.Address
 	}
 	if !addr.IsValid() {
-		return netip.Addr{}, fmt.Errorf("the %s check has no address to go to", t.Check.Type)
+		return netip.Addr{}, fmt.Errorf("the %s check has no address", t.Check.Type)
 	}
 	if s := t.Check.Source; s.IsValid() && s.Is4() != addr.Is4() {
 		return netip.Addr{}, fmt.Errorf("the %s check of %s cannot come from %s: one is IPv4 and the other IPv6", t.Check.Type, addr, s)
@@ -158,7 +158,7 @@ func endpoint(t Target) (netip.AddrPort, error) {
 		port = t.Check.Type.Port()
 	}
 	if port == 0 {
-		return netip.AddrPort{}, fmt.Errorf("the %s check of %s has no port to go to: the service has none (a firewall mark's), so the check needs port = …", t.Check.Type, addr)
+		return netip.AddrPort{}, fmt.Errorf("the %s check of %s has no port: a service with a firewall mark has none, so the check needs port = …", t.Check.Type, addr)
 	}
 	return netip.AddrPortFrom(addr, port), nil
 }

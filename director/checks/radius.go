@@ -197,7 +197,7 @@ func radiusAnswer(request, b, secret []byte) (radiusReply, error) {
 	}
 	b = b[:n] // what follows is padding
 	if b[1] != request[1] {
-		return radiusReply{}, errors.New("a packet with another number than the request's")
+		return radiusReply{}, errors.New("a packet whose ID does not match the request")
 	}
 	// The signature covers the answer with the request's authenticator in place
 	// of its own.

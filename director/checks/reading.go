@@ -39,6 +39,6 @@ func readLine(r *bufio.Reader) (string, error) {
 // (go-sql-driver/mysql: a truncated greeting).
 func recoverAsError(err *error) {
 	if p := recover(); p != nil {
-		*err = fmt.Errorf("the answer makes no sense: %v", p)
+		*err = fmt.Errorf("the answer cannot be parsed: %v", p)
 	}
 }

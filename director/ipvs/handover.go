@@ -41,13 +41,13 @@ func (h *Hold) path(name string) string {
 // already active.
 func (h *Hold) Begin() (release func(), err error) {
 	if _, err := os.Stat(h.File); err == nil {
-		return nil, errors.New("make new connections wait: they do already")
+		return nil, errors.New("hold new connections: they are held already")
 	}
 	was := map[string]string{}
 	for _, name := range held {
 		old, err := os.ReadFile(h.path(name))
 		if err != nil {
-			return nil, fmt.Errorf("make new connections wait: %w", err)
+			return nil, fmt.Errorf("hold new connections: %w", err)
 		}
 		was[name] = strings.TrimSpace(string(old))
 	}
@@ -64,7 +64,7 @@ func (h *Hold) Begin() (release func(), err error) {
 	release = func() { _ = h.restore(was) }
 	if err != nil {
 		release()
-		return nil, fmt.Errorf("make new connections wait: %w", err)
+		return nil, fmt.Errorf("hold new connections: %w", err)
 	}
 	return release, nil
 }

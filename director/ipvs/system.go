@@ -140,7 +140,7 @@ func bounded[T any](ctx context.Context, k *System, f func() (T, error)) (T, err
 	select {
 	case k.stuck <- struct{}{}:
 	default:
-		return none, fmt.Errorf("%d earlier calls to the kernel's IPVS have not returned, and no new one is begun until one does; dmesg may say why, and a reboot ends it", maxStuck)
+		return none, fmt.Errorf("%d earlier calls to the kernel's IPVS have not returned, and Haven makes no new call until one does; check dmesg, or reboot", maxStuck)
 	}
 	done := make(chan result, 1)
 	go func() {
@@ -232,7 +232,7 @@ func openSession(namespace string, family uint16) (*session, error) {
 func explain(err error) error {
 	switch {
 	case errors.Is(err, unix.EPERM):
-		return fmt.Errorf("%w: IPVS can be changed by root alone (CAP_NET_ADMIN, not in a user namespace): run havend as root", err)
+		return fmt.Errorf("%w: only root can change IPVS (CAP_NET_ADMIN, not in a user namespace): run havend as root", err)
 	case errors.Is(err, unix.EAGAIN):
 		return fmt.Errorf("the kernel has not answered within %s: %w", callTimeout, err)
 	case errors.Is(err, unix.EAFNOSUPPORT):

@@ -148,7 +148,7 @@ func (e ServiceErrors) left(todo Changes, permanent ServiceErrors) ServiceErrors
 	}
 	for v, changes := range differs {
 		if all[v] = e[v]; all[v] == nil {
-			all[v] = fmt.Errorf("the kernel's IPVS table does not stay as wanted, something else on this node changes it too (ldirectord, keepalived, ipvsadm?): %s", changes)
+			all[v] = fmt.Errorf("the kernel's IPVS table keeps changing: something else on this node changes it too (ldirectord, keepalived, ipvsadm?): %s", changes)
 		}
 	}
 	return all

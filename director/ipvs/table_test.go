@@ -300,7 +300,7 @@ func TestApplyWithoutIPVS(t *testing.T) {
 
 // The message appears in the first line of haven status, once per node without IPVS.
 func TestMissingIsShort(t *testing.T) {
-	const remedy = "; it comes with the distribution's kernel package, in a container load it on the host"
+	const remedy = "; it comes with the distribution's kernel package; in a container, load it on the host"
 	for _, c := range []struct {
 		missing ipvs.MissingError
 		want    string
@@ -415,7 +415,7 @@ func TestSetSync(t *testing.T) {
 		}
 		wantLines(t, "calls", k.Calls(), "start daemon master eth0 1\nstop daemon master\nstart daemon master eth0 1")
 	})
-	t.Run("does not stay", func(t *testing.T) {
+	t.Run("keeps changing", func(t *testing.T) {
 		k := &ipvstest.Kernel{}
 		k.After = func(string, config.Virtual, netip.AddrPort) { k.SetDaemons(ipvs.Sync{Master: eth1}) }
 		if err := ipvs.New(k).SetSync(t.Context(), ipvs.Sync{Master: eth0}); err == nil {

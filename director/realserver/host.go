@@ -327,7 +327,7 @@ func suits(a netip.Addr) error {
 	case !a.IsValid():
 		return errors.New("no address is given")
 	case a.Zone() != "":
-		return fmt.Errorf("%s has a zone: an address of one link cannot be a director's", a)
+		return fmt.Errorf("%s has a zone: a director cannot use a link-local address", a)
 	case a.Is4In6():
 		return fmt.Errorf("%s: write the IPv4 address, %s", a, a.Unmap())
 	case a.IsLoopback():

@@ -128,7 +128,7 @@ func (k *kernel) remove(x netlink.Addr) error {
 // permission adds the required privilege to a permission error.
 func permission(err error) error {
 	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES) {
-		return fmt.Errorf("%w (it takes root, or CAP_NET_ADMIN)", err)
+		return fmt.Errorf("%w (it needs root, or CAP_NET_ADMIN)", err)
 	}
 	return err
 }

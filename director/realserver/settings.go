@@ -40,7 +40,7 @@ func (s setting) read() (int, error) {
 	}
 	v, err := strconv.Atoi(strings.TrimSpace(string(b)))
 	if err != nil {
-		return 0, fmt.Errorf("read %s: %q is no number", s.sysctl(), strings.TrimSpace(string(b)))
+		return 0, fmt.Errorf("read %s: %q is not a number", s.sysctl(), strings.TrimSpace(string(b)))
 	}
 	return v, nil
 }

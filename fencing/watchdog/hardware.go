@@ -126,7 +126,7 @@ func (h *hardware) close(disarm bool) (err error) {
 		if _, err = unix.Write(h.fd, []byte("V")); err != nil {
 			err = fmt.Errorf("disarm: %w", err)
 		} else if h.noWayOut {
-			err = fmt.Errorf("it cannot be disarmed (nowayout) and goes on counting")
+			err = fmt.Errorf("it cannot be disarmed (nowayout) and keeps counting")
 		}
 	}
 	if e := unix.Close(h.fd); err == nil && e != nil {

@@ -39,7 +39,7 @@ func dialSocket(o *Options) (device, error) {
 	s := &socket{conn: c.(*net.UnixConn), path: o.Device}
 	uid, err := s.owner()
 	if err == nil && uid != 0 && uid != uint32(os.Geteuid()) {
-		err = fmt.Errorf("user %d listens there; a node's guard has to run as root", uid)
+		err = fmt.Errorf("user %d listens there; the watchdog program has to run as root", uid)
 	}
 	if err == nil {
 		err = s.setTimeout(o.Timeout)

@@ -202,7 +202,7 @@ func (w *Watchdog) turn() bool {
 	if w.o.Now().Reached(until) {
 		if !w.unfed {
 			w.unfed = true
-			w.o.Log.Warn("the watchdog is not fed any more: it resets this machine unless that changes", "watchdog", w.device.String(), "timeout", w.timeout)
+			w.o.Log.Warn("the watchdog is not fed any more: it resets this machine unless feeding resumes", "watchdog", w.device.String(), "timeout", w.timeout)
 		}
 		return true
 	}
@@ -227,7 +227,7 @@ func (w *Watchdog) turn() bool {
 	if failed := err != nil; failed != w.failed {
 		w.failed = failed
 		if failed {
-			w.o.Log.Error("cannot feed the watchdog: it resets this machine unless that changes", "watchdog", w.device.String(), "timeout", w.timeout, "error", err)
+			w.o.Log.Error("cannot feed the watchdog: it resets this machine unless feeding resumes", "watchdog", w.device.String(), "timeout", w.timeout, "error", err)
 		}
 	}
 	if err == nil {

@@ -54,7 +54,7 @@ func Open(v6 bool, heard func(Reply)) (*Socket, error) {
 		s.conn, err = icmp.ListenPacket(networks[1], address)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open a socket for pings (it takes CAP_NET_RAW, or this group in net.ipv4.ping_group_range): %w", err)
+		return nil, fmt.Errorf("open a socket for pings (it needs CAP_NET_RAW, or this group in net.ipv4.ping_group_range): %w", err)
 	}
 	if s.raw {
 		s.filter()
