@@ -42,7 +42,7 @@ type Agent interface {
 	Monitor(ctx context.Context, c *Call) Report
 }
 
-// Waiter is an agent that notices by itself when a resource ends.
+// Waiter is an agent that detects the exit of a resource without polling.
 type Waiter interface {
 	// Wait returns nil when the running resource has ended, and the context's
 	// error when that ended first.
@@ -81,12 +81,12 @@ type Call struct {
 	Log    *slog.Logger
 }
 
-// Key names a resource on this node, in a form that is also a file name.
+// Key identifies a resource on this node. It is a valid file name.
 func Key(group, resource string) string {
 	return url.PathEscape(group) + "+" + url.PathEscape(resource)
 }
 
-// Key names the call's resource on this node, in a form that is also a file name.
+// Key identifies the call's resource on this node. It is a valid file name.
 func (c *Call) Key() string { return Key(c.Group, c.Resource.Name) }
 
 // Outcome is the state in which an operation found or left a resource. The values equal

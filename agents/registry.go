@@ -303,7 +303,7 @@ func IsAddress(word string) bool {
 	return strings.Contains(head, ":") && strings.Trim(head, "0123456789abcdefABCDEF:") == ""
 }
 
-// Info describes what a name means on this node.
+// Info describes the agent that a name resolves to on this node.
 type Info struct {
 	Name     string
 	Kind     Kind

@@ -16,8 +16,8 @@ import (
 	"haven/process"
 )
 
-// maxLasting is how many lasting states are remembered: more than a director
-// has servers.
+// maxLasting limits the lasting states that are remembered. It exceeds the servers
+// of a director.
 const maxLasting = 65536
 
 // Options configures an Alerter. All fields are required.

@@ -6,7 +6,7 @@ import (
 )
 
 // FromDirector converts an event of a director on this node. A server that is
-// down lasts until it is up, and so do the other troubles.
+// down is a lasting state, and so are the director's other problems.
 func FromDirector(d director.Event, node string) Event {
 	e := Event{Kind: config.AlertDirector, What: string(d.Kind), Level: config.AlertLevel(d.Level), Group: d.Group, Resource: d.Resource, Node: node,
 		Text: d.Text, Fields: map[string]string{"director": d.Director}}

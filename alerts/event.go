@@ -13,7 +13,7 @@ import (
 	"haven/config"
 )
 
-// Event is one thing that has happened.
+// Event is something that an alert can report.
 type Event struct {
 	Kind     config.AlertKind  `json:"kind"`
 	What     string            `json:"event"` // keyword for programs: moved, failed, down, …
@@ -94,7 +94,7 @@ func fieldName(name string) string {
 	}, name[:min(len(name), 64)]), "_")
 }
 
-// environment is the event as a program's variables.
+// environment returns the event as environment variables.
 func (e Event) environment(s sender) []string {
 	env := []string{
 		"HAVEN_CLUSTER=" + s.Cluster, "HAVEN_SENDER=" + s.Node, "HAVEN_ALERT=" + s.Alert,
@@ -108,7 +108,7 @@ func (e Event) environment(s sender) []string {
 	return env
 }
 
-// document is the event as a program reads it, one line of JSON.
+// document returns the event as one line of JSON, for a program's standard input.
 func (e Event) document(s sender) string {
 	b, err := json.Marshal(struct {
 		sender
@@ -120,7 +120,7 @@ func (e Event) document(s sender) string {
 	return string(b) + "\n"
 }
 
-// line is the event in a mail.
+// line formats the event for a mail.
 func (e Event) line() string {
 	text := e.At.Format("15:04:05") + "  " + strings.ToUpper(string(e.Level)) + "  "
 	if subject := strings.Trim(e.Group+"/"+e.Resource, "/"); subject != "" && !strings.Contains(e.Text, subject) {

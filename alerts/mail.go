@@ -59,7 +59,7 @@ func (p *post) send(ctx context.Context, events []Event, arrived map[string]bool
 	}
 	switch {
 	case len(refused)+len(missed) == 0:
-		return nil // at most QUIT has failed
+		return nil // only QUIT can have failed
 	case len(missed) == 0:
 		return final{fmt.Errorf("mail server %s refuses the mail to %s: %w", p.alert.SMTP, strings.Join(refused, ", "), err)}
 	case ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded) || over(ctx):
@@ -167,7 +167,7 @@ func (p *post) message(to string, events []Event) (*mail.Msg, error) {
 	return m, nil
 }
 
-// subject is the worst of the events, and how many more there are.
+// subject names the most severe event and counts the others.
 func (p *post) subject(events []Event) string {
 	worst := events[0]
 	for _, e := range events[1:] {

@@ -48,7 +48,7 @@ func (s *Notices) Seen(st *cluster.Status) []Event {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, n := range st.Nodes {
-		// One that has never been heard is not lost: the cluster is only forming.
+		// A node that has never been heard is not lost: the cluster is still forming.
 		switch n.State {
 		case cluster.NodeOffline, cluster.NodeFenced:
 			if n.Boot != "" && st.Quorum {
@@ -83,7 +83,7 @@ func (s *Notices) settled(coordinator string) []Event {
 }
 
 // Take returns the events for a notice about this node's own observations.
-// Notices from the log wait for Seen, which is called after every change.
+// Notices from the log are queued for Seen, which is called after every change.
 func (s *Notices) Take(n cluster.Notice) []Event {
 	s.mu.Lock()
 	defer s.mu.Unlock()

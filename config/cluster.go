@@ -204,7 +204,7 @@ const (
 	FailFence   OnFailure = "fence"   // fence the node it failed on
 )
 
-// Resource is one thing that can be started, stopped and monitored.
+// Resource is a service, address or storage that an agent starts, stops and monitors.
 //
 // A zero timeout means the agent's default. agents.Complete fills in timeouts and traits before
 // the configuration is used.
@@ -226,7 +226,7 @@ type Resource struct {
 	// Traits of the agent, known once it has been looked up.
 	Address   bool `json:"address,omitempty"`   // an IP address with a kernel lifetime
 	Exclusive bool `json:"exclusive,omitempty"` // storage: never in two places
-	// Replicated is storage of which each node has a copy of its own (DRBD).
+	// Replicated is true for storage with a copy on each node (DRBD).
 	Replicated bool `json:"replicated,omitempty"`
 	// Claims lists the storage that the resource uses exclusively, such as a file system's device and
 	// mount point. Two resources that share a claim are the same storage.

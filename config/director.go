@@ -52,7 +52,7 @@ type Director struct {
 	Line int `json:"-"` // line number, for messages
 }
 
-// Virtual is what clients connect to: an address, or a firewall mark.
+// Virtual is a virtual service: an address and port, or a firewall mark.
 type Virtual struct {
 	Protocol string         `json:"protocol,omitempty"` // tcp, udp or sctp; empty with a mark
 	Address  netip.AddrPort `json:"address,omitzero"`   // port 0: every port, which needs Persistence

@@ -172,8 +172,8 @@ func (k *checker) levels() {
 	}
 }
 
-// onBoard reports whether a fence agent speaks to a controller that sits in
-// the machine it switches.
+// onBoard reports whether a fence agent uses a controller
+// inside its target.
 func onBoard(agent string) bool {
 	for _, prefix := range []string{"fence_ipmilan", "fence_ilo", "fence_idrac", "fence_drac", "fence_imm", "fence_redfish", "fence_rsa", "fence_rsb", "fence_amt", "fence_hpblade_ilo", "fence_cisco_ucs_cimc"} {
 		if strings.HasPrefix(agent, prefix) {

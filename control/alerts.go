@@ -10,7 +10,7 @@ import (
 // alertTime is the timeout for testing all alerts: the longest timeout of an alert, plus a margin.
 const alertTime = 5*time.Minute + 10*time.Second
 
-// AlertTest asks for a test of one alert, or of all where Name is empty.
+// AlertTest requests a test of one alert, or of all if Name is empty.
 type AlertTest struct {
 	Name string `json:"name,omitempty"`
 }

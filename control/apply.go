@@ -23,8 +23,8 @@ type Application struct {
 	Base string `json:"base,omitempty"`
 }
 
-// Applied is the answer to an Application. Code is cluster.CodeBadConfig where the file
-// has Mistakes; then the cluster has not been asked.
+// Applied is the answer to an Application. If the file has Mistakes, Code is
+// cluster.CodeBadConfig and the cluster has not seen the file.
 type Applied struct {
 	cluster.OrderResult
 	Changed  bool            `json:"changed"` // something is, or would be, different
@@ -55,9 +55,9 @@ func (s *Server) apply(w http.ResponseWriter, r *http.Request) {
 	s.result(w, r, applied, err, "apply "+a.File)
 }
 
-// Apply has a configuration file checked by the daemon and, unless it is a dry
-// run, put in force on every node. It is in force when the status says so:
-// Digest is the file's and nothing is Pending.
+// Apply sends a configuration file to the daemon, which checks it and, unless
+// it is a dry run, applies it on every node. It is in force once the status
+// has the file's Digest and nothing is Pending.
 func (c *Client) Apply(ctx context.Context, a Application) (Applied, error) {
 	return call[Applied](ctx, c, orderTime, http.MethodPost, "/v1/config", a)
 }

@@ -46,7 +46,7 @@ func Dial(socket string) *Client {
 	return &Client{socket: socket, http: &http.Client{Transport: transport}}
 }
 
-// Socket is the path the client talks to.
+// Socket returns the path of the daemon's socket.
 func (c *Client) Socket() string { return c.socket }
 
 // Close closes idle connections.

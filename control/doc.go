@@ -28,7 +28,7 @@
 //
 //	curl --unix-socket /run/haven/haven.sock http://haven/v1/events
 //
-// shows it. Everything that goes wrong is answered as an Error: a status of
-// 4xx or 5xx with {"code": …, "text": …}, where code is the exit code the
-// command line ends with.
+// shows it. Every failure is answered with an Error: a status of
+// 4xx or 5xx with {"code": …, "text": …}, where code is the exit code
+// for the command line.
 package control

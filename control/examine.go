@@ -10,7 +10,7 @@ import (
 // examineTime is the timeout for examining all nodes.
 const examineTime = 25 * time.Second
 
-// Examination is what a node has found out about its machine.
+// Examination is the result of haven doctor on one node.
 type Examination struct {
 	Node    string `json:"node,omitempty"`    // empty: the machine is in no cluster yet
 	Unknown string `json:"unknown,omitempty"` // why nothing is known of this node; empty: it has answered

@@ -31,8 +31,8 @@ func (l Level) String() string {
 	return "CRIT"
 }
 
-// Health is the verdict on a Status: is everything fine, and if not, what is
-// to be done.
+// Health is the verdict on a Status, with the problems and
+// their remedies.
 type Health struct {
 	Level    Level     `json:"level"`   // 0, 1 or 2
 	Summary  string    `json:"summary"` // one line
@@ -49,9 +49,9 @@ type Problem struct {
 	Group string `json:"group,omitempty"` // the affected group, if any
 }
 
-// Assess judges what a node knows about the cluster, its own links and directors.
-// What an operator ordered (a stopped group, a node in standby, a ban) is no
-// problem. The worst problems come first.
+// Assess rates a node's view of the cluster, of its links and of its directors.
+// Operators' orders (a stopped group, a node in standby, a ban) are
+// not problems. The worst problems come first.
 func Assess(s cluster.Status, links []Link, directors ...status.Director) Health {
 	a := &assessment{status: s, links: links}
 	a.quorum()
@@ -329,7 +329,7 @@ func (a *assessment) degraded(g cluster.GroupStatus) {
 	for _, r := range g.Resources {
 		if r.State == cluster.ResourceFailed || r.Reason != "" {
 			do := fmt.Sprintf("fix the cause%s; or: haven resource move %s", On(r.Node), g.Name)
-			if r.Agent == "drbddisk" { // its other copy may not be one to move to
+			if r.Agent == "drbddisk" { // its other copy may be unusable
 				do = fmt.Sprintf("haven drbd status%s, and on the other node, says what to do", On(r.Node))
 			}
 			a.add(Warn, fmt.Sprintf("%s/%s%s%s", g.Name, r.Name, On(r.Node), colon(r.Reason)), do)

@@ -7,7 +7,7 @@ import (
 	"haven/cluster"
 )
 
-// Invitation is what a new machine needs to join: see package invitation.
+// Invitation holds the token and the address that a new machine needs to join: see package invitation.
 type Invitation struct {
 	Token   string `json:"token"`
 	Address string `json:"address"` // of the node that has made it, with its port unless that is the usual one
@@ -18,7 +18,7 @@ type Invitation struct {
 type Inviter interface {
 	// Invite creates a token for one machine, and invalidates the previous token.
 	Invite(ctx context.Context, by string) (Invitation, error)
-	// Part has another node take this one out of the configuration.
+	// Part asks another node to remove this one from the configuration.
 	Part(ctx context.Context, by string) (cluster.OrderResult, error)
 }
 
@@ -44,7 +44,7 @@ func (s *Server) part(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Invite has the daemon make a token with which one machine can join.
+// Invite asks the daemon for a token that lets one machine join.
 func (c *Client) Invite(ctx context.Context) (Invitation, error) {
 	return call[Invitation](ctx, c, queryTime, http.MethodPost, "/v1/invitations", nil)
 }

@@ -14,8 +14,8 @@ type Record struct {
 	cluster.Notice
 }
 
-// KindMissed marks a record that stands for older ones that are not kept any
-// longer; its Seq is that of the newest of them.
+// KindMissed marks a placeholder for discarded records.
+// It has the Seq of the newest of them.
 const KindMissed = "missed"
 
 // Journal keeps the newest notices; Keep and Restore carry them across restarts. Append never
@@ -103,8 +103,8 @@ func (j *Journal) Subscribe(after uint64) *Subscription {
 	return &Subscription{journal: j, seen: after}
 }
 
-// Subscription is one reader's place in a journal. It holds nothing that has
-// to be closed. Not for use by several goroutines at once.
+// Subscription is one reader's place in a journal. It need not be
+// closed. It is not safe for concurrent use.
 type Subscription struct {
 	journal *Journal
 	seen    uint64

@@ -10,11 +10,11 @@ import (
 	"haven/cluster"
 )
 
-// metricsLimit is how many bytes of metrics the client takes: a director with
+// metricsLimit is the size limit for metrics, in bytes: a director with
 // ten thousand servers has about 10 MiB of them.
 const metricsLimit = 64 << 20
 
-// serveMetrics answers with what Prometheus reads, as plain text.
+// serveMetrics serves the metrics in Prometheus' text format.
 func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	if s.metrics == nil {
 		refuse(w, http.StatusNotFound, cluster.CodeNoSuch, "this daemon has no metrics")

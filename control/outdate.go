@@ -11,14 +11,14 @@ import (
 // outdateTime is the timeout for another node's DRBD to answer.
 const outdateTime = 20 * time.Second
 
-// Outdating asks that a node marks its copy of a DRBD resource as outdated.
+// Outdating asks a node to mark its copy of a DRBD resource as outdated.
 type Outdating struct {
 	Node     string `json:"node"`
 	Resource string `json:"resource"` // as in drbd.conf
 }
 
-// Outdated is the node's answer. Code is what a fence-peer handler of DRBD ends
-// with: 3 its copy is inconsistent, 4 it is outdated now, 6 it is Primary; any
+// Outdated is the node's answer. Code is the exit code for DRBD's fence-peer
+// handler: 3 its copy is inconsistent, 4 it is outdated now, 6 it is Primary; any
 // other: nothing is known.
 type Outdated struct {
 	Code int    `json:"code"`

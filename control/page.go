@@ -97,7 +97,7 @@ func (s *Server) newestPage(still bool) (shownPage, error) {
 	return p, nil
 }
 
-// view is what the page shows.
+// view is the data for the page's template.
 type view struct {
 	Report
 	Still     bool // no auto-refresh
@@ -157,7 +157,7 @@ type ownedGroup struct {
 	Before  int // more spans, which are not named
 }
 
-// owned is a time during which a node had a group.
+// owned is a period during which a node owned a group.
 type owned struct {
 	Node     string
 	From, To int64

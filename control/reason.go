@@ -61,8 +61,8 @@ func together(why []cluster.Reason, codes ...cluster.ReasonCode) []string {
 	return said
 }
 
-// Because is a reason as a phrase that names its node once, without the command
-// in brackets that some carry.
+// Because formats a reason as a phrase that names its node once. It
+// omits the command in brackets.
 func Because(w cluster.Reason) string {
 	text := w.Text
 	if i := strings.LastIndex(text, " (`"); i >= 0 && strings.HasSuffix(text, "`)") {
@@ -74,7 +74,7 @@ func Because(w cluster.Reason) string {
 	return w.Node + ": " + text
 }
 
-// remedy is what makes a node available again for a group that does not run.
+// remedy returns how to make a node eligible again for a group that does not run.
 func remedy(g cluster.GroupStatus) string {
 	if i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool { return w.Code == cluster.ReasonOlder }); i >= 0 {
 		return fmt.Sprintf("bring the node with the newest data back; only if it is lost for good and you accept losing the latest writes: haven resource move %s %s --force", g.Name, g.Why[i].Node)

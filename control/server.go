@@ -170,7 +170,7 @@ func (s *Server) order(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !o.Verb.Known() || o.Verb == cluster.OrderConfig {
-		// A configuration comes as a file, by its own route: it has to be checked.
+		// A configuration has its own route, which validates the file.
 		refuse(w, http.StatusBadRequest, cluster.CodeUsage, fmt.Sprintf("there is no order %q", o.Verb))
 		return
 	}

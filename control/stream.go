@@ -25,8 +25,8 @@ func (s *Server) watchStatus(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// events sends the journal from ?after=SEQ on (or the Last-Event-ID of a
-// browser that comes back), and goes on with what is new.
+// events streams the journal, starting after ?after=SEQ
+// or the Last-Event-ID of a reconnecting browser.
 func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	text := r.FormValue("after")
 	if text == "" {

@@ -54,7 +54,7 @@ type Options struct {
 	// for connection synchronisation.
 	Interface func() (string, error)
 	// Present returns this node's addresses, except those on lo; nil: none, so
-	// that no table waits for an address to go.
+	// no table is kept for a remaining address.
 	Present func() (map[netip.Addr]bool, error)
 	// Open reads an ldirectord.cf.
 	Open func(path string) (File, error)
@@ -72,7 +72,7 @@ type Options struct {
 type Unit struct {
 	Group, Resource string
 	Directors       []config.Director
-	// Addresses are those that the group takes away when it stops.
+	// Addresses are those that the group removes when it stops.
 	Addresses []netip.Addr
 	// File is the ldirectord.cf that the directors come from; empty: they are the
 	// configuration's.

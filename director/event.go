@@ -6,7 +6,7 @@ import (
 	"haven/config"
 )
 
-// Event is something that has happened to a director on this node.
+// Event is a change in a director on this node.
 type Event struct {
 	Kind  EventKind
 	Level string // info, warn or error

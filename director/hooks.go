@@ -62,7 +62,7 @@ func (h *hooks) run(argv []string) {
 	}
 }
 
-// put runs the hook that an event of a director has, if any.
+// put runs the director's hook for an event, if it has one.
 func (h *hooks) put(d config.Director, e Event) {
 	all := d.Hooks
 	argv := map[EventKind][]string{
@@ -86,7 +86,7 @@ func (h *hooks) put(d config.Director, e Event) {
 	}
 }
 
-// ldirectordName is a service as ldirectord names it to a program: address:port
+// ldirectordName formats a service as ldirectord passes it to a program: address:port
 // and the protocol, or the mark and "fwm".
 func ldirectordName(v config.Virtual) []string {
 	if v.Mark != 0 {

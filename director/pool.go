@@ -12,7 +12,7 @@ import (
 	"haven/director/ipvs"
 )
 
-// pool decides what one virtual service looks like in the kernel's table,
+// pool computes the kernel's table entry for one virtual service,
 // from the health of its servers and the orders of operators. It has no side
 // effects.
 type pool struct {
@@ -86,7 +86,7 @@ func newPools(d config.Director, before []*pool, now time.Time) []*pool {
 	return pools
 }
 
-// realAddress is a server's address with the port it is reached at.
+// realAddress returns a server's address with its effective port.
 func realAddress(s config.RealServer, v config.Virtual) netip.AddrPort {
 	if s.Address.Port() == 0 {
 		return netip.AddrPortFrom(s.Address.Addr(), v.Address.Port())
@@ -94,7 +94,7 @@ func realAddress(s config.RealServer, v config.Virtual) netip.AddrPort {
 	return s.Address
 }
 
-// target is what is probed for a server of a service.
+// target returns the check target for a server of a service.
 func target(d config.Director, s config.RealServer, v config.Virtual) checks.Target {
 	t := checks.Target{Server: realAddress(s, v), Check: d.CheckOf(s)}
 	if t.Check.Type == config.CheckExec {
@@ -150,7 +150,7 @@ func (m *member) up() bool {
 // closedReason is why a closed server is down.
 const closedReason = "a file in the maintenance directory names it"
 
-// slowSteps is in how many steps a slow start raises a weight.
+// slowSteps is the number of steps in a slow start.
 const slowSteps = 10
 
 // weight returns the server's current weight, and the time of the next slow
@@ -170,7 +170,7 @@ func (m *member) weight(slow time.Duration, now time.Time) (int, time.Time) {
 	return max(1, w*int(at+1)/slowSteps), m.rising.Add((at + 1) * step)
 }
 
-// decision is what a pool wants at one moment.
+// decision is a pool's wanted state at one moment.
 type decision struct {
 	service ipvs.Service
 	events  []Event

@@ -16,7 +16,7 @@ import (
 	"haven/director/ipvs"
 )
 
-// plan is what the directors want at one moment.
+// plan is the wanted state of all directors at one moment.
 type plan struct {
 	want   []ipvs.Service
 	mine   []config.Virtual // ours in the kernel, wanted or not
@@ -92,7 +92,7 @@ func concerning(err error, services []config.Virtual) error {
 	return own
 }
 
-// concerned reports whether the kernel is to be asked at all: a node that has
+// concerned reports whether to query the kernel at all: a node that has
 // never had a director need not have IPVS.
 func (d *Directors) concerned(p plan) bool {
 	d.mu.Lock()
@@ -509,7 +509,7 @@ func (d *Directors) troubled(err error) {
 	}
 }
 
-// trouble is an error in one line; empty: there is none.
+// trouble formats an error as one line. It returns "" for nil.
 func trouble(err error) string {
 	if err == nil {
 		return ""

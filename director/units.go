@@ -34,7 +34,7 @@ func Units(c *config.Cluster, node string, file func(group string, r config.Reso
 	return units
 }
 
-// free are the directors that no group names and whose table is on every node.
+// free returns the directors that have everywhere = true and no group.
 func free(c *config.Cluster, node string) []config.Director {
 	if n, ok := c.Node(node); !ok || n.Witness {
 		return nil

@@ -36,8 +36,8 @@ func levels(devices []config.FenceDevice) [][]config.FenceDevice {
 	return out
 }
 
-// native reports whether a device has no program, and why it then switches
-// nothing off.
+// native reports whether a device has no fence agent, and if so why it cannot
+// switch a node off.
 func native(d config.FenceDevice, target string) (reason string, ok bool) {
 	switch d.Agent {
 	case config.FenceManual:

@@ -94,7 +94,7 @@ func staticPlug(d config.FenceDevice) string {
 	return ""
 }
 
-// port is what the device calls a target.
+// port returns the device's name for a target.
 func port(d config.FenceDevice, target string) string { return cmp.Or(d.Ports[target], target) }
 
 // hide masks secrets in text.
@@ -146,7 +146,7 @@ func (p *Programs) call(ctx context.Context, d config.FenceDevice, action, targe
 // stamp matches the log prefix that many agents use.
 var stamp = regexp.MustCompile(`^(?:\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d+ (?:[A-Z]+: )?|[A-Z]+:root:)`)
 
-// complaint is the end of an agent's output in one line, without noise.
+// complaint returns the end of an agent's output in one line, without boilerplate.
 func complaint(out process.Output) string {
 	var kept []string
 	for line := range strings.Lines(out.All) {

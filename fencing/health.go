@@ -59,7 +59,7 @@ func (f *Fencer) watch(ctx context.Context, m *monitor) {
 	if interval <= 0 {
 		interval = time.Minute
 	}
-	// Nodes that start together do not ask a device all at once.
+	// Jitter keeps nodes that start together from querying a device at the same time.
 	h := fnv.New32a()
 	h.Write([]byte(f.o.Node + "\x00" + m.device.Name))
 	next := time.NewTimer(time.Duration(h.Sum32()%1000) * min(f.o.First, interval) / 1000)

@@ -120,7 +120,7 @@ func (m *Metadata) fabric() bool {
 	return slices.ContainsFunc(m.Actions, func(a Action) bool { return a.Name == "on" && (a.OnTarget || a.Automatic) })
 }
 
-// checks is the action that asks whether the device works: monitor, which
+// checks returns the action that tests the device: monitor, which
 // needs no target, or status.
 func (m *Metadata) checks() string {
 	if m.Can("monitor") {

@@ -2,8 +2,8 @@ package fencing
 
 import "strings"
 
-// oneLine reports whether a text can be the value of a parameter: a line end in
-// it would begin another one.
+// oneLine reports whether a text is a valid parameter value: a newline
+// would start another parameter.
 func oneLine(s string) bool { return !strings.ContainsAny(s, "\n\r\x00") }
 
 // fileParam reports whether a parameter names a file whose content is sent

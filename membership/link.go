@@ -12,7 +12,7 @@ import (
 // probeInterval is how often every pair of nodes probes every link.
 const probeInterval = time.Second
 
-// LinkStatus is what this node knows about one link to one peer. It is a copy.
+// LinkStatus is a snapshot of this node's view of one link to one peer.
 type LinkStatus struct {
 	Peer   string
 	Link   int    // 0, 1 or 2: the position of the address in [nodes]

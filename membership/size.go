@@ -101,7 +101,7 @@ func (s *mtuSearch) carries() int {
 	return 0
 }
 
-// safe is how large the packets with messages may be.
+// safe returns the size limit for packets that carry messages.
 func (s *mtuSearch) safe() int {
 	if s.lost != 0 && s.lost <= safePacket || s.mtu != 0 && s.mtu < safePacket {
 		return s.passes

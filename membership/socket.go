@@ -19,8 +19,8 @@ type socket struct {
 	ops  sync.Pool
 }
 
-// socketBuffer is asked for in both directions, so that a burst while this
-// process is not scheduled is not lost.
+// socketBuffer is the requested size of both socket buffers. It holds a burst that
+// arrives while this process is not scheduled.
 const socketBuffer = 1 << 20
 
 func listenUDP(ctx context.Context, at netip.AddrPort) (*socket, error) {
@@ -39,7 +39,7 @@ func listenUDP(ctx context.Context, at netip.AddrPort) (*socket, error) {
 	}
 	raw.Control(func(fd uintptr) {
 		// The FORCE forms exceed net.core.*mem_max and need CAP_NET_ADMIN; the
-		// others take what they get.
+		// others are capped.
 		if unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, socketBuffer) != nil {
 			unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUF, socketBuffer)
 		}
@@ -117,7 +117,7 @@ func dontFragment(fd int, is4 bool) (undo func()) {
 	return func() { unix.SetsockoptInt(fd, level, option, usual) }
 }
 
-// drain throws away the datagrams that wait in the kernel.
+// drain discards the datagrams queued in the kernel.
 func (s *socket) drain() (dropped int) {
 	// Control, not Read: the reader is waiting inside Read and holds its lock.
 	s.raw.Control(func(fd uintptr) {

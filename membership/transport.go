@@ -69,7 +69,7 @@ type transport struct {
 
 type closable interface{ Close() error }
 
-// direction is the way a packet goes, for tests that cut links.
+// direction lets tests cut a link one way.
 type direction int
 
 const (
@@ -192,7 +192,7 @@ func (t *transport) bind(b *binding) error {
 	return nil
 }
 
-// closeLater registers what Shutdown has to close; false: it has already run.
+// closeLater registers something for Shutdown to close. It returns false if Shutdown has run.
 func (t *transport) closeLater(c closable) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -225,7 +225,7 @@ func (t *transport) read(link int, s *socket) {
 			if errors.Is(err, net.ErrClosed) || t.ctx.Err() != nil {
 				return
 			}
-			// Nothing known makes an unconnected UDP socket fail for good; do not spin if something does.
+			// An unconnected UDP socket should not fail permanently, but do not spin if it does.
 			select {
 			case <-t.ctx.Done():
 				return
@@ -409,7 +409,7 @@ func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 func (t *transport) StreamCh() <-chan net.Conn { return t.streams }
 
 // FinalAdvertiseAddr is this node's address on the first link; memberlist
-// knows one address a node, and the others are found by name.
+// stores only one address per node, so the others are looked up by name.
 func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	local := t.roster.Load().locals[0]
 	return local.Addr().AsSlice(), int(local.Port()), nil

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Trouble is why nothing is heard over a link, as far as this node can tell.
+// Trouble is the reason why a link is down, as far as this node can tell.
 type Trouble string
 
 // The known causes.

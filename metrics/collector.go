@@ -291,7 +291,7 @@ func collectDirector(put putter, d *status.Director) {
 	}
 }
 
-// address leaves out a port that a server of a firewall mark does not have.
+// address omits the port for a server of a firewall mark, which has none.
 func address(r status.Server) string {
 	if r.Address.Port() == 0 {
 		return r.Address.Addr().String()

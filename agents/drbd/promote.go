@@ -29,7 +29,7 @@ type verdict int
 
 const (
 	ready   verdict = iota // ask the kernel
-	waiting                // it may get better by itself
+	waiting                // waiting may help
 	never                  // only by hand
 )
 

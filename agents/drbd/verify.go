@@ -340,7 +340,7 @@ func (r *ConfResource) protocol() (string, statement, bool) {
 	return r.option("", "protocol")
 }
 
-// afterSplitBrain warns of policies that end a split brain by throwing data away.
+// afterSplitBrain warns about policies that resolve a split brain by discarding data.
 func (v *verifier) afterSplitBrain(r *ConfResource) {
 	for _, p := range []struct {
 		key     string

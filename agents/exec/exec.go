@@ -234,7 +234,7 @@ func (a *Agent) save(c *agents.Call, s service) error {
 }
 
 // Start starts the command and waits until its check succeeds; without a
-// check, until it has stayed alive for the time to settle.
+// check, until it has stayed alive for the settle time.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	d, err := a.read(c.Group, c.Resource)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"haven/process"
 )
 
-// Source holds the location of a node's configuration, and the settings that are not in its files.
+// Source holds the path of a node's configuration, and the settings that are not in its files.
 type Source struct {
 	File       string         // a haven.toml
 	Text       string         // the content of File; empty: read it from disk
@@ -94,7 +94,7 @@ func (s Source) Read() (*Reading, error) {
 	return &r, mistakes.Err()
 }
 
-// name finds out which node of the configuration this machine is.
+// name determines this machine's node name.
 func (s Source) name(r *Reading) {
 	r.host, r.from = s.Node, "--node"
 	if r.host == "" {

@@ -358,8 +358,8 @@ func (a *Agent) halt(ctx context.Context, t *session, unit string, gentle time.D
 	return s, result, true, err
 }
 
-// Stop stops the unit and waits until systemd has nothing left to do for it. A
-// service that does not end is killed shortly before the deadline, unless its
+// Stop stops the unit and waits until it has no job left. A
+// service that does not exit is killed shortly before the deadline, unless its
 // unit says SendSIGKILL=no.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	t := a.units.session()
@@ -497,7 +497,7 @@ func (s state) describe() string {
 	return text
 }
 
-// why returns a suffix for a reason: how the start ended, and the unit's journal since then.
+// why returns a suffix for a reason: the result of the start, and the unit's journal since then.
 func (a *Agent) why(ctx context.Context, runner process.Runner, s state, since time.Time) string {
 	var b strings.Builder
 	switch {

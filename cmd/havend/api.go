@@ -28,7 +28,7 @@ type inForce struct {
 	digest string
 }
 
-// publish puts the newest status where readers find it. Called by the loop.
+// publish makes the newest status available to readers. Called by the loop.
 func (d *daemon) publish() {
 	s := d.core.Status()
 	d.status.Store(s)
@@ -52,7 +52,7 @@ func (d *daemon) publish() {
 	d.announceChange()
 }
 
-// recall adds to the journal what was decided while this node was away. Such decisions arrive
+// recall adds the decisions made while this node was away to the journal. Such decisions arrive
 // without notices: in a snapshot, or from a returning node with orders of its own.
 func (d *daemon) recall(index uint64) {
 	if index == d.recalled {

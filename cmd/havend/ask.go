@@ -25,7 +25,7 @@ const (
 	askMost   = 64               // answers kept
 )
 
-// question is what one daemon asks another, or, with Answer, the answer to it.
+// question is a request from one daemon to another. With Answer set, it is the response.
 type question struct {
 	Format   int     `json:"f"`
 	ID       string  `json:"id"`
@@ -41,7 +41,7 @@ type answer struct {
 	Text string `json:"text"`
 }
 
-// asks keeps the questions under way, in both directions.
+// asks tracks the open questions, both sent and received.
 type asks struct {
 	node   string
 	send   func(to string, packet []byte)

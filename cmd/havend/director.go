@@ -80,7 +80,7 @@ func (x *directing) run(ctx context.Context) {
 	x.engine.Close()
 }
 
-// openLdirectord reads an ldirectord.cf for the directors, and has its mails sent.
+// openLdirectord reads an ldirectord.cf for the directors, and registers its mail alerts.
 func (d *daemon) openLdirectord(path string) (director.File, error) {
 	f, err := ldirectord.Load(path, nil)
 	if err != nil {
@@ -104,7 +104,7 @@ func (d *daemon) units(c *config.Cluster) []director.Unit {
 	return director.Units(c, d.source.Node, d.ldirectordFile)
 }
 
-// ldirectordFile is where the ldirectord.cf of a resource is; empty: it has none.
+// ldirectordFile returns the path of a resource's ldirectord.cf, or "" if it has none.
 func (d *daemon) ldirectordFile(group string, r config.Resource) string {
 	found, err := d.source.Registry.Find(r.Agent)
 	if err != nil {
@@ -137,7 +137,7 @@ func (d *daemon) directed(e director.Event) {
 	d.note(n)
 }
 
-// firstInterface is the one that has this node's first address.
+// firstInterface returns the interface that has this node's first address.
 func (d *daemon) firstInterface() (string, error) {
 	c := &d.source.Loaded.Cluster
 	if f := d.inForce.Load(); f != nil {

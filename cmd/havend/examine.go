@@ -26,14 +26,14 @@ const (
 	answerTime  = 18 * time.Second // for another node's answer
 )
 
-// past is what the loop notes for doctor.Daemon.
+// past holds the loop's observations for doctor.Daemon.
 type past struct {
 	started time.Duration
 	heard   atomic.Int64
 	pause   atomic.Pointer[doctor.Pause]
 }
 
-// noteLate keeps a pause that came near deadtime.
+// noteLate records a pause that came close to deadtime.
 func (d *daemon) noteLate(late time.Duration) {
 	if c := d.inForce.Load(); c != nil && late >= c.config.Deadtime/2 {
 		d.past.pause.Store(&doctor.Pause{Length: late, End: time.Now()})

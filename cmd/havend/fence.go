@@ -39,7 +39,7 @@ func checkFencing(ctx context.Context, c *config.Cluster, at config.Locate) (mis
 	return p.Check(ctx, c, at)
 }
 
-// withFencing is the check of a configuration that is about to come into force.
+// withFencing validates a configuration that is about to come into force, fence devices included.
 func withFencing(ctx context.Context) func(*config.Cluster, config.Locate) (mistakes, warnings config.Problems) {
 	return func(c *config.Cluster, at config.Locate) (config.Problems, config.Problems) {
 		return checkFencing(ctx, c, at)

@@ -31,7 +31,7 @@ func (d *daemon) newHost() *invitation.Host {
 	})
 }
 
-// Invite makes a token with which one machine can join.
+// Invite creates a token that lets one machine join.
 func (d *daemon) Invite(_ context.Context, by string) (control.Invitation, error) {
 	if _, _, err := d.text(); err != nil {
 		return control.Invitation{}, err
@@ -138,7 +138,7 @@ func (d *daemon) awaitInForce(ctx context.Context, digest string) error {
 // verbPart asks another daemon to remove the sender from the configuration.
 const verbPart = "part"
 
-// Part has another node take this one out.
+// Part asks another node to remove this one from the configuration.
 func (d *daemon) Part(ctx context.Context, by string) (cluster.OrderResult, error) {
 	d.log.Info("asking another node to remove this node from the configuration", "by", by)
 	ctx, cancel := context.WithCancelCause(ctx)

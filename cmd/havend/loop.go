@@ -106,7 +106,7 @@ func (d *daemon) flush() (again time.Duration) {
 	return again
 }
 
-// outcome is what one step asks of the loop itself.
+// outcome holds the effects of one step that the loop itself must carry out.
 type outcome struct {
 	wake   time.Duration
 	drop   bool

@@ -1,5 +1,5 @@
 // Command havend is Haven's daemon: it reads the configuration, puts the parts
-// together, and runs the loop that feeds the deciding core.
+// together, and runs the loop that passes events to the core.
 package main
 
 import (

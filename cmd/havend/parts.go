@@ -14,7 +14,7 @@ import (
 	"haven/membership/ping"
 )
 
-// part is something that runs beside the loop.
+// part is a component of the daemon that runs concurrently with the loop.
 type part struct {
 	name string
 	// start starts the part. end is called after ctx is cancelled; it stops the part and waits for it.

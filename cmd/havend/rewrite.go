@@ -14,7 +14,7 @@ import (
 	"haven/config"
 )
 
-// rewriteLater leaves the work to writeConfigs; only the newest counts.
+// rewriteLater queues a configuration for writeConfigs, replacing an unwritten one.
 func (d *daemon) rewriteLater(w cluster.WriteConfig) {
 	select {
 	case <-d.rewrites:
@@ -69,8 +69,8 @@ func (d *daemon) rewrite(w cluster.WriteConfig) {
 	}
 }
 
-// isEdited reports whether this node's file is neither what this daemon has last read or
-// written nor what is to be written.
+// isEdited reports whether this node's file differs both from the version that this daemon
+// last read or wrote, and from the new one.
 func (d *daemon) isEdited(next string) bool {
 	text, err := config.ReadLimited(d.settings.config)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"haven/resources"
 )
 
-// source is the configuration as this node's files have it, and the keys.
+// source holds the configuration and the keys from this node's files.
 type source struct {
 	*standard.Reading
 	keys [][]byte
@@ -69,7 +69,7 @@ func (s *source) atStart(began *config.Cluster, keys [][]byte) []string {
 	return changed
 }
 
-// oneLine is a problem for the log: what is wrong, and the remedy where there is one.
+// oneLine formats a problem and its remedy, if any, for the log.
 func oneLine(p config.Problem) string {
 	text := p.What
 	if p.Fix != "" {

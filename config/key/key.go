@@ -17,7 +17,7 @@ import (
 // Size of a key in bytes: AES-256.
 const Size = 32
 
-// maxKeys is far more than a change of keys needs.
+// maxKeys is far more than a key rotation needs.
 const maxKeys = 16
 
 // maxFile is large enough for comments.

@@ -40,8 +40,8 @@ var (
 	errLongHead = errors.New("the server has sent a header of more than 256 KiB")
 )
 
-// readAnswer reads the head of the answer to a request of that method. The body is
-// still to be read from r.
+// readAnswer reads the header of the response to a request with that method.
+// The body remains in r.
 func readAnswer(r *bufio.Reader, method string) (answer, error) {
 	for range maxInterim {
 		a, err := readHead(r, method)

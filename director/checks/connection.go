@@ -19,12 +19,12 @@ const (
 	maxLine = 64 << 10
 )
 
-// errTooMuch ends the reading of an endless answer.
+// errTooMuch aborts an answer that exceeds maxAnswer.
 var errTooMuch = errors.New("the server has sent more than 1 MiB and did not stop")
 
 // dial connects to a target over TCP. The connection has the deadline of ctx, and
-// reading from it fails after maxAnswer bytes: a hostile server costs its
-// own timeout and no more. The caller closes it.
+// reading from it fails after maxAnswer bytes: a hostile server can only
+// use up its own timeout. The caller closes it.
 func dial(ctx context.Context, t Target) (net.Conn, error) {
 	to, err := endpoint(t)
 	if err != nil {
@@ -33,7 +33,7 @@ func dial(ctx context.Context, t Target) (net.Conn, error) {
 	return dialTo(ctx, "tcp", to, t.Check.Source)
 }
 
-// dialTo is dial for "tcp" or "udp" to an address that is known.
+// dialTo is like dial, for a given network ("tcp" or "udp") and address.
 func dialTo(ctx context.Context, network string, to netip.AddrPort, source netip.Addr) (net.Conn, error) {
 	conn, err := connect(ctx, network, to, source)
 	if err != nil {
@@ -121,7 +121,7 @@ func explain(err error) string {
 	return err.Error()
 }
 
-// remaining is the time ctx has left; an hour without a deadline.
+// remaining returns the time until ctx's deadline, or an hour if it has none.
 func remaining(ctx context.Context) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok {
 		return time.Until(deadline)

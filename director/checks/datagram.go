@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// maxDatagram is how much of a datagram is read: more than any answer to a check has. The
-// rest of a longer one is lost.
+// maxDatagram exceeds the size of any answer to a check. Longer
+// datagrams are truncated.
 const maxDatagram = 8 << 10
 
 // datagramAsk sends a UDP packet and waits for an answer. In case of loss it

@@ -24,7 +24,7 @@ func newDialogue(conn io.ReadWriter) *dialogue {
 
 // say sends one line.
 func (d *dialogue) say(line string) error {
-	// A user or password with a line end in it would be a command of its own.
+	// A newline in a user name or password would inject a command.
 	if strings.ContainsAny(line, "\r\n\x00") {
 		return errors.New("nothing was sent: there is a line end in the login, the password or what is to be sent")
 	}
@@ -43,7 +43,7 @@ func (d *dialogue) hear(what string) (string, error) {
 	return line, nil
 }
 
-// reply is a reply with a code of three digits, as SMTP, FTP and NNTP have it.
+// reply is an SMTP, FTP or NNTP reply, with its three-digit code.
 type reply struct {
 	code int
 	text string // the first line, whole
@@ -74,7 +74,7 @@ func (d *dialogue) readReply(what string) (reply, error) {
 	return r, nil
 }
 
-// replyLine is the code of one line, and whether more lines follow.
+// replyLine returns the code of one line, and whether more lines follow.
 func replyLine(line string) (code int, more, ok bool) {
 	if len(line) < 3 || len(line) > 3 && line[3] != ' ' && line[3] != '-' {
 		return 0, false, false
@@ -95,7 +95,7 @@ func (d *dialogue) ask(line, what string, code int) error {
 	return d.want("the answer to "+what, code)
 }
 
-// want reads a reply that has to have the code.
+// want reads a reply and checks its code.
 func (d *dialogue) want(what string, code int) error {
 	r, err := d.readReply(what)
 	if err != nil {
@@ -107,7 +107,7 @@ func (d *dialogue) want(what string, code int) error {
 	return nil
 }
 
-// step is the error of one step of a probe, in words.
+// step describes the error of one step of a probe.
 func step(what string, err error) error { return fmt.Errorf("%s: %s", what, explain(err)) }
 
 // dialFunc connects to the server of a check; its result is limited as dial's.

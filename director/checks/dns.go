@@ -16,13 +16,13 @@ import (
 
 func init() { register(config.CheckDNS, prepareDNS) }
 
-// dnsProbe asks a DNS server (RFC 1035) one question. It is up when it
-// answers NOERROR with a record of the type asked for, one of which matches.
-// It is asked over UDP, and over TCP if the answer is truncated.
+// dnsProbe asks a DNS server (RFC 1035) one question. The server is
+// up if it answers NOERROR with a matching record of the requested type.
+// The probe uses UDP, and TCP if the answer is truncated.
 //
-// The question is for the SOA of "." where the check has no name to look up,
-// for the PTR of an address, and for the A of any other name, unless the
-// check's record says otherwise.
+// Unless the check sets record, it asks for the
+// PTR of an address, the A of a name, or without
+// either the SOA of ".".
 type dnsProbe struct {
 	to     netip.AddrPort
 	source netip.Addr
@@ -72,7 +72,7 @@ func prepareDNS(t Target, _ Options) (Probe, error) {
 }
 
 func (p *dnsProbe) Probe(ctx context.Context) Verdict {
-	q := new(dns.Msg).SetQuestion(p.name, p.record) // with a random number and recursion desired
+	q := new(dns.Msg).SetQuestion(p.name, p.record) // with a random ID and recursion desired
 	answer, err := p.exchange(ctx, "udp", q)
 	if err == nil && answer.Truncated {
 		if answer, err = p.exchange(ctx, "tcp", q); err != nil {
@@ -147,7 +147,7 @@ func dnsAnswer(q *dns.Msg, b []byte) (*dns.Msg, error) {
 	return a, nil
 }
 
-// judge is nil when an answer proves that the server works.
+// judge returns nil if an answer proves that the server works.
 func (p *dnsProbe) judge(a *dns.Msg) error {
 	if a.Rcode != dns.RcodeSuccess {
 		name := dns.RcodeToString[a.Rcode]
@@ -174,7 +174,7 @@ func (p *dnsProbe) judge(a *dns.Msg) error {
 	return fmt.Errorf("answered %s, which is not what is expected", excerpt([]byte(strings.Join(found, ", "))))
 }
 
-// good reports whether one record is what is expected.
+// good reports whether a record matches the expectation.
 func (p *dnsProbe) good(text string) bool {
 	if p.expect.IsValid() {
 		got, err := netip.ParseAddr(text)

@@ -53,19 +53,19 @@ type target struct {
 	beat  time.Time // its next regular slot
 	place int       // in the queue; -1: it is not there
 	end   context.CancelFunc
-	busy  bool // it is being probed, or waits for a place in its lane
+	busy  bool // it is being probed, or waits for a slot in its lane
 	gone  bool
 	again bool // Retry was called while it was not queued
 }
 
-// lane limits how many probes of a kind there are at a time.
+// lane limits the concurrent probes of one kind.
 type lane struct {
 	places  int
 	taken   int
 	waiting []*target // in the order they were due
 }
 
-// New makes an engine that has no targets. Close ends it.
+// New returns an engine without targets. Call Close when done.
 func New(o Options) *Engine { return newEngine(o, Prepare) }
 
 func newEngine(o Options, prepare func(Target, Options) (Probe, error)) *Engine {
@@ -86,8 +86,8 @@ func newEngine(o Options, prepare func(Target, Options) (Probe, error)) *Engine 
 	return e
 }
 
-// Close ends all probes and waits for them. Changed is not called any more when
-// it returns, so it must not be called from Changed.
+// Close ends all probes and waits for them. It also waits for
+// Options.Changed, so do not call it from there.
 func (e *Engine) Close() {
 	e.stop()
 	e.running.Wait()
@@ -147,8 +147,8 @@ func (e *Engine) Set(targets []Target) {
 	e.rouse()
 }
 
-// seat gives a new target its place in its interval: multiples of the golden ratio
-// fill it evenly, however many come and go.
+// seat picks a new target's offset within its interval. Multiples of the golden ratio
+// spread the offsets evenly as targets come and go.
 func (e *Engine) seat(t *target, now time.Time, within time.Duration) {
 	interval := t.interval()
 	n := e.seats[interval]
@@ -257,7 +257,7 @@ func (e *Engine) lane(t *target) *lane {
 	return &e.network
 }
 
-// enter starts a probe, or lets it wait until another one of its lane has ended.
+// enter starts a probe, or queues it until its lane has a free slot.
 func (e *Engine) enter(t *target) {
 	t.busy = true
 	l := e.lane(t)
@@ -269,7 +269,7 @@ func (e *Engine) enter(t *target) {
 	e.begin(t)
 }
 
-// begin starts a probe that has its place. It does nothing once the engine is
+// begin starts a probe that has a slot. It does nothing once the engine is
 // closed, because Close is waiting for the goroutines.
 func (e *Engine) begin(t *target) {
 	if e.ctx.Err() != nil {
@@ -364,7 +364,7 @@ func (e *Engine) await(t *target) {
 	}
 }
 
-// leave gives the place of a probe that has ended to the next one.
+// leave passes the slot of a finished probe to the next one.
 func (e *Engine) leave(l *lane) {
 	for len(l.waiting) > 0 {
 		t := l.waiting[0]
@@ -419,7 +419,7 @@ func (e *Engine) report() {
 	}
 }
 
-// interval is the target's, or the default where there is none.
+// interval returns the target's interval, or the default.
 func (t *target) interval() time.Duration {
 	if t.Check.Interval <= 0 {
 		return config.DefaultCheckInterval

@@ -15,8 +15,8 @@ import (
 
 func init() { register(config.CheckFTP, prepareFTP) }
 
-// ftpProbe logs in to an FTP server (RFC 959), anonymously where the check
-// has no login, and with a file in send fetches it in passive mode: the whole
+// ftpProbe logs in to an FTP server (RFC 959), anonymously if the check
+// has no login. If send names a file, it fetches that in passive mode: the whole
 // file must arrive (226) and match.
 type ftpProbe struct {
 	t     Target
@@ -60,8 +60,8 @@ func (p *ftpProbe) Probe(ctx context.Context) Verdict {
 	}
 	if p.t.Check.Send != "" {
 		text, err := ftpFetch(d, p.t.Check.Send, func(port uint16) (net.Conn, error) {
-			// To the address of the control connection, whatever the answer names: a server must
-			// not be able to send us elsewhere.
+			// Ignore the address in the answer: a server must not be able to
+			// redirect the probe to another host.
 			to, err := endpoint(p.t)
 			if err != nil {
 				return nil, err
@@ -141,8 +141,8 @@ func ftpFetch(d *dialogue, file string, open func(port uint16) (net.Conn, error)
 	return text, d.want("the end of RETR "+file, 226)
 }
 
-// ftpPassive asks for a port to fetch from: with EPSV (RFC 2428), which servers for IPv4 only may
-// not know, then with PASV.
+// ftpPassive asks for a port to fetch from: with EPSV (RFC 2428), which IPv4-only servers may
+// not support, then with PASV.
 func ftpPassive(d *dialogue) (uint16, error) {
 	if err := d.say("EPSV"); err != nil {
 		return 0, err

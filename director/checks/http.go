@@ -86,7 +86,7 @@ func prepareHTTP(t Target, _ Options) (Probe, error) {
 	return p, nil
 }
 
-// firstPage is the page a check begins with.
+// firstPage returns the page to request before any redirect.
 func firstPage(t Target) (page, error) {
 	c := t.Check
 	g := page{secure: c.Type == config.CheckHTTPS, path: c.Path, host: c.Host}
@@ -225,7 +225,7 @@ func (p *httpProbe) Probe(ctx context.Context) Verdict {
 
 var readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, 4<<10) }}
 
-// ask asks for one page and judges it. next is where it has been redirected to, if that is to be followed.
+// ask requests one page and checks it. next is the redirect to follow, if any.
 func (p *httpProbe) ask(ctx context.Context, g page, request []byte) (next *string, err error) {
 	conn, err := p.connect(ctx, g)
 	if err != nil {
@@ -355,7 +355,7 @@ func (p *httpProbe) follow(ctx context.Context, from page, location string) (pag
 	return to, err
 }
 
-// pathOf is a path without the rest of a whole URL.
+// pathOf returns the path of a URL.
 func pathOf(path string) string {
 	rest, whole := strings.CutPrefix(path, "http://")
 	if !whole {
@@ -365,7 +365,7 @@ func pathOf(path string) string {
 	return "/" + path
 }
 
-// bare is a host without its port and brackets.
+// bare returns a host without its port and brackets.
 func bare(host string) string {
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		return h

@@ -29,7 +29,7 @@ func init() {
 }
 
 // ldapProbe binds to an LDAP server (RFC 4511 and 4513, simple
-// authentication), anonymously where the check has no login, which is a DN.
+// authentication), as the DN in login, or else anonymously.
 // With a DN in send, that entry must exist, and its DN, as the server writes
 // it, must match.
 type ldapProbe struct {
@@ -38,7 +38,7 @@ type ldapProbe struct {
 	match matcher
 }
 
-// maxLDAP is how much of an LDAP server's answers is read: a value of two bytes takes a hundred times as much
+// maxLDAP limits the bytes read from an LDAP server: a value of two bytes takes a hundred times as much
 // memory when it is decoded.
 const maxLDAP = 32 << 10
 
@@ -135,7 +135,7 @@ func (w *ldapWire) Read(b []byte) (n int, err error) {
 	return n, err
 }
 
-// explain writes an error of the library in words.
+// explain rewords a library error for operators.
 func (w *ldapWire) explain(ctx context.Context, what string, err error) error {
 	var answered *ldap.Error
 	if errors.As(err, &answered) && answered.ResultCode < ldap.ErrorNetwork {

@@ -22,12 +22,12 @@ func init() { register(config.CheckMySQL, prepareMySQL) }
 //
 // Without a login the check tries to log in as haven without a password, and
 // a server that refuses that (or lets it in) is up. Hanging up after the
-// greeting would be simpler, but the server counts it as an error of this
-// node's, and after max_connect_errors of them (100) it blocks the node.
+// greeting would be simpler, but the server counts that as an
+// error, and blocks the node after max_connect_errors (100).
 //
 // With verify the connection uses TLS and the server's certificate must be
-// valid. Otherwise nothing is encrypted: give the check a user of its own
-// that may do nothing else.
+// valid. Otherwise nothing is encrypted: give the check its own user
+// without other privileges.
 type mysqlProbe struct {
 	t     Target
 	to    string

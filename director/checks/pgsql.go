@@ -25,8 +25,8 @@ func init() { register(config.CheckPgSQL, preparePgSQL) }
 //
 // Without a login the check begins to log in as haven and hangs up when the
 // server asks for credentials or refuses the user, as pg_isready does: the
-// server is up. One that starts, stops, recovers or has no connections left
-// says that instead, and is down.
+// server is up. A server that is starting, stopping, recovering or out of connections
+// reports that instead, and is down.
 //
 // With verify the connection uses TLS and the server's certificate must be
 // valid. Otherwise a login uses TLS where the server has it, and any
@@ -191,7 +191,7 @@ func pgError(body []byte) (code, message string) {
 	return code, message
 }
 
-// talk logs in over a connection and asks the query.
+// talk logs in over a connection and runs the query.
 func (p *pgsqlProbe) talk(ctx context.Context, conn net.Conn, pass string) (err error) {
 	defer recoverAsError(&err)
 	// Override the daemon's environment and the files of its user.

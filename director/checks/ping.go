@@ -145,7 +145,7 @@ func (g *pinger) heard(v6 bool, token uint64, r echo.Reply) {
 	}
 }
 
-// forget ends the waiting for a reply.
+// forget stops waiting for a reply.
 func (g *pinger) forget(v6 bool, round uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -22,7 +22,7 @@ type Verdict struct {
 	Weight int
 }
 
-// NoWeight is the weight of a verdict that asks for none.
+// NoWeight means that a verdict requests no weight.
 const NoWeight = -1
 
 // good is the verdict of a server that works.
@@ -48,7 +48,7 @@ type Probe interface {
 	Probe(ctx context.Context) Verdict
 }
 
-// ProbeFunc is a Probe that is a function.
+// ProbeFunc adapts a function to the Probe interface.
 type ProbeFunc func(ctx context.Context) Verdict
 
 // Probe implements [Probe].
@@ -62,25 +62,25 @@ type Options struct {
 	// with no lock held. The target is not probed again until the call returns. A
 	// call may still be running after Set has removed its target.
 	Changed func(key string, h Health)
-	// Programs runs the programs of the type exec; nil: such a check always fails.
+	// Programs runs the programs of exec checks; nil: such checks always fail.
 	Programs process.Runner
-	// AtOnce is how many probes there are at a time; 0: as many as open files
-	// allow, and no more than 8192.
+	// AtOnce limits concurrent probes; 0: as many as the open-file
+	// limit allows, up to 8192.
 	AtOnce int
-	// Types are further types of checks, beside those that every engine has.
+	// Types adds check types to the built-in ones.
 	Types map[config.CheckType]Constructor
 	// Eager probes a new target at once and, if it answers promptly, decides
 	// within a second: after one good probe regardless of Rise, or after Fall
 	// failures in quick succession.
 	Eager bool
-	// ProgramsAtOnce is how many programs of the type exec run at a time; 0: 32.
+	// ProgramsAtOnce limits concurrent exec checks; 0: 32.
 	ProgramsAtOnce int
 	// Log may be nil.
 	Log *slog.Logger
 }
 
-// defaultAtOnce leaves a quarter of this process's open files, and a few more, to
-// everything else that it does.
+// defaultAtOnce reserves a little over a quarter of the open-file limit
+// for the rest of the process.
 func defaultAtOnce() int {
 	var r syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err != nil {
@@ -100,7 +100,7 @@ func closeProbe(p Probe) {
 // access. Its error describes a mistake in the check's configuration.
 type Constructor func(t Target, o Options) (Probe, error)
 
-// constructors are the probes there are, by type. A protocol's file adds its
+// constructors maps each check type to its Constructor. A protocol's file adds its
 // own in an init function with register.
 var constructors = map[config.CheckType]Constructor{}
 
@@ -125,7 +125,7 @@ func Prepare(t Target, o Options) (Probe, error) {
 	return c(t, o)
 }
 
-// address is the machine that a probe goes to: the check's, or else the server's.
+// address returns the address to probe: the check's, or else the server's.
 func address(t Target) (netip.Addr, error) {
 	addr := t.Server.Addr()
 	if t.Check.Address.IsValid() {
@@ -140,8 +140,8 @@ func address(t Target) (netip.Addr, error) {
 	return addr.Unmap(), nil
 }
 
-// endpoint is where a probe goes: the check's address and port, and where it
-// has none the server's, or the protocol's usual port.
+// endpoint returns the address and port to probe: the check's, or else the
+// server's. The protocol's well-known port is the last resort.
 func endpoint(t Target) (netip.AddrPort, error) {
 	addr, err := address(t)
 	if err != nil {

@@ -103,7 +103,7 @@ func (p *radiusProbe) Probe(ctx context.Context) Verdict {
 	return verdict(err)
 }
 
-// judge is nil when an answer proves that the server works.
+// judge returns nil if an answer proves that the server works.
 func (p *radiusProbe) judge(a radiusReply) error {
 	text := ""
 	if len(a.message) > 0 {

@@ -8,7 +8,7 @@ import (
 	"io"
 )
 
-// errLongLine ends the reading of a line without an end.
+// errLongLine aborts a line that exceeds maxLine.
 var errLongLine = errors.New("the server has sent a line of more than 64 KiB")
 
 // readLine reads one line of a text protocol without its line end. A line of

@@ -89,18 +89,18 @@ func redisAsk(d *dialogue, words []string) (string, error) {
 	return text, nil
 }
 
-// redisError is an error that the server has answered.
+// redisError is an error reply from the server.
 type redisError string
 
 func (e redisError) Error() string { return string(e) }
 
-// maxRESP is how many values one answer may have: each costs memory of its own.
+// maxRESP limits the values in one answer, because each needs an allocation.
 const maxRESP = 10000
 
 // readRESP reads one answer as text: the elements of an array, and of arrays in it, on a line each.
 func readRESP(r *bufio.Reader) (string, error) {
 	var text strings.Builder
-	// An array adds its elements to those to come: no nesting, however deep, needs a stack.
+	// An array only adds to the count of remaining values, so deep nesting needs no stack.
 	for left, seen := 1, 0; left > 0; left-- {
 		if seen++; seen > maxRESP {
 			return "", fmt.Errorf("the answer has more than %d values", maxRESP)

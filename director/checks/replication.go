@@ -13,7 +13,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 )
 
-// replication asks a server of MySQL or MariaDB whether it is a replica that keeps up.
+// replication checks that a MySQL or MariaDB server is a replica with little lag.
 type replication struct {
 	question int    // index of the last of replicaQuestions that the server understood
 	words    string // how far it is behind
@@ -24,7 +24,7 @@ type replication struct {
 // the last.
 var replicaQuestions = []string{"SHOW ALL SLAVES STATUS", "SHOW REPLICA STATUS", "SHOW SLAVE STATUS"}
 
-// notUnderstood is MySQL's error for a wrong syntax.
+// notUnderstood is MySQL's code for a syntax error.
 const notUnderstood = 1064
 
 // ask returns nil if both threads of every replication channel run and the
@@ -73,7 +73,7 @@ func (r *replication) ask(ctx context.Context, server driver.QueryerContext, mos
 	return nil
 }
 
-// replicaLag is how far one replication is behind. The columns are called Slave_IO_Running
+// replicaLag returns the lag of one replication channel. The columns are called Slave_IO_Running
 // or Replica_IO_Running, Seconds_Behind_Master or …_Source.
 func replicaLag(columns []string, row []driver.Value) (time.Duration, error) {
 	field := func(fits func(s, part string) bool, part string) string {

@@ -2,8 +2,8 @@ package checks
 
 import "haven/config"
 
-// prepareSimple makes the probe that only connects, in place of a whole one. Where there is
-// nothing to connect to, as with UDP, that is a ping.
+// prepareSimple returns the connect-only probe that runs between
+// full probes. For UDP it is a ping.
 func prepareSimple(t Target, o Options) (Probe, error) {
 	switch t.Check.Type {
 	case config.CheckUDP, config.CheckDNS, config.CheckRadius, config.CheckSIP:

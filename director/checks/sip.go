@@ -18,10 +18,10 @@ import (
 
 func init() { register(config.CheckSIP, prepareSIP) }
 
-// sipProbe asks a SIP server what it can do, with OPTIONS (RFC 3261, 11). It
-// is up when it answers 200. Provisional answers (100 to 199) are skipped.
+// sipProbe sends OPTIONS to a SIP server (RFC 3261, 11). The server
+// is up if it answers 200. Provisional answers (100 to 199) are skipped.
 //
-// The question goes over UDP; with send = "tcp" it goes over TCP. The check's
+// The probe uses UDP, or TCP with send = "tcp". The check's
 // login is the caller, user or user@host; by default haven@ and the source
 // address.
 type sipProbe struct {

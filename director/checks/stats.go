@@ -9,10 +9,10 @@ import (
 type Stats struct {
 	Targets int
 	Running int    // probes under way
-	Waiting int    // probes that are due but wait for a place
+	Waiting int    // probes that are due but wait for a slot
 	Probes  uint64 // begun, repetitions too
 	Failed  uint64
-	// Lateness is how long after they were due the probes began.
+	// Lateness is the delay between a probe's due time and its start.
 	Lateness Histogram
 }
 

@@ -20,7 +20,7 @@ type Target struct {
 	// Server is the server's address and port: the virtual service's port where the
 	// server has none of its own, zero for a firewall mark's.
 	Server netip.AddrPort
-	// Virtual is the service that is named to a program of the type exec. It is left
+	// Virtual is the service that is passed to the program of an exec check. It is left
 	// empty for every other type, so that services can share the target.
 	Virtual config.Virtual
 	Check   config.HealthCheck
@@ -29,7 +29,7 @@ type Target struct {
 	Subject string `json:",omitempty"`
 }
 
-// Key names a target: equal targets, equal keys.
+// Key identifies a target. Equal targets have equal keys.
 func (t Target) Key() string {
 	b, err := json.Marshal(t)
 	if err != nil {

@@ -37,8 +37,8 @@ func tlsConfig(t Target, name string) (*tls.Config, error) {
 	return c, nil
 }
 
-// startTLS speaks TLS over a connection from dial, or over one that has asked
-// for it by STARTTLS. The result shares conn's read limit, and closing it
+// startTLS runs the TLS handshake on a connection from dial, directly
+// or after STARTTLS. The result shares conn's read limit, and closing it
 // closes conn.
 func startTLS(ctx context.Context, conn net.Conn, c *tls.Config) (net.Conn, error) {
 	secured := tls.Client(conn, c)

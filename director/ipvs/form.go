@@ -37,7 +37,7 @@ var forwards = map[config.Forward]*uint32{
 	config.ForwardRoute:  ptr(moby.ConnFwdDirectRoute),
 }
 
-// flagBits are the scheduler's flags as the kernel has them.
+// flagBits returns the scheduler's flags as the kernel's bit mask.
 func flagBits(names []string) uint32 {
 	var f uint32
 	for _, name := range names {
@@ -69,7 +69,7 @@ func flagNames(scheduler string, f uint32) []string {
 	return names
 }
 
-// toMoby is a service in normal form as moby/ipvs has it.
+// toMoby converts a service in normal form to the type of moby/ipvs.
 func toMoby(s Service) *moby.Service {
 	m := identify(s.Virtual)
 	m.SchedName = s.Scheduler
@@ -103,7 +103,7 @@ func identify(v config.Virtual) *moby.Service {
 	return m
 }
 
-// netmask is a prefix as the kernel has it: a mask in network order in IPv4, the
+// netmask encodes a prefix for the kernel: a mask in network order in IPv4, the
 // plain length in IPv6, where zero is refused. No bits: all.
 func netmask(six bool, length int) uint32 {
 	switch {

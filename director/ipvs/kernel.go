@@ -16,12 +16,12 @@ type Kernel interface {
 	// List reads all services with their servers, in normal form.
 	List(context.Context) ([]Service, error)
 
-	// AddService adds a service without its servers. ErrExists: it is there.
+	// AddService adds a service without its servers. It returns ErrExists for a duplicate.
 	AddService(context.Context, Service) error
 	// UpdateService changes scheduler, flags and persistence in place: its servers and
-	// their connections stay. ErrMissing: it is not there.
+	// their connections stay. It returns ErrMissing if there is no such service.
 	UpdateService(context.Context, Service) error
-	// DeleteService takes a service out with all its servers.
+	// DeleteService deletes a service with all its servers.
 	DeleteService(context.Context, config.Virtual) error
 
 	AddServer(context.Context, config.Virtual, Server) error
@@ -29,7 +29,7 @@ type Kernel interface {
 	UpdateServer(context.Context, config.Virtual, Server) error
 	DeleteServer(context.Context, config.Virtual, netip.AddrPort) error
 
-	// Daemons are the synchronisation daemons that run.
+	// Daemons returns the running synchronisation daemons.
 	Daemons(context.Context) (Sync, error)
 	StartDaemon(context.Context, Role, Daemon) error
 	StopDaemon(context.Context, Role) error
@@ -68,7 +68,7 @@ type Sync struct {
 	Master, Backup *Daemon
 }
 
-// Of is the daemon in that role.
+// Of returns the daemon in that role, or nil.
 func (s Sync) Of(r Role) *Daemon {
 	if r == Master {
 		return s.Master

@@ -42,7 +42,7 @@ func (e *MissingError) Unwrap() error { return e.Reason }
 // loadTimeout bounds one modprobe.
 const loadTimeout = 10 * time.Second
 
-// modprobe loads a module with what it depends on.
+// modprobe loads a module and its dependencies.
 func modprobe(ctx context.Context, module string) error {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()

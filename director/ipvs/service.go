@@ -34,8 +34,8 @@ type Server struct {
 	Stats            Stats // read from the kernel
 }
 
-// Stats are the kernel's counters, which wrap around at 32 bits (those of bytes at
-// 64) and which it brings up to date every two seconds.
+// Stats holds the kernel's counters. They wrap around at 32 bits (byte counters
+// at 64), and the kernel updates them every two seconds.
 type Stats struct {
 	Connections, PacketsIn, PacketsOut, BytesIn, BytesOut uint64
 }

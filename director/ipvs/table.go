@@ -11,8 +11,8 @@ import (
 	"haven/config"
 )
 
-// Table keeps Haven's part of a kernel's table as wanted. One caller at a time
-// changes it; others wait for their turn or their deadline.
+// Table reconciles Haven's services in a kernel's table. It serialises
+// its callers; each waits at most until its deadline.
 type Table struct {
 	kernel Kernel
 	turn   chan struct{}
@@ -154,7 +154,7 @@ func (e ServiceErrors) left(todo Changes, permanent ServiceErrors) ServiceErrors
 	return all
 }
 
-// live are the servers of a service that get new connections.
+// live returns the servers of a service that get new connections.
 type live map[config.Virtual]map[netip.AddrPort]bool
 
 func (l live) set(v config.Virtual, r Server, there bool) {

@@ -15,7 +15,7 @@
 //
 // While the machine is the director itself the address is taken off lo and
 // put on an interface by package agents/address. Both settings stay as they
-// are meanwhile: an interface goes on answering for its own addresses, and
+// are meanwhile: an interface keeps answering for its own addresses, and
 // Haven sends gratuitous ARP itself.
 package realserver
 
@@ -30,7 +30,7 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// Host is this machine, or rather the network namespace of the calling
+// Host manages lo in the network namespace of the calling
 // thread. Its changes are recorded in Dir until the next boot, so that
 // another process can undo them. Its methods are safe for concurrent use,
 // also by several processes: each waits at most three seconds for the others.
@@ -104,8 +104,8 @@ func (h *Host) Release(owner string, addrs ...netip.Addr) (changed []string, err
 	return changed, wrap(err, "give up what %s has on lo", owner)
 }
 
-// Keep is Put and Release at once: the owner asks for these addresses and no
-// others.
+// Keep combines Put and Release, so that the owner claims exactly these
+// addresses.
 func (h *Host) Keep(owner string, addrs ...netip.Addr) (changed []string, err error) {
 	err = h.with(func(c *change) error {
 		c.said = &changed

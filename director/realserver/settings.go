@@ -25,7 +25,7 @@ var settings = []setting{
 	{name: "lo/arp_announce", least: 2},
 }
 
-// settingsDir is of the network namespace of the thread that opens it.
+// settingsDir shows the network namespace of the thread that opens it.
 const settingsDir = "/proc/sys/net/ipv4/conf/"
 
 // sysctl is the name that sysctl(8) takes.

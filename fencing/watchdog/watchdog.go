@@ -23,7 +23,7 @@ type device interface {
 	setTimeout(time.Duration) error
 	timeout() (time.Duration, error)
 	feed() error
-	// close releases the device. Without disarm it goes on counting.
+	// close releases the device. Without disarm it keeps counting.
 	close(disarm bool) error
 }
 
@@ -237,8 +237,8 @@ func (w *Watchdog) turn() bool {
 }
 
 // correct handles a pause between reading the clocks and feeding, which made
-// the feed too late. It has the machine reset when it would have without that
-// feed.
+// the feed too late. It keeps the reset at the time that it would have had without
+// that feed.
 func (w *Watchdog) correct(until cluster.Instant) {
 	late := w.o.Now().Longest(until)
 	if late < 0 {

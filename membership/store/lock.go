@@ -68,7 +68,7 @@ func lockHolder(f *os.File) string {
 	return ""
 }
 
-// makeDir makes the directory, and makes sure that it outlives a power cut.
+// makeDir creates the directory and syncs it, so that it survives a power cut.
 func makeDir(dir string) error {
 	info, err := os.Stat(dir)
 	switch {

@@ -61,8 +61,8 @@ var (
 // stateKeys are the records of raft and the core. Any of them may be absent.
 var stateKeys = [][]byte{keyIdentity, keySnapshot, keyHardState}
 
-// about is the file's header. It is written once, when the file is made, and
-// again when the format rises.
+// about is the file's header. It is written when the file is created,
+// and when its format changes.
 type about struct {
 	Format int    `json:"format"`
 	Node   string `json:"node"`
@@ -315,7 +315,7 @@ func missing(ok bool) error {
 
 // span is the first and the last index of the log; zero for an empty log.
 //
-// It is kept beside the log rather than asked of a cursor: a bbolt cursor moved
+// It is stored separately instead of being read with a cursor: a bbolt cursor moved
 // in a transaction that deletes skips keys, and Cursor.Last of v1.5.0 never
 // returns when all keys of a bucket of several pages were deleted in it.
 type span struct{ first, last uint64 }
@@ -441,8 +441,8 @@ func shape(tx *bbolt.Tx, log span) []byte {
 
 func indexKey(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, index) }
 
-// Measure does n tiny commits and returns their 99th percentile: what a store
-// commit costs on this disk.
+// Measure does n tiny commits and returns the 99th percentile
+// of their duration.
 func (s *Store) Measure(n int) (p99 time.Duration, err error) {
 	if n < 1 || s.db == nil {
 		return 0, fmt.Errorf("measure store %s: %d commits, writable: %t", s.path, n, s.db != nil)
@@ -525,7 +525,7 @@ func putCount(tx *bbolt.Tx, count uint64) error {
 	return tx.Bucket(bucketAbout).Put(keyCount, seal(indexKey(count)))
 }
 
-// countOf is 0 for a store that an earlier version has made.
+// countOf returns 0 for a store created by an earlier version.
 func countOf(tx *bbolt.Tx) uint64 {
 	if about := tx.Bucket(bucketAbout); about != nil {
 		if b, _, _ := get(about, keyCount); len(b) == 8 {

@@ -1,6 +1,6 @@
 // Package e2e holds the end-to-end tests: real daemons on the hosts of a lab,
-// real addresses, real processes, real faults. Nothing here believes a daemon
-// about what runs where: addresses are read from the kernels and asked for with
+// real addresses, real processes, real faults. The tests do not trust a
+// daemon's own status: addresses are read from the kernels and asked for with
 // ARP, services are found by their processes.
 //
 //	make e2e E2E_RUN=TestPowerCut

@@ -1,4 +1,4 @@
-// Package ipvstest has an IPVS table in memory that behaves as the kernel's does.
+// Package ipvstest provides an in-memory IPVS table that behaves like the kernel's.
 package ipvstest
 
 import (
@@ -21,11 +21,11 @@ import (
 type Kernel struct {
 	// Schedulers are those this kernel has; nil: all of Linux 6.1.
 	Schedulers []string
-	// Before, where not nil, is called before each change with the call's name
+	// Before, if not nil, is called before each change with the call's name
 	// ("add service", "start daemon", …), the service and the server; the call
 	// fails with its error. It may use the kernel.
 	Before func(call string, v config.Virtual, server netip.AddrPort) error
-	// After, where not nil, is called after each change that was made.
+	// After, if not nil, is called after each successful change.
 	After func(call string, v config.Virtual, server netip.AddrPort)
 
 	mu       sync.Mutex
