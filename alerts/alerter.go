@@ -37,7 +37,7 @@ type Alerter struct {
 	cluster config.Cluster            // as configured last
 	also    map[string][]config.Alert // by the file they come from
 	lasting map[string]Event          // by Lasting
-	ending  map[string]*time.Timer    // states that seem to be over, until Event.Holds has passed
+	ending  map[string]*time.Timer    // states that seem to be over, until Event.Debounce has passed
 	closed  bool
 	leaving sync.WaitGroup // couriers of an older configuration
 	gone    map[string]Count
@@ -120,7 +120,7 @@ func (a *Alerter) begin(c config.Alert, cluster string) *alert {
 		add(&courier{via: "exec", carry: program(a.o.Runner, s, c.Exec), most: 1})
 	}
 	if len(c.Email) > 0 {
-		add(&courier{via: "mail", carry: (&post{sender: s, alert: c}).send, most: maxLines, gather: gathering, retries: mailRetries})
+		add(&courier{via: "mail", carry: (&mailer{sender: s, alert: c}).send, most: maxLines, gather: gathering, retries: mailRetries})
 	}
 	return x
 }
@@ -159,7 +159,7 @@ func (a *Alerter) Send(e Event) {
 	e = e.cleaned(time.Now())
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if e.Over && e.Holds > 0 {
+	if e.Over && e.Debounce > 0 {
 		a.endLater(e)
 		return
 	}
@@ -199,13 +199,13 @@ func (a *Alerter) send(e Event) {
 	}
 }
 
-// endLater sends the end of a lasting state after e.Holds. Called with mu.
+// endLater sends the end of a lasting state after e.Debounce. Called with mu.
 func (a *Alerter) endLater(e Event) {
 	if _, known := a.lasting[e.Lasting]; !known {
 		return
 	}
 	var timer *time.Timer
-	timer = time.AfterFunc(e.Holds, func() {
+	timer = time.AfterFunc(e.Debounce, func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if a.ending[e.Lasting] == timer {

@@ -10,9 +10,9 @@ import (
 	"haven/config"
 )
 
-// checkHolds is how long a check must pass again before its recovery is
+// recoveryDebounce is how long a check must pass again before its recovery is
 // reported.
-const checkHolds = time.Minute
+const recoveryDebounce = time.Minute
 
 // checked returns events for this node's own checks: a failure, a higher
 // severity, or a recovery.
@@ -20,7 +20,7 @@ func (s *Notices) checked(st *cluster.Status) []Event {
 	var events []Event
 	tell := func(check, what string, level config.AlertLevel, text string) {
 		events = append(events, Event{Kind: config.AlertCheck, What: what, Level: level, Node: s.node, Text: fmt.Sprintf("check %s %s", check, text),
-			Fields: map[string]string{"check": check}, Lasting: "check\n" + check, Over: level == "", Holds: checkHolds})
+			Fields: map[string]string{"check": check}, Lasting: "check\n" + check, Over: level == "", Debounce: recoveryDebounce})
 	}
 	over := maps.Clone(s.failing)
 	for _, c := range st.Checks {

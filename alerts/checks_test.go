@@ -45,12 +45,12 @@ func TestChecks(t *testing.T) {
 		state("ok", "failed", 0)
 		wantAlerts([]string{fails}, nil)
 		for range 5 { // it flaps
-			state("ok", "ok", checkHolds-time.Second)
+			state("ok", "ok", recoveryDebounce-time.Second)
 			state("ok", "failed", time.Second)
 			state("ok", "unknown", time.Second)
 		}
 		wantAlerts([]string{fails}, nil)
-		state("ok", "ok", checkHolds)
+		state("ok", "ok", recoveryDebounce)
 		wantAlerts([]string{fails, back}, nil)
 		state("ok", "ok", 2*time.Hour) // no reminder after recovery
 
@@ -61,12 +61,12 @@ func TestChecks(t *testing.T) {
 		wantAlerts([]string{fails, back, fails, stuck}, []string{stuck})
 		other = "ready"
 		state("ok", "failed", time.Second)
-		state("ok", "ok", checkHolds)
+		state("ok", "ok", recoveryDebounce)
 		wantAlerts([]string{fails, back, fails, stuck, back}, []string{stuck, back})
 
 		n2 = "standby"
-		state("ok", "failed", 2*checkHolds)
-		state("ok", "ok", 2*checkHolds)
+		state("ok", "failed", 2*recoveryDebounce)
+		state("ok", "ok", 2*recoveryDebounce)
 		wantAlerts([]string{fails, back, fails, stuck, back}, []string{stuck, back})
 		x.Close(t.Context())
 	})

@@ -19,21 +19,21 @@ const (
 // the restart of a mail server, and of the network after a failover.
 var mailRetries = []time.Duration{5 * time.Second, 15 * time.Second, time.Minute, 3 * time.Minute}
 
-// final marks an error that a retry will not fix.
-type final struct{ error }
+// permanentError marks an error that a retry will not fix.
+type permanentError struct{ error }
 
-func (f final) Unwrap() error { return f.error }
+func (f permanentError) Unwrap() error { return f.error }
 
-// carrier makes one attempt to deliver events. It records the recipients
+// deliverFunc makes one attempt to deliver events. It records the recipients
 // reached in arrived, so that a retry skips them.
-type carrier func(ctx context.Context, events []Event, arrived map[string]bool) error
+type deliverFunc func(ctx context.Context, events []Event, arrived map[string]bool) error
 
 // courier delivers events in order by one method, from one goroutine. If its
 // queue overflows, the oldest events are dropped.
 type courier struct {
 	name, node string
 	via        string // exec or mail
-	carry      carrier
+	carry      deliverFunc
 	timeout    time.Duration // of one carry
 	gather     time.Duration // zero: each event by itself
 	most       int           // events in one carry
@@ -145,7 +145,7 @@ func (c *courier) deliver(ctx context.Context, events []Event) {
 			c.count(&c.sent, len(events))
 			return
 		}
-		var f final
+		var f permanentError
 		if try == len(c.retries) || errors.As(err, &f) || ctx.Err() != nil || !c.pause(c.retries[try]) {
 			c.count(&c.failed, len(events))
 			c.log.Error("alert not delivered: giving up", "alert", c.name, "via", c.via, "events", len(events), "first", events[0].Text, "tries", try+1, "error", err)

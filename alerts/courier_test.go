@@ -144,7 +144,7 @@ func TestAMailIsTriedAgainAndThenGivenUp(t *testing.T) {
 	}{
 		{"put off twice", errors.New("450 later"), 3, mailRetries[:2], 2, 0},
 		{"never taken", errors.New("450 later"), 0, mailRetries, 0, 2},
-		{"refused for good", final{errors.New("550 no")}, 0, nil, 0, 2},
+		{"refused for good", permanentError{errors.New("550 no")}, 0, nil, 0, 2},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

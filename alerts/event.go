@@ -33,10 +33,10 @@ type Event struct {
 	// sent again only by alerts with a repeat. Empty: a one-off event.
 	Lasting string `json:"-"`
 	Over    bool   `json:"-"`
-	// Holds delays the report of an end. If the state begins again within that
+	// Debounce delays the report of an end. If the state begins again within that
 	// time, it counts as never having ended, and is reported only if its level is
 	// higher. Zero: no delay.
-	Holds time.Duration `json:"-"`
+	Debounce time.Duration `json:"-"`
 }
 
 // sender identifies the origin of an alert.
@@ -46,14 +46,14 @@ type sender struct {
 	Alert   string `json:"alert"`  // of [alerts.NAME]
 }
 
-// longest is how many bytes of a text are passed on: a program's environment is limited.
-const longest = 4096
+// maxText is how many bytes of a text are passed on: a program's environment is limited.
+const maxText = 4096
 
 // plain makes text safe for an environment variable and for one line of a
 // mail.
 func plain(text string) string {
-	if len(text) > longest {
-		text = text[:longest] + "…"
+	if len(text) > maxText {
+		text = text[:maxText] + "…"
 	}
 	text = strings.Map(func(r rune) rune {
 		if r < ' ' && r != '\n' && r != '\t' || r == 0x7f {

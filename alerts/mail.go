@@ -17,8 +17,8 @@ import (
 	"haven/config"
 )
 
-// post hands mails to a mail server.
-type post struct {
+// mailer hands mails to a mail server.
+type mailer struct {
 	sender
 	alert config.Alert
 	roots *x509.CertPool // nil: the system's
@@ -27,7 +27,7 @@ type post struct {
 // send mails the events to each address that is not in arrived, within the
 // deadline of ctx. Each address gets its own mail, so that a refused one does
 // not affect the others.
-func (p *post) send(ctx context.Context, events []Event, arrived map[string]bool) error {
+func (p *mailer) send(ctx context.Context, events []Event, arrived map[string]bool) error {
 	var mails []*mail.Msg
 	var to []string
 	for _, address := range p.alert.Email {
@@ -36,7 +36,7 @@ func (p *post) send(ctx context.Context, events []Event, arrived map[string]bool
 		}
 		m, err := p.message(address, events)
 		if err != nil {
-			return final{err}
+			return permanentError{err}
 		}
 		mails, to = append(mails, m), append(to, address)
 	}
@@ -61,7 +61,7 @@ func (p *post) send(ctx context.Context, events []Event, arrived map[string]bool
 	case len(refused)+len(missed) == 0:
 		return nil // only QUIT can have failed
 	case len(missed) == 0:
-		return final{fmt.Errorf("mail server %s refuses the mail to %s: %w", p.alert.SMTP, strings.Join(refused, ", "), err)}
+		return permanentError{fmt.Errorf("mail server %s refuses the mail to %s: %w", p.alert.SMTP, strings.Join(refused, ", "), err)}
 	case ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded) || over(ctx):
 		return fmt.Errorf("mail server %s did not take the mail to %s in time (timeout %s): %w", p.alert.SMTP, strings.Join(missed, ", "), config.Span(p.alert.Timeout), err)
 	}
@@ -75,14 +75,14 @@ func over(ctx context.Context) bool {
 	return ok && time.Until(t) < 10*time.Millisecond
 }
 
-func (p *post) client(ctx context.Context) (*mail.Client, error) {
+func (p *mailer) client(ctx context.Context) (*mail.Client, error) {
 	host, port, err := net.SplitHostPort(p.alert.SMTP)
 	if err != nil {
-		return nil, final{err}
+		return nil, permanentError{err}
 	}
 	number, err := strconv.Atoi(port)
 	if err != nil {
-		return nil, final{err}
+		return nil, permanentError{err}
 	}
 	// Unverified TLS still stops passive eavesdropping. Mail servers do the same.
 	security := &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12, InsecureSkipVerify: p.alert.TLS == config.TLSOffered, RootCAs: p.roots}
@@ -126,14 +126,14 @@ func (p *post) client(ctx context.Context) (*mail.Client, error) {
 	}
 	c, err := mail.NewClient(host, options...)
 	if err != nil {
-		return nil, final{err}
+		return nil, permanentError{err}
 	}
 	return c, nil
 }
 
 // login lets the library choose a mechanism, which never sends a password in
 // clear. The configuration allows a login without TLS only to localhost.
-func (p *post) login() mail.SMTPAuthType {
+func (p *mailer) login() mail.SMTPAuthType {
 	if p.alert.TLS == config.TLSNone {
 		return mail.SMTPAuthPlainNoEnc
 	}
@@ -145,7 +145,7 @@ func helo(node string) string {
 	return strings.ReplaceAll(node, "_", "-")
 }
 
-func (p *post) message(to string, events []Event) (*mail.Msg, error) {
+func (p *mailer) message(to string, events []Event) (*mail.Msg, error) {
 	m := mail.NewMsg()
 	from := p.alert.From
 	if from == "" {
@@ -168,7 +168,7 @@ func (p *post) message(to string, events []Event) (*mail.Msg, error) {
 }
 
 // subject names the most severe event and counts the others.
-func (p *post) subject(events []Event) string {
+func (p *mailer) subject(events []Event) string {
 	worst := events[0]
 	for _, e := range events[1:] {
 		if !worst.Level.Reaches(e.Level) {
@@ -186,7 +186,7 @@ func (p *post) subject(events []Event) string {
 	return text
 }
 
-func (p *post) body(events []Event) string {
+func (p *mailer) body(events []Event) string {
 	var b strings.Builder
 	for _, e := range events {
 		b.WriteString(e.line() + "\n")

@@ -196,15 +196,15 @@ func (s *mailServer) taken() []received {
 	return append([]received(nil), s.mails...)
 }
 
-func (s *mailServer) post(change func(*config.Alert)) *post {
+func (s *mailServer) mailer(change func(*config.Alert)) *mailer {
 	a := config.Alert{Name: "ops", Email: []string{"ops@example.org"}, SMTP: s.Addr().String(), TLS: config.TLSOffered, Timeout: 10 * time.Second}
 	if change != nil {
 		change(&a)
 	}
-	return &post{sender: office, alert: a}
+	return &mailer{sender: office, alert: a}
 }
 
-func (p *post) once(t *testing.T, timeout time.Duration, events ...Event) error {
+func (p *mailer) once(t *testing.T, timeout time.Duration, events ...Event) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
@@ -219,7 +219,7 @@ var (
 
 func TestAMail(t *testing.T) {
 	s := (&mailServer{starttls: true}).start(t)
-	if err := s.post(nil).once(t, 10*time.Second, move, lost); err != nil {
+	if err := s.mailer(nil).once(t, 10*time.Second, move, lost); err != nil {
 		t.Fatal(err)
 	}
 	mails := s.taken()
@@ -287,7 +287,7 @@ func TestMailTLSAndLogin(t *testing.T) {
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			s := x.server.start(t)
-			p := s.post(func(a *config.Alert) {
+			p := s.mailer(func(a *config.Alert) {
 				a.TLS = x.tls
 				if x.login {
 					login(a)
@@ -328,7 +328,7 @@ func TestThePasswordIsOpenToOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := (&mailServer{login: true}).start(t)
-	p := s.post(func(a *config.Alert) { a.TLS, a.User, a.PasswordFile = config.TLSNone, "haven", password })
+	p := s.mailer(func(a *config.Alert) { a.TLS, a.User, a.PasswordFile = config.TLSNone, "haven", password })
 	if err := p.once(t, 10*time.Second, lost); err == nil || !strings.Contains(err.Error(), "chmod 600 "+password) {
 		t.Errorf("the error is %v", err)
 	}
@@ -341,9 +341,9 @@ func TestThePasswordIsOpenToOthers(t *testing.T) {
 // duplicate.
 func TestOneAddressIsRefused(t *testing.T) {
 	s := (&mailServer{refuse: map[string]string{"gone@example.org": "550 5.1.1 no such mailbox"}}).start(t)
-	p := s.post(func(a *config.Alert) { a.Email = []string{"gone@example.org", "ops@example.org"} })
+	p := s.mailer(func(a *config.Alert) { a.Email = []string{"gone@example.org", "ops@example.org"} })
 	err := p.once(t, 10*time.Second, lost)
-	var f final
+	var f permanentError
 	if !errors.As(err, &f) || !strings.Contains(err.Error(), "gone@example.org") || strings.Contains(err.Error(), "to ops@example.org") || !strings.Contains(err.Error(), "no such mailbox") {
 		t.Errorf("the error is %v", err)
 	}
@@ -352,7 +352,7 @@ func TestOneAddressIsRefused(t *testing.T) {
 	}
 
 	s = (&mailServer{refuse: map[string]string{"full@example.org": "452 4.2.2 mailbox full"}}).start(t)
-	p = s.post(func(a *config.Alert) { a.Email = []string{"full@example.org", "ops@example.org"} })
+	p = s.mailer(func(a *config.Alert) { a.Email = []string{"full@example.org", "ops@example.org"} })
 	arrived := map[string]bool{}
 	for range 2 {
 		if err := p.send(t.Context(), []Event{lost}, arrived); err == nil || errors.As(err, &f) {
@@ -388,13 +388,13 @@ func TestAMailServerThatHangsCostsItsDeadline(t *testing.T) {
 		t.Run(x.name, func(t *testing.T) {
 			t.Parallel()
 			s := x.server.start(t)
-			p := s.post(func(a *config.Alert) { a.TLS = x.tls })
+			p := s.mailer(func(a *config.Alert) { a.TLS = x.tls })
 			began := time.Now()
 			err := p.once(t, 500*time.Millisecond, lost)
 			if took := time.Since(began); took < 400*time.Millisecond || took > 10*time.Second {
 				t.Errorf("it took %v", took)
 			}
-			var f final
+			var f permanentError
 			if err == nil || errors.As(err, &f) || !strings.Contains(err.Error(), "in time") {
 				t.Errorf("the error is %v", err)
 			}
@@ -405,8 +405,8 @@ func TestAMailServerThatHangsCostsItsDeadline(t *testing.T) {
 func TestAMailServerThatIsNotThere(t *testing.T) {
 	s := (&mailServer{}).start(t)
 	s.Close()
-	err := s.post(nil).once(t, 10*time.Second, lost)
-	var f final
+	err := s.mailer(nil).once(t, 10*time.Second, lost)
+	var f permanentError
 	if err == nil || errors.As(err, &f) || !strings.Contains(err.Error(), "connection refused") || !strings.Contains(err.Error(), s.Addr().String()) {
 		t.Errorf("the error is %v", err)
 	}
@@ -415,7 +415,7 @@ func TestAMailServerThatIsNotThere(t *testing.T) {
 // An accepted mail counts as sent even if the server never answers QUIT.
 func TestNoGoodbye(t *testing.T) {
 	s := (&mailServer{silentAt: "QUIT"}).start(t)
-	if err := s.post(nil).once(t, time.Second, lost); err != nil {
+	if err := s.mailer(nil).once(t, time.Second, lost); err != nil {
 		t.Error(err)
 	}
 	if got := s.taken(); len(got) != 1 {
@@ -434,7 +434,7 @@ func FuzzEvent(f *testing.F) {
 		seen := map[string]bool{}
 		for _, v := range e.environment(office) {
 			name, value, ok := strings.Cut(v, "=")
-			if !ok || seen[name] || strings.ContainsAny(value, "\x00\n\r") || len(v) > longest+100 || strings.Trim(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") != "" {
+			if !ok || seen[name] || strings.ContainsAny(value, "\x00\n\r") || len(v) > maxText+100 || strings.Trim(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") != "" {
 				t.Fatalf("variable %q", v)
 			}
 			seen[name] = true
@@ -442,7 +442,7 @@ func FuzzEvent(f *testing.F) {
 		if d := e.document(office); strings.Count(d, "\n") != 1 {
 			t.Fatalf("document %q", d)
 		}
-		p := &post{sender: office, alert: config.Alert{Name: "ops", Email: []string{"ops@example.org"}}}
+		p := &mailer{sender: office, alert: config.Alert{Name: "ops", Email: []string{"ops@example.org"}}}
 		m, err := p.message("ops@example.org", []Event{e, e})
 		if err != nil {
 			t.Fatal(err)

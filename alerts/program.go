@@ -8,7 +8,7 @@ import (
 )
 
 // program runs the program of an alert once for each event.
-func program(r process.Runner, s sender, words []string) carrier {
+func program(r process.Runner, s sender, words []string) deliverFunc {
 	return func(ctx context.Context, events []Event, _ map[string]bool) error {
 		for _, e := range events {
 			out, err := r.Run(ctx, process.Command{Path: words[0], Args: words[1:], Env: e.environment(s), Stdin: e.document(s)})

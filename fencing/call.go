@@ -140,14 +140,14 @@ func (p *Programs) call(ctx context.Context, d config.FenceDevice, action, targe
 	if err != nil {
 		return 0, "", err
 	}
-	return out.Exit, r.hide(complaint(out)), nil
+	return out.Exit, r.hide(errorText(out)), nil
 }
 
 // stamp matches the log prefix that many agents use.
 var stamp = regexp.MustCompile(`^(?:\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d+ (?:[A-Z]+: )?|[A-Z]+:root:)`)
 
-// complaint returns the end of an agent's output in one line, without boilerplate.
-func complaint(out process.Output) string {
+// errorText returns the end of an agent's output in one line, without boilerplate.
+func errorText(out process.Output) string {
 	var kept []string
 	for line := range strings.Lines(out.All) {
 		line = stamp.ReplaceAllString(strings.TrimSpace(line), "")

@@ -133,7 +133,7 @@ func (p *Programs) describe(ctx context.Context, c process.Command) (*Metadata, 
 		return nil, err
 	}
 	if out.Exit != 0 {
-		return nil, fmt.Errorf("exit code %d: %s", out.Exit, complaint(out))
+		return nil, fmt.Errorf("exit code %d: %s", out.Exit, errorText(out))
 	}
 	return ParseMetadata([]byte(out.Stdout))
 }

@@ -73,7 +73,7 @@ func NewHost(o Options) *Host { return &Host{o: o, turns: make(chan struct{}, tu
 // Invite issues a token for one guest, replacing any earlier token. It fails
 // while a guest is joining.
 func (h *Host) Invite(by string) (token string, until time.Time, err error) {
-	certificate, err := throwaway()
+	certificate, err := selfSignedCertificate()
 	if err != nil {
 		return "", until, fmt.Errorf("make a token: %w", err)
 	}
@@ -115,8 +115,8 @@ func (h *Host) forget() {
 	h.o.Admit(false)
 }
 
-// throwaway returns an anonymous self-signed certificate.
-func throwaway() (tls.Certificate, error) {
+// selfSignedCertificate returns an anonymous self-signed certificate.
+func selfSignedCertificate() (tls.Certificate, error) {
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return tls.Certificate{}, err

@@ -154,7 +154,7 @@ func TestManInTheMiddle(t *testing.T) {
 	t.Parallel()
 	x := newOffice(t)
 	token := x.invite()
-	certificate, err := throwaway()
+	certificate, err := selfSignedCertificate()
 	if err != nil {
 		t.Fatal(err)
 	}

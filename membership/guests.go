@@ -33,10 +33,10 @@ func (m *Membership) Admit(g Guests) {
 // with a number below 14, or with 244.
 const clientHello = 22
 
-// sort routes a connection to the guest handler or to memberlist, by its
+// route passes a connection to the guest handler or to memberlist, by its
 // first byte. A node that is no longer configured can only connect as a
 // guest.
-func (t *transport) sort(conn net.Conn, gone bool, g Guests) {
+func (t *transport) route(conn net.Conn, gone bool, g Guests) {
 	first, err := peek(conn.(*stream).Conn)
 	switch {
 	case err == nil && first == clientHello:

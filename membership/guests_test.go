@@ -89,7 +89,7 @@ func TestGuests(t *testing.T) {
 	}
 }
 
-// sort reads only one byte, so this tries every input instead of fuzzing. The receiver
+// route reads only one byte, so this tries every input instead of fuzzing. The receiver
 // still gets that byte, and no connection is left over.
 func TestSortEveryFirstByte(t *testing.T) {
 	tr, _ := fuzzPair(t)
@@ -100,10 +100,10 @@ func TestSortEveryFirstByte(t *testing.T) {
 	defer listener.Close()
 	v := &visitors{streams: make(chan string, 1)}
 	for _, gone := range []bool{false, true} {
-		tr.sort(incoming(t, tr, listener, ""), gone, v)
+		tr.route(incoming(t, tr, listener, ""), gone, v)
 		for first := range 256 {
 			text := string([]byte{byte(first)}) + "abcd"
-			tr.sort(incoming(t, tr, listener, text), gone, v)
+			tr.route(incoming(t, tr, listener, text), gone, v)
 			forMemberlist := len(tr.streams) > 0
 			if forMemberlist != (first != clientHello && !gone) {
 				t.Fatalf("%q, gone: %t; passed to memberlist: %t", text, gone, forMemberlist)

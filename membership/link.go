@@ -206,5 +206,5 @@ func (t *transport) logLink(s LinkStatus, silence time.Duration) {
 	if !s.Up {
 		level, text = slog.LevelWarn, fmt.Sprintf("link %d to %s is down: nothing received for %s", s.Link, s.Peer, silence)
 	}
-	t.journal.log(level, text, slog.String("local", s.Local), slog.String("remote", s.Remote))
+	t.asyncLog.log(level, text, slog.String("local", s.Local), slog.String("remote", s.Remote))
 }

@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-// journal writes log lines from a goroutine of its own: memberlist logs with
+// asyncLog writes log lines from a goroutine of its own: memberlist logs with
 // its node lock held, and a slow log would then delay the beats.
-type journal struct {
+type asyncLog struct {
 	logger  *slog.Logger
-	lines   chan journalLine
+	lines   chan asyncLine
 	rewrite func(text string) bool // gets each memberlist line; true: handled, do not log it
 	refuted atomic.Int64           // alive messages about this node that were not its own
 }
@@ -25,29 +25,29 @@ type journal struct {
 // second machine with this node's name and address.
 const ordinaryRefutations = 3
 
-type journalLine struct {
+type asyncLine struct {
 	level slog.Level
 	text  string
 	attrs []slog.Attr
 }
 
-func newJournal(logger *slog.Logger) *journal {
-	return &journal{logger: logger, lines: make(chan journalLine, 256)}
+func newAsyncLog(logger *slog.Logger) *asyncLog {
+	return &asyncLog{logger: logger, lines: make(chan asyncLine, 256)}
 }
 
 // log never blocks. It drops the line if 256 are queued.
-func (j *journal) log(level slog.Level, text string, attrs ...slog.Attr) {
+func (j *asyncLog) log(level slog.Level, text string, attrs ...slog.Attr) {
 	if !j.logger.Enabled(context.Background(), level) {
 		return
 	}
 	select {
-	case j.lines <- journalLine{level, text, attrs}:
+	case j.lines <- asyncLine{level, text, attrs}:
 	default:
 	}
 }
 
 // run writes lines until the context ends, then drains the queue.
-func (j *journal) run(ctx context.Context) {
+func (j *asyncLog) run(ctx context.Context) {
 	for {
 		select {
 		case l := <-j.lines:
@@ -66,7 +66,7 @@ func (j *journal) run(ctx context.Context) {
 }
 
 // Write logs one line from memberlist: "[LEVEL] memberlist: text".
-func (j *journal) Write(line []byte) (int, error) {
+func (j *asyncLog) Write(line []byte) (int, error) {
 	level, text := memberlistLine(string(line))
 	if strings.HasPrefix(text, "Refuting an alive message") && j.refuted.Add(1) <= ordinaryRefutations {
 		level = slog.LevelDebug
@@ -98,7 +98,7 @@ func memberlistLine(line string) (slog.Level, string) {
 
 // rejections logs rejected senders, once a minute for each address and reason.
 type rejections struct {
-	journal *journal
+	asyncLog *asyncLog
 
 	mu   sync.Mutex
 	last map[rejection]time.Time
@@ -153,7 +153,7 @@ func (s *rejections) due(address netip.Addr, reason string) bool {
 
 func (s *rejections) report(address netip.Addr, reason string, level slog.Level, format string, args ...any) {
 	if s.due(address, reason) {
-		s.journal.log(level, fmt.Sprintf(format, args...), slog.String("address", address.String()))
+		s.asyncLog.log(level, fmt.Sprintf(format, args...), slog.String("address", address.String()))
 	}
 }
 

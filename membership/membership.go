@@ -125,7 +125,7 @@ func Start(o Options) (*Membership, error) {
 		default: // Peers still shows the change
 		}
 	}
-	m.wg.Go(func() { t.journal.run(t.ctx) })
+	m.wg.Go(func() { t.asyncLog.run(t.ctx) })
 	if err := t.open(); err != nil {
 		t.Shutdown()
 		m.wg.Wait()
@@ -160,7 +160,7 @@ func newTransport(o *Options) (*transport, error) {
 	}
 	t := &transport{
 		node: o.Node, cluster: o.Cluster, port: o.Port, keepalive: o.Keepalive, cut: o.cut,
-		journal:  newJournal(logger.With("component", "membership")),
+		asyncLog: newAsyncLog(logger.With("component", "membership")),
 		epoch:    time.Now().Add(-1), // so that no reading is 0, which means never
 		packets:  make(chan *memberlist.Packet, packetQueue),
 		streams:  make(chan net.Conn, 64),
@@ -170,8 +170,8 @@ func newTransport(o *Options) (*transport, error) {
 		room:     make(chan struct{}),
 		closer:   make(map[closable]struct{}),
 	}
-	t.rejections = &rejections{journal: t.journal}
-	t.journal.rewrite = func(text string) bool { return t.rejections.fromMemberlist(text, o.Cluster) }
+	t.rejections = &rejections{asyncLog: t.asyncLog}
+	t.asyncLog.rewrite = func(text string) bool { return t.rejections.fromMemberlist(text, o.Cluster) }
 	t.buffers.New = func() any { b := make([]byte, 0, 2048); return &b }
 	var derived []keys
 	for _, secret := range o.Keys {
@@ -267,7 +267,7 @@ func (m *Membership) memberlistConfig(o *Options) *memberlist.Config {
 	c.GossipToTheDeadTime = 5 * time.Second
 	c.UDPBufferSize = safePacket - headers - t.sealer.overhead()
 	c.Delegate, c.Events, c.Conflict, c.Alive = m.delegate, m.delegate, m.delegate, m.delegate
-	c.Logger = log.New(t.journal, "", 0)
+	c.Logger = log.New(t.asyncLog, "", 0)
 	return c
 }
 
@@ -291,7 +291,7 @@ func (m *Membership) Send(to string, payload []byte) {
 		return
 	}
 	if len(payload) > maxMessage {
-		m.transport.journal.log(slog.LevelError, fmt.Sprintf("message of %d bytes to %s dropped: more than %d cannot be sent", len(payload), to, maxMessage))
+		m.transport.asyncLog.log(slog.LevelError, fmt.Sprintf("message of %d bytes to %s dropped: more than %d cannot be sent", len(payload), to, maxMessage))
 		m.transport.counts.dropped.Add(1)
 		return
 	}
@@ -311,7 +311,7 @@ func (m *Membership) sendBulk(p *peer) {
 		case payload := <-p.bulk:
 			if err := m.list.SendReliable(target, payload); err != nil {
 				m.transport.counts.dropped.Add(1)
-				m.transport.journal.log(slog.LevelDebug, fmt.Sprintf("message of %d bytes to %s not sent: %v", len(payload), p.name, err))
+				m.transport.asyncLog.log(slog.LevelDebug, fmt.Sprintf("message of %d bytes to %s not sent: %v", len(payload), p.name, err))
 			}
 		}
 	}

@@ -85,7 +85,7 @@ func TestOldInstancesAreForgottenFirst(t *testing.T) {
 }
 
 func TestRejectedSendersAreBounded(t *testing.T) {
-	s := &rejections{journal: newJournal(slog.New(slog.DiscardHandler))}
+	s := &rejections{asyncLog: newAsyncLog(slog.New(slog.DiscardHandler))}
 	due := 0
 	for i := range 3 * maxRejections {
 		if s.due(netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)}), reasonKey) {
@@ -118,7 +118,7 @@ func TestMemberlistLines(t *testing.T) {
 
 // A daemon refutes an alive message after each restart. That is a warning only if it goes on.
 func TestRefutingAfterARestartIsNoWarning(t *testing.T) {
-	j := newJournal(slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})))
+	j := newAsyncLog(slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})))
 	for i, want := range []slog.Level{slog.LevelDebug, slog.LevelDebug, slog.LevelDebug, slog.LevelWarn} {
 		_, _ = j.Write([]byte("[WARN] memberlist: Refuting an alive message for 'n1' (10.0.0.1:694)\n"))
 		if got := (<-j.lines).level; got != want {

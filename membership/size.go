@@ -161,7 +161,7 @@ func (t *transport) logSize(s LinkStatus) {
 		level = slog.LevelWarn
 		text += fmt.Sprintf(", and this node sends up to %d: larger packets are silently lost; give the interface the MTU of the network", s.MTU)
 	}
-	t.journal.log(level, text, slog.String("local", s.Local), slog.String("remote", s.Remote))
+	t.asyncLog.log(level, text, slog.String("local", s.Local), slog.String("remote", s.Remote))
 }
 
 // pathMTU returns the kernel's path MTU: that of the interface, or less if a

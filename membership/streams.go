@@ -105,7 +105,7 @@ func (t *transport) accept(link int, listener net.Listener) {
 		}
 		if guests == nil {
 			t.accepted(tracked)
-		} else if !t.start(func() { t.sort(tracked, gone, *guests) }) {
+		} else if !t.start(func() { t.route(tracked, gone, *guests) }) {
 			return
 		}
 	}

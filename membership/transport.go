@@ -36,7 +36,7 @@ type transport struct {
 	keepalive time.Duration
 	roster    atomic.Pointer[roster]
 
-	journal    *journal
+	asyncLog   *asyncLog
 	rejections *rejections
 	sealer     *sealer
 	senders    *senders
@@ -144,7 +144,7 @@ func (t *transport) rebind(locals []netip.AddrPort) {
 }
 
 func (t *transport) bindUntilDone(b *binding, err error) {
-	t.journal.log(slog.LevelError, fmt.Sprintf("link %d cannot be opened at %s: %s; trying again every second", b.link, b.at, bindAdvice(err, b.at)),
+	t.asyncLog.log(slog.LevelError, fmt.Sprintf("link %d cannot be opened at %s: %s; trying again every second", b.link, b.at, bindAdvice(err, b.at)),
 		slog.Int("link", b.link))
 	for tries := 0; ; tries++ {
 		pause := time.Second
@@ -157,7 +157,7 @@ func (t *transport) bindUntilDone(b *binding, err error) {
 		case <-time.After(pause):
 		}
 		if err = t.bind(b); err == nil {
-			t.journal.log(slog.LevelInfo, fmt.Sprintf("link %d is open at %s", b.link, b.at), slog.Int("link", b.link))
+			t.asyncLog.log(slog.LevelInfo, fmt.Sprintf("link %d is open at %s", b.link, b.at), slog.Int("link", b.link))
 			t.wake()
 			return
 		}

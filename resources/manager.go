@@ -24,7 +24,7 @@ import (
 	"haven/process"
 )
 
-// Options configures a Manager. Log, Deadtime, Ahead and Apart are optional.
+// Options configures a Manager. Log, Deadtime, Ahead and Detach are optional.
 type Options struct {
 	Node     string
 	Boot     string // boot ID; records of other boots are obsolete
@@ -42,9 +42,9 @@ type Options struct {
 	// before clients can reach it. It should take a few milliseconds, and cannot prevent the
 	// start.
 	Ahead func(ctx context.Context, group string)
-	// Apart moves a process out of the daemon's systemd unit before it execs a long-lived
-	// program, such as a service. The program starts even if Apart fails.
-	Apart func(ctx context.Context, group, resource string, pid int) error
+	// Detach moves a process out of the daemon's systemd unit before it execs a long-lived
+	// program, such as a service. The program starts even if Detach fails.
+	Detach func(ctx context.Context, group, resource string, pid int) error
 }
 
 // Manager runs operations. All methods are safe for concurrent use. Only EndPredecessor,
@@ -74,8 +74,8 @@ var (
 // returnTime is how long an agent may take to return after its deadline.
 const returnTime = killTime + 2*time.Second
 
-// apartTime is how long a start waits for Apart.
-const apartTime = 2 * time.Second
+// detachTime is how long a start waits for Detach.
+const detachTime = 2 * time.Second
 
 // defaultTimeout applies to an operation without a timeout.
 const defaultTimeout = 20 * time.Second
@@ -264,11 +264,11 @@ func (m *Manager) prepareCall(op cluster.Operation, found agents.Found, key stri
 // execute calls the agent in a new scope and returns the outcome.
 func (m *Manager) execute(ctx context.Context, op cluster.Operation, a agents.Agent, call *agents.Call) (outcome cluster.Outcome, reason string) {
 	s := openScope(m.o.Dir, m.o.Boot, op.Group, op.Resource.Name, string(op.Action))
-	if op.Action == cluster.Start && m.o.Apart != nil {
-		s.apart = func(ctx context.Context, pid int) {
-			ctx, cancel := context.WithTimeout(ctx, apartTime)
+	if op.Action == cluster.Start && m.o.Detach != nil {
+		s.detach = func(ctx context.Context, pid int) {
+			ctx, cancel := context.WithTimeout(ctx, detachTime)
 			defer cancel()
-			if err := m.o.Apart(ctx, op.Group, op.Resource.Name, pid); err != nil {
+			if err := m.o.Detach(ctx, op.Group, op.Resource.Name, pid); err != nil {
 				m.o.Log.Info("this service starts as a part of havend", "group", op.Group, "resource", op.Resource.Name, "reason", err)
 			}
 		}

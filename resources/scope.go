@@ -33,7 +33,7 @@ type scope struct {
 	// Empty: none.
 	record string
 	output string                             // where the output of lasting programs goes
-	apart  func(ctx context.Context, pid int) // Options.Apart; nil: not wanted
+	detach func(ctx context.Context, pid int) // Options.Detach; nil: not wanted
 
 	mu      sync.Mutex
 	file    record
@@ -211,8 +211,8 @@ func (s *scope) begin(ctx context.Context, c process.Command, stdout, stderr, fu
 	if err == nil {
 		err = s.required(s.note(&p.ID))
 	}
-	if err == nil && s.apart != nil && (c.Lasting || further != nil) { // Spawn has a further file
-		s.apart(ctx, p.PID)
+	if err == nil && s.detach != nil && (c.Lasting || further != nil) { // Spawn has a further file
+		s.detach(ctx, p.PID)
 	}
 	if err == nil {
 		err = g.pass()

@@ -158,7 +158,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if _, err := a.hold(k, s, ours, c.Lifetime); err != nil {
 		return a.startFailed(s, err)
 	}
-	return a.lifted(c, s, a.announced(s))
+	return a.removeFromLoopback(c, s, a.announced(s))
 }
 
 // startFailed reports an unsuccessful start. It checks the node again, because an interface
@@ -210,7 +210,7 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 	if len(others) > 0 {
 		return agents.Fail("stop address %s: this node has %s, which does not match the definition, so Haven leaves it", s, k.describe(others))
 	}
-	return a.lowered(c, s)
+	return a.addToLoopback(c, s)
 }
 
 // Monitor checks that the address is present and its link is up.

@@ -22,10 +22,10 @@ var (
 
 var errNoLoopback = errors.New("lvs_support: no state directory is configured")
 
-// lifted removes a started address from lo. It is already on its interface, so open
+// removeFromLoopback removes a started address from lo. It is already on its interface, so open
 // connections never lose it. An error does not fail the start, because the address also
 // works in both places.
-func (a *Agent) lifted(c *agents.Call, s Spec, r agents.Report) agents.Report {
+func (a *Agent) removeFromLoopback(c *agents.Call, s Spec, r agents.Report) agents.Report {
 	if !s.RealServer {
 		return r
 	}
@@ -41,8 +41,8 @@ func (a *Agent) lifted(c *agents.Call, s Spec, r agents.Report) agents.Report {
 	return r
 }
 
-// lowered puts a stopped address on lo. An error does not fail the stop; Standby retries.
-func (a *Agent) lowered(c *agents.Call, s Spec) agents.Report {
+// addToLoopback puts a stopped address on lo. An error does not fail the stop; Standby retries.
+func (a *Agent) addToLoopback(c *agents.Call, s Spec) agents.Report {
 	r := agents.Report{Outcome: agents.Stopped}
 	if !s.RealServer {
 		return r

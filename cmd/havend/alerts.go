@@ -13,8 +13,8 @@ import (
 	"haven/resources"
 )
 
-// alertPatience is how long shutdown waits for the last alerts to be sent.
-const alertPatience = 2 * time.Second
+// alertCloseTimeout is how long shutdown waits for the last alerts to be sent.
+const alertCloseTimeout = 2 * time.Second
 
 func (d *daemon) makeAlerts(node string) {
 	d.alerts = alerts.New(alerts.Options{Node: node, Log: d.log,
@@ -25,7 +25,7 @@ func (d *daemon) makeAlerts(node string) {
 // keepAlerts only registers the shutdown: no alert is sent before startOperations.
 func (d *daemon) keepAlerts(context.Context) (func(), error) {
 	return func() {
-		ctx, cancel := context.WithTimeout(context.Background(), alertPatience)
+		ctx, cancel := context.WithTimeout(context.Background(), alertCloseTimeout)
 		defer cancel()
 		d.alerts.Close(ctx)
 	}, nil

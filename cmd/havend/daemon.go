@@ -145,7 +145,7 @@ func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 		Deliver: d.deliver, Now: membership.Now, Log: log, Deadtime: cfg.Deadtime, Ahead: d.directing.Ahead,
 	}
 	if systemd.Supervised("havend.service") {
-		options.Apart = new(systemd.Units).Scope
+		options.Detach = new(systemd.Units).Scope
 	}
 	d.manager = resources.New(options)
 	if !hold.IsZero() {

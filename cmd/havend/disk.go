@@ -22,8 +22,8 @@ const (
 	diskRetry = time.Second
 	// diskCheck is the interval between checks of the free disk space.
 	diskCheck = 10 * time.Second
-	// diskPatience is how long shutdown waits for a hung disk.
-	diskPatience = 3 * time.Second
+	// diskCloseTimeout is how long shutdown waits for a hung disk.
+	diskCloseTimeout = 3 * time.Second
 )
 
 // awaitStore opens the store, and retries until it can. Exiting would only cause a restart loop in
@@ -159,7 +159,7 @@ func low(dir string, r store.Room) string {
 
 // startStoring starts the writer of the cluster's log, which closes the store when it ends.
 func (d *daemon) startStoring(ctx context.Context) (func(), error) {
-	return backgroundWithin(diskPatience, func(ctx context.Context) {
+	return backgroundWithin(diskCloseTimeout, func(ctx context.Context) {
 		l := &logDisk{store: d.store, dir: d.settings.stateDir, deliver: d.inbox.put}
 		if err := l.write(ctx, d.stores); err != nil {
 			d.fail(err)

@@ -94,19 +94,19 @@ func (d *daemon) parts() []part {
 		{"fencing", d.startFencing},
 		// These write for the loop, which starts after them and ends before them.
 		{"log", d.startStoring},
-		{"deadline", backgroundWithin(diskPatience, d.writeHolds)},
-		{"configuration file", backgroundWithin(diskPatience, d.writeConfigs)},
+		{"deadline", backgroundWithin(diskCloseTimeout, d.writeHolds)},
+		{"configuration file", backgroundWithin(diskCloseTimeout, d.writeConfigs)},
 		{"history", backgroundWithin(time.Second, func(ctx context.Context) { d.journal.Keep(ctx, d.historyFile()) })},
 	}
 }
 
-// guardPatience is how long shutdown waits for the watchdog to close.
-const guardPatience = 3 * time.Second
+// guardCloseTimeout is how long shutdown waits for the watchdog to close.
+const guardCloseTimeout = 3 * time.Second
 
 func (d *daemon) startGuard(context.Context) (func(), error) {
 	d.guard.Start()
 	return func() {
-		ctx, cancel := context.WithTimeout(context.Background(), guardPatience)
+		ctx, cancel := context.WithTimeout(context.Background(), guardCloseTimeout)
 		defer cancel()
 		d.guard.Close(ctx)
 	}, nil

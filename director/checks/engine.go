@@ -124,7 +124,7 @@ func (e *Engine) Set(targets []Target) {
 	for k, t := range e.targets {
 		if !wanted[k] {
 			e.remove(t)
-			left[t.Target.proof()] = t.state.health
+			left[t.Target.keyWithoutTiming()] = t.state.health
 		}
 	}
 	now := time.Now()
@@ -136,20 +136,20 @@ func (e *Engine) Set(targets []Target) {
 		t := &target{Target: targets[i], key: k, place: -1}
 		t.state.health = Health{Since: now, Weight: NoWeight}
 		if len(left) > 0 {
-			if h, ok := left[t.Target.proof()]; ok {
+			if h, ok := left[t.Target.keyWithoutTiming()]; ok {
 				t.state.health = h
 			}
 		}
 		e.targets[k] = t
-		e.seat(t, now, within)
+		e.pickOffset(t, now, within)
 	}
 	e.stats.Targets = len(e.targets)
 	e.rouse()
 }
 
-// seat picks a new target's offset within its interval. Multiples of the golden ratio
+// pickOffset picks a new target's offset within its interval. Multiples of the golden ratio
 // spread the offsets evenly as targets come and go.
-func (e *Engine) seat(t *target, now time.Time, within time.Duration) {
+func (e *Engine) pickOffset(t *target, now time.Time, within time.Duration) {
 	interval := t.interval()
 	n := e.seats[interval]
 	e.seats[interval] = n + 1
@@ -442,8 +442,8 @@ func (t *target) probes(each func(Probe)) {
 	}
 }
 
-// proof returns the target's key without its times and counts.
-func (t Target) proof() string {
+// keyWithoutTiming returns the target's key without its times and counts.
+func (t Target) keyWithoutTiming() string {
 	c := &t.Check
 	c.Interval, c.Timeout, c.Fall, c.Rise, c.Retry, c.RetryDelay, c.Connects = 0, 0, 0, 0, 0, 0, 0
 	return t.Key()

@@ -105,9 +105,9 @@ func TestExecVerdicts(t *testing.T) {
 
 func TestSenselessExecChecks(t *testing.T) {
 	for want, c := range map[string]config.HealthCheck{
-		"has no command":               {},
+		"has no command":                  {},
 		`"check": give its absolute path`: {Command: []string{"check"}},
-		`convention "monit" is no`:     {Command: []string{"/bin/check"}, Convention: "monit"},
+		`convention "monit" is no`:        {Command: []string{"/bin/check"}, Convention: "monit"},
 	} {
 		c.Type = config.CheckExec
 		if _, err := Prepare(Target{Check: c}, Options{Programs: programs(nil)}); err == nil || !strings.Contains(err.Error(), want) {

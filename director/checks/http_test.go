@@ -243,7 +243,7 @@ func TestHTTPProxy(t *testing.T) {
 func TestSenselessHTTPChecks(t *testing.T) {
 	to := netip.MustParseAddrPort("10.0.0.1:80")
 	for want, c := range map[string]config.HealthCheck{
-		`match "(" is not a regular expression`:         {Match: "("},
+		`match "(" is not a regular expression`:      {Match: "("},
 		`status "2xx" is neither`:                    {Status: []string{"2xx"}},
 		`status "299-200" is neither`:                {Status: []string{"299-200"}},
 		`digest "sha256:00" is neither`:              {Digest: "sha256:00"},

@@ -154,7 +154,7 @@ func (e ServiceErrors) left(todo Changes, permanent ServiceErrors) ServiceErrors
 	return all
 }
 
-// live returns the servers of a service that get new connections.
+// live holds the servers of a service that get new connections.
 type live map[config.Virtual]map[netip.AddrPort]bool
 
 func (l live) set(v config.Virtual, r Server, there bool) {

@@ -188,7 +188,7 @@ func (c *change) say(format string, a ...any) { *c.said = append(*c.said, fmt.Sp
 
 // claim returns the claim for an address, creating it if necessary.
 func (c *change) claim(a netip.Addr) (*claim, error) {
-	if err := suits(a); err != nil {
+	if err := checkAddress(a); err != nil {
 		return nil, err
 	}
 	x := c.state.Addresses[a]
@@ -318,11 +318,11 @@ func ParseAddress(text string) (netip.Addr, error) {
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("%q is no IP address", text)
 	}
-	return a, suits(a)
+	return a, checkAddress(a)
 }
 
-// suits returns an error if an address cannot be put on lo.
-func suits(a netip.Addr) error {
+// checkAddress returns an error if an address cannot be put on lo.
+func checkAddress(a netip.Addr) error {
 	switch {
 	case !a.IsValid():
 		return errors.New("no address is given")

@@ -469,7 +469,7 @@ func FuzzState(f *testing.F) {
 			return
 		}
 		for a, x := range s.Addresses {
-			if suits(a) != nil || x == nil {
+			if checkAddress(a) != nil || x == nil {
 				t.Errorf("address %s: %v", a, x)
 			}
 		}

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// patience is the timeout for a netlink request and for the lock.
-const patience = 3 * time.Second
+// requestTimeout is the timeout for a netlink request and for the lock.
+const requestTimeout = 3 * time.Second
 
 // kernel is a netlink session.
 type kernel struct {
@@ -25,7 +25,7 @@ func openKernel() (*kernel, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open netlink socket: %w", err)
 	}
-	if err := h.SetSocketTimeout(patience); err != nil {
+	if err := h.SetSocketTimeout(requestTimeout); err != nil {
 		h.Close()
 		return nil, fmt.Errorf("set netlink timeout: %w", err)
 	}

@@ -65,7 +65,7 @@ func (h *Host) lock() (unlock func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("record the addresses on lo: %w", err)
 	}
-	for end := time.Now().Add(patience); ; {
+	for end := time.Now().Add(requestTimeout); ; {
 		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 		switch {
 		case err == nil:
@@ -75,7 +75,7 @@ func (h *Host) lock() (unlock func(), err error) {
 			return nil, fmt.Errorf("lock %s: %w", f.Name(), err)
 		case time.Now().After(end):
 			f.Close()
-			return nil, fmt.Errorf("lock %s: another process has held it for %s", f.Name(), patience)
+			return nil, fmt.Errorf("lock %s: another process has held it for %s", f.Name(), requestTimeout)
 		}
 		time.Sleep(5 * time.Millisecond) // flock has no deadline
 	}
@@ -115,7 +115,7 @@ func parseState(b []byte) (*state, error) {
 		if x == nil {
 			return nil, fmt.Errorf("empty entry for %s", a)
 		}
-		if err := suits(a); err != nil {
+		if err := checkAddress(a); err != nil {
 			return nil, err
 		}
 	}
