@@ -50,9 +50,9 @@ func TestDocumentation(t *testing.T) {
 	last := len(pauses) - 1
 	for _, want := range []string{
 		strings.Join(pauses[:last], ", ") + " and " + pauses[last],
-		fmt.Sprintf("%d events wait", queued), fmt.Sprintf("at most %d bytes", maxText), "after it has passed for " + words(recoveryDebounce), "within a second one mail", "`timeout` (" + words(config.DefaultAlertTimeout) + ")",
+		fmt.Sprintf("%d events wait", queued), fmt.Sprintf("at most %d bytes", maxText), "after it has passed for " + words(recoveryDebounce), "within one second share a mail", "`timeout` (" + words(config.DefaultAlertTimeout) + ")",
 	} {
-		if !strings.Contains(page, want) && !strings.Contains(page, strings.Replace(want, "within a second one mail", "within a second is one mail", 1)) {
+		if !strings.Contains(page, want) {
 			t.Errorf("the page does not contain %q", want)
 		}
 	}
