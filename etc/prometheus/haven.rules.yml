@@ -16,7 +16,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No node of cluster {{ $labels.cluster }} answers Prometheus."
-          do: "On any node: haven status. If it answers, look at the network between Prometheus and the nodes."
+          do: "On any node: haven status. If it answers, check the network between Prometheus and the nodes."
 
       - alert: HavenNoQuorum
         expr: max by (cluster) (haven_cluster_quorum) == 0
@@ -43,7 +43,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "A resource of group {{ $labels.group }} of cluster {{ $labels.cluster }} could not be stopped, so the group starts nowhere."
-          do: "haven status names the resource. Make sure that nothing of it runs, then: haven resource cleanup {{ $labels.group }}"
+          do: "haven status names the resource. Make sure that it has stopped, then: haven resource cleanup {{ $labels.group }}"
 
       # Count running groups only: a cut-off node still reports owning a group that it stopped.
       - alert: HavenTwoOwners
@@ -59,8 +59,8 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Node {{ $labels.node }} of cluster {{ $labels.cluster }} has to be fenced, and that does not succeed."
-          do: "Look at the machine. Only when it is certainly off: haven node confirm-fenced {{ $labels.node }}"
+          summary: "Node {{ $labels.node }} of cluster {{ $labels.cluster }} has to be fenced, and is not known to be off yet."
+          do: "Check the machine. Only if you have made sure that it is off: haven node confirm-fenced {{ $labels.node }}"
 
       - alert: HavenDirectorDown
         expr: |
@@ -78,7 +78,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.node }} is not in cluster {{ $labels.cluster }}. The other nodes run its groups, with less redundancy."
-          do: "Is it on? Then there: systemctl status havend"
+          do: "Is it powered on? Then run on that node: systemctl status havend"
 
       # All links of a lost node are down: HavenNodeLost reports that once.
       - alert: HavenLinkDown
@@ -88,8 +88,8 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Link {{ $labels.link }} from {{ $labels.instance }} to {{ $labels.peer }} is down. The other links carry on."
-          do: "haven link there; then the cable, the switch or the firewall of that path."
+          summary: "Link {{ $labels.link }} from {{ $labels.instance }} to {{ $labels.peer }} is down. Heartbeats use the other links."
+          do: "Run haven link on that node; then check the cable, switch and firewall of that link."
 
       - alert: HavenLinkLossy
         expr: |
@@ -99,13 +99,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Link {{ $labels.link }} from {{ $labels.instance }} to {{ $labels.peer }} loses {{ $value | humanizePercentage }} of its packets."
-          do: "A bad path moves groups for no reason. haven link; then the cable and the switch."
+          do: "Packet loss can cause needless failovers. Run haven link; then check the cable and the switch."
 
       - alert: HavenGroupMoved
         expr: max by (cluster, group) (increase(haven_group_moves_total[10m])) > 0
         labels: {severity: info}
         annotations:
-          summary: "Group {{ $labels.group }} of cluster {{ $labels.cluster }} has gone to another node."
+          summary: "Group {{ $labels.group }} of cluster {{ $labels.cluster }} has moved to another node."
           do: "haven history {{ $labels.group }} says why."
 
       - alert: HavenGroupFlapping
@@ -121,7 +121,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Fence device {{ $labels.device }} does not work from {{ $labels.instance }}. It would fail when it is needed."
-          do: "Look at its address, its password and the network to it."
+          do: "Check its address, its password and the network to it."
 
       - alert: HavenCheckFails
         expr: min by (cluster, check, node) (haven_check_ok) == 0
@@ -148,15 +148,15 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The daemon on {{ $labels.instance }} is {{ $value | humanizeDuration }} late. Close to deadtime the node would count as lost."
-          do: "Look for what keeps that machine busy, or for a hypervisor that pauses it."
+          summary: "The daemon on {{ $labels.instance }} is {{ $value | humanizeDuration }} late. If the delay nears deadtime, the node counts as lost."
+          do: "Check the load on that machine, and whether a hypervisor pauses it."
 
       - alert: HavenNobodyTold
         expr: increase(haven_alerts_failed_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: "Alert {{ $labels.alert }} on {{ $labels.instance }} could not be delivered by {{ $labels.via }}."
-          do: "There: haven alerts test"
+          do: "Run on that node: haven alerts test"
 
       - alert: HavenMaintenanceForgotten
         expr: |
@@ -167,7 +167,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Maintenance in cluster {{ $labels.cluster }} has lasted for four hours. Groups in maintenance do not fail over."
-          do: "haven status shows what it is, and the command that ends it."
+          do: "haven status shows what is in maintenance, and the command that ends it."
 
       # Any other problem: a full disk, a file that differs, a clock that is wrong.
       - alert: HavenAmiss
@@ -176,4 +176,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "There is a problem in cluster {{ $labels.cluster }}."
-          do: "haven status says what, and what to do about it."
+          do: "haven status shows the problem and its remedy."
