@@ -11,14 +11,14 @@ import (
 // outdateTime is the timeout for another node's DRBD to answer.
 const outdateTime = 20 * time.Second
 
-// Outdating asks that a node marks its copy of a DRBD resource as outdated.
+// Outdating asks a node to mark its copy of a DRBD resource as outdated.
 type Outdating struct {
 	Node     string `json:"node"`
 	Resource string `json:"resource"` // as in drbd.conf
 }
 
-// Outdated is the node's answer. Code is what a fence-peer handler of DRBD ends
-// with: 3 its copy is inconsistent, 4 it is outdated now, 6 it is Primary; any
+// Outdated is the node's answer. Code is the exit code for DRBD's fence-peer
+// handler: 3 its copy is inconsistent, 4 it is outdated now, 6 it is Primary; any
 // other: nothing is known.
 type Outdated struct {
 	Code int    `json:"code"`
@@ -37,12 +37,12 @@ func (s *Server) outdate(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if o.Node == "" || o.Resource == "" {
-		refuse(w, http.StatusBadRequest, cluster.CodeUsage, "outdate which resource on which node?")
+		refuse(w, http.StatusBadRequest, cluster.CodeUsage, "an outdate request needs a resource and a node")
 		return
 	}
 	d, ok := s.daemon.(Outdater)
 	if !ok {
-		refuse(w, http.StatusNotFound, cluster.CodeUsage, "this daemon does not reach the DRBD of other nodes")
+		refuse(w, http.StatusNotFound, cluster.CodeUsage, "this daemon cannot outdate DRBD copies on other nodes")
 		return
 	}
 	out, err := d.Outdate(r.Context(), o)

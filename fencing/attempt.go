@@ -36,8 +36,8 @@ func levels(devices []config.FenceDevice) [][]config.FenceDevice {
 	return out
 }
 
-// native reports whether a device has no program, and why it then switches
-// nothing off.
+// native reports whether a device has no fence agent, and if so why it cannot
+// switch a node off.
 func native(d config.FenceDevice, target string) (reason string, ok bool) {
 	switch d.Agent {
 	case config.FenceManual:
@@ -58,7 +58,7 @@ func (s *attempt) off(ctx context.Context) (bool, string) {
 		return false, "a node does not fence itself"
 	}
 	if !s.fence.Before.IsZero() && s.f.o.Now().Reached(s.fence.Before) {
-		return false, "not begun in time: this node may no longer decide it"
+		return false, "not begun in time: this node's permission to fence has expired"
 	}
 	var failures []string
 	for _, level := range levels(s.fence.Devices) {

@@ -36,7 +36,7 @@ type transport struct {
 	keepalive time.Duration
 	roster    atomic.Pointer[roster]
 
-	journal    *journal
+	asyncLog   *asyncLog
 	rejections *rejections
 	sealer     *sealer
 	senders    *senders
@@ -69,7 +69,7 @@ type transport struct {
 
 type closable interface{ Close() error }
 
-// direction is the way a packet goes, for tests that cut links.
+// direction lets tests cut a link one way.
 type direction int
 
 const (
@@ -144,7 +144,7 @@ func (t *transport) rebind(locals []netip.AddrPort) {
 }
 
 func (t *transport) bindUntilDone(b *binding, err error) {
-	t.journal.log(slog.LevelError, fmt.Sprintf("link %d cannot be opened at %s: %s; trying again every second", b.link, b.at, bindAdvice(err, b.at)),
+	t.asyncLog.log(slog.LevelError, fmt.Sprintf("link %d cannot be opened at %s: %s; trying again every second", b.link, b.at, bindAdvice(err, b.at)),
 		slog.Int("link", b.link))
 	for tries := 0; ; tries++ {
 		pause := time.Second
@@ -157,7 +157,7 @@ func (t *transport) bindUntilDone(b *binding, err error) {
 		case <-time.After(pause):
 		}
 		if err = t.bind(b); err == nil {
-			t.journal.log(slog.LevelInfo, fmt.Sprintf("link %d is open at %s", b.link, b.at), slog.Int("link", b.link))
+			t.asyncLog.log(slog.LevelInfo, fmt.Sprintf("link %d is open at %s", b.link, b.at), slog.Int("link", b.link))
 			t.wake()
 			return
 		}
@@ -192,7 +192,7 @@ func (t *transport) bind(b *binding) error {
 	return nil
 }
 
-// closeLater registers what Shutdown has to close; false: it has already run.
+// closeLater registers something for Shutdown to close. It returns false if Shutdown has run.
 func (t *transport) closeLater(c closable) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -225,7 +225,7 @@ func (t *transport) read(link int, s *socket) {
 			if errors.Is(err, net.ErrClosed) || t.ctx.Err() != nil {
 				return
 			}
-			// Nothing known makes an unconnected UDP socket fail for good; do not spin if something does.
+			// An unconnected UDP socket should not fail permanently, but do not spin if it does.
 			select {
 			case <-t.ctx.Done():
 				return
@@ -260,7 +260,7 @@ func (t *transport) receive(link int, b []byte, source netip.Addr) {
 	if at := p.links[link].remote.Addr(); at != source {
 		t.counts.conflicts.Add(1)
 		t.rejections.report(source, reasonConflict, slog.LevelError,
-			"node %s speaks from %s on link %d, but %s is configured for it: two machines have the same name, or their haven.toml differ", p.name, source, link, at)
+			"node %s sends from %s on link %d, but %s is configured for it: two machines have the same name, or their haven.toml differ", p.name, source, link, at)
 	}
 	if !t.senders.live(&f, t.now()) && !t.proves(&f, link, p) {
 		t.challenge(&f, b, link, source, p)
@@ -409,7 +409,7 @@ func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 func (t *transport) StreamCh() <-chan net.Conn { return t.streams }
 
 // FinalAdvertiseAddr is this node's address on the first link; memberlist
-// knows one address a node, and the others are found by name.
+// stores only one address per node, so the others are looked up by name.
 func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	local := t.roster.Load().locals[0]
 	return local.Addr().AsSlice(), int(local.Port()), nil

@@ -149,7 +149,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 			return a.startFailed(s, err)
 		}
 		if other != nil {
-			return agents.Report{Outcome: agents.Contested, Reason: fmt.Sprintf("start address %s: %s answers for it on %s; find out which machine that is and take the address from it", s, other, p.link.Attrs().Name)}
+			return agents.Report{Outcome: agents.Contested, Reason: fmt.Sprintf("start address %s: %s answers for it on %s; find that machine and remove the address there", s, other, p.link.Attrs().Name)}
 		}
 	}
 	if ctx.Err() != nil {
@@ -158,7 +158,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if _, err := a.hold(k, s, ours, c.Lifetime); err != nil {
 		return a.startFailed(s, err)
 	}
-	return a.lifted(c, s, a.announced(s))
+	return a.removeFromLoopback(c, s, a.announced(s))
 }
 
 // startFailed reports an unsuccessful start. It checks the node again, because an interface
@@ -208,9 +208,9 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 		}
 	}
 	if len(others) > 0 {
-		return agents.Fail("stop address %s: this node has %s, which this definition does not describe and so is not removed", s, k.describe(others))
+		return agents.Fail("stop address %s: this node has %s, which does not match the definition, so Haven leaves it", s, k.describe(others))
 	}
-	return a.lowered(c, s)
+	return a.addToLoopback(c, s)
 }
 
 // Monitor checks that the address is present and its link is up.

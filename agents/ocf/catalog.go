@@ -14,7 +14,7 @@ import (
 
 const heartbeatProvider = "heartbeat"
 
-// catalogText has a line for each agent of resource-agents 4.12 that does
+// catalogText has a line for each agent of resource-agents 4.12 that works
 // without Pacemaker: provider:type, and the seconds that its meta-data suggests
 // for start, stop, monitor, and between monitors; 0 where it suggests nothing.
 //
@@ -96,7 +96,7 @@ var unusable = map[string][2]string{
 	"heartbeat:ethmonitor":              {attributes, "the native IPaddr2, which checks its interface, and ping = [\"ADDRESS\"] in haven.toml"},
 	"heartbeat:ovsmonitor":              {attributes, "the native IPaddr2, which checks its interface, and ping = [\"ADDRESS\"] in haven.toml"},
 	"pacemaker:ifspeed":                 {attributes, "the native IPaddr2, which checks its interface"},
-	"pacemaker:attribute":               {attributes, "nothing: there is no such thing in Haven"},
+	"pacemaker:attribute":               {attributes, "nothing: Haven has no equivalent"},
 	"heartbeat:SysInfo":                 {attributes, "a monitoring system"},
 	"pacemaker:SysInfo":                 {attributes, "a monitoring system"},
 	"pacemaker:HealthCPU":               {attributes, "a monitoring system, and haven node standby NODE"},

@@ -33,7 +33,7 @@ func (e *MissingError) Error() string {
 	if !strings.Contains(reason, e.Module) {
 		reason = fmt.Sprintf("module %s: %s", e.Module, reason)
 	}
-	return fmt.Sprintf("%s: %s; it comes with the distribution's kernel package, in a container load it on the host", what, reason)
+	return fmt.Sprintf("%s: %s; it comes with the distribution's kernel package; in a container, load it on the host", what, reason)
 }
 
 // Unwrap returns Reason, which may be nil.
@@ -42,7 +42,7 @@ func (e *MissingError) Unwrap() error { return e.Reason }
 // loadTimeout bounds one modprobe.
 const loadTimeout = 10 * time.Second
 
-// modprobe loads a module with what it depends on.
+// modprobe loads a module and its dependencies.
 func modprobe(ctx context.Context, module string) error {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()

@@ -11,8 +11,8 @@ import (
 	"haven/config"
 )
 
-// Table keeps Haven's part of a kernel's table as wanted. One caller at a time
-// changes it; others wait for their turn or their deadline.
+// Table reconciles Haven's services in a kernel's table. It serialises
+// its callers; each waits at most until its deadline.
 type Table struct {
 	kernel Kernel
 	turn   chan struct{}
@@ -148,13 +148,13 @@ func (e ServiceErrors) left(todo Changes, permanent ServiceErrors) ServiceErrors
 	}
 	for v, changes := range differs {
 		if all[v] = e[v]; all[v] == nil {
-			all[v] = fmt.Errorf("the kernel's IPVS table does not stay as wanted, something else on this node changes it too (ldirectord, keepalived, ipvsadm?): %s", changes)
+			all[v] = fmt.Errorf("the kernel's IPVS table keeps changing: something else on this node changes it too (ldirectord, keepalived, ipvsadm?): %s", changes)
 		}
 	}
 	return all
 }
 
-// live are the servers of a service that get new connections.
+// live holds the servers of a service that get new connections.
 type live map[config.Virtual]map[netip.AddrPort]bool
 
 func (l live) set(v config.Virtual, r Server, there bool) {

@@ -15,7 +15,7 @@
 //
 // While the machine is the director itself the address is taken off lo and
 // put on an interface by package agents/address. Both settings stay as they
-// are meanwhile: an interface goes on answering for its own addresses, and
+// are meanwhile: an interface keeps answering for its own addresses, and
 // Haven sends gratuitous ARP itself.
 package realserver
 
@@ -30,7 +30,7 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// Host is this machine, or rather the network namespace of the calling
+// Host manages lo in the network namespace of the calling
 // thread. Its changes are recorded in Dir until the next boot, so that
 // another process can undo them. Its methods are safe for concurrent use,
 // also by several processes: each waits at most three seconds for the others.
@@ -104,8 +104,8 @@ func (h *Host) Release(owner string, addrs ...netip.Addr) (changed []string, err
 	return changed, wrap(err, "give up what %s has on lo", owner)
 }
 
-// Keep is Put and Release at once: the owner asks for these addresses and no
-// others.
+// Keep combines Put and Release, so that the owner claims exactly these
+// addresses.
 func (h *Host) Keep(owner string, addrs ...netip.Addr) (changed []string, err error) {
 	err = h.with(func(c *change) error {
 		c.said = &changed
@@ -188,7 +188,7 @@ func (c *change) say(format string, a ...any) { *c.said = append(*c.said, fmt.Sp
 
 // claim returns the claim for an address, creating it if necessary.
 func (c *change) claim(a netip.Addr) (*claim, error) {
-	if err := suits(a); err != nil {
+	if err := checkAddress(a); err != nil {
 		return nil, err
 	}
 	x := c.state.Addresses[a]
@@ -318,16 +318,16 @@ func ParseAddress(text string) (netip.Addr, error) {
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("%q is no IP address", text)
 	}
-	return a, suits(a)
+	return a, checkAddress(a)
 }
 
-// suits returns an error if an address cannot be put on lo.
-func suits(a netip.Addr) error {
+// checkAddress returns an error if an address cannot be put on lo.
+func checkAddress(a netip.Addr) error {
 	switch {
 	case !a.IsValid():
 		return errors.New("no address is given")
 	case a.Zone() != "":
-		return fmt.Errorf("%s has a zone: an address of one link cannot be a director's", a)
+		return fmt.Errorf("%s has a zone: a director cannot use a link-local address", a)
 	case a.Is4In6():
 		return fmt.Errorf("%s: write the IPv4 address, %s", a, a.Unmap())
 	case a.IsLoopback():

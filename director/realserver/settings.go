@@ -25,7 +25,7 @@ var settings = []setting{
 	{name: "lo/arp_announce", least: 2},
 }
 
-// settingsDir is of the network namespace of the thread that opens it.
+// settingsDir shows the network namespace of the thread that opens it.
 const settingsDir = "/proc/sys/net/ipv4/conf/"
 
 // sysctl is the name that sysctl(8) takes.
@@ -40,7 +40,7 @@ func (s setting) read() (int, error) {
 	}
 	v, err := strconv.Atoi(strings.TrimSpace(string(b)))
 	if err != nil {
-		return 0, fmt.Errorf("read %s: %q is no number", s.sysctl(), strings.TrimSpace(string(b)))
+		return 0, fmt.Errorf("read %s: %q is not a number", s.sysctl(), strings.TrimSpace(string(b)))
 	}
 	return v, nil
 }

@@ -23,7 +23,7 @@ type device interface {
 	setTimeout(time.Duration) error
 	timeout() (time.Duration, error)
 	feed() error
-	// close releases the device. Without disarm it goes on counting.
+	// close releases the device. Without disarm it keeps counting.
 	close(disarm bool) error
 }
 
@@ -202,7 +202,7 @@ func (w *Watchdog) turn() bool {
 	if w.o.Now().Reached(until) {
 		if !w.unfed {
 			w.unfed = true
-			w.o.Log.Warn("the watchdog is not fed any more: it resets this machine unless that changes", "watchdog", w.device.String(), "timeout", w.timeout)
+			w.o.Log.Warn("the watchdog is not fed any more: it resets this machine unless feeding resumes", "watchdog", w.device.String(), "timeout", w.timeout)
 		}
 		return true
 	}
@@ -227,7 +227,7 @@ func (w *Watchdog) turn() bool {
 	if failed := err != nil; failed != w.failed {
 		w.failed = failed
 		if failed {
-			w.o.Log.Error("cannot feed the watchdog: it resets this machine unless that changes", "watchdog", w.device.String(), "timeout", w.timeout, "error", err)
+			w.o.Log.Error("cannot feed the watchdog: it resets this machine unless feeding resumes", "watchdog", w.device.String(), "timeout", w.timeout, "error", err)
 		}
 	}
 	if err == nil {
@@ -237,8 +237,8 @@ func (w *Watchdog) turn() bool {
 }
 
 // correct handles a pause between reading the clocks and feeding, which made
-// the feed too late. It has the machine reset when it would have without that
-// feed.
+// the feed too late. It keeps the reset at the time that it would have had without
+// that feed.
 func (w *Watchdog) correct(until cluster.Instant) {
 	late := w.o.Now().Longest(until)
 	if late < 0 {
