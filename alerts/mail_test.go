@@ -213,7 +213,7 @@ func (p *mailer) once(t *testing.T, timeout time.Duration, events ...Event) erro
 
 var (
 	at   = time.Date(2026, 3, 14, 3, 0, 7, 0, time.UTC)
-	lost = Event{Kind: config.AlertNode, What: "lost", Level: config.AlertError, Node: "n1", Text: "n1 is silent: unheard for 2s on every link", At: at}
+	lost = Event{Kind: config.AlertNode, What: "lost", Level: config.AlertError, Node: "n1", Text: "n1 is silent: no heartbeat for 2s on any link", At: at}
 	move = Event{Kind: config.AlertGroup, What: "moved", Level: config.AlertWarn, Group: "web", Node: "n2", Text: "web is taken over from n1 by n2: n1 is lost – größte Not", At: at.Add(time.Second)}
 )
 
@@ -231,7 +231,7 @@ func TestAMail(t *testing.T) {
 		t.Fatal(err)
 	}
 	subject, err := new(mime.WordDecoder).DecodeHeader(m.Header.Get("Subject"))
-	if err != nil || subject != "[office] ERROR: n1 is silent: unheard for 2s on every link (and 1 more)" {
+	if err != nil || subject != "[office] ERROR: n1 is silent: no heartbeat for 2s on any link (and 1 more)" {
 		t.Errorf("subject %q, %v", subject, err)
 	}
 	for header, want := range map[string]string{"Auto-Submitted": "auto-generated", "X-Haven-Cluster": "office", "To": "<ops@example.org>", "From": "<haven@n2>"} {
@@ -247,7 +247,7 @@ func TestAMail(t *testing.T) {
 		t.Fatal(err)
 	}
 	const want = `03:00:08  WARN  web is taken over from n1 by n2: n1 is lost – größte Not
-03:00:07  ERROR  n1 is silent: unheard for 2s on every link
+03:00:07  ERROR  n1 is silent: no heartbeat for 2s on any link
 
 Sent by node n2 of cluster office on 2026-03-14 (UTC), alert ops.
 See haven status for the current state and haven history for other events.

@@ -59,10 +59,10 @@ func TestNotices(t *testing.T) {
 		{"the local notice of a failure is ignored", nil, local("error", "failed", "web", "web/site: dead"), ""},
 		{"a stop fails", nil, error(log("blocked", "web", "n1", "web/site cannot be stopped")), "group/blocked/error n1"},
 		{"a soft complaint", nil, local("warn", "soft", "web", "web/db: slow"), "group/soft/warn n2"},
-		{"a node is lost", nil, local("error", "silent", "", "n1 is silent: unheard for 2s"), "node/lost/error n1"},
+		{"a node is lost", nil, local("error", "silent", "", "n1 is silent: no heartbeat for 2s"), "node/lost/error n1"},
 		{"a lost node answers", []cluster.Notice{local("error", "silent", "", "n1 is silent")}, local("info", "returned", "", "n1 answers again"), "node/back/warn n1"},
-		{"a lost node reboots", []cluster.Notice{local("error", "silent", "", "n1 is silent")}, log("in", "", "n1", "n1 is in"), "node/back/warn n1"},
-		{"a return is reported once", []cluster.Notice{local("error", "silent", "", "n1 is silent"), local("info", "returned", "", "n1 answers again")}, log("in", "", "n1", "n1 is in"), "node/joined/info n1"},
+		{"a lost node reboots", []cluster.Notice{local("error", "silent", "", "n1 is silent")}, log("in", "", "n1", "n1 has joined"), "node/back/warn n1"},
+		{"a return is reported once", []cluster.Notice{local("error", "silent", "", "n1 is silent"), local("info", "returned", "", "n1 answers again")}, log("in", "", "n1", "n1 has joined"), "node/joined/info n1"},
 		{"a node says goodbye", nil, log("out", "", "n1", "n1 said goodbye"), "node/left/info n1"},
 		{"a late beat", nil, local("warn", "late", "", "n3 has been silent for 1s"), "node/late/info n3"},
 		{"this node is alone", nil, local("error", "lapse", "", "no contact"), "quorum/lost/error n2"},
@@ -166,7 +166,7 @@ func TestNewCoordinatorUsesTheStatus(t *testing.T) {
 	st := status("n1", "n3")
 	st.Groups = []cluster.GroupStatus{{Name: "web", Owner: "n1"}}
 	s.Seen(st)
-	s.Take(log("in", "", "n3", "n3 is in"))
+	s.Take(log("in", "", "n3", "n3 has joined"))
 	if got := short(s.Seen(status("n2"))); got != "node/back/warn n3" {
 		t.Errorf("got %q", got)
 	}
@@ -179,7 +179,7 @@ func TestNewCoordinatorUsesTheStatus(t *testing.T) {
 	st = status("n1", "n3")
 	st.Nodes[2].Boot = ""
 	s.Seen(st)
-	s.Take(log("in", "", "n3", "n3 is in"))
+	s.Take(log("in", "", "n3", "n3 has joined"))
 	if got := short(s.Seen(status("n2"))); got != "node/joined/info n3" {
 		t.Errorf("got %q", got)
 	}

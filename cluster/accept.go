@@ -131,7 +131,7 @@ func (c *coordinator) mustStay(o *Order) string {
 	for _, g := range c.log.state.groups() {
 		name := g.Group.Name
 		if why := c.placer.standing(name, g.Owner).Sole; evicts(o, g) && g.Owner != "" && why != "" {
-			return fmt.Sprintf("%s must stay on %s just now: %s", name, g.Owner, why)
+			return fmt.Sprintf("%s must stay on %s for now: %s", name, g.Owner, why)
 		}
 	}
 	return ""
@@ -178,7 +178,7 @@ func (c *coordinator) checkFence(o *Order) *OrderResult {
 	case len(c.log.state.devicesOf(o.Node)) == 0:
 		return refuse(CodeNowhere, "there is no fence device for %s: see [fencing] in the configuration", o.Node)
 	case c.isOut(o.Node):
-		return &OrderResult{Text: o.Node + " is out already: it runs nothing", Unchanged: true}
+		return &OrderResult{Text: o.Node + " has already left or been fenced: it runs nothing", Unchanged: true}
 	case ns == nil || !ns.mayLive(ns.Boot):
 		return refuse(CodeNowhere, "%s counts as off, but has been heard since: switch it off by hand, and confirm that (`haven node confirm-fenced %s`)", o.Node, o.Node)
 	case s.Maintenance || ns.Maintenance:
@@ -199,7 +199,7 @@ func (c *coordinator) checkConfirm(o *Order) *OrderResult {
 		return refuse(CodeUnsafe, "%s answers: it is not off", o.Node)
 	}
 	if out && o.Verb == OrderConfirm {
-		return &OrderResult{Text: o.Node + " is out already: it runs nothing", Unchanged: true}
+		return &OrderResult{Text: o.Node + " has already left or been fenced: it runs nothing", Unchanged: true}
 	}
 	return nil
 }

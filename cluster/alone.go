@@ -65,7 +65,7 @@ func (r *replica) forkForEmptyPeer(peer string) bool {
 	if !ok || !f.hello.Empty || !r.surelyElapsed(r.started, r.deadtime()) || ever && !r.surelyElapsed(since, r.deadtime()) {
 		return false
 	}
-	r.fork(peer, r.now.Add(-r.deadtime()), fmt.Sprintf("%s has an empty store: this node goes on alone, and takes it in", peer), false)
+	r.fork(peer, r.now.Add(-r.deadtime()), fmt.Sprintf("%s has an empty store: this node goes on alone, and lets it join", peer), false)
 	return true
 }
 
@@ -221,7 +221,7 @@ func (r *replica) mustHear(peer string) bool {
 	if len(cfg.Voters()) != 2 || cfg.TwoNode == config.Takeover || r.log.applied == 0 || r.elect.forked {
 		return false
 	}
-	if _, kin := r.heardInLineage[peer]; kin {
+	if _, follows := r.heardInLineage[peer]; follows {
 		return false // the peer follows this node's log
 	}
 	f, heard := r.greeter.recent(peer)

@@ -224,7 +224,7 @@ func (ad *admission) decideRemoval(name string) {
 		if !s.isVoter(ns.RaftID) || len(s.Voters) > 1 && ad.leavesTwoInContact(ns.RaftID) {
 			why := "it is no longer configured"
 			if ns.Forgotten {
-				why = "it has been given up by order"
+				why = "an operator has told the cluster to forget it"
 			}
 			ad.proposeVoters(toNobody, ns.RaftID, name, why)
 		}

@@ -116,9 +116,9 @@ func (c *coordinator) decideOwned(name string, g *groupState, p placement) {
 	}
 	switch {
 	case !g.Wanted || g.Halted != "":
-		release(fmt.Sprintf("%s is to stop on %s", name, g.Owner))
+		release(fmt.Sprintf("%s stops on %s", name, g.Owner))
 	case c.leavingNode(g.Owner):
-		release(fmt.Sprintf("%s leaves, and %s with it", g.Owner, name))
+		release(fmt.Sprintf("%s stops on %s, which is leaving the cluster", name, g.Owner))
 	case g.Restart && c.placer.staysAsItWas(name, g) == "":
 		release(fmt.Sprintf("%s is being restarted", name))
 	case p.Node == g.Owner || p.Wait != "" || len(g.Blocks) > 0:

@@ -53,7 +53,7 @@ func (s *state) applyFailure(n Notice, r *record) (Notice, bool) {
 		g.Blocks = append(g.Blocks, FailureOn{Node: r.Node, Resource: f.Resource, Reason: f.Reason, Fence: fence, Stray: f.Stray, Boot: r.Boot})
 		n.Kind = "blocked"
 		if fence && s.spares(g, r.Node) == "" {
-			n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; that is a reason to fence %s", r.Group, f.Resource, r.Node, f.Reason, r.Node)
+			n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; this calls for fencing %s", r.Group, f.Resource, r.Node, f.Reason, r.Node)
 			return n, true
 		}
 		n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; the group starts nowhere until `haven resource cleanup %s`",
@@ -85,7 +85,7 @@ func (s *state) applyFailure(n Notice, r *record) (Notice, bool) {
 			n.Text += fmt.Sprintf("; on_failure = \"block\": nothing is touched until `haven resource cleanup %s`", r.Group)
 		case config.FailFence:
 			g.Blocks = append(g.Blocks, FailureOn{Node: r.Node, Resource: f.Resource, Reason: f.Reason, Fence: true})
-			n.Text += fmt.Sprintf("; on_failure = \"fence\": that is a reason to fence %s", r.Node)
+			n.Text += fmt.Sprintf("; on_failure = \"fence\" calls for fencing %s", r.Node)
 		}
 	}
 	slices.SortFunc(g.Failures, func(a, b Failure) int {

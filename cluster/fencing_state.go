@@ -197,7 +197,7 @@ func (s *state) forgetNode(o *committed) {
 	s.confirmOff(o)
 	if ns := s.Nodes[o.Node]; ns != nil {
 		ns.Forgotten, ns.Start = true, ""
-		o.notice.Text = o.Node + " is given up: it loses its vote and rejoins if it comes back"
+		o.notice.Text = o.Node + " is forgotten: it loses its vote and rejoins if it comes back"
 	}
 }
 

@@ -93,7 +93,7 @@ func (c *coordinator) goneBecause(node string) string {
 	if c.presenceOf(node) == silent {
 		return fmt.Sprintf("%s has been silent for %v", node, c.replica.deadtime())
 	}
-	return node + " is not here"
+	return node + " has left the cluster, or has not joined yet"
 }
 
 // mightRun returns the nodes that could be running a group: those in its definition,

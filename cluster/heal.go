@@ -163,7 +163,7 @@ func (l *leadership) ledAtMeeting(lineage string, now Instant) int64 {
 // store or came back with an old disk. Promises made under that id no longer count.
 func (hl *healer) expelled(by string) {
 	r := hl.replica
-	r.note("warn", "rejoin", "", "", "the store of this node is no longer part of the cluster: it is set aside, and this node rejoins")
+	r.note("warn", "rejoin", "", "", "the store of this node is no longer part of the cluster: it is kept as a backup, and this node rejoins")
 	r.restartEmpty(by)
 }
 
@@ -174,7 +174,7 @@ func (hl *healer) overruled(by string, after uint64) {
 	if r.disk.busy() || r.log.ready != nil {
 		return // the leader will repeat the message
 	}
-	r.note("error", "rejoin", "", "", "the other nodes have lost decisions that are stored here, and %s decides without them: this node sets its log aside and rejoins", by)
+	r.note("error", "rejoin", "", "", "the other nodes have lost decisions that are stored here, and %s decides without them: this node keeps its log as a backup and rejoins", by)
 	if s, err := r.log.stateAtEnd(func(*state) bool { return true }); err == nil {
 		hl.begin(r.step, s, func(n Notice) bool { return n.Index > after })
 	}
@@ -207,7 +207,7 @@ func (hl *healer) surrender(to string) {
 	if r.disk.busy() || r.log.ready != nil {
 		return // the two will meet again in a moment
 	}
-	r.note("warn", "heal", "", "", "%s decides for the cluster: this node sets its own log aside and follows", to)
+	r.note("warn", "heal", "", "", "%s decides for the cluster: this node keeps its own log as a backup and follows", to)
 	if r.log.state.isVoter(r.log.id) { // a lineage can continue without a learner
 		hl.former = r.id.Lineage
 	}
@@ -215,22 +215,22 @@ func (hl *healer) surrender(to string) {
 	hl.begin(r.step, r.log.state, func(n Notice) bool { return n.Wall >= forked })
 	// The store keeps the old log until the winner has taken this node in: if it
 	// dies before that, nothing is lost.
-	hl.laid = &laidAside{log: r.log, id: r.id, to: to, at: r.now, kin: r.heardInLineage}
+	hl.laid = &laidAside{log: r.log, id: r.id, to: to, at: r.now, heard: r.heardInLineage}
 	r.forgetHistory()
 	r.greeter.sendHello(to)
 }
 
 // laidAside is a history that this node has given up but still has stored.
 type laidAside struct {
-	log *raftLog
-	id  Identity
-	to  string // the winner
-	at  Instant
-	kin map[string]Instant
+	log   *raftLog
+	id    Identity
+	to    string // the winner
+	at    Instant
+	heard map[string]Instant // replica.heardInLineage
 }
 
 // takeBack returns to a history that was laid aside when the winner of the heal
-// has fallen silent before it took this node in.
+// fell silent before this node had joined.
 func (hl *healer) takeBack() {
 	r := hl.replica
 	l := hl.laid
@@ -244,8 +244,8 @@ func (hl *healer) takeBack() {
 	if !r.surelyElapsed(heard, r.deadtime()) {
 		return
 	}
-	r.note("warn", "heal", "", "", "%s has fallen silent before it took this node in: this node goes back to its own log", l.to)
-	r.log, r.id, r.heardInLineage, hl.laid, hl.healing = l.log, l.id, l.kin, nil, healing{}
+	r.note("warn", "heal", "", "", "%s fell silent before this node had joined: this node goes back to its own log", l.to)
+	r.log, r.id, r.heardInLineage, hl.laid, hl.healing = l.log, l.id, l.heard, nil, healing{}
 	r.unfollow()
 	r.elect.logResumed()
 	r.touch()

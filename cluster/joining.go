@@ -62,7 +62,7 @@ func (ad *admission) decideInOrOut(node string, ns *nodeState, p *peer) {
 // another history.
 func (ad *admission) proposeIn(node string, ns *nodeState, p *peer) {
 	c := ad.coordinator
-	r := record{Kind: recordIn, Node: node, Boot: p.boot, Start: p.start, Why: node + " is in", Dropped: p.Dropped, Former: p.Former}
+	r := record{Kind: recordIn, Node: node, Boot: p.boot, Start: p.start, Why: node + " has joined", Dropped: p.Dropped, Former: p.Former}
 	if ns.In && ns.Boot == p.boot {
 		r.Why = node + ": its daemon was restarted"
 	}

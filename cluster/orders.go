@@ -167,7 +167,7 @@ func (l *raftLog) orderResult(o *Order) *OrderResult {
 func (c *Core) reload(ev Reload) {
 	if !c.replica.log.hasState() {
 		c.replica.file, c.replica.digest = ev.Config, ev.Digest
-		c.emit(Reply{ID: ev.ID, Result: OrderResult{Text: "read; there is no cluster yet"}})
+		c.emit(Reply{ID: ev.ID, Result: OrderResult{Text: "the file is loaded; there is no cluster yet"}})
 		return
 	}
 	if why := unchangeable(&c.replica.log.state.Config, &ev.Config, false); why != "" {
@@ -239,7 +239,7 @@ func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 		return true
 	}
 	if heard, ok := c.replica.heard[node]; ok && c.now.Longest(heard) <= c.replica.deadtime() {
-		c.reply(id, OrderResult{Code: CodeUnsafe, Text: node + " is heard: it is not off"})
+		c.reply(id, OrderResult{Code: CodeUnsafe, Text: node + " answers: it is not off"})
 		return true
 	}
 	if c.replica.log == nil {
@@ -253,9 +253,9 @@ func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 		case c.replica.id.Lineage != "":
 			c.reply(id, OrderResult{Text: "the cluster is formed without " + node})
 		case len(voters) > 0 && voters[0] != c.node:
-			c.reply(id, OrderResult{Code: CodeAgain, Text: fmt.Sprintf("noted; the cluster is formed by %s: give this order there", voters[0])})
+			c.reply(id, OrderResult{Code: CodeAgain, Text: fmt.Sprintf("%s forms the cluster: give this order there too", voters[0])})
 		default:
-			c.reply(id, OrderResult{Text: "noted; the cluster is formed without " + node + " as soon as the others are there: " + c.waitingFor()})
+			c.reply(id, OrderResult{Text: "the cluster will be formed without " + node + " as soon as the other nodes are up: " + c.waitingFor()})
 		}
 		return true
 	}

@@ -66,7 +66,7 @@ func place(s *state, g *groupState, see func(node string) presence, by nodeFacts
 		case silent:
 			return no(ReasonSilent, "%s has been silent for deadtime", node)
 		case absent:
-			return no(ReasonNotIn, "%s is not here", node)
+			return no(ReasonNotIn, "%s has left the cluster, or has not joined yet", node)
 		case awaited:
 			return no(ReasonAwaited, "%s has not answered yet", node)
 		}
@@ -156,7 +156,7 @@ func place(s *state, g *groupState, see func(node string) presence, by nodeFacts
 	}
 	if can[holder] {
 		if bound != "" {
-			return choose(holder, ReasonBound, "it must stay here just now: "+by.standing(holder).Sole)
+			return choose(holder, ReasonBound, "it must stay here for now: "+by.standing(holder).Sole)
 		}
 		if soft(holder) {
 			for _, node := range nodes {

@@ -133,7 +133,7 @@ func (c *coordinator) heedPeers() {
 			c.touch()
 			c.placer.fellSilent(node)
 			if ns != nil && ns.In {
-				c.note("error", "silent", "", "", "%s is silent: unheard for %v on every link", node, c.replica.deadtime())
+				c.note("error", "silent", "", "", "%s is silent: no heartbeat for %v on any link", node, c.replica.deadtime())
 			}
 		}
 	}

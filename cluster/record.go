@@ -209,7 +209,7 @@ func (s *state) apply(index uint64, r *record) (n Notice, ok bool) {
 	}
 	for _, d := range r.Dropped {
 		d.Kind, d.Level, d.Index = "dropped", "warn", index
-		d.Text = "dropped when the two halves met again: " + d.Text
+		d.Text = "dropped when the partition healed: " + d.Text
 		s.remember(d)
 		if d.Digest != "" {
 			s.supersede(d.Digest) // that node's file still has it

@@ -177,7 +177,7 @@ func (c *Core) waitingFor() string {
 	if len(missed) > 0 {
 		t := "not heard: " + strings.Join(missed, ", ")
 		if c.replica.log == nil {
-			t = "a new cluster is formed when every voter is there; " + t
+			t = "a new cluster is formed when every voter is up; " + t
 		}
 		return t
 	}

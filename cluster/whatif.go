@@ -26,7 +26,7 @@ func (c *coordinator) without(node string) prediction {
 func (c *coordinator) whatIf(o *Order) *OrderResult {
 	s, node := c.log.state, o.Node
 	if see := c.presenceOf(node); see != present {
-		return refuse(CodeNowhere, "%s is not here now: haven status --why shows where the groups run without it", node)
+		return refuse(CodeNowhere, "%s is not online: haven status --why shows where the groups run without it", node)
 	}
 	res := &OrderResult{Text: "nothing has been done: this is what would happen", Node: node}
 	w, decides := c.without(node), !s.isVoter(s.node(node).RaftID) || c.admission.tolerableLosses() > 0

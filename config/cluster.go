@@ -56,11 +56,11 @@ type Cluster struct {
 type TwoNode string
 
 const (
-	// Takeover continues alone after deadtime, as Heartbeat and keepalived do.
+	// Takeover goes on alone after deadtime, as Heartbeat and keepalived do.
 	Takeover TwoNode = "takeover"
-	// TwoNodeFence continues alone after the other has been fenced.
+	// TwoNodeFence goes on alone after the other has been fenced.
 	TwoNodeFence TwoNode = "fence"
-	// StopAlone lets neither node continue alone.
+	// StopAlone lets neither node go on alone.
 	StopAlone TwoNode = "stop"
 )
 

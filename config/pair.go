@@ -27,7 +27,7 @@ func (c *Cluster) Pair(one, other string) (pair *Cluster, why string) {
 	return &two, why
 }
 
-// describeLastNode describes whether the last of three or more nodes continues alone.
+// describeLastNode describes whether the last of three or more nodes goes on alone.
 func describeLastNode(c *Cluster) string {
 	voters := c.Voters()
 	if len(voters) < 3 {

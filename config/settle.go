@@ -37,7 +37,7 @@ func (k *checker) twoNode() {
 	}
 	where := k.first([]string{"quorum", "two_node"}, device)
 	if bare := unfenced(c, c.Voters()); c.TwoNode == TwoNodeFence && len(bare) > 0 {
-		what := `two_node = "fence" lets a node continue alone after it has fenced the other one`
+		what := `two_node = "fence" lets a node go on alone after it has fenced the other one`
 		if len(c.Fencing) > 0 {
 			what += ", and is the default with [fencing]"
 		}
@@ -49,7 +49,7 @@ func (k *checker) twoNode() {
 	where = k.at("quorum", "boot_alone")
 	switch {
 	case c.TwoNode == StopAlone && c.BootAlone == BootTakeover:
-		k.wrong(where, `boot_alone = "takeover" and two_node = "stop" contradict each other: the first lets a node continue alone, the second forbids it`, `boot_alone = "wait", or two_node = "takeover"`)
+		k.wrong(where, `boot_alone = "takeover" and two_node = "stop" contradict each other: the first lets a node go on alone, the second forbids it`, `boot_alone = "wait", or two_node = "takeover"`)
 	case c.TwoNode != TwoNodeFence && c.BootAlone == BootFence:
 		k.wrong(where, fmt.Sprintf(`boot_alone = "fence" and two_node = %q contradict each other: that two_node never fences`, c.TwoNode), `two_node = "fence", or boot_alone = "wait"`)
 	case c.TwoNode == TwoNodeFence && c.BootAlone == BootTakeover:

@@ -350,7 +350,7 @@ func (g *goal) forgotten(s cluster.Status) verdict {
 	if ok && n.Voter {
 		return pending("node %s has not given up its vote yet", n.Name)
 	}
-	return done("node %s is given up: it has no vote, and joins as a new node if it returns", g.order.Node)
+	return done("node %s is forgotten: it has no vote, and joins as a new node if it returns", g.order.Node)
 }
 
 // maintenance is the goal for a node or the whole cluster.

@@ -132,7 +132,7 @@ func TestGoal(t *testing.T) {
 		{"confirm", cluster.Order{Verb: cluster.OrderConfirm, Node: "n2"}, "",
 			[]cluster.Status{n2("offline", fencing("failed", 1)), n2("fenced", func(n *cluster.NodeStatus) { n.Fenced = true })}, 0, "node n2 is off"},
 		{"forget", cluster.Order{Verb: cluster.OrderForget, Node: "n2"}, "",
-			[]cluster.Status{n2("offline", nil), n2("offline", func(n *cluster.NodeStatus) { n.Voter = false })}, 0, "node n2 is given up"},
+			[]cluster.Status{n2("offline", nil), n2("offline", func(n *cluster.NodeStatus) { n.Voter = false })}, 0, "node n2 is forgotten"},
 		{"maintenance of a group", cluster.Order{Verb: cluster.OrderMaintenance, Group: "web"}, "",
 			[]cluster.Status{on(web("running", "n1")), on(web("running", "n1", left)), on(web("running", "n1", left, kept))}, 0, "group web is in maintenance; undo: haven resource maintenance web off"},
 		{"maintenance of a group that runs nowhere", cluster.Order{Verb: cluster.OrderMaintenance, Group: "web"}, "",

@@ -104,7 +104,7 @@ func configuration(_ context.Context, m *Machine) (found []cause) {
 		}
 		do := p.Fix
 		if do == "" {
-			do = "haven configure verify shows the place"
+			do = "haven configure verify shows the file and line"
 		}
 		found = append(found, cause{where + strings.Join(strings.Fields(p.What), " "), do})
 	}

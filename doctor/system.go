@@ -196,7 +196,7 @@ func confinement(ctx context.Context, m *Machine) (found []cause) {
 		}
 		if name := names[words["comm"]]; name != "" {
 			delete(names, words["comm"]) // once is enough
-			found = append(found, cause{fmt.Sprintf("%s has denied %s access to %s in the last day", who, name, what), "docs/confinement.md has the line for it; do not switch " + who + " off"})
+			found = append(found, cause{fmt.Sprintf("%s has denied %s access to %s in the last day", who, name, what), "docs/confinement.md shows how to allow it; do not switch " + who + " off"})
 		}
 	}
 	return found

@@ -68,7 +68,7 @@ func TestStart(t *testing.T) {
 			}},
 		{name: "outdated", recording: "proc/outdated", state: agents.Failed, reason: "its data is Outdated: the newer data is on n2", atMost: time.Second},
 		{name: "new on both", recording: "proc/new", state: agents.Failed, reason: "once: drbdadm primary --force r0", atMost: time.Second},
-		{name: "resynchronisation that takes too long", recording: "proc/target", state: agents.Failed, reason: "9.9 %, 109 MiB/s, 14m2s left; it can become Primary when that is done", atMost: time.Second},
+		{name: "resynchronisation that takes too long", recording: "proc/target", state: agents.Failed, reason: "9.9 %, 109 MiB/s, 14m2s left; it can become Primary afterwards", atMost: time.Second},
 		{name: "consistent, peer away: comes later", recording: "proc/consistent", state: agents.Running, asks: "drbdadm primary r0", atLeast: time.Second, atMost: 3 * time.Second,
 			steps: func(h *host) map[string]func() process.Output {
 				return map[string]func() process.Output{"drbdadm primary r0": h.becomes("proc/alone")}

@@ -51,7 +51,7 @@ func (s *Status) promotable(spent, left time.Duration, met bool, connect time.Du
 		if v.Sync != nil && v.Sync.Left > 0 && v.Sync.Left < left && !v.Sync.Stalled && !strings.HasPrefix(v.Replication, "Paused") {
 			return waiting, text
 		}
-		return never, text + "; it can become Primary when that is done"
+		return never, text + "; it can become Primary afterwards"
 	}
 	coming := slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection != standAlone && !p.client() })
 	if !met && !s.meets() && coming && spent < connect {

@@ -41,8 +41,8 @@ func TestAddresses(t *testing.T) {
 		{r: ip(" "), wrong: "no address is given"},
 		{r: args("10.0.0.1", "10.0.0.1"), wrong: "given twice"},
 		{r: args("10.0.0.1/24"), wrong: "write 10.0.0.1"},
-		{r: args("eth0"), wrong: "is no IP address"},
-		{r: args("10.0.0.1", "start"), wrong: `"start" is no IP address`},
+		{r: args("eth0"), wrong: "is not an IP address"},
+		{r: args("10.0.0.1", "start"), wrong: `"start" is not an IP address`},
 		{r: config.Resource{Args: []string{"10.0.0.1"}, Params: map[string]string{"ip": "10.0.0.2"}}, wrong: "given twice, in the line"},
 		{r: config.Resource{Params: map[string]string{"nic": "eth0"}}, wrong: `unknown parameter "nic"`},
 		{r: args(slices.Collect(func(yield func(string) bool) {

@@ -14,7 +14,7 @@ func (d *draw) losses(seed uint64) {
 	if d.voters < 3 || d.chance(0.5) || slices.ContainsFunc(d.s.Actions, ends) {
 		return
 	}
-	// The last two may continue alone only with settings that are valid for two
+	// The last two may go on alone only with settings that are valid for two
 	// nodes.
 	if two := d.fencing && !d.selfFencing; two || d.chance(0.7) {
 		for i, line := range d.s.Setup {

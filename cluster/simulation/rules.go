@@ -439,7 +439,7 @@ func (r *rules) quorumAtRisk(n *node) bool {
 		return true // each restart holds a vote back; together they outlast G
 	}
 	if up*2 <= len(votes) && (!w.alonePossible() || n.adopts || n.disk.full) {
-		return true // a daemon does not continue alone if it never heard its peer, or cannot store that
+		return true // a daemon does not go on alone if it never heard its peer, or cannot store that
 	}
 	return false
 }

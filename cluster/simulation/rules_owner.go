@@ -230,7 +230,7 @@ func (r *rules) overlapLimit(g *groupTruth) time.Duration {
 	return limit
 }
 
-// alonePossible reports whether one of two voters may continue alone, by the
+// alonePossible reports whether one of two voters may go on alone, by the
 // operator's file or by an older configuration still in force. It is also true
 // for the time of a heal after the last node of a larger cluster has done so.
 func (w *World) alonePossible() bool {

@@ -82,7 +82,7 @@ func (c *cli) printVerification(s *source, v verification, loaded *config.Loaded
 		fmt.Fprintf(c.err, "haven: %s has %s: it cannot be used\n", s.path(), control.Count(len(v.Mistakes), "mistake"))
 		return
 	}
-	text := fmt.Sprintf("%s is good: cluster %s, %s, %s", s.path(), loaded.Cluster.Name,
+	text := fmt.Sprintf("%s is valid: cluster %s, %s, %s", s.path(), loaded.Cluster.Name,
 		control.Count(len(loaded.Cluster.Nodes), "node"), control.Count(len(loaded.Cluster.Groups), "group"))
 	if len(v.Warnings) > 0 {
 		text += ", " + control.Count(len(v.Warnings), "warning")

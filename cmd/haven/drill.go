@@ -161,7 +161,7 @@ func (c *cli) drill(ctx context.Context, client *control.Client, d *drill, word 
 
 func (d *drill) checkFlags() error {
 	if !slices.Contains([]string{byMove, byService, byPower}, d.how) {
-		return usage("--how %q: it takes move, service or power", d.how)
+		return usage("--how %q: expected move, service or power", d.how)
 	}
 	if d.stay < time.Second || d.timeout <= d.stay {
 		return usage("--stay %v --timeout %v: at least 1s, and less than the timeout", d.stay, d.timeout)
@@ -232,7 +232,7 @@ func (d *drill) unsafe(ctx context.Context, client *control.Client) (why []strin
 		add("it does not run, it is %s", g.State)
 		return why, nil
 	case g.Bound != "":
-		add("it must stay on %s just now: %s", g.Owner, g.Bound)
+		add("it must stay on %s for now: %s", g.Owner, g.Bound)
 	case len(g.Parted) > 0:
 		add("two copies of its data differ")
 	case !g.Movable():

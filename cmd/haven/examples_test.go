@@ -40,7 +40,7 @@ func TestExamples(t *testing.T) {
 			if strings.Contains(out, "no such agent") && strings.Contains(out, "fence_") && os.Getenv("HAVEN_TEST_FENCE_AGENTS") != "required" {
 				t.Skip("fence-agents is not on this machine")
 			}
-			if code != 0 || !strings.Contains(out, "is good") {
+			if code != 0 || !strings.Contains(out, "is valid") {
 				t.Errorf("exit code %d:\n%s", code, out)
 			}
 		})

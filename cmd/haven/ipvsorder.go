@@ -160,7 +160,7 @@ func canWait(o cluster.Order, r control.DirectorReport) error {
 	case len(found) == 0:
 		return fail(cluster.CodeNoSuch, "--wait: no director on %s has a server %s: nothing has been ordered; without --wait the cluster is asked", r.Node, o.Server)
 	case o.Verb != cluster.OrderEnable && !slices.ContainsFunc(found, func(p place) bool { return p.director.Role.InTable() }):
-		return fail(cluster.CodeError, "--wait: the connections of %s are not in the table of %s, where the director only stands by: nothing has been ordered; give the order where it runs (haven ipvs status), or without --wait", o.Server, r.Node)
+		return fail(cluster.CodeError, "--wait: the connections of %s are not in the table of %s, where the director is on standby: nothing has been ordered; give the order where it runs (haven ipvs status), or without --wait", o.Server, r.Node)
 	}
 	return nil
 }
@@ -264,7 +264,7 @@ func effect(o cluster.Order, node string, found []place) (text string, finished 
 		}
 	}
 	if !slices.ContainsFunc(found, func(p place) bool { return p.director.Role.InTable() }) {
-		return fmt.Sprintf("%s is enabled; %s only stands by and has no table", o.Server, node), true
+		return fmt.Sprintf("%s is enabled; %s is on standby and has no table", o.Server, node), true
 	}
 	return o.Server + " serves", true
 }

@@ -61,7 +61,7 @@ On a node of the cluster use the agent realserver instead.`,
 		},
 	}
 	cmd.Flags().BoolVar(&remove, "remove", false, "take the addresses off lo again")
-	cmd.Flags().StringVar(&form, "print", "", "print what makes it permanent: "+strings.Join(realserver.Forms, ", "))
+	cmd.Flags().StringVar(&form, "print", "", "print a configuration that makes it permanent: "+strings.Join(realserver.Forms, ", "))
 	cmd.Flags().StringVar(&runDir, "run-dir", "/run/haven", "directory for the previous settings; must be emptied at boot")
 	_ = cmd.RegisterFlagCompletionFunc("print", cobra.FixedCompletions(realserver.Forms, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
@@ -105,7 +105,7 @@ func (c *cli) setupRealserver(host *realserver.Host, addrs []netip.Addr) error {
 		}
 	}
 	if !c.json {
-		c.printf("until the next boot; haven ipvs realserver-setup --print systemd %s shows what makes it permanent\n", joined(addrs))
+		c.printf("until the next boot; haven ipvs realserver-setup --print systemd %s shows how to make it permanent\n", joined(addrs))
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ func TestRealserverSetup(t *testing.T) {
 	}{
 		{"", cluster.CodeUsage, "which addresses?"},
 		{"10.0.0.100/24", cluster.CodeUsage, "write 10.0.0.100"},
-		{"web", cluster.CodeUsage, `"web" is no IP address`},
+		{"web", cluster.CodeUsage, `"web" is not an IP address`},
 		{"10.0.0.100 --print netplan", cluster.CodeUsage, "known are systemd, networkd, ifupdown, sysctl"},
 		{"10.0.0.100 --print systemd --remove", cluster.CodeUsage, "do not go together"},
 		{"2001:db8::100 --print sysctl", cluster.CodeUsage, "IPv6 needs no settings"},

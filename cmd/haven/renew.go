@@ -21,7 +21,7 @@ func (c *cli) renewCommand() *cobra.Command {
 moved: the node is in maintenance meanwhile. Packages do this when they are upgraded.
 
 It is refused while another node that votes is away, since the others might then be without
-quorum for a moment: the old daemon goes on.`,
+quorum for a moment: the old daemon keeps running.`,
 		Example: "  haven node renew",
 		Args:    none, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.renew(cmd.Context(), &w) },
@@ -52,7 +52,7 @@ func (c *cli) renew(ctx context.Context, w *waiting) error {
 		}
 	}
 	if err := c.restart(ctx); err != nil {
-		return fail(cluster.CodeError, "the daemon did not start again: %v; services run on, and nothing takes over from this node: journalctl -u havend; when it runs: haven node ready", err)
+		return fail(cluster.CodeError, "the daemon did not start again: %v; services keep running, and nothing takes over from this node: journalctl -u havend; when it runs: haven node ready", err)
 	}
 	if resting {
 		return nil

@@ -25,7 +25,7 @@ func TestRenew(t *testing.T) {
 		{name: "in maintenance already", before: func(s *cluster.Status) { s.Nodes[0].Maintenance = true }, done: "restart"},
 		{name: "a voter is away", before: func(s *cluster.Status) { s.Nodes[2].State = "offline" }, code: 75, says: "w1 is offline"},
 		{name: "no quorum", refuses: cluster.OrderMaintenance, done: "maintenance", code: 106, says: "refused"},
-		{name: "the new version does not start", fails: errors.New("exit status 1"), done: "maintenance restart", code: 1, says: "services run on"},
+		{name: "the new version does not start", fails: errors.New("exit status 1"), done: "maintenance restart", code: 1, says: "services keep running"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := office()

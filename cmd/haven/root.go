@@ -44,7 +44,7 @@ func flagError(err error) error {
 	if takes == "" {
 		return err
 	}
-	return usage("--%s %q: it takes %s", invalid.GetFlag().Name, invalid.GetValue(), takes)
+	return usage("--%s %q: expected %s", invalid.GetFlag().Name, invalid.GetValue(), takes)
 }
 
 // shortcuts makes the noun optional for verbs that only groups or only nodes have: haven move web n2.

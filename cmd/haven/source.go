@@ -53,7 +53,7 @@ func (s *source) name(args []string) error {
 	case s.splitBrain != "" && s.splitBrain != "accepted":
 		return usage("--split-brain %q: the only valid value is accepted", s.splitBrain)
 	case s.splitBrain != "" && s.heartbeat == "":
-		return usage(`--split-brain goes with --heartbeat; a haven.toml says split_brain = "accepted" in the group`)
+		return usage(`--split-brain needs --heartbeat; a haven.toml says split_brain = "accepted" in the group`)
 	}
 	s.file = defaultConfig
 	if len(args) == 1 {

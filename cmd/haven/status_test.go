@@ -75,7 +75,7 @@ var situations = []struct {
 		group(s, "db").State = "unknown"
 	}, nil, 2},
 	{"no-cluster-yet", func(s *cluster.Status) {
-		s.Coordinator, s.Quorum, s.Waiting, s.Index, s.Term = "", false, "a new cluster is formed when every voter is there; not heard: w1", 0, 0
+		s.Coordinator, s.Quorum, s.Waiting, s.Index, s.Term = "", false, "a new cluster is formed when every voter is up; not heard: w1", 0, 0
 		s.Nodes[0].State, s.Nodes[1].State, s.Nodes[2].State = "pending", "pending", "offline"
 		for i := range s.Groups {
 			g := &s.Groups[i]

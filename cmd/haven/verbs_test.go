@@ -80,8 +80,8 @@ func TestHistory(t *testing.T) {
 	if text, _ := x.haven(t, "history", "-n", "1"); text != "2026-03-14 02:59:00.000  WARN check haproxy fails on n1: "+refused+"\n" {
 		t.Errorf("a check in the history: %q", text)
 	}
-	x.journal.Append(cluster.Notice{Wall: now3am - 20*minute, Level: "info", Kind: "in", Text: "n2 is in"})
-	if text, _ := x.haven(t, "history"); strings.Index(text, "n2 is in") > strings.Index(text, "n2 has been silent") || !strings.Contains(text, "n2 is in") {
+	x.journal.Append(cluster.Notice{Wall: now3am - 20*minute, Level: "info", Kind: "in", Text: "n2 has joined"})
+	if text, _ := x.haven(t, "history"); strings.Index(text, "n2 has joined") > strings.Index(text, "n2 has been silent") || !strings.Contains(text, "n2 has joined") {
 		t.Errorf("a late record is not sorted by its time:\n%s", text)
 	}
 }
@@ -272,13 +272,13 @@ func TestConfigureFiles(t *testing.T) {
 		code int
 		want string
 	}{
-		{"configure verify " + good, 0, good + " is good: cluster office, 3 nodes, 1 group\n"},
+		{"configure verify " + good, 0, good + " is valid: cluster office, 3 nodes, 1 group\n"},
 		{"configure verify " + good, 0, "start elsewhere after:\n  web  1.5s to 2.2s\n"},
 		{"configure verify " + bad, 78, bad + ":"},
 		{"configure verify " + bad, 78, "haven: " + bad + " has 2 mistakes: it cannot be used\n"},
 		{"configure verify " + filepath.Join(dir, "none"), 66, "no such file"},
 		{"configure verify --heartbeat " + filepath.Join(dir, "none"), 66, "no such file"},
-		{"configure verify --node n2 " + good, 0, "is good"},
+		{"configure verify --node n2 " + good, 0, "is valid"},
 		{"configure verify --node n9 " + good, 78, good + ": there is no node n9"},
 		{"configure verify " + storage, 78, storage},
 		{"configure verify " + dir, 1, "not a regular file"},

@@ -18,7 +18,7 @@ state, but changes nothing. The times do not include starting the group.
 
 Exit code 113: a group that runs would run nowhere, or wait for an operator.`,
 		Example:           "  haven what-if n1 down && haven node standby n1 --wait",
-		Args:              between(2, 2, "which node? and then: down"),
+		Args:              between(2, 2, "name a node, and then the word down"),
 		ValidArgsFunction: c.completeNode,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if words[1] != "down" {

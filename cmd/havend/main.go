@@ -107,7 +107,7 @@ func parse(args []string) (*settings, int) {
 		return nil, exitUsage
 	}
 	if s.splitBrain != "" && s.heartbeat == "" {
-		fmt.Fprintln(os.Stderr, `havend: --split-brain goes with --heartbeat; a haven.toml says split_brain = "accepted" in the group`)
+		fmt.Fprintln(os.Stderr, `havend: --split-brain needs --heartbeat; a haven.toml says split_brain = "accepted" in the group`)
 		return nil, exitUsage
 	}
 	if s.socket == "" {

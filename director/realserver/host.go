@@ -316,7 +316,7 @@ func ParseAddress(text string) (netip.Addr, error) {
 		a, err = p.Addr(), nil
 	}
 	if err != nil {
-		return netip.Addr{}, fmt.Errorf("%q is no IP address", text)
+		return netip.Addr{}, fmt.Errorf("%q is not an IP address", text)
 	}
 	return a, checkAddress(a)
 }

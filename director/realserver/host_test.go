@@ -429,8 +429,8 @@ func TestParseAddress(t *testing.T) {
 		{in: "0.0.0.0", wrong: "cannot be the address"},
 		{in: "224.0.0.1", wrong: "cannot be the address"},
 		{in: "::ffff:10.0.0.1", wrong: "write the IPv4 address, 10.0.0.1"},
-		{in: "", wrong: "is no IP address"},
-		{in: "eth0", wrong: "is no IP address"},
+		{in: "", wrong: "is not an IP address"},
+		{in: "eth0", wrong: "is not an IP address"},
 	} {
 		a, err := ParseAddress(c.in)
 		switch {

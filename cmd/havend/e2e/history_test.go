@@ -35,7 +35,7 @@ func TestHistoryOutlivesDaemons(t *testing.T) {
 			}
 		}
 	}
-	const stopped = "web is to stop on n1"
+	const stopped = "web stops on n1"
 	has("n1", stopped, "n2 said goodbye", "n1 leaves: goodbye said") // only n1 saw the last event
 	has("n2", stopped)
 	has("w1", stopped)
