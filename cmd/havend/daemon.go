@@ -67,7 +67,8 @@ type daemon struct {
 	stores      *queue[cluster.Store]
 	holds       chan cluster.Instant
 	rewrites    chan cluster.WriteConfig
-	failed      chan error // fatal errors of the parts
+	failed      chan error    // fatal errors of the parts
+	replayed    chan struct{} // closed by the loop: see afterReplay
 
 	status    atomic.Pointer[cluster.Status]
 	inForce   atomic.Pointer[inForce]
@@ -94,7 +95,7 @@ func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 		settings: s, source: src, log: log,
 		journal: control.NewJournal(5000),
 		inbox:   newQueue[cluster.Event](), stores: newQueue[cluster.Store](), holds: make(chan cluster.Instant, 1), rewrites: make(chan cluster.WriteConfig, 1), failed: make(chan error, 4),
-		changed: make(chan struct{}), replies: map[string]chan cluster.OrderResult{}, ended: map[string]string{},
+		replayed: make(chan struct{}), changed: make(chan struct{}), replies: map[string]chan cluster.OrderResult{}, ended: map[string]string{},
 	}
 	d.read.Store(src.Loaded.Digest)
 	d.refused.Store("")
@@ -162,6 +163,7 @@ func (d *daemon) historyFile() string { return filepath.Join(d.settings.stateDir
 // run starts the parts, runs the loop until it ends, and stops them.
 func (d *daemon) run(ctx context.Context, signals <-chan os.Signal) error {
 	d.began = d.core.Config()
+	d.began.Realtime = d.source.Loaded.Cluster.Realtime // the snapshot may have an older value
 	if d.began.Realtime {
 		goRealtime(d.log)
 	}

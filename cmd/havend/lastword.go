@@ -15,7 +15,7 @@ const verbEnded = "ended"
 // this node is offline or restarting.
 func (d *daemon) announceExit(err error) {
 	q := question{ID: rand.Text(), From: d.source.Node, Verb: verbEnded, Text: err.Error()}
-	for _, n := range d.began.Nodes {
+	for _, n := range d.inForce.Load().config.Nodes {
 		if n.Name != d.source.Node {
 			d.asks.put(n.Name, q)
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"sync"
 	"syscall"
 	"time"
 
@@ -49,6 +50,10 @@ func (d *daemon) loop(ctx context.Context, signals <-chan os.Signal) error {
 	alive.limit, _ = sd.SdWatchdogEnabled(false)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	replayed := sync.OnceFunc(func() {
+		d.publish()
+		close(d.replayed)
+	})
 	var events []cluster.Event
 	for {
 		events = events[:0]
@@ -87,6 +92,7 @@ func (d *daemon) loop(ctx context.Context, signals <-chan os.Signal) error {
 		after = min(after, d.flush())
 		if next := alive.turned(after); len(events) > 0 {
 			timer.Reset(next)
+			replayed()
 		}
 	}
 }

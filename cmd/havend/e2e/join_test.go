@@ -53,8 +53,8 @@ func (c *cluster) untouched(node string) {
 	}
 }
 
-// Three fresh machines form a cluster with only the commands from the guide. Then two of
-// them leave.
+// Three fresh machines form a cluster with only the commands from the guide. They find each
+// other again after a restart. Then two of them leave.
 func TestInitJoinLeave(t *testing.T) {
 	t.Parallel()
 	c := begin(t, threeNodes, options{links: 2, start: []string{}})
@@ -115,6 +115,11 @@ func TestInitJoinLeave(t *testing.T) {
 	})
 	does("n2", join(token))
 	c.formed("n1", "n2")
+	// Both stores begin with a snapshot that knows only n1.
+	for _, n := range []string{"n2", "n1"} {
+		does(n, "systemctl stop; systemctl start")
+		c.formed("n1", "n2")
+	}
 	refuses("n3", join(token), "haven invite")
 	does("n3", strings.Replace(join(invited("n2")), "10.77.1.11", "10.77.1.12 --witness", 1))
 	c.formed()
