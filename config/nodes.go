@@ -9,7 +9,7 @@ import (
 // First returns the haven.toml of a new one-node cluster. If service (address/bits) is not empty,
 // the file has a group for that address.
 func First(cluster, node string, addresses []string, service string) string {
-	text := fmt.Sprintf("# Every key: docs/configuration.md. Change a copy of this file, then: haven configure apply FILE\ncluster = %s\n\n[nodes]\n%s\n\n[groups]\n",
+	text := fmt.Sprintf("# Every key: man haven.toml. Change a copy of this file, then: haven configure apply FILE\ncluster = %s\n\n[nodes]\n%s\n\n[groups]\n",
 		quoteText(cluster), formatNode(Node{Name: node, Addresses: addresses, Votes: 1}))
 	if service != "" {
 		text += "web = " + quoteText(node+" "+service) + "\n"

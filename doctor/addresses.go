@@ -91,14 +91,14 @@ var clouds = []struct{ file, text, name, page, mover string }{
 func cloud(_ context.Context, m *Machine) []cause {
 	// A guest cannot see what its port allows, so warn only before there is a cluster.
 	if m.Cluster == nil && strings.HasPrefix(m.read("/sys/class/dmi/id/product_name"), "OpenStack") {
-		return because("for each node: openstack port set --allowed-address ip-address=ADDRESS PORT; docs/clouds.md#openstack",
+		return because("for each node: openstack port set --allowed-address ip-address=ADDRESS PORT; /usr/share/doc/haven/clouds.md#openstack",
 			"this machine is in OpenStack, which drops an address that its port does not allow")
 	}
 	for _, c := range clouds {
 		if !strings.Contains(m.read("/sys/class/dmi/id/"+c.file), c.text) || c.name == "Hetzner" && m.read("/sys/class/dmi/id/product_name") != "vServer" {
 			continue // a dedicated server is in a network like any other
 		}
-		do := c.mover + " in the group's line: docs/clouds.md#" + c.page
+		do := c.mover + " in the group's line: /usr/share/doc/haven/clouds.md#" + c.page
 		if m.Cluster == nil {
 			return because(do, "this machine is in %s, where an address does not move by itself", c.name)
 		}

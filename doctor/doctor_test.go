@@ -47,7 +47,7 @@ func good() (files, programs map[string]string) {
 }
 
 func show(names ...string) string {
-	return "systemctl show --property=Id,Names,LoadState,ActiveState,UnitFileState,User,FragmentPath,ExecStart " + strings.Join(names, ".service ") + ".service"
+	return "systemctl show --property=Id,Names,LoadState,ActiveState,UnitFileState,User,FragmentPath,ExecStart,NRestarts " + strings.Join(names, ".service ") + ".service"
 }
 
 const filtered = `table inet filter {
@@ -131,9 +131,12 @@ var scenes = []scene{
 	{name: "havend is not enabled", check: "daemon", cause: "not started at boot", do: "systemctl enable havend", programs: map[string]string{show("havend"): unitText("havend", "active", "disabled")}},
 	{name: "havend before its first start", programs: map[string]string{show("havend"): unitText("havend", "inactive", "disabled")}},
 	{name: "havend has been replaced", check: "upgrade", cause: "/usr/sbin/havend has been replaced", do: "haven node renew", files: map[string]string{"/proc/self/exe": "-> /usr/sbin/havend (deleted)"}, change: running},
+	{name: "havend fails at every start", check: "daemon", cause: "has been restarted 82 times", do: "journalctl -u havend", programs: map[string]string{show("havend"): unitText("havend", "activating", "enabled") + "NRestarts=82\n"}},
+	{name: "havend is starting", programs: map[string]string{show("havend"): unitText("havend", "activating", "enabled") + "NRestarts=0\n"}},
+	{name: "havend runs after a restart", programs: map[string]string{show("havend"): unitText("havend", "active", "enabled") + "NRestarts=1\n"}},
 	{name: "havend has failed", check: "daemon", cause: "has ended with an error", do: "journalctl -u havend", programs: map[string]string{show("havend"): unitText("havend", "failed", "enabled")}},
 
-	{name: "AppArmor", check: "confinement", cause: "AppArmor has denied mariadb access to /srv/mysql/ in the last day", do: "docs/confinement.md", programs: map[string]string{
+	{name: "AppArmor", check: "confinement", cause: "AppArmor has denied mariadb access to /srv/mysql/ in the last day", do: "/usr/share/doc/haven/confinement.md", programs: map[string]string{
 		show("mariadb"): unitText("mariadb", "inactive", "disabled") + "ExecStart={ path=/usr/sbin/mariadbd ; argv[]=/usr/sbin/mariadbd }\n",
 		"journalctl --dmesg --since=-24h --output=cat --no-pager --grep=DENIED|denied": `audit: type=1400 audit(1.2:3): apparmor="DENIED" operation="open" profile="/usr/sbin/cupsd" name="/x" pid=2 comm="cupsd"` + "\n" +
 			`audit: type=1400 audit(1.2:3): apparmor="DENIED" operation="open" profile="/usr/sbin/mariadbd" name="/srv/mysql/" pid=1 comm="mariadbd" requested_mask="r"` + "\n"}},

@@ -131,7 +131,7 @@ func (m *Machine) units(ctx context.Context, names ...string) map[string]unit {
 	if len(names) == 0 {
 		return nil
 	}
-	args := []string{"show", "--property=Id,Names,LoadState,ActiveState,UnitFileState,User,FragmentPath,ExecStart"}
+	args := []string{"show", "--property=Id,Names,LoadState,ActiveState,UnitFileState,User,FragmentPath,ExecStart,NRestarts"}
 	for _, n := range names {
 		args = append(args, n+".service")
 	}

@@ -47,12 +47,14 @@ func (m *Machine) runs(unit string) bool {
 		})
 }
 
-// daemon finds a havend that has failed, or is not enabled at boot.
+// daemon finds a havend that has failed, keeps restarting, or is not enabled at boot.
 func daemon(ctx context.Context, m *Machine) []cause {
 	u := m.units(ctx, "havend")["havend"]
 	switch {
 	case u["ActiveState"] == "failed":
 		return because("journalctl -u havend -n 20 says why; then systemctl restart havend", "havend has ended with an error, and is not started again")
+	case u["ActiveState"] == "activating" && u["NRestarts"] != "" && u["NRestarts"] != "0": // with Restart=always it is never "failed"
+		return because("journalctl -u havend -n 20 says why", "havend is not up, and has been restarted %s times", u["NRestarts"])
 	case u.active() && u["UnitFileState"] == "disabled":
 		return because("systemctl enable havend", "havend is not started at boot")
 	}
@@ -196,7 +198,7 @@ func confinement(ctx context.Context, m *Machine) (found []cause) {
 		}
 		if name := names[words["comm"]]; name != "" {
 			delete(names, words["comm"]) // once is enough
-			found = append(found, cause{fmt.Sprintf("%s has denied %s access to %s in the last day", who, name, what), "docs/confinement.md has the line for it; do not switch " + who + " off"})
+			found = append(found, cause{fmt.Sprintf("%s has denied %s access to %s in the last day", who, name, what), "/usr/share/doc/haven/confinement.md has the line for it; do not switch " + who + " off"})
 		}
 	}
 	return found

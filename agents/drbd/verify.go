@@ -34,7 +34,7 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 		v.filesystems(i)
 		v.files()
 		if !k.startsAtBoot() {
-			v.warn("nothing on this node brings DRBD up at boot, so the standby receives no data: systemctl enable drbd (with wfc-timeout, see docs/drbd.md)")
+			v.warn("nothing on this node brings DRBD up at boot, so the standby receives no data: systemctl enable drbd (with wfc-timeout, see /usr/share/doc/haven/drbd.md)")
 		}
 	}
 	return v.warnings

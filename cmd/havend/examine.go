@@ -63,6 +63,9 @@ func (d *daemon) askExamination(ctx context.Context, n cluster.NodeStatus, files
 	unknown := func(format string, a ...any) control.Examination {
 		return control.Examination{Node: n.Name, Unknown: fmt.Sprintf(format, a...)}
 	}
+	if n.State == cluster.NodeLeft {
+		return unknown("its daemon has been stopped")
+	}
 	if !control.Present(n) {
 		return unknown("it is %s", n.State)
 	}

@@ -32,7 +32,7 @@ var leftOut = []struct{ keywords, instead string }{
 	{"vrrp_priority checker_priority bfd_priority vrrp_rt_priority checker_rt_priority vrrp_rlimit_* checker_rlimit_* vrrp_no_swap checker_no_swap vrrp_cpu_affinity checker_cpu_affinity max_auto_priority process_names *_process_name child_wait_time umask use_pid_dir random_seed reload_* net_namespace* instance vrf kernel_rx_buf_size", "realtime, at the top of haven.toml, is true by default; set the rest in the unit: systemctl edit havend"},
 	{"nat_mask net_mask", "nothing to write: keepalived has no use for it either"},
 	{"checker_log_all_failures log_all_failures", "haven ipvs status says why a server is down"},
-	{"http_protocol tls_compliant regex* sorry_server_inhibit sorry_server_lvs_method persistence_engine hashed bind_if bind_port payload require_reply min_reply_length max_reply_length misc_path_args", "see check and fallback of [ipvs.NAME] in docs/configuration.md for the available keys"},
+	{"http_protocol tls_compliant regex* sorry_server_inhibit sorry_server_lvs_method persistence_engine hashed bind_if bind_port payload require_reply min_reply_length max_reply_length misc_path_args", "see check and fallback of [ipvs.NAME] in man haven.toml for the available keys"},
 }
 
 // translated are the keywords that have an equivalent.
