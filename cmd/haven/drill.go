@@ -224,8 +224,8 @@ func (d *drill) unsafe(ctx context.Context, client *control.Client) (why []strin
 			add("%s has been moved temporarily, perhaps by another drill: it returns to %s automatically", x.Name, x.Home)
 		}
 	}
-	if d.hasOrders() {
-		add("an operator's order is in force and must be undone first: haven status")
+	for _, o := range d.orders() {
+		add("%s (undo: %s)", o.Text, o.Undo)
 	}
 	switch {
 	case g.State != cluster.GroupRunning || g.Owner == "":
@@ -262,14 +262,15 @@ func (d *drill) unsafe(ctx context.Context, client *control.Client) (why []strin
 	return why, nil
 }
 
-// hasOrders reports whether an operator's order affects the group or its nodes.
-func (d *drill) hasOrders() bool {
+// orders returns the operators' orders that affect the group or its nodes.
+func (d *drill) orders() []control.Ordered {
 	s, g := d.report.Status, d.group
-	touched := s.Maintenance || g.Maintenance || g.Unmanaged || len(g.Bans) > 0 || g.Moved != "" && g.Home == ""
-	for _, n := range s.Nodes {
-		touched = touched || (n.Maintenance || n.Standby) && slices.Contains(d.def.Nodes, n.Name)
+	if g.Home != "" { // a temporary move is reported separately
+		g.Moved = ""
 	}
-	return touched
+	s.Groups, s.Servers = []cluster.GroupStatus{g}, nil
+	s.Nodes = slices.DeleteFunc(slices.Clone(s.Nodes), func(n cluster.NodeStatus) bool { return !slices.Contains(d.def.Nodes, n.Name) })
+	return control.ByHand(s)
 }
 
 func (d *drill) unsafeService(add func(string, ...any)) {

@@ -181,7 +181,9 @@ func TestDrillIsRefused(t *testing.T) {
 	}{
 		{"all is well", "move", func(*cluster.Status) {}, 0, "nothing has been done: --dry-run"},
 		{"a node is missing", "move", func(s *cluster.Status) { s.Nodes[2].State = "offline" }, 107, "the cluster is not healthy"},
-		{"a ban", "move", func(s *cluster.Status) { group(s, "web").Bans = []cluster.Ban{{Node: "n1"}} }, 107, "an operator's order is in force"},
+		{"a ban", "move", func(s *cluster.Status) { group(s, "web").Bans = []cluster.Ban{{Node: "n1"}} }, 107, "group web is banned from n1 (undo: haven resource clear web n1)"},
+		{"a move", "move", func(s *cluster.Status) { group(s, "web").Moved = "n2" }, 107, "group web was moved to n2 (undo: haven resource clear web)"},
+		{"a move of another group", "move", func(s *cluster.Status) { group(s, "db").Moved = "n1" }, 0, "nothing has been done: --dry-run"},
 		{"another drill", "move", func(s *cluster.Status) { group(s, "db").Moved, group(s, "db").Home = "n2", "n1" }, 107, "db has been moved temporarily"},
 		{"the only whole copy", "move", func(s *cluster.Status) { group(s, "web").Bound = "n1 is being brought up to date" }, 107, "must stay on n2"},
 		{"no other node can run it", "move", func(s *cluster.Status) { group(s, "web").Why[1].Code = "lacks" }, 107, "no other node"},
@@ -257,4 +259,11 @@ func TestDrillPower(t *testing.T) {
 	action = config.FenceReboot
 	fate = []cluster.Transition{{Group: "db", What: "stop", From: "n2", Text: "db would run nowhere: banned"}}
 	dry(107, "db would run nowhere")
+}
+
+// TestDrillStages: between two owners the status has no owner to show.
+func TestDrillStages(t *testing.T) {
+	if text := stageText(office(), cluster.GroupStatus{Name: "web", State: cluster.GroupRunning}, "n1"); text != "" {
+		t.Errorf("a group without an owner: %q", text)
+	}
 }

@@ -199,7 +199,9 @@ func stageText(s cluster.Status, g cluster.GroupStatus, home string) string {
 	var parts []string
 	switch g.State {
 	case cluster.GroupStopping, cluster.GroupStarting, cluster.GroupRunning, cluster.GroupFailed, cluster.GroupBlocked:
-		parts = append(parts, g.Name+" is "+string(g.State)+control.On(g.Owner))
+		if g.State != cluster.GroupRunning || g.Owner != "" { // else it is released, and about to stop
+			parts = append(parts, g.Name+" is "+string(g.State)+control.On(g.Owner))
+		}
 	}
 	for _, n := range s.Nodes {
 		if n.Name == home && !control.Present(n) {
