@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"haven/config"
@@ -76,7 +77,7 @@ func (g *Guest) prove(ctx context.Context, address, token string) (*session, *tl
 		case err == nil:
 			return s, conn, nil
 		case errors.As(err, &network) && network.Op == "dial":
-			return nil, nil, fmt.Errorf("%s cannot be reached over TCP: %w; is a firewall between the two? haven doctor there names its line", address, err)
+			return nil, nil, unreachable(address, err)
 		}
 		if last = err; errors.Is(err, ErrRefused) {
 			break
@@ -91,6 +92,19 @@ func (g *Guest) prove(ctx context.Context, address, token string) (*session, *tl
 		last = fmt.Errorf("%w (%w)", ErrRefused, last)
 	}
 	return nil, nil, fmt.Errorf("%s: %w: it is mistyped, used, older than an hour, or that is not the node that made it; haven invite there makes another", address, last)
+}
+
+// unreachable explains an error of Dial.
+func unreachable(address string, err error) error {
+	var lookup *net.DNSError
+	advice := "is a firewall between the two? haven doctor there names its line"
+	switch {
+	case errors.As(err, &lookup):
+		return fmt.Errorf("the name %s does not resolve here: use the address that haven init or haven invite has printed (%w)", lookup.Name, err)
+	case errors.Is(err, syscall.ECONNREFUSED):
+		advice = "use a node's own address, not a service's, and check that havend runs there; else, " + advice
+	}
+	return fmt.Errorf("%s cannot be reached over TCP: %w; %s", address, err, advice)
 }
 
 func proveOnce(ctx context.Context, address, token string) (*session, *tls.Conn, error) {

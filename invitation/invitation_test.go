@@ -10,8 +10,10 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -238,6 +240,19 @@ func TestUnreachableGuest(t *testing.T) {
 	}
 	taken.Close()
 	x.joins(token)
+}
+
+// The advice depends on why the host cannot be reached.
+func TestUnreachableHost(t *testing.T) {
+	for want, cause := range map[string]error{
+		"does not resolve": &net.DNSError{Name: "n1", IsNotFound: true},
+		"havend runs":      os.NewSyscallError("connect", syscall.ECONNREFUSED),
+		"firewall":         os.ErrDeadlineExceeded,
+	} {
+		if err := unreachable("n1:694", &net.OpError{Op: "dial", Err: cause}); !strings.Contains(err.Error(), want) || !errors.Is(err, cause) {
+			t.Errorf("%v: %v", cause, err)
+		}
+	}
 }
 
 func TestGuestBehindAFirewall(t *testing.T) {

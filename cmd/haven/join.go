@@ -40,7 +40,7 @@ func (c *cli) initCommand() *cobra.Command {
 With SERVICE-ADDRESS the cluster gets a group "web" that keeps this address up.
 On failure it removes what it created. It never touches an existing cluster.`,
 		Example: "  haven init 10.0.0.100/24\n  haven init --name office --address 10.0.0.11 --address 192.168.9.11",
-		Args:    between(0, 1, "which address?"), ValidArgsFunction: cobra.NoFileCompletions,
+		Args:    cobra.MatchAll(between(0, 1, "which address?"), serviceAddress), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			host, err := os.Hostname()
 			if err == nil && len(addresses) == 0 {
@@ -59,13 +59,14 @@ On failure it removes what it created. It never touches an existing cluster.`,
 			c.forewarn(cmd.Context())
 			if len(args) == 1 && !c.json && outsideNetworks(args[0]) {
 				c.printFinding(control.Finding{Level: control.Warn, Cause: args[0] + " is in no network of this machine",
-					Symptom: "clients may not find it", Do: "if that is a mistake: haven leave, then haven init with a free address of your own network"}, "")
+					Symptom: "clients may not find it", Do: initAgain}, "")
 			}
 			if err := c.become(cmd.Context(), text, func() error { return key.Generate(defaultKey) }, nil); err != nil {
 				return err
 			}
 			if !c.json {
 				c.printf("cluster %s runs on %s (%s); its configuration is %s\n", name, host, strings.Join(addresses, ", "), defaultConfig)
+				c.warnIfDown(cmd.Context())
 			}
 			return errors.Join(c.invite(cmd.Context()), enable(cmd.Context()))
 		},
@@ -73,6 +74,38 @@ On failure it removes what it created. It never touches an existing cluster.`,
 	cmd.Flags().StringVar(&name, "name", "haven", "the cluster's name, which cannot be changed later")
 	cmd.Flags().StringArrayVar(&addresses, "address", nil, "this machine's address on a network between the nodes; once for each of up to three (default: the one in the service address's network, or else that of its default route)")
 	return cmd
+}
+
+// serviceAddress checks the argument of init, if there is one.
+func serviceAddress(_ *cobra.Command, args []string) error {
+	for _, word := range args {
+		if address, _, _ := strings.Cut(word, "/"); net.ParseIP(address) == nil {
+			return usage("%q is not an IP address: haven init takes a free one for the service, such as 10.0.0.100/24", word)
+		}
+	}
+	return nil
+}
+
+const initAgain = "if that is a mistake: haven leave, then haven init with a free address of your own network"
+
+// warnIfDown waits for the first start of a new cluster's group, and says why it has failed. That
+// is only a warning: during a migration, another machine has the address until Haven is ready.
+func (c *cli) warnIfDown(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	client := c.client()
+	defer client.Close()
+	for r, err := range client.Watch(ctx) {
+		if err != nil || len(r.Groups) == 0 || r.Groups[0].State == cluster.GroupRunning {
+			return
+		}
+		for _, x := range r.Groups[0].Resources {
+			if x.Reason != "" {
+				c.printFinding(control.Finding{Level: control.Warn, Cause: x.Reason, Symptom: "group " + r.Groups[0].Name + " does not run", Do: initAgain}, "")
+				return
+			}
+		}
+	}
 }
 
 // outsideNetworks reports whether a service address is in none of this machine's networks, for
@@ -99,6 +132,9 @@ func usualAddress(service string) ([]string, error) {
 		if own, err := invitation.Towards(to); err == nil && own != far.String() { // else it has the service address already
 			return []string{own}, nil
 		}
+	}
+	if own, err := invitation.Towards(service); err == nil && own == service {
+		return nil, fmt.Errorf("this machine has %s already: choose a free address for the service, or give the machine's own with --address", service)
 	}
 	return nil, errors.New("this machine has no default route: use --address to give the address at which the other nodes reach it")
 }

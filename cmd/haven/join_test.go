@@ -105,3 +105,30 @@ func TestAddressElsewhere(t *testing.T) {
 		}
 	}
 }
+
+// TestInitRefusesWhatIsNoAddress: the word would become a resource of the group.
+func TestInitRefusesWhatIsNoAddress(t *testing.T) {
+	x := newScene(t, office())
+	for _, word := range []string{"n1", "10.0.0.300/24"} {
+		if text, code := x.haven(t, "init", word); code != 64 || !strings.Contains(text, "is not an IP address") {
+			t.Errorf("%s: exit code %d:\n%s", word, code, text)
+		}
+	}
+}
+
+// TestInitTellsOfATakenAddress: the cluster runs, so nothing else would show the mistake.
+func TestInitTellsOfATakenAddress(t *testing.T) {
+	const reason = "02:00:00:00:00:0c answers for it on eth0"
+	for _, taken := range []bool{false, true} {
+		s := office()
+		if g := &s.Groups[0]; taken {
+			g.State, g.Resources[0].Reason = cluster.GroupStopped, reason
+		}
+		var out strings.Builder
+		c := &cli{out: &out, socket: newScene(t, s).socket}
+		c.warnIfDown(t.Context())
+		if got := out.String(); strings.Contains(got, reason) != taken || (got != "") != taken {
+			t.Errorf("taken %t: %q", taken, got)
+		}
+	}
+}
