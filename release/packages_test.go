@@ -85,6 +85,18 @@ func TestPackages(t *testing.T) {
 	}
 }
 
+// TestPackagesPrograms: the programs do not depend on where and when they are built.
+func TestPackagesPrograms(t *testing.T) {
+	if os.Getenv("HAVEN_TEST_DIST") == "" {
+		t.Skip("needs the output of make dist: run make dist-test")
+	}
+	elsewhere := t.TempDir()
+	shell(t, "tar -C .. --exclude=./bin --exclude=./dist -c . | tar -xC "+elsewhere+" --no-same-owner; make -sC "+elsewhere+" build")
+	for _, name := range []string{"haven", "havend"} {
+		shell(t, "cmp ../bin/"+name+" "+elsewhere+"/bin/"+name+" >&2")
+	}
+}
+
 // TestPackagesInstall installs and removes Haven in each documented way, on an overlay of this
 // machine's root. The scenario systemd-package does so under a running cluster.
 func TestPackagesInstall(t *testing.T) {
