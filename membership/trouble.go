@@ -74,7 +74,7 @@ func (l *peerLink) why(now int64) Trouble {
 	switch {
 	case l.keptOut.lasts(now, keptOutFor):
 		return l.keptOut.trouble
-	case l.dialed.lasts(now, dialedFor):
+	case l.dialed.lasts(now, dialedFor) && l.dialed.at > l.heard.Load(): // an earlier dial does not explain this silence
 		return l.dialed.trouble
 	}
 	return ""
