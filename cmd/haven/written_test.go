@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 const manual = "../../docs/commands.md"
@@ -66,7 +67,7 @@ func printedBy(file, command, n string) (string, error) {
 	return "", fmt.Errorf("testdata/%s.txt has no %q", file, command)
 }
 
-// The manual mentions every command and alias.
+// The manual mentions every command, alias and flag.
 func TestManualIsComplete(t *testing.T) {
 	text, err := os.ReadFile(manual)
 	if err != nil {
@@ -83,6 +84,11 @@ func TestManualIsComplete(t *testing.T) {
 		if !strings.Contains(string(text), "`"+cmd.CommandPath()) {
 			t.Errorf("%s is not in the manual", cmd.CommandPath())
 		}
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			if !strings.Contains(string(text), "--"+f.Name) {
+				t.Errorf("%s: its flag --%s is not in the manual", cmd.CommandPath(), f.Name)
+			}
+		})
 		for _, alias := range cmd.Aliases {
 			if !strings.Contains(string(text), "`"+alias+"`") {
 				t.Errorf("%s: its alias %s is not in the manual", cmd.CommandPath(), alias)
