@@ -71,6 +71,9 @@ func TestPackages(t *testing.T) {
 		t.Run("programs for "+arch.deb, func(t *testing.T) {
 			root := t.TempDir()
 			shell(t, "dpkg-deb -x "+again+"/apt/pool/*_"+arch.deb+".deb "+root)
+			if pages := shell(t, "zcat "+root+"/usr/share/man/*/*.gz"); strings.Contains(pages, "\n.TS\n") {
+				t.Error("a manual page has a table, which does not fit a terminal")
+			}
 			for _, name := range []string{"usr/bin/haven", "usr/sbin/havend"} {
 				f, err := elf.Open(filepath.Join(root, name))
 				if err != nil {
