@@ -71,6 +71,9 @@ func TestPackages(t *testing.T) {
 		t.Run("programs for "+arch.deb, func(t *testing.T) {
 			root := t.TempDir()
 			shell(t, "dpkg-deb -x "+again+"/apt/pool/*_"+arch.deb+".deb "+root)
+			if pages := shell(t, "zcat "+root+"/usr/share/man/*/*.gz"); strings.Contains(pages, "\n.TS\n") {
+				t.Error("a manual page has a table, which does not fit a terminal")
+			}
 			for _, name := range []string{"usr/bin/haven", "usr/sbin/havend"} {
 				f, err := elf.Open(filepath.Join(root, name))
 				if err != nil {
@@ -82,6 +85,18 @@ func TestPackages(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// TestPackagesPrograms: the programs do not depend on where and when they are built.
+func TestPackagesPrograms(t *testing.T) {
+	if os.Getenv("HAVEN_TEST_DIST") == "" {
+		t.Skip("needs the output of make dist: run make dist-test")
+	}
+	elsewhere := t.TempDir()
+	shell(t, "tar -C .. --exclude=./bin --exclude=./dist -c . | tar -xC "+elsewhere+" --no-same-owner; make -sC "+elsewhere+" build")
+	for _, name := range []string{"haven", "havend"} {
+		shell(t, "cmp ../bin/"+name+" "+elsewhere+"/bin/"+name+" >&2")
 	}
 }
 
