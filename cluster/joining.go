@@ -63,11 +63,12 @@ func (ad *admission) decideInOrOut(node string, ns *nodeState, p *peer) {
 func (ad *admission) proposeIn(node string, ns *nodeState, p *peer) {
 	c := ad.coordinator
 	r := record{Kind: recordIn, Node: node, Boot: p.boot, Start: p.start, Why: node + " has joined", Dropped: p.Dropped, Former: p.Former}
-	if ns.In && ns.Boot == p.boot {
-		r.Why = node + ": its daemon was restarted"
-	}
-	if p.Healed {
+	switch {
+	case p.Healed:
+		r.Why = node + " has rejoined after a partition"
 		r.Adopt, r.Blocks = c.adoptions(node, p), blocksOf(node, p)
+	case ns.In && ns.Boot == p.boot:
+		r.Why = node + ": its daemon was restarted"
 	}
 	if !c.pending(aboutNode(node)) {
 		c.proposeOnce(aboutNode(node), r)

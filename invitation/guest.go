@@ -97,12 +97,12 @@ func (g *Guest) prove(ctx context.Context, address, token string) (*session, *tl
 // unreachable explains an error of Dial.
 func unreachable(address string, err error) error {
 	var lookup *net.DNSError
-	advice := "is a firewall between the two? haven doctor there names its line"
+	advice := "if a firewall is in the way, haven doctor on that node shows how to open it"
 	switch {
 	case errors.As(err, &lookup):
 		return fmt.Errorf("the name %s does not resolve here: use the address that haven init or haven invite has printed (%w)", lookup.Name, err)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		advice = "use a node's own address, not a service's, and check that havend runs there; else, " + advice
+		advice = "use a node's own address, not a service's, and check that havend runs there; " + advice
 	}
 	return fmt.Errorf("%s cannot be reached over TCP: %w; %s", address, err, advice)
 }
