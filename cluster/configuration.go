@@ -168,6 +168,8 @@ func (c *Core) followConfiguration() {
 	}
 }
 
+const aboutConfig = "configuration"
+
 // decideConfiguration activates a pending configuration and removes the nodes that it no
 // longer names: one voter at a time, and only once they run nothing.
 func (ad *admission) decideConfiguration() {
@@ -248,8 +250,6 @@ func (ad *admission) leavesTwoInContact(leaver uint64) bool {
 	}
 	return true
 }
-
-const aboutConfig = "configuration"
 
 // runsNothing reports whether a node owns no group and has reported all of them stopped, as
 // of their newest entries.

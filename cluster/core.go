@@ -106,7 +106,7 @@ func (c *Core) Step(ev Event, now Instant) []Effect {
 	return c.effects
 }
 
-// dispatch hands an event to the part that handles it.
+// dispatch hands an event to the machine that handles it.
 func (c *Core) dispatch(ev Event) {
 	switch ev := ev.(type) {
 	case Tick:
@@ -230,9 +230,9 @@ func (c *Core) pausedFor(d time.Duration) {
 	}
 }
 
-// received hands a message to the part that it is for. Messages of another
-// lineage never reach raft or the coordinator: two histories can agree in term
-// and index and still say different things.
+// received hands a message to the machine that handles it. Messages of another lineage never
+// reach raft or the coordinator: two histories can agree in term and index and still say
+// different things.
 func (c *Core) received(m *Message) {
 	r := c.replica
 	ok, late := r.admit(m)

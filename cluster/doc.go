@@ -93,10 +93,10 @@
 // Core itself has Step (core.go), the replica's events (news.go), orders (orders.go),
 // the shutdown (leave.go) and Status (view.go, view_nodes.go, view_groups.go).
 //
-// The replica reports to Core through observer. A coordinator treats its own host like
-// any other node: it reads its Condition and gives it an echo (contacted). Host and
-// coordinator read the replica but do not change it, and only a part's own methods change
-// its fields. TestWalls checks that.
+// The replica reports to Core through observer. A coordinator treats its own host like any
+// other node: it reads its Condition and gives it an echo (contacted). Host and coordinator
+// read the replica and call its methods, but do not assign to its fields, and only a part's
+// own methods change its fields. TestWalls checks that.
 //
 // # What keeps the data safe
 //

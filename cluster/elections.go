@@ -62,6 +62,15 @@ func (e *election) promise(beat *Message) {
 	e.answered, e.by, e.daemon = e.replica.now, beat.From, newest{boot: beat.Boot, start: beat.Start}
 }
 
+// caughtUp records that this node has applied everything that the newest beat announced. It
+// also runs between beats, because the next one may never come.
+func (e *election) caughtUp() {
+	r := e.replica
+	if r.follow.from != "" && r.log.applied >= r.follow.goal {
+		e.complete = true
+	}
+}
+
 // mayVote is the voter's promise: it refuses votes and pre-votes until D − k
 // after the newest beat it answered, because the coordinator echoes on the
 // strength of that answer, and for D − k after a start of the daemon, because
@@ -259,14 +268,5 @@ func (e *election) retired(coordinator string) {
 		// Just over deadtime plus the allowance for clock drift, so the ranks still apply.
 		e.heard = r.now.Add(-(r.deadtime() + r.deadtime()/98))
 		e.tried = Instant{}
-	}
-}
-
-// caughtUp records that this node has applied everything that the newest beat announced. It
-// also runs between beats, because the next one may never come.
-func (e *election) caughtUp() {
-	r := e.replica
-	if r.follow.from != "" && r.log.applied >= r.follow.goal {
-		e.complete = true
 	}
 }

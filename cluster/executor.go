@@ -27,6 +27,13 @@ type fenceCall struct {
 	result  FenceReport
 }
 
+// permit is the newest fencing entry that a coordinator has confirmed, and the send time of
+// the request.
+type permit struct {
+	index uint64
+	sent  Instant
+}
+
 // executeFencing runs the attempts that the log assigns to this node. Like a start, each
 // needs an echo that names its entry and answers a request sent after the decision. So a
 // node that was paused, or follows a deposed coordinator, does not fence.
@@ -76,13 +83,6 @@ func (x *executor) dropOldAttempts(s *state) {
 			x.host.touch()
 		}
 	}
-}
-
-// permit is the newest fencing entry that a coordinator has confirmed, and the send time of
-// the request.
-type permit struct {
-	index uint64
-	sent  Instant
 }
 
 // permitted records the permissions to fence that came with the echo of the send time sent.

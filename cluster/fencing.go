@@ -25,9 +25,6 @@ type fencer struct {
 	fenced      stopwatches       // by group: a node was fenced for its failure
 }
 
-// unmark forgets which nodes are in the way. Each round of decisions finds them anew.
-func (f *fencer) unmark() { f.toFence = map[string]string{} }
-
 // fencePause is the pause after a failed attempt.
 const fencePause = 10 * time.Second
 
@@ -64,6 +61,9 @@ func (f *fencer) fenceSilentBlockers(name string, g *groupState) {
 		f.markForFencing(b.Node, name)
 	}
 }
+
+// unmark forgets which nodes are in the way. Each round of decisions finds them anew.
+func (f *fencer) unmark() { f.toFence = map[string]string{} }
 
 // markForFencing records that a group cannot start because a silent node has not been
 // fenced.

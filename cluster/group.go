@@ -25,8 +25,7 @@ type groupState struct {
 	// other machine can have its addresses.
 	Handed bool `json:"handed,omitempty"`
 	// Unproven means that the owner got the group without proof that it is stopped elsewhere.
-	// The owner keeps running resources, but starts none until that is proven
-	// (coordinator.confirm).
+	// The owner keeps running resources, but starts none until that is proven (lease.confirm).
 	Unproven bool `json:"unproven,omitempty"`
 
 	Wanted  bool   `json:"wanted"`

@@ -10,12 +10,6 @@ type healer struct {
 	healing
 }
 
-// replaced is called when the store has the winner's log: there is no way back now.
-func (hl *healer) replaced() { hl.laid = nil }
-
-// takenIn is called when the log has taken this daemon in.
-func (hl *healer) takenIn() { hl.healing = healing{} }
-
 // verdict is what a node does about a Hello from another lineage.
 type verdict int
 
@@ -201,6 +195,9 @@ func (h *healing) begin(at *step, s *state, lost func(Notice) bool) {
 	}
 }
 
+// takenIn is called when the log has taken this daemon in.
+func (hl *healer) takenIn() { hl.healing = healing{} }
+
 // surrender gives up this node's lineage for that of another node. Its groups keep running.
 func (hl *healer) surrender(to string) {
 	r := hl.replica
@@ -228,6 +225,9 @@ type laidAside struct {
 	at    Instant
 	heard map[string]Instant // replica.heardInLineage
 }
+
+// replaced is called when the store has the winner's log: there is no way back now.
+func (hl *healer) replaced() { hl.laid = nil }
 
 // takeBack returns to a history that was laid aside when the winner of the heal
 // fell silent before this node had joined.

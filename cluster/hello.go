@@ -12,15 +12,6 @@ type greeter struct {
 	greeted Instant              // when this node last greeted all others
 }
 
-// recent returns a node's newest Hello, and whether it came within deadtime.
-func (g *greeter) recent(node string) (lastHello, bool) {
-	f, ok := g.hellos[node]
-	return f, ok && g.replica.now.Longest(f.at) <= g.replica.deadtime()
-}
-
-// forget drops the Hello of a node that has joined this lineage since.
-func (g *greeter) forget(node string) { delete(g.hellos, node) }
-
 // lastHello is the newest Hello of a node that has another lineage or no coordinator.
 type lastHello struct {
 	hello   Hello
@@ -30,6 +21,15 @@ type lastHello struct {
 	start   string
 	at      Instant
 }
+
+// recent returns a node's newest Hello, and whether it came within deadtime.
+func (g *greeter) recent(node string) (lastHello, bool) {
+	f, ok := g.hellos[node]
+	return f, ok && g.replica.now.Longest(f.at) <= g.replica.deadtime()
+}
+
+// forget drops the Hello of a node that has joined this lineage since.
+func (g *greeter) forget(node string) { delete(g.hellos, node) }
 
 // sendHellos greets all nodes while this one has no coordinator, in order to form a cluster,
 // join one, or heal a fork.

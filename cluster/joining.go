@@ -15,6 +15,13 @@ type admission struct {
 	demoting    string             // the node that is losing its vote for being away
 }
 
+// welcome is a raft id given to one start of a node's daemon.
+type welcome struct {
+	id    uint64
+	start string
+	sent  Instant
+}
+
 // decideNode takes a node in, lets it go, or changes its vote.
 func (ad *admission) decideNode(n config.Node) {
 	c := ad.coordinator
@@ -182,13 +189,6 @@ func (ad *admission) sendWelcome(node string, w welcome, boot string) {
 	}
 }
 
-// welcome is a raft id given to one start of a node's daemon.
-type welcome struct {
-	id    uint64
-	start string
-	sent  Instant
-}
-
 // goodbyeKnown reports whether every other voter in contact has applied the
 // entry: none of them will take this node's absence for silence.
 func (ad *admission) goodbyeKnown(index uint64) bool {
@@ -207,6 +207,8 @@ func (ad *admission) goodbyeKnown(index uint64) bool {
 	}
 	return known
 }
+
+const aboutVoters = "voters"
 
 // changing reports whether a change of voters is pending. It times out, because raft
 // silently drops a change that comes too early in its term.
@@ -240,5 +242,3 @@ func (ad *admission) votersChanged() {
 		c.lease.beatNow() // the answers to a beat show which nodes have applied it
 	}
 }
-
-const aboutVoters = "voters"

@@ -14,6 +14,14 @@ type roster struct {
 	introduced introduction
 }
 
+// membership caches the members as of an applied index. Every message needs them.
+type membership struct {
+	log     *raftLog
+	applied uint64
+	nodes   []config.Node
+	names   []string
+}
+
 // members are all nodes this one is in contact with: those of the configuration in force, of
 // one that is pending, and those that have not left yet though they are no longer
 // configured.
@@ -22,12 +30,14 @@ func (ro *roster) members() []string {
 	return slices.Clone(ro.cache.names)
 }
 
-// membership caches the members as of an applied index. Every message needs them.
-type membership struct {
-	log     *raftLog
-	applied uint64
-	nodes   []config.Node
-	names   []string
+// others returns the members other than this node.
+func (ro *roster) others() []string {
+	return slices.DeleteFunc(ro.members(), func(n string) bool { return n == ro.replica.node })
+}
+
+func (ro *roster) has(name string) bool {
+	ro.nodes()
+	return slices.Contains(ro.cache.names, name)
 }
 
 // nodes returns the members with their addresses. Callers must not modify the slice.
@@ -108,14 +118,4 @@ func (ro *roster) introducedNodes() []config.Node {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(i.nodes), func(n config.Node) bool { return ro.has(n.Name) })
-}
-
-func (ro *roster) has(name string) bool {
-	ro.nodes()
-	return slices.Contains(ro.cache.names, name)
-}
-
-// others returns the members other than this node.
-func (ro *roster) others() []string {
-	return slices.DeleteFunc(ro.members(), func(n string) bool { return n == ro.replica.node })
 }

@@ -229,7 +229,7 @@ func (l *raftLog) restore(snap *pb.Snapshot) error {
 	return nil
 }
 
-// hasState reports whether there is a log and it has applied anything. h may be nil.
+// hasState reports whether there is a log and it has applied anything. l may be nil.
 func (l *raftLog) hasState() bool { return l != nil && l.applied > 0 }
 
 func (l *raftLog) last() uint64 {
@@ -636,6 +636,21 @@ func (s *state) changeVoters(index uint64, cc *pb.ConfChange, conf *pb.ConfState
 	n.RaftID = id
 }
 
+// changed is the voters after a change, as raft will have them.
+func changed(s *state, cc *pb.ConfChange) *pb.ConfState {
+	without := func(ids []uint64) []uint64 {
+		return slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return id == cc.GetNodeId() })
+	}
+	conf := &pb.ConfState{Voters: without(s.Voters), Learners: without(s.Learners)}
+	switch cc.GetType() {
+	case pb.ConfChangeAddNode:
+		conf.Voters = append(conf.Voters, cc.GetNodeId())
+	case pb.ConfChangeAddLearnerNode:
+		conf.Learners = append(conf.Learners, cc.GetNodeId())
+	}
+	return conf
+}
+
 // snapshot keeps the stored log short.
 func (r *replica) snapshot() {
 	l := r.log
@@ -715,18 +730,3 @@ func (quiet) Fatal(v ...any)                 { panic(fmt.Sprint(v...)) }
 func (quiet) Fatalf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }
 func (quiet) Panic(v ...any)                 { panic(fmt.Sprint(v...)) }
 func (quiet) Panicf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }
-
-// changed is the voters after a change, as raft will have them.
-func changed(s *state, cc *pb.ConfChange) *pb.ConfState {
-	without := func(ids []uint64) []uint64 {
-		return slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return id == cc.GetNodeId() })
-	}
-	conf := &pb.ConfState{Voters: without(s.Voters), Learners: without(s.Learners)}
-	switch cc.GetType() {
-	case pb.ConfChangeAddNode:
-		conf.Voters = append(conf.Voters, cc.GetNodeId())
-	case pb.ConfChangeAddLearnerNode:
-		conf.Learners = append(conf.Learners, cc.GetNodeId())
-	}
-	return conf
-}

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// step is what the parts of a Core share: the time of the present Step and its
-// effects, and what is true of this daemon as a whole. Only Core.Step sets now.
+// step is what the machines of a Core share: the time and effects of the current Step, and the
+// state of the daemon itself. Only Core.Step sets now.
 type step struct {
 	opts    Options
 	node    string // this node's name

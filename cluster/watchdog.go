@@ -45,8 +45,8 @@ func watchdogFenced(cfg *config.Cluster, node string) bool {
 	})
 }
 
-// tend arms the watchdog before any exclusive resource can start, and then extends
-// the time for which the driver may feed it.
+// tend arms the watchdog before any exclusive resource can start, and then extends the time
+// for which the driver may feed it.
 func (w *watchdog) tend() {
 	h := w.host
 	cfg := h.replica.conf()
@@ -140,8 +140,7 @@ func (w *watchdog) armed(ev WatchdogArmed) {
 	h.touch()
 }
 
-// pending reports whether this node does not know yet whether it has a
-// watchdog.
+// pending reports whether this node does not know yet whether it has a watchdog.
 func (w *watchdog) pending() bool {
 	h := w.host
 	cfg := h.replica.conf()
@@ -149,8 +148,8 @@ func (w *watchdog) pending() bool {
 	return cfg.Watchdog.On() && !n.Witness && w.timeout == 0 && w.reason == ""
 }
 
-// lacking reports whether a group must not start here for lack of a watchdog. Other
-// nodes rely on the timeout in the log, so the start also waits for that entry.
+// lacking reports whether a group must not start here for lack of a watchdog. Other nodes rely
+// on the timeout in the log, so the start also waits for that entry.
 func (w *watchdog) lacking(g *groupState) bool {
 	h := w.host
 	cfg := h.replica.conf()
