@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// notYet is what a verb's check returns when it cannot judge yet. The sender repeats the order.
+// notYet is the result of a verb's check that cannot decide yet. The sender repeats the order.
 var notYet = new(OrderResult)
 
 // accept checks an order and proposes it. It returns nil if the answer comes later.
@@ -67,6 +67,7 @@ func (c *coordinator) checkNames(v verb, o *Order) *OrderResult {
 	return nil
 }
 
+// checkConfig refuses a configuration that cannot be applied now. It also answers a dry run.
 func (c *coordinator) checkConfig(o *Order) *OrderResult {
 	s := c.log.state
 	if o.Config == nil {
@@ -107,6 +108,7 @@ func (c *coordinator) checkRestart(o *Order) *OrderResult {
 	return c.checkUnblocked(o)
 }
 
+// checkBan fills in the owner if the order names no node.
 func (c *coordinator) checkBan(o *Order) *OrderResult {
 	if o.Node = cmp.Or(o.Node, c.log.state.Groups[o.Group].Owner); o.Node == "" {
 		return refuse(CodeNowhere, "%s runs nowhere: name the node to ban it from", o.Group)
@@ -171,6 +173,8 @@ func (c *coordinator) checkMove(o *Order) *OrderResult {
 	return refuse(CodeNowhere, "%s cannot be moved: %s", o.Group, summary(reasons))
 }
 
+// checkFence stops an order to fence a node that is off already, is in maintenance, or has no
+// fence device or executor.
 func (c *coordinator) checkFence(o *Order) *OrderResult {
 	s := c.log.state
 	ns := s.Nodes[o.Node]

@@ -48,8 +48,8 @@ func (r *replica) goOnAlone() {
 	case config.TwoNodeFence:
 		r.race.fenceAndGoOn(peer)
 	case config.StopAlone:
-		// This daemon must have known the peer, or it may lack what the peer lost. The peer
-		// must have rebooted, because nothing else ends the groups it ran before.
+		// This daemon must have heard the peer, or it may lack entries that only the peer had.
+		// The peer must have rebooted, because nothing else ends the groups it ran before.
 		_, stayed := r.heardInLineage[peer]
 		if r.log != nil && stayed && r.log.state.isVoter(r.log.id) && r.newest[peer].boot != r.log.state.node(peer).Boot {
 			r.forkForEmptyPeer(peer)
@@ -188,9 +188,9 @@ func (s *state) onlyVote(one, other string) bool {
 	})
 }
 
-// doubt is for a node that goes on alone after it was off, because it missed what its
-// peer has decided meanwhile. Nodes that were out may run anything now. Groups that this
-// node owned have no owner. Groups of other nodes keep running, but may not start.
+// doubt adjusts the state of a node that goes on alone after it was off, and so may have
+// missed its peer's decisions. Nodes that were out may run anything now. Groups that this node
+// owned have no owner. Groups of other nodes keep running, but may not start.
 func (s *state) doubt(node, peer string) {
 	for name, ns := range s.Nodes {
 		ns.In = ns.In || ns.Known && name != peer && name != node

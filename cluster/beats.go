@@ -183,8 +183,8 @@ func (ls *lease) expired() bool {
 	return c.now.Longest(heard) > limit-limit/100
 }
 
-// echo gives a node its own send time back, and the newest grant index of the
-// groups it asks for.
+// echo returns a node's send time to it, which renews its hold. It also confirms the
+// permissions that the node asks for.
 func (ls *lease) echo(node string, p *peer, a *Answer) {
 	c := ls.coordinator
 	if ls.expired() || c.saidBye {

@@ -37,7 +37,7 @@ func (c *changes) topic(group string) *topic {
 	return t
 }
 
-// changed is the newest change that may concern the group.
+// changed returns the newest change that may affect the group.
 func (t *topic) changed() uint64 {
 	if t.of.none {
 		t.of.toAll()

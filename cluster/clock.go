@@ -2,8 +2,7 @@ package cluster
 
 import "time"
 
-// Instant is one reading of a node's clocks. It only has a meaning on the node
-// and in the boot it was read.
+// Instant is one reading of a node's clocks. It is valid only on that node, and in that boot.
 //
 // Neither clock can be trusted alone: CLOCK_BOOTTIME counts a suspend but is slewed by NTP;
 // CLOCK_MONOTONIC_RAW is not slewed but may stop during a suspend. A node that must release

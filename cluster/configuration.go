@@ -23,8 +23,8 @@ type offer struct {
 	index   uint64
 }
 
-// digestsKept is how many earlier configurations a node may have in its file
-// and still get the new one written there.
+// digestsKept is how many earlier configurations a node may have in its file and still have
+// that file updated.
 const digestsKept = 20
 
 // offer makes a configuration pending. If the voters stay the same it is in force at once,

@@ -60,8 +60,8 @@ func (h *host) echoed(m *Message) {
 	h.contacted(e.Sent, func(p Permission) (uint64, bool) { i, ok := index[p]; return i, ok })
 }
 
-// contacted renews the hold and records permissions, after a coordinator has confirmed the
-// send time sent.
+// contacted renews the hold and records permissions, after a coordinator has echoed a send
+// time. index looks up the entry that the echo confirms for a permission.
 func (h *host) contacted(sent Instant, index func(Permission) (uint64, bool)) {
 	if h.replica.follow.echoed(sent) {
 		until := sent.Add(h.replica.grace())

@@ -20,11 +20,10 @@ type Options struct {
 	// WatchdogOpen means that a previous daemon of this boot armed the watchdog, so it must
 	// be fed at once.
 	WatchdogOpen bool
-	// StoreDelay is the measured 99th percentile of a commit of the store, in
-	// nanoseconds.
+	// StoreDelay is the measured 99th percentile of a commit of the store, in nanoseconds.
 	StoreDelay int64
-	// SnapshotEvery is how many applied entries make a new snapshot, after which the
-	// log keeps half as many; 0: 500. Only simulations need another value.
+	// SnapshotEvery is the number of applied entries between two snapshots; 0 means 500. The
+	// log keeps half as many after a snapshot. Only simulations need another value.
 	SnapshotEvery uint64
 	// Random returns n random bytes, for the names of lineages.
 	Random func(n int) []byte
@@ -254,7 +253,7 @@ func (c *Core) received(m *Message) {
 		return
 	}
 	if r.log == nil || m.Lineage != r.id.Lineage {
-		if !late { // a recording would make a dead node seem about to join
+		if !late { // a recording, if replayed, would make a dead node seem about to join
 			r.greeter.answerOutsider(m)
 		}
 		return

@@ -42,8 +42,7 @@ type cachedGroup struct {
 	shown     *shown // cached status
 }
 
-// settled reports whether the group needs no decision, and nothing has changed since that
-// was found.
+// settled reports whether the group needed no decision, and has not changed since.
 func (m *cachedGroup) settled() bool { return m.settledAt == m.topic.changed() }
 
 // groups returns the cached groups, in the order of state.groups.
@@ -58,6 +57,7 @@ func (c *coordinator) groups() []cachedGroup {
 	return c.cache
 }
 
+// decideAbout runs all rules for one group, and records whether the group is settled.
 func (c *coordinator) decideAbout(m *cachedGroup) {
 	name, g := m.Group.Name, m.groupState
 	changed, open := m.topic.changed(), c.open

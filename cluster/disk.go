@@ -121,7 +121,7 @@ func (c *coordinator) diskFault(node string) string {
 	return ""
 }
 
-// writes reports whether a voter is there and can write.
+// writes reports whether a voter answers and can write.
 func (c *coordinator) writes(node string) bool {
 	p := c.peers[node]
 	return c.diskFault(node) == "" && (node == c.node || p != nil && !p.contact.IsZero() && c.lease.hears(node))
@@ -167,6 +167,6 @@ func (d *disk) store(s Store) uint64 {
 // after runs f once the store has been written.
 func (d *disk) after(s Store, f func()) { d.stores[d.store(s)] = f }
 
-// busy reports whether a store other than raft's own is under way, or the disk is behind:
-// the log must not move meanwhile.
+// busy reports whether a write other than raft's is pending, or the disk is behind. The log
+// must not change meanwhile.
 func (d *disk) busy() bool { return len(d.stores) > 0 || d.unsaved() }

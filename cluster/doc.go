@@ -1,15 +1,12 @@
-// Package cluster is the deciding core: who runs what, and when that is safe.
+// Package cluster decides which node runs which group, and when that is safe.
 //
-// A Core is a value with one method, in the spirit of raft's RawNode, which it
-// contains:
+// A Core is driven through one method, like the raft RawNode that it contains:
 //
 //	Step(event, now) → effects
 //
-// It has no goroutine, clock, socket or file. What happens comes in as an
-// Event together with a reading of the node's clocks; what is to be done goes
-// out as Effects. Given the same events at the same times it does the same, so
-// whole clusters of cores run in one process, from a seed, under rules that are
-// checked after every step (package simulation).
+// It has no goroutine, clock, socket or file. Its input is an Event and a reading of the
+// node's clocks; its output is a list of Effects. It is deterministic, so package simulation
+// can run whole clusters in one process from a seed, and check invariants after every step.
 //
 // # The driver's duties
 //
@@ -37,7 +34,7 @@
 //
 //	replica.go        its state, timing, sending
 //	raft.go           the only file that imports raft
-//	log.go            opening the log, proposals
+//	log.go            opening the log and giving it up, proposals
 //	disk.go           writes, and a disk that fails
 //	leadership.go     this node's own lead
 //	following.go      contact with the coordinator

@@ -73,18 +73,18 @@ type (
 	// Disarm closes the watchdog cleanly, once no group depends on it.
 	Disarm struct{}
 
-	// WriteConfig replaces this node's configuration file by one that an operator
-	// has applied on another node; the old one is kept beside it.
+	// WriteConfig replaces this node's configuration file with one that an operator has
+	// applied on another node. The old file is kept as a backup.
 	WriteConfig struct {
 		Text   string
 		Digest string
 	}
 
-	// Members are the nodes to be in contact with from now on: those of the
-	// configuration in force and of one that is about to come into force.
+	// Members sets the nodes to talk to: those of the configuration in force, and of a pending
+	// one.
 	Members struct{ Nodes []config.Node }
 
-	// Announce tells the network again where the group's addresses are.
+	// Announce announces a group's addresses again, to update the neighbours' ARP and NDP caches.
 	Announce struct{ Group string }
 
 	// Reply answers an order or a reload given on this node.
@@ -102,8 +102,8 @@ type (
 	// Wake asks for a Tick after this time at the latest. Each Step gives one.
 	Wake struct{ After time.Duration }
 
-	// DropInput asks the driver to throw away messages that are queued: this
-	// node was not scheduled and they are old. Results and orders stay.
+	// DropInput asks the driver to drop queued messages, which are stale after a pause.
+	// Results and orders are kept.
 	DropInput struct{}
 
 	// Exit ends the daemon, after its goodbye or after giving up on one. Failed means a fatal

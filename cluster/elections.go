@@ -52,7 +52,7 @@ func (e *election) lineageBegins() { e.fresh = true }
 // wentAlone is called when this daemon makes itself the only voter.
 func (e *election) wentAlone() { e.forked = true }
 
-// replaces names the node whose silence has caused the coming election.
+// replaces records the leader whose silence causes the next election.
 func (e *election) replaces(leader string) { e.leader = leader }
 
 // promise counts a beat as the leader's heartbeat, and promises its sender not to vote for a
@@ -71,13 +71,13 @@ func (e *election) caughtUp() {
 	}
 }
 
-// mayVote is the voter's promise: it refuses votes and pre-votes until D − k
-// after the newest beat it answered, because the coordinator echoes on the
-// strength of that answer, and for D − k after a start of the daemon, because
-// it does not know which beats its predecessor answered.
+// mayVote keeps the voter's promise. It refuses votes and pre-votes for D − k after the newest
+// beat that this node answered, because the coordinator's lease rests on that answer. It also
+// refuses them for D − k after the daemon's start, because the previous daemon's answers are
+// unknown.
 //
-// Where only two nodes vote the promise is needless: an election needs both, and
-// neither votes while it leads.
+// With only two voters the promise is unnecessary: an election needs both, and neither votes
+// while it leads.
 func (e *election) mayVote() bool {
 	r := e.replica
 	if r.disk.unsaved() {
@@ -181,8 +181,8 @@ func (e *election) campaignAlone() {
 			return
 		}
 	}
-	// A sole voter that comes up listens first: while it was away its peer may
-	// have gone on alone too, and then two would start the same groups.
+	// A sole voter listens for deadtime after its start. Its peer may have gone on alone
+	// meanwhile, and both would start the same groups.
 	if len(r.ruling().Voters()) == 2 && !e.forked && !r.surelyElapsed(e.start, r.deadtime()) {
 		return
 	}

@@ -10,11 +10,11 @@ import (
 type Event interface{ event() }
 
 type (
-	// Tick says only that time has passed, as asked by Wake.
+	// Tick answers Wake: time has passed.
 	Tick struct{}
 
-	// Received is a message from another node. Messages may be lost, doubled,
-	// late and out of order.
+	// Received is a message from another node. Messages may be lost, duplicated, delayed or
+	// reordered.
 	Received struct{ Message Message }
 
 	// Saved answers Store: everything in it is on stable storage.
@@ -75,15 +75,15 @@ type (
 		Digest string // of the file as read, before completion
 	}
 
-	// FenceResult is the end of a Fence. Off: the target was seen to be off since
-	// the Fence, or its device vouches for it. A time-out is not Off.
+	// FenceResult is the end of a Fence. Off means that the target has been seen off since the
+	// Fence, or that its device guarantees it. A timeout is not Off.
 	FenceResult struct {
 		ID     uint64
 		Off    bool
 		Reason string // by what device, or what failed
 	}
 
-	// FenceHealth is what the newest check of a fence device from this node found.
+	// FenceHealth is the result of this node's newest check of a fence device.
 	FenceHealth struct {
 		Device string
 		OK     bool
@@ -91,8 +91,8 @@ type (
 		Took   time.Duration // by the agent's call
 	}
 
-	// WatchdogArmed answers Arm. Timeout is what the driver has, read back from
-	// it; zero: there is no watchdog, and Reason says why.
+	// WatchdogArmed answers Arm. Timeout is read back from the device. If it is zero there is
+	// no watchdog, and Reason says why.
 	WatchdogArmed struct {
 		Timeout time.Duration
 		Reason  string
@@ -105,14 +105,13 @@ type (
 		Reason string
 	}
 
-	// LifetimeSet answers SetLifetime: the group's addresses have it in the kernel.
+	// LifetimeSet answers SetLifetime: the kernel has the new lifetime.
 	LifetimeSet struct {
 		Group    string
 		Lifetime Lifetime
 	}
 
-	// Leave asks the node to stop what it runs, hand it over and say goodbye.
-	// Exit follows.
+	// Leave asks the node to stop its groups, hand them over and say goodbye. Exit follows.
 	Leave struct{}
 )
 

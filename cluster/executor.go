@@ -85,7 +85,7 @@ func (x *executor) dropOldAttempts(s *state) {
 	}
 }
 
-// permitted records the permissions to fence that came with the echo of the send time sent.
+// permitted records the permissions to fence that came with an echo; see host.contacted.
 func (x *executor) permitted(sent Instant, index func(Permission) (uint64, bool)) {
 	for target, call := range x.calls {
 		if call.op != 0 || call.done {
@@ -180,7 +180,7 @@ func (x *executor) fenceChecked(ev FenceHealth) {
 	}
 }
 
-// deviceStatus is every configured fence device as this node sees it.
+// deviceStatus returns the health of each configured fence device, as seen from this node.
 func (x *executor) deviceStatus() []DeviceStatus {
 	var out []DeviceStatus
 	for _, d := range x.host.replica.conf().Fencing {

@@ -9,11 +9,11 @@ import (
 	"haven/config"
 )
 
-// placer collects what placement needs to know beside the log, and keeps its delays.
+// placer collects the inputs of placement that are not in the log, and times its delays.
 type placer struct {
 	coordinator *coordinator
 	failovers   map[string][]Instant   // by group: its grants in the last hour
-	retries     map[string]*retryState // groups that were down for failures alone
+	retries     map[string]*retryState // groups that were down only because of failures
 
 	ready     stopwatches // by node: it is in, for failback_delay
 	noResult  stopwatches // by node and check: there is no result yet
@@ -49,6 +49,7 @@ func (pl *placer) placeIn(s *state, g *groupState) placement {
 	return place(s, g, pl.coordinator.presenceOf, pl.nodeFacts(g))
 }
 
+// nodeFacts returns placement's inputs for one group. Calling them may start delays.
 func (pl *placer) nodeFacts(g *groupState) nodeFacts {
 	name := g.Group.Name
 	return nodeFacts{

@@ -9,8 +9,8 @@ import (
 	"haven/config"
 )
 
-// FailureOn is a resource that could not be stopped on a node: nothing of its
-// group starts anywhere until `cleanup`.
+// FailureOn is a failure that blocks a group, usually a failed stop. The group starts nowhere
+// until `cleanup`, or until the node is fenced.
 type FailureOn struct {
 	Node     string `json:"node"`
 	Resource string `json:"resource"`
@@ -30,6 +30,8 @@ func (b FailureOn) describe(g *groupState) string {
 	return fmt.Sprintf("%s could not be stopped on %s: %s", b.Resource, b.Node, b.Reason)
 }
 
+// applyFailure counts a reported failure once, and applies the resource's on_failure. A failed
+// stop blocks the group.
 func (s *state) applyFailure(n Notice, r *record) (Notice, bool) {
 	g := s.Groups[r.Group]
 	key := r.Node + " " + r.Start
@@ -94,7 +96,7 @@ func (s *state) applyFailure(n Notice, r *record) (Notice, bool) {
 	return n, true
 }
 
-// failedOn is the failure that keeps the group off the node, if any.
+// failedOn returns the failure that keeps the group off the node, or nil.
 func (g *groupState) failedOn(node string) *Failure {
 	for i := range g.Failures {
 		if f := &g.Failures[i]; f.Node == node && f.Excludes() {
@@ -104,6 +106,8 @@ func (g *groupState) failedOn(node string) *Failure {
 	return nil
 }
 
+// forgive clears the failures of a resource on a node, and reports whether there were any. An
+// empty name matches all.
 func (g *groupState) forgive(resource, node string) bool {
 	before := len(g.Failures)
 	g.Failures = slices.DeleteFunc(g.Failures, func(f Failure) bool {

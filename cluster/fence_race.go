@@ -17,7 +17,7 @@ type fenceRace struct {
 	raceProgress
 }
 
-// raceProgress is how far a fence race has come. The zero value means that there is none.
+// raceProgress is the progress of a fence race. The zero value means that there is no race.
 type raceProgress struct {
 	since  Instant // start of the delay before fencing; zero: not started
 	stored bool    // the intent is on disk
@@ -174,6 +174,7 @@ func raceUnit(cfg *config.Cluster) time.Duration {
 	return max(cfg.FenceDelay, cfg.Deadtime)
 }
 
+// fenceEnded goes on alone if the peer was fenced. After a failure, fenceInTurn retries.
 func (fr *fenceRace) fenceEnded(ev FenceResult) {
 	r := fr.replica
 	fr.op = 0

@@ -51,8 +51,8 @@ func (f *fencer) expireFencedNode(name string, g *groupState) {
 	c.proposeOnce(aboutFailure(&r), r)
 }
 
-// fenceSilentBlockers has nodes fenced that were spared while they answered and have fallen
-// silent since, if nothing else blocks the group.
+// fenceSilentBlockers marks the nodes that block a group for fencing, if all of them are
+// silent and every block calls for fencing. They may have been spared while they answered.
 func (f *fencer) fenceSilentBlockers(name string, g *groupState) {
 	if slices.ContainsFunc(g.Blocks, func(b FailureOn) bool { return !b.Fence || !f.coordinator.isSilent(b.Node) }) {
 		return
@@ -62,7 +62,7 @@ func (f *fencer) fenceSilentBlockers(name string, g *groupState) {
 	}
 }
 
-// unmark forgets which nodes are in the way. Each round of decisions finds them anew.
+// unmark clears the marks of markForFencing. Each round of decisions sets them again.
 func (f *fencer) unmark() { f.toFence = map[string]string{} }
 
 // markForFencing records that a group cannot start because a silent node has not been
@@ -166,7 +166,7 @@ func (f *fencer) resetsItself(node string, job *fenceJob) bool {
 	return job.Live && f.coordinator.log.state.node(node).Watchdog > 0 && watchdogFenced(f.coordinator.replica.conf(), node)
 }
 
-// askedBy is the group for whose failure a node is fenced; empty: there is none.
+// askedBy returns the group whose failure causes the fencing, or "".
 func (f *fencer) askedBy(node string, job *fenceJob) string {
 	if !job.Live || job.By != "" {
 		return ""
@@ -178,7 +178,8 @@ func (f *fencer) askedBy(node string, job *fenceJob) string {
 // callable reports whether a device has an agent to call.
 func callable(d config.FenceDevice) bool { return d.Agent != config.FenceWatchdog }
 
-// fenceReason returns why a node must be fenced, or "". live means even though it answers.
+// fenceReason returns why a node must be fenced, or "". live means that it must be fenced even
+// if it answers.
 func (f *fencer) fenceReason(node string) (why string, live bool) {
 	c := f.coordinator
 	if name, b := c.log.state.mustFence(node); b != nil && f.canSpare(node) {
@@ -213,8 +214,8 @@ func (f *fencer) begun(job *fenceJob) bool {
 	return p != nil && slices.ContainsFunc(p.Fencings, func(r FenceReport) bool { return r.Index == job.Index })
 }
 
-// stillWanted reports whether failed fencing is still needed, for a resource that cannot be
-// stopped or a group that may run on the node.
+// stillWanted reports whether fencing should be retried: the node still has a resource that
+// cannot be stopped, or may run a group that requires fencing.
 func (f *fencer) stillWanted(node string, job *fenceJob) bool {
 	c := f.coordinator
 	if job.Live {

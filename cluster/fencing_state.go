@@ -32,6 +32,8 @@ func fenceIndex(ns *nodeState) uint64 {
 	return ns.Fencing.Index
 }
 
+// applyFence records a new attempt to fence a node. It is void if the node has rebooted or is
+// off, or if another attempt came first.
 func (s *state) applyFence(n Notice, index uint64, r *record) (Notice, bool) {
 	ns := s.Nodes[r.Node]
 	executor := cmp.Or(s.Nodes[r.Executor], &nodeState{}) // none if the node resets itself
@@ -128,7 +130,7 @@ func (s *state) spares(g *groupState, node string) string {
 	return ""
 }
 
-// fencedAlready names another node that was fenced for a failure which may still be there.
+// fencedAlready returns another node that was fenced for a failure whose cause may persist.
 func (s *state) fencedAlready(but string) (group, node string) {
 	for _, g := range s.groups() {
 		if g.FencedNode != "" && g.FencedNode != but {
@@ -211,8 +213,7 @@ func (s *state) executorLeft(target string) bool {
 	return false
 }
 
-// devicesOf are the devices that can fence a node, also one that is about to
-// leave the configuration.
+// devicesOf returns a node's fence devices, even if the node is no longer configured.
 func (s *state) devicesOf(node string) []config.FenceDevice {
 	if ns := s.Nodes[node]; ns != nil && ns.Gone != nil {
 		return slices.Clone(ns.Devices)

@@ -17,8 +17,8 @@ type following struct {
 // unfollow forgets the coordinator, but keeps the time of its last echo.
 func (r *replica) unfollow() { r.follow = &following{contact: r.follow.contact} }
 
-// beatFrom takes a coordinator's beat and reports whether it is to be answered. The
-// answer is a promise not to vote for another for a while (mayVote).
+// beatFrom handles a coordinator's beat, and reports whether to answer it. The answer is a
+// promise not to vote for a while (mayVote).
 func (r *replica) beatFrom(m *Message, late bool) bool {
 	b := m.Beat
 	term := r.log.term()
@@ -53,7 +53,7 @@ func (r *replica) beatFrom(m *Message, late bool) bool {
 	f.beat, f.at = b.Sent, r.now
 	r.elect.promise(m)
 	if b.Term > term {
-		r.touch() // raft has not heard of the term yet: the promise is all that counts
+		r.touch() // raft has not heard of the term yet: only the promise counts
 	}
 	for _, g := range b.Announce {
 		r.emit(Announce{Group: g})
@@ -61,7 +61,7 @@ func (r *replica) beatFrom(m *Message, late bool) bool {
 	return true
 }
 
-// otherRaftID handles a beat that names another raft id for this node than it has.
+// otherRaftID handles a beat whose raft id for this node differs from the stored one.
 func (r *replica) otherRaftID(m *Message) {
 	b, f := m.Beat, r.follow
 	// Raft ids only grow, so a beat with a lower id, or from a shorter log, is an old one.
@@ -86,6 +86,7 @@ func (r *replica) inContact() bool {
 	return (r.follow.from != "" || r.active()) && !r.follow.contact.IsZero() && !r.maybeElapsed(r.follow.contact, r.deadtime()+r.keepalive())
 }
 
+// beatLately reports whether a beat has arrived within one and a half keepalives.
 func (r *replica) beatLately() bool {
 	if r.follow.from == "" {
 		return false

@@ -67,6 +67,8 @@ func (fm *formation) createAlone() {
 	r.beginLineage(s, me, 1, 1, nil)
 }
 
+// create stores the first state and sends it to the other founders. delay is the slowest
+// founder's StoreDelay.
 func (fm *formation) create(delay int64) {
 	r := fm.replica
 	s := newState(r.file, r.digest, hex.EncodeToString(r.opts.Random(16)))
@@ -83,7 +85,7 @@ func (fm *formation) create(delay int64) {
 	r.beginLineage(s, s.Nodes[r.node].RaftID, 1, 1, fm.sendForms)
 }
 
-// sendForms hands the first state to every voter.
+// sendForms sends the first state to the other founders.
 func (fm *formation) sendForms() {
 	r := fm.replica
 	first := r.log.newestSnapshot()
@@ -98,8 +100,8 @@ func (fm *formation) sendForms() {
 }
 
 // resendForms repeats the first state, as long as no decision can exist: every founder is
-// heard, and has either an empty store or only a first state. If no other founder has this
-// one, and one has another, or another configuration, the formation starts over.
+// heard, and has either an empty store or only a first state. The formation starts over if no
+// other founder has this state, and one has a different state or configuration.
 func (fm *formation) resendForms() {
 	r := fm.replica
 	if !r.log.pristine() || r.lead != nil || len(r.log.state.Voters) < 2 {
@@ -127,7 +129,7 @@ func (fm *formation) resendForms() {
 	fm.sendForms()
 }
 
-// formFrom stores the first state that the first voter hands out.
+// formFrom stores the first state from a Form, or counts the answer to one.
 func (fm *formation) formFrom(m *Message) {
 	r := fm.replica
 	f := m.Form

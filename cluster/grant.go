@@ -86,6 +86,7 @@ func (c *coordinator) required(g *groupState) config.Requires {
 	return g.requires()
 }
 
+// goneBecause explains why a group is taken over from a node.
 func (c *coordinator) goneBecause(node string) string {
 	if ns := c.log.state.Nodes[node]; ns != nil && ns.FencedBoot != "" && !ns.In {
 		return node + " has been fenced"
@@ -173,7 +174,7 @@ func (c *coordinator) surelyLapsed(node string, g *groupState) bool {
 // has said it is stopped, or said goodbye.
 func (c *coordinator) stoppedEverywhere(g *groupState) bool {
 	for _, n := range c.mightRun(g.Group.Name, g) {
-		// Silence is never enough: a record that is kept costs nothing.
+		// Silence is never enough: keeping the group's record costs nothing.
 		if ok, _ := c.notElsewhere(g.Group.Name, g, n, ""); !ok {
 			return false
 		}

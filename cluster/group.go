@@ -18,8 +18,8 @@ type groupState struct {
 	// Ran lists the nodes that may still run the group: the owner, and previous owners that
 	// have not reported a stop.
 	Ran []string `json:"ran,omitempty"`
-	// Requires is the value stored with the newest grant: it stays in force
-	// whatever the configuration says meanwhile.
+	// Requires is the value stored with the newest grant. It stays in force if the
+	// configuration changes.
 	Requires config.Requires `json:"requires"`
 	// Handed means that the previous owner stopped the group just before this grant, so no
 	// other machine can have its addresses.
@@ -58,11 +58,13 @@ type groupState struct {
 	Unchecked bool `json:"unchecked,omitempty"`
 
 	Group config.Group `json:"group"` // the definition in force
-	// Old are resources of earlier definitions that may still run somewhere: a
-	// daemon that starts now has to know what else to stop.
+	// Old lists the resources of earlier definitions that may still run somewhere, so that a
+	// restarted daemon can stop them too.
 	Old []config.Resource `json:"old,omitempty"`
 }
 
+// grant makes a node the owner. uncontested means that every other node is known to have
+// stopped the group.
 func (g *groupState) grant(index uint64, node string, requires config.Requires, uncontested bool) {
 	if before := cmp.Or(g.Owner, g.Last); uncontested && before != "" && before != g.FencedNode {
 		g.FencedNode = "" // the group has stopped cleanly since
@@ -149,8 +151,7 @@ func (g *groupState) had(resources []config.Resource) bool {
 	return slices.ContainsFunc(left, func(r config.Resource) bool { return among(r, resources) })
 }
 
-// among reports whether a resource is one of a list, by whatever name and with whatever
-// options.
+// among reports whether a list has the resource, ignoring its name and options.
 func among(r config.Resource, list []config.Resource) bool {
 	return slices.ContainsFunc(list, func(x config.Resource) bool {
 		return x.Agent == r.Agent && slices.Equal(x.Args, r.Args) && maps.Equal(x.Params, r.Params) ||
@@ -158,22 +159,21 @@ func among(r config.Resource, list []config.Resource) bool {
 	})
 }
 
-// sameResources reports whether the running resources need not be touched:
-// timeouts and policies may differ.
+// sameResources reports whether a change from a to b needs no restart. Timeouts and policies
+// may differ.
 func sameResources(a, b []config.Resource) bool {
 	return slices.EqualFunc(a, b, func(x, y config.Resource) bool {
 		return x.Name == y.Name && x.Agent == y.Agent && slices.Equal(x.Args, y.Args) && maps.Equal(x.Params, y.Params)
 	})
 }
 
-// mayRunOn reports whether the node has been given the group and was not heard
-// to stop it since.
+// mayRunOn reports whether the node is the owner, or a previous owner that has not reported a
+// stop.
 func (g *groupState) mayRunOn(node string) bool {
 	return g.Owner == node || slices.Contains(g.Ran, node)
 }
 
-// everything is the group with the resources of earlier definitions that may
-// still run somewhere.
+// everything returns the group's definition plus the resources in Old.
 func (g *groupState) everything() config.Group {
 	all := g.Group
 	all.Resources = append(slices.Clone(all.Resources), g.Old...)

@@ -2,8 +2,8 @@ package cluster
 
 import "time"
 
-// healer decides which of two histories stays when they meet, and gives this node's up if it
-// loses.
+// healer decides which of two histories wins when they meet. If this node's loses, the healer
+// gives it up.
 type healer struct {
 	replica *replica
 	laid    *laidAside // a log that was given up, until the winner's snapshot is stored
@@ -142,8 +142,8 @@ func (hl *healer) setOutdone(outdone bool) {
 	}
 }
 
-// ledAtMeeting is how long this node had been coordinator of its lineage when it
-// first met the other, in nanoseconds.
+// ledAtMeeting returns how long this node had been coordinator of its lineage when it first
+// met the other, in nanoseconds.
 func (l *leadership) ledAtMeeting(lineage string, now Instant) int64 {
 	led, ok := l.met[lineage]
 	if !ok {
@@ -210,8 +210,8 @@ func (hl *healer) surrender(to string) {
 	}
 	forked := r.log.state.forkWall()
 	hl.begin(r.step, r.log.state, func(n Notice) bool { return n.Wall >= forked })
-	// The store keeps the old log until the winner has taken this node in: if it
-	// dies before that, nothing is lost.
+	// The store keeps the old log until the winner's snapshot arrives, so nothing is lost if
+	// the winner dies first.
 	hl.laid = &laidAside{log: r.log, id: r.id, to: to, at: r.now, heard: r.heardInLineage}
 	r.forgetHistory()
 	r.greeter.sendHello(to)
@@ -226,11 +226,11 @@ type laidAside struct {
 	heard map[string]Instant // replica.heardInLineage
 }
 
-// replaced is called when the store has the winner's log: there is no way back now.
+// replaced is called when the store has the winner's log. From then on takeBack is impossible.
 func (hl *healer) replaced() { hl.laid = nil }
 
-// takeBack returns to a history that was laid aside when the winner of the heal
-// fell silent before this node had joined.
+// takeBack returns to the history that was laid aside, if the winner falls silent before this
+// node has joined.
 func (hl *healer) takeBack() {
 	r := hl.replica
 	l := hl.laid

@@ -57,6 +57,8 @@ func (g *greeter) sendHellos() {
 	}
 }
 
+// sendHello describes this node's history to another node. Once that node's lineage is known,
+// it adds the figures that meet needs.
 func (g *greeter) sendHello(node string) {
 	r := g.replica
 	h := &Hello{Digest: r.digest, Empty: r.id.Lineage == "", Lead: r.active(), StoreDelay: r.opts.StoreDelay,

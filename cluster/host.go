@@ -79,6 +79,7 @@ func (h *host) boundHere() []string {
 	return bound
 }
 
+// blocked reports whether a stop has failed on this node.
 func (h *host) blocked() bool {
 	for _, lg := range h.sorted() {
 		if lg.any(ResourceStopFailed) {
@@ -88,7 +89,7 @@ func (h *host) blocked() bool {
 	return false
 }
 
-// running names a group that is not known to be stopped.
+// running names a managed group that is not known to be stopped, or returns "".
 func (h *host) running() string {
 	for _, lg := range h.sorted() {
 		if untouched, _ := h.untouched(lg); untouched && lg.op == 0 {
@@ -101,7 +102,7 @@ func (h *host) running() string {
 	return ""
 }
 
-// keptRunning names a group that runs here and is not to be touched.
+// keptRunning names a group that runs here and is in maintenance or unmanaged.
 func (h *host) keptRunning() string {
 	for _, lg := range h.sorted() {
 		if untouched, _ := h.untouched(lg); untouched && !lg.allStopped() {

@@ -37,7 +37,8 @@ func (pl *placer) noteNewGroup(name string, g *groupState) {
 	}
 }
 
-// isNew reports whether a group has just been configured, and has a place or waits for one.
+// isNew reports whether a group has just been configured, and placement has chosen a node or
+// waits for one.
 func (pl *placer) isNew(name string, g *groupState, p placement) bool {
 	since, known := pl.firstSeen[name]
 	return g.Index == 0 && (p.Node != "" || p.Wait != "") && (!known || !since.IsZero())

@@ -189,8 +189,8 @@ func (ad *admission) sendWelcome(node string, w welcome, boot string) {
 	}
 }
 
-// goodbyeKnown reports whether every other voter in contact has applied the
-// entry: none of them will take this node's absence for silence.
+// goodbyeKnown reports whether other nodes are in contact, and all of them have applied the
+// entry. They will then not mistake this node's exit for a failure.
 func (ad *admission) goodbyeKnown(index uint64) bool {
 	c := ad.coordinator
 	known := false

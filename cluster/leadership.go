@@ -1,17 +1,17 @@
 package cluster
 
-// leadership is what elections and sending need to know of this node's own lead.
+// leadership is the replica's state while this node leads. The coordinator shares it.
 type leadership struct {
 	term    uint64
 	led     Instant          // time of the election; not shifted by pauses
-	active  bool             // the first own entry is committed and applied
+	active  bool             // the first entry of its term is applied
 	deaf    bool             // no majority was heard at the newest beat
-	saidBye bool             // it is leaving: it has stopped echoing for good
+	saidBye bool             // it leaves or hands over, and echoes no more
 	met     map[string]int64 // other lineages: how long this node had led at the first meeting
 }
 
-// active reports whether this node leads and the first entry of its own is applied.
-// Only then does it decide, echo and count answers.
+// active reports whether this node leads and has applied the first entry of its term. Only
+// then does it decide, echo and count answers.
 func (r *replica) active() bool { return r.lead != nil && r.lead.active }
 
 // deposed ends this node's lead.
@@ -35,8 +35,8 @@ func (r *replica) endLead() {
 	r.up.lost()
 }
 
-// sayBye tells the voters that this node echoes no more: they need not wait
-// for its silence.
+// sayBye tells the other nodes that this one has stopped echoing, so they can elect a
+// successor without waiting for deadtime.
 func (r *replica) sayBye() {
 	term := uint64(0)
 	if r.lead != nil {

@@ -12,7 +12,7 @@ type farewell struct {
 	index uint64  // the entry that holds it
 }
 
-// startLeaving stops what runs here, hands it over and says goodbye.
+// startLeaving begins an orderly shutdown: the groups stop, and leaveStep ends the daemon.
 func (c *Core) startLeaving() {
 	if c.leaving {
 		return
@@ -67,8 +67,8 @@ func (c *Core) leaveStep() {
 	}
 }
 
-// leaveWithoutGoodbye exits after a timeout if there is no quorum, or if the group still
-// cannot be stopped. The other nodes then see this one as silent.
+// leaveWithoutGoodbye exits after a timeout if there is no quorum, or if a group cannot be
+// stopped; still is that group's name. The other nodes then see this one as silent.
 func (c *Core) leaveWithoutGoodbye(still string) {
 	limit := 2*c.replica.deadtime() + 2*time.Second
 	for _, lg := range c.host.groups {
@@ -88,6 +88,7 @@ func (c *Core) leaveWithoutGoodbye(still string) {
 	}
 }
 
+// exit ends the daemon. The watchdog stays armed if a group may still run here.
 func (c *Core) exit(reason string) {
 	if c.host.running() == "" && c.host.keptRunning() == "" {
 		c.host.watchdog.disarm()

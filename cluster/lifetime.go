@@ -2,9 +2,8 @@ package cluster
 
 import "haven/config"
 
-// untouched reports whether this node must neither start nor stop anything of a group,
-// because of a maintenance or because it is unmanaged; unwatched, whether it must not
-// monitor it either.
+// untouched reports whether this node must not start or stop a group, because it is in
+// maintenance or unmanaged. unwatched means that it must not monitor the group either.
 func (h *host) untouched(lg *localGroup) (untouched, unwatched bool) {
 	if !h.replica.log.hasState() {
 		// Between two histories, the last known policy applies.

@@ -7,7 +7,7 @@ import (
 	"haven/config"
 )
 
-// beforeThisDaemon stands for the start time of a group that a daemon has found running.
+// beforeThisDaemon is the start time of a group that this daemon found running.
 const beforeThisDaemon = 1
 
 // localGroup is the state of one group on this node. It follows the newest entry about the
@@ -62,7 +62,7 @@ type localResource struct {
 	soft      string   // a soft failure, which causes no restart
 	began     bool     // this daemon started it, or an abandoned history records a start
 	grant     uint64   // the grant of its last start
-	lacks     string   // what this node lacks for it, as last seen; empty: nothing
+	lacks     string   // the missing program, interface or device, or ""
 	lackCount int      // how often that has been seen in a row
 	standing  Standing // of this node's copy of its data
 	whole     uint64   // see CopyReport
@@ -70,10 +70,10 @@ type localResource struct {
 	monitor   uint64   // Monitor under way
 	next      Instant
 	noStatus  bool // it has no usable status
-	cleaned   bool // an operator has cleaned up after it, and it has not been probed since
+	cleaned   bool // it has not been probed since an operator's cleanup
 	cancelled bool // that Monitor has been cancelled
 	suspect   bool // a Suspect came: monitor at once
-	unprobed  bool // it was started here, and the probe could not ask it
+	unprobed  bool // it was started here, and the probe could not check its status
 
 	failedUnmanaged bool // its monitor failed while it was unmanaged
 }

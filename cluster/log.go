@@ -5,8 +5,8 @@ import (
 	"maps"
 )
 
-// keepCommit stores the commit index now and then. It need not be stored for
-// safety, but a daemon restarted without any peer knows its grants by it.
+// keepCommit stores the commit index now and then. Safety does not depend on it, but a daemon
+// that restarts without contact needs it to know its grants.
 func (r *replica) keepCommit() {
 	l := r.log
 	if l.ready == nil && l.committed() > l.commit {
@@ -14,8 +14,8 @@ func (r *replica) keepCommit() {
 	}
 }
 
-// propose offers a record to the log. It may be lost: the caller sees it
-// applied, or tries again.
+// propose offers a record to the log. The proposal may be lost, so the caller must retry until
+// the record is applied.
 func (r *replica) propose(rec record) bool {
 	rec.Format, rec.Wall = rec.format(), r.now.Wall
 	b, err := json.Marshal(rec)
@@ -25,6 +25,7 @@ func (r *replica) propose(rec record) bool {
 	return r.log.propose(b)
 }
 
+// storeSaved resumes the work that waited for a Store.
 func (r *replica) storeSaved(seq uint64) {
 	r.disk.saved, r.disk.begun = seq, r.now
 	r.watchDisk()
@@ -65,6 +66,7 @@ func (r *replica) beginLineage(s *state, id, index, term uint64, then func()) {
 	})
 }
 
+// openLog switches to another log. An unreadable one is fatal.
 func (r *replica) openLog(st *Stored) {
 	h, err := openRaftLog(st, electionTick(r.deadtime(), r.keepalive()))
 	if err != nil {
@@ -78,7 +80,7 @@ func (r *replica) openLog(st *Stored) {
 	r.up.opened()
 }
 
-// restartEmpty sets the store aside and says Hello without one.
+// restartEmpty keeps the store as a backup, empties it, and sends a Hello to rejoin.
 func (r *replica) restartEmpty(to string) {
 	r.forgetHistory()
 	id := r.id

@@ -34,7 +34,7 @@ func (s *state) remainingVoters() []string {
 	})
 }
 
-// pair is what the configuration would be for two nodes alone.
+// pair is the configuration reduced to two voters.
 type pair struct {
 	as  *config.Cluster
 	why string // why neither may go on alone; empty if both may

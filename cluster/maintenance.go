@@ -5,10 +5,9 @@ import (
 	"fmt"
 )
 
-// frozen reports whether a group must not be touched: it, the node it runs on,
-// or the whole cluster is in maintenance, or it is unmanaged. For such a group
-// neither silence nor a lapse ever counts, only its node's own report or
-// fencing.
+// frozen reports whether a group must not be touched: it, the node it runs on, or the whole
+// cluster is in maintenance, or it is unmanaged. Such a group counts as stopped only by its
+// node's own report or by fencing, never by silence or a lapse.
 func (s *state) frozen(g *groupState) bool {
 	if s.Maintenance || g.Maintenance || g.Unmanaged {
 		return true
@@ -17,7 +16,7 @@ func (s *state) frozen(g *groupState) bool {
 	return ns != nil && ns.Maintenance
 }
 
-// keepsUntouched reports whether a node may run a group that it is not to touch.
+// keepsUntouched reports whether a node may run a group that is in maintenance or unmanaged.
 func (s *state) keepsUntouched(node string) bool {
 	for _, g := range s.Groups {
 		if (g.Maintenance || g.Unmanaged) && g.mayRunOn(node) {
@@ -38,8 +37,8 @@ func (s *state) thaw(index uint64, o *Order) {
 	}
 }
 
-// decideThaw records that a node knows of the end of its maintenance, or that its watchdog
-// fences it.
+// decideThaw records that a node has applied the entry in Thaw or Unaware, so its silence
+// counts again. It reports whether such a record is due.
 func (ad *admission) decideThaw(node string, ns *nodeState, p *peer) bool {
 	c := ad.coordinator
 	news := max(ns.Thaw, ns.Unaware)
@@ -50,7 +49,7 @@ func (ad *admission) decideThaw(node string, ns *nodeState, p *peer) bool {
 	return true
 }
 
-// frozenBy returns what keeps a group from being touched, and how that ends.
+// frozenBy returns why a group is frozen, with the command that ends that.
 func (s *state) frozenBy(g *groupState) string {
 	switch {
 	case s.Maintenance:

@@ -22,9 +22,8 @@ type membership struct {
 	names   []string
 }
 
-// members are all nodes this one is in contact with: those of the configuration in force, of
-// one that is pending, and those that have not left yet though they are no longer
-// configured.
+// members returns the nodes of the configuration in force and of a pending one, and removed
+// nodes that have not left yet.
 func (ro *roster) members() []string {
 	ro.nodes()
 	return slices.Clone(ro.cache.names)
@@ -96,6 +95,7 @@ func (ro *roster) introduce(to string) {
 	}
 }
 
+// introducedBy keeps an Introduction, unless it is outdated or from another lineage.
 func (ro *roster) introducedBy(m *Message) {
 	r := ro.replica
 	i, old := m.Introduction, &ro.introduced
@@ -104,9 +104,9 @@ func (ro *roster) introducedBy(m *Message) {
 	}
 }
 
-// introducedNodes are the nodes this one has only been told of. It listens to them until
-// it has the configuration itself. They count for neither votes nor placement, and are
-// forgotten when this node becomes coordinator.
+// introducedNodes returns the nodes known only from an Introduction. This node accepts their
+// messages until it has that configuration itself. They count for neither votes nor placement,
+// and are forgotten when this node becomes coordinator.
 func (ro *roster) introducedNodes() []config.Node {
 	r := ro.replica
 	i := &ro.introduced

@@ -10,8 +10,8 @@ import (
 	"haven/config"
 )
 
-// MessageFormat is the newest message format this program speaks. A message
-// with a newer one is refused with ErrNewerFormat, never guessed at.
+// MessageFormat is the newest message format this program speaks. A message with a newer one
+// is refused with ErrNewerFormat.
 const MessageFormat = 1
 
 // ErrNewerFormat is returned by DecodeMessage for a message of a newer Haven.
@@ -95,8 +95,8 @@ type Condition struct {
 	// Healed means that this node has given up a lineage, and waits for the decision about
 	// the groups it still runs.
 	Healed bool `json:"h,omitempty"`
-	// Dropped are the orders of a lineage this node has given up in a heal; they
-	// go into the winner's history.
+	// Dropped lists the orders that were lost with that lineage. They go into the winner's
+	// history.
 	Dropped []Notice `json:"d,omitempty"`
 	Former  string   `json:"f,omitempty"` // that lineage
 }
@@ -125,14 +125,14 @@ type GroupReport struct {
 	// Index is the newest entry about the group's ownership that this node has
 	// applied: it will never begin anything under an older one.
 	Index uint64 `json:"i"`
-	Since int64  `json:"w,omitempty"` // Unix milliseconds since when it runs
+	Since int64  `json:"w,omitempty"` // start of its run, in Unix milliseconds
 	// Served is how long the group served here during a partition, and Unpinged how much of that
 	// without a ping host, in milliseconds. They are set only while Healed.
 	Served   int64 `json:"v,omitempty"`
 	Unpinged int64 `json:"vp,omitempty"`
 	// Soft means that an address has or would have a soft failure, such as no carrier.
 	Soft bool `json:"c,omitempty"`
-	// Lacks says what the node lacks for the group; empty: nothing is known to be missing.
+	// Lacks names a program, interface or device that is known to be missing, or is empty.
 	Lacks string `json:"l,omitempty"`
 	// Look is the result of inspecting the group in the configuration with digest Looked:
 	// "ok", what is missing, or empty if there is no result yet.
@@ -151,7 +151,7 @@ type GroupReport struct {
 // fitting is the Look of a node that has everything.
 const fitting = "ok"
 
-// FailureReport is one failure on its way into the log.
+// FailureReport is a failure that a node reports for the log.
 type FailureReport struct {
 	Number   int64  `json:"n"` // rises within a group and a start of the daemon
 	Resource string `json:"r"`
@@ -162,7 +162,7 @@ type FailureReport struct {
 	Reason   string `json:"t"`
 }
 
-// Echo gives a node its own send time back: its grants hold until G after it.
+// Echo returns a node's send time to it. The node's hold lasts until G after that time.
 type Echo struct {
 	Term    uint64       `json:"t"`
 	Boot    string       `json:"b"` // with Start, the daemon that Sent came from
@@ -186,7 +186,7 @@ type Hello struct {
 	Empty      bool   `json:"e"`           // nothing stored
 	Lead       bool   `json:"c"`           // an active coordinator
 	Alone      bool   `json:"o"`           // the only voter of its lineage
-	Lives      bool   `json:"h,omitempty"` // it has been in since its machine has booted: its groups may run
+	Lives      bool   `json:"h,omitempty"` // it has joined in this boot, so its groups may be running
 	Index      uint64 `json:"i"`
 	StoreDelay int64  `json:"d99,omitempty"` // 99th percentile of a store commit, nanoseconds
 	Meet       string `json:"m,omitempty"`   // the other lineage that has been met
@@ -207,15 +207,15 @@ type Form struct {
 	Stored  bool   `json:"k"` // answer: it is on stable storage here
 }
 
-// Welcome tells a node the raft id under which it follows in this lineage.
+// Welcome gives a node its raft id in this lineage.
 type Welcome struct {
 	RaftID uint64 `json:"id"`
 	Boot   string `json:"b"` // with Start, the daemon it is meant for
 	Start  string `json:"s"`
 }
 
-// Introduction answers the Hello of a node that misses its coordinator: these
-// are the nodes in the configuration of that log index.
+// Introduction answers the Hello of a node without a coordinator. It lists the nodes of the
+// configuration in entry Index.
 type Introduction struct {
 	Index uint64        `json:"i"`
 	Nodes []config.Node `json:"n"`
@@ -243,8 +243,8 @@ func (m *Message) Encode() ([]byte, error) {
 	return b, nil
 }
 
-// DecodePacket reads the messages of a packet: what Encode wrote, a line each.
-// Those that are understood are returned beside the error about the others.
+// DecodePacket reads a packet with one encoded message per line. It returns the valid messages
+// even if others cause an error.
 func DecodePacket(b []byte) ([]Message, error) {
 	var messages []Message
 	var errs []error

@@ -7,8 +7,8 @@ import (
 )
 
 // monitor starts a resource's monitor when it is due. Stopped addresses are monitored too:
-// their interface may be down, which argues against moving here, or they may have been added
-// by hand.
+// their interface may be down, which counts against this node in placement, or they may have
+// been added by hand.
 func (h *host) monitor(lg *localGroup, i int, lr *localResource) {
 	standby := lr.state == ResourceStopped && (lr.def.Address || lr.lacks != "")
 	if lr.state != ResourceRunning && !standby || lr.monitor != 0 || lg.op != 0 && (standby || lg.at == i) || lr.noStatus {
@@ -74,6 +74,7 @@ func (h *host) setLacks(lg *localGroup, lr *localResource, reason string) {
 	h.touchGroup(lg.name)
 }
 
+// suspected has a resource monitored at once.
 func (h *host) suspected(group, resource string) {
 	if lg := h.groups[group]; lg != nil {
 		if lr := lg.resource(resource); lr != nil {
@@ -83,6 +84,7 @@ func (h *host) suspected(group, resource string) {
 	}
 }
 
+// monitored handles the result of a monitor.
 func (h *host) monitored(lg *localGroup, lr *localResource, ev Result) {
 	if lr.cancelled {
 		lr.cancelled = false
@@ -188,8 +190,8 @@ func (h *host) setSoft(lg *localGroup, lr *localResource, soft string) {
 	}
 }
 
-// lifetimeEnded reports whether an address that is gone went with its kernel
-// lifetime: the hold was about to end, or this daemon was not scheduled.
+// lifetimeEnded reports whether a missing address may have expired in the kernel: the hold was
+// about to end, or this daemon was not scheduled.
 func (h *host) lifetimeEnded(lg *localGroup, lr *localResource) bool {
 	if !h.paused.IsZero() && h.now.Longest(h.paused) <= lr.def.MonitorInterval+time.Second {
 		return true

@@ -58,10 +58,10 @@ const firstVerdict = time.Second
 
 // fitness sums up the checks that a group needs, on one node.
 type fitness struct {
-	fails    string // the check that keeps the group away while another node could have it, and why; empty: none
+	fails    string // a failing check that excludes the node, and why; empty: none
 	unproved string // a check without a result yet
 	soon     bool   // that result is expected at any moment
-	weight   int    // of the checks that fail and only make the node rank lower
+	weight   int    // sum for the failing checks that only lower the node's rank
 	lower    string // one of them, and why
 }
 

@@ -45,7 +45,7 @@ func (g *groupState) newestOf(resource string) *newestCopy {
 	return &g.Newest[i]
 }
 
-// older returns the record by which a node's copy is outdated, or nil.
+// older returns the record that makes a node's copy outdated, or nil.
 func (g *groupState) older(node string) *newestCopy {
 	i := slices.IndexFunc(g.Newest, func(n newestCopy) bool { return n.Node != node })
 	if i < 0 || g.Insisted && g.Moved == node {
@@ -160,7 +160,8 @@ func (c *coordinator) checkNewest(o *Order) *OrderResult {
 
 func aboutNewest(group, resource string) string { return "newest " + group + "/" + resource }
 
-// decideNewest puts into the log what the nodes have seen of their copies.
+// decideNewest records in the log when a copy becomes the only complete one, and when a second
+// one is complete again.
 func (c *coordinator) decideNewest(name string, g *groupState) {
 	for _, n := range c.replica.roster.members() {
 		p := c.peers[n]

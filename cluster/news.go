@@ -11,11 +11,10 @@ func (c *Core) won() {
 	}
 }
 
-// lost is called when this node's lead has ended, or the log it led.
+// lost is called when this node stops leading, or gives up its log.
 func (c *Core) lost() { c.lead = nil }
 
-// activate begins the work of a coordinator: every earlier entry is applied,
-// and from now on it beats, echoes and decides.
+// activate lets the coordinator beat, echo and decide, once every earlier entry is applied.
 func (c *Core) activate() {
 	c.lead.active = true
 	c.replica.heal.setOutdone(false)

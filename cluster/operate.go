@@ -98,7 +98,7 @@ func (h *host) operate() {
 func (h *host) advance(lg *localGroup) {
 	h.rememberPolicy(lg)
 	if lg.op != 0 {
-		// Neither a lapse nor another owner waits for a slow start.
+		// Cancel a running start if the hold has ended, or the group has another owner.
 		if (lg.lapsed || h.ownedElsewhere(lg)) && !lg.cancelled && lg.resources[lg.at].state == ResourceStarting {
 			lg.cancelled = true
 			h.emit(Cancel{ID: lg.op})
@@ -235,8 +235,8 @@ func (h *host) advanceUp(lg *localGroup) {
 	}
 }
 
-// exhausted reports whether this node has failed the group often enough that
-// it must not be tried here again.
+// exhausted reports whether failures or an order forbid another start on this node. It also
+// counts the failures that are not in the log yet.
 func (h *host) exhausted(lg *localGroup) bool {
 	if h.replica.log == nil {
 		return true

@@ -10,13 +10,13 @@ import (
 type Action string
 
 const (
-	// Probe asks whether the resource runs here; nothing is expected.
+	// Probe asks whether the resource runs here. Neither answer is a failure.
 	Probe Action = "probe"
 	// Start starts it, and succeeds if it is already running.
 	Start Action = "start"
 	// Stop stops it, and succeeds if it is already stopped.
 	Stop Action = "stop"
-	// Monitor asks whether it still runs well.
+	// Monitor asks whether it is still healthy.
 	Monitor Action = "monitor"
 )
 
@@ -28,10 +28,10 @@ type Operation struct {
 	Action   Action          `json:"action"`
 	Group    string          `json:"group"`
 	Resource config.Resource `json:"resource"` // the definition to act on, which may be older than the current one
-	// Earlier are the resources of the group that come before it. A start or a stop
-	// may find them running; the later ones are stopped.
+	// Earlier lists the resources that come before it in the group. A start or a stop may find
+	// them running; the later ones are stopped.
 	Earlier []config.Resource `json:"earlier,omitempty"`
-	Timeout time.Duration     `json:"timeout"` // past it everything the operation started is killed
+	Timeout time.Duration     `json:"timeout"` // after it, all processes of the operation are killed
 
 	// Before is the end of the hold. A Start that has not begun by then fails without calling
 	// the agent. It is zero for other actions.
@@ -54,7 +54,7 @@ type Outcome string
 const (
 	Running Outcome = "running" // running and healthy, after a start, probe or monitor
 	Stopped Outcome = "stopped" // not running, after a stop, probe or monitor
-	Failed  Outcome = "failed"  // the call failed, or it runs badly; Reason says why
+	Failed  Outcome = "failed"  // the call failed, or the resource is unhealthy; Reason says why
 	// Unfinished is a call that could not be ended: something it started is
 	// still alive, or a mount may still complete. It is never "stopped".
 	Unfinished Outcome = "unfinished"
@@ -70,7 +70,7 @@ const (
 	// Unable means that this node lacks a program, interface or device that the resource
 	// needs. Nothing was done. The check is repeated until it passes.
 	Unable Outcome = "unable"
-	// Unmonitored is a good start of a resource that has no usable status: it is
-	// running, and never monitored.
+	// Unmonitored is a successful start of a resource without a usable status. The resource
+	// counts as running, and is never monitored.
 	Unmonitored Outcome = "unmonitored"
 )

@@ -28,8 +28,8 @@ const (
 	OrderManage      Verb = "manage"      // GROUP: undo unmanage
 	OrderFence       Verb = "fence"       // NODE: make sure that it is off
 	OrderConfirm     Verb = "confirm"     // NODE: the operator has made sure that it is off
-	OrderForget      Verb = "forget"      // NODE: it will never come back as it was; it gives up its vote
-	OrderNewest      Verb = "newest"      // GROUP RESOURCE NODE, given by its storage: from now on only this node's copy is written
+	OrderForget      Verb = "forget"      // NODE: it is lost for good, and loses its vote
+	OrderNewest      Verb = "newest"      // GROUP RESOURCE NODE, from DRBD's handler: from now on only this node's copy is written
 
 	OrderWhatIf Verb = "what-if" // NODE: predict the effect of a power cut there
 
@@ -93,7 +93,7 @@ type OrderResult struct {
 	Code  Code   `json:"code"`            // CodeOK: a majority has stored the order
 	Text  string `json:"text"`            // a sentence for people
 	Index uint64 `json:"index,omitempty"` // the log entry that holds the order
-	Node  string `json:"node,omitempty"`  // where a move or ban was resolved to
+	Node  string `json:"node,omitempty"`  // the node chosen for a move or ban
 	// Alone means that the order is stored on this node only (a two-node cluster whose peer
 	// is away).
 	Alone bool `json:"alone,omitempty"`
@@ -110,7 +110,7 @@ type Transition struct {
 	From  string         `json:"from,omitempty"`
 	To    string         `json:"to,omitempty"`
 	Text  string         `json:"text"` // a sentence for people
-	// After is how long after the loss of From it may start on To.
+	// After is the wait between the loss of From and the start on To.
 	After *config.Wait `json:"after,omitempty"`
 	// Within is the longest that the stop and the start can take by their timeouts, if a new
 	// configuration moves or restarts the group.

@@ -22,9 +22,8 @@ type waitingOrder struct {
 	stored uint64 // its entry, if the reply still waits for permanent addresses
 }
 
-// ordered takes an operator's order. It is answered when this node has applied
-// it, which means that a majority has stored it; the same order may be put
-// into the log twice, and is carried out once.
+// ordered takes an operator's order. The reply comes when this node has applied the order, so
+// a majority has stored it. An order that reaches the log twice is carried out once.
 func (c *Core) ordered(o Order) {
 	if c.leaving {
 		c.reply(o.ID, OrderResult{Code: CodeAgain, Text: c.node + " is leaving the cluster: give the order on another node"})
@@ -91,7 +90,7 @@ func (c *Core) leader() string {
 	return c.replica.log.leader()
 }
 
-// waitingIDs are the orders that wait, in the order in which they were given.
+// waitingIDs returns the ids of the waiting orders, oldest first.
 func (c *Core) waitingIDs() []string {
 	if len(c.waiting) == 0 {
 		return nil // the usual case; this runs in every Step
@@ -109,6 +108,8 @@ func (c *Core) noCoordinator() OrderResult {
 		"; the order may still be carried out if it was already stored (see `haven history`)"}
 }
 
+// forwarded handles an order from another node. It replies only if the order does not go into
+// the log.
 func (c *Core) forwarded(m *Message) {
 	if !c.replica.active() {
 		return // the sender tries again
@@ -278,9 +279,8 @@ func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 	return true
 }
 
-// permanent reports whether every group that an order of maintenance concerns
-// is known to have addresses that outlive the daemon of its owner. It names one
-// that is not.
+// permanent reports whether the addresses of all groups under a maintenance or unmanage order
+// are known to outlive their owners' daemons. If not, it names one such group.
 func (c *Core) permanent(o *Order) (string, bool) {
 	if c.replica.log == nil {
 		return "its groups", false

@@ -37,9 +37,9 @@ func (g *groupState) hasData() bool {
 	return slices.ContainsFunc(g.Group.Resources, func(r config.Resource) bool { return r.Exclusive || r.Replicated })
 }
 
-// proposeParted records which copy is kept of data that both the owner and a joining node
-// have written: the one on which the group goes on, or else the one that has served longer.
-// No other node gets the group until the copies are in sync.
+// proposeParted records which copy is kept if both the owner and a joining node have written a
+// group's data. That is the copy of the node that keeps the group, or else the one that has
+// served longer. No other node gets the group until the copies are in sync.
 func (c *coordinator) proposeParted(node string, p *peer, adopted []adoption) {
 	for _, g := range c.log.state.groups() {
 		name := g.Group.Name

@@ -130,9 +130,8 @@ func (c *coordinator) compareClocks(p *peer, a *Answer) {
 	}
 }
 
-// takeReport replaces what is known of a node. When a group has stopped on a
-// node that does not own it, its owner announces its addresses once more:
-// neighbours may have learnt the other node's last.
+// takeReport replaces a node's report. When a group stops on a node that does not own it, the
+// owner announces its addresses again: ARP caches may still point to the other node.
 func (c *coordinator) takeReport(node string, p *peer, version uint64, rep []GroupReport, checks []CheckReport) {
 	c.placer.takeChecks(node, p, checks)
 	p.version = version

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// presence is how the coordinator sees a node just now.
+// presence is the coordinator's current view of a node.
 type presence int
 
 const (
@@ -33,8 +33,8 @@ type placement struct {
 	Reasons []Reason
 }
 
-// place returns where a group ought to run. It looks only at the log's state and at who is
-// present: for the same input it gives the same answer on any node.
+// place returns where a group ought to run. It depends only on its arguments, so it gives the
+// same answer on any node.
 //
 // Order of preference: the node of a `move`; then the present owner, unless
 // auto_failback is on and a preferred node that comes before it is ready; then

@@ -35,10 +35,9 @@ func (c *coordinator) presenceOf(node string) presence {
 }
 
 // silentSince is the start of a node's silence: the send time of the newest beat it has
-// answered in this term. A node that is heard but does not hear counts as silent, because
-// nobody can renew its grants. The leader whose silence caused the election is counted from
-// its last heartbeat; every other node is given a full deadtime to answer the new
-// coordinator.
+// answered in this term. A node that can send but not receive counts as silent, because its
+// hold cannot be renewed. The leader whose silence caused the election is counted from its
+// last heartbeat; every other node is given a full deadtime to answer the new coordinator.
 func (c *coordinator) silentSince(node string) Instant {
 	p := c.peers[node]
 	switch {
@@ -50,10 +49,8 @@ func (c *coordinator) silentSince(node string) Instant {
 	return c.since
 }
 
-// isSilent reports whether a node has answered nothing for deadtime: on no link,
-// and through no other node, since the membership layer sends through them what
-// does not arrive directly. A node never heard since this daemon started is
-// given initdead.
+// isSilent reports whether a node has not answered for deadtime, on any link or relayed by
+// another node. A node that this daemon has never heard gets initdead.
 func (c *coordinator) isSilent(node string) bool {
 	defer func(open int) { c.open = open }(c.open) // no need to disable caching: heedPeers reports the change
 	if c.lost != "" && node == c.lost {
@@ -147,6 +144,7 @@ func (c *coordinator) countedOff(node string) {
 	}
 }
 
+// leavingNode reports whether a node is shutting down in order, and still answers.
 func (c *coordinator) leavingNode(node string) bool {
 	if node == c.node {
 		return c.leaving
@@ -155,7 +153,7 @@ func (c *coordinator) leavingNode(node string) bool {
 	return p != nil && p.Leaving && !c.isSilent(node)
 }
 
-// dependable reports whether a majority can count on a voter: it is here, can write, and is
+// dependable reports whether a majority can count on a voter: it is present, can write, and is
 // not about to be fenced.
 func (c *coordinator) dependable(node string) bool {
 	return c.presenceOf(node) == present && c.diskFault(node) == "" && c.log.state.node(node).Fencing == nil

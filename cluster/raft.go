@@ -20,11 +20,11 @@ const snapshotEvery = 500
 // maxAppend is how many bytes of entries go into one message.
 const maxAppend = 1 << 20
 
-// raftLog is this node's copy of the cluster's log: raft's RawNode, what it has
-// stored, and the state that the applied entries have made.
+// raftLog is this node's copy of the cluster's log: raft's RawNode, its stored entries, and
+// the state after the applied ones.
 //
-// Nothing leaves the node before it is stored: at most one Ready of raft is on
-// its way to the disk, and its messages and committed entries wait for Saved.
+// At most one Ready is being written at a time. Its committed entries wait for Saved, and so
+// do its messages unless this node leads (pump).
 type raftLog struct {
 	raw     *raft.RawNode
 	mem     *raft.MemoryStorage
@@ -43,9 +43,8 @@ type raftLog struct {
 	failures map[uint64]Instant // when each failure entry was applied here, so a new coordinator can expire it on time
 }
 
-// memory is raft's view of the log. Its snapshot is made when it is asked for,
-// so that it always carries the present voters: an old one would bring back a
-// voter that has been removed.
+// memory is raft's view of the log. It makes snapshots on demand, so they have the current
+// voters. An old snapshot would bring back a removed voter.
 type memory struct {
 	*raft.MemoryStorage
 	h *raftLog
@@ -117,8 +116,8 @@ func openRaftLog(st *Stored, electionTick int) (*raftLog, error) {
 	return h, h.open(electionTick)
 }
 
-// firstStored is what a store holds at the start of a lineage: a first or forked state, as
-// of an entry and a term.
+// firstStored returns the store's content at the start of a lineage: a snapshot of a first or
+// forked state, at index and term.
 func firstStored(id Identity, s *state, index, term uint64) Stored {
 	vote := uint64(0)
 	if len(s.Voters) == 1 {
@@ -128,7 +127,7 @@ func firstStored(id Identity, s *state, index, term uint64) Stored {
 		HardState: mustMarshal(&pb.HardState{Term: proto.Uint64(term), Commit: proto.Uint64(index), Vote: proto.Uint64(vote)})}
 }
 
-// readFirst reads the first state of a lineage, as its first voter hands it out.
+// readFirst decodes the first state of a lineage from a Form.
 func readFirst(data []byte) (*state, error) {
 	snap := new(pb.Snapshot)
 	if err := proto.Unmarshal(data, snap); err != nil {
@@ -150,7 +149,7 @@ func snapshotState(snap *pb.Snapshot) (*state, error) {
 	return s, nil
 }
 
-// newestSnapshot is the present state for another node; nil: there is none.
+// newestSnapshot returns the current state as a marshalled snapshot, or nil.
 func (l *raftLog) newestSnapshot() []byte {
 	snap, err := memory{l.mem, l}.Snapshot()
 	if err != nil {
@@ -202,9 +201,8 @@ func (l *raftLog) stateAtEnd(fits func(*state) bool) (*state, error) {
 	return s, nil
 }
 
-// open makes the RawNode. Only the leader's is ever ticked (one tick a
-// keepalive), so CheckQuorum is the leader's own and elections are called by
-// elections.go.
+// open creates the RawNode. Only the leader's is ticked, once per keepalive, so raft never
+// starts an election by itself (see elections.go).
 func (l *raftLog) open(electionTick int) error {
 	raw, err := raft.NewRawNode(&raft.Config{
 		ID: l.id, ElectionTick: electionTick, HeartbeatTick: 1,
@@ -240,8 +238,8 @@ func (l *raftLog) last() uint64 {
 	return i
 }
 
-// firstOwnApplied reports whether the leader of the term has had an entry of its own
-// applied here: then it knows all that was decided before it.
+// firstOwnApplied reports whether an entry of the term has been applied here. The term's
+// leader then knows all earlier decisions.
 func (l *raftLog) firstOwnApplied(term uint64) bool {
 	t, err := l.mem.Term(l.applied)
 	return err == nil && t == term
@@ -251,7 +249,7 @@ func (l *raftLog) isLeader() bool    { return l.raw.BasicStatus().RaftState == r
 func (l *raftLog) isFollower() bool  { return l.raw.BasicStatus().RaftState == raft.StateFollower }
 func (l *raftLog) isCandidate() bool { return l.raw.BasicStatus().RaftState == raft.StateCandidate }
 
-// term is the newest that this node has heard of.
+// term returns the newest term that this node has heard of.
 func (l *raftLog) term() uint64 { return l.raw.BasicStatus().HardState.GetTerm() }
 
 // follows reports whether raft knows a leader.
@@ -271,7 +269,7 @@ func (l *raftLog) committed() uint64 { return l.raw.BasicStatus().HardState.GetC
 // propose offers an entry. It is lost together with the leadership.
 func (l *raftLog) propose(data []byte) bool { return l.raw.Propose(data) == nil }
 
-// tick is a leader's own clock: it steps down when it hears no majority for an
+// tick advances a leader's clock. The leader steps down if it hears no majority for an
 // election timeout.
 func (l *raftLog) tick() { l.raw.Tick() }
 
@@ -279,12 +277,10 @@ func (l *raftLog) tick() { l.raw.Tick() }
 // applied.
 func (l *raftLog) campaign() { _ = l.raw.Campaign() }
 
-// forgetLeader lets this node vote for another before raft's own lease of the leader
-// has ended.
+// forgetLeader lets this node vote before raft's leader lease has expired.
 func (l *raftLog) forgetLeader() { _ = l.raw.ForgetLeader() }
 
-// answeredBy tells raft of an answer that a voter has given to a coordinator's own
-// beat.
+// answeredBy passes a voter's answer to a beat on to raft, as a heartbeat response.
 func (l *raftLog) answeredBy(id, term uint64) {
 	_ = l.raw.Step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: new(id), To: new(l.id), Term: new(term)})
 }
@@ -447,15 +443,15 @@ func (r *replica) pump() {
 		}
 		if !raft.IsEmptySnap(rd.Snapshot) {
 			st.Snapshot = mustMarshal(rd.Snapshot)
-			st.Reset = true // entries of ours after the snapshot may contradict it
+			st.Reset = true // stored entries after the snapshot may contradict it
 			if l.applied == 0 {
 				id := r.id
 				st.Identity, st.Aside = &id, r.heal.laid != nil
 			}
 		}
 		if l.isLeader() {
-			// A leader may tell the others while it writes: it counts itself only
-			// after Saved (Ongaro, "Consensus", 10.2.1).
+			// A leader may replicate while it writes: it counts itself only after Saved
+			// (Ongaro, "Consensus", 10.2.1).
 			r.sendAll(&rd)
 		}
 		l.ready = &rd
@@ -464,7 +460,7 @@ func (r *replica) pump() {
 	}
 }
 
-// finish carries on with a Ready that is on stable storage.
+// finish sends the messages of a stored Ready, and applies its committed entries.
 func (r *replica) finish(rd *raft.Ready) {
 	l := r.log
 	if !raft.IsEmptySnap(rd.Snapshot) {
@@ -510,6 +506,8 @@ func (r *replica) sendAll(rd *raft.Ready) {
 	rd.Messages = nil
 }
 
+// sendRaft sends one of raft's messages. It drops those that a deaf coordinator, a Bye or a
+// failed disk forbids.
 func (r *replica) sendRaft(m *pb.Message) {
 	to := r.log.state.nodeByID(m.GetTo())
 	if to == "" {
@@ -532,7 +530,7 @@ func (r *replica) sendRaft(m *pb.Message) {
 	}
 	r.send(to, Message{Raft: mustMarshal(m)})
 	if m.GetType() == pb.MsgSnap {
-		// Whether it arrived shows at the next append, which is tried at once.
+		// Assume that it arrives; the next append shows whether it did.
 		r.log.raw.ReportSnapshot(m.GetTo(), raft.SnapshotFinish)
 	}
 }
@@ -608,6 +606,7 @@ type change struct {
 	Wall int64  `json:"w"`
 }
 
+// changeVoters applies a change of voters, whose result is conf. It also tracks Pair and Peer.
 func (s *state) changeVoters(index uint64, cc *pb.ConfChange, conf *pb.ConfState) {
 	if len(s.Voters) > 2 && len(conf.GetVoters()) == 2 {
 		s.Pair = index
@@ -636,7 +635,7 @@ func (s *state) changeVoters(index uint64, cc *pb.ConfChange, conf *pb.ConfState
 	n.RaftID = id
 }
 
-// changed is the voters after a change, as raft will have them.
+// changed returns the voters and learners that raft will have after a change.
 func changed(s *state, cc *pb.ConfChange) *pb.ConfState {
 	without := func(ids []uint64) []uint64 {
 		return slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return id == cc.GetNodeId() })
@@ -667,14 +666,14 @@ func (r *replica) snapshot() {
 		return
 	}
 	l.snapped = l.applied
-	// A follower that is a little behind still gets entries instead of everything.
+	// A follower that is a little behind still gets entries instead of a snapshot.
 	keep := l.applied - every/2
 	if l.mem.Compact(keep) == nil {
 		r.disk.store(Store{Snapshot: mustMarshal(snap), HardState: l.hard(), Compact: l.applied})
 	}
 }
 
-// hard is raft's term, vote and commit index as they are now.
+// hard returns raft's term, vote and commit index for a Store, and counts that index as stored.
 func (l *raftLog) hard() []byte {
 	hs, _, err := l.mem.InitialState()
 	if err != nil {

@@ -23,7 +23,7 @@ const (
 	ReasonUnfit       ReasonCode = "unfit" // its copy of the data is unusable
 	ReasonOlder       ReasonCode = "older" // another node has newer data
 	ReasonLacks       ReasonCode = "lacks" // a program, interface or device is missing
-	ReasonNeeds       ReasonCode = "needs" // a check fails that the group needs
+	ReasonNeeds       ReasonCode = "needs" // a check that the group needs fails
 	ReasonDisk        ReasonCode = "disk"  // it cannot write the cluster's log
 )
 
@@ -48,7 +48,7 @@ const (
 	ReasonFailback ReasonCode = "failback"
 	ReasonBest     ReasonCode = "best"  // it has the best copy of the data
 	ReasonWell     ReasonCode = "well"  // the checks pass there, and fail on the owner
-	ReasonFirst    ReasonCode = "first" // it comes first in the group's line
+	ReasonFirst    ReasonCode = "first" // it is the first eligible node of the group
 )
 
 // Reasons to wait for a node.

@@ -24,8 +24,7 @@ type record struct {
 
 	Group    string `json:"g,omitempty"`
 	Resource string `json:"m,omitempty"`
-	// Prev is the group's Index the decision was made on: when it has moved
-	// since, the decision is void.
+	// Prev is the entry that the decision was based on; see the kinds below.
 	Prev        uint64          `json:"p,omitempty"`
 	Requires    config.Requires `json:"q,omitempty"`
 	Uncontested bool            `json:"u,omitempty"`
@@ -56,7 +55,7 @@ const (
 	recordFailure = "failure" // Failure of a resource of Group on Node; Number: see FailureReport
 	recordExpire  = "expire"  // the failures of a resource of Group on Node are forgotten
 	recordForget  = "forget"  // Group is no longer configured, and has stopped everywhere
-	recordStopped = "stopped" // Group has stopped on Node, and no node gets it now; an older version skips it: there the node stays on record
+	recordStopped = "stopped" // Group has stopped on Node and gets no new owner; older versions skip this record
 	recordNewest  = "newest"  // Node alone has the newest data of Resource; no Node: several have it (newest.go)
 
 	// Fencing (fencing_state.go). Prev is the entry of the previous or current attempt.
@@ -75,8 +74,8 @@ const (
 // the oldest format that can express it, so older nodes keep working as long as possible.
 const recordFormat = 3
 
-// format is 2 for orders about real servers, which version 1 does not know, and 3
-// for who has the newest data.
+// format returns the oldest format that can express the record: 2 for orders about real
+// servers, 3 for records about the newest data.
 func (r *record) format() int {
 	o := r.Order
 	switch {
@@ -101,8 +100,8 @@ type blockOf struct {
 	Block FailureOn `json:"b"`
 }
 
-// apply carries out one committed entry. The returned notice is for people and
-// already in the history; ok is false when the entry was void.
+// apply carries out one committed entry. It returns the notice that it has added to the
+// history. ok is false if the entry was void.
 //
 //nolint:gocyclo // one case for each kind of record
 func (s *state) apply(index uint64, r *record) (n Notice, ok bool) {
@@ -218,7 +217,7 @@ func (s *state) apply(index uint64, r *record) (n Notice, ok bool) {
 	return n, ok
 }
 
-// applyIn takes a node in. It says which moves have ended with that.
+// applyIn takes a node in. It returns a text about the moves that end as a result.
 func (s *state) applyIn(index uint64, r *record) (ended string) {
 	ns := s.node(r.Node)
 	joined := !ns.In || ns.Boot != r.Boot

@@ -94,22 +94,20 @@ func (r *replica) keepalive() time.Duration { return r.conf().Keepalive }
 
 func (r *replica) deadtime() time.Duration { return r.conf().Deadtime }
 
-// gap is how long the loop may not run before the node counts as paused.
+// gap is the longest time between two Steps that does not count as a pause.
 func (r *replica) gap() time.Duration { return config.Pace(r.conf()) * 5 / 4 }
 
-// grace is G: how long a node's grants hold after the newest of its own send
-// times that the coordinator has echoed. It outlives the death of a
-// coordinator: deadtime until the successor calls an election, three
-// times its pace and E for the election and its first entry, and one percent for
-// clocks.
+// grace is G: how long a node's hold lasts after its newest echoed send time. It is long
+// enough to replace a dead coordinator: deadtime until the election, three times the pace plus
+// E for the election and the first entry, and one percent for clock drift.
 func (r *replica) grace() time.Duration {
 	g := r.deadtime() + 3*config.Pace(r.conf()) + r.slack()
 	return g + g/100
 }
 
-// slack is E: what an election may take beside the waiting, at least 100 ms and
-// four commits of the slowest voter's store (its 99th percentile, measured when
-// the cluster was formed).
+// slack is E: the allowance for an election's own work. It is four commits of the slowest
+// voter's store, and at least 100 ms. The commit time is the 99th percentile, measured when
+// the cluster was formed.
 func (r *replica) slack() time.Duration {
 	var slow time.Duration
 	if r.log != nil {

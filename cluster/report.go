@@ -78,8 +78,8 @@ func (h *host) stateOf(lg *localGroup) GroupState {
 	return state
 }
 
-// state sums the group up for the report. "stopped" is a promise: everything
-// is known to be stopped and nothing is under way.
+// state returns the group's state for the report. The coordinator relies on "stopped": every
+// resource is known to be stopped, and no start, stop or probe is running.
 func (lg *localGroup) state(keeps bool) GroupState {
 	switch {
 	case lg.any(ResourceStopFailed), lg.any(ResourceBlocked):

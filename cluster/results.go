@@ -96,6 +96,8 @@ func (h *host) probeEnded(lg *localGroup, lr *localResource, ev Result) {
 // lifetime, plus a stop.
 const addressTail = 5 * time.Second
 
+// startEnded handles the result of a start. A failure excludes this node, unless the start was
+// late or cancelled. A contested address is retried first.
 func (h *host) startEnded(lg *localGroup, lr *localResource, ev Result) {
 	switch ev.Outcome {
 	case Contested:
@@ -153,12 +155,13 @@ func (h *host) fail(lg *localGroup, lr *localResource, f FailureReport) {
 	h.touchGroup(lg.name)
 }
 
-// started reports whether a start of the resource here is on record: this node has been
-// given the group with it in its present boot, and was not heard to have stopped it since.
+// started reports whether a start of the resource here is on record: the resource was granted
+// to this node in its current boot, and no stop has been recorded since.
 func (h *host) started(lg *localGroup, lr *localResource) bool {
 	return h.replica.log == nil || lr.began || h.startedBy(h.replica.log.state, lg, lr)
 }
 
+// startedBy is the part of started that the log's state s can tell.
 func (h *host) startedBy(s *state, lg *localGroup, lr *localResource) bool {
 	g := s.Groups[lg.name]
 	if ns := s.Nodes[h.node]; g == nil || !g.mayRunOn(h.node) || ns != nil && ns.Boot != h.opts.Boot {

@@ -16,7 +16,7 @@ type retryState struct {
 	due   int64   // next retry, in Unix milliseconds; 0: none
 }
 
-// decideRetry forgets the failures of one node when a group is down for failures alone.
+// decideRetry forgets the failures of one node when only failures keep a group down.
 func (pl *placer) decideRetry(name string, g *groupState, p placement) {
 	c := pl.coordinator
 	a := pl.retries[name]

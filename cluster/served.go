@@ -6,8 +6,8 @@ import (
 )
 
 // This file measures how long a copy of a group's data has served clients since two nodes
-// parted. That is not how long the group has run: a pulled cable parts a node from its peer and
-// from its clients alike, and its idle copy must not win (parted.go).
+// parted. That is not how long the group has run: a pulled cable cuts a node off from both its
+// peer and its clients, and its idle copy must not win (parted.go).
 
 // served is a time of service, in milliseconds.
 type served struct {
@@ -93,10 +93,10 @@ func (sv *service) together(m *Message) {
 	}
 }
 
-// apart returns how long a group has served on a node since this node parted from the
-// other one. It counts until now, or until this node gave up its history. Pauses do not count.
-// Where this daemon has not seen the group, on a third node or before a restart, all the time
-// that it has run counts. A group that has stopped since counts only between two nodes.
+// apart returns how long a group has served on a node since this node parted from the other
+// one. It counts until now, or until this node gave up its history. Pauses do not count. For
+// time that this daemon did not observe, on another node or before a restart, the whole run
+// time counts. A group that has stopped since counts only between two nodes.
 func (sv *service) apart(on, other string, report GroupReport) (s served) {
 	r := sv.replica
 	met, known := sv.met[other]

@@ -82,7 +82,7 @@ func (o ServerOrder) meets(x ServerOrder) bool {
 		(o.Server == x.Server || o.Server == addressOf(x.Server) || x.Server == addressOf(o.Server))
 }
 
-// with is the list after one more order.
+// with returns the list with o added, and without the orders that o replaces.
 func (l ServerOrders) with(o ServerOrder) ServerOrders {
 	next := slices.DeleteFunc(slices.Clone(l), o.covers)
 	return slices.Clip(append(next, o)).tidy()
@@ -134,8 +134,8 @@ func (s *state) forgetServers() {
 	}).tidy()
 }
 
-// fileDirectors reports whether a group has directors of an ldirectord.cf. They
-// are in files of the nodes, named FILE/VIRTUAL, and not known here.
+// fileDirectors reports whether a group runs an ldirectord.cf. Its directors are named
+// FILE/VIRTUAL. They are defined in a file on each node, so the core does not know them.
 func fileDirectors(c *config.Cluster) bool {
 	return slices.ContainsFunc(c.Groups, func(g config.Group) bool {
 		return slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent == "ldirectord" })
@@ -184,8 +184,8 @@ func (o ServerOrder) isAbout(server string) bool {
 	return o.Server == server || o.Server == addressOf(server)
 }
 
-// serversOf are a director's servers as orders name them, each with the port that it
-// has or gets from a virtual service.
+// serversOf returns a director's servers as orders name them. A server without a port gets
+// that of each virtual service.
 func serversOf(d config.Director) []string {
 	var names []string
 	for _, r := range d.Servers {
@@ -232,8 +232,7 @@ func in(director string) string {
 	return " in " + director
 }
 
-// checkServer checks an order about a real server, and names the server as the
-// log does.
+// checkServer checks an order about a real server, and normalises the server's name.
 func (c *coordinator) checkServer(o *Order) *OrderResult {
 	if o.Server == "" {
 		return refuse(CodeUsage, "%s needs a server", o.Verb)

@@ -6,8 +6,8 @@ type Standing struct {
 	Rank int `json:"r,omitempty"`
 	// Unfit says why the resource must not be started here now; empty: it may be.
 	Unfit string `json:"u,omitempty"`
-	// Sole says why no other node could take over from this one now, so that the
-	// group must not leave it by choice; empty: one could.
+	// Sole says why no other node could take over now, or is empty. While it is set, an order
+	// needs --force to move the group.
 	Sole string `json:"s,omitempty"`
 	// Whole means that another node is known to have a complete copy.
 	Whole bool `json:"w,omitempty"`

@@ -41,7 +41,7 @@ type state struct {
 	Forks int      `json:"forks,omitempty"` // number of ancestors
 
 	Maintenance bool            `json:"maintenance,omitempty"` // of the whole cluster
-	Hands       map[string]Hand `json:"hands,omitempty"`       // who ordered what last, see Status
+	Hands       map[string]Hand `json:"hands,omitempty"`       // see Status.Hands
 	Source      string          `json:"source,omitempty"`      // the file that was applied to all nodes, if one was
 	Digests     []string        `json:"digests,omitempty"`     // of the configurations before, oldest first
 	Pending     *pending        `json:"pending,omitempty"`     // a configuration that is not in force yet
@@ -65,8 +65,8 @@ type nodeState struct {
 
 	Maintenance bool          `json:"maintenance,omitempty"`
 	Budget      time.Duration `json:"budget,omitempty"`   // longest stop budget of earlier configurations in this boot
-	Thaw        uint64        `json:"thaw,omitempty"`     // a maintenance ended with this entry, and the node is not known to have it
-	Unaware     uint64        `json:"unaware,omitempty"`  // this entry made its watchdog its fence device, and it is not known to have it
+	Thaw        uint64        `json:"thaw,omitempty"`     // entry that ended a maintenance, until the node has applied it
+	Unaware     uint64        `json:"unaware,omitempty"`  // entry that made its watchdog its fence device, until the node has applied it
 	FencedBoot  string        `json:"fenced,omitempty"`   // the boot in which it was fenced, or confirmed to be off
 	Fencing     *fenceJob     `json:"shot,omitempty"`     // it is to be fenced
 	Watchdog    time.Duration `json:"watchdog,omitempty"` // armed in Boot, with this timeout
@@ -75,8 +75,8 @@ type nodeState struct {
 	Gone *config.Node `json:"gone,omitempty"`
 	// Devices lists the fence devices of a node that is Gone.
 	Devices []config.FenceDevice `json:"devices,omitempty"`
-	// Forgotten means that an operator has given it up: it loses its vote, and what it has
-	// stored.
+	// Forgotten means that an operator has declared the node lost. It loses its vote, and its
+	// store no longer counts.
 	Forgotten bool `json:"forgotten,omitempty"`
 }
 
@@ -94,7 +94,7 @@ func newState(c config.Cluster, digest, lineage string) *state {
 		Nodes: map[string]*nodeState{}, Groups: map[string]*groupState{}, NextID: 1}
 	for _, n := range c.Nodes {
 		s.Nodes[n.Name] = new(nodeState)
-		if n.Votes > 0 { // the others are taken in when they are there
+		if n.Votes > 0 { // nodes without a vote get their ids when they join
 			s.Nodes[n.Name].RaftID = s.NextID
 			s.Voters = append(s.Voters, s.NextID)
 			s.NextID++

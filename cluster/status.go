@@ -7,8 +7,8 @@ import (
 	"haven/config"
 )
 
-// Status is what this node knows about the whole cluster, for people and for
-// `haven status`. It is a copy: the caller may keep it.
+// Status is this node's view of the whole cluster, as `haven status` shows it. It is a copy:
+// the caller may keep it.
 type Status struct {
 	Version     uint64 `json:"version"` // of the coordinator's view; rises with every change
 	Cluster     string `json:"cluster"`
@@ -32,13 +32,13 @@ type Status struct {
 
 	// Maintenance means that the whole cluster is in maintenance.
 	Maintenance bool `json:"maintenance,omitempty"`
-	// Hands says who gave the orders that still hold, and when; by HandKey.
+	// Hands says who gave the orders in force, and when. The key is HandKey.
 	Hands map[string]Hand `json:"ordered_by,omitempty"`
 	// Servers lists the orders in force about real servers.
 	Servers ServerOrders `json:"server_orders,omitempty"`
 	// Pending is the digest of a configuration that is stored but not in force yet.
 	Pending string `json:"pending,omitempty"`
-	// Devices are the fence devices as this node's own checks found them.
+	// Devices has the results of this node's checks of the fence devices.
 	Devices []DeviceStatus `json:"devices,omitempty"`
 
 	// Checks has the result of each check on each node that runs it.
@@ -66,15 +66,14 @@ type NodeStatus struct {
 	Learner bool      `json:"learner,omitempty"`
 	Standby bool      `json:"standby,omitempty"` // by order, also while it is away
 	Boot    string    `json:"boot,omitempty"`
-	// SilentSince is when the coordinator last had an answer of a silent node, in
-	// Unix milliseconds by its own clock.
+	// SilentSince is when a silent node last answered, in Unix milliseconds by the
+	// coordinator's clock.
 	SilentSince int64 `json:"silent_since,omitempty"`
-	// Silent is how long that was ago when the status was asked for, in
-	// milliseconds; the daemon fills it in.
+	// Silent is the time since then, in milliseconds. The daemon fills it in.
 	Silent int64 `json:"silent_ms,omitempty"`
 	Starts int   `json:"starts,omitempty"` // restarts of its daemon within a minute, in NodeRestarting
-	// Ahead is by how many milliseconds its clock is ahead of the coordinator's, where that
-	// is more than five seconds; negative: behind.
+	// Ahead is the offset of its clock from the coordinator's, in milliseconds; negative if it
+	// is behind. It is 0 within five seconds.
 	Ahead int64 `json:"clock_ahead_ms,omitempty"`
 	// Ended is the exit reason of an absent node's daemon. The local daemon fills it in.
 	Ended string `json:"ended,omitempty"`
@@ -127,15 +126,14 @@ type GroupStatus struct {
 	// Needs are the checks that the group needs, as configured.
 	Needs []config.Need `json:"needs,omitempty"`
 	Moved string        `json:"moved,omitempty"` // node of a `move` in force
-	// Home is where the group goes back to by itself when that move ends; empty: it stays
+	// Home is the node that the group returns to after a timed move; empty if the move lasts
 	// until `clear`.
 	Home string `json:"home,omitempty"`
 	// Maintenance: nothing is started, stopped or monitored. Unmanaged: nothing is
 	// started or stopped.
 	Maintenance bool `json:"maintenance,omitempty"`
 	Unmanaged   bool `json:"unmanaged,omitempty"`
-	// Bound says why the group must not leave its owner by choice just now: Sole of
-	// the owner's Standing.
+	// Bound says why the group must stay on its owner for now; see Standing.Sole.
 	Bound string `json:"bound,omitempty"`
 	// Parted lists copies of its data that were written during a partition, and have changes
 	// that the owner's copy lacks.
@@ -159,7 +157,7 @@ type GroupStatus struct {
 	Why []Reason `json:"why"`
 }
 
-// Movable reports whether another node than the owner could have the group.
+// Movable reports whether a node other than the owner could run the group.
 func (g GroupStatus) Movable() bool {
 	return slices.ContainsFunc(g.Why, func(w Reason) bool { return w.Node != "" && w.Node != g.Owner && !w.Excludes() })
 }
@@ -180,8 +178,8 @@ type Hand struct {
 	Wall int64  `json:"wall"`
 }
 
-// HandKey is the key of an order in Status.Hands: the verb and the group, or
-// the node where there is no group.
+// HandKey is the key of an order in Status.Hands: the verb and the group, or the node if there
+// is no group.
 func HandKey(v Verb, group, node string) string {
 	if group != "" {
 		node = group
@@ -189,14 +187,14 @@ func HandKey(v Verb, group, node string) string {
 	return strings.TrimSpace(string(v) + " " + node)
 }
 
-// Ban keeps a group off a node, by hand.
+// Ban is an operator's order that keeps a group off a node.
 type Ban struct {
 	Node string `json:"node"`
 	By   string `json:"by"`
 	Wall int64  `json:"wall"`
 }
 
-// Failure counts what went wrong with a resource on a node.
+// Failure counts the failures of a resource on a node.
 type Failure struct {
 	Resource string `json:"resource"`
 	Node     string `json:"node"`
@@ -207,8 +205,8 @@ type Failure struct {
 	Reason   string `json:"reason"`
 	Wall     int64  `json:"wall"`            // of the last one
 	Index    uint64 `json:"index,omitempty"` // entry of the last one
-	// Until is when it is forgotten by itself (failure_timeout), in Unix milliseconds by
-	// the coordinator's clock; 0: only after a cleanup. Only a Status has it.
+	// Until is when it expires (failure_timeout), in Unix milliseconds by the coordinator's
+	// clock; 0: only after a cleanup. Only a Status has it.
 	Until int64 `json:"until,omitempty"`
 }
 

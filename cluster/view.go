@@ -70,7 +70,7 @@ func (c *Core) Digest() string {
 	return c.replica.digest
 }
 
-// viewed takes the coordinator's view of the cluster.
+// viewed stores a View from the coordinator, if it is newer than the last one.
 func (c *Core) viewed(m *Message) {
 	if m.From != c.replica.follow.from || m.View.Term != c.replica.follow.term {
 		return

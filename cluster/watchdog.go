@@ -19,10 +19,10 @@ type watchdog struct {
 	starved bool          // feeding has stopped, to force a reset
 }
 
-// guarded reports whether other nodes may rely on an armed watchdog to end the group, even
-// if the watchdog is no longer configured. That applies to groups with more than addresses
-// that have storage or require quorum or fencing. If the watchdog is the node's fence
-// device, it applies to everything but addresses: a fenced node must have nothing left.
+// guarded reports whether other nodes may rely on an armed watchdog to end the group, even if
+// the watchdog is no longer configured. A group of addresses alone is never guarded. Any other
+// is if it has storage, requires quorum or fencing, or if the watchdog is the node's fence
+// device: a fenced node must run nothing.
 func guarded(g *config.Group, inForce config.Requires, fencesNode bool) bool {
 	exclusive := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive })
 	strict := g.Requires == config.RequiresQuorum || g.Requires == config.RequiresFencing ||
@@ -123,6 +123,7 @@ func (w *watchdog) disarm() {
 	}
 }
 
+// armed records the result of an Arm effect, and reports it to the coordinator at once.
 func (w *watchdog) armed(ev WatchdogArmed) {
 	h := w.host
 	w.timeout, w.reason = ev.Timeout, ev.Reason

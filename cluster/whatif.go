@@ -8,9 +8,9 @@ import (
 	"haven/config"
 )
 
-// prediction is a copy of the coordinator on which the real rules can run without effect.
-// Only its placer is its own. It must not use the other parts, which propose entries and send
-// messages for the real coordinator.
+// prediction is a copy of the coordinator on which the real rules can run without effect. Only
+// the placer is copied. The other parts still point to the real coordinator, so a prediction
+// must not use them.
 type prediction struct{ *coordinator }
 
 // without returns a prediction in which node, unless empty, is silent.
