@@ -12,7 +12,7 @@ import (
 // inactive is the safe time to reload a network manager.
 const inactive = "while this node runs no group"
 
-// netplanSections are by the kernel's type of an interface.
+// netplanSections maps the kernel's interface types to netplan's sections.
 var netplanSections = map[string]string{"": "ethernets", "bond": "bonds", "bridge": "bridges", "vlan": "vlans"}
 
 // networkd removes addresses that it did not set, unless it is told to keep them
@@ -37,7 +37,7 @@ func networkd(ctx context.Context, m *Machine) (found []cause) {
 		do := fmt.Sprintf(`mkdir -p %s; printf '[Network]\nKeepConfiguration=yes\n' > %[1]s/haven.conf; then, %s: networkctl reload`, dir, inactive)
 		section := netplanSections[m.setting("DEVTYPE", "/sys/class/net/"+i.Name+"/uevent")]
 		if id, ok := strings.CutPrefix(strings.TrimSuffix(path.Base(file), ".network"), "10-netplan-"); ok && section != "" {
-			// A file of its own, because cloud-init overwrites the one it made.
+			// Use a separate file, because cloud-init overwrites the one it made.
 			do = fmt.Sprintf(`(umask 077; echo 'network: {%s: {%s: {critical: true}}}' > /etc/netplan/zz-haven-%[2]s.yaml); then, %s: netplan apply`, section, id, inactive)
 		}
 		found = append(found, cause{"systemd-networkd removes addresses from " + i.Name + " that it has not set itself", do})
@@ -174,7 +174,7 @@ func neighbours(_ context.Context, m *Machine) []cause {
 	return nil
 }
 
-// cable finds links that leave this machine by the same card.
+// cable finds links that share a network card.
 func cable(_ context.Context, m *Machine) []cause {
 	if m.Cluster == nil {
 		return nil

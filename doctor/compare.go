@@ -12,7 +12,7 @@ import (
 	"haven/control"
 )
 
-// comparison is what two nodes should, or should not, have in common.
+// comparison is a fact that must be equal on all nodes, or must differ.
 type comparison struct {
 	check   string
 	fact    string // prefix of the fact's name
@@ -75,7 +75,7 @@ func (m *Machine) owner(ctx context.Context, unit string) (name, version string)
 	if unit == "" {
 		return "", ""
 	}
-	// The file may be known below /lib or /usr/lib, which are the same.
+	// dpkg may list the file under /lib or /usr/lib.
 	if text, ok := m.Ask(ctx, "dpkg-query", "--search", "*"+unit[max(strings.Index(unit, "/systemd/system/"), 0):]); ok {
 		name, _, _ = strings.Cut(text, ":")
 		version, _ = m.Ask(ctx, "dpkg-query", "--show", "--showformat=${Version}", name)

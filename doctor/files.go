@@ -26,8 +26,8 @@ var files = []struct {
 	{"disks.txt", "df -h"},
 }
 
-// texts are the files of a machine, by their names. They may still
-// hold secrets that a program has printed.
+// texts returns the collected files by name. They may still hold secrets that a program has
+// printed.
 func texts(ctx context.Context, m *Machine) map[string]string {
 	all := map[string]string{}
 	for _, f := range files {

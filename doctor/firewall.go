@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// firewall reads the rules and sends nothing: an outgoing packet would open the way back for
-// a while, and all would look well until the next boot.
+// firewall reads the rules and sends nothing: an outgoing packet would create a conntrack
+// entry that lets replies in, and hide the problem until the next boot.
 func firewall(ctx context.Context, m *Machine) []cause {
 	if state, _ := m.Ask(ctx, "firewall-cmd", "--state"); strings.TrimSpace(state) == "running" {
 		return firewalld(ctx, m)

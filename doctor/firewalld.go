@@ -11,7 +11,7 @@ import (
 	"haven/config"
 )
 
-// firewalld asks for what is open now, and for what will be after the next reload or boot.
+// firewalld checks both the runtime and the permanent configuration.
 func firewalld(ctx context.Context, m *Machine) []cause {
 	now, ok := m.Ask(ctx, "firewall-cmd", "--list-all-zones")
 	later, also := m.Ask(ctx, "firewall-cmd", "--permanent", "--list-all-zones")

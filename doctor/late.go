@@ -16,7 +16,7 @@ import (
 	"haven/control"
 )
 
-// Pause is a time in which the daemon wanted to run and could not.
+// Pause is a time in which the daemon was not scheduled.
 type Pause struct {
 	Length time.Duration
 	End    time.Time
@@ -35,7 +35,7 @@ func pauses(ctx context.Context, m *Machine) []cause {
 	return because(do, "havend was stalled for %s, %s ago; deadtime is %s", control.Span(p.Length), control.Span(time.Since(p.End)), control.Span(m.Cluster.Deadtime))
 }
 
-// steal finds a guest whose host has given a tenth of its time to others (proc_stat(5)).
+// steal finds a virtual machine with 10% steal time or more (proc_stat(5)).
 func steal(_ context.Context, m *Machine) []cause {
 	fields := strings.Fields(m.read("/proc/stat"))
 	if len(fields) < 9 {
@@ -97,7 +97,7 @@ func number(text string) int64 {
 const (
 	writes    = 50
 	writeTime = 2 * time.Second  // for all of them
-	slowWrite = config.Slack / 4 // what an election allows for one
+	slowWrite = config.Slack / 4 // an election's allowance for one write
 	longWrite = time.Second      // even once is too often
 )
 

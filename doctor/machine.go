@@ -35,9 +35,9 @@ type Machine struct {
 	Daemon   *Daemon         // nil: this program is not the daemon
 }
 
-// Daemon is what havend knows of its own past.
+// Daemon describes the running havend.
 type Daemon struct {
-	// When it started, when it first heard another node (0: never), and now; all since the boot.
+	// Times since boot: its start, when it first heard another node (0: never), and now.
 	Started, Heard, Now time.Duration
 	Pause               *Pause // the newest that came near deadtime; nil: none
 }
@@ -100,14 +100,14 @@ func (m *Machine) has(path string) bool {
 
 // glob returns the matching paths, without Root.
 func (m *Machine) glob(pattern string) []string {
-	paths, _ := filepath.Glob(filepath.Join("/", m.Root, pattern)) // the patterns are right
+	paths, _ := filepath.Glob(filepath.Join("/", m.Root, pattern)) // the patterns are valid
 	for i := range paths {
 		paths[i] = "/" + strings.TrimPrefix(strings.TrimPrefix(paths[i], m.Root), "/")
 	}
 	return paths
 }
 
-// setting is the last value of a key in files of the kind KEY = VALUE; empty: none has it.
+// setting returns the last value of a key in KEY = VALUE files, or "".
 func (m *Machine) setting(key string, paths ...string) (value string) {
 	for _, path := range paths {
 		for s := bufio.NewScanner(strings.NewReader(m.read(path))); s.Scan(); {
@@ -126,7 +126,7 @@ func (u unit) loaded() bool  { return u["LoadState"] == "loaded" }
 func (u unit) active() bool  { return u["ActiveState"] == "active" || u["ActiveState"] == "activating" }
 func (u unit) enabled() bool { return strings.HasPrefix(u["UnitFileState"], "enabled") }
 
-// units asks systemd about units that may be there, by their names without .service.
+// units asks systemd for the properties of units, named without .service. They need not exist.
 func (m *Machine) units(ctx context.Context, names ...string) map[string]unit {
 	if len(names) == 0 {
 		return nil
@@ -160,12 +160,12 @@ func (m *Machine) port() int {
 	return m.Cluster.Port
 }
 
-// on are the interfaces that have one of the addresses.
+// on returns the interfaces that have one of the addresses.
 func (m *Machine) on(addresses []netip.Addr) []Interface {
 	return m.where(func(p netip.Prefix) bool { return slices.Contains(addresses, p.Addr()) })
 }
 
-// near are the interfaces in whose network one of the addresses is.
+// near returns the interfaces whose networks contain one of the addresses.
 func (m *Machine) near(addresses []netip.Addr) []Interface {
 	return m.where(func(p netip.Prefix) bool { return slices.ContainsFunc(addresses, p.Contains) })
 }

@@ -13,8 +13,8 @@ import (
 
 const deafAtBoot = "a booting node hears no other node at first, and declares them dead"
 
-// bridges finds links over a bridge whose spanning tree holds a port back for longer than
-// initdead. A port listens for one forward delay, and learns for another.
+// bridges finds links over a bridge whose spanning tree blocks a port for initdead or longer.
+// A port listens for one forward delay, and learns for another.
 func bridges(ctx context.Context, m *Machine) (found []cause) {
 	if m.Cluster == nil {
 		return nil
@@ -32,7 +32,7 @@ func bridges(ctx context.Context, m *Machine) (found []cause) {
 	return found
 }
 
-// noSpanningTree is the setting for the program that makes a bridge at boot.
+// noSpanningTree says how to turn STP off in the network configuration that creates the bridge.
 func (m *Machine) noSpanningTree(ctx context.Context, bridge string) string {
 	connection, _ := m.Ask(ctx, "nmcli", "-g", "GENERAL.CONNECTION", "device", "show", bridge)
 	switch connection = strings.TrimSpace(connection); {
@@ -50,7 +50,8 @@ func outwait(shut time.Duration) string {
 	return fmt.Sprintf(`initdead = "%.0fs" in haven.toml`, 2*shut.Seconds())
 }
 
-// stack is an interface and those below it, as far as there is only one: a VLAN, its bridge, its card.
+// stack returns an interface and those below it, such as a VLAN, its bridge and its card. It
+// stops at an interface with several lower ones.
 func (m *Machine) stack(name string) []string {
 	if lower := m.glob("/sys/class/net/" + name + "/lower_*"); len(lower) == 1 {
 		return append([]string{name}, m.stack(strings.TrimPrefix(path.Base(lower[0]), "lower_"))...)
@@ -64,7 +65,7 @@ const (
 	factDeaf = "deaf at boot"
 )
 
-// bootFacts adds what switches needs.
+// bootFacts adds the facts that the switches check compares.
 func bootFacts(m *Machine, known map[string]string) {
 	const (
 		booting = 5 * time.Minute // a daemon that starts later finds its ports open

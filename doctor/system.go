@@ -16,7 +16,7 @@ import (
 // rivals are other programs that move addresses or services. Corosync alone does not, and Proxmox needs it.
 var rivals = []string{"pacemaker", "heartbeat", "keepalived", "ldirectord", "sbd", "drbd-reactor", "ucarp", "vrrpd"}
 
-// managers finds rivals that run, or will.
+// managers finds rivals that are running or enabled.
 func managers(ctx context.Context, m *Machine) (found []cause) {
 	units := m.units(ctx, rivals...)
 	for _, name := range rivals {

@@ -59,7 +59,7 @@ func (c *cli) run(ctx context.Context, args []string) int {
 	return c.end(err)
 }
 
-// end reports an error and gives the exit code for it.
+// end prints an error and returns its exit code.
 func (c *cli) end(err error) int {
 	if err == nil {
 		return int(cluster.CodeOK)
@@ -150,7 +150,7 @@ func (c *cli) noun(cmd *cobra.Command, verbs ...*cobra.Command) *cobra.Command {
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.DisableFlagsInUseLine = true
 	cmd.SuggestionsMinimumDistance = 2
-	cmd.FParseErrWhitelist.UnknownFlags = true // they belong to the verb, whatever it was
+	cmd.FParseErrWhitelist.UnknownFlags = true // they belong to the unknown verb
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return unknownVerb(cmd, args) }
 	cmd.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
 		if rest := cmd.Flags().Args(); cmd.HasSubCommands() && len(rest) > 0 {
@@ -199,7 +199,7 @@ func unknownVerb(cmd *cobra.Command, args []string) error {
 	return usage("%s has no %q: did you mean %s?", cmd.CommandPath(), args[0], strings.Join(near, " or "))
 }
 
-// terminalSize is 0, 0 where it is not known.
+// terminalSize returns 0, 0 if the size is unknown.
 func terminalSize(f *os.File) (rows, columns int) {
 	size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
 	if err != nil {

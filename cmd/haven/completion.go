@@ -100,7 +100,7 @@ func (c *cli) completeNodes(cmd *cobra.Command, args []string, word string) ([]s
 	return offer(names, args, word)
 }
 
-// completeGroupNode offers a group, then the nodes that can have groups.
+// completeGroupNode offers a group, then the nodes that can run groups.
 func (c *cli) completeGroupNode(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 	switch len(args) {
 	case 0:

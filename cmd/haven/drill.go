@@ -284,7 +284,8 @@ func (d *drill) unsafeService(add func(string, ...any)) {
 	}
 }
 
-// unsafePower finds out whether the node would be switched off, and on again.
+// unsafePower adds the reasons not to fence the owner: a device must work, and must switch the
+// node on again.
 func (d *drill) unsafePower(add func(string, ...any)) {
 	owner, able := d.group.Owner, false
 	if owner == d.report.Node {

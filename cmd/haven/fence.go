@@ -91,7 +91,7 @@ func thisNode(r control.Report, n cluster.NodeStatus) string {
 	return ""
 }
 
-// runsThere is a sentence about the groups of a node, or empty.
+// runsThere returns a sentence about a node's groups, or "".
 func runsThere(r control.Report, n cluster.NodeStatus) string {
 	names := groupsOf(r.Status, n.Name)
 	if len(names) == 0 {

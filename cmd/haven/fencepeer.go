@@ -59,7 +59,7 @@ down, 6 it is Primary, 7 it has been fenced; any other: not known, DRBD does not
 	return cmd
 }
 
-// stonith reports whether drbd.conf wants the peer fenced rather than asked.
+// stonith reports whether drbd.conf wants the peer fenced, not just outdated.
 func (c *cli) stonith(resource string) bool {
 	conf, _ := c.kernel().Conf()
 	r, ok := conf.Resource(resource)
@@ -69,8 +69,8 @@ func (c *cli) stonith(resource string) bool {
 // peerCall holds the parameters that DRBD passes to a handler.
 type peerCall struct{ resource, peer string }
 
-// peerFromEnvironment reads what DRBD 8.4 (DRBD_PEER, DRBD_PEERS) and 9 (a node
-// id, and the name that goes with each) give a handler: drbd.conf(5), handlers.
+// peerFromEnvironment reads a handler's environment (drbd.conf(5), handlers). DRBD 8.4 sets
+// DRBD_PEER and DRBD_PEERS; DRBD 9 sets a node id, and a name for each id.
 func peerFromEnvironment() (peerCall, error) {
 	p := peerCall{resource: os.Getenv("DRBD_RESOURCE"), peer: os.Getenv("DRBD_PEER")}
 	if id := os.Getenv("DRBD_PEER_NODE_ID"); p.peer == "" && id != "" {
@@ -87,7 +87,7 @@ func peerFromEnvironment() (peerCall, error) {
 	return p, nil
 }
 
-// fencePeer finds the answer to one call.
+// fencePeer handles one call of DRBD's fence-peer handler.
 type fencePeer struct {
 	peerCall
 	client  *control.Client
@@ -271,7 +271,7 @@ const (
 type peerVerdict struct {
 	next   peerNext
 	answer drbd.Answer
-	text   string // what is waited for
+	text   string // why the handler waits
 }
 
 // judgePeer derives the next step from the cluster's view of the peer.
@@ -327,8 +327,7 @@ func reasonOf(s *cluster.FencingStatus) string {
 	return "; " + s.Reason
 }
 
-// groupOf is the group with a DRBD resource, and the resource of the group that
-// stands for it.
+// groupOf returns the group and the Haven resource that manage a DRBD resource.
 func groupOf(in *config.Cluster, resource string) (config.Group, config.Resource, bool) {
 	for _, g := range in.Groups {
 		for _, r := range g.Resources {

@@ -45,8 +45,7 @@ appear only in the history of the node that saw them.
 			if err != nil {
 				return err
 			}
-			// A group that is gone may have a history; one that has none may be
-			// misspelt.
+			// A removed group may still have records, so check the name only if there are none.
 			if len(records) == 0 && group != "" {
 				report, err := client.Status(cmd.Context())
 				if err != nil {

@@ -39,7 +39,7 @@ const stays = `
 The order applies wherever the director runs, and survives a reboot of all nodes, until it
 is undone or the server is taken out of the configuration.`
 
-// serverOrder is an order about real servers.
+// serverOrder returns the command for an order about real servers.
 func (c *cli) serverOrder(verb cluster.Verb, use, short string) *cobra.Command {
 	var w waiting
 	var name string

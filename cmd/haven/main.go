@@ -25,7 +25,7 @@ func main() {
 	os.Exit(c.run(ctx, os.Args[1:]))
 }
 
-// noteInSyslog writes a line to the system's log, where there is one.
+// noteInSyslog writes a line to syslog, if it is available.
 func noteInSyslog(text string) {
 	if w, err := syslog.New(syslog.LOG_DAEMON|syslog.LOG_NOTICE, "haven-drbd"); err == nil {
 		_ = w.Notice(text)

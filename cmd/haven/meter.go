@@ -58,7 +58,7 @@ func hasPort(address string) bool {
 	return err == nil
 }
 
-// commands is a meter that runs a command: exit code 0 is an answer.
+// commands returns a meter that runs a command. Exit code 0 counts as an answer.
 func commands(text string) *meter {
 	return &meter{what: text, most: 1, ask: func(ctx context.Context) error {
 		command := exec.CommandContext(ctx, "/bin/sh", "-c", text)
@@ -73,7 +73,7 @@ func (m *meter) once(ctx context.Context) error {
 	return m.ask(ctx)
 }
 
-// run asks until ctx ends.
+// run probes until ctx ends.
 func (m *meter) run(ctx context.Context) {
 	tick := time.NewTicker(meterEvery)
 	defer tick.Stop()
@@ -104,7 +104,7 @@ func (m *meter) run(ctx context.Context) {
 	}
 }
 
-// outage is what clients have noticed of a change.
+// outage is an interruption of the service, as clients see it.
 type outage struct {
 	Away   time.Duration `json:"away"` // from the first failure to the first success after the last failure
 	Failed int           `json:"failed"`

@@ -54,7 +54,7 @@ func (c *cli) nodeOrder(verb cluster.Verb, use, short string) *cobra.Command {
 	}))
 }
 
-// nodeOrders is an order for each of the nodes, or for this one.
+// nodeOrders returns an order for each named node, or for this node if none is named.
 func nodeOrders(report control.Report, verb cluster.Verb, names []string) ([]cluster.Order, error) {
 	if len(names) == 0 {
 		names = []string{report.Node}

@@ -165,7 +165,7 @@ func (p *page) nodes(s cluster.Status) {
 	}
 }
 
-// devices are the fence devices, as this node's own checks found them.
+// devices prints the results of this node's checks of the fence devices.
 func (p *page) devices(s cluster.Status) {
 	if len(s.Devices) == 0 {
 		return

@@ -13,7 +13,7 @@ import (
 	"haven/director/realserver"
 )
 
-// byHand is the owner of what realserver-setup puts on lo.
+// byHand is the owner of the addresses that realserver-setup adds to lo.
 const byHand = "realserver-setup"
 
 func (c *cli) realserverSetupCommand() *cobra.Command {

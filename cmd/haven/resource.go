@@ -53,7 +53,7 @@ var examples = map[cluster.Verb]string{
 	cluster.OrderForget:      "  haven node forget n2",
 }
 
-// groupsOrder is an order about whole groups.
+// groupsOrder returns the command for an order about whole groups.
 func (c *cli) groupsOrder(verb cluster.Verb, use, short string) *cobra.Command {
 	var w waiting
 	return w.flags(&cobra.Command{
@@ -80,7 +80,7 @@ func (c *cli) groupsOrder(verb cluster.Verb, use, short string) *cobra.Command {
 	})
 }
 
-// placeOrder is an order about a group and, if it is named, a node.
+// placeOrder returns the command for an order about a group and an optional node.
 func (c *cli) placeOrder(verb cluster.Verb, use, short string, aliases ...string) *cobra.Command {
 	var w waiting
 	var insist insisting
@@ -123,8 +123,8 @@ func (c *cli) placeOrder(verb cluster.Verb, use, short string, aliases ...string
 	return cmd
 }
 
-// nothingToClear reports whether a group has no move to the node, or to any, and
-// no ban from it.
+// nothingToClear reports whether a group has no move or ban for the node. An empty node
+// matches all.
 func nothingToClear(g cluster.GroupStatus, node string) bool {
 	if g.Moved != "" && (node == "" || g.Moved == node) {
 		return false
@@ -229,7 +229,7 @@ func locate(g cluster.GroupStatus, resource string) location {
 		return l
 	}
 	for _, r := range g.Resources {
-		if r.Name == resource && g.State != cluster.GroupUnknown { // else it is only known that it is not here
+		if r.Name == resource && g.State != cluster.GroupUnknown { // otherwise it may run on another node
 			if l.State = string(r.State); r.State == cluster.ResourceRunning {
 				l.Node = r.Node
 			}

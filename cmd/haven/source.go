@@ -17,7 +17,7 @@ import (
 // source reads a configuration without a daemon, as havend does with the same options.
 type source struct {
 	file       string
-	heartbeat  string // directory of heartbeat's three files; empty: it is a file
+	heartbeat  string // directory of Heartbeat's three files; empty: the source is a haven.toml
 	node       string // this node's name; empty: the host's
 	splitBrain string
 	convert    bool // it is printed as a haven.toml, and not run

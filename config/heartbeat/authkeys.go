@@ -12,7 +12,7 @@ import (
 	"haven/config"
 )
 
-// authkeys holds the keys of that file, 32 bytes each.
+// authkeys holds the keys of an authkeys file, 32 bytes each.
 type authkeys struct {
 	reader
 	keys [][]byte // the sending key comes first
@@ -131,8 +131,8 @@ func (ak *authkeys) method(s *secret, p config.Place) bool {
 	return true
 }
 
-// derive makes keys of 32 bytes: HKDF with SHA-256 (RFC 5869) of the secret, so that nothing
-// depends on md5 or sha1 any more.
+// derive derives 32-byte keys from the secrets with HKDF-SHA-256 (RFC 5869). Haven uses
+// neither md5 nor sha1.
 func (ak *authkeys) derive(secrets []secret, chosen int, allowCRC bool) {
 	i := slices.IndexFunc(secrets, func(s secret) bool { return s.number == chosen })
 	secrets = slices.Concat(secrets[i:i+1], secrets[:i], secrets[i+1:])

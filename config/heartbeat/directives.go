@@ -44,7 +44,7 @@ func ignored(note string, check setter) directive {
 	return directive{advice: config.Ignored, note: note, set: check}
 }
 
-// directives are all that Heartbeat 3.0.6 knows.
+// directives lists every ha.cf directive of Heartbeat 3.0.6.
 var directives = map[string]directive{
 	"node":      {advice: config.Supported, fix: "node n1 n2, the names as in uname -n", set: addNode},
 	"keepalive": {advice: config.Supported, fix: "keepalive 2, or keepalive 500ms", set: duration(func(cf *haCF) *time.Duration { return &cf.keepalive }, false)},

@@ -152,8 +152,8 @@ func inOrder(ps config.Problems, files []string) {
 	})
 }
 
-// placeholders returns every node an address of the discard prefix (RFC 6666): where
-// some are missing, the rest of the configuration can still be checked.
+// placeholders gives every node an address from the discard prefix (RFC 6666), so that the
+// rest of the configuration can be checked if addresses are missing.
 func placeholders(nodes []config.Node) []config.Node {
 	nodes = slices.Clone(nodes)
 	for i := range nodes {
@@ -162,7 +162,7 @@ func placeholders(nodes []config.Node) []config.Node {
 	return nodes
 }
 
-// locate finds the values of a Cluster in the files.
+// locate returns the file and line that a setting came from.
 func locate(cf *haCF, rs *haresources, path []string) config.Place {
 	switch path[0] {
 	case "groups":

@@ -150,7 +150,7 @@ func (r *resolver) peers(l *link, prefixes []netip.Prefix) map[string]netip.Addr
 			r.warnOutsideNetwork(l, p, addr, prefixes)
 		}
 		if slices.ContainsFunc(prefixes, func(q netip.Prefix) bool { return q.Addr() == addr }) {
-			found[r.local] = addr // a line for ourselves: files can be the same on all nodes
+			found[r.local] = addr // a line for this node: all nodes may share one file
 			continue
 		}
 		if i := slices.IndexFunc(r.nodes, func(n config.Node) bool {

@@ -28,8 +28,8 @@ func addPing(ipv6 bool) setter {
 	}
 }
 
-// addPingGroup is the setter of ping_group: its hosts count as one in
-// Heartbeat, and so do all hosts here.
+// addPingGroup is the setter of ping_group. In Heartbeat one answer from the group is enough;
+// Haven treats all ping hosts that way.
 func addPingGroup(cf *haCF, args []string, p config.Place) error {
 	if len(args) < 2 {
 		return fmt.Errorf("it needs a name and hosts")

@@ -99,7 +99,7 @@ func (r *reader) checker(in scope, server netip.AddrPort) config.HealthCheck {
 	return c
 }
 
-// target reads where a probe goes, and where it comes from.
+// target reads a probe's destination and source address.
 func (r *reader) target(s *statement, c *config.HealthCheck, server netip.AddrPort) {
 	if port := r.number(s.last("connect_port"), 0, 1, 65535); port != int(server.Port()) && c.Type != config.CheckPing {
 		c.Port = port

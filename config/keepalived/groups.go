@@ -22,7 +22,7 @@ type group struct {
 func (r *reader) groups(nodes []*node) []*group {
 	var routers []router
 	for _, n := range nodes {
-		fresh := len(routers) // those of this file come after it
+		fresh := len(routers) // this file's new routers start at this index
 		for _, i := range n.instances {
 			if at := r.counterpart(routers[:fresh], i); at >= 0 {
 				routers[at] = append(routers[at], i)
@@ -129,7 +129,7 @@ func (r *reader) addresses(all router) []address {
 	return addresses
 }
 
-// group makes the line of a group. Without an address there is none.
+// group builds a group's line. It returns false if the group has no address.
 func (r *reader) group(g *group, nodes []config.Node) (config.Group, bool) {
 	ranked := g.routers[0].ranked()
 	best := ranked[0]

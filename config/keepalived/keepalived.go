@@ -19,8 +19,8 @@ type Source struct{ Node, Path string }
 
 // Converted is the result of a conversion.
 type Converted struct {
-	// Cluster has names of nodes, groups, checks, directors and alerts, and nothing else:
-	// it is for config.FormatFragment.
+	// Cluster has only node names, groups, checks, directors and alerts. It is meant for
+	// config.FormatFragment.
 	Cluster config.Cluster
 	// Warnings lists differences from keepalived, and between the files.
 	Warnings config.Problems
@@ -168,7 +168,7 @@ func (r *reader) warn(p config.Place, what, fix string) {
 	}
 }
 
-// finish puts the warnings in the order of the files; those about all of them come last.
+// finish sorts the warnings by file. Warnings about all files come last.
 func (r *reader) finish() config.Problems {
 	files := map[string]int{"": len(r.order)}
 	var all config.Problems

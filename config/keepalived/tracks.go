@@ -29,7 +29,7 @@ type track struct {
 	weight int
 }
 
-// tracking are the blocks that name trackers, and those that define them.
+// tracking pairs each block that refers to trackers with the block that defines them.
 var tracking = []struct {
 	keyword string
 	blocks  []string
@@ -110,8 +110,8 @@ func (r *reader) process(s *statement) (config.ServiceCheck, bool) {
 	return c, true
 }
 
-// flagFile reads a vrrp_track_file: the number in it times the weight is added to the priority,
-// and with weight 0 any other number than 0 is a fault. A missing file counts as 0.
+// flagFile reads a vrrp_track_file. keepalived adds the file's number times the weight to the
+// priority. With weight 0, any number but 0 is a fault. A missing file counts as 0.
 func (r *reader) flagFile(s *statement, weight int) (config.ServiceCheck, bool) {
 	path := unquoted(s.last("file").script())
 	if !strings.HasPrefix(path, "/") {

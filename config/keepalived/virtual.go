@@ -333,7 +333,7 @@ func pool(d *config.Director) {
 	}
 }
 
-// joinDirectors takes each service once, and gives it to the group that has its
+// joinDirectors merges the nodes' virtual servers, and adds each to the group that has its
 // address.
 func (r *reader) joinDirectors(nodes []*node, groups []*group) []config.Director {
 	var all []director

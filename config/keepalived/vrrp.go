@@ -32,7 +32,7 @@ type address struct {
 	place     config.Place
 	ip        netip.Addr
 	bits      int
-	nic       string // with its label; empty: that of the route
+	nic       string // with its label; empty: the route selects the interface
 	broadcast string
 }
 

@@ -67,9 +67,9 @@ type checker struct {
 	*reader
 	b       *block
 	v       config.Virtual
-	service string // empty: nothing is negotiated
+	service string // empty: there is no negotiate check
 	pool    config.HealthCheck
-	// portless: there is a server of a firewall mark with no port to probe.
+	// portless means that a server of a firewall-mark service has no port to probe.
 	portless bool
 }
 

@@ -95,8 +95,8 @@ const (
 	oldName  = "is the old name of two directives, which ldirectord refuses too"
 )
 
-// directives are all that ldirectord knows. virtual and virtual6 open a block;
-// the reader does that itself.
+// directives lists every directive of ldirectord. The reader itself handles virtual and
+// virtual6, which open a block.
 var directives map[string]directive
 
 func init() {

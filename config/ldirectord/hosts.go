@@ -129,7 +129,7 @@ func (r *reader) port(l *line, text string) (uint16, bool) {
 		}
 	}
 	if hostName.MatchString(text) {
-		// /etc/services, and no DNS: it cannot hang.
+		// This reads /etc/services and asks no DNS server, so it cannot hang.
 		if n, err := net.DefaultResolver.LookupPort(context.Background(), "ip", text); err == nil && n > 0 {
 			return uint16(n), true
 		}

@@ -68,8 +68,8 @@ type File struct {
 // Mail configures the mails sent when a director's server goes up or down.
 type Mail struct {
 	To   []string
-	From string // empty: the sender's choice
-	SMTP string // host, or host:port, that takes the mail; empty: the local one
+	From string // empty: the default sender
+	SMTP string // mail server, as host or host:port; empty: the local one
 	// Repeat is the interval of reminders that a server is still down; zero: none.
 	Repeat time.Duration
 	// On lists the states in which mail is sent: starting, running, stopping, reloading.
