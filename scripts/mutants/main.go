@@ -28,6 +28,8 @@ type mutant struct {
 	file   string // in cluster/
 	old    string // must occur exactly once in file, in the body of a function
 	new    string
+	// crashes says that the rule prevents a panic. For other mutants a panic does not count.
+	crashes bool
 	// also lists further edits, for rules that are enforced in several places.
 	also []edit
 }
@@ -76,7 +78,7 @@ func run(out io.Writer, mutants []mutant, seeds uint64) error {
 	for _, m := range mutants {
 		sim := simulator{program, m.rule}
 		result := m.script
-		if err := sim.noticedBy(m.script); err != nil {
+		if err := sim.noticedBy(m.script); err != nil && !(m.crashes && errors.Is(err, errCrash)) {
 			missed, result = append(missed, fmt.Errorf("%s: %w", m.rule, err)), "NOT NOTICED"
 		}
 		if seeds > 0 {
@@ -110,10 +112,14 @@ func (s simulator) run(args ...string) (string, int, error) {
 	return string(out), 0, err
 }
 
+var errCrash = errors.New("the core panics") // as the simulator prints it
+
 // play returns the scripts that match a pattern and fail.
 func (s simulator) play(pattern string) ([]string, error) {
 	out, code, err := s.run("-scripts", "cluster/testdata/"+pattern+".txt")
-	if code > 1 {
+	if scripts, ok := strings.CutPrefix(out, errCrash.Error()); ok {
+		return nil, fmt.Errorf("%w%s", errCrash, strings.TrimRight(scripts, "\n"))
+	} else if code > 1 {
 		return nil, errors.New(strings.TrimSpace(out))
 	}
 	return strings.Fields(strings.ReplaceAll(out, ".txt", "")), err
@@ -124,7 +130,7 @@ func (s simulator) play(pattern string) ([]string, error) {
 func (s simulator) noticedBy(script string) error {
 	if script != "" {
 		if failed, err := (simulator{program: s.program}).play(script); err != nil || len(failed) > 0 {
-			return cmp.Or(err, fmt.Errorf("%s fails with the rule too", script))
+			return fmt.Errorf("%s does not pass with the rule either: %v", script, cmp.Or(err, errors.New("see go test ./cluster")))
 		}
 		if failed, err := s.play(script); err != nil || len(failed) > 0 {
 			return err

@@ -1313,7 +1313,7 @@ var mutants = []mutant{
 	},
 	{
 		rule:   "the end of the log may lie behind a snapshot that is being stored",
-		script: "story-probe-during-a-snapshot", file: "raft.go",
+		script: "story-probe-during-a-snapshot", crashes: true, file: "raft.go",
 		old: "snap.GetMetadata().GetIndex() > at {",
 		new: "false {",
 	},
@@ -1361,7 +1361,7 @@ var mutants = []mutant{
 	},
 	{
 		rule:   "a node takes no first state that was made without it",
-		script: "story-two-first-states", file: "formation.go",
+		script: "story-two-first-states", crashes: true, file: "formation.go",
 		old: "s.Nodes[r.node].RaftID == 0",
 		new: "false",
 	},

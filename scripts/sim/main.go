@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"runtime/debug"
+	"strings"
 
 	"haven/cluster/simulation"
 )
@@ -67,9 +68,10 @@ func single(seed uint64, trace bool, shrink int) int {
 	return 0
 }
 
-// play prints the scripts whose output differs from the recorded one.
+// play prints the scripts whose output differs from the recorded one, and returns 1. If
+// the only failures are panics it returns 2: a mutant that just crashes has tested no rule.
 func play(pattern string) int {
-	differ, err := simulation.Differ(pattern)
+	differ, panicked, err := simulation.Differ(pattern)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 2
@@ -77,8 +79,12 @@ func play(pattern string) int {
 	for _, file := range differ {
 		fmt.Println(file)
 	}
-	if len(differ) > 0 {
+	switch {
+	case len(differ) > 0:
 		return 1
+	case len(panicked) > 0:
+		fmt.Fprintln(os.Stderr, "the core panics in", strings.Join(panicked, " "))
+		return 2
 	}
 	return 0
 }
