@@ -168,7 +168,7 @@ func (cf *haCF) finish() {
 	}
 	for _, l := range cf.links {
 		if cf.seen["udpport"] > 0 && (l.media == "bcast" || strings.HasPrefix(l.media, "ucast")) && l.place.Line < cf.places["udpport"].Line {
-			cf.warn(cf.places["udpport"], fmt.Sprintf("udpport comes after a link; Heartbeat used the default port for that one, here all links use %d", cf.port), "")
+			cf.warn(cf.places["udpport"], fmt.Sprintf("udpport comes after a link; Heartbeat used the default port for that one, and in Haven all links use %d", cf.port), "")
 			break
 		}
 	}

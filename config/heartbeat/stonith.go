@@ -85,7 +85,7 @@ func addStonith(cf *haCF, args []string, p config.Place) error {
 	plug, ok := plugins[name]
 	switch {
 	case !ok:
-		cf.unsupported(p, fmt.Sprintf("stonith_host: the plugin %q has no equivalent here", name), inToml(`the agent of the fence-agents package that fits the device, or agent = "manual"`))
+		cf.unsupported(p, fmt.Sprintf("stonith_host: the plugin %q has no equivalent in Haven", name), inToml(`the agent of the fence-agents package that fits the device, or agent = "manual"`))
 		cf.unfenced = p
 		return nil
 	case plug.refused != "":
@@ -110,7 +110,7 @@ func addStonith(cf *haCF, args []string, p config.Place) error {
 		}
 	}
 	if len(values) < least || len(values) > most {
-		return fmt.Errorf("%s takes %s, and here %d words follow", name, strings.Join(plug.params, " "), len(values))
+		return fmt.Errorf("%s takes %s, but %d words follow", name, strings.Join(plug.params, " "), len(values))
 	}
 	given["hostname"] = strings.ToLower(given["hostname"])
 	d, err := plug.device(given)

@@ -43,7 +43,7 @@ func (r *reader) check(in scope, server netip.AddrPort) config.HealthCheck {
 			r.warn(s.place, fmt.Sprintf("%s has no equivalent: it is left out", text), "a program that does the check: "+program)
 		case found != nil:
 			s.read, s.block = true, nil
-			r.warn(s.place, fmt.Sprintf("a server has one check here: %s is left out", text), "a program that does all of them: "+program)
+			r.warn(s.place, fmt.Sprintf("in Haven a server has one check: %s is left out", text), "a program that does all of them: "+program)
 		default:
 			found = s
 		}
@@ -72,7 +72,7 @@ func (r *reader) checker(in scope, server netip.AddrPort) config.HealthCheck {
 	c.Timeout = r.span(in.last("connect_timeout"), 5*time.Second)
 	retry := in.last("retry", "nb_get_retry")
 	if retry != nil && retry.words[0] == "nb_get_retry" && c.Type != config.CheckHTTP && c.Type != config.CheckHTTPS {
-		r.warn(retry.place, fmt.Sprintf("keepalived ignores nb_get_retry in %s, and repeats a failed check once: here it is repeated as written", s.words[0]), "")
+		r.warn(retry.place, fmt.Sprintf("keepalived ignores nb_get_retry in %s, and repeats a failed check once: Haven repeats it as written", s.words[0]), "")
 	}
 	c.Retry = r.number(retry, usual.retry, 0, 1000)
 	delay := r.span(in.last("delay_before_retry"), usual.delay)
@@ -127,7 +127,7 @@ func (r *reader) web(in scope, c *config.HealthCheck) {
 		if i > 0 {
 			text := url.text()
 			url.block = nil
-			r.warn(url.place, fmt.Sprintf("a check has one url here: %s is left out", text), "a program that asks for all: "+exampleExecCheck(c.Interval, c.Timeout))
+			r.warn(url.place, fmt.Sprintf("in Haven a check has one url: %s is left out", text), "a program that asks for all: "+exampleExecCheck(c.Interval, c.Timeout))
 			continue
 		}
 		if path := url.last("path").word(1); path != "" {

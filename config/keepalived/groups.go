@@ -121,7 +121,7 @@ func (r *reader) addresses(all router) []address {
 			if at < 0 {
 				addresses = append(addresses, a)
 			} else if b := &addresses[at]; a.nic != b.nic && b.nic != "" {
-				r.warn(a.place, fmt.Sprintf("%s is on %s here, and on %s on another node: the interface is left out, and is that of the route to the address", a.ip, a.nic, b.nic), "")
+				r.warn(a.place, fmt.Sprintf("%s is on %s here, and on %s on another node: the interface is left out, and Haven finds it from the route to the address", a.ip, a.nic, b.nic), "")
 				b.nic = ""
 			}
 		}
@@ -142,7 +142,7 @@ func (r *reader) group(g *group, nodes []config.Node) (config.Group, bool) {
 			r.warn(i.place, fmt.Sprintf("%s is MASTER on %s, and %s has the higher priority: priority decides", g.name, i.node, best.node), "the preferred node first in the group's line")
 		}
 		if i.nopreempt && !best.nopreempt {
-			r.warn(i.place, fmt.Sprintf("nopreempt of %s is on %s, and has an effect on the preferred node only, which is %s: the group goes back", g.name, i.node, best.node), "leave auto_failback out if it is to stay")
+			r.warn(i.place, fmt.Sprintf("nopreempt of %s is on %s, but only counts on the preferred node %s: the group fails back", g.name, i.node, best.node), "leave auto_failback out to keep it where it is")
 		}
 	}
 	words := []string{strings.Join(made.Nodes, ",")}

@@ -78,7 +78,7 @@ func TestSeeds(t *testing.T) {
 			groups: []string{"VI_1 failback=false hosta,hostb 192.168.10.10/32/ens34 needs=[{chk_mysql_port 0}]"},
 			checks: []string{"chk_mysql_port mysql interval=2s timeout=2s fall=2 rise=1"},
 			mails:  2,
-			said:   []string{"/mysql/chk_mysql.sh stops keepalived when the service is down. It is not run here: a check of type mysql", "weight –5 has no minus", "mcast_src_ip 192.168.10.11, mcast_src_ip 192.168.10.12: "},
+			said:   []string{"/mysql/chk_mysql.sh stops keepalived when the service is down. Haven does not run it: a check of type mysql", "weight –5 has no minus", "mcast_src_ip 192.168.10.11, mcast_src_ip 192.168.10.12: "},
 		},
 		{
 			seed: "003", nodes: []string{"n9 172.16.10.9", "n77 172.16.10.77"},
@@ -298,11 +298,11 @@ func TestDirectors(t *testing.T) {
 		said                        string
 	}{
 		{"defaults", "10.0.0.100 80", "protocol TCP", "TCP_CHECK {\n}", []string{`scheduler = "wlc"`, `forward = "nat"`, `check = { type = "tcp", interval = "1m", timeout = "5s", retry = 1, retry_delay = "1s" }`}, ""},
-		{"no protocol", "10.0.0.100 80", "", "HTTP_GET {\n}", []string{`virtual = "10.0.0.100:80"`, `check = { type = "http", interval = "1m", timeout = "5s", retry = 1, retry_delay = "3s" }`}, "TCP is taken"},
+		{"no protocol", "10.0.0.100 80", "", "HTTP_GET {\n}", []string{`virtual = "10.0.0.100:80"`, `check = { type = "http", interval = "1m", timeout = "5s", retry = 1, retry_delay = "3s" }`}, "Haven assumes TCP"},
 		{"udp", "10.0.0.100 53", "protocol UDP", "DNS_CHECK {\n type A\n name www.example.com.\n}", []string{`virtual = "10.0.0.100:53/udp"`, `check = { type = "dns", interval = "1m", timeout = "5s", retry = 3, send = "www.example.com", record = "A" }`}, ""},
 		{"web", "10.0.0.100 443", "protocol TCP\nvirtualhost www.example.com\nretry 2\ndelay_loop 1.5", "SSL_GET {\n url {\n path /a\n digest 0123456789ABCDEF0123456789abcdef\n }\n url {\n path /b\n }\n connect_port 8443\n}", []string{`check = { type = "https", interval = "1.5s", timeout = "5s", retry = 2, retry_delay = "3s", port = 8443, path = "/a", host = "www.example.com", digest = "md5:0123456789abcdef0123456789abcdef" }`}, "one url"},
 		{"program", "10.0.0.100 80", "protocol TCP", "MISC_CHECK {\n misc_path \"/etc/haven/alive.sh 10.0.0.21\"\n misc_timeout 2\n misc_dynamic\n user root\n}", []string{`check = { type = "exec", interval = "1m", timeout = "2s", convention = "keepalived", user = "root", command = ["/etc/haven/alive.sh", "10.0.0.21"] }`}, ""},
-		{"shell", "10.0.0.100 80", "protocol TCP", "MISC_CHECK {\n misc_path \"pidof nginx | grep .\"\n}", []string{`command = ["/bin/sh", "-c", "pidof nginx | grep ."]`}, "runs as the user nobody here"},
+		{"shell", "10.0.0.100 80", "protocol TCP", "MISC_CHECK {\n misc_path \"pidof nginx | grep .\"\n}", []string{`command = ["/bin/sh", "-c", "pidof nginx | grep ."]`}, "runs as the user nobody in Haven"},
 		{"mail", "10.0.0.100 25", "protocol TCP", "SMTP_CHECK {\n helo_name haven.example.org\n host {\n connect_port 2525\n }\n}", []string{`port = 2525, host = "haven.example.org"`}, ""},
 		{"quorum", "10.0.0.100 80", "protocol TCP\nquorum 9\nhysteresis 1\ninhibit_on_failure\npersistence_timeout", "weight 2\nTCP_CHECK {\n}", []string{"quorum = 2", "quiescent = true", `persistence = "6m"`, `"10.0.0.21:80 weight=2"`}, "2 and 0 are taken"},
 		{"port", "10.0.0.100 8080", "protocol TCP\nlb_kind DR\nsorry_server 10.0.0.77 80", "TCP_CHECK {\n}", []string{`"10.0.0.21:8080"`, `fallback = "10.0.0.77:8080"`}, "gets packets unchanged, so port 8080"},

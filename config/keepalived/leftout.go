@@ -70,7 +70,7 @@ func (r *reader) reportUnused(s *statement) {
 		case advice(keyword) >= 0:
 			r.lost[each.text()] = true
 		case slices.Contains(translated, keyword):
-			r.warn(each.place, fmt.Sprintf("%s has no effect here", keyword), "")
+			r.warn(each.place, fmt.Sprintf("%s has no effect in Haven", keyword), "")
 		default:
 			fix := ""
 			if near := config.Nearest(keyword, translated); near != "" {

@@ -174,7 +174,7 @@ func (r *reader) script(s *statement) (config.ServiceCheck, bool) {
 // firstWord warns about an unquoted command line, of which keepalived uses only the first word.
 func (r *reader) firstWord(s *statement) {
 	if s != nil && len(s.words) > 2 && !strings.HasPrefix(s.word(1), "'") {
-		r.warn(s.place, fmt.Sprintf("%s has no quotes around it: keepalived runs %s alone, and here all of it is taken", s.words[0], s.word(1)), "")
+		r.warn(s.place, fmt.Sprintf("%s has no quotes around it: keepalived runs %s alone, and Haven runs the whole line", s.words[0], s.word(1)), "")
 	}
 }
 
@@ -217,9 +217,9 @@ func (r *reader) inspectScript(name, text string, place config.Place, usual conf
 			}
 			kept = fmt.Sprintf(", which keeps %s running (everywhere)", c.Everywhere)
 		} else if c.Subject != "" && regexp.MustCompile(`(?m)^\s*/\S*/`+regexp.QuoteMeta(c.Subject)+`\b`).MatchString(body) {
-			fix += fmt.Sprintf(". It started %s again, too: where there is a systemd unit for it, unit = %[1]q and everywhere = true do that", c.Subject)
+			fix += fmt.Sprintf(". It also restarted %s: for a systemd unit, set unit = %[1]q and everywhere = true", c.Subject)
 		}
-		r.warn(place, fmt.Sprintf("%s %s when the service is down. It is not run here: a check of type %s takes its place%s, and the group moves", what, does, c.Type, kept), fix)
+		r.warn(place, fmt.Sprintf("%s %s when the service is down. Haven does not run it: a check of type %s takes its place%s, and the group moves", what, does, c.Type, kept), fix)
 		return c, true
 	case !there && known:
 		r.warn(place, fmt.Sprintf("%s cannot be read here. Its name suggests that it checks %s: a check of type %s takes its place", path, cmp.Or(c.Subject, string(c.Type)), c.Type),
@@ -287,6 +287,6 @@ func unquoted(text string) string {
 // user sets the user that runs a check's program.
 func (r *reader) user(c *config.HealthCheck, own *statement, place config.Place) {
 	if c.User = cmp.Or(own.word(1), r.scriptUser); c.User == "" {
-		r.warn(place, "the program of a check runs as the user nobody here; keepalived uses keepalived_script, or root if there is no such user", `user = "root" of check, if it needs that`)
+		r.warn(place, "the program of a check runs as the user nobody in Haven; keepalived uses keepalived_script, or root if there is no such user", `user = "root" of check, if it needs that`)
 	}
 }

@@ -379,7 +379,7 @@ func TestOwnService(t *testing.T) {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 	parse(t, c, "n1 = [\"10.0.0.11\"]\nn2 = [\"10.0.0.12\"]\n")
-	if said := c.Warnings.Error(); !strings.Contains(said, "has the node itself for its one server (10.0.0.11:3306, 10.0.0.12:3306)") || !strings.Contains(said, "listen on 10.0.0.100") ||
+	if said := c.Warnings.Error(); !strings.Contains(said, "only monitors a local service (10.0.0.11:3306, 10.0.0.12:3306)") || !strings.Contains(said, "listen on 10.0.0.100") ||
 		strings.Count(said, "notify_down /opt/stop-keepalived.sh is left out") != 1 {
 		t.Error(said)
 	}

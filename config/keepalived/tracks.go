@@ -102,10 +102,10 @@ func (r *reader) process(s *statement) (config.ServiceCheck, bool) {
 		return c, false
 	}
 	if c.Subject = words[0]; len(words) > 1 {
-		r.warn(command.place, fmt.Sprintf("%s is enough here, whatever its arguments are", c.Subject), `[checks.NAME] with type = "exec" and command = ["/usr/bin/pgrep", "-f", "…"], if they matter`)
+		r.warn(command.place, fmt.Sprintf("in Haven any %s is enough, whatever its arguments are", c.Subject), `[checks.NAME] with type = "exec" and command = ["/usr/bin/pgrep", "-f", "…"], if they matter`)
 	}
 	if quorum := s.last("quorum"); r.number(quorum, 1, 0, 65535) != 1 {
-		r.warn(quorum.place, fmt.Sprintf("one %s is enough here: its quorum is left out", c.Subject), "")
+		r.warn(quorum.place, fmt.Sprintf("one %s is enough in Haven: its quorum is left out", c.Subject), "")
 	}
 	return c, true
 }
@@ -126,7 +126,7 @@ func (r *reader) flagFile(s *statement, weight int) (config.ServiceCheck, bool) 
 		bad = "^ *[1-9]"
 	}
 	if weight != 0 {
-		r.warn(s.place, fmt.Sprintf("the number in %s was added to the priority: here a node does not own the group while another could, if that number lowers it; to raise it has no effect", path),
+		r.warn(s.place, fmt.Sprintf("the number in %s was added to the priority; in Haven a number that lowers it moves the group away, and one that raises it is ignored", path),
 			"haven node standby and haven node online, where the file was a switch")
 	}
 	c := local(config.CheckExec)
@@ -233,7 +233,7 @@ func (r *reader) needs(g *group) []config.Need {
 						fmt.Sprintf("where %s is there on every node: needs = [%q] of %s, and%s", t.Subject, name, g.name, lines(c)))
 					continue
 				}
-				r.warn(t.place, fmt.Sprintf("%s is tracked on %s only: here %s needs it on every node", t.Name, strings.Join(on[name], ", "), g.name), "")
+				r.warn(t.place, fmt.Sprintf("%s is tracked on %s only: in Haven %s needs it on every node", t.Name, strings.Join(on[name], ", "), g.name), "")
 			}
 			if why := ranked.whyNoFailover(t); why != "" {
 				r.warn(t.place, fmt.Sprintf("%s never moved %s with keepalived: %s. Here a node where it fails does not own the group while another could", t.Name, g.name, why), "take it out of needs, if the addresses are to stay")

@@ -20,7 +20,7 @@ func watched(track string) string {
 // TestScripts: a vrrp_script is converted to a built-in check where possible, and to an
 // exec check otherwise.
 func TestScripts(t *testing.T) {
-	const nobody = "runs as the user nobody here"
+	const nobody = "runs as the user nobody in Haven"
 	for _, test := range []struct {
 		script string   // as in the file
 		body   string   // content of check.sh, written next to n1.conf; empty: no such file
@@ -46,7 +46,7 @@ func TestScripts(t *testing.T) {
 		{`"/bin/bash /opt/haproxy_check.sh"`, "", []string{`type = "process"`, `process = "haproxy"`}, "Its name suggests that it checks haproxy"},
 		// Scripts in common use.
 		{`"/opt/check.sh"`, "A=`ps -C nginx --no-header |wc -l`\nif [ $A -eq 0 ];then\n  /usr/local/nginx/sbin/nginx\n  sleep 2\n  if [ `ps -C nginx --no-header |wc -l` -eq 0 ];then\n    killall keepalived\n  fi\nfi\n",
-			[]string{`type = "process"`, `process = "nginx"`}, "It started nginx again, too"},
+			[]string{`type = "process"`, `process = "nginx"`}, "It also restarted nginx"},
 		{`"/opt/check.sh"`, "if [ \"$(ps -ef | grep \"nginx: master process\" | grep -v grep )\" == \"\" ]\nthen\n systemctl start nginx.service\n sleep 5\n service keepalived stop\nfi\n",
 			[]string{`type = "process"`, `process = "nginx"`, `unit = "nginx.service"`, `everywhere = true`}, "stops keepalived and starts nginx.service when the service is down"},
 		{`"/opt/check.sh"`, "err=0\nfor k in $(seq 1 3); do\n check_code=$(pgrep haproxy)\ndone\nif [[ $err != 0 ]]; then\n /usr/bin/systemctl stop keepalived\n exit 1\nfi\n", []string{`type = "process"`, `process = "haproxy"`}, "/opt/check.sh stops keepalived"},

@@ -210,7 +210,7 @@ func (r *reader) protocol(s *statement, servers []config.RealServer) string {
 		return slices.Contains([]config.CheckType{config.CheckTCP, config.CheckHTTP, config.CheckHTTPS, config.CheckSMTP}, server.Check.Type)
 	}
 	if slices.ContainsFunc(servers, connects) {
-		r.warn(place, "virtual_server has no protocol, which means UDP in keepalived; its servers are checked over TCP, and TCP is taken", `"…/udp" after the address in virtual, if UDP is meant`)
+		r.warn(place, "virtual_server has no protocol, which means UDP in keepalived; its checks use TCP, so Haven assumes TCP", `"…/udp" after the address in virtual, if UDP is meant`)
 		return "tcp"
 	}
 	if s.word(1) != "fwmark" {
@@ -315,7 +315,7 @@ func (r *reader) quiescent(s *statement) bool {
 		all, some = all && own, some || own
 	}
 	if some && !all {
-		r.warn(s.place, "inhibit_on_failure is for some of the servers: here it is for all", "leave quiescent out if failed servers are to be taken out")
+		r.warn(s.place, "inhibit_on_failure is set for some of the servers: in Haven it applies to all", "leave quiescent out if failed servers are to be taken out")
 	}
 	return some
 }
@@ -357,7 +357,7 @@ func (r *reader) joinDirectors(nodes []*node, groups []*group) []config.Director
 	var directors []config.Director
 	for _, d := range all {
 		if len(on[d.Name]) < len(nodes) {
-			r.warn(d.place, fmt.Sprintf("virtual_server %s is not in the file of every node: here it is where its group is", d.Virtual[0]), "")
+			r.warn(d.place, fmt.Sprintf("virtual_server %s is not in the file of every node: in Haven it runs wherever its group runs", d.Virtual[0]), "")
 		}
 		directors = append(directors, d.Director)
 		r.warnNotify(&d)
@@ -389,7 +389,7 @@ func (r *reader) warnNotify(d *director) {
 		}
 	}
 	if len(texts) > 0 {
-		r.warn(d.hooks[0].place, fmt.Sprintf("%s of virtual_server %s: such a program is run for all servers here, and gets the director, the service and the server as its last arguments", strings.Join(texts, ", "), d.Virtual[0]),
+		r.warn(d.hooks[0].place, fmt.Sprintf("%s of virtual_server %s: Haven runs such a program for all servers, with the director, the service and the server as its last arguments", strings.Join(texts, ", "), d.Virtual[0]),
 			fmt.Sprintf("below [ipvs.%q]: hooks = { %s }", d.Name, strings.Join(pairs, ", ")))
 	}
 }

@@ -175,7 +175,7 @@ func (r *reader) addressOptions(s *statement, a *address) {
 			i++
 		case "scope":
 			if value != "global" {
-				r.warn(s.place.On(value), fmt.Sprintf("scope %s of an address is left out: it is global here", legible(value)), "")
+				r.warn(s.place.On(value), fmt.Sprintf("scope %s of an address is left out: in Haven it is global", legible(value)), "")
 			}
 			i++
 		default:
@@ -207,6 +207,6 @@ func (a address) text() string {
 // strict warns that clients can reach the addresses without vrrp_strict.
 func (r *reader) strict(global *statement) {
 	if s := global.last("vrrp_strict"); s != nil && s.word(1) != "off" {
-		r.warn(s.place, "with vrrp_strict keepalived drops packets to the virtual addresses; here clients reach them", "a firewall's rule, if that was meant")
+		r.warn(s.place, "with vrrp_strict keepalived drops packets to the virtual addresses; with Haven clients reach them", "add a firewall rule, if that was intended")
 	}
 }

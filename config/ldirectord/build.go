@@ -100,7 +100,7 @@ func (r *reader) director(b *block, v config.Virtual) (config.Director, bool) {
 	case general != nil:
 		d.Fallback = r.fallback(general, v)
 		if v.Mark != 0 {
-			r.warnOnce(general.place, fmt.Sprintf("%s= of the whole file is for firewall marks too; ldirectord made an entry there that did not work", key), "")
+			r.warnOnce(general.place, fmt.Sprintf("the global %s= also applies to firewall marks; in ldirectord that entry did not work", key), "")
 		}
 	}
 	if len(d.Servers) > 0 || len(b.reals) > 0 {

@@ -471,7 +471,7 @@ func (c *checker) probePort(s *real, server config.RealServer) int {
 		c.warnOnce(s.line.place, "a server of a firewall mark has no port that could be checked", fmt.Sprintf("checkport = 80, indented below %s=%s, or a port: real=%s:80 …", c.b.key, c.b.value, server.Address.Addr()))
 		c.portless = true
 	case usual != 0 && usual != c.v.Address.Port():
-		c.warnOnce(s.line.place, fmt.Sprintf("a server without a port is checked at its virtual service's, %d; ldirectord asked port %d, service %s's", c.v.Address.Port(), usual, c.service), fmt.Sprintf("checkport = %d, if that is intended", usual))
+		c.warnOnce(s.line.place, fmt.Sprintf("a server without a port is checked on the virtual service's port %d; ldirectord used port %d, the default for %s", c.v.Address.Port(), usual, c.service), fmt.Sprintf("checkport = %d, if that is intended", usual))
 	}
 	return 0
 }
