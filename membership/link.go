@@ -38,6 +38,9 @@ type peerLink struct {
 	index  int
 	local  netip.Addr
 	remote netip.AddrPort
+	// former is the peer's previous address, until the peer is heard from remote. Packets go to
+	// both: the peer learns of its new address only from them.
+	former atomic.Pointer[netip.AddrPort]
 	first  uint64       // number of the first probe; random, so that no recorded answer matches
 	born   int64        // nanoseconds since the transport's epoch
 	heard  atomic.Int64 // nanoseconds since the transport's epoch; 0: never

@@ -62,8 +62,8 @@ func (t *transport) newRoster(nodes []config.Node, before *roster) *roster {
 				break
 			}
 			l := &peerLink{index: i, local: self[i].Addr(), remote: remote, first: rand.Uint64N(sized / 2), since: time.Now(), born: t.now()}
-			if old != nil && i < len(old.links) && old.links[i].local == l.local && old.links[i].remote == remote {
-				l = old.links[i]
+			if old != nil && i < len(old.links) {
+				l = old.links[i].becomes(l)
 			}
 			p.links = append(p.links, l)
 		}
@@ -102,6 +102,32 @@ func (t *transport) newRoster(nodes []config.Node, before *roster) *roster {
 	return r
 }
 
+// becomes returns l if next has the same addresses, and otherwise next with its former address.
+func (l *peerLink) becomes(next *peerLink) *peerLink {
+	if l.local == next.local && l.remote == next.remote {
+		return l
+	}
+	if former := l.former.Load(); former != nil && *former != next.remote {
+		next.former.Store(former)
+	} else if l.remote != next.remote {
+		next.former.Store(&l.remote)
+	}
+	return next
+}
+
+// expects reports whether the peer may send from an address.
+func (l *peerLink) expects(source netip.Addr) bool {
+	former := l.former.Load()
+	return source == l.remote.Addr() || former != nil && source == former.Addr()
+}
+
+// uses reports whether an address belongs to a link of any node.
+func (r *roster) uses(a netip.AddrPort) bool {
+	return slices.Contains(r.locals, a) || slices.ContainsFunc(r.order, func(p *peer) bool {
+		return slices.ContainsFunc(p.links, func(l *peerLink) bool { return l.remote == a })
+	})
+}
+
 func addresses(n *config.Node, port int) []netip.AddrPort {
 	var list []netip.AddrPort
 	for _, text := range n.Addresses {
@@ -115,6 +141,10 @@ func addresses(n *config.Node, port int) []netip.AddrPort {
 // and vanish with the addresses, this node's own included. Unchanged links
 // are not disturbed. Addresses of this node that do not exist yet are bound
 // as soon as they do. It does not wait for any of that.
+//
+// The nodes learn of a new address at different times. So this node keeps its
+// old address until it can open the new one, and sends to both addresses of a
+// peer until it hears the peer from the new one.
 //
 // Nodes may have different numbers of addresses, as they do while the
 // configuration changes: a link is used where both ends have an address. A
@@ -138,7 +168,7 @@ func (m *Membership) SetNodes(nodes []config.Node) error {
 	after := t.newRoster(nodes, before)
 	m.delegate.add(after, known)
 	t.roster.Store(after)
-	t.rebind(after.locals)
+	t.rebind(after)
 	for _, p := range after.order {
 		if before.peers[p.name] != p {
 			m.startPeer(p)

@@ -215,6 +215,79 @@ func TestLinksFollow(t *testing.T) {
 	n2.expect(t, large)
 }
 
+// withAddress returns the nodes with another first address for one of them.
+func withAddress(nodes []config.Node, i int, address string) []config.Node {
+	nodes = slices.Clone(nodes)
+	nodes[i].Addresses = []string{address}
+	return nodes
+}
+
+// converse waits until two nodes have received a message from each other.
+func converse(t *testing.T, a, b *labNode, text string) {
+	t.Helper()
+	for _, way := range [][2]*labNode{{a, b}, {b, a}} {
+		until(t, way[1].name+" receives: "+text, func() bool {
+			way[0].Send(way[1].name, []byte(text))
+			for len(way[1].inbox) > 0 {
+				if <-way[1].inbox == text {
+					return true
+				}
+			}
+			return false
+		})
+	}
+}
+
+// A node learns of its new address from the others, over its only link.
+func TestOnlyAddressChanges(t *testing.T) {
+	l := newLab(t, 2, 2)
+	old := withAddress(withAddress(l.nodes, 0, "127.0.1.1"), 1, "127.0.1.2")
+	next := withAddress(old, 1, "127.0.2.2")
+	n1 := l.start("n1", func(o *Options) { o.Nodes = old })
+	n2 := l.start("n2", func(o *Options) { o.Nodes = old })
+	setNodes(t, next, n1)
+	converse(t, n1, n2, "only n1 knows")
+	if n := n1.Counts().Conflicts; n > 0 {
+		t.Errorf("%d signs of two machines with one name", n)
+	}
+	setNodes(t, next, n2)
+	until(t, "n1 stops sending to the old address", func() bool {
+		return n1.transport.roster.Load().peers["n2"].links[0].former.Load() == nil
+	})
+	converse(t, n1, n2, "both know")
+
+	// n2 cannot open its next address yet.
+	var taken net.PacketConn
+	until(t, "the old address is free", func() bool {
+		var err error
+		taken, err = net.ListenPacket("udp", net.JoinHostPort("127.0.1.2", fmt.Sprint(l.port)))
+		return err == nil
+	})
+	defer taken.Close()
+	setNodes(t, old, n2)
+	n2.log.waitFor(t, "cannot be opened")
+	converse(t, n1, n2, "n2 keeps the address that works")
+	setNodes(t, next, n2)
+	converse(t, n1, n2, "n2 is back at that address")
+}
+
+// Messages do not name their receiver, so an address must never serve two nodes.
+func TestAddressGoesToAnotherNode(t *testing.T) {
+	l := newLab(t, 3, 1)
+	n1 := l.start("n1", func(o *Options) { o.Nodes = l.nodes[:2] })
+	next := withAddress(withAddress(l.nodes, 1, "127.0.1.9"), 2, "127.0.1.2")
+	n3 := l.start("n3", func(o *Options) { o.Nodes = next })
+	setNodes(t, next, n1)
+	converse(t, n1, n3, "hello")
+	n1.Send("n2", []byte("for n2"))
+	n1.Send("n3", []byte("for n3"))
+	for got := ""; got != "for n3"; {
+		if got = <-n3.inbox; got == "for n2" {
+			t.Fatal("n3 has received a message for n2")
+		}
+	}
+}
+
 func TestWrongChanges(t *testing.T) {
 	l := newLab(t, 2, 1)
 	n1 := l.start("n1", nil)

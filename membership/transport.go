@@ -46,9 +46,12 @@ type transport struct {
 	epoch      time.Time              // link times are counted from here
 	cut        func(direction direction, link int, peer string, size int) bool
 
-	sockets  [maxLinks]atomic.Pointer[socket]
-	bindings [maxLinks]*binding // used only by Start and SetNodes
-	buffers  sync.Pool
+	sockets [maxLinks]atomic.Pointer[socket]
+	buffers sync.Pool
+
+	bindMu   sync.Mutex
+	bindings [maxLinks]*binding // as configured; changed only by Start and SetNodes
+	bound    [maxLinks]*binding // the owners of sockets; earlier ones while bindings cannot be opened
 
 	packets chan *memberlist.Packet
 	streams chan net.Conn
@@ -122,17 +125,30 @@ func (t *transport) open() error {
 	return nil
 }
 
-// rebind follows a change of this node's own addresses. It must not be called
-// concurrently.
-func (t *transport) rebind(locals []netip.AddrPort) {
-	for i, b := range t.bindings {
-		if b != nil && (i >= len(locals) || locals[i] != b.at) {
-			b.end()
-			t.bindings[i] = nil
+// rebind follows a change of this node's own addresses. An open link stays at
+// its old address until the new one is open, unless the old one has another use now.
+func (t *transport) rebind(r *roster) {
+	t.bindMu.Lock()
+	defer t.bindMu.Unlock()
+	for i := range t.bindings {
+		var at netip.AddrPort // invalid: there is no such link
+		if i < len(r.locals) {
+			at = r.locals[i]
 		}
-	}
-	for i, at := range locals {
-		if t.bindings[i] == nil {
+		if b := t.bindings[i]; b != nil && b.at != at {
+			if t.bindings[i] = nil; b != t.bound[i] {
+				b.end()
+			}
+		}
+		switch b := t.bound[i]; {
+		case b == nil:
+		case b.at == at:
+			t.bindings[i] = b
+		case !at.IsValid() || r.uses(b.at):
+			b.end()
+			t.bound[i] = nil
+		}
+		if t.bindings[i] == nil && at.IsValid() {
 			b := t.newBinding(i, at)
 			t.start(func() {
 				if err := t.bind(b); err != nil {
@@ -141,6 +157,20 @@ func (t *transport) rebind(locals []netip.AddrPort) {
 			})
 		}
 	}
+}
+
+// useSocket makes s the socket of its link and closes the previous one, unless b has ended.
+func (t *transport) useSocket(b *binding, s *socket) {
+	t.bindMu.Lock()
+	defer t.bindMu.Unlock()
+	if b.ctx.Err() != nil {
+		return
+	}
+	t.sockets[b.link].Store(s)
+	if old := t.bound[b.link]; old != nil {
+		old.end()
+	}
+	t.bound[b.link] = b
 }
 
 func (t *transport) bindUntilDone(b *binding, err error) {
@@ -181,7 +211,7 @@ func (t *transport) bind(b *binding) error {
 		listener.Close()
 		return net.ErrClosed
 	}
-	t.sockets[b.link].Store(s)
+	t.useSocket(b, s)
 	context.AfterFunc(b.ctx, func() {
 		t.sockets[b.link].CompareAndSwap(s, nil)
 		t.closeNow(s.conn)
@@ -257,10 +287,10 @@ func (t *transport) receive(link int, b []byte, source netip.Addr) {
 	if link >= len(p.links) {
 		return // a witness is not on this link
 	}
-	if at := p.links[link].remote.Addr(); at != source {
+	if l := p.links[link]; !l.expects(source) {
 		t.counts.conflicts.Add(1)
 		t.rejections.report(source, reasonConflict, slog.LevelError,
-			"node %s sends from %s on link %d, but %s is configured for it: two machines have the same name, or their haven.toml differ", p.name, source, link, at)
+			"node %s sends from %s on link %d, but %s is configured for it: two machines have the same name, or their haven.toml differ", p.name, source, link, l.remote.Addr())
 	}
 	if !t.senders.live(&f, t.now()) && !t.proves(&f, link, p) {
 		t.challenge(&f, b, link, source, p)
@@ -268,7 +298,7 @@ func (t *transport) receive(link int, b []byte, source netip.Addr) {
 	}
 	first, alive := t.senders.fresh(sender, &f, link, t.now())
 	if alive {
-		t.noteHeard(p, link)
+		t.noteHeard(p, link, source)
 	}
 	if !first {
 		t.counts.duplicates.Add(1)
@@ -295,7 +325,10 @@ func (t *transport) receive(link int, b []byte, source netip.Addr) {
 }
 
 // noteHeard records that a new frame came from the peer over the link.
-func (t *transport) noteHeard(p *peer, link int) {
+func (t *transport) noteHeard(p *peer, link int, source netip.Addr) {
+	if l := p.links[link]; source == l.remote.Addr() {
+		l.former.Store(nil)
+	}
 	now := t.now()
 	p.heard.Store(now)
 	down, back := p.links[link].hear(now, t.idleLimit())
@@ -397,8 +430,13 @@ func (t *transport) sendOver(link int, sealed []byte, p *peer) {
 	if s == nil || t.cut != nil && t.cut(outbound, link, p.name, len(sealed)) {
 		return
 	}
-	if err := s.send(sealed, p.links[link].remote); err != nil {
+	l := p.links[link]
+	if err := s.send(sealed, l.remote); err != nil {
 		t.counts.unsent.Add(1)
+	}
+	// A frame does not name its receiver, so it must not reach the address's next owner.
+	if former := l.former.Load(); former != nil && !t.roster.Load().uses(*former) {
+		_ = s.send(sealed, *former) // the address may be gone
 	}
 }
 
