@@ -32,6 +32,15 @@ type inForce struct {
 func (d *daemon) publish() {
 	s := d.core.Status()
 	d.status.Store(s)
+	d.configure(s)
+	d.recall(s.Index)
+	d.forgetExits(s)
+	d.alertStatus(s)
+	d.announceChange()
+}
+
+// configure gives the parts the configuration in force and the operators' orders.
+func (d *daemon) configure(s *cluster.Status) {
 	if f, c, digest := d.inForce.Load(), d.core.Config(), d.core.Digest(); f == nil || f.digest != digest || !reflect.DeepEqual(f.config, c) {
 		d.inForce.Store(&inForce{config: c, digest: digest})
 		d.manager.SetDeadtime(c.Deadtime)
@@ -44,12 +53,8 @@ func (d *daemon) publish() {
 		}
 		d.directing.Configure(d.units(&c))
 	}
-	d.recall(s.Index)
-	d.forgetExits(s)
 	d.directing.SetFrozen(frozenGroups(s, d.source.Node))
 	d.directing.SetOrders(s.Servers)
-	d.alertStatus(s)
-	d.announceChange()
 }
 
 // recall adds the decisions made while this node was away to the journal. Such decisions arrive

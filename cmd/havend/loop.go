@@ -57,6 +57,10 @@ func (d *daemon) loop(ctx context.Context, signals <-chan os.Signal) error {
 	var events []cluster.Event
 	for {
 		events = events[:0]
+		if d.due == 0 {
+			// The first step replays the log. A message could make the replay wait for the disk.
+			events = append(events, cluster.Tick{})
+		}
 		select {
 		case <-ctx.Done():
 			return nil
@@ -133,7 +137,12 @@ func (d *daemon) step(ev cluster.Event) (o outcome) {
 	if _, ok := ev.(cluster.Received); ok {
 		d.past.heard.CompareAndSwap(0, int64(now.Boot))
 	}
-	for _, e := range d.core.Step(ev, now) {
+	effects := d.core.Step(ev, now)
+	if d.due == 0 {
+		// The parts still have the snapshot's state, and a probe of a director writes its table.
+		d.configure(d.core.Status())
+	}
+	for _, e := range effects {
 		switch e := e.(type) {
 		case cluster.Send:
 			d.outbox.put(e.To, e.Message)
