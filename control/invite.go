@@ -2,7 +2,10 @@ package control
 
 import (
 	"context"
+	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 
 	"haven/cluster"
 )
@@ -20,6 +23,27 @@ type Inviter interface {
 	Invite(ctx context.Context, by string) (Invitation, error)
 	// Part asks another node to remove this one from the configuration.
 	Part(ctx context.Context, by string) (cluster.OrderResult, error)
+}
+
+// CheckPart returns an error if the cluster would not have quorum once the node has left. voters
+// are those of the configuration in force.
+func CheckPart(s *cluster.Status, voters []string, node string) error {
+	var here int
+	var away []string
+	for _, n := range s.Nodes {
+		switch {
+		case n.Name == node || !slices.Contains(voters, n.Name):
+		case Present(n):
+			here++
+		default:
+			away = append(away, n.Name)
+		}
+	}
+	// The node keeps its vote for a moment after it has gone, so all voters count.
+	if len(away) == 0 || here > len(voters)/2 {
+		return nil
+	}
+	return &Error{Code: cluster.CodeNoQuorum, Text: fmt.Sprintf("without %s the cluster would lose quorum: first bring %s back, or remove it with haven configure apply", node, strings.Join(away, " or "))}
 }
 
 func (s *Server) inviter(w http.ResponseWriter) (Inviter, bool) {

@@ -327,14 +327,31 @@ func writeNew(path, text string) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// isNode reports whether the local daemon has joined, with file in force. It checks even if ctx is
-// done, because the other nodes then already count on this one.
+// settleTime is how long a join may still succeed after the inviting daemon has gone: that daemon
+// restarts, or another node takes over from it.
+const settleTime = 15 * time.Second
+
+// isNode reports whether the local daemon joins within settleTime, with file in force. It checks
+// once even if ctx is done, because the other nodes then already count on this one.
 func (c *cli) isNode(ctx context.Context, file string) bool {
+	given, err := config.Parse(defaultConfig, []byte(file))
+	if err != nil {
+		return false
+	}
+	joined := func(r control.Report) bool {
+		return r.Quorum && !r.Alone && r.Waiting == "" && r.Pending == "" && r.Digest == given.Digest
+	}
 	client := c.client()
 	defer client.Close()
-	given, bad := config.Parse(defaultConfig, []byte(file))
+	limited, cancel := context.WithTimeout(ctx, settleTime)
+	defer cancel()
+	for r, err := range client.Watch(limited) {
+		if err != nil || joined(r) {
+			break
+		}
+	}
 	r, err := client.Status(context.WithoutCancel(ctx))
-	return bad == nil && err == nil && r.Quorum && !r.Alone && r.Waiting == "" && r.Pending == "" && r.Digest == given.Digest
+	return err == nil && joined(r)
 }
 
 func (c *cli) untilFormed(ctx context.Context) error {
@@ -398,13 +415,8 @@ func (c *cli) leave(ctx context.Context, f *forcing, w *waiting) error {
 	}
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // as in become
 	if len(report.Nodes) > 1 {
-		// The other nodes repeat this check. Fail here, before any group moves.
-		text, err := config.ReadLimited(defaultConfig)
-		if err == nil {
-			_, err = config.DropNode(string(text), report.Node)
-		}
-		if err != nil {
-			return fail(cluster.CodeBadConfig, "%s without %s could not be used: nothing has been changed; fix this first with haven configure apply:\n%v", defaultConfig, report.Node, err)
+		if err := mayLeave(&report.Status); err != nil {
+			return err
 		}
 		witness := slices.ContainsFunc(report.Nodes, func(n cluster.NodeStatus) bool { return n.Name == report.Node && n.Witness })
 		if !witness {
@@ -429,6 +441,22 @@ func (c *cli) leave(ctx context.Context, f *forcing, w *waiting) error {
 	}
 	c.printLeft(report.Cluster, report.Node)
 	return nil
+}
+
+// mayLeave fails before any group moves. The other nodes repeat its checks.
+func mayLeave(s *cluster.Status) error {
+	text, err := config.ReadLimited(defaultConfig)
+	var file *config.Loaded
+	if err == nil {
+		file, err = config.Parse(defaultConfig, text)
+	}
+	if err == nil {
+		_, err = config.DropNode(string(text), s.Node)
+	}
+	if err != nil {
+		return fail(cluster.CodeBadConfig, "%s without %s could not be used: nothing has been changed; fix this first with haven configure apply:\n%v", defaultConfig, s.Node, err)
+	}
+	return control.CheckPart(s, file.Cluster.Voters(), s.Node)
 }
 
 type leaveResult struct {

@@ -175,6 +175,9 @@ func (d *daemon) dismiss(ctx context.Context, node, by string) answer {
 	before, base, err := d.text()
 	var without string
 	if err == nil {
+		err = control.CheckPart(d.status.Load(), d.inForce.Load().config.Voters(), node)
+	}
+	if err == nil {
 		without, err = config.DropNode(before, node)
 	}
 	if err == nil {

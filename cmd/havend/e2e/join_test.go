@@ -124,12 +124,30 @@ func TestInitJoinLeave(t *testing.T) {
 	does("n3", strings.Replace(join(invited("n2")), "10.77.1.11", "10.77.1.12 --witness", 1))
 	c.formed()
 
+	// n1 alone would have no quorum.
+	does("n3", "systemctl stop")
+	c.soon("n2 knows that n3 is away", func() error { return c.Online("n2", "n1", "n2") })
+	if out, err := c.types("n2", "haven leave --force"); err == nil || !strings.Contains(out, "first bring n3 back") {
+		t.Fatalf("n2 leaves while the witness is away: %v\n%s", err, out)
+	}
+	does("n3", "systemctl start")
+	c.formed()
+
 	does("n2", "haven leave --force")
 	c.untouched("n2")
 	c.formed("n1", "n3")
-	if out := does("n2", strings.Replace(join(invited("n1")), "haven join", "haven --json join", 1)); !strings.HasSuffix(out, `{"cluster":"haven","node":"n2"}`+"\n") {
+	// n1's daemon dies after it has handed out the file. Its successor completes the join.
+	fifo := filepath.Join(c.Lab.Dir(), "handed")
+	does("n2", fmt.Sprintf("mkfifo %s; echo 'echo >%[1]s; read killed <%[1]s' >/run/broken", fifo))
+	token = invited("n1")
+	restarted := make(chan error, 1)
+	go func() {
+		restarted <- second(c.types("n1", fmt.Sprintf("read handed <%s; kill -9 $(cat /run/havend.pid); systemctl stop; echo >%[1]s; systemctl start", fifo)))
+	}()
+	if out := does("n2", strings.Replace(join(token), "haven join", "haven --json join", 1)); !strings.HasSuffix(out, `{"cluster":"haven","node":"n2"}`+"\n") {
 		t.Errorf("join --json printed %q", out)
 	}
+	c.must(<-restarted)
 	c.formed()
 	if out := does("n3", "haven --json leave --force"); !strings.HasSuffix(out, `{"left":"haven"}`+"\n") {
 		t.Errorf("leave --json printed %q", out)

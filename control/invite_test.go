@@ -1,0 +1,29 @@
+package control
+
+import (
+	"testing"
+
+	"haven/cluster"
+)
+
+// A node may leave only if the voters in contact keep quorum without it.
+func TestCheckPart(t *testing.T) {
+	// One letter for each node; the first leaves. v: voter, a: voter that is away, n: away, no vote.
+	for nodes, may := range map[string]bool{"vv": true, "va": false, "vvn": true, "vvv": true, "vva": false, "vvva": false, "vvvva": true, "vvvaa": false, "nvva": true} {
+		var s cluster.Status
+		var voters []string
+		for i, kind := range nodes {
+			n := cluster.NodeStatus{Name: string(rune('1' + i)), State: cluster.NodeOffline}
+			if kind == 'v' {
+				n.State = cluster.NodeOnline
+			}
+			if kind != 'n' {
+				voters = append(voters, n.Name)
+			}
+			s.Nodes = append(s.Nodes, n)
+		}
+		if err := CheckPart(&s, voters, "1"); (err == nil) != may {
+			t.Errorf("%s: %v", nodes, err)
+		}
+	}
+}
