@@ -1,6 +1,11 @@
 package cluster
 
-import "testing"
+import (
+	"testing"
+	"time"
+
+	"haven/config"
+)
 
 // TestPromiseToADeadDaemon: a voter's promise to a coordinator ends when it hears from a
 // later daemon of the same node and boot. A message from another boot or an earlier daemon
@@ -21,5 +26,23 @@ func TestPromiseToADeadDaemon(t *testing.T) {
 		if void := e.answered.IsZero(); void != m.void {
 			t.Errorf("%s, boot %s, start %s: the promise is void: %v", m.From, m.Boot, m.Start, void)
 		}
+	}
+}
+
+// TestTimingOfAnEditedFile: raft's election timeout comes from the cluster's deadtime. With the
+// shorter one of an edited file, a coordinator would step down while it still has quorum.
+func TestTimingOfAnEditedFile(t *testing.T) {
+	cfg := config.Cluster{Keepalive: time.Second, Deadtime: 10 * time.Second, Nodes: []config.Node{{Name: "n1", Votes: 1}, {Name: "n2", Votes: 1}}}
+	stored := firstStored(Identity{RaftID: 1}, newState(cfg, "digest", "lineage"), 1, 1)
+	cfg.Deadtime = 2 * time.Second
+	l, err := openRaftLog(&stored, &cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 9 {
+		l.tick()
+	}
+	if !l.isFollower() {
+		t.Error("raft has timed out before the cluster's deadtime")
 	}
 }

@@ -12,6 +12,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
+
+	"haven/config"
 )
 
 // snapshotEvery is the default of Options.SnapshotEvery.
@@ -69,8 +71,9 @@ func makeSnapshot(index, term uint64, s *state) *pb.Snapshot {
 	}
 }
 
-// openRaftLog rebuilds the log from what is stored.
-func openRaftLog(st *Stored, electionTick int) (*raftLog, error) {
+// openRaftLog rebuilds the log from what is stored. It takes its timing from cfg only if the
+// store has no state: a file may have been edited by hand.
+func openRaftLog(st *Stored, cfg *config.Cluster) (*raftLog, error) {
 	h := &raftLog{mem: raft.NewMemoryStorage(), id: st.Identity.RaftID, routes: map[uint64]string{}, failures: map[uint64]Instant{}, state: &state{Format: 1, Nodes: map[string]*nodeState{}, Groups: map[string]*groupState{}}}
 	if len(st.Snapshot) > 0 {
 		snap := new(pb.Snapshot)
@@ -113,7 +116,10 @@ func openRaftLog(st *Stored, electionTick int) (*raftLog, error) {
 	if err := h.mem.Append(entries); err != nil {
 		return nil, fmt.Errorf("read stored entries: %w", err)
 	}
-	return h, h.open(electionTick)
+	if len(h.state.Config.Nodes) > 0 {
+		cfg = &h.state.Config
+	}
+	return h, h.open(electionTick(cfg.Deadtime, cfg.Keepalive))
 }
 
 // firstStored returns the store's content at the start of a lineage: a snapshot of a first or

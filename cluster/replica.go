@@ -57,7 +57,7 @@ func newReplica(s *step, up observer) (*replica, error) {
 	r.formation = formation{replica: r, confirmedOff: map[string]bool{}, stored: map[string]bool{}}
 	if r.id.Lineage != "" {
 		var err error
-		if r.log, err = openRaftLog(&s.opts.Stored, electionTick(s.opts.Config.Deadtime, s.opts.Config.Keepalive)); err != nil {
+		if r.log, err = openRaftLog(&s.opts.Stored, &r.file); err != nil {
 			return nil, err
 		}
 	}
