@@ -248,7 +248,10 @@ func TestGuardTakesOver(t *testing.T) {
 	noReset(t, n, 2500*time.Millisecond) // the first Guard's one-hour deadline still applies
 	second.Disarm()
 	second.Close(t.Context())
-	if counting, _ := n.WatchdogState(); counting || guard().Inherited() {
-		t.Error("the watchdog is still armed after Disarm")
+	if guard().Inherited() {
+		t.Error("the next Guard inherits a watchdog after Disarm")
+	}
+	if err := n.AwaitDisarmed(); err != nil {
+		t.Error(err)
 	}
 }

@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -52,6 +53,23 @@ func (n *Node) WatchdogState() (counting bool, fed int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.timer != nil, w.fed
+}
+
+// AwaitDisarmed waits until the node's watchdog has stopped counting. Unlike a device, this
+// watchdog may read "disarm" only after its client has gone. It fails if the watchdog resets
+// the node instead, or still counts after ten seconds.
+func (n *Node) AwaitDisarmed() error {
+	return Eventually(10*time.Second, func() error {
+		if counting, _ := n.WatchdogState(); counting {
+			return errors.New("the watchdog is still counting")
+		}
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		if n.watchdog == nil {
+			return errors.New("the node has lost power instead of disarming its watchdog")
+		}
+		return nil
+	})
 }
 
 // newFakeWatchdog starts a watchdog that is not counting yet.

@@ -145,9 +145,7 @@ func TestGracefulStopDisarms(t *testing.T) {
 		c := guarded(t, shape)
 		c.must(c.Stop("n1", soon))
 		c.soon("n2 takes over", func() error { return c.diskIsOn("n2", c.others("n1")...) })
-		if counting, _ := c.Lab.Node("n1").WatchdogState(); counting {
-			t.Error("the watchdog is counting after the daemon's end")
-		}
+		c.must(c.Lab.Node("n1").AwaitDisarmed())
 		c.stays("the owner does not change", func() error { return c.diskIsOn("n2") })
 		c.noResets()
 		c.must(c.Start("n1"))
