@@ -57,11 +57,13 @@ test: build ## every test: units, a short simulation, and real daemons in networ
 e2e: build ## only the tests with real daemons (E2E_RUN=regexp chooses, RACE=1 builds them with the race detector)
 	$(if $(RACE),HAVEN_E2E_RACE=1) scripts/gotest $(TESTFLAGS) -timeout 20m -count 1 -parallel $(strip $(PARALLEL)) $(if $(E2E_RUN),-v -run '$(E2E_RUN)') -- $(E2E)
 
-# TestPowerCutAtEveryWrite has one goroutine for each cluster, and takes minutes under the
-# race detector. `make test` runs it.
+# The core and a simulated cluster have no goroutines, and their tests take ten minutes under
+# the race detector. Their only possible race is a variable that two clusters share, and a few
+# seeds side by side show that. `make test` runs the rest.
 .PHONY: race
 race: ## the unit tests under the race detector (needs gcc)
-	CGO_ENABLED=1 scripts/gotest $(TESTFLAGS) -race -timeout 20m -skip '^TestPowerCutAtEveryWrite$$' -- $(FAST)
+	CGO_ENABLED=1 scripts/gotest $(TESTFLAGS) -race -timeout 20m -- $(filter-out haven/cluster haven/cluster/simulation,$(FAST))
+	CGO_ENABLED=1 scripts/gotest $(TESTFLAGS) -race -short -run '^TestSeeds$$' -- ./cluster/simulation
 
 .PHONY: lint
 lint: ## gofmt, and the linters of .golangci.yml
