@@ -1,6 +1,7 @@
 package filesystem_test
 
 import (
+	"crypto/rand"
 	"os"
 	"os/exec"
 	"strings"
@@ -14,11 +15,15 @@ import (
 	"haven/config"
 )
 
+// label is that of the test disks. An interrupted run can leave a disk behind, and the next
+// run must not find that one.
+var label = "haven " + rand.Text()[:10]
+
 // disk makes a disk with ext4 on it: a loop device, which only root has.
 // HAVEN_TEST_DISKS=required forbids skipping.
 func disk(t testing.TB) (device, image string) {
 	t.Helper()
-	return diskOf(t, 16<<20, "mkfs.ext4", "-q", "-L", "haven test")
+	return diskOf(t, 16<<20, "mkfs.ext4", "-q", "-L", label)
 }
 
 // missing skips a test, where that is allowed.
@@ -78,7 +83,7 @@ func TestDisk(t *testing.T) {
 	b.want(cluster.Monitor, r, cluster.Stopped)
 	b.want(cluster.Start, fs(device, dir, "xfs", ""), cluster.Failed, device+" holds ext4, and fstype says xfs")
 	b.want(cluster.Start, fs(device, dir, "strangefs", ""), cluster.Failed, "this kernel has no such file system")
-	for _, same := range []config.Resource{fs("LABEL=haven test", dir, "", ""), fs("-U"+run(t, "blkid", "-s", "UUID", "-o", "value", device), dir, "auto", "ro")} {
+	for _, same := range []config.Resource{fs("LABEL="+label, dir, "", ""), fs("-U"+run(t, "blkid", "-s", "UUID", "-o", "value", device), dir, "auto", "ro")} {
 		b.want(cluster.Start, same, cluster.Running)
 		b.want(cluster.Monitor, same, cluster.Running)
 		b.want(cluster.Stop, same, cluster.Stopped)
