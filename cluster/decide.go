@@ -118,7 +118,7 @@ func (c *coordinator) decideOwned(name string, g *groupState, p placement) {
 	case !g.Wanted || g.Halted != "":
 		release(fmt.Sprintf("%s stops on %s", name, g.Owner))
 	case c.leavingNode(g.Owner):
-		release(fmt.Sprintf("%s stops on %s, which is leaving the cluster", name, g.Owner))
+		release(fmt.Sprintf("%s is leaving the cluster, and stops %s", g.Owner, name))
 	case g.Restart && c.placer.staysAsItWas(name, g) == "":
 		release(fmt.Sprintf("%s is being restarted", name))
 	case p.Node == g.Owner || p.Wait != "" || len(g.Blocks) > 0:
