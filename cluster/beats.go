@@ -48,7 +48,7 @@ func (ls *lease) beat() {
 	}
 	ls.sendBeats()
 	if c.tested > 0 {
-		c.replica.resendEntries() // the hand-over in heedDisk waits for them
+		c.replica.resendEntries(c.writes) // the hand-over in heedDisk waits for them
 	}
 	c.replica.keepCommit()
 }

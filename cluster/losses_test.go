@@ -18,14 +18,7 @@ func TestLossesBorne(t *testing.T) {
 		}
 		return core, err
 	}})
-	do := func(lines ...string) {
-		for _, line := range lines {
-			if err := w.Do(line); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	do("cluster nodes=n1,n2,n3,n4,n5 profile=normal", `group web "n1 10.0.0.100"`)
+	do(t, w, "cluster nodes=n1,n2,n3,n4,n5 profile=normal", `group web "n1 10.0.0.100"`)
 	for _, x := range []struct {
 		event         string
 		soon, settled int
@@ -37,9 +30,9 @@ func TestLossesBorne(t *testing.T) {
 		{"crash n4", 0, 0},
 		{"boot n1 n2 n3 n4", 2, 2},
 	} {
-		do(x.event, "run 10s")
+		do(t, w, x.event, "run 10s")
 		soon := last.Status().Bears
-		do("run 80s")
+		do(t, w, "run 80s")
 		if settled := last.Status().Bears; soon != x.soon || settled != x.settled {
 			t.Errorf("after %s: %d losses are borne, and %d later; want %d and %d", x.event, soon, settled, x.soon, x.settled)
 		}

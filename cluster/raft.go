@@ -488,13 +488,14 @@ func (r *replica) finish(rd *raft.Ready) {
 }
 
 // resendEntries sends the voters the entries that they lack. raft does that itself, but not
-// while the leader's own write is pending.
-func (r *replica) resendEntries() {
+// while the leader's own write is pending. Only voters that can store them get them: the
+// others acknowledge nothing, and would get the same entries with every beat.
+func (r *replica) resendEntries(stores func(node string) bool) {
 	l := r.log
 	first, _ := l.mem.FirstIndex() // never fails
 	for _, id := range l.state.Voters {
 		after := l.position(max(l.match(id), first-1))
-		if id == l.id || after.Index >= l.last() {
+		if id == l.id || after.Index >= l.last() || !stores(l.state.nodeByID(id)) {
 			continue
 		}
 		if entries, err := l.mem.Entries(after.Index+1, l.last()+1, maxAppend); err == nil {

@@ -1,0 +1,56 @@
+package cluster_test
+
+import (
+	"testing"
+
+	"haven/cluster"
+	"haven/cluster/simulation"
+)
+
+// entryCounter counts the raft messages of a core that are large enough to carry an entry.
+type entryCounter struct {
+	*cluster.Core
+	sent *int
+}
+
+func (c entryCounter) Step(ev cluster.Event, now cluster.Instant) []cluster.Effect {
+	effects := c.Core.Step(ev, now)
+	for _, e := range effects {
+		if send, ok := e.(cluster.Send); ok && len(send.Message.Raft) > 100 {
+			*c.sent++
+		}
+	}
+	return effects
+}
+
+// TestFullDisksAreNotFlooded: an entry waits while all disks are full, perhaps for hours. It
+// can be a whole configuration. Sent again with every beat, it would delay the heartbeats until
+// groups stop.
+func TestFullDisksAreNotFlooded(t *testing.T) {
+	sent := 0
+	w := simulation.NewWorld(simulation.Options{New: func(o cluster.Options, now cluster.Instant) (simulation.Core, error) {
+		core, err := cluster.New(o, now)
+		return entryCounter{core, &sent}, err
+	}})
+	do(t, w, "cluster nodes=n1,n2,n3 profile=normal", `group web "n1 10.0.0.100"`, "boot all", "run 10s",
+		"full n1", "full n2", "full n3")
+	sent = 0
+	do(t, w, "order n1 stop web", "run 5s")
+	if sent == 0 {
+		t.Fatal("the order was never sent, so no entry waits")
+	}
+	sent = 0
+	if do(t, w, "run 1m"); sent > 0 {
+		t.Errorf("the entry was sent %d more times to nodes that cannot store it", sent)
+	}
+}
+
+// do gives a simulated cluster commands.
+func do(t *testing.T, w *simulation.World, lines ...string) {
+	t.Helper()
+	for _, line := range lines {
+		if err := w.Do(line); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
