@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"strings"
 	"testing"
 
 	"haven/cluster"
@@ -23,25 +24,32 @@ func (c entryCounter) Step(ev cluster.Event, now cluster.Instant) []cluster.Effe
 	return effects
 }
 
-// TestFullDisksAreNotFlooded: an entry waits while all disks are full, perhaps for hours. It
-// can be a whole configuration. Sent again with every beat, it would delay the heartbeats until
-// groups stop.
+// TestFullDisksAreNotFlooded: a node with a full disk acknowledges no entry, perhaps for hours.
+// An entry can be a whole configuration. Sent again with every beat, it would delay the
+// heartbeats until groups stop.
 func TestFullDisksAreNotFlooded(t *testing.T) {
-	sent := 0
-	w := simulation.NewWorld(simulation.Options{New: func(o cluster.Options, now cluster.Instant) (simulation.Core, error) {
-		core, err := cluster.New(o, now)
-		return entryCounter{core, &sent}, err
-	}})
-	do(t, w, "cluster nodes=n1,n2,n3 profile=normal", `group web "n1 10.0.0.100"`, "boot all", "run 10s",
-		"full n1", "full n2", "full n3")
-	sent = 0
-	do(t, w, "order n1 stop web", "run 5s")
-	if sent == 0 {
-		t.Fatal("the order was never sent, so no entry waits")
-	}
-	sent = 0
-	if do(t, w, "run 1m"); sent > 0 {
-		t.Errorf("the entry was sent %d more times to nodes that cannot store it", sent)
+	for _, story := range []string{
+		"full n1; full n2; full n3; order n1 stop web",
+		"full n2; full n3; order n1 stop web",
+		"full n3; order n1 stop web",
+		"cut n3; order n1 stop web; run 5s; full n3; heal n3",
+		"full n3; order n1 stop web; run 5s; kill n1; restart n1",
+	} {
+		sent := 0
+		w := simulation.NewWorld(simulation.Options{New: func(o cluster.Options, now cluster.Instant) (simulation.Core, error) {
+			core, err := cluster.New(o, now)
+			return entryCounter{core, &sent}, err
+		}})
+		do(t, w, "cluster nodes=n1,n2,n3 profile=normal", `group web "n1 10.0.0.100"`, "boot all", "run 10s")
+		sent = 0
+		do(t, w, strings.Split(story+"; run 20s", "; ")...)
+		if sent == 0 {
+			t.Fatalf("%s: no entry was sent at all", story)
+		}
+		sent = 0
+		if do(t, w, "run 1m"); sent > 0 {
+			t.Errorf("%s: entries were sent %d more times to nodes that cannot store them", story, sent)
+		}
 	}
 }
 

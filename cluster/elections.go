@@ -154,7 +154,7 @@ func (e *election) run() {
 	switch {
 	case l.isLeader():
 		if r.lead == nil {
-			r.lead = &leadership{term: l.term(), led: r.now, met: map[string]int64{}}
+			r.lead = &leadership{term: l.term(), led: r.now, met: map[string]int64{}, unstored: map[string]uint64{}}
 			r.up.won()
 		}
 	case !l.state.isVoter(l.id) || l.ready != nil:

@@ -8,6 +8,9 @@ type leadership struct {
 	deaf    bool             // no majority was heard at the newest beat
 	saidBye bool             // it leaves or hands over, and echoes no more
 	met     map[string]int64 // other lineages: how long this node had led at the first meeting
+	// unstored has, for each node whose disk has failed, the newest entry that it has applied
+	// in memory. raft does not know that: the node acknowledges nothing.
+	unstored map[string]uint64
 }
 
 // active reports whether this node leads and has applied the first entry of its term. Only

@@ -48,6 +48,10 @@ func (c *coordinator) answered(m *Message) {
 		c.touch()
 	}
 	p.Condition = a.Condition
+	delete(c.unstored, m.From)
+	if a.Disk.Fault != "" {
+		c.unstored[m.From] = p.knows
+	}
 	p.Healed = p.Healed && p.knows >= p.takenIn // otherwise it is taken in and does not know it yet
 	if a.Version != p.version && a.Report != nil {
 		c.takeReport(m.From, p, a.Version, a.Report, a.Checks)

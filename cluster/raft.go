@@ -514,7 +514,7 @@ func (r *replica) sendAll(rd *raft.Ready) {
 }
 
 // sendRaft sends one of raft's messages. It drops those that a deaf coordinator, a Bye or a
-// failed disk forbids.
+// failed disk forbids or makes useless.
 func (r *replica) sendRaft(m *pb.Message) {
 	to := r.log.state.nodeByID(m.GetTo())
 	if to == "" {
@@ -528,6 +528,9 @@ func (r *replica) sendRaft(m *pb.Message) {
 	}
 	if r.lead != nil && r.lead.saidBye && m.GetType() == pb.MsgHeartbeat {
 		return // no heartbeats after the Bye
+	}
+	if n := len(m.GetEntries()); n > 0 && r.lead != nil && m.GetEntries()[n-1].GetIndex() <= r.lead.unstored[to] {
+		return // raft would repeat these entries with every beat until that disk works again
 	}
 	if r.disk.unsaved() && promises(m) {
 		if m.GetType() == pb.MsgAppResp {
