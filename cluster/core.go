@@ -277,7 +277,7 @@ func (c *Core) received(m *Message) {
 	case m.Echo != nil:
 		c.host.echoed(m)
 	case m.Forward != nil:
-		c.forwarded(m)
+		c.forwarded(m, late)
 	case m.Refusal != nil:
 		c.refused(m)
 	case m.Bye != nil:

@@ -110,13 +110,23 @@ func (c *Core) noCoordinator() OrderResult {
 
 // forwarded handles an order from another node. It replies only if the order does not go into
 // the log.
-func (c *Core) forwarded(m *Message) {
+func (c *Core) forwarded(m *Message, late bool) {
 	if !c.replica.active() {
 		return // the sender tries again
+	}
+	if late && c.replica.log.state.orderedAfter(m.Applied.Index) {
+		// It may be the recording of an order that was lost long ago, and would undo a newer one.
+		// A sender that still waits tries again.
+		return
 	}
 	if res := c.lead.accept(*m.Forward); res != nil {
 		c.replica.send(m.From, Message{Refusal: &Refusal{ID: m.Forward.ID, Result: *res}})
 	}
+}
+
+// orderedAfter reports whether an order has been carried out since the entry index.
+func (s *state) orderedAfter(index uint64) bool {
+	return s.ConfigIndex > index || slices.ContainsFunc(s.History, func(n Notice) bool { return n.Kind == "order" && n.Index > index })
 }
 
 func (c *Core) refused(m *Message) {

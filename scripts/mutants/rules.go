@@ -1365,4 +1365,10 @@ var mutants = []mutant{
 		old: "s.Nodes[r.node].RaftID == 0",
 		new: "false",
 	},
+	{
+		rule:   "the recording of a lost order does not undo a newer one (26)",
+		script: "attack-26-recorded-lost-order", file: "orders.go",
+		old: "if late && c.replica.log.state.orderedAfter(m.Applied.Index) {",
+		new: "if false {",
+	},
 }
