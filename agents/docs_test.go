@@ -10,10 +10,10 @@ import (
 	"haven/config"
 )
 
-// TestDocumentation checks docs/agents.md against the agents: its resource words are
+// TestDocumentation checks docs/reference/agents.md against the agents: its resource words are
 // accepted, and it lists every parameter with its default.
 func TestDocumentation(t *testing.T) {
-	b, err := os.ReadFile("../docs/agents.md")
+	b, err := os.ReadFile("../docs/reference/agents.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func TestDocumentation(t *testing.T) {
 
 // TestOCFDocumentation: OCF agents behave as the page describes.
 func TestOCFDocumentation(t *testing.T) {
-	b, err := os.ReadFile("../docs/agents.md")
+	b, err := os.ReadFile("../docs/reference/agents.md")
 	if err != nil {
 		t.Fatal(err)
 	}

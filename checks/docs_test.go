@@ -12,11 +12,11 @@ import (
 	"haven/config"
 )
 
-// docs/checks.md lists every check type with its default port, and Prepare accepts every
+// docs/reference/checks.md lists every check type with its default port, and Prepare accepts every
 // example.
 func TestDocumentation(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../docs/checks.md")
+	text, err := os.ReadFile("../docs/reference/checks.md")
 	if err != nil {
 		t.Fatal(err)
 	}

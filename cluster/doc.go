@@ -140,5 +140,5 @@
 //   - A fork starts a new lineage (fork), and messages of another lineage never
 //     reach raft (received).
 //
-// docs/design.md explains these rules.
+// docs/internals/design.md explains these rules.
 package cluster

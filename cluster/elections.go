@@ -132,7 +132,7 @@ func (e *election) stepRaft(m *Message, late bool) {
 }
 
 // run does this node's part in electing a coordinator. The first matching row
-// applies; docs/design.md defines D, k and p.
+// applies; docs/internals/design.md defines D, k and p.
 //
 //	this node                       does
 //	has won                         becomes coordinator

@@ -257,7 +257,7 @@ func family(a netip.Addr) string {
 }
 
 // mostGroups is how many groups were measured to start and fail over without a false alarm on a busy
-// machine (docs/performance.md, Many groups).
+// machine (docs/reference/performance.md, Many groups).
 const mostGroups = 4000
 
 //nolint:gocyclo // a list of rules

@@ -5,7 +5,7 @@
 // values. It is safe for concurrent reads.
 //
 // Start with [Load] or [Parse]. [Format] writes a configuration, and [Diff] compares two. The keys
-// are listed in keys.go and described in docs/configuration.md. The subpackages read the files of
+// are listed in keys.go and described in docs/reference/configuration.md. The subpackages read the files of
 // Heartbeat, keepalived, ldirectord and Pacemaker.
 package config
 
@@ -168,7 +168,7 @@ type Watchdog struct {
 	StopTime time.Duration `json:"stop_time,omitempty"`
 }
 
-// TimeToStop is S of docs/design.md: StopTime, or its default.
+// TimeToStop is S of docs/internals/design.md: StopTime, or its default.
 func (w *Watchdog) TimeToStop() time.Duration { return max(w.StopTime, MinStopTime) }
 
 // On reports whether a watchdog is to be armed.

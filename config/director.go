@@ -205,7 +205,7 @@ type HealthCheck struct {
 // CheckType is a protocol that a server is probed with.
 type CheckType string
 
-// The types of checks; docs/checks.md describes them.
+// The types of checks; docs/reference/checks.md describes them.
 const (
 	CheckTCP       CheckType = "tcp"
 	CheckUDP       CheckType = "udp"

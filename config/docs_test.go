@@ -14,7 +14,7 @@ import (
 // TestDocumentation: every TOML block in these pages parses without mistakes or warnings. A
 // block may omit the cluster name, the nodes and the groups.
 func TestDocumentation(t *testing.T) {
-	for page, least := range map[string]int{"configuration.md": 5, "guide.md": 1, "alerts.md": 1, "metrics.md": 1, "routine.md": 4} {
+	for page, least := range map[string]int{"reference/configuration.md": 5} {
 		text, err := os.ReadFile("../docs/" + page)
 		if err != nil {
 			t.Fatal(err)
@@ -36,7 +36,7 @@ func TestDocumentation(t *testing.T) {
 // TestKeysAreDocumented compares the tables of the reference with those of keys.go: both
 // have the same keys, and writing a documented default changes nothing.
 func TestKeysAreDocumented(t *testing.T) {
-	text, err := os.ReadFile("../docs/configuration.md")
+	text, err := os.ReadFile("../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,19 +73,19 @@ func TestKeysAreDocumented(t *testing.T) {
 			for key := range strings.SplitSeq(strings.ReplaceAll(cells[0], "`", ""), ", ") {
 				documented = append(documented, key)
 				if m := literal.FindStringSubmatch(cells[2]); m != nil && !someTypesOnly && digest(key+" = "+m[1]) != digest("") {
-					t.Errorf("docs/configuration.md: the default of %s is not %s", key, m[1])
+					t.Errorf("docs/reference/configuration.md: the default of %s is not %s", key, m[1])
 				}
 			}
 		}
 		if !slices.Equal(sortedSet(documented), sortedSet(s.keys)) {
-			t.Errorf("docs/configuration.md has %v\nkeys.go has %v", documented, s.keys)
+			t.Errorf("docs/reference/configuration.md has %v\nkeys.go has %v", documented, s.keys)
 		}
 	}
 	// These have a heading, or are described in the row of the key they belong to.
 	for _, key := range slices.Concat(sectionNames, hookKeys.names(), groupHookKeys.names(),
 		[]string{"interface", "id", "interval", "timeout", "check", "weight"}) {
 		if !regexp.MustCompile(`(?m)(^\| .*\b` + key + `\b|^## .*\[` + key + `[\].])`).Match(text) {
-			t.Errorf("docs/configuration.md does not mention %s", key)
+			t.Errorf("docs/reference/configuration.md does not mention %s", key)
 		}
 	}
 }
@@ -93,7 +93,7 @@ func TestKeysAreDocumented(t *testing.T) {
 // TestWhatHappens checks the tables under "What happens when a node is lost". Each
 // combination of settings appears once, and is refused or warned about as documented.
 func TestWhatHappens(t *testing.T) {
-	text, err := os.ReadFile("../docs/configuration.md")
+	text, err := os.ReadFile("../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}

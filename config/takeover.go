@@ -66,7 +66,7 @@ type Wait struct {
 	Never    string `json:"never,omitempty"` // why there is no failover; empty: there is one
 }
 
-// AddressExpiry is A of docs/design.md: how long after the end of a node's lease its addresses are
+// AddressExpiry is A of docs/internals/design.md: how long after the end of a node's lease its addresses are
 // certainly gone, whatever its daemon does and however many they are. A lifetime of one second may be
 // set until the lease ends, and the kernel checks lifetimes only once a second. The rest is for a busy machine.
 const AddressExpiry = 3 * time.Second
@@ -403,7 +403,7 @@ func foldEqual(times []TakeoverTime) (folded []TakeoverTime) {
 }
 
 // twoOwnerRisks returns the known limits that apply to a configuration and end with two owners, beyond
-// those of a cut network. docs/design.md explains them.
+// those of a cut network. docs/internals/design.md explains them.
 func twoOwnerRisks(c *Cluster) (risks []string) {
 	some := func(holds func(*Group) bool) bool {
 		return slices.ContainsFunc(c.Groups, func(g Group) bool { return len(g.Nodes) > 1 && holds(&g) })

@@ -11,10 +11,10 @@ import (
 	"haven/test/machine"
 )
 
-// Every configuration in docs/fencing.md must be valid and match its agents' metadata.
+// Every configuration in docs/how-to/fencing.md must be valid and match its agents' metadata.
 // Missing password files are ignored.
 func TestDocumentation(t *testing.T) {
-	text, err := os.ReadFile("../docs/fencing.md")
+	text, err := os.ReadFile("../docs/how-to/fencing.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,10 +10,10 @@ import (
 	"haven/config"
 )
 
-// TestDocumentation checks docs/drbd.md against the agent: no problem is reported
+// TestDocumentation checks docs/how-to/drbd.md against the agent: no problem is reported
 // for its drbd.conf, the old words are recognised, and the codes and times match.
 func TestDocumentation(t *testing.T) {
-	b, err := os.ReadFile("../../docs/drbd.md")
+	b, err := os.ReadFile("../../docs/how-to/drbd.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -35,7 +35,7 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 		v.files()
 		if !k.startsAtBoot() {
 			v.warn("nothing on this node brings DRBD up at boot, so the standby receives no data: " +
-				"systemctl enable drbd (with wfc-timeout, see /usr/share/doc/haven/drbd.md)")
+				"systemctl enable drbd (with wfc-timeout, see /usr/share/doc/haven/how-to/drbd.md)")
 		}
 	}
 	return v.warnings

@@ -10,10 +10,10 @@ import (
 	"haven/config"
 )
 
-// TestDocumentation: the example of docs/realserver.md can be used as it is, in
+// TestDocumentation: the example of docs/how-to/realserver.md can be used as it is, in
 // both forms, and no problem is reported.
 func TestDocumentation(t *testing.T) {
-	b, err := os.ReadFile("../../docs/realserver.md")
+	b, err := os.ReadFile("../../docs/how-to/realserver.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 
 const lastArm = 1200 * time.Millisecond
 
-// graceOf is G of docs/design.md, without the margin for drift.
+// graceOf is G of docs/internals/design.md, without the margin for drift.
 func graceOf(t config.Timing) time.Duration {
 	return t.Deadtime + 3*t.Keepalive + max(100*time.Millisecond, 4*slowestStore)
 }

@@ -21,7 +21,7 @@ import (
 	"haven/control/health"
 )
 
-var update = flag.Bool("update", false, "rewrite the golden files and the examples in docs/commands.md")
+var update = flag.Bool("update", false, "rewrite the golden files and the examples in docs/reference/commands.md")
 
 // fixture is the environment of a command: a fake daemon, its journal, and a terminal.
 type fixture struct {

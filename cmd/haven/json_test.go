@@ -15,7 +15,7 @@ import (
 	"haven/control/controltest"
 )
 
-// otherwise lists the commands that have no JSON form, with the reason. docs/json.md names them.
+// otherwise lists the commands that have no JSON form, with the reason. docs/reference/json.md names them.
 var otherwise = map[string]string{
 	"run":               "the daemon's log",
 	"database prepare":  "the exit code tells",

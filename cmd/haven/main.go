@@ -1,5 +1,5 @@
 // Command haven shows and controls a Haven cluster. It is a thin client of the API that havend
-// serves on a unix socket; see docs/commands.md.
+// serves on a unix socket; see docs/reference/commands.md.
 package main
 
 import (

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-const manual = "../../docs/commands.md"
+const manual = "../../docs/reference/commands.md"
 
 // example is a block of the manual that is taken from a golden file:
 // <!-- example FILE: COMMAND --> and, below it, the block.
@@ -96,45 +96,4 @@ func TestManualIsComplete(t *testing.T) {
 		}
 	}
 	walk((&cli{}).root())
-}
-
-// Every link between the pages points to an existing file and heading.
-func TestLinks(t *testing.T) {
-	pages, err := filepath.Glob("../../docs/*.md")
-	if err != nil || len(pages) == 0 {
-		t.Fatal(pages, err)
-	}
-	tops, err := filepath.Glob("../../*.md")
-	if err != nil || len(tops) == 0 {
-		t.Fatal(tops, err)
-	}
-	headings := map[string]string{} // anchors by page, each between newlines
-	for _, page := range append(pages, tops...) {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var all strings.Builder
-		for _, m := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(string(text), -1) {
-			slug := regexp.MustCompile(`[^\p{L}\p{N}_ -]`).ReplaceAllString(strings.ToLower(m[1]), "")
-			fmt.Fprintf(&all, "\n%s\n", strings.ReplaceAll(slug, " ", "-"))
-		}
-		headings[filepath.Clean(page)] = all.String()
-	}
-	for _, page := range append(pages, tops...) {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, m := range regexp.MustCompile(`\]\(([^):]*)\)`).FindAllStringSubmatch(string(text), -1) {
-			file, heading, _ := strings.Cut(m[1], "#")
-			target := filepath.Clean(page)
-			if file != "" {
-				target = filepath.Join(filepath.Dir(page), file)
-			}
-			if _, err := os.Stat(target); err != nil || heading != "" && !strings.Contains(headings[target], "\n"+heading+"\n") {
-				t.Errorf("%s: link %s is broken", filepath.Base(page), m[1])
-			}
-		}
-	}
 }

@@ -14,9 +14,9 @@ import (
 	"haven/control/health"
 )
 
-// TestPromisedJSON: each name that docs/json.md promises to programs is there, with its type.
+// TestPromisedJSON: each name that docs/reference/json.md promises to programs is there, with its type.
 func TestPromisedJSON(t *testing.T) {
-	text, err := os.ReadFile("../../docs/json.md")
+	text, err := os.ReadFile("../../docs/reference/json.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +44,7 @@ func TestPromisedJSON(t *testing.T) {
 		}
 	}
 	for heading := range printed {
-		t.Errorf("docs/json.md has no part %q", heading)
+		t.Errorf("docs/reference/json.md has no part %q", heading)
 	}
 }
 

@@ -59,7 +59,7 @@ func TestUnitOfAFileThatHasGone(t *testing.T) {
 	}
 }
 
-// With the haven.toml from docs/ldirectord.md and an ldirectord.cf, a single machine works
+// With the haven.toml from docs/reference/ldirectord.md and an ldirectord.cf, a single machine works
 // like a standalone ldirectord.
 func TestOneMachineWithItsLdirectordFile(t *testing.T) {
 	server, err := net.Listen("tcp", "127.0.0.1:0")
@@ -67,7 +67,7 @@ func TestOneMachineWithItsLdirectordFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer server.Close()
-	text, err := os.ReadFile("../../docs/ldirectord.md")
+	text, err := os.ReadFile("../../docs/reference/ldirectord.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,9 +10,9 @@ import (
 	"haven/config"
 )
 
-// TestDocumentation: the table of directives in docs/configuration.md matches Directives.
+// TestDocumentation: the table of directives in docs/reference/configuration.md matches Directives.
 func TestDocumentation(t *testing.T) {
-	text, err := os.ReadFile("../../docs/configuration.md")
+	text, err := os.ReadFile("../../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -245,7 +245,7 @@ func (v *value) parse(d directive) bool {
 // unknown reports an unknown directive and suggests a similar one.
 func (r *reader) unknown(l *line) {
 	names, _ := Directives()
-	fix := "the directives are in /usr/share/doc/haven/ldirectord.md; # makes the line a comment"
+	fix := "the directives are in /usr/share/doc/haven/reference/ldirectord.md; # makes the line a comment"
 	word, rest := l.key, ""
 	if i := strings.IndexAny(word, " \t"); i > 0 {
 		word, rest = word[:i], strings.TrimSpace(word[i:])

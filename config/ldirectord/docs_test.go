@@ -11,10 +11,10 @@ import (
 	"haven/config"
 )
 
-// TestDocumentation: the table in docs/ldirectord.md matches Directives, and the example on
+// TestDocumentation: the table in docs/reference/ldirectord.md matches Directives, and the example on
 // that page parses without warnings.
 func TestDocumentation(t *testing.T) {
-	text, err := os.ReadFile("../../docs/ldirectord.md")
+	text, err := os.ReadFile("../../docs/reference/ldirectord.md")
 	if err != nil {
 		t.Fatal(err)
 	}

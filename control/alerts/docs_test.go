@@ -13,9 +13,9 @@ import (
 	"haven/director"
 )
 
-// docs/alerts.md must list the kinds, event names, variables and limits of the code.
+// docs/reference/alerts.md must list the kinds, event names, variables and limits of the code.
 func TestDocumentation(t *testing.T) {
-	text, err := os.ReadFile("../../docs/alerts.md")
+	text, err := os.ReadFile("../../docs/reference/alerts.md")
 	if err != nil {
 		t.Fatal(err)
 	}

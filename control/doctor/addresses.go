@@ -94,14 +94,14 @@ var clouds = []struct{ file, text, name, page, mover string }{
 func cloud(_ context.Context, m *Machine) []cause {
 	// A guest cannot see what its port allows, so warn only before there is a cluster.
 	if m.Cluster == nil && strings.HasPrefix(m.read("/sys/class/dmi/id/product_name"), "OpenStack") {
-		return oneCause("for each node: openstack port set --allowed-address ip-address=ADDRESS PORT; /usr/share/doc/haven/clouds.md#openstack",
+		return oneCause("for each node: openstack port set --allowed-address ip-address=ADDRESS PORT; /usr/share/doc/haven/how-to/clouds.md#openstack",
 			"this machine is in OpenStack, which drops an address that its port does not allow")
 	}
 	for _, c := range clouds {
 		if !strings.Contains(m.read("/sys/class/dmi/id/"+c.file), c.text) || c.name == "Hetzner" && m.read("/sys/class/dmi/id/product_name") != "vServer" {
 			continue // a dedicated server is in a network like any other
 		}
-		fix := c.mover + " in the group's line: /usr/share/doc/haven/clouds.md#" + c.page
+		fix := c.mover + " in the group's line: /usr/share/doc/haven/how-to/clouds.md#" + c.page
 		if m.Cluster == nil {
 			return oneCause(fix, "this machine is in %s, where an address does not move by itself", c.name)
 		}

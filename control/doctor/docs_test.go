@@ -8,7 +8,7 @@ import (
 
 // TestDocs: the manual has a row for every check.
 func TestDocs(t *testing.T) {
-	text, err := os.ReadFile("../../docs/commands.md")
+	text, err := os.ReadFile("../../docs/reference/commands.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -21,7 +21,7 @@ func TestDocs(t *testing.T) {
 	}
 	for _, name := range names {
 		if !strings.Contains(string(text), "\n| "+name+" | ") {
-			t.Errorf("docs/commands.md has no row for the check %s", name)
+			t.Errorf("docs/reference/commands.md has no row for the check %s", name)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func masquerade(ctx context.Context, m *Machine) (found []cause) {
 	for _, i := range m.interfacesFor(moving) {
 		own := slices.ContainsFunc(i.Prefixes, func(p netip.Prefix) bool { return p.Addr().Is4() && !slices.Contains(moving, p.Addr()) })
 		if own && regexp.MustCompile(`oif(name)? "`+regexp.QuoteMeta(i.Name)+`".*(?i:masquerade)`).MatchString(rules) {
-			found = append(found, oneCause("snat to the group's address instead: /usr/share/doc/haven/firewall.md",
+			found = append(found, oneCause("snat to the group's address instead: /usr/share/doc/haven/how-to/firewall.md",
 				"masquerade on %s gives connections this node's own address, which the other node cannot take over", i.Name)...)
 		}
 	}

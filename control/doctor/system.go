@@ -206,7 +206,7 @@ func confinement(ctx context.Context, m *Machine) (found []cause) {
 			delete(names, words["comm"]) // once is enough
 			found = append(found, cause{
 				fmt.Sprintf("%s has denied %s access to %s in the last day", who, name, what),
-				"/usr/share/doc/haven/confinement.md shows how to allow it; do not switch " + who + " off",
+				"/usr/share/doc/haven/how-to/confinement.md shows how to allow it; do not switch " + who + " off",
 			})
 		}
 	}

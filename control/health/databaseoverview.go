@@ -12,7 +12,7 @@ import (
 )
 
 // Database is the overview of a replicated database that the command line, the page and the metrics
-// share. docs/json.md describes its JSON.
+// share. docs/reference/json.md describes its JSON.
 type Database struct {
 	Group string `json:"group"`
 	cluster.DatabaseStatus

@@ -190,10 +190,10 @@ func TestOperationsAreTimed(t *testing.T) {
 	})
 }
 
-// TestDocumentation: docs/metrics.md lists exactly the existing metrics, with their types
+// TestDocumentation: docs/reference/metrics.md lists exactly the existing metrics, with their types
 // and labels. Every metric has a value in filled.
 func TestDocumentation(t *testing.T) {
-	page, err := os.ReadFile("../../docs/metrics.md")
+	page, err := os.ReadFile("../../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -207,14 +207,14 @@ func TestDocumentation(t *testing.T) {
 	found := shown(t)
 	for name, want := range found {
 		if got, ok := documented[name]; !ok {
-			t.Errorf("docs/metrics.md has no row for %s: | `%s` | %s |", name, name, want)
+			t.Errorf("docs/reference/metrics.md has no row for %s: | `%s` | %s |", name, name, want)
 		} else if got != want {
-			t.Errorf("%s is %q in docs/metrics.md, want %q", name, got, want)
+			t.Errorf("%s is %q in docs/reference/metrics.md, want %q", name, got, want)
 		}
 	}
 	for name := range documented {
 		if found[name] == "" {
-			t.Errorf("docs/metrics.md has %s, which does not exist or has no value here", name)
+			t.Errorf("docs/reference/metrics.md has %s, which does not exist or has no value here", name)
 		}
 	}
 	for name, kind := range found {
@@ -230,7 +230,7 @@ func TestDocumentation(t *testing.T) {
 }
 
 // shown maps each Haven metric that has a value in filled to its type and labels, in the
-// format of docs/metrics.md.
+// format of docs/reference/metrics.md.
 func shown(t *testing.T) map[string]string {
 	t.Helper()
 	families, err := filled().registry.Gather()

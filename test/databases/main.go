@@ -1,6 +1,6 @@
 // Command databases injects faults into a replicated database while a client writes numbered rows, and
 // audits the rows after each. With -bench it compares the write outage with Patroni's. It runs Debian's
-// servers in the systemd lab, so it needs root. docs/labs.md describes the audit, and faults.go lists the faults.
+// servers in the systemd lab, so it needs root. docs/internals/labs.md describes the audit, and faults.go lists the faults.
 package main
 
 import (

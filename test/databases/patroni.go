@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// patroniFile has Patroni's shortest sound settings; docs/performance.md says why.
+// patroniFile has Patroni's shortest sound settings; docs/reference/performance.md says why.
 const patroniFile = `scope: db
 name: %[1]s
 restapi: {listen: "%[2]s:8008", connect_address: "%[2]s:8008"}

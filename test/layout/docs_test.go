@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// TestFailureScenarios: each row of docs/failure-scenarios.md names at least one test,
+// TestFailureScenarios: each row of docs/reference/failures.md names at least one test,
 // script or scenario, and they all exist. The page lists every end-to-end test and script.
 func TestFailureScenarios(t *testing.T) {
-	text, err := os.ReadFile(root + "/docs/failure-scenarios.md")
+	text, err := os.ReadFile(root + "/docs/reference/failures.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,9 +78,9 @@ func TestFailureScenarios(t *testing.T) {
 	}
 }
 
-// TestSecurity: each row of docs/security.md names at least one test, and they all exist.
+// TestSecurity: each row of docs/reference/security.md names at least one test, and they all exist.
 func TestSecurity(t *testing.T) {
-	text, err := os.ReadFile(root + "/docs/security.md")
+	text, err := os.ReadFile(root + "/docs/reference/security.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,7 +117,7 @@ func TestSecurity(t *testing.T) {
 // TestNamedCode: the files and functions named in the developer docs exist. If a table row
 // starts with a function, the row's other identifiers must appear in that function.
 func TestNamedCode(t *testing.T) {
-	for page, least := range map[string]int{"CONTRIBUTING.md": 15, "docs/design.md": 60, "docs/walkthrough.md": 60} {
+	for page, least := range map[string]int{"CONTRIBUTING.md": 15, "docs/internals/design.md": 60, "docs/internals/walkthrough.md": 60} {
 		text, err := os.ReadFile(filepath.Join(root, page))
 		if err != nil {
 			t.Fatal(err)

@@ -157,9 +157,9 @@ func TestMistakes(t *testing.T) {
 }
 
 // TestScenarios parses all scenarios. Scenarios on real kernels take minutes, so each
-// needs a row in docs/labs.md that helps to choose among them.
+// needs a row in docs/internals/labs.md that helps to choose among them.
 func TestScenarios(t *testing.T) {
-	page, err := os.ReadFile("../../docs/labs.md")
+	page, err := os.ReadFile("../../docs/internals/labs.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -192,7 +192,7 @@ func TestScenarios(t *testing.T) {
 		}
 		name := strings.TrimSuffix(filepath.Base(file), ".txt")
 		if slices.Contains(s.Labs, "kernel") && !regexp.MustCompile("(?m)^\\|[^|]*`"+name+"`[^|]*\\|").Match(page) {
-			t.Errorf("docs/labs.md has no row for %s", name)
+			t.Errorf("docs/internals/labs.md has no row for %s", name)
 		}
 	}
 }

@@ -63,7 +63,7 @@ type Drill struct {
 	prober   *prober
 }
 
-// Result is what a drill has measured. docs/json.md describes its JSON.
+// Result is what a drill has measured. docs/reference/json.md describes its JSON.
 type Result struct {
 	Group     string        `json:"group"`
 	How       string        `json:"how"`
