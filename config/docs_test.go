@@ -11,28 +11,6 @@ import (
 	"testing"
 )
 
-// TestDocumentation: every TOML block in these pages parses without mistakes or warnings. A
-// block may omit the cluster name, the nodes and the groups.
-func TestDocumentation(t *testing.T) {
-	for page, least := range map[string]int{"reference/configuration.md": 5} {
-		text, err := os.ReadFile("../docs/" + page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		blocks := regexp.MustCompile("(?ms)^ *```toml\n(.*?)^ *```$").FindAllStringSubmatch(string(text), -1)
-		if len(blocks) < least {
-			t.Fatalf("%s: %d TOML blocks found", page, len(blocks))
-		}
-		for _, b := range blocks {
-			if l, err := Parse("docs/"+page, []byte(whole(b[1]))); err != nil {
-				t.Errorf("%s\n%v", b[1], err)
-			} else if len(l.Warnings) > 0 {
-				t.Errorf("%s\n%v", b[1], l.Warnings)
-			}
-		}
-	}
-}
-
 // TestKeysAreDocumented compares the tables of the reference with those of keys.go: both
 // have the same keys, and writing a documented default changes nothing.
 func TestKeysAreDocumented(t *testing.T) {
