@@ -43,8 +43,8 @@ func TestProc(t *testing.T) {
 	}
 }
 
-// TestSeed reads the lines of an old page, in which a colon is missing.
-func TestSeed(t *testing.T) {
+// TestPublished reads the lines of an old page, in which a colon is missing.
+func TestPublished(t *testing.T) {
 	_, devices, err := parseProc(
 		[]byte("version: 8.2.1 (api:86/proto:86-87)\n0: cs:Connected st Primary/Secondary ds:UpToDate/UpToDate C r---\nns:1514 nr:1110 dw:2616\n"))
 	if err != nil {

@@ -45,11 +45,11 @@ func pairOf(a, b string) *config.Cluster {
 		Fencing: []config.FenceDevice{{Name: "ipmi", Targets: []string{a, b}}}}
 }
 
-// TestVerifySeed checks the configuration of an old page, notes and all, against
+// TestVerifyPublished checks the configuration of an old page, notes and all, against
 // the cluster that it is for.
-func TestVerifySeed(t *testing.T) {
+func TestVerifyPublished(t *testing.T) {
 	h := newHost(t, "")
-	h.put("/etc/drbd.conf", recorded(t, "conf/seed.conf"), 0o644)
+	h.put("/etc/drbd.conf", recorded(t, "conf/published.conf"), 0o644)
 	h.put("/etc/rc3.d/S70drbd", "", 0o755)
 	got := verified(t, h, pairOf("manager", "manager_bak"), "192.168.0.3 drbddisk::r0 Filesystem::/dev/drbd0::/export::xfs nfs")
 	want := []string{
@@ -262,7 +262,7 @@ func TestMinors(t *testing.T) {
 
 func FuzzConf(f *testing.F) {
 	f.Add(good)
-	f.Add(recorded(f, "conf/seed.conf"))
+	f.Add(recorded(f, "conf/published.conf"))
 	f.Add(recorded(f, "conf/nine.conf"))
 	f.Add(`resource r { on "a b" { address ipv6 [::1]:1; volume 0 { device minor 3`)
 	f.Add("a 'b\\'c' {{{{ }; } ;;")
@@ -288,7 +288,7 @@ func FuzzConf(f *testing.F) {
 // TestVerifyNamesThePackagesProgram: what is to be written into drbd.conf has to be there.
 func TestVerifyNamesThePackagesProgram(t *testing.T) {
 	h := newHost(t, "")
-	h.put("/etc/drbd.conf", recorded(t, "conf/seed.conf"), 0o644)
+	h.put("/etc/drbd.conf", recorded(t, "conf/published.conf"), 0o644)
 	h.put("/usr/bin/haven", "", 0o755)
 	got := strings.Join(verified(t, h, pairOf("manager", "manager_bak"), "drbddisk::r0"), "\n")
 	if !strings.Contains(got, `fence-peer "/usr/bin/haven drbd fence-peer"`) || strings.Contains(got, builtByHand) {

@@ -68,10 +68,10 @@ func TestConvertLdirectord(t *testing.T) {
 // The files of two nodes become one configuration. Package config/keepalived tests the
 // conversion itself.
 func TestConvertKeepalived(t *testing.T) {
-	const seeds = "../../config/keepalived/testdata/"
+	const testdata = "../../config/keepalived/testdata/"
 	dir := t.TempDir() + "/"
-	for _, name := range []string{"seed001/lb1.conf", "seed001/lb2.conf", "seed003/n9.conf", "seed003/n77.conf"} {
-		text, err := os.ReadFile(seeds + name)
+	for _, name := range []string{"haproxy-pair/lb1.conf", "haproxy-pair/lb2.conf", "lvs-two-addresses/n9.conf", "lvs-two-addresses/n77.conf"} {
+		text, err := os.ReadFile(testdata + name)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -134,7 +134,7 @@ func TestConvertPacemaker(t *testing.T) {
 
 // Standard output decides: a new file gets everything, one with a name and nodes only the tables.
 func TestConvertIntoFile(t *testing.T) {
-	const seed = "../../config/keepalived/testdata/seed001/"
+	const published = "../../config/keepalived/testdata/haproxy-pair/"
 	for before, name := range map[string]string{"": "haven", "cluster = \"c\"\n[nodes]\nlb1 = [\"10.0.0.11\"]\nlb2 = [\"10.0.0.12\"]\n": "c"} {
 		path := filepath.Join(t.TempDir(), "haven.toml")
 		out, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
@@ -147,7 +147,7 @@ func TestConvertIntoFile(t *testing.T) {
 		}
 		var said bytes.Buffer
 		code := (&cli{out: out, err: &said}).run(t.Context(),
-			[]string{"convert", "keepalived", "--address", "lb1=10.0.0.11", "--address", "lb2=10.0.0.12", seed + "lb1.conf", seed + "lb2.conf"})
+			[]string{"convert", "keepalived", "--address", "lb1=10.0.0.11", "--address", "lb2=10.0.0.12", published + "lb1.conf", published + "lb2.conf"})
 		loaded, _, err := (&source{file: path}).load()
 		if code != 0 || err != nil || !strings.Contains(said.String(), path) {
 			t.Fatalf("%d, %v\n%s", code, err, said.String())

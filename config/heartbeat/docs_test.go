@@ -42,19 +42,19 @@ func TestDocumentation(t *testing.T) {
 	}
 }
 
-// TestExample: the example in etc/examples is identical to testdata/seed004.
+// TestExample: the example in etc/examples is identical to testdata/directors.
 func TestExample(t *testing.T) {
 	for _, name := range []string{"ha.cf", "haresources", "authkeys"} {
-		want, err := os.ReadFile(filepath.Join("testdata/seed004", name))
+		want, err := os.ReadFile(filepath.Join("testdata/directors", name))
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := os.ReadFile(filepath.Join("../../etc/examples/seed004-heartbeat", name))
+		got, err := os.ReadFile(filepath.Join("../../etc/examples/heartbeat-directors", name))
 		if err != nil {
 			t.Fatal(err)
 		}
 		if !bytes.Equal(got, want) {
-			t.Errorf("%s differs from testdata/seed004", name)
+			t.Errorf("%s differs from testdata/directors", name)
 		}
 	}
 }

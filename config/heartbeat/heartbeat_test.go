@@ -95,12 +95,12 @@ func load(t testing.TB, hacf, haresources string) *config.Loaded {
 
 const base = "node n1 n2\nbcast eth0\nauto_failback on\n"
 
-// TestSeed loads the files of a real pair of LVS directors, byte for byte, as
+// TestPublished loads the files of a real pair of LVS directors, byte for byte, as
 // each of its two nodes does.
-func TestSeed(t *testing.T) {
+func TestPublished(t *testing.T) {
 	var files [3]string
 	for i, name := range []string{"ha.cf", "haresources", "authkeys"} {
-		text, err := os.ReadFile(filepath.Join("testdata/seed004", name))
+		text, err := os.ReadFile(filepath.Join("testdata/directors", name))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -68,10 +68,10 @@ func parse(t testing.TB, c *changeover.Conversion, nodes string) *config.Loaded 
 	return loaded
 }
 
-// TestSeeds converts published keepalived configurations.
-func TestSeeds(t *testing.T) {
+// TestPublished converts published keepalived configurations.
+func TestPublished(t *testing.T) {
 	for _, test := range []struct {
-		seed      string
+		dir       string
 		nodes     []string // with their addresses
 		groups    []string
 		checks    []string
@@ -80,14 +80,14 @@ func TestSeeds(t *testing.T) {
 		warning   []string
 	}{
 		{
-			seed: "000", nodes: []string{"keepalived01 192.168.244.146", "keepalived02 192.168.244.147"},
+			dir: "lvs-pair", nodes: []string{"keepalived01 192.168.244.146", "keepalived02 192.168.244.147"},
 			groups:    []string{"VI_1 failback=true keepalived01,keepalived02 192.168.244.10/32/eno16777736 ipvs::192.168.244.10-8066"},
 			directors: []string{"192.168.244.10:8066 rr 50s dr tcp 6s 192.168.244.148:8066 192.168.244.149:8066"},
 			mails:     3,
 			warning:   []string{"nat_mask 255.255.255.0: ", "nb_get_retry in TCP_CHECK"},
 		},
 		{
-			seed: "001", nodes: []string{"lb1 192.168.110.11", "lb2 192.168.110.22"},
+			dir: "haproxy-pair", nodes: []string{"lb1 192.168.110.11", "lb2 192.168.110.22"},
 			groups: []string{"lb_ha failback=true lb1,lb2 192.168.110.100/24/ens160"},
 			warning: []string{
 				"vrrp_strict", "authentication: ", "vrrp_garp_interval 0, vrrp_garp_interval 100, vrrp_gna_interval 0, ",
@@ -95,7 +95,7 @@ func TestSeeds(t *testing.T) {
 			},
 		},
 		{
-			seed: "002", nodes: []string{"hosta 192.168.10.11", "hostb 192.168.10.12"},
+			dir: "mariadb-pair", nodes: []string{"hosta 192.168.10.11", "hostb 192.168.10.12"},
 			groups: []string{"VI_1 failback=false hosta,hostb 192.168.10.10/32/ens34 needs=[{chk_mysql_port 0 true} {ens34 0 true}]"},
 			checks: []string{"chk_mysql_port exec interval=2s timeout=2s fall=2 rise=1", "ens34 interface interval=1s timeout=1s fall=1 rise=4"},
 			warning: []string{
@@ -104,7 +104,7 @@ func TestSeeds(t *testing.T) {
 			},
 		},
 		{
-			seed: "003", nodes: []string{"n9 172.16.10.9", "n77 172.16.10.77"},
+			dir: "lvs-two-addresses", nodes: []string{"n9 172.16.10.9", "n77 172.16.10.77"},
 			groups: []string{
 				"VI_1 failback=true n9,n77 172.16.10.68/32/eth0 ipvs::172.16.10.68-80",
 				"VI_2 failback=true n77,n9 172.16.10.69/32/eth0 ipvs::172.16.10.69-80",
@@ -117,12 +117,12 @@ func TestSeeds(t *testing.T) {
 			warning: []string{`172.16.10.69:80 is not the same on n9 and n77: persistence = "50s" on n77 only`},
 		},
 	} {
-		t.Run(test.seed, func(t *testing.T) {
+		t.Run(test.dir, func(t *testing.T) {
 			var sources []Source
 			var nodes strings.Builder
 			for _, n := range test.nodes {
 				name, address, _ := strings.Cut(n, " ")
-				sources = append(sources, Source{name, filepath.Join("testdata/seed"+test.seed, name+".conf")})
+				sources = append(sources, Source{name, filepath.Join("testdata", test.dir, name+".conf")})
 				fmt.Fprintf(&nodes, "%s = [%q]\n", name, address)
 			}
 			c, err := Load(sources)
@@ -260,7 +260,7 @@ func TestMistakes(t *testing.T) {
 	if _, err := Load([]Source{{"n1", "testdata/none.conf"}}); !errors.Is(err, os.ErrNotExist) {
 		t.Error(err)
 	}
-	twice := Source{"lb1", "testdata/seed001/lb1.conf"}
+	twice := Source{"lb1", "testdata/haproxy-pair/lb1.conf"}
 	if _, err := Load([]Source{twice, twice}); err == nil || !strings.Contains(err.Error(), "two files for the node lb1") {
 		t.Error(err)
 	}

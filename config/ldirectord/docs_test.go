@@ -89,15 +89,15 @@ func TestAdvice(t *testing.T) {
 	}
 }
 
-// TestExample: the example in etc/examples is testdata/seed004.cf with its indentation
+// TestExample: the example in etc/examples is testdata/published.cf with its indentation
 // restored.
 func TestExample(t *testing.T) {
-	seed, err := os.ReadFile("testdata/seed004.cf")
+	published, err := os.ReadFile("testdata/published.cf")
 	if err != nil {
 		t.Fatal(err)
 	}
-	want, _ := fixIndentation(seed)
-	got, err := os.ReadFile("../../etc/examples/seed004-heartbeat/ldirectord.cf")
+	want, _ := fixIndentation(published)
+	got, err := os.ReadFile("../../etc/examples/heartbeat-directors/ldirectord.cf")
 	if err != nil {
 		t.Fatal(err)
 	}

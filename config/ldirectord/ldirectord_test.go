@@ -176,8 +176,8 @@ func parse(t testing.TB, text string) *File {
 
 var addresses = cmpopts.EquateComparable(netip.Addr{}, netip.AddrPort{})
 
-// fixedSeed is the result of parsing seed004.cf with its indentation restored.
-var fixedSeed = []config.Director{{
+// indented is the result of parsing published.cf with its indentation restored.
+var indented = []config.Director{{
 	Name: "172.16.3.76:80", Virtual: []config.Virtual{{Protocol: "tcp", Address: netip.MustParseAddrPort("172.16.3.76:80")}},
 	Scheduler: "rr", Quiescent: true, Quorum: 1,
 	Servers: []config.RealServer{
@@ -191,10 +191,10 @@ var fixedSeed = []config.Director{{
 	Line: 6,
 }}
 
-// TestSeed parses the file of a real pair exactly as a web page published it, without
+// TestPublished parses the file of a real pair exactly as a web page published it, without
 // indentation. The error must include the corrected text.
-func TestSeed(t *testing.T) {
-	text, err := os.ReadFile("testdata/seed004.cf")
+func TestPublished(t *testing.T) {
+	text, err := os.ReadFile("testdata/published.cf")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -203,7 +203,7 @@ func TestSeed(t *testing.T) {
 	if !errors.As(err, &ps) || len(ps) != 1 {
 		t.Fatalf("%v", err)
 	}
-	want, err := os.ReadFile("testdata/seed004.error")
+	want, err := os.ReadFile("testdata/published.error")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -218,7 +218,7 @@ func TestSeed(t *testing.T) {
 		t.Errorf("%d fixed:\n%s\nand the error shows:\n%s", n, fixedText, block)
 	}
 	f := parse(t, string(fixedText))
-	if d := cmp.Diff(fixedSeed, f.Directors, addresses); d != "" {
+	if d := cmp.Diff(indented, f.Directors, addresses); d != "" {
 		t.Error(d)
 	}
 	if !f.Autoreload || len(f.Warnings) != 1 || !strings.Contains(f.Warnings[0].What, "logfile") {
@@ -522,11 +522,11 @@ func compiled(s string) *regexp.Regexp { return regexp.MustCompile(s) }
 // FuzzParse: Parse never panics, every problem has a valid position, and a file without
 // mistakes yields valid directors.
 func FuzzParse(f *testing.F) {
-	seed, err := os.ReadFile("testdata/seed004.cf")
+	published, err := os.ReadFile("testdata/published.cf")
 	if err != nil {
 		f.Fatal(err)
 	}
-	f.Add(string(seed))
+	f.Add(string(published))
 	f.Add("virtual =\b\nreal")
 	for _, name := range []string{"grammar", "directives", "servers", "checks"} {
 		text, err := os.ReadFile("testdata/" + name + ".txt")

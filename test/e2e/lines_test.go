@@ -37,7 +37,7 @@ func TestLinesOfHaresources(t *testing.T) {
 	})
 	runs := func(owner string) {
 		t.Helper()
-		if err := lab.Eventually(seedTimeout, func() error {
+		if err := lab.Eventually(heartbeatTimeout, func() error {
 			for _, n := range l.Nodes() {
 				for _, name := range []string{"disk", "service"} {
 					_, err := os.Stat(fmt.Sprintf("/proc/%d/root/run/%s", n.PID(), name))

@@ -18,20 +18,20 @@ import (
 // A pair of LVS directors whose ha.cf, haresources and authkeys must work unchanged:
 // keepalive 2, deadtime 30, initdead 120, auto_failback on.
 const (
-	seedFiles = "../../config/heartbeat/testdata/seed004"
-	seedHosts = "127.0.0.1 localhost\n172.16.3.75 lvsdr\n172.16.3.73 lvsdrbak\n"
+	heartbeatFiles = "../../config/heartbeat/testdata/directors"
+	heartbeatHosts = "127.0.0.1 localhost\n172.16.3.75 lvsdr\n172.16.3.73 lvsdrbak\n"
 	// The original lvsDR script has start and stop, but no status.
-	seedScript = `#!/bin/sh
+	heartbeatScript = `#!/bin/sh
 case $1 in
 start) echo "$(uname -n) %[2]s started" >>%[1]s/journal; touch /run/%[2]s ;;
 stop) [ ! -e /run/%[2]s ] || echo "$(uname -n) %[2]s stopped" >>%[1]s/journal; rm -f /run/%[2]s ;;
 %[3]s*) echo "Usage: $0 {start|stop}"; exit 1 ;;
 esac
 `
-	seedStatus = `status) if [ -e /run/%s ]; then echo running; else echo stopped; exit 3; fi ;;
+	heartbeatStatus = `status) if [ -e /run/%s ]; then echo running; else echo stopped; exit 3; fi ;;
 `
-	// seedTimeout covers the deadtime and the failover.
-	seedTimeout = 90 * time.Second
+	// heartbeatTimeout covers the deadtime and the failover.
+	heartbeatTimeout = 90 * time.Second
 )
 
 func TestHeartbeatFilesOfTheDirectors(t *testing.T) {
@@ -41,12 +41,12 @@ func TestHeartbeatFilesOfTheDirectors(t *testing.T) {
 	}
 	dir := memoryDir(t)
 	etc := map[string]string{
-		"hosts":                      seedHosts,
-		"ha.d/resource.d/ldirectord": fmt.Sprintf(seedScript, dir, "ldirectord", fmt.Sprintf(seedStatus, "ldirectord")),
-		"ha.d/resource.d/lvsDR":      fmt.Sprintf(seedScript, dir, "lvsDR", ""),
+		"hosts":                      heartbeatHosts,
+		"ha.d/resource.d/ldirectord": fmt.Sprintf(heartbeatScript, dir, "ldirectord", fmt.Sprintf(heartbeatStatus, "ldirectord")),
+		"ha.d/resource.d/lvsDR":      fmt.Sprintf(heartbeatScript, dir, "lvsDR", ""),
 	}
 	for _, name := range []string{"ha.cf", "haresources", "authkeys"} {
-		text, err := os.ReadFile(filepath.Join(seedFiles, name))
+		text, err := os.ReadFile(filepath.Join(heartbeatFiles, name))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -99,7 +99,7 @@ func TestHeartbeatFilesOfTheDirectors(t *testing.T) {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
-	within(seedTimeout, "lvsdr")
+	within(heartbeatTimeout, "lvsdr")
 	probe, err := l.Client().Probe(virtual, 10*time.Millisecond)
 	if err != nil {
 		t.Fatal(err)
@@ -115,7 +115,7 @@ func TestHeartbeatFilesOfTheDirectors(t *testing.T) {
 	}
 
 	off := l.Node("lvsdr").PowerCut()
-	within(seedTimeout, "lvsdrbak")
+	within(heartbeatTimeout, "lvsdrbak")
 	t.Logf("the backup had taken over %v after the power cut", time.Since(off).Round(100*time.Millisecond))
 
 	if err := c.Reboot("lvsdr"); err != nil {
@@ -124,7 +124,7 @@ func TestHeartbeatFilesOfTheDirectors(t *testing.T) {
 	if _, err := l.Node("lvsdr").StartEcho(); err != nil {
 		t.Fatal(err)
 	}
-	within(seedTimeout, "lvsdr") // auto_failback on
+	within(heartbeatTimeout, "lvsdr") // auto_failback on
 	if err := lab.Eventually(soon, func() error {
 		if r, ok := probe.Last(); !ok || r.Answer != "lvsdr" {
 			return fmt.Errorf("the client is answered by %s", r.Answer)
@@ -152,16 +152,16 @@ func TestHeartbeatFilesOfTheDirectors(t *testing.T) {
 	if err := c.Start("lvsdr"); err != nil {
 		t.Fatal(err)
 	}
-	if err := lab.Eventually(seedTimeout, func() error { return c.Online("lvsdr", "lvsdr", "lvsdrbak") }); err != nil {
+	if err := lab.Eventually(heartbeatTimeout, func() error { return c.Online("lvsdr", "lvsdr", "lvsdrbak") }); err != nil {
 		t.Fatal(err)
 	}
-	within(seedTimeout, "lvsdr")
+	within(heartbeatTimeout, "lvsdr")
 	for _, now := range []string{"on", "off"} {
 		if out, code, err := c.Haven("lvsdr", "resource", "maintenance", report.Groups[0].Name, now, "--wait"); err != nil || code != 0 {
 			t.Fatalf("maintenance %s: code %d, %v\n%s", now, code, err, out)
 		}
 	}
-	within(seedTimeout, "lvsdr")
+	within(heartbeatTimeout, "lvsdr")
 	if now := journal(); now != before {
 		t.Errorf("the scripts were called again:\n%s", strings.TrimPrefix(now, before))
 	}
