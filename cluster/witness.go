@@ -8,7 +8,7 @@ import (
 	"haven/config"
 )
 
-// A witness may be stolen, so it has no power over the nodes (docs/how-to/witness.md). It votes, answers beats, and
+// A witness may be stolen, so it has no power over the nodes (docs/reference/security.md). It votes, answers beats, and
 // keeps a sealed copy of the log (seal.go). It never leads, goes on alone, fences or takes an order.
 
 // isWitness reports whether a name belongs to a witness. An unknown one is trusted no more than that.
