@@ -180,7 +180,7 @@ func (ls *leaderLease) markVotersActive() {
 }
 
 // expired reports whether another coordinator may have been elected. A voter refuses to
-// vote until D − k after the newest beat it answered, so no election can succeed while a
+// vote for its promise after the newest beat it answered, so no election can succeed while a
 // majority's answers are younger than that. One percent covers clock drift. Every echo
 // checks this.
 func (ls *leaderLease) expired() bool {

@@ -46,7 +46,7 @@ func (ln *localNode) condition() Condition {
 		Rejoining: ln.replica.heal.pending, Dropped: ln.replica.heal.dropped, AbandonedLineage: ln.replica.heal.lineage}
 }
 
-// echoed renews the node lease until G after the echoed send time. The time of receipt never
+// echoed renews the node lease until the grace after the echoed send time. The time of receipt never
 // counts.
 func (ln *localNode) echoed(m *Message) {
 	e, f := m.Echo, ln.replica.follow

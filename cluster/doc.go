@@ -128,7 +128,7 @@
 //   - A group is granted only when it is known not to run elsewhere (notElsewhere).
 //   - Groups that must be apart never share a node (inTheWay, ownsApart, besideApart).
 //   - A start needs a fresh echo that names the newest grant (mayStart).
-//   - A node lease ends G after the newest send time that was echoed (checkLapse).
+//   - A node lease ends one grace after the newest send time that was echoed (checkLapse).
 //   - A coordinator that may have been deposed does not echo (leaderLease.expired).
 //   - A voter keeps its promise not to vote (mayVote).
 //   - A new boot does not prove that the previous one has ended (listensTo, replacedBlocks).

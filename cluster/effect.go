@@ -96,7 +96,7 @@ type (
 		Former map[string][]string
 	}
 
-	// Timing sets k, D and G for the driver's own timers. They differ from those of the configuration
+	// Timing sets the times for the driver's own timers. They differ from those of the configuration
 	// while a change is under way. It comes in the first Step, and after each change.
 	Timing struct{ Keepalive, Deadtime, Grace time.Duration }
 

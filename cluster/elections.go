@@ -70,9 +70,9 @@ func (e *election) caughtUp() {
 	}
 }
 
-// mayVote keeps the voter's promise. It refuses votes and pre-votes for D − k after the newest
+// mayVote keeps the voter's promise. It refuses votes and pre-votes for deadtime less a keepalive after the newest
 // beat that this node answered, because the leader lease rests on that answer. It also
-// refuses them for D − k after the daemon's start, because the previous daemon's answers are
+// refuses them for as long after the daemon's start, because the previous daemon's answers are
 // unknown.
 //
 // With only two voters the promise is unnecessary: an election needs both, and neither votes
@@ -132,17 +132,17 @@ func (e *election) stepRaft(m *Message, late bool) {
 }
 
 // run does this node's part in electing a coordinator. The first matching row
-// applies; docs/internals/design.md defines D, k and p.
+// applies; docs/internals/design.md explains the times.
 //
 //	this node                       does
 //	has won                         becomes coordinator
-//	has no vote, or raft is saving  never campaigns; forgets a leader that is silent for D − k
+//	has no vote, or raft is saving  never campaigns; forgets a leader that is silent for the promise
 //	is a witness                    the same
 //	is the only voter               elects itself, unless its peer may be deciding too
-//	is no longer configured         leaves the election to the others for 3 D
+//	is no longer configured         leaves the election to the others for three deadtimes
 //	is a candidate                  gives the election time to finish
-//	lacks a known decision          forgets the leader after D − k, and does not campaign
-//	otherwise                       forgets it too, and campaigns after D + rank × p/4
+//	lacks a known decision          forgets the leader after the promise, and does not campaign
+//	otherwise                       forgets it too, and campaigns after deadtime + rank × pace/4
 func (e *election) run() {
 	r := e.replica
 	l := r.log

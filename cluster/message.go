@@ -244,7 +244,7 @@ type FailureReport struct {
 	Reason   string `json:"t"`
 }
 
-// Echo returns a node's send time to it. The node's lease lasts until G after that time.
+// Echo returns a node's send time to it. The node's lease lasts for one grace from that time.
 type Echo struct {
 	Term    uint64       `json:"t"`
 	Boot    string       `json:"b"` // with Start, the daemon that Sent came from

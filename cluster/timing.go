@@ -35,7 +35,7 @@ const (
 // times is what one use needs.
 type times struct {
 	config.Timing
-	// Promise is D − k. It is kept by itself, because a longer keepalive makes it shorter.
+	// Promise is deadtime less a keepalive. It is kept by itself, because a longer keepalive makes it shorter.
 	Promise time.Duration `json:"p"`
 }
 
@@ -161,10 +161,10 @@ func (r *replica) beatInterval() time.Duration { return r.timing().of(useBeats).
 // keepalive is k: the longest time between two beats of any coordinator.
 func (r *replica) keepalive() time.Duration { return r.timing().of(useSilence).Keepalive }
 
-// deadtime is D: the silence after which this node does without its coordinator, or its one peer.
+// deadtime is the silence after which this node does without its coordinator, or its one peer.
 func (r *replica) deadtime() time.Duration { return r.timing().of(useSilence).Deadtime }
 
-// promise is D − k: how long a voter refuses its vote after it has answered a beat.
+// promise is how long a voter refuses its vote after it has answered a beat.
 func (r *replica) promise() time.Duration { return r.timing().of(useSilence).Promise }
 
 // pace is p: the time for a step of an election.
@@ -173,13 +173,13 @@ func (r *replica) pace() time.Duration { return r.timing().of(useSilence).Pace()
 // gap is the longest time between two Steps that does not count as a pause.
 func (r *replica) gap() time.Duration { return r.pace() * 5 / 4 }
 
-// grace is G: how long this node's lease lasts after its newest echoed send time.
+// grace is how long this node's lease lasts after its newest echoed send time.
 func (r *replica) grace() time.Duration { return r.timing().of(useLease).Grace(r.slack()) }
 
-// longestGrace is the longest G that any node may be using.
+// longestGrace is the longest grace that any node may be using.
 func (r *replica) longestGrace() time.Duration { return r.timing().of(useWait).Grace(r.slack()) }
 
-// longestDeadtime is the D that belongs to it: after that a coordinator takes a node for silent.
+// longestDeadtime is the deadtime that belongs to it: after that a coordinator takes a node for silent.
 func (r *replica) longestDeadtime() time.Duration { return r.timing().of(useWait).Deadtime }
 
 // initdead is the deadtime of a node that this daemon has never heard.
@@ -193,7 +193,7 @@ func (r *replica) warntime() time.Duration {
 	return r.conf().Warntime
 }
 
-// slack is E: the allowance for an election's own work. It is four commits of the slowest
+// slack is the allowance for an election's own work. It is four commits of the slowest
 // voter's store, and at least 100 ms. The commit time is the 99th percentile, measured when
 // the cluster was formed.
 func (r *replica) slack() time.Duration {

@@ -93,7 +93,7 @@ func (w *watchdog) feedUntil(cfg *config.Cluster) Instant {
 	return alive
 }
 
-// stopTime is S on this node. A daemon that the log has not taken in uses the shortest: its store or
+// stopTime is stop_time on this node. A daemon that the log has not taken in uses the shortest: its store or
 // its file may have a longer one for which no coordinator waits any more.
 func (w *watchdog) stopTime() time.Duration {
 	if !w.local.isIn() {
@@ -103,8 +103,8 @@ func (w *watchdog) stopTime() time.Duration {
 }
 
 // surelyReset reports whether a node has stopped its guarded groups, or else has been reset by its
-// watchdog: G + S + W have passed since lastRenewal. It is the other half of feedUntil. S is the
-// longest that the node may be using.
+// watchdog: grace, stop_time and its timeout have passed since lastRenewal. It is the other half of feedUntil.
+// stop_time is the longest that the node may be using.
 func (c *coordinator) surelyReset(node string) bool {
 	ns := c.log.state.Nodes[node]
 	if ns == nil || ns.Watchdog == 0 {

@@ -168,7 +168,7 @@ type Watchdog struct {
 	StopTime time.Duration `json:"stop_time,omitempty"`
 }
 
-// TimeToStop is S of docs/internals/design.md: StopTime, or its default.
+// TimeToStop is StopTime, or its default.
 func (w *Watchdog) TimeToStop() time.Duration { return max(w.StopTime, MinStopTime) }
 
 // On reports whether a watchdog is to be armed.

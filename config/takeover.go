@@ -66,14 +66,14 @@ type Wait struct {
 	Never    string `json:"never,omitempty"` // why there is no failover; empty: there is one
 }
 
-// AddressExpiry is A of docs/internals/design.md: how long after the end of a node's lease its addresses are
+// AddressExpiry is how long after the end of a node's lease its addresses are
 // certainly gone, whatever its daemon does and however many they are. A lifetime of one second may be
 // set until the lease ends, and the kernel checks lifetimes only once a second. The rest is for a busy machine.
 const AddressExpiry = 3 * time.Second
 
 // DelayLimit is the longest one-way delay d between two nodes with which the death of a
 // coordinator stops no groups: 2k + 2ρ + 10 ms + 7d + 3F ≤ 3p + E, with ρ = p/4 and F = E/4; and d
-// ≤ ρ, or two nodes stand for election at once.
+// ≤ ρ, or two nodes stand for election at once. Here k is keepalive, p is Pace, and E is Slack.
 func DelayLimit(c *Cluster) time.Duration {
 	p := c.Timing().Pace()
 	return min(p/4, (3*p-2*c.Keepalive-p/2+Slack-10*time.Millisecond-3*Slack/4)/7)
@@ -403,7 +403,7 @@ func foldEqual(times []TakeoverTime) (folded []TakeoverTime) {
 }
 
 // twoOwnerRisks returns the known limits that apply to a configuration and end with two owners, beyond
-// those of a cut network. docs/internals/design.md explains them.
+// those of a cut network. docs/known-limits.md explains them.
 func twoOwnerRisks(c *Cluster) (risks []string) {
 	some := func(holds func(*Group) bool) bool {
 		return slices.ContainsFunc(c.Groups, func(g Group) bool { return len(g.Nodes) > 1 && holds(&g) })

@@ -41,18 +41,18 @@ func WithTiming(first, profile, deadtime string) string {
 	return strings.Replace(first, "\n[nodes]\n", lines+"\n[nodes]\n", 1)
 }
 
-// Slack is E of docs/internals/design.md for disks of normal speed: four times a commit on the slowest
+// Slack is what Grace allows for disks of normal speed: four times a commit on the slowest
 // voter. The cluster measures commits when it forms, and uses a larger value if needed.
 const Slack = 100 * time.Millisecond
 
-// Pace is p of docs/internals/design.md: the time given to a step of an election, and to a busy machine
+// Pace is the time given to a step of an election, and to a busy machine
 // before it counts as paused. It is keepalive, but at least 250 ms or deadtime/8, whichever is
 // less: frequent heartbeats do not mean that the machines always answer at once.
 func (t Timing) Pace() time.Duration {
 	return max(t.Keepalive, min(t.Deadtime/8, 250*time.Millisecond))
 }
 
-// Grace is G of docs/internals/design.md: how long a node may keep running its groups without contact. It is
+// Grace is the length of a lease: how long a node may keep running its groups without contact. It is
 // long enough to replace a dead coordinator: deadtime until the election, three times the pace plus
 // slack for the election and the first entry, and one percent for clock drift.
 func (t Timing) Grace(slack time.Duration) time.Duration {

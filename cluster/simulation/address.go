@@ -15,15 +15,15 @@ import (
 
 const lastArm = 1200 * time.Millisecond
 
-// graceOf is G of docs/internals/design.md, without the margin for drift.
+// graceOf is the length of a lease, without the margin for drift.
 func graceOf(t config.Timing) time.Duration {
 	return t.Deadtime + 3*t.Keepalive + max(100*time.Millisecond, 4*slowestStore)
 }
 
-// grace is the longest G that a node may be using.
+// grace is the longest grace that a node may be using.
 func (w *World) grace() time.Duration { return graceOf(w.timing.Timing) }
 
-// setTiming follows the core's timing as the driver does. Where G is too short for whole seconds,
+// setTiming follows the core's timing as the driver does. Where the grace is too short for whole seconds,
 // 1 s is armed until the lapse.
 func (n *node) setTiming(t cluster.Timing) {
 	n.timing, n.short = t, n.short || t.Grace < 2*lastArm

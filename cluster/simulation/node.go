@@ -244,7 +244,7 @@ func (n *node) startDaemon() error {
 		copies: map[string]storageCopy{},
 	}
 	// A quick restart must go unnoticed: running groups are adopted. (Its vote is
-	// held back for D - k, and an election must still fit into G.)
+	// held back for the promise, and an election must still fit into the grace.)
 	n.adopts = n.starts > 1 && n.leaseValid() && w.now-n.ended <= 2*n.timing.Keepalive && (n.adopts || n.ended-n.started > time.Minute)
 	n.started, n.resumedAt = w.now, w.now
 	w.tracef("%s daemon starts", n.name)

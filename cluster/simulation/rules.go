@@ -13,7 +13,7 @@ import (
 //	I1  a group runs on one node. With requires = "quorum" or "fencing" never on
 //	    two, nor with any other where one of two nodes fences the other first;
 //	    with "nothing" on two only while something was silent, and no longer than
-//	    G − deadtime and the stops (in a two-node takeover split: until the heal)
+//	    grace − deadtime and the stops (in a two-node takeover split: until the heal)
 //	I2  nothing is started without a valid node lease and a grant that names the node
 //	I3  within a group resources start in order and stop in reverse; addresses that are
 //	    neighbours go in any order
@@ -506,7 +506,7 @@ func (r *rules) quorumAtRisk(n *node) bool {
 		}
 	}
 	if away > 1 {
-		return true // each restart holds a vote back; together they outlast G
+		return true // each restart holds a vote back; together they outlast the grace
 	}
 	if up*2 <= len(votes) && (!w.alonePossible() || n.adopts || n.disk.full) {
 		return true // a daemon does not go on alone if it never heard its peer, or cannot store that

@@ -214,7 +214,7 @@ func (r *rules) checkKeptCopy(o *operation) {
 
 func (n *node) upFor(d time.Duration) bool { return n.daemon != nil && n.w.now-n.started > d }
 
-// graceWithDrift is G with the margin for drifting clocks.
+// graceWithDrift is the grace with the margin for drifting clocks.
 func (r *rules) graceWithDrift() time.Duration {
 	g := r.w.grace()
 	return g + g/50 + 50*time.Millisecond

@@ -13,7 +13,7 @@ import (
 type auditedTiming struct {
 	config.Timing
 	Initdead time.Duration
-	short    bool          // a node may have a G that is too short for whole seconds
+	short    bool          // a node may have a grace that is too short for whole seconds
 	doubted  time.Duration // the last time that a node was using another timing than the file's
 }
 

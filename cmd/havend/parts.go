@@ -69,7 +69,7 @@ func backgroundWithin(limit time.Duration, run func(context.Context)) func(conte
 }
 
 // parts are in the order in which they start; they end from the last to the first. The first heartbeat
-// waits for every start, so no start may wait for anything (docs/internals/design.md).
+// waits for every start, so no start may wait for anything (docs/internals/daemon.md).
 func (d *daemon) parts() []part {
 	return []part{
 		// Stops last, so that the reason for the shutdown is still sent.

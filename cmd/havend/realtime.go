@@ -36,7 +36,7 @@ func goRealtime(log *slog.Logger, witness bool) (locked bool) {
 
 // leastNice sets every thread to nice -20; later threads inherit it (sched(7)). It avoids
 // real-time policies: under them a spinning thread of Go's runtime blocks the thread it waits for
-// during a whole time slice of 100 ms (docs/internals/design.md).
+// during a whole time slice of 100 ms (docs/internals/daemon.md).
 func leastNice() error {
 	// Since Linux 6.12, a thread with a short slice is scheduled sooner. Older kernels ignore this.
 	const slice = 100 * time.Microsecond

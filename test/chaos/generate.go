@@ -130,7 +130,7 @@ func generateGroup(r *rand.Rand, s shape, name string, number int) group {
 	return g
 }
 
-// nodeLease is G of docs/internals/design.md: how long a node may run groups without contact.
+// nodeLease is how long a node may run groups without contact.
 // The slowest disk is not known here; the lab's is memory.
 func (c clusterSpec) nodeLease() time.Duration {
 	return (c.deadtime + 3*c.keepalive + 100*time.Millisecond) * 101 / 100

@@ -117,8 +117,17 @@ func TestSecurity(t *testing.T) {
 // TestNamedCode: the files and functions named in the developer docs exist. If a table row
 // starts with a function, the row's other identifiers must appear in that function.
 func TestNamedCode(t *testing.T) {
-	for page, least := range map[string]int{"CONTRIBUTING.md": 15, "docs/internals/design.md": 60, "docs/internals/walkthrough.md": 60} {
-		text, err := os.ReadFile(filepath.Join(root, page))
+	least := map[string]int{
+		"CONTRIBUTING.md": 15, "walkthrough.md": 60,
+		"log.md": 20, "one-owner.md": 20, "quorum.md": 20, "groups.md": 20, "changes.md": 20, "daemon.md": 20, "databases.md": 5,
+	}
+	pages, err := filepath.Glob(root + "/docs/internals/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range append(pages, root+"/CONTRIBUTING.md") {
+		page := filepath.Base(path)
+		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -142,9 +151,13 @@ func TestNamedCode(t *testing.T) {
 				}
 			}
 		}
-		if named < least {
+		if named < least[page] {
 			t.Errorf("%s names code in only %d places", page, named)
 		}
+		delete(least, page)
+	}
+	for page := range least {
+		t.Errorf("there is no page %s", page)
 	}
 }
 

@@ -179,10 +179,10 @@ func TestDaemonHasNoConverters(t *testing.T) {
 	}
 }
 
-// TestPicture: the package diagram in docs/internals/design.md shows every part above the parts that
+// TestPicture: the package diagram in docs/internals/code.md shows every part above the parts that
 // it may import.
 func TestPicture(t *testing.T) {
-	text, err := os.ReadFile(root + "/docs/internals/design.md")
+	text, err := os.ReadFile(root + "/docs/internals/code.md")
 	if err != nil {
 		t.Fatal(err)
 	}
