@@ -70,10 +70,10 @@ func TestFailureScenarios(t *testing.T) {
 			t.Errorf("the page has no row for %s", name)
 		}
 	}
-	// A row needs five columns to render correctly.
+	// A row needs four columns to render correctly.
 	for line := range strings.Lines(string(text)) {
-		if strings.HasPrefix(line, "|") && strings.Count(line, "|") != 6 {
-			t.Errorf("not five columns: %s", line)
+		if strings.HasPrefix(line, "|") && strings.Count(line, "|") != 5 {
+			t.Errorf("not four columns: %s", line)
 		}
 	}
 }
