@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A witness keeps the log without being able to read or write it (docs/internals/design.md). The nodes' own
+// A witness keeps the log without being able to read or write it (docs/internals/log.md). The nodes' own
 // logs are plain. They seal whatever they send to a witness, and open what it hands back.
 
 // Sealer encrypts and authenticates with a key that only nodes have. A text opens only with the context
