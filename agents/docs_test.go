@@ -20,13 +20,16 @@ func TestDocumentation(t *testing.T) {
 	text := string(b)
 	reg := newNode(t).registry(false)
 
-	_, block, ok := strings.Cut(text, "```words\n")
-	block, _, ok2 := strings.Cut(block, "```")
-	if !ok || !ok2 {
-		t.Fatal("no block of words")
+	var words []string
+	for _, rest := range strings.Split(text, "```words\n")[1:] {
+		block, _, _ := strings.Cut(rest, "```")
+		words = append(words, strings.Fields(block)...)
 	}
-	for _, word := range strings.Fields(block) {
-		r, _ := config.ParseWord(strings.ReplaceAll(word, "␣", " "))
+	if len(words) < 20 {
+		t.Fatalf("only %d examples of words", len(words))
+	}
+	for _, word := range words {
+		r, _ := config.ParseWord(word)
 		name := r.Agent
 		for _, p := range agents.Complete(cluster(r), reg) {
 			if p.Warning && (p.Lacks || name == "drbddisk" || name == "ldirectord" || name == "ipvs") {
@@ -44,7 +47,7 @@ func TestDocumentation(t *testing.T) {
 			t.Fatal(err)
 		}
 		section := text
-		if _, after, ok := strings.Cut(text, "\n    "+info.Metadata.Usage+"\n"); ok && info.Metadata.Usage != "" {
+		if _, after, ok := strings.Cut(text, "\nForm: `"+info.Metadata.Usage+"`"); ok && info.Metadata.Usage != "" {
 			section, _, _ = strings.Cut(after, "\n## ")
 		}
 		for _, p := range info.Metadata.Params {
@@ -56,7 +59,7 @@ func TestDocumentation(t *testing.T) {
 				t.Errorf("%s: parameter %s: documented as %q, default is %q", name, p.Name, row, d)
 			}
 		}
-		if m := info.Metadata; m.Usage != "" && !strings.Contains(text, "\n    "+m.Usage+"\n") {
+		if m := info.Metadata; m.Usage != "" && !strings.Contains(text, "\nForm: `"+m.Usage+"`") {
 			t.Errorf("%s: usage %q is not documented", name, m.Usage)
 		}
 	}

@@ -41,14 +41,15 @@ func TestDocumentation(t *testing.T) {
 		t.Fatal("there is no example of a director")
 	}
 	files := []string{string(block[1])}
+	const director = "[groups]\nw = \"n1 10.0.0.100/24 ipvs::www\"\n[ipvs.www]\nvirtual = \"10.0.0.100:80\"\nservers = [\"10.0.0.21:80\"]\n"
 	for _, m := range regexp.MustCompile("`(check = [^`]*)` \\|").FindAllSubmatch(text, -1) {
-		files = append(files, "[ipvs.www]\nvirtual = \"10.0.0.100:80\"\nservers = [\"10.0.0.21:80\"]\n"+string(m[1])+"\n")
+		files = append(files, director+string(m[1])+"\n")
 	}
 	if len(files) < 20 {
 		t.Errorf("%d examples", len(files))
 	}
 	for _, f := range files {
-		l, err := config.Parse("haven.toml", []byte("cluster = \"c\"\n[nodes]\nn1 = [\"10.0.0.11\"]\n[groups]\nw = \"n1 10.0.0.100/24 ipvs::www\"\n"+f))
+		l, err := config.Parse("haven.toml", []byte("cluster = \"c\"\n[nodes]\nn1 = [\"10.0.0.11\"]\n"+f))
 		if err != nil || len(l.Warnings) > 0 {
 			t.Errorf("%s\n%v", f, err)
 			continue

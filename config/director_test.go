@@ -324,9 +324,9 @@ func TestSyncID(t *testing.T) {
 }
 
 // TestCheckKeys: the TOML keys of a check match the JSON names of HealthCheck, and
-// docs/reference/configuration.md lists them all.
+// docs/reference/checks.md lists them all.
 func TestCheckKeys(t *testing.T) {
-	text, err := os.ReadFile("../docs/reference/configuration.md")
+	text, err := os.ReadFile("../docs/reference/checks.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -348,12 +348,12 @@ func TestCheckKeys(t *testing.T) {
 	}
 	for _, key := range known {
 		if !regexp.MustCompile("(?m)^\\| [^|]*`" + key + "`").Match(text) {
-			t.Errorf("docs/reference/configuration.md does not list the check key %s", key)
+			t.Errorf("docs/reference/checks.md does not list the check key %s", key)
 		}
 	}
 	for _, kind := range CheckTypes {
 		if !strings.Contains(string(text), "`"+string(kind)+"`") {
-			t.Errorf("docs/reference/configuration.md does not list the check type %s", kind)
+			t.Errorf("docs/reference/checks.md does not list the check type %s", kind)
 		}
 	}
 }

@@ -18,8 +18,12 @@ func TestKeysAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	checks, err := os.ReadFile("../docs/reference/checks.md")
+	if err != nil {
+		t.Fatal(err)
+	}
 	const director = "[ipvs.d]\nvirtual = '10.0.0.100:80'\n"
-	// In the order of the page. %s marks the place for a key in a minimal file.
+	// In the order of the pages. %s marks the place for a key in a minimal file.
 	sections := []struct {
 		keys []string
 		file string
@@ -32,31 +36,39 @@ func TestKeysAreDocumented(t *testing.T) {
 		{append(serviceCheckKeys.names(), "type"), "[checks.c]\nunit = 'u'\n%s"},
 		{directorKeys.names(), director + "servers = ['10.0.0.21']\n%s"},
 		{serverKeys.names(), director + "[ipvs.d.fallback]\naddress = '10.0.0.21'\n%s"},
-		{checkKeys.names(), director + "servers = ['10.0.0.21']\n[ipvs.d.check]\n%s"},
 		{deviceKeys.names(), "[fencing.f]\nagent = 'fence_apc'\ntargets = ['n1', 'n2']\n%s"},
 		{watchdogKeys.names(), "[watchdog]\n%s"},
 		{alertKeys.names(), "[alerts.a]\nemail = 'a@b'\n%s"},
+		{checkKeys.names(), director + "servers = ['10.0.0.21']\n[ipvs.d.check]\n%s"},
 	}
-	tables := regexp.MustCompile(`(?m)^\| key \| (\w+) .*\n.*\n((?:\|.*\n)+)`).FindAllStringSubmatch(string(text), -1)
+	table := regexp.MustCompile(`(?m)^\| key \| .*\n.*\n((?:\|.*\n)+)`)
+	var tables []string
+	for _, m := range table.FindAllStringSubmatch(string(text), -1) {
+		tables = append(tables, m[1])
+	}
+	tables = append(tables, "") // the keys of a check are spread over several tables
+	for _, m := range table.FindAllStringSubmatch(string(checks), -1) {
+		tables[len(tables)-1] += m[1]
+	}
 	if len(tables) != len(sections) {
-		t.Fatalf("the page has %d tables of keys, want %d", len(tables), len(sections))
+		t.Fatalf("the pages have %d tables of keys, want %d", len(tables), len(sections))
 	}
 	literal := regexp.MustCompile("^`(\"[^`]*\"|\\d+|true|false|\\{.*\\})`$")
 	for i, s := range sections {
 		digest := func(line string) string { return mustParse(t, whole(fmt.Sprintf(s.file+"\n", line))).Digest }
 		var documented []string
-		for line := range strings.Lines(tables[i][2]) {
+		for line := range strings.Lines(tables[i]) {
 			cells := strings.Split(strings.TrimPrefix(line, "| "), " | ")
-			someTypesOnly := tables[i][1] == "for" && cells[1] != "all"
+			someTypesOnly := len(cells) == 4 // key, types, default, meaning
 			for key := range strings.SplitSeq(strings.ReplaceAll(cells[0], "`", ""), ", ") {
 				documented = append(documented, key)
-				if m := literal.FindStringSubmatch(cells[2]); m != nil && !someTypesOnly && digest(key+" = "+m[1]) != digest("") {
-					t.Errorf("docs/reference/configuration.md: the default of %s is not %s", key, m[1])
+				if m := literal.FindStringSubmatch(cells[1]); m != nil && !someTypesOnly && digest(key+" = "+m[1]) != digest("") {
+					t.Errorf("the default of %s is not the documented %s", key, m[1])
 				}
 			}
 		}
 		if !slices.Equal(sortedSet(documented), sortedSet(s.keys)) {
-			t.Errorf("docs/reference/configuration.md has %v\nkeys.go has %v", documented, s.keys)
+			t.Errorf("the reference has %v\nkeys.go has %v", documented, s.keys)
 		}
 	}
 	// These have a heading, or are described in the row of the key they belong to.

@@ -9,7 +9,7 @@ import (
 )
 
 // This file lists every key of haven.toml, one table per section. Parse, Check, Format and
-// Diff all work from these tables, and a test compares them with docs/reference/configuration.md.
+// Diff all work from these tables, and a test compares them with docs/reference/configuration.md and checks.md.
 // field.go has the kinds of rows. Rules that involve several keys are in the checker.
 
 // sectionNames are the tables of the top level.

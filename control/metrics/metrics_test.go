@@ -198,16 +198,22 @@ func TestDocumentation(t *testing.T) {
 		t.Fatal(err)
 	}
 	documented := map[string]string{}
-	for _, m := range regexp.MustCompile("(?m)^\\| `(haven_\\w+)` \\| (\\w+) \\| ([^|]*) \\| ").FindAllStringSubmatch(string(page), -1) {
+	for _, m := range regexp.MustCompile("(?m)^\\| `(haven_\\w+)` \\| ([^|]*) \\| (Histogram\\.)?").FindAllStringSubmatch(string(page), -1) {
 		if documented[m[1]] != "" {
 			t.Errorf("%s is there twice", m[1])
 		}
-		documented[m[1]] = m[2] + " " + strings.ReplaceAll(m[3], "`", "")
+		kind := "gauge"
+		if m[3] != "" {
+			kind = "histogram"
+		} else if strings.HasSuffix(m[1], "_total") {
+			kind = "counter"
+		}
+		documented[m[1]] = kind + " " + strings.ReplaceAll(m[2], "`", "")
 	}
 	found := shown(t)
 	for name, want := range found {
 		if got, ok := documented[name]; !ok {
-			t.Errorf("docs/reference/metrics.md has no row for %s: | `%s` | %s |", name, name, want)
+			t.Errorf("docs/reference/metrics.md has no row for %s (%s)", name, want)
 		} else if got != want {
 			t.Errorf("%s is %q in docs/reference/metrics.md, want %q", name, got, want)
 		}
@@ -229,8 +235,7 @@ func TestDocumentation(t *testing.T) {
 	}
 }
 
-// shown maps each Haven metric that has a value in filled to its type and labels, in the
-// format of docs/reference/metrics.md.
+// shown maps each Haven metric that has a value in filled to its type and labels.
 func shown(t *testing.T) map[string]string {
 	t.Helper()
 	families, err := filled().registry.Gather()
