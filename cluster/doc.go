@@ -34,7 +34,8 @@
 //
 //	replica.go         its state, sending
 //	timing.go          keepalive and deadtime, and how they change
-//	raft.go            raft itself; only seal.go imports it too
+//	raft.go            raft itself, with raft_receive.go, raft_ready.go, raft_snapshot.go
+//	                   and raft_voters.go; only seal.go imports it too
 //	log.go             opening the log and giving it up, proposals
 //	disk.go            writes, and a disk that fails
 //	leadership.go      this node's own lead

@@ -144,8 +144,8 @@ func TestImportsPointOneWay(t *testing.T) {
 				if to := part(module); to != from && !slices.Contains(allowed, to) {
 					t.Errorf("%s imports %s; %s may import only %v", relative, name, from, allowed)
 				}
-			case core && strings.Contains(first, ".") && relative != "cluster/raft.go" && relative != "cluster/seal.go":
-				t.Errorf("%s imports %s; only raft.go and seal.go may import external modules", relative, name)
+			case core && strings.Contains(first, ".") && !strings.HasPrefix(relative, "cluster/raft") && relative != "cluster/seal.go":
+				t.Errorf("%s imports %s; only raft*.go and seal.go may import external modules", relative, name)
 			case core && strings.Contains(first, "."):
 				if !slices.ContainsFunc(pure, func(m string) bool { return name == m || strings.HasPrefix(name, m+"/") }) {
 					t.Errorf("%s imports %s; the core may import only %v and the standard library", relative, name, pure)

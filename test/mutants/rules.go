@@ -634,7 +634,7 @@ var mutants = []mutant{
 	},
 	{
 		rule:   "entries are stored before they are answered",
-		script: "attack-14-winner-dies-later", file: "raft.go",
+		script: "attack-14-winner-dies-later", file: "raft_ready.go",
 		old: "\t\tl.ready = &rd\n\t\tl.seq = r.disk.store(st)\n",
 		new: "\t\tr.disk.store(st)\n\t\tr.finishReady(&rd)\n",
 	},
@@ -1415,7 +1415,7 @@ var mutants = []mutant{
 		new: "if c.deaf {",
 		also: []edit{
 			{"beats.go", "\tc.deaf = false\n\tls.markVotersActive()", "\tc.deaf = ls.isDeaf()\n\tls.markVotersActive()"},
-			{"raft.go", "r.log.raw.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)", ""},
+			{"raft_ready.go", "r.log.raw.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)", ""},
 		},
 	},
 	{
@@ -2102,11 +2102,11 @@ var mutants = []mutant{
 		script: "story-disk-full-follower", file: "elections.go",
 		old:  "if r.disk.unsaved() {\n\t\treturn false",
 		new:  "if false {\n\t\treturn false",
-		also: []edit{{"raft.go", "r.disk.unsaved() && needsDisk(m)", "false"}},
+		also: []edit{{"raft_ready.go", "r.disk.unsaved() && needsDisk(m)", "false"}},
 	},
 	{
 		rule:   "what could not be stored is not acknowledged",
-		script: "story-disk-full-follower", file: "raft.go",
+		script: "story-disk-full-follower", file: "raft_ready.go",
 		old: "r.disk.unsaved() && needsDisk(m)",
 		new: "false",
 	},
@@ -2275,7 +2275,7 @@ var mutants = []mutant{
 	},
 	{
 		rule:   "... and what a deposed coordinator has sent contradicts nothing (27)",
-		script: "attack-27-uncommitted-entries-replayed", file: "raft.go",
+		script: "attack-27-uncommitted-entries-replayed", file: "raft_receive.go",
 		old: "in.GetTerm() >= l.term() && slices",
 		new: "slices",
 	},
@@ -2377,7 +2377,7 @@ var mutants = []mutant{
 	},
 	{
 		rule:   "a coordinator that cannot write still sends missing entries",
-		script: "story-disk-full-voter-returns", file: "raft.go",
+		script: "story-disk-full-voter-returns", file: "raft_ready.go",
 		old: "id == l.id || after.Index >= l.last()",
 		new: "true",
 	},
@@ -2509,7 +2509,7 @@ var mutants = []mutant{
 	},
 	{
 		rule:   "a witness gets only sealed entries",
-		script: "attack-witness-stolen", file: "raft.go",
+		script: "attack-witness-stolen", file: "raft_ready.go",
 		old: "if r.isWitness(to) && !r.log.ofWitness() {",
 		new: "if false {",
 	},
