@@ -162,21 +162,29 @@ func (r *replica) fork(peer string, since Instant, why string, off bool) bool {
 	return true
 }
 
-// forkFrom begins a new lineage with s, the state at the end of this node's log.
+// forkFrom goes on without the peer. s is the state at the end of this node's log.
 func (r *replica) forkFrom(s *state, peer string, since Instant, why string) {
-	l := r.log
-	s.forkLineage(hex.EncodeToString(r.opts.Random(16)))
-	id := max(l.id, 1)
-	s.node(r.node).RaftID = id
 	s.node(peer).RaftID = 0
 	s.node(peer).Start = "" // when the peer returns, it must join again and report its groups (keptGroups)
-	s.Voters, s.Learners, s.PairIndex, s.AbsentPeer = []uint64{id}, nil, 0, peer
 	r.note(LevelWarn, NoticeAlone, "", "", "%s", why)
 	s.remember(Notice{Timestamp: r.now.Wall, Level: LevelWarn, Kind: NoticeForked, Node: r.node, Text: r.node + " went on alone without " + peer + ": " + why})
-	r.beginLineage(s, id, l.last()+1, l.term()+1, func() {
-		r.elect.wentAlone()
+	r.beginAlone(s, peer, func() {
 		r.elect.replaces(peer)
 		r.heard[peer] = since // its silence has lasted deadtime already
+	})
+}
+
+// beginAlone begins a new lineage with s, in which this node is the only voter, and calls then once that is stored.
+// absent is the other one of two nodes, or "".
+func (r *replica) beginAlone(s *state, absent string, then func()) {
+	l := r.log
+	id := max(l.id, 1)
+	s.forkLineage(hex.EncodeToString(r.opts.Random(16)))
+	s.node(r.node).RaftID = id
+	s.Voters, s.Learners, s.PairIndex, s.AbsentPeer = []uint64{id}, nil, 0, absent
+	r.beginLineage(s, id, l.last()+1, l.term()+1, func() {
+		r.elect.wentAlone()
+		then()
 	})
 }
 

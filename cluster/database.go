@@ -91,7 +91,7 @@ func (d *databaseState) rename(rn Rename) {
 	}
 }
 
-// carryDatabases is the part of configure that lets each record follow its database: to the shelf, back, or to another group.
+// carryDatabases is the part of configure that lets each record follow its database: into Shelved, back, or to another group.
 // A group whose database is a new one keeps its record too, for that may only be another name. It returns the records by group.
 func (s *state) carryDatabases(index uint64, next *config.Cluster) map[string]databaseState {
 	carried := map[string]databaseState{}

@@ -16,7 +16,6 @@ type discovery struct {
 type lastHello struct {
 	hello   Hello
 	lineage string
-	parent  string
 	boot    string
 	start   string
 	at      Instant
@@ -94,7 +93,7 @@ func (d *discovery) answerOutsider(m *Message) {
 	}
 	f := d.hellos[m.From]
 	if f.lineage != m.Lineage {
-		f = lastHello{lineage: m.Lineage, parent: m.Parent, boot: m.Boot, start: m.Start}
+		f = lastHello{lineage: m.Lineage, boot: m.Boot, start: m.Start}
 		d.hellos[m.From] = f
 	}
 	if f.at.IsZero() || r.now.Longest(f.at) >= r.keepalive()/8 {
@@ -114,7 +113,7 @@ func (d *discovery) helloFrom(m *Message) {
 		r.heardInLineage[m.From] = r.now
 	}
 	old, known := d.hellos[m.From]
-	d.hellos[m.From] = lastHello{hello: *h, lineage: m.Lineage, parent: m.Parent, boot: m.Boot, start: m.Start, at: r.now}
+	d.hellos[m.From] = lastHello{hello: *h, lineage: m.Lineage, boot: m.Boot, start: m.Start, at: r.now}
 	r.recovery.noteHello(m.From, d.hellos[m.From])
 	if r.disk.busy() || r.leaving || r.recovery.settles(m) {
 		return

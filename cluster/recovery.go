@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"cmp"
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -135,7 +134,7 @@ func (rc *recovery) goOn(by string, done func(OrderResult)) error {
 	if err != nil {
 		return err
 	}
-	index, id, lost := l.last()+1, max(l.id, 1), strings.Join(rc.lostVoters(), ", ")
+	index, lost := l.last()+1, strings.Join(rc.lostVoters(), ", ")
 	for _, g := range s.Groups {
 		rc.doubtGroup(s, g, index)
 	}
@@ -149,16 +148,12 @@ func (rc *recovery) goOn(by string, done func(OrderResult)) error {
 			s.markOff(name, ns)
 		}
 	}
-	s.forkLineage(hex.EncodeToString(r.opts.Random(16)))
-	s.node(r.node).RaftID = id
-	s.Voters, s.Learners, s.PairIndex, s.AbsentPeer = []uint64{id}, nil, 0, ""
 	s.NextID += unseenIDs
 	s.Recovered = max(r.now.Wall, s.Recovered+1)
 	text := fmt.Sprintf("%s goes on without %s, which %s has confirmed to be lost; what was decided without %[1]s is dropped", r.node, lost, by)
 	r.noteFork(s, text)
 	clear(rc.confirmed)
-	r.beginLineage(s, id, index, l.term()+1, func() {
-		r.elect.wentAlone()
+	r.beginAlone(s, "", func() {
 		done(OrderResult{Recovered: true, Text: fmt.Sprintf(
 			"confirmed: %s goes on without %s; start a lost machine again only where it can hear %[1]s, or with an empty disk", r.node, lost)})
 	})

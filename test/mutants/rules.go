@@ -552,8 +552,8 @@ var mutants = []mutant{
 	{
 		rule:   "a node that goes on alone is alone in its new log (19)",
 		script: "attack-19-only-voter", file: "alone.go",
-		old: "s.Voters, s.Learners, s.PairIndex, s.AbsentPeer = []uint64{id}, nil, 0, peer",
-		new: "s.PairIndex, s.AbsentPeer = 0, peer",
+		old: "s.Voters, s.Learners, s.PairIndex, s.AbsentPeer = []uint64{id}, nil, 0, absent",
+		new: "s.PairIndex, s.AbsentPeer = 0, absent",
 	},
 	{
 		rule:   "frequent heartbeats leave an election its time",
