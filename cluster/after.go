@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"haven/cluster/placement"
+	"haven/config"
 )
 
 // A group that runs after another one is its dependent; the other one is its prerequisite. Three rules order them:
@@ -29,29 +30,9 @@ func (s *state) prerequisites(g *groupState) (all []*groupState) {
 // dependents returns the groups that name g in after. Callers must not modify the slice.
 func (s *state) dependents(g *groupState) []*groupState { return s.listed().dependents[g.Group.Name] }
 
-// reachable returns the groups that next leads to from g, directly or through others, the nearest first.
-func reachable(g *groupState, next func(*groupState) []*groupState) []*groupState {
-	all := slices.Clone(next(g))
-	if len(all) == 0 {
-		return nil
-	}
-	seen := map[*groupState]bool{}
-	for _, direct := range all {
-		seen[direct] = true
-	}
-	for i := 0; i < len(all); i++ {
-		for _, further := range next(all[i]) {
-			if !seen[further] {
-				all, seen[further] = append(all, further), true
-			}
-		}
-	}
-	return all
-}
-
 // stoppedWith returns a group that is stopped by order, and that g runs after; or "".
 func (s *state) stoppedWith(g *groupState) string {
-	for _, first := range reachable(g, s.prerequisites) {
+	for _, first := range config.Reachable(s.prerequisites, g) {
 		if !first.Wanted && !first.Removed {
 			return first.Group.Name
 		}
@@ -105,7 +86,7 @@ func (pl *placer) downWithPrerequisite(g *groupState) Reason {
 		why := Reason{Code: placement.ReasonAfterStopped, Text: "it runs after " + first + ", which is stopped by order"}
 		return why.Until("haven resource start %s", first)
 	}
-	for _, first := range reachable(g, c.log.state.prerequisites) {
+	for _, first := range config.Reachable(c.log.state.prerequisites, g) {
 		usable := func(node string) bool {
 			r := pl.excluded(first, node)
 			return !r.Excludes() || r.Code == placement.ReasonFailed
@@ -271,7 +252,7 @@ func (c *coordinator) pendingStops(g *groupState, p placement.Decision) (all []p
 	if len(s.dependents(g)) == 0 || c.recovers(g, p) {
 		return nil
 	}
-	for _, d := range reachable(g, s.dependents) {
+	for _, d := range config.Reachable(s.dependents, g) {
 		if c.leavingNode(g.Owner) && (s.frozen(d) || len(d.Blocks) > 0) {
 			continue
 		}

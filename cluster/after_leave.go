@@ -3,6 +3,8 @@ package cluster
 import (
 	"slices"
 	"time"
+
+	"haven/config"
 )
 
 // A node that shuts down stops its groups without waiting for the log. A prerequisite is the exception: it runs until
@@ -16,7 +18,7 @@ func (ln *localNode) keepsForDependents(lg *localGroup) bool {
 	}
 	s := ln.replica.log.state
 	g := s.Groups[lg.name]
-	if g == nil || g.Owner != ln.node || len(s.dependents(g)) == 0 || ln.lapsed && !slices.ContainsFunc(reachable(g, s.dependents), ln.isStopping) {
+	if g == nil || g.Owner != ln.node || len(s.dependents(g)) == 0 || ln.lapsed && !slices.ContainsFunc(config.Reachable(s.dependents, g), ln.isStopping) {
 		return false
 	}
 	// Each step takes a decision, and perhaps an election.

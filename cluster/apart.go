@@ -113,7 +113,7 @@ func (pl *placer) describeApart(g *groupState, out *placement.Group) {
 			out.Occupies = append(out.Occupies, node)
 		}
 	}
-	prerequisites := reachable(g, c.log.state.prerequisites)
+	prerequisites := config.Reachable(c.log.state.prerequisites, g)
 	out.Fixed = out.Fixed || out.Owner == "" && slices.ContainsFunc(prerequisites, pl.staysDown)
 	if c.actual == nil && out.Down.Code == "" { // a prediction looks past this wait
 		// Not whether its prerequisites run: they stop when one of them makes room for it.

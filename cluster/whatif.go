@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"haven/config"
 )
 
 // prediction is a copy of the coordinator on which the real rules run without effect. It has its
@@ -70,7 +72,7 @@ func (c *coordinator) whatIf(o *Order) *OrderResult {
 // keeps the predictions for the next group.
 func (c *coordinator) stranded(g *groupState, losses map[string]*loss) string {
 	nodes := []string{g.Owner}
-	for _, first := range reachable(g, c.log.state.prerequisites) {
+	for _, first := range config.Reachable(c.log.state.prerequisites, g) {
 		if first.Owner != "" && !slices.Contains(nodes, first.Owner) {
 			nodes = append(nodes, first.Owner)
 		}

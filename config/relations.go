@@ -39,13 +39,35 @@ func (c *Cluster) positions() map[string]int {
 
 // prerequisites returns the groups that g runs after, directly or through others, the nearest first.
 func (c *Cluster) prerequisites(g *Group, position map[string]int) []*Group {
-	all, seen := []*Group{g}, map[string]bool{g.Name: true}
-	for next := 0; next < len(all); next++ {
-		for _, name := range all[next].After {
-			if i, known := position[name]; known && !seen[name] {
-				all, seen[name] = append(all, &c.Groups[i]), true
+	return Reachable(func(g *Group) (direct []*Group) {
+		for _, name := range g.After {
+			if i, known := position[name]; known {
+				direct = append(direct, &c.Groups[i])
+			}
+		}
+		return direct
+	}, g)
+}
+
+// Reachable follows a relation between groups, such as after. It returns what next leads to, directly or through
+// others: each once, the nearest first, and none of those that it starts from. The relation may have cycles.
+func Reachable[G comparable](next func(G) []G, from ...G) (all []G) {
+	seen := map[G]bool{}
+	for _, g := range from {
+		seen[g] = true
+	}
+	follow := func(g G) {
+		for _, other := range next(g) {
+			if !seen[other] {
+				all, seen[other] = append(all, other), true
 			}
 		}
 	}
-	return all[1:]
+	for _, g := range from {
+		follow(g)
+	}
+	for i := 0; i < len(all); i++ {
+		follow(all[i])
+	}
+	return all
 }

@@ -138,14 +138,9 @@ func (r *relationChecker) rivalSets() (sets [][]int) {
 		if seen[i] || len(r.rivals[i]) == 0 {
 			continue
 		}
-		set := []int{i}
-		seen[i] = true
-		for next := 0; next < len(set); next++ {
-			for _, o := range r.rivals[set[next]] {
-				if !seen[o] {
-					set, seen[o] = append(set, o), true
-				}
-			}
+		set := append(Reachable(func(g int) []int { return r.rivals[g] }, i), i)
+		for _, g := range set {
+			seen[g] = true
 		}
 		slices.Sort(set)
 		sets = append(sets, set)
