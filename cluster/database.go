@@ -53,6 +53,10 @@ func (g *groupState) hasDatabase() bool {
 	return ok
 }
 
+// hasNewDatabase reports whether the group has a database that has never had a primary. It is normal to find
+// its servers running and writable: their packages have started them.
+func (g *groupState) hasNewDatabase() bool { return g.hasDatabase() && g.Database.Primary == "" }
+
 // databases returns all records, in no order.
 func (s *state) databases() (all []*databaseState) {
 	for _, g := range s.Groups {

@@ -191,7 +191,9 @@ func (s *state) apply(index uint64, r *record) (n Notice, ok bool) {
 	case recordFound:
 		ok = s.applyAdoption(index, g, r)
 	case recordUnadopted:
-		ok, n.Level = s.applyAdoption(index, g, r), LevelWarn
+		if ok = s.applyAdoption(index, g, r); ok && !g.hasNewDatabase() {
+			n.Level = LevelWarn
+		}
 	case recordInterrupt:
 		if ok, n.Text = g != nil, ""; ok { // their releases tell of it
 			s.interruptDependents(g, r.Why)
