@@ -143,7 +143,7 @@ func (s simulator) noticedBy(script string) error {
 	case len(others) == 0:
 		return errors.New("no script notices it: write one, or remove a rule that the core does not need")
 	}
-	return fmt.Errorf("set its script in test/mutants/rules.go to one of those that notice it: %s", strings.Join(others, " "))
+	return fmt.Errorf("set its script in test/mutants to one of those that notice it: %s", strings.Join(others, " "))
 }
 
 var failing = regexp.MustCompile(`(?m)^seed (\d+): rule (\S+) broken`)
