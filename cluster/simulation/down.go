@@ -63,7 +63,7 @@ func (r *rules) idleCandidate(def *config.Group) string {
 		return "" // its owner has not noticed yet that it has died; or the cause is still there
 	}
 	if g.NextTry > r.w.byName[s.Coordinator].clocks().Wall || slices.ContainsFunc(g.Why, func(why cluster.Reason) bool {
-		return strings.HasPrefix(string(why.Code), "waiting-") ||
+		return strings.HasPrefix(string(why.Code), "waiting-") || why.Code == placement.ReasonFound && !r.w.byName[why.Node].awake() ||
 			slices.Contains([]placement.ReasonCode{placement.ReasonFencing, placement.ReasonBlocked, placement.ReasonHalted, placement.ReasonFrozen}, why.Code)
 	}) {
 		return "" // a retry is pending, it should be down, or another node must stop it first
