@@ -237,7 +237,7 @@ func (c *coordinator) explainAdoption(name string, g *groupState) (why []Reason)
 func (ln *localNode) adoptable(lg *localGroup) bool {
 	r := ln.replica
 	if !r.log.hasState() {
-		return lg.foreign
+		return lg.wasAdoptable // a probe may end between giving up one log and receiving another
 	}
 	g := r.log.state.Groups[lg.name]
 	if g == nil || !g.Adoption.openTo(ln.node) || lg.ranAsOwner || ln.survivedFencing() || r.twins.displaced() || r.removal.toldBy != "" {
@@ -250,16 +250,17 @@ func (ln *localNode) adoptable(lg *localGroup) bool {
 // followAdoption begins and ends the time in which this node leaves a group alone.
 func (ln *localNode) followAdoption(lg *localGroup) {
 	adoptable := ln.adoptable(lg)
+	lg.wasAdoptable = adoptable
 	if lg.foreign == adoptable {
 		return
 	}
-	g := ln.replica.log.state.Groups[lg.name]
+	log := ln.replica.log
 	if adoptable {
-		lg.foreign = g.Adoption.foundOn(ln.node) || slices.ContainsFunc(lg.resources, func(lr *localResource) bool {
-			return lr.state != ResourceStopped && lr.state != ResourceUnknown
-		})
+		lg.foreign = log.hasState() && log.state.Groups[lg.name].Adoption.foundOn(ln.node) ||
+			slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.state != ResourceStopped && lr.state != ResourceUnknown })
 		return
 	}
+	g := log.state.Groups[lg.name]
 	lg.foreign, lg.unbound = false, true
 	ln.touchGroup(lg.name)
 	if ln.lapsed && !ln.survivesLapse(lg) {

@@ -7,7 +7,7 @@ import "haven/config"
 func (ln *localNode) frozen(lg *localGroup) (frozen, inMaintenance bool) {
 	if !ln.replica.log.hasState() {
 		// Between two lineages, the last known policy applies.
-		return lg.policy.frozen, lg.policy.inMaintenance
+		return lg.policy.frozen || lg.foreign, lg.policy.inMaintenance
 	}
 	s := ln.replica.log.state
 	g := s.Groups[lg.name]

@@ -25,8 +25,9 @@ type localGroup struct {
 	ranAsOwner bool // this daemon has run it as its owner
 	operated   bool // this daemon has started or stopped one of its resources
 
-	foreign bool // it was found here, and is left alone until the log decides (adoption.go)
-	unbound bool // that is over, but the kernel may still keep its addresses for ever
+	wasAdoptable bool // the last answer of adoptable
+	foreign      bool // it was found here, and is left alone until the log decides (adoption.go)
+	unbound      bool // that is over, but the kernel may still keep its addresses for ever
 
 	watchUntil Instant // see watchesStopped
 

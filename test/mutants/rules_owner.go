@@ -39,6 +39,18 @@ var ownerMutants = []mutant{
 		new: "lg.foreign || true ||",
 	},
 	{
+		rule:   "adoption: what is found between two logs is left alone",
+		script: "story-adoption-during-heal", file: "adoption.go",
+		old: "return lg.wasAdoptable",
+		new: "return lg.foreign",
+	},
+	{
+		rule:   "adoption: what is found between two logs is not stopped",
+		script: "story-adoption-during-heal", file: "lifetime.go",
+		old: "lg.policy.frozen || lg.foreign,",
+		new: "lg.policy.frozen,",
+	},
+	{
 		rule:   "adoption: a group that runs twice is not adopted",
 		script: "story-adoption", file: "adoption.go",
 		old: "(twice || r.State == GroupRunning)",
