@@ -32,6 +32,8 @@ COMPLETE ?=         # 1: a test fails if this machine lacks what it needs
 
 GOTEST = go run ./test/gotest $(if $(strip $(VERBOSE)),-v) $(if $(strip $(COMPLETE)),-complete)
 UNITS = $(filter-out haven/test/e2e haven/test/packages haven/test/pairs,$(shell go list ./...))
+# Most of them wait for timers and programs, so more of them than processors run at a time.
+PACKAGES_AT_ONCE = -p $(shell echo $$(($$(nproc) + 2)))
 # The end-to-end tests run many daemons for minutes: they come last and alone,
 # so that the others do not slow them down.
 E2E = -timeout 20m -count 1 -parallel $(strip $(PARALLEL)) ./test/e2e
@@ -69,7 +71,7 @@ check: ## the answer within two minutes: gofmt, go vet, and the short tests of t
 
 .PHONY: test
 test: build ## units, a short simulation, and real daemons in network namespaces
-	@$(GOTEST) -- $(UNITS) -- $(E2E)
+	@$(GOTEST) -- $(PACKAGES_AT_ONCE) $(UNITS) -- $(E2E)
 
 .PHONY: test-deps
 test-deps: ## installs the programs that the tests need, as root on Debian 12
@@ -90,9 +92,11 @@ e2e: build ## only the tests with real daemons (E2E_RUN=regexp chooses, RACE=1 b
 # The core and a simulated cluster have no goroutines, and their tests take ten minutes under
 # the race detector. Their only possible race is a variable that two clusters share, and a few
 # seeds side by side show that. `make test` runs the rest.
+# The converters and the tests of the repository's text have no goroutines either.
+NO_GOROUTINES = $(addprefix haven/,cluster cluster/simulation config/keepalived config/pacemaker test/layout test/mutants test/pages)
 .PHONY: race
 race: ## the unit tests under the race detector (needs gcc)
-	@CGO_ENABLED=1 $(GOTEST) -- -race -timeout 20m $(filter-out haven/cluster haven/cluster/simulation,$(UNITS)) \
+	@CGO_ENABLED=1 $(GOTEST) -- -race -timeout 20m $(PACKAGES_AT_ONCE) $(filter-out $(NO_GOROUTINES),$(UNITS)) \
 		-- -race -short -run '^TestSeeds$$' ./cluster/simulation
 
 .PHONY: lint
