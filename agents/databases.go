@@ -30,7 +30,8 @@ func strandedData(g *config.Group, i int) string {
 	}
 	fix := "put the storage with its data before it"
 	if word := databases[known][1]; word != "" {
-		fix = fmt.Sprintf("write %s in its place, which replicates it (docs/reference/databases.md), or %s", strings.Replace(word, "%s", name, 1), fix)
+		fix = fmt.Sprintf("write %s in its place, which replicates it (/usr/share/doc/haven/reference/databases.md), or %s",
+			strings.Replace(word, "%s", name, 1), fix)
 	}
 	return "it is a database, and nothing before it in the line brings its data along: after a failover it serves whatever the other node has; " + fix
 }

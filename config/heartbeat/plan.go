@@ -72,7 +72,7 @@ func (cf *haCF) adopt(c *config.Cluster) []changeover.Step {
 		changeover.Adopt(&meanwhile), []changeover.Step{keep, {Why: "Remove the copy.", Nodes: all, Commands: []string{"rm " + whole}}})
 }
 
-const drbdHandlers = `the handlers "haven drbd fence-peer" and "haven drbd unfence-peer" (docs/how-to/drbd.md)`
+const drbdHandlers = `the handlers "haven drbd fence-peer" and "haven drbd unfence-peer" (/usr/share/doc/haven/how-to/drbd.md)`
 
 // back returns the way back. When all its nodes start together, Heartbeat starts each group on its preferred
 // node without a look at the others, so the group must be there already.

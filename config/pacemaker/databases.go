@@ -35,7 +35,7 @@ func (c *converter) database(p *primitive, r *config.Resource) {
 	if r.OnFailure == config.FailIgnore {
 		r.OnFailure = config.FailBlock
 	}
-	fix := "see that " + r.Args[0] + " is that server's unit on all nodes (docs/reference/databases.md)"
+	fix := "see that " + r.Args[0] + " is that server's unit on all nodes (/usr/share/doc/haven/reference/databases.md)"
 	own := slices.DeleteFunc(slices.Sorted(maps.Keys(params)), func(name string) bool { return slices.Contains(replicating, name) })
 	if len(own) > 0 {
 		fix += ", and that its own files say what " + phrase.And(own) + " have said"

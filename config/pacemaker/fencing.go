@@ -66,7 +66,7 @@ func (c *converter) device(p *primitive, d *config.FenceDevice) bool {
 	}
 	switch {
 	case !c.fences():
-		c.leave(p, "stonith-enabled is false", "to use it, write a [fencing.NAME] (docs/how-to/fencing.md)")
+		c.leave(p, "stonith-enabled is false", "to use it, write a [fencing.NAME] (/usr/share/doc/haven/how-to/fencing.md)")
 		return false
 	case slices.Contains([]string{"fence_sbd", "external/sbd", "fence_watchdog"}, d.Agent):
 		c.sbd = true
@@ -75,7 +75,7 @@ func (c *converter) device(p *primitive, d *config.FenceDevice) bool {
 	case d.Agent == "external/ipmi":
 		ipmi, err := heartbeat.IPMI(d.Params)
 		if err != nil {
-			c.leave(p, err.Error(), "write a [fencing.NAME] with fence_ipmilan (docs/how-to/fencing.md)")
+			c.leave(p, err.Error(), "write a [fencing.NAME] with fence_ipmilan (/usr/share/doc/haven/how-to/fencing.md)")
 			return false
 		}
 		take("ipaddr", "userid", "passwd", "passwd_method", "priv", "interface")
@@ -84,7 +84,7 @@ func (c *converter) device(p *primitive, d *config.FenceDevice) bool {
 		maps.DeleteFunc(d.Params, func(_, value string) bool { return value == "" })
 	case !strings.HasPrefix(d.Agent, "fence_") || slices.Contains(powerless, d.Agent):
 		c.leave(p, "Haven fences only by agents of the package fence-agents that switch the power",
-			"write a [fencing.NAME] with "+cmp.Or(successors[d.Agent], "one of them")+" (docs/how-to/fencing.md)")
+			"write a [fencing.NAME] with "+cmp.Or(successors[d.Agent], "one of them")+" (/usr/share/doc/haven/how-to/fencing.md)")
 		return false
 	}
 	if c.targets(p, d, take("pcmk_host_map"), take("pcmk_host_list"), take("plug", "port")); len(d.Targets) == 0 {
@@ -102,13 +102,14 @@ func (c *converter) device(p *primitive, d *config.FenceDevice) bool {
 	d.MonitorInterval = max(cmp.Or(c.span(c.operation(p, "monitor").element, "interval"), config.DefaultFenceInterval), time.Second)
 	if take("pcmk_delay_base", "pcmk_delay_max", "delay") != "" {
 		c.warn(p.element, fmt.Sprintf("the delay of %s is not kept: of two nodes, the one with more groups fences first", p.id),
-			"see fence_delay in docs/how-to/fencing.md")
+			"see fence_delay in /usr/share/doc/haven/reference/fencing.md")
 	}
 	take("pcmk_host_check", "pcmk_action_limit", "pcmk_monitor_timeout", "pcmk_monitor_retries", "pcmk_status_timeout", "pcmk_list_timeout", "action")
 	for _, name := range slices.Sorted(maps.Keys(d.Params)) {
 		if strings.HasPrefix(name, "pcmk_") || name == "nodename" || name == "option" {
 			take(name)
-			c.lose(p.params.find(name), fmt.Sprintf("parameter %s of %s has no counterpart", name, p.id), "see [fencing.NAME] in docs/reference/configuration.md")
+			c.lose(p.params.find(name), fmt.Sprintf("parameter %s of %s has no counterpart", name, p.id),
+				"see [fencing.NAME] in /usr/share/doc/haven/reference/configuration.md")
 		}
 	}
 	return true
@@ -219,18 +220,18 @@ func (c *converter) lastResort(wait *element) {
 			Timeout: min(max((half/2).Truncate(time.Second), 5*time.Second), time.Hour)}
 		k.Fencing = append(k.Fencing, d)
 		c.warn(wait, "Haven's watchdog takes the place of SBD, and needs no disk; sbd must not run beside it",
-			"compare [watchdog] with SBD_WATCHDOG_DEV and SBD_WATCHDOG_TIMEOUT (docs/how-to/fencing.md)")
+			"compare [watchdog] with SBD_WATCHDOG_DEV and SBD_WATCHDOG_TIMEOUT (/usr/share/doc/haven/how-to/watchdog.md)")
 		return
 	}
 	d.Name, d.Agent = "operator", config.FenceManual
 	if d.Targets = slices.DeleteFunc(d.Targets, func(node string) bool { return len(k.Devices(node)) > 0 }); len(d.Targets) > 0 {
 		k.Fencing = append(k.Fencing, d)
 		c.warn(nil, fmt.Sprintf("fencing is enabled, but no device is left for %s: each failover from there waits for haven node confirm-fenced",
-			phrase.And(d.Targets)), "write a [fencing.NAME] that switches the power, or add a witness and [watchdog] (docs/how-to/fencing.md)")
+			phrase.And(d.Targets)), "write a [fencing.NAME] that switches the power, or add a witness and [watchdog] (/usr/share/doc/haven/how-to/fencing.md)")
 	}
 	if c.sbd {
 		c.loseSome(cmp.Or(wait, c.options.find("have-watchdog"), c.cib), "SBD: Haven uses no disk, and its watchdog needs a third vote",
-			`add a witness to [nodes], [watchdog], and a [fencing.NAME] with agent = "watchdog" (docs/how-to/fencing.md)`)
+			`add a witness to [nodes], [watchdog], and a [fencing.NAME] with agent = "watchdog" (/usr/share/doc/haven/how-to/watchdog.md)`)
 	}
 }
 

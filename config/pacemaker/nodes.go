@@ -136,7 +136,7 @@ func (c *converter) witness() {
 	}
 	c.Cluster.Nodes = append(c.Cluster.Nodes, n)
 	c.warn(host, fmt.Sprintf("the quorum device becomes the witness %q, with one vote", n.Name),
-		"install Haven on that machine, and write its uname -n into [nodes] (docs/how-to/witness.md)")
+		"install Haven on that machine, and write its uname -n into [nodes] (/usr/share/doc/haven/how-to/witness.md)")
 }
 
 // timing makes the time after which Corosync misses its token the deadtime.
@@ -180,7 +180,8 @@ func (c *converter) quorum() {
 		c.warn(pair, "no-quorum-policy=ignore: in Haven a node without quorum keeps its groups, but starts none", `no_quorum = "stop" is safer`)
 	default:
 		k.NoQuorum = config.QuorumStop
-		c.warn(pair, fmt.Sprintf("no-quorum-policy=%s: in Haven a node without quorum stops its groups", policy), "see [quorum] in docs/reference/configuration.md")
+		c.warn(pair, fmt.Sprintf("no-quorum-policy=%s: in Haven a node without quorum stops its groups", policy),
+			"see [quorum] in /usr/share/doc/haven/reference/configuration.md")
 	}
 }
 

@@ -120,11 +120,11 @@ var needless = strings.Fields(`
 
 // advice says what to do about the elements and settings that Haven has no counterpart for.
 var advice = map[string]string{
-	"alert":                  "write an [alerts.NAME]; its program gets other variables (docs/reference/alerts.md)",
-	"acls":                   "Haven has no roles; see docs/reference/security.md for who may give orders",
+	"alert":                  "write an [alerts.NAME]; its program gets other variables (/usr/share/doc/haven/reference/alerts.md)",
+	"acls":                   "Haven has no roles; see /usr/share/doc/haven/reference/security.md for who may give orders",
 	"utilization":            "Haven does not place groups by their load: give each its preferred node, and use apart",
 	"placement-strategy":     "Haven does not place groups by their load: give each its preferred node, and use apart",
-	"priority-fencing-delay": "of two nodes, the one with more groups fences first (docs/how-to/fencing.md)",
+	"priority-fencing-delay": "of two nodes, the one with more groups fences first (/usr/share/doc/haven/reference/fencing.md)",
 	"rsc_ticket":             "Haven has no tickets: a cluster is one site",
 	"allow-migrate":          "Haven has no live migration: a move stops the resource, and starts it again",
 	"start-failure-is-fatal": "in Haven a failed start always moves the group; failure_timeout lets it come back",
@@ -163,6 +163,6 @@ func (c *converter) unread(e *element, attr string) {
 		return // Pacemaker ignores it too
 	}
 	if !slices.Contains(needless, name) && !slices.Contains(needless, name+"="+strings.ToLower(value)) {
-		c.loseSome(e, what+" has no counterpart", cmp.Or(advice[name], "if you rely on it, see what docs/reference/configuration.md offers"))
+		c.loseSome(e, what+" has no counterpart", cmp.Or(advice[name], "if you rely on it, see what /usr/share/doc/haven/reference/configuration.md offers"))
 	}
 }
