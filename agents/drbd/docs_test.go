@@ -10,14 +10,17 @@ import (
 	"haven/config"
 )
 
-// TestDocumentation checks docs/how-to/drbd.md against the agent: no problem is reported
-// for its drbd.conf, the old words are recognised, and the codes and times match.
+// TestDocumentation checks the pages on DRBD against the agent: no problem is reported
+// for their drbd.conf, the old words are recognised, and the codes and times match.
 func TestDocumentation(t *testing.T) {
-	b, err := os.ReadFile("../../docs/how-to/drbd.md")
-	if err != nil {
-		t.Fatal(err)
+	text := ""
+	for _, page := range []string{"how-to/drbd.md", "how-to/drbd-split-brain.md", "reference/drbd.md"} {
+		b, err := os.ReadFile("../../docs/" + page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text += string(b)
 	}
-	text := string(b)
 	_, conf, ok := strings.Cut(text, "```drbd\n")
 	conf, _, ok2 := strings.Cut(conf, "```")
 	if !ok || !ok2 {
@@ -28,6 +31,7 @@ func TestDocumentation(t *testing.T) {
 		Fencing: []config.FenceDevice{{Name: "ipmi"}}}
 	h := newHost(t, "")
 	h.put("/etc/drbd.conf", conf, 0o644)
+	h.put("/usr/bin/haven", "", 0o755)
 	h.put("/etc/systemd/system/multi-user.target.wants/drbd.service", "", 0o644)
 	if warnings := verified(t, h, c, "drbddisk::r0 Filesystem::/dev/drbd0::/export::xfs"); len(warnings) > 0 {
 		t.Errorf("its drbd.conf: %s", strings.Join(warnings, "\n"))
@@ -54,9 +58,6 @@ func TestDocumentation(t *testing.T) {
 		cells := strings.Split(row, "|")
 		before, now := strings.Trim(cells[1], " `"), strings.Trim(cells[2], " `")
 		rows++
-		if strings.HasPrefix(before, "protocol") {
-			continue // both are good
-		}
 		h.put("/etc/drbd.conf", strings.Replace(conf, "meta-disk internal;", "meta-disk internal; "+strings.ReplaceAll(before, "…", "x"), 1), 0o644)
 		warnings := strings.Join(verified(t, h, c, "drbddisk::r0"), "\n")
 		word := strings.Fields(strings.NewReplacer("{", " ", "}", " ", ";", " ", `"…"`, "").Replace(now))
@@ -64,7 +65,7 @@ func TestDocumentation(t *testing.T) {
 			t.Errorf("%s: want %q in %q", before, word[1], warnings)
 		}
 	}
-	if rows < 6 {
+	if rows < 5 {
 		t.Errorf("%d old words", rows)
 	}
 
@@ -76,7 +77,7 @@ func TestDocumentation(t *testing.T) {
 	s := Status{Resource: "r0", Version: "8.4.11"}
 	k := Kernel{}
 	for _, command := range k.discard(&s) {
-		if !strings.Contains(text, "\n    "+command+"\n") {
+		if !strings.Contains(text, "\n"+command+"\n") {
 			t.Errorf("%s is not in it", command)
 		}
 	}

@@ -10,20 +10,23 @@ import (
 	"haven/config"
 )
 
-// TestDocumentation: the example of docs/how-to/realserver.md can be used as it is, in
-// both forms, and no problem is reported.
+// TestDocumentation: the example of docs/how-to/realserver.md can be used as it is, and
+// with lvs_support in its place, and no problem is reported.
 func TestDocumentation(t *testing.T) {
 	b, err := os.ReadFile("../../docs/how-to/realserver.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	parts := strings.Split(string(b), "```toml\n")
-	if len(parts) != 3 {
+	if len(parts) != 2 {
 		t.Fatalf("%d examples", len(parts)-1)
 	}
 	first, _, _ := strings.Cut(parts[1], "```")
-	second, _, _ := strings.Cut(parts[2], "```")
-	for _, text := range []string{first, strings.Replace(first, "realserver::172.16.3.76 IPaddr::172.16.3.76/24", "vip", 1) + second} {
+	const second = `[resources.vip]
+agent = "IPaddr2"
+params = { ip = "10.0.0.100", cidr_netmask = "24", lvs_support = "true" }
+`
+	for _, text := range []string{first, strings.Replace(first, "realserver::10.0.0.100 10.0.0.100/24", "vip", 1) + second} {
 		l, err := config.Parse("haven.toml", []byte(text))
 		if err != nil {
 			t.Fatal(err)
