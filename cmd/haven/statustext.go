@@ -252,7 +252,7 @@ func (t *statusText) groups(s cluster.Status) {
 		}
 		t.line("  * Group %s:%s", title, groupFlags(g))
 		for _, r := range g.Resources {
-			t.line("    * %s (%s):  %s", r.Name, r.Agent, resourceState(g, r))
+			t.line("    * %s (%s):  %s", r.Name, kindOf(g, r), resourceState(g, r))
 			if r.Detail != "" {
 				t.line("        %s", r.Detail)
 			}
@@ -261,7 +261,7 @@ func (t *statusText) groups(s cluster.Status) {
 			}
 		}
 		for _, r := range g.Elsewhere {
-			t.line("    * %s (%s):  %s AS WELL", r.Name, r.Agent, resourceState(g, r))
+			t.line("    * %s (%s):  %s AS WELL", r.Name, kindOf(g, r), resourceState(g, r))
 		}
 		if t.why {
 			t.reasons(g)
@@ -303,6 +303,14 @@ func groupFlags(g cluster.GroupStatus) string {
 func stoppedHere(g cluster.GroupStatus) bool {
 	return g.State == cluster.GroupUnknown && len(g.Resources) > 0 &&
 		!slices.ContainsFunc(g.Resources, func(r cluster.ResourceStatus) bool { return r.Node == "" || r.State != cluster.ResourceStopped })
+}
+
+// kindOf names the agent of a resource. That of a database is called "primary", and so is its resource.
+func kindOf(g cluster.GroupStatus, r cluster.ResourceStatus) string {
+	if g.Database != nil && g.Database.Resource == r.Name {
+		return "database"
+	}
+	return r.Agent
 }
 
 func resourceState(g cluster.GroupStatus, r cluster.ResourceStatus) string {
