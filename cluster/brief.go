@@ -88,9 +88,9 @@ func (n Notice) public() Notice {
 		NoticeSynchronous, NoticeDetach:
 		p.Text = n.Text // made of names
 	case NoticeGrant:
-		p.Text = n.Group + " is granted to " + n.Node
+		p.Text = n.Group + " starts on " + n.Node
 	case NoticeRelease:
-		p.Text = n.Group + " is taken from " + n.Node
+		p.Text = n.Group + " stops on " + n.Node
 	case NoticeTrim:
 		p.Text = n.Node + " stops a part of " + n.Group + " for its new line"
 	case NoticeAmend:
