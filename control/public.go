@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"haven/cluster"
 	"haven/control/health"
 )
 
@@ -79,7 +80,11 @@ func publishStruct(v reflect.Value) {
 		if r.Cause != "" { // it may follow the resource's name directly
 			text = strings.ReplaceAll(text, ": "+r.Cause, ": failed")
 		}
-		text = headline(text, r.Group+"/"+r.Resource+": ")
+		subject := r.Group + "/" + r.Resource
+		if r.Kind == cluster.NoticeOrder { // "n2: standby"
+			subject = r.Node
+		}
+		text = headline(text, subject+": ")
 		defer func() { r.Text = text }()
 	}
 	if r, ok := v.Addr().Interface().(*Report); ok {
@@ -117,4 +122,10 @@ func headline(text, subject string) string {
 		rest += " " + withheld
 	}
 	return subject + rest
+}
+
+// Headline splits the text of a problem into what has happened and the rest, which is not public.
+func Headline(text string) (head, rest string) {
+	head = strings.TrimSuffix(headline(text, ""), " "+withheld)
+	return head, strings.TrimPrefix(text, head)
 }

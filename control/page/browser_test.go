@@ -3,6 +3,8 @@ package page
 import (
 	"bufio"
 	"encoding/json"
+	"flag"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,60 +14,85 @@ import (
 	"time"
 
 	"haven/control"
-	"haven/control/controltest"
 	"haven/test/machine"
 )
 
-// TestPageInABrowser: the browser applies the style, nothing is wider than the screen, a
-// screen reader gets the verdict, and a stale page shows a warning.
-// For screenshots: go test ./control/page -run InABrowser -artifacts.
+// TestPageInABrowser: the browser applies the style, a small cluster fits a laptop's screen, and nothing
+// is wider than a telephone. For screenshots: go test ./control/page -run InABrowser -artifacts.
 func TestPageInABrowser(t *testing.T) {
 	b := openBrowser(t)
 	for _, c := range []struct {
-		name, verdict string
-		cluster       func() (*controltest.Daemon, *control.Journal)
-	}{{"healthy", "OK: 2 nodes and 1 witness online", goodDay}, {"broken", "CRIT: ", badNight}} {
-		d, j := c.cluster()
-		b.send("Page.navigate", object{"url": "http://" + servePage(t, d, j) + "/?still"})
-		for b.next().Method != "Page.loadEventFired" {
+		name, query, scheme string
+		story               *story
+		width               int
+		fits                bool
+	}{
+		{"healthy", "", "light", goodDay(), 1366, true},
+		{"trouble", "", "light", badNight(), 1366, true},
+		{"dark", "&span=24h", "dark", badNight(), 1366, true},
+		{"100-groups", "", "light", crowd(100), 1366, false},
+		{"databases", "", "light", databases(), 1366, false},
+		{"long-names", "", "light", longNames(), 1366, true},
+		{"telephone-long-names", "", "light", longNames(), 360, false},
+		{"telephone", "", "light", badNight(), 360, false},
+		{"telephone-moves", "", "dark", goodDay(), 360, false},
+		{"telephone-databases", "&span=7d", "light", databases(), 360, false},
+	} {
+		b.call("Emulation.setDeviceMetricsOverride", object{"width": c.width, "height": 650, "deviceScaleFactor": 1, "mobile": false}, nil)
+		b.call("Emulation.setEmulatedMedia", object{"features": []object{{"name": "prefers-color-scheme", "value": c.scheme}}}, nil)
+		b.open(c.story, c.query)
+		want := map[string]string{"light": "rgb(246, 247, 249)", "dark": "rgb(20, 23, 27)"}[c.scheme]
+		if got := b.text(`getComputedStyle(document.body).backgroundColor`); got != want {
+			t.Errorf("%s: the background is %s", c.name, got)
 		}
-		var tree struct {
-			Nodes []struct{ Role, Name struct{ Value string } }
+		if wide := b.text(`[...document.querySelectorAll("html, section")].filter(e => e.scrollWidth > e.clientWidth).map(e => e.innerText).join()`); wide != "" {
+			t.Errorf("%s: wider than the screen:\n%s", c.name, wide)
 		}
-		b.call("Accessibility.getFullAXTree", object{}, &tree)
-		var spoken strings.Builder
-		for _, n := range tree.Nodes {
-			spoken.WriteString(n.Role.Value + " " + n.Name.Value + "\n")
+		if height := b.text(`"" + document.documentElement.scrollHeight`); c.fits && height != "650" {
+			t.Errorf("%s: the page is %s pixels high", c.name, height)
 		}
-		for _, want := range []string{"heading " + c.verdict, "heading web running on n1", "rowheader n2", "table Servers of shop", "region Last events"} {
-			if !strings.Contains(spoken.String(), want) {
-				t.Errorf("%s: a screen reader does not get %q", c.name, want)
-			}
-		}
-		for _, s := range []struct {
-			name               string
-			width              int
-			scheme, background string
-		}{{"desktop", 1280, "light", "rgb(246, 247, 249)"}, {"telephone", 360, "dark", "rgb(20, 23, 27)"}} {
-			name := c.name + "-" + s.name
-			b.call("Emulation.setDeviceMetricsOverride", object{"width": s.width, "height": 740, "deviceScaleFactor": 1, "mobile": false}, nil)
-			b.call("Emulation.setEmulatedMedia", object{"features": []object{{"name": "prefers-color-scheme", "value": s.scheme}}}, nil)
-			if got := b.text(`getComputedStyle(document.body).backgroundColor`); got != s.background {
-				t.Errorf("%s: the background is %s", name, got)
-			}
-			if wide := b.text(
-				`[...document.querySelectorAll("html, section")].filter(e => e.scrollWidth > e.clientWidth).map(e => e.innerText).join()`); wide != "" {
-				t.Errorf("%s: wider than the screen:\n%s", name, wide)
-			}
+		if flag.Lookup("test.artifacts").Value.String() == "true" {
 			var picture struct{ Data []byte }
 			b.call("Page.captureScreenshot", object{"captureBeyondViewport": true}, &picture)
-			b.must(os.WriteFile(filepath.Join(t.ArtifactDir(), name+".png"), picture.Data, 0o644))
+			b.must(os.WriteFile(filepath.Join(t.ArtifactDir(), c.name+".png"), picture.Data, 0o644))
 		}
-		const warning = `getComputedStyle(document.querySelector(".old")).visibility`
-		fresh := b.text(`document.getAnimations().forEach(a => a.currentTime = 15000); ` + warning)
-		old := b.text(`document.getAnimations().forEach(a => a.currentTime = 31000); ` + warning)
-		if fresh != "hidden" || old != "visible" {
-			t.Errorf("%s: the stale-page warning is %s after 15 s, and %s after 31 s", c.name, fresh, old)
+	}
+	b.open(badNight(), "")
+	b.checkScreenReader("heading group db does not run", "table Groups by nodes", "columnheader n1 online", "rowheader web running on n1",
+		"cell 10.0.0.100 running nginx running", "image on n1 since 02:47:02; outage from 02:47:00 for 2.1s", "region Last events")
+	const warning = `getComputedStyle(document.querySelector(".old")).visibility`
+	fresh := b.text(`document.getAnimations().forEach(a => a.currentTime = 15000); ` + warning)
+	old := b.text(`document.getAnimations().forEach(a => a.currentTime = 31000); ` + warning)
+	if fresh != "hidden" || old != "visible" {
+		t.Errorf("the stale-page warning is %s after 15 s, and %s after 31 s", fresh, old)
+	}
+}
+
+// open shows the page of a story, paused. It is served on a TCP port, as the setting "page" does.
+func (b *browser) open(s *story, query string) {
+	port := control.NewPort("the page", "GET /{$}", New(s.source()), slog.New(slog.DiscardHandler))
+	b.t.Cleanup(port.Close)
+	if port.Configure("127.0.0.1:0"); port.Addr() == nil {
+		b.t.Fatal(port.Problem())
+	}
+	b.send("Page.navigate", object{"url": "http://" + port.Addr().String() + "/?still" + query})
+	for b.next().Method != "Page.loadEventFired" {
+	}
+	b.text(`document.getAnimations().forEach(a => a.pause()); ""`) // however slow the machine is, the page does not grow old
+}
+
+func (b *browser) checkScreenReader(wants ...string) {
+	var tree struct {
+		Nodes []struct{ Role, Name struct{ Value string } }
+	}
+	b.call("Accessibility.getFullAXTree", object{}, &tree)
+	var spoken strings.Builder
+	for _, n := range tree.Nodes {
+		spoken.WriteString(n.Role.Value + " " + n.Name.Value + "\n")
+	}
+	for _, want := range wants {
+		if !strings.Contains(spoken.String(), want) {
+			b.t.Errorf("a screen reader does not get %q", want)
 		}
 	}
 }

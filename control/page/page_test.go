@@ -3,194 +3,153 @@ package page
 import (
 	"crypto/sha256"
 	"encoding/base64"
-	"io"
+	"html"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"haven/cluster"
-	"haven/config"
 	"haven/control"
 	"haven/control/controltest"
-	"haven/control/health"
-	"haven/director/status"
 )
 
-// goodDay is a cluster in which all is well. Its links have long addresses.
-func goodDay() (*controltest.Daemon, *control.Journal) {
-	d := controltest.New(cluster.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 1, Index: 12, Quorum: true,
-		Nodes: []cluster.NodeStatus{
-			{Name: "n1", State: "online", Voter: true}, {Name: "n2", State: "online", Voter: true},
-			{Name: "w1", State: "online", Voter: true, Witness: true},
-		},
-		Groups: []cluster.GroupStatus{{Name: "web", State: "running", Owner: "n1", Wanted: true, Grant: 12,
-			Resources: []cluster.ResourceStatus{{Name: "10.0.0.100", State: "running"}, {Name: "nginx", State: "running"}}}, controltest.Database()}})
-	d.LinksFunc = func() []health.Link {
-		return []health.Link{{Peer: "n2", Remote: "2001:db8:4f8:c17:5054:ff:fe12:3456", Up: true, RTT: 210 * time.Microsecond},
-			{Peer: "w1", Remote: "2001:db8:4f8:c17::13", Up: true, RTT: 3 * time.Millisecond}}
-	}
-	j := control.NewJournal(100)
-	j.Append(cluster.Notice{
-		Timestamp: controltest.Now.Add(-40 * time.Hour).UnixMilli(), Index: 12, Level: "info", Kind: "grant",
-		Group: "web", Node: "n1", Text: "web starts on n1: it is the preferred node",
-	})
-	return d, j
+func (s *story) source() Source {
+	d, now := s.daemon(), func() time.Time { return controltest.Now }
+	server := control.NewServer(control.Options{Daemon: d, Journal: s.journal, Now: now})
+	return Source{Report: server.Report, History: server.History, Directors: d.Directors, Now: now, Log: slog.New(slog.DiscardHandler)}
 }
 
-// badNight is a cluster after a node has died: a group has moved, another runs nowhere.
-func badNight() (*controltest.Daemon, *control.Journal) {
-	at := func(ago time.Duration) int64 { return controltest.Now.Add(-ago).UnixMilli() }
-	resource := func(name, agent, node, state string) cluster.ResourceStatus {
-		return cluster.ResourceStatus{Name: name, Agent: agent, Node: node, State: cluster.ResourceState(state)}
-	}
-	d := controltest.New(cluster.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 4, Index: 190, Quorum: true,
-		OrderedBy: map[string]cluster.OrderOrigin{"stop test": {By: "alice", Timestamp: at(30 * time.Hour)}},
-		Nodes: []cluster.NodeStatus{{Name: "n1", State: "online", Voter: true},
-			{Name: "n2", State: "offline", Voter: true, Boot: "b", SilentSince: at(13 * time.Minute), Silent: 13 * 60_000},
-			{Name: "w1", State: "online", Voter: true, Witness: true}},
-		Groups: []cluster.GroupStatus{
-			{Name: "web", State: "running", Owner: "n1", Wanted: true, Grant: 180,
-				Resources: []cluster.ResourceStatus{resource("10.0.0.100", "IPaddr2", "n1", "running"), resource("nginx", "nginx", "n1", "running")},
-				Why: []cluster.Reason{
-					{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"},
-					{Node: "n1", Code: "owner", Text: "it runs here and has no reason to move"},
-				}},
-			{Name: "db", State: "waiting", Wanted: true, Grant: 97, Requires: "fencing",
-				Resources: []cluster.ResourceStatus{resource("10.0.0.101", "IPaddr2", "", "stopped"), resource("mariadb", "mariadb", "", "stopped")},
-				Why: []cluster.Reason{{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"},
-					{Node: "n1", Code: "failed", Text: "mariadb failed on n1: <script>alert(1)</script> & no space left on device"}}},
-			{Name: "test", State: "stopped", Grant: 20, Resources: []cluster.ResourceStatus{resource("10.0.0.102", "IPaddr2", "", "stopped")}},
-			controltest.LoneDatabase(),
-		}})
-	d.LinksFunc = func() []health.Link {
-		link := func(peer string, n int, remote string, up bool) health.Link {
-			return health.Link{Peer: peer, Link: n, Local: "10.0.0.11", Remote: remote, Up: up, RTT: 210 * time.Microsecond, Sent: 3600, Port: 694}
-		}
-		return []health.Link{link("n2", 0, "10.0.0.12", false), link("w1", 0, "10.0.0.13", true), link("w1", 1, "192.168.9.13", true)}
-	}
-	d.DirectorsFunc = func() []status.Director {
-		server := func(address string, state status.ServerState, weight int, reason string) status.Server {
-			return status.Server{
-				Address: netip.MustParseAddrPort(address), State: state, InTable: true, Weight: weight, Configured: 1,
-				Active: 12 * weight, Reason: reason,
-			}
-		}
-		return []status.Director{{Name: "www", Group: "web", Resource: "ipvs", Role: status.RoleActive, Services: []status.Service{{
-			Virtual: config.Virtual{Protocol: "tcp", Address: netip.MustParseAddrPort("10.0.0.100:80")}, Weight: 1, Quorum: 1,
-			Servers: []status.Server{
-				server("10.0.0.21:80", status.ServerUp, 1, ""),
-				server("10.0.0.22:80", status.ServerDown, 0, "connect: connection refused"),
-			}}}}}
-	}
-	j := control.NewJournal(100)
-	for _, n := range []cluster.Notice{
-		{Timestamp: at(40 * time.Hour), Index: 12, Kind: "grant", Group: "web", Node: "n2", Text: "web starts on n2: it is the preferred node"},
-		{Timestamp: at(39 * time.Hour), Index: 13, Kind: "grant", Group: "db", Node: "n2", Text: "db starts on n2: it is the preferred node"},
-		{Timestamp: at(30 * time.Hour), Index: 20, Kind: "release", Group: "test", Node: "n1", By: "alice", Text: "test stops on n1"},
-		{Timestamp: at(9 * time.Hour), Index: 140, Kind: "order", Group: "web", By: "alice", Text: "group web is to run on n1"},
-		{Timestamp: at(9*time.Hour) + 3, Index: 141, Kind: "release", Group: "web", Node: "n2", Text: "web stops on n2"},
-		{Timestamp: at(9*time.Hour) + 900, Index: 142, Kind: "grant", Group: "web", Node: "n1", Text: "web starts on n1: moved by hand"},
-		{Timestamp: at(4 * time.Hour), Index: 150, Kind: "release", Group: "web", Node: "n1", Text: "web stops on n1"},
-		{Timestamp: at(4*time.Hour) + 700, Index: 151, Kind: "grant", Group: "web", Node: "n2", Text: "web starts on n2: it is the preferred node"},
-		{Timestamp: at(13 * time.Minute), Level: "error", Kind: "silent", Node: "n2", Text: "n2 is silent: no heartbeat for 2s on any link"},
-		{Timestamp: at(13*time.Minute) + 2, Index: 180, Kind: "grant", Group: "web", Node: "n1", Text: "web is taken over from n2 by n1: n2 is silent"},
-		{Timestamp: at(13*time.Minute) + 3, Index: 97, Kind: "release", Group: "db", Node: "n2", Text: "db is given up: n2 is silent"},
-		{Timestamp: at(12 * time.Minute), Index: 182, Level: "error", Kind: "failure", Group: "db", Resource: "mariadb",
-			Node: "n1", Text: "db/mariadb: start failed on n1 (failure 1): no space left on device"},
-	} {
-		if n.Level == "" {
-			n.Level = "info"
-		}
-		j.Append(n)
-	}
-	return d, j
-}
-
-func pageOf(d *controltest.Daemon, j *control.Journal) http.Handler {
-	now := func() time.Time { return controltest.Now }
-	s := control.NewServer(control.Options{Daemon: d, Journal: j, Now: now})
-	return New(Source{Report: s.Report, History: s.History, Directors: d.Directors, Now: now, Log: slog.New(slog.DiscardHandler)})
-}
-
-// servePage serves the status page on a TCP port, as the setting "page" does.
-func servePage(t *testing.T, d *controltest.Daemon, j *control.Journal) (address string) {
+func get(t *testing.T, h http.Handler, query string) *httptest.ResponseRecorder {
 	t.Helper()
-	port := control.NewPort("the page", "GET /{$}", pageOf(d, j), slog.New(slog.DiscardHandler))
-	t.Cleanup(port.Close)
-	port.Configure("127.0.0.1:0")
-	if port.Addr() == nil {
-		t.Fatal(port.Problem())
+	shown := httptest.NewRecorder()
+	h.ServeHTTP(shown, httptest.NewRequest("GET", "http://localhost/"+query, nil))
+	if page := shown.Body.String(); shown.Code != 200 || !strings.HasSuffix(strings.TrimSpace(page), "</html>") || strings.Contains(page, "ZgotmplZ") {
+		t.Fatalf("%d %s", shown.Code, page)
 	}
-	return port.Addr().String()
+	return shown
+}
+
+// text returns the words of a page, with one space between them.
+func (s *story) text(t *testing.T, query string) string {
+	t.Helper()
+	_, body, _ := strings.Cut(get(t, New(s.source()), query).Body.String(), "<body>")
+	return html.UnescapeString(strings.Join(strings.Fields(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(body, " ")), " "))
 }
 
 func TestPage(t *testing.T) {
-	d, j := badNight()
-	address := servePage(t, d, j)
-	get := func(method, host, path string) (int, http.Header, string) {
-		t.Helper()
-		r, err := http.NewRequestWithContext(t.Context(), method, "http://"+address+path, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		r.Host = host
-		response, err := http.DefaultClient.Do(r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer response.Body.Close()
-		b, err := io.ReadAll(response.Body)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return response.StatusCode, response.Header, string(b)
-	}
-	code, header, page := get("GET", "n1:9695", "/")
-	if code != 200 || !strings.HasSuffix(strings.TrimSpace(page), "</html>") {
-		t.Fatalf("%d %s", code, page)
-	}
-	for _, want := range []string{
-		"<title>CRIT: office</title>", "group db does not run", "haven resource cleanup db",
-		"running on n1", "web is taken over from n2 by n1: n2 is silent", "<li>n2 from <time", "stopped by order",
-		"connect: connection refused", "haven resource start test", `http-equiv="refresh"`, "&lt;script&gt;",
+	s := office()
+	s.cutN2(ago(time.Minute), "db", "mariadb", "<script>alert(1)</script>")
+	shown := get(t, New(s.source()), "?span=<script>")
+	page := shown.Body.String()
+	for want, has := range map[string]bool{
+		"<title>CRIT: office</title>": true, "<h1>group db does not run</h1>": true, `http-equiv="refresh"`: true, "&lt;script&gt;": true,
+		"<script": false, "style=": false, // the policy would refuse it
 	} {
-		if !strings.Contains(page, want) {
-			t.Errorf("the page does not have %q", want)
+		if strings.Contains(page, want) != has {
+			t.Errorf("the page has %q: %v", want, !has)
 		}
 	}
-	if strings.Contains(page, "<script") || strings.Contains(page, "ZgotmplZ") {
-		t.Error("the page has a script, or something that html/template does not trust")
-	}
-	style := regexp.MustCompile(`(?s)<style>(.*)</style>`).FindStringSubmatch(page)
-	sum := sha256.Sum256([]byte(style[1]))
-	if policy := header.Get("Content-Security-Policy"); !strings.Contains(policy, "default-src 'none'") ||
+	sum := sha256.Sum256([]byte(regexp.MustCompile(`(?s)<style>(.*)</style>`).FindStringSubmatch(page)[1]))
+	if policy := shown.Header().Get("Content-Security-Policy"); !strings.Contains(policy, "default-src 'none'") ||
 		!strings.Contains(policy, base64.StdEncoding.EncodeToString(sum[:])) {
 		t.Errorf("the policy does not fit the page: %s", policy)
 	}
-	if _, _, page := get("GET", "localhost", "/?still"); strings.Contains(page, `http-equiv="refresh"`) {
-		t.Error("the page refreshes in spite of ?still")
+	page = get(t, New(s.source()), "?still&span=1h").Body.String()
+	if strings.Contains(page, `http-equiv="refresh"`) || !strings.Contains(page, `href="?span=24h&amp;still"`) || !strings.Contains(page, `href="?span=1h">Resume`) {
+		t.Error("a paused page refreshes, or its links forget a choice")
 	}
-	if _, _, page := get("GET", address, "/"); !strings.Contains(page, "office") {
-		t.Error("the page is not served at its IP address")
+}
+
+func TestWhatThePageSays(t *testing.T) {
+	for name, c := range map[string]struct {
+		story *story
+		wants []string
+	}{
+		"healthy": {goodDay(), []string{
+			"OK 2 nodes and 1 witness online, 5 groups running", "web running on n2 ready 10.0.0.100 running nginx running",
+			"web starts on n2: moved to n2 by hand (outage 263ms)", "w1 witness online 3ms"}},
+		"in trouble": {badNight(), []string{
+			"no space left on device Do: haven resource cleanup db", "db runs nowhere 10.0.0.101 stopped mariadb stopped mariadb failed once",
+			"web is taken over from n2 by n1: n2 has been silent for 2s (outage 2.1s)", "cluster down 12s", "whole cluster down",
+			"test stopped by order", "undo: haven resource start test", "link 0 down"}},
+		"databases": {databases(), []string{
+			"PostgreSQL 15, synchronous primary running 10.0.0.110 running replica, in sync, lag < 1s", "replica, in sync, 3s behind",
+			"ALONE, only n1 has the newest writes", "data kept aside: /var/lib/mysql.aside", "10.0.0.22:80 down connect: connection refused"}},
+		"cut off":   {cutOff(), []string{"CRIT n1 is without quorum", "n1 has lost contact with the majority", "not known since 02:59:00", "n2 last seen online"}},
+		"no groups": {newStory(), []string{"No groups are configured."}},
+	} {
+		text := c.story.text(t, "")
+		for _, want := range c.wants {
+			if !strings.Contains(text, want) {
+				t.Errorf("%s: the page does not say %q:\n%s", name, want, text)
+			}
+		}
+		if word := regexp.MustCompile(`\b(coordinator|term|grant(ed)?|holds?|lineage)\b`).FindString(text); word != "" {
+			t.Errorf("%s: the page says %q", name, word)
+		}
 	}
-	cutOff := controltest.New(cluster.Status{Node: "n1", Groups: []cluster.GroupStatus{{Name: "web", State: "unknown", Owner: "n2", Wanted: true}}})
-	shown := httptest.NewRecorder()
-	pageOf(cutOff, j).ServeHTTP(shown, httptest.NewRequest("GET", "http://localhost/", nil))
-	if !strings.Contains(shown.Body.String(), `<article class="card level0 off">`) {
-		t.Errorf("without quorum a group is not grey:\n%s", shown.Body)
+}
+
+func TestManyGroups(t *testing.T) {
+	s := crowd(1000)
+	for i := range 5 {
+		s.Groups[2*i].Failures = []cluster.Failure{{Resource: "haproxy", Node: "n1", Count: 1, Reason: "it has ended"}}
+		s.place(s.Groups[900+2*i].Name, "")
 	}
-	// The page is cached, so many readers cost no more than one.
-	made := 0
-	d.LinksFunc = func() []health.Link { made++; return nil }
-	for begin := time.Now(); time.Since(begin) < 200*time.Millisecond; {
-		get("GET", "n1", "/")
+	var names []string
+	for _, r := range newView(s.source(), choice{}).Rows.Shown {
+		names = append(names, r.Name)
 	}
-	if made > 1 {
-		t.Errorf("the page was made %d times in a fifth of a second", made)
+	if got := strings.Join(names, " "); got != "site1000 site901 site903 site905 site907 site909 site1 site3" {
+		t.Errorf("the first groups are %s", got)
+	}
+	text := s.text(t, "")
+	for _, want := range []string{"node n2 is offline", "and 9 more problems", "and 992 more groups 992 running 0 running"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("the page does not say %q:\n%s", want, text)
+		}
+	}
+	if size := get(t, New(s.source()), "").Body.Len(); size > 40_000 {
+		t.Errorf("the page has %d bytes", size)
+	}
+	if !strings.Contains(s.text(t, "?all"), "site999 running on n1") {
+		t.Error("?all does not show all groups")
+	}
+}
+
+func TestManyResources(t *testing.T) {
+	s := newStory()
+	s.add("web", "n1", strings.Fields(strings.Repeat("10.0.0.1 ", 299)+"nginx")...)
+	s.Groups[0].Resources[299].State = cluster.ResourceFailed
+	if text := s.text(t, ""); !strings.Contains(text, "nginx failed 10.0.0.1") || !strings.Contains(text, "and 294 more") {
+		t.Error(text)
+	}
+}
+
+// The page is cached, so many readers cost no more than one, whatever they ask for.
+func TestPageIsCached(t *testing.T) {
+	source, made, now := goodDay().source(), 0, controltest.Now
+	report := source.Report
+	source.Report, source.Now = func() control.Report { made++; return report() }, func() time.Time { return now }
+	h := New(source)
+	for _, query := range []string{"", "", "?span=1s", "?other"} {
+		get(t, h, query)
+	}
+	now = now.Add(maxAge)
+	if get(t, h, ""); made != 2 {
+		t.Errorf("the page was made %d times", made)
+	}
+}
+
+func BenchmarkThousandGroups(b *testing.B) {
+	source := crowd(1000).source()
+	for b.Loop() {
+		if _, err := New(source).(*handler).render(choice{}); err != nil {
+			b.Fatal(err)
+		}
 	}
 }

@@ -11,16 +11,17 @@ import (
 )
 
 func TestPublicPageQuotesNobody(t *testing.T) {
-	d, j := badNight()
-	j.Append(cluster.Notice{Kind: cluster.NoticeFailed, Group: "db", Resource: "mariadb", Cause: "CANARY", Text: "db/mariadb: CANARY"})
-	j.Append(cluster.Notice{Kind: cluster.NoticeCheck, Text: "check sql fails: CANARY"})
-	source := pageOf(d, j).(*handler).Source
-	shown := httptest.NewRecorder()
-	Public(source, http.NotFoundHandler(), func() []string { return nil }).ServeHTTP(shown, httptest.NewRequest("GET", "http://localhost/", nil))
+	s := badNight()
+	s.directors = databases().directors
+	j := s.journal
+	j.Append(cluster.Notice{Timestamp: ago(0), Kind: cluster.NoticeFailed, Group: "db", Resource: "mariadb", Cause: "CANARY", Text: "db/mariadb: CANARY"})
+	j.Append(cluster.Notice{Timestamp: ago(0), Kind: cluster.NoticeCheck, Text: "check sql fails: CANARY"})
+	j.Append(cluster.Notice{Timestamp: ago(0), Kind: cluster.NoticeOrder, Node: "n2", Text: "n2: standby: CANARY"})
+	shown := get(t, Public(s.source(), http.NotFoundHandler(), func() []string { return nil }), "?all")
 	for text, want := range map[string]bool{
 		"CANARY": false, "no space left": false, "connection refused": false,
 		"group db does not run": true, "haven resource cleanup db": true, "db/mariadb: start failed on n1": true,
-		"web is taken over from n2 by n1": true, "check sql fails": true, "1 of 2 servers down": true,
+		"web is taken over from n2 by n1": true, "check sql fails": true, "n2: standby": true, "1 of 2 servers down": true,
 	} {
 		if strings.Contains(shown.Body.String(), text) != want {
 			t.Errorf("the page has %q: %v", text, !want)
@@ -29,9 +30,9 @@ func TestPublicPageQuotesNobody(t *testing.T) {
 }
 
 func TestPublicRoutesAndNames(t *testing.T) {
-	d, j := badNight()
-	api := control.NewServer(control.Options{Daemon: d, Journal: j}).PublicAPI()
-	site := Public(pageOf(d, j).(*handler).Source, api, func() []string { return []string{"n1", "ha.example.org"} })
+	s := badNight()
+	api := control.NewServer(control.Options{Daemon: s.daemon(), Journal: s.journal}).PublicAPI()
+	site := Public(s.source(), api, func() []string { return []string{"n1", "ha.example.org"} })
 	for request, want := range map[string]int{
 		"GET n1/": 200, "GET HA.example.org:9695/": 200, "GET 10.0.0.11/v1/status": 200, "GET ha.example.org/v1/history": 200,
 		"GET [::1]:9695/v1/checks": 200, "GET n1/v1/links": 200, "GET n1/v1/directors": 200, "GET n1/v1/history?limit=x": 400,

@@ -8,76 +8,196 @@ import (
 	"haven/control"
 )
 
-// span is a period during which a group was on a node without a break.
-type span struct {
-	Node     string
-	From, To int64
-	Known    bool    // From is when it got the group; else it had it already
-	X, Width float64 // in the timeline, in percent
+// phase is what a group did during a period. It names a class in page.css.
+type phase string
+
+const (
+	running     phase = "run"
+	outage      phase = "down"    // it should have run, and did not
+	clusterDown phase = "all"     // an outage of the whole cluster
+	stopped     phase = "stopped" // on purpose, as far as the history tells
+	unknown     phase = "unknown"
+)
+
+// period lasts until the next one begins. An outage without a length is one that this node did not see.
+type period struct {
+	phase phase
+	node  string // where it ran
+	from  int64  // Unix milliseconds
 }
 
-// timelineOf returns the records that begin or end a span of a group, oldest first. An outage of
-// the cluster is recorded when it is over, so its beginning is added.
-func timelineOf(group string, records []control.Record) []cluster.Notice {
-	var all []cluster.Notice
-	for _, r := range records {
-		switch r.Kind {
-		case cluster.NoticeOutage:
-			all = append(all, cluster.Notice{Kind: cluster.NoticeDown, Timestamp: cmp.Or(r.Since, r.Timestamp)}, r.Notice)
-		case cluster.NoticeGrant, cluster.NoticeRelease, cluster.NoticeUp, cluster.NoticeDown:
-			if r.Group == group {
-				all = append(all, r.Notice)
+// timeline is the past of a group, as this node's journal tells it. The journal has what the node
+// has seen (up, down), and the cluster's decisions (grant, release), which alone tell of the times
+// when the node was away.
+type timeline struct {
+	periods []period
+	owner   string
+	// lost is since when this node has watched the group not run, or 0. A grant does not end that: the start may fail.
+	lost int64
+	// ordered means that an operator has given an order about the group since it last started.
+	ordered bool
+}
+
+// timelinesOf returns the timelines of groups, up to now.
+func timelinesOf(s *cluster.Status, groups []*cluster.GroupStatus, records []control.Record, now int64) []timeline {
+	told := map[string][]*cluster.Notice{}
+	for _, g := range groups {
+		told[g.Name] = nil
+	}
+	var common []*cluster.Notice
+	begin, known := now, int64(0)
+	for i := range records {
+		n := &records[i].Notice
+		begin = min(begin, n.Timestamp)
+		if n.Index > 0 || n.Kind == cluster.NoticeLapse {
+			known = max(known, n.Timestamp)
+		}
+		switch n.Kind {
+		case cluster.NoticeOutage: // it is recorded when it is over
+			common = append(common, &cluster.Notice{Kind: cluster.NoticeDown, Timestamp: cmp.Or(n.Since, n.Timestamp)}, n)
+		case cluster.NoticeIn:
+			if n.Node == s.Node {
+				common = append(common, n)
+			}
+		case cluster.NoticeGrant, cluster.NoticeRelease, cluster.NoticeUp, cluster.NoticeDown, cluster.NoticeOrder:
+			for name := range n.Groups() {
+				if list, ok := told[name]; ok {
+					told[name] = append(list, n)
+				}
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b cluster.Notice) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
+	all := make([]timeline, len(groups))
+	for i, g := range groups {
+		notices := slices.Concat(told[g.Name], common)
+		slices.SortStableFunc(notices, func(a, b *cluster.Notice) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
+		all[i].begin(g, told[g.Name], begin)
+		for _, n := range notices {
+			all[i].follow(n)
+		}
+		all[i].end(s, g, known, now)
+	}
 	return all
 }
 
-// follow fills in the spans up to end, and since when the group has been as it is.
-func (o *ownedGroup) follow(notices []cluster.Notice, end int64) {
-	// The first grant may have left the journal. The first record then tells where the group was.
-	at, owner, open := span{Node: o.Owner}, o.Owner, true
-	if i := slices.IndexFunc(notices, func(n cluster.Notice) bool { return n.Node != "" }); i >= 0 {
-		at.Node, owner = notices[i].Node, notices[i].Node
-		open = notices[i].Kind != cluster.NoticeGrant
-	}
-	ends := func(wall int64) {
-		if at.To = wall; open && at.Node != "" {
-			o.Spans = append(o.Spans, at)
+// begin finds where a group ran when the journal began: its first grant may have left the journal.
+func (t *timeline) begin(g *cluster.GroupStatus, notices []*cluster.Notice, at int64) {
+	t.owner = g.Owner
+	if i := slices.IndexFunc(notices, func(n *cluster.Notice) bool { return n.Kind != cluster.NoticeOrder }); i >= 0 {
+		if t.owner = notices[i].Node; notices[i].Kind == cluster.NoticeGrant {
+			t.owner = ""
 		}
-		open = false
 	}
-	for _, n := range notices {
-		switch {
-		case n.Kind == cluster.NoticeRelease:
-			ends(n.Timestamp)
-			owner = ""
-		case n.Kind == cluster.NoticeDown && open && (n.Node == "" || n.Node == at.Node):
-			ends(n.Timestamp)
-		case n.Kind == cluster.NoticeGrant, n.Kind == cluster.NoticeUp && (!open || n.Node != at.Node), n.Kind == cluster.NoticeOutage && !open && owner != "":
-			ends(n.Timestamp)
-			owner = cmp.Or(n.Node, owner)
-			at, open = span{Node: owner, From: n.Timestamp, Known: true}, true
-		default:
-			continue
-		}
-		o.Since, o.Reason = n.Timestamp, n.Text
+	if t.owner != "" {
+		t.enter(running, t.owner, at)
 	}
-	ends(max(end, at.From))
 }
 
-// draw places the spans on a timeline from begin to now, and drops those before it.
-func (o *ownedGroup) draw(begin, now int64) {
-	o.Spans = slices.DeleteFunc(o.Spans, func(s span) bool { return s.To <= begin })
-	percent := func(wall int64) float64 { return 100 * float64(min(max(wall, begin), now)-begin) / float64(now-begin) }
-	for i := range o.Spans {
-		s := &o.Spans[i]
-		s.Width = max(percent(s.To)-percent(s.From), minWidth)
-		s.X = min(percent(s.From), 100-s.Width)
-		if i > 0 { // a break of seconds would be too narrow to see
-			o.Breaks = append(o.Breaks, max(s.X-minWidth, 0))
-		}
+func (t *timeline) last() period {
+	if len(t.periods) == 0 {
+		return period{}
 	}
-	o.Before = max(0, len(o.Spans)-maxOwners)
+	return t.periods[len(t.periods)-1]
+}
+
+// enter begins a period, unless the last one is the same. It replaces what was believed of the time after from.
+func (t *timeline) enter(p phase, node string, from int64) {
+	for t.last().from > from {
+		t.periods = t.periods[:len(t.periods)-1]
+	}
+	if last := t.last(); last.phase != p || last.node != node {
+		if last.from == from && last.phase != outage && last.phase != clusterDown && len(t.periods) > 0 {
+			t.periods = t.periods[:len(t.periods)-1]
+		}
+		t.periods = append(t.periods, period{p, node, from})
+	}
+}
+
+// interrupt ends the period in which the group runs, if it does.
+func (t *timeline) interrupt(p phase, at int64) {
+	if t.last().phase == running {
+		t.enter(p, "", at)
+		t.lost = cmp.Or(t.lost, at)
+	}
+}
+
+func (t *timeline) follow(n *cluster.Notice) {
+	switch last := t.last(); n.Kind {
+	case cluster.NoticeRelease:
+		t.interrupt(stopped, n.Timestamp)
+		t.owner = ""
+	case cluster.NoticeDown:
+		if n.Node == "" {
+			t.interrupt(clusterDown, n.Timestamp)
+		} else if n.Node == last.node {
+			t.interrupt(outage, n.Timestamp)
+		}
+	case cluster.NoticeGrant:
+		if last.node != n.Node {
+			t.interrupt(outage, n.Timestamp)
+		}
+		t.owner, t.ordered = n.Node, false
+		t.enter(running, n.Node, n.Timestamp)
+	case cluster.NoticeUp:
+		t.up(n)
+	case cluster.NoticeOutage:
+		t.resume(n)
+	case cluster.NoticeOrder:
+		if t.ordered = n.Node == ""; last.phase == stopped { // this order may be the one that wants it again
+			t.lost = n.Timestamp
+		}
+	case cluster.NoticeIn:
+		t.lost = 0
+	}
+}
+
+// up trusts the outage that the node has measured more than the decisions.
+func (t *timeline) up(n *cluster.Notice) {
+	switch last := len(t.periods) - 1; {
+	case n.Since > 0:
+		// It ran on between its release and its stop.
+		t.periods = slices.DeleteFunc(t.periods, func(p period) bool { return p.phase == stopped && p.from == t.lost })
+		t.enter(outage, "", n.Since)
+	case t.lost > 0 && last > 0 && t.periods[last-1].phase == clusterDown:
+		t.periods = t.periods[:last] // it is back later than the cluster
+	}
+	t.owner, t.lost = n.Node, 0
+	t.enter(running, n.Node, n.Timestamp)
+}
+
+// resume ends an outage of the whole cluster. A group's owner then starts it again without a new grant.
+func (t *timeline) resume(n *cluster.Notice) {
+	since := cmp.Or(n.Since, n.Timestamp)
+	switch last := t.last(); {
+	case last.phase == running, last.phase == "", last.phase == stopped && t.ordered:
+		return
+	case last.phase == stopped: // its node was shut down
+		t.enter(outage, "", last.from)
+	}
+	t.enter(clusterDown, "", since)
+	if t.lost = n.Timestamp; t.owner != "" {
+		t.enter(running, t.owner, n.Timestamp)
+	}
+}
+
+// end makes the last period agree with the status. A node without quorum knows nothing after known.
+func (t *timeline) end(s *cluster.Status, g *cluster.GroupStatus, known, now int64) {
+	last := t.last()
+	i := slices.IndexFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.Name == g.Owner && n.SilentSince > 0 })
+	switch {
+	case i >= 0:
+		t.enter(unknown, "", min(s.Nodes[i].SilentSince, now))
+	case g.State == cluster.GroupUnknown && s.Quorum:
+		t.enter(unknown, "", now)
+	case g.State == cluster.GroupUnknown:
+		t.enter(unknown, "", cmp.Or(max(known, last.from), now))
+	case g.State == cluster.GroupRunning:
+		t.enter(running, g.Owner, max(now, last.from))
+	case !g.ShouldRun():
+		t.enter(stopped, "", max(last.from, cmp.Or(s.OrderedBy[cluster.OrderKey(cluster.OrderStop, cmp.Or(g.StoppedWith, g.Name), "")].Timestamp, now)))
+	case t.lost == 0 && last.phase != running:
+		t.enter(outage, "", cmp.Or(last.from, now))
+	default:
+		t.enter(outage, "", cmp.Or(t.lost, now))
+	}
 }

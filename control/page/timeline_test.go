@@ -2,38 +2,109 @@ package page
 
 import (
 	"fmt"
+	"net/url"
+	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"haven/cluster"
 	"haven/control"
 )
 
-func TestTimelineShowsBreaks(t *testing.T) {
-	at := func(wall int64, kind cluster.NoticeKind, node string) control.Record {
-		return control.Record{Notice: cluster.Notice{Timestamp: wall, Kind: kind, Group: "web", Node: node}}
+func TestTimeline(t *testing.T) {
+	type notices = []cluster.Notice
+	at := func(wall int64, kind cluster.NoticeKind, node string) cluster.Notice {
+		return cluster.Notice{Timestamp: wall, Kind: kind, Group: "web", Node: node}
 	}
-	outage := control.Record{Notice: cluster.Notice{Timestamp: 62, Since: 50, Kind: cluster.NoticeOutage}}
+	after := func(since, wall int64, node string) cluster.Notice {
+		return cluster.Notice{Timestamp: wall, Kind: cluster.NoticeUp, Group: "web", Node: node, Since: since}
+	}
+	all := cluster.Notice{Timestamp: 62, Since: 50, Kind: cluster.NoticeOutage}
+	many := cluster.Notice{Timestamp: 52, Since: 48, Kind: cluster.NoticeUp, Group: "db", Others: "mail web", Node: "n2"}
 	for name, c := range map[string]struct {
-		records []control.Record
-		want    string
+		notices
+		state       cluster.GroupState
+		owner, want string
 	}{
-		"a restarted daemon":      {[]control.Record{at(50, "up", "n1")}, "since 10: n1 10-100"},
-		"a restart in place":      {[]control.Record{at(50, "down", "n1"), at(51, "up", "n1")}, "since 51: n1 10-50 n1 51-100"},
-		"it stays down":           {[]control.Record{at(50, "down", "n1")}, "since 50: n1 10-50"},
-		"a takeover":              {[]control.Record{at(48, "down", "n1"), at(50, "grant", "n2"), at(51, "up", "n2")}, "since 50: n1 10-48 n2 50-100"},
-		"a power cut of all":      {[]control.Record{at(61, "up", "n1"), outage}, "since 61: n1 10-50 n1 61-100"},
-		"a node that came later":  {[]control.Record{outage, at(90, "up", "n1")}, "since 62: n1 10-50 n1 62-100"},
-		"stopped during all that": {[]control.Record{at(20, "release", "n1"), outage}, "since 20: n1 10-20"},
+		"a restarted daemon":   {notices{at(50, "up", "n1")}, "running", "n1", ""},
+		"a restart in place":   {notices{at(50, "down", "n1"), after(50, 51, "n1")}, "running", "n1", "50 down 51 n1"},
+		"it stays down":        {notices{at(50, "down", "n1")}, "failed", "n1", "50 down"},
+		"a takeover":           {notices{at(48, "down", "n1"), at(50, "grant", "n2"), after(48, 55, "n2")}, "running", "n2", "48 down 55 n2"},
+		"a move":               {notices{at(47, "release", "n1"), at(48, "down", "n1"), at(50, "grant", "n2"), after(48, 55, "n2")}, "running", "n2", "48 down 55 n2"},
+		"one of many":          {notices{many}, "running", "n2", "48 down 52 n2"},
+		"this node was away":   {notices{at(50, "grant", "n2"), at(80, "in", "n1"), at(81, "up", "n2")}, "running", "n2", "50 down 50 n2"},
+		"a start that fails":   {notices{at(48, "down", "n1"), at(50, "grant", "n2"), at(60, "release", "n2")}, "waiting", "", "48 down"},
+		"a slow start":         {notices{at(48, "release", "n1"), at(50, "grant", "n2")}, "starting", "n2", "48 down"},
+		"stopped by order":     {notices{at(19, "order", ""), at(20, "release", "n1"), at(21, "down", "n1"), all}, "stopped", "", "20 stopped"},
+		"started again":        {notices{at(20, "release", "n1"), at(70, "order", ""), at(71, "grant", "n1")}, "starting", "n1", "20 stopped 70 down"},
+		"a power cut of all":   {notices{at(61, "up", "n1"), all}, "running", "n1", "50 all 61 n1"},
+		"slower than the rest": {notices{at(61, "in", "n1"), all, at(70, "up", "n1")}, "running", "n1", "50 all 70 n1"},
+		"this node came later": {notices{all, at(89, "in", "n1"), at(90, "up", "n1")}, "running", "n1", "50 all 62 n1"},
+		"all were shut down":   {notices{at(45, "release", "n1"), all, at(63, "grant", "n1"), at(64, "up", "n1")}, "running", "n1", "45 down 50 all 64 n1"},
+		"a silent owner":       {notices{at(50, "grant", "n3")}, "unknown", "n3", "50 down 50 n3 90 unknown"},
 	} {
-		var o ownedGroup
-		o.follow(timelineOf("web", append([]control.Record{at(10, "grant", "n1"), at(11, "up", "n1")}, c.records...)), 100)
-		o.draw(0, 100)
-		got := fmt.Sprintf("since %d:", o.Since)
-		for _, s := range o.Spans {
-			got += fmt.Sprintf(" %s %d-%d", s.Node, s.From, s.To)
+		var records []control.Record
+		for _, n := range append(notices{at(10, "grant", "n1"), at(11, "up", "n1")}, c.notices...) {
+			records = append(records, control.Record{Notice: n})
 		}
-		if got != c.want || len(o.Breaks) != len(o.Spans)-1 {
-			t.Errorf("%s: %s with breaks %v, want %s", name, got, o.Breaks, c.want)
+		s := cluster.Status{Node: "n1", Quorum: true, Nodes: []cluster.NodeStatus{{Name: "n3", SilentSince: 90}}}
+		g := cluster.GroupStatus{Name: "web", State: c.state, Owner: c.owner, Wanted: c.state != cluster.GroupStopped}
+		got := ""
+		for _, p := range timelinesOf(&s, []*cluster.GroupStatus{&g}, records, 100)[0].periods {
+			got += fmt.Sprintf("%d %s ", p.from, strings.TrimPrefix(string(p.phase)+p.node, string(running)))
+		}
+		if want := strings.TrimSpace("10 n1 " + c.want); strings.TrimSpace(got) != want {
+			t.Errorf("%s: %s, want %s", name, got, want)
+		}
+	}
+}
+
+func (s *story) lane(group, span string) *lane {
+	rows := newView(s.source(), choiceOf(url.Values{"span": {span}})).Rows.Shown
+	return rows[slices.IndexFunc(rows, func(r row) bool { return r.Name == group })].Lane
+}
+
+func (l *lane) lengths() (texts []string) {
+	for _, x := range l.Labels {
+		texts = append(texts, x.Text)
+	}
+	return texts
+}
+
+func TestTimelineZooms(t *testing.T) {
+	l := goodDay().lane("web", "")
+	var nodes []string
+	for _, b := range l.Bars {
+		nodes = append(nodes, b.Text)
+	}
+	if got := fmt.Sprint(nodes, l.lengths()); got != "[n1 n2 n1 n2 n1 n2] [110ms 127ms 178ms 195ms 263ms]" {
+		t.Errorf("five moves of nine hours ago are drawn as %s", got)
+	}
+	for span, want := range map[string]string{"24h": "[5×, 873ms]", "1h": "[]"} {
+		if got := fmt.Sprint(goodDay().lane("web", span).lengths()); got != want {
+			t.Errorf("%s: the outages are %s, want %s", span, got, want)
+		}
+	}
+}
+
+func TestShortOutageIsSeenInAnySpan(t *testing.T) {
+	for _, span := range spans {
+		l := crowd(4).lane("site2", span.Key)
+		if len(l.Marks) != 1 || l.Marks[0].Width < markWidth-0.01 || l.Marks[0].X+l.Marks[0].Width > 100.01 || fmt.Sprint(l.lengths()) != "[2.1s]" {
+			t.Errorf("%s: %+v", span.Name, l)
+		}
+	}
+}
+
+func TestFlappingGroupIsLight(t *testing.T) {
+	s := office()
+	for i := range int64(900) {
+		s.move(ago(time.Hour)+i*3900, 900, "web", []string{"n2", "n1"}[i%2])
+	}
+	for _, span := range spans {
+		if l := s.lane("web", span.Key); len(l.Bars)+len(l.Marks) > 400 || len(l.Labels) > 8 {
+			t.Errorf("%s: %d bars, %d marks, %d labels", span.Name, len(l.Bars), len(l.Marks), len(l.Labels))
 		}
 	}
 }

@@ -1,0 +1,262 @@
+package page
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/cluster"
+	"haven/config/phrase"
+	"haven/control"
+)
+
+const (
+	maxLanes  = 100    // even if the reader asks for all groups
+	maxSteps  = 7      // of the axis that zooms to the last changes
+	maxSpoken = 12     // periods of a lane that a screen reader gets
+	sameStep  = 3000   // changes within so many milliseconds share a step
+	shortGap  = 60_000 // a shorter outage has no step for its end
+)
+
+// Widths, in percent of the timeline. They allow for a telephone.
+const (
+	markWidth   = 0.9 // the least of an outage
+	barWidth    = 0.2 // the least of any other period that is drawn
+	letterWidth = 2.2
+	labelWidth  = 12.0 // of the length of an outage
+	bannerWidth = 40.0 // of the words for an outage of the whole cluster
+)
+
+// axis places times on the timeline. It is linear between its ticks.
+type axis struct {
+	Ticks   []tick          // the first is at 0%, and the last is now
+	Outages []label         // of the whole cluster
+	Has     map[string]bool // the phases that are drawn, for the key
+}
+
+type tick struct {
+	label
+	at int64
+}
+
+// label is a text at a place. Anchor is its text-anchor in SVG.
+type label struct {
+	X            float64
+	Text, Anchor string
+}
+
+// lane is the timeline of one group, ready to be drawn.
+type lane struct {
+	Bars, Marks []bar // outages are drawn over the rest
+	Labels      []label
+	Spoken      string
+}
+
+type bar struct {
+	Phase             phase
+	Node, Text, Title string
+	X, Width          float64
+}
+
+func (v *view) drawTimelines(records []control.Record) {
+	var groups []*cluster.GroupStatus
+	for _, r := range v.Rows.Shown[:min(len(v.Rows.Shown), maxLanes)] {
+		groups = append(groups, r.GroupStatus)
+	}
+	now := v.Now.UnixMilli()
+	timelines := timelinesOf(&v.Status, groups, records, now)
+	if v.Axis.Has = map[string]bool{}; v.Choice.Span.length > 0 {
+		v.Axis.Ticks = v.ticksToScale(v.Choice.Span.length)
+	} else {
+		v.Axis.Ticks = v.ticksAtChanges(timelines)
+	}
+	v.Axis.Ticks = append(v.Axis.Ticks, tick{label{100, "now", "end"}, now})
+	var gaps []gap
+	for _, r := range records {
+		if r.Kind == cluster.NoticeOutage && r.Timestamp > v.Axis.Ticks[0].at {
+			gaps = append(gaps, v.Axis.gap(cmp.Or(r.Since, r.Timestamp), r.Timestamp))
+		}
+	}
+	v.Axis.Outages = labelsOf(gaps, "cluster down ", bannerWidth)
+	for i, t := range timelines {
+		v.Rows.Shown[i].Lane = v.draw(t.periods)
+	}
+}
+
+func (v *view) ticksToScale(length time.Duration) (ticks []tick) {
+	parts, format := 4, "15:04"
+	switch {
+	case length > day:
+		parts, format = int(length/day), "Mon 2"
+	case length < time.Hour:
+		parts, format = 5, "15:04:05"
+	}
+	for i := range parts {
+		t := v.Now.Add(-length * time.Duration(parts-i) / time.Duration(parts))
+		ticks = append(ticks, tick{label{100 * float64(i) / float64(parts), t.Format(format), "middle"}, t.UnixMilli()})
+	}
+	ticks[0].Anchor = "start"
+	return ticks
+}
+
+// ticksAtChanges gives the same room to each of the last changes, whether seconds or weeks lie between them.
+func (v *view) ticksAtChanges(timelines []timeline) []tick {
+	now := v.Now.UnixMilli()
+	var times []int64
+	for _, t := range timelines {
+		for i, p := range t.periods {
+			if p.from < now && (i == 0 || p.phase != running || p.from-t.periods[i-1].from >= shortGap) {
+				times = append(times, p.from)
+			}
+		}
+	}
+	slices.Sort(times)
+	steps := []int64{now - time.Minute.Milliseconds()}
+	for i, at := range times {
+		if i == 0 {
+			steps[0] = at
+		} else if at-steps[len(steps)-1] >= sameStep {
+			steps = append(steps, at)
+		}
+	}
+	steps = steps[max(0, len(steps)-maxSteps):]
+	var ticks []tick
+	for i, at := range steps {
+		ticks = append(ticks, tick{label{100 * float64(i) / float64(len(steps)), v.Clock(at), "middle"}, at})
+	}
+	ticks[0].Anchor = "start"
+	if len(ticks) == maxSteps { // it would touch the second
+		ticks[0].Text = ""
+	}
+	return ticks
+}
+
+// x returns the place of a time, in percent.
+func (a *axis) x(at int64) float64 {
+	i := slices.IndexFunc(a.Ticks, func(t tick) bool { return t.at > at })
+	switch i {
+	case 0:
+		return 0
+	case -1:
+		return 100
+	}
+	left, right := a.Ticks[i-1], a.Ticks[i]
+	return left.X + (right.X-left.X)*float64(at-left.at)/float64(right.at-left.at)
+}
+
+// gap is one outage, or several that are too close for a label each.
+type gap struct {
+	left, right float64
+	length      int64 // of all, in milliseconds
+	count       int
+}
+
+func (a *axis) gap(from, to int64) gap {
+	left := min(a.x(from), 100-markWidth)
+	return gap{left, max(a.x(to), left+markWidth), to - from, 1}
+}
+
+func (v *view) draw(periods []period) *lane {
+	var l lane
+	var gaps []gap
+	var spoken []string
+	for i, p := range periods {
+		to := max(v.Now.UnixMilli(), p.from)
+		if i+1 < len(periods) {
+			to = periods[i+1].from
+		}
+		if to <= v.Axis.Ticks[0].at {
+			continue
+		}
+		b := bar{Phase: p.phase, Node: p.node, X: v.Axis.x(p.from), Title: v.describe(p, to)}
+		spoken = append(spoken, b.Title)
+		if p.phase == outage || p.phase == clusterDown {
+			g := v.Axis.gap(p.from, to)
+			gaps = append(gaps, g)
+			l.mark(b, g)
+		} else if b.Width = v.Axis.x(to) - b.X; b.Width < barWidth {
+			continue
+		} else {
+			if text := cmp.Or(p.node, string(p.phase)); b.Width > letterWidth*float64(min(len(text), 5)) {
+				b.Text = text
+			}
+			l.Bars = append(l.Bars, b)
+		}
+		v.Axis.Has[string(p.phase)] = true
+	}
+	l.Labels = labelsOf(gaps, "", labelWidth)
+	slices.Reverse(spoken)
+	l.Spoken = cmp.Or(strings.Join(spoken[:min(len(spoken), maxSpoken)], "; "), "nothing is recorded")
+	return &l
+}
+
+// mark adds an outage. One that would overlap the last widens that, so a lane is light however often a group fails.
+func (l *lane) mark(b bar, g gap) {
+	if n := len(l.Marks); n > 0 && g.left < l.Marks[n-1].X+l.Marks[n-1].Width {
+		last := &l.Marks[n-1]
+		last.Width, last.Title = max(last.Width, g.right-last.X), "several outages, the last: "+b.Title
+		return
+	}
+	b.X, b.Width = g.left, g.right-g.left
+	l.Marks = append(l.Marks, b)
+}
+
+func (v *view) describe(p period, to int64) string {
+	what := map[phase]string{running: "on " + p.node, outage: "outage", clusterDown: "the whole cluster down", stopped: "stopped", unknown: "not known"}[p.phase]
+	switch {
+	case to >= v.Now.UnixMilli():
+		return what + " since " + v.Clock(p.from)
+	case to == p.from:
+		return fmt.Sprintf("%s at %s, of a length that %s has not seen", what, v.Clock(p.from), v.Node)
+	}
+	return fmt.Sprintf("%s from %s for %s", what, v.Clock(p.from), lengthText(to-p.from))
+}
+
+// labelsOf writes the lengths of outages. Those that are closer than width get one label, with their number and their sum.
+func labelsOf(gaps []gap, prefix string, width float64) (labels []label) {
+	middle := func(g gap) float64 { return min(max((g.left+g.right)/2, width/2), 100-width/2) }
+	var merged []gap
+	for _, g := range gaps {
+		for len(merged) > 0 {
+			last := merged[len(merged)-1]
+			room := width
+			if last.count+g.count > 2 {
+				room += labelWidth / 2 // for the number
+			}
+			if middle(g)-middle(last) >= room {
+				break
+			}
+			merged, g = merged[:len(merged)-1], gap{last.left, g.right, last.length + g.length, last.count + g.count}
+		}
+		merged = append(merged, g)
+	}
+	for _, g := range merged {
+		l := label{(g.left + g.right) / 2, prefix + lengthText(g.length), "middle"}
+		if g.count > 1 {
+			l.Text = fmt.Sprintf("%s%d×, %s", prefix, g.count, lengthText(g.length))
+		}
+		if half := letterWidth * float64(len(l.Text)) / 2; l.X < half {
+			l.X, l.Anchor = g.left, "start"
+		} else if l.X > 100-half {
+			l.X, l.Anchor = g.right, "end"
+		}
+		labels = append(labels, l)
+	}
+	return labels
+}
+
+// lengthText formats milliseconds briefly: 130ms, 2.3s, 13m, 4h12m, 3d.
+func lengthText(ms int64) string {
+	switch d := time.Duration(ms) * time.Millisecond; {
+	case d == 0:
+		return "?"
+	case d < 10*time.Minute:
+		return strings.Replace(phrase.Duration(d), "m0s", "m", 1)
+	case d < 2*day:
+		return strings.TrimSuffix(d.Round(time.Minute).String(), "0s")
+	default:
+		return fmt.Sprintf("%dd", d.Round(day)/day)
+	}
+}

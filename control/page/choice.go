@@ -1,0 +1,72 @@
+package page
+
+import (
+	"net/url"
+	"strings"
+	"time"
+)
+
+// choice is how a reader wants the page. It stands in the address, so it outlasts a refresh.
+type choice struct {
+	Still bool // no refresh
+	All   bool // no list is cut short
+	Span  span
+}
+
+// span is a length of the timeline.
+type span struct {
+	Key, Name string
+	length    time.Duration // 0: as far back as the last few changes, and not to scale
+}
+
+// spans are all that a reader can choose, which bounds the cache. The first is the default.
+var spans = []span{
+	{"", "Last changes", 0}, {"10m", "10 min", 10 * time.Minute}, {"1h", "1 hour", time.Hour}, {"24h", "24 hours", day}, {"7d", "7 days", 7 * day},
+}
+
+const day = 24 * time.Hour
+
+func choiceOf(query url.Values) choice {
+	c := choice{Still: query.Has("still"), All: query.Has("all"), Span: spans[0]}
+	for _, s := range spans {
+		if s.Key == query.Get("span") {
+			c.Span = s
+		}
+	}
+	return c
+}
+
+// Link returns the address of the page, relative to any other choice.
+func (c choice) Link() string {
+	var words []string
+	if c.Span.Key != "" {
+		words = append(words, "span="+c.Span.Key)
+	}
+	if c.All {
+		words = append(words, "all")
+	}
+	if c.Still {
+		words = append(words, "still")
+	}
+	return "?" + strings.Join(words, "&")
+}
+
+// Spans returns the same choice with each of the spans.
+func (c choice) Spans() (all []choice) {
+	for _, c.Span = range spans {
+		all = append(all, c)
+	}
+	return all
+}
+
+// ToggleStill returns the address that pauses or resumes the refresh.
+func (c choice) ToggleStill() string {
+	c.Still = !c.Still
+	return c.Link()
+}
+
+// ToggleAll returns the address that shows all, or less.
+func (c choice) ToggleAll() string {
+	c.All = !c.All
+	return c.Link()
+}

@@ -1,0 +1,255 @@
+package page
+
+import (
+	"fmt"
+	"net/netip"
+	"time"
+
+	"haven/cluster"
+	"haven/cluster/placement"
+	"haven/config"
+	"haven/control"
+	"haven/control/controltest"
+	"haven/control/health"
+	"haven/director/status"
+)
+
+// story makes the status and the journal of a cluster, with the records that real daemons write.
+type story struct {
+	cluster.Status
+	journal   *control.Journal
+	directors []status.Director
+}
+
+func ago(d time.Duration) int64 { return controltest.Now.Add(-d).UnixMilli() }
+
+func newStory() *story {
+	return &story{journal: control.NewJournal(5000), Status: cluster.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 4, Index: 190, Quorum: true,
+		OrderedBy: map[string]cluster.OrderOrigin{},
+		Nodes: []cluster.NodeStatus{{Name: "n1", State: "online", Voter: true}, {Name: "n2", State: "online", Voter: true},
+			{Name: "w1", State: "online", Voter: true, Witness: true}}}}
+}
+
+func (s *story) daemon() *controltest.Daemon {
+	d := controltest.New(s.Status)
+	d.LinksFunc = func() []health.Link {
+		return []health.Link{{Peer: "n2", Local: "10.0.0.11", Remote: "10.0.0.12", Up: s.Nodes[1].SilentSince == 0, RTT: 210 * time.Microsecond},
+			{Peer: "w1", Local: "10.0.0.11", Remote: "10.0.0.13", Up: true, RTT: 3 * time.Millisecond}}
+	}
+	d.DirectorsFunc = func() []status.Director { return s.directors }
+	return d
+}
+
+func (s *story) tell(n cluster.Notice, format string, a ...any) {
+	if n.Text = fmt.Sprintf(format, a...); n.Level == "" {
+		n.Level = cluster.LevelInfo
+	}
+	s.journal.Append(n)
+}
+
+func (s *story) group(name string) *cluster.GroupStatus {
+	for i := range s.Groups {
+		if s.Groups[i].Name == name {
+			return &s.Groups[i]
+		}
+	}
+	panic(name)
+}
+
+// place puts a group on a node, or nowhere.
+func (s *story) place(name, node string) {
+	g := s.group(name)
+	g.Owner, g.State, g.Why = node, cluster.GroupRunning, nil
+	state := cluster.ResourceRunning
+	if node == "" {
+		g.State, state = cluster.GroupWaiting, cluster.ResourceStopped
+	}
+	for i := range g.Resources {
+		g.Resources[i].Node, g.Resources[i].State = node, state
+	}
+	for _, n := range s.Nodes[:2] {
+		switch {
+		case n.SilentSince > 0:
+			g.Why = append(g.Why, cluster.Reason{Node: n.Name, Code: placement.ReasonSilent, Text: n.Name + " has been silent for deadtime"})
+		case n.Name != node && node != "":
+			g.Why = append(g.Why, cluster.Reason{Node: n.Name, Code: placement.ReasonReady, Text: n.Name + " could run it"})
+		}
+	}
+}
+
+// add starts a group 40 hours ago.
+func (s *story) add(name, node string, resources ...string) {
+	g := cluster.GroupStatus{Name: name, Wanted: true}
+	for _, r := range resources {
+		g.Resources = append(g.Resources, cluster.ResourceStatus{Name: r})
+	}
+	s.Groups = append(s.Groups, g)
+	s.place(name, node)
+	s.tell(cluster.Notice{Timestamp: ago(40 * time.Hour), Kind: "grant", Group: name, Node: node}, "%s starts on %s: first of its nodes that can run it", name, node)
+	s.tell(cluster.Notice{Timestamp: ago(40*time.Hour) + 90, Kind: "up", Group: name, Node: node}, "%s runs on %s", name, node)
+}
+
+func (s *story) addDatabase(name, engine, address string) *cluster.DatabaseStatus {
+	s.add(name, "n1", "primary", address)
+	d := controltest.Database().Database
+	d.Engine, s.group(name).Database = engine, d
+	return d
+}
+
+func (s *story) down(at int64, name string) {
+	node := s.group(name).Owner
+	s.tell(cluster.Notice{Timestamp: at, Kind: "down", Group: name, Node: node}, "%s no longer runs on %s", name, node)
+}
+
+func (s *story) up(since, at int64, name, node string) {
+	s.tell(cluster.Notice{Timestamp: at, Kind: "up", Group: name, Node: node, Since: since}, "%s runs on %s, after an outage of %s", name, node, lengthText(at-since))
+	s.place(name, node)
+}
+
+func (s *story) move(at, outage int64, name, to string) {
+	from := s.group(name).Owner
+	s.tell(cluster.Notice{Timestamp: at - 12, Kind: "order", Group: name, Node: to, By: "alice"}, "move %s to %s", name, to)
+	why := fmt.Sprintf("moved to %s by hand (`haven resource clear %s`)", to, name)
+	s.tell(cluster.Notice{Timestamp: at - 10, Kind: "release", Group: name, Node: from}, "%s goes from %s to %s: %s", name, from, to, why)
+	s.down(at, name)
+	s.tell(cluster.Notice{Timestamp: at + 3, Kind: "grant", Group: name, Node: to}, "%s starts on %s: %s", name, to, why)
+	s.up(at, at+outage, name, to)
+}
+
+func (s *story) stop(at int64, name string) {
+	g := s.group(name)
+	s.tell(cluster.Notice{Timestamp: at, Kind: "order", Group: name, By: "alice"}, "stop %s", name)
+	s.tell(cluster.Notice{Timestamp: at + 4, Kind: "release", Group: name, Node: g.Owner}, "%s stops on %s", name, g.Owner)
+	s.down(at+10, name)
+	s.place(name, "")
+	g.State, g.Wanted, g.Why, s.OrderedBy["stop "+name] = cluster.GroupStopped, false, nil, cluster.OrderOrigin{By: "alice", Timestamp: at}
+}
+
+// cutAll cuts the power of all machines for 12 seconds.
+func (s *story) cutAll(at int64) {
+	for _, n := range s.Nodes {
+		s.tell(cluster.Notice{Timestamp: at + 11_980, Kind: "in", Node: n.Name}, "%s has joined", n.Name)
+	}
+	s.tell(cluster.Notice{Timestamp: at + 11_985, Kind: "contact", Node: "n1"}, "in contact with a coordinator")
+	s.tell(cluster.Notice{Timestamp: at + 11_990, Level: "error", Kind: "outage", Since: at},
+		"the whole cluster was down for up to 12s: havend has started again on n1, n2 and w1, and found no group running")
+	for _, g := range s.Groups {
+		if g.Owner != "" {
+			s.tell(cluster.Notice{Timestamp: at + 12_000, Kind: "up", Group: g.Name, Node: g.Owner}, "%s runs on %s", g.Name, g.Owner)
+		}
+	}
+}
+
+// cutN2 cuts the power of n2 for good. n1 takes its groups over, but one fails to start.
+func (s *story) cutN2(at int64, fails, resource, cause string) {
+	s.Nodes[1] = cluster.NodeStatus{Name: "n2", State: "offline", Voter: true, Boot: "b", SilentSince: at, Silent: ago(0) - at}
+	s.tell(cluster.Notice{Timestamp: at + 2000, Kind: "coordinator", Node: "n1"}, "coordinator of term 4")
+	s.tell(cluster.Notice{Timestamp: at + 2000, Level: "error", Kind: "silent", Node: "n1", Peer: "n2"}, "n2 is silent: no heartbeat for 2s on any link")
+	for _, g := range s.Groups {
+		if g.Owner == "n2" {
+			s.down(at, g.Name)
+			s.tell(cluster.Notice{Timestamp: at + 2001, Kind: "grant", Group: g.Name, Node: "n1"}, "%s is taken over from n2 by n1: n2 has been silent for 2s", g.Name)
+			if g.Name != fails {
+				s.up(at, at+2100, g.Name, "n1")
+			}
+		} else if g.Owner != "" {
+			s.place(g.Name, g.Owner)
+		}
+	}
+	s.tell(cluster.Notice{Timestamp: at + 6000, Index: 182, Level: "error", Kind: "failure", Group: fails, Resource: resource, Node: "n1", Cause: cause},
+		"%s/%s: start failed on n1 (failure 1): %s", fails, resource, cause)
+	s.tell(cluster.Notice{Timestamp: at + 6001, Kind: "release", Group: fails, Node: "n1"}, "%s stops on n1", fails)
+	s.place(fails, "")
+	g := s.group(fails)
+	g.Why = append(g.Why, placement.ReasonOn("n1", placement.ReasonFailed, resource+" failed to start", cause))
+	g.Failures = []cluster.Failure{{Resource: resource, Node: "n1", Count: 1, Fatal: true, Reason: cause}}
+}
+
+func office() *story {
+	s := newStory()
+	s.add("web", "n1", "10.0.0.100", "nginx")
+	s.add("db", "n2", "10.0.0.101", "mariadb")
+	s.add("mail", "n2", "10.0.0.102", "postfix")
+	s.addDatabase("shop", "PostgreSQL 15", "10.0.0.110")
+	s.add("test", "n1", "10.0.0.103")
+	return s
+}
+
+// goodDay is a cluster in which all is well. Nine hours ago a group was moved five times within ten minutes.
+func goodDay() *story {
+	s := office()
+	for i, minute := range []int64{0, 1, 4, 5, 9} {
+		s.move(ago(9*time.Hour)+minute*60_000, 110+17*minute, "web", []string{"n2", "n1"}[i%2])
+	}
+	return s
+}
+
+// badNight is a cluster after a power cut of all, and then of one node: a group has moved, another runs nowhere.
+func badNight() *story {
+	s := office()
+	s.stop(ago(30*time.Hour), "test")
+	s.cutAll(ago(9 * time.Hour))
+	s.move(ago(2*time.Hour), 130, "web", "n2")
+	s.cutN2(ago(13*time.Minute), "db", "mariadb", "no space left on device")
+	d := s.group("shop").Database
+	d.Exposure, d.Servers[1] = cluster.ExposureAlone, cluster.DatabaseServer{Node: "n2"}
+	return s
+}
+
+// crowd is a cluster of many groups that has lost a node. Its last group runs nowhere.
+func crowd(groups int) *story {
+	s := newStory()
+	for i := range groups {
+		s.add(fmt.Sprint("site", i+1), []string{"n1", "n2"}[i%2], fmt.Sprintf("10.0.%d.%d", 1+i/200, 1+i%200), "haproxy")
+	}
+	s.cutN2(ago(4*time.Minute), fmt.Sprint("site", groups), "haproxy", "cannot bind socket")
+	return s
+}
+
+// databases has one that is well, one that lags, and one whose replica needs a new copy. It also has a director.
+func databases() *story {
+	s := newStory()
+	s.addDatabase("shop", "PostgreSQL 15", "10.0.0.110")
+	d := s.addDatabase("sessions", "Redis 7.0", "10.0.0.111")
+	d.Replication, d.Exposure, d.Servers[1].Lag = config.Asynchronous, cluster.ExposureLag, 3000
+	lone := controltest.LoneDatabase().Database
+	d = s.addDatabase("billing", "MariaDB 10.11", "10.0.0.112")
+	d.Exposure, d.Servers = lone.Exposure, lone.Servers
+	d.Servers[1].Remedy, d.Servers[1].KeptAside = "haven database copy billing", []string{"/var/lib/mysql.aside"}
+	s.move(ago(3*time.Hour), 1400, "shop", "n2")
+	s.move(ago(170*time.Minute), 1200, "shop", "n1")
+	s.add("web", "n2", "10.0.0.100", "ipvs")
+	server := func(address string, state status.ServerState, weight int, reason string) status.Server {
+		return status.Server{Address: netip.MustParseAddrPort(address), State: state, InTable: true, Weight: weight, Configured: 1, Active: 12 * weight, Reason: reason}
+	}
+	s.directors = []status.Director{{Name: "www", Group: "web", Resource: "ipvs", Role: status.RoleEverywhere, Services: []status.Service{{
+		Virtual: config.Virtual{Protocol: "tcp", Address: netip.MustParseAddrPort("10.0.0.100:80")}, Weight: 1, Quorum: 1,
+		Servers: []status.Server{server("10.0.0.21:80", status.ServerUp, 1, ""), server("10.0.0.22:80", status.ServerDown, 0, "connect: connection refused")}}}}}
+	return s
+}
+
+// longNames has five nodes, and names that do not fit.
+func longNames() *story {
+	s := newStory()
+	for _, n := range []string{"frankfurt-application-03", "frankfurt-application-04", "amsterdam-application-05"} {
+		s.Nodes = append(s.Nodes, cluster.NodeStatus{Name: n, State: "online", Voter: true})
+	}
+	s.add("customer-portal-production", "frankfurt-application-03", "2001:db8:4f8:c17:5054:ff:fe12:3456", "customer-portal-backend.service")
+	s.move(ago(time.Hour), 800, "customer-portal-production", "amsterdam-application-05")
+	return s
+}
+
+// cutOff is a node that has lost the others.
+func cutOff() *story {
+	s := office()
+	s.Quorum, s.Coordinator, s.Unheard = false, "", []string{"n2", "w1"}
+	s.tell(cluster.Notice{Timestamp: ago(time.Minute), Level: "error", Kind: "lapse", Node: "n1"}, "no contact with a coordinator for 1.5s")
+	for i := range s.Groups {
+		g := &s.Groups[i]
+		g.State, g.Why = cluster.GroupUnknown, []cluster.Reason{{Code: placement.ReasonNoCoordinator, Text: "no coordinator is in contact with this node"}}
+		for i := range g.Resources {
+			g.Resources[i].State = cluster.ResourceUnknown
+		}
+	}
+	return s
+}

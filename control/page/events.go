@@ -1,0 +1,88 @@
+package page
+
+import (
+	"regexp"
+	"slices"
+
+	"haven/cluster"
+	"haven/control"
+)
+
+const (
+	maxEvents = 30
+	sameMove  = 60_000 // a grant within so many milliseconds of a release belongs to it
+)
+
+// event is a record in an operator's words. haven history has all records as they are.
+type event struct {
+	cluster.Notice
+	Outage string // that it has ended
+}
+
+// mechanics are the kinds of records that tell how Haven works inside, or repeat what another record says.
+var mechanics = []cluster.NoticeKind{
+	cluster.NoticeContact, cluster.NoticeCoordinator, cluster.NoticeWaiting, cluster.NoticeHeal, cluster.NoticeAlone, cluster.NoticeThawed,
+	cluster.NoticeStarted, cluster.NoticeStopped, cluster.NoticeDown, cluster.NoticeLeft, cluster.NoticeLate, cluster.NoticeDetach,
+	cluster.NoticeSynchronous, cluster.NoticeArmed, cluster.NoticeTrim, control.KindMissed,
+}
+
+// routine are the kinds that matter only as a warning.
+var routine = []cluster.NoticeKind{cluster.NoticeHook, cluster.NoticeWatchdog, cluster.NoticeNewest, cluster.NoticeLeaving, cluster.NoticeFound}
+
+// advice matches a command in brackets. It is of no use once the event is past.
+var advice = regexp.MustCompile(" \\(`[^`]*`\\)")
+
+// eventsOf returns the last events, newest first. The records of a move or a takeover become one event.
+func eventsOf(records []control.Record) []event {
+	var recent []control.Record
+	for i := len(records) - 1; i >= 0 && len(recent) < 4*maxEvents; i-- {
+		if r := records[i]; matters(r.Notice) {
+			recent = append(recent, r)
+		}
+	}
+	slices.Reverse(recent)
+	var events []event
+	for _, r := range control.Deduplicate(recent) {
+		e := event{Notice: r.Notice}
+		e.Text = wording(r)
+		i := lastAbout(events, r.Group)
+		switch {
+		case i < 0:
+		case r.Kind == cluster.NoticeUp && events[i].Kind == cluster.NoticeGrant && events[i].Node == r.Node && events[i].Others == r.Others:
+			events[i].Outage = lengthText(r.Timestamp - r.Since)
+			continue
+		case r.Kind == cluster.NoticeGrant && events[i].Kind == cluster.NoticeRelease && r.Timestamp-events[i].Timestamp < sameMove:
+			events = slices.Delete(events, i, i+1)
+		}
+		events = append(events, e)
+	}
+	slices.Reverse(events)
+	return events[:min(len(events), maxEvents)]
+}
+
+func matters(n cluster.Notice) bool {
+	return !slices.Contains(mechanics, n.Kind) && (n.Level != cluster.LevelInfo || !slices.Contains(routine, n.Kind)) &&
+		(n.Kind != cluster.NoticeUp || n.Since > 0)
+}
+
+// lastAbout returns the index of the last event about a group, or -1.
+func lastAbout(events []event, group string) int {
+	for i, e := range slices.Backward(events) {
+		if e.Group == group && group != "" {
+			return i
+		}
+	}
+	return -1
+}
+
+func wording(r control.Record) string {
+	switch r.Kind {
+	case cluster.NoticeLapse:
+		return r.Node + " has lost contact with the majority"
+	case cluster.NoticeOut:
+		return r.Node + " has shut down"
+	case cluster.NoticeRejoin:
+		return r.Node + " sets its own state aside, and joins the cluster anew"
+	}
+	return advice.ReplaceAllString(r.Describe(), "")
+}

@@ -1,0 +1,235 @@
+package page
+
+import (
+	"cmp"
+	"slices"
+
+	"haven/cluster"
+	"haven/cluster/placement"
+	"haven/cluster/replication"
+	"haven/config/phrase"
+	"haven/control"
+	"haven/control/health"
+)
+
+// column is a node that can run groups.
+type column struct {
+	member
+	More int // groups that run there and are not shown
+}
+
+// row is a group, with a cell for each column.
+type row struct {
+	*cluster.GroupStatus
+	Words   string
+	Tone    tone
+	Kind    string        // of its database
+	Nowhere excerpt[item] // the resources that are in no cell
+	Cells   []cell
+	Lane    *lane // nil if there are too many
+
+	level   health.Level // of its worst problem
+	changed int64
+}
+
+// cell is a group on a node.
+type cell struct {
+	Node      string
+	Owner     bool
+	Resources excerpt[item]
+	Notes     []string
+}
+
+// item is a resource or a database server. Its State is empty if it simply runs.
+type item struct {
+	Name, State string
+	Tone        tone
+}
+
+// fillMatrix makes the columns and the rows. Groups in trouble come first. If not all fit, those that have changed last follow.
+func (v *view) fillMatrix(records []control.Record) {
+	rows, byName := make([]row, len(v.Groups)), map[string]*row{}
+	for i := range v.Groups {
+		rows[i].GroupStatus, byName[v.Groups[i].Name] = &v.Groups[i], &rows[i]
+	}
+	for _, p := range v.Health.Problems {
+		if r := byName[p.Group]; r != nil {
+			r.level = max(r.level, p.Level)
+		}
+	}
+	if len(rows) > maxGroups {
+		noteChanges(byName, records)
+	}
+	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Or(cmp.Compare(b.level, a.level), cmp.Compare(b.changed, a.changed)) })
+	v.Rows = excerptOf(rows, maxGroups, v.Choice)
+	for _, m := range v.Members {
+		c := column{member: m}
+		for _, r := range rows[len(v.Rows.Shown):] {
+			if r.Owner == m.Name && r.State == cluster.GroupRunning {
+				c.More++
+			}
+		}
+		if !m.Witness {
+			v.Columns = append(v.Columns, c)
+		}
+	}
+	for i := range v.Rows.Shown {
+		v.fillRow(&v.Rows.Shown[i])
+	}
+}
+
+func noteChanges(rows map[string]*row, records []control.Record) {
+	for _, n := range records {
+		if n.Kind != cluster.NoticeRelease && (n.Kind != cluster.NoticeUp || n.Since == 0) {
+			continue
+		}
+		for name := range n.Groups() {
+			if r := rows[name]; r != nil {
+				r.changed = n.Timestamp
+			}
+		}
+	}
+}
+
+func (v *view) fillRow(r *row) {
+	r.Words, r.Tone = groupWords(r.GroupStatus), v.Tone(r.level)
+	if r.Tone == good && (r.State != cluster.GroupRunning || r.Maintenance || r.Unmanaged || !v.Quorum) {
+		r.Tone = neutral
+	}
+	var db health.Database
+	if r.Database != nil {
+		db = health.DatabaseOf(v.Status, *r.GroupStatus)
+		r.Kind = db.Kind()
+	}
+	on := map[string][]item{}
+	for _, x := range slices.Concat(r.Resources, r.Elsewhere) {
+		if !slices.ContainsFunc(v.Columns, func(c column) bool { return c.Name == x.Node }) {
+			x.Node = ""
+		}
+		it := resourceItem(x, r.Owner)
+		if x.Name == db.Resource {
+			if it.Name = "database"; it.Tone == good && v.Quorum {
+				continue // its server stands for it
+			}
+		}
+		on[x.Node] = append(on[x.Node], it)
+	}
+	r.Nowhere = v.worstOf(on[""])
+	for _, n := range v.Columns {
+		r.Cells = append(r.Cells, v.cell(r, n, db, on[n.Name]))
+	}
+}
+
+func (v *view) cell(r *row, n column, db health.Database, items []item) cell {
+	c := cell{Node: n.Name, Owner: n.Name == r.Owner}
+	if i := slices.IndexFunc(db.Servers, func(s health.Server) bool { return s.Node == n.Name }); i >= 0 && v.Quorum && health.Present(n.NodeStatus) {
+		items, c.Notes = slices.Insert(items, 0, serverItem(db.Servers[i])), serverNotes(db, db.Servers[i])
+	} else if len(items) == 0 {
+		c.Notes = []string{standing(r.GroupStatus, n.Name)}
+	}
+	for _, f := range r.Failures {
+		if f.Node == n.Name {
+			items = append(items, item{f.Resource, "failed " + phrase.Times(f.Count), doubt})
+		}
+	}
+	c.Resources = v.worstOf(items)
+	return c
+}
+
+// worstOf keeps the order of the resources, unless that would hide one in trouble.
+func (v *view) worstOf(items []item) excerpt[item] {
+	if len(items) > maxResources {
+		rank := map[tone]int{bad: -3, doubt: -2, neutral: -1}
+		slices.SortStableFunc(items, func(a, b item) int { return rank[a.Tone] - rank[b.Tone] })
+	}
+	return excerptOf(items, maxResources, v.Choice)
+}
+
+func groupWords(g *cluster.GroupStatus) string {
+	words := string(g.State) + phrase.On(g.Owner)
+	switch {
+	case g.State == cluster.GroupStopped && !g.ShouldRun():
+		words = "stopped by order"
+	case g.State == cluster.GroupWaiting:
+		words = "runs nowhere"
+	}
+	if g.Maintenance {
+		words += ", in maintenance"
+	}
+	if g.Unmanaged {
+		words += ", unmanaged"
+	}
+	return words
+}
+
+func resourceItem(r cluster.ResourceStatus, owner string) item {
+	switch r.State {
+	case cluster.ResourceRunning:
+		if r.Node != owner && owner != "" {
+			return item{r.Name, "runs here too", doubt}
+		} else if r.Reason != "" {
+			return item{r.Name, "has a fault", doubt}
+		}
+		return item{r.Name, "", good}
+	case cluster.ResourceStopped:
+		return item{r.Name, "stopped", neutral}
+	case cluster.ResourceFailed, cluster.ResourceBlocked:
+		return item{r.Name, "failed", bad}
+	case cluster.ResourceStopFailed:
+		return item{r.Name, "failed to stop", bad}
+	}
+	return item{r.Name, string(r.State), doubt}
+}
+
+func serverItem(s health.Server) item {
+	it := item{s.RoleText(), s.Sync, doubt}
+	if s.Role == replication.RoleUnknown {
+		it.Name = "role unknown"
+	}
+	if s.Sync != "" {
+		it.Name += ","
+	}
+	if s.Connected && s.Lag == 0 && s.Progress == "" {
+		it.State += ", lag < 1s"
+	}
+	if s.Trouble == "" && (s.Role == replication.RolePrimary || s.InSync && s.Connected) {
+		it.Tone = good
+	}
+	return it
+}
+
+func serverNotes(db health.Database, s health.Server) (notes []string) {
+	if s.Role == replication.RolePrimary && (db.Exposure != cluster.ExposureNone || db.SplitBrain) {
+		notes = append(notes, db.Risk())
+	}
+	if s.WhyNot != "" && s.InSync {
+		notes = append(notes, "cannot take over")
+	}
+	for _, path := range s.KeptAside {
+		notes = append(notes, "data kept aside: "+path)
+	}
+	return notes
+}
+
+// obstacles says in a word or two what keeps a group off a node. The problems have the details.
+var obstacles = map[placement.ReasonCode]string{
+	placement.ReasonSilent: "offline", placement.ReasonNotIn: "away", placement.ReasonStandby: "in standby", placement.ReasonBanned: "banned",
+	placement.ReasonMaintenance: "in maintenance", placement.ReasonNeeds: "a check fails", placement.ReasonStrict: "a check fails",
+	placement.ReasonOlder: "has older data", placement.ReasonUnfit: "its data is unusable", placement.ReasonApart: "kept apart",
+	placement.ReasonNoLink: "has no link", placement.ReasonWaitingFencing: "to be fenced", placement.ReasonWaitingStop: "may still run it",
+	placement.ReasonReady: "ready",
+}
+
+// standing says whether a node that runs nothing of a group could run it.
+func standing(g *cluster.GroupStatus, node string) string {
+	for _, w := range g.Why {
+		switch {
+		case w.Node != node:
+		case obstacles[w.Code] != "":
+			return obstacles[w.Code]
+		case w.Excludes():
+			return "cannot run it"
+		}
+	}
+	return "–"
+}

@@ -1,0 +1,154 @@
+package page
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"haven/cluster"
+	"haven/control"
+	"haven/control/health"
+	"haven/director/status"
+)
+
+// How much the page shows, unless the reader asks for all.
+const (
+	maxProblems  = 3
+	maxGroups    = 8
+	maxResources = 6 // of one group on one node
+	maxOrders    = 3
+)
+
+const colours = 6 // of nodes, in page.css
+
+// view is the data for the page's template. Times are Unix milliseconds.
+type view struct {
+	control.Report
+	Choice    choice
+	Now       time.Time
+	Problems  excerpt[problem]
+	Members   []member
+	Columns   []column
+	Rows      excerpt[row]
+	Axis      axis
+	Events    []event
+	Orders    excerpt[health.ActiveOrder]
+	Directors []status.Director
+}
+
+// excerpt is the part of a list that the page shows.
+type excerpt[T any] struct {
+	Shown []T
+	More  int
+}
+
+func excerptOf[T any](list []T, limit int, c choice) excerpt[T] {
+	if c.All || len(list) <= limit {
+		return excerpt[T]{Shown: list}
+	}
+	return excerpt[T]{list[:limit], len(list) - limit}
+}
+
+func newView(s Source, c choice) *view {
+	v := &view{Report: s.Report(), Choice: c, Directors: s.Directors()}
+	records := s.History()
+	v.Now = s.Now() // after the records, so that none is in the future
+	v.Problems = v.problems()
+	v.Orders = excerptOf(health.ActiveOrders(v.Status), maxOrders, c)
+	v.Events = eventsOf(records)
+	for _, n := range v.Nodes {
+		v.Members = append(v.Members, v.member(n))
+	}
+	v.fillMatrix(records)
+	v.drawTimelines(records)
+	return v
+}
+
+// problem is a problem whose text is split into what has happened and why.
+type problem struct {
+	health.Problem
+	Head, Rest string
+}
+
+func (v *view) problems() excerpt[problem] {
+	var all []problem
+	for _, p := range v.Health.Problems {
+		head, rest := control.Headline(p.Text)
+		all = append(all, problem{p, head, rest})
+	}
+	e := excerptOf(all, maxProblems, v.Choice)
+	// Many groups in trouble must not hide the node that is the cause.
+	if i := slices.IndexFunc(all, func(p problem) bool { return p.Group == "" }); i >= len(e.Shown) {
+		e.Shown[len(e.Shown)-1] = all[i]
+	}
+	return e
+}
+
+// member is a node, with this node's links to it.
+type member struct {
+	cluster.NodeStatus
+	Words string
+	Tone  tone
+	Links []health.Link
+}
+
+// tone is how good a state is. It names a class in page.css, which gives it a colour and a sign.
+type tone string
+
+const (
+	good    tone = "ok"
+	doubt   tone = "warn"
+	bad     tone = "crit"
+	neutral tone = "off"
+)
+
+// Tone returns the tone of a level.
+func (*view) Tone(l health.Level) tone { return [...]tone{good, doubt, bad}[l] }
+
+func (v *view) member(n cluster.NodeStatus) member {
+	n.Silent = 0 // its problem says for how long
+	m := member{NodeStatus: n, Words: cmp.Or(health.NodeState(n), "online"), Tone: doubt}
+	switch {
+	case !v.Quorum && n.Name != v.Node && health.Present(n):
+		m.Words = "last seen " + m.Words
+	case m.Words == "online":
+		m.Tone = good
+	case n.State == cluster.NodeOffline, n.State == cluster.NodeFenced:
+		m.Tone = bad
+	case n.State == cluster.NodeStandby, n.State == cluster.NodeMaintenance:
+		m.Tone = neutral
+	}
+	for _, l := range v.Links {
+		if l.Peer == n.Name {
+			m.Links = append(m.Links, l)
+		}
+	}
+	return m
+}
+
+// Colour returns the class of a node's colour. A node that has been removed has none of its own.
+func (v *view) Colour(node string) int {
+	return slices.IndexFunc(v.Columns, func(c column) bool { return c.Name == node || slices.Contains(c.FormerNames, node) }) % colours
+}
+
+func (v *view) time(wall int64) time.Time { return time.UnixMilli(wall).In(v.Now.Location()) }
+
+// Clock formats a time, more exactly if it is recent.
+func (v *view) Clock(wall int64) string {
+	t := v.time(wall)
+	switch ago := v.Now.Sub(t).Abs(); {
+	case ago < day && t.Day() == v.Now.Day():
+		return t.Format("15:04:05")
+	case ago < 6*day:
+		return t.Format("Mon 15:04")
+	case ago < 300*day:
+		return t.Format("2 Jan 15:04")
+	}
+	return t.Format("2 Jan 2006")
+}
+
+// moment is a time for the template "time".
+type moment struct{ Stamp, Clock string }
+
+// At returns a time for programs and for people.
+func (v *view) At(wall int64) moment { return moment{v.time(wall).Format(time.RFC3339), v.Clock(wall)} }
