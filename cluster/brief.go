@@ -91,6 +91,8 @@ func (n Notice) public() Notice {
 		p.Text = n.Group + " starts on " + n.Node
 	case NoticeRelease:
 		p.Text = n.Group + " stops on " + n.Node
+	case NoticeFailure:
+		p.Text = n.subject() + " has failed on " + n.Node + "; " + askANode
 	case NoticeTrim:
 		p.Text = n.Node + " stops a part of " + n.Group + " for its new line"
 	case NoticeAmend:
