@@ -176,13 +176,8 @@ func (v *view) draw(periods []period) *lane {
 			g := v.Axis.gap(p.from, to)
 			gaps = append(gaps, g)
 			l.mark(b, g)
-		} else if b.Width = v.Axis.x(to) - b.X; b.Width < barWidth {
+		} else if !l.fill(b, v.Axis.x(to)) {
 			continue
-		} else {
-			if text := cmp.Or(p.node, string(p.phase)); b.Width > letterWidth*float64(min(len(text), 5)) {
-				b.Text = text
-			}
-			l.Bars = append(l.Bars, b)
 		}
 		v.Axis.Has[string(p.phase)] = true
 	}
@@ -190,6 +185,21 @@ func (v *view) draw(periods []period) *lane {
 	slices.Reverse(spoken)
 	l.Spoken = cmp.Or(strings.Join(spoken[:min(len(spoken), maxSpoken)], "; "), "nothing is recorded")
 	return &l
+}
+
+// fill adds a bar that ends at right, and reports whether there is room for it beside the last outage.
+func (l *lane) fill(b bar, right float64) bool {
+	if n := len(l.Marks); n > 0 {
+		b.X = max(b.X, l.Marks[n-1].X+l.Marks[n-1].Width)
+	}
+	if b.Width = right - b.X; b.Width < barWidth {
+		return false
+	}
+	if text := cmp.Or(b.Node, string(b.Phase)); b.Width > letterWidth*float64(min(len(text), 5)) {
+		b.Text = text
+	}
+	l.Bars = append(l.Bars, b)
+	return true
 }
 
 // mark adds an outage. One that would overlap the last widens that, so a lane is light however often a group fails.

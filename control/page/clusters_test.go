@@ -85,7 +85,8 @@ func (s *story) add(name, node string, resources ...string) {
 	}
 	s.Groups = append(s.Groups, g)
 	s.place(name, node)
-	s.tell(cluster.Notice{Timestamp: ago(40 * time.Hour), Kind: "grant", Group: name, Node: node}, "%s starts on %s: first of its nodes that can run it", name, node)
+	s.tell(cluster.Notice{Timestamp: ago(40 * time.Hour), Kind: "grant", Group: name, Node: node},
+		"%s starts on %s: first of its nodes that can run it", name, node)
 	s.tell(cluster.Notice{Timestamp: ago(40*time.Hour) + 90, Kind: "up", Group: name, Node: node}, "%s runs on %s", name, node)
 }
 
@@ -102,7 +103,8 @@ func (s *story) down(at int64, name string) {
 }
 
 func (s *story) up(since, at int64, name, node string) {
-	s.tell(cluster.Notice{Timestamp: at, Kind: "up", Group: name, Node: node, Since: since}, "%s runs on %s, after an outage of %s", name, node, lengthText(at-since))
+	s.tell(cluster.Notice{Timestamp: at, Kind: "up", Group: name, Node: node, Since: since},
+		"%s runs on %s, after an outage of %s", name, node, lengthText(at-since))
 	s.place(name, node)
 }
 
@@ -148,7 +150,8 @@ func (s *story) cutN2(at int64, fails, resource, cause string) {
 	for _, g := range s.Groups {
 		if g.Owner == "n2" {
 			s.down(at, g.Name)
-			s.tell(cluster.Notice{Timestamp: at + 2001, Kind: "grant", Group: g.Name, Node: "n1"}, "%s is taken over from n2 by n1: n2 has been silent for 2s", g.Name)
+			s.tell(cluster.Notice{Timestamp: at + 2001, Kind: "grant", Group: g.Name, Node: "n1"},
+				"%s is taken over from n2 by n1: n2 has been silent for 2s", g.Name)
 			if g.Name != fails {
 				s.up(at, at+2100, g.Name, "n1")
 			}
@@ -220,7 +223,8 @@ func databases() *story {
 	s.move(ago(170*time.Minute), 1200, "shop", "n1")
 	s.add("web", "n2", "10.0.0.100", "ipvs")
 	server := func(address string, state status.ServerState, weight int, reason string) status.Server {
-		return status.Server{Address: netip.MustParseAddrPort(address), State: state, InTable: true, Weight: weight, Configured: 1, Active: 12 * weight, Reason: reason}
+		return status.Server{Address: netip.MustParseAddrPort(address), State: state, InTable: true, Weight: weight, Configured: 1,
+			Active: 12 * weight, Reason: reason}
 	}
 	s.directors = []status.Director{{Name: "www", Group: "web", Resource: "ipvs", Role: status.RoleEverywhere, Services: []status.Service{{
 		Virtual: config.Virtual{Protocol: "tcp", Address: netip.MustParseAddrPort("10.0.0.100:80")}, Weight: 1, Quorum: 1,

@@ -190,7 +190,7 @@ func serverItem(s health.Server) item {
 		it.Name += ","
 	}
 	if s.Connected && s.Lag == 0 && s.Progress == "" {
-		it.State += ", lag < 1s"
+		it.State += ", lag\u00a0<\u00a01s" // not to be wrapped
 	}
 	if s.Trouble == "" && (s.Role == replication.RolePrimary || s.InSync && s.Connected) {
 		it.Tone = good

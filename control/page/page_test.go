@@ -59,7 +59,8 @@ func TestPage(t *testing.T) {
 		t.Errorf("the policy does not fit the page: %s", policy)
 	}
 	page = get(t, New(s.source()), "?still&span=1h").Body.String()
-	if strings.Contains(page, `http-equiv="refresh"`) || !strings.Contains(page, `href="?span=24h&amp;still"`) || !strings.Contains(page, `href="?span=1h">Resume`) {
+	if strings.Contains(page, `http-equiv="refresh"`) || !strings.Contains(page, `href="?span=24h&amp;still"`) ||
+		!strings.Contains(page, `href="?span=1h">Resume`) {
 		t.Error("a paused page refreshes, or its links forget a choice")
 	}
 }

@@ -31,7 +31,7 @@ func TestTimeline(t *testing.T) {
 		"a restart in place":   {notices{at(50, "down", "n1"), after(50, 51, "n1")}, "running", "n1", "50 down 51 n1"},
 		"it stays down":        {notices{at(50, "down", "n1")}, "failed", "n1", "50 down"},
 		"a takeover":           {notices{at(48, "down", "n1"), at(50, "grant", "n2"), after(48, 55, "n2")}, "running", "n2", "48 down 55 n2"},
-		"a move":               {notices{at(47, "release", "n1"), at(48, "down", "n1"), at(50, "grant", "n2"), after(48, 55, "n2")}, "running", "n2", "48 down 55 n2"},
+		"a move":               {notices{at(47, "release", "n1"), at(50, "grant", "n2"), after(48, 55, "n2")}, "running", "n2", "48 down 55 n2"},
 		"one of many":          {notices{many}, "running", "n2", "48 down 52 n2"},
 		"this node was away":   {notices{at(50, "grant", "n2"), at(80, "in", "n1"), at(81, "up", "n2")}, "running", "n2", "50 down 50 n2"},
 		"a start that fails":   {notices{at(48, "down", "n1"), at(50, "grant", "n2"), at(60, "release", "n2")}, "waiting", "", "48 down"},

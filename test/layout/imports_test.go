@@ -42,7 +42,7 @@ var mayImport = map[string][]string{
 	"membership/invitation": {"config", "process"},
 	"control/alerts":        {"config", "cluster", "process", "director"},
 	"control/metrics":       {"cluster", "control/health", "control/alerts", "checks", "director/status"},
-	"control/page":          {"config", "cluster", "control", "control/health", "director/status"},
+	"control/page":          {"config", "cluster", "cluster/placement", "cluster/replication", "control", "control/health", "director/status"},
 	"cmd/haven/drill":       {"config", "cluster", "control", "control/health"},
 	"cmd/haven/drbdhandler": {"config", "cluster", "agents", "process", "control", "control/health"},
 	"cmd/haven/supervisor":  {"cluster", "cmd/instance", "control", "process"},
