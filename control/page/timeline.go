@@ -154,6 +154,8 @@ func (t *timeline) follow(n *cluster.Notice) {
 // up trusts the outage that the node has measured more than the decisions.
 func (t *timeline) up(n *cluster.Notice) {
 	switch last := len(t.periods) - 1; {
+	case t.lost > 0 && t.last().phase == clusterDown:
+		return // this node has not joined again, so it saw that before the outage, whose beginning is an estimate
 	case n.Since > 0:
 		// It ran on between its release and its stop.
 		t.periods = slices.DeleteFunc(t.periods, func(p period) bool { return p.phase == stopped && p.from == t.lost })
