@@ -1,9 +1,10 @@
-# Haven needs Go 1.26, make and git. `make demo` and `make test` need nothing
+# Haven needs Go 1.26 and make. `make demo` and `make test` need nothing
 # else, and no root where user namespaces are allowed. They leave nothing behind.
 
 VERSION := $(shell scripts/version)
-COMMIT := $(shell git log -1 --abbrev=12 --format='-X haven/cmd/version.commit=%h -X haven/cmd/version.date=%cs' 2>/dev/null)
-GOFLAGS_BUILD := -trimpath -buildvcs=false -ldflags "-s -w -X haven/cmd/version.number=$(VERSION) $(COMMIT)"
+GOFLAGS_BUILD := -trimpath -buildvcs=false -ldflags "-s -w -X haven/cmd/version.number=$(VERSION)"
+# What the scenarios upgrade to. apt must take it for the newer one.
+NEXT := 99.0.0-next
 export CGO_ENABLED := 0
 # An ordinary user's PATH lacks the programs that tests run in their namespaces.
 export PATH := $(PATH):/usr/sbin:/sbin
@@ -49,8 +50,13 @@ build: ## havend and haven, static, in bin/
 	go build $(GOFLAGS_BUILD) -o bin/ ./cmd/havend ./cmd/haven
 
 .PHONY: dist
-dist: build ## packages (deb, rpm), archives, container images and repositories, in dist/ (SIGN=KEY signs them)
+dist: build ## packages (deb, rpm), archives, images, repositories, the source and checksums, in dist/ (SIGN=KEY signs them)
 	$(foreach arch,$(ARCHES),GOARCH=$(arch) GOARM=6 go build $(GOFLAGS_BUILD) -o bin/$(arch)/ ./cmd/havend ./cmd/haven &&) VERSION=$(VERSION) scripts/dist dist
+
+.PHONY: pin
+pin: ## writes this version's samples of the formats into testdata/vX.Y.Z, unless it is released (go doc ./test/pinned)
+	@test -z "$$(git tag --list v$(VERSION))" || { echo "$(VERSION) is released: set the next version in cmd/version/VERSION"; exit 1; }
+	HAVEN_PIN=1 go test -count 1 -run '^TestPinned' $$(git grep --untracked -l '^func TestPinned' -- '*_test.go' | xargs dirname | sort -u | sed 's,^,./,')
 
 .PHONY: dist-test
 dist-test: dist ## builds the packages and checks their contents; as root also their installation
@@ -149,6 +155,11 @@ bench-databases: build ## the write outage of the three databases beside Patroni
 	@go build $(GOFLAGS_BUILD) -o bin/databases ./test/databases
 	@bin/databases -bench $(strip $(if $(filter file,$(origin RUNS)),3,$(RUNS))) -only '$(strip $(ONLY))'
 
+.PHONY: bench-pacemaker
+bench-pacemaker: build ## failovers and memory beside Pacemaker with Corosync, each with its defaults, RUNS of each fault, as root
+	@go build $(GOFLAGS_BUILD) -o bin/bench-pacemaker ./test/bench/pacemaker
+	@bin/bench-pacemaker -runs $(strip $(if $(filter file,$(origin RUNS)),5,$(RUNS)))
+
 .PHONY: chaos
 chaos: build ## random faults on real daemons for CHAOS, audited from outside; SEED=n STEPS=n replays a failed cluster
 	@go build $(GOFLAGS_BUILD) -o bin/chaos ./test/chaos
@@ -176,9 +187,9 @@ keepalived-pairs: build ## the same faults on pairs of real keepalived, and on w
 .PHONY: lab-systemd
 lab-systemd: build ## scenarios on containers with a real systemd, as root (SCENARIO=name chooses, KEEP=1 leaves it running)
 	@go build $(GOFLAGS_BUILD) -o bin/play ./test/play
-	@go build $(GOFLAGS_BUILD) -ldflags "-s -w -X haven/cmd/version.number=$(VERSION)-next" -o bin/next/ ./cmd/havend ./cmd/haven
+	@go build $(GOFLAGS_BUILD) -ldflags "-s -w -X haven/cmd/version.number=$(NEXT)" -o bin/next/ ./cmd/havend ./cmd/haven
 	ARCH=$$(go env GOARCH) BIN=bin VERSION=$(VERSION) scripts/package deb bin/haven.deb
-	ARCH=$$(go env GOARCH) BIN=bin/next VERSION=$(VERSION)-next scripts/package deb bin/next/haven.deb
+	ARCH=$$(go env GOARCH) BIN=bin/next VERSION=$(NEXT) scripts/package deb bin/next/haven.deb
 	@bin/play -lab systemd -next bin/next $(if $(KEEP),-keep) $(SCENARIO)
 	$(if $(SCENARIO)$(KEEP),,@$(MAKE) --no-print-directory lab-agent)
 

@@ -30,7 +30,6 @@ jobs:
       - &checkout
         uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # scripts/version counts the commits since the last tag
           persist-credentials: false
       - &trust
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"

@@ -3,32 +3,26 @@ package version
 
 import (
 	"cmp"
+	_ "embed"
 	"runtime"
-	"runtime/debug"
 	"strings"
 )
 
-// Set by `make`. After `go install` they are empty, and the module's version
-// is used.
-var number, commit, date string
+// tree is the one place that names the version: "1.2.3 2026-12-27" for a release and its date, and
+// "1.2.4-dev" between releases.
+//
+//go:embed VERSION
+var tree string
 
-// Number is the release, such as "1.2.3", or "1.2.4-dev7" for the seventh commit after it;
-// "unknown" where it was built without either.
-func Number() string {
-	if build, ok := debug.ReadBuildInfo(); ok && number == "" && build.Main.Version != "(devel)" {
-		return cmp.Or(strings.TrimPrefix(build.Main.Version, "v"), "unknown")
-	}
-	return cmp.Or(number, "unknown")
-}
+// number is set by make, from scripts/version.
+var number string
 
-// Full is the version with the commit, its date and the version of Go, as far as they are known:
-// "1.2.3 (7b7dcef, 2026-12-22, go1.26.8)".
+// Number is the release, such as "1.2.3". Between releases it is "1.2.4-dev"; make adds the time and the
+// name of the commit to that.
+func Number() string { return cmp.Or(number, strings.Fields(tree)[0]) }
+
+// Full is the version with the date of the release, if it is one, and the version of Go:
+// "1.2.3 (2026-12-27, go1.26.8)".
 func Full() string {
-	var known []string
-	for _, s := range []string{commit, date, runtime.Version()} {
-		if s != "" {
-			known = append(known, s)
-		}
-	}
-	return Number() + " (" + strings.Join(known, ", ") + ")"
+	return Number() + " (" + strings.Join(append(strings.Fields(tree)[1:], runtime.Version()), ", ") + ")"
 }

@@ -3,71 +3,73 @@ package version
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
+	"regexp"
 	"runtime"
+	"strings"
 	"testing"
+
+	"haven/test/machine"
 )
 
 func TestFull(t *testing.T) {
-	if got, want := Full(), "unknown ("+runtime.Version()+")"; got != want {
-		t.Errorf("in a test binary: %q, want %q", got, want)
-	}
-	number, commit, date = "1.2.3", "7b7dcef", "2026-12-22"
-	defer func() { number, commit, date = "", "", "" }()
-	if got, want := Full(), "1.2.3 (7b7dcef, 2026-12-22, "+runtime.Version()+")"; got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
-// scripts/version derives the version of a build from the git tags.
-func TestVersionOfATree(t *testing.T) {
-	dir := t.TempDir()
-	script, err := os.ReadFile("../../scripts/version")
-	if err != nil {
-		t.Fatal(err)
-	}
-	run := func(name string, args ...string) string {
-		t.Helper()
-		cmd := exec.Command(name, args...)
-		cmd.Dir = dir
-		cmd.Env = append(os.Environ(), "GIT_CONFIG_GLOBAL=/dev/null", "GIT_CONFIG_NOSYSTEM=1", "GIT_CEILING_DIRECTORIES="+filepath.Dir(dir),
-			"GIT_AUTHOR_NAME=n", "GIT_AUTHOR_EMAIL=e", "GIT_COMMITTER_NAME=n", "GIT_COMMITTER_EMAIL=e")
-		out, err := cmd.CombinedOutput()
-		if err != nil {
-			t.Fatalf("%s %q: %v\n%s", name, args, err, out)
-		}
-		return string(out)
-	}
-	if err := os.Mkdir(filepath.Join(dir, "scripts"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "scripts", "version"), script, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	is := func(want string) {
-		t.Helper()
-		if got := run("scripts/version"); got != want+"\n" {
+	defer func(was string) { tree, number = was, "" }(tree)
+	for _, c := range []struct{ tree, number, want string }{
+		{"1.2.3 2026-12-27\n", "", "1.2.3 (2026-12-27, "},
+		{"1.2.4-dev\n", "", "1.2.4-dev ("},
+		{"1.2.4-dev\n", "1.2.4-dev.7", "1.2.4-dev.7 ("},
+	} {
+		tree, number = c.tree, c.number
+		if got, want := Full(), c.want+runtime.Version()+")"; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	commit := func() { run("git", "commit", "--quiet", "--allow-empty", "-m", "x") }
+}
 
-	is("unknown")
-	run("git", "init", "--quiet")
-	run("git", "add", ".")
-	commit()
-	is("0.0.1-dev1")
-	run("git", "tag", "v1.2.9")
-	is("1.2.9")
-	commit()
-	commit()
-	is("1.2.10-dev2")
-	run("git", "tag", "v1.3.0-rc1")
-	is("1.3.0-rc1")
-	commit()
-	is("1.3.0-rc1.dev1")
-	if err := os.WriteFile(filepath.Join(dir, "scripts", "version"), append(script, '\n'), 0o755); err != nil {
-		t.Fatal(err)
+// The changelog begins with this version and its date, or with Unreleased between releases.
+func TestChangelog(t *testing.T) {
+	want := "## Unreleased"
+	if m := regexp.MustCompile(`^(\d+\.\d+\.\d+(?:-rc\d+)?) (\d{4}-\d\d-\d\d)\n$`).FindStringSubmatch(tree); m != nil {
+		want = "## " + m[1] + " (" + m[2] + ")"
+	} else if !regexp.MustCompile(`^\d+\.\d+\.\d+-dev\n$`).MatchString(tree) {
+		t.Fatalf("VERSION has %q, want a line such as 1.2.3 2026-12-27, or 1.2.4-dev", tree)
 	}
-	is("1.3.0-rc1.dev1+dirty")
+	text, err := os.ReadFile("../../CHANGELOG.md")
+	if got := regexp.MustCompile(`(?m)^## .*`).Find(text); err != nil || string(got) != want {
+		t.Errorf("CHANGELOG.md begins with %q (%v), but cmd/version/VERSION asks for %q", got, err, want)
+	}
+}
+
+// All that a build takes from outside the files is what scripts/version prints. It is the same in a clone
+// and in its archive. test/packages compares the programs and the packages themselves.
+func TestArchiveIsLikeClone(t *testing.T) {
+	if _, err := os.Stat("../../.git"); err != nil {
+		t.Skip("this tree is an archive already")
+	}
+	machine.Need(t, "git")
+	const script = `
+		mkdir -p "$1/clone/scripts" "$1/clone/cmd/version"
+		cp --parents .gitattributes scripts/version scripts/source "$1/clone"
+		cd "$1/clone"
+		echo "$2" >cmd/version/VERSION
+		git init --quiet && git add . && git commit --quiet -m x
+		scripts/source ../first.tar.gz
+		tar -xmf ../first.tar.gz -C ..
+		archive=$(echo ../haven-*)
+		TZ=Asia/Tokyo "$archive/scripts/source" ../second.tar.gz
+		cmp ../first.tar.gz ../second.tar.gz
+		for tree in . "$archive"; do echo $("$tree/scripts/version") $("$tree/scripts/version" epoch); done`
+	for file, want := range map[string]string{
+		"1.2.3 2026-12-27": `^1\.2\.3 1798329600$`,
+		"1.2.4-dev":        `^1\.2\.4-dev\.20270103120000\.g[0-9a-f]{8} 1798977600$`,
+	} {
+		cmd := exec.Command("sh", "-ec", script, "sh", t.TempDir(), file)
+		cmd.Dir = "../.."
+		cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "GIT_CONFIG_NOSYSTEM=1", "GIT_COMMITTER_DATE=2027-01-03T13:00:00+01:00",
+			"GIT_AUTHOR_NAME=n", "GIT_AUTHOR_EMAIL=e", "GIT_COMMITTER_NAME=n", "GIT_COMMITTER_EMAIL=e"}
+		out, err := cmd.CombinedOutput()
+		clone, archive, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
+		if err != nil || clone != archive || !regexp.MustCompile(want).MatchString(clone) {
+			t.Errorf("with %q: %v\n%s\nwant twice: %s", file, err, out, want)
+		}
+	}
 }

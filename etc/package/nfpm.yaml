@@ -4,7 +4,7 @@ name: haven
 version: ${VERSION}
 arch: ${ARCH}
 section: admin
-maintainer: ${MAINTAINER}
+maintainer: The Haven maintainers
 description: |-
   Cluster resource manager for a few Linux machines
   Haven keeps services running: one node owns each group of resources (an

@@ -46,7 +46,7 @@ func TestPackages(t *testing.T) {
 	again := t.TempDir()
 	shell(t, "VERSION=$(../../scripts/version) ../../scripts/dist "+again)
 
-	t.Run("the same commit gives the same bytes", func(t *testing.T) {
+	t.Run("the same source gives the same bytes", func(t *testing.T) {
 		sums := "cd %s && find . -type f | sort | xargs sha256sum"
 		first, second := shell(t, strings.Replace(sums, "%s", before, 1)), shell(t, strings.Replace(sums, "%s", again, 1))
 		if first != second {
@@ -83,6 +83,7 @@ func TestPackages(t *testing.T) {
 			if pages := shell(t, "zcat "+root+"/usr/share/man/*/*.gz"); strings.Contains(pages, "\n.TS\n") {
 				t.Error("a manual page has a table, which does not fit a terminal")
 			}
+			checkLinks(t, root+"/usr/share/doc/haven")
 			for _, name := range []string{"usr/bin/haven", "usr/sbin/havend"} {
 				f, err := elf.Open(filepath.Join(root, name))
 				if err != nil {
@@ -97,15 +98,41 @@ func TestPackages(t *testing.T) {
 	}
 }
 
-// TestPackagesPrograms: the programs do not depend on where and when they are built.
+// TestPackagesPrograms: the source archive builds the same programs, elsewhere and without git.
 func TestPackagesPrograms(t *testing.T) {
 	if os.Getenv("HAVEN_TEST_DIST") == "" {
 		t.Skip("needs the output of make dist: run make dist-test")
 	}
+	if shell(t, "if [ -e ../../.git ]; then git status --porcelain; fi") != "" {
+		t.Skip("the source archive lacks the uncommitted changes")
+	}
 	elsewhere := t.TempDir()
-	shell(t, "tar -C ../.. --exclude=./bin --exclude=./dist -c . | tar -xC "+elsewhere+" --no-same-owner; make -sC "+elsewhere+" build")
+	shell(t, `tar -xmf "$HAVEN_TEST_DIST/haven-$(../../scripts/version).tar.gz" --strip-components=1 -C `+elsewhere+"; make -sC "+elsewhere+" build")
 	for _, name := range []string{"haven", "havend"} {
 		shell(t, "cmp ../../bin/"+name+" "+elsewhere+"/bin/"+name+" >&2")
+	}
+}
+
+// checkLinks checks that the installed pages link to files that are installed too, also to the examples.
+func checkLinks(t *testing.T, doc string) {
+	examples := 0
+	for page := range strings.FieldsSeq(shell(t, "find "+doc+" -name '*.md'")) {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range regexp.MustCompile(`(?:\]\(|src=")([^)#:"]+)[)#"]`).FindAllStringSubmatch(string(text), -1) {
+			target := filepath.Join(filepath.Dir(page), m[1])
+			if _, err := os.Stat(target); err != nil {
+				t.Errorf("%s links to %s: %v", page, m[1], err)
+			}
+			if strings.HasPrefix(target, doc+"/examples/") {
+				examples++
+			}
+		}
+	}
+	if examples < 10 {
+		t.Errorf("only %d links lead to examples", examples)
 	}
 }
 
