@@ -1,0 +1,114 @@
+// Command pacemaker measures Haven beside Debian's Pacemaker with Corosync, one after the other, in the lab
+// with a real systemd. Each keeps one address up, with three votes, its default timing and no fencing.
+// It needs root.
+//
+//	pacemaker [-runs 5]
+//
+// An outage is the longest time without an answer for a client that tries to connect every 5 ms. Memory is the
+// proportional set size of all of a manager's processes on the owner. The lab's nodes share Pacemaker's programs
+// and libraries, but not Haven's, so that figure flatters Pacemaker.
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"syscall"
+	"text/tabwriter"
+
+	"haven/test/lab/nspawn"
+	"haven/test/scenario"
+)
+
+const hosts = `lab systemd
+nodes n1 n2
+witness w1
+client c1
+packages pacemaker pacemaker-cli-utils corosync resource-agents openssh-server
+`
+
+var measurements = []struct {
+	name, unit string
+	take       func(*site, context.Context) (float64, error)
+}{
+	{"memory at rest", "MiB", (*site).memory},
+	{"planned move: outage", "ms", (*site).plannedMove},
+	{"power cut of the owner: outage", "ms", (*site).powerCut},
+}
+
+func main() {
+	runs := flag.Int("runs", 5, "of each measurement")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
+	err := compare(ctx, max(*runs, 1))
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "pacemaker:", err)
+		os.Exit(1)
+	}
+}
+
+func compare(ctx context.Context, runs int) error {
+	ours, err := measure(ctx, haven, runs)
+	if err != nil {
+		return err
+	}
+	theirs, err := measure(ctx, pacemaker, runs)
+	if err != nil {
+		return err
+	}
+	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprint(table, "\n\t\tHaven\t\tPacemaker\t\t\n\truns\tmedian\tworst\tmedian\tworst\tratio\n")
+	for _, m := range measurements {
+		a, b := ours[m.name], theirs[m.name]
+		fmt.Fprintf(table, "%s, %s\t%d\t%.1f\t%.1f\t%.1f\t%.1f\t%.2f\n", m.name, m.unit, runs,
+			median(a), slices.Max(a), median(b), slices.Max(b), median(a)/median(b))
+	}
+	return table.Flush()
+}
+
+// measure takes all measurements of a manager, in a new lab.
+func measure(ctx context.Context, m manager, runs int) (values map[string][]float64, err error) {
+	programs, err := scenario.ReadPrograms("bin/havend", "bin/haven", "etc/systemd/havend.service")
+	if err != nil {
+		return nil, err
+	}
+	setUp, err := scenario.Parse("the set-up of "+m.name, hosts+m.setUp)
+	if err != nil {
+		return nil, err
+	}
+	l, err := nspawn.Open(ctx, setUp.Topology)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, l.Close()) }()
+	var out bytes.Buffer
+	if err := (&scenario.Player{Programs: programs, Out: &out}).Play(ctx, setUp, l); err != nil {
+		return nil, fmt.Errorf("%w\n%s", err, &out)
+	}
+	s, values := &site{Lab: l, manager: m}, map[string][]float64{}
+	for _, what := range measurements {
+		for range runs {
+			if err := s.settle(ctx); err != nil {
+				return nil, fmt.Errorf("%s is not ready: %w", m.name, err)
+			}
+			v, err := what.take(s, ctx)
+			if err != nil {
+				return nil, fmt.Errorf("%s, %s: %w", m.name, what.name, err)
+			}
+			fmt.Printf("%-10s %-31s %7.1f %s\n", m.name, what.name, v, what.unit)
+			values[what.name] = append(values[what.name], v)
+		}
+	}
+	return values, nil
+}
+
+func median(values []float64) float64 {
+	sorted := slices.Sorted(slices.Values(values))
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+}

@@ -1,0 +1,93 @@
+package main
+
+// manager is Haven or Pacemaker, with one address on n1 or n2, a third vote on w1, and no fencing.
+// ready, move and clear are scripts for a node.
+type manager struct {
+	name  string
+	setUp string // steps of a scenario
+	units string // all its processes are in these
+	ready string // succeeds when all three take part, and nothing is under way
+	move  string // %s is the node
+	clear string // takes back what move has left in the configuration
+}
+
+var haven = manager{
+	name: "Haven",
+	setUp: `config
+    cluster = "bench"
+    [nodes]
+    n1 = ["10.77.1.11"]
+    n2 = ["10.77.1.12"]
+    w1 = { addresses = ["10.77.1.13"], witness = true }
+    [groups]
+    web = "n1 10.77.1.100/24"
+start all
+`,
+	units: "havend",
+	ready: "haven status",
+	move:  "haven resource move web %s --wait",
+	clear: "haven resource clear web",
+}
+
+// pacemaker has Debian's default timing. The stickiness keeps the address where it is when a node comes back,
+// as Haven does. Corosync needs the fallback in a container.
+var pacemaker = manager{
+	name: "Pacemaker",
+	setUp: `run n1,n2,w1: systemctl disable havend
+file n1,n2,w1 /etc/corosync/corosync.conf
+    totem {
+      version: 2
+      cluster_name: bench
+    }
+    quorum {
+      provider: corosync_votequorum
+    }
+    nodelist {
+      node {
+        name: n1
+        nodeid: 1
+        ring0_addr: 10.77.1.11
+      }
+      node {
+        name: n2
+        nodeid: 2
+        ring0_addr: 10.77.1.12
+      }
+      node {
+        name: w1
+        nodeid: 3
+        ring0_addr: 10.77.1.13
+      }
+    }
+    logging {
+      to_syslog: yes
+    }
+    system {
+      allow_knet_handle_fallback: yes
+    }
+file n1 /root/web.xml
+    <configuration>
+      <resources>
+        <primitive id="web" class="ocf" provider="heartbeat" type="IPaddr2">
+          <meta_attributes id="m"><nvpair id="m1" name="resource-stickiness" value="100"/></meta_attributes>
+          <instance_attributes id="a">
+            <nvpair id="a1" name="ip" value="10.77.1.100"/>
+            <nvpair id="a2" name="cidr_netmask" value="24"/>
+          </instance_attributes>
+          <operations><op id="o" name="monitor" interval="10s"/></operations>
+        </primitive>
+      </resources>
+      <constraints><rsc_location id="l" rsc="web" node="w1" score="-INFINITY" resource-discovery="never"/></constraints>
+    </configuration>
+run n1,n2,w1: systemctl enable --now corosync pacemaker
+expect within 2m n1: ` + joined + `
+run n1: crm_attribute --name stonith-enabled --update false
+run n1: cibadmin --modify --scope configuration --xml-file /root/web.xml
+`,
+	units: "corosync pacemaker",
+	ready: joined + " && crm_resource --wait",
+	move:  "crm_resource --resource web --move --node %s",
+	clear: "crm_resource --resource web --clear",
+}
+
+const joined = `test "$(cibadmin --query | grep -c ' join="member"')" = 3`
