@@ -203,8 +203,13 @@ func (r *replica) briefed(m *Message, late bool) {
 	if !l.ofWitness() || l.restoring() || m.From != r.follow.from {
 		return
 	}
-	old, s := l.state, readBrief(m.Brief)
-	if s == nil || late && s.Witness.Briefed < old.Witness.Briefed {
+	old := l.state
+	s, err := readBrief(m.Brief)
+	if err != nil { // its vote still helps, so it goes on
+		r.waitReason.explain(r.step, "this witness cannot read the state that %s sends: install the nodes' version of Haven here", m.From)
+		return
+	}
+	if late && s.Witness.Briefed < old.Witness.Briefed {
 		return
 	}
 	w, news, compact := s.Witness, s.History, uint64(0)

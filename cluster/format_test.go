@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"encoding/json"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +22,17 @@ func TestNewerFormatsAreNamed(t *testing.T) {
 	if _, err := readRecord(e); err == nil || !strings.Contains(err.Error(), "entry 7 of the cluster's log was written by a newer Haven (format 9") {
 		t.Errorf("an entry: %v", err)
 	}
+	if _, err := DecodeMessage([]byte(`{"f":9,"from":["n1"]}`)); !errors.Is(err, ErrNewerFormat) {
+		t.Errorf("a message: %v", err)
+	}
+	if _, err := readBrief(mustMarshal(&pb.Snapshot{Data: []byte(`{"format":9}`)})); err == nil || !strings.Contains(err.Error(), "format 9 is newer") {
+		t.Errorf("a brief: %v", err)
+	}
+	if _, err := New(Options{Node: "n1", Boot: "boot", Start: "1", Config: config.Cluster{Name: "one", Keepalive: time.Second, Deadtime: 3 * time.Second,
+		Nodes: []config.Node{{Name: "n1", Votes: 1}}}, Stored: Stored{Identity: Identity{Format: 9, Node: "n1"}}}, Instant{}); err == nil ||
+		!strings.Contains(err.Error(), "newer Haven (format 9") {
+		t.Errorf("a store: %v", err)
+	}
 }
 
 // A newer Haven may add fields without a new format.
@@ -33,6 +45,16 @@ func TestUnknownFieldsAreSkipped(t *testing.T) {
 	}
 	if m, err := DecodeMessage([]byte(`{"f":1,"later":[1],"from":"n1","boot":"b","start":"s"}`)); err != nil || m.From != "n1" {
 		t.Errorf("a message: %+v, %v", m, err)
+	}
+}
+
+// A newer Haven may add kinds of entries and orders that an older one can do without.
+func TestUnknownKindsAreVoid(t *testing.T) {
+	s := newState(config.Cluster{Nodes: []config.Node{{Name: "n1", Votes: 1}}}, "digest", "l")
+	for _, r := range []*record{{Kind: "later", Node: "n1"}, {Kind: recordOrder, Order: &Order{ID: "1", Verb: "later", Node: "n1"}}} {
+		if _, ok := s.apply(2, r); ok {
+			t.Errorf("%+v is carried out", r)
+		}
 	}
 }
 

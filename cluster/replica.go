@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"fmt"
 
 	"haven/config"
 )
@@ -51,6 +52,9 @@ type replica struct {
 }
 
 func newReplica(s *step, obs observer) (*replica, error) {
+	if format := s.opts.Stored.Identity.Format; format > StoreFormat { // it may come from the copy in /run, which the store does not check
+		return nil, fmt.Errorf("the store was written by a newer Haven (format %d, known here: %d): install that version again", format, StoreFormat)
+	}
 	r := &replica{
 		step: s, observer: obs, follow: &following{},
 		file: s.opts.Config, digest: s.opts.Digest, source: s.opts.Source, id: s.opts.Stored.Identity,

@@ -79,16 +79,17 @@ func (r *replica) witnessSnapshot(whole bool, after uint64) *pb.Snapshot {
 	return makeSnapshot(at.Index, at.Term, p)
 }
 
-// readBrief returns the state in a marshalled witnessSnapshot, or nil.
-func readBrief(b []byte) *state {
+// readBrief returns the state in a marshalled witnessSnapshot.
+func readBrief(b []byte) (*state, error) {
 	snap := new(pb.Snapshot)
-	if proto.Unmarshal(b, snap) != nil {
-		return nil
+	if err := proto.Unmarshal(b, snap); err != nil {
+		return nil, err
 	}
-	if s, err := snapshotState(snap); err == nil && s.Witness != nil {
-		return s
+	s, err := snapshotState(snap)
+	if err == nil && s.Witness == nil {
+		return nil, errors.New("it is not meant for a witness")
 	}
-	return nil
+	return s, err
 }
 
 // maxTermJump is how far a witness may raise a node's term at once. A term that overflows would end all elections.

@@ -261,29 +261,19 @@ func catchPanics(path string, f func() error) (err error) {
 
 // read checks everything and returns copies.
 func (s *Store) read(tx *bbolt.Tx) (cluster.Stored, error) {
-	for _, name := range [][]byte{bucketAbout, bucketState, bucketLog, bucketScratch} {
-		if tx.Bucket(name) == nil {
-			return cluster.Stored{}, s.damaged("file", fmt.Errorf("bucket %s is missing", name))
-		}
-	}
-	var what about
-	if ok, err := getJSON(tx.Bucket(bucketAbout), keyAbout, &what); err != nil || !ok {
-		return cluster.Stored{}, s.damaged("file header", errors.Join(err, missing(ok)))
+	if err := s.checkLayout(tx); err != nil {
+		return cluster.Stored{}, err
 	}
 	var stored cluster.Stored
 	state := tx.Bucket(bucketState)
-	if what.Format <= cluster.StoreFormat { // a newer format may encode these differently
-		if _, err := getJSON(state, keyIdentity, &stored.Identity); err != nil {
-			return cluster.Stored{}, s.damaged("identity", err)
-		}
-		if _, err := getJSON(state, keyIntent, &stored.Intent); err != nil {
-			return cluster.Stored{}, s.damaged("intent", err)
-		}
+	if _, err := getJSON(state, keyIdentity, &stored.Identity); err != nil {
+		return cluster.Stored{}, s.damaged("identity", err)
 	}
-	if format := max(what.Format, stored.Identity.Format); format > cluster.StoreFormat {
-		return cluster.Stored{}, fmt.Errorf("%s: %w: its format is %d, this program knows up to %d; "+
-			"start the Haven that wrote it (or a newer one), or move the directory away to come back as a new node",
-			s.path, ErrNewerFormat, format, cluster.StoreFormat)
+	if stored.Identity.Format > cluster.StoreFormat {
+		return cluster.Stored{}, s.newer(stored.Identity.Format)
+	}
+	if _, err := getJSON(state, keyIntent, &stored.Intent); err != nil {
+		return cluster.Stored{}, s.damaged("intent", err)
 	}
 	var err error
 	if stored.Snapshot, _, err = get(state, keySnapshot); err != nil {
@@ -299,6 +289,31 @@ func (s *Store) read(tx *bbolt.Tx) (cluster.Stored, error) {
 		return cluster.Stored{}, s.damaged("list of records", errors.Join(err, errors.New("something is missing or was added")))
 	}
 	return stored, nil
+}
+
+// checkLayout reads the format before all else. A newer one may have other buckets, and must not
+// count as damaged: the daemon would replace the file.
+func (s *Store) checkLayout(tx *bbolt.Tx) error {
+	if header := tx.Bucket(bucketAbout); header != nil {
+		var what about
+		if ok, err := getJSON(header, keyAbout, &what); what.Format > cluster.StoreFormat {
+			return s.newer(what.Format)
+		} else if err != nil || !ok {
+			return s.damaged("file header", errors.Join(err, missing(ok)))
+		}
+	}
+	for _, name := range [][]byte{bucketAbout, bucketState, bucketLog, bucketScratch} {
+		if tx.Bucket(name) == nil {
+			return s.damaged("file", fmt.Errorf("bucket %s is missing", name))
+		}
+	}
+	return nil
+}
+
+func (s *Store) newer(format int) error {
+	return fmt.Errorf("%s: %w: its format is %d, this program knows up to %d; "+
+		"start the Haven that wrote it (or a newer one), or move the directory away to come back as a new node",
+		s.path, ErrNewerFormat, format, cluster.StoreFormat)
 }
 
 // readLog returns the entries of the log, and checks that there is no gap.

@@ -407,7 +407,7 @@ func TestRefusals(t *testing.T) {
 		dir := t.TempDir()
 		s, _ := mustOpen(t, dir)
 		err := s.db.Update(func(tx *bbolt.Tx) error {
-			return putJSON(tx.Bucket(bucketAbout), keyAbout, about{Format: cluster.StoreFormat + 1})
+			return errors.Join(tx.DeleteBucket(bucketLog), putJSON(tx.Bucket(bucketAbout), keyAbout, about{Format: cluster.StoreFormat + 1}))
 		})
 		if err != nil {
 			t.Fatal(err)
