@@ -1,0 +1,13 @@
+package database
+
+import (
+	"testing"
+
+	"haven/test/pinned"
+)
+
+// The next daemon reads these files, and a job outlives the daemon that has started it.
+func TestPinned(t *testing.T) {
+	pinned.JSON(t, map[string]any{"job": job{}, "outcome": outcome{}, "unfinished": unfinished{}})
+	pinned.Lines(t, "roles.txt", pinned.Constants(t, "mark"))
+}

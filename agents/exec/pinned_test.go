@@ -1,0 +1,10 @@
+package exec
+
+import (
+	"testing"
+
+	"haven/test/pinned"
+)
+
+// The next daemon finds the running command by this file.
+func TestPinned(t *testing.T) { pinned.JSON(t, map[string]any{"service": service{}}) }

@@ -1,0 +1,128 @@
+package cluster
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"haven/config/key"
+	"haven/test/pinned"
+)
+
+// What goes over the wire and into the store.
+func TestPinnedFormats(t *testing.T) {
+	pinned.JSON(t, map[string]any{"message": Message{}, "entry": record{Parts: []*record{{Kind: recordGrant}}}, "voters": changeContext{},
+		"snapshot": state{}, "store": Store{}})
+	// Whoever raises one of these must go on writing the old format until all nodes know the new one.
+	pinned.Lines(t, "formats.txt", []string{fmt.Sprintf("message %d, entry %d, snapshot %d", MessageFormat, recordFormat, stateFormat)})
+	var kinds []string
+	for f := range reflect.TypeFor[Message]().Fields() {
+		if k := f.Type.Kind(); k == reflect.Pointer || k == reflect.Slice {
+			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+			kinds = append(kinds, name)
+		}
+	}
+	pinned.Kinds(t, "messages.txt", kinds)
+}
+
+// All nodes must come to the same state, whatever their versions. Each line of entries.jsonl is an entry of the log,
+// and a state that it has been applied to.
+func TestPinnedEntries(t *testing.T) {
+	var today, sampled []string
+	for _, path := range pinned.Files(t, "entries.jsonl") {
+		for i, line := range slices.Collect(strings.Lines(string(pinned.Read(t, path)))) {
+			var sample struct {
+				Index        uint64
+				Entry, State json.RawMessage
+			}
+			if err := json.Unmarshal([]byte(line), &sample); err != nil {
+				t.Fatal(err)
+			}
+			s, err := unmarshalState(sample.State)
+			r, err2 := readRecord(&pb.Entry{Data: sample.Entry})
+			if err := cmp.Or(err, err2); err != nil {
+				t.Fatalf("%s:%d: %v", path, i+1, err)
+			}
+			kind := r.Kind
+			if r.Order != nil {
+				kind += " " + string(r.Order.Verb)
+			}
+			sampled = append(sampled, r.Kind, kind)
+			before := facts(t, s)
+			s.applyEntry(sample.Index, r, func(*record, bool) {})
+			today = append(today, fmt.Sprintf("%s:%d %s", pinned.Name(path), i+1, kind))
+			for _, change := range changedFacts(before, facts(t, s)) {
+				today = append(today, fmt.Sprintf("%s:%d %s: %s", pinned.Name(path), i+1, kind, change))
+			}
+		}
+	}
+	pinned.Lines(t, "effects.txt", today)
+
+	var kinds []string
+	for _, value := range pinned.Constants(t, "record") {
+		if kind, err := strconv.Unquote(value); err == nil {
+			kinds = append(kinds, kind)
+		}
+	}
+	for name, v := range verbs {
+		if v.apply != nil {
+			kinds = append(kinds, recordOrder+" "+string(name))
+		}
+	}
+	for _, kind := range kinds {
+		if !slices.Contains(sampled, kind) {
+			t.Errorf("the entry %q has no sample: add one to entries.jsonl in this version's folder, and run make pin", kind)
+		}
+	}
+}
+
+// facts lists the values of a state, without the sentences, which are for people.
+func facts(t *testing.T, s *state) []string {
+	return slices.DeleteFunc(pinned.Flatten(t, "", json.RawMessage(s.marshal())), func(line string) bool {
+		return strings.Count(line, " ") > 2 || strings.HasPrefix(line, ".history")
+	})
+}
+
+func changedFacts(before, after []string) (changes []string) {
+	for _, line := range after {
+		if !slices.Contains(before, line) {
+			changes = append(changes, line)
+		}
+	}
+	for _, line := range before {
+		path, _, _ := strings.Cut(line, "= ")
+		if !slices.ContainsFunc(after, func(l string) bool { return strings.HasPrefix(l, path) }) {
+			changes = append(changes, path+"is gone")
+		}
+	}
+	return changes
+}
+
+// A node opens the log that a witness has kept for a node of an earlier version.
+func TestPinnedSeals(t *testing.T) {
+	ring := key.NewRing(key.Keys{key.FromSecret([key.Size]byte{1})})
+	r := &replica{step: &step{opts: Options{Sealer: ring}}, id: Identity{Lineage: "lineage"}}
+	sealed := r.sealRaft(&pb.Message{Type: pb.MsgApp.Enum(), LogTerm: new(uint64(2)), Commit: new(uint64(8)),
+		Entries: []*pb.Entry{{Term: new(uint64(3)), Index: new(uint64(8)), Data: []byte("entry")}}})
+	snapshot := &pb.Snapshot{Data: []byte("state"), Metadata: &pb.SnapshotMetadata{Term: new(uint64(2)), Index: new(uint64(7))}}
+	today, _ := json.Marshal(Handover{Snapshot: r.seal(mustMarshal(snapshot), "snapshot"), Entries: sealedList{sealed.GetEntries()[0].GetData()}})
+	for _, line := range pinned.Samples(t, "handover.txt", []string{string(today)}) {
+		var h Handover
+		if err := json.Unmarshal([]byte(line), &h); err != nil {
+			t.Fatal(err)
+		}
+		m, end, err := r.openHandover(&h)
+		if err != nil || end != (Position{Term: 3, Index: 8}) || m.GetCommit() != 8 ||
+			string(m.GetSnapshot().GetData()) != "state" || string(m.GetEntries()[0].GetData()) != "entry" {
+			t.Errorf("%s gives %v, which ends at %v: %v", line, m, end, err)
+		}
+	}
+	pinned.Lines(t, "key-mark.txt", []string{KeyMark(ring)})
+}

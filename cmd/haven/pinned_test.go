@@ -1,0 +1,45 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"haven/cmd/haven/drill"
+	"haven/control/health"
+	"haven/test/pinned"
+)
+
+// What the commands print beside the answers of the API, which package control pins. The exit codes are there too.
+func TestPinnedJSON(t *testing.T) {
+	pinned.JSON(t, map[string]any{"database": health.Database{}, "link": health.Link{}, "metrics": sample{}, "drill": drill.Result{},
+		"join": joinResult{}, "leave": leaveResult{}, "verify": verification{}, "diff": difference{}, "convert": conversion{}, "locate": location{}})
+}
+
+func TestPinnedCommands(t *testing.T) {
+	var today []string
+	var walk func(cmd *cobra.Command)
+	walk = func(cmd *cobra.Command) {
+		path := cmd.CommandPath()
+		today = append(today, path)
+		for _, alias := range cmd.Aliases {
+			today = append(today, strings.TrimSuffix(path, cmd.Name())+alias)
+		}
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			value := ""
+			if f.NoOptDefVal == "" {
+				value = " VALUE"
+			}
+			if today = append(today, path+" --"+f.Name+value); f.Shorthand != "" {
+				today = append(today, path+" -"+f.Shorthand+" is --"+f.Name)
+			}
+		})
+		for _, sub := range cmd.Commands() {
+			walk(sub)
+		}
+	}
+	walk((&cli{}).root())
+	pinned.Lines(t, "commands.txt", today)
+}

@@ -1,0 +1,30 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"haven/config/key"
+	"haven/membership/rotation"
+	"haven/test/pinned"
+)
+
+// The calls between daemons, and what one leaves for the next.
+func TestPinned(t *testing.T) {
+	keys := key.Keys{key.FromSecret([key.Size]byte{1})}
+	pinned.JSON(t, map[string]any{"inspection": inspection{}, "findings": findings{}, "predecessor": predecessor{Keys: keys},
+		"rotate": rotation.Request{}, "rotated": rotation.Answer{}})
+	pinned.Kinds(t, "methods.txt", append(pinned.Constants(t, "method"), "restore "+onlyStale))
+}
+
+func TestPinnedFlags(t *testing.T) {
+	for _, line := range pinned.Samples(t, "flags.txt", []string{
+		"--config c --key k --node n1 --state-dir s --run-dir r --socket s --listen 10.0.0.11:694 --verbose --check",
+		"--heartbeat h --split-brain accepted", "--instance office", "--dir d",
+	}) {
+		if s, code := parse(strings.Fields(line)); s == nil {
+			t.Errorf("havend %s ends with %d", line, code)
+		}
+	}
+	pinned.Lines(t, "exit-codes.txt", pinned.Constants(t, "exit"))
+}

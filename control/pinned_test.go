@@ -1,0 +1,18 @@
+package control
+
+import (
+	"testing"
+
+	"haven/test/pinned"
+)
+
+// The API. A haven speaks it to the daemon of the previous version too, until that is renewed.
+func TestPinned(t *testing.T) {
+	pinned.JSON(t, map[string]any{
+		"status": Report{}, "history": Record{}, "error": Error{}, "director": DirectorReport{}, "diagnosis": Diagnosis{},
+		"configuration": Configuration{}, "apply": ApplyRequest{}, "applied": Applied{}, "invitation": Invitation{}, "rotated": Rotated{},
+		"agents": AgentSummary{}, "agent": AgentInfo{}, "agent-call": AgentCall{}, "agent-run": AgentRun{},
+		"alert-test": AlertTest{}, "alert-tested": AlertTested{}, "outdate": OutdateRequest{}, "outdated": Outdated{},
+		"database-request": DatabaseRequest{}, "database-answer": DatabaseAnswer{},
+	})
+}

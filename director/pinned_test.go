@@ -1,0 +1,10 @@
+package director
+
+import (
+	"testing"
+
+	"haven/test/pinned"
+)
+
+// The next daemon reads this file.
+func TestPinned(t *testing.T) { pinned.JSON(t, map[string]any{"table": &record{}}) }

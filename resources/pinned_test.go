@@ -1,0 +1,16 @@
+package resources
+
+import (
+	"testing"
+
+	"haven/cluster"
+	"haven/config"
+	"haven/test/pinned"
+)
+
+// The next daemon reads these files.
+func TestPinned(t *testing.T) {
+	pinned.JSON(t, map[string]any{"operation": record{}, "doubt": doubt{}, "role": keptRole{}, "standby": standbyResource{}})
+	r := config.Resource{Name: "a/b", Agent: "exec", Args: []string{"x"}, Params: map[string]string{"command": "true"}}
+	pinned.Lines(t, "files.txt", []string{new(Manager).doubtFile(cluster.Operation{Group: "web", Resource: r})})
+}

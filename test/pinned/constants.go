@@ -1,0 +1,118 @@
+package pinned
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// module begins the path of every package of Haven.
+var module = strings.TrimSuffix(reflect.TypeFor[filler]().PkgPath(), "test/pinned")
+
+// Constants returns the values of those constants in the test's package whose type has the given name or, if they have
+// no type of that package, whose names begin with it. A text is in quotes.
+func Constants(t testing.TB, typeOrPrefix string) (values []string) {
+	t.Helper()
+	for _, c := range constantsIn(t, ".") {
+		if name := typeName(c); name == typeOrPrefix || name == "" && strings.HasPrefix(c.Name(), typeOrPrefix) {
+			values = append(values, c.Val().ExactString())
+		}
+	}
+	return values
+}
+
+// pinConstants pins the constants of those types that are Haven's, one type in a line. A constant may get another
+// name, but no value may go, or go to another constant of the sample.
+func pinConstants(t *testing.T, named map[reflect.Type]bool) {
+	t.Helper()
+	names := map[string][]string{} // of the types, by directory
+	for typ := range named {
+		if dir, ok := strings.CutPrefix(typ.PkgPath(), module); ok {
+			names[dir] = append(names[dir], typ.Name())
+		}
+	}
+	today := map[string][]string{} // Name=value, by type
+	for dir, wanted := range names {
+		for _, c := range constantsIn(t, filepath.Join(root(t), dir)) {
+			if slices.Contains(wanted, typeName(c)) {
+				key := filepath.Base(dir) + "." + typeName(c)
+				today[key] = append(today[key], c.Name()+"="+c.Val().ExactString())
+			}
+		}
+	}
+	if len(today) == 0 {
+		return
+	}
+	var lines, all []string
+	for _, key := range slices.Sorted(maps.Keys(today)) {
+		lines, all = append(lines, key+"\t"+strings.Join(today[key], "\t")), append(all, today[key]...)
+	}
+	for _, line := range Samples(t, "constants.txt", lines) {
+		fields := strings.Split(line, "\t")
+		now, ok := today[fields[0]]
+		if !ok {
+			now = all // the type has another name
+		}
+		reportLost(t, "constants.txt, "+fields[0], lostConstants(fields[1:], now))
+	}
+}
+
+// lostConstants returns those of before that are gone, unless a new name has their value.
+func lostConstants(before, now []string) []string {
+	name := func(pair string) string { return pair[:strings.Index(pair, "=")] }
+	return slices.DeleteFunc(missing(before, now), func(lost string) bool {
+		return slices.ContainsFunc(now, func(pair string) bool {
+			return pair[len(name(pair)):] == lost[len(name(lost)):] && !slices.ContainsFunc(before, func(old string) bool { return name(old) == name(pair) })
+		}) && !slices.ContainsFunc(now, func(pair string) bool { return name(pair) == name(lost) })
+	})
+}
+
+func typeName(c *types.Const) string {
+	if named, ok := c.Type().(*types.Named); ok {
+		return named.Obj().Name()
+	}
+	return ""
+}
+
+// constantsIn reads the constants of a package from its source, which is the only list of them.
+func constantsIn(t testing.TB, dir string) (constants []*types.Const) {
+	t.Helper()
+	paths, _ := filepath.Glob(filepath.Join(dir, "*.go")) // fails only for a bad pattern
+	set := token.NewFileSet()
+	var files []*ast.File
+	for _, path := range slices.DeleteFunc(paths, func(p string) bool { return strings.HasSuffix(p, "_test.go") }) {
+		f, err := parser.ParseFile(set, path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, f)
+	}
+	// Without its imports the package has errors, but they leave these constants alone.
+	pkg, _ := (&types.Config{IgnoreFuncBodies: true, Error: func(error) {}}).Check(dir, set, files, nil)
+	for _, name := range pkg.Scope().Names() {
+		if c, ok := pkg.Scope().Lookup(name).(*types.Const); ok {
+			constants = append(constants, c)
+		}
+	}
+	return constants
+}
+
+// root is the top of the repository.
+func root(t testing.TB) string {
+	t.Helper()
+	for dir := "."; len(dir) < 30; dir = filepath.Join(dir, "..") {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			return dir
+		}
+	}
+	t.Fatal("there is no go.mod above the test")
+	return ""
+}
