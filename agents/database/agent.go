@@ -37,10 +37,10 @@ type Agent struct {
 	host    Host
 	cluster atomic.Pointer[config.Cluster]
 
-	mu        sync.Mutex
-	databases map[string]*database // by unit
-	closed    bool
-	keepers   sync.WaitGroup
+	mu          sync.Mutex
+	databases   map[string]*database // by unit
+	closed      bool
+	reconcilers sync.WaitGroup
 }
 
 // Unit is a systemd service. See systemd.Service for its methods.
@@ -244,7 +244,7 @@ func (a *Agent) Close() {
 		d.dismiss("", context.Canceled)
 	}
 	a.mu.Unlock()
-	a.keepers.Wait()
+	a.reconcilers.Wait()
 }
 
 // database returns the server of a resource. There is one for each unit, whatever group names it.

@@ -34,7 +34,7 @@ type database struct {
 	job  Unit // runs a copy or a rewind
 	log  *slog.Logger
 
-	// turn is held by whoever changes the server: the keeper, or an operation.
+	// turn is held by whoever changes the server: the reconciler, or an operation.
 	turn chan struct{}
 	wake chan struct{}
 	disk disk
@@ -45,8 +45,8 @@ type database struct {
 
 	state     sync.Mutex // guards the rest
 	given     assignment
-	end       context.CancelCauseFunc // of the keeper; nil: none runs
-	interrupt context.CancelFunc      // of the keeper's step
+	end       context.CancelCauseFunc // of the reconciler; nil: none runs
+	interrupt context.CancelFunc      // of the reconciler's step
 	insisting bool                    // a new task does not interrupt it
 	waiting   int                     // operations that wait for the turn
 	opened    opened
@@ -208,15 +208,15 @@ func (d *database) setMark(m mark) error {
 // askTime is how long a server has for one answer.
 const askTime = 2 * time.Second
 
-// sight is what one look at the server shows.
-type sight struct {
+// observation is what one look at the server shows.
+type observation struct {
 	State
 	systemd.Processes
 	err error // why it has not answered; nil with RoleStopped
 }
 
 // look asks the server. A server that answers counts, even if it runs outside its unit.
-func (d *database) look(ctx context.Context) (s sight) {
+func (d *database) look(ctx context.Context) (s observation) {
 	limited, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	s.State, s.err = abandon(limited, d.server().Observe)
@@ -250,20 +250,20 @@ var (
 // lives reports whether an error is the server's own answer.
 func lives(err error) bool { return errors.Is(err, ErrBusy) || errors.Is(err, ErrStarting) }
 
-func (s sight) stopped() bool { return s.Role == replication.RoleStopped }
+func (s observation) stopped() bool { return s.Role == replication.RoleStopped }
 
 // dying reports whether the main process has ended, and others are left.
-func (s sight) dying() bool {
+func (s observation) dying() bool {
 	return s.err != nil && s.Main == 0 && s.Any != 0 && !s.Starting
 }
 
 // readOnly reports whether the server has answered that it is no primary.
-func (s sight) readOnly() bool {
+func (s observation) readOnly() bool {
 	return s.Role == replication.RoleReplica || s.Role == replication.RoleDetached
 }
 
 // mayWrite reports whether the server takes writes, or may do so without a further promotion.
-func (d *database) mayWrite(s sight) bool {
+func (d *database) mayWrite(s observation) bool {
 	m := d.mark()
 	return s.Role == replication.RolePrimary || !s.stopped() && (m == markWritable || m == markUnknown && !s.readOnly())
 }
@@ -287,7 +287,7 @@ func abandon[T any](ctx context.Context, f func(context.Context) (T, error)) (T,
 	}
 }
 
-// take interrupts the keeper, and waits for the turn. release gives it back.
+// take interrupts the reconciler, and waits for the turn. release gives it back.
 // Only an urgent caller interrupts a boot.
 func (d *database) take(ctx context.Context, urgent bool) (release func(), err error) {
 	d.state.Lock()
@@ -308,6 +308,6 @@ func (d *database) take(ctx context.Context, urgent bool) (release func(), err e
 		if err == nil {
 			<-d.turn
 		}
-		d.wakeKeeper()
+		d.wakeReconciler()
 	}, err
 }

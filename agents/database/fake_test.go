@@ -124,7 +124,7 @@ func (f *fake) did(want string) {
 	f.calls = nil
 }
 
-// operated is did without the calls of WaitFor: while the server may lead, its keeper gets steps in between the operations, or not.
+// operated is did without the calls of WaitFor: while the server may lead, its reconciler gets steps in between the operations, or not.
 func (f *fake) operated(want string) {
 	f.t.Helper()
 	f.set(func() {

@@ -28,7 +28,7 @@ const (
 )
 
 // monitor judges a server that should be the primary. s is the first look at it.
-func (d *database) monitor(ctx context.Context, s sight) agents.Report {
+func (d *database) monitor(ctx context.Context, s observation) agents.Report {
 	s, hung := d.examine(ctx, s)
 	d.hung.Store(hung != nil)
 	switch {
@@ -69,12 +69,12 @@ func patienceWithin(ctx context.Context) time.Duration {
 }
 
 // settled reports whether a further look would tell no more.
-func (s sight) settled() bool {
+func (s observation) settled() bool {
 	return s.err == nil || s.dying() || errors.Is(s.err, ErrBusy) || errors.Is(s.err, errUnknown)
 }
 
 // examine keeps asking a server that has not answered. It returns the last look, and an error if the server hangs.
-func (d *database) examine(ctx context.Context, s sight) (last sight, hung error) {
+func (d *database) examine(ctx context.Context, s observation) (last observation, hung error) {
 	if s.settled() {
 		return s, nil
 	}

@@ -113,51 +113,51 @@ func (d *database) launch(ctx context.Context, role replication.Role, primary Pe
 }
 
 // attendJob reports on a job, or on data that a job has left unfinished. It returns false if there is neither.
-func (k *keeper) attendJob(ctx context.Context) bool {
+func (rc *reconciler) attendJob(ctx context.Context) bool {
 	limited, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	if k.jobLaunched() {
-		now, err := k.job.Processes(limited)
-		o := k.outcome()
+	if rc.jobLaunched() {
+		now, err := rc.job.Processes(limited)
+		o := rc.outcome()
 		if err != nil || now.Any != 0 || now.Starting {
-			k.report.Role, k.report.Progress = o.Role, o.Progress
-			k.endStalledJob(limited, o)
+			rc.report.Role, rc.report.Progress = o.Role, o.Progress
+			rc.endStalledJob(limited, o)
 			return true
 		}
-		k.attending = attending{}
+		rc.jobProgress = jobProgress{}
 		if !o.Ended {
 			o.Ended, o.Error = true, "it was broken off"
-			_ = writeJSON(k.file("outcome"), o) // otherwise it is resumed
+			_ = writeJSON(rc.file("outcome"), o) // otherwise it is resumed
 		}
-		_ = os.Remove(k.file("job")) // otherwise the next step does
-		k.identity, k.listed, k.nextBoot, k.bootErr, k.began = "", time.Time{}, time.Time{}, nil, time.Now()
-		k.doubtSettings()
+		_ = os.Remove(rc.file("job")) // otherwise the next step does
+		rc.identity, rc.listed, rc.nextBoot, rc.bootErr, rc.began = "", time.Time{}, time.Time{}, nil, time.Now()
+		rc.doubtSettings()
 	}
-	u := k.unfinished()
+	u := rc.unfinished()
 	if u == nil {
 		return false
 	}
-	k.report.Role = replication.RoleStopped
-	o := k.outcome()
-	switch primary, err := k.peer(k.task.Primary); {
+	rc.report.Role = replication.RoleStopped
+	o := rc.outcome()
+	switch primary, err := rc.peer(rc.task.Primary); {
 	case u.Role == replication.RoleRewind:
-		k.needsCopy("a rewind has left its data unusable: %s", cmp.Or(o.Error, "it was broken off"))
+		rc.needsCopy("a rewind has left its data unusable: %s", cmp.Or(o.Error, "it was broken off"))
 	case o.Error != "":
-		k.needsCopy("the copy of the data has failed: %s", o.Error)
-	case k.task.Duty != replication.Follow || err != nil:
-		k.report.Trouble = "the copy of the data is not finished; it goes on when there is a primary"
+		rc.needsCopy("the copy of the data has failed: %s", o.Error)
+	case rc.task.Duty != replication.Follow || err != nil:
+		rc.report.Trouble = "the copy of the data is not finished; it goes on when there is a primary"
 	default: // a reboot has ended it, or the loss of its primary
-		if err := k.launch(ctx, replication.RoleCopying, primary, 0); err != nil {
-			k.needsCopy("the copy of the data cannot go on: %v", err)
+		if err := rc.launch(ctx, replication.RoleCopying, primary, 0); err != nil {
+			rc.needsCopy("the copy of the data cannot go on: %v", err)
 		} else {
-			k.report.Role = replication.RoleCopying
+			rc.report.Role = replication.RoleCopying
 		}
 	}
 	return true
 }
 
-// attending is what the keeper remembers of a running job.
-type attending struct {
+// jobProgress is what the reconciler remembers of a running job.
+type jobProgress struct {
 	orphaned bool // the primary that it began with has ended since
 	progress string
 	since    time.Time // it has shown that progress, with a primary to follow
@@ -168,19 +168,19 @@ const orphanTime = 2 * time.Minute
 
 // endStalledJob ends a job that waits for a primary which is gone. After a power cut there, nothing else would
 // end it. A copy then begins again, from the new primary.
-func (k *keeper) endStalledJob(ctx context.Context, o outcome) {
-	a, follows := &k.attending, k.task.Duty == replication.Follow
-	a.orphaned = a.orphaned || k.task.Duty == replication.Detach || follows && k.task.Primary != o.Primary
+func (rc *reconciler) endStalledJob(ctx context.Context, o outcome) {
+	a, follows := &rc.jobProgress, rc.task.Duty == replication.Follow
+	a.orphaned = a.orphaned || rc.task.Duty == replication.Detach || follows && rc.task.Primary != o.Primary
 	if !a.orphaned || !follows || a.since.IsZero() || a.progress != o.Progress {
 		a.progress, a.since = o.Progress, time.Now()
 	}
-	if time.Since(a.since) < orphanTime || k.job.Kill(ctx) != nil {
+	if time.Since(a.since) < orphanTime || rc.job.Kill(ctx) != nil {
 		return
 	}
-	k.log.Warn("the database server no longer gets data from its former primary: that is broken off", "how", o.Role, "primary", o.Primary)
+	rc.log.Warn("the database server no longer gets data from its former primary: that is broken off", "how", o.Role, "primary", o.Primary)
 	if o.Role == replication.RoleCopying {
 		o.Ended = true
-		_ = writeJSON(k.file("outcome"), o) // otherwise the status names the command
+		_ = writeJSON(rc.file("outcome"), o) // otherwise the status names the command
 	}
 }
 
@@ -188,22 +188,22 @@ func (k *keeper) endStalledJob(ctx context.Context, o outcome) {
 const rewindEvery = 30 * time.Second
 
 // rewind launches a rewind, unless the last one has shown that it does not help.
-func (k *keeper) rewind(ctx context.Context, primary Peer, port uint16, why error) {
-	o := k.outcome()
-	tried := !k.following.rewound.IsZero() || o.NeedsCopy && o.Primary == primary.Node
+func (rc *reconciler) rewind(ctx context.Context, primary Peer, port uint16, why error) {
+	o := rc.outcome()
+	tried := !rc.following.rewound.IsZero() || o.NeedsCopy && o.Primary == primary.Node
 	switch {
 	case tried && o.Role == replication.RoleRewind && (o.NeedsCopy || o.Error == ""):
-		k.needsCopy("%v; a rewind does not help: %s", ErrDiverged, cmp.Or(o.Error, why.Error()))
-	case tried && time.Since(k.following.rewound) < rewindEvery:
-		k.report.Trouble = "its rewind has failed, and is tried again: " + o.Error
+		rc.needsCopy("%v; a rewind does not help: %s", ErrDiverged, cmp.Or(o.Error, why.Error()))
+	case tried && time.Since(rc.following.rewound) < rewindEvery:
+		rc.report.Trouble = "its rewind has failed, and is tried again: " + o.Error
 	default:
-		k.log.Warn("rewinding the database server; what only it has is kept aside", "reason", why)
-		if err := k.launch(ctx, replication.RoleRewind, primary, port); err != nil {
-			k.report.Trouble = "its rewind does not start: " + err.Error()
+		rc.log.Warn("rewinding the database server; what only it has is kept aside", "reason", why)
+		if err := rc.launch(ctx, replication.RoleRewind, primary, port); err != nil {
+			rc.report.Trouble = "its rewind does not start: " + err.Error()
 			return
 		}
-		k.following.rewound, k.report.Role = time.Now(), replication.RoleRewind
-		k.wakeKeeper()
+		rc.following.rewound, rc.report.Role = time.Now(), replication.RoleRewind
+		rc.wakeReconciler()
 	}
 }
 
@@ -262,6 +262,6 @@ func (a *Agent) Restart(ctx context.Context, group string) replication.Duty {
 	}
 	duty := d.assignment().Duty
 	d.restart.Store(duty != replication.Watch)
-	d.wakeKeeper()
+	d.wakeReconciler()
 	return duty
 }

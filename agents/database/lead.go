@@ -18,7 +18,7 @@ const (
 	joinTime = time.Second
 )
 
-// leading is what the keeper remembers while the server is the primary.
+// leading is what the reconciler remembers while the server is the primary.
 type leading struct {
 	serial   uint64 // the assignment that is in force
 	index    uint64 // its task
@@ -31,29 +31,29 @@ type leading struct {
 }
 
 // lead puts WaitFor in force, and watches the replicas.
-func (k *keeper) lead(ctx context.Context) time.Duration {
-	l, server := &k.leading, k.server()
+func (rc *reconciler) lead(ctx context.Context) time.Duration {
+	l, server := &rc.leading, rc.server()
 	limited, cancel := context.WithTimeout(ctx, stepTime)
 	defer cancel()
-	if (time.Since(l.looked) > enforceEvery || k.mark() != markWritable) && !k.leads(ctx) {
-		return stepEvery / 2 // a start wakes the keeper
+	if (time.Since(l.looked) > enforceEvery || rc.mark() != markWritable) && !rc.leads(ctx) {
+		return stepEvery / 2 // a start wakes the reconciler
 	}
-	k.report = l.last // while a primary is too busy to answer, nothing is known to have changed
-	if password := k.password(); l.serial != k.task.serial || l.password != password || time.Since(l.enforced) > enforceEvery {
-		enough := k.insist()
-		err := server.WaitFor(limited, k.task.WaitFor)
+	rc.report = l.last // while a primary is too busy to answer, nothing is known to have changed
+	if password := rc.password(); l.serial != rc.task.serial || l.password != password || time.Since(l.enforced) > enforceEvery {
+		enough := rc.insist()
+		err := server.WaitFor(limited, rc.task.WaitFor)
 		if enough(); err != nil {
 			l.looked, l.serial = time.Time{}, 0
-			return min(k.failed("it cannot be told which replicas to wait for", err), watchEvery)
+			return min(rc.failed("it cannot be told which replicas to wait for", err), watchEvery)
 		}
-		l.fresh = l.fresh || l.index != k.task.Index
-		l.serial, l.index, l.password, l.enforced = k.task.serial, k.task.Index, password, time.Now()
+		l.fresh = l.fresh || l.index != rc.task.Index
+		l.serial, l.index, l.password, l.enforced = rc.task.serial, rc.task.Index, password, time.Now()
 	}
 	// A primary may count a write that its disk does not take. No replica gets that. To go on alone would gain nothing, and prevent the failover.
 	l.replicas.excuse(time.Now(), func() bool {
 		limited, cancel := context.WithTimeout(ctx, askTime)
 		defer cancel()
-		return k.disk.probe(limited, server, true) != nil
+		return rc.disk.probe(limited, server, true) != nil
 	})
 	limited, cancel = context.WithTimeout(ctx, askTime)
 	defer cancel()
@@ -63,44 +63,44 @@ func (k *keeper) lead(ctx context.Context) time.Duration {
 		return watchEvery
 	}
 	// A server that has stopped leading has no replicas either. Reported as alone, it could not be replaced.
-	if len(connected) < len(l.last.Replicas) && !k.leads(ctx) {
+	if len(connected) < len(l.last.Replicas) && !rc.leads(ctx) {
 		return watchEvery
 	}
-	return k.judgeReplicas(server, position, connected)
+	return rc.judgeReplicas(server, position, connected)
 }
 
 // leads looks whether the server is the primary. One that is too busy to answer is, if it was.
-func (k *keeper) leads(ctx context.Context) bool {
-	k.report = replication.Report{}
-	s := k.observe(ctx)
-	if s.Role != replication.RolePrimary && (s.Role != replication.RoleUnknown || s.dying() || k.mark() != markWritable) {
-		k.leading = leading{}
+func (rc *reconciler) leads(ctx context.Context) bool {
+	rc.report = replication.Report{}
+	s := rc.observe(ctx)
+	if s.Role != replication.RolePrimary && (s.Role != replication.RoleUnknown || s.dying() || rc.mark() != markWritable) {
+		rc.leading = leading{}
 		return false
 	}
-	if k.leading.last.Role == "" {
-		k.tell() // the first report on its replicas takes longer
+	if rc.leading.last.Role == "" {
+		rc.tell() // the first report on its replicas takes longer
 	}
-	k.leading.looked, k.leading.last.Role = time.Now(), replication.RolePrimary
+	rc.leading.looked, rc.leading.last.Role = time.Now(), replication.RolePrimary
 	return true
 }
 
 // judgeReplicas reports on the replicas, and returns the time until the next look.
-func (k *keeper) judgeReplicas(server opened, position uint64, connected []Replica) time.Duration {
-	l, now := &k.leading, time.Now()
+func (rc *reconciler) judgeReplicas(server opened, position uint64, connected []Replica) time.Duration {
+	l, now := &rc.leading, time.Now()
 	if l.replicas.advance(now, position) {
-		k.advanced.Store(now.UnixNano())
+		rc.advanced.Store(now.UnixNano())
 	}
 	if l.fresh {
 		l.fresh, l.replicas.goal = false, position
 	}
-	k.report, k.retry = replication.Report{Role: replication.RolePrimary}, 0
-	k.state.Lock()
-	promoted := k.promoted
-	k.state.Unlock()
+	rc.report, rc.retry = replication.Report{Role: replication.RolePrimary}, 0
+	rc.state.Lock()
+	promoted := rc.promoted
+	rc.state.Unlock()
 	missing := func(node string) bool {
 		return !slices.ContainsFunc(connected, func(r Replica) bool { return r.Node == node })
 	}
-	if l.last.Index == 0 && now.Sub(promoted) < joinTime && slices.ContainsFunc(k.task.WaitFor, missing) {
+	if l.last.Index == 0 && now.Sub(promoted) < joinTime && slices.ContainsFunc(rc.task.WaitFor, missing) {
 		return watchSoon / 2
 	}
 	if l.replicas.maxLag = 0; server.replication == config.Asynchronous {
@@ -108,14 +108,14 @@ func (k *keeper) judgeReplicas(server opened, position uint64, connected []Repli
 	}
 	var others []string
 	for _, p := range server.peers {
-		if p.Node != k.Node {
+		if p.Node != rc.Node {
 			others = append(others, p.Node)
 		}
 	}
 	var soon bool
-	k.report.Replicas, soon = l.replicas.judge(now, others, connected, k.task.WaitFor)
-	k.report.Index = l.index
-	if l.last = k.report; soon {
+	rc.report.Replicas, soon = l.replicas.judge(now, others, connected, rc.task.WaitFor)
+	rc.report.Index = l.index
+	if l.last = rc.report; soon {
 		return watchSoon
 	}
 	return watchEvery

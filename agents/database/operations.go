@@ -115,7 +115,7 @@ func (d *database) demote(ctx context.Context) error {
 }
 
 // stopForRestart stops a read-only server that needs a new process.
-func (d *database) stopForRestart(ctx context.Context, s sight) error {
+func (d *database) stopForRestart(ctx context.Context, s observation) error {
 	if !d.restart.Swap(false) || s.stopped() {
 		return nil
 	}

@@ -106,36 +106,36 @@ const verifyEvery = time.Minute
 
 // verifySettings notes whether the server needs haven database prepare. A replica can be in sync without that, and
 // still be useless after a failover, as when it listens only on loopback.
-func (k *keeper) verifySettings(ctx context.Context) {
-	due := time.Since(k.verified) > verifyEvery || k.unfit != "" && time.Since(k.verified) > stepEvery/2
-	if !due || !k.replicates() {
+func (rc *reconciler) verifySettings(ctx context.Context) {
+	due := time.Since(rc.verified) > verifyEvery || rc.unfit != "" && time.Since(rc.verified) > stepEvery/2
+	if !due || !rc.replicates() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	settings, err := abandon(ctx, k.server().Settings)
-	if k.verified = time.Now(); err != nil {
+	settings, err := abandon(ctx, rc.server().Settings)
+	if rc.verified = time.Now(); err != nil {
 		return
 	}
-	k.unfit = ""
+	rc.unfit = ""
 	if settings = writable(settings); len(settings) == 1 {
-		k.unfit = settings[0].Why
+		rc.unfit = settings[0].Why
 	} else if len(settings) > 1 {
-		k.unfit = "its settings are not fit for a failover"
+		rc.unfit = "its settings are not fit for a failover"
 	}
-	k.tell()
+	rc.tell()
 }
 
 // replicates reports whether the server runs as the primary, or is to be its replica.
-func (k *keeper) replicates() bool {
-	return k.task.Duty == replication.Lead && k.report.Role == replication.RolePrimary ||
-		k.task.Duty == replication.Follow && (k.report.Role == replication.RoleReplica || k.report.Role == replication.RoleDetached)
+func (rc *reconciler) replicates() bool {
+	return rc.task.Duty == replication.Lead && rc.report.Role == replication.RolePrimary ||
+		rc.task.Duty == replication.Follow && (rc.report.Role == replication.RoleReplica || rc.report.Role == replication.RoleDetached)
 }
 
 // doubtSettings forgets that the settings were unfit: prepare and copy mend them just before a restart.
-func (k *keeper) doubtSettings() {
-	if k.unfit != "" {
-		k.unfit, k.verified = "", time.Time{}
+func (rc *reconciler) doubtSettings() {
+	if rc.unfit != "" {
+		rc.unfit, rc.verified = "", time.Time{}
 	}
 }
 

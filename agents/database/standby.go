@@ -22,64 +22,64 @@ const (
 )
 
 // detach answers an election.
-func (k *keeper) detach(ctx context.Context) time.Duration {
-	wasPrimary := k.task.Primary == k.Node
-	k.state.Lock()
-	ending := k.ending
-	k.state.Unlock()
-	if wasPrimary && ending == endedByKill && k.task.Index != k.lastReport().Index {
-		k.report.Index, k.report.Role = k.task.Index, replication.RoleStopped
-		k.tell() // what is left of it may hang
+func (rc *reconciler) detach(ctx context.Context) time.Duration {
+	wasPrimary := rc.task.Primary == rc.Node
+	rc.state.Lock()
+	ending := rc.ending
+	rc.state.Unlock()
+	if wasPrimary && ending == endedByKill && rc.task.Index != rc.lastReport().Index {
+		rc.report.Index, rc.report.Role = rc.task.Index, replication.RoleStopped
+		rc.tell() // what is left of it may hang
 	}
-	s := k.observe(ctx)
+	s := rc.observe(ctx)
 	if wasPrimary && s.stopped() && ending != endedInOrder {
-		k.report.Index = k.task.Index
-		if wait := supersedeTime - time.Since(k.began); wait > 0 && len(k.task.InSync) > 0 {
+		rc.report.Index = rc.task.Index
+		if wait := supersedeTime - time.Since(rc.began); wait > 0 && len(rc.task.InSync) > 0 {
 			return wait
 		}
 	}
-	if wasPrimary && s.stopped() && ending == endedInOrder && k.nextBoot.IsZero() {
-		k.answerAtRest(ctx)
+	if wasPrimary && s.stopped() && ending == endedInOrder && rc.nextBoot.IsZero() {
+		rc.answerAtRest(ctx)
 	}
-	s, next, ok := k.runReadOnly(ctx, s)
-	if k.report.Position = (replication.Position{}); !ok {
-		if k.bootErr != nil && s.stopped() {
-			k.report.Index = k.task.Index
+	s, next, ok := rc.runReadOnly(ctx, s)
+	if rc.report.Position = (replication.Position{}); !ok {
+		if rc.bootErr != nil && s.stopped() {
+			rc.report.Index = rc.task.Index
 		}
 		return next
 	}
-	return k.answer(ctx, wasPrimary || k.task.Primary == "")
+	return rc.answer(ctx, wasPrimary || rc.task.Primary == "")
 }
 
 // answer detaches a read-only server, and reports its position if it could be promoted.
-func (k *keeper) answer(ctx context.Context, wasPrimary bool) time.Duration {
+func (rc *reconciler) answer(ctx context.Context, wasPrimary bool) time.Duration {
 	limited, cancel := context.WithTimeout(ctx, stepTime)
 	defer cancel()
-	position, err := k.server().Detach(limited, wasPrimary)
+	position, err := rc.server().Detach(limited, wasPrimary)
 	if err != nil && !errors.Is(err, ErrIncomplete) && !errors.Is(err, ErrDiverged) && !errors.Is(err, ErrNeedsCopy) {
-		return min(k.failed("its position is not known yet", err), stepEvery/8)
+		return min(rc.failed("its position is not known yet", err), stepEvery/8)
 	}
-	k.report.Index, k.report.Role = k.task.Index, replication.RoleDetached
+	rc.report.Index, rc.report.Role = rc.task.Index, replication.RoleDetached
 	if err == nil {
-		err = k.disk.probe(limited, k.server(), false)
+		err = rc.disk.probe(limited, rc.server(), false)
 	}
 	if err != nil {
-		k.report.Trouble = "it cannot be promoted: " + err.Error()
+		rc.report.Trouble = "it cannot be promoted: " + err.Error()
 	} else {
-		k.report.Position = position
+		rc.report.Position = position
 	}
 	return stepEvery / 2
 }
 
 // answerAtRest puts the position of a stopped server into the report, which its boot publishes. So in a
 // planned move the successor is promoted meanwhile. If this node wins instead, its Start waits for the boot.
-func (k *keeper) answerAtRest(ctx context.Context) {
+func (rc *reconciler) answerAtRest(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	server := k.server()
-	if resting, ok := server.Server.(Resting); ok && k.disk.probe(ctx, server, false) == nil {
+	server := rc.server()
+	if resting, ok := server.Server.(Resting); ok && rc.disk.probe(ctx, server, false) == nil {
 		if position := resting.Rest(ctx); position.Known {
-			k.report.Index, k.report.Position = k.task.Index, position
+			rc.report.Index, rc.report.Position = rc.task.Index, position
 		}
 	}
 }
@@ -91,152 +91,152 @@ func (d *database) lastReport() replication.Report {
 }
 
 // runReadOnly works towards a read-only server that answers. If there is none yet, it returns the time until the next step.
-func (k *keeper) runReadOnly(ctx context.Context, s sight) (_ sight, next time.Duration, ok bool) {
-	if writes := s.Role == replication.RolePrimary || k.mark() == markWritable; !s.stopped() && (writes || k.restart.Load()) {
+func (rc *reconciler) runReadOnly(ctx context.Context, s observation) (_ observation, next time.Duration, ok bool) {
+	if writes := s.Role == replication.RolePrimary || rc.mark() == markWritable; !s.stopped() && (writes || rc.restart.Load()) {
 		limited, cancel := context.WithTimeout(ctx, stepTime/2)
 		defer cancel()
 		if writes {
-			k.log.Warn("the database server takes writes, and is not the cluster's primary: demoting it")
+			rc.log.Warn("the database server takes writes, and is not the cluster's primary: demoting it")
 		}
-		if err := k.demote(limited); err != nil && ctx.Err() == nil {
-			if err := k.kill(ctx, err); err != nil {
-				return s, k.failed("it cannot be stopped", err), false
+		if err := rc.demote(limited); err != nil && ctx.Err() == nil {
+			if err := rc.kill(ctx, err); err != nil {
+				return s, rc.failed("it cannot be stopped", err), false
 			}
 		}
-		return s, k.failed("it does not stay read-only", errors.New("check its settings with haven doctor")), false
+		return s, rc.failed("it does not stay read-only", errors.New("check its settings with haven doctor")), false
 	}
 	if s.stopped() {
-		if !k.boot(ctx) {
-			if errors.Is(k.bootErr, ErrNeedsCopy) && k.task.Duty == replication.Follow {
-				k.needsCopy("%v", k.bootErr)
-			} else if k.bootErr != nil {
-				k.report.Trouble = "the server does not start: " + k.bootErr.Error()
+		if !rc.boot(ctx) {
+			if errors.Is(rc.bootErr, ErrNeedsCopy) && rc.task.Duty == replication.Follow {
+				rc.needsCopy("%v", rc.bootErr)
+			} else if rc.bootErr != nil {
+				rc.report.Trouble = "the server does not start: " + rc.bootErr.Error()
 			}
-			return s, min(max(time.Until(k.nextBoot), retrySoon), stepEvery), false
+			return s, min(max(time.Until(rc.nextBoot), retrySoon), stepEvery), false
 		}
-		s = k.observe(ctx)
+		s = rc.observe(ctx)
 	}
 	if s.readOnly() {
-		_ = k.setMark(markReadOnly) // unknown is safe too
+		_ = rc.setMark(markReadOnly) // unknown is safe too
 		return s, 0, true
 	}
-	return s, k.attendSilent(ctx, s), false
+	return s, rc.attendSilent(ctx, s), false
 }
 
 // attendSilent waits for a server that has not answered, and kills one that hangs.
-func (k *keeper) attendSilent(ctx context.Context, s sight) time.Duration {
+func (rc *reconciler) attendSilent(ctx context.Context, s observation) time.Duration {
 	if s.err == nil {
 		return retrySoon
 	}
 	if s.Role == replication.RoleStarting && !suspended(s.Main) {
-		return min(k.failed("it takes no connections yet", s.err), stepEvery/8)
+		return min(rc.failed("it takes no connections yet", s.err), stepEvery/8)
 	}
-	k.tell()
-	s, hung := k.examine(ctx, s)
+	rc.tell()
+	s, hung := rc.examine(ctx, s)
 	if s.dying() { // its unit may wait an hour for the rest
 		hung = errMainEnded
 	}
 	if hung != nil {
-		k.report.Trouble = hung.Error()
-		_ = k.kill(ctx, hung) // the next step sees the result
+		rc.report.Trouble = hung.Error()
+		_ = rc.kill(ctx, hung) // the next step sees the result
 	}
 	if hung != nil || s.err == nil {
 		return retrySoon
 	}
-	return k.failed("it cannot be asked", s.err)
+	return rc.failed("it cannot be asked", s.err)
 }
 
 // boot starts the server if that is due. A server that keeps ending is started less and less often.
-func (k *keeper) boot(ctx context.Context) (started bool) {
-	if time.Now().Before(k.nextBoot) {
+func (rc *reconciler) boot(ctx context.Context) (started bool) {
+	if time.Now().Before(rc.nextBoot) {
 		return false
 	}
-	if k.nextBoot.IsZero() || time.Since(k.nextBoot) > longestBootPause {
-		k.bootPause = 0
+	if rc.nextBoot.IsZero() || time.Since(rc.nextBoot) > longestBootPause {
+		rc.bootPause = 0
 	}
-	defer k.insist()()    // every task that follows needs that server
-	if k.bootErr == nil { // otherwise the report would change with each try
-		k.report.Role = replication.RoleStarting
-		k.tell()
+	defer rc.insist()()    // every task that follows needs that server
+	if rc.bootErr == nil { // otherwise the report would change with each try
+		rc.report.Role = replication.RoleStarting
+		rc.tell()
 	}
-	k.restart.Store(false)
-	k.ended(endedUnknown)
+	rc.restart.Store(false)
+	rc.ended(endedUnknown)
 	limited, cancel := context.WithTimeout(ctx, bootTime)
 	defer cancel()
-	err := k.server().Boot(limited, k.task.Primary != "" && k.task.Primary != k.Node)
-	k.bootPause = min(max(2*k.bootPause, time.Second), longestBootPause)
-	k.nextBoot, k.bootErr = time.Now().Add(k.bootPause), nil
+	err := rc.server().Boot(limited, rc.task.Primary != "" && rc.task.Primary != rc.Node)
+	rc.bootPause = min(max(2*rc.bootPause, time.Second), longestBootPause)
+	rc.nextBoot, rc.bootErr = time.Now().Add(rc.bootPause), nil
 	if err != nil && limited.Err() == nil && !errors.Is(err, ErrStarting) {
-		k.report.Role, k.bootErr = replication.RoleStopped, err
+		rc.report.Role, rc.bootErr = replication.RoleStopped, err
 		return false
 	}
 	return true
 }
 
-// following is what the keeper remembers while it follows one primary.
+// following is what the reconciler remembers while it follows one primary.
 type following struct {
 	address netip.Addr // that is tried first
 	rewound time.Time  // when the last rewind was launched
 }
 
 // follow keeps the server running as a replica.
-func (k *keeper) follow(ctx context.Context) time.Duration {
-	s, next, ok := k.runReadOnly(ctx, k.observe(ctx))
+func (rc *reconciler) follow(ctx context.Context) time.Duration {
+	s, next, ok := rc.runReadOnly(ctx, rc.observe(ctx))
 	if !ok {
 		return next
 	}
 	limited, cancel := context.WithTimeout(ctx, stepTime)
 	defer cancel()
-	primary, err := k.primary()
-	if err == nil && k.task.Identity != "" && s.Identity != "" && k.task.Identity != s.Identity {
+	primary, err := rc.primary()
+	if err == nil && rc.task.Identity != "" && s.Identity != "" && rc.task.Identity != s.Identity {
 		err = ErrForeign
 	}
 	if err == nil {
-		err = k.server().Follow(limited, primary)
+		err = rc.server().Follow(limited, primary)
 	}
 	switch {
 	case errors.Is(err, ErrDiverged):
-		k.rewind(limited, primary, s.Port, err)
+		rc.rewind(limited, primary, s.Port, err)
 	case errors.Is(err, ErrForeign), errors.Is(err, ErrNeedsCopy):
-		k.needsCopy("%v", err)
+		rc.needsCopy("%v", err)
 	case err != nil:
 		if len(primary.Addresses) > 1 && ctx.Err() == nil {
-			k.following.address = primary.Addresses[1]
+			rc.following.address = primary.Addresses[1]
 		}
-		return k.failed("it cannot follow "+k.task.Primary, err)
+		return rc.failed("it cannot follow "+rc.task.Primary, err)
 	default:
-		return k.follows(ctx, s)
+		return rc.follows(ctx, s)
 	}
 	return stepEvery
 }
 
 // follows reports on a server that has been told to follow.
-func (k *keeper) follows(ctx context.Context, s sight) time.Duration {
-	k.report.Index = k.task.Index
-	if s.Role != replication.RoleReplica && k.observe(ctx).Role != replication.RoleReplica {
-		return k.failed("it does not follow "+k.task.Primary, errors.New("it receives nothing"))
+func (rc *reconciler) follows(ctx context.Context, s observation) time.Duration {
+	rc.report.Index = rc.task.Index
+	if s.Role != replication.RoleReplica && rc.observe(ctx).Role != replication.RoleReplica {
+		return rc.failed("it does not follow "+rc.task.Primary, errors.New("it receives nothing"))
 	}
-	k.retry = 0
+	rc.retry = 0
 	limited, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	if err := k.disk.probe(limited, k.server(), false); err != nil && limited.Err() == nil {
-		k.report.Trouble = "it cannot be promoted: " + err.Error()
+	if err := rc.disk.probe(limited, rc.server(), false); err != nil && limited.Err() == nil {
+		rc.report.Trouble = "it cannot be promoted: " + err.Error()
 	}
 	return stepEvery
 }
 
 // primary returns the node to follow. Its first address is the one that has worked so far, unless that link is down.
-func (k *keeper) primary() (Peer, error) {
-	p, err := k.peer(k.task.Primary)
+func (rc *reconciler) primary() (Peer, error) {
+	p, err := rc.peer(rc.task.Primary)
 	if err != nil {
 		return p, err
 	}
-	first := max(slices.Index(p.Addresses, k.following.address), 0)
+	first := max(slices.Index(p.Addresses, rc.following.address), 0)
 	p.Addresses = slices.Concat(p.Addresses[first:], p.Addresses[:first])
-	if up := slices.IndexFunc(p.Addresses, func(a netip.Addr) bool { return k.host.Reaches(a.String()) }); up > 0 {
+	if up := slices.IndexFunc(p.Addresses, func(a netip.Addr) bool { return rc.host.Reaches(a.String()) }); up > 0 {
 		p.Addresses = slices.Concat(p.Addresses[up:], p.Addresses[:up])
 	}
-	k.following.address = p.Addresses[0]
+	rc.following.address = p.Addresses[0]
 	return p, nil
 }
 

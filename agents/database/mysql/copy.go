@@ -146,7 +146,7 @@ func (s *server) fill(ctx context.Context, o *options, as login, from source, wa
 
 // beginLog lets MariaDB's binary log begin at the copy's position, so that it refuses a replica that is older.
 func (c *session) beginLog(ctx context.Context) error {
-	h, err := c.holdings(ctx, status{})
+	h, err := c.transactions(ctx, status{})
 	if err == nil {
 		err = c.run(ctx, "reset slave all")
 	}

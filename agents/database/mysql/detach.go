@@ -15,26 +15,26 @@ import (
 	"haven/process/atomicfile"
 )
 
-// meeting is what a replica knew when it last connected to its primary.
+// lastConnect is what a replica knew when it last connected to its primary.
 //
 // A replica acknowledges a transaction when it is in the relay log, which is not synced. MariaDB also throws that log away at
 // each start, and whenever replication begins anew. So a replica can be trusted only when it has again received all that it may have acknowledged.
-type meeting struct {
-	Server process.ID `json:"server"` // the meeting counts only while this process lives
+type lastConnect struct {
+	Server process.ID `json:"server"` // all this counts only while this process lives
 	Needs  uint64     `json:"needs"`  // it has acknowledged nothing beyond this position
 	Own    uint64     `json:"own"`    // history.madeBy of itself; more are errant transactions
 	Login  string     `json:"login"`  // a digest of the password
 }
 
-func (s *server) meetingFile() string { return filepath.Join(s.Dir, "meeting.json") }
+func (s *server) lastConnectFile() string { return filepath.Join(s.Dir, "last-connect.json") }
 
 // met returns false if the running server has not met a primary.
-func (s *server) met() (m meeting, ok bool) {
-	text, err := os.ReadFile(s.meetingFile())
+func (s *server) lastConnect() (m lastConnect, ok bool) {
+	text, err := os.ReadFile(s.lastConnectFile())
 	return m, err == nil && json.Unmarshal(text, &m) == nil && !m.Server.Ended()
 }
 
-func (s *server) remember(ctx context.Context, m meeting) error {
+func (s *server) remember(ctx context.Context, m lastConnect) error {
 	pid, err := s.Service.PID(ctx)
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func (s *server) remember(ctx context.Context, m meeting) error {
 	if err != nil {
 		return err
 	}
-	return atomicfile.Write(s.meetingFile(), text, 0o600)
+	return atomicfile.Write(s.lastConnectFile(), text, 0o600)
 }
 
 // Detach implements database.Server. A former primary is known by having no primary of its own: Promote resets that.
@@ -82,7 +82,7 @@ func (s *server) detach(ctx context.Context, c *session) (uint64, error) {
 	if !ours(st.link["master_user"]) { // it has acknowledged nothing that the cluster counts on
 		return h.received(), nil
 	}
-	switch m, ok := s.met(); {
+	switch m, ok := s.lastConnect(); {
 	case !ok || h.received() < m.Needs:
 		return 0, fmt.Errorf("%w: it has not caught up with its primary since it was restarted", database.ErrIncomplete)
 	case h.done.madeBy(h.self) > m.Own:

@@ -18,12 +18,12 @@ import (
 // source is a primary as a replica finds it.
 type source struct {
 	database.Peer
-	at       netip.AddrPort
-	identity string
-	serverID string
-	holdings holdings
-	account  string // the one that this replica is to use
-	tls      bool
+	at           netip.AddrPort
+	identity     string
+	serverID     string
+	transactions transactions
+	account      string // the one that this replica is to use
+	tls          bool
 }
 
 // Follow implements database.Server. No server can be rewound, so it returns ErrNeedsCopy for one that has diverged.
@@ -32,7 +32,7 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 		return err
 	}
 	return s.with(ctx, func(c *session, st status) error {
-		h, err := c.holdings(ctx, st)
+		h, err := c.transactions(ctx, st)
 		if err != nil {
 			return err
 		}
@@ -57,9 +57,9 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 }
 
 // follows reports whether the replication runs as attach has left it, and nobody else has written since.
-func (s *server) follows(st status, h holdings, primary database.Peer) bool {
-	m, met := s.met()
-	return met && st.streams() && st.pointsAt(primary) && !st.on("rpl_semi_sync_master_enabled") && h.done.madeBy(h.self) <= m.Own && m.Login == s.loginDigest()
+func (s *server) follows(st status, h transactions, primary database.Peer) bool {
+	m, connected := s.lastConnect()
+	return connected && st.streams() && st.pointsAt(primary) && !st.on("rpl_semi_sync_master_enabled") && h.done.madeBy(h.self) <= m.Own && m.Login == s.loginDigest()
 }
 
 func (s *server) loginDigest() string {
@@ -90,7 +90,7 @@ func (s *server) meet(ctx context.Context, primary database.Peer, port uint16) (
 	if err != nil {
 		return from, err
 	}
-	from.holdings, from.serverID = h, st.vars["server_id"]
+	from.transactions, from.serverID = h, st.vars["server_id"]
 	if from.identity, err = c.identity(ctx); err != nil {
 		return from, err
 	} else if st.on("read_only") || st.link != nil || from.identity == "" {
@@ -142,8 +142,8 @@ func (s *server) attach(ctx context.Context, c *session, from source) error {
 	if _, h, err = c.look(ctx); err != nil {
 		return err
 	}
-	own := max(h.done.madeBy(h.self), from.holdings.done.madeBy(h.self))
-	if err := s.remember(ctx, meeting{Needs: max(h.received(), from.holdings.applied()), Own: own, Login: s.loginDigest()}); err != nil {
+	own := max(h.done.madeBy(h.self), from.transactions.done.madeBy(h.self))
+	if err := s.remember(ctx, lastConnect{Needs: max(h.received(), from.transactions.applied()), Own: own, Login: s.loginDigest()}); err != nil {
 		return err
 	}
 	if err := s.withSpace(ctx, c, func() error { return c.point(ctx, from, s.password()) }); err != nil {
@@ -177,7 +177,7 @@ func (s *server) withSpace(ctx context.Context, c *session, do func() error) err
 }
 
 // admit returns an error unless the server has a part of the primary's history, and nothing else.
-func (s *server) admit(ctx context.Context, c *session, st status, h holdings, from source) error {
+func (s *server) admit(ctx context.Context, c *session, st status, h transactions, from source) error {
 	identity, err := c.identity(ctx)
 	switch {
 	case err != nil:
@@ -192,7 +192,7 @@ func (s *server) admit(ctx context.Context, c *session, st status, h holdings, f
 		return fmt.Errorf("the server has the same server_id as that on %s; give it another one, and restart it", from.Node)
 	}
 	// MySQL lists a commit only when its wait is over. It checks by itself that a replica has no more of the primary's own.
-	more := h.done.tips().union(h.relayed).beyond(from.holdings.done).without(func(s span) bool { return s.madeBy(from.holdings.self) })
+	more := h.done.tips().union(h.relayed).beyond(from.transactions.done).without(func(s span) bool { return s.madeBy(from.transactions.self) })
 	if len(more) > 0 {
 		return fmt.Errorf("%w: it has transactions that the primary has not, among %s", database.ErrNeedsCopy, more)
 	}
@@ -203,7 +203,7 @@ func (s *server) admit(ctx context.Context, c *session, st status, h holdings, f
 }
 
 // hasFollowed reports whether the server has replicated from this node before Haven came, and knows its place by GTIDs.
-func (st status) hasFollowed(ctx context.Context, h holdings, p database.Peer) bool {
+func (st status) hasFollowed(ctx context.Context, h transactions, p database.Peer) bool {
 	if st.link["master_log_file"] == "" || st.link["auto_position"] == "0" || h.applied() == 0 {
 		return false
 	}
@@ -227,11 +227,11 @@ func (st status) broken(thread string) error {
 // acceptOwn lets a former primary fetch transactions of its own that Boot has cut off. MariaDB skips those with its server_id without
 // a word. So until its next start it gets one that none of the missing transactions has. These may have several of its earlier ones,
 // because a session keeps the server_id that it began with.
-func (c *session) acceptOwn(ctx context.Context, h holdings, from source) error {
+func (c *session) acceptOwn(ctx context.Context, h transactions, from source) error {
 	if !c.maria {
 		return nil
 	}
-	missing := from.holdings.done.without(func(s span) bool {
+	missing := from.transactions.done.without(func(s span) bool {
 		return slices.ContainsFunc(h.done, func(o span) bool { return o.domain == s.domain && o.last >= s.last })
 	})
 	own, err := strconv.ParseUint(h.self, 10, 32)
@@ -255,7 +255,7 @@ func (c *session) point(ctx context.Context, from source, password string) error
 	position := "master_auto_position = 1, get_master_public_key = 1, master_retry_count = 100000000"
 	if c.maria {
 		position = "master_use_gtid = slave_pos"
-		h, err := c.holdings(ctx, status{})
+		h, err := c.transactions(ctx, status{})
 		if err != nil {
 			return err
 		}
@@ -282,7 +282,7 @@ func (c *session) awaitStream(ctx context.Context, began uint64, from source) er
 	_, err := process.Await(ctx, 2*time.Second, func() (bool, error) {
 		st, h, err := c.look(ctx)
 		last = st
-		arrives := h.received() > began || began == from.holdings.applied()
+		arrives := h.received() > began || began == from.transactions.applied()
 		return st.streams() && arrives || !st.receives(), errors.Join(err, st.broken("io"), st.broken("sql"))
 	})
 	if err == nil && !last.streams() {

@@ -125,18 +125,18 @@ func (h history) String() string {
 	return strings.Join(words, ",")
 }
 
-// holdings are the transactions of one server.
-type holdings struct {
+// transactions are what one server has applied and received.
+type transactions struct {
 	self    string  // the origin of its own transactions
 	done    history // has been applied, or written here; for MariaDB with the last GTID of each origin
 	relayed history // has been received in full, and perhaps not been applied
 }
 
-func (h holdings) received() uint64 { return h.done.union(h.relayed).size() }
-func (h holdings) applied() uint64  { return h.done.size() }
+func (h transactions) received() uint64 { return h.done.union(h.relayed).size() }
+func (h transactions) applied() uint64  { return h.done.size() }
 
-// holdings reads what has been applied. What has been received is taken from st.
-func (c *session) holdings(ctx context.Context, st status) (h holdings, err error) {
+// transactions reads what has been applied. What has been received is taken from st.
+func (c *session) transactions(ctx context.Context, st status) (h transactions, err error) {
 	query := "select @@server_uuid self, @@global.gtid_executed done"
 	if c.maria {
 		query = "select @@global.server_id self, concat(@@global.gtid_binlog_state, ',', @@global.gtid_slave_pos) done"
@@ -152,12 +152,12 @@ func (c *session) holdings(ctx context.Context, st status) (h holdings, err erro
 	return h, err
 }
 
-// look reads the status, and then the holdings.
-func (c *session) look(ctx context.Context) (status, holdings, error) {
+// look reads the status, and then the transactions.
+func (c *session) look(ctx context.Context) (status, transactions, error) {
 	st, err := c.status(ctx)
 	if err != nil {
-		return st, holdings{}, err
+		return st, transactions{}, err
 	}
-	h, err := c.holdings(ctx, st)
+	h, err := c.transactions(ctx, st)
 	return st, h, err
 }

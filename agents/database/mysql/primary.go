@@ -148,7 +148,7 @@ func (s *server) Replicas(ctx context.Context) (position uint64, replicas []data
 	var st status
 	var semi map[string]string
 	err = s.with(ctx, func(c *session, now status) error {
-		h, err := c.holdings(ctx, now)
+		h, err := c.transactions(ctx, now)
 		if st, position = now, h.applied(); err == nil && st.on("rpl_semi_sync_master_enabled") {
 			semi, err = c.semiSync(ctx)
 		}
@@ -178,7 +178,7 @@ func (s *server) Replicas(ctx context.Context) (position uint64, replicas []data
 
 func (s *server) position(ctx context.Context) (primary status, position uint64, err error) {
 	err = s.with(ctx, func(c *session, st status) error {
-		h, err := c.holdings(ctx, st)
+		h, err := c.transactions(ctx, st)
 		primary, position = st, h.applied()
 		return err
 	})

@@ -12,8 +12,8 @@ import (
 	"haven/config"
 )
 
-// keeper brings the server into the state of its task, step by step, and reports. Only its goroutine uses it.
-type keeper struct {
+// reconciler brings the server into the state of its task, step by step, and reports. Only its goroutine uses it.
+type reconciler struct {
 	*database
 	task   assignment
 	report replication.Report // of the current step
@@ -30,9 +30,9 @@ type keeper struct {
 	bootPause time.Duration
 	bootErr   error // of the last boot
 
-	leading   leading
-	following following
-	attending attending
+	leading     leading
+	following   following
+	jobProgress jobProgress
 }
 
 const (
@@ -53,7 +53,7 @@ const (
 
 var errRemoved = errors.New("the database has left the configuration")
 
-// assign hands a task to the keeper, and starts that if need be.
+// assign hands a task to the reconciler, and starts that if need be.
 func (d *database) assign(group string, r config.Resource, task replication.Task) {
 	d.state.Lock()
 	defer d.state.Unlock()
@@ -61,17 +61,17 @@ func (d *database) assign(group string, r config.Resource, task replication.Task
 	if d.end == nil {
 		var ctx context.Context
 		ctx, d.end = context.WithCancelCause(context.Background())
-		d.keepers.Go(func() { (&keeper{database: d}).run(ctx) })
+		d.reconcilers.Go(func() { (&reconciler{database: d}).run(ctx) })
 	}
 	if d.interrupt != nil && !d.insisting {
 		time.AfterFunc(finishTime, d.interrupt)
 	}
-	d.wakeKeeper()
+	d.wakeReconciler()
 	given := d.given
 	time.AfterFunc(answerTime, func() { d.answerLate(given) })
 }
 
-// dismiss ends the keeper, if it works for that group. An empty name stands for any.
+// dismiss ends the reconciler, if it works for that group. An empty name stands for any.
 func (d *database) dismiss(group string, cause error) {
 	d.state.Lock()
 	defer d.state.Unlock()
@@ -81,7 +81,7 @@ func (d *database) dismiss(group string, cause error) {
 	}
 }
 
-func (d *database) wakeKeeper() {
+func (d *database) wakeReconciler() {
 	select {
 	case d.wake <- struct{}{}:
 	default:
@@ -112,7 +112,7 @@ func (d *database) deliver(task assignment, r replication.Report) {
 	d.host.Report(task.group, r)
 }
 
-// answerLate reports for a keeper that has not got that far: an election must not wait for a server that hangs.
+// answerLate reports for a reconciler that has not got that far: an election must not wait for a server that hangs.
 func (d *database) answerLate(task assignment) {
 	d.state.Lock()
 	defer d.state.Unlock()
@@ -126,126 +126,126 @@ func (d *database) answerLate(task assignment) {
 	d.deliver(task, r)
 }
 
-func (k *keeper) run(ctx context.Context) {
+func (rc *reconciler) run(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, stepTime)
-	if err := errors.Join(k.makeDir(), k.unit.Prepare(limited)); err != nil && ctx.Err() == nil {
-		k.log.Warn("cannot prepare the unit of the database server; its start may take longer", "error", err)
+	if err := errors.Join(rc.makeDir(), rc.unit.Prepare(limited)); err != nil && ctx.Err() == nil {
+		rc.log.Warn("cannot prepare the unit of the database server; its start may take longer", "error", err)
 	}
 	cancel()
 	for ctx.Err() == nil {
 		select {
-		case <-time.After(k.takeStep(ctx)):
-		case <-k.wake:
+		case <-time.After(rc.takeStep(ctx)):
+		case <-rc.wake:
 		case <-ctx.Done():
 		}
 	}
-	if errors.Is(context.Cause(ctx), errRemoved) && k.assignment().group == "" {
-		k.forgetServer()
+	if errors.Is(context.Cause(ctx), errRemoved) && rc.assignment().group == "" {
+		rc.forgetServer()
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTime)
 		defer cancel()
-		if err := k.unit.Release(limited); err != nil {
-			k.log.Warn("cannot remove the drop-in of the database server", "error", err)
+		if err := rc.unit.Release(limited); err != nil {
+			rc.log.Warn("cannot remove the drop-in of the database server", "error", err)
 		}
 	}
 }
 
-// takeStep takes one step when it is the keeper's turn, and returns the time until the next.
-func (k *keeper) takeStep(ctx context.Context) time.Duration {
+// takeStep takes one step when it is the reconciler's turn, and returns the time until the next.
+func (rc *reconciler) takeStep(ctx context.Context) time.Duration {
 	select {
-	case k.turn <- struct{}{}:
-		defer func() { <-k.turn }()
+	case rc.turn <- struct{}{}:
+		defer func() { <-rc.turn }()
 	case <-ctx.Done():
 		return 0
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	k.state.Lock()
-	task, yield := k.given, k.waiting > 0
-	k.interrupt = cancel
-	k.state.Unlock()
+	rc.state.Lock()
+	task, yield := rc.given, rc.waiting > 0
+	rc.interrupt = cancel
+	rc.state.Unlock()
 	if yield || task.group == "" {
 		return stepEvery // the operation wakes it
 	}
-	if task.serial != k.task.serial {
-		k.begin(task)
+	if task.serial != rc.task.serial {
+		rc.begin(task)
 	}
-	k.report = replication.Report{}
-	next := k.step(ctx)
+	rc.report = replication.Report{}
+	next := rc.step(ctx)
 	if ctx.Err() != nil {
 		return 0
 	}
-	k.tell()
-	if time.Since(k.listed) > listEvery && task.Duty != replication.Detach {
+	rc.tell()
+	if time.Since(rc.listed) > listEvery && task.Duty != replication.Detach {
 		limited, cancel := context.WithTimeout(ctx, askTime/2)
 		defer cancel()
-		if aside, err := k.disk.keptAside(limited, k.server()); err == nil {
-			k.aside = aside
+		if aside, err := rc.disk.keptAside(limited, rc.server()); err == nil {
+			rc.aside = aside
 		}
-		k.listed = time.Now()
-		k.tell()
+		rc.listed = time.Now()
+		rc.tell()
 	}
-	k.verifySettings(ctx)
+	rc.verifySettings(ctx)
 	return next
 }
 
 // insist keeps new tasks from interrupting the step, until enough is called.
-func (k *keeper) insist() (enough func()) {
+func (rc *reconciler) insist() (enough func()) {
 	set := func(on bool) {
-		k.state.Lock()
-		defer k.state.Unlock()
-		k.insisting = on
+		rc.state.Lock()
+		defer rc.state.Unlock()
+		rc.insisting = on
 	}
 	set(true)
 	return func() { set(false) }
 }
 
 // begin forgets what belongs to the last task.
-func (k *keeper) begin(task assignment) {
-	if task.Duty != k.task.Duty || task.Primary != k.task.Primary || task.Duty == replication.Detach && task.Index != k.task.Index {
-		k.began, k.nextBoot, k.leading, k.following = time.Now(), time.Time{}, leading{}, following{}
-		k.doubtSettings()
+func (rc *reconciler) begin(task assignment) {
+	if task.Duty != rc.task.Duty || task.Primary != rc.task.Primary || task.Duty == replication.Detach && task.Index != rc.task.Index {
+		rc.began, rc.nextBoot, rc.leading, rc.following = time.Now(), time.Time{}, leading{}, following{}
+		rc.doubtSettings()
 	}
-	k.task, k.retry = task, 0
+	rc.task, rc.retry = task, 0
 }
 
-func (k *keeper) step(ctx context.Context) time.Duration {
+func (rc *reconciler) step(ctx context.Context) time.Duration {
 	switch {
-	case k.task.Duty == replication.Lead:
-		return k.lead(ctx)
-	case k.attendJob(ctx):
-		k.report.Index = k.task.Index
+	case rc.task.Duty == replication.Lead:
+		return rc.lead(ctx)
+	case rc.attendJob(ctx):
+		rc.report.Index = rc.task.Index
 		return stepEvery / 4
-	case k.task.Duty == replication.Detach:
-		return k.detach(ctx)
-	case k.task.Duty == replication.Follow:
-		return k.follow(ctx)
+	case rc.task.Duty == replication.Detach:
+		return rc.detach(ctx)
+	case rc.task.Duty == replication.Follow:
+		return rc.follow(ctx)
 	}
-	if s := k.observe(ctx); s.readOnly() && k.mark() == markUnknown {
-		_ = k.setMark(markReadOnly) // unknown is safe too
+	if s := rc.observe(ctx); s.readOnly() && rc.mark() == markUnknown {
+		_ = rc.setMark(markReadOnly) // unknown is safe too
 	}
-	k.report.Index = k.task.Index
+	rc.report.Index = rc.task.Index
 	return stepEvery
 }
 
 // tell publishes the report as far as the step has got.
-func (k *keeper) tell() {
-	r := k.report
-	r.Engine, r.Identity, r.KeptAside, r.Trouble = k.engine, k.identity, k.aside, without(k.password(), r.Trouble)
-	if r.Trouble == "" && k.unfit != "" && k.replicates() {
-		r.Trouble, r.Remedy = k.unfit, "haven database prepare "+k.task.group
+func (rc *reconciler) tell() {
+	r := rc.report
+	r.Engine, r.Identity, r.KeptAside, r.Trouble = rc.engine, rc.identity, rc.aside, without(rc.password(), r.Trouble)
+	if r.Trouble == "" && rc.unfit != "" && rc.replicates() {
+		r.Trouble, r.Remedy = rc.unfit, "haven database prepare "+rc.task.group
 	}
-	k.publish(k.task, r)
+	rc.publish(rc.task, r)
 }
 
 // observe looks at the server, and notes that in the report.
-func (k *keeper) observe(ctx context.Context) sight { return k.note(k.look(ctx)) }
+func (rc *reconciler) observe(ctx context.Context) observation { return rc.note(rc.look(ctx)) }
 
-func (k *keeper) note(s sight) sight {
-	if k.report.Role = s.Role; s.err == nil && !s.stopped() {
-		k.engine, k.identity = cmp.Or(s.Engine, k.engine), s.Identity
+func (rc *reconciler) note(s observation) observation {
+	if rc.report.Role = s.Role; s.err == nil && !s.stopped() {
+		rc.engine, rc.identity = cmp.Or(s.Engine, rc.engine), s.Identity
 	}
 	if s.Role == replication.RolePrimary {
-		_ = k.setMark(markWritable) // unknown is safe too
+		_ = rc.setMark(markWritable) // unknown is safe too
 	}
 	return s
 }
@@ -254,14 +254,14 @@ func (k *keeper) note(s sight) sight {
 const troubleAfter = 3 * time.Second
 
 // failed notes an error that may pass, and returns the time until the next try.
-func (k *keeper) failed(what string, err error) time.Duration {
-	if k.retry = min(max(k.retry*3/2, retrySoon), stepEvery); time.Since(k.began) > troubleAfter && k.retry > stepEvery/4 {
-		k.report.Trouble = fmt.Sprintf("%s: %v", what, err)
+func (rc *reconciler) failed(what string, err error) time.Duration {
+	if rc.retry = min(max(rc.retry*3/2, retrySoon), stepEvery); time.Since(rc.began) > troubleAfter && rc.retry > stepEvery/4 {
+		rc.report.Trouble = fmt.Sprintf("%s: %v", what, err)
 	}
-	return k.retry
+	return rc.retry
 }
 
 // needsCopy notes a problem that only a new copy of the data mends.
-func (k *keeper) needsCopy(format string, args ...any) {
-	k.report.Trouble, k.report.Remedy = fmt.Sprintf(format, args...), "haven database copy "+k.task.group
+func (rc *reconciler) needsCopy(format string, args ...any) {
+	rc.report.Trouble, rc.report.Remedy = fmt.Sprintf(format, args...), "haven database copy "+rc.task.group
 }
