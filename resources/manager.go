@@ -357,7 +357,7 @@ func (m *Manager) execute(ctx context.Context, op cluster.Operation, a agents.Ag
 	if op.Action == cluster.Start {
 		s.detach = m.detacher(op.Group, op.Resource.Name)
 	}
-	call.Runner = noting{s}
+	call.Runner = shortageScope{s}
 	report, late := m.call(ctx, a, op.Action, call)
 	if op.Action == cluster.Monitor && (report.Outcome == agents.Stopped || report.Outcome == agents.Unable) && m.renewer.handleMissing(ctx, call.Key()) {
 		report, late = m.call(ctx, a, op.Action, call)

@@ -181,16 +181,16 @@ func noResult(op cluster.Operation, err error) string {
 	return fmt.Sprintf("its %s has no result, and is repeated: %v", op.Action, err)
 }
 
-// noting is a scope that remembers a shortage, even if the agent ignores the error.
-type noting struct{ *scope }
+// shortageScope is a scope that remembers a shortage, even if the agent ignores the error.
+type shortageScope struct{ *scope }
 
-func (s noting) Run(ctx context.Context, c process.Command) (process.Output, error) {
+func (s shortageScope) Run(ctx context.Context, c process.Command) (process.Output, error) {
 	out, err := s.scope.Run(ctx, c)
 	_ = s.noteShortage(err)
 	return out, err
 }
 
-func (s noting) Spawn(ctx context.Context, c process.Command) (int, error) {
+func (s shortageScope) Spawn(ctx context.Context, c process.Command) (int, error) {
 	pid, err := s.scope.Spawn(ctx, c)
 	_ = s.noteShortage(err)
 	return pid, err

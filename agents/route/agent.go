@@ -22,7 +22,7 @@ import (
 // Agent is one of the two agents. It works in the network namespace of the process.
 type Agent struct {
 	metadata agents.Metadata
-	*holdings
+	*activeRoutes
 }
 
 var (
@@ -34,9 +34,9 @@ var (
 
 // New returns the agents route and IPsrcaddr. They know of each other's routes.
 func New() (route, source *Agent) {
-	h := &holdings{byDefinition: map[string]map[string]*holding{}, users: map[network.Route]int{}}
+	h := &activeRoutes{byDefinition: map[string]map[string]*activeRoute{}, users: map[network.Route]int{}}
 	timing := agents.Timing{Start: 5 * time.Second, Stop: 5 * time.Second, Monitor: 5 * time.Second, Interval: 5 * time.Second}
-	route = &Agent{holdings: h, metadata: agents.Metadata{
+	route = &Agent{activeRoutes: h, metadata: agents.Metadata{
 		Name:    config.RouteAgent,
 		Summary: "an IPv4 or IPv6 route that moves with its group",
 		Usage:   "route::to::via[::key=value…]",
@@ -50,7 +50,7 @@ func New() (route, source *Agent) {
 			{Name: "metric", Doc: "left out: the route takes precedence over the node's own"},
 		},
 	}}
-	source = &Agent{holdings: h, metadata: agents.Metadata{
+	source = &Agent{activeRoutes: h, metadata: agents.Metadata{
 		Name:    config.SourceAgent,
 		Aliases: []string{config.OCFSourceAgent},
 		Summary: "makes an address the source of the node's own connections",

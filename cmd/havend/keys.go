@@ -76,7 +76,7 @@ func (s *settings) startKeys(before *predecessor) (*key.Ring, error) {
 }
 
 // checkKeyKind keeps a node from starting with a witness key: nobody would hear it.
-func (s *settings) checkKeyKind(b beginning) error {
+func (s *settings) checkKeyKind(b startState) error {
 	if b.keys.IsWitness() && !b.isWitness() {
 		return waitError{"waits for the nodes' key", s.onlyWitnessKey()}
 	}

@@ -98,20 +98,20 @@ func (d *daemon) begin(lease cluster.Instant) error {
 	return nil
 }
 
-// beginning is what a daemon starts with.
-type beginning struct {
+// startState is what a daemon starts with.
+type startState struct {
 	node string
 	core *cluster.Core
 	keys *key.Ring
 	file *reading // nil: it was not needed
 }
 
-func (b beginning) isWitness() bool {
+func (b startState) isWitness() bool {
 	return (&config.Cluster{Nodes: b.core.Members()}).IsWitness(b.node)
 }
 
 // resume makes the core from the store in o or, if that has no cluster, from the file. file may be nil.
-func (s *settings) resume(file *reading, o cluster.Options) (beginning, error) {
+func (s *settings) resume(file *reading, o cluster.Options) (startState, error) {
 	o.Random = func(n int) []byte {
 		b := make([]byte, n)
 		_, _ = rand.Read(b) // never fails
@@ -123,29 +123,29 @@ func (s *settings) resume(file *reading, o cluster.Options) (beginning, error) {
 		before := s.predecessor(o.Boot, id.Node)
 		keys, err := s.startKeys(before)
 		if err != nil {
-			return beginning{}, err
+			return startState{}, err
 		}
 		o.Sealer = keys
 		if core, err := cluster.New(o, membership.Now()); err == nil {
-			return s.recognise(beginning{node: core.Node(), core: core, keys: keys}, before)
+			return s.recognise(startState{node: core.Node(), core: core, keys: keys}, before)
 		} else if !errors.Is(err, cluster.ErrNeedsFile) {
-			return beginning{}, err
+			return startState{}, err
 		}
 	}
 	var err error
 	if file == nil {
 		if file, err = s.loadBetweenLogs(id.Node); err != nil {
-			return beginning{}, err
+			return startState{}, err
 		}
 	}
 	if id.Lineage != "" && id.Node != file.Node {
-		return beginning{}, finalError{s.otherNode(id.Node, "this node is "+file.Node)}
+		return startState{}, finalError{s.otherNode(id.Node, "this node is "+file.Node)}
 	}
 	o.Node, o.Config, o.Digest, o.Source = file.Node, file.Loaded.Cluster, file.Loaded.Digest, file.Loaded.Source.Text
 	keys := key.NewRing(file.keys)
 	o.Sealer = keys
 	core, err := cluster.New(o, membership.Now())
-	return beginning{node: o.Node, core: core, keys: keys, file: file}, err
+	return startState{node: o.Node, core: core, keys: keys, file: file}, err
 }
 
 // loadBetweenLogs reads the files of a node whose store has no log, but may have its name. After a rename the
@@ -165,7 +165,7 @@ func (s *settings) loadBetweenLogs(node string) (*reading, error) {
 
 // recognise makes sure that the store is this machine's. A host name can get
 // lost, and addresses can come late. Only if nothing fits may the store be a copy of another node's.
-func (s *settings) recognise(b beginning, before *predecessor) (beginning, error) {
+func (s *settings) recognise(b startState, before *predecessor) (startState, error) {
 	names := append([]string{b.node}, b.core.FormerNames()...)
 	if s.node != "" && !standsFor(s.node, names) {
 		return b, finalError{s.otherNode(b.node, "--node says "+s.node)}

@@ -13,15 +13,15 @@ import (
 	"haven/config/changeover"
 )
 
-// gauge is how a sensor sets its node attribute: to multiplier for each subject that is well.
-type gauge struct {
+// sensorAttribute is how a sensor sets its node attribute: to multiplier for each subject that is well.
+type sensorAttribute struct {
 	attribute  string
 	subjects   []string // hosts, or an interface
 	multiplier int
 }
 
-func sensorOf(p *primitive) gauge {
-	g := gauge{cmp.Or(p.params.get("name"), "pingd"), strings.Fields(p.params.get("host_list")), max(score(p.params.get("multiplier")), 1)}
+func sensorOf(p *primitive) sensorAttribute {
+	g := sensorAttribute{cmp.Or(p.params.get("name"), "pingd"), strings.Fields(p.params.get("host_list")), max(score(p.params.get("multiplier")), 1)}
 	if p.name() == "ethmonitor" {
 		g.subjects = []string{p.params.get("interface")}
 		g.attribute = cmp.Or(p.params.get("name"), "ethmonitor-"+g.subjects[0])
@@ -29,8 +29,8 @@ func sensorOf(p *primitive) gauge {
 	return g
 }
 
-// sensed is a check that a line needs, with the scores of a node where it passes and fails.
-type sensed struct {
+// scoredCheck is a check that a line needs, with the scores of a node where it passes and fails.
+type scoredCheck struct {
 	*element
 	check       string
 	pass, fails int
@@ -45,24 +45,24 @@ func (c *converter) needSensor(rule *element, v evaluation, subjects []side) {
 		points, _ := v.score(rule)
 		scores = append(scores, points)
 	}
-	var needs []sensed
+	var needs []scoredCheck
 	switch best, worst := scores[0], scores[len(hosts)]; {
 	case best <= worst:
 		c.lose(rule, fmt.Sprintf("%s, which does not prefer the nodes where %s passes", rule, p.id), "let the group need a [checks.NAME]")
 	case slices.ContainsFunc(scores, func(s int) bool { return s != best && s != worst }):
 		for _, host := range hosts {
-			needs = append(needs, sensed{rule, c.sensorCheck(p, "-"+host, []string{host}, 1), (best - worst) / len(hosts), 0, true})
+			needs = append(needs, scoredCheck{rule, c.sensorCheck(p, "-"+host, []string{host}, 1), (best - worst) / len(hosts), 0, true})
 		}
 	default:
 		enough, suffix := len(hosts)-slices.Index(scores, worst)+1, ""
 		if enough > 1 {
 			suffix = "-" + strconv.Itoa(enough)
 		}
-		needs = []sensed{{rule, c.sensorCheck(p, suffix, hosts, enough), best, worst, false}}
+		needs = []scoredCheck{{rule, c.sensorCheck(p, suffix, hosts, enough), best, worst, false}}
 	}
 	for _, s := range subjects {
 		for _, l := range s.lines() {
-			l.sensed = append(l.sensed, needs...)
+			l.scoredChecks = append(l.scoredChecks, needs...)
 		}
 	}
 }
@@ -70,7 +70,7 @@ func (c *converter) needSensor(rule *element, v evaluation, subjects []side) {
 // weigh turns the scores of a line's checks into needs. Its other scores are known by now.
 func (c *converter) weigh(l *line) {
 	best, worst := l.scores[l.Nodes[0]], l.scores[l.Nodes[len(l.Nodes)-1]]
-	for _, s := range l.sensed {
+	for _, s := range l.scoredChecks {
 		need, loss := config.Need{Check: s.check}, s.pass-s.fails
 		switch {
 		case s.fails == -infinity || !s.ranks && plus(best, l.stickiness) < loss && s.pass < infinity:

@@ -90,8 +90,8 @@ func (c *converter) instances() (lines []*line) {
 	return lines
 }
 
-// needClone converts a tie of a line to a clone.
-func (c *converter) needClone(t tie) {
+// needClone converts a relation of a line to a clone.
+func (c *converter) needClone(t relation) {
 	p, l := t.base, t.top.line
 	s := config.ServiceCheck{Name: changeover.Name(p.id), HealthCheck: c.probing(p)}
 	if p.isOCF() {
@@ -103,7 +103,7 @@ func (c *converter) needClone(t tie) {
 			"and does not stop it on a node in standby", p.unit()), "")
 	}
 	l.need(config.Need{Check: c.add(p, s), Strict: !t.order && t.score == infinity})
-	if !slices.ContainsFunc(c.ties, func(o tie) bool { return !o.order && o.score == infinity && o.base == p && o.top.line == l }) {
+	if !slices.ContainsFunc(c.relations, func(o relation) bool { return !o.order && o.score == infinity && o.base == p && o.top.line == l }) {
 		c.warn(t.element, fmt.Sprintf("%s becomes a need: group %s leaves a node where %s fails, if there is a better one", t.element, l.Name, p.id), "")
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// tie is a colocation or an order between two primitives.
-type tie struct {
+// relation is a colocation or an order between two primitives.
+type relation struct {
 	*element
 	order     bool
 	base, top *primitive // top is placed by base, or starts after it
@@ -20,13 +20,13 @@ type side struct {
 	mode       string // a role, or an action
 }
 
-// constraints reads groups, colocations and orders as ties.
+// constraints reads groups, colocations and orders as relations.
 func (c *converter) constraints() {
 	for i, p := range c.primitives {
 		if i > 0 && p.group != nil && p.group == c.primitives[i-1].group {
 			// All earlier ones, since some may be left out.
 			for _, base := range c.primitives[slices.IndexFunc(c.primitives, func(q *primitive) bool { return q.group == p.group }):i] {
-				c.ties = append(c.ties, tie{p.group, false, base, p, infinity}, tie{p.group, true, base, p, infinity})
+				c.relations = append(c.relations, relation{p.group, false, base, p, infinity}, relation{p.group, true, base, p, infinity})
 			}
 		}
 	}
@@ -89,7 +89,7 @@ func (c *converter) colocation(e *element) {
 				c.warn(e, fmt.Sprintf("%s names no role of %s; Haven takes it to mean the Primary", e, s.primitives[i].id), "")
 			}
 		}
-		c.tie(tie{element: e, score: score(e.get("score"))}, base, top)
+		c.addRelations(relation{element: e, score: score(e.get("score"))}, base, top)
 	}
 	if len(e.peek("resource_set")) == 0 {
 		join(c.side(e, e.get("with-rsc"), e.get("with-rsc-role")), c.side(e, e.get("rsc"), e.get("rsc-role")))
@@ -100,7 +100,7 @@ func (c *converter) colocation(e *element) {
 }
 
 func (c *converter) ordering(e *element) {
-	t := tie{element: e, order: true}
+	t := relation{element: e, order: true}
 	if kind, points := e.get("kind"), e.get("score"); kind == "Mandatory" || kind == "" && (points == "" || score(points) > 0) {
 		t.score = infinity
 	}
@@ -120,7 +120,7 @@ func (c *converter) ordering(e *element) {
 		if !symmetrical && !database {
 			c.warn(e, fmt.Sprintf("%s is not symmetrical; Haven always stops in the reverse order of the start", e), "")
 		}
-		c.tie(t, first, then)
+		c.addRelations(t, first, then)
 	}
 	if len(e.peek("resource_set")) == 0 {
 		join(c.side(e, e.get("first"), e.get("first-action")), c.side(e, e.get("then"), e.get("then-action")))
@@ -128,11 +128,11 @@ func (c *converter) ordering(e *element) {
 	c.sets(e, "action", join, join)
 }
 
-func (c *converter) tie(t tie, base, top side) {
+func (c *converter) addRelations(t relation, base, top side) {
 	for _, t.base = range base.primitives {
 		for _, t.top = range top.primitives {
 			if t.base != t.top && (t.order || t.score != 0) {
-				c.ties = append(c.ties, t)
+				c.relations = append(c.relations, t)
 			}
 		}
 	}

@@ -14,11 +14,11 @@ import (
 // line is a group in the making: primitives that Pacemaker keeps on one node.
 type line struct {
 	config.Group
-	members    []*primitive
-	stickiness int
-	priority   int
-	scores     map[string]int // by node
-	sensed     []sensed
+	members      []*primitive
+	stickiness   int
+	priority     int
+	scores       map[string]int // by node
+	scoredChecks []scoredCheck
 }
 
 // groups makes a group of each set of primitives that run together.
@@ -58,7 +58,7 @@ func (c *converter) groups() {
 // leaveDependents leaves out what cannot run because it depends on a disabled resource.
 func (c *converter) leaveDependents() {
 	bases := map[*primitive][]*primitive{}
-	for _, t := range c.ties {
+	for _, t := range c.relations {
 		if t.score == infinity {
 			bases[t.top] = append(bases[t.top], t.base)
 		}
@@ -76,7 +76,7 @@ func (c *converter) leaveDependents() {
 func (c *converter) join() {
 	beside := map[*primitive][]*primitive{}
 	for _, must := range []bool{true, false} {
-		for _, t := range c.ties {
+		for _, t := range c.relations {
 			if t.order || t.score < 0 || t.base.use != inLine || t.top.use != inLine || must != (t.score == infinity) || reaches(beside, t.base, t.top) {
 				continue
 			}
@@ -100,7 +100,7 @@ func (c *converter) join() {
 // arrange puts a line into start order, and names it. Where no order says otherwise, what is placed first starts first, and storage before services.
 func (c *converter) arrange(l *line) {
 	after, placed := map[*primitive][]*primitive{}, map[*primitive][]*primitive{}
-	for _, t := range c.ties {
+	for _, t := range c.relations {
 		if t.order {
 			after[t.top] = append(after[t.top], t.base)
 		} else if t.score > 0 && !t.top.promotable() {
@@ -164,7 +164,7 @@ func (c *converter) inherit(l *line, p *primitive) {
 func (c *converter) rank() {
 	slices.SortStableFunc(c.lines, func(a, b *line) int { return b.priority - a.priority })
 	waits, yields := map[*line][]*line{}, map[*line][]*line{}
-	for _, t := range c.ties {
+	for _, t := range c.relations {
 		if t.order && t.score == infinity {
 			waits[t.top.line] = append(waits[t.top.line], t.base.line)
 		} else if !t.order && t.score < 0 {
@@ -177,10 +177,10 @@ func (c *converter) rank() {
 	c.lines = sorted(c.lines, waits, yields)
 }
 
-// relate converts the ties that do not lie within a line, and reports those that are broken.
+// relate converts the relations that do not lie within a line, and reports those that are broken.
 func (c *converter) relate() {
 	after := map[*line][]*line{}
-	for _, t := range c.ties {
+	for _, t := range c.relations {
 		switch base, top := t.base.line, t.top.line; {
 		case base == nil || top == nil:
 			c.relateOthers(t)
@@ -197,8 +197,8 @@ func (c *converter) relate() {
 	}
 }
 
-// relateOthers handles a tie of something that is in no line.
-func (c *converter) relateOthers(t tie) {
+// relateOthers handles a relation of something that is in no line.
+func (c *converter) relateOthers(t relation) {
 	switch {
 	case t.base.use == device || t.top.use == device: // any node may use a fence device at any time
 	case t.top.use == leftOut && (t.base.use == leftOut || t.kind == "group" || t.top.disabled()): // the resource is reported
@@ -208,7 +208,7 @@ func (c *converter) relateOthers(t tie) {
 		c.loseSome(t.element, fmt.Sprintf("%s: %s runs on all nodes, whatever %s does", t.element, t.top.id, t.base.id),
 			"to order units, write After= and Requires= into the later one; to bind an address that is elsewhere, set net.ipv4.ip_nonlocal_bind")
 	case t.base.use == sensor && t.order: // a group waits for the first results of its checks
-	case t.base.amidLine() || t.top.amidLine(): // the tie holds for the rest of its group
+	case t.base.amidLine() || t.top.amidLine(): // the relation holds for the rest of its group
 	case t.kind != "group":
 		c.loseSome(t.element, fmt.Sprintf("%s, which ties %s to %s: they are not both in groups", t.element, t.top.top(), t.base.top()),
 			"if one needs the other, let its group need a check of the other")
@@ -218,7 +218,7 @@ func (c *converter) relateOthers(t tie) {
 // amidLine reports whether a primitive is a sensor in a group that is no clone.
 func (p *primitive) amidLine() bool { return p.use == sensor && p.group != nil && p.clone == nil }
 
-func (c *converter) apart(t tie) {
+func (c *converter) apart(t relation) {
 	apart, l := config.Apart{Group: t.base.line.Name}, t.top.line
 	if t.score > -infinity {
 		apart.Weight = min(-t.score, config.MaxNeedWeight)
@@ -236,7 +236,7 @@ func (c *converter) apart(t tie) {
 }
 
 // after converts an order between two lines. edges has those that are converted already.
-func (c *converter) after(t tie, edges map[*line][]*line) {
+func (c *converter) after(t relation, edges map[*line][]*line) {
 	base, top := t.base.line, t.top.line
 	switch {
 	case t.score < infinity:
@@ -246,7 +246,7 @@ func (c *converter) after(t tie, edges map[*line][]*line) {
 		c.loseSome(t.element, fmt.Sprintf("%s: group %s already waits for %s", t.element, base.Name, top.Name), "make them one group, or split one of them")
 	case !slices.Contains(edges[top], base):
 		edges[top], top.After = append(edges[top], base), append(top.After, base.Name)
-		if t.top != top.members[0] || !slices.ContainsFunc(c.ties, func(o tie) bool {
+		if t.top != top.members[0] || !slices.ContainsFunc(c.relations, func(o relation) bool {
 			return o.order && o.top == t.top && o.base == base.members[len(base.members)-1]
 		}) {
 			c.warn(t.element, fmt.Sprintf("%s now holds for the whole groups: all of %s waits for all of %s", t.element, top.Name, base.Name), "")

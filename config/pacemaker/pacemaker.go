@@ -34,7 +34,7 @@ type converter struct {
 	attributes map[string]settings     // by node
 	primitives []*primitive            // in the order of the CIB
 	named      map[string][]*primitive // what an id in a constraint stands for
-	ties       []tie
+	relations  []relation
 	lines      []*line
 
 	orders []order // commands that restore what Haven keeps in its state, and not in its file

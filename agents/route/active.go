@@ -15,16 +15,16 @@ import (
 	"haven/network"
 )
 
-// holdings are the resources that run on this node. The methods need mu.
-type holdings struct {
+// activeRoutes are the resources that run on this node. The methods need mu.
+type activeRoutes struct {
 	mu           sync.Mutex
-	byDefinition map[string]map[string]*holding // then by agents.Call.Key; Arm knows only the definition
-	users        map[network.Route]int          // two groups may want the same route
-	problems     atomic.Int32                   // the number of resources that have one
+	byDefinition map[string]map[string]*activeRoute // then by agents.Call.Key; Arm knows only the definition
+	users        map[network.Route]int              // two groups may want the same route
+	problems     atomic.Int32                       // the number of resources that have one
 }
 
-// holding is a running resource.
-type holding struct {
+// activeRoute is a running resource.
+type activeRoute struct {
 	config.Route
 	log     *slog.Logger
 	routes  []network.Route // those that it may have added
@@ -33,22 +33,22 @@ type holding struct {
 
 func definition(r *config.Resource) string { return fmt.Sprint(r.Agent, r.Args, r.Params) }
 
-func (s *holdings) held(c *agents.Call) *holding {
+func (s *activeRoutes) held(c *agents.Call) *activeRoute {
 	return s.byDefinition[definition(&c.Resource)][c.Key()]
 }
 
-func (s *holdings) hold(c *agents.Call, x config.Route) *holding {
+func (s *activeRoutes) hold(c *agents.Call, x config.Route) *activeRoute {
 	if text := definition(&c.Resource); s.held(c) == nil {
 		if s.byDefinition[text] == nil {
-			s.byDefinition[text] = map[string]*holding{}
+			s.byDefinition[text] = map[string]*activeRoute{}
 		}
-		s.byDefinition[text][c.Key()] = &holding{Route: x, log: c.Log.With("group", c.Group, "resource", c.Resource.Name)}
+		s.byDefinition[text][c.Key()] = &activeRoute{Route: x, log: c.Log.With("group", c.Group, "resource", c.Resource.Name)}
 	}
 	return s.held(c)
 }
 
 // adopt is like hold, and takes over the routes that an earlier daemon may have added.
-func (s *holdings) adopt(v *network.View, c *agents.Call, x config.Route) *holding {
+func (s *activeRoutes) adopt(v *network.View, c *agents.Call, x config.Route) *activeRoute {
 	h := s.hold(c, x)
 	if h.routes == nil {
 		h.routes, _ = plan(v, x) // without their interface there are none
@@ -59,7 +59,7 @@ func (s *holdings) adopt(v *network.View, c *agents.Call, x config.Route) *holdi
 	return h
 }
 
-func (s *holdings) release(v *network.View, c *agents.Call, h *holding) error {
+func (s *activeRoutes) release(v *network.View, c *agents.Call, h *activeRoute) error {
 	if err := s.keepOnly(v, h, nil); err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (s *holdings) release(v *network.View, c *agents.Call, h *holding) error {
 	return nil
 }
 
-func (s *holdings) setProblem(h *holding, err error) {
+func (s *activeRoutes) setProblem(h *activeRoute, err error) {
 	if h.problem != nil {
 		s.problems.Add(-1)
 	}
@@ -81,7 +81,7 @@ func (s *holdings) setProblem(h *holding, err error) {
 }
 
 // ensure adds the routes that the resource needs now, and then removes those that it no longer needs.
-func (s *holdings) ensure(v *network.View, h *holding, lifetime agents.Lifetime) (added bool, err error) {
+func (s *activeRoutes) ensure(v *network.View, h *activeRoute, lifetime agents.Lifetime) (added bool, err error) {
 	defer func() { s.setProblem(h, err) }()
 	wanted, err := plan(v, h.Route)
 	if err != nil {
@@ -115,7 +115,7 @@ func explain(v *network.View, x config.Route, err error) error {
 }
 
 // keepOnly gives up the resource's other routes, and removes those that have no other user.
-func (s *holdings) keepOnly(v *network.View, h *holding, keep []network.Route) error {
+func (s *activeRoutes) keepOnly(v *network.View, h *activeRoute, keep []network.Route) error {
 	for i := len(h.routes) - 1; i >= 0; i-- {
 		r := h.routes[i]
 		if slices.Contains(keep, r) {
@@ -136,7 +136,7 @@ func (s *holdings) keepOnly(v *network.View, h *holding, keep []network.Route) e
 
 // remove removes a route. To the kernel a missing source or metric means any, so it may take a similar
 // route of another resource instead. Then that one is put back.
-func (s *holdings) remove(v *network.View, r network.Route) error {
+func (s *activeRoutes) remove(v *network.View, r network.Route) error {
 	var similar []network.Route
 	for o := range s.users {
 		if o != r && o.To == r.To && o.Table == r.Table && r.To.Addr().Is4() && v.HasRoute(o) {
@@ -154,7 +154,7 @@ func (s *holdings) remove(v *network.View, r network.Route) error {
 }
 
 // verify returns an error if an IPv4 route is missing. Each Arm has just added the IPv6 routes.
-func (h *holding) verify(v *network.View) error {
+func (h *activeRoute) verify(v *network.View) error {
 	wanted, err := plan(v, h.Route)
 	for _, r := range wanted {
 		if r.To.Addr().Is4() && !v.HasRoute(r) {
