@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"haven/cluster"
 )
 
 // Link is one path to one other node.
@@ -91,4 +93,38 @@ func explain(links []Link, node string) (what, fix string) {
 		}
 	}
 	return what, fix
+}
+
+// DownLinks returns the links that are down, except those to absent nodes, which are reported as a
+// problem of the node.
+func DownLinks(s cluster.Status, links []Link) []Link {
+	var down []Link
+	for _, l := range links {
+		away := slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool {
+			return n.Name == l.Peer && (n.State == cluster.NodeOffline || n.State == cluster.NodeLeft || n.State == cluster.NodeFenced)
+		})
+		if !l.Up && !away {
+			down = append(down, l)
+		}
+	}
+	return down
+}
+
+// reducedMTU reports links that lose large packets. It merges peers with the same limits.
+func (a *assessment) reducedMTU() {
+	var reported []Link
+	for _, l := range a.links {
+		alike := func(o Link) bool { return o.Link == l.Link && o.PathMTU == l.PathMTU && o.MTU == l.MTU }
+		if !l.LosesLargePackets() {
+			continue
+		} else if i := slices.IndexFunc(reported, alike); i >= 0 {
+			reported[i].Peer += ", " + l.Peer
+		} else {
+			reported = append(reported, l)
+		}
+	}
+	for _, l := range reported {
+		what, fix := l.Explain()
+		a.add(Warn, fmt.Sprintf("link %d (%s): %s", l.Link, l.Local, what), fix)
+	}
 }

@@ -138,3 +138,107 @@ func Present(n cluster.NodeStatus) bool {
 	}
 	return false
 }
+
+// leftovers reports resources that no group stands for any more, so that nothing keeps them from a second start.
+func (a *assessment) leftovers(n cluster.NodeStatus) {
+	if len(n.Leftovers) > 0 {
+		a.add(Crit, fmt.Sprintf("%s could not be stopped on %s, and the configuration in force has no such group: do not start it elsewhere",
+			phrase.And(n.Leftovers), n.Name), fmt.Sprintf("on %s: stop it by hand, then: haven node renew", n.Name))
+	}
+}
+
+func (a *assessment) node(n cluster.NodeStatus) {
+	if n.NoPing {
+		a.add(Warn, fmt.Sprintf("node %s reaches none of the ping hosts: it takes no group over", n.Name),
+			"check its network: the switch, the gateway, ping in the configuration")
+	}
+	a.clock(n)
+	switch {
+	case n.Fencing != nil:
+		return // reported already
+	case a.keptOut(n):
+		return
+	case n.Forgotten && !Present(n):
+		a.addAbsent(n, fmt.Sprintf("node %s was declared lost, and has not come back", n.Name),
+			"to bring it back, run on it: systemctl start havend; or take it out of the file, then: haven configure apply FILE")
+		return
+	case n.Fenced && !Present(n):
+		a.add(Warn, fmt.Sprintf("node %s has been fenced, and has not come back", n.Name),
+			"haven history shows why; fix the cause, then power the node on; if it is lost for good, a new machine of that name replaces it with haven join")
+		return
+	}
+	if !a.status.Quorum && !NotFormed(a.status) && n.Name != a.status.Node {
+		return // unknown without quorum, which is reported already
+	}
+	switch n.State {
+	case cluster.NodeRestarting:
+		text := fmt.Sprintf("the daemon of node %s keeps restarting, %s within a minute", n.Name, phrase.Times(n.Starts))
+		if n.Ended != "" {
+			text += ": " + n.Ended
+		}
+		a.addAbsent(n, text, "on that node: journalctl -u havend -n 50; its groups keep running")
+	case cluster.NodeOffline:
+		a.offline(n)
+	case cluster.NodeLeft:
+		a.addAbsent(n, fmt.Sprintf("node %s has shut down", n.Name), "power it on; if only its daemon was stopped, run on it: systemctl start havend")
+	case cluster.NodeLeaving:
+		a.add(Warn, fmt.Sprintf("node %s is shutting down", n.Name), "")
+	case cluster.NodePending:
+		if NotFormed(a.status) {
+			return // every node is pending then
+		}
+		a.addAbsent(n, fmt.Sprintf("node %s is heard but not in the cluster yet", n.Name), "if this persists, run on it: journalctl -u havend")
+	}
+}
+
+// clock reports a node whose clock differs from the coordinator's.
+func (a *assessment) clock(n cluster.NodeStatus) {
+	if n.ClockAhead != 0 && Present(n) {
+		way := "ahead of"
+		if n.ClockAhead < 0 {
+			way = "behind"
+		}
+		off := time.Duration(max(n.ClockAhead, -n.ClockAhead)) * time.Millisecond
+		a.add(Warn, fmt.Sprintf("the clock of node %s is %s %s that of %s: times in the history cannot be compared (Haven's decisions do not depend on it)",
+			n.Name, phrase.Duration(off.Round(time.Second)), way, a.status.Coordinator),
+			"run timedatectl on both; then check the time service, for example with chronyc tracking")
+	}
+}
+
+// keptOut reports a node that counts as off, but whose daemon runs again and is not understood: it may have
+// missed a change of the key.
+func (a *assessment) keptOut(n cluster.NodeStatus) bool {
+	off := n.State == cluster.NodeLeft || (n.Fenced || n.Forgotten) && !Present(n)
+	if !off || !a.status.Quorum || !slices.ContainsFunc(a.links, func(l Link) bool { return l.Peer == n.Name && l.rejects() }) {
+		return false
+	}
+	what, fix := explain(a.links, n.Name)
+	a.add(Warn, fmt.Sprintf("node %s is back, but is kept out: %s", n.Name, what), fix)
+	return true
+}
+
+// offline reports a silent node, with the cause if it is known.
+func (a *assessment) offline(n cluster.NodeStatus) {
+	text := fmt.Sprintf("node %s is offline", n.Name)
+	if n.Silent > 0 {
+		text += ", silent for " + phrase.Duration(time.Duration(n.Silent)*time.Millisecond)
+	}
+	if n.Ended != "" {
+		a.addAbsent(n, text+"; its daemon has ended: "+n.Ended, "on that node: fix the cause, then: systemctl start havend")
+		return
+	}
+	if what, fix := explain(a.links, n.Name); what != "" {
+		a.addAbsent(n, text+": "+what, fix)
+		return
+	}
+	a.addAbsent(n, text, "is it powered on? then run systemctl start havend on it, which also stops resources left by a dead daemon; on this node: haven link")
+}
+
+// addAbsent warns of a node whose daemon takes no part. The remedies name havend.service, and
+// nobody else knows whether a witness has that unit.
+func (a *assessment) addAbsent(n cluster.NodeStatus, text, fix string) {
+	if n.Witness {
+		fix += "; a witness may run as havend@NAME or without systemd instead, and haven status there says which"
+	}
+	a.add(Warn, text, fix)
+}

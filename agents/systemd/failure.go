@@ -1,0 +1,88 @@
+package systemd
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"haven/config/phrase"
+	"haven/process"
+)
+
+// describe formats the state as systemctl does.
+func (s state) describe() string {
+	text := s.Active
+	if s.Sub != "" && s.Sub != s.Active {
+		text += " (" + s.Sub + ")"
+	}
+	if s.Job != 0 {
+		text += ", job " + strconv.Itoa(int(s.Job))
+	}
+	return text
+}
+
+// failureDetail returns a suffix for a reason: the result of the start, and the unit's journal since then.
+func (a *Agent) failureDetail(ctx context.Context, runner process.Runner, s state, since time.Time) string {
+	var b strings.Builder
+	switch {
+	case !s.down():
+		fmt.Fprintf(&b, "; it was %s then", s.describe())
+		if s.StartTimeout < forever {
+			fmt.Fprintf(&b, ", its own TimeoutStartSec is %s", span(s.StartTimeout))
+		}
+	case s.Result != "" && s.Result != "success":
+		fmt.Fprintf(&b, "; Result=%s", s.Result)
+		if s.Result == "timeout" && s.StartTimeout < forever {
+			fmt.Fprintf(&b, " (its own TimeoutStartSec is %s)", span(s.StartTimeout))
+		}
+	}
+	switch {
+	case s.Code != 0:
+		b.WriteString(", main process " + ended(s.Code, s.Status))
+	case s.Command != "":
+		b.WriteString(", " + s.Command)
+	}
+	return b.String() + a.journal(ctx, runner, since)
+}
+
+// journalTime limits the journal query.
+const journalTime = time.Second
+
+// journal returns the unit's last journal lines as a suffix for a reason. A zero since
+// selects the unit's own output of the last minute.
+func (a *Agent) journal(ctx context.Context, runner process.Runner, since time.Time) string {
+	if runner == nil {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, journalTime)
+	defer cancel()
+	// Prefer the unit's own output to systemd's messages about it.
+	matches := [][]string{{"_SYSTEMD_UNIT=" + a.unit}, {"_PID=1", "UNIT=" + a.unit}}
+	if since.IsZero() {
+		since, matches = time.Now().Add(-time.Minute), matches[:1]
+	}
+	for _, match := range matches {
+		out, err := runner.Run(ctx, process.Command{
+			Path:           "/bin/journalctl",
+			Args:           append([]string{"--quiet", "--no-pager", "--output=cat", "--lines=3", "--since=@" + strconv.FormatInt(since.Unix(), 10)}, match...),
+			SeparateStdout: true,
+		})
+		if err != nil || out.Exit != 0 {
+			return ""
+		}
+		if text := (process.Output{All: out.Stdout}).Tail(); text != "" {
+			return "; journal: " + text
+		}
+	}
+	return ""
+}
+
+// span formats a rounded duration; forever is "infinity".
+func span(d time.Duration) string {
+	if d >= forever {
+		return "infinity"
+	}
+	return phrase.Tenths(d)
+}

@@ -1,0 +1,131 @@
+package systemd
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"haven/agents"
+	"haven/process"
+)
+
+// Monitor reports the state of the unit and its members. It waits for a unit that is starting or stopping.
+func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
+	t := a.units.session()
+	defer t.close()
+	s, err := t.until(ctx, t.query, a.unit, func(s state) bool { return s.up() || s.down() })
+	switch {
+	case err != nil && s.Active != "":
+		return agents.Fail("%s is %s: %w", a.unit, s.describe(), err)
+	case err != nil:
+		return agents.Lack("%w", err)
+	}
+	members, err := t.members(ctx, s, c)
+	if err != nil {
+		return agents.Lack("%w", err)
+	}
+	if err := t.settle(ctx, members); err != nil {
+		return agents.Fail("%s: %w", a.unit, err)
+	}
+	switch {
+	case s.up() || serving(members):
+		return a.monitorRunning(ctx, t, c, s, members)
+	case s.Active == "failed":
+		if whole, err := t.inspect(ctx, a.unit); err == nil {
+			s = whole
+		}
+		if why := a.givenUp(s); why != "" {
+			return agents.Fail("%s", why)
+		}
+		return agents.Report{Outcome: agents.Stopped, Reason: a.unit + " has failed" + a.failureDetail(ctx, c.Runner, s, time.Time{})}
+	}
+	if why := a.unusable(s); why != "" {
+		return agents.Report{Outcome: agents.Stopped, Reason: why}
+	}
+	return agents.Report{Outcome: agents.Stopped}
+}
+
+// monitorRunning judges a resource of which something runs. Whoever expects it to be stopped only
+// learns that it is here, so that it starts nowhere else before it has been stopped.
+func (a *Agent) monitorRunning(ctx context.Context, t *session, c *agents.Call, s state, members []member) agents.Report {
+	if c.Probe {
+		return agents.Report{Outcome: agents.Running}
+	}
+	if why := a.whyDead(ctx, c.Runner, members, time.Time{}); why != "" && !c.Idle {
+		return agents.Fail("%s: %s", a.unit, why)
+	}
+	if !s.up() && !c.Idle {
+		whole, err := t.inspect(ctx, a.unit)
+		if err != nil {
+			return agents.Lack("%w", err)
+		}
+		if !whole.oneshot() || whole.Active == "failed" {
+			return agents.Fail("%s is %s%s, and members of it still run", a.unit, s.describe(), a.failureDetail(ctx, c.Runner, whole, time.Time{}))
+		}
+	}
+	if units := managed(s, members); slices.ContainsFunc(units, func(u state) bool { return !a.ordered(u) }) { // it was started by hand, or at boot
+		if err := a.adopt(ctx, t, units, c); err != nil {
+			c.Log.Warn("cannot set the shutdown order of a running unit; it may be stopped before havend", "unit", a.unit, "error", err)
+		}
+	}
+	return agents.Report{Outcome: agents.Running}
+}
+
+// Wait returns when the main process of the unit has ended, or that of a member that must run.
+func (a *Agent) Wait(ctx context.Context, _ *agents.Call) error {
+	t := a.units.session()
+	s, members, err := t.family(ctx, a.unit, nil)
+	t.close()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	first := make(chan error, len(members)+1)
+	for _, m := range members {
+		if m.role == needed && m.up() && m.Main != 0 {
+			go func() { first <- a.agentOf(m).wait(ctx) }()
+		}
+	}
+	if !s.down() || !serving(members) { // a one-shot unit leaves the work to its members
+		go func() { first <- a.wait(ctx) }()
+	}
+	select {
+	case err := <-first:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// wait returns when the main process has exited and the unit is no longer active. For a unit
+// without a main process it blocks until the context ends.
+func (a *Agent) wait(ctx context.Context) error {
+	for {
+		s, err := a.poll(ctx, func(state) bool { return true })
+		if err != nil || s.down() {
+			return err
+		}
+		if s.Main == 0 {
+			<-ctx.Done()
+			return context.Cause(ctx)
+		}
+		if p, err := process.Read(s.Main); err == nil {
+			if err := p.Wait(ctx); err != nil {
+				return err
+			}
+		}
+		// systemd notices the exit a moment later, and may have a new main process.
+		main := s.Main
+		if s, err = a.poll(ctx, func(s state) bool { return s.Main != main || !s.up() }); err != nil || !s.up() {
+			return err
+		}
+	}
+}
+
+// poll waits for the wanted state in a session of its own.
+func (a *Agent) poll(ctx context.Context, wanted func(state) bool) (state, error) {
+	t := a.units.session()
+	defer t.close()
+	return t.until(ctx, t.peekMain, a.unit, wanted)
+}

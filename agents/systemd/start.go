@@ -1,0 +1,172 @@
+package systemd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"haven/agents"
+	"haven/process"
+)
+
+// minUptime is how long a service must stay alive if it does not signal readiness: Type=simple,
+// exec and idle.
+const minUptime = 300 * time.Millisecond
+
+// endTime limits the cleanup after a timeout. It must end before package resources gives up
+// on the agent.
+const endTime = 4 * time.Second
+
+// Start installs the unit's drop-in, starts the unit and waits for the job and for its members. A successful
+// Type=oneshot service without RemainAfterExit=yes is Unmonitored, unless it leaves members running.
+func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
+	t := a.units.session()
+	defer t.close()
+	s, err := t.query(ctx, a.unit)
+	if err != nil {
+		return agents.Lack("start: %w", err)
+	}
+	if why := a.unusable(s); why != "" {
+		return agents.Lack("%s", why)
+	}
+	members, err := t.members(ctx, s, c)
+	if err != nil {
+		return agents.Lack("start: %w", err)
+	}
+	units := managed(s, members)
+	for _, u := range units {
+		// Clear the start rate limit and the failed state, which keeps the unit loaded.
+		_ = t.retry(ctx, func(ctx context.Context, b bus) error { return b.Reset(ctx, u.ID) })
+	}
+	if err := a.adopt(ctx, t, units, c); err != nil {
+		return agents.Fail("start %s: %w", a.unit, err)
+	}
+	began := time.Now()
+	undo := func(why any) agents.Report {
+		return a.undoStart(ctx, t, c, members, began, fmt.Sprintf("start %s: %v", a.unit, why))
+	}
+	s, result, err := a.launch(ctx, t, s.ID)
+	switch {
+	case err != nil:
+		return undo(err)
+	case s.down() && s.Unmet && len(members) == 0:
+		return agents.Fail("start %s: %s", a.unit, a.whyNotRunning(s, result))
+	case !s.up() && !(s.down() && s.Active == "inactive" && result == "done" && s.oneshot() && !s.Unmet):
+		return undo(a.whyNotRunning(s, result))
+	}
+	started, err := a.awaitMembers(ctx, t, units[0], c)
+	if err != nil {
+		return undo(err)
+	}
+	if why := a.whyDead(ctx, c.Runner, started, began); why != "" {
+		return undo(why)
+	}
+	if s.up() || serving(started) {
+		return agents.Report{Outcome: agents.Running}
+	}
+	return agents.Report{Outcome: agents.Unmonitored, Reason: a.unit + " has done its work and left nothing running (Type=oneshot), " +
+		"so it is not monitored; RemainAfterExit=yes in the unit makes it stay"}
+}
+
+// launch starts a unit and returns its state and the job's result. The unit may be down even
+// if err is nil.
+func (a *Agent) launch(ctx context.Context, t *session, unit string) (s state, result string, err error) {
+	result, err = t.job(ctx, unit, bus.Start)
+	if err != nil && !errors.Is(err, errGone) {
+		return s, result, err
+	}
+	if s, err = t.peekMain(ctx, unit); err == nil && !s.up() {
+		s, err = t.inspect(ctx, unit) // for the reason
+	}
+	if err == nil && s.up() && lacksReadiness(s) {
+		s, err = a.awaitEarlyExit(ctx, t, s)
+	}
+	if err == nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	return s, result, err
+}
+
+// whyNotRunning explains why a unit is not running after its start.
+func (a *Agent) whyNotRunning(s state, result string) string {
+	switch {
+	case s.down() && s.Unmet:
+		return "a condition of the unit is not met, so systemd has not started it: systemctl status " + a.unit
+	case result == "":
+		return "its job is gone"
+	case result == "done":
+		return "it is " + s.describe() + " afterwards"
+	}
+	text := fmt.Sprintf("its job ended with %q", result)
+	switch result {
+	case "dependency":
+		text += ": something it requires could not be started (systemctl list-dependencies " + a.unit + ")"
+	case "canceled":
+		text += ": another job has replaced it"
+	}
+	return text
+}
+
+// adopt installs the shutdown ordering and activates the target that enforces it.
+func (a *Agent) adopt(ctx context.Context, t *session, units []state, c *agents.Call) error {
+	if err := a.installOrdering(ctx, t, units); err != nil {
+		return err
+	}
+	if err := a.units.activateTarget(ctx, t); err != nil {
+		c.Log.Warn("a shutdown of this machine may stop the unit before havend", "unit", a.unit, "error", err)
+	}
+	return nil
+}
+
+// lacksReadiness reports whether "active" only means that its process was started.
+func lacksReadiness(s state) bool {
+	return s.Main != 0 && (s.Type == "simple" || s.Type == "exec" || s.Type == "idle")
+}
+
+// awaitEarlyExit waits briefly to see whether the main process exits at once.
+func (a *Agent) awaitEarlyExit(ctx context.Context, t *session, s state) (state, error) {
+	limited, cancel := context.WithTimeout(ctx, minUptime)
+	defer cancel()
+	if p, err := process.Read(s.Main); err == nil && p.Wait(limited) != nil {
+		return s, nil // it is still alive
+	}
+	if ctx.Err() != nil {
+		return s, context.Cause(ctx)
+	}
+	// It has ended, and systemd will know in a moment.
+	main := s.Main
+	return t.until(ctx, t.inspect, s.ID, func(s state) bool { return s.Main != main || !s.up() })
+}
+
+// undoStart undoes a start that failed or timed out.
+func (a *Agent) undoStart(ctx context.Context, t *session, c *agents.Call, members []member, began time.Time, reason string) agents.Report {
+	gentle := 10 * time.Second
+	if ctx.Err() != nil {
+		gentle = endTime / 3
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), gentle+endTime/2)
+	defer cancel()
+	s, err := t.inspect(ctx, a.unit)
+	if err == nil {
+		if len(members) == 0 || !s.up() { // otherwise the reason is about a member
+			reason += a.failureDetail(ctx, c.Runner, s, began)
+		}
+		if len(members) > 0 {
+			if r := a.stopAll(ctx, c, s, members, gentle); r.Outcome != agents.Stopped {
+				return agents.Report{Outcome: agents.Unfinished, Reason: reason + "; " + r.Reason}
+			}
+			return agents.Report{Outcome: agents.Failed, Reason: reason}
+		}
+		if !s.down() {
+			s, _, _, err = a.halt(ctx, t, s.ID, gentle)
+		}
+	}
+	switch {
+	case err != nil:
+		return agents.Report{Outcome: agents.Unfinished, Reason: fmt.Sprintf("%s; it could not be stopped: %v", reason, err)}
+	case !s.down():
+		return agents.Report{Outcome: agents.Unfinished, Reason: reason + "; and it does not stop: it is still " + s.describe()}
+	}
+	return agents.Report{Outcome: agents.Failed, Reason: reason}
+}

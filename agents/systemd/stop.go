@@ -1,0 +1,131 @@
+package systemd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"haven/agents"
+)
+
+// halt stops a unit. After the gentle period it kills the unit, unless that is forbidden,
+// and waits until the context ends. It returns the last state seen.
+func (a *Agent) halt(ctx context.Context, t *session, unit string, gentle time.Duration) (s state, result string, killed bool, err error) {
+	limited, cancel := context.WithTimeout(ctx, gentle)
+	defer cancel()
+	result, err = t.job(limited, unit, t.stopper(limited))
+	if isErrorNamed(err, "NoSuchUnit") {
+		err = nil // not even loaded
+	}
+	if err != nil && !errors.Is(err, errGone) && limited.Err() == nil {
+		return s, result, false, err
+	}
+	over := func(s state) bool { return s.down() || s.up() && s.Job == 0 }
+	if err == nil || errors.Is(err, errGone) {
+		if s, err = t.until(limited, t.peek, unit, over); err == nil {
+			if !s.down() {
+				s, err = t.inspect(ctx, unit)
+			}
+			return s, result, false, err
+		}
+	}
+	if s, err = t.inspect(ctx, unit); err != nil || s.down() || !s.Kills || !strings.HasSuffix(unit, ".service") {
+		if err == nil {
+			s, _ = t.until(ctx, t.inspect, unit, over)
+		}
+		return s, result, false, err
+	}
+	// Kill repeatedly: systemd may run a further stop command after each kill.
+	s, err = t.until(ctx, t.inspect, unit, func(s state) bool {
+		if over(s) {
+			return true
+		}
+		// Kill fails if the unit has just ended.
+		_ = t.retry(ctx, func(ctx context.Context, b bus) error { return b.Kill(ctx, unit) })
+		return false
+	})
+	if ctx.Err() != nil {
+		err = nil // the state shows the result
+	}
+	return s, result, true, err
+}
+
+// Stop stops the unit and its members, and waits until they have no job left. A
+// service that does not exit is killed shortly before the deadline, unless its
+// unit says SendSIGKILL=no.
+func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
+	t := a.units.session()
+	defer t.close()
+	s, members, err := t.family(ctx, a.unit, c)
+	if err != nil {
+		return agents.Lack("stop: %w", err)
+	}
+	gentle := agents.ScriptTiming.Stop
+	if deadline, ok := ctx.Deadline(); ok {
+		left := time.Until(deadline)
+		gentle = left - min(left/4, 5*time.Second)
+	}
+	if len(members) > 0 {
+		return a.stopAll(ctx, c, s, members, gentle)
+	}
+	return a.stop(ctx, t, c, gentle)
+}
+
+// stop stops this unit alone, and kills it after the gentle period.
+func (a *Agent) stop(ctx context.Context, t *session, c *agents.Call, gentle time.Duration) agents.Report {
+	s, err := t.peek(ctx, a.unit)
+	if err != nil {
+		return agents.Lack("stop: %w", err)
+	}
+	unit := s.ID
+	if s.down() {
+		return a.ended(ctx, t, s, "")
+	}
+	began := time.Now()
+	s, result, killed, err := a.halt(ctx, t, unit, gentle)
+	switch {
+	case err != nil:
+		return a.stopFailed(ctx, c, s, began, fmt.Sprintf("stop %s: %v", a.unit, err))
+	case s.down() && killed:
+		return a.ended(ctx, t, s, fmt.Sprintf("%s did not stop in %s and was killed (its own TimeoutStopSec is %s)", a.unit, span(gentle), span(s.StopTimeout)))
+	case s.down():
+		return a.ended(ctx, t, s, "")
+	case result != "":
+		return a.stopFailed(ctx, c, s, began, fmt.Sprintf("stop %s: its job ended with %q, and it is %s", a.unit, result, s.describe()))
+	}
+	return a.stopFailed(ctx, c, s, began, fmt.Sprintf("stop %s: it is still %s after %s (its own TimeoutStopSec is %s)",
+		a.unit, s.describe(), span(time.Since(began)), span(s.StopTimeout)))
+}
+
+// ended completes the stop of a unit that is down. If systemd gave up on the unit, it waits
+// for the remaining processes.
+func (a *Agent) ended(ctx context.Context, t *session, s state, reason string) agents.Report {
+	if s.Active == "failed" {
+		if s, err := t.until(ctx, t.inspect, a.unit, func(s state) bool { return !a.units.runsOn(s) }); err != nil {
+			return agents.Report{Outcome: agents.Unfinished, Reason: cmp.Or(a.givenUp(s), err.Error())}
+		}
+	}
+	return agents.Report{Outcome: agents.Stopped, Reason: reason}
+}
+
+func (a *Agent) givenUp(s state) string {
+	if !a.units.runsOn(s) {
+		return ""
+	}
+	return fmt.Sprintf("systemd has given up on %s (%s) and must not kill its remaining processes (SendSIGKILL=no): systemctl status %[1]s",
+		a.unit, s.describe())
+}
+
+// stopFailed reports an unsuccessful stop: Unfinished if it may still complete, else Failed.
+func (a *Agent) stopFailed(ctx context.Context, c *agents.Call, s state, began time.Time, reason string) agents.Report {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTime/2)
+	defer cancel()
+	reason += a.journal(ctx, c.Runner, began)
+	if s.up() && s.Job == 0 {
+		return agents.Report{Outcome: agents.Failed, Reason: reason}
+	}
+	return agents.Report{Outcome: agents.Unfinished, Reason: reason}
+}

@@ -1,0 +1,141 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster"
+	"haven/config"
+	"haven/config/key"
+	"haven/control"
+	"haven/control/health"
+	"haven/membership/invitation"
+	"haven/network"
+)
+
+func (c *cli) initCommand() *cobra.Command {
+	var name, profile, deadtime string
+	var addresses []string
+	cmd := &cobra.Command{
+		Use: "init [SERVICE-ADDRESS/BITS]", Short: "Create a cluster with this machine as its first node",
+		Long: `Creates a key and a haven.toml, starts the daemon, and prints the command for the next machine.
+With SERVICE-ADDRESS the cluster gets a group "web" that keeps this address up.
+On failure it removes what it created. It never touches an existing cluster: if this machine is
+what it would make it, it succeeds without a change, and makes no token. If it is cut off, run it again.`,
+		Example: "  haven init 10.0.0.100/24\n  haven init --name office --address 10.0.0.11 --address 192.168.9.11",
+		Args:    cobra.MatchAll(between(0, 1, "which address?"), serviceAddress), ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			p, err := c.findMember(cmd.Context())
+			if err != nil {
+				return err
+			} else if p != nil && len(addresses) == 0 {
+				addresses = p.own.Addresses
+			}
+			host, err := os.Hostname()
+			if err == nil && len(addresses) == 0 {
+				addresses, err = usualAddress(strings.Join(args, ""))
+			}
+			if err != nil {
+				return fail(cluster.CodeError, "%v", err)
+			}
+			text := config.WithTiming(config.FirstFile(name, host, addresses, strings.Join(args, "")), profile, deadtime)
+			first, err := config.Parse(c.instance.Config(), []byte(text))
+			if err != nil {
+				return fail(cluster.CodeUsage, "the resulting configuration is invalid:\n%v", err)
+			}
+			if p != nil {
+				return c.printMember(p, p.differsFromInit(&first.Cluster, cmd.Flags().Changed("profile") || cmd.Flags().Changed("deadtime")))
+			}
+			c.warnOfFindings(cmd.Context())
+			if len(args) == 1 && !c.json && outsideNetworks(args[0]) {
+				c.printFinding(control.Finding{Level: health.Warn, Cause: args[0] + " is in no network of this machine",
+					Symptom: "clients may not find it", Fix: initAgain}, "")
+			}
+			if err := c.becomeNode(cmd.Context(), text, func() error { return key.Generate(c.instance.Key()) }, nil); err != nil {
+				return err
+			}
+			if !c.json {
+				c.printf("cluster %s runs on %s (%s); its configuration is %s\n", name, host, strings.Join(addresses, ", "), c.instance.Config())
+				c.warnIfDown(cmd.Context())
+			}
+			return c.invite(cmd.Context(), &joinResult{Cluster: name, Node: host, Changed: true}, false)
+		},
+	}
+	cmd.Flags().StringVar(&name, "name", "haven", "the cluster's name, which cannot be changed later")
+	cmd.Flags().StringVar(&profile, "profile", "", "the timing: normal (deadtime 2s, the default), fast (200ms) or classic (30s)")
+	cmd.Flags().StringVar(&deadtime, "deadtime", "", "the silence after which a node counts as lost, such as 1s (default: that of the profile)")
+	cmd.Flags().StringArrayVar(&addresses, "address", nil, "this machine's address on a network between the nodes; "+
+		"once for each of up to three (default: the one in the service address's network, or else that of its default route)")
+	return cmd
+}
+
+// serviceAddress checks the argument of init, if there is one.
+func serviceAddress(_ *cobra.Command, args []string) error {
+	for _, word := range args {
+		if address, _, _ := strings.Cut(word, "/"); net.ParseIP(address) == nil {
+			return usage("%q is not an IP address: haven init takes a free one for the service, such as 10.0.0.100/24", word)
+		}
+	}
+	return nil
+}
+
+const initAgain = "if that is a mistake: haven leave, then haven init with a free address of your own network"
+
+// warnIfDown waits for the first start of a new cluster's group, and says why it has failed. That
+// is only a warning: during a migration, another machine has the address until Haven is ready.
+func (c *cli) warnIfDown(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	client := c.client()
+	defer client.Close()
+	for r, err := range client.Watch(ctx) {
+		if err != nil || len(r.Groups) == 0 || r.Groups[0].State == cluster.GroupRunning {
+			return
+		}
+		for _, x := range r.Groups[0].Resources {
+			if x.Reason != "" {
+				c.printFinding(control.Finding{Level: health.Warn, Cause: x.Reason, Symptom: "group " + r.Groups[0].Name + " does not run", Fix: initAgain}, "")
+				return
+			}
+		}
+	}
+}
+
+// outsideNetworks reports whether a service address is in none of this machine's networks, for
+// instance because it was copied from an example. That is only a warning: it may be routed here.
+func outsideNetworks(service string) bool {
+	service, _, _ = strings.Cut(service, "/")
+	ip, err := netip.ParseAddr(service)
+	if err != nil {
+		return false
+	}
+	v, err := network.Current()
+	return err == nil && len(v.Covering(ip)) == 0 && len(v.Find(ip)) == 0
+}
+
+// usualAddress returns this machine's source address towards the service address, or else that of
+// its default route.
+func usualAddress(service string) ([]string, error) {
+	service, _, _ = strings.Cut(service, "/")
+	for _, to := range []string{service, "192.0.2.1", "2001:db8::1"} {
+		far, err := netip.ParseAddr(to)
+		if err != nil {
+			continue
+		}
+		if own, err := invitation.SourceAddress(to); err == nil && own != far.String() { // else it has the service address already
+			return []string{own}, nil
+		}
+	}
+	if own, err := invitation.SourceAddress(service); err == nil && own == service {
+		return nil, fmt.Errorf("this machine has %s already: choose a free address for the service, or give the machine's own with --address", service)
+	}
+	return nil, errors.New("this machine has no default route: use --address to give the address at which the other nodes reach it")
+}

@@ -1,0 +1,136 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster"
+	"haven/config"
+	"haven/control"
+)
+
+func (c *cli) leaveCommand() *cobra.Command {
+	var f confirmFlags
+	w := waitFlags{wait: true}
+	cmd := f.flags(&cobra.Command{
+		Use: "leave", Short: "Take this machine out of its cluster for good",
+		Long: `Moves this node's groups away, removes the node from the cluster's configuration, stops its
+daemon and removes its key and its copy of the cluster's log. Its haven.toml is kept as
+haven.toml.left. On a node that has been removed already it only cleans up. For a while only:
+haven node standby. A witness cannot remove itself: take it out of [nodes] on a node first.
+One that has no contact with its cluster only cleans up.`,
+		Example: "  haven leave",
+		Args:    none, ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error { return c.leave(cmd.Context(), &f, &w) },
+	})
+	cmd.Flags().DurationVar(&w.timeout, "timeout", time.Minute, "how long the groups may take to move; then exit code 124, and the node stays")
+	return cmd
+}
+
+func (c *cli) leave(ctx context.Context, f *confirmFlags, w *waitFlags) error {
+	client := c.client()
+	defer client.Close()
+	report, err := client.Status(ctx)
+	if c.removed() != "" {
+		return c.cleanUp(ctx, "its cluster", "this machine")
+	} else if err != nil {
+		return err
+	}
+	if report.OnWitness() {
+		return c.leaveAsWitness(ctx, f, &report.Status)
+	}
+	text := fmt.Sprintf("%s leaves the cluster %s for good.", report.Node, report.Cluster)
+	if len(report.Nodes) == 1 {
+		text = fmt.Sprintf("%s is the only node of %s: its groups stop, and the cluster is deleted.", report.Node, report.Cluster)
+	}
+	standby := cluster.Order{Verb: cluster.OrderStandby, Node: report.Node}
+	if err := c.confirm(ctx, f, "yes", strandedBy(report.Status, standby)+text); err != nil {
+		return err
+	}
+	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // as in become
+	if len(report.Nodes) > 1 {
+		if err := c.mayLeave(&report.Status); err != nil {
+			return err
+		}
+		if err := c.sendOrders(ctx, client, w, report.Status, standby); err != nil {
+			return err
+		}
+		ctx = context.WithoutCancel(ctx) // once the node is removed, the cleanup must run
+		r, err := client.Leave(ctx)
+		switch {
+		case c.removed() != "": // the daemon may have ended before its answer
+		case err != nil:
+			return fail(cluster.CodeAgain, "%v\nthe cluster may still need the vote of %s: keep havend running, and repeat haven leave", err, report.Node)
+		case r.Code != cluster.CodeOK:
+			return fail(r.Code, "%s\n%s is still a node, in standby: haven node online", r.Text, report.Node)
+		}
+	}
+	return c.cleanUp(ctx, report.Cluster, report.Node)
+}
+
+// cleanUp stops the daemon of a node that is out of its cluster, and removes its files.
+func (c *cli) cleanUp(ctx context.Context, name, node string) error {
+	if err := c.disableDaemon(ctx); err != nil {
+		return fail(cluster.CodeError, "%v; the cluster goes on without this node: stop the daemon, then remove %s", err, c.instance.Key())
+	}
+	kept := os.Rename(c.instance.Config(), c.instance.Config()+".left")
+	if errors.Is(kept, os.ErrNotExist) {
+		kept = nil
+	}
+	if err := errors.Join(kept, c.removeNode()); err != nil {
+		return fail(cluster.CodeError, "the cluster goes on without this node, but the local cleanup failed: %v", err)
+	}
+	c.printLeft(name, node)
+	return nil
+}
+
+// leaveAsWitness only cleans up, and only if the witness has no cluster: its nodes may be gone for good,
+// or may have taken it out while it was away. To a cluster that still counts on it, that is a lost disk.
+func (c *cli) leaveAsWitness(ctx context.Context, f *confirmFlags, s *cluster.Status) error {
+	if s.Quorum {
+		return fail(cluster.CodeNoPermission, "a witness cannot change the configuration: on a node, take %s out of [nodes] and run haven configure apply; "+
+			"then haven leave cleans up here", s.Node)
+	}
+	text := fmt.Sprintf("%s has no contact with the cluster %s, and cannot tell it. This deletes the witness's key and log.\n"+
+		"A node that is left may need them to get a majority: look at haven status there first.", s.Node, s.Cluster)
+	if err := c.confirm(ctx, f, "yes", text); err != nil {
+		return err
+	}
+	return c.cleanUp(ctx, s.Cluster, s.Node)
+}
+
+// mayLeave fails before any group moves. The other nodes repeat its checks.
+func (c *cli) mayLeave(s *cluster.Status) error {
+	text, err := config.ReadLimited(c.instance.Config())
+	var file *config.Loaded
+	if err == nil {
+		file, err = config.Parse(c.instance.Config(), text)
+	}
+	if err == nil {
+		_, err = config.DropNode(string(text), s.Node)
+	}
+	if err != nil {
+		return fail(cluster.CodeBadConfig,
+			"%s without %s could not be used: nothing has been changed; fix this first with haven configure apply:\n%v", c.instance.Config(), s.Node, err)
+	}
+	return control.CheckLeave(s, file.Cluster.Voters(), s.Node)
+}
+
+type leaveResult struct {
+	Left string `json:"left"`
+}
+
+func (c *cli) printLeft(name, node string) {
+	if c.json {
+		c.printJSON(leaveResult{name})
+		return
+	}
+	c.printf("%s has left %s; its configuration is kept as %s.left\n", node, name, c.instance.Config())
+}

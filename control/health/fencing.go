@@ -1,0 +1,59 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"haven/cluster"
+	"haven/cluster/placement"
+)
+
+func (a *assessment) fencingOf(name string) *cluster.FencingStatus {
+	n, _ := node(a.status, name)
+	return n.Fencing
+}
+
+func (a *assessment) device(d cluster.DeviceStatus) {
+	if d.State != cluster.CheckFailed {
+		return
+	}
+	text := fmt.Sprintf("fence device %s (%s) fails", d.Name, d.Agent)
+	if d.Reason != "" {
+		text += ": " + d.Reason
+	}
+	a.add(Warn, text+fmt.Sprintf("; %s cannot be fenced with it from %s", strings.Join(d.Targets, ", "), a.status.Node),
+		"check the device, the network to it, and its parameters in [fencing."+d.Name+"]")
+}
+
+// fencing reports a node that has to be fenced.
+func (a *assessment) fencing(n cluster.NodeStatus) {
+	if n.Fencing == nil {
+		return
+	}
+	text := fencingText(n)
+	if n.Fencing.Why != "" {
+		text += " (" + n.Fencing.Why + ")"
+	}
+	if waiting := a.waitingFor(n.Name); len(waiting) > 0 {
+		text += "; these groups cannot start until it is off: " + strings.Join(waiting, ", ")
+	}
+	if n.Fencing.Tries == 0 && n.Fencing.State != cluster.FencingFailed {
+		a.add(Warn, text, "")
+		return
+	}
+	a.add(Crit, text, fmt.Sprintf("if you have made sure that it is off: haven node confirm-fenced %s; otherwise Haven keeps retrying", n.Name))
+}
+
+// waitingFor are the groups that cannot start before a node is off.
+func (a *assessment) waitingFor(name string) []string {
+	var names []string
+	for _, g := range a.status.Groups {
+		if g.ShouldRun() && g.State != cluster.GroupRunning && (g.Owner == name || slices.ContainsFunc(g.Why, func(w cluster.Reason) bool {
+			return w.Node == name && w.Code == placement.ReasonWaitingFencing
+		})) {
+			names = append(names, g.Name)
+		}
+	}
+	return names
+}

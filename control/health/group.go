@@ -1,0 +1,224 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/cluster"
+	"haven/cluster/placement"
+	"haven/config/phrase"
+)
+
+func (a *assessment) group(g cluster.GroupStatus) {
+	a.diverged(g)
+	a.interference(g)
+	untouched, undo := a.whyUnmanaged(g)
+	if untouched == "" && a.unadopted(g) {
+		return
+	}
+	a.elsewhere(g, untouched, undo)
+	a.database(g)
+	if untouched != "" {
+		a.unmanagedFailures(g, untouched, undo)
+		return
+	}
+	a.heldUp(g)
+	switch {
+	case g.State == cluster.GroupBlocked && a.fencingOf(g.Owner) != nil:
+		// Reported with the node: fencing it ends the block.
+	case g.State == cluster.GroupBlocked:
+		text := fmt.Sprintf("group %s is blocked%s%s", g.Name, phrase.On(g.Owner), whyNotAsWanted(g))
+		for _, w := range g.Why {
+			if w.Code == placement.ReasonNotFenced {
+				text += "; " + w.Text
+			}
+		}
+		a.add(Crit, text, fmt.Sprintf("fix the cause, make sure that all its resources have stopped, then: haven resource cleanup %s", g.Name))
+	case g.State == cluster.GroupFailed:
+		fix := "fix the cause, then: haven resource cleanup " + g.Name
+		if g.NextTry > 0 {
+			fix = "fix the cause; Haven retries automatically, or at once after: haven resource cleanup " + g.Name
+		}
+		a.add(Crit, fmt.Sprintf("group %s has failed%s%s", g.Name, phrase.On(g.Owner), whyNotAsWanted(g)), fix)
+		a.problems[len(a.problems)-1].Retry = g.NextTry
+	case !g.ShouldRun():
+	case g.State == cluster.GroupRunning:
+		a.lacking(g)
+		a.stranded(g)
+		a.degraded(g)
+	case g.State == cluster.GroupStarting || g.State == cluster.GroupStopping:
+		a.add(Warn, fmt.Sprintf("group %s is %s%s", g.Name, g.State, phrase.On(g.Owner)), "")
+	case NotFormed(a.status), !a.status.Quorum:
+		// The missing quorum is reported already.
+	default:
+		a.notRunning(g)
+	}
+}
+
+// degraded reports the faulty resources of a running group.
+func (a *assessment) degraded(g cluster.GroupStatus) {
+	for _, r := range g.Resources {
+		if r.State == cluster.ResourceFailed || r.Reason != "" {
+			fix := "fix the cause" + phrase.On(r.Node)
+			busy := g.Database != nil && g.Database.Resource == r.Name                          // a move would only move its load
+			if n, _ := node(a.status, r.Node); !busy && !r.Unchecked && n.Shortage.Text == "" { // otherwise a move would end half way
+				fix += "; or: haven resource move " + g.Name
+			}
+			if r.Agent == "drbddisk" { // its other copy may be unusable
+				fix = fmt.Sprintf("haven drbd status%s, and on the other node, says what to do", phrase.On(r.Node))
+			}
+			a.add(Warn, fmt.Sprintf("%s/%s%s%s", g.Name, r.Name, phrase.On(r.Node), colon(r.Reason)), fix)
+		}
+	}
+}
+
+// notRunning reports a wanted group that waits for a node.
+func (a *assessment) notRunning(g cluster.GroupStatus) {
+	fix := cmp.Or(electionFix(a.status, g), eligibilityFix(g))
+	g.Why = slices.DeleteFunc(slices.Clone(g.Why), func(w cluster.Reason) bool { return w.Code == placement.ReasonWaitingFencing }) // reported with the node
+	if a.fencingOf(g.Owner) != nil {
+		fix = fmt.Sprintf("it starts elsewhere as soon as %s is off", g.Owner)
+	}
+	text := fmt.Sprintf("group %s does not run%s", g.Name, whyNotAsWanted(g))
+	if owner, ok := node(a.status, g.Owner); ok && g.State == cluster.GroupUnknown && !Present(owner) {
+		text = fmt.Sprintf("group %s may still run on %s, and runs nowhere else%s", g.Name, g.Owner, whyNotAsWanted(g))
+	}
+	a.add(Crit, text, fix)
+}
+
+// diverged reports copies of the data with writes that the surviving copy does not have.
+func (a *assessment) diverged(g cluster.GroupStatus) {
+	for _, p := range g.Diverged {
+		span := func(ms int64) time.Duration {
+			return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond)
+		}
+		a.add(Warn, fmt.Sprintf("group %s: the writes of %s during the split are only in its own copy; it served clients for %s, and the kept copy for %s",
+			g.Name, p.Node, span(p.Served), span(p.Kept)),
+			fmt.Sprintf("save the data you need on %s, then discard that copy: haven drbd status there shows how", p.Node))
+	}
+}
+
+// lacking reports nodes that lack something that a running group needs.
+func (a *assessment) lacking(g cluster.GroupStatus) {
+	say := func(text, fix string) { a.add(Warn, "group "+g.Name+" "+text, fix) }
+	if i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool { return w.Code == placement.ReasonOldDefinition }); i >= 0 {
+		say("keeps its old definition, because no node can run the new one: "+g.Why[i].Cause,
+			"correct the file, then: haven configure apply FILE; or fix the cause on one of the nodes: Haven notices that automatically")
+		return
+	}
+	if slices.ContainsFunc(g.Why, func(w cluster.Reason) bool { return w.Code == placement.ReasonOldLine }) {
+		say("still runs with its old line"+phrase.On(g.Owner), "if that lasts, haven status --why names the node that it waits for")
+	}
+	for _, p := range mergeReasons(g.Why, placement.ReasonLacks) {
+		p.what = "cannot run" // the group is the subject here
+		say(p.String(), "fix the cause: Haven notices that automatically")
+	}
+	for _, p := range mergeReasons(g.Why, placement.ReasonNoLink) {
+		p.what = "would not work"
+		say(p.String(), "check the cable and the switch port: ip link on "+phrase.And(p.nodes))
+	}
+}
+
+// stranded reports a running group that would not fail over because of a fault that is no problem
+// of its own. If an order or the configuration is the cause, only the summary says it.
+func (a *assessment) stranded(g cluster.GroupStatus) {
+	i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool {
+		return w.Code == placement.ReasonNoWatchdog || aboutData(w)
+	})
+	switch {
+	case g.Stranded == "" || i < 0:
+	case g.Why[i].Code == placement.ReasonNoWatchdog:
+		a.add(Warn, g.Stranded, "on "+g.Why[i].Node+": haven doctor")
+	case g.Database != nil:
+		if level, _ := exposed(g); level == OK && len(serverFaults(a.status, g)) == 0 { // else it is reported already
+			a.add(Warn, g.Stranded, "haven database "+g.Name)
+		}
+	default:
+		a.add(Warn, g.Stranded, "on "+g.Why[i].Node+": haven drbd status")
+	}
+}
+
+// Stranded names the running groups that would not survive the loss of some node, or returns "".
+func Stranded(s cluster.Status) string {
+	var names []string
+	for _, g := range s.Groups {
+		if g.Stranded != "" {
+			names = append(names, g.Name)
+		}
+	}
+	if len(names) > 3 {
+		return phrase.Count(len(names), "group")
+	}
+	return strings.Join(names, ", ")
+}
+
+// elsewhere reports resources found on nodes other than the owner. Those nodes stop them
+// automatically, unless an order forbids it.
+func (a *assessment) elsewhere(g cluster.GroupStatus, untouched, undo string) {
+	if len(g.Elsewhere) == 0 || g.State == cluster.GroupBlocked { // a blocked group reports its failed stop
+		return
+	}
+	var parts []string
+	for i, r := range g.Elsewhere {
+		if i > 0 && r.Node == g.Elsewhere[i-1].Node {
+			parts[len(parts)-1] += ", " + r.Name
+		} else {
+			parts = append(parts, r.Node+" also runs "+r.Name)
+		}
+	}
+	text := fmt.Sprintf("group %s: %s", g.Name, strings.Join(parts, "; "))
+	if untouched != "" {
+		a.addUntouched(Crit, fmt.Sprintf("%s, and it is not stopped there: %s", text, untouched), undo)
+		return
+	}
+	a.add(Warn, text+" and will stop it", "")
+}
+
+// whyUnmanaged returns why Haven leaves a group alone and the command that ends this, or empty strings.
+func (a *assessment) whyUnmanaged(g cluster.GroupStatus) (why, undo string) {
+	owner, _ := node(a.status, g.Owner)
+	switch {
+	case a.status.Maintenance:
+		return "the whole cluster is in maintenance", "haven node ready --all"
+	case g.Maintenance:
+		return "it is in maintenance", "haven resource maintenance " + g.Name + " off"
+	case g.Unmanaged:
+		return "it is unmanaged", "haven resource manage " + g.Name
+	case owner.Maintenance:
+		return "node " + owner.Name + " is in maintenance", "haven node ready " + owner.Name
+	}
+	return "", ""
+}
+
+// addUntouched is add for a text that includes the result of untouched.
+func (a *assessment) addUntouched(l Level, text, undo string) {
+	a.add(l, text, undo)
+	a.problems[len(a.problems)-1].namesMaintenance = a.status.Maintenance
+}
+
+// unmanagedFailures reports failures that Haven does not recover from because of maintenance or unmanage.
+func (a *assessment) unmanagedFailures(g cluster.GroupStatus, why, undo string) {
+	if owner, ok := node(a.status, g.Owner); ok && !Present(owner) && a.status.Quorum {
+		a.addUntouched(Warn, fmt.Sprintf("group %s is not taken over from %s, which is %s: %s", g.Name, g.Owner, owner.State, why), undo)
+		return
+	}
+	if g.State == cluster.GroupRunning || g.State == cluster.GroupUnknown || !g.ShouldRun() {
+		return
+	}
+	a.addUntouched(Warn,
+		fmt.Sprintf("group %s is %s%s%s, and Haven does not recover it: %s", g.Name, g.State, phrase.On(g.Owner), whyNotAsWanted(g), why), undo)
+}
+
+// failures reports past failures, unless the group itself is reported as down.
+func (a *assessment) failures(g cluster.GroupStatus) {
+	if g.State != cluster.GroupRunning && g.ShouldRun() || g.State == cluster.GroupBlocked || g.State == cluster.GroupFailed {
+		return
+	}
+	for _, f := range g.Failures {
+		a.add(Warn, fmt.Sprintf("%s/%s failed %s on %s: %s", g.Name, f.Resource, phrase.Times(f.Count), f.Node, f.Reason),
+			fmt.Sprintf("fix the cause, then: haven resource cleanup %s/%s", g.Name, f.Resource))
+	}
+}

@@ -1,0 +1,132 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"haven/cluster"
+	"haven/config/phrase"
+)
+
+// NotFormed reports whether there has never been a cluster, as far as the node
+// knows.
+func NotFormed(s cluster.Status) bool { return s.Waiting != "" && s.Index == 0 }
+
+func (a *assessment) quorum() {
+	switch s := a.status; {
+	case slices.Contains(s.Removed, s.Node): // reported already
+	case NotFormed(s):
+		fix := "start havend on the missing nodes; haven link shows which nodes are reachable"
+		if known := a.silenceCauses(a.status.Unheard); known != "" {
+			fix = known
+		}
+		a.add(Crit, "there is no cluster yet: "+s.Waiting, fix)
+	case !s.Quorum:
+		text := fmt.Sprintf("%s is without quorum: it starts nothing%s, and its view of the other nodes may be out of date", s.Node, a.runsHere())
+		if s.Waiting != "" {
+			text += " (" + s.Waiting + ")"
+		}
+		a.add(Crit, text, a.quorumFix())
+	}
+}
+
+// runsHere describes the groups that a node without quorum still runs.
+func (a *assessment) runsHere() string {
+	has := func(state func(cluster.ResourceState) bool) []string {
+		var names []string
+		for _, g := range a.status.Groups {
+			if slices.ContainsFunc(g.Resources, func(r cluster.ResourceStatus) bool { return r.Node == a.status.Node && state(r.State) }) {
+				names = append(names, g.Name)
+			}
+		}
+		return names
+	}
+	if runs := has(func(s cluster.ResourceState) bool {
+		return s != cluster.ResourceStopped && s != cluster.ResourceUnknown
+	}); len(runs) > 0 {
+		return ", still has " + phrase.And(runs)
+	}
+	if len(has(func(s cluster.ResourceState) bool { return s == cluster.ResourceStopped })) > 0 {
+		return ", runs nothing"
+	}
+	return ""
+}
+
+// enough says how many of the missing voters are needed.
+func enough(need, missing int) string {
+	switch {
+	case need < missing && need == 1:
+		return "one of them is enough"
+	case need < missing:
+		return fmt.Sprintf("%d of them are enough", need)
+	case need > 1:
+		return "all of them are needed"
+	}
+	return "it is needed"
+}
+
+// quorumFix is the remedy for lost quorum: which voters must return, and how many.
+func (a *assessment) quorumFix() string {
+	here, votes := 0, 0
+	var missed []string
+	silent := a.status.Unheard // the core knows sooner than a link
+	for _, n := range a.status.Nodes {
+		if !n.Voter {
+			continue
+		}
+		votes++
+		heard := slices.ContainsFunc(a.links, func(l Link) bool { return l.Peer == n.Name && l.Up })
+		if len(silent) > 0 {
+			heard = !slices.Contains(silent, n.Name)
+		}
+		if heard || n.Name == a.status.Node {
+			here++
+		} else {
+			missed = append(missed, n.Name)
+		}
+	}
+	need, lost := votes/2+1-here, strings.Join(a.status.Lost, " ")
+	if need <= 0 && lost != "" && len(silent) == 0 {
+		return "if a state directory is only not mounted, mend that. If the old stores are gone for good: haven node confirm-fenced " + lost
+	}
+	if need <= 0 && lost == "" || len(missed) == 0 {
+		return "wait a moment: an election needs about a second; then haven link, and haven status on the other nodes"
+	}
+	how := "check power and network (haven link), run systemctl start havend there"
+	if known := a.silenceCauses(missed); known != "" {
+		how = known
+	}
+	way := fmt.Sprintf("bring %s back: %s; %s, and the groups then start automatically", strings.Join(missed, " or "), how, enough(need, len(missed)))
+	if a.status.OnWitness() {
+		way += ". A witness cannot go on without them: see haven status on a node that is left"
+	} else if votes == 2 {
+		way += fmt.Sprintf(". Only if it is off and cannot come back: haven node confirm-fenced %s, and this node continues with its own state", missed[0])
+	} else if lost != "" {
+		way += ". Only if they are off and cannot come back: haven node confirm-fenced " + lost + ", and the cluster goes on with what is known here"
+	}
+	return way
+}
+
+// silenceCauses returns the known reasons why nodes are not heard, with remedies, or "".
+func (a *assessment) silenceCauses(nodes []string) string {
+	var known, ways []string
+	for _, n := range nodes {
+		what, fix := explain(a.links, n)
+		if i := slices.Index(ways, fix); i >= 0 {
+			known[i] += ", " + what
+		} else if what != "" {
+			known, ways = append(known, what), append(ways, fix)
+		}
+	}
+	for i, fix := range ways {
+		known[i] += " (" + fix + ")"
+	}
+	return strings.Join(known, "; ")
+}
+
+func (a *assessment) alone() {
+	if s := a.status; s.Alone && s.Coordinator != "" {
+		a.add(Warn, fmt.Sprintf("%s decides alone: orders are stored on it only", s.Coordinator), "")
+	}
+}

@@ -1,0 +1,98 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"haven/cluster"
+	"haven/config/phrase"
+)
+
+func summary(s cluster.Status, problems []Problem) string {
+	if len(problems) > 0 {
+		text := problems[0].Text
+		if more := len(problems) - 1; more > 0 {
+			text += fmt.Sprintf(" (and %d more)", more)
+		}
+		if s.Maintenance && !problems[0].namesMaintenance {
+			text += allUnmanaged(s, 0)
+		}
+		return text
+	}
+	online, standby, witnesses, running, stopped, alone := 0, 0, 0, 0, 0, 0
+	for _, n := range s.Nodes {
+		if n.Maintenance {
+			alone++
+		}
+		switch {
+		case n.Witness:
+			witnesses++
+		case n.State == cluster.NodeOnline, n.State == cluster.NodeMaintenance:
+			online++
+		case n.State == cluster.NodeStandby:
+			standby++
+		}
+	}
+	for _, g := range s.Groups {
+		if g.ShouldRun() {
+			running++
+		} else {
+			stopped++
+		}
+	}
+	text := phrase.Count(online, "node")
+	if witnesses > 0 {
+		text += " and " + phrase.Count(witnesses, "witness")
+	}
+	text += " online"
+	if standby > 0 {
+		text += fmt.Sprintf(", %d in standby", standby)
+	}
+	text += ", " + phrase.Count(running, "group") + " running"
+	if stopped > 0 {
+		text += fmt.Sprintf(", %d stopped by order", stopped)
+	}
+	return text + cmp.Or(allUnmanaged(s, alone), limits(s))
+}
+
+// limits summarises the failovers that would not happen, or would lose writes, by order or by configuration.
+func limits(s cluster.Status) (text string) {
+	if names := Stranded(s); names != "" {
+		text = "; no failover for " + names
+	}
+	if names := mayLose(s); len(names) > 0 {
+		text += "; a failover of " + phrase.And(names) + " can lose the newest writes"
+	}
+	return text
+}
+
+// allUnmanaged summarises maintenance and unmanaged groups.
+func allUnmanaged(s cluster.Status, nodes int) string {
+	if s.Maintenance {
+		return "; MAINTENANCE of the whole cluster: nothing is started, stopped or monitored"
+	}
+	maintenance, unmanaged := 0, 0
+	for _, g := range s.Groups {
+		if g.Maintenance {
+			maintenance++
+		} else if g.Unmanaged {
+			unmanaged++
+		}
+	}
+	var parts []string
+	if nodes > 0 {
+		parts = append(parts, phrase.Count(nodes, "node"))
+	}
+	if maintenance > 0 {
+		parts = append(parts, phrase.Count(maintenance, "group"))
+	}
+	text := ""
+	if len(parts) > 0 {
+		text = "; in maintenance: " + strings.Join(parts, ", ")
+	}
+	if unmanaged > 0 {
+		text += "; unmanaged: " + phrase.Count(unmanaged, "group")
+	}
+	return text
+}

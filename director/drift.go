@@ -1,0 +1,116 @@
+package director
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/config"
+	"haven/director/ipvs"
+)
+
+// takeDrift returns the external changes since the last apply, except in frozen
+// services, and clears d.applied.
+func (d *Directors) takeDrift(before map[config.Virtual]ipvs.Service, p plan) []ipvs.Change {
+	d.mu.Lock()
+	var had, wished []ipvs.Service
+	for v, s := range d.applied {
+		wished = append(wished, s)
+		if k, ok := before[v]; ok {
+			had = append(had, k)
+		}
+	}
+	d.applied = map[config.Virtual]ipvs.Service{} // a partial update must not look like drift
+	d.mu.Unlock()
+	return slices.DeleteFunc(ipvs.Diff(had, wished), func(c ipvs.Change) bool { return p.frozen[c.Service.Virtual] })
+}
+
+// keepFrozen adjusts the plan for frozen groups. External changes to their
+// services are kept, except for servers whose wanted state has changed.
+func (d *Directors) keepFrozen(before map[config.Virtual]ipvs.Service, p plan) (want []ipvs.Service, mine []config.Virtual) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	absent := map[config.Virtual]bool{}
+	for _, s := range p.want {
+		old, known := d.desired[s.Virtual]
+		found, there := before[s.Virtual]
+		switch {
+		case !p.frozen[s.Virtual] || !known:
+			want = append(want, s)
+		case there:
+			want = append(want, applyDifference(found, old, s))
+		default:
+			absent[s.Virtual] = true
+		}
+	}
+	return want, slices.DeleteFunc(slices.Clone(p.owned), func(v config.Virtual) bool { return absent[v] })
+}
+
+// applyDifference applies the difference between old and wish to found.
+func applyDifference(found, old, wish ipvs.Service) ipvs.Service {
+	at := func(list []ipvs.Server, a netip.AddrPort) (ipvs.Server, bool) {
+		i := slices.IndexFunc(list, func(r ipvs.Server) bool { return r.Address == a })
+		if i < 0 {
+			return ipvs.Server{}, false
+		}
+		return list[i], true
+	}
+	var servers []ipvs.Server
+	for _, r := range found.Servers {
+		was, had := at(old.Servers, r.Address)
+		now, has := at(wish.Servers, r.Address)
+		switch {
+		case had == has && was == now:
+			servers = append(servers, r)
+		case has:
+			servers = append(servers, now)
+		}
+	}
+	for _, r := range wish.Servers {
+		_, there := at(found.Servers, r.Address)
+		if was, had := at(old.Servers, r.Address); !there && (!had || was != r) {
+			servers = append(servers, r)
+		}
+	}
+	old.Servers, wish.Servers = nil, nil
+	if len(ipvs.Diff([]ipvs.Service{old}, []ipvs.Service{wish})) > 0 {
+		found = wish
+	}
+	found.Servers = servers
+	return found
+}
+
+// drifted reports external changes. Called with mu.
+func (d *Directors) drifted(drift []ipvs.Change) {
+	if len(drift) == 0 {
+		return
+	}
+	now := time.Now()
+	for _, u := range d.units {
+		for _, def := range u.Directors {
+			for _, v := range def.Virtual {
+				var texts []string
+				for _, c := range drift {
+					if c.Service.Virtual == v {
+						texts = append(texts, c.String())
+					}
+				}
+				if len(texts) == 0 {
+					continue
+				}
+				u.repaired, u.drift = now, strings.Join(texts, "; ")
+				if now.Sub(d.drifts[v]) < driftEvery {
+					continue
+				}
+				d.drifts[v] = now
+				go d.emit([]Event{{
+					Kind: EventDrifted, Level: config.AlertWarn, Active: u.sendsAlerts(), Group: u.Group, Resource: u.Resource, Director: def.Name, Virtual: v,
+					Text: fmt.Sprintf("somebody else changed the IPVS table, and Haven has restored its services: "+
+						"%s. If a script calls ipvsadm, take it out of the group's line", u.drift),
+				}})
+			}
+		}
+	}
+}

@@ -1,0 +1,195 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+
+	"go.etcd.io/bbolt"
+	"golang.org/x/sys/unix"
+
+	"haven/cluster"
+)
+
+// Open opens the store in a directory, or creates it, and reads all
+// of it. The directory is made with mode 0700, the file with 0600. It is
+// locked until Close; a process that dies gives the lock up. Open succeeds on
+// a read-only file system; Flush then returns the error.
+//
+// Errors: ErrInUse (naming the process if /proc/locks shows it),
+// ErrNewerFormat, ErrDamaged, and file system errors.
+func Open(dir string) (*Store, cluster.Stored, error) {
+	s := &Store{dir: dir, path: filepath.Join(dir, FileName)}
+	if err := s.open(); err != nil {
+		s.Close()
+		return nil, cluster.Stored{}, fmt.Errorf("open store in %s: %w", dir, err)
+	}
+	stored := s.state
+	stored.Entries = slices.Clone(stored.Entries) // the store modifies its own slice
+	return s, stored, nil
+}
+
+// Exists reports whether a directory has a store, or may have one that cannot be seen now.
+func Exists(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, FileName))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// Peek returns what Open would, while a daemon has the store open. It opens a copy, which it makes
+// below scratch and removes again. Its errors are those of Open, except for ErrInUse.
+func Peek(dir, scratch string) (stored cluster.Stored, err error) {
+	if !Exists(dir) {
+		return stored, nil
+	}
+	if scratch, err = os.MkdirTemp(scratch, "peek"); err != nil {
+		return stored, err
+	}
+	defer os.RemoveAll(scratch)
+	for range 5 { // a copy that is made during a write may look damaged
+		var content []byte
+		if content, err = os.ReadFile(filepath.Join(dir, FileName)); err == nil {
+			err = os.WriteFile(filepath.Join(scratch, FileName), content, 0o600)
+		}
+		var s *Store
+		if err == nil {
+			s, stored, err = Open(scratch)
+		}
+		if err == nil {
+			return stored, s.Close()
+		}
+	}
+	return stored, fmt.Errorf("read a copy of the store in %s: %w", dir, err)
+}
+
+func (s *Store) open() (err error) {
+	if err := makeDir(s.dir); err != nil {
+		return err
+	}
+	if s.home, err = os.Stat(s.dir); err != nil {
+		return err
+	}
+	if s.lock, err = lockDir(s.dir); err != nil {
+		return err
+	}
+	if _, err := os.Lstat(s.path); errors.Is(err, fs.ErrNotExist) {
+		if err := create(s.path, cluster.Stored{}, 0); err != nil {
+			return err
+		}
+	}
+	if s.db, err = openFile(s.path, false); errors.Is(err, unix.EROFS) {
+		s.db, err = openFile(s.path, true)
+	}
+	if err != nil {
+		return err
+	}
+	err = catchPanics(s.path, func() error {
+		return s.db.View(func(tx *bbolt.Tx) (err error) {
+			s.state, err = s.read(tx)
+			s.count = countOf(tx)
+			return err
+		})
+	})
+	if err == nil && s.db.IsReadOnly() {
+		_ = s.closeFiles()
+	}
+	return err
+}
+
+// create writes a complete file and renames it into place, so a power cut
+// leaves no partial store.
+func create(path string, content cluster.Stored, count uint64) error {
+	fresh := filepath.Join(filepath.Dir(path), FileName+".new")
+	if err := os.Remove(fresh); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	db, err := bbolt.Open(fresh, 0o600, &bbolt.Options{Timeout: lockTimeout})
+	if err != nil {
+		return err
+	}
+	err = db.Update(func(tx *bbolt.Tx) error {
+		for _, name := range [][]byte{bucketAbout, bucketState, bucketLog, bucketScratch} {
+			if _, err := tx.CreateBucket(name); err != nil {
+				return err
+			}
+		}
+		if err := putJSON(tx.Bucket(bucketAbout), keyAbout, about{Format: cluster.StoreFormat}); err != nil {
+			return err
+		}
+		return errors.Join(write(tx, fullWrite(&content), span{}), putCount(tx, count))
+	})
+	if err := errors.Join(err, db.Close()); err != nil {
+		os.Remove(fresh)
+		return err
+	}
+	if err := os.Rename(fresh, path); err != nil {
+		return err
+	}
+	return syncDir(filepath.Dir(path))
+}
+
+// openFile opens the bbolt file. bbolt panics, or reads past the end of its
+// mapping, on some damaged files.
+func openFile(path string, readOnly bool) (db *bbolt.DB, err error) {
+	var file *os.File
+	err = catchPanics(path, func() (err error) {
+		db, err = bbolt.Open(path, 0o600, &bbolt.Options{
+			Timeout: lockTimeout, ReadOnly: readOnly,
+			OpenFile: func(name string, flag int, mode os.FileMode) (*os.File, error) {
+				f, err := os.OpenFile(name, flag&^os.O_CREATE, mode)
+				file = f
+				return f, err
+			},
+		})
+		var refused unix.Errno
+		if err != nil && !errors.As(err, &refused) {
+			return fmt.Errorf("%s: %w: %w", path, ErrDamaged, err)
+		}
+		return err
+	})
+	if err != nil && file != nil {
+		// After a panic bbolt keeps the file, and its mapping keeps the lock.
+		_ = unix.Flock(int(file.Fd()), unix.LOCK_UN)
+		file.Close()
+	}
+	if err != nil {
+		return nil, err
+	}
+	// Detect a truncated file before reading past its end.
+	err = catchPanics(path, func() error {
+		return db.View(func(tx *bbolt.Tx) error {
+			info, err := os.Stat(path)
+			if err != nil {
+				return err
+			}
+			if info.Size() < tx.Size() {
+				return fmt.Errorf("%s: %w: it has %d bytes and should have at least %d", path, ErrDamaged, info.Size(), tx.Size())
+			}
+			return nil
+		})
+	})
+	if err != nil {
+		closeDB(path, db)
+		return nil, err
+	}
+	return db, nil
+}
+
+// closeDB closes a file that may be damaged.
+func closeDB(path string, db *bbolt.DB) {
+	_ = catchPanics(path, db.Close)
+}
+
+// catchPanics turns panics and faults of f, which come from damaged files, into errors.
+func catchPanics(path string, f func() error) (err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if r := recover(); r != nil {
+			err = fmt.Errorf("%s: %w: %v", path, ErrDamaged, r)
+		}
+	}()
+	return f()
+}

@@ -1,0 +1,329 @@
+package resources
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"strings"
+	"time"
+
+	"haven/agents"
+	"haven/cluster"
+	"haven/process"
+)
+
+// operate runs one operation and returns its outcome. It first waits for standbyDone, if
+// that is not nil.
+func (m *Manager) operate(ctx context.Context, op cluster.Operation, standbyDone <-chan struct{}) (outcome cluster.Outcome, reason string) {
+	if standbyDone != nil {
+		select {
+		case <-standbyDone:
+		case <-ctx.Done():
+			return cluster.Unfinished, fmt.Sprintf("%s on %s: %v: %v", op.Action, m.o.Node, context.Cause(ctx), errStandbyLate)
+		}
+	}
+	if err := m.cannotBegin(op); err != nil {
+		return cluster.NoResult, noResult(op, err)
+	}
+	call := &agents.Call{
+		Group: op.Group, Resource: op.Resource, Earlier: op.Earlier, Uncontested: op.Uncontested, Restart: op.Restart,
+		Probe: op.Action == cluster.Probe, Idle: op.Idle, Foreign: op.Foreign, Adopt: op.Adopt, Log: m.o.Log,
+	}
+	found, err := m.find(ctx, op)
+	if errors.Is(err, errFindLate) {
+		return cluster.Failed, err.Error()
+	} else if err != nil {
+		return m.withoutAgent(ctx, call, op.Action, err)
+	}
+	_, holds := found.Agent.(agents.Expiring)
+	key := call.Key()
+	if holds {
+		ended := m.watchAddress(found.Agent, op.Action, call)
+		defer func() { ended(outcome, reason) }()
+	}
+	if holds && op.Action != cluster.Stop {
+		m.renewer.beginStart(op.Group)
+		defer m.renewer.endStart(op.Group)
+	}
+
+	switch op.Action {
+	case cluster.Start:
+		if late := m.beforeStart(ctx, op, call, holds); late != "" {
+			return cluster.Late, late
+		}
+	case cluster.Stop:
+		// From now on, do not restore the resource or report it as missing.
+		m.renewer.release(key)
+		m.unwatch(key)
+	}
+
+	if err := m.prepareCall(op, found, key); process.IsShortage(err) {
+		return cluster.NoResult, noResult(op, err)
+	} else if err != nil {
+		return cluster.Unfinished, fmt.Sprintf("%s on %s: %v", op.Action, m.o.Node, err)
+	}
+	outcome, reason = m.execute(ctx, op, m.wrap(found), call)
+	if op.Action == cluster.Probe && outcome == cluster.Soft {
+		outcome = cluster.Running // a probe only asks whether the resource is here
+	}
+	m.track(op, found.Agent, call, outcome)
+	return outcome, reason
+}
+
+// beforeStart prepares a start. It returns why it is too late for it, or "". expiring means that the
+// resource gets a lifetime in the kernel.
+func (m *Manager) beforeStart(ctx context.Context, op cluster.Operation, call *agents.Call, expiring bool) (late string) {
+	if !op.Before.IsZero() && m.o.Now().Reached(op.Before) {
+		return fmt.Sprintf("not started: the permission to start had expired on %s", m.o.Node)
+	}
+	if expiring {
+		call.Lifetime = m.renewer.starting(op.Group)
+		if _, err := call.Lifetime(); err != nil {
+			return fmt.Sprintf("not started on %s: %v", m.o.Node, err)
+		}
+	}
+	if m.o.BeforeAddress != nil && op.Resource.Address {
+		m.o.BeforeAddress(ctx, op.Group)
+	}
+	return ""
+}
+
+var errFindLate = errors.New("the search for its agent has not ended")
+
+// find returns the agent, if it accepts the definition. The search reads directories, which can hang.
+func (m *Manager) find(ctx context.Context, op cluster.Operation) (agents.Found, error) {
+	var found agents.Found
+	ended := make(chan error, 1)
+	search := func() {
+		var err error
+		if found, err = m.o.Registry.Find(op.Resource.Agent); err == nil {
+			err = found.Agent.Check(op.Resource)
+		}
+		ended <- err
+	}
+	if agents.IsAddress(op.Resource.Agent) { // its agent is built in
+		search()
+		return found, <-ended
+	}
+	go search()
+	select {
+	case err := <-ended:
+		return found, err
+	case <-ctx.Done():
+		return agents.Found{}, fmt.Errorf("%w: %w", errFindLate, context.Cause(ctx))
+	}
+}
+
+// wrap returns the agent to call: see Options.Script.
+func (m *Manager) wrap(found agents.Found) agents.Agent {
+	if m.o.Script != nil && (found.Kind == agents.Heartbeat || found.Kind == agents.LSB || found.Kind == agents.OCF) {
+		return m.o.Script(found.Agent, found.Path)
+	}
+	return found.Agent
+}
+
+// prepareCall writes the records that the next daemon needs, and ends the leftovers of earlier
+// operations. It fails if one of them is still alive.
+func (m *Manager) prepareCall(op cluster.Operation, found agents.Found, key string) error {
+	changes := op.Action == cluster.Start || op.Action == cluster.Stop
+	if a := agents.StandbyOf(found.Agent, op.Resource); a != nil && changes {
+		// A stop leaves standby settings, which must be retired eventually.
+		if err := m.recordStandby(key, standbyResource{op.Group, op.Resource}); err != nil {
+			m.o.Log.Warn("cannot record a standby resource; its settings may stay on this node", "group", op.Group, "resource", op.Resource.Name, "error", err)
+		}
+	}
+	if err := m.endLeftovers(key, changes); err != nil {
+		return err
+	}
+	if script := found.Kind == agents.Heartbeat || found.Kind == agents.LSB; script && changes {
+		m.doubt(op, "")
+	}
+	return nil
+}
+
+// detacher returns the detach of a scope whose programs may stay.
+func (m *Manager) detacher(group, resource string) func(ctx context.Context, pid int) {
+	if m.o.Detach == nil {
+		return nil
+	}
+	return func(ctx context.Context, pid int) {
+		ctx, cancel := context.WithTimeout(ctx, detachTime)
+		defer cancel()
+		if err := m.o.Detach(ctx, group, resource, pid); err != nil {
+			m.o.Log.Info("this service starts as a part of havend", "group", group, "resource", resource, "reason", err)
+		}
+	}
+}
+
+// execute calls the agent in a new scope and returns the outcome.
+func (m *Manager) execute(ctx context.Context, op cluster.Operation, a agents.Agent, call *agents.Call) (outcome cluster.Outcome, reason string) {
+	s := openScope(m.o.Dir, m.o.Boot, op.Group, op.Resource.Name, string(op.Action))
+	if op.Action == cluster.Start {
+		s.detach = m.detacher(op.Group, op.Resource.Name)
+	}
+	call.Runner = shortageScope{s}
+	report, late := m.call(ctx, a, op.Action, call)
+	if op.Action == cluster.Monitor && (report.Outcome == agents.Stopped || report.Outcome == agents.Unable) && m.renewer.handleMissing(ctx, call.Key()) {
+		report, late = m.call(ctx, a, op.Action, call)
+	}
+	outcome, reason = m.finishOperation(ctx, s, op, report, late)
+	outcome, reason = m.discount(op, s, s.noteShortage(report.Shortage), outcome, reason)
+	if s.refused != nil && outcome == cluster.Failed && !s.started() {
+		outcome, reason = cluster.Unable, s.refused.Error()
+	}
+	outcome, reason = m.applyDoubt(op, outcome, reason)
+	if outcome == cluster.Stopped && op.Foreign && report.Blind {
+		return cluster.Blind, reason
+	}
+	if outcome == cluster.Failed && call.Lifetime != nil {
+		if _, err := call.Lifetime(); err != nil {
+			outcome = cluster.Late // the lease ended before the address could be armed
+		}
+	}
+	return outcome, reason
+}
+
+// track begins or ends the renewal and watching of a resource, according to the outcome.
+func (m *Manager) track(op cluster.Operation, a agents.Agent, call *agents.Call, outcome cluster.Outcome) {
+	key := call.Key()
+	switch outcome {
+	case cluster.Running, cluster.Soft, cluster.Unmonitored:
+		if holder, ok := a.(agents.Expiring); ok {
+			m.renewer.add(key, op.Group, op.Resource, holder, op.Action == cluster.Start)
+		}
+		if waiter, ok := a.(agents.Waiter); ok && outcome != cluster.Unmonitored {
+			m.watch(key, waiter, call)
+		}
+	case cluster.Stopped, cluster.Blind:
+		if op.Action == cluster.Probe {
+			m.renewer.release(key)
+		}
+	}
+}
+
+// withoutAgent returns the outcome when the agent is missing or rejects the definition. If
+// an earlier resource's file system may provide the agent, the resource counts as stopped
+// until then.
+func (m *Manager) withoutAgent(ctx context.Context, c *agents.Call, action cluster.Action, err error) (cluster.Outcome, string) {
+	switch {
+	case action == cluster.Stop || m.o.Registry.Lacks(ctx, c) != "":
+		return cluster.Unable, err.Error()
+	case action == cluster.Start:
+		return cluster.Failed, fmt.Sprintf("start on %s: %v", m.o.Node, err)
+	}
+	return cluster.Stopped, err.Error()
+}
+
+// call calls the agent and turns a panic into a failure. If the agent does not return in
+// time, late will carry its report.
+func (m *Manager) call(ctx context.Context, a agents.Agent, action cluster.Action, c *agents.Call) (report agents.Report, late <-chan agents.Report) {
+	done := make(chan agents.Report, 1)
+	go func() {
+		defer func() {
+			if p := recover(); p != nil {
+				m.o.Log.Error("agent panicked", "group", c.Group, "resource", c.Resource.Name, "action", action, "panic", p, "stack", string(debug.Stack()))
+				done <- agents.Fail("the agent panicked: %v", p)
+			}
+		}()
+		done <- invoke(ctx, a, action, c)
+	}()
+	select {
+	case report = <-done:
+		return report, nil
+	case <-ctx.Done():
+	}
+	limit := time.NewTimer(returnTime)
+	defer limit.Stop()
+	select {
+	case report = <-done:
+		return report, nil
+	case <-limit.C:
+		return agents.Report{}, done
+	}
+}
+
+// invoke calls the agent's method for the action. If the node lacks a dependency, starts and
+// monitors of idle resources return Unable.
+func invoke(ctx context.Context, a agents.Agent, action cluster.Action, c *agents.Call) agents.Report {
+	switch action {
+	case cluster.Start:
+		if why := agents.Lacks(ctx, a, c); why != "" {
+			return agents.Report{Outcome: agents.Unable, Reason: why}
+		}
+		return a.Start(ctx, c)
+	case cluster.Stop:
+		return a.Stop(ctx, c)
+	case cluster.Probe, cluster.Monitor:
+		report := a.Monitor(ctx, c)
+		if report.Outcome == agents.Failed && (c.Probe || c.Idle) || report.Outcome == agents.Stopped && c.Idle {
+			if why := agents.Lacks(ctx, a, c); why != "" {
+				return agents.Report{Outcome: agents.Unable, Reason: why}
+			}
+		}
+		return report
+	}
+	return agents.Fail("unknown action %q", action)
+}
+
+// linger is how long to wait for processes left by a probe or monitor.
+const linger = time.Second
+
+// finishOperation closes the operation's scope and returns the final outcome. Only a successful
+// start may leave processes. Those of a failed operation are killed at once, those of a stop
+// at the deadline, and those of a monitor after one second.
+func (m *Manager) finishOperation(ctx context.Context, s *scope, op cluster.Operation,
+	report agents.Report, late <-chan agents.Report) (cluster.Outcome, string) {
+	outcome, reason := cluster.Outcome(report.Outcome), report.Reason
+	if !report.Outcome.Valid() {
+		outcome, reason = cluster.Failed, fmt.Sprintf("the agent returned the unknown state %q", report.Outcome)
+	}
+	var err error
+	switch {
+	case late != nil:
+		err = s.end()
+		outcome, reason = cluster.Unfinished, fmt.Sprintf("the agent has not returned %s after its deadline (%v)", returnTime, context.Cause(ctx))
+	case op.Action == cluster.Start && (outcome == cluster.Running || outcome == cluster.Unmonitored) && ctx.Err() == nil:
+		s.close()
+		return outcome, reason
+	case op.Action == cluster.Start || outcome == cluster.Failed || outcome == cluster.Unfinished:
+		if outcome != cluster.Failed && outcome != cluster.Contested && outcome != cluster.Unfinished && outcome != cluster.Unable {
+			outcome, reason = cluster.Failed, fmt.Sprintf("the start came too late: %v", context.Cause(ctx))
+		}
+		err = s.end()
+	default:
+		var killed []process.Process
+		if killed, err = m.drain(ctx, s, op); len(killed) > 0 && op.Action == cluster.Stop {
+			outcome, reason = cluster.Failed, fmt.Sprintf("killed processes that the stop left running until its timeout: %s", describe(killed))
+		}
+	}
+	if _ = s.noteShortage(err); err != nil || late != nil {
+		// Keep the record, so that the next daemon ends the operation.
+		m.addLeftover(agents.Key(op.Group, op.Resource.Name), leftover{scope: s.Processes(), record: s.record, returned: late})
+	} else {
+		s.close()
+	}
+	var left *unkillable
+	switch {
+	case errors.As(err, &left):
+		return cluster.Unfinished, strings.TrimPrefix(reason+"; "+left.Error(), "; ")
+	case err != nil:
+		return cluster.Unfinished, strings.TrimPrefix(reason+"; cannot check whether its processes have ended: "+err.Error(), "; ")
+	}
+	return outcome, reason
+}
+
+// drain waits for the processes that an operation has left, and returns those it had to kill.
+func (m *Manager) drain(ctx context.Context, s *scope, op cluster.Operation) ([]process.Process, error) {
+	if op.Action != cluster.Stop {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, linger)
+		defer cancel()
+	}
+	killed, err := s.drained(ctx)
+	if len(killed) > 0 {
+		m.o.Log.Warn("killed processes that an operation had left running", "action", op.Action,
+			"group", op.Group, "resource", op.Resource.Name, "processes", describe(killed))
+	}
+	return killed, err
+}
