@@ -30,7 +30,6 @@ func init() { register(config.CheckMySQL, prepareMySQL) }
 // without other privileges.
 type mysqlProbe struct {
 	t     Target
-	to    string
 	match matcher
 	conf  *mysql.Config
 
@@ -75,7 +74,7 @@ func prepareMySQL(t Target, _ Options) (Probe, error) {
 			return nil, err
 		}
 	}
-	return &mysqlProbe{t: t, to: to.String(), match: m, conf: c}, nil
+	return &mysqlProbe{t: t, match: m, conf: c}, nil
 }
 
 // queryable validates the query settings of a database check.

@@ -365,7 +365,7 @@ func (k *directorChecker) sync(synced *Director) {
 	s := k.d.Sync
 	if s.ID < 1 || s.ID > 255 {
 		k.fail(k.place("sync", "id"), fmt.Sprintf("sync id %d of director %q is out of range", s.ID, k.d.Name),
-			fmt.Sprintf("1 to 255; %d, from the cluster's name, by default", SyncID(k.c.Name)))
+			fmt.Sprintf("1 to 255; %d, from the cluster's name, by default", defaultSyncID(k.c.Name)))
 	}
 	if s.Interface != "" && !isInterface(s.Interface) {
 		k.fail(k.place("sync"), fmt.Sprintf("%q is not an interface", s.Interface), `sync = "eth1", or sync = true for the one with the node's first address`)

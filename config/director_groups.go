@@ -37,7 +37,7 @@ func (c *Cluster) SyncOf(r *Resource) *ConnectionSync {
 	if i := slices.IndexFunc(c.Directors, func(d Director) bool { return d.Sync != nil }); i >= 0 {
 		return c.Directors[i].Sync
 	}
-	s := ConnectionSync{ID: SyncID(c.Name)}
+	s := ConnectionSync{ID: defaultSyncID(c.Name)}
 	if len(r.Args) > 1 {
 		s.Interface = r.Args[1]
 	}

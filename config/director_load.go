@@ -20,9 +20,9 @@ const (
 	maxServers = 1024 // of one director, with ranges expanded
 )
 
-// SyncID returns the default id for connection synchronisation, 1 to 255. It is derived from the
+// defaultSyncID returns the default id for connection synchronisation, 1 to 255. It is derived from the
 // cluster's name, so that two clusters on one network do not mix their connections.
-func SyncID(cluster string) int {
+func defaultSyncID(cluster string) int {
 	sum := sha256.Sum256([]byte(cluster))
 	return 1 + (int(sum[0])<<8|int(sum[1]))%255
 }
@@ -113,7 +113,7 @@ func (d *directorReader) virtual(protocol string) []Virtual {
 	var all []Virtual
 	for i, text := range texts {
 		where := t.at("virtual", fmt.Sprintf("[%d]", i))
-		s, m := ParseVirtual(text, protocol)
+		s, m := parseVirtual(text, protocol)
 		if m != nil {
 			t.fail(where, m.What, m.Fix)
 			continue
@@ -312,7 +312,7 @@ func (d *directorReader) sync(cluster string) *ConnectionSync {
 	if !t.has("sync") {
 		return nil
 	}
-	s := ConnectionSync{ID: SyncID(cluster)}
+	s := ConnectionSync{ID: defaultSyncID(cluster)}
 	switch v := t.values["sync"].(type) {
 	case bool:
 		if !v {

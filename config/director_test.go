@@ -119,7 +119,7 @@ sync = { interface = "eth1" }
 	own := check
 	own.Path, own.Rise = "/own", 2
 	ping := checkDefaults("ping")
-	id := SyncID("office")
+	id := defaultSyncID("office")
 	server := func(at string, forward Forward, weight int) RealServer {
 		return RealServer{Address: port(at), Forward: forward, Weight: weight}
 	}
@@ -312,8 +312,8 @@ func TestSettledTakeover(t *testing.T) {
 func TestSyncID(t *testing.T) {
 	seen := map[int]bool{}
 	for _, name := range []string{"", "office", "web", "a", "b", "c", "d", "lb.example.com"} {
-		id := SyncID(name)
-		if id < 1 || id > 255 || id != SyncID(name) {
+		id := defaultSyncID(name)
+		if id < 1 || id > 255 || id != defaultSyncID(name) {
 			t.Errorf("%q: %d", name, id)
 		}
 		seen[id] = true
@@ -394,14 +394,14 @@ func FuzzVirtual(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		v, m := ParseVirtual(text, "tcp")
+		v, m := parseVirtual(text, "tcp")
 		if m != nil {
 			if m.What == "" || m.Fix == "" {
 				t.Fatalf("%q: %+v", text, m)
 			}
 			return
 		}
-		if again, m := ParseVirtual(v.Text(), "tcp"); m != nil || again != v {
+		if again, m := parseVirtual(v.Text(), "tcp"); m != nil || again != v {
 			t.Fatalf("%q is written %q: %+v, %v", text, v.Text(), again, m)
 		}
 	})

@@ -14,10 +14,10 @@ var (
 	forwards  = []Forward{ForwardRoute, ForwardNAT, ForwardTunnel}
 )
 
-// ParseVirtual reads a virtual service as haven.toml writes it: 10.0.0.100:80,
+// parseVirtual reads a virtual service as haven.toml writes it: 10.0.0.100:80,
 // [2001:db8::100]:80/udp, fwmark:1, fwmark:1/ipv6. protocol is the default protocol. The mistake
 // is nil on success.
-func ParseVirtual(text, protocol string) (Virtual, *Mistake) {
+func parseVirtual(text, protocol string) (Virtual, *Mistake) {
 	const forms = `"10.0.0.100:80", "[2001:db8::100]:80", "10.0.0.100:53/udp", "fwmark:1" or "fwmark:1/ipv6"`
 	wrong := func(fix, format string, args ...any) (Virtual, *Mistake) {
 		return Virtual{}, &Mistake{Word: text, What: fmt.Sprintf(format, args...), Fix: fix}
@@ -56,7 +56,7 @@ func ParseVirtual(text, protocol string) (Virtual, *Mistake) {
 	return Virtual{Protocol: protocol, Address: at}, nil
 }
 
-// Text writes a service as haven.toml does; ParseVirtual reads it.
+// Text writes a service as haven.toml does; parseVirtual reads it.
 func (v Virtual) Text() string {
 	switch {
 	case v.Mark != 0 && v.IPv6:

@@ -25,20 +25,14 @@ type Loaded struct {
 	// At locates parts of the configuration in its files, for problems found after loading.
 	At Locate
 
-	// Key and Keys are set if the files include the cluster's key (Heartbeat's authkeys). Each has 32
-	// bytes. Key is Keys[0] and is used for sending; all Keys are accepted. If they are empty, the key
-	// file is used.
-	Key  []byte
-	Keys [][]byte
 	// Node is this node's name if the files or the reader's options set it; empty means the host name.
 	Node string
 }
 
 // Source describes the files that a configuration was read from.
 type Source struct {
-	Format string   // "haven.toml" or "heartbeat"
-	Files  []string // as opened, the main one first
-	Text   string   // of a haven.toml; empty for heartbeat's files
+	Files []string // as opened, the main one first
+	Text  string   // of a haven.toml; empty for heartbeat's files
 }
 
 // profiles are the default timings, by name.
@@ -126,7 +120,7 @@ func Parse(name string, text []byte) (*Loaded, error) {
 	if len(r.mistakes) > 0 {
 		return nil, r.mistakes
 	}
-	source := Source{Format: "haven.toml", Files: []string{name}, Text: string(text)}
+	source := Source{Files: []string{name}, Text: string(text)}
 	return &Loaded{Cluster: c, Warnings: r.warnings, Digest: c.fileDigest(), Source: source, At: f.locate}, nil
 }
 

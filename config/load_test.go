@@ -373,7 +373,7 @@ func TestLoadFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := &Loaded{Cluster: l.Cluster, Digest: l.Cluster.Digest(), Source: Source{Format: "haven.toml", Files: []string{path}, Text: whole("")}}
+	want := &Loaded{Cluster: l.Cluster, Digest: l.Cluster.Digest(), Source: Source{Files: []string{path}, Text: whole("")}}
 	if d := cmp.Diff(want, l, cmpopts.EquateEmpty(), cmpopts.IgnoreFields(Loaded{}, "At")); d != "" {
 		t.Error(d)
 	}

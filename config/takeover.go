@@ -71,10 +71,10 @@ type Wait struct {
 // set until the lease ends, and the kernel checks lifetimes only once a second. The rest is for a busy machine.
 const AddressExpiry = 3 * time.Second
 
-// DelayLimit is the longest one-way delay d between two nodes with which the death of a
+// delayLimit is the longest one-way delay d between two nodes with which the death of a
 // coordinator stops no groups: 2k + 2ρ + 10 ms + 7d + 3F ≤ 3p + E, with ρ = p/4 and F = E/4; and d
 // ≤ ρ, or two nodes stand for election at once. Here k is keepalive, p is Pace, and E is Slack.
-func DelayLimit(c *Cluster) time.Duration {
+func delayLimit(c *Cluster) time.Duration {
 	p := c.Timing().Pace()
 	return min(p/4, (3*p-2*c.Keepalive-p/2+Slack-10*time.Millisecond-3*Slack/4)/7)
 }
@@ -88,7 +88,7 @@ func TakeoverTimes(c *Cluster) []TakeoverTime {
 		database, _ := g.Database()
 		t := TakeoverTime{Group: g.Name, Requires: g.Requires, Replication: database.Replication}
 		for i, owner := range g.Nodes {
-			w := TakeoverFrom(c, g, owner)
+			w := takeoverFrom(c, g, owner)
 			if i == 0 {
 				t.PowerCut = w
 				continue
@@ -151,9 +151,9 @@ func (w Wait) or(o Wait) Wait {
 	}
 }
 
-// TakeoverFrom returns the failover time from one owner. It is the same whether the owner is dead
+// takeoverFrom returns the failover time from one owner. It is the same whether the owner is dead
 // or cut off, because the other nodes cannot distinguish the two.
-func TakeoverFrom(c *Cluster, g *Group, owner string) Wait {
+func takeoverFrom(c *Cluster, g *Group, owner string) Wait {
 	voters := c.Voters()
 	switch {
 	case len(g.Nodes) < 2:
@@ -374,7 +374,7 @@ func Report(c *Cluster) string {
 	if last := describeLastNode(c); last != "" {
 		b.WriteString("  " + last)
 	}
-	fmt.Fprintf(&b, "  this holds with a delay of at most %s from node to node\n", Span(DelayLimit(c).Truncate(time.Millisecond)))
+	fmt.Fprintf(&b, "  this holds with a delay of at most %s from node to node\n", Span(delayLimit(c).Truncate(time.Millisecond)))
 	if risks := twoOwnerRisks(c); len(risks) > 0 {
 		b.WriteString("a group can also run twice:\n  " + strings.Join(risks, "\n  ") + "\n")
 	}

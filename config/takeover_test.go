@@ -32,7 +32,7 @@ func TestTakeover(t *testing.T) {
 	})
 }
 
-// TestGrace checks Grace and DelayLimit for each profile, and for a keepalive much shorter
+// TestGrace checks Grace and delayLimit for each profile, and for a keepalive much shorter
 // than deadtime requires.
 func TestGrace(t *testing.T) {
 	for profile, want := range map[string][2]time.Duration{
@@ -45,13 +45,13 @@ func TestGrace(t *testing.T) {
 			p.keepalive, p.deadtime = 50*time.Millisecond, 2*time.Second
 		}
 		c := &Cluster{Keepalive: p.keepalive, Deadtime: p.deadtime}
-		if got := [2]time.Duration{c.Timing().Grace(Slack), DelayLimit(c)}; got != want {
+		if got := [2]time.Duration{c.Timing().Grace(Slack), delayLimit(c)}; got != want {
 			t.Errorf("%s: G and the longest delay are %v, want %v", profile, got, want)
 		}
-		// DelayLimit must be the largest delay that satisfies the inequalities in its
+		// delayLimit must be the largest delay that satisfies the inequalities in its
 		// comment.
 		k, pace, f := c.Keepalive, c.Timing().Pace(), Slack/4
-		if left := 2*k + pace/2 + 10*time.Millisecond + 7*DelayLimit(c) + 3*f; left > 3*pace+Slack || left < 3*pace+Slack-7 && DelayLimit(c) < pace/4 {
+		if left := 2*k + pace/2 + 10*time.Millisecond + 7*delayLimit(c) + 3*f; left > 3*pace+Slack || left < 3*pace+Slack-7 && delayLimit(c) < pace/4 {
 			t.Errorf("%s: %v is not about %v", profile, left, 3*pace+Slack)
 		}
 	}

@@ -35,9 +35,9 @@ type Action struct {
 	Automatic bool
 }
 
-// ParseMetadata reads the output of an agent's action metadata. Text before
+// parseMetadata reads the output of an agent's action metadata. Text before
 // the first "<" is ignored.
-func ParseMetadata(text []byte) (*Metadata, error) {
+func parseMetadata(text []byte) (*Metadata, error) {
 	if i := bytes.IndexByte(text, '<'); i >= 0 {
 		text = text[i:]
 	}

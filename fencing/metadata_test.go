@@ -6,7 +6,7 @@ import (
 )
 
 func TestParseMetadata(t *testing.T) {
-	m, err := ParseMetadata([]byte("warning: something\n" + plainMetadata))
+	m, err := parseMetadata([]byte("warning: something\n" + plainMetadata))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func TestParseMetadata(t *testing.T) {
 		"", "no XML", "<resource-agent>", "<other/>", "<resource-agent/>", `<resource-agent><actions><action/></actions></resource-agent>`,
 		`<!DOCTYPE x [<!ENTITY a "b">]><resource-agent name="&a;"><actions><action name="off"/></actions></resource-agent>`,
 	} {
-		if m, err := ParseMetadata([]byte(text)); err == nil {
+		if m, err := parseMetadata([]byte(text)); err == nil {
 			t.Errorf("%q: got %+v", text, m)
 		}
 	}
@@ -44,7 +44,7 @@ func FuzzParseMetadata(f *testing.F) {
 	f.Add([]byte(`<resource-agent><actions><action name="on" on_target="1" automatic="1"/></actions></resource-agent>`))
 	f.Add([]byte("x<"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		m, err := ParseMetadata(text)
+		m, err := parseMetadata(text)
 		if err != nil {
 			return
 		}

@@ -138,5 +138,5 @@ func (p *Programs) describe(ctx context.Context, c process.Command) (*Metadata, 
 	if out.Exit != 0 {
 		return nil, fmt.Errorf("exit code %d: %s", out.Exit, errorText(out))
 	}
-	return ParseMetadata([]byte(out.Stdout))
+	return parseMetadata([]byte(out.Stdout))
 }

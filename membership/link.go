@@ -33,7 +33,6 @@ type LinkStatus struct {
 	LastHeard time.Time     // zero: never since this daemon started
 	Sent      uint64        // probes sent
 	Lost      uint64        // probes not answered before the next one
-	Since     time.Time     // when Up last changed, or the start
 	// PathMTU is the largest packet that reaches the peer, in bytes including the
 	// IP header; 0: not measured yet. MTU is the kernel's path MTU.
 	PathMTU, MTU int
@@ -60,7 +59,6 @@ type peerLink struct {
 
 	mu         sync.Mutex
 	decided    bool // up or down has been reported at least once
-	since      time.Time
 	rtt        time.Duration
 	sent       uint64
 	lost       uint64
@@ -163,7 +161,6 @@ func (l *peerLink) updateUp(now int64, started bool, silence time.Duration) bool
 		return false
 	}
 	l.decided = true
-	l.since = time.Now()
 	l.up.Store(up)
 	return true
 }
@@ -174,7 +171,7 @@ func (l *peerLink) status(peer string, epoch time.Time) LinkStatus {
 	defer l.mu.Unlock()
 	s := LinkStatus{
 		Peer: peer, Link: l.index, Local: l.local.String(), Remote: l.target().Addr().String(), Port: int(l.target().Port()),
-		Up: l.up.Load(), RTT: l.rtt, Sent: l.sent, Lost: l.lost, Since: l.since,
+		Up: l.up.Load(), RTT: l.rtt, Sent: l.sent, Lost: l.lost,
 		PathMTU: l.mtuSearch.measured(), MTU: l.mtuSearch.mtu,
 	}
 	if heard != 0 {

@@ -10,7 +10,6 @@ import (
 	"net/netip"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"haven/config"
 )
@@ -74,7 +73,7 @@ func (t *transport) newRoster(nodes []config.Node, before *roster) *roster {
 			if i >= len(self) {
 				break
 			}
-			l := &peerLink{index: i, local: self[i].Addr(), remote: remote, first: rand.Uint64N(mtuProbeFlag / 2), since: time.Now(), created: t.now()}
+			l := &peerLink{index: i, local: self[i].Addr(), remote: remote, first: rand.Uint64N(mtuProbeFlag / 2), created: t.now()}
 			if l.anySource = own.NAT || n.NAT; n.NAT {
 				l.nat = &translation{seed: maphash.MakeSeed()}
 			}

@@ -88,8 +88,8 @@ func (k *Kernel) Conf() (*Conf, error) {
 	return c, nil
 }
 
-// ParseConf reads the text of one file; includes in it are not followed.
-func ParseConf(name, text string) *Conf {
+// parseConf reads the text of one file; includes in it are not followed.
+func parseConf(name, text string) *Conf {
 	c := new(Conf)
 	r := confReader{conf: c, alone: true}
 	c.Files = []string{name}

@@ -206,7 +206,7 @@ func (k *Kernel) activeConf(ctx context.Context) (*Conf, error) {
 	if err != nil {
 		return nil, err
 	}
-	return ParseConf("drbdsetup show", out.Stdout), nil
+	return parseConf("drbdsetup show", out.Stdout), nil
 }
 
 func (k *Kernel) statusV9(ctx context.Context, version string, names []string) ([]Status, error) {

@@ -220,7 +220,7 @@ func TestConfIncludes(t *testing.T) {
 
 // TestConfV9 reads volumes, and addresses inside connections.
 func TestConfV9(t *testing.T) {
-	c := ParseConf("nine.conf", recorded(t, "conf/nine.conf"))
+	c := parseConf("nine.conf", recorded(t, "conf/nine.conf"))
 	r, ok := c.Resource("r0")
 	if !ok || len(c.Problems) > 0 || len(r.Hosts) != 3 {
 		t.Fatalf("%+v", c)
@@ -253,7 +253,7 @@ func TestMinors(t *testing.T) {
 		"resource r0 { on n1 { device /dev/drbd0; } } }":                                         "[] false",
 		"resource r0 { volume 3 { device /dev/drbd3; } volume 4 { device minor 4; } on n1 { } }": "[3 4] true",
 	} {
-		minors, ok := ParseConf("x", text).minors("r0", "n1")
+		minors, ok := parseConf("x", text).minors("r0", "n1")
 		if got := fmt.Sprint(minors, ok); got != want {
 			t.Errorf("%s: %s, want %s", text, got, want)
 		}
@@ -267,7 +267,7 @@ func FuzzConf(f *testing.F) {
 	f.Add(`resource r { on "a b" { address ipv6 [::1]:1; volume 0 { device minor 3`)
 	f.Add("a 'b\\'c' {{{{ }; } ;;")
 	f.Fuzz(func(t *testing.T, text string) {
-		c := ParseConf("x", text)
+		c := parseConf("x", text)
 		for _, p := range c.Problems {
 			if p.Line < 1 || p.Line > strings.Count(text, "\n")+1 || p.Text == "" {
 				t.Errorf("problem %+v", p)

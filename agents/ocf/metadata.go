@@ -50,9 +50,9 @@ const (
 	maxHint     = 24 * time.Hour // longer hints are ignored
 )
 
-// ParseMetadata parses the output of an agent's meta-data action. Text before the first "<"
+// parseMetadata parses the output of an agent's meta-data action. Text before the first "<"
 // is ignored.
-func ParseMetadata(text []byte) (*Metadata, error) {
+func parseMetadata(text []byte) (*Metadata, error) {
 	if i := bytes.IndexByte(text, '<'); i >= 0 {
 		text = text[i:]
 	}

@@ -38,7 +38,7 @@ description.</longdesc>
 `
 
 func TestParseMetadata(t *testing.T) {
-	m, err := ParseMetadata([]byte("warning: something\n" + dummy))
+	m, err := parseMetadata([]byte("warning: something\n" + dummy))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,12 +79,12 @@ func TestParseMetadataRefuses(t *testing.T) {
 		`<resource-agent>` + action + `<!--` + strings.Repeat("x", maxMetadata) + `--></resource-agent>`,
 		strings.Repeat("<resource-agent>", 20000),
 	} {
-		if m, err := ParseMetadata([]byte(text)); err == nil {
+		if m, err := parseMetadata([]byte(text)); err == nil {
 			t.Errorf("%.60q: got %+v", text, m)
 		}
 	}
 	latin := "<?xml version='1.0' encoding='iso-8859-1'?><resource-agent><shortdesc>gr\xfc\xdfe</shortdesc>" + action + "</resource-agent>"
-	if m, err := ParseMetadata([]byte(latin)); err != nil || m.Summary != "grüße" {
+	if m, err := parseMetadata([]byte(latin)); err != nil || m.Summary != "grüße" {
 		t.Errorf("ISO 8859-1: %+v, %v", m, err)
 	}
 }
@@ -107,7 +107,7 @@ func FuzzParseMetadata(f *testing.F) {
 	f.Add([]byte(`<resource-agent><actions><action name="monitor" timeout="1d" interval="1e9h" depth="-1"/></actions></resource-agent>`))
 	f.Add([]byte("x<"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		m, err := ParseMetadata(text)
+		m, err := parseMetadata(text)
 		if err != nil {
 			return
 		}

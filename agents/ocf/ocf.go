@@ -188,5 +188,5 @@ func (t *Tree) describe(ctx context.Context, path string) (*Metadata, error) {
 	if out.Exit != 0 {
 		return nil, fmt.Errorf("exit code %d: %s", out.Exit, out.Tail())
 	}
-	return ParseMetadata([]byte(out.Stdout))
+	return parseMetadata([]byte(out.Stdout))
 }

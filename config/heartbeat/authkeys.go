@@ -29,9 +29,8 @@ type secret struct {
 //
 // "auth N" selects the sending key and must precede key N. Of several, the last one followed by
 // its key wins. As in Heartbeat, any line that begins with "a" counts as auth. "N method secret"
-// is a key. All keys are accepted for receiving, except crc: anyone can forge it, so it must be
-// selected and explicitly allowed.
-func parseAuthkeys(file, text string, allowCRC bool) *authkeys {
+// is a key. All keys are accepted for receiving, except crc: anyone can forge it.
+func parseAuthkeys(file, text string) *authkeys {
 	ak := &authkeys{reader: reader{file: file}}
 	const form = "auth 1 on one line and 1 sha1 SECRET on the next"
 	wanted, chosen := -1, -1
@@ -98,7 +97,7 @@ func parseAuthkeys(file, text string, allowCRC bool) *authkeys {
 	if chosen != wanted {
 		ak.warn(config.Place{File: file, Line: wantedLine}, fmt.Sprintf("key %d is not found below this line; key %d is used for sending", wanted, chosen), "")
 	}
-	ak.derive(secrets, chosen, allowCRC)
+	ak.derive(secrets, chosen)
 	return ak
 }
 
@@ -133,7 +132,7 @@ func (ak *authkeys) method(s *secret, p config.Place) bool {
 
 // derive derives 32-byte keys from the secrets with HKDF-SHA-256 (RFC 5869). Haven uses
 // neither md5 nor sha1.
-func (ak *authkeys) derive(secrets []secret, chosen int, allowCRC bool) {
+func (ak *authkeys) derive(secrets []secret, chosen int) {
 	i := slices.IndexFunc(secrets, func(s secret) bool { return s.number == chosen })
 	secrets = slices.Concat(secrets[i:i+1], secrets[:i], secrets[i+1:])
 	for i, s := range secrets {
@@ -142,13 +141,10 @@ func (ak *authkeys) derive(secrets []secret, chosen int, allowCRC bool) {
 		case s.method == "crc" && i > 0:
 			ak.warn(p, fmt.Sprintf("key %d is crc and is never accepted: with it anybody could forge packets", s.number), "remove the line")
 			continue
-		case s.method == "crc" && !allowCRC:
+		case s.method == "crc":
 			ak.fail(p, fmt.Sprintf("key %d is crc, which is not secret: anybody on the network could control this cluster", s.number),
 				fmt.Sprintf("%d sha1 SECRET, with a long random secret", s.number))
 			return
-		case s.method == "crc":
-			ak.warn(p, fmt.Sprintf("key %d is crc, which is not secret: anybody on the network can control this cluster", s.number),
-				fmt.Sprintf("%d sha1 SECRET", s.number))
 		case i == 0:
 			ak.warn(p, fmt.Sprintf("%s is outdated; Haven derives its own key from the secret of key %d (HKDF with SHA-256), "+
 				"so nodes that still run Heartbeat cannot talk to it", s.method, s.number), "")

@@ -25,8 +25,6 @@ type Options struct {
 	Node string
 	// SplitBrainAccepted lets groups with storage run without fencing.
 	SplitBrainAccepted bool
-	// AllowCRC lets a cluster run on "crc", which is no secret at all.
-	AllowCRC bool
 	// Network looks up the addresses of names and interfaces. Nil: this machine's.
 	Network Network
 	// Timeout limits all name lookups together; 0: five seconds.
@@ -71,7 +69,7 @@ func read(dir string, o Options) (*config.Loaded, *haCF, error) {
 
 	ak := &authkeys{}
 	if !o.convert {
-		ak = parseAuthkeys(paths[2], texts[2], o.AllowCRC)
+		ak = parseAuthkeys(paths[2], texts[2])
 		ak.checkMode(paths[2])
 	}
 
@@ -95,15 +93,10 @@ func read(dir string, o Options) (*config.Loaded, *haCF, error) {
 	if len(mistakes) > 0 {
 		return nil, nil, mistakes
 	}
-	loaded := &config.Loaded{
+	return &config.Loaded{
 		Cluster: c, Warnings: warnings, Digest: c.Digest(),
-		Source: config.Source{Format: "heartbeat", Files: paths}, At: at,
-		Keys: ak.keys, Node: node,
-	}
-	if !o.convert {
-		loaded.Key = ak.keys[0]
-	}
-	return loaded, cf, nil
+		Source: config.Source{Files: paths}, At: at, Node: node,
+	}, cf, nil
 }
 
 // withGroups returns the configuration of ha.cf and haresources together.
@@ -135,14 +128,14 @@ func (cf *haCF) withGroups(file, text, node string, o Options) (config.Cluster, 
 	return c, rs
 }
 
-// Keys reads only authkeys in dir, and returns what Load would put into config.Loaded.Keys.
+// Keys reads only authkeys in dir, and returns the cluster's keys, of 32 bytes each. The first is used for sending; all are accepted.
 func Keys(dir string) ([][]byte, error) {
 	path := filepath.Join(dir, "authkeys")
 	text, err := config.ReadLimited(path)
 	if err != nil {
 		return nil, fmt.Errorf("read heartbeat's authkeys: %w", err)
 	}
-	ak := parseAuthkeys(path, string(text), false)
+	ak := parseAuthkeys(path, string(text))
 	ak.checkMode(path)
 	return ak.keys, ak.mistakes.Err()
 }

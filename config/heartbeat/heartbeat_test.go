@@ -142,11 +142,11 @@ func TestPublished(t *testing.T) {
 	if d := cmp.Diff(want, loaded[0].Cluster); d != "" {
 		t.Error(d)
 	}
-	if loaded[0].Digest != loaded[1].Digest || !bytes.Equal(loaded[0].Key, loaded[1].Key) {
-		t.Error("the two nodes load different configurations or keys")
+	if loaded[0].Digest != loaded[1].Digest {
+		t.Error("the two nodes load different configurations")
 	}
-	if len(loaded[0].Key) != 32 || loaded[0].Node != "lvsdr" {
-		t.Errorf("key of %d bytes, node %q", len(loaded[0].Key), loaded[0].Node)
+	if keys, err := Keys(dir); err != nil || len(keys[0]) != 32 || loaded[0].Node != "lvsdr" {
+		t.Errorf("keys %x, %v; node %q", keys, err, loaded[0].Node)
 	}
 	var warned []string
 	for _, w := range loaded[0].Warnings {
@@ -193,7 +193,8 @@ func TestFiles(t *testing.T) {
 		} else {
 			out = "accepted\n" + l.Warnings.Error()
 			if strings.HasPrefix(name, "authkeys") {
-				out += fmt.Sprintf("\n%d keys", len(l.Keys))
+				keys, _ := Keys(dir) // Load has accepted them
+				out += fmt.Sprintf("\n%d keys", len(keys))
 			}
 		}
 		if strings.Contains(out, "not-for-the-terminal") {
@@ -469,14 +470,14 @@ func TestManyNodes(t *testing.T) {
 
 // TestAuthkeys checks which keys are derived from authkeys, and their order.
 func TestAuthkeys(t *testing.T) {
-	keys := func(text string, allowCRC bool) [][]byte {
-		ak := parseAuthkeys("authkeys", text, allowCRC)
+	keys := func(text string) [][]byte {
+		ak := parseAuthkeys("authkeys", text)
 		if len(ak.mistakes) > 0 {
 			t.Fatalf("%q: %v", text, ak.mistakes)
 		}
 		return ak.keys
 	}
-	a, b := keys("auth 1\n1 sha1 aaa\n", false), keys("auth 2\n2 md5 bbb\n", false)
+	a, b := keys("auth 1\n1 sha1 aaa\n"), keys("auth 2\n2 md5 bbb\n")
 	if len(a) != 1 || len(a[0]) != 32 || bytes.Equal(a[0], b[0]) {
 		t.Fatalf("%x %x", a, b)
 	}
@@ -495,15 +496,12 @@ func TestAuthkeys(t *testing.T) {
 		{"auth 0\n0 sha1 aaa\n15 md5 bbb\n", [][]byte{a[0], b[0]}},
 		{"auth 1\n1 sha1 old\n1 sha1 aaa\n", a},
 	} {
-		if got := keys(c.text, false); !slices.EqualFunc(got, c.want, bytes.Equal) {
+		if got := keys(c.text); !slices.EqualFunc(got, c.want, bytes.Equal) {
 			t.Errorf("%q: %x, want %x", c.text, got, c.want)
 		}
 	}
-	if s := keys("auth 1\n1 sha1 bbb\n", false); bytes.Equal(s[0], b[0]) {
+	if s := keys("auth 1\n1 sha1 bbb\n"); bytes.Equal(s[0], b[0]) {
 		t.Error("sha1 and md5 derive the same key")
-	}
-	if crc := keys("auth 1\n1 crc\n", true); len(crc) != 1 || len(crc[0]) != 32 {
-		t.Errorf("crc where it is allowed: %x", crc)
 	}
 }
 
@@ -613,10 +611,10 @@ func FuzzHaresources(f *testing.F) {
 }
 
 func FuzzAuthkeys(f *testing.F) {
-	f.Add("auth 1\n1 sha1 key-for-sha1-any-text-you-want\n", false)
-	f.Add("# c\nauth 2\n1 crc\n2 md5 x\n 15 sha1 y z\na 3\n", true)
-	f.Fuzz(func(t *testing.T, text string, allowCRC bool) {
-		ak := parseAuthkeys("authkeys", text, allowCRC)
+	f.Add("auth 1\n1 sha1 key-for-sha1-any-text-you-want\n")
+	f.Add("# c\nauth 2\n1 crc\n2 md5 x\n 15 sha1 y z\na 3\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		ak := parseAuthkeys("authkeys", text)
 		checkProblems(t, ak.mistakes, text)
 		if (len(ak.mistakes) > 0) == (len(ak.keys) > 0) {
 			t.Fatalf("%d keys and mistakes %v", len(ak.keys), ak.mistakes)

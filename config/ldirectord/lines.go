@@ -35,7 +35,6 @@ type block struct {
 	line
 	options
 	reals []line
-	last  int // its last line
 }
 
 // read applies each line to the whole file or to its virtual service.
@@ -88,7 +87,7 @@ func (r *reader) read(text string) {
 			if l.hash {
 				r.warnOnce(l.place, "the # between quotes is kept; ldirectord cut the line there", "")
 			}
-			blank, current.last = false, l.number
+			blank = false
 			r.set(&current.options, l, current)
 		default:
 			if current != nil {

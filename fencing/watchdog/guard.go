@@ -41,7 +41,7 @@ type Guard struct {
 
 // NewGuard makes a Guard. It touches no device before Start.
 func NewGuard(o GuardOptions) *Guard {
-	return &Guard{o: o, work: make(chan func(), 64), ended: make(chan struct{}), armed: ReadMark(o.Mark, o.Boot)}
+	return &Guard{o: o, work: make(chan func(), 64), ended: make(chan struct{}), armed: readMark(o.Mark, o.Boot)}
 }
 
 // Inherited reports whether the previous daemon of this boot has left a
@@ -139,7 +139,7 @@ func (g *Guard) openDevice(c config.Watchdog) (*Watchdog, error) {
 	w, err := Open(o)
 	if err != nil {
 		if g.armed == nil {
-			err = errors.Join(err, RemoveMark(g.o.Mark))
+			err = errors.Join(err, removeMark(g.o.Mark))
 		}
 		return nil, err
 	}
@@ -180,7 +180,7 @@ func (g *Guard) deviceLost(err error) {
 
 func (g *Guard) forget() {
 	g.armed = nil
-	if err := RemoveMark(g.o.Mark); err != nil {
+	if err := removeMark(g.o.Mark); err != nil {
 		g.o.Log.Warn("the next daemon will assume that the watchdog is armed", "error", err)
 	}
 }

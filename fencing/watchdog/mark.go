@@ -42,8 +42,8 @@ func (m *Mark) Write(path string) error {
 	return nil
 }
 
-// ReadMark returns the mark left by the previous daemon of this boot, or nil.
-func ReadMark(path, boot string) *Mark {
+// readMark returns the mark left by the previous daemon of this boot, or nil.
+func readMark(path, boot string) *Mark {
 	b, err := os.ReadFile(path)
 	m := new(Mark)
 	if err != nil || json.Unmarshal(b, m) != nil || m.Boot != boot || boot == "" || m.Device == "" {
@@ -52,9 +52,9 @@ func ReadMark(path, boot string) *Mark {
 	return m
 }
 
-// RemoveMark records that the watchdog is disarmed. A missing mark is not an
+// removeMark records that the watchdog is disarmed. A missing mark is not an
 // error.
-func RemoveMark(path string) error {
+func removeMark(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("note that the watchdog is disarmed: %w", err)
 	}

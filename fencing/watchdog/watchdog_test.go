@@ -351,27 +351,27 @@ func TestWrongPaths(t *testing.T) {
 
 func TestMark(t *testing.T) {
 	path := t.TempDir() + "/watchdog"
-	if got := ReadMark(path, "b1"); got != nil {
+	if got := readMark(path, "b1"); got != nil {
 		t.Error(got)
 	}
 	m := Mark{Boot: "b1", Device: "/dev/watchdog7", Timeout: 9 * time.Second, Until: cluster.Instant{Boot: 1, Raw: 2, Wall: 3}}
 	if err := m.Write(path); err != nil {
 		t.Fatal(err)
 	}
-	if got := ReadMark(path, "b1"); got == nil || *got != m {
+	if got := readMark(path, "b1"); got == nil || *got != m {
 		t.Error(got)
 	}
 	for _, boot := range []string{"b2", ""} {
-		if got := ReadMark(path, boot); got != nil {
+		if got := readMark(path, boot); got != nil {
 			t.Errorf("boot %q: %v", boot, got)
 		}
 	}
 	for range 2 {
-		if err := RemoveMark(path); err != nil {
+		if err := removeMark(path); err != nil {
 			t.Error(err)
 		}
 	}
-	if got := ReadMark(path, "b1"); got != nil {
+	if got := readMark(path, "b1"); got != nil {
 		t.Error(got)
 	}
 }

@@ -117,7 +117,7 @@ func New(topology Topology) (_ *Lab, err error) {
 		if spec.Host == 0 {
 			spec.Host = 11 + i
 		}
-		n := &Node{lab: l, spec: spec, number: i, dir: filepath.Join(l.dir, spec.Name), resets: make(chan time.Time, 16)}
+		n := &Node{lab: l, spec: spec, dir: filepath.Join(l.dir, spec.Name), resets: make(chan time.Time, 16)}
 		if err := os.MkdirAll(n.dir, 0o755); err != nil {
 			return nil, err
 		}

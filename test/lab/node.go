@@ -25,10 +25,9 @@ const bootTime = 20 * time.Second
 
 // Node is one host of a lab.
 type Node struct {
-	lab    *Lab
-	spec   NodeSpec
-	number int
-	dir    string
+	lab  *Lab
+	spec NodeSpec
+	dir  string
 
 	mu        sync.Mutex
 	init      *exec.Cmd
