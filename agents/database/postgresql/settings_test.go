@@ -103,9 +103,7 @@ func TestShare(t *testing.T) {
 
 // Haven rewrites postgresql.conf as the server's user, who can make that a link to any file.
 func TestRootsFilesAreNotCopiedForTheOwner(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root acts as another user")
-	}
+	machine.NeedRoot(t)
 	dir, err := os.MkdirTemp("", "owner")
 	must(t, err)
 	defer os.RemoveAll(dir)
