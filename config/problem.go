@@ -46,6 +46,9 @@ type Problem struct {
 	Place
 	What string `json:"what"`          // a sentence without a full stop
 	Fix  string `json:"fix,omitempty"` // a suggested correction
+	// Consequence marks a warning that only says what follows from a valid choice. It is shown when a
+	// file is verified or applied, and is no finding of the doctor: nothing would ever make it go away.
+	Consequence bool `json:"-"`
 }
 
 // String formats the problem as file:line, the excerpt with a caret, and the fix.

@@ -234,8 +234,9 @@ func (r *relationChecker) losses(sets [][]int) {
 		g := &r.c.Groups[i]
 		if lost := stopsWithout[g.Name]; len(lost) > 0 {
 			first := slices.DeleteFunc(slices.Sorted(slices.Values(r.rivals[i])), func(o int) bool { return o > i })
-			r.warn(r.whereApart(append(first, i)), fmt.Sprintf("group %q stops when %s is lost: it is apart from %s, and the group that is listed first wins",
-				g.Name, phrase.Or(lost), phrase.And(each(first, r.name))), "nothing, if that is meant; otherwise another node, or a weight in apart")
+			r.consequence(r.whereApart(append(first, i)),
+				fmt.Sprintf("group %q stops when %s is lost: it is apart from %s, and the group that is listed first wins",
+					g.Name, phrase.Or(lost), phrase.And(each(first, r.name))), "nothing, if that is meant; otherwise another node, or a weight in apart")
 		}
 		for _, first := range r.c.prerequisites(g, r.position) {
 			lost := stopsWithout[first.Name]
@@ -243,13 +244,17 @@ func (r *relationChecker) losses(sets [][]int) {
 				lost = first.Nodes
 			}
 			if len(lost) > 0 {
-				r.warn(r.at("groups", g.Name, "after"),
+				r.consequence(r.at("groups", g.Name, "after"),
 					fmt.Sprintf("group %q stops when %s is lost: it runs after %q, which then has no node", g.Name, phrase.Or(lost), first.Name),
 					fmt.Sprintf("nothing, if that is meant; otherwise another node for %q", first.Name))
 				break
 			}
 		}
 	}
+}
+
+func (r *relationChecker) consequence(p Place, what, fix string) {
+	r.warnings = append(r.warnings, Problem{Place: p, What: what, Fix: fix, Consequence: true})
 }
 
 // displaced returns the groups of a set that find no node beside the earlier ones, if one node is lost.

@@ -101,6 +101,9 @@ func (m *Machine) AddProblem(err error) {
 // configuration reports the mistakes and warnings from reading the configuration.
 func configuration(_ context.Context, m *Machine) (found []cause) {
 	for _, p := range m.Problems {
+		if p.Consequence {
+			continue
+		}
 		where := ""
 		if p.File != "" && p.Line > 0 {
 			where = fmt.Sprintf("%s:%d: ", p.File, p.Line)

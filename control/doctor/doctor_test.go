@@ -154,6 +154,9 @@ var fixtures = []fixture{
 		change: func(m *Machine) {
 			m.Problems = config.Problems{{Place: config.Place{File: "haven.toml", Line: 6}, What: "systemd unit nginx.service is enabled"}}
 		}},
+	{name: "a consequence of apart", change: func(m *Machine) {
+		m.Problems = config.Problems{{What: `group "test" stops when n1 or n2 is lost`, Consequence: true}}
+	}},
 
 	{name: "keepalived", check: "managers", cause: "keepalived runs", fix: "systemctl disable --now keepalived",
 		programs: map[string]string{show(conflictingPrograms...): unitText("keepalived", "active", "enabled")}},
