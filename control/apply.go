@@ -40,6 +40,12 @@ type Applied struct {
 	Lacks []cluster.Lack `json:"lacks,omitempty"`
 }
 
+// Reloaded is the answer to a reload.
+type Reloaded struct {
+	cluster.OrderResult
+	Warnings config.Problems `json:"warnings,omitempty"` // about the file
+}
+
 func (s *Server) apply(w http.ResponseWriter, r *http.Request) {
 	var a ApplyRequest
 	if !decodeUpTo(w, r, &a, applyLimit) {

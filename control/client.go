@@ -80,8 +80,8 @@ func (c *Client) Order(ctx context.Context, o cluster.Order) (cluster.OrderResul
 }
 
 // Reload has the daemon put its own file in force. force allows a file that undoes a newer change.
-func (c *Client) Reload(ctx context.Context, force bool) (cluster.OrderResult, error) {
-	return call[cluster.OrderResult](ctx, c, orderTime, http.MethodPost, "/v1/reload?force="+strconv.FormatBool(force), nil)
+func (c *Client) Reload(ctx context.Context, force bool) (Reloaded, error) {
+	return call[Reloaded](ctx, c, orderTime, http.MethodPost, "/v1/reload?force="+strconv.FormatBool(force), nil)
 }
 
 // Restore puts the configuration in force back into the file of a node; empty: of the daemon's own.

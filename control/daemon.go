@@ -30,7 +30,7 @@ type Daemon interface {
 	Order(ctx context.Context, o cluster.Order) (cluster.OrderResult, error)
 	// Reload is Apply for the node's own file. Unless forced, it refuses a file that would undo a
 	// newer change.
-	Reload(ctx context.Context, by string, force bool) (cluster.OrderResult, error)
+	Reload(ctx context.Context, by string, force bool) (Reloaded, error)
 	// Restore puts the configuration in force back into the file of a node; empty: of this one.
 	Restore(ctx context.Context, node string) (cluster.OrderResult, error)
 	// Apply checks a configuration file and offers it to the cluster, or does a dry run. Mistakes in

@@ -146,8 +146,8 @@ func TestApply(t *testing.T) {
 
 func TestReload(t *testing.T) {
 	d := controltest.New(healthy())
-	d.ReloadFunc = func(_ context.Context, by string, _ bool) (cluster.OrderResult, error) {
-		return cluster.OrderResult{Text: "asked by " + by}, nil
+	d.ReloadFunc = func(_ context.Context, by string, _ bool) (control.Reloaded, error) {
+		return control.Reloaded{OrderResult: cluster.OrderResult{Text: "asked by " + by}}, nil
 	}
 	r, err := dial(t, controltest.Serve(t, d, control.NewJournal(10))).Reload(t.Context(), false)
 	if err != nil || !strings.HasPrefix(r.Text, "asked by ") || r.Text == "asked by unknown" {

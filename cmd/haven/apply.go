@@ -209,9 +209,7 @@ func (c *cli) showApplication(file string, a control.Applied, dryRun bool) {
 	for _, p := range a.Mistakes {
 		fmt.Fprintf(c.err, "%s\n", p)
 	}
-	for _, p := range a.Warnings {
-		fmt.Fprintf(c.err, "warning: %s\n", p)
-	}
+	c.printWarnings(a.Warnings)
 	if a.Code != cluster.CodeOK || a.Unchanged {
 		return
 	}

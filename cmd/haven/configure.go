@@ -76,9 +76,7 @@ func (c *cli) printVerification(s *source, v verification, loaded *config.Loaded
 	for _, p := range v.Mistakes {
 		fmt.Fprintf(c.err, "%s\n", p)
 	}
-	for _, p := range v.Warnings {
-		fmt.Fprintf(c.err, "warning: %s\n", p)
-	}
+	c.printWarnings(v.Warnings)
 	if !v.Good {
 		fmt.Fprintf(c.err, "haven: %s has %s: it cannot be used\n", s.path(), phrase.Count(len(v.Mistakes), "mistake"))
 		return
@@ -89,6 +87,12 @@ func (c *cli) printVerification(s *source, v verification, loaded *config.Loaded
 		text += ", " + phrase.Count(len(v.Warnings), "warning")
 	}
 	c.printf("%s\n%s", text, config.Report(&loaded.Cluster))
+}
+
+func (c *cli) printWarnings(warnings config.Problems) {
+	for _, p := range warnings {
+		fmt.Fprintf(c.err, "warning: %s\n", p)
+	}
 }
 
 func (c *cli) showConfigCommand() *cobra.Command {
@@ -133,7 +137,14 @@ Unless --force, it refuses a file that would undo a newer change: an earlier con
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client := c.client()
 			defer client.Close()
-			return c.printAnswer(client.Reload(cmd.Context(), force))
+			r, err := client.Reload(cmd.Context(), force)
+			if !c.json {
+				c.printWarnings(r.Warnings)
+			} else if err == nil && r.Code == cluster.CodeOK {
+				c.printJSON(r)
+				return nil
+			}
+			return c.printAnswer(r.OrderResult, err)
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "even if that undoes a newer change")

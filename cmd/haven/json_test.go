@@ -45,8 +45,8 @@ func TestJSON(t *testing.T) {
 	x.daemon.RestoreFunc = func(_ context.Context, node string) (cluster.OrderResult, error) {
 		return cluster.OrderResult{Text: "the file on " + node + " is the configuration in force"}, nil
 	}
-	x.daemon.ReloadFunc = func(context.Context, string, bool) (cluster.OrderResult, error) {
-		return cluster.OrderResult{Text: "nothing has changed", Unchanged: true}, nil
+	x.daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
+		return control.Reloaded{OrderResult: cluster.OrderResult{Text: "nothing has changed", Unchanged: true}}, nil
 	}
 	x.daemon.TestAlertsFunc = func(context.Context, string, string) ([]control.AlertTested, error) {
 		return []control.AlertTested{{Alert: "ops", Via: "mail", To: "ops@example.org"}}, nil

@@ -255,17 +255,23 @@ web = "n2 10.0.0.100/24"
 
 func TestConfigureReload(t *testing.T) {
 	x := newFixture(t, office())
-	x.daemon.ReloadFunc = func(context.Context, string, bool) (cluster.OrderResult, error) {
-		return cluster.OrderResult{Text: "nothing has changed"}, nil
+	x.daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
+		return control.Reloaded{OrderResult: cluster.OrderResult{Text: "nothing has changed"}}, nil
 	}
 	if text, code := x.haven(t, "configure", "reload"); code != 0 || text != "nothing has changed\n" {
 		t.Errorf("%d %q", code, text)
 	}
-	x.daemon.ReloadFunc = func(context.Context, string, bool) (cluster.OrderResult, error) {
-		return cluster.OrderResult{Code: 78, Text: "the configuration cannot be used"}, nil
+	x.daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
+		return control.Reloaded{OrderResult: cluster.OrderResult{Code: 78, Text: "the configuration cannot be used"}}, nil
 	}
 	if text, code := x.haven(t, "configure", "reload"); code != 78 || text != "haven: the configuration cannot be used\n" {
 		t.Errorf("a refused reload: %d %q", code, text)
+	}
+	x.daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
+		return control.Reloaded{OrderResult: cluster.OrderResult{Text: "done"}, Warnings: config.Problems{{What: "one link"}}}, nil
+	}
+	if text, code := x.haven(t, "configure", "reload"); code != 0 || text != "warning: one link\ndone\n" {
+		t.Errorf("a reload with a warning: %d %q", code, text)
 	}
 }
 

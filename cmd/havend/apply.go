@@ -52,7 +52,7 @@ func refusal(code cluster.Code, format string, args ...any) control.Applied {
 
 // Reload offers this node's own file to the cluster. Its base is the configuration that the file
 // was before it was edited. It reads the key file too.
-func (d *daemon) Reload(ctx context.Context, by string, force bool) (cluster.OrderResult, error) {
+func (d *daemon) Reload(ctx context.Context, by string, force bool) (control.Reloaded, error) {
 	keys := d.reloadKeys(ctx)
 	r, err := d.reloadConfig(ctx, by, force)
 	if keys != "" {
@@ -62,11 +62,11 @@ func (d *daemon) Reload(ctx context.Context, by string, force bool) (cluster.Ord
 	return r, err
 }
 
-func (d *daemon) reloadConfig(ctx context.Context, by string, force bool) (cluster.OrderResult, error) {
+func (d *daemon) reloadConfig(ctx context.Context, by string, force bool) (control.Reloaded, error) {
 	o := cluster.Order{By: by, Base: d.inForce.Load().digest, Force: force}
 	base, err := d.file.base(ctx)
 	if err != nil {
-		return cluster.OrderResult{}, err
+		return control.Reloaded{}, err
 	}
 	if !force {
 		o.Base = base
@@ -93,7 +93,7 @@ func (d *daemon) reloadConfig(ctx context.Context, by string, force bool) (clust
 		d.file.accepted(ctx, out.Digest)
 		r = d.describeReload(r, out.Digest)
 	}
-	return r, err
+	return control.Reloaded{OrderResult: r, Warnings: out.Warnings}, err
 }
 
 // describeReload says what a successful reload has done, and what it could not do.

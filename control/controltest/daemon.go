@@ -22,7 +22,7 @@ import (
 // Daemon is a control.Daemon made of functions. If a function is nil, its method returns nothing or an error.
 type Daemon struct {
 	OrderFunc         func(ctx context.Context, o cluster.Order) (cluster.OrderResult, error)
-	ReloadFunc        func(ctx context.Context, by string, force bool) (cluster.OrderResult, error)
+	ReloadFunc        func(ctx context.Context, by string, force bool) (control.Reloaded, error)
 	RestoreFunc       func(ctx context.Context, node string) (cluster.OrderResult, error)
 	ApplyFunc         func(ctx context.Context, by string, a control.ApplyRequest) (control.Applied, error)
 	LinksFunc         func() []health.Link
@@ -95,9 +95,9 @@ func (d *Daemon) Order(ctx context.Context, o cluster.Order) (cluster.OrderResul
 }
 
 // Reload calls ReloadFunc.
-func (d *Daemon) Reload(ctx context.Context, by string, force bool) (cluster.OrderResult, error) {
+func (d *Daemon) Reload(ctx context.Context, by string, force bool) (control.Reloaded, error) {
 	if d.ReloadFunc == nil {
-		return cluster.OrderResult{}, missing("Reload")
+		return control.Reloaded{}, missing("Reload")
 	}
 	return d.ReloadFunc(ctx, by, force)
 }
