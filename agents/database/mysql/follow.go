@@ -59,7 +59,8 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 // follows reports whether the replication runs as attach has left it, and nobody else has written since.
 func (s *server) follows(st status, h transactions, primary database.Peer) bool {
 	m, connected := s.lastConnect()
-	return connected && st.streams() && st.pointsAt(primary) && !st.on("rpl_semi_sync_master_enabled") && h.done.madeBy(h.self) <= m.Own && m.Login == s.loginDigest()
+	return connected && st.streams() && st.pointsAt(primary) && !st.on("rpl_semi_sync_master_enabled") &&
+		h.done.madeBy(h.self) <= m.Own && m.Login == s.loginDigest()
 }
 
 func (s *server) loginDigest() string {
