@@ -31,7 +31,7 @@ func plan(c *config.Cluster, nodes []*node) changeover.Plan {
 		}
 	}
 	return changeover.Plan{
-		Steps: slices.Concat(h.endKeepalived(), h.leaveVirtualInterfaces(), changeover.Adopt(c), h.removeLeftovers()),
+		Steps: slices.Concat(h.endKeepalived(), changeover.Adopt(c), h.removeLeftovers()),
 		Back:  append(changeover.StopHaven(c), h.startKeepalived()...),
 	}
 }
@@ -76,35 +76,10 @@ func (h *handOver) endKeepalived() []changeover.Step {
 	return []changeover.Step{first, last}
 }
 
-// virtual reports whether keepalived has made interfaces for the addresses.
-func (h *handOver) virtual() bool { return h.has("use_vmac", "use_vmac_addr") }
-
-// leaveVirtualInterfaces returns the step that moves addresses to the interfaces that Haven knows.
-// The virtual ones stay until Haven has told the clients: they go on receiving.
-func (h *handOver) leaveVirtualInterfaces() []changeover.Step {
-	if !h.virtual() || len(h.addresses) == 0 {
-		return nil
-	}
-	s := changeover.Step{Why: "Move the addresses from keepalived's virtual interfaces to the real ones.", Nodes: changeover.Nodes(h.Cluster)}
-	for _, ip := range h.addresses {
-		s.Commands = append(s.Commands, changeover.ForAddress(ip, `! grep -q ^00:00:5e:00:0 /sys/class/net/$dev/address || `+
-			`{ ip address add $a dev $(basename /sys/class/net/$dev/lower_* | cut -c 7-)`+noDAD(ip)+` && ip address del $a dev $dev; }`))
-	}
-	return []changeover.Step{s}
-}
-
-// noDAD returns the option that makes an IPv6 address usable at once.
-func noDAD(ip string) string {
-	if strings.Contains(ip, ":") {
-		return " nodad"
-	}
-	return ""
-}
-
 // removeLeftovers returns the step that removes what keepalived would have removed, and Haven has not adopted.
 func (h *handOver) removeLeftovers() []changeover.Step {
 	s := changeover.Step{Why: "Remove what is left of keepalived. Haven has its own.", Nodes: changeover.Nodes(h.Cluster)}
-	if h.virtual() {
+	if h.has("use_vmac", "use_vmac_addr") { // Haven has added the addresses to the real interfaces
 		s.Commands = append(s.Commands, `grep -l '^00:00:5e:00:0[12]:' /sys/class/net/*/address | cut -d / -f 5 | xargs -r -n 1 ip link delete`)
 	}
 	for _, r := range h.routes() {
