@@ -7,4 +7,4 @@ import (
 )
 
 // The next daemon reads this file.
-func TestPinned(t *testing.T) { pinned.JSON(t, map[string]any{"meeting": meeting{}}) }
+func TestPinned(t *testing.T) { pinned.JSON(t, map[string]any{"last-connect": lastConnect{}}) }
