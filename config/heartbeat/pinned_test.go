@@ -23,8 +23,12 @@ func TestPinned(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		keys, err := Keys(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
 		today = append(today, pinned.Flatten(t, pinned.Name(path), l.Cluster)...)
-		today = append(today, fmt.Sprintf("%s has the digest %s and the keys %x", pinned.Name(path), l.Digest, l.Keys))
+		today = append(today, fmt.Sprintf("%s has the digest %s and the keys %x", pinned.Name(path), l.Digest, keys))
 	}
 	pinned.Lines(t, "meaning.txt", today)
 }
