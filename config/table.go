@@ -111,6 +111,9 @@ func (t table) rightPlace(key string) string {
 		if slices.Contains(clusterKeys.names(), key) {
 			return fmt.Sprintf("%s is a top-level key: put it above the first [table]", key)
 		}
+		if misspeltLine := t.path[0] == "groups" && !t.has("line"); !misspeltLine && isGroup(t.values[key]) {
+			return fmt.Sprintf("if %s is a group, put it directly below [groups]", key)
+		}
 		return ""
 	}
 	if slices.Contains(quorumKeys.names(), key) {
@@ -141,6 +144,23 @@ func (t table) rightPlace(key string) string {
 		}
 	}
 	return ""
+}
+
+// isGroup reports whether a value is most likely a group that was added at the end of the file, in another table:
+// a table with a line, or a name followed by words of which one is an address.
+func isGroup(v any) bool {
+	switch v := v.(type) {
+	case map[string]any:
+		return v["line"] != nil
+	case string:
+		words := strings.Fields(v)
+		return len(words) > 1 && !strings.Contains(words[0], "/") && slices.ContainsFunc(words[1:], func(w string) bool {
+			address, _, _ := strings.Cut(w, "/")
+			_, err := netip.ParseAddr(address)
+			return err == nil
+		})
+	}
+	return false
 }
 
 func (t table) has(key string) bool {
