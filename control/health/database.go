@@ -201,6 +201,11 @@ func electionFix(s cluster.Status, g cluster.GroupStatus) string {
 	if g.Database == nil || len(g.Database.Servers) == 0 || !slices.ContainsFunc(g.Why, aboutData) {
 		return ""
 	}
+	return cmp.Or(doubtFix(s, g), candidateFix(s, g))
+}
+
+// candidateFix is the remedy that makes the last primary, or a replica that is in sync, fit for a promotion.
+func candidateFix(s cluster.Status, g cluster.GroupStatus) string {
 	primary := cmp.Or(g.Database.Primary, g.Database.Servers[0].Node) // the first node of the line has the first one
 	var away []string
 	var fix, other string
@@ -224,9 +229,36 @@ func electionFix(s cluster.Status, g cluster.GroupStatus) string {
 		fix = "bring " + phrase.And(away) + " back"
 	}
 	if fix != "" && other != "" && g.Database.Primary != "" { // before the first primary, the line says whose data counts
-		fix += fmt.Sprintf("; only if the newest writes are lost for good: haven resource move %s %s --force", g.Name, other)
+		fix += orLoseWrites(g, other)
 	}
 	return fix
+}
+
+// doubtFix is the remedy if the last primary's server is sound and yet refused, while all others are away. As after a
+// lost majority, they may have gone on without it. Otherwise it returns "".
+func doubtFix(s cluster.Status, g cluster.GroupStatus) string {
+	if !refusedForData(g, g.Database.Primary) {
+		return ""
+	}
+	var away []string
+	for _, x := range g.Database.Servers {
+		switch n, _ := node(s, x.Node); {
+		case x.Node == g.Database.Primary && x.Role == replication.RoleDetached && x.Trouble == "":
+		case x.Node != g.Database.Primary && !Present(n):
+			away = append(away, x.Node)
+		default:
+			return ""
+		}
+	}
+	if len(away) == 0 {
+		return ""
+	}
+	return "bring " + phrase.And(away) + " back" + orLoseWrites(g, g.Database.Primary)
+}
+
+// orLoseWrites is the last resort after a remedy: to accept the data of node.
+func orLoseWrites(g cluster.GroupStatus, node string) string {
+	return fmt.Sprintf("; only if the newest writes are lost for good: haven resource move %s %s --force", g.Name, node)
 }
 
 func refusedForData(g cluster.GroupStatus, node string) bool {

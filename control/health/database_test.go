@@ -101,6 +101,11 @@ func TestDatabase(t *testing.T) {
 		"no position": {newTrio(withoutPrimary, func(x *trio) { x.against("n1", placement.ReasonOlder) }),
 			"CRIT group db does not run: n2 is older; n3 is older; n1 is older | on n1: " + log +
 				"; only if the newest writes are lost for good: haven resource move db n2 --force", "failed"},
+		"majority lost": {newTrio(withoutPrimary, func(x *trio) {
+			x.g.Why, x.n1.Role, x.Nodes[1].State, x.Nodes[2].State = nil, replication.RoleDetached, cluster.NodeLeft, cluster.NodeLeft
+			x.against("n1", placement.ReasonOlder)
+		}), "CRIT group db does not run: n1 is older | bring n2 and n3 back; " +
+			"only if the newest writes are lost for good: haven resource move db n1 --force", "failed"},
 		"never started": {newTrio(withoutPrimary, func(x *trio) { x.g.Database.Primary = ""; x.against("n1", placement.ReasonOlder) }),
 			"CRIT group db does not run: n2 is older; n3 is older; n1 is older | on n1: " + log, "failed"},
 		"newest data unusable": {newTrio(withoutPrimary, divergedN3, func(x *trio) { x.n1.Remedy = "haven database prepare db" }),
