@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -82,7 +84,10 @@ func (c *cli) join(ctx context.Context, g *invitation.Guest, address string) (er
 	}
 	token, err := bufio.NewReader(c.in).ReadString('\n')
 	if strings.TrimSpace(token) == "" {
-		return usage("no token came on standard input: haven invite makes one on a node (%v)", err)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return fail(cluster.CodeError, "the token cannot be read: %v", err)
+		}
+		return usage("no token was given: haven invite makes one on a node")
 	}
 	granted, err := g.Ask(ctx, address, token)
 	if err != nil {
@@ -122,7 +127,8 @@ func (c *cli) printJoined(r joinResult, file string) {
 		c.printf("It has replaced the old %s. Keep that machine off: it stops its groups only when it hears another node.\n"+
 			"If %[1]s has a fence device, check that it switches this machine.\n", r.Node)
 	}
-	if in, err := config.Parse(c.instance.Config(), []byte(file)); err == nil && len(in.Cluster.Voters()) == 2 {
+	if in, err := config.Parse(c.instance.Config(), []byte(file)); err == nil && len(in.Cluster.Voters()) == 2 &&
+		!slices.ContainsFunc(in.Cluster.Nodes, func(n config.Node) bool { return n.Witness }) {
 		c.printf("Two nodes cannot tell a dead peer from a network partition, in which both would run the groups. A witness, however\n" +
 			"small, solves that: run haven invite --witness here, and on a third machine haven join --witness ADDRESS\n")
 	}
