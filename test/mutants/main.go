@@ -8,7 +8,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -18,7 +17,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 )
 
 // mutant is one deliberate fault.
@@ -93,23 +91,23 @@ func run(out io.Writer, mutants []mutant, seeds uint64) error {
 // simulator is test/sim without one rule; with all of them if rule is empty.
 type simulator struct{ program, rule string }
 
-// limit ends a simulator that a mutant has sent into an endless loop.
-const limit = 5 * time.Minute
+// limited ends a simulator that a mutant has sent into an endless loop. It counts seconds of processor time,
+// because .ci/run gives the mutants only idle processors, and there may be none for minutes.
+const limited = `ulimit -t 600; exec "$@"`
 
 // run returns the simulator's output, and its exit code: 1 if it found a fault, 2 if it crashed.
 func (s simulator) run(args ...string) (string, int, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
-	defer cancel()
-	command := exec.CommandContext(ctx, s.program, args...)
+	command := exec.Command("sh", append([]string{"-c", limited, "sh", s.program}, args...)...)
 	command.Env = append(os.Environ(), selector+"="+s.rule)
 	out, err := command.CombinedOutput()
-	if ctx.Err() != nil {
-		return "", 0, fmt.Errorf("the simulator did not end within %s", limit)
+	exit, failed := errors.AsType[*exec.ExitError](err)
+	switch {
+	case !failed:
+		return string(out), 0, err
+	case !exit.Exited():
+		return "", 0, fmt.Errorf("the simulator has not ended by itself: %w", err)
 	}
-	if exit := new(exec.ExitError); errors.As(err, &exit) && exit.Exited() {
-		return string(out), exit.ExitCode(), nil
-	}
-	return string(out), 0, err
+	return string(out), exit.ExitCode(), nil
 }
 
 var errCrash = errors.New("the core panics") // as the simulator prints it
