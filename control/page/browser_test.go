@@ -78,7 +78,10 @@ func (b *browser) open(s *story, query string) {
 	b.send("Page.navigate", object{"url": "http://" + port.Addr().String() + "/?still" + query})
 	for b.next().Method != "Page.loadEventFired" {
 	}
-	b.text(`document.getAnimations().forEach(a => a.pause()); ""`) // however slow the machine is, the page does not grow old
+	// However slow the machine is, the page does not grow old.
+	b.text(`document.getAnimations().forEach(a => a.pause()); ""`)
+	// What fits must not depend on the machine's default fonts. These are among the widest.
+	b.text(`document.body.style.fontFamily = "DejaVu Sans"; document.querySelectorAll("code").forEach(e => e.style.fontFamily = "DejaVu Sans Mono"); ""`)
 }
 
 func (b *browser) checkScreenReader(wants ...string) {
@@ -101,11 +104,11 @@ type object = map[string]any
 
 // browser is a tab of Chromium, controlled by the DevTools protocol over two pipes.
 type browser struct {
-	t    *testing.T
-	to   *os.File
-	from *bufio.Reader
-	tab  string
-	sent int
+	t        *testing.T
+	to, from *os.File
+	messages *bufio.Reader // of from
+	tab      string
+	sent     int
 }
 
 // browserMessage is an answer, or an event.
@@ -147,8 +150,7 @@ func openBrowser(t *testing.T) *browser {
 			t.Log(stderr.String())
 		}
 	})
-	b.must(from.SetReadDeadline(time.Now().Add(3 * time.Minute)))
-	b.to, b.from = to, bufio.NewReader(from)
+	b.to, b.from, b.messages = to, from, bufio.NewReader(from)
 	var tab struct{ TargetID, SessionID string }
 	b.call("Target.createTarget", object{"url": "about:blank"}, &tab)
 	b.call("Target.attachToTarget", object{"targetId": tab.TargetID, "flatten": true}, &tab)
@@ -179,7 +181,8 @@ func (b *browser) send(method string, params object) {
 }
 
 func (b *browser) next() (m browserMessage) {
-	text, err := b.from.ReadBytes(0)
+	b.must(b.from.SetReadDeadline(time.Now().Add(3 * time.Minute)))
+	text, err := b.messages.ReadBytes(0)
 	b.must(err)
 	b.must(json.Unmarshal(text[:len(text)-1], &m))
 	if m.Error != nil {

@@ -36,6 +36,7 @@ type axis struct {
 	Has     map[string]bool // the phases that are drawn, for the key
 }
 
+// tick is a labelled time on the axis.
 type tick struct {
 	label
 	at int64
@@ -49,17 +50,20 @@ type label struct {
 
 // lane is the timeline of one group, ready to be drawn.
 type lane struct {
-	Bars, Marks []bar // outages are drawn over the rest
-	Labels      []label
-	Spoken      string
+	Bars   []bar
+	Marks  []bar   // the outages, which are drawn over the rest
+	Labels []label // their lengths
+	Spoken string  // for a screen reader
 }
 
+// bar is a period as it is drawn. Text stands in it if there is room, and Title is its tooltip.
 type bar struct {
 	Phase             phase
 	Node, Text, Title string
 	X, Width          float64
 }
 
+// drawTimelines makes the axis, and the lanes of the rows that are shown.
 func (v *view) drawTimelines(records []control.Record) {
 	var groups []*cluster.GroupStatus
 	for _, r := range v.Rows.Shown[:min(len(v.Rows.Shown), maxLanes)] {
@@ -67,7 +71,8 @@ func (v *view) drawTimelines(records []control.Record) {
 	}
 	now := v.Now.UnixMilli()
 	timelines := timelinesOf(&v.Status, groups, records, now)
-	if v.Axis.Has = map[string]bool{}; v.Choice.Span.length > 0 {
+	v.Axis.Has = map[string]bool{}
+	if v.Choice.Span.length > 0 {
 		v.Axis.Ticks = v.ticksToScale(v.Choice.Span.length)
 	} else {
 		v.Axis.Ticks = v.ticksAtChanges(timelines)
@@ -85,6 +90,7 @@ func (v *view) drawTimelines(records []control.Record) {
 	}
 }
 
+// ticksToScale divides the time before now into equal parts.
 func (v *view) ticksToScale(length time.Duration) (ticks []tick) {
 	parts, format := 4, "15:04"
 	switch {
@@ -158,6 +164,7 @@ func (a *axis) gap(from, to int64) gap {
 	return gap{left, max(a.x(to), left+markWidth), to - from, 1}
 }
 
+// draw places the periods of one group on the axis.
 func (v *view) draw(periods []period) *lane {
 	var l lane
 	var gaps []gap

@@ -16,7 +16,7 @@ const (
 // event is a record in an operator's words. haven history has all records as they are.
 type event struct {
 	cluster.Notice
-	Outage string // that it has ended
+	Outage string // the length of the outage that the event has ended, if any
 }
 
 // mechanics are the kinds of records that tell how Haven works inside, or repeat what another record says.
@@ -75,6 +75,7 @@ func lastAbout(events []event, group string) int {
 	return -1
 }
 
+// wording is the record's own text, unless that explains how Haven works inside.
 func wording(r control.Record) string {
 	switch r.Kind {
 	case cluster.NoticeLapse:

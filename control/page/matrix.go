@@ -29,7 +29,7 @@ type row struct {
 	Lane    *lane // nil if there are too many
 
 	level   health.Level // of its worst problem
-	changed int64
+	changed int64        // see noteChanges
 }
 
 // cell is a group on a node.
@@ -63,21 +63,23 @@ func (v *view) fillMatrix(records []control.Record) {
 	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Or(cmp.Compare(b.level, a.level), cmp.Compare(b.changed, a.changed)) })
 	v.Rows = excerptOf(rows, maxGroups, v.Choice)
 	for _, m := range v.Members {
+		if m.Witness {
+			continue
+		}
 		c := column{member: m}
 		for _, r := range rows[len(v.Rows.Shown):] {
 			if r.Owner == m.Name && r.State == cluster.GroupRunning {
 				c.More++
 			}
 		}
-		if !m.Witness {
-			v.Columns = append(v.Columns, c)
-		}
+		v.Columns = append(v.Columns, c)
 	}
 	for i := range v.Rows.Shown {
 		v.fillRow(&v.Rows.Shown[i])
 	}
 }
 
+// noteChanges records when each group was last released, or came back from an outage.
 func noteChanges(rows map[string]*row, records []control.Record) {
 	for _, n := range records {
 		if n.Kind != cluster.NoticeRelease && (n.Kind != cluster.NoticeUp || n.Since == 0) {
@@ -108,9 +110,10 @@ func (v *view) fillRow(r *row) {
 		}
 		it := resourceItem(x, r.Owner)
 		if x.Name == db.Resource {
-			if it.Name = "database"; it.Tone == good && v.Quorum {
+			if it.Tone == good && v.Quorum {
 				continue // its server stands for it
 			}
+			it.Name = "database"
 		}
 		on[x.Node] = append(on[x.Node], it)
 	}

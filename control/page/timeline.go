@@ -40,12 +40,12 @@ type timeline struct {
 
 // timelinesOf returns the timelines of groups, up to now.
 func timelinesOf(s *cluster.Status, groups []*cluster.GroupStatus, records []control.Record, now int64) []timeline {
-	told := map[string][]*cluster.Notice{}
+	told := map[string][]*cluster.Notice{} // by group
 	for _, g := range groups {
 		told[g.Name] = nil
 	}
-	var common []*cluster.Notice
-	begin, known := now, int64(0)
+	var common []*cluster.Notice  // what concerns all groups
+	begin, known := now, int64(0) // the first record, and the last news of the majority
 	for i := range records {
 		n := &records[i].Notice
 		begin = min(begin, n.Timestamp)
@@ -121,6 +121,7 @@ func (t *timeline) interrupt(p phase, at int64) {
 	}
 }
 
+// follow continues the timeline with the next notice.
 func (t *timeline) follow(n *cluster.Notice) {
 	switch last := t.last(); n.Kind {
 	case cluster.NoticeRelease:
@@ -143,7 +144,8 @@ func (t *timeline) follow(n *cluster.Notice) {
 	case cluster.NoticeOutage:
 		t.resume(n)
 	case cluster.NoticeOrder:
-		if t.ordered = n.Node == ""; last.phase == stopped { // this order may be the one that wants it again
+		t.ordered = n.Node == ""
+		if last.phase == stopped { // this order may be the one that wants it again
 			t.lost = n.Timestamp
 		}
 	case cluster.NoticeIn:

@@ -126,7 +126,7 @@ func (v *view) member(n cluster.NodeStatus) member {
 	return m
 }
 
-// Colour returns the class of a node's colour. A node that has been removed has none of its own.
+// Colour returns the number of a node's colour in page.css, or -1 for a node that has been removed.
 func (v *view) Colour(node string) int {
 	return slices.IndexFunc(v.Columns, func(c column) bool { return c.Name == node || slices.Contains(c.FormerNames, node) }) % colours
 }
