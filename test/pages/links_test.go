@@ -1,6 +1,7 @@
 package pages
 
 import (
+	"bytes"
 	"io/fs"
 	"os"
 	"path"
@@ -75,7 +76,7 @@ func TestMentionedPagesExist(t *testing.T) {
 			return nil
 		}
 		text, err := os.ReadFile(filepath.Join(root, name))
-		if !strings.Contains(string(text), ".md") {
+		if bytes.IndexByte(text, 0) >= 0 || !bytes.Contains(text, []byte(".md")) { // a program may be left from another commit
 			return err
 		}
 		for _, m := range mention.FindAllStringSubmatch(string(text), -1) {
@@ -95,10 +96,13 @@ func TestTheIndexHasEveryPage(t *testing.T) {
 	all := All(t, root)
 	listed := map[string]bool{index: true}
 	for _, page := range all {
+		if page.Path != index {
+			continue
+		}
 		for _, line := range page.Prose {
 			for _, target := range page.targets(line) {
 				file, _, _ := strings.Cut(target, "#")
-				listed[file] = listed[file] || page.Path == index
+				listed[file] = true
 			}
 		}
 	}

@@ -5,6 +5,7 @@
 package pages
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -60,12 +61,16 @@ func All(t testing.TB, root string) []Page {
 		if err != nil {
 			t.Fatal(err)
 		}
-		all = append(all, parse(path, string(text)))
+		page, err := parse(path, string(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, page)
 	}
 	return all
 }
 
-func parse(path, text string) Page {
+func parse(path, text string) (Page, error) {
 	page := Page{Path: path}
 	var open *Block
 	indentation := ""
@@ -85,7 +90,10 @@ func parse(path, text string) Page {
 			page.Prose = append(page.Prose, Line{page.Lines, strings.TrimSuffix(line, "\n")})
 		}
 	}
-	return page
+	if open != nil { // no test would see the rest of the page
+		return page, fmt.Errorf("%s:%d: the block has no end", path, open.Line)
+	}
+	return page, nil
 }
 
 // Command is a simple command of a shell: "a | b && c" has three.
