@@ -32,7 +32,8 @@ func TestPinnedCommands(t *testing.T) {
 			if f.NoOptDefVal == "" {
 				value = " VALUE"
 			}
-			if today = append(today, path+" --"+f.Name+value); f.Shorthand != "" {
+			today = append(today, path+" --"+f.Name+value)
+			if f.Shorthand != "" {
 				today = append(today, path+" -"+f.Shorthand+" is --"+f.Name)
 			}
 		})

@@ -65,13 +65,20 @@ func pinConstants(t *testing.T, named map[reflect.Type]bool) {
 	}
 }
 
-// lostConstants returns those of before that are gone, unless a new name has their value.
+// lostConstants returns the pairs Name=value of before that have changed or are gone, unless only the name is new.
 func lostConstants(before, now []string) []string {
-	name := func(pair string) string { return pair[:strings.Index(pair, "=")] }
-	return slices.DeleteFunc(missing(before, now), func(lost string) bool {
-		return slices.ContainsFunc(now, func(pair string) bool {
-			return pair[len(name(pair)):] == lost[len(name(lost)):] && !slices.ContainsFunc(before, func(old string) bool { return name(old) == name(pair) })
-		}) && !slices.ContainsFunc(now, func(pair string) bool { return name(pair) == name(lost) })
+	has := func(pairs []string, name string) bool {
+		return slices.ContainsFunc(pairs, func(pair string) bool { return strings.HasPrefix(pair, name+"=") })
+	}
+	ofNewNames := map[string]bool{}
+	for _, pair := range now {
+		if name, value, _ := strings.Cut(pair, "="); !has(before, name) {
+			ofNewNames[value] = true
+		}
+	}
+	return slices.DeleteFunc(missing(before, now), func(pair string) bool {
+		name, value, _ := strings.Cut(pair, "=")
+		return ofNewNames[value] && !has(now, name)
 	})
 }
 

@@ -30,7 +30,8 @@ func JSON(t *testing.T, values map[string]any) {
 	var names []string
 	for _, line := range Samples(t, "json.txt", today) {
 		name, sample, _ := strings.Cut(line, " ")
-		if names = append(names, name); values[name] == nil {
+		names = append(names, name)
+		if values[name] == nil {
 			t.Errorf("no type reads the sample %s", name)
 			continue
 		}
@@ -103,6 +104,7 @@ var withOwnFormat = map[reflect.Type]any{
 	reflect.TypeFor[[]byte]():          []byte("sixteen bytes or more"),
 }
 
+// fill gives a value to everything within v that has none. name is that of the field which holds v.
 func (f filler) fill(v reflect.Value, name string) {
 	if own, ok := withOwnFormat[v.Type()]; ok {
 		v.Set(reflect.ValueOf(own))

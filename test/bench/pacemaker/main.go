@@ -25,6 +25,7 @@ import (
 	"haven/test/scenario"
 )
 
+// hosts has the packages of the scenario from-pacemaker, so that both use the same Debian tree.
 const hosts = `lab systemd
 nodes n1 n2
 witness w1
