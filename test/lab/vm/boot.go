@@ -161,6 +161,16 @@ func mountDisk(device, dir string, flags uintptr) error {
 	}
 }
 
+// disable removes the link that enables a service. That of an init script becomes a stop link, or
+// `systemctl disable` would fail on it (update-rc.d(8)).
+func disable(link string) error {
+	dir, name := filepath.Split(link)
+	if strings.HasSuffix(dir, ".d/") {
+		return os.Rename(link, dir+"K"+name[1:])
+	}
+	return os.Remove(link)
+}
+
 // prepareRoot sets up a new root disk and disables the services that Debian's
 // packages have enabled.
 func prepareRoot(root string, spec bootSpec) error {
@@ -175,7 +185,7 @@ func prepareRoot(root string, spec bootSpec) error {
 			return err
 		}
 		for _, l := range links {
-			if err := os.Remove(l); err != nil {
+			if err := disable(l); err != nil {
 				return err
 			}
 		}
