@@ -180,22 +180,22 @@ func (r *Resource) ServiceAddress() (netip.Addr, bool) {
 	if !isAddressAgent(agent) {
 		return netip.Addr{}, false
 	}
-	word, ok := r.param("ip")
+	word, ok := r.Param("ip")
 	if !ok {
-		word, ok = r.param("ipv6addr")
+		word, ok = r.Param("ipv6addr")
 	}
 	if !ok && len(r.Args) > 0 {
 		word = r.Args[0]
 	}
 	a, ok := zoned(word)
-	if nic, given := r.param("nic"); ok && given && BelongsToLink(a) {
+	if nic, given := r.Param("nic"); ok && given && BelongsToLink(a) {
 		a = a.WithZone(nic)
 	}
 	return a, ok
 }
 
-// param returns a parameter, or the value of an argument key=value.
-func (r *Resource) param(key string) (string, bool) {
+// Param returns a parameter, or the value of an argument key=value.
+func (r *Resource) Param(key string) (string, bool) {
 	if v, ok := r.Params[key]; ok {
 		return v, true
 	}

@@ -35,6 +35,7 @@ type Agent struct {
 
 var (
 	_ agents.Agent               = (*Agent)(nil)
+	_ agents.Verifier            = (*Agent)(nil)
 	_ agents.Waiter              = (*Agent)(nil)
 	_ agents.PrerequisiteChecker = (*Agent)(nil)
 )

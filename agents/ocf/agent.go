@@ -223,9 +223,13 @@ func (a *Agent) limits(given map[string]string) error {
 // Lacks reports an agent that cannot be executed. The agent's own dependencies are not checked.
 func (a *Agent) Lacks(_ context.Context, c *agents.Call) string { return c.Program(a.path()) }
 
-// Verify warns about address agents, unreadable meta-data and short timeouts.
-func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
-	r := g.Resources[i]
+// Verify warns about address agents, unreadable meta-data, short timeouts and unsafe iSCSI disks.
+func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
+	return append(a.warnings(g.Resources[i]), iscsiWarnings(c, g, i)...)
+}
+
+// warnings returns those that any agent can earn.
+func (a *Agent) warnings(r config.Resource) []string {
 	if instead := addresses[a.key()]; instead != "" && a.wrapped == nil {
 		return []string{
 			fmt.Sprintf("%s: an address that an OCF agent has set stays on a node whose daemon has died or hangs, "+

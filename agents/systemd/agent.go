@@ -88,6 +88,10 @@ func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) (warnings []st
 		warnings = append(warnings,
 			fmt.Sprintf("systemd unit %s is enabled: it is started at boot, even if this node is not the owner; systemctl disable %[1]s", a.unit))
 	}
+	if s.installedQuadlet() {
+		warnings = append(warnings, fmt.Sprintf("systemd unit %s is started at boot, even if this node is not the owner; "+
+			"remove [Install] from %s, and systemctl daemon-reload", a.unit, s.Source))
+	}
 	for _, trigger := range s.Triggers {
 		if other, err := t.query(ctx, trigger); err == nil && other.enabled() {
 			warnings = append(warnings,

@@ -202,6 +202,9 @@ func TestVerify(t *testing.T) {
 			{state{File: "static", Kills: true, StopTimeout: forever}, ""},
 			{state{File: "enabled", Kills: true},
 				"web.service is enabled: it is started at boot, even if this node is not the owner; systemctl disable web.service"},
+			{state{File: "generated", Kills: true, Source: "/etc/containers/systemd/web.container", StartedBy: []string{"shop.target"}}, ""},
+			{state{File: "generated", Kills: true, Source: "/etc/containers/systemd/web.container", StartedBy: []string{"multi-user.target"}},
+				"remove [Install] from /etc/containers/systemd/web.container"},
 			{state{File: "disabled", StopTimeout: 15 * time.Minute}, "may take 15m0s to stop, but its stop timeout here is 1m0s"},
 		} {
 			c.s.ID = web

@@ -61,6 +61,7 @@ type state struct {
 	Load      string // loaded, masked, not-found, bad-setting, error
 	LoadError string
 	File      string // enabled, disabled, static, …; empty: there is no file
+	Source    string // the file from which a generator has made it
 	Active    string // active, reloading, inactive, failed, activating, deactivating
 	Sub       string // finer, and different for each type
 	Job       uint32 // the queued or running job; 0: none
@@ -112,6 +113,15 @@ func (s state) oneshot() bool {
 
 // enabled reports whether the unit starts at boot.
 func (s state) enabled() bool { return s.File == "enabled" || s.File == "enabled-runtime" }
+
+// installedQuadlet reports whether Podman has made the unit from a file whose [Install] starts it at boot
+// (podman-systemd.unit(5)). Such a unit never counts as enabled, and systemctl cannot disable it.
+func (s state) installedQuadlet() bool {
+	atBoot := func(by string) bool {
+		return by == "multi-user.target" || by == "graphical.target" || by == "default.target"
+	}
+	return strings.Contains(s.Source, "/containers/systemd/") && slices.ContainsFunc(s.StartedBy, atBoot)
+}
 
 // dialTime is the connect timeout.
 const dialTime = 3 * time.Second
@@ -269,7 +279,7 @@ func read(p map[string]any) state {
 		return forever
 	}
 	s := state{
-		ID: text("Id"), Load: text("LoadState"), File: text("UnitFileState"),
+		ID: text("Id"), Load: text("LoadState"), File: text("UnitFileState"), Source: text("SourcePath"),
 		Active: text("ActiveState"), Sub: text("SubState"), Stale: flag("NeedDaemonReload"),
 		Type: text("Type"), Remains: flag("RemainAfterExit"), Main: number("MainPID"),
 		Result: text("Result"), Code: number("ExecMainCode"), Status: number("ExecMainStatus"), Kills: flag("SendSIGKILL"), Group: text("ControlGroup"),

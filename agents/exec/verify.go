@@ -1,0 +1,23 @@
+package exec
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+
+	"haven/config"
+)
+
+// containerClient matches a command that has a container engine start something. The container is no child of that command.
+var containerClient = regexp.MustCompile(`(?:^|[\s/;&])(docker|podman|nerdctl)(?:-compose)?\s(?:[^;&|\n]*\s)?(?:run|start|up)(?:\s|$)`)
+
+// Verify warns about a command that runs a container, which a stop may leave running.
+func (*Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
+	r := g.Resources[i]
+	client := containerClient.FindStringSubmatch(cmp.Or(r.Params["command"], strings.Join(r.Args, " ")))
+	if client == nil {
+		return nil
+	}
+	return []string{"exec controls only the client " + client[1] + ": if that is killed, the container runs on but counts as stopped; " +
+		"run it as a systemd unit: /usr/share/doc/haven/how-to/container-as-a-unit.md"}
+}

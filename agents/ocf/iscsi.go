@@ -1,0 +1,92 @@
+package ocf
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"haven/agents"
+	"haven/config"
+	"haven/process"
+)
+
+// logicalUnit is the agent that exports one disk over iSCSI.
+const logicalUnit = scheme + "heartbeat:iSCSILogicalUnit"
+
+// iscsiWarnings finds what lets initiators lose the disk that is a group's i-th resource, or writes to it.
+func iscsiWarnings(c *config.Cluster, g *config.Group, i int) (warnings []string) {
+	r := &g.Resources[i]
+	if r.Agent != logicalUnit {
+		return nil
+	}
+	if missing := missingIdentity(r); len(missing) > 0 {
+		warnings = append(warnings, fmt.Sprintf("it has no %s: initiators know the disk by a default that changes with the names of resource and group, "+
+			"and that two disks may share; set it in params, for a disk in use to what its initiators see now", strings.Join(missing, " and no ")))
+	}
+	if other := sameIdentity(c, r); other != "" {
+		warnings = append(warnings, fmt.Sprintf("it has the scsi_id or scsi_sn of %s: initiators may take the two for one disk; give each its own", other))
+	}
+	if reachableEarly(g.Resources[:i]) {
+		warnings = append(warnings, "an address starts before this disk and stops after it: initiators that find the target without it get I/O errors; "+
+			"put the address last in the line")
+	}
+	if usesTgt(r) && slices.Contains([]string{"", "rdwr"}, value(r, "tgt_bstype")) && value(r, "tgt_bsoflags")+value(r, "additional_parameters") == "" {
+		warnings = append(warnings, `tgt acknowledges writes that are only in memory, and a failover loses them unnoticed: set tgt_bsoflags = "direct"`)
+	}
+	return warnings
+}
+
+func value(r *config.Resource, key string) string {
+	v, _ := r.Param(key)
+	return v
+}
+
+// usesTgt reports whether tgt serves the disk. Unless it is told, the agent prefers tgt to LIO.
+func usesTgt(r *config.Resource) bool {
+	told := value(r, "implementation")
+	return told == "tgt" || told == "" && process.Find("tgtadm") != ""
+}
+
+// missingIdentity returns the parameters that the agent would derive from a name that may change. LIO has no scsi_id.
+func missingIdentity(r *config.Resource) (missing []string) {
+	if value(r, agents.InstanceParameter) != "" {
+		return nil
+	}
+	if value(r, "scsi_id") == "" && usesTgt(r) {
+		missing = append(missing, "scsi_id")
+	}
+	if value(r, "scsi_sn") == "" {
+		missing = append(missing, "scsi_sn")
+	}
+	return missing
+}
+
+// sameIdentity returns an earlier disk that has a part of r's identity, as GROUP/RESOURCE, or "".
+func sameIdentity(c *config.Cluster, r *config.Resource) string {
+	for _, g := range c.Groups {
+		for k := range g.Resources {
+			other := &g.Resources[k]
+			if other == r {
+				return ""
+			}
+			same := func(key string) bool { return value(r, key) != "" && value(r, key) == value(other, key) }
+			if other.Agent == logicalUnit && !same("path") && (same("scsi_id") || same("scsi_sn")) {
+				return g.Name + "/" + other.Name
+			}
+		}
+	}
+	return ""
+}
+
+// reachableEarly reports whether these resources bring an address, and no portblock that keeps initiators away from it.
+func reachableEarly(earlier []config.Resource) (reachable bool) {
+	for k := range earlier {
+		r := &earlier[k]
+		if strings.HasSuffix(r.Agent, "portblock") {
+			return false
+		}
+		_, address := r.ServiceAddress()
+		reachable = reachable || address
+	}
+	return reachable
+}
