@@ -29,6 +29,8 @@ var comparisons = []comparison{
 		"use the same IDs on both: usermod -u, groupmod -g, then chown the files with the old IDs"},
 	{"packages", "package ", false, health.Warn, "after a takeover a service does not understand its data or its configuration",
 		"install the same version on both: upgrade the node without the group first"},
+	{"images", "image of ", false, health.Warn, "a failover waits for a registry, or fails",
+		"pull or load the same image on every node"},
 	{"reboots", "automatic reboot", true, health.Warn, "all nodes are down at once",
 		`set another time on one of them: Unattended-Upgrade::Automatic-Reboot-Time in /etc/apt/apt.conf.d`},
 }
@@ -37,6 +39,7 @@ var comparisons = []comparison{
 func facts(ctx context.Context, m *Machine) map[string]string {
 	known := map[string]string{}
 	bootFacts(m, known)
+	imageFacts(ctx, m, known)
 	if at := m.reboots(); at != "" {
 		known["automatic reboot"] = at
 	}
@@ -66,7 +69,7 @@ func (m *Machine) services(stored bool) (names []string) {
 			has = has || r.Exclusive
 		}
 		for _, r := range g.Resources {
-			name := strings.TrimSuffix(strings.TrimPrefix(r.Agent, "systemd:"), ".service")
+			name := unitOf(r.Agent)
 			if (has || !stored) && !r.Address && !strings.ContainsAny(name, ":/ ") && !slices.Contains(names, name) {
 				names = append(names, name)
 			}

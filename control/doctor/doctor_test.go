@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -49,7 +50,7 @@ func good() (files, programs map[string]string) {
 }
 
 func show(names ...string) string {
-	return "systemctl show --property=Id,Names,LoadState,ActiveState,UnitFileState,User,FragmentPath,ExecStart,NRestarts " +
+	return "systemctl show --property=Id,Names,LoadState,ActiveState,UnitFileState,User,FragmentPath,ExecStart,NRestarts,After,WorkingDirectory " +
 		strings.Join(names, ".service ") + ".service"
 }
 
@@ -329,7 +330,7 @@ func zone(services, ports string) string {
 // that system, and reports nothing on other machines.
 func TestChecks(t *testing.T) {
 	tried := map[string]bool{}
-	for _, s := range fixtures {
+	for _, s := range slices.Concat(fixtures, serviceFixtures, containerFixtures) {
 		tried[s.check] = true
 		t.Run(s.name, func(t *testing.T) {
 			found := runChecks(t.Context(), s.machine(t))

@@ -25,6 +25,8 @@ type Machine struct {
 	Run func(ctx context.Context, program string, args ...string) (text string, ok bool)
 	// TimeWrites returns the durations of some synced writes in dir, or none if it is not writable.
 	TimeWrites func(ctx context.Context, dir string) []time.Duration
+	// AskDNS asks a server on this machine one question over UDP. It returns where the answer came from; invalid: none came before ctx ended.
+	AskDNS     func(ctx context.Context, server netip.AddrPort) netip.Addr
 	StateDir   string // of the cluster's log
 	Interfaces []Interface
 	Host       string // as in uname -n
@@ -52,7 +54,7 @@ type Interface struct {
 
 // Local returns the local machine. The caller fills in the fields about the cluster.
 func Local(r process.Runner, stateDir string) *Machine {
-	m := &Machine{Run: runner(r), TimeWrites: timeWrites, StateDir: stateDir}
+	m := &Machine{Run: runner(r), TimeWrites: timeWrites, AskDNS: askDNS, StateDir: stateDir}
 	m.Host, _ = os.Hostname() // on error it stays empty, and its check is skipped
 	v, err := network.Current()
 	if err != nil {
@@ -130,7 +132,7 @@ func (m *Machine) units(ctx context.Context, names ...string) map[string]unit {
 	if len(names) == 0 {
 		return nil
 	}
-	args := []string{"show", "--property=Id,Names,LoadState,ActiveState,UnitFileState,User,FragmentPath,ExecStart,NRestarts"}
+	args := []string{"show", "--property=Id,Names,LoadState,ActiveState,UnitFileState,User,FragmentPath,ExecStart,NRestarts,After,WorkingDirectory"}
 	for _, n := range names {
 		args = append(args, n+".service")
 	}
@@ -191,16 +193,34 @@ func (m *Machine) own() (own []netip.Addr) {
 	return own
 }
 
-// groupAddresses returns the addresses of the groups that this node may run.
-func (m *Machine) groupAddresses() (moving []netip.Addr) {
+// resources returns those of the groups that this node may run.
+func (m *Machine) resources() (all []config.Resource) {
 	if m.Cluster == nil {
 		return nil
 	}
 	for _, g := range m.Cluster.Groups {
-		for _, r := range g.Resources {
-			if r.Address && slices.Contains(g.Nodes, m.Node) {
-				moving = append(moving, parse(append([]string{r.Params["ip"], r.Agent}, r.Args...))...)
-			}
+		if slices.Contains(g.Nodes, m.Node) {
+			all = append(all, g.Resources...)
+		}
+	}
+	return all
+}
+
+// mayRun reports whether a unit is a resource of a group that this node may run.
+func (m *Machine) mayRun(unit string) bool {
+	return slices.ContainsFunc(m.resources(), func(r config.Resource) bool { return unitOf(r.Agent) == unit })
+}
+
+// unitOf returns the name of a unit without systemd: and .service.
+func unitOf(name string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(name, "systemd:"), ".service")
+}
+
+// groupAddresses returns the addresses of the groups that this node may run.
+func (m *Machine) groupAddresses() (moving []netip.Addr) {
+	for _, r := range m.resources() {
+		if r.Address {
+			moving = append(moving, parse(append([]string{r.Params["ip"], r.Agent}, r.Args...))...)
 		}
 	}
 	return moving

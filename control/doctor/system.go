@@ -38,9 +38,7 @@ func (m *Machine) runs(unit string) bool {
 	if m.Cluster == nil {
 		return false
 	}
-	is := func(name string) bool {
-		return strings.TrimSuffix(strings.TrimPrefix(name, "systemd:"), ".service") == unit
-	}
+	is := func(name string) bool { return unitOf(name) == unit }
 	return slices.ContainsFunc(m.Cluster.Checks, func(c config.ServiceCheck) bool { return is(c.Everywhere) || is(c.Subject) }) ||
 		slices.ContainsFunc(m.Cluster.Groups, func(g config.Group) bool {
 			return slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return is(r.Agent) })

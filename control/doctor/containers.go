@@ -1,0 +1,148 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// containerUnit is a unit of a group whose command starts containers.
+type containerUnit struct {
+	unit
+	name    string
+	engine  string   // docker or podman
+	command []string // the program and its arguments
+}
+
+// engineCommand matches the command line and the engine in the property ExecStart.
+var engineCommand = regexp.MustCompile(`argv\[\]=((?:\S*/)?(docker|podman)(?:-compose)? .*?) ;`)
+
+// containerUnits returns those that this node may run. It does not see a container that a script starts.
+func (m *Machine) containerUnits(ctx context.Context) (found []containerUnit) {
+	units := m.units(ctx, m.services(false)...)
+	for _, name := range slices.Sorted(maps.Keys(units)) {
+		if c := engineCommand.FindStringSubmatch(units[name]["ExecStart"]); c != nil && m.mayRun(name) {
+			found = append(found, containerUnit{units[name], name, c[2], strings.Fields(c[1])})
+		}
+	}
+	return found
+}
+
+// askEngine runs a query. It leaves a stopped Docker alone, whose socket would start it.
+func (m *Machine) askEngine(ctx context.Context, engine string, args ...string) (string, bool) {
+	if engine == "docker" && !m.units(ctx, engine)[engine].active() {
+		return "", false
+	}
+	return m.Run(ctx, engine, args...)
+}
+
+// option returns the value of --name=VALUE or --name VALUE in the command, or "".
+func (u containerUnit) option(name string) string {
+	words := strings.Fields(strings.ReplaceAll(strings.Join(u.command, " "), "=", " "))
+	if i := slices.Index(words, name); i >= 0 && i+1 < len(words) {
+		return words[i+1]
+	}
+	return ""
+}
+
+// shutdownOrder finds containers that systemd stops at a shutdown without waiting for havend.
+func shutdownOrder(ctx context.Context, m *Machine) (found []cause) {
+	for _, u := range m.containerUnits(ctx) {
+		switch {
+		case u.engine == "docker" && !slices.Contains(strings.Fields(u.unit["After"]), "docker.service") && m.units(ctx, "docker")["docker"].loaded():
+			found = append(found, oneCause("After=docker.service in its [Unit]", "at a shutdown Docker does not wait for unit %s", u.name)...)
+		case u.engine == "podman" && slices.Contains(u.command, "run") && !slices.Contains([]string{"split", "disabled"}, u.option("--cgroups")):
+			found = append(found, oneCause("podman run --cgroups=split, and Delegate=yes in its [Service]",
+				"the container of unit %s is in a scope of its own, which systemd stops as soon as a shutdown begins", u.name)...)
+		}
+	}
+	return found
+}
+
+// inspected is what restartPolicies asks of each container: its name, its policy, and the directory of its Compose file.
+const inspected = `{{.Name}} {{.HostConfig.RestartPolicy.Name}} {{index .Config.Labels "com.docker.compose.project.working_dir"}}`
+
+// restartPolicies finds containers of groups that their engine starts by itself.
+func restartPolicies(ctx context.Context, m *Machine) (found []cause) {
+	for _, u := range m.containerUnits(ctx) {
+		ids, _ := m.askEngine(ctx, u.engine, "ps", "--all", "--quiet")
+		if strings.TrimSpace(ids) == "" {
+			continue
+		}
+		text, _ := m.Run(ctx, u.engine, append([]string{"inspect", "--format", inspected}, strings.Fields(ids)...)...)
+		for line := range strings.Lines(text) {
+			f := append(strings.Fields(line), "", "", "")
+			name, policy, project := strings.TrimPrefix(f[0], "/"), f[1], f[2]
+			if (policy == "always" || policy == "unless-stopped") && u.starts(name, project) {
+				found = append(found, oneCause("remove --restart from its command, or restart: from its Compose file, and make the container anew",
+					"container %s of unit %s has the restart policy %s", name, u.name, policy)...)
+			}
+		}
+	}
+	return found
+}
+
+// starts reports whether the unit starts the container of that name, or the Compose project in that directory.
+func (u containerUnit) starts(name, project string) bool {
+	switch {
+	case slices.Contains(u.command, "up"):
+		return project == u.project()
+	case slices.Contains(u.command, "start"):
+		return slices.Contains(u.command, name)
+	}
+	return name == u.option("--name")
+}
+
+// project returns the directory of the unit's Compose file.
+func (u containerUnit) project() string {
+	file := cmp.Or(u.option("-f"), u.option("--file"), "compose.yaml")
+	if !path.IsAbs(file) {
+		file = path.Join("/", u.unit["WorkingDirectory"], file)
+	}
+	return cmp.Or(u.option("--project-directory"), path.Dir(file))
+}
+
+// imageFacts records for each unit which of the images that it names are on this node.
+func imageFacts(ctx context.Context, m *Machine, known map[string]string) {
+	for _, u := range m.containerUnits(ctx) {
+		words, ok := m.namedImages(ctx, u)
+		if !ok {
+			continue
+		}
+		local, ok := m.askEngine(ctx, u.engine, "images", "--format", "{{.Repository}}:{{.Tag}}")
+		if !ok {
+			continue
+		}
+		words = slices.DeleteFunc(words, func(word string) bool {
+			return !slices.ContainsFunc(strings.Fields(local), func(image string) bool { return isImage(word, image) })
+		})
+		slices.Sort(words)
+		known["image of "+u.name] = cmp.Or(strings.Join(slices.Compact(words), " + "), "missing")
+	}
+}
+
+// namedImages returns words among which are the unit's images. Only the engine knows which word of `run` is the image.
+func (m *Machine) namedImages(ctx context.Context, u containerUnit) (words []string, ok bool) {
+	if up := slices.Index(u.command, "up"); up > 0 {
+		text, ok := m.Run(ctx, u.command[0], slices.Concat(u.command[1:up], []string{"--project-directory", u.project(), "config", "--images"})...)
+		return strings.Fields(text), ok
+	}
+	name := u.option("--name")
+	words = slices.Clone(u.command[1:])
+	if i := slices.Index(words, name); i > 0 && words[i-1] == "--name" {
+		words = slices.Delete(words, i, i+1)
+	}
+	return words, slices.Contains(words, "run")
+}
+
+// isImage reports whether a word names an image, which is given as REPOSITORY:TAG. Either may omit the registry.
+func isImage(word, image string) bool {
+	if !strings.Contains(path.Base(word), ":") {
+		word += ":latest"
+	}
+	return !path.IsAbs(word) && (word == image || strings.HasSuffix(image, "/"+word) || strings.HasSuffix(word, "/"+image))
+}

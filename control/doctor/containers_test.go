@@ -1,0 +1,65 @@
+package doctor
+
+import (
+	"maps"
+	"testing"
+)
+
+// engine describes a machine whose unit mariadb runs a command after another unit, and which has one container.
+func engine(command, after, container string) map[string]string {
+	programs := map[string]string{
+		show("mariadb"): unitText("mariadb", "active", "static") + "After=basic.target " + after + "\nWorkingDirectory=/srv/db\n" +
+			"ExecStart={ path=/usr/bin/x ; argv[]=/usr/bin/" + command + " ; ignore_errors=no ; pid=0 }\n",
+		show("docker"): unitText("docker", "active", "enabled"),
+	}
+	for _, name := range []string{"docker", "podman"} {
+		programs[name+" ps --all --quiet"] = "4711\n"
+		programs[name+" inspect --format "+inspected+" 4711"] = container + "\n"
+	}
+	return programs
+}
+
+var containerFixtures = []fixture{
+	{name: "a quadlet", programs: engine("podman run --name=db --cgroups=split -d mariadb:11", "", "db no <no value>")},
+	{name: "podman with a scope of its own", check: "shutdown", fix: "--cgroups=split", programs: engine("podman run --cgroups=no-conmon mariadb:11", "", "")},
+	{name: "docker, not after its engine", check: "shutdown", fix: "After=docker.service", programs: engine("docker start -a db", "", "/db no")},
+	{name: "a container that restarts", check: "containers", cause: "container db of unit mariadb has the restart policy always",
+		programs: engine("docker start -a db", "docker.service", "/db always")},
+	{name: "a project that restarts", check: "containers", cause: "unless-stopped",
+		programs: engine("docker compose up", "docker.service", "/db-1 unless-stopped /srv/db")},
+	{name: "a project elsewhere that restarts", check: "containers",
+		programs: engine("docker-compose -f /opt/db/db.yaml up -d", "docker.service", "/db-1 always /opt/db")},
+	{name: "another project restarts", programs: engine("docker compose up", "docker.service", "/web-1 always /srv/web")},
+	{name: "another container restarts", programs: engine("docker run --name db mariadb", "docker.service", "/mariadb always")},
+	{name: "a container of a group for other nodes", programs: engine("docker start -a db", "", "/db always"),
+		change: func(m *Machine) { m.Cluster.Groups[0].Nodes = []string{"n2"} }},
+}
+
+func TestImageFacts(t *testing.T) {
+	const format = " images --format {{.Repository}}:{{.Tag}}"
+	images := map[string]string{
+		"podman" + format: "docker.io/library/mariadb:11\nlocalhost/db:latest\n", "docker" + format: "mariadb:11\nredis:latest\n",
+		"/usr/bin/docker compose --project-directory /srv/db config --images": "redis\nnginx\ndocker.io/library/mariadb:11\n",
+	}
+	for command, want := range map[string]string{
+		"podman run --name db mariadb:11": "mariadb:11",
+		"podman run --name db mariadb:12": "missing",
+		"podman run --name db db":         "db",
+		"docker run -w /srv/redis nginx":  "missing",
+		"docker compose up":               "docker.io/library/mariadb:11 + redis",
+		"docker compose -f absent up":     "",
+		"docker start -a db":              "",
+	} {
+		f := fixture{programs: engine(command, "", "")}
+		maps.Copy(f.programs, images)
+		if got := facts(t.Context(), f.machine(t))["image of mariadb"]; got != want {
+			t.Errorf("%s: the image is %q, want %q", command, got, want)
+		}
+	}
+	stopped := fixture{programs: engine("docker run mariadb:11", "", "")}
+	maps.Copy(stopped.programs, images)
+	stopped.programs[show("docker")] = unitText("docker", "inactive", "disabled")
+	if got := facts(t.Context(), stopped.machine(t))["image of mariadb"]; got != "" {
+		t.Errorf("a stopped Docker was asked: %q", got)
+	}
+}

@@ -1,0 +1,114 @@
+package doctor
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+// listedAddress matches interface and address in a line of `ip -oneline address`.
+var listedAddress = regexp.MustCompile(`(?m)^\d+: (\S+)\s+inet ([\d.]+)`)
+
+// kubelet finds a group's address that the kernel lists before the node's own, as it does after the network was restarted.
+func kubelet(ctx context.Context, m *Machine) (found []cause) {
+	moving := m.groupAddresses()
+	if len(moving) == 0 || !m.has("/var/lib/kubelet") {
+		return nil
+	}
+	text, _ := m.Run(ctx, "ip", "-4", "-oneline", "address", "show", "scope", "global")
+	first := map[string]netip.Addr{}
+	for _, line := range listedAddress.FindAllStringSubmatch(text, -1) {
+		name := line[1]
+		a, _ := netip.ParseAddr(line[2])
+		if !first[name].IsValid() {
+			first[name] = a
+		} else if slices.Contains(moving, first[name]) && !slices.Contains(moving, a) {
+			found = append(found, oneCause("haven resource move its group to another node; the address comes last when it returns",
+				"%s comes before this node's own %s on %s, and kubelet, flannel and Calico take the first address for the node's", first[name], a, name)...)
+			first[name] = a // once is enough
+		}
+	}
+	return found
+}
+
+// secondLoopback stands in for a group's address: every node has it, and it is not the one that the kernel prefers as a source.
+var secondLoopback = netip.AddrFrom4([4]byte{127, 0, 0, 2})
+
+// resolver finds a DNS server that listens on all addresses, but lets the kernel choose the source of its answers (RFC 2181, 4.1).
+func resolver(ctx context.Context, m *Machine) []cause {
+	moving := m.groupAddresses()
+	if len(moving) == 0 {
+		return nil
+	}
+	text, _ := m.Run(ctx, "ss", "--no-header", "--listening", "--udp", "--numeric", "--processes", "sport", "=", ":53")
+	sockets := strings.Fields(text)
+	listens := func(host string) bool { return slices.Contains(sockets, host+":53") }
+	switch {
+	case !listens("0.0.0.0") && !listens("*"),
+		slices.ContainsFunc(moving, func(a netip.Addr) bool { return listens(a.String()) }), // that socket answers
+		strings.Contains(text, "docker-proxy"):                                              // only local clients go through it
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, runTimeout)
+	defer cancel()
+	if from := m.AskDNS(ctx, netip.AddrPortFrom(secondLoopback, 53)); !from.IsValid() || from == secondLoopback {
+		return nil
+	}
+	return oneCause("unbound: interface-automatic: yes; others: /usr/share/doc/haven/how-to/dns-pair.md",
+		"the DNS server here answers from another address than the one that was asked")
+}
+
+// askDNS implements Machine.AskDNS. Its socket is not connected, so it takes an answer from anywhere.
+func askDNS(ctx context.Context, server netip.AddrPort) netip.Addr {
+	question, err := new(dns.Msg).SetQuestion("localhost.", dns.TypeA).Pack()
+	if err != nil {
+		return netip.Addr{}
+	}
+	conn, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		return netip.Addr{}
+	}
+	defer conn.Close()
+	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })
+	defer stop()
+	if _, err := conn.WriteToUDPAddrPort(question, server); err != nil {
+		return netip.Addr{}
+	}
+	_, from, _ := conn.ReadFromUDPAddrPort(make([]byte, dns.MinMsgSize)) // on error it is invalid
+	return from.Addr()
+}
+
+// savedByLIO lists where targetcli saves the targets, and the unit that restores them at boot: on Debian, and on Red Hat.
+var savedByLIO = []struct{ file, unit string }{
+	{"/etc/rtslib-fb-target/saveconfig.json", "rtslib-fb-targetctl"},
+	{"/etc/target/saveconfig.json", "target"},
+}
+
+// iscsi finds a group's target in the files from which tgt or LIO set up targets by themselves.
+func iscsi(ctx context.Context, m *Machine) (found []cause) {
+	for _, r := range m.resources() {
+		iqn, _ := r.Param("iqn")
+		if r.Agent != "ocf:heartbeat:iSCSITarget" || iqn == "" {
+			continue
+		}
+		defines := regexp.MustCompile(`(?m)^\s*<target\s+` + regexp.QuoteMeta(iqn) + `\s*>`)
+		for _, file := range append(m.glob("/etc/tgt/conf.d/*.conf"), "/etc/tgt/targets.conf") {
+			if defines.MatchString(m.read(file)) {
+				found = append(found, oneCause("remove that target from the file", "tgt sets up %s by itself whenever it starts, from %s", iqn, file)...)
+			}
+		}
+		for _, saved := range savedByLIO {
+			if strings.Contains(m.read(saved.file), `"`+iqn+`"`) && m.units(ctx, saved.unit)[saved.unit].enabled() {
+				found = append(found, oneCause("systemctl disable "+saved.unit+", or remove that target from the file",
+					"%s restores %s at boot, from %s", saved.unit, iqn, saved.file)...)
+			}
+		}
+	}
+	return found
+}
