@@ -1,0 +1,28 @@
+# /etc/drbd.d/r0.res, the same on both nodes.
+resource r0 {
+	device    /dev/drbd0;
+	disk      /dev/vg0/r0;
+	meta-disk internal;
+
+	# Before a node writes without its peer, DRBD asks Haven whether that is safe.
+	handlers {
+		fence-peer "/usr/local/bin/haven drbd fence-peer";
+		after-resync-target "/usr/local/bin/haven drbd unfence-peer";
+	}
+	startup { wfc-timeout 15; degr-wfc-timeout 15; outdated-wfc-timeout 15; }   # limits the wait for the peer at boot
+	disk { fencing resource-and-stonith; on-io-error detach; }
+
+	net {
+		protocol C;                 # an acknowledged write is on both disks
+		after-sb-0pri disconnect;   # never discard data automatically
+		after-sb-1pri disconnect;
+		after-sb-2pri disconnect;
+	}
+
+	on n1 {
+		address 192.168.9.11:7788;
+	}
+	on n2 {
+		address 192.168.9.12:7788;
+	}
+}
