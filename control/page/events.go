@@ -47,8 +47,8 @@ func eventsOf(records []control.Record) []event {
 		e.Text = wording(r)
 		i := lastAbout(events, r.Group)
 		switch {
-		case i < 0:
-		case r.Kind == cluster.NoticeUp && events[i].Kind == cluster.NoticeGrant && events[i].Node == r.Node && events[i].Others == r.Others:
+		case i < 0 || events[i].Others != r.Others:
+		case r.Kind == cluster.NoticeUp && events[i].Kind == cluster.NoticeGrant && events[i].Node == r.Node && events[i].Timestamp > r.Since-clockSkew:
 			events[i].Outage = lengthText(r.Timestamp - r.Since)
 			continue
 		case r.Kind == cluster.NoticeGrant && events[i].Kind == cluster.NoticeRelease && r.Timestamp-events[i].Timestamp < sameMove:

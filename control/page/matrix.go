@@ -93,7 +93,19 @@ func noteChanges(rows map[string]*row, records []control.Record) {
 	}
 }
 
+// qualified returns a group without the claims that this node cannot make. Without quorum it knows only what it runs
+// itself. And in the maintenance of its owner or of the cluster, a group is not monitored either.
+func (v *view) qualified(g cluster.GroupStatus) *cluster.GroupStatus {
+	if !v.Quorum && (g.State == cluster.GroupWaiting || g.State == cluster.GroupStopped && g.ShouldRun()) {
+		g.State, g.Resources = cluster.GroupUnknown, nil
+	}
+	g.Maintenance = g.Maintenance || v.Maintenance ||
+		slices.ContainsFunc(v.Nodes, func(n cluster.NodeStatus) bool { return n.Name == g.Owner && n.Maintenance })
+	return &g
+}
+
 func (v *view) fillRow(r *row) {
+	r.GroupStatus = v.qualified(*r.GroupStatus)
 	r.Words, r.Tone = groupWords(r.GroupStatus), v.Tone(r.level)
 	if r.Tone == good && (r.State != cluster.GroupRunning || r.Maintenance || r.Unmanaged || !v.Quorum) {
 		r.Tone = neutral
@@ -114,6 +126,9 @@ func (v *view) fillRow(r *row) {
 				continue // its server stands for it
 			}
 			it.Name = "database"
+		}
+		if r.Maintenance && it.Tone == good {
+			it.Tone = neutral
 		}
 		on[x.Node] = append(on[x.Node], it)
 	}

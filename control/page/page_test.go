@@ -95,6 +95,36 @@ func TestWhatThePageSays(t *testing.T) {
 	}
 }
 
+// Neither a node without quorum nor a group that nobody monitors is a ground for a claim.
+func TestPageClaimsNoMoreThanItKnows(t *testing.T) {
+	s := cutOff()
+	s.place("web", "")
+	if r := newView(s.source(), choiceOf(nil)).Rows.Shown[0]; r.Words != "unknown" || len(r.Lane.Marks) > 0 || len(r.Nowhere.Shown) > 0 {
+		t.Errorf("without quorum: %q, %v, %v", r.Words, r.Nowhere.Shown, r.Lane.Marks)
+	}
+	for name, maintain := range map[string]func(*story){
+		"cluster": func(s *story) { s.Maintenance = true },
+		"node":    func(s *story) { s.Nodes[0].Maintenance = true },
+		"group":   func(s *story) { s.group("web").Maintenance = true },
+	} {
+		s := office()
+		maintain(s)
+		r := newView(s.source(), choiceOf(nil)).Rows.Shown[0]
+		if r.Words != "running on n1, in maintenance" || r.Tone == good || r.Cells[0].Resources.Shown[0].Tone == good {
+			t.Errorf("maintenance of the %s: %q is %s, with %v", name, r.Words, r.Tone, r.Cells[0].Resources.Shown)
+		}
+	}
+}
+
+func TestLaterOutageIsAnEventOfItsOwn(t *testing.T) {
+	s := goodDay()
+	s.down(ago(time.Hour), "web")
+	s.up(ago(time.Hour), ago(59*time.Minute), "web", "n2")
+	if text := s.text(t, ""); !strings.Contains(text, "(outage 263ms)") || !strings.Contains(text, "web runs on n2, after an outage of 1m") {
+		t.Error(text)
+	}
+}
+
 func TestManyGroups(t *testing.T) {
 	s := crowd(1000)
 	for i := range 5 {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"haven/cluster"
+	"haven/config"
 	"haven/control"
 )
 
@@ -34,13 +35,37 @@ type timeline struct {
 	owner   string
 	// lost is since when this node has watched the group not run, or 0. A grant does not end that: the start may fail.
 	lost int64
-	// ordered means that an operator has given an order about the group since it last started.
+	// ordered means that an operator may have stopped the group since it last started.
 	ordered bool
+}
+
+// clockSkew is how far the times of what a node has seen and of what the cluster has decided may disagree, in milliseconds.
+const clockSkew = 3000
+
+// mayStop reports whether an order can have been one to stop its group. The journal does not have the verb, but
+// the status has the time of the last stop, unless it is a witness's without quorum.
+func mayStop(s *cluster.Status, n *cluster.Notice) bool {
+	return n.Kind == cluster.NoticeOrder && n.Node == "" &&
+		(!s.Quorum || n.Timestamp <= s.OrderedBy[cluster.OrderKey(cluster.OrderStop, n.Group, "")].Timestamp)
+}
+
+// prerequisitesOf returns for each group those that it runs after, directly or through others.
+func prerequisitesOf(s *cluster.Status, groups []*cluster.GroupStatus) map[string][]string {
+	after, all := map[string][]string{}, map[string][]string{}
+	for i := range s.Groups {
+		if g := &s.Groups[i]; len(g.After) > 0 {
+			after[g.Name] = g.After
+		}
+	}
+	for _, g := range groups {
+		all[g.Name] = slices.Concat(g.After, config.Reachable(func(name string) []string { return after[name] }, g.After...))
+	}
+	return all
 }
 
 // timelinesOf returns the timelines of groups, up to now.
 func timelinesOf(s *cluster.Status, groups []*cluster.GroupStatus, records []control.Record, now int64) []timeline {
-	told := map[string][]*cluster.Notice{} // by group
+	told, stops := map[string][]*cluster.Notice{}, map[string][]*cluster.Notice{} // by group
 	for _, g := range groups {
 		told[g.Name] = nil
 	}
@@ -52,6 +77,9 @@ func timelinesOf(s *cluster.Status, groups []*cluster.GroupStatus, records []con
 		if n.Index > 0 || n.Kind == cluster.NoticeLapse {
 			known = max(known, n.Timestamp)
 		}
+		if mayStop(s, n) {
+			stops[n.Group] = append(stops[n.Group], n)
+		}
 		switch n.Kind {
 		case cluster.NoticeOutage: // it is recorded when it is over
 			common = append(common, &cluster.Notice{Kind: cluster.NoticeDown, Timestamp: cmp.Or(n.Since, n.Timestamp)}, n)
@@ -59,7 +87,7 @@ func timelinesOf(s *cluster.Status, groups []*cluster.GroupStatus, records []con
 			if n.Node == s.Node {
 				common = append(common, n)
 			}
-		case cluster.NoticeGrant, cluster.NoticeRelease, cluster.NoticeUp, cluster.NoticeDown, cluster.NoticeOrder:
+		case cluster.NoticeGrant, cluster.NoticeRelease, cluster.NoticeUp, cluster.NoticeDown, cluster.NoticeOrder, cluster.NoticeForget:
 			for name := range n.Groups() {
 				if list, ok := told[name]; ok {
 					told[name] = append(list, n)
@@ -67,13 +95,16 @@ func timelinesOf(s *cluster.Status, groups []*cluster.GroupStatus, records []con
 			}
 		}
 	}
-	all := make([]timeline, len(groups))
+	all, prerequisites := make([]timeline, len(groups)), prerequisitesOf(s, groups)
 	for i, g := range groups {
 		notices := slices.Concat(told[g.Name], common)
+		for _, first := range prerequisites[g.Name] { // it stops with them
+			notices = append(notices, stops[first]...)
+		}
 		slices.SortStableFunc(notices, func(a, b *cluster.Notice) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
 		all[i].begin(g, told[g.Name], begin)
 		for _, n := range notices {
-			all[i].follow(n)
+			all[i].follow(s, n)
 		}
 		all[i].end(s, g, known, now)
 	}
@@ -102,7 +133,7 @@ func (t *timeline) last() period {
 
 // enter begins a period, unless the last one is the same. It replaces what was believed of the time after from.
 func (t *timeline) enter(p phase, node string, from int64) {
-	for t.last().from > from {
+	for len(t.periods) > 0 && t.last().from > from {
 		t.periods = t.periods[:len(t.periods)-1]
 	}
 	if last := t.last(); last.phase != p || last.node != node {
@@ -122,10 +153,12 @@ func (t *timeline) interrupt(p phase, at int64) {
 }
 
 // follow continues the timeline with the next notice.
-func (t *timeline) follow(n *cluster.Notice) {
+func (t *timeline) follow(s *cluster.Status, n *cluster.Notice) {
 	switch last := t.last(); n.Kind {
 	case cluster.NoticeRelease:
-		t.interrupt(stopped, n.Timestamp)
+		if n.Node == last.node { // else the next owner was seen first, by a clock that is behind
+			t.interrupt(stopped, n.Timestamp)
+		}
 		t.owner = ""
 	case cluster.NoticeDown:
 		if n.Node == "" {
@@ -137,6 +170,7 @@ func (t *timeline) follow(n *cluster.Notice) {
 		if last.node != n.Node {
 			t.interrupt(outage, n.Timestamp)
 		}
+		t.unwanted(n.Timestamp)
 		t.owner, t.ordered = n.Node, false
 		t.enter(running, n.Node, n.Timestamp)
 	case cluster.NoticeUp:
@@ -144,12 +178,34 @@ func (t *timeline) follow(n *cluster.Notice) {
 	case cluster.NoticeOutage:
 		t.resume(n)
 	case cluster.NoticeOrder:
-		t.ordered = n.Node == ""
-		if last.phase == stopped { // this order may be the one that wants it again
-			t.lost = n.Timestamp
-		}
+		t.order(n.Timestamp, mayStop(s, n))
+	case cluster.NoticeForget:
+		t.ordered = true
+		t.order(n.Timestamp, true)
 	case cluster.NoticeIn:
 		t.lost = 0
+	}
+}
+
+// unwanted makes an outage of a stop that has lasted until at, and that nobody has ordered. This node may have been away.
+func (t *timeline) unwanted(at int64) {
+	if last := t.last(); last.phase == stopped && !t.ordered && at-last.from >= clockSkew {
+		t.enter(outage, "", last.from)
+	}
+}
+
+// order follows an operator's order. One that stops the group ends its outage.
+func (t *timeline) order(at int64, stops bool) {
+	t.unwanted(at)
+	if last := t.last(); stops && last.phase == outage {
+		if at-last.from < clockSkew { // that was the stop itself
+			t.periods, at = t.periods[:len(t.periods)-1], last.from
+		}
+		t.enter(stopped, "", at)
+	}
+	t.ordered = t.ordered || stops
+	if t.last().phase == stopped { // this order may be the one that wants it again
+		t.lost = at
 	}
 }
 
@@ -160,7 +216,7 @@ func (t *timeline) up(n *cluster.Notice) {
 		return // this node has not joined again, so it saw that before the outage, whose beginning is an estimate
 	case n.Since > 0:
 		// It ran on between its release and its stop.
-		t.periods = slices.DeleteFunc(t.periods, func(p period) bool { return p.phase == stopped && p.from == t.lost })
+		t.periods = slices.DeleteFunc(t.periods, func(p period) bool { return (p.phase == stopped || p.phase == outage) && p.from == t.lost })
 		t.enter(outage, "", n.Since)
 	case t.lost > 0 && last > 0 && t.periods[last-1].phase == clusterDown:
 		t.periods = t.periods[:last] // it is back later than the cluster

@@ -22,22 +22,36 @@ func TestTimeline(t *testing.T) {
 	}
 	all := cluster.Notice{Timestamp: 62, Since: 50, Kind: cluster.NoticeOutage}
 	many := cluster.Notice{Timestamp: 52, Since: 48, Kind: cluster.NoticeUp, Group: "db", Others: "mail web", Node: "n2"}
+	stop, start := at(19, "order", ""), at(70, "order", "")
+	stopFirst := cluster.Notice{Timestamp: 19, Kind: cluster.NoticeOrder, Group: "disk"}
 	for name, c := range map[string]struct {
 		notices
 		state       cluster.GroupState
 		owner, want string
 	}{
-		"a restarted daemon":   {notices{at(50, "up", "n1")}, "running", "n1", ""},
-		"a restart in place":   {notices{at(50, "down", "n1"), after(50, 51, "n1")}, "running", "n1", "50 down 51 n1"},
-		"it stays down":        {notices{at(50, "down", "n1")}, "failed", "n1", "50 down"},
-		"a takeover":           {notices{at(48, "down", "n1"), at(50, "grant", "n2"), after(48, 55, "n2")}, "running", "n2", "48 down 55 n2"},
-		"a move":               {notices{at(47, "release", "n1"), at(50, "grant", "n2"), after(48, 55, "n2")}, "running", "n2", "48 down 55 n2"},
-		"one of many":          {notices{many}, "running", "n2", "48 down 52 n2"},
-		"this node was away":   {notices{at(50, "grant", "n2"), at(80, "in", "n1"), at(81, "up", "n2")}, "running", "n2", "50 down 50 n2"},
-		"a start that fails":   {notices{at(48, "down", "n1"), at(50, "grant", "n2"), at(60, "release", "n2")}, "waiting", "", "48 down"},
-		"a slow start":         {notices{at(48, "release", "n1"), at(50, "grant", "n2")}, "starting", "n2", "48 down"},
-		"stopped by order":     {notices{at(19, "order", ""), at(20, "release", "n1"), at(21, "down", "n1"), all}, "stopped", "", "20 stopped"},
-		"started again":        {notices{at(20, "release", "n1"), at(70, "order", ""), at(71, "grant", "n1")}, "starting", "n1", "20 stopped 70 down"},
+		"a restarted daemon": {notices{at(50, "up", "n1")}, "running", "n1", ""},
+		"a restart in place": {notices{at(50, "down", "n1"), after(50, 51, "n1")}, "running", "n1", "50 down 51 n1"},
+		"it stays down":      {notices{at(50, "down", "n1")}, "failed", "n1", "50 down"},
+		"a takeover":         {notices{at(48, "down", "n1"), at(50, "grant", "n2"), after(48, 55, "n2")}, "running", "n2", "48 down 55 n2"},
+		"a move":             {notices{at(47, "release", "n1"), at(50, "grant", "n2"), after(48, 55, "n2")}, "running", "n2", "48 down 55 n2"},
+		"one of many":        {notices{many}, "running", "n2", "48 down 52 n2"},
+		"this node was away": {notices{at(50, "grant", "n2"), at(80, "in", "n1"), at(81, "up", "n2")}, "running", "n2", "50 down 50 n2"},
+		"a start that fails": {notices{at(48, "down", "n1"), at(50, "grant", "n2"), at(60, "release", "n2")}, "waiting", "", "48 down"},
+		"a slow start":       {notices{at(48, "release", "n1"), at(50, "grant", "n2")}, "starting", "n2", "48 down"},
+		"stopped by order":   {notices{stop, at(20, "release", "n1"), at(21, "down", "n1"), all}, "stopped", "", "20 stopped"},
+		"started again":      {notices{stop, at(20, "release", "n1"), start, at(71, "grant", "n1")}, "starting", "n1", "20 stopped 70 down"},
+		"a clock behind": {notices{stop, at(20, "release", "n1"), at(18, "down", "n1"), start, at(71, "grant", "n1")},
+			"running", "n1", "18 stopped 71 n1"},
+		"behind in a move": {notices{at(40, "down", "n1"), at(47, "release", "n1"), at(48, "grant", "n2"), after(40, 43, "n2")},
+			"running", "n2", "40 down 43 n2"},
+		"fails, is stopped":  {notices{at(12, "down", "n1"), stop, start, at(71, "grant", "n1")}, "running", "n1", "12 down 19 stopped 71 n1"},
+		"cleaned up in vain": {notices{at(30, "down", "n1"), at(31, "release", "n1"), at(50, "order", ""), start}, "waiting", "", "30 down"},
+		"down while away": {notices{at(30, "release", "n1"), at(70, "in", "n1"), at(71, "grant", "n1"), at(72, "up", "n1")},
+			"running", "n1", "30 down 71 n1"},
+		"with a prerequisite": {notices{stopFirst, at(20, "release", "n1"), at(71, "grant", "n1")}, "running", "n1", "20 stopped 71 n1"},
+		"removed and added":   {notices{at(20, "release", "n1"), at(40, "forget", ""), at(71, "grant", "n1")}, "running", "n1", "20 stopped 71 n1"},
+		"a late stop": {notices{at(30, "release", "n1"), at(48, "down", "n1"), at(50, "grant", "n2"), after(48, 55, "n2")},
+			"running", "n2", "48 down 55 n2"},
 		"a power cut of all":   {notices{at(60, "in", "n1"), at(61, "up", "n1"), all}, "running", "n1", "50 all 61 n1"},
 		"seen just before it":  {notices{at(51, "up", "n1"), at(61, "in", "n1"), all, at(63, "up", "n1")}, "running", "n1", "50 all 63 n1"},
 		"slower than the rest": {notices{at(61, "in", "n1"), all, at(70, "up", "n1")}, "running", "n1", "50 all 70 n1"},
@@ -47,13 +61,16 @@ func TestTimeline(t *testing.T) {
 	} {
 		var records []control.Record
 		for _, n := range append(notices{at(10, "grant", "n1"), at(11, "up", "n1")}, c.notices...) {
+			n.Timestamp, n.Since = 1000*n.Timestamp, 1000*n.Since // the table has seconds
 			records = append(records, control.Record{Notice: n})
 		}
-		s := cluster.Status{Node: "n1", Quorum: true, Nodes: []cluster.NodeStatus{{Name: "n3", SilentSince: 90}}}
-		g := cluster.GroupStatus{Name: "web", State: c.state, Owner: c.owner, Wanted: c.state != cluster.GroupStopped}
+		s := cluster.Status{Node: "n1", Quorum: true, Nodes: []cluster.NodeStatus{{Name: "n3", SilentSince: 90_000}},
+			Groups:    []cluster.GroupStatus{{Name: "db", After: []string{"disk"}}, {Name: "disk"}},
+			OrderedBy: map[string]cluster.OrderOrigin{"stop web": {Timestamp: 19_000}, "stop disk": {Timestamp: 19_000}}}
+		g := cluster.GroupStatus{Name: "web", After: []string{"db"}, State: c.state, Owner: c.owner, Wanted: c.state != cluster.GroupStopped}
 		got := ""
-		for _, p := range timelinesOf(&s, []*cluster.GroupStatus{&g}, records, 100)[0].periods {
-			got += fmt.Sprintf("%d %s ", p.from, strings.TrimPrefix(string(p.phase)+p.node, string(running)))
+		for _, p := range timelinesOf(&s, []*cluster.GroupStatus{&g}, records, 100_000)[0].periods {
+			got += fmt.Sprintf("%d %s ", p.from/1000, strings.TrimPrefix(string(p.phase)+p.node, string(running)))
 		}
 		if want := strings.TrimSpace("10 n1 " + c.want); strings.TrimSpace(got) != want {
 			t.Errorf("%s: %s, want %s", name, got, want)
