@@ -14,6 +14,7 @@ func TestPinnedNames(t *testing.T) {
 	patterns := map[string]*regexp.Regexp{
 		"environment": regexp.MustCompile(`"(HAVEN_\w+)[="]`),
 		"API":         regexp.MustCompile(`"((?:GET |POST )/[^"]+|/v1/\w+)"[,:]`),
+		"parameter":   regexp.MustCompile(`\.FormValue\("(\w+)"\)`),
 		"file":        regexp.MustCompile(`(?:filepath\.Join\([\w.]*\.(?:Dir|runDir|stateDir),|const (?:FileName|RemovedFile) =) "([^"]+)"`),
 		"secret":      regexp.MustCompile(`\.(?:Secret|ExportKeyingMaterial)\("([^"]+)"`),
 	}
