@@ -40,6 +40,20 @@ func (m *Machine) askEngine(ctx context.Context, engine string, args ...string) 
 	return m.Run(ctx, engine, args...)
 }
 
+// verb returns what the engine is told to do, or "". The same words further on belong to the container's own command.
+func (u containerUnit) verb() string {
+	compose := strings.HasSuffix(u.command[0], "-compose")
+	for _, word := range u.command[1:] {
+		switch {
+		case word == "compose":
+			compose = true
+		case word == "up" && compose, word == "run", word == "start", word == "exec":
+			return word
+		}
+	}
+	return ""
+}
+
 // option returns the value of --name=VALUE or --name VALUE in the command, or "".
 func (u containerUnit) option(name string) string {
 	words := strings.Fields(strings.ReplaceAll(strings.Join(u.command, " "), "=", " "))
@@ -55,7 +69,7 @@ func shutdownOrder(ctx context.Context, m *Machine) (found []cause) {
 		switch {
 		case u.engine == "docker" && !slices.Contains(strings.Fields(u.unit["After"]), "docker.service") && m.units(ctx, "docker")["docker"].loaded():
 			found = append(found, oneCause("After=docker.service in its [Unit]", "at a shutdown Docker does not wait for unit %s", u.name)...)
-		case u.engine == "podman" && slices.Contains(u.command, "run") && !slices.Contains([]string{"split", "disabled"}, u.option("--cgroups")):
+		case u.engine == "podman" && u.verb() == "run" && !slices.Contains([]string{"split", "disabled"}, u.option("--cgroups")):
 			found = append(found, oneCause("podman run --cgroups=split, and Delegate=yes in its [Service]",
 				"the container of unit %s is in a scope of its own, which systemd stops as soon as a shutdown begins", u.name)...)
 		}
@@ -88,10 +102,10 @@ func restartPolicies(ctx context.Context, m *Machine) (found []cause) {
 
 // starts reports whether the unit starts the container of that name, or the Compose project in that directory.
 func (u containerUnit) starts(name, project string) bool {
-	switch {
-	case slices.Contains(u.command, "up"):
+	switch u.verb() {
+	case "up":
 		return project == u.project()
-	case slices.Contains(u.command, "start"):
+	case "start":
 		return slices.Contains(u.command, name)
 	}
 	return name == u.option("--name")
@@ -127,7 +141,8 @@ func imageFacts(ctx context.Context, m *Machine, known map[string]string) {
 
 // namedImages returns words among which are the unit's images. Only the engine knows which word of `run` is the image.
 func (m *Machine) namedImages(ctx context.Context, u containerUnit) (words []string, ok bool) {
-	if up := slices.Index(u.command, "up"); up > 0 {
+	if u.verb() == "up" { // with any other verb, these words would start the container
+		up := slices.Index(u.command, "up")
 		text, ok := m.Run(ctx, u.command[0], slices.Concat(u.command[1:up], []string{"--project-directory", u.project(), "config", "--images"})...)
 		return strings.Fields(text), ok
 	}
@@ -136,7 +151,7 @@ func (m *Machine) namedImages(ctx context.Context, u containerUnit) (words []str
 	if i := slices.Index(words, name); i > 0 && words[i-1] == "--name" {
 		words = slices.Delete(words, i, i+1)
 	}
-	return words, slices.Contains(words, "run")
+	return words, u.verb() == "run"
 }
 
 // isImage reports whether a word names an image, which is given as REPOSITORY:TAG. Either may omit the registry.

@@ -1,7 +1,9 @@
 package doctor
 
 import (
+	"context"
 	"maps"
+	"slices"
 	"testing"
 )
 
@@ -29,10 +31,28 @@ var containerFixtures = []fixture{
 		programs: engine("docker compose up", "docker.service", "/db-1 unless-stopped /srv/db")},
 	{name: "a project elsewhere that restarts", check: "containers",
 		programs: engine("docker-compose -f /opt/db/db.yaml up -d", "docker.service", "/db-1 always /opt/db")},
+	{name: "a container whose own command says start", check: "containers",
+		programs: engine("docker run --name=db node npm start", "docker.service", "/db always")},
 	{name: "another project restarts", programs: engine("docker compose up", "docker.service", "/web-1 always /srv/web")},
 	{name: "another container restarts", programs: engine("docker run --name db mariadb", "docker.service", "/mariadb always")},
 	{name: "a container of a group for other nodes", programs: engine("docker start -a db", "", "/db always"),
 		change: func(m *Machine) { m.Cluster.Groups[0].Nodes = []string{"n2"} }},
+}
+
+// The doctor runs on every node, so it must never repeat a command that starts a container.
+func TestDoctorStartsNoContainer(t *testing.T) {
+	for _, command := range []string{"podman run -v /srv:/srv db migrate up", "docker compose run db migrate up", "docker exec vpn wg-quick up wg0"} {
+		f := fixture{programs: engine(command, "", "")}
+		m := f.machine(t)
+		run := m.Run
+		m.Run = func(ctx context.Context, program string, args ...string) (string, bool) {
+			if slices.Contains(args, "run") || slices.Contains(args, "exec") {
+				t.Errorf("for %q the doctor runs %s %q", command, program, args)
+			}
+			return run(ctx, program, args...)
+		}
+		facts(t.Context(), m)
+	}
 }
 
 func TestImageFacts(t *testing.T) {
