@@ -31,7 +31,6 @@ func TestDocumentation(t *testing.T) {
 		Fencing: []config.FenceDevice{{Name: "ipmi"}}}
 	h := newHost(t, "")
 	h.put("/etc/drbd.conf", conf, 0o644)
-	h.put("/usr/bin/haven", "", 0o755)
 	h.put("/etc/systemd/system/multi-user.target.wants/drbd.service", "", 0o644)
 	if warnings := verified(t, h, c, "drbddisk::r0 Filesystem::/dev/drbd0::/export::xfs"); len(warnings) > 0 {
 		t.Errorf("its drbd.conf: %s", strings.Join(warnings, "\n"))

@@ -31,7 +31,7 @@ type host struct {
 // newHost makes a node on which /proc/drbd is a recording and r0 is minor 0.
 func newHost(t *testing.T, recording string) *host {
 	h := &host{root: t.TempDir(), t: t, shown: pairShown}
-	for _, program := range []string{"sbin/drbdadm", "sbin/drbdsetup", "local/bin/haven"} {
+	for _, program := range []string{"sbin/drbdadm", "sbin/drbdsetup", "bin/haven"} {
 		h.put("/usr/"+program, "", 0o755)
 	}
 	h.record(recording)

@@ -52,15 +52,20 @@ type verifier struct {
 	warnings []string
 }
 
-// Paths of the haven command, for the suggested handlers.
+// Paths of the haven command. The suggested handlers name the first, unless this node has only the second.
 const (
-	builtByHand = "/usr/local/bin/haven"
 	packaged    = "/usr/bin/haven"
+	builtByHand = "/usr/local/bin/haven"
 )
 
+func (v *verifier) has(path string) bool {
+	_, err := os.Stat(v.kernel.path(path))
+	return err == nil
+}
+
 func (v *verifier) warn(format string, args ...any) {
-	if _, err := os.Stat(v.kernel.path(packaged)); err == nil {
-		format = strings.ReplaceAll(format, builtByHand, packaged)
+	if !v.has(packaged) && v.has(builtByHand) {
+		format = strings.ReplaceAll(format, packaged, builtByHand)
 	}
 	text := "drbddisk: " + fmt.Sprintf(format, args...)
 	if !slices.Contains(v.warnings, text) {
@@ -259,7 +264,7 @@ func (v *verifier) policies(r *ConfResource) {
 	policy, where := r.fencing()
 	handler, hs, has := r.option("handlers", "fence-peer")
 	if old, s, ok := r.option("handlers", "outdate-peer"); ok {
-		v.warn(`%s: handler outdate-peer is called fence-peer since DRBD 8.3: write fence-peer "/usr/local/bin/haven drbd fence-peer"`, s.at())
+		v.warn(`%s: handler outdate-peer is called fence-peer since DRBD 8.3: write fence-peer "/usr/bin/haven drbd fence-peer"`, s.at())
 		if !has {
 			handler, hs, has = old, s, true
 		}
@@ -271,11 +276,11 @@ func (v *verifier) policies(r *ConfResource) {
 	case policy == "dont-care" && !v.group.SplitBrain:
 		v.warn(`%s: resource %s has no fencing policy: when only the replication fails, the standby does not know that its copy is out of date, `+
 			`and becomes Primary with old data when this node dies: fencing resource-and-stonith in %s, `+
-			`and handlers { fence-peer "/usr/local/bin/haven drbd fence-peer"; after-resync-target "/usr/local/bin/haven drbd unfence-peer"; }`,
+			`and handlers { fence-peer "/usr/bin/haven drbd fence-peer"; after-resync-target "/usr/bin/haven drbd unfence-peer"; }`,
 			at(r.File, r.Line), r.Name, v.section())
 	case policy != "dont-care" && !has:
 		v.warn(`%s: fencing %s without a fence-peer handler: the peer can never be outdated, and a failover with this peer away is refused: `+
-			`handlers { fence-peer "/usr/local/bin/haven drbd fence-peer"; }`, where.at(), policy)
+			`handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`, where.at(), policy)
 	}
 	// If fencing or quorum lets the peer take over, an isolated owner must stop acknowledging
 	// writes until the outcome is known.
@@ -328,17 +333,15 @@ func (v *verifier) handlers(r *ConfResource, handler string, hs statement) {
 		{"stonith_admin", "Pacemaker"},
 	} {
 		if strings.Contains(handler, other.word) {
-			v.warn(`%s: fence-peer %q asks %s, which does not run here: write fence-peer "/usr/local/bin/haven drbd fence-peer"`, hs.at(), handler, other.of)
+			v.warn(`%s: fence-peer %q asks %s, which does not run here: write fence-peer "/usr/bin/haven drbd fence-peer"`, hs.at(), handler, other.of)
 		}
 	}
 	if after, s, ok := r.option("handlers", "after-resync-target"); ok && strings.Contains(after, "crm-unfence-peer") {
-		v.warn(`%s: after-resync-target %q is Pacemaker's: write after-resync-target "/usr/local/bin/haven drbd unfence-peer"`, s.at(), after)
+		v.warn(`%s: after-resync-target %q is Pacemaker's: write after-resync-target "/usr/bin/haven drbd unfence-peer"`, s.at(), after)
 	}
-	if program, _, _ := strings.Cut(handler, " "); strings.HasPrefix(program, "/") {
-		if _, err := os.Stat(v.kernel.path(program)); err != nil {
-			v.warn("%s: fence-peer: %s is not on this node: DRBD gets no answer, and writes stay frozen when the peer dies (command -v haven)",
-				hs.at(), program)
-		}
+	if program, _, _ := strings.Cut(handler, " "); strings.HasPrefix(program, "/") && !v.has(program) {
+		v.warn("%s: fence-peer: %s is not on this node: DRBD gets no answer, and writes stay frozen when the peer dies (command -v haven)",
+			hs.at(), program)
 	}
 }
 

@@ -55,8 +55,8 @@ func TestVerifyPublished(t *testing.T) {
 	want := []string{
 		`drbddisk: /etc/drbd.conf:7: resource r0 has no fencing policy: when only the replication fails, ` +
 			`the standby does not know that its copy is out of date, and becomes Primary with old data when this node dies: ` +
-			`fencing resource-and-stonith in disk { } (DRBD 9: net { }), and handlers { fence-peer "/usr/local/bin/haven drbd fence-peer"; ` +
-			`after-resync-target "/usr/local/bin/haven drbd unfence-peer"; }`,
+			`fencing resource-and-stonith in disk { } (DRBD 9: net { }), and handlers { fence-peer "/usr/bin/haven drbd fence-peer"; ` +
+			`after-resync-target "/usr/bin/haven drbd unfence-peer"; }`,
 		`drbddisk: /etc/drbd.conf:7: resource r0 has no wfc-timeout: where DRBD is brought up by its init script, ` +
 			`a node that boots alone waits for its peer for ever: startup { wfc-timeout 15; degr-wfc-timeout 15; outdated-wfc-timeout 15; }`,
 		`drbddisk: /etc/drbd.conf:5: syncer { } is from DRBD 8.3 and before; DRBD 8.4 still accepts it, DRBD 9 does not: write disk { resync-rate 300M; }`,
@@ -83,7 +83,7 @@ func TestVerifyPublished(t *testing.T) {
 // good is a drbd.conf without problems.
 const good = `global { usage-count no; }
 common {
-	handlers { fence-peer "/usr/local/bin/haven drbd fence-peer"; after-resync-target "/usr/local/bin/haven drbd unfence-peer"; }
+	handlers { fence-peer "/usr/bin/haven drbd fence-peer"; after-resync-target "/usr/bin/haven drbd unfence-peer"; }
 	startup { wfc-timeout 15; degr-wfc-timeout 15; }
 	disk { fencing resource-and-stonith; on-io-error detach; }
 	net { protocol C; after-sb-0pri discard-zero-changes; }
@@ -116,18 +116,18 @@ func TestVerify(t *testing.T) {
 			want: "Filesystem mounts /dev/drbd9, which is resource r9 of drbd.conf; the group makes this node Primary of another: write drbddisk::r9"},
 		{name: "by its resource", line: "drbddisk::r0 Filesystem::/dev/drbd/by-res/r0/0::/srv"},
 		{name: "mounted too early", line: "Filesystem::/dev/drbd0::/srv drbddisk::r0", want: "before drbddisk makes this node Primary"},
-		{name: "policy without a handler", old: `fence-peer "/usr/local/bin/haven drbd fence-peer";`,
+		{name: "policy without a handler", old: `fence-peer "/usr/bin/haven drbd fence-peer";`,
 			want: "fencing resource-and-stonith without a fence-peer handler"},
 		{name: "handler without a policy", old: "fencing resource-and-stonith;",
 			want: "has a fence-peer handler, but no fencing policy, so that it is never called"},
 		{name: "writes that only one has", old: "resource-and-stonith", new: "resource-only",
 			want: "fencing resource-only: a node that is cut off keeps acknowledging writes"},
 		{name: "policy of DRBD 9", old: "disk { fencing resource-and-stonith; on-io-error detach; }\n	net {", new: "net { fencing resource-and-stonith;"},
-		{name: "pacemaker's", old: "/usr/local/bin/haven drbd fence-peer",
+		{name: "pacemaker's", old: "/usr/bin/haven drbd fence-peer",
 			new: "/usr/lib/drbd/crm-fence-peer.sh", want: "asks Pacemaker, which does not run here"},
-		{name: "a handler that is not there", old: "/usr/local/bin/haven drbd fence-peer",
-			new: "/usr/bin/haven drbd fence-peer", want: "fence-peer: /usr/bin/haven is not on this node"},
-		{name: "heartbeat's", old: `fence-peer "/usr/local/bin/haven drbd fence-peer"`,
+		{name: "a handler that is not there", old: "/usr/bin/haven drbd fence-peer",
+			new: "/usr/local/bin/haven drbd fence-peer", want: "fence-peer: /usr/local/bin/haven is not on this node"},
+		{name: "heartbeat's", old: `fence-peer "/usr/bin/haven drbd fence-peer"`,
 			new: `outdate-peer "/usr/lib/heartbeat/drbd-peer-outdater -t 5"`, want: "handler outdate-peer is called fence-peer since DRBD 8.3"},
 		{name: "two primaries", old: "protocol C;", new: "protocol C; allow-two-primaries;", want: "allow-two-primaries: DRBD then lets both nodes write"},
 		{name: "no two primaries", old: "protocol C;", new: "protocol C; allow-two-primaries no;"},
@@ -285,13 +285,16 @@ func FuzzConf(f *testing.F) {
 	})
 }
 
-// TestVerifyNamesThePackagesProgram: what is to be written into drbd.conf has to be there.
-func TestVerifyNamesThePackagesProgram(t *testing.T) {
+// TestVerifyNamesAProgramBuiltByHand: what is to be written into drbd.conf has to be there.
+func TestVerifyNamesAProgramBuiltByHand(t *testing.T) {
 	h := newHost(t, "")
 	h.put("/etc/drbd.conf", recorded(t, "conf/published.conf"), 0o644)
-	h.put("/usr/bin/haven", "", 0o755)
+	h.put(builtByHand, "", 0o755)
+	if err := os.Remove(h.root + packaged); err != nil {
+		t.Fatal(err)
+	}
 	got := strings.Join(verified(t, h, pairOf("manager", "manager_bak"), "drbddisk::r0"), "\n")
-	if !strings.Contains(got, `fence-peer "/usr/bin/haven drbd fence-peer"`) || strings.Contains(got, builtByHand) {
+	if !strings.Contains(got, `fence-peer "/usr/local/bin/haven drbd fence-peer"`) || strings.Contains(got, packaged) {
 		t.Error(got)
 	}
 }

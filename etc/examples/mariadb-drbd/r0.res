@@ -6,8 +6,8 @@ resource r0 {
 
 	# Before a node writes without its peer, DRBD asks Haven whether that is safe.
 	handlers {
-		fence-peer "/usr/local/bin/haven drbd fence-peer";
-		after-resync-target "/usr/local/bin/haven drbd unfence-peer";
+		fence-peer "/usr/bin/haven drbd fence-peer";
+		after-resync-target "/usr/bin/haven drbd unfence-peer";
 	}
 	startup { wfc-timeout 15; degr-wfc-timeout 15; outdated-wfc-timeout 15; }   # limits the wait for the peer at boot
 	disk { fencing resource-and-stonith; on-io-error detach; }
