@@ -141,5 +141,5 @@
 //   - A fork starts a new lineage (fork), and messages of another lineage never
 //     reach raft (received).
 //
-// docs/internals/design.md explains these rules.
+// The pages of docs/internals explain these rules; design.md is their index.
 package cluster

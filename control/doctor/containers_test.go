@@ -58,15 +58,15 @@ func TestDoctorStartsNoContainer(t *testing.T) {
 func TestImageFacts(t *testing.T) {
 	const format = " images --format {{.Repository}}:{{.Tag}}"
 	images := map[string]string{
-		"podman" + format: "docker.io/library/mariadb:11\nlocalhost/db:latest\n", "docker" + format: "mariadb:11\nredis:latest\n",
-		"/usr/bin/docker compose --project-directory /srv/db config --images": "redis\nnginx\ndocker.io/library/mariadb:11\n",
+		"podman" + format: "example.org/library/mariadb:11\nlocalhost/db:latest\n", "docker" + format: "mariadb:11\nredis:latest\n",
+		"/usr/bin/docker compose --project-directory /srv/db config --images": "redis\nnginx\nexample.org/library/mariadb:11\n",
 	}
 	for command, want := range map[string]string{
 		"podman run --name db mariadb:11": "mariadb:11",
 		"podman run --name db mariadb:12": "missing",
 		"podman run --name db db":         "db",
 		"docker run -w /srv/redis nginx":  "missing",
-		"docker compose up":               "docker.io/library/mariadb:11 + redis",
+		"docker compose up":               "example.org/library/mariadb:11 + redis",
 		"docker compose -f absent up":     "",
 		"docker start -a db":              "",
 	} {
