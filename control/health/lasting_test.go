@@ -103,6 +103,9 @@ func TestOutages(t *testing.T) {
 		s.Nodes[0].State, s.Nodes[0].SilentSince = cluster.NodeOffline, dawn.UnixMilli()+3000
 	}
 	unwanted := func(s *cluster.Status) { s.Groups[0].Wanted = false }
+	grant := func(index uint64) func(*cluster.Status) {
+		return func(s *cluster.Status) { s.Groups[0].Grant = index }
+	}
 	for name, c := range map[string]struct {
 		phases []phase
 		want   []string
@@ -117,6 +120,11 @@ func TestOutages(t *testing.T) {
 			[]string{"3 info down web", "7 warn up web"}},
 		"this node was cut off, and cannot tell": {[]phase{{9, pair(down, noQuorum)}, {1, pair(webIs("running", "n2"))}},
 			[]string{"5 info down web", "14 info up web"}},
+		"it was cut off, and the group may have run elsewhere": {
+			[]phase{{9, pair(down, noQuorum, grant(4))}, {1, pair(down, grant(4))}, {1, pair(webIs("running", "n2"), grant(9))}},
+			[]string{"5 info down web", "15 info up web"}},
+		"it was cut off, and nobody took the group": {[]phase{{9, pair(down, noQuorum, grant(4))}, {1, pair(down, grant(4))}, {1, pair(grant(4))}},
+			[]string{"5 info down web", "15 warn up web"}},
 		"the majority was lost, and nobody knows since when": {[]phase{{9, pair(unknown, noQuorum)}, {9, pair(down)}, {1, pair(webIs("running", "n2"))}},
 			[]string{"14 info down web", "23 info up web"}},
 		"the last node shuts down": {[]phase{{2, pair(nodeIs(0, cluster.NodeLeaving), nodeIs(1, cluster.NodeLeft))}}, []string{"5 error deserted"}},

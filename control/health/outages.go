@@ -29,6 +29,9 @@ type service struct {
 	blind   bool   // it was lost from sight without quorum, so it may have stopped long before since
 	quorum  bool   // the last status had it
 	round   uint64 // of the last status that had the group
+	// cutOff is the grant under which it stopped while this node had no quorum, or 0. If the others have made
+	// another since, it may have run there meanwhile.
+	cutOff uint64
 }
 
 // Observe takes the newest status and returns what has changed. An outage that has lasted longer
@@ -73,9 +76,13 @@ func (x *service) observe(s *cluster.Status, g *cluster.GroupStatus, now int64, 
 		if x.since == 0 {
 			x.since = now
 		}
+		if !s.Quorum {
+			x.cutOff = g.Grant
+		}
 		notices = append(notices, cluster.Notice{Timestamp: x.since, Level: cluster.LevelInfo, Kind: cluster.NoticeDown,
 			Group: g.Name, Node: x.node, Text: fmt.Sprintf("%s no longer runs on %s", g.Name, x.node)})
 	}
+	x.blind = x.blind || x.cutOff != 0 && x.cutOff != g.Grant
 	if where != "" && where != x.node {
 		notices = append(notices, x.up(g.Name, where, now, tolerated))
 	}
@@ -83,7 +90,7 @@ func (x *service) observe(s *cluster.Status, g *cluster.GroupStatus, now int64, 
 		x.node = where
 	}
 	if where != "" || !g.ShouldRun() {
-		x.since = 0
+		x.since, x.cutOff = 0, 0
 	}
 	x.blind = where == "" && (x.blind || !s.Quorum && !known && x.node != "" && x.since == 0)
 	x.quorum, x.watched = s.Quorum, s.Quorum && where == ""
