@@ -100,7 +100,7 @@ func TestAnyProblemIsTold(t *testing.T) {
 func TestOutages(t *testing.T) {
 	unknown, down := webIs("unknown", "n1"), webIs("stopped", "")
 	silent := func(s *cluster.Status) {
-		s.Nodes[0].State, s.Nodes[0].SilentSince = cluster.NodeOffline, dawn.UnixMilli()+3000
+		s.Node, s.Nodes[0].State, s.Nodes[0].SilentSince = "n2", cluster.NodeOffline, dawn.UnixMilli()+3000
 	}
 	unwanted := func(s *cluster.Status) { s.Groups[0].Wanted = false }
 	grant := func(index uint64) func(*cluster.Status) {
@@ -125,6 +125,8 @@ func TestOutages(t *testing.T) {
 			[]string{"5 info down web", "15 info up web"}},
 		"it was cut off, and nobody took the group": {[]phase{{9, pair(down, noQuorum, grant(4))}, {1, pair(down, grant(4))}, {1, pair(grant(4))}},
 			[]string{"5 info down web", "15 warn up web"}},
+		"it is back, and hears that it was silent": {
+			[]phase{{1, pair(down, silent, func(s *cluster.Status) { s.Node = "n1" })}, {1, pair()}}, []string{"3 info down web", "6 info up web"}},
 		"the majority was lost, and nobody knows since when": {[]phase{{9, pair(unknown, noQuorum)}, {9, pair(down)}, {1, pair(webIs("running", "n2"))}},
 			[]string{"14 info down web", "23 info up web"}},
 		"the last node shuts down": {[]phase{{2, pair(nodeIs(0, cluster.NodeLeaving), nodeIs(1, cluster.NodeLeft))}}, []string{"5 error deserted"}},

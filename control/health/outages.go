@@ -42,6 +42,7 @@ func (o *Outages) Observe(s *cluster.Status, now time.Time, tolerated time.Durat
 		o.groups = map[string]*service{}
 	}
 	o.round++
+	self, _ := node(*s, s.Node)
 	for i := range s.Groups {
 		g := &s.Groups[i]
 		x := o.groups[g.Name]
@@ -50,6 +51,7 @@ func (o *Outages) Observe(s *cluster.Status, now time.Time, tolerated time.Durat
 			o.groups[g.Name] = x
 		}
 		x.round = o.round
+		x.blind = x.blind || self.SilentSince > 0 // this node is just back
 		notices = append(notices, x.observe(s, g, now.UnixMilli(), tolerated)...)
 	}
 	if len(o.groups) > len(s.Groups) {

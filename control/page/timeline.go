@@ -174,6 +174,7 @@ func (t *timeline) follow(s *cluster.Status, n *cluster.Notice) {
 		t.owner, t.ordered = n.Node, false
 		t.enter(running, n.Node, n.Timestamp)
 	case cluster.NoticeUp:
+		t.unwanted(n.Timestamp)
 		t.up(n)
 	case cluster.NoticeOutage:
 		t.resume(n)
@@ -216,7 +217,8 @@ func (t *timeline) up(n *cluster.Notice) {
 		return // this node has not joined again, so it saw that before the outage, whose beginning is an estimate
 	case n.Since > 0:
 		// It ran on between its release and its stop.
-		t.periods = slices.DeleteFunc(t.periods, func(p period) bool { return (p.phase == stopped || p.phase == outage) && p.from == t.lost })
+		overlaps := t.last().phase != running || t.last().from > n.Since // else that outage was over, and this node was away
+		t.periods = slices.DeleteFunc(t.periods, func(p period) bool { return p.from == t.lost && (p.phase == stopped || p.phase == outage && overlaps) })
 		t.enter(outage, "", n.Since)
 	case t.lost > 0 && last > 0 && t.periods[last-1].phase == clusterDown:
 		t.periods = t.periods[:last] // it is back later than the cluster

@@ -48,6 +48,7 @@ func TestTimeline(t *testing.T) {
 		"cleaned up in vain": {notices{at(30, "down", "n1"), at(31, "release", "n1"), at(50, "order", ""), start}, "waiting", "", "30 down"},
 		"down while away": {notices{at(30, "release", "n1"), at(70, "in", "n1"), at(71, "grant", "n1"), at(72, "up", "n1")},
 			"running", "n1", "30 down 71 n1"},
+		"back just in time":   {notices{at(30, "release", "n1"), at(71, "grant", "n2"), after(71, 72, "n2")}, "running", "n2", "30 down 71 down 72 n2"},
 		"with a prerequisite": {notices{stopFirst, at(20, "release", "n1"), at(71, "grant", "n1")}, "running", "n1", "20 stopped 71 n1"},
 		"removed and added":   {notices{at(20, "release", "n1"), at(40, "forget", ""), at(71, "grant", "n1")}, "running", "n1", "20 stopped 71 n1"},
 		"a late stop": {notices{at(30, "release", "n1"), at(48, "down", "n1"), at(50, "grant", "n2"), after(48, 55, "n2")},
