@@ -62,11 +62,8 @@ func (r *rules) idleCandidate(def *config.Group) string {
 	if owner := r.w.byName[g.Owner]; g.State == cluster.GroupRunning || owner != nil && owner.hasFault(def) {
 		return "" // its owner has not noticed yet that it has died; or the cause is still there
 	}
-	if g.NextTry > r.w.byName[s.Coordinator].clocks().Wall || slices.ContainsFunc(g.Why, func(why cluster.Reason) bool {
-		return strings.HasPrefix(string(why.Code), "waiting-") || why.Code == placement.ReasonFound && !r.w.byName[why.Node].awake() ||
-			slices.Contains([]placement.ReasonCode{placement.ReasonFencing, placement.ReasonBlocked, placement.ReasonHalted, placement.ReasonFrozen}, why.Code)
-	}) {
-		return "" // a retry is pending, it should be down, or another node must stop it first
+	if g.NextTry > r.w.byName[s.Coordinator].clocks().Wall || slices.ContainsFunc(g.Why, r.keepsDown) {
+		return "" // a retry is pending, or it may not start
 	}
 	for _, n := range able {
 		rival := func(o cluster.GroupStatus) bool { return o.Owner == n.name && slices.Contains(g.Apart, o.Name) }
@@ -81,6 +78,12 @@ func (r *rules) idleCandidate(def *config.Group) string {
 		}
 	}
 	return ""
+}
+
+// keepsDown reports whether a reason means that the group should be down, or that another node must stop it first.
+func (r *rules) keepsDown(why cluster.Reason) bool {
+	return strings.HasPrefix(string(why.Code), "waiting-") || why.Code == placement.ReasonFound && !r.w.byName[why.Node].awake() ||
+		slices.Contains([]placement.ReasonCode{placement.ReasonFencing, placement.ReasonBlocked, placement.ReasonHalted, placement.ReasonFrozen}, why.Code)
 }
 
 // candidates returns the nodes that could run the group and have been up longer than

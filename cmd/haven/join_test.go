@@ -63,7 +63,8 @@ func TestOnlyAPairIsAdvisedToAddAWitness(t *testing.T) {
 	for second, advised := range map[string]bool{`["10.0.0.12"]`: true, `{ addresses = ["10.0.0.12"], witness = true }`: false} {
 		var out strings.Builder
 		c := &cli{out: &out, err: &out}
-		c.printJoined(joinResult{Cluster: "office", Node: "n2"}, "cluster = 'office'\n[nodes]\nn1 = ['10.0.0.11']\nn2 = "+second+"\n[groups]\nweb = 'n1 10.0.0.100'")
+		c.printJoined(joinResult{Cluster: "office", Node: "n2"},
+			"cluster = 'office'\n[nodes]\nn1 = ['10.0.0.11']\nn2 = "+second+"\n[groups]\nweb = 'n1 10.0.0.100'")
 		if strings.Contains(out.String(), "haven invite --witness") != advised {
 			t.Errorf("n2 = %s:\n%s", second, &out)
 		}

@@ -45,7 +45,8 @@ func TestPageInABrowser(t *testing.T) {
 		if got := b.text(`getComputedStyle(document.body).backgroundColor`); got != want {
 			t.Errorf("%s: the background is %s", c.name, got)
 		}
-		if wide := b.text(`[...document.querySelectorAll("html, section")].filter(e => e.scrollWidth > e.clientWidth).map(e => e.innerText).join()`); wide != "" {
+		wide := b.text(`[...document.querySelectorAll("html, section")].filter(e => e.scrollWidth > e.clientWidth).map(e => e.innerText).join()`)
+		if wide != "" {
 			t.Errorf("%s: wider than the screen:\n%s", c.name, wide)
 		}
 		if height := b.text(`"" + document.documentElement.scrollHeight`); c.fits && height != "650" {

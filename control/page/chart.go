@@ -221,7 +221,9 @@ func (l *lane) mark(b bar, g gap) {
 }
 
 func (v *view) describe(p period, to int64) string {
-	what := map[phase]string{running: "on " + p.node, outage: "outage", clusterDown: "the whole cluster down", stopped: "stopped", unknown: "not known"}[p.phase]
+	what := map[phase]string{
+		running: "on " + p.node, outage: "outage", clusterDown: "the whole cluster down", stopped: "stopped", unknown: "not known",
+	}[p.phase]
 	switch {
 	case to >= v.Now.UnixMilli():
 		return what + " since " + v.Clock(p.from)

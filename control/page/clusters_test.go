@@ -228,7 +228,8 @@ func databases() *story {
 	}
 	s.directors = []status.Director{{Name: "www", Group: "web", Resource: "ipvs", Role: status.RoleEverywhere, Services: []status.Service{{
 		Virtual: config.Virtual{Protocol: "tcp", Address: netip.MustParseAddrPort("10.0.0.100:80")}, Weight: 1, Quorum: 1,
-		Servers: []status.Server{server("10.0.0.21:80", status.ServerUp, 1, ""), server("10.0.0.22:80", status.ServerDown, 0, "connect: connection refused")}}}}}
+		Servers: []status.Server{server("10.0.0.21:80", status.ServerUp, 1, ""),
+			server("10.0.0.22:80", status.ServerDown, 0, "connect: connection refused")}}}}}
 	return s
 }
 

@@ -80,7 +80,8 @@ func TestWhatThePageSays(t *testing.T) {
 		"databases": {databases(), []string{
 			"PostgreSQL 15, synchronous primary running 10.0.0.110 running replica, in sync, lag < 1s", "replica, in sync, 3s behind",
 			"ALONE, only n1 has the newest writes", "data kept aside: /var/lib/mysql.aside", "10.0.0.22:80 down connect: connection refused"}},
-		"cut off":   {cutOff(), []string{"CRIT n1 is without quorum", "n1 has lost contact with the majority", "not known since 02:59:00", "n2 last seen online"}},
+		"cut off": {cutOff(), []string{
+			"CRIT n1 is without quorum", "n1 has lost contact with the majority", "not known since 02:59:00", "n2 last seen online"}},
 		"no groups": {newStory(), []string{"No groups are configured."}},
 	} {
 		text := c.story.text(t, "")

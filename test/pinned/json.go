@@ -177,8 +177,11 @@ func swapped(v reflect.Value) (found []string) {
 				continue
 			}
 			found = append(found, swapped(value)...)
+			if own := scalar(field.Type, field.Name); !own.IsValid() || value.Equal(own) || value.IsZero() {
+				continue
+			}
 			for sibling := range v.Type().Fields() {
-				if own := scalar(field.Type, field.Name); own.IsValid() && !value.Equal(own) && !value.IsZero() && value.Equal(scalar(field.Type, sibling.Name)) {
+				if value.Equal(scalar(field.Type, sibling.Name)) {
 					found = append(found, fmt.Sprintf("%s.%s has the JSON name that %s had", v.Type(), field.Name, sibling.Name))
 				}
 			}
