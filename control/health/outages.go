@@ -84,7 +84,7 @@ func (x *service) observe(s *cluster.Status, g *cluster.GroupStatus, now int64, 
 		notices = append(notices, cluster.Notice{Timestamp: x.since, Level: cluster.LevelInfo, Kind: cluster.NoticeDown,
 			Group: g.Name, Node: x.node, Text: fmt.Sprintf("%s no longer runs on %s", g.Name, x.node)})
 	}
-	x.blind = x.blind || x.cutOff != 0 && x.cutOff != g.Grant
+	x.blind = x.blind || x.mayHaveRunElsewhere(g)
 	if where != "" && where != x.node {
 		notices = append(notices, x.up(g.Name, where, now, tolerated))
 	}
@@ -97,6 +97,11 @@ func (x *service) observe(s *cluster.Status, g *cluster.GroupStatus, now int64, 
 	x.blind = where == "" && (x.blind || !s.Quorum && !known && x.node != "" && x.since == 0)
 	x.quorum, x.watched = s.Quorum, s.Quorum && where == ""
 	return notices
+}
+
+// mayHaveRunElsewhere reports whether the others have granted the group anew while this node was cut off.
+func (x *service) mayHaveRunElsewhere(g *cluster.GroupStatus) bool {
+	return x.cutOff != 0 && x.cutOff != g.Grant
 }
 
 // up returns the notice that a group runs, with the length of its outage if that is known.
