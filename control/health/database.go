@@ -130,7 +130,11 @@ func replicaFault(g cluster.GroupStatus, x cluster.DatabaseServer) serverFault {
 		return serverFault{text: is + "is being rewound" + detail(x.Progress)}
 	case x.Trouble != "":
 		f := troubleOf(g, x, "replica")
-		f.passing = x.Remedy == "" && (x.InSync || g.Database.Exposure == cluster.ExposureAlone)
+		// A replica that cannot follow a primary with unfit settings waits for the primary's remedy.
+		needsOperator := slices.ContainsFunc(g.Database.Servers, func(y cluster.DatabaseServer) bool {
+			return y.Remedy != "" && (y.Node == x.Node || y.Node == g.Owner)
+		})
+		f.passing = !needsOperator && (x.InSync || g.Database.Exposure == cluster.ExposureAlone)
 		return f
 	case !x.Connected, x.Role == replication.RoleStopped, x.Role == replication.RoleStarting, x.Role == replication.RoleDetached: // it knows before the primary
 		return serverFault{text: is + unconnected(x.Role), fix: "if this persists, " + serverLog(g, x), passing: true}

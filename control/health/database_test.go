@@ -95,6 +95,10 @@ func TestDatabase(t *testing.T) {
 			"CRIT commits on n1 wait for a replica: the replica on n3 has a problem: it has diverged | on n3: haven database copy db", "failed"},
 		"unfit settings": {newTrio(func(x *trio) { x.n1.Trouble, x.n1.Remedy = "wal_log_hints is off", "haven database prepare db" }),
 			"WARN the primary on n1 has a problem: wal_log_hints is off | on n1: haven database prepare db", "done"},
+		"unfit to be followed": {newTrio(withoutReplicas, func(x *trio) {
+			x.n1.Trouble, x.n1.Remedy, x.n3.Trouble = "it listens on loopback", "haven database prepare db", "it cannot follow n1"
+		}), "WARN the primary on n1 is alone, so there is no failover: the primary on n1 has a problem: it listens on loopback | " +
+			"on n1: haven database prepare db\nWARN the replica on n3 has a problem: it cannot follow n1 | if this persists, on n3: " + log, "done"},
 		"newest data away": {newTrio(withoutPrimary, divergedN3, func(x *trio) { x.Nodes[0].State = cluster.NodeLeft }),
 			"CRIT group db does not run: n2 is older; n3 is older | bring n1 back; " +
 				"only if the newest writes are lost for good: haven resource move db n2 --force", "failed"},

@@ -38,7 +38,7 @@ config
     params = { unit = %[3]q%[4]s }
 run nodes: %[5]s
 start all
-expect within 2m all online
+expect within 2m n1: haven database prints on n1: haven database prepare db
 run n1: haven database prepare
 expect within 2m group db runs on n1
 run n1: %[6]s
