@@ -31,6 +31,8 @@ func (pb *playback) expect(ctx context.Context, s expectStep) (note string, err 
 	end := time.Now().Add(max(s.within, s.duration))
 	for {
 		asked := time.Now()
+		about, isJob := s.claim.(jobClaim)
+		final := isJob && pb.jobs[about.name].ended() // no wait changes how a job has ended
 		one, cancel := context.WithTimeout(ctx, checkTimeout)
 		err := pb.claim(one, s.claim)
 		cancel()
@@ -43,17 +45,17 @@ func (pb *playback) expect(ctx context.Context, s expectStep) (note string, err 
 			return "", fmt.Errorf("after %.2f s: %w", time.Since(begin).Seconds(), err)
 		case err != nil && late && s.within > 0:
 			return "", fmt.Errorf("not within %v: %w", s.within, err)
-		case err != nil && late:
+		case err != nil && (late || final):
 			return "", err
 		case err == nil && (s.duration == 0 || late):
 			if s.measure != "" {
 				note = fmt.Sprintf("%s: %.2f s", s.measure, time.Since(begin).Seconds())
 				pb.figures = append(pb.figures, note)
 			}
-			if c, ok := s.claim.(jobClaim); ok && c.text != "" {
+			if about.text != "" {
 				// Show the job's own measurement.
-				first, _, _ := strings.Cut(strings.TrimSpace(pb.jobs[c.name].out), "\n")
-				note = c.name + ": " + first
+				first, _, _ := strings.Cut(strings.TrimSpace(pb.jobs[about.name].out), "\n")
+				note = about.name + ": " + first
 				pb.figures = append(pb.figures, note)
 			}
 			return note, nil

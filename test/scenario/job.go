@@ -62,10 +62,17 @@ func (pb *playback) endJobs() {
 	}
 }
 
-func (j *job) claim(c jobClaim) error {
+func (j *job) ended() bool {
 	select {
 	case <-j.done:
+		return true
 	default:
+		return false
+	}
+}
+
+func (j *job) claim(c jobClaim) error {
+	if !j.ended() {
 		if c.how == "goes on" {
 			return nil
 		}

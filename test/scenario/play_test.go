@@ -196,6 +196,18 @@ func TestBackground(t *testing.T) {
 	}
 }
 
+func TestAFailedJobEndsTheWait(t *testing.T) {
+	l := &fakeLab{run: func(_, script string) (string, int, error) {
+		if script == "broken" {
+			return "", 1, nil
+		}
+		return "", 0, nil
+	}}
+	if _, err := playText(t, l, "background c1 load: broken\nexpect within 1h load ends\n"); err == nil {
+		t.Error("a job that has failed counts as ended")
+	}
+}
+
 func TestOffIsKnown(t *testing.T) {
 	l := &fakeLab{run: func(host, script string) (string, int, error) {
 		if script == "true" && host == "n1" {
