@@ -120,6 +120,7 @@ func (s *server) attach(ctx context.Context, c *session, from source) error {
 	if err := s.admit(ctx, c, st, h, from); err != nil {
 		return err
 	}
+	needs := s.acknowledgedAtMost(st, h, from)
 	if err := c.stopReceiving(ctx); err != nil {
 		return err
 	}
@@ -144,13 +145,22 @@ func (s *server) attach(ctx context.Context, c *session, from source) error {
 		return err
 	}
 	own := max(h.done.madeBy(h.self), from.transactions.done.madeBy(h.self))
-	if err := s.remember(ctx, lastConnect{Needs: max(h.received(), from.transactions.applied()), Own: own, Login: s.loginDigest()}); err != nil {
+	if err := s.remember(ctx, lastConnect{Needs: max(h.received(), needs), Own: own, Login: s.loginDigest()}); err != nil {
 		return err
 	}
 	if err := s.withSpace(ctx, c, func() error { return c.point(ctx, from, s.password()) }); err != nil {
 		return err
 	}
 	return c.awaitStream(ctx, h.applied(), from)
+}
+
+// acknowledgedAtMost bounds what the server may have acknowledged and no longer has. One that only changes its account
+// has lost nothing since it last connected. It must not depend on more: a primary that fails now may never send that.
+func (s *server) acknowledgedAtMost(st status, h transactions, from source) uint64 {
+	if m, _ := s.lastConnect(); s.follows(st, h, from.Peer) {
+		return m.Needs
+	}
+	return from.transactions.applied()
 }
 
 // withSpace runs do, which makes MariaDB create a table's file: to set gtid_slave_pos truncates a table.

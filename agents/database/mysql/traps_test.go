@@ -288,6 +288,27 @@ func TestCommitsEndThatAReplicaGotBeforeItCouldAcknowledge(t *testing.T) {
 	})
 }
 
+// Otherwise a primary that fails at that moment, as on a full disk, leaves no server that may be promoted.
+func TestAReplicaKeepsItsPositionWhenItBeginsToAcknowledge(t *testing.T) {
+	nodes := handMade(t, mariaDB(t), 2)
+	n1, n2 := nodes[0], nodes[1]
+	n1.Await("n3") // which is not there
+	joins(t, n1, n2)
+	n2.Has(1)
+
+	t.Log("the primary has a transaction that does not arrive")
+	sqlOn(n2, "set global read_binlog_speed_limit = 1")
+	go func() { _ = admin(t.Context(), n1, "set session sql_log_bin = 1", "insert into app.t select seq from app.seq_2_to_100000") }()
+	waiting(t, n1)
+
+	n1.Await("n2")
+	n2.Do("Follow", func(ctx context.Context) error { return n2.Follow(ctx, n1.Peer) })
+	says(n2, "select @@rpl_semi_sync_slave_enabled", "1")
+	if _, err := n2.Detach(t.Context(), false); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestAServerWhoseDiskWasFullSurvivesACrash(t *testing.T) {
 	machine.NeedRoot(t)
 	nodes := handMade(t, mariaDB(t), 2)
