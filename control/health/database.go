@@ -212,13 +212,10 @@ func electionFix(s cluster.Status, g cluster.GroupStatus) string {
 func candidateFix(s cluster.Status, g cluster.GroupStatus) string {
 	primary := cmp.Or(g.Database.Primary, g.Database.Servers[0].Node) // the first node of the line has the first one
 	var away []string
-	var fix, other string
+	var fix string
 	for _, x := range g.Database.Servers {
 		n, _ := node(s, x.Node)
 		refused := refusedForData(g, x.Node)
-		if refused && x.Node != primary && (other == "" || x.InSync) {
-			other = x.Node
-		}
 		switch {
 		case x.Node != primary && !x.InSync:
 		case !Present(n):
@@ -232,10 +229,22 @@ func candidateFix(s cluster.Status, g cluster.GroupStatus) string {
 	if len(away) > 0 {
 		fix = "bring " + phrase.And(away) + " back"
 	}
-	if fix != "" && other != "" && g.Database.Primary != "" { // before the first primary, the line says whose data counts
+	if other := lastResort(g); fix != "" && other != "" && g.Database.Primary != "" { // before the first primary, the line says whose data counts
 		fix += orLoseWrites(g, other)
 	}
 	return fix
+}
+
+// lastResort returns the refused replica that is likely to lack least, or "": one that is in sync, and better a sound one.
+func lastResort(g cluster.GroupStatus) string {
+	var best cluster.DatabaseServer
+	for _, x := range g.Database.Servers {
+		better := best.Node == "" || x.InSync && (!best.InSync || x.Trouble == "")
+		if better && x.Node != g.Database.Primary && refusedForData(g, x.Node) {
+			best = x
+		}
+	}
+	return best.Node
 }
 
 // doubtFix is the remedy if the last primary's server is sound and yet refused, while all others are away. As after a

@@ -105,6 +105,11 @@ func TestDatabase(t *testing.T) {
 		"no position": {newTrio(withoutPrimary, func(x *trio) { x.against("n1", placement.ReasonOlder) }),
 			"CRIT group db does not run: n2 is older; n3 is older; n1 is older | on n1: " + log +
 				"; only if the newest writes are lost for good: haven resource move db n2 --force", "failed"},
+		"one position is known": {newTrio(withoutPrimary, func(x *trio) {
+			x.against("n1", placement.ReasonOlder)
+			x.n2.InSync, x.n3.InSync, x.n3.Trouble = true, true, "it has not caught up"
+		}), "CRIT group db does not run: n2 is older; n3 is older; n1 is older | on n1: " + log +
+			"; only if the newest writes are lost for good: haven resource move db n2 --force", "failed"},
 		"majority lost": {newTrio(withoutPrimary, func(x *trio) {
 			x.g.Why, x.n1.Role, x.Nodes[1].State, x.Nodes[2].State = nil, replication.RoleDetached, cluster.NodeLeft, cluster.NodeLeft
 			x.against("n1", placement.ReasonOlder)
