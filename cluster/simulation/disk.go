@@ -27,6 +27,7 @@ type disk struct {
 	removed  bool          // a daemon has ended because the node was removed, so none starts any more
 	backup   *cluster.Stored
 	alone    bool // the backup may be of a last voter, which decides alone at boot
+	restored bool // a backup has been put back
 	obsolete bool // a backup from another lineage was put back, which is worth no more than an empty disk
 }
 
@@ -226,7 +227,7 @@ func (n *node) restore() error {
 	known := n.knownToOthers()
 	n.w.tracef("%s gets its backup back", n.name)
 	n.disk.obsolete = n.disk.obsolete || n.disk.backup.Identity.Lineage != n.disk.stored.Identity.Lineage
-	n.disk.stored = *n.disk.backup
+	n.disk.stored, n.disk.restored = *n.disk.backup, true
 	n.disk.stored = n.contents() // the backup can be put back again
 	delete(n.w.rules.checked, n)
 	n.w.rules.disturb()

@@ -37,6 +37,9 @@ type issuedOrder struct {
 	took     time.Duration
 	failed   map[*node]*failedStop // the failed stops that a cleanup clears
 
+	lineage string // of the node's store when it got the order,
+	last    uint64 // and its last entry
+
 	forgotten bool  // see rules.forget
 	recovered int64 // Status.Recovered of the node when it answered
 }
@@ -78,6 +81,8 @@ func (w *World) order(n *node, o cluster.Order) *issuedOrder {
 		}
 	case cluster.OrderConfirm:
 		w.ops.confirmed = true
+		g.lineage = n.disk.stored.Identity.Lineage
+		_, g.last = endOf(&n.disk.stored)
 	case cluster.OrderReady, cluster.OrderManage:
 		w.rules.thawedBy(&o)
 	case cluster.OrderMaintenance, cluster.OrderUnmanage:
@@ -119,6 +124,9 @@ func (ops *operators) reply(w *World, n *node, id string, result cluster.OrderRe
 	g.recovered = n.daemon.core.Status().Recovered
 	if g.order.Verb == cluster.OrderCleanup && result.Code != cluster.CodeOK && !w.stored(id) {
 		w.rules.uncleaned(g.order.Group, g.failed)
+	}
+	if g.order.Verb == cluster.OrderConfirm && result.Code == cluster.CodeOK && result.Alone && n.disk.restored {
+		w.rules.forget(g.lineage, g.last) // the operator has told it not to wait for the only node that knows more
 	}
 	if w.opts.Trace != nil {
 		text := fmt.Sprintf("%s answers %s: %d %s", n.name, g.words(), result.Code, result.Text)
