@@ -60,8 +60,9 @@ func (w *World) wrongRole() string {
 		if !n.awake() || n.isWitness() {
 			continue
 		}
-		for _, g := range n.daemon.status().Groups {
-			def, _ := n.file.Group(g.Name)
+		s := n.daemon.status()
+		for _, g := range s.Groups {
+			def, _ := w.definition(s.Digest, g.Name) // the node's file may have an edit that is not in force
 			if !def.Hooks.Any() || g.State != cluster.GroupRunning || !slices.Contains(def.Nodes, n.nodeName()) {
 				continue
 			}
