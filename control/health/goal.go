@@ -82,7 +82,7 @@ func (g *Goal) Evaluate(s cluster.Status) Progress {
 	}
 	if group.State == cluster.GroupBlocked && g.order.Verb != cluster.OrderCleanup && !beingFenced(group) {
 		return failed(cluster.CodeError, "group %s is blocked%s%s: fix the cause, then: haven resource cleanup %s",
-			group.Name, phrase.On(group.Owner), whyNotAsWanted(group), group.Name)
+			group.Name, phrase.On(blockedOn(group)), whyNotAsWanted(group), group.Name)
 	}
 	return g.inOrder(s, group, g.promoted(s, group, g.placed(group)))
 }
@@ -408,6 +408,16 @@ func excludedEverywhere(x cluster.GroupStatus) bool {
 		}
 	}
 	return excluded > 0
+}
+
+// blockedOn returns the node on which a blocked group could not be stopped. It need not be the owner.
+func blockedOn(x cluster.GroupStatus) string {
+	for _, code := range []placement.ReasonCode{placement.ReasonBlocked, placement.ReasonFencing} {
+		if i := slices.IndexFunc(x.Why, func(r cluster.Reason) bool { return r.Code == code }); i >= 0 {
+			return x.Why[i].Node
+		}
+	}
+	return x.Owner
 }
 
 // beingFenced reports whether a blocked group's node is being fenced, which will unblock it.

@@ -101,6 +101,11 @@ func TestGoal(t *testing.T) {
 			[]cluster.Status{on(web("stopping", "n1", unwanted)), on(web("blocked", "n1", unwanted, func(g *G) {
 				g.Resources = []cluster.ResourceStatus{{Name: "db", State: "stop-failed", Reason: "it does not end"}}
 			}))}, 1, "group web is blocked on n1: db: it does not end: fix the cause, then: haven resource cleanup web"},
+		{"stop that fails on a former owner", cluster.Order{Verb: cluster.OrderStop, Group: "web"}, "",
+			[]cluster.Status{on(web("blocked", "n1", unwanted, func(g *G) {
+				g.Resources = []cluster.ResourceStatus{{Name: "db", State: "stop-failed", Reason: "it does not end"}}
+				g.Why = []cluster.Reason{{Node: "n2", Code: placement.ReasonBlocked}}
+			}))}, 1, "group web is blocked on n2: db: it does not end: fix the cause, then: haven resource cleanup web"},
 		{"move", cluster.Order{Verb: cluster.OrderMove, Group: "web"}, "n2",
 			[]cluster.Status{on(web("running", "n1", moved)), on(web("stopping", "n1", moved)),
 				on(web("starting", "n2", moved)), on(web("running", "n2", moved))}, 0, "group web runs on n2"},

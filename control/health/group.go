@@ -27,10 +27,10 @@ func (a *assessment) group(g cluster.GroupStatus) {
 	}
 	a.heldUp(g)
 	switch {
-	case g.State == cluster.GroupBlocked && a.fencingOf(g.Owner) != nil:
+	case g.State == cluster.GroupBlocked && a.fencingOf(blockedOn(g)) != nil:
 		// Reported with the node: fencing it ends the block.
 	case g.State == cluster.GroupBlocked:
-		text := fmt.Sprintf("group %s is blocked%s%s", g.Name, phrase.On(g.Owner), whyNotAsWanted(g))
+		text := fmt.Sprintf("group %s is blocked%s%s", g.Name, phrase.On(blockedOn(g)), whyNotAsWanted(g))
 		for _, w := range g.Why {
 			if w.Code == placement.ReasonNotFenced {
 				text += "; " + w.Text
