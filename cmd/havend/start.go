@@ -148,10 +148,14 @@ func (s *settings) resume(file *reading, o cluster.Options) (startState, error) 
 	return startState{node: o.Node, core: core, keys: keys, file: file}, err
 }
 
-// loadBetweenLogs reads the files of a node whose store has no log, but may have its name. After a rename the
-// host name may be a former one. The store's name then counts, if the machine has an address of that node.
+// loadBetweenLogs reads the files of a node whose store has no log, but may have its name. The host name may differ,
+// after a rename or by mistake. Either name then counts only if the machine has an address of that node.
 func (s *settings) loadBetweenLogs(node string) (*reading, error) {
 	file, err := s.load(nil)
+	if err == nil && node != "" && s.otherHostName(node) != "" && !hasAddressOf(file.Node, file.Loaded.Cluster.Nodes) {
+		err = waitError{"waits, because its host name may be wrong",
+			s.otherNode(node, "this machine is called "+file.Node+", and has no address of "+file.Node)}
+	}
 	if err == nil || node == "" {
 		return file, err
 	}

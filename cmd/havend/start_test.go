@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -118,6 +119,25 @@ func TestStartsBetweenLogsUnderAFormerHostName(t *testing.T) {
 		s.node = ""
 		stored := cluster.Stored{Identity: cluster.Identity{Format: cluster.StoreFormat, Node: "first"}}
 		if b, err := s.resume(nil, cluster.Options{Boot: "this", Stored: stored}); (b.node == "first") != starts {
+			t.Errorf("at %s: node %q, %v", address, b.node, err)
+		}
+	}
+}
+
+// A node that leaves has set its store aside, and has a file without itself. Then it boots with another node's host name.
+func TestDoesNotBecomeAnotherNodeBetweenLogs(t *testing.T) {
+	host, err := os.Hostname()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for address, starts := range map[string]bool{"127.0.0.1": true, "192.0.2.1": false} {
+		s := formed(t, address)
+		s.node = ""
+		if err := os.WriteFile(s.config, fmt.Appendf(nil, "cluster = \"stored\"\n[nodes]\n%q = [%q]\n", host, address), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		stored := cluster.Stored{Identity: cluster.Identity{Format: cluster.StoreFormat, Node: "first"}}
+		if b, err := s.resume(nil, cluster.Options{Boot: "this", Stored: stored}); (err == nil) != starts {
 			t.Errorf("at %s: node %q, %v", address, b.node, err)
 		}
 	}
