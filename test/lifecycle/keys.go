@@ -4,8 +4,13 @@ import "slices"
 
 // rotateKey replaces the key, sometimes from two nodes at once. Then at least one may fail.
 func (t *turn) rotateKey() error {
+	// A machine that is removed while it is off must still be told so, which takes its key.
+	if !t.keying.TryRLock() {
+		return errSkipped
+	}
+	defer t.keying.RUnlock()
 	if slices.ContainsFunc(t.members, func(m *machine) bool { return !m.isOn() }) {
-		return errSkipped // it may have been removed, and must still be told so
+		return errSkipped
 	}
 	other := t.another()
 	if other == nil || t.dice.IntN(3) > 0 {

@@ -180,6 +180,10 @@ func (t *turn) forget() error {
 
 // remove takes a lost node out of the configuration. It comes back with its old disk all the same.
 func (t *turn) remove() error {
+	if !t.keying.TryLock() {
+		return errSkipped
+	}
+	defer t.keying.Unlock()
 	return t.lose(func(other *machine) error {
 		if err := other.do(t.ctx, "haven node confirm-fenced --force "+t.on.Name()); err != nil {
 			return err
