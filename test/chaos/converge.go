@@ -213,5 +213,19 @@ func (r *harness) cleanup(logf logFunc) {
 			logf("%s is %s: %s failed %d times on %s: %s", g.Name, g.State, f.Resource, f.Count, f.Node, f.Reason)
 		}
 		r.sendOrder(cluster.Order{Verb: cluster.OrderCleanup, Group: g.Name}, asked, logf)
+		if g.State == cluster.GroupBlocked {
+			r.prolongHang(g.Name)
+		}
+	}
+}
+
+// prolongHang lets a group's recent hanging stop last until now. The fault's own cleanup came before that stop had timed out.
+func (r *harness) prolongHang(group string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i, h := range r.hung {
+		if h.group == group && time.Since(h.to) < convergeTime {
+			r.hung[i].to = time.Now()
+		}
 	}
 }
