@@ -129,6 +129,7 @@ func (c *coordinator) decideAdoption(name string, g *groupState) bool {
 	unadopted := record{Kind: recordUnadopted, Group: name}
 	node, why := c.adopter(g, finders)
 	switch {
+	case why != "" && node != "" && c.stopsDependents(g, placement.Decision{}): // it runs whole, so this stop is on purpose
 	case why != "":
 		unadopted.Why = fmt.Sprintf("%s is not adopted, and is stopped where it was found: %s", name, why)
 		unadopted.Database = c.otherPrimaries(g, finders)
@@ -208,7 +209,22 @@ func (c *coordinator) whyNotOn(g *groupState, node string) string {
 	case older != nil && !older.Presumed:
 		return g.whyOld(node)
 	}
+	// Neither of two groups that must be apart is granted beside the other, so one has to go. A dependent does
+	// not wait for the other one, whose stop may wait for it.
+	if other := c.foundBeside(g, node); other != "" && (p.Node != node || len(g.Group.After) > 0) {
+		return "it must be apart from " + other + ", which is on " + node + " too"
+	}
 	return c.placer.missingWatchdog(g, node).Text // placement lets an owner keep a running group without one
+}
+
+// foundBeside returns a group that must be apart from g, and is found whole on the node; or "". A mere part is stopped anyway.
+func (c *coordinator) foundBeside(g *groupState, node string) string {
+	for _, other := range c.log.state.apartFrom(g.Group.Name) {
+		if o := c.log.state.Groups[other]; o != nil && c.leavesAlone(node, o) && c.peers[node].report[other].State == GroupRunning {
+			return other
+		}
+	}
+	return ""
 }
 
 // explainAdoption returns the reasons of a group that waits for its adoption, or nil.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -224,7 +225,7 @@ func (c *coordinator) stopsDependents(g *groupState, p placement.Decision) bool 
 		}
 	}
 	if !c.heldUp(g, pendingStops) {
-		c.proposeInterrupt(g, c.whyStopped(g, p))
+		c.proposeInterrupt(g, cmp.Or(c.whyStopped(g, p), g.Group.Name+" is about to stop"))
 	}
 	return true
 }

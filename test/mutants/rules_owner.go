@@ -15,6 +15,24 @@ var ownerMutants = []mutant{
 		new: ", inMaintenance",
 	},
 	{
+		rule:   "adoption: of two groups that must be apart, the one that belongs elsewhere goes",
+		script: "story-adoption-apart", file: "adoption.go",
+		old: "(p.Node != node || len(g.Group.After) > 0)",
+		new: "len(g.Group.After) > 0",
+	},
+	{
+		rule:   "adoption: a dependent does not wait for a group that it must be apart from",
+		script: "story-adoption-apart-dependent", file: "adoption.go",
+		old: "(p.Node != node || len(g.Group.After) > 0)",
+		new: "p.Node != node",
+	},
+	{
+		rule:   "adoption: a whole group that is refused stops after its dependents",
+		script: "story-adoption-refused-prerequisite", file: "adoption.go",
+		old: `node != "" && c.stopsDependents(g, placement.Decision{})`,
+		new: "false",
+	},
+	{
 		rule:   "adoption: the silence of a node that leaves a group alone proves nothing",
 		script: "attack-adoption-silent-finder", file: "grant.go",
 		old: "if g.Adoption.foundOn(node) {",
