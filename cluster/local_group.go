@@ -72,7 +72,7 @@ type localResource struct {
 	reason            string
 	soft              string    // a soft failure, which causes no restart
 	unchecked         bool      // soft, if it is set, is that the status cannot be checked
-	began             bool      // this daemon started it, or an abandoned lineage records a start
+	began             bool      // this daemon started it, or an abandoned lineage records a start; a stop ends that
 	grant             uint64    // the grant of its last start
 	lacks             string    // the missing program, interface or device, or ""
 	lackCount         int       // how often that has been seen in a row

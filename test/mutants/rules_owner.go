@@ -9,6 +9,12 @@ var ownerMutants = []mutant{
 		new: "return c.now.Longest(heard) > 100*limit",
 	},
 	{
+		rule:   "a resource that was stopped does not count as started when its program is missing later",
+		script: "story-former-owner-lacks-a-program", file: "results.go",
+		old: `lr.began = ResourceStopped, "", false`,
+		new: `lr.began = ResourceStopped, "", lr.began`,
+	},
+	{
 		rule:   "adoption: a node leaves alone what it finds",
 		script: "story-adoption-waits", file: "lifetime.go",
 		old: " || lg.foreign, inMaintenance",
