@@ -124,10 +124,14 @@ func (id ID) Ended() bool {
 	return p.Start != id.Start || p.State == 'Z' || p.State == 'X'
 }
 
+// gone reports whether pidfd_open(2) has failed because the process has exited. Older kernels, such as 6.1, say
+// EINVAL if its number is still that of a process group or a session, or is now that of a thread.
+func (id ID) gone(err error) bool { return errors.Is(err, unix.ESRCH) || err != nil && id.Ended() }
+
 // Signal sends a signal to exactly this process. It returns nil if the process has exited.
 func (id ID) Signal(sig syscall.Signal) error {
 	fd, err := unix.PidfdOpen(id.PID, 0)
-	if errors.Is(err, unix.ESRCH) {
+	if id.gone(err) {
 		return nil
 	}
 	if err != nil {
@@ -146,7 +150,7 @@ func (id ID) Signal(sig syscall.Signal) error {
 // Wait returns nil when the process has ended, or the context's error.
 func (id ID) Wait(ctx context.Context) error {
 	fd, err := unix.PidfdOpen(id.PID, unix.PIDFD_NONBLOCK)
-	if errors.Is(err, unix.ESRCH) {
+	if id.gone(err) {
 		return nil
 	}
 	if err != nil {

@@ -86,6 +86,18 @@ func TestWait(t *testing.T) {
 	}
 }
 
+// Linux 6.1 answers so for a leader that has ended while its session lives.
+func TestAnInvalidNumberIsGoneOnlyIfItsProcessIs(t *testing.T) {
+	p, err := Read(os.Getpid())
+	if err != nil {
+		t.Fatal(err)
+	}
+	earlier := ID{PID: p.PID, Start: p.Start - 1}
+	if p.gone(syscall.EINVAL) || !earlier.gone(syscall.EINVAL) {
+		t.Error("only a process that has ended is gone")
+	}
+}
+
 func TestEndOfNothing(t *testing.T) {
 	left, err := Scope{Variable: "HAVEN_OPERATION=no such operation", Since: Ticks()}.End(t.Context())
 	if len(left) > 0 || err != nil {
