@@ -116,10 +116,12 @@ func (r *rules) firstGrant(g *groupTruth, n *node) {
 	if n != g.left.on {
 		g.left.on = nil // it has not been heard in time
 	}
-	if g.left.found[n] == "" {
+	if g.left.found[n] != "" {
+		g.left.found[n] = ""
+	} else if g.left.on == nil { // otherwise it was found in an entry that came without a notice, in a snapshot
 		return
 	}
-	g.left.adopted, g.left.found[n], g.ran[n] = r.w.now, "", true
+	g.left.adopted, g.ran[n] = r.w.now, true
 	for _, p := range n.resources {
 		if p.group == g.name {
 			p.foreign = false

@@ -63,11 +63,12 @@ func (r *rules) checkApart(o *operation) {
 }
 
 // mayMakeRoom reports whether something has happened lately to a group that is planned with this one.
-func (r *rules) mayMakeRoom(g *groupTruth) bool {
+func (r *rules) mayMakeRoom(inForce *config.Cluster, g *groupTruth) bool {
 	w, set := r.w, []string{g.name}
 	for i := 0; i < len(set); i++ {
 		for _, name := range r.names() {
-			if at, _ := areApart(&w.file, set[i], name); at && !slices.Contains(set, name) {
+			now, _ := areApart(inForce, set[i], name)
+			if next, _ := areApart(&w.file, set[i], name); (now || next) && !slices.Contains(set, name) {
 				set = append(set, name)
 			}
 		}

@@ -45,7 +45,7 @@ func (r *rules) watchDown() {
 // idleCandidate returns a node that could run the group, if the group runs nowhere and
 // nothing is in progress.
 func (r *rules) idleCandidate(def *config.Group) string {
-	if slices.ContainsFunc(r.w.nodes, func(n *node) bool { return n.runs(def) || n.busyWith(def) }) {
+	if slices.ContainsFunc(r.w.nodes, func(n *node) bool { return n.runs(def) || n.busyWith(def) || n.keepsAddressOf(def) }) {
 		return ""
 	}
 	able := r.candidates(def, r.w.timing.Initdead)
@@ -106,6 +106,11 @@ func (n *node) busyWith(def *config.Group) bool {
 		}
 		return p.stuck != nil || p.op != nil
 	})
+}
+
+// keepsAddressOf reports whether another manager has an address of the group on a node where no daemon can take it away.
+func (n *node) keepsAddressOf(def *config.Group) bool {
+	return n.daemon == nil && slices.ContainsFunc(n.resources, func(p *resource) bool { return p.group == def.Name && p.foreign && p.def.Address && p.present() })
 }
 
 // hasFault reports whether a resource of the group has a fault on the node.

@@ -31,7 +31,10 @@ func (c *command) change() error {
 		return err
 	}
 	before, foreign := n.inForce(), w.foreignGroups()
-	owned := map[string]bool{}
+	owned, returns := map[string]bool{}, map[string]bool{}
+	for _, g := range n.daemon.status().Groups {
+		returns[g.Name] = g.Home != ""
+	}
 	for _, g := range before.Groups {
 		owner, _ := n.ownerOf(g.Name)
 		owned[g.Name] = owner != ""
@@ -59,8 +62,9 @@ func (c *command) change() error {
 		if hasDatabase(&next) && !owned[name] {
 			continue // only its election can tell whether a server may be promoted
 		}
-		// A failback, or the result of a check, comes in its own time.
-		if !slices.ContainsFunc(append(prerequisites(&w.file, name), old, next), movesByItself) && predicted[name].What != cluster.TransitionWait {
+		// A failback, the end of a timed move, or the result of a check, comes in its own time.
+		moves := func(g config.Group) bool { return movesByItself(g) || returns[g.Name] }
+		if !slices.ContainsFunc(append(prerequisites(&w.file, name), old, next), moves) && predicted[name].What != cluster.TransitionWait {
 			w.checkTouched(name, predicted[name], touched[name])
 			w.checkBeginning(old, next, predicted[name], touched[name])
 		}

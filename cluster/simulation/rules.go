@@ -418,7 +418,7 @@ const lookback = time.Minute
 //nolint:gocyclo // a list of the causes that excuse a stop
 func (r *rules) checkStopCause(o *operation) {
 	n, w, g := o.n, r.w, r.group(o.op.Group)
-	if o.r.foreign || r.stopExpected(n, g) || r.prerequisiteExplains(g) || r.mayMakeRoom(g) {
+	if o.r.foreign || r.stopExpected(n, g) || r.prerequisiteExplains(g) || r.mayMakeRoom(n.inForce(), g) {
 		return
 	}
 	// Such a group must keep running, whatever happens to the others or the network.
@@ -532,6 +532,9 @@ func (r *rules) ends(o *operation) {
 	mayHaveRun := o.r.ran || (r.everFrozen || o.n.adopts) && o.n.hasPartOf(o.op.Group)
 	if o.outcome == cluster.Unable && o.op.Action == cluster.Stop && mayHaveRun && !o.r.def.Address {
 		r.justifyFencing(r.group(o.op.Group), o.n, true)
+	}
+	if o.op.Action == cluster.Monitor && o.outcome == cluster.Stopped && o.r.unchecked && o.r.ran {
+		r.group(o.op.Group).failedAt[o.n.name] = r.w.now // it has died while its program was missing, which shows only now
 	}
 	if o.op.Action == cluster.Monitor && o.outcome == cluster.Stopped && o.r.falselyRunning {
 		o.r.falselyRunning = false
