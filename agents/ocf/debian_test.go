@@ -23,6 +23,7 @@ import (
 	"haven/agents/standard"
 	"haven/cluster"
 	"haven/config"
+	"haven/process"
 	"haven/resources"
 )
 
@@ -500,7 +501,7 @@ func TestDebianByOldName(t *testing.T) {
 func TestDebianMetadata(t *testing.T) {
 	t.Parallel()
 	needAgents(t)
-	tree := &ocf.Tree{Runner: resources.Programs{Purpose: "meta-data"}}
+	tree := &ocf.Tree{Runner: patient{resources.Programs{Purpose: "meta-data"}}}
 	files, err := os.ReadDir("/usr/lib/ocf/resource.d/heartbeat")
 	if err != nil {
 		t.Fatal(err)
@@ -534,4 +535,13 @@ func TestDebianMetadata(t *testing.T) {
 		t.Errorf("%d agents described themselves", read)
 	}
 	t.Logf("%d agents, %d of them usable, %d parameters", read, len(usable), params)
+}
+
+// patient lifts the time limit of meta-data, which agents in Python exceed on a busy machine. TestSilentAgent tests that limit.
+type patient struct{ process.Runner }
+
+func (p patient) Run(ctx context.Context, c process.Command) (process.Output, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Minute)
+	defer cancel()
+	return p.Runner.Run(ctx, c)
 }
