@@ -148,7 +148,8 @@ func (ln *localNode) failStart(lg *localGroup, lr *localResource, reason string)
 
 func (ln *localNode) stopEnded(lg *localGroup, lr *localResource, ev Result) {
 	if ev.Outcome == Stopped {
-		lr.state, lr.reason, lr.began = ResourceStopped, "", false
+		lr.state = ResourceStopped
+		lr.reason, lr.began = "", false
 		ln.note(LevelInfo, NoticeStopped, lg.name, lr.def.Name, "%s/%s stopped", lg.name, lr.def.Name)
 		return
 	}

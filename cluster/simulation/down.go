@@ -110,7 +110,9 @@ func (n *node) busyWith(def *config.Group) bool {
 
 // keepsAddressOf reports whether another manager has an address of the group on a node where no daemon can take it away.
 func (n *node) keepsAddressOf(def *config.Group) bool {
-	return n.daemon == nil && slices.ContainsFunc(n.resources, func(p *resource) bool { return p.group == def.Name && p.foreign && p.def.Address && p.present() })
+	return n.daemon == nil && slices.ContainsFunc(n.resources, func(p *resource) bool {
+		return p.group == def.Name && p.foreign && p.def.Address && p.present()
+	})
 }
 
 // hasFault reports whether a resource of the group has a fault on the node.

@@ -122,12 +122,7 @@ func (ops *operators) reply(w *World, n *node, id string, result cluster.OrderRe
 	}
 	g.answered, g.result, g.took = true, result, w.now-g.at
 	g.recovered = n.daemon.core.Status().Recovered
-	if g.order.Verb == cluster.OrderCleanup && result.Code != cluster.CodeOK && !w.stored(id) {
-		w.rules.uncleaned(g.order.Group, g.failed)
-	}
-	if g.order.Verb == cluster.OrderConfirm && result.Code == cluster.CodeOK && result.Alone && n.disk.restored {
-		w.rules.forget(g.lineage, g.last) // the operator has told it not to wait for the only node that knows more
-	}
+	w.rules.answered(n, g)
 	if w.opts.Trace != nil {
 		text := fmt.Sprintf("%s answers %s: %d %s", n.name, g.words(), result.Code, result.Text)
 		if result.Alone {
@@ -150,6 +145,16 @@ func (ops *operators) reply(w *World, n *node, id string, result cluster.OrderRe
 		if g.order.Verb == cluster.OrderMaintenance || g.order.Verb == cluster.OrderUnmanage {
 			w.rules.froze(n, g)
 		}
+	}
+}
+
+// answered takes back what the rules have expected before an order got this answer.
+func (r *rules) answered(n *node, g *issuedOrder) {
+	switch ok := g.result.Code == cluster.CodeOK; {
+	case g.order.Verb == cluster.OrderCleanup && !ok && !r.w.stored(g.order.ID):
+		r.uncleaned(g.order.Group, g.failed)
+	case g.order.Verb == cluster.OrderConfirm && ok && g.result.Alone && n.disk.restored:
+		r.forget(g.lineage, g.last) // the operator has told it not to wait for the only node that knows more
 	}
 }
 

@@ -533,12 +533,8 @@ func (r *rules) ends(o *operation) {
 	if o.outcome == cluster.Unable && o.op.Action == cluster.Stop && mayHaveRun && !o.r.def.Address {
 		r.justifyFencing(r.group(o.op.Group), o.n, true)
 	}
-	if o.op.Action == cluster.Monitor && o.outcome == cluster.Stopped && o.r.unchecked && o.r.ran {
-		r.group(o.op.Group).failedAt[o.n.name] = r.w.now // it has died while its program was missing, which shows only now
-	}
-	if o.op.Action == cluster.Monitor && o.outcome == cluster.Stopped && o.r.falselyRunning {
-		o.r.falselyRunning = false
-		r.died(o.r) // that is how it looks when a status stops lying
+	if o.op.Action == cluster.Monitor && o.outcome == cluster.Stopped {
+		r.foundStopped(o.r)
 	}
 	if o.failed() {
 		g := r.group(o.op.Group)
@@ -550,6 +546,17 @@ func (r *rules) ends(o *operation) {
 			r.watch(g, o.n, f)
 			r.recount(g.name)
 		}
+	}
+}
+
+// foundStopped notes a failure that a monitor shows only now.
+func (r *rules) foundStopped(p *resource) {
+	if p.unchecked && p.ran { // it has died while its program was missing
+		r.group(p.group).failedAt[p.n.name] = r.w.now
+	}
+	if p.falselyRunning {
+		p.falselyRunning = false
+		r.died(p) // that is how it looks when a status stops lying
 	}
 }
 

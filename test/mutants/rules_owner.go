@@ -11,8 +11,8 @@ var ownerMutants = []mutant{
 	{
 		rule:   "a resource that was stopped does not count as started when its program is missing later",
 		script: "story-former-owner-lacks-a-program", file: "results.go",
-		old: `lr.began = ResourceStopped, "", false`,
-		new: `lr.began = ResourceStopped, "", lr.began`,
+		old: `lr.began = "", false`,
+		new: `lr.began = "", lr.began`,
 	},
 	{
 		rule:   "adoption: a node leaves alone what it finds",

@@ -298,7 +298,9 @@ func TestAReplicaKeepsItsPositionWhenItBeginsToAcknowledge(t *testing.T) {
 
 	t.Log("the primary has a transaction that does not arrive")
 	sqlOn(n2, "set global read_binlog_speed_limit = 1")
-	go func() { _ = admin(t.Context(), n1, "set session sql_log_bin = 1", "insert into app.t select seq from app.seq_2_to_100000") }()
+	go func() {
+		_ = admin(t.Context(), n1, "set session sql_log_bin = 1", "insert into app.t select seq from app.seq_2_to_100000")
+	}()
 	waiting(t, n1)
 
 	n1.Await("n2")
