@@ -77,7 +77,7 @@ func (w *World) build(cl config.Cluster, links int) error {
 		if w.byName[cl.Nodes[i].Name] != nil {
 			return fmt.Errorf("node %s is named twice", cl.Nodes[i].Name)
 		}
-		w.newNode(cl.Nodes[i].Name)
+		w.newNode(cl.Nodes[i].Name).witness = cl.Nodes[i].Witness
 	}
 	w.net.grow(w, links)
 	w.file, w.timing = cl, w.timingOf(&cl)

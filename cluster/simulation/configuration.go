@@ -191,6 +191,7 @@ func (c *command) addNode() error {
 	} else {
 		n.disk = disk{life: n.disk.life + 1, lost: n.ended} // it is reinstalled
 	}
+	n.witness = def.Witness
 	for l := range w.net.links {
 		def.Addresses = append(def.Addresses, fmt.Sprintf("10.%d.0.%d", l, n.id+1))
 	}

@@ -244,7 +244,7 @@ func (n *node) knownToOthers() bool {
 	if n.disk.alone {
 		return false
 	}
-	voters, have := slices.Clone(n.w.voters()), 0
+	voters, have := n.w.voters(), 0
 	for _, peer := range n.w.nodes {
 		if _, listed := n.w.file.Node(peer.nodeName()); !listed && !peer.disk.removed && peer.disk.stored.Identity.Lineage == n.disk.stored.Identity.Lineage {
 			voters = append(voters, peer) // the file without it may not be in force yet

@@ -57,7 +57,7 @@ func (w *World) awaitRoles() {
 // wrongRole describes a node whose last hook does not fit its role for a running group, or returns "".
 func (w *World) wrongRole() string {
 	for _, n := range w.nodes {
-		if !n.awake() || n.isWitness() {
+		if !n.awake() || n.witness {
 			continue
 		}
 		s := n.daemon.status()

@@ -18,6 +18,7 @@ type node struct {
 	name string
 
 	firstName string // if it has been renamed
+	witness   bool   // it was installed as one, and stays one even if its file no longer lists it
 
 	twin, original *node // its copy, or the machine that it is a copy of
 	exactCopy      bool  // it has the original's hardware identity

@@ -98,7 +98,7 @@ func (w *World) confirmEmptyMajority() {
 		return
 	}
 	for _, at := range w.nodes {
-		if w.violation != nil || !at.awake() || at.isWitness() || w.quorateStatus() != nil {
+		if w.violation != nil || !at.awake() || at.witness || w.quorateStatus() != nil {
 			continue
 		}
 		s := at.daemon.status()

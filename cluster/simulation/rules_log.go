@@ -20,7 +20,7 @@ func (r *rules) applied(n *node, s *cluster.Store) {
 		c = &checkedLog{lineage: st.Identity.Lineage}
 		r.checked[n] = c
 	}
-	if n.isWitness() || c.lineage == "" || len(st.HardState) == 0 || len(s.HardState) == 0 && len(s.Entries) == 0 {
+	if n.witness || c.lineage == "" || len(st.HardState) == 0 || len(s.HardState) == 0 && len(s.Entries) == 0 {
 		return
 	}
 	var hs raftpb.HardState

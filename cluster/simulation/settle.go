@@ -180,7 +180,7 @@ func (w *World) confirmEmptyPeer() {
 func (w *World) confirm(n *node) {
 	for range 3 {
 		for _, at := range w.nodes {
-			if !at.awake() || at.isWitness() || w.violation != nil {
+			if !at.awake() || at.witness || w.violation != nil {
 				continue
 			}
 			answer := w.order(at, cluster.Order{Verb: cluster.OrderConfirm, Node: n.name})
@@ -365,7 +365,7 @@ func (w *World) cleanup(group string) {
 func (w *World) anyNode() *node {
 	var up []*node
 	for _, n := range w.nodes {
-		if n.awake() && n.wanted() && !n.isWitness() {
+		if n.awake() && n.wanted() && !n.witness {
 			up = append(up, n)
 		}
 	}
@@ -383,7 +383,7 @@ func (w *World) anyNode() *node {
 func (w *World) member() *node {
 	n := w.anyNode()
 	for _, other := range w.nodes {
-		if n != nil && n.daemon.status().Coordinator == "" && other.awake() && other.wanted() && !other.isWitness() {
+		if n != nil && n.daemon.status().Coordinator == "" && other.awake() && other.wanted() && !other.witness {
 			n = other
 		}
 	}

@@ -153,7 +153,7 @@ func (p *player) status(words []string) error {
 	if s.Alone {
 		head += ", alone"
 	}
-	if n := p.w.byName[s.Node]; s.Index > 0 && s.Digest != n.file.Digest() && !n.isWitness() {
+	if n := p.w.byName[s.Node]; s.Index > 0 && s.Digest != n.file.Digest() && !n.witness {
 		head += ", file differs"
 	}
 	p.printf("%s", head)
@@ -365,7 +365,7 @@ func (p *player) data(words []string) error {
 	}
 	db := p.w.databases[words[0]]
 	for _, n := range p.w.nodes {
-		if n.isWitness() {
+		if n.witness {
 			continue
 		}
 		s := db.on(n)

@@ -20,7 +20,7 @@ func (c *command) clone() error {
 		return fmt.Errorf("%s has a twin already", n.name)
 	}
 	n.twin = &node{
-		w: n.w, id: n.id, name: n.name + "-twin", original: n, file: n.file, disk: disk{stored: n.contents()},
+		w: n.w, id: n.id, name: n.name + "-twin", original: n, witness: n.witness, file: n.file, disk: disk{stored: n.contents()},
 		byKey: map[string]*resource{}, faults: map[string]*resourceFaults{}, failing: map[string]bool{},
 		exactCopy: c.next() == "exact",
 	}

@@ -16,13 +16,11 @@ import (
 
 // A witness has neither the node key nor the whole file. I19 checks what it gets, and forge plays its thief.
 
-func (n *node) isWitness() bool { return n.file.IsWitness(n.nodeName()) }
-
 func nodeKey(number byte) key.Key { return key.FromSecret([key.Size]byte{number}) }
 
 // equip gives a starting daemon what its role allows.
 func (n *node) equip(opts *cluster.Options) {
-	if opts.Sealer = n.w.keys; n.isWitness() {
+	if opts.Sealer = n.w.keys; n.witness {
 		public := n.file.Public()
 		opts.Config, opts.Digest, opts.Source, opts.Sealer = *public, public.Digest(), "", key.NewRing(n.w.keys.Keys().Witness())
 	}
@@ -41,7 +39,7 @@ var private = []string{`"args"`, `"params"`, `"source"`, `"targets"`, `"verb"`, 
 // keepsSecrets checks I19 for a message.
 func (r *rules) keepsSecrets(from *node, e *cluster.Send) {
 	m := &e.Message
-	if from.isWitness() {
+	if from.witness {
 		from.daemon.sent = *m
 		if m.Answer != nil {
 			from.daemon.answer = *m.Answer
@@ -50,7 +48,7 @@ func (r *rules) keepsSecrets(from *node, e *cluster.Send) {
 			r.w.violate("I19", "the witness %s acts as a coordinator, or gives an order", from.name)
 		}
 	}
-	if to := r.w.byName[e.To]; to == nil || !to.isWitness() || m.Beat != nil || m.Echo != nil || m.Hello != nil {
+	if to := r.w.byName[e.To]; to == nil || !to.witness || m.Beat != nil || m.Echo != nil || m.Hello != nil {
 		return
 	}
 	plain := slices.Concat(m.Raft, m.Brief)
@@ -78,7 +76,7 @@ func (c *command) forge() error {
 	if err != nil {
 		return err
 	}
-	if !thief.isWitness() || thief.daemon == nil {
+	if !thief.witness || thief.daemon == nil {
 		return fmt.Errorf("%s is not a running witness", thief.name)
 	}
 	sent := thief.daemon.sent
