@@ -48,7 +48,9 @@ func (t *turn) loseKey() error {
 	const usable = "haven key witness - >/dev/null 2>&1"
 	// A rotation may write a new file at any time. That one is not overwritten, and the copy is never older.
 	damage := pick(t.dice, []string{"true", "(set -C; umask 077; echo half a key >" + key + ")"})
-	return t.on.suffer(t.ctx, t.name, fault{"if " + usable + "; then mv" + key + saved + "; " + damage + "; fi; true", usable + " || mv" + saved + key})
+	// While the copy exists, a reboot does not lose the new file too.
+	begin := "if [ ! -e" + saved + " ] && " + usable + "; then mv" + key + saved + "; " + damage + "; fi; true"
+	return t.on.suffer(t.ctx, t.name, fault{begin, usable + " || mv" + saved + key + "; rm -f" + saved})
 }
 
 func (t *turn) changeHostName() error {

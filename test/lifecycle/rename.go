@@ -24,7 +24,7 @@ func (t *turn) rename() error {
 	err := t.on.do(t.ctx, there)
 	if err == nil && t.dice.IntN(3) == 0 {
 		other := *t
-		other.on = m
+		other.on, other.ctx = m, t.life.ctx // killing the command does not cut a reboot off
 		err = other.reboot()
 	} else if err == nil {
 		if err = t.on.do(t.ctx, back); err == nil {
