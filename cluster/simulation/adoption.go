@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"haven/cluster"
+	"haven/cluster/placement"
 	"haven/config"
 )
 
@@ -165,6 +166,9 @@ func (r *rules) checkInheritedStop(o *operation) {
 		slices.ContainsFunc(w.nodes, func(v *node) bool { return v.ended > since-r.graceWithDrift() })) {
 		return
 	}
+	if g.def.AutoFailback && g.left.found[n] != "" {
+		return // no refusal was noted, and an entry that a fork has applied comes without a notice
+	}
 	if _, known := g.left.found[n]; (!known || n.ended < g.left.foundAt+w.timing.Deadtime) && !n.daemon.firstLease {
 		return // its store may lack that entry, and then cannot tell that the previous daemon had no grant
 	}
@@ -225,4 +229,15 @@ func (d *draw) foreign(name string, at func(node string) time.Duration, probed t
 	who := pick(d, n, n, pick(d, d.nodes...))
 	d.do(when, "%s %s", fault[0], who)
 	d.do(when+d.lasts(), "%s %s", fault[1], who)
+}
+
+// foundOnSilent reports whether a group waits for a node that has left it alone, and has fallen silent.
+func (r *rules) foundOnSilent(why cluster.Reason) bool {
+	return why.Code == placement.ReasonFound && !r.w.byName[why.Node].awake()
+}
+
+// unawareOfAdoption reports whether a group has been adopted where it runs, by an entry that the node has yet to apply.
+func (n *node) unawareOfAdoption(g *groupTruth) bool {
+	owner, grant := n.ownerOf(g.name)
+	return g.left.adopted > 0 && (owner == "" || n.daemon.status().Index < grant)
 }

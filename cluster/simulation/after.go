@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -98,6 +99,9 @@ func (r *rules) onPurpose(o *operation) bool {
 	if g.overlap || g.overlapped > 0 && w.now-g.overlapped < lookback || len(g.def.Needs) > 0 && n.failingChanged > 0 {
 		return false
 	}
+	if r.everFrozen && g.failedAt[n.name] > 0 && w.now-r.orderedAt < lookback {
+		return false // what has died during maintenance is recovered at its end
+	}
 	return !slices.ContainsFunc(r.names(), func(name string) bool {
 		return r.group(name).failedWithin(w.now, lookback) || len(r.group(name).stuck) > 0
 	}) && !slices.ContainsFunc(n.resources, func(p *resource) bool {
@@ -124,19 +128,29 @@ func (r *rules) checkDependents(o *operation) {
 }
 
 // prerequisiteExplains reports whether a group may be stopped for the sake of one that it runs after (I8).
-func (r *rules) prerequisiteExplains(g *groupTruth) bool {
+func (r *rules) prerequisiteExplains(inForce *config.Cluster, g *groupTruth) bool {
 	w := r.w
 	return slices.ContainsFunc(prerequisites(&w.file, g.name), func(def config.Group) bool {
 		first := r.group(def.Name)
 		i := slices.IndexFunc(w.nodes, func(n *node) bool { return n.runs(&def) })
-		if i < 0 || w.now-first.operatedAt < lookback || !r.quiet(lookback) || first.version > 1 {
+		if i < 0 || w.now-first.operatedAt < lookback || !r.quiet(lookback) || first.version > 1 || first.startedSince(g) {
 			return true
 		}
 		// Whatever would explain a stop of the prerequisite comes after this one.
 		n := w.nodes[i]
 		away := n.daemon == nil || !n.upFor(lookback) && n.started-n.ended > w.timing.Deadtime-2*w.timing.Keepalive
-		return away || r.stopExpected(n, first) || r.unhealthy(n, first) || def.AutoFailback && def.Nodes[0] != n.name || r.quorumAtRisk(n)
+		return away || r.stopExpected(n, first) || r.unhealthy(n, first) || r.mayMakeRoom(inForce, first) ||
+			def.AutoFailback && def.Nodes[0] != n.name || r.quorumAtRisk(n)
 	})
+}
+
+// startedSince reports whether g has been started after all of its dependent. That one is then still to be restarted:
+// its stop has waited for a dependent of its own.
+func (g *groupTruth) startedSince(dependent *groupTruth) bool {
+	newest := func(of *groupTruth) time.Duration {
+		return slices.Max(append(slices.Collect(maps.Values(of.startedAt)), 0))
+	}
+	return newest(g) > newest(dependent)
 }
 
 // prerequisitesAreInherited reports whether all that a group runs after was found whole too, and has no cause to stop (I22).

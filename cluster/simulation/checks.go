@@ -252,7 +252,7 @@ func (r *rules) better(def *config.Group) string {
 	}
 	if slices.ContainsFunc(g.Why, func(why cluster.Reason) bool {
 		return slices.Contains([]placement.ReasonCode{placement.ReasonWaitingStop, placement.ReasonWaitingFencing, placement.ReasonWaitingAfter,
-			placement.ReasonFencing, placement.ReasonBlocked, placement.ReasonHalted, placement.ReasonFrozen}, why.Code)
+			placement.ReasonFencing, placement.ReasonBlocked, placement.ReasonHalted, placement.ReasonFrozen}, why.Code) || r.foundOnSilent(why)
 	}) {
 		return "" // it is not known to have stopped elsewhere
 	}

@@ -255,7 +255,9 @@ func (n *node) knownToOthers() bool {
 			continue
 		}
 		have++
-		if peer.daemon == nil {
+		if peer.daemon == nil && peer.askedToLeave >= peer.started {
+			return false // it has given up its vote
+		} else if peer.daemon == nil {
 			continue
 		}
 		for _, s := range peer.daemon.status().Nodes {

@@ -82,7 +82,7 @@ func (r *rules) idleCandidate(def *config.Group) string {
 
 // keepsDown reports whether a reason means that the group should be down, or that another node must stop it first.
 func (r *rules) keepsDown(why cluster.Reason) bool {
-	return strings.HasPrefix(string(why.Code), "waiting-") || why.Code == placement.ReasonFound && !r.w.byName[why.Node].awake() ||
+	return strings.HasPrefix(string(why.Code), "waiting-") || r.foundOnSilent(why) ||
 		slices.Contains([]placement.ReasonCode{placement.ReasonFencing, placement.ReasonBlocked, placement.ReasonHalted, placement.ReasonFrozen}, why.Code)
 }
 
@@ -122,9 +122,9 @@ func (n *node) hasFault(def *config.Group) bool {
 	})
 }
 
-// failsOverAtOnce reports whether a group has only addresses, waits for no other group, and has no owner in maintenance.
+// failsOverAtOnce reports whether a group has only addresses, waits for no other group, and is neither blocked nor in maintenance.
 func failsOverAtOnce(def *config.Group, g *cluster.GroupStatus) bool {
-	return def.AddressesOnly() && len(def.After)+len(g.Apart) == 0 &&
+	return def.AddressesOnly() && len(def.After)+len(g.Apart) == 0 && g.State != cluster.GroupBlocked &&
 		!slices.ContainsFunc(g.Why, func(why cluster.Reason) bool { return why.Code == placement.ReasonFrozen })
 }
 

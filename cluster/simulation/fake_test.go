@@ -33,6 +33,8 @@ func (f *fake) Step(ev cluster.Event, now cluster.Instant) []cluster.Effect {
 	return append(effects, cluster.Wake{After: 100 * time.Millisecond})
 }
 
+func (f *fake) Digest() string { return f.opts.Digest }
+
 func (f *fake) Status() *cluster.Status {
 	s := &cluster.Status{Node: f.opts.Node, Index: f.index, LogID: "l", Digest: f.opts.Digest, Coordinator: f.leader, Quorum: f.leader != ""}
 	for name, owner := range f.owners {

@@ -64,7 +64,8 @@ func (c *command) change() error {
 		}
 		// A failback, the end of a timed move, or the result of a check, comes in its own time.
 		moves := func(g config.Group) bool { return movesByItself(g) || returns[g.Name] }
-		if !slices.ContainsFunc(append(prerequisites(&w.file, name), old, next), moves) && predicted[name].What != cluster.TransitionWait {
+		newNeed := slices.ContainsFunc(next.Needs, func(need config.Need) bool { return !slices.Contains(old.Needs, need) })
+		if !newNeed && !slices.ContainsFunc(append(prerequisites(&w.file, name), old, next), moves) && predicted[name].What != cluster.TransitionWait {
 			w.checkTouched(name, predicted[name], touched[name])
 			w.checkBeginning(old, next, predicted[name], touched[name])
 		}

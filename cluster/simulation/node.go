@@ -33,6 +33,8 @@ type node struct {
 	clock        clock
 	boots        int // boot id is made of it
 	starts       int
+	askedToLeave time.Duration // when a daemon last was
+	fencing      *fenceOp      // the last that it has ordered
 
 	// stopped: the machine does not run, though its clocks may (suspended, or
 	// paused by its hypervisor in a way the guest can see). Its events wait in

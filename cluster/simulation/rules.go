@@ -418,7 +418,7 @@ const lookback = time.Minute
 //nolint:gocyclo // a list of the causes that excuse a stop
 func (r *rules) checkStopCause(o *operation) {
 	n, w, g := o.n, r.w, r.group(o.op.Group)
-	if o.r.foreign || r.stopExpected(n, g) || r.prerequisiteExplains(g) || r.mayMakeRoom(n.inForce(), g) {
+	if o.r.foreign || r.stopExpected(n, g) || r.prerequisiteExplains(n.inForce(), g) || r.mayMakeRoom(n.inForce(), g) {
 		return
 	}
 	// Such a group must keep running, whatever happens to the others or the network.
@@ -449,6 +449,8 @@ func (r *rules) stopExpected(n *node, g *groupTruth) bool {
 	switch {
 	case g.version != 1 || n.daemon.leaving:
 		return true
+	case n.askedToLeave > 0 && n.ended >= n.askedToLeave && w.now-n.askedToLeave < w.timing.Deadtime:
+		return true // the previous daemon has said that it leaves
 	case w.now-r.orderedAt < lookback && r.orderedAt > 0:
 		return true
 	case slices.ContainsFunc(n.daemon.status().Groups, func(s cluster.GroupStatus) bool { return s.Name == g.name && s.Home != "" }):
@@ -469,6 +471,9 @@ func (r *rules) stopExpected(n *node, g *groupTruth) bool {
 // well on the node.
 func (r *rules) unhealthy(n *node, g *groupTruth) bool {
 	w := r.w
+	if g.stuck[n] != nil {
+		return true // a new daemon tries the failed stop again
+	}
 	for name, at := range g.failedAt {
 		// A group that is to stop after a failure does so wherever it is by then.
 		halts := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.OnFailure == config.FailStop })
@@ -642,7 +647,7 @@ func (r *rules) daemonEnded(n *node)   { n.recountAll() }
 // before is called for each event before a core gets it.
 func (r *rules) before(n *node, ev cluster.Event) {
 	if _, ok := ev.(cluster.Leave); ok {
-		n.daemon.leaving = true
+		n.daemon.leaving, n.askedToLeave = true, r.w.now
 	}
 }
 
@@ -656,7 +661,8 @@ func (r *rules) exits(n *node, reason string) {
 	}
 	for _, p := range n.resources {
 		held := slices.ContainsFunc(n.resources, func(q *resource) bool { return q.group == p.group && q.stopUnable })
-		if g := r.group(p.group); p.present() && !p.foreign && g.stuck[n] == nil && !held && p.stuck == nil && !r.everFrozen {
+		g := r.group(p.group)
+		if p.present() && !p.foreign && !n.unawareOfAdoption(g) && g.stuck[n] == nil && !held && p.stuck == nil && !r.everFrozen {
 			r.w.violate("contract", "%s exits while %s runs there", n.name, p.key)
 		}
 	}

@@ -47,6 +47,10 @@ func (r *rules) checkFence(op *fenceOp) {
 	if w.file.BootAlone == config.BootFence && !n.upFor(w.timing.Initdead+3*w.file.FenceDelay) {
 		op.irregular = true // its delay counts from its own boot, not from a silence that both have noticed
 	}
+	if last := n.fencing; last != nil && last.boot == op.boot && last.life != op.life && !n.upFor(w.timing.Deadtime+4*w.file.FenceDelay) {
+		op.irregular = true // the previous daemon died while it fenced: this delay counts from the restart
+	}
+	n.fencing = op
 	calm := 3*w.timing.Deadtime + 5*time.Second
 	if r.neverRan(op) {
 		w.violate("I12", "%s fences %s for a group that has not run there in this boot: %s", n.name, e.Target, e.Why)

@@ -267,7 +267,7 @@ func (w *World) anywhere(holds func(*config.Cluster) bool) bool {
 
 // inForce returns the configuration that the node's daemon uses.
 func (n *node) inForce() *config.Cluster {
-	if c, ok := n.w.ops.newest[n.daemon.status().Digest]; ok {
+	if c, ok := n.w.ops.newest[n.daemon.core.Digest()]; ok {
 		return &c
 	}
 	return &n.file

@@ -19,6 +19,7 @@ import (
 type Core interface {
 	Step(ev cluster.Event, now cluster.Instant) []cluster.Effect
 	Status() *cluster.Status
+	Digest() string
 }
 
 // NewCore starts a core, as cluster.New does.
