@@ -284,6 +284,7 @@ func (ln *localNode) followAdoption(lg *localGroup) {
 	}
 	if g == nil || g.Owner != ln.node {
 		lg.watchUntil = ln.now.Add(interferenceLasts)
+		lg.presumeWhole()
 	} else if lg.whole() && ln.mayKeep(lg) { // after a boot, the grant may be an old one that the store did not know to be decided
 		ln.emit(Announce{Group: lg.name})
 		for _, lr := range lg.resources {
@@ -297,6 +298,18 @@ func (lg *localGroup) whole() bool {
 	return lg.any(ResourceRunning) && !slices.ContainsFunc(lg.resources, func(lr *localResource) bool {
 		return lr.state != ResourceRunning && (lr.state != ResourceStopped || !lr.blind)
 	})
+}
+
+// presumeWhole lets the scripts without a usable status count as running if all the rest does, so that they are stopped too.
+func (lg *localGroup) presumeWhole() {
+	if !lg.whole() {
+		return
+	}
+	for _, lr := range lg.resources {
+		if lr.state == ResourceStopped {
+			lr.state, lr.noStatus = ResourceRunning, true
+		}
+	}
 }
 
 // monitoredForeign handles a monitor that began while the group could be adopted, and reports whether it has. What

@@ -107,6 +107,7 @@ func (ln *localNode) advanceHooks(lg *localGroup) {
 			ln.emit(KeepRole{Role{Group: lg.name}})
 		}
 		lg.hooks, lg.hookless = nil, lg.hookless || ln.isIn()
+		ln.index.hooking.set(lg, false) // the hooks may have been removed while the last one ran
 		return
 	}
 	if lg.hooks == nil {

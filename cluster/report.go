@@ -111,6 +111,8 @@ func (lr *localResource) checkState(inMaintenance bool) CheckState {
 func (ln *localNode) stateOf(lg *localGroup) GroupState {
 	state, g := lg.state(!lg.foreign && ln.mayKeep(lg)), ln.replica.log.state.Groups[lg.name]
 	switch {
+	case g == nil && lg.foreign:
+		return GroupUnknown // between two logs: whether it is whole depends on the line in the next one
 	case g == nil:
 	case state == GroupStopped && !sameResources(lg.def.Resources, g.Group.Resources):
 		return GroupUnknown

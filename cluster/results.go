@@ -38,6 +38,7 @@ const cannotCheck = "its status cannot be checked: "
 
 // ended handles the result of a probe, start or stop.
 func (ln *localNode) ended(lg *localGroup, lr *localResource, ev Result) {
+	seen := ev.Action == Stop && !lr.unprobed && !lr.noStatus // its status has called for the stop, whoever has started it
 	lr.reason, lr.noStatus, lr.cleaned, lr.failedUnmanaged, lr.unprobed = ev.Reason, ev.Outcome == Unmonitored, false, false, false
 	lr.failing, lr.watched = false, false
 	lr.blind, lr.adopted = ev.Outcome == Blind, false
@@ -47,9 +48,9 @@ func (ln *localNode) ended(lg *localGroup, lr *localResource, ev Result) {
 		lr.state, lr.next = ResourceUnknown, ln.now.Add(ln.replica.keepalive())
 		return
 	}
-	if ev.Outcome == Unable && (ev.Action == Start || lr.lacks != "" || lr.def.Address || !ln.started(lg, lr)) {
-		// The resource cannot be running: it was never started, or was stopped when the lack
-		// was first seen, or is an address, which the kernel would show.
+	if ev.Outcome == Unable && (ev.Action == Start || lr.lacks != "" || lr.def.Address || !seen && !ln.started(lg, lr)) {
+		// The resource cannot be running: it was never started or seen, or was stopped when the lack
+		// was first noticed, or is an address, which the kernel would show.
 		lr.state, lr.reason = ResourceStopped, ""
 		ln.setLacks(lg, lr, ev.Reason)
 		lr.next = ln.now.Add(lr.interval())

@@ -225,5 +225,9 @@ func (c *Core) obstacleToQuorum() (why string, unheard []string) {
 		}
 		return t, missed
 	}
+	if r := c.replica; r.log.hasState() && r.elect.lacksDecisions() && r.surelyElapsed(r.started, r.initdead()) {
+		return fmt.Sprintf("an election is under way, and %s lacks decisions that another node has; if that lasts, and %[1]s was restored from a backup "+
+			"or snapshot: stop havend there, delete its /var/lib/haven, and start it", c.node), nil
+	}
 	return "an election is under way", nil
 }

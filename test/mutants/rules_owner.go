@@ -315,6 +315,30 @@ var ownerMutants = []mutant{
 		new: "",
 	},
 	{
+		rule:   "a found resource whose program is gone is not taken for stopped",
+		script: "attack-adoption-program-missing", file: "results.go",
+		old: "!seen && !ln.started(lg, lr)",
+		new: "(!seen || true) && !ln.started(lg, lr)",
+	},
+	{
+		rule:   "a found script without a status is stopped with the rest of its group",
+		script: "story-adoption-no-status", file: "adoption.go",
+		old: "\t\tlg.presumeWhole()\n",
+		new: "",
+	},
+	{
+		rule:   "a found group has no state between two logs",
+		script: "story-adoption-between-logs", file: "report.go",
+		old: "case g == nil && lg.foreign:",
+		new: "case false:",
+	},
+	{
+		rule:   "a shutdown does not wait for hooks that were removed",
+		script: "story-hooks-removed-while-one-runs", file: "hooks.go",
+		old: "ln.index.hooking.set(lg, false)",
+		new: "",
+	},
+	{
 		rule:   "a prerequisite is released on purpose only when its dependents have stopped",
 		script: "story-after", file: "decide.go",
 		old: "if c.stopsDependents(g, p) {",
