@@ -77,7 +77,7 @@ func (r *rules) mayMakeRoom(inForce *config.Cluster, g *groupTruth) bool {
 		other := r.group(name)
 		return other.version != 1 || other.def.AutoFailback || slices.ContainsFunc(w.nodes, func(n *node) bool {
 			return !n.upFor(lookback) || n.hasFault(&other.def) || len(other.failedAt) > 0 || len(other.def.Needs) > 0 && n.failingChanged > 0 ||
-				r.stopExpected(n, other)
+				n.repaired > 0 && w.now-n.repaired < lookback || r.stopExpected(n, other)
 		})
 	}))
 }

@@ -278,6 +278,9 @@ func (n *node) repairResource(key string) {
 		if r := n.byKey[k]; r != nil && n.faults[k].soft {
 			r.carrierBack = n.w.now
 		}
+		if unable {
+			n.repaired = n.w.now
+		}
 		delete(n.faults, k)
 		if group, resource, _ := strings.Cut(k, "/"); unable {
 			back = true

@@ -34,6 +34,7 @@ type node struct {
 	boots        int // boot id is made of it
 	starts       int
 	askedToLeave time.Duration // when a daemon last was
+	repaired     time.Duration // when a missing program last came back
 	fencing      *fenceOp      // the last that it has ordered
 
 	// stopped: the machine does not run, though its clocks may (suspended, or
