@@ -196,9 +196,7 @@ func missingPart(r GroupReport) string {
 // whyNotOn returns why a node could not keep the group if it were the owner, or "". A better node is no
 // reason: the group goes there later, by the ordinary rules.
 func (c *coordinator) whyNotOn(g *groupState, node string) string {
-	owned := *g
-	owned.Owner = node
-	p := c.placer.place(&owned)
+	p := c.placeAsOwner(g, node)
 	switch older := g.older(node); {
 	case g.down().Code != "":
 		return g.down().Text
@@ -209,12 +207,26 @@ func (c *coordinator) whyNotOn(g *groupState, node string) string {
 	case older != nil && !older.Presumed:
 		return g.whyOld(node)
 	}
-	// Neither of two groups that must be apart is granted beside the other, so one has to go. A dependent does
-	// not wait for the other one, whose stop may wait for it.
-	if other := c.foundBeside(g, node); other != "" && (p.Node != node || len(g.Group.After) > 0) {
+	if other := c.foundBeside(g, node); other != "" && c.givesWay(g, c.log.state.Groups[other], node) {
 		return "it must be apart from " + other + ", which is on " + node + " too"
 	}
 	return c.placer.missingWatchdog(g, node).Text // placement lets an owner keep a running group without one
+}
+
+// placeAsOwner returns the placement that a group would have if the node owned it.
+func (c *coordinator) placeAsOwner(g *groupState, node string) placement.Decision {
+	owned := *g
+	owned.Owner = node
+	return c.placer.place(&owned)
+}
+
+// givesWay reports whether g is to leave a node on which it is found beside a group that it must be apart from. Neither is
+// granted beside the other, so one has to go: one that belongs elsewhere; a dependent, since the other one's stop may wait
+// for it; or else the one that is listed later.
+func (c *coordinator) givesWay(g, other *groupState, node string) bool {
+	stays := func(g *groupState) bool { return c.placeAsOwner(g, node).Node == node && len(g.Group.After) == 0 }
+	position := c.log.state.listed().position
+	return !stays(g) || stays(other) && position[other.Group.Name] < position[g.Group.Name]
 }
 
 // foundBeside returns a group that must be apart from g, and is found whole on the node; or "". A mere part is stopped anyway.
@@ -278,6 +290,7 @@ func (ln *localNode) followAdoption(lg *localGroup) {
 	}
 	g := log.state.Groups[lg.name]
 	lg.foreign, lg.unbound = false, true
+	lg.lapsed = false // a lapse before it was found does not count
 	ln.touchGroup(lg.name)
 	if ln.lapsed && !ln.survivesLapse(lg) {
 		lg.expire() // checkLapse has spared it

@@ -211,7 +211,7 @@ func (ls *leaderLease) echo(node string, p *peer, a *Answer) {
 
 // confirm returns the index of the entry that permits a start or a fencing. It confirms
 // nothing while a newer entry is pending: a node must not start a group that is being
-// granted to another.
+// granted to another, or while it is being recorded as fenced.
 func (ls *leaderLease) confirm(p Permission) (uint64, bool) {
 	c := ls.coordinator
 	if p.Fence != "" {
@@ -219,7 +219,7 @@ func (ls *leaderLease) confirm(p Permission) (uint64, bool) {
 	}
 	group := p.Start
 	g := c.log.state.Groups[group]
-	if g == nil || c.pending(aboutGroup(group)) || c.log.state.frozen(g) || !c.prerequisitesRun(g) {
+	if g == nil || c.pending(aboutGroup(group)) || c.pending(aboutNode(g.Owner)) || c.log.state.frozen(g) || !c.prerequisitesRun(g) {
 		return 0, false
 	}
 	if g.Unproven {

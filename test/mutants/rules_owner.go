@@ -23,14 +23,14 @@ var ownerMutants = []mutant{
 	{
 		rule:   "adoption: of two groups that must be apart, the one that belongs elsewhere goes",
 		script: "story-adoption-apart", file: "adoption.go",
-		old: "(p.Node != node || len(g.Group.After) > 0)",
-		new: "len(g.Group.After) > 0",
+		old: "c.placeAsOwner(g, node).Node == node && ",
+		new: "",
 	},
 	{
 		rule:   "adoption: a dependent does not wait for a group that it must be apart from",
 		script: "story-adoption-apart-dependent", file: "adoption.go",
-		old: "(p.Node != node || len(g.Group.After) > 0)",
-		new: "p.Node != node",
+		old: " && len(g.Group.After) == 0",
+		new: "",
 	},
 	{
 		rule:   "adoption: a whole group that is refused stops after its dependents",
@@ -313,6 +313,24 @@ var ownerMutants = []mutant{
 		script: "story-after-lost", file: "beats.go",
 		old: " || !c.prerequisitesRun(g)",
 		new: "",
+	},
+	{
+		rule:   "a node starts nothing while it is being recorded as fenced",
+		script: "attack-fenced-entry-pending", file: "beats.go",
+		old: " || c.pending(aboutNode(g.Owner))",
+		new: "",
+	},
+	{
+		rule:   "a lapse before a group was found does not stop it",
+		script: "story-adoption-after-lapse", file: "adoption.go",
+		old: "lg.lapsed = false",
+		new: "",
+	},
+	{
+		rule:   "of two found groups that must be apart and would both stay, the later one goes",
+		script: "story-adoption-apart-both-stay", file: "adoption.go",
+		old: "stays(other) && position",
+		new: "false && position",
 	},
 	{
 		rule:   "a found resource whose program is gone is not taken for stopped",
