@@ -44,10 +44,12 @@ func (ls *leaderLease) beat() {
 		return
 	}
 	c.log.tick()
-	ls.next = ls.next.Add(c.replica.beatInterval())
-	if c.now.Reached(ls.next) { // late: no burst to catch up
-		ls.next = c.now.Add(c.replica.beatInterval())
+	// Count from now on both clocks. If each kept its own schedule they would drift apart, and beats come early and late in turn.
+	wait := c.replica.beatInterval()
+	if late := c.now.Boot - ls.next.Boot; late > 0 && late < wait { // if later still: no burst to catch up
+		wait -= late
 	}
+	ls.next = c.now.Add(wait)
 	c.wakeIn(max(ls.next.Boot-c.now.Boot, time.Millisecond))
 	if c.saidBye {
 		// It waits for a successor; raft steps down if there is none in time. The first Bye may be lost,

@@ -1,0 +1,46 @@
+package cluster_test
+
+import (
+	"testing"
+	"time"
+
+	"haven/cluster"
+	"haven/cluster/simulation"
+)
+
+// beatTimer measures the longest time between two beats of a core.
+type beatTimer struct {
+	*cluster.Core
+	last    time.Duration
+	longest *time.Duration
+}
+
+func (b *beatTimer) Step(ev cluster.Event, now cluster.Instant) []cluster.Effect {
+	effects := b.Core.Step(ev, now)
+	for _, e := range effects {
+		if send, ok := e.(cluster.Send); ok && send.Message.Beat != nil {
+			if b.last > 0 {
+				*b.longest = max(*b.longest, now.Boot-b.last)
+			}
+			b.last = now.Boot
+		}
+	}
+	return effects
+}
+
+// TestBeatsKeepTheirInterval: a machine's two clocks drift apart. That must not use up a part of deadtime.
+func TestBeatsKeepTheirInterval(t *testing.T) {
+	const keepalive = 500 * time.Millisecond
+	for seed := range uint64(8) {
+		var longest time.Duration
+		w := simulation.NewWorld(simulation.Options{Seed: seed, Noise: true, New: func(o cluster.Options, now cluster.Instant) (simulation.Core, error) {
+			core, err := cluster.New(o, now)
+			return &beatTimer{Core: core, longest: &longest}, err
+		}})
+		do(t, w, "cluster nodes=n1,n2,n3 profile=normal", `group web "n1 10.0.0.100"`, "boot all", "run 10s")
+		longest = 0
+		if do(t, w, "run 5m"); longest == 0 || longest > keepalive+keepalive/50 {
+			t.Errorf("seed %d: the longest time between two beats is %v, want about %v", seed, longest, keepalive)
+		}
+	}
+}
