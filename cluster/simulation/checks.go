@@ -250,11 +250,8 @@ func (r *rules) better(def *config.Group) string {
 		})) {
 		return "" // it is starting there, has failed, or its state is unknown
 	}
-	if slices.ContainsFunc(g.Why, func(why cluster.Reason) bool {
-		return slices.Contains([]placement.ReasonCode{placement.ReasonWaitingStop, placement.ReasonWaitingFencing, placement.ReasonWaitingAfter,
-			placement.ReasonFencing, placement.ReasonBlocked, placement.ReasonHalted, placement.ReasonFrozen}, why.Code) || r.foundOnSilent(why)
-	}) {
-		return "" // it is not known to have stopped elsewhere
+	if slices.ContainsFunc(g.Why, r.forbidsAnyStart) {
+		return ""
 	}
 	for _, n := range slices.Backward(able) {
 		if !slices.ContainsFunc(g.Why, func(why cluster.Reason) bool {
@@ -264,6 +261,12 @@ func (r *rules) better(def *config.Group) string {
 		}
 	}
 	return ""
+}
+
+// forbidsAnyStart reports whether a reason holds on every node, as when the group is not known to have stopped elsewhere.
+func (r *rules) forbidsAnyStart(why cluster.Reason) bool {
+	return r.foundOnSilent(why) || slices.Contains([]placement.ReasonCode{placement.ReasonWaitingStop, placement.ReasonWaitingFencing,
+		placement.ReasonWaitingAfter, placement.ReasonFencing, placement.ReasonBlocked, placement.ReasonHalted, placement.ReasonFrozen}, why.Code)
 }
 
 // runs reports whether all of the group truly runs on the node.

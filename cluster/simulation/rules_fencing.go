@@ -44,12 +44,7 @@ func (r *rules) checkFence(op *fenceOp) {
 			return
 		}
 	}
-	if w.file.BootAlone == config.BootFence && !n.upFor(w.timing.Initdead+3*w.file.FenceDelay) {
-		op.irregular = true // its delay counts from its own boot, not from a silence that both have noticed
-	}
-	if last := n.fencing; last != nil && last.boot == op.boot && last.life != op.life && !n.upFor(w.timing.Deadtime+4*w.file.FenceDelay) {
-		op.irregular = true // the previous daemon died while it fenced: this delay counts from the restart
-	}
+	op.irregular = op.irregular || op.outOfTurn()
 	n.fencing = op
 	calm := 3*w.timing.Deadtime + 5*time.Second
 	if r.neverRan(op) {
@@ -95,6 +90,14 @@ func (r *rules) checkFenceQuorum(op *fenceOp) {
 	if reached*2 <= len(voters) {
 		w.violate("I12", "%s fences %s, though it has reached only %d of %d voters for %s", n.name, e.Target, reached, len(voters), w.now-r.disturbedAt)
 	}
+}
+
+// outOfTurn reports whether the delay has counted from the daemon's own start, not from a silence that both nodes have
+// noticed: after a boot alone, or because the previous daemon died while it fenced.
+func (op *fenceOp) outOfTurn() bool {
+	n, w, last := op.by, op.w, op.by.fencing
+	return w.file.BootAlone == config.BootFence && !n.upFor(w.timing.Initdead+3*w.file.FenceDelay) ||
+		last != nil && last.boot == op.boot && last.life != op.life && !n.upFor(w.timing.Deadtime+4*w.file.FenceDelay)
 }
 
 // steady reports whether the node's daemon has run for d without a pause.

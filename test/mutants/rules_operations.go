@@ -257,8 +257,8 @@ var operationsMutants = []mutant{
 	{
 		rule:   "of an address that is not here the kernel knows, after a restart too",
 		script: "story-address-unable-after-a-restart", file: "results.go",
-		old: "lr.def.Address || !ln.started(lg, lr)",
-		new: "!ln.started(lg, lr)",
+		old: "lr.def.Address || !seen",
+		new: "!seen",
 	},
 	{
 		rule:   "... and when it is started again",
