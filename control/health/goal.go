@@ -7,6 +7,7 @@ import (
 
 	"haven/cluster"
 	"haven/cluster/placement"
+	"haven/cluster/replication"
 	"haven/config/phrase"
 )
 
@@ -396,6 +397,10 @@ func node(s cluster.Status, name string) (cluster.NodeStatus, bool) {
 func excludedEverywhere(x cluster.GroupStatus) bool {
 	if !x.Wanted || x.State == cluster.GroupRunning || x.State == cluster.GroupStarting || x.State == cluster.GroupStopping {
 		return false
+	}
+	starts := func(s cluster.DatabaseServer) bool { return s.Role == replication.RoleStarting && s.Trouble == "" }
+	if x.Database != nil && slices.ContainsFunc(x.Database.Servers, starts) {
+		return false // it has yet to tell its position
 	}
 	excluded := 0
 	for _, w := range x.Why {

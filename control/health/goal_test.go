@@ -85,6 +85,10 @@ func TestGoal(t *testing.T) {
 		{"start with no node for it", cluster.Order{Verb: cluster.OrderStart, Group: "web"}, "",
 			[]cluster.Status{on(web("waiting", "", why("n1", "awaited", "n2", "standby"))), on(web("waiting", "", why("n1", "failed", "n2", "standby")))},
 			113, "group web does not run: no node can run it: n1: failed it is; n2: standby it is"},
+		{"start waits for a database server that is slow to start", cluster.Order{Verb: cluster.OrderStart, Group: "web"}, "",
+			[]cluster.Status{on(web("waiting", "", why("n1", "older", "n2", "older"), func(g *G) {
+				g.Database = &cluster.DatabaseStatus{Servers: []cluster.DatabaseServer{{Node: "n1", Role: "starting"}}}
+			})), on(web("running", "n1"))}, 0, "group web runs on n1"},
 		{"start where every copy is old", cluster.Order{Verb: cluster.OrderStart, Group: "web"}, "",
 			[]cluster.Status{
 				on(web("waiting", "", why("n1", "awaited", "n2", "unfit"))),
