@@ -130,13 +130,21 @@ func (w *World) electable(gs *cluster.GroupStatus, n *node) bool {
 	case w.logMayBeLost() && slices.ContainsFunc(gs.Why, func(r cluster.Reason) bool { return r.Node == n.name && r.Code == placement.ReasonOlder }):
 		return false
 	case primary == n:
-		return true
+		return st.Primary != "" || !db.hasNewerCopy(s)
 	case st.Primary == "" || !slices.ContainsFunc(st.Servers, func(o cluster.DatabaseServer) bool { return o.InSync && o.Node == n.name }):
 		return false
 	case primary != nil && s.hasAllOf(db.on(primary)):
 		return true
 	}
 	return db.replicasDecide(st, s)
+}
+
+// hasNewerCopy reports whether another server has more of the same database. Another manager may have written to it.
+func (db *database) hasNewerCopy(s *server) bool {
+	return slices.ContainsFunc(db.w.nodes, func(n *node) bool {
+		o := db.on(n)
+		return o.hasAllOf(s) && !s.hasAllOf(o)
+	})
 }
 
 // logMayBeLost reports whether a store is gone that may have had a newer record of a database. Only an operator can know.
