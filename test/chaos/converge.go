@@ -82,6 +82,9 @@ func (r *harness) agreedStatus() (map[string]cluster.Status, error) {
 			if n.State != cluster.NodeOnline && n.State != cluster.NodeStandby || !n.Voter || n.Learner {
 				return nil, fmt.Errorf("%s says that %s is %s, voter %v, learner %v", name, n.Name, n.State, n.Voter, n.Learner)
 			}
+			if n.DiskFault != "" { // it has no vote, and an order may still wait for it
+				return nil, fmt.Errorf("%s says that %s cannot write its disk: %s", name, n.Name, n.DiskFault)
+			}
 		}
 		if report.Pending != "" || report.FileDiffers() {
 			return nil, fmt.Errorf("%s: configuration pending %q, file differs: %v", name, report.Pending, report.FileDiffers())
