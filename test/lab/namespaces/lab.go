@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 
@@ -66,8 +67,16 @@ func Open(ctx context.Context, t scenario.Topology) (*Lab, error) {
 	return l, nil
 }
 
+// basic are programs that scenarios use without naming their packages, since the other labs install them.
+var basic = []struct{ program, from string }{{"ip", "iproute2"}, {"pgrep", "procps"}, {"ping", "iputils-ping"}}
+
 // missing returns the packages that are not installed.
 func missing(ctx context.Context, packages []string) (list []string) {
+	for _, b := range basic {
+		if _, err := exec.LookPath(b.program); err != nil && !slices.Contains(packages, b.from) {
+			list = append(list, b.from)
+		}
+	}
 	for _, name := range packages {
 		out, err := exec.CommandContext(ctx, "dpkg-query", "-W", "-f", "${db:Status-Status}", name).Output()
 		if err != nil || string(out) != "installed" {
