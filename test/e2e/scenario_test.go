@@ -2,11 +2,13 @@ package e2e
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"haven/test/lab"
 	"haven/test/lab/namespaces"
@@ -14,8 +16,9 @@ import (
 	"haven/test/scenario"
 )
 
-// playedAlone are the scenarios that time large changes of the kernel's tables. All namespaces share one lock for those.
-var playedAlone = []string{"addresses-300.txt", "full-routing-table.txt"}
+// playedAlone are the scenarios that time large changes of the kernel's tables, for which all namespaces share one lock,
+// or whose daemons take all processors from the clients of other scenarios.
+var playedAlone = []string{"addresses-300.txt", "full-routing-table.txt", "udp-thousand-groups.txt"}
 
 // TestScenarios plays the lab scenarios that need neither systemd nor their own kernel.
 func TestScenarios(t *testing.T) {
@@ -63,9 +66,26 @@ func TestScenarios(t *testing.T) {
 			if err := player.Play(t.Context(), s, l); err != nil {
 				t.Error(err)
 			}
+			for _, name := range s.Topology.Members() {
+				checkCrashes(t, l, name)
+			}
 		})
 	}
 	if played == 0 {
 		t.Error("there is no scenario for namespaces")
+	}
+}
+
+// checkCrashes fails the test if a host's daemon has raced or crashed. A scenario need not notice: the daemon is restarted.
+func checkCrashes(t *testing.T, l scenario.Lab, name string) {
+	h, err := l.Host(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // a paused host does not answer
+	defer cancel()
+	const find = `[ -f /var/log/havend.log ] && grep -a -A 60 -E '^(WARNING: DATA RACE|panic: |fatal error: )' /var/log/havend.log`
+	if out, code, err := h.Run(ctx, find); err == nil && code == 0 {
+		t.Errorf("the daemon of %s has raced or crashed:\n%s", name, out)
 	}
 }
