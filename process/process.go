@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -254,7 +253,7 @@ func (s Scope) hasVariable(p Process) (bool, error) {
 		return false, nil
 	}
 	want := append([]byte(s.Variable), 0)
-	env, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(p.PID), "environ"))
+	env, err := Environment(p.PID)
 	return err == nil && (bytes.HasPrefix(env, want) || bytes.Contains(env, append([]byte{0}, want...))), err
 }
 

@@ -3,8 +3,10 @@ package process
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -171,5 +173,44 @@ func TestNumberOfASessionComesAgain(t *testing.T) {
 		if members, err := (Scope{Sessions: []ID{c.leader}}).Members(); err != nil || len(members) != c.want {
 			t.Errorf("the session of %+v: got %v, %v, want %d", c.leader, members, err, c.want)
 		}
+	}
+}
+
+// TestMemberThatExecutes: the environment of a process reads as empty during execve(2). A stop must not overlook it.
+func TestMemberThatExecutes(t *testing.T) {
+	s := Scope{Variable: "HAVEN_TEST=member that executes", Since: Ticks()}
+	const again = `exec /bin/sh -c "$0" "$0"`
+	cmd := exec.Command("/bin/sh", "-c", again, again)
+	cmd.Env = []string{"LONG=" + strings.Repeat("x", 2000), s.Variable}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer cmd.Wait()
+	defer cmd.Process.Kill()
+	p, err := Read(cmd.Process.Pid)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range 500 {
+		if has, err := s.hasVariable(p); !has {
+			t.Fatalf("look %d has missed it: %v", i, err)
+		}
+	}
+}
+
+// TestNoEnvironment: a process that really has none is not waited for.
+func TestNoEnvironment(t *testing.T) {
+	cmd := exec.Command("/bin/sh", "-c", "echo; read -r _")
+	cmd.Env = []string{}
+	in, _ := cmd.StdinPipe()
+	out, _ := cmd.StdoutPipe()
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer cmd.Wait()
+	defer in.Close()
+	out.Read(make([]byte, 1))
+	if stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", cmd.Process.Pid)); err != nil || !hasNoEnvironment(stat) {
+		t.Errorf("it would be waited for: %s, %v", stat, err)
 	}
 }

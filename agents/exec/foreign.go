@@ -58,6 +58,6 @@ func runsForeign(pid int, words []string, name string) bool {
 	}
 	theirs, _ := os.Readlink(dir + "ns/net")
 	ours, _ := os.Readlink("/proc/self/ns/net")
-	environment, err := os.ReadFile(dir + "environ")
+	environment, err := process.Environment(pid)
 	return err == nil && theirs == ours && !strings.Contains(string(environment), marker)
 }
