@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
 )
 
@@ -44,10 +45,11 @@ func Need(t testing.TB, programs ...string) {
 	}
 }
 
-// NeedRoot skips the test unless it runs as root.
+// NeedRoot skips the test unless it runs as root, and not as the only user of a user namespace.
 func NeedRoot(t testing.TB) {
 	t.Helper()
-	if os.Geteuid() != 0 {
+	users, _ := os.ReadFile("/proc/self/uid_map") // the first user inside, the first outside, and their number
+	if f := strings.Fields(string(users)); os.Geteuid() != 0 || len(f) == 3 && f[2] == "1" {
 		Skip(t, Root, "needs root")
 	}
 }

@@ -1,5 +1,5 @@
 // Package namespace lets tests change the network without root. It re-executes the test
-// binary in a new network namespace, and for an ordinary user in a user namespace too.
+// binary in a new network namespace, and for an ordinary user in user and mount namespaces too.
 package namespace
 
 import (
@@ -28,7 +28,7 @@ func Main(m *testing.M) int {
 		return m.Run()
 	}
 	attempts := []*syscall.SysProcAttr{{
-		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET,
+		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, // so that it may mount
 		UidMappings: []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getuid(), Size: 1}},
 		GidMappings: []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getgid(), Size: 1}},
 	}}
