@@ -45,9 +45,9 @@ const (
 )
 
 // beginOnDisks starts a cluster with its stores on small file systems of their own.
-func beginOnDisks(t *testing.T, shape topology, size string) *cluster {
+func beginOnDisks(t *testing.T, shape topology, size string, deadtime time.Duration) *cluster {
 	t.Helper()
-	c := begin(t, shape, options{start: []string{}})
+	c := begin(t, shape, options{start: []string{}, deadtime: deadtime})
 	for _, n := range shape.all() {
 		c.onDisk(n, strings.Replace(ownDisk, "%%s", size, 1))
 	}
@@ -61,7 +61,7 @@ func beginOnDisks(t *testing.T, shape topology, size string) *cluster {
 // groups keep running, and the order is carried out once there is disk space.
 func TestAllDisksFull(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
-		c := beginOnDisks(t, shape, "600k")
+		c := beginOnDisks(t, shape, "600k", deadtime)
 		pid, probe := c.pid("n1", "web"), c.probe()
 		c.answers(probe, "n1", time.Time{})
 		for _, n := range shape.all() {
@@ -111,7 +111,7 @@ func TestAllDisksFull(t *testing.T) {
 // for the failover.
 func TestFullDiskTakesOver(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
-		c := beginOnDisks(t, shape, "32m")
+		c := beginOnDisks(t, shape, "32m", deadtime)
 		c.soon("disk space is reserved", func() error {
 			_, err := os.Stat(fmt.Sprintf("/proc/%d/root%s/reserve", c.Lab.Node("n2").PID(), testcluster.StateDir(c.Lab.Node("n2"))))
 			return err
@@ -129,7 +129,7 @@ func TestFullDiskTakesOver(t *testing.T) {
 // be moved.
 func TestReadOnlyDisk(t *testing.T) {
 	inShapes(t, []topology{andWitness, threeNodes}, func(t *testing.T, shape topology) {
-		c := beginOnDisks(t, shape, "32m")
+		c := beginOnDisks(t, shape, "32m", 3*deadtime) // the address must outlive the remount, for which the daemon is away
 		pid := c.pid("n1", "web")
 		c.Daemon("n1").Kill()
 		c.onDisk("n1", "mount -o remount,ro store %s")
