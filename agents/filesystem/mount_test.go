@@ -186,7 +186,12 @@ type helper struct {
 
 const helps = "HAVEN_TEST_HELP"
 
-func (h helper) alive() bool { return !h.id.Ended() }
+// alive reports whether the helper has not begun to exit. The kernel takes a process's program first, then closes its
+// files, and ends it last. So a stop may have the file system back a moment before the holder has ended.
+func (h helper) alive() bool {
+	_, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", h.id.PID))
+	return err == nil && !h.id.Ended()
+}
 
 func hold(t testing.TB, what, path string, change ...func(*exec.Cmd)) helper {
 	t.Helper()

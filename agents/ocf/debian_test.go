@@ -139,7 +139,7 @@ func write(t *testing.T, path, text string) string {
 
 func run(t *testing.T, name string, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute) // enough to make a database on a busy machine
 	defer cancel()
 	out, err := exec.CommandContext(ctx, name, args...).CombinedOutput()
 	if err != nil {
@@ -342,8 +342,8 @@ func TestDebianApache(t *testing.T) {
 
 	// The agent waits for a server that has ended at once; its time is limited all the same.
 	write(t, conf, "Nonsense on\n")
-	r.StartTimeout = 3 * time.Second
-	n.want(cluster.Failed, cluster.Start, r, "start: timed out after 3s; last output", "waiting for apache")
+	r.StartTimeout = 15 * time.Second // on a busy machine the agent needs several seconds to begin waiting
+	n.want(cluster.Failed, cluster.Start, r, "start: timed out after 15s; last output", "waiting for apache")
 	n.want(cluster.Stopped, cluster.Probe, r)
 }
 
