@@ -103,6 +103,8 @@ func (d *daemon) nodeKeyOnWitness() []config.Problem {
 
 // reloadKeys puts a changed key file in use, unless that would lock a machine out. It returns what to tell the operator.
 func (d *daemon) reloadKeys(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*askTime)
+	defer cancel()
 	said := make(chan string, 1)
 	go func() { // the file may hang
 		switch changed, err := d.keeper.Reload(func(file, inUse key.Keys) error { return d.mayUseKeys(ctx, file.IDs(), inUse.IDs()) }); {
@@ -115,8 +117,6 @@ func (d *daemon) reloadKeys(ctx context.Context) string {
 			said <- ""
 		}
 	}()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*askTime)
-	defer cancel()
 	select {
 	case text := <-said:
 		return text
