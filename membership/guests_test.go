@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"strings"
 	"testing"
 )
 
@@ -57,7 +56,6 @@ func TestGuests(t *testing.T) {
 			t.Error("an unauthenticated peer got an answer")
 		}
 	}
-	large := strings.Repeat("large", 10_000)
 	v := &fakeGuests{make(chan string, 1), make(chan int, 1)}
 	for _, expected := range []bool{false, true, false} {
 		n1.Admit(nil)
@@ -81,6 +79,7 @@ func TestGuests(t *testing.T) {
 		}
 		turnedAway(conn)
 		turnedAway(says("GET /"))
+		large := noise(50_000)
 		n2.Send("n1", []byte(large))
 		n1.expect(t, large)
 	}

@@ -13,10 +13,13 @@ import (
 	"haven/config/key"
 )
 
-// noise returns text that does not shrink.
+// noise returns a text that cannot be compressed. It is another at each call, because Send drops a copy of a
+// long message until its acknowledgement is back, which may be after the test has seen the message arrive.
 func noise(size int) string {
 	b := make([]byte, size)
-	_, _ = rand.NewChaCha8([32]byte{byte(size)}).Read(b)
+	for i := range b {
+		b[i] = byte(rand.Uint32())
+	}
 	return string(b)
 }
 
