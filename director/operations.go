@@ -13,7 +13,7 @@ import (
 )
 
 // Preinstall installs the tables of a group that is about to start here, before
-// its addresses are added. It takes at most five seconds.
+// its addresses are added. It takes at most five seconds, and ends with ctx.
 func (d *Directors) Preinstall(ctx context.Context, group string) {
 	ctx, cancel := context.WithTimeout(ctx, kernelTime)
 	defer cancel()

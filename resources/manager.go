@@ -38,7 +38,7 @@ type Options struct {
 	Grace time.Duration
 	// BeforeAddress is called before a group's address starts here, to set up anything that must exist
 	// before clients can reach it. It should take a few milliseconds, and cannot prevent the
-	// start.
+	// start: it must return when ctx ends, which is after half of the start's timeout.
 	BeforeAddress func(ctx context.Context, group string)
 	// Detach moves a process out of the daemon's systemd unit before it execs a long-lived
 	// program, such as a service. The program starts even if Detach fails.

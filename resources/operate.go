@@ -84,7 +84,9 @@ func (m *Manager) beforeStart(ctx context.Context, op cluster.Operation, call *a
 		}
 	}
 	if m.o.BeforeAddress != nil && op.Resource.Address {
-		m.o.BeforeAddress(ctx, op.Group)
+		half, cancel := context.WithTimeout(ctx, op.Timeout/2)
+		defer cancel()
+		m.o.BeforeAddress(half, op.Group)
 	}
 	return ""
 }

@@ -118,6 +118,22 @@ func TestLateStart(t *testing.T) {
 	})
 }
 
+// A director's table that is not ready in time must not fail the start of the address.
+func TestWaitBeforeAnAddressLeavesTimeForItsStart(t *testing.T) {
+	with(t, &fakeAgent{start: func(context.Context, *agents.Call) agents.Report {
+		time.Sleep(time.Second)
+		return agents.Report{Outcome: agents.Running}
+	}}, func(m *Manager, results <-chan cluster.Result) {
+		m.o.BeforeAddress = func(ctx context.Context, _ string) { <-ctx.Done() }
+		start := op(1, cluster.Start)
+		start.Resource.Address = true
+		m.Run(start)
+		if r := <-results; r.Outcome != cluster.Running {
+			t.Errorf("got %+v", r)
+		}
+	})
+}
+
 // TestGroupsAreIndependent runs a slow operation beside a quick one.
 func TestGroupsAreIndependent(t *testing.T) {
 	with(t, &fakeAgent{

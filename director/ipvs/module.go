@@ -39,12 +39,9 @@ func (e *MissingError) Error() string {
 // Unwrap returns Reason, which may be nil.
 func (e *MissingError) Unwrap() error { return e.Reason }
 
-// loadTimeout bounds one modprobe.
-const loadTimeout = 10 * time.Second
-
 // modprobe loads a module and its dependencies.
 func modprobe(ctx context.Context, module string) error {
-	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	program := "modprobe"
 	// A daemon's PATH may not include sbin.
@@ -62,7 +59,7 @@ func modprobe(ctx context.Context, module string) error {
 	case errors.Is(err, exec.ErrNotFound):
 		return errors.New("there is no modprobe on this node (Debian's package kmod)")
 	case ctx.Err() != nil:
-		return fmt.Errorf("modprobe %s did not end within %s", module, loadTimeout)
+		return fmt.Errorf("modprobe %s did not end in time: %w", module, ctx.Err())
 	case err != nil && text != "":
 		return errors.New(text)
 	case err != nil:
