@@ -2,7 +2,7 @@
 # else, and no root where user namespaces are allowed. They leave nothing behind.
 
 VERSION := $(shell scripts/version)
-GOFLAGS_BUILD := -trimpath -buildvcs=false -ldflags "-s -w -X haven/cmd/version.number=$(VERSION)"
+GOFLAGS_BUILD := -trimpath -buildvcs=false -ldflags "-s -w -X haven/internal/version.number=$(VERSION)"
 # What the scenarios upgrade to. apt must take it for the newer one.
 NEXT := 99.0.0-next
 export CGO_ENABLED := 0
@@ -55,7 +55,7 @@ dist: build ## packages (deb, rpm), archives, images, repositories, the source a
 
 .PHONY: pin
 pin: ## writes this version's samples of the formats into testdata/vX.Y.Z, unless it is released (go doc ./test/pinned)
-	@test -z "$$(git tag --list v$(VERSION))" || { echo "$(VERSION) is released: set the next version in cmd/version/VERSION"; exit 1; }
+	@test -z "$$(git tag --list v$(VERSION))" || { echo "$(VERSION) is released: set the next version in internal/version/VERSION"; exit 1; }
 	HAVEN_PIN=1 go test -count 1 -run '^TestPinned' $$(git grep --untracked -l '^func TestPinned' -- '*_test.go' | xargs dirname | sort -u | sed 's,^,./,')
 
 .PHONY: dist-test
@@ -99,11 +99,11 @@ e2e: build ## only the tests with real daemons (E2E_RUN=regexp chooses, RACE=1 b
 # the race detector. Their only possible race is a variable that two clusters share, and a few
 # seeds side by side show that. `make test` runs the rest.
 # The converters and the tests of the repository's text have no goroutines either.
-NO_GOROUTINES = $(addprefix haven/,cluster cluster/simulation config/keepalived config/pacemaker test/layout test/mutants test/pages)
+NO_GOROUTINES = $(addprefix haven/,cluster test/simulation convert/keepalived convert/pacemaker test/layout test/mutants test/pages)
 .PHONY: race
 race: ## the unit tests under the race detector (needs gcc)
 	@CGO_ENABLED=1 $(GOTEST) -- -race -timeout 20m $(PACKAGES_AT_ONCE) $(filter-out $(NO_GOROUTINES),$(UNITS)) \
-		-- -race -short -run '^TestSeeds$$' ./cluster/simulation
+		-- -race -short -run '^TestSeeds$$' ./test/simulation
 
 .PHONY: lint
 lint: ## gofmt, the linters of .golangci.yml, and actionlint
@@ -187,7 +187,7 @@ keepalived-pairs: build ## the same faults on pairs of real keepalived, and on w
 .PHONY: lab-systemd
 lab-systemd: build ## scenarios on containers with a real systemd, as root (SCENARIO=name chooses, KEEP=1 leaves it running)
 	@go build $(GOFLAGS_BUILD) -o bin/play ./test/play
-	@go build $(GOFLAGS_BUILD) -ldflags "-s -w -X haven/cmd/version.number=$(NEXT)" -o bin/next/ ./cmd/havend ./cmd/haven
+	@go build $(GOFLAGS_BUILD) -ldflags "-s -w -X haven/internal/version.number=$(NEXT)" -o bin/next/ ./cmd/havend ./cmd/haven
 	ARCH=$$(go env GOARCH) BIN=bin VERSION=$(VERSION) scripts/package deb bin/haven.deb
 	ARCH=$$(go env GOARCH) BIN=bin/next VERSION=$(NEXT) scripts/package deb bin/next/haven.deb
 	@bin/play -lab systemd -next bin/next $(if $(KEEP),-keep) $(SCENARIO)

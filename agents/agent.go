@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Agent starts, stops and monitors resources of one kind. It must be safe for concurrent use

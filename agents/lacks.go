@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // PrerequisiteChecker is an agent that knows what a resource needs on its node.

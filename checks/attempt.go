@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // attempt records why one probe did not reach its server. It travels in the probe's context,

@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // maxDatagram exceeds the size of any answer to a check. Longer

@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 func init() { register(config.CheckExec, prepareExec) }

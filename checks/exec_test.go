@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // programs is a fake program runner.

@@ -9,7 +9,7 @@ import (
 	"github.com/go-ldap/ldap/v3"
 
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 func init() {

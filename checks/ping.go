@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/membership/ping/echo"
-	"haven/process"
+	"haven/internal/echo"
+	"haven/internal/process"
 )
 
 func init() { register(config.CheckPing, preparePing) }

@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Result is the result of one probe.

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/process"
+	"haven/internal/process"
 	"haven/resources"
 	"haven/test/machine"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"haven/config"
-	"haven/network/resp"
+	"haven/internal/resp"
 )
 
 func init() {

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"net"
 
-	"haven/process/safefile"
+	"haven/internal/safefile"
 )
 
 // tlsConfig returns a check's TLS settings. name is the server name, unless

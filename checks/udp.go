@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 func init() { register(config.CheckUDP, prepareUDP) }

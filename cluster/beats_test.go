@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"haven/cluster"
-	"haven/cluster/simulation"
+	"haven/test/simulation"
 )
 
 // beatTimer measures the longest time between two beats of a core.

@@ -7,7 +7,7 @@ import (
 
 	"haven/cluster/replication"
 	"haven/config"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // A replicated database has the problem of newest_data.go, but its servers cannot tell by themselves

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"haven/cluster"
-	"haven/cluster/simulation"
+	"haven/test/simulation"
 )
 
 // entryCounter counts the raft messages of a core that are large enough to carry an entry.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"haven/cluster"
-	"haven/cluster/simulation"
+	"haven/test/simulation"
 )
 
 // TestFailureTolerance: the status says how many more nodes can be lost, while five die one after

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster/simulation"
+	"haven/test/simulation"
 )
 
 // A check flaps faster than the hooks of a standby can tell. Their queue has a limit, and they end with the newest role.

@@ -7,7 +7,7 @@ import (
 
 	"haven/cluster/placement"
 	"haven/config"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // A running group gets a changed line without leaving its owner. That takes the three steps of a

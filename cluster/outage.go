@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // While the whole cluster is down, no node can record that. Owners keep their grants over a

@@ -10,7 +10,7 @@ import (
 	"haven/cluster/placement"
 	"haven/cluster/replication"
 	"haven/config"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // Each promotion follows an election. When a group with a database could be granted, the log gets a detach

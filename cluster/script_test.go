@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"haven/cluster"
-	"haven/cluster/simulation"
+	"haven/test/simulation"
 )
 
 var update = flag.Bool("update", false, "rewrite the expected output of the scripts in testdata")

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // Limits that hold for every configuration.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // diffDirectors never prints a password or secret.

@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"haven/config/internal/golden"
+	"haven/test/golden"
 )
 
 // addresses lets cmp compare netip types, which have no exported fields.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // field is a key whose value is one field, of type V, of a T. Make one with flagKey,

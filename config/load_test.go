@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"haven/config/internal/golden"
+	"haven/test/golden"
 )
 
 // whole adds a cluster name, nodes and groups to a fragment that lacks them.

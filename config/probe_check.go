@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // MaxCheckTimeout is the longest timeout of a check.

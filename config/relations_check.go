@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // relations checks apart and after.

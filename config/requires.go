@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // contradictions refuses settings that are valid alone but contradict each other. DefaultRequires has the rules that

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"haven/process/safefile"
+	"haven/internal/safefile"
 )
 
 // maxSecret is far longer than any password, in bytes.

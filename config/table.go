@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // reader collects problems while a decoded document is read.

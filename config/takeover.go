@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // TakeoverTime is how long a group's failover takes, not counting the group's start.

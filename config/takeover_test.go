@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/config/internal/golden"
+	"haven/test/golden"
 )
 
 // TestTakeover checks the failover times that `haven configure verify` prints. The start and stop

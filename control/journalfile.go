@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"haven/cluster"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // maxFileSize is the size at which the journal's file is rotated to PATH.old. The two files hold a

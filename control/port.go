@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/net/netutil"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Limits of a port, whose clients are unauthenticated.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"haven/cluster"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // MaxProfileTime is the longest recording. The daemon keeps a recording in memory until it is complete.

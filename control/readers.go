@@ -15,7 +15,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"haven/cluster"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Readers are the members of readerGroup. They have a socket of their own, whose server knows only routes that look.

@@ -18,7 +18,7 @@ import (
 	"haven/cluster"
 	"haven/config"
 	"haven/control/health"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Deadlines of the server.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"haven/config"
-	"haven/network"
+	"haven/internal/network"
 )
 
 // FirstInterface is the interface of this machine that has the node's first address.

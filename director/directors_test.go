@@ -19,7 +19,7 @@ import (
 	"haven/director/ipvs"
 	"haven/director/ipvs/ipvstest"
 	"haven/director/status"
-	"haven/network"
+	"haven/internal/network"
 )
 
 // fixture is one node's directors on a table in memory, with servers whose health

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Preinstall installs the tables of a group that is about to start here, before

@@ -12,7 +12,7 @@ import (
 
 	"haven/config"
 	"haven/director/ipvs"
-	"haven/process/atomicfile"
+	"haven/internal/atomicfile"
 )
 
 // record lists the services that this node has added to the kernel's table,

@@ -9,7 +9,7 @@ import (
 
 	"haven/cluster"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // attempt is one Fence in progress.

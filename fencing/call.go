@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Exit codes of a fence agent.

@@ -17,7 +17,7 @@ import (
 
 	"haven/cluster"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Options configures a Fencer. Node, Runner, Deliver and Now are required.

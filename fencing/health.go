@@ -10,7 +10,7 @@ import (
 
 	"haven/cluster"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // monitor is the health check state of one device.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Programs are the fence agents of this machine. It is safe for concurrent use.

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // open binds every link. Links that cannot be bound yet are retried; only a

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"haven/network"
-	"haven/process"
+	"haven/internal/network"
+	"haven/internal/process"
 )
 
 // watchCarrier probes silent peers as soon as an interface regains carrier.

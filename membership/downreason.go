@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // DownReason is the reason why a link is down, as far as this node can tell.

@@ -10,7 +10,7 @@ import (
 	"net"
 	"time"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Nodes send each other nothing over TCP. The port is open for the guests of an invitation.

@@ -9,7 +9,7 @@ import (
 
 	"haven/cluster"
 	"haven/config"
-	"haven/network"
+	"haven/internal/network"
 )
 
 // hardwareTimeout bounds Hardware: the kernel lists no addresses while another program holds its

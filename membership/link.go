@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // probeInterval is how often every pair of nodes probes every link.

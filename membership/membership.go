@@ -36,7 +36,7 @@ import (
 
 	"haven/config"
 	"haven/config/key"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Options configures Start. All fields up to Keepalive are required.

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 const (

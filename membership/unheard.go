@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // When a partition heals, two nodes may run the same group until their cores have talked. Left to the

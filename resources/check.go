@@ -14,7 +14,7 @@ import (
 	"haven/checks"
 	"haven/cluster"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // A resource's check runs from its start to its stop. Only the agent says whether the resource is

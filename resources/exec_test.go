@@ -11,7 +11,7 @@ import (
 
 	"haven/cluster"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 func (b *fixture) command(params ...string) config.Resource {

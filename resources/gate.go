@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // gateText is the shell script that launches every program. It waits until the daemon has

@@ -12,7 +12,7 @@ import (
 
 	"haven/test/machine"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // TestGateStaysShut plays the daemon that is killed between starting a program

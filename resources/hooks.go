@@ -10,7 +10,7 @@ import (
 	"haven/agents"
 	"haven/cluster"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // RunHook runs a hook of a group, and returns why it has failed. At the timeout, or when the context ends,

@@ -13,7 +13,7 @@ import (
 
 	"haven/cluster"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 	"haven/resources"
 )
 

@@ -10,7 +10,7 @@ import (
 	"haven/agents"
 	"haven/cluster"
 	"haven/config"
-	"haven/network"
+	"haven/internal/network"
 )
 
 // held is an agent whose resources have a lifetime.

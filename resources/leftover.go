@@ -5,7 +5,7 @@ import (
 	"os"
 
 	"haven/agents"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // A leftover is what remains of an operation that could not be ended. While it exists the

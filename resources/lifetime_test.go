@@ -13,7 +13,7 @@ import (
 	"haven/agents"
 	"haven/cluster"
 	"haven/config"
-	"haven/network"
+	"haven/internal/network"
 )
 
 func TestLifetimeRule(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"haven/checks"
 	"haven/cluster"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Options configures a Manager. Log, Grace, BeforeAddress, Detach, Script and CheckTypes are optional.

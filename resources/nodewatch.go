@@ -8,7 +8,7 @@ import (
 
 	"haven/agents"
 	"haven/cluster"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Addresses have no monitor interval. The Manager remembers how the last monitor of each one ended, and asks

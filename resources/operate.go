@@ -10,7 +10,7 @@ import (
 
 	"haven/agents"
 	"haven/cluster"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // operate runs one operation and returns its outcome. It first waits for standbyDone, if

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // endSize is the number of bytes kept from each end of an output.

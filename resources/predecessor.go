@@ -11,7 +11,7 @@ import (
 
 	"haven/agents"
 	"haven/cluster"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // EndPredecessor begins to kill the processes left by the previous daemon's operations, and does not

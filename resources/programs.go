@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Programs runs programs that belong to no resource, such as fence agents. Like those of

@@ -13,7 +13,7 @@ import (
 
 	"haven/agents/standard"
 	"haven/cluster"
-	"haven/process"
+	"haven/internal/process"
 	"haven/resources"
 )
 

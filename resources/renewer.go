@@ -13,7 +13,7 @@ import (
 	"haven/agents"
 	"haven/cluster"
 	"haven/config"
-	"haven/network"
+	"haven/internal/network"
 )
 
 // Forever is the lease of a node that keeps its addresses whatever happens.

@@ -20,9 +20,9 @@ import (
 
 	"haven/agents"
 	"haven/cluster"
-	"haven/process"
-	"haven/process/atomicfile"
-	"haven/process/safefile"
+	"haven/internal/atomicfile"
+	"haven/internal/process"
+	"haven/internal/safefile"
 )
 
 // A scope tracks all processes of one operation. Each program gets a new session and an

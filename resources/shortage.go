@@ -14,7 +14,7 @@ import (
 
 	"haven/agents"
 	"haven/cluster"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Without a free descriptor or process, an agent's answer says nothing about its resource: a status

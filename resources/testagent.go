@@ -11,7 +11,7 @@ import (
 	"haven/agents"
 	"haven/cluster"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // TestAgent runs one operation outside any cluster and returns its outcome and the output of

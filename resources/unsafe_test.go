@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/cluster"
-	"haven/process"
-	"haven/process/safefile"
+	"haven/internal/process"
+	"haven/internal/safefile"
 	"haven/resources"
 )
 

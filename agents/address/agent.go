@@ -24,7 +24,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/director/realserver"
-	"haven/network"
+	"haven/internal/network"
 )
 
 // Agent is the address agent. It works in the network namespace of the process.

@@ -18,7 +18,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/network"
+	"haven/internal/network"
 	"haven/test/namespace"
 )
 

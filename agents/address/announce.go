@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/network"
+	"haven/internal/network"
 )
 
 // hasNeighbours reports whether the interface is an Ethernet that is up and uses ARP.

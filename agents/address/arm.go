@@ -10,7 +10,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/network"
+	"haven/internal/network"
 )
 
 // renewal holds the lists of one Arm, so that the next allocates nothing.

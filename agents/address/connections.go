@@ -14,7 +14,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/network"
+	"haven/internal/network"
 )
 
 // A client that waits for an answer sends nothing, so it would never learn that its connection has

@@ -10,7 +10,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // An earlier resource of the group may create the interface of an address: a VPN, a VLAN or a bridge.

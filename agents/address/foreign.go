@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"haven/agents"
-	"haven/network"
+	"haven/internal/network"
 )
 
 // Another manager may have left the address beside the place where it belongs: on the macvlan of a virtual MAC,

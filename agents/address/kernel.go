@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/config"
-	"haven/network"
+	"haven/internal/network"
 )
 
 // kernel is the node's network, as one operation uses it.

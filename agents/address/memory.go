@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"haven/config"
-	"haven/network"
+	"haven/internal/network"
 )
 
 // address is a parsed definition, and what the agent remembers of it.

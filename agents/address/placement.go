@@ -10,7 +10,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/network"
+	"haven/internal/network"
 )
 
 // placement is where an address belongs.

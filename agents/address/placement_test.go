@@ -13,7 +13,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/network"
+	"haven/internal/network"
 	"haven/test/machine"
 	"haven/test/namespace"
 )

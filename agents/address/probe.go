@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/network"
-	"haven/process"
+	"haven/internal/network"
+	"haven/internal/process"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/network"
+	"haven/internal/network"
 	"haven/test/namespace"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/network"
+	"haven/internal/network"
 )
 
 // subnetMetric is the metric of the agent's routes, which lose against any other.

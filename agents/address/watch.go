@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"haven/network"
+	"haven/internal/network"
 )
 
 // Watch reports the changes of interfaces, subnets and connected routes, and what other programs or the

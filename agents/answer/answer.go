@@ -16,7 +16,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Agent keeps a port open while its resource runs. The daemon itself listens, so a node

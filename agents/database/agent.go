@@ -18,7 +18,7 @@ import (
 	"haven/agents/systemd"
 	"haven/cluster/replication"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Name is the agent's name in a group's line.

@@ -15,7 +15,7 @@ import (
 	"haven/agents/systemd"
 	"haven/cluster/replication"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/process"
-	"haven/process/safefile"
+	"haven/internal/process"
+	"haven/internal/safefile"
 )
 
 const asideSuffix = ".aside-"

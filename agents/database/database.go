@@ -22,8 +22,8 @@ import (
 	"haven/agents/systemd"
 	"haven/cluster/replication"
 	"haven/config"
-	"haven/process"
-	"haven/process/atomicfile"
+	"haven/internal/atomicfile"
+	"haven/internal/process"
 )
 
 // database is this node's server of one database.

@@ -18,7 +18,7 @@ import (
 	"haven/agents/systemd"
 	"haven/cluster/replication"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // fake is a server on n1, and its unit.

@@ -12,7 +12,7 @@ import (
 
 	"haven/agents"
 	"haven/cluster/replication"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // A failover under load only moves the load, and adds an outage. So silence alone is never a

@@ -13,8 +13,8 @@ import (
 
 	"haven/cluster/replication"
 	"haven/config"
-	"haven/process"
-	"haven/process/atomicfile"
+	"haven/internal/atomicfile"
+	"haven/internal/process"
 )
 
 // A copy or a rewind can take hours, so it is a job: a process in a unit of its own, which outlives the

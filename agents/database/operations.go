@@ -9,7 +9,7 @@ import (
 	"haven/agents"
 	"haven/agents/systemd"
 	"haven/cluster/replication"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Start promotes the server that has won the election. It never boots one: a server that has been

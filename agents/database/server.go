@@ -9,7 +9,7 @@ import (
 	"haven/agents"
 	"haven/cluster/replication"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Dialect is one kind of database server.

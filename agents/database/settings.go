@@ -14,7 +14,7 @@ import (
 
 	"haven/cluster/replication"
 	"haven/config"
-	"haven/process/safefile"
+	"haven/internal/safefile"
 )
 
 // verifyTime limits the look at one server's settings.

@@ -16,8 +16,8 @@ import (
 
 	"haven/agents/systemd"
 	"haven/cluster/replication"
-	"haven/process"
-	"haven/process/atomicfile"
+	"haven/internal/atomicfile"
+	"haven/internal/process"
 )
 
 // worker carries out one job, in the job's own process.

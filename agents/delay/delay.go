@@ -14,7 +14,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Agent is the Delay agent. A file in Dir marks a resource as running.

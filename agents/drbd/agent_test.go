@@ -12,8 +12,8 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/network"
-	"haven/process"
+	"haven/internal/network"
+	"haven/internal/process"
 )
 
 // operate runs one operation in a synctest bubble, with its normal deadline.

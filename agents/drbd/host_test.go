@@ -13,7 +13,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // host is a node with DRBD: its files, and a drbdadm whose answers are functions.

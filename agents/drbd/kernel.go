@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Kernel queries and controls DRBD on this node. It is stateless and safe for concurrent use.

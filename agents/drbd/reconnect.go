@@ -9,7 +9,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/network"
+	"haven/internal/network"
 )
 
 // If a node's address disappears briefly, as in a network restart, DRBD 8 fails to bind to

@@ -22,9 +22,9 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/process"
-	"haven/process/atomicfile"
-	"haven/process/safefile"
+	"haven/internal/atomicfile"
+	"haven/internal/process"
+	"haven/internal/safefile"
 )
 
 // Agent supervises commands. Their process IDs and logs are in Dir, which must be empty

@@ -11,7 +11,7 @@ import (
 	"syscall"
 
 	"haven/agents"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // probeForeign looks for the command among the processes that another manager has started, and supervises

@@ -23,7 +23,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Agent mounts file systems. New fills in the standard paths.

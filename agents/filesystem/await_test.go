@@ -13,7 +13,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // failing runs no program and reports each as failed.

@@ -13,7 +13,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 func TestDefinition(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
-	"haven/process"
-	"haven/process/safefile"
+	"haven/internal/process"
+	"haven/internal/safefile"
 )
 
 // errNoDevice means that the device is currently not on this node.

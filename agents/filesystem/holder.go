@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // holder is a process that keeps a mount busy.

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Monitor checks that the mount matches the definition and, depending on the check

@@ -25,7 +25,7 @@ import (
 	"haven/agents/filesystem"
 	"haven/cluster"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 	"haven/resources"
 )
 

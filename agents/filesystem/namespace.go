@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // view is the mount table of one namespace; see mount_namespaces(7).

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
-	"haven/process"
-	"haven/process/safefile"
+	"haven/internal/process"
+	"haven/internal/safefile"
 )
 
 // Start mounts the file system, unless it is already mounted as defined. It refuses a device

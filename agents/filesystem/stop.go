@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Stop unmounts the file system and all mounts on or below it. Processes that keep it busy

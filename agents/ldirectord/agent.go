@@ -17,7 +17,7 @@ import (
 	"haven/config"
 	"haven/config/ldirectord"
 	table "haven/director/ipvs"
-	"haven/process/safefile"
+	"haven/internal/safefile"
 )
 
 // Agent activates the directors of an ldirectord.cf. Directors is nil outside the daemon.

@@ -19,7 +19,7 @@ import (
 	"haven/agents"
 	"haven/agents/delay"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // mailTime is how long a mail may delay its group.

@@ -14,7 +14,7 @@ import (
 	"haven/agents"
 	"haven/agents/delay"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // recorder stands for the programs of a node.

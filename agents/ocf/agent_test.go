@@ -15,7 +15,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // fakeRunner answers calls by a function.

@@ -23,7 +23,7 @@ import (
 	"haven/agents/standard"
 	"haven/cluster"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 	"haven/resources"
 )
 

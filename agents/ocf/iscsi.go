@@ -7,7 +7,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // logicalUnit is the agent that exports one disk over iSCSI.

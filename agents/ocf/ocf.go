@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Tree gives access to the OCF agents on this machine. It is safe for concurrent use.

@@ -12,7 +12,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/network"
+	"haven/internal/network"
 )
 
 // activeRoutes are the resources that run on this node. The methods need mu.

@@ -16,7 +16,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/network"
+	"haven/internal/network"
 )
 
 // Agent is one of the two agents. It works in the network namespace of the process.

@@ -10,7 +10,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/network"
+	"haven/internal/network"
 	"haven/test/machine"
 	"haven/test/namespace"
 )

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/config"
-	"haven/network"
+	"haven/internal/network"
 )
 
 // lastMetric loses against the node's own routes.

@@ -8,7 +8,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/network"
+	"haven/internal/network"
 )
 
 // Lacks reports what would make a start fail: a missing interface or source, or a gateway in no subnet. So a typo

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"haven/process/safefile"
+	"haven/internal/safefile"
 )
 
 // Many init scripts have a line like this before they examine their action:

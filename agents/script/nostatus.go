@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"regexp"
 
-	"haven/process/safefile"
+	"haven/internal/safefile"
 )
 
 // Heartbeat asked for a status only before a start, and read only its words. So scripts that were

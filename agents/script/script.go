@@ -13,7 +13,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Agent runs one script.

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // hookWarnings returns a warning for each hook that a node could not run. An empty node stands for any.

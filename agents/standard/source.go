@@ -9,8 +9,8 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/config/heartbeat"
-	"haven/process"
+	"haven/convert/heartbeat"
+	"haven/internal/process"
 )
 
 // Source holds the path of a node's configuration, and the settings that are not in its files.

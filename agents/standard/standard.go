@@ -20,7 +20,7 @@ import (
 	"haven/agents/script"
 	"haven/agents/systemd"
 	"haven/director/realserver"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Options tells the agents where to find files and keep their state.

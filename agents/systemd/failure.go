@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"haven/config/phrase"
-	"haven/process"
+	"haven/internal/phrase"
+	"haven/internal/process"
 )
 
 // describe formats the state as systemctl does.

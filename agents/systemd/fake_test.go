@@ -18,7 +18,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // fakeSystemd is a fake systemd whose units are driven by functions. It runs in a

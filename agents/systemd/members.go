@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // A member is a unit through which another does its work. Debian's postgresql.service, for example,

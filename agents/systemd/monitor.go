@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Monitor reports the state of the unit and its members. It waits for a unit that is starting or stopping.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Active returns nil if a unit of any type is active with its members, and otherwise an error that describes

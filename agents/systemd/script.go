@@ -15,7 +15,7 @@ import (
 	"github.com/godbus/dbus/v5"
 
 	"haven/agents"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Script returns an agent that is a, the agent of the script at path, and that keeps the group's order

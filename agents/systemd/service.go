@@ -14,7 +14,7 @@ import (
 	"github.com/godbus/dbus/v5"
 
 	"haven/agents"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Service is a service that another agent starts and stops. It gets the same drop-in as a resource: systemd

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // session carries one operation's requests to systemd. It connects on demand and reconnects

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // minUptime is how long a service must stay alive if it does not signal readiness: Type=simple,

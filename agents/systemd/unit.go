@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 
 	"haven/agents"
-	"haven/process/atomicfile"
+	"haven/internal/atomicfile"
 )
 
 // Units finds systemd units and creates their agents. It is safe for concurrent use.

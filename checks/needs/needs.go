@@ -13,7 +13,7 @@ import (
 	"haven/checks"
 	"haven/cluster"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Options holds the dependencies of Run. All fields are required.

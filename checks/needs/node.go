@@ -16,8 +16,8 @@ import (
 
 	"haven/checks"
 	"haven/config"
-	"haven/network"
-	"haven/process"
+	"haven/internal/network"
+	"haven/internal/process"
 )
 
 // NodeTypes returns the check types that inspect the node itself. active is as in Options.

@@ -11,7 +11,7 @@ import (
 	"haven/cluster"
 	"haven/cluster/replication"
 	"haven/config"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // startTime is how long a server may take to become a replica, after a boot or a demotion, before its check fails.

@@ -11,8 +11,8 @@ import (
 
 	"haven/cluster"
 	"haven/config"
-	"haven/config/phrase"
 	"haven/control"
+	"haven/internal/phrase"
 )
 
 func (c *cli) agentCommand() *cobra.Command {

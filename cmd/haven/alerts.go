@@ -4,8 +4,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/cluster"
-	"haven/config/phrase"
 	"haven/control"
+	"haven/internal/phrase"
 )
 
 func (c *cli) alertsCommand() *cobra.Command {

@@ -16,7 +16,7 @@ import (
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
-	"haven/process"
+	"haven/internal/process"
 )
 
 func (c *cli) applyCommand() *cobra.Command {

@@ -14,8 +14,8 @@ import (
 	"haven/agents/standard"
 	"haven/cluster"
 	"haven/config"
-	"haven/config/changeover"
-	"haven/network"
+	"haven/convert/changeover"
+	"haven/internal/network"
 )
 
 // withSite adds the flag that showCluster reads, and explains what it prints.

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/cluster"
-	"haven/config/phrase"
 	"haven/control/health"
+	"haven/internal/phrase"
 )
 
 func (c *cli) checkCommand() *cobra.Command {

@@ -18,10 +18,10 @@ import (
 
 	"haven/agents/drbd"
 	"haven/cluster"
-	"haven/cmd/instance"
 	"haven/config"
-	"haven/config/changeover"
 	"haven/control"
+	"haven/convert/changeover"
+	"haven/internal/instance"
 )
 
 // cli is one invocation of the program: its input, output and global options.

@@ -10,7 +10,7 @@ import (
 
 	"haven/cluster"
 	"haven/config"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // defaultConfig is the file the daemon reads.

@@ -10,9 +10,9 @@ import (
 
 	"haven/cluster"
 	"haven/config"
-	"haven/config/phrase"
 	"haven/control"
 	"haven/control/health"
+	"haven/internal/phrase"
 )
 
 func (c *cli) confirmCommand() *cobra.Command {

@@ -15,12 +15,12 @@ import (
 	"haven/agents/standard"
 	"haven/cluster"
 	"haven/config"
-	"haven/config/changeover"
-	"haven/config/heartbeat"
-	"haven/config/keepalived"
 	"haven/config/ldirectord"
-	"haven/config/pacemaker"
-	"haven/config/phrase"
+	"haven/convert/changeover"
+	"haven/convert/heartbeat"
+	"haven/convert/keepalived"
+	"haven/convert/pacemaker"
+	"haven/internal/phrase"
 	"haven/resources"
 )
 

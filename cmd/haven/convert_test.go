@@ -65,10 +65,10 @@ func TestConvertLdirectord(t *testing.T) {
 	}
 }
 
-// The files of two nodes become one configuration. Package config/keepalived tests the
+// The files of two nodes become one configuration. Package convert/keepalived tests the
 // conversion itself.
 func TestConvertKeepalived(t *testing.T) {
-	const testdata = "../../config/keepalived/testdata/"
+	const testdata = "../../convert/keepalived/testdata/"
 	dir := t.TempDir() + "/"
 	for _, name := range []string{"haproxy-pair/lb1.conf", "haproxy-pair/lb2.conf", "lvs-two-addresses/n9.conf", "lvs-two-addresses/n77.conf"} {
 		text, err := os.ReadFile(testdata + name)
@@ -122,9 +122,9 @@ func TestConvertHeartbeat(t *testing.T) {
 	}
 }
 
-// Package config/pacemaker tests what a CIB becomes.
+// Package convert/pacemaker tests what a CIB becomes.
 func TestConvertPacemaker(t *testing.T) {
-	const dir = "../../config/pacemaker/testdata/"
+	const dir = "../../convert/pacemaker/testdata/"
 	x := newFixture(t, office())
 	got := x.show(t, "convert pacemaker "+dir+"order.xml "+dir+"three.conf", "--json convert pacemaker "+dir+"three.conf", "convert pacemaker "+dir+"none.xml")
 	x.typed = "primitive vip IPaddr2 params ip=10.0.0.100\n"
@@ -134,7 +134,7 @@ func TestConvertPacemaker(t *testing.T) {
 
 // Standard output decides: a new file gets everything, one with a name and nodes only the tables.
 func TestConvertIntoFile(t *testing.T) {
-	const published = "../../config/keepalived/testdata/haproxy-pair/"
+	const published = "../../convert/keepalived/testdata/haproxy-pair/"
 	for before, name := range map[string]string{"": "haven", "cluster = \"c\"\n[nodes]\nlb1 = [\"10.0.0.11\"]\nlb2 = [\"10.0.0.12\"]\n": "c"} {
 		path := filepath.Join(t.TempDir(), "haven.toml")
 		out, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)

@@ -17,7 +17,7 @@ import (
 	"haven/cluster/replication"
 	"haven/config"
 	"haven/control"
-	"haven/process"
+	"haven/internal/process"
 	"haven/resources"
 )
 

@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/cluster"
-	"haven/cmd/version"
-	"haven/config/phrase"
 	"haven/control"
 	"haven/control/doctor"
 	"haven/control/health"
+	"haven/internal/phrase"
+	"haven/internal/version"
 	"haven/resources"
 )
 

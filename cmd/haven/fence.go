@@ -10,9 +10,9 @@ import (
 
 	"haven/cluster"
 	"haven/config"
-	"haven/config/phrase"
 	"haven/control"
 	"haven/control/health"
+	"haven/internal/phrase"
 )
 
 // irreversibleOrder returns the command for a node order that cannot be undone. It explains the

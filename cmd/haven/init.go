@@ -17,8 +17,8 @@ import (
 	"haven/config/key"
 	"haven/control"
 	"haven/control/health"
+	"haven/internal/network"
 	"haven/membership/invitation"
-	"haven/network"
 )
 
 func (c *cli) initCommand() *cobra.Command {

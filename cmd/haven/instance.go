@@ -13,9 +13,9 @@ import (
 
 	"haven/cluster"
 	"haven/cmd/haven/supervisor"
-	"haven/cmd/instance"
 	"haven/config"
 	"haven/control"
+	"haven/internal/instance"
 	"haven/membership/invitation"
 )
 

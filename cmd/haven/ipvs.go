@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/cluster"
-	"haven/config/phrase"
 	"haven/control/health"
 	"haven/director/status"
+	"haven/internal/phrase"
 )
 
 func (c *cli) ipvsCommand() *cobra.Command {

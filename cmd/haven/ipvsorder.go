@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/cluster"
-	"haven/config/phrase"
 	"haven/control"
 	"haven/control/health"
 	"haven/director/status"
+	"haven/internal/phrase"
 )
 
 // serverTexts are the help texts of the orders for real servers.

@@ -17,9 +17,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/cluster"
-	"haven/cmd/version"
 	"haven/config"
 	"haven/control"
+	"haven/internal/version"
 	"haven/membership/invitation"
 )
 

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/cluster"
-	"haven/config/phrase"
 	"haven/control"
 	"haven/control/health"
+	"haven/internal/phrase"
 )
 
 func (c *cli) nodeCommand() *cobra.Command {

@@ -11,7 +11,7 @@ import (
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
-	"haven/process"
+	"haven/internal/process"
 )
 
 func (c *cli) renameCommand() *cobra.Command {

@@ -19,8 +19,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/cluster"
-	"haven/cmd/version"
 	"haven/config"
+	"haven/internal/version"
 )
 
 // commandFiles are the files of a report that hold the output of a command.

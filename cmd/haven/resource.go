@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/cluster"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 func (c *cli) resourceCommand() *cobra.Command {

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"haven/cmd/version"
 	"haven/control"
+	"haven/internal/version"
 )
 
 const rootText = `haven shows and controls a Haven cluster.

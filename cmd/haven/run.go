@@ -8,7 +8,7 @@ import (
 
 	"haven/cluster"
 	"haven/cmd/haven/supervisor"
-	"haven/cmd/instance"
+	"haven/internal/instance"
 )
 
 func (c *cli) runCommand() *cobra.Command {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/config/phrase"
 	"haven/control"
+	"haven/internal/phrase"
 )
 
 func (c *cli) statusCommand() *cobra.Command {

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"haven/cluster"
-	"haven/config/phrase"
 	"haven/control"
 	"haven/control/health"
+	"haven/internal/phrase"
 )
 
 // statusText renders haven status: a verdict, then the layout of crm_mon.

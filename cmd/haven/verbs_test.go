@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"haven/cluster"
-	"haven/cmd/version"
 	"haven/config"
 	"haven/config/key"
 	"haven/control"
 	"haven/control/health"
+	"haven/internal/version"
 )
 
 func TestLocate(t *testing.T) {

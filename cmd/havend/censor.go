@@ -11,7 +11,7 @@ import (
 	"haven/cluster"
 	"haven/config"
 	"haven/director/status"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // censor cleans the words of programs and servers where they enter the daemon's state or its log.

@@ -16,9 +16,9 @@ import (
 
 	"haven/cluster"
 	"haven/config"
-	"haven/config/heartbeat"
-	"haven/process"
-	"haven/process/atomicfile"
+	"haven/convert/heartbeat"
+	"haven/internal/atomicfile"
+	"haven/internal/process"
 )
 
 // fileInterval is how often the file is compared with the configuration in force, and a failed

@@ -16,7 +16,6 @@ import (
 	"haven/agents/database"
 	"haven/agents/systemd"
 	"haven/cluster"
-	"haven/cmd/version"
 	"haven/config"
 	"haven/control"
 	"haven/control/alerts"
@@ -24,13 +23,14 @@ import (
 	"haven/control/metrics"
 	"haven/fencing"
 	"haven/fencing/watchdog"
+	"haven/internal/process"
+	"haven/internal/version"
 	"haven/membership"
 	"haven/membership/invitation"
 	"haven/membership/ping"
 	"haven/membership/rotation"
 	"haven/membership/rpc"
 	"haven/membership/store"
-	"haven/process"
 	"haven/resources"
 )
 

@@ -14,14 +14,14 @@ import (
 
 	"haven/agents/standard"
 	"haven/cluster"
-	"haven/cmd/version"
 	"haven/config"
 	"haven/control"
 	"haven/control/doctor"
 	"haven/control/health"
+	"haven/internal/safefile"
+	"haven/internal/version"
 	"haven/membership"
 	"haven/membership/rpc"
-	"haven/process/safefile"
 	"haven/resources"
 )
 

@@ -16,8 +16,8 @@ import (
 	"haven/director"
 	"haven/director/ipvs"
 	"haven/director/status"
-	"haven/process"
-	"haven/process/safefile"
+	"haven/internal/process"
+	"haven/internal/safefile"
 	"haven/resources"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"haven/cluster"
+	"haven/internal/process"
 	"haven/membership/store"
-	"haven/process"
 )
 
 const (

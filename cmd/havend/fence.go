@@ -7,8 +7,8 @@ import (
 	"haven/cluster"
 	"haven/config"
 	"haven/fencing"
+	"haven/internal/process"
 	"haven/membership"
-	"haven/process"
 	"haven/resources"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"haven/cluster"
 	"haven/control/health"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // record adds what the status has shown to the history and the alerts. The log has the causes already.

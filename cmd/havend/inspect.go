@@ -11,8 +11,8 @@ import (
 
 	"haven/cluster"
 	"haven/config"
+	"haven/internal/process"
 	"haven/membership/rpc"
-	"haven/process"
 )
 
 // inspection is the part of a new configuration that only each node can check for itself.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"haven/cmd/instance"
+	"haven/internal/instance"
 )
 
 // locate fills in the flags that were not given, from the daemon's instance.

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"haven/cluster"
-	"haven/cmd/version"
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
+	"haven/internal/version"
 	"haven/membership/invitation"
 	"haven/membership/rpc"
 )

@@ -6,9 +6,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"haven/config/heartbeat"
 	"haven/config/key"
-	"haven/process/atomicfile"
+	"haven/convert/heartbeat"
+	"haven/internal/atomicfile"
 )
 
 func (s *settings) keyFile() string {

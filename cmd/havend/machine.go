@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/config/heartbeat"
 	"haven/control/health"
-	"haven/network"
+	"haven/convert/heartbeat"
+	"haven/internal/network"
 )
 
 // otherHostName returns this machine's name if that is none of the node's, and "" if it does

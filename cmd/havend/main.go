@@ -13,9 +13,9 @@ import (
 	"os/signal"
 	"syscall"
 
-	"haven/cmd/instance"
-	"haven/cmd/version"
 	"haven/config"
+	"haven/internal/instance"
+	"haven/internal/version"
 )
 
 // Exit codes as in sysexits(3), so that a supervisor knows when a restart is useless.

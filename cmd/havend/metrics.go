@@ -5,10 +5,10 @@ import (
 
 	"haven/checks"
 	"haven/cluster"
-	"haven/cmd/version"
 	"haven/control"
 	"haven/control/health"
 	"haven/control/metrics"
+	"haven/internal/version"
 )
 
 func (d *daemon) makeMetrics() {

@@ -11,9 +11,9 @@ import (
 	"haven/config"
 	"haven/control"
 	"haven/control/page"
+	"haven/internal/process"
 	"haven/membership"
 	"haven/membership/ping"
-	"haven/process"
 )
 
 // part is a component of the daemon that runs concurrently with the loop.

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"haven/control"
+	"haven/internal/atomicfile"
 	"haven/membership/store"
-	"haven/process/atomicfile"
 )
 
 func (s *settings) removedFile() string { return filepath.Join(s.stateDir, control.RemovedFile) }

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // A daemon at rest only exchanges heartbeats. With several processors, Go's runtime wakes a second thread whenever

@@ -9,8 +9,8 @@ import (
 	"syscall"
 
 	"haven/config"
-	"haven/process/atomicfile"
-	"haven/process/safefile"
+	"haven/internal/atomicfile"
+	"haven/internal/safefile"
 )
 
 // replaceConfig atomically replaces the file by text, and saves the old content as FILE.old. It

@@ -12,9 +12,9 @@ import (
 	"haven/cluster"
 	"haven/control"
 	"haven/control/health"
+	"haven/internal/process"
 	"haven/membership/rotation"
 	"haven/membership/rpc"
-	"haven/process"
 )
 
 // drainTime lets the packets arrive that were sent with the old key.

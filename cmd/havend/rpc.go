@@ -1,7 +1,7 @@
 package main
 
 import (
-	"haven/cmd/version"
+	"haven/internal/version"
 	"haven/membership/rpc"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"haven/control"
+	"haven/internal/process"
 	"haven/membership/rpc"
-	"haven/process"
 )
 
 // A witness may be stolen. What it answers is shown, and decides nothing.

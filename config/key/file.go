@@ -10,8 +10,8 @@ import (
 	"slices"
 	"syscall"
 
-	"haven/process/atomicfile"
-	"haven/process/safefile"
+	"haven/internal/atomicfile"
+	"haven/internal/safefile"
 )
 
 // maxKeys is far more than a key rotation needs.

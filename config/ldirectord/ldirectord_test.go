@@ -21,8 +21,8 @@ import (
 
 	"haven/checks"
 	"haven/config"
-	"haven/config/internal/golden"
-	"haven/process"
+	"haven/internal/process"
+	"haven/test/golden"
 )
 
 // hosts is a resolver that knows some names.

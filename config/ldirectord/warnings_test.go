@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"haven/config"
-	"haven/config/internal/noneignored"
+	"haven/test/noneignored"
 )
 
 // TestNoWordIsIgnored: `haven convert ldirectord` drops no directive or value silently.

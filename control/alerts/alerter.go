@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // maxActive limits the conditions that are remembered. It exceeds the servers

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Limits of a dispatcher.

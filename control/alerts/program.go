@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // program runs the program of an alert once for each event.

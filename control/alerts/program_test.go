@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 	"haven/resources"
 )
 

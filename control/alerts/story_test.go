@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"haven/cluster"
-	"haven/cluster/simulation"
+	"haven/test/simulation"
 )
 
 // alerting is a core whose notices go to Notices, as in the daemon.

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"haven/config/phrase"
 	"haven/control"
 	"haven/control/health"
+	"haven/internal/phrase"
 )
 
 // comparison is a fact that must be equal on all nodes, or must differ.

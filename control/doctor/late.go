@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/config"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // Pause is a time in which the daemon was not scheduled.

@@ -13,8 +13,8 @@ import (
 
 	"haven/config"
 	"haven/control/health"
-	"haven/network"
-	"haven/process"
+	"haven/internal/network"
+	"haven/internal/process"
 )
 
 // Machine is the machine under diagnosis.

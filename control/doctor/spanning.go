@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"haven/config/phrase"
 	"haven/control"
 	"haven/control/health"
+	"haven/internal/phrase"
 )
 
 const deafAtBoot = "a booting node hears no other node at first, and declares them dead"

@@ -7,7 +7,7 @@ import (
 
 	"haven/cluster"
 	"haven/cluster/placement"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // linked returns the groups that one of the given ones leads to, directly or through others.

@@ -10,7 +10,7 @@ import (
 	"haven/cluster/placement"
 	"haven/cluster/replication"
 	"haven/config"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // lagLimit is the lag at which a synchronous replica is a problem. It has every write, but must apply

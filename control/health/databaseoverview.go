@@ -8,7 +8,7 @@ import (
 	"haven/cluster"
 	"haven/cluster/replication"
 	"haven/config"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // Database is the overview of a replicated database that the command line, the page and the metrics

@@ -8,7 +8,7 @@ import (
 	"haven/cluster"
 	"haven/cluster/placement"
 	"haven/cluster/replication"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // Goal tracks the state that an order should reach. It is not safe for concurrent use.

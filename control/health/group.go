@@ -9,7 +9,7 @@ import (
 
 	"haven/cluster"
 	"haven/cluster/placement"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 func (a *assessment) group(g cluster.GroupStatus) {

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"haven/cluster"
-	"haven/config/phrase"
 	"haven/director/status"
+	"haven/internal/phrase"
 )
 
 // Level is a severity. Its values are the exit codes of a Nagios plugin, and of `haven status -s`.

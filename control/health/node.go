@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"haven/cluster"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // NodeState describes a node for display. It returns "" for a node that is simply online.

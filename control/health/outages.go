@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"haven/cluster"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // Outages follows the status and tells when groups start and stop to run, on whichever node. The

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"haven/cluster"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // NotFormed reports whether there has never been a cluster, as far as the node

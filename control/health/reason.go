@@ -7,7 +7,7 @@ import (
 
 	"haven/cluster"
 	"haven/cluster/placement"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // whyNotAsWanted explains why a group is not in its wanted state: by a resource's error, or else by the

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"haven/cluster"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // shortages reports the nodes that cannot run their agents. It is critical if a group is down and

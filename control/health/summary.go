@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"haven/cluster"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 func summary(s cluster.Status, problems []Problem) string {

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"haven/cluster"
-	"haven/config/phrase"
 	"haven/control"
+	"haven/internal/phrase"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 	"haven/cluster"
 	"haven/cluster/placement"
 	"haven/cluster/replication"
-	"haven/config/phrase"
 	"haven/control"
 	"haven/control/health"
+	"haven/internal/phrase"
 )
 
 // column is a node that can run groups.

@@ -16,9 +16,9 @@ import (
 	"sync"
 	"time"
 
-	"haven/config/phrase"
 	"haven/control"
 	"haven/director/status"
+	"haven/internal/phrase"
 )
 
 const (

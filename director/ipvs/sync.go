@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/network"
+	"haven/internal/network"
 )
 
 var roles = []Role{Master, Backup}

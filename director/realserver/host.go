@@ -27,7 +27,7 @@ import (
 	"slices"
 	"strings"
 
-	"haven/network"
+	"haven/internal/network"
 )
 
 // Host manages lo in the network namespace of the

@@ -14,7 +14,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"haven/network"
+	"haven/internal/network"
 	"haven/test/namespace"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/network"
+	"haven/internal/network"
 )
 
 // The name and the index of lo, in every network namespace.

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/process/atomicfile"
+	"haven/internal/atomicfile"
 )
 
 // state records the claims and the original settings.

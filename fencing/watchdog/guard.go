@@ -9,7 +9,7 @@ import (
 
 	"haven/cluster"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // GuardOptions configures a Guard. All fields are required.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"haven/cluster"
-	"haven/process/atomicfile"
+	"haven/internal/atomicfile"
 )
 
 // Mark is the file under /run/haven that tells a restarted daemon that the

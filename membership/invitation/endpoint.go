@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"haven/config"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 )
 
 // noticeNAT marks a witness whose address, the given one or else the one that the host sees, is not its machine's.

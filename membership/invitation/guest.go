@@ -16,7 +16,7 @@ import (
 
 	"haven/config"
 	"haven/config/key"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Guest is a machine that wants to be a node.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"haven/cluster"
-	"haven/membership/ping/echo"
+	"haven/internal/echo"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/config/phrase"
+	"haven/internal/phrase"
 	"haven/test/lab/testcluster"
 )
 

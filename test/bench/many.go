@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"haven/cluster"
-	"haven/config/phrase"
+	"haven/internal/phrase"
 	"haven/test/lab"
 	"haven/test/lab/testcluster"
 )

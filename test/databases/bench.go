@@ -8,7 +8,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // measurement is a row of the benchmark.

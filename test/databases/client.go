@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"haven/process"
+	"haven/internal/process"
 	"haven/test/lab/nspawn"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/process"
+	"haven/internal/process"
 	"haven/test/lab/nspawn"
 	"haven/test/scenario"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // turn is one fault being played. After the first error its steps do nothing, so a fault reads as a list of them.

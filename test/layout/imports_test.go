@@ -29,9 +29,9 @@ var mayImport = map[string][]string{
 	"cluster/replication":   {"config"},
 	"process":               {},
 	"network":               {},
-	"cmd/version":           {},
-	"cmd/instance":          {},
-	"membership":            {"config", "cluster", "process", "membership/ping/echo", "network"},
+	"internal/version":      {},
+	"internal/instance":     {},
+	"membership":            {"config", "cluster", "process", "internal/echo", "network"},
 	"agents":                {"config", "cluster/replication", "process", "network", "director/ipvs", "director/realserver"},
 	"resources":             {"config", "cluster", "agents", "checks", "network", "process"},
 	"fencing":               {"config", "cluster", "process"},
@@ -45,26 +45,26 @@ var mayImport = map[string][]string{
 	"control/page":          {"config", "cluster", "cluster/placement", "cluster/replication", "control", "control/health", "director/status"},
 	"cmd/haven/drill":       {"config", "cluster", "control", "control/health"},
 	"cmd/haven/drbdhandler": {"config", "cluster", "agents", "process", "control", "control/health"},
-	"cmd/haven/supervisor":  {"cluster", "cmd/instance", "control", "process"},
+	"cmd/haven/supervisor":  {"cluster", "internal/instance", "control", "process"},
 	"membership/rotation":   {"config"},
 	"membership/rpc":        {},
 	"control/doctor":        {"config", "process", "control", "control/health", "network"},
 	// The director's subpackages import neither each other nor cluster.
-	"checks":              {"config", "process", "membership/ping/echo", "network"},
+	"checks":              {"config", "process", "internal/echo", "network"},
 	"director/ipvs":       {"config", "network"},
 	"director/realserver": {"process", "network"},
 	// The CLI shows server health without linking the database and LDAP clients of
 	// checks.
 	"director/status": {"config"},
 	// checks also uses the ping sockets, so they must not depend on cluster.
-	"membership/ping/echo": {},
+	"internal/echo": {},
 	// Only haven has these converters; see TestDaemonHasNoConverters.
-	"config/keepalived": {"config", "process", "network"},
-	"config/pacemaker":  {"config", "process", "agents"},
-	"cmd/haven": {"config", "config/keepalived", "config/pacemaker", "cluster", "cluster/placement", "cluster/replication",
+	"convert/keepalived": {"config", "process", "network"},
+	"convert/pacemaker":  {"config", "process", "agents"},
+	"cmd/haven": {"config", "convert/keepalived", "convert/pacemaker", "cluster", "cluster/placement", "cluster/replication",
 		"agents", "process", "resources", "fencing",
 		"director/realserver", "control", "control/health", "director/status", "control/doctor",
-		"membership/invitation", "cmd/version", "cmd/instance", "cmd/haven/drill", "cmd/haven/drbdhandler", "cmd/haven/supervisor", "network"},
+		"membership/invitation", "internal/version", "internal/instance", "cmd/haven/drill", "cmd/haven/drbdhandler", "cmd/haven/supervisor", "network"},
 }
 
 // unruled lists the directories that may import any part: havend wires the parts together,
@@ -172,7 +172,7 @@ func TestDaemonHasNoConverters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"haven/config/keepalived", "haven/config/pacemaker", "mvdan.cc/sh"} {
+	for _, name := range []string{"haven/convert/keepalived", "haven/convert/pacemaker", "mvdan.cc/sh"} {
 		if strings.Contains(string(linked), name) {
 			t.Errorf("havend links %s", name)
 		}

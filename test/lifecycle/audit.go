@@ -11,7 +11,7 @@ import (
 
 	"haven/cluster"
 	"haven/control"
-	"haven/process"
+	"haven/internal/process"
 	"haven/test/remedy"
 )
 

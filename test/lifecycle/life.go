@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"haven/process"
+	"haven/internal/process"
 	"haven/test/lab/namespaces"
 	"haven/test/scenario"
 )

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // sampling is how often the kernels are asked for their addresses.

@@ -8,7 +8,7 @@ import (
 
 	"haven/cluster"
 	"haven/control"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // rename gives a member another name, perhaps reboots it, and gives it its own again: the audit knows nodes by

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // step is something that happens to a cluster. To add one, add a row to steps.

@@ -3,7 +3,7 @@
 // version, and reads them in tests whose names begin with TestPinned.
 //
 // What a sample has must stay; what is added passes. If such a test fails, mend the code: the samples of a released
-// version never change. `make pin` writes those of the version in cmd/version/VERSION, as far as they are new.
+// version never change. `make pin` writes those of the version in internal/version/VERSION, as far as they are new.
 package pinned
 
 import (
@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cmd/version"
+	"haven/internal/version"
 )
 
 // Writing reports whether `make pin` runs the test.

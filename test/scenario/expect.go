@@ -12,7 +12,7 @@ import (
 
 	"haven/cluster"
 	"haven/control"
-	"haven/process"
+	"haven/internal/process"
 )
 
 const (

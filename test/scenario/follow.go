@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // followStep does what `haven convert` has printed on standard error.

@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"haven/config/changeover"
+	"haven/convert/changeover"
 )
 
 // What a plan prints is what follow does.

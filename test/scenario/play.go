@@ -14,7 +14,7 @@ import (
 
 	"haven/config"
 	"haven/config/key"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Programs holds the files that are installed on nodes and witnesses.

@@ -10,7 +10,7 @@ import (
 	"runtime/debug"
 	"strings"
 
-	"haven/cluster/simulation"
+	"haven/test/simulation"
 )
 
 func main() {

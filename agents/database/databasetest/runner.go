@@ -8,7 +8,7 @@ import (
 	"strings"
 	"syscall"
 
-	"haven/process"
+	"haven/internal/process"
 )
 
 // runner is a process.Runner for a server's tools.

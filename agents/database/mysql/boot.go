@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"haven/agents/database"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Boot implements database.Server.

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"haven/agents/database"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Copy implements database.Server. It loads a dump of one snapshot, which needs no program on the primary's node and does not stop its writes.

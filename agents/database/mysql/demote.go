@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"haven/agents/database"
-	"haven/process"
+	"haven/internal/process"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"haven/agents/database"
 	"haven/cluster/replication"
-	"haven/process"
-	"haven/process/atomicfile"
+	"haven/internal/atomicfile"
+	"haven/internal/process"
 )
 
 // lastConnect is what a replica knew when it last connected to its primary.

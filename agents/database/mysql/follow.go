@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"haven/agents/database"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // source is a primary as a replica finds it.

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"haven/agents/database"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // loginFile may have the administrator's password, as for the server's own client.

@@ -11,7 +11,7 @@ import (
 
 	"haven/agents/database"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Promote implements database.Server. A former primary that still runs needs no waiting: no replica acknowledges its commits.

@@ -15,7 +15,7 @@ import (
 	driver "github.com/go-sql-driver/mysql"
 
 	"haven/agents/database"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // The servers' error numbers.

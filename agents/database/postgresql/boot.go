@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"haven/agents/database"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // errClosed means that a standby has replayed its WAL and still lets nobody in. It then waits for

@@ -12,7 +12,7 @@ import (
 	"haven/agents/database"
 	"haven/agents/database/databasetest"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 type node = databasetest.Node

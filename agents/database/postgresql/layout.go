@@ -12,7 +12,7 @@ import (
 	"strconv"
 
 	"haven/agents/database"
-	"haven/process"
+	"haven/internal/process"
 )
 
 const (

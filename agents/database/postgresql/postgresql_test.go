@@ -15,7 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"haven/agents/database/databasetest"
-	"haven/process"
+	"haven/internal/process"
 	"haven/test/machine"
 )
 

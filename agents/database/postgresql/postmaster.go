@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"haven/agents/database"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // postmaster is a server's main process, as postmaster.pid describes it (pidfile.h).

@@ -9,7 +9,7 @@ import (
 
 	"haven/agents/database"
 	"haven/config"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // Promote implements database.Server. A former primary that still runs has lost its replicas, so contested changes nothing.

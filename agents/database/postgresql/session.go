@@ -15,7 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"haven/agents/database"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // ownName is the application_name of Haven's own connections. No node has a name with a space.

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"haven/agents/database"
-	"haven/process"
+	"haven/internal/process"
 	"haven/test/machine"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"haven/agents/database"
 	"haven/cluster/replication"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // How long the steps of a shutdown may take. Tests allow more.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"haven/agents/database"
-	"haven/network/resp"
+	"haven/internal/resp"
 )
 
 // client is a connection to a server. It ends with the context in which it was made.

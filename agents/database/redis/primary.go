@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"haven/agents/database"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // The fence: a primary refuses writes once no replica has answered for more than maxSilence seconds.

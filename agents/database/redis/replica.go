@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"haven/agents/database"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // endpoint returns where a node's server listens.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"haven/agents/drbd"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // recorded fakes drbdadm and drbdsetup. nine is a recorded status of DRBD 9.

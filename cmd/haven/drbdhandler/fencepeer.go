@@ -12,7 +12,7 @@ import (
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
-	"haven/process"
+	"haven/internal/process"
 )
 
 // DefaultTimeout is the usual limit for FencePeer. It is shorter than the timeout of the start that

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"haven/cluster"
-	"haven/config/phrase"
 	"haven/control"
 	"haven/control/health"
+	"haven/internal/phrase"
 )
 
 // run is a drill in progress.

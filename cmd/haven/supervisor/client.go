@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/cmd/instance"
 	"haven/control"
-	"haven/process"
+	"haven/internal/instance"
+	"haven/internal/process"
 )
 
 // waitTime is how long Start, Stop and Restart wait for the daemon at most.

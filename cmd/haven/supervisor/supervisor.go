@@ -21,7 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/cluster"
-	"haven/cmd/instance"
+	"haven/internal/instance"
 )
 
 // Other commands tell the supervisor by signals to start and to stop the daemon. They find it by a record

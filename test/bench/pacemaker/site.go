@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"haven/process"
+	"haven/internal/process"
 	"haven/test/lab/nspawn"
 )
 

@@ -20,7 +20,7 @@ import (
 	"haven/config"
 	"haven/config/key"
 	"haven/control"
-	"haven/process/atomicfile"
+	"haven/internal/atomicfile"
 	"haven/test/lab"
 )
 

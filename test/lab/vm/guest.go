@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/process/atomicfile"
+	"haven/internal/atomicfile"
 )
 
 // Inside a machine.

@@ -1,0 +1,179 @@
+package changeover
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"haven/config"
+	"haven/internal/phrase"
+	"haven/internal/process"
+)
+
+// Address is an address of a group.
+type Address struct {
+	IP   netip.Addr // without a zone
+	Bits int        // of its network; 0: not written
+}
+
+// Addresses returns the addresses of a group.
+func Addresses(g *config.Group) []Address {
+	var all []Address
+	for _, r := range g.Resources {
+		ip, ok := r.ServiceAddress()
+		if !ok {
+			continue
+		}
+		mask := r.Params["cidr_netmask"]
+		for _, word := range append([]string{r.Params["ip"], r.Params["ipv6addr"]}, r.Args...) {
+			if fields := strings.Split(word, "/"); len(fields) > 1 {
+				mask = cmp.Or(mask, fields[1])
+			} else if value, ok := strings.CutPrefix(word, "cidr_netmask="); ok {
+				mask = value
+			}
+		}
+		bits, err := strconv.Atoi(mask)
+		if err != nil {
+			bits, _ = net.IPMask(net.ParseIP(mask).To4()).Size()
+		}
+		all = append(all, Address{ip.WithZone(""), bits})
+	}
+	return all
+}
+
+// resolveTimeout limits all look-ups of names together.
+const resolveTimeout = 3 * time.Second
+
+// findAddresses gives each node an address on each link. The first of these that knows one counts: the
+// operator, the files, for the first link this machine's interfaces and the resolver. The rest are examples.
+func (c *Conversion) findAddresses(ctx context.Context, site Site) {
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
+	nodes, links := c.Cluster.Nodes, 1
+	for _, n := range nodes {
+		links = max(links, len(n.Addresses), len(site.Addresses[n.Name]))
+	}
+	for i := range nodes {
+		n := &nodes[i]
+		if !n.Witness || len(n.Addresses) == 0 { // a witness need not be on every link
+			n.Addresses = append(n.Addresses, make([]string, links-len(n.Addresses))...)
+		}
+		copy(n.Addresses, site.Addresses[n.Name])
+	}
+	// This machine comes last: of its interfaces, the one that leads to the others is meant.
+	for _, local := range []bool{false, true} {
+		for i, n := range nodes {
+			if n.Addresses[0] == "" && local == (n.Name == site.Node) {
+				nodes[i].Addresses[0] = c.choose(site.candidates(ctx, n.Name), site.Own)
+			}
+		}
+	}
+	var unknown, hints []string
+	for i, n := range nodes {
+		if !slices.Contains(n.Addresses, "") {
+			continue
+		}
+		unknown = append(unknown, n.Name)
+		for link, a := range n.Addresses {
+			hints = append(hints, process.Quote("--address", n.Name+"="+cmp.Or(a, "ADDRESS")))
+			if a == "" {
+				nodes[i].Addresses[link] = c.example(link)
+			}
+		}
+	}
+	if len(unknown) > 0 {
+		c.Warnings = append(c.Warnings, config.Problem{
+			What: fmt.Sprintf("neither the files nor this machine tell all addresses of %s: [nodes] has examples", phrase.And(unknown)),
+			Fix:  "replace them, or convert again with " + strings.Join(hints, " "),
+		})
+	}
+}
+
+// candidates returns the addresses that a node may have, the most likely first.
+func (s Site) candidates(ctx context.Context, node string) []netip.Addr {
+	var all []netip.Addr
+	if s.Resolve != nil {
+		resolved, _ := s.Resolve(ctx, node) // without an answer the address becomes an example
+		for _, a := range resolved {
+			all = append(all, a.Unmap())
+		}
+		slices.SortFunc(all, netip.Addr.Compare)
+	}
+	if node != s.Node {
+		return all
+	}
+	var own []netip.Addr
+	for _, p := range s.Own {
+		own = append(own, p.Addr())
+	}
+	return append(slices.DeleteFunc(all, func(a netip.Addr) bool { return !slices.Contains(own, a) }), own...)
+}
+
+// choose returns the best candidate for the first link, or "". It prefers the network of the other nodes, then that of a group.
+func (c *Conversion) choose(candidates []netip.Addr, networks []netip.Prefix) string {
+	others := c.link(0)
+	candidates = slices.DeleteFunc(candidates, func(a netip.Addr) bool {
+		return !a.IsGlobalUnicast() || c.uses(a) || len(others) > 0 && a.Is4() != others[0].Is4()
+	})
+	for _, near := range append(others, c.services()...) {
+		for _, a := range candidates {
+			if slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(near) && p.Contains(a) }) {
+				return a.String()
+			}
+		}
+	}
+	if len(candidates) == 0 {
+		return ""
+	}
+	return candidates[0].String()
+}
+
+// example returns a free address from the ranges for documentation (RFC 5737, RFC 3849).
+func (c *Conversion) example(link int) string {
+	a := netip.MustParseAddr([]string{"192.0.2.1", "198.51.100.1", "203.0.113.1"}[link%config.MaxLinks])
+	if others := c.link(link); len(others) > 0 && others[0].Is6() {
+		a = netip.MustParseAddr("2001:db8::1")
+	}
+	for c.uses(a) {
+		a = a.Next()
+	}
+	c.examples = append(c.examples, a.String())
+	return a.String()
+}
+
+// link returns the addresses of the nodes on a link, as far as they are known.
+func (c *Conversion) link(link int) []netip.Addr {
+	var known []netip.Addr
+	for _, n := range c.Cluster.Nodes {
+		if link >= len(n.Addresses) {
+			continue
+		}
+		if a, err := netip.ParseAddr(n.Addresses[link]); err == nil {
+			known = append(known, a)
+		}
+	}
+	return known
+}
+
+// services returns the addresses of all groups.
+func (c *Conversion) services() []netip.Addr {
+	var all []netip.Addr
+	for i := range c.Cluster.Groups {
+		for _, a := range Addresses(&c.Cluster.Groups[i]) {
+			all = append(all, a.IP)
+		}
+	}
+	return all
+}
+
+// uses reports whether a node or a group has the address.
+func (c *Conversion) uses(a netip.Addr) bool {
+	return slices.Contains(c.services(), a) ||
+		slices.ContainsFunc(c.Cluster.Nodes, func(n config.Node) bool { return slices.Contains(n.Addresses, a.String()) })
+}

@@ -1,0 +1,74 @@
+package changeover
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"haven/config"
+	"haven/internal/phrase"
+)
+
+// Plan is what an operator does to change a running cluster over to Haven. It works whichever node
+// owns a group, and is safe however long the operator pauses between two steps.
+type Plan struct {
+	Steps []Step `json:"steps"`
+	Back  []Step `json:"back"` // from Haven to the old program, after all of Steps
+}
+
+// Step is done on all of its nodes, in any order, before the next step begins.
+type Step struct {
+	Why   string   `json:"why"`             // one or two short sentences, with full stops
+	Nodes []string `json:"nodes,omitempty"` // none: the machine that has converted the files
+	// Commands are lines for root's sh. Each succeeds if all is well, and none depends on the shell of
+	// another. A step without commands is work by hand, which Why describes.
+	Commands []string `json:"commands,omitempty"`
+	Cost     string   `json:"cost,omitempty"` // what clients notice, or what is at risk meanwhile; empty: nothing
+
+	awaitsAdoption bool
+}
+
+// String returns the plan for people. Only commands are indented by six spaces.
+func (p Plan) String() string {
+	var b strings.Builder
+	list := func(title string, steps []Step) {
+		if len(steps) > 0 {
+			fmt.Fprintf(&b, "\n%s\n", title)
+		}
+		for i, s := range steps {
+			where := "this machine"
+			if len(s.Nodes) > 0 {
+				where = phrase.And(s.Nodes)
+			}
+			fmt.Fprintf(&b, "\n%2d. On %s: %s\n", i+1, where, s.Why)
+			for _, command := range s.Commands {
+				fmt.Fprintf(&b, "      %s\n", command)
+			}
+			if s.Cost != "" {
+				fmt.Fprintf(&b, "    Cost: %s\n", s.Cost)
+			}
+		}
+	}
+	list("The plan for the day. Work as root, and finish each step on all its nodes before the next.\n"+
+		"If a command fails, do not go on: fix the cause and repeat the command, or take the way back from its first step.", p.Steps)
+	list("The way back:", p.Back)
+	return b.String()
+}
+
+// Nodes returns the names of all nodes.
+func Nodes(c *config.Cluster) []string {
+	var names []string
+	for _, n := range c.Nodes {
+		names = append(names, n.Name)
+	}
+	return names
+}
+
+// First returns the name of the first node that is no witness, for a step that any one node can do.
+func First(c *config.Cluster) []string {
+	i := slices.IndexFunc(c.Nodes, func(n config.Node) bool { return !n.Witness })
+	if i < 0 {
+		return nil
+	}
+	return []string{c.Nodes[i].Name}
+}

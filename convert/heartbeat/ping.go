@@ -1,0 +1,136 @@
+package heartbeat
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/config"
+	"haven/convert/changeover"
+)
+
+// pingNode is what ipfail counts as one: a host of ping or ping6, or a whole ping_group.
+type pingNode struct {
+	name  string
+	hosts []string
+	ipv6  bool
+	place config.Place
+}
+
+// addPing is the setter of ping and ping6.
+func addPing(ipv6 bool) setter {
+	return func(cf *haCF, args []string, p config.Place) error {
+		cf.pings = append(cf.pings, pingNode{args[0], args, ipv6, p})
+		return nil
+	}
+}
+
+// addPingGroup is the setter of ping_group. One answer from the group is enough.
+func addPingGroup(cf *haCF, args []string, p config.Place) error {
+	if len(args) < 2 {
+		return fmt.Errorf("it needs a name and hosts")
+	}
+	cf.pings = append(cf.pings, pingNode{args[0], args[1:], false, p})
+	return nil
+}
+
+// ipfail gives all groups a check of weight 1 for each ping node, so that they run where the most
+// answer. The nodes' addresses must already be known.
+func (cf *haCF) ipfail(ctx context.Context, c *config.Cluster, network Network) {
+	switch {
+	case !cf.runsIpfail && len(cf.pings) == 0:
+		return
+	case len(cf.pings) == 0:
+		cf.idle(cf.places["ipfail"], "ipfail", "there is no ping node")
+		return
+	case !cf.runsIpfail || cf.legacy:
+		for _, n := range cf.pings {
+			cf.idle(n.place, "ping "+n.name, "as in Heartbeat, ping nodes move groups only with ipfail, and with auto_failback on or off")
+		}
+		return
+	}
+	var needs []config.Need
+	for _, n := range cf.pings {
+		addresses := cf.pingAddresses(ctx, c, n, network)
+		if len(addresses) == 0 {
+			continue
+		}
+		name := changeover.Name("ping-" + strings.ToLower(strings.ReplaceAll(n.name, ".", "-"))) // TOML would need quotes for a dot
+		name = changeover.Unique(name, func(name string) bool { _, taken := c.ServiceCheck(name); return taken })
+		check := config.ServiceCheck{Name: name, HealthCheck: cf.pingCheck(), Line: n.place.Line}
+		if len(addresses) == 1 {
+			check.Address = addresses[0]
+		} else {
+			check.Addresses = addresses
+		}
+		cf.places["checks "+check.Name] = n.place
+		c.Checks, needs = append(c.Checks, check), append(needs, config.Need{Check: check.Name, Weight: 1})
+	}
+	for i := range c.Groups {
+		c.Groups[i].Needs, c.Groups[i].MoveByWeight = needs, len(needs) > 0
+	}
+}
+
+// pingCheck returns a check that fails after deadping without an answer. It probes once in a keepalive,
+// but not faster than a distant host can answer.
+func (cf *haCF) pingCheck() config.HealthCheck {
+	dead := cmp.Or(cf.deadping, cf.deadtime)
+	interval := max(min(max(cf.keepalive, time.Second), dead/2), dead/1000, 100*time.Millisecond).Round(time.Millisecond)
+	return config.HealthCheck{
+		Type: config.CheckPing, Interval: interval, Timeout: min(interval*4/5, 5*time.Second).Round(time.Millisecond),
+		Fall: min(int((dead+interval-1)/interval), 1000), Rise: 1,
+	}
+}
+
+// pingAddresses resolves the hosts of a ping node. It leaves out those of the cluster itself, which say
+// nothing about a node's way to the clients.
+func (cf *haCF) pingAddresses(ctx context.Context, c *config.Cluster, n pingNode, network Network) (all []netip.Addr) {
+	for _, host := range n.hosts {
+		place := n.place.On(host)
+		addr, err := netip.ParseAddr(host)
+		if err != nil {
+			addr = lowest(ctx, network, host, n.ipv6)
+		}
+		switch own := owner(c, host, addr); {
+		case own != "":
+			cf.warn(place, fmt.Sprintf("ping: %s belongs to %s, so one node always reaches it: it does not count", host, own),
+				"a host outside the cluster, such as the router or an essential server")
+		case !addr.IsValid():
+			cf.unsupported(place, fmt.Sprintf("ping: the name %q has no address", host),
+				"an address instead of the name, or a line in /etc/hosts: ADDRESS "+host)
+		case !slices.Contains(all, addr):
+			all = append(all, addr)
+		}
+	}
+	return all
+}
+
+// lowest returns the lowest address of a name, so that all nodes pick the same; invalid if there is none.
+func lowest(ctx context.Context, network Network, name string, ipv6 bool) (low netip.Addr) {
+	all, _ := network.Resolve(ctx, strings.ToLower(name)) // the caller reports a name without an address
+	for _, a := range all {
+		if a = a.Unmap(); usable(a, ipv6) && (!low.IsValid() || a.Less(low)) {
+			low = a
+		}
+	}
+	return low
+}
+
+// owner names the node or group that has a host name or address, or returns "".
+func owner(c *config.Cluster, host string, addr netip.Addr) string {
+	for _, n := range c.Nodes {
+		if strings.EqualFold(n.Name, host) || slices.Contains(n.Addresses, addr.String()) {
+			return "the node " + n.Name
+		}
+	}
+	for _, g := range c.Groups {
+		if slices.ContainsFunc(g.Resources, func(r config.Resource) bool { a, ok := r.ServiceAddress(); return ok && a == addr }) {
+			return "the group " + g.Name
+		}
+	}
+	return ""
+}

@@ -1,0 +1,122 @@
+package heartbeat
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"haven/config"
+	"haven/convert/changeover"
+	"haven/internal/process"
+)
+
+// Heartbeat reads haresources anew for each start and stop. With an empty file it therefore ends in
+// order and releases nothing: it closes its watchdog and says goodbye, so the peer fences nobody.
+// SIGKILL would leave both to be feared.
+const (
+	resourcesFile    = "/etc/ha.d/haresources"
+	hideResources    = "mv -n " + resourcesFile + " " + resourcesFile + ".hidden && touch " + resourcesFile
+	restoreResources = "[ ! -e " + resourcesFile + ".hidden ] || mv " + resourcesFile + ".hidden " + resourcesFile
+)
+
+// plan returns the steps from a running Heartbeat to Haven, and back.
+func (cf *haCF) plan(c *config.Cluster) changeover.Plan {
+	all := changeover.Nodes(c)
+	stop := changeover.Step{Why: "Stop Heartbeat. The resources go on running. Then put its file back.", Nodes: all,
+		Commands: []string{"systemctl stop heartbeat", restoreResources}}
+	steps := []changeover.Step{{
+		Why: "Make sure that systemd spares the services when Heartbeat stops. If this fails, set KillMode=process with systemctl edit heartbeat.", Nodes: all,
+		Commands: []string{"systemctl show --property KillMode heartbeat | grep -E '=(process|none)$'"},
+	}, {
+		Why: "Give Heartbeat an empty haresources, so that it starts and stops nothing any more.", Nodes: all,
+		Commands: []string{"systemctl disable heartbeat", hideResources}, Cost: "Nothing fails over until Haven runs.",
+	}, stop}
+	if changeover.Uses(c, "ldirectord") {
+		steps = append(steps, changeover.Step{Why: "End ldirectord so that it leaves its table in the kernel. Haven takes that over.", Nodes: all,
+			Commands: []string{`for f in /run/ldirectord.*.pid; do [ ! -e "$f" ] || { kill -KILL "$(cat "$f")"; rm "$f"; }; done`},
+			Cost:     "Nobody checks the real servers until Haven runs."})
+	}
+	start, end := cf.units(all)
+	steps = slices.Concat(steps, start, cf.adopt(c))
+	if cf.runsDopd && changeover.Uses(c, "drbddisk") {
+		steps = append(steps, changeover.Step{Nodes: all,
+			Why:      "dopd has ended with Heartbeat. Replace drbd-peer-outdater in drbd.conf with " + drbdHandlers + ". This fails while it is there.",
+			Commands: []string{"! drbdadm dump all | grep peer-outdater", "drbdadm adjust all"}})
+	}
+	return changeover.Plan{Steps: steps, Back: back(c, end)}
+}
+
+// adopt returns the steps that start Haven. After hb_standby, Heartbeat left a group on the other node in spite of
+// auto_failback, until the preferred node joined anew. A move does the same, but can only be ordered after the adoption.
+func (cf *haCF) adopt(c *config.Cluster) []changeover.Step {
+	if !cf.failback || len(c.Groups) == 0 {
+		return changeover.Adopt(c)
+	}
+	const file, whole = changeover.ConfigFile, changeover.ConfigFile + ".failback"
+	meanwhile, all := *c, changeover.Nodes(c)
+	meanwhile.Groups = slices.Clone(c.Groups)
+	keep := changeover.Step{Nodes: changeover.First(c), Why: "Turn auto_failback on. A group that is not on its preferred node stays where it is, " +
+		"whatever the ping nodes say, until that node joins anew or you run haven resource clear GROUP."}
+	for i, g := range c.Groups {
+		meanwhile.Groups[i].AutoFailback = false
+		for _, node := range g.Nodes[1:] {
+			keep.Commands = append(keep.Commands,
+				fmt.Sprintf(`[ "$(haven resource locate %s | sed 's/.* //')" != %s ] || haven resource move %[1]s %[2]s --wait`,
+					process.Quote(g.Name), process.Quote(node)))
+		}
+	}
+	keep.Commands = append(keep.Commands, "haven configure apply --force "+whole)
+	return slices.Concat([]changeover.Step{{Why: "Turn auto_failback off for the moment, so that no group moves when Haven starts.", Nodes: all,
+		Commands: []string{"cp -pn " + file + " " + whole, "sed -i 's/auto_failback = true/auto_failback = false/' " + file}}},
+		changeover.Adopt(&meanwhile), []changeover.Step{keep, {Why: "Remove the copy.", Nodes: all, Commands: []string{"rm " + whole}}})
+}
+
+const drbdHandlers = `the handlers "haven drbd fence-peer" and "haven drbd unfence-peer" (/usr/share/doc/haven/how-to/drbd.md)`
+
+// back returns the way back. When all its nodes start together, Heartbeat starts each group on its preferred
+// node without a look at the others, so the group must be there already.
+func back(c *config.Cluster, endUnits []changeover.Step) []changeover.Step {
+	home := changeover.Step{Why: "Bring each group to its preferred node, or Heartbeat starts it a second time. " +
+		"If Haven does not run, skip the commands; if Heartbeat has ended too, stop a group that is elsewhere by hand.",
+		Nodes: changeover.First(c), Cost: "A group that is elsewhere moves, which ends its connections."}
+	var directors []changeover.Step
+	letGo := changeover.LetGo
+	for _, g := range c.Groups {
+		if slices.ContainsFunc(strings.Fields(g.Text)[1:], isIPaddr) {
+			letGo = changeover.LetGoAsAliases
+		}
+		home.Commands = append(home.Commands, fmt.Sprintf("haven resource move %s %s --wait", process.Quote(g.Name), process.Quote(g.Nodes[0])))
+		for _, r := range g.Resources {
+			if r.Agent == "ldirectord" {
+				directors = append(directors,
+					changeover.Step{Why: "Start ldirectord: Heartbeat starts nothing in a group that it finds running.", Nodes: g.Nodes[:1],
+						Commands: []string{process.Quote(slices.Concat([]string{"/etc/ha.d/resource.d/ldirectord"}, r.Args, []string{"start"})...)}})
+			}
+		}
+	}
+	steps := slices.Concat([]changeover.Step{home}, letGo(c), endUnits, directors, []changeover.Step{
+		{Why: "Make sure that Heartbeat has its file.", Nodes: changeover.Nodes(c), Commands: []string{restoreResources}},
+		changeover.AtOnce(c, "Start Heartbeat on all nodes at once, so that none goes on alone. It keeps what runs.", "systemctl enable --now heartbeat"),
+	})
+	return slices.DeleteFunc(steps, func(s changeover.Step) bool { return len(s.Commands) == 0 })
+}
+
+// isIPaddr reports whether Heartbeat gives a word to its script IPaddr, as it does a bare address.
+func isIPaddr(word string) bool {
+	r, _ := config.ParseWord(word)
+	return r.Agent == "IPaddr" || r.Agent == "IPaddr2" && !strings.HasPrefix(word, "IPaddr2")
+}
+
+// units returns the steps that start and end a systemd unit for each respawn line.
+func (cf *haCF) units(nodes []string) (start, end []changeover.Step) {
+	for i, r := range cf.respawns {
+		name := fmt.Sprintf("respawn-%d-%s.service", i+1, changeover.Name(path.Base(r.command[0])))
+		start = append(start, changeover.Step{Why: "Let systemd keep " + r.command[0] + " running, as Heartbeat did.", Nodes: nodes,
+			Commands: []string{`printf '%s\n' ` + process.Quote(r.unit()...) + " >/etc/systemd/system/" + name, "systemctl enable --now " + name},
+			Cost:     "It has ended with Heartbeat, and starts anew."})
+		end = append(end, changeover.Step{Why: "Leave " + r.command[0] + " to Heartbeat again.", Nodes: nodes,
+			Commands: []string{"systemctl disable --now " + name}})
+	}
+	return start, end
+}

@@ -1,0 +1,253 @@
+package keepalived
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/config"
+	"haven/convert/changeover"
+)
+
+// router is a vrrp_instance with its counterparts on the other nodes.
+type router []*instance
+
+// group is a set of routers that move together: a vrrp_sync_group, or one router.
+type group struct {
+	name    string
+	routers []router
+	words   []string // directors that belong to its addresses
+
+	services []string   // that notify scripts have started, and that are in the line now
+	inLine   []*tracker // the checks of those
+}
+
+// on returns the group's instances on a node.
+func (g *group) on(node string) []*instance {
+	return slices.DeleteFunc(slices.Concat(g.routers...), func(i *instance) bool { return i.node != node })
+}
+
+// groups matches the nodes' instances with each other and groups those that move together.
+func (r *reader) groups(nodes []*node) []*group {
+	var routers []router
+	for _, n := range nodes {
+		fresh := len(routers) // this file's new routers start at this index
+		for _, i := range n.instances {
+			if at := r.counterpart(routers[:fresh], i); at >= 0 {
+				routers[at] = append(routers[at], i)
+			} else {
+				routers = append(routers, router{i})
+			}
+		}
+	}
+	var groups []*group
+	for _, each := range routers {
+		r.compare(each, len(nodes))
+		first := each[0]
+		if first.sync != "" {
+			if at := slices.IndexFunc(groups, func(g *group) bool { return g.routers[0][0].sync == first.sync }); at >= 0 {
+				groups[at].routers = append(groups[at].routers, each)
+				continue
+			}
+		}
+		g := &group{name: first.name, routers: []router{each}}
+		if first.sync != "" {
+			g.name = first.sync
+		}
+		g.name = changeover.Unique(g.name, func(name string) bool {
+			return slices.ContainsFunc(groups, func(other *group) bool { return other.name == name })
+		})
+		groups = append(groups, g)
+	}
+	return groups
+}
+
+// counterpart returns the index of the router that an instance belongs to, or -1. It matches by
+// virtual_router_id, then by name.
+func (r *reader) counterpart(routers []router, i *instance) int {
+	free := func(each router) bool { return each[len(each)-1].node != i.node }
+	same := func(each router) bool {
+		return free(each) && i.router != 0 && each[0].router == i.router && each[0].is6() == i.is6()
+	}
+	if at := slices.IndexFunc(routers, func(each router) bool { return same(each) && each[0].name == i.name }); at >= 0 {
+		return at
+	}
+	if at := slices.IndexFunc(routers, same); at >= 0 {
+		return at
+	}
+	at := slices.IndexFunc(routers, func(each router) bool { return free(each) && each[0].name == i.name })
+	if at >= 0 {
+		r.warn(i.place, fmt.Sprintf("vrrp_instance %s has another virtual_router_id on %s than on %s: both had the addresses",
+			i.name, i.node, routers[at][0].node), "")
+	}
+	return at
+}
+
+// compare warns about differences between the nodes.
+func (r *reader) compare(all router, nodes int) {
+	first := all[0]
+	if len(all) < nodes {
+		r.warn(first.place, fmt.Sprintf("vrrp_instance %s is not in the file of every node", first.name), "")
+	}
+	for _, i := range all[1:] {
+		if i.secret != first.secret {
+			r.warn(i.place, fmt.Sprintf("authentication of %s differs between %s and %s: both had the addresses", i.name, i.node, first.node), "")
+		}
+		if i.sync != first.sync {
+			r.warn(i.place, fmt.Sprintf("%s is not in the same vrrp_sync_group on %s and on %s: the one of %s is taken",
+				i.name, i.node, first.node, first.node), "")
+		}
+		for _, pair := range [][2]*instance{{first, i}, {i, first}} {
+			for _, a := range pair[0].addresses {
+				if counterpart(a, pair[0], pair[1].addresses) < 0 {
+					r.warn(a.place, fmt.Sprintf("%s has the address %s on %s and not on %s: the group has it on both",
+						i.name, a.id(), pair[0].node, pair[1].node), "")
+				}
+			}
+		}
+	}
+}
+
+// ranked returns the router's instances, highest priority first. Of equal ones, MASTER comes first.
+func (all router) ranked() router {
+	ranked := slices.Clone(all)
+	slices.SortStableFunc(ranked, func(a, b *instance) int {
+		first := map[bool]int{true: 1}
+		return cmp.Or(b.priority-a.priority, first[b.master]-first[a.master])
+	})
+	return ranked
+}
+
+func (all router) nodes() []string {
+	var names []string
+	for _, i := range all {
+		names = append(names, i.node)
+	}
+	return names
+}
+
+// counterpart returns the index of an instance's address among those of other nodes, or -1. A link-local
+// address on an interface of another name is the same one, unless the instance has it on both.
+func counterpart(a address, i *instance, others []address) int {
+	is := func(a address) func(address) bool { return func(b address) bool { return a.id() == b.id() } }
+	if at := slices.IndexFunc(others, is(a)); at >= 0 {
+		return at
+	}
+	return slices.IndexFunc(others, func(b address) bool { return a.ip == b.ip && !slices.ContainsFunc(i.addresses, is(b)) })
+}
+
+// addresses merges the addresses of all nodes. If an interface's name differs between nodes, the
+// route selects the interface.
+func (r *reader) addresses(all router) []address {
+	var addresses []address
+	for _, i := range all {
+		for _, a := range i.addresses {
+			at := counterpart(a, i, addresses)
+			if at < 0 {
+				addresses = append(addresses, a)
+			} else if b := &addresses[at]; a.nic != b.nic && config.BelongsToLink(a.ip) {
+				r.warn(a.place, fmt.Sprintf("%s is on %s here, and on %s on another node: no route tells the link of a link-local address, so %s is taken",
+					a.ip, a.nic, b.nic, b.nic), fmt.Sprintf("give the interface that name here too: ip link property add dev %s altname %s", a.nic, b.nic))
+			} else if a.nic != b.nic && b.nic != "" {
+				r.warn(a.place,
+					fmt.Sprintf("%s is on %s here, and on %s on another node: the interface is left out, and Haven finds it from the route to the address",
+						a.ip, a.nic, b.nic), "")
+				b.nic = ""
+			}
+		}
+	}
+	return addresses
+}
+
+// group converts a group. It returns false if its instances do nothing.
+func (r *reader) group(g *group) (config.Group, bool) {
+	resources := r.ownersServices(g)
+	words := slices.Concat(r.groupAddresses(g), r.routes(g), g.services, g.words)
+	nodes := g.contenders()
+	best := nodes[0]
+	made := config.Group{Name: g.name, Preferred: len(nodes), Requires: config.RequiresNothing, Hooks: r.hooks(g, nodes)}
+	if len(words) == 0 {
+		if words = []string{config.DummyAgent}; !made.Hooks.Any() {
+			r.warn(best.place, fmt.Sprintf("%s has neither an address nor a notify script: it is left out", g.name), "")
+			return made, false
+		}
+	}
+	delayed := false
+	for _, c := range nodes {
+		made.Nodes, delayed = append(made.Nodes, c.node), delayed || c.delay > 0
+		if c.master && !best.master && c.top < best.top {
+			r.warn(c.place, fmt.Sprintf("%s is MASTER on %s, and %s has the higher priority: priority decides", g.name, c.node, best.node),
+				"the preferred node first in the group's line")
+		}
+	}
+	k := r.ranking(g.name, nodes, !delayed && made.Hooks.Failed == nil)
+	watched := slices.ContainsFunc(nodes, func(c contender) bool { return len(c.tracks) > 0 })
+	r.needLinks(g, nodes, k.failback && !delayed && !made.Hooks.Any() && len(g.services) == 0)
+	made.AutoFailback, made.MoveByWeight, made.Preference, made.Needs = k.failback, k.byWeight, k.preference, r.needs(nodes, k.plain)
+	if k.failback || k.byWeight && k.preference > 0 {
+		r.delays = append(r.delays, best.instance)
+	}
+	if len(g.words)+len(g.services) == 0 && !watched {
+		r.warn(best.place, fmt.Sprintf("nothing watches the service behind the addresses of %s: they stay where it has failed", g.name),
+			`needs = ["haproxy"] of the group, and [checks.haproxy] with type = "http" and port = 80: `+
+				`the service runs on every node, and the addresses are where it is healthy`)
+	}
+	made.Text = strings.Join(append([]string{strings.Join(made.Nodes, ",")}, words...), " ")
+	for _, word := range words {
+		resource, ok := resources[word]
+		if !ok {
+			resource, _ = config.ParseWord(word)
+		}
+		made.Resources = append(made.Resources, resource)
+	}
+	return made, true
+}
+
+// groupAddresses returns the addresses of all routers as words of a line. It warns about routers that disagree with the first.
+func (r *reader) groupAddresses(g *group) (words []string) {
+	first := g.routers[0].ranked()
+	for _, each := range g.routers {
+		if own := each.ranked()[0]; own.nopreempt != first[0].nopreempt {
+			r.warn(own.place, fmt.Sprintf("one of %s and %s has nopreempt, and both are in %s: that of %s counts",
+				first[0].name, own.name, g.name, first[0].name), "auto_failback of the group")
+		}
+		if !slices.Equal(each.ranked().nodes(), first.nodes()) {
+			r.warn(each[0].place,
+				fmt.Sprintf("%s prefers other nodes than %s, and both are in %s: the latter's are taken", each[0].name, first[0].name, g.name), "")
+		}
+		for _, a := range r.addresses(each) {
+			if other := r.taken[a.id()]; other != "" {
+				r.warn(a.place, fmt.Sprintf("%s is an address of %s already: it is left out of %s", a.id(), other, g.name), "")
+				continue
+			}
+			r.taken[a.id()] = g.name
+			words = append(words, a.text())
+		}
+	}
+	return words
+}
+
+// atOnce is the failback_delay of groups without a preempt_delay. With none at all, Haven would hold a group back for
+// minutes once it has moved a few times. This one stays below a second, however often it doubles.
+const atOnce = 10 * time.Millisecond
+
+// failbackDelay returns the longest preempt_delay of the preferred nodes. Haven has one for all groups.
+func (r *reader) failbackDelay() (longest time.Duration) {
+	for _, i := range r.delays {
+		longest = max(longest, i.delay)
+	}
+	for _, i := range r.delays {
+		if i.delay != longest {
+			r.warn(i.place, fmt.Sprintf("%s comes back to %s after %s, not after %s: failback_delay applies to all groups",
+				i.name, i.node, config.Span(longest), config.Span(i.delay)), "")
+		} else if longest > 0 {
+			r.warn(i.place, "preempt_delay is failback_delay now, which doubles with each further move of a group within an hour", "")
+		}
+	}
+	if len(r.delays) > 0 {
+		return max(longest, atOnce)
+	}
+	return longest
+}

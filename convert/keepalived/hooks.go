@@ -1,0 +1,172 @@
+package keepalived
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"haven/config"
+	"haven/internal/process"
+)
+
+// state is what an instance becomes, as keepalived tells a notify script.
+type state string
+
+const (
+	master   state = "MASTER"
+	backup   state = "BACKUP"
+	faulty   state = "FAULT"
+	stopping state = "STOP"
+	// leaving is no state of keepalived's: the node gives the addresses up, for whatever reason.
+	leaving state = "leaving"
+)
+
+// notifier is a program that runs when an instance comes into a state.
+type notifier struct {
+	*program
+	state state
+	// ignoresPriority is true if its last argument is the priority, and it never reads that.
+	ignoresPriority bool
+}
+
+// readsPriority matches a script that may look beyond its first three arguments.
+var readsPriority = regexp.MustCompile(`\$\{?[4-9@*#!]|\bshift\b|\bgetopts\b|\bfor +\w+ *(;|\n|do)`)
+
+// notifiers reads the notify scripts of a vrrp_instance, or of a vrrp_sync_group, whose priority is 0.
+func (r *reader) notifiers(s *statement, priority int) (all []notifier) {
+	kind := map[bool]string{true: "GROUP", false: "INSTANCE"}[priority == 0]
+	general := r.program(r.first(s, "notify"))
+	for _, to := range []state{master, backup, faulty, stopping} {
+		if p := r.program(r.first(s, "notify_"+strings.ToLower(string(to)))); p != nil {
+			all = append(all, notifier{program: p, state: to})
+		}
+		if general == nil || to == stopping && kind == "GROUP" {
+			continue
+		}
+		p, args := *general, []string{kind, s.word(1), string(to), strconv.Itoa(priority)}
+		text := scriptOf(p.argv, p.place.File)
+		if p.argv = slices.Concat(p.argv, args); text != nil && text.path == "" {
+			p.argv = slices.Clone(general.argv)
+			p.argv[text.words-1] += " " + process.Quote(args...)
+		}
+		ignores := text != nil && text.path != "" && text.shell != nil && !readsPriority.MatchString(text.text)
+		all = append(all, notifier{program: &p, state: to, ignoresPriority: ignores})
+	}
+	return all
+}
+
+// first returns the first statement with a keyword of which keepalived ignores any further one.
+func (r *reader) first(s *statement, keyword string) *statement {
+	all := s.all(keyword)
+	if len(all) == 0 {
+		return nil
+	}
+	for _, other := range all[1:] {
+		r.warn(other.place, fmt.Sprintf("keepalived runs only the first %s of a block: %s is left out", keyword, other.text()), "")
+	}
+	return all[0]
+}
+
+// notifiers returns what the group's instances run on a node when they come into these states.
+func (g *group) notifiers(node string, states ...state) (all []notifier) {
+	for _, to := range states {
+		for _, i := range g.on(node) {
+			all = append(all, slices.DeleteFunc(slices.Clone(i.notifiers), func(n notifier) bool { return n.state != to })...)
+		}
+	}
+	return all
+}
+
+// hooks converts what the group's instances run when their state changes.
+func (r *reader) hooks(g *group, nodes []contender) config.GroupHooks {
+	var h config.GroupHooks
+	var sleeps time.Duration
+	for _, c := range nodes {
+		for _, n := range g.notifiers(c.node, master, backup, faulty, stopping, leaving) {
+			if sleeps = max(sleeps, n.sleeps()); h.User != "" && h.User != n.user {
+				h.User = "root"
+			} else {
+				h.User = n.user
+			}
+		}
+	}
+	// Where a check stopped keepalived, notify_stop ran.
+	stops := slices.ContainsFunc(nodes, func(c contender) bool { return slices.ContainsFunc(c.tracks, func(t track) bool { return t.stops }) })
+	failed := []state{faulty}
+	if stops {
+		failed = append(failed, stopping)
+	}
+	h.Start, h.Stop, h.Standby = r.hook(g, nodes, h.User, master), r.hook(g, nodes, h.User, leaving), r.hook(g, nodes, h.User, backup)
+	h.Failed, h.Shutdown = r.hook(g, nodes, h.User, failed...), r.hook(g, nodes, h.User, stopping)
+	if !h.Any() {
+		return config.GroupHooks{}
+	}
+	if h.User == "root" {
+		h.User = ""
+	}
+	if sleeps > config.DefaultHookTimeout/3 {
+		h.Timeout = min(config.DefaultHookTimeout+sleeps, time.Hour).Round(time.Second)
+	}
+	r.warn(config.Place{}, fmt.Sprintf("notify scripts are hooks now. They run one after the other, and one that takes more than %s is killed",
+		config.Span(h.Limit())), "")
+	return h
+}
+
+// hook returns the command that runs each node's programs for these states, in turn.
+func (r *reader) hook(g *group, nodes []contender, user string, states ...state) []string {
+	var cases, lines []string
+	var first [][]string
+	for _, c := range nodes {
+		var own [][]string
+		for k, n := range g.notifiers(c.node, states...) {
+			argv := r.hookCommand(n.program, user)
+			if last := len(argv) - 1; n.ignoresPriority && k < len(first) && len(first[k]) == len(argv) && slices.Equal(first[k][:last], argv[:last]) {
+				argv = first[k]
+			}
+			own = append(own, argv)
+		}
+		if lines == nil {
+			first = own
+		}
+		lines = append(lines, inTurn(own))
+		if len(own) > 0 {
+			cases = append(cases, fmt.Sprintf("%s) %s;;", process.Quote(c.node), inTurn(own)))
+		}
+	}
+	switch {
+	case len(slices.Compact(lines)) > 1:
+		return inShell(fmt.Sprintf("case $HAVEN_NODE in %s esac", strings.Join(cases, " ")))
+	case len(first) == 0:
+		return nil
+	case len(first) == 1:
+		return first[0]
+	}
+	return inShell(inTurn(first))
+}
+
+// hookCommand returns the command for a program in a hook that runs as user.
+func (r *reader) hookCommand(p *program, user string) []string {
+	argv, stops := r.rewritten(p, inHook)
+	if stops {
+		r.warn(p.place, "the script stops keepalived. In Haven it runs haven node standby there instead; haven node online takes that back", "")
+	}
+	if p.user != user {
+		return append([]string{"/usr/bin/env", "runuser", "-u", p.user, "--"}, argv...)
+	}
+	return argv
+}
+
+// inTurn returns a line that runs all commands, whether they succeed or not.
+func inTurn(commands [][]string) string {
+	var lines []string
+	for _, argv := range commands {
+		if argv[0] == "/usr/bin/env" {
+			argv = argv[1:]
+		}
+		lines = append(lines, process.Quote(argv...))
+	}
+	return strings.Join(lines, "; ")
+}

@@ -1,0 +1,194 @@
+// Package keepalived converts the keepalived.conf files of a cluster's nodes to a haven.toml.
+//
+// keepalived has no cluster-wide configuration: each node has its own, slightly different file. So
+// this package reads all files together and reports where they disagree. It ignores no keyword
+// silently.
+package keepalived
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"haven/config"
+	"haven/convert/changeover"
+	"haven/internal/network"
+)
+
+// Source is the keepalived.conf of one node.
+type Source struct{ Node, Path string }
+
+// Load reads the files and converts them. The error is of type config.Problems
+// if they could be read but are wrong.
+func Load(sources []Source) (*changeover.Conversion, error) {
+	r := newReader()
+	var nodes []*node
+	for _, s := range sources {
+		if slices.ContainsFunc(nodes, func(n *node) bool { return n.name == s.Node }) {
+			return nil, config.Problems{
+				{Place: config.Place{File: s.Path}, What: fmt.Sprintf("there are two files for the node %s", s.Node),
+					Fix: "NODE=FILE for each, as in n1=keepalived.conf"},
+			}
+		}
+		text, err := config.ReadLimited(s.Path)
+		if err != nil {
+			return nil, fmt.Errorf("read keepalived's configuration: %w", err)
+		}
+		nodes = append(nodes, r.node(s, string(text)))
+	}
+	return r.convert(nodes)
+}
+
+// node is the parsed file of one node.
+type node struct {
+	name      string
+	file      string
+	top       *statement
+	instances []*instance
+	directors []director
+	alert     *config.Alert
+}
+
+func (r *reader) node(s Source, text string) *node {
+	n := &node{name: s.Node, file: s.Path}
+	before := len(r.mistakes)
+	top := r.parse(s, text)
+	n.top = top
+	if len(top.block) == 0 && len(r.mistakes) == before {
+		r.fail(config.Place{File: s.Path}, "the file has only comments", "each keyword on a line of its own: what follows a ! or # in a line is a comment")
+	}
+	global := top.merged("global_defs")
+	n.alert = r.alert(global, top)
+	r.strict(global)
+	r.scriptUser, r.nic = nil, global.last("default_interface").word(1)
+	if s := global.last("script_user"); s != nil {
+		r.scriptUser = s.words[1:]
+	}
+	known := r.trackers(top)
+	n.instances = r.instances(n.name, top, known)
+	r.warnUntracked(known)
+	n.directors = r.directors(top)
+	r.kernelSettings(global, top, n)
+	r.reportUnused(top)
+	return n
+}
+
+// convert joins the nodes' files.
+func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
+	c := cluster(nodes)
+	if len(nodes) == 1 {
+		r.warn(config.Place{File: nodes[0].file},
+			fmt.Sprintf("this is the file of one node, which is called %s here: the other nodes are missing in the groups", nodes[0].name),
+			"the files of all nodes: haven convert keepalived n1=FILE n2=FILE")
+	}
+	for id, place := range r.ids {
+		if !slices.ContainsFunc(nodes, func(n *node) bool { return n.name == id }) {
+			r.warn(place, fmt.Sprintf("@%s is for a node that no file is named after: its lines are left out", id),
+				id+"=FILE: the node's name comes before the =")
+		}
+	}
+	r.ownServices(nodes)
+	for _, n := range nodes {
+		shareStops(n.instances)
+	}
+	if len(nodes) > 2 {
+		r.warn(config.Place{}, "with three or more nodes, the last one keeps the addresses only if the others were lost at least a minute apart. "+
+			"If two are lost at once it has no quorum and stops. keepalived would continue", "")
+	}
+	groups := r.groups(nodes)
+	c.Directors = r.joinDirectors(nodes, groups)
+	for _, g := range groups {
+		if made, ok := r.group(g); ok {
+			c.Groups = append(c.Groups, made)
+		}
+	}
+	c.Checks, c.FailbackDelay = r.checks, r.failbackDelay()
+	c.Alerts = r.joinAlerts(nodes)
+	r.timing(&c, nodes)
+	if len(r.mistakes) > 0 {
+		return nil, r.mistakes
+	}
+	names := changeover.Nodes(&c)
+	day := plan(&c, nodes)
+	day.Steps = slices.Concat(r.inspection(names), day.Steps, r.removal(names, "keepalived's", keepalivedProtocols...))
+	day.Back = append(day.Back, r.removal(names, "Haven's", network.Protocol)...)
+	return &changeover.Conversion{Cluster: c, Warnings: r.finish(), Lost: r.describeLost(), Plan: day}, nil
+}
+
+// timing makes the longest time that an instance waits for its master the deadtime.
+func (r *reader) timing(c *config.Cluster, nodes []*node) {
+	var all []time.Duration
+	for _, n := range nodes {
+		for _, i := range n.instances {
+			all = append(all, cmp.Or(i.deadtime, c.Deadtime))
+		}
+	}
+	if slices.Sort(all); len(all) == 0 {
+		return
+	}
+	if longest := all[len(all)-1]; longest != c.Deadtime {
+		changeover.SetDeadtime(c, longest)
+	}
+	if all[0] != all[len(all)-1] {
+		r.warn(config.Place{}, fmt.Sprintf("advert_int differs between the instances: Haven has one deadtime, %s", config.Span(c.Deadtime)), "")
+	}
+}
+
+// reader collects the problems of all files.
+type reader struct {
+	mistakes config.Problems
+	warnings config.Problems
+	warned   map[string]map[config.Place]bool // by the text of a warning: all that it concerns
+	lost     map[string]bool                  // statements without an equivalent, as written
+	ids      map[string]config.Place          // nodes named in @ conditions
+	taken    map[netip.Addr]string            // the groups of the addresses
+	unseen   map[string]bool                  // scripts that cannot be read here
+	hooked   []route                          // routes and rules that hooks add
+	checks   []config.ServiceCheck
+	delays   []*instance // the preferred instance of each group that fails back
+
+	defaultUser string   // of scripts
+	scriptUser  []string // script_user of the current file: a user and perhaps a group
+	strictFile  bool     // it has vrrp_strict
+	nic         string   // its default_interface
+}
+
+func newReader() *reader {
+	return &reader{defaultUser: defaultUser(), unseen: map[string]bool{},
+		warned: map[string]map[config.Place]bool{}, lost: map[string]bool{}, ids: map[string]config.Place{}, taken: map[netip.Addr]string{}}
+}
+
+// maxProblems limits the number of mistakes, and of warnings.
+const maxProblems = 200
+
+func (r *reader) fail(p config.Place, what, fix string) {
+	if len(r.mistakes) < maxProblems {
+		r.mistakes = append(r.mistakes, config.Problem{Place: p, What: what, Fix: fix})
+	}
+}
+
+// warn adds a warning once, however many lines it concerns.
+func (r *reader) warn(p config.Place, what, fix string) {
+	if r.warned[what] == nil && len(r.warnings) < maxProblems {
+		r.warnings, r.warned[what] = append(r.warnings, config.Problem{Place: p, What: what, Fix: fix}), map[config.Place]bool{}
+	}
+	if places := r.warned[what]; places != nil {
+		places[p] = true
+	}
+}
+
+// finish returns the warnings in the order of the files.
+func (r *reader) finish() config.Problems {
+	for i, p := range r.warnings {
+		switch more := len(r.warned[p.What]) - 1; {
+		case more == 1:
+			r.warnings[i].What += " (and in one more line)"
+		case more > 1:
+			r.warnings[i].What += fmt.Sprintf(" (and in %d more lines)", more)
+		}
+	}
+	r.warnings.Sort()
+	return r.warnings
+}

@@ -1,0 +1,102 @@
+package keepalived
+
+import (
+	"slices"
+	"strings"
+
+	"haven/config"
+	"haven/convert/changeover"
+)
+
+// tracks returns what the group's instances track on a node, each test once.
+func (g *group) tracks(node string) []track {
+	var all []track
+	var seen []*tracker
+	for _, i := range g.on(node) {
+		for _, t := range i.tracks {
+			if slices.Contains(seen, t.tracker) || slices.Contains(g.inLine, t.tracker) {
+				continue
+			}
+			seen = append(seen, t.tracker)
+			switch at := slices.IndexFunc(all, func(other track) bool { return definition(other.check) == definition(t.check) }); {
+			case at < 0:
+				all = append(all, t)
+			case t.weight == 0 || all[at].weight == 0:
+				all[at].weight = 0
+			default:
+				all[at].weight, all[at].bonus = all[at].weight+t.weight, all[at].bonus+t.bonus
+			}
+		}
+	}
+	return all
+}
+
+// definition returns a text that is equal for checks which differ only in their names.
+func definition(s config.ServiceCheck) string {
+	s.Name = "x"
+	return config.FormatFragment(&config.Cluster{Checks: []config.ServiceCheck{s}})
+}
+
+// needs converts what the nodes track to checks. What differs between nodes becomes a check for each.
+// Without a weight, keepalived has the addresses nowhere if a check fails everywhere: such a need is strict.
+func (r *reader) needs(nodes []contender, plain bool) []config.Need {
+	var found []track
+	for _, n := range nodes {
+		for _, t := range n.tracks {
+			at := slices.IndexFunc(found, func(other track) bool {
+				other.check.Nodes = nil
+				return other.weight == t.weight && definition(other.check) == definition(t.check)
+			})
+			if at < 0 {
+				at, found = len(found), append(found, t)
+			}
+			found[at].check.Nodes = append(found[at].check.Nodes, n.node)
+		}
+	}
+	var needs []config.Need
+	for _, t := range found {
+		if len(t.check.Nodes) == len(nodes) {
+			t.check.Nodes = nil
+		}
+		need := config.Need{Check: r.shared(t.check), Strict: t.weight == 0}
+		if !plain {
+			need.Weight = min(t.weight, config.MaxNeedWeight)
+		}
+		needs = append(needs, need)
+	}
+	return needs
+}
+
+// shared adds a check to the cluster, unless an equal one is there, and returns its name.
+func (r *reader) shared(s config.ServiceCheck) string {
+	if at := slices.IndexFunc(r.checks, func(other config.ServiceCheck) bool { return definition(other) == definition(s) }); at >= 0 {
+		return r.checks[at].Name
+	}
+	s.Name = changeover.Unique(changeover.Name(strings.Join(append([]string{s.Name}, s.Nodes...), "-")), func(name string) bool {
+		return slices.ContainsFunc(r.checks, func(other config.ServiceCheck) bool { return strings.EqualFold(other.Name, name) })
+	})
+	r.checks = append(r.checks, s)
+	return s.Name
+}
+
+// needLinks makes a group need the carrier of its addresses' interfaces. Without one keepalived gives everything up, whereas
+// a Haven node that is cut off goes on alone. It would keep its services and its addresses on other links, and get the group
+// back when the link returns. harmless says that the group has no services and would go back anyway.
+func (r *reader) needLinks(g *group, nodes []contender, harmless bool) {
+	for n, c := range nodes {
+		var all, tracked []string
+		for _, i := range g.on(c.node) {
+			all = append(all, i.interfaces()...)
+			tracked = append(tracked, slices.DeleteFunc(i.interfaces(), func(nic string) bool { return nic == "" || i.spared && nic == i.nic })...)
+		}
+		if harmless && len(slices.Compact(all)) == 1 {
+			continue
+		}
+		for _, nic := range tracked {
+			t := r.track(carrier(nic), c.instance, c.place, 0, false)
+			if !slices.ContainsFunc(nodes[n].tracks, func(other track) bool { return other.weight == 0 && definition(other.check) == definition(t.check) }) {
+				nodes[n].tracks = append(nodes[n].tracks, t)
+			}
+		}
+	}
+}

@@ -1,0 +1,80 @@
+package keepalived
+
+import (
+	"net/netip"
+	"slices"
+
+	"haven/config"
+	"haven/convert/changeover"
+)
+
+// cluster returns a cluster that has only the nodes, with the addresses that their files tell.
+func cluster(nodes []*node) config.Cluster {
+	var names []string
+	for _, n := range nodes {
+		names = append(names, n.name)
+	}
+	c := changeover.Defaults("haven", names...)
+	if len(nodes) == 2 {
+		c.BootAlone = config.BootTakeover // keepalived waits for no other node
+	}
+	family := netip.Addr.Is4 // all addresses of a link have the same
+	if !slices.ContainsFunc(nodes, func(n *node) bool { return ownAddress(n, nodes, family).IsValid() }) {
+		family = netip.Addr.Is6
+	}
+	for i, n := range nodes {
+		a := ownAddress(n, nodes, family)
+		// If two nodes have the same, a file has been copied and tells nothing about its node.
+		if a.IsValid() && !slices.ContainsFunc(nodes, func(o *node) bool { return o != n && ownAddress(o, nodes, family) == a }) {
+			c.Nodes[i].Addresses = []string{a.String()}
+		}
+	}
+	return c
+}
+
+// ownAddress returns the source of a node's adverts, or else the one peer that the others have and it has not.
+func ownAddress(n *node, nodes []*node, family func(netip.Addr) bool) netip.Addr {
+	own, peers := n.endpoints(family)
+	if own.IsValid() {
+		return own
+	}
+	var left []netip.Addr
+	for _, other := range nodes {
+		source, theirs := other.endpoints(family)
+		for _, a := range theirs {
+			if a != source && !slices.Contains(left, a) && (!slices.Contains(peers, a) || len(nodes) == 2 && source.IsValid()) {
+				left = append(left, a)
+			}
+		}
+	}
+	if len(left) != 1 {
+		return netip.Addr{}
+	}
+	return left[0]
+}
+
+// endpoints returns the source and the peers of the first instance that names either.
+func (n *node) endpoints(family func(netip.Addr) bool) (own netip.Addr, peers []netip.Addr) {
+	usable := func(word string) (netip.Addr, bool) {
+		a, err := netip.ParseAddr(word)
+		return a, err == nil && a.IsGlobalUnicast() && family(a)
+	}
+	for _, instance := range within(n.top, "vrrp_instance") {
+		for _, s := range within(instance, "unicast_src_ip", "mcast_src_ip") {
+			if a, ok := usable(s.word(1)); ok {
+				own = a
+			}
+		}
+		for _, s := range within(instance, "unicast_peer") {
+			for _, line := range s.block {
+				if a, ok := usable(line.word(0)); ok {
+					peers = append(peers, a)
+				}
+			}
+		}
+		if own.IsValid() || len(peers) > 0 {
+			break
+		}
+	}
+	return own, peers
+}

@@ -1,0 +1,157 @@
+package keepalived
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"haven/config"
+	"haven/convert/changeover"
+	"haven/internal/network"
+)
+
+// handOver plans the change-over from keepalived.
+type handOver struct {
+	*config.Cluster
+	files     statement // those of all nodes
+	addresses []string  // of all groups
+	markers   []string  // one address of each group that has any
+}
+
+func plan(c *config.Cluster, nodes []*node) changeover.Plan {
+	h := handOver{Cluster: c}
+	for _, n := range nodes {
+		h.files.block = append(h.files.block, n.top.block...)
+	}
+	for i := range c.Groups {
+		for k, a := range changeover.Addresses(&c.Groups[i]) {
+			if h.addresses = append(h.addresses, a.IP.String()); k == 0 {
+				h.markers = append(h.markers, a.IP.String())
+			}
+		}
+	}
+	return changeover.Plan{
+		Steps: slices.Concat(h.endKeepalived(), changeover.Adopt(c), h.removeLeftovers()),
+		Back:  append(changeover.StopHaven(c), h.startKeepalived()...),
+	}
+}
+
+func (h *handOver) has(keywords ...string) bool { return len(within(&h.files, keywords...)) > 0 }
+
+// oneMaster reports whether at most one node is a master, and can tell so by an address.
+func (h *handOver) oneMaster() bool { return len(h.Groups) == 1 && len(h.markers) == 1 }
+
+const dropIn = "/etc/systemd/system/keepalived.service.d/haven.conf"
+
+// abrupt are the lines of dropIn. On SIGTERM keepalived removes addresses, routes and virtual servers, and runs
+// its scripts. So it gets SIGKILL: the children first, which would get SIGTERM when the parent dies, while the
+// parent is frozen and cannot replace them. Services that a script has started are in its control group, and
+// have become its children. They have other process groups, and stay. Old scripts start keepalived again: RefuseManualStart.
+const abrupt = `[Unit]\nRefuseManualStart=yes\n[Service]\nExecStop=\nExecStop=-/bin/kill -STOP $MAINPID\n` +
+	`ExecStop=-/usr/bin/pkill -KILL -P $MAINPID -g $MAINPID\nKillMode=process\nKillSignal=SIGKILL\nSuccessExitStatus=SIGKILL\n`
+
+// endKeepalived returns the steps that end keepalived. A backup must not outlive its master: it would add the addresses too.
+func (h *handOver) endKeepalived() []changeover.Step {
+	all, stop := changeover.Nodes(h.Cluster), "systemctl stop keepalived"
+	first := changeover.Step{
+		Why:   "Keep keepalived from starting again, and from removing anything or running its scripts when it stops.",
+		Nodes: all,
+		Commands: []string{"systemctl disable keepalived",
+			"mkdir -p /etc/systemd/system/keepalived.service.d && printf '" + abrupt + "' >" + dropIn},
+		Cost: "From here until Haven has adopted the groups, nothing fails over.",
+	}
+	last := changeover.AtOnce(h.Cluster, "Stop keepalived on all nodes at once: each may be the master of a group. The addresses stay.", stop)
+	if h.oneMaster() {
+		// Until the reload, a script that stops the master's keepalived still hands the addresses over.
+		stop = "{ systemctl daemon-reload && " + stop + "; }"
+		last = changeover.Step{Why: "Now stop keepalived on the master too. The addresses stay.", Nodes: all, Commands: []string{strings.Trim(stop, "{; }")}}
+	} else {
+		first.Commands = append(first.Commands, "systemctl daemon-reload")
+	}
+	if len(h.markers) == len(h.Groups) && len(h.Groups) > 0 {
+		first.Why += " The last command stops it only on a backup."
+		first.Commands = append(first.Commands,
+			fmt.Sprintf("ip -o address | grep -v ': lo ' | grep -F -e ' %s/' || %s", strings.Join(h.markers, "/' -e ' "), stop))
+	}
+	return []changeover.Step{first, last}
+}
+
+// removeLeftovers returns the step that removes what keepalived would have removed, and Haven has not adopted.
+func (h *handOver) removeLeftovers() []changeover.Step {
+	s := changeover.Step{Why: "Remove what is left of keepalived. Haven has its own.", Nodes: changeover.Nodes(h.Cluster)}
+	if h.has("use_vmac", "use_vmac_addr") { // Haven has added the addresses to the real interfaces
+		s.Commands = append(s.Commands, `grep -l '^00:00:5e:00:0[12]:' /sys/class/net/*/address | cut -d / -f 5 | xargs -r -n 1 ip link delete`)
+	}
+	for _, r := range h.routes() {
+		s.Commands = append(s.Commands, fmt.Sprintf("for p in %d %d; do ip%s route flush table all exact %s proto $p; done",
+			keepalivedProtocols[0], keepalivedProtocols[1], changeover.Family(r.To.Addr()), r.To))
+	}
+	if h.has("vrrp_strict", "strict_mode", "no_accept") {
+		s.Why += " If iptables has rules that drop packets to the addresses, delete them too."
+		s.Commands = append(s.Commands, "for f in ip ip6; do ! nft list table $f keepalived >/dev/null 2>&1 || nft delete table $f keepalived; done")
+	}
+	if len(s.Commands) == 0 {
+		return nil
+	}
+	return []changeover.Step{s}
+}
+
+// routes returns the routes of all groups.
+func (h *handOver) routes() []config.Route {
+	var all []config.Route
+	for i := range h.Groups {
+		for _, r := range h.Groups[i].Resources {
+			if route, err := r.Route(nil); r.Agent == config.RouteAgent && err == nil {
+				all = append(all, route)
+			}
+		}
+	}
+	return all
+}
+
+// parked exists on a node that had addresses when Haven stopped, and lists those that are now on lo.
+const parked = "/run/keepalived.parked"
+
+// startKeepalived returns the way back. keepalived removes its addresses when it starts, and adds them when it has
+// won the election. Meanwhile lo receives their packets. The owners start first, so that they win.
+func (h *handOver) startKeepalived() []changeover.Step {
+	all := changeover.Nodes(h.Cluster)
+	steps := []changeover.Step{{Why: "Let keepalived start and stop as it did.", Nodes: all,
+		Commands: []string{"rm -f " + dropIn + " " + parked, "systemctl daemon-reload"}}}
+	last := changeover.Step{Why: "Start keepalived everywhere, also at boot.", Nodes: all, Commands: []string{"systemctl enable --now keepalived"}}
+	if len(h.routes()) > 0 {
+		last.Why += " Remove Haven's routes."
+		last.Commands = append(last.Commands, fmt.Sprintf("ip route flush table all proto %[1]d && ip -6 route flush table all proto %[1]d", network.Protocol))
+	}
+	if names := changeover.Groups(h.Cluster, func(g *config.Group) bool { return g.AutoFailback }); names != "" {
+		last.Cost = "Without nopreempt (" + names + "), addresses that are not on the node with the highest priority move there."
+	}
+	if len(h.addresses) == 0 {
+		return append(steps, last)
+	}
+	start := fmt.Sprintf("for ip in %s; do %s; done; [ ! -e %s ] || systemctl start keepalived", strings.Join(h.addresses, " "),
+		changeover.ForAddress("$ip", "{ ip address add $ip dev lo && echo $ip; ip address del $a dev $dev; } >>"+parked), parked)
+	const why = "Start keepalived where the addresses are, and keep them on lo until it has them."
+	owners := changeover.Step{Why: why, Nodes: all, Commands: []string{start}}
+	if !h.oneMaster() {
+		owners = changeover.AtOnce(h.Cluster, why, start)
+	}
+	owners.Cost = h.electionCost()
+	return append(steps, owners, changeover.Step{Why: "Wait until keepalived has the addresses, and take them off lo.", Nodes: all, Commands: []string{
+		fmt.Sprintf(`[ ! -e %[1]s ] || for ip in $(cat %[1]s); do timeout 60 sh -c "until ip -o address show to $ip | grep -v ': lo '; do sleep 0.5; done"; `+
+			"ip address flush dev lo to $ip; done", parked),
+	}}, last)
+}
+
+// electionCost says what clients may notice while keepalived starts.
+func (h *handOver) electionCost() string {
+	cost := "The election takes 3 to 4 times advert_int. " +
+		"Meanwhile a client that has yet to learn the MAC address waits: with IPv6, use_vmac or arp_ignore."
+	if h.has("notify", "notify_backup", "notify_master") {
+		cost += " keepalived runs its scripts for backup, then for master: if they stop or restart the service, its connections end."
+	}
+	if !h.oneMaster() {
+		cost += " If several nodes have addresses, the priorities decide, and one that moves is on two nodes until the next step."
+	}
+	return cost
+}

@@ -1,0 +1,158 @@
+package keepalived
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"haven/config"
+	"haven/convert/changeover"
+	"haven/internal/network"
+	"haven/internal/process"
+)
+
+// routeKeys maps the keywords of virtual_routes to the parameters of a route.
+var routeKeys = map[string]string{"to": "to", "via": "via", "gw": "via", "dev": "dev", "src": "src", "table": "table", "metric": "metric"}
+
+// keepalivedProtocols mark its routes and rules: 112 if it was built before Linux 5.8.
+var keepalivedProtocols = []int{18, 112}
+
+// routeDefaults are options that the agent needs no word for.
+var routeDefaults = []string{"table main", "metric 0", "scope link", "scope global", "scope universe", "proto static", "protocol static"}
+
+// routeWord returns a line of virtual_routes as a resource, or "" if the agent cannot express it.
+func routeWord(words []string) string {
+	p, ipv6 := map[string]string{}, false
+	for ; len(words) > 0; words = words[1:] {
+		switch key := routeKeys[words[0]]; {
+		case len(words) > 1 && slices.Contains(routeDefaults, words[0]+" "+words[1]):
+			words = words[1:]
+		case words[0] == "inet", words[0] == "inet6":
+			ipv6 = words[0] == "inet6"
+		case key != "" && len(words) > 1 && p[key] == "":
+			p[key], words = words[1], words[1:]
+		case p["to"] == "":
+			p["to"] = words[0]
+		default:
+			return ""
+		}
+	}
+	if p["to"] == "default6" || p["to"] == "default" && ipv6 {
+		p["to"] = "::/0"
+	}
+	return formatRoute(p)
+}
+
+// formatRoute returns the resource with these parameters, or "" if it is not valid.
+func formatRoute(p map[string]string) string {
+	if strings.Contains(p["to"], ":") && !strings.Contains(p["to"], "/") {
+		p["to"] += "/128"
+	}
+	word := config.RouteAgent + "::" + p["to"] + "::" + cmp.Or(p["via"], p["dev"])
+	for _, key := range []string{"dev", "src", "table", "metric"} {
+		if p[key] != "" && (key != "dev" || p["via"] != "") {
+			word += "::" + key + "=" + p[key]
+		}
+	}
+	resource, _ := config.ParseWord(word)
+	if _, err := resource.Route(nil); err != nil {
+		return ""
+	}
+	return word
+}
+
+// route is a line of virtual_routes or virtual_rules.
+type route struct {
+	place config.Place
+	kind  string // route or rule
+	words []string
+}
+
+// routeLines reads an instance's routes and rules.
+func routeLines(s *statement, i *instance) (all []route) {
+	for _, kind := range []string{"route", "rule"} {
+		for _, line := range s.values("virtual_" + kind + "s") {
+			x := route{place: line.place, kind: kind}
+			for _, word := range line.words {
+				if word != "no_track" {
+					x.words = append(x.words, i.below(word))
+				}
+			}
+			all = append(all, x)
+		}
+	}
+	return all
+}
+
+// routes returns the resources for the routes that all nodes of a group have, as far as the agent can express
+// them. Hooks add and remove the other routes, and the rules.
+func (r *reader) routes(g *group) (words []string) {
+	for _, each := range g.routers {
+		for _, i := range each.ranked() {
+			var add, remove []notifier
+			for _, x := range i.routes {
+				word := routeWord(x.words)
+				lacks := func(other *instance) bool {
+					return !slices.ContainsFunc(other.routes, func(y route) bool { return y.kind == x.kind && routeWord(y.words) == word })
+				}
+				if x.kind == "rule" || word == "" || slices.ContainsFunc(each, lacks) {
+					add = append(add, x.notifier(master, map[string]string{"route": "prepend", "rule": "add"}[x.kind]))
+					remove = slices.Insert(remove, 0, x.notifier(leaving, "del"))
+					r.hooked = append(r.hooked, x)
+				} else if !slices.Contains(words, word) {
+					words = append(words, word)
+				}
+			}
+			i.notifiers = slices.Concat(add, remove, i.notifiers)
+		}
+	}
+	return words
+}
+
+// notifier returns the command of ip(8) with that verb. It never replaces a route of the node's, and
+// its protocol keeps it from removing one.
+func (x route) notifier(to state, verb string) notifier {
+	return notifier{program: &program{place: x.place, argv: append([]string{"/usr/bin/env"}, x.command(verb, network.Protocol)...), user: "root"}, state: to}
+}
+
+func (x route) command(verb string, protocol int) []string {
+	argv := []string{"ip", "-4", x.kind, verb}
+	var words []string
+	for _, word := range x.words {
+		if word == "inet6" || word == "default6" || strings.Count(word, ":") > 1 {
+			argv[1] = "-6"
+		}
+		if word != "inet" && word != "inet6" {
+			words = append(words, cmp.Or(map[string]string{"gw": "via", "default6": "default"}[word], word))
+		}
+	}
+	if or := slices.Index(words, "or"); or > 1 && or < len(words)-1 { // via A or B
+		words = slices.Concat(words[:or-2], words[or+2:], []string{"nexthop", "via", words[or-1], "nexthop", "via", words[or+1]})
+	}
+	if !x.hasProtocol() {
+		argv = append(argv, "protocol", strconv.Itoa(protocol))
+	}
+	return append(argv, words...)
+}
+
+// removal returns the step that removes one program's copies of the routes and rules that hooks add.
+func (r *reader) removal(nodes []string, whose string, protocols ...int) []changeover.Step {
+	s := changeover.Step{Why: "Remove " + whose + " copies of the routes and rules that hooks add.", Nodes: nodes}
+	for _, x := range r.hooked {
+		for _, protocol := range protocols {
+			line := process.Quote(x.command("del", protocol)...) + " 2>/dev/null || true"
+			if !slices.Contains(s.Commands, line) && !x.hasProtocol() {
+				s.Commands = append(s.Commands, line)
+			}
+		}
+	}
+	if len(s.Commands) == 0 {
+		return nil
+	}
+	return []changeover.Step{s}
+}
+
+func (x route) hasProtocol() bool {
+	return slices.Contains(x.words, "proto") || slices.Contains(x.words, "protocol")
+}

@@ -1,0 +1,318 @@
+package keepalived
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
+
+	"haven/config"
+	"haven/convert/changeover"
+	"haven/internal/phrase"
+	"haven/internal/process"
+)
+
+// Many scripts stop keepalived to give the addresses away. After the change-over that does nothing, and the
+// script succeeds. So such a script runs from its file as before, but through a sed that replaces just the
+// commands which concern keepalived. Its text stays out of the command line, where it would show its passwords,
+// and where its own ps | grep would find it.
+
+// standIn has the shell commands that take the place of those which stop, start and restart keepalived.
+type standIn struct {
+	stop, start, restart string
+	prelude              string // defines what they need
+}
+
+var (
+	// The kill ends the script also from within a subshell or a pipeline. top is set by a script that calls another.
+	inCheck = standIn{stop: "stop_keepalived", start: "true", restart: "stop_keepalived",
+		prelude: `stop_keepalived() { echo would stop keepalived >&2; kill -9 ${top:-$$}; exit 1; }; `}
+	inHook = standIn{stop: "haven node standby", start: "haven node online", restart: "true"}
+)
+
+// rewriting is a search for what a program does to keepalived.
+type rewriting struct {
+	standIn
+	from   string // the file that has the program
+	stops  bool
+	unseen []string // scripts that cannot be read here
+	doubts []string // commands that concern keepalived and stay as they are
+	opened int      // scripts so far
+}
+
+// maxScripts limits the search through scripts that call each other.
+const maxScripts = 20
+
+// rewritten returns the command that runs a program without keepalived, and whether it stops keepalived.
+// It warns about what it cannot tell.
+func (r *reader) rewritten(p *program, in standIn) (argv []string, stops bool) {
+	w := &rewriting{standIn: in, from: p.place.File}
+	argv = p.argv
+	if head, words := w.script(argv); head != nil {
+		argv = slices.Concat(head, argv[words:])
+	} else if instead := w.command(argv); instead != "" {
+		argv = inShell(w.prelude + instead)
+	}
+	if !strings.HasPrefix(argv[0], "/") {
+		argv = append([]string{"/usr/bin/env"}, argv...)
+	}
+	for _, path := range w.unseen {
+		r.unseen[path] = true
+	}
+	for _, text := range w.doubts {
+		r.warn(p.place, fmt.Sprintf("%s stays as it is, but keepalived no longer runs", printable(text)),
+			"change the script: to give the addresses away, a check ends with exit 1, and a hook runs haven node standby")
+	}
+	return argv, w.stops
+}
+
+// inspection returns the step that searches the scripts which could not be read here, if there are any.
+func (r *reader) inspection(nodes []string) []changeover.Step {
+	if len(r.unseen) == 0 {
+		return nil
+	}
+	r.warn(config.Place{}, phrase.And(slices.Sorted(maps.Keys(r.unseen)))+" cannot be read here: Haven runs such a script as it is. "+
+		"The plan makes sure on the nodes that it does not stop keepalived",
+		"if it does, convert on a node, or with a copy of the script beside keepalived.conf")
+	const stop = `^[^#]*((stop|kill|pidof|grep).*[ /]keepalived([^/]|$)|keepalived +stop|keepalived\.pid)`
+	return []changeover.Step{{
+		Why:      "Make sure that these scripts do not stop keepalived, which would no longer move anything. If one does, convert again with a copy of it.",
+		Nodes:    nodes,
+		Commands: []string{"! " + process.Quote(append([]string{"grep", "-sHIE", stop}, slices.Sorted(maps.Keys(r.unseen))...)...) + " | grep ."},
+	}}
+}
+
+var mayStop = regexp.MustCompile(`(?m)^[^#\n]*(?:(?:stop|kill)\b.*\bkeepalived\b|\bkeepalived\b.*\b(?:stop|kill)|keepalived\.pid).*$`)
+
+// script returns the words that replace the first ones of a command, or nil if it runs no script that needs a change.
+func (w *rewriting) script(argv []string) (head []string, words int) {
+	s := scriptOf(argv, w.from)
+	if s == nil || w.opened == maxScripts {
+		return nil, 0
+	}
+	w.opened++
+	if s.shell == nil {
+		if s.unseen {
+			w.unseen = append(w.unseen, s.path)
+		} else if line := mayStop.FindString(s.text); line != "" {
+			w.doubts = append(w.doubts, strings.TrimSpace(line)+" in "+cmp.Or(s.path, "the command"))
+		}
+		return nil, 0
+	}
+	e := &editor{rewriting: w, shell: s.shell, name: cmp.Or(s.path, "the command"), edits: map[string]string{}}
+	syntax.Walk(s.shell.tree, e.visit)
+	pairs := e.finish()
+	if len(pairs) == 0 {
+		return nil, 0
+	}
+	text := w.prelude
+	if len(e.calls) > 0 && text != "" {
+		text += "export top=${top:-$$}; "
+	}
+	if s.path == "" {
+		return append(slices.Clone(argv[:s.words-1]), text+strings.NewReplacer(pairs...).Replace(s.text)), s.words
+	}
+	if strings.Contains(s.text, "BASH_SOURCE") { // eval does not set it
+		pairs = append(pairs, "${BASH_SOURCE[0]}", "$0", "${BASH_SOURCE}", "$0", "$BASH_SOURCE", "$0")
+	}
+	text += fmt.Sprintf(`script=$(sed %s "$0") && eval "$script"`, process.Quote(sedScript(pairs)))
+	return slices.Concat(argv[:len(argv)-len(bare(argv))], s.interpreter, []string{"-c", text, s.path}), s.words
+}
+
+var sedPattern, sedReplacement = regexp.MustCompile(`[\\.*[^$#]`), regexp.MustCompile(`[\\&#]`)
+
+// sedScript replaces the first text of each pair with the second.
+func sedScript(pairs []string) string {
+	var all []string
+	for pair := range slices.Chunk(pairs, 2) {
+		all = append(all, "s#"+sedPattern.ReplaceAllString(pair[0], `\$0`)+"#"+sedReplacement.ReplaceAllString(pair[1], `\$0`)+"#g")
+	}
+	return strings.Join(all, "; ")
+}
+
+var (
+	keepalivedWord = regexp.MustCompile(`^\^?(?:/.*bin/)?keepalived?\$?$|keepalived\S*\.pid$|/keepalived/\w+\.pid$`)
+	gentleSignal   = regexp.MustCompile(`^-?(?:SIG)?(?:0|1|10|12|HUP|USR[12]|CONT)$`)
+)
+
+func isKeepalived(word string) bool {
+	return keepalivedWord.MatchString(strings.NewReplacer("[", "", "]", "").Replace(word))
+}
+
+// command returns what replaces a command that acts on keepalived by its name, or "".
+func (w *rewriting) command(words []string) string {
+	verb, units := unitCommand(words)
+	if name := programName(words); name == "killall" || name == "pkill" {
+		if verb, units = "kill", operands(words); slices.ContainsFunc(bare(words), gentleSignal.MatchString) {
+			verb = "reload"
+		}
+	}
+	if !slices.ContainsFunc(units, isKeepalived) {
+		return ""
+	}
+	instead := map[string]string{
+		"stop": w.stop, "kill": w.stop, "start": w.start, "restart": w.restart, "reload": "true", "is-active": "echo active", "status": "echo running",
+	}[verb]
+	w.stops = w.stops || instead == w.stop
+	others := slices.DeleteFunc(units, func(u string) bool {
+		return isKeepalived(u) || strings.Trim(u, "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ") == ""
+	})
+	if instead != "" && len(others) > 0 {
+		rest := slices.DeleteFunc(slices.Clone(words), func(word string) bool { return isKeepalived(strings.TrimSuffix(word, ".service")) })
+		return "{ " + process.Quote(rest...) + "; " + instead + "; }"
+	}
+	return instead
+}
+
+// editor collects the changes of one script.
+type editor struct {
+	*rewriting
+	*shell
+	name   string
+	edits  map[string]string // by the text that they replace
+	calls  []string          // pairs for calls of other scripts, which have changes of their own
+	lookup string            // a command that finds keepalived's process id, for use elsewhere
+	kills  [][]string        // the kill commands that might use it
+}
+
+func (e *editor) visit(n syntax.Node) bool {
+	stmt, ok := n.(*syntax.Stmt)
+	if !ok {
+		return true
+	}
+	all := stages(stmt)
+	if found := e.finds(all); found > 0 {
+		if words, _ := e.words(all[len(all)-1]); isKill(words) {
+			e.replace(stmt, e.source(all[0], all[len(all)-1].Cmd), e.signal(words))
+		} else { // the script itself takes the place of keepalived
+			e.lookup = strings.TrimRight(e.source(all[0], all[found-1]), ";& ")
+			e.edits[e.lookup] = "echo $$"
+		}
+		return false
+	}
+	words, _ := e.words(stmt)
+	if len(words) == 0 {
+		return true
+	}
+	if instead := e.command(words); instead != "" {
+		e.replace(stmt, e.source(stmt.Cmd, stmt.Cmd), instead)
+		return false
+	}
+	if isKill(words) {
+		for inner := range syntax.Preorder(stmt.Cmd) {
+			if sub, ok := inner.(*syntax.CmdSubst); ok && len(sub.Stmts) == 1 && e.finds(stages(sub.Stmts[0])) > 0 {
+				e.replace(stmt, e.source(stmt.Cmd, stmt.Cmd), e.signal(words))
+				return false
+			}
+		}
+		e.kills = append(e.kills, words)
+	}
+	e.other(stmt, words)
+	return true
+}
+
+// other deals with a command that neither acts on keepalived nor finds it. It may run a script that does.
+func (e *editor) other(stmt *syntax.Stmt, words []string) {
+	args, name := stmt.Cmd.(*syntax.CallExpr).Args, programName(words)
+	included := name == "." || name == "source"
+	if included {
+		words = words[1:]
+	}
+	unseen := e.unseen
+	head, n := e.script(words)
+	// The programs that a script calls are rarely at hand, so only scripts are worth a warning.
+	e.unseen = append(unseen, slices.DeleteFunc(e.unseen[len(unseen):], func(path string) bool { return !strings.HasSuffix(path, ".sh") })...)
+	switch {
+	case head != nil && !included && len(args) == len(words) && (n == len(words) || strings.HasPrefix(words[n-1], "/")) &&
+		strings.Count(e.text, e.source(args[0], args[n-1])) == 1:
+		e.calls = append(e.calls, e.source(args[0], args[n-1]), process.Quote(head...))
+	case len(words) == 4 && name == "[" && slices.Contains([]string{"-e", "-f", "-s", "-r"}, words[1]) && isKeepalived(words[2]):
+		e.edits[e.source(stmt.Cmd, stmt.Cmd)] = "true"
+	case head != nil, namesKeepalived(words) && !slices.Contains(talking, name):
+		e.doubts = append(e.doubts, e.source(stmt.Cmd, stmt.Cmd)+" in "+e.name)
+	}
+}
+
+// namesKeepalived reports whether a command names the program, and not a user of that name.
+func namesKeepalived(words []string) bool {
+	for i, word := range words {
+		if isKeepalived(word) && (i == 0 || !slices.Contains([]string{"-u", "-U", "--user"}, words[i-1])) {
+			return true
+		}
+	}
+	return false
+}
+
+// talking are commands that only tell of something.
+var talking = []string{"echo", "printf", "logger", "mail", "mailx", "date", "hostname", "grep", "tee"}
+
+// finds returns how many of a pipeline's first stages find keepalived's process, or 0.
+func (e *editor) finds(all []*syntax.Stmt) int {
+	first, _ := e.words(all[0])
+	name := programName(first)
+	if all[0].Cmd == nil && len(all[0].Redirs) == 1 { // $(<FILE)
+		file, _ := e.word(all[0].Redirs[0].Word)
+		name, first = "cat", []string{file}
+	}
+	if !slices.Contains([]string{"pidof", "pgrep", "ps", "cat", "head"}, name) {
+		return 0
+	}
+	n, found := 1, slices.ContainsFunc(first, isKeepalived)
+	for ; n < len(all); n++ {
+		words, _ := e.words(all[n])
+		if !slices.Contains([]string{"grep", "egrep", "awk", "cut", "head", "tail", "sort", "tr", "sed"}, programName(words)) {
+			break
+		}
+		names := func(w string) bool {
+			return isKeepalived(w) || strings.Contains(w, "eepalived/") && !strings.Contains(w, "!/")
+		}
+		found = found || name == "ps" && slices.ContainsFunc(words, names) && !slices.Contains(words, "-v")
+	}
+	if !found {
+		return 0
+	}
+	return n
+}
+
+func isKill(words []string) bool {
+	name := programName(words)
+	return name == "kill" || name == "xargs" && slices.ContainsFunc(words, func(w string) bool { return w == "kill" || strings.HasSuffix(w, "/kill") })
+}
+
+// signal returns what replaces a kill command for keepalived.
+func (e *editor) signal(kill []string) string {
+	if slices.ContainsFunc(kill, gentleSignal.MatchString) {
+		return "true"
+	}
+	e.stops = true
+	return e.stop
+}
+
+func (e *editor) replace(stmt *syntax.Stmt, text, instead string) {
+	if stmt.Background { // the script would end before its failure
+		text, instead = e.source(stmt, stmt), instead+";"
+	}
+	e.edits[text] = instead
+}
+
+// finish returns the changes as pairs of old and new text, in an order in which none spoils another.
+func (e *editor) finish() (pairs []string) {
+	for _, kill := range e.kills {
+		if e.lookup != "" && !slices.Contains(kill, "-0") && (e.signal(kill) != e.stop || e.prelude == "") {
+			e.doubts = append(e.doubts, strings.Join(kill, " ")+" in "+e.name)
+			delete(e.edits, e.lookup)
+		}
+	}
+	for _, text := range slices.SortedFunc(maps.Keys(e.edits), func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) }) {
+		if strings.Contains(text, "\n") {
+			e.doubts = append(e.doubts, text+" in "+e.name)
+		} else if text != "" {
+			pairs = append(pairs, text, e.edits[text])
+		}
+	}
+	return append(pairs, e.calls...)
+}

@@ -1,0 +1,268 @@
+package keepalived
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"haven/config"
+	"haven/internal/process"
+)
+
+// tracker is something that an instance can track: a vrrp_script, a vrrp_track_process, a
+// vrrp_track_file, or an interface.
+type tracker struct {
+	config.ServiceCheck                     // keepalived's name, the timing, and the test unless there is a program
+	program             *program            // of a vrrp_script
+	native              config.ServiceCheck // the same test as a native check; without a Type: there is none
+	keyword             string
+	place               config.Place
+	weight              int
+	reverse             bool // the result is inverted
+	tracked, unusable   bool
+}
+
+// track is an instance's reference to a tracker.
+type track struct {
+	*tracker
+	check  config.ServiceCheck
+	place  config.Place
+	weight int  // how much the priority is lower while the check fails; 0: the instance is in FAULT then
+	bonus  int  // how much it is above the configured one while the check passes
+	stops  bool // a failure stops keepalived
+}
+
+// tracking pairs each block that refers to trackers with the block that defines them.
+var tracking = []struct {
+	keyword string
+	blocks  []string
+}{
+	{"track_script", []string{"vrrp_script"}},
+	{"track_process", []string{"vrrp_track_process", "track_process"}},
+	{"track_file", []string{"vrrp_track_file", "track_file"}},
+	{"track_interface", nil},
+}
+
+// trackers reads the definitions of all trackers, by tracking keyword.
+func (r *reader) trackers(top *statement) map[string][]*tracker {
+	all := map[string][]*tracker{}
+	for _, t := range tracking {
+		for _, s := range top.all(t.blocks...) {
+			p := &tracker{ServiceCheck: local(config.CheckExec), place: s.place, keyword: s.words[0]}
+			if p.Name = s.word(1); p.Name == "" {
+				r.warn(s.place, fmt.Sprintf("%s has no name, so that nothing can track it: it is left out", s.words[0]), s.words[0]+" haproxy {")
+				s.block = nil
+				continue
+			}
+			p.weight, p.reverse = r.weight(s.last("weight"), 0), s.last("weight").word(2) == "reverse"
+			read := map[string]func(*statement, *tracker) bool{"track_script": r.script, "track_process": r.process, "track_file": r.flagFile}
+			if p.unusable = !read[t.keyword](s, p); p.unusable {
+				s.block = nil
+			}
+			all[t.keyword] = append(all[t.keyword], p)
+		}
+	}
+	return all
+}
+
+// weight reads a priority adjustment. It accepts a typographic dash, copied from a web page, as a
+// minus.
+func (r *reader) weight(s *statement, fallback int) int {
+	if s == nil {
+		return fallback
+	}
+	word := s.word(1)
+	n, err := strconv.Atoi(strings.NewReplacer("–", "-", "—", "-", "−", "-").Replace(word))
+	switch {
+	case err != nil || n < -254 || n > 254:
+		r.warn(s.place, fmt.Sprintf("weight %s is not a number from -254 to 254: %d is taken", word, fallback), "")
+		return fallback
+	case word != strconv.Itoa(n) && !strings.HasPrefix(word, "+"):
+		r.warn(s.place, fmt.Sprintf("weight %s has no minus that keepalived knows: %d is taken", word, n), "")
+	}
+	return n
+}
+
+// process reads a vrrp_track_process.
+func (r *reader) process(s *statement, t *tracker) bool {
+	command := s.last("process")
+	words := strings.Fields(unquoted(command.script()))
+	if len(words) == 0 {
+		r.warn(s.place, fmt.Sprintf("%s %s names no process: it is left out", s.words[0], s.word(1)), "process haproxy")
+		return false
+	}
+	if len(words) > 1 {
+		r.warn(command.place, fmt.Sprintf("in Haven any %s is enough, whatever its arguments are", words[0]),
+			`[checks.NAME] with type = "exec" and command = ["/usr/bin/pgrep", "-f", "…"], if they matter`)
+	}
+	least, most := r.number(s.last("quorum"), 1, 0, 65535), r.number(s.last("quorum_max"), math.MaxInt32, 0, 65535)
+	test := fmt.Sprintf("n=$(pidof %s | wc -w); [ $n -ge %d ]", process.Quote(words[0]), min(least, most))
+	if most != math.MaxInt32 {
+		test += fmt.Sprintf(" && [ $n -le %d ]", most)
+	} else if least == 1 {
+		t.native = local(config.CheckProcess)
+		t.native.Subject = words[0]
+	}
+	t.Command = inShell(test)
+	probes := func(delay *statement) int { return 1 + min(int(math.Ceil(r.span(delay, 0).Seconds())), 999) }
+	t.Fall, t.Rise = probes(s.last("delay", "terminate_delay")), probes(s.last("delay", "fork_delay"))
+	return true
+}
+
+// flagFile reads a vrrp_track_file. Its test depends on the weight: see fileTest.
+func (r *reader) flagFile(s *statement, t *tracker) bool {
+	if t.Subject = unquoted(s.last("file").script()); !strings.HasPrefix(t.Subject, "/") {
+		r.warn(s.place, fmt.Sprintf("%s %s names no file: it is left out", s.words[0], s.word(1)), "file /run/keepalived.switch")
+		return false
+	}
+	if s.last("weight") == nil {
+		t.weight = 1
+	}
+	return true
+}
+
+// fileTest completes the track of a file. keepalived adds the file's number times the weight to the
+// priority. With weight 0, any number but 0 is a fault. A missing file counts as 0.
+func (r *reader) fileTest(t *track, weight int, reverse bool) {
+	path := t.Subject
+	test := func(not, pattern string) []string { return inShell(not + process.Quote("grep", "-qs", pattern, path)) }
+	t.check.Subject = ""
+	if weight == 0 {
+		t.check.Command = test(map[bool]string{false: "! "}[reverse], "[1-9]")
+		return
+	}
+	if reverse {
+		weight = -weight
+	}
+	t.weight, t.bonus, t.check.Command = max(weight, -weight), max(weight, 0), test(map[bool]string{true: "! "}[weight < 0], "^ *[1-9]")
+	what := "any number above 0 counts as 1, and any other as 0"
+	if t.weight == 1 { // the number itself is the weight
+		t.weight, t.bonus, t.check.Command = 254, 0, test("! ", map[int]string{1: "^ *-", -1: "^ *[1-9]"}[weight])
+		what = "a number that lowers the priority lowers it below that of all other nodes, and one that raises it is ignored"
+	}
+	r.warn(t.place, fmt.Sprintf("keepalived multiplies the weight with the number in %s; in Haven %s", path, what), "")
+}
+
+// local returns a check of the node itself, with keepalived's default timing.
+func local(kind config.CheckType) config.ServiceCheck {
+	c := config.ServiceCheck{HealthCheck: newCheck(kind)}
+	if c.Interval, c.Timeout = time.Second, time.Second; kind == config.CheckExec {
+		c.Convention, c.User = config.ConventionPlain, "root" // keepalived itself looks as root
+	}
+	return c
+}
+
+// tracks reads the track blocks of a vrrp_instance or vrrp_sync_group for an instance. unweighted is
+// why keepalived takes no weights from this block, or "".
+func (r *reader) tracks(s *statement, known map[string][]*tracker, i *instance, unweighted string) []track {
+	var all []track
+	for _, by := range tracking {
+		for _, line := range s.values(by.keyword) {
+			p := r.tracked(line, by.keyword, known, i)
+			if p == nil {
+				continue
+			}
+			weight, reverse := p.weight, p.reverse
+			if at := slices.Index(line.words, "weight"); at > 0 {
+				weight = r.weight(&statement{place: line.place, words: line.words[at:]}, p.weight)
+				reverse = slices.Contains(line.words[at:], "reverse")
+			}
+			switch {
+			case weight == 0 || unweighted == "":
+			case by.keyword == "track_interface" && i.priority != addressOwner:
+				weight = 0
+			default:
+				r.warn(line.place, fmt.Sprintf("keepalived ignores %s in %s, because it has a weight and %s: it is left out", p.Name, i.name, unweighted),
+					"remove its weight and convert again, if it should move the addresses")
+				continue
+			}
+			all = append(all, r.track(p, i, line.place, weight, reverse))
+		}
+	}
+	return all
+}
+
+// tracked returns the tracker that a line names, or nil if it needs no check.
+func (r *reader) tracked(line *statement, keyword string, known map[string][]*tracker, i *instance) *tracker {
+	name := line.words[0]
+	if keyword == "track_interface" {
+		if slices.Contains(i.interfaces(), i.below(name)) {
+			return nil // see needLinks
+		}
+		return carrier(i.below(name))
+	}
+	at := slices.IndexFunc(known[keyword], func(p *tracker) bool { return p.Name == name })
+	if at < 0 {
+		r.warn(line.place, fmt.Sprintf("%s names %s, and there is no vrrp_%s %[2]s: keepalived ignores it",
+			keyword, name, strings.Replace(keyword, "track_script", "script", 1)), "")
+		return nil
+	}
+	p := known[keyword][at]
+	if p.tracked = true; p.unusable {
+		return nil // reported at its definition
+	}
+	return p
+}
+
+// track returns the check for a tracker. In reverse, the priority is lowered or raised while the tracker fails.
+func (r *reader) track(p *tracker, i *instance, place config.Place, weight int, reverse bool) track {
+	t := track{tracker: p, check: p.ServiceCheck, place: place, weight: max(weight, -weight), bonus: max(weight, 0)}
+	// Haven refuses a native check of the group's own address.
+	own := slices.ContainsFunc(i.addresses, func(a address) bool { return a.ip == p.native.Address })
+	switch {
+	case strings.HasSuffix(p.keyword, "track_file"):
+		r.fileTest(&t, weight, reverse)
+		return t
+	case p.native.Type != "" && !reverse && !own:
+		t.check = p.native
+		t.check.Name, t.check.Interval, t.check.Timeout, t.check.Fall, t.check.Rise = p.Name, p.Interval, p.Timeout, p.Fall, p.Rise
+	case p.program != nil:
+		t.stops = r.execute(p.program, &t.check.HealthCheck)
+	}
+	switch {
+	case t.stops:
+		t.weight, t.bonus = 0, 0
+		r.warn(p.program.place, fmt.Sprintf("the script of %s stops keepalived. Haven runs it, and turns that stop into a failure. Any failure of it, "+
+			"whatever its weight, keeps all groups off the node; they may come back when it passes again, without anybody starting keepalived", p.Name), "")
+	case reverse:
+		t.bonus = max(-weight, 0)
+		t.check.Fall, t.check.Rise = p.Rise, p.Fall
+		t.check.Command = append(inShell(`! "$@"`), append([]string{"sh"}, t.check.Command...)...)
+	}
+	return t
+}
+
+// carrier returns the tracker for an interface. When the carrier is back, keepalived listens for three adverts before it
+// takes anything. Haven needs such a pause too: a node that was cut off would else start the group before it hears the owner.
+func carrier(name string) *tracker {
+	p := &tracker{ServiceCheck: local(config.CheckExec), native: local(config.CheckInterface), keyword: "track_interface"}
+	p.Name, p.native.Subject, p.Rise = name, name, 4
+	p.Command = []string{"grep", "-qs", "1", "/sys/class/net/" + name + "/carrier"}
+	return p
+}
+
+// warnUntracked warns about trackers that no instance tracks.
+func (r *reader) warnUntracked(known map[string][]*tracker) {
+	for _, t := range tracking {
+		for _, p := range known[t.keyword] {
+			if !p.tracked {
+				r.warn(p.place, fmt.Sprintf("no vrrp_instance tracks %s %s, so keepalived never uses it: it is left out", p.keyword, p.Name),
+					fmt.Sprintf("%s { %s } in the vrrp_instance, if it should count", t.keyword, p.Name))
+			}
+		}
+	}
+}
+
+// shareStops gives a check that stops keepalived to all instances of its node, because the stop ends them all.
+func shareStops(all []*instance) {
+	var stops []track
+	for _, i := range all {
+		stops = append(stops, slices.DeleteFunc(slices.Clone(i.tracks), func(t track) bool { return !t.stops })...)
+	}
+	for _, i := range all {
+		i.tracks = append(i.tracks, stops...) // group.tracks drops what is there twice
+	}
+}

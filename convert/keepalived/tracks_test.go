@@ -1,0 +1,190 @@
+package keepalived
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"haven/config"
+	"haven/convert/changeover"
+	"haven/internal/process"
+)
+
+// watched returns a vrrp_instance with priority 100 and the given track block.
+func watched(track string) string {
+	return vrrp("web", 1, 100, track+"\nvirtual_ipaddress {\n10.0.0.100/24\n}")
+}
+
+// withScript converts one node's file, beside which lies a script of that name.
+func withScript(t *testing.T, text, name, body string) *changeover.Conversion {
+	t.Helper()
+	dir := t.TempDir()
+	for name, text := range map[string]string{"n1.conf": text, "n2.conf": strings.Replace(text, "priority 100", "priority 90", 1), name: body} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c, err := Load([]Source{{"n1", filepath.Join(dir, "n1.conf")}, {"n2", filepath.Join(dir, "n2.conf")}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	parse(t, c, pair)
+	return c
+}
+
+const pair = "n1 = [\"10.0.0.11\"]\nn2 = [\"10.0.0.12\"]\n"
+
+// TestScripts: a vrrp_script becomes a native check only if all of it means that check.
+func TestScripts(t *testing.T) {
+	for _, test := range []struct {
+		script string // as in the file
+		body   string // of check.sh
+		want   string
+	}{
+		{`"killall -0 haproxy"`, "", "process haproxy"},
+		{`'/usr/bin/killall -0 haproxy'`, "", "process haproxy"},
+		{`"killall -0 memcached && exit 0 || exit 1"`, "", "process memcached"},
+		{`"/sbin/pidof nginx"`, "", "process nginx"},
+		{`"pgrep -x nginx > /dev/null 2>&1"`, "", "process nginx"},
+		{`"/usr/bin/systemctl is-active --quiet haproxy"`, "", "unit haproxy"},
+		{`"</dev/tcp/127.0.0.1/80"`, "", "tcp :80"},
+		{`"bash -c '</dev/tcp/localhost/6443'"`, "", "tcp :6443"},
+		{`"nc -z -w 2 10.0.0.9 3306"`, "", "tcp 10.0.0.9:3306"},
+		{`"/bin/ping -c 1 -W 1 10.0.0.1"`, "", "ping 10.0.0.1"},
+		{`"/opt/check.sh"`, "#!/bin/sh\n# pidof mysqld\npidof nginx >/dev/null\nexit $?\n", "process nginx"},
+
+		{`"pgrep redis"`, "", "/usr/bin/env pgrep redis"},
+		{`"pkill -0 haproxy"`, "", "/usr/bin/env pkill -0 haproxy"},
+		{`"pidof nginx php-fpm"`, "", "/usr/bin/env pidof nginx php-fpm"},
+		{`"nc -zu 127.0.0.1 53"`, "", "/usr/bin/env nc -zu 127.0.0.1 53"},
+		{`"nc -z 10.0.0.100 80"`, "", "/usr/bin/env nc -z 10.0.0.100 80"},
+		{`"ping -c 3 10.0.0.1"`, "", "/usr/bin/env ping -c 3 10.0.0.1"},
+		{`"pgrep -f 'java -jar'"`, "", "/usr/bin/env pgrep -f 'java -jar'"},
+		{`"/usr/sbin/service haproxy status"`, "", "/usr/sbin/service haproxy status"},
+		{`"ss -lnu | grep :53"`, "", "/bin/sh -c 'ss -lnu | grep :53'"},
+		{`"/opt/check.sh a"`, "pidof nginx\npidof php-fpm\n", "/opt/check.sh a"},
+		{`"/opt/check.sh"`, "pidof nginx || exit 0\n", "/opt/check.sh"},
+		{`"/opt/check.sh"`, "! pidof nginx\n", "/opt/check.sh"},
+		{`"/opt/chk_mysql.sh"`, "", "/opt/chk_mysql.sh"},
+	} {
+		text := "global_defs {\nscript_user ha\n}\nvrrp_script chk {\n script " + test.script + "\n interval 5\n timeout 4\n fall 3\n rise 2\n}\n"
+		c := withScript(t, text+watched("track_script {\nchk\n}"), "check.sh", test.body).Cluster.Checks[0]
+		got := string(c.Type) + " " + c.Subject
+		if c.Address.IsValid() {
+			got += c.Address.String()
+		}
+		if c.Port != 0 {
+			got += fmt.Sprint(":", c.Port)
+		}
+		if c.Type == config.CheckExec && c.User == "ha" {
+			got = process.Quote(c.Command...)
+		}
+		if timing := fmt.Sprint(c.Interval, c.Timeout, c.Fall, c.Rise); got != test.want || timing != "5s 4s 3 2" {
+			t.Errorf("%s\n%s\ngot %s, %s; want %s", test.script, test.body, got, timing, test.want)
+		}
+	}
+}
+
+// A script that restarts its service gets the time for that, and the service stays.
+func TestScriptThatRestarts(t *testing.T) {
+	c := withScript(t, "vrrp_script chk {\nscript /opt/check.sh\ninterval 2\nweight -5\n}\n"+watched("track_script {\nchk\n}")+
+		vrrp("mail", 2, 100, "virtual_ipaddress {\n10.0.0.101\n}"),
+		"check.sh", "pidof nginx && exit\n/usr/sbin/nginx\nsleep 2\npidof nginx || systemctl stop keepalived\n")
+	if s := c.Cluster.Checks[0]; s.Timeout != 7*time.Second || !s.Daemonizes || s.User != defaultUser() {
+		t.Errorf("%+v", s)
+	}
+	// The stop ends all instances, whatever the weight.
+	for _, g := range c.Cluster.Groups {
+		if d := cmp.Diff(config.Need{Check: "chk", Strict: true}, g.Needs[0]); d != "" {
+			t.Error(g.Name, d)
+		}
+	}
+	if text := c.Warnings.Error(); strings.Contains(text, "does not move") || !strings.Contains(text, "turns that stop into a failure") {
+		t.Error(text)
+	}
+}
+
+// TestTracks: what the instances track becomes needs, with which the group moves as it did.
+func TestTracks(t *testing.T) {
+	const (
+		scripts = "vrrp_script a {\nscript \"pidof a\"\n}\nvrrp_script b {\nscript \"pidof b\"\n}\n"
+		back    = "auto_failback = true"
+	)
+	track := func(lines ...string) string { return "track_script {\n" + strings.Join(lines, "\n") + "\n}\n" }
+	file := func(lines string) string { return "track_file {\n" + lines + "\n}\n" }
+	const files, process = "vrrp_track_file f {\nfile /run/f\n}\n", "vrrp_track_process p {\nprocess squid\nquorum 2\ndelay 3\n}\n"
+	for _, test := range []struct {
+		name          string
+		top           string // in both files
+		first, second string // in the instances; an empty second is the first
+		priority      int    // of n2; n1 has 100
+		keys          []string
+		warning       string // empty: none about where the group is
+	}{
+		{"no weight", "", track("a"), "", 90, []string{back, `needs = [{ check = "a", strict = true }]`}, ""},
+		{"negative", "", track("a weight -20"), "", 90, []string{back, `needs = ["a"]`}, ""},
+		{"positive", "", track("a weight 2"), "", 99, []string{back, `needs = ["a"]`}, ""},
+		{"with a fault hook", "", track("a weight -20") + "notify_fault /bin/true", "", 90, []string{back, `{ check = "a", weight = 20 }`}, ""},
+		{"two", "", track("a weight -40", "b weight -5"), "", 90,
+			[]string{back, `needs = [{ check = "a", weight = 40 }, { check = "b", weight = 5 }]`, "preference = 10"}, ""},
+		{"too small", "", track("a weight -5"), "", 90, []string{back, "preference = 10"}, "n1 keeps priority 95, and n2 has 90. It is the same in Haven"},
+		{"a tie", "", track("a weight -10"), "", 90, []string{"move_by_weight = true", "preference = 10"}, "does not move web with keepalived"},
+		{"equal priorities", "", track("a weight -10"), "", 100, []string{`eth0", needs = ["a", ` + link + `] }`}, ""},
+		{"equal, and two", "", track("a weight 10", "b weight 3"), "", 100, []string{"move_by_weight = true"}, ""},
+		{"nopreempt", "", "nopreempt\n" + track("a weight -20"), "", 90, []string{`eth0", needs = [{ check = "a", weight = 20 }, ` + link + `] }`},
+			"with nopreempt n2 takes nothing"},
+		{"nopreempt on the first", "", "nopreempt\n" + track("a weight -20"), track("a weight -20"), 90, []string{`eth0", needs = ["a", ` + link + `] }`},
+			"if web is on n2 and a fails on n2, it ends on n2 with keepalived, and on n1 with Haven"},
+		{"a bonus on the second", "", "preempt", track("a weight 20"), 90, []string{`"n2,n1 `, `needs = ["a-n2"]`, `nodes = ["n2"]`}, ""},
+		{"on one node", "", track("a"), "preempt", 90, []string{`{ check = "a-n1", strict = true }`, `nodes = ["n1"]`}, ""},
+		{"reverse", "", track("a weight 20 reverse"), "", 90,
+			[]string{`needs = ["a"]`, `["/bin/sh", "-c", "! \"$@\"", "sh", "/usr/bin/env", "pidof", "a"]`}, ""},
+		{"in a sync group", "vrrp_sync_group web {\ngroup {\nweb\n}\n" + track("b weight -20") + "}\n",
+			track("a weight -20") + "track_interface {\neth1 weight 1\n}", "", 90,
+			[]string{`needs = [{ check = "eth1", strict = true }, "b"]`}, "keepalived ignores a in web"},
+		{"interfaces", "", "track_interface {\neth0\neth1\n}", "track_interface {\nens4\n}", 90,
+			[]string{`[{ check = "eth1-n1", strict = true }, { check = "ens4-n2", strict = true }]`}, ""},
+		{"an address on another interface", "", "virtual_ipaddress {\n10.0.1.100/24 dev eth1\n}", "", 90,
+			[]string{`needs = [{ check = "eth1", strict = true }, ` + link + "]", "rise = 4"}, ""},
+		{"dont_track_primary", "", "nopreempt\ndont_track_primary", "", 90, []string{`web = "n1,n2 10.0.0.100/24/eth0"`}, ""},
+		{"pidof", "", track("a"), "", 90, nil, "follows the link from pidof to killall5"},
+		{"processes", process, "track_process {\np\n}", "", 90, []string{"[ $n -ge 2 ]", "fall = 4"}, ""},
+		{"a file", files, file("f weight 0"), "", 90, []string{"strict = true", `"! grep -qs '[1-9]' /run/f"`}, ""},
+		{"a file with a weight", files, file("f weight 20"), "", 90, []string{`needs = ["f"]`, `"grep -qs '^ *[1-9]' /run/f"`}, "counts as 1"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			const address = "\nvirtual_ipaddress {\n10.0.0.100/24\n}"
+			if test.second == "" {
+				test.second = test.first
+			}
+			c := convert(t, scripts+test.top+vrrp("web", 1, 100, test.first+address), scripts+test.top+vrrp("web", 1, test.priority, test.second+address))
+			parse(t, c, pair)
+			got, warning := config.FormatFragment(&c.Cluster), c.Warnings.Error()
+			for _, key := range test.keys {
+				if !strings.Contains(got, key) {
+					t.Errorf("%s is missing in:\n%s", key, got)
+				}
+			}
+			if !strings.Contains(warning, test.warning) || test.warning == "" && strings.Contains(warning, "with keepalived") {
+				t.Error(warning)
+			}
+		})
+	}
+}
+
+// TestScriptUser: script_user applies to both vrrp_script and MISC_CHECK.
+func TestScriptUser(t *testing.T) {
+	c := convert(t, "global_defs {\n script_user root\n}\nvrrp_script chk {\n script \"true && true\"\n}\n"+watched("track_script {\nchk\n}")+
+		"virtual_server 10.0.0.100 80 {\n protocol TCP\n real_server 10.0.0.21 80 {\n MISC_CHECK {\n misc_path \"/bin/true\"\n }\n }\n}\n")
+	if text := config.FormatFragment(&c.Cluster); strings.Count(text, `user = "root"`) != 2 {
+		t.Error(text)
+	}
+	if warning := c.Warnings.Error(); strings.Contains(warning, "nobody") {
+		t.Error(warning)
+	}
+}

@@ -1,0 +1,449 @@
+package keepalived
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"haven/config"
+	"haven/convert/changeover"
+)
+
+// director is a virtual_server in the file of one node.
+type director struct {
+	config.Director
+	place config.Place
+	hooks []serverHook
+}
+
+// The kernel's schedulers, and Haven's names for keepalived's scheduler flags.
+var (
+	schedulers = []string{"rr", "wrr", "lc", "wlc", "lblc", "lblcr", "dh", "sh", "mh", "sed", "nq", "fo", "ovf", "twos"}
+	flags      = [][2]string{
+		{"sh-fallback", "fallback"}, {"mh-fallback", "fallback"}, {"sh-port", "port"}, {"mh-port", "port"},
+		{"flag-1", "flag-1"}, {"flag-2", "flag-2"}, {"flag-3", "flag-3"},
+	}
+)
+
+func (r *reader) directors(top *statement) []director {
+	named := map[string]*statement{}
+	for _, s := range top.all("virtual_server_group") {
+		named[s.word(1)] = s
+		for _, line := range s.block {
+			line.read = true // a group that no virtual_server names has no effect
+		}
+	}
+	var all []director
+	for _, s := range top.all("virtual_server") {
+		d, ok := r.director(s, named)
+		if !ok {
+			continue
+		}
+		for _, v := range d.Virtual {
+			if slices.ContainsFunc(all, func(other director) bool { return slices.Contains(other.Virtual, v) }) {
+				r.fail(s.place, fmt.Sprintf("there are two virtual_server for %s", v), "each once")
+			}
+		}
+		d.Name = changeover.Unique(d.Name, func(name string) bool {
+			return slices.ContainsFunc(all, func(other director) bool { return other.Name == name })
+		})
+		all = append(all, d)
+	}
+	return all
+}
+
+func (r *reader) director(s *statement, named map[string]*statement) (director, bool) {
+	d := director{place: s.place, Director: config.Director{Quorum: 1, Scheduler: "wlc"}}
+	lines := [][]string{s.words[1:]}
+	if s.word(1) == "group" {
+		d.Name, lines = s.word(2), nil
+		g := named[d.Name]
+		if g == nil {
+			r.fail(s.place, fmt.Sprintf("there is no virtual_server_group %s", d.Name), "")
+			return d, false
+		}
+		for _, line := range g.block {
+			lines = append(lines, line.words)
+		}
+	}
+	forward := r.forward(s, config.ForwardNAT)
+	for _, each := range s.all("real_server") {
+		if server, ok := r.server(scope{each, s}, forward); ok {
+			d.Servers = append(d.Servers, server)
+		}
+	}
+	protocol := r.protocol(s, d.Servers)
+	for _, words := range lines {
+		d.Virtual = append(d.Virtual, r.virtual(s.place, words, protocol, s.last("ip_family").word(1) == "inet6")...)
+	}
+	if len(d.Virtual) == 0 {
+		r.fail(s.place, "virtual_server has no address", "virtual_server 10.0.0.100 80 {")
+		return d, false
+	}
+	if d.Name == "" {
+		d.Name = name(d.Virtual[0])
+	}
+	r.scheduling(s, &d.Director)
+	if sorry := s.last("sorry_server"); sorry != nil {
+		if at, ok := r.addressPort(sorry.place, sorry.words[1:]); ok {
+			d.Fallback = &config.RealServer{Address: at, Forward: forward, Weight: 1}
+		}
+	}
+	d.hooks = r.serverHooks(s)
+	r.ports(&d)
+	r.quorum(s, &d.Director)
+	d.Quiescent = r.quiescent(s)
+	pool(&d.Director)
+	return d, true
+}
+
+// name derives a valid director name from a virtual service.
+func name(v config.Virtual) string {
+	if v.Mark != 0 {
+		return fmt.Sprintf("fwmark-%d", v.Mark)
+	}
+	name := fmt.Sprintf("%s-%d", strings.ReplaceAll(v.Address.Addr().String(), ":", "-"), v.Address.Port())
+	if v.Protocol != "tcp" {
+		name += "-" + v.Protocol
+	}
+	return strings.TrimLeft(name, "-")
+}
+
+// virtual reads ADDRESS PORT, FIRST-LAST PORT, as in 10.0.0.1-5 80, or fwmark N.
+func (r *reader) virtual(place config.Place, words []string, protocol string, is6 bool) []config.Virtual {
+	if len(words) > 0 && words[0] == "fwmark" {
+		mark, err := strconv.ParseUint(strings.Join(words[1:], " "), 0, 32)
+		if err != nil || mark == 0 {
+			r.fail(place, fmt.Sprintf("%q is not a firewall mark", strings.Join(words[1:], " ")), "fwmark 1")
+			return nil
+		}
+		return []config.Virtual{{Mark: uint32(mark), IPv6: is6}}
+	}
+	first, last, ranged := "", "", false
+	if len(words) > 0 {
+		first, last, ranged = strings.Cut(words[0], "-")
+		words = append([]string{first}, words[1:]...)
+	}
+	at, ok := r.addressPort(place, words)
+	if !ok {
+		return nil
+	}
+	all := []config.Virtual{{Protocol: protocol, Address: at}}
+	if !ranged {
+		return all
+	}
+	// The end of a range gives only the last part of the address.
+	end, err := netip.ParseAddr(first[:strings.LastIndexAny(first, ".:")+1] + last)
+	if err != nil || end.Less(at.Addr()) {
+		r.fail(place, fmt.Sprintf("%q is not a range of addresses", first+"-"+last), "10.0.0.1-5 80")
+		return nil
+	}
+	for a := at.Addr(); a != end; {
+		if a = a.Next(); len(all) == 256 {
+			r.fail(place, fmt.Sprintf("%s-%s has more than 256 addresses", first, last), "a firewall mark for all of them")
+			return nil
+		}
+		all = append(all, config.Virtual{Protocol: protocol, Address: netip.AddrPortFrom(a, at.Port())})
+	}
+	return all
+}
+
+// addressPort reads ADDRESS [PORT]; without a port it is every port.
+func (r *reader) addressPort(place config.Place, words []string) (netip.AddrPort, bool) {
+	port := "0"
+	if len(words) > 1 {
+		port = words[1]
+	}
+	if len(words) > 0 {
+		if at, err := netip.ParseAddrPort(net.JoinHostPort(words[0], port)); err == nil && at.Addr().Zone() == "" {
+			return at, true
+		}
+	}
+	r.fail(place, fmt.Sprintf("%q is not an address and a port", strings.Join(words, " ")), "10.0.0.100 80; names are not accepted")
+	return netip.AddrPort{}, false
+}
+
+// forward reads lb_kind.
+func (r *reader) forward(s *statement, fallback config.Forward) config.Forward {
+	kind := s.last("lb_kind", "lvs_method")
+	if kind == nil {
+		return fallback
+	}
+	switch word := kind.word(1); strings.ToUpper(word) {
+	case "DR":
+		return config.ForwardRoute
+	case "NAT":
+		return config.ForwardNAT
+	case "TUN":
+		return config.ForwardTunnel
+	default:
+		r.warn(kind.place, fmt.Sprintf("%s %s is none of NAT, DR and TUN: %s is taken", kind.words[0], word, fallback), `forward = "dr", "nat" or "tun"`)
+		return fallback
+	}
+}
+
+// protocol reads the service's protocol. keepalived defaults to UDP, which is rarely intended.
+func (r *reader) protocol(s *statement, servers []config.RealServer) string {
+	p := s.last("protocol")
+	if word := strings.ToLower(p.word(1)); slices.Contains([]string{"tcp", "udp", "sctp"}, word) {
+		return word
+	}
+	place := s.place
+	if p != nil {
+		place = p.place
+	}
+	connects := func(server config.RealServer) bool {
+		return slices.Contains([]config.CheckType{config.CheckTCP, config.CheckHTTP, config.CheckHTTPS, config.CheckSMTP}, server.Check.Type)
+	}
+	if slices.ContainsFunc(servers, connects) {
+		r.warn(place, "virtual_server has no protocol, which means UDP in keepalived; its checks use TCP, so Haven assumes TCP",
+			`"…/udp" after the address in virtual, if UDP is meant`)
+		return "tcp"
+	}
+	if s.word(1) != "fwmark" {
+		r.warn(place, "virtual_server has no protocol, so it is UDP, as in keepalived", "protocol TCP, if that is intended")
+	}
+	return "udp"
+}
+
+func (r *reader) scheduling(s *statement, d *config.Director) {
+	if a := s.last("lb_algo", "lvs_sched"); a != nil {
+		if slices.Contains(schedulers, a.word(1)) {
+			d.Scheduler = a.word(1)
+		} else {
+			r.warn(a.place, fmt.Sprintf("%s is not a scheduler: keepalived takes wlc", a.word(1)), "scheduler = "+strings.Join(schedulers, ", "))
+		}
+	}
+	for _, f := range flags {
+		if s.flag(f[0]) {
+			d.Flags = append(d.Flags, f[1])
+		}
+	}
+	d.OnePacket = s.flag("ops")
+	if p := s.last("persistence_timeout"); p != nil && p.word(1) == "" {
+		d.Persistence = 6 * time.Minute
+	} else if p.word(1) == "0" {
+		r.warn(p.place, "persistence_timeout 0 is out of range to keepalived: the service is not persistent", "")
+	} else {
+		d.Persistence = r.span(p, 0)
+	}
+	if g := s.last("persistence_granularity"); g != nil && d.Persistence > 0 {
+		bits, err := strconv.Atoi(g.word(1))
+		if mask := net.ParseIP(g.word(1)).To4(); mask != nil {
+			bits, _ = net.IPMask(mask).Size()
+		} else if err != nil {
+			r.warn(g.place, fmt.Sprintf("%q is not a netmask: it is left out", g.word(1)), "persistence_netmask = 24")
+		}
+		if bits < 32 || d.Virtual[0].Is6() && bits < 128 {
+			d.PersistenceBits = bits
+		}
+	}
+}
+
+func (r *reader) server(in scope, forward config.Forward) (config.RealServer, bool) {
+	s := in[0]
+	at, ok := r.addressPort(s.place, s.words[1:])
+	server := config.RealServer{Address: at, Forward: r.forward(s, forward), Weight: r.number(s.last("weight"), 1, 0, 65535)}
+	server.Upper = uint32(r.number(s.last("uthreshold"), 0, 0, 1<<30))
+	server.Lower = uint32(r.number(s.last("lthreshold"), 0, 0, 1<<30))
+	c := r.check(in, at)
+	server.Check = &c
+	return server, ok
+}
+
+// ports corrects the servers' ports, because only NAT can change a packet's port. It also drops
+// duplicate servers.
+func (r *reader) ports(d *director) {
+	port := d.Virtual[0].Address.Port()
+	fix := func(s *config.RealServer) {
+		if own := s.Address.Port(); s.Forward != config.ForwardNAT && own != port && d.Virtual[0].Mark == 0 {
+			r.warn(d.place, fmt.Sprintf("server %s gets packets unchanged, so port %d is used", s, port), "lb_kind NAT, if the port is to change")
+			s.Address = netip.AddrPortFrom(s.Address.Addr(), port)
+		}
+	}
+	for i := range d.Servers {
+		fix(&d.Servers[i])
+	}
+	if d.Fallback != nil {
+		fix(d.Fallback)
+	}
+	seen := map[netip.AddrPort]bool{}
+	d.Servers = slices.DeleteFunc(d.Servers, func(s config.RealServer) bool {
+		twice := seen[s.Address]
+		if seen[s.Address] = true; twice {
+			r.warn(d.place, fmt.Sprintf("server %s appears twice: the first is taken", s), "")
+		}
+		return twice
+	})
+}
+
+// quorum caps the quorum at the total weight, as keepalived does.
+func (r *reader) quorum(s *statement, d *config.Director) {
+	d.Quorum = r.number(s.last("quorum"), 1, 1, 1<<30)
+	d.Hysteresis = r.number(s.last("hysteresis"), 0, 0, 1<<30)
+	sum := 0
+	for _, server := range d.Servers {
+		sum += server.Weight
+	}
+	quorum, hysteresis := min(d.Quorum, max(sum, 1)), d.Hysteresis
+	hysteresis = max(min(hysteresis, quorum-1, sum-quorum), 0)
+	if quorum != d.Quorum || hysteresis != d.Hysteresis {
+		r.warn(s.place, fmt.Sprintf("quorum %d and hysteresis %d are more than the servers' weights, %d, allow: %d and %d are taken",
+			d.Quorum, d.Hysteresis, sum, quorum, hysteresis), "")
+		d.Quorum, d.Hysteresis = quorum, hysteresis
+	}
+}
+
+// quiescent reads inhibit_on_failure. In Haven it applies to all servers of a director.
+func (r *reader) quiescent(s *statement) bool {
+	all, some := true, false
+	inherited := s.flag("inhibit_on_failure")
+	for _, each := range s.all("real_server") {
+		own := each.flag("inhibit_on_failure") || inherited
+		all, some = all && own, some || own
+	}
+	if some && !all {
+		r.warn(s.place, "inhibit_on_failure is set for some of the servers: in Haven it applies to all",
+			"leave quiescent out if failed servers are to be taken out")
+	}
+	return some
+}
+
+// pool makes the first server's check the pool's, and removes it from the servers that share it.
+func pool(d *config.Director) {
+	d.Check = newCheck(config.CheckOn)
+	if len(d.Servers) > 0 {
+		d.Check = *d.Servers[0].Check
+	}
+	for i := range d.Servers {
+		if reflect.DeepEqual(*d.Servers[i].Check, d.Check) {
+			d.Servers[i].Check = nil
+		}
+	}
+}
+
+// joinDirectors merges the nodes' virtual servers, and adds each to the group that has its
+// address.
+func (r *reader) joinDirectors(nodes []*node, groups []*group) []config.Director {
+	var all []director
+	on := map[string][]string{} // the nodes that have it
+	for _, n := range nodes {
+		for _, d := range n.directors {
+			at := slices.IndexFunc(all, func(other director) bool {
+				return slices.ContainsFunc(d.Virtual, func(v config.Virtual) bool { return slices.Contains(other.Virtual, v) })
+			})
+			if at >= 0 {
+				name := all[at].Name
+				r.compareDirectors(&all[at], &d, on[name][0], n.name)
+				on[name] = append(on[name], n.name)
+				continue
+			}
+			d.Name = changeover.Unique(d.Name, func(name string) bool { return on[name] != nil })
+			on[d.Name] = []string{n.name}
+			all = append(all, d)
+		}
+	}
+	var directors []config.Director
+	for _, d := range all {
+		if len(on[d.Name]) < len(nodes) {
+			r.warn(d.place, fmt.Sprintf("virtual_server %s is not in the file of every node: in Haven it runs wherever its group runs", d.Virtual[0]), "")
+		}
+		d.Hooks = r.directorHooks(&d)
+		at := slices.IndexFunc(groups, func(g *group) bool { return g.owns(d.Virtual) })
+		if at < 0 && len(groups) == 1 && d.Virtual[0].Mark != 0 {
+			at = 0
+		}
+		// Like keepalived, Haven then keeps the table on all nodes, whoever brings the address.
+		if d.Everywhere = at < 0; !d.Everywhere {
+			groups[at].words = append(groups[at].words, "ipvs::"+d.Name)
+			d.Everywhere = slices.ContainsFunc(groups[at+1:], func(g *group) bool { return g.owns(d.Virtual) })
+		}
+		directors = append(directors, d.Director)
+	}
+	return directors
+}
+
+// kernelSettings gives a node's directors what keepalived sets for all of IPVS.
+func (r *reader) kernelSettings(global, top *statement, n *node) {
+	if len(n.directors) == 0 {
+		return
+	}
+	var idle config.IdleTimeouts
+	if s := global.last("lvs_timeouts"); s != nil {
+		for pair := range slices.Chunk(s.words[1:], 2) {
+			if to := map[string]*time.Duration{"tcp": &idle.TCP, "tcpfin": &idle.TCPFin, "udp": &idle.UDP}[pair[0]]; to != nil {
+				*to = time.Duration(r.number(&statement{place: s.place, words: pair}, 0, 0, 2_000_000)) * time.Second
+			} else {
+				r.warn(s.place, fmt.Sprintf("%s of lvs_timeouts is none of tcp, tcpfin and udp: it is left out", printable(pair[0])), "")
+			}
+		}
+	}
+	sync := r.connectionSync(global.last("lvs_sync_daemon"))
+	for _, s := range top.all("vrrp_instance") {
+		sync = cmp.Or(sync, r.connectionSync(s.last("lvs_sync_daemon_interface")))
+	}
+	for i := range n.directors {
+		n.directors[i].Timeouts, n.directors[i].Sync = idle, sync
+	}
+}
+
+// connectionSync reads INTERFACE [[inst] INSTANCE] [id N]. The nodes need no more than to agree on the id.
+func (r *reader) connectionSync(s *statement) *config.ConnectionSync {
+	if s.word(1) == "" {
+		return nil
+	}
+	sync := &config.ConnectionSync{Interface: s.word(1), ID: 1}
+	for i, word := range s.words {
+		if word == "id" && s.word(i+1) != "0" {
+			sync.ID = r.number(&statement{place: s.place, words: s.words[i:]}, 1, 1, 255)
+		} else if slices.Contains([]string{"maxlen", "port", "ttl", "group"}, word) {
+			r.warn(s.place, fmt.Sprintf("%s %s of lvs_sync_daemon is left out: Haven takes the kernel's default", word, printable(s.word(i+1))), "")
+		}
+	}
+	return sync
+}
+
+func (g *group) owns(services []config.Virtual) bool {
+	for _, each := range g.routers {
+		for _, i := range each {
+			for _, a := range i.addresses {
+				if slices.ContainsFunc(services, func(v config.Virtual) bool { return v.Address.Addr() == a.ip }) {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+// compareDirectors warns if two nodes define a virtual_server differently.
+func (r *reader) compareDirectors(first, second *director, on, other string) {
+	fragment := func(d config.Director) string {
+		d.Name = first.Name
+		return config.FormatFragment(&config.Cluster{Directors: []config.Director{d}})
+	}
+	if text := differences(on, fragment(first.Director), other, fragment(second.Director)); text != "" {
+		r.warn(second.place, fmt.Sprintf("virtual_server %s is not the same on %s and %s: %s", first.Virtual[0], on, other, text),
+			fmt.Sprintf("the output uses the one from %s", on))
+	}
+}
+
+// differences lists the lines that only one of two texts has, each with its node.
+func differences(on, a, other, b string) string {
+	var all []string
+	for _, pair := range [][3]string{{on, a, b}, {other, b, a}} {
+		lacks := strings.Split(pair[2], "\n")
+		for line := range strings.SplitSeq(pair[1], "\n") {
+			if !slices.Contains(lacks, line) {
+				all = append(all, fmt.Sprintf("%s on %s only", strings.TrimSpace(line), pair[0]))
+			}
+		}
+	}
+	return strings.Join(all, "; ")
+}

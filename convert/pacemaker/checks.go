@@ -1,0 +1,146 @@
+package pacemaker
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"haven/config"
+	"haven/convert/changeover"
+)
+
+// sensorAttribute is how a sensor sets its node attribute: to multiplier for each subject that is well.
+type sensorAttribute struct {
+	attribute  string
+	subjects   []string // hosts, or an interface
+	multiplier int
+}
+
+func sensorOf(p *primitive) sensorAttribute {
+	g := sensorAttribute{cmp.Or(p.params.get("name"), "pingd"), strings.Fields(p.params.get("host_list")), max(score(p.params.get("multiplier")), 1)}
+	if p.name() == "ethmonitor" {
+		g.subjects = []string{p.params.get("interface")}
+		g.attribute = cmp.Or(p.params.get("name"), "ethmonitor-"+g.subjects[0])
+	}
+	return g
+}
+
+// scoredCheck is a check that a line needs, with the scores of a node where it passes and fails.
+type scoredCheck struct {
+	*element
+	check       string
+	pass, fails int
+	ranks       bool // it is one of several that count hosts
+}
+
+// needSensor converts a rule about a sensor. It lets one host after the other fail, and sees what becomes of the score.
+func (c *converter) needSensor(rule *element, v evaluation, subjects []side) {
+	p, hosts := v.sensor, sensorOf(v.sensor).subjects
+	var scores []int // by the number of hosts that fail
+	for v.failed = 0; v.failed <= len(hosts); v.failed++ {
+		points, _ := v.score(rule)
+		scores = append(scores, points)
+	}
+	var needs []scoredCheck
+	switch best, worst := scores[0], scores[len(hosts)]; {
+	case best <= worst:
+		c.lose(rule, fmt.Sprintf("%s, which does not prefer the nodes where %s passes", rule, p.id), "let the group need a [checks.NAME]")
+	case slices.ContainsFunc(scores, func(s int) bool { return s != best && s != worst }):
+		for _, host := range hosts {
+			needs = append(needs, scoredCheck{rule, c.sensorCheck(p, "-"+host, []string{host}, 1), (best - worst) / len(hosts), 0, true})
+		}
+	default:
+		enough, suffix := len(hosts)-slices.Index(scores, worst)+1, ""
+		if enough > 1 {
+			suffix = "-" + strconv.Itoa(enough)
+		}
+		needs = []scoredCheck{{rule, c.sensorCheck(p, suffix, hosts, enough), best, worst, false}}
+	}
+	for _, s := range subjects {
+		for _, l := range s.lines() {
+			l.scoredChecks = append(l.scoredChecks, needs...)
+		}
+	}
+}
+
+// weigh turns the scores of a line's checks into needs. Its other scores are known by now.
+func (c *converter) weigh(l *line) {
+	best, worst := l.scores[l.Nodes[0]], l.scores[l.Nodes[len(l.Nodes)-1]]
+	for _, s := range l.scoredChecks {
+		need, loss := config.Need{Check: s.check}, s.pass-s.fails
+		switch {
+		case s.fails == -infinity || !s.ranks && plus(best, l.stickiness) < loss && s.pass < infinity:
+			need.Strict = true // the sum is negative
+		case loss <= best-worst+l.stickiness && s.pass < infinity:
+			need.Weight = min(max(loss, 1), config.MaxNeedWeight)
+			c.warn(s.element, fmt.Sprintf("%s is too weak to move group %s in every case; it becomes a weight, which counts before the order of "+
+				"the nodes, and moves a running group only with auto_failback", s.element, l.Name), "move_by_weight = true if it is always to move it")
+		case s.ranks:
+			need.Weight, l.MoveByWeight = min(loss, config.MaxNeedWeight), true
+		}
+		l.need(need)
+	}
+}
+
+// need adds a need, or makes it stronger.
+func (l *line) need(n config.Need) {
+	if i := slices.IndexFunc(l.Needs, func(o config.Need) bool { return o.Check == n.Check }); i >= 0 {
+		l.Needs[i].Strict, l.Needs[i].Weight = l.Needs[i].Strict || n.Strict, min(l.Needs[i].Weight, n.Weight)
+	} else {
+		l.Needs = append(l.Needs, n)
+	}
+}
+
+// pingSome succeeds if at least $1 of the hosts after $3 answer one of $2 requests, each within $3 seconds.
+const pingSome = `left=$1 tries=$2 wait=$3; shift 3; for host; do ping -nq -c1 -w$((tries*wait)) "$host" && left=$((left-1)); ` +
+	`[ $left -gt 0 ] || exit 0; done; exit 1`
+
+// sensorCheck adds the check that passes if enough of these subjects of a sensor are well, and returns its name.
+func (c *converter) sensorCheck(p *primitive, suffix string, subjects []string, enough int) string {
+	s := config.ServiceCheck{Name: changeover.Name(p.id + suffix), HealthCheck: c.probing(p)}
+	if p.name() == "ethmonitor" {
+		s.Type, s.Subject = config.CheckInterface, subjects[0]
+		c.warn(p.element, fmt.Sprintf("%s becomes a check of the carrier of %s, which does not look for traffic", p.id, s.Subject), "add a ping check for that")
+		p.settleAll()
+		return c.add(p, s)
+	}
+	// A change counts when it has lasted for dampen.
+	dampen := cmp.Or(c.span(p.params.find("dampen"), "value"), 5*time.Second)
+	s.Interval = min(s.Interval, max(dampen, time.Second))
+	s.Fall = min(1+int(dampen/s.Interval), 100)
+	s.Rise = s.Fall
+	tries, wait := cmp.Or(max(score(p.params.get("attempts")), 0), 3), cmp.Or(max(score(p.params.get("timeout")), 0), 2)
+	s.Type, s.Timeout = config.CheckPing, time.Duration(min(tries*wait, int(config.MaxCheckTimeout.Seconds())))*time.Second
+	p.params.find("debug", "pidfile", "use_fping")
+	for _, host := range subjects {
+		if a, err := netip.ParseAddr(host); err == nil && (s.Addresses == nil || a.Is4() == s.Addresses[0].Is4()) {
+			s.Addresses = append(s.Addresses, a)
+		}
+	}
+	if enough > 1 || len(s.Addresses) < len(subjects) { // the native check takes addresses of one family, and is content with one answer
+		s.Type, s.Addresses, s.Convention, s.User = config.CheckExec, nil, config.ConventionPlain, "root"
+		s.Timeout = min(s.Timeout*time.Duration(len(subjects))+time.Second, config.MaxCheckTimeout)
+		s.Command = append([]string{"/bin/sh", "-c", pingSome, "ping", strconv.Itoa(enough), strconv.Itoa(tries), strconv.Itoa(wait)}, subjects...)
+	}
+	return c.add(p, s)
+}
+
+// probing returns a check that is as frequent as the primitive's monitor.
+func (c *converter) probing(p *primitive) config.HealthCheck {
+	every := cmp.Or(c.span(c.operation(p, "monitor").element, "interval"), config.DefaultCheckInterval)
+	return config.HealthCheck{Interval: min(max(every, time.Second), time.Hour), Timeout: config.DefaultCheckTimeout, Fall: 1, Rise: 1}
+}
+
+// add adds the check that stands for a primitive, and returns its name. A check has no operations, and is not placed.
+func (c *converter) add(p *primitive, s config.ServiceCheck) string {
+	if _, there := c.Cluster.ServiceCheck(s.Name); !there {
+		c.Cluster.Checks = append(c.Cluster.Checks, s)
+	}
+	p.checked = true
+	p.settleRunning()
+	return s.Name
+}

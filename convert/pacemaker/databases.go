@@ -1,0 +1,189 @@
+package pacemaker
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"haven/config"
+	"haven/convert/changeover"
+	"haven/internal/phrase"
+	"haven/internal/process"
+)
+
+// isDatabase reports whether a primitive is a replicated database that the agent "primary" can run.
+func (p *primitive) isDatabase() bool {
+	return p.promotable() && p.isOCF() && slices.Contains([]string{"pgsqlms", "pgsql", "mysql", "mariadb", "redis", "valkey"}, p.name())
+}
+
+// replicating lists the parameters that only say how the OCF agents replicate and keep their own state.
+var replicating = strings.Fields(`
+	rep_mode node_list master_ip repuser primary_conninfo_opt restart_on_promote tmpdir xlog_check_count crm_attr_timeout stop_escalate
+	stop_escalate_in_slave check_wal_receiver replication_slot_name monitor_user monitor_password monitor_sql pgdb psql recovery_template
+	replication_user replication_passwd replication_port test_user test_passwd test_table max_slave_lag evict_outdated_slaves reader_attribute
+	enable_creation client_binary wait_last_known_master maxlag`)
+
+// database converts a promotable database. Its unit starts the server, so the agent's parameters only hint at the unit's name.
+func (c *converter) database(p *primitive, r *config.Resource) {
+	params := r.Params
+	r.Agent, r.Args, r.Params = "primary", []string{databaseUnit(p.name(), params)}, map[string]string{}
+	// The times of the OCF agent are for polling a script. Haven's would only get worse by them.
+	r.StartTimeout, r.StopTimeout, r.MonitorInterval, r.MonitorTimeout = 0, 0, 0, 0
+	if r.OnFailure == config.FailIgnore {
+		r.OnFailure = config.FailBlock
+	}
+	fix := "see that " + r.Args[0] + " is that server's unit on all nodes (/usr/share/doc/haven/reference/databases.md)"
+	own := slices.DeleteFunc(slices.Sorted(maps.Keys(params)), func(name string) bool { return slices.Contains(replicating, name) })
+	if len(own) > 0 {
+		fix += ", and that its own files say what " + phrase.And(own) + " have said"
+	}
+	c.warn(p.element, fmt.Sprintf("%s becomes primary::%s, which runs the server by that unit, and replicates with an account of its own",
+		p.id, r.Args[0]), fix)
+	if oldPostgreSQL.MatchString(r.Args[0]) {
+		c.warn(p.element, p.id+" seems to be older than PostgreSQL 13, which Haven needs", "upgrade it first, and convert again")
+	}
+	switch name := p.name(); {
+	case name == "redis" || name == "valkey":
+		if params["config"] == "/etc/redis.conf" {
+			r.Params["config"] = params["config"]
+		}
+	case name == "pgsql" && params["rep_mode"] == "async":
+		r.Params["replication"] = string(config.Asynchronous)
+		c.warn(p.element, fmt.Sprintf("%s stays asynchronous: a failover loses the newest commits", p.id), "take replication out of its params to lose none")
+	case name == "pgsqlms" || name == "mysql":
+		c.warn(p.element, fmt.Sprintf("the CIB does not tell whether commits of %s wait for a replica; in Haven they do, so that a failover loses none", p.id),
+			`if they must not wait: replication = "asynchronous" in its params`)
+	}
+	c.forgetState(p)
+}
+
+var (
+	debianCluster = regexp.MustCompile(`/(?:etc|var/lib)/postgresql/([0-9.]+)/([\w.-]+)`)
+	debianVersion = regexp.MustCompile(`/usr/lib/postgresql/([0-9.]+)/`)
+	pgdgVersion   = regexp.MustCompile(`/(?:usr/pgsql-|var/lib/pgsql/)([0-9.]+)/`)
+	oldPostgreSQL = regexp.MustCompile(`^postgresql[@-]([89]|1[012])\b`)
+	redisInstance = regexp.MustCompile(`^/etc/(?:redis|valkey)/(?:redis|valkey)-([\w.-]+)\.conf$`)
+)
+
+// databaseUnit guesses a server's unit from the paths in its parameters.
+func databaseUnit(agent string, params map[string]string) string {
+	paths := ""
+	for _, name := range []string{"pgdata", "datadir", "config", "start_opts", "bindir", "pgctl", "binary"} {
+		paths += params[name] + "/ "
+	}
+	switch agent {
+	case "mysql", "mariadb":
+		if strings.Contains(paths, "mariadb") {
+			return "mariadb"
+		}
+		return agent
+	case "redis", "valkey":
+		if m := redisInstance.FindStringSubmatch(params["config"]); m != nil {
+			return agent + "-server@" + m[1]
+		} else if params["config"] == "/etc/redis.conf" {
+			return "redis"
+		}
+		return agent + "-server"
+	}
+	if m := debianCluster.FindStringSubmatch(paths); m != nil {
+		return "postgresql@" + m[1] + "-" + m[2]
+	} else if m := debianVersion.FindStringSubmatch(paths); m != nil {
+		return "postgresql@" + m[1] + "-main"
+	} else if m := pgdgVersion.FindStringSubmatch(paths); m != nil {
+		return "postgresql-" + m[1]
+	}
+	return "postgresql"
+}
+
+// forgetState takes the attributes in which a database's agent keeps its state.
+func (c *converter) forgetState(p *primitive) {
+	c.options.find(p.id + "_REPL_INFO")
+	for _, s := range c.attributes {
+		s.find("master-"+p.id, p.id+"-data-status", p.id+"_mysql_master_IP")
+	}
+}
+
+// reader notes that primitives run beside a replica of a database. It reports false if base is no database.
+func (c *converter) reader(e *element, base *primitive, readers []*primitive) bool {
+	if !base.isDatabase() || base.use != inLine {
+		return false
+	}
+	for _, p := range readers {
+		p.reads = base
+	}
+	e.settle()
+	return true
+}
+
+// databaseRule takes a location by an attribute that a database's agent sets. What is not tied to the primary is then for its readers.
+func (c *converter) databaseRule(e *element, subjects []side) bool {
+	for _, db := range c.with(inLine) {
+		names := []string{db.id + "-status", cmp.Or(db.params.get("reader_attribute"), "readable")}
+		asks := func(rule *element) bool {
+			return slices.ContainsFunc(rule.peek("expression"), func(x *element) bool { return slices.Contains(names, x.attrs["attribute"]) })
+		}
+		if db.isDatabase() && slices.ContainsFunc(e.peek("rule"), asks) {
+			for _, s := range subjects {
+				c.reader(e, db, s.primitives)
+			}
+			return true
+		}
+	}
+	return false
+}
+
+// read returns the line of the database whose readers a line is for, or nil.
+func (l *line) read() *line {
+	for _, p := range l.members {
+		if p.reads != nil && p.reads.line != l {
+			return p.reads.line
+		}
+	}
+	return nil
+}
+
+// readers ties the lines for readers to the replicas.
+func (c *converter) readers() {
+	for _, l := range c.lines {
+		if db := l.read(); db != nil {
+			c.Cluster.Read(&l.Group, db.Name)
+			c.warn(l.members[0].element, fmt.Sprintf("group %s is for the readers of %s: it runs on a replica at most %s behind, or else on the primary",
+				l.Name, db.Name, config.Span(config.DefaultBehind)), "")
+		}
+	}
+}
+
+// databaseSteps are the parts of the plan for databases. An OCF agent starts its server outside the unit, so that cannot be adopted.
+type databaseSteps struct {
+	stop, prepare, check []changeover.Step
+	home, undo, start    []changeover.Step // the way back
+}
+
+func (c *converter) databaseSteps() (s databaseSteps) {
+	first := changeover.First(&c.Cluster)
+	step := func(to *[]changeover.Step, nodes []string, why, cost string, commands ...string) {
+		*to = append(*to, changeover.Step{Why: why, Nodes: nodes, Commands: commands, Cost: cost})
+	}
+	for _, p := range slices.DeleteFunc(c.with(inLine), func(p *primitive) bool { return !p.isDatabase() }) {
+		r, _ := p.line.Database()
+		group, home, clone := process.Quote(p.line.Name), p.line.Nodes[0], process.Quote(p.clone.get("id"))
+		role := "crm_resource --resource " + clone + " --meta --set-parameter target-role --parameter-value "
+		step(&s.stop, first, fmt.Sprintf("Back up %s. Haven makes %s its primary, so go on only if that is the primary now; if not, move it there.",
+			p.id, home), "", "crm_resource --resource "+clone+" --locate | grep -E "+process.Quote(": "+regexp.QuoteMeta(home)+" +(Master|Promoted)"))
+		step(&s.stop, first, fmt.Sprintf("Let Pacemaker stop %s. Its server does not run in its unit, so Haven cannot adopt it.", p.id),
+			fmt.Sprintf("From here until Haven has started, %s is down, with all that depends on it.", p.id), role+"Stopped", settle)
+		step(&s.prepare, p.line.Nodes, "Write the settings that a failover needs. Note what it prints, for the way back.", "", "haven database prepare "+group)
+		step(&s.check, first, fmt.Sprintf("Wait until haven database %s shows all in sync. If it names haven database copy for a node, run it there.",
+			group), "")
+		step(&s.home, first, fmt.Sprintf("Put the primary back where Pacemaker's scores expect it. Skip this if Haven has not started %s.", group), "",
+			process.Quote("haven", "resource", "move", p.line.Name, home, "--wait"))
+		step(&s.undo, p.line.Nodes, "Stop the server, which Pacemaker starts in its own way.", p.id+" is down until the last step.",
+			process.Quote("systemctl", "stop", r.DatabaseUnit()))
+		step(&s.undo, p.line.Nodes, "Take out what haven database prepare has written, and restore the replication settings that the OCF agent needs.", "")
+		step(&s.start, first, fmt.Sprintf("Let Pacemaker start %s again.", p.id), "", role+"Started", settle)
+	}
+	return s
+}

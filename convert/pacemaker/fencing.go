@@ -1,0 +1,246 @@
+package pacemaker
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"haven/config"
+	"haven/convert/changeover"
+	"haven/convert/heartbeat"
+	"haven/internal/phrase"
+)
+
+// powerless lists the fence agents that do not switch a node off, or cannot tell whether it is.
+var powerless = strings.Fields(`fence_scsi fence_mpath fence_brocade fence_cisco_mds fence_sanbox2 fence_ifmib fence_kdump fence_heuristics_ping
+	fence_compute fence_evacuate fence_legacy`)
+
+// successors maps plugins of cluster-glue to the fence agents for the same devices. Their parameters differ.
+var successors = map[string]string{
+	"external/libvirt": "fence_virsh", "external/ec2": "fence_aws", "external/vcenter": "fence_vmware_rest", "external/riloe": "fence_ilo",
+	"apcmaster": "fence_apc", "apcmastersnmp": "fence_apc_snmp", "external/rackpdu": "fence_apc_snmp",
+}
+
+func (c *converter) fences() bool {
+	return yes(c.options.get("stonith-enabled", "fencing-enabled"), true)
+}
+
+// fencing converts the fence devices, and sets what each group requires.
+func (c *converter) fencing() {
+	action, timeout := c.options.get("stonith-action", "fencing-action"), c.options.find("stonith-timeout", "fencing-timeout")
+	watchdog := c.options.find("stonith-watchdog-timeout", "fencing-watchdog-timeout")
+	c.sbd = yes(c.options.get("have-watchdog"), false) || strings.Trim(watchdog.get("value"), "0s") != ""
+	var devices []config.FenceDevice
+	for _, p := range c.with(device) {
+		d := config.FenceDevice{Name: p.id, Action: action, Timeout: c.span(timeout, "value"), Line: p.Line}
+		if c.device(p, &d) {
+			devices = append(devices, d)
+		}
+	}
+	if c.fences() {
+		c.levels(devices)
+		c.lastResort(watchdog)
+	} else {
+		c.cib.first("fencing-topology").settle()
+	}
+	for i, l := range c.lines {
+		c.require(l, &c.Cluster.Groups[i])
+	}
+}
+
+// device converts a fence device, except for its level. It reports false if there is none to add.
+func (c *converter) device(p *primitive, d *config.FenceDevice) bool {
+	d.Agent, d.Params = p.unit(), p.params.rest()
+	p.settleRunning()
+	take := func(names ...string) (value string) {
+		for _, name := range names {
+			value = cmp.Or(value, d.Params[name])
+			delete(d.Params, name)
+		}
+		return value
+	}
+	switch {
+	case !c.fences():
+		c.leave(p, "stonith-enabled is false", "to use it, write a [fencing.NAME] (/usr/share/doc/haven/how-to/fencing.md)")
+		return false
+	case slices.Contains([]string{"fence_sbd", "external/sbd", "fence_watchdog"}, d.Agent):
+		c.sbd = true
+		p.settleAll()
+		return false
+	case d.Agent == "external/ipmi":
+		ipmi, err := heartbeat.IPMI(d.Params)
+		if err != nil {
+			c.leave(p, err.Error(), "write a [fencing.NAME] with fence_ipmilan (/usr/share/doc/haven/how-to/fencing.md)")
+			return false
+		}
+		take("ipaddr", "userid", "passwd", "passwd_method", "priv", "interface")
+		d.Agent, ipmi.Params["pcmk_host_list"] = ipmi.Agent, take("pcmk_host_list", "hostname")
+		maps.Copy(d.Params, ipmi.Params)
+		maps.DeleteFunc(d.Params, func(_, value string) bool { return value == "" })
+	case !strings.HasPrefix(d.Agent, "fence_") || slices.Contains(powerless, d.Agent):
+		c.leave(p, "Haven fences only by agents of the package fence-agents that switch the power",
+			"write a [fencing.NAME] with "+cmp.Or(successors[d.Agent], "one of them")+" (/usr/share/doc/haven/how-to/fencing.md)")
+		return false
+	}
+	if c.targets(p, d, take("pcmk_host_map"), take("pcmk_host_list"), take("plug", "port")); len(d.Targets) == 0 {
+		c.leave(p, "it does not say which nodes it can fence", "give it a pcmk_host_list in the CIB's copy, and convert that")
+		return false
+	}
+	if action := cmp.Or(take("pcmk_reboot_action"), take("action"), d.Action); action == "off" || action == "poweroff" {
+		d.Action = "off"
+	} else {
+		d.Action = config.FenceReboot
+	}
+	own, _ := duration(take("pcmk_reboot_timeout", "pcmk_off_timeout"))
+	d.Timeout = min(max(cmp.Or(own, d.Timeout, config.DefaultFenceTimeout), time.Second), time.Hour)
+	d.Retries = min(max(score(cmp.Or(take("pcmk_reboot_retries", "pcmk_off_retries"), strconv.Itoa(config.DefaultFenceRetries))), 0), 10)
+	d.MonitorInterval = max(cmp.Or(c.span(c.operation(p, "monitor").element, "interval"), config.DefaultFenceInterval), time.Second)
+	if take("pcmk_delay_base", "pcmk_delay_max", "delay") != "" {
+		c.warn(p.element, fmt.Sprintf("the delay of %s is not kept: of two nodes, the one with more groups fences first", p.id),
+			"see fence_delay in /usr/share/doc/haven/reference/fencing.md")
+	}
+	take("pcmk_host_check", "pcmk_action_limit", "pcmk_monitor_timeout", "pcmk_monitor_retries", "pcmk_status_timeout", "pcmk_list_timeout", "action")
+	for _, name := range slices.Sorted(maps.Keys(d.Params)) {
+		if strings.HasPrefix(name, "pcmk_") || name == "nodename" || name == "option" {
+			take(name)
+			c.lose(p.params.find(name), fmt.Sprintf("parameter %s of %s has no counterpart", name, p.id),
+				"see [fencing.NAME] in /usr/share/doc/haven/reference/configuration.md")
+		}
+	}
+	return true
+}
+
+// targets finds the nodes that a device can fence, and its names for them.
+func (c *converter) targets(p *primitive, d *config.FenceDevice, hostMap, hostList, port string) {
+	d.Ports = map[string]string{}
+	listed := strings.FieldsFunc(hostList, func(r rune) bool { return strings.ContainsRune(" \t,;", r) })
+	for _, entry := range strings.FieldsFunc(hostMap, func(r rune) bool { return strings.ContainsRune(" \t;", r) }) {
+		node, name, _ := strings.Cut(strings.Replace(entry, "=", ":", 1), ":")
+		if d.Ports[node] = name; hostList == "" {
+			listed = append(listed, node)
+		}
+	}
+	d.Targets = slices.DeleteFunc(c.runners(), func(node string) bool {
+		return !slices.ContainsFunc(listed, func(name string) bool { return strings.EqualFold(name, node) })
+	})
+	if len(listed) == 0 {
+		// Pacemaker asks the device. One port, or one of several like devices, cannot be meant for all nodes.
+		if slices.Contains(c.runners(), port) {
+			d.Targets = []string{port}
+		} else if port == "" && !slices.ContainsFunc(c.with(device), func(q *primitive) bool { return q != p && q.agent == p.agent }) {
+			d.Targets = c.runners()
+			c.warn(p.element, fmt.Sprintf("%s has no list of hosts, so it is taken to fence all nodes by their names", p.id),
+				"see that targets and ports are right")
+		}
+	}
+	for _, node := range d.Targets {
+		d.Ports[node] = cmp.Or(port, d.Ports[node])
+	}
+	maps.DeleteFunc(d.Ports, func(node, name string) bool { return name == "" || !slices.Contains(d.Targets, node) })
+}
+
+// levels adds the devices at their levels. Without a topology Pacemaker tries one device after the other.
+func (c *converter) levels(devices []config.FenceDevice) {
+	topology := c.cib.first("fencing-topology").peek("fencing-level")
+	slices.SortStableFunc(topology, func(a, b *element) int { return score(a.get("index")) - score(b.get("index")) })
+	for _, node := range c.runners() {
+		var levels [][]string
+		for _, e := range topology {
+			if c.isFor(e, node) {
+				e.settle()
+				levels = append(levels, strings.Split(e.get("devices"), ","))
+			}
+		}
+		able := slices.DeleteFunc(slices.Clone(devices), func(d config.FenceDevice) bool { return !slices.Contains(d.Targets, node) })
+		if levels == nil {
+			for _, d := range able {
+				levels = append(levels, []string{d.Name})
+			}
+		}
+		level := 1
+		for _, names := range levels {
+			all := slices.DeleteFunc(slices.Clone(able), func(d config.FenceDevice) bool { return !slices.Contains(names, d.Name) })
+			if len(all) < len(names) || level > 8 { // a part of a level, such as one of two power supplies, does not fence
+				c.warn(c.cib.first("fencing-topology"), fmt.Sprintf("the level with %s does not fence %s in Haven", phrase.And(names), node),
+					"see that [fencing] has another way")
+				continue
+			}
+			for _, d := range all {
+				c.addDevice(d, node, level)
+			}
+			level++
+		}
+	}
+}
+
+// isFor reports whether a <fencing-level> is for a node.
+func (c *converter) isFor(e *element, node string) bool {
+	if pattern := e.get("target-pattern"); pattern != "" {
+		re, err := regexp.CompilePOSIX(pattern)
+		return err == nil && re.MatchString(node)
+	}
+	if attr := e.get("target-attribute"); attr != "" {
+		return c.attributes[node].get(attr) == e.get("target-value")
+	}
+	return e.get("target") == node
+}
+
+// addDevice lets a device fence a node. In Haven a device has one level, so a copy of it may be needed.
+func (c *converter) addDevice(d config.FenceDevice, node string, level int) {
+	all := &c.Cluster.Fencing
+	d.Name = changeover.Name(d.Name)
+	if slices.ContainsFunc(*all, func(o config.FenceDevice) bool { return o.Name == d.Name && o.Level != level }) {
+		d.Name += "-" + strconv.Itoa(level)
+	}
+	port := d.Ports[node]
+	i := slices.IndexFunc(*all, func(o config.FenceDevice) bool { return o.Name == d.Name })
+	if i < 0 {
+		d.Targets, d.Ports, d.Level = nil, map[string]string{}, level
+		i, *all = len(*all), append(*all, d)
+	}
+	(*all)[i].Targets = append((*all)[i].Targets, node)
+	if port != "" {
+		(*all)[i].Ports[node] = port
+	}
+}
+
+// lastResort puts the watchdog in the place of SBD, and an operator in the place of a missing device.
+func (c *converter) lastResort(wait *element) {
+	k := &c.Cluster
+	d := config.FenceDevice{Name: config.FenceWatchdog, Agent: config.FenceWatchdog, Targets: c.runners(), Level: 9, Action: config.FenceReboot,
+		Timeout: config.DefaultFenceTimeout, Retries: config.DefaultFenceRetries, MonitorInterval: config.DefaultFenceInterval}
+	if c.sbd && len(k.Voters()) >= 3 {
+		half, _ := duration(wait.get("value")) // Pacemaker waits twice as long as the watchdog takes
+		k.Watchdog = config.Watchdog{Device: config.DefaultWatchdog, Mode: config.WatchdogRequired,
+			Timeout: min(max((half/2).Truncate(time.Second), 5*time.Second), time.Hour)}
+		k.Fencing = append(k.Fencing, d)
+		c.warn(wait, "Haven's watchdog takes the place of SBD, and needs no disk; sbd must not run beside it",
+			"compare [watchdog] with SBD_WATCHDOG_DEV and SBD_WATCHDOG_TIMEOUT (/usr/share/doc/haven/how-to/watchdog.md)")
+		return
+	}
+	d.Name, d.Agent = "operator", config.FenceManual
+	if d.Targets = slices.DeleteFunc(d.Targets, func(node string) bool { return len(k.Devices(node)) > 0 }); len(d.Targets) > 0 {
+		k.Fencing = append(k.Fencing, d)
+		c.warn(nil, fmt.Sprintf("fencing is enabled, but no device is left for %s: each failover from there waits for haven node confirm-fenced",
+			phrase.And(d.Targets)), "write a [fencing.NAME] that switches the power, or add a witness and [watchdog] (/usr/share/doc/haven/how-to/fencing.md)")
+	}
+	if c.sbd {
+		c.loseSome(cmp.Or(wait, c.options.find("have-watchdog"), c.cib), "SBD: Haven uses no disk, and its watchdog needs a third vote",
+			`add a witness to [nodes], [watchdog], and a [fencing.NAME] with agent = "watchdog" (/usr/share/doc/haven/how-to/watchdog.md)`)
+	}
+}
+
+// require sets what a group waits for before it fails over.
+func (c *converter) require(l *line, g *config.Group) {
+	g.Requires = config.RequiresNothing
+	for _, p := range l.members {
+		if requires := p.meta.get("requires"); c.fences() && (g.HoldsData() || requires != "nothing" && requires != "quorum") {
+			g.Requires = config.RequiresFencing
+		}
+	}
+}

@@ -1,0 +1,286 @@
+package pacemaker
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"haven/internal/phrase"
+	"haven/internal/process"
+)
+
+// locations adds up each line's score for each node.
+func (c *converter) locations() {
+	allowed := map[*primitive][]string{}
+	for _, e := range c.cib.first("constraints").all("rsc_location") {
+		subjects := c.subjects(e)
+		id := e.get("id")
+		if strings.HasPrefix(id, "drbd-fence-by-handler") {
+			c.lose(e, fmt.Sprintf("%s, which DRBD has set because its peer is outdated", e), "let DRBD finish its resync before you change over")
+			continue
+		}
+		if c.databaseRule(e, subjects) {
+			continue
+		}
+		if subjects = slices.DeleteFunc(subjects, func(s side) bool { return !c.locatable(e, s) }); len(subjects) == 0 {
+			e.settle()
+			continue
+		}
+		scores := c.scores(e, subjects)
+		if len(scores) > 0 && strings.HasPrefix(id, "cli-") {
+			c.warn(e, fmt.Sprintf("%s is left over from a move or ban by hand; it is converted like any other", e),
+				"if it was not meant to stay: crm_resource --clear --resource "+process.Quote(e.get("rsc"))+", and convert again")
+		}
+		for _, s := range subjects {
+			for node, points := range scores {
+				for _, l := range s.lines() {
+					l.scores[node] = plus(l.scores[node], points)
+				}
+				for _, p := range s.primitives {
+					allowed[p] = append(allowed[p], node)
+				}
+			}
+		}
+	}
+	if !yes(c.options.get("symmetric-cluster"), true) {
+		c.optIn(allowed)
+	}
+}
+
+// optIn bans each line from the nodes that no location names for one of its parts.
+func (c *converter) optIn(allowed map[*primitive][]string) {
+	for _, p := range c.with(inLine) {
+		for _, node := range c.runners() {
+			if !slices.ContainsFunc(c.named[p.top()], func(q *primitive) bool { return slices.Contains(allowed[q], node) }) {
+				p.line.scores[node] = -infinity
+			}
+		}
+	}
+}
+
+// lines returns the lines of the side's primitives, each once.
+func (s side) lines() (lines []*line) {
+	for _, p := range s.primitives {
+		if p.line != nil && !slices.Contains(lines, p.line) {
+			lines = append(lines, p.line)
+		}
+	}
+	return lines
+}
+
+// subjects returns what a location is about.
+func (c *converter) subjects(e *element) (subjects []side) {
+	role := e.get("role")
+	for _, set := range e.all("resource_set") {
+		set.get("sequential")
+		for _, ref := range set.all("resource_ref") {
+			subjects = append(subjects, c.side(e, ref.get("id"), cmp.Or(set.get("role"), role)))
+		}
+	}
+	if id := e.get("rsc"); id != "" {
+		subjects = append(subjects, c.side(e, id, role))
+	}
+	if pattern, negated := strings.CutPrefix(e.get("rsc-pattern"), "!"); pattern != "" {
+		re, err := regexp.CompilePOSIX(pattern)
+		if err != nil {
+			c.lose(e, fmt.Sprintf("%s: %v", e, err), "write the nodes into the groups' lines")
+			return nil
+		}
+		for _, top := range c.cib.first("resources").peek("primitive", "group", "clone", "master") {
+			if id := top.get("id"); re.MatchString(id) != negated {
+				subjects = append(subjects, side{c.named[id], role})
+			}
+		}
+	}
+	return subjects
+}
+
+// locatable reports whether a location matters for a line. It reports one that mattered for something else.
+func (c *converter) locatable(e *element, s side) bool {
+	roles := []string{s.mode}
+	for _, rule := range e.peek("rule") {
+		roles = append(roles, rule.get("role"))
+	}
+	if slices.Contains(roles, "Slave") || slices.Contains(roles, "Unpromoted") {
+		c.lose(e, fmt.Sprintf("%s, for the unpromoted role", e), "Haven places only the primary: name its nodes in the group's line")
+		return false
+	}
+	if slices.ContainsFunc(s.primitives, func(p *primitive) bool { return p.use == everywhere || p.use == sensor && p.clone != nil }) {
+		c.loseSome(e, fmt.Sprintf("%s, for a clone", e),
+			"a check runs on the nodes of the groups that need it, so limit these with nodes = […]; of groups for each node, remove the needless ones")
+	}
+	if slices.ContainsFunc(s.primitives, func(p *primitive) bool { return p.use == device }) {
+		c.warn(c.cib.first("constraints"), "the locations of fence devices have no effect: any node may have to fence another",
+			"see that all nodes reach the devices")
+	}
+	return len(s.lines()) > 0
+}
+
+// scores returns what a location adds for the nodes to which it applies. A rule about a sensor becomes a need; the scores are
+// those of nodes where all is well.
+func (c *converter) scores(e *element, subjects []side) map[string]int {
+	scores := map[string]int{}
+	if e.get("node") != "" {
+		scores[e.get("node")] = score(e.get("score"))
+	}
+	for _, rule := range e.all("rule") {
+		v := evaluation{converter: c}
+		of := map[string]int{}
+		for _, v.node = range c.runners() {
+			if points, applies := v.score(rule); applies {
+				of[v.node] = points
+			}
+		}
+		if v.obstacle != "" {
+			c.lose(rule, fmt.Sprintf("a rule of %s, which depends on %s", e, v.obstacle), "let the group need a [checks.NAME] that tests the same")
+			continue
+		}
+		if v.sensor != nil {
+			c.needSensor(rule, v, subjects)
+		}
+		for node, points := range of {
+			scores[node] = plus(scores[node], points)
+		}
+		rule.settle()
+	}
+	return scores
+}
+
+// evaluation evaluates a rule for one node.
+type evaluation struct {
+	*converter
+	node   string
+	failed int // how many of the sensor's hosts do not answer
+
+	sensor   *primitive // the one that the rule has asked
+	obstacle string     // why the rule cannot be evaluated now
+	steps    int        // references may lead in a circle
+}
+
+// score returns the rule's score, and whether it applies.
+func (v *evaluation) score(rule *element) (points int, applies bool) {
+	v.steps = 0
+	text := rule.get("score")
+	if attr := rule.get("score-attribute"); attr != "" {
+		text, _ = v.attribute(attr)
+	}
+	if !v.holds(rule) {
+		return 0, false
+	}
+	return score(text), true
+}
+
+func (v *evaluation) holds(e *element) bool {
+	if v.steps++; v.steps > 1000 || e.kind == "date_expression" {
+		v.obstacle = "the time"
+		return false
+	}
+	if e.kind == "expression" {
+		return v.compare(e)
+	}
+	parts, holding := e.peek("rule", "expression", "date_expression"), 0
+	for _, part := range parts {
+		if v.holds(part) {
+			holding++
+		}
+	}
+	return holding == len(parts) || holding > 0 && e.get("boolean-op") == "or"
+}
+
+func (v *evaluation) compare(e *element) bool {
+	have, defined := v.attribute(e.get("attribute"))
+	operation, want := e.get("operation"), e.get("value")
+	if source := e.get("value-source"); source != "" && source != "literal" || e.get("type") == "version" {
+		v.obstacle = "a version or a resource's parameter"
+	}
+	order := cmp.Compare(strings.ToLower(have), strings.ToLower(want))
+	a, errA := strconv.ParseFloat(have, 64)
+	if b, errB := strconv.ParseFloat(want, 64); errA == nil && errB == nil && e.get("type") != "string" {
+		order = cmp.Compare(a, b)
+	}
+	if !defined {
+		return operation == "not_defined" || operation == "ne"
+	}
+	return map[string]bool{"defined": true, "eq": order == 0, "ne": order != 0,
+		"lt": order < 0, "lte": order <= 0, "gt": order > 0, "gte": order >= 0}[operation]
+}
+
+// attribute returns a node attribute.
+func (v *evaluation) attribute(name string) (value string, defined bool) {
+	switch name {
+	case "#uname":
+		return v.node, true
+	case "#kind":
+		return "cluster", true
+	}
+	for _, p := range v.with(sensor) {
+		if s := sensorOf(p); s.attribute == name && (v.sensor == nil || v.sensor == p) {
+			v.sensor = p
+			return strconv.Itoa((len(s.subjects) - v.failed) * s.multiplier), true
+		}
+	}
+	if !slices.ContainsFunc(slices.Collect(maps.Values(v.attributes)), func(s settings) bool { return s.find(name) != nil }) {
+		v.obstacle = "the node attribute " + name
+	}
+	for _, s := range v.attributes {
+		s.find(name)
+	}
+	pair := v.attributes[v.node].find(name)
+	return pair.get("value"), pair != nil
+}
+
+// place turns each line's scores into its nodes and auto_failback.
+func (c *converter) place() {
+	load := map[string]int{}
+	c.lines = slices.DeleteFunc(c.lines, func(l *line) bool {
+		// A negative sum keeps Pacemaker from using a node, even the last one.
+		l.Nodes = slices.DeleteFunc(c.runners(), func(node string) bool { return l.scores[node] < 0 })
+		if len(l.Nodes) == 0 {
+			for _, p := range l.members {
+				c.leave(p, "its locations allow it on no node", "to keep it, take them out of the CIB's copy, and convert that")
+				p.line = nil
+			}
+			return true
+		}
+		// Of equal nodes, Pacemaker takes the one with the fewest resources.
+		slices.SortStableFunc(l.Nodes, func(a, b string) int { return cmp.Or(l.scores[b]-l.scores[a], load[a]-load[b]) })
+		load[l.Nodes[0]] += len(l.members)
+		c.prefer(l)
+		c.weigh(l)
+		l.Text = l.text()
+		return false
+	})
+}
+
+// prefer decides how many of a line's nodes are named as preferred, and whether it goes back to them.
+func (c *converter) prefer(l *line) {
+	returns := func(to, from string) bool { return l.scores[to] > plus(l.scores[from], l.stickiness) }
+	last := l.Nodes[len(l.Nodes)-1]
+	l.AutoFailback = returns(l.Nodes[0], last)
+	l.Preferred = 1
+	for l.Preferred < len(l.Nodes) && (!slices.IsSorted(l.Nodes[l.Preferred:]) || returns(l.Nodes[l.Preferred], last)) {
+		l.Preferred++
+	}
+	var needless []string
+	equal := false
+	for i, to := range l.Nodes {
+		for _, from := range l.Nodes[i+1:] {
+			equal = equal || l.scores[to] == l.scores[from]
+			if l.AutoFailback && i < l.Preferred && !returns(to, from) {
+				needless = append(needless, fmt.Sprintf("from %s to %s", from, to))
+			}
+		}
+	}
+	at := l.members[0].element
+	if len(needless) > 0 {
+		c.warn(at, fmt.Sprintf("group %s also fails back %s, where its stickiness held it in Pacemaker", l.Name, phrase.And(needless)),
+			"if it is better left where it runs: auto_failback = false")
+	}
+	if equal && len(c.lines) > 1 {
+		c.warn(at, fmt.Sprintf("Pacemaker chooses among equal nodes for group %s by their load; Haven tries %s", l.Name, strings.Join(l.Nodes, ", then ")), "")
+	}
+}

@@ -1,0 +1,204 @@
+package pacemaker
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/config"
+	"haven/convert/changeover"
+	"haven/internal/process"
+)
+
+var hostName = regexp.MustCompile(`^\w[\w.-]*$`)
+
+// nodes begins the cluster with its name, nodes and timing.
+func (c *converter) nodes() error {
+	totem := c.corosync.first("totem").pairs()
+	c.Cluster = changeover.Defaults(changeover.Name(cmp.Or(c.options.get("cluster-name"), totem.get("cluster_name"), "pacemaker")))
+	totem.find("cluster_name")
+	members := c.corosync.first("nodelist").peek("node")
+	for _, e := range c.cib.first("nodes").all("node") {
+		name := cmp.Or(e.get("uname"), e.get("id"))
+		if _, twice := c.attributes[name]; twice || e.get("type") == "remote" {
+			c.lose(e, fmt.Sprintf("node %s is a remote node, or listed twice", name), "if it is to run groups, install Haven there and add it to [nodes]")
+			continue
+		}
+		if !hostName.MatchString(name) { // it goes into the commands of the plan
+			return config.Problems{{Place: e.Place, What: fmt.Sprintf("%q is not a host name", name), Fix: "the node's uname -n, in a copy of the CIB"}}
+		}
+		n := config.Node{Name: name, Votes: 1, Witness: e.get("type") == "ping"}
+		if i := slices.IndexFunc(members, func(m *element) bool { return isMember(m, e) }); i >= 0 {
+			c.member(&n, members[i])
+		}
+		c.Cluster.Nodes = append(c.Cluster.Nodes, n)
+		c.attributes[name] = e.settings("instance_attributes")
+		c.nodeState(name)
+	}
+	if len(c.runners()) == 0 {
+		return config.Problems{{Place: c.cib.Place, What: "the CIB has no nodes", Fix: "on a node of the running cluster: cibadmin --query > cib.xml"}}
+	}
+	// Pacemaker decides between equal nodes by their names, and Haven by their order.
+	slices.SortStableFunc(c.Cluster.Nodes, func(a, b config.Node) int { return cmp.Compare(a.Name, b.Name) })
+	c.witness()
+	for i := config.MaxVoters; i < len(c.Cluster.Nodes); i++ {
+		c.Cluster.Nodes[i].Votes = 0
+		c.warn(nil, "only the first seven nodes vote", "choose others with votes = 0 in [nodes]")
+	}
+	c.timing(totem)
+	if pair := c.options.find("maintenance-mode"); yes(pair.get("value"), false) {
+		c.warn(pair, "Pacemaker is in maintenance mode; Haven will manage the groups", "if it must not: haven node maintenance --all")
+	}
+	return nil
+}
+
+// isMember reports whether a node of corosync.conf is this node of the CIB.
+func isMember(member, node *element) bool {
+	return slices.ContainsFunc(member.pairs(), func(pair *element) bool {
+		name, value := pair.attrs["name"], pair.attrs["value"]
+		return (name == "name" || name == "ring0_addr") && value == node.attrs["uname"] || name == "nodeid" && value == node.attrs["id"]
+	})
+}
+
+// member reads a node's entry in corosync.conf.
+func (c *converter) member(n *config.Node, e *element) {
+	e.taken = true
+	s := e.pairs()
+	s.find("name")
+	for ring := range config.MaxLinks {
+		if pair := s.find(fmt.Sprintf("ring%d_addr", ring)); pair != nil {
+			n.Addresses = append(n.Addresses, c.address(pair, n.Name))
+		}
+	}
+	if pair := s.find("quorum_votes"); pair.get("value") == "0" {
+		n.Votes = 0
+	} else if score(pair.get("value")) > 1 {
+		c.warn(pair, fmt.Sprintf("node %s has one vote, not %s", n.Name, pair.get("value")), "add a witness if the votes are even")
+	}
+}
+
+// address returns the address in a setting, or "" for a host name.
+func (c *converter) address(pair *element, node string) string {
+	host := pair.get("value")
+	if a, err := netip.ParseAddr(host); err == nil {
+		return a.String()
+	}
+	if host != node {
+		c.warn(pair, fmt.Sprintf("Haven needs the address of %s, not its name", host), "see that [nodes] has it for "+node)
+	}
+	return ""
+}
+
+// nodeState reads the orders that are in force for a node.
+func (c *converter) nodeState(node string) {
+	for _, state := range []string{"standby", "maintenance"} {
+		if pair := c.attributes[node].find(state); yes(pair.get("value"), false) {
+			c.order(pair, fmt.Sprintf("node %s is in %s", node, state), order{process.Quote("haven", "node", state, node), state == "maintenance"})
+		}
+	}
+}
+
+// order is a command that must be given once Haven runs.
+type order struct {
+	command string
+	freezes bool // it has Haven leave something alone
+}
+
+// order announces an order.
+func (c *converter) order(e *element, what string, o order) {
+	if !slices.Contains(c.orders, o) {
+		c.orders = append(c.orders, o)
+		c.warn(e, what+", which in Haven is an order and not a part of the file", "once Haven runs: "+o.command)
+	}
+}
+
+// runners returns the nodes that can run groups.
+func (c *converter) runners() []string {
+	return slices.DeleteFunc(changeover.Nodes(&c.Cluster), c.Cluster.IsWitness)
+}
+
+// witness turns the quorum device into a witness.
+func (c *converter) witness() {
+	device := c.corosync.first("quorum").first("device")
+	host := device.first("net").pairs().find("host")
+	if host == nil {
+		return
+	}
+	device.pairs().find("model", "votes", "timeout", "sync_timeout")
+	device.first("net").settle()
+	n := config.Node{Name: host.get("value"), Witness: true, Votes: 1}
+	if n.Addresses = []string{c.address(host, n.Name)}; n.Addresses[0] != "" {
+		n.Name = "witness"
+	}
+	c.Cluster.Nodes = append(c.Cluster.Nodes, n)
+	c.warn(host, fmt.Sprintf("the quorum device becomes the witness %q, with one vote", n.Name),
+		"install Haven on that machine, and write its uname -n into [nodes] (/usr/share/doc/haven/how-to/witness.md)")
+}
+
+// timing makes the time after which Corosync misses its token the deadtime.
+func (c *converter) timing(totem settings) {
+	if stack := c.options.find("cluster-infrastructure"); strings.EqualFold(stack.get("value"), "heartbeat") {
+		c.warn(stack, "this Pacemaker runs on Heartbeat: the nodes' addresses and deadtime of ha.cf are not read, and the plan is for Corosync",
+			"copy deadtime; in the plan, stop and start heartbeat on all nodes at once in place of pacemaker and corosync")
+	} else if c.corosync == nil {
+		c.warn(nil, "without corosync.conf, the nodes' addresses, a quorum device and the token's timeout are unknown",
+			"haven convert pacemaker CIB /etc/corosync/corosync.conf")
+	}
+	if c.corosync == nil {
+		return
+	}
+	milliseconds := func(name, otherwise string) time.Duration {
+		return time.Duration(max(score(cmp.Or(totem.get(name), otherwise)), 0)) * time.Millisecond
+	}
+	more := time.Duration(max(len(c.runners())-2, 0))
+	changeover.SetDeadtime(&c.Cluster, milliseconds("token", "3000")+more*milliseconds("token_coefficient", "650"))
+}
+
+// quorum sets what a node does without the others. The fence devices and the groups are known by now.
+func (c *converter) quorum() {
+	k := &c.Cluster
+	votes := c.corosync.first("quorum").pairs()
+	pair := c.options.find("no-quorum-policy")
+	policy := cmp.Or(pair.get("value"), "stop")
+	k.TwoNode, k.NoQuorum, k.FenceDelay = config.DefaultTwoNode(k), config.DefaultNoQuorum(k, k.Groups), config.DefaultFenceDelay(k)
+	if len(k.Voters()) == 2 && c.goesOnAlone(votes, policy) || len(k.Voters()) < 2 {
+		return
+	}
+	if policy != "ignore" && !yes(votes.get("last_man_standing"), false) {
+		k.TwoNode = config.StopAlone // one of three has no quorum in Corosync, however the others were lost
+	}
+	switch {
+	case policy == "stop":
+		k.NoQuorum = config.QuorumStop
+	case policy == "freeze" && k.NoQuorum == config.QuorumFreeze:
+	case policy == "ignore" && !c.sbd:
+		k.NoQuorum = config.QuorumIgnore
+		c.warn(pair, "no-quorum-policy=ignore: in Haven a node without quorum keeps its groups, but starts none", `no_quorum = "stop" is safer`)
+	default:
+		k.NoQuorum = config.QuorumStop
+		c.warn(pair, fmt.Sprintf("no-quorum-policy=%s: in Haven a node without quorum stops its groups", policy),
+			"see [quorum] in /usr/share/doc/haven/reference/configuration.md")
+	}
+}
+
+// goesOnAlone reports whether one of two nodes works without the other, and sets whether it does so after a boot.
+func (c *converter) goesOnAlone(votes settings, policy string) bool {
+	twoNode, waits := yes(votes.get("two_node"), c.corosync == nil), yes(votes.get("wait_for_all"), true)
+	if !twoNode && policy != "ignore" {
+		return false
+	}
+	if c.corosync == nil && policy != "ignore" {
+		c.warn(nil, "two_node: 1 is assumed, so one node goes on alone", `if corosync.conf does not have it: [quorum] two_node = "stop"`)
+	}
+	if policy == "ignore" || !waits {
+		c.Cluster.BootAlone = config.BootTakeover
+		if len(c.Cluster.Fencing) > 0 {
+			c.Cluster.BootAlone = config.BootFence
+		}
+	}
+	return true
+}

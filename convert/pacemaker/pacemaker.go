@@ -1,0 +1,168 @@
+// Package pacemaker converts a Pacemaker cluster: the output of cibadmin --query, and corosync.conf.
+//
+// Both files become trees of elements, which note what the converter reads. Whatever it has not read in the
+// end is reported, so nothing is dropped in silence. The meanings are those of "Pacemaker Explained" 2.1,
+// corosync.conf(5) and votequorum(5).
+package pacemaker
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/agents"
+	"haven/config"
+	"haven/convert/changeover"
+)
+
+// File is an input, with its name for messages.
+type File struct {
+	Name string
+	Text []byte
+}
+
+// converter holds what is known so far. Convert has its steps.
+type converter struct {
+	changeover.Conversion
+	agents   *agents.Registry
+	cib      *element // <configuration>
+	corosync *element // nil without corosync.conf
+	options  settings // the cluster's properties
+
+	attributes map[string]settings     // by node
+	primitives []*primitive            // in the order of the CIB
+	named      map[string][]*primitive // what an id in a constraint stands for
+	relations  []relation
+	lines      []*line
+
+	orders []order // commands that restore what Haven keeps in its state, and not in its file
+	sbd    bool    // the nodes run sbd, which holds their watchdog
+
+	lost        config.Problems
+	unmonitored []string // ids of primitives
+}
+
+// Convert converts a CIB. corosync may be nil. The registry tells which agents and parameters Haven accepts; no
+// resource is touched. An error is of type config.Problems.
+func Convert(cib File, corosync *File, registry *agents.Registry) (*changeover.Conversion, error) {
+	c := &converter{agents: registry, attributes: map[string]settings{}, named: map[string][]*primitive{}}
+	var err error
+	if c.cib, err = readCIB(cib); err != nil {
+		return nil, err
+	}
+	if corosync != nil {
+		if c.corosync, err = readCorosync(*corosync); err != nil {
+			return nil, err
+		}
+	}
+	c.options = c.cib.first("crm_config").settings("cluster_property_set")
+	if err := c.nodes(); err != nil {
+		return nil, err
+	}
+	c.resources()
+	c.constraints()
+	c.groups()
+	c.fencing()
+	c.quorum()
+	c.AcceptSplitBrain(&c.Cluster)
+	c.report()
+	c.Plan = c.plan()
+	return &c.Conversion, nil
+}
+
+// warn announces a difference.
+func (c *converter) warn(e *element, what, fix string) {
+	if p := (config.Problem{Place: cmp.Or(e, c.cib).Place, What: what, Fix: fix}); !slices.Contains(c.Warnings, p) {
+		c.Warnings = append(c.Warnings, p)
+	}
+}
+
+// lose reports that an element is left out, with all that is in it.
+func (c *converter) lose(e *element, what, fix string) {
+	e.settle()
+	c.loseSome(e, what, fix)
+}
+
+// loseSome reports that a part of an element's meaning is left out.
+func (c *converter) loseSome(e *element, what, fix string) {
+	if p := (config.Problem{Place: e.Place, What: what, Fix: fix}); !slices.Contains(c.lost, p) {
+		c.lost = append(c.lost, p)
+	}
+}
+
+// span reads a duration of an element. Zero stands for none.
+func (c *converter) span(e *element, attr string) time.Duration {
+	d, ok := duration(e.get(attr))
+	if !ok {
+		c.warn(e, fmt.Sprintf("%s: %q is not a duration, and Haven's default applies", e, e.get(attr)), "write the duration into haven.toml")
+	}
+	return d
+}
+
+// needless lists the settings that say what Haven does anyway, as name=value, and by their name alone those that concern
+// only the inner workings of Pacemaker and Corosync.
+var needless = strings.Fields(`
+	dc-version cluster-infrastructure last-lrm-refresh expected-quorum-votes cluster-recheck-interval dc-deadtime cluster-delay
+	election-timeout shutdown-escalation join-integration-timeout join-finalization-timeout crmd-integration-timeout crmd-finalization-timeout
+	transition-delay crmd-transition-delay batch-limit migration-limit node-action-limit load-threshold cluster-ipc-limit record-pending
+	pe-error-series-max pe-warn-series-max pe-input-series-max concurrent-fencing stonith-max-attempts
+	start-failure-is-fatal=true startup-fencing=true stop-orphan-resources=true stop-orphan-actions=true stop-all-resources=false
+	remove-after-stop=false is-managed-default=true enable-acl=false enable-startup-probes=true placement-strategy=default
+	node-health-strategy=none shutdown-lock=false multiple-active=stop_start multiple-active=stop-start
+	allow-migrate=false ordered=true collocated=true critical=true
+	start-delay=0 start-delay=0s influence=true resource-discovery=always resource-discovery=never require-all=true
+	is-managed=true maintenance=false two_node=0 wait_for_all=0 last_man_standing=0 auto_tie_breaker=0
+	version transport nodeid secauth crypto_cipher crypto_hash crypto_model keyfile threads ip_version link_mode rrp_mode vsftype cluster_uuid
+	join consensus max_messages token_retransmits_before_loss_const clear_node_high_bit config_version netmtu provider expected_votes
+	logging qb system amf aisexec service compatibility`)
+
+// advice says what to do about the elements and settings that Haven has no counterpart for.
+var advice = map[string]string{
+	"alert":                  "write an [alerts.NAME]; its program gets other variables (/usr/share/doc/haven/reference/alerts.md)",
+	"acls":                   "Haven has no roles; see /usr/share/doc/haven/reference/security.md for who may give orders",
+	"utilization":            "Haven does not place groups by their load: give each its preferred node, and use apart",
+	"placement-strategy":     "Haven does not place groups by their load: give each its preferred node, and use apart",
+	"priority-fencing-delay": "of two nodes, the one with more groups fences first (/usr/share/doc/haven/reference/fencing.md)",
+	"rsc_ticket":             "Haven has no tickets: a cluster is one site",
+	"allow-migrate":          "Haven has no live migration: a move stops the resource, and starts it again",
+	"start-failure-is-fatal": "in Haven a failed start always moves the group; failure_timeout lets it come back",
+	"start-delay":            "if the service is slow to get ready, give it a check: a start then waits for that",
+	"multiple-active":        "Haven always stops what it finds on a node that does not own it",
+	"interface":              "Haven sends to each node's own address, on one UDP port",
+	"instance_attributes":    "Haven has no rules for settings: write the values that are to count into haven.toml",
+	"meta_attributes":        "Haven has no rules for settings: write the values that are to count into haven.toml",
+}
+
+// report names all that has not been read, and puts the messages into the order of the files.
+func (c *converter) report() {
+	for _, root := range []*element{c.cib, c.corosync} {
+		if root != nil {
+			root.unread(c.unread)
+		}
+	}
+	c.Warnings.Sort(c.cib.File)
+	c.lost.Sort(c.cib.File)
+	c.Lost = c.lost.Strings()
+}
+
+func (c *converter) unread(e *element, attr string) {
+	name, value, what := e.kind, "", e.String()
+	switch {
+	case attr != "":
+		name, value = attr, e.attrs[attr]
+		what = fmt.Sprintf("%s=%s of %s", name, value, e)
+	case e.kind == "nvpair":
+		name, value = e.attrs["name"], e.attrs["value"]
+		what = fmt.Sprintf("%s of %s", cmp.Or(name, e.attrs["id-ref"]), cmp.Or(e.parent.parent, e.parent)) // the value may be a password
+	case len(e.children) == 0 && (len(e.attrs) == 0 || len(e.attrs) == 1 && e.attrs["id"] != ""): // empty
+		return
+	}
+	if name == "utilization" && !c.options.differs("placement-strategy", "default") {
+		return // Pacemaker ignores it too
+	}
+	if !slices.Contains(needless, name) && !slices.Contains(needless, name+"="+strings.ToLower(value)) {
+		c.loseSome(e, what+" has no counterpart", cmp.Or(advice[name], "if you rely on it, see what /usr/share/doc/haven/reference/configuration.md offers"))
+	}
+}

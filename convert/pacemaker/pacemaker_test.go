@@ -1,0 +1,375 @@
+package pacemaker
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"haven/agents"
+	"haven/agents/standard"
+	"haven/config"
+	"haven/convert/changeover"
+	"haven/resources"
+	"haven/test/machine"
+)
+
+// registry asks no OCF agent for its meta-data, so the results do not depend on what is installed.
+var registry = standard.New(standard.Options{})
+
+func read(t testing.TB, name string) File {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("testdata", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return File{name, text}
+}
+
+func convertFiles(t *testing.T, cib, corosync string) *changeover.Conversion {
+	t.Helper()
+	return convert(t, read(t, cib), read(t, corosync), registry)
+}
+
+// convert also checks that the result passes verify.
+func convert(t *testing.T, cib, corosync File, registry *agents.Registry) *changeover.Conversion {
+	t.Helper()
+	made, err := Convert(cib, &corosync, registry)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := config.Format(&made.Cluster)
+	if _, err := (standard.Source{File: "haven.toml", Text: text}).Read(); err != nil {
+		t.Fatalf("%v\n%s", err, text)
+	}
+	return made
+}
+
+func TestWholeClusters(t *testing.T) {
+	for cib, corosync := range map[string]string{"nfs": "two", "web": "two", "apart": "two", "order": "three", "scores": "three"} {
+		if made := convertFiles(t, cib+".xml", corosync+".conf"); len(made.Lost) > 0 {
+			t.Errorf("%s: %q", cib, made.Lost)
+		}
+	}
+}
+
+// set returns a set of pairs, given as name=value.
+func set(kind string, pairs ...string) string {
+	text := "<" + kind + ">"
+	for _, pair := range pairs {
+		name, value, _ := strings.Cut(pair, "=")
+		text += fmt.Sprintf(`<nvpair name=%q value=%q/>`, name, value)
+	}
+	return text + "</" + kind + ">"
+}
+
+func params(pairs ...string) string { return set("instance_attributes", pairs...) }
+func meta(pairs ...string) string   { return set("meta_attributes", pairs...) }
+
+func resource(id, agent string, parts ...string) string {
+	class, kind, _ := strings.Cut(agent, ":")
+	if provider, name, ok := strings.Cut(kind, ":"); ok {
+		return fmt.Sprintf(`<primitive id=%q class=%q provider=%q type=%q>%s</primitive>`, id, class, provider, name, strings.Join(parts, ""))
+	}
+	return fmt.Sprintf(`<primitive id=%q class=%q type=%q>%s</primitive>`, id, class, kind, strings.Join(parts, ""))
+}
+
+func units(ids ...string) (text string) {
+	for _, id := range ids {
+		text += resource(id, "systemd:"+id)
+	}
+	return text
+}
+
+func in(kind, id string, parts ...string) string {
+	return fmt.Sprintf("<%s id=%q>%s</%[1]s>", kind, id, strings.Join(parts, ""))
+}
+
+func refs(attrs string, ids ...string) string {
+	return "<resource_set " + attrs + `><resource_ref id="` + strings.Join(ids, `"/><resource_ref id="`) + `"/></resource_set>`
+}
+
+// example is a cluster and what it must become. Fencing is off unless the options say otherwise.
+type example struct {
+	name                         string
+	options                      []string
+	resources, constraints, rest string
+	corosync                     string   // added to corosync.conf
+	three                        bool     // there are three nodes
+	has, lacks                   []string // in haven.toml
+	warned, lost                 []string // in the messages; lost has an entry for each
+}
+
+func (e example) files(t testing.TB) (cib, corosync File) {
+	nodes := `<node id="1" uname="n1">` + params("site=east") + `</node><node id="2" uname="n2"/>`
+	if !strings.Contains(e.constraints, "site") {
+		nodes = `<node id="1" uname="n1"/><node id="2" uname="n2"/>`
+	}
+	if corosync = read(t, "two.conf"); e.three {
+		nodes, corosync = nodes+`<node id="3" uname="n3"/>`, read(t, "three.conf")
+	}
+	corosync.Text = []byte(strings.Replace(string(corosync.Text), "\ttwo_node: 1\n", cmp.Or(e.corosync, "\ttwo_node: 1\n"), 1))
+	return File{"cib.xml", fmt.Appendf(nil, "<cib><configuration>\n<crm_config>%s</crm_config>\n<nodes>%s</nodes>\n<resources>%s</resources>\n"+
+		"<constraints>%s</constraints>\n%s</configuration><status/></cib>",
+		set("cluster_property_set", append(e.options, "stonith-enabled=false")...), nodes, e.resources, e.constraints, e.rest)}, corosync
+}
+
+var (
+	fenced  = []string{"stonith-enabled=true"}
+	vip     = resource("vip", "ocf:heartbeat:IPaddr2", params("ip=10.0.0.100"))
+	drbd    = resource("r0", "ocf:linbit:drbd", params("drbd_resource=r0"))
+	readers = resource("ro", "ocf:heartbeat:IPaddr2", params("ip=10.0.0.101"))
+	pings   = in("clone", "c", resource("p", "ocf:pacemaker:ping", params("host_list=10.0.0.1 10.0.0.2", "multiplier=100")))
+)
+
+const onPrimary = `<rsc_colocation rsc="vip" with-rsc="m" with-rsc-role="Promoted" score="INFINITY"/>`
+
+func rule(attrs, expression string) string {
+	return `<rsc_location id="l" rsc="vip"><rule id="r" ` + attrs + "><expression " + expression + "/></rule></rsc_location>"
+}
+
+var examples = []example{
+	{name: "an OCF agent keeps its instance name", resources: resource("lun1", "ocf:heartbeat:iSCSILogicalUnit", params("lun=1")),
+		has: []string{`OCF_RESOURCE_INSTANCE = "lun1"`, `split_brain = "accepted"`}, warned: []string{"two nodes may write at once"}},
+	{name: "a parameter that the native agent lacks",
+		resources: resource("vip", "ocf:heartbeat:IPaddr2", params("ip=10.0.0.100", "network_namespace=a")), has: []string{`"ocf:heartbeat:IPaddr2"`}},
+	{name: "a parameter that the native agent does not need", resources: resource("vip", "ocf:heartbeat:IPaddr2", params("ip=10.0.0.100", "arp_count=9")),
+		has: []string{`agent = "IPaddr2"`}, warned: []string{"without arp_count"}},
+	{name: "templates, references and defaults",
+		resources: `<template id="t" class="ocf" provider="acme" type="thing">` + params("a=template", "b=template") +
+			`<operations id="ops"><op name="monitor" interval="1min" on-fail="block"/></operations></template>` +
+			`<primitive id="x" template="t">` + params("a=own") + meta("migration-threshold=5") + `</primitive>` +
+			resource("y", "lsb:y", `<operations id-ref="ops"/>`),
+		rest: in("rsc_defaults", "", meta("migration-threshold=7", "failure-timeout=PT2M")) + in("op_defaults", "", meta("timeout=45")),
+		has: []string{`a = "own", b = "template"`, "failure_limit = 5", "failure_limit = 7", `failure_timeout = "2m"`, `stop = { timeout = "45s" }`,
+			"agent = \"lsb:y\"\nstart = { timeout = \"45s\" }\nstop = { timeout = \"45s\" }\n" +
+				"monitor = { interval = \"1m\", timeout = \"45s\" }\non_failure = \"block\""}},
+	{name: "a deeper monitor", resources: resource("fs", "ocf:heartbeat:Filesystem", params("device=s:/a", "directory=/a", "fstype=nfs"),
+		`<operations><op name="monitor" interval="20">`+params("OCF_CHECK_LEVEL=20")+`</op><op name="monitor" interval="60"/></operations>`),
+		has: []string{`OCF_CHECK_LEVEL = "20"`}, lacks: []string{"split_brain"}, lost: []string{"a further monitor of fs"}},
+	{name: "an earlier set follows the later one", resources: units("a", "b", "c"),
+		constraints: `<rsc_colocation score="INFINITY">` + refs(`sequential="false"`, "a", "b") + refs("", "c") + "</rsc_colocation>",
+		has:         []string{`"n1 c a b"`}, warned: []string{"a after c and b after a, which no constraint asks for"}},
+	{name: "an order of stops", resources: units("a", "b"),
+		constraints: `<rsc_colocation rsc="b" with-rsc="a" score="500"/><rsc_order first="a" first-action="stop" then="b"/>`,
+		has:         []string{`"n1 b a"`}, warned: []string{"only prefers one node"}},
+	{name: "DRBD starts first", resources: vip + in("master", "m", drbd),
+		constraints: `<rsc_colocation rsc="m" rsc-role="Master" with-rsc="vip" score="INFINITY"/>`, has: []string{`"n1 r0 vip"`, `agent = "drbddisk"`}},
+	{name: "DRBD's own constraint", resources: in("master", "m", drbd),
+		constraints: `<rsc_location id="drbd-fence-by-handler-r0-m" rsc="m" node="n1" score="-INFINITY"/>`,
+		lacks:       []string{"nodes = "}, warned: []string{"a group by itself"}, lost: []string{"peer is outdated"}},
+	{name: "two primaries", resources: in("master", "m", drbd, meta("master-max=2")), lost: []string{"on several nodes at once"}},
+	{name: "a promotable agent", resources: vip + in("clone", "m", resource("db", "ocf:heartbeat:db2"), meta("promotable=true")), constraints: onPrimary,
+		lost: []string{"cib.xml:4: resource db (ocf:heartbeat:db2): Haven promotes only DRBD", "cib.xml:5: rsc_colocation, which ties vip to db"}},
+	{name: "PAF, with an address for readers", three: true,
+		resources: readers + vip + in("clone", "m", resource("db", "ocf:heartbeat:pgsqlms", params("pgdata=/etc/postgresql/15/shop", "maxlag=9"),
+			`<operations><op name="monitor" role="Promoted" interval="15s"/><op name="promote" timeout="30s"/></operations>`), meta("promotable=true")),
+		constraints: onPrimary + `<rsc_order first="m" first-action="promote" then="vip" then-action="start" symmetrical="false"/>` +
+			`<rsc_order first="m" first-action="demote" then="vip" then-action="stop" symmetrical="false"/>` +
+			`<rsc_colocation rsc="ro" with-rsc="m" with-rsc-role="Unpromoted" score="100"/><rsc_order first="m" then="ro"/>`,
+		has:    []string{"[groups]\nvip = { line = \"n1 db vip\"", `args = ["postgresql@15-shop"]`, `needs = ["vip-replica"]`, `replica = "vip"`},
+		lacks:  []string{"split_brain", "after", "15s", "30s", "replication"},
+		warned: []string{"does not tell whether commits of db wait", "what pgdata have said", "ro is for the readers of vip"}},
+	{name: "pgsql on two nodes", resources: vip + readers +
+		in("master", "m", resource("db", "ocf:heartbeat:pgsql", params("rep_mode=async", "pgctl=/usr/pgsql-12/bin/pg_ctl", "master_ip=10.0.0.100"))),
+		constraints: onPrimary + `<rsc_location rsc="ro"><rule score="200">` +
+			`<expression attribute="db-status" operation="eq" value="HS:sync"/></rule></rsc_location>`,
+		has:    []string{`"postgresql-12"`, `replication = "asynchronous"`, `split_brain = "accepted"`, `needs = ["vip-replica"]`},
+		warned: []string{"may have two primaries", "loses the newest commits", "older than PostgreSQL 13"}},
+	{name: "MariaDB with fencing", options: append(fenced, "db_REPL_INFO=n1"), constraints: onPrimary,
+		resources: vip + resource("a", "stonith:fence_apc", params("pcmk_host_list=n1 n2")) +
+			in("master", "m", resource("db", "ocf:heartbeat:mysql", params("binary=/usr/sbin/mariadbd", "replication_passwd=sesame"))),
+		has: []string{`args = ["mariadb"]`, `requires = "fencing"`}, lacks: []string{"sesame", "split_brain"}},
+	{name: "Redis", three: true, constraints: onPrimary, has: []string{`args = ["redis-server@cache"]`},
+		resources: vip + in("master", "m", resource("db", "ocf:heartbeat:redis", params("config=/etc/redis/redis-cache.conf")))},
+	{name: "cloned units", resources: vip + in("clone", "c", units("haproxy")) + in("clone", "d", units("cron")),
+		constraints: `<rsc_colocation rsc="vip" with-rsc="c" score="INFINITY"/>`,
+		has:         []string{`{ check = "haproxy", strict = true }`, "everywhere = true"}, lost: []string{"systemctl enable --now cron"}},
+	{name: "a cloned OCF agent", resources: vip + in("clone", "c", resource("www", "ocf:heartbeat:nginx", params("port=81"))),
+		constraints: `<rsc_colocation rsc="vip" with-rsc="c" score="INFINITY"/>`, warned: []string{"a group for each node"},
+		has: []string{`www-n2 = { line = "n2 www", nodes = ["n2"] }`, `{ check = "www", strict = true }`,
+			`"OCF_RESKEY_port=81", "/usr/lib/ocf/resource.d/heartbeat/nginx", "monitor"]`}},
+	{name: "cloned storage", resources: in("clone", "c", resource("vg", "ocf:heartbeat:LVM")) +
+		in("clone", "d", resource("fs", "ocf:heartbeat:Filesystem", params("device=/dev/a", "directory=/a", "fstype=gfs2"))),
+		lacks: []string{"[resources."}, lost: []string{"storage on several nodes", "lock manager"}},
+	{name: "a clone that follows an address", resources: vip + in("clone", "c", units("haproxy")),
+		constraints: `<rsc_colocation rsc="c" with-rsc="vip" score="INFINITY"/>`, has: []string{`"n1 vip haproxy"`}},
+	{name: "what is disabled is not started", resources: in("group", "g", units("a"), resource("b", "lsb:b", meta("target-role=Stopped")), units("c")),
+		has: []string{`g = "n1 a"`}, lost: []string{"resource b (lsb:b): it is disabled", "cannot run without b"}},
+	{name: "what is not managed", resources: resource("a", "lsb:a", meta("is-managed=false")), warned: []string{"haven resource unmanage a"}},
+	{name: "a soft anti-colocation", resources: units("a", "b"), constraints: `<rsc_colocation rsc="a" with-rsc="b" score="-5000"/>`,
+		has: []string{"[groups]\nb = ", `apart = [{ group = "b", weight = 1000 }]`}},
+	{name: "a hard anti-colocation beside a soft one", resources: units("a", "b"),
+		constraints: `<rsc_colocation rsc="a" with-rsc="b" score="-50"/><rsc_colocation rsc="b" with-rsc="a" score="-INFINITY"/>`,
+		has:         []string{`apart = ["b"]`}},
+	{name: "a prerequisite that avoids its dependent", resources: units("a", "b"),
+		constraints: `<rsc_order first="b" then="a"/><rsc_colocation rsc="b" with-rsc="a" score="-INFINITY"/>`,
+		has:         []string{"[groups]\nb = ", `after = ["b"]`}},
+	{name: "orders in a circle", resources: in("group", "g", units("a", "c")) + units("b"),
+		constraints: `<rsc_order first="a" then="b"/><rsc_order first="b" then="c"/>`,
+		has:         []string{`after = ["g"]`}, warned: []string{"all of b waits for all of g"}, lost: []string{"already waits"}},
+	{name: "a move by hand", resources: vip, constraints: `<rsc_location id="cli-ban-vip-on-n1" rsc="vip" role="Started" node="n1" score="-INFINITY"/>`,
+		has: []string{`nodes = ["n2"]`}, warned: []string{"left over from a move or ban"}},
+	{name: "infinite stickiness wins a tie", resources: vip, constraints: `<rsc_location rsc-pattern="^v" node="n2" score="INFINITY"/>`,
+		rest: in("rsc_defaults", "", meta("resource-stickiness=INFINITY")), has: []string{`vip = "n2 vip"`}},
+	{name: "a node attribute", resources: vip, constraints: rule(`score="-INFINITY"`, `attribute="site" operation="ne" value="east"`),
+		has: []string{`nodes = ["n1"]`}},
+	{name: "an attribute that an agent sets", resources: vip, constraints: rule(`score="-INFINITY"`, `attribute="ready" operation="ne" value="1"`),
+		lacks: []string{"nodes = "}, lost: []string{"the node attribute ready"}},
+	{name: "a time", resources: vip, constraints: `<rsc_location rsc="vip"><rule score="-INFINITY"><date_expression operation="lt"/></rule></rsc_location>`,
+		lost: []string{"depends on the time"}},
+	{name: "the best connected node", resources: vip + pings, constraints: rule(`score-attribute="pingd"`, `attribute="pingd" operation="defined"`),
+		has: []string{`{ check = "p-10.0.0.2", weight = 100 }`, "move_by_weight = true"}},
+	{name: "all hosts must answer", resources: vip + pings, constraints: rule(`score="-INFINITY"`, `attribute="pingd" operation="lt" value="200"`),
+		has: []string{`{ check = "p-2", strict = true }`, `"ping", "2", "3", "2", "10.0.0.1", "10.0.0.2"]`}},
+	{name: "a ping that only prefers", resources: vip + pings, constraints: rule(`score="50"`, `attribute="pingd" operation="gt" value="0"`),
+		has: []string{`needs = ["p"]`}},
+	{name: "a ping that is weaker than the stickiness", resources: vip + pings, constraints: rule(`score="50"`, `attribute="pingd" operation="gt" value="0"`),
+		rest: in("rsc_defaults", "", meta("resource-stickiness=100")), has: []string{"weight = 50"}, warned: []string{"too weak"}},
+	{name: "an interface", resources: vip + in("clone", "c", resource("e", "ocf:heartbeat:ethmonitor", params("interface=eth1"))),
+		constraints: rule(`score="-INFINITY"`, `attribute="ethmonitor-eth1" operation="ne" value="1"`), has: []string{`interface = "eth1"`, "strict = true"}},
+	{name: "a sensor in a group", resources: in("group", "g", resource("e", "ocf:heartbeat:ethmonitor", params("interface=eth1")), vip) + units("a"),
+		constraints: `<rsc_location rsc="g" node="n2" score="5"/><rsc_colocation rsc="a" with-rsc="g" score="INFINITY"/>`,
+		has:         []string{`"n2 vip a"`}, lost: []string{"no location rule asks for its attribute"}},
+	{name: "Heartbeat's stack", options: []string{"cluster-infrastructure=Heartbeat"}, resources: vip, warned: []string{"the plan is for Corosync"}},
+	{name: "levels", options: append([]string{"stonith-action=off"}, fenced...),
+		resources: vip + resource("ipmi", "stonith:external/ipmi", params("hostname=n1", "ipaddr=10.0.9.1", "interface=lanplus", "pcmk_delay_max=5")) +
+			resource("pdu", "stonith:fence_apc", params("ip=10.0.9.9", "pcmk_host_map=n1:3,7;n2:4", "pcmk_reboot_timeout=90")),
+		rest: `<fencing-topology><fencing-level target="n1" index="2" devices="pdu"/><fencing-level target="n1" index="1" devices="ipmi"/></fencing-topology>`,
+		has: []string{`params = { ip = "10.0.9.1", lanplus = "1" }`, "ports = { n1 = \"3,7\" }\nparams = { ip = \"10.0.9.9\" }\nlevel = 2\naction = \"off\"",
+			"[fencing.pdu-1]", `timeout = "1m30s"`, `requires = "fencing"`}, warned: []string{"the delay of ipmi"}},
+	{name: "half a level does not fence", options: fenced,
+		resources: vip + resource("a", "stonith:fence_apc", params("pcmk_host_list=n1 n2")) + resource("b", "stonith:apcmaster"),
+		rest:      `<fencing-topology><fencing-level target-pattern="n." index="1" devices="a,b"/></fencing-topology>`,
+		has:       []string{`agent = "manual"`}, lacks: []string{"fence_apc"}, lost: []string{"with fence_apc"}},
+	{name: "one port is not for all nodes", options: fenced, resources: vip + resource("a", "stonith:fence_virsh", params("port=vm1")),
+		lacks: []string{"fence_virsh"}, lost: []string{"which nodes it can fence"}},
+	{name: "SBD", options: fenced, three: true, resources: vip + resource("sbd", "stonith:external/sbd"), has: []string{"[watchdog]", `agent = "watchdog"`}},
+	{name: "SBD with two votes", options: fenced, resources: vip + resource("sbd", "stonith:fence_sbd"),
+		has: []string{`agent = "manual"`}, lost: []string{"needs a third vote"}},
+	{name: "a quorum device", resources: vip, corosync: "device {\nmodel: net\nnet {\nhost: 10.0.0.13\nalgorithm: ffsplit\n}\nheuristics {\nmode: on\n}\n}\n",
+		has: []string{`witness = { addresses = ["10.0.0.13"], witness = true }`, `two_node = "stop"`}, lost: []string{"heuristics"}},
+	{name: "two nodes without two_node", resources: vip, corosync: "\n", has: []string{`two_node = "stop"`}},
+	{name: "quorum is ignored", options: []string{"no-quorum-policy=ignore"}, resources: vip, corosync: "\n",
+		has: []string{`boot_alone = "takeover"`}, lacks: []string{"two_node"}},
+}
+
+func TestExamples(t *testing.T) {
+	for _, e := range examples {
+		t.Run(e.name, func(t *testing.T) {
+			cib, corosync := e.files(t)
+			made := convert(t, cib, corosync, registry)
+			text := config.Format(&made.Cluster)
+			expect := func(text string, parts []string, wanted bool) {
+				for _, part := range parts {
+					if strings.Contains(text, part) != wanted {
+						t.Errorf("has %q: %t\n%s", part, !wanted, text)
+					}
+				}
+			}
+			expect(text, e.has, true)
+			expect(text, e.lacks, false)
+			expect(made.Warnings.Error(), e.warned, true)
+			expect(strings.Join(made.Lost, "\n"), e.lost, true)
+			if len(made.Lost) != len(e.lost) {
+				t.Errorf("left out: %q", made.Lost)
+			}
+		})
+	}
+}
+
+// An attribute or an element that the converter does not know is reported with its line, wherever it stands.
+func TestNothingIsDroppedInSilence(t *testing.T) {
+	corosync := read(t, "two.conf")
+	lines := strings.Split(string(read(t, "nfs.xml").Text), "\n")
+	for i, line := range lines {
+		kind, _, _ := strings.Cut(strings.Trim(line, " <>"), " ")
+		// Pairs have a fixed form. The rest is Pacemaker's state, or concerns what Haven does not run.
+		if strings.Contains(" !-- cib status/ nvpair ", " "+kind+" ") || kind == "" || kind[0] == '/' ||
+			strings.Contains(line, `"ipmi`) || strings.Contains(line, "Unpromoted") {
+			continue
+		}
+		changes := []string{strings.Replace(line, "<"+kind, "<"+kind+` novel="1"`, 1)}
+		if !strings.HasSuffix(line, "/>") {
+			changes = append(changes, line+`<novel size="1"/>`)
+		}
+		for _, changed := range changes {
+			text := strings.Join(slices.Replace(slices.Clone(lines), i, i+1, changed), "\n")
+			made, err := Convert(File{"cib.xml", []byte(text)}, &corosync, registry)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if len(made.Lost) != 1 || !strings.HasPrefix(made.Lost[0], fmt.Sprintf("cib.xml:%d: novel", i+1)) {
+				t.Errorf("%s: %q", changed, made.Lost)
+			}
+		}
+	}
+}
+
+func TestUnknownParameter(t *testing.T) {
+	machine.Need(t, "/usr/lib/ocf/resource.d/heartbeat/IPaddr2")
+	cib, corosync := example{resources: resource("vip", "ocf:heartbeat:IPaddr2", params("ip=10.0.0.100", "netmask=24"))}.files(t)
+	made := convert(t, cib, corosync, standard.New(standard.Options{Programs: resources.Programs{Purpose: "meta-data"}}))
+	if len(made.Lost) != 1 || !strings.Contains(made.Lost[0], "parameter netmask of vip") || made.Cluster.Groups[0].Resources[0].Agent != "IPaddr2" {
+		t.Errorf("left out: %q\n%s", made.Lost, config.Format(&made.Cluster))
+	}
+}
+
+func TestMistakes(t *testing.T) {
+	for _, c := range [][3]string{
+		{"primitive vip IPaddr2 \\\n params ip=10.0.0.100", "", "cibadmin --query"},
+		{"Cluster Name: office\nCorosync Nodes:", "", "cibadmin --query"},
+		{"<resources/>", "", "no <configuration>"},
+		{"<cib>\n<configuration>\n</cib>", "", "cib.xml:3:"},
+		{"<cib><configuration/></cib>", "", "no nodes"},
+		{"<cib><configuration/></cib>", "totem {\n", "corosync.conf:1: section totem does not end"},
+		{"<cib><configuration/></cib>", "\n}\n", "corosync.conf:2:"},
+	} {
+		if _, err := Convert(File{"cib.xml", []byte(c[0])}, &File{"corosync.conf", []byte(c[1])}, registry); !strings.Contains(fmt.Sprint(err), c[2]) {
+			t.Errorf("%q, %q: %v", c[0], c[1], err)
+		}
+	}
+}
+
+// fuzzed checks that any input gives mistakes or a result that can be printed.
+func fuzzed(t *testing.T, cib, corosync File) {
+	made, err := Convert(cib, &corosync, registry)
+	if _, mistakes := errors.AsType[config.Problems](err); err != nil && !mistakes {
+		t.Fatal(err)
+	} else if err == nil {
+		_ = config.Format(&made.Cluster) + made.Plan.String()
+	}
+}
+
+func FuzzCIB(f *testing.F) {
+	for _, e := range examples {
+		cib, _ := e.files(f)
+		f.Add(cib.Text)
+	}
+	corosync := read(f, "two.conf")
+	f.Fuzz(func(t *testing.T, text []byte) { fuzzed(t, File{"cib.xml", text}, corosync) })
+}
+
+func FuzzCorosync(f *testing.F) {
+	for _, e := range examples {
+		_, corosync := e.files(f)
+		f.Add(corosync.Text)
+	}
+	cib, _ := example{resources: vip}.files(f)
+	f.Fuzz(func(t *testing.T, text []byte) { fuzzed(t, cib, File{"corosync.conf", text}) })
+}
+
+// Names go into commands that root pastes into a shell.
+func TestHostileNames(t *testing.T) {
+	for old, hostile := range map[string]string{`uname="n2"`: `uname="n2;reboot"`, `id="vip"`: `id="vip&#10;      reboot"`} {
+		cib, corosync := example{resources: vip}.files(t)
+		cib.Text = []byte(strings.Replace(string(cib.Text), old, hostile, 1))
+		if _, err := Convert(cib, &corosync, registry); err == nil || strings.Contains(err.Error(), "\n      reboot") {
+			t.Errorf("%s: %v", hostile, err)
+		}
+	}
+}
