@@ -65,7 +65,9 @@ func Complete(c *config.Cluster, reg *Registry) []Problem {
 			t, found := reg.complete(ctx, &Call{Group: g.Name, Resource: *r, Earlier: g.Resources[:ri]}, r)
 			defaults[r] = t
 			for _, p := range found {
-				p.Group, p.Resource, p.Line = g.Name, r.Name, r.Line
+				p.Group = g.Name
+				p.Resource = r.Name
+				p.Line = r.Line
 				problems = append(problems, p)
 			}
 		}
@@ -99,10 +101,12 @@ func (reg *Registry) complete(ctx context.Context, c *Call, r *config.Resource) 
 	case err == nil:
 		m := f.Agent.Metadata(*r)
 		t = m.Timing
-		r.Address, r.Claims = m.Address, m.Claims
+		r.Address = m.Address
+		r.Claims = m.Claims
 		r.Exclusive = (r.Exclusive || m.Exclusive) && !m.Shareable
 		_, copies := f.Agent.(Replicated)
-		r.Replicated, r.Replication = copies || m.Replication != "", m.Replication
+		r.Replicated = copies || m.Replication != ""
+		r.Replication = m.Replication
 		if err := f.Agent.Check(*r); err != nil {
 			problems = append(problems, Problem{Text: err.Error()})
 		} else if err := Validate(f.Agent, *r); err != nil {
@@ -115,7 +119,8 @@ func (reg *Registry) complete(ctx context.Context, c *Call, r *config.Resource) 
 	case errors.Is(err, ErrNotFound):
 		if strings.HasPrefix(r.Agent, "ocf:") && reg.o.Frameworks != nil {
 			var known bool
-			if t, known = reg.o.Frameworks.Timing(r.Agent); !known &&
+			t, known = reg.o.Frameworks.Timing(r.Agent)
+			if !known &&
 				(r.StartTimeout == 0 || r.StopTimeout == 0 || r.MonitorTimeout == 0 || r.MonitorInterval == 0) {
 				problems = append(problems, Problem{Warning: true, Text: fmt.Sprintf("the meta-data of %s is not known here: "+
 					"if this node applies the configuration, the defaults are start = %q, stop = %q, monitor = { interval = %q, timeout = %q } on all nodes",

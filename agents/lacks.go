@@ -126,7 +126,8 @@ func mayProvide(r config.Resource, path string) bool {
 // resolveLinks resolves symbolic links, even if their target is missing.
 func resolveLinks(path string, links int) string {
 	dir, name := filepath.Split(path)
-	if dir = filepath.Clean(dir); name == "" || dir == "." {
+	dir = filepath.Clean(dir)
+	if name == "" || dir == "." {
 		return path
 	}
 	path = filepath.Join(resolveLinks(dir, links), name)

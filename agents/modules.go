@@ -22,7 +22,8 @@ func Loadable(root, name string) bool {
 		if err != nil {
 			continue
 		}
-		if known = true; bytes.Contains(b, []byte("/"+name+".ko")) || bytes.Contains(b, []byte("alias "+name+" ")) {
+		known = true
+		if bytes.Contains(b, []byte("/"+name+".ko")) || bytes.Contains(b, []byte("alias "+name+" ")) {
 			return true
 		}
 	}

@@ -288,7 +288,8 @@ func distance(a, b string) int {
 			if a[i-1] != b[j-1] {
 				d++
 			}
-			corner, row[j] = row[j], min(d, row[j]+1, row[j-1]+1)
+			corner = row[j]
+			row[j] = min(d, row[j]+1, row[j-1]+1)
 		}
 	}
 	return row[len(b)]

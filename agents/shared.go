@@ -24,7 +24,8 @@ func (reg *Registry) sharedResources(c *config.Cluster) []Problem {
 		for ri := range g.Resources {
 			x := owner{g, &g.Resources[ri], reg.file(g.Resources[ri].Agent)}
 			earlier := owners
-			if owners = append(owners, x); x.file == "" && !x.r.Exclusive {
+			owners = append(owners, x)
+			if x.file == "" && !x.r.Exclusive {
 				continue
 			}
 			i := slices.IndexFunc(earlier, func(o owner) bool {

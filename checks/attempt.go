@@ -54,7 +54,8 @@ func prepareTarget(t Target, o Options, prepare func(Target, Options) (Probe, er
 	f := &firstListener{addresses: t.Local}
 	for _, a := range t.Local {
 		one := t
-		one.Server, one.Local = netip.AddrPortFrom(a, 0), nil
+		one.Server = netip.AddrPortFrom(a, 0)
+		one.Local = nil
 		if !one.Check.Source.IsValid() {
 			one.Check.Source = a // so that it fails here if another machine has the address
 		}
@@ -71,7 +72,8 @@ func (f *firstListener) Probe(ctx context.Context) (v Result) {
 	var tried []string
 	for i, p := range f.probes {
 		var absent bool
-		if v, absent = try(ctx, p); v.OK {
+		v, absent = try(ctx, p)
+		if v.OK {
 			return v
 		}
 		if !absent {

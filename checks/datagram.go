@@ -21,7 +21,8 @@ const maxDatagram = 8 << 10
 // unrelated one, such as a late or forged reply. Its error is reported if no
 // real answer arrives.
 func datagramAsk(ctx context.Context, conn net.Conn, packet []byte, accept func([]byte) (answer bool, why error)) error {
-	start, whole := time.Now(), process.Remaining(ctx)
+	start := time.Now()
+	whole := process.Remaining(ctx)
 	var stray error
 	buf := make([]byte, maxDatagram)
 	for try := 1; try <= 3; try++ {

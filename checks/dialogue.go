@@ -64,7 +64,8 @@ func (d *dialogue) readReply(what string) (reply, error) {
 	}
 	r.code = code
 	for more {
-		if line, err = d.readLine("the rest of " + what); err != nil {
+		line, err = d.readLine("the rest of " + what)
+		if err != nil {
 			return reply{}, err
 		}
 		if next, still, ok := replyLine(line); ok && next == code {

@@ -44,18 +44,21 @@ func prepareDNS(t Target, _ Options) (Probe, error) {
 	address, err := netip.ParseAddr(t.Check.Send)
 	switch {
 	case t.Check.Send == "":
-		p.name, p.record = ".", dns.TypeSOA
+		p.name = "."
+		p.record = dns.TypeSOA
 	case err == nil:
 		p.record = dns.TypePTR
 	}
 	if t.Check.Record != "" {
 		var known bool
-		if p.record, known = dns.StringToType[strings.ToUpper(t.Check.Record)]; !known || p.record == dns.TypeNone {
+		p.record, known = dns.StringToType[strings.ToUpper(t.Check.Record)]
+		if !known || p.record == dns.TypeNone {
 			return nil, fmt.Errorf("record %q is not a DNS record type such as A, AAAA, PTR, SOA, NS, MX, TXT or SRV", t.Check.Record)
 		}
 	}
 	if address.IsValid() && p.record == dns.TypePTR {
-		if p.name, err = dns.ReverseAddr(address.WithZone("").String()); err != nil {
+		p.name, err = dns.ReverseAddr(address.WithZone("").String())
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -64,7 +67,8 @@ func prepareDNS(t Target, _ Options) (Probe, error) {
 	}
 	p.name = dns.Fqdn(p.name)
 	c := t.Check
-	if p.expect, err = netip.ParseAddr(c.Expect); err == nil {
+	p.expect, err = netip.ParseAddr(c.Expect)
+	if err == nil {
 		c.Expect = ""
 	}
 	p.match, err = newMatcher(c)
@@ -75,7 +79,8 @@ func (p *dnsProbe) Probe(ctx context.Context) Result {
 	q := new(dns.Msg).SetQuestion(p.name, p.record) // with a random ID and recursion desired
 	answer, err := p.exchange(ctx, "udp", q)
 	if err == nil && answer.Truncated {
-		if answer, err = p.exchange(ctx, "tcp", q); err != nil {
+		answer, err = p.exchange(ctx, "tcp", q)
+		if err != nil {
 			err = step("asked again over TCP, because the answer was truncated", err)
 		}
 	}

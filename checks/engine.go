@@ -98,7 +98,9 @@ func (e *Engine) Close() {
 		t.probes(func(p Probe) { closeProbe(p) })
 	}
 	e.targets = map[string]*target{}
-	e.stats.Targets, e.network, e.program = 0, limiter{}, limiter{}
+	e.stats.Targets = 0
+	e.network = limiter{}
+	e.program = limiter{}
 }
 
 // Set replaces the targets. Equal targets count once. An existing target
@@ -137,7 +139,9 @@ func (e *Engine) Set(targets []Target) {
 		t := &target{Target: targets[i], key: k, index: -1}
 		t.state.health = Health{Since: now, Weight: NoWeight}
 		if e.o.AssumeUp {
-			t.state.health.Known, t.state.health.Up, t.state.health.Passed = true, true, now
+			t.state.health.Known = true
+			t.state.health.Up = true
+			t.state.health.Passed = now
 		}
 		if len(left) > 0 {
 			if h, ok := left[t.Target.keyWithoutTiming()]; ok {
@@ -237,7 +241,8 @@ func (e *Engine) schedule() {
 		now := time.Now()
 		wait := time.Hour
 		for len(e.due) > 0 {
-			if wait = e.due[0].due.Sub(now); wait > 0 {
+			wait = e.due[0].due.Sub(now)
+			if wait > 0 {
 				break
 			}
 			e.admit(heap.Pop(&e.due).(*target))
@@ -293,7 +298,8 @@ func (e *Engine) probe(ctx context.Context, t *target, simple bool, began time.T
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	t.end()
-	t.end, t.busy = nil, false
+	t.end = nil
+	t.busy = false
 	e.releaseSlot(e.limiterOf(t))
 	if t.gone || e.ctx.Err() != nil {
 		t.probes(func(p Probe) { closeProbe(p) })
@@ -303,7 +309,8 @@ func (e *Engine) probe(ctx context.Context, t *target, simple bool, began time.T
 		e.stats.Failed++
 	}
 	now := time.Now()
-	check, undecided := t.Check, e.o.Eager && !t.state.health.Known
+	check := t.Check
+	undecided := e.o.Eager && !t.state.health.Known
 	if undecided {
 		check.Rise = 1
 	}
@@ -405,7 +412,9 @@ func (e *Engine) report() {
 			}
 			t := e.unreported[0]
 			e.unreported = e.unreported[1:]
-			key, health, gone := t.key, t.state.health, t.gone
+			key := t.key
+			health := t.state.health
+			gone := t.gone
 			e.mu.Unlock()
 			if gone {
 				continue
@@ -416,7 +425,8 @@ func (e *Engine) report() {
 			e.mu.Lock()
 			if !t.gone {
 				if t.retry {
-					t.due, t.retry = time.Now(), false
+					t.due = time.Now()
+					t.retry = false
 				}
 				e.await(t)
 			}
@@ -451,7 +461,13 @@ func (t *target) probes(each func(Probe)) {
 // keyWithoutTiming returns the target's key without its times and counts.
 func (t Target) keyWithoutTiming() string {
 	c := &t.Check
-	c.Interval, c.Timeout, c.Fall, c.Rise, c.Retry, c.RetryDelay, c.Connects = 0, 0, 0, 0, 0, 0, 0
+	c.Interval = 0
+	c.Timeout = 0
+	c.Fall = 0
+	c.Rise = 0
+	c.Retry = 0
+	c.RetryDelay = 0
+	c.Connects = 0
 	return t.Key()
 }
 

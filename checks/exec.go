@@ -32,7 +32,8 @@ func prepareExec(t Target, o Options) (Probe, error) {
 	if o.Programs == nil {
 		return nil, errors.New("this check has no runner for programs")
 	}
-	server, port := t.Server.Addr(), int(t.Server.Port())
+	server := t.Server.Addr()
+	port := int(t.Server.Port())
 	if c.Address.IsValid() {
 		server = c.Address
 	}
@@ -46,9 +47,11 @@ func prepareExec(t Target, o Options) (Probe, error) {
 	}
 	virtual, virtualPort := "", ""
 	if a := t.Virtual.Address; a.IsValid() {
-		virtual, virtualPort = a.Addr().String(), strconv.Itoa(int(a.Port()))
+		virtual = a.Addr().String()
+		virtualPort = strconv.Itoa(int(a.Port()))
 	} else if t.Virtual.Mark != 0 {
-		virtual, virtualPort = strconv.FormatUint(uint64(t.Virtual.Mark), 10), "0"
+		virtual = strconv.FormatUint(uint64(t.Virtual.Mark), 10)
+		virtualPort = "0"
 	}
 	switch c.Convention {
 	case "", config.ConventionPlain, config.ConventionKeepalived:

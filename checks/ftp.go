@@ -40,12 +40,14 @@ func prepareFTP(t Target, _ Options) (Probe, error) {
 }
 
 func (p *ftpProbe) Probe(ctx context.Context) Result {
-	login, pass := p.t.Check.Login, "haven@"
+	login := p.t.Check.Login
+	pass := "haven@"
 	if login == "" {
 		login = "anonymous"
 	} else {
 		var err error
-		if pass, err = password(p.t.Check); err != nil {
+		pass, err = password(p.t.Check)
+		if err != nil {
 			return resultOf(err)
 		}
 	}
@@ -160,7 +162,8 @@ func ftpPassive(d *dialogue) (uint16, error) {
 	if err := d.writeLine("PASV"); err != nil {
 		return 0, err
 	}
-	if r, err = d.readReply("the answer to PASV"); err != nil {
+	r, err = d.readReply("the answer to PASV")
+	if err != nil {
 		return 0, err
 	}
 	if r.code == 227 {

@@ -35,7 +35,8 @@ func preparePages(t Target, o Options) (Probe, error) {
 	if err != nil || len(t.Check.Also) == 0 {
 		return first, err
 	}
-	probes, paths := []Probe{first}, []string{t.Check.Path}
+	probes := []Probe{first}
+	paths := []string{t.Check.Path}
 	for _, p := range t.Check.Also {
 		one := t
 		one.Check = t.Check.For(p)
@@ -43,7 +44,8 @@ func preparePages(t Target, o Options) (Probe, error) {
 		if err != nil {
 			return nil, err
 		}
-		probes, paths = append(probes, next), append(paths, p.Path)
+		probes = append(probes, next)
+		paths = append(paths, p.Path)
 	}
 	return ProbeFunc(func(ctx context.Context) Result {
 		for i, p := range probes {
@@ -87,23 +89,28 @@ func prepareHTTP(t Target, _ Options) (Probe, error) {
 	c := t.Check
 	p := &httpProbe{target: t}
 	var err error
-	if p.match, err = newMatcher(c); err != nil {
+	p.match, err = newMatcher(c)
+	if err != nil {
 		return nil, err
 	}
-	if p.status, err = parseStatus(c.Status); err != nil {
+	p.status, err = parseStatus(c.Status)
+	if err != nil {
 		return nil, err
 	}
-	if p.hash, p.digest, err = parseDigest(c.Digest); err != nil {
+	p.hash, p.digest, err = parseDigest(c.Digest)
+	if err != nil {
 		return nil, err
 	}
-	if p.first, err = firstPage(t); err != nil {
+	p.first, err = firstPage(t)
+	if err != nil {
 		return nil, err
 	}
 	name := c.Host
 	if host, _, err := net.SplitHostPort(name); err == nil {
 		name = host
 	}
-	if p.tls, err = tlsConfig(t, strings.Trim(name, "[]")); err != nil {
+	p.tls, err = tlsConfig(t, strings.Trim(name, "[]"))
+	if err != nil {
 		return nil, err
 	}
 	if !token(c.Method) {
@@ -242,7 +249,8 @@ func (p *httpProbe) Probe(ctx context.Context) Result {
 		if next == nil {
 			return passed()
 		}
-		if g, err = p.follow(ctx, g, *next); err != nil {
+		g, err = p.follow(ctx, g, *next)
+		if err != nil {
 			return failed("redirected to %s: %s", excerpt([]byte(*next)), explain(err))
 		}
 		request = p.write(g)
@@ -272,7 +280,8 @@ func (p *httpProbe) fetch(ctx context.Context, g page, request []byte) (next *st
 			c = c.Clone()
 			c.ServerName = bare(g.host)
 		}
-		if conn, err = secure(ctx, conn, c); err != nil {
+		conn, err = secure(ctx, conn, c)
+		if err != nil {
 			return nil, err
 		}
 	}

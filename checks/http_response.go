@@ -59,11 +59,14 @@ func readHead(r *bufio.Reader, method string) (response, error) {
 	if err != nil {
 		return a, err
 	}
-	if a.status, err = statusOf(line); err != nil {
+	a.status, err = statusOf(line)
+	if err != nil {
 		return a, err
 	}
 	old := bytes.HasPrefix(line, []byte("HTTP/1.0 ")) // HTTP/1.0 has no transfer encodings: ignore that header
-	length, chunked, matters := int64(-1), false, false
+	length := int64(-1)
+	chunked := false
+	matters := false
 	for {
 		line, err := headLine(r, &head)
 		if err != nil {
@@ -83,7 +86,8 @@ func readHead(r *bufio.Reader, method string) (response, error) {
 			return a, errNotHTTP
 		}
 		matters = true
-		switch value = bytes.TrimSpace(value); {
+		value = bytes.TrimSpace(value)
+		switch {
 		case isField(name, "location"):
 			a.location = string(value)
 		case isField(name, "content-length"):
@@ -179,7 +183,8 @@ func (e *exactReader) Read(b []byte) (int, error) {
 		return 0, io.EOF
 	}
 	n, err := e.r.Read(b[:min(int64(len(b)), e.left)])
-	if e.left -= int64(n); err == io.EOF && e.left > 0 {
+	e.left -= int64(n)
+	if err == io.EOF && e.left > 0 {
 		err = io.ErrUnexpectedEOF
 	}
 	return n, err

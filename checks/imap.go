@@ -52,7 +52,8 @@ func imapTalk(d *dialogue, login, pass string) error {
 		}
 		// Skip untagged responses. The connection's read limit bounds the loop.
 		for {
-			if line, err = d.readLine("the answer to LOGIN"); err != nil {
+			line, err = d.readLine("the answer to LOGIN")
+			if err != nil {
 				return err
 			}
 			if strings.HasPrefix(line, "h1 ") {

@@ -61,7 +61,8 @@ func prepareMySQL(t Target, _ Options) (Probe, error) {
 		return nil, err
 	}
 	c := mysql.NewConfig()
-	c.User, c.DBName = t.Check.Login, t.Check.Database
+	c.User = t.Check.Login
+	c.DBName = t.Check.Database
 	if c.User == "" {
 		c.User = "haven"
 	}
@@ -70,7 +71,8 @@ func prepareMySQL(t Target, _ Options) (Probe, error) {
 	c.Logger = &mysql.NopLogger{}  // what it would print is in the reason
 	c.CheckConnLiveness = false    // no connection is used a second time
 	if t.Check.Verify {
-		if c.TLS, err = tlsConfig(t, ""); err != nil {
+		c.TLS, err = tlsConfig(t, "")
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -92,7 +94,8 @@ func (p *mysqlProbe) Probe(ctx context.Context) Result {
 	conf := p.conf.Clone()
 	if p.t.Check.Login != "" {
 		var err error
-		if conf.Passwd, err = password(p.t.Check); err != nil {
+		conf.Passwd, err = password(p.t.Check)
+		if err != nil {
 			return resultOf(err)
 		}
 	}

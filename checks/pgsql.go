@@ -74,7 +74,8 @@ func (p *pgsqlProbe) Probe(ctx context.Context) Result {
 	}
 	defer conn.Close()
 	if p.t.Check.Login != "" || p.t.Check.Verify {
-		if conn, err = p.secure(ctx, conn); err != nil {
+		conn, err = p.secure(ctx, conn)
+		if err != nil {
 			return resultOf(err)
 		}
 	}
@@ -200,13 +201,16 @@ func (p *pgsqlProbe) talk(ctx context.Context, conn net.Conn, pass string) (err 
 	if err != nil {
 		return fmt.Errorf("the environment of the daemon (PG…) is not usable: %w", err)
 	}
-	c.User, c.Password, c.Database = p.t.Check.Login, pass, p.t.Check.Database
+	c.User = p.t.Check.Login
+	c.Password = pass
+	c.Database = p.t.Check.Database
 	if c.Database == "" {
 		c.Database = c.User // as psql does
 	}
 	c.RuntimeParams = map[string]string{"application_name": "haven"}
 	c.MaxProtocolMessageBodyLen = maxPgMessage
-	c.Fallbacks, c.ConnectTimeout = nil, 0
+	c.Fallbacks = nil
+	c.ConnectTimeout = 0
 	once := make(chan net.Conn, 1)
 	once <- conn
 	c.DialFunc = func(context.Context, string, string) (net.Conn, error) {
@@ -237,7 +241,8 @@ func (p *pgsqlProbe) talk(ctx context.Context, conn net.Conn, pass string) (err 
 		values := rows.Values()
 		fields := make([]string, len(values))
 		for i, v := range values {
-			if fields[i] = string(v); v == nil {
+			fields[i] = string(v)
+			if v == nil {
 				fields[i] = "NULL"
 			}
 		}

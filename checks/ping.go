@@ -49,7 +49,8 @@ func (p *pingProbe) Probe(ctx context.Context) Result {
 	var sent error
 	for tries := 1; ; tries++ {
 		for _, to := range p.to {
-			if sent = pings.send(v6, p.from, to, round); tries == 1 && errors.Is(sent, errClosedSocket) {
+			sent = pings.send(v6, p.from, to, round)
+			if tries == 1 && errors.Is(sent, errClosedSocket) {
 				return failed("%v", sent)
 			}
 		}
@@ -117,7 +118,8 @@ func (p *pinger) expect(v6 bool) (round uint64, replied chan netip.Addr, err err
 		if err != nil {
 			return 0, nil, err
 		}
-		s.socket, s.token = socket, token
+		s.socket = socket
+		s.token = token
 		if s.await == nil {
 			s.await = map[uint64]chan netip.Addr{}
 		}
@@ -130,7 +132,8 @@ func (p *pinger) expect(v6 bool) (round uint64, replied chan netip.Addr, err err
 
 func (p *pinger) send(v6 bool, from, to netip.Addr, round uint64) error {
 	p.mu.Lock()
-	socket, token := p.of(v6).socket, p.of(v6).token
+	socket := p.of(v6).socket
+	token := p.of(v6).token
 	p.mu.Unlock()
 	if socket == nil {
 		return errClosedSocket

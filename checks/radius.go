@@ -214,7 +214,8 @@ func radiusAnswer(request, b, secret []byte) (radiusReply, error) {
 		if len(b)-i < 2 || b[i+1] < 2 || int(b[i+1]) > len(b)-i {
 			return radiusReply{}, errors.New("an answer with a broken attribute")
 		}
-		kind, value := b[i], b[i+2:i+int(b[i+1])]
+		kind := b[i]
+		value := b[i+2 : i+int(b[i+1])]
 		switch kind {
 		case radiusReplyMessage:
 			a.message = append(a.message, value...)

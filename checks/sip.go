@@ -161,7 +161,8 @@ func readSIP(r *bufio.Reader) (sipAnswer, error) {
 	text.WriteString(line)
 	length := uint16(0)
 	for {
-		if line, err = readLine(r); err != nil {
+		line, err = readLine(r)
+		if err != nil {
 			return sipAnswer{}, err
 		}
 		if line == "" {

@@ -51,15 +51,19 @@ func (s *state) take(v Result, simple bool, c config.HealthCheck, now time.Time,
 		if s.failures < c.Fall || h.Known && !h.Up {
 			return false, false
 		}
-		h.Up, h.Known, h.Since = false, true, now
+		h.Up = false
+		h.Known = true
+		h.Since = now
 		return true, false
 	}
-	s.failures, s.retries = 0, 0
+	s.failures = 0
+	s.retries = 0
 	s.successes++
 	h.Passed = now.Add(-took)
 	weight := h.Weight
 	if !simple {
-		h.Weight, h.Detail = v.Weight, v.Reason
+		h.Weight = v.Weight
+		h.Detail = v.Reason
 	}
 	if h.Up {
 		h.Reason = ""
@@ -68,6 +72,9 @@ func (s *state) take(v Result, simple bool, c config.HealthCheck, now time.Time,
 	if s.successes < c.Rise {
 		return false, false
 	}
-	h.Up, h.Known, h.Since, h.Reason = true, true, now, ""
+	h.Up = true
+	h.Known = true
+	h.Since = now
+	h.Reason = ""
 	return true, false
 }

@@ -76,7 +76,8 @@ func (h *Histogram) Quantile(q float64) time.Duration {
 	rank := max(uint64(math.Ceil(q*float64(total))), 1)
 	var seen uint64
 	for i, b := range h.buckets {
-		if seen += b; seen >= rank {
+		seen += b
+		if seen >= rank {
 			return bound(i)
 		}
 	}

@@ -152,7 +152,8 @@ func (k *checker) nodes() {
 		k.fail(k.at("nodes"), noNodes, "[nodes] with one line per node: n1 = [\"10.0.0.11\"]")
 		return
 	}
-	names, addresses := map[string]string{}, map[netip.Addr]string{}
+	names := map[string]string{}
+	addresses := map[netip.Addr]string{}
 	voters, runners := 0, 0
 	for _, n := range c.Nodes {
 		where := k.at("nodes", n.Name)
@@ -283,7 +284,8 @@ func (k *checker) groups() {
 	links := map[netip.Addr]string{}
 	for i := range c.Groups {
 		g := &c.Groups[i]
-		where, line := k.at("groups", g.Name), k.at("groups", g.Name, "line")
+		where := k.at("groups", g.Name)
+		line := k.at("groups", g.Name, "line")
 		if !isGroupName(g.Name) {
 			k.fail(where, fmt.Sprintf("%q is not a valid name for a group", g.Name), "1 to 200 printable characters without spaces, not starting with a dash")
 		}

@@ -71,7 +71,8 @@ type versions[T any] struct {
 // match pairs the entries of two lists by name: those of new first, then the removed ones.
 // reordered describes a change in the order of the common entries, under the given label.
 func match[T any](old, new []T, name func(T) string, label string) (all []versions[T], reordered []string) {
-	before, after := each(old, name), each(new, name)
+	before := each(old, name)
+	after := each(new, name)
 	positions := func(names []string) map[string]int {
 		at := map[string]int{}
 		for i, n := range slices.Backward(names) {
@@ -79,12 +80,14 @@ func match[T any](old, new []T, name func(T) string, label string) (all []versio
 		}
 		return at
 	}
-	was, is := positions(before), positions(after)
+	was := positions(before)
+	is := positions(after)
 	var oldOrder, newOrder []string
 	for i, n := range after {
 		v := versions[T]{name: n, new: &new[i]}
 		if j, ok := was[n]; ok {
-			v.old, newOrder = &old[j], append(newOrder, n)
+			v.old = &old[j]
+			newOrder = append(newOrder, n)
 		}
 		all = append(all, v)
 	}

@@ -23,7 +23,8 @@ var schedulers = []string{"rr", "wrr", "lc", "wlc", "lblc", "lblcr", "dh", "sh",
 
 // directors checks each director, and that no two share a service.
 func (k *checker) directors() {
-	names, owners := map[string]string{}, map[string]string{}
+	names := map[string]string{}
+	owners := map[string]string{}
 	var synced *Director
 	for i := range k.c.Directors {
 		d := &k.c.Directors[i]
@@ -211,7 +212,9 @@ func (k *directorChecker) servers() {
 }
 
 func (k *directorChecker) server(s *RealServer, path ...string) {
-	d, where, a := k.d, k.place(path...), s.Address.Addr()
+	d := k.d
+	where := k.place(path...)
+	a := s.Address.Addr()
 	switch {
 	case !a.IsValid() || a.Is4In6() || a.Zone() != "" || !isUnicast(a):
 		k.fail(where, fmt.Sprintf("%s cannot be the address of a server", a), `an address that the director reaches, such as "10.0.0.21:80"`)

@@ -145,9 +145,11 @@ func (d *directorReader) netmask() int {
 	if !t.has("persistence_netmask") {
 		return 0
 	}
-	whole, example := 32, `persistence_netmask = 24, or "255.255.255.0"`
+	whole := 32
+	example := `persistence_netmask = 24, or "255.255.255.0"`
 	if d.is6 {
-		whole, example = 128, "persistence_netmask = 64"
+		whole = 128
+		example = "persistence_netmask = 64"
 	}
 	bits := -1
 	switch v := t.values["persistence_netmask"].(type) {

@@ -79,7 +79,8 @@ func parseServer(text string, s *RealServer, is6 bool) (first, last netip.AddrPo
 	if len(words) == 0 {
 		return first, last, &Mistake{What: "a server entry is empty", Fix: serverForms}
 	}
-	if first, last, m = parseRange(words[0], is6); m != nil {
+	first, last, m = parseRange(words[0], is6)
+	if m != nil {
 		return first, last, m
 	}
 	seen := map[string]bool{}
@@ -102,7 +103,8 @@ func parseServer(text string, s *RealServer, is6 bool) (first, last netip.AddrPo
 		case "lower":
 			s.Lower = uint32(number)
 		case "forward":
-			s.Forward, err = Forward(value), nil
+			s.Forward = Forward(value)
+			err = nil
 			if !slices.Contains(forwards, s.Forward) {
 				return first, last, &Mistake{
 					Word: word, What: fmt.Sprintf("forward=%s of server %q is not a valid choice", value, words[0]),

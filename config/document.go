@@ -41,11 +41,13 @@ func scan(file, text string) *document {
 	d := &document{file: file, text: text, lines: strings.Split(text, "\n"), index: map[string]int{}}
 	at, alerts := 0, false
 	for i, l := range d.lines {
-		d.starts, at = append(d.starts, at), at+len(l)+1
+		d.starts = append(d.starts, at)
+		at = at + len(l) + 1
 		if header, ok := strings.CutPrefix(strings.TrimSpace(l), "["); ok {
 			alerts = strings.Contains(header, "alert")
 		}
-		if d.lines[i] = masked(l); alerts { // a webhook's URL, also under a misspelt key or without quotes
+		d.lines[i] = masked(l)
+		if alerts { // a webhook's URL, also under a misspelt key or without quotes
 			d.lines[i] = afterScheme.ReplaceAllStringFunc(d.lines[i], func(s string) string { return "://" + strings.Repeat("*", len(s)-len("://")) })
 		}
 	}
@@ -203,7 +205,8 @@ func (s *scanner) pair(table []string, found func(entry)) bool {
 	e := entry{path: path, parts: len(parts), key: key}
 	var inside []entry
 	s.skip(false)
-	if e.value, ok = s.value(path, func(e entry) { inside = append(inside, e) }); !ok {
+	e.value, ok = s.value(path, func(e entry) { inside = append(inside, e) })
+	if !ok {
 		return false
 	}
 	found(e)
@@ -222,7 +225,8 @@ func (s *scanner) key() (parts []string, where span, ok bool) {
 		var part string
 		switch {
 		case s.pos < len(s.text) && (s.text[s.pos] == '"' || s.text[s.pos] == '\''):
-			if part, ok = s.quoted(); !ok {
+			part, ok = s.quoted()
+			if !ok {
 				return nil, span{}, false
 			}
 		default:

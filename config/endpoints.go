@@ -33,7 +33,8 @@ func (l Listen) Locals(n *Node, port int) []netip.AddrPort {
 	if len(locals) == 0 {
 		return nil
 	}
-	address, at := locals[0].Addr(), locals[0].Port()
+	address := locals[0].Addr()
+	at := locals[0].Port()
 	switch {
 	case l.Address.IsValid():
 		address = l.Address

@@ -138,10 +138,19 @@ func isDefined(word string, r *Resource) bool {
 		return false
 	}
 	plain, mistakes := ParseWord(word)
-	plain.Name, plain.Line, plain.Address, plain.Exclusive = r.Name, r.Line, r.Address, r.Exclusive
-	plain.Replicated, plain.Replication, plain.Claims, plain.WithAddress = r.Replicated, r.Replication, r.Claims, r.WithAddress
+	plain.Name = r.Name
+	plain.Line = r.Line
+	plain.Address = r.Address
+	plain.Exclusive = r.Exclusive
+	plain.Replicated = r.Replicated
+	plain.Replication = r.Replication
+	plain.Claims = r.Claims
+	plain.WithAddress = r.WithAddress
 	if r.Name != word { // an address, whose timeouts are its agent's
-		plain.StartTimeout, plain.StopTimeout, plain.MonitorInterval, plain.MonitorTimeout = r.StartTimeout, r.StopTimeout, r.MonitorInterval, r.MonitorTimeout
+		plain.StartTimeout = r.StartTimeout
+		plain.StopTimeout = r.StopTimeout
+		plain.MonitorInterval = r.MonitorInterval
+		plain.MonitorTimeout = r.MonitorTimeout
 	}
 	return len(mistakes) > 0 || len(diffResource(&plain, r)) > 0
 }

@@ -17,7 +17,8 @@ var subjects = map[CheckType]string{CheckUnit: "haproxy", CheckProcess: "haproxy
 
 // checks checks all [checks.NAME].
 func (k *checker) checks() {
-	names, kept := map[string]string{}, map[string]string{}
+	names := map[string]string{}
+	kept := map[string]string{}
 	for i := range k.c.Checks {
 		s := &k.c.Checks[i]
 		k.sectionName(k.at("checks", s.Name), "a check", s.Name, names)

@@ -55,7 +55,8 @@ func (t table) serviceCheck(name string) ServiceCheck {
 	everywhere := t.flag("everywhere", false)
 	unit := t.text("unit", "", "haproxy")
 	if everywhere {
-		if s.Everywhere = unit; unit == "" {
+		s.Everywhere = unit
+		if unit == "" {
 			t.fail(t.at("everywhere"), fmt.Sprintf("check %q has everywhere = true and no unit", name),
 				`unit = "haproxy": the systemd unit that Haven keeps running`)
 		}

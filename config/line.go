@@ -23,7 +23,8 @@ const agentNames = "the name of an agent or of a script in resource.d or init.d,
 func ParseWord(word string) (Resource, []Mistake) {
 	r := Resource{OnFailure: FailRestart, FailureLimit: DefaultFailureLimit, FailureTimeout: DefaultFailureTimeout}
 	mistake := func(what, fix string) (Resource, []Mistake) {
-		r.Name, r.Agent = word, word
+		r.Name = word
+		r.Agent = word
 		return r, []Mistake{{Word: word, What: what, Fix: fix}}
 	}
 	switch {
@@ -46,7 +47,8 @@ func ParseWord(word string) (Resource, []Mistake) {
 	if agent == "" {
 		return mistake(fmt.Sprintf("%q has arguments but no agent", word), "agent::argument, or a bare address")
 	}
-	r.Agent, r.Name = agent, agent
+	r.Agent = agent
+	r.Name = agent
 	if _, ok := literal(rest); ok && takesAddress(agent) {
 		r.Args = []string{rest}
 	} else if r.IsRoute() {
@@ -235,7 +237,8 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 		return g, []Mistake{{What: fmt.Sprintf("the line of group %q is empty", name), Fix: `"NODE RESOURCE…", as in "n1 10.0.0.100/24"`}}
 	}
 	preferred, mistakes := preferredNodes(name, words[0], nodes)
-	g.Nodes, g.Preferred = preferred, len(preferred)
+	g.Nodes = preferred
+	g.Preferred = len(preferred)
 	for _, n := range nodes {
 		if !n.Witness && !slices.Contains(preferred, n.Name) {
 			g.Nodes = append(g.Nodes, n.Name)
@@ -280,7 +283,8 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 		}
 		// A resource whose word is its name keeps it, whatever its position.
 		if r.Name == word {
-			used[word], named[len(g.Resources)] = true, true
+			used[word] = true
+			named[len(g.Resources)] = true
 		}
 		g.Resources = append(g.Resources, r)
 	}

@@ -156,7 +156,8 @@ func (r *reader) keysAsWritten() map[string][]string {
 		line  int
 	}
 	intended := map[string][]string{}
-	exact, folded := map[string]first{}, map[string]first{}
+	exact := map[string]first{}
+	folded := map[string]first{}
 	for _, e := range r.doc.entries {
 		if len(e.path) > 3 && r.skip[joined(e.path[:3])] {
 			continue // [[ipvs.NAME.servers]], reported as a whole
@@ -284,7 +285,8 @@ func (f *file) locate(path ...string) Place {
 	p := f.doc.at(path...)
 	if p.Line == 0 && slices.Contains([]string{"keepalive", "deadtime", "warntime", "initdead"}, path[0]) {
 		for _, key := range []string{"deadtime", "keepalive", "profile"} {
-			if p = f.doc.at(key); p.Line > 0 {
+			p = f.doc.at(key)
+			if p.Line > 0 {
 				break
 			}
 		}
@@ -424,7 +426,8 @@ func (f *file) groups(c *Cluster, failback bool) []Group {
 				long.fail(t.at(name), fmt.Sprintf("group %q has no line", name), `line = "NODE RESOURCE…"`)
 				continue
 			}
-			if line, ok = v["line"].(string); !ok {
+			line, ok = v["line"].(string)
+			if !ok {
 				long.mistyped("line", v["line"], "a text", `line = "NODE RESOURCE…"`)
 				continue
 			}

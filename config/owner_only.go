@@ -39,7 +39,8 @@ var wellKnown = []struct {
 func (k *checker) ownerOnly(where Place, g *Group, s *ServiceCheck) {
 	for i := range g.Resources {
 		r := &g.Resources[i]
-		what, word := brings(g, r, s), wordOf(g, r)
+		what := brings(g, r, s)
+		word := wordOf(g, r)
 		if what == "" {
 			continue
 		}
@@ -103,7 +104,8 @@ func mounts(r *Resource, path string) bool {
 	if name, unit := strings.CutSuffix(serviceName(r.Agent), ".mount"); unit {
 		dir = "/" + strings.NewReplacer("-", "/", `\x2d`, "-").Replace(name)
 	} else if serviceName(r.Agent) == "Filesystem" {
-		if dir = r.Params["directory"]; len(r.Args) > 1 {
+		dir = r.Params["directory"]
+		if len(r.Args) > 1 {
 			dir = r.Args[1]
 		}
 	}

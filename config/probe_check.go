@@ -294,7 +294,8 @@ func (k *probeChecker) secrets(c *HealthCheck) {
 
 // login checks that the probe has the credentials its protocol needs.
 func (k *probeChecker) login(c *HealthCheck) {
-	password, secret := c.Password != "" || c.PasswordFile != "", c.Secret != "" || c.SecretFile != ""
+	password := c.Password != "" || c.PasswordFile != ""
+	secret := c.Secret != "" || c.SecretFile != ""
 	switch c.Type {
 	case CheckMySQL, CheckPgSQL:
 		if c.Login == "" && (c.Send != "" || c.Behind != 0 || password) {

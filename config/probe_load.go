@@ -16,11 +16,13 @@ func checkDefaults(kind CheckType) HealthCheck {
 	c := HealthCheck{Type: kind, Interval: DefaultCheckInterval, Timeout: DefaultCheckTimeout, Fall: 1, Rise: 1}
 	switch kind {
 	case CheckHTTP, CheckHTTPS:
-		c.Path, c.Method = "/", "GET"
+		c.Path = "/"
+		c.Method = "GET"
 	case CheckExec:
 		c.Convention = ConventionPlain
 	case CheckReplica: // it only reads the status
-		c.Interval, c.Timeout = time.Second, time.Second
+		c.Interval = time.Second
+		c.Timeout = time.Second
 	}
 	return c
 }
@@ -73,7 +75,8 @@ var foreignChecks = map[string]string{
 // check reads a check's keys on top of given. Setting type resets it to that type's defaults.
 func (t table) check(given HealthCheck, types []CheckType) HealthCheck {
 	c := given
-	c.Status, c.Command = slices.Clone(c.Status), slices.Clone(c.Command)
+	c.Status = slices.Clone(c.Status)
+	c.Command = slices.Clone(c.Command)
 	if t.has("type") {
 		if text, ok := t.values["type"].(string); !ok {
 			t.mistyped("type", t.values["type"], "a text", `type = "http"`)

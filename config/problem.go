@@ -33,7 +33,8 @@ func (p Place) On(word string) Place {
 		begin, end := from+i, from+i+len(word)
 		if (begin == 0 || strings.IndexByte(around, p.Excerpt[begin-1]) >= 0) &&
 			(end == len(p.Excerpt) || strings.IndexByte(around, p.Excerpt[end]) >= 0) {
-			p.Column, p.Length = begin+1, len(word)
+			p.Column = begin + 1
+			p.Length = len(word)
 			return p
 		}
 		from = begin + 1

@@ -18,8 +18,10 @@ func (t table) reads(c *Cluster, g *Group) {
 	if database == "" {
 		return
 	}
-	checks, weighs := len(c.Checks), g.MoveByWeight
-	if c.Read(g, database); len(c.Checks) > checks {
+	checks := len(c.Checks)
+	weighs := g.MoveByWeight
+	c.Read(g, database)
+	if len(c.Checks) > checks {
 		c.Checks[checks].Line = t.at("reads").Line
 	}
 	g.MoveByWeight = weighs || !t.has("move_by_weight")

@@ -59,7 +59,8 @@ func Reachable[G comparable](next func(G) []G, from ...G) (all []G) {
 	follow := func(g G) {
 		for _, other := range next(g) {
 			if !seen[other] {
-				all, seen[other] = append(all, other), true
+				all = append(all, other)
+				seen[other] = true
 			}
 		}
 	}

@@ -20,7 +20,8 @@ func (k *checker) relations() {
 		r.apart(i, weights)
 		r.after(i)
 	}
-	if r.cycles(); len(k.mistakes) > before {
+	r.cycles()
+	if len(k.mistakes) > before {
 		return
 	}
 	sets := r.rivalSets()
@@ -107,10 +108,12 @@ func (r *relationChecker) after(i int) {
 // cycles reports groups that wait for each other.
 func (r *relationChecker) cycles() {
 	var path []string
-	entered, left := map[string]bool{}, map[string]bool{}
+	entered := map[string]bool{}
+	left := map[string]bool{}
 	var visit func(g *Group)
 	visit = func(g *Group) {
-		path, entered[g.Name] = append(path, g.Name), true
+		path = append(path, g.Name)
+		entered[g.Name] = true
 		for j, name := range g.After {
 			switch o, known := r.position[name]; {
 			case !known || name == g.Name || left[name]:
@@ -122,7 +125,8 @@ func (r *relationChecker) cycles() {
 				visit(&r.c.Groups[o])
 			}
 		}
-		path, left[g.Name] = path[:len(path)-1], true
+		path = path[:len(path)-1]
+		left[g.Name] = true
 	}
 	for i := range r.c.Groups {
 		if !entered[r.name(i)] {
@@ -156,7 +160,8 @@ func (r *relationChecker) fit(set []int, lost string) bool {
 	on := make(map[int]string, len(set))
 	var from func(next int) bool
 	from = func(next int) bool {
-		if r.steps--; next == len(set) || r.steps < 0 {
+		r.steps--
+		if next == len(set) || r.steps < 0 {
 			return true
 		}
 		i := set[next]
@@ -164,7 +169,8 @@ func (r *relationChecker) fit(set []int, lost string) bool {
 			if node == lost || slices.ContainsFunc(r.rivals[i], func(o int) bool { return on[o] == node }) {
 				continue
 			}
-			if on[i] = node; from(next + 1) {
+			on[i] = node
+			if from(next + 1) {
 				return true
 			}
 		}

@@ -75,7 +75,8 @@ func (k *checker) databaseUnit(g *Group, r *Resource, where Place) {
 	earlier := true
 	for i := range k.c.Groups {
 		other := &k.c.Groups[i]
-		if earlier = earlier && other != g; !meets(other.Nodes) {
+		earlier = earlier && other != g
+		if !meets(other.Nodes) {
 			continue
 		}
 		if same, ok := other.Database(); ok && earlier && unitWithSuffix(same.DatabaseUnit()) == unit {

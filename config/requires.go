@@ -236,7 +236,8 @@ func quotedList(names []string) string { return phrase.And(each(names, strconv.Q
 func (k *checker) first(paths ...[]string) Place {
 	var p Place
 	for _, path := range paths {
-		if p = k.at(path...); p.Line > 0 {
+		p = k.at(path...)
+		if p.Line > 0 {
 			break
 		}
 	}

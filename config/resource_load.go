@@ -17,7 +17,8 @@ func (f *file) unused(names map[string]bool, groups []Group) {
 	}
 	tables, _ := f.values["resources"].(map[string]any)
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		report, fix := f.warn, fmt.Sprintf("name %s in a group's line, or remove it", name)
+		report := f.warn
+		fix := fmt.Sprintf("name %s in a group's line, or remove it", name)
 		if keys, ok := tables[name].(map[string]any); ok && keys["agent"] == nil {
 			report = f.fail
 		}
@@ -42,7 +43,8 @@ var resourceTables = []string{"params", "start", "stop", "monitor", "check"}
 // resources reads all [resources.NAME], and returns the set of their names too.
 func (f *file) resources() (map[string]Resource, map[string]bool) {
 	t, ok := f.sub("resources", "[resources.NAME] with agent = \"…\" below it")
-	defined, unused := map[string]Resource{}, map[string]bool{}
+	defined := map[string]Resource{}
+	unused := map[string]bool{}
 	for _, name := range f.intended["resources"] {
 		defined[name] = Resource{Name: name, Agent: name}
 	}
@@ -93,7 +95,8 @@ func (f *file) resource(name string, t table) Resource {
 		}
 	}
 	if isAddressAgent(r.Agent) {
-		if r.Name = plainName(name); r.Name != name && (t.has("start") || t.has("stop") || t.has("monitor")) {
+		r.Name = plainName(name)
+		if r.Name != name && (t.has("start") || t.has("stop") || t.has("monitor")) {
 			t.fail(t.at(), "an address with timeouts of its own needs a name",
 				fmt.Sprintf("[resources.NAME] with agent = %q and args = [%q], and NAME in the line", r.Agent, name))
 		}
@@ -135,7 +138,8 @@ func (f *file) addressResource(t table, r *Resource) {
 
 // withoutEmpty drops empty arguments, as a group's line does.
 func withoutEmpty(args []string) []string {
-	if args = slices.DeleteFunc(args, func(a string) bool { return a == "" }); len(args) == 0 {
+	args = slices.DeleteFunc(args, func(a string) bool { return a == "" })
+	if len(args) == 0 {
 		return nil
 	}
 	return args

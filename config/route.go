@@ -77,7 +77,8 @@ func (r *Resource) Route(earlier []Resource) (Route, error) {
 		x.Source = x.defaultSource(earlier)
 	case "none":
 	default:
-		if x.Source, err = netip.ParseAddr(src); err != nil || x.Source.Is4() != x.To.Addr().Is4() {
+		x.Source, err = netip.ParseAddr(src)
+		if err != nil || x.Source.Is4() != x.To.Addr().Is4() {
 			return Route{}, fmt.Errorf("route: src %q: want an address of the same IP version as %s, or none", src, x.To)
 		}
 	}
@@ -85,8 +86,10 @@ func (r *Resource) Route(earlier []Resource) (Route, error) {
 }
 
 func (x *Route) readPath(to, via string) (err error) {
-	if x.Via, err = netip.ParseAddr(via); err != nil && x.Interface == "" && strings.Trim(via, "0123456789.") != "" && !strings.Contains(via, ":") {
-		x.Interface, via = via, ""
+	x.Via, err = netip.ParseAddr(via)
+	if err != nil && x.Interface == "" && strings.Trim(via, "0123456789.") != "" && !strings.Contains(via, ":") {
+		x.Interface = via
+		via = ""
 	}
 	switch {
 	case to == "" || via == "" && x.Interface == "":
@@ -98,7 +101,8 @@ func (x *Route) readPath(to, via string) (err error) {
 	case BelongsToLink(x.Via) && x.Interface == "":
 		return fmt.Errorf("route: the link-local gateway %s needs its interface: add ::dev=eth0", via)
 	}
-	if x.To, err = destination(to, x.Via.Is6()); err == nil && x.To.Addr().Is6() && x.Via.Is4() {
+	x.To, err = destination(to, x.Via.Is6())
+	if err == nil && x.To.Addr().Is6() && x.Via.Is4() {
 		err = fmt.Errorf("route: the IPv6 network %s cannot have the IPv4 gateway %s", to, via)
 	}
 	return err
@@ -168,7 +172,8 @@ func (r *Resource) sourceRoute() (x Route, err error) {
 	if err != nil {
 		return x, err
 	}
-	if x.Source, err = netip.ParseAddr(firstField(p["ipaddress"])); err != nil || x.Source.Zone() != "" {
+	x.Source, err = netip.ParseAddr(firstField(p["ipaddress"]))
+	if err != nil || x.Source.Zone() != "" {
 		return x, fmt.Errorf("%s takes an address: %s::10.0.0.100", r.Agent, SourceAgent)
 	}
 	if t := p["table"]; t != "" && t != "main" {
@@ -177,7 +182,8 @@ func (r *Resource) sourceRoute() (x Route, err error) {
 	if p["destination"] == "" {
 		p["destination"] = "default"
 	}
-	if x.To, err = destination(p["destination"], x.Source.Is6()); err == nil && x.To.Addr().Is4() != x.Source.Is4() {
+	x.To, err = destination(p["destination"], x.Source.Is6())
+	if err == nil && x.To.Addr().Is4() != x.Source.Is4() {
 		err = fmt.Errorf("%s: %s cannot be the source of packets to %s", r.Agent, x.Source, x.To)
 	}
 	x.Inherited = true
@@ -192,7 +198,9 @@ func (r *Resource) namedArgs(positional []string, others ...string) (map[string]
 	for _, arg := range r.Args {
 		key, value, named := strings.Cut(arg, "=")
 		if !named && len(positional) > 0 {
-			key, value, positional = positional[0], arg, positional[1:]
+			key = positional[0]
+			value = arg
+			positional = positional[1:]
 		}
 		if _, twice := p[key]; twice {
 			return nil, fmt.Errorf("%s: %s is given twice", r.Agent, key)

@@ -338,13 +338,15 @@ func (t table) references(key, noun, entry, example string, options ...string) i
 			long := table{reader: t.reader, path: slices.Concat(t.path, []string{key, fmt.Sprintf("[%d]", i)})}
 			name, plain := v.(string)
 			if !plain {
-				if long.values, _ = v.(map[string]any); long.values == nil {
+				long.values, _ = v.(map[string]any)
+				if long.values == nil {
 					t.fail(long.at(), fmt.Sprintf("%s has %s where the name of a %s belongs", t.name(key), kind(v), noun), example)
 					continue
 				}
 				long.only(append([]string{noun}, options...)...)
 				before := len(t.mistakes)
-				if name = long.text(noun, "", "NAME"); name == "" {
+				name = long.text(noun, "", "NAME")
+				if name == "" {
 					if len(t.mistakes) == before {
 						t.fail(long.at(), entry+" names no "+noun, example)
 					}

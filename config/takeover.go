@@ -105,7 +105,8 @@ func TakeoverTimes(c *Cluster) []TakeoverTime {
 
 // addAfterTimes fills in After. times has the groups in their order.
 func addAfterTimes(c *Cluster, times []TakeoverTime) {
-	position, starts := c.positions(), map[string]time.Duration{}
+	position := c.positions()
+	starts := map[string]time.Duration{}
 	var before func(g *Group) time.Duration // the longest chain of starts
 	before = func(g *Group) time.Duration {
 		if _, known := starts[g.Name]; !known {
@@ -131,7 +132,8 @@ func addAfterTimes(c *Cluster, times []TakeoverTime) {
 			if j > 0 {
 				w = a.Wait.or(w)
 			}
-			a.Groups, a.Wait = append(a.Groups, first.Name), w
+			a.Groups = append(a.Groups, first.Name)
+			a.Wait = w
 		}
 		if own := times[i].CutOff; own.Never == "" { // it may have been on the same node
 			a.Wait = a.Wait.or(own)
@@ -227,7 +229,8 @@ func (w Wait) leaseExpiry(c *Cluster, g *Group) Wait {
 		over += c.Watchdog.TimeToStop() + c.Watchdog.Timeout
 		w.Watchdog, w.Armed = c.Watchdog.Timeout == 0, c.Watchdog.Mode != WatchdogRequired
 	}
-	w.Least, w.Most = over-c.Keepalive, w.Most+over
+	w.Least = over - c.Keepalive
+	w.Most = w.Most + over
 	return w
 }
 

@@ -264,7 +264,8 @@ func follow[T any](ctx context.Context, c *Client, path func() string) iter.Seq2
 				if err != nil && busy(err) && came {
 					break
 				}
-				if came = err == nil; !yield(v, err) || !came {
+				came = err == nil
+				if !yield(v, err) || !came {
 					return
 				}
 			}

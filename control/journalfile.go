@@ -42,7 +42,9 @@ func (j *Journal) Restore(path string) error {
 	for _, r := range j.records() {
 		old.Append(r.Notice)
 	}
-	j.ring, j.last, j.index = old.ring, old.last, old.index
+	j.ring = old.ring
+	j.last = old.last
+	j.index = old.index
 	close(j.change)
 	j.change = make(chan struct{})
 	return nil

@@ -40,12 +40,14 @@ func Listen(path string) (net.Listener, error) {
 	l := &listener{path: path, lock: lock}
 	// The readers' socket comes first and goes last: a reader who finds only the other one is told "no permission".
 	if readers := ReaderSocket(path); len(readers+"~") < len(unix.RawSockaddrUnix{}.Path) {
-		if l.readers, err = listen(readers, readerGroup); err != nil {
+		l.readers, err = listen(readers, readerGroup)
+		if err != nil {
 			l.release()
 			return nil, fmt.Errorf("listen on %s: %w", readers, err)
 		}
 	}
-	if l.UnixListener, err = listen(path, group); err != nil {
+	l.UnixListener, err = listen(path, group)
+	if err != nil {
 		l.release()
 		return nil, fmt.Errorf("listen on %s: %w", path, err)
 	}

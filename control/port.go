@@ -56,7 +56,8 @@ func (l *Port) Configure(address string) {
 		return
 	}
 	l.closeServer()
-	if l.address = address; address != "" {
+	l.address = address
+	if address != "" {
 		l.listen()
 	}
 }
@@ -69,7 +70,10 @@ func (l *Port) closeServer() {
 	if l.server != nil {
 		l.server.Close()
 	}
-	l.server, l.retry, l.open, l.problem = nil, nil, nil, ""
+	l.server = nil
+	l.retry = nil
+	l.open = nil
+	l.problem = ""
 }
 
 func (l *Port) listen() {

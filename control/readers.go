@@ -48,7 +48,9 @@ func (s *Server) PublicAPI() http.Handler {
 
 // readerAPI is PublicAPI with the streams and what-if. A route that is not added here is refused.
 func (s *Server) readerAPI() http.Handler {
-	mux, encode, questions := http.NewServeMux(), publicEncoder(), newPace()
+	mux := http.NewServeMux()
+	encode := publicEncoder()
+	questions := newPace()
 	s.handleQueries(mux, encode)
 	s.handleStreams(mux, encode)
 	mux.Handle("GET /v1/what-if", within(orderTime, func(w http.ResponseWriter, r *http.Request) {

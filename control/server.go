@@ -154,7 +154,9 @@ func within(d time.Duration, h func(http.ResponseWriter, *http.Request)) http.Ha
 
 // Report returns what GET /v1/status answers.
 func (s *Server) Report() Report {
-	status, links, directors := s.daemon.Status(), s.daemon.Links(), s.daemon.Directors()
+	status := s.daemon.Status()
+	links := s.daemon.Links()
+	directors := s.daemon.Directors()
 	if links == nil {
 		links = []health.Link{}
 	}
@@ -181,8 +183,15 @@ func (s *Server) order(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusBadRequest, cluster.CodeUsage, fmt.Sprintf("there is no order %q", o.Verb))
 		return
 	}
-	o.By, o.Config, o.Digest, o.Source, o.Base, o.DryRun, o.Ends = requester(r.Context()), nil, "", "", "", false, 0
-	if o.Lacks = nil; o.ID == "" {
+	o.By = requester(r.Context())
+	o.Config = nil
+	o.Digest = ""
+	o.Source = ""
+	o.Base = ""
+	o.DryRun = false
+	o.Ends = 0
+	o.Lacks = nil
+	if o.ID == "" {
 		o.ID = rand.Text()
 	}
 	result, err := s.daemon.Order(r.Context(), o)

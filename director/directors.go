@@ -217,7 +217,8 @@ func (d *Directors) Configure(units []Unit) {
 		if u.File != "" {
 			u.Directors = x.Directors // set when the file is read
 		}
-		x.Unit, x.retired = u, false
+		x.Unit = u
+		x.retired = false
 		x.follow(now)
 		d.units[u.key()] = x
 	}
@@ -231,7 +232,8 @@ func (d *Directors) Configure(units []Unit) {
 			left = append(left, x.leftEvent())
 		}
 	}
-	d.first, d.retarget = true, true
+	d.first = true
+	d.retarget = true
 	close(d.configured)
 	d.configured = make(chan struct{})
 	d.mu.Unlock()

@@ -134,12 +134,14 @@ func (d *Directors) open(u *unit, from, w *watched, changed time.Time) {
 	}
 	var f File
 	if err == nil {
-		if f, err = d.o.Open(w.path); err == nil && len(f.Directors) == 0 && len(w.file.Directors) > 0 {
+		f, err = d.o.Open(w.path)
+		if err == nil && len(f.Directors) == 0 && len(w.file.Directors) > 0 {
 			err = fmt.Errorf("%s has no virtual service any more", w.path) // probably half written or truncated
 		}
 	}
 	again := w.err != nil && !w.again && changed.Equal(w.changed) // the error was already reported
-	w.changed, w.err = changed, nil
+	w.changed = changed
+	w.err = nil
 	d.mu.Lock()
 	event := Event{Group: u.Group, Resource: u.Resource, Active: u.active}
 	current := u.file == from
@@ -152,12 +154,15 @@ func (d *Directors) open(u *unit, from, w *watched, changed time.Time) {
 		if again {
 			return
 		}
-		event.Kind, event.Level = EventRefused, config.AlertError
+		event.Kind = EventRefused
+		event.Level = config.AlertError
 		event.Text = "ldirectord.cf cannot be used: " + w.err.Error()
 		d.emit([]Event{event})
 		return
 	}
-	w.text, w.file, w.read = text, f, true
+	w.text = text
+	w.file = f
+	w.read = true
 	directors := make([]config.Director, len(f.Directors))
 	for i, def := range f.Directors {
 		def.Name = FileName(w.path, def.Name)
@@ -173,7 +178,9 @@ func (d *Directors) open(u *unit, from, w *watched, changed time.Time) {
 	d.retarget = true
 	d.mu.Unlock()
 	if !first {
-		event.Kind, event.Level, event.Text = EventReread, config.AlertInfo, fmt.Sprintf("%s was reloaded and is in force", w.path)
+		event.Kind = EventReread
+		event.Level = config.AlertInfo
+		event.Text = fmt.Sprintf("%s was reloaded and is in force", w.path)
 		d.emit([]Event{event})
 		if len(f.Callback) > 0 {
 			d.hooks.run(append(slices.Clone(f.Callback), w.path))

@@ -76,9 +76,11 @@ func (h *hooks) put(d config.Director, e Event) {
 		h.run(argv)
 	}
 	// ldirectord's fallbackcommand also runs if there is no fallback server.
-	start, stop := EventFallbackIn, EventFallbackOut
+	start := EventFallbackIn
+	stop := EventFallbackOut
 	if d.Fallback == nil {
-		start, stop = EventQuorumDown, EventQuorumUp
+		start = EventQuorumDown
+		stop = EventQuorumUp
 	}
 	verb := map[EventKind]string{start: "start", stop: "stop"}[e.Kind]
 	if len(all.Fallback) > 0 && verb != "" {

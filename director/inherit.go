@@ -28,7 +28,8 @@ func (d *Directors) inherit(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, kernelTime)
 		defer cancel()
 		var err error
-		if list, err = d.list(ctx); err != nil && ours && !isIPVSMissing(err) {
+		list, err = d.list(ctx)
+		if err != nil && ours && !isIPVSMissing(err) {
 			return err
 		}
 	}
@@ -69,14 +70,17 @@ func (p *pool) adopt(s ipvs.Service) {
 			if m.known {
 				continue
 			}
-			m.adopted, m.left = true, found.Weight
+			m.adopted = true
+			m.left = found.Weight
 			if found.Weight > 0 {
-				m.wasUp, m.known = true, true // it was already reported as up
+				m.wasUp = true
+				m.known = true // it was already reported as up
 			}
 		}
 		// A fallback that is also a member may be in the table as a member.
 		if p.def.Fallback != nil && !member && realAddress(*p.def.Fallback, p.virtual) == found.Address && !p.settled {
-			p.fallback, p.lost = true, true
+			p.fallback = true
+			p.lost = true
 		}
 	}
 }

@@ -25,7 +25,9 @@ func (d *Directors) Preinstall(ctx context.Context, group string) {
 			if u.preinstalledUntil.IsZero() {
 				u.announced = now
 			}
-			u.preinstalledUntil, u.leaving, u.known = now.Add(preinstallTime), time.Time{}, true
+			u.preinstalledUntil = now.Add(preinstallTime)
+			u.leaving = time.Time{}
+			u.known = true
 			u.releaseConnections()
 			units = append(units, u)
 		}
@@ -78,7 +80,9 @@ func (d *Directors) await(ctx context.Context, key unitKey) (*unit, error) {
 	defer cancel()
 	for {
 		d.mu.Lock()
-		u, changed, late := d.units[key], d.configured, limit.Done()
+		u := d.units[key]
+		changed := d.configured
+		late := limit.Done()
 		if !d.first {
 			late = ctx.Done() // nothing is known yet, not even that there is no such unit
 		}
@@ -128,7 +132,10 @@ func (d *Directors) Start(ctx context.Context, group, resource string) (string, 
 	}
 	d.mu.Lock()
 	u.arrived = u.arrived || !u.active
-	u.active, u.known, u.leaving, u.preinstalledUntil = true, true, time.Time{}, time.Time{}
+	u.active = true
+	u.known = true
+	u.leaving = time.Time{}
+	u.preinstalledUntil = time.Time{}
 	u.releaseConnections()
 	d.mu.Unlock()
 	_, err = d.reconcile(ctx)
@@ -192,8 +199,11 @@ func (d *Directors) Stop(ctx context.Context, group, resource string) error {
 		return errorOfServices(err, d.foreignServices())
 	}
 	was := u.active
-	alone, stays := d.ownsAllServices(group), u.inTable(time.Now())
-	u.active, u.known, u.preinstalledUntil = false, true, time.Time{}
+	alone := d.ownsAllServices(group)
+	stays := u.inTable(time.Now())
+	u.active = false
+	u.known = true
+	u.preinstalledUntil = time.Time{}
 	if stays {
 		// Set this before the pause below: a reconcile may run during it.
 		u.keepTable(time.Now(), handoverTime)
@@ -204,7 +214,8 @@ func (d *Directors) Stop(ctx context.Context, group, resource string) error {
 		var release func()
 		if was && alone && d.o.DelayConnections != nil {
 			var err error
-			if release, err = d.o.DelayConnections(); err != nil {
+			release, err = d.o.DelayConnections()
+			if err != nil {
 				d.o.Log.Debug("cannot delay new connections", "error", err)
 			} else {
 				_ = process.Pause(ctx, handoverTime) // an ended context only shortens it
@@ -285,7 +296,8 @@ func (d *Directors) hasAddress(u *unit) (here, awaited bool) {
 	defer d.mu.Unlock()
 	for _, a := range u.addresses() {
 		if err != nil || present(a) {
-			here, awaited = true, awaited || err == nil && slices.Contains(u.Addresses, a)
+			here = true
+			awaited = awaited || err == nil && slices.Contains(u.Addresses, a)
 		}
 	}
 	return here, awaited
@@ -398,7 +410,8 @@ func (d *Directors) Monitor(ctx context.Context, group, resource string, probe b
 	if !active {
 		// The previous daemon ran it. Take it over with its connections.
 		d.mu.Lock()
-		u.active, u.known = true, true
+		u.active = true
+		u.known = true
 		d.mu.Unlock()
 	}
 	_, err = d.reconcile(ctx)

@@ -111,13 +111,18 @@ func (d *Directors) planPool(p *plan, u *unit, def config.Director, pool *pool, 
 	decided := pool.decide(now)
 	p.again(decided.next)
 	for _, e := range decided.events {
-		e.Active, e.Group, e.Resource, e.Director, e.Virtual = u.sendsAlerts(), u.Group, u.Resource, def.Name, pool.virtual
+		e.Active = u.sendsAlerts()
+		e.Group = u.Group
+		e.Resource = u.Resource
+		e.Director = def.Name
+		e.Virtual = pool.virtual
 		p.events = append(p.events, e)
 	}
 	pool.shadowedBy = ""
 	switch {
 	case u.inTable(now) || def.Everywhere:
-		if pool.shadowedBy = p.wantedBy[pool.virtual]; pool.shadowedBy == "" {
+		pool.shadowedBy = p.wantedBy[pool.virtual]
+		if pool.shadowedBy == "" {
 			p.wantedBy[pool.virtual] = fmt.Sprintf("director %s of group %s", def.Name, u.Group)
 			p.want = append(p.want, decided.service)
 			p.frozen[pool.virtual] = d.frozen != nil && d.frozen(u.Group)

@@ -59,7 +59,12 @@ func newPools(d config.Director, before []*pool, now time.Time) []*pool {
 		p := &pool{def: d, virtual: v, began: now}
 		for _, old := range before {
 			if old.virtual == v {
-				p.began, p.serving, p.fallback, p.settled, p.lost, p.inherited = old.began, old.serving, old.fallback, old.settled, old.lost, old.inherited
+				p.began = old.began
+				p.serving = old.serving
+				p.fallback = old.fallback
+				p.settled = old.settled
+				p.lost = old.lost
+				p.inherited = old.inherited
 			}
 		}
 		for _, s := range d.Servers {
@@ -68,10 +73,15 @@ func newPools(d config.Director, before []*pool, now time.Time) []*pool {
 			for _, old := range before {
 				for _, o := range old.members {
 					if old.virtual == v && o.address == m.address {
-						m.wasUp, m.known, m.slowStart, m.adopted, m.left = o.wasUp, o.known, o.slowStart, o.adopted, o.left
+						m.wasUp = o.wasUp
+						m.known = o.known
+						m.slowStart = o.slowStart
+						m.adopted = o.adopted
+						m.left = o.left
 						if o.wasUp && !o.adopted {
 							// It keeps serving until the new check has a result.
-							m.adopted, m.left = true, m.def.Weight
+							m.adopted = true
+							m.left = m.def.Weight
 							if o.health.Weight >= 0 {
 								m.left = o.health.Weight
 							}
@@ -265,7 +275,11 @@ func (p *pool) recordHealth(m *member, now time.Time, d *decision) {
 		return // no result yet: keep the adopted state
 	}
 	up := m.up()
-	defer func() { m.wasUp, m.known, m.adopted = up, true, false }()
+	defer func() {
+		m.wasUp = up
+		m.known = true
+		m.adopted = false
+	}()
 	if m.known && up == m.wasUp {
 		return
 	}
@@ -281,7 +295,8 @@ func (p *pool) recordHealth(m *member, now time.Time, d *decision) {
 			why = maintenanceReason
 		}
 		m.slowStart = time.Time{}
-		e.Kind, e.Level = EventServerDown, config.AlertWarn
+		e.Kind = EventServerDown
+		e.Level = config.AlertWarn
 		e.Text = fmt.Sprintf("real server %s of %s is down: %s", m.address, p.virtual, why)
 	}
 	d.events = append(d.events, e)
@@ -299,7 +314,8 @@ func (p *pool) repeatProblems() {
 
 // updateQuorum compares the live weight with the quorum.
 func (p *pool) updateQuorum(live int, d *decision) {
-	q, h := max(p.def.Quorum, 1), p.def.Hysteresis
+	q := max(p.def.Quorum, 1)
+	h := p.def.Hysteresis
 	gain := q
 	if p.lost {
 		gain = q + h
@@ -337,7 +353,8 @@ func (p *pool) updateFallback(d *decision) {
 			e.Server = realAddress(*p.def.Fallback, p.virtual)
 			e.Text = fmt.Sprintf("the fallback server %s serves %s", e.Server, p.virtual)
 		} else {
-			e.Kind, e.Level = EventFallbackOut, config.AlertInfo
+			e.Kind = EventFallbackOut
+			e.Level = config.AlertInfo
 			e.Text = fmt.Sprintf("the fallback server of %s is no longer in use", p.virtual)
 		}
 		d.events = append(d.events, e)

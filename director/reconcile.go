@@ -120,7 +120,8 @@ func (d *Directors) apply(ctx context.Context, p plan) error {
 	}
 	after := before
 	if len(changes) > 0 {
-		if after, err = d.list(ctx); err != nil {
+		after, err = d.list(ctx)
+		if err != nil {
 			return err
 		}
 	}
@@ -207,14 +208,16 @@ func (d *Directors) expireTables() {
 		if !u.leaving.IsZero() && (!here || !now.Before(u.leaving)) {
 			// Keep waiting for an address that the group will remove. Another
 			// resource may be slow to stop, and clients arrive here until then.
-			if u.leaving = now.Add(checkEvery); !awaited || now.Sub(u.stopped) > slowLimit {
+			u.leaving = now.Add(checkEvery)
+			if !awaited || now.Sub(u.stopped) > slowLimit {
 				u.leaving = time.Time{}
 			}
 		}
 		if !u.preinstalledUntil.IsZero() && !now.Before(u.preinstalledUntil) {
 			// Likewise if a start has added an address but not yet reached the
 			// director.
-			if u.preinstalledUntil = now.Add(checkEvery); !here || now.Sub(u.announced) > slowLimit {
+			u.preinstalledUntil = now.Add(checkEvery)
+			if !here || now.Sub(u.announced) > slowLimit {
 				u.preinstalledUntil = time.Time{}
 			}
 		}
@@ -238,7 +241,8 @@ func (d *Directors) expireTables() {
 // recovery.
 func (d *Directors) reportTrouble(err error) {
 	d.mu.Lock()
-	was, text := errorLine(d.trouble), errorLine(err)
+	was := errorLine(d.trouble)
+	text := errorLine(err)
 	d.trouble = err
 	d.mu.Unlock()
 	switch {

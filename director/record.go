@@ -83,7 +83,8 @@ func (r *record) write(services []config.Virtual, units []recordedUnit) error {
 	if err := r.save(&record{Services: services, Units: units, Daemons: r.Daemons}); err != nil {
 		return err
 	}
-	r.Services, r.Units = slices.Clone(services), slices.Clone(units)
+	r.Services = slices.Clone(services)
+	r.Units = slices.Clone(units)
 	return nil
 }
 

@@ -14,7 +14,8 @@ func (d *Directors) wantSync(p *plan, s config.ConnectionSync, sends, listens bo
 	name := s.Interface
 	if name == "" {
 		var err error
-		if name, err = d.o.Interface(); err != nil {
+		name, err = d.o.Interface()
+		if err != nil {
 			return fmt.Errorf("synchronise connections: %w; name the interface: sync = \"eth0\"", err)
 		}
 	}

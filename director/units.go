@@ -26,7 +26,8 @@ func Units(c *config.Cluster, node string, file func(group string, r config.Reso
 			case config.SyncAgent:
 				u.Directors = []config.Director{{Name: g.Name + "/" + r.Name, Sync: c.SyncOf(&r)}}
 			default:
-				if u.File = file(g.Name, r); u.File == "" {
+				u.File = file(g.Name, r)
+				if u.File == "" {
 					continue
 				}
 			}

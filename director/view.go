@@ -60,8 +60,10 @@ func (r rate) next(s ipvs.Stats, now time.Time) rate {
 		return r
 	}
 	t := r.passed
-	connections, in, out := counterIncrease(r.stats.Connections, s.Connections,
-		32), counterIncrease(r.stats.BytesIn, s.BytesIn, 64), counterIncrease(r.stats.BytesOut, s.BytesOut, 64)
+	connections := counterIncrease(r.stats.Connections, s.Connections,
+		32)
+	in := counterIncrease(r.stats.BytesIn, s.BytesIn, 64)
+	out := counterIncrease(r.stats.BytesOut, s.BytesOut, 64)
 	t.Connections += connections
 	t.PacketsIn += counterIncrease(r.stats.PacketsIn, s.PacketsIn, 32)
 	t.PacketsOut += counterIncrease(r.stats.PacketsOut, s.PacketsOut, 32)
@@ -134,9 +136,11 @@ func (d *Directors) syncStatus(def config.Director) *status.Sync {
 	s := &status.Sync{State: "off", ID: def.Sync.ID, Interface: def.Sync.Interface, Trouble: d.syncError}
 	switch {
 	case d.synced.Master != nil:
-		s.State, s.Interface = "master", d.synced.Master.Interface
+		s.State = "master"
+		s.Interface = d.synced.Master.Interface
 	case d.synced.Backup != nil:
-		s.State, s.Interface = "backup", d.synced.Backup.Interface
+		s.State = "backup"
+		s.Interface = d.synced.Backup.Interface
 	}
 	return s
 }
@@ -163,7 +167,8 @@ func (d *Directors) service(p *pool, in bool) status.Service {
 		}
 		switch {
 		case m.inMaintenance:
-			x.State, x.Reason = status.ServerDown, maintenanceReason
+			x.State = status.ServerDown
+			x.Reason = maintenanceReason
 		case m.health.Known && m.health.Up:
 			x.State = status.ServerUp
 		case m.health.Known:
@@ -178,7 +183,10 @@ func (d *Directors) service(p *pool, in bool) status.Service {
 		if listed {
 			for _, k := range kernel.Servers {
 				if k.Address == m.address {
-					x.InTable, x.Weight, x.Active, x.Inactive = true, k.Weight, k.Active, k.Inactive
+					x.InTable = true
+					x.Weight = k.Weight
+					x.Active = k.Active
+					x.Inactive = k.Inactive
 					t := d.rates[rateKey{p.virtual, m.address}].passed
 					x.Traffic = &t
 				}

@@ -152,11 +152,13 @@ func (a *attempt) verify(ctx context.Context, d config.FenceDevice) error {
 		case err == nil && exit == exitOff:
 			return nil
 		case err == nil && exit == exitOK:
-			failed, last = 0, errors.New("it says that the target is still on")
+			failed = 0
+			last = errors.New("it says that the target is still on")
 		case err == nil:
 			failed, last = failed+1, fmt.Errorf("status failed with exit code %d%s", exit, because(reason))
 		case ctx.Err() == nil || last == nil: // otherwise the previous error is more useful
-			failed, last = failed+1, fmt.Errorf("status: %w", err)
+			failed = failed + 1
+			last = fmt.Errorf("status: %w", err)
 		}
 		if err := process.Pause(ctx, a.f.o.Pause); err != nil {
 			if !errors.Is(last, errTimeout) {

@@ -23,7 +23,8 @@ func (p *Programs) Check(ctx context.Context, c *config.Cluster, at config.Locat
 		metadata *Metadata
 		err      error
 	}
-	answers, asking := map[string]answer{}, map[string]bool{}
+	answers := map[string]answer{}
+	asking := map[string]bool{}
 	var mu sync.Mutex
 	var asked sync.WaitGroup
 	for _, d := range c.Fencing {
@@ -53,7 +54,8 @@ func (p *Programs) Check(ctx context.Context, c *config.Cluster, at config.Locat
 			k.metadata = a.metadata
 			k.all()
 		}
-		mistakes, warnings = append(mistakes, k.mistakes...), append(warnings, k.warnings...)
+		mistakes = append(mistakes, k.mistakes...)
+		warnings = append(warnings, k.warnings...)
 	}
 	return mistakes, warnings
 }
@@ -99,7 +101,8 @@ func (k *checker) unknown(p *Programs, err error) {
 }
 
 func (k *checker) all() {
-	if k.abilities(); len(k.mistakes) > 0 {
+	k.abilities()
+	if len(k.mistakes) > 0 {
 		return
 	}
 	k.params()

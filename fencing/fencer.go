@@ -201,7 +201,8 @@ func (f *Fencer) claim(device string) (release func()) {
 	return func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		if f.inUse[device]--; f.inUse[device] == 0 {
+		f.inUse[device]--
+		if f.inUse[device] == 0 {
 			delete(f.inUse, device)
 		}
 	}

@@ -93,7 +93,8 @@ func (f *Fencer) check(ctx context.Context, m *monitor) (cluster.FenceHealth, bo
 		return health, false
 	}
 	ended := make(chan struct{})
-	m.interrupt, m.ended = interrupt, ended
+	m.interrupt = interrupt
+	m.ended = ended
 	f.mu.Unlock()
 	defer func() {
 		f.mu.Lock()
@@ -112,7 +113,8 @@ func (f *Fencer) check(ctx context.Context, m *monitor) (cluster.FenceHealth, bo
 			return health, false
 		}
 		if err == nil {
-			health.OK, health.Reason = true, ""
+			health.OK = true
+			health.Reason = ""
 			return health, true
 		}
 		health.Reason = err.Error()

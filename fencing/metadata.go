@@ -112,7 +112,8 @@ func (m *Metadata) Can(action string) bool {
 // plug is the parameter that names the target at the device: plug, which
 // older agents call port. If ok is false, the device has one target only.
 func (m *Metadata) plug() (p Param, ok bool) {
-	if p, ok = m.Param("plug"); ok {
+	p, ok = m.Param("plug")
+	if ok {
 		return p, true
 	}
 	return m.Param("port")

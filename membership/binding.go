@@ -55,7 +55,8 @@ func (t *transport) bindLinks() (errs [maxLinks]error) {
 		}
 	}
 	for i, s := range after {
-		if t.sockets[i].Store(s); s != nil {
+		t.sockets[i].Store(s)
+		if s != nil {
 			s.link.Store(int32(i))
 			s.reading.Do(func() { t.start(func() { t.read(s) }) })
 			t.listen(s)

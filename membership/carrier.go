@@ -81,7 +81,8 @@ func (t *transport) resolveSilent() {
 		case <-t.doubted:
 		}
 		links := t.silentFor(t.idleLimit())
-		if again = nil; len(links) > 0 {
+		again = nil
+		if len(links) > 0 {
 			again = time.After(resolveEvery)
 		}
 		for _, l := range flushNeighbours(links) {

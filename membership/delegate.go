@@ -86,7 +86,9 @@ func (d *delegate) note(n *memberlist.Node, alive bool) {
 	}
 	before := *p
 	if alive && known {
-		p.Boot, p.Start, p.Version = m.Boot, m.Start, m.Version
+		p.Boot = m.Boot
+		p.Start = m.Start
+		p.Version = m.Version
 	}
 	p.Alive = alive
 	if *p == before {

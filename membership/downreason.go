@@ -76,7 +76,8 @@ func (t *transport) knock(p *peer) {
 			}
 			dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: l.local.AsSlice()}, Timeout: knockTimeout}
 			conn, err := dialer.DialContext(p.ctx, "tcp", l.remote.String())
-			if l.noteDial(err, t.now()); err == nil {
+			l.noteDial(err, t.now())
+			if err == nil {
 				conn.Close()
 			}
 		}

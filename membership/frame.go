@@ -97,13 +97,16 @@ func parseFrame(b []byte) (frame, error) {
 	copy(f.instance[:], b[4:])
 	rest := b[frameFixed : len(b)-trailerSize]
 	var ok bool
-	if f.cluster, rest, ok = cutName(rest); !ok {
+	f.cluster, rest, ok = cutName(rest)
+	if !ok {
 		return frame{}, errTruncated
 	}
-	if f.from, rest, ok = cutName(rest); !ok || len(rest) < ageSize {
+	f.from, rest, ok = cutName(rest)
+	if !ok || len(rest) < ageSize {
 		return frame{}, errTruncated
 	}
-	f.age, f.body = binary.BigEndian.Uint32(rest), rest[ageSize:]
+	f.age = binary.BigEndian.Uint32(rest)
+	f.body = rest[ageSize:]
 	return f, nil
 }
 

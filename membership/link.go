@@ -87,7 +87,8 @@ func (l *peerLink) noteReceived(now, silence int64) (down, back bool) {
 func (l *peerLink) skipsRound(since int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.skipped++; l.skipped >= busyRounds || l.waiting || !l.answers || l.carried.Load() <= max(since, 0) {
+	l.skipped++
+	if l.skipped >= busyRounds || l.waiting || !l.answers || l.carried.Load() <= max(since, 0) {
 		l.skipped = 0
 	}
 	return l.skipped > 0
@@ -98,7 +99,8 @@ func (l *peerLink) skipsRound(since int64) bool {
 func (l *peerLink) nextProbe(now int64) probe {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.answers = l.sent > 0 && !l.waiting; l.waiting {
+	l.answers = l.sent > 0 && !l.waiting
+	if l.waiting {
 		l.lost++
 	}
 	l.sent++
@@ -201,7 +203,8 @@ func (t *transport) monitorLinks(every time.Duration, report func(LinkStatus)) {
 		now := t.now()
 		for _, p := range t.roster.Load().order {
 			for _, l := range p.links {
-				upChanged, mtuChanged := l.updateUp(now, time.Duration(now-l.created) > silence, silence), l.reducedMTUChanged()
+				upChanged := l.updateUp(now, time.Duration(now-l.created) > silence, silence)
+				mtuChanged := l.reducedMTUChanged()
 				if !l.up.Load() {
 					signal(p.down)
 				}
@@ -242,9 +245,11 @@ func (t *transport) probeLinks(every time.Duration) {
 }
 
 func (t *transport) logLink(s LinkStatus, silence time.Duration) {
-	level, text := slog.LevelInfo, fmt.Sprintf("link %d to %s is up", s.Link, s.Peer)
+	level := slog.LevelInfo
+	text := fmt.Sprintf("link %d to %s is up", s.Link, s.Peer)
 	if !s.Up {
-		level, text = slog.LevelWarn, fmt.Sprintf("link %d to %s is down: nothing received for %s", s.Link, s.Peer, silence)
+		level = slog.LevelWarn
+		text = fmt.Sprintf("link %d to %s is down: nothing received for %s", s.Link, s.Peer, silence)
 	}
 	t.asyncLog.log(level, text, slog.String("local", s.Local), slog.String("remote", s.Remote))
 }

@@ -131,7 +131,8 @@ const (
 func (r *rejections) due(address netip.Addr, reason string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	key, now := rejection{address, reason}, time.Now()
+	key := rejection{address, reason}
+	now := time.Now()
 	if t, ok := r.last[key]; ok && now.Sub(t) < rejectionPause {
 		return false
 	}

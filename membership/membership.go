@@ -120,18 +120,21 @@ func Start(o Options) (*Membership, error) {
 		node: o.Node, transport: t,
 		inbox: make(chan Message, inboxSize),
 	}
-	if m.delegate, err = newDelegate(t, meta{Boot: o.Boot, Start: o.Start, Version: version}); err != nil {
+	m.delegate, err = newDelegate(t, meta{Boot: o.Boot, Start: o.Start, Version: version})
+	if err != nil {
 		t.cancel()
 		return nil, err
 	}
-	t.deliver, m.delegate.changed = m.receive, o.onMember
+	t.deliver = m.receive
+	m.delegate.changed = o.onMember
 	m.wg.Go(func() { t.asyncLog.run(t.ctx) })
 	if err := t.open(); err != nil {
 		_ = t.Shutdown()
 		m.wg.Wait()
 		return nil, fmt.Errorf("start membership: %w", err)
 	}
-	if m.list, err = memberlist.Create(m.memberlistConfig(&o)); err != nil {
+	m.list, err = memberlist.Create(m.memberlistConfig(&o))
+	if err != nil {
 		_ = t.Shutdown()
 		m.wg.Wait()
 		return nil, fmt.Errorf("start membership: %w", err)
@@ -191,7 +194,8 @@ func (m *Membership) memberlistConfig(o *Options) *memberlist.Config {
 	c.Name = o.Node
 	c.Transport = t
 	c.Label = o.Cluster
-	c.BindPort, c.AdvertisePort = o.Port, o.Port
+	c.BindPort = o.Port
+	c.AdvertisePort = o.Port
 	c.RequireNodeNames = true
 	c.EnableCompression = false // and it gets no keyring: the transport encrypts
 	c.DisableTcpPings = true    // a stream takes the same path as a ping
@@ -205,7 +209,10 @@ func (m *Membership) memberlistConfig(o *Options) *memberlist.Config {
 	c.GossipInterval = c.ProbeInterval
 	c.GossipToTheDeadTime = 5 * time.Second
 	c.UDPBufferSize = safePacket - headers - t.sealer.overhead() - messageID - tagSize
-	c.Delegate, c.Events, c.Conflict, c.Alive = m.delegate, m.delegate, m.delegate, m.delegate
+	c.Delegate = m.delegate
+	c.Events = m.delegate
+	c.Conflict = m.delegate
+	c.Alive = m.delegate
 	c.Logger = log.New(t.asyncLog, "", 0)
 	return c
 }

@@ -39,7 +39,8 @@ const (
 // small probes go unanswered.
 func (s *mtuSearch) due(answers bool) bool {
 	if !answers {
-		s.tried, s.misses = 0, 0
+		s.tried = 0
+		s.misses = 0
 		return false
 	}
 	s.rounds++
@@ -55,10 +56,12 @@ func (s *mtuSearch) next(mtu int) int {
 		*s = mtuSearch{mtu: mtu, largest: min(minPacket, mtu)}
 	}
 	if s.tried != 0 {
-		if s.misses++; s.misses < searchAttempts && (s.lost == 0 || s.tried <= s.largest) {
+		s.misses++
+		if s.misses < searchAttempts && (s.lost == 0 || s.tried <= s.largest) {
 			return s.tried
 		}
-		if s.lost = s.tried; s.lost <= s.largest {
+		s.lost = s.tried
+		if s.lost <= s.largest {
 			s.largest = min(minPacket, s.lost-1)
 		}
 	}
@@ -87,8 +90,10 @@ func (s *mtuSearch) arrived(size int) {
 	if size != s.tried || size == 0 {
 		return
 	}
-	s.tried, s.misses = 0, 0
-	if s.largest = max(s.largest, size); s.largest >= s.lost {
+	s.tried = 0
+	s.misses = 0
+	s.largest = max(s.largest, size)
+	if s.largest >= s.lost {
 		s.lost = 0
 	}
 }
@@ -156,7 +161,8 @@ func (l *peerLink) reducedMTUChanged() bool {
 }
 
 func (t *transport) logSize(s LinkStatus) {
-	level, text := slog.LevelInfo, fmt.Sprintf("link %d to %s carries packets of %d bytes", s.Link, s.Peer, s.PathMTU)
+	level := slog.LevelInfo
+	text := fmt.Sprintf("link %d to %s carries packets of %d bytes", s.Link, s.Peer, s.PathMTU)
 	if s.PathMTU < s.MTU {
 		level = slog.LevelWarn
 		text += fmt.Sprintf(", and this node sends up to %d: larger packets are silently lost; give the interface the MTU of the network", s.MTU)
@@ -176,9 +182,11 @@ func pathMTU(local netip.Addr, remote netip.AddrPort) (mtu int) {
 	if err != nil {
 		return 0
 	}
-	level, option := unix.IPPROTO_IPV6, unix.IPV6_MTU
+	level := unix.IPPROTO_IPV6
+	option := unix.IPV6_MTU
 	if remote.Addr().Is4() {
-		level, option = unix.IPPROTO_IP, unix.IP_MTU
+		level = unix.IPPROTO_IP
+		option = unix.IP_MTU
 	}
 	_ = raw.Control(func(fd uintptr) { mtu, _ = unix.GetsockoptInt(int(fd), level, option) })
 	return min(mtu, 1<<16-1)

@@ -48,7 +48,8 @@ func (t *transport) follow(f *frame, source netip.AddrPort, l *peerLink, p *peer
 	if l.nat == nil || source == l.target() {
 		return false
 	}
-	now, number := t.now(), l.nat.number(source)
+	now := t.now()
+	number := l.nat.number(source)
 	if echoed, err := parseProbe(f.body); f.kind == kindEcho && err == nil && echoed.seq == number {
 		if before := l.nat.path.Load(); now-echoed.sent >= int64(proofLifetime) || before != nil && echoed.sent <= before.asked {
 			return false

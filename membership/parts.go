@@ -76,7 +76,9 @@ func (a *assembly) add(f *frame) []byte {
 	if len(f.body) < partHead || len(f.body) > safePacket {
 		return nil
 	}
-	seq, number, count := binary.BigEndian.Uint64(f.body), int(f.body[8]), int(f.body[9])
+	seq := binary.BigEndian.Uint64(f.body)
+	number := int(f.body[8])
+	count := int(f.body[9])
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	i := slices.IndexFunc(a.partial, func(t *partial) bool { return t.seq == seq && t.instance == f.instance })
@@ -92,7 +94,8 @@ func (a *assembly) add(f *frame) []byte {
 		return nil
 	}
 	t.parts[number] = bytes.Clone(f.body[partHead:])
-	if t.missing--; t.missing > 0 {
+	t.missing--
+	if t.missing > 0 {
 		return nil
 	}
 	a.partial = slices.Delete(a.partial, i, i+1)

@@ -55,7 +55,8 @@ func (s *sender) unpack(id uint64, packed []byte) (c content, payload []byte, er
 	if !ok || len(plain) == 0 {
 		return 0, nil, errors.New("it cannot be decrypted")
 	}
-	c, payload = content(plain[0]), plain[1:]
+	c = content(plain[0])
+	payload = plain[1:]
 	if c&compressed != 0 {
 		if !s.trusted { // a few packets would cost as much as the longest message
 			return 0, nil, errors.New("it is compressed, which that of a witness never is")
@@ -110,7 +111,8 @@ func (in *incoming) add(from origin, h chunkHead, data []byte, now int64) (missi
 	if _, has := r.chunks[h.number]; !has && r.missing > 0 && h.number < r.count {
 		r.chunks[h.number] = bytes.Clone(data)
 		r.size, in.size = r.size+len(data)+chunkCost, in.size+len(data)+chunkCost
-		if r.missing--; r.missing == 0 {
+		r.missing--
+		if r.missing == 0 {
 			packed = make([]byte, 0, r.size)
 			for i := range r.count {
 				packed = append(packed, r.chunks[i]...)
@@ -161,14 +163,17 @@ func (t *transport) inOrder(in *incoming, deliver func()) {
 		t.counts.dropped.Add(1)
 		return
 	}
-	if in.complete = append(in.complete, deliver); len(in.complete) > 1 {
+	in.complete = append(in.complete, deliver)
+	if len(in.complete) > 1 {
 		return
 	}
 	t.start(func() {
 		for deliver != nil {
 			deliver()
 			in.mu.Lock()
-			if in.complete, deliver = slices.Delete(in.complete, 0, 1), nil; len(in.complete) > 0 {
+			in.complete = slices.Delete(in.complete, 0, 1)
+			deliver = nil
+			if len(in.complete) > 0 {
 				deliver = in.complete[0]
 			}
 			in.mu.Unlock()

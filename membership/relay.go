@@ -69,7 +69,8 @@ func (t *transport) relay(sealed []byte, target *peer) {
 		request := appendName(t.sealer.begin((*buffer)[:0], kindRelay), target.name)
 		*buffer = t.sealer.seal(append(request, sealed...), p.name)
 		t.sendAll(*buffer, p)
-		if relays++; relays == maxRelays {
+		relays++
+		if relays == maxRelays {
 			return
 		}
 	}
@@ -123,7 +124,8 @@ func (t *transport) receiveForwarded(b []byte, relay *sender, source netip.Addr)
 		return
 	}
 	p.proved.Store(f.proved)
-	if t.take(&f, sender, p); f.kind == kindResponse {
+	t.take(&f, sender, p)
+	if f.kind == kindResponse {
 		t.releaseWaiting(f.instance)
 	}
 }

@@ -74,7 +74,8 @@ func (t *transport) newRoster(nodes []config.Node, before *roster) *roster {
 				break
 			}
 			l := &peerLink{index: i, local: self[i].Addr(), remote: remote, first: rand.Uint64N(mtuProbeFlag / 2), created: t.now()}
-			if l.anySource = own.NAT || n.NAT; n.NAT {
+			l.anySource = own.NAT || n.NAT
+			if n.NAT {
 				l.nat = &translation{seed: maphash.MakeSeed()}
 			}
 			if old != nil && i < len(old.links) {
@@ -91,7 +92,8 @@ func (t *transport) newRoster(nodes []config.Node, before *roster) *roster {
 				p = old
 			} else {
 				p.heard.Store(old.heard.Load())
-				p.outgoing, p.incoming = old.outgoing, old.incoming
+				p.outgoing = old.outgoing
+				p.incoming = old.incoming
 			}
 		}
 		p.witness.Store(n.Witness)

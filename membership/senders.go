@@ -68,7 +68,8 @@ func newSenders(ring *key.Ring, node string) *senders {
 // authenticate checks the frame's tag and its proof. It returns errWrongKey if no key fits the tag.
 func (s *senders) authenticate(f *frame) (*sender, error) {
 	s.mu.Lock()
-	trusted, untrusted := s.known[origin{string(f.from), f.instance, true}], s.known[origin{string(f.from), f.instance, false}]
+	trusted := s.known[origin{string(f.from), f.instance, true}]
+	untrusted := s.known[origin{string(f.from), f.instance, false}]
 	s.mu.Unlock()
 	keys := s.keysOf(f, trusted, untrusted)
 
@@ -83,7 +84,8 @@ func (s *senders) authenticate(f *frame) (*sender, error) {
 			_, err := c.private.Open(nil, nonce[:], f.signed[at:], f.signed[:at])
 			f.proved = err == nil
 		}
-		from, trust := untrusted, f.proved || c.private == nil
+		from := untrusted
+		trust := f.proved || c.private == nil
 		if trust {
 			from = trusted
 		}
@@ -148,7 +150,8 @@ func (s *senders) fresh(from *sender, f *frame, link int, now int64) (first, ali
 		known = from
 		s.known[from.origin] = known
 	}
-	if known.age = max(known.age, f.age); known.age-f.age > maxLag {
+	known.age = max(known.age, f.age)
+	if known.age-f.age > maxLag {
 		return false, false
 	}
 	s.clock++

@@ -107,8 +107,11 @@ func (s *socket) sendWhole(data []byte, to netip.AddrPort) error { return s.send
 func (s *socket) sendAs(data []byte, to netip.AddrPort, whole bool) error {
 	op := s.ops.Get().(*sendOperation)
 	defer s.ops.Put(op)
-	op.data, op.whole, op.err = data, whole, nil
-	if op.is4 = to.Addr().Is4(); op.is4 {
+	op.data = data
+	op.whole = whole
+	op.err = nil
+	op.is4 = to.Addr().Is4()
+	if op.is4 {
 		op.v4.Addr, op.v4.Port = to.Addr().As4(), int(to.Port())
 	} else {
 		op.v6.Addr, op.v6.Port = to.Addr().As16(), int(to.Port())
@@ -124,9 +127,13 @@ func (s *socket) sendAs(data []byte, to netip.AddrPort, whole bool) error {
 // dontFragment forbids fragmentation on the socket until undo is called. Writers
 // are serialised, so no other packet is affected.
 func dontFragment(fd int, is4 bool) (undo func()) {
-	level, option, value := unix.IPPROTO_IPV6, unix.IPV6_MTU_DISCOVER, unix.IPV6_PMTUDISC_PROBE
+	level := unix.IPPROTO_IPV6
+	option := unix.IPV6_MTU_DISCOVER
+	value := unix.IPV6_PMTUDISC_PROBE
 	if is4 {
-		level, option, value = unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, unix.IP_PMTUDISC_PROBE
+		level = unix.IPPROTO_IP
+		option = unix.IP_MTU_DISCOVER
+		value = unix.IP_PMTUDISC_PROBE
 	}
 	usual, err := unix.GetsockoptInt(fd, level, option)
 	if err != nil || unix.SetsockoptInt(fd, level, option, value) != nil {

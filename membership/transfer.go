@@ -121,7 +121,10 @@ func (t *transport) sendLong(p *peer, c content, topic string, payload []byte) {
 
 // begin forgets what was learnt of the path: it may have changed while nothing was sent.
 func (o *outgoing) begin(now int64) {
-	o.window, o.threshold, o.minRTT, o.progress = initialWindow, maxWindow, 0, now
+	o.window = initialWindow
+	o.threshold = maxWindow
+	o.minRTT = 0
+	o.progress = now
 }
 
 // put queues a transfer, unless the queue is full. Senders repeat themselves until they
@@ -204,7 +207,8 @@ func (o *outgoing) cut(n *transfer, id uint64, packed []byte, size int) {
 
 // rewind has every chunk sent.
 func (n *transfer) rewind() {
-	n.acked, n.todo = make([]bool, len(n.chunks)), make([]uint32, len(n.chunks))
+	n.acked = make([]bool, len(n.chunks))
+	n.todo = make([]uint32, len(n.chunks))
 	for i := range n.todo {
 		n.todo[i] = uint32(i)
 	}
@@ -225,7 +229,8 @@ func (o *outgoing) due(now int64) (bodies [][]byte, wait time.Duration, done boo
 		o.turn++
 		n := o.transfers[o.turn%len(o.transfers)]
 		number, ok := n.next()
-		if idle++; ok {
+		idle++
+		if ok {
 			idle = 0
 			o.flights = append(o.flights, flight{n, number, now})
 			bodies = append(bodies, append(chunkHead{n.id, number, uint32(len(n.chunks)), now}.append(nil), n.chunks[number]...))
@@ -240,7 +245,9 @@ func (o *outgoing) due(now int64) (bodies [][]byte, wait time.Duration, done boo
 // next takes the number of a chunk to send.
 func (n *transfer) next() (number uint32, ok bool) {
 	for len(n.todo) > 0 {
-		if number, n.todo = n.todo[0], n.todo[1:]; !n.acked[number] {
+		number = n.todo[0]
+		n.todo = n.todo[1:]
+		if !n.acked[number] {
 			return number, true
 		}
 	}
@@ -266,7 +273,8 @@ func (o *outgoing) lose(before, now int64) {
 func (o *outgoing) reduce(sent, now int64) {
 	if sent >= o.reduced {
 		o.window = max(o.window/2, minWindow)
-		o.threshold, o.reduced = o.window, now
+		o.threshold = o.window
+		o.reduced = now
 	}
 }
 
@@ -295,9 +303,12 @@ func (o *outgoing) acknowledged(h chunkHead, now int64) {
 func (o *outgoing) measure(sent, now int64) {
 	rtt := max(now-sent, 1)
 	if o.minRTT == 0 {
-		o.minRTT, o.rtt = rtt, rtt
+		o.minRTT = rtt
+		o.rtt = rtt
 	}
-	o.progress, o.minRTT, o.rtt = now, min(o.minRTT, rtt), max(rtt, (7*o.rtt+rtt)/8)
+	o.progress = now
+	o.minRTT = min(o.minRTT, rtt)
+	o.rtt = max(rtt, (7*o.rtt+rtt)/8)
 	switch {
 	case rtt-o.minRTT > int64(maxQueueDelay):
 		o.reduce(sent, now)

@@ -101,7 +101,8 @@ func (an *announcer) wait() {
 // begin replaces the schedule of an address.
 func (an *announcer) begin(x announcement, step int) {
 	an.addresses[x.key] = &x
-	if an.enqueue(&x, step); len(an.queues[step]) == 1 {
+	an.enqueue(&x, step)
+	if len(an.queues[step]) == 1 {
 		wakeUp(an.wake)
 	}
 }
@@ -130,7 +131,8 @@ func (an *announcer) run(ctx context.Context) {
 			}
 		}
 		an.sending.Unlock()
-		if timer.Stop(); !next.IsZero() {
+		timer.Stop()
+		if !next.IsZero() {
 			timer.Reset(time.Until(next))
 		}
 	}
@@ -160,7 +162,8 @@ func (an *announcer) take() (batch map[agents.Expiring][]config.Resource, next t
 			if room == 0 || x.due.After(now) || step > 0 && !mayRepeat {
 				break
 			}
-			if room--; step > 0 {
+			room--
+			if step > 0 {
 				an.rested = now.Add(announcePause)
 			}
 			batch[x.agent] = append(batch[x.agent], x.resource)

@@ -33,7 +33,8 @@ func (m *Manager) reportCopies(ctx context.Context, v View) {
 		if c, _ := v.Config(); c != seen {
 			seen, replicated = c, m.replicated(c)
 		}
-		wait, sample := copyEvery, m.sample.Load()
+		wait := copyEvery
+		sample := m.sample.Load()
 		for _, g := range replicated {
 			for _, r := range g.Resources {
 				s, ok := m.copyState(ctx, g.Name, r)

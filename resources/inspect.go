@@ -81,7 +81,8 @@ func (m *Manager) inspectGroups(ctx context.Context, v View) {
 // concurrently, so that the timeouts of silent servers do not add up.
 func (m *Manager) inspectDue(ctx context.Context, v View, all []*inspection, digest string) {
 	var running sync.WaitGroup
-	slots, began := make(chan struct{}, inspectAtOnce), time.Now()
+	slots := make(chan struct{}, inspectAtOnce)
+	began := time.Now()
 	for _, x := range all {
 		switch {
 		case began.Before(x.due):
@@ -129,7 +130,8 @@ func (m *Manager) inspect(ctx context.Context, v View, x *inspection, digest str
 		return
 	case now := <-x.pending:
 		known := x.reported && x.resource == now.resource && x.why == now.why
-		if x.pending = nil; !known && process.SpareDescriptors() != nil {
+		x.pending = nil
+		if !known && process.SpareDescriptors() != nil {
 			return // it may have missed anything
 		}
 		if now.resource == "" {
@@ -139,7 +141,9 @@ func (m *Manager) inspect(ctx context.Context, v View, x *inspection, digest str
 			return
 		}
 		was := x.resource
-		x.reported, x.resource, x.why = true, now.resource, now.why
+		x.reported = true
+		x.resource = now.resource
+		x.why = now.why
 		ev := cluster.Inspected{Digest: digest, Group: x.group.Name, Taken: now.taken}
 		if x.resource != "" {
 			ev.Lacks = x.resource + ": " + x.why
@@ -174,7 +178,8 @@ func (m *Manager) Duplicates(ctx context.Context, old, next *config.Cluster) []c
 	for _, g := range next.Groups {
 		for _, r := range g.Resources {
 			if a, ok := r.ServiceAddress(); ok && !known[a] && slices.Contains(g.Nodes, m.o.Node) {
-				added, lacks = append(added, r), append(lacks, cluster.Lack{Group: g.Name, Node: m.o.Node})
+				added = append(added, r)
+				lacks = append(lacks, cluster.Lack{Group: g.Name, Node: m.o.Node})
 			}
 		}
 	}

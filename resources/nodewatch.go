@@ -59,7 +59,9 @@ func wakeUp(c chan<- struct{}) {
 // watchAddress is called when an operation on an address begins, and the function that it returns when that
 // has ended. It starts the agent's Watch, unless that is already running.
 func (m *Manager) watchAddress(a agents.Agent, action cluster.Action, c *agents.Call) (ended func(cluster.Outcome, string)) {
-	w, key, call := &m.nodeWatch, c.Key(), *c
+	w := &m.nodeWatch
+	key := c.Key()
+	call := *c
 	before := w.changes.Load()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -111,7 +113,8 @@ func (m *Manager) handleChanges() {
 			m.renewer.changed()
 		}
 		_ = process.Pause(m.base, max(pause, 4*(time.Since(began)-secondLook)))
-		if pause = min(2*pause, maxDebounce); len(m.nodeWatch.heard) == 0 {
+		pause = min(2*pause, maxDebounce)
+		if len(m.nodeWatch.heard) == 0 {
 			pause = debounce
 		}
 	}

@@ -99,7 +99,8 @@ func (m *Manager) find(ctx context.Context, op cluster.Operation) (agents.Found,
 	ended := make(chan error, 1)
 	search := func() {
 		var err error
-		if found, err = m.o.Registry.Find(op.Resource.Agent); err == nil {
+		found, err = m.o.Registry.Find(op.Resource.Agent)
+		if err == nil {
 			err = found.Agent.Check(op.Resource)
 		}
 		ended <- err
@@ -172,7 +173,8 @@ func (m *Manager) execute(ctx context.Context, op cluster.Operation, a agents.Ag
 	outcome, reason = m.finishOperation(ctx, s, op, report, late)
 	outcome, reason = m.discount(op, s, s.noteShortage(report.Shortage), outcome, reason)
 	if s.refused != nil && outcome == cluster.Failed && !s.started() {
-		outcome, reason = cluster.Unable, s.refused.Error()
+		outcome = cluster.Unable
+		reason = s.refused.Error()
 	}
 	outcome, reason = m.applyDoubt(op, outcome, reason)
 	if outcome == cluster.Stopped && op.Foreign && report.Blind {
@@ -276,27 +278,33 @@ const linger = time.Second
 // at the deadline, and those of a monitor after one second.
 func (m *Manager) finishOperation(ctx context.Context, s *scope, op cluster.Operation,
 	report agents.Report, late <-chan agents.Report) (cluster.Outcome, string) {
-	outcome, reason := cluster.Outcome(report.Outcome), report.Reason
+	outcome := cluster.Outcome(report.Outcome)
+	reason := report.Reason
 	if !report.Outcome.Valid() {
-		outcome, reason = cluster.Failed, fmt.Sprintf("the agent returned the unknown state %q", report.Outcome)
+		outcome = cluster.Failed
+		reason = fmt.Sprintf("the agent returned the unknown state %q", report.Outcome)
 	}
 	var err error
 	switch {
 	case late != nil:
 		err = s.end()
-		outcome, reason = cluster.Unfinished, fmt.Sprintf("the agent has not returned %s after its deadline (%v)", returnTime, context.Cause(ctx))
+		outcome = cluster.Unfinished
+		reason = fmt.Sprintf("the agent has not returned %s after its deadline (%v)", returnTime, context.Cause(ctx))
 	case op.Action == cluster.Start && (outcome == cluster.Running || outcome == cluster.Unmonitored) && ctx.Err() == nil:
 		s.close()
 		return outcome, reason
 	case op.Action == cluster.Start || outcome == cluster.Failed || outcome == cluster.Unfinished:
 		if outcome != cluster.Failed && outcome != cluster.Contested && outcome != cluster.Unfinished && outcome != cluster.Unable {
-			outcome, reason = cluster.Failed, fmt.Sprintf("the start came too late: %v", context.Cause(ctx))
+			outcome = cluster.Failed
+			reason = fmt.Sprintf("the start came too late: %v", context.Cause(ctx))
 		}
 		err = s.end()
 	default:
 		var killed []process.Process
-		if killed, err = m.drain(ctx, s, op); len(killed) > 0 && op.Action == cluster.Stop {
-			outcome, reason = cluster.Failed, fmt.Sprintf("killed processes that the stop left running until its timeout: %s", describe(killed))
+		killed, err = m.drain(ctx, s, op)
+		if len(killed) > 0 && op.Action == cluster.Stop {
+			outcome = cluster.Failed
+			reason = fmt.Sprintf("killed processes that the stop left running until its timeout: %s", describe(killed))
 		}
 	}
 	if _ = s.noteShortage(err); err != nil || late != nil {

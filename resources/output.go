@@ -23,7 +23,8 @@ func (t *headTail) Write(b []byte) (int, error) {
 	n := len(b)
 	if room := endSize - len(t.first); room > 0 {
 		room = min(room, len(b))
-		t.first, b = append(t.first, b[:room]...), b[room:]
+		t.first = append(t.first, b[:room]...)
+		b = b[room:]
 	}
 	t.last = append(t.last, b...)
 	if over := len(t.last) - endSize; over > 0 {

@@ -57,7 +57,8 @@ func (m *Manager) endOrphan(r record, path string) (wait func() error) {
 	m.o.Log.Warn("ending an operation of the previous daemon", "action", r.Action, "group", r.Group, "resource", r.Resource)
 	// Once the leader has exited, its session ID may be reused.
 	r.Processes = slices.DeleteFunc(r.Processes, process.ID.Ended)
-	key, action := agents.Key(r.Group, r.Resource), cluster.Action(r.Action)
+	key := agents.Key(r.Group, r.Resource)
+	action := cluster.Action(r.Action)
 	l := leftover{scope: r.scope(), record: path, harmless: action == cluster.Monitor || action == cluster.Probe}
 	m.addLeftover(key, l)
 	wait = sync.OnceValue(func() error {

@@ -28,7 +28,8 @@ type Programs struct {
 func (p Programs) Run(ctx context.Context, c process.Command) (process.Output, error) {
 	s := openScope(p.Dir, p.Boot, p.Purpose, "", c.Path)
 	if p.Dir == "" {
-		s.record, c.Daemonizes = "", false
+		s.record = ""
+		c.Daemonizes = false
 	}
 	if c.Daemonizes { // each command has an output file of its own
 		sum := sha256.Sum256(fmt.Append(nil, c.Path, c.Args, c.Env))

@@ -121,7 +121,8 @@ func byAgent(addresses map[string]*heldAddress) (batches []batch) {
 			batches = append(batches, batch{x.agent, make([]*heldAddress, 0, len(addresses)), make([]config.Resource, 0, len(addresses))})
 		}
 		b := &batches[i]
-		b.addresses, b.resources = append(b.addresses, x), append(b.resources, x.resource)
+		b.addresses = append(b.addresses, x)
+		b.resources = append(b.resources, x.resource)
 	}
 	return batches
 }
@@ -149,7 +150,8 @@ func (rn *renewer) setKind(group string, kind cluster.Lifetime) {
 	} else {
 		rn.kinds[group] = kind
 	}
-	rn.reassigned[group], rn.unreported[group] = true, true
+	rn.reassigned[group] = true
+	rn.unreported[group] = true
 	rn.leaseMu.Unlock()
 	wakeUp(rn.wake)
 }
@@ -169,7 +171,8 @@ func (rn *renewer) beginStart(group string) {
 
 func (rn *renewer) endStart(group string) {
 	rn.leaseMu.Lock()
-	if rn.starts[group]--; rn.starts[group] == 0 {
+	rn.starts[group]--
+	if rn.starts[group] == 0 {
 		delete(rn.starts, group)
 	}
 	waits := rn.unreported[group]
@@ -183,7 +186,8 @@ func (rn *renewer) endStart(group string) {
 // renewed until it is as short. A long one counts from the next lease, since the present one is short.
 func (rn *renewer) setGrace(d time.Duration) {
 	rn.leaseMu.Lock()
-	rn.grace, rn.short = d, rn.short || d < 2*minExpiry
+	rn.grace = d
+	rn.short = rn.short || d < 2*minExpiry
 	rn.leaseMu.Unlock()
 	wakeUp(rn.wake)
 }
@@ -281,12 +285,14 @@ func (rn *renewer) add(key, group string, r config.Resource, h agents.Expiring, 
 		if rn.groups[group] == nil {
 			rn.groups[group] = map[string]*heldAddress{}
 		}
-		rn.addresses[key], rn.groups[group][key] = x, x
+		rn.addresses[key] = x
+		rn.groups[group][key] = x
 		rn.renewals[rn.kind(group)].join(x)
 		x.renewal.pending[key] = x
 		defer wakeUp(rn.wake)
 	} else if r.Agent != x.resource.Agent || !slices.Equal(r.Args, x.resource.Args) || !maps.Equal(r.Params, x.resource.Params) {
-		x.resource, x.renewal.batches = r, nil
+		x.resource = r
+		x.renewal.batches = nil
 	}
 	rn.announcer.add(key, group, r, h, started)
 }
@@ -310,7 +316,8 @@ func (rn *renewer) drop(x *heldAddress) {
 	}
 	x.renewal.leave(x)
 	delete(rn.addresses, x.key)
-	if delete(rn.groups[x.group], x.key); len(rn.groups[x.group]) == 0 {
+	delete(rn.groups[x.group], x.key)
+	if len(rn.groups[x.group]) == 0 {
 		delete(rn.groups, x.group)
 	}
 }
@@ -362,7 +369,8 @@ func (rn *renewer) reassign() {
 		for key, x := range rn.groups[group] {
 			if l := rn.renewals[kind]; l != x.renewal {
 				x.renewal.leave(x)
-				if l.join(x); x.kind != kind {
+				l.join(x)
+				if x.kind != kind {
 					l.pending[key] = x
 				}
 			}
@@ -400,13 +408,15 @@ func (rn *renewer) renew(ctx context.Context, kind cluster.Lifetime) time.Durati
 	due := l.recheck || life != l.length || time.Since(l.armed) >= max(shortInterval, life/5) || last
 	all := true
 	if due {
-		l.armed, l.length = time.Now(), life
+		l.armed = time.Now()
+		l.length = life
 		recheck := l.recheck || len(l.pending) == len(l.members)
 		l.recheck = false
 		rn.arm(ctx, l.all(), kind, allowed, recheck) // those that fail become pending
 	}
 	if len(l.pending) > 0 {
-		all, due = rn.arm(ctx, byAgent(l.pending), kind, allowed, true), true
+		all = rn.arm(ctx, byAgent(l.pending), kind, allowed, true)
+		due = true
 	}
 	if due && kind == cluster.LifetimeNodeLease {
 		rn.shorten(ctx, life)
@@ -503,7 +513,8 @@ func (rn *renewer) arm(ctx context.Context, batches []batch, kind cluster.Lifeti
 				// Watch does not report the agent's own changes, and the address may now be on a link that is down.
 				rn.o.Deliver(cluster.Suspect{Group: x.group, Resource: x.resource.Name, Restored: a.Restored})
 			}
-			if x.kind = kind; recheck {
+			x.kind = kind
+			if recheck {
 				x.failed = ""
 				delete(x.renewal.pending, x.key)
 			}

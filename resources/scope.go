@@ -196,7 +196,8 @@ func (s *scope) begin(ctx context.Context, c process.Command, stdout, stderr, fu
 		return nil, process.ID{}, fmt.Errorf("start %s: %w", c.Path, err)
 	}
 	defer g.close()
-	g.cmd.Stdout, g.cmd.Stderr = stdout, stderr
+	g.cmd.Stdout = stdout
+	g.cmd.Stderr = stderr
 	if c.Stdin != "" {
 		in, err := input(c.Stdin)
 		if err != nil {

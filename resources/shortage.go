@@ -68,8 +68,10 @@ func (m *Manager) tested(err error) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.reported
-	if s.passed++; err != nil {
-		now, s.passed = m.describeShortage(err), 0
+	s.passed++
+	if err != nil {
+		now = m.describeShortage(err)
+		s.passed = 0
 	} else if s.passed >= overAfter {
 		now = cluster.Shortage{}
 	}

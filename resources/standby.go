@@ -76,9 +76,11 @@ func (s *standbys) end(key string, action cluster.Action, outcome cluster.Outcom
 	before := x.stopped && !x.missed
 	switch outcome {
 	case cluster.Stopped, cluster.Blind:
-		x.stopped, x.running = true, false
+		x.stopped = true
+		x.running = false
 	case cluster.Running, cluster.Soft, cluster.Unmonitored:
-		x.stopped, x.running = false, true
+		x.stopped = false
+		x.running = true
 	default:
 		x.stopped = false
 		x.running = x.running || action == cluster.Start || action == cluster.Stop
@@ -112,7 +114,8 @@ func (s *standbys) enter(ctx context.Context, key string, permits func(standbySt
 		return nil, nil
 	}
 	inner, cancel := context.WithTimeout(ctx, standbyTimeout)
-	x.cancel, x.ended = cancel, make(chan struct{})
+	x.cancel = cancel
+	x.ended = make(chan struct{})
 	s.known[key] = x
 	return inner, func() {
 		cancel()
@@ -120,7 +123,8 @@ func (s *standbys) enter(ctx context.Context, key string, permits func(standbySt
 		defer s.mu.Unlock()
 		x := s.known[key]
 		close(x.ended)
-		x.cancel, x.ended = nil, nil
+		x.cancel = nil
+		x.ended = nil
 		s.known[key] = x
 	}
 }

@@ -47,14 +47,17 @@ func (s *standbyLoop) run(ctx context.Context) {
 	for due := true; ctx.Err() == nil; {
 		changed := s.Changed()
 		if c, _ := s.Config(); c != seen {
-			seen, wanted, due = c, s.wanted(c), true
+			seen = c
+			wanted = s.wanted(c)
+			due = true
 		}
 		if due {
 			if seen != nil {
 				// Read the records each time, because a stop also writes one.
 				recorded = s.pass(ctx, wanted, s.removed(wanted))
 			}
-			if again = nil; len(wanted)+len(recorded) > 0 {
+			again = nil
+			if len(wanted)+len(recorded) > 0 {
 				again = time.After(standbyEvery)
 			}
 		}

@@ -56,7 +56,8 @@ func (ns *neighbours) send(l *network.Interface, protocol uint16, to net.Hardwar
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
 	if ns.sender == nil {
-		if ns.sender, err = openPacketSocket(); err != nil {
+		ns.sender, err = openPacketSocket()
+		if err != nil {
 			return err
 		}
 	}

@@ -29,7 +29,9 @@ func (a *Agent) Arm(_ context.Context, resources []config.Resource, lifetime age
 	n.Lock()
 	defer n.Unlock()
 	n.results = append(n.results[:0], make([]agents.Armed, len(resources))...)
-	n.addresses, n.owners, n.doubtful = n.addresses[:0], n.owners[:0], n.doubtful[:0]
+	n.addresses = n.addresses[:0]
+	n.owners = n.owners[:0]
+	n.doubtful = n.doubtful[:0]
 	k, stale := openKernel() // an old view is good enough to renew by, but not to repair by
 	for i := range resources {
 		x, err := a.definitions.parse(&resources[i])
@@ -39,7 +41,8 @@ func (a *Agent) Arm(_ context.Context, resources []config.Resource, lifetime age
 		}
 		ours, _ := k.find(x)
 		for _, found := range ours {
-			n.addresses, n.owners = append(n.addresses, found), append(n.owners, i)
+			n.addresses = append(n.addresses, found)
+			n.owners = append(n.owners, i)
 		}
 		if len(ours) == 0 || recheck {
 			n.doubtful = append(n.doubtful, i)
@@ -75,11 +78,13 @@ func (k kernel) ensure(x *address, lifetime agents.Lifetime) (fixed string, err 
 		return "", fmt.Errorf("this node has %s instead", k.describe(others))
 	}
 	ours := k.inPlace(x, all)
-	onlyCopies, gone := len(ours) == 0 && len(all) > 0, x.followCopies(len(ours) < len(all))
+	onlyCopies := len(ours) == 0 && len(all) > 0
+	gone := x.followCopies(len(ours) < len(all))
 	if onlyCopies && x.recall().on == 0 && forever(lifetime) {
 		return "", nil
 	}
-	switch fixed, err = k.putInPlace(x, ours, lifetime); {
+	fixed, err = k.putInPlace(x, ours, lifetime)
+	switch {
 	case onlyCopies && errors.As(err, new(interfaceError)):
 		return "", nil // the copy has to do
 	case onlyCopies && fixed != "":
@@ -113,7 +118,8 @@ func (k kernel) putInPlace(x *address, ours []network.Address, lifetime agents.L
 			return "", fmt.Errorf("add to %s: %w", p.link.Name, err)
 		}
 		x.remember(func(m *memory) { m.receives = true })
-		if fixed = "it had been removed"; lacks {
+		fixed = "it had been removed"
+		if lacks {
 			fixed = noLocalRoute
 		} else if len(ours) > 0 {
 			fixed = "its subnet has moved to interface " + p.link.Name
@@ -148,7 +154,11 @@ func (k kernel) withdraw(x *address, ours []network.Address) (err error) {
 	if err := k.remove(ours...); err != nil {
 		return err
 	}
-	x.remember(func(m *memory) { m.on, m.parked, m.copied = 0, false, false })
+	x.remember(func(m *memory) {
+		m.on = 0
+		m.parked = false
+		m.copied = false
+	})
 	if err != nil {
 		return err
 	}

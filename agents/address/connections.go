@@ -95,7 +95,8 @@ type leaving struct {
 func (r *resets) do(ip netip.Addr, index int) *leaving {
 	x := &leaving{ip: ip, index: index, done: make(chan struct{})}
 	r.mu.Lock()
-	if r.waiting = append(r.waiting, x); !r.running {
+	r.waiting = append(r.waiting, x)
+	if !r.running {
 		r.running = true
 		go r.run()
 	}
@@ -108,14 +109,16 @@ func (r *resets) run() {
 	for {
 		r.mu.Lock()
 		batch := r.waiting
-		r.waiting, r.running = nil, len(batch) > 0
+		r.waiting = nil
+		r.running = len(batch) > 0
 		r.mu.Unlock()
 		if len(batch) == 0 {
 			return
 		}
 		if !r.unable {
 			err := resetAll(batch)
-			if r.unable = errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EPROTONOSUPPORT) || errors.Is(err, unix.ENOENT); r.unable {
+			r.unable = errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EPROTONOSUPPORT) || errors.Is(err, unix.ENOENT)
+			if r.unable {
 				err = fmt.Errorf("%w: it needs a kernel with CONFIG_INET_DIAG_DESTROY", err)
 			}
 			batch[0].err = err // reported once
@@ -144,7 +147,8 @@ func resetAll(batch []*leaving) error {
 			_ = k.deleteLocalRoute(c.of) // in a VRF it is in another table; the resets are still of use
 		}
 	}
-	if found, err = k.connections(batch); err != nil { // with those that came meanwhile
+	found, err = k.connections(batch)
+	if err != nil { // with those that came meanwhile
 		return err
 	}
 	for _, c := range found[:min(len(found), maxResets)] {
@@ -186,7 +190,8 @@ func (k sockets) connections(batch []*leaving) (found []connection, err error) {
 	var four, all []netip.Addr
 	for _, x := range batch {
 		byAddress[x.ip] = append(byAddress[x.ip], x)
-		if all = append(all, netip.AddrFrom16(x.ip.As16())); x.ip.Is4() {
+		all = append(all, netip.AddrFrom16(x.ip.As16()))
+		if x.ip.Is4() {
 			four = append(four, x.ip)
 		}
 	}

@@ -58,7 +58,11 @@ func answersForAll(name string) bool {
 
 // followCopies records whether there are copies, and reports whether the last one has gone since the previous call.
 func (x *address) followCopies(there bool) (gone bool) {
-	x.remember(func(m *memory) { gone, m.copied, m.parked = m.copied && !there, there, m.parked && there })
+	x.remember(func(m *memory) {
+		gone = m.copied && !there
+		m.copied = there
+		m.parked = m.parked && there
+	})
 	return gone
 }
 

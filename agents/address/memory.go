@@ -70,10 +70,12 @@ func (d *definitions) parse(r *config.Resource) (*address, error) {
 		return nil, err
 	}
 	if d.byText == nil {
-		d.byText, d.ips = map[string]*address{}, map[netip.Addr]bool{}
+		d.byText = map[string]*address{}
+		d.ips = map[netip.Addr]bool{}
 	}
 	x := &address{Spec: s}
-	d.byText[string(text)], d.ips[s.Addr] = x, true
+	d.byText[string(text)] = x
+	d.ips[s.Addr] = true
 	return x, nil
 }
 

@@ -55,10 +55,12 @@ func (k kernel) adopt(x *address, ours []network.Address) {
 // only its own subnet, not a larger network. A route through a gateway is used only for an address with
 // a configured mask and no previous place.
 func (k kernel) choosePlacement(s Spec, at placement) (placement, error) {
-	name, flow := s.Interface, network.Flow{To: s.Addr}
+	name := s.Interface
+	flow := network.Flow{To: s.Addr}
 	var current *network.Interface
 	if name == "" && at.link != nil {
-		name, current = at.link.Name, k.Interface(at.link.Index)
+		name = at.link.Name
+		current = k.Interface(at.link.Index)
 	}
 	if current == nil {
 		current = k.Named(name) // it may have been made again
@@ -122,7 +124,8 @@ const maxQuestions = 4
 func (k kernel) routeAround(f network.Flow, bits int) (r network.Route, known bool, err error) {
 	ip, questions := f.To, 0
 	for bit := ip.BitLen(); bit >= bits && questions < maxQuestions; bit-- {
-		if f.To = flip(ip, bit); len(k.Find(f.To)) > 0 {
+		f.To = flip(ip, bit)
+		if len(k.Find(f.To)) > 0 {
 			continue
 		}
 		questions++

@@ -43,12 +43,16 @@ func (ns *neighbours) duplicate(ctx context.Context, l *network.Interface, ip ne
 
 // ask sends a probe and waits for its result.
 func (ns *neighbours) ask(ctx context.Context, p *probe) error {
-	waiting, protocol, to := &ns.arp, uint16(unix.ETH_P_ARP), broadcast
+	waiting := &ns.arp
+	protocol := uint16(unix.ETH_P_ARP)
+	to := broadcast
 	var question []byte
 	if p.ip.Is4() {
 		question = arp(arpRequest, p.link.MAC, netip.IPv4Unspecified(), unknownMAC, p.ip)
 	} else {
-		waiting, protocol, to = &ns.ndp, unix.ETH_P_IPV6, multicastMAC(solicitedNode(p.ip))
+		waiting = &ns.ndp
+		protocol = unix.ETH_P_IPV6
+		to = multicastMAC(solicitedNode(p.ip))
 		question = solicitation(p.ip)
 	}
 	if err := waiting.begin(p, protocol); err != nil {
@@ -97,12 +101,14 @@ func (ps *probes) end(p *probe) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	ps.read()
-	if ps.waiting[p.ip] = slices.DeleteFunc(ps.waiting[p.ip], func(q *probe) bool { return q == p }); len(ps.waiting[p.ip]) == 0 {
+	ps.waiting[p.ip] = slices.DeleteFunc(ps.waiting[p.ip], func(q *probe) bool { return q == p })
+	if len(ps.waiting[p.ip]) == 0 {
 		delete(ps.waiting, p.ip)
 	}
 	if len(ps.waiting) == 0 {
 		ps.socket.close()
-		ps.socket, ps.waiting = nil, nil
+		ps.socket = nil
+		ps.waiting = nil
 	}
 }
 

@@ -37,14 +37,16 @@ func Parse(text string) (Spec, error) {
 	fields := strings.Split(text, "/")
 	s := Spec{Bits: -1}
 	var err error
-	if s.Addr, err = parseAddr(fields[0]); err != nil {
+	s.Addr, err = parseAddr(fields[0])
+	if err != nil {
 		return Spec{}, fmt.Errorf("address %q: %w", text, err)
 	}
 	if len(fields) > 4 {
 		return Spec{}, fmt.Errorf("address %q: too many fields; want addr[/bits[/iface[:label]][/broadcast]]", text)
 	}
 	if len(fields) > 1 && fields[1] != "" {
-		if s.Bits, err = parseBits(fields[1], s.Addr); err != nil {
+		s.Bits, err = parseBits(fields[1], s.Addr)
+		if err != nil {
 			return Spec{}, fmt.Errorf("address %q: %w", text, err)
 		}
 	}

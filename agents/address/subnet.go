@@ -52,7 +52,8 @@ func (k kernel) syncRoute(x *address, p placement) (added bool, err error) {
 	r := x.subnetRoute(p)
 	needed := false
 	if r.To.IsValid() {
-		if needed, err = k.needsRoute(x.Spec, r); err != nil {
+		needed, err = k.needsRoute(x.Spec, r)
+		if err != nil {
 			return false, err
 		}
 	}

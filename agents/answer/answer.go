@@ -121,7 +121,8 @@ func (c *clients) change(conn net.Conn, state http.ConnState) {
 	defer c.mu.Unlock()
 	switch state {
 	case http.StateNew:
-		if c.count = append(c.count, conn); len(c.count) > maxClients {
+		c.count = append(c.count, conn)
+		if len(c.count) > maxClients {
 			c.count[0].Close()
 			c.count = slices.Delete(c.count, 0, 1)
 		}

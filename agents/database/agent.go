@@ -117,7 +117,9 @@ func (a *Agent) Check(r config.Resource) error {
 }
 
 func (a *Agent) define(r config.Resource) (def definition, err error) {
-	if def.unit, def.params = r.Params["unit"], maps.Clone(r.Params); def.params == nil {
+	def.unit = r.Params["unit"]
+	def.params = maps.Clone(r.Params)
+	if def.params == nil {
 		def.params = map[string]string{}
 	}
 	for _, arg := range r.Args {
@@ -129,13 +131,15 @@ func (a *Agent) define(r config.Resource) (def definition, err error) {
 			return def, fmt.Errorf("primary: %q: expected one unit, and then NAME=VALUE", arg)
 		}
 	}
-	if def.unit = strings.TrimSuffix(def.unit, ".service"); def.unit == "" {
+	def.unit = strings.TrimSuffix(def.unit, ".service")
+	if def.unit == "" {
 		return def, errors.New("primary needs the server's systemd unit: primary::postgresql@15-main")
 	}
 	if _, err := a.Unit(def.unit); err != nil {
 		return def, fmt.Errorf("primary: %w", err)
 	}
-	if def.dialect, err = a.dialect(def.unit, def.params["dialect"]); err != nil {
+	def.dialect, err = a.dialect(def.unit, def.params["dialect"])
+	if err != nil {
 		return def, err
 	}
 	var known []string
@@ -178,7 +182,8 @@ func (def *definition) readReplication() (err error) {
 	case def.dialect.Asynchronous && mode != usual:
 		return fmt.Errorf("primary: replication %q: the writes of %s cannot wait for a replica", mode, def.unit)
 	}
-	def.replication, def.maxLag = mode, defaultMaxLag
+	def.replication = mode
+	def.maxLag = defaultMaxLag
 	written, given := def.params["max_lag"]
 	if !given {
 		return nil
@@ -186,7 +191,8 @@ func (def *definition) readReplication() (err error) {
 	if mode != config.Asynchronous {
 		return errors.New("primary: max_lag needs replication=asynchronous: otherwise only a replica that has every write is promoted")
 	}
-	if def.maxLag, err = time.ParseDuration(written); err != nil || def.maxLag < 2*time.Second {
+	def.maxLag, err = time.ParseDuration(written)
+	if err != nil || def.maxLag < 2*time.Second {
 		return fmt.Errorf("primary: max_lag %q: expected a time of at least 2s", written)
 	}
 	return nil

@@ -68,7 +68,8 @@ func withContents(data string, f func(d directory, names []string) error) error 
 	}
 	defer d.Close()
 	names, err := d.Readdirnames(0)
-	if names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" }); err != nil || len(names) == 0 {
+	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" })
+	if err != nil || len(names) == 0 {
 		return err
 	}
 	return f(d, names)
@@ -110,13 +111,16 @@ func checkMove(from, to directory) error {
 		_ = unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BASIC_STATS|unix.STATX_MNT_ID, &s) // a rename would report it
 		return s
 	}
-	home, there, need := stat(from.path(".")), stat(to.path(".")), uint64(0)
+	home := stat(from.path("."))
+	there := stat(to.path("."))
+	need := uint64(0)
 	near := func(s unix.Statx_t) bool {
 		return s.Mnt_id == home.Mnt_id && s.Dev_major == home.Dev_major && s.Dev_minor == home.Dev_minor
 	}
 	err := fs.WalkDir(os.DirFS(from.path(".")), ".", func(name string, _ fs.DirEntry, err error) error {
 		s := stat(from.path(name))
-		if need += s.Blocks * 512; err == nil && s.Mnt_id != home.Mnt_id {
+		need += s.Blocks * 512
+		if err == nil && s.Mnt_id != home.Mnt_id {
 			return fmt.Errorf("%s is a mount point: move the data away by hand", name)
 		}
 		return err

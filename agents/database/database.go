@@ -234,7 +234,8 @@ func (d *database) look(ctx context.Context) (s observation) {
 	case s.Starting || errors.Is(s.err, ErrStarting):
 		s.State = State{Role: replication.RoleStarting}
 	case s.Any == 0 && !lives(s.err) && !errors.Is(s.err, errSilent):
-		s.State, s.err = State{Role: replication.RoleStopped}, nil
+		s.State = State{Role: replication.RoleStopped}
+		s.err = nil
 	default:
 		s.State = State{}
 	}

@@ -127,7 +127,8 @@ func freeSpace(dir string) (uint64, error) {
 func tryWrite(dir string) error {
 	f, err := os.OpenFile(dir, unix.O_TMPFILE|os.O_WRONLY, 0o600)
 	if errors.Is(err, unix.EOPNOTSUPP) {
-		if f, err = os.OpenFile(filepath.Join(dir, ".haven-probe"), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644); err == nil {
+		f, err = os.OpenFile(filepath.Join(dir, ".haven-probe"), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
+		if err == nil {
 			_ = os.Remove(f.Name())
 		}
 	}

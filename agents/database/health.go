@@ -78,20 +78,25 @@ func (d *database) examine(ctx context.Context, s observation) (last observation
 	if s.settled() {
 		return s, nil
 	}
-	began, limit, main := time.Now(), patienceWithin(ctx), s.Main
+	began := time.Now()
+	limit := patienceWithin(ctx)
+	main := s.Main
 	watching, enough := context.WithCancel(ctx)
 	defer enough()
 	seen := make(chan activity, 1)
 	go func() { seen <- watchThreads(watching, main) }()
-	silent, wasSuspended := errors.Is(s.err, errSilent), suspended(main)
+	silent := errors.Is(s.err, errSilent)
+	wasSuspended := suspended(main)
 	for looks := 1; looks < fewestLooks || time.Since(began) < limit; looks++ {
 		if process.Pause(ctx, sampleEvery) != nil {
 			return s, nil
 		}
-		if s = d.look(ctx); s.settled() || ctx.Err() != nil {
+		s = d.look(ctx)
+		if s.settled() || ctx.Err() != nil {
 			return s, nil
 		}
-		if silent = silent && errors.Is(s.err, errSilent); time.Since(began) >= limit/3 && wasSuspended && suspended(main) {
+		silent = silent && errors.Is(s.err, errSilent)
+		if time.Since(began) >= limit/3 && wasSuspended && suspended(main) {
 			break // no load does that
 		}
 	}
@@ -119,7 +124,8 @@ func watchThreads(ctx context.Context, main int) (a activity) {
 	for ok := main != 0; ok; ok = process.Pause(ctx, sampleEvery) == nil {
 		if a.samples%10 == 0 { // a busy machine has many processes
 			var err error
-			if all, err = process.List(); err != nil {
+			all, err = process.List()
+			if err != nil {
 				continue
 			}
 		}

@@ -120,17 +120,23 @@ func (rc *reconciler) attendJob(ctx context.Context) bool {
 		now, err := rc.job.Processes(limited)
 		o := rc.outcome()
 		if err != nil || now.Any != 0 || now.Starting {
-			rc.report.Role, rc.report.Progress = o.Role, o.Progress
+			rc.report.Role = o.Role
+			rc.report.Progress = o.Progress
 			rc.endStalledJob(limited, o)
 			return true
 		}
 		rc.jobProgress = jobProgress{}
 		if !o.Ended {
-			o.Ended, o.Error = true, "it was broken off"
+			o.Ended = true
+			o.Error = "it was broken off"
 			_ = writeJSON(rc.file("outcome"), o) // otherwise it is resumed
 		}
 		_ = os.Remove(rc.file("job")) // otherwise the next step does
-		rc.identity, rc.listed, rc.nextBoot, rc.bootErr, rc.began = "", time.Time{}, time.Time{}, nil, time.Now()
+		rc.identity = ""
+		rc.listed = time.Time{}
+		rc.nextBoot = time.Time{}
+		rc.bootErr = nil
+		rc.began = time.Now()
 		rc.doubtSettings()
 	}
 	u := rc.unfinished()
@@ -169,10 +175,12 @@ const orphanTime = 2 * time.Minute
 // endStalledJob ends a job that waits for a primary which is gone. After a power cut there, nothing else would
 // end it. A copy then begins again, from the new primary.
 func (rc *reconciler) endStalledJob(ctx context.Context, o outcome) {
-	a, follows := &rc.jobProgress, rc.task.Duty == replication.Follow
+	a := &rc.jobProgress
+	follows := rc.task.Duty == replication.Follow
 	a.orphaned = a.orphaned || rc.task.Duty == replication.Detach || follows && rc.task.Primary != o.Primary
 	if !a.orphaned || !follows || a.since.IsZero() || a.progress != o.Progress {
-		a.progress, a.since = o.Progress, time.Now()
+		a.progress = o.Progress
+		a.since = time.Now()
 	}
 	if time.Since(a.since) < orphanTime || rc.job.Kill(ctx) != nil {
 		return
@@ -202,7 +210,8 @@ func (rc *reconciler) rewind(ctx context.Context, primary Peer, port uint16, why
 			rc.report.Trouble = "its rewind does not start: " + err.Error()
 			return
 		}
-		rc.following.rewound, rc.report.Role = time.Now(), replication.RoleRewind
+		rc.following.rewound = time.Now()
+		rc.report.Role = replication.RoleRewind
 		rc.wakeReconciler()
 	}
 }

@@ -42,12 +42,17 @@ func (rc *reconciler) lead(ctx context.Context) time.Duration {
 	if password := rc.password(); l.serial != rc.task.serial || l.password != password || time.Since(l.enforced) > enforceEvery {
 		enough := rc.insist()
 		err := server.WaitFor(limited, rc.task.WaitFor)
-		if enough(); err != nil {
-			l.looked, l.serial = time.Time{}, 0
+		enough()
+		if err != nil {
+			l.looked = time.Time{}
+			l.serial = 0
 			return min(rc.failed("it cannot be told which replicas to wait for", err), watchEvery)
 		}
 		l.fresh = l.fresh || l.index != rc.task.Index
-		l.serial, l.index, l.password, l.enforced = rc.task.serial, rc.task.Index, password, time.Now()
+		l.serial = rc.task.serial
+		l.index = rc.task.Index
+		l.password = password
+		l.enforced = time.Now()
 	}
 	// A primary may count a write that its disk does not take. No replica gets that. To go on alone would gain nothing, and prevent the failover.
 	l.replicas.excuse(time.Now(), func() bool {
@@ -80,7 +85,8 @@ func (rc *reconciler) leads(ctx context.Context) bool {
 	if rc.leading.last.Role == "" {
 		rc.tell() // the first report on its replicas takes longer
 	}
-	rc.leading.looked, rc.leading.last.Role = time.Now(), replication.RolePrimary
+	rc.leading.looked = time.Now()
+	rc.leading.last.Role = replication.RolePrimary
 	return true
 }
 
@@ -91,9 +97,11 @@ func (rc *reconciler) judgeReplicas(server opened, position uint64, connected []
 		rc.advanced.Store(now.UnixNano())
 	}
 	if l.fresh {
-		l.fresh, l.replicas.goal = false, position
+		l.fresh = false
+		l.replicas.goal = position
 	}
-	rc.report, rc.retry = replication.Report{Role: replication.RolePrimary}, 0
+	rc.report = replication.Report{Role: replication.RolePrimary}
+	rc.retry = 0
 	rc.state.Lock()
 	promoted := rc.promoted
 	rc.state.Unlock()
@@ -103,7 +111,8 @@ func (rc *reconciler) judgeReplicas(server opened, position uint64, connected []
 	if l.last.Index == 0 && now.Sub(promoted) < joinTime && slices.ContainsFunc(rc.task.WaitFor, missing) {
 		return watchSoon / 2
 	}
-	if l.replicas.maxLag = 0; server.replication == config.Asynchronous {
+	l.replicas.maxLag = 0
+	if server.replication == config.Asynchronous {
 		l.replicas.maxLag = server.maxLag
 	}
 	var others []string
@@ -115,7 +124,8 @@ func (rc *reconciler) judgeReplicas(server opened, position uint64, connected []
 	var soon bool
 	rc.report.Replicas, soon = l.replicas.judge(now, others, connected, rc.task.WaitFor)
 	rc.report.Index = l.index
-	if l.last = rc.report; soon {
+	l.last = rc.report
+	if soon {
 		return watchSoon
 	}
 	return watchEvery

@@ -31,7 +31,8 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 }
 
 func (d *database) promote(ctx context.Context, contested bool) error {
-	task, server := d.assignment(), d.server()
+	task := d.assignment()
+	server := d.server()
 	if task.Duty != replication.Lead {
 		return errors.New("the cluster has not chosen this node's server: haven resource move does that")
 	}
@@ -103,11 +104,13 @@ func (d *database) demote(ctx context.Context) error {
 	case suspended(s.Main):
 		return errors.New("its main process is suspended")
 	}
-	server, drain := d.server(), d.assignment().InSync
+	server := d.server()
+	drain := d.assignment().InSync
 	if _, err := abandon(ctx, func(ctx context.Context) (any, error) { return nil, server.Demote(ctx, drain) }); err != nil {
 		return fmt.Errorf("demote: %w", err)
 	}
-	if s = d.look(ctx); !s.stopped() && !s.readOnly() {
+	s = d.look(ctx)
+	if !s.stopped() && !s.readOnly() {
 		return errors.New("after its demotion it is neither stopped nor read-only")
 	}
 	d.ended(endedInOrder)

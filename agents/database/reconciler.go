@@ -77,7 +77,8 @@ func (d *database) dismiss(group string, cause error) {
 	defer d.state.Unlock()
 	if d.end != nil && (group == "" || group == d.given.group) {
 		d.end(cause)
-		d.end, d.given = nil, assignment{serial: d.given.serial + 1, resource: d.given.resource}
+		d.end = nil
+		d.given = assignment{serial: d.given.serial + 1, resource: d.given.resource}
 	}
 }
 
@@ -108,7 +109,8 @@ func (d *database) deliver(task assignment, r replication.Report) {
 	if r.Trouble != "" && r.Trouble != d.reported.Trouble {
 		d.log.Warn("the database server has a problem", "problem", r.Trouble, "remedy", r.Remedy)
 	}
-	d.reported, d.answered = r, task.serial
+	d.reported = r
+	d.answered = task.serial
 	d.host.Report(task.group, r)
 }
 
@@ -118,7 +120,9 @@ func (d *database) answerLate(task assignment) {
 	defer d.state.Unlock()
 	r := d.reported
 	if d.answered != task.serial {
-		r.Index, r.Position, r.Replicas = 0, replication.Position{}, nil
+		r.Index = 0
+		r.Position = replication.Position{}
+		r.Replicas = nil
 	}
 	if task.Duty == replication.Detach {
 		r.Index = task.Index
@@ -202,10 +206,14 @@ func (rc *reconciler) insist() (enough func()) {
 // begin forgets what belongs to the last task.
 func (rc *reconciler) begin(task assignment) {
 	if task.Duty != rc.task.Duty || task.Primary != rc.task.Primary || task.Duty == replication.Detach && task.Index != rc.task.Index {
-		rc.began, rc.nextBoot, rc.leading, rc.following = time.Now(), time.Time{}, leading{}, following{}
+		rc.began = time.Now()
+		rc.nextBoot = time.Time{}
+		rc.leading = leading{}
+		rc.following = following{}
 		rc.doubtSettings()
 	}
-	rc.task, rc.retry = task, 0
+	rc.task = task
+	rc.retry = 0
 }
 
 func (rc *reconciler) step(ctx context.Context) time.Duration {
@@ -232,7 +240,8 @@ func (rc *reconciler) tell() {
 	r := rc.report
 	r.Engine, r.Identity, r.KeptAside, r.Trouble = rc.engine, rc.identity, rc.aside, without(rc.password(), r.Trouble)
 	if r.Trouble == "" && rc.unfit != "" && rc.replicates() {
-		r.Trouble, r.Remedy = rc.unfit, "haven database prepare "+rc.task.group
+		r.Trouble = rc.unfit
+		r.Remedy = "haven database prepare " + rc.task.group
 	}
 	rc.publish(rc.task, r)
 }
@@ -241,8 +250,10 @@ func (rc *reconciler) tell() {
 func (rc *reconciler) observe(ctx context.Context) observation { return rc.note(rc.look(ctx)) }
 
 func (rc *reconciler) note(s observation) observation {
-	if rc.report.Role = s.Role; s.err == nil && !s.stopped() {
-		rc.engine, rc.identity = cmp.Or(s.Engine, rc.engine), s.Identity
+	rc.report.Role = s.Role
+	if s.err == nil && !s.stopped() {
+		rc.engine = cmp.Or(s.Engine, rc.engine)
+		rc.identity = s.Identity
 	}
 	if s.Role == replication.RolePrimary {
 		_ = rc.setMark(markWritable) // unknown is safe too
@@ -255,7 +266,8 @@ const troubleAfter = 3 * time.Second
 
 // failed notes an error that may pass, and returns the time until the next try.
 func (rc *reconciler) failed(what string, err error) time.Duration {
-	if rc.retry = min(max(rc.retry*3/2, retrySoon), stepEvery); time.Since(rc.began) > troubleAfter && rc.retry > stepEvery/4 {
+	rc.retry = min(max(rc.retry*3/2, retrySoon), stepEvery)
+	if time.Since(rc.began) > troubleAfter && rc.retry > stepEvery/4 {
 		rc.report.Trouble = fmt.Sprintf("%s: %v", what, err)
 	}
 	return rc.retry
@@ -263,5 +275,6 @@ func (rc *reconciler) failed(what string, err error) time.Duration {
 
 // needsCopy notes a problem that only a new copy of the data mends.
 func (rc *reconciler) needsCopy(format string, args ...any) {
-	rc.report.Trouble, rc.report.Remedy = fmt.Sprintf(format, args...), "haven database copy "+rc.task.group
+	rc.report.Trouble = fmt.Sprintf(format, args...)
+	rc.report.Remedy = "haven database copy " + rc.task.group
 }

@@ -54,7 +54,8 @@ func (rs *replicas) advance(now time.Time, position uint64) bool {
 		return false
 	}
 	if n > 0 && position < rs.history[n-1].position { // somebody has reset it
-		rs.history, n = nil, 0
+		rs.history = nil
+		n = 0
 	}
 	if n == mostSamples { // the older half gets coarser
 		for i := range n / 4 {
@@ -94,9 +95,13 @@ func (rs *replicas) judge(now time.Time, nodes []string, connected []Replica, co
 			soon = soon || r.KeepsUp && !r.CaughtUp || r.stalling(now)
 		case r.connected && !r.missed:
 			// A primary that is going down loses its replicas first. It must not be found alone for that.
-			r.missed, r.CaughtUp, soon = true, r.CaughtUp && r.received >= rs.goal, true
+			r.missed = true
+			r.CaughtUp = r.CaughtUp && r.received >= rs.goal
+			soon = true
 		default:
-			r.connected, r.KeepsUp, r.near = false, false, time.Time{}
+			r.connected = false
+			r.KeepsUp = false
+			r.near = time.Time{}
 		}
 		if r.connected {
 			report = append(report, r.Replica)
@@ -116,17 +121,22 @@ func (rs *replicas) excuse(now time.Time, atFault func() bool) {
 	all := slices.Collect(maps.Values(rs.known))
 	if slices.ContainsFunc(all, func(r *replica) bool { return r.stalling(now) }) && atFault() {
 		for _, r := range all {
-			r.moved, r.stalls = now, 0
+			r.moved = now
+			r.stalls = 0
 		}
 	}
 }
 
 func (rs *replicas) update(now time.Time, r *replica, seen Replica) {
 	waiting, sure := rs.behind(now, seen.Received)
-	if r.stalls++; !r.connected || seen.Received != r.received || seen.Received >= rs.history[len(rs.history)-1].position {
-		r.moved, r.stalls = now, 0
+	r.stalls++
+	if !r.connected || seen.Received != r.received || seen.Received >= rs.history[len(rs.history)-1].position {
+		r.moved = now
+		r.stalls = 0
 	}
-	r.connected, r.missed, r.received = true, false, seen.Received
+	r.connected = true
+	r.missed = false
+	r.received = seen.Received
 	lag, lagSure := rs.behind(now, seen.Applied)
 	r.Lag = coarse(lag)
 	if rs.maxLag > 0 {
@@ -139,7 +149,10 @@ func (rs *replicas) update(now time.Time, r *replica, seen Replica) {
 		if now.Sub(r.dropped) > 5*longestProbation {
 			r.probation = 0
 		}
-		r.KeepsUp, r.near, r.dropped, r.probation = false, time.Time{}, now, min(max(2*r.probation, time.Second), longestProbation)
+		r.KeepsUp = false
+		r.near = time.Time{}
+		r.dropped = now
+		r.probation = min(max(2*r.probation, time.Second), longestProbation)
 	case r.KeepsUp:
 	case !sure || waiting > closeTime:
 		r.near = time.Time{}

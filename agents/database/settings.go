@@ -75,7 +75,8 @@ func describeWritable(settings []Setting) (todo []string) {
 			i++
 			s.Line = strings.TrimSpace(s.Line) + "\n" + settings[i].Line
 		}
-		if todo = append(todo, s.change()); len(settings) <= 2 {
+		todo = append(todo, s.change())
+		if len(settings) <= 2 {
 			todo[i] += " (" + s.Why + ")"
 		}
 	}
@@ -114,11 +115,13 @@ func (rc *reconciler) verifySettings(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	settings, err := abandon(ctx, rc.server().Settings)
-	if rc.verified = time.Now(); err != nil {
+	rc.verified = time.Now()
+	if err != nil {
 		return
 	}
 	rc.unfit = ""
-	if settings = writable(settings); len(settings) == 1 {
+	settings = writable(settings)
+	if len(settings) == 1 {
 		rc.unfit = settings[0].Why
 	} else if len(settings) > 1 {
 		rc.unfit = "its settings are not fit for a failover"
@@ -135,7 +138,8 @@ func (rc *reconciler) replicates() bool {
 // doubtSettings forgets that the settings were unfit: prepare and copy mend them just before a restart.
 func (rc *reconciler) doubtSettings() {
 	if rc.unfit != "" {
-		rc.unfit, rc.verified = "", time.Time{}
+		rc.unfit = ""
+		rc.verified = time.Time{}
 	}
 }
 
@@ -157,7 +161,8 @@ func (a *Agent) Fit(ctx context.Context, c *config.Cluster, g *config.Group) (p 
 		return p, err
 	}
 	defer closeServer(server)
-	if p.Unit = def.unit; !slices.Contains(g.Nodes, a.Node) {
+	p.Unit = def.unit
+	if !slices.Contains(g.Nodes, a.Node) {
 		return p, fmt.Errorf("group %s does not run on this node", g.Name)
 	}
 	if why := unit.Lacks(ctx); why != "" {
@@ -166,7 +171,8 @@ func (a *Agent) Fit(ctx context.Context, c *config.Cluster, g *config.Group) (p 
 	if err := p.write(ctx, server); err != nil {
 		return p, err
 	}
-	if p.Disabled, err = unit.Enabled(ctx); p.Disabled { // this also runs the generators, which have read the old files
+	p.Disabled, err = unit.Enabled(ctx)
+	if p.Disabled { // this also runs the generators, which have read the old files
 		err = run(ctx, a.Runner, "systemctl", "disable", def.unit)
 	}
 	if err != nil {
@@ -184,7 +190,8 @@ func (p *Prepared) write(ctx context.Context, server Server) error {
 		if err != nil {
 			return fmt.Errorf("read the settings of %s: %w", p.Unit, err)
 		}
-		written, p.Left = len(p.Written), nil
+		written = len(p.Written)
+		p.Left = nil
 		for _, s := range settings {
 			if s.Line == "" || slices.ContainsFunc(p.Written, func(w Setting) bool { return w.File == s.File && w.Line == s.Line }) {
 				p.Left = append(p.Left, s)

@@ -28,7 +28,8 @@ func (rc *reconciler) detach(ctx context.Context) time.Duration {
 	ending := rc.ending
 	rc.state.Unlock()
 	if wasPrimary && ending == endedByKill && rc.task.Index != rc.lastReport().Index {
-		rc.report.Index, rc.report.Role = rc.task.Index, replication.RoleStopped
+		rc.report.Index = rc.task.Index
+		rc.report.Role = replication.RoleStopped
 		rc.tell() // what is left of it may hang
 	}
 	s := rc.observe(ctx)
@@ -42,7 +43,8 @@ func (rc *reconciler) detach(ctx context.Context) time.Duration {
 		rc.answerAtRest(ctx)
 	}
 	s, next, ok := rc.runReadOnly(ctx, s)
-	if rc.report.Position = (replication.Position{}); !ok {
+	rc.report.Position = (replication.Position{})
+	if !ok {
 		if rc.bootErr != nil && s.stopped() {
 			rc.report.Index = rc.task.Index
 		}
@@ -59,7 +61,8 @@ func (rc *reconciler) answer(ctx context.Context, wasPrimary bool) time.Duration
 	if err != nil && !errors.Is(err, ErrIncomplete) && !errors.Is(err, ErrDiverged) && !errors.Is(err, ErrNeedsCopy) {
 		return min(rc.failed("its position is not known yet", err), stepEvery/8)
 	}
-	rc.report.Index, rc.report.Role = rc.task.Index, replication.RoleDetached
+	rc.report.Index = rc.task.Index
+	rc.report.Role = replication.RoleDetached
 	if err == nil {
 		err = rc.disk.probe(limited, rc.server(), false)
 	}
@@ -79,7 +82,8 @@ func (rc *reconciler) answerAtRest(ctx context.Context) {
 	server := rc.server()
 	if resting, ok := server.Server.(Resting); ok && rc.disk.probe(ctx, server, false) == nil {
 		if position := resting.Rest(ctx); position.Known {
-			rc.report.Index, rc.report.Position = rc.task.Index, position
+			rc.report.Index = rc.task.Index
+			rc.report.Position = position
 		}
 	}
 }
@@ -165,9 +169,11 @@ func (rc *reconciler) boot(ctx context.Context) (started bool) {
 	defer cancel()
 	err := rc.server().Boot(limited, rc.task.Primary != "" && rc.task.Primary != rc.Node)
 	rc.bootPause = min(max(2*rc.bootPause, time.Second), longestBootPause)
-	rc.nextBoot, rc.bootErr = time.Now().Add(rc.bootPause), nil
+	rc.nextBoot = time.Now().Add(rc.bootPause)
+	rc.bootErr = nil
 	if err != nil && limited.Err() == nil && !errors.Is(err, ErrStarting) {
-		rc.report.Role, rc.bootErr = replication.RoleStopped, err
+		rc.report.Role = replication.RoleStopped
+		rc.bootErr = err
 		return false
 	}
 	return true

@@ -49,7 +49,8 @@ func (a *Agent) RunJob(ctx context.Context, file string, log *slog.Logger) error
 	err = w.run(ctx)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.outcome.Ended = true; err != nil {
+	w.outcome.Ended = true
+	if err != nil {
 		w.outcome.Error, w.outcome.NeedsCopy = without(j.Password, err.Error()), errors.Is(err, ErrNeedsCopy)
 	}
 	if err != nil {
@@ -90,7 +91,8 @@ func (w *worker) reachPrimary(ctx context.Context) (err error) {
 	for began := time.Now(); time.Since(began) < reachTime && ctx.Err() == nil; _ = process.Pause(ctx, watchEvery) {
 		for i, a := range p.Addresses {
 			var conn net.Conn
-			if conn, err = (&net.Dialer{Timeout: askTime}).DialContext(ctx, "tcp", netip.AddrPortFrom(a, port).String()); err == nil {
+			conn, err = (&net.Dialer{Timeout: askTime}).DialContext(ctx, "tcp", netip.AddrPortFrom(a, port).String())
+			if err == nil {
 				p.Addresses = slices.Concat(p.Addresses[i:], p.Addresses[:i])
 				return conn.Close()
 			}
@@ -127,7 +129,8 @@ func (w *worker) progress(step string, done, total uint64) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.outcome.Progress = text; done == 0 || time.Since(w.written) >= time.Second {
+	w.outcome.Progress = text
+	if done == 0 || time.Since(w.written) >= time.Second {
 		w.written = time.Now()
 		_ = writeJSON(w.file("outcome"), w.outcome) // the job does not depend on it
 	}

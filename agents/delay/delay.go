@@ -52,7 +52,8 @@ func read(r config.Resource) (times, error) {
 		known := false
 		for i, n := range names {
 			if n == name {
-				values[i], known = v, true
+				values[i] = v
+				known = true
 			}
 		}
 		if !known {

@@ -213,7 +213,8 @@ func (p *parser) block(nested int) []statement {
 	var now statement
 	begin := func(t token) {
 		if len(now.words) == 0 {
-			now.file, now.line = p.file, t.line
+			now.file = p.file
+			now.line = t.line
 		}
 	}
 	for p.next < len(p.tokens) {
@@ -349,7 +350,8 @@ func (r *ConfResource) collect() {
 				}
 			}
 			if len(h.Devices) == 0 {
-				h.Devices, h.Minors = shared, sharedMinors
+				h.Devices = shared
+				h.Minors = sharedMinors
 			}
 			r.Hosts = append(r.Hosts, h)
 		}
@@ -388,7 +390,8 @@ func devices(block []statement) (names []string, minors []int) {
 		switch s.word(0) {
 		case "volume":
 			n, m := devices(s.block)
-			names, minors = append(names, n...), append(minors, m...)
+			names = append(names, n...)
+			minors = append(minors, m...)
 		case "device":
 			// device /dev/drbd0; device /dev/drbd0 minor 0; device minor 0;
 			name, number := s.word(1), ""
@@ -405,7 +408,8 @@ func devices(block []statement) (names []string, minors []int) {
 			if err != nil || minor < 0 {
 				minor = -1
 			}
-			names, minors = append(names, name), append(minors, minor)
+			names = append(names, name)
+			minors = append(minors, minor)
 		}
 	}
 	return names, minors
@@ -476,7 +480,8 @@ func (c *Conf) minors(resource, host string) (minors []int, ok bool) {
 // "yes". section is disk, net, handlers, startup, options, or empty for the top level.
 func (r *ConfResource) option(section, key string) (value string, at statement, ok bool) {
 	for _, body := range [][]statement{r.body, r.common} {
-		if value, at, ok = find(body, section, key); ok {
+		value, at, ok = find(body, section, key)
+		if ok {
 			return value, at, true
 		}
 	}
@@ -488,7 +493,9 @@ func find(body []statement, section, key string) (value string, at statement, ok
 		if section != "" {
 			if s.word(0) == section && s.block != nil && len(s.words) == 1 {
 				if v, inner, found := find(s.block, "", key); found {
-					value, at, ok = v, inner, true
+					value = v
+					at = inner
+					ok = true
 				}
 			}
 			continue
@@ -496,7 +503,9 @@ func find(body []statement, section, key string) (value string, at statement, ok
 		if s.word(0) != key {
 			continue
 		}
-		value, at, ok = "yes", s, true
+		value = "yes"
+		at = s
+		ok = true
 		if len(s.words) > 1 {
 			value = strings.Join(s.words[1:], " ")
 		}

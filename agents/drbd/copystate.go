@@ -31,7 +31,8 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 	out.PeerUpToDate = len(all) > 0
 	for i := range all {
 		s := all[i].copyState(a.contacts.observe(&all[i]))
-		out.Rank, out.PeerUpToDate = max(out.Rank, s.Rank), out.PeerUpToDate && s.PeerUpToDate
+		out.Rank = max(out.Rank, s.Rank)
+		out.PeerUpToDate = out.PeerUpToDate && s.PeerUpToDate
 		name := all[i].Resource + ": "
 		if s.Unfit != "" {
 			unfit = append(unfit, name+s.Unfit)

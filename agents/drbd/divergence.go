@@ -44,9 +44,11 @@ func diverged(k *Kernel, s *Status) string {
 // splitBrainRecovery lists the commands that resolve a split brain, and the node for each. They
 // discard the changes of the node that is not Primary.
 func (k *Kernel) splitBrainRecovery(s *Status, p *Peer) string {
-	keep, discard := "the node whose data is to be kept", "the node whose changes are to be discarded"
+	keep := "the node whose data is to be kept"
+	discard := "the node whose changes are to be discarded"
 	if s.Primary() {
-		keep, discard = "this node", "on "+p.name()
+		keep = "this node"
+		discard = "on " + p.name()
 		if p.Name == "" {
 			discard = "on the other node"
 		}

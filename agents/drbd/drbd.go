@@ -78,7 +78,8 @@ func read(r config.Resource) (definition, error) {
 			if name != "" {
 				return d, fmt.Errorf("drbddisk: given both the argument %q and resource = %q", name, v)
 			}
-			if name = v; name == "" {
+			name = v
+			if name == "" {
 				return d, errors.New(`drbddisk: resource = "" is empty`)
 			}
 		case "connect_wait":
@@ -252,7 +253,8 @@ func statuses(ctx context.Context, k *Kernel, d definition) ([]Status, error) {
 	names := d.names
 	if len(names) == 0 {
 		var err error
-		if names, err = k.Resources(ctx); err != nil {
+		names, err = k.Resources(ctx)
+		if err != nil {
 			up, err := k.activeConf(ctx)
 			if err != nil {
 				return nil, err

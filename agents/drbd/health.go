@@ -24,7 +24,8 @@ func (s *Status) health() (agents.Outcome, string) {
 		}
 	}
 	good, reachable := s.upToDatePeer()
-	state, complaints := agents.Running, []string(nil)
+	state := agents.Running
+	complaints := []string(nil)
 	complain := func(format string, args ...any) {
 		state = agents.Soft
 		complaints = append(complaints, fmt.Sprintf(format, args...))

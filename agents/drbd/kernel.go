@@ -145,7 +145,8 @@ func (k *Kernel) Status(ctx context.Context, names ...string) ([]Status, error) 
 		return nil, err
 	}
 	if len(names) == 0 {
-		if names, err = k.Resources(ctx); err != nil {
+		names, err = k.Resources(ctx)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -173,7 +174,8 @@ func (k *Kernel) statusV8(ctx context.Context, version string, devices []device,
 	for _, name := range names {
 		minors, ok := conf.minors(name, host)
 		if !ok {
-			if minors, err = k.minors(ctx, name); err != nil {
+			minors, err = k.minors(ctx, name)
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -141,7 +141,8 @@ func (a *Agent) promote(ctx context.Context, k *Kernel, s Status, connect time.D
 				}
 			} else {
 				last = "drbdadm primary succeeded, but it is not Primary"
-				if now, err = k.Status(ctx, s.Resource); err == nil && now[0].Primary() {
+				now, err = k.Status(ctx, s.Resource)
+				if err == nil && now[0].Primary() {
 					return nil
 				}
 			}

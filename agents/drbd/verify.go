@@ -26,7 +26,11 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 		return []string{"drbddisk: " + err.Error()}
 	}
 	var v verifier
-	v.kernel, v.conf, v.cluster, v.group, v.resource = &k, conf, c, g, g.Resources[i]
+	v.kernel = &k
+	v.conf = conf
+	v.cluster = c
+	v.group = g
+	v.resource = g.Resources[i]
 	v.version, _, _ = k.version()
 	first := slices.IndexFunc(g.Resources, func(r config.Resource) bool { return r.Agent == "drbddisk" }) == i
 	v.resources()
@@ -188,7 +192,8 @@ func (v *verifier) address(r *ConfResource, h *ConfHost, node *config.Node) {
 				if err != nil {
 					continue
 				}
-				if own = own.Unmap(); own == a && n.Name != node.Name {
+				own = own.Unmap()
+				if own == a && n.Name != node.Name {
 					v.warn("%s: resource %s has address %s for %s, but that is an address of node %s", at(h.File, h.Line), r.Name, a, node.Name, n.Name)
 				}
 				bits := 24
@@ -209,7 +214,8 @@ func (v *verifier) address(r *ConfResource, h *ConfHost, node *config.Node) {
 
 // filesystems checks that the group promotes the DRBD devices it mounts.
 func (v *verifier) filesystems(first int) {
-	own, all := map[string]bool{}, map[string]string{}
+	own := map[string]bool{}
+	all := map[string]string{}
 	for _, r := range v.conf.Resources {
 		for _, h := range r.Hosts {
 			for _, d := range h.Devices {
@@ -266,7 +272,9 @@ func (v *verifier) policies(r *ConfResource) {
 	if old, s, ok := r.option("handlers", "outdate-peer"); ok {
 		v.warn(`%s: handler outdate-peer is called fence-peer since DRBD 8.3: write fence-peer "/usr/bin/haven drbd fence-peer"`, s.at())
 		if !has {
-			handler, hs, has = old, s, true
+			handler = old
+			hs = s
+			has = true
 		}
 	}
 	switch {

@@ -87,7 +87,8 @@ func (a *Agent) read(group string, r config.Resource) (definition, error) {
 	case d.run.Path == "":
 		return definition{}, errors.New("exec: no command; write exec::/path/of/program::argument or params = { command = \"…\" }")
 	}
-	d.run.User, d.run.Dir = r.Params["user"], r.Params["directory"]
+	d.run.User = r.Params["user"]
+	d.run.Dir = r.Params["directory"]
 	return d, nil
 }
 
@@ -113,7 +114,8 @@ func (d *definition) set(name, v string) (err error) {
 		if name == "stop_wait" {
 			to = &d.endWait
 		}
-		if *to, err = time.ParseDuration(v); err == nil && *to < 0 {
+		*to, err = time.ParseDuration(v)
+		if err == nil && *to < 0 {
 			err = errors.New("must not be negative")
 		}
 	default:
@@ -236,7 +238,8 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		s.Log = info.Size()
 	}
 	began := time.Now()
-	if s.PID, err = c.Runner.Spawn(ctx, run); err != nil {
+	s.PID, err = c.Runner.Spawn(ctx, run)
+	if err != nil {
 		return agents.Fail("start: %w", err)
 	}
 	p, err := process.Read(s.PID)

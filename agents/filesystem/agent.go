@@ -77,7 +77,8 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 	case d.exclusive():
 		m.Claims = []string{d.device, d.directory}
 	default: // network and cluster file systems, bind mounts, tmpfs
-		m.Exclusive, m.Shareable = false, true
+		m.Exclusive = false
+		m.Shareable = true
 	}
 	return m
 }
@@ -140,7 +141,8 @@ func (a *Agent) Lacks(ctx context.Context, c *agents.Call) string {
 	if why := a.awaits(ctx, d); why != "" {
 		return why
 	}
-	device, named := d.device, filepath.IsAbs(d.device)
+	device := d.device
+	named := filepath.IsAbs(d.device)
 	if !named {
 		device = "/dev/" + device // such as LABEL=…, which takes a program to resolve
 	}
@@ -194,7 +196,8 @@ func (a *Agent) fstabLine(d definition) string {
 		if len(f) < 3 || strings.HasPrefix(f[0], "#") || len(f) > 3 && has(f[3], "noauto") {
 			continue
 		}
-		device, directory := strings.ReplaceAll(unescape(f[0]), `"`, ""), filepath.Clean(unescape(f[1]))
+		device := strings.ReplaceAll(unescape(f[0]), `"`, "")
+		directory := filepath.Clean(unescape(f[1]))
 		if directory == d.directory || d.kind == storage && device == d.device {
 			return strings.TrimSpace(line)
 		}

@@ -104,7 +104,8 @@ func (d *definition) server(c *agents.Call) string {
 		port = "2049"
 	case strings.HasPrefix(d.device, "//") && slices.Contains([]string{"", "cifs", "smb3"}, d.fstype):
 		host, _, _ = strings.Cut(d.device[2:], "/")
-		host, port = cmp.Or(options["ip"], options["addr"], host), "445"
+		host = cmp.Or(options["ip"], options["addr"], host)
+		port = "445"
 	default:
 		return ""
 	}

@@ -100,7 +100,8 @@ func (d *definition) set(name, v string) (err error) {
 	switch name {
 	case "device", "directory", "fstype", "options":
 	case "fsck":
-		if d.fsck = v; !slices.Contains([]string{"auto", "force", "no"}, v) {
+		d.fsck = v
+		if !slices.Contains([]string{"auto", "force", "no"}, v) {
 			err = errors.New("want auto, force or no")
 		}
 	case "check":
@@ -124,7 +125,8 @@ func (d *definition) set(name, v string) (err error) {
 			err = errors.New("want yes or no")
 		}
 	case "stop_wait":
-		if d.stopWait, err = time.ParseDuration(v); err == nil && d.stopWait < 0 {
+		d.stopWait, err = time.ParseDuration(v)
+		if err == nil && d.stopWait < 0 {
 			err = errors.New("must not be negative")
 		}
 	default:
@@ -135,14 +137,16 @@ func (d *definition) set(name, v string) (err error) {
 
 // validate validates device, directory, fstype and options.
 func (d *definition) validate(values map[string]string) error {
-	d.device, d.directory = values["device"], values["directory"]
+	d.device = values["device"]
+	d.directory = values["directory"]
 	if d.device == "" || d.directory == "" {
 		return errors.New(`no device or no directory; write Filesystem::/dev/drbd0::/srv::ext4 or params = { device = "…", directory = "…" }`)
 	}
 	if !filepath.IsAbs(d.directory) || strings.ContainsRune(d.directory, 0) {
 		return fmt.Errorf("directory %q: want an absolute path", d.directory)
 	}
-	if d.directory = filepath.Clean(d.directory); d.directory == "/" {
+	d.directory = filepath.Clean(d.directory)
+	if d.directory == "/" {
 		return errors.New("directory /: the root cannot be a resource")
 	}
 	d.fstype = values["fstype"]
@@ -154,7 +158,8 @@ func (d *definition) validate(values map[string]string) error {
 		return fmt.Errorf("fstype %q looks like options; an empty word between :: is dropped: write auto::%s", d.fstype, d.fstype)
 	}
 	for o := range strings.SplitSeq(values["options"], ",") {
-		if o = strings.TrimSpace(o); o != "" {
+		o = strings.TrimSpace(o)
+		if o != "" {
 			d.options = append(d.options, o)
 		}
 	}
@@ -173,10 +178,12 @@ func (d *definition) validate(values map[string]string) error {
 func (d *definition) classify() error {
 	if slices.Contains(d.options, "bind") || slices.Contains(d.options, "rbind") || d.fstype == "bind" {
 		d.kind = bind
-		if d.fstype = ""; !filepath.IsAbs(d.device) {
+		d.fstype = ""
+		if !filepath.IsAbs(d.device) {
 			return fmt.Errorf("device %q: want the absolute path of the directory to bind", d.device)
 		}
-		if d.device = filepath.Clean(d.device); d.device == d.directory {
+		d.device = filepath.Clean(d.device)
+		if d.device == d.directory {
 			return fmt.Errorf("%s bound to itself", d.device)
 		}
 		if !slices.Contains(d.options, "rbind") && !slices.Contains(d.options, "bind") {
@@ -217,7 +224,8 @@ func (d *definition) normalizeDevice() error {
 	tag, value, tagged := strings.Cut(d.device, "=")
 	switch {
 	case slices.Contains(tags, tag) && tagged:
-		if value = strings.Trim(value, `"`); value == "" {
+		value = strings.Trim(value, `"`)
+		if value == "" {
 			return fmt.Errorf("device %q: no value after %s=", d.device, tag)
 		}
 		d.device = tag + "=" + value

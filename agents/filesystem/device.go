@@ -70,7 +70,8 @@ func (a *Agent) locate(ctx context.Context, c *agents.Call, d definition, here t
 	path := d.device
 	if tag, value, ok := strings.Cut(path, "="); ok && slices.Contains(tags, tag) {
 		var err error
-		if path, err = a.byTag(ctx, c, tag, value); errors.Is(err, errNoDevice) {
+		path, err = a.byTag(ctx, c, tag, value)
+		if errors.Is(err, errNoDevice) {
 			return device{missing: err}, nil
 		} else if err != nil {
 			return device{}, err

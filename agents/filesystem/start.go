@@ -112,7 +112,8 @@ func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x devic
 		a.recordMountID(c, d.mountID)
 	}
 	if !x.block && filepath.IsAbs(x.path) && d.kind == storage {
-		if x, err = a.image(x.path); err != nil { // it has a loop device now
+		x, err = a.image(x.path)
+		if err != nil { // it has a loop device now
 			return agents.Fail("start: %w", err)
 		}
 	}

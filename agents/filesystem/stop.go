@@ -80,7 +80,8 @@ func (s *stopper) findMounts() (jobs []job, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s.left, s.places = nil, nil
+	s.left = nil
+	s.places = nil
 	for _, v := range s.views {
 		var roots []mount
 		for _, m := range v.mounts {
@@ -132,7 +133,8 @@ func (s *stopper) unmount(ctx context.Context) (done bool, err error) {
 				if tried[up] {
 					break
 				}
-				tried[up], up = true, j.view.mounts[k].parent
+				tried[up] = true
+				up = j.view.mounts[k].parent
 			}
 			if ctx.Err() != nil {
 				return false, err
@@ -201,7 +203,8 @@ func (s *stopper) signalHolders(ctx context.Context, wait time.Duration) error {
 		}
 	}
 	for _, m := range s.left {
-		find.ids[m.id], find.near[m.dev] = true, true
+		find.ids[m.id] = true
+		find.near[m.dev] = true
 		find.points = append(find.points, m.point)
 	}
 	if s.def.kind == storage {
@@ -210,12 +213,15 @@ func (s *stopper) signalHolders(ctx context.Context, wait time.Duration) error {
 		}
 	}
 	var err error
-	if s.holders, err = find.holders(); err != nil {
+	s.holders, err = find.holders()
+	if err != nil {
 		return err
 	}
-	until, sig := s.since.Add(s.def.stopWait), syscall.SIGTERM
+	until := s.since.Add(s.def.stopWait)
+	sig := syscall.SIGTERM
 	if !time.Now().Before(until) {
-		until, sig = time.Now().Add(max(wait, 200*time.Millisecond)), syscall.SIGKILL
+		until = time.Now().Add(max(wait, 200*time.Millisecond))
+		sig = syscall.SIGKILL
 	}
 	var pressed []process.ID
 	for _, h := range s.holders {

@@ -62,7 +62,8 @@ func (a *Agent) Path(r config.Resource) (string, error) { return ldirectord.Find
 
 // Expected returns the first path that is searched for the resource's file.
 func (a *Agent) Expected(r config.Resource) string {
-	name, dir := cmp.Or(File(r), ldirectord.DefaultName), cmp.Or(a.Dir, ldirectord.Dir)
+	name := cmp.Or(File(r), ldirectord.DefaultName)
+	dir := cmp.Or(a.Dir, ldirectord.Dir)
 	if filepath.IsAbs(name) {
 		return name
 	}

@@ -83,7 +83,8 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 
 func (a *Agent) change(ctx context.Context, c *agents.Call, mark func(context.Context, *agents.Call) agents.Report,
 	goal agents.Outcome, verb string) agents.Report {
-	before, report := a.Monitor(ctx, c), mark(ctx, c)
+	before := a.Monitor(ctx, c)
+	report := mark(ctx, c)
 	if before.Outcome == goal || report.Outcome != goal || c.Adopt {
 		return report
 	}
@@ -99,7 +100,8 @@ func (a *Agent) change(ctx context.Context, c *agents.Call, mark func(context.Co
 // Monitor reports whether the resource has been started.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	plain := *c
-	plain.Resource.Args, plain.Resource.Params = nil, nil
+	plain.Resource.Args = nil
+	plain.Resource.Params = nil
 	return a.Dummy.Monitor(ctx, &plain)
 }
 

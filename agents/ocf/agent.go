@@ -59,7 +59,9 @@ func (a *Agent) Metadata(config.Resource) agents.Metadata {
 		}
 	}
 	if a.wrapped != nil {
-		m.Name, m.Usage, m.Params = a.Type, a.Type+a.wrapped.usage, nil
+		m.Name = a.Type
+		m.Usage = a.Type + a.wrapped.usage
+		m.Params = nil
 		m.Summary += " (as heartbeat's script of that name called " + a.name() + ")"
 	}
 	return m
@@ -248,7 +250,8 @@ func (a *Agent) warnings(r config.Resource) []string {
 	case a.wrapped != nil:
 		return nil
 	}
-	now, suggested := a.timing(), withHints(m.hints())
+	now := a.timing()
+	suggested := withHints(m.hints())
 	for _, t := range []struct {
 		name                 string
 		written, use, wanted time.Duration
@@ -276,7 +279,8 @@ func instance(c *agents.Call) string {
 			return '-'
 		}, s)
 	}
-	group, name := clean(c.Group), clean(c.Resource.Name)
+	group := clean(c.Group)
+	name := clean(c.Resource.Name)
 	id := name + "_" + group // resource first: some agents truncate it
 	if group == c.Group && name == c.Resource.Name {
 		return id
@@ -390,8 +394,10 @@ func (a *Agent) run(ctx context.Context, c *agents.Call, action string) (code, s
 		return generic, exitReason, err
 	}
 	result, what := code(out.Exit), ""
-	if what = result.String(); what == "" {
-		result, what = generic, "not an OCF exit code, treated as failed"
+	what = result.String()
+	if what == "" {
+		result = generic
+		what = "not an OCF exit code, treated as failed"
 	}
 	text := fmt.Sprintf("%s %s: exit code %d (%s)", a.name(), action, out.Exit, what)
 	if exitReason != "" {

@@ -164,7 +164,8 @@ func (t *Tree) Metadata(ctx context.Context, provider, kind string) (*Metadata, 
 	limited, cancel := context.WithTimeoutCause(ctx, metadataTime, fmt.Errorf("no answer within %s", metadataTime))
 	defer cancel()
 	d := &cachedMetadata{modified: info.ModTime(), size: info.Size()}
-	if d.metadata, d.err = t.describe(limited, path); d.err != nil {
+	d.metadata, d.err = t.describe(limited, path)
+	if d.err != nil {
 		d.err = fmt.Errorf("ask %s for its meta-data: %w", path, d.err)
 		switch {
 		case ctx.Err() != nil:

@@ -36,7 +36,9 @@ func Addresses(r config.Resource) ([]netip.Addr, error) {
 		if err != nil && i+1 < len(words) && len(r.Args) > 0 {
 			// Splitting the line into arguments has also split an IPv6 address at its "::".
 			if whole, err2 := realserver.ParseAddress(words[i] + "::" + words[i+1]); err2 == nil {
-				a, err, i = whole, nil, i+1
+				a = whole
+				err = nil
+				i = i + 1
 			}
 		}
 		if err != nil {
@@ -45,7 +47,8 @@ func Addresses(r config.Resource) ([]netip.Addr, error) {
 		if slices.Contains(addrs, a) {
 			return nil, fmt.Errorf("realserver: %s is given twice", a)
 		}
-		if addrs = append(addrs, a); len(addrs) > maxAddresses {
+		addrs = append(addrs, a)
+		if len(addrs) > maxAddresses {
 			return nil, fmt.Errorf("realserver: more than %d addresses", maxAddresses)
 		}
 	}

@@ -65,7 +65,8 @@ func (s *activeRoutes) release(v *network.View, c *agents.Call, h *activeRoute) 
 	}
 	s.setProblem(h, nil)
 	text := definition(&c.Resource)
-	if delete(s.byDefinition[text], c.Key()); len(s.byDefinition[text]) == 0 {
+	delete(s.byDefinition[text], c.Key())
+	if len(s.byDefinition[text]) == 0 {
 		delete(s.byDefinition, text)
 	}
 	return nil
@@ -75,7 +76,8 @@ func (s *activeRoutes) setProblem(h *activeRoute, err error) {
 	if h.problem != nil {
 		s.problems.Add(-1)
 	}
-	if h.problem = err; err != nil {
+	h.problem = err
+	if err != nil {
 		s.problems.Add(1)
 	}
 }
@@ -126,7 +128,8 @@ func (s *activeRoutes) keepOnly(v *network.View, h *activeRoute, keep []network.
 				return fmt.Errorf("remove the route to %s: %w", r.To, err)
 			}
 		}
-		if s.users[r]--; s.users[r] == 0 {
+		s.users[r]--
+		if s.users[r] == 0 {
 			delete(s.users, r)
 		}
 		h.routes = slices.Delete(h.routes, i, i+1)

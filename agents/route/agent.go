@@ -171,7 +171,8 @@ func (a *Agent) Arm(_ context.Context, resources []config.Resource, lifetime age
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for i := range resources {
-		if results[i].Err = errors.Join(err, old); results[i].Err != nil {
+		results[i].Err = errors.Join(err, old)
+		if results[i].Err != nil {
 			continue
 		}
 		for _, h := range a.byDefinition[definition(&resources[i])] {

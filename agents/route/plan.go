@@ -66,7 +66,8 @@ func spread(r network.Route, parts []netip.Prefix) (all []network.Route) {
 // inherit returns copies of the node's routes with r's source: of the one to r.To, and for a default route
 // also of the one to the source's subnet.
 func inherit(v *network.View, r network.Route) (all []network.Route, err error) {
-	ask, parts := r.To.Addr(), []netip.Prefix(nil)
+	ask := r.To.Addr()
+	parts := []netip.Prefix(nil)
 	switch {
 	case r.To.Bits() == 0 && ask.Is4():
 		ask, parts = reserved4, unicast4
@@ -77,13 +78,16 @@ func inherit(v *network.View, r network.Route) (all []network.Route, err error) 
 	}
 	if own := v.Covering(r.Source); len(own) > 0 && (parts != nil || own[0].Subnet() == r.To) {
 		subnet := r
-		subnet.To, subnet.Index = own[0].Subnet(), own[0].Index
-		if all = append(all, subnet); parts == nil {
+		subnet.To = own[0].Subnet()
+		subnet.Index = own[0].Index
+		all = append(all, subnet)
+		if parts == nil {
 			return all, nil
 		}
 	}
 	own, found, err := v.RouteTo(network.Flow{To: ask})
-	r.Via, r.Index = own.Via, own.Index
+	r.Via = own.Via
+	r.Index = own.Index
 	switch {
 	case err != nil:
 		return nil, err

@@ -81,7 +81,8 @@ type reader struct {
 
 // read processes one line.
 func (r *reader) read(text string) {
-	begun, over := len(begins.FindAllString(text, -1)), len(ended.FindAllString(text, -1))
+	begun := len(begins.FindAllString(text, -1))
+	over := len(ended.FindAllString(text, -1))
 	for _, m := range included.FindAllStringSubmatch(text, -1) {
 		r.include(m[1], append(slices.Clone(r.open), text))
 	}
@@ -146,12 +147,16 @@ func (r *reader) include(word string, within []string) {
 
 // ends reports whether a line ends the script: TEST || exit, TEST && exit, if TEST; then exit.
 func (r *reader) ends(text string, next []string) (missing string, ends bool) {
-	wanted, test, then := true, "", ""
+	wanted := true
+	test := ""
+	then := ""
 	if branch, ok := strings.CutPrefix(text, "if "); ok {
 		test, then, _ = strings.Cut(branch, ";")
 		then = strings.TrimPrefix(strings.TrimSpace(then), "then")
 	} else if before, after, ok := strings.Cut(text, "||"); ok {
-		wanted, test, then = false, before, after
+		wanted = false
+		test = before
+		then = after
 	} else if i := strings.LastIndex(text, "&&"); i > 0 {
 		test, then = text[:i], text[i+2:]
 	}
@@ -210,7 +215,8 @@ func evaluate(words []string) (missing string, yes, ok bool) {
 	switch {
 	case len(words) == 2 && len(words[0]) == 2 && strings.Contains("-d-e-f-r-s-x", words[0]) && strings.HasPrefix(words[1], "/"):
 		_, err := os.Stat(words[1])
-		if yes = err == nil; !yes {
+		yes = err == nil
+		if !yes {
 			missing = words[1]
 		}
 		ok = yes || os.IsNotExist(err)
@@ -228,7 +234,9 @@ func evaluate(words []string) (missing string, yes, ok bool) {
 //
 //nolint:gocyclo // one case for each kind of character
 func (r *reader) words(text string) (words []string, ok bool) {
-	word, begun, quote := "", false, byte(0)
+	word := ""
+	begun := false
+	quote := byte(0)
 	for i := 0; i < len(text); i++ {
 		c := text[i]
 		switch {
@@ -247,14 +255,17 @@ func (r *reader) words(text string) (words []string, ok bool) {
 			if !known || quote == 0 && strings.ContainsAny(value, " \t*?[") {
 				return nil, false
 			}
-			word, begun, i = word+value, begun || value != "", i+len(m[0])-1
+			word = word + value
+			begun = begun || value != ""
+			i = i + len(m[0]) - 1
 		case c == '`' || c == '\\' || quote == 0 && strings.IndexByte("*?[~;&|<>()", c) >= 0:
 			return nil, false
 		case quote == 0 && (c == ' ' || c == '\t' || c == '#' && !begun):
 			if begun {
 				words = append(words, word)
 			}
-			if word, begun = "", false; c == '#' {
+			word, begun = "", false
+			if c == '#' {
 				return words, true
 			}
 		default:

@@ -51,7 +51,9 @@ func (a *Agent) Metadata(config.Resource) agents.Metadata {
 		Exclusive: agents.IsStorage(name),
 	}
 	if a.Kind == agents.LSB {
-		m.Summary, m.Usage, m.Params = "LSB init script "+a.Path, name, nil
+		m.Summary = "LSB init script " + a.Path
+		m.Usage = name
+		m.Params = nil
 	}
 	return m
 }

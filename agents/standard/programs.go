@@ -45,7 +45,8 @@ func checkWarnings(l *config.Loaded, node string) config.Problems {
 		key := "command"
 		_, why := process.WhyNotRunnableAs(s.Command[0], cmp.Or(s.User, "nobody"))
 		if why == "" && unknown(s.User) {
-			key, why = "user", "there is no user "+s.User+" on this node"
+			key = "user"
+			why = "there is no user " + s.User + " on this node"
 		}
 		if why != "" {
 			warnings = append(warnings, config.Problem{Place: l.At("checks", s.Name, key), What: fmt.Sprintf("check %q will fail: %s", s.Name, why),

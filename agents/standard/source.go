@@ -78,10 +78,12 @@ func (s Source) Read() (*Reading, error) {
 	}
 	r.Warnings = slices.Concat(r.Warnings, hookWarnings(r.Loaded, r.Node), checkWarnings(r.Loaded, r.Node))
 	wrong, doubtful := config.DefaultRequires(&r.Loaded.Cluster, r.Loaded.At)
-	mistakes, r.Warnings = append(mistakes, wrong...), append(r.Warnings, doubtful...)
+	mistakes = append(mistakes, wrong...)
+	r.Warnings = append(r.Warnings, doubtful...)
 	if s.Check != nil {
 		wrong, doubtful = s.Check(&r.Loaded.Cluster, r.Loaded.At)
-		mistakes, r.Warnings = append(mistakes, wrong...), append(r.Warnings, doubtful...)
+		mistakes = append(mistakes, wrong...)
+		r.Warnings = append(r.Warnings, doubtful...)
 	}
 	return &r, mistakes.Err()
 }
@@ -107,9 +109,11 @@ func candidates(host string) []string {
 
 // name determines this machine's node name.
 func (s Source) name(r *Reading) {
-	r.host, r.from = s.Node, ""
+	r.host = s.Node
+	r.from = ""
 	if r.host == "" {
-		r.host, r.from = r.Loaded.Node, "nodeinfo"
+		r.host = r.Loaded.Node
+		r.from = "nodeinfo"
 	}
 	if r.host == "" {
 		r.host, _ = os.Hostname() // empty on error, which matches no node

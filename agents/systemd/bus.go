@@ -209,7 +209,8 @@ func (c *connection) PeekMain(ctx context.Context, unit string) (state, error) {
 	// The state comes last: a service that has just died must not look active without a process.
 	s, err := c.Peek(ctx, unit)
 	service := read(properties)
-	s.Type, s.Main = service.Type, service.Main
+	s.Type = service.Type
+	s.Main = service.Main
 	if s.up() && s.Main == 0 && s.Type != "oneshot" { // it may have started between the reads
 		return c.Inspect(ctx, unit)
 	}

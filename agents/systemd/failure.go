@@ -61,7 +61,8 @@ func (a *Agent) journal(ctx context.Context, runner process.Runner, since time.T
 	// Prefer the unit's own output to systemd's messages about it.
 	matches := [][]string{{"_SYSTEMD_UNIT=" + a.unit}, {"_PID=1", "UNIT=" + a.unit}}
 	if since.IsZero() {
-		since, matches = time.Now().Add(-time.Minute), matches[:1]
+		since = time.Now().Add(-time.Minute)
+		matches = matches[:1]
 	}
 	for _, match := range matches {
 		out, err := runner.Run(ctx, process.Command{

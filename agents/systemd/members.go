@@ -61,7 +61,8 @@ func (t *session) members(ctx context.Context, s state, c *agents.Call) ([]membe
 			}
 			others := slices.ContainsFunc(m.StartedBy, func(by string) bool { return !slices.Contains(seen, by) })
 			if (sure || m.Unneeded && !others) && (m.Load == "loaded" || !m.down()) { // masking is how one leaves a member out
-				all, seen = append(all, member{m, max(r, of.role)}), append(seen, name)
+				all = append(all, member{m, max(r, of.role)})
+				seen = append(seen, name)
 			}
 		}
 	}
@@ -70,7 +71,8 @@ func (t *session) members(ctx context.Context, s state, c *agents.Call) ([]membe
 
 // family returns the state of a unit, as query does, and its members.
 func (t *session) family(ctx context.Context, unit string, c *agents.Call) (s state, members []member, err error) {
-	if s, err = t.query(ctx, unit); err == nil {
+	s, err = t.query(ctx, unit)
+	if err == nil {
 		members, err = t.members(ctx, s, c)
 	}
 	return s, members, err
@@ -188,7 +190,8 @@ func (a *Agent) stopAll(ctx context.Context, c *agents.Call, s state, members []
 	patient, cancel := context.WithTimeout(ctx, gentle)
 	defer cancel()
 	until, _ := patient.Deadline()
-	reports, done := make([]agents.Report, len(all)), make([]chan struct{}, len(all))
+	reports := make([]agents.Report, len(all))
+	done := make([]chan struct{}, len(all))
 	for i := range done {
 		done[i] = make(chan struct{})
 	}

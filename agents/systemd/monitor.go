@@ -117,7 +117,8 @@ func (a *Agent) wait(ctx context.Context) error {
 		}
 		// systemd notices the exit a moment later, and may have a new main process.
 		main := s.Main
-		if s, err = a.poll(ctx, func(s state) bool { return s.Main != main || !s.up() }); err != nil || !s.up() {
+		s, err = a.poll(ctx, func(s state) bool { return s.Main != main || !s.up() })
+		if err != nil || !s.up() {
 			return err
 		}
 	}

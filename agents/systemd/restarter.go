@@ -130,7 +130,8 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 		_ = rs.Wait(limited, nil)
 		return 0
 	case !s.down(): // systemd is starting or stopping it
-		rs.up, rs.due = time.Time{}, time.Time{}
+		rs.up = time.Time{}
+		rs.due = time.Time{}
 		return checkStopped
 	case rs.due.IsZero():
 		rs.up, rs.due = time.Time{}, now.Add(rs.pause)

@@ -100,7 +100,8 @@ func (s *Service) Start(ctx context.Context, env ...string) error {
 		if err := s.setEnvironment(nil); err != nil {
 			return err
 		}
-		if now, err = t.inspect(ctx, a.unit); err == nil && !now.up() {
+		now, err = t.inspect(ctx, a.unit)
+		if err == nil && !now.up() {
 			err = fmt.Errorf("start %s: %s%s; see journalctl -u %[1]s", a.unit, a.whyNotRunning(now, result), a.failureDetail(ctx, nil, now, time.Time{}))
 		}
 		return err
@@ -186,7 +187,8 @@ func (s *Service) Processes(ctx context.Context) (p Processes, err error) {
 		now, err := t.inspect(ctx, s.agent.unit)
 		p.Starting = now.Active == "activating" || now.Active == "inactive" && now.Job != 0
 		if main, err := process.Read(now.Main); now.Main != 0 && (process.IsShortage(err) || err == nil && !main.Ended()) {
-			if p.Main, p.Any = now.Main, now.Main; now.up() && err == nil {
+			p.Main, p.Any = now.Main, now.Main
+			if now.up() && err == nil {
 				s.main.Store(&main.ID)
 			}
 		} else {

@@ -190,7 +190,8 @@ func (t *session) until(ctx context.Context, query func(context.Context, string)
 		if err != nil {
 			return s, err
 		}
-		if s = next; wanted(s) {
+		s = next
+		if wanted(s) {
 			return s, nil
 		}
 		if process.Pause(ctx, wait) != nil {

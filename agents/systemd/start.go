@@ -76,7 +76,8 @@ func (a *Agent) launch(ctx context.Context, t *session, unit string) (s state, r
 	if err != nil && !errors.Is(err, errGone) {
 		return s, result, err
 	}
-	if s, err = t.peekMain(ctx, unit); err == nil && !s.up() {
+	s, err = t.peekMain(ctx, unit)
+	if err == nil && !s.up() {
 		s, err = t.inspect(ctx, unit) // for the reason
 	}
 	if err == nil && s.up() && lacksReadiness(s) {

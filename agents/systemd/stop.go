@@ -25,14 +25,16 @@ func (a *Agent) halt(ctx context.Context, t *session, unit string, gentle time.D
 	}
 	over := func(s state) bool { return s.down() || s.up() && s.Job == 0 }
 	if err == nil || errors.Is(err, errGone) {
-		if s, err = t.until(limited, t.peek, unit, over); err == nil {
+		s, err = t.until(limited, t.peek, unit, over)
+		if err == nil {
 			if !s.down() {
 				s, err = t.inspect(ctx, unit)
 			}
 			return s, result, false, err
 		}
 	}
-	if s, err = t.inspect(ctx, unit); err != nil || s.down() || !s.Kills || !strings.HasSuffix(unit, ".service") {
+	s, err = t.inspect(ctx, unit)
+	if err != nil || s.down() || !s.Kills || !strings.HasSuffix(unit, ".service") {
 		if err == nil {
 			s, _ = t.until(ctx, t.inspect, unit, over)
 		}

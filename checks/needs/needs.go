@@ -113,7 +113,8 @@ func (r *runner) follow(c *config.Cluster) {
 	if c == r.config {
 		return
 	}
-	r.config, r.checks = c, nil
+	r.config = c
+	r.checks = nil
 	// Report everything again: the core may have ignored results of checks it did not know yet.
 	r.reported = map[string]cluster.Checked{}
 	var targets []checks.Target

@@ -49,10 +49,12 @@ func (p *replicaProbe) Probe(context.Context) checks.Result {
 // detaches every replica and restarts the old primary, changes no result.
 func (p *replicaProbe) judge(now time.Time) (ok bool, why string) {
 	d, x := p.server()
-	lag, since := time.Duration(x.Lag)*time.Millisecond, now.Sub(p.current)
+	lag := time.Duration(x.Lag) * time.Millisecond
+	since := now.Sub(p.current)
 	switch x.Role {
 	case replication.RolePrimary:
-		p.current, p.primary = now, p.node
+		p.current = now
+		p.primary = p.node
 		return true, "it is the primary"
 	case replication.RoleCopying, replication.RoleRewind:
 		return false, fmt.Sprintf("its server of %s is %s", p.group, x.Role)
@@ -66,7 +68,8 @@ func (p *replicaProbe) judge(now time.Time) (ok bool, why string) {
 	case x.Role == replication.RoleReplica && x.Connected && lag > p.behind:
 		return false, fmt.Sprintf("its replica of %s is more than %s behind", p.group, phrase.Duration(p.behind))
 	case x.Role == replication.RoleReplica && x.Connected:
-		p.current, p.primary = now.Add(-lag), d.Primary
+		p.current = now.Add(-lag)
+		p.primary = d.Primary
 		return true, "it follows the primary"
 	case since <= p.behind || since <= startTime && (d.Exposure == "" || d.Primary != p.primary): // or the primary changes
 		return true, "it has followed the primary until a moment ago"

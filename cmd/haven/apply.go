@@ -78,8 +78,10 @@ const codeChanged = 2
 func (c *cli) readFile(name string) (file, text string, err error) {
 	var b []byte
 	if name == "-" {
-		name, c.interactive = "standard input", false // stdin cannot also answer a prompt
-		if b, err = io.ReadAll(io.LimitReader(c.in, config.MaxFile+1)); err == nil && len(b) > config.MaxFile {
+		name = "standard input"
+		c.interactive = false // stdin cannot also answer a prompt
+		b, err = io.ReadAll(io.LimitReader(c.in, config.MaxFile+1))
+		if err == nil && len(b) > config.MaxFile {
 			err = fmt.Errorf("%s has more than %d bytes", name, config.MaxFile)
 		}
 	} else {
@@ -129,7 +131,8 @@ func (c *cli) apply(ctx context.Context, client *control.Client, a control.Apply
 		return false, err
 	}
 	if done.Code == cluster.CodeOK && !done.Unchanged {
-		if done.OrderResult = c.untilInForce(ctx, client, done, timeout); done.Code == cluster.CodeOK {
+		done.OrderResult = c.untilInForce(ctx, client, done, timeout)
+		if done.Code == cluster.CodeOK {
 			done.Lacks = c.lacks(ctx, client, done.Diff)
 		}
 		if done.Code == cluster.CodeOK && changesTiming(seen) {
@@ -270,7 +273,8 @@ func (c *cli) untilInForce(ctx context.Context, client *control.Client, a contro
 	end := func(code cluster.Code, format string, args ...any) cluster.OrderResult {
 		return r.Then(code, fmt.Sprintf(format, args...))
 	}
-	printed, waits := "", "no status received yet"
+	printed := ""
+	waits := "no status received yet"
 	for report, err := range client.Watch(ctx) {
 		switch {
 		case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):

@@ -42,7 +42,8 @@ func (c *cli) showCluster(cmd *cobra.Command, files string, made *changeover.Con
 	if c.site != nil {
 		site = c.site(&made.Cluster)
 	}
-	if site.Addresses, err = givenAddresses(cmd, &made.Cluster); err != nil {
+	site.Addresses, err = givenAddresses(cmd, &made.Cluster)
+	if err != nil {
 		return err
 	}
 	before, err := c.readOutput(&site)
@@ -52,7 +53,10 @@ func (c *cli) showCluster(cmd *cobra.Command, files string, made *changeover.Con
 	made.Complete(cmd.Context(), site)
 	verifyConversion(made, before, site.Node != "")
 	made.GuardPasswords()
-	v.Text, v.Warnings, v.Lost, v.Plan = made.Text(), made.Warnings, made.Lost, made.Plan
+	v.Text = made.Text()
+	v.Warnings = made.Warnings
+	v.Lost = made.Lost
+	v.Plan = made.Plan
 	return c.showConversion(v)
 }
 
@@ -102,7 +106,8 @@ func (c *cli) readOutput(site *changeover.Site) (string, error) {
 	if !strings.Contains(string(text), "[nodes") {
 		return "", nil
 	}
-	if site.Existing, err = config.Parse(site.File, text); err != nil {
+	site.Existing, err = config.Parse(site.File, text)
+	if err != nil {
 		return "", fail(cluster.CodeBadConfig, "nothing is appended to %s, which has mistakes:\n%v", site.File, err)
 	}
 	return string(text), nil

@@ -76,7 +76,9 @@ func (c *cli) printNeeds(s cluster.Status, check string) {
 func (c *cli) printChecks(s cluster.Status, checks []cluster.CheckStatus) {
 	rows := [][]string{{"CHECK", "NODE", "STATE", "SINCE", "MESSAGE"}}
 	for _, x := range checks {
-		state, since, words := string(x.State), "-", x.Reason
+		state := string(x.State)
+		since := "-"
+		words := x.Reason
 		switch x.State {
 		case cluster.CheckFailed:
 			state = "FAILED"

@@ -54,8 +54,10 @@ Exit codes: 0 valid (possibly with warnings), 66 file not found, 78 it has mista
 			if err != nil && !errors.As(err, &v.Mistakes) {
 				return err
 			}
-			if v.Good = err == nil; v.Good {
-				v.Files, v.Digest = loaded.Source.Files, loaded.Digest
+			v.Good = err == nil
+			if v.Good {
+				v.Files = loaded.Source.Files
+				v.Digest = loaded.Digest
 				v.Takeover = config.TakeoverTimes(&loaded.Cluster)
 			}
 			if c.json {
@@ -217,7 +219,9 @@ node's daemon reads. Exit codes as for diff(1): 0 equal, 1 different; others are
 				if err != nil {
 					return err
 				}
-				if d.File, file = s.path(), &loaded.Cluster; loaded.Digest == configuration.Digest {
+				d.File = s.path()
+				file = &loaded.Cluster
+				if loaded.Digest == configuration.Digest {
 					file = &configuration.InForce // includes the defaults filled in when it was applied
 				}
 			}

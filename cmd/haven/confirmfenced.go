@@ -65,7 +65,8 @@ func (c *cli) confirmFenced(ctx context.Context, w *waitFlags, f *confirmFlags, 
 			return err
 		}
 		if len(r.Missing) == 0 {
-			if c.printResult(orders[0], r); r.Code != cluster.CodeOK {
+			c.printResult(orders[0], r)
+			if r.Code != cluster.CodeOK {
 				return exit(r.Code)
 			}
 			report.Lost = nil

@@ -95,12 +95,14 @@ Exit codes: 0 done, 66 file not found, 78 they have mistakes.`,
 			for _, arg := range args {
 				node, path, named := strings.Cut(arg, "=")
 				if !named {
-					node, path = strings.TrimSuffix(filepath.Base(arg), ".conf"), arg
+					node = strings.TrimSuffix(filepath.Base(arg), ".conf")
+					path = arg
 				}
 				if host, err := os.Hostname(); err == nil && !named && node == "keepalived" {
 					node, _, _ = strings.Cut(host, ".")
 				}
-				sources, paths = append(sources, keepalived.Source{Node: node, Path: path}), append(paths, path)
+				sources = append(sources, keepalived.Source{Node: node, Path: path})
+				paths = append(paths, path)
 			}
 			made, err := keepalived.Load(sources)
 			return c.showCluster(cmd, strings.Join(paths, ", "), made, err)
@@ -176,8 +178,11 @@ Exit codes: 0 done, 66 file not found, 78 it has mistakes.`,
 				return unreadable(err)
 			default:
 				made := f.Convert()
-				v.Text, v.Words, v.Warnings, v.Lost = config.FormatFragment(&config.Cluster{Directors: made.Directors,
-					Alerts: made.Alerts}), made.Words, f.Warnings, made.Lost
+				v.Text = config.FormatFragment(&config.Cluster{Directors: made.Directors,
+					Alerts: made.Alerts})
+				v.Words = made.Words
+				v.Warnings = f.Warnings
+				v.Lost = made.Lost
 				if slices.ContainsFunc(made.Directors, hasPassword) {
 					v.Warnings = append(v.Warnings, config.Problem{
 						Place: config.Place{File: args[0]},

@@ -8,6 +8,8 @@ func (c *cli) databaseCommand() *cobra.Command {
 		Short: "Show and set up replicated databases",
 	}, c.databaseStatusCommand(), c.databasePrepareCommand(), c.databaseCopyCommand())
 	// Without a verb it is status.
-	cmd.Args, cmd.RunE, cmd.FParseErrWhitelist.UnknownFlags = between(0, 1, "which group?"), c.databaseStatus, false
+	cmd.Args = between(0, 1, "which group?")
+	cmd.RunE = c.databaseStatus
+	cmd.FParseErrWhitelist.UnknownFlags = false
 	return cmd
 }

@@ -74,7 +74,8 @@ func (c *cli) localDatabase(ctx context.Context, client *control.Client, args []
 		if err != nil {
 			return db, err
 		}
-		db.cluster, node = &configuration.InForce, report.Status.Node
+		db.cluster = &configuration.InForce
+		node = report.Status.Node
 		db.inForce = len(databaseGroups(db.cluster, node, args)) > 0
 	}
 	if !db.inForce {
@@ -82,7 +83,8 @@ func (c *cli) localDatabase(ctx context.Context, client *control.Client, args []
 		if err != nil {
 			return db, fail(cluster.CodeError, "no such database is in force, and %s cannot be used: %v", c.instance.Config(), err)
 		}
-		db.cluster, node = &r.Loaded.Cluster, r.Node
+		db.cluster = &r.Loaded.Cluster
+		node = r.Node
 	}
 	switch groups := databaseGroups(db.cluster, node, args); len(groups) {
 	case 0:
@@ -143,7 +145,8 @@ func (c *cli) restartServer(ctx context.Context, client *control.Client, db loca
 	c.printf("restarting %s\n", unit)
 	answer := control.DatabaseAnswer{Unmanaged: true}
 	if db.inForce {
-		if answer, err = client.Database(ctx, db.group.Name, control.DatabaseRestart); err != nil {
+		answer, err = client.Database(ctx, db.group.Name, control.DatabaseRestart)
+		if err != nil {
 			return err
 		}
 	}
@@ -177,7 +180,8 @@ The copy goes on if this command or havend ends, and begins again after a reboot
 again to see its progress.`,
 		Args: between(0, 1, "which group?"), ValidArgsFunction: c.completeGroups(false),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx, client := cmd.Context(), c.client()
+			ctx := cmd.Context()
+			client := c.client()
 			defer client.Close()
 			db, err := c.localDatabase(ctx, client, args)
 			if err != nil {
@@ -210,7 +214,8 @@ func (c *cli) beginCopy(ctx context.Context, client *control.Client, db localSer
 		if err != nil {
 			return err
 		}
-		if primary = runningPrimary(report.Status, db.group.Name); primary == db.agent.Node {
+		primary = runningPrimary(report.Status, db.group.Name)
+		if primary == db.agent.Node {
 			return fail(cluster.CodeUnsafe, "%s has the primary, whose data the others copy: run this on another node", primary)
 		}
 		if primary == "" && process.Pause(waiting, copyEvery) != nil {

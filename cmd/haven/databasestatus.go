@@ -84,11 +84,13 @@ func (t *statusText) database(d health.Database) {
 	t.line("        %s: %s", d.Kind(), d.Risk())
 	var servers []string
 	for _, x := range d.Servers {
-		text, notes := x.Node+" "+x.RoleText(), []string{x.Sync}
+		text := x.Node + " " + x.RoleText()
+		notes := []string{x.Sync}
 		if len(x.KeptAside) > 0 {
 			notes = append(notes, "data kept aside")
 		}
-		if notes = slices.DeleteFunc(notes, func(s string) bool { return s == "" }); len(notes) > 0 {
+		notes = slices.DeleteFunc(notes, func(s string) bool { return s == "" })
+		if len(notes) > 0 {
 			text += " (" + strings.Join(notes, ", ") + ")"
 		}
 		servers = append(servers, text)

@@ -78,7 +78,9 @@ func (c *cli) diagnoseLocally(ctx context.Context, files bool) (control.Diagnosi
 	s := source{file: c.instance.Config(), agents: true}
 	r, err := s.read()
 	if r != nil {
-		m.Cluster, m.Node, m.Problems = &r.Loaded.Cluster, r.Node, r.Warnings
+		m.Cluster = &r.Loaded.Cluster
+		m.Node = r.Node
+		m.Problems = r.Warnings
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		m.AddProblem(err)

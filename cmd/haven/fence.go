@@ -89,7 +89,8 @@ func describeDevices(devices []config.FenceDevice) string {
 			levels[len(levels)-1] += " and " + name
 			continue
 		}
-		levels, last = append(levels, "by "+name), d.Level
+		levels = append(levels, "by "+name)
+		last = d.Level
 	}
 	return strings.Join(levels, ", or if that fails ")
 }

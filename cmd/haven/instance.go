@@ -35,7 +35,8 @@ func (c *cli) instanceFlags(root *cobra.Command) {
 }
 
 func (c *cli) use(i instance.Instance) {
-	if c.instance = i; c.socket == control.DefaultSocket {
+	c.instance = i
+	if c.socket == control.DefaultSocket {
 		c.socket = i.Socket()
 	}
 }

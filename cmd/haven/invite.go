@@ -46,7 +46,8 @@ func (c *cli) invite(ctx context.Context, made *joinResult, witness bool) error 
 	}
 	args, limits := i.Address, ""
 	if witness {
-		args, limits = "--witness "+args, witnessLimits
+		args = "--witness " + args
+		limits = witnessLimits
 	}
 	c.printf("on the next machine, before %s: haven join %s\ntoken: %s\n%s", time.UnixMilli(i.Until).In(c.zone).Format("15:04"), args, i.Token, limits)
 	return nil

@@ -158,9 +158,12 @@ func (c *cli) printService(d *status.Director, v status.Service) {
 		if r.Since > 0 {
 			since = c.clock(r.Since)
 		}
-		active, inactive, rate := "-", "-", "-"
+		active := "-"
+		inactive := "-"
+		rate := "-"
 		if r.InTable {
-			active, inactive = fmt.Sprint(r.Active), fmt.Sprint(r.Inactive)
+			active = fmt.Sprint(r.Active)
+			inactive = fmt.Sprint(r.Inactive)
 		}
 		if r.Traffic != nil {
 			rate = number(r.Traffic.PerSecond)

@@ -100,7 +100,8 @@ func (c *cli) sendServerOrders(ctx context.Context, client *control.Client, w *w
 			r.Text += scopeRemark(o, before)
 		}
 		if r.Code == cluster.CodeOK && w.wait {
-			if r, err = c.waitForServer(ctx, client, w, o, r); err != nil {
+			r, err = c.waitForServer(ctx, client, w, o, r)
+			if err != nil {
 				return err
 			}
 		}
@@ -239,7 +240,8 @@ func orderProgress(o cluster.Order, node string, found []serverInService) (text 
 	var still []string
 	for _, p := range found {
 		s := p.server
-		active, inactive = active+s.Active, inactive+s.Inactive
+		active = active + s.Active
+		inactive = inactive + s.Inactive
 		if name := p.String(); p.pending(o.Verb) && !slices.Contains(still, name) {
 			still = append(still, name)
 		}

@@ -70,7 +70,8 @@ func (c *cli) join(ctx context.Context, g *invitation.Guest, address string) (er
 	} else if p != nil {
 		return c.printMember(p, p.differsFromJoin(ctx, g, address))
 	}
-	if g.Name, err = os.Hostname(); err != nil {
+	g.Name, err = os.Hostname()
+	if err != nil {
 		return fail(cluster.CodeError, "%v", err)
 	}
 	g.Progress = func(format string, a ...any) {

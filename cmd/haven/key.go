@@ -100,7 +100,8 @@ FILE is replaced only if it is a witness's key file already. With - the key goes
 			if err != nil {
 				return fail(cluster.CodeError, "%v", err)
 			}
-			path, write := args[0], keys.Witness().Write
+			path := args[0]
+			write := keys.Witness().Write
 			if path == "-" {
 				c.printf("%s", keys.Witness().Text())
 				return nil

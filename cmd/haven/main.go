@@ -17,8 +17,10 @@ func main() {
 	c := &cli{in: os.Stdin, out: os.Stdout, err: os.Stderr, now: time.Now, zone: time.Local}
 	c.interactive = isTerminal(os.Stdin)
 	c.syslog = noteInSyslog
-	c.restart, c.wouldStart = c.restartDaemon, c.checkStart
-	c.machine, c.site = c.diagnoseLocally, localSite
+	c.restart = c.restartDaemon
+	c.wouldStart = c.checkStart
+	c.machine = c.diagnoseLocally
+	c.site = localSite
 	c.terminal = isTerminal(os.Stdout)
 	c.size = func() (int, int) { return terminalSize(os.Stdout) }
 	c.color = c.terminal && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"

@@ -64,7 +64,8 @@ func (c *cli) sendOrders(ctx context.Context, client *control.Client, w *waitFla
 		r := results[i]
 		if w.wait && r.Code == cluster.CodeOK && !r.Unchanged {
 			var err error
-			if r, err = client.Wait(ctx, o, r); err != nil {
+			r, err = client.Wait(ctx, o, r)
+			if err != nil {
 				return err
 			}
 			if r.Code == cluster.CodeTimeout {
@@ -236,7 +237,10 @@ func stoppedPinned(s cluster.Status, o cluster.Order) int {
 // withConsequences adds to r, the result of orders[which], what else the order does. After a wait, r tells most of that already.
 func withConsequences(r cluster.OrderResult, before cluster.Status, orders []cluster.Order, which int, waited bool) cluster.OrderResult {
 	o := orders[which]
-	add := func(text string) { r.Text, r.Bare = resultText(o, r)+text, false }
+	add := func(text string) {
+		r.Text = resultText(o, r) + text
+		r.Bare = false
+	}
 	if stopping := health.WouldStop(before, orders, which); !waited && len(stopping) > 0 && o.Undo() != "" {
 		add("; no other node can run " + strings.Join(stopping, ", ") + ": it stops; undo: " + health.Undo(o, r))
 	}

@@ -81,7 +81,8 @@ func (c *cli) printPlugin(h health.Verdict, data string) {
 func performanceData(r control.Report) string {
 	var b strings.Builder
 	add := func(label string, value, most int) {
-		if fmt.Fprintf(&b, " %s=%d;;;0", label, value); most > 0 {
+		fmt.Fprintf(&b, " %s=%d;;;0", label, value)
+		if most > 0 {
 			fmt.Fprintf(&b, ";%d", most)
 		}
 	}

@@ -30,7 +30,8 @@ A profile has names of functions and figures, and no keys or passwords.`,
 		Args:      between(1, 2, "which kind: "+strings.Join(control.ProfileKinds, ", ")+"?"),
 		ValidArgs: control.ProfileKinds,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			kind, path := args[0], "havend."+args[0]
+			kind := args[0]
+			path := "havend." + args[0]
 			if !slices.Contains(control.ProfileKinds, kind) {
 				return usage("there is no profile %q: expected one of %s", kind, strings.Join(control.ProfileKinds, ", "))
 			}

@@ -107,7 +107,8 @@ func (c *cli) collectFiles(ctx context.Context) ([]part, error) {
 	hide := c.redactor(ctx)
 	var parts []part
 	add := func(name, what, text string) {
-		if text = hide(text); strings.TrimSpace(text) != "" {
+		text = hide(text)
+		if strings.TrimSpace(text) != "" {
 			parts = append(parts, part{Name: name, What: what, Size: len(text), text: text})
 		}
 	}
@@ -138,7 +139,11 @@ func (c *cli) outputOf(ctx context.Context, args ...string) string {
 func (c *cli) capture(do func(*cli)) string {
 	var b bytes.Buffer
 	inner := *c
-	inner.out, inner.err, inner.terminal, inner.color, inner.json = &b, &b, false, false, false
+	inner.out = &b
+	inner.err = &b
+	inner.terminal = false
+	inner.color = false
+	inner.json = false
 	do(&inner)
 	return b.String()
 }

@@ -14,7 +14,8 @@ import (
 
 func (c *cli) resourceCommand() *cobra.Command {
 	status := c.statusCommand() // operators may expect it here too
-	status.Hidden, status.Aliases = true, []string{"list", "show"}
+	status.Hidden = true
+	status.Aliases = []string{"list", "show"}
 	return c.parentCommand(&cobra.Command{
 		Use:   "resource",
 		Short: "Start, stop and move groups of resources",
@@ -237,7 +238,8 @@ func locate(g cluster.GroupStatus, resource string) location {
 	}
 	for _, r := range g.Resources {
 		if r.Name == resource && g.State != cluster.GroupUnknown { // otherwise it may run on another node
-			if l.State = string(r.State); r.State == cluster.ResourceRunning {
+			l.State = string(r.State)
+			if r.State == cluster.ResourceRunning {
 				l.Node = r.Node
 			}
 		}

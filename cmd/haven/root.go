@@ -50,7 +50,8 @@ func flagError(err error) error {
 
 // shortcuts makes the noun optional for verbs that only groups or only nodes have: haven move web n2.
 func (c *cli) shortcuts(root *cobra.Command) {
-	groups, nodes := c.resourceCommand().Commands(), c.nodeCommand().Commands()
+	groups := c.resourceCommand().Commands()
+	nodes := c.nodeCommand().Commands()
 	for i, of := range [][]*cobra.Command{groups, nodes} {
 		for _, verb := range of {
 			known := func(x *cobra.Command) bool { return x.Name() == verb.Name() || x.HasAlias(verb.Name()) }

@@ -101,7 +101,8 @@ func (c *cli) watchStatus(ctx context.Context, client *control.Client, why bool,
 			}
 			return err
 		}
-		if report, err = only(report, words); err != nil {
+		report, err = only(report, words)
+		if err != nil {
 			return err
 		}
 		switch {
@@ -125,7 +126,8 @@ func (c *cli) fit(text string) string {
 	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 	room := rows - 1 // the last row is for the cursor
 	for i, line := range lines {
-		if room -= max(1, (utf8.RuneCountInString(line)+columns-1)/columns); room < 0 || room == 0 && i < len(lines)-1 {
+		room -= max(1, (utf8.RuneCountInString(line)+columns-1)/columns)
+		if room < 0 || room == 0 && i < len(lines)-1 {
 			return strings.Join(lines[:i], "\n") + fmt.Sprintf("\n… %s: haven status\n", phrase.Count(len(lines)-i, "more line"))
 		}
 	}

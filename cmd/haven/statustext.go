@@ -145,7 +145,9 @@ func (t *statusText) summary(r control.Report) {
 
 // groupCounts prints the summary's line about groups and resources.
 func (t *statusText) groupCounts(r control.Report) {
-	resources, stopped, blocked := 0, 0, 0
+	resources := 0
+	stopped := 0
+	blocked := 0
 	for _, g := range r.Groups {
 		resources += len(g.Resources)
 		if !g.ShouldRun() {

@@ -19,7 +19,8 @@ func changesTiming(a control.Applied) bool {
 // untilRetimed waits until the timing of a configuration in force counts on all nodes, and prints
 // what it is waiting for. r is the result so far.
 func (c *cli) untilRetimed(ctx context.Context, client *control.Client, r cluster.OrderResult) cluster.OrderResult {
-	waits, printed := "its timing is not known to be", ""
+	waits := "its timing is not known to be"
+	printed := ""
 	for report, err := range client.Watch(ctx) {
 		switch {
 		case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
@@ -32,7 +33,8 @@ func (c *cli) untilRetimed(ctx context.Context, client *control.Client, r cluste
 			return r
 		}
 		var away []string
-		if waits, away = health.TimingChange(report.Status); len(away) > 0 && waits != printed && !c.json {
+		waits, away = health.TimingChange(report.Status)
+		if len(away) > 0 && waits != printed && !c.json {
 			printed = waits
 			c.printf("pending: %s\n", waits)
 		}

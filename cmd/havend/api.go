@@ -226,7 +226,8 @@ func (d *daemon) Configuration(context.Context) (control.Configuration, error) {
 		c.Text = in.Text
 	}
 	if d.settings.heartbeat != "" {
-		c.Source, c.Heartbeat = d.settings.heartbeat, true
+		c.Source = d.settings.heartbeat
+		c.Heartbeat = true
 	}
 	if src, err := d.settings.load(nil); err != nil {
 		c.FileError = err.Error()

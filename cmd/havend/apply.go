@@ -139,13 +139,19 @@ func (d *daemon) propose(ctx context.Context, files standard.Source, o cluster.O
 	for _, p := range r.Lacks {
 		out.Lacks = append(out.Lacks, cluster.Lack{Group: p.Group, Node: r.Node, Text: p.Resource + ": " + p.Text})
 	}
-	if out.Digest = ownDigest(r.Loaded, r.Node); out.Digest != in.digest {
+	out.Digest = ownDigest(r.Loaded, r.Node)
+	if out.Digest != in.digest {
 		out.Diff = config.Diff(&in.config, &r.Loaded.Cluster)
 	}
-	o.ID, o.Verb, o.Config, o.Digest, o.Source = d.newID(), cluster.OrderConfig, &r.Loaded.Cluster, r.Loaded.Digest, r.Loaded.Source.Text
+	o.ID = d.newID()
+	o.Verb = cluster.OrderConfig
+	o.Config = &r.Loaded.Cluster
+	o.Digest = r.Loaded.Digest
+	o.Source = r.Loaded.Source.Text
 	missing, lacks := d.inspect(ctx, &in.config, o.Config, out.Diff, o.DryRun)
 	if missing != "" {
-		out.Code, out.Text = cluster.CodeBadConfig, missing+", and would be cut off at its next start: nothing has been changed; "+
+		out.Code = cluster.CodeBadConfig
+		out.Text = missing + ", and would be cut off at its next start: nothing has been changed; " +
 			"correct [nodes], or give the machine its new address first"
 		return out, nil
 	}
@@ -178,7 +184,8 @@ func (d *daemon) propose(ctx context.Context, files standard.Source, o cluster.O
 
 // read loads a configuration with all checks that this machine can make.
 func (d *daemon) read(ctx context.Context, files standard.Source) (*standard.Reading, error) {
-	files.Node, files.RunDir = cmp.Or(files.Node, d.source.Node), d.settings.runDir
+	files.Node = cmp.Or(files.Node, d.source.Node)
+	files.RunDir = d.settings.runDir
 	files.Programs, files.Check = resources.Programs{Purpose: "meta-data"}, withFencing(ctx)
 	return files.Read()
 }
@@ -205,7 +212,8 @@ func (d *daemon) askEach(ctx context.Context, method string, question func(clust
 			default:
 				return
 			}
-			if mu.Lock(); err == nil {
+			mu.Lock()
+			if err == nil {
 				replies[n.Name] = r
 			}
 			mu.Unlock()

@@ -33,7 +33,8 @@ func (c *censor) clean(text string) string {
 	if known := c.known.Load(); known != nil {
 		hide = *known
 	}
-	if text = hide(process.Printable(text)); len(text) > maxReason {
+	text = hide(process.Printable(text))
+	if len(text) > maxReason {
 		text = strings.ToValidUTF8(text[:maxReason], "") + "…"
 	}
 	return text
@@ -51,7 +52,8 @@ func (d *daemon) followSecrets(ctx context.Context) {
 			seen = c
 			hide := c.Censor()
 			d.censor.known.Store(&hide)
-			if again.Stop(); c.HasSecretFiles() {
+			again.Stop()
+			if c.HasSecretFiles() {
 				again.Reset(time.Minute)
 			}
 		}

@@ -112,7 +112,11 @@ func (f *configFile) repair(ctx context.Context) { _ = f.do(ctx, func() { f.due 
 
 // accepted notes that the cluster has taken the file with this digest.
 func (f *configFile) accepted(ctx context.Context, digest string) {
-	_ = f.do(ctx, func() { f.setOrigin(digest); f.refusal, f.discard = "", false })
+	_ = f.do(ctx, func() {
+		f.setOrigin(digest)
+		f.refusal = ""
+		f.discard = false
+	})
 }
 
 // refused notes why a reload has failed. The status shows that until the file changes.
@@ -160,11 +164,13 @@ func (f *configFile) check() {
 	// An operator's work is never overwritten: not an edit, and not an earlier file that has just been
 	// put back in order to be reloaded.
 	stale := s.State == cluster.FileEarlier && (f.due || f.digest == f.origin) || s.State == cluster.FileMissing && f.due
-	if f.due = (stale || f.discard && s.State != "") && !f.byHand(in); f.due {
+	f.due = (stale || f.discard && s.State != "") && !f.byHand(in)
+	if f.due {
 		if _, err := f.write(in); err != nil {
 			s = cluster.FileStatus{State: cluster.FileUnwritten, Reason: rootCause(err).Error()}
 		} else {
-			s, f.due = f.compare(in), false
+			s = f.compare(in)
+			f.due = false
 		}
 	}
 	if s.State != "" {
@@ -216,7 +222,10 @@ func (f *configFile) read() error {
 		}
 	}
 	if string(text) != f.content {
-		f.content, f.digest, f.refusal, f.discard = string(text), "", "", false
+		f.content = string(text)
+		f.digest = ""
+		f.refusal = ""
+		f.discard = false
 	}
 	if err != nil {
 		f.stamp = stamp{}
@@ -261,7 +270,8 @@ func (f *configFile) privateOnWitness() (found []config.Problem) {
 }
 
 func (f *configFile) write(in cluster.Configured) (old string, err error) {
-	if old, err = replaceConfig(f.settings.config, in.Text); err == nil {
+	old, err = replaceConfig(f.settings.config, in.Text)
+	if err == nil {
 		f.setOrigin(in.Digest)
 		f.log.Info("this node's file has been replaced by the configuration in force", "file", f.settings.config, "digest", in.Digest, "old", old)
 	}
@@ -305,7 +315,8 @@ func rootCause(err error) error {
 // passwords: an error may quote the file.
 func brief(text string) string {
 	const limit = 300
-	if text, _, _ = strings.Cut(config.HidePasswords(text), "\n"); len(text) > limit {
+	text, _, _ = strings.Cut(config.HidePasswords(text), "\n")
+	if len(text) > limit {
 		return strings.ToValidUTF8(text[:limit], "") + "…"
 	}
 	return text

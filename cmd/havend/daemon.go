@@ -122,7 +122,8 @@ func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 	if err := s.wasRemoved(); err != nil {
 		return nil, err
 	}
-	if d.boot, err = membership.BootID(); err != nil {
+	d.boot, err = membership.BootID()
+	if err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(s.runDir, 0o755); err != nil {
@@ -144,7 +145,8 @@ func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 	}()
 	d.rpc = d.newEndpoint(src.Node)
 	d.host = d.newHost()
-	if d.directors, err = d.newDirectorSet(); err != nil {
+	d.directors, err = d.newDirectorSet()
+	if err != nil {
 		return nil, err
 	}
 	d.makeAlerts(src.Node)
@@ -155,7 +157,8 @@ func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 	}
 	if systemd.Supervised("havend.service") {
 		units := new(systemd.Units)
-		options.Detach, options.Script = units.Scope, units.Script
+		options.Detach = units.Scope
+		options.Script = units.Script
 	}
 	options.CheckTypes = nodeChecks()
 	options.SpareProcesses = func() error { return d.processors.withSpare(process.SpareProcesses) }

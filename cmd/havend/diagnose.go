@@ -115,12 +115,14 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 		Started: d.loopHistory.started, FirstContact: time.Duration(d.loopHistory.heard.Load()),
 		Now: membership.Now().Boot, Pause: d.loopHistory.pause.Load(),
 	}
-	m.Cluster, m.Node = &d.inForce.Load().config, d.source.Node
+	m.Cluster = &d.inForce.Load().config
+	m.Node = d.source.Node
 	m.Links = slices.DeleteFunc(d.Links(), func(l health.Link) bool { return d.isAwayOnPurpose(l.Peer) })
 	// What counts is the configuration in force, whatever the file has. Only heartbeat's files are not stored.
 	source := standard.Source{File: d.settings.config, Text: d.file.inForce().Text}
 	if source.Text == "" {
-		source.Heartbeat, source.SplitBrain = d.settings.heartbeat, d.settings.splitBrain != ""
+		source.Heartbeat = d.settings.heartbeat
+		source.SplitBrain = d.settings.splitBrain != ""
 	}
 	r, err := d.read(ctx, source)
 	if r != nil {

@@ -86,7 +86,8 @@ func (x *directorSet) run(ctx context.Context) {
 // ctx ends. The loop must not: it takes a search for files, and a lock that is held while others write.
 func (d *daemon) configureDirectors(ctx context.Context) {
 	for seen := (*inForce)(nil); ctx.Err() == nil; {
-		changed, s := d.Changed(), d.status.Load()
+		changed := d.Changed()
+		s := d.status.Load()
 		d.directors.SetFrozen(frozenGroups(s, d.source.Node))
 		d.directors.SetOrders(s.ServerOrders)
 		if f := d.inForce.Load(); f != seen {

@@ -32,7 +32,8 @@ func (d *daemon) openStore() (stored cluster.Stored, delay time.Duration, err er
 		return stored, 0, err
 	} else if err != nil {
 		// The previous daemon's services still run, so this one must not wait for the disk.
-		if d.store = store.FromCopy(d.settings.stateDir, copied, d.boot); d.store == nil {
+		d.store = store.FromCopy(d.settings.stateDir, copied, d.boot)
+		if d.store == nil {
 			return stored, 0, err
 		}
 		d.log.Error("the cluster's log on disk cannot be read: using the copy in memory, and writing it again; check the disk", "error", err)
@@ -49,7 +50,8 @@ func (d *daemon) openStore() (stored cluster.Stored, delay time.Duration, err er
 		return stored, 0, err
 	}
 	// A new cluster includes the disk's latency in its agreed timing.
-	if delay, err = d.store.MeasureCommit(20); err != nil {
+	delay, err = d.store.MeasureCommit(20)
+	if err != nil {
 		_ = d.store.Close()
 	}
 	return stored, delay, err

@@ -28,7 +28,8 @@ const maxExitText = 8 << 10
 
 // handleEnded records another daemon's fatal error. A repeated error is recorded once.
 func (d *daemon) handleEnded(_ context.Context, r rpc.Request) rpc.Reply {
-	node, why := r.From, d.censor.clean(r.Arg[:min(len(r.Arg), maxExitText)])
+	node := r.From
+	why := d.censor.clean(r.Arg[:min(len(r.Arg), maxExitText)])
 	d.mu.Lock()
 	news := d.ended[node] != why
 	d.ended[node] = why

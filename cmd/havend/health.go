@@ -14,7 +14,8 @@ import (
 // record adds what the status has shown to the history and the alerts. The log has the causes already.
 func (d *daemon) record(notices []cluster.Notice) {
 	for _, n := range cluster.Summarize(notices) {
-		if d.journal.Append(n); n.Kind != cluster.NoticeResolved {
+		d.journal.Append(n)
+		if n.Kind != cluster.NoticeResolved {
 			d.alertNotice(n)
 		}
 	}
@@ -33,8 +34,11 @@ func (d *daemon) watchProblems(ctx context.Context) {
 	var rated *cluster.Status
 	var own []health.Problem
 	for process.Tick(ctx, time.Second) == nil {
-		changed, published, was := d.Changed(), d.status.Load(), own
-		if own = d.problemsWithoutGroups(); published != rated || lasting.Waits() || databases.Waits() || !slices.Equal(own, was) {
+		changed := d.Changed()
+		published := d.status.Load()
+		was := own
+		own = d.problemsWithoutGroups()
+		if published != rated || lasting.Waits() || databases.Waits() || !slices.Equal(own, was) {
 			r := d.report()
 			d.record(databases.Observe(r.Status, time.Now()))
 			d.record(lasting.Observe(r.Status, r.Health, time.Now()))

@@ -61,7 +61,8 @@ func (d *daemon) inspect(ctx context.Context, old, next *config.Cluster, diff []
 		if d.namesWitness(node) {
 			f = ask.fromWitness(node, f)
 		}
-		if lacks = append(lacks, f.Lacks...); f.NoAddress != "" {
+		lacks = append(lacks, f.Lacks...)
+		if f.NoAddress != "" {
 			texts = append(texts, fmt.Sprintf("%s does not have the address %s", node, f.NoAddress))
 		}
 	}

@@ -12,7 +12,8 @@ import (
 
 // locate fills in the flags that were not given, from the daemon's instance.
 func (s *settings) locate(f *flag.FlagSet, name, dir string) (err error) {
-	if s.instance, err = instance.Choose(name, dir); err != nil {
+	s.instance, err = instance.Choose(name, dir)
+	if err != nil {
 		return err
 	}
 	defaults := map[string]string{"config": s.instance.Config(), "key": s.instance.Key(), "state-dir": s.instance.State(), "run-dir": s.instance.Run()}

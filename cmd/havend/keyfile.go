@@ -75,7 +75,8 @@ func (d *daemon) inspectKeys() (found []health.Problem) {
 
 // keyFileProblem adds what only this node knows.
 func (d *daemon) keyFileProblem(state cluster.KeyFileState, err error) health.Problem {
-	p, path := health.KeyFileProblem(d.source.Node, state), d.settings.keyFile()
+	p := health.KeyFileProblem(d.source.Node, state)
+	path := d.settings.keyFile()
 	if state == cluster.KeyFileOther && d.isLockedOut() { // somebody has copied the cluster's key here
 		return health.KeyFileProblem(d.source.Node, cluster.KeyFileChanged)
 	}

@@ -170,7 +170,8 @@ func (d *daemon) flush(last bool) (again time.Duration) {
 	if d.unpublished {
 		wait := d.published + pause - now
 		if wait < time.Millisecond || last || len(due) > 0 || d.core.Digest() != d.inForce.Load().digest {
-			d.unpublished, d.published = false, now
+			d.unpublished = false
+			d.published = now
 			d.publish()
 		} else {
 			again = min(again, wait)
@@ -195,7 +196,8 @@ func (d *daemon) flushNotes(now, pause time.Duration, last bool) (again time.Dur
 	for _, n := range cluster.Summarize(d.notes) {
 		d.note(n)
 	}
-	d.notes, d.noted = nil, now
+	d.notes = nil
+	d.noted = now
 	return time.Hour
 }
 
@@ -271,11 +273,16 @@ func (d *daemon) step(ev cluster.Event) (o outcome) {
 		case cluster.Changed:
 			d.unpublished = true
 		case cluster.Wake:
-			o.wake, d.due = e.After, now.Boot+e.After
+			o.wake = e.After
+			d.due = now.Boot + e.After
 		case cluster.DropInput:
 			o.drop = true
 		case cluster.Exit:
-			o.exit, o.failed, o.removed, o.renamed, o.reason = true, e.Failed, e.Removed, e.Renamed, e.Reason
+			o.exit = true
+			o.failed = e.Failed
+			o.removed = e.Removed
+			o.renamed = e.Renamed
+			o.reason = e.Reason
 		}
 	}
 	return o

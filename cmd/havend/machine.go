@@ -65,7 +65,8 @@ func (d *daemon) machineProblems() []health.Problem {
 			found := d.inspectMachine()
 			w.mu.Lock()
 			defer w.mu.Unlock()
-			w.problems, w.running = found, nil
+			w.problems = found
+			w.running = nil
 			close(done)
 		}()
 	}
@@ -95,7 +96,8 @@ func (d *daemon) inspectMachine() (found []health.Problem) {
 		// Haven does not need the host name any more, so this alone leaves the status OK.
 		p := health.Problem{Level: health.OK, Fix: "hostname " + node, Text: fmt.Sprintf("the host name of node %s has changed to %s", node, host)}
 		if usesDRBD(&d.inForce.Load().config, node) {
-			p.Level, p.Text = health.Warn, p.Text+": DRBD finds its resources by that name"
+			p.Level = health.Warn
+			p.Text = p.Text + ": DRBD finds its resources by that name"
 		}
 		found = append(found, p)
 	}

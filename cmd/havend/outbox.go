@@ -64,7 +64,8 @@ func (o *outbox) flush() {
 			o.send(to, "", packet)
 		}
 		clear(messages) // a message may be large
-		o.messages[to], o.packet = messages[:0], packet
+		o.messages[to] = messages[:0]
+		o.packet = packet
 	}
 }
 

@@ -18,7 +18,8 @@ import (
 func goRealtime(log *slog.Logger, witness bool) (locked bool) {
 	var denied []string
 	err := unix.Mlockall(unix.MCL_CURRENT | unix.MCL_FUTURE | unix.MCL_ONFAULT)
-	if locked = err == nil; !locked {
+	locked = err == nil
+	if !locked {
 		denied = append(denied, "lock memory: "+err.Error())
 	}
 	if err := leastNice(); err != nil {

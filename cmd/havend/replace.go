@@ -29,11 +29,13 @@ func (d *daemon) replace(ctx context.Context, r replacement, hand func(file stri
 	case r.next.Witness && !r.old.Witness:
 		return fmt.Errorf("%s is no witness: replace it without --witness, or give this machine another name", name)
 	}
-	text, moves := r.text, !slices.Equal(r.old.Addresses, r.next.Addresses) || r.old.Port != r.next.Port || r.old.NAT != r.next.NAT
+	text := r.text
+	moves := !slices.Equal(r.old.Addresses, r.next.Addresses) || r.old.Port != r.next.Port || r.old.NAT != r.next.NAT
 	if moves {
 		var err error
 		r.next.Votes = r.old.Votes
-		if text, err = config.RewriteNode(text, r.next); err != nil {
+		text, err = config.RewriteNode(text, r.next)
+		if err != nil {
 			return err
 		}
 	}

@@ -142,7 +142,8 @@ func programSections() (text, constants, tables pages, err error) {
 // pagesOf returns the pages of text with functions whose names begin with one of the prefixes, in order. The linker keeps a
 // package together, so it looks only at both ends of each page.
 func pagesOf(text pages, prefixes []string) (found []pages) {
-	size, wanted := uintptr(os.Getpagesize()), false
+	size := uintptr(os.Getpagesize())
+	wanted := false
 	wants := func(pc uintptr) bool {
 		f := runtime.FuncForPC(pc)
 		if f == nil {
@@ -178,8 +179,10 @@ func mapSinglePages(p pages) {
 	if errno != 0 {
 		return
 	}
-	features, region := [3]uint64{api, asyncWriteProtect}, [4]uint64{uint64(p.from), uint64(p.to - p.from), modeWriteProtect}
-	if _, _, errno = unix.Syscall(unix.SYS_IOCTL, fd, ioctlAPI, uintptr(unsafe.Pointer(&features))); errno == 0 {
+	features := [3]uint64{api, asyncWriteProtect}
+	region := [4]uint64{uint64(p.from), uint64(p.to - p.from), modeWriteProtect}
+	_, _, errno = unix.Syscall(unix.SYS_IOCTL, fd, ioctlAPI, uintptr(unsafe.Pointer(&features)))
+	if errno == 0 {
 		_, _, errno = unix.Syscall(unix.SYS_IOCTL, fd, ioctlRegister, uintptr(unsafe.Pointer(&region)))
 	}
 	if errno != 0 { // otherwise it stays open

@@ -44,7 +44,8 @@ func (p *processors) use(one bool) {
 	if one == p.one || os.Getenv("GOMAXPROCS") != "" {
 		return
 	}
-	if p.one = one; one {
+	p.one = one
+	if one {
 		runtime.GOMAXPROCS(1)
 		setTimerSlack(int(restSlack))
 	} else {
@@ -109,7 +110,8 @@ func (d *daemon) followLoad(ctx context.Context) {
 			quiet = 0
 		case <-time.After(process.UntilTick(time.Second)):
 			now := processorTime()
-			if quiet++; now-before >= busySecond {
+			quiet++
+			if now-before >= busySecond {
 				quiet, worked = 0, true
 			}
 			before = now
@@ -137,7 +139,8 @@ func (h *heapGrowth) keepSmall(small bool) {
 	if small == h.small || os.Getenv("GOGC") != "" {
 		return
 	}
-	if h.small = small; small {
+	h.small = small
+	if small {
 		debug.SetGCPercent(25)
 	} else {
 		debug.SetGCPercent(100)

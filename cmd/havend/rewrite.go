@@ -56,7 +56,9 @@ func replaceConfig(file, text string) (old string, err error) {
 // writeWhole replaces a file atomically, even across a power cut. The file gets the mode and owner
 // of like, or 0600 because it may hold passwords.
 func writeWhole(path, text string, like fs.FileInfo) error {
-	mode, uid, gid := fs.FileMode(0o600), os.Geteuid(), os.Getegid()
+	mode := fs.FileMode(0o600)
+	uid := os.Geteuid()
+	gid := os.Getegid()
 	if like != nil {
 		mode = like.Mode().Perm()
 		if st, ok := like.Sys().(*syscall.Stat_t); ok {

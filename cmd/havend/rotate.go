@@ -31,7 +31,8 @@ func (d *daemon) RotateKey(ctx context.Context, by string, force bool, progress 
 		return out, err
 	}
 	d.log.Info("replacing the cluster's key", "by", by, "without", strings.Join(out.LeftOut, ","))
-	all, state := strings.Join(out.Machines, ", "), "the key has not been changed"
+	all := strings.Join(out.Machines, ", ")
+	state := "the key has not been changed"
 	r.Call = d.callKeeper
 	r.Done = func(ctx context.Context, s rotation.Step) error {
 		switch s {

@@ -21,7 +21,8 @@ type stamp struct {
 func (s *stamp) unchanged(path string) bool {
 	var now unix.Stat_t
 	err := unix.Stat(path, &now)
-	if now.Atim = (unix.Timespec{}); err != nil || now != s.seen {
+	now.Atim = (unix.Timespec{})
+	if err != nil || now != s.seen {
 		*s = stamp{seen: now, since: time.Now()}
 		return false
 	}

@@ -63,7 +63,8 @@ func (d *daemon) begin(lease cluster.Instant) error {
 	var file *reading
 	var err error
 	if !store.Exists(s.stateDir) { // a machine that cannot become a node gets no store
-		if file, err = s.load(nil); err != nil {
+		file, err = s.load(nil)
+		if err != nil {
 			return err
 		}
 	}
@@ -134,14 +135,18 @@ func (s *settings) resume(file *reading, o cluster.Options) (startState, error) 
 	}
 	var err error
 	if file == nil {
-		if file, err = s.loadBetweenLogs(id.Node); err != nil {
+		file, err = s.loadBetweenLogs(id.Node)
+		if err != nil {
 			return startState{}, err
 		}
 	}
 	if id.Lineage != "" && id.Node != file.Node {
 		return startState{}, finalError{s.otherNode(id.Node, "this node is "+file.Node)}
 	}
-	o.Node, o.Config, o.Digest, o.Source = file.Node, file.Loaded.Cluster, file.Loaded.Digest, file.Loaded.Source.Text
+	o.Node = file.Node
+	o.Config = file.Loaded.Cluster
+	o.Digest = file.Loaded.Digest
+	o.Source = file.Loaded.Source.Text
 	keys := key.NewRing(file.keys)
 	o.Sealer = keys
 	core, err := cluster.New(o, membership.Now())

@@ -53,7 +53,8 @@ func forDisplay(witness string, e control.Diagnosis) control.Diagnosis {
 		out.Facts[plain(name)] = plain(value)
 	}
 	for name, text := range e.Files {
-		if name = plain(name); filepath.IsLocal(name) {
+		name = plain(name)
+		if filepath.IsLocal(name) {
 			out.Files[name] = text
 		}
 	}

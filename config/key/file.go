@@ -82,7 +82,8 @@ func Parse(text []byte) (Keys, error) {
 		if len(ks) > 0 && ks.IsWitness() != k.witness {
 			return nil, fmt.Errorf("line %d: the file has both node keys and witness keys; a node needs node keys, and a witness only witness keys", number)
 		}
-		if ks = append(ks, k); len(ks) > maxKeys {
+		ks = append(ks, k)
+		if len(ks) > maxKeys {
 			return nil, fmt.Errorf("more than %d keys; keep the ones in use", maxKeys)
 		}
 	}

@@ -88,10 +88,15 @@ func (r *reader) director(b *block, v config.Virtual) (config.Director, bool) {
 	c := r.checker(b, v)
 	d.Check = c.pool
 	r.servers(b, v, c, &d)
-	key, own, general := "fallback", b.fallback, r.global.fallback
+	key := "fallback"
+	own := b.fallback
+	general := r.global.fallback
 	other := b.fallback6
 	if v.Is6() {
-		key, own, general, other = "fallback6", b.fallback6, r.global.fallback6, b.fallback
+		key = "fallback6"
+		own = b.fallback6
+		general = r.global.fallback6
+		other = b.fallback
 	}
 	if other != nil {
 		r.fail(other.place, fmt.Sprintf("%s= in a virtual service for %s", other.key, family(v.Is6())),
@@ -118,7 +123,9 @@ func (r *reader) director(b *block, v config.Virtual) (config.Director, bool) {
 	}
 	r.warn(b.place, fmt.Sprintf("%s=%s has no server but its fallback: the fallback becomes a server that is always up", b.key, b.value),
 		"name it as real=, indented by four spaces below it")
-	d.Servers, d.Fallback, d.Check = []config.RealServer{*d.Fallback}, nil, config.HealthCheck{
+	d.Servers = []config.RealServer{*d.Fallback}
+	d.Fallback = nil
+	d.Check = config.HealthCheck{
 		Type: config.CheckOn, Interval: d.Check.Interval, Timeout: d.Check.Timeout, Fall: 1, Rise: 1,
 	}
 	return d, true
@@ -149,7 +156,8 @@ lines:
 			r.fail(s.line.place, fmt.Sprintf("%s=%s has more than %d servers", b.key, b.value, maxServers), "fewer servers, or several virtual services")
 			return
 		}
-		if r.total += s.count; r.total > maxTotal {
+		r.total += s.count
+		if r.total > maxTotal {
 			r.fail(s.line.place, fmt.Sprintf("the file has more than %d servers", maxTotal), "several files")
 			return
 		}

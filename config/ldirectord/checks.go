@@ -141,7 +141,8 @@ func (r *reader) interval(b *block) time.Duration {
 }
 
 func (c *checker) ping() {
-	c.pool.Type, c.pool.Port = config.CheckPing, 0
+	c.pool.Type = config.CheckPing
+	c.pool.Port = 0
 	if n := cmp.Or(c.b.checkCount, c.global.checkCount); n > 1 {
 		c.pool.Retry = n - 1
 		c.warnOnce(cmp.Or(c.b.at["checkcount"], c.global.at["checkcount"]).place,
@@ -158,7 +159,10 @@ func (c *checker) external(kind string) {
 		return
 	}
 	// ldirectord ran it as root, and the program may rely on that.
-	c.pool.Type, c.pool.Convention, c.pool.User, c.pool.Command = config.CheckExec, config.ConventionLdirectord, "root", slices.Clone(c.b.command)
+	c.pool.Type = config.CheckExec
+	c.pool.Convention = config.ConventionLdirectord
+	c.pool.User = "root"
+	c.pool.Command = slices.Clone(c.b.command)
 	if arguments := len(c.b.command) - 1; arguments > 1 || arguments == 1 && c.b.command[0] != search {
 		c.warnOnce(c.b.on("checkcommand"), "the words after the program are its first arguments; ldirectord used the whole value as the program's name", "")
 	}
@@ -220,7 +224,10 @@ func (c *checker) parameters() {
 	b, k := c.b, &c.pool
 	switch k.Type {
 	case config.CheckHTTP, config.CheckHTTPS:
-		k.Method, k.Host, k.Redirects, k.Path = cmp.Or(b.method, "GET"), b.host, true, "/"
+		k.Method = cmp.Or(b.method, "GET")
+		k.Host = b.host
+		k.Redirects = true
+		k.Path = "/"
 		if b.method == "HEAD" && b.receive != nil && *b.receive != "" {
 			c.fail(b.on("httpmethod"), "httpmethod = HEAD gets no text in which receive could be found: no server would ever be up",
 				"httpmethod = GET, or take receive out")
@@ -237,15 +244,18 @@ func (c *checker) parameters() {
 	case config.CheckRadius:
 		c.radiusParameters()
 	case config.CheckLDAP, config.CheckLDAPS:
-		k.Login, k.Password = b.login, b.password
+		k.Login = b.login
+		k.Password = b.password
 		if b.login != "" && b.password == "" {
 			k.Login = ""
 			c.warn(b.on("login"), "login has no effect without passwd: the server is asked anonymously, as with ldirectord", `passwd = "…"`)
 		}
 	case config.CheckPOP, config.CheckPOPS, config.CheckIMAP, config.CheckIMAPS:
-		k.Login, k.Password = b.login, b.password
+		k.Login = b.login
+		k.Password = b.password
 	case config.CheckSIP:
-		k.Login, k.Send = cmp.Or(b.login, "ldirectord@localhost"), "tcp"
+		k.Login = cmp.Or(b.login, "ldirectord@localhost")
+		k.Send = "tcp"
 		if c.v.Protocol == "udp" {
 			k.Send = "udp"
 		}
@@ -280,7 +290,9 @@ func (c *checker) dnsDifferences() {
 
 func (c *checker) radiusParameters() {
 	b, k := c.b, &c.pool
-	k.Login, k.Password, k.Secret = b.login, b.password, b.secret
+	k.Login = b.login
+	k.Password = b.password
+	k.Secret = b.secret
 	for _, need := range []struct{ key, value string }{{"login", b.login}, {"passwd", b.password}, {"secret", b.secret}} {
 		if need.value == "" {
 			c.fail(b.place, fmt.Sprintf("service radius needs %s", need.key), need.key+` = "…", indented below virtual=`)
@@ -290,7 +302,9 @@ func (c *checker) radiusParameters() {
 
 func (c *checker) sqlParameters() {
 	b, k := c.b, &c.pool
-	k.Login, k.Password, k.Database = b.login, b.password, b.database
+	k.Login = b.login
+	k.Password = b.password
+	k.Database = b.database
 	if b.login == "" {
 		c.fail(b.place, fmt.Sprintf("service %s needs a login: ldirectord marked every server down without one", c.service),
 			`login = "monitor", passwd and request below virtual=; or checktype = connect`)
@@ -323,9 +337,11 @@ func (c *checker) request(k *config.HealthCheck, l *line, request string) {
 	case config.CheckFTP:
 		k.Send = "/" + name
 	case config.CheckDNS:
-		k.Send, k.Record = name, "A"
+		k.Send = name
+		k.Record = "A"
 		if a, err := netip.ParseAddr(name); err == nil {
-			k.Send, k.Record = a.String(), "PTR"
+			k.Send = a.String()
+			k.Record = "PTR"
 		} else if strings.HasSuffix(strings.TrimSuffix(strings.ToLower(name), "."), ".arpa") {
 			k.Record = "PTR"
 		}
@@ -378,7 +394,8 @@ func (c *checker) page(k *config.HealthCheck, l *line, request string) {
 		c.fail(l.place, fmt.Sprintf("request: %s is not the address of a host", a), "")
 		return
 	}
-	k.Address, k.Port = a, int(services[u.Scheme].port)
+	k.Address = a
+	k.Port = int(services[u.Scheme].port)
 	if p := u.Port(); p != "" {
 		n, err := strconv.ParseUint(p, 10, 16)
 		if err != nil || n == 0 {
@@ -413,7 +430,8 @@ func (c *checker) receive(k *config.HealthCheck, l *line, receive string) {
 // record sets the expected DNS answer: a complete address or host name.
 func (c *checker) record(k *config.HealthCheck, l *line, receive string) {
 	if a, err := netip.ParseAddr(receive); err == nil {
-		k.Expect, k.Match = a.String(), "" // compared as an address
+		k.Expect = a.String()
+		k.Match = "" // compared as an address
 	} else if isHostName(receive) {
 		k.Expect, k.Match = "", "^"+regexp.QuoteMeta(strings.TrimSuffix(receive, "."))+`\.?$`
 	} else {
@@ -467,12 +485,14 @@ func (c *checker) server(s *real, server config.RealServer) *config.HealthCheck 
 		own = own || k.Port != 0
 	}
 	if c.service == "http_proxy" {
-		k.Proxy, own = netip.AddrPortFrom(server.Address.Addr(), uint16(cmp.Or(k.Port, int(s.port), int(c.v.Address.Port()), 3128))).String(), true
+		k.Proxy = netip.AddrPortFrom(server.Address.Addr(), uint16(cmp.Or(k.Port, int(s.port), int(c.v.Address.Port()), 3128))).String()
+		own = true
 		if k.Host == "" {
 			k.Host = k.Proxy
 			c.warnOnce(s.line.place, "http_proxy without a whole URL in request asks the proxy for a page of its own", `request = "http://www.example.com/"`)
 		}
-		k.Address, k.Port = netip.Addr{}, 0
+		k.Address = netip.Addr{}
+		k.Port = 0
 	}
 	if !own {
 		return nil

@@ -452,12 +452,14 @@ var checktypes = []string{"connect", "negotiate", "ping", "external", "external-
 // setChecktype reads the kind of check. A number is the count of connects before each negotiation.
 func setChecktype(v *value) {
 	if slices.Contains(checktypes, v.text) {
-		v.o.checktype, v.o.connects = v.text, 0
+		v.o.checktype = v.text
+		v.o.connects = 0
 		return
 	}
 	if leadingDigits.MatchString(v.text) {
 		if n, ok := v.number(1000, "checktype = 3, connects between two negotiations, a number"); ok {
-			v.o.checktype, v.o.connects = "negotiate", n
+			v.o.checktype = "negotiate"
+			v.o.connects = n
 		}
 		return
 	}

@@ -134,7 +134,8 @@ func (r *reader) lines(text string) []line {
 			}
 		}
 		rest = strings.TrimRight(rest, " \t")
-		if l.comment = strings.HasPrefix(rest, "#"); !l.comment && rest != "" {
+		l.comment = strings.HasPrefix(rest, "#")
+		if !l.comment && rest != "" {
 			l.content(rest)
 			if what := unprintable(rest[:len(l.key)] + l.value); what != "" {
 				r.fail(l.place, "the line has "+what, "text in UTF-8, on one line")
@@ -161,7 +162,8 @@ func (l *line) content(rest string) {
 			l.hash = true
 			continue
 		}
-		rest, l.cut = strings.TrimRight(rest[:i], " \t"), true
+		rest = strings.TrimRight(rest[:i], " \t")
+		l.cut = true
 		break
 	}
 	l.key, l.value, l.equals = strings.Cut(rest, "=")

@@ -13,7 +13,8 @@ import (
 // name is the server's address, or its host name in ldirectord.cf (full or up to the first dot),
 // with an optional :PORT. The caller should treat such a server as down at once.
 func (f *File) InMaintenance(d config.Director, s config.RealServer, files []string) bool {
-	addr, port := s.Address.Addr(), s.Address.Port()
+	addr := s.Address.Addr()
+	port := s.Address.Port()
 	if port == 0 && len(d.Virtual) > 0 {
 		port = d.Virtual[0].Address.Port()
 	}

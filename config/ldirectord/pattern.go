@@ -32,7 +32,8 @@ func pattern(perl string, lines bool) (expect, match string, err error) {
 		n, text := 1, rest[:1]
 		switch {
 		case rest[0] == '\\':
-			if n, text, err = escape(rest, class); err != nil {
+			n, text, err = escape(rest, class)
+			if err != nil {
 				return "", "", err
 			}
 		case class:
@@ -47,7 +48,8 @@ func pattern(perl string, lines bool) (expect, match string, err error) {
 		case rest[0] == '$':
 			text = end
 		case strings.HasPrefix(rest, "(?") || strings.HasPrefix(rest, "(*"):
-			if n, text, err = group(rest); err != nil {
+			n, text, err = group(rest)
+			if err != nil {
 				return "", "", err
 			}
 		case possessive.MatchString(rest):

@@ -164,7 +164,8 @@ func (r *reader) realOptions(s *real, options []word) bool {
 		if weight, ok := strings.CutPrefix(w.text, "-w"); ok && !w.quoted && !weighed {
 			r.warn(l.place, fmt.Sprintf("%s: -w is read as in ipvsadm: a weight follows", l.key),
 				l.key+"="+strings.NewReplacer("-w ", "", "-w", "").Replace(l.value))
-			if w.text = weight; weight == "" {
+			w.text = weight
+			if weight == "" {
 				continue
 			}
 		}
@@ -179,7 +180,8 @@ func (r *reader) realOptions(s *real, options []word) bool {
 			if err != nil || n > 65535 {
 				return bad(fmt.Sprintf("%s: the weight %s is more than 65535", l.key, w.text), "a weight from 0 to 65535")
 			}
-			s.weight, weighed = n, true
+			s.weight = n
+			weighed = true
 		default:
 			return bad(fmt.Sprintf("%s: %q is not expected here", l.key, w.text), realForm)
 		}
@@ -187,7 +189,8 @@ func (r *reader) realOptions(s *real, options []word) bool {
 	switch len(texts) {
 	case 0:
 	case 2:
-		s.request, s.receive = &texts[0], &texts[1]
+		s.request = &texts[0]
+		s.receive = &texts[1]
 	default:
 		return bad(fmt.Sprintf("%s: a server takes two quoted texts, request and receive, not %d", l.key, len(texts)),
 			`real=10.0.0.21:80 gate "index.html", "Test Page"`)
@@ -243,7 +246,8 @@ func (r *reader) target(s *real, text string, six bool) bool {
 		return false
 	}
 	if service != "" {
-		if s.port, ok = r.port(l, service); !ok {
+		s.port, ok = r.port(l, service)
+		if !ok {
 			return false
 		}
 	}
@@ -256,7 +260,8 @@ func (r *reader) target(s *real, text string, six bool) bool {
 		r.named(last, host)
 		return true
 	}
-	if s.first, ok = r.host(l, begin, six); !ok {
+	s.first, ok = r.host(l, begin, six)
+	if !ok {
 		return false
 	}
 	a, b := s.first.As4(), last.As4()
@@ -288,7 +293,8 @@ func (r *reader) named(a netip.Addr, host string) {
 	if _, err := netip.ParseAddr(host); err == nil {
 		return
 	}
-	if host = strings.ToLower(host); !slices.Contains(r.names[a], host) {
+	host = strings.ToLower(host)
+	if !slices.Contains(r.names[a], host) {
 		r.names[a] = append(r.names[a], host)
 	}
 }
@@ -311,7 +317,8 @@ func (r *reader) fallback(l *line, v config.Virtual) *config.RealServer {
 	}
 	var port uint16
 	if service != "" {
-		if port, ok = r.port(l, service); !ok {
+		port, ok = r.port(l, service)
+		if !ok {
 			return nil
 		}
 	}

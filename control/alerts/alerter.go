@@ -112,7 +112,10 @@ func (a *Alerter) begin(c config.Alert, cluster string) *alert {
 	x := &alert{config: c, cluster: cluster, reminders: map[string]*time.Timer{}}
 	s := sender{Cluster: cluster, Node: a.o.Node, Alert: c.Name}
 	add := func(w *dispatcher) {
-		w.name, w.node, w.timeout, w.log = c.Name, a.o.Node, c.Timeout, a.o.Log
+		w.name = c.Name
+		w.node = a.o.Node
+		w.timeout = c.Timeout
+		w.log = a.o.Log
 		w.start()
 		x.dispatchers = append(x.dispatchers, w)
 	}
@@ -365,7 +368,9 @@ type Count struct {
 }
 
 func (c Count) plus(d Count) Count {
-	c.Sent, c.Failed, c.Dropped = c.Sent+d.Sent, c.Failed+d.Failed, c.Dropped+d.Dropped
+	c.Sent = c.Sent + d.Sent
+	c.Failed = c.Failed + d.Failed
+	c.Dropped = c.Dropped + d.Dropped
 	return c
 }
 

@@ -19,7 +19,8 @@ func FromDirector(d director.Event, node string) Event {
 		e.Fields["server"] = d.Server.String()
 	}
 	lasts := func(what string, over bool) {
-		e.Condition, e.Resolved = DirectorsOf(d.Group)+d.Resource+"\n"+d.Director+"\n"+what, over
+		e.Condition = DirectorsOf(d.Group) + d.Resource + "\n" + d.Director + "\n" + what
+		e.Resolved = over
 		if about {
 			e.Condition += "\n" + d.Virtual.String()
 		}

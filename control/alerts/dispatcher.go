@@ -61,7 +61,9 @@ type dispatcher struct {
 func (d *dispatcher) start() {
 	var ctx context.Context
 	ctx, d.cancel = context.WithCancel(context.Background())
-	d.ready, d.closing, d.done = make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
+	d.ready = make(chan struct{}, 1)
+	d.closing = make(chan struct{})
+	d.done = make(chan struct{})
 	go d.run(ctx)
 }
 

@@ -38,7 +38,8 @@ func (p *mailer) send(ctx context.Context, events []Event, arrived map[string]bo
 		if err != nil {
 			return permanentError{err}
 		}
-		mails, to = append(mails, m), append(to, address)
+		mails = append(mails, m)
+		to = append(to, address)
 	}
 	c, err := p.client(ctx)
 	if err != nil {

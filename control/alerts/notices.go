@@ -105,7 +105,8 @@ func (s *Notices) FromNotice(n cluster.Notice) []Event {
 	if n.Index == 0 {
 		return []Event{e}
 	}
-	if s.pending = append(s.pending, e); len(s.pending) > maxPending {
+	s.pending = append(s.pending, e)
+	if len(s.pending) > maxPending {
 		s.pending = s.pending[1:]
 	}
 	return nil
@@ -142,7 +143,8 @@ func (s *Notices) event(n cluster.Notice) (e Event, ok bool) {
 		// Reported from the status, which shows whether it lasts.
 		return e, false
 	case cluster.NoticeSilent:
-		e.What, e.Node = "lost", n.Peer
+		e.What = "lost"
+		e.Node = n.Peer
 		s.lost[e.Node] = true
 	case cluster.NoticeReturned:
 		e.Node = n.Peer
@@ -151,21 +153,27 @@ func (s *Notices) event(n cluster.Notice) (e Event, ok bool) {
 		e.Node = n.Peer
 	case cluster.NoticeLate:
 		// Either it is harmless, or a "lost" event follows.
-		e.Level, e.Node = config.AlertInfo, n.Peer
+		e.Level = config.AlertInfo
+		e.Node = n.Peer
 	case cluster.NoticeLapse:
-		e.Kind, e.What = config.AlertQuorum, "lost"
+		e.Kind = config.AlertQuorum
+		e.What = "lost"
 		s.quorumLost = true
 	case cluster.NoticeContact:
 		e.Kind = config.AlertQuorum
 		if s.quorumLost {
 			// A recovery gets the level of the problem.
-			s.quorumLost, e.What, e.Level = false, "regained", config.AlertWarn
+			s.quorumLost = false
+			e.What = "regained"
+			e.Level = config.AlertWarn
 		}
 	case cluster.NoticeCoordinator:
 		// The loss or departure of the previous coordinator has its own event.
-		e.Kind, e.Level = config.AlertQuorum, config.AlertInfo
+		e.Kind = config.AlertQuorum
+		e.Level = config.AlertInfo
 	case cluster.NoticeForked:
-		e.Kind, e.What = config.AlertQuorum, string(cluster.NoticeAlone)
+		e.Kind = config.AlertQuorum
+		e.What = string(cluster.NoticeAlone)
 	case cluster.NoticeAlone, cluster.NoticeWaiting, cluster.NoticeHeal, cluster.NoticeRejoin, cluster.NoticeStalled:
 		e.Kind = config.AlertQuorum
 	case cluster.NoticeFencing:
@@ -194,9 +202,11 @@ func (s *Notices) fromHealth(n cluster.Notice, e Event) (Event, bool) {
 		return e, mine
 	}
 	e.Node = cmp.Or(n.Peer, n.Node)
-	e.Condition, e.Resolved = problemOf(n), n.Kind == cluster.NoticeResolved
+	e.Condition = problemOf(n)
+	e.Resolved = n.Kind == cluster.NoticeResolved
 	if n.Others != "" && mine {
-		if e.Condition += "\nand others"; s.shared[e.Condition] == nil {
+		e.Condition += "\nand others"
+		if s.shared[e.Condition] == nil {
 			s.shared[e.Condition] = map[string]bool{}
 		}
 		for group := range n.Groups() {
@@ -205,7 +215,8 @@ func (s *Notices) fromHealth(n cluster.Notice, e Event) (Event, bool) {
 		return e, true
 	}
 	// The node that has reported a problem also reports its end, which stops its reminders.
-	if mine = mine || n.Group == "" && n.Peer == "" || s.reported[e.Condition]; mine && !e.Resolved {
+	mine = mine || n.Group == "" && n.Peer == "" || s.reported[e.Condition]
+	if mine && !e.Resolved {
 		s.reported[e.Condition] = true
 	} else {
 		delete(s.reported, e.Condition)
@@ -221,7 +232,8 @@ func (s *Notices) resolveShared(n cluster.Notice) (events []Event, ok bool) {
 	for _, condition := range slices.Sorted(maps.Keys(s.shared)) {
 		groups := s.shared[condition]
 		ok = ok || groups[n.Group]
-		if delete(groups, n.Group); len(groups) == 0 {
+		delete(groups, n.Group)
+		if len(groups) == 0 {
 			delete(s.shared, condition)
 			events = append(events, Event{Kind: config.AlertGroup, What: string(n.Kind), Level: config.AlertLevel(n.Level), Group: n.Group, Node: n.Node,
 				Text: n.Text + ", nor have the groups that were reported with it", At: time.UnixMilli(n.Timestamp), Condition: condition, Resolved: true})
@@ -246,8 +258,11 @@ func (s *Notices) fromLogEntry(n cluster.Notice, e Event) (Event, bool) {
 		e.What = "starts"
 		for group := range n.Groups() {
 			from := s.owner[group]
-			if s.owner[group] = n.Node; from != "" && from != n.Node {
-				e.What, e.Level, e.Fields["from"] = "moved", config.AlertWarn, from
+			s.owner[group] = n.Node
+			if from != "" && from != n.Node {
+				e.What = "moved"
+				e.Level = config.AlertWarn
+				e.Fields["from"] = from
 				if !n.Replayed {
 					s.moved(group, from, n.Node)
 				}
@@ -268,7 +283,8 @@ func (s *Notices) fromLogEntry(n cluster.Notice, e Event) (Event, bool) {
 			delete(s.owner, group)
 		}
 	case cluster.NoticeIn:
-		if s.raiseReturn(&e); e.What != "back" {
+		s.raiseReturn(&e)
+		if e.What != "back" {
 			e.What = "joined"
 		}
 	case cluster.NoticeOut:
@@ -282,7 +298,8 @@ func (s *Notices) fromLogEntry(n cluster.Notice, e Event) (Event, bool) {
 			e.What = "failed"
 		case cluster.FenceDecided:
 			// The node that does the fencing reports it.
-			e.What, e.Level = "decided", config.AlertInfo
+			e.What = "decided"
+			e.Level = config.AlertInfo
 		case cluster.FenceSucceeded:
 			e.What = "fenced"
 		}
@@ -300,6 +317,7 @@ func (s *Notices) fromLogEntry(n cluster.Notice, e Event) (Event, bool) {
 func (s *Notices) raiseReturn(e *Event) {
 	if s.lost[e.Node] {
 		delete(s.lost, e.Node)
-		e.What, e.Level = "back", config.AlertWarn
+		e.What = "back"
+		e.Level = config.AlertWarn
 	}
 }

@@ -115,7 +115,8 @@ var chatMarkup = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 // text, and fields is a list there.
 func (h *webhook) body(e Event) []byte {
 	message, details := e.Text, e.Fields
-	e.Text, e.Fields = chatMarkup.Replace(fmt.Sprintf("[%s] %s: %s", h.Cluster, strings.ToUpper(string(e.Level)), e.sentence())), nil
+	e.Text = chatMarkup.Replace(fmt.Sprintf("[%s] %s: %s", h.Cluster, strings.ToUpper(string(e.Level)), e.sentence()))
+	e.Fields = nil
 	b, err := json.Marshal(struct {
 		sender
 		Event

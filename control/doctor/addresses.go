@@ -22,7 +22,8 @@ func networkd(ctx context.Context, m *Machine) (found []cause) {
 		text, _ := m.Run(ctx, "networkctl", "--no-pager", "status", i.Name)
 		_, file, ok := strings.Cut(text, "Network File: ")
 		file, _, _ = strings.Cut(file, "\n")
-		if file = strings.TrimSpace(file); !ok || !strings.HasPrefix(file, "/") {
+		file = strings.TrimSpace(file)
+		if !ok || !strings.HasPrefix(file, "/") {
 			continue // not managed by networkd
 		}
 		files := []string{file}

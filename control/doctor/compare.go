@@ -137,7 +137,8 @@ func Compare(all []control.Diagnosis, came []int64) {
 				first[fact] = e
 				continue
 			}
-			here, there := other.Facts[fact], e.Facts[fact]
+			here := other.Facts[fact]
+			there := e.Facts[fact]
 			for _, c := range comparisons {
 				if strings.HasPrefix(fact, c.fact) && (here == there) == c.mustDiffer {
 					found(c.check, c.level, c.symptom, c.fix, "%s is %s on %s, and %s on %s", fact, here, other.Node, there, e.Node)

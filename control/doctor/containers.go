@@ -90,7 +90,9 @@ func restartPolicies(ctx context.Context, m *Machine) (found []cause) {
 		text, _ := m.Run(ctx, u.engine, append([]string{"inspect", "--format", inspected}, strings.Fields(ids)...)...)
 		for line := range strings.Lines(text) {
 			f := append(strings.Fields(line), "", "", "")
-			name, policy, project := strings.TrimPrefix(f[0], "/"), f[1], f[2]
+			name := strings.TrimPrefix(f[0], "/")
+			policy := f[1]
+			project := f[2]
 			if (policy == "always" || policy == "unless-stopped") && u.starts(name, project) {
 				found = append(found, oneCause("remove --restart from its command, or restart: from its Compose file, and make the container anew",
 					"container %s of unit %s has the restart policy %s", name, u.name, policy)...)

@@ -39,7 +39,8 @@ func closedZones(m *Machine, text string, zoneOf map[string]string, format strin
 	dropped := m.blocked(func(p packet) (ok bool, rule string) {
 		ok = true // if its zone is not known
 		for _, z := range zones(p) {
-			if ok, rule = z.passes(p); ok {
+			ok, rule = z.passes(p)
+			if ok {
 				break
 			}
 		}
@@ -146,7 +147,8 @@ func (p packet) toService(name string) match {
 func (p packet) matchesRich(conditions string) match {
 	all := yes
 	for _, c := range richCondition.FindAllStringSubmatch(conditions, -1) {
-		holds, key := maybe, strings.ToLower(c[1])
+		holds := maybe
+		key := strings.ToLower(c[1])
 		switch strings.Replace(key, " not ", " ", 1) {
 		case "family":
 			holds = sure(c[2] == p.family("ipv4", "ipv6"))

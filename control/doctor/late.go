@@ -60,17 +60,21 @@ func steal(_ context.Context, m *Machine) []cause {
 // throttles the daemon whatever its priority.
 func quota(ctx context.Context, m *Machine) (found []cause) {
 	group, _ := m.Run(ctx, "systemctl", "show", "--property=ControlGroup", "--value", "havend.service")
-	if group = strings.TrimSpace(group); !path.IsAbs(group) {
+	group = strings.TrimSpace(group)
+	if !path.IsAbs(group) {
 		group = "/system.slice" // where it will run
 	}
 	for ; ; group = path.Dir(group) {
-		who, fix := path.Base(group), "systemctl set-property "+path.Base(group)+" CPUQuota="
+		who := path.Base(group)
+		fix := "systemctl set-property " + path.Base(group) + " CPUQuota="
 		if group == "/" {
-			who, fix = "this container", "on its host: give it whole processors (a cpuset) in place of the quota"
+			who = "this container"
+			fix = "on its host: give it whole processors (a cpuset) in place of the quota"
 		}
 		limit, period, _ := strings.Cut(m.read("/sys/fs/cgroup"+group+"/cpu.max"), " ")
 		if v1 := "/sys/fs/cgroup/cpu" + group; limit == "" {
-			limit, period = m.read(v1+"/cpu.cfs_quota_us"), m.read(v1+"/cpu.cfs_period_us")
+			limit = m.read(v1 + "/cpu.cfs_quota_us")
+			period = m.read(v1 + "/cpu.cfs_period_us")
 		}
 		if number(limit) > 0 && number(period) > 0 {
 			found = append(found, oneCause(fix, "%s has a CPU quota of %d%%: when that is used up, havend waits", who, 100*number(limit)/number(period))...)
@@ -114,7 +118,8 @@ func disk(ctx context.Context, m *Machine) []cause {
 	if len(times) == 0 {
 		return nil
 	}
-	usual, worst := times[len(times)/2], times[len(times)-1]
+	usual := times[len(times)/2]
+	worst := times[len(times)-1]
 	if usual <= slowWrite && worst < longWrite {
 		return nil
 	}
@@ -151,7 +156,8 @@ func timeWrites(ctx context.Context, dir string) (times []time.Duration) {
 			if !ok {
 				return times
 			}
-			times, last = append(times, at.Sub(last)), at
+			times = append(times, at.Sub(last))
+			last = at
 		case <-ctx.Done():
 			return append(times, time.Since(last))
 		}

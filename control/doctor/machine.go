@@ -145,7 +145,8 @@ func (m *Machine) units(ctx context.Context, names ...string) map[string]unit {
 			u[k] = v
 		}
 		for _, name := range append(strings.Fields(u["Names"]), u["Id"]) {
-			if name = strings.TrimSuffix(name, ".service"); u.loaded() && slices.Contains(names, name) {
+			name = strings.TrimSuffix(name, ".service")
+			if u.loaded() && slices.Contains(names, name) {
 				units[name] = u
 			}
 		}

@@ -31,7 +31,9 @@ type rule struct{ conditions, verdict, target string }
 // nft reads the rules of the kernel, also those of iptables. A packet must pass every input chain.
 func nft(m *Machine, rules string) (found []cause) {
 	for _, text := range nftTable.FindAllStringSubmatch(rules, -1) {
-		family, name, body := text[1], text[2], text[3]
+		family := text[1]
+		name := text[2]
+		body := text[3]
 		if strings.Contains(body, "\tflags dormant") {
 			continue
 		}
@@ -153,7 +155,8 @@ func (t table) walk(chain string, p packet) (accepts, returns bool, by string) {
 		if back && r.verdict == "jump" {
 			continue
 		}
-		if returns = returns || back; holds == yes {
+		returns = returns || back
+		if holds == yes {
 			return false, returns, by
 		}
 	}

@@ -39,7 +39,8 @@ func bridges(ctx context.Context, m *Machine) (found []cause) {
 // noSpanningTree says how to turn STP off in the network configuration that creates the bridge.
 func (m *Machine) noSpanningTree(ctx context.Context, bridge string) string {
 	connection, _ := m.Run(ctx, "nmcli", "-g", "GENERAL.CONNECTION", "device", "show", bridge)
-	switch connection = strings.TrimSpace(connection); {
+	connection = strings.TrimSpace(connection)
+	switch {
 	case connection != "":
 		return fmt.Sprintf("nmcli connection modify %q bridge.stp no", connection)
 	case len(m.glob("/etc/netplan/*.yaml")) > 0:

@@ -148,7 +148,8 @@ var clocks = []string{"chrony", "chronyd", "ntp", "ntpd", "ntpsec", "openntpd", 
 // clock finds an unsynchronised clock. It skips containers, which use their host's.
 func clock(ctx context.Context, m *Machine) []cause {
 	units := m.units(ctx, clocks...)
-	active, known := false, m.has("/run/systemd/system") && !m.has("/run/systemd/container")
+	active := false
+	known := m.has("/run/systemd/system") && !m.has("/run/systemd/container")
 	for _, u := range units {
 		active = active || u.active()
 	}
@@ -196,7 +197,8 @@ func confinement(ctx context.Context, m *Machine) (found []cause) {
 		for _, q := range quoted.FindAllStringSubmatch(line, -1) {
 			words[q[1]] = q[2]
 		}
-		who, what := "AppArmor", cmp.Or(words["path"], words["name"], "something")
+		who := "AppArmor"
+		what := cmp.Or(words["path"], words["name"], "something")
 		if strings.HasPrefix(line, "avc") {
 			who = "SELinux"
 		}

@@ -58,7 +58,8 @@ func (p packet) ufwColumn(text string, address, port func(string) match) match {
 	}
 	for word := range strings.FieldsSeq(text) {
 		if parts := ufwProtocol.FindStringSubmatch(word); parts != nil {
-			word, holds = parts[1], min(holds, p.hasProtocol(parts[2]))
+			word = parts[1]
+			holds = min(holds, p.hasProtocol(parts[2]))
 		}
 		if len(parse([]string{word})) > 0 {
 			holds = min(holds, address(word))

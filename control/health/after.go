@@ -12,14 +12,16 @@ import (
 
 // linked returns the groups that one of the given ones leads to, directly or through others.
 func linked(s cluster.Status, from []cluster.GroupStatus, leads func(from, to *cluster.GroupStatus) bool) []cluster.GroupStatus {
-	all, seen := slices.Clone(from), map[string]bool{}
+	all := slices.Clone(from)
+	seen := map[string]bool{}
 	for _, g := range from {
 		seen[g.Name] = true
 	}
 	for i := 0; i < len(all); i++ {
 		for j := range s.Groups {
 			if to := &s.Groups[j]; leads(&all[i], to) && !seen[to.Name] {
-				all, seen[to.Name] = append(all, *to), true
+				all = append(all, *to)
+				seen[to.Name] = true
 			}
 		}
 	}
@@ -95,7 +97,8 @@ func (g *Goal) inOrder(s cluster.Status, x cluster.GroupStatus, own Progress) Pr
 			if !v.Final {
 				return pending("%s; %s", own.Text, v.Text)
 			}
-			own.Text, own.Fresh = own.Text+"; "+v.Text, own.Fresh || v.Fresh
+			own.Text = own.Text + "; " + v.Text
+			own.Fresh = own.Fresh || v.Fresh
 		case x.State != cluster.GroupRunning:
 			own.Text += fmt.Sprintf("; group %s is stopped with it", d.Name)
 		case staysDown(d) || deadPrerequisite(s, d) != nil:
@@ -133,7 +136,8 @@ func StopsToo(s cluster.Status, o cluster.Order, r cluster.OrderResult) string {
 	if o.Group == "" {
 		text = "what runs after its groups stops first: "
 	}
-	if text += phrase.And(names); o.Verb != cluster.OrderStop {
+	text += phrase.And(names)
+	if o.Verb != cluster.OrderStop {
 		text += ", and starts again afterwards"
 	}
 	return text

@@ -28,7 +28,8 @@ func (a *assessment) check(c cluster.CheckStatus) {
 		if l == OK {
 			continue
 		}
-		if level = max(level, l); groups[what] == nil {
+		level = max(level, l)
+		if groups[what] == nil {
 			follows = append(follows, what)
 		}
 		groups[what] = append(groups[what], g.Name)

@@ -122,7 +122,8 @@ func serverFaults(s cluster.Status, g cluster.GroupStatus) []serverFault {
 
 // replicaFault returns what is wrong with the replica of a node that is present. The text is empty if nothing is.
 func replicaFault(g cluster.GroupStatus, x cluster.DatabaseServer) serverFault {
-	is, lag := "the replica on "+x.Node+" ", lagOf(x)
+	is := "the replica on " + x.Node + " "
+	lag := lagOf(x)
 	switch {
 	case x.Role == replication.RoleCopying:
 		return serverFault{text: is + "is being copied" + detail(x.Progress)}
@@ -159,7 +160,9 @@ func troubleOf(g cluster.GroupStatus, x cluster.DatabaseServer, role string) ser
 func leftAlone(s cluster.Status, g cluster.GroupStatus, n cluster.NodeStatus, x cluster.DatabaseServer, f serverFault) serverFault {
 	g.Owner = n.Name
 	if why, undo := (&assessment{status: s}).whyUnmanaged(g); why != "" && !x.Connected && x.Remedy == "" && x.Progress == "" {
-		f.text, f.fix, f.passing = f.text+", and Haven leaves it alone: "+why, undo, false
+		f.text = f.text + ", and Haven leaves it alone: " + why
+		f.fix = undo
+		f.passing = false
 	}
 	return f
 }

@@ -341,13 +341,16 @@ func (g *Goal) forgotten(s cluster.Status) Progress {
 
 // maintenance is the goal for a node or the whole cluster.
 func (g *Goal) maintenance(s cluster.Status) Progress {
-	what, is, on := "the whole cluster", s.Maintenance, g.order.Verb == cluster.OrderMaintenance
+	what := "the whole cluster"
+	is := s.Maintenance
+	on := g.order.Verb == cluster.OrderMaintenance
 	if g.order.Node != "" {
 		n, ok := node(s, g.order.Node)
 		if !ok {
 			return failed(cluster.CodeNoSuch, "there is no node %s any longer", g.order.Node)
 		}
-		what, is = "node "+n.Name, n.Maintenance
+		what = "node " + n.Name
+		is = n.Maintenance
 	}
 	if is != on {
 		return pending("%s: the order is not in force yet", what)
@@ -368,7 +371,8 @@ func (g *Goal) maintenance(s cluster.Status) Progress {
 
 // managed is the goal of maintenance, ready, unmanage and manage for one group.
 func (g *Goal) managed(x cluster.GroupStatus) Progress {
-	word, is := "in maintenance", x.Maintenance
+	word := "in maintenance"
+	is := x.Maintenance
 	if g.order.Verb == cluster.OrderUnmanage || g.order.Verb == cluster.OrderManage {
 		word, is = "unmanaged", x.Unmanaged
 	}

@@ -11,7 +11,8 @@ import (
 func (a *assessment) keys(s cluster.Status) {
 	var changing []string
 	for _, n := range s.Nodes {
-		if a.about = (subject{node: n.Name}); n.Key.File != "" && n.Name != s.Node {
+		a.about = (subject{node: n.Name})
+		if n.Key.File != "" && n.Name != s.Node {
 			p := KeyFileProblem(n.Name, n.Key.File)
 			a.add(p.Level, p.Text, p.Fix)
 		}
@@ -19,7 +20,8 @@ func (a *assessment) keys(s cluster.Status) {
 			changing = append(changing, n.Name)
 		}
 	}
-	if a.about = (subject{}); len(changing) > 0 {
+	a.about = (subject{})
+	if len(changing) > 0 {
 		a.add(Warn, "the change of the key is not finished: the old key still works on "+strings.Join(changing, ", "), onANode(s, "haven key rotate"))
 	}
 }

@@ -103,7 +103,8 @@ func (l *Lasting) age(s cluster.Status, v Verdict, now time.Time) (about map[sub
 			if level == Crit && !NotFormed(s) { // machines are set up one after the other
 				after = CritAfter
 			}
-			if seen[at] = since; since.IsZero() || now.Sub(since) < after {
+			seen[at] = since
+			if since.IsZero() || now.Sub(since) < after {
 				continue
 			}
 			seen[at], seen[slot{p.subject, Warn, at.nth}] = time.Time{}, time.Time{}

@@ -61,7 +61,8 @@ func (o *Outages) Observe(s *cluster.Status, now time.Time, tolerated time.Durat
 		return notices
 	}
 	was := o.deserted
-	if o.deserted = deserted(s); o.deserted && !was {
+	o.deserted = deserted(s)
+	if o.deserted && !was {
 		notices = append(notices, cluster.Notice{Timestamp: now.UnixMilli(), Level: cluster.LevelError, Kind: cluster.NoticeDeserted,
 			Text: "no node is left to run the groups: each one is shutting down or away"})
 	}
@@ -92,10 +93,12 @@ func (x *service) observe(s *cluster.Status, g *cluster.GroupStatus, now int64, 
 		x.node = where
 	}
 	if where != "" || !g.ShouldRun() {
-		x.since, x.cutOff = 0, 0
+		x.since = 0
+		x.cutOff = 0
 	}
 	x.blind = where == "" && (x.blind || !s.Quorum && !known && x.node != "" && x.since == 0)
-	x.quorum, x.watched = s.Quorum, s.Quorum && where == ""
+	x.quorum = s.Quorum
+	x.watched = s.Quorum && where == ""
 	return notices
 }
 
@@ -128,7 +131,8 @@ func runsOn(g *cluster.GroupStatus) (node string, known bool) {
 		if r.State == cluster.ResourceUnknown {
 			return "", false
 		}
-		node, all = r.Node, all && r.State == cluster.ResourceRunning
+		node = r.Node
+		all = all && r.State == cluster.ResourceRunning
 	}
 	if !all {
 		return "", true

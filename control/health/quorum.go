@@ -86,7 +86,8 @@ func (a *assessment) quorumFix() string {
 			missed = append(missed, n.Name)
 		}
 	}
-	need, lost := votes/2+1-here, strings.Join(a.status.Lost, " ")
+	need := votes/2 + 1 - here
+	lost := strings.Join(a.status.Lost, " ")
 	if need <= 0 && lost != "" && len(silent) == 0 {
 		return "if a state directory is only not mounted, mend that. If the old stores are gone for good: haven node confirm-fenced " + lost
 	}
@@ -116,7 +117,8 @@ func (a *assessment) silenceCauses(nodes []string) string {
 		if i := slices.Index(ways, fix); i >= 0 {
 			known[i] += ", " + what
 		} else if what != "" {
-			known, ways = append(known, what), append(ways, fix)
+			known = append(known, what)
+			ways = append(ways, fix)
 		}
 	}
 	for i, fix := range ways {

@@ -24,9 +24,11 @@ func (a *assessment) shortages() {
 				waiting = append(waiting, g.Name)
 			}
 		}
-		level, text := Warn, fmt.Sprintf("node %s %s: it may be unable to start, stop and monitor resources", n.Name, n.Shortage.Text)
+		level := Warn
+		text := fmt.Sprintf("node %s %s: it may be unable to start, stop and monitor resources", n.Name, n.Shortage.Text)
 		if len(waiting) > 0 {
-			level, text = Crit, text+"; that holds up "+phrase.And(waiting)
+			level = Crit
+			text = text + "; that holds up " + phrase.And(waiting)
 		}
 		a.about = subject{node: n.Name}
 		a.add(level, text, "on "+n.Name+": "+n.Shortage.Fix)

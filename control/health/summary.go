@@ -20,7 +20,12 @@ func summary(s cluster.Status, problems []Problem) string {
 		}
 		return text
 	}
-	online, standby, witnesses, running, stopped, alone := 0, 0, 0, 0, 0, 0
+	online := 0
+	standby := 0
+	witnesses := 0
+	running := 0
+	stopped := 0
+	alone := 0
 	for _, n := range s.Nodes {
 		if n.Maintenance {
 			alone++

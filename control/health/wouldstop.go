@@ -34,7 +34,8 @@ func stranded(s cluster.Status, orders []cluster.Order, which int, usable func(c
 	hits := func(o cluster.Order, g cluster.GroupStatus, node string) bool {
 		return cmp.Or(o.Node, g.Owner) == node && (slices.Contains(emptying, o.Verb) || o.Verb == cluster.OrderBan && o.Group == g.Name)
 	}
-	groups, concerned := make([]placement.Group, len(s.Groups)), map[string]bool{}
+	groups := make([]placement.Group, len(s.Groups))
+	concerned := map[string]bool{}
 	for i, g := range s.Groups {
 		groups[i] = planned(g, func(w cluster.Reason) bool {
 			return (w.Node == g.Owner || w.Code == placement.ReasonApart || usable(w)) &&

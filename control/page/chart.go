@@ -95,7 +95,8 @@ func (v *view) ticksToScale(length time.Duration) (ticks []tick) {
 	parts, format := 4, "15:04"
 	switch {
 	case length > day:
-		parts, format = int(length/day), "Mon 2"
+		parts = int(length / day)
+		format = "Mon 2"
 	case length < time.Hour:
 		parts, format = 5, "15:04:05"
 	}
@@ -199,7 +200,8 @@ func (l *lane) fill(b bar, right float64) bool {
 	if n := len(l.Marks); n > 0 {
 		b.X = max(b.X, l.Marks[n-1].X+l.Marks[n-1].Width)
 	}
-	if b.Width = right - b.X; b.Width < barWidth {
+	b.Width = right - b.X
+	if b.Width < barWidth {
 		return false
 	}
 	if text := cmp.Or(b.Node, string(b.Phase)); b.Width > letterWidth*float64(min(len(text), 5)) {
@@ -216,7 +218,8 @@ func (l *lane) mark(b bar, g gap) {
 		last.Width, last.Title = max(last.Width, g.right-last.X), "several outages, the last: "+b.Title
 		return
 	}
-	b.X, b.Width = g.left, g.right-g.left
+	b.X = g.left
+	b.Width = g.right - g.left
 	l.Marks = append(l.Marks, b)
 }
 
@@ -247,7 +250,8 @@ func labelsOf(gaps []gap, prefix string, width float64) (labels []label) {
 			if middle(g)-middle(last) >= room {
 				break
 			}
-			merged, g = merged[:len(merged)-1], gap{last.left, g.right, last.length + g.length, last.count + g.count}
+			merged = merged[:len(merged)-1]
+			g = gap{last.left, g.right, last.length + g.length, last.count + g.count}
 		}
 		merged = append(merged, g)
 	}
@@ -257,9 +261,11 @@ func labelsOf(gaps []gap, prefix string, width float64) (labels []label) {
 			l.Text = fmt.Sprintf("%s%d×, %s", prefix, g.count, lengthText(g.length))
 		}
 		if half := letterWidth * float64(len(l.Text)) / 2; l.X < half {
-			l.X, l.Anchor = g.left, "start"
+			l.X = g.left
+			l.Anchor = "start"
 		} else if l.X > 100-half {
-			l.X, l.Anchor = g.right, "end"
+			l.X = g.right
+			l.Anchor = "end"
 		}
 		labels = append(labels, l)
 	}

@@ -48,7 +48,8 @@ type item struct {
 
 // fillMatrix makes the columns and the rows. Groups in trouble come first. If not all fit, those that have changed last follow.
 func (v *view) fillMatrix(records []control.Record) {
-	rows, byName := make([]row, len(v.Groups)), map[string]*row{}
+	rows := make([]row, len(v.Groups))
+	byName := map[string]*row{}
 	for i := range v.Groups {
 		rows[i].GroupStatus, byName[v.Groups[i].Name] = &v.Groups[i], &rows[i]
 	}
@@ -97,7 +98,8 @@ func noteChanges(rows map[string]*row, records []control.Record) {
 // itself. And in the maintenance of its owner or of the cluster, a group is not monitored either.
 func (v *view) qualified(g cluster.GroupStatus) *cluster.GroupStatus {
 	if !v.Quorum && (g.State == cluster.GroupWaiting || g.State == cluster.GroupStopped && g.ShouldRun()) {
-		g.State, g.Resources = cluster.GroupUnknown, nil
+		g.State = cluster.GroupUnknown
+		g.Resources = nil
 	}
 	g.Maintenance = g.Maintenance || v.Maintenance ||
 		slices.ContainsFunc(v.Nodes, func(n cluster.NodeStatus) bool { return n.Name == g.Owner && n.Maintenance })
@@ -141,7 +143,8 @@ func (v *view) fillRow(r *row) {
 func (v *view) cell(r *row, n column, db health.Database, items []item) cell {
 	c := cell{Node: n.Name, Owner: n.Name == r.Owner}
 	if i := slices.IndexFunc(db.Servers, func(s health.Server) bool { return s.Node == n.Name }); i >= 0 && v.Quorum && health.Present(n.NodeStatus) {
-		items, c.Notes = slices.Insert(items, 0, serverItem(db.Servers[i])), serverNotes(db, db.Servers[i])
+		items = slices.Insert(items, 0, serverItem(db.Servers[i]))
+		c.Notes = serverNotes(db, db.Servers[i])
 	} else if len(items) == 0 {
 		c.Notes = []string{standing(r.GroupStatus, n.Name)}
 	}

@@ -51,7 +51,8 @@ func mayStop(s *cluster.Status, n *cluster.Notice) bool {
 
 // prerequisitesOf returns for each group those that it runs after, directly or through others.
 func prerequisitesOf(s *cluster.Status, groups []*cluster.GroupStatus) map[string][]string {
-	after, all := map[string][]string{}, map[string][]string{}
+	after := map[string][]string{}
+	all := map[string][]string{}
 	for i := range s.Groups {
 		if g := &s.Groups[i]; len(g.After) > 0 {
 			after[g.Name] = g.After
@@ -65,7 +66,8 @@ func prerequisitesOf(s *cluster.Status, groups []*cluster.GroupStatus) map[strin
 
 // timelinesOf returns the timelines of groups, up to now.
 func timelinesOf(s *cluster.Status, groups []*cluster.GroupStatus, records []control.Record, now int64) []timeline {
-	told, stops := map[string][]*cluster.Notice{}, map[string][]*cluster.Notice{} // by group
+	told := map[string][]*cluster.Notice{}
+	stops := map[string][]*cluster.Notice{} // by group
 	for _, g := range groups {
 		told[g.Name] = nil
 	}
@@ -95,7 +97,8 @@ func timelinesOf(s *cluster.Status, groups []*cluster.GroupStatus, records []con
 			}
 		}
 	}
-	all, prerequisites := make([]timeline, len(groups)), prerequisitesOf(s, groups)
+	all := make([]timeline, len(groups))
+	prerequisites := prerequisitesOf(s, groups)
 	for i, g := range groups {
 		notices := slices.Concat(told[g.Name], common)
 		for _, first := range prerequisites[g.Name] { // it stops with them
@@ -115,7 +118,8 @@ func timelinesOf(s *cluster.Status, groups []*cluster.GroupStatus, records []con
 func (t *timeline) begin(g *cluster.GroupStatus, notices []*cluster.Notice, at int64) {
 	t.owner = g.Owner
 	if i := slices.IndexFunc(notices, func(n *cluster.Notice) bool { return n.Kind != cluster.NoticeOrder }); i >= 0 {
-		if t.owner = notices[i].Node; notices[i].Kind == cluster.NoticeGrant {
+		t.owner = notices[i].Node
+		if notices[i].Kind == cluster.NoticeGrant {
 			t.owner = ""
 		}
 	}
@@ -171,7 +175,8 @@ func (t *timeline) follow(s *cluster.Status, n *cluster.Notice) {
 			t.interrupt(outage, n.Timestamp)
 		}
 		t.unwanted(n.Timestamp)
-		t.owner, t.ordered = n.Node, false
+		t.owner = n.Node
+		t.ordered = false
 		t.enter(running, n.Node, n.Timestamp)
 	case cluster.NoticeUp:
 		t.unwanted(n.Timestamp)
@@ -200,7 +205,8 @@ func (t *timeline) order(at int64, stops bool) {
 	t.unwanted(at)
 	if last := t.last(); stops && last.phase == outage {
 		if at-last.from < clockSkew { // that was the stop itself
-			t.periods, at = t.periods[:len(t.periods)-1], last.from
+			t.periods = t.periods[:len(t.periods)-1]
+			at = last.from
 		}
 		t.enter(stopped, "", at)
 	}
@@ -223,7 +229,8 @@ func (t *timeline) up(n *cluster.Notice) {
 	case t.lost > 0 && last > 0 && t.periods[last-1].phase == clusterDown:
 		t.periods = t.periods[:last] // it is back later than the cluster
 	}
-	t.owner, t.lost = n.Node, 0
+	t.owner = n.Node
+	t.lost = 0
 	t.enter(running, n.Node, n.Timestamp)
 }
 
@@ -237,7 +244,8 @@ func (t *timeline) resume(n *cluster.Notice) {
 		t.enter(outage, "", last.from)
 	}
 	t.enter(clusterDown, "", since)
-	if t.lost = n.Timestamp; t.owner != "" {
+	t.lost = n.Timestamp
+	if t.owner != "" {
 		t.enter(running, t.owner, n.Timestamp)
 	}
 }

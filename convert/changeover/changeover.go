@@ -44,7 +44,8 @@ func Defaults(name string, nodes ...string) config.Cluster {
 		panic("changeover: a cluster of nothing but nodes is valid: " + err.Error())
 	}
 	c := loaded.Cluster
-	c.Name, c.Nodes = name, nil
+	c.Name = name
+	c.Nodes = nil
 	for _, n := range nodes {
 		c.Nodes = append(c.Nodes, config.Node{Name: n, Votes: 1})
 	}
@@ -76,7 +77,8 @@ type Site struct {
 // Complete gives every node its addresses, and puts the preparations in front of the plan.
 // It waits for the resolver for at most three seconds.
 func (c *Conversion) Complete(ctx context.Context, site Site) {
-	if c.existing = site.Existing; c.existing == nil {
+	c.existing = site.Existing
+	if c.existing == nil {
 		c.findAddresses(ctx, site)
 	} else {
 		c.join()
@@ -143,7 +145,8 @@ func (c *Conversion) AcceptSplitBrain(verified *config.Cluster) (changed bool) {
 		g, _ := verified.Group(c.Cluster.Groups[i].Name)
 		guarded := g.Requires == config.RequiresFencing || g.Requires == config.RequiresQuorum && verified.Watchdog.Mode == config.WatchdogRequired
 		if config.TwoPrimaries(verified, &g) != "" {
-			c.Cluster.Groups[i].SplitBrain, changed = true, true
+			c.Cluster.Groups[i].SplitBrain = true
+			changed = true
 			c.Warnings = append(c.Warnings, config.Problem{
 				What: fmt.Sprintf(`group %s has a database, and neither fencing nor a majority decides, so it gets split_brain = "accepted": `+
 					"as before, it may have two primaries when the network between the nodes fails", g.Name),
@@ -154,7 +157,8 @@ func (c *Conversion) AcceptSplitBrain(verified *config.Cluster) (changed bool) {
 		if guarded || g.SplitBrain || !slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive }) {
 			continue
 		}
-		c.Cluster.Groups[i].SplitBrain, changed = true, true
+		c.Cluster.Groups[i].SplitBrain = true
+		changed = true
 		c.Warnings = append(c.Warnings, config.Problem{
 			What: fmt.Sprintf(`group %s has storage and no fencing, so it gets split_brain = "accepted": `+
 				"as before, two nodes may write at once when the network between them fails", g.Name),

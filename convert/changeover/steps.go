@@ -30,7 +30,8 @@ func (c *Conversion) preparations(site Site) []Step {
 	if site.Node != "" {
 		here = []string{site.Node}
 	}
-	file, saved := process.Quote(cmp.Or(site.File, "haven.toml")), ""
+	file := process.Quote(cmp.Or(site.File, "haven.toml"))
+	saved := ""
 	if site.File == "" {
 		saved = "Save the output as haven.toml. "
 	}
@@ -43,7 +44,8 @@ func (c *Conversion) preparations(site Site) []Step {
 		steps = append(steps,
 			Step{Why: "Stop here if the cluster has other nodes: they would take the groups over beside Haven. Convert again, with all nodes."})
 	}
-	first, put := site.Node, fmt.Sprintf("install -D -m 600 %s %s", file, ConfigFile)
+	first := site.Node
+	put := fmt.Sprintf("install -D -m 600 %s %s", file, ConfigFile)
 	if first == "" {
 		first = First(cluster)[0]
 		put = fmt.Sprintf("ssh %s 'install -D -m 600 /dev/stdin %s' <%s", login(first), ConfigFile, file)

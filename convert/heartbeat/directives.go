@@ -135,12 +135,14 @@ var directives = map[string]directive{
 func setFailback(cf *haCF, args []string, p config.Place) error {
 	if strings.EqualFold(args[0], "legacy") {
 		cf.warn(p, "auto_failback legacy is treated as on: groups go back to their preferred node", "auto_failback on or off")
-		cf.failback, cf.legacy = true, true
+		cf.failback = true
+		cf.legacy = true
 		return nil
 	}
 	v, err := parseBool(args[0])
 	if err == nil {
-		cf.failback, cf.legacy = v, false
+		cf.failback = v
+		cf.legacy = false
 	}
 	return err
 }
@@ -151,7 +153,8 @@ func setNiceFailback(cf *haCF, args []string, p config.Place) error {
 	if err != nil {
 		return err
 	}
-	cf.failback, cf.legacy = !v, !v
+	cf.failback = !v
+	cf.legacy = !v
 	word := map[bool]string{true: "on", false: "off"}[!v]
 	cf.warn(p, "nice_failback is the obsolete inverse of auto_failback; it is treated as auto_failback "+word, "auto_failback "+word)
 	return nil
@@ -193,7 +196,8 @@ func setRespawn(cf *haCF, args []string, p config.Place) error {
 	}
 	switch name, r := path.Base(args[1]), (respawn{args[0], args[1:]}); {
 	case name == "ipfail":
-		cf.runsIpfail, cf.places[name] = true, p
+		cf.runsIpfail = true
+		cf.places[name] = p
 	case name == "dopd":
 		cf.runsDopd = true
 		cf.warn(p, "dopd ends with Heartbeat; Haven itself records which copy of DRBD is outdated",

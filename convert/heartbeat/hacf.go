@@ -77,7 +77,8 @@ func parseHaCF(file, text string, convert bool) *haCF {
 		line = strings.ReplaceAll(line, "\r", "")
 		p := cf.place(number, line)
 		if len(line) > maxLine {
-			p.Excerpt, p.Column = line[:60]+"…", 0
+			p.Excerpt = line[:60] + "…"
+			p.Column = 0
 			cf.fail(p, fmt.Sprintf("the line is longer than %d bytes", maxLine), "several lines with the same directive")
 			continue
 		}
@@ -113,7 +114,8 @@ func (cf *haCF) directive(name string, args []string, p config.Place) {
 		args = split
 	}
 	if strings.HasPrefix(name, "stonith") {
-		p.Excerpt, p.Column = "", 0 // it may hold a password
+		p.Excerpt = ""
+		p.Column = 0 // it may hold a password
 	}
 	switch d.advice {
 	case config.Refused:
@@ -224,7 +226,8 @@ func (cf *haCF) timing() {
 	case cf.deadtime < 3*config.MinKeepalive:
 		cf.fail(cf.first("deadtime", "keepalive"), fmt.Sprintf("deadtime %s is less than three times the shortest keepalive, %s",
 			config.Span(cf.deadtime), config.Span(config.MinKeepalive)), "deadtime 30ms or more")
-		cf.keepalive, cf.deadtime = config.MinKeepalive, 3*config.MinKeepalive
+		cf.keepalive = config.MinKeepalive
+		cf.deadtime = 3 * config.MinKeepalive
 		cf.initdead = max(cf.initdead, cf.deadtime)
 	case cf.deadtime < 3*cf.keepalive:
 		k := (cf.deadtime / 3).Truncate(time.Millisecond)
@@ -417,7 +420,8 @@ func parseTime(s string) (time.Duration, error) {
 
 // parseBool reads Heartbeat's booleans, whatever their case.
 func parseBool(s string) (bool, error) {
-	switch s = strings.ToLower(s); {
+	s = strings.ToLower(s)
+	switch {
 	case slices.Contains([]string{"true", "on", "yes", "y", "1"}, s):
 		return true, nil
 	case slices.Contains([]string{"false", "off", "no", "n", "0"}, s):

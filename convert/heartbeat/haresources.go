@@ -78,7 +78,8 @@ func (rs *haresources) lines(text string) []logical {
 
 // join appends a line to the earlier lines of its node.
 func (rs *haresources) join(together []*logical, l *logical) []*logical {
-	node, words := strings.ToLower(strings.Fields(l.text)[0]), strings.Fields(l.text)[1:]
+	node := strings.ToLower(strings.Fields(l.text)[0])
+	words := strings.Fields(l.text)[1:]
 	if len(words) == 0 {
 		rs.warn(l.places[0], fmt.Sprintf("node %q has no resources in this line: it does nothing", node), "the node and its resources, or remove the line")
 		return together
@@ -95,7 +96,8 @@ func (rs *haresources) join(together []*logical, l *logical) []*logical {
 	rs.places[first] = l.places[0]
 	i := slices.IndexFunc(together, func(g *logical) bool { return g.words[0] == node })
 	if i < 0 {
-		i, together = len(together), append(together, &logical{words: []string{node}})
+		i = len(together)
+		together = append(together, &logical{words: []string{node}})
 	}
 	g := together[i]
 	if len(g.words) > 1 {

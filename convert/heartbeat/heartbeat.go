@@ -73,7 +73,8 @@ func read(dir string, o Options) (*config.Loaded, *haCF, error) {
 		ak.checkMode(paths[2])
 	}
 
-	mistakes, warnings := slices.Concat(cf.mistakes, rs.mistakes, ak.mistakes), slices.Concat(cf.warnings, rs.warnings, ak.warnings)
+	mistakes := slices.Concat(cf.mistakes, rs.mistakes, ak.mistakes)
+	warnings := slices.Concat(cf.warnings, rs.warnings, ak.warnings)
 	checked := c
 	if len(mistakes) > 0 || slices.ContainsFunc(c.Nodes, func(n config.Node) bool { return len(n.Addresses) == 0 || slices.Contains(n.Addresses, "") }) {
 		checked.Nodes = placeholders(c.Nodes)
@@ -85,7 +86,8 @@ func read(dir string, o Options) (*config.Loaded, *haCF, error) {
 	}
 	at := func(path ...string) config.Place { return locate(cf, rs, path) }
 	m, w := config.Check(&checked, at)
-	mistakes, warnings = append(mistakes, m...), append(warnings, w...)
+	mistakes = append(mistakes, m...)
+	warnings = append(warnings, w...)
 	mistakes.Sort(paths...)
 	warnings.Sort(paths...)
 	mistakes.NameTemplates()
@@ -115,12 +117,14 @@ func (cf *haCF) withGroups(file, text, node string, o Options) (config.Cluster, 
 		c.Groups[i].AutoFailback = cf.failback
 		c.Groups[i].SplitBrain = o.SplitBrainAccepted
 		if len(c.Fencing) > 0 {
-			c.Groups[i].Requires, c.Groups[i].RequiresWritten = config.RequiresFencing, true
+			c.Groups[i].Requires = config.RequiresFencing
+			c.Groups[i].RequiresWritten = true
 		}
 	}
 	if len(cf.mistakes) == 0 {
 		wrong, doubtful := resolveLinks(&c, cf, node, o)
-		cf.mistakes, cf.warnings = wrong, append(cf.warnings, doubtful...)
+		cf.mistakes = wrong
+		cf.warnings = append(cf.warnings, doubtful...)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), o.Timeout)
 	defer cancel()
@@ -152,7 +156,8 @@ func readFiles(dir string, convert bool) (paths, texts []string, err error) {
 		if err != nil {
 			return paths, texts, fmt.Errorf("read heartbeat's %s: %w", name, err)
 		}
-		paths, texts = append(paths, path), append(texts, string(text))
+		paths = append(paths, path)
+		texts = append(texts, string(text))
 	}
 	return paths, texts, nil
 }

@@ -68,10 +68,12 @@ func (cf *haCF) ipfail(ctx context.Context, c *config.Cluster, network Network) 
 			check.Addresses = addresses
 		}
 		cf.places["checks "+check.Name] = n.place
-		c.Checks, needs = append(c.Checks, check), append(needs, config.Need{Check: check.Name, Weight: 1})
+		c.Checks = append(c.Checks, check)
+		needs = append(needs, config.Need{Check: check.Name, Weight: 1})
 	}
 	for i := range c.Groups {
-		c.Groups[i].Needs, c.Groups[i].MoveByWeight = needs, len(needs) > 0
+		c.Groups[i].Needs = needs
+		c.Groups[i].MoveByWeight = len(needs) > 0
 	}
 }
 
@@ -113,7 +115,8 @@ func (cf *haCF) pingAddresses(ctx context.Context, c *config.Cluster, n pingNode
 func lowest(ctx context.Context, network Network, name string, ipv6 bool) (low netip.Addr) {
 	all, _ := network.Resolve(ctx, strings.ToLower(name)) // the caller reports a name without an address
 	for _, a := range all {
-		if a = a.Unmap(); usable(a, ipv6) && (!low.IsValid() || a.Less(low)) {
+		a = a.Unmap()
+		if usable(a, ipv6) && (!low.IsValid() || a.Less(low)) {
 			low = a
 		}
 	}

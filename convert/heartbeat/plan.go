@@ -54,7 +54,8 @@ func (cf *haCF) adopt(c *config.Cluster) []changeover.Step {
 		return changeover.Adopt(c)
 	}
 	const file, whole = changeover.ConfigFile, changeover.ConfigFile + ".failback"
-	meanwhile, all := *c, changeover.Nodes(c)
+	meanwhile := *c
+	all := changeover.Nodes(c)
 	meanwhile.Groups = slices.Clone(c.Groups)
 	keep := changeover.Step{Nodes: changeover.First(c), Why: "Turn auto_failback on. A group that is not on its preferred node stays where it is, " +
 		"whatever the ping nodes say, until that node joins anew or you run haven resource clear GROUP."}

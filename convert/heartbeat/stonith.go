@@ -146,12 +146,16 @@ func addStonith(cf *haCF, args []string, p config.Place) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	d.Level, d.Action, d.Timeout, d.Retries, d.MonitorInterval = 1, "reboot",
-		config.DefaultFenceTimeout, config.DefaultFenceRetries, config.DefaultFenceInterval
+	d.Level = 1
+	d.Action = "reboot"
+	d.Timeout = config.DefaultFenceTimeout
+	d.Retries = config.DefaultFenceRetries
+	d.MonitorInterval = config.DefaultFenceInterval
 	cf.warn(p,
 		fmt.Sprintf("stonith_host: %s is treated as the fence agent %s for %s; any node may use it, and if a node has several devices they are tried in turn",
 			name, d.Agent, strings.Join(d.Targets, ", ")), "")
-	d.Name, d.Line = strings.ReplaceAll(name, "/", "-"), p.Line
+	d.Name = strings.ReplaceAll(name, "/", "-")
+	d.Line = p.Line
 	if name != "meatware" {
 		d.Name += "-" + d.Targets[0]
 	}
@@ -241,7 +245,8 @@ func (cf *haCF) fence(c *config.Cluster) {
 			Timeout: config.DefaultFenceTimeout, Retries: config.DefaultFenceRetries, MonitorInterval: config.DefaultFenceInterval})
 	}
 	c.Fencing = cf.fencing
-	c.TwoNode, c.BootAlone = config.TwoNodeFence, config.BootFence
+	c.TwoNode = config.TwoNodeFence
+	c.BootAlone = config.BootFence
 	c.NoQuorum, c.FenceDelay = config.DefaultNoQuorum(c, nil), config.DefaultFenceDelay(c)
 }
 

@@ -42,14 +42,19 @@ func (r *reader) check(in scope, server netip.AddrPort) config.HealthCheck {
 		switch text := s.text(); {
 		case !known && !strings.HasSuffix(s.words[0], "_CHECK"):
 		case !known:
-			s.read, s.block = true, nil
+			s.read = true
+			s.block = nil
 			r.warn(s.place, fmt.Sprintf("%s has no equivalent: it is left out", text), "a program that does the check: "+program)
 		case found != nil && implies(s, found):
-			found.read, found.block, found = true, nil, s
+			found.read = true
+			found.block = nil
+			found = s
 		case found != nil && implies(found, s):
-			s.read, s.block = true, nil
+			s.read = true
+			s.block = nil
 		case found != nil:
-			s.read, s.block = true, nil
+			s.read = true
+			s.block = nil
 			r.warn(s.place, fmt.Sprintf("in Haven a server has one check: %s is left out", text), "a program that does all of them: "+program)
 		default:
 			found = s
@@ -80,7 +85,8 @@ func exampleExecCheck(interval, timeout time.Duration) string {
 }
 
 func (r *reader) checker(in scope, server netip.AddrPort) config.HealthCheck {
-	s, usual := in[0], checkers[in[0].words[0]]
+	s := in[0]
+	usual := checkers[in[0].words[0]]
 	c := newCheck(usual.kind)
 	c.Interval = r.span(in.last("delay_loop"), time.Minute)
 	c.Timeout = r.span(in.last("connect_timeout"), 5*time.Second)
@@ -135,7 +141,8 @@ func (r *reader) target(s *statement, c *config.HealthCheck, server netip.AddrPo
 }
 
 func (r *reader) web(in scope, c *config.HealthCheck) {
-	c.Path, c.Method = "/", "GET"
+	c.Path = "/"
+	c.Method = "GET"
 	c.Host = in.last("virtualhost").word(1)
 	host := c.Host
 	for i, url := range in[0].all("url") {

@@ -169,14 +169,16 @@ func (r *reader) group(g *group) (config.Group, bool) {
 	best := nodes[0]
 	made := config.Group{Name: g.name, Preferred: len(nodes), Requires: config.RequiresNothing, Hooks: r.hooks(g, nodes)}
 	if len(words) == 0 {
-		if words = []string{config.DummyAgent}; !made.Hooks.Any() {
+		words = []string{config.DummyAgent}
+		if !made.Hooks.Any() {
 			r.warn(best.place, fmt.Sprintf("%s has neither an address nor a notify script: it is left out", g.name), "")
 			return made, false
 		}
 	}
 	delayed := false
 	for _, c := range nodes {
-		made.Nodes, delayed = append(made.Nodes, c.node), delayed || c.delay > 0
+		made.Nodes = append(made.Nodes, c.node)
+		delayed = delayed || c.delay > 0
 		if c.master && !best.master && c.top < best.top {
 			r.warn(c.place, fmt.Sprintf("%s is MASTER on %s, and %s has the higher priority: priority decides", g.name, c.node, best.node),
 				"the preferred node first in the group's line")

@@ -46,9 +46,11 @@ func (r *reader) notifiers(s *statement, priority int) (all []notifier) {
 		if general == nil || to == stopping && kind == "GROUP" {
 			continue
 		}
-		p, args := *general, []string{kind, s.word(1), string(to), strconv.Itoa(priority)}
+		p := *general
+		args := []string{kind, s.word(1), string(to), strconv.Itoa(priority)}
 		text := scriptOf(p.argv, p.place.File)
-		if p.argv = slices.Concat(p.argv, args); text != nil && text.path == "" {
+		p.argv = slices.Concat(p.argv, args)
+		if text != nil && text.path == "" {
 			p.argv = slices.Clone(general.argv)
 			p.argv[text.words-1] += " " + process.Quote(args...)
 		}
@@ -86,7 +88,8 @@ func (r *reader) hooks(g *group, nodes []contender) config.GroupHooks {
 	var sleeps time.Duration
 	for _, c := range nodes {
 		for _, n := range g.notifiers(c.node, master, backup, faulty, stopping, leaving) {
-			if sleeps = max(sleeps, n.sleeps()); h.User != "" && h.User != n.user {
+			sleeps = max(sleeps, n.sleeps())
+			if h.User != "" && h.User != n.user {
 				h.User = "root"
 			} else {
 				h.User = n.user

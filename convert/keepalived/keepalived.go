@@ -125,7 +125,8 @@ func (r *reader) timing(c *config.Cluster, nodes []*node) {
 			all = append(all, cmp.Or(i.deadtime, c.Deadtime))
 		}
 	}
-	if slices.Sort(all); len(all) == 0 {
+	slices.Sort(all)
+	if len(all) == 0 {
 		return
 	}
 	if longest := all[len(all)-1]; longest != c.Deadtime {
@@ -172,7 +173,8 @@ func (r *reader) fail(p config.Place, what, fix string) {
 // warn adds a warning once, however many lines it concerns.
 func (r *reader) warn(p config.Place, what, fix string) {
 	if r.warned[what] == nil && len(r.warnings) < maxProblems {
-		r.warnings, r.warned[what] = append(r.warnings, config.Problem{Place: p, What: what, Fix: fix}), map[config.Place]bool{}
+		r.warnings = append(r.warnings, config.Problem{Place: p, What: what, Fix: fix})
+		r.warned[what] = map[config.Place]bool{}
 	}
 	if places := r.warned[what]; places != nil {
 		places[p] = true

@@ -113,7 +113,8 @@ func (r *reader) describeLost() []string {
 				names = append(names, text)
 			}
 		}
-		if slices.Sort(names); len(names) > 0 {
+		slices.Sort(names)
+		if len(names) > 0 {
 			lines = append(lines, strings.Join(names, ", ")+": "+each.instead)
 		}
 	}

@@ -44,7 +44,8 @@ var (
 func (r *reader) parse(s Source, text string) *statement {
 	top := &statement{place: config.Place{File: s.Path}}
 	p := &parser{reader: r, node: s.Node, stack: []*statement{top}, variables: map[string]string{}}
-	if p.file(s.Path, text); p.template {
+	p.file(s.Path, text)
+	if p.template {
 		return &statement{place: top.place}
 	}
 	for _, open := range p.stack[1:] {
@@ -64,7 +65,8 @@ func (p *parser) file(name, text string) {
 		}
 		holds := true
 		if m := condition.FindStringSubmatch(line); m != nil {
-			holds, line = (m[2] == p.node) != (m[1] == "^"), m[3]
+			holds = (m[2] == p.node) != (m[1] == "^")
+			line = m[3]
 			if _, known := p.ids[m[2]]; !known && m[1] == "" {
 				p.ids[m[2]] = place
 			}
@@ -132,7 +134,8 @@ func (p *parser) expand(place config.Place, line string) string {
 	for depth := 0; strings.Contains(line, "$"); depth++ {
 		next := variable.ReplaceAllStringFunc(line, func(name string) string {
 			value, ok := p.variables[strings.Trim(name, "${}")]
-			if p.expanded += len(value); !ok || p.expanded > maxExpanded {
+			p.expanded += len(value)
+			if !ok || p.expanded > maxExpanded {
 				return name
 			}
 			return value
@@ -174,7 +177,8 @@ func (p *parser) include(place config.Place, pattern string, required bool) {
 	p.included++
 	for _, file := range files {
 		text, err := config.ReadLimited(file)
-		if p.expanded += len(text); err != nil {
+		p.expanded += len(text)
+		if err != nil {
 			p.fail(place, err.Error(), "")
 		} else if p.expanded > maxExpanded {
 			p.fail(place, "the files that are included are too long", "")

@@ -58,7 +58,8 @@ func nativeCheck(kind config.CheckType, found []string) (config.ServiceCheck, bo
 	}
 	if found[0] != "localhost" && found[0] != "127.0.0.1" {
 		var err error
-		if c.Address, err = netip.ParseAddr(found[0]); err != nil || c.Address.IsUnspecified() {
+		c.Address, err = netip.ParseAddr(found[0])
+		if err != nil || c.Address.IsUnspecified() {
 			return c, false // Haven does not look names up
 		}
 	}

@@ -24,7 +24,8 @@ func (g *group) tracks(node string) []track {
 			case t.weight == 0 || all[at].weight == 0:
 				all[at].weight = 0
 			default:
-				all[at].weight, all[at].bonus = all[at].weight+t.weight, all[at].bonus+t.bonus
+				all[at].weight = all[at].weight + t.weight
+				all[at].bonus = all[at].bonus + t.bonus
 			}
 		}
 	}
@@ -48,7 +49,8 @@ func (r *reader) needs(nodes []contender, plain bool) []config.Need {
 				return other.weight == t.weight && definition(other.check) == definition(t.check)
 			})
 			if at < 0 {
-				at, found = len(found), append(found, t)
+				at = len(found)
+				found = append(found, t)
 			}
 			found[at].check.Nodes = append(found[at].check.Nodes, n.node)
 		}

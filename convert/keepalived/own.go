@@ -24,7 +24,8 @@ func (r *reader) ownServices(nodes []*node) {
 				slices.ContainsFunc(all, func(other director) bool { return other.Servers[0].Address == n.directors[at].Servers[0].Address }) {
 				break
 			}
-			all, owners = append(all, n.directors[at]), append(owners, n.instances[owner])
+			all = append(all, n.directors[at])
+			owners = append(owners, n.instances[owner])
 		}
 		if len(all) < len(nodes) || len(nodes) == 1 && !all[0].endsKeepalived() {
 			continue

@@ -25,7 +25,8 @@ func plan(c *config.Cluster, nodes []*node) changeover.Plan {
 	}
 	for i := range c.Groups {
 		for k, a := range changeover.Addresses(&c.Groups[i]) {
-			if h.addresses = append(h.addresses, a.IP.String()); k == 0 {
+			h.addresses = append(h.addresses, a.IP.String())
+			if k == 0 {
 				h.markers = append(h.markers, a.IP.String())
 			}
 		}
@@ -52,7 +53,8 @@ const abrupt = `[Unit]\nRefuseManualStart=yes\n[Service]\nExecStop=\nExecStop=-/
 
 // endKeepalived returns the steps that end keepalived. A backup must not outlive its master: it would add the addresses too.
 func (h *handOver) endKeepalived() []changeover.Step {
-	all, stop := changeover.Nodes(h.Cluster), "systemctl stop keepalived"
+	all := changeover.Nodes(h.Cluster)
+	stop := "systemctl stop keepalived"
 	first := changeover.Step{
 		Why:   "Keep keepalived from starting again, and from removing anything or running its scripts when it stops.",
 		Nodes: all,

@@ -33,9 +33,11 @@ func (r *reader) program(s *statement) *program {
 	}
 	if keyword := s.words[0]; len(rest) > 0 && (keyword == "script" || keyword == "misc_path") { // their user has a line of its own
 		r.warn(s.place, fmt.Sprintf("%s has no quotes around it: keepalived runs %s alone, and Haven runs the whole line", keyword, text), "")
-		text, rest = strings.Join(append([]string{text}, rest...), " "), nil
+		text = strings.Join(append([]string{text}, rest...), " ")
+		rest = nil
 	}
-	if text = unquoted(text); strings.TrimSpace(text) == "" {
+	text = unquoted(text)
+	if strings.TrimSpace(text) == "" {
 		return nil
 	}
 	p := &program{place: s.place, argv: r.command(s.place, text)}
@@ -52,7 +54,8 @@ func (r *reader) runAs(p *program, words []string) {
 		p.user = r.defaultUser
 		return
 	}
-	if p.user = words[0]; len(words) > 1 && words[1] != p.user {
+	p.user = words[0]
+	if len(words) > 1 && words[1] != p.user {
 		r.warn(p.place, fmt.Sprintf("programs of the user %s run in that user's own groups, not in %s", p.user, words[1]),
 			process.Quote("usermod", "-aG", words[1], p.user)+", if they need it")
 	}
@@ -120,7 +123,8 @@ var (
 
 // scriptOf returns the script that a command runs, or nil. from is the file that has the command.
 func scriptOf(argv []string, from string) *script {
-	words, name := bare(argv), programName(argv)
+	words := bare(argv)
+	name := programName(argv)
 	at := 0
 	if shells.MatchString(name) || interpreters.MatchString(name) {
 		at = slices.IndexFunc(words[1:], func(w string) bool { return !strings.HasPrefix(w, "-") }) + 1
@@ -133,7 +137,8 @@ func scriptOf(argv []string, from string) *script {
 		s.text, s.shell = words[at], parseShell(words[at], words[at+1:])
 		return s
 	}
-	if s.path = words[at]; !filepath.IsAbs(s.path) {
+	s.path = words[at]
+	if !filepath.IsAbs(s.path) {
 		return nil
 	}
 	return s.read(from, words[at:])
@@ -163,7 +168,8 @@ func (s *script) read(from string, args []string) *script {
 		}
 		return s
 	}
-	if s.unseen = true; systemProgram.MatchString(s.path) && !strings.ContainsAny(filepath.Base(s.path), "_") {
+	s.unseen = true
+	if systemProgram.MatchString(s.path) && !strings.ContainsAny(filepath.Base(s.path), "_") {
 		return nil
 	}
 	return s

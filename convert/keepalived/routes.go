@@ -31,7 +31,8 @@ func routeWord(words []string) string {
 		case words[0] == "inet", words[0] == "inet6":
 			ipv6 = words[0] == "inet6"
 		case key != "" && len(words) > 1 && p[key] == "":
-			p[key], words = words[1], words[1:]
+			p[key] = words[1]
+			words = words[1:]
 		case p["to"] == "":
 			p["to"] = words[0]
 		default:

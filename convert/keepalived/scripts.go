@@ -19,7 +19,9 @@ func (r *reader) script(s *statement, t *tracker) bool {
 	}
 	interval := min(max(r.span(s.last("interval"), time.Second), 100*time.Millisecond), 24*time.Hour)
 	timeout := min(max(r.span(s.last("timeout"), interval), 10*time.Millisecond), config.MaxCheckTimeout)
-	t.program, t.Interval, t.Timeout = p, interval, timeout
+	t.program = p
+	t.Interval = interval
+	t.Timeout = timeout
 	t.Fall, t.Rise = r.number(s.last("fall"), 1, 1, 1000), r.number(s.last("rise"), 1, 1, 1000)
 	t.native, _ = p.native()
 	if programName(p.argv) == "pidof" {
@@ -30,7 +32,8 @@ func (r *reader) script(s *statement, t *tracker) bool {
 
 // execute makes c run a program as keepalived did, and reports whether the program stops keepalived.
 func (r *reader) execute(p *program, c *config.HealthCheck) (stops bool) {
-	c.Type, c.User = config.CheckExec, p.user
+	c.Type = config.CheckExec
+	c.User = p.user
 	if c.Convention == "" {
 		c.Convention = config.ConventionPlain
 	}

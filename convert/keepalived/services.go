@@ -34,9 +34,11 @@ func (r *reader) ownersServices(g *group) map[string]config.Resource {
 		}
 		then := "restarts it there, and moves the group after three failures"
 		if !t.restarts(unit.name) {
-			resource.OnFailure, then = config.FailMove, "moves the group"
+			resource.OnFailure = config.FailMove
+			then = "moves the group"
 		}
-		resources[unit.word], g.services = resource, append(g.services, unit.word)
+		resources[unit.word] = resource
+		g.services = append(g.services, unit.word)
 		for _, node := range g.routers[0].nodes() {
 			g.dropScripts(node, unit.name, t)
 		}

@@ -82,7 +82,8 @@ func (s *shell) parts(parts []syntax.WordPart, quoted bool) (value string, known
 		text, ok := s.source(part, part), false
 		switch p := part.(type) {
 		case *syntax.Lit:
-			if text, ok = p.Value, true; !quoted {
+			text, ok = p.Value, true
+			if !quoted {
 				text = escaped.ReplaceAllString(text, "$1")
 			}
 		case *syntax.SglQuoted:
@@ -132,7 +133,8 @@ func (s *shell) run(stmts []*syntax.Stmt) (commands [][]string, sure bool) {
 	for _, stmt := range stmts {
 		if branch, known := s.branch(stmt.Cmd); known {
 			more, ok := s.run(branch)
-			commands, sure = append(commands, more...), sure && ok
+			commands = append(commands, more...)
+			sure = sure && ok
 			continue
 		}
 		_, simple := stmt.Cmd.(*syntax.CallExpr)
@@ -206,7 +208,8 @@ func bare(words []string) []string {
 
 // programName returns the name of the program that a command runs.
 func programName(words []string) string {
-	if words = bare(words); len(words) == 0 {
+	words = bare(words)
+	if len(words) == 0 {
 		return ""
 	}
 	return filepath.Base(words[0])

@@ -147,7 +147,8 @@ func isKeepalived(word string) bool {
 func (w *rewriting) command(words []string) string {
 	verb, units := unitCommand(words)
 	if name := programName(words); name == "killall" || name == "pkill" {
-		if verb, units = "kill", operands(words); slices.ContainsFunc(bare(words), gentleSignal.MatchString) {
+		verb, units = "kill", operands(words)
+		if slices.ContainsFunc(bare(words), gentleSignal.MatchString) {
 			verb = "reload"
 		}
 	}
@@ -217,7 +218,8 @@ func (e *editor) visit(n syntax.Node) bool {
 
 // other deals with a command that neither acts on keepalived nor finds it. It may run a script that does.
 func (e *editor) other(stmt *syntax.Stmt, words []string) {
-	args, name := stmt.Cmd.(*syntax.CallExpr).Args, programName(words)
+	args := stmt.Cmd.(*syntax.CallExpr).Args
+	name := programName(words)
 	included := name == "." || name == "source"
 	if included {
 		words = words[1:]
@@ -261,7 +263,8 @@ func (e *editor) finds(all []*syntax.Stmt) int {
 	if !slices.Contains([]string{"pidof", "pgrep", "ps", "cat", "head"}, name) {
 		return 0
 	}
-	n, found := 1, slices.ContainsFunc(first, isKeepalived)
+	n := 1
+	found := slices.ContainsFunc(first, isKeepalived)
 	for ; n < len(all); n++ {
 		words, _ := e.words(all[n])
 		if !slices.Contains([]string{"grep", "egrep", "awk", "cut", "head", "tail", "sort", "tr", "sed"}, programName(words)) {
@@ -294,7 +297,8 @@ func (e *editor) signal(kill []string) string {
 
 func (e *editor) replace(stmt *syntax.Stmt, text, instead string) {
 	if stmt.Background { // the script would end before its failure
-		text, instead = e.source(stmt, stmt), instead+";"
+		text = e.source(stmt, stmt)
+		instead = instead + ";"
 	}
 	e.edits[text] = instead
 }

@@ -52,14 +52,16 @@ func (r *reader) trackers(top *statement) map[string][]*tracker {
 	for _, t := range tracking {
 		for _, s := range top.all(t.blocks...) {
 			p := &tracker{ServiceCheck: local(config.CheckExec), place: s.place, keyword: s.words[0]}
-			if p.Name = s.word(1); p.Name == "" {
+			p.Name = s.word(1)
+			if p.Name == "" {
 				r.warn(s.place, fmt.Sprintf("%s has no name, so that nothing can track it: it is left out", s.words[0]), s.words[0]+" haproxy {")
 				s.block = nil
 				continue
 			}
 			p.weight, p.reverse = r.weight(s.last("weight"), 0), s.last("weight").word(2) == "reverse"
 			read := map[string]func(*statement, *tracker) bool{"track_script": r.script, "track_process": r.process, "track_file": r.flagFile}
-			if p.unusable = !read[t.keyword](s, p); p.unusable {
+			p.unusable = !read[t.keyword](s, p)
+			if p.unusable {
 				s.block = nil
 			}
 			all[t.keyword] = append(all[t.keyword], p)
@@ -98,7 +100,8 @@ func (r *reader) process(s *statement, t *tracker) bool {
 		r.warn(command.place, fmt.Sprintf("in Haven any %s is enough, whatever its arguments are", words[0]),
 			`[checks.NAME] with type = "exec" and command = ["/usr/bin/pgrep", "-f", "…"], if they matter`)
 	}
-	least, most := r.number(s.last("quorum"), 1, 0, 65535), r.number(s.last("quorum_max"), math.MaxInt32, 0, 65535)
+	least := r.number(s.last("quorum"), 1, 0, 65535)
+	most := r.number(s.last("quorum_max"), math.MaxInt32, 0, 65535)
 	test := fmt.Sprintf("n=$(pidof %s | wc -w); [ $n -ge %d ]", process.Quote(words[0]), min(least, most))
 	if most != math.MaxInt32 {
 		test += fmt.Sprintf(" && [ $n -le %d ]", most)
@@ -114,7 +117,8 @@ func (r *reader) process(s *statement, t *tracker) bool {
 
 // flagFile reads a vrrp_track_file. Its test depends on the weight: see fileTest.
 func (r *reader) flagFile(s *statement, t *tracker) bool {
-	if t.Subject = unquoted(s.last("file").script()); !strings.HasPrefix(t.Subject, "/") {
+	t.Subject = unquoted(s.last("file").script())
+	if !strings.HasPrefix(t.Subject, "/") {
 		r.warn(s.place, fmt.Sprintf("%s %s names no file: it is left out", s.words[0], s.word(1)), "file /run/keepalived.switch")
 		return false
 	}
@@ -149,8 +153,11 @@ func (r *reader) fileTest(t *track, weight int, reverse bool) {
 // local returns a check of the node itself, with keepalived's default timing.
 func local(kind config.CheckType) config.ServiceCheck {
 	c := config.ServiceCheck{HealthCheck: newCheck(kind)}
-	if c.Interval, c.Timeout = time.Second, time.Second; kind == config.CheckExec {
-		c.Convention, c.User = config.ConventionPlain, "root" // keepalived itself looks as root
+	c.Interval = time.Second
+	c.Timeout = time.Second
+	if kind == config.CheckExec {
+		c.Convention = config.ConventionPlain
+		c.User = "root" // keepalived itself looks as root
 	}
 	return c
 }
@@ -201,7 +208,8 @@ func (r *reader) tracked(line *statement, keyword string, known map[string][]*tr
 		return nil
 	}
 	p := known[keyword][at]
-	if p.tracked = true; p.unusable {
+	p.tracked = true
+	if p.unusable {
 		return nil // reported at its definition
 	}
 	return p
@@ -218,13 +226,18 @@ func (r *reader) track(p *tracker, i *instance, place config.Place, weight int, 
 		return t
 	case p.native.Type != "" && !reverse && !own:
 		t.check = p.native
-		t.check.Name, t.check.Interval, t.check.Timeout, t.check.Fall, t.check.Rise = p.Name, p.Interval, p.Timeout, p.Fall, p.Rise
+		t.check.Name = p.Name
+		t.check.Interval = p.Interval
+		t.check.Timeout = p.Timeout
+		t.check.Fall = p.Fall
+		t.check.Rise = p.Rise
 	case p.program != nil:
 		t.stops = r.execute(p.program, &t.check.HealthCheck)
 	}
 	switch {
 	case t.stops:
-		t.weight, t.bonus = 0, 0
+		t.weight = 0
+		t.bonus = 0
 		r.warn(p.program.place, fmt.Sprintf("the script of %s stops keepalived. Haven runs it, and turns that stop into a failure. Any failure of it, "+
 			"whatever its weight, keeps all groups off the node; they may come back when it passes again, without anybody starting keepalived", p.Name), "")
 	case reverse:
@@ -239,7 +252,9 @@ func (r *reader) track(p *tracker, i *instance, place config.Place, weight int, 
 // takes anything. Haven needs such a pause too: a node that was cut off would else start the group before it hears the owner.
 func carrier(name string) *tracker {
 	p := &tracker{ServiceCheck: local(config.CheckExec), native: local(config.CheckInterface), keyword: "track_interface"}
-	p.Name, p.native.Subject, p.Rise = name, name, 4
+	p.Name = name
+	p.native.Subject = name
+	p.Rise = 4
 	p.Command = []string{"grep", "-qs", "1", "/sys/class/net/" + name + "/carrier"}
 	return p
 }

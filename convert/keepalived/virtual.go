@@ -62,7 +62,8 @@ func (r *reader) director(s *statement, named map[string]*statement) (director, 
 	d := director{place: s.place, Director: config.Director{Quorum: 1, Scheduler: "wlc"}}
 	lines := [][]string{s.words[1:]}
 	if s.word(1) == "group" {
-		d.Name, lines = s.word(2), nil
+		d.Name = s.word(2)
+		lines = nil
 		g := named[d.Name]
 		if g == nil {
 			r.fail(s.place, fmt.Sprintf("there is no virtual_server_group %s", d.Name), "")
@@ -125,7 +126,9 @@ func (r *reader) virtual(place config.Place, words []string, protocol string, is
 		}
 		return []config.Virtual{{Mark: uint32(mark), IPv6: is6}}
 	}
-	first, last, ranged := "", "", false
+	first := ""
+	last := ""
+	ranged := false
 	if len(words) > 0 {
 		first, last, ranged = strings.Cut(words[0], "-")
 		words = append([]string{first}, words[1:]...)
@@ -145,7 +148,8 @@ func (r *reader) virtual(place config.Place, words []string, protocol string, is
 		return nil
 	}
 	for a := at.Addr(); a != end; {
-		if a = a.Next(); len(all) == 256 {
+		a = a.Next()
+		if len(all) == 256 {
 			r.fail(place, fmt.Sprintf("%s-%s has more than 256 addresses", first, last), "a firewall mark for all of them")
 			return nil
 		}
@@ -276,7 +280,8 @@ func (r *reader) ports(d *director) {
 	seen := map[netip.AddrPort]bool{}
 	d.Servers = slices.DeleteFunc(d.Servers, func(s config.RealServer) bool {
 		twice := seen[s.Address]
-		if seen[s.Address] = true; twice {
+		seen[s.Address] = true
+		if twice {
 			r.warn(d.place, fmt.Sprintf("server %s appears twice: the first is taken", s), "")
 		}
 		return twice
@@ -291,12 +296,14 @@ func (r *reader) quorum(s *statement, d *config.Director) {
 	for _, server := range d.Servers {
 		sum += server.Weight
 	}
-	quorum, hysteresis := min(d.Quorum, max(sum, 1)), d.Hysteresis
+	quorum := min(d.Quorum, max(sum, 1))
+	hysteresis := d.Hysteresis
 	hysteresis = max(min(hysteresis, quorum-1, sum-quorum), 0)
 	if quorum != d.Quorum || hysteresis != d.Hysteresis {
 		r.warn(s.place, fmt.Sprintf("quorum %d and hysteresis %d are more than the servers' weights, %d, allow: %d and %d are taken",
 			d.Quorum, d.Hysteresis, sum, quorum, hysteresis), "")
-		d.Quorum, d.Hysteresis = quorum, hysteresis
+		d.Quorum = quorum
+		d.Hysteresis = hysteresis
 	}
 }
 
@@ -360,7 +367,8 @@ func (r *reader) joinDirectors(nodes []*node, groups []*group) []config.Director
 			at = 0
 		}
 		// Like keepalived, Haven then keeps the table on all nodes, whoever brings the address.
-		if d.Everywhere = at < 0; !d.Everywhere {
+		d.Everywhere = at < 0
+		if !d.Everywhere {
 			groups[at].words = append(groups[at].words, "ipvs::"+d.Name)
 			d.Everywhere = slices.ContainsFunc(groups[at+1:], func(g *group) bool { return g.owns(d.Virtual) })
 		}
@@ -389,7 +397,8 @@ func (r *reader) kernelSettings(global, top *statement, n *node) {
 		sync = cmp.Or(sync, r.connectionSync(s.last("lvs_sync_daemon_interface")))
 	}
 	for i := range n.directors {
-		n.directors[i].Timeouts, n.directors[i].Sync = idle, sync
+		n.directors[i].Timeouts = idle
+		n.directors[i].Sync = sync
 	}
 }
 

@@ -144,7 +144,8 @@ func (r *reader) instance(s *statement) *instance {
 		r.lost["authentication"] = true
 	}
 	i.notifiers = r.notifiers(s, i.priority)
-	if i.nic = s.last("interface").word(1); i.nic == "" {
+	i.nic = s.last("interface").word(1)
+	if i.nic == "" {
 		i.nic = r.nic
 	}
 	i.deadtime = r.deadtime(s)
@@ -162,7 +163,8 @@ func (r *reader) preemption(s *statement, i *instance, strict bool) {
 		r.warn(n.place, "nopreempt has no effect with state MASTER", "leave auto_failback out if the addresses are to stay where they are")
 	}
 	if d := s.last("preempt_delay"); d != nil && d.word(1) != "0" {
-		if i.delay = r.span(d, 0); i.master || i.nopreempt || strict {
+		i.delay = r.span(d, 0)
+		if i.master || i.nopreempt || strict {
 			i.delay = 0
 			r.warn(d.place, "keepalived ignores preempt_delay with state MASTER, with nopreempt and with vrrp_strict: it is left out", "")
 		}
@@ -190,14 +192,16 @@ func (r *reader) address(s *statement, nic string) (address, bool) {
 	ip, bits, masked := strings.Cut(words[0], "/")
 	a := address{place: s.place, nic: nic}
 	var err error
-	if a.ip, err = netip.ParseAddr(ip); err != nil || a.ip.Zone() != "" {
+	a.ip, err = netip.ParseAddr(ip)
+	if err != nil || a.ip.Zone() != "" {
 		r.fail(s.place, fmt.Sprintf("%q is not an IP address", words[0]), "one address per line, as in 10.0.0.100/24 dev eth0")
 		return a, false
 	}
 	// Without a mask keepalived adds a host address.
 	a.bits = a.ip.BitLen()
 	if masked {
-		if a.bits, err = strconv.Atoi(bits); err != nil || a.bits < 1 || a.bits > a.ip.BitLen() {
+		a.bits, err = strconv.Atoi(bits)
+		if err != nil || a.bits < 1 || a.bits > a.ip.BitLen() {
 			r.fail(s.place, fmt.Sprintf("%q is not a number of network bits from 1 to %d", bits, a.ip.BitLen()), ip+"/24")
 			return a, false
 		}
@@ -262,7 +266,8 @@ func (a address) text() string {
 
 // strict warns that clients can reach the addresses without vrrp_strict.
 func (r *reader) strict(global *statement) {
-	if r.strictFile = global.flag("vrrp_strict"); r.strictFile {
+	r.strictFile = global.flag("vrrp_strict")
+	if r.strictFile {
 		r.warn(global.last("vrrp_strict").place, "with vrrp_strict keepalived drops packets to the virtual addresses; with Haven clients reach them",
 			"add a firewall rule, if that was intended")
 	}

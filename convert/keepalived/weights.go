@@ -132,7 +132,8 @@ func (k ranking) differs(nodes []contender, faults []fault) (sum float64, first 
 		for set := range uint(1) << len(faults) {
 			s := situation{owner, set}
 			if failing := s.failing(len(nodes), faults); k.placed(owner, failing) != elected(nodes, owner, failing) {
-				if sum += s.likelihood(); first == nil || s.likelihood() > first.likelihood() {
+				sum += s.likelihood()
+				if first == nil || s.likelihood() > first.likelihood() {
 					first = &s
 				}
 			}
@@ -164,7 +165,9 @@ func (r *reader) ranking(group string, nodes []contender, plain bool) ranking {
 	least := math.Inf(1)
 	for _, k := range rankings(nodes, plain) {
 		if sum, first := k.differs(nodes, faults); sum < least {
-			best, least, left = k, sum, first
+			best = k
+			least = sum
+			left = first
 		}
 	}
 	if left != nil {

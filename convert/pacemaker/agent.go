@@ -56,7 +56,10 @@ func (c *converter) resource(p *primitive) config.Resource {
 	}
 	if _, address := r.ServiceAddress(); address && !strings.HasPrefix(r.Agent, "ocf:") {
 		// The kernel adds an address at once, and tells Haven when it is gone.
-		r.StartTimeout, r.StopTimeout, r.MonitorInterval, r.MonitorTimeout = 0, 0, 0, 0
+		r.StartTimeout = 0
+		r.StopTimeout = 0
+		r.MonitorInterval = 0
+		r.MonitorTimeout = 0
 	}
 	return r
 }
@@ -71,7 +74,8 @@ func (c *converter) inspect(r *config.Resource) error {
 		return err
 	}
 	m := found.Agent.Metadata(*r)
-	r.Exclusive, r.Replication = (r.Exclusive || m.Exclusive) && !m.Shareable, m.Replication
+	r.Exclusive = (r.Exclusive || m.Exclusive) && !m.Shareable
+	r.Replication = m.Replication
 	return found.Agent.Check(*r)
 }
 
@@ -84,7 +88,8 @@ func (c *converter) dropParams(p *primitive, r *config.Resource) {
 }
 
 func (c *converter) drbd(p *primitive, r *config.Resource) {
-	r.Agent, r.Args = "drbddisk", []string{r.Params["drbd_resource"]}
+	r.Agent = "drbddisk"
+	r.Args = []string{r.Params["drbd_resource"]}
 	if r.Params["drbdconf"] == "/etc/drbd.conf" {
 		delete(r.Params, "drbdconf")
 	}
@@ -117,7 +122,8 @@ func (c *converter) ocf(p *primitive, r *config.Resource) {
 // native gives the resource Haven's own agent, if there is one that accepts it.
 func (c *converter) native(p *primitive, r *config.Resource) bool {
 	native := *r
-	native.Agent, native.Params = natives[p.agent], maps.Clone(r.Params)
+	native.Agent = natives[p.agent]
+	native.Params = maps.Clone(r.Params)
 	gone := slices.DeleteFunc(slices.Clone(tuning), func(name string) bool { return r.Params[name] == "" })
 	maps.DeleteFunc(native.Params, func(name, _ string) bool { return slices.Contains(gone, name) })
 	if native.Params["force_unmount"] == "safe" { // the native agent never kills in another way
@@ -180,11 +186,14 @@ func (c *converter) timeout(o operation) time.Duration {
 
 // operations sets the timeouts and the monitor. Where Pacemaker had its default of 20 s, Haven's applies, which is no shorter.
 func (c *converter) operations(p *primitive, r *config.Resource) {
-	start, stop, monitor := c.operation(p, "start"), c.operation(p, "stop"), c.operation(p, "monitor")
+	start := c.operation(p, "start")
+	stop := c.operation(p, "stop")
+	monitor := c.operation(p, "monitor")
 	if p.promotable() {
 		start.settle()
 		stop.settle()
-		start, stop = c.operation(p, "promote"), c.operation(p, "demote")
+		start = c.operation(p, "promote")
+		stop = c.operation(p, "demote")
 	}
 	r.StartTimeout, r.StopTimeout = c.timeout(start), c.timeout(stop)
 	r.MonitorInterval, r.MonitorTimeout = c.span(monitor.element, "interval"), c.timeout(monitor)
@@ -230,7 +239,8 @@ func (c *converter) onFailure(p *primitive, start, stop, monitor operation) conf
 
 // failures sets how often a resource may fail on a node. Pacemaker's default is for ever, which helps nobody.
 func (c *converter) failures(p *primitive, r *config.Resource) {
-	limit, timeout := p.meta.find("migration-threshold"), p.meta.find("failure-timeout")
+	limit := p.meta.find("migration-threshold")
+	timeout := p.meta.find("failure-timeout")
 	if limit != nil || timeout != nil {
 		r.FailureTimeout = c.span(timeout, "value")
 	}

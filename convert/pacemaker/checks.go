@@ -39,7 +39,8 @@ type scoredCheck struct {
 
 // needSensor converts a rule about a sensor. It lets one host after the other fail, and sees what becomes of the score.
 func (c *converter) needSensor(rule *element, v evaluation, subjects []side) {
-	p, hosts := v.sensor, sensorOf(v.sensor).subjects
+	p := v.sensor
+	hosts := sensorOf(v.sensor).subjects
 	var scores []int // by the number of hosts that fail
 	for v.failed = 0; v.failed <= len(hosts); v.failed++ {
 		points, _ := v.score(rule)
@@ -54,7 +55,8 @@ func (c *converter) needSensor(rule *element, v evaluation, subjects []side) {
 			needs = append(needs, scoredCheck{rule, c.sensorCheck(p, "-"+host, []string{host}, 1), (best - worst) / len(hosts), 0, true})
 		}
 	default:
-		enough, suffix := len(hosts)-slices.Index(scores, worst)+1, ""
+		enough := len(hosts) - slices.Index(scores, worst) + 1
+		suffix := ""
 		if enough > 1 {
 			suffix = "-" + strconv.Itoa(enough)
 		}
@@ -69,9 +71,11 @@ func (c *converter) needSensor(rule *element, v evaluation, subjects []side) {
 
 // weigh turns the scores of a line's checks into needs. Its other scores are known by now.
 func (c *converter) weigh(l *line) {
-	best, worst := l.scores[l.Nodes[0]], l.scores[l.Nodes[len(l.Nodes)-1]]
+	best := l.scores[l.Nodes[0]]
+	worst := l.scores[l.Nodes[len(l.Nodes)-1]]
 	for _, s := range l.scoredChecks {
-		need, loss := config.Need{Check: s.check}, s.pass-s.fails
+		need := config.Need{Check: s.check}
+		loss := s.pass - s.fails
 		switch {
 		case s.fails == -infinity || !s.ranks && plus(best, l.stickiness) < loss && s.pass < infinity:
 			need.Strict = true // the sum is negative
@@ -80,7 +84,8 @@ func (c *converter) weigh(l *line) {
 			c.warn(s.element, fmt.Sprintf("%s is too weak to move group %s in every case; it becomes a weight, which counts before the order of "+
 				"the nodes, and moves a running group only with auto_failback", s.element, l.Name), "move_by_weight = true if it is always to move it")
 		case s.ranks:
-			need.Weight, l.MoveByWeight = min(loss, config.MaxNeedWeight), true
+			need.Weight = min(loss, config.MaxNeedWeight)
+			l.MoveByWeight = true
 		}
 		l.need(need)
 	}
@@ -89,7 +94,8 @@ func (c *converter) weigh(l *line) {
 // need adds a need, or makes it stronger.
 func (l *line) need(n config.Need) {
 	if i := slices.IndexFunc(l.Needs, func(o config.Need) bool { return o.Check == n.Check }); i >= 0 {
-		l.Needs[i].Strict, l.Needs[i].Weight = l.Needs[i].Strict || n.Strict, min(l.Needs[i].Weight, n.Weight)
+		l.Needs[i].Strict = l.Needs[i].Strict || n.Strict
+		l.Needs[i].Weight = min(l.Needs[i].Weight, n.Weight)
 	} else {
 		l.Needs = append(l.Needs, n)
 	}
@@ -103,7 +109,8 @@ const pingSome = `left=$1 tries=$2 wait=$3; shift 3; for host; do ping -nq -c1 -
 func (c *converter) sensorCheck(p *primitive, suffix string, subjects []string, enough int) string {
 	s := config.ServiceCheck{Name: changeover.Name(p.id + suffix), HealthCheck: c.probing(p)}
 	if p.name() == "ethmonitor" {
-		s.Type, s.Subject = config.CheckInterface, subjects[0]
+		s.Type = config.CheckInterface
+		s.Subject = subjects[0]
 		c.warn(p.element, fmt.Sprintf("%s becomes a check of the carrier of %s, which does not look for traffic", p.id, s.Subject), "add a ping check for that")
 		p.settleAll()
 		return c.add(p, s)
@@ -113,7 +120,8 @@ func (c *converter) sensorCheck(p *primitive, suffix string, subjects []string, 
 	s.Interval = min(s.Interval, max(dampen, time.Second))
 	s.Fall = min(1+int(dampen/s.Interval), 100)
 	s.Rise = s.Fall
-	tries, wait := cmp.Or(max(score(p.params.get("attempts")), 0), 3), cmp.Or(max(score(p.params.get("timeout")), 0), 2)
+	tries := cmp.Or(max(score(p.params.get("attempts")), 0), 3)
+	wait := cmp.Or(max(score(p.params.get("timeout")), 0), 2)
 	s.Type, s.Timeout = config.CheckPing, time.Duration(min(tries*wait, int(config.MaxCheckTimeout.Seconds())))*time.Second
 	p.params.find("debug", "pidfile", "use_fping")
 	for _, host := range subjects {
@@ -122,7 +130,10 @@ func (c *converter) sensorCheck(p *primitive, suffix string, subjects []string, 
 		}
 	}
 	if enough > 1 || len(s.Addresses) < len(subjects) { // the native check takes addresses of one family, and is content with one answer
-		s.Type, s.Addresses, s.Convention, s.User = config.CheckExec, nil, config.ConventionPlain, "root"
+		s.Type = config.CheckExec
+		s.Addresses = nil
+		s.Convention = config.ConventionPlain
+		s.User = "root"
 		s.Timeout = min(s.Timeout*time.Duration(len(subjects))+time.Second, config.MaxCheckTimeout)
 		s.Command = append([]string{"/bin/sh", "-c", pingSome, "ping", strconv.Itoa(enough), strconv.Itoa(tries), strconv.Itoa(wait)}, subjects...)
 	}

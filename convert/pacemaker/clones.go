@@ -83,7 +83,10 @@ func (c *converter) instances() (lines []*line) {
 			"better: start the service by a systemd unit, and need a [checks.NAME] with that unit and everywhere = true")
 		for _, node := range c.runners() {
 			l := &line{members: []*primitive{p}}
-			l.Name, l.Nodes, l.Preferred, l.Resources = p.id+"-"+node, []string{node}, 1, []config.Resource{r}
+			l.Name = p.id + "-" + node
+			l.Nodes = []string{node}
+			l.Preferred = 1
+			l.Resources = []config.Resource{r}
 			l.Text, lines = l.text(), append(lines, l)
 		}
 	}

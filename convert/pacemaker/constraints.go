@@ -163,7 +163,8 @@ func reaches[T comparable](edges map[T][]T, from, to T) bool {
 	for todo := []T{from}; len(todo) > 0; todo = todo[1:] {
 		for _, next := range edges[todo[0]] {
 			if !seen[next] {
-				seen[next], todo = true, append(todo, next)
+				seen[next] = true
+				todo = append(todo, next)
 			}
 		}
 	}

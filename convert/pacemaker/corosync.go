@@ -22,7 +22,8 @@ func readCorosync(file File) (*element, error) {
 		switch {
 		case line == "" || line[0] == '#':
 		case opens && depth < maxDepth:
-			at, depth = at.add(strings.TrimSpace(section), place), depth+1
+			at = at.add(strings.TrimSpace(section), place)
+			depth = depth + 1
 		case line == "}" && depth > 0:
 			at, depth = at.parent, depth-1
 		case pair:

@@ -31,7 +31,10 @@ func (c *converter) database(p *primitive, r *config.Resource) {
 	params := r.Params
 	r.Agent, r.Args, r.Params = "primary", []string{databaseUnit(p.name(), params)}, map[string]string{}
 	// The times of the OCF agent are for polling a script. Haven's would only get worse by them.
-	r.StartTimeout, r.StopTimeout, r.MonitorInterval, r.MonitorTimeout = 0, 0, 0, 0
+	r.StartTimeout = 0
+	r.StopTimeout = 0
+	r.MonitorInterval = 0
+	r.MonitorTimeout = 0
 	if r.OnFailure == config.FailIgnore {
 		r.OnFailure = config.FailBlock
 	}
@@ -169,7 +172,9 @@ func (c *converter) databaseSteps() (s databaseSteps) {
 	}
 	for _, p := range slices.DeleteFunc(c.with(inLine), func(p *primitive) bool { return !p.isDatabase() }) {
 		r, _ := p.line.Database()
-		group, home, clone := process.Quote(p.line.Name), p.line.Nodes[0], process.Quote(p.clone.get("id"))
+		group := process.Quote(p.line.Name)
+		home := p.line.Nodes[0]
+		clone := process.Quote(p.clone.get("id"))
 		role := "crm_resource --resource " + clone + " --meta --set-parameter target-role --parameter-value "
 		step(&s.stop, first, fmt.Sprintf("Back up %s. Haven makes %s its primary, so go on only if that is the primary now; if not, move it there.",
 			p.id, home), "", "crm_resource --resource "+clone+" --locate | grep -E "+process.Quote(": "+regexp.QuoteMeta(home)+" +(Master|Promoted)"))

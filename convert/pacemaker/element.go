@@ -171,7 +171,8 @@ func readXML(name string, text []byte) (root *element, line int, err error) {
 		}
 		switch t := token.(type) {
 		case xml.StartElement:
-			if depth++; depth > maxDepth {
+			depth++
+			if depth > maxDepth {
 				return nil, line, fmt.Errorf("elements are nested more than %d deep", maxDepth)
 			}
 			at = at.add(t.Name.Local, config.Place{File: name, Line: line})
@@ -204,7 +205,8 @@ func resolve(root *element) {
 	for _, e := range references {
 		e.target = byID[e.kind+" "+e.attrs["id-ref"]]
 		if name := e.attrs["name"]; e.target != nil && name != "" { // the value under another name
-			e.attrs, e.target = map[string]string{"name": name, "value": e.target.attrs["value"]}, nil
+			e.attrs = map[string]string{"name": name, "value": e.target.attrs["value"]}
+			e.target = nil
 		}
 	}
 }
@@ -217,7 +219,8 @@ func (e *element) settings(kind string) (s settings) {
 	sets := slices.DeleteFunc(e.peek(kind), func(set *element) bool { return len(set.peek("rule")) > 0 })
 	slices.SortStableFunc(sets, func(a, b *element) int { return score(b.attrs["score"]) - score(a.attrs["score"]) })
 	for _, set := range sets {
-		set.taken, set.read["score"] = true, true
+		set.taken = true
+		set.read["score"] = true
 		s = append(s, set.peek("nvpair")...)
 	}
 	return s

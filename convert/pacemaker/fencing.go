@@ -32,7 +32,8 @@ func (c *converter) fences() bool {
 
 // fencing converts the fence devices, and sets what each group requires.
 func (c *converter) fencing() {
-	action, timeout := c.options.get("stonith-action", "fencing-action"), c.options.find("stonith-timeout", "fencing-timeout")
+	action := c.options.get("stonith-action", "fencing-action")
+	timeout := c.options.find("stonith-timeout", "fencing-timeout")
 	watchdog := c.options.find("stonith-watchdog-timeout", "fencing-watchdog-timeout")
 	c.sbd = yes(c.options.get("have-watchdog"), false) || strings.Trim(watchdog.get("value"), "0s") != ""
 	var devices []config.FenceDevice
@@ -87,7 +88,8 @@ func (c *converter) device(p *primitive, d *config.FenceDevice) bool {
 			"write a [fencing.NAME] with "+cmp.Or(successors[d.Agent], "one of them")+" (/usr/share/doc/haven/how-to/fencing.md)")
 		return false
 	}
-	if c.targets(p, d, take("pcmk_host_map"), take("pcmk_host_list"), take("plug", "port")); len(d.Targets) == 0 {
+	c.targets(p, d, take("pcmk_host_map"), take("pcmk_host_list"), take("plug", "port"))
+	if len(d.Targets) == 0 {
 		c.leave(p, "it does not say which nodes it can fence", "give it a pcmk_host_list in the CIB's copy, and convert that")
 		return false
 	}
@@ -121,7 +123,8 @@ func (c *converter) targets(p *primitive, d *config.FenceDevice, hostMap, hostLi
 	listed := strings.FieldsFunc(hostList, func(r rune) bool { return strings.ContainsRune(" \t,;", r) })
 	for _, entry := range strings.FieldsFunc(hostMap, func(r rune) bool { return strings.ContainsRune(" \t;", r) }) {
 		node, name, _ := strings.Cut(strings.Replace(entry, "=", ":", 1), ":")
-		if d.Ports[node] = name; hostList == "" {
+		d.Ports[node] = name
+		if hostList == "" {
 			listed = append(listed, node)
 		}
 	}
@@ -200,7 +203,9 @@ func (c *converter) addDevice(d config.FenceDevice, node string, level int) {
 	port := d.Ports[node]
 	i := slices.IndexFunc(*all, func(o config.FenceDevice) bool { return o.Name == d.Name })
 	if i < 0 {
-		d.Targets, d.Ports, d.Level = nil, map[string]string{}, level
+		d.Targets = nil
+		d.Ports = map[string]string{}
+		d.Level = level
 		i, *all = len(*all), append(*all, d)
 	}
 	(*all)[i].Targets = append((*all)[i].Targets, node)
@@ -223,8 +228,10 @@ func (c *converter) lastResort(wait *element) {
 			"compare [watchdog] with SBD_WATCHDOG_DEV and SBD_WATCHDOG_TIMEOUT (/usr/share/doc/haven/how-to/watchdog.md)")
 		return
 	}
-	d.Name, d.Agent = "operator", config.FenceManual
-	if d.Targets = slices.DeleteFunc(d.Targets, func(node string) bool { return len(k.Devices(node)) > 0 }); len(d.Targets) > 0 {
+	d.Name = "operator"
+	d.Agent = config.FenceManual
+	d.Targets = slices.DeleteFunc(d.Targets, func(node string) bool { return len(k.Devices(node)) > 0 })
+	if len(d.Targets) > 0 {
 		k.Fencing = append(k.Fencing, d)
 		c.warn(nil, fmt.Sprintf("fencing is enabled, but no device is left for %s: each failover from there waits for haven node confirm-fenced",
 			phrase.And(d.Targets)), "write a [fencing.NAME] that switches the power, or add a witness and [watchdog] (/usr/share/doc/haven/how-to/fencing.md)")

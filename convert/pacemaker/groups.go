@@ -90,7 +90,8 @@ func (c *converter) join() {
 	for _, p := range c.with(inLine) {
 		i := slices.IndexFunc(c.lines, func(l *line) bool { return reaches(beside, l.members[0], p) })
 		if i < 0 {
-			i, c.lines = len(c.lines), append(c.lines, &line{scores: map[string]int{}})
+			i = len(c.lines)
+			c.lines = append(c.lines, &line{scores: map[string]int{}})
 		}
 		p.line = c.lines[i]
 		p.line.members = append(p.line.members, p)
@@ -99,7 +100,8 @@ func (c *converter) join() {
 
 // arrange puts a line into start order, and names it. Where no order says otherwise, what is placed first starts first, and storage before services.
 func (c *converter) arrange(l *line) {
-	after, placed := map[*primitive][]*primitive{}, map[*primitive][]*primitive{}
+	after := map[*primitive][]*primitive{}
+	placed := map[*primitive][]*primitive{}
 	for _, t := range c.relations {
 		if t.order {
 			after[t.top] = append(after[t.top], t.base)
@@ -163,7 +165,8 @@ func (c *converter) inherit(l *line, p *primitive) {
 // A prerequisite comes before its dependent in any case: a dependent that displaced it could not run either.
 func (c *converter) rank() {
 	slices.SortStableFunc(c.lines, func(a, b *line) int { return b.priority - a.priority })
-	waits, yields := map[*line][]*line{}, map[*line][]*line{}
+	waits := map[*line][]*line{}
+	yields := map[*line][]*line{}
 	for _, t := range c.relations {
 		if t.order && t.score == infinity {
 			waits[t.top.line] = append(waits[t.top.line], t.base.line)
@@ -219,7 +222,8 @@ func (c *converter) relateOthers(t relation) {
 func (p *primitive) amidLine() bool { return p.use == sensor && p.group != nil && p.clone == nil }
 
 func (c *converter) apart(t relation) {
-	apart, l := config.Apart{Group: t.base.line.Name}, t.top.line
+	apart := config.Apart{Group: t.base.line.Name}
+	l := t.top.line
 	if t.score > -infinity {
 		apart.Weight = min(-t.score, config.MaxNeedWeight)
 		c.warn(t.element, fmt.Sprintf("%s becomes a weight, which counts before the order of the nodes, and is not added to other scores", t.element),
@@ -245,7 +249,8 @@ func (c *converter) after(t relation, edges map[*line][]*line) {
 	case reaches(edges, base, top):
 		c.loseSome(t.element, fmt.Sprintf("%s: group %s already waits for %s", t.element, base.Name, top.Name), "make them one group, or split one of them")
 	case !slices.Contains(edges[top], base):
-		edges[top], top.After = append(edges[top], base), append(top.After, base.Name)
+		edges[top] = append(edges[top], base)
+		top.After = append(top.After, base.Name)
 		if t.top != top.members[0] || !slices.ContainsFunc(c.relations, func(o relation) bool {
 			return o.order && o.top == t.top && o.base == base.members[len(base.members)-1]
 		}) {

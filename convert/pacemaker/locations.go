@@ -26,7 +26,8 @@ func (c *converter) locations() {
 		if c.databaseRule(e, subjects) {
 			continue
 		}
-		if subjects = slices.DeleteFunc(subjects, func(s side) bool { return !c.locatable(e, s) }); len(subjects) == 0 {
+		subjects = slices.DeleteFunc(subjects, func(s side) bool { return !c.locatable(e, s) })
+		if len(subjects) == 0 {
 			e.settle()
 			continue
 		}
@@ -175,14 +176,16 @@ func (v *evaluation) score(rule *element) (points int, applies bool) {
 }
 
 func (v *evaluation) holds(e *element) bool {
-	if v.steps++; v.steps > 1000 || e.kind == "date_expression" {
+	v.steps++
+	if v.steps > 1000 || e.kind == "date_expression" {
 		v.obstacle = "the time"
 		return false
 	}
 	if e.kind == "expression" {
 		return v.compare(e)
 	}
-	parts, holding := e.peek("rule", "expression", "date_expression"), 0
+	parts := e.peek("rule", "expression", "date_expression")
+	holding := 0
 	for _, part := range parts {
 		if v.holds(part) {
 			holding++
@@ -193,7 +196,8 @@ func (v *evaluation) holds(e *element) bool {
 
 func (v *evaluation) compare(e *element) bool {
 	have, defined := v.attribute(e.get("attribute"))
-	operation, want := e.get("operation"), e.get("value")
+	operation := e.get("operation")
+	want := e.get("value")
 	if source := e.get("value-source"); source != "" && source != "literal" || e.get("type") == "version" {
 		v.obstacle = "a version or a resource's parameter"
 	}

@@ -59,7 +59,8 @@ func (c *converter) nodes() error {
 // isMember reports whether a node of corosync.conf is this node of the CIB.
 func isMember(member, node *element) bool {
 	return slices.ContainsFunc(member.pairs(), func(pair *element) bool {
-		name, value := pair.attrs["name"], pair.attrs["value"]
+		name := pair.attrs["name"]
+		value := pair.attrs["value"]
 		return (name == "name" || name == "ring0_addr") && value == node.attrs["uname"] || name == "nodeid" && value == node.attrs["id"]
 	})
 }
@@ -131,7 +132,8 @@ func (c *converter) witness() {
 	device.pairs().find("model", "votes", "timeout", "sync_timeout")
 	device.first("net").settle()
 	n := config.Node{Name: host.get("value"), Witness: true, Votes: 1}
-	if n.Addresses = []string{c.address(host, n.Name)}; n.Addresses[0] != "" {
+	n.Addresses = []string{c.address(host, n.Name)}
+	if n.Addresses[0] != "" {
 		n.Name = "witness"
 	}
 	c.Cluster.Nodes = append(c.Cluster.Nodes, n)
@@ -187,7 +189,8 @@ func (c *converter) quorum() {
 
 // goesOnAlone reports whether one of two nodes works without the other, and sets whether it does so after a boot.
 func (c *converter) goesOnAlone(votes settings, policy string) bool {
-	twoNode, waits := yes(votes.get("two_node"), c.corosync == nil), yes(votes.get("wait_for_all"), true)
+	twoNode := yes(votes.get("two_node"), c.corosync == nil)
+	waits := yes(votes.get("wait_for_all"), true)
 	if !twoNode && policy != "ignore" {
 		return false
 	}

@@ -49,11 +49,13 @@ type converter struct {
 func Convert(cib File, corosync *File, registry *agents.Registry) (*changeover.Conversion, error) {
 	c := &converter{agents: registry, attributes: map[string]settings{}, named: map[string][]*primitive{}}
 	var err error
-	if c.cib, err = readCIB(cib); err != nil {
+	c.cib, err = readCIB(cib)
+	if err != nil {
 		return nil, err
 	}
 	if corosync != nil {
-		if c.corosync, err = readCorosync(*corosync); err != nil {
+		c.corosync, err = readCorosync(*corosync)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -148,13 +150,16 @@ func (c *converter) report() {
 }
 
 func (c *converter) unread(e *element, attr string) {
-	name, value, what := e.kind, "", e.String()
+	name := e.kind
+	value := ""
+	what := e.String()
 	switch {
 	case attr != "":
 		name, value = attr, e.attrs[attr]
 		what = fmt.Sprintf("%s=%s of %s", name, value, e)
 	case e.kind == "nvpair":
-		name, value = e.attrs["name"], e.attrs["value"]
+		name = e.attrs["name"]
+		value = e.attrs["value"]
 		what = fmt.Sprintf("%s of %s", cmp.Or(name, e.attrs["id-ref"]), cmp.Or(e.parent.parent, e.parent)) // the value may be a password
 	case len(e.children) == 0 && (len(e.attrs) == 0 || len(e.attrs) == 1 && e.attrs["id"] != ""): // empty
 		return

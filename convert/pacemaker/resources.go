@@ -108,15 +108,19 @@ func (c *converter) primitive(e *element, p *primitive) {
 	kind := e
 	for _, t := range c.cib.first("resources").peek("template") {
 		if id := t.get("id"); id == e.get("template") {
-			kind, t.taken, c.named[id] = t, true, append(c.named[id], p)
+			kind = t
+			t.taken = true
+			c.named[id] = append(c.named[id], p)
 			own := len(e.settings("meta_attributes"))
 			p.meta = slices.Insert(p.meta, own, t.settings("meta_attributes")...)
 			p.params = append(p.params, t.settings("instance_attributes")...)
 			p.ops = append(p.ops, t.first("operations").all("op")...)
 		}
 	}
-	class, provider := kind.get("class"), kind.get("provider")
-	if p.agent = class + ":" + kind.get("type"); class == "ocf" {
+	class := kind.get("class")
+	provider := kind.get("provider")
+	p.agent = class + ":" + kind.get("type")
+	if class == "ocf" {
 		p.agent = class + ":" + provider + ":" + kind.get("type")
 	}
 	// Old tools wrote these among the parameters, where Pacemaker also looks for them.

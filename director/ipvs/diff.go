@@ -175,7 +175,8 @@ func diffServers(s, old Service) []Change {
 			add = append(add, c)
 			continue
 		}
-		c.Kind, c.Before.Server = UpdateServer, old.Servers[i]
+		c.Kind = UpdateServer
+		c.Before.Server = old.Servers[i]
 		switch found := old.Servers[i]; {
 		case r.differences(found) == "":
 		case r.Weight > found.Weight:

@@ -41,7 +41,8 @@ func openGeneric(namespace string) (*generic, error) {
 	ns := netns.None()
 	if namespace != "" {
 		var err error
-		if ns, err = netns.GetFromPath(namespace); err != nil {
+		ns, err = netns.GetFromPath(namespace)
+		if err != nil {
 			return nil, fmt.Errorf("open the network namespace %s: %w", namespace, err)
 		}
 		defer ns.Close()

@@ -46,7 +46,9 @@ func (s Service) normalizeListed() Service {
 	for i := range s.Servers {
 		r := &s.Servers[i]
 		r.Address = netip.AddrPortFrom(r.Address.Addr().Unmap().WithZone(""), r.Address.Port())
-		r.Active, r.Inactive, r.Stats = 0, 0, Stats{}
+		r.Active = 0
+		r.Inactive = 0
+		r.Stats = Stats{}
 	}
 	slices.SortFunc(s.Servers, func(a, b Server) int { return a.Address.Compare(b.Address) })
 	return s

@@ -39,7 +39,8 @@ func (t *Table) SetSync(ctx context.Context, want Sync, mine ...Daemon) error {
 	if len(failed) > 0 {
 		return errors.Join(failed...)
 	}
-	if have, err = t.kernel.Daemons(ctx); err != nil {
+	have, err = t.kernel.Daemons(ctx)
+	if err != nil {
 		return err
 	}
 	for _, r := range roles {
@@ -67,7 +68,8 @@ func (t *Table) startDaemons(ctx context.Context, want, have Sync) (failed []err
 				continue
 			}
 		}
-		if t.started[r] = *wanted; on != "" {
+		t.started[r] = *wanted
+		if on != "" {
 			t.interfaces[r] = on
 		}
 	}

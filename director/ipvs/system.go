@@ -177,7 +177,8 @@ func (k *System) ready(ctx context.Context) (*session, error) {
 	}
 	if family == 0 {
 		reason := k.options.Load(ctx, Module)
-		if family, err = bounded(ctx, k, lookup); err != nil {
+		family, err = bounded(ctx, k, lookup)
+		if err != nil {
 			return nil, err
 		}
 		if family == 0 {

@@ -147,7 +147,8 @@ func (e ServiceErrors) addUnconverged(todo Changes, permanent ServiceErrors) Ser
 		differs[c.Service.Virtual] = append(differs[c.Service.Virtual], c)
 	}
 	for v, changes := range differs {
-		if all[v] = e[v]; all[v] == nil {
+		all[v] = e[v]
+		if all[v] == nil {
 			all[v] = fmt.Errorf("the kernel's IPVS table keeps changing: something else on this node changes it too (ldirectord, keepalived, ipvsadm?): %s",
 				changes)
 		}

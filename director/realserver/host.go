@@ -170,7 +170,8 @@ func (h *Host) with(f func(*change) error) error {
 	}
 	defer unlock()
 	c := &change{host: h}
-	if c.state, err = h.load(); err != nil {
+	c.state, err = h.load()
+	if err != nil {
 		return err
 	}
 	c.kernel, c.lacks = openKernel()

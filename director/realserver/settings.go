@@ -65,7 +65,8 @@ func settingsToRaise() ([]setting, error) {
 		if err != nil {
 			return nil, err
 		}
-		if s.value = v; v < s.least {
+		s.value = v
+		if v < s.least {
 			all = append(all, s)
 		}
 	}

@@ -94,7 +94,8 @@ func (h *Host) load() (*state, error) {
 	}
 	s := new(state)
 	if len(b) > 0 {
-		if s, err = parseState(b); err != nil {
+		s, err = parseState(b)
+		if err != nil {
 			return nil, fmt.Errorf("%s cannot be read: %w; the addresses on lo stay unchanged until you fix or remove the file", h.file(), err)
 		}
 	}

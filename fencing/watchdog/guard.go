@@ -219,7 +219,8 @@ func (g *Guard) setDeadline(until cluster.Instant) <-chan struct{} {
 	}
 	recorded := make(chan struct{})
 	g.work <- func() { g.recordDeadline(until); close(recorded) }
-	if g.recorded = until; !earlier {
+	g.recorded = until
+	if !earlier {
 		return nil
 	}
 	return recorded

@@ -86,7 +86,8 @@ func noWayOut(fd int) bool {
 	if unix.Fstat(fd, &st) != nil {
 		return false
 	}
-	major, minor := unix.Major(st.Rdev), unix.Minor(st.Rdev)
+	major := unix.Major(st.Rdev)
+	minor := unix.Minor(st.Rdev)
 	path := fmt.Sprintf("/sys/dev/char/%d:%d/nowayout", major, minor)
 	if major == 10 && minor == 130 { // /dev/watchdog is an alias of watchdog0
 		path = "/sys/class/watchdog/watchdog0/nowayout"

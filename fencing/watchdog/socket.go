@@ -64,7 +64,8 @@ func (s *socket) owner() (uid uint32, err error) {
 	var failed error
 	err = raw.Control(func(fd uintptr) {
 		var cred *unix.Ucred
-		if cred, failed = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED); failed == nil {
+		cred, failed = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
+		if failed == nil {
 			uid = cred.Uid
 		}
 	})

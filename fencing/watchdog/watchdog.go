@@ -76,13 +76,15 @@ func Open(o Options) (*Watchdog, error) {
 	var d device
 	var err error
 	if m := o.Inherited; m != nil {
-		o.Device, o.Timeout = m.Device, 0
+		o.Device = m.Device
+		o.Timeout = 0
 		if over := m.overdue(o.Now()); over > 0 && m.Timeout-over < shortest {
 			return nil, fmt.Errorf("open the watchdog %s: it was not fed for too long and is about to reset this machine", m.Device)
 		}
 	}
 	for tries := 0; ; tries++ {
-		if d, err = open(&o); !errors.Is(err, unix.EBUSY) || tries == 50 {
+		d, err = open(&o)
+		if !errors.Is(err, unix.EBUSY) || tries == 50 {
 			break
 		}
 		time.Sleep(20 * time.Millisecond)
@@ -105,7 +107,8 @@ func start(o Options, d device) (*Watchdog, error) {
 		}
 	}
 	var err error
-	if w.timeout, err = d.timeout(); err == nil && w.timeout <= 0 {
+	w.timeout, err = d.timeout()
+	if err == nil && w.timeout <= 0 {
 		err = errors.New("its timeout is not known")
 	}
 	if err == nil {

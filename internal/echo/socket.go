@@ -43,13 +43,16 @@ type Socket struct {
 // node; use the token to distinguish them. It is called from one goroutine
 // and must not block.
 func Open(v6 bool, heard func(Reply)) (*Socket, error) {
-	networks, address := [2]string{"ip4:icmp", "udp4"}, "0.0.0.0"
+	networks := [2]string{"ip4:icmp", "udp4"}
+	address := "0.0.0.0"
 	if v6 {
-		networks, address = [2]string{"ip6:ipv6-icmp", "udp6"}, "::"
+		networks = [2]string{"ip6:ipv6-icmp", "udp6"}
+		address = "::"
 	}
 	s := &Socket{v6: v6, raw: true, id: os.Getpid() & 0xffff}
 	var err error
-	if s.conn, err = icmp.ListenPacket(networks[0], address); errors.Is(err, os.ErrPermission) {
+	s.conn, err = icmp.ListenPacket(networks[0], address)
+	if errors.Is(err, os.ErrPermission) {
 		s.raw = false
 		s.conn, err = icmp.ListenPacket(networks[1], address)
 	}
@@ -127,7 +130,8 @@ func (s *Socket) read(heard func(Reply)) {
 		if err != nil {
 			// Errors caused by ICMP messages are transient. Repeated errors are
 			// fatal.
-			if failures++; errors.Is(err, net.ErrClosed) || failures > 10 {
+			failures++
+			if errors.Is(err, net.ErrClosed) || failures > 10 {
 				s.dead.Store(true)
 				return
 			}
@@ -143,9 +147,11 @@ func (s *Socket) read(heard func(Reply)) {
 
 // parse decodes a reply to a request from Send.
 func parse(v6 bool, b []byte) (Reply, bool) {
-	protocol, reply := 1, icmp.Type(ipv4.ICMPTypeEchoReply)
+	protocol := 1
+	reply := icmp.Type(ipv4.ICMPTypeEchoReply)
 	if v6 {
-		protocol, reply = 58, ipv6.ICMPTypeEchoReply
+		protocol = 58
+		reply = ipv6.ICMPTypeEchoReply
 	}
 	m, err := icmp.ParseMessage(protocol, b)
 	if err != nil || m.Type != reply {

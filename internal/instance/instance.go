@@ -34,7 +34,8 @@ func Choose(name, dir string) (Instance, error) {
 	case name != "":
 		return Instance{Name: name, Dir: templateDir + name}, nil
 	}
-	if dir = cmp.Or(dir, os.Getenv("HAVEN_DIR")); dir != "" {
+	dir = cmp.Or(dir, os.Getenv("HAVEN_DIR"))
+	if dir != "" {
 		dir, err := filepath.Abs(dir)
 		return Instance{Dir: dir}, err
 	}

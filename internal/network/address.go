@@ -195,9 +195,11 @@ func (a *Address) appendIdentity(b []byte) []byte {
 
 func putAddress(s *socket, a *Address, life time.Duration) {
 	valid := uint32(min(life/time.Second, math.MaxUint32)) // the largest means for ever
-	preferred, flags := valid, a.Flags&unix.IFA_F_NOPREFIXROUTE
+	preferred := valid
+	flags := a.Flags & unix.IFA_F_NOPREFIXROUTE
 	if a.IP.Is6() {
-		preferred, flags = 0, flags|unix.IFA_F_NODAD
+		preferred = 0
+		flags = flags | unix.IFA_F_NODAD
 	}
 	var times [unix.SizeofIfaCacheinfo]byte
 	native.PutUint32(times[:], preferred)
@@ -236,7 +238,8 @@ func parseAddress(b []byte) Address {
 		}
 	}
 	if !a.IP.IsValid() || a.IP == a.Peer {
-		a.IP, a.Peer = a.Peer, netip.Addr{}
+		a.IP = a.Peer
+		a.Peer = netip.Addr{}
 	}
 	return a
 }

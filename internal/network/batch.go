@@ -40,7 +40,8 @@ func (v *View) change(put func(*socket) error) error {
 func send(s *socket, batch []*request) {
 	sent := batch[:0]
 	for _, r := range batch {
-		if r.done, r.err = true, r.put(s); r.err == nil {
+		r.done, r.err = true, r.put(s)
+		if r.err == nil {
 			sent = append(sent, r)
 		}
 	}

@@ -91,7 +91,8 @@ func (s *socket) flush(n int, reply func(i int, m message)) error {
 	var overrun error
 	for err == nil {
 		var b []byte
-		if b, err = s.receive(); errors.Is(err, errOverrun) {
+		b, err = s.receive()
+		if errors.Is(err, errOverrun) {
 			overrun, err = err, nil // read on: only an empty queue takes replies again
 		} else if b == nil {
 			break
@@ -110,7 +111,8 @@ func (s *socket) dump(kind uint16, question []byte, entry func(message)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.put(kind, unix.NLM_F_DUMP, func(b []byte) []byte { return append(b, question...) })
-	result, interrupted := errNoReply, false
+	result := errNoReply
+	interrupted := false
 	err := s.flush(1, func(_ int, m message) {
 		interrupted = interrupted || m.flags&unix.NLM_F_DUMP_INTR != 0
 		if m.kind == unix.NLMSG_DONE || m.kind == unix.NLMSG_ERROR {

@@ -80,14 +80,16 @@ func (t *tables) setAddress(a Address, removed bool) (changed bool) {
 	if !removed {
 		t.addresses[a.IP] = append(slices.Clip(t.addresses[a.IP]), a)
 		if subnet := a.Subnet(); !subnet.IsSingleIP() {
-			t.subnets[subnet], t.lengths[a.Bits] = append(slices.Clip(t.subnets[subnet]), a), true
+			t.subnets[subnet] = append(slices.Clip(t.subnets[subnet]), a)
+			t.lengths[a.Bits] = true
 		}
 	}
 	return true
 }
 
 func without[K comparable](m map[K][]Address, key K, a Address) {
-	if m[key] = slices.DeleteFunc(slices.Clone(m[key]), a.same); len(m[key]) == 0 {
+	m[key] = slices.DeleteFunc(slices.Clone(m[key]), a.same)
+	if len(m[key]) == 0 {
 		delete(m, key)
 	}
 }

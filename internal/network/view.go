@@ -167,7 +167,8 @@ func (v *View) readTables() error {
 		return err
 	}
 	v.mu.Lock()
-	v.tables, v.lost = t, false
+	v.tables = t
+	v.lost = false
 	clear(v.expected)
 	v.mu.Unlock()
 	v.publish(Change{Kind: Anything})

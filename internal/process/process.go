@@ -59,7 +59,8 @@ func Read(pid int) (Process, error) {
 // parse reads a stat line. The command may hold blanks and parentheses, so
 // fields are counted from the last parenthesis.
 func parse(pid int, b []byte) (Process, error) {
-	open, end := bytes.IndexByte(b, '('), bytes.LastIndexByte(b, ')')
+	open := bytes.IndexByte(b, '(')
+	end := bytes.LastIndexByte(b, ')')
 	if open < 0 || end < open {
 		return Process{}, fmt.Errorf("read process %d: unexpected stat line", pid)
 	}
@@ -227,7 +228,8 @@ func (s Scope) Members() ([]Process, error) {
 		}
 		member := slices.ContainsFunc(sessions, func(id ID) bool { return p.Session == id.PID && p.Start >= id.Start })
 		if !member {
-			if member, err = s.hasVariable(p); IsShortage(err) {
+			member, err = s.hasVariable(p)
+			if IsShortage(err) {
 				return nil, err
 			}
 		}

@@ -45,7 +45,8 @@ func read(r *bufio.Reader) (string, error) {
 	var text strings.Builder
 	// An array only adds to the count of remaining values, so deep nesting needs no stack.
 	for left, seen := 1, 0; left > 0; left-- {
-		if seen++; seen > maxValues {
+		seen++
+		if seen > maxValues {
 			return "", fmt.Errorf("the answer has more than %d values", maxValues)
 		}
 		line, err := readLine(r)
@@ -63,7 +64,8 @@ func read(r *bufio.Reader) (string, error) {
 				return "", Error(value)
 			}
 		case '$':
-			if value, err = readBulk(r, value); err != nil {
+			value, err = readBulk(r, value)
+			if err != nil {
 				return "", err
 			}
 		case '*':

@@ -32,7 +32,8 @@ const maxLinks = 40
 // / has another number than 0. Older Debian systems give /usr/local/bin, which leads root's PATH, to
 // the group staff.
 var roots = sync.OnceValues(func() (users, groups []uint32) {
-	users, groups = []uint32{0, uint32(os.Geteuid())}, []uint32{0, uint32(os.Getegid())}
+	users = []uint32{0, uint32(os.Geteuid())}
+	groups = []uint32{0, uint32(os.Getegid())}
 	var st unix.Stat_t
 	if unix.Stat("/", &st) == nil {
 		users = append(users, st.Uid)
@@ -102,17 +103,20 @@ func follow(path string) (route, error) {
 		case missing: // whoever uses the path gets the error
 			return route{safe: filepath.Join(next, filepath.Join(r.rest[1:]...))}, nil
 		case entry.Mode&unix.S_IFMT != unix.S_IFLNK:
-			r.safe, r.rest = next, r.rest[1:]
+			r.safe = next
+			r.rest = r.rest[1:]
 			continue
 		}
 		to, err := os.Readlink(next)
-		if links++; links > maxLinks {
+		links++
+		if links > maxLinks {
 			err = &fs.PathError{Op: "open", Path: path, Err: unix.ELOOP}
 		}
 		if err != nil {
 			return r, err
 		}
-		if r.rest = append(names(to), r.rest[1:]...); filepath.IsAbs(to) {
+		r.rest = append(names(to), r.rest[1:]...)
+		if filepath.IsAbs(to) {
 			r.safe = "/"
 		}
 	}
@@ -196,7 +200,9 @@ func (r route) open(flag int, mode uint32) (int, error) {
 	fd, err := unix.Open(r.safe, unix.O_PATH|unix.O_CLOEXEC, 0)
 	path := r.safe
 	for i := 0; err == nil && i < len(r.rest); i++ {
-		dir, name, how := fd, r.rest[i], unix.O_PATH|unix.O_CLOEXEC
+		dir := fd
+		name := r.rest[i]
+		how := unix.O_PATH | unix.O_CLOEXEC
 		if i == len(r.rest)-1 {
 			how = flag
 		}

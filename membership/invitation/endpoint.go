@@ -41,7 +41,8 @@ func (g *Guest) listenAtFreePort(own *config.Node, usual int, probe []byte, h *h
 		choice = []int{cmp.Or(own.Port, usual)}
 	}
 	for _, own.Port = range choice {
-		if end, err = listen(g.Listen.Locals(own, usual), probe, h); !errors.Is(err, syscall.EADDRINUSE) {
+		end, err = listen(g.Listen.Locals(own, usual), probe, h)
+		if !errors.Is(err, syscall.EADDRINUSE) {
 			break
 		}
 	}
@@ -53,7 +54,8 @@ func (g *Guest) listenAtFreePort(own *config.Node, usual int, probe []byte, h *h
 
 // ports names the ports between two nodes.
 func ports(own, host config.Node, usual int) string {
-	here, there := cmp.Or(own.Port, usual), cmp.Or(host.Port, usual)
+	here := cmp.Or(own.Port, usual)
+	there := cmp.Or(host.Port, usual)
 	if here == there {
 		return fmt.Sprintf("port %d", here)
 	}

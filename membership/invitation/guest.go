@@ -87,7 +87,8 @@ func (g *Guest) prove(ctx context.Context, address, token string) (*session, *tl
 		case errors.As(err, &network) && network.Op == "dial":
 			return nil, nil, unreachable(address, err)
 		}
-		if last = err; errors.Is(err, ErrRefused) {
+		last = err
+		if errors.Is(err, ErrRefused) {
 			break
 		}
 		if process.Pause(ctx, 2*pause) != nil {
@@ -181,7 +182,8 @@ func (g *Guest) introduce(ctx context.Context, s *session, w *wire) (*Grant, err
 	if err := w.recv(&validated, linkTestTime+proofTime); err != nil {
 		return nil, err
 	}
-	if problems = append(problems, validated.Problems...); len(problems) > 0 {
+	problems = append(problems, validated.Problems...)
+	if len(problems) > 0 {
 		return nil, append(problems,
 			fmt.Sprintf("let UDP %s through between the two, in both directions: haven doctor on each shows the firewall command",
 				ports(own, host, hello.Port)))

@@ -120,7 +120,8 @@ func (h *Host) forget() {
 		return
 	}
 	h.expiry.Stop()
-	h.token, h.server = "", nil
+	h.token = ""
+	h.server = nil
 	h.o.Admit(false)
 }
 
@@ -184,7 +185,9 @@ func (h *Host) logRejected(from net.Addr, err error) {
 func (h *Host) prove(conn net.Conn) (s *session, secure *tls.Conn, terms Terms, err error) {
 	conn.SetDeadline(time.Now().Add(proofTime))
 	h.mu.Lock()
-	token, server, terms := h.token, h.server, h.terms
+	token := h.token
+	server := h.server
+	terms = h.terms
 	h.mu.Unlock()
 	if token == "" {
 		return nil, nil, terms, errors.New("the invitation is no longer open")
@@ -193,7 +196,8 @@ func (h *Host) prove(conn net.Conn) (s *session, secure *tls.Conn, terms Terms, 
 	if err := secure.Handshake(); err != nil {
 		return nil, nil, terms, err
 	}
-	if s, err = bind(token, secure); err == nil {
+	s, err = bind(token, secure)
+	if err == nil {
 		err = h.exchange(s, secure)
 	}
 	return s, secure, terms, err
@@ -260,7 +264,8 @@ func (h *Host) receive(ctx context.Context, s *session, w *wire, terms Terms) (n
 	if err := w.recv(&is, proofTime); err != nil {
 		return "", err
 	}
-	if name = is.Node.Name; terms.OnlyWitness && !is.Node.Witness {
+	name = is.Node.Name
+	if terms.OnlyWitness && !is.Node.Witness {
 		return name, errors.New("it wants to be a node, and the token is for a witness")
 	}
 	problems := testLinks(ctx, own, h.o.Listen, is.Node, c.Port, s.secret(hostProbe), &k.heard)

@@ -214,7 +214,8 @@ func (r *run) ping() {
 	for i := range r.hosts {
 		h := &r.hosts[i]
 		var s sender
-		if s, h.err = r.sender(h.addr.Is6()); h.err == nil {
+		s, h.err = r.sender(h.addr.Is6())
+		if h.err == nil {
 			h.err = s.send(h.addr, r.p.token, r.round)
 		}
 	}
@@ -248,7 +249,8 @@ func (r *run) noteAnswer(a answer) {
 	for i := range r.hosts {
 		if h := &r.hosts[i]; h.addr.WithZone("") == a.from.Unmap().WithZone("") {
 			h.heard = time.Now()
-			r.heard, r.by = h.heard, h.addr
+			r.heard = h.heard
+			r.by = h.addr
 			r.evaluate()
 			return
 		}
@@ -277,7 +279,9 @@ func (r *run) evaluate() {
 }
 
 func (r *run) report(ok bool, now time.Time) {
-	r.reported, r.ok, r.differsSince = true, ok, time.Time{}
+	r.reported = true
+	r.ok = ok
+	r.differsSince = time.Time{}
 	r.p.o.Deliver(cluster.Pinged{OK: ok, Reason: r.reason(ok, now)})
 }
 

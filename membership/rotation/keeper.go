@@ -42,7 +42,8 @@ func (k *Keeper) Handle(r Request) (Answer, error) {
 		if err != nil {
 			return Answer{}, err
 		}
-		k.claim, k.fresh = claim, nil
+		k.claim = claim
+		k.fresh = nil
 		return Answer{Public: claim.PublicKey().Bytes(), Sending: k.Ring.Keys()[0].ID()}, nil
 	}
 	if k.claim == nil || !bytes.Equal(r.Public, k.claim.PublicKey().Bytes()) {

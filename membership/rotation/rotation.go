@@ -90,7 +90,8 @@ func (r Rotation) Run(ctx context.Context) (key.ID, error) {
 				return err
 			case Accept:
 				request.Keep = sending
-				if request.Sealed, err = sealFor(m, fresh, request.Public); err != nil {
+				request.Sealed, err = sealFor(m, fresh, request.Public)
+				if err != nil {
 					return err
 				}
 			}

@@ -45,13 +45,15 @@ func Peek(dir, scratch string) (stored cluster.Stored, err error) {
 	if !Exists(dir) {
 		return stored, nil
 	}
-	if scratch, err = os.MkdirTemp(scratch, "peek"); err != nil {
+	scratch, err = os.MkdirTemp(scratch, "peek")
+	if err != nil {
 		return stored, err
 	}
 	defer os.RemoveAll(scratch)
 	for range 5 { // a copy that is made during a write may look damaged
 		var content []byte
-		if content, err = os.ReadFile(filepath.Join(dir, FileName)); err == nil {
+		content, err = os.ReadFile(filepath.Join(dir, FileName))
+		if err == nil {
 			err = os.WriteFile(filepath.Join(scratch, FileName), content, 0o600)
 		}
 		var s *Store
@@ -69,10 +71,12 @@ func (s *Store) open() (err error) {
 	if err := makeDir(s.dir); err != nil {
 		return err
 	}
-	if s.home, err = os.Stat(s.dir); err != nil {
+	s.home, err = os.Stat(s.dir)
+	if err != nil {
 		return err
 	}
-	if s.lock, err = lockDir(s.dir); err != nil {
+	s.lock, err = lockDir(s.dir)
+	if err != nil {
 		return err
 	}
 	if _, err := os.Lstat(s.path); errors.Is(err, fs.ErrNotExist) {
@@ -80,7 +84,8 @@ func (s *Store) open() (err error) {
 			return err
 		}
 	}
-	if s.db, err = openFile(s.path, false); errors.Is(err, unix.EROFS) {
+	s.db, err = openFile(s.path, false)
+	if errors.Is(err, unix.EROFS) {
 		s.db, err = openFile(s.path, true)
 	}
 	if err != nil {

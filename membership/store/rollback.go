@@ -41,7 +41,9 @@ func (s *Store) RecoverRollback(path, boot string) (stored cluster.Stored, retur
 		if foreign {
 			s.unarchived = append(s.unarchived, s.state)
 		}
-		s.state, s.count, returned = copied, count, true
+		s.state = copied
+		s.count = count
+		returned = true
 		if err := s.closeFiles(); err != nil {
 			return stored, returned, fmt.Errorf("replace store %s, which is older than what this node has confirmed: %w", s.path, err)
 		}
@@ -59,7 +61,8 @@ func (s *Store) RecoverRollback(path, boot string) (stored cluster.Stored, retur
 // ever acknowledged. It does not touch the disk; the next Save or Flush replaces the file.
 func FromCopy(dir, path, boot string) *Store {
 	s := &Store{dir: dir, path: filepath.Join(dir, FileName), copy: bootCopy{path: path, boot: boot}}
-	if s.state, s.count = s.copy.read(); s.state.Identity.Lineage == "" {
+	s.state, s.count = s.copy.read()
+	if s.state.Identity.Lineage == "" {
 		return nil
 	}
 	return s
@@ -100,11 +103,13 @@ func (s *Store) renewCopy() {
 	c.close()
 	fresh := c.path + ".new"
 	var err error
-	if c.file, err = os.OpenFile(fresh, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600); err != nil {
+	c.file, err = os.OpenFile(fresh, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
 		c.drop()
 		return
 	}
-	if c.add(s.count, fullWrite(&s.state)); c.file != nil && os.Rename(fresh, c.path) != nil {
+	c.add(s.count, fullWrite(&s.state))
+	if c.file != nil && os.Rename(fresh, c.path) != nil {
 		c.drop()
 	}
 }

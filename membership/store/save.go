@@ -77,7 +77,8 @@ func (s *Store) renew() (err error) {
 	if _, err := os.Lstat(s.path); errors.Is(err, fs.ErrNotExist) && !os.SameFile(now, s.home) {
 		return fmt.Errorf("%s is another directory than before, without a store: is its file system mounted?", s.dir)
 	}
-	if s.lock, err = lockDir(s.dir); err != nil {
+	s.lock, err = lockDir(s.dir)
+	if err != nil {
 		return err
 	}
 	if err := s.writeArchives(); err != nil {
@@ -112,7 +113,9 @@ func checkContiguous(w cluster.Store, log span) error {
 // applyInMemory applies w in memory, as write does in the file.
 func applyInMemory(held *cluster.Stored, w cluster.Store) {
 	if w.Reset {
-		held.Snapshot, held.HardState, held.Entries = nil, nil, nil
+		held.Snapshot = nil
+		held.HardState = nil
+		held.Entries = nil
 	}
 	if w.Identity != nil {
 		held.Identity = *w.Identity

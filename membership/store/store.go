@@ -92,13 +92,16 @@ func (s *Store) read(tx *bbolt.Tx) (cluster.Stored, error) {
 		return cluster.Stored{}, s.damaged("intent", err)
 	}
 	var err error
-	if stored.Snapshot, _, err = get(state, keySnapshot); err != nil {
+	stored.Snapshot, _, err = get(state, keySnapshot)
+	if err != nil {
 		return cluster.Stored{}, s.damaged("snapshot", err)
 	}
-	if stored.HardState, _, err = get(state, keyHardState); err != nil {
+	stored.HardState, _, err = get(state, keyHardState)
+	if err != nil {
 		return cluster.Stored{}, s.damaged("hard state", err)
 	}
-	if stored.Entries, err = s.readLog(tx); err != nil {
+	stored.Entries, err = s.readLog(tx)
+	if err != nil {
 		return cluster.Stored{}, err
 	}
 	if want, ok, err := get(tx.Bucket(bucketAbout), keyShape); err != nil || !ok || !bytes.Equal(want, shape(tx, spanOf(stored.Entries))) {

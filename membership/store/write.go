@@ -77,7 +77,8 @@ func write(tx *bbolt.Tx, w cluster.Store, stored span) error {
 // writeLog replaces the log from the first new entry on, then compacts it.
 func writeLog(log *bbolt.Bucket, w cluster.Store, stored span) (span, error) {
 	if len(w.Entries) > 0 {
-		first, last := w.Entries[0].Index, w.Entries[len(w.Entries)-1].Index
+		first := w.Entries[0].Index
+		last := w.Entries[len(w.Entries)-1].Index
 		if !stored.empty() {
 			if err := remove(log, max(first, stored.first), stored.last); err != nil {
 				return span{}, err

@@ -104,7 +104,8 @@ func alarms(logs string) (warnings int, alarm error) {
 		case cluster.NoticeLate, cluster.NoticePaused:
 			warnings++
 		case cluster.NoticeCoordinator:
-			if elections++; elections == 1 {
+			elections++
+			if elections == 1 {
 				continue
 			}
 			fallthrough

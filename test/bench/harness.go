@@ -42,7 +42,8 @@ func newHarness(p testcluster.Programs, timing string) (*harness, error) {
 	if err != nil {
 		return r, err
 	}
-	if r.Cluster, err = testcluster.New(r.lab, p, configuration(timing)); err != nil {
+	r.Cluster, err = testcluster.New(r.lab, p, configuration(timing))
+	if err != nil {
 		return r, err
 	}
 	for _, n := range []string{"n1", "n2"} {

@@ -37,10 +37,12 @@ func idle(t *table, p testcluster.Programs, runs int) error {
 		_, err = s.startAll(addresses)
 		return r, s.withLogs(err)
 	}
-	ours, theirs := map[int]*resting{}, map[int]*resting{}
+	ours := map[int]*resting{}
+	theirs := map[int]*resting{}
 	for _, n := range sizes {
 		var err error
-		if ours[n], err = rest(havenWith(p, n), n); err != nil {
+		ours[n], err = rest(havenWith(p, n), n)
+		if err != nil {
 			return err
 		}
 		if !hasKeepalived() {
@@ -76,7 +78,8 @@ type resting struct {
 
 // read ends a run, except the first time, and begins the next.
 func (r *resting) read() error {
-	now, used := time.Now(), map[string]time.Duration{}
+	now := time.Now()
+	used := map[string]time.Duration{}
 	var processor, memory float64
 	for _, n := range r.lab.Nodes() {
 		spent, resident, err := usage(r.Daemon(n.Name()).PID())
@@ -88,9 +91,11 @@ func (r *resting) read() error {
 		memory = max(memory, float64(resident)/(1<<20))
 	}
 	if r.used != nil {
-		r.processor, r.memory = append(r.processor, processor), append(r.memory, memory)
+		r.processor = append(r.processor, processor)
+		r.memory = append(r.memory, memory)
 	}
-	r.readAt, r.used = now, used
+	r.readAt = now
+	r.used = used
 	return nil
 }
 

@@ -175,7 +175,8 @@ func observeLoops(c *testcluster.Cluster, nodes []string) (o loops, err error) {
 			case isBucket:
 				bound, _ := strconv.ParseFloat(strings.TrimSuffix(bucket, `"}`), 64)
 				if i == len(o.bounds) {
-					o.bounds, o.counts = append(o.bounds, time.Duration(min(bound, 3600)*float64(time.Second))), append(o.counts, 0)
+					o.bounds = append(o.bounds, time.Duration(min(bound, 3600)*float64(time.Second)))
+					o.counts = append(o.counts, 0)
 				}
 				o.counts[i] += value
 				i++
@@ -195,7 +196,9 @@ func (l *loops) less(before loops) {
 	for i := range l.counts {
 		l.counts[i] -= before.counts[i]
 	}
-	l.sum, l.processor, l.alarms = l.sum-before.sum, l.processor-before.processor, l.alarms-before.alarms
+	l.sum = l.sum - before.sum
+	l.processor = l.processor - before.processor
+	l.alarms = l.alarms - before.alarms
 }
 
 func (l *loops) mean() time.Duration {

@@ -69,7 +69,8 @@ type takeovers struct {
 // startAndTakeover starts a new cluster for each run, and cuts the power of the node that has all groups.
 func startAndTakeover(t *table, p testcluster.Programs, runs int) error {
 	for _, n := range slices.Compact([]int{slices.Min(sizes), slices.Max(sizes)}) {
-		ours, theirs := takeovers{stages: map[string][]time.Duration{}}, takeovers{stages: map[string][]time.Duration{}}
+		ours := takeovers{stages: map[string][]time.Duration{}}
+		theirs := takeovers{stages: map[string][]time.Duration{}}
 		for range fewer(runs) {
 			err := havenWith(p, n).with(func(s *site) error { return ours.measure(s, n) })
 			if err == nil && hasKeepalived() {
@@ -79,7 +80,8 @@ func startAndTakeover(t *table, p testcluster.Programs, runs int) error {
 				return err
 			}
 		}
-		start, spread := limits{keepalived: theirs.started}, limits{keepalived: theirs.spread}
+		start := limits{keepalived: theirs.started}
+		spread := limits{keepalived: theirs.spread}
 		if n <= 1000 {
 			start.median, spread.median = 2*time.Second, 300*time.Millisecond
 		}
@@ -151,7 +153,8 @@ func allAnnounced(watch *lab.Watch, node *lab.Node, n int) (last time.Time, err 
 		heard := map[netip.Addr]bool{}
 		for _, c := range watch.Announcements(time.Time{}) {
 			if c.MAC == mac && !heard[c.Address] {
-				heard[c.Address], last = true, c.At
+				heard[c.Address] = true
+				last = c.At
 			}
 		}
 		if len(heard) < n {

@@ -59,7 +59,9 @@ func gracefulStop(t *table, p testcluster.Programs, runs int) error {
 		if err != nil {
 			return err
 		}
-		leaver, next, begin := r.owner, r.other(), time.Now()
+		leaver := r.owner
+		next := r.other()
+		begin := time.Now()
 		if err := r.Stop(leaver, timeout); err != nil {
 			return err
 		}
@@ -152,7 +154,8 @@ func moves(t *table, p testcluster.Programs, runs int, name string, prepare func
 		if err := k.until(next, begin); err != nil {
 			return err
 		}
-		seen, commands = append(seen, k.end()), append(commands, took)
+		seen = append(seen, k.end())
+		commands = append(commands, took)
 		return nil
 	})
 	if err != nil {
@@ -232,7 +235,9 @@ func killed(t *table, p testcluster.Programs, runs int) error {
 		if err != nil {
 			return err
 		}
-		dead, next, begin := r.owner, r.other(), time.Now()
+		dead := r.owner
+		next := r.other()
+		begin := time.Now()
 		r.Daemon(dead).Kill()
 		if err := k.until(next, begin); err != nil {
 			return err

@@ -43,7 +43,8 @@ func (p product) open() (_ *site, err error) {
 		}
 	}()
 	// On the disk, not in memory: storing is part of every decision.
-	if s.dir, err = os.MkdirTemp("", "bench"); err != nil {
+	s.dir, err = os.MkdirTemp("", "bench")
+	if err != nil {
 		return nil, err
 	}
 	topology := lab.Topology{Dir: s.dir}
@@ -51,7 +52,8 @@ func (p product) open() (_ *site, err error) {
 		p.machine.Name = n
 		topology.Nodes = append(topology.Nodes, p.machine)
 	}
-	if s.lab, err = lab.New(topology); err != nil {
+	s.lab, err = lab.New(topology)
+	if err != nil {
 		return nil, err
 	}
 	s.daemons, err = p.install(s.lab)
@@ -163,7 +165,8 @@ func havenWith(p testcluster.Programs, n int) product {
 
 // failOver lets the owner fail, and returns how long the client has waited for another node's answer.
 func (s *site) failOver(fail func(s *site, owner string) error) (owner string, outage time.Duration, err error) {
-	if owner, err = s.owner(); err != nil {
+	owner, err = s.owner()
+	if err != nil {
 		return "", 0, err
 	}
 	k, err := observe(s.lab, owner)

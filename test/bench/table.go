@@ -32,7 +32,9 @@ type limits struct {
 func (t *table) outages(name string, seen []observation, want limits) {
 	var outages, doubles, stalls []time.Duration
 	for _, s := range seen {
-		outages, doubles, stalls = append(outages, s.outage), append(doubles, s.both), append(stalls, s.stall)
+		outages = append(outages, s.outage)
+		doubles = append(doubles, s.both)
+		stalls = append(stalls, s.stall)
 	}
 	both := limits{none: want.both == 0, highest: want.both}
 	excused := 0
@@ -111,7 +113,8 @@ func (t *table) print(name string, values, keepalived []float64, format, verdict
 	show := func(v float64) string { return fmt.Sprintf(format, v) }
 	var theirs, theirWorst, ratio string
 	if len(keepalived) > 0 {
-		theirs, theirWorst = show(median(keepalived)), show(slices.Max(keepalived))
+		theirs = show(median(keepalived))
+		theirWorst = show(slices.Max(keepalived))
 		if median(keepalived) > 0 {
 			ratio = fmt.Sprintf("%.2f", median(values)/median(keepalived))
 		}

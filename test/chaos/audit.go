@@ -51,7 +51,8 @@ func (r *harness) observe() (*observer, error) {
 			return nil, err
 		}
 		o.watches[g.name] = w
-		if o.probes[g.name], err = r.lab.Client().Probe(g.address, 10*time.Millisecond); err != nil {
+		o.probes[g.name], err = r.lab.Client().Probe(g.address, 10*time.Millisecond)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -142,7 +143,8 @@ func (r *harness) auditOwners(o *observer, kinds []string, t *table) (wrong []st
 	for _, g := range append(slices.Clone(r.groups), r.extra) {
 		for _, e := range r.evidence(g, o) {
 			for _, d := range overlaps(e.claims) {
-				bad, limit := d.length(), time.Duration(0)
+				bad := d.length()
+				limit := time.Duration(0)
 				if e.service && bad <= jitter {
 					continue
 				}

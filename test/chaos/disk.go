@@ -33,7 +33,8 @@ func fillDisk(dir string) (free func() error, err error) {
 	if err == nil {
 		defer db.Close()
 		var st fs.FileInfo
-		if st, err = db.Stat(); err == nil {
+		st, err = db.Stat()
+		if err == nil {
 			err = unix.Fallocate(int(db.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, st.Size(), 1<<30)
 		}
 	}

@@ -151,7 +151,8 @@ func (d generator) anyFault() action {
 	}
 	p := d.IntN(sum)
 	for _, k := range kinds {
-		if p -= k.weight; p < 0 {
+		p -= k.weight
+		if p < 0 {
 			return k.draw()
 		}
 	}
@@ -359,7 +360,8 @@ func (d generator) stopHangs() action {
 		}
 		to := without(r.nodes, owner)[0]
 		logf("the stop of %s hangs on %s", name, owner)
-		file, begin := filepath.Join(r.dir, "hang."+owner+"."+name), time.Now()
+		file := filepath.Join(r.dir, "hang."+owner+"."+name)
+		begin := time.Now()
 		if err := os.WriteFile(file, nil, 0o644); err != nil {
 			return err
 		}
@@ -380,7 +382,8 @@ func (d generator) stopHangs() action {
 // other faults.
 func (d generator) maintenance(hold time.Duration) action {
 	asked := d.any(d.c.nodes)
-	in, out := cluster.Order{Verb: cluster.OrderMaintenance}, cluster.Order{Verb: cluster.OrderReady}
+	in := cluster.Order{Verb: cluster.OrderMaintenance}
+	out := cluster.Order{Verb: cluster.OrderReady}
 	switch d.IntN(3) {
 	case 0:
 		in.Group = d.c.groups[d.IntN(len(d.c.groups))].name
@@ -390,7 +393,8 @@ func (d generator) maintenance(hold time.Duration) action {
 	if in.Group != "" && d.IntN(2) == 0 {
 		in.Verb, out.Verb = cluster.OrderUnmanage, cluster.OrderManage
 	}
-	out.Group, out.Node = in.Group, in.Node
+	out.Group = in.Group
+	out.Node = in.Node
 	return action{kind: string(in.Verb), play: func(r *harness, logf logFunc) error {
 		r.afterRepair(func(logf logFunc) error {
 			return lab.Eventually(convergeTime, func() error {
@@ -408,7 +412,8 @@ func (d generator) maintenance(hold time.Duration) action {
 
 // fenced orders the fencing of a node.
 func (d generator) fenced() action {
-	target, asked := d.target(), d.any(d.c.nodes)
+	target := d.target()
+	asked := d.any(d.c.nodes)
 	fallback := d.any(d.c.nodes)
 	return action{kind: "fence", play: func(r *harness, logf logFunc) error {
 		n := target(r)
@@ -425,10 +430,12 @@ const fenceDevice = "lab"
 
 // fenceDevice makes the device fail, hang or respond slowly for a while.
 func (d generator) fenceDevice(hold time.Duration) action {
-	b, text := lab.Faults{Fail: true}, "fails"
+	b := lab.Faults{Fail: true}
+	text := "fails"
 	switch d.IntN(3) {
 	case 0:
-		b, text = lab.Faults{Hang: true}, "hangs"
+		b = lab.Faults{Hang: true}
+		text = "hangs"
 	case 1:
 		b = lab.Faults{Delay: time.Duration(d.Float64() * 1.5 * float64(fenceTime)).Round(time.Millisecond)}
 		text = fmt.Sprintf("takes %v for everything", b.Delay)

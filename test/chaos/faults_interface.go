@@ -61,7 +61,8 @@ func (r *harness) cutAgain(node string) error {
 // loseEvents replaces an interface while the kernel drops the daemon's events. A daemon that does not
 // notice the loss goes on using an index that no longer exists.
 func (r *harness) loseEvents(p port, logf logFunc) error {
-	daemon, begin := r.cluster.Daemon(p.node), time.Now()
+	daemon := r.cluster.Daemon(p.node)
+	begin := time.Now()
 	r.pauseDaemon(p.node)
 	defer r.resumeDaemon(p.node)
 	lost, err := r.lab.Node(p.node).OverflowEvents()

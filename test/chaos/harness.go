@@ -69,7 +69,8 @@ func newHarness(c clusterSpec, p testcluster.Programs, out *log) (_ *harness, er
 			r.close()
 		}
 	}()
-	if r.dir, r.remove, err = lab.MemoryDir(); err != nil {
+	r.dir, r.remove, err = lab.MemoryDir()
+	if err != nil {
 		return nil, err
 	}
 	self, err := os.Executable()
@@ -89,13 +90,16 @@ func newHarness(c clusterSpec, p testcluster.Programs, out *log) (_ *harness, er
 			return nil, err
 		}
 	}
-	if r.lab, err = lab.New(lab.Topology{Nodes: specs, Links: lab.Links(c.links), Dir: r.dir}); err != nil {
+	r.lab, err = lab.New(lab.Topology{Nodes: specs, Links: lab.Links(c.links), Dir: r.dir})
+	if err != nil {
 		return nil, err
 	}
-	if r.cluster, err = testcluster.New(r.lab, p, c.configuration(false)); err != nil {
+	r.cluster, err = testcluster.New(r.lab, p, c.configuration(false))
+	if err != nil {
 		return nil, err
 	}
-	if r.serviceLog, err = newServiceLog(r.dir, c.neighbours); err != nil {
+	r.serviceLog, err = newServiceLog(r.dir, c.neighbours)
+	if err != nil {
 		return nil, err
 	}
 	r.net, r.model = newNetwork(r.lab, c.links), newModel()
@@ -286,7 +290,8 @@ func (r *harness) resumeDaemon(name string) {
 	if h.held == 0 {
 		return // it was restarted
 	}
-	if h.held--; h.held == 0 && h.frozen == 0 {
+	h.held--
+	if h.held == 0 && h.frozen == 0 {
 		_ = r.cluster.Daemon(name).Resume()
 		h.back()
 	}
@@ -314,7 +319,8 @@ func (r *harness) thaw(name string) error {
 	if h.frozen == 0 {
 		return nil // it was rebooted
 	}
-	if h.frozen--; h.frozen > 0 || r.lab.Node(name).PID() == 0 {
+	h.frozen--
+	if h.frozen > 0 || r.lab.Node(name).PID() == 0 {
 		return nil
 	}
 	if err := r.lab.Node(name).Resume(); err != nil && r.lab.Node(name).PID() != 0 {
@@ -335,7 +341,8 @@ func (r *harness) powerCut(name string) {
 	defer h.mu.Unlock()
 	h.leave()
 	r.lab.Node(name).PowerCut()
-	h.frozen, h.held = 0, 0
+	h.frozen = 0
+	h.held = 0
 }
 
 // powerOn boots a node that is off, and starts its daemon and echo service.
@@ -384,7 +391,8 @@ func (r *harness) afterResets(n *lab.Node) {
 const firmwareTime = 500 * time.Millisecond
 
 func (r *harness) bootedLocked(name string, h *host) error {
-	h.frozen, h.held = 0, 0
+	h.frozen = 0
+	h.held = 0
 	if err := r.net.booted(name); err != nil {
 		return err
 	}

@@ -66,7 +66,9 @@ func (r *harness) orphans() map[process]string {
 		if err != nil {
 			continue
 		}
-		daemon, parents, here := 0, map[int]int{}, map[process]string{}
+		daemon := 0
+		parents := map[int]int{}
+		here := map[process]string{}
 		for _, e := range entries {
 			pid, err := strconv.Atoi(e.Name())
 			if err != nil || pid == 1 {

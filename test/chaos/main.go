@@ -83,7 +83,8 @@ func run() error {
 	for next := *seed; ; next++ {
 		n, end := stepsEach, begin.Add(*length)
 		if *steps > 0 {
-			n, end = *steps, begin.Add(24*time.Hour)
+			n = *steps
+			end = begin.Add(24 * time.Hour)
 		}
 		c := generateCluster(next, from)
 		c.faults = faults

@@ -51,7 +51,8 @@ func newNetwork(l *lab.Lab, links int) *network {
 func (n *network) cut(paths ...path) error {
 	return n.change(func() error {
 		for _, p := range paths {
-			if n.paths[p]++; n.paths[p] == 1 {
+			n.paths[p]++
+			if n.paths[p] == 1 {
 				// A node that is off gets the cut when it boots.
 				if from := n.lab.Node(p.from); from.PID() != 0 {
 					if err := from.CutPath(n.lab.Node(p.to), p.link); err != nil && from.PID() != 0 {
@@ -67,7 +68,8 @@ func (n *network) cut(paths ...path) error {
 func (n *network) join(paths ...path) error {
 	return n.change(func() error {
 		for _, p := range paths {
-			if n.paths[p]--; n.paths[p] == 0 {
+			n.paths[p]--
+			if n.paths[p] == 0 {
 				delete(n.paths, p)
 				if from := n.lab.Node(p.from); from.PID() != 0 {
 					if err := from.JoinPath(n.lab.Node(p.to), p.link); err != nil && from.PID() != 0 {
@@ -83,7 +85,8 @@ func (n *network) join(paths ...path) error {
 func (n *network) unplug(ports ...port) error {
 	return n.change(func() error {
 		for _, p := range ports {
-			if n.ports[p]++; n.ports[p] == 1 {
+			n.ports[p]++
+			if n.ports[p] == 1 {
 				if node := n.lab.Node(p.node); node.PID() != 0 {
 					if err := node.Cut(p.link); err != nil && node.PID() != 0 {
 						return err
@@ -98,7 +101,8 @@ func (n *network) unplug(ports ...port) error {
 func (n *network) plug(ports ...port) error {
 	return n.change(func() error {
 		for _, p := range ports {
-			if n.ports[p]--; n.ports[p] == 0 {
+			n.ports[p]--
+			if n.ports[p] == 0 {
 				delete(n.ports, p)
 				if node := n.lab.Node(p.node); node.PID() != 0 {
 					if err := node.Join(p.link); err != nil && node.PID() != 0 {

@@ -58,7 +58,8 @@ func (m *model) about(name string) *sync.Mutex {
 // order draws an order and the node that receives it.
 func (d generator) order() action {
 	g := d.c.groups[d.IntN(len(d.c.groups))]
-	node, asked := d.any(d.c.nodes), d.any(d.c.nodes)
+	node := d.any(d.c.nodes)
+	asked := d.any(d.c.nodes)
 	verbs := []cluster.Verb{
 		cluster.OrderMove, cluster.OrderMove, cluster.OrderBan, cluster.OrderClear, cluster.OrderClear, cluster.OrderStandby,
 		cluster.OrderOnline, cluster.OrderOnline, cluster.OrderStop, cluster.OrderStart, cluster.OrderStart, cluster.OrderRestart,
@@ -68,7 +69,8 @@ func (d generator) order() action {
 	case cluster.OrderStandby, cluster.OrderOnline:
 		o.Node = node
 	case cluster.OrderMove, cluster.OrderBan:
-		o.Group, o.Node = g.name, node
+		o.Group = g.name
+		o.Node = node
 	default:
 		o.Group = g.name
 	}

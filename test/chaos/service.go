@@ -63,7 +63,9 @@ func serviceMain(args []string) int {
 		fmt.Fprintln(os.Stderr, "usage: chaos service DIR NAME start|stop|run")
 		return 2
 	}
-	dir, name, action := args[0], args[1], args[2]
+	dir := args[0]
+	name := args[1]
+	action := args[2]
 	pidFile := "/run/svc." + name
 	var err error
 	switch action {

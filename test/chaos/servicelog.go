@@ -35,7 +35,8 @@ type lifetime struct {
 func newServiceLog(dir string, order func(string) (before, after []string)) (*serviceLog, error) {
 	l := &serviceLog{order: order}
 	var err error
-	if l.socket, err = net.Listen("unix", filepath.Join(dir, "servicelog")); err != nil {
+	l.socket, err = net.Listen("unix", filepath.Join(dir, "servicelog"))
+	if err != nil {
 		return nil, err
 	}
 	go func() {

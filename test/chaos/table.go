@@ -79,7 +79,8 @@ func (t *table) heal(took time.Duration) {
 func (t *table) daemon(files, memory int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.files, t.memory = max(t.files, files), max(t.memory, memory)
+	t.files = max(t.files, files)
+	t.memory = max(t.memory, memory)
 }
 
 func seconds(d time.Duration) string { return fmt.Sprintf("%.2f s", d.Seconds()) }

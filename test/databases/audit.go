@@ -11,7 +11,9 @@ import (
 // settle waits until the database is whole, and audits its rows. Meanwhile it does what the manager tells
 // the operator. If mayLose, it returns how many acknowledged rows are lost; otherwise that is a complaint.
 func (s *site) settle(ctx context.Context, mayLose bool) (lost int, err error) {
-	before, begin, last := len(s.lost), time.Now(), ""
+	before := len(s.lost)
+	begin := time.Now()
+	last := ""
 	err = until(ctx, func() error {
 		err := s.audit(ctx, begin, mayLose)
 		if err != nil {
@@ -41,7 +43,8 @@ func (s *site) audit(ctx context.Context, begin time.Time, mayLose bool) error {
 	// The replicas are read first, so that the primary has all that they have.
 	rows := map[string]map[int64]int{}
 	for _, node := range append(without(s.Nodes, p.node), p.node) {
-		if rows[node], err = s.client.rows(ctx, node); err != nil {
+		rows[node], err = s.client.rows(ctx, node)
+		if err != nil {
 			return err
 		}
 		if err := doubled(node, rows[node]); err != nil {

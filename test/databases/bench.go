@@ -68,10 +68,15 @@ func bench(ctx context.Context, o options) error {
 }
 
 func (m measurement) row(ours, theirs outages) string {
-	group, direct, patroni := ours.group[m.name], ours.direct[m.name], theirs.direct[m.name]
-	ratio, wanted, missed := "-", "", false
+	group := ours.group[m.name]
+	direct := ours.direct[m.name]
+	patroni := theirs.direct[m.name]
+	ratio := "-"
+	wanted := ""
+	missed := false
 	if m.wanted > 0 {
-		wanted, missed = fmt.Sprintf("at most %v", m.wanted), median(group) > m.wanted
+		wanted = fmt.Sprintf("at most %v", m.wanted)
+		missed = median(group) > m.wanted
 	}
 	if len(patroni) > 0 {
 		ratio = fmt.Sprintf("%.2f", float64(median(direct))/float64(median(patroni)))
@@ -99,7 +104,8 @@ func measure(ctx context.Context, o options, name string, s *site) (outages, err
 					return fmt.Errorf("%s, %s: %w", name, m.name, err)
 				}
 				fmt.Printf("%-10s %-13s %5.2f s\n", name, m.name, r.direct.Seconds())
-				all.group[m.name], all.direct[m.name] = append(all.group[m.name], r.outage), append(all.direct[m.name], r.direct)
+				all.group[m.name] = append(all.group[m.name], r.outage)
+				all.direct[m.name] = append(all.direct[m.name], r.direct)
 			}
 		}
 		return nil

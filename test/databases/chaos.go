@@ -71,7 +71,9 @@ func (c *campaign) playCluster(ctx context.Context) error {
 	return h.use(ctx, 50*time.Millisecond, func() error {
 		for len(c.deck) > 0 {
 			f, begin := c.deck[0], time.Now()
-			c.deck, c.played, h.remedies = c.deck[1:], c.played+1, nil
+			c.deck = c.deck[1:]
+			c.played = c.played + 1
+			h.remedies = nil
 			r, err := h.play(ctx, f, rand.New(rand.NewPCG(c.seed, c.played)))
 			if err != nil && ctx.Err() == nil {
 				err = fmt.Errorf("%s, seed %d, fault %d, %s: %w\nthis kind alone: bin/databases -database %s -nodes %d -only %s",
@@ -122,7 +124,8 @@ func (s *site) use(ctx context.Context, pause time.Duration, f func() error) (er
 }
 
 func (t *tally) add(r result, remedies []string) {
-	t.outages, t.lost = append(t.outages, r.outage), t.lost+r.lost
+	t.outages = append(t.outages, r.outage)
+	t.lost = t.lost + r.lost
 	for _, command := range remedies {
 		t.remedies[command]++
 	}

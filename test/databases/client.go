@@ -68,7 +68,8 @@ func (c *client) write(ctx context.Context, to string, pause, timeout time.Durat
 // writeOn writes until the session is of no use. It stays with a node that refuses, to see when that is promoted.
 func (c *client) writeOn(ctx context.Context, s session, w write, pause, timeout time.Duration) {
 	for {
-		w.number, w.sent = c.last.Add(1), time.Now()
+		w.number = c.last.Add(1)
+		w.sent = time.Now()
 		one, cancel := context.WithTimeout(ctx, timeout)
 		_, err := s.ask(one, fmt.Sprintf(c.engine.insert, w.number))
 		cancel()

@@ -70,7 +70,8 @@ func openHaven(ctx context.Context, o options, e *engine, nodes int) (*haven, er
 }
 
 func setUpText(t scenario.Topology, e *engine, replication config.Replication) string {
-	hosts, before := "nodes "+strings.Join(t.Nodes, " "), e.admit
+	hosts := "nodes " + strings.Join(t.Nodes, " ")
+	before := e.admit
 	if len(t.Witnesses) > 0 {
 		hosts += "\nwitness " + t.Witnesses[0]
 	} else {

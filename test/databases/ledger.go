@@ -67,7 +67,8 @@ func overlap(writes []write) error {
 func outage(writes []write, begin time.Time, throughGroup bool) (longest time.Duration) {
 	for _, w := range writes {
 		if (w.to == group) == throughGroup {
-			longest, begin = max(longest, w.acknowledged.Sub(begin)), w.acknowledged
+			longest = max(longest, w.acknowledged.Sub(begin))
+			begin = w.acknowledged
 		}
 	}
 	return longest

@@ -66,10 +66,12 @@ func run(ctx context.Context) (err error) {
 		return errors.New("wrong -database, -faults or -nodes: see -help")
 	}
 	o.engine = engines[i]
-	if o.only, err = regexp.Compile("^(" + cmp.Or(*only, ".*") + ")$"); err != nil {
+	o.only, err = regexp.Compile("^(" + cmp.Or(*only, ".*") + ")$")
+	if err != nil {
 		return err
 	}
-	if o.programs, err = scenario.ReadPrograms(*havend, *haven, *unit); err != nil {
+	o.programs, err = scenario.ReadPrograms(*havend, *haven, *unit)
+	if err != nil {
 		return err
 	}
 	if o.seed == 0 {

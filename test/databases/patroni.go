@@ -65,7 +65,8 @@ func openPatroni(ctx context.Context, o options) (*site, error) {
 
 func (p patroni) install(ctx context.Context) error {
 	for _, name := range p.Members() {
-		host, address := p.Container(name), p.client.addresses[name]
+		host := p.Container(name)
+		address := p.client.addresses[name]
 		err := errors.Join(
 			host.Put(ctx, "/etc/default/etcd", fmt.Appendf(nil, etcdFile, address), 0o644),
 			host.Put(ctx, "/etc/patroni/config.yml", fmt.Appendf(nil, patroniFile, name, address), 0o644),

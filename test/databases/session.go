@@ -59,7 +59,8 @@ func (s postgresSession) ask(ctx context.Context, statement string) (numbers []i
 	for _, result := range results {
 		for _, row := range result.Rows {
 			n, unreadable := strconv.ParseInt(string(row[0]), 10, 64)
-			numbers, err = append(numbers, n), errors.Join(err, unreadable)
+			numbers = append(numbers, n)
+			err = errors.Join(err, unreadable)
 		}
 	}
 	return numbers, err
@@ -74,14 +75,18 @@ type mariadbSession struct {
 
 func loginMariaDB(ctx context.Context, conn net.Conn) (session, error) {
 	config := mysql.NewConfig()
-	config.User, config.Passwd, config.DBName, config.Logger = app, app, app, &mysql.NopLogger{}
+	config.User = app
+	config.Passwd = app
+	config.DBName = app
+	config.Logger = &mysql.NopLogger{}
 	config.DialFunc = func(context.Context, string, string) (net.Conn, error) { return conn, nil }
 	connector, err := mysql.NewConnector(config)
 	if err != nil {
 		return nil, err
 	}
 	s := mariadbSession{db: sql.OpenDB(connector)}
-	if s.conn, err = s.db.Conn(ctx); err != nil {
+	s.conn, err = s.db.Conn(ctx)
+	if err != nil {
 		s.db.Close()
 	}
 	return s, mariadbError(err)

@@ -75,7 +75,8 @@ func openSite(ctx context.Context, t scenario.Topology, e *engine, verbose bool)
 // say notes a step, with the time as the journals show it.
 func (s *site) say(format string, args ...any) {
 	step := clock(time.Now()) + " " + fmt.Sprintf(format, args...)
-	if s.steps = append(s.steps, step); s.verbose {
+	s.steps = append(s.steps, step)
+	if s.verbose {
 		fmt.Println("    " + step)
 	}
 }
@@ -125,7 +126,8 @@ func (s *site) explain(ctx context.Context, begin time.Time) {
 		one, cancel := context.WithTimeout(ctx, 20*time.Second)
 		out, _, err := s.Container(name).Run(one, script)
 		cancel()
-		if fmt.Printf("===== %s\n%s", name, out); err != nil {
+		fmt.Printf("===== %s\n%s", name, out)
+		if err != nil {
 			fmt.Println(err)
 		}
 	}

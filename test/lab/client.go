@@ -26,7 +26,8 @@ func newClient(l *Lab) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{lab: l, ns: ns, mac: net.HardwareAddr{0x02, 0x77, 0, 0, 0, ClientHost}, address: l.Address(0, ClientHost)}
-	if c.netlink, err = netlink.NewHandleAt(ns); err != nil {
+	c.netlink, err = netlink.NewHandleAt(ns)
+	if err != nil {
 		return nil, err
 	}
 	if err := setUp(c.netlink, "lo"); err != nil {

@@ -16,7 +16,8 @@ func MemoryDir() (dir string, remove func() error, err error) {
 	if err := Available(); err != nil {
 		return "", nil, err
 	}
-	if dir, err = os.MkdirTemp("", "lab"); err != nil {
+	dir, err = os.MkdirTemp("", "lab")
+	if err != nil {
 		return "", nil, err
 	}
 	if err := unix.Mount("tmpfs", dir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=755"); err != nil {

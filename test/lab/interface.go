@@ -23,7 +23,8 @@ func (n *Node) RenameInterface(i int, name string) error {
 		if err != nil {
 			return err
 		}
-		if n.names[i] = name; busy {
+		n.names[i] = name
+		if busy {
 			return n.address(i)
 		}
 		return nil

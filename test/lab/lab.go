@@ -93,7 +93,8 @@ func New(topology Topology) (_ *Lab, err error) {
 		}
 	}()
 	if l.dir == "" {
-		if l.dir, l.remove, err = MemoryDir(); err != nil {
+		l.dir, l.remove, err = MemoryDir()
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -110,7 +111,8 @@ func New(topology Topology) (_ *Lab, err error) {
 		}
 		l.links = append(l.links, lk)
 	}
-	if l.client, err = newClient(l); err != nil {
+	l.client, err = newClient(l)
+	if err != nil {
 		return nil, fmt.Errorf("build client: %w", err)
 	}
 	for i, spec := range topology.Nodes {
@@ -126,7 +128,8 @@ func New(topology Topology) (_ *Lab, err error) {
 			return nil, err
 		}
 	}
-	if l.power, err = newPower(l); err != nil {
+	l.power, err = newPower(l)
+	if err != nil {
 		return nil, err
 	}
 	return l, nil

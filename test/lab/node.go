@@ -134,14 +134,17 @@ func (n *Node) start() error {
 	if line, _ := bufio.NewReader(stdout).ReadString('\n'); line != "ready\n" {
 		return fmt.Errorf("process 1 is not ready: %s", strings.TrimSpace(line))
 	}
-	if n.ns, err = netns.GetFromPath(fmt.Sprintf("/proc/%d/ns/net", cmd.Process.Pid)); err != nil {
+	n.ns, err = netns.GetFromPath(fmt.Sprintf("/proc/%d/ns/net", cmd.Process.Pid))
+	if err != nil {
 		return fmt.Errorf("open network namespace: %w", err)
 	}
-	if n.netlink, err = netlink.NewHandleAt(n.ns); err != nil {
+	n.netlink, err = netlink.NewHandleAt(n.ns)
+	if err != nil {
 		return fmt.Errorf("open netlink: %w", err)
 	}
 	if n.spec.Watchdog > 0 {
-		if n.watchdog, err = newFakeWatchdog(n); err != nil {
+		n.watchdog, err = newFakeWatchdog(n)
+		if err != nil {
 			return err
 		}
 	}
@@ -203,7 +206,8 @@ func (n *Node) powerCut() time.Time {
 	for _, p := range n.processes {
 		<-p.done
 	}
-	n.init, n.processes = nil, nil
+	n.init = nil
+	n.processes = nil
 	if n.watchdog != nil {
 		n.watchdog.close()
 		n.watchdog = nil

@@ -75,7 +75,8 @@ func newPower(l *Lab) (*Power, error) {
 		off: func(n *Node) error { n.PowerCut(); return nil },
 		on:  (*Node).PowerOn,
 	}
-	if p.socket, err = net.Listen("unix", path); err != nil {
+	p.socket, err = net.Listen("unix", path)
+	if err != nil {
 		return nil, fmt.Errorf("listen for the fence agent: %w", err)
 	}
 	p.busy.Go(p.serve)
@@ -98,7 +99,8 @@ func (p *Power) SetFaults(device string, b Faults) {
 func (p *Power) Handle(off, on func(*Node) error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.off, p.on = off, on
+	p.off = off
+	p.on = on
 }
 
 // Requests returns the requests to turn a node off or on, oldest first.
@@ -139,7 +141,10 @@ func (p *Power) execute(q fenceRequest) (fenceAnswer, bool) {
 	index := slices.IndexFunc(p.lab.nodes, func(n *Node) bool { return n.Name() == q.Target })
 	change := q.Action == "off" || q.Action == "on"
 	p.mu.Lock()
-	b, off, on, number := p.faults[q.Device], p.off, p.on, len(p.requests)
+	b := p.faults[q.Device]
+	off := p.off
+	on := p.on
+	number := len(p.requests)
 	if change {
 		s := PowerRequest{At: time.Now(), Device: q.Device, From: q.From, Target: q.Target, Action: q.Action}
 		if index >= 0 {

@@ -152,7 +152,8 @@ func (p *Probe) ask(to net.Addr, every time.Duration) {
 	tick(every, p.stop, func() {
 		p.mu.Lock()
 		binary.BigEndian.PutUint64(question, uint64(len(p.asked)))
-		p.asked, p.missed = append(p.asked, time.Now()), append(p.missed, true)
+		p.asked = append(p.asked, time.Now())
+		p.missed = append(p.missed, true)
 		p.mu.Unlock()
 		_, _ = p.socket.WriteTo(question, to) // a send error is just a missed reply
 	})
@@ -160,7 +161,8 @@ func (p *Probe) ask(to net.Addr, every time.Duration) {
 
 func (p *Probe) listen() {
 	defer p.stopped.Done()
-	buffer, control := make([]byte, 512), make([]byte, 128)
+	buffer := make([]byte, 512)
+	control := make([]byte, 128)
 	for {
 		n, m, _, _, err := p.socket.ReadMsgUDP(buffer, control)
 		if err != nil {

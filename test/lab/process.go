@@ -42,7 +42,8 @@ func (n *Node) Start(c Command) (*Process, error) {
 	p.cmd = exec.Command(c.Path, c.Args...)
 	p.cmd.Dir = "/"
 	p.cmd.Env = append(n.environment(), c.Env...)
-	p.cmd.Stdout, p.cmd.Stderr = log, log
+	p.cmd.Stdout = log
+	p.cmd.Stderr = log
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // like a service
 	if err := n.inside(p.cmd.Start); err != nil {
 		return nil, fmt.Errorf("start %s on %s: %w", c.Name, n.spec.Name, err)
@@ -75,7 +76,8 @@ func (n *Node) Run(timeout time.Duration, path string, args ...string) (string, 
 	cmd.Env = n.environment()
 	cmd.WaitDelay = time.Second
 	var out strings.Builder
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	if err := n.inside(cmd.Start); err != nil {
 		return "", fmt.Errorf("run %s on %s: %w", path, n.spec.Name, err)
 	}

@@ -53,7 +53,8 @@ func tick(every time.Duration, stop <-chan struct{}, f func()) {
 		default:
 		}
 		f()
-		if next = next.Add(every); time.Until(next) < -every {
+		next = next.Add(every)
+		if time.Until(next) < -every {
 			next = time.Now() // late: do not catch up
 		}
 		if wait := time.Until(next); wait > 0 {

@@ -25,7 +25,8 @@ func Script(ctx context.Context, start func(*exec.Cmd) error, input []byte, scri
 		cmd.Stdin = bytes.NewReader(input)
 	}
 	var printed bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &printed, &printed
+	cmd.Stdout = &printed
+	cmd.Stderr = &printed
 	cmd.WaitDelay = 2 * time.Second // background processes may keep the output open
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := start(cmd); err != nil {

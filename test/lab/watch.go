@@ -186,7 +186,8 @@ func (w *Watch) Overlaps(gap time.Duration) []Interval {
 		for _, b := range macs[i+1:] {
 			for _, x := range held[a] {
 				for _, y := range held[b] {
-					from, to := later(x.From, y.From), earlier(x.To, y.To)
+					from := later(x.From, y.From)
+					to := earlier(x.To, y.To)
 					if to.After(from) {
 						both = append(both, Interval{from, to})
 					}

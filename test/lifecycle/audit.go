@@ -56,7 +56,8 @@ func (l *life) cure() error {
 			return err
 		}
 	}
-	total, idle := l.watcher.stopwatch(), l.watcher.stopwatch()
+	total := l.watcher.stopwatch()
+	idle := l.watcher.stopwatch()
 	var untrue func() time.Duration // since the OK was first seen to be untrue; nil: it is not
 	for good := 0; process.Pause(l.ctx, poll) == nil; {
 		v := l.look()
@@ -98,7 +99,9 @@ func (l *life) cure() error {
 func (l *life) adopt(v view, r *control.Report) error {
 	l.count("audit: all say OK, and every group serves")
 	before := l.groups
-	l.groups, l.members, l.witness = groupsOf(r), nil, nil
+	l.groups = groupsOf(r)
+	l.members = nil
+	l.witness = nil
 	for _, m := range l.machines {
 		if v.reports[m] != nil {
 			l.members = append(l.members, m)

@@ -131,7 +131,8 @@ func (l *life) nextStep() (s step, building bool) {
 		l.deck = slices.Clone(l.steps)
 		l.dice(0).Shuffle(len(l.deck), func(i, j int) { l.deck[i], l.deck[j] = l.deck[j], l.deck[i] })
 	}
-	s, l.deck = l.deck[0], l.deck[1:]
+	s = l.deck[0]
+	l.deck = l.deck[1:]
 	return s, false
 }
 
@@ -142,7 +143,8 @@ func (l *life) playRound() error {
 	first, stop := l.newTurn(s, 2)
 	defer stop()
 	var others sync.WaitGroup
-	two, cut := dice.IntN(5) < 2 && len(l.groups) > 0, dice.IntN(2) == 0
+	two := dice.IntN(5) < 2 && len(l.groups) > 0
+	cut := dice.IntN(2) == 0
 	if building && first.name == l.last { // the second attempt to build the cluster up is left in peace, and must succeed
 		two, cut = false, false
 		l.repair()

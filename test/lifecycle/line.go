@@ -27,7 +27,9 @@ func (t *turn) changeLine() error {
 	g := 1 + group(t.dice.IntN(int(lastFixed)))
 	before, was := t.processes(g), 0
 	err := t.applyOn(t.on, func(f *file) {
-		if was, f.spare[g] = f.spare[g], 0; was == 0 {
+		was = f.spare[g]
+		f.spare[g] = 0
+		if was == 0 {
 			f.spare[g] = 1 + t.dice.IntN(places)
 		}
 	})

@@ -83,7 +83,8 @@ func (m *machine) output(ctx context.Context, script string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTime)
 	defer cancel()
 	out, code, err := m.Run(ctx, script)
-	if out = strings.TrimSpace(out); err == nil && code != 0 {
+	out = strings.TrimSpace(out)
+	if err == nil && code != 0 {
 		err = exitError{code, out}
 	}
 	return out, err

@@ -88,7 +88,8 @@ func run(ctx context.Context) error {
 	if *mutated != "" {
 		return tryMutants(ctx, *mutated)
 	}
-	if c.steps, err = chooseSteps(*only); err != nil {
+	c.steps, err = chooseSteps(*only)
+	if err != nil {
 		return err
 	}
 	if *seed == 0 {

@@ -75,7 +75,8 @@ func tryMutants(ctx context.Context, pattern string) error {
 		fmt.Printf("\n=== %s\n", m.name)
 		result, err := m.try(ctx)
 		if err != nil {
-			missed, result = append(missed, fmt.Errorf("%s: %w", m.name, err)), "NOT FOUND"
+			missed = append(missed, fmt.Errorf("%s: %w", m.name, err))
+			result = "NOT FOUND"
 		}
 		table += fmt.Sprintf("%-40s %s\n", m.name, result)
 	}
@@ -91,7 +92,8 @@ func (m mutant) try(ctx context.Context) (string, error) {
 	}
 	defer os.RemoveAll(dir)
 	c := &campaign{bin: dir, rounds: mutantRounds, end: time.Now().Add(time.Hour), counts: map[string]int{}}
-	if c.steps, err = chooseSteps(m.only); err != nil {
+	c.steps, err = chooseSteps(m.only)
+	if err != nil {
 		return "", err
 	}
 	if err := m.build(ctx, dir); err != nil {

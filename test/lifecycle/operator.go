@@ -54,7 +54,8 @@ func (t *turn) edit(on *machine, path string, change func(*file)) (base string, 
 
 // applyOn applies a change, unless somebody else has changed the configuration meanwhile.
 func (t *turn) applyOn(on *machine, change func(*file)) error {
-	on, path := t.ordersFor(on), fmt.Sprintf("/root/new-%d.toml", t.dice.Uint32())
+	on = t.ordersFor(on)
+	path := fmt.Sprintf("/root/new-%d.toml", t.dice.Uint32())
 	base, err := t.edit(on, path, change)
 	if err != nil {
 		return err
@@ -64,12 +65,14 @@ func (t *turn) applyOn(on *machine, change func(*file)) error {
 
 // toggle adds or removes a group by way of put. If put succeeds, the audit expects that change.
 func (t *turn) toggle(based bool, put func(change func(*file)) error) error {
-	g, added := lastFixed+1+group(t.dice.IntN(int(lastGroup-lastFixed))), false
+	g := lastFixed + 1 + group(t.dice.IntN(int(lastGroup-lastFixed)))
+	added := false
 	err := put(func(f *file) {
 		for fixed := group(1); fixed <= lastFixed; fixed++ {
 			f.groups[fixed] = cmp.Or(f.groups[fixed], pick(t.dice, f.owners()))
 		}
-		if added = f.groups[g] == ""; added {
+		added = f.groups[g] == ""
+		if added {
 			f.groups[g] = pick(t.dice, f.owners())
 		} else {
 			delete(f.groups, g)
@@ -90,7 +93,8 @@ func (t *turn) applyTypo() error {
 	var right string
 	err := t.applyOn(t.on, func(f *file) {
 		n := &f.nodes[t.dice.IntN(len(f.nodes))]
-		right, n.Addresses = n.Addresses[0], []string{typo}
+		right = n.Addresses[0]
+		n.Addresses = []string{typo}
 	})
 	if refusal := new(exitError); right == "" || errors.As(err, refusal) && refusal.code == int(cluster.CodeBadConfig) {
 		return nil

@@ -48,7 +48,8 @@ func watch(l *life) *watcher {
 
 // stopwatch returns a function that tells the time since now, without stalls.
 func (w *watcher) stopwatch() func() time.Duration {
-	begin, stalled := time.Now(), w.stalled.Load()
+	begin := time.Now()
+	stalled := w.stalled.Load()
 	return func() time.Duration { return time.Since(begin) - time.Duration(w.stalled.Load()-stalled) }
 }
 

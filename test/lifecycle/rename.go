@@ -19,12 +19,14 @@ func (t *turn) rename() error {
 	}
 	defer t.naming.Unlock()
 	m := pick(t.dice, t.members)
-	there, back := fmt.Sprintf("haven node rename --timeout 15s %s x%[1]s", m.Name()), fmt.Sprintf("haven node rename --timeout 15s x%s %[1]s", m.Name())
+	there := fmt.Sprintf("haven node rename --timeout 15s %s x%[1]s", m.Name())
+	back := fmt.Sprintf("haven node rename --timeout 15s x%s %[1]s", m.Name())
 	t.say("%s", there)
 	err := t.on.do(t.ctx, there)
 	if err == nil && t.dice.IntN(3) == 0 {
 		other := *t
-		other.on, other.ctx = m, t.life.ctx // killing the command does not cut a reboot off
+		other.on = m
+		other.ctx = t.life.ctx // killing the command does not cut a reboot off
 		err = other.reboot()
 	} else if err == nil {
 		if err = t.on.do(t.ctx, back); err == nil {

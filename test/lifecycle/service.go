@@ -29,7 +29,9 @@ func serve(args []string) error {
 	if len(args) != 3 {
 		return errors.New("usage: " + serviceName + " DIR GROUP PORT")
 	}
-	dir, group, port := args[0], args[1], args[2]
+	dir := args[0]
+	group := args[1]
+	port := args[2]
 	name, err := os.ReadFile(nameFile)
 	if err != nil {
 		return err

@@ -97,7 +97,8 @@ func (l *life) newTurn(s step, part int) (*turn, context.CancelFunc) {
 	if s.name == initStep.name || s.name == joinStep.name {
 		from = slices.DeleteFunc(slices.Clone(l.machines), func(m *machine) bool { return slices.Contains(l.members, m) })
 	}
-	if t.on = pick(t.dice, from); s.typed && !slices.Contains(witnessToo, s.name) {
+	t.on = pick(t.dice, from)
+	if s.typed && !slices.Contains(witnessToo, s.name) {
 		t.on = l.ordersFor(t.on)
 	}
 	return t, cancel

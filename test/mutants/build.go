@@ -130,12 +130,15 @@ func functions(file, source string) (list []function, rest string, err error) {
 		if !ok {
 			continue
 		}
-		begin, end := offset(d.Body.Pos()), offset(d.Body.End())
+		begin := offset(d.Body.Pos())
+		end := offset(d.Body.End())
 		f := function{offset: begin, line: positions.Position(d.Body.Pos()).Line, body: source[begin:end]}
 		if results := d.Type.Results; results != nil {
 			f.results = source[offset(results.Pos()):offset(results.End())]
 		}
-		list, rest, done = append(list, f), rest+source[done:begin], end
+		list = append(list, f)
+		rest = rest + source[done:begin]
+		done = end
 	}
 	return list, rest + source[done:], nil
 }

@@ -77,7 +77,8 @@ func run(out io.Writer, mutants []mutant, seeds uint64) error {
 		sim := simulator{program, m.rule}
 		result := m.script
 		if err := sim.noticedBy(m.script); err != nil && !(m.crashes && errors.Is(err, errCrash)) {
-			missed, result = append(missed, fmt.Errorf("%s: %w", m.rule, err)), "NOT NOTICED"
+			missed = append(missed, fmt.Errorf("%s: %w", m.rule, err))
+			result = "NOT NOTICED"
 		}
 		if seeds > 0 {
 			result += "; " + sim.search(seeds)

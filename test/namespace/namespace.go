@@ -42,7 +42,9 @@ func Main(m *testing.M) int {
 		attributes.Pdeathsig = syscall.SIGKILL
 		cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
 		cmd.Args[0] = os.Args[0]
-		cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+		cmd.Stdin = os.Stdin
+		cmd.Stdout = os.Stdout
+		cmd.Stderr = os.Stderr
 		cmd.Env = append(os.Environ(), inside+"=yes")
 		cmd.SysProcAttr = attributes
 		if err = cmd.Run(); err == nil {

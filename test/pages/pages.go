@@ -81,9 +81,11 @@ func parse(path, text string) (Page, error) {
 		switch {
 		case fence && open == nil:
 			language, rest, _ := strings.Cut(strings.TrimSpace(info), " ")
-			open, indentation = &Block{Line: page.Lines, Language: language, Untested: rest == "untested"}, before
+			open = &Block{Line: page.Lines, Language: language, Untested: rest == "untested"}
+			indentation = before
 		case fence:
-			page.Blocks, open = append(page.Blocks, *open), nil
+			page.Blocks = append(page.Blocks, *open)
+			open = nil
 		case open != nil:
 			open.Text += strings.TrimPrefix(line, indentation)
 		default:

@@ -53,7 +53,8 @@ func pinConstants(t *testing.T, named map[reflect.Type]bool) {
 	}
 	var lines, all []string
 	for _, key := range slices.Sorted(maps.Keys(today)) {
-		lines, all = append(lines, key+"\t"+strings.Join(today[key], "\t")), append(all, today[key]...)
+		lines = append(lines, key+"\t"+strings.Join(today[key], "\t"))
+		all = append(all, today[key]...)
 	}
 	for _, line := range Samples(t, "constants.txt", lines) {
 		fields := strings.Split(line, "\t")

@@ -131,7 +131,8 @@ func (f filler) fill(v reflect.Value, name string) {
 	case reflect.Array:
 		f.fill(v.Index(0), name)
 	case reflect.Map:
-		key, element := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+		key := reflect.New(v.Type().Key()).Elem()
+		element := reflect.New(v.Type().Elem()).Elem()
 		f.fill(key, "key")
 		f.fill(element, name)
 		v.Set(reflect.MakeMap(v.Type()))

@@ -104,7 +104,8 @@ func missing(want, have []string) (lines []string) {
 	}
 	for _, line := range want {
 		if !seen[line] {
-			lines, seen[line] = append(lines, line), true
+			lines = append(lines, line)
+			seen[line] = true
 		}
 	}
 	return lines

@@ -129,7 +129,8 @@ func find(lab, dir string, names []string) ([]*scenario.Scenario, error) {
 	all := len(names) == 0
 	if all {
 		var err error
-		if names, err = filepath.Glob(filepath.Join(dir, "*.txt")); err != nil {
+		names, err = filepath.Glob(filepath.Join(dir, "*.txt"))
+		if err != nil {
 			return nil, err
 		}
 		slices.Sort(names)

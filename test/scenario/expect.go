@@ -111,7 +111,8 @@ func (pb *playback) claim(ctx context.Context, c claim) error {
 // statuses asks the daemons of these hosts, all at once. Those that do not
 // answer are in failures.
 func (pb *playback) statuses(ctx context.Context, hosts []string) (reports map[string]control.Report, failures map[string]error) {
-	reports, failures = map[string]control.Report{}, map[string]error{}
+	reports = map[string]control.Report{}
+	failures = map[string]error{}
 	var mu sync.Mutex
 	_ = pb.each(hosts, func(h Host) error {
 		report, err := pb.status(ctx, h)

@@ -93,7 +93,8 @@ func (r *reader) target() string {
 func readCopy(r *reader) action {
 	step := copyStep{hosts: r.hosts(r.word("a host")), path: r.target(), from: r.word("a file of this repository")}
 	if host, path, ok := strings.Cut(step.from, ":"); ok {
-		step.host, step.from = r.host(host), path
+		step.host = r.host(host)
+		step.from = path
 		return step
 	}
 	if !r.failed && !filepath.IsLocal(step.from) {

@@ -75,7 +75,8 @@ func readPrograms(r *reader) {
 }
 
 func readDisk(r *reader) {
-	name, word := r.word("a host"), r.word("a size")
+	name := r.word("a host")
+	word := r.word("a size")
 	size, ok := parseSize(word)
 	if !ok {
 		r.fail(word, word+" is not a size", "such as 64M or 2G")

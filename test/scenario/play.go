@@ -29,7 +29,8 @@ func ReadPrograms(havend, haven, unit string) (p Programs, err error) {
 		path string
 		to   *[]byte
 	}{{havend, &p.Havend}, {haven, &p.Haven}, {unit, &p.Unit}} {
-		if *f.to, err = os.ReadFile(f.path); err != nil {
+		*f.to, err = os.ReadFile(f.path)
+		if err != nil {
 			return p, fmt.Errorf("read the programs under test (make build): %w", err)
 		}
 	}

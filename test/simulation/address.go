@@ -26,7 +26,8 @@ func (w *World) grace() time.Duration { return graceOf(w.timing.Timing) }
 // setTiming follows the core's timing as the driver does. Where the grace is too short for whole seconds,
 // 1 s is armed until the lapse.
 func (n *node) setTiming(t cluster.Timing) {
-	n.timing, n.short = t, n.short || t.Grace < 2*lastArm
+	n.timing = t
+	n.short = n.short || t.Grace < 2*lastArm
 	n.setAddressTimer()
 }
 
@@ -62,7 +63,8 @@ func (n *node) setNodeLease(until cluster.Instant) {
 	if !n.leaseValid() {
 		n.lapsed = n.w.now
 	}
-	n.nodeLease, n.short = until, n.timing.Grace < 2*lastArm
+	n.nodeLease = until
+	n.short = n.timing.Grace < 2*lastArm
 	n.setAddressTimer()
 }
 
@@ -116,13 +118,15 @@ func (n *node) setAddressTimer() {
 		n.timerAt()
 		return
 	}
-	left, last := n.leaseLeft(), n.armedLast()
+	left := n.leaseLeft()
+	last := n.armedLast()
 	for _, r := range n.resources {
 		if !r.def.Address || r.state != truthRunning {
 			continue
 		}
 		kind := n.daemon.lifetimes[r.group]
-		if r.unarmed = r.unarmed && (!r.knownRunning || kind == cluster.LifetimeNodeLease && left <= last); r.unarmed {
+		r.unarmed = r.unarmed && (!r.knownRunning || kind == cluster.LifetimeNodeLease && left <= last)
+		if r.unarmed {
 			continue
 		}
 		r.lifetime = kind

@@ -43,13 +43,15 @@ func (c *command) foreign() error {
 		// What the node cannot run, no other manager has started either.
 		if t := n.faultsOf(r.key); (len(c.words) == 0 || slices.Contains(c.words, res.Name)) && !t.noStatus && !t.unable {
 			c.w.tracef("another manager starts %s on %s", r.key, n.name)
-			r.foreign, r.unarmed = true, true
+			r.foreign = true
+			r.unarmed = true
 			r.set(truthRunning)
 			r.lifetime = cluster.LifetimeForever
 		}
 	}
 	if g.left.on == nil && len(c.words) == 0 && n.hasPartOf(def.Name) && !n.lacksPartOf(&def) {
-		g.left.on, g.left.version = n, g.version
+		g.left.on = n
+		g.left.version = g.version
 	}
 	if slices.ContainsFunc(c.w.nodes, func(other *node) bool { return other != g.left.on && other.rivals(&def) }) {
 		g.left.version = -1
@@ -87,7 +89,8 @@ func (n *node) rivals(def *config.Group) bool {
 
 // noted follows the entries about adoptions, as soon as any node has applied them.
 func (r *rules) noted(at *node, notice cluster.Notice) {
-	g, n := r.groups[notice.Group], r.w.byName[notice.Node]
+	g := r.groups[notice.Group]
+	n := r.w.byName[notice.Node]
 	if g == nil || notice.Index == 0 {
 		return
 	}
@@ -97,7 +100,8 @@ func (r *rules) noted(at *node, notice cluster.Notice) {
 			g.left.found = map[*node]string{}
 		}
 		if _, known := g.left.found[n]; !known && !g.started {
-			g.left.found[n], g.left.foundAt = at.disk.stored.Identity.Lineage, r.w.now
+			g.left.found[n] = at.disk.stored.Identity.Lineage
+			g.left.foundAt = r.w.now
 		}
 	case cluster.NoticeUnadopted:
 		for other := range g.left.found {
@@ -122,7 +126,8 @@ func (r *rules) firstGrant(g *groupTruth, n *node) {
 	} else if g.left.on == nil { // otherwise it was found in an entry that came without a notice, in a snapshot
 		return
 	}
-	g.left.adopted, g.ran[n] = r.w.now, true
+	g.left.adopted = r.w.now
+	g.ran[n] = true
 	for _, p := range n.resources {
 		if p.group == g.name {
 			p.foreign = false
@@ -147,7 +152,9 @@ func (r *rules) checkBesideForeign(o *operation) {
 //
 //nolint:gocyclo // a list of the causes that excuse a stop
 func (r *rules) checkInheritedStop(o *operation) {
-	n, w, g := o.n, r.w, r.group(o.op.Group)
+	n := o.n
+	w := r.w
+	g := r.group(o.op.Group)
 	if g.left.on != n {
 		return
 	}
@@ -181,21 +188,26 @@ func (d *draw) adoptions(seed uint64) {
 	if d.chance(0.7) {
 		return
 	}
-	booted, last := map[string]time.Duration{}, time.Duration(0)
+	booted := map[string]time.Duration{}
+	last := time.Duration(0)
 	for _, a := range d.s.Actions[:len(d.nodes)] {
-		booted[strings.TrimPrefix(a.Line, "boot ")], last = a.At, max(last, a.At)
+		booted[strings.TrimPrefix(a.Line, "boot ")] = a.At
+		last = max(last, a.At)
 	}
 	for _, name := range d.names {
-		if d.set++; d.chance(0.7) {
+		d.set++
+		if d.chance(0.7) {
 			d.foreign(name, func(n string) time.Duration { return booted[n] }, last)
 		}
 	}
-	if d.set++; d.chance(0.3) { // one daemon comes later
+	d.set++
+	if d.chance(0.3) { // one daemon comes later
 		n := pick(d, d.nodes...)
 		d.do(booted[n], "kill %s", n)
 		d.do(booted[n]+d.lasts(), "restart %s", n)
 	}
-	if d.set++; d.chance(0.5) {
+	d.set++
+	if d.chance(0.5) {
 		at := time.Duration(d.r.Int64N(int64(d.s.Length)))
 		d.do(at, "%s", d.group("old", 7))
 		d.foreign("old", func(string) time.Duration { return at }, at)
@@ -212,7 +224,8 @@ func (d *draw) foreign(name string, at func(node string) time.Duration, probed t
 			members = append(members, member)
 		}
 	}
-	n, other := pick(d, d.workers...), pick(d, d.workers...)
+	n := pick(d, d.workers...)
+	other := pick(d, d.workers...)
 	d.do(at(n), "foreign %s %s %s", n, name, pick(d, "", "", "", pick(d, members...)))
 	if other != n && d.chance(0.4) {
 		d.do(at(other), "foreign %s %s %s", other, name, pick(d, "", pick(d, members...)))

@@ -92,7 +92,9 @@ func (r *rules) anyLeaving() bool {
 
 // onPurpose reports whether a stop can have no other cause than an order, a shutdown or a failback.
 func (r *rules) onPurpose(o *operation) bool {
-	w, n, g := r.w, o.n, r.group(o.op.Group)
+	w := r.w
+	n := o.n
+	g := r.group(o.op.Group)
 	if p := n.byKey[g.name+"/"+o.op.Resource.Name]; p == nil || !p.knownRunning || p.state != truthRunning || !n.leaseValid() {
 		return false
 	}
@@ -256,7 +258,9 @@ func (d *draw) addOption(group, option string) {
 }
 
 func (d *draw) stopOnPurpose(at time.Duration, names []string) {
-	n, other, first := pick(d, d.workers...), pick(d, d.workers...), pick(d, names[:len(names)-1]...)
+	n := pick(d, d.workers...)
+	other := pick(d, d.workers...)
+	first := pick(d, names[:len(names)-1]...)
 	switch d.r.IntN(6) {
 	case 0:
 		d.do(at, "order %s stop %s", n, first)

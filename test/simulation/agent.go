@@ -101,8 +101,10 @@ func (r *resource) set(t truth) {
 	}
 	r.state = t
 	r.ran = r.ran || t == truthRunning
-	r.foreign, r.unarmed = r.foreign && t == truthRunning, r.unarmed && t == truthRunning
-	r.expires, r.lifetime = 0, cluster.LifetimeNodeLease
+	r.foreign = r.foreign && t == truthRunning
+	r.unarmed = r.unarmed && t == truthRunning
+	r.expires = 0
+	r.lifetime = cluster.LifetimeNodeLease
 	r.changed = r.n.w.now
 	if s := r.server(); s != nil {
 		s.follows(r)
@@ -185,7 +187,9 @@ func (o *operation) begin() {
 		return
 	}
 	r := n.resource(o.op.Group, o.op.Resource)
-	o.r, o.begun, o.at = r, true, w.now
+	o.r = r
+	o.begun = true
+	o.at = w.now
 	if o.op.Action == cluster.Start {
 		if n.faultsOf(r.key).late || o.op.Resource.Address && !n.short && n.leaseLeft() < lastArm {
 			o.answer(cluster.Late, "too little time is left to arm the address's lifetime")
@@ -202,7 +206,9 @@ func (o *operation) begin() {
 	}
 	if r.stuck != nil {
 		// An unkillable operation is still running.
-		o.outcome, o.effect, o.reason = cluster.Unfinished, r.state, "an earlier "+string(r.stuck.op.Action)+" is still alive"
+		o.outcome = cluster.Unfinished
+		o.effect = r.state
+		o.reason = "an earlier " + string(r.stuck.op.Action) + " is still alive"
 		o.ends(min(o.op.Timeout, 50*time.Millisecond))
 		return
 	}
@@ -227,24 +233,33 @@ func (o *operation) beginStart(r *resource, t *resourceFaults) {
 	}
 	r.op = o
 	r.distrustStatus()
-	o.outcome, o.effect = cluster.Running, truthRunning
+	o.outcome = cluster.Running
+	o.effect = truthRunning
 	if t.noStatus {
 		o.outcome = cluster.Unmonitored
 	}
 	took := o.took(10*time.Millisecond, 800*time.Millisecond)
 	switch {
 	case t.unable:
-		o.outcome, o.effect, o.reason = cluster.Unable, r.state, "its program is missing"
+		o.outcome = cluster.Unable
+		o.effect = r.state
+		o.reason = "its program is missing"
 	case t.hangStart:
-		o.outcome, o.effect, o.reason = cluster.Failed, truthStopped, "the start hangs"
+		o.outcome = cluster.Failed
+		o.effect = truthStopped
+		o.reason = "the start hangs"
 		if t.unkillable {
 			o.outcome = cluster.Unfinished
 		}
 		took = o.op.Timeout
 	case n.contested(o):
-		o.outcome, o.effect, o.reason = cluster.Contested, r.state, "another machine answers for it"
+		o.outcome = cluster.Contested
+		o.effect = r.state
+		o.reason = "another machine answers for it"
 	case t.failStart:
-		o.outcome, o.effect, o.reason = cluster.Failed, truthStopped, "the start fails"
+		o.outcome = cluster.Failed
+		o.effect = truthStopped
+		o.reason = "the start fails"
 	case r.state == truthRunning:
 		took = o.took(5*time.Millisecond, 50*time.Millisecond)
 	case r.server() != nil:
@@ -277,22 +292,31 @@ func (n *node) contested(o *operation) bool {
 func (o *operation) beginStop(r *resource, t *resourceFaults) {
 	r.op = o
 	r.distrustStatus()
-	o.outcome, o.effect = cluster.Stopped, truthStopped
+	o.outcome = cluster.Stopped
+	o.effect = truthStopped
 	took := o.took(10*time.Millisecond, 600*time.Millisecond)
 	if t.unable {
-		o.outcome, o.effect, o.reason = cluster.Unable, r.state, "its program is missing"
+		o.outcome = cluster.Unable
+		o.effect = r.state
+		o.reason = "its program is missing"
 	} else if t.alwaysRunning {
-		o.outcome, o.effect, o.reason = cluster.Failed, r.state, "its status still says that it runs"
+		o.outcome = cluster.Failed
+		o.effect = r.state
+		o.reason = "its status still says that it runs"
 	} else if r.state == truthStopped {
 		took = o.took(5*time.Millisecond, 50*time.Millisecond)
 	} else if t.hangStop {
-		o.outcome, o.effect, o.reason = cluster.Failed, truthRunning, "the stop hangs"
+		o.outcome = cluster.Failed
+		o.effect = truthRunning
+		o.reason = "the stop hangs"
 		if t.unkillable {
 			o.outcome = cluster.Unfinished
 		}
 		took = o.op.Timeout
 	} else if t.failStop {
-		o.outcome, o.effect, o.reason = cluster.Failed, truthRunning, "the stop fails"
+		o.outcome = cluster.Failed
+		o.effect = truthRunning
+		o.reason = "the stop fails"
 	} else if t.slowStop > 0 {
 		took = min(t.slowStop, o.op.Timeout)
 	}
@@ -362,12 +386,14 @@ func (o *operation) finishCheck() {
 	}
 	switch {
 	case o.op.NoStatus && o.op.Resource.Check != nil && r.state == truthStopped:
-		o.outcome, o.reason = cluster.Failed, "its check fails"
+		o.outcome = cluster.Failed
+		o.reason = "its check fails"
 	case o.op.NoStatus:
 		o.outcome = cluster.Unmonitored
 	default:
 		found := r.find()
-		o.outcome, o.reason = found.outcome, found.reason
+		o.outcome = found.outcome
+		o.reason = found.reason
 		r.falselyRunning = r.falselyRunning || t.alwaysRunning && o.outcome == cluster.Running
 	}
 	o.distrustProbe()
@@ -405,9 +431,11 @@ func (o *operation) distrustProbe() {
 		switch o.r.distrust {
 		case "":
 		case cluster.Unmonitored:
-			o.outcome, o.reason = cluster.Unmonitored, "it was started here and has not been stopped since"
+			o.outcome = cluster.Unmonitored
+			o.reason = "it was started here and has not been stopped since"
 		default:
-			o.outcome, o.reason = cluster.Failed, "its last start or stop did not end well"
+			o.outcome = cluster.Failed
+			o.reason = "its last start or stop did not end well"
 		}
 	}
 }
@@ -482,7 +510,9 @@ func (o *operation) answer(outcome cluster.Outcome, reason string) {
 	if o.ended {
 		return
 	}
-	o.ended, o.outcome, o.reason = true, outcome, reason
+	o.ended = true
+	o.outcome = outcome
+	o.reason = reason
 	if !o.alive() {
 		return
 	}
@@ -573,7 +603,8 @@ func (o *operation) end(why string) {
 		if o.n.w.opts.Noise && o.n.w.agentRandom.IntN(2) == 0 {
 			effect = o.effect
 		}
-		o.outcome, o.reason = cluster.Failed, why
+		o.outcome = cluster.Failed
+		o.reason = why
 		o.applyEffect(effect)
 		o.n.w.rules.ends(o)
 		o.answer(cluster.Failed, why)
@@ -584,7 +615,10 @@ func (o *operation) end(why string) {
 // running: some complete just then, the rest are killed.
 func (n *node) endPredecessor() {
 	for _, r := range n.resources {
-		r.knownRunning, r.unchecked, r.stopUnable, r.watched = false, false, false, finding{}
+		r.knownRunning = false
+		r.unchecked = false
+		r.stopUnable = false
+		r.watched = finding{}
 		if o := r.op; o != nil && o.boot == n.boots {
 			if n.w.opts.Noise && n.w.agentRandom.IntN(3) == 0 && o.outcome != cluster.Unfinished {
 				o.finish()

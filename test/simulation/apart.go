@@ -18,7 +18,8 @@ func apart(value string) (all []config.Apart, err error) {
 		name, weight, soft := strings.Cut(word, ":")
 		a := config.Apart{Group: name}
 		if soft {
-			if a.Weight, err = strconv.Atoi(weight); err != nil {
+			a.Weight, err = strconv.Atoi(weight)
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -123,10 +124,13 @@ func (w *World) crowdedOut(s *cluster.Status, group string) bool {
 		})
 	}
 	admits := func(name string, on []string) bool {
-		if names, nodes = append(names, name), append(nodes, on); fits(nil) {
+		names = append(names, name)
+		nodes = append(nodes, on)
+		if fits(nil) {
 			return true
 		}
-		names, nodes = names[:len(names)-1], nodes[:len(nodes)-1]
+		names = names[:len(names)-1]
+		nodes = nodes[:len(nodes)-1]
 		return false
 	}
 	for _, gs := range s.Groups {
@@ -184,7 +188,8 @@ func (w *World) dropApart() {
 // apart keeps some groups apart, from the beginning or by a later configuration, and makes some needs strict.
 func (d *draw) apart(seed uint64) {
 	d.r = newRandom(seed, 71)
-	some, strict := d.chance(0.5), d.chance(0.3)
+	some := d.chance(0.5)
+	strict := d.chance(0.3)
 	var earlier []string
 	hard := 0
 	for i, line := range d.s.Setup {
@@ -201,11 +206,13 @@ func (d *draw) apart(seed uint64) {
 			case d.chance(0.3) || hard == 2 && len(d.workers) == 2: // three would not fit, and the file would be refused
 				from = append(from, other+pick(d, ":3", ":10"))
 			default:
-				from, hard = append(from, other), hard+1
+				from = append(from, other)
+				hard = hard + 1
 			}
 		}
 		name := strings.Fields(line)[1]
-		if earlier = append(earlier, name); len(from) > 0 {
+		earlier = append(earlier, name)
+		if len(from) > 0 {
 			d.keptApart = true
 			d.addToMost(i, name, " apart="+strings.Join(from, ","))
 		}

@@ -51,7 +51,9 @@ func (c *Campaign) Run() *Summary {
 	if print == nil {
 		print = func(string) {}
 	}
-	todo, results, quit := make(chan uint64), make(chan result), make(chan struct{})
+	todo := make(chan uint64)
+	results := make(chan result)
+	quit := make(chan struct{})
 	workers := c.Workers
 	if workers <= 0 {
 		workers = runtime.GOMAXPROCS(0)
@@ -88,7 +90,8 @@ func (c *Campaign) Run() *Summary {
 	}()
 	go func() { wait.Wait(); close(results) }()
 
-	begun, printed := time.Now(), time.Now()
+	begun := time.Now()
+	printed := time.Now()
 	t := &Summary{}
 	for r := range results {
 		t.Seeds++
@@ -99,7 +102,8 @@ func (c *Campaign) Run() *Summary {
 			t.Failed++
 			print(fmt.Sprintf("seed %d: %v\n%s", r.seed, r.broken, r.script))
 			if t.First == nil || r.seed < t.Seed {
-				t.First, t.Seed = r.broken, r.seed
+				t.First = r.broken
+				t.Seed = r.seed
 			}
 			if t.Failed == c.Stop {
 				close(quit)

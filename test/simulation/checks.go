@@ -30,7 +30,9 @@ func (c *command) check() error {
 		case "interval":
 			s.Interval, err = time.ParseDuration(value)
 		case "replica":
-			s.Type, s.Port, s.Subject = config.CheckReplica, 0, value
+			s.Type = config.CheckReplica
+			s.Port = 0
+			s.Subject = value
 		case "nodes":
 			s.Nodes = strings.Split(value, ",")
 		case "timeout":
@@ -56,7 +58,8 @@ func needs(value string) (all []config.Need, err error) {
 		name, weight, heavy := strings.Cut(word, ":")
 		need := config.Need{Check: name, Strict: weight == "strict"}
 		if heavy && !need.Strict {
-			if need.Weight, err = strconv.Atoi(weight); err != nil {
+			need.Weight, err = strconv.Atoi(weight)
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -87,7 +90,8 @@ func (n *node) setFailing(check string, failing bool) {
 	if n.failing[check] == failing {
 		return
 	}
-	n.failing[check], n.failingChanged = failing, n.w.now
+	n.failing[check] = failing
+	n.failingChanged = n.w.now
 	n.checkLater(check, n.w.between(checkDelay, 2*checkDelay))
 }
 
@@ -337,7 +341,8 @@ func (d *draw) needs(seed uint64) {
 	for range 1 + d.r.IntN(12) {
 		d.set++
 		at := time.Duration(d.r.Int64N(int64(d.s.Length)))
-		n, check := pick(d, d.workers...), pick(d, all...)
+		n := pick(d, d.workers...)
+		check := pick(d, all...)
 		if d.chance(0.2) {
 			n = strings.Join(d.workers, " ")
 		}

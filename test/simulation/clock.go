@@ -51,7 +51,11 @@ func (c *clock) change(now time.Duration) {
 
 // restart sets both clocks to a few seconds after a boot.
 func (c *clock) restart(now time.Duration) {
-	c.base, c.boot, c.raw, c.suspended, c.hidden = now, 10*time.Second, 10*time.Second, false, false
+	c.base = now
+	c.boot = 10 * time.Second
+	c.raw = 10 * time.Second
+	c.suspended = false
+	c.hidden = false
 }
 
 // until returns the true time until either clock reaches the deadline; zero or

@@ -389,7 +389,8 @@ func (c *command) order() error {
 		}
 		if len(c.words) > 0 && c.words[0] == "for" {
 			c.next()
-			if o.For, err = time.ParseDuration(c.next()); err != nil {
+			o.For, err = time.ParseDuration(c.next())
+			if err != nil {
 				return err
 			}
 		}
@@ -465,7 +466,8 @@ func (c *command) operator() error {
 		}
 		at := w.anyNode()
 		if word := c.next(); word != "" {
-			if at, err = w.find(word); err != nil {
+			at, err = w.find(word)
+			if err != nil {
 				return err
 			}
 		}

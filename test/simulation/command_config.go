@@ -44,8 +44,10 @@ func (c *command) cluster() error {
 			}
 		case "seed":
 			var seed uint64
-			if seed, err = strconv.ParseUint(value, 10, 64); err == nil {
-				w.opts.Seed, w.opts.Noise = seed, true
+			seed, err = strconv.ParseUint(value, 10, 64)
+			if err == nil {
+				w.opts.Seed = seed
+				w.opts.Noise = true
 				w.seed()
 			}
 		case "failback_delay":
@@ -115,7 +117,8 @@ func (c *command) group() error {
 	if len(w.nodes) == 0 {
 		return fmt.Errorf("the cluster command must come first")
 	}
-	name, line := c.next(), strings.Fields(c.next())
+	name := c.next()
+	line := strings.Fields(c.next())
 	if len(line) < 2 {
 		return fmt.Errorf("a group needs a preferred node and a resource")
 	}
@@ -134,13 +137,15 @@ func (c *command) group() error {
 	err := c.options(func(key, value string) (err error) {
 		switch key {
 		case "requires":
-			g.Requires, g.RequiresWritten = config.Requires(value), true
+			g.Requires = config.Requires(value)
+			g.RequiresWritten = true
 		case "move_by_weight":
 			g.MoveByWeight = true
 		case "auto_failback":
 			g.AutoFailback = value == "" || value == "true"
 		case "nodes":
-			g.Nodes, only = strings.Split(value, ","), true
+			g.Nodes = strings.Split(value, ",")
+			only = true
 		case "hooks":
 			g.Hooks, err = allHooks(value)
 		case "copies":
@@ -222,13 +227,16 @@ func setResourceOption(r *config.Resource, key, value string) (err error) {
 func addResources(g *config.Group, words []string, sample config.Resource, copies bool) {
 	for _, word := range words {
 		r := sample
-		r.Name, r.Agent = word, word
+		r.Name = word
+		r.Agent = word
 		if agent, args, ok := strings.Cut(word, "::"); ok {
 			r.Agent, r.Args = agent, strings.Split(args, "::")
 			r.Name = agent
 		}
 		if _, err := netip.ParseAddr(word); err == nil {
-			r.Agent, r.Args, r.Address = "IPaddr2", []string{word}, true
+			r.Agent = "IPaddr2"
+			r.Args = []string{word}
+			r.Address = true
 		}
 		if r.MonitorInterval == 0 && (!r.Address || r.Check != nil) {
 			r.MonitorInterval = 10 * time.Second

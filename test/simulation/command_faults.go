@@ -41,7 +41,8 @@ func (n *node) replace() error {
 // hasLogOf reports whether everything committed on the other's disk is on this
 // node's disk as well.
 func (n *node) hasLogOf(other *node) bool {
-	mine, theirs := n.w.rules.checked[n], n.w.rules.checked[other]
+	mine := n.w.rules.checked[n]
+	theirs := n.w.rules.checked[other]
 	return theirs == nil || mine != nil && mine.lineage == theirs.lineage && mine.upto >= theirs.upto
 }
 
@@ -56,7 +57,8 @@ func (c *command) drift() error {
 	}
 	raw, err := strconv.ParseInt(c.next(), 10, 64)
 	n.clock.change(c.w.now)
-	n.clock.bootRate, n.clock.rawRate = boot, raw
+	n.clock.bootRate = boot
+	n.clock.rawRate = raw
 	return err
 }
 
@@ -162,7 +164,9 @@ func (c *command) mtu() error {
 	}
 	c.w.rules.disturb()
 	net := &c.w.net
-	net.mtu, net.mtuTo, net.mtuDelay = most, nil, 0
+	net.mtu = most
+	net.mtuTo = nil
+	net.mtuDelay = 0
 	return c.options(func(key, value string) (err error) {
 		switch key {
 		case "to":
@@ -208,11 +212,13 @@ func (c *command) fail() error {
 		took, slow := strings.CutPrefix(word, "slow-stop=")
 		switch {
 		case slow:
-			if t.slowStop, err = time.ParseDuration(took); err != nil {
+			t.slowStop, err = time.ParseDuration(took)
+			if err != nil {
 				return err
 			}
 		case dies:
-			if t.dieAfter, err = time.ParseDuration(after); err != nil {
+			t.dieAfter, err = time.ParseDuration(after)
+			if err != nil {
 				return err
 			}
 		case word == "start":

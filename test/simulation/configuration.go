@@ -49,7 +49,8 @@ func (w *World) setPolicy(c *config.Cluster, key, value string) (err error) {
 	case "watchdog":
 		mode, times, _ := strings.Cut(value, ",")
 		timeout, stopTime, _ := strings.Cut(times, ",")
-		if c.Watchdog = (config.Watchdog{}); mode != "off" {
+		c.Watchdog = (config.Watchdog{})
+		if mode != "off" {
 			c.Watchdog = config.Watchdog{Device: "/dev/watchdog", Mode: config.WatchdogMode(mode)}
 		}
 		if timeout != "" {
@@ -101,7 +102,8 @@ func (w *World) refused() error {
 	file := w.file
 	mistakes, _ := config.Check(&file, config.Nowhere)
 	more, _ := config.DefaultRequires(&file, config.Nowhere)
-	if mistakes = append(mistakes, more...); len(mistakes) > 0 {
+	mistakes = append(mistakes, more...)
+	if len(mistakes) > 0 {
 		return fmt.Errorf("the file is refused: %s", mistakes[0].What)
 	}
 	return nil
@@ -133,7 +135,8 @@ func (n *node) followConfiguration(e cluster.Configured) {
 	life := n.daemon.life
 	w.push(w.between(time.Millisecond, 20*time.Millisecond), event{kind: evOn, node: n, fn: func() {
 		if n.daemon != nil && n.daemon.life == life && n.daemon.configured == e.Digest && n.file.Digest() == own {
-			n.file, n.fileBase = file, e.Digest
+			n.file = file
+			n.fileBase = e.Digest
 			w.tracef("%s has the new configuration in its file", n.name)
 		}
 	}})

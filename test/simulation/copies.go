@@ -47,7 +47,8 @@ func (c *command) copyState() error {
 	if n.daemon == nil {
 		return fmt.Errorf("the daemon of %s does not run", n.name)
 	}
-	if n.daemon.copies[key] = s; reported {
+	n.daemon.copies[key] = s
+	if reported {
 		n.reportCopy(key)
 	}
 	return nil
@@ -69,7 +70,8 @@ func (n *node) sampleCopies(number int64) {
 				continue
 			}
 			n.w.after(n.w.between(10*time.Millisecond, 100*time.Millisecond), func() {
-				if d.sample = number; n.daemon == d {
+				d.sample = number
+				if n.daemon == d {
 					n.reportCopy(g.Name + "/" + r.Name)
 				}
 			})

@@ -185,7 +185,8 @@ func (s *server) send(r *server) {
 		st = &stream{replica: r, began: s.history.position()}
 		s.streams = append(s.streams, st)
 	}
-	st.sent, st.heard = append(st.sent, sentWrites{w.now, s.history.position()}), w.now
+	st.sent = append(st.sent, sentWrites{w.now, s.history.position()})
+	st.heard = w.now
 	if !r.slowApply {
 		r.applied = r.history.position()
 	}
@@ -240,7 +241,10 @@ func (s *server) follows(r *resource) {
 
 func (s *server) promote(r *resource) {
 	s.abortJob()
-	s.running, s.hung, s.incomplete, s.source = true, false, false, nil
+	s.running = true
+	s.hung = false
+	s.incomplete = false
+	s.source = nil
 	s.mode, s.waitFor, s.confirmed = r.def.Replication, s.agent.start.waitFor, s.history.position()
 	if r.foreign {
 		s.waitFor = nil
@@ -269,7 +273,11 @@ func (s *server) end() {
 	if s.source != nil {
 		s.source.streams = slices.DeleteFunc(s.source.streams, func(st *stream) bool { return st.replica == s })
 	}
-	s.running, s.hung, s.promotion, s.source, s.streams = false, false, 0, nil, nil
+	s.running = false
+	s.hung = false
+	s.promotion = 0
+	s.source = nil
+	s.streams = nil
 }
 
 // resource returns the primary role on the server's node, or nil if nothing has touched it in this boot.
@@ -298,7 +306,9 @@ func (s *server) kill() {
 	s.end()
 	r := s.resource()
 	if r != nil && r.op != nil && r.op.outcome == cluster.Running {
-		r.op.outcome, r.op.effect, r.op.reason = cluster.Failed, truthStopped, "the server has ended"
+		r.op.outcome = cluster.Failed
+		r.op.effect = truthStopped
+		r.op.reason = "the server has ended"
 	}
 	if primary {
 		s.db.w.rules.died(r)
@@ -326,7 +336,8 @@ func (c *command) database() error {
 	case "kill":
 		s.kill()
 	case "hang":
-		if s.hung = s.running; s.promotion > 0 {
+		s.hung = s.running
+		if s.promotion > 0 {
 			c.w.rules.died(s.resource())
 		}
 	case "cut":
@@ -341,7 +352,10 @@ func (c *command) database() error {
 		s.serverFaults = serverFaults{}
 	case "wipe":
 		s.kill()
-		s.identity, s.history, s.incomplete, s.damaged = db.newIdentity(), nil, false, false
+		s.identity = db.newIdentity()
+		s.history = nil
+		s.incomplete = false
+		s.damaged = false
 	case "copy":
 		err = s.copyAnew()
 	default:

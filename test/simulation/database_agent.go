@@ -51,18 +51,25 @@ func (n *node) replicate(e cluster.Replicate) {
 	if n.w.opts.Notes != nil {
 		n.w.opts.Notes(fmt.Sprintf("%8.3f   %s has the task %+v for %s", n.w.now.Seconds(), n.name, e.Task, e.Group))
 	}
-	a.task, a.mode, a.due = e.Task, e.Resource.Replication, true
+	a.task = e.Task
+	a.mode = e.Resource.Replication
+	a.due = true
 	s.tend()
 }
 
 // tend lets the agent take its next step, if there is one.
 func (s *server) tend() {
-	w, a, d := s.db.w, &s.agent, s.n.daemon
+	w := s.db.w
+	a := &s.agent
+	d := s.n.daemon
 	if d == nil || a.of != d || a.busy || !s.n.awake() || !a.due && s.converged() && sameReport(s.report(), a.reported) {
 		return
 	}
-	task, mode, due := a.task, a.mode, a.due
-	a.busy, a.due = true, false
+	task := a.task
+	mode := a.mode
+	due := a.due
+	a.busy = true
+	a.due = false
 	took := w.between(2*time.Millisecond, 40*time.Millisecond)
 	if w.opts.Noise && w.agentRandom.IntN(20) == 0 {
 		took *= 20
@@ -119,7 +126,8 @@ func (s *server) carryOut(task replication.Task, mode config.Replication) {
 		if s.hung {
 			return
 		}
-		s.waitFor, s.mode = task.WaitFor, mode
+		s.waitFor = task.WaitFor
+		s.mode = mode
 		if a.done.Duty != task.Duty || a.done.Index != task.Index {
 			a.mark = s.history.position()
 		}
@@ -129,7 +137,8 @@ func (s *server) carryOut(task replication.Task, mode config.Replication) {
 		return
 	case s.hung || s.job != nil || s.damaged:
 	case task.Duty == replication.Detach:
-		s.running, s.source = true, nil
+		s.running = true
+		s.source = nil
 	default:
 		s.follow(s.db.w.byName[task.Primary])
 	}
@@ -169,7 +178,9 @@ func (s *server) copyAnew() error {
 	}
 	s.begin(replication.RoleCopying, primary, func() {
 		s.db.w.tracef("%s has a new copy of %s", s.n.name, s.db.group)
-		s.identity, s.history, s.incomplete = primary.identity, slices.Clone(primary.history), false
+		s.identity = primary.identity
+		s.history = slices.Clone(primary.history)
+		s.incomplete = false
 	})
 	return nil
 }
@@ -184,7 +195,8 @@ func (s *server) begin(role replication.Role, primary *server, finish func()) {
 		if s.job != j {
 			return
 		}
-		if s.job, s.damaged = nil, !primary.leads() || !s.reaches(primary) || s.n.stopped; !s.damaged {
+		s.job, s.damaged = nil, !primary.leads() || !s.reaches(primary) || s.n.stopped
+		if !s.damaged {
 			finish()
 		}
 	})
@@ -192,7 +204,8 @@ func (s *server) begin(role replication.Role, primary *server, finish func()) {
 
 func (s *server) abortJob() {
 	if s.job != nil {
-		s.job, s.damaged = nil, true
+		s.job = nil
+		s.damaged = true
 	}
 }
 
@@ -225,9 +238,11 @@ func (s *server) report() replication.Report {
 	}
 	switch {
 	case s.damaged && s.job == nil:
-		r.Trouble, r.Remedy = "the server needs a new copy of the data", "haven database copy "+s.db.group
+		r.Trouble = "the server needs a new copy of the data"
+		r.Remedy = "haven database copy " + s.db.group
 	case s.source != nil && s.source.leads() && s.source.identity != s.identity:
-		r.Trouble, r.Remedy = "the server has another database than the primary", "haven database copy "+s.db.group
+		r.Trouble = "the server has another database than the primary"
+		r.Remedy = "haven database copy " + s.db.group
 	case s.incomplete:
 		r.Trouble = "the server may lack writes that it has acknowledged"
 	case a.done.Duty == replication.Detach && (r.Role == replication.RoleDetached || r.Role == replication.RoleStarting):
@@ -277,7 +292,9 @@ func (s *server) noteStart() {
 func (s *server) beginPromotion(o *operation) (longer time.Duration) {
 	a := &s.agent
 	if s.promotion == 0 && (a.of != s.n.daemon || a.task.Duty != replication.Lead || !s.works()) {
-		o.outcome, o.effect, o.reason = cluster.Failed, truthStopped, "the server cannot be promoted now"
+		o.outcome = cluster.Failed
+		o.effect = truthStopped
+		o.reason = "the server cannot be promoted now"
 		return 0
 	}
 	if o.op.Resource.Replication == config.Asynchronous && !o.op.Uncontested {

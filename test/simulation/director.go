@@ -15,7 +15,8 @@ import (
 // file; no servers: takes them out.
 func (c *command) director() error {
 	w := c.w
-	name, servers := c.next(), strings.Fields(c.next())
+	name := c.next()
+	servers := strings.Fields(c.next())
 	if len(w.nodes) == 0 || name == "" {
 		return fmt.Errorf("a director needs a name, and the cluster command must come first")
 	}
@@ -25,7 +26,8 @@ func (c *command) director() error {
 		a, err := netip.ParseAddrPort(word)
 		if err != nil {
 			var plain netip.Addr
-			if plain, err = netip.ParseAddr(word); err != nil {
+			plain, err = netip.ParseAddr(word)
+			if err != nil {
 				return err
 			}
 			a = netip.AddrPortFrom(plain, 0)

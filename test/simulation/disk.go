@@ -44,7 +44,8 @@ const retryStore = time.Second
 // fill fills the disk: daemons can read but not write.
 func (d *disk) fill(now time.Duration) {
 	if !d.full {
-		d.full, d.filled = true, now
+		d.full = true
+		d.filled = now
 	}
 }
 
@@ -154,7 +155,9 @@ func (n *node) apply(s *cluster.Store) {
 		n.disk.aside = append(n.disk.aside, old)
 	}
 	if s.Reset {
-		st.Snapshot, st.HardState, st.Entries = nil, nil, nil
+		st.Snapshot = nil
+		st.HardState = nil
+		st.Entries = nil
 	}
 	if s.Identity != nil {
 		st.Identity = *s.Identity
@@ -227,7 +230,8 @@ func (n *node) restore() error {
 	known := n.knownToOthers()
 	n.w.tracef("%s gets its backup back", n.name)
 	n.disk.obsolete = n.disk.obsolete || n.disk.backup.Identity.Lineage != n.disk.stored.Identity.Lineage
-	n.disk.stored, n.disk.restored = *n.disk.backup, true
+	n.disk.stored = *n.disk.backup
+	n.disk.restored = true
 	n.disk.stored = n.contents() // the backup can be put back again
 	delete(n.w.rules.checked, n)
 	n.w.rules.disturb()

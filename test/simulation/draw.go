@@ -161,18 +161,23 @@ func (d *draw) shape() (two, extra string) {
 		d.alone = true
 	case x < 0.25:
 		many(2)
-		two, d.replaced = "stop", true // without both disks no decision is possible
+		two = "stop"
+		d.replaced = true // without both disks no decision is possible
 		d.fencing = d.chance(0.3)
 	case x < 0.45:
 		many(2)
-		two, d.fencing = "fence", true
+		two = "fence"
+		d.fencing = true
 	case x < 0.47:
 		many(2)
-		two, d.fencing, extra = "fence", true, " learner=n3"
+		two = "fence"
+		d.fencing = true
+		extra = " learner=n3"
 		d.nodes = []string{"n3"}
 	case x < 0.65:
 		many(2)
-		d.voters, extra = 3, " witness=w1"
+		d.voters = 3
+		extra = " witness=w1"
 		d.nodes = []string{"w1"}
 	case x < 0.80:
 		many(3)
@@ -184,7 +189,8 @@ func (d *draw) shape() (two, extra string) {
 		d.nodes = []string{"n4"}
 	default:
 		many(2)
-		d.alone, extra = true, " learner=n3"
+		d.alone = true
+		extra = " learner=n3"
 		d.nodes = []string{"n3"}
 	}
 	if d.voters > 2 {
@@ -199,13 +205,16 @@ func (d *draw) shape() (two, extra string) {
 func (d *draw) timingOptions() (line string) {
 	switch x := d.r.Float64(); {
 	case x < 0.58:
-		d.k, d.dead = 500*time.Millisecond, 2*time.Second
+		d.k = 500 * time.Millisecond
+		d.dead = 2 * time.Second
 		line += " profile=normal"
 	case x < 0.78:
-		d.k, d.dead = 50*time.Millisecond, 200*time.Millisecond
+		d.k = 50 * time.Millisecond
+		d.dead = 200 * time.Millisecond
 		line += " profile=fast"
 	case x < 0.86:
-		d.k, d.dead = 2*time.Second, 30*time.Second
+		d.k = 2 * time.Second
+		d.dead = 30 * time.Second
 		line += " profile=classic"
 	default:
 		d.k = time.Duration(100+d.r.IntN(900)) * time.Millisecond
@@ -396,9 +405,11 @@ func (d *draw) resources(i int) (members []string, storage bool) {
 	case 4:
 		members = []string{"exim", "spamd"}
 	case 5:
-		members, storage = []string{"Filesystem::/dev/drbd0::/export", address, "nfs-server"}, true
+		members = []string{"Filesystem::/dev/drbd0::/export", address, "nfs-server"}
+		storage = true
 	default:
-		members, storage = []string{address, "drbddisk::r0", "Filesystem::/dev/drbd0::/srv"}, true
+		members = []string{address, "drbddisk::r0", "Filesystem::/dev/drbd0::/srv"}
+		storage = true
 	}
 	if at := slices.Index(members, address); at >= 0 {
 		for k := range pick(d, 0, 0, 0, 1, 3) { // its neighbours

@@ -316,9 +316,13 @@ func (d *draw) resize(n string) {
 
 // maintain puts something into maintenance and takes it out again.
 func (d *draw) maintain(at string) {
-	what, begin, end := pick(d, "", pick(d, d.names...), pick(d, d.workers...)), "maintenance", "ready"
+	what := pick(d, "", pick(d, d.names...), pick(d, d.workers...))
+	begin := "maintenance"
+	end := "ready"
 	if d.chance(0.2) {
-		what, begin, end = pick(d, d.names...), "unmanage", "manage"
+		what = pick(d, d.names...)
+		begin = "unmanage"
+		end = "manage"
 	}
 	d.do(d.at, "order %s %s %s", at, begin, what)
 	d.do(d.at+2*d.lasts()+10*time.Second, "order %s %s %s", pick(d, d.nodes...), end, what)

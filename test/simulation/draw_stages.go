@@ -138,7 +138,8 @@ func (d *draw) interfaces(seed uint64) {
 		d.set++
 		begin := time.Duration(d.r.Int64N(int64(d.s.Length)))
 		end := begin + pick(d, 10*time.Millisecond, time.Second, d.lasts(), time.Duration(d.r.IntN(60))*time.Second)
-		key, how := pick(d, addresses...), pick(d, "soft", "soft", "address-taken")
+		key := pick(d, addresses...)
+		how := pick(d, "soft", "soft", "address-taken")
 		for _, n := range pick(d, d.workers, []string{pick(d, d.workers...)}) {
 			d.do(begin, "fail %s %s %s", n, key, how)
 			d.do(end, "repair %s %s", n, key)

@@ -122,7 +122,8 @@ func (f *fenceOp) call() {
 		f.irregular = true
 	}
 	if took > def.Timeout {
-		took, m.word = def.Timeout, "times-out"
+		took = def.Timeout
+		m.word = "times-out"
 	}
 	switch m.word {
 	case "dead":
@@ -135,7 +136,8 @@ func (f *fenceOp) call() {
 		}
 		f.later(def.Timeout, func() { f.failed(def.Name + " timed out") })
 	case "late":
-		turn, alone := w.fences.turn, len(f.levels[f.level]) == 1
+		turn := w.fences.turn
+		alone := len(f.levels[f.level]) == 1
 		w.after(took+m.late, func() {
 			switch {
 			case turn != w.fences.turn: // the device has been repaired meanwhile
@@ -200,7 +202,9 @@ func (f *fenceOp) failed(reason string) {
 		return
 	}
 	f.reasons = append(f.reasons, reason)
-	f.tries, f.place, f.acted = 0, 0, 0
+	f.tries = 0
+	f.place = 0
+	f.acted = 0
 	f.level++
 	if f.level < len(f.levels) {
 		f.call()
@@ -216,7 +220,8 @@ func (f *fenceOp) succeeded(lie bool) {
 	if lie {
 		f.acted++
 	}
-	f.place, f.tries = f.place+1, 0
+	f.place = f.place + 1
+	f.tries = 0
 	if f.place < len(level) {
 		f.call()
 		return
@@ -300,7 +305,8 @@ func (n *node) checkDevices() {
 			took := n.w.between(d.latency/2, d.latency)
 			h := cluster.FenceHealth{Device: def.Name, OK: true, Took: took}
 			if d.unpowered(n.w) || m.word == "dead" || m.word == "fails" || m.word == "times-out" {
-				h.OK, h.Reason = false, "it does not answer"
+				h.OK = false
+				h.Reason = "it does not answer"
 			}
 			n.deliver(h)
 			again(def.MonitorInterval + took)

@@ -40,7 +40,8 @@ func (h *history) take(from history, position uint64) {
 // shared returns the position up to which two histories are the same.
 func (h history) shared(o history) (position uint64) {
 	for i := 0; i < min(len(h), len(o)) && h[i].promotion == o[i].promotion; i++ {
-		if position = min(h[i].end, o[i].end); h[i].end != o[i].end {
+		position = min(h[i].end, o[i].end)
+		if h[i].end != o[i].end {
 			break
 		}
 	}

@@ -34,7 +34,8 @@ func (n *node) runHook(d *daemon, h cluster.RunHook) {
 	takes, _ := time.ParseDuration(h.Command[1]) // allHooks has checked it
 	ended := cluster.HookEnded{Group: h.Group}
 	if takes > h.Timeout {
-		takes, ended.Failure = h.Timeout, "timed out"
+		takes = h.Timeout
+		ended.Failure = "timed out"
 	}
 	w.after(takes, func() {
 		if n.daemon == d {
@@ -66,7 +67,8 @@ func (w *World) wrongRole() string {
 			if !def.Hooks.Any() || g.State != cluster.GroupRunning || !slices.Contains(def.Nodes, n.nodeName()) {
 				continue
 			}
-			role, owns := n.roles[g.Name], g.Owner == n.nodeName()
+			role := n.roles[g.Name]
+			owns := g.Owner == n.nodeName()
 			if role.Started != owns || owns != (role.Told == config.HookStart) || !owns && role.Told != config.HookStandby {
 				return fmt.Sprintf("%s runs on %s, but the last hook on %s was %q", g.Name, g.Owner, n.name, role.Told)
 			}

@@ -30,8 +30,10 @@ func (c *command) change() error {
 	if err := w.refused(); err != nil {
 		return err
 	}
-	before, foreign := n.inForce(), w.foreignGroups()
-	owned, returns := map[string]bool{}, map[string]bool{}
+	before := n.inForce()
+	foreign := w.foreignGroups()
+	owned := map[string]bool{}
+	returns := map[string]bool{}
 	for _, g := range n.daemon.status().Groups {
 		returns[g.Name] = g.Home != ""
 	}
@@ -178,9 +180,11 @@ func (d *draw) edit(at time.Duration, lines []string) {
 	parts := strings.SplitN(lines[k], "\"", 3)
 	node, rest, _ := strings.Cut(parts[1], " ")
 	words := strings.Fields(rest)
-	i, j := d.r.IntN(len(words)), d.r.IntN(len(words)+1)
+	i := d.r.IntN(len(words))
+	j := d.r.IntN(len(words) + 1)
 	number := len(d.s.Actions)
-	address, service := fmt.Sprintf("10.9.%d.%d", number/250, number%250+1), fmt.Sprintf("service%d", number)
+	address := fmt.Sprintf("10.9.%d.%d", number/250, number%250+1)
+	service := fmt.Sprintf("service%d", number)
 	switch d.r.IntN(8) {
 	case 0, 1:
 		words = slices.Insert(words, j, address)

@@ -127,7 +127,8 @@ func (w *World) send(from *node, to string, m *cluster.Message) {
 	}
 	var longer time.Duration
 	if w.net.tooLong(dest, m) {
-		if longer = w.net.mtuDelay; longer == 0 {
+		longer = w.net.mtuDelay
+		if longer == 0 {
 			return
 		}
 	}

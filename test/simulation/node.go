@@ -138,16 +138,19 @@ func (n *node) powerOn() error {
 	if n.powered {
 		return fmt.Errorf("%s is on already", n.name)
 	}
-	n.powered, n.supplyCut = true, false
+	n.powered = true
+	n.supplyCut = false
 	n.power++
 	n.boots++
 	n.clock.restart(n.w.now)
 	n.nodeLease = cluster.Instant{}
-	n.wakeFor, n.roles = 0, map[string]cluster.Role{}
+	n.wakeFor = 0
+	n.roles = map[string]cluster.Role{}
 	n.resources, n.byKey = nil, map[string]*resource{}
 	n.w.tracef("%s boots", n.name)
 	if n.w.ops.confirmedOff(n) || n.unmet || n.missesRecovery() {
-		n.falselyOffAt, n.w.ops.apart = n.w.now, true
+		n.falselyOffAt = n.w.now
+		n.w.ops.apart = true
 	}
 	if !n.listed() {
 		return nil // its daemon has no configuration to start with
@@ -180,12 +183,17 @@ func (n *node) powerOff() error {
 	n.endDaemon()
 	n.endServers()
 	for _, r := range n.resources {
-		r.state, r.op, r.stuck = truthStopped, nil, nil
+		r.state = truthStopped
+		r.op = nil
+		r.stuck = nil
 	}
 	gone := n.resources
-	n.powered, n.stopped, n.deferred = false, false, nil
+	n.powered = false
+	n.stopped = false
+	n.deferred = nil
 	n.clock.change(n.w.now)
-	n.clock.suspended, n.clock.hidden = false, false
+	n.clock.suspended = false
+	n.clock.hidden = false
 	n.nodeLease = cluster.Instant{}
 	n.resources, n.byKey = nil, map[string]*resource{}
 	for _, r := range gone {
@@ -250,7 +258,8 @@ func (n *node) startDaemon() error {
 	// A quick restart must go unnoticed: running groups are adopted. (Its vote is
 	// held back for the promise, and an election must still fit into the grace.)
 	n.adopts = n.starts > 1 && n.leaseValid() && w.now-n.ended <= 2*n.timing.Keepalive && (n.adopts || n.ended-n.started > time.Minute)
-	n.started, n.resumedAt = w.now, w.now
+	n.started = w.now
+	n.resumedAt = w.now
 	w.tracef("%s daemon starts", n.name)
 	w.rules.daemonStarted(n)
 	n.setAddressTimer()
@@ -336,7 +345,8 @@ func (n *node) wakeup() {
 	n.w.tracef("%s resumes", n.name)
 	asleep := n.clock.suspended
 	n.clock.change(n.w.now)
-	n.clock.suspended, n.clock.hidden = false, false
+	n.clock.suspended = false
+	n.clock.hidden = false
 	n.stopped = false
 	n.resumeWatchdog(slept)
 	if asleep {
@@ -448,9 +458,11 @@ func (n *node) setWake() {
 func (n *node) step(ev cluster.Event) {
 	w, d := n.w, n.daemon
 	if d.spinAt != w.now {
-		d.spin, d.spinAt = 0, w.now
+		d.spin = 0
+		d.spinAt = w.now
 	}
-	if d.spin++; d.spin > 5000 {
+	d.spin++
+	if d.spin > 5000 {
 		w.violate("spin", "%s: %d steps without time passing, the last for %T", n.name, d.spin, ev)
 		return
 	}
@@ -539,7 +551,9 @@ func (n *node) carryOut(d *daemon, e cluster.Effect) {
 			return message
 		})
 	case cluster.Exit:
-		d.exited, d.renamed, n.disk.removed = e.Reason, e.Renamed, e.Removed
+		d.exited = e.Reason
+		d.renamed = e.Renamed
+		n.disk.removed = e.Removed
 		if d.exited == "" {
 			d.exited = "no reason given"
 		}

@@ -99,7 +99,8 @@ func (w *World) reload(n *node, force bool) *issuedOrder {
 	file, digest := n.file, n.file.Digest()
 	o := cluster.Order{ID: id, By: "operator", Verb: cluster.OrderConfig, Config: &file, Digest: digest, Source: sourceOf(digest), Base: n.fileBase}
 	if force {
-		o.Base, o.Force = n.daemon.configured, true
+		o.Base = n.daemon.configured
+		o.Force = true
 	}
 	g := &issuedOrder{order: o, reload: true, node: n.name, at: w.now}
 	w.ops.newest[digest] = n.file
@@ -120,7 +121,9 @@ func (ops *operators) reply(w *World, n *node, id string, result cluster.OrderRe
 		w.violate("contract", "%s answers order %s twice", n.name, id)
 		return
 	}
-	g.answered, g.result, g.took = true, result, w.now-g.at
+	g.answered = true
+	g.result = result
+	g.took = w.now - g.at
 	g.recovered = n.daemon.core.Status().Recovered
 	w.rules.answered(n, g)
 	if w.opts.Trace != nil {

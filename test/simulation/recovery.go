@@ -19,7 +19,8 @@ func (n *node) watchRecovery() {
 	if n.recovered <= w.ops.recovered {
 		return
 	}
-	w.ops.recovered, w.ops.apart = n.recovered, true
+	w.ops.recovered = n.recovered
+	w.ops.apart = true
 	for _, other := range w.nodes {
 		if other.powered && other != n && w.ops.confirmedSinceOff(other) {
 			other.falselyOffAt = w.now
@@ -57,7 +58,8 @@ func (d *draw) majority(seed uint64) {
 	nodes := slices.Clone(d.nodes)
 	d.r.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	left := 1 + d.r.IntN(d.voters/2)
-	survivors, lost := nodes[:left], nodes[left:]
+	survivors := nodes[:left]
+	lost := nodes[left:]
 	if d.chance(0.4) { // the others decide without it
 		d.do(at, "%s %s", pick(d, "cut", "crash"), survivors[0])
 		at += d.lasts()

@@ -45,7 +45,8 @@ func (c *command) rename() error {
 		w.offerRename(at, rn.file, nil)
 		return nil
 	}
-	w.ops.rename, w.rules.fencing.altered = rn, true
+	w.ops.rename = rn
+	w.rules.fencing.altered = true
 	w.offerRename(at, rn.file, &rn.Rename)
 	return nil
 }
@@ -64,7 +65,9 @@ func renamed(file config.Cluster, rn cluster.Rename) config.Cluster {
 		}
 		return names
 	}
-	file.Nodes, file.Groups, file.Fencing = slices.Clone(file.Nodes), slices.Clone(file.Groups), slices.Clone(file.Fencing)
+	file.Nodes = slices.Clone(file.Nodes)
+	file.Groups = slices.Clone(file.Groups)
+	file.Fencing = slices.Clone(file.Fencing)
 	for i := range file.Nodes {
 		file.Nodes[i].Name = all([]string{file.Nodes[i].Name})[0]
 	}
@@ -103,7 +106,8 @@ func (n *node) takeName(name string) {
 			g.failedAt[name] = at
 		}
 	}
-	n.firstName, n.name = cmp.Or(n.firstName, n.name), name
+	n.firstName = cmp.Or(n.firstName, n.name)
+	n.name = name
 }
 
 // finishRename repeats a rename that was cancelled.

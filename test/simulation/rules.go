@@ -237,7 +237,8 @@ func (r *rules) ordered(o *operation) {
 		if other.op.Group != op.Group {
 			continue
 		}
-		one, two := other.op.Action != cluster.Monitor, op.Action != cluster.Monitor
+		one := other.op.Action != cluster.Monitor
+		two := op.Action != cluster.Monitor
 		same := other.op.Resource.Name == op.Resource.Name
 		addresses := op.Resource.Address && other.op.Resource.Address && op.Action == other.op.Action
 		if one && two && !addresses || same && (one || two) {
@@ -417,7 +418,9 @@ const lookback = time.Minute
 //
 //nolint:gocyclo // a list of the causes that excuse a stop
 func (r *rules) checkStopCause(o *operation) {
-	n, w, g := o.n, r.w, r.group(o.op.Group)
+	n := o.n
+	w := r.w
+	g := r.group(o.op.Group)
 	if o.r.foreign || r.stopExpected(n, g) || r.prerequisiteExplains(n.inForce(), g) || r.mayMakeRoom(n.inForce(), g) {
 		return
 	}
@@ -589,7 +592,8 @@ func (r *rules) watch(g *groupTruth, n *node, f *failedStop) {
 // refused. An unreachable node does not retry, so its stop stays failed.
 func (r *rules) cleaned(group string, at *node) (before map[*node]*failedStop) {
 	g := r.group(group)
-	before, g.stuck = g.stuck, map[*node]*failedStop{}
+	before = g.stuck
+	g.stuck = map[*node]*failedStop{}
 	for n := range before {
 		if n != at && (r.w.hops(at, n) == 0 || r.w.hops(n, at) == 0) {
 			g.stuck[n] = &failedStop{}
@@ -647,7 +651,8 @@ func (r *rules) daemonEnded(n *node)   { n.recountAll() }
 // before is called for each event before a core gets it.
 func (r *rules) before(n *node, ev cluster.Event) {
 	if _, ok := ev.(cluster.Leave); ok {
-		n.daemon.leaving, n.askedToLeave = true, r.w.now
+		n.daemon.leaving = true
+		n.askedToLeave = r.w.now
 	}
 }
 

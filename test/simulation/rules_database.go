@@ -43,10 +43,12 @@ func (db *database) checkPromoted(s *server, foreign bool) {
 	w, r := db.w, &db.writes
 	r.promotions++
 	s.promotion = r.promotions
-	if s.overtaken = !foreign && s.agent.start.overtakenBy(r.order); s.overtaken {
+	s.overtaken = !foreign && s.agent.start.overtakenBy(r.order)
+	if s.overtaken {
 		return // harmless, as long as it acknowledges nothing
 	}
-	if r.identity = s.identity; foreign {
+	r.identity = s.identity
+	if foreign {
 		return
 	}
 	r.order = s.agent.start
@@ -64,8 +66,11 @@ func (db *database) checkPromoted(s *server, foreign bool) {
 		w.tracef("%s loses %d acknowledged writes", db.group, lacks)
 	}
 	r.acknowledged.take(r.acknowledged, has)
-	r.lost, r.promised = r.lost+lacks, min(r.promised, has)
-	r.primary, r.began, r.demotedAt = s, slices.Clone(s.history), 0
+	r.lost = r.lost + lacks
+	r.promised = min(r.promised, has)
+	r.primary = s
+	r.began = slices.Clone(s.history)
+	r.demotedAt = 0
 }
 
 // overtakenBy reports whether another start has the later grant.
@@ -101,7 +106,8 @@ func (db *database) checkAcknowledged(s *server) {
 	switch {
 	case s.resource().foreign, s.overtaken && r.excused > 0:
 	case r.primary == nil || s == r.primary && !s.overtaken || db.adopted(s):
-		r.primary, r.ackedAt = s, w.now
+		r.primary = s
+		r.ackedAt = w.now
 		r.acknowledged.take(s.history, s.confirmed)
 		if s.mode != config.Asynchronous {
 			r.promised = s.confirmed
@@ -119,11 +125,13 @@ func (db *database) adopted(s *server) bool {
 
 // electable reports whether the log and the servers that are present prove that a node has every acknowledged write.
 func (w *World) electable(gs *cluster.GroupStatus, n *node) bool {
-	db, st := w.databases[gs.Name], gs.Database
+	db := w.databases[gs.Name]
+	st := gs.Database
 	if db == nil || st == nil || gs.Owner == n.name && db.on(n).promotion > 0 {
 		return true
 	}
-	s, primary := db.on(n), w.byName[cmp.Or(st.Primary, st.Servers[0].Node)]
+	s := db.on(n)
+	primary := w.byName[cmp.Or(st.Primary, st.Servers[0].Node)]
 	switch {
 	case !s.tellsPosition() || st.Primary != "" && s.identity != db.writes.identity && db.writes.identity != "":
 		return false

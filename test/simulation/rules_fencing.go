@@ -26,7 +26,9 @@ type fencedNode struct {
 
 // checkFence checks a Fence before it is carried out (I12).
 func (r *rules) checkFence(op *fenceOp) {
-	n, w, e := op.by, r.w, &op.effect
+	n := op.by
+	w := r.w
+	e := &op.effect
 	switch {
 	case op.target == nil:
 		w.violate("contract", "%s fences %q, which is not a node", n.name, e.Target)
@@ -70,7 +72,9 @@ func (r *rules) neverRan(op *fenceOp) bool {
 
 // checkFenceQuorum checks that a minority does not fence, and marks fence races.
 func (r *rules) checkFenceQuorum(op *fenceOp) {
-	n, w, e := op.by, r.w, &op.effect
+	n := op.by
+	w := r.w
+	e := &op.effect
 	voters := w.voters()
 	votes := n.votes()
 	op.race = len(voters) == 2 || len(votes) == 2
@@ -95,7 +99,9 @@ func (r *rules) checkFenceQuorum(op *fenceOp) {
 // outOfTurn reports whether the delay has counted from the daemon's own start, not from a silence that both nodes have
 // noticed: after a boot alone, or because the previous daemon died while it fenced.
 func (op *fenceOp) outOfTurn() bool {
-	n, w, last := op.by, op.w, op.by.fencing
+	n := op.by
+	w := op.w
+	last := op.by.fencing
 	return w.file.BootAlone == config.BootFence && !n.upFor(w.timing.Initdead+3*w.file.FenceDelay) ||
 		last != nil && last.boot == op.boot && last.life != op.life && !n.upFor(w.timing.Deadtime+4*w.file.FenceDelay)
 }

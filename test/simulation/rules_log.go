@@ -92,7 +92,8 @@ func (r *rules) sends(n *node, e *cluster.Send) {
 		return
 	}
 	if m.Beat != nil && m.Beat.Term > r.term {
-		r.term, r.electedAt = m.Beat.Term, r.w.now
+		r.term = m.Beat.Term
+		r.electedAt = r.w.now
 	}
 	if m.Echo == nil {
 		return

@@ -66,7 +66,8 @@ func (r *rules) recount(group string) {
 	}
 	if len(on) < 2 {
 		if g.overlap {
-			g.overlap, g.overlapped = false, r.w.now
+			g.overlap = false
+			g.overlapped = r.w.now
 		}
 		return
 	}
@@ -79,7 +80,8 @@ func (r *rules) recount(group string) {
 // beginOverlap reports a group on several nodes, or sets a deadline if that is
 // allowed for a while.
 func (r *rules) beginOverlap(g *groupTruth, on []*node) {
-	g.overlap, g.since = true, r.w.now
+	g.overlap = true
+	g.since = r.w.now
 	r.w.alonePossible() // it may be over when the time is up
 	g.turn++
 	g.where = ""
@@ -128,7 +130,8 @@ func (r *rules) measure(g *groupTruth) {
 			g.hidden = true
 		}
 	}
-	g.serving, g.measured = serving, r.w.now
+	g.serving = serving
+	g.measured = r.w.now
 	whole := len(serving) > 0
 	switch {
 	case whole && !g.complete && g.missed > 0:

@@ -18,8 +18,13 @@ import (
 func (w *World) endFaults() {
 	w.fences.repair()
 	w.net.heal()
-	w.net.loss, w.net.duplicate, w.net.delay, w.net.jitter = 0, 0, 0, 0
-	w.net.norelay, w.net.mtu, w.net.replays.probability = false, 0, 0
+	w.net.loss = 0
+	w.net.duplicate = 0
+	w.net.delay = 0
+	w.net.jitter = 0
+	w.net.norelay = false
+	w.net.mtu = 0
+	w.net.replays.probability = 0
 	for _, n := range w.nodes {
 		n.disk.slow = 0
 		n.freeSpace()
@@ -289,7 +294,8 @@ func (w *World) undo(file config.Cluster) {
 	w.mayUse(&file)
 	for _, n := range w.nodes {
 		if _, named := n.file.Node(n.nodeName()); n.wanted() && (!named || n.disk.removed) {
-			if n.file = file; n.disk.removed {
+			n.file = file
+			if n.disk.removed {
 				n.disk = disk{life: n.disk.life + 1, lost: n.ended}
 			}
 			if !n.powered {
@@ -308,7 +314,8 @@ func (w *World) awaitRest(limit time.Duration) (violation *Violation) {
 		w.powerOnAll()
 		w.rejoin()
 		w.mendDatabases()
-		if violation = w.checkRest(); violation == nil && !w.stuck() {
+		violation = w.checkRest()
+		if violation == nil && !w.stuck() {
 			return nil
 		}
 	}

@@ -51,7 +51,8 @@ func Shrink(s *Script, opts Options, rule string, runs int) *Script {
 		words := strings.Fields(first)
 		c.Setup[0] = strings.Join(slices.DeleteFunc(words, func(w string) bool { return strings.HasPrefix(w, "seed=") }), " ")
 		calm := opts
-		calm.Noise, calm.Seed = false, 0
+		calm.Noise = false
+		calm.Seed = 0
 		if b := c.Run(calm).Violation(); b != nil && b.Rule == rule {
 			best = &c
 		}

@@ -24,8 +24,11 @@ func (w *World) timingOf(c *config.Cluster) auditedTiming {
 // mayUse makes the rules allow for the timing of a configuration.
 func (w *World) mayUse(c *config.Cluster) {
 	t, o := &w.timing, w.timingOf(c)
-	t.Keepalive, t.Deadtime, t.Initdead = max(t.Keepalive, o.Keepalive), max(t.Deadtime, o.Deadtime), max(t.Initdead, o.Initdead)
-	t.short, t.doubted = t.short || o.short, w.now
+	t.Keepalive = max(t.Keepalive, o.Keepalive)
+	t.Deadtime = max(t.Deadtime, o.Deadtime)
+	t.Initdead = max(t.Initdead, o.Initdead)
+	t.short = t.short || o.short
+	t.doubted = w.now
 }
 
 // watchTiming goes back to the file's timing, once all daemons have been using it for longer than
@@ -81,7 +84,11 @@ func completeTiming(c *config.Cluster) {
 // retime replaces the timing in the operator's file.
 func (c *command) retime() error {
 	w, f := c.w, &c.w.file
-	f.Profile, f.Keepalive, f.Deadtime, f.Warntime, f.Initdead = "normal", 0, 0, 0, 0
+	f.Profile = "normal"
+	f.Keepalive = 0
+	f.Deadtime = 0
+	f.Warntime = 0
+	f.Initdead = 0
 	err := c.options(func(key, value string) error {
 		ok, err := setTiming(f, key, value)
 		if !ok {
@@ -101,7 +108,11 @@ func (c *command) retime() error {
 // onlyRetimes reports whether the operator's file differs from a configuration in nothing but its timing.
 func (w *World) onlyRetimes(old *config.Cluster) bool {
 	f := w.file
-	f.Profile, f.Keepalive, f.Deadtime, f.Warntime, f.Initdead = old.Profile, old.Keepalive, old.Deadtime, old.Warntime, old.Initdead
+	f.Profile = old.Profile
+	f.Keepalive = old.Keepalive
+	f.Deadtime = old.Deadtime
+	f.Warntime = old.Warntime
+	f.Initdead = old.Initdead
 	f.FenceDelay = old.FenceDelay
 	return w.retimed && f.Digest() == old.Digest()
 }

@@ -87,7 +87,8 @@ func (d *draw) replacement(seed uint64) {
 	if d.replaced || d.chance(0.8) || d.ended() {
 		return
 	}
-	at, n := d.afterFaults(), pick(d, d.nodes...)
+	at := d.afterFaults()
+	n := pick(d, d.nodes...)
 	other := pick(d, slices.DeleteFunc(slices.Clone(d.workers), func(o string) bool { return o == n })...)
 	d.do(at, "crash %s", n)
 	at += 3*d.dead + d.lasts()

@@ -50,7 +50,8 @@ func (n *node) arm(c config.Watchdog) {
 	if !g.open || !n.clocks().Reached(g.until) {
 		g.fed = n.w.now
 	}
-	g.open, g.timeout = true, timeout
+	g.open = true
+	g.timeout = timeout
 	g.turn++
 	n.deliverSoon(cluster.WatchdogArmed{Timeout: timeout})
 	n.watchdogLater(min(timeout/4, max(g.fed+unscale(timeout, n.clock.rawRate)-n.w.now, 0)))
@@ -133,7 +134,8 @@ func (c *command) watchdog() error {
 		round, ok := strings.CutPrefix(word, "round=")
 		switch {
 		case ok:
-			if n.watchdog.round, err = time.ParseDuration(round); err != nil {
+			n.watchdog.round, err = time.ParseDuration(round)
+			if err != nil {
 				return err
 			}
 		case word == "none":

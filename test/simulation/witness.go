@@ -20,7 +20,8 @@ func nodeKey(number byte) key.Key { return key.FromSecret([key.Size]byte{number}
 
 // equip gives a starting daemon what its role allows.
 func (n *node) equip(opts *cluster.Options) {
-	if opts.Sealer = n.w.keys; n.witness {
+	opts.Sealer = n.w.keys
+	if n.witness {
 		public := n.file.Public()
 		opts.Config, opts.Digest, opts.Source, opts.Sealer = *public, public.Digest(), "", key.NewRing(n.w.keys.Keys().Witness())
 	}
@@ -106,7 +107,8 @@ func (n *node) forge(m *cluster.Message, victim *node, kind, group string) error
 	case "removal":
 		m.Removal = &cluster.Removal{Origin: m.Lineage, Index: last}
 	case "lineage":
-		m.Hello, m.Lineage = &cluster.Hello{Lead: true, Alone: true, Descendant: true, Superseded: m.Lineage}, "forged"
+		m.Hello = &cluster.Hello{Lead: true, Alone: true, Descendant: true, Superseded: m.Lineage}
+		m.Lineage = "forged"
 	case "failure":
 		a := n.daemon.answer
 		failure := cluster.FailureReport{Number: 1, Resource: "x", Action: cluster.Stop, Block: true, Reason: "\x1b[2J"}
@@ -117,7 +119,8 @@ func (n *node) forge(m *cluster.Message, victim *node, kind, group string) error
 	case "future":
 		a := n.daemon.answer
 		a.Beat = a.Beat.Add(time.Hour)
-		m.Answer, m.Applied = &a, cluster.Position{Term: term + 1000, Index: last}
+		m.Answer = &a
+		m.Applied = cluster.Position{Term: term + 1000, Index: last}
 	default:
 		return fmt.Errorf("a thief forges an order, entry, handover, removal, lineage, failure or future, not %q", kind)
 	}

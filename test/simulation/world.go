@@ -159,7 +159,8 @@ func (w *World) push(after time.Duration, e event) {
 		after = 0
 	}
 	w.seq++
-	e.at, e.seq = w.now+after, w.seq
+	e.at = w.now + after
+	e.seq = w.seq
 	w.queue.push(e)
 }
 

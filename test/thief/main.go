@@ -79,7 +79,8 @@ func start(name string) (m *membership.Membership, honest bool, err error) {
 	c := file.Cluster
 	own := c.Nodes[slices.IndexFunc(c.Nodes, func(n config.Node) bool { return n.Witness })]
 	nodes := slices.DeleteFunc(c.Nodes, func(n config.Node) bool { return n.Name == name || n.Witness })
-	honest, own.Name = own.Name == name, name
+	honest = own.Name == name
+	own.Name = name
 	m, err = membership.Start(membership.Options{
 		Node: name, Nodes: append(nodes, own), Port: c.Port, Cluster: c.Name, Keys: key.NewRing(keys),
 		Boot: "stolen", Start: "stolen", Keepalive: c.Keepalive,

@@ -82,7 +82,9 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		flags.DurationVar(&v.timeout, "timeout", 100*time.Millisecond, "of each connection")
 	case "steady":
 		flags.StringVar(&file, "while", "/run/steady", "the file")
-		v.length, v.every, v.timeout = time.Hour, 10*time.Millisecond, 20*time.Second
+		v.length = time.Hour
+		v.every = 10 * time.Millisecond
+		v.timeout = 20 * time.Second
 	default:
 		return fmt.Errorf("%q is none of serve, connect, gap, hold, ask and steady", args[0])
 	}
@@ -151,7 +153,8 @@ func serve(ctx context.Context, address, name string, web bool, pages pageList) 
 	} else {
 		for {
 			var c net.Conn
-			if c, err = l.Accept(); err != nil {
+			c, err = l.Accept()
+			if err != nil {
 				break
 			}
 			go repeat(c, name)
@@ -254,11 +257,15 @@ func (v *client) connect(ctx context.Context) error {
 func (v *client) gap(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, v.length)
 	defer cancel()
-	last, longest, answered := time.Now(), time.Duration(0), 0
+	last := time.Now()
+	longest := time.Duration(0)
+	answered := 0
 	for ctx.Err() == nil {
 		_, err := v.request(ctx)
 		if now := time.Now(); err == nil {
-			longest, last, answered = max(longest, now.Sub(last)), now, answered+1
+			longest = max(longest, now.Sub(last))
+			last = now
+			answered = answered + 1
 		}
 	}
 	longest = max(longest, time.Since(last))
@@ -294,7 +301,9 @@ func (v *client) hold(ctx context.Context) error {
 		close(v.connected)
 	}
 	r := bufio.NewReader(c)
-	name, longest, lines := "", time.Duration(0), 0
+	name := ""
+	longest := time.Duration(0)
+	lines := 0
 	for ; ctx.Err() == nil; lines++ {
 		begin := time.Now()
 		_ = c.SetDeadline(begin.Add(v.timeout))

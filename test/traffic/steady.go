@@ -77,10 +77,13 @@ func newPinger(to netip.Addr) (*pinger, error) {
 	p := &pinger{to: &net.IPAddr{IP: to.AsSlice()}, request: ipv4.ICMPTypeEcho, reply: ipv4.ICMPTypeEchoReply, open: map[uint64]time.Time{}}
 	network := "ip4:1"
 	if to.Is6() {
-		network, p.request, p.reply = "ip6:58", ipv6.ICMPTypeEchoRequest, ipv6.ICMPTypeEchoReply
+		network = "ip6:58"
+		p.request = ipv6.ICMPTypeEchoRequest
+		p.reply = ipv6.ICMPTypeEchoReply
 	}
 	var err error
-	if p.socket, err = net.ListenIP(network, nil); err != nil {
+	p.socket, err = net.ListenIP(network, nil)
+	if err != nil {
 		return nil, err
 	}
 	return p, p.socket.SetReadBuffer(16 << 20) // as much as the kernel allows: answers wait there while this process is not scheduled

@@ -197,7 +197,8 @@ func (l *life) restart() {
 	l.settle()
 	l.primary.Do("Kill", l.primary.Service.Kill)
 	l.is(l.primary, replication.RoleDetached)
-	old, other := l.primary.Position(true), l.replica.Position(false)
+	old := l.primary.Position(true)
+	other := l.replica.Position(false)
 	if old.Offset < other.Offset && !l.f.Dialect.Asynchronous {
 		l.t.Fatalf("the restarted primary is at %+v, behind its replica at %+v", old, other)
 	}

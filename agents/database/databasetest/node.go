@@ -62,7 +62,8 @@ func (f Fixture) Nodes(t testing.TB, count int) []*Node {
 	for i := 1; i <= count; i++ {
 		n := &Node{Address: FreeAddress(t), t: t, f: f}
 		n.Peer = database.Peer{Node: fmt.Sprint("n", i), Number: i, Addresses: []netip.Addr{n.Address.Addr()}, Port: n.Address.Port()}
-		nodes, peers = append(nodes, n), append(peers, n.Peer)
+		nodes = append(nodes, n)
+		peers = append(peers, n.Peer)
 	}
 	for _, n := range nodes {
 		root, err := os.MkdirTemp("", "db") // short enough for sockets, and open to the server's user
@@ -180,7 +181,8 @@ func (n *Node) Position(wasPrimary bool) (p replication.Position) {
 	n.t.Helper()
 	var err error
 	n.Until("Detach", func(ctx context.Context) error {
-		if p, err = n.Detach(ctx, wasPrimary); errors.Is(err, database.ErrStarting) {
+		p, err = n.Detach(ctx, wasPrimary)
+		if errors.Is(err, database.ErrStarting) {
 			return err
 		}
 		return nil
@@ -264,7 +266,8 @@ func (n *Node) Has(want ...int) {
 	n.t.Helper()
 	n.Until("read", func(ctx context.Context) error {
 		rows, err := n.f.Read(ctx, n)
-		if slices.Sort(rows); err == nil && !slices.Equal(rows, want) {
+		slices.Sort(rows)
+		if err == nil && !slices.Equal(rows, want) {
 			return fmt.Errorf("it has the rows %v, want %v", rows, want)
 		}
 		return err

@@ -22,7 +22,8 @@ func (runner) Run(ctx context.Context, c process.Command) (process.Output, error
 	var stdout, rest strings.Builder
 	cmd := exec.CommandContext(ctx, c.Path, c.Args...)
 	cmd.Dir, cmd.Env, cmd.Stdin = cmp.Or(c.Dir, "/"), append([]string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}, c.Env...), strings.NewReader(c.Stdin)
-	cmd.Stdout, cmd.Stderr = &rest, &rest
+	cmd.Stdout = &rest
+	cmd.Stderr = &rest
 	if c.SeparateStdout {
 		cmd.Stdout = &stdout
 	}

@@ -60,7 +60,8 @@ func (s *Service) Start(ctx context.Context, env ...string) error {
 	r := s.running()
 	if r == nil {
 		var err error
-		if r, err = s.spawn(env); err != nil {
+		r, err = s.spawn(env)
+		if err != nil {
 			return err
 		}
 	}
@@ -99,7 +100,8 @@ func (s *Service) spawn(env []string) (*run, error) {
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = "/", append(os.Environ(), env...), log, log, []*os.File{theirs}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: as, Pdeathsig: syscall.SIGKILL}
 	r := &run{gone: make(chan struct{})}
-	if r.pipe, err = os.Readlink(fmt.Sprint("/proc/self/fd/", theirs.Fd())); err == nil {
+	r.pipe, err = os.Readlink(fmt.Sprint("/proc/self/fd/", theirs.Fd()))
+	if err == nil {
 		err = cmd.Start()
 	}
 	if err != nil {

@@ -58,7 +58,8 @@ func (s *server) start(ctx context.Context, o *options, as login, flags ...strin
 	var answer error
 	_, _ = process.Await(ctx, process.Remaining(ctx), func() (bool, error) { // the last answer says more than the end of the time
 		var c *session
-		if c, answer = s.connectAs(ctx, o, as); answer == nil {
+		c, answer = s.connectAs(ctx, o, as)
+		if answer == nil {
 			c.close()
 		}
 		return !errors.Is(answer, database.ErrStarting), nil

@@ -163,7 +163,9 @@ func (s *server) load(ctx context.Context, o *options, as login, from source) er
 		return err
 	}
 	defer os.RemoveAll(dir)
-	there, here, done := filepath.Join(dir, "there.cnf"), filepath.Join(dir, "here.cnf"), filepath.Join(dir, "done")
+	there := filepath.Join(dir, "there.cnf")
+	here := filepath.Join(dir, "here.cnf")
+	done := filepath.Join(dir, "done")
 	const client = "[client]\nuser = %s\npassword = '%s'\n"
 	if err := errors.Join(os.WriteFile(there, fmt.Appendf(nil, client, account, s.password()), 0o600),
 		os.WriteFile(here, fmt.Appendf(nil, client, as.user, as.password), 0o600)); err != nil {

@@ -91,8 +91,10 @@ func (s *server) meet(ctx context.Context, primary database.Peer, port uint16) (
 	if err != nil {
 		return from, err
 	}
-	from.transactions, from.serverID = h, st.vars["server_id"]
-	if from.identity, err = c.identity(ctx); err != nil {
+	from.transactions = h
+	from.serverID = st.vars["server_id"]
+	from.identity, err = c.identity(ctx)
+	if err != nil {
 		return from, err
 	} else if st.on("read_only") || st.link != nil || from.identity == "" {
 		return from, fmt.Errorf("the server on %s is not the primary yet", primary.Node)
@@ -141,7 +143,8 @@ func (s *server) attach(ctx context.Context, c *session, from source) error {
 	if err := c.acceptOwn(ctx, h, from); err != nil {
 		return err
 	}
-	if _, h, err = c.look(ctx); err != nil {
+	_, h, err = c.look(ctx)
+	if err != nil {
 		return err
 	}
 	own := max(h.done.madeBy(h.self), from.transactions.done.madeBy(h.self))

@@ -146,7 +146,8 @@ func (c *session) transactions(ctx context.Context, st status) (h transactions, 
 		return h, err
 	}
 	h.self = row["self"]
-	if h.done, err = parseHistory(row["done"]); err == nil {
+	h.done, err = parseHistory(row["done"])
+	if err == nil {
 		h.relayed, err = parseHistory(st.link["gtid_io_pos"], st.link["retrieved_gtid_set"])
 	}
 	return h, err

@@ -176,7 +176,8 @@ func (o *options) binlogIndex() string {
 		return o.inDataDir(strings.TrimSuffix(name, filepath.Ext(name)) + ".index")
 	}
 	if found, _ := filepath.Glob(o.inDataDir(cmp.Or(o.get("log_basename"), "*") + "-bin.index")); len(found) > 0 {
-		if found = slices.DeleteFunc(found, func(f string) bool { return strings.HasSuffix(f, "-relay-bin.index") }); len(found) == 1 {
+		found = slices.DeleteFunc(found, func(f string) bool { return strings.HasSuffix(f, "-relay-bin.index") })
+		if len(found) == 1 {
 			return found[0]
 		}
 	}

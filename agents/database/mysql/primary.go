@@ -129,7 +129,8 @@ func (s *server) holdCommits(ctx context.Context, c *session, st status) error {
 	if err := c.run(ctx, append(settings, "set global rpl_semi_sync_master_wait_no_slave = 1", "set global rpl_semi_sync_master_enabled = 1")...); err != nil {
 		return err
 	}
-	if semi, err = c.semiSync(ctx); err == nil && semi["rpl_semi_sync_master_status"] != "ON" {
+	semi, err = c.semiSync(ctx)
+	if err == nil && semi["rpl_semi_sync_master_status"] != "ON" {
 		return errors.New("the server does not switch semi-synchronous replication on; see its log")
 	}
 	return err
@@ -149,7 +150,8 @@ func (s *server) Replicas(ctx context.Context) (position uint64, replicas []data
 	var semi map[string]string
 	err = s.with(ctx, func(c *session, now status) error {
 		h, err := c.transactions(ctx, now)
-		if st, position = now, h.applied(); err == nil && st.on("rpl_semi_sync_master_enabled") {
+		st, position = now, h.applied()
+		if err == nil && st.on("rpl_semi_sync_master_enabled") {
 			semi, err = c.semiSync(ctx)
 		}
 		return err
@@ -162,7 +164,8 @@ func (s *server) Replicas(ctx context.Context) (position uint64, replicas []data
 	answers := s.replicas(ctx, st, s.others(nil))
 	var awaited []string
 	if waits(semi) > 0 && position > 0 && len(answers) > 0 {
-		if awaited, err = s.acknowledge(ctx, semi, answers); err != nil {
+		awaited, err = s.acknowledge(ctx, semi, answers)
+		if err != nil {
 			s.Log.Debug("the commits that a replica has received could not be released", "why", err)
 		}
 	}

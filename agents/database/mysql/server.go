@@ -51,7 +51,8 @@ const watched = `'read_only', 'super_read_only', 'event_scheduler', 'port', 'ser
 	'rpl_semi_sync_master_enabled', 'rpl_semi_sync_slave_enabled'`
 
 func (c *session) status(ctx context.Context) (st status, err error) {
-	if st.vars, err = c.pairs(ctx, "show global variables where variable_name in ("+watched+")"); err == nil {
+	st.vars, err = c.pairs(ctx, "show global variables where variable_name in ("+watched+")")
+	if err == nil {
 		st.link, err = c.row(ctx, "show slave status")
 	}
 	return st, err

@@ -54,11 +54,15 @@ var (
 
 func open(ctx context.Context, network, address, user, password string) (*session, error) {
 	conf := driver.NewConfig()
-	conf.Net, conf.Addr, conf.User, conf.Passwd = network, address, user, password
+	conf.Net = network
+	conf.Addr = address
+	conf.User = user
+	conf.Passwd = password
 	conf.InterpolateParams = true // CHANGE MASTER and CREATE USER take no placeholders
 	conf.Logger = &driver.NopLogger{}
 	if network == "tcp" {
-		conf.TLSConfig, conf.Timeout = "preferred", 2*time.Second
+		conf.TLSConfig = "preferred"
+		conf.Timeout = 2 * time.Second
 	}
 	c := new(session)
 	conf.DialFunc = func(ctx context.Context, network, address string) (_ net.Conn, err error) {
@@ -70,7 +74,8 @@ func open(ctx context.Context, network, address, user, password string) (*sessio
 		return nil, err
 	}
 	c.db = sql.OpenDB(connector)
-	if c.conn, err = c.db.Conn(ctx); err == nil {
+	c.conn, err = c.db.Conn(ctx)
+	if err == nil {
 		err = c.conn.QueryRowContext(ctx, "select @@version").Scan(&c.version)
 	}
 	if err != nil {
@@ -195,7 +200,8 @@ func (c *session) rows(ctx context.Context, query string, args ...any) (all []ma
 	}
 	fields := make([]any, len(names))
 	for i := range fields {
-		names[i], fields[i] = fromMySQL.Replace(strings.ToLower(names[i])), new(sql.NullString)
+		names[i] = fromMySQL.Replace(strings.ToLower(names[i]))
+		fields[i] = new(sql.NullString)
 	}
 	for rows.Next() {
 		if err := rows.Scan(fields...); err != nil {

@@ -21,7 +21,8 @@ func (s *server) Directories(context.Context) ([]string, error) {
 	}
 	dirs := []string{o.dataDir()}
 	for _, dir := range []string{filepath.Dir(o.get("log_bin")), filepath.Dir(o.get("relay_log")), o.get("innodb_log_group_home_dir")} {
-		if dir = o.inDataDir(dir); !slices.Contains(dirs, dir) {
+		dir = o.inDataDir(dir)
+		if !slices.Contains(dirs, dir) {
 			dirs = append(dirs, dir)
 		}
 	}

@@ -28,7 +28,8 @@ var (
 
 // parseLine returns an empty name for a line that sets nothing.
 func parseLine(line string) (name, value string) {
-	if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+	line = strings.TrimSpace(line)
+	if line == "" || line[0] == '#' {
 		return "", ""
 	}
 	m := assignment().FindStringSubmatch(line)

@@ -41,7 +41,8 @@ func (s *server) Copy(ctx context.Context, primary database.Peer, progress datab
 	if err != nil {
 		return err
 	}
-	if l, err = s.locate(); err != nil { // the copy may have brought the settings
+	l, err = s.locate()
+	if err != nil { // the copy may have brought the settings
 		return err
 	}
 	return s.assign(l, detached)

@@ -29,7 +29,8 @@ func parseHBA(text string) (rules []hbaRule) {
 		r := hbaRule{line: i + 1, local: f[0] == "local", databases: strings.Split(f[1], ","), users: strings.Split(f[2], ","), method: f[3]}
 		if !r.local {
 			// Replicas use TLS if the server has it, and try the other way if they are refused. So one such line decides nothing against them.
-			if r.from, r.method = parseSource(f[3:]); f[0] != "host" && (f[0] == "hostgssenc" || !r.takesPassword()) {
+			r.from, r.method = parseSource(f[3:])
+			if f[0] != "host" && (f[0] == "hostgssenc" || !r.takesPassword()) {
 				continue
 			}
 		}

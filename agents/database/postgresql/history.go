@@ -50,7 +50,8 @@ func parseHistory(id uint32, text string) (history, error) {
 	var h history
 	var begin uint64
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		t, end := timeline{begin: begin}, ""

@@ -74,7 +74,8 @@ func (o owner) do(f func() error) error {
 // setThreadUser sets the effective user, and keeps CAP_IPC_LOCK of all capabilities. The daemon locks its future memory: without
 // that one, the runtime ends the process if it maps memory on this thread beyond RLIMIT_MEMLOCK (mlock(2)). So nothing is allocated in between.
 func setThreadUser(uid int) error {
-	header, sets := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, [2]unix.CapUserData{}
+	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
+	sets := [2]unix.CapUserData{}
 	if err := unix.Capget(&header, &sets[0]); err != nil {
 		return err
 	}
@@ -125,7 +126,8 @@ func (o owner) write(file, text string) error {
 		if err := os.Rename(f.Name(), file); err != nil {
 			return err
 		}
-		if f, err = os.Open(dir); err != nil {
+		f, err = os.Open(dir)
+		if err != nil {
 			return err
 		}
 		return errors.Join(f.Sync(), f.Close())

@@ -73,7 +73,8 @@ func (s *server) detach(ctx context.Context, c *session, enough func(standby) bo
 		return st, err
 	}
 	ok, err := awaitFor(ctx, stepLimit, "the replication to end", func() (_ bool, err error) {
-		if st, err = c.standby(ctx); err != nil || st.receiver == 0 && enough(st) && !st.paused {
+		st, err = c.standby(ctx)
+		if err != nil || st.receiver == 0 && enough(st) && !st.paused {
 			return true, err
 		}
 		// The server would end the receiver only after the replay.
@@ -121,7 +122,8 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 		return s.assign(c.layout, want) // the password may have changed
 	}
 	if has != want {
-		if st, err = s.detach(ctx, c, func(st standby) bool { return st.idle }); err != nil {
+		st, err = s.detach(ctx, c, func(st standby) bool { return st.idle })
+		if err != nil {
 			return err
 		}
 	}

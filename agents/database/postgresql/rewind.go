@@ -116,7 +116,8 @@ func (s *server) branchOff(ctx context.Context, l *layout, avoid uint32) (h hist
 		if len(h) > 0 && c.Timeline == h.newest() {
 			return nil, errors.New("PostgreSQL has made no new timeline")
 		}
-		if h, err = l.history(c.Timeline); err != nil {
+		h, err = l.history(c.Timeline)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -140,7 +141,8 @@ func (s *server) saveWAL(l *layout, h history, fork, segmentSize uint64, aside s
 	}
 	var commands string
 	for i, t := range h[:len(h)-1] { // the last one is that of branchOff
-		from, end := max(fork, t.begin), h[i+1].begin
+		from := max(fork, t.begin)
+		end := h[i+1].begin
 		if from >= end {
 			continue
 		}

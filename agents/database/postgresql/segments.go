@@ -26,7 +26,8 @@ func (l *layout) removeUnfinishedSegments() error {
 			continue
 		}
 		size := uint64(info.Size())
-		own, parent := l.in("pg_wal", segmentName(t.id, t.begin, size)), l.in("pg_wal", segmentName(h[i].id, t.begin, size))
+		own := l.in("pg_wal", segmentName(t.id, t.begin, size))
+		parent := l.in("pg_wal", segmentName(h[i].id, t.begin, size))
 		if a, b := blankBefore(own, t.begin, size), blankBefore(parent, t.begin, size); errors.Is(a, errBlank) && b == nil {
 			return l.owner.remove(own)
 		}
@@ -48,7 +49,8 @@ func blankBefore(file string, position, size uint64) error {
 		return err
 	}
 	defer f.Close()
-	want, address := (position-1)/page*page, make([]byte, 8)
+	want := (position - 1) / page * page
+	address := make([]byte, 8)
 	if _, err := f.ReadAt(address, int64(want%size+addressAt)); err != nil {
 		return err
 	}

@@ -81,7 +81,8 @@ func (l *layout) connect(ctx context.Context) (*session, error) {
 	if hasCode(err, tooManyConnections) {
 		// Commits that wait can use up all connections, and Haven must get in to release them. This kind counts against max_wal_senders instead.
 		c.RuntimeParams["replication"] = "database"
-		if conn, err = pgconn.ConnectConfig(ctx, c); err != nil {
+		conn, err = pgconn.ConnectConfig(ctx, c)
+		if err != nil {
 			return nil, database.ErrBusy
 		}
 	}

@@ -78,7 +78,8 @@ func (l *layout) unfitStart() []database.Setting {
 	}
 	text, _ := database.ReadFile(l.beside("start.conf"))
 	for line := range strings.Lines(string(text)) {
-		if line, _, _ = strings.Cut(line, "#"); strings.TrimSpace(line) == "manual" {
+		line, _, _ = strings.Cut(line, "#")
+		if strings.TrimSpace(line) == "manual" {
 			return nil
 		} else if strings.TrimSpace(line) != "" {
 			break

@@ -57,20 +57,25 @@ func (up *upstream) identify(ctx context.Context, l *layout) error {
 	if r.number(0) != own.Identity {
 		return fmt.Errorf("%w: its system identifier is %d, and that on %s %s", database.ErrForeign, own.Identity, up.node, r[0])
 	}
-	id, file := uint32(r.number(1)), row{"", ""}
-	if up.end, err = parseLSN(r[2]); err == nil && id > 1 {
+	id := uint32(r.number(1))
+	file := row{"", ""}
+	up.end, err = parseLSN(r[2])
+	if err == nil && id > 1 {
 		file, err = up.row(ctx, fmt.Sprint("TIMELINE_HISTORY ", id))
 	}
 	if err != nil {
 		return err
 	}
-	if up.history, err = parseHistory(id, file[1]); err != nil {
+	up.history, err = parseHistory(id, file[1])
+	if err != nil {
 		return err
 	}
-	if r, err = up.row(ctx, "SHOW wal_segment_size"); err != nil {
+	r, err = up.row(ctx, "SHOW wal_segment_size")
+	if err != nil {
 		return err
 	}
-	if up.segmentSize = megabytes(r[0]) << 20; up.segmentSize == 0 {
+	up.segmentSize = megabytes(r[0]) << 20
+	if up.segmentSize == 0 {
 		return fmt.Errorf("the server on %s has the wal_segment_size %q", up.node, r[0])
 	}
 	return nil
@@ -91,7 +96,8 @@ func (up *upstream) fork(ctx context.Context, l *layout, own history, end uint64
 	}
 	same := fork <= up.end
 	if same {
-		if same, err = up.sameBefore(ctx, l, own[last:], fork); err != nil {
+		same, err = up.sameBefore(ctx, l, own[last:], fork)
+		if err != nil {
 			return 0, 0, err
 		}
 	}

@@ -62,7 +62,8 @@ func (c *conf) read(path string, depth int) error {
 			continue
 		}
 		d := directive{strings.Replace(strings.ToLower(words[0]), "slave", "replica", 1), words[1:], depth > 0}
-		if c.lines = append(c.lines, d); d.name != "include" {
+		c.lines = append(c.lines, d)
+		if d.name != "include" {
 			continue
 		}
 		files, _ := filepath.Glob(d.args[0]) // the server itself complains of a bad name
@@ -77,7 +78,8 @@ func (c *conf) read(path string, depth int) error {
 
 // splitLine returns the words of a line. They may be in quotes, and have escapes in double quotes.
 func splitLine(line string) (words []string) {
-	if line = strings.TrimSpace(line); strings.HasPrefix(line, "#") {
+	line = strings.TrimSpace(line)
+	if strings.HasPrefix(line, "#") {
 		return nil
 	}
 	for line != "" {
@@ -88,7 +90,8 @@ func splitLine(line string) (words []string) {
 			word = strings.Fields(line)[0]
 			line = line[len(word):]
 		}
-		words, line = append(words, word), strings.TrimSpace(line)
+		words = append(words, word)
+		line = strings.TrimSpace(line)
 	}
 	return words
 }
@@ -139,7 +142,8 @@ func (c *conf) local() (network, address string) {
 	if socket := c.get("unixsocket"); socket != "" {
 		return "unix", socket
 	}
-	host, bound := netip.AddrFrom4([4]byte{127, 0, 0, 1}), c.bound()
+	host := netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	bound := c.bound()
 	// Another address may be the group's, which can be on the other node.
 	if len(bound) > 0 && !slices.Contains(bound, host) && !slices.Contains(bound, netip.IPv4Unspecified()) {
 		host = bound[0]

@@ -76,7 +76,8 @@ func (s *server) lead(c *client, i info, waitFor []string) error {
 // that the log can let the primary go on alone before a write is refused.
 func (s *server) Replicas(ctx context.Context) (position uint64, replicas []database.Replica, err error) {
 	err = s.with(ctx, func(_ *client, i info) error {
-		position, replicas = i.offset(), s.connected(i, maxSilence-1)
+		position = i.offset()
+		replicas = s.connected(i, maxSilence-1)
 		return nil
 	})
 	return position, replicas, err

@@ -106,7 +106,8 @@ func (s *server) Rewind(ctx context.Context, _ database.Peer, aside string, _ da
 	for _, name := range c.dataFiles() {
 		files = append(files, filepath.Join(dir, name))
 	}
-	if files = slices.DeleteFunc(files, func(file string) bool { return owner(file) < 0 }); len(files) == 0 {
+	files = slices.DeleteFunc(files, func(file string) bool { return owner(file) < 0 })
+	if len(files) == 0 {
 		return nil
 	}
 	// Unlike a rename, mv also works if the data directory is a file system of its own.

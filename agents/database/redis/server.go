@@ -44,7 +44,8 @@ func (s *server) with(ctx context.Context, do func(*client, info) error) error {
 	}
 	password := conf.get("requirepass")
 	if file := s.Params["password_file"]; file != "" {
-		if password, err = config.ReadSecret(file); err != nil {
+		password, err = config.ReadSecret(file)
+		if err != nil {
 			return fmt.Errorf("the server's password cannot be read: %w", err)
 		}
 	}
@@ -73,7 +74,8 @@ func (s *server) self() database.Peer { return s.peer(s.Node) }
 // Observe implements database.Server.
 func (s *server) Observe(ctx context.Context) (state database.State, err error) {
 	err = s.with(ctx, func(_ *client, i info) error {
-		engine, version := "Redis", i["redis_version"]
+		engine := "Redis"
+		version := i["redis_version"]
 		if v := i["valkey_version"]; v != "" {
 			engine, version = "Valkey", v
 		}
@@ -105,7 +107,8 @@ func (s *server) Detach(ctx context.Context, wasPrimary bool) (p replication.Pos
 			if err := c.do(replicaOf(nobody)); err != nil {
 				return err
 			}
-			if i, err = c.info(); err != nil {
+			i, err = c.info()
+			if err != nil {
 				return err
 			}
 		}

@@ -56,7 +56,8 @@ func (f *fencePeer) run(ctx context.Context, limit time.Duration) drbd.Answer {
 			f.Log(fmt.Sprintf("%s: writes stay frozen until the state of %s is known: %s", f.Resource, f.Peer, a.Text))
 		}
 		// A peer that is silent long after it was lost is booting: do not fence it now.
-		frozen, f.stonith = true, false
+		frozen = true
+		f.stonith = false
 		if process.Pause(ctx, frozenPollInterval) != nil {
 			break
 		}

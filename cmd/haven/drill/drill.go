@@ -225,7 +225,8 @@ func (d *Drill) orders() []health.ActiveOrder {
 	if g.Home != "" { // a temporary move is reported separately
 		g.Moved = ""
 	}
-	s.Groups, s.ServerOrders = []cluster.GroupStatus{g}, nil
+	s.Groups = []cluster.GroupStatus{g}
+	s.ServerOrders = nil
 	s.Nodes = slices.DeleteFunc(slices.Clone(s.Nodes), func(n cluster.NodeStatus) bool { return !slices.Contains(d.def.Nodes, n.Name) })
 	return health.ActiveOrders(s)
 }
@@ -269,7 +270,8 @@ func (d *Drill) powerRefusals(add func(string, ...any)) {
 
 // Limit returns the longest outage that the configuration allows, and an explanation.
 func (d *Drill) Limit() (time.Duration, string) {
-	stop, start := d.def.StopBudget(), d.def.StartBudget()
+	stop := d.def.StopBudget()
+	start := d.def.StartBudget()
 	switch d.opts.How {
 	case ByService:
 		limit := d.noticedWithin() + stop + start
@@ -322,7 +324,8 @@ func (d *Drill) Plan() string {
 }
 
 func (d *Drill) fault() string {
-	name, owner := d.group.Name, d.group.Owner
+	name := d.group.Name
+	owner := d.group.Owner
 	switch d.opts.How {
 	case ByService:
 		return fmt.Sprintf("%s of %s is stopped on %s, and the cluster has to notice; if the group moves, the cluster takes it back after %s",

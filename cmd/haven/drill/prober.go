@@ -40,7 +40,8 @@ const probeTimeout = time.Second
 func tcpProber(address string) *prober {
 	target, anyPort := address, false
 	if !hasPort(address) {
-		target, anyPort = net.JoinHostPort(strings.Trim(address, "[]"), "9"), true
+		target = net.JoinHostPort(strings.Trim(address, "[]"), "9")
+		anyPort = true
 	}
 	return &prober{target: address, maxInFlight: 20, probe: func(ctx context.Context) error {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", target)
@@ -99,7 +100,8 @@ func (p *prober) run(ctx context.Context) {
 		inFlight.Go(func() {
 			defer func() { <-slots }()
 			t := sample{at: time.Now()}
-			if t.err = p.once(ctx); ctx.Err() != nil {
+			t.err = p.once(ctx)
+			if ctx.Err() != nil {
 				return // cancelled
 			}
 			p.mu.Lock()
@@ -124,16 +126,21 @@ func (p *prober) since(begin time.Time) (o Outage) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	slices.SortFunc(p.samples, func(a, b sample) int { return a.at.Compare(b.at) })
-	first, last, back := time.Time{}, begin, time.Time{}
+	first := time.Time{}
+	last := begin
+	back := time.Time{}
 	for _, t := range p.samples {
 		switch {
 		case t.at.Before(begin):
 			continue
 		case t.err != nil:
-			if o.Failed++; first.IsZero() {
+			o.Failed++
+			if first.IsZero() {
 				first = t.at
 			}
-			last, back, o.Reason = t.at, time.Time{}, t.err.Error()
+			last = t.at
+			back = time.Time{}
+			o.Reason = t.err.Error()
 		case back.IsZero():
 			back = t.at
 		}

@@ -86,7 +86,8 @@ func (r *run) order(ctx context.Context, o cluster.Order) error {
 
 // injectFault first stores the failback in the cluster's log, then causes the failure.
 func (r *run) injectFault(ctx context.Context) error {
-	name, home := r.group.Name, r.group.Owner
+	name := r.group.Name
+	home := r.group.Owner
 	move := cluster.Order{Verb: cluster.OrderMove, Group: name, For: r.stay()}
 	if r.opts.How != ByMove {
 		move.Node = home // moves nothing now, but brings the group back later
@@ -100,7 +101,8 @@ func (r *run) injectFault(ctx context.Context) error {
 	switch r.opts.How {
 	case ByService:
 		run, err := r.client.TestAgent(ctx, name+"/"+r.resource.Name, control.AgentCall{Action: cluster.Stop})
-		if r.stopped = time.Now(); err != nil { // even a stop that has failed may have done harm
+		r.stopped = time.Now()
+		if err != nil { // even a stop that has failed may have done harm
 			return err
 		} else if run.Outcome != cluster.Stopped {
 			return control.Errorf(cluster.CodeError, "%s could not be stopped: %s %s", r.resource.Name, run.Outcome, run.Reason)
@@ -114,7 +116,8 @@ func (r *run) injectFault(ctx context.Context) error {
 
 // awaitRecovery waits until the group runs again after the fault.
 func (r *run) awaitRecovery(ctx context.Context) error {
-	name, home := r.group.Name, r.group.Owner
+	name := r.group.Name
+	home := r.group.Owner
 	var last cluster.GroupStatus
 	again := func(g cluster.GroupStatus) bool {
 		last = g
@@ -162,7 +165,8 @@ func (r *run) awaitFailback(ctx context.Context) error {
 
 // until records the stages until done is true and the service answers again.
 func (r *run) until(ctx context.Context, what string, done func(cluster.GroupStatus) bool) error {
-	name, home := r.group.Name, r.group.Owner
+	name := r.group.Name
+	home := r.group.Owner
 	tick := time.NewTicker(Interval)
 	defer tick.Stop()
 	progress := time.NewTicker(progressEvery)
@@ -205,12 +209,15 @@ func (r *run) until(ctx context.Context, what string, done func(cluster.GroupSta
 
 // abortError returns the error for a drill that was interrupted, timed out or lost its daemon.
 func (r *run) abortError(ctx context.Context, what string) error {
-	code, why := cluster.CodeError, "interrupted"
+	code := cluster.CodeError
+	why := "interrupted"
 	switch {
 	case ctx.Err() == nil:
-		code, why = cluster.CodeDisconnected, "the daemon has ended"
+		code = cluster.CodeDisconnected
+		why = "the daemon has ended"
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		code, why = cluster.CodeTimeout, fmt.Sprintf("not done after %v", r.opts.Timeout)
+		code = cluster.CodeTimeout
+		why = fmt.Sprintf("not done after %v", r.opts.Timeout)
 	}
 	return control.Errorf(code, "%s, before %s; the cluster takes %s back to %s by itself: haven status", why, what, r.group.Name, r.group.Owner)
 }

@@ -51,7 +51,10 @@ func Start(ctx context.Context, i instance.Instance, socket string) (spawned boo
 	defer log.Close()
 	cmd := exec.Command(self, append(i.Flags(), "run")...)
 	cmd.Env = append(os.Environ(), "HAVEN_JOIN=", "HAVEN_TOKEN=")
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = "/", log, log, &syscall.SysProcAttr{Setsid: true}
+	cmd.Dir = "/"
+	cmd.Stdout = log
+	cmd.Stderr = log
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		return false, err
 	}

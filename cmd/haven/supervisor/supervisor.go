@@ -58,7 +58,8 @@ func Run(i instance.Instance, join []string, messages io.Writer) (code int, err 
 	if err := errors.Join(i.MakeDir(), os.MkdirAll(s.instance.Run(), 0o700)); err != nil {
 		return 0, err
 	}
-	if s.lock, err = os.OpenFile(lockFile(i), os.O_RDWR|os.O_CREATE, 0o600); err != nil {
+	s.lock, err = os.OpenFile(lockFile(i), os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
 		return 0, err
 	}
 	defer s.lock.Close()
@@ -86,7 +87,8 @@ func (s *supervisor) begin(join []string) error {
 	if _, err := os.Stat(s.instance.Unfinished()); len(join) > 0 && (!isNode || err == nil) {
 		return s.startJoin(join)
 	}
-	if s.wanted = isNode; !isNode {
+	s.wanted = isNode
+	if !isNode {
 		fmt.Fprintf(s.messages, "haven: %s has no node yet: waiting for haven init or haven join\n", s.instance.Dir)
 	}
 	return nil
@@ -96,7 +98,8 @@ func (s *supervisor) startJoin(args []string) error {
 	token := os.Getenv("HAVEN_TOKEN")
 	if file := os.Getenv("HAVEN_TOKEN_FILE"); file != "" {
 		text, err := os.ReadFile(file)
-		if token = string(text); err != nil {
+		token = string(text)
+		if err != nil {
 			fmt.Fprintf(s.messages, "haven: read the token: %v\n", err) // a join that was cut off may need none
 		}
 	}
@@ -115,7 +118,8 @@ func (s *supervisor) startDaemon() error {
 	if err != nil {
 		return err
 	}
-	if s.daemon, err = spawn(s.child(program, s.instance.Flags())); err != nil {
+	s.daemon, err = spawn(s.child(program, s.instance.Flags()))
+	if err != nil {
 		return err
 	}
 	return s.setLock(daemonLock, unix.F_WRLCK)
@@ -125,7 +129,8 @@ func (s *supervisor) startDaemon() error {
 func (s *supervisor) child(program string, args []string) *exec.Cmd {
 	cmd := exec.Command(program, args...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "HAVEN_TOKEN=") })
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: unix.SIGTERM, Setpgid: true} // a terminal's signals come through this process
 	return cmd
 }
@@ -146,12 +151,14 @@ func (s *supervisor) handle(sig os.Signal) {
 	case unix.SIGHUP:
 		send(s.daemon, unix.SIGHUP)
 	case signalStart:
-		s.wanted, s.ending = true, false
+		s.wanted = true
+		s.ending = false
 	case signalStop:
 		s.rest()
 		send(s.daemon, unix.SIGTERM)
 	default:
-		s.wanted, s.ending = false, true
+		s.wanted = false
+		s.ending = true
 		send(s.daemon, unix.SIGTERM)
 		send(s.join, unix.SIGTERM)
 	}
@@ -175,7 +182,9 @@ func (s *supervisor) reap() {
 		case pid == s.join && code == 0:
 			s.join = 0
 		case pid == s.join:
-			s.join, s.code, s.ending = 0, code, !s.wanted // a daemon that runs may have a vote
+			s.join = 0
+			s.code = code
+			s.ending = !s.wanted // a daemon that runs may have a vote
 		case pid == s.daemon:
 			s.daemonEnded(code)
 		}

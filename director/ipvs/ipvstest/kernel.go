@@ -44,7 +44,8 @@ var schedulers = []string{"rr", "wrr", "lc", "wlc", "lblc", "lblcr", "dh", "sh",
 func (k *Kernel) Unload(answer error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.unloaded, k.services = answer, nil
+	k.unloaded = answer
+	k.services = nil
 }
 
 // Load undoes Unload.
@@ -207,7 +208,8 @@ func (k *Kernel) UpdateService(ctx context.Context, s ipvs.Service) error {
 		if err := k.checkService(s); err != nil {
 			return err
 		}
-		s.Servers, s.Stats = old.Servers, old.Stats
+		s.Servers = old.Servers
+		s.Stats = old.Stats
 		*old = s
 		return nil
 	})
@@ -257,7 +259,9 @@ func (k *Kernel) AddServer(ctx context.Context, v config.Virtual, r ipvs.Server)
 			return errExists
 		}
 		r.Weight = int(uint16(r.Weight)) // read back as 16 bits
-		r.Active, r.Inactive, r.Stats = 0, 0, ipvs.Stats{}
+		r.Active = 0
+		r.Inactive = 0
+		r.Stats = ipvs.Stats{}
 		s.Servers = append(s.Servers, r)
 		return nil
 	})
@@ -277,7 +281,10 @@ func (k *Kernel) UpdateServer(ctx context.Context, v config.Virtual, r ipvs.Serv
 			return err
 		}
 		old := &s.Servers[i] // its connections stay
-		old.Weight, old.Forward, old.Upper, old.Lower = int(uint16(r.Weight)), r.Forward, r.Upper, r.Lower
+		old.Weight = int(uint16(r.Weight))
+		old.Forward = r.Forward
+		old.Upper = r.Upper
+		old.Lower = r.Lower
 		return nil
 	})
 }

@@ -49,7 +49,8 @@ func check(words string) error {
 		targets[i] = checks.Target{Server: netip.AddrPortFrom(server(i), p.Port), Check: config.HealthCheck{
 			Type: config.CheckType(p.Type), Interval: p.Interval, Timeout: 3 * time.Second, Fall: 1, Rise: 1}}
 		if p.Type != "tcp" {
-			targets[i].Check.Path, targets[i].Check.Expect = "/test.html", "Test Page"
+			targets[i].Check.Path = "/test.html"
+			targets[i].Check.Expect = "Test Page"
 		}
 	}
 	var proved atomic.Int64
@@ -70,9 +71,12 @@ func check(words string) error {
 		return fmt.Errorf("only %d of %d servers are up after %s", proved.Load(), p.Targets, time.Since(began).Round(time.Second))
 	}
 	time.Sleep(p.Warm)
-	before, spent, from := e.Stats(), cpu(), time.Now()
+	before := e.Stats()
+	spent := cpu()
+	from := time.Now()
 	time.Sleep(p.Window)
-	after, took := e.Stats().Since(before), time.Since(from)
+	after := e.Stats().Since(before)
+	took := time.Since(from)
 	f.CPU = 100 * float64(cpu()-spent) / float64(took)
 	f.Rate = float64(after.Probes) / took.Seconds()
 	f.P50, f.P99, f.Last = after.Lateness.Quantile(0.5), after.Lateness.Quantile(0.99), after.Lateness.Quantile(1)

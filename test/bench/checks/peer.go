@@ -153,7 +153,8 @@ func inside(words string) error {
 	}
 	defer log.Close()
 	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {
 		return err
 	}
@@ -172,7 +173,8 @@ func observe(p plan, server *servers) (f figures, err error) {
 	// table.
 	var count int64
 	for began := time.Now(); count < int64(p.Targets); time.Sleep(100 * time.Millisecond) {
-		if count, err = server.count(); err != nil {
+		count, err = server.count()
+		if err != nil {
 			return f, err
 		}
 		if time.Since(began) > startTimeout {
@@ -180,7 +182,8 @@ func observe(p plan, server *servers) (f figures, err error) {
 		}
 	}
 	time.Sleep(p.Warm)
-	if count, err = server.count(); err != nil {
+	count, err = server.count()
+	if err != nil {
 		return f, err
 	}
 	spent, _ := others(server.cmd.Process.Pid)

@@ -37,7 +37,8 @@ func (t *table) show(name string, runs []figures, most limits) {
 		if limit > 0 {
 			verdict = fmt.Sprintf("≤ %.0f%s ok", limit, unit)
 			if median > limit {
-				verdict, t.missed = fmt.Sprintf("≤ %.0f%s MISSED", limit, unit), true
+				verdict = fmt.Sprintf("≤ %.0f%s MISSED", limit, unit)
+				t.missed = true
 			}
 		}
 		number := func(v float64) string { return fmt.Sprintf("%.1f%s", v, unit) }

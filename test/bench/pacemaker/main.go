@@ -92,7 +92,8 @@ func measure(ctx context.Context, m manager, runs int) (values map[string][]floa
 	if err := (&scenario.Player{Programs: programs, Out: &out}).Play(ctx, setUp, l); err != nil {
 		return nil, fmt.Errorf("%w\n%s", err, &out)
 	}
-	s, values := &site{Lab: l, manager: m}, map[string][]float64{}
+	s := &site{Lab: l, manager: m}
+	values = map[string][]float64{}
 	for _, what := range measurements {
 		for range runs {
 			if err := s.settle(ctx); err != nil {

@@ -41,7 +41,8 @@ func newGuard(dir, name string, trees []string) (*guard, error) {
 	g := &guard{shell: exec.Command("/bin/sh", append([]string{"-c", guardScript, "sh", dir, name}, trees...)...)}
 	g.shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // it outlives Ctrl-C
 	var err error
-	if g.alive, err = g.shell.StdinPipe(); err != nil {
+	g.alive, err = g.shell.StdinPipe()
+	if err != nil {
 		return nil, err
 	}
 	if err := g.shell.Start(); err != nil {

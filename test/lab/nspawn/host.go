@@ -192,7 +192,8 @@ func (h *Host) boot() (_ *power, err error) {
 			p.release(h)
 		}
 	}()
-	if p.cgroup, err = newCgroup(h.lab.hierarchies, filepath.Base(h.lab.dir)+"-"+h.name); err != nil {
+	p.cgroup, err = newCgroup(h.lab.hierarchies, filepath.Base(h.lab.dir)+"-"+h.name)
+	if err != nil {
 		return nil, err
 	}
 	if err := h.connect(p); err != nil {
@@ -200,7 +201,8 @@ func (h *Host) boot() (_ *power, err error) {
 	}
 	socket := filepath.Join(h.dir, "notify")
 	_ = os.Remove(socket)
-	if p.notify, err = net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"}); err != nil {
+	p.notify, err = net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
+	if err != nil {
 		return nil, fmt.Errorf("listen to systemd: %w", err)
 	}
 	console, err := os.OpenFile(h.consoleFile(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
@@ -224,7 +226,8 @@ func (h *Host) boot() (_ *power, err error) {
 		"NOTIFY_SOCKET=" + socket,
 		"SYSTEMD_NSPAWN_API_VFS_WRITABLE=network", // /proc/sys/net, as on a machine
 	}
-	p.nspawn.Stdout, p.nspawn.Stderr = console, console
+	p.nspawn.Stdout = console
+	p.nspawn.Stderr = console
 	p.nspawn.SysProcAttr = &syscall.SysProcAttr{
 		Unshareflags: unix.CLONE_NEWNS, // the overlay ends with the container
 		Setpgid:      true,             // Ctrl-C is for the program, which then cleans up
@@ -250,7 +253,8 @@ func (h *Host) boot() (_ *power, err error) {
 
 // connect gives the host its network.
 func (h *Host) connect(p *power) (err error) {
-	if p.network, err = lab.NewNetwork(); err != nil {
+	p.network, err = lab.NewNetwork()
+	if err != nil {
 		return err
 	}
 	for i, link := range h.lab.links {

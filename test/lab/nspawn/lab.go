@@ -55,16 +55,20 @@ func Open(ctx context.Context, t scenario.Topology, volumes ...string) (_ *Lab, 
 			l.Close()
 		}
 	}()
-	if l.root, err = image.Root(ctx, append(packages, t.Packages...)); err != nil {
+	l.root, err = image.Root(ctx, append(packages, t.Packages...))
+	if err != nil {
 		return nil, err
 	}
-	if l.hierarchies, err = hierarchies(); err != nil {
+	l.hierarchies, err = hierarchies()
+	if err != nil {
 		return nil, err
 	}
-	if l.dir, err = directory(); err != nil {
+	l.dir, err = directory()
+	if err != nil {
 		return nil, err
 	}
-	if l.guard, err = newGuard(l.dir, filepath.Base(l.dir), l.hierarchies); err != nil {
+	l.guard, err = newGuard(l.dir, filepath.Base(l.dir), l.hierarchies)
+	if err != nil {
 		return nil, errors.Join(err, os.Remove(l.dir))
 	}
 	for range t.Links {

@@ -39,10 +39,12 @@ func Find(havend, haven string) (p Programs, err error) {
 		path string
 		to   *string
 	}{{havend, &p.Havend}, {haven, &p.Haven}} {
-		if *f.to, err = exec.LookPath(f.path); err != nil {
+		*f.to, err = exec.LookPath(f.path)
+		if err != nil {
 			return p, fmt.Errorf("find the program %s (make build): %w", f.path, err)
 		}
-		if *f.to, err = filepath.Abs(*f.to); err != nil {
+		*f.to, err = filepath.Abs(*f.to)
+		if err != nil {
 			return p, err
 		}
 	}

@@ -176,8 +176,10 @@ func (s *server) run(call uint32, script string) (result, []byte) {
 	out := os.NewFile(uintptr(fd), "output")
 	defer out.Close()
 	cmd := exec.Command("/bin/sh", "-c", script)
-	cmd.Dir, cmd.Env = "/", environment
-	cmd.Stdout, cmd.Stderr = out, out
+	cmd.Dir = "/"
+	cmd.Env = environment
+	cmd.Stdout = out
+	cmd.Stderr = out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	s.mu.Lock()
 	err = cmd.Start()

@@ -37,7 +37,8 @@ func writeInitramfs(file, program string, k *kernel, spec bootSpec) error {
 	for _, a := range files {
 		content := a.content
 		if a.from != "" {
-			if content, err = os.ReadFile(a.from); err != nil {
+			content, err = os.ReadFile(a.from)
+			if err != nil {
 				return err
 			}
 		}

@@ -73,7 +73,8 @@ func Open(ctx context.Context, t scenario.Topology, o Options) (_ *Lab, err erro
 			l.Close()
 		}
 	}()
-	if l.program, err = os.Executable(); err != nil {
+	l.program, err = os.Executable()
+	if err != nil {
 		return nil, err
 	}
 	if err := image.Install(ctx, os.Stderr, image.Program{Name: "qemu-system-x86_64", Package: "qemu-system-x86"},
@@ -81,7 +82,8 @@ func Open(ctx context.Context, t scenario.Topology, o Options) (_ *Lab, err erro
 		image.Program{Name: "mmdebstrap", Package: "mmdebstrap"}); err != nil {
 		return nil, err
 	}
-	if l.kernel, err = findKernel(ctx); err != nil {
+	l.kernel, err = findKernel(ctx)
+	if err != nil {
 		return nil, err
 	}
 	root, err := rootImage(ctx, t.Packages)
@@ -94,7 +96,8 @@ func Open(ctx context.Context, t scenario.Topology, o Options) (_ *Lab, err erro
 	if err := l.makeDir(ctx); err != nil {
 		return nil, err
 	}
-	if l.network, err = newNetwork(t.Links); err != nil {
+	l.network, err = newNetwork(t.Links)
+	if err != nil {
 		return nil, err
 	}
 	for i, name := range t.Hosts() {
@@ -137,7 +140,8 @@ func (l *Lab) bootAll(ctx context.Context) error {
 	var all sync.WaitGroup
 	for i, m := range l.machines {
 		all.Go(func() {
-			if failures[i] = m.PowerOn(ctx); failures[i] == nil {
+			failures[i] = m.PowerOn(ctx)
+			if failures[i] == nil {
 				l.options.Log("%s has booted in %.1f s", m.name, time.Since(begin).Seconds())
 			}
 		})
@@ -208,7 +212,8 @@ func (l *Lab) makeDir(ctx context.Context) (err error) {
 		}
 		f.Close()
 	}
-	if l.dir, err = os.MkdirTemp(base, dirPrefix); err != nil {
+	l.dir, err = os.MkdirTemp(base, dirPrefix)
+	if err != nil {
 		return err
 	}
 	l.unlock, err = image.Lock(ctx, filepath.Join(l.dir, "lock"))

@@ -195,7 +195,8 @@ func (m *Machine) start() (_ *power, err error) {
 	var output strings.Builder
 	p := &power{cmd: exec.Command("qemu-system-x86_64", args...), off: make(chan struct{})}
 	p.cmd.ExtraFiles = files
-	p.cmd.Stdout, p.cmd.Stderr = &output, &output
+	p.cmd.Stdout = &output
+	p.cmd.Stderr = &output
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	started := make(chan error)
 	go func() {
@@ -348,7 +349,8 @@ func socketPair(name string) (net.Conn, *os.File, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("make the %s: %w", name, err)
 	}
-	ours, theirs := os.NewFile(uintptr(fds[0]), name), os.NewFile(uintptr(fds[1]), name)
+	ours := os.NewFile(uintptr(fds[0]), name)
+	theirs := os.NewFile(uintptr(fds[1]), name)
 	conn, err := net.FileConn(ours)
 	ours.Close()
 	if err != nil {

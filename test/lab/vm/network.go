@@ -34,7 +34,8 @@ func newNetwork(links int) (_ *network, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("create a network namespace: %w", err)
 	}
-	if n.handle, err = netlink.NewHandleAt(n.ns); err != nil {
+	n.handle, err = netlink.NewHandleAt(n.ns)
+	if err != nil {
 		return nil, fmt.Errorf("open netlink: %w", err)
 	}
 	for link := 1; link <= links; link++ {
@@ -92,7 +93,8 @@ func (n *network) plug(link int, name string, up bool) (*os.File, error) {
 	})
 	if err == nil {
 		var dev netlink.Link
-		if dev, err = n.handle.LinkByName(name); err == nil {
+		dev, err = n.handle.LinkByName(name)
+		if err == nil {
 			err = n.handle.LinkSetMasterByIndex(dev, n.bridges[link-1])
 		}
 	}

@@ -76,8 +76,11 @@ func consoleShell(device string) {
 			return
 		}
 		cmd := exec.Command("/bin/bash", "-l")
-		cmd.Dir, cmd.Env = "/root", environment
-		cmd.Stdin, cmd.Stdout, cmd.Stderr = tty, tty, tty
+		cmd.Dir = "/root"
+		cmd.Env = environment
+		cmd.Stdin = tty
+		cmd.Stdout = tty
+		cmd.Stderr = tty
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 		_ = cmd.Run()
 	}
