@@ -13,6 +13,26 @@ import (
 // notYet is the result of a verb's check that cannot decide yet. The sender repeats the order.
 var notYet = new(OrderResult)
 
+// orderChecks has the checks that the coordinator runs before it proposes an order. A check may fill in
+// the order. It returns nil to put the order into the log, or else the answer.
+var orderChecks = map[Verb]func(*coordinator, *Order) *OrderResult{
+	OrderStart:   (*coordinator).checkUnblocked,
+	OrderRestart: (*coordinator).checkRestart,
+	OrderMove:    (*coordinator).checkMove,
+	OrderBan:     (*coordinator).checkBan,
+	OrderCleanup: (*coordinator).checkCleanup,
+	OrderNewest:  (*coordinator).checkNewest,
+	OrderFence:   (*coordinator).checkFence,
+	OrderConfirm: (*coordinator).checkConfirm,
+	OrderForget:  (*coordinator).checkConfirm,
+	OrderReplace: (*coordinator).checkReplace,
+	OrderWhatIf:  (*coordinator).whatIf,
+	OrderConfig:  (*coordinator).checkConfig,
+	OrderDrain:   (*coordinator).checkServer,
+	OrderDisable: (*coordinator).checkServer,
+	OrderEnable:  (*coordinator).checkServer,
+}
+
 // accept checks an order and proposes it. It returns nil if the answer comes later.
 func (c *coordinator) accept(o Order) *OrderResult {
 	if c.saidBye {
@@ -23,18 +43,17 @@ func (c *coordinator) accept(o Order) *OrderResult {
 		res.Index = 0 // the index of a repeated order is not kept
 		return res
 	}
-	v, known := verbs[o.Verb]
-	if !known {
+	if !o.Verb.Known() {
 		return refuse(CodeUsage, "unknown order %q", o.Verb)
 	}
-	if res := c.checkNames(v, &o); res != nil {
+	if res := c.checkNames(o.Verb.Rules(), &o); res != nil {
 		return res
 	}
 	if why := c.mustStay(&o); why != "" && !o.Force {
 		return refuse(CodeUnsatisfied, "%s (use --force to do it anyway)", why)
 	}
-	if v.check != nil {
-		if res := v.check(c, &o); res == notYet {
+	if check := orderChecks[o.Verb]; check != nil {
+		if res := check(c, &o); res == notYet {
 			return nil
 		} else if res != nil {
 			return res
@@ -134,7 +153,7 @@ func StrandedText(groups []string) string {
 
 func (c *coordinator) checkUnblocked(o *Order) *OrderResult {
 	if g := c.log.state.Groups[o.Group]; len(g.Blocks) > 0 {
-		return refuse(CodeUnsatisfied, "%s is blocked: %s; check that node, then `haven resource cleanup %s`", o.Group, g.Blocks[0].describe(g), o.Group)
+		return refuse(CodeUnsatisfied, "%s is blocked: %s; check that node, then `haven resource cleanup %s`", o.Group, g.describeBlock(g.Blocks[0]), o.Group)
 	}
 	return nil
 }
@@ -161,11 +180,23 @@ func (c *coordinator) checkCleanup(o *Order) *OrderResult {
 	return nil
 }
 
+// evicts reports whether the order takes the group from its owner.
+func evicts(o *Order, g *groupState) bool {
+	switch o.Verb {
+	case OrderMove:
+		return o.Group == g.Group.Name && o.Node != g.Owner
+	case OrderBan:
+		return o.Group == g.Group.Name && (o.Node == "" || o.Node == g.Owner)
+	case OrderStandby:
+		return o.Node == g.Owner
+	}
+	return false
+}
+
 // mustStay returns a refusal if the order would take a group from the only node with a
 // complete copy of its data, or "".
 func (c *coordinator) mustStay(o *Order) string {
-	evicts := verbs[o.Verb].evicts
-	if evicts == nil {
+	if !o.Verb.Forceable() {
 		return ""
 	}
 	for _, g := range c.log.state.groups() {

@@ -52,10 +52,10 @@ func (c *coordinator) explainPendingStop(l pendingStop) Reason {
 	case l.frozen:
 		r.Code, r.Text = placement.ReasonHeldUp, r.Text+", but "+c.log.state.frozenBy(l.group)
 	case len(blocks) > 0 && !blocks[0].Fence:
-		r.Code, r.Text = placement.ReasonHeldUp, r.Text+", but "+blocks[0].describe(l.group)
+		r.Code, r.Text = placement.ReasonHeldUp, r.Text+", but "+l.group.describeBlock(blocks[0])
 		return r.Until("haven resource cleanup %s", name)
 	case len(blocks) > 0:
-		r.Text += ", but " + blocks[0].describe(l.group)
+		r.Text += ", but " + l.group.describeBlock(blocks[0])
 	case l.silent:
 		r.Text += ", but that node is silent"
 	}

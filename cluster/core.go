@@ -214,8 +214,8 @@ func (c *Core) dispatch(ev Event) {
 		c.local.watchdog.armed(ev)
 	case DiskState:
 		c.replica.diskChanged(ev)
-	case Shortage:
-		c.local.shortage = ev
+	case ShortageChanged:
+		c.local.shortage = Shortage(ev)
 		c.touch()
 	case Identified:
 		c.local.hardware = &ev.Hardware

@@ -194,7 +194,7 @@ func (g *groupState) meetDatabase(index uint64, node string, former *databaseSta
 
 // mayKeepDatabase reports whether a joining node may go on with the group: it has had the primary in its own
 // lineage, and that still runs, or this lineage has no newer one.
-func (g *groupState) mayKeepDatabase(node string, r *GroupReport) bool {
+func mayKeepDatabase(g *groupState, node string, r *GroupReport) bool {
 	if !g.hasDatabase() {
 		return true
 	}

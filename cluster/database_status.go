@@ -51,7 +51,7 @@ type DatabaseServer struct {
 }
 
 // databaseStatus returns GroupStatus.Database. reports has those of the nodes that answer.
-func (g *groupState) databaseStatus(reports map[string]GroupReport) *DatabaseStatus {
+func databaseStatus(g *groupState, reports map[string]GroupReport) *DatabaseStatus {
 	res, ok := g.Group.Database()
 	if !ok {
 		return nil

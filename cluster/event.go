@@ -40,12 +40,8 @@ type (
 		Low   string `json:"l,omitempty"` // a warning about low disk space, or empty
 	}
 
-	// Shortage says that this node may be unable to run its agents: it is out of descriptors, processes,
-	// memory or room in /run. The zero value ends it. It is also part of a node's Condition.
-	Shortage struct {
-		Text string `json:"text"` // follows the node's name: "has no free memory"
-		Fix  string `json:"fix"`  // what to do on that node
-	}
+	// ShortageChanged reports this node's shortage. The zero value ends it.
+	ShortageChanged Shortage
 
 	// Result is the end of an operation. A Cancelled operation gives one too.
 	Result struct {
@@ -152,23 +148,23 @@ type (
 	Leave struct{}
 )
 
-func (Tick) event()         {}
-func (Received) event()     {}
-func (FileRead) event()     {}
-func (Stranger) event()     {}
-func (Saved) event()        {}
-func (DiskState) event()    {}
-func (Shortage) event()     {}
-func (Result) event()       {}
-func (Suspect) event()      {}
-func (Checked) event()      {}
-func (Inspected) event()    {}
-func (Ordered) event()      {}
-func (Reload) event()       {}
-func (FileChecked) event()  {}
-func (KeyChecked) event()   {}
-func (AddressState) event() {}
-func (CopyReported) event() {}
+func (Tick) event()            {}
+func (Received) event()        {}
+func (FileRead) event()        {}
+func (Stranger) event()        {}
+func (Saved) event()           {}
+func (DiskState) event()       {}
+func (ShortageChanged) event() {}
+func (Result) event()          {}
+func (Suspect) event()         {}
+func (Checked) event()         {}
+func (Inspected) event()       {}
+func (Ordered) event()         {}
+func (Reload) event()          {}
+func (FileChecked) event()     {}
+func (KeyChecked) event()      {}
+func (AddressState) event()    {}
+func (CopyReported) event()    {}
 
 // DatabaseReported is the state of this node's server of a group's database. It is sent when that has changed,
 // and after each Replicate.

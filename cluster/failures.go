@@ -24,13 +24,13 @@ type BlockingFailure struct {
 	Replaced bool `json:"replaced,omitempty"`
 }
 
-// describe returns what failed, where and how.
-func (b BlockingFailure) describe(g *groupState) string {
-	return b.reason(g, placement.ReasonBlocked, "").Text
+// describeBlock returns what failed, where and how.
+func (g *groupState) describeBlock(b BlockingFailure) string {
+	return g.blockReason(b, placement.ReasonBlocked, "").Text
 }
 
-// reason is describe as a Reason, with more text at its end.
-func (b BlockingFailure) reason(g *groupState, code placement.ReasonCode, more string) Reason {
+// blockReason is describe as a Reason, with more text at its end.
+func (g *groupState) blockReason(b BlockingFailure, code placement.ReasonCode, more string) Reason {
 	if b.Replaced {
 		return Reason{Node: b.Node, Code: code, Text: b.Node + " is another machine now, and the previous one may still run the group" + more}
 	}

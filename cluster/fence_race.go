@@ -88,11 +88,11 @@ func (fr *fenceRace) peerIsSilent(peer string, since Instant) {
 	if (r.log.state.Maintenance || ns.Maintenance || r.log.state.onlyFinds(peer)) && ns.mayBeRunning(ns.Boot) || len(r.quorumConfig().Devices(peer)) == 0 {
 		return
 	}
-	if call := r.observer.fenceCallFor(peer); call != nil && (call.op != 0 || call.done && call.result.Off && !fr.bootedSince(peer)) {
+	if call := r.observer.fenceCallFor(peer); call != nil && (call.running || call.succeeded && !fr.bootedSince(peer)) {
 		// This node has begun to fence the peer for a coordinator, which may have been the
 		// peer itself.
-		if call.op == 0 {
-			r.fork(peer, since, fmt.Sprintf("%s has been fenced (%s): this node goes on alone", peer, call.result.Reason), true)
+		if !call.running {
+			r.fork(peer, since, fmt.Sprintf("%s has been fenced (%s): this node goes on alone", peer, call.reason), true)
 		}
 		return
 	}

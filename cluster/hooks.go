@@ -199,7 +199,7 @@ func (ln *localNode) reportHooks(lg *localGroup, rep *GroupReport) {
 }
 
 // hookFailures returns those of a node's report that still count: the hook exists, and no cleanup has come since.
-func (g *groupState) hookFailures(node string, rep GroupReport) (failures []HookFailure) {
+func hookFailures(g *groupState, node string, rep GroupReport) (failures []HookFailure) {
 	for _, f := range rep.HookFailures {
 		if f.Node = node; f.Cleaned >= g.Cleaned && g.Group.Hooks.Command(f.Hook) != nil {
 			failures = append(failures, f)

@@ -167,7 +167,7 @@ func (l *loss) orphaned(g *groupState) Transition {
 	case l.noQuorum != "":
 		return would(TransitionStop, "", "would run nowhere until %s is back: without it %s", l.lost, l.noQuorum)
 	case slices.ContainsFunc(g.Blocks, func(b BlockingFailure) bool { return b.Node != l.lost || !b.Fence && !l.lostOff }):
-		return would(TransitionStop, "", "would run nowhere: %s (check that node, then `haven resource cleanup %s`)", g.Blocks[0].describe(g), g.Group.Name)
+		return would(TransitionStop, "", "would run nowhere: %s (check that node, then `haven resource cleanup %s`)", g.describeBlock(g.Blocks[0]), g.Group.Name)
 	case p.Node == "" && p.Wait == "" && len(p.Reasons) == 0:
 		return would(TransitionStop, "", "would run nowhere: it has no other node")
 	case p.Node == "" && p.Wait == "":

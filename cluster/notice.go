@@ -36,37 +36,37 @@ type NoticeKind string
 
 // Entries of the cluster's log. Most have the kind of their record.
 const (
-	NoticeOrder        NoticeKind = recordOrder
-	NoticeGrant        NoticeKind = recordGrant       // Node owns Group
-	NoticeRelease      NoticeKind = recordRelease     // Node no longer owns Group
-	NoticeFoundRunning NoticeKind = recordFound       // Node leaves alone what it has found of Group
-	NoticeUnadopted    NoticeKind = recordUnadopted   // Group was found running, and is stopped on all nodes but Node
-	NoticeTrim         NoticeKind = recordTrim        // Node stops a part of Group for its new line
-	NoticeAmend        NoticeKind = recordAmend       // Node has the new line of Group
-	NoticeIn           NoticeKind = recordIn          // Node has joined
-	NoticeOut          NoticeKind = recordOut         // Node has left
-	NoticeFailure      NoticeKind = recordFailure     // a failure of Resource is counted
-	NoticeExpire       NoticeKind = recordExpire      // failures are forgotten
-	NoticeForget       NoticeKind = recordForget      // Group is no longer configured, and has stopped
-	NoticeNewest       NoticeKind = recordNewest      // which node has the newest data of Resource
-	NoticeSynchronous  NoticeKind = recordSynchronous // the primary of Group on Node is alone, or has replicas in sync
-	NoticeDetach       NoticeKind = recordDetach      // the database of Group is taken from a node that is away, for an election
-	NoticeArmed        NoticeKind = recordArmed       // Node has a watchdog
-	NoticeThawed       NoticeKind = recordThawed      // Node knows that its maintenance has ended
-	NoticeActivate     NoticeKind = recordActivate    // a configuration is in force
-	NoticeTiming       NoticeKind = recordTiming      // a new keepalive and deadtime are in force
-	NoticeRemove       NoticeKind = recordRemove      // Node is no longer part of the cluster
-	NoticeDemoted      NoticeKind = recordDemoted     // Node has no vote until it is back
-	NoticeOutage       NoticeKind = recordOutage      // the whole cluster was down
-	NoticeBlocked      NoticeKind = "blocked"         // Resource cannot be stopped on Node
-	NoticeDropped      NoticeKind = "dropped"         // an order was lost when a partition healed
-	NoticeForked       NoticeKind = "forked"          // Node has gone on alone
+	NoticeOrder        NoticeKind = "order"
+	NoticeGrant        NoticeKind = "grant"         // Node owns Group
+	NoticeRelease      NoticeKind = "release"       // Node no longer owns Group
+	NoticeFoundRunning NoticeKind = "found-running" // Node leaves alone what it has found of Group
+	NoticeUnadopted    NoticeKind = "unadopted"     // Group was found running, and is stopped on all nodes but Node
+	NoticeTrim         NoticeKind = "trim"          // Node stops a part of Group for its new line
+	NoticeAmend        NoticeKind = "amend"         // Node has the new line of Group
+	NoticeIn           NoticeKind = "in"            // Node has joined
+	NoticeOut          NoticeKind = "out"           // Node has left
+	NoticeFailure      NoticeKind = "failure"       // a failure of Resource is counted
+	NoticeExpire       NoticeKind = "expire"        // failures are forgotten
+	NoticeForget       NoticeKind = "forget"        // Group is no longer configured, and has stopped
+	NoticeNewest       NoticeKind = "newest"        // which node has the newest data of Resource
+	NoticeSynchronous  NoticeKind = "synchronous"   // the primary of Group on Node is alone, or has replicas in sync
+	NoticeDetach       NoticeKind = "detach"        // the database of Group is taken from a node that is away, for an election
+	NoticeArmed        NoticeKind = "armed"         // Node has a watchdog
+	NoticeThawed       NoticeKind = "thawed"        // Node knows that its maintenance has ended
+	NoticeActivate     NoticeKind = "activate"      // a configuration is in force
+	NoticeTiming       NoticeKind = "timing"        // a new keepalive and deadtime are in force
+	NoticeRemove       NoticeKind = "remove"        // Node is no longer part of the cluster
+	NoticeDemoted      NoticeKind = "demoted"       // Node has no vote until it is back
+	NoticeOutage       NoticeKind = "outage"        // the whole cluster was down
+	NoticeBlocked      NoticeKind = "blocked"       // Resource cannot be stopped on Node
+	NoticeDropped      NoticeKind = "dropped"       // an order was lost when a partition healed
+	NoticeForked       NoticeKind = "forked"        // Node has gone on alone
 )
 
 // What a node observes of its resources.
 const (
 	NoticeStarted     NoticeKind = "started"
-	NoticeStopped     NoticeKind = recordStopped // from the log: all of Group has stopped
+	NoticeStopped     NoticeKind = "stopped" // from the log: all of Group has stopped
 	NoticeProbeFailed NoticeKind = "probe"
 	NoticeStartFailed NoticeKind = "start"
 	NoticeStopFailed  NoticeKind = "stop"

@@ -120,7 +120,13 @@ func (c *Core) lineageAbandoned() {
 }
 
 // fenceCallFor returns this node's attempt to fence a node for the log, or nil.
-func (c *Core) fenceCallFor(node string) *fenceCall { return c.local.executor.calls[node] }
+func (c *Core) fenceCallFor(node string) *fenceAttempt {
+	call := c.local.executor.calls[node]
+	if call == nil {
+		return nil
+	}
+	return &fenceAttempt{running: call.op != 0, succeeded: call.done && call.result.Off, reason: call.result.Reason}
+}
 
 // contactNow sends an answer, or on the coordinator a beat, ahead of time. Unless urgent, it does
 // so at most twice per keepalive.

@@ -71,10 +71,8 @@ func TestPinnedEntries(t *testing.T) {
 			kinds = append(kinds, kind)
 		}
 	}
-	for name, v := range verbs {
-		if v.apply != nil {
-			kinds = append(kinds, recordOrder+" "+string(name))
-		}
+	for name := range orderAppliers {
+		kinds = append(kinds, recordOrder+" "+string(name))
 	}
 	for _, kind := range kinds {
 		if !slices.Contains(sampled, kind) {

@@ -35,7 +35,7 @@ func (c *coordinator) preview(o *Order) []Transition {
 		if ch.What == "" {
 			continue
 		}
-		if ch.itemize(c.log.state.Groups[g.Group.Name], g); ch.What == TransitionChange && len(ch.Stops) == 0 {
+		if itemize(&ch, c.log.state.Groups[g.Group.Name], g); ch.What == TransitionChange && len(ch.Stops) == 0 {
 			ch.Text += ", and nothing is stopped"
 		}
 		if ch.Group, ch.From = g.Group.Name, g.Owner; s.frozen(g) {
@@ -117,7 +117,7 @@ func (c prediction) next(g *groupState) Transition {
 	case old != "":
 		return would(TransitionStay, from, "%s keeps its old definition on %s, because no node can run the new one: %s", name, from, old)
 	case g.redefined() && len(g.Blocks) > 0:
-		return would(TransitionWait, from, "%s gets its new line after `haven resource cleanup %[1]s`: %s", name, g.Blocks[0].describe(g))
+		return would(TransitionWait, from, "%s gets its new line after `haven resource cleanup %[1]s`: %s", name, g.describeBlock(g.Blocks[0]))
 	case g.redefined():
 		return would(TransitionChange, from, "%s gets its new line on %s", name, from)
 	case check != "":
@@ -132,7 +132,7 @@ func (c prediction) nextStart(g *groupState, p placement.Decision) Transition {
 	case g.Removed:
 		return would(TransitionRemove, "", "%s is removed; it does not run", name)
 	case len(g.Blocks) > 0:
-		return would(TransitionNowhere, "", "%s starts nowhere: %s", name, g.Blocks[0].describe(g))
+		return would(TransitionNowhere, "", "%s starts nowhere: %s", name, g.describeBlock(g.Blocks[0]))
 	case p.Node != "" && g.Adoption.Open: // a dry run probes nothing
 		return would(TransitionStart, p.Node, "%s starts on %s, or is adopted where it runs already", name, p.Node)
 	case p.Node != "":
@@ -153,7 +153,7 @@ func would(what TransitionKind, to, format string, a ...any) Transition {
 
 // itemize adds what happens to each resource, and how long that can take by the timeouts. old and g are the
 // group before and after the new configuration; old may be nil.
-func (t *Transition) itemize(old, g *groupState) {
+func itemize(t *Transition, old, g *groupState) {
 	var ch lineChange
 	if old != nil && old.Owner != "" {
 		ch.stops = old.definition(old.Owner).Resources

@@ -160,7 +160,7 @@ func (pl *placer) describeDatabase(g *groupState, out *placement.Group) {
 			o.Excluded = pl.unpromotable(g, b, o.Node, why)
 		}
 		if g.Owner == "" {
-			o.Standing = g.standing(b, o.Node)
+			o.Standing = promotionRank(g, b, o.Node)
 		} else if o.Node == g.Owner {
 			o.Copy.Sole = cmp.Or(o.Copy.Sole, pl.coordinator.pinnedDatabase(g))
 		} else if slices.ContainsFunc(replicas, func(r replication.Replica) bool { return r.Node == o.Node && r.Lag > 0 }) {
@@ -169,8 +169,8 @@ func (pl *placer) describeDatabase(g *groupState, out *placement.Group) {
 	}
 }
 
-// standing ranks a server for a promotion. A move may pass over writes that were never acknowledged.
-func (g *groupState) standing(b *ballot, node string) placement.Standing {
+// promotionRank ranks a server for a promotion. A move may pass over writes that were never acknowledged.
+func promotionRank(g *groupState, b *ballot, node string) placement.Standing {
 	res, _ := g.Group.Database()
 	failed := g.Database.Failed && node == g.Database.Primary
 	switch {
@@ -228,7 +228,7 @@ func (c *coordinator) elect(g *groupState, p placement.Decision, r *record) bool
 		if code := p.On(g.Last).Code; p.On(r.Node).Code == placement.ReasonFirst && (code == placement.ReasonOlder || code == placement.ReasonStanding) {
 			r.Why = fmt.Sprintf("%s starts on %s: %s", name, r.Node, d.whyNotAgain(g.Last)) // that reason tells how to force it
 		}
-		r.Why += g.describePromotion(b, r.Node)
+		r.Why += describePromotion(g, b, r.Node)
 	}
 	if res.Replication == config.Strict && len(r.Database.WaitFor) == 0 {
 		r.Database.WaitFor = slices.DeleteFunc(slices.Sorted(slices.Values(g.Group.Nodes)), func(n string) bool { return n == r.Node })
@@ -245,7 +245,7 @@ func (d *databaseState) whyNotAgain(node string) string {
 }
 
 // describePromotion ends the text of a grant.
-func (g *groupState) describePromotion(b *ballot, node string) string {
+func describePromotion(g *groupState, b *ballot, node string) string {
 	own, old := b.Answers[node].Position, b.Position(b.Primary)
 	if !own.Known {
 		return "; it is promoted by force, at an unknown position"

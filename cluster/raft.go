@@ -121,7 +121,7 @@ func (l *raftLog) stateAtEnd(fits func(*state) bool) (*state, error) {
 		case e.GetType() == pb.EntryConfChange:
 			cc := new(pb.ConfChange)
 			if proto.Unmarshal(e.GetData(), cc) == nil {
-				s.changeVoters(e.GetIndex(), cc, confStateAfter(s, cc))
+				changeVoters(s, e.GetIndex(), cc, confStateAfter(s, cc))
 			}
 		case len(e.GetData()) > 0:
 			rec, err := readRecord(e)

@@ -169,7 +169,7 @@ func (r *replica) applyEntry(e *pb.Entry) {
 			panic("cluster: committed change of voters cannot be read: " + err.Error())
 		}
 		conf := l.raw.ApplyConfChange(cc)
-		l.state.changeVoters(e.GetIndex(), cc, conf)
+		changeVoters(l.state, e.GetIndex(), cc, conf)
 		r.observer.votersChanged()
 		// Store the commit index. A sole voter that restarted believing in two voters would
 		// wait for ever for its peer.

@@ -37,7 +37,7 @@ type changeContext struct {
 }
 
 // changeVoters applies a change of voters, whose result is conf. It also tracks PairIndex and AbsentPeer.
-func (s *state) changeVoters(index uint64, cc *pb.ConfChange, conf *pb.ConfState) {
+func changeVoters(s *state, index uint64, cc *pb.ConfChange, conf *pb.ConfState) {
 	if len(s.Voters) > 2 && len(conf.GetVoters()) == 2 {
 		s.PairIndex = index
 	}

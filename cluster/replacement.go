@@ -125,7 +125,7 @@ func (r *replica) ownID() uint64 {
 }
 
 // isRelated reports whether a message comes from this cluster. Another one gives the same raft ids.
-func (s *state) isRelated(m *Message) bool {
+func isRelated(s *state, m *Message) bool {
 	known := func(lineage string) bool { return lineage == s.Lineage || slices.Contains(s.Ancestors, lineage) }
 	return known(m.Lineage) || known(m.Parent) || m.Hello != nil && m.Hello.Origin == s.origin()
 }
@@ -138,7 +138,7 @@ func (rm *removal) answersPredecessor(m *Message) bool {
 		return false
 	}
 	below := s.Nodes[m.From].Predecessor.Below
-	if m.ID >= below || !s.isRelated(m) {
+	if m.ID >= below || !isRelated(s, m) {
 		return false
 	}
 	if rm.returned != m.Boot {

@@ -97,7 +97,14 @@ type observer interface {
 	contactNow(urgent bool) // contact the coordinator now
 
 	// fenceCallFor returns this node's attempt to fence a node for the log, or nil.
-	fenceCallFor(node string) *fenceCall
+	fenceCallFor(node string) *fenceAttempt
+}
+
+// fenceAttempt is the progress of a fencing operation that the log has assigned to this node.
+type fenceAttempt struct {
+	running   bool   // the fence agent has been called and has not returned
+	succeeded bool   // the target is off
+	reason    string // as the fence agent has reported it
 }
 
 // known is the state of this node's log or, between two logs, of the former one. It is nil if

@@ -112,7 +112,7 @@ func (c *coordinator) keptGroups(node string, p *peer) []keptGroup {
 		name := g.Group.Name
 		r, here := p.report[name]
 		if !here || r.State == GroupStopped || r.Foreign || g.Owner == node || !g.Wanted || g.Removed || c.pending(aboutGroup(name)) ||
-			s.node(node).Standby || g.banned(node) || !g.mayKeepDatabase(node, &r) {
+			s.node(node).Standby || g.banned(node) || !mayKeepDatabase(g, node, &r) {
 			continue
 		}
 		if g.Owner != "" {

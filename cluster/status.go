@@ -328,3 +328,10 @@ type Failure struct {
 func (f Failure) Excludes() bool {
 	return f.Fatal || f.Limit > 0 && f.Count >= f.Limit
 }
+
+// Shortage says that this node may be unable to run its agents: it is out of descriptors, processes,
+// memory or room in /run. The zero value means that there is none.
+type Shortage struct {
+	Text string `json:"text"` // follows the node's name: "has no free memory"
+	Fix  string `json:"fix"`  // what to do on that node
+}

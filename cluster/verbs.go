@@ -15,14 +15,8 @@ type verb struct {
 	removed     bool // it may name a group that is no longer configured and has not stopped yet
 	showsOrigin bool // the status shows who gave it, and when
 
-	// evicts reports whether the order takes the group from its owner. That needs Force
-	// while the owner has the only complete copy of the data.
-	evicts func(*Order, *groupState) bool
-	// check runs on the coordinator and may fill in the order. It returns nil to put the
-	// order into the log, or else the answer.
-	check func(*coordinator, *Order) *OrderResult
-	// apply runs on every node when the order is committed.
-	apply func(*state, *appliedOrder)
+	// forceable means that the order can take a group from its owner, which may need Order.Force.
+	forceable bool
 	// undo is the command that takes the order back.
 	undo func(*Order) string
 }
@@ -37,39 +31,37 @@ const (
 )
 
 var verbs = map[Verb]verb{
-	OrderStart:   {about: aGroup, check: (*coordinator).checkUnblocked, apply: (*state).startGroup},
-	OrderStop:    {about: aGroup, removed: true, showsOrigin: true, apply: (*state).stopGroup, undo: command("resource start {group}")},
-	OrderRestart: {about: aGroup, check: (*coordinator).checkRestart, apply: (*state).restartGroup},
-	OrderMove: {about: aGroup, showsOrigin: true, check: (*coordinator).checkMove, apply: (*state).moveGroup, undo: command("resource clear {group}"),
-		evicts: func(o *Order, g *groupState) bool { return o.Group == g.Group.Name && o.Node != g.Owner }},
-	OrderBan: {about: aGroup, check: (*coordinator).checkBan, apply: (*state).banGroup, undo: command("resource clear {group} {node}"),
-		evicts: func(o *Order, g *groupState) bool {
-			return o.Group == g.Group.Name && (o.Node == "" || o.Node == g.Owner)
-		}},
-	OrderClear:    {about: aGroup, apply: (*state).clearGroup},
-	OrderCleanup:  {about: aGroup, removed: true, check: (*coordinator).checkCleanup, apply: (*state).cleanUpGroup},
-	OrderUnmanage: {about: aGroup, showsOrigin: true, apply: (*state).unmanageGroup, undo: command("resource manage {group}")},
-	OrderManage:   {about: aGroup, removed: true, apply: (*state).manageGroup},
-	OrderNewest:   {about: aGroup, check: (*coordinator).checkNewest, apply: (*state).claimNewest},
+	OrderStart:    {about: aGroup},
+	OrderStop:     {about: aGroup, removed: true, showsOrigin: true, undo: command("resource start {group}")},
+	OrderRestart:  {about: aGroup},
+	OrderMove:     {about: aGroup, showsOrigin: true, undo: command("resource clear {group}"), forceable: true},
+	OrderBan:      {about: aGroup, undo: command("resource clear {group} {node}"), forceable: true},
+	OrderClear:    {about: aGroup},
+	OrderCleanup:  {about: aGroup, removed: true},
+	OrderUnmanage: {about: aGroup, showsOrigin: true, undo: command("resource manage {group}")},
+	OrderManage:   {about: aGroup, removed: true},
+	OrderNewest:   {about: aGroup},
 
-	OrderStandby: {about: aNode, showsOrigin: true, apply: (*state).standbyNode, undo: command("node online {node}"),
-		evicts: func(o *Order, g *groupState) bool { return o.Node == g.Owner }},
-	OrderOnline:  {about: aNode, apply: (*state).onlineNode},
-	OrderFence:   {about: aNode, witness: true, retired: true, check: (*coordinator).checkFence, apply: (*state).fenceNode},
-	OrderConfirm: {about: aNode, witness: true, retired: true, check: (*coordinator).checkConfirm, apply: (*state).confirmOff},
-	OrderForget:  {about: aNode, witness: true, retired: true, check: (*coordinator).checkConfirm, apply: (*state).forgetNode},
-	OrderReplace: {about: aNode, witness: true, check: (*coordinator).checkReplace, apply: (*state).replaceNode},
-	OrderWhatIf:  {about: aNode, witness: true, check: (*coordinator).whatIf},
+	OrderStandby: {about: aNode, showsOrigin: true, undo: command("node online {node}"), forceable: true},
+	OrderOnline:  {about: aNode},
+	OrderFence:   {about: aNode, witness: true, retired: true},
+	OrderConfirm: {about: aNode, witness: true, retired: true},
+	OrderForget:  {about: aNode, witness: true, retired: true},
+	OrderReplace: {about: aNode, witness: true},
+	OrderWhatIf:  {about: aNode, witness: true},
 
-	OrderMaintenance: {about: anyScope, witness: true, removed: true, showsOrigin: true, apply: (*state).setMaintenance, undo: undoMaintenance},
-	OrderReady:       {about: anyScope, witness: true, removed: true, retired: true, apply: (*state).setMaintenance},
+	OrderMaintenance: {about: anyScope, witness: true, removed: true, showsOrigin: true, undo: undoMaintenance},
+	OrderReady:       {about: anyScope, witness: true, removed: true, retired: true},
 
-	OrderConfig: {check: (*coordinator).checkConfig, apply: (*state).offerConfig},
+	OrderConfig: {},
 
-	OrderDrain:   {check: (*coordinator).checkServer, apply: (*state).orderServer, undo: undoServer},
-	OrderDisable: {check: (*coordinator).checkServer, apply: (*state).orderServer, undo: undoServer},
-	OrderEnable:  {check: (*coordinator).checkServer, apply: (*state).orderServer},
+	OrderDrain:   {undo: undoServer},
+	OrderDisable: {undo: undoServer},
+	OrderEnable:  {},
 }
+
+// Rules returns the rules of the verb, or the zero value if it is not Known.
+func (v Verb) Rules() verb { return verbs[v] }
 
 // Known reports whether this version has the verb.
 func (v Verb) Known() bool {
@@ -78,7 +70,7 @@ func (v Verb) Known() bool {
 }
 
 // Forceable reports whether Order.Force has a meaning for the verb.
-func (v Verb) Forceable() bool { return verbs[v].evicts != nil }
+func (v Verb) Forceable() bool { return verbs[v].forceable }
 
 // Undo returns the command line that takes the order back, or "" if there is none.
 func (o Order) Undo() string {
@@ -97,6 +89,32 @@ func command(pattern string) func(*Order) string {
 // needsGroup reports whether the order is void without its group.
 func (v verb) needsGroup(o *Order) bool {
 	return v.about == aGroup || v.about == anyScope && o.Group != ""
+}
+
+// orderAppliers has the function that each verb runs on every node when its order is committed.
+var orderAppliers = map[Verb]func(*state, *appliedOrder){
+	OrderStart:       (*state).startGroup,
+	OrderStop:        (*state).stopGroup,
+	OrderRestart:     (*state).restartGroup,
+	OrderMove:        (*state).moveGroup,
+	OrderBan:         (*state).banGroup,
+	OrderClear:       (*state).clearGroup,
+	OrderCleanup:     (*state).cleanUpGroup,
+	OrderUnmanage:    (*state).unmanageGroup,
+	OrderManage:      (*state).manageGroup,
+	OrderNewest:      (*state).claimNewest,
+	OrderStandby:     (*state).standbyNode,
+	OrderOnline:      (*state).onlineNode,
+	OrderFence:       (*state).fenceNode,
+	OrderConfirm:     (*state).confirmOff,
+	OrderForget:      (*state).forgetNode,
+	OrderReplace:     (*state).replaceNode,
+	OrderMaintenance: (*state).setMaintenance,
+	OrderReady:       (*state).setMaintenance,
+	OrderConfig:      (*state).offerConfig,
+	OrderDrain:       (*state).orderServer,
+	OrderDisable:     (*state).orderServer,
+	OrderEnable:      (*state).orderServer,
 }
 
 // appliedOrder is an order while it is applied.
@@ -122,20 +140,21 @@ func (s *state) applyOrder(index uint64, r *record) (Notice, bool) {
 	if o.Ends > 0 && !o.group.hasTimedMove(o.Ends) {
 		return o.notice, false // a newer order has replaced the move that this one ends
 	}
-	v := verbs[o.Verb]
+	v := o.Verb.Rules()
 	if v.showsOrigin {
 		if s.OrderedBy == nil {
 			s.OrderedBy = map[string]OrderOrigin{}
 		}
 		s.OrderedBy[OrderKey(o.Verb, o.Group, o.Node)] = OrderOrigin{By: o.By, Timestamp: r.Timestamp}
 	}
-	if v.apply == nil || v.needsGroup(o.Order) && o.group == nil {
+	apply := orderAppliers[o.Verb]
+	if apply == nil || v.needsGroup(o.Order) && o.group == nil {
 		return o.notice, false
 	}
 	if v.needsGroup(o.Order) {
 		o.notice.Text = string(o.Verb) + " " + o.Group
 	}
-	v.apply(s, o)
+	apply(s, o)
 	return o.notice, !o.void
 }
 

@@ -84,11 +84,11 @@ func (c *Core) addResourceStatuses(out *GroupStatus, g *groupState, all bool) {
 	} else if r := c.local.groups[name]; r != nil && r.reported.Group != "" {
 		reports[c.node] = r.reported
 	}
-	out.takeReports(reports)
-	out.Database = g.databaseStatus(reports)
+	mergeReports(out, reports)
+	out.Database = databaseStatus(g, reports)
 	if g.Group.Hooks.Any() {
 		for _, node := range sortedKeys(reports) {
-			out.HookFailures = append(out.HookFailures, g.hookFailures(node, reports[node])...)
+			out.HookFailures = append(out.HookFailures, hookFailures(g, node, reports[node])...)
 			out.AwaitHooks = out.AwaitHooks || reports[node].AwaitHooks
 		}
 	}
@@ -108,9 +108,9 @@ func (c *Core) addResourceStatuses(out *GroupStatus, g *groupState, all bool) {
 	}
 }
 
-// takeReports fills in the state and the resources from the nodes' reports. It prefers the
+// mergeReports fills in the state and the resources from the nodes' reports. It prefers the
 // report of a node where the group is blocked, then the owner's.
-func (g *GroupStatus) takeReports(reports map[string]GroupReport) {
+func mergeReports(g *GroupStatus, reports map[string]GroupReport) {
 	nodes := slices.Sorted(maps.Keys(reports))
 	seen := g.Owner
 	for _, node := range nodes {
@@ -264,10 +264,10 @@ func (c *Core) explainBlocks(out *GroupStatus, g *groupState) {
 			whyNot = "there would be no quorum without " + b.Node + ", so it is not fenced"
 		}
 		if b.Fence && whyNot == "" {
-			out.Why = append(out.Why, b.reason(g, placement.ReasonFencing, "; "+b.Node+" is fenced for it"))
+			out.Why = append(out.Why, g.blockReason(b, placement.ReasonFencing, "; "+b.Node+" is fenced for it"))
 			continue
 		}
-		out.Why = append(out.Why, b.reason(g, placement.ReasonBlocked, " (check that node, then `haven resource cleanup "+name+"`)"))
+		out.Why = append(out.Why, g.blockReason(b, placement.ReasonBlocked, " (check that node, then `haven resource cleanup "+name+"`)"))
 		if b.Fence {
 			out.Why = append(out.Why, Reason{Node: b.Node, Code: placement.ReasonNotFenced, Text: whyNot})
 		}

@@ -35,7 +35,7 @@ func (c *Core) nodeStatus(n config.Node) NodeStatus {
 	if crashLooping {
 		out.Starts = len(c.lead.peers[n.Name].starts)
 	}
-	if out.State = ns.summarize(p, crashLooping); out.State == NodeOffline && !c.quorate() && c.replica.hears(n.Name) {
+	if out.State = summarizeNode(ns, p, crashLooping); out.State == NodeOffline && !c.quorate() && c.replica.hears(n.Name) {
 		out.State = NodePending // it waits for a majority too
 	}
 	return out
@@ -79,8 +79,8 @@ func (p *peer) leftovers(s *state) (names []string) {
 	return names
 }
 
-// summarize returns the state of a node for the status. n may be nil.
-func (n *nodeState) summarize(p presence, crashLooping bool) NodeState {
+// summarizeNode returns the state of a node for the status. n may be nil.
+func summarizeNode(n *nodeState, p presence, crashLooping bool) NodeState {
 	switch {
 	case n != nil && n.FencedBoot != "" && !n.In:
 		return NodeFenced

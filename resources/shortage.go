@@ -82,7 +82,7 @@ func (m *Manager) tested(err error) bool {
 		} else {
 			m.o.Log.Info("the shortage is over")
 		}
-		m.o.Deliver(now)
+		m.o.Deliver(cluster.ShortageChanged(now))
 	}
 	return now.Text != ""
 }

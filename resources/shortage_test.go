@@ -73,11 +73,11 @@ func TestShortageHidden(t *testing.T) {
 		}
 		return agents.Report{Outcome: agents.Stopped}
 	}}
-	shortages := make(chan cluster.Shortage, 8)
+	shortages := make(chan cluster.ShortageChanged, 8)
 	b := newFixture(t, a.register, func(o *resources.Options) {
 		deliver := o.Deliver
 		o.Deliver = func(ev cluster.Event) {
-			if s, ok := ev.(cluster.Shortage); ok {
+			if s, ok := ev.(cluster.ShortageChanged); ok {
 				shortages <- s
 			}
 			deliver(ev)
@@ -94,7 +94,7 @@ func TestShortageHidden(t *testing.T) {
 	go b.WatchShortages(t.Context())
 	select {
 	case s := <-shortages:
-		if s != (cluster.Shortage{}) {
+		if s != (cluster.ShortageChanged{}) {
 			t.Errorf("%+v", s)
 		}
 	case <-time.After(time.Minute):

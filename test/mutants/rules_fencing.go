@@ -189,14 +189,14 @@ var fencingMutants = []mutant{
 	{
 		rule:   "fencing by order says nothing of the peer's next boot (5)",
 		script: "attack-05-booted-since-fencing", file: "fence_race.go",
-		old: "call.done && call.result.Off && !fr.bootedSince(peer)",
-		new: "call.done && call.result.Off",
+		old: "call.succeeded && !fr.bootedSince(peer)",
+		new: "call.succeeded",
 	},
 	{
 		rule:   "the intent stays until the result of fencing is in the log (21)",
 		script: "attack-21-fenced-by-order", file: "fence_race.go",
 		old: "if r.observer.fenceCallFor(fr.intent.Target) != nil {",
-		new: "if job := r.observer.fenceCallFor(fr.intent.Target); job != nil && !job.done {",
+		new: "if job := r.observer.fenceCallFor(fr.intent.Target); job != nil && job.running {",
 	},
 	{
 		rule:   "fencing that failed is tried from another node, whatever asks for it (9)",

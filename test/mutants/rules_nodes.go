@@ -131,7 +131,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a replaced machine that comes back is told to end",
 		script: "attack-replaced-last-voter-returns", file: "replacement.go",
-		old: "if m.ID >= below || !s.isRelated(m) {",
+		old: "if m.ID >= below || !isRelated(s, m) {",
 		new: "if true {",
 	},
 	{

@@ -83,7 +83,7 @@ func (n *node) reportShortage() {
 	}
 	if n.daemon != nil && n.daemon.shortage != s {
 		n.daemon.shortage = s
-		n.deliver(s)
+		n.deliver(cluster.ShortageChanged(s))
 	}
 }
 
