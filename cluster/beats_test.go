@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"haven/cluster"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
 	"haven/test/simulation"
 )
 
@@ -15,10 +17,10 @@ type beatTimer struct {
 	longest *time.Duration
 }
 
-func (b *beatTimer) Step(ev cluster.Event, now cluster.Instant) []cluster.Effect {
+func (b *beatTimer) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 	effects := b.Core.Step(ev, now)
 	for _, e := range effects {
-		if send, ok := e.(cluster.Send); ok && send.Message.Beat != nil {
+		if send, ok := e.(protocol.Send); ok && send.Message.Beat != nil {
 			if b.last > 0 {
 				*b.longest = max(*b.longest, now.Boot-b.last)
 			}
@@ -33,7 +35,7 @@ func TestBeatsKeepTheirInterval(t *testing.T) {
 	const keepalive = 500 * time.Millisecond
 	for seed := range uint64(8) {
 		var longest time.Duration
-		w := simulation.NewWorld(simulation.Options{Seed: seed, Noise: true, New: func(o cluster.Options, now cluster.Instant) (simulation.Core, error) {
+		w := simulation.NewWorld(simulation.Options{Seed: seed, Noise: true, New: func(o protocol.Options, now clock.Instant) (simulation.Core, error) {
 			core, err := cluster.New(o, now)
 			return &beatTimer{Core: core, longest: &longest}, err
 		}})

@@ -9,8 +9,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/config/key"
+	"haven/internal/clock"
 )
 
 // BenchmarkStep measures one event in an idle cluster, which only exchanges heartbeats.
@@ -93,8 +96,8 @@ type rig struct {
 	runs    map[string]bool // groups that have been started
 	groups  int
 	steps   int
-	longest time.Duration                                        // of the steps, in real time
-	sent    func(from string, m *cluster.Message) (arrives bool) // nil: all arrive
+	longest time.Duration                                         // of the steps, in real time
+	sent    func(from string, m *protocol.Message) (arrives bool) // nil: all arrive
 	order   int
 }
 
@@ -102,17 +105,21 @@ type arrival struct {
 	at    time.Duration
 	order int
 	node  string
-	ev    cluster.Event // nil: a Wake
+	ev    protocol.Event // nil: a Wake
 }
 
 type arrivals []arrival
 
 func (q arrivals) Len() int { return len(q) }
+
 func (q arrivals) Less(i, j int) bool {
 	return q[i].at < q[j].at || q[i].at == q[j].at && q[i].order < q[j].order
 }
+
 func (q arrivals) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
-func (q *arrivals) Push(x any)   { *q = append(*q, x.(arrival)) }
+
+func (q *arrivals) Push(x any) { *q = append(*q, x.(arrival)) }
+
 func (q *arrivals) Pop() any {
 	old := *q
 	last := old[len(old)-1]
@@ -134,7 +141,7 @@ func newRig(b testing.TB, groups int) *rig {
 	}
 	r := &rig{now: time.Hour, cores: map[string]*cluster.Core{}, wakes: map[string]time.Duration{}, runs: map[string]bool{}, groups: groups}
 	for i, n := range nodes {
-		core, err := cluster.New(cluster.Options{Node: n.Name, Boot: "boot", Start: "start", Config: cfg, Digest: "digest",
+		core, err := cluster.New(protocol.Options{Node: n.Name, Boot: "boot", Start: "start", Config: cfg, Digest: "digest",
 			Sealer: key.NewRing(key.Keys{key.FromSecret([key.Size]byte{})}),
 			Random: func(n int) []byte { return make([]byte, n) }}, r.clock())
 		if err != nil {
@@ -146,7 +153,7 @@ func newRig(b testing.TB, groups int) *rig {
 	return r
 }
 
-func (r *rig) clock() cluster.Instant { return cluster.Instant{Boot: r.now, Raw: r.now} }
+func (r *rig) clock() clock.Instant { return clock.Instant{Boot: r.now, Raw: r.now} }
 
 func (r *rig) started() bool { return len(r.runs) == r.groups }
 
@@ -164,7 +171,7 @@ func (r *rig) pass(d time.Duration) {
 	}
 }
 
-func (r *rig) deliver(after time.Duration, node string, ev cluster.Event) {
+func (r *rig) deliver(after time.Duration, node string, ev protocol.Event) {
 	r.order++
 	heap.Push(&r.pending, arrival{r.now + after, r.order, node, ev})
 }
@@ -182,43 +189,43 @@ func (r *rig) step() {
 	}
 	r.now = next.at
 	if next.ev == nil {
-		next.ev = cluster.Tick{}
+		next.ev = protocol.Tick{}
 	}
-	events := []cluster.Event{next.ev}
+	events := []protocol.Event{next.ev}
 	for q := &r.pending; q.Len() > 0 && (*q)[0].at == r.now && (*q)[0].node == next.node && (*q)[0].ev != nil && len(events) < 1000; {
 		events = append(events, heap.Pop(q).(arrival).ev)
 	}
-	for _, ev := range cluster.Combine(events) { // as the daemon does
+	for _, ev := range protocol.Combine(events) { // as the daemon does
 		r.give(next.node, ev)
 	}
 }
 
 // give steps a core, and carries out the effects.
-func (r *rig) give(node string, ev cluster.Event) {
+func (r *rig) give(node string, ev protocol.Event) {
 	r.steps++
 	core, began := r.cores[node], time.Now()
 	effects := core.Step(ev, r.clock())
 	r.longest = max(r.longest, time.Since(began))
 	for _, e := range effects {
 		switch e := e.(type) {
-		case cluster.Send:
+		case protocol.Send:
 			if r.sent == nil || r.sent(node, &e.Message) {
-				r.deliver(time.Millisecond/10, e.To, cluster.Received{Message: e.Message})
+				r.deliver(time.Millisecond/10, e.To, protocol.Received{Message: e.Message})
 			}
-		case cluster.Store:
-			r.deliver(time.Millisecond, node, cluster.Saved{Seq: e.Seq})
-		case cluster.Operate:
-			outcome := cluster.Running
-			if started := e.Operation.Group + " " + node; e.Operation.Action == cluster.Start {
+		case protocol.Store:
+			r.deliver(time.Millisecond, node, protocol.Saved{Seq: e.Seq})
+		case protocol.Operate:
+			outcome := api.Running
+			if started := e.Operation.Group + " " + node; e.Operation.Action == api.Start {
 				r.runs[started] = true
-			} else if e.Operation.Action == cluster.Stop || !r.runs[started] {
+			} else if e.Operation.Action == api.Stop || !r.runs[started] {
 				delete(r.runs, started)
-				outcome = cluster.Stopped
+				outcome = api.Stopped
 			}
-			r.deliver(time.Millisecond, node, cluster.Result{ID: e.Operation.ID, Action: e.Operation.Action, Outcome: outcome})
-		case cluster.SetLifetime:
-			r.deliver(time.Millisecond, node, cluster.LifetimeSet{Group: e.Group, Lifetime: e.Kind})
-		case cluster.Wake:
+			r.deliver(time.Millisecond, node, protocol.Result{ID: e.Operation.ID, Action: e.Operation.Action, Outcome: outcome})
+		case protocol.SetLifetime:
+			r.deliver(time.Millisecond, node, protocol.LifetimeSet{Group: e.Group, Lifetime: e.Kind})
+		case protocol.Wake:
 			r.wake(node, e.After)
 		}
 	}

@@ -6,40 +6,16 @@ import (
 	"slices"
 	"time"
 
+	"haven/cluster/api"
+	"haven/cluster/internal/consensus"
+	"haven/cluster/internal/coordinator"
+	"haven/cluster/internal/local"
+	"haven/cluster/internal/state"
+	"haven/cluster/internal/step"
+	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 )
-
-// Options is what a Core starts from.
-type Options struct {
-	Node   string         // this node's name
-	Boot   string         // boot id
-	Start  string         // unique to this start of the daemon; longer or greater than those before in this boot
-	Config config.Cluster // this node's file, checked and completed; zero if it has not been read
-	Digest string         // of the file as read
-	Source string         // the text of that file; empty for heartbeat's files
-	Stored Stored         // what the store holds
-	// AwaitHardware means that an Identified event will follow. The node is not taken in before it.
-	AwaitHardware bool
-	// NodeLease is the last NodeLease effect of the previous daemon in this boot, or zero.
-	NodeLease Instant
-	// Roles has the last KeepRole effect for each group in this boot.
-	Roles []Role
-	// WatchdogOpen means that a previous daemon of this boot armed the watchdog, so it must
-	// be fed at once.
-	WatchdogOpen bool
-	// StoreDelay is the measured 99th percentile of a commit of the store, in nanoseconds.
-	StoreDelay int64
-	// LastAlive is when the previous daemon was last known to run, in Unix milliseconds, or 0. It
-	// is only shown.
-	LastAlive int64
-	// SnapshotEvery is the number of applied entries between two snapshots; 0 means 500. The
-	// log keeps half as many after a snapshot. Only simulations need another value.
-	SnapshotEvery uint64
-	// Random returns n random bytes, for the names of lineages.
-	Random func(n int) []byte
-	// Sealer seals what a witness keeps of the log. A witness needs none.
-	Sealer Sealer
-}
 
 // ErrNeedsFile is returned by New if neither the store nor Options.Config has a configuration with this node.
 var ErrNeedsFile = errors.New("neither the store nor the file has a configuration with this node")
@@ -49,49 +25,49 @@ var ErrNeedsFile = errors.New("neither the store nor the file has a configuratio
 // It is not safe for concurrent use.
 //
 // Core connects three machines: replica (the log and elections), coordinator (decisions) and
-// localNode (this node's groups).
+// LocalNode (this node's groups).
 type Core struct {
-	*step
-	replica *replica
-	local   *localNode
-	lead    *coordinator // not nil while this node's raft leads
+	*step.Context
+	consensus   *consensus.Member
+	local       *local.Node
+	coordinator *coordinator.Coordinator // not nil while this node's raft leads
 
-	stepped       bool    // Step has been called
-	last          Instant // time of the previous Step
-	nextReconcile Instant // next deadline of reconcile
-	lastOutlook   string  // outlook at the end of the last Step
+	stepped       bool          // Step has been called
+	last          clock.Instant // time of the previous Step
+	nextReconcile clock.Instant // next deadline of reconcile
+	lastOutlook   string        // outlook at the end of the last Step
 	pauses        int
-	noted         Instant // when a pause was last logged
+	noted         clock.Instant // when a pause was last logged
 
 	contacts        []config.Node            // as in the last Members effect
 	formerAddresses map[string][]string      // the same
-	announced       Configured               // the last such effect
-	timing          Timing                   // the same
+	announced       protocol.Configured      // the last such effect
+	timing          protocol.Timing          // the same
 	waiting         map[string]*waitingOrder // orders given here, not answered yet
-	announcedOf     *state                   // on a witness: the state that announced was worked out from
+	announcedOf     *state.State             // on a witness: the state that announced was worked out from
 }
 
 // New creates the Core of a starting daemon, and replays the stored log: Status, Config, Members
 // and History show every decision that the store knows of. It fails if the stored log is
 // unreadable, or with ErrNeedsFile. The first effects come with the first Step.
-func New(o Options, now Instant) (*Core, error) {
-	s := &step{opts: o, node: o.Node, now: now, started: now, awake: now.Boot, changes: newChanges()}
-	c := &Core{step: s, last: now, waiting: map[string]*waitingOrder{}}
+func New(o protocol.Options, now clock.Instant) (*Core, error) {
+	s := &step.Context{Options: o, Self: o.Node, Now: now, Started: now, Awake: now.Boot, Changes: step.NewChanges()}
+	c := &Core{Context: s, last: now, waiting: map[string]*waitingOrder{}}
 	var err error
-	if c.replica, err = newReplica(s, c); err != nil {
+	if c.consensus, err = consensus.New(s, c); err != nil {
 		return nil, err
 	}
-	s.changes.related = c.replica.related
-	c.local = newLocalNode(s, c.replica)
+	s.Changes.Related = c.consensus.Related
+	c.local = local.New(s, c.consensus)
 	c.followNames()
-	c.local.syncGroups()
+	c.local.SyncGroups()
 	if err := c.replay(); err != nil {
 		return nil, err
 	}
-	c.replica.renamer.begin()
+	c.consensus.Renamer.Begin()
 	// A first state is no cluster yet: the formation starts over if the files have changed.
-	formed := c.replica.log.hasState() && !c.replica.log.pristine()
-	if _, listed := o.Config.Node(o.Node); !listed && !(formed && c.replica.roster.has(c.node)) {
+	formed := c.consensus.Log.HasState() && !c.consensus.Log.Pristine()
+	if _, listed := o.Config.Node(o.Node); !listed && !(formed && c.consensus.Roster.Has(c.Self)) {
 		return nil, fmt.Errorf("start the core of %q: %w", o.Node, ErrNeedsFile)
 	}
 	return c, nil
@@ -100,195 +76,195 @@ func New(o Options, now Instant) (*Core, error) {
 // replay applies the committed entries after the snapshot. Their effects wait for the first Step,
 // except for the notices: those were logged when they happened, and are in History.
 func (c *Core) replay() error {
-	c.replica.processReady()
-	for _, e := range c.effects {
-		if exit, ok := e.(Exit); ok {
+	c.consensus.ProcessReady()
+	for _, e := range c.Effects {
+		if exit, ok := e.(protocol.Exit); ok {
 			return errors.New(exit.Reason)
 		}
 	}
-	c.effects = slices.DeleteFunc(c.effects, func(e Effect) bool { _, ok := e.(Note); return ok })
+	c.Effects = slices.DeleteFunc(c.Effects, func(e protocol.Effect) bool { _, ok := e.(protocol.Note); return ok })
 	return nil
 }
 
 // Step takes one event and returns the effects to carry out. The slice is valid until the
 // next Step. now must never go back.
-func (c *Core) Step(ev Event, now Instant) []Effect {
+func (c *Core) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 	if c.stepped {
-		c.effects, c.changed = c.effects[:0], false
+		c.Effects, c.Changed = c.Effects[:0], false
 	} else {
 		c.stepped = true
-		c.replica.disk.handedOver(now)
+		c.consensus.Disk.HandedOver(now)
 	}
-	if c.exited {
-		return c.effects
+	if c.Exited {
+		return c.Effects
 	}
-	c.now = now
-	c.wake = c.replica.beatInterval()
+	c.Now = now
+	c.Wake = c.consensus.BeatInterval()
 	// A node that was paused beyond its lease must lapse before it does anything else.
-	c.local.checkLapse()
-	if now.Longest(c.last) > c.replica.gap() {
+	c.local.CheckLapse()
+	if now.Longest(c.last) > c.consensus.Gap() {
 		c.pausedFor(now.Longest(c.last))
-		if _, old := ev.(Received); old {
-			ev = Tick{}
+		if _, old := ev.(protocol.Received); old {
+			ev = protocol.Tick{}
 		}
 	} else {
-		c.awake += now.Boot - c.last.Boot
+		c.Awake += now.Boot - c.last.Boot
 	}
 	c.last = now
 
 	c.dispatch(ev)
-	if c.exited {
-		return c.effects // the log is damaged: do nothing more
+	if c.Exited {
+		return c.Effects // the log is damaged: do nothing more
 	}
 	c.runMachines()
-	c.wakeIn(c.replica.beatInterval()) // it may be shorter now
+	c.WakeIn(c.consensus.BeatInterval()) // it may be shorter now
 	if o := c.outlook(); o != c.lastOutlook {
-		c.lastOutlook, c.changed = o, true
+		c.lastOutlook, c.Changed = o, true
 	}
-	if c.changed {
-		c.emit(Changed{})
+	if c.Changed {
+		c.Emit(protocol.Changed{})
 	}
-	c.emit(Wake{After: max(c.wake, time.Millisecond/4)})
-	return c.effects
+	c.Emit(protocol.Wake{After: max(c.Wake, time.Millisecond/4)})
+	return c.Effects
 }
 
 // dispatch hands an event to the machine that handles it.
 //
 //nolint:gocyclo // one case for each event
-func (c *Core) dispatch(ev Event) {
+func (c *Core) dispatch(ev protocol.Event) {
 	switch ev := ev.(type) {
-	case Tick:
-	case Received:
+	case protocol.Tick:
+	case protocol.Received:
 		c.received(&ev.Message)
-	case Stranger:
-		c.replica.removal.noteHeard(ev.Node)
-	case Saved:
-		c.replica.storeSaved(ev.Seq)
+	case protocol.Stranger:
+		c.consensus.Removal.NoteHeard(ev.Node)
+	case protocol.Saved:
+		c.consensus.StoreSaved(ev.Seq)
 	default:
-		c.stale = true
+		c.Stale = true
 	}
 	switch ev := ev.(type) {
-	case Several:
+	case protocol.Several:
 		for _, one := range ev {
 			c.dispatch(one)
 		}
-	case Result:
-		c.local.result(ev)
-	case HookEnded:
-		c.local.hookEnded(ev)
-	case Checked:
-		c.local.checked(ev)
-	case Inspected:
-		c.local.inspected(ev)
-	case Suspect:
-		c.local.suspected(ev)
-	case Ordered:
+	case protocol.Result:
+		c.local.Result(ev)
+	case protocol.HookEnded:
+		c.local.HookEnded(ev)
+	case protocol.Checked:
+		c.local.Checked(ev)
+	case protocol.Inspected:
+		c.local.Inspected(ev)
+	case protocol.Suspect:
+		c.local.Suspected(ev)
+	case protocol.Ordered:
 		c.ordered(ev.Order)
-	case Reload:
+	case protocol.Reload:
 		c.reload(ev.Order)
-	case AddressState:
-		c.local.noAddress = ev.Missing
-		c.touch()
-	case KeyChecked:
-		c.local.key = ev.Key
-		c.touch()
-	case FileChecked:
-		c.local.file = ev.File
-		c.touch()
-	case FileRead:
-		c.replica.fileRead(ev)
+	case protocol.AddressState:
+		c.local.NoAddress = ev.Missing
+		c.Invalidate()
+	case protocol.KeyChecked:
+		c.local.Key = ev.Key
+		c.Invalidate()
+	case protocol.FileChecked:
+		c.local.File = ev.File
+		c.Invalidate()
+	case protocol.FileRead:
+		c.consensus.FileRead(ev)
 		c.tryAddressesOf(&ev.Config)
-	case CopyReported:
-		c.local.copyReported(ev)
-	case DatabaseReported:
-		c.local.databaseReported(ev)
-	case FenceResult:
-		if ev.ID != 0 && ev.ID == c.replica.race.op {
-			c.replica.race.fenceEnded(ev)
+	case protocol.CopyReported:
+		c.local.CopyReported(ev)
+	case protocol.DatabaseReported:
+		c.local.DatabaseReported(ev)
+	case protocol.FenceResult:
+		if ev.ID != 0 && ev.ID == c.consensus.Race.Op {
+			c.consensus.Race.FenceEnded(ev)
 		} else {
-			c.local.executor.fenceEnded(ev)
+			c.local.Executor.FenceEnded(ev)
 		}
-	case FenceHealth:
-		c.local.executor.fenceChecked(ev)
-	case WatchdogArmed:
-		c.local.watchdog.armed(ev)
-	case DiskState:
-		c.replica.diskChanged(ev)
-	case ShortageChanged:
-		c.local.shortage = Shortage(ev)
-		c.touch()
-	case Identified:
-		c.local.hardware = &ev.Hardware
-		c.touch()
-	case Pinged:
-		c.local.noPing = !ev.OK
-		c.touch()
-	case LifetimeSet:
-		c.local.lifetimeIsSet(ev)
-	case Leave:
+	case protocol.FenceHealth:
+		c.local.Executor.FenceChecked(ev)
+	case protocol.WatchdogArmed:
+		c.local.Watchdog.Armed(ev)
+	case protocol.DiskState:
+		c.consensus.DiskChanged(ev)
+	case protocol.ShortageChanged:
+		c.local.Shortage = api.Shortage(ev)
+		c.Invalidate()
+	case protocol.Identified:
+		c.local.Hardware = &ev.Hardware
+		c.Invalidate()
+	case protocol.Pinged:
+		c.local.NoPing = !ev.OK
+		c.Invalidate()
+	case protocol.LifetimeSet:
+		c.local.LifetimeIsSet(ev)
+	case protocol.Leave:
 		c.startLeaving(true)
 	}
 }
 
 // runMachines gives each machine its turn after an event, always in this order.
 func (c *Core) runMachines() {
-	c.replica.twins.update()
-	c.replica.watchDisk()
-	c.replica.processReady()
-	c.replica.elect.run()
-	if c.lead != nil {
-		c.lead.leaderLease.beat()
+	c.consensus.Twins.Update()
+	c.consensus.WatchDisk()
+	c.consensus.ProcessReady()
+	c.consensus.Elect.Run()
+	if c.coordinator != nil {
+		c.coordinator.LeaderLease.Beat()
 	}
-	c.local.executor.stopIfFenced()
-	c.replica.removal.update()
+	c.local.Executor.StopIfFenced()
+	c.consensus.Removal.Update()
 	c.followConfiguration()
 	c.reconcile()
 	c.orders()
-	c.replica.goOnAlone()
-	c.replica.discovery.sendHellos()
-	c.local.watchdog.update()
+	c.consensus.ContinueWithoutPeer()
+	c.consensus.Discovery.SendHellos()
+	c.local.Watchdog.Update()
 	c.leaveStep()
-	c.replica.processReady()
-	c.replica.renamer.restartIfRenamed()
+	c.consensus.ProcessReady()
+	c.consensus.Renamer.RestartIfRenamed()
 	c.announceConfiguration()
 	c.announceTiming()
 	c.refreshView()
-	if c.lead != nil {
-		c.lead.briefWitnesses()
+	if c.coordinator != nil {
+		c.coordinator.BriefWitnesses()
 	}
 }
 
 // reconcile makes decisions and starts operations. Most events are heartbeats that change
 // nothing, so it runs only after a change or at a deadline.
 func (c *Core) reconcile() {
-	if !c.stale && !c.now.Reached(c.nextReconcile) {
-		c.wakeIn(min(c.nextReconcile.Boot-c.now.Boot, c.nextReconcile.Raw-c.now.Raw))
+	if !c.Stale && !c.Now.Reached(c.nextReconcile) {
+		c.WakeIn(min(c.nextReconcile.Boot-c.Now.Boot, c.nextReconcile.Raw-c.Now.Raw))
 		return
 	}
-	outer := c.wake
-	c.wake = time.Minute
+	outer := c.Wake
+	c.Wake = time.Minute
 	for range 4 { // each round reacts to the previous one; four are plenty
-		c.stale = false
-		before := len(c.effects)
-		if c.lead != nil {
-			c.lead.updatePresence()
-			c.lead.handOverIfDiskFails()
+		c.Stale = false
+		before := len(c.Effects)
+		if c.coordinator != nil {
+			c.coordinator.UpdatePresence()
+			c.coordinator.HandOverIfDiskFails()
 		}
-		c.replica.processReady()
-		if c.lead != nil {
-			c.lead.decide()
+		c.consensus.ProcessReady()
+		if c.coordinator != nil {
+			c.coordinator.Decide()
 		}
-		c.local.executor.executeFencing()
-		c.local.operate()
-		c.local.lifetimes()
+		c.local.Executor.ExecuteFencing()
+		c.local.Operate()
+		c.local.Lifetimes()
 		c.reportChanges()
-		c.replica.processReady()
-		if len(c.effects) == before && !c.stale {
+		c.consensus.ProcessReady()
+		if len(c.Effects) == before && !c.Stale {
 			break
 		}
 	}
-	c.nextReconcile = c.now.Add(c.wake)
-	c.wake = min(c.wake, outer)
+	c.nextReconcile = c.Now.Add(c.Wake)
+	c.Wake = min(c.Wake, outer)
 }
 
 // pausedFor handles a time in which this daemon was not scheduled, so its knowledge is out
@@ -296,112 +272,112 @@ func (c *Core) reconcile() {
 // expired meanwhile echoes again only after a majority has answered a new beat.
 func (c *Core) pausedFor(d time.Duration) {
 	c.pauses++
-	c.local.paused = c.now
-	if c.noted.IsZero() || c.now.Longest(c.noted) >= time.Minute {
-		c.note(LevelWarn, NoticePaused, "", "",
+	c.local.Paused = c.Now
+	if c.noted.IsZero() || c.Now.Longest(c.noted) >= time.Minute {
+		c.Note(api.LevelWarn, api.NoticePaused, "", "",
 			"this node was not scheduled for %v: queued messages are dropped (%d times since the start; logged once a minute)",
 			d.Round(time.Millisecond), c.pauses)
-		c.noted = c.now
+		c.noted = c.Now
 	}
-	c.emit(DropInput{})
-	later := func(t Instant) Instant {
+	c.Emit(protocol.DropInput{})
+	later := func(t clock.Instant) clock.Instant {
 		if t.IsZero() {
 			return t
 		}
-		return Instant{Boot: min(t.Boot+d, c.now.Boot), Raw: min(t.Raw+d, c.now.Raw), Wall: t.Wall}
+		return clock.Instant{Boot: min(t.Boot+d, c.Now.Boot), Raw: min(t.Raw+d, c.Now.Raw), Wall: t.Wall}
 	}
-	c.replica.discountPause(later)
-	if c.lead != nil {
-		c.lead.discountPause(later)
+	c.consensus.DiscountPause(later)
+	if c.coordinator != nil {
+		c.coordinator.DiscountPause(later)
 	}
 }
 
 // received hands a message to the machine that handles it. Messages of another lineage never
 // reach raft or the coordinator: two lineages can agree in term and index and still say
 // different things.
-func (c *Core) received(m *Message) {
-	r := c.replica
-	r.renamer.translate(m)
-	if m.To != "" && !r.renamer.isThisNode(m.To) || r.removal.toldBy != "" || r.removal.answers(m) {
+func (c *Core) received(m *protocol.Message) {
+	r := c.consensus
+	r.Renamer.Translate(m)
+	if m.To != "" && !r.Renamer.IsThisNode(m.To) || r.Removal.ToldBy != "" || r.Removal.Answers(m) {
 		return
 	}
-	if r.isWitness(m.From) {
-		if m = r.fromWitness(m); m == nil {
+	if r.IsWitness(m.From) {
+		if m = r.FromWitness(m); m == nil {
 			return
 		}
-	} else if m.untrusted {
+	} else if m.Untrusted {
 		return // a node has had that witness's name since the message arrived
 	}
-	ok, late := r.admit(m)
+	ok, late := r.Admit(m)
 	if !ok {
 		return
 	}
 	handled := c.receivedFromAnyLineage(m)
 	if !late {
-		r.learnTiming(m)
+		r.LearnTiming(m)
 	}
 	if handled {
 		return
 	}
-	if r.log == nil || m.Lineage != r.id.Lineage {
+	if r.Log == nil || m.Lineage != r.ID.Lineage {
 		if !late { // a recording, if replayed, would make a dead node seem about to join
-			r.discovery.answerOutsider(m)
+			r.Discovery.AnswerOutsider(m)
 		}
 		return
 	}
 	if !late {
-		r.heardInLineage[m.From] = c.now
-		r.servingTimes.noteTogether(m)
-		r.discovery.forget(m.From)
+		r.HeardInLineage[m.From] = c.Now
+		r.ServingTimes.NoteTogether(m)
+		r.Discovery.Forget(m.From)
 	}
 	c.receivedInLineage(m, late)
 }
 
 // receivedInLineage handles the kinds of messages that count only within a lineage.
-func (c *Core) receivedInLineage(m *Message, late bool) {
-	r := c.replica
+func (c *Core) receivedInLineage(m *protocol.Message, late bool) {
+	r := c.consensus
 	switch {
 	case m.Handover != nil:
-		r.takeHandover(m)
+		r.TakeHandover(m)
 	case m.Brief != nil:
-		r.briefed(m, late)
+		r.Briefed(m, late)
 	case m.Raft != nil:
-		r.elect.stepRaft(m, late)
+		r.Elect.StepRaft(m, late)
 	case m.Beat != nil:
-		if r.beatFrom(m, late) {
-			c.local.answer()
+		if r.BeatFrom(m, late) {
+			c.local.Answer()
 		}
 	case m.Answer != nil:
-		if c.lead != nil {
-			c.lead.answered(m)
+		if c.coordinator != nil {
+			c.coordinator.Answered(m)
 		}
 	case m.Echo != nil:
-		c.local.echoed(m)
+		c.local.Echoed(m)
 	case m.Forward != nil:
 		c.forwarded(m, late)
 	case m.Bye != nil:
-		r.elect.byeFrom(m)
+		r.Elect.ByeFrom(m)
 	case m.View != nil:
 		c.viewed(m)
 	}
 }
 
 // receivedFromAnyLineage handles the kinds of messages that cross lineages, and reports whether m is one.
-func (c *Core) receivedFromAnyLineage(m *Message) bool {
-	r := c.replica
+func (c *Core) receivedFromAnyLineage(m *protocol.Message) bool {
+	r := c.consensus
 	switch {
 	case m.Hello != nil:
-		r.discovery.helloFrom(m)
+		r.Discovery.HelloFrom(m)
 	case m.Form != nil:
-		r.formation.formFrom(m)
+		r.Formation.FormFrom(m)
 	case m.Welcome != nil:
-		r.discovery.welcomeFrom(m)
-	case m.Refusal != nil && (m.Lineage == r.id.Lineage || m.Refusal.Result.Recovered):
+		r.Discovery.WelcomeFrom(m)
+	case m.Refusal != nil && (m.Lineage == r.ID.Lineage || m.Refusal.Result.Recovered):
 		c.refused(m)
 	case m.Introduction != nil:
-		r.roster.introducedBy(m)
+		r.Roster.IntroducedBy(m)
 	case m.Removal != nil:
-		if r.removal.accept(m) {
+		if r.Removal.Accept(m) {
 			c.startLeaving(false)
 		}
 	default:

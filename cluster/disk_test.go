@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"haven/cluster"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
 	"haven/test/simulation"
 )
 
@@ -14,10 +16,10 @@ type entryCounter struct {
 	sent *int
 }
 
-func (c entryCounter) Step(ev cluster.Event, now cluster.Instant) []cluster.Effect {
+func (c entryCounter) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 	effects := c.Core.Step(ev, now)
 	for _, e := range effects {
-		if send, ok := e.(cluster.Send); ok && len(send.Message.Raft) > 100 {
+		if send, ok := e.(protocol.Send); ok && len(send.Message.Raft) > 100 {
 			*c.sent++
 		}
 	}
@@ -36,7 +38,7 @@ func TestFullDisksAreNotFlooded(t *testing.T) {
 		"full n3; order n1 stop web; run 5s; kill n1; restart n1",
 	} {
 		sent := 0
-		w := simulation.NewWorld(simulation.Options{New: func(o cluster.Options, now cluster.Instant) (simulation.Core, error) {
+		w := simulation.NewWorld(simulation.Options{New: func(o protocol.Options, now clock.Instant) (simulation.Core, error) {
 			core, err := cluster.New(o, now)
 			return entryCounter{core, &sent}, err
 		}})

@@ -54,7 +54,7 @@
 //	removal.go         nodes that have been removed                  removal
 //	replacement.go     a new machine under a dead one's name         removal
 //	twins.go           two machines with one name                    twins
-//	serving_times.go   how long each copy of the data has served     servingTimes
+//	serving_times.go   how long each copy of the data has served     ServingTimes
 //
 // The coordinator exists while this node leads, for one log and one term. It watches
 // nodes and groups, and proposes entries:
@@ -79,7 +79,7 @@
 //	line.go            a new line for a running group
 //	preview.go         what a new configuration would change
 //	loss.go            the prediction for the loss of a node
-//	beats.go           beats and echoes                              leaderLease
+//	beats.go           beats and echoes                              LeaderLease
 //	admission.go       joins, goodbyes, votes                        admission
 //	dynamic_quorum.go  lost nodes lose their votes                   admission
 //	outage.go          the whole cluster was down                    admission
@@ -88,7 +88,7 @@
 //	retry.go           groups that have failed on every node         placer
 //	fencing.go         which node is fenced, and by which            fencer
 //
-// The localNode runs this node's groups:
+// The LocalNode runs this node's groups:
 //
 //	local_node.go      its state
 //	contact.go         answers, the node lease, the lapse
@@ -120,7 +120,7 @@
 // message.go, order.go, notice.go, summary.go, status.go, keys.go, states.go and clock.go.
 //
 // The replica reports to Core through observer. A coordinator treats its own node like any
-// other node: it reads its Condition and gives it an echo (contacted). The localNode and the
+// other node: it reads its Condition and gives it an echo (contacted). The LocalNode and the
 // coordinator read the replica and call its methods, but do not assign to its fields, and only
 // a part's own methods change its fields. TestEncapsulation checks that.
 //
@@ -129,15 +129,15 @@
 //   - A group is granted only when it is known not to run elsewhere (notElsewhere).
 //   - Groups that must be apart never share a node (inTheWay, ownsApart, besideApart).
 //   - A start needs a fresh echo that names the newest grant (mayStart).
-//   - A node lease ends one grace after the newest send time that was echoed (checkLapse).
-//   - A coordinator that may have been deposed does not echo (leaderLease.expired).
+//   - A node lease ends one grace after the newest send time that was echoed (CheckLapse).
+//   - A coordinator that may have been deposed does not echo (LeaderLease.expired).
 //   - A voter keeps its promise not to vote (mayVote).
 //   - A new boot does not prove that the previous one has ended (listensTo, replacedBlocks).
 //   - A failed stop blocks the group (stopEnded).
 //   - The log says that a primary is alone before its commits are released (decideSynchronous).
 //   - A database starts once for each election, where every acknowledged write is (elect, spent).
 //   - A timing changes one use at a time (timing.toward).
-//   - Of a witness's messages, only what is listed counts (fromWitness).
+//   - Of a witness's messages, only what is listed counts (FromWitness).
 //   - A fork starts a new lineage (fork), and messages of another lineage never
 //     reach raft (received).
 //

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"haven/cluster"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
 	"haven/test/simulation"
 )
 
@@ -11,7 +13,7 @@ import (
 // the other. The figure drops with a loss, and rises again when the lost nodes' votes are gone.
 func TestFailureTolerance(t *testing.T) {
 	var last *cluster.Core // of n5
-	w := simulation.NewWorld(simulation.Options{New: func(o cluster.Options, now cluster.Instant) (simulation.Core, error) {
+	w := simulation.NewWorld(simulation.Options{New: func(o protocol.Options, now clock.Instant) (simulation.Core, error) {
 		core, err := cluster.New(o, now)
 		if o.Node == "n5" {
 			last = core

@@ -10,26 +10,31 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"haven/cluster/api"
+	"haven/cluster/internal/consensus"
+	"haven/cluster/internal/state"
+	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 )
 
 // Data from a newer Haven is reported as a newer format, even if a field has changed type.
 func TestNewerFormatsAreNamed(t *testing.T) {
-	if _, err := unmarshalState([]byte(`{"format":9,"lineage":["a","b"]}`)); err == nil || !strings.Contains(err.Error(), "format 9 is newer") {
+	if _, err := state.Unmarshal([]byte(`{"format":9,"lineage":["a","b"]}`)); err == nil || !strings.Contains(err.Error(), "format 9 is newer") {
 		t.Errorf("a state: %v", err)
 	}
 	e := &pb.Entry{Index: proto.Uint64(7), Data: []byte(`{"k":["grant"],"v":9}`)}
-	if _, err := readRecord(e); err == nil || !strings.Contains(err.Error(), "entry 7 of the cluster's log was written by a newer Haven (format 9") {
+	if _, err := consensus.ReadRecord(e); err == nil || !strings.Contains(err.Error(), "entry 7 of the cluster's log was written by a newer Haven (format 9") {
 		t.Errorf("an entry: %v", err)
 	}
-	if _, err := DecodeMessage([]byte(`{"f":9,"from":["n1"]}`)); !errors.Is(err, ErrNewerFormat) {
+	if _, err := protocol.DecodeMessage([]byte(`{"f":9,"from":["n1"]}`)); !errors.Is(err, protocol.ErrNewerFormat) {
 		t.Errorf("a message: %v", err)
 	}
-	if _, err := readBrief(mustMarshal(&pb.Snapshot{Data: []byte(`{"format":9}`)})); err == nil || !strings.Contains(err.Error(), "format 9 is newer") {
+	if _, err := consensus.ReadBrief(consensus.MustMarshal(&pb.Snapshot{Data: []byte(`{"format":9}`)})); err == nil || !strings.Contains(err.Error(), "format 9 is newer") {
 		t.Errorf("a brief: %v", err)
 	}
-	if _, err := New(Options{Node: "n1", Boot: "boot", Start: "1", Config: config.Cluster{Name: "one", Keepalive: time.Second, Deadtime: 3 * time.Second,
-		Nodes: []config.Node{{Name: "n1", Votes: 1}}}, Stored: Stored{Identity: Identity{Format: 9, Node: "n1"}}}, Instant{}); err == nil ||
+	if _, err := New(protocol.Options{Node: "n1", Boot: "boot", Start: "1", Config: config.Cluster{Name: "one", Keepalive: time.Second, Deadtime: 3 * time.Second,
+		Nodes: []config.Node{{Name: "n1", Votes: 1}}}, Stored: protocol.Stored{Identity: protocol.Identity{Format: 9, Node: "n1"}}}, clock.Instant{}); err == nil ||
 		!strings.Contains(err.Error(), "newer Haven (format 9") {
 		t.Errorf("a store: %v", err)
 	}
@@ -37,22 +42,22 @@ func TestNewerFormatsAreNamed(t *testing.T) {
 
 // A newer Haven may add fields without a new format.
 func TestUnknownFieldsAreSkipped(t *testing.T) {
-	if _, err := unmarshalState([]byte(`{"format":1,"nodes":{},"groups":{},"later":[1]}`)); err != nil {
+	if _, err := state.Unmarshal([]byte(`{"format":1,"nodes":{},"groups":{},"later":[1]}`)); err != nil {
 		t.Errorf("a state: %v", err)
 	}
-	if r, err := readRecord(&pb.Entry{Data: []byte(`{"v":1,"later":[1],"k":"fence"}`)}); err != nil || r.Kind != recordFence {
+	if r, err := consensus.ReadRecord(&pb.Entry{Data: []byte(`{"v":1,"later":[1],"k":"fence"}`)}); err != nil || r.Kind != state.RecordFence {
 		t.Errorf("an entry: %+v, %v", r, err)
 	}
-	if m, err := DecodeMessage([]byte(`{"f":1,"later":[1],"from":"n1","boot":"b","start":"s"}`)); err != nil || m.From != "n1" {
+	if m, err := protocol.DecodeMessage([]byte(`{"f":1,"later":[1],"from":"n1","boot":"b","start":"s"}`)); err != nil || m.From != "n1" {
 		t.Errorf("a message: %+v, %v", m, err)
 	}
 }
 
 // A newer Haven may add kinds of entries and orders that an older one can do without.
 func TestUnknownKindsAreVoid(t *testing.T) {
-	s := newState(config.Cluster{Nodes: []config.Node{{Name: "n1", Votes: 1}}}, "digest", "l")
-	for _, r := range []*record{{Kind: "later", Node: "n1"}, {Kind: recordOrder, Order: &Order{ID: "1", Verb: "later", Node: "n1"}}} {
-		if _, ok := s.apply(2, r); ok {
+	s := state.New(config.Cluster{Nodes: []config.Node{{Name: "n1", Votes: 1}}}, "digest", "l")
+	for _, r := range []*state.Record{{Kind: "later", Node: "n1"}, {Kind: state.RecordOrder, Order: &api.Order{ID: "1", Verb: "later", Node: "n1"}}} {
+		if _, ok := s.Apply(2, r); ok {
 			t.Errorf("%+v is carried out", r)
 		}
 	}
@@ -68,22 +73,22 @@ func TestUnreadableLastEntryPreventsRunningAlone(t *testing.T) {
 		cfg := config.Cluster{Name: "two", Keepalive: time.Second, Deadtime: 3 * time.Second, Initdead: 6 * time.Second,
 			TwoNode: config.Takeover, BootAlone: config.BootTakeover, NoQuorum: config.QuorumStop,
 			Nodes: []config.Node{{Name: "n1", Votes: 1}, {Name: "n2", Votes: 1}}}
-		end := mustMarshal(&pb.Entry{Term: proto.Uint64(1), Index: proto.Uint64(2), Data: []byte(c.end)})
-		core, err := New(Options{Node: "n1", Boot: "boot", Start: "1", Config: cfg, Random: func(n int) []byte { return make([]byte, n) }, Stored: Stored{
-			Identity:  Identity{Format: StoreFormat, Node: "n1", Lineage: "old", RaftID: 1},
-			Snapshot:  mustMarshal(makeSnapshot(1, 1, newState(cfg, "digest", "old"))),
-			HardState: mustMarshal(&pb.HardState{Term: proto.Uint64(1), Commit: proto.Uint64(1), Vote: proto.Uint64(0)}),
-			Entries:   []Entry{{Index: 2, Data: end}},
-		}}, Instant{Boot: time.Minute, Raw: time.Minute})
+		end := consensus.MustMarshal(&pb.Entry{Term: proto.Uint64(1), Index: proto.Uint64(2), Data: []byte(c.end)})
+		core, err := New(protocol.Options{Node: "n1", Boot: "boot", Start: "1", Config: cfg, Random: func(n int) []byte { return make([]byte, n) }, Stored: protocol.Stored{
+			Identity:  protocol.Identity{Format: protocol.StoreFormat, Node: "n1", Lineage: "old", RaftID: 1},
+			Snapshot:  consensus.MustMarshal(consensus.MakeSnapshot(1, 1, state.New(cfg, "digest", "old"))),
+			HardState: consensus.MustMarshal(&pb.HardState{Term: proto.Uint64(1), Commit: proto.Uint64(1), Vote: proto.Uint64(0)}),
+			Entries:   []protocol.Entry{{Index: 2, Data: end}},
+		}}, clock.Instant{Boot: time.Minute, Raw: time.Minute})
 		if err != nil {
 			t.Fatal(err)
 		}
 		for at := time.Minute; at < 2*time.Minute; at += time.Second {
-			now := Instant{Boot: at, Raw: at}
-			for events := []Event{Tick{}}; len(events) > 0; events = events[1:] {
+			now := clock.Instant{Boot: at, Raw: at}
+			for events := []protocol.Event{protocol.Tick{}}; len(events) > 0; events = events[1:] {
 				for _, e := range core.Step(events[0], now) {
-					if s, ok := e.(Store); ok {
-						events = append(events, Saved{Seq: s.Seq})
+					if s, ok := e.(protocol.Store); ok {
+						events = append(events, protocol.Saved{Seq: s.Seq})
 					}
 				}
 			}
@@ -98,14 +103,14 @@ func TestUnreadableLastEntryPreventsRunningAlone(t *testing.T) {
 func TestNewReplaysTheLog(t *testing.T) {
 	cfg := config.Cluster{Name: "one", Keepalive: time.Second, Deadtime: 3 * time.Second, Nodes: []config.Node{{Name: "n1", Votes: 1}}}
 	start := func(data string) (*Core, error) {
-		return New(Options{Node: "n1", Boot: "boot", Start: "1", Config: cfg, Stored: Stored{
-			Identity:  Identity{Format: StoreFormat, Node: "n1", Lineage: "l", RaftID: 1},
-			Snapshot:  mustMarshal(makeSnapshot(1, 1, newState(cfg, "digest", "l"))),
-			HardState: mustMarshal(&pb.HardState{Term: proto.Uint64(1), Commit: proto.Uint64(2)}),
-			Entries:   []Entry{{Index: 2, Data: mustMarshal(&pb.Entry{Term: proto.Uint64(1), Index: proto.Uint64(2), Data: []byte(data)})}},
-		}}, Instant{Boot: time.Minute, Raw: time.Minute})
+		return New(protocol.Options{Node: "n1", Boot: "boot", Start: "1", Config: cfg, Stored: protocol.Stored{
+			Identity:  protocol.Identity{Format: protocol.StoreFormat, Node: "n1", Lineage: "l", RaftID: 1},
+			Snapshot:  consensus.MustMarshal(consensus.MakeSnapshot(1, 1, state.New(cfg, "digest", "l"))),
+			HardState: consensus.MustMarshal(&pb.HardState{Term: proto.Uint64(1), Commit: proto.Uint64(2)}),
+			Entries:   []protocol.Entry{{Index: 2, Data: consensus.MustMarshal(&pb.Entry{Term: proto.Uint64(1), Index: proto.Uint64(2), Data: []byte(data)})}},
+		}}, clock.Instant{Boot: time.Minute, Raw: time.Minute})
 	}
-	entry, _ := json.Marshal(record{Format: recordFormat, Kind: recordOrder, Order: &Order{ID: "1", Verb: OrderMaintenance}})
+	entry, _ := json.Marshal(state.Record{Format: state.RecordFormat, Kind: state.RecordOrder, Order: &api.Order{ID: "1", Verb: api.OrderMaintenance}})
 	core, err := start(string(entry))
 	if err != nil {
 		t.Fatal(err)
@@ -113,8 +118,8 @@ func TestNewReplaysTheLog(t *testing.T) {
 	if s := core.Status(); !s.Maintenance || len(core.History()) != 1 {
 		t.Errorf("before the first step: maintenance %t, history %v", s.Maintenance, core.History())
 	}
-	for _, e := range core.Step(Tick{}, Instant{Boot: time.Minute, Raw: time.Minute}) {
-		if n, ok := e.(Note); ok && n.Note.Index > 0 {
+	for _, e := range core.Step(protocol.Tick{}, clock.Instant{Boot: time.Minute, Raw: time.Minute}) {
+		if n, ok := e.(protocol.Note); ok && n.Note.Index > 0 {
 			t.Errorf("logged again: %s", n.Note.Text)
 		}
 	}

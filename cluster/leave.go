@@ -3,75 +3,69 @@ package cluster
 import (
 	"strings"
 	"time"
-)
 
-// leaveProgress is the progress of an orderly shutdown.
-type leaveProgress struct {
-	asked bool // by the operator or a shutdown; otherwise this node has been removed
-	began Instant
-	since Instant // since when it waits for its goodbye
-	out   Instant // when its goodbye was applied here
-	index uint64  // the entry that holds it
-}
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+)
 
 // startLeaving begins an orderly shutdown: the groups stop, and leaveStep ends the daemon.
 func (c *Core) startLeaving(asked bool) {
-	c.local.leave.asked = c.local.leave.asked || asked
-	if c.leaving {
+	c.local.Leave.Asked = c.local.Leave.Asked || asked
+	if c.Leaving {
 		return
 	}
-	c.leaving = true
-	c.local.leave.began, c.local.leave.since = c.now, c.now
-	c.touch()
-	if pinned := c.local.pinnedHere(); len(pinned) > 0 && asked {
-		c.note(LevelWarn, NoticeLeaving, "", "",
-			"leaving: groups are stopped and handed over, but until %s is back no other node can run %s", c.node, strings.Join(pinned, ", "))
+	c.Leaving = true
+	c.local.Leave.Began, c.local.Leave.Since = c.Now, c.Now
+	c.Invalidate()
+	if pinned := c.local.PinnedHere(); len(pinned) > 0 && asked {
+		c.Note(api.LevelWarn, api.NoticeLeaving, "", "",
+			"leaving: groups are stopped and handed over, but until %s is back no other node can run %s", c.Self, strings.Join(pinned, ", "))
 	} else if asked {
-		c.note(LevelInfo, NoticeLeaving, "", "", "leaving: groups are stopped and handed over")
+		c.Note(api.LevelInfo, api.NoticeLeaving, "", "", "leaving: groups are stopped and handed over")
 	}
 	for _, id := range c.waitingIDs() {
-		c.reply(id, OrderResult{Code: CodeAgain, Text: c.node + " is shutting down: give the order on another node"})
+		c.reply(id, api.OrderResult{Code: api.CodeAgain, Text: c.Self + " is shutting down: give the order on another node"})
 	}
-	c.contactNow(true)
+	c.ContactNow(true)
 }
 
 // leaveStep ends the daemon once all groups have stopped and the other nodes know of the
 // goodbye, or a goodbye is impossible.
 func (c *Core) leaveStep() {
-	if !c.leaving || c.exited || c.replica.disk.busy() && !c.replica.disk.unsaved() {
+	if !c.Leaving || c.Exited || c.consensus.Disk.Busy() && !c.consensus.Disk.Unsaved() {
 		return
 	}
-	l := &c.local.leave
-	if !c.local.index.hooking.empty() {
-		l.since = c.now // each hook has its own timeout
+	l := &c.local.Leave
+	if !c.local.Index.Hooking.Empty() {
+		l.Since = c.Now // each hook has its own timeout
 		return
 	}
-	if c.replica.removal.toldBy != "" && c.endRemoved() || !l.asked {
+	if c.consensus.Removal.ToldBy != "" && c.endRemoved() || !l.Asked {
 		return
 	}
-	still, log := c.local.running(), c.replica.log
+	still, log := c.local.Running(), c.consensus.Log
 	if c.tooEarlyForGoodbye(still != "") {
-		l.since = c.now
+		l.Since = c.Now
 	}
 	if still != "" {
 		c.leaveWithoutGoodbye(still)
 		return
 	}
-	switch kept := c.local.keptRunning(); {
+	switch kept := c.local.KeptRunning(); {
 	case kept != "":
-		if c.local.idle() {
-			c.local.watchdog.disarm()
+		if c.local.Idle() {
+			c.local.Watchdog.Disarm()
 			why := "is in maintenance or unmanaged"
-			if c.local.groups[kept].foreign {
+			if c.local.Groups[kept].Foreign {
 				why = "is not adopted yet"
 			}
 			c.exit("it leaves without a goodbye: " + kept + " " + why + ", and keeps running")
 		}
-	case !log.hasState():
+	case !log.HasState():
 		c.exit("nothing runs here; there was no cluster to say goodbye to")
-	case log.soleVoter():
+	case log.SoleVoter():
 		c.exit("everything is stopped; this node is the last voter and needs no goodbye")
-	case log.state.Nodes[c.node] == nil || log.state.Nodes[c.node].In:
+	case log.State.Nodes[c.Self] == nil || log.State.Nodes[c.Self].In:
 		c.leaveWithoutGoodbye("")
 	default:
 		c.leaveAfterGoodbye()
@@ -80,12 +74,12 @@ func (c *Core) leaveStep() {
 
 // leaveAfterGoodbye ends the daemon whose goodbye is in the log. A coordinator waits until another node has applied it.
 func (c *Core) leaveAfterGoodbye() {
-	l := &c.local.leave
-	if l.out.IsZero() {
-		l.out, l.index = c.now, c.replica.log.applied
+	l := &c.local.Leave
+	if l.Out.IsZero() {
+		l.Out, l.Index = c.Now, c.consensus.Log.Applied
 	}
-	if c.lead == nil || c.lead.admission.goodbyeKnown(l.index) || c.surelyElapsed(l.out, c.replica.deadtime()) {
-		c.replica.sayBye()
+	if c.coordinator == nil || c.coordinator.Admission.GoodbyeKnown(l.Index) || c.SurelyElapsed(l.Out, c.consensus.Deadtime()) {
+		c.consensus.SayBye()
 		c.exit("goodbye said")
 	}
 }
@@ -93,17 +87,17 @@ func (c *Core) leaveAfterGoodbye() {
 // endRemoved ends the daemon of a removed node once nothing runs here, and reports whether it did.
 // Until then the daemon stays: the other nodes hear it and warn.
 func (c *Core) endRemoved() bool {
-	if c.local.running() != "" || c.local.keptRunning() != "" {
+	if c.local.Running() != "" || c.local.KeptRunning() != "" {
 		return false
 	}
-	c.local.watchdog.disarm()
-	reason := c.node + " has been removed from the cluster " + c.replica.conf().Name
-	if c.replica.removal.replaced {
+	c.local.Watchdog.Disarm()
+	reason := c.Self + " has been removed from the cluster " + c.consensus.Config().Name
+	if c.consensus.Removal.Replaced {
 		reason += ", where another machine has its name now"
 	}
-	c.note(LevelInfo, NoticeLeft, "", "", "%s, and has stopped everything", reason)
-	c.emit(Exit{Reason: reason, Removed: true})
-	c.exited = true
+	c.Note(api.LevelInfo, api.NoticeLeft, "", "", "%s, and has stopped everything", reason)
+	c.Emit(protocol.Exit{Reason: reason, Removed: true})
+	c.Exited = true
 	return true
 }
 
@@ -111,19 +105,19 @@ func (c *Core) endRemoved() bool {
 // stopped; still is that group's name. The other nodes then see this one as silent.
 func (c *Core) leaveWithoutGoodbye(still string) {
 	limit := 2 * time.Second
-	if !c.replica.log.hasState() || !c.replica.log.state.Maintenance {
+	if !c.consensus.Log.HasState() || !c.consensus.Log.State.Maintenance {
 		// Wait for an election too. In maintenance the other daemons may have left without a word, and no group waits for a goodbye.
-		limit += 2 * c.replica.deadtime()
+		limit += 2 * c.consensus.Deadtime()
 	}
-	for lg := range c.local.index.active.all() {
-		if lg.op != 0 {
+	for lg := range c.local.Index.Active.All() {
+		if lg.Op != 0 {
 			return // a stop under way has its own timeout
 		}
 	}
-	if still != "" && !c.local.blocked() {
+	if still != "" && !c.local.Blocked() {
 		return
 	}
-	if c.surelyElapsed(c.local.leave.since, limit) {
+	if c.SurelyElapsed(c.local.Leave.Since, limit) {
 		if still != "" {
 			c.exit("it leaves without a goodbye: " + still + " could not be stopped and may still be running here")
 			return
@@ -134,16 +128,16 @@ func (c *Core) leaveWithoutGoodbye(still string) {
 
 // exit ends the daemon. The watchdog stays armed if a group may still run here.
 func (c *Core) exit(reason string) {
-	if c.local.running() == "" && c.local.keptRunning() == "" {
-		c.local.watchdog.disarm()
+	if c.local.Running() == "" && c.local.KeptRunning() == "" {
+		c.local.Watchdog.Disarm()
 	}
-	c.note(LevelInfo, NoticeLeft, "", "", "%s leaves: %s", c.node, reason)
-	c.emit(Exit{Reason: reason})
-	c.exited = true
+	c.Note(api.LevelInfo, api.NoticeLeft, "", "", "%s leaves: %s", c.Self, reason)
+	c.Emit(protocol.Exit{Reason: reason})
+	c.Exited = true
 }
 
 // tooEarlyForGoodbye reports whether the time for the goodbye has not begun: this node is still stopping what runs, or
 // another one needs its vote.
 func (c *Core) tooEarlyForGoodbye(runs bool) bool {
-	return runs && (!c.local.lapsed && !c.local.blocked() || c.local.keepsAnyForDependents()) || c.lead != nil && c.lead.admission.voteNeeded(c.node)
+	return runs && (!c.local.Lapsed && !c.local.Blocked() || c.local.KeepsAnyForDependents()) || c.coordinator != nil && c.coordinator.Admission.VoteNeeded(c.Self)
 }

@@ -1,159 +1,168 @@
 package cluster
 
-import "slices"
+import (
+	"slices"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/consensus"
+	"haven/cluster/internal/coordinator"
+	"haven/cluster/internal/state"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
+)
 
 // Core implements observer, and passes the replica's events to the local node and the coordinator.
 
-// won is called when this node becomes raft's leader.
-func (c *Core) won() {
-	c.lead = newCoordinator(c.replica, c.local)
-	c.touch()
-	if c.replica.log.firstOwnApplied(c.lead.term) {
+// Won is called when this node becomes raft's leader.
+func (c *Core) Won() {
+	c.coordinator = coordinator.New(c.consensus, c.local)
+	c.Invalidate()
+	if c.consensus.Log.FirstOwnApplied(c.coordinator.Term) {
 		c.activate() // after resumeAbandoned: this node already led that log
 	}
 }
 
-// lost is called when this node stops leading, or gives up its log.
-func (c *Core) lost() { c.lead = nil }
+// Lost is called when this node stops leading, or gives up its log.
+func (c *Core) Lost() { c.coordinator = nil }
 
 // activate lets the coordinator beat, echo and decide, once every earlier entry is applied.
 func (c *Core) activate() {
-	c.lead.active = true
-	c.replica.heal.setRivalSeen(false)
-	c.lead.leaderLease.beatNow()
-	c.note(LevelInfo, NoticeCoordinator, "", "", "coordinator of term %d", c.lead.term)
-	c.touch()
+	c.coordinator.Active = true
+	c.consensus.Heal.SetRivalSeen(false)
+	c.coordinator.LeaderLease.BeatNow()
+	c.Note(api.LevelInfo, api.NoticeCoordinator, "", "", "coordinator of term %d", c.coordinator.Term)
+	c.Invalidate()
 }
 
-// applied is called when the applied index has moved.
-func (c *Core) applied() {
-	c.changed, c.stale = true, true
+// Applied is called when the applied index has moved.
+func (c *Core) Applied() {
+	c.Changed, c.Stale = true, true
 	c.followNames()
-	c.replica.elect.caughtUp()
-	c.local.syncGroups()
-	if l := c.lead; l != nil && !l.active && l.log.firstOwnApplied(l.term) {
+	c.consensus.Elect.CaughtUp()
+	c.local.SyncGroups()
+	if l := c.coordinator; l != nil && !l.Active && l.Log.FirstOwnApplied(l.Term) {
 		c.activate()
 	}
 }
 
-// recordApplied is called for each committed record, on every node.
-func (c *Core) recordApplied(rec *record, ok bool) {
+// RecordApplied is called for each committed record, on every node.
+func (c *Core) RecordApplied(rec *state.Record, ok bool) {
 	switch rec.Kind {
-	case recordGrant, recordRelease, recordTrim, recordAmend, recordInterrupt, recordStopped, recordFailure, recordExpire, recordNewest,
-		recordSynchronous, recordDetach:
-		c.touchGroup(rec.Group)
+	case state.RecordGrant, state.RecordRelease, state.RecordTrim, state.RecordAmend, state.RecordInterrupt, state.RecordStopped, state.RecordFailure, state.RecordExpire, state.RecordNewest,
+		state.RecordSynchronous, state.RecordDetach:
+		c.InvalidateGroup(rec.Group)
 		if rec.Reset {
-			c.touch() // the node is unfit for its other groups too
+			c.Invalidate() // the node is unfit for its other groups too
 		}
-		if rec.Kind == recordGrant && c.replica.log.state.awaitsThaw() {
-			c.touch() // it may have ended an adoption, and a node's silence counts for none of its groups
+		if rec.Kind == state.RecordGrant && c.consensus.Log.State.AwaitsThaw() {
+			c.Invalidate() // it may have ended an adoption, and a node's silence counts for none of its groups
 		}
 	default:
-		c.touch()
+		c.Invalidate()
 	}
-	if c.lead != nil {
-		c.lead.recordApplied(rec, ok)
+	if c.coordinator != nil {
+		c.coordinator.RecordApplied(rec, ok)
 	}
 }
 
-// entryApplied is called for each committed entry, on every node.
-func (c *Core) entryApplied(rec *record) {
-	if failure := func(r *record) bool { return r.Kind == recordFailure }; failure(rec) || slices.ContainsFunc(rec.Parts, failure) {
-		c.replica.log.failed(c.now)
+// EntryApplied is called for each committed entry, on every node.
+func (c *Core) EntryApplied(rec *state.Record) {
+	if failure := func(r *state.Record) bool { return r.Kind == state.RecordFailure }; failure(rec) || slices.ContainsFunc(rec.Parts, failure) {
+		c.consensus.Log.Failed(c.Now)
 	}
-	if l := c.replica.log; l.state.Timing.Index == l.applied || l.state.Renaming != nil && l.state.Renaming.Index == l.applied {
+	if l := c.consensus.Log; l.State.Timing.Index == l.Applied || l.State.Renaming != nil && l.State.Renaming.Index == l.Applied {
 		// The next step of a change of timing or a rename relies on this node to know this one, also after a
 		// restart. So it stores the commit index, and then confirms the step.
-		c.replica.disk.after(Store{HardState: l.hardState()}, func() { c.contactNow(true) })
+		c.consensus.Disk.After(protocol.Store{HardState: l.HardState()}, func() { c.ContactNow(true) })
 	}
-	found := func(r *record) bool { return r.Kind == recordFound && r.Node == c.node }
-	if l, ns := c.replica.log, c.replica.log.state.Nodes[c.node]; found(rec) || slices.ContainsFunc(rec.Parts, found) ||
-		ns != nil && ns.ThawIndex == l.applied && (rec.Order == nil || rec.Order.Config != nil) {
+	found := func(r *state.Record) bool { return r.Kind == state.RecordFound && r.Node == c.Self }
+	if l, ns := c.consensus.Log, c.consensus.Log.State.Nodes[c.Self]; found(rec) || slices.ContainsFunc(rec.Parts, found) ||
+		ns != nil && ns.ThawIndex == l.Applied && (rec.Order == nil || rec.Order.Config != nil) {
 		// A daemon that restarts without contact must know whether it still leaves a group alone (adoption.go).
-		c.replica.disk.after(Store{HardState: l.hardState()}, func() { c.contactNow(true) })
+		c.consensus.Disk.After(protocol.Store{HardState: l.HardState()}, func() { c.ContactNow(true) })
 	}
 	switch rec.Kind {
-	case recordNewest:
-		c.local.newestApplied(rec.Group, rec.Resource, rec.Node)
-	case recordOrder:
+	case state.RecordNewest:
+		c.local.NewestApplied(rec.Group, rec.Resource, rec.Node)
+	case state.RecordOrder:
 		switch rec.Order.Verb {
-		case OrderNewest:
-			c.local.newestApplied(rec.Order.Group, rec.Order.Resource, rec.Order.Node)
-		case OrderMaintenance, OrderReady, OrderUnmanage, OrderManage:
+		case api.OrderNewest:
+			c.local.NewestApplied(rec.Order.Group, rec.Order.Resource, rec.Order.Node)
+		case api.OrderMaintenance, api.OrderReady, api.OrderUnmanage, api.OrderManage:
 			// Store the commit index, or a daemon that restarts without contact would stop
 			// groups that are in maintenance.
-			c.replica.disk.after(Store{HardState: c.replica.log.hardState()}, func() {})
+			c.consensus.Disk.After(protocol.Store{HardState: c.consensus.Log.HardState()}, func() {})
 		}
 		c.orderApplied(rec.Order)
-	case recordIn:
-		if rec.Node == c.node && rec.Start == c.opts.Start {
-			c.replica.heal.joined()
+	case state.RecordIn:
+		if rec.Node == c.Self && rec.Start == c.Options.Start {
+			c.consensus.Heal.Joined()
 		}
 	}
 }
 
-// votersChanged is called for each committed change of voters.
-func (c *Core) votersChanged() {
-	c.touch()
-	if c.lead != nil {
-		c.lead.admission.votersChanged()
+// VotersChanged is called for each committed change of voters.
+func (c *Core) VotersChanged() {
+	c.Invalidate()
+	if c.coordinator != nil {
+		c.coordinator.Admission.VotersChanged()
 	}
 }
 
-// opened is called when this node switches to another log. It then sends a full report.
-func (c *Core) opened() {
+// Opened is called when this node switches to another log. It then sends a full report.
+func (c *Core) Opened() {
 	c.followNames()
-	c.local.reportAnew()
-	c.local.syncGroups()
+	c.local.ReportAnew()
+	c.local.SyncGroups()
 }
 
-// lineageAbandoned is called when this node abandons its lineage. Permissions to start become void,
+// LineageAbandoned is called when this node abandons its lineage. Permissions to start become void,
 // and waiting orders must be sent again.
-func (c *Core) lineageAbandoned() {
-	c.local.cancelStarts()
-	c.local.rememberStarts()
-	c.local.rememberDatabases()
-	c.local.reportAnew()
+func (c *Core) LineageAbandoned() {
+	c.local.CancelStarts()
+	c.local.RememberStarts()
+	c.local.RememberDatabases()
+	c.local.ReportAnew()
 	for _, w := range c.waiting {
-		w.sent, w.stored = Instant{}, 0
+		w.sent, w.stored = clock.Instant{}, 0
 	}
 }
 
-// fenceCallFor returns this node's attempt to fence a node for the log, or nil.
-func (c *Core) fenceCallFor(node string) *fenceAttempt {
-	call := c.local.executor.calls[node]
+// FenceAttempt returns this node's attempt to fence a node for the log, or nil.
+func (c *Core) FenceAttempt(node string) *consensus.FenceAttempt {
+	call := c.local.Executor.Calls[node]
 	if call == nil {
 		return nil
 	}
-	return &fenceAttempt{running: call.op != 0, succeeded: call.done && call.result.Off, reason: call.result.Reason}
+	return &consensus.FenceAttempt{Running: call.Op != 0, Succeeded: call.Done && call.Result.Off, Reason: call.Result.Reason}
 }
 
-// contactNow sends an answer, or on the coordinator a beat, ahead of time. Unless urgent, it does
+// ContactNow sends an answer, or on the coordinator a beat, ahead of time. Unless urgent, it does
 // so at most twice per keepalive.
-func (c *Core) contactNow(urgent bool) {
-	last := &c.local.answerState().lastSent
-	if c.lead != nil {
-		last = &c.lead.leaderLease.sent
+func (c *Core) ContactNow(urgent bool) {
+	last := &c.local.AnswerState().LastSent
+	if c.coordinator != nil {
+		last = &c.coordinator.LeaderLease.Sent
 	}
 	switch {
-	case c.lead != nil && c.lead.saidBye, c.lead == nil && c.replica.follow.from == "":
-	case !urgent && !c.surelyElapsed(*last, c.replica.keepalive()/2):
-	case c.lead != nil:
-		c.lead.leaderLease.sendBeats()
+	case c.coordinator != nil && c.coordinator.SaidBye, c.coordinator == nil && c.consensus.Follow.From == "":
+	case !urgent && !c.SurelyElapsed(*last, c.consensus.Keepalive()/2):
+	case c.coordinator != nil:
+		c.coordinator.LeaderLease.SendBeats()
 	default:
-		c.local.answer()
+		c.local.Answer()
 	}
 }
 
 // reportChanges tells the coordinator at once when something here has changed.
 func (c *Core) reportChanges() {
-	if c.replica.log == nil || !c.local.renewReport() {
+	if c.consensus.Log == nil || !c.local.RenewReport() {
 		return
 	}
-	if c.lead != nil {
-		p := c.lead.peers[c.node]
-		c.lead.takeReport(c.node, p, c.local.reportSince(p.version))
+	if c.coordinator != nil {
+		p := c.coordinator.Peers[c.Self]
+		c.coordinator.TakeReport(c.Self, p, c.local.ReportSince(p.Version))
 	} else {
-		c.contactNow(true)
+		c.ContactNow(true)
 	}
 }

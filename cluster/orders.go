@@ -8,7 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"haven/config"
+	"haven/cluster/api"
+	"haven/cluster/internal/consensus"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
 )
 
 // orderTimeout is how long an order waits for a coordinator before it fails.
@@ -16,29 +19,29 @@ const orderTimeout = 8 * time.Second
 
 // waitingOrder is an order given on this node that is not in the log yet.
 type waitingOrder struct {
-	order  Order
-	since  Instant
-	sent   Instant
+	order  api.Order
+	since  clock.Instant
+	sent   clock.Instant
 	stored uint64 // its entry, if the reply still waits for permanent addresses
 }
 
 // ordered takes an operator's order. The reply comes when this node has applied the order, so
 // a majority has stored it. An order that reaches the log twice is carried out once.
-func (c *Core) ordered(o Order) {
-	if c.replica.isWitness(c.node) {
+func (c *Core) ordered(o api.Order) {
+	if c.consensus.IsWitness(c.Self) {
 		c.reply(o.ID, c.refuseOnWitness())
 		return
 	}
-	if c.leaving {
-		c.reply(o.ID, OrderResult{Code: CodeAgain, Text: c.node + " is shutting down: give the order on another node"})
+	if c.Leaving {
+		c.reply(o.ID, api.OrderResult{Code: api.CodeAgain, Text: c.Self + " is shutting down: give the order on another node"})
 		return
 	}
-	c.waiting[o.ID] = &waitingOrder{order: o, since: c.now}
+	c.waiting[o.ID] = &waitingOrder{order: o, since: c.Now}
 }
 
-func (c *Core) reply(id string, r OrderResult) {
+func (c *Core) reply(id string, r api.OrderResult) {
 	delete(c.waiting, id)
-	c.emit(Reply{ID: id, Result: r})
+	c.Emit(protocol.Reply{ID: id, Result: r})
 }
 
 // orders submits waiting orders to the coordinator, retries them, and times them out.
@@ -47,50 +50,50 @@ func (c *Core) orders() {
 		w := c.waiting[id]
 		if w.stored > 0 {
 			where, ok := c.permanent(&w.order)
-			late := !ok && c.surelyElapsed(w.since, orderTimeout)
+			late := !ok && c.SurelyElapsed(w.since, orderTimeout)
 			if ok || late {
-				res := &OrderResult{Text: "done", Bare: true, Index: w.stored, Node: w.order.Node, Alone: c.replica.log.alone(), NotPermanent: late}
+				res := &api.OrderResult{Text: "done", Bare: true, Index: w.stored, Node: w.order.Node, Alone: c.consensus.Log.Alone(), NotPermanent: late}
 				if res.Alone {
-					res.warn(storedHere)
+					res.Warn(consensus.StoredHere)
 				}
 				if late {
-					res.warn("; but the addresses of " + where + " are not known to be permanent: do not stop its daemon yet")
+					res.Warn("; but the addresses of " + where + " are not known to be permanent: do not stop its daemon yet")
 				}
 				c.reply(id, *res)
 			}
 			continue
 		}
-		if w.order.Verb == OrderConfirm && c.leader() == "" && c.confirmAlone(id, w) {
+		if w.order.Verb == api.OrderConfirm && c.leader() == "" && c.confirmAlone(id, w) {
 			continue
 		}
-		if c.surelyElapsed(w.since, orderTimeout) {
+		if c.SurelyElapsed(w.since, orderTimeout) {
 			c.reply(id, c.noCoordinator())
 			continue
 		}
-		if !w.sent.IsZero() && !c.surelyElapsed(w.sent, c.replica.deadtime()) {
+		if !w.sent.IsZero() && !c.SurelyElapsed(w.sent, c.consensus.Deadtime()) {
 			continue
 		}
 		switch to := c.leader(); {
-		case c.replica.active():
-			w.sent = c.now
-			if res := c.lead.accept(w.order); res != nil {
+		case c.consensus.Active():
+			w.sent = c.Now
+			if res := c.coordinator.Accept(w.order); res != nil {
 				c.reply(id, *res)
 			}
-			c.replica.processReady()
-		case c.replica.log != nil && to != "" && to != c.node:
-			w.sent = c.now
+			c.consensus.ProcessReady()
+		case c.consensus.Log != nil && to != "" && to != c.Self:
+			w.sent = c.Now
 			o := w.order
-			c.replica.send(to, Message{Forward: &o})
+			c.consensus.Send(to, protocol.Message{Forward: &o})
 		}
 	}
 }
 
 // leader is the node that leads, as far as this one knows.
 func (c *Core) leader() string {
-	if c.replica.log == nil {
+	if c.consensus.Log == nil {
 		return ""
 	}
-	return c.replica.log.leader()
+	return c.consensus.Log.Leader()
 }
 
 // waitingIDs returns the ids of the waiting orders, oldest first.
@@ -103,109 +106,69 @@ func (c *Core) waitingIDs() []string {
 	})
 }
 
-func (c *Core) noCoordinator() OrderResult {
-	if c.replica.log == nil {
-		return OrderResult{Code: CodeNoCoordinator, Text: "there is no cluster yet: " + c.waitingFor()}
+func (c *Core) noCoordinator() api.OrderResult {
+	if c.consensus.Log == nil {
+		return api.OrderResult{Code: api.CodeNoCoordinator, Text: "there is no cluster yet: " + c.waitingFor()}
 	}
-	return OrderResult{Code: CodeNoQuorum, Text: "no coordinator answered within " + orderTimeout.String() + ": " + c.waitingFor() +
+	return api.OrderResult{Code: api.CodeNoQuorum, Text: "no coordinator answered within " + orderTimeout.String() + ": " + c.waitingFor() +
 		"; the order may still be carried out if it was already stored (see `haven history`)"}
 }
 
 // forwarded handles an order from another node. It replies only if the order does not go into
 // the log.
-func (c *Core) forwarded(m *Message, late bool) {
-	if o := m.Forward; o.Verb == OrderConfirm && c.leader() == "" && !late {
-		c.replica.recovery.confirmLost(o, func(res OrderResult) { c.replica.send(m.From, Message{Refusal: &Refusal{ID: o.ID, Result: res}}) })
+func (c *Core) forwarded(m *protocol.Message, late bool) {
+	if o := m.Forward; o.Verb == api.OrderConfirm && c.leader() == "" && !late {
+		c.consensus.Recovery.ConfirmLost(o, func(res api.OrderResult) {
+			c.consensus.Send(m.From, protocol.Message{Refusal: &api.Refusal{ID: o.ID, Result: res}})
+		})
 	}
-	if !c.replica.active() {
+	if !c.consensus.Active() {
 		return // the sender tries again
 	}
-	if late && c.replica.log.state.orderedAfter(m.Applied.Index) {
+	if late && c.consensus.Log.State.OrderedAfter(m.Applied.Index) {
 		// It may be the recording of an order that was lost long ago, and would undo a newer one.
 		// A sender that still waits tries again.
 		return
 	}
-	if res := c.lead.accept(*m.Forward); res != nil {
-		c.replica.send(m.From, Message{Refusal: &Refusal{ID: m.Forward.ID, Result: *res}})
+	if res := c.coordinator.Accept(*m.Forward); res != nil {
+		c.consensus.Send(m.From, protocol.Message{Refusal: &api.Refusal{ID: m.Forward.ID, Result: *res}})
 	}
 }
 
-// orderedAfter reports whether an order has been carried out since the entry index.
-func (s *state) orderedAfter(index uint64) bool {
-	return s.ConfigIndex > index || slices.ContainsFunc(s.History, func(n Notice) bool { return n.Kind == NoticeOrder && n.Index > index })
-}
-
-func (c *Core) refused(m *Message) {
+func (c *Core) refused(m *protocol.Message) {
 	if _, ok := c.waiting[m.Refusal.ID]; ok {
 		c.reply(m.Refusal.ID, m.Refusal.Result)
 	}
 }
 
 // orderApplied answers the order if it was given here.
-func (c *Core) orderApplied(o *Order) {
+func (c *Core) orderApplied(o *api.Order) {
 	w, ok := c.waiting[o.ID]
 	if !ok {
 		return
 	}
 	switch o.Verb {
-	case OrderMaintenance, OrderUnmanage:
-		w.stored = c.replica.log.applied // answered when addresses are permanent
+	case api.OrderMaintenance, api.OrderUnmanage:
+		w.stored = c.consensus.Log.Applied // answered when addresses are permanent
 	default:
-		c.reply(o.ID, *c.replica.log.orderResult(o))
+		c.reply(o.ID, *c.consensus.Log.OrderResult(o))
 	}
-}
-
-const storedHere = "; stored on this node only, because the other one is away"
-
-// warn ends the text with a caveat.
-func (r *OrderResult) warn(caveat string) { r.Text, r.Caveat = r.Text+caveat, r.Caveat+caveat }
-
-// orderResult is the answer to an order that is in the log.
-func (l *raftLog) orderResult(o *Order) *OrderResult {
-	res := &OrderResult{Text: "done", Bare: true, Index: l.applied, Node: o.Node, Alone: l.alone()}
-	if o.Verb == OrderMove && o.Node != "" {
-		res.Text, res.Bare = fmt.Sprintf("%s moves to %s", o.Group, o.Node), false
-	}
-	if o.Loses != "" {
-		res.warn("; this loses " + o.Loses)
-	}
-	switch o.Verb {
-	case OrderConfig:
-		if i := slices.IndexFunc(l.state.Refused, func(r Refusal) bool { return r.ID == o.ID }); i >= 0 {
-			refusal := l.state.Refused[i].Result
-			return &refusal
-		}
-		res.InForce = l.state.Digest == o.Digest
-	case OrderDrain, OrderDisable, OrderEnable:
-		res.Bare = false
-		s := l.state
-		if why := s.unknownServer(&s.Config, ServerOrder{Director: o.Director, Server: o.Server}); why != "" {
-			res.Code, res.Text = CodeNoSuch, why // a new configuration has removed the server
-			return res
-		}
-		res.Unchanged = s.unchanged == o.ID
-		res.Text = serverDone(o, res.Unchanged)
-	}
-	if res.Alone {
-		res.warn(storedHere)
-	}
-	return res
 }
 
 // reload offers this node's file as the configuration. An unchanged file needs no quorum.
-func (c *Core) reload(o Order) {
-	r := c.replica
-	if !r.log.hasState() || r.log.pristine() { // the formation may still start over
-		r.file, r.digest, r.source, r.former = *o.Config, o.Digest, o.Source, nil
-		c.touch()
+func (c *Core) reload(o api.Order) {
+	r := c.consensus
+	if !r.Log.HasState() || r.Log.Pristine() { // the formation may still start over
+		r.File, r.Digest, r.Source, r.Former = *o.Config, o.Digest, o.Source, nil
+		c.Invalidate()
 	}
 	switch {
-	case !r.log.hasState():
-		c.reply(o.ID, OrderResult{Text: "the file is loaded; there is no cluster yet"})
-	case r.log.ofWitness() && o.Config.Public().Digest() == r.conf().Digest():
-		c.reply(o.ID, OrderResult{Text: "nothing has changed for this witness; groups and the like are changed on a node", Unchanged: true})
-	case o.Digest == r.log.state.Digest && !o.Force && !c.configuring():
-		c.reply(o.ID, *r.log.state.answerInstead(&o))
+	case !r.Log.HasState():
+		c.reply(o.ID, api.OrderResult{Text: "the file is loaded; there is no cluster yet"})
+	case r.Log.OfWitness() && o.Config.Public().Digest() == r.Config().Digest():
+		c.reply(o.ID, api.OrderResult{Text: "nothing has changed for this witness; groups and the like are changed on a node", Unchanged: true})
+	case o.Digest == r.Log.State.Digest && !o.Force && !c.configuring():
+		c.reply(o.ID, *r.Log.State.AnswerInstead(&o))
 	default:
 		c.ordered(o)
 	}
@@ -214,66 +177,52 @@ func (c *Core) reload(o Order) {
 // configuring reports whether another configuration offered here is pending.
 func (c *Core) configuring() bool {
 	for _, w := range c.waiting {
-		if w.order.Verb == OrderConfig {
+		if w.order.Verb == api.OrderConfig {
 			return true
 		}
 	}
 	return false
 }
 
-// unchangeable returns why a running cluster cannot take the next configuration, or "".
-func unchangeable(old, next *config.Cluster) string {
-	what := ""
-	switch {
-	case old.Name != next.Name:
-		what = "the cluster's name"
-	case old.Port != next.Port:
-		what = "port"
-	default:
-		return ""
-	}
-	return what + " cannot be changed while the cluster runs: nothing has been changed"
-}
-
 // confirmAlone handles confirm-fenced without a coordinator: one of two nodes goes on alone,
 // a cluster is formed without the node, or it recovers from a lost majority. It reports whether it has dealt with the order.
 func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 	node := w.order.Node
-	if c.replica.disk.unsaved() {
-		c.reply(id, OrderResult{Code: CodeNoQuorum, Text: c.waitingFor()})
+	if c.consensus.Disk.Unsaved() {
+		c.reply(id, api.OrderResult{Code: api.CodeNoQuorum, Text: c.waitingFor()})
 		return true
 	}
-	if c.replica.disk.busy() {
+	if c.consensus.Disk.Busy() {
 		return true
 	}
-	if node == c.node {
-		c.reply(id, OrderResult{Code: CodeUnsafe, Text: node + " is this node, and it is not off"})
+	if node == c.Self {
+		c.reply(id, api.OrderResult{Code: api.CodeUnsafe, Text: node + " is this node, and it is not off"})
 		return true
 	}
-	if !c.replica.roster.has(node) {
-		c.reply(id, OrderResult{Code: CodeNoSuch, Text: fmt.Sprintf("there is no node %q", node)})
+	if !c.consensus.Roster.Has(node) {
+		c.reply(id, api.OrderResult{Code: api.CodeNoSuch, Text: fmt.Sprintf("there is no node %q", node)})
 		return true
 	}
-	if c.replica.hears(node) && !slices.Contains(c.replica.recovery.lostVoters(), node) {
-		c.reply(id, OrderResult{Code: CodeUnsafe, Text: node + " answers: it is not off"})
+	if c.consensus.Hears(node) && !slices.Contains(c.consensus.Recovery.LostVoters(), node) {
+		c.reply(id, api.OrderResult{Code: api.CodeUnsafe, Text: node + " answers: it is not off"})
 		return true
 	}
-	if c.replica.log == nil {
-		if c.replica.id.Lineage == "" {
+	if c.consensus.Log == nil {
+		if c.consensus.ID.Lineage == "" {
 			c.reply(id, c.formWithout(node))
 		}
 		return c.waiting[id] == nil
 	}
-	voters := c.replica.quorumConfig().Voters()
-	ofTwo := c.replica.log.retiring(c.node, node) || len(voters) == 2 && slices.Contains(voters, c.node)
-	if !ofTwo || c.replica.hears(node) ||
-		!c.replica.fork(node, c.now.Add(-c.replica.longestDeadtime()), fmt.Sprintf("%s says that %s is off: this node goes on alone", w.order.By, node), true) {
+	voters := c.consensus.QuorumConfig().Voters()
+	ofTwo := c.consensus.Log.Retiring(c.Self, node) || len(voters) == 2 && slices.Contains(voters, c.Self)
+	if !ofTwo || c.consensus.Hears(node) ||
+		!c.consensus.Fork(node, c.Now.Add(-c.consensus.LongestDeadtime()), fmt.Sprintf("%s says that %s is off: this node goes on alone", w.order.By, node), true) {
 		return c.confirmLost(id, w)
 	}
 	delete(c.waiting, id)
-	c.replica.disk.after(Store{}, func() { // reply only once the fork is stored
-		c.reply(id, OrderResult{
-			Text:  fmt.Sprintf("confirmed: %s goes on alone; start %s again only when the two can hear each other", c.node, node),
+	c.consensus.Disk.After(protocol.Store{}, func() { // reply only once the fork is stored
+		c.reply(id, api.OrderResult{
+			Text:  fmt.Sprintf("confirmed: %s goes on alone; start %s again only when the two can hear each other", c.Self, node),
 			Alone: true,
 		})
 	})
@@ -281,52 +230,52 @@ func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 }
 
 // formWithout lets a cluster be formed without a node that is off.
-func (c *Core) formWithout(node string) OrderResult {
-	c.replica.formation.confirmOff(node)
-	voters := c.replica.formation.founders()
-	c.replica.formation.tryCreate()
+func (c *Core) formWithout(node string) api.OrderResult {
+	c.consensus.Formation.ConfirmOff(node)
+	voters := c.consensus.Formation.Founders()
+	c.consensus.Formation.TryCreate()
 	switch {
-	case c.replica.id.Lineage != "":
-		return OrderResult{Text: "the cluster is formed without " + node}
-	case len(voters) > 0 && voters[0] != c.node:
-		return OrderResult{Code: CodeAgain, Text: fmt.Sprintf("%s forms the cluster: give this order there too", voters[0])}
+	case c.consensus.ID.Lineage != "":
+		return api.OrderResult{Text: "the cluster is formed without " + node}
+	case len(voters) > 0 && voters[0] != c.Self:
+		return api.OrderResult{Code: api.CodeAgain, Text: fmt.Sprintf("%s forms the cluster: give this order there too", voters[0])}
 	}
-	return OrderResult{Text: "the cluster will be formed without " + node + " as soon as the other nodes are up: " + c.waitingFor()}
+	return api.OrderResult{Text: "the cluster will be formed without " + node + " as soon as the other nodes are up: " + c.waitingFor()}
 }
 
 // confirmLost handles confirm-fenced if the majority is lost, here or on the survivor that goes on.
 func (c *Core) confirmLost(id string, w *waitingOrder) bool {
-	to := c.replica.recovery.confirmLost(&w.order, func(res OrderResult) {
+	to := c.consensus.Recovery.ConfirmLost(&w.order, func(res api.OrderResult) {
 		if c.waiting[id] != nil {
 			c.reply(id, res)
 		}
 	})
-	if to != "" && (w.sent.IsZero() || c.surelyElapsed(w.sent, c.replica.keepalive())) {
-		w.sent = c.now
+	if to != "" && (w.sent.IsZero() || c.SurelyElapsed(w.sent, c.consensus.Keepalive())) {
+		w.sent = c.Now
 		o := w.order
-		c.replica.send(to, Message{Forward: &o})
+		c.consensus.Send(to, protocol.Message{Forward: &o})
 	}
 	return c.waiting[id] == nil
 }
 
 // permanent reports whether the addresses of all groups under a maintenance or unmanage order
 // are known to outlive their owners' daemons. If not, it names one such group.
-func (c *Core) permanent(o *Order) (string, bool) {
-	if c.replica.log == nil {
+func (c *Core) permanent(o *api.Order) (string, bool) {
+	if c.consensus.Log == nil {
 		return "its groups", false
 	}
-	s := c.replica.log.state
-	for _, g := range s.groups() {
-		name := g.Group.Name
+	s := c.consensus.Log.State
+	for _, g := range s.OrderedGroups() {
+		name := g.Spec.Name
 		if g.Owner == "" || o.Group != "" && o.Group != name || o.Node != "" && o.Node != g.Owner {
 			continue
 		}
 		ok := false
-		if c.replica.active() {
-			if p := c.lead.peers[g.Owner]; p != nil {
-				ok = p.report[name].Permanent || p.report[name].State == GroupStopped
+		if c.consensus.Active() {
+			if p := c.coordinator.Peers[g.Owner]; p != nil {
+				ok = p.Report[name].Permanent || p.Report[name].State == api.GroupStopped
 			}
-		} else if v := c.replica.view; v != nil {
+		} else if v := c.consensus.View; v != nil {
 			for _, gs := range v.Groups {
 				ok = ok || gs.Name == name && gs.Permanent
 			}

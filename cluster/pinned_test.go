@@ -12,18 +12,20 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"haven/config/key"
+	"haven/cluster/internal/consensus"
+	"haven/cluster/internal/state"
+	"haven/cluster/protocol"
 	"haven/test/pinned"
 )
 
 // What goes over the wire and into the store.
 func TestPinnedFormats(t *testing.T) {
-	pinned.JSON(t, map[string]any{"message": Message{}, "entry": record{Parts: []*record{{Kind: recordGrant}}}, "voters": changeContext{},
-		"snapshot": state{}, "store": Store{}})
+	pinned.JSON(t, map[string]any{"message": protocol.Message{}, "entry": state.Record{Parts: []*state.Record{{Kind: state.RecordGrant}}}, "voters": consensus.ChangeContext{},
+		"snapshot": state.State{}, "store": protocol.Store{}})
 	// Whoever raises one of these must go on writing the old format until all nodes know the new one.
-	pinned.Lines(t, "formats.txt", []string{fmt.Sprintf("message %d, entry %d, snapshot %d", MessageFormat, recordFormat, stateFormat)})
+	pinned.Lines(t, "formats.txt", []string{fmt.Sprintf("message %d, entry %d, snapshot %d", protocol.MessageFormat, state.RecordFormat, state.StateFormat)})
 	var kinds []string
-	for f := range reflect.TypeFor[Message]().Fields() {
+	for f := range reflect.TypeFor[protocol.Message]().Fields() {
 		if k := f.Type.Kind(); k == reflect.Pointer || k == reflect.Slice {
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 			kinds = append(kinds, name)
@@ -45,8 +47,8 @@ func TestPinnedEntries(t *testing.T) {
 			if err := json.Unmarshal([]byte(line), &sample); err != nil {
 				t.Fatal(err)
 			}
-			s, err := unmarshalState(sample.State)
-			r, err2 := readRecord(&pb.Entry{Data: sample.Entry})
+			s, err := state.Unmarshal(sample.State)
+			r, err2 := consensus.ReadRecord(&pb.Entry{Data: sample.Entry})
 			if err := cmp.Or(err, err2); err != nil {
 				t.Fatalf("%s:%d: %v", path, i+1, err)
 			}
@@ -56,7 +58,7 @@ func TestPinnedEntries(t *testing.T) {
 			}
 			sampled = append(sampled, r.Kind, kind)
 			before := facts(t, s)
-			s.applyEntry(sample.Index, r, func(*record, bool) {})
+			s.ApplyEntry(sample.Index, r, func(*state.Record, bool) {})
 			today = append(today, fmt.Sprintf("%s:%d %s", pinned.Name(path), i+1, kind))
 			for _, change := range changedFacts(before, facts(t, s)) {
 				today = append(today, fmt.Sprintf("%s:%d %s: %s", pinned.Name(path), i+1, kind, change))
@@ -71,8 +73,8 @@ func TestPinnedEntries(t *testing.T) {
 			kinds = append(kinds, kind)
 		}
 	}
-	for name := range orderAppliers {
-		kinds = append(kinds, recordOrder+" "+string(name))
+	for name := range state.OrderAppliers {
+		kinds = append(kinds, state.RecordOrder+" "+string(name))
 	}
 	for _, kind := range kinds {
 		if !slices.Contains(sampled, kind) {
@@ -82,8 +84,8 @@ func TestPinnedEntries(t *testing.T) {
 }
 
 // facts lists the values of a state, without the sentences, which are for people.
-func facts(t *testing.T, s *state) []string {
-	return slices.DeleteFunc(pinned.Flatten(t, "", json.RawMessage(s.marshal())), func(line string) bool {
+func facts(t *testing.T, s *state.State) []string {
+	return slices.DeleteFunc(pinned.Flatten(t, "", json.RawMessage(s.Marshal())), func(line string) bool {
 		return strings.Count(line, " ") > 2 || strings.HasPrefix(line, ".history")
 	})
 }
@@ -101,26 +103,4 @@ func changedFacts(before, after []string) (changes []string) {
 		}
 	}
 	return changes
-}
-
-// A node opens the log that a witness has kept for a node of an earlier version.
-func TestPinnedSeals(t *testing.T) {
-	ring := key.NewRing(key.Keys{key.FromSecret([key.Size]byte{1})})
-	r := &replica{step: &step{opts: Options{Sealer: ring}}, id: Identity{Lineage: "lineage"}}
-	sealed := r.sealRaft(&pb.Message{Type: pb.MsgApp.Enum(), LogTerm: new(uint64(2)), Commit: new(uint64(8)),
-		Entries: []*pb.Entry{{Term: new(uint64(3)), Index: new(uint64(8)), Data: []byte("entry")}}})
-	snapshot := &pb.Snapshot{Data: []byte("state"), Metadata: &pb.SnapshotMetadata{Term: new(uint64(2)), Index: new(uint64(7))}}
-	today, _ := json.Marshal(Handover{Snapshot: r.seal(mustMarshal(snapshot), "snapshot"), Entries: sealedList{sealed.GetEntries()[0].GetData()}})
-	for _, line := range pinned.Samples(t, "handover.txt", []string{string(today)}) {
-		var h Handover
-		if err := json.Unmarshal([]byte(line), &h); err != nil {
-			t.Fatal(err)
-		}
-		m, end, err := r.openHandover(&h)
-		if err != nil || end != (Position{Term: 3, Index: 8}) || m.GetCommit() != 8 ||
-			string(m.GetSnapshot().GetData()) != "state" || string(m.GetEntries()[0].GetData()) != "entry" {
-			t.Errorf("%s gives %v, which ends at %v: %v", line, m, end, err)
-		}
-	}
-	pinned.Lines(t, "key-mark.txt", []string{KeyMark(ring)})
 }

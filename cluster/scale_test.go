@@ -8,7 +8,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 )
 
 // manyGroups is enough for a view that waits, and is worked out in slices.
@@ -18,7 +19,7 @@ func (r *rig) allRunOn(t *testing.T, owner string) {
 	t.Helper()
 	for node, core := range r.cores {
 		s := core.Status()
-		other := func(g cluster.GroupStatus) bool { return g.State != cluster.GroupRunning || g.Owner != owner }
+		other := func(g api.GroupStatus) bool { return g.State != api.GroupRunning || g.Owner != owner }
 		if len(s.Groups) != r.groups || slices.ContainsFunc(s.Groups, other) {
 			t.Fatalf("%s does not show all %d groups running on %s", node, r.groups, owner)
 		}
@@ -33,7 +34,7 @@ func TestTakeoverIsOneEntry(t *testing.T) {
 	r.pass(10 * time.Second)
 	r.allRunOn(t, "n2")
 	s := r.cores["w1"].Status()
-	if slices.ContainsFunc(s.Groups, func(g cluster.GroupStatus) bool { return g.Grant != s.Groups[0].Grant }) {
+	if slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool { return g.Grant != s.Groups[0].Grant }) {
 		t.Error("the groups were granted by several entries")
 	}
 	var told []string
@@ -55,7 +56,7 @@ func TestOnlyChangesAreSent(t *testing.T) {
 	r := newRig(t, manyGroups)
 	r.pass(10 * time.Second)
 	sent, lose := map[string]bool{}, true
-	r.sent = func(_ string, m *cluster.Message) bool {
+	r.sent = func(_ string, m *protocol.Message) bool {
 		if m.Answer != nil {
 			for _, g := range m.Answer.Groups {
 				sent[g.Group] = true
@@ -70,7 +71,7 @@ func TestOnlyChangesAreSent(t *testing.T) {
 	}
 	r.pass(10 * time.Second)
 	for _, group := range []string{"g7", "g290"} {
-		r.give("n2", cluster.Ordered{Order: cluster.Order{ID: group, Verb: cluster.OrderBan, Group: group, Node: "n2"}})
+		r.give("n2", protocol.Ordered{Order: api.Order{ID: group, Verb: api.OrderBan, Group: group, Node: "n2"}})
 		r.pass(time.Second)
 	}
 	index := r.cores["n1"].Status().Index
@@ -92,12 +93,12 @@ func TestOnlyChangesAreSent(t *testing.T) {
 func TestGrantIsNotShownAsRunning(t *testing.T) {
 	r := newRig(t, manyGroups)
 	r.pass(5 * time.Second)
-	r.give("n1", cluster.Ordered{Order: cluster.Order{ID: "move", Verb: cluster.OrderMove, Group: "g7", Node: "n2"}})
-	r.sent = func(_ string, m *cluster.Message) bool { return m.View == nil }
+	r.give("n1", protocol.Ordered{Order: api.Order{ID: "move", Verb: api.OrderMove, Group: "g7", Node: "n2"}})
+	r.sent = func(_ string, m *protocol.Message) bool { return m.View == nil }
 	r.until(t, func() bool {
 		for node, core := range r.cores {
 			for _, g := range core.Status().Groups {
-				if !r.runs["g7 n2"] && g.State == cluster.GroupRunning && g.Owner != "n1" {
+				if !r.runs["g7 n2"] && g.State == api.GroupRunning && g.Owner != "n1" {
 					t.Fatalf("%s shows %s running on %q before it has started there", node, g.Name, g.Owner)
 				}
 			}
@@ -107,22 +108,22 @@ func TestGrantIsNotShownAsRunning(t *testing.T) {
 }
 
 func TestSummarize(t *testing.T) {
-	notices := []cluster.Notice{{Kind: cluster.NoticeSilent, Text: "n1 is silent"}}
+	notices := []api.Notice{{Kind: api.NoticeSilent, Text: "n1 is silent"}}
 	var groups []string
 	for _, c := range "abcdefghijklmnopqrst" {
 		group := "g" + string(c)
 		groups = append(groups, group)
-		notices = append(notices, cluster.Notice{Kind: cluster.NoticeStarted, Group: group, Resource: "r" + group, Text: group + "/r" + group + " started"})
+		notices = append(notices, api.Notice{Kind: api.NoticeStarted, Group: group, Resource: "r" + group, Text: group + "/r" + group + " started"})
 	}
-	late := cluster.Notice{Kind: cluster.NoticeStarted, Group: "x", Resource: "r", Text: "x/r started late"}
-	got := cluster.Summarize(append(notices, late))
+	late := api.Notice{Kind: api.NoticeStarted, Group: "x", Resource: "r", Text: "x/r started late"}
+	got := api.Summarize(append(notices, late))
 	if len(got) != 3 || got[0] != notices[0] || got[2] != late {
 		t.Fatalf("got %+v", got)
 	}
 	if !slices.Equal(slices.Collect(got[1].Groups()), groups) || !strings.HasPrefix(got[1].Text, "ga/rga started (the same for 19 more: gb/rgb, ") {
 		t.Errorf("the summary is %+v", got[1])
 	}
-	if few := notices[:17]; !slices.Equal(cluster.Summarize(few), few) {
+	if few := notices[:17]; !slices.Equal(api.Summarize(few), few) {
 		t.Error("16 notices are summarized")
 	}
 }

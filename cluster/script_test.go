@@ -10,6 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"haven/cluster"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
 	"haven/test/simulation"
 )
 
@@ -52,7 +54,7 @@ func TestScripts(t *testing.T) {
 // A Core caches its conclusions about groups. It must behave exactly like one without the
 // cache; a difference means that a call of touch is missing.
 func TestCacheDoesNotChangeBehaviour(t *testing.T) {
-	uncached := func(o cluster.Options, now cluster.Instant) (simulation.Core, error) {
+	uncached := func(o protocol.Options, now clock.Instant) (simulation.Core, error) {
 		core, err := cluster.New(o, now)
 		if err == nil {
 			core.DisableCaches()

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 )
 
@@ -21,13 +21,13 @@ type ApplyRequest struct {
 	// node. If another has come into force meanwhile, the request fails with cluster.CodeAgain.
 	Base string `json:"base,omitempty"`
 	// Rename says which node has a new name in the file. Without it, such a file is refused.
-	Rename *cluster.Rename `json:"rename,omitempty"`
+	Rename *api.Rename `json:"rename,omitempty"`
 }
 
 // Applied is the answer to an ApplyRequest. If the file has Mistakes, Code is
 // cluster.CodeBadConfig and the cluster has not seen the file.
 type Applied struct {
-	cluster.OrderResult
+	api.OrderResult
 	Changed  bool            `json:"changed"` // something is, or would be, different
 	DryRun   bool            `json:"dry_run,omitempty"`
 	Digest   string          `json:"digest,omitempty"` // of the file
@@ -37,12 +37,12 @@ type Applied struct {
 	Warnings config.Problems `json:"warnings,omitempty"`
 	// Lacks lists the groups that some node cannot run at present. Until the file is in force, it
 	// covers only the node that checked the file.
-	Lacks []cluster.Lack `json:"lacks,omitempty"`
+	Lacks []api.Lack `json:"lacks,omitempty"`
 }
 
 // Reloaded is the answer to a reload.
 type Reloaded struct {
-	cluster.OrderResult
+	api.OrderResult
 	Warnings config.Problems `json:"warnings,omitempty"` // about the file
 }
 

@@ -20,7 +20,7 @@ import (
 	"syscall"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control/health"
 )
 
@@ -72,11 +72,11 @@ func (c *Client) Status(ctx context.Context) (Report, error) {
 
 // Order gives an order; an empty ID is filled in. An order that the cluster
 // refuses is an OrderResult with that Code, not an error.
-func (c *Client) Order(ctx context.Context, o cluster.Order) (cluster.OrderResult, error) {
+func (c *Client) Order(ctx context.Context, o api.Order) (api.OrderResult, error) {
 	if o.ID == "" {
 		o.ID = rand.Text()
 	}
-	return call[cluster.OrderResult](ctx, c, orderTime, http.MethodPost, "/v1/orders", o)
+	return call[api.OrderResult](ctx, c, orderTime, http.MethodPost, "/v1/orders", o)
 }
 
 // Reload has the daemon put its own file in force. force allows a file that undoes a newer change.
@@ -85,8 +85,8 @@ func (c *Client) Reload(ctx context.Context, force bool) (Reloaded, error) {
 }
 
 // Restore puts the configuration in force back into the file of a node; empty: of the daemon's own.
-func (c *Client) Restore(ctx context.Context, node string) (cluster.OrderResult, error) {
-	return call[cluster.OrderResult](ctx, c, orderTime, http.MethodPost, "/v1/restore?node="+url.QueryEscape(node), nil)
+func (c *Client) Restore(ctx context.Context, node string) (api.OrderResult, error) {
+	return call[api.OrderResult](ctx, c, orderTime, http.MethodPost, "/v1/restore?node="+url.QueryEscape(node), nil)
 }
 
 // History returns the stored records, oldest first. A non-empty group selects that group's
@@ -154,7 +154,7 @@ func call[T any](ctx context.Context, c *Client, limit time.Duration, method, pa
 	defer cancel()
 	v, err := once[T](ctx, c, method, path, body)
 	// Retrying an order is safe: the cluster executes each ID once.
-	if _, order := body.(cluster.Order); busy(err) && (order || method == http.MethodGet) {
+	if _, order := body.(api.Order); busy(err) && (order || method == http.MethodGet) {
 		return once[T](ctx, c, method, path, body)
 	}
 	return v, err
@@ -179,13 +179,13 @@ func (c *Client) do(ctx context.Context, method, path string, body any) (*http.R
 	if body != nil {
 		b, err := json.Marshal(body)
 		if err != nil {
-			return nil, &Error{Code: cluster.CodeError, Text: fmt.Sprintf("encode the request: %v", err)}
+			return nil, &Error{Code: api.CodeError, Text: fmt.Sprintf("encode the request: %v", err)}
 		}
 		reader = bytes.NewReader(b)
 	}
 	request, err := http.NewRequestWithContext(ctx, method, "http://haven"+path, reader)
 	if err != nil {
-		return nil, &Error{Code: cluster.CodeError, Text: err.Error()}
+		return nil, &Error{Code: api.CodeError, Text: err.Error()}
 	}
 	if body != nil {
 		request.Header.Set("Content-Type", "application/json")
@@ -201,7 +201,7 @@ func (c *Client) do(ctx context.Context, method, path string, body any) (*http.R
 	b, _ := io.ReadAll(io.LimitReader(response.Body, bodyLimit))
 	var e Error
 	if json.Unmarshal(b, &e) != nil || e.Text == "" {
-		e = Error{Code: cluster.CodeError, Text: fmt.Sprintf("havend at %s answers %s", c.socket, response.Status)}
+		e = Error{Code: api.CodeError, Text: fmt.Sprintf("havend at %s answers %s", c.socket, response.Status)}
 	}
 	return nil, &e
 }
@@ -213,27 +213,27 @@ func (c *Client) explain(ctx context.Context, err error) *Error {
 	switch {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return &Error{
-			Code: cluster.CodeTimeout,
+			Code: api.CodeTimeout,
 			Text: fmt.Sprintf("havend at %s did not answer in time: %s; haven status on another node", c.socket, LogCommand),
 		}
 	case ctx.Err() != nil:
-		return &Error{Code: cluster.CodeError, Text: "interrupted"}
+		return &Error{Code: api.CodeError, Text: "interrupted"}
 	case errors.Is(err, fs.ErrPermission):
 		return &Error{
-			Code: cluster.CodeNoPermission,
+			Code: api.CodeNoPermission,
 			Text: fmt.Sprintf("no permission to talk to havend at %s: to look, join group %s (usermod -aG %[2]s USER, then log in again); "+
 				"to give orders, %s", c.socket, readerGroup, rootAdvice),
 		}
 	case cut && c.listening(), errors.Is(err, syscall.EAGAIN): // the second: too many connections wait
 		return &Error{
-			Code: cluster.CodeAgain, busy: true,
+			Code: api.CodeAgain, busy: true,
 			Text: fmt.Sprintf("havend at %s is running but did not answer: this machine is busy; try again", c.socket),
 		}
 	case cut:
-		return &Error{Code: cluster.CodeDisconnected, Text: fmt.Sprintf("havend at %s exited during the request: %s", c.socket, LogCommand)}
+		return &Error{Code: api.CodeDisconnected, Text: fmt.Sprintf("havend at %s exited during the request: %s", c.socket, LogCommand)}
 	}
 	return &Error{
-		Code: cluster.CodeDisconnected,
+		Code: api.CodeDisconnected,
 		Text: fmt.Sprintf("havend does not answer at %s: is it running? systemctl status havend; %s", c.socket, LogCommand),
 	}
 }
@@ -305,7 +305,7 @@ func connection[T any](ctx context.Context, c *Client, path string) iter.Seq2[T,
 			}
 			var v T
 			if err := json.Unmarshal([]byte(data), &v); err != nil {
-				yield(none, &Error{Code: cluster.CodeError, Text: fmt.Sprintf("havend at %s sent an invalid event: %v", c.socket, err)})
+				yield(none, &Error{Code: api.CodeError, Text: fmt.Sprintf("havend at %s sent an invalid event: %v", c.socket, err)})
 				return
 			}
 			if !yield(v, nil) {
@@ -317,7 +317,7 @@ func connection[T any](ctx context.Context, c *Client, path string) iter.Seq2[T,
 
 func (c *Client) ended(ctx context.Context, quiet *time.Timer, err error) *Error {
 	if ctx.Err() != nil && !quiet.Stop() {
-		return &Error{Code: cluster.CodeDisconnected, Text: fmt.Sprintf("havend at %s has fallen silent: %s", c.socket, LogCommand)}
+		return &Error{Code: api.CodeDisconnected, Text: fmt.Sprintf("havend at %s has fallen silent: %s", c.socket, LogCommand)}
 	}
 	return c.explain(ctx, err)
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control/health"
 	"haven/director/status"
@@ -21,18 +21,18 @@ const RemovedFile = "removed"
 // Daemon is the server's view of havend. All methods must be safe for concurrent use.
 type Daemon interface {
 	// Status returns a copy of the newest status. It never blocks.
-	Status() cluster.Status
+	Status() api.Status
 	// Changed is closed when Status, or the Up of a link, has changed since the
 	// call. Take the channel first, then read, and nothing is missed.
 	Changed() <-chan struct{}
 	// Order gives an operator's order to the cluster and waits for the answer,
 	// at most until ctx ends.
-	Order(ctx context.Context, o cluster.Order) (cluster.OrderResult, error)
+	Order(ctx context.Context, o api.Order) (api.OrderResult, error)
 	// Reload is Apply for the node's own file. Unless forced, it refuses a file that would undo a
 	// newer change.
 	Reload(ctx context.Context, by string, force bool) (Reloaded, error)
 	// Restore puts the configuration in force back into the file of a node; empty: of this one.
-	Restore(ctx context.Context, node string) (cluster.OrderResult, error)
+	Restore(ctx context.Context, node string) (api.OrderResult, error)
 	// Apply checks a configuration file and offers it to the cluster, or does a dry run. Mistakes in
 	// the file are reported in Applied, not as an error.
 	Apply(ctx context.Context, by string, a ApplyRequest) (Applied, error)
@@ -98,22 +98,22 @@ type AgentParam struct {
 
 // AgentCall is one operation to run by hand.
 type AgentCall struct {
-	Action cluster.Action    `json:"action"`
+	Action api.Action        `json:"action"`
 	Args   []string          `json:"args,omitempty"` // the words after ::
 	Params map[string]string `json:"params,omitempty"`
 }
 
 // AgentRun is the result of an AgentCall.
 type AgentRun struct {
-	Outcome cluster.Outcome `json:"outcome"`
-	Reason  string          `json:"reason,omitempty"`
-	Output  string          `json:"output,omitempty"` // what it printed
-	Took    time.Duration   `json:"took"`             // nanoseconds
+	Outcome api.Outcome   `json:"outcome"`
+	Reason  string        `json:"reason,omitempty"`
+	Output  string        `json:"output,omitempty"` // what it printed
+	Took    time.Duration `json:"took"`             // nanoseconds
 }
 
 // Report is the cluster's state as one node sees it, with that node's links and verdict.
 type Report struct {
-	cluster.Status
+	api.Status
 	Timestamp int64          `json:"timestamp"` // Unix milliseconds when this was answered
 	Links     []health.Link  `json:"links"`
 	Health    health.Verdict `json:"health"`
@@ -122,7 +122,7 @@ type Report struct {
 
 // About restricts the report to some groups; see health.Verdict.About.
 func (r Report) About(groups []string) Report {
-	r.Groups = slices.DeleteFunc(slices.Clone(r.Groups), func(g cluster.GroupStatus) bool { return !slices.Contains(groups, g.Name) })
+	r.Groups = slices.DeleteFunc(slices.Clone(r.Groups), func(g api.GroupStatus) bool { return !slices.Contains(groups, g.Name) })
 	r.Health = r.Health.About(r.Status, groups)
 	return r
 }

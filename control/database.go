@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // databaseTime limits the wait for an election that is going on.
@@ -31,7 +31,7 @@ type DatabaseRequest struct {
 
 // DatabaseAnswer is the state of that server after the request.
 type DatabaseAnswer struct {
-	Server cluster.DatabaseServer `json:"server"`
+	Server api.DatabaseServer `json:"server"`
 	// Failure is why its last copy has failed.
 	Failure string `json:"failure,omitempty"`
 	// Primary and Unmanaged answer a restart: it waits for the group's stop, or the cluster does not run the server now.

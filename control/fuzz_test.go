@@ -8,18 +8,18 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // acceptingDaemon is a daemon that accepts every order.
 type acceptingDaemon struct{ Daemon }
 
-func (acceptingDaemon) Order(context.Context, cluster.Order) (cluster.OrderResult, error) {
-	return cluster.OrderResult{Text: "done"}, nil
+func (acceptingDaemon) Order(context.Context, api.Order) (api.OrderResult, error) {
+	return api.OrderResult{Text: "done"}, nil
 }
 
 func (acceptingDaemon) TestAgent(context.Context, string, AgentCall) (AgentRun, error) {
-	return AgentRun{Outcome: cluster.Running}, nil
+	return AgentRun{Outcome: api.Running}, nil
 }
 
 // Whatever is sent, the answer is JSON: a result, or an Error with a code and a text.
@@ -33,7 +33,7 @@ func FuzzRequest(f *testing.F) {
 	f.Add("GET", "/v1/history?limit=-1", "")
 	f.Add("GET", "/v2", "")
 	journal := NewJournal(3)
-	journal.Append(cluster.Notice{Group: "web", Text: "started"})
+	journal.Append(api.Notice{Group: "web", Text: "started"})
 	s := NewServer(Options{Daemon: acceptingDaemon{}, Journal: journal})
 	f.Fuzz(func(t *testing.T, method, path, body string) {
 		served := strings.HasPrefix(path, "/v1/orders") || strings.HasPrefix(path, "/v1/history") ||

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control/health"
 )
 
@@ -24,12 +24,12 @@ type Inviter interface {
 	// Invite creates a token for one machine, and invalidates the previous token. With witness, that can only become a witness.
 	Invite(ctx context.Context, by string, witness bool) (Invitation, error)
 	// Leave asks another node to remove this one from the configuration.
-	Leave(ctx context.Context, by string) (cluster.OrderResult, error)
+	Leave(ctx context.Context, by string) (api.OrderResult, error)
 }
 
 // CheckLeave returns an error if the cluster would not have quorum once the node has left. voters
 // are those of the configuration in force.
-func CheckLeave(s *cluster.Status, voters []string, node string) error {
+func CheckLeave(s *api.Status, voters []string, node string) error {
 	var here int
 	var away []string
 	for _, n := range s.Nodes {
@@ -46,7 +46,7 @@ func CheckLeave(s *cluster.Status, voters []string, node string) error {
 		return nil
 	}
 	return &Error{
-		Code: cluster.CodeNoQuorum,
+		Code: api.CodeNoQuorum,
 		Text: fmt.Sprintf("without %s the cluster would lose quorum: first bring %s back, or remove it with haven configure apply",
 			node, strings.Join(away, " or ")),
 	}
@@ -55,7 +55,7 @@ func CheckLeave(s *cluster.Status, voters []string, node string) error {
 func (s *Server) inviter(w http.ResponseWriter) (Inviter, bool) {
 	d, ok := s.daemon.(Inviter)
 	if !ok {
-		refuse(w, http.StatusNotFound, cluster.CodeUsage, "this daemon does not support invitations")
+		refuse(w, http.StatusNotFound, api.CodeUsage, "this daemon does not support invitations")
 	}
 	return d, ok
 }
@@ -80,6 +80,6 @@ func (c *Client) Invite(ctx context.Context, witness bool) (Invitation, error) {
 }
 
 // Leave asks another node to remove this one from the configuration. The caller must then stop the daemon.
-func (c *Client) Leave(ctx context.Context) (cluster.OrderResult, error) {
-	return call[cluster.OrderResult](ctx, c, orderTime, http.MethodPost, "/v1/leave", nil)
+func (c *Client) Leave(ctx context.Context) (api.OrderResult, error) {
+	return call[api.OrderResult](ctx, c, orderTime, http.MethodPost, "/v1/leave", nil)
 }

@@ -3,7 +3,7 @@ package control
 import (
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // A node may leave only if the voters in contact keep quorum without it.
@@ -13,12 +13,12 @@ func TestCheckLeave(t *testing.T) {
 		"vv": true, "va": false, "vvn": true, "vvv": true, "vva": false, "vvva": false, "vvvva": true, "vvvaa": false,
 		"nvva": true,
 	} {
-		var s cluster.Status
+		var s api.Status
 		var voters []string
 		for i, kind := range nodes {
-			n := cluster.NodeStatus{Name: string(rune('1' + i)), State: cluster.NodeOffline}
+			n := api.NodeStatus{Name: string(rune('1' + i)), State: api.NodeOffline}
 			if kind == 'v' {
-				n.State = cluster.NodeOnline
+				n.State = api.NodeOnline
 			}
 			if kind != 'n' {
 				voters = append(voters, n.Name)

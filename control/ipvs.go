@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"slices"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/director/status"
 )
 
@@ -32,7 +32,7 @@ func (s *Server) directors(*http.Request) (any, error) {
 
 // detailed adds to each director's resource how many servers are up. The counts come from this
 // node's checks, and are marked so if the group runs elsewhere.
-func detailed(s cluster.Status, directors []status.Director) cluster.Status {
+func detailed(s api.Status, directors []status.Director) api.Status {
 	if len(directors) == 0 {
 		return s
 	}
@@ -40,7 +40,7 @@ func detailed(s cluster.Status, directors []status.Director) cluster.Status {
 	for i := range s.Groups {
 		g := &s.Groups[i]
 		for _, d := range directors {
-			at := slices.IndexFunc(g.Resources, func(r cluster.ResourceStatus) bool { return d.Group == g.Name && d.Resource == r.Name })
+			at := slices.IndexFunc(g.Resources, func(r api.ResourceStatus) bool { return d.Group == g.Name && d.Resource == r.Name })
 			if at < 0 {
 				continue
 			}

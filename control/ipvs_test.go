@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 	"haven/control/controltest"
@@ -31,7 +31,7 @@ func served(role status.Role, states ...status.ServerState) status.Director {
 
 func TestDirectors(t *testing.T) {
 	s := healthy()
-	s.Groups[0].Resources = append(s.Groups[0].Resources, cluster.ResourceStatus{Name: "ipvs", State: "running", Detail: "two services"})
+	s.Groups[0].Resources = append(s.Groups[0].Resources, api.ResourceStatus{Name: "ipvs", State: "running", Detail: "two services"})
 	d := controltest.New(s)
 	client := dial(t, controltest.Serve(t, d, control.NewJournal(10)))
 	r, err := client.Directors(t.Context())
@@ -59,16 +59,16 @@ func TestDirectors(t *testing.T) {
 
 func TestOrdersAboutServers(t *testing.T) {
 	d := controltest.New(healthy())
-	var got cluster.Order
-	var result cluster.OrderResult
-	d.OrderFunc = func(_ context.Context, o cluster.Order) (cluster.OrderResult, error) {
+	var got api.Order
+	var result api.OrderResult
+	d.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
 		got = o
 		return result, nil
 	}
 	client := dial(t, controltest.Serve(t, d, control.NewJournal(10)))
-	for _, verb := range []cluster.Verb{cluster.OrderDrain, cluster.OrderDisable, cluster.OrderEnable} {
-		result = cluster.OrderResult{Text: "10.0.0.21 is it", Index: 40}
-		o := cluster.Order{Verb: verb, Server: "10.0.0.21", Director: "www"}
+	for _, verb := range []api.Verb{api.OrderDrain, api.OrderDisable, api.OrderEnable} {
+		result = api.OrderResult{Text: "10.0.0.21 is it", Index: 40}
+		o := api.Order{Verb: verb, Server: "10.0.0.21", Director: "www"}
 		r, err := client.Order(t.Context(), o)
 		if err != nil || r.Text != "10.0.0.21 is it" || got.Verb != verb || got.Server != "10.0.0.21" || got.Director != "www" || got.By == "" {
 			t.Errorf("%s: %+v, %v; the daemon is given %+v", verb, r, err, got)
@@ -78,11 +78,11 @@ func TestOrdersAboutServers(t *testing.T) {
 			t.Errorf("%s --wait: %+v, %v", verb, w, err)
 		}
 	}
-	if got := health.Undo(cluster.Order{Verb: cluster.OrderDrain, Server: "10.0.0.21", Director: "www"},
-		cluster.OrderResult{}); got != "haven ipvs enable 10.0.0.21 --director www" {
+	if got := health.Undo(api.Order{Verb: api.OrderDrain, Server: "10.0.0.21", Director: "www"},
+		api.OrderResult{}); got != "haven ipvs enable 10.0.0.21 --director www" {
 		t.Errorf("drain is undone by %q", got)
 	}
-	if got := health.Undo(cluster.Order{Verb: cluster.OrderDisable, Server: "10.0.0.21:80"}, cluster.OrderResult{}); got != "haven ipvs enable 10.0.0.21:80" {
+	if got := health.Undo(api.Order{Verb: api.OrderDisable, Server: "10.0.0.21:80"}, api.OrderResult{}); got != "haven ipvs enable 10.0.0.21:80" {
 		t.Errorf("disable is undone by %q", got)
 	}
 }

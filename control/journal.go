@@ -5,18 +5,18 @@ import (
 	"fmt"
 	"sync"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // Record is a notice with its place in this daemon's journal.
 type Record struct {
 	Seq uint64 `json:"seq"` // counts from 1, again after a restart
-	cluster.Notice
+	api.Notice
 }
 
 // KindMissed marks a placeholder for discarded records.
 // It has the Seq of the newest of them.
-const KindMissed cluster.NoticeKind = "missed"
+const KindMissed api.NoticeKind = "missed"
 
 // Journal keeps the newest notices; Persist and Restore carry them across restarts. Append never
 // waits for a reader: one that falls too far behind gets a KindMissed record. A Journal is safe
@@ -38,11 +38,11 @@ func NewJournal(n int) *Journal {
 }
 
 // Append adds a notice. It skips duplicates from the cluster's log, which a restarted daemon replays.
-func (j *Journal) Append(n cluster.Notice) {
+func (j *Journal) Append(n api.Notice) {
 	n.Replayed = false
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if (n.Index > 0 || n.Kind == cluster.NoticeForked) && j.has(n) { // a fork is in the log's history, but is no entry
+	if (n.Index > 0 || n.Kind == api.NoticeForked) && j.has(n) { // a fork is in the log's history, but is no entry
 		return
 	}
 	j.last++
@@ -58,13 +58,13 @@ func (j *Journal) Append(n cluster.Notice) {
 }
 
 // Has reports whether the journal contains a notice from the cluster's log. It is fast for recent notices.
-func (j *Journal) Has(n cluster.Notice) bool {
+func (j *Journal) Has(n api.Notice) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.has(n)
 }
 
-func (j *Journal) has(n cluster.Notice) bool {
+func (j *Journal) has(n api.Notice) bool {
 	if n.Index > j.index {
 		return false
 	}
@@ -140,8 +140,8 @@ func (s *Subscription) take() (Record, bool, <-chan struct{}) {
 	if before := j.last - uint64(len(j.ring)); s.seen < before {
 		missed := before - s.seen
 		s.seen = before
-		return Record{Seq: before, Notice: cluster.Notice{
-			Timestamp: j.ring[j.place(before+1)].Timestamp, Level: cluster.LevelWarn, Kind: KindMissed,
+		return Record{Seq: before, Notice: api.Notice{
+			Timestamp: j.ring[j.place(before+1)].Timestamp, Level: api.LevelWarn, Kind: KindMissed,
 			Text: fmt.Sprintf("%d earlier notices are no longer stored", missed),
 		}}, true, nil
 	}

@@ -10,11 +10,11 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
-func notice(i int) cluster.Notice {
-	return cluster.Notice{Kind: "test", Text: fmt.Sprint(i), Timestamp: int64(i)}
+func notice(i int) api.Notice {
+	return api.Notice{Kind: "test", Text: fmt.Sprint(i), Timestamp: int64(i)}
 }
 
 func TestJournalKeepsTheNewest(t *testing.T) {
@@ -39,7 +39,7 @@ func TestJournalKeepsTheNewest(t *testing.T) {
 
 func TestJournalHasAForkOnce(t *testing.T) {
 	j := NewJournal(10)
-	fork := cluster.Notice{Timestamp: 1, Kind: cluster.NoticeForked, Text: "n1 goes on without n2"}
+	fork := api.Notice{Timestamp: 1, Kind: api.NoticeForked, Text: "n1 goes on without n2"}
 	j.Append(fork) // when it happens
 	j.Append(fork) // from the history in the cluster's log
 	if got := j.Records(); len(got) != 1 {
@@ -125,11 +125,11 @@ func TestJournalOutlivesTheDaemon(t *testing.T) {
 		}
 		return texts
 	}
-	log := []cluster.Notice{{Timestamp: 1, Index: 7, Text: "a"}, {Timestamp: 2, Index: 8, Text: "b"}, {Timestamp: 4, Index: 9, Text: "d"}}
+	log := []api.Notice{{Timestamp: 1, Index: 7, Text: "a"}, {Timestamp: 2, Index: 8, Text: "b"}, {Timestamp: 4, Index: 9, Text: "d"}}
 	run(func(j *Journal) {
 		j.Append(log[0])
 		j.Append(log[1])
-		j.Append(cluster.Notice{Timestamp: 3, Text: "c"})
+		j.Append(api.Notice{Timestamp: 3, Text: "c"})
 	})
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
 	if err != nil {
@@ -151,7 +151,7 @@ func TestJournalOutlivesTheDaemon(t *testing.T) {
 	for range 3 {
 		run(func(j *Journal) {
 			for i := range 400 {
-				j.Append(cluster.Notice{Timestamp: int64(i), Text: long})
+				j.Append(api.Notice{Timestamp: int64(i), Text: long})
 			}
 		})
 	}
@@ -170,8 +170,8 @@ func TestJournalRestoredLate(t *testing.T) {
 	var texts string
 	for i, own := range []string{"b", "c", "d"} {
 		j := NewJournal(5000)
-		j.Append(cluster.Notice{Index: 7, Text: "a"})
-		j.Append(cluster.Notice{Timestamp: int64(i), Text: own})
+		j.Append(api.Notice{Index: 7, Text: "a"})
+		j.Append(api.Notice{Timestamp: int64(i), Text: own})
 		if err := j.Restore(path); err != nil {
 			t.Fatal(err)
 		}

@@ -9,7 +9,7 @@ import (
 	"os"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/internal/process"
 )
 
@@ -30,7 +30,7 @@ func (j *Journal) Restore(path string) error {
 			return err
 		}
 		for line := range bytes.SplitSeq(b, []byte("\n")) {
-			var n cluster.Notice
+			var n api.Notice
 			if json.Unmarshal(line, &n) == nil && n.Text != "" {
 				old.Append(n)
 			}

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // metricsLimit is the size limit for metrics, in bytes: a director with
@@ -17,7 +17,7 @@ const metricsLimit = 64 << 20
 // serveMetrics serves the metrics in Prometheus' text format.
 func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	if s.metrics == nil {
-		refuse(w, http.StatusNotFound, cluster.CodeNoSuch, "this daemon has no metrics")
+		refuse(w, http.StatusNotFound, api.CodeNoSuch, "this daemon has no metrics")
 		return
 	}
 	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(queryTime))

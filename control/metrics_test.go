@@ -5,19 +5,19 @@ import (
 	"errors"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/controltest"
 	"haven/control/health"
 )
 
 func TestAlertsAndMetrics(t *testing.T) {
-	d := controltest.New(cluster.Status{Node: "n1", Coordinator: "n1", Quorum: true})
+	d := controltest.New(api.Status{Node: "n1", Coordinator: "n1", Quorum: true})
 	c := control.Dial(controltest.Serve(t, d, control.NewJournal(1)))
 	defer c.Close()
 
 	var e *control.Error
-	if _, err := c.TestAlerts(t.Context(), ""); !errors.As(err, &e) || e.Code != cluster.CodeError {
+	if _, err := c.TestAlerts(t.Context(), ""); !errors.As(err, &e) || e.Code != api.CodeError {
 		t.Errorf("a daemon whose alerts fail: %v", err)
 	}
 	d.TestAlertsFunc = func(_ context.Context, name, by string) ([]control.AlertTested, error) {
@@ -26,7 +26,7 @@ func TestAlertsAndMetrics(t *testing.T) {
 		}
 		return []control.AlertTested{{Alert: name, Via: "exec", To: "/bin/true", Error: by, Took: 5}}, nil
 	}
-	if _, err := c.TestAlerts(t.Context(), "none"); !errors.As(err, &e) || e.Code != cluster.CodeNoSuch {
+	if _, err := c.TestAlerts(t.Context(), "none"); !errors.As(err, &e) || e.Code != api.CodeNoSuch {
 		t.Errorf("an unknown alert: %v", err)
 	}
 	got, err := c.TestAlerts(t.Context(), "ops")
@@ -41,7 +41,7 @@ func TestAlertsAndMetrics(t *testing.T) {
 }
 
 func TestDaemonProblemsAreInTheVerdict(t *testing.T) {
-	d := controltest.New(cluster.Status{Node: "n1", Coordinator: "n1", Quorum: true, Nodes: []cluster.NodeStatus{{Name: "n1", State: "online", Voter: true}}})
+	d := controltest.New(api.Status{Node: "n1", Coordinator: "n1", Quorum: true, Nodes: []api.NodeStatus{{Name: "n1", State: "online", Voter: true}}})
 	c := control.Dial(controltest.Serve(t, d, control.NewJournal(1)))
 	defer c.Close()
 	before, err := c.Status(t.Context())

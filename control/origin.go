@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // sameOrigin rejects requests from foreign web pages. `ssh -L 8080:/run/haven/haven.sock n1`
@@ -25,12 +25,12 @@ func sameOrigin(h http.Handler) http.Handler {
 		kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 		switch {
 		case r.Host != "haven" && !TrustedHost(r.Host): // "haven:PORT" comes from a browser, and another host may claim that name
-			refuse(w, http.StatusMisdirectedRequest, cluster.CodeNoPermission,
+			refuse(w, http.StatusMisdirectedRequest, api.CodeNoPermission,
 				fmt.Sprintf("this daemon is not called %q: ask http://localhost or http://haven", r.Host))
 		case origin.Check(&asks) != nil:
-			refuse(w, http.StatusForbidden, cluster.CodeNoPermission, "cross-origin requests are not allowed")
+			refuse(w, http.StatusForbidden, api.CodeNoPermission, "cross-origin requests are not allowed")
 		case kind != "" && kind != "application/json":
-			refuse(w, http.StatusUnsupportedMediaType, cluster.CodeUsage, fmt.Sprintf("the request has the Content-Type %s, and needs application/json", kind))
+			refuse(w, http.StatusUnsupportedMediaType, api.CodeUsage, fmt.Sprintf("the request has the Content-Type %s, and needs application/json", kind))
 		default:
 			h.ServeHTTP(w, r)
 		}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/controltest"
 )
@@ -17,9 +17,9 @@ import (
 func TestForeignPagesAreRefused(t *testing.T) {
 	d := controltest.New(healthy())
 	ordered := 0
-	d.OrderFunc = func(context.Context, cluster.Order) (cluster.OrderResult, error) {
+	d.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) {
 		ordered++
-		return cluster.OrderResult{}, nil
+		return api.OrderResult{}, nil
 	}
 	socket := controltest.Serve(t, d, control.NewJournal(10))
 	client := &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {

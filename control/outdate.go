@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // outdateTime is the timeout for another node's DRBD to answer.
@@ -37,12 +37,12 @@ func (s *Server) outdate(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if o.Node == "" || o.Resource == "" {
-		refuse(w, http.StatusBadRequest, cluster.CodeUsage, "an outdate request needs a resource and a node")
+		refuse(w, http.StatusBadRequest, api.CodeUsage, "an outdate request needs a resource and a node")
 		return
 	}
 	d, ok := s.daemon.(Outdater)
 	if !ok {
-		refuse(w, http.StatusNotFound, cluster.CodeUsage, "this daemon cannot outdate DRBD copies on other nodes")
+		refuse(w, http.StatusNotFound, api.CodeUsage, "this daemon cannot outdate DRBD copies on other nodes")
 		return
 	}
 	out, err := d.Outdate(r.Context(), o)

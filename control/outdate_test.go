@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/controltest"
 )
@@ -21,9 +21,9 @@ func (r fakeOutdater) Outdate(_ context.Context, o control.OutdateRequest) (cont
 }
 
 func TestOutdate(t *testing.T) {
-	daemon := fakeOutdater{controltest.New(cluster.Status{}), func(o control.OutdateRequest) (control.Outdated, error) {
+	daemon := fakeOutdater{controltest.New(api.Status{}), func(o control.OutdateRequest) (control.Outdated, error) {
 		if o.Node != "n2" {
-			return control.Outdated{}, &control.Error{Code: cluster.CodeTimeout, Text: "node n3 has not answered"}
+			return control.Outdated{}, &control.Error{Code: api.CodeTimeout, Text: "node n3 has not answered"}
 		}
 		return control.Outdated{Code: 4, Text: o.Resource + " is outdated now"}, nil
 	}}
@@ -33,7 +33,7 @@ func TestOutdate(t *testing.T) {
 		got != (control.Outdated{Code: 4, Text: "r0 is outdated now"}) {
 		t.Errorf("got %+v, %v", got, err)
 	}
-	for o, code := range map[control.OutdateRequest]cluster.Code{{Node: "n3", Resource: "r0"}: cluster.CodeTimeout, {Node: "n2"}: cluster.CodeUsage} {
+	for o, code := range map[control.OutdateRequest]api.Code{{Node: "n3", Resource: "r0"}: api.CodeTimeout, {Node: "n2"}: api.CodeUsage} {
 		var e *control.Error
 		if _, err := client.Outdate(t.Context(), o); !errors.As(err, &e) || e.Code != code {
 			t.Errorf("%+v: %v, want code %d", o, err, code)

@@ -12,7 +12,7 @@ import (
 	"runtime/trace"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/internal/process"
 )
 
@@ -25,7 +25,7 @@ var ProfileKinds = []string{"cpu", "heap", "goroutine", "trace"}
 func (s *Server) profile(w http.ResponseWriter, r *http.Request) {
 	length, err := time.ParseDuration(r.FormValue("for"))
 	if err != nil || length <= 0 || length > MaxProfileTime {
-		refuse(w, http.StatusBadRequest, cluster.CodeUsage, fmt.Sprintf("cannot record for %q: expected up to %v", r.FormValue("for"), MaxProfileTime))
+		refuse(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("cannot record for %q: expected up to %v", r.FormValue("for"), MaxProfileTime))
 		return
 	}
 	var b bytes.Buffer
@@ -47,7 +47,7 @@ func (s *Server) profile(w http.ResponseWriter, r *http.Request) {
 	case "goroutine":
 		err = pprof.Lookup(kind).WriteTo(&b, 0)
 	default:
-		err = &Error{Code: cluster.CodeNoSuch, Text: fmt.Sprintf("there is no profile %q", kind)}
+		err = &Error{Code: api.CodeNoSuch, Text: fmt.Sprintf("there is no profile %q", kind)}
 	}
 	if err != nil {
 		s.respond(w, nil, err)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control/health"
 )
 
@@ -81,7 +81,7 @@ func publishStruct(v reflect.Value) {
 			text = strings.ReplaceAll(text, ": "+r.Cause, ": failed")
 		}
 		subject := r.Group + "/" + r.Resource
-		if r.Kind == cluster.NoticeOrder { // "n2: standby"
+		if r.Kind == api.NoticeOrder { // "n2: standby"
 			subject = r.Node
 		}
 		text = headline(text, subject+": ")

@@ -14,14 +14,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control/health"
 )
 
 func TestPublicWithholdsNewFields(t *testing.T) {
 	type answer struct {
 		Name, Text, Added string
-		State             cluster.NodeState
+		State             api.NodeState
 		List              []string
 		Table             map[string]string
 		Next              *answer
@@ -60,22 +60,22 @@ func TestEveryTextIsPublicOrNot(t *testing.T) {
 			}
 		}
 	}
-	for _, answer := range []any{Report{}, Record{}, DirectorReport{}, cluster.OrderResult{}, Error{}} {
+	for _, answer := range []any{Report{}, Record{}, DirectorReport{}, api.OrderResult{}, Error{}} {
 		visit(reflect.TypeOf(answer), "", nil)
 	}
 }
 
 func TestPublicReport(t *testing.T) {
 	const said = "CANARY"
-	s := cluster.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Quorum: true,
-		Checks:  []cluster.CheckStatus{{Name: "sql", Node: "n1", State: cluster.CheckFailed, Reason: said}},
-		Devices: []cluster.DeviceStatus{{Name: "ipmi", State: cluster.CheckFailed, Reason: said}},
-		Nodes: []cluster.NodeStatus{{Name: "n1", State: "online", File: cluster.FileStatus{State: cluster.FileBroken, Reason: said, Refused: said}},
-			{Name: "n2", State: "offline", Ended: said, Fencing: &cluster.FencingStatus{State: "failed", Tries: 1, Reason: said}}},
-		Groups: []cluster.GroupStatus{{Name: "db", Line: "n1 exec::" + said, State: "failed", Wanted: true,
-			Resources: []cluster.ResourceStatus{{Name: "sql", State: "failed", Reason: said, Detail: said}},
-			Failures:  []cluster.Failure{{Resource: "sql", Node: "n1", Count: 1, Reason: said}},
-			Why:       []cluster.Reason{{Node: "n1", Text: "sql failed on n1: " + said, What: "sql failed", Cause: said}}}}}
+	s := api.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Quorum: true,
+		Checks:  []api.CheckStatus{{Name: "sql", Node: "n1", State: api.CheckFailed, Reason: said}},
+		Devices: []api.DeviceStatus{{Name: "ipmi", State: api.CheckFailed, Reason: said}},
+		Nodes: []api.NodeStatus{{Name: "n1", State: "online", File: api.FileStatus{State: api.FileBroken, Reason: said, Refused: said}},
+			{Name: "n2", State: "offline", Ended: said, Fencing: &api.FencingStatus{State: "failed", Tries: 1, Reason: said}}},
+		Groups: []api.GroupStatus{{Name: "db", Line: "n1 exec::" + said, State: "failed", Wanted: true,
+			Resources: []api.ResourceStatus{{Name: "sql", State: "failed", Reason: said, Detail: said}},
+			Failures:  []api.Failure{{Resource: "sql", Node: "n1", Count: 1, Reason: said}},
+			Why:       []api.Reason{{Node: "n1", Text: "sql failed on n1: " + said, What: "sql failed", Cause: said}}}}}
 	all := Report{Status: s, Health: health.Assess(s, nil)}
 	r := Public(all)
 	if b, err := json.Marshal(r); err != nil || strings.Contains(string(b), said) {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // query answers a request that only looks. It cannot write to the client, so all that it says passes an encoder.
@@ -51,7 +51,7 @@ func (s *Server) respondEncoded(w http.ResponseWriter, b []byte, err error) {
 
 func (s *Server) checks(*http.Request) (any, error) {
 	status := s.daemon.Status()
-	return append([]cluster.CheckStatus{}, status.AllChecks()...), nil
+	return append([]api.CheckStatus{}, status.AllChecks()...), nil
 }
 
 func (s *Server) history(r *http.Request) (any, error) {
@@ -59,7 +59,7 @@ func (s *Server) history(r *http.Request) (any, error) {
 	if text := r.FormValue("limit"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 {
-			return nil, Errorf(cluster.CodeUsage, "limit %q is not a number from 1", text)
+			return nil, Errorf(api.CodeUsage, "limit %q is not a number from 1", text)
 		}
 		limit = n
 	}

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/net/netutil"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/internal/process"
 )
 
@@ -54,7 +54,7 @@ func (s *Server) readerAPI() http.Handler {
 	s.handleQueries(mux, encode)
 	s.handleStreams(mux, encode)
 	mux.Handle("GET /v1/what-if", within(orderTime, func(w http.ResponseWriter, r *http.Request) {
-		var result cluster.OrderResult
+		var result api.OrderResult
 		var b []byte
 		err := questions.do(r.Context(), func() (pause time.Duration, err error) {
 			result, err = s.whatIf(r)
@@ -66,7 +66,7 @@ func (s *Server) readerAPI() http.Handler {
 		s.respondEncoded(w, b, err)
 	}))
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
-		refuse(w, http.StatusForbidden, cluster.CodeNoPermission,
+		refuse(w, http.StatusForbidden, api.CodeNoPermission,
 			fmt.Sprintf("no permission: group %s may only look, as with haven status, history and check; %s", readerGroup, rootAdvice))
 	})
 	return mux

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/controltest"
 )
@@ -35,11 +35,11 @@ func request(t *testing.T, socket, route string) (*http.Response, error) {
 func TestReadersOnlyLook(t *testing.T) {
 	allowed := []string{"GET /v1/status/watch", "GET /v1/events", "GET /v1/what-if"}
 	d := controltest.New(healthy())
-	d.OrderFunc = func(_ context.Context, o cluster.Order) (cluster.OrderResult, error) {
-		if o.Verb != cluster.OrderWhatIf {
+	d.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
+		if o.Verb != api.OrderWhatIf {
 			t.Errorf("a reader has ordered %+v", o)
 		}
-		return cluster.OrderResult{}, nil
+		return api.OrderResult{}, nil
 	}
 	socket := control.ReaderSocket(controltest.Serve(t, d, control.NewJournal(1)))
 	files, _ := filepath.Glob("*.go")
@@ -65,18 +65,18 @@ func TestReadersOnlyLook(t *testing.T) {
 			t.Errorf("%s: %s", route, response.Status)
 		}
 	}
-	_, err := dial(t, socket).Order(t.Context(), cluster.Order{Verb: cluster.OrderStop, Group: "web"})
+	_, err := dial(t, socket).Order(t.Context(), api.Order{Verb: api.OrderStop, Group: "web"})
 	wantError(t, err, 77, "run this as root")
 }
 
 func TestReadersGetNoWordsOfPrograms(t *testing.T) {
 	s := healthy()
-	s.Checks = []cluster.CheckStatus{{Name: "sql", Node: "n1", State: cluster.CheckFailed, Reason: "CANARY"}}
+	s.Checks = []api.CheckStatus{{Name: "sql", Node: "n1", State: api.CheckFailed, Reason: "CANARY"}}
 	d, j := controltest.New(s), control.NewJournal(10)
-	d.OrderFunc = func(context.Context, cluster.Order) (cluster.OrderResult, error) {
-		return cluster.OrderResult{Changes: []cluster.Transition{{Text: "sql would stop: CANARY"}}}, nil
+	d.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) {
+		return api.OrderResult{Changes: []api.Transition{{Text: "sql would stop: CANARY"}}}, nil
 	}
-	j.Append(cluster.Notice{Kind: cluster.NoticeCheck, Text: "check sql fails: CANARY"})
+	j.Append(api.Notice{Kind: api.NoticeCheck, Text: "check sql fails: CANARY"})
 	root := controltest.Serve(t, d, j)
 	for socket, sees := range map[string]bool{root: true, control.ReaderSocket(root): false} {
 		for _, path := range []string{"status", "checks", "history", "what-if?node=n1", "status/watch", "events"} {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"unicode"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // Describe formats the record with its group, node and operator.
@@ -30,7 +30,7 @@ func (r Record) where() string {
 	if r.Node == "" || r.Resource == "" || slices.Contains(strings.FieldsFunc(r.Text, named), r.Node) {
 		return ""
 	}
-	if r.Kind == cluster.NoticeStarted || r.Kind == cluster.NoticeStopped {
+	if r.Kind == api.NoticeStarted || r.Kind == api.NoticeStopped {
 		return " on " + r.Node
 	}
 	return " (on " + r.Node + ")"
@@ -46,7 +46,7 @@ func (r Record) orderedBy() string {
 // Deduplicate drops local records of failures that the cluster's log also has.
 func Deduplicate(records []Record) []Record {
 	return slices.DeleteFunc(slices.Clone(records), func(r Record) bool {
-		failure := r.Kind == cluster.NoticeStartFailed || r.Kind == cluster.NoticeStopFailed || r.Kind == cluster.NoticeFailed
+		failure := r.Kind == api.NoticeStartFailed || r.Kind == api.NoticeStopFailed || r.Kind == api.NoticeFailed
 		return r.Index == 0 && failure && slices.ContainsFunc(records, func(x Record) bool {
 			near := x.Timestamp-r.Timestamp < 10_000 && r.Timestamp-x.Timestamp < 10_000
 			return x.Index > 0 && near && x.Group == r.Group && x.Resource == r.Resource && x.Node == r.Node &&

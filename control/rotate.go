@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // rotateTime is how long the replacement of the key may take.
@@ -39,7 +39,7 @@ type rotateLine struct {
 func (s *Server) rotateKey(w http.ResponseWriter, r *http.Request) {
 	d, ok := s.daemon.(KeyRotator)
 	if !ok {
-		refuse(w, http.StatusNotFound, cluster.CodeUsage, "this daemon cannot replace the key")
+		refuse(w, http.StatusNotFound, api.CodeUsage, "this daemon cannot replace the key")
 		return
 	}
 	// It goes on without the client: a lost ssh session should not leave two keys behind.
@@ -59,7 +59,7 @@ func (s *Server) rotateKey(w http.ResponseWriter, r *http.Request) {
 	}
 	refusal, ok := errors.AsType[*Error](err)
 	if !ok {
-		refusal = &Error{Code: cluster.CodeError, Text: err.Error()}
+		refusal = &Error{Code: api.CodeError, Text: err.Error()}
 	}
 	send(rotateLine{Error: refusal})
 }

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control/health"
 	"haven/internal/process"
@@ -97,7 +97,7 @@ func NewServer(o Options) *Server {
 	s.mux.HandleFunc("GET /metrics", s.serveMetrics)
 	s.mux.HandleFunc("GET /v1/profiles/{kind}", s.profile)
 	s.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		refuse(w, http.StatusNotFound, cluster.CodeUsage, fmt.Sprintf("%s %s is not part of this daemon's API", r.Method, r.URL.Path))
+		refuse(w, http.StatusNotFound, api.CodeUsage, fmt.Sprintf("%s %s is not part of this daemon's API", r.Method, r.URL.Path))
 	})
 	return s
 }
@@ -174,13 +174,13 @@ func (s *Server) Report() Report {
 }
 
 func (s *Server) order(w http.ResponseWriter, r *http.Request) {
-	var o cluster.Order
+	var o api.Order
 	if !decode(w, r, &o) {
 		return
 	}
-	if !o.Verb.Known() || o.Verb == cluster.OrderConfig || o.Verb == cluster.OrderReplace {
+	if !o.Verb.Known() || o.Verb == api.OrderConfig || o.Verb == api.OrderReplace {
 		// A configuration has its own route, which validates the file.
-		refuse(w, http.StatusBadRequest, cluster.CodeUsage, fmt.Sprintf("there is no order %q", o.Verb))
+		refuse(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("there is no order %q", o.Verb))
 		return
 	}
 	o.By = requester(r.Context())
@@ -198,7 +198,7 @@ func (s *Server) order(w http.ResponseWriter, r *http.Request) {
 	s.result(w, r, result, err, fmt.Sprintf("order %s %s", o.Verb, target(o)))
 }
 
-func target(o cluster.Order) string {
+func target(o api.Order) string {
 	switch {
 	case o.Group != "":
 		return o.Group
@@ -226,7 +226,7 @@ func (s *Server) result(w http.ResponseWriter, r *http.Request, result any, err 
 	case err == nil:
 		answer(w, http.StatusOK, result)
 	case errors.Is(err, context.DeadlineExceeded):
-		refuse(w, http.StatusGatewayTimeout, cluster.CodeTimeout,
+		refuse(w, http.StatusGatewayTimeout, api.CodeTimeout,
 			fmt.Sprintf("%s: not answered within %v: it may still be carried out; see haven history", what, orderTime))
 	default:
 		s.log.Warn("api: "+what, "by", requester(r.Context()), "error", err)
@@ -265,9 +265,9 @@ func (s *Server) testAgent(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	switch call.Action {
-	case cluster.Probe, cluster.Start, cluster.Stop, cluster.Monitor:
+	case api.Probe, api.Start, api.Stop, api.Monitor:
 	default:
-		refuse(w, http.StatusBadRequest, cluster.CodeUsage, fmt.Sprintf("an agent has no action %q: probe, start, stop or monitor", call.Action))
+		refuse(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("an agent has no action %q: probe, start, stop or monitor", call.Action))
 		return
 	}
 	s.log.Info("api: agent run by hand", "agent", r.PathValue("name"), "action", call.Action, "by", requester(r.Context()))
@@ -281,16 +281,16 @@ func (s *Server) respond(w http.ResponseWriter, v any, err error) {
 	switch {
 	case err == nil:
 		answer(w, http.StatusOK, v)
-	case errors.As(err, &e) && e.Code == cluster.CodeNoSuch:
+	case errors.As(err, &e) && e.Code == api.CodeNoSuch:
 		refuse(w, http.StatusNotFound, e.Code, e.Text)
-	case errors.As(err, &e) && e.Code == cluster.CodeUsage:
+	case errors.As(err, &e) && e.Code == api.CodeUsage:
 		refuse(w, http.StatusBadRequest, e.Code, e.Text)
 	case errors.As(err, &e):
 		refuse(w, http.StatusInternalServerError, e.Code, e.Text)
 	case errors.Is(err, context.DeadlineExceeded):
-		refuse(w, http.StatusGatewayTimeout, cluster.CodeTimeout, err.Error())
+		refuse(w, http.StatusGatewayTimeout, api.CodeTimeout, err.Error())
 	default:
-		refuse(w, http.StatusInternalServerError, cluster.CodeError, err.Error())
+		refuse(w, http.StatusInternalServerError, api.CodeError, err.Error())
 	}
 }
 
@@ -304,7 +304,7 @@ func decodeUpTo(w http.ResponseWriter, r *http.Request, v any, limit int64) bool
 	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, limit))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
-		refuse(w, http.StatusBadRequest, cluster.CodeUsage, fmt.Sprintf("%s: invalid request: %v", r.URL.Path, err))
+		refuse(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("%s: invalid request: %v", r.URL.Path, err))
 		return false
 	}
 	control.SetReadDeadline(time.Time{})
@@ -314,13 +314,13 @@ func decodeUpTo(w http.ResponseWriter, r *http.Request, v any, limit int64) bool
 func answer(w http.ResponseWriter, status int, v any) {
 	b, err := json.Marshal(v)
 	if err != nil {
-		refuse(w, http.StatusInternalServerError, cluster.CodeError, fmt.Sprintf("encode the answer: %v", err))
+		refuse(w, http.StatusInternalServerError, api.CodeError, fmt.Sprintf("encode the answer: %v", err))
 		return
 	}
 	write(w, status, b)
 }
 
-func refuse(w http.ResponseWriter, status int, code cluster.Code, text string) {
+func refuse(w http.ResponseWriter, status int, code api.Code, text string) {
 	b, err := json.Marshal(Error{Code: code, Text: text})
 	if err != nil {
 		panic("control: an Error is always marshallable: " + err.Error())

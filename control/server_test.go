@@ -18,18 +18,18 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 	"haven/control/controltest"
 	"haven/control/health"
 )
 
-func healthy() cluster.Status {
-	return cluster.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 3, Index: 40, Quorum: true,
-		Nodes: []cluster.NodeStatus{{Name: "n1", State: "online", Voter: true}, {Name: "n2", State: "online", Voter: true}},
-		Groups: []cluster.GroupStatus{{Name: "web", State: "running", Owner: "n1", Wanted: true, Grant: 12,
-			Resources: []cluster.ResourceStatus{{Name: "10.0.0.100", Agent: "IPaddr2", Node: "n1", State: "running"}}}}}
+func healthy() api.Status {
+	return api.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 3, Index: 40, Quorum: true,
+		Nodes: []api.NodeStatus{{Name: "n1", State: "online", Voter: true}, {Name: "n2", State: "online", Voter: true}},
+		Groups: []api.GroupStatus{{Name: "web", State: "running", Owner: "n1", Wanted: true, Grant: 12,
+			Resources: []api.ResourceStatus{{Name: "10.0.0.100", Agent: "IPaddr2", Node: "n1", State: "running"}}}}}
 }
 
 func dial(t *testing.T, socket string) *control.Client {
@@ -46,7 +46,7 @@ func wantError(t *testing.T, err error, code int, text string) {
 	if !errors.As(err, &e) {
 		t.Fatalf("the error is %v (%T), want code %d", err, err, code)
 	}
-	if e.Code != cluster.Code(code) || !strings.Contains(e.Text, text) {
+	if e.Code != api.Code(code) || !strings.Contains(e.Text, text) {
 		t.Errorf("the error is %d %q, want %d with %q", e.Code, e.Text, code, text)
 	}
 }
@@ -69,13 +69,13 @@ func TestStatus(t *testing.T) {
 
 func TestOrderCarriesWhoAsks(t *testing.T) {
 	d := controltest.New(healthy())
-	got := make(chan cluster.Order, 1)
-	d.OrderFunc = func(_ context.Context, o cluster.Order) (cluster.OrderResult, error) {
+	got := make(chan api.Order, 1)
+	d.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
 		got <- o
-		return cluster.OrderResult{Code: 113, Text: "nowhere"}, nil
+		return api.OrderResult{Code: 113, Text: "nowhere"}, nil
 	}
 	c := dial(t, controltest.Serve(t, d, control.NewJournal(10)))
-	r, err := c.Order(t.Context(), cluster.Order{Verb: cluster.OrderMove, Group: "web", By: "somebody else", Config: &config.Cluster{}})
+	r, err := c.Order(t.Context(), api.Order{Verb: api.OrderMove, Group: "web", By: "somebody else", Config: &config.Cluster{}})
 	if err != nil || r.Code != 113 || r.Text != "nowhere" {
 		t.Fatalf("answer %+v, %v", r, err)
 	}
@@ -91,8 +91,8 @@ func TestOrderCarriesWhoAsks(t *testing.T) {
 func TestOrderErrors(t *testing.T) {
 	d := controltest.New(healthy())
 	c := dial(t, controltest.Serve(t, d, control.NewJournal(10)))
-	for _, verb := range []cluster.Verb{"", "explode", cluster.OrderConfig} {
-		_, err := c.Order(t.Context(), cluster.Order{Verb: verb})
+	for _, verb := range []api.Verb{"", "explode", api.OrderConfig} {
+		_, err := c.Order(t.Context(), api.Order{Verb: verb})
 		wantError(t, err, 64, "there is no order")
 	}
 	for _, x := range []struct {
@@ -104,13 +104,13 @@ func TestOrderErrors(t *testing.T) {
 		{fmt.Errorf("order: %w", &control.Error{Code: 114, Text: "no coordinator"}), 114, "no coordinator"},
 		{fmt.Errorf("order: %w", context.DeadlineExceeded), 124, "order stop web: not answered within 30s: it may still be carried out"},
 	} {
-		d.OrderFunc = func(ctx context.Context, _ cluster.Order) (cluster.OrderResult, error) {
+		d.OrderFunc = func(ctx context.Context, _ api.Order) (api.OrderResult, error) {
 			if _, ok := ctx.Deadline(); !ok {
 				t.Error("an order has no deadline")
 			}
-			return cluster.OrderResult{}, x.err
+			return api.OrderResult{}, x.err
 		}
-		_, err := c.Order(t.Context(), cluster.Order{Verb: cluster.OrderStop, Group: "web"})
+		_, err := c.Order(t.Context(), api.Order{Verb: api.OrderStop, Group: "web"})
 		wantError(t, err, x.code, x.text)
 	}
 }
@@ -121,7 +121,7 @@ func TestApply(t *testing.T) {
 	var got control.ApplyRequest
 	d.ApplyFunc = func(_ context.Context, by string, a control.ApplyRequest) (control.Applied, error) {
 		got = a
-		return control.Applied{OrderResult: cluster.OrderResult{Text: "by " + by, Changes: []cluster.Transition{{Group: "web", What: "stop"}}}, Changed: true,
+		return control.Applied{OrderResult: api.OrderResult{Text: "by " + by, Changes: []api.Transition{{Group: "web", What: "stop"}}}, Changed: true,
 			Diff: []config.Change{{What: "deadtime"}}, Mistakes: config.Problems{{What: "none"}}}, nil
 	}
 	c := dial(t, controltest.Serve(t, d, control.NewJournal(10)))
@@ -147,7 +147,7 @@ func TestApply(t *testing.T) {
 func TestReload(t *testing.T) {
 	d := controltest.New(healthy())
 	d.ReloadFunc = func(_ context.Context, by string, _ bool) (control.Reloaded, error) {
-		return control.Reloaded{OrderResult: cluster.OrderResult{Text: "asked by " + by}}, nil
+		return control.Reloaded{OrderResult: api.OrderResult{Text: "asked by " + by}}, nil
 	}
 	r, err := dial(t, controltest.Serve(t, d, control.NewJournal(10))).Reload(t.Context(), false)
 	if err != nil || !strings.HasPrefix(r.Text, "asked by ") || r.Text == "asked by unknown" {
@@ -164,15 +164,15 @@ func TestAgentNamesWithSlashes(t *testing.T) {
 		return control.AgentInfo{Name: name}, nil
 	}
 	d.TestAgentFunc = func(_ context.Context, name string, call control.AgentCall) (control.AgentRun, error) {
-		return control.AgentRun{Outcome: cluster.Running, Output: fmt.Sprint(name, call)}, nil
+		return control.AgentRun{Outcome: api.Running, Output: fmt.Sprint(name, call)}, nil
 	}
 	c := dial(t, controltest.Serve(t, d, control.NewJournal(10)))
 	for _, name := range []string{"IPaddr2", "ocf:heartbeat:mysql", "10.0.0.3/24/eth0", "fe80::1/64", "a b%2F?x#y"} {
 		if info, err := c.Agent(t.Context(), name); err != nil || info.Name != name {
 			t.Errorf("Agent(%q) = %+v, %v", name, info, err)
 		}
-		run, err := c.TestAgent(t.Context(), name, control.AgentCall{Action: cluster.Probe, Args: []string{"x"}})
-		if err != nil || run.Output != fmt.Sprint(name, control.AgentCall{Action: cluster.Probe, Args: []string{"x"}}) {
+		run, err := c.TestAgent(t.Context(), name, control.AgentCall{Action: api.Probe, Args: []string{"x"}})
+		if err != nil || run.Output != fmt.Sprint(name, control.AgentCall{Action: api.Probe, Args: []string{"x"}}) {
 			t.Errorf("TestAgent(%q) = %+v, %v", name, run, err)
 		}
 	}
@@ -185,7 +185,7 @@ func TestAgentNamesWithSlashes(t *testing.T) {
 func TestHistory(t *testing.T) {
 	j := control.NewJournal(10)
 	for i, group := range []string{"web", "nfs", "web", ""} {
-		j.Append(cluster.Notice{Group: group, Text: fmt.Sprint(i)})
+		j.Append(api.Notice{Group: group, Text: fmt.Sprint(i)})
 	}
 	c := dial(t, controltest.Serve(t, controltest.New(healthy()), j))
 	for _, x := range []struct {
@@ -262,7 +262,7 @@ func TestWatchSendsEveryStateThatLasts(t *testing.T) {
 
 func TestEventsFollow(t *testing.T) {
 	j := control.NewJournal(10)
-	j.Append(cluster.Notice{Text: "1"})
+	j.Append(api.Notice{Text: "1"})
 	c := dial(t, controltest.Serve(t, controltest.New(healthy()), j))
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
@@ -278,7 +278,7 @@ func TestEventsFollow(t *testing.T) {
 			break
 		}
 		want++
-		j.Append(cluster.Notice{Text: fmt.Sprint(want)})
+		j.Append(api.Notice{Text: fmt.Sprint(want)})
 	}
 	for r, err := range c.Events(ctx, 4) {
 		if err != nil || r.Seq != 5 {
@@ -303,7 +303,7 @@ func TestSlowReaderHoldsUpNobody(t *testing.T) {
 	}
 	text := strings.Repeat("x", 8<<10)
 	for range 1000 { // far more than a socket's buffer
-		j.Append(cluster.Notice{Text: text})
+		j.Append(api.Notice{Text: text})
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
@@ -413,7 +413,7 @@ func TestDroppedConnectionIsRetried(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := controltest.New(healthy())
-	d.OrderFunc = func(context.Context, cluster.Order) (cluster.OrderResult, error) { return cluster.OrderResult{}, nil }
+	d.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) { return api.OrderResult{}, nil }
 	broken := &droppingListener{Listener: l}
 	controltest.ServeOn(t, broken, d, control.NewJournal(1))
 	socket := l.Addr().String()
@@ -422,7 +422,7 @@ func TestDroppedConnectionIsRetried(t *testing.T) {
 		t.Errorf("status: %v", err)
 	}
 	broken.broken.Store(1)
-	if _, err := dial(t, socket).Order(t.Context(), cluster.Order{Verb: cluster.OrderStop, Group: "web"}); err != nil {
+	if _, err := dial(t, socket).Order(t.Context(), api.Order{Verb: api.OrderStop, Group: "web"}); err != nil {
 		t.Errorf("order: %v", err)
 	}
 	broken.broken.Store(100)
@@ -464,9 +464,9 @@ func TestWait(t *testing.T) {
 	s.Groups[0].State, s.Groups[0].Wanted = "stopping", false
 	d := controltest.New(s)
 	client := dial(t, controltest.Serve(t, d, control.NewJournal(1)))
-	order, accepted := cluster.Order{Verb: cluster.OrderStop, Group: "web"}, cluster.OrderResult{Index: 40, Text: "web is to stop"}
+	order, accepted := api.Order{Verb: api.OrderStop, Group: "web"}, api.OrderResult{Index: 40, Text: "web is to stop"}
 
-	var r cluster.OrderResult
+	var r api.OrderResult
 	var err error
 	// On a busy machine the time may be over before the first status arrives.
 	for limit := 100 * time.Millisecond; limit < time.Minute; limit *= 2 {

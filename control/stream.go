@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // handleStreams adds the routes that follow the status and the journal.
@@ -42,7 +42,7 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request, encode encoder) 
 	if text != "" {
 		n, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
-			refuse(w, http.StatusBadRequest, cluster.CodeUsage, fmt.Sprintf("after %q is not the number of a record", text))
+			refuse(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("after %q is not the number of a record", text))
 			return
 		}
 		after = n

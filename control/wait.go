@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control/health"
 )
 
@@ -17,7 +17,7 @@ const settleTime = 2 * time.Second
 // 0 and the new state, or the reason for the failure. If ctx expires first, Code is
 // cluster.CodeTimeout and Text names what was still pending. A newly started service must stay up
 // for two seconds.
-func (c *Client) Wait(ctx context.Context, o cluster.Order, accepted cluster.OrderResult) (cluster.OrderResult, error) {
+func (c *Client) Wait(ctx context.Context, o api.Order, accepted api.OrderResult) (api.OrderResult, error) {
 	goal := health.NewGoal(o, accepted)
 	still := "no status received yet"
 	watch, end := context.WithCancel(ctx)
@@ -25,12 +25,12 @@ func (c *Client) Wait(ctx context.Context, o cluster.Order, accepted cluster.Ord
 	var held *time.Timer // ends the watch; nil: it does not run
 	for report, err := range c.Watch(watch) {
 		if err != nil && held != nil && watch.Err() != nil {
-			return accepted.Then(cluster.CodeOK, still), nil
+			return accepted.Then(api.CodeOK, still), nil
 		}
 		if err != nil {
 			var e *Error
-			if errors.As(err, &e) && e.Code == cluster.CodeTimeout {
-				return accepted.Then(cluster.CodeTimeout, still), nil
+			if errors.As(err, &e) && e.Code == api.CodeTimeout {
+				return accepted.Then(api.CodeTimeout, still), nil
 			}
 			if e != nil {
 				err = &Error{Code: e.Code, Text: e.Text + " (the order is stored: " + accepted.Text + ")"}
@@ -50,5 +50,5 @@ func (c *Client) Wait(ctx context.Context, o cluster.Order, accepted cluster.Ord
 			still = v.Text
 		}
 	}
-	return accepted, &Error{Code: cluster.CodeDisconnected, Text: "the daemon's stream ended"}
+	return accepted, &Error{Code: api.CodeDisconnected, Text: "the daemon's stream ended"}
 }

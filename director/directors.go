@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"haven/checks"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/director/ipvs"
 )
@@ -109,7 +109,7 @@ type Directors struct {
 	first      bool          // Configure has been called
 	tuned      bool          // Settle has been called
 	retarget   bool          // the check targets may have changed
-	orders     cluster.ServerOrders
+	orders     api.ServerOrders
 	frozen     func(group string) bool         // groups in maintenance; nil: none
 	observed   map[config.Virtual]ipvs.Service // as last seen in the kernel
 	applied    map[config.Virtual]ipvs.Service // last applied to the kernel
@@ -252,7 +252,7 @@ func (u *unit) follow(now time.Time) {
 }
 
 // SetOrders sets the operators' drain and disable orders.
-func (d *Directors) SetOrders(orders cluster.ServerOrders) {
+func (d *Directors) SetOrders(orders api.ServerOrders) {
 	d.mu.Lock()
 	same := slices.Equal(d.orders, orders)
 	d.orders = slices.Clone(orders)

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"haven/checks"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/director/ipvs"
 	"haven/director/ipvs/ipvstest"
@@ -502,10 +502,10 @@ func TestDrainAndDisable(t *testing.T) {
 		s.Configure(web(pair("10.0.0.100:80", "10.0.0.21", "10.0.0.22")))
 		s.is(true, a, b)
 		s.start()
-		s.SetOrders(cluster.ServerOrders{{Server: a, Want: cluster.OrderDrain}})
+		s.SetOrders(api.ServerOrders{{Server: a, Want: api.OrderDrain}})
 		synctest.Wait()
 		s.want("tcp 10.0.0.100:80 21:0 22:1")
-		s.SetOrders(cluster.ServerOrders{{Director: "www", Server: a, Want: cluster.OrderDisable}})
+		s.SetOrders(api.ServerOrders{{Director: "www", Server: a, Want: api.OrderDisable}})
 		synctest.Wait()
 		s.want("tcp 10.0.0.100:80 22:1")
 		s.SetOrders(nil)

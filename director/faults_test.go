@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"haven/checks"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/director/ipvs"
 )
@@ -61,7 +61,7 @@ func TestMaintenanceKeepsManualChanges(t *testing.T) {
 		s.want("tcp 10.0.0.100:80 21:7 22:1 23:1")
 		s.is(false, b) // a dead server is removed even in maintenance
 		s.want("tcp 10.0.0.100:80 21:7 23:1")
-		s.SetOrders(cluster.ServerOrders{{Server: "10.0.0.23:80", Want: cluster.OrderDrain}})
+		s.SetOrders(api.ServerOrders{{Server: "10.0.0.23:80", Want: api.OrderDrain}})
 		synctest.Wait()
 		s.want("tcp 10.0.0.100:80 21:7 23:0")
 		s.kernel.Set() // ipvsadm --clear
@@ -256,10 +256,10 @@ func TestOrdersHoldForAServerThatIsTheFallbackToo(t *testing.T) {
 		s.Configure(web(d))
 		s.is(true, a, sorry)
 		s.start()
-		s.SetOrders(cluster.ServerOrders{{Server: sorry, Want: cluster.OrderDrain}})
+		s.SetOrders(api.ServerOrders{{Server: sorry, Want: api.OrderDrain}})
 		s.is(false, a)
 		s.want("tcp 10.0.0.100:80 77:0")
-		s.SetOrders(cluster.ServerOrders{{Server: sorry, Want: cluster.OrderDisable}})
+		s.SetOrders(api.ServerOrders{{Server: sorry, Want: api.OrderDisable}})
 		synctest.Wait()
 		s.want("tcp 10.0.0.100:80")
 		s.SetOrders(nil)
@@ -542,7 +542,7 @@ func TestRestartedDaemonKeepsDrainsAndWeights(t *testing.T) {
 		s.mu.Lock()
 		s.health["10.0.0.23:80"] = checks.Health{Known: true, Up: true, Weight: 42}
 		s.mu.Unlock()
-		s.SetOrders(cluster.ServerOrders{{Server: b, Want: cluster.OrderDrain}})
+		s.SetOrders(api.ServerOrders{{Server: b, Want: api.OrderDrain}})
 		s.start()
 		s.want("tcp 10.0.0.100:80 21:1 22:0 23:42")
 		s.stop()
@@ -556,7 +556,7 @@ func TestRestartedDaemonKeepsDrainsAndWeights(t *testing.T) {
 		}
 		pass()
 		s.want("tcp 10.0.0.100:80 21:1 22:0 23:42")
-		s.SetOrders(cluster.ServerOrders{{Server: b, Want: cluster.OrderDrain}})
+		s.SetOrders(api.ServerOrders{{Server: b, Want: api.OrderDrain}})
 		pass()
 		s.is(true, a)
 		if calls := s.kernel.Calls(); len(calls) > 0 {

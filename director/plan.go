@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"haven/checks"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/director/ipvs"
 )
@@ -169,7 +169,7 @@ func (d *Directors) updateServers(u *unit, def config.Director, p *pool) {
 		m := &p.members[i]
 		m.health, _ = d.o.Checker.Health(m.target)
 		m.inMaintenance = u.file != nil && u.file.inMaintenance(def, m.def)
-		m.order = cluster.ServerOrder{}
+		m.order = api.ServerOrder{}
 		if o, ok := d.orders.Of(def.Name, m.address); ok {
 			m.order = o
 		}

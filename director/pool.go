@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"haven/checks"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/director/ipvs"
 )
@@ -36,7 +36,7 @@ type member struct {
 	address netip.AddrPort // with its real port
 	target  string         // the key of its check
 	health  checks.Health
-	order   cluster.ServerOrder // Want is empty where there is none
+	order   api.ServerOrder // Want is empty where there is none
 	// inMaintenance is set if a file in ldirectord's maintenance directory names it.
 	inMaintenance bool
 	// adopted is set if the server is in the table with unknown health: the
@@ -241,9 +241,9 @@ func (p *pool) service(now time.Time, w *wakeup) ipvs.Service {
 		weight, next := m.weight(p.def.SlowStart, now)
 		w.again(next)
 		switch {
-		case m.order.Want == cluster.OrderDisable:
+		case m.order.Want == api.OrderDisable:
 			continue
-		case m.order.Want == cluster.OrderDrain:
+		case m.order.Want == api.OrderDrain:
 			weight = 0
 		case m.up() && !yield:
 		case m.adopted && m.left == 0 && !m.health.Known && !m.inMaintenance:

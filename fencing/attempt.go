@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/process"
 )
@@ -15,7 +15,7 @@ import (
 // attempt is one Fence in progress.
 type attempt struct {
 	f     *Fencer
-	fence cluster.Fence
+	fence protocol.Fence
 	// down lists the devices that switched the target off, in order, for
 	// switching it on again.
 	down []config.FenceDevice

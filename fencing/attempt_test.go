@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -269,11 +269,11 @@ func TestNothingIsCalled(t *testing.T) {
 			wantResult(t, s.fenceNode("n1", missing), false, "not the name of a fence agent")
 		}
 		for _, d := range []time.Duration{0, -time.Second} {
-			s.Fence(cluster.Fence{ID: 1, Target: "n1", Devices: []config.FenceDevice{device("a", 1, "n1")}, Before: s.now.Add(d)})
+			s.Fence(protocol.Fence{ID: 1, Target: "n1", Devices: []config.FenceDevice{device("a", 1, "n1")}, Before: s.now.Add(d)})
 			wantResult(t, <-s.results, false, "not begun in time")
 		}
 		s.wantCalls()
-		s.Fence(cluster.Fence{ID: 1, Target: "n1", Devices: []config.FenceDevice{device("a", 1, "n1")}, Before: s.now.Add(time.Second)})
+		s.Fence(protocol.Fence{ID: 1, Target: "n1", Devices: []config.FenceDevice{device("a", 1, "n1")}, Before: s.now.Add(time.Second)})
 		wantResult(t, <-s.results, true)
 		s.quiet()
 	})
@@ -294,7 +294,7 @@ func TestOneAttemptPerTarget(t *testing.T) {
 		d.Action = "off"
 		began := time.Now()
 		for i := range 3 {
-			s.Fence(cluster.Fence{ID: uint64(i), Target: "n1", Devices: []config.FenceDevice{d}})
+			s.Fence(protocol.Fence{ID: uint64(i), Target: "n1", Devices: []config.FenceDevice{d}})
 		}
 		for range 3 {
 			wantResult(t, <-s.results, true)
@@ -309,7 +309,7 @@ func TestOneAttemptPerTarget(t *testing.T) {
 		d.Action = "off"
 		began := time.Now()
 		for i, target := range d.Targets {
-			s.Fence(cluster.Fence{ID: uint64(i), Target: target, Devices: []config.FenceDevice{d}})
+			s.Fence(protocol.Fence{ID: uint64(i), Target: target, Devices: []config.FenceDevice{d}})
 		}
 		for range 3 {
 			wantResult(t, <-s.results, true)
@@ -343,11 +343,11 @@ func TestOneAttemptPerTarget(t *testing.T) {
 func TestCloseEndsAttempts(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeAgents) {
 		s.Do = func(call) answer { return answer{hang: true} }
-		s.Fence(cluster.Fence{ID: 1, Target: "n1", Devices: []config.FenceDevice{device("a", 1, "n1")}})
-		s.Fence(cluster.Fence{ID: 2, Target: "n1", Devices: []config.FenceDevice{device("a", 1, "n1")}})
+		s.Fence(protocol.Fence{ID: 1, Target: "n1", Devices: []config.FenceDevice{device("a", 1, "n1")}})
+		s.Fence(protocol.Fence{ID: 2, Target: "n1", Devices: []config.FenceDevice{device("a", 1, "n1")}})
 		synctest.Wait()
 		s.Close()
-		s.Fence(cluster.Fence{ID: 3, Target: "n1", Devices: []config.FenceDevice{device("a", 1, "n1")}})
+		s.Fence(protocol.Fence{ID: 3, Target: "n1", Devices: []config.FenceDevice{device("a", 1, "n1")}})
 		s.Configure(config.Cluster{Fencing: []config.FenceDevice{device("a", 1, "n1")}})
 		synctest.Wait()
 		if len(s.results) > 0 || len(s.health) > 0 || s.busy() > 0 {

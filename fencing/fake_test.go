@@ -11,8 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 	"haven/internal/process"
 )
 
@@ -54,10 +55,10 @@ type fakeAgents struct {
 	running  int      // programs
 	most     int      // peak of running
 	off      map[string]bool
-	results  chan cluster.FenceResult
-	health   chan cluster.FenceHealth
+	results  chan protocol.FenceResult
+	health   chan protocol.FenceHealth
 	notified []string
-	now      cluster.Instant
+	now      clock.Instant
 }
 
 const plainMetadata = `<?xml version="1.0" ?>
@@ -76,8 +77,8 @@ const plainMetadata = `<?xml version="1.0" ?>
 
 func newFakeAgents(t testing.TB) *fakeAgents {
 	s := &fakeAgents{
-		t: t, dir: t.TempDir(), off: map[string]bool{}, results: make(chan cluster.FenceResult, 100),
-		health: make(chan cluster.FenceHealth, 1000), now: cluster.Instant{Boot: time.Hour, Raw: time.Hour},
+		t: t, dir: t.TempDir(), off: map[string]bool{}, results: make(chan protocol.FenceResult, 100),
+		health: make(chan protocol.FenceHealth, 1000), now: clock.Instant{Boot: time.Hour, Raw: time.Hour},
 	}
 	for _, name := range []string{"fence_a", "fence_b", "fence_c"} {
 		if err := os.WriteFile(filepath.Join(s.dir, name), nil, 0o755); err != nil {
@@ -85,12 +86,12 @@ func newFakeAgents(t testing.TB) *fakeAgents {
 		}
 	}
 	s.Fencer = New(Options{
-		Node: "n0", Runner: s, Dirs: []string{s.dir}, Now: func() cluster.Instant { return s.now },
-		Deliver: func(ev cluster.Event) {
+		Node: "n0", Runner: s, Dirs: []string{s.dir}, Now: func() clock.Instant { return s.now },
+		Deliver: func(ev protocol.Event) {
 			switch ev := ev.(type) {
-			case cluster.FenceResult:
+			case protocol.FenceResult:
 				s.results <- ev
-			case cluster.FenceHealth:
+			case protocol.FenceHealth:
 				s.health <- ev
 			default:
 				t.Errorf("delivered %T", ev)
@@ -227,9 +228,9 @@ func device(name string, level int, targets ...string) config.FenceDevice {
 }
 
 // fenceNode fences target and waits for the result, but not for the switch-on.
-func (s *fakeAgents) fenceNode(target string, devices ...config.FenceDevice) cluster.FenceResult {
+func (s *fakeAgents) fenceNode(target string, devices ...config.FenceDevice) protocol.FenceResult {
 	s.t.Helper()
-	s.Fence(cluster.Fence{ID: 7, Target: target, Devices: devices, Why: "test"})
+	s.Fence(protocol.Fence{ID: 7, Target: target, Devices: devices, Why: "test"})
 	r := <-s.results
 	if r.ID != 7 {
 		s.t.Errorf("result has ID %d, want 7", r.ID)
@@ -255,7 +256,7 @@ func bubble(t *testing.T, f func(t *testing.T, s *fakeAgents)) {
 	synctest.Test(t, func(t *testing.T) { f(t, newFakeAgents(t)) })
 }
 
-func wantResult(t *testing.T, r cluster.FenceResult, off bool, words ...string) {
+func wantResult(t *testing.T, r protocol.FenceResult, off bool, words ...string) {
 	t.Helper()
 	if r.Off != off {
 		t.Errorf("off = %v: %s", r.Off, r.Reason)

@@ -15,17 +15,18 @@ import (
 	"sync"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 	"haven/internal/process"
 )
 
 // Options configures a Fencer. Node, Runner, Deliver and Now are required.
 type Options struct {
-	Node    string                 // this node
-	Runner  process.Runner         // runs the agents' programs
-	Deliver func(cluster.Event)    // takes FenceResult and FenceHealth; never blocks
-	Now     func() cluster.Instant // reads the clocks
+	Node    string               // this node
+	Runner  process.Runner       // runs the agents' programs
+	Deliver func(protocol.Event) // takes FenceResult and FenceHealth; never blocks
+	Now     func() clock.Instant // reads the clocks
 	// Notify notifies the operator of a target that could not be switched on again;
 	// no event covers that. Nil: it is only logged.
 	Notify func(node, text string)
@@ -107,9 +108,9 @@ func (f *Fencer) start(work func()) {
 // The result is delivered as soon as the target is known to be off. If the
 // devices' action is reboot, the target is switched on afterwards; a new
 // attempt cancels that.
-func (f *Fencer) Fence(e cluster.Fence) { f.start(func() { f.fence(e) }) }
+func (f *Fencer) Fence(e protocol.Fence) { f.start(func() { f.fence(e) }) }
 
-func (f *Fencer) fence(e cluster.Fence) {
+func (f *Fencer) fence(e protocol.Fence) {
 	l := f.enter(e.Target)
 	if l == nil {
 		return // closing
@@ -127,7 +128,7 @@ func (f *Fencer) fence(e cluster.Fence) {
 	}
 	f.o.Log.Log(context.Background(), level, "fencing ended", "target", e.Target, "why",
 		e.Why, "off", off, "reason", reason, "took", time.Since(began).Round(time.Millisecond))
-	f.o.Deliver(cluster.FenceResult{ID: e.ID, Off: off, Reason: reason})
+	f.o.Deliver(protocol.FenceResult{ID: e.ID, Off: off, Reason: reason})
 	if !off {
 		return
 	}

@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/process"
 )
@@ -82,9 +82,9 @@ func (f *Fencer) watch(ctx context.Context, m *monitor) {
 
 // check tests a device, with up to Retries retries. It returns false if
 // fencing needs the device, ctx has ended, or a shortage keeps its agent from starting.
-func (f *Fencer) check(ctx context.Context, m *monitor) (cluster.FenceHealth, bool) {
+func (f *Fencer) check(ctx context.Context, m *monitor) (protocol.FenceHealth, bool) {
 	d := m.device
-	health := cluster.FenceHealth{Device: d.Name}
+	health := protocol.FenceHealth{Device: d.Name}
 	ctx, interrupt := context.WithCancel(ctx)
 	defer interrupt()
 	f.mu.Lock()

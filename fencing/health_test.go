@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -22,7 +22,7 @@ func TestHealth(t *testing.T) {
 		began := time.Now()
 		s.Configure(configuration(device("a", 1, "n1")))
 		first := <-s.health
-		if want := (cluster.FenceHealth{Device: "a", OK: true, Took: 3 * time.Second}); first != want {
+		if want := (protocol.FenceHealth{Device: "a", OK: true, Took: 3 * time.Second}); first != want {
 			t.Errorf("got %+v, want %+v", first, want)
 		}
 		if waited := time.Since(began); waited > 8*time.Second {

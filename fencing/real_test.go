@@ -14,8 +14,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 	"haven/internal/process"
 	"haven/resources"
 	"haven/test/machine"
@@ -25,26 +26,26 @@ import (
 type realAgents struct {
 	*Fencer
 	dir     string
-	results chan cluster.FenceResult
-	health  chan cluster.FenceHealth
+	results chan protocol.FenceResult
+	health  chan protocol.FenceHealth
 }
 
 func newRealAgents(t testing.TB) *realAgents {
-	s := &realAgents{dir: t.TempDir(), results: make(chan cluster.FenceResult, 100), health: make(chan cluster.FenceHealth, 100)}
+	s := &realAgents{dir: t.TempDir(), results: make(chan protocol.FenceResult, 100), health: make(chan protocol.FenceHealth, 100)}
 	s.Fencer = New(Options{
 		Node: "n0", Dirs: []string{s.dir, "/usr/sbin"}, Pause: 10 * time.Millisecond, FirstCheck: time.Millisecond,
 		Runner: resources.Programs{Dir: filepath.Join(s.dir, "run"), Boot: "boot", Purpose: "fencing"},
-		Now: func() cluster.Instant {
+		Now: func() clock.Instant {
 			var b, r unix.Timespec
 			_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &b)
 			_ = unix.ClockGettime(unix.CLOCK_MONOTONIC_RAW, &r)
-			return cluster.Instant{Boot: time.Duration(b.Nano()), Raw: time.Duration(r.Nano())}
+			return clock.Instant{Boot: time.Duration(b.Nano()), Raw: time.Duration(r.Nano())}
 		},
-		Deliver: func(ev cluster.Event) {
+		Deliver: func(ev protocol.Event) {
 			switch ev := ev.(type) {
-			case cluster.FenceResult:
+			case protocol.FenceResult:
 				s.results <- ev
-			case cluster.FenceHealth:
+			case protocol.FenceHealth:
 				s.health <- ev
 			}
 		},
@@ -73,13 +74,13 @@ fi
 	}
 }
 
-func (s *realAgents) fenceN1(t testing.TB, d ...config.FenceDevice) cluster.FenceResult {
+func (s *realAgents) fenceN1(t testing.TB, d ...config.FenceDevice) protocol.FenceResult {
 	t.Helper()
-	s.Fence(cluster.Fence{ID: 1, Target: "n1", Devices: d})
+	s.Fence(protocol.Fence{ID: 1, Target: "n1", Devices: d})
 	return s.result(t)
 }
 
-func (s *realAgents) result(t testing.TB) cluster.FenceResult {
+func (s *realAgents) result(t testing.TB) protocol.FenceResult {
 	t.Helper()
 	select {
 	case r := <-s.results:
@@ -144,7 +145,7 @@ exit 0
 }
 
 // checked waits for the next health check result.
-func (s *realAgents) checked(t testing.TB) cluster.FenceHealth {
+func (s *realAgents) checked(t testing.TB) protocol.FenceHealth {
 	t.Helper()
 	select {
 	case h := <-s.health:
@@ -199,7 +200,7 @@ sleep 600 & echo $$ $! >$dir/pids.new
 mv $dir/pids.new $dir/pids
 sleep 600
 `)
-	s.Fence(cluster.Fence{ID: 1, Target: "n1", Devices: []config.FenceDevice{device("x", 1, "n1")}})
+	s.Fence(protocol.Fence{ID: 1, Target: "n1", Devices: []config.FenceDevice{device("x", 1, "n1")}})
 	eventually(t, func() bool { _, err := os.Stat(filepath.Join(s.dir, "pids")); return err == nil })
 	s.Close()
 	s.ended(t, "pids", 2)

@@ -9,13 +9,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/cluster"
+	"haven/internal/clock"
 )
 
 // Now reads this node's clocks: CLOCK_BOOTTIME, CLOCK_MONOTONIC_RAW and the
 // wall clock (clock_gettime(2)). It never fails on a kernel Haven runs on.
-func Now() cluster.Instant {
-	return cluster.Instant{
+func Now() clock.Instant {
+	return clock.Instant{
 		Boot: readClock(unix.CLOCK_BOOTTIME),
 		Raw:  readClock(unix.CLOCK_MONOTONIC_RAW),
 		Wall: time.Now().UnixMilli(),

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/internal/network"
 )
@@ -19,8 +19,8 @@ const hardwareTimeout = 5 * time.Second
 // Hardware identifies the machine that this node runs on: by the system UUID of SMBIOS, and by the
 // MAC address of the interface that has the node's first address. Whatever is missing, may change
 // at a reboot, or cannot be read within five seconds stays empty.
-func Hardware(node config.Node) cluster.Hardware {
-	h := cluster.Hardware{UUID: readAttribute("/sys/class/dmi/id/product_uuid")}
+func Hardware(node config.Node) api.Hardware {
+	h := api.Hardware{UUID: readAttribute("/sys/class/dmi/id/product_uuid")}
 	if len(node.Addresses) == 0 {
 		return h
 	}

@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents/standard"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/resources"
 	"haven/test/namespace"
@@ -22,7 +23,7 @@ func BenchmarkAddresses(b *testing.B) {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			namespace.Need(b)
 			namespace.Connect(b, "v0", []string{"10.9.0.1/16"}, namespace.NewHost(b), "v1", nil)
-			dir, results := b.TempDir(), make(chan cluster.Result, n)
+			dir, results := b.TempDir(), make(chan protocol.Result, n)
 			log, err := os.Create(dir + "/log")
 			if err != nil {
 				b.Fatal(err)
@@ -31,18 +32,18 @@ func BenchmarkAddresses(b *testing.B) {
 			m := resources.New(resources.Options{
 				Node: "n1", Boot: "boot", Registry: standard.New(standard.Options{Dir: dir}), Dir: dir, Now: now,
 				Grace: 3600 * time.Millisecond, Log: slog.New(slog.NewTextHandler(log, nil)),
-				Deliver: func(e cluster.Event) {
-					if r, ok := e.(cluster.Result); ok {
+				Deliver: func(e protocol.Event) {
+					if r, ok := e.(protocol.Result); ok {
 						results <- r
 					}
 				},
 			})
 			defer m.Close()
 			beat := func() { m.SetNodeLease(now().Add(3500 * time.Millisecond)) }
-			all := func(action cluster.Action, want cluster.Outcome) {
+			all := func(action api.Action, want api.Outcome) {
 				for i := range n {
 					r := config.Resource{Name: "ip", Agent: fmt.Sprintf("10.9.%d.%d/16", 1+i/250, 1+i%250), Address: true}
-					m.Run(cluster.Operation{ID: uint64(i), Action: action, Group: fmt.Sprint("g", i), Resource: r})
+					m.Run(protocol.Operation{ID: uint64(i), Action: action, Group: fmt.Sprint("g", i), Resource: r})
 				}
 				for range n {
 					if r := <-results; r.Outcome != want {
@@ -65,10 +66,10 @@ func BenchmarkAddresses(b *testing.B) {
 			}
 			for b.Loop() {
 				beat()
-				measure("cpu-ms/start", 1, func() { all(cluster.Start, cluster.Running) })
+				measure("cpu-ms/start", 1, func() { all(api.Start, api.Running) })
 				keep(10) // until the announcements are over
 				measure("cpu-ms/s", seconds, func() { keep(seconds) })
-				measure("cpu-ms/stop", 1, func() { all(cluster.Stop, cluster.Stopped) })
+				measure("cpu-ms/stop", 1, func() { all(api.Stop, api.Stopped) })
 			}
 			for unit, d := range spent {
 				b.ReportMetric(d.Seconds()*1000/float64(b.N), unit)

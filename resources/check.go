@@ -12,7 +12,8 @@ import (
 
 	"haven/agents"
 	"haven/checks"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/process"
 )
@@ -24,7 +25,7 @@ import (
 // check is the running check of one resource. It has an engine of its own, because each start
 // begins with no result.
 type check struct {
-	of      cluster.Suspect
+	of      protocol.Suspect
 	name    string // for messages: its http check
 	target  string // its key in the engine
 	engine  *checks.Engine
@@ -50,7 +51,7 @@ func (c *check) probeNow(ctx context.Context) checks.Health {
 
 // checkTarget returns what a resource's check probes. Without an address of its own, that is where
 // clients find the service: the nearest address before it in the line, or else 127.0.0.1.
-func checkTarget(op cluster.Operation) checks.Target {
+func checkTarget(op protocol.Operation) checks.Target {
 	def := op.Resource.Check
 	t := checks.Target{Check: def.HealthCheck, Subject: def.Subject}
 	var local []netip.Addr
@@ -69,10 +70,10 @@ func checkTarget(op cluster.Operation) checks.Target {
 
 // newCheck starts a check. With running, it counts as passed until it fails by its own rules.
 // changed is called when it passes or fails anew.
-func (m *Manager) newCheck(op cluster.Operation, running bool, changed func(cluster.Suspect)) *check {
+func (m *Manager) newCheck(op protocol.Operation, running bool, changed func(protocol.Suspect)) *check {
 	t := checkTarget(op)
 	c := &check{
-		of: cluster.Suspect{Group: op.Group, Resource: op.Resource.Name}, name: fmt.Sprintf("its %s check", t.Check.Type),
+		of: protocol.Suspect{Group: op.Group, Resource: op.Resource.Name}, name: fmt.Sprintf("its %s check", t.Check.Type),
 		target: t.Key(), changed: make(chan struct{}, 1),
 	}
 	c.engine = checks.New(checks.Options{
@@ -87,7 +88,7 @@ func (m *Manager) newCheck(op cluster.Operation, running bool, changed func(clus
 }
 
 // keepCheck returns the resource's check, and starts it if it does not run or its definition has changed.
-func (m *Manager) keepCheck(ctx context.Context, op cluster.Operation) *check {
+func (m *Manager) keepCheck(ctx context.Context, op protocol.Operation) *check {
 	key := agents.Key(op.Group, op.Resource.Name)
 	m.mu.Lock()
 	c := m.checks[key]
@@ -96,7 +97,7 @@ func (m *Manager) keepCheck(ctx context.Context, op cluster.Operation) *check {
 		return c
 	}
 	m.endCheck(ctx, key)
-	c = m.newCheck(op, op.Action == cluster.Monitor, func(s cluster.Suspect) { m.o.Deliver(s) })
+	c = m.newCheck(op, op.Action == api.Monitor, func(s protocol.Suspect) { m.o.Deliver(s) })
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.checks[key] = c
@@ -125,31 +126,31 @@ func (m *Manager) endCheck(ctx context.Context, key string) {
 }
 
 // operateChecked is operate with the resource's check.
-func (m *Manager) operateChecked(ctx context.Context, op cluster.Operation, standbyDone <-chan struct{}) (outcome cluster.Outcome, reason string) {
-	monitors := op.Action == cluster.Monitor && !op.Idle
+func (m *Manager) operateChecked(ctx context.Context, op protocol.Operation, standbyDone <-chan struct{}) (outcome api.Outcome, reason string) {
+	monitors := op.Action == api.Monitor && !op.Idle
 	if !monitors || op.Resource.Check == nil {
 		m.endCheck(ctx, agents.Key(op.Group, op.Resource.Name))
 	}
 	if op.NoStatus {
-		outcome = cluster.Unmonitored
+		outcome = api.Unmonitored
 	} else {
 		outcome, reason = m.operate(ctx, op, standbyDone)
 	}
-	runs := outcome == cluster.Running || outcome == cluster.Soft || outcome == cluster.Unmonitored
+	runs := outcome == api.Running || outcome == api.Soft || outcome == api.Unmonitored
 	switch {
 	case op.Resource.Check == nil:
-	case op.Action == cluster.Start && runs:
+	case op.Action == api.Start && runs:
 		m.doubt(op, "") // for the next daemon: this start is not complete
 		c := m.keepCheck(ctx, op)
 		if err := c.await(ctx, func() error { return m.ended(ctx, op, outcome) }); err != nil {
 			if c.health().Unable != "" {
-				return cluster.Late, err.Error() // no failure: it is stopped, and started again
+				return api.Late, err.Error() // no failure: it is stopped, and started again
 			}
-			return cluster.Failed, err.Error()
+			return api.Failed, err.Error()
 		}
 		return m.applyDoubt(op, outcome, reason)
-	case monitors && (runs || outcome == cluster.Unable && !op.Resource.Address):
-		if found, why := m.consultCheck(ctx, op); found != cluster.Running {
+	case monitors && (runs || outcome == api.Unable && !op.Resource.Address):
+		if found, why := m.consultCheck(ctx, op); found != api.Running {
 			return found, why
 		}
 	}
@@ -184,25 +185,25 @@ func (c *check) await(ctx context.Context, ended func() error) error {
 }
 
 // ended returns an error if the agent no longer finds the resource that it has just started.
-func (m *Manager) ended(ctx context.Context, op cluster.Operation, started cluster.Outcome) error {
-	if started == cluster.Unmonitored {
+func (m *Manager) ended(ctx context.Context, op protocol.Operation, started api.Outcome) error {
+	if started == api.Unmonitored {
 		return nil
 	}
-	op.Action = cluster.Monitor
-	if outcome, reason := m.operate(ctx, op, nil); ctx.Err() == nil && (outcome == cluster.Stopped || outcome == cluster.Failed) {
+	op.Action = api.Monitor
+	if outcome, reason := m.operate(ctx, op, nil); ctx.Err() == nil && (outcome == api.Stopped || outcome == api.Failed) {
 		return fmt.Errorf("%s", cmp.Or(reason, "it is "+string(outcome)))
 	}
 	return nil
 }
 
 // consultCheck returns what the check says about a resource that is here.
-func (m *Manager) consultCheck(ctx context.Context, op cluster.Operation) (cluster.Outcome, string) {
+func (m *Manager) consultCheck(ctx context.Context, op protocol.Operation) (api.Outcome, string) {
 	if why, err := lacksNow(ctx, op.Resource); err != nil {
-		return cluster.Failed, err.Error()
+		return api.Failed, err.Error()
 	} else if why != "" {
 		m.endCheck(ctx, agents.Key(op.Group, op.Resource.Name)) // its failures say nothing about the resource
 		m.inspectNow(op.Group)
-		return cluster.Soft, why // not Unable: the resource can still be stopped
+		return api.Soft, why // not Unable: the resource can still be stopped
 	}
 	c := m.keepCheck(ctx, op)
 	h := c.health()
@@ -213,17 +214,17 @@ func (m *Manager) consultCheck(ctx context.Context, op cluster.Operation) (clust
 	if h.Unable != "" {
 		c.told = true
 		m.suspectIn(shortagePause, op)
-		return cluster.Soft, fmt.Sprintf("%s cannot run: %s", c.name, h.Unable)
+		return api.Soft, fmt.Sprintf("%s cannot run: %s", c.name, h.Unable)
 	}
 	if h.Up {
-		return cluster.Running, ""
+		return api.Running, ""
 	}
 	if left := time.Until(h.Since.Add(op.Resource.StartTimeout)); left > 0 && m.restartedSince(ctx, op, h.Passed) {
 		m.suspectIn(min(left, time.Second), op)
-		return cluster.Soft, fmt.Sprintf("it was restarted or reloaded, and %s has not passed since", c.name)
+		return api.Soft, fmt.Sprintf("it was restarted or reloaded, and %s has not passed since", c.name)
 	}
 	c.told = true
-	return cluster.Failed, fmt.Sprintf("%s fails: %s", c.name, h.Reason)
+	return api.Failed, fmt.Sprintf("%s fails: %s", c.name, h.Reason)
 }
 
 // checkLacks returns what this node is missing to run the resource's check, or "". Without that no
@@ -264,7 +265,7 @@ func lacksNow(ctx context.Context, r config.Resource) (string, error) {
 
 // restartedSince reports whether an administrator or an upgrade has restarted or reloaded the
 // resource after t. That is no failure: like a start, it has the start timeout to pass its check.
-func (m *Manager) restartedSince(ctx context.Context, op cluster.Operation, t time.Time) bool {
+func (m *Manager) restartedSince(ctx context.Context, op protocol.Operation, t time.Time) bool {
 	a, ok := m.agent(op.Resource.Agent).(agents.Restartable)
 	return ok && a.ChangedWithin(ctx, time.Since(t))
 }
@@ -289,7 +290,7 @@ func (m *Manager) pauseChecks(ctx context.Context, v View) {
 }
 
 // checked returns the resources whose checks run.
-func (m *Manager) checked() (all []cluster.Suspect) {
+func (m *Manager) checked() (all []protocol.Suspect) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, c := range m.checks {
@@ -300,10 +301,10 @@ func (m *Manager) checked() (all []cluster.Suspect) {
 
 // TestCheck runs the check of op's resource outside the cluster, and returns an error if it
 // fails. For a start it waits as a start does; otherwise it probes once.
-func (m *Manager) TestCheck(ctx context.Context, op cluster.Operation) error {
-	c := m.newCheck(op, false, func(cluster.Suspect) {})
+func (m *Manager) TestCheck(ctx context.Context, op protocol.Operation) error {
+	c := m.newCheck(op, false, func(protocol.Suspect) {})
 	defer c.engine.Close()
-	if op.Action == cluster.Start {
+	if op.Action == api.Start {
 		ctx, cancel := context.WithTimeoutCause(ctx, op.Resource.StartTimeout, errTimeout)
 		defer cancel()
 		return c.await(ctx, func() error { return nil })

@@ -13,7 +13,8 @@ import (
 
 	"haven/agents"
 	"haven/checks"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/resources"
 	"haven/test/machine"
@@ -34,7 +35,8 @@ var (
 )
 
 func (*service) Metadata(config.Resource) agents.Metadata { return agents.Metadata{Name: "service"} }
-func (*service) Check(config.Resource) error              { return nil }
+
+func (*service) Check(config.Resource) error { return nil }
 
 func (s *service) Start(ctx context.Context, c *agents.Call) agents.Report {
 	s.runs.Store(true)
@@ -67,8 +69,8 @@ func (s *service) options(o *resources.Options) {
 		}), nil
 	}}
 	deliver := o.Deliver
-	o.Deliver = func(e cluster.Event) {
-		if _, ok := e.(cluster.Suspect); !ok {
+	o.Deliver = func(e protocol.Event) {
+		if _, ok := e.(protocol.Suspect); !ok {
 			deliver(e)
 		}
 	}
@@ -94,30 +96,30 @@ func newService(t *testing.T, first checks.Result) (*fixture, *service, config.R
 
 func TestStartWaitsForCheck(t *testing.T) {
 	b, s, r := newService(t, bad)
-	_, done := b.begin(cluster.Operation{Action: cluster.Start, Resource: r})
+	_, done := b.begin(protocol.Operation{Action: api.Start, Resource: r})
 	s.set(t, bad)
 	if len(done) > 0 {
 		t.Fatalf("the start has ended before its check passed: %+v", <-done)
 	}
 	s.set(t, good)
-	if res := <-done; res.Outcome != cluster.Running {
+	if res := <-done; res.Outcome != api.Running {
 		t.Fatalf("%+v", res)
 	}
-	b.want(cluster.Running, cluster.Probe, r)
-	b.want(cluster.Stopped, cluster.Stop, r)
+	b.want(api.Running, api.Probe, r)
+	b.want(api.Stopped, api.Stop, r)
 
 	s.result.Store(&bad)
-	if res := b.do(cluster.Operation{Action: cluster.Start, Resource: r, Timeout: time.Second}); res.Outcome != cluster.Failed ||
+	if res := b.do(protocol.Operation{Action: api.Start, Resource: r, Timeout: time.Second}); res.Outcome != api.Failed ||
 		!strings.Contains(res.Reason, bad.Reason) {
 		t.Errorf("%+v", res)
 	}
-	b.want(cluster.Stopped, cluster.Stop, r)
+	b.want(api.Stopped, api.Stop, r)
 
 	// A service that exits need not be waited for.
-	_, done = b.begin(cluster.Operation{Action: cluster.Start, Resource: r, Timeout: time.Hour})
+	_, done = b.begin(protocol.Operation{Action: api.Start, Resource: r, Timeout: time.Hour})
 	s.set(t, bad)
 	s.runs.Store(false)
-	if res := <-done; res.Outcome != cluster.Failed {
+	if res := <-done; res.Outcome != api.Failed {
 		t.Errorf("%+v", res)
 	}
 }
@@ -125,21 +127,21 @@ func TestStartWaitsForCheck(t *testing.T) {
 // TestCheckNeverDecidesPresence: only the agent says whether a resource is here.
 func TestCheckNeverDecidesPresence(t *testing.T) {
 	b, s, r := newService(t, good) // as if another machine answered
-	b.want(cluster.Stopped, cluster.Probe, r)
-	b.want(cluster.Stopped, cluster.Monitor, r)
-	b.want(cluster.Running, cluster.Start, r)
+	b.want(api.Stopped, api.Probe, r)
+	b.want(api.Stopped, api.Monitor, r)
+	b.want(api.Running, api.Start, r)
 	s.set(t, bad)
-	b.want(cluster.Failed, cluster.Monitor, r)
-	b.want(cluster.Running, cluster.Probe, r)
+	b.want(api.Failed, api.Monitor, r)
+	b.want(api.Running, api.Probe, r)
 
 	// After a probe, as in a new daemon, a monitor starts the check.
-	b.do(cluster.Operation{Action: cluster.Monitor, Resource: r})
+	b.do(protocol.Operation{Action: api.Monitor, Resource: r})
 	s.set(t, bad)
-	b.want(cluster.Failed, cluster.Monitor, r)
+	b.want(api.Failed, api.Monitor, r)
 	s.result.Store(&good)
-	b.want(cluster.Running, cluster.Monitor, r) // a failure that was reported is not repeated without a new probe
+	b.want(api.Running, api.Monitor, r) // a failure that was reported is not repeated without a new probe
 
-	b.want(cluster.Stopped, cluster.Stop, r)
+	b.want(api.Stopped, api.Stop, r)
 	before := s.probes.Load()
 	time.Sleep(5 * r.Check.Interval)
 	if s.probes.Load() != before {
@@ -150,56 +152,56 @@ func TestCheckNeverDecidesPresence(t *testing.T) {
 // TestStartCutOffBeforeCheck: the next daemon does not take such a start for complete.
 func TestStartCutOffBeforeCheck(t *testing.T) {
 	b, s, r := newService(t, bad)
-	b.begin(cluster.Operation{Action: cluster.Start, Resource: r})
+	b.begin(protocol.Operation{Action: api.Start, Resource: r})
 	s.set(t, bad)
 	b.Close()
 	b.Manager = b.manager(s.options)
 	defer b.Close()
-	b.want(cluster.Failed, cluster.Probe, r)
-	b.want(cluster.Stopped, cluster.Stop, r)
-	b.want(cluster.Stopped, cluster.Probe, r)
+	b.want(api.Failed, api.Probe, r)
+	b.want(api.Stopped, api.Stop, r)
+	b.want(api.Stopped, api.Probe, r)
 }
 
 func TestCheckOfResourceWithoutStatus(t *testing.T) {
 	b, s, r := newService(t, good)
-	monitor := cluster.Operation{Action: cluster.Monitor, Resource: r, NoStatus: true}
-	if res := b.do(monitor); res.Outcome != cluster.Unmonitored {
+	monitor := protocol.Operation{Action: api.Monitor, Resource: r, NoStatus: true}
+	if res := b.do(monitor); res.Outcome != api.Unmonitored {
 		t.Errorf("%+v", res)
 	}
 	s.set(t, bad)
-	if res := b.do(monitor); res.Outcome != cluster.Failed {
+	if res := b.do(monitor); res.Outcome != api.Failed {
 		t.Errorf("%+v", res)
 	}
 	monitor.Resource.Check = nil
-	if res := b.do(monitor); res.Outcome != cluster.Unmonitored {
+	if res := b.do(monitor); res.Outcome != api.Unmonitored {
 		t.Errorf("after the check was removed: %+v", res)
 	}
 }
 
 func TestCheckAfterRestartByHand(t *testing.T) {
 	b, s, r := newService(t, good)
-	b.want(cluster.Running, cluster.Start, r)
+	b.want(api.Running, api.Start, r)
 	s.set(t, bad)
 	s.restarted.Store(new(time.Now()))
-	b.want(cluster.Soft, cluster.Monitor, r)
+	b.want(api.Soft, api.Monitor, r)
 	short := r
 	short.StartTimeout = time.Millisecond
-	b.want(cluster.Failed, cluster.Monitor, short)
+	b.want(api.Failed, api.Monitor, short)
 
 	// Once the check has passed, the restart excuses nothing.
 	s.set(t, good)
-	b.want(cluster.Running, cluster.Monitor, r)
+	b.want(api.Running, api.Monitor, r)
 	s.set(t, bad)
-	b.want(cluster.Failed, cluster.Monitor, r)
+	b.want(api.Failed, api.Monitor, r)
 }
 
 func TestCheckThatCannotBegin(t *testing.T) {
 	b, s, r := newService(t, good)
-	b.want(cluster.Running, cluster.Start, r)
+	b.want(api.Running, api.Start, r)
 	s.set(t, checks.Result{Unable: true, Reason: syscall.EMFILE.Error()})
-	b.want(cluster.Soft, cluster.Monitor, r)
+	b.want(api.Soft, api.Monitor, r)
 	s.set(t, good)
-	b.want(cluster.Running, cluster.Monitor, r)
+	b.want(api.Running, api.Monitor, r)
 }
 
 // TestCheckThatLacksAFile: no failover counts on such a node, and a service that runs there is left alone.
@@ -219,15 +221,15 @@ func TestCheckThatLacksAFile(t *testing.T) {
 	if why := b.Lacks(t.Context(), config.Group{Resources: []config.Resource{r}}); why != "" {
 		t.Errorf("the node lacks %q", why)
 	}
-	b.want(cluster.Running, cluster.Start, r)
+	b.want(api.Running, api.Start, r)
 	os.Remove(r.Check.PasswordFile)
 	s.set(t, bad)
-	b.want(cluster.Soft, cluster.Monitor, r)
+	b.want(api.Soft, api.Monitor, r)
 	if err := os.WriteFile(r.Check.PasswordFile, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	s.result.Store(&good)
-	b.want(cluster.Running, cluster.Monitor, r)
+	b.want(api.Running, api.Monitor, r)
 }
 
 // TestCheckFindsItsService: a service may listen on its group's address, or only on 127.0.0.1.
@@ -251,7 +253,7 @@ func TestCheckFindsItsService(t *testing.T) {
 		r.Check = checkOf(config.CheckTCP)
 		r.Check.Port = l.Addr().(*net.TCPAddr).Port
 		earlier := []config.Resource{{Agent: "IPaddr2", Args: []string{c.address}}}
-		if err := b.TestCheck(t.Context(), cluster.Operation{Action: cluster.Monitor, Resource: r, Earlier: earlier}); (err == nil) != c.passes {
+		if err := b.TestCheck(t.Context(), protocol.Operation{Action: api.Monitor, Resource: r, Earlier: earlier}); (err == nil) != c.passes {
 			t.Errorf("%+v: %v", c, err)
 		}
 		l.Close()
@@ -266,15 +268,15 @@ func TestHungCommand(t *testing.T) {
 	r.StopTimeout = 20 * time.Second
 	r.Check = checkOf(config.CheckExec)
 	r.Check.Command, r.Check.User = []string{"/bin/sh", "-c", "test -s " + filepath.Join(b.dir, "pids")}, "root"
-	b.want(cluster.Running, cluster.Start, r)
+	b.want(api.Running, api.Start, r)
 	<-b.suspects // it has passed
 	syscall.Kill(b.pid("pids"), syscall.SIGSTOP)
 	os.Remove(filepath.Join(b.dir, "pids"))
 	until(t, 10*time.Second, "a failed monitor", func() bool {
 		<-b.suspects
-		return b.do(cluster.Operation{Action: cluster.Monitor, Resource: r}).Outcome == cluster.Failed
+		return b.do(protocol.Operation{Action: api.Monitor, Resource: r}).Outcome == api.Failed
 	})
-	b.want(cluster.Stopped, cluster.Stop, r)
+	b.want(api.Stopped, api.Stop, r)
 	if _, err := os.Stat(filepath.Join(b.dir, "clean")); err != nil {
 		t.Error("it was killed instead of handling SIGTERM")
 	}

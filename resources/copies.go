@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/process"
 )
@@ -47,7 +47,7 @@ func (m *Manager) reportCopies(ctx context.Context, v View) {
 				// Even if unchanged: the core may not have known the group before. But a copy that cannot be
 				// looked at is no worse for that.
 				if ok && process.SpareDescriptors() == nil {
-					m.o.Deliver(cluster.CopyReported{Group: g.Name, Resource: r.Name, CopyState: cluster.CopyState(s), Sample: sample})
+					m.o.Deliver(protocol.CopyReported{Group: g.Name, Resource: r.Name, CopyState: protocol.CopyState(s), Sample: sample})
 				}
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -38,8 +38,8 @@ func TestReportCopies(t *testing.T) {
 		var reports []string // read when the loop has ended
 		m := &Manager{o: Options{
 			Node: "n1", Registry: agents.NewRegistry(agents.Options{Natives: []agents.Agent{j, &fakeAgent{}}}),
-			Deliver: func(e cluster.Event) {
-				ev := e.(cluster.CopyReported)
+			Deliver: func(e protocol.Event) {
+				ev := e.(protocol.CopyReported)
 				reports = append(reports, ev.Group+"/"+ev.Resource+" "+ev.CopyState.Sole)
 			},
 		}}
@@ -82,7 +82,7 @@ func TestSampleCopies(t *testing.T) {
 		samples := make(chan int64, 8)
 		m := &Manager{sampleNow: make(chan struct{}, 1), o: Options{
 			Node: "n1", Registry: agents.NewRegistry(agents.Options{Natives: []agents.Agent{&fakeReplicated{}}}),
-			Deliver: func(e cluster.Event) { samples <- e.(cluster.CopyReported).Sample },
+			Deliver: func(e protocol.Event) { samples <- e.(protocol.CopyReported).Sample },
 		}}
 		v := newFakeView()
 		v.groups(config.Group{Name: "nfs", Nodes: []string{"n1"}, Resources: []config.Resource{{Name: "drbddisk", Agent: "drbddisk"}}})

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // A run directory that takes no files, as on a full /run, lets everything be watched and
@@ -13,7 +13,7 @@ import (
 func TestRunDirectoryFull(t *testing.T) {
 	b := newFixture(t)
 	r := b.script("svc", "#!/bin/sh\ncase $1 in start) touch DIR/up;; stop) rm -f DIR/up;; status) [ -e DIR/up ] && echo running || echo stopped;; esac\n")
-	b.want(cluster.Running, cluster.Start, r)
+	b.want(api.Running, api.Start, r)
 	for _, name := range []string{"operations", "output", "doubt"} {
 		path := filepath.Join(b.dir, name)
 		if err := os.RemoveAll(path); err != nil {
@@ -24,11 +24,11 @@ func TestRunDirectoryFull(t *testing.T) {
 		}
 		defer os.Remove(path)
 	}
-	b.want(cluster.Running, cluster.Monitor, r)
-	b.want(cluster.Stopped, cluster.Stop, r)
-	b.want(cluster.Unable, cluster.Start, r)
+	b.want(api.Running, api.Monitor, r)
+	b.want(api.Stopped, api.Stop, r)
+	b.want(api.Unable, api.Start, r)
 	if err := os.Remove(filepath.Join(b.dir, "operations")); err != nil {
 		t.Fatal(err)
 	}
-	b.want(cluster.Running, cluster.Start, r)
+	b.want(api.Running, api.Start, r)
 }

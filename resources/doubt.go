@@ -11,7 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 )
 
 // A doubt records that a "stopped" status cannot be trusted. A resource without a usable
@@ -21,20 +22,20 @@ import (
 //
 // A start that still waits for its check is recorded in the same way.
 type doubt struct {
-	Boot    string          `json:"boot"`
-	Action  cluster.Action  `json:"action"`            // the last start or stop
-	Outcome cluster.Outcome `json:"outcome,omitempty"` // Unmonitored, or empty if the action did not succeed
+	Boot    string      `json:"boot"`
+	Action  api.Action  `json:"action"`            // the last start or stop
+	Outcome api.Outcome `json:"outcome,omitempty"` // Unmonitored, or empty if the action did not succeed
 }
 
 // doubtFile includes a hash of the definition, because a changed definition is a different resource.
-func (m *Manager) doubtFile(op cluster.Operation) string {
+func (m *Manager) doubtFile(op protocol.Operation) string {
 	r := op.Resource
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", r.Agent, r.Args, r.Params))
 	return filepath.Join(m.o.Dir, "doubts", fmt.Sprintf("%s-%x.json", agents.Key(op.Group, r.Name), sum[:4]))
 }
 
 // doubt records a doubt.
-func (m *Manager) doubt(op cluster.Operation, outcome cluster.Outcome) {
+func (m *Manager) doubt(op protocol.Operation, outcome api.Outcome) {
 	b, err := json.Marshal(doubt{m.o.Boot, op.Action, outcome})
 	if err == nil {
 		err = replaceFile(m.doubtFile(op), b)
@@ -46,7 +47,7 @@ func (m *Manager) doubt(op cluster.Operation, outcome cluster.Outcome) {
 }
 
 // readDoubt returns the doubt of this boot, or the zero value.
-func (m *Manager) readDoubt(op cluster.Operation) (d doubt) {
+func (m *Manager) readDoubt(op protocol.Operation) (d doubt) {
 	b, err := os.ReadFile(m.doubtFile(op))
 	if err != nil || json.Unmarshal(b, &d) != nil || d.Boot != m.o.Boot {
 		return doubt{}
@@ -55,27 +56,27 @@ func (m *Manager) readDoubt(op cluster.Operation) (d doubt) {
 }
 
 // applyDoubt corrects a probe's outcome if there is a doubt, and updates the record.
-func (m *Manager) applyDoubt(op cluster.Operation, outcome cluster.Outcome, reason string) (cluster.Outcome, string) {
+func (m *Manager) applyDoubt(op protocol.Operation, outcome api.Outcome, reason string) (api.Outcome, string) {
 	switch {
-	case op.Action == cluster.Monitor:
-	case op.Action == cluster.Probe && outcome == cluster.Running && !op.Cleaned && op.Resource.Check != nil &&
-		m.readDoubt(op) == doubt{Boot: m.o.Boot, Action: cluster.Start}:
-		return cluster.Failed, "it runs, but its last start here ended before its check had passed"
-	case op.Action == cluster.Probe && outcome == cluster.Stopped && !op.Cleaned:
+	case op.Action == api.Monitor:
+	case op.Action == api.Probe && outcome == api.Running && !op.Cleaned && op.Resource.Check != nil &&
+		m.readDoubt(op) == doubt{Boot: m.o.Boot, Action: api.Start}:
+		return api.Failed, "it runs, but its last start here ended before its check had passed"
+	case op.Action == api.Probe && outcome == api.Stopped && !op.Cleaned:
 		switch d := m.readDoubt(op); {
 		case d == doubt{}:
-		case d.Outcome == cluster.Unmonitored:
-			return cluster.Unmonitored, "it was started here and has not been stopped since; it has no usable status"
+		case d.Outcome == api.Unmonitored:
+			return api.Unmonitored, "it was started here and has not been stopped since; it has no usable status"
 		default:
-			return cluster.Failed, fmt.Sprintf("its status is stopped, but its last %s here did not succeed", d.Action)
+			return api.Failed, fmt.Sprintf("its status is stopped, but its last %s here did not succeed", d.Action)
 		}
-	case outcome == cluster.Running, outcome == cluster.Soft, outcome == cluster.Stopped,
-		outcome == cluster.Contested, outcome == cluster.Unable && op.Action == cluster.Start:
+	case outcome == api.Running, outcome == api.Soft, outcome == api.Stopped,
+		outcome == api.Contested, outcome == api.Unable && op.Action == api.Start:
 		if err := unix.Unlink(m.doubtFile(op)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			m.o.Log.Warn("cannot save the resource's state: after a restart, havend may treat it as running",
 				"group", op.Group, "resource", op.Resource.Name, "error", err)
 		}
-	case outcome == cluster.Unmonitored:
+	case outcome == api.Unmonitored:
 		m.doubt(op, outcome)
 	}
 	return outcome, reason

@@ -7,7 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/resources"
 )
 
@@ -38,22 +39,22 @@ func (b *fixture) restart(change ...func(*resources.Options)) {
 func TestWithoutStatusOutlivesTheDaemon(t *testing.T) {
 	b := newFixture(t)
 	r := b.script("svc", withoutStatus)
-	b.want(cluster.Stopped, cluster.Probe, r)
-	b.want(cluster.Unmonitored, cluster.Start, r)
-	b.want(cluster.Unmonitored, cluster.Probe, r) // at the end of maintenance
+	b.want(api.Stopped, api.Probe, r)
+	b.want(api.Unmonitored, api.Start, r)
+	b.want(api.Unmonitored, api.Probe, r) // at the end of maintenance
 	b.restart()
-	b.want(cluster.Unmonitored, cluster.Probe, r)
+	b.want(api.Unmonitored, api.Probe, r)
 	other := r
 	other.Args = []string{"other"}
-	b.want(cluster.Stopped, cluster.Probe, other) // of the same name, and never started
+	b.want(api.Stopped, api.Probe, other) // of the same name, and never started
 	b.restart(func(o *resources.Options) { o.Boot = "next-boot" })
-	b.want(cluster.Stopped, cluster.Probe, r)
+	b.want(api.Stopped, api.Probe, r)
 	b.restart()
-	b.want(cluster.Unmonitored, cluster.Probe, r)
-	b.want(cluster.Stopped, cluster.Stop, r)
-	b.want(cluster.Stopped, cluster.Probe, r)
+	b.want(api.Unmonitored, api.Probe, r)
+	b.want(api.Stopped, api.Stop, r)
+	b.want(api.Stopped, api.Probe, r)
 	b.restart()
-	b.want(cluster.Stopped, cluster.Probe, r)
+	b.want(api.Stopped, api.Probe, r)
 	if calls := strings.Join(b.lines("calls"), " "); calls != "start stop" {
 		t.Errorf("the script was called for %s", calls)
 	}
@@ -64,17 +65,17 @@ func TestWithoutStatusOutlivesTheDaemon(t *testing.T) {
 func TestFailedStopIsNotForgotten(t *testing.T) {
 	b := newFixture(t)
 	r := b.script("svc", withoutStatus)
-	b.want(cluster.Unmonitored, cluster.Start, r)
+	b.want(api.Unmonitored, api.Start, r)
 	b.touch("stuck")
-	b.want(cluster.Failed, cluster.Stop, r)
+	b.want(api.Failed, api.Stop, r)
 	b.restart()
-	if res := b.want(cluster.Failed, cluster.Probe, r); !strings.Contains(res.Reason, "last stop") {
+	if res := b.want(api.Failed, api.Probe, r); !strings.Contains(res.Reason, "last stop") {
 		t.Errorf("reason: %s", res.Reason)
 	}
-	if res := b.do(cluster.Operation{Action: cluster.Probe, Resource: r, Cleaned: true}); res.Outcome != cluster.Stopped {
+	if res := b.do(protocol.Operation{Action: api.Probe, Resource: r, Cleaned: true}); res.Outcome != api.Stopped {
 		t.Errorf("after a cleanup: %s (%s)", res.Outcome, res.Reason)
 	}
-	b.want(cluster.Stopped, cluster.Probe, r)
+	b.want(api.Stopped, api.Probe, r)
 }
 
 // A start whose daemon ended first may have done anything. A status
@@ -93,13 +94,13 @@ func TestStartCutShortIsNotForgotten(t *testing.T) {
 	cmd.Process.Kill()
 	cmd.Wait()
 	b.restart()
-	if res := b.want(cluster.Failed, cluster.Probe, r); !strings.Contains(res.Reason, "last start") {
+	if res := b.want(api.Failed, api.Probe, r); !strings.Contains(res.Reason, "last start") {
 		t.Errorf("reason: %s", res.Reason)
 	}
 	b.script("hang", "#!/bin/sh\n[ -e DIR/gone ] || echo running\n")
-	b.want(cluster.Running, cluster.Probe, r)
+	b.want(api.Running, api.Probe, r)
 	b.touch("gone")
-	b.want(cluster.Stopped, cluster.Probe, r)
+	b.want(api.Stopped, api.Probe, r)
 }
 
 func (b *fixture) touch(name string) {

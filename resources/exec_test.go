@@ -9,7 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/process"
 )
@@ -49,11 +50,11 @@ func (b *fixture) noSuspect(span time.Duration) {
 func TestExec(t *testing.T) {
 	b := newFixture(t)
 	r := b.command("command", "echo $$ >> DIR/pids; echo hello; exec sleep 600")
-	b.want(cluster.Stopped, cluster.Probe, r)
-	b.want(cluster.Stopped, cluster.Stop, r)
-	b.want(cluster.Running, cluster.Start, r)
-	b.want(cluster.Running, cluster.Start, r)
-	b.want(cluster.Running, cluster.Monitor, r)
+	b.want(api.Stopped, api.Probe, r)
+	b.want(api.Stopped, api.Stop, r)
+	b.want(api.Running, api.Start, r)
+	b.want(api.Running, api.Start, r)
+	b.want(api.Running, api.Monitor, r)
 	until(t, 10*time.Second, "its output", func() bool { return len(b.lines("exec/web+svc.log")) > 0 })
 	pid := b.pid("pids")
 	if n := len(b.lines("pids")); n != 1 {
@@ -71,15 +72,15 @@ func TestExec(t *testing.T) {
 	syscall.Kill(pid, syscall.SIGKILL)
 	select {
 	case s := <-b.suspects:
-		if s != (cluster.Suspect{Group: "web", Resource: "svc"}) {
+		if s != (protocol.Suspect{Group: "web", Resource: "svc"}) {
 			t.Errorf("got %+v", s)
 		}
 	case <-time.After(10 * time.Second):
 		t.Fatal("its end was not noticed")
 	}
-	b.want(cluster.Stopped, cluster.Monitor, r)
-	b.want(cluster.Running, cluster.Start, r)
-	b.want(cluster.Stopped, cluster.Stop, r)
+	b.want(api.Stopped, api.Monitor, r)
+	b.want(api.Running, api.Start, r)
+	b.want(api.Stopped, api.Stop, r)
 	b.noSuspect(100 * time.Millisecond) // stopped on purpose
 	b.gone("pids", 2)
 }
@@ -89,7 +90,7 @@ func TestExecReason(t *testing.T) {
 	b := newFixture(t)
 	r := b.command("command", "test -e DIR/again || echo old trouble; touch DIR/again; exit 1", "settle", "5s")
 	for _, want := range []string{"old trouble", "no output"} {
-		if res := b.want(cluster.Failed, cluster.Start, r); !strings.HasSuffix(res.Reason, ": "+want) {
+		if res := b.want(api.Failed, api.Start, r); !strings.HasSuffix(res.Reason, ": "+want) {
 			t.Errorf("want %q: %s", want, res.Reason)
 		}
 	}
@@ -101,7 +102,7 @@ func TestFirstMonitor(t *testing.T) {
 	b := newFixture(t)
 	r := b.command("command", "exec sleep 600")
 	r.MonitorInterval = 20 * time.Second
-	b.want(cluster.Running, cluster.Start, r)
+	b.want(api.Running, api.Start, r)
 	select {
 	case <-b.suspects:
 	case <-time.After(10 * time.Second):
@@ -113,7 +114,7 @@ func TestExecArguments(t *testing.T) {
 	b := newFixture(t)
 	b.script("prog", "#!/bin/sh\necho \"$#:$1:$2\" >> DIR/args\nexec sleep 600\n")
 	r := config.Resource{Name: "svc", Agent: "exec", Args: []string{filepath.Join(b.scripts, "prog"), "a b", "$HOME"}}
-	b.want(cluster.Running, cluster.Start, r)
+	b.want(api.Running, api.Start, r)
 	var text []byte // a command counts as started before it has done anything
 	until(t, 5*time.Second, "its arguments", func() bool {
 		text, _ = os.ReadFile(filepath.Join(b.dir, "args"))
@@ -122,7 +123,7 @@ func TestExecArguments(t *testing.T) {
 	if string(text) != "2:a b:$HOME\n" {
 		t.Errorf("arguments: %q", text)
 	}
-	b.want(cluster.Stopped, cluster.Stop, r)
+	b.want(api.Stopped, api.Stop, r)
 }
 
 // TestExecAdopted restarts the daemon: the command goes on, is adopted and
@@ -130,7 +131,7 @@ func TestExecArguments(t *testing.T) {
 func TestExecAdopted(t *testing.T) {
 	b := newFixture(t)
 	r := b.command("command", "echo $$ >> DIR/pids; exec sleep 600")
-	b.want(cluster.Running, cluster.Start, r)
+	b.want(api.Running, api.Start, r)
 	b.Close()
 	next := b.manager()
 	defer next.Close()
@@ -138,8 +139,8 @@ func TestExecAdopted(t *testing.T) {
 	if err := b.EndPredecessor()(""); err != nil {
 		t.Fatal(err)
 	}
-	b.want(cluster.Running, cluster.Probe, r)
-	b.want(cluster.Running, cluster.Start, r)
+	b.want(api.Running, api.Probe, r)
+	b.want(api.Running, api.Start, r)
 	b.noSuspect(50 * time.Millisecond)
 	syscall.Kill(b.pid("pids"), syscall.SIGKILL)
 	select {
@@ -155,11 +156,11 @@ func TestExecAdopted(t *testing.T) {
 func TestExecEndsAtOnce(t *testing.T) {
 	b := newFixture(t)
 	r := b.command("command", "echo cannot bind to port 80 >&2; exit 1", "settle", "10s")
-	if res := b.want(cluster.Failed, cluster.Start, r); !strings.Contains(res.Reason, "ended") || !strings.Contains(res.Reason, "cannot bind to port 80") {
+	if res := b.want(api.Failed, api.Start, r); !strings.Contains(res.Reason, "ended") || !strings.Contains(res.Reason, "cannot bind to port 80") {
 		t.Errorf("reason: %s", res.Reason)
 	}
-	b.want(cluster.Stopped, cluster.Probe, r)
-	if res := b.want(cluster.Unable, cluster.Start,
+	b.want(api.Stopped, api.Probe, r)
+	if res := b.want(api.Unable, api.Start,
 		config.Resource{Name: "svc", Agent: "exec", Args: []string{"/no/such/program"}}); !strings.Contains(res.Reason, "is not on this node") {
 		t.Errorf("reason: %s", res.Reason)
 	}
@@ -174,14 +175,14 @@ func TestExecStopsAll(t *testing.T) {
 setsid sh -c 'trap "" TERM; echo $$ >> DIR/pids; while :; do sleep 1; done' &
 ( setsid sh -c 'trap "" TERM; echo $$ >> DIR/pids; while :; do sleep 1; done' & )
 while :; do sleep 1; done`)
-	b.want(cluster.Running, cluster.Start, r)
+	b.want(api.Running, api.Start, r)
 	until(t, 5*time.Second, "three processes", func() bool { return len(b.lines("pids")) == 3 })
-	b.want(cluster.Stopped, cluster.Stop, r)
+	b.want(api.Stopped, api.Stop, r)
 	b.gone("pids", 3)
 
 	// The leader is gone, its child is not: that is not "stopped".
 	r = b.command("command", `echo $$ >> DIR/more; setsid sh -c 'echo $$ >> DIR/more; while :; do sleep 1; done' & while :; do sleep 1; done`)
-	b.want(cluster.Running, cluster.Start, r)
+	b.want(api.Running, api.Start, r)
 	until(t, 5*time.Second, "two processes", func() bool { return len(b.lines("more")) == 2 })
 	for _, s := range b.lines("more") {
 		pid, _ := strconv.Atoi(s)
@@ -190,9 +191,9 @@ while :; do sleep 1; done`)
 		}
 	}
 	<-b.suspects
-	if res := b.want(cluster.Failed, cluster.Monitor, r); !strings.Contains(res.Reason, "has ended but processes it has started are alive") {
+	if res := b.want(api.Failed, api.Monitor, r); !strings.Contains(res.Reason, "has ended but processes it has started are alive") {
 		t.Errorf("reason: %s", res.Reason)
 	}
-	b.want(cluster.Stopped, cluster.Stop, r)
+	b.want(api.Stopped, api.Stop, r)
 	b.gone("more", 2)
 }

@@ -8,14 +8,14 @@ import (
 	"path/filepath"
 
 	"haven/agents"
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/process"
 )
 
 // RunHook runs a hook of a group, and returns why it has failed. At the timeout, or when the context ends,
 // all that the hook has started is killed. What it leaves behind when it ends by itself keeps running.
-func (m *Manager) RunHook(ctx context.Context, h cluster.RunHook) error {
+func (m *Manager) RunHook(ctx context.Context, h protocol.RunHook) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, h.Timeout, fmt.Errorf("timed out after %s", config.Span(h.Timeout)))
 	defer cancel()
 	name := "hook-" + string(h.Hook)
@@ -42,11 +42,11 @@ func HookError(out process.Output, err error) error {
 // keptRole is the file of a cluster.Role in the run directory.
 type keptRole struct {
 	Boot string `json:"boot"`
-	cluster.Role
+	protocol.Role
 }
 
 // KeepRole writes a role for the next daemon of this boot.
-func (m *Manager) KeepRole(r cluster.Role) error {
+func (m *Manager) KeepRole(r protocol.Role) error {
 	b, err := json.Marshal(keptRole{m.o.Boot, r})
 	if err != nil {
 		return err
@@ -56,8 +56,8 @@ func (m *Manager) KeepRole(r cluster.Role) error {
 
 // KeptRoles returns the roles that KeepRole has written to the run directory in this boot. It leaves out
 // what it cannot read: the hook of that role then runs once more.
-func KeptRoles(dir, boot string) []cluster.Role {
-	var roles []cluster.Role
+func KeptRoles(dir, boot string) []protocol.Role {
+	var roles []protocol.Role
 	entries, _ := os.ReadDir(filepath.Join(dir, "roles"))
 	for _, e := range entries {
 		var kept keptRole

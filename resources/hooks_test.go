@@ -11,14 +11,14 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/process"
 	"haven/resources"
 )
 
-func shellHook(script string) cluster.RunHook {
-	return cluster.RunHook{Group: "web", Hook: config.HookStop, Reason: "a\x00 b\nc", Command: []string{"/bin/sh", "-c", script}, Timeout: time.Minute}
+func shellHook(script string) protocol.RunHook {
+	return protocol.RunHook{Group: "web", Hook: config.HookStop, Reason: "a\x00 b\nc", Command: []string{"/bin/sh", "-c", script}, Timeout: time.Minute}
 }
 
 // childOf waits until a hook has written the pid of its child to a file.
@@ -64,8 +64,8 @@ func TestHookLeavesADaemonUnlessItIsKilled(t *testing.T) {
 
 func TestRolesLastForOneBoot(t *testing.T) {
 	b := newFixture(t)
-	want := []cluster.Role{{Group: "a/b", Told: config.HookStart, Started: true}}
-	for _, role := range []cluster.Role{{Group: "a/b"}, want[0]} {
+	want := []protocol.Role{{Group: "a/b", Told: config.HookStart, Started: true}}
+	for _, role := range []protocol.Role{{Group: "a/b"}, want[0]} {
 		if err := b.KeepRole(role); err != nil {
 			t.Fatal(err)
 		}

@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/process"
 )
@@ -144,13 +145,13 @@ func (m *Manager) inspect(ctx context.Context, v View, x *inspection, digest str
 		x.reported = true
 		x.resource = now.resource
 		x.why = now.why
-		ev := cluster.Inspected{Digest: digest, Group: x.group.Name, Taken: now.taken}
+		ev := protocol.Inspected{Digest: digest, Group: x.group.Name, Taken: now.taken}
 		if x.resource != "" {
 			ev.Lacks = x.resource + ": " + x.why
 		}
 		m.o.Deliver(ev)
 		if was != "" && was != x.resource { // monitor that resource at once
-			m.o.Deliver(cluster.Suspect{Group: x.group.Name, Resource: was})
+			m.o.Deliver(protocol.Suspect{Group: x.group.Name, Resource: was})
 		}
 	}
 }
@@ -166,7 +167,7 @@ func (m *Manager) Lacks(ctx context.Context, g config.Group) string {
 
 // Duplicates returns the addresses that next adds to this node's groups, and that another machine answers
 // for. It asks the links, which takes a moment. It is safe for concurrent use.
-func (m *Manager) Duplicates(ctx context.Context, old, next *config.Cluster) []cluster.Lack {
+func (m *Manager) Duplicates(ctx context.Context, old, next *config.Cluster) []api.Lack {
 	known := map[netip.Addr]bool{}
 	for i := range old.Groups {
 		for _, a := range old.Groups[i].Addresses() {
@@ -174,12 +175,12 @@ func (m *Manager) Duplicates(ctx context.Context, old, next *config.Cluster) []c
 		}
 	}
 	var added []config.Resource
-	var lacks []cluster.Lack
+	var lacks []api.Lack
 	for _, g := range next.Groups {
 		for _, r := range g.Resources {
 			if a, ok := r.ServiceAddress(); ok && !known[a] && slices.Contains(g.Nodes, m.o.Node) {
 				added = append(added, r)
-				lacks = append(lacks, cluster.Lack{Group: g.Name, Node: m.o.Node})
+				lacks = append(lacks, api.Lack{Group: g.Name, Node: m.o.Node})
 			}
 		}
 	}
@@ -188,7 +189,7 @@ func (m *Manager) Duplicates(ctx context.Context, old, next *config.Cluster) []c
 			lacks[i].Text = added[i].Name + ": " + who
 		}
 	}
-	return slices.DeleteFunc(lacks, func(x cluster.Lack) bool { return x.Text == "" })
+	return slices.DeleteFunc(lacks, func(x api.Lack) bool { return x.Text == "" })
 }
 
 // taken finds the first new address of a running group that another machine answers for. Its start would fail

@@ -13,8 +13,10 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 )
 
 // fakePrerequisites is an agent whose prerequisites this node may lack.
@@ -64,13 +66,13 @@ func TestInspectGroups(t *testing.T) {
 		}
 		a := &fakePrerequisites{}
 		m := &Manager{o: Options{Node: "n1", Log: slog.New(slog.DiscardHandler), Registry: agents.NewRegistry(agents.Options{Natives: []agents.Agent{a}}),
-			Deliver: func(ev cluster.Event) {
+			Deliver: func(ev protocol.Event) {
 				mu.Lock()
 				defer mu.Unlock()
 				switch ev := ev.(type) {
-				case cluster.Inspected:
+				case protocol.Inspected:
 					events = append(events, fmt.Sprintf("%s %q", ev.Group, ev.Lacks))
-				case cluster.Suspect:
+				case protocol.Suspect:
 					events = append(events, "ask "+ev.Group+"/"+ev.Resource)
 				}
 			}}}
@@ -129,9 +131,9 @@ func TestMissedByAStart(t *testing.T) {
 		var asked atomic.Bool
 		a := &fakePrerequisites{}
 		m := New(Options{Node: "n1", Dir: t.TempDir(), Registry: agents.NewRegistry(agents.Options{Natives: []agents.Agent{a}}),
-			Now: func() cluster.Instant { return cluster.Instant{} },
-			Deliver: func(ev cluster.Event) {
-				if _, ok := ev.(cluster.Suspect); ok {
+			Now: func() clock.Instant { return clock.Instant{} },
+			Deliver: func(ev protocol.Event) {
+				if _, ok := ev.(protocol.Suspect); ok {
 					asked.Store(true)
 				}
 			}})
@@ -145,7 +147,7 @@ func TestMissedByAStart(t *testing.T) {
 		synctest.Wait()
 
 		a.set("disk", "it is gone")
-		m.Run(cluster.Operation{ID: 1, Action: cluster.Start, Group: "db", Resource: r})
+		m.Run(protocol.Operation{ID: 1, Action: api.Start, Group: "db", Resource: r})
 		time.Sleep(15 * time.Second)
 		a.set("disk", "")
 		time.Sleep(time.Second)

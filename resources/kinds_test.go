@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 	"haven/internal/network"
 )
 
@@ -32,27 +34,27 @@ func TestLifetimeWaitsForStarts(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			return agents.Report{Outcome: agents.Running}
 		}}, h}
-		events := make(chan cluster.Event, 8)
-		clock := func() cluster.Instant { d := time.Hour + time.Since(h.began); return cluster.Instant{Boot: d, Raw: d} }
+		events := make(chan protocol.Event, 8)
+		clock := func() clock.Instant { d := time.Hour + time.Since(h.began); return clock.Instant{Boot: d, Raw: d} }
 		m := New(Options{Node: "n1", Boot: "b", Dir: dir, Registry: agents.NewRegistry(agents.Options{Natives: []agents.Agent{a}}),
-			Now: clock, Deliver: func(e cluster.Event) { events <- e }, Log: slog.New(slog.DiscardHandler)})
+			Now: clock, Deliver: func(e protocol.Event) { events <- e }, Log: slog.New(slog.DiscardHandler)})
 		defer m.Close()
 		m.SetNodeLease(clock().Add(12 * time.Second))
-		m.Run(op(1, cluster.Start))
+		m.Run(op(1, api.Start))
 		time.Sleep(time.Second)
-		m.SetLifetime("g", cluster.LifetimeForever)
-		m.SetLifetime("other", cluster.LifetimeForever) // has nothing here
-		if e := <-events; e != (cluster.LifetimeSet{Group: "other", Lifetime: cluster.LifetimeForever}) || time.Since(h.began) != time.Second {
+		m.SetLifetime("g", protocol.LifetimeForever)
+		m.SetLifetime("other", protocol.LifetimeForever) // has nothing here
+		if e := <-events; e != (protocol.LifetimeSet{Group: "other", Lifetime: protocol.LifetimeForever}) || time.Since(h.began) != time.Second {
 			t.Errorf("got %+v after %s", e, time.Since(h.began))
 		}
 		for range 2 { // in either order
 			switch e := (<-events).(type) {
-			case cluster.Result:
-				if e.Outcome != cluster.Running || got != 10*time.Second {
+			case protocol.Result:
+				if e.Outcome != api.Running || got != 10*time.Second {
 					t.Errorf("got %+v; started with %s", e, got)
 				}
 			default:
-				if e != (cluster.LifetimeSet{Group: "g", Lifetime: cluster.LifetimeForever}) || time.Since(h.began) != 2*time.Second {
+				if e != (protocol.LifetimeSet{Group: "g", Lifetime: protocol.LifetimeForever}) || time.Since(h.began) != 2*time.Second {
 					t.Errorf("got %+v after %s", e, time.Since(h.began))
 				}
 			}
@@ -67,19 +69,19 @@ func TestLifetimeWaitsForStarts(t *testing.T) {
 func TestLifetimeOfAFailedArming(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		events := make(chan cluster.Event, 8)
+		events := make(chan protocol.Event, 8)
 		h := &failingExpiring{fakeExpiring: fakeExpiring{began: began}, until: began.Add(3 * time.Second)}
-		k := newRenewer(Options{Now: func() cluster.Instant { d := time.Hour + time.Since(began); return cluster.Instant{Boot: d, Raw: d} },
-			Log: slog.New(slog.DiscardHandler), Deliver: func(e cluster.Event) { events <- e }})
+		k := newRenewer(Options{Now: func() clock.Instant { d := time.Hour + time.Since(began); return clock.Instant{Boot: d, Raw: d} },
+			Log: slog.New(slog.DiscardHandler), Deliver: func(e protocol.Event) { events <- e }})
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		k.add("web+ip", "web", config.Resource{Name: "ip"}, h, true)
-		k.setKind("web", cluster.LifetimeForever)
+		k.setKind("web", protocol.LifetimeForever)
 		k.run(ctx)
-		if e := <-events; e != (cluster.Suspect{Group: "web", Resource: "ip"}) {
+		if e := <-events; e != (protocol.Suspect{Group: "web", Resource: "ip"}) {
 			t.Errorf("got %+v", e)
 		}
-		if e := <-events; e != (cluster.LifetimeSet{Group: "web", Lifetime: cluster.LifetimeForever}) {
+		if e := <-events; e != (protocol.LifetimeSet{Group: "web", Lifetime: protocol.LifetimeForever}) {
 			t.Errorf("got %+v", e)
 		}
 		if h.took < 3*time.Second || h.took > 3500*time.Millisecond || len(events) != 0 {

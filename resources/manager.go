@@ -17,8 +17,10 @@ import (
 
 	"haven/agents"
 	"haven/checks"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 	"haven/internal/process"
 )
 
@@ -30,8 +32,8 @@ type Options struct {
 	Dir      string // run directory, /run/haven; emptied by a boot
 	// Deliver takes Result, Suspect, LifetimeSet, CopyReported, Inspected and Shortage events. It is called
 	// from many goroutines, and must not call back into the Manager.
-	Deliver func(cluster.Event)
-	Now     func() cluster.Instant
+	Deliver func(protocol.Event)
+	Now     func() clock.Instant
 	Log     *slog.Logger
 	// Grace is the length of a new lease. Below 2.4 s an address may outlive the lease by
 	// 1.2 s, which the core allows for. Zero: inferred from each SetNodeLease.
@@ -110,7 +112,7 @@ func New(o Options) *Manager {
 
 // Run starts an operation in the background. Its Result is delivered exactly once, unless
 // the Manager is closed first.
-func (m *Manager) Run(op cluster.Operation) {
+func (m *Manager) Run(op protocol.Operation) {
 	if op.Timeout <= 0 {
 		op.Timeout = defaultTimeout
 	}
@@ -126,7 +128,7 @@ func (m *Manager) Run(op cluster.Operation) {
 		defer stop()
 		began := time.Now()
 		outcome, reason := m.operateChecked(limited, op, standbyDone)
-		if outcome == cluster.NoResult {
+		if outcome == api.NoResult {
 			_ = process.Pause(ctx, shortagePause) // the core repeats it at once
 		}
 		m.standbys.end(key, op.Action, outcome)
@@ -137,19 +139,19 @@ func (m *Manager) Run(op cluster.Operation) {
 			return // the Manager is closing
 		}
 		level := slog.LevelDebug
-		obsolete := op.Action == cluster.Monitor && errors.Is(context.Cause(ctx), errCancelled) // the core ignores its result
-		if outcome == cluster.Failed && !obsolete || outcome == cluster.Unfinished {
+		obsolete := op.Action == api.Monitor && errors.Is(context.Cause(ctx), errCancelled) // the core ignores its result
+		if outcome == api.Failed && !obsolete || outcome == api.Unfinished {
 			level = slog.LevelWarn
-		} else if (op.Action == cluster.Start || op.Action == cluster.Stop) && outcome != cluster.Contested && outcome != cluster.NoResult {
+		} else if (op.Action == api.Start || op.Action == api.Stop) && outcome != api.Contested && outcome != api.NoResult {
 			level = slog.LevelInfo // those two are repeated often, and their cause is logged once
 		}
 		m.o.Log.Log(context.Background(), level, "operation ended", "action", op.Action, "group", op.Group, "resource", op.Resource.Name,
 			"outcome", outcome, "reason", reason, "took", time.Since(began).Round(time.Millisecond))
-		m.o.Deliver(cluster.Result{ID: op.ID, Action: op.Action, Outcome: outcome, Reason: reason})
-		if outcome == cluster.Unable {
+		m.o.Deliver(protocol.Result{ID: op.ID, Action: op.Action, Outcome: outcome, Reason: reason})
+		if outcome == api.Unable {
 			m.inspectNow(op.Group)
 		}
-		if op.Action == cluster.Start && outcome == cluster.Running && op.Resource.MonitorInterval > firstMonitor {
+		if op.Action == api.Start && outcome == api.Running && op.Resource.MonitorInterval > firstMonitor {
 			m.suspectIn(firstMonitor, op)
 		}
 	})
@@ -160,10 +162,10 @@ func (m *Manager) Run(op cluster.Operation) {
 const firstMonitor = time.Second
 
 // suspectIn has the resource monitored after a delay.
-func (m *Manager) suspectIn(delay time.Duration, op cluster.Operation) {
+func (m *Manager) suspectIn(delay time.Duration, op protocol.Operation) {
 	m.work.Go(func() {
 		if process.Pause(m.base, delay) == nil {
-			m.o.Deliver(cluster.Suspect{Group: op.Group, Resource: op.Resource.Name})
+			m.o.Deliver(protocol.Suspect{Group: op.Group, Resource: op.Resource.Name})
 		}
 	})
 }
@@ -180,14 +182,14 @@ func (m *Manager) Cancel(id uint64) {
 
 // SetNodeLease sets the time until which this node may keep its addresses, or Forever. The Manager
 // arms nothing beyond that time, and removes nothing when it passes.
-func (m *Manager) SetNodeLease(until cluster.Instant) { m.renewer.setLease(until) }
+func (m *Manager) SetNodeLease(until clock.Instant) { m.renewer.setLease(until) }
 
 // SetLifetime selects the kernel lifetime of a group's addresses: until the latest SetNodeLease (the
 // default), while this daemon lives, or forever. LifetimeSet is delivered once all addresses
 // have it, including those being started; at once if there are none.
 //
 // A permanent address is not restored if it is removed.
-func (m *Manager) SetLifetime(group string, kind cluster.Lifetime) { m.renewer.setKind(group, kind) }
+func (m *Manager) SetLifetime(group string, kind protocol.Lifetime) { m.renewer.setKind(group, kind) }
 
 // SetGrace updates Options.Grace after a change of timing. It never blocks.
 func (m *Manager) SetGrace(d time.Duration) { m.renewer.setGrace(d) }
@@ -234,7 +236,7 @@ func (m *Manager) watch(key string, w agents.Waiter, c *agents.Call) {
 			return
 		}
 		m.o.Log.Warn("resource has ended by itself", "group", call.Group, "resource", call.Resource.Name)
-		m.o.Deliver(cluster.Suspect{Group: call.Group, Resource: call.Resource.Name})
+		m.o.Deliver(protocol.Suspect{Group: call.Group, Resource: call.Resource.Name})
 	})
 }
 

@@ -13,8 +13,10 @@ import (
 
 	"haven/agents"
 	"haven/agents/standard"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 	"haven/resources"
 	"haven/test/namespace"
 )
@@ -24,11 +26,11 @@ func TestMain(m *testing.M) {
 }
 
 // now reads the real clocks.
-func now() cluster.Instant {
+func now() clock.Instant {
 	var b, r unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &b)
 	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC_RAW, &r)
-	return cluster.Instant{Boot: time.Duration(b.Nano()), Raw: time.Duration(r.Nano()), Wall: time.Now().UnixMilli()}
+	return clock.Instant{Boot: time.Duration(b.Nano()), Raw: time.Duration(r.Nano()), Wall: time.Now().UnixMilli()}
 }
 
 // fixture is a Manager with its surroundings.
@@ -41,9 +43,9 @@ type fixture struct {
 	log     *logBuffer
 
 	mu        sync.Mutex
-	results   map[uint64]chan cluster.Result
-	suspects  chan cluster.Suspect
-	lifetimes chan cluster.LifetimeSet
+	results   map[uint64]chan protocol.Result
+	suspects  chan protocol.Suspect
+	lifetimes chan protocol.LifetimeSet
 	id        uint64
 }
 
@@ -67,7 +69,7 @@ func (b *logBuffer) String() string {
 func newFixture(t testing.TB, change ...func(*resources.Options)) *fixture {
 	t.Helper()
 	b := &fixture{t: t, dir: t.TempDir(), scripts: t.TempDir(), init: t.TempDir(), log: &logBuffer{},
-		results: map[uint64]chan cluster.Result{}, suspects: make(chan cluster.Suspect, 16), lifetimes: make(chan cluster.LifetimeSet, 16)}
+		results: map[uint64]chan protocol.Result{}, suspects: make(chan protocol.Suspect, 16), lifetimes: make(chan protocol.LifetimeSet, 16)}
 	b.Manager = b.manager(change...)
 	t.Cleanup(b.Close)
 	return b
@@ -79,18 +81,18 @@ func (b *fixture) manager(change ...func(*resources.Options)) *resources.Manager
 		Node: "n1", Boot: "this-boot", Dir: b.dir, Now: now,
 		Registry: b.registry(),
 		Log:      slog.New(slog.NewTextHandler(b.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
-		Deliver: func(e cluster.Event) {
+		Deliver: func(e protocol.Event) {
 			switch e := e.(type) {
-			case cluster.Result:
+			case protocol.Result:
 				b.mu.Lock()
 				b.results[e.ID] <- e
 				b.mu.Unlock()
-			case cluster.Suspect:
+			case protocol.Suspect:
 				select {
 				case b.suspects <- e:
 				default: // the test does not read them, and Deliver must not wait
 				}
-			case cluster.LifetimeSet:
+			case protocol.LifetimeSet:
 				b.lifetimes <- e
 			}
 		},
@@ -106,11 +108,11 @@ func (b *fixture) registry() *agents.Registry {
 }
 
 // begin runs an operation and returns its result channel.
-func (b *fixture) begin(op cluster.Operation) (uint64, <-chan cluster.Result) {
+func (b *fixture) begin(op protocol.Operation) (uint64, <-chan protocol.Result) {
 	b.mu.Lock()
 	b.id++
 	op.ID = b.id
-	c := make(chan cluster.Result, 2)
+	c := make(chan protocol.Result, 2)
 	b.results[op.ID] = c
 	b.mu.Unlock()
 	if op.Group == "" {
@@ -123,7 +125,7 @@ func (b *fixture) begin(op cluster.Operation) (uint64, <-chan cluster.Result) {
 	return op.ID, c
 }
 
-func (b *fixture) do(op cluster.Operation) cluster.Result {
+func (b *fixture) do(op protocol.Operation) protocol.Result {
 	b.t.Helper()
 	_, c := b.begin(op)
 	select {
@@ -131,14 +133,14 @@ func (b *fixture) do(op cluster.Operation) cluster.Result {
 		return r
 	case <-time.After(60 * time.Second):
 		b.t.Fatalf("%s of %s gave no result in a minute", op.Action, op.Resource.Name)
-		return cluster.Result{}
+		return protocol.Result{}
 	}
 }
 
 // want runs an operation and checks its outcome.
-func (b *fixture) want(outcome cluster.Outcome, action cluster.Action, r config.Resource) cluster.Result {
+func (b *fixture) want(outcome api.Outcome, action api.Action, r config.Resource) protocol.Result {
 	b.t.Helper()
-	res := b.do(cluster.Operation{Action: action, Resource: r, Uncontested: true})
+	res := b.do(protocol.Operation{Action: action, Resource: r, Uncontested: true})
 	if res.Outcome != outcome || res.Action != action {
 		b.t.Fatalf("%s %s: got %s (%s), want %s\n%s", action, r.Name, res.Outcome, res.Reason, outcome, b.log)
 	}
@@ -199,13 +201,13 @@ esac
 func TestScript(t *testing.T) {
 	b := newFixture(t)
 	r := b.script("svc", wellBehaved, "a", "b c")
-	b.want(cluster.Stopped, cluster.Probe, r)
-	b.want(cluster.Running, cluster.Start, r)
-	b.want(cluster.Running, cluster.Start, r) // idempotent
-	b.want(cluster.Running, cluster.Monitor, r)
-	b.want(cluster.Stopped, cluster.Stop, r)
-	b.want(cluster.Stopped, cluster.Stop, r)
-	b.want(cluster.Stopped, cluster.Monitor, r)
+	b.want(api.Stopped, api.Probe, r)
+	b.want(api.Running, api.Start, r)
+	b.want(api.Running, api.Start, r) // idempotent
+	b.want(api.Running, api.Monitor, r)
+	b.want(api.Stopped, api.Stop, r)
+	b.want(api.Stopped, api.Stop, r)
+	b.want(api.Stopped, api.Monitor, r)
 	want := "a,b,c,status a,b,c,status a,b,c,start a,b,c,status a,b,c,status a,b,c,status a,b,c,stop a,b,c,status a,b,c,stop a,b,c,status a,b,c,status"
 	if got := strings.Join(b.lines("calls"), " "); got != want {
 		t.Errorf("calls:\n got %s\nwant %s", got, want)
@@ -218,15 +220,15 @@ func TestScript(t *testing.T) {
 func TestLeaseExpiredBeforeStart(t *testing.T) {
 	b := newFixture(t)
 	r := b.script("svc", wellBehaved)
-	res := b.do(cluster.Operation{Action: cluster.Start, Resource: r, Before: now().Add(-time.Millisecond)})
-	if res.Outcome != cluster.Late || !strings.Contains(res.Reason, "permission to start") {
+	res := b.do(protocol.Operation{Action: api.Start, Resource: r, Before: now().Add(-time.Millisecond)})
+	if res.Outcome != api.Late || !strings.Contains(res.Reason, "permission to start") {
 		t.Errorf("got %s (%s)", res.Outcome, res.Reason)
 	}
 	if calls := b.lines("calls"); len(calls) > 0 {
 		t.Errorf("the script was called: %v", calls)
 	}
-	res = b.do(cluster.Operation{Action: cluster.Start, Resource: r, Before: now().Add(time.Minute)})
-	if res.Outcome != cluster.Running {
+	res = b.do(protocol.Operation{Action: api.Start, Resource: r, Before: now().Add(time.Minute)})
+	if res.Outcome != api.Running {
 		t.Errorf("in time: got %s (%s)", res.Outcome, res.Reason)
 	}
 }
@@ -238,22 +240,22 @@ func TestAddressThroughManager(t *testing.T) {
 	b := newFixture(t)
 	r := config.Resource{Name: "ip", Agent: "10.9.0.100/24"}
 
-	res := b.do(cluster.Operation{Action: cluster.Start, Resource: r})
-	if res.Outcome != cluster.Late || !strings.Contains(res.Reason, "no right") {
+	res := b.do(protocol.Operation{Action: api.Start, Resource: r})
+	if res.Outcome != api.Late || !strings.Contains(res.Reason, "no right") {
 		t.Fatalf("started without a lease: %s (%s)", res.Outcome, res.Reason)
 	}
 	b.SetNodeLease(now().Add(10 * time.Second))
-	b.want(cluster.Stopped, cluster.Probe, r)
-	res = b.do(cluster.Operation{Action: cluster.Start, Resource: r})
-	if res.Outcome != cluster.Running {
+	b.want(api.Stopped, api.Probe, r)
+	res = b.do(protocol.Operation{Action: api.Start, Resource: r})
+	if res.Outcome != api.Running {
 		t.Fatalf("%s (%s)", res.Outcome, res.Reason)
 	}
 	x := find(t, "10.9.0.100")
 	if x == nil || x.ValidLft < 6 || x.ValidLft > 8 {
 		t.Fatalf("address: %+v, want a lifetime of 8 s", x)
 	}
-	b.want(cluster.Running, cluster.Monitor, r)
-	b.want(cluster.Stopped, cluster.Stop, r)
+	b.want(api.Running, api.Monitor, r)
+	b.want(api.Stopped, api.Stop, r)
 	if x := find(t, "10.9.0.100"); x != nil {
 		t.Fatalf("still there: %+v", x)
 	}

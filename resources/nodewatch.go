@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/internal/process"
 )
 
@@ -38,7 +39,7 @@ type nodeWatch struct {
 type answer struct {
 	agent   agents.Agent
 	call    agents.Call
-	outcome cluster.Outcome
+	outcome api.Outcome
 	reason  string
 }
 
@@ -58,7 +59,7 @@ func wakeUp(c chan<- struct{}) {
 
 // watchAddress is called when an operation on an address begins, and the function that it returns when that
 // has ended. It starts the agent's Watch, unless that is already running.
-func (m *Manager) watchAddress(a agents.Agent, action cluster.Action, c *agents.Call) (ended func(cluster.Outcome, string)) {
+func (m *Manager) watchAddress(a agents.Agent, action api.Action, c *agents.Call) (ended func(api.Outcome, string)) {
 	w := &m.nodeWatch
 	key := c.Key()
 	call := *c
@@ -70,8 +71,8 @@ func (m *Manager) watchAddress(a agents.Agent, action cluster.Action, c *agents.
 		w.watched[e] = true
 		m.work.Go(func() { m.watchNode(e) })
 	}
-	return func(outcome cluster.Outcome, reason string) {
-		if action != cluster.Monitor {
+	return func(outcome api.Outcome, reason string) {
+		if action != api.Monitor {
 			return // the core follows it with a monitor
 		}
 		m.mu.Lock()
@@ -136,7 +137,7 @@ func (m *Manager) askAgain() {
 			continue
 		}
 		call := x.call
-		if now, _ := m.call(ctx, x.agent, cluster.Monitor, &call); cluster.Outcome(now.Outcome) != x.outcome || now.Reason != x.reason {
+		if now, _ := m.call(ctx, x.agent, api.Monitor, &call); api.Outcome(now.Outcome) != x.outcome || now.Reason != x.reason {
 			suspected[call.Group] = true
 		}
 	}
@@ -147,6 +148,6 @@ func (m *Manager) askAgain() {
 	maps.DeleteFunc(m.nodeWatch.answers, func(_ string, x *answer) bool { return suspected[x.call.Group] })
 	m.mu.Unlock()
 	for group := range suspected {
-		m.o.Deliver(cluster.Suspect{Group: group})
+		m.o.Deliver(protocol.Suspect{Group: group})
 	}
 }

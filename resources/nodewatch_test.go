@@ -7,7 +7,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -23,26 +24,26 @@ func TestNetworkChangeIsSuspected(t *testing.T) {
 	other, _ := netlink.ParseAddr("10.9.0.100/25")
 	byHand, _ := netlink.ParseAddr("10.9.0.100/32")
 	address := config.Resource{Name: "ip", Agent: "10.9.0.100/24/v0"}
-	monitor := func() cluster.Result {
-		return b.do(cluster.Operation{Action: cluster.Monitor, Resource: address, Idle: true})
+	monitor := func() protocol.Result {
+		return b.do(protocol.Operation{Action: api.Monitor, Resource: address, Idle: true})
 	}
 	monitor()
 	for _, change := range []struct {
 		name    string
 		do      func() error
-		outcome cluster.Outcome
+		outcome api.Outcome
 	}{
-		{"another mask", func() error { return netlink.AddrAdd(l, other) }, cluster.Unable},
-		{"that is removed", func() error { return netlink.AddrDel(l, other) }, cluster.Stopped},
-		{"added by hand", func() error { return netlink.AddrAdd(l, byHand) }, cluster.Running},
-		{"link down", func() error { return netlink.LinkSetDown(l) }, cluster.Soft},
-		{"link up", func() error { return netlink.LinkSetUp(l) }, cluster.Running},
-		{"interface gone", func() error { return netlink.LinkDel(l) }, cluster.Unable},
+		{"another mask", func() error { return netlink.AddrAdd(l, other) }, api.Unable},
+		{"that is removed", func() error { return netlink.AddrDel(l, other) }, api.Stopped},
+		{"added by hand", func() error { return netlink.AddrAdd(l, byHand) }, api.Running},
+		{"link down", func() error { return netlink.LinkSetDown(l) }, api.Soft},
+		{"link up", func() error { return netlink.LinkSetUp(l) }, api.Running},
+		{"interface gone", func() error { return netlink.LinkDel(l) }, api.Unable},
 	} {
 		if err := change.do(); err != nil {
 			t.Fatal(err)
 		}
-		for last := (cluster.Result{}); last.Outcome != change.outcome; last = monitor() {
+		for last := (protocol.Result{}); last.Outcome != change.outcome; last = monitor() {
 			select {
 			case <-b.suspects:
 			case <-time.After(30 * time.Second):
@@ -58,7 +59,7 @@ func TestNetworkChangeIsSuspected(t *testing.T) {
 func TestRepairIsSuspected(t *testing.T) {
 	b := lab(t, slow)
 	b.SetNodeLease(now().Add(time.Hour))
-	b.want(cluster.Running, cluster.Start, vip) // without a monitor: askAgain may come before the repair, or after it
+	b.want(api.Running, api.Start, vip) // without a monitor: askAgain may come before the repair, or after it
 	old, err := netlink.LinkByName("v0")
 	if err != nil {
 		t.Fatal(err)

@@ -9,30 +9,31 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/internal/process"
 )
 
 // operate runs one operation and returns its outcome. It first waits for standbyDone, if
 // that is not nil.
-func (m *Manager) operate(ctx context.Context, op cluster.Operation, standbyDone <-chan struct{}) (outcome cluster.Outcome, reason string) {
+func (m *Manager) operate(ctx context.Context, op protocol.Operation, standbyDone <-chan struct{}) (outcome api.Outcome, reason string) {
 	if standbyDone != nil {
 		select {
 		case <-standbyDone:
 		case <-ctx.Done():
-			return cluster.Unfinished, fmt.Sprintf("%s on %s: %v: %v", op.Action, m.o.Node, context.Cause(ctx), errStandbyLate)
+			return api.Unfinished, fmt.Sprintf("%s on %s: %v: %v", op.Action, m.o.Node, context.Cause(ctx), errStandbyLate)
 		}
 	}
 	if err := m.cannotBegin(op); err != nil {
-		return cluster.NoResult, noResult(op, err)
+		return api.NoResult, noResult(op, err)
 	}
 	call := &agents.Call{
 		Group: op.Group, Resource: op.Resource, Earlier: op.Earlier, Uncontested: op.Uncontested, Restart: op.Restart,
-		Probe: op.Action == cluster.Probe, Idle: op.Idle, Foreign: op.Foreign, Adopt: op.Adopt, Log: m.o.Log,
+		Probe: op.Action == api.Probe, Idle: op.Idle, Foreign: op.Foreign, Adopt: op.Adopt, Log: m.o.Log,
 	}
 	found, err := m.find(ctx, op)
 	if errors.Is(err, errFindLate) {
-		return cluster.Failed, err.Error()
+		return api.Failed, err.Error()
 	} else if err != nil {
 		return m.withoutAgent(ctx, call, op.Action, err)
 	}
@@ -42,30 +43,30 @@ func (m *Manager) operate(ctx context.Context, op cluster.Operation, standbyDone
 		ended := m.watchAddress(found.Agent, op.Action, call)
 		defer func() { ended(outcome, reason) }()
 	}
-	if holds && op.Action != cluster.Stop {
+	if holds && op.Action != api.Stop {
 		m.renewer.beginStart(op.Group)
 		defer m.renewer.endStart(op.Group)
 	}
 
 	switch op.Action {
-	case cluster.Start:
+	case api.Start:
 		if late := m.beforeStart(ctx, op, call, holds); late != "" {
-			return cluster.Late, late
+			return api.Late, late
 		}
-	case cluster.Stop:
+	case api.Stop:
 		// From now on, do not restore the resource or report it as missing.
 		m.renewer.release(key)
 		m.unwatch(key)
 	}
 
 	if err := m.prepareCall(op, found, key); process.IsShortage(err) {
-		return cluster.NoResult, noResult(op, err)
+		return api.NoResult, noResult(op, err)
 	} else if err != nil {
-		return cluster.Unfinished, fmt.Sprintf("%s on %s: %v", op.Action, m.o.Node, err)
+		return api.Unfinished, fmt.Sprintf("%s on %s: %v", op.Action, m.o.Node, err)
 	}
 	outcome, reason = m.execute(ctx, op, m.wrap(found), call)
-	if op.Action == cluster.Probe && outcome == cluster.Soft {
-		outcome = cluster.Running // a probe only asks whether the resource is here
+	if op.Action == api.Probe && outcome == api.Soft {
+		outcome = api.Running // a probe only asks whether the resource is here
 	}
 	m.track(op, found.Agent, call, outcome)
 	return outcome, reason
@@ -73,7 +74,7 @@ func (m *Manager) operate(ctx context.Context, op cluster.Operation, standbyDone
 
 // beforeStart prepares a start. It returns why it is too late for it, or "". expiring means that the
 // resource gets a lifetime in the kernel.
-func (m *Manager) beforeStart(ctx context.Context, op cluster.Operation, call *agents.Call, expiring bool) (late string) {
+func (m *Manager) beforeStart(ctx context.Context, op protocol.Operation, call *agents.Call, expiring bool) (late string) {
 	if !op.Before.IsZero() && m.o.Now().Reached(op.Before) {
 		return fmt.Sprintf("not started: the permission to start had expired on %s", m.o.Node)
 	}
@@ -94,7 +95,7 @@ func (m *Manager) beforeStart(ctx context.Context, op cluster.Operation, call *a
 var errFindLate = errors.New("the search for its agent has not ended")
 
 // find returns the agent, if it accepts the definition. The search reads directories, which can hang.
-func (m *Manager) find(ctx context.Context, op cluster.Operation) (agents.Found, error) {
+func (m *Manager) find(ctx context.Context, op protocol.Operation) (agents.Found, error) {
 	var found agents.Found
 	ended := make(chan error, 1)
 	search := func() {
@@ -128,8 +129,8 @@ func (m *Manager) wrap(found agents.Found) agents.Agent {
 
 // prepareCall writes the records that the next daemon needs, and ends the leftovers of earlier
 // operations. It fails if one of them is still alive.
-func (m *Manager) prepareCall(op cluster.Operation, found agents.Found, key string) error {
-	changes := op.Action == cluster.Start || op.Action == cluster.Stop
+func (m *Manager) prepareCall(op protocol.Operation, found agents.Found, key string) error {
+	changes := op.Action == api.Start || op.Action == api.Stop
 	if a := agents.StandbyOf(found.Agent, op.Resource); a != nil && changes {
 		// A stop leaves standby settings, which must be retired eventually.
 		if err := m.recordStandby(key, standbyResource{op.Group, op.Resource}); err != nil {
@@ -160,47 +161,47 @@ func (m *Manager) detacher(group, resource string) func(ctx context.Context, pid
 }
 
 // execute calls the agent in a new scope and returns the outcome.
-func (m *Manager) execute(ctx context.Context, op cluster.Operation, a agents.Agent, call *agents.Call) (outcome cluster.Outcome, reason string) {
+func (m *Manager) execute(ctx context.Context, op protocol.Operation, a agents.Agent, call *agents.Call) (outcome api.Outcome, reason string) {
 	s := openScope(m.o.Dir, m.o.Boot, op.Group, op.Resource.Name, string(op.Action))
-	if op.Action == cluster.Start {
+	if op.Action == api.Start {
 		s.detach = m.detacher(op.Group, op.Resource.Name)
 	}
 	call.Runner = shortageScope{s}
 	report, late := m.call(ctx, a, op.Action, call)
-	if op.Action == cluster.Monitor && (report.Outcome == agents.Stopped || report.Outcome == agents.Unable) && m.renewer.handleMissing(ctx, call.Key()) {
+	if op.Action == api.Monitor && (report.Outcome == agents.Stopped || report.Outcome == agents.Unable) && m.renewer.handleMissing(ctx, call.Key()) {
 		report, late = m.call(ctx, a, op.Action, call)
 	}
 	outcome, reason = m.finishOperation(ctx, s, op, report, late)
 	outcome, reason = m.discount(op, s, s.noteShortage(report.Shortage), outcome, reason)
-	if s.refused != nil && outcome == cluster.Failed && !s.started() {
-		outcome = cluster.Unable
+	if s.refused != nil && outcome == api.Failed && !s.started() {
+		outcome = api.Unable
 		reason = s.refused.Error()
 	}
 	outcome, reason = m.applyDoubt(op, outcome, reason)
-	if outcome == cluster.Stopped && op.Foreign && report.Blind {
-		return cluster.Blind, reason
+	if outcome == api.Stopped && op.Foreign && report.Blind {
+		return api.Blind, reason
 	}
-	if outcome == cluster.Failed && call.Lifetime != nil {
+	if outcome == api.Failed && call.Lifetime != nil {
 		if _, err := call.Lifetime(); err != nil {
-			outcome = cluster.Late // the lease ended before the address could be armed
+			outcome = api.Late // the lease ended before the address could be armed
 		}
 	}
 	return outcome, reason
 }
 
 // track begins or ends the renewal and watching of a resource, according to the outcome.
-func (m *Manager) track(op cluster.Operation, a agents.Agent, call *agents.Call, outcome cluster.Outcome) {
+func (m *Manager) track(op protocol.Operation, a agents.Agent, call *agents.Call, outcome api.Outcome) {
 	key := call.Key()
 	switch outcome {
-	case cluster.Running, cluster.Soft, cluster.Unmonitored:
+	case api.Running, api.Soft, api.Unmonitored:
 		if holder, ok := a.(agents.Expiring); ok {
-			m.renewer.add(key, op.Group, op.Resource, holder, op.Action == cluster.Start)
+			m.renewer.add(key, op.Group, op.Resource, holder, op.Action == api.Start)
 		}
-		if waiter, ok := a.(agents.Waiter); ok && outcome != cluster.Unmonitored {
+		if waiter, ok := a.(agents.Waiter); ok && outcome != api.Unmonitored {
 			m.watch(key, waiter, call)
 		}
-	case cluster.Stopped, cluster.Blind:
-		if op.Action == cluster.Probe {
+	case api.Stopped, api.Blind:
+		if op.Action == api.Probe {
 			m.renewer.release(key)
 		}
 	}
@@ -209,19 +210,19 @@ func (m *Manager) track(op cluster.Operation, a agents.Agent, call *agents.Call,
 // withoutAgent returns the outcome when the agent is missing or rejects the definition. If
 // an earlier resource's file system may provide the agent, the resource counts as stopped
 // until then.
-func (m *Manager) withoutAgent(ctx context.Context, c *agents.Call, action cluster.Action, err error) (cluster.Outcome, string) {
+func (m *Manager) withoutAgent(ctx context.Context, c *agents.Call, action api.Action, err error) (api.Outcome, string) {
 	switch {
-	case action == cluster.Stop || m.o.Registry.Lacks(ctx, c) != "":
-		return cluster.Unable, err.Error()
-	case action == cluster.Start:
-		return cluster.Failed, fmt.Sprintf("start on %s: %v", m.o.Node, err)
+	case action == api.Stop || m.o.Registry.Lacks(ctx, c) != "":
+		return api.Unable, err.Error()
+	case action == api.Start:
+		return api.Failed, fmt.Sprintf("start on %s: %v", m.o.Node, err)
 	}
-	return cluster.Stopped, err.Error()
+	return api.Stopped, err.Error()
 }
 
 // call calls the agent and turns a panic into a failure. If the agent does not return in
 // time, late will carry its report.
-func (m *Manager) call(ctx context.Context, a agents.Agent, action cluster.Action, c *agents.Call) (report agents.Report, late <-chan agents.Report) {
+func (m *Manager) call(ctx context.Context, a agents.Agent, action api.Action, c *agents.Call) (report agents.Report, late <-chan agents.Report) {
 	done := make(chan agents.Report, 1)
 	go func() {
 		defer func() {
@@ -249,16 +250,16 @@ func (m *Manager) call(ctx context.Context, a agents.Agent, action cluster.Actio
 
 // invoke calls the agent's method for the action. If the node lacks a dependency, starts and
 // monitors of idle resources return Unable.
-func invoke(ctx context.Context, a agents.Agent, action cluster.Action, c *agents.Call) agents.Report {
+func invoke(ctx context.Context, a agents.Agent, action api.Action, c *agents.Call) agents.Report {
 	switch action {
-	case cluster.Start:
+	case api.Start:
 		if why := agents.Lacks(ctx, a, c); why != "" {
 			return agents.Report{Outcome: agents.Unable, Reason: why}
 		}
 		return a.Start(ctx, c)
-	case cluster.Stop:
+	case api.Stop:
 		return a.Stop(ctx, c)
-	case cluster.Probe, cluster.Monitor:
+	case api.Probe, api.Monitor:
 		report := a.Monitor(ctx, c)
 		if report.Outcome == agents.Failed && (c.Probe || c.Idle) || report.Outcome == agents.Stopped && c.Idle {
 			if why := agents.Lacks(ctx, a, c); why != "" {
@@ -276,34 +277,34 @@ const linger = time.Second
 // finishOperation closes the operation's scope and returns the final outcome. Only a successful
 // start may leave processes. Those of a failed operation are killed at once, those of a stop
 // at the deadline, and those of a monitor after one second.
-func (m *Manager) finishOperation(ctx context.Context, s *scope, op cluster.Operation,
-	report agents.Report, late <-chan agents.Report) (cluster.Outcome, string) {
-	outcome := cluster.Outcome(report.Outcome)
+func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Operation,
+	report agents.Report, late <-chan agents.Report) (api.Outcome, string) {
+	outcome := api.Outcome(report.Outcome)
 	reason := report.Reason
 	if !report.Outcome.Valid() {
-		outcome = cluster.Failed
+		outcome = api.Failed
 		reason = fmt.Sprintf("the agent returned the unknown state %q", report.Outcome)
 	}
 	var err error
 	switch {
 	case late != nil:
 		err = s.end()
-		outcome = cluster.Unfinished
+		outcome = api.Unfinished
 		reason = fmt.Sprintf("the agent has not returned %s after its deadline (%v)", returnTime, context.Cause(ctx))
-	case op.Action == cluster.Start && (outcome == cluster.Running || outcome == cluster.Unmonitored) && ctx.Err() == nil:
+	case op.Action == api.Start && (outcome == api.Running || outcome == api.Unmonitored) && ctx.Err() == nil:
 		s.close()
 		return outcome, reason
-	case op.Action == cluster.Start || outcome == cluster.Failed || outcome == cluster.Unfinished:
-		if outcome != cluster.Failed && outcome != cluster.Contested && outcome != cluster.Unfinished && outcome != cluster.Unable {
-			outcome = cluster.Failed
+	case op.Action == api.Start || outcome == api.Failed || outcome == api.Unfinished:
+		if outcome != api.Failed && outcome != api.Contested && outcome != api.Unfinished && outcome != api.Unable {
+			outcome = api.Failed
 			reason = fmt.Sprintf("the start came too late: %v", context.Cause(ctx))
 		}
 		err = s.end()
 	default:
 		var killed []process.Process
 		killed, err = m.drain(ctx, s, op)
-		if len(killed) > 0 && op.Action == cluster.Stop {
-			outcome = cluster.Failed
+		if len(killed) > 0 && op.Action == api.Stop {
+			outcome = api.Failed
 			reason = fmt.Sprintf("killed processes that the stop left running until its timeout: %s", describe(killed))
 		}
 	}
@@ -316,16 +317,16 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op cluster.Oper
 	var left *unkillable
 	switch {
 	case errors.As(err, &left):
-		return cluster.Unfinished, strings.TrimPrefix(reason+"; "+left.Error(), "; ")
+		return api.Unfinished, strings.TrimPrefix(reason+"; "+left.Error(), "; ")
 	case err != nil:
-		return cluster.Unfinished, strings.TrimPrefix(reason+"; cannot check whether its processes have ended: "+err.Error(), "; ")
+		return api.Unfinished, strings.TrimPrefix(reason+"; cannot check whether its processes have ended: "+err.Error(), "; ")
 	}
 	return outcome, reason
 }
 
 // drain waits for the processes that an operation has left, and returns those it had to kill.
-func (m *Manager) drain(ctx context.Context, s *scope, op cluster.Operation) ([]process.Process, error) {
-	if op.Action != cluster.Stop {
+func (m *Manager) drain(ctx context.Context, s *scope, op protocol.Operation) ([]process.Process, error) {
+	if op.Action != api.Stop {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, linger)
 		defer cancel()

@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 )
 
 // fakeAgent delegates to its functions.
@@ -17,50 +19,54 @@ type fakeAgent struct {
 	start, stop, monitor func(context.Context, *agents.Call) agents.Report
 }
 
-func (*fakeAgent) Metadata(config.Resource) agents.Metadata                  { return agents.Metadata{Name: "fake"} }
-func (*fakeAgent) Check(config.Resource) error                               { return nil }
+func (*fakeAgent) Metadata(config.Resource) agents.Metadata { return agents.Metadata{Name: "fake"} }
+
+func (*fakeAgent) Check(config.Resource) error { return nil }
+
 func (f *fakeAgent) Start(ctx context.Context, c *agents.Call) agents.Report { return f.start(ctx, c) }
-func (f *fakeAgent) Stop(ctx context.Context, c *agents.Call) agents.Report  { return f.stop(ctx, c) }
+
+func (f *fakeAgent) Stop(ctx context.Context, c *agents.Call) agents.Report { return f.stop(ctx, c) }
+
 func (f *fakeAgent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	return f.monitor(ctx, c)
 }
 
 // with runs a test in a synctest bubble with a Manager whose only agent is a.
-func with(t *testing.T, a agents.Agent, f func(m *Manager, results <-chan cluster.Result)) {
+func with(t *testing.T, a agents.Agent, f func(m *Manager, results <-chan protocol.Result)) {
 	t.Helper()
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
-		results := make(chan cluster.Result, 8)
+		results := make(chan protocol.Result, 8)
 		began := time.Now()
 		m := New(Options{Node: "n1", Boot: "b", Dir: dir, Registry: agents.NewRegistry(agents.Options{Natives: []agents.Agent{a}}),
-			Now:     func() cluster.Instant { d := time.Hour + time.Since(began); return cluster.Instant{Boot: d, Raw: d} },
-			Deliver: func(e cluster.Event) { results <- e.(cluster.Result) }})
+			Now:     func() clock.Instant { d := time.Hour + time.Since(began); return clock.Instant{Boot: d, Raw: d} },
+			Deliver: func(e protocol.Event) { results <- e.(protocol.Result) }})
 		defer m.Close()
 		f(m, results)
 	})
 }
 
-func op(id uint64, action cluster.Action) cluster.Operation {
-	return cluster.Operation{ID: id, Action: action, Group: "g", Resource: config.Resource{Name: "r", Agent: "fake"}, Timeout: 10 * time.Second}
+func op(id uint64, action api.Action) protocol.Operation {
+	return protocol.Operation{ID: id, Action: action, Group: "g", Resource: config.Resource{Name: "r", Agent: "fake"}, Timeout: 10 * time.Second}
 }
 
 func TestAgentPanics(t *testing.T) {
-	with(t, &fakeAgent{start: func(context.Context, *agents.Call) agents.Report { panic("oh no") }}, func(m *Manager, results <-chan cluster.Result) {
-		m.Run(op(1, cluster.Start))
-		if r := <-results; r.Outcome != cluster.Failed || !strings.Contains(r.Reason, "panicked: oh no") || r.ID != 1 {
+	with(t, &fakeAgent{start: func(context.Context, *agents.Call) agents.Report { panic("oh no") }}, func(m *Manager, results <-chan protocol.Result) {
+		m.Run(op(1, api.Start))
+		if r := <-results; r.Outcome != api.Failed || !strings.Contains(r.Reason, "panicked: oh no") || r.ID != 1 {
 			t.Errorf("got %+v", r)
 		}
 	})
 }
 
 func TestUnknownAnswer(t *testing.T) {
-	with(t, &fakeAgent{stop: func(context.Context, *agents.Call) agents.Report { return agents.Report{} }}, func(m *Manager, results <-chan cluster.Result) {
-		m.Run(op(1, cluster.Stop))
-		if r := <-results; r.Outcome != cluster.Failed || !strings.Contains(r.Reason, "unknown state") {
+	with(t, &fakeAgent{stop: func(context.Context, *agents.Call) agents.Report { return agents.Report{} }}, func(m *Manager, results <-chan protocol.Result) {
+		m.Run(op(1, api.Stop))
+		if r := <-results; r.Outcome != api.Failed || !strings.Contains(r.Reason, "unknown state") {
 			t.Errorf("got %+v", r)
 		}
 		m.Run(op(2, "dance"))
-		if r := <-results; r.Outcome != cluster.Failed || !strings.Contains(r.Reason, `unknown action "dance"`) {
+		if r := <-results; r.Outcome != api.Failed || !strings.Contains(r.Reason, `unknown action "dance"`) {
 			t.Errorf("got %+v", r)
 		}
 	})
@@ -73,26 +79,26 @@ func TestAgentThatDoesNotReturn(t *testing.T) {
 	with(t, &fakeAgent{stop: func(context.Context, *agents.Call) agents.Report {
 		<-release
 		return agents.Report{Outcome: agents.Stopped}
-	}}, func(m *Manager, results <-chan cluster.Result) {
+	}}, func(m *Manager, results <-chan protocol.Result) {
 		release = make(chan bool)
 		began := time.Now()
-		m.Run(op(1, cluster.Stop))
+		m.Run(op(1, api.Stop))
 		r := <-results
-		if r.Outcome != cluster.Unfinished || !strings.Contains(r.Reason, "has not returned") || !strings.Contains(r.Reason, "timed out after 10s") {
+		if r.Outcome != api.Unfinished || !strings.Contains(r.Reason, "has not returned") || !strings.Contains(r.Reason, "timed out after 10s") {
 			t.Errorf("got %+v", r)
 		}
 		if took := time.Since(began); took != 10*time.Second+returnTime {
 			t.Errorf("after %s", took)
 		}
 		// Until it returns, the resource's state is unknown.
-		m.Run(op(2, cluster.Stop))
-		if r := <-results; r.Outcome != cluster.Unfinished || !strings.Contains(r.Reason, "has not returned") {
+		m.Run(op(2, api.Stop))
+		if r := <-results; r.Outcome != api.Unfinished || !strings.Contains(r.Reason, "has not returned") {
 			t.Errorf("got %+v", r)
 		}
 		close(release)
 		synctest.Wait()
-		m.Run(op(3, cluster.Stop))
-		if r := <-results; r.Outcome != cluster.Stopped {
+		m.Run(op(3, api.Stop))
+		if r := <-results; r.Outcome != api.Stopped {
 			t.Errorf("got %+v", r)
 		}
 	})
@@ -104,15 +110,15 @@ func TestLateStart(t *testing.T) {
 	with(t, &fakeAgent{start: func(ctx context.Context, _ *agents.Call) agents.Report {
 		<-ctx.Done()
 		return agents.Report{Outcome: agents.Running}
-	}}, func(m *Manager, results <-chan cluster.Result) {
-		m.Run(op(1, cluster.Start))
-		if r := <-results; r.Outcome != cluster.Failed || !strings.Contains(r.Reason, "too late: timed out after 10s") {
+	}}, func(m *Manager, results <-chan protocol.Result) {
+		m.Run(op(1, api.Start))
+		if r := <-results; r.Outcome != api.Failed || !strings.Contains(r.Reason, "too late: timed out after 10s") {
 			t.Errorf("got %+v", r)
 		}
-		m.Run(op(2, cluster.Start))
+		m.Run(op(2, api.Start))
 		m.Cancel(2)
 		m.Cancel(77) // unknown: nothing happens
-		if r := <-results; r.Outcome != cluster.Failed || !strings.Contains(r.Reason, "cancelled") || r.ID != 2 {
+		if r := <-results; r.Outcome != api.Failed || !strings.Contains(r.Reason, "cancelled") || r.ID != 2 {
 			t.Errorf("got %+v", r)
 		}
 	})
@@ -123,12 +129,12 @@ func TestWaitBeforeAnAddressLeavesTimeForItsStart(t *testing.T) {
 	with(t, &fakeAgent{start: func(context.Context, *agents.Call) agents.Report {
 		time.Sleep(time.Second)
 		return agents.Report{Outcome: agents.Running}
-	}}, func(m *Manager, results <-chan cluster.Result) {
+	}}, func(m *Manager, results <-chan protocol.Result) {
 		m.o.BeforeAddress = func(ctx context.Context, _ string) { <-ctx.Done() }
-		start := op(1, cluster.Start)
+		start := op(1, api.Start)
 		start.Resource.Address = true
 		m.Run(start)
-		if r := <-results; r.Outcome != cluster.Running {
+		if r := <-results; r.Outcome != api.Running {
 			t.Errorf("got %+v", r)
 		}
 	})
@@ -144,19 +150,19 @@ func TestGroupsAreIndependent(t *testing.T) {
 		monitor: func(context.Context, *agents.Call) agents.Report {
 			return agents.Report{Outcome: agents.Soft, Reason: "no carrier"}
 		},
-	}, func(m *Manager, results <-chan cluster.Result) {
-		m.Run(op(1, cluster.Start))
-		m.Run(op(2, cluster.Monitor))
-		m.Run(op(3, cluster.Probe))
+	}, func(m *Manager, results <-chan protocol.Result) {
+		m.Run(op(1, api.Start))
+		m.Run(op(2, api.Monitor))
+		m.Run(op(3, api.Probe))
 		for range 2 {
 			switch r := <-results; {
-			case r.ID == 2 && r.Outcome == cluster.Soft && r.Reason == "no carrier":
-			case r.ID == 3 && r.Outcome == cluster.Running: // a probe asks only whether it is here
+			case r.ID == 2 && r.Outcome == api.Soft && r.Reason == "no carrier":
+			case r.ID == 3 && r.Outcome == api.Running: // a probe asks only whether it is here
 			default:
 				t.Errorf("got %+v", r)
 			}
 		}
-		if r := <-results; r.ID != 1 || r.Outcome != cluster.Running {
+		if r := <-results; r.ID != 1 || r.Outcome != api.Running {
 			t.Errorf("got %+v", r)
 		}
 	})
@@ -168,10 +174,10 @@ func TestUnfinished(t *testing.T) {
 	unfinished := func(context.Context, *agents.Call) agents.Report {
 		return agents.Report{Outcome: agents.Unfinished, Reason: "a job is queued"}
 	}
-	with(t, &fakeAgent{start: unfinished, stop: unfinished}, func(m *Manager, results <-chan cluster.Result) {
-		for i, action := range []cluster.Action{cluster.Start, cluster.Stop} {
+	with(t, &fakeAgent{start: unfinished, stop: unfinished}, func(m *Manager, results <-chan protocol.Result) {
+		for i, action := range []api.Action{api.Start, api.Stop} {
 			m.Run(op(uint64(i+1), action))
-			if r := <-results; r.Outcome != cluster.Unfinished || r.Reason != "a job is queued" {
+			if r := <-results; r.Outcome != api.Unfinished || r.Reason != "a job is queued" {
 				t.Errorf("%s: got %+v", action, r)
 			}
 		}
@@ -199,10 +205,10 @@ func TestDoneAtOnce(t *testing.T) {
 		start:   func(context.Context, *agents.Call) agents.Report { return agents.Report{Outcome: state} },
 		monitor: func(context.Context, *agents.Call) agents.Report { return agents.Report{Outcome: agents.Stopped} },
 	}}
-	with(t, a, func(m *Manager, results <-chan cluster.Result) {
-		for i, action := range []cluster.Action{cluster.Start, cluster.Probe} {
+	with(t, a, func(m *Manager, results <-chan protocol.Result) {
+		for i, action := range []api.Action{api.Start, api.Probe} {
 			m.Run(op(uint64(i+1), action))
-			if r := <-results; r.Outcome != cluster.Unmonitored {
+			if r := <-results; r.Outcome != api.Unmonitored {
 				t.Errorf("%s: got %+v", action, r)
 			}
 		}
@@ -211,7 +217,7 @@ func TestDoneAtOnce(t *testing.T) {
 			t.Error("it is waited for")
 		}
 		state = agents.Running
-		m.Run(op(3, cluster.Start))
+		m.Run(op(3, api.Start))
 		<-results
 		synctest.Wait()
 		if len(waited) != 1 {
@@ -222,12 +228,12 @@ func TestDoneAtOnce(t *testing.T) {
 
 // TestOutcomesMatch: conclude converts one type into the other.
 func TestOutcomesMatch(t *testing.T) {
-	for from, to := range map[agents.Outcome]cluster.Outcome{
-		agents.Running: cluster.Running, agents.Stopped: cluster.Stopped, agents.Failed: cluster.Failed,
-		agents.Soft: cluster.Soft, agents.Unmonitored: cluster.Unmonitored, agents.Contested: cluster.Contested,
-		agents.Unfinished: cluster.Unfinished, agents.Unable: cluster.Unable,
+	for from, to := range map[agents.Outcome]api.Outcome{
+		agents.Running: api.Running, agents.Stopped: api.Stopped, agents.Failed: api.Failed,
+		agents.Soft: api.Soft, agents.Unmonitored: api.Unmonitored, agents.Contested: api.Contested,
+		agents.Unfinished: api.Unfinished, agents.Unable: api.Unable,
 	} {
-		if !from.Valid() || cluster.Outcome(from) != to {
+		if !from.Valid() || api.Outcome(from) != to {
 			t.Errorf("%q is invalid, or differs from %q", from, to)
 		}
 	}

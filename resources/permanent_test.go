@@ -5,16 +5,17 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 )
 
 // set orders a lifetime for the group and waits until the kernel has it.
-func (b *fixture) set(kind cluster.Lifetime) {
+func (b *fixture) set(kind protocol.Lifetime) {
 	b.t.Helper()
 	b.SetLifetime("web", kind)
 	select {
 	case got := <-b.lifetimes:
-		if got != (cluster.LifetimeSet{Group: "web", Lifetime: kind}) {
+		if got != (protocol.LifetimeSet{Group: "web", Lifetime: kind}) {
 			b.t.Fatalf("got %+v, want %q for web", got, kind)
 		}
 	case <-time.After(10 * time.Second):
@@ -38,18 +39,18 @@ func lasts(t *testing.T) (seconds int, forever bool) {
 func TestPermanent(t *testing.T) {
 	b := lab(t, slow)
 	b.SetNodeLease(now().Add(3 * time.Second))
-	b.want(cluster.Running, cluster.Start, vip)
-	b.set(cluster.LifetimeForever)
+	b.want(api.Running, api.Start, vip)
+	b.set(protocol.LifetimeForever)
 	if s, forever := lasts(t); !forever {
 		t.Fatalf("lifetime of %d s; it has been told as permanent", s)
 	}
-	b.want(cluster.Running, cluster.Monitor, vip)
+	b.want(api.Running, api.Monitor, vip)
 	b.Close()
 	never(t, 4500*time.Millisecond, func() bool { return !present(t) })
 
 	b.Manager = b.manager(slow)
 	t.Cleanup(b.Close)
-	b.set(cluster.LifetimeForever) // nothing is managed yet: immediate
+	b.set(protocol.LifetimeForever) // nothing is managed yet: immediate
 	gone := make(chan bool, 1)
 	stop := make(chan bool)
 	go func() {
@@ -65,16 +66,16 @@ func TestPermanent(t *testing.T) {
 			}
 		}
 	}()
-	b.want(cluster.Running, cluster.Probe, vip)
+	b.want(api.Running, api.Probe, vip)
 	b.SetNodeLease(now().Add(3 * time.Second))
-	b.want(cluster.Running, cluster.Monitor, vip)
+	b.want(api.Running, api.Monitor, vip)
 	<-time.After(700 * time.Millisecond)
 	close(stop)
 	if <-gone {
 		t.Error("it was not for ever all the time while the next daemon took it over")
 	}
 	b.SetNodeLease(now().Add(3 * time.Second))
-	b.set(cluster.LifetimeNodeLease)
+	b.set(protocol.LifetimeNodeLease)
 	if s, forever := lasts(t); forever || s < 1 || s > 2 {
 		t.Errorf("lifetime of %d s after the end of the maintenance, with 3 s left", s)
 	}
@@ -85,13 +86,13 @@ func TestPermanent(t *testing.T) {
 func TestPermanentIsNotTouched(t *testing.T) {
 	b := lab(t, slow)
 	b.SetNodeLease(now().Add(time.Hour))
-	b.want(cluster.Running, cluster.Start, vip)
-	b.set(cluster.LifetimeForever)
+	b.want(api.Running, api.Start, vip)
+	b.set(protocol.LifetimeForever)
 	remove(t)
 	b.SetNodeLease(now().Add(2 * time.Hour))
 	never(t, 1200*time.Millisecond, func() bool { return present(t) })
-	b.want(cluster.Stopped, cluster.Monitor, vip)
-	b.set(cluster.LifetimeNodeLease)
+	b.want(api.Stopped, api.Monitor, vip)
+	b.set(protocol.LifetimeNodeLease)
 	until(t, 10*time.Second, "put back after the end of it", func() bool { return present(t) })
 }
 
@@ -99,12 +100,12 @@ func TestPermanentIsNotTouched(t *testing.T) {
 func TestNewAddressHasTheGroupsLifetime(t *testing.T) {
 	b := lab(t, slow)
 	b.SetNodeLease(now().Add(3 * time.Second))
-	b.set(cluster.LifetimeForever)
-	b.want(cluster.Running, cluster.Start, vip)
+	b.set(protocol.LifetimeForever)
+	b.want(api.Running, api.Start, vip)
 	if s, forever := lasts(t); !forever {
 		t.Errorf("lifetime of %d s", s)
 	}
-	b.want(cluster.Stopped, cluster.Stop, vip)
+	b.want(api.Stopped, api.Stop, vip)
 	if present(t) {
 		t.Error("still there after its stop")
 	}
@@ -116,8 +117,8 @@ func TestLifetimeOfTheDaemon(t *testing.T) {
 	b := lab(t, slow)
 	lapse := now().Add(1500 * time.Millisecond)
 	b.SetNodeLease(lapse)
-	b.want(cluster.Running, cluster.Start, vip)
-	b.set(cluster.LifetimeDaemon)
+	b.want(api.Running, api.Start, vip)
+	b.set(protocol.LifetimeDaemon)
 	never(t, 5*time.Second, func() bool { return !present(t) })
 	if !now().Reached(lapse) {
 		t.Fatal("the right to it has not lapsed")
@@ -128,7 +129,7 @@ func TestLifetimeOfTheDaemon(t *testing.T) {
 	remove(t)
 	until(t, 10*time.Second, "put back", func() bool { return present(t) })
 	// Nothing is newly started.
-	if res := b.do(cluster.Operation{Action: cluster.Start, Resource: vip}); res.Outcome != cluster.Late || !strings.Contains(res.Reason, "lapsed") {
+	if res := b.do(protocol.Operation{Action: api.Start, Resource: vip}); res.Outcome != api.Late || !strings.Contains(res.Reason, "lapsed") {
 		t.Errorf("started after the lapse: %s (%s)", res.Outcome, res.Reason)
 	}
 	b.Close()

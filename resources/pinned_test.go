@@ -3,7 +3,7 @@ package resources
 import (
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/test/pinned"
 )
@@ -12,5 +12,5 @@ import (
 func TestPinned(t *testing.T) {
 	pinned.JSON(t, map[string]any{"operation": record{}, "doubt": doubt{}, "role": keptRole{}, "standby": standbyResource{}})
 	r := config.Resource{Name: "a/b", Agent: "exec", Args: []string{"x"}, Params: map[string]string{"command": "true"}}
-	pinned.Lines(t, "files.txt", []string{new(Manager).doubtFile(cluster.Operation{Group: "web", Resource: r})})
+	pinned.Lines(t, "files.txt", []string{new(Manager).doubtFile(protocol.Operation{Group: "web", Resource: r})})
 }

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"haven/agents"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/internal/process"
 )
 
@@ -58,8 +58,8 @@ func (m *Manager) endOrphan(r record, path string) (wait func() error) {
 	// Once the leader has exited, its session ID may be reused.
 	r.Processes = slices.DeleteFunc(r.Processes, process.ID.Ended)
 	key := agents.Key(r.Group, r.Resource)
-	action := cluster.Action(r.Action)
-	l := leftover{scope: r.scope(), record: path, harmless: action == cluster.Monitor || action == cluster.Probe}
+	action := api.Action(r.Action)
+	l := leftover{scope: r.scope(), record: path, harmless: action == api.Monitor || action == api.Probe}
 	m.addLeftover(key, l)
 	wait = sync.OnceValue(func() error {
 		if err := l.end(); err != nil {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"haven/agents/standard"
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/internal/process"
 	"haven/resources"
 )
@@ -68,7 +68,7 @@ func TestPredecessorsPrograms(t *testing.T) {
 	}
 	m := resources.New(resources.Options{
 		Node: "n1", Boot: "boot", Registry: standard.New(standard.Options{Dir: dir}), Dir: dir,
-		Deliver: func(cluster.Event) {}, Now: now,
+		Deliver: func(protocol.Event) {}, Now: now,
 	})
 	defer m.Close()
 	// This predecessor lives, and removes the record too.

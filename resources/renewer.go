@@ -11,13 +11,14 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 	"haven/internal/network"
 )
 
 // Forever is the lease of a node that keeps its addresses whatever happens.
-var Forever = cluster.Instant{Boot: math.MaxInt64, Raw: math.MaxInt64}
+var Forever = clock.Instant{Boot: math.MaxInt64, Raw: math.MaxInt64}
 
 // The kernel removes an address after 1.0 to 1.2 times its lifetime, or up to a second later while other
 // addresses change (measured; config.AddressExpiry allows for that). Lifetimes are whole seconds.
@@ -40,18 +41,18 @@ type renewer struct {
 	announcer *announcer // of the same addresses
 
 	leaseMu    sync.Mutex // held only briefly: SetNodeLease must never block
-	until      cluster.Instant
+	until      clock.Instant
 	short      bool // one second is armed until the lease expires
 	grace      time.Duration
-	kinds      map[string]cluster.Lifetime // of groups; LifetimeNodeLease is not listed
-	reassigned map[string]bool             // groups whose kind was set since the last pass
-	unreported map[string]bool             // groups for which LifetimeSet is still to be delivered
-	starts     map[string]int              // running operations that may add an address, by group
+	kinds      map[string]protocol.Lifetime // of groups; LifetimeNodeLease is not listed
+	reassigned map[string]bool              // groups whose kind was set since the last pass
+	unreported map[string]bool              // groups for which LifetimeSet is still to be delivered
+	starts     map[string]int               // running operations that may add an address, by group
 
 	mu        sync.Mutex // held while arming, so that a released address is not restored
 	addresses map[string]*heldAddress
 	groups    map[string]map[string]*heldAddress // the same, by group
-	renewals  map[cluster.Lifetime]*renewal
+	renewals  map[protocol.Lifetime]*renewal
 }
 
 // renewal is the addresses of one kind, and the lifetime last set for all of them.
@@ -75,22 +76,22 @@ type heldAddress struct {
 	key, group string
 	resource   config.Resource
 	agent      agents.Expiring
-	renewal    *renewal         // of its group's kind
-	kind       cluster.Lifetime // last armed kind, or unarmed
-	failed     string           // the last error, logged once
+	renewal    *renewal          // of its group's kind
+	kind       protocol.Lifetime // last armed kind, or unarmed
+	failed     string            // the last error, logged once
 }
 
 // unarmed is the kind of an address that the renewer has not armed yet.
-const unarmed cluster.Lifetime = "none"
+const unarmed protocol.Lifetime = "none"
 
 // expiring are the kinds that have to be renewed.
-var expiring = []cluster.Lifetime{cluster.LifetimeNodeLease, cluster.LifetimeDaemon}
+var expiring = []protocol.Lifetime{protocol.LifetimeNodeLease, protocol.LifetimeDaemon}
 
 func newRenewer(o Options) *renewer {
 	rn := &renewer{o: o, wake: make(chan struct{}, 1), grace: o.Grace, announcer: newAnnouncer(o.Log),
-		kinds: map[string]cluster.Lifetime{}, reassigned: map[string]bool{}, unreported: map[string]bool{}, starts: map[string]int{},
-		addresses: map[string]*heldAddress{}, groups: map[string]map[string]*heldAddress{}, renewals: map[cluster.Lifetime]*renewal{}}
-	for _, kind := range append(expiring, cluster.LifetimeForever) {
+		kinds: map[string]protocol.Lifetime{}, reassigned: map[string]bool{}, unreported: map[string]bool{}, starts: map[string]int{},
+		addresses: map[string]*heldAddress{}, groups: map[string]map[string]*heldAddress{}, renewals: map[protocol.Lifetime]*renewal{}}
+	for _, kind := range append(expiring, protocol.LifetimeForever) {
 		rn.renewals[kind] = &renewal{members: map[string]*heldAddress{}, pending: map[string]*heldAddress{}}
 	}
 	return rn
@@ -127,7 +128,7 @@ func byAgent(addresses map[string]*heldAddress) (batches []batch) {
 	return batches
 }
 
-func (rn *renewer) setLease(until cluster.Instant) {
+func (rn *renewer) setLease(until clock.Instant) {
 	now := rn.o.Now()
 	rn.leaseMu.Lock()
 	changed := until != rn.until
@@ -143,9 +144,9 @@ func (rn *renewer) setLease(until cluster.Instant) {
 
 // setKind sets the lifetime kind of a group's addresses. LifetimeSet is delivered once they
 // all have it.
-func (rn *renewer) setKind(group string, kind cluster.Lifetime) {
+func (rn *renewer) setKind(group string, kind protocol.Lifetime) {
 	rn.leaseMu.Lock()
-	if kind == cluster.LifetimeNodeLease {
+	if kind == protocol.LifetimeNodeLease {
 		delete(rn.kinds, group)
 	} else {
 		rn.kinds[group] = kind
@@ -156,7 +157,7 @@ func (rn *renewer) setKind(group string, kind cluster.Lifetime) {
 	wakeUp(rn.wake)
 }
 
-func (rn *renewer) kind(group string) cluster.Lifetime {
+func (rn *renewer) kind(group string) protocol.Lifetime {
 	rn.leaseMu.Lock()
 	defer rn.leaseMu.Unlock()
 	return rn.kinds[group]
@@ -193,7 +194,7 @@ func (rn *renewer) setGrace(d time.Duration) {
 }
 
 // timeLeft returns the time until the deadline, by whichever clock reaches it first.
-func timeLeft(until, now cluster.Instant) time.Duration {
+func timeLeft(until, now clock.Instant) time.Duration {
 	return min(until.Boot-now.Boot, until.Raw-now.Raw)
 }
 
@@ -219,11 +220,11 @@ func (rn *renewer) lifetime() (time.Duration, error) {
 }
 
 // lifetimeOf returns the lifetime function for a kind.
-func (rn *renewer) lifetimeOf(kind cluster.Lifetime) agents.Lifetime {
+func (rn *renewer) lifetimeOf(kind protocol.Lifetime) agents.Lifetime {
 	switch kind {
-	case cluster.LifetimeForever:
+	case protocol.LifetimeForever:
 		return func() (time.Duration, error) { return network.Forever, nil }
-	case cluster.LifetimeDaemon:
+	case protocol.LifetimeDaemon:
 		return func() (time.Duration, error) {
 			life, err := rn.lifetime()
 			if err != nil {
@@ -240,7 +241,7 @@ func (rn *renewer) lifetimeOf(kind cluster.Lifetime) agents.Lifetime {
 func (rn *renewer) starting(group string) agents.Lifetime {
 	return func() (time.Duration, error) {
 		life, err := rn.lifetime()
-		if kind := rn.kind(group); err == nil && kind != cluster.LifetimeNodeLease {
+		if kind := rn.kind(group); err == nil && kind != protocol.LifetimeNodeLease {
 			return rn.lifetimeOf(kind)()
 		}
 		return life, err
@@ -350,7 +351,7 @@ func (rn *renewer) runDue(ctx context.Context) time.Duration {
 	rn.reassign()
 	again := time.Hour // add wakes us
 	// Permanent addresses are armed once and then left alone, so that an operator can remove them during maintenance.
-	if !rn.arm(ctx, byAgent(rn.renewals[cluster.LifetimeForever].pending), cluster.LifetimeForever, rn.lifetimeOf(cluster.LifetimeForever), true) {
+	if !rn.arm(ctx, byAgent(rn.renewals[protocol.LifetimeForever].pending), protocol.LifetimeForever, rn.lifetimeOf(protocol.LifetimeForever), true) {
 		again = shortInterval
 	}
 	for _, kind := range expiring {
@@ -380,7 +381,7 @@ func (rn *renewer) reassign() {
 }
 
 // renew arms the expiring addresses of one kind and returns the time until the next renewal.
-func (rn *renewer) renew(ctx context.Context, kind cluster.Lifetime) time.Duration {
+func (rn *renewer) renew(ctx context.Context, kind protocol.Lifetime) time.Duration {
 	l := rn.renewals[kind]
 	if !l.armed.IsZero() && l.length != network.Forever && time.Since(l.armed) > l.length {
 		rn.expired(l)
@@ -395,7 +396,7 @@ func (rn *renewer) renew(ctx context.Context, kind cluster.Lifetime) time.Durati
 	short := rn.short
 	rn.leaseMu.Unlock()
 	rest := rn.leaseLeft()
-	if least := daemonLifetime / 5 * 6; kind == cluster.LifetimeDaemon && rest < least {
+	if least := daemonLifetime / 5 * 6; kind == protocol.LifetimeDaemon && rest < least {
 		rest, short = least, false // this kind never runs out
 	}
 	again := pause(rest, short)
@@ -418,7 +419,7 @@ func (rn *renewer) renew(ctx context.Context, kind cluster.Lifetime) time.Durati
 		all = rn.arm(ctx, byAgent(l.pending), kind, allowed, true)
 		due = true
 	}
-	if due && kind == cluster.LifetimeNodeLease {
+	if due && kind == protocol.LifetimeNodeLease {
 		rn.shorten(ctx, life)
 	}
 	if short {
@@ -436,7 +437,7 @@ func (rn *renewer) shorten(ctx context.Context, armed time.Duration) {
 	if armed <= time.Second || armed == network.Forever || rn.leaseLeft()+finalHeadStart >= armed/5*6 {
 		return
 	}
-	rn.arm(ctx, rn.renewals[cluster.LifetimeNodeLease].all(), cluster.LifetimeNodeLease, func() (time.Duration, error) {
+	rn.arm(ctx, rn.renewals[protocol.LifetimeNodeLease].all(), protocol.LifetimeNodeLease, func() (time.Duration, error) {
 		if shorter, err := rn.lifetime(); err == nil {
 			return shorter, nil
 		}
@@ -449,16 +450,16 @@ func (rn *renewer) shorten(ctx context.Context, armed time.Duration) {
 func (rn *renewer) reportLifetimes() {
 	_, none := rn.lifetime()
 	rn.leaseMu.Lock()
-	var ready []cluster.LifetimeSet
+	var ready []protocol.LifetimeSet
 	for group := range rn.unreported {
 		kind := rn.kinds[group]
 		waits := rn.starts[group] > 0
 		for _, x := range rn.groups[group] {
-			waits = waits || x.kind != kind && (kind != cluster.LifetimeNodeLease || none == nil)
+			waits = waits || x.kind != kind && (kind != protocol.LifetimeNodeLease || none == nil)
 		}
 		if !waits {
 			delete(rn.unreported, group)
-			ready = append(ready, cluster.LifetimeSet{Group: group, Lifetime: kind})
+			ready = append(ready, protocol.LifetimeSet{Group: group, Lifetime: kind})
 		}
 	}
 	rn.leaseMu.Unlock()
@@ -475,7 +476,7 @@ func (rn *renewer) expired(l *renewal) {
 	for key, x := range l.members {
 		rn.forget(key)
 		rn.o.Log.Warn("the lifetime in the kernel has run out while this node was not scheduled", "group", x.group, "resource", x.resource.Name)
-		rn.o.Deliver(cluster.Suspect{Group: x.group, Resource: x.resource.Name})
+		rn.o.Deliver(protocol.Suspect{Group: x.group, Resource: x.resource.Name})
 	}
 }
 
@@ -486,7 +487,7 @@ func (rn *renewer) handleMissing(ctx context.Context, key string) bool {
 	defer rn.mu.Unlock()
 	rn.reassign()
 	x := rn.addresses[key]
-	if x == nil || rn.kind(x.group) == cluster.LifetimeForever {
+	if x == nil || rn.kind(x.group) == protocol.LifetimeForever {
 		return false
 	}
 	kind := rn.kind(x.group)
@@ -497,7 +498,7 @@ func (rn *renewer) handleMissing(ctx context.Context, key string) bool {
 }
 
 // arm arms addresses, and reports whether it could arm them all.
-func (rn *renewer) arm(ctx context.Context, batches []batch, kind cluster.Lifetime, life agents.Lifetime, recheck bool) (all bool) {
+func (rn *renewer) arm(ctx context.Context, batches []batch, kind protocol.Lifetime, life agents.Lifetime, recheck bool) (all bool) {
 	all = true
 	for _, b := range batches {
 		for i, a := range b.agent.Arm(ctx, b.resources, life, recheck) {
@@ -511,7 +512,7 @@ func (rn *renewer) arm(ctx context.Context, batches []batch, kind cluster.Lifeti
 				rn.o.Log.Warn("restored an address after an outside change", "group", x.group, "resource", x.resource.Name, "because", a.Fixed)
 				rn.announcer.again(x.key)
 				// Watch does not report the agent's own changes, and the address may now be on a link that is down.
-				rn.o.Deliver(cluster.Suspect{Group: x.group, Resource: x.resource.Name, Restored: a.Restored})
+				rn.o.Deliver(protocol.Suspect{Group: x.group, Resource: x.resource.Name, Restored: a.Restored})
 			}
 			x.kind = kind
 			if recheck {
@@ -524,7 +525,7 @@ func (rn *renewer) arm(ctx context.Context, batches []batch, kind cluster.Lifeti
 }
 
 // armFailed has an address tried again, and reports a new error.
-func (rn *renewer) armFailed(x *heldAddress, kind cluster.Lifetime, err error) {
+func (rn *renewer) armFailed(x *heldAddress, kind protocol.Lifetime, err error) {
 	x.renewal.pending[x.key] = x
 	if _, none := rn.lifetimeOf(kind)(); none != nil {
 		return // the lease has ended; the core knows, and this is not a failure
@@ -532,6 +533,6 @@ func (rn *renewer) armFailed(x *heldAddress, kind cluster.Lifetime, err error) {
 	if x.failed != err.Error() {
 		x.failed = err.Error()
 		rn.o.Log.Error("cannot renew or restore an address", "group", x.group, "resource", x.resource.Name, "error", err)
-		rn.o.Deliver(cluster.Suspect{Group: x.group, Resource: x.resource.Name})
+		rn.o.Deliver(protocol.Suspect{Group: x.group, Resource: x.resource.Name})
 	}
 }

@@ -8,7 +8,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/resources"
 	"haven/test/namespace"
@@ -45,7 +46,7 @@ func slow(o *resources.Options) { o.Grace = 3600 * time.Millisecond }
 func TestAddressIsRestored(t *testing.T) {
 	b := lab(t, slow)
 	b.SetNodeLease(now().Add(time.Hour))
-	b.want(cluster.Running, cluster.Start, vip)
+	b.want(api.Running, api.Start, vip)
 	for range 3 {
 		remove(t)
 		until(t, 10*time.Second, "put back", func() bool { return present(t) })
@@ -53,11 +54,11 @@ func TestAddressIsRestored(t *testing.T) {
 	if !strings.Contains(b.log.String(), "because=\"it had been removed\"") {
 		t.Error("not logged")
 	}
-	b.want(cluster.Stopped, cluster.Stop, vip)
+	b.want(api.Stopped, api.Stop, vip)
 	// Stopped on purpose: nothing brings it back. A pass is forced to be sure of it.
 	b.Announce("web")
 	b.SetNodeLease(now().Add(2 * time.Hour))
-	b.want(cluster.Stopped, cluster.Monitor, vip)
+	b.want(api.Stopped, api.Monitor, vip)
 	never(t, 700*time.Millisecond, func() bool { return present(t) })
 }
 
@@ -74,20 +75,20 @@ func never(t *testing.T, span time.Duration, bad func() bool) {
 func TestAddressCannotBeRestored(t *testing.T) {
 	b := lab(t, slow)
 	b.SetNodeLease(now().Add(time.Hour))
-	b.want(cluster.Running, cluster.Start, vip)
+	b.want(api.Running, api.Start, vip)
 	l, _ := netlink.LinkByName("v0")
 	if err := netlink.LinkDel(l); err != nil {
 		t.Fatal(err)
 	}
 	select {
 	case s := <-b.suspects:
-		if s != (cluster.Suspect{Group: "web", Resource: "ip"}) {
+		if s != (protocol.Suspect{Group: "web", Resource: "ip"}) {
 			t.Errorf("got %+v", s)
 		}
 	case <-time.After(10 * time.Second):
 		t.Fatal("no suspicion within ten seconds")
 	}
-	b.want(cluster.Unable, cluster.Monitor, vip)
+	b.want(api.Unable, api.Monitor, vip)
 }
 
 // TestLeaseExpires gives no new deadline: the address stays almost until the lease expires,
@@ -97,14 +98,14 @@ func TestLeaseExpires(t *testing.T) {
 	span := 3500 * time.Millisecond
 	deadline := now().Add(span)
 	b.SetNodeLease(deadline)
-	b.want(cluster.Running, cluster.Start, vip)
+	b.want(api.Running, api.Start, vip)
 	until(t, span+500*time.Millisecond, "gone at the lapse", func() bool { return !present(t) }) // the kernel's worker is late on a busy machine
 	early := deadline.Boot - now().Boot
 	if early > time.Second { // a quarter of that on an idle machine
 		t.Errorf("gone %s before the lapse", early)
 	}
-	res := b.do(cluster.Operation{Action: cluster.Start, Resource: vip})
-	if res.Outcome != cluster.Late || !strings.Contains(res.Reason, "right to hold addresses") {
+	res := b.do(protocol.Operation{Action: api.Start, Resource: vip})
+	if res.Outcome != api.Late || !strings.Contains(res.Reason, "right to hold addresses") {
 		t.Errorf("started after the lapse: %s (%s)", res.Outcome, res.Reason)
 	}
 	never(t, 300*time.Millisecond, func() bool { return present(t) })
@@ -113,14 +114,14 @@ func TestLeaseExpires(t *testing.T) {
 	b.SetNodeLease(now().Add(time.Hour))
 	select {
 	case s := <-b.suspects:
-		if s != (cluster.Suspect{Group: "web", Resource: "ip"}) {
+		if s != (protocol.Suspect{Group: "web", Resource: "ip"}) {
 			t.Errorf("got %+v", s)
 		}
 	case <-time.After(10 * time.Second):
 		t.Fatal("no suspicion within ten seconds")
 	}
 	never(t, 300*time.Millisecond, func() bool { return present(t) })
-	b.want(cluster.Running, cluster.Start, vip)
+	b.want(api.Running, api.Start, vip)
 }
 
 // TestShortLease is the fast profile: a right of less than 2.4 s is covered by
@@ -128,7 +129,7 @@ func TestLeaseExpires(t *testing.T) {
 func TestShortLease(t *testing.T) {
 	b := lab(t, func(o *resources.Options) { o.Grace = 400 * time.Millisecond })
 	b.SetNodeLease(now().Add(400 * time.Millisecond))
-	b.want(cluster.Running, cluster.Start, vip)
+	b.want(api.Running, api.Start, vip)
 	last := now()
 	for range 40 { // two seconds of heartbeats
 		b.SetNodeLease(now().Add(400 * time.Millisecond))
@@ -159,13 +160,13 @@ func TestShortLease(t *testing.T) {
 func TestDaemonDies(t *testing.T) {
 	b := lab(t, slow)
 	b.SetNodeLease(now().Add(3 * time.Second))
-	b.want(cluster.Running, cluster.Start, vip)
+	b.want(api.Running, api.Start, vip)
 	b.Close()
 	next := b.manager(slow)
 	defer next.Close()
 	b.Manager = next
 	b.SetNodeLease(now().Add(3 * time.Second)) // from the file of this boot
-	b.want(cluster.Running, cluster.Probe, vip)
+	b.want(api.Running, api.Probe, vip)
 	for range 40 {
 		b.SetNodeLease(now().Add(4 * time.Second))
 		<-time.After(100 * time.Millisecond)
@@ -180,7 +181,7 @@ func TestDaemonDies(t *testing.T) {
 func TestForever(t *testing.T) {
 	b := lab(t)
 	b.SetNodeLease(resources.Forever)
-	b.want(cluster.Running, cluster.Start, vip)
+	b.want(api.Running, api.Start, vip)
 	if x := find(t, "10.9.0.100"); x == nil || uint32(x.ValidLft) != 1<<32-1 {
 		t.Errorf("got %+v, want it for ever", x)
 	}
@@ -196,7 +197,7 @@ func TestAnnouncedAgain(t *testing.T) {
 	b := lab(t, slow)
 	seen := listen(t, "v0")
 	b.SetNodeLease(now().Add(time.Hour))
-	b.want(cluster.Running, cluster.Start, vip)
+	b.want(api.Running, api.Start, vip)
 	within := func(what string, limit time.Duration, n int) {
 		t.Helper()
 		deadline := time.After(limit)
@@ -218,8 +219,8 @@ func TestAnnouncedAgain(t *testing.T) {
 func TestErrorsOfArm(t *testing.T) {
 	b := lab(t, slow)
 	b.SetNodeLease(now().Add(time.Second))
-	res := b.do(cluster.Operation{Action: cluster.Start, Resource: vip})
-	if res.Outcome != cluster.Late || !strings.Contains(res.Reason, "too soon for a lifetime") {
+	res := b.do(protocol.Operation{Action: api.Start, Resource: vip})
+	if res.Outcome != api.Late || !strings.Contains(res.Reason, "too soon for a lifetime") {
 		t.Errorf("got %s (%s)", res.Outcome, res.Reason)
 	}
 }
@@ -228,10 +229,10 @@ func TestErrorsOfArm(t *testing.T) {
 func TestMonitorAfterARemoval(t *testing.T) {
 	b := lab(t, slow)
 	b.SetNodeLease(now().Add(time.Hour))
-	b.want(cluster.Running, cluster.Start, vip)
+	b.want(api.Running, api.Start, vip)
 	for range 20 {
 		remove(t)
-		b.want(cluster.Running, cluster.Monitor, vip)
+		b.want(api.Running, api.Monitor, vip)
 	}
 }
 
@@ -240,7 +241,7 @@ func TestMonitorAfterARemoval(t *testing.T) {
 func TestNetworkRestart(t *testing.T) {
 	b := lab(t, slow)
 	b.SetNodeLease(now().Add(time.Hour))
-	b.want(cluster.Running, cluster.Start, vip)
+	b.want(api.Running, api.Start, vip)
 	l, _ := netlink.LinkByName("v0")
 	own, _ := netlink.ParseAddr("10.9.0.1/24")
 	for range 3 {
@@ -252,13 +253,13 @@ func TestNetworkRestart(t *testing.T) {
 			if present(t) {
 				remove(t)
 			}
-			return b.do(cluster.Operation{Action: cluster.Monitor, Resource: vip}).Outcome == cluster.Unable
+			return b.do(protocol.Operation{Action: api.Monitor, Resource: vip}).Outcome == api.Unable
 		})
-		b.want(cluster.Unable, cluster.Start, vip)
+		b.want(api.Unable, api.Start, vip)
 		for len(b.suspects) > 0 {
 			<-b.suspects
 		}
-		b.want(cluster.Unable, cluster.Monitor, vip) // as the core does after a start
+		b.want(api.Unable, api.Monitor, vip) // as the core does after a start
 		if err := errors.Join(netlink.AddrAdd(l, own), netlink.LinkSetUp(l)); err != nil {
 			t.Fatal(err)
 		}
@@ -271,7 +272,7 @@ func TestNetworkRestart(t *testing.T) {
 			t.Fatal("its interface is back, and nobody looks")
 		}
 		never(t, 300*time.Millisecond, func() bool { return present(t) })
-		b.want(cluster.Stopped, cluster.Monitor, vip)
-		b.want(cluster.Running, cluster.Start, vip)
+		b.want(api.Stopped, api.Monitor, vip)
+		b.want(api.Running, api.Start, vip)
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/internal/atomicfile"
 	"haven/internal/process"
 	"haven/internal/safefile"
@@ -174,7 +174,7 @@ func (s *scope) close() {
 // next daemon must find. Other operations proceed without a record; otherwise a full run
 // directory would make every stop fail.
 func (s *scope) recordError(err error) error {
-	if s.file.Action != string(cluster.Start) {
+	if s.file.Action != string(api.Start) {
 		return nil
 	}
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/process"
 	"haven/resources"
@@ -63,19 +64,19 @@ while [ $(wc -l < DIR/pids) -lt 5 ]; do sleep 0.01; done
 `
 
 func TestTimeoutKillsEverything(t *testing.T) {
-	for _, action := range []cluster.Action{cluster.Start, cluster.Stop, cluster.Monitor, cluster.Probe} {
+	for _, action := range []api.Action{api.Start, api.Stop, api.Monitor, api.Probe} {
 		t.Run(string(action), func(t *testing.T) {
 			b := newFixture(t)
 			word := string(action)
-			if action == cluster.Monitor || action == cluster.Probe {
+			if action == api.Monitor || action == api.Probe {
 				word = "status"
 			}
 			r := b.script("hang", stray+`[ $1 = `+word+` ] && { echo about to hang; while :; do sleep 1; done; }
 for p in $(cat DIR/pids); do [ $p = $$ ] || kill -9 $p; done; : > DIR/pids
 `)
 			began := time.Now()
-			res := b.do(cluster.Operation{Action: action, Resource: r, Timeout: time.Second})
-			if res.Outcome != cluster.Failed || !strings.Contains(res.Reason, "timed out after 1s") {
+			res := b.do(protocol.Operation{Action: action, Resource: r, Timeout: time.Second})
+			if res.Outcome != api.Failed || !strings.Contains(res.Reason, "timed out after 1s") {
 				t.Errorf("got %s (%s)", res.Outcome, res.Reason)
 			}
 			if took := time.Since(began); took > 10*time.Second {
@@ -89,11 +90,11 @@ for p in $(cat DIR/pids); do [ $p = $$ ] || kill -9 $p; done; : > DIR/pids
 func TestCancel(t *testing.T) {
 	b := newFixture(t)
 	r := b.script("hang", stray+"while :; do sleep 1; done\n")
-	id, c := b.begin(cluster.Operation{Action: cluster.Start, Resource: r})
+	id, c := b.begin(protocol.Operation{Action: api.Start, Resource: r})
 	until(t, 10*time.Second, "five processes", func() bool { return len(b.lines("pids")) == 5 })
 	b.Cancel(id)
 	res := <-c
-	if res.Outcome != cluster.Failed || !strings.Contains(res.Reason, "cancelled") {
+	if res.Outcome != api.Failed || !strings.Contains(res.Reason, "cancelled") {
 		t.Errorf("got %s (%s)", res.Outcome, res.Reason)
 	}
 	b.gone("pids", 5)
@@ -113,7 +114,7 @@ esac
 func TestStartedDaemonStays(t *testing.T) {
 	b := newFixture(t)
 	r := b.script("svc", strings.Replace(daemonScript, "CODE", "0", 1))
-	b.want(cluster.Running, cluster.Start, r)
+	b.want(api.Running, api.Start, r)
 	b.Close() // leaves everything as it is
 	if n := b.alive("pids"); n != 1 {
 		t.Fatalf("%d daemons after Close, want 1", n)
@@ -124,9 +125,9 @@ func TestStartedDaemonStays(t *testing.T) {
 	if err := b.EndPredecessor()(""); err != nil {
 		t.Fatal(err)
 	}
-	b.want(cluster.Running, cluster.Probe, r)
+	b.want(api.Running, api.Probe, r)
 	pids := b.lines("pids")
-	b.want(cluster.Stopped, cluster.Stop, r)
+	b.want(api.Stopped, api.Stop, r)
 	pid, _ := strconv.Atoi(pids[0])
 	until(t, 5*time.Second, "the daemon's end", func() bool {
 		p, err := process.Read(pid)
@@ -137,7 +138,7 @@ func TestStartedDaemonStays(t *testing.T) {
 func TestFailedStartLeavesNothing(t *testing.T) {
 	b := newFixture(t)
 	r := b.script("svc", strings.Replace(daemonScript, "CODE", "7", 1))
-	res := b.want(cluster.Failed, cluster.Start, r)
+	res := b.want(api.Failed, api.Start, r)
 	if !strings.Contains(res.Reason, "exit code 7") || !strings.Contains(res.Reason, "hello from the daemon") {
 		t.Errorf("reason: %s", res.Reason)
 	}
@@ -152,7 +153,7 @@ case $1 in
 stop) ( sleep 0.5; echo done > DIR/cleanup ) & ;;
 esac
 `)
-	b.want(cluster.Stopped, cluster.Stop, r)
+	b.want(api.Stopped, api.Stop, r)
 	if len(b.lines("cleanup")) != 1 {
 		t.Error("the stop ended before its child")
 	}
@@ -160,8 +161,8 @@ esac
 [ $1 = stop ] && { sleep 60 & echo $! >> DIR/pids; }
 exit 0
 `)
-	res := b.do(cluster.Operation{Action: cluster.Stop, Resource: r, Timeout: 5 * time.Second})
-	if res.Outcome != cluster.Failed || !strings.Contains(res.Reason, "left running until its timeout") || !strings.Contains(res.Reason, "sleep") {
+	res := b.do(protocol.Operation{Action: api.Stop, Resource: r, Timeout: 5 * time.Second})
+	if res.Outcome != api.Failed || !strings.Contains(res.Reason, "left running until its timeout") || !strings.Contains(res.Reason, "sleep") {
 		t.Errorf("got %s (%s)", res.Outcome, res.Reason)
 	}
 	b.gone("pids", 1)
@@ -174,7 +175,7 @@ sleep 60 &
 echo $! >> DIR/pids
 echo running
 `)
-	b.want(cluster.Running, cluster.Monitor, r)
+	b.want(api.Running, api.Monitor, r)
 	b.gone("pids", 1)
 }
 
@@ -214,13 +215,13 @@ func TestPredecessor(t *testing.T) {
 func TestPredecessorNotEnded(t *testing.T) {
 	b := newFixture(t)
 	r := b.script("slow", "case $1 in start) echo $$ >>DIR/pids; sleep 20; touch DIR/up;; status) [ -e DIR/up ] && echo running || echo stopped;; esac\n")
-	b.begin(cluster.Operation{Action: cluster.Start, Resource: r})
+	b.begin(protocol.Operation{Action: api.Start, Resource: r})
 	until(t, 20*time.Second, "the start under way", func() bool { return len(b.lines("pids")) == 1 })
 	os.RemoveAll(filepath.Join(b.dir, "doubts")) // only script agents have one
 	b.Manager = b.manager()
 	defer b.Manager.Close()
 	b.EndPredecessor()
-	b.want(cluster.Stopped, cluster.Probe, r)
+	b.want(api.Stopped, api.Probe, r)
 	if b.alive("pids") != 0 {
 		t.Error("stopped, and the start is still under way")
 	}
@@ -232,9 +233,9 @@ func TestDaemon(t *testing.T) {
 	if !ok {
 		t.Skip("only a part of TestPredecessor")
 	}
-	b := &fixture{t: t, dir: dir, scripts: scripts, init: t.TempDir(), log: &logBuffer{}, results: map[uint64]chan cluster.Result{}}
+	b := &fixture{t: t, dir: dir, scripts: scripts, init: t.TempDir(), log: &logBuffer{}, results: map[uint64]chan protocol.Result{}}
 	b.Manager = b.manager()
-	_, c := b.begin(cluster.Operation{Action: cluster.Start, Resource: config.Resource{Name: "hang", Agent: "hang"}, Timeout: time.Minute})
+	_, c := b.begin(protocol.Operation{Action: api.Start, Resource: config.Resource{Name: "hang", Agent: "hang"}, Timeout: time.Minute})
 	<-c
 }
 
@@ -269,7 +270,7 @@ pwd
 umask
 env | cut -d= -f1 | sort | tr '\n' ' '
 `)
-	b.do(cluster.Operation{Action: cluster.Monitor, Resource: r})
+	b.do(protocol.Operation{Action: api.Monitor, Resource: r})
 	seen, err := os.ReadFile(filepath.Join(b.dir, "seen"))
 	if err != nil {
 		t.Fatal(err)
@@ -295,19 +296,19 @@ HAVEN_GROUP HAVEN_OPERATION HAVEN_RESOURCE HA_CURHOST HA_DIR HOME LANG LC_ALL OC
 func TestTestAgent(t *testing.T) {
 	b := newFixture(t)
 	r := b.script("svc", wellBehaved)
-	outcome, out, err := resources.TestAgent(t.Context(), b.registry(), "test", r, cluster.Monitor)
-	if err != nil || outcome != cluster.Stopped || !strings.Contains(out, "svc status\nstopped\nexit code 0\n") {
+	outcome, out, err := resources.TestAgent(t.Context(), b.registry(), "test", r, api.Monitor)
+	if err != nil || outcome != api.Stopped || !strings.Contains(out, "svc status\nstopped\nexit code 0\n") {
 		t.Errorf("got %s, %q, %v", outcome, out, err)
 	}
 	r = b.script("bad", "#!/bin/sh\necho it is broken >&2; exit 3\n")
-	outcome, out, err = resources.TestAgent(t.Context(), b.registry(), "test", r, cluster.Start)
-	if err == nil || outcome != cluster.Failed || !strings.Contains(err.Error(), "exit code 3: it is broken") || !strings.Contains(out, "it is broken") {
+	outcome, out, err = resources.TestAgent(t.Context(), b.registry(), "test", r, api.Start)
+	if err == nil || outcome != api.Failed || !strings.Contains(err.Error(), "exit code 3: it is broken") || !strings.Contains(out, "it is broken") {
 		t.Errorf("got %s, %q, %v", outcome, out, err)
 	}
 	if _, _, err := resources.TestAgent(t.Context(), b.registry(), "test", r, "dance"); err == nil {
 		t.Error("an unknown action was accepted")
 	}
-	if _, _, err := resources.TestAgent(t.Context(), b.registry(), "test", config.Resource{Name: "x", Agent: "nosuch"}, cluster.Start); err == nil {
+	if _, _, err := resources.TestAgent(t.Context(), b.registry(), "test", config.Resource{Name: "x", Agent: "nosuch"}, api.Start); err == nil {
 		t.Error("an unknown agent was accepted")
 	}
 }

@@ -7,15 +7,16 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
 // TestOddScripts runs scripts as they are found in the wild.
 func TestOddScripts(t *testing.T) {
 	type step struct {
-		action  cluster.Action
-		outcome cluster.Outcome
+		action  api.Action
+		outcome api.Outcome
 		reason  string
 	}
 	for _, c := range []struct {
@@ -25,68 +26,68 @@ func TestOddScripts(t *testing.T) {
 	}{
 		{name: "no first line",
 			text: "case $1 in status) [ -e DIR/up ] && echo OK || echo not running;; start) touch DIR/up;; stop) rm DIR/up;; esac\n", steps: []step{
-				{cluster.Probe, cluster.Stopped, ""}, {cluster.Start, cluster.Running, ""}, {cluster.Stop, cluster.Stopped, ""}}},
-		{name: "only stdout counts", text: "#!/bin/sh\necho running >&2; exit 0\n", steps: []step{{cluster.Monitor, cluster.Stopped, ""}}},
-		{name: "exit code of status does not count", text: "#!/bin/sh\necho is running; exit 3\n", steps: []step{{cluster.Monitor, cluster.Running, ""}}},
-		{name: "not running", text: "#!/bin/sh\necho svc is NOT Running\n", steps: []step{{cluster.Monitor, cluster.Stopped, ""}}},
-		{name: "Running", text: "#!/bin/sh\necho svc is Running\n", steps: []step{{cluster.Monitor, cluster.Running, ""}}},
-		{name: "ok in small letters", text: "#!/bin/sh\necho ok\n", steps: []step{{cluster.Monitor, cluster.Stopped, ""}}},
+				{api.Probe, api.Stopped, ""}, {api.Start, api.Running, ""}, {api.Stop, api.Stopped, ""}}},
+		{name: "only stdout counts", text: "#!/bin/sh\necho running >&2; exit 0\n", steps: []step{{api.Monitor, api.Stopped, ""}}},
+		{name: "exit code of status does not count", text: "#!/bin/sh\necho is running; exit 3\n", steps: []step{{api.Monitor, api.Running, ""}}},
+		{name: "not running", text: "#!/bin/sh\necho svc is NOT Running\n", steps: []step{{api.Monitor, api.Stopped, ""}}},
+		{name: "Running", text: "#!/bin/sh\necho svc is Running\n", steps: []step{{api.Monitor, api.Running, ""}}},
+		{name: "ok in small letters", text: "#!/bin/sh\necho ok\n", steps: []step{{api.Monitor, api.Stopped, ""}}},
 		// The second part of seed 004: no branch for status.
 		{name: "no status", text: "#!/bin/bash\ncase \"$1\" in\nstart)\necho start LVS of DirectorServer\n;;\nstop)\n" +
 			"echo close LVS Directorserver\n;;\n*)\necho \"Usage: $0 {start|stop}\"\nexit 1\nesac\n", steps: []step{
-			{cluster.Probe, cluster.Stopped, ""}, {cluster.Start, cluster.Unmonitored, "not monitored"},
-			{cluster.Start, cluster.Unmonitored, ""}, {cluster.Stop, cluster.Stopped, ""}}},
+			{api.Probe, api.Stopped, ""}, {api.Start, api.Unmonitored, "not monitored"},
+			{api.Start, api.Unmonitored, ""}, {api.Stop, api.Stopped, ""}}},
 		{name: "status that never says so", text: "#!/bin/sh\n[ $1 = status ] && echo stopped\nexit 0\n",
-			steps: []step{{cluster.Start, cluster.Unmonitored, "after a successful start"}}},
+			steps: []step{{api.Start, api.Unmonitored, "after a successful start"}}},
 		{name: "status a little late",
 			text:  "#!/bin/sh\ncase $1 in start) (sleep 0.3; touch DIR/up) & ;; status) [ -e DIR/up ] && echo running || echo stopped;; esac\n",
-			steps: []step{{cluster.Start, cluster.Running, ""}}},
-		{name: "stop that lies", text: "#!/bin/sh\n[ $1 = status ] && echo running\nexit 0\n", steps: []step{{cluster.Stop, cluster.Failed, "still runs"}}},
+			steps: []step{{api.Start, api.Running, ""}}},
+		{name: "stop that lies", text: "#!/bin/sh\n[ $1 = status ] && echo running\nexit 0\n", steps: []step{{api.Stop, api.Failed, "still runs"}}},
 		{name: "stop that fails", text: "#!/bin/sh\necho one; echo two; echo three; echo cannot umount >&2\nexit 1\n",
-			steps: []step{{cluster.Stop, cluster.Failed, "exit code 1: two | three | cannot umount"}}},
+			steps: []step{{api.Stop, api.Failed, "exit code 1: two | three | cannot umount"}}},
 		{name: "killed by a signal", text: "#!/bin/sh\nkill -9 $$\n",
-			steps: []step{{cluster.Monitor, cluster.Failed, "exit code 137"}, {cluster.Stop, cluster.Failed, "exit code 137"}}},
+			steps: []step{{api.Monitor, api.Failed, "exit code 137"}, {api.Stop, api.Failed, "exit code 137"}}},
 		{name: "missing interpreter", text: "#!/no/such/shell\n", steps: []step{
-			{cluster.Probe, cluster.Unable, "its interpreter, named in its first line, is missing"},
-			{cluster.Start, cluster.Unable, "/no/such/shell"}, {cluster.Stop, cluster.Unable, ""}, {cluster.Monitor, cluster.Unable, ""}}},
-		{name: "carriage returns", text: "#!/bin/sh\r\nexit 0\r\n", steps: []step{{cluster.Probe, cluster.Unable, "carriage returns"}}},
+			{api.Probe, api.Unable, "its interpreter, named in its first line, is missing"},
+			{api.Start, api.Unable, "/no/such/shell"}, {api.Stop, api.Unable, ""}, {api.Monitor, api.Unable, ""}}},
+		{name: "carriage returns", text: "#!/bin/sh\r\nexit 0\r\n", steps: []step{{api.Probe, api.Unable, "carriage returns"}}},
 		{name: "noisy", text: "#!/bin/sh\ni=0; while [ $i -lt 20000 ]; do echo a line of noise number $i; i=$((i+1)); done; echo the last word; exit 9\n",
 			steps: []step{
-				{cluster.Start, cluster.Failed, "the last word"}, {cluster.Stop, cluster.Failed, "the last word"}}},
-		{name: "keeps its output open", text: "#!/bin/sh\n[ $1 = stop ] && { sleep 0.2 & }\nexit 0\n", steps: []step{{cluster.Stop, cluster.Stopped, ""}}},
+				{api.Start, api.Failed, "the last word"}, {api.Stop, api.Failed, "the last word"}}},
+		{name: "keeps its output open", text: "#!/bin/sh\n[ $1 = stop ] && { sleep 0.2 & }\nexit 0\n", steps: []step{{api.Stop, api.Stopped, ""}}},
 
 		{name: "lsb running", lsb: true, text: "#!/bin/sh\necho whatever; exit 0\n",
-			steps: []step{{cluster.Monitor, cluster.Running, ""}, {cluster.Start, cluster.Running, ""}, {cluster.Stop, cluster.Failed, "still runs"}}},
-		{name: "lsb stopped", lsb: true, text: "#!/bin/sh\necho running; exit 3\n", steps: []step{{cluster.Monitor, cluster.Stopped, ""}}},
-		{name: "lsb crashed", lsb: true, text: "#!/bin/sh\necho dead; exit 1\n", steps: []step{{cluster.Monitor, cluster.Stopped, "pid file left"}}},
+			steps: []step{{api.Monitor, api.Running, ""}, {api.Start, api.Running, ""}, {api.Stop, api.Failed, "still runs"}}},
+		{name: "lsb stopped", lsb: true, text: "#!/bin/sh\necho running; exit 3\n", steps: []step{{api.Monitor, api.Stopped, ""}}},
+		{name: "lsb crashed", lsb: true, text: "#!/bin/sh\necho dead; exit 1\n", steps: []step{{api.Monitor, api.Stopped, "pid file left"}}},
 		{name: "lsb unknown", lsb: true, text: "#!/bin/sh\necho who knows; exit 4\n",
-			steps: []step{{cluster.Monitor, cluster.Failed, "exit code 4 (status unknown): who knows"}}},
+			steps: []step{{api.Monitor, api.Failed, "exit code 4 (status unknown): who knows"}}},
 		{name: "lsb without status", lsb: true,
 			text: "#!/bin/sh\ncase $1 in start|stop) exit 0;; *) echo 'Usage: x {start|stop}'; exit 2;; esac\n", steps: []step{
-				{cluster.Probe, cluster.Stopped, "no status action"}, {cluster.Start, cluster.Unmonitored, ""}, {cluster.Stop, cluster.Stopped, ""}}},
+				{api.Probe, api.Stopped, "no status action"}, {api.Start, api.Unmonitored, ""}, {api.Stop, api.Stopped, ""}}},
 		{name: "lsb usage with exit code 0", lsb: true, text: "#!/bin/sh\ncase $1 in start|stop) ;; *) echo 'Usage: x {start|stop}';; esac\n", steps: []step{
-			{cluster.Probe, cluster.Stopped, "no status action"}, {cluster.Start, cluster.Unmonitored, ""}, {cluster.Stop, cluster.Stopped, ""}}},
+			{api.Probe, api.Stopped, "no status action"}, {api.Start, api.Unmonitored, ""}, {api.Stop, api.Stopped, ""}}},
 		{name: "lsb usage with exit code 3", lsb: true, text: "#!/bin/sh\necho Usage: x >&2; exit 3\n",
-			steps: []step{{cluster.Probe, cluster.Stopped, "no status action"}}},
-		{name: "lsb that tells only in words", lsb: true, text: "#!/bin/sh\necho svc is not running.\n", steps: []step{{cluster.Probe, cluster.Stopped, ""}}},
+			steps: []step{{api.Probe, api.Stopped, "no status action"}}},
+		{name: "lsb that tells only in words", lsb: true, text: "#!/bin/sh\necho svc is not running.\n", steps: []step{{api.Probe, api.Stopped, ""}}},
 		{name: "lsb with a part that is stopped", lsb: true, text: "#!/bin/sh\necho nfsd is running; echo gssd is stopped\n",
-			steps: []step{{cluster.Probe, cluster.Running, ""}}},
+			steps: []step{{api.Probe, api.Running, ""}}},
 		// It fails from its third run on: only the start and the stop may run it.
 		{name: "restarts at any action", text: "echo >>DIR/runs; echo restart nfs: OK; [ $(wc -l <DIR/runs) -le 2 ]\n", steps: []step{
-			{cluster.Probe, cluster.Stopped, "no status action"}, {cluster.Start, cluster.Unmonitored, ""}, {cluster.Stop, cluster.Stopped, ""}}},
+			{api.Probe, api.Stopped, "no status action"}, {api.Start, api.Unmonitored, ""}, {api.Stop, api.Stopped, ""}}},
 		{name: "leaves its action to another file", text: "#!/bin/sh\n: restart; echo 'echo $1: running' >DIR/lib\n. DIR/lib\n",
-			steps: []step{{cluster.Monitor, cluster.Running, ""}}},
+			steps: []step{{api.Monitor, api.Running, ""}}},
 		{name: "lsb stop of what is not there", lsb: true, text: "#!/bin/sh\n[ $1 = stop ] && exit 5\nexit 3\n",
-			steps: []step{{cluster.Stop, cluster.Stopped, ""}}},
+			steps: []step{{api.Stop, api.Stopped, ""}}},
 		// A node without the program: everything is answered with 0, and none of it is true.
 		{name: "lsb that does nothing without its program", lsb: true,
 			text: "#!/bin/sh\nDAEMON=/no/such/daemon\n[ -x \"$DAEMON\" ] || exit 0\ntouch DIR/asked\n", steps: []step{
-				{cluster.Probe, cluster.Unable, "/no/such/daemon is missing"}, {cluster.Start, cluster.Unable, "line 3"},
-				{cluster.Stop, cluster.Unable, ""}, {cluster.Monitor, cluster.Unable, ""}}},
+				{api.Probe, api.Unable, "/no/such/daemon is missing"}, {api.Start, api.Unable, "line 3"},
+				{api.Stop, api.Unable, ""}, {api.Monitor, api.Unable, ""}}},
 		{name: "lsb that says so", lsb: true, text: "#!/bin/sh\ncommand -v nosuchdaemon || exit 5\n", steps: []step{
-			{cluster.Probe, cluster.Unable, "not installed"}, {cluster.Start, cluster.Unable, "not installed"}, {cluster.Stop, cluster.Unable, ""}}},
+			{api.Probe, api.Unable, "not installed"}, {api.Start, api.Unable, "not installed"}, {api.Stop, api.Unable, ""}}},
 		{name: "lsb gets the action only", lsb: true, text: "#!/bin/sh\n[ $# = 1 ] || exit 1\n[ $1 = status ] && exit 3\nexit 0\n",
-			steps: []step{{cluster.Stop, cluster.Stopped, ""}}},
+			steps: []step{{api.Stop, api.Stopped, ""}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -114,8 +115,8 @@ func TestOddScripts(t *testing.T) {
 func TestMissingScript(t *testing.T) {
 	b := newFixture(t)
 	r := config.Resource{Name: "svc", Agent: "svc"}
-	for _, a := range []cluster.Action{cluster.Probe, cluster.Start, cluster.Stop, cluster.Monitor} {
-		if res := b.want(cluster.Unable, a, r); !strings.Contains(res.Reason, "agent \"svc\": no such agent: it is not native and not in "+b.scripts) {
+	for _, a := range []api.Action{api.Probe, api.Start, api.Stop, api.Monitor} {
+		if res := b.want(api.Unable, a, r); !strings.Contains(res.Reason, "agent \"svc\": no such agent: it is not native and not in "+b.scripts) {
 			t.Errorf("%s: %s", a, res.Reason)
 		}
 	}
@@ -123,7 +124,7 @@ func TestMissingScript(t *testing.T) {
 	if err := os.Chmod(filepath.Join(b.scripts, "svc"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if res := b.want(cluster.Unable, cluster.Start, r); !strings.Contains(res.Reason, "is not executable: chmod +x") {
+	if res := b.want(api.Unable, api.Start, r); !strings.Contains(res.Reason, "is not executable: chmod +x") {
 		t.Error(res.Reason)
 	}
 	if err := os.Symlink("/shared/svc", filepath.Join(b.scripts, "other")); err != nil {
@@ -131,8 +132,8 @@ func TestMissingScript(t *testing.T) {
 	}
 	r = config.Resource{Name: "other", Agent: "other"}
 	earlier := []config.Resource{{Name: "srv", Agent: "Filesystem", Args: []string{"/dev/drbd0", "/shared"}}}
-	for action, want := range map[cluster.Action]cluster.Outcome{cluster.Probe: cluster.Stopped, cluster.Start: cluster.Failed} {
-		if res := b.do(cluster.Operation{Action: action, Resource: r, Earlier: earlier}); res.Outcome != want {
+	for action, want := range map[api.Action]api.Outcome{api.Probe: api.Stopped, api.Start: api.Failed} {
+		if res := b.do(protocol.Operation{Action: action, Resource: r, Earlier: earlier}); res.Outcome != want {
 			t.Errorf("%s after a file system: %+v", action, res)
 		}
 	}
@@ -143,8 +144,8 @@ func TestMissingScript(t *testing.T) {
 func TestUnknownParameter(t *testing.T) {
 	b := newFixture(t)
 	r := b.command("comand", "sleep 1")
-	for _, a := range []cluster.Action{cluster.Probe, cluster.Start, cluster.Stop} {
-		if res := b.want(cluster.Unable, a, r); !strings.Contains(res.Reason, "unknown parameter") {
+	for _, a := range []api.Action{api.Probe, api.Start, api.Stop} {
+		if res := b.want(api.Unable, a, r); !strings.Contains(res.Reason, "unknown parameter") {
 			t.Errorf("%s: %s", a, res.Reason)
 		}
 	}
@@ -153,23 +154,23 @@ func TestUnknownParameter(t *testing.T) {
 func TestDelay(t *testing.T) {
 	b := newFixture(t)
 	r := config.Resource{Name: "d", Agent: "Delay", Args: []string{"0.2", "0.1"}}
-	b.want(cluster.Stopped, cluster.Probe, r)
+	b.want(api.Stopped, api.Probe, r)
 	began := time.Now()
-	b.want(cluster.Running, cluster.Start, r)
+	b.want(api.Running, api.Start, r)
 	if took := time.Since(began); took < 200*time.Millisecond {
 		t.Errorf("started after %s", took)
 	}
-	b.want(cluster.Running, cluster.Monitor, r)
+	b.want(api.Running, api.Monitor, r)
 	began = time.Now()
-	b.want(cluster.Stopped, cluster.Stop, r)
+	b.want(api.Stopped, api.Stop, r)
 	if took := time.Since(began); took < 100*time.Millisecond {
 		t.Errorf("stopped after %s", took)
 	}
-	b.want(cluster.Stopped, cluster.Stop, r)
+	b.want(api.Stopped, api.Stop, r)
 	r.Args = []string{"60"}
-	res := b.do(cluster.Operation{Action: cluster.Start, Resource: r, Timeout: 50 * time.Millisecond})
-	if res.Outcome != cluster.Failed || !strings.Contains(res.Reason, "timed out after 50ms") {
+	res := b.do(protocol.Operation{Action: api.Start, Resource: r, Timeout: 50 * time.Millisecond})
+	if res.Outcome != api.Failed || !strings.Contains(res.Reason, "timed out after 50ms") {
 		t.Errorf("got %s (%s)", res.Outcome, res.Reason)
 	}
-	b.want(cluster.Stopped, cluster.Probe, r)
+	b.want(api.Stopped, api.Probe, r)
 }

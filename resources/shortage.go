@@ -13,7 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/internal/process"
 )
 
@@ -41,7 +42,7 @@ type shortages struct {
 	spare atomic.Pointer[time.Time] // when there were last descriptors to spare
 
 	mu       sync.Mutex
-	reported cluster.Shortage
+	reported api.Shortage
 	passed   int            // tests since the last one that failed
 	tries    map[string]int // see ownTries; by action and resource
 }
@@ -73,7 +74,7 @@ func (m *Manager) tested(err error) bool {
 		now = m.describeShortage(err)
 		s.passed = 0
 	} else if s.passed >= overAfter {
-		now = cluster.Shortage{}
+		now = api.Shortage{}
 	}
 	if now != s.reported {
 		s.reported = now
@@ -82,12 +83,12 @@ func (m *Manager) tested(err error) bool {
 		} else {
 			m.o.Log.Info("the shortage is over")
 		}
-		m.o.Deliver(cluster.ShortageChanged(now))
+		m.o.Deliver(protocol.ShortageChanged(now))
 	}
 	return now.Text != ""
 }
 
-func (m *Manager) describeShortage(err error) cluster.Shortage {
+func (m *Manager) describeShortage(err error) api.Shortage {
 	switch {
 	case errors.Is(err, unix.EMFILE):
 		var limit unix.Rlimit
@@ -96,22 +97,22 @@ func (m *Manager) describeShortage(err error) cluster.Shortage {
 		if limit.Cur >= more {
 			more *= 2
 		}
-		return cluster.Shortage{Text: fmt.Sprintf("has no free file descriptor in havend, whose limit is %d", limit.Cur),
+		return api.Shortage{Text: fmt.Sprintf("has no free file descriptor in havend, whose limit is %d", limit.Cur),
 			Fix: fmt.Sprintf("prlimit --pid %d --nofile=%d", os.Getpid(), more)}
 	case errors.Is(err, unix.ENFILE):
-		return cluster.Shortage{Text: "has no free file descriptor", Fix: "sysctl -w fs.file-max=9223372036854775807"}
+		return api.Shortage{Text: "has no free file descriptor", Fix: "sysctl -w fs.file-max=9223372036854775807"}
 	case errors.Is(err, unix.ENOSPC):
-		return cluster.Shortage{Text: "has no room in " + m.o.Dir,
+		return api.Shortage{Text: "has no room in " + m.o.Dir,
 			Fix: "remove what fills that file system; df " + m.o.Dir + " names it, and du -x shows what is large"}
 	case errors.Is(err, unix.ENOMEM):
-		return cluster.Shortage{Text: "has no free memory", Fix: "end the program that uses it up; ps -eo pid,rss,comm --sort=rss shows it last"}
+		return api.Shortage{Text: "has no free memory", Fix: "end the program that uses it up; ps -eo pid,rss,comm --sort=rss shows it last"}
 	}
-	return cluster.Shortage{Text: "cannot start another process",
+	return api.Shortage{Text: "cannot start another process",
 		Fix: "end the program that uses them up (ps -eLf), or raise the limit: kernel.pid_max, or pids.max of havend's control group"}
 }
 
 // cannotBegin returns the shortage for which no agent is called, or nil.
-func (m *Manager) cannotBegin(op cluster.Operation) error {
+func (m *Manager) cannotBegin(op protocol.Operation) error {
 	err := m.spareDescriptors(op)
 	if err != nil {
 		m.tested(err)
@@ -121,7 +122,7 @@ func (m *Manager) cannotBegin(op cluster.Operation) error {
 
 // spareDescriptors tests the node for an operation. Addresses come by the thousand, and their agent
 // reports a shortage by itself, so they share a test that has just passed.
-func (m *Manager) spareDescriptors(op cluster.Operation) error {
+func (m *Manager) spareDescriptors(op protocol.Operation) error {
 	if at := m.shortages.spare.Load(); at != nil && op.Resource.Address && time.Since(*at) < sharedTest {
 		return nil
 	}
@@ -134,9 +135,9 @@ func (m *Manager) spareDescriptors(op cluster.Operation) error {
 
 // discount replaces an outcome that may be due to a shortage. cause is the shortage that the agent or
 // one of its programs has met, or nil.
-func (m *Manager) discount(op cluster.Operation, s *scope, cause error, outcome cluster.Outcome, reason string) (cluster.Outcome, string) {
+func (m *Manager) discount(op protocol.Operation, s *scope, cause error, outcome api.Outcome, reason string) (api.Outcome, string) {
 	var short error
-	if outcome == cluster.Running || outcome == cluster.Soft || outcome == cluster.Contested {
+	if outcome == api.Running || outcome == api.Soft || outcome == api.Contested {
 		cause = nil // no shortage looks like that
 	} else if short = m.spareDescriptors(op); short == nil && (cause != nil || s.started()) {
 		short = process.SpareProcesses()
@@ -147,21 +148,21 @@ func (m *Manager) discount(op cluster.Operation, s *scope, cause error, outcome 
 	switch tries := m.shortages.count(op, short == nil && cause != nil); {
 	case short != nil:
 		m.tested(short)
-	case cause == nil, tries > ownTries && outcome == cluster.Unfinished:
+	case cause == nil, tries > ownTries && outcome == api.Unfinished:
 		return outcome, reason
 	case tries > ownTries:
-		return cluster.Failed, cmp.Or(reason, cause.Error())
+		return api.Failed, cmp.Or(reason, cause.Error())
 	}
 	reason = noResult(op, cmp.Or(cause, short))
-	if op.Action == cluster.Start && (s.started() || !m.onlyRunsPrograms(op)) {
+	if op.Action == api.Start && (s.started() || !m.onlyRunsPrograms(op)) {
 		_ = process.Pause(m.base, shortagePause)
-		return cluster.Late, reason // it may be partly done, so it is stopped first
+		return api.Late, reason // it may be partly done, so it is stopped first
 	}
-	return cluster.NoResult, reason
+	return api.NoResult, reason
 }
 
 // count returns how often in a row an operation has met a shortage of its own.
-func (s *shortages) count(op cluster.Operation, own bool) int {
+func (s *shortages) count(op protocol.Operation, own bool) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	key := string(op.Action) + " " + agents.Key(op.Group, op.Resource.Name)
@@ -174,12 +175,12 @@ func (s *shortages) count(op cluster.Operation, own bool) int {
 }
 
 // onlyRunsPrograms reports whether the resource's agent has done nothing if it has run no program.
-func (m *Manager) onlyRunsPrograms(op cluster.Operation) bool {
+func (m *Manager) onlyRunsPrograms(op protocol.Operation) bool {
 	found, err := m.o.Registry.Find(op.Resource.Agent)
 	return err == nil && (found.Kind == agents.Heartbeat || found.Kind == agents.LSB || found.Kind == agents.OCF)
 }
 
-func noResult(op cluster.Operation, err error) string {
+func noResult(op protocol.Operation, err error) string {
 	return fmt.Sprintf("its %s has no result, and is repeated: %v", op.Action, err)
 }
 

@@ -13,7 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/resources"
 )
@@ -36,8 +37,8 @@ func useUpDescriptors(t *testing.T) (release func()) {
 func TestServiceHoldsNoThread(t *testing.T) {
 	b := newFixture(t)
 	r := b.command("command", "exec sleep 600")
-	b.want(cluster.Running, cluster.Start, r)
-	defer b.want(cluster.Stopped, cluster.Stop, r)
+	b.want(api.Running, api.Start, r)
+	defer b.want(api.Stopped, api.Stop, r)
 	stacks := make([]byte, 4<<20)
 	until(t, 10*time.Second, "no system call that waits for the service", func() bool {
 		return !slices.ContainsFunc(strings.Split(string(stacks[:runtime.Stack(stacks, true)]), "\n\n"), func(s string) bool {
@@ -55,6 +56,7 @@ type reporting struct {
 func (*reporting) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{Name: "reporting"}
 }
+
 func (*reporting) Check(config.Resource) error { return nil }
 
 func (a *reporting) Stop(context.Context, *agents.Call) agents.Report { return a.stop() }
@@ -73,28 +75,28 @@ func TestShortageHidden(t *testing.T) {
 		}
 		return agents.Report{Outcome: agents.Stopped}
 	}}
-	shortages := make(chan cluster.ShortageChanged, 8)
+	shortages := make(chan protocol.ShortageChanged, 8)
 	b := newFixture(t, a.register, func(o *resources.Options) {
 		deliver := o.Deliver
-		o.Deliver = func(ev cluster.Event) {
-			if s, ok := ev.(cluster.ShortageChanged); ok {
+		o.Deliver = func(ev protocol.Event) {
+			if s, ok := ev.(protocol.ShortageChanged); ok {
 				shortages <- s
 			}
 			deliver(ev)
 		}
 	})
 	r := config.Resource{Name: "r", Agent: "reporting"}
-	b.want(cluster.NoResult, cluster.Stop, r)
-	b.want(cluster.NoResult, cluster.Start, r)
+	b.want(api.NoResult, api.Stop, r)
+	b.want(api.NoResult, api.Start, r)
 	if s := <-shortages; !strings.HasPrefix(s.Fix, "prlimit --pid ") {
 		t.Errorf("%+v", s)
 	}
 	release()
-	b.want(cluster.Stopped, cluster.Stop, r)
+	b.want(api.Stopped, api.Stop, r)
 	go b.WatchShortages(t.Context())
 	select {
 	case s := <-shortages:
-		if s != (cluster.ShortageChanged{}) {
+		if s != (protocol.ShortageChanged{}) {
 			t.Errorf("%+v", s)
 		}
 	case <-time.After(time.Minute):
@@ -108,9 +110,9 @@ func TestShortageOfOneResource(t *testing.T) {
 	b := newFixture(t, a.register)
 	r := config.Resource{Name: "r", Agent: "reporting"}
 	for range 5 {
-		b.want(cluster.NoResult, cluster.Stop, r)
+		b.want(api.NoResult, api.Stop, r)
 	}
-	b.want(cluster.Failed, cluster.Stop, r)
+	b.want(api.Failed, api.Stop, r)
 }
 
 // TestNoRoomInRun: with a full /run a start cannot be recorded, so it does not begin. Stops go on.
@@ -121,12 +123,12 @@ func TestNoRoomInRun(t *testing.T) {
 	}
 	defer unix.Unmount(b.dir, unix.MNT_DETACH)
 	r := b.script("svc", "#!/bin/sh\ncase $1 in start) touch DIR/up;; stop) rm -f DIR/up;; status) [ -e DIR/up ] && echo running || echo stopped;; esac\n")
-	b.want(cluster.Running, cluster.Start, r)
+	b.want(api.Running, api.Start, r)
 	filler := filepath.Join(b.dir, "filler")
 	_ = os.WriteFile(filler, make([]byte, 1<<20), 0o600) // fails when it is full
-	b.want(cluster.Running, cluster.Monitor, r)
-	b.want(cluster.Stopped, cluster.Stop, r)
-	b.want(cluster.NoResult, cluster.Start, r)
+	b.want(api.Running, api.Monitor, r)
+	b.want(api.Stopped, api.Stop, r)
+	b.want(api.NoResult, api.Start, r)
 	os.Remove(filler)
-	b.want(cluster.Running, cluster.Start, r)
+	b.want(api.Running, api.Start, r)
 }

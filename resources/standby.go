@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 )
 
@@ -68,22 +68,22 @@ func (s *standbys) begin(key string) <-chan struct{} {
 var errStandbyLate = errors.New("the agent's standby call has not returned")
 
 // end records an operation's outcome. A failed probe or monitor leaves the state unknown.
-func (s *standbys) end(key string, action cluster.Action, outcome cluster.Outcome) {
+func (s *standbys) end(key string, action api.Action, outcome api.Outcome) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	x := s.known[key]
 	x.operations--
 	before := x.stopped && !x.missed
 	switch outcome {
-	case cluster.Stopped, cluster.Blind:
+	case api.Stopped, api.Blind:
 		x.stopped = true
 		x.running = false
-	case cluster.Running, cluster.Soft, cluster.Unmonitored:
+	case api.Running, api.Soft, api.Unmonitored:
 		x.stopped = false
 		x.running = true
 	default:
 		x.stopped = false
-		x.running = x.running || action == cluster.Start || action == cluster.Stop
+		x.running = x.running || action == api.Start || action == api.Stop
 	}
 	// Periodic monitors of a stopped resource must not wake the loop.
 	news := x.stopped && !before

@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/resources"
 )
@@ -31,7 +32,8 @@ type standby struct {
 }
 
 func (s *standby) Metadata(config.Resource) agents.Metadata { return agents.Metadata{Name: "standby"} }
-func (s *standby) Check(config.Resource) error              { return nil }
+
+func (s *standby) Check(config.Resource) error { return nil }
 
 func (s *standby) enter(what string) func() {
 	s.mu.Lock()
@@ -132,7 +134,7 @@ func stand(t *testing.T, m *resources.Manager, want bool) {
 func TestStandbyOnlyWhereStopped(t *testing.T) {
 	b, a, _ := newStandbyFixture(t)
 	stand(t, b.Manager, false)
-	b.want(cluster.Stopped, cluster.Probe, lo)
+	b.want(api.Stopped, api.Probe, lo)
 	told := func() bool {
 		select {
 		case <-b.Idle():
@@ -145,27 +147,27 @@ func TestStandbyOnlyWhereStopped(t *testing.T) {
 		t.Error("nobody is told that it is stopped")
 	}
 	stand(t, b.Manager, true)
-	b.want(cluster.Stopped, cluster.Monitor, lo)
+	b.want(api.Stopped, api.Monitor, lo)
 	if told() {
 		t.Error("it was stopped before, which is no news")
 	}
 	stand(t, b.Manager, true)
-	b.want(cluster.Running, cluster.Start, lo)
+	b.want(api.Running, api.Start, lo)
 	stand(t, b.Manager, false)
-	b.want(cluster.Stopped, cluster.Stop, lo)
+	b.want(api.Stopped, api.Stop, lo)
 	if !told() {
 		t.Error("nobody is told that it has been stopped")
 	}
 	stand(t, b.Manager, true)
 	a.state = agents.Failed // a failed start may have left something behind
-	b.want(cluster.Failed, cluster.Start, lo)
+	b.want(api.Failed, api.Start, lo)
 	stand(t, b.Manager, false)
-	b.want(cluster.Failed, cluster.Monitor, lo)
+	b.want(api.Failed, api.Monitor, lo)
 	stand(t, b.Manager, false)
 	a.state = ""
-	b.want(cluster.Stopped, cluster.Stop, lo)
+	b.want(api.Stopped, api.Stop, lo)
 	a.state = agents.Running // found running
-	b.want(cluster.Running, cluster.Probe, lo)
+	b.want(api.Running, api.Probe, lo)
 	stand(t, b.Manager, false)
 	if got, want := a.wantCalls(), "monitor standby monitor standby start stop standby start monitor stop monitor"; got != want {
 		t.Errorf("calls: %s\nwant:  %s", got, want)
@@ -179,14 +181,14 @@ func TestStandbyOnlyWhereStopped(t *testing.T) {
 // when the agent has returned.
 func TestOperationEndsStandby(t *testing.T) {
 	b, a, _ := newStandbyFixture(t)
-	b.want(cluster.Stopped, cluster.Probe, lo)
+	b.want(api.Stopped, api.Probe, lo)
 	a.hold = make(chan struct{})
 	ended := make(chan error, 1)
 	go func() { _, err := b.StandBy(context.Background(), "web", lo); ended <- err }()
 	<-a.entered
 	stand(t, b.Manager, false) // it is in progress
 	<-b.Idle()                 // of the probe
-	b.want(cluster.Stopped, cluster.Monitor, lo)
+	b.want(api.Stopped, api.Monitor, lo)
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Errorf("the standby work ended with %v", err)
 	}
@@ -197,7 +199,7 @@ func TestOperationEndsStandby(t *testing.T) {
 	}
 	go func() { _, err := b.StandBy(context.Background(), "web", lo); ended <- err }()
 	<-a.entered
-	b.want(cluster.Running, cluster.Start, lo)
+	b.want(api.Running, api.Start, lo)
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Errorf("the standby work ended with %v", err)
 	}
@@ -210,10 +212,10 @@ func TestOperationEndsStandby(t *testing.T) {
 // is sent when it ends.
 func TestOperationInTheWay(t *testing.T) {
 	b, a, _ := newStandbyFixture(t)
-	b.want(cluster.Stopped, cluster.Probe, lo)
+	b.want(api.Stopped, api.Probe, lo)
 	<-b.Idle()
 	a.slow = make(chan struct{})
-	_, result := b.begin(cluster.Operation{Action: cluster.Monitor, Resource: lo})
+	_, result := b.begin(protocol.Operation{Action: api.Monitor, Resource: lo})
 	<-a.entered
 	stand(t, b.Manager, false)
 	close(a.slow)
@@ -230,13 +232,13 @@ func TestOperationInTheWay(t *testing.T) {
 // doing may undo it; when it has ended things go on.
 func TestStandbyThatDoesNotEnd(t *testing.T) {
 	b, a, _ := newStandbyFixture(t)
-	b.want(cluster.Stopped, cluster.Probe, lo)
+	b.want(api.Stopped, api.Probe, lo)
 	a.hold, a.deaf = make(chan struct{}), true
 	ended := make(chan error, 1)
 	go func() { _, err := b.StandBy(context.Background(), "web", lo); ended <- err }()
 	<-a.entered
-	r := b.do(cluster.Operation{Action: cluster.Start, Resource: lo, Timeout: 50 * time.Millisecond})
-	if r.Outcome != cluster.Unfinished || !strings.Contains(r.Reason, "standby call has not returned") {
+	r := b.do(protocol.Operation{Action: api.Start, Resource: lo, Timeout: 50 * time.Millisecond})
+	if r.Outcome != api.Unfinished || !strings.Contains(r.Reason, "standby call has not returned") {
 		t.Errorf("got %s (%s)", r.Outcome, r.Reason)
 	}
 	close(a.hold)
@@ -246,7 +248,7 @@ func TestStandbyThatDoesNotEnd(t *testing.T) {
 	a.mu.Lock()
 	a.hold = nil
 	a.mu.Unlock()
-	b.want(cluster.Running, cluster.Start, lo)
+	b.want(api.Running, api.Start, lo)
 	if a.overlap {
 		t.Error("the agent was called twice at once")
 	}
@@ -256,10 +258,10 @@ func TestStandbyThatDoesNotEnd(t *testing.T) {
 func TestStopBeginsStandby(t *testing.T) {
 	b, _, _ := newStandbyFixture(t)
 	for _, step := range []struct {
-		outcome cluster.Outcome
-		action  cluster.Action
+		outcome api.Outcome
+		action  api.Action
 		records int
-	}{{cluster.Stopped, cluster.Probe, 0}, {cluster.Running, cluster.Start, 1}, {cluster.Stopped, cluster.Stop, 1}} {
+	}{{api.Stopped, api.Probe, 0}, {api.Running, api.Start, 1}, {api.Stopped, api.Stop, 1}} {
 		b.want(step.outcome, step.action, lo)
 		if all, err := b.InStandby(); err != nil || len(all) != step.records {
 			t.Errorf("after the %s: %+v, %v", step.action, all, err)
@@ -274,7 +276,7 @@ func TestStopBeginsStandby(t *testing.T) {
 // daemon can undo it, though not while the resource runs.
 func TestRetire(t *testing.T) {
 	b, a, with := newStandbyFixture(t)
-	b.want(cluster.Stopped, cluster.Probe, lo)
+	b.want(api.Stopped, api.Probe, lo)
 	a.fails = errors.New("no such interface")
 	if done, err := b.StandBy(t.Context(), "web", lo); !done || err == nil {
 		t.Errorf("stand: %v, %v", done, err)
@@ -287,7 +289,7 @@ func TestRetire(t *testing.T) {
 	if err != nil || len(all) != 1 || all[0].Group != "web" || all[0].Resource.Name != "lo" {
 		t.Fatalf("in standby: %+v, %v", all, err)
 	}
-	b.want(cluster.Running, cluster.Start, lo)
+	b.want(api.Running, api.Start, lo)
 	if done, err := b.Retire(t.Context(), all[0]); done || err != nil {
 		t.Errorf("while it runs: %v, %v", done, err)
 	}

@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/process"
 )
@@ -18,25 +19,25 @@ import (
 // the agent's programs. An address gets a lifetime of one minute and is not renewed. The
 // timeout is the resource's own, or the agent's default. Group and name identify the state
 // of a resource that already runs here. Failed, Unfinished and Unable also yield an error.
-func TestAgent(ctx context.Context, reg *agents.Registry, group string, r config.Resource, action cluster.Action) (cluster.Outcome, string, error) {
+func TestAgent(ctx context.Context, reg *agents.Registry, group string, r config.Resource, action api.Action) (api.Outcome, string, error) {
 	found, err := reg.Find(r.Agent)
 	if err != nil {
-		return cluster.Failed, "", err
+		return api.Failed, "", err
 	}
 	if err := found.Agent.Check(r); err != nil {
-		return cluster.Failed, "", err
+		return api.Failed, "", err
 	}
 	if err := agents.Validate(found.Agent, r); err != nil {
-		return cluster.Failed, "", err
+		return api.Failed, "", err
 	}
 	timing := found.Agent.Metadata(r).Timing
-	timeouts := map[cluster.Action][2]time.Duration{
-		cluster.Start: {r.StartTimeout, timing.Start}, cluster.Stop: {r.StopTimeout, timing.Stop},
-		cluster.Probe: {r.MonitorTimeout, timing.Monitor}, cluster.Monitor: {r.MonitorTimeout, timing.Monitor},
+	timeouts := map[api.Action][2]time.Duration{
+		api.Start: {r.StartTimeout, timing.Start}, api.Stop: {r.StopTimeout, timing.Stop},
+		api.Probe: {r.MonitorTimeout, timing.Monitor}, api.Monitor: {r.MonitorTimeout, timing.Monitor},
 	}
 	t, ok := timeouts[action]
 	if !ok {
-		return cluster.Failed, "", fmt.Errorf("test agent %s: unknown action %q; known: start, stop, monitor, probe", r.Agent, action)
+		return api.Failed, "", fmt.Errorf("test agent %s: unknown action %q; known: start, stop, monitor, probe", r.Agent, action)
 	}
 	timeout := t[0]
 	if timeout <= 0 {
@@ -44,22 +45,22 @@ func TestAgent(ctx context.Context, reg *agents.Registry, group string, r config
 	}
 	dir, err := os.MkdirTemp("", "haven-test-")
 	if err != nil {
-		return cluster.Failed, "", fmt.Errorf("test agent %s: %w", r.Agent, err)
+		return api.Failed, "", fmt.Errorf("test agent %s: %w", r.Agent, err)
 	}
 	defer os.RemoveAll(dir)
 	s := openScope(dir, "", group, r.Name, string(action))
 	m := &Manager{o: Options{Log: slog.New(slog.DiscardHandler)}}
 	tee := &teeRunner{Spawner: s}
 	call := &agents.Call{
-		Group: group, Resource: r, Probe: action == cluster.Probe, Runner: tee, Log: m.o.Log,
+		Group: group, Resource: r, Probe: action == api.Probe, Runner: tee, Log: m.o.Log,
 		Lifetime: func() (time.Duration, error) { return time.Minute, nil },
 	}
-	op := cluster.Operation{Action: action, Group: group, Resource: r, Timeout: timeout}
+	op := protocol.Operation{Action: action, Group: group, Resource: r, Timeout: timeout}
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("%w after %s", errTimeout, timeout))
 	defer cancel()
 	report, late := m.call(ctx, found.Agent, action, call)
 	outcome, reason := m.finishOperation(ctx, s, op, report, late)
-	if outcome == cluster.Failed || outcome == cluster.Unfinished || outcome == cluster.Unable {
+	if outcome == api.Failed || outcome == api.Unfinished || outcome == api.Unable {
 		return outcome, tee.text.String(), fmt.Errorf("%s %s: %s", action, r.Agent, reason)
 	}
 	return outcome, tee.text.String(), nil

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/internal/process"
 	"haven/internal/safefile"
 	"haven/resources"
@@ -49,7 +49,7 @@ func TestUnsafeProgram(t *testing.T) {
 		t.Errorf("another user may not run it: %v", err)
 	}
 	b := newFixture(t)
-	b.want(cluster.Unable, cluster.Start, b.command("command", program))
+	b.want(api.Unable, api.Start, b.command("command", program))
 }
 
 // TestUnsafeLog: a log that has become a pipe does not hang the start, and a link is not read or emptied.
@@ -59,9 +59,9 @@ func TestUnsafeLog(t *testing.T) {
 	if err := errors.Join(unix.Mkfifo(dir+"/pipe", 0o600), os.WriteFile(precious, []byte("CANARY"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	b.want(cluster.Failed, cluster.Start, b.command("command", "sleep 1000", "log", dir+"/pipe"))
+	b.want(api.Failed, api.Start, b.command("command", "sleep 1000", "log", dir+"/pipe"))
 	r := b.command("command", "ln -sf "+precious+" "+dir+"/log", "log", dir+"/log", "settle", "10s")
-	if got := b.want(cluster.Failed, cluster.Start, r); strings.Contains(got.Reason, "CANARY") {
+	if got := b.want(api.Failed, api.Start, r); strings.Contains(got.Reason, "CANARY") {
 		t.Error(got.Reason)
 	}
 }
@@ -70,11 +70,11 @@ func TestUnsafeLog(t *testing.T) {
 func TestLogIsBounded(t *testing.T) {
 	b, log := newFixture(t), filepath.Join(t.TempDir(), "log")
 	r := b.command("command", "head -c 5000000 /dev/zero; echo $$ >DIR/written; exec sleep 1000", "log", log)
-	b.want(cluster.Running, cluster.Start, r)
+	b.want(api.Running, api.Start, r)
 	b.pid("written")
 	until(t, 10*time.Second, "a short log", func() bool {
 		info, err := os.Stat(log)
 		return err == nil && info.Size() <= process.LogLimit
 	})
-	b.want(cluster.Stopped, cluster.Stop, r)
+	b.want(api.Stopped, api.Stop, r)
 }

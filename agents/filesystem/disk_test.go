@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/test/machine"
 )
@@ -55,26 +55,26 @@ func TestDisk(t *testing.T) {
 	b := newFixture(t)
 	dir := place(t)
 	r := fs(device, dir, "ext4", "noatime", "check", "writable")
-	b.want(cluster.Probe, r, cluster.Stopped)
-	b.want(cluster.Start, r, cluster.Running)
-	b.want(cluster.Start, r, cluster.Running)
-	b.want(cluster.Monitor, r, cluster.Running)
-	b.want(cluster.Start, fs(device, place(t), "ext4", ""), cluster.Failed, device+" is mounted on "+dir+" already")
-	b.want(cluster.Probe, fs(device, place(t), "ext4", ""), cluster.Failed, "not mounted on", "is mounted on "+dir)
+	b.want(api.Probe, r, api.Stopped)
+	b.want(api.Start, r, api.Running)
+	b.want(api.Start, r, api.Running)
+	b.want(api.Monitor, r, api.Running)
+	b.want(api.Start, fs(device, place(t), "ext4", ""), api.Failed, device+" is mounted on "+dir+" already")
+	b.want(api.Probe, fs(device, place(t), "ext4", ""), api.Failed, "not mounted on", "is mounted on "+dir)
 	h := hold(t, "stubborn", dir+"/file")
 	r.Params["stop_wait"] = "100ms"
-	b.want(cluster.Stop, r, cluster.Stopped)
+	b.want(api.Stop, r, api.Stopped)
 	if h.alive() {
 		t.Error("the holder is alive")
 	}
-	b.want(cluster.Monitor, r, cluster.Stopped)
-	b.want(cluster.Start, fs(device, dir, "xfs", ""), cluster.Failed, device+" holds ext4, and fstype says xfs")
-	b.want(cluster.Start, fs(device, dir, "strangefs", ""), cluster.Failed, "this kernel has no such file system")
+	b.want(api.Monitor, r, api.Stopped)
+	b.want(api.Start, fs(device, dir, "xfs", ""), api.Failed, device+" holds ext4, and fstype says xfs")
+	b.want(api.Start, fs(device, dir, "strangefs", ""), api.Failed, "this kernel has no such file system")
 	for _, same := range []config.Resource{fs("LABEL="+label, dir, "", ""), fs("-U"+run(t, "blkid", "-s", "UUID", "-o", "value", device), dir, "auto", "ro")} {
-		b.want(cluster.Start, same, cluster.Running)
-		b.want(cluster.Monitor, same, cluster.Running)
-		b.want(cluster.Stop, same, cluster.Stopped)
-		b.want(cluster.Probe, same, cluster.Stopped)
+		b.want(api.Start, same, api.Running)
+		b.want(api.Monitor, same, api.Running)
+		b.want(api.Stop, same, api.Stopped)
+		b.want(api.Probe, same, api.Stopped)
 	}
 }
 
@@ -90,15 +90,15 @@ func TestRenamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := fs(link, dir, "", "")
-	b.want(cluster.Start, r, cluster.Running)
+	b.want(api.Start, r, api.Running)
 	os.Remove(link)
-	b.want(cluster.Monitor, r, cluster.Soft, "its device cannot be found any more")
+	b.want(api.Monitor, r, api.Soft, "its device cannot be found any more")
 	if err := os.Symlink(other, link); err != nil {
 		t.Fatal(err)
 	}
-	b.want(cluster.Monitor, r, cluster.Failed, "something else is mounted instead of "+link+": "+device+" on "+dir)
-	b.want(cluster.Start, r, cluster.Failed, "something else is mounted")
-	b.want(cluster.Stop, r, cluster.Stopped)
+	b.want(api.Monitor, r, api.Failed, "something else is mounted instead of "+link+": "+device+" on "+dir)
+	b.want(api.Start, r, api.Failed, "something else is mounted")
+	b.want(api.Stop, r, api.Stopped)
 	if mountedOn(dir) != 0 {
 		t.Error("still mounted")
 	}
@@ -113,21 +113,21 @@ func TestTypes(t *testing.T) {
 			b := newFixture(t)
 			dir := place(t)
 			r := fs(device, dir, fstype, "", "check", "writable", "stop_wait", "100ms")
-			b.want(cluster.Probe, r, cluster.Stopped)
-			b.want(cluster.Start, r, cluster.Running)
-			b.want(cluster.Monitor, r, cluster.Running)
-			b.want(cluster.Probe, fs(device, place(t), "", ""), cluster.Failed, "is mounted on "+dir)
+			b.want(api.Probe, r, api.Stopped)
+			b.want(api.Start, r, api.Running)
+			b.want(api.Monitor, r, api.Running)
+			b.want(api.Probe, fs(device, place(t), "", ""), api.Failed, "is mounted on "+dir)
 			mapped := hold(t, "map", dir+"/file")
-			b.want(cluster.Stop, r, cluster.Stopped)
-			b.want(cluster.Start, r, cluster.Running)
+			b.want(api.Stop, r, api.Stopped)
+			b.want(api.Start, r, api.Running)
 			h := hold(t, "stubborn", dir+"/file")
 			run(t, "umount", "-l", dir)
-			b.want(cluster.Probe, r, cluster.Failed, "the kernel still uses its file system")
-			b.want(cluster.Stop, r, cluster.Stopped)
+			b.want(api.Probe, r, api.Failed, "the kernel still uses its file system")
+			b.want(api.Stop, r, api.Stopped)
 			if h.alive() || mapped.alive() {
 				t.Error("a holder is alive")
 			}
-			b.want(cluster.Probe, r, cluster.Stopped)
+			b.want(api.Probe, r, api.Stopped)
 		})
 	}
 }
@@ -146,29 +146,29 @@ func TestSubvolumes(t *testing.T) {
 	first.Name, second.Name = "first", "second"
 	onFirst, onSecond := first.Params["directory"], second.Params["directory"]
 
-	b.want(cluster.Start, first, cluster.Running)
-	b.want(cluster.Start, second, cluster.Failed, "is mounted on "+onFirst+" already") // of another group, which may be on another node
+	b.want(api.Start, first, api.Running)
+	b.want(api.Start, second, api.Failed, "is mounted on "+onFirst+" already") // of another group, which may be on another node
 	b.earlier = []config.Resource{first}
-	b.want(cluster.Probe, second, cluster.Stopped)
-	b.want(cluster.Stop, second, cluster.Stopped) // as after a start that failed
-	b.want(cluster.Start, second, cluster.Running)
-	b.want(cluster.Monitor, second, cluster.Running)
+	b.want(api.Probe, second, api.Stopped)
+	b.want(api.Stop, second, api.Stopped) // as after a start that failed
+	b.want(api.Start, second, api.Running)
+	b.want(api.Monitor, second, api.Running)
 	user := hold(t, "open", onFirst+"/file")
 	run(t, "mount", "--bind", onFirst, other)
-	b.want(cluster.Stop, second, cluster.Stopped)
-	b.want(cluster.Monitor, second, cluster.Stopped)
+	b.want(api.Stop, second, api.Stopped)
+	b.want(api.Monitor, second, api.Stopped)
 	if !user.alive() || mountedOn(onFirst) != 1 || mountedOn(other) != 1 || mountedOn(onSecond) != 0 {
 		t.Error("the second's stop has not unmounted its own subvolume alone")
 	}
 	run(t, "mount", "-o", "subvol=a", device, onSecond)
-	b.want(cluster.Probe, second, cluster.Failed, "has its /a mounted on "+onSecond+", not /b")
-	b.want(cluster.Stop, second, cluster.Stopped)
-	b.want(cluster.Start, second, cluster.Running)
+	b.want(api.Probe, second, api.Failed, "has its /a mounted on "+onSecond+", not /b")
+	b.want(api.Stop, second, api.Stopped)
+	b.want(api.Start, second, api.Running)
 
 	b.earlier = nil
-	b.want(cluster.Monitor, first, cluster.Running)
+	b.want(api.Monitor, first, api.Running)
 	run(t, "mount", device, top) // by hand
-	b.want(cluster.Stop, first, cluster.Stopped)
+	b.want(api.Stop, first, api.Stopped)
 	if user.alive() || mountedOn(onFirst)+mountedOn(onSecond)+mountedOn(other)+mountedOn(top) != 0 {
 		t.Error("the first's stop has left the device in use")
 	}
@@ -186,10 +186,10 @@ func TestTwoDevices(t *testing.T) {
 	t.Cleanup(func() { run(t, "btrfs", "device", "scan", "--forget", first, second) })
 	run(t, "mount", first, dir)
 	r := fs(second, dir, "btrfs", "")
-	b.want(cluster.Monitor, r, cluster.Running)
-	b.want(cluster.Start, fs(second, place(t), "btrfs", ""), cluster.Failed, "is mounted on "+dir+" already")
-	b.want(cluster.Stop, r, cluster.Stopped)
-	b.want(cluster.Probe, r, cluster.Stopped)
+	b.want(api.Monitor, r, api.Running)
+	b.want(api.Start, fs(second, place(t), "btrfs", ""), api.Failed, "is mounted on "+dir+" already")
+	b.want(api.Stop, r, api.Stopped)
+	b.want(api.Probe, r, api.Stopped)
 }
 
 func TestImage(t *testing.T) {
@@ -197,11 +197,11 @@ func TestImage(t *testing.T) {
 	b := newFixture(t)
 	dir := place(t)
 	r := fs(image, dir, "ext4", "loop", "check", "readable")
-	b.want(cluster.Probe, r, cluster.Stopped)
-	b.want(cluster.Start, r, cluster.Running)
-	b.want(cluster.Monitor, r, cluster.Running)
-	b.want(cluster.Stop, r, cluster.Stopped)
-	b.want(cluster.Probe, r, cluster.Stopped)
+	b.want(api.Probe, r, api.Stopped)
+	b.want(api.Start, r, api.Running)
+	b.want(api.Monitor, r, api.Running)
+	b.want(api.Stop, r, api.Stopped)
+	b.want(api.Probe, r, api.Stopped)
 }
 
 // TestErrors: the kernel makes a file system read-only when it finds errors;
@@ -211,19 +211,19 @@ func TestErrors(t *testing.T) {
 	b := newFixture(t)
 	dir := place(t)
 	r := fs(device, dir, "ext4", "errors=remount-ro")
-	b.want(cluster.Start, r, cluster.Running)
+	b.want(api.Start, r, api.Running)
 	if err := os.WriteFile("/sys/fs/ext4/"+strings.TrimPrefix(device, "/dev/")+"/trigger_fs_error", []byte("test"), 0o200); err != nil {
 		t.Fatal(err)
 	}
-	b.want(cluster.Monitor, r, cluster.Failed, "read-only: the kernel has found errors")
-	b.want(cluster.Start, r, cluster.Failed, "read-only")
-	b.want(cluster.Stop, r, cluster.Stopped)
+	b.want(api.Monitor, r, api.Failed, "read-only: the kernel has found errors")
+	b.want(api.Start, r, api.Failed, "read-only")
+	b.want(api.Stop, r, api.Stopped)
 	if state := run(t, "dumpe2fs", "-h", device); !strings.Contains(state, "with errors") {
 		t.Fatalf("no errors to repair: %s", state)
 	}
-	b.want(cluster.Start, r, cluster.Running)
-	b.want(cluster.Monitor, r, cluster.Running)
-	b.want(cluster.Stop, r, cluster.Stopped)
+	b.want(api.Start, r, api.Running)
+	b.want(api.Monitor, r, api.Running)
+	b.want(api.Stop, r, api.Stopped)
 	if state := run(t, "dumpe2fs", "-h", device); strings.Contains(state, "with errors") {
 		t.Error("nothing was repaired")
 	}
@@ -240,7 +240,7 @@ func TestErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Params["fsck"] = "force"
-	b.want(cluster.Start, r, cluster.Failed, "e2fsck", "by hand")
+	b.want(api.Start, r, api.Failed, "e2fsck", "by hand")
 	if mountedOn(dir) != 0 {
 		t.Error("mounted")
 	}
@@ -261,7 +261,7 @@ func TestElsewhere(t *testing.T) {
 		device, _ := disk(t)
 		b := newFixture(t)
 		r := fs(device, place(t), "ext4", "", "stop_wait", "200ms")
-		b.want(cluster.Start, r, cluster.Running)
+		b.want(api.Start, r, api.Running)
 		return b, r.Params["directory"], r
 	}
 	t.Run("bound to another directory", func(t *testing.T) {
@@ -269,7 +269,7 @@ func TestElsewhere(t *testing.T) {
 		other := place(t)
 		run(t, "mount", "--bind", dir, other)
 		h := hold(t, "open", other+"/file")
-		b.want(cluster.Stop, r, cluster.Stopped)
+		b.want(api.Stop, r, api.Stopped)
 		if h.alive() || mountedOn(other) != 0 {
 			t.Error("still used there")
 		}
@@ -278,9 +278,9 @@ func TestElsewhere(t *testing.T) {
 		b, dir, r := setup(t)
 		idle := hold(t, "namespace", dir, isolate(syscall.CLONE_NEWNS))
 		unix.Unmount(dir, 0)
-		b.want(cluster.Probe, r, cluster.Failed, "is mounted on "+dir+" in the mount namespace of process")
-		b.want(cluster.Start, r, cluster.Failed, "in the mount namespace of process")
-		b.want(cluster.Stop, r, cluster.Stopped)
+		b.want(api.Probe, r, api.Failed, "is mounted on "+dir+" in the mount namespace of process")
+		b.want(api.Start, r, api.Failed, "in the mount namespace of process")
+		b.want(api.Stop, r, api.Stopped)
 		if !idle.alive() {
 			t.Error("killed a process that had only to be rid of the mount")
 		}
@@ -289,7 +289,7 @@ func TestElsewhere(t *testing.T) {
 		b, dir, r := setup(t)
 		run(t, "mount", "--make-private", dir)
 		h := hold(t, "open", dir+"/file", isolate(syscall.CLONE_NEWNS))
-		b.want(cluster.Stop, r, cluster.Stopped)
+		b.want(api.Stop, r, api.Stopped)
 		if h.alive() {
 			t.Error("the holder is alive")
 		}
@@ -297,7 +297,7 @@ func TestElsewhere(t *testing.T) {
 	t.Run("a user namespace's mount that is locked", func(t *testing.T) {
 		b, dir, r := setup(t)
 		h := hold(t, "namespace", dir, isolate(syscall.CLONE_NEWNS|syscall.CLONE_NEWUSER))
-		b.want(cluster.Stop, r, cluster.Stopped)
+		b.want(api.Stop, r, api.Stopped)
 		if h.alive() {
 			t.Error("the process that kept the namespace is alive")
 		}
@@ -306,13 +306,13 @@ func TestElsewhere(t *testing.T) {
 		b, dir, r := setup(t)
 		h, in := hold(t, "open", dir+"/file"), hold(t, "directory", dir)
 		run(t, "umount", "-l", dir)
-		b.want(cluster.Probe, r, cluster.Failed, "the kernel still uses its file system", "umount -l")
-		b.want(cluster.Start, r, cluster.Failed, "the kernel still uses its file system")
-		b.want(cluster.Stop, r, cluster.Stopped)
+		b.want(api.Probe, r, api.Failed, "the kernel still uses its file system", "umount -l")
+		b.want(api.Start, r, api.Failed, "the kernel still uses its file system")
+		b.want(api.Stop, r, api.Stopped)
 		if h.alive() || in.alive() {
 			t.Error("a holder is alive")
 		}
-		b.want(cluster.Probe, r, cluster.Stopped)
+		b.want(api.Probe, r, api.Stopped)
 	})
 	t.Run("a loop device and an overlay", func(t *testing.T) {
 		b, dir, r := setup(t)
@@ -320,8 +320,8 @@ func TestElsewhere(t *testing.T) {
 			t.Fatal(err)
 		}
 		loop := run(t, "losetup", "-f", "--show", dir+"/image")
-		x := b.do(cluster.Stop, r, time.Second)
-		if x.Outcome != cluster.Failed || !strings.Contains(x.Reason, "the loop device "+loop+" is the file "+dir+"/image") {
+		x := b.do(api.Stop, r, time.Second)
+		if x.Outcome != api.Failed || !strings.Contains(x.Reason, "the loop device "+loop+" is the file "+dir+"/image") {
 			t.Errorf("%s: %s", x.Outcome, x.Reason)
 		}
 		run(t, "losetup", "-d", loop)
@@ -332,13 +332,13 @@ func TestElsewhere(t *testing.T) {
 			}
 		}
 		run(t, "mount", "-t", "overlay", "overlay", "-o", "lowerdir=/usr,upperdir="+dir+"/up,workdir="+dir+"/work", over)
-		x = b.do(cluster.Stop, r, time.Second)
-		if x.Outcome != cluster.Failed || !strings.Contains(x.Reason, "is still in use") || !strings.Contains(x.Reason, "the overlay on "+over) {
+		x = b.do(api.Stop, r, time.Second)
+		if x.Outcome != api.Failed || !strings.Contains(x.Reason, "is still in use") || !strings.Contains(x.Reason, "the overlay on "+over) {
 			t.Errorf("%s: %s", x.Outcome, x.Reason)
 		}
-		b.want(cluster.Probe, r, cluster.Failed, "the kernel still uses its file system")
+		b.want(api.Probe, r, api.Failed, "the kernel still uses its file system")
 		run(t, "umount", over)
-		b.want(cluster.Stop, r, cluster.Stopped)
+		b.want(api.Stop, r, api.Stopped)
 	})
 }
 
@@ -352,26 +352,26 @@ func TestHangingDisk(t *testing.T) {
 	b := newFixture(t)
 	dir := place(t)
 	r := fs(device, dir, "ext4", "", "check", "writable", "stop_wait", "100ms")
-	b.want(cluster.Start, r, cluster.Running)
+	b.want(api.Start, r, api.Running)
 	run(t, "fsfreeze", "-f", dir)
 	thaw := func() { _ = exec.Command("fsfreeze", "-u", dir).Run() }
 	t.Cleanup(thaw)
-	x := b.do(cluster.Monitor, r, time.Second)
-	if x.Outcome != cluster.Unfinished || !strings.Contains(x.Reason, "still alive after SIGKILL") || !strings.Contains(x.Reason, "(dd, state D)") {
+	x := b.do(api.Monitor, r, time.Second)
+	if x.Outcome != api.Unfinished || !strings.Contains(x.Reason, "still alive after SIGKILL") || !strings.Contains(x.Reason, "(dd, state D)") {
 		t.Errorf("monitor: %s: %s", x.Outcome, x.Reason)
 	}
-	if x = b.do(cluster.Stop, r, time.Second); x.Outcome != cluster.Unfinished {
+	if x = b.do(api.Stop, r, time.Second); x.Outcome != api.Unfinished {
 		t.Errorf("stop: %s: %s", x.Outcome, x.Reason)
 	}
 	b.restart()
 	if err := b.manager.EndPredecessor()(""); err == nil || !strings.Contains(err.Error(), "still alive after SIGKILL") {
 		t.Errorf("the next daemon has ended it: %v", err)
 	}
-	b.want(cluster.Probe, r, cluster.Running) // a monitor cannot change that
-	if x = b.do(cluster.Stop, r, time.Second); x.Outcome != cluster.Unfinished {
+	b.want(api.Probe, r, api.Running) // a monitor cannot change that
+	if x = b.do(api.Stop, r, time.Second); x.Outcome != api.Unfinished {
 		t.Errorf("stop of the next daemon: %s: %s", x.Outcome, x.Reason)
 	}
 	thaw()
-	b.want(cluster.Probe, r, cluster.Running)
-	b.want(cluster.Stop, r, cluster.Stopped)
+	b.want(api.Probe, r, api.Running)
+	b.want(api.Stop, r, api.Stopped)
 }

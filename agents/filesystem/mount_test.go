@@ -23,8 +23,10 @@ import (
 
 	"haven/agents"
 	"haven/agents/filesystem"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 	"haven/internal/process"
 	"haven/resources"
 )
@@ -36,8 +38,8 @@ type fixture struct {
 	agent    *filesystem.Agent
 	manager  *resources.Manager
 	mu       sync.Mutex
-	results  map[uint64]chan cluster.Result
-	suspects chan cluster.Suspect
+	results  map[uint64]chan protocol.Result
+	suspects chan protocol.Suspect
 	id       uint64
 	earlier  []config.Resource // in the group of what is done
 }
@@ -45,7 +47,7 @@ type fixture struct {
 func newFixture(t testing.TB, change ...func(*filesystem.Agent)) *fixture {
 	t.Helper()
 	need(t)
-	b := &fixture{t: t, dir: t.TempDir(), agent: filesystem.New(), results: map[uint64]chan cluster.Result{}, suspects: make(chan cluster.Suspect, 8)}
+	b := &fixture{t: t, dir: t.TempDir(), agent: filesystem.New(), results: map[uint64]chan protocol.Result{}, suspects: make(chan protocol.Suspect, 8)}
 	b.agent.Dir = b.dir + "/filesystem"
 	for _, f := range change {
 		f(b.agent)
@@ -63,19 +65,19 @@ func (b *fixture) restart() {
 	b.manager = resources.New(resources.Options{
 		Node: "n1", Boot: "this-boot", Dir: b.dir, Log: slog.New(slog.DiscardHandler),
 		Registry: agents.NewRegistry(agents.Options{Natives: []agents.Agent{b.agent}}),
-		Now: func() cluster.Instant {
+		Now: func() clock.Instant {
 			var c, r unix.Timespec
 			_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &c)
 			_ = unix.ClockGettime(unix.CLOCK_MONOTONIC_RAW, &r)
-			return cluster.Instant{Boot: time.Duration(c.Nano()), Raw: time.Duration(r.Nano())}
+			return clock.Instant{Boot: time.Duration(c.Nano()), Raw: time.Duration(r.Nano())}
 		},
-		Deliver: func(e cluster.Event) {
+		Deliver: func(e protocol.Event) {
 			switch e := e.(type) {
-			case cluster.Result:
+			case protocol.Result:
 				b.mu.Lock()
 				defer b.mu.Unlock()
 				b.results[e.ID] <- e
-			case cluster.Suspect:
+			case protocol.Suspect:
 				b.suspects <- e
 			}
 		},
@@ -83,26 +85,26 @@ func (b *fixture) restart() {
 }
 
 // do runs an operation and waits for its end.
-func (b *fixture) do(action cluster.Action, r config.Resource, timeout time.Duration) cluster.Result {
+func (b *fixture) do(action api.Action, r config.Resource, timeout time.Duration) protocol.Result {
 	b.t.Helper()
 	r.Params = maps.Clone(r.Params) // the manager goes on reading them
 	b.mu.Lock()
 	b.id++
-	id, c := b.id, make(chan cluster.Result, 1)
+	id, c := b.id, make(chan protocol.Result, 1)
 	b.results[id] = c
 	b.mu.Unlock()
-	b.manager.Run(cluster.Operation{ID: id, Action: action, Group: "web", Resource: r, Earlier: b.earlier, Timeout: timeout})
+	b.manager.Run(protocol.Operation{ID: id, Action: action, Group: "web", Resource: r, Earlier: b.earlier, Timeout: timeout})
 	select {
 	case x := <-c:
 		return x
 	case <-time.After(timeout + 30*time.Second):
 		b.t.Fatalf("%s has not ended", action)
 	}
-	return cluster.Result{}
+	return protocol.Result{}
 }
 
 // want runs an operation and checks its result.
-func (b *fixture) want(action cluster.Action, r config.Resource, outcome cluster.Outcome, reasons ...string) cluster.Result {
+func (b *fixture) want(action api.Action, r config.Resource, outcome api.Outcome, reasons ...string) protocol.Result {
 	b.t.Helper()
 	x := b.do(action, r, 15*time.Second)
 	if x.Outcome != outcome {
@@ -271,7 +273,7 @@ func help() {
 		must(unix.Mount("none", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""))
 	case "stop": // a daemon whose parent holds the mount
 		outcome, _, err := resources.TestAgent(context.Background(), agents.NewRegistry(agents.Options{Natives: []agents.Agent{filesystem.New()}}),
-			"test", config.Resource{Name: "fs", Agent: "Filesystem", Args: strings.Split(path, "::"), StopTimeout: time.Second}, cluster.Stop)
+			"test", config.Resource{Name: "fs", Agent: "Filesystem", Args: strings.Split(path, "::"), StopTimeout: time.Second}, api.Stop)
 		fmt.Println("ready")
 		fmt.Fprintln(os.NewFile(3, "answer"), outcome, err)
 		os.Exit(0)
@@ -285,19 +287,19 @@ func TestTmpfs(t *testing.T) {
 	b := newFixture(t)
 	dir := place(t) + "/a b\\c" // the last part is made
 	r := fs("tmpfs", dir, "tmpfs", "size=1m", "check", "writable")
-	b.want(cluster.Probe, r, cluster.Stopped)
-	b.want(cluster.Stop, r, cluster.Stopped)
-	b.want(cluster.Start, r, cluster.Running)
-	b.want(cluster.Start, r, cluster.Running)
+	b.want(api.Probe, r, api.Stopped)
+	b.want(api.Stop, r, api.Stopped)
+	b.want(api.Start, r, api.Running)
+	b.want(api.Start, r, api.Running)
 	if n := mountedOn(strings.NewReplacer(" ", `\040`, `\`, `\134`).Replace(dir)); n != 1 {
 		t.Fatalf("mounted %d times", n)
 	}
-	b.want(cluster.Monitor, r, cluster.Running)
+	b.want(api.Monitor, r, api.Running)
 	if left, _ := os.ReadDir(dir); len(left) > 0 {
 		t.Errorf("a monitor has left %v", left)
 	}
-	b.want(cluster.Stop, r, cluster.Stopped)
-	b.want(cluster.Monitor, r, cluster.Stopped)
+	b.want(api.Stop, r, api.Stopped)
+	b.want(api.Monitor, r, api.Stopped)
 }
 
 // TestMountedManually: a manual unmount, overmount or remount is noticed, the first
@@ -314,24 +316,24 @@ func TestMountedManually(t *testing.T) {
 			t.Fatal("not noticed")
 		}
 	}
-	b.want(cluster.Start, r, cluster.Running)
+	b.want(api.Start, r, api.Running)
 	run(t, "umount", dir)
 	noticed()
-	b.want(cluster.Monitor, r, cluster.Stopped)
-	b.want(cluster.Start, r, cluster.Running)
+	b.want(api.Monitor, r, api.Stopped)
+	b.want(api.Start, r, api.Running)
 	remount := func(flags uintptr) {
 		if err := unix.Mount("", dir, "", unix.MS_REMOUNT|flags, ""); err != nil {
 			t.Fatal(err)
 		}
 	}
 	remount(unix.MS_RDONLY)
-	b.want(cluster.Monitor, r, cluster.Failed, "read-only")
+	b.want(api.Monitor, r, api.Failed, "read-only")
 	remount(0)
-	b.want(cluster.Monitor, r, cluster.Running)
+	b.want(api.Monitor, r, api.Running)
 	run(t, "mount", "-t", "ramfs", "cover", dir)
 	noticed()
-	b.want(cluster.Monitor, r, cluster.Failed, "hidden by cover on "+dir)
-	b.want(cluster.Stop, r, cluster.Stopped) // with what lies on it
+	b.want(api.Monitor, r, api.Failed, "hidden by cover on "+dir)
+	b.want(api.Stop, r, api.Stopped) // with what lies on it
 	if n := mountedOn(dir); n != 0 {
 		t.Errorf("still mounted %d times", n)
 	}
@@ -343,9 +345,9 @@ func TestForeign(t *testing.T) {
 	dir := place(t)
 	run(t, "mount", "-t", "ramfs", "foreign", dir)
 	r := fs("tmpfs", dir, "tmpfs", "")
-	b.want(cluster.Probe, r, cluster.Stopped, "something else is mounted")
-	b.want(cluster.Start, r, cluster.Failed, "something else is mounted on "+dir+": foreign")
-	b.want(cluster.Stop, r, cluster.Stopped)
+	b.want(api.Probe, r, api.Stopped, "something else is mounted")
+	b.want(api.Start, r, api.Failed, "something else is mounted on "+dir+": foreign")
+	b.want(api.Stop, r, api.Stopped)
 	if mountedOn(dir) != 1 {
 		t.Error("it has been unmounted")
 	}
@@ -365,16 +367,16 @@ func TestStartFails(t *testing.T) {
 		{fs("tmpfs", dir, "tmpfs", "nosuchoption=1"), "exit code 32"},
 		{fs(dir, dir+"/x", "ext4", ""), "set options = bind"},
 	} {
-		b.want(cluster.Start, c.r, cluster.Failed, c.reason)
-		b.want(cluster.Stop, c.r, cluster.Stopped)
-		b.want(cluster.Probe, c.r, cluster.Stopped)
+		b.want(api.Start, c.r, api.Failed, c.reason)
+		b.want(api.Stop, c.r, api.Stopped)
+		b.want(api.Probe, c.r, api.Stopped)
 	}
-	b.want(cluster.Start, fs("tmpfs", dir+"/no/such", "tmpfs", ""), cluster.Unable, dir+"/no is missing")
-	b.want(cluster.Start, fs(dir+"/no", dir, "", "bind"), cluster.Unable, dir+"/no is missing")
+	b.want(api.Start, fs("tmpfs", dir+"/no/such", "tmpfs", ""), api.Unable, dir+"/no is missing")
+	b.want(api.Start, fs(dir+"/no", dir, "", "bind"), api.Unable, dir+"/no is missing")
 	for device, reason := range map[string]string{
 		"/dev/no-such-device": "no such device here", "UUID=0-no-such": "UUID=0-no-such: no such device here", "/dev/null": "not a block device",
 	} {
-		b.want(cluster.Start, fs(device, dir, "ext4", ""), cluster.Unable, reason)
+		b.want(api.Start, fs(device, dir, "ext4", ""), api.Unable, reason)
 	}
 	if mountedOn(dir) != 0 {
 		t.Error("something is mounted")
@@ -386,14 +388,14 @@ func TestNested(t *testing.T) {
 	b := newFixture(t)
 	dir := place(t)
 	r := fs("tmpfs", dir, "tmpfs", "")
-	b.want(cluster.Start, r, cluster.Running)
+	b.want(api.Start, r, api.Running)
 	for _, sub := range []string{"a", "a/b", "a/b", "c"} {
 		if err := os.MkdirAll(dir+"/"+sub, 0o755); err != nil {
 			t.Fatal(err)
 		}
 		run(t, "mount", "-t", "tmpfs", "nested", dir+"/"+sub)
 	}
-	b.want(cluster.Stop, r, cluster.Stopped)
+	b.want(api.Stop, r, api.Stopped)
 	for _, sub := range []string{"", "/a", "/a/b", "/c"} {
 		if mountedOn(dir+sub) != 0 {
 			t.Errorf("%s is still mounted", sub)
@@ -415,7 +417,7 @@ func TestHolders(t *testing.T) {
 			other := hold(t, "open", dir+"x")
 			t.Cleanup(func() { os.Remove(dir + "x") })
 			r := fs("tmpfs", dir, "tmpfs", "", "stop_wait", "300ms")
-			b.want(cluster.Start, r, cluster.Running)
+			b.want(api.Start, r, api.Running)
 			if strings.HasPrefix(c.path, "/below") {
 				if err := os.Mkdir(dir+"/below", 0o755); err != nil {
 					t.Fatal(err)
@@ -424,7 +426,7 @@ func TestHolders(t *testing.T) {
 			}
 			h := hold(t, c.what, dir+c.path)
 			began := time.Now()
-			b.want(cluster.Stop, r, cluster.Stopped)
+			b.want(api.Stop, r, api.Stopped)
 			took := time.Since(began)
 			if h.alive() || mountedOn(dir) != 0 {
 				t.Error("the holder is alive, or it is still mounted")
@@ -445,11 +447,11 @@ func TestNotKilled(t *testing.T) {
 	b := newFixture(t)
 	dir := place(t)
 	r := fs("tmpfs", dir, "tmpfs", "", "kill", "no")
-	b.want(cluster.Start, r, cluster.Running)
+	b.want(api.Start, r, api.Running)
 	h := hold(t, "open", dir+"/file")
-	x := b.do(cluster.Stop, r, time.Second)
+	x := b.do(api.Stop, r, time.Second)
 	p, _ := process.Read(h.id.PID)
-	if want := fmt.Sprintf("held by %d (%s: has open %s/file)", h.id.PID, p.Command, dir); x.Outcome != cluster.Failed ||
+	if want := fmt.Sprintf("held by %d (%s: has open %s/file)", h.id.PID, p.Command, dir); x.Outcome != api.Failed ||
 		!strings.Contains(x.Reason, want) || !strings.Contains(x.Reason, "kill = no") ||
 		!strings.Contains(x.Reason, "still mounted on "+dir) {
 		t.Errorf("%s: %s; want %q", x.Outcome, x.Reason, want)
@@ -457,7 +459,7 @@ func TestNotKilled(t *testing.T) {
 	if !h.alive() {
 		t.Fatal("killed")
 	}
-	b.want(cluster.Monitor, r, cluster.Running)
+	b.want(api.Monitor, r, api.Running)
 	h.Process.Kill()
 	<-h.ended
 
@@ -467,8 +469,8 @@ func TestNotKilled(t *testing.T) {
 	}
 	defer f.Close()
 	delete(r.Params, "kill")
-	x = b.do(cluster.Stop, r, time.Second)
-	if want := strconv.Itoa(os.Getpid()) + " ("; x.Outcome != cluster.Failed ||
+	x = b.do(api.Stop, r, time.Second)
+	if want := strconv.Itoa(os.Getpid()) + " ("; x.Outcome != api.Failed ||
 		!strings.Contains(x.Reason, want) || !strings.Contains(x.Reason, "which is not killed") {
 		t.Errorf("%s: %s; want %q", x.Outcome, x.Reason, want)
 	}
@@ -487,7 +489,7 @@ func TestNotKilled(t *testing.T) {
 		t.Errorf("the child's stop: %s", s)
 	}
 	f.Close()
-	b.want(cluster.Stop, r, cluster.Stopped)
+	b.want(api.Stop, r, api.Stopped)
 }
 
 // TestBind: only the bound mount is stopped, and only its holders are ended.
@@ -499,12 +501,12 @@ func TestBind(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := fs(source+"/data", dir, "none", "bind", "check", "readable")
-	b.want(cluster.Probe, r, cluster.Stopped)
-	b.want(cluster.Start, r, cluster.Running)
-	b.want(cluster.Monitor, r, cluster.Running)
+	b.want(api.Probe, r, api.Stopped)
+	b.want(api.Start, r, api.Running)
+	b.want(api.Monitor, r, api.Running)
 	original, mapped := hold(t, "open", source+"/data/a"), hold(t, "map", source+"/data/b")
 	bound, boundMap := hold(t, "open", dir+"/c"), hold(t, "map", dir+"/d")
-	b.want(cluster.Stop, r, cluster.Stopped)
+	b.want(api.Stop, r, api.Stopped)
 	if !original.alive() || !mapped.alive() {
 		t.Error("ended a process that uses the original")
 	}
@@ -512,18 +514,18 @@ func TestBind(t *testing.T) {
 		t.Error("the bound mount is still there, or the original is not")
 	}
 	// It is still its own when the original has another name.
-	b.want(cluster.Start, r, cluster.Running)
+	b.want(api.Start, r, api.Running)
 	run(t, "mv", source+"/data", source+"/old")
 	b.restart()
-	b.want(cluster.Monitor, r, cluster.Failed, "something else is mounted instead of "+source+"/data")
-	b.want(cluster.Stop, r, cluster.Stopped)
+	b.want(api.Monitor, r, api.Failed, "something else is mounted instead of "+source+"/data")
+	b.want(api.Stop, r, api.Stopped)
 	if mountedOn(dir) != 0 {
 		t.Error("still mounted after its original was renamed")
 	}
 	// Another directory in its place is not it.
 	run(t, "mount", "--bind", source, dir)
-	b.want(cluster.Probe, r, cluster.Stopped, "something else is mounted")
-	b.want(cluster.Start, r, cluster.Failed, "something else is mounted")
+	b.want(api.Probe, r, api.Stopped, "something else is mounted")
+	b.want(api.Start, r, api.Failed, "something else is mounted")
 }
 
 // TestHangingProgram: a hanging program is killed at the deadline, which does not
@@ -537,35 +539,35 @@ func TestHangingProgram(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(fake, program), []byte("#!/bin/sh\nsleep 1000 & wait\n"), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		action := cluster.Start
+		action := api.Start
 		if program == "umount" {
-			b.want(cluster.Start, r, cluster.Running)
-			action = cluster.Stop
+			b.want(api.Start, r, api.Running)
+			action = api.Stop
 		}
-		if x := b.do(action, r, time.Second); x.Outcome != cluster.Failed || !strings.Contains(x.Reason, "timed out after 1s") {
+		if x := b.do(action, r, time.Second); x.Outcome != api.Failed || !strings.Contains(x.Reason, "timed out after 1s") {
 			t.Errorf("%s: %s: %s", action, x.Outcome, x.Reason)
 		}
 		os.Remove(filepath.Join(fake, program))
 	}
-	b.want(cluster.Monitor, r, cluster.Running)
-	b.want(cluster.Stop, r, cluster.Stopped)
+	b.want(api.Monitor, r, api.Running)
+	b.want(api.Stop, r, api.Stopped)
 }
 
 // TestLinksOfAnotherUser: the owner of a mount point's parent cannot choose where root mounts or unmounts.
 func TestLinksOfAnotherUser(t *testing.T) {
 	b, dir := newFixture(t), place(t)
 	run(t, "sh", "-c", "cd "+dir+" && mkdir -m 777 home && mkdir etc && ln -s ../etc home/link")
-	b.want(cluster.Start, fs("tmpfs", dir+"/home/link", "tmpfs", ""), cluster.Failed, "symbolic link")
-	b.want(cluster.Start, fs("tmpfs", dir+"/home/link/sub", "tmpfs", ""), cluster.Failed, "symbolic link")
-	b.want(cluster.Start, fs(dir+"/home/link", dir+"/home/bound", "none", "bind"), cluster.Failed, "symbolic link")
+	b.want(api.Start, fs("tmpfs", dir+"/home/link", "tmpfs", ""), api.Failed, "symbolic link")
+	b.want(api.Start, fs("tmpfs", dir+"/home/link/sub", "tmpfs", ""), api.Failed, "symbolic link")
+	b.want(api.Start, fs(dir+"/home/link", dir+"/home/bound", "none", "bind"), api.Failed, "symbolic link")
 
 	run(t, "mount", "-t", "tmpfs", "tmpfs", dir+"/etc")
-	b.want(cluster.Stop, fs("tmpfs", dir+"/home/link", "tmpfs", ""), cluster.Stopped)
+	b.want(api.Stop, fs("tmpfs", dir+"/home/link", "tmpfs", ""), api.Stopped)
 	if mountedOn(dir+"/etc") != 1 {
 		t.Error("a stop has followed the link")
 	}
 
 	own := fs("tmpfs", dir+"/home/data", "tmpfs", "")
-	b.want(cluster.Start, own, cluster.Running)
-	b.want(cluster.Stop, own, cluster.Stopped)
+	b.want(api.Start, own, api.Running)
+	b.want(api.Stop, own, api.Stopped)
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 const postgres = "/usr/lib/postgresql/15/bin/"
@@ -37,12 +37,12 @@ func TestDebianMysql(t *testing.T) {
 	}
 	sql("create database d; create table d.t (n int) engine=innodb; insert into d.t values (4711)")
 	run(t, "sh", "-c", "pkill -9 mariadbd; while pgrep mariadbd >/dev/null; do sleep 0.05; done")
-	n.want(cluster.Stopped, cluster.Monitor, r)
-	n.want(cluster.Running, cluster.Start, r)
+	n.want(api.Stopped, api.Monitor, r)
+	n.want(api.Running, api.Start, r)
 	if got := sql("select n from d.t"); got != "4711" {
 		t.Errorf("committed was 4711, there is %q", got)
 	}
-	n.want(cluster.Stopped, cluster.Stop, r)
+	n.want(api.Stopped, api.Stop, r)
 	nothingLeft(t, "mariadbd")
 
 	// One that never comes up is ended with the rest at the deadline.
@@ -53,7 +53,7 @@ func TestDebianMysql(t *testing.T) {
 	params[0] = "binary=" + never
 	r = n.resource("mysql", params...)
 	r.StartTimeout = 3 * time.Second
-	n.want(cluster.Failed, cluster.Start, r, "start: timed out after 3s")
+	n.want(api.Failed, api.Start, r, "start: timed out after 3s")
 	nothingLeft(t, "sleep 4712")
 }
 
@@ -80,11 +80,11 @@ func TestDebianPgsql(t *testing.T) {
 	}
 	sql("create table t (n int); insert into t values (4711)")
 	run(t, "sh", "-c", "pkill -9 postgres; while pgrep postgres >/dev/null; do sleep 0.05; done")
-	n.want(cluster.Stopped, cluster.Monitor, r)
-	n.want(cluster.Running, cluster.Start, r)
+	n.want(api.Stopped, api.Monitor, r)
+	n.want(api.Running, api.Start, r)
 	if got := sql("select n from t"); got != "4711" {
 		t.Errorf("committed was 4711, there is %q", got)
 	}
-	n.want(cluster.Stopped, cluster.Stop, r)
+	n.want(api.Stopped, api.Stop, r)
 	nothingLeft(t, postgres)
 }

@@ -21,8 +21,10 @@ import (
 	"haven/agents"
 	"haven/agents/ocf"
 	"haven/agents/standard"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 	"haven/internal/process"
 	"haven/resources"
 )
@@ -33,28 +35,28 @@ type node struct {
 	t        *testing.T
 	dir      string
 	registry *agents.Registry
-	results  chan cluster.Result
+	results  chan protocol.Result
 	id       uint64
 }
 
 func newNode(t *testing.T) *node {
-	n := &node{t: t, dir: t.TempDir(), results: make(chan cluster.Result, 1)}
+	n := &node{t: t, dir: t.TempDir(), results: make(chan protocol.Result, 1)}
 	n.registry = standard.New(standard.Options{
 		Dir: n.dir, ResourceDirs: []string{t.TempDir()}, InitDir: t.TempDir(),
 		Programs: resources.Programs{Purpose: "meta-data"},
 	})
 	n.Manager = resources.New(resources.Options{
 		Node: "n1", Boot: "b", Dir: n.dir, Registry: n.registry, Log: slog.New(slog.DiscardHandler),
-		Deliver: func(e cluster.Event) {
-			if r, ok := e.(cluster.Result); ok {
+		Deliver: func(e protocol.Event) {
+			if r, ok := e.(protocol.Result); ok {
 				n.results <- r
 			}
 		},
-		Now: func() cluster.Instant {
+		Now: func() clock.Instant {
 			var b, r unix.Timespec
 			_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &b)
 			_ = unix.ClockGettime(unix.CLOCK_MONOTONIC_RAW, &r)
-			return cluster.Instant{Boot: time.Duration(b.Nano()), Raw: time.Duration(r.Nano())}
+			return clock.Instant{Boot: time.Duration(b.Nano()), Raw: time.Duration(r.Nano())}
 		},
 	})
 	t.Cleanup(n.Close)
@@ -74,23 +76,23 @@ func (n *node) resource(agent string, params ...string) config.Resource {
 	return c.Groups[0].Resources[0]
 }
 
-func (n *node) do(action cluster.Action, r config.Resource) cluster.Result {
+func (n *node) do(action api.Action, r config.Resource) protocol.Result {
 	n.t.Helper()
 	n.id++
-	timeout := map[cluster.Action]time.Duration{cluster.Start: r.StartTimeout, cluster.Stop: r.StopTimeout,
-		cluster.Monitor: r.MonitorTimeout, cluster.Probe: r.MonitorTimeout}[action]
-	n.Run(cluster.Operation{ID: n.id, Action: action, Group: "g", Resource: r, Timeout: timeout})
+	timeout := map[api.Action]time.Duration{api.Start: r.StartTimeout, api.Stop: r.StopTimeout,
+		api.Monitor: r.MonitorTimeout, api.Probe: r.MonitorTimeout}[action]
+	n.Run(protocol.Operation{ID: n.id, Action: action, Group: "g", Resource: r, Timeout: timeout})
 	select {
 	case res := <-n.results:
 		return res
 	case <-time.After(timeout + 15*time.Second):
 		n.t.Fatalf("%s gave no result", action)
-		return cluster.Result{}
+		return protocol.Result{}
 	}
 }
 
 // want runs an operation and expects the given words in the reason.
-func (n *node) want(outcome cluster.Outcome, action cluster.Action, r config.Resource, words ...string) {
+func (n *node) want(outcome api.Outcome, action api.Action, r config.Resource, words ...string) {
 	n.t.Helper()
 	res := n.do(action, r)
 	if res.Outcome != outcome {
@@ -106,23 +108,23 @@ func (n *node) want(outcome cluster.Outcome, action cluster.Action, r config.Res
 // cycle takes a resource up and down, each twice, and leaves it running when up is set.
 func (n *node) cycle(r config.Resource, up bool) {
 	n.t.Helper()
-	n.want(cluster.Stopped, cluster.Probe, r)
-	n.want(cluster.Stopped, cluster.Stop, r)
+	n.want(api.Stopped, api.Probe, r)
+	n.want(api.Stopped, api.Stop, r)
 	for range 2 {
-		n.want(cluster.Running, cluster.Start, r)
+		n.want(api.Running, api.Start, r)
 		if n.t.Failed() {
 			n.t.FailNow()
 		}
-		n.want(cluster.Running, cluster.Start, r)
-		n.want(cluster.Running, cluster.Monitor, r)
-		n.want(cluster.Running, cluster.Probe, r)
-		n.want(cluster.Stopped, cluster.Stop, r)
-		n.want(cluster.Stopped, cluster.Stop, r)
-		n.want(cluster.Stopped, cluster.Monitor, r)
-		n.want(cluster.Stopped, cluster.Probe, r)
+		n.want(api.Running, api.Start, r)
+		n.want(api.Running, api.Monitor, r)
+		n.want(api.Running, api.Probe, r)
+		n.want(api.Stopped, api.Stop, r)
+		n.want(api.Stopped, api.Stop, r)
+		n.want(api.Stopped, api.Monitor, r)
+		n.want(api.Stopped, api.Probe, r)
 	}
 	if up {
-		n.want(cluster.Running, cluster.Start, r)
+		n.want(api.Running, api.Start, r)
 	}
 	if n.t.Failed() {
 		n.t.FailNow()
@@ -159,9 +161,9 @@ func TestDebianDummy(t *testing.T) {
 	if err := os.Remove(state); err != nil {
 		t.Fatal(err)
 	}
-	n.want(cluster.Stopped, cluster.Monitor, r, "exit code 7 (not running)")
-	n.want(cluster.Running, cluster.Start, r)
-	n.want(cluster.Stopped, cluster.Stop, r)
+	n.want(api.Stopped, api.Monitor, r, "exit code 7 (not running)")
+	n.want(api.Running, api.Start, r)
+	n.want(api.Stopped, api.Stop, r)
 }
 
 func TestDebianSymlink(t *testing.T) {
@@ -175,9 +177,9 @@ func TestDebianSymlink(t *testing.T) {
 	if got, err := os.Readlink(link); err != nil || got != target {
 		t.Errorf("link to %q: %v", got, err)
 	}
-	n.want(cluster.Stopped, cluster.Stop, r)
+	n.want(api.Stopped, api.Stop, r)
 	write(t, link, "somebody's file")
-	n.want(cluster.Unable, cluster.Start, r, "start: exit code 5", "exists but is not a symbolic link")
+	n.want(api.Unable, api.Start, r, "start: exit code 5", "exists but is not a symbolic link")
 	if b, _ := os.ReadFile(link); string(b) != "somebody's file" {
 		t.Errorf("the file is now %q", b)
 	}
@@ -205,16 +207,16 @@ func TestDebianIPaddr2(t *testing.T) {
 		t.Error("the address is not there")
 	}
 	run(t, "ip", "address", "del", "10.9.9.9/24", "dev", "ocf0")
-	n.want(cluster.Stopped, cluster.Monitor, r)
-	n.want(cluster.Running, cluster.Start, r)
-	n.want(cluster.Stopped, cluster.Stop, r)
+	n.want(api.Stopped, api.Monitor, r)
+	n.want(api.Running, api.Start, r)
+	n.want(api.Stopped, api.Stop, r)
 	if has() {
 		t.Error("the address is still there")
 	}
 	r = n.resource("IPaddr2", "ip=10.9.9.9", "nic=nowhere")
-	n.want(cluster.Stopped, cluster.Probe, r)
-	n.want(cluster.Failed, cluster.Start, r, "exit code 6 (not configured correctly): [findif] failed", "on every node")
-	n.want(cluster.Stopped, cluster.Stop, r)
+	n.want(api.Stopped, api.Probe, r)
+	n.want(api.Failed, api.Start, r, "exit code 6 (not configured correctly): [findif] failed", "on every node")
+	n.want(api.Stopped, api.Stop, r)
 }
 
 func TestDebianFilesystem(t *testing.T) {
@@ -238,13 +240,13 @@ func TestDebianFilesystem(t *testing.T) {
 		t.Errorf("%q, %v", b, err)
 	}
 	run(t, "umount", target)
-	n.want(cluster.Stopped, cluster.Monitor, r)
-	n.want(cluster.Running, cluster.Start, r)
-	n.want(cluster.Stopped, cluster.Stop, r)
+	n.want(api.Stopped, api.Monitor, r)
+	n.want(api.Running, api.Start, r)
+	n.want(api.Stopped, api.Stop, r)
 
 	// Without modprobe the agent returns "not installed", even for a stop, mounted or
 	// not. That is not a successful stop.
-	n.want(cluster.Running, cluster.Start, r)
+	n.want(api.Running, api.Start, r)
 	program, err := filepath.EvalSymlinks("/sbin/modprobe")
 	if err == nil {
 		err = unix.Mount("/dev/null", program, "", unix.MS_BIND, "") // in this namespace only
@@ -252,17 +254,17 @@ func TestDebianFilesystem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.want(cluster.Unable, cluster.Stop, r, "stop: exit code 5 (something it needs is not installed)")
+	n.want(api.Unable, api.Stop, r, "stop: exit code 5 (something it needs is not installed)")
 	if _, err := os.Stat(filepath.Join(target, "file")); err != nil {
 		t.Errorf("it is no longer mounted, which would have been a good stop: %v", err)
 	}
 	if err := unix.Unmount(program, 0); err != nil {
 		t.Fatal(err)
 	}
-	n.want(cluster.Stopped, cluster.Stop, r)
+	n.want(api.Stopped, api.Stop, r)
 
 	r = n.resource("Filesystem", "device="+source+"/nowhere", "directory="+target, "fstype=none", "options=bind")
-	n.want(cluster.Failed, cluster.Start, r, "start: exit code")
+	n.want(api.Failed, api.Start, r, "start: exit code")
 }
 
 // TestDebianNotInstalled: on a node without the program a probe finds nothing,
@@ -271,8 +273,8 @@ func TestDebianNotInstalled(t *testing.T) {
 	needAgents(t)
 	n := newNode(t)
 	r := n.resource("mysql", "binary=/nowhere/mysqld")
-	n.want(cluster.Stopped, cluster.Probe, r)
-	n.want(cluster.Failed, cluster.Start, r, "exit code 5 (something it needs is not installed)", "a retry on this node would not help")
+	n.want(api.Stopped, api.Probe, r)
+	n.want(api.Failed, api.Start, r, "exit code 5 (something it needs is not installed)", "a retry on this node would not help")
 }
 
 // serverDir is a directory that servers can read as any user.
@@ -322,29 +324,29 @@ func TestDebianApache(t *testing.T) {
 	}
 	pids := strings.Fields(run(t, "cat", filepath.Join(dir, "apache.pid")))
 	run(t, "sh", "-c", "kill -9 "+pids[0]+" && pkill -9 -P "+pids[0]+"; pkill -9 apache2; while pgrep apache2 >/dev/null; do sleep 0.05; done")
-	n.want(cluster.Stopped, cluster.Monitor, r)
-	n.want(cluster.Running, cluster.Start, r)
+	n.want(api.Stopped, api.Monitor, r)
+	n.want(api.Running, api.Start, r)
 
 	// One that does not answer: the monitor is killed at its deadline, and what it has started too.
 	run(t, "sh", "-c", "pkill -STOP apache2")
 	slow := r
 	slow.MonitorTimeout = 2 * time.Second
 	began := time.Now()
-	n.want(cluster.Failed, cluster.Monitor, slow, "timed out after 2s")
+	n.want(api.Failed, api.Monitor, slow, "timed out after 2s")
 	if took := time.Since(began); took > 20*time.Second {
 		t.Errorf("the monitor took %s", took)
 	}
 	nothingLeft(t, "curl.*8088")
 	run(t, "sh", "-c", "pkill -CONT apache2")
-	n.want(cluster.Running, cluster.Monitor, r)
-	n.want(cluster.Stopped, cluster.Stop, r)
+	n.want(api.Running, api.Monitor, r)
+	n.want(api.Stopped, api.Stop, r)
 	nothingLeft(t, "apache2")
 
 	// The agent waits for a server that has ended at once; its time is limited all the same.
 	write(t, conf, "Nonsense on\n")
 	r.StartTimeout = 15 * time.Second // on a busy machine the agent needs several seconds to begin waiting
-	n.want(cluster.Failed, cluster.Start, r, "start: timed out after 15s; last output", "waiting for apache")
-	n.want(cluster.Stopped, cluster.Probe, r)
+	n.want(api.Failed, api.Start, r, "start: timed out after 15s; last output", "waiting for apache")
+	n.want(api.Stopped, api.Probe, r)
 }
 
 func get(t *testing.T, url string) string {
@@ -389,9 +391,9 @@ http {
 		t.Errorf("got %q", page)
 	}
 	run(t, "sh", "-c", "pkill -9 nginx; while pgrep nginx >/dev/null; do sleep 0.05; done")
-	n.want(cluster.Stopped, cluster.Monitor, r)
-	n.want(cluster.Running, cluster.Start, r)
-	n.want(cluster.Stopped, cluster.Stop, r)
+	n.want(api.Stopped, api.Monitor, r)
+	n.want(api.Running, api.Start, r)
+	n.want(api.Stopped, api.Stop, r)
 	nothingLeft(t, "nginx")
 
 	// The port is in use: the start fails with the agent's message.
@@ -400,7 +402,7 @@ http {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	n.want(cluster.Failed, cluster.Start, r, "start: exit code")
+	n.want(api.Failed, api.Start, r, "start: exit code")
 	nothingLeft(t, "nginx")
 }
 
@@ -424,9 +426,9 @@ func TestDebianExportfs(t *testing.T) {
 		t.Errorf("exported: %s", etab)
 	}
 	run(t, "exportfs", "-ua")
-	n.want(cluster.Stopped, cluster.Monitor, r)
-	n.want(cluster.Running, cluster.Start, r)
-	n.want(cluster.Stopped, cluster.Stop, r)
+	n.want(api.Stopped, api.Monitor, r)
+	n.want(api.Running, api.Start, r)
+	n.want(api.Stopped, api.Stop, r)
 	if etab := run(t, "cat", "/var/lib/nfs/etab"); strings.Contains(etab, dir) {
 		t.Errorf("still exported: %s", etab)
 	}
@@ -459,7 +461,7 @@ func TestDebianHangs(t *testing.T) {
 				}
 			}
 		}()
-		n.want(cluster.Failed, cluster.Start, r, fmt.Sprintf("ocf:heartbeat:Delay start: timed out after %s", r.StartTimeout))
+		n.want(api.Failed, api.Start, r, fmt.Sprintf("ocf:heartbeat:Delay start: timed out after %s", r.StartTimeout))
 		close(over)
 		seen = <-found
 	}
@@ -469,9 +471,9 @@ func TestDebianHangs(t *testing.T) {
 	nothingLeft(t, "sleep 4711")
 	// This one counts as running from the first moment on, so that the stop has
 	// something to do. A stop that hangs has failed, and nothing of it is left either.
-	n.want(cluster.Running, cluster.Probe, r)
+	n.want(api.Running, api.Probe, r)
 	r.StopTimeout = time.Second
-	n.want(cluster.Failed, cluster.Stop, r, "stop: timed out after 1s")
+	n.want(api.Failed, api.Stop, r, "stop: timed out after 1s")
 	nothingLeft(t, "sleep 4711")
 }
 
@@ -486,10 +488,10 @@ func TestDebianByOldName(t *testing.T) {
 		t.Error(p)
 	}
 	r = c.Groups[0].Resources[0]
-	n.want(cluster.Stopped, cluster.Probe, r)
-	n.want(cluster.Running, cluster.Start, r)
-	n.want(cluster.Running, cluster.Monitor, r)
-	n.want(cluster.Stopped, cluster.Stop, r)
+	n.want(api.Stopped, api.Probe, r)
+	n.want(api.Running, api.Start, r)
+	n.want(api.Running, api.Monitor, r)
+	n.want(api.Stopped, api.Stop, r)
 	nothingLeft(t, "apache2")
 	if _, err := n.registry.Find("nginx"); err == nil || !strings.Contains(err.Error(), "an OCF agent needs its full name: ocf:heartbeat:nginx") {
 		t.Errorf("nginx: %v", err)

@@ -14,8 +14,10 @@ import (
 
 	"haven/agents"
 	"haven/agents/systemd"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 	"haven/resources"
 	"haven/test/lab/nspawn"
 	"haven/test/scenario"
@@ -26,23 +28,23 @@ import (
 type machine struct {
 	t       *testing.T
 	manager *resources.Manager
-	results chan cluster.Result
-	died    chan cluster.Suspect
+	results chan protocol.Result
+	died    chan protocol.Suspect
 	units   systemd.Units
 	id      uint64
 }
 
 // newMachine is this machine. Its units are named test-….
 func newMachine(t *testing.T) *machine {
-	m := &machine{t: t, results: make(chan cluster.Result, 8), died: make(chan cluster.Suspect, 8)}
+	m := &machine{t: t, results: make(chan protocol.Result, 8), died: make(chan protocol.Suspect, 8)}
 	m.manager = resources.New(resources.Options{
 		Node: "n1", Boot: "boot", Dir: t.TempDir(), Registry: agents.NewRegistry(agents.Options{Unit: m.units.Unit}),
-		Now: func() cluster.Instant { return cluster.Instant{Boot: time.Hour, Raw: time.Hour} },
-		Deliver: func(e cluster.Event) {
+		Now: func() clock.Instant { return clock.Instant{Boot: time.Hour, Raw: time.Hour} },
+		Deliver: func(e protocol.Event) {
 			switch e := e.(type) {
-			case cluster.Result:
+			case protocol.Result:
 				m.results <- e
-			case cluster.Suspect:
+			case protocol.Suspect:
 				m.died <- e
 			}
 		},
@@ -100,25 +102,25 @@ func (m *machine) show(unit, property string) string {
 	return m.systemctl("show", "--value", "--property="+property, unit)
 }
 
-func (m *machine) begin(action cluster.Action, unit string, timeout time.Duration) {
+func (m *machine) begin(action api.Action, unit string, timeout time.Duration) {
 	m.id++
-	m.manager.Run(cluster.Operation{ID: m.id, Action: action, Group: "g", Timeout: timeout,
+	m.manager.Run(protocol.Operation{ID: m.id, Action: action, Group: "g", Timeout: timeout,
 		Resource: config.Resource{Name: unit, Agent: "systemd:" + unit}})
 }
 
-func (m *machine) result() cluster.Result {
+func (m *machine) result() protocol.Result {
 	m.t.Helper()
 	select {
 	case r := <-m.results:
 		return r
 	case <-time.After(time.Minute):
 		m.t.Fatal("no result")
-		return cluster.Result{}
+		return protocol.Result{}
 	}
 }
 
 // run runs an operation with a deadline of 20 s and checks its result.
-func (m *machine) run(action cluster.Action, unit string, want cluster.Outcome, parts ...string) time.Duration {
+func (m *machine) run(action api.Action, unit string, want api.Outcome, parts ...string) time.Duration {
 	m.t.Helper()
 	return m.runFor(20*time.Second, action, unit, want, parts...)
 }
@@ -132,7 +134,7 @@ func (m *machine) agent(unit string) *systemd.Agent {
 	return a.(*systemd.Agent)
 }
 
-func (m *machine) runFor(timeout time.Duration, action cluster.Action, unit string, want cluster.Outcome, parts ...string) time.Duration {
+func (m *machine) runFor(timeout time.Duration, action api.Action, unit string, want api.Outcome, parts ...string) time.Duration {
 	m.t.Helper()
 	began := time.Now()
 	m.begin(action, unit, timeout)
@@ -140,7 +142,7 @@ func (m *machine) runFor(timeout time.Duration, action cluster.Action, unit stri
 	return time.Since(began)
 }
 
-func (m *machine) holds(want cluster.Outcome, parts ...string) {
+func (m *machine) holds(want api.Outcome, parts ...string) {
 	m.t.Helper()
 	r := m.result()
 	m.t.Logf("%s: %s %s", r.Action, r.Outcome, r.Reason)
@@ -246,20 +248,20 @@ func inContainer(t *testing.T) {
 func realLimits(t *testing.T) {
 	m := newMachine(t)
 	m.unit("test-limits.service", sleeper+"Type=exec\nLimitNOFILE=123\n")
-	m.run(cluster.Start, "test-limits", cluster.Running)
+	m.run(api.Start, "test-limits", api.Running)
 	limits, err := os.ReadFile("/proc/" + m.show("test-limits.service", "MainPID") + "/limits")
 	if err != nil || !strings.Contains(strings.Join(strings.Fields(string(limits)), " "), "Max open files 123 123 ") {
 		t.Errorf("%v\n%s", err, limits)
 	}
-	m.run(cluster.Stop, "test-limits", cluster.Stopped)
+	m.run(api.Stop, "test-limits", api.Stopped)
 }
 
 func realService(t *testing.T) {
 	m := newMachine(t)
 	m.unit("test-web.service", sleeper)
-	m.run(cluster.Probe, "test-web", cluster.Stopped)
+	m.run(api.Probe, "test-web", api.Stopped)
 	reloads := m.reloads()
-	m.run(cluster.Start, "test-web", cluster.Running)
+	m.run(api.Start, "test-web", api.Running)
 	if again := m.reloads(); again != reloads {
 		t.Errorf("for a unit that systemd did not know all files were read anew: %s times, then %s", reloads, again)
 	}
@@ -276,14 +278,14 @@ func realService(t *testing.T) {
 		t.Errorf("the target is not ordered: Before=%s", got)
 	}
 	main := m.show("test-web.service", "MainPID")
-	m.run(cluster.Start, "test-web", cluster.Running)
-	m.run(cluster.Monitor, "test-web", cluster.Running)
+	m.run(api.Start, "test-web", api.Running)
+	m.run(api.Monitor, "test-web", api.Running)
 	if again := m.show("test-web.service", "MainPID"); again != main {
 		t.Error("what ran was started again")
 	}
-	m.run(cluster.Stop, "test-web", cluster.Stopped)
-	m.run(cluster.Stop, "test-web", cluster.Stopped)
-	m.run(cluster.Monitor, "test-web", cluster.Stopped)
+	m.run(api.Stop, "test-web", api.Stopped)
+	m.run(api.Stop, "test-web", api.Stopped)
+	m.run(api.Monitor, "test-web", api.Stopped)
 	if got := m.show("test-web.service", "Restart"); got != "no" {
 		t.Errorf("after the stop Restart=%s", got)
 	}
@@ -306,7 +308,7 @@ func realService(t *testing.T) {
 func realDeath(t *testing.T) {
 	m := newMachine(t)
 	m.unit("test-web.service", sleeper)
-	m.run(cluster.Start, "test-web", cluster.Running)
+	m.run(api.Start, "test-web", api.Running)
 	killed := time.Now()
 	m.systemctl("kill", "--signal=KILL", "test-web.service")
 	select {
@@ -315,58 +317,58 @@ func realDeath(t *testing.T) {
 	case <-time.After(10 * time.Second):
 		t.Fatal("nobody has noticed")
 	}
-	m.run(cluster.Monitor, "test-web", cluster.Stopped, "Result=signal", "signal 9")
-	m.run(cluster.Start, "test-web", cluster.Running)
+	m.run(api.Monitor, "test-web", api.Stopped, "Result=signal", "signal 9")
+	m.run(api.Start, "test-web", api.Running)
 	for range 6 { // systemd's own limit of starts does not count
-		m.run(cluster.Stop, "test-web", cluster.Stopped)
-		m.run(cluster.Start, "test-web", cluster.Running)
+		m.run(api.Stop, "test-web", api.Stopped)
+		m.run(api.Start, "test-web", api.Running)
 	}
 }
 
 func realFailures(t *testing.T) {
 	m := newMachine(t)
 	m.unit("test-bad.service", "[Service]\nType=forking\nExecStart=/bin/sh -c 'echo no configuration here >&2; exit 3'\n")
-	m.run(cluster.Start, "test-bad", cluster.Failed, `its job ended with "failed"`,
+	m.run(api.Start, "test-bad", api.Failed, `its job ended with "failed"`,
 		"Result=exit-code", "ExecStart=/bin/sh exit code 3", "no configuration here")
 	m.unit("test-short.service", "[Service]\nExecStart=/bin/sh -c 'echo bye; sleep 0.1; exit 7'\nRestart=always\n")
-	m.run(cluster.Start, "test-short", cluster.Failed, "afterwards", "main process exit code 7", "bye")
+	m.run(api.Start, "test-short", api.Failed, "afterwards", "main process exit code 7", "bye")
 	m.unit("test-child.service", "[Unit]\nRequires=test-bad.service\nAfter=test-bad.service\n"+sleeper)
-	m.run(cluster.Start, "test-child", cluster.Failed, `"dependency"`)
+	m.run(api.Start, "test-child", api.Failed, `"dependency"`)
 	m.unit("test-cond.service", "[Unit]\nConditionPathExists=/nowhere\n"+sleeper)
-	m.run(cluster.Start, "test-cond", cluster.Failed, "condition")
+	m.run(api.Start, "test-cond", api.Failed, "condition")
 	m.unit("test-limit.service", "[Service]\nType=notify\nTimeoutStartSec=1\nExecStart=/bin/sleep infinity\n")
-	m.run(cluster.Start, "test-limit", cluster.Failed, "timeout", "TimeoutStartSec is 1s")
-	m.run(cluster.Start, "test-nowhere", cluster.Unable, "not on this node")
-	m.run(cluster.Probe, "test-nowhere", cluster.Stopped)
-	m.run(cluster.Stop, "test-nowhere", cluster.Stopped)
+	m.run(api.Start, "test-limit", api.Failed, "timeout", "TimeoutStartSec is 1s")
+	m.run(api.Start, "test-nowhere", api.Unable, "not on this node")
+	m.run(api.Probe, "test-nowhere", api.Stopped)
+	m.run(api.Stop, "test-nowhere", api.Stopped)
 	if err := os.Symlink("/dev/null", "/run/systemd/system/test-masked.service"); err != nil {
 		t.Fatal(err)
 	}
 	defer os.Remove("/run/systemd/system/test-masked.service")
 	m.systemctl("daemon-reload")
-	m.run(cluster.Start, "test-masked", cluster.Unable, "is masked")
-	m.run(cluster.Stop, "test-masked", cluster.Stopped)
+	m.run(api.Start, "test-masked", api.Unable, "is masked")
+	m.run(api.Stop, "test-masked", api.Stopped)
 }
 
 func realOneshot(t *testing.T) {
 	m := newMachine(t)
 	m.unit("test-once.service", "[Service]\nType=oneshot\nExecStart=/bin/true\n")
-	m.run(cluster.Start, "test-once", cluster.Unmonitored, "RemainAfterExit=yes")
-	m.run(cluster.Stop, "test-once", cluster.Stopped)
+	m.run(api.Start, "test-once", api.Unmonitored, "RemainAfterExit=yes")
+	m.run(api.Stop, "test-once", api.Stopped)
 	m.unit("test-stays.service", "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true\n")
-	m.run(cluster.Start, "test-stays", cluster.Running)
-	m.run(cluster.Monitor, "test-stays", cluster.Running)
-	m.run(cluster.Stop, "test-stays", cluster.Stopped)
+	m.run(api.Start, "test-stays", api.Running)
+	m.run(api.Monitor, "test-stays", api.Running)
+	m.run(api.Stop, "test-stays", api.Stopped)
 	m.unit("test-t@.service", sleeper)
-	m.run(cluster.Start, "test-t@one", cluster.Running)
-	m.run(cluster.Stop, "test-t@one", cluster.Stopped)
+	m.run(api.Start, "test-t@one", api.Running)
+	m.run(api.Stop, "test-t@one", api.Stopped)
 }
 
 // realSlowStart: a start that reaches its deadline is undone.
 func realSlowStart(t *testing.T) {
 	m := newMachine(t)
 	m.unit("test-slow.service", slowly(600))
-	took := m.runFor(2*time.Second, cluster.Start, "test-slow", cluster.Failed, "timed out after 2s", "activating (start)", "TimeoutStartSec")
+	took := m.runFor(2*time.Second, api.Start, "test-slow", api.Failed, "timed out after 2s", "activating (start)", "TimeoutStartSec")
 	if took > 7*time.Second {
 		t.Errorf("it took %s", took)
 	}
@@ -374,36 +376,36 @@ func realSlowStart(t *testing.T) {
 		t.Errorf("it is %s", got)
 	}
 	m.unit("test-stubborn.service", stubborn)
-	m.runFor(2*time.Second, cluster.Start, "test-stubborn", cluster.Failed, "timed out after 2s", "I never start")
-	m.run(cluster.Monitor, "test-stubborn", cluster.Stopped)
+	m.runFor(2*time.Second, api.Start, "test-stubborn", api.Failed, "timed out after 2s", "I never start")
+	m.run(api.Monitor, "test-stubborn", api.Stopped)
 
 	m.unit("test-holy.service", stubborn+"SendSIGKILL=no\n")
-	m.runFor(2*time.Second, cluster.Start, "test-holy", cluster.Unfinished, "timed out after 2s", "it does not stop", "deactivating")
-	m.runFor(3*time.Second, cluster.Monitor, "test-holy", cluster.Failed, "deactivating")
-	m.runFor(3*time.Second, cluster.Stop, "test-holy", cluster.Unfinished, "deactivating")
+	m.runFor(2*time.Second, api.Start, "test-holy", api.Unfinished, "timed out after 2s", "it does not stop", "deactivating")
+	m.runFor(3*time.Second, api.Monitor, "test-holy", api.Failed, "deactivating")
+	m.runFor(3*time.Second, api.Stop, "test-holy", api.Unfinished, "deactivating")
 	m.systemctl("kill", "--signal=KILL", "test-holy.service")
-	m.run(cluster.Stop, "test-holy", cluster.Stopped)
+	m.run(api.Stop, "test-holy", api.Stopped)
 }
 
 func realStopKills(t *testing.T) {
 	m := newMachine(t)
 	m.unit("test-deaf.service", "[Service]\nTimeoutStopSec=600\nExecStart=/bin/sh -c 'trap \"\" TERM; while :; do sleep 1; done'\n")
-	m.run(cluster.Start, "test-deaf", cluster.Running)
-	m.runFor(4*time.Second, cluster.Stop, "test-deaf", cluster.Stopped, "was killed", "TimeoutStopSec is 10m0s")
+	m.run(api.Start, "test-deaf", api.Running)
+	m.runFor(4*time.Second, api.Stop, "test-deaf", api.Stopped, "was killed", "TimeoutStopSec is 10m0s")
 }
 
 func realMount(t *testing.T) {
 	m := newMachine(t)
 	m.unit("mnt-test.mount", "[Mount]\nWhat=none\nWhere=/mnt/test\nType=tmpfs\n")
-	m.run(cluster.Start, "mnt-test.mount", cluster.Running)
+	m.run(api.Start, "mnt-test.mount", api.Running)
 	holder, err := os.Create("/mnt/test/held")
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.run(cluster.Stop, "mnt-test.mount", cluster.Failed, `"failed"`, "active (mounted)")
-	m.run(cluster.Monitor, "mnt-test.mount", cluster.Running)
+	m.run(api.Stop, "mnt-test.mount", api.Failed, `"failed"`, "active (mounted)")
+	m.run(api.Monitor, "mnt-test.mount", api.Running)
 	holder.Close()
-	m.run(cluster.Stop, "mnt-test.mount", cluster.Stopped)
+	m.run(api.Stop, "mnt-test.mount", api.Stopped)
 }
 
 func realEnabled(t *testing.T) {
@@ -431,11 +433,11 @@ func realEnabled(t *testing.T) {
 	}
 	m.systemctl("disable", "--runtime", "--now", "test-trigger.socket")
 	// It can be run all the same, and systemd knows what is done to it.
-	m.run(cluster.Start, "test-boot", cluster.Running)
+	m.run(api.Start, "test-boot", api.Running)
 	if got := m.show("test-boot.service", "Restart"); got != "no" {
 		t.Errorf("Restart=%s", got)
 	}
-	m.run(cluster.Stop, "test-boot", cluster.Stopped)
+	m.run(api.Stop, "test-boot", api.Stopped)
 	if released, err := m.agent("test-boot").Release(t.Context()); err != nil || !released {
 		t.Error(released, err)
 	}
@@ -464,7 +466,7 @@ func realUpheaval(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m.t = t
 			began := time.Now()
-			m.begin(cluster.Start, "test-slow", 20*time.Second)
+			m.begin(api.Start, "test-slow", 20*time.Second)
 			m.soon("it is being started", func() error {
 				if got := m.show("test-slow.service", "ActiveState"); got != "activating" {
 					return errors.New(got)
@@ -472,19 +474,19 @@ func realUpheaval(t *testing.T) {
 				return nil
 			})
 			upheaval()
-			m.holds(cluster.Running)
+			m.holds(api.Running)
 			if took := time.Since(began); took < 2*time.Second || took > 8*time.Second {
 				t.Errorf("it took %s", took)
 			}
-			m.run(cluster.Monitor, "test-slow", cluster.Running)
-			m.run(cluster.Stop, "test-slow", cluster.Stopped)
+			m.run(api.Monitor, "test-slow", api.Running)
+			m.run(api.Stop, "test-slow", api.Stopped)
 			m.systemctl("start", "dbus.socket")
 		})
 	}
 	// The same with a start that fails meanwhile.
 	m.t = t
 	m.unit("test-fails.service", "[Service]\nType=forking\nExecStart=/bin/sh -c 'sleep 2; echo no luck; exit 5'\n")
-	m.begin(cluster.Start, "test-fails", 20*time.Second)
+	m.begin(api.Start, "test-fails", 20*time.Second)
 	m.soon("it is being started", func() error {
 		if got := m.show("test-fails.service", "ActiveState"); got != "activating" {
 			return errors.New(got)
@@ -492,7 +494,7 @@ func realUpheaval(t *testing.T) {
 		return nil
 	})
 	m.systemctl("daemon-reexec")
-	m.holds(cluster.Failed, "exit code 5", "no luck")
+	m.holds(api.Failed, "exit code 5", "no luck")
 }
 
 // realGivenUp: a unit whose processes must not be killed, as MariaDB's, does not end. For
@@ -504,11 +506,11 @@ SendSIGKILL=no
 TimeoutStopSec=1
 ExecStart=/bin/sh -c "trap '' TERM; while :; do sleep 0.1; done"
 `)
-	m.run(cluster.Start, "stubborn", cluster.Running)
-	m.runFor(8*time.Second, cluster.Stop, "stubborn", cluster.Unfinished, "given up on stubborn.service")
-	m.run(cluster.Probe, "stubborn", cluster.Failed, "given up on stubborn.service")
+	m.run(api.Start, "stubborn", api.Running)
+	m.runFor(8*time.Second, api.Stop, "stubborn", api.Unfinished, "given up on stubborn.service")
+	m.run(api.Probe, "stubborn", api.Failed, "given up on stubborn.service")
 	m.systemctl("kill", "--signal=KILL", "stubborn")
-	m.run(cluster.Stop, "stubborn", cluster.Stopped)
+	m.run(api.Stop, "stubborn", api.Stopped)
 }
 
 // realKept is a unit that is kept running: its own Restart= stays, it is started after

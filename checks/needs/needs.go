@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"haven/checks"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/process"
 )
@@ -21,7 +22,7 @@ type Options struct {
 	Node string
 	// Deliver receives a cluster.Checked for a check's first result, and whenever the result or
 	// its reason changes.
-	Deliver func(cluster.Event)
+	Deliver func(protocol.Event)
 	// Programs runs the checks of type exec.
 	Programs process.Runner
 	// Active returns nil if a systemd unit is active, and otherwise its state as an error.
@@ -29,7 +30,7 @@ type Options struct {
 	// KeepRunning keeps a systemd unit running until the context ends, and never stops it.
 	KeepRunning func(ctx context.Context, unit string)
 	// Status returns the newest status, which is not changed afterwards.
-	Status func() *cluster.Status
+	Status func() *api.Status
 	Log    *slog.Logger
 }
 
@@ -97,7 +98,7 @@ type runner struct {
 	engine   *checks.Engine
 	config   *config.Cluster
 	checks   []check
-	reported map[string]cluster.Checked
+	reported map[string]protocol.Checked
 
 	tasks   sync.WaitGroup
 	running map[string]context.CancelFunc // background tasks, by unit or target
@@ -116,7 +117,7 @@ func (r *runner) follow(c *config.Cluster) {
 	r.config = c
 	r.checks = nil
 	// Report everything again: the core may have ignored results of checks it did not know yet.
-	r.reported = map[string]cluster.Checked{}
+	r.reported = map[string]protocol.Checked{}
 	var targets []checks.Target
 	for _, def := range c.ChecksOn(r.o.Node) {
 		t := checks.Target{Server: netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), 0), Check: def.HealthCheck, Subject: def.Subject}
@@ -161,7 +162,7 @@ func (r *runner) report(reasons bool) {
 		if !h.Known {
 			continue
 		}
-		now := cluster.Checked{Check: c.Name, OK: h.Up, Reason: h.Reason}
+		now := protocol.Checked{Check: c.Name, OK: h.Up, Reason: h.Reason}
 		if h.Up {
 			now.Reason = h.Detail
 		}

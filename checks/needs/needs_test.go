@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/test/namespace"
 )
@@ -58,7 +58,9 @@ func (s *fixture) Config() (*config.Cluster, string) {
 	defer s.mu.Unlock()
 	return s.config, ""
 }
+
 func (s *fixture) Attended() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.attended }
+
 func (s *fixture) Changed() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,10 +77,10 @@ func (s *fixture) set(f func()) {
 	synctest.Wait()
 }
 
-func (s *fixture) deliver(ev cluster.Event) {
+func (s *fixture) deliver(ev protocol.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := ev.(cluster.Checked)
+	c := ev.(protocol.Checked)
 	s.events = append(s.events, fmt.Sprintf("%s %s %v %s", time.Since(s.began), c.Check, c.OK, c.Reason))
 }
 

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/checks"
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/test/namespace"
 )
@@ -191,14 +191,14 @@ func TestQuestionHangs(t *testing.T) {
 }
 
 // next returns the next report.
-func next(t *testing.T, events <-chan cluster.Event) cluster.Checked {
+func next(t *testing.T, events <-chan protocol.Event) protocol.Checked {
 	t.Helper()
 	select {
 	case ev := <-events:
-		return ev.(cluster.Checked)
+		return ev.(protocol.Checked)
 	case <-time.After(10 * time.Second):
 		t.Fatal("nothing is told")
-		return cluster.Checked{}
+		return protocol.Checked{}
 	}
 }
 
@@ -220,13 +220,13 @@ func TestRealServerAndInterface(t *testing.T) {
 	web := config.ServiceCheck{Name: "web", HealthCheck: slow}
 	slow.Type, slow.Port, slow.Interval = config.CheckInterface, 0, time.Hour
 	cable := config.ServiceCheck{Name: "cable", HealthCheck: slow, Subject: "cable"}
-	events := make(chan cluster.Event, 10)
+	events := make(chan protocol.Event, 10)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	s := &fixture{config: clusterOf(web, cable), changed: make(chan struct{})}
 	go func() {
 		defer close(ended)
-		Run(ctx, Options{Node: "n1", Deliver: func(ev cluster.Event) { events <- ev }, Log: slog.New(slog.DiscardHandler)}, s)
+		Run(ctx, Options{Node: "n1", Deliver: func(ev protocol.Event) { events <- ev }, Log: slog.New(slog.DiscardHandler)}, s)
 	}()
 	defer func() { cancel(); <-ended }()
 	if a, b := next(t, events), next(t, events); !a.OK || !b.OK || a.Check == b.Check {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"haven/checks"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/replication"
 	"haven/config"
 	"haven/internal/phrase"
@@ -21,7 +21,7 @@ const startTime = 10 * time.Second
 type replicaProbe struct {
 	node, group string
 	behind      time.Duration
-	status      func() *cluster.Status
+	status      func() *api.Status
 
 	began   time.Time // when the check began; zero once it has passed
 	current time.Time // its data were current at that time; zero: never, or it has failed since
@@ -78,9 +78,9 @@ func (p *replicaProbe) judge(now time.Time) (ok bool, why string) {
 }
 
 // server returns what the cluster knows of the database, and of this node's server. Without quorum that may be old, so it counts as nothing.
-func (p *replicaProbe) server() (d cluster.DatabaseStatus, x cluster.DatabaseServer) {
+func (p *replicaProbe) server() (d api.DatabaseStatus, x api.DatabaseServer) {
 	s := p.status()
-	if i := slices.IndexFunc(s.Groups, func(g cluster.GroupStatus) bool { return g.Name == p.group }); i >= 0 && s.Quorum && s.Groups[i].Database != nil {
+	if i := slices.IndexFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == p.group }); i >= 0 && s.Quorum && s.Groups[i].Database != nil {
 		d = *s.Groups[i].Database
 	}
 	for _, y := range d.Servers {

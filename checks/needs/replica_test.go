@@ -6,16 +6,16 @@ import (
 	"time"
 
 	"haven/checks"
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 func TestReplica(t *testing.T) {
-	type server = cluster.DatabaseServer
+	type server = api.DatabaseServer
 	follows := server{Role: "replica", Connected: true}
 	synctest.Test(t, func(t *testing.T) {
-		d := &cluster.DatabaseStatus{Exposure: cluster.ExposureNone}
-		s := &cluster.Status{Quorum: true, Groups: []cluster.GroupStatus{{Name: "db", Database: d}}}
-		p, _ := replicaType(Options{Node: "n1", Status: func() *cluster.Status { return s }})(checks.Target{Subject: "db"}, checks.Options{})
+		d := &api.DatabaseStatus{Exposure: api.ExposureNone}
+		s := &api.Status{Quorum: true, Groups: []api.GroupStatus{{Name: "db", Database: d}}}
+		p, _ := replicaType(Options{Node: "n1", Status: func() *api.Status { return s }})(checks.Target{Subject: "db"}, checks.Options{})
 		for i, c := range []struct {
 			after   time.Duration // in seconds
 			primary string
@@ -57,14 +57,14 @@ func TestReplica(t *testing.T) {
 // A move may take longer than the lag that is allowed: nothing is written meanwhile.
 func TestReplicaPassesDuringAMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := &cluster.DatabaseStatus{Primary: "n2", Exposure: cluster.ExposureNone,
-			Servers: []cluster.DatabaseServer{{Node: "n1", Role: "replica", Connected: true}}}
-		s := &cluster.Status{Quorum: true, Groups: []cluster.GroupStatus{{Name: "db", Database: d}}}
-		p := &replicaProbe{node: "n1", group: "db", behind: time.Second, status: func() *cluster.Status { return s }}
+		d := &api.DatabaseStatus{Primary: "n2", Exposure: api.ExposureNone,
+			Servers: []api.DatabaseServer{{Node: "n1", Role: "replica", Connected: true}}}
+		s := &api.Status{Quorum: true, Groups: []api.GroupStatus{{Name: "db", Database: d}}}
+		p := &replicaProbe{node: "n1", group: "db", behind: time.Second, status: func() *api.Status { return s }}
 		for i, step := range []func(){
 			func() {},
 			func() { d.Exposure, d.Servers[0].Connected = "", false },
-			func() { d.Exposure, d.Primary = cluster.ExposureNone, "n3" },
+			func() { d.Exposure, d.Primary = api.ExposureNone, "n3" },
 		} {
 			if step(); !p.Probe(t.Context()).OK {
 				t.Errorf("it fails at step %d", i)

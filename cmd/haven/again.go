@@ -11,7 +11,7 @@ import (
 	"strings"
 	"syscall"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
@@ -44,7 +44,7 @@ type member struct {
 func (c *cli) findMember(ctx context.Context) (*member, error) {
 	resumed, err := c.resume(ctx)
 	if err != nil {
-		return nil, fail(cluster.CodeError, "%v", err)
+		return nil, fail(api.CodeError, "%v", err)
 	}
 	client := c.client()
 	defer client.Close()
@@ -58,7 +58,7 @@ func (c *cli) findMember(ctx context.Context) (*member, error) {
 	}
 	own, named := now.InForce.Node(r.Node)
 	if !named || r.LogID == "" {
-		return nil, fail(cluster.CodeError, "havend runs here with a configuration of %s, but this machine is no part of that cluster now: "+
+		return nil, fail(api.CodeError, "havend runs here with a configuration of %s, but this machine is no part of that cluster now: "+
 			"nothing has been changed; haven status says why", r.Cluster)
 	}
 	return &member{now.InForce, own, resumed}, nil
@@ -106,7 +106,7 @@ func (c *cli) settle(ctx context.Context) (control.Report, error) {
 }
 
 func takesPart(r control.Report) bool {
-	return r.Quorum && r.Pending == "" && slices.ContainsFunc(r.Nodes, func(n cluster.NodeStatus) bool { return n.Name == r.Node && health.Present(n) })
+	return r.Quorum && r.Pending == "" && slices.ContainsFunc(r.Nodes, func(n api.NodeStatus) bool { return n.Name == r.Node && health.Present(n) })
 }
 
 // differsFromInit says how a member is not what init would make, or returns "". first is the
@@ -160,7 +160,7 @@ func (m *member) differsFrom(witness bool, addresses []string) string {
 func (c *cli) printMember(m *member, difference string) error {
 	switch {
 	case difference != "":
-		return fail(cluster.CodeError, "this machine is a node of %s already, but %s: nothing has been changed; "+
+		return fail(api.CodeError, "this machine is a node of %s already, but %s: nothing has been changed; "+
 			"haven configure apply changes addresses, groups and timing; for anything else, run haven leave first", m.Name, difference)
 	case c.json:
 		c.printJSON(joinResult{Cluster: m.Name, Node: m.own.Name, Changed: m.resumed})

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 	"haven/internal/phrase"
@@ -192,9 +192,9 @@ Exit codes: 0 success, 7 not running, 1 failed.`,
 			return c.completeAgents(cmd, args, word)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			call := control.AgentCall{Action: cluster.Action(args[1])}
+			call := control.AgentCall{Action: api.Action(args[1])}
 			switch call.Action {
-			case cluster.Probe, cluster.Start, cluster.Stop, cluster.Monitor:
+			case api.Probe, api.Start, api.Stop, api.Monitor:
 			default:
 				return usage("an agent has no action %q: probe, start, stop or monitor", args[1])
 			}
@@ -224,7 +224,7 @@ Exit codes: 0 success, 7 not running, 1 failed.`,
 	}
 }
 
-func (c *cli) printRun(name string, action cluster.Action, run control.AgentRun) {
+func (c *cli) printRun(name string, action api.Action, run control.AgentRun) {
 	if run.Output != "" {
 		c.printf("%s\n", strings.TrimRight(run.Output, "\n"))
 	}
@@ -236,14 +236,14 @@ func (c *cli) printRun(name string, action cluster.Action, run control.AgentRun)
 }
 
 // outcomeCode maps the outcome of an action to the exit code of haven agent test.
-func outcomeCode(action cluster.Action, o cluster.Outcome) error {
+func outcomeCode(action api.Action, o api.Outcome) error {
 	switch {
-	case o == cluster.Running && action != cluster.Stop, o == cluster.Unmonitored, o == cluster.Soft:
+	case o == api.Running && action != api.Stop, o == api.Unmonitored, o == api.Soft:
 		return nil
-	case o == cluster.Stopped && action == cluster.Stop:
+	case o == api.Stopped && action == api.Stop:
 		return nil
-	case o == cluster.Stopped:
-		return exit(cluster.CodeNotRunning)
+	case o == api.Stopped:
+		return exit(api.CodeNotRunning)
 	}
-	return exit(cluster.CodeError)
+	return exit(api.CodeError)
 }

@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/internal/phrase"
 )
@@ -55,7 +55,7 @@ Exit codes: 0 all sent, 1 at least one failed, 105 there is no such alert.`,
 				}
 			}
 			if failed > 0 {
-				return fail(cluster.CodeError, "%d of %d could not be sent", failed, len(tested))
+				return fail(api.CodeError, "%d of %d could not be sent", failed, len(tested))
 			}
 			return nil
 		},

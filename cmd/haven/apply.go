@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
 	"haven/control"
@@ -103,14 +103,14 @@ func (c *cli) apply(ctx context.Context, client *control.Client, a control.Apply
 	if err != nil {
 		return false, err
 	}
-	if seen.Code == cluster.CodeOK && to != "" && seen.Digest != to {
-		return false, fail(cluster.CodeAgain,
+	if seen.Code == api.CodeOK && to != "" && seen.Digest != to {
+		return false, fail(api.CodeAgain,
 			"%s has changed: it is configuration %s now, not %s; review it again: haven configure apply --dry-run %[1]s", a.File, seen.Digest, to)
 	}
 	if !c.json {
 		c.showApplication(a.File, seen, real.DryRun)
 	}
-	if seen.Code != cluster.CodeOK || real.DryRun {
+	if seen.Code != api.CodeOK || real.DryRun {
 		seen.DryRun = real.DryRun
 		err := c.applied(seen)
 		if err == nil && seen.Changed && !c.json {
@@ -130,12 +130,12 @@ func (c *cli) apply(ctx context.Context, client *control.Client, a control.Apply
 	if err != nil {
 		return false, err
 	}
-	if done.Code == cluster.CodeOK && !done.Unchanged {
+	if done.Code == api.CodeOK && !done.Unchanged {
 		done.OrderResult = c.untilInForce(ctx, client, done, timeout)
-		if done.Code == cluster.CodeOK {
+		if done.Code == api.CodeOK {
 			done.Lacks = c.lacks(ctx, client, done.Diff)
 		}
-		if done.Code == cluster.CodeOK && changesTiming(seen) {
+		if done.Code == api.CodeOK && changesTiming(seen) {
 			done.OrderResult = c.untilRetimed(ctx, client, done.OrderResult)
 		}
 	}
@@ -147,7 +147,7 @@ func (c *cli) apply(ctx context.Context, client *control.Client, a control.Apply
 func risks(file string, a control.Applied) (texts []string) {
 	var stopped, stranded []string
 	for _, x := range a.Changes {
-		if x.What == cluster.TransitionStop {
+		if x.What == api.TransitionStop {
 			if slices.ContainsFunc(a.Diff, func(d config.Change) bool { return d.Group == x.Group && d.Kind == config.Removed }) {
 				stopped = append(stopped, x.Group)
 			} else {
@@ -155,7 +155,7 @@ func risks(file string, a control.Applied) (texts []string) {
 			}
 			continue
 		}
-		i := slices.IndexFunc(a.Lacks, func(l cluster.Lack) bool { return l.Group == x.Group })
+		i := slices.IndexFunc(a.Lacks, func(l api.Lack) bool { return l.Group == x.Group })
 		if i >= 0 && x.From != "" {
 			texts = append(texts, fmt.Sprintf("Group %s is running, but as defined in %s it could not run on %s: %s",
 				x.Group, file, a.Lacks[i].Node, a.Lacks[i].Text))
@@ -165,7 +165,7 @@ func risks(file string, a control.Applied) (texts []string) {
 		texts = append(texts, fmt.Sprintf("This stops %s for good.", strings.Join(stopped, ", ")))
 	}
 	if len(stranded) > 0 {
-		texts = append(texts, cluster.StrandedText(stranded))
+		texts = append(texts, api.StrandedText(stranded))
 	}
 	return texts
 }
@@ -174,7 +174,7 @@ func risks(file string, a control.Applied) (texts []string) {
 const lacksTime = 5 * time.Second
 
 // lacks waits until every node has checked the changed groups, and returns what is missing where.
-func (c *cli) lacks(ctx context.Context, client *control.Client, diff []config.Change) (lacks []cluster.Lack) {
+func (c *cli) lacks(ctx context.Context, client *control.Client, diff []config.Change) (lacks []api.Lack) {
 	ctx, cancel := context.WithTimeout(ctx, lacksTime)
 	defer cancel()
 	printed := ""
@@ -190,7 +190,7 @@ func (c *cli) lacks(ctx context.Context, client *control.Client, diff []config.C
 			}
 			for _, w := range g.Why {
 				if w.Code == placement.ReasonLacks || w.Code == placement.ReasonOldDefinition {
-					lacks = append(lacks, cluster.Lack{Group: g.Name, Node: w.Node, Text: w.Text})
+					lacks = append(lacks, api.Lack{Group: g.Name, Node: w.Node, Text: w.Text})
 				}
 			}
 			looking = append(looking, g.Uninspected...)
@@ -213,7 +213,7 @@ func (c *cli) showApplication(file string, a control.Applied, dryRun bool) {
 		fmt.Fprintf(c.err, "%s\n", p)
 	}
 	c.printWarnings(a.Warnings)
-	if a.Code != cluster.CodeOK || a.Unchanged {
+	if a.Code != api.CodeOK || a.Unchanged {
 		return
 	}
 	verb := "changes"
@@ -249,7 +249,7 @@ func (c *cli) applied(a control.Applied) error {
 			a.Diff = []config.Change{}
 		}
 		c.printJSON(a)
-	case a.Code != cluster.CodeOK:
+	case a.Code != api.CodeOK:
 		fmt.Fprintf(c.err, "haven: %s\n", a.Text)
 	case a.Unchanged:
 		c.printf("nothing has changed: configuration %s is in force already\n", a.Digest)
@@ -261,16 +261,16 @@ func (c *cli) applied(a control.Applied) error {
 			fmt.Fprintf(c.err, "warning: %s: %s\n", l.Group, l.Text)
 		}
 	}
-	if a.Code != cluster.CodeOK {
+	if a.Code != api.CodeOK {
 		return exit(a.Code)
 	}
 	return nil
 }
 
 // untilInForce waits until the configuration is in force, and prints what it is waiting for.
-func (c *cli) untilInForce(ctx context.Context, client *control.Client, a control.Applied, timeout time.Duration) cluster.OrderResult {
+func (c *cli) untilInForce(ctx context.Context, client *control.Client, a control.Applied, timeout time.Duration) api.OrderResult {
 	r := a.OrderResult
-	end := func(code cluster.Code, format string, args ...any) cluster.OrderResult {
+	end := func(code api.Code, format string, args ...any) api.OrderResult {
 		return r.Then(code, fmt.Sprintf(format, args...))
 	}
 	printed := ""
@@ -278,7 +278,7 @@ func (c *cli) untilInForce(ctx context.Context, client *control.Client, a contro
 	for report, err := range client.Watch(ctx) {
 		switch {
 		case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
-			return end(cluster.CodeTimeout,
+			return end(api.CodeTimeout,
 				"configuration %s is not in force after %v: %s; it stays pending and comes into force automatically; see haven status",
 				a.Digest, timeout, waits)
 		case err != nil:
@@ -287,11 +287,11 @@ func (c *cli) untilInForce(ctx context.Context, client *control.Client, a contro
 			continue
 		case report.Pending == "" && report.Digest == a.Digest,
 			a.InForce && report.Digest != a.Base: // the next change, made to this one, has followed already
-			return end(cluster.CodeOK, "configuration %s is in force%s", a.Digest, aloneWord(r))
+			return end(api.CodeOK, "configuration %s is in force%s", a.Digest, aloneWord(r))
 		case report.Pending == "" && printed != "":
-			return end(cluster.CodeError, "configuration %s has not come into force: %s is", a.Digest, report.Digest)
+			return end(api.CodeError, "configuration %s has not come into force: %s is", a.Digest, report.Digest)
 		case report.Pending != "" && report.Pending != a.Digest:
-			return end(cluster.CodeError, "configuration %s has been replaced by %s, which is pending", a.Digest, report.Pending)
+			return end(api.CodeError, "configuration %s has been replaced by %s, which is pending", a.Digest, report.Pending)
 		}
 		waits = "it must be stored by every new voter, a majority of the old voters and a majority of all"
 		if missing := health.Missing(report.Status); len(missing) > 0 {
@@ -304,10 +304,10 @@ func (c *cli) untilInForce(ctx context.Context, client *control.Client, a contro
 			}
 		}
 	}
-	return end(cluster.CodeDisconnected, "the daemon's stream ended; configuration %s is stored", a.Digest)
+	return end(api.CodeDisconnected, "the daemon's stream ended; configuration %s is stored", a.Digest)
 }
 
-func aloneWord(r cluster.OrderResult) string {
+func aloneWord(r api.OrderResult) string {
 	if r.Alone {
 		return "; stored on this node only, because the other one is away"
 	}

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 )
@@ -21,7 +21,7 @@ const newDigest = "55aa0c1d22e3f401"
 // applying makes the daemon answer apply requests as if it had checked the file, and
 // records them. After a request that is no dry run, each read of the status advances to the
 // next step of after.
-func (x *fixture) applying(changes []cluster.Transition, after ...func(s *cluster.Status)) *[]control.ApplyRequest {
+func (x *fixture) applying(changes []api.Transition, after ...func(s *api.Status)) *[]control.ApplyRequest {
 	var got []control.ApplyRequest
 	x.daemon.ApplyFunc = func(_ context.Context, by string, a control.ApplyRequest) (control.Applied, error) {
 		got = append(got, a)
@@ -30,31 +30,31 @@ func (x *fixture) applying(changes []cluster.Transition, after ...func(s *cluste
 		case by == "":
 			return out, fmt.Errorf("nobody gave the order")
 		case strings.Contains(a.Text, "deadtme"):
-			out.Code, out.Text = cluster.CodeBadConfig, a.File+" has mistakes: nothing has been changed"
+			out.Code, out.Text = api.CodeBadConfig, a.File+" has mistakes: nothing has been changed"
 			out.Mistakes = config.Problems{
 				{Place: config.Place{File: a.File, Line: 2, Excerpt: `deadtme = "3s"`, Column: 1, Length: 7}, What: `unknown key "deadtme"`, Fix: "deadtime"},
 			}
 			return out, nil
 		case a.Text == "same":
 			out.Digest = out.Base
-			out.OrderResult = cluster.OrderResult{Text: "nothing has changed", Unchanged: true}
+			out.OrderResult = api.OrderResult{Text: "nothing has changed", Unchanged: true}
 			return out, nil
 		}
 		if strings.Contains(a.Text, "ngnix") {
-			out.Lacks = []cluster.Lack{{Group: "web", Node: "n1", Text: `ngnix: agent "ngnix": no such agent; did you mean nginx?`}}
+			out.Lacks = []api.Lack{{Group: "web", Node: "n1", Text: `ngnix: agent "ngnix": no such agent; did you mean nginx?`}}
 		}
 		out.Changed = true
 		out.Diff = []config.Change{
 			{Kind: config.Settings, What: "failback_delay: 0s → 1m"},
 			{Kind: config.Added, Group: "mail", What: "group mail added: n1 10.0.0.102"},
 		}
-		if len(changes) > 0 && changes[0].What == cluster.TransitionStop {
+		if len(changes) > 0 && changes[0].What == api.TransitionStop {
 			out.Diff = append(out.Diff, config.Change{Kind: config.Removed, Group: "web", What: "group web removed: it is stopped"})
 		}
 		for _, l := range out.Lacks {
 			out.Diff = append(out.Diff, config.Change{Kind: config.Changed, Group: l.Group, What: "group " + l.Group + " changed"})
 		}
-		out.OrderResult = cluster.OrderResult{Text: "done", Index: 300, Changes: changes}
+		out.OrderResult = api.OrderResult{Text: "done", Index: 300, Changes: changes}
 		if !a.DryRun {
 			go func() {
 				for _, f := range after {
@@ -84,39 +84,39 @@ func TestApply(t *testing.T) {
 	write("haven.toml", "deadtime")
 	write("same.toml", "same")
 	write("bad.toml", "deadtme")
-	pending := func(s *cluster.Status) { s.Pending, s.Nodes[1].State = newDigest, "offline" }
-	inForce := func(s *cluster.Status) { s.Digest = newDigest }
-	overtaken := func(s *cluster.Status) { s.Digest = "00000000" }
-	start := []cluster.Transition{{Group: "mail", What: "start", To: "n1", Text: "mail starts on n1, or is adopted where it runs already"}}
-	stop := append([]cluster.Transition{{Group: "web", What: "stop", From: "n2", Text: "web is stopped on n2 and removed"}}, start...)
+	pending := func(s *api.Status) { s.Pending, s.Nodes[1].State = newDigest, "offline" }
+	inForce := func(s *api.Status) { s.Digest = newDigest }
+	overtaken := func(s *api.Status) { s.Digest = "00000000" }
+	start := []api.Transition{{Group: "mail", What: "start", To: "n1", Text: "mail starts on n1, or is adopted where it runs already"}}
+	stop := append([]api.Transition{{Group: "web", What: "stop", From: "n2", Text: "web is stopped on n2 and removed"}}, start...)
 
 	var b strings.Builder
 	for _, c := range []struct {
 		command, typed string
-		changes        []cluster.Transition
-		after          []func(*cluster.Status)
+		changes        []api.Transition
+		after          []func(*api.Status)
 		code, asked    int
 	}{
 		{"configure apply --dry-run haven.toml", "", start, nil, 0, 1},
-		{"configure apply haven.toml", "", start, []func(*cluster.Status){inForce}, 0, 2},
-		{"configure apply --from 1af8c87507d39a49 --to 55aa0c1d22e3f401 haven.toml", "", start, []func(*cluster.Status){inForce}, 0, 2},
+		{"configure apply haven.toml", "", start, []func(*api.Status){inForce}, 0, 2},
+		{"configure apply --from 1af8c87507d39a49 --to 55aa0c1d22e3f401 haven.toml", "", start, []func(*api.Status){inForce}, 0, 2},
 		{"configure apply --from 1af8c87507d39a49 --to 00000000 haven.toml", "", start, nil, 75, 1},
-		{"configure apply haven.toml", "", start, []func(*cluster.Status){pending, inForce}, 0, 2},
-		{"configure apply haven.toml --timeout 100ms", "", start, []func(*cluster.Status){pending}, 124, 2},
-		{"configure apply haven.toml", "", start, []func(*cluster.Status){pending, overtaken}, 1, 2},
+		{"configure apply haven.toml", "", start, []func(*api.Status){pending, inForce}, 0, 2},
+		{"configure apply haven.toml --timeout 100ms", "", start, []func(*api.Status){pending}, 124, 2},
+		{"configure apply haven.toml", "", start, []func(*api.Status){pending, overtaken}, 1, 2},
 		{"configure apply haven.toml", "", stop, nil, 107, 1},
 		{"configure apply haven.toml", "no\n", stop, nil, 1, 1},
-		{"configure apply haven.toml", "yes\n", stop, []func(*cluster.Status){inForce}, 0, 2},
-		{"configure apply haven.toml --force", "", stop, []func(*cluster.Status){inForce}, 0, 2},
+		{"configure apply haven.toml", "yes\n", stop, []func(*api.Status){inForce}, 0, 2},
+		{"configure apply haven.toml --force", "", stop, []func(*api.Status){inForce}, 0, 2},
 		{"configure apply same.toml", "", nil, nil, 0, 2},
 		{"configure apply --exit-code same.toml", "", nil, nil, 0, 2},
-		{"configure apply --exit-code haven.toml", "", start, []func(*cluster.Status){inForce}, 2, 2},
+		{"configure apply --exit-code haven.toml", "", start, []func(*api.Status){inForce}, 2, 2},
 		{"configure apply --exit-code --dry-run haven.toml", "", start, nil, 2, 1},
-		{"configure apply --exit-code haven.toml --timeout 100ms", "", start, []func(*cluster.Status){pending}, 124, 2},
+		{"configure apply --exit-code haven.toml --timeout 100ms", "", start, []func(*api.Status){pending}, 124, 2},
 		{"configure apply bad.toml", "", nil, nil, 78, 1},
 		{"configure apply none.toml", "", nil, nil, 66, 0},
 		{"--json configure apply same.toml", "", nil, nil, 0, 2},
-		{"--json configure apply haven.toml", "", start, []func(*cluster.Status){inForce}, 0, 2},
+		{"--json configure apply haven.toml", "", start, []func(*api.Status){inForce}, 0, 2},
 		{"--json configure apply bad.toml", "", nil, nil, 78, 1},
 	} {
 		x := newFixture(t, office())
@@ -161,19 +161,19 @@ func TestApplyATypingError(t *testing.T) {
 	if err := os.WriteFile(file, []byte("ngnix"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	restart := []cluster.Transition{{Group: "web", What: "restart", From: "n2", To: "n2", Text: "web is stopped on n2 and started again: its resources change"}}
+	restart := []api.Transition{{Group: "web", What: "restart", From: "n2", To: "n2", Text: "web is stopped on n2 and started again: its resources change"}}
 	x := newFixture(t, office())
 	got := x.applying(restart)
 	text, code := x.haven(t, "configure", "apply", file)
-	if code != int(cluster.CodeUnsafe) || len(*got) != 1 ||
+	if code != int(api.CodeUnsafe) || len(*got) != 1 ||
 		!strings.Contains(text, "Group web is running, but as defined in "+file+" it could not run on n1: ngnix: agent") {
 		t.Errorf("exit code %d after %d requests:\n%s", code, len(*got), text)
 	}
 
 	x = newFixture(t, office())
-	x.applying(restart, func(s *cluster.Status) {
+	x.applying(restart, func(s *api.Status) {
 		s.Digest = newDigest
-		group(s, "web").Why = []cluster.Reason{{Node: "n2", Code: "owner", Text: "it runs here"}, reasonOn("n1", "lacks", "it cannot run", "ngnix is missing")}
+		group(s, "web").Why = []api.Reason{{Node: "n2", Code: "owner", Text: "it runs here"}, reasonOn("n1", "lacks", "it cannot run", "ngnix is missing")}
 	})
 	text, code = x.haven(t, "configure", "apply", "--force", file)
 	if code != 0 || !strings.Contains(text, "warning: web: it cannot run on n1: ngnix is missing\n") {
@@ -189,7 +189,7 @@ func TestLacks(t *testing.T) {
 	go func() {
 		<-x.daemon.Read()
 		s := office()
-		group(&s, "web").Why = []cluster.Reason{{Code: "old-definition", Text: "it runs on as it was"}}
+		group(&s, "web").Why = []api.Reason{{Code: "old-definition", Text: "it runs on as it was"}}
 		x.daemon.Set(s)
 	}()
 	var out bytes.Buffer
@@ -217,7 +217,7 @@ func TestApplyFromStandardInput(t *testing.T) {
 func TestApplySaysHowLong(t *testing.T) {
 	var out strings.Builder
 	var a control.Applied
-	a.Changes = []cluster.Transition{{What: "move", Text: "web goes from n2 to n1", Within: 40 * time.Second}}
+	a.Changes = []api.Transition{{What: "move", Text: "web goes from n2 to n1", Within: 40 * time.Second}}
 	(&cli{out: &out}).showApplication("haven.toml", a, true)
 	if want := "  web goes from n2 to n1; the stop and the start take at most 40s by their timeouts\n"; !strings.HasSuffix(out.String(), want) {
 		t.Errorf("got:\n%s", &out)
@@ -225,8 +225,8 @@ func TestApplySaysHowLong(t *testing.T) {
 }
 
 func TestRiskEndsWithQuestion(t *testing.T) {
-	a := control.Applied{Lacks: []cluster.Lack{{Group: "web", Node: "n1", Text: "did you mean nginx?"}}}
-	a.Changes = []cluster.Transition{{Group: "web", What: "restart", From: "n2"}}
+	a := control.Applied{Lacks: []api.Lack{{Group: "web", Node: "n1", Text: "did you mean nginx?"}}}
+	a.Changes = []api.Transition{{Group: "web", What: "restart", From: "n2"}}
 	if got := risks("haven.toml", a); len(got) != 1 || !strings.HasSuffix(got[0], "nginx?") {
 		t.Errorf("got %q", got)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/agents/standard"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/convert/changeover"
 	"haven/internal/network"
@@ -108,7 +108,7 @@ func (c *cli) readOutput(site *changeover.Site) (string, error) {
 	}
 	site.Existing, err = config.Parse(site.File, text)
 	if err != nil {
-		return "", fail(cluster.CodeBadConfig, "nothing is appended to %s, which has mistakes:\n%v", site.File, err)
+		return "", fail(api.CodeBadConfig, "nothing is appended to %s, which has mistakes:\n%v", site.File, err)
 	}
 	return string(text), nil
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control/health"
 	"haven/internal/phrase"
 )
@@ -33,14 +33,14 @@ Exit codes: 0 no check fails, 1 a check fails, 105 there is no such check.`,
 			}
 			checks := report.AllChecks()
 			if len(names) == 1 {
-				checks = slices.DeleteFunc(slices.Clone(checks), func(x cluster.CheckStatus) bool { return x.Name != names[0] })
+				checks = slices.DeleteFunc(slices.Clone(checks), func(x api.CheckStatus) bool { return x.Name != names[0] })
 				if len(checks) == 0 {
 					return noCheck(report.Status, names[0])
 				}
 			}
 			switch {
 			case c.json:
-				c.printJSON(append([]cluster.CheckStatus{}, checks...))
+				c.printJSON(append([]api.CheckStatus{}, checks...))
 			case len(checks) == 0:
 				c.printf("there is no check: no resource has one, and no group needs one\n")
 			default:
@@ -49,8 +49,8 @@ Exit codes: 0 no check fails, 1 a check fails, 105 there is no such check.`,
 				}
 				c.printChecks(report.Status, checks)
 			}
-			if slices.ContainsFunc(checks, func(x cluster.CheckStatus) bool { return x.State == cluster.CheckFailed }) {
-				return exit(cluster.CodeError)
+			if slices.ContainsFunc(checks, func(x api.CheckStatus) bool { return x.State == api.CheckFailed }) {
+				return exit(api.CodeError)
 			}
 			return nil
 		},
@@ -58,7 +58,7 @@ Exit codes: 0 no check fails, 1 a check fails, 105 there is no such check.`,
 }
 
 // printNeeds prints the groups that need a check, and where they run.
-func (c *cli) printNeeds(s cluster.Status, check string) {
+func (c *cli) printNeeds(s api.Status, check string) {
 	for _, g := range s.Groups {
 		for _, n := range g.Needs {
 			if n.Check != check {
@@ -73,16 +73,16 @@ func (c *cli) printNeeds(s cluster.Status, check string) {
 	}
 }
 
-func (c *cli) printChecks(s cluster.Status, checks []cluster.CheckStatus) {
+func (c *cli) printChecks(s api.Status, checks []api.CheckStatus) {
 	rows := [][]string{{"CHECK", "NODE", "STATE", "SINCE", "MESSAGE"}}
 	for _, x := range checks {
 		state := string(x.State)
 		since := "-"
 		words := x.Reason
 		switch x.State {
-		case cluster.CheckFailed:
+		case api.CheckFailed:
 			state = "FAILED"
-		case cluster.CheckUnknown:
+		case api.CheckUnknown:
 			if words == "" && strings.Contains(x.Name, "/") {
 				words = "the resource does not run, or is in maintenance"
 			} else if words == "" {
@@ -98,7 +98,7 @@ func (c *cli) printChecks(s cluster.Status, checks []cluster.CheckStatus) {
 }
 
 // unknownCheck explains why a node's check has no result.
-func unknownCheck(s cluster.Status, node string) string {
+func unknownCheck(s api.Status, node string) string {
 	for _, n := range s.Nodes {
 		if n.Name == node && !health.Present(n) {
 			return node + " is " + string(n.State)
@@ -108,7 +108,7 @@ func unknownCheck(s cluster.Status, node string) string {
 }
 
 // checkNames are the names of the checks, each once.
-func checkNames(s cluster.Status) []string {
+func checkNames(s api.Status) []string {
 	var names []string
 	for _, x := range s.AllChecks() {
 		if !slices.Contains(names, x.Name) {
@@ -118,12 +118,12 @@ func checkNames(s cluster.Status) []string {
 	return names
 }
 
-func noCheck(s cluster.Status, name string) error {
+func noCheck(s api.Status, name string) error {
 	names := checkNames(s)
 	if len(names) == 0 {
-		return fail(cluster.CodeNoSuch, "there is no check %s: no resource has one, and no group needs one", name)
+		return fail(api.CodeNoSuch, "there is no check %s: no resource has one, and no group needs one", name)
 	}
-	return fail(cluster.CodeNoSuch, "there is no check %s: choose from %s", name, strings.Join(names, ", "))
+	return fail(api.CodeNoSuch, "there is no check %s: choose from %s", name, strings.Join(names, ", "))
 }
 
 // completeCheck offers a check as the only argument.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 )
 
@@ -21,10 +21,10 @@ func TestCheck(t *testing.T) {
 	text += x.show(t, "check", "check haproxy", "check replica", "--json check haproxy")
 	text += newFixture(t, office()).show(t, "check", "check haproxy", "--json check")
 	own := office()
-	own.Groups[0].Resources[len(own.Groups[0].Resources)-1].Check = cluster.CheckOK
+	own.Groups[0].Resources[len(own.Groups[0].Resources)-1].Check = api.CheckOK
 	text += newFixture(t, own).show(t, "check")
 	golden(t, "check", text)
-	var checks []cluster.CheckStatus
+	var checks []api.CheckStatus
 	if text, code := x.haven(t, "--json", "check"); code != 1 || json.Unmarshal([]byte(text), &checks) != nil || len(checks) != 4 {
 		t.Errorf("%d %s", code, text)
 	}
@@ -37,7 +37,7 @@ func TestNeedThatPassesOnlyOnTheOwner(t *testing.T) {
 		needing(&s)
 		checked(&s, "haproxy", "n1", "failed", refused)
 		web := group(&s, "web")
-		web.HasServices, web.Why = services, []cluster.Reason{{Node: "n1", Code: placement.ReasonNeeds}}
+		web.HasServices, web.Why = services, []api.Reason{{Node: "n1", Code: placement.ReasonNeeds}}
 		if text, _ := newFixture(t, s).haven(t, "status"); strings.Contains(text, "[resources.NAME]") != services {
 			t.Errorf("with services %t:\n%s", services, text)
 		}

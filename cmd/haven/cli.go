@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents/drbd"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 	"haven/convert/changeover"
@@ -75,7 +75,7 @@ func (c *cli) run(ctx context.Context, args []string) int {
 // end prints an error and returns its exit code.
 func (c *cli) end(err error) int {
 	if err == nil {
-		return int(cluster.CodeOK)
+		return int(api.CodeOK)
 	}
 	var code exit
 	if errors.As(err, &code) {
@@ -83,15 +83,15 @@ func (c *cli) end(err error) int {
 	}
 	var e *control.Error
 	if !errors.As(err, &e) {
-		e = &control.Error{Code: cluster.CodeUsage, Text: err.Error()} // cobra's own complaints are about usage
+		e = &control.Error{Code: api.CodeUsage, Text: err.Error()} // cobra's own complaints are about usage
 	}
 	if !c.instance.Usual() { // the client knows only havend.service
 		e.Text = strings.ReplaceAll(e.Text, control.LogCommand, c.logCommand())
 	}
-	if e.Code == cluster.CodeDisconnected {
+	if e.Code == api.CodeDisconnected {
 		e.Text = cmp.Or(c.whyNoDaemon(), e.Text)
 	}
-	if why := c.removed(); e.Code == cluster.CodeDisconnected && why != "" {
+	if why := c.removed(); e.Code == api.CodeDisconnected && why != "" {
 		e.Text = "havend has ended: " + why
 	}
 	if c.isPlugin {
@@ -129,11 +129,11 @@ type exit int
 
 func (e exit) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
-func fail(code cluster.Code, format string, a ...any) error {
+func fail(code api.Code, format string, a ...any) error {
 	return control.Errorf(code, format, a...)
 }
 
-func usage(format string, a ...any) error { return fail(cluster.CodeUsage, format, a...) }
+func usage(format string, a ...any) error { return fail(api.CodeUsage, format, a...) }
 
 func (c *cli) printf(format string, a ...any) { fmt.Fprintf(c.out, format, a...) }
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/internal/phrase"
 )
@@ -66,7 +66,7 @@ Exit codes: 0 valid (possibly with warnings), 66 file not found, 78 it has mista
 				c.printVerification(&s, v, loaded)
 			}
 			if !v.Good {
-				return exit(cluster.CodeBadConfig)
+				return exit(api.CodeBadConfig)
 			}
 			return nil
 		},
@@ -142,7 +142,7 @@ Unless --force, it refuses a file that would undo a newer change: an earlier con
 			r, err := client.Reload(cmd.Context(), force)
 			if !c.json {
 				c.printWarnings(r.Warnings)
-			} else if err == nil && r.Code == cluster.CodeOK {
+			} else if err == nil && r.Code == api.CodeOK {
 				c.printJSON(r)
 				return nil
 			}
@@ -170,11 +170,11 @@ kept as FILE.old. Nothing changes in the cluster.`,
 }
 
 // printAnswer prints an answer of the daemon, or returns it as an error if it is a refusal.
-func (c *cli) printAnswer(r cluster.OrderResult, err error) error {
+func (c *cli) printAnswer(r api.OrderResult, err error) error {
 	switch {
 	case err != nil:
 		return err
-	case r.Code != cluster.CodeOK:
+	case r.Code != api.CodeOK:
 		return fail(r.Code, "%s", r.Text)
 	case c.json:
 		c.printJSON(r)
@@ -214,7 +214,7 @@ node's daemon reads. Exit codes as for diff(1): 0 equal, 1 different; others are
 				}
 				loaded, _, err := s.load()
 				if mistakes := (config.Problems)(nil); errors.As(err, &mistakes) {
-					return fail(cluster.CodeBadConfig, "%s cannot be compared, it has mistakes:\n%v", s.path(), mistakes)
+					return fail(api.CodeBadConfig, "%s cannot be compared, it has mistakes:\n%v", s.path(), mistakes)
 				}
 				if err != nil {
 					return err
@@ -226,7 +226,7 @@ node's daemon reads. Exit codes as for diff(1): 0 equal, 1 different; others are
 				}
 			}
 			if file == nil {
-				return fail(cluster.CodeBadConfig, "%s cannot be compared: %s", d.File, configuration.FileError)
+				return fail(api.CodeBadConfig, "%s cannot be compared: %s", d.File, configuration.FileError)
 			}
 			d.Changes = config.Diff(&configuration.InForce, file)
 			if c.json {
@@ -238,7 +238,7 @@ node's daemon reads. Exit codes as for diff(1): 0 equal, 1 different; others are
 				c.printChanges(d)
 			}
 			if len(d.Changes) > 0 {
-				return exit(cluster.CodeError)
+				return exit(api.CodeError)
 			}
 			return nil
 		},
@@ -264,12 +264,12 @@ func (c *cli) printDiff(changes []config.Change) {
 
 // unreadable adds the matching exit code to an error from reading a file.
 func unreadable(err error) error {
-	code := cluster.CodeError
+	code := api.CodeError
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		code = cluster.CodeNoInput
+		code = api.CodeNoInput
 	case errors.Is(err, fs.ErrPermission):
-		code = cluster.CodeNoPermission
+		code = api.CodeNoPermission
 	}
 	return fail(code, "%v", err)
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // confirmFlags is the --force option of commands that ask before an irreversible action.
@@ -31,7 +31,7 @@ func (c *cli) confirmUnless(ctx context.Context, given bool, option, word, text 
 	case given:
 		return nil
 	case !c.interactive:
-		return fail(cluster.CodeUnsafe, "%s\nnothing has been done: standard input is not a terminal; use %s to skip the confirmation", text, option)
+		return fail(api.CodeUnsafe, "%s\nnothing has been done: standard input is not a terminal; use %s to skip the confirmation", text, option)
 	}
 	fmt.Fprintf(c.err, "%s\nType %s to continue: ", text, word)
 	typed := make(chan string, 1)
@@ -42,11 +42,11 @@ func (c *cli) confirmUnless(ctx context.Context, given bool, option, word, text 
 	select {
 	case line := <-typed:
 		if line != word {
-			return fail(cluster.CodeError, "%q is not %q: nothing has been done", line, word)
+			return fail(api.CodeError, "%q is not %q: nothing has been done", line, word)
 		}
 		return nil
 	case <-ctx.Done():
 		fmt.Fprintln(c.err)
-		return fail(cluster.CodeError, "interrupted: nothing has been done")
+		return fail(api.CodeError, "interrupted: nothing has been done")
 	}
 }

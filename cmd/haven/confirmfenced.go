@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
@@ -26,7 +26,7 @@ and starts the node's groups elsewhere.
 
 If a majority is lost for good, name every voter that is off or has come back with an empty
 disk: haven status lists them. The cluster then goes on with what the survivors know.`,
-		Example: examples[cluster.OrderConfirm], Args: between(1, 1000, "which node?"), ValidArgsFunction: c.completeNodes,
+		Example: examples[api.OrderConfirm], Args: between(1, 1000, "which node?"), ValidArgsFunction: c.completeNodes,
 		RunE: func(cmd *cobra.Command, names []string) error { return c.confirmFenced(cmd.Context(), &w, &f, names) },
 	}))
 }
@@ -39,9 +39,9 @@ func (c *cli) confirmFenced(ctx context.Context, w *waitFlags, f *confirmFlags, 
 		return err
 	}
 	if report.OnWitness() { // before the question, whose answer would be refused
-		return fail(cluster.CodeNoPermission, "a witness gives no orders, and cannot go on without the nodes: run this on a node that is left")
+		return fail(api.CodeNoPermission, "a witness gives no orders, and cannot go on without the nodes: run this on a node that is left")
 	}
-	orders, err := nodeOrders(report, cluster.OrderConfirm, names)
+	orders, err := nodeOrders(report, api.OrderConfirm, names)
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (c *cli) confirmFenced(ctx context.Context, w *waitFlags, f *confirmFlags, 
 		}
 		if len(r.Missing) == 0 {
 			c.printResult(orders[0], r)
-			if r.Code != cluster.CodeOK {
+			if r.Code != api.CodeOK {
 				return exit(r.Code)
 			}
 			report.Lost = nil
@@ -80,13 +80,13 @@ func (c *cli) confirmFenced(ctx context.Context, w *waitFlags, f *confirmFlags, 
 func meaningOfConfirm(r control.Report, names []string) (string, error) {
 	text := ""
 	for _, n := range r.Nodes {
-		heard := !r.Quorum && r.Index > 0 && n.State == cluster.NodePending
+		heard := !r.Quorum && r.Index > 0 && n.State == api.NodePending
 		switch {
 		case !slices.Contains(names, n.Name):
 		case heard && slices.Contains(r.Lost, n.Name):
 			text += fmt.Sprintf("node %s is up with an empty store: for it, you confirm that its old store is gone.\n", n.Name)
 		case heard || health.Present(n):
-			return "", fail(cluster.CodeUnsafe, "node %s is not off: it is in contact (%s); haven node fence %s switches it off", n.Name, n.State, n.Name)
+			return "", fail(api.CodeUnsafe, "node %s is not off: it is in contact (%s); haven node fence %s switches it off", n.Name, n.State, n.Name)
 		default:
 			text += fmt.Sprintf("node %s %s.\n%s", n.Name, lastHeard(n), runsThere(r, n))
 		}
@@ -105,7 +105,7 @@ the data will be destroyed without warning. Not hearing from %[1]s is no proof.`
 }
 
 // databasesLeft says what the confirmation does not bring back: the databases whose newest writes are on those nodes.
-func databasesLeft(s cluster.Status, names []string) (text string) {
+func databasesLeft(s api.Status, names []string) (text string) {
 	for _, d := range health.Databases(s) {
 		switch survives := func(x health.Server) bool { return x.InSync && !slices.Contains(names, x.Node) }; {
 		case !slices.Contains(names, d.Primary):

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/agents/standard"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/config/ldirectord"
 	"haven/convert/changeover"
@@ -204,7 +204,7 @@ func (c *cli) showConversion(v conversion) error {
 		c.printConversion(v)
 	}
 	if len(v.Mistakes) > 0 {
-		return exit(cluster.CodeBadConfig)
+		return exit(api.CodeBadConfig)
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 
 	"haven/agents/database"
 	"haven/agents/standard"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/replication"
 	"haven/config"
 	"haven/control"
@@ -47,7 +47,7 @@ Exit codes: 0 the server is fit, 1 a person must mend a setting.`,
 				return err
 			}
 			if len(p.Left) > 0 {
-				return exit(cluster.CodeError)
+				return exit(api.CodeError)
 			}
 			c.printf("%s is prepared\n", p.Unit)
 			return nil
@@ -66,7 +66,7 @@ type localServer struct {
 // localDatabase finds the group in the configuration in force, or else in this node's file.
 func (c *cli) localDatabase(ctx context.Context, client *control.Client, args []string) (db localServer, err error) {
 	if os.Geteuid() != 0 {
-		return db, fail(cluster.CodeNoPermission, "only root can change a database server")
+		return db, fail(api.CodeNoPermission, "only root can change a database server")
 	}
 	var node string
 	if configuration, err := client.Configuration(ctx); err == nil {
@@ -81,7 +81,7 @@ func (c *cli) localDatabase(ctx context.Context, client *control.Client, args []
 	if !db.inForce {
 		r, err := (&source{file: c.instance.Config(), node: node}).read()
 		if err != nil {
-			return db, fail(cluster.CodeError, "no such database is in force, and %s cannot be used: %v", c.instance.Config(), err)
+			return db, fail(api.CodeError, "no such database is in force, and %s cannot be used: %v", c.instance.Config(), err)
 		}
 		db.cluster = &r.Loaded.Cluster
 		node = r.Node
@@ -129,7 +129,7 @@ func (c *cli) fitServer(ctx context.Context, db localServer) (database.Prepared,
 		c.printf("    %s\n", strings.ReplaceAll(strings.TrimSpace(s.Line), "\n", "\n    "))
 	}
 	if err != nil {
-		return p, fail(cluster.CodeError, "%v", err)
+		return p, fail(api.CodeError, "%v", err)
 	}
 	if p.Disabled {
 		c.printf("%s no longer starts at boot: Haven starts it\n", p.Unit)
@@ -156,13 +156,13 @@ func (c *cli) restartServer(ctx context.Context, client *control.Client, db loca
 		if err != nil {
 			return err
 		}
-		restart := cluster.Order{Verb: cluster.OrderRestart, Group: db.group.Name}
+		restart := api.Order{Verb: api.OrderRestart, Group: db.group.Name}
 		return c.sendOrders(ctx, client, &waitFlags{wait: true, timeout: serverTime}, report.Status, restart)
 	case answer.Unmanaged:
 		ctx, cancel := context.WithTimeout(ctx, serverTime)
 		defer cancel()
 		if err := db.agent.RestartUnit(ctx, unit); err != nil {
-			return fail(cluster.CodeError, "%v", err)
+			return fail(api.CodeError, "%v", err)
 		}
 	}
 	return nil
@@ -188,7 +188,7 @@ again to see its progress.`,
 				return err
 			}
 			if !db.inForce {
-				return fail(cluster.CodeError, "group %s is not in force, or havend does not run: haven configure apply", db.group.Name)
+				return fail(api.CodeError, "group %s is not in force, or havend does not run: haven configure apply", db.group.Name)
 			}
 			answer, err := client.Database(ctx, db.group.Name, control.DatabaseProgress)
 			if err == nil && answer.Server.Role != replication.RoleCopying {
@@ -216,10 +216,10 @@ func (c *cli) beginCopy(ctx context.Context, client *control.Client, db localSer
 		}
 		primary = runningPrimary(report.Status, db.group.Name)
 		if primary == db.agent.Node {
-			return fail(cluster.CodeUnsafe, "%s has the primary, whose data the others copy: run this on another node", primary)
+			return fail(api.CodeUnsafe, "%s has the primary, whose data the others copy: run this on another node", primary)
 		}
 		if primary == "" && process.Pause(waiting, copyEvery) != nil {
-			return fail(cluster.CodeUnsafe, "group %s has no running primary to copy from: haven status %[1]s", db.group.Name)
+			return fail(api.CodeUnsafe, "group %s has no running primary to copy from: haven status %[1]s", db.group.Name)
 		}
 	}
 	if _, err := c.fitServer(ctx, db); err != nil {
@@ -230,9 +230,9 @@ func (c *cli) beginCopy(ctx context.Context, client *control.Client, db localSer
 }
 
 // runningPrimary returns the node whose server is the primary of a group, or "".
-func runningPrimary(s cluster.Status, group string) string {
+func runningPrimary(s api.Status, group string) string {
 	for _, g := range s.Groups {
-		leads := func(x cluster.DatabaseServer) bool {
+		leads := func(x api.DatabaseServer) bool {
 			return x.Node == g.Database.Primary && x.Role == replication.RolePrimary
 		}
 		if g.Name == group && g.Database != nil && slices.ContainsFunc(g.Database.Servers, leads) {
@@ -245,9 +245,9 @@ func runningPrimary(s cluster.Status, group string) string {
 // connected reports whether the primary of a group sees a node's server as its replica.
 func connected(ctx context.Context, client *control.Client, group, node string) bool {
 	report, _ := client.Status(ctx) // without one it is not known yet
-	return slices.ContainsFunc(report.Status.Groups, func(g cluster.GroupStatus) bool {
+	return slices.ContainsFunc(report.Status.Groups, func(g api.GroupStatus) bool {
 		return g.Name == group && g.Database != nil &&
-			slices.ContainsFunc(g.Database.Servers, func(s cluster.DatabaseServer) bool { return s.Node == node && s.Connected })
+			slices.ContainsFunc(g.Database.Servers, func(s api.DatabaseServer) bool { return s.Node == node && s.Connected })
 	})
 }
 
@@ -265,7 +265,7 @@ func (c *cli) followCopy(ctx context.Context, client *control.Client, group stri
 		case err != nil:
 			return err
 		case answer.Failure != "":
-			return fail(cluster.CodeError, "the copy has failed: %s", answer.Failure)
+			return fail(api.CodeError, "the copy has failed: %s", answer.Failure)
 		case s.Role == replication.RoleReplica && s.Trouble == "" && connected(ctx, client, group, s.Node):
 			for _, path := range s.KeptAside {
 				c.printf("kept aside: %s; remove it when you no longer need it\n", path)
@@ -276,12 +276,12 @@ func (c *cli) followCopy(ctx context.Context, client *control.Client, group stri
 			s.Role == replication.RoleReplica && s.Trouble == "": // Redis gets its data only now
 			working = time.Now()
 		case s.Remedy != "" || time.Since(working) > primaryTime:
-			return fail(cluster.CodeError, "the data is copied, but the server is no replica yet: %s", cmp.Or(s.Trouble, "see haven status "+group))
+			return fail(api.CodeError, "the data is copied, but the server is no replica yet: %s", cmp.Or(s.Trouble, "see haven status "+group))
 		}
 		if s.Progress != "" && s.Progress != shown {
 			shown = s.Progress
 			c.printf("%s\n", shown)
 		}
 	}
-	return fail(cluster.CodeError, "interrupted: the copy goes on; haven database copy %s shows it again", group)
+	return fail(api.CodeError, "interrupted: the copy goes on; haven database copy %s shows it again", group)
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
 )
@@ -40,7 +40,7 @@ func (c *cli) databaseStatus(cmd *cobra.Command, words []string) error {
 	all := health.Databases(report.Status)
 	switch {
 	case len(all) == 0 && len(words) > 0:
-		return fail(cluster.CodeNoSuch, "group %s has no replicated database: its line has no primary::UNIT", words[0])
+		return fail(api.CodeNoSuch, "group %s has no replicated database: its line has no primary::UNIT", words[0])
 	case c.json:
 		c.printJSON(append([]health.Database{}, all...))
 	case len(all) == 0:
@@ -50,7 +50,7 @@ func (c *cli) databaseStatus(cmd *cobra.Command, words []string) error {
 	for i, d := range all {
 		problems := report.Health.About(report.Status, []string{d.Group})
 		if problems.Level != health.OK {
-			result = exit(cluster.CodeError)
+			result = exit(api.CodeError)
 		}
 		if !c.json {
 			c.printf("%s", strings.Repeat("\n", min(i, 1)))

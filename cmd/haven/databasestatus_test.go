@@ -4,22 +4,22 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control/controltest"
 )
 
 func TestDatabaseStatus(t *testing.T) {
-	with := func(g cluster.GroupStatus) *fixture {
+	with := func(g api.GroupStatus) *fixture {
 		s := office()
 		s.Groups = append(s.Groups, g)
 		return newFixture(t, s)
 	}
 	async := controltest.Database()
 	d := async.Database
-	d.Replication, d.Exposure, d.Servers[1].Lag = config.Asynchronous, cluster.ExposureLag, 2000
+	d.Replication, d.Exposure, d.Servers[1].Lag = config.Asynchronous, api.ExposureLag, 2000
 	lost := office()
-	lost.Groups, lost.Nodes[0].State = []cluster.GroupStatus{controltest.LoneDatabase()}, cluster.NodeOffline
+	lost.Groups, lost.Nodes[0].State = []api.GroupStatus{controltest.LoneDatabase()}, api.NodeOffline
 	if text, _ := newFixture(t, lost).haven(t, "node", "confirm-fenced", "n1"); !strings.Contains(text, "Database shop stays down") {
 		t.Errorf("confirm-fenced says: %s", text)
 	}

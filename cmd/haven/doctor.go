@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/doctor"
 	"haven/control/health"
@@ -56,7 +56,7 @@ func (c *cli) diagnose(ctx context.Context, files bool) (all []control.Diagnosis
 	defer client.Close()
 	all, err = client.Diagnose(ctx, files)
 	var e *control.Error
-	if !errors.As(err, &e) || e.Code != cluster.CodeDisconnected {
+	if !errors.As(err, &e) || e.Code != api.CodeDisconnected {
 		return all, false, err
 	}
 	own, err := c.machine(ctx, files)
@@ -69,7 +69,7 @@ const localTimeout = 20 * time.Second
 // diagnoseLocally diagnoses this machine without a daemon, using its configuration if there is one.
 func (c *cli) diagnoseLocally(ctx context.Context, files bool) (control.Diagnosis, error) {
 	if os.Geteuid() != 0 {
-		return control.Diagnosis{}, fail(cluster.CodeNoPermission, "no daemon answers, and only root can run the checks without it: run this as root")
+		return control.Diagnosis{}, fail(api.CodeNoPermission, "no daemon answers, and only root can run the checks without it: run this as root")
 	}
 	ctx, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"haven/agents/drbd"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cmd/haven/drbdhandler"
 	"haven/resources"
 )
@@ -48,7 +48,7 @@ Exit codes: 0 healthy, 1 there is a problem, or the state is unknown.`,
 			k := c.kernel()
 			all, err := k.Status(ctx, names...)
 			if err != nil {
-				return fail(cluster.CodeError, "%v", err)
+				return fail(api.CodeError, "%v", err)
 			}
 			faulty := false
 			if c.json {
@@ -65,7 +65,7 @@ Exit codes: 0 healthy, 1 there is a problem, or the state is unknown.`,
 				c.printf("drbd.conf has no resource for this node\n")
 			}
 			if faulty {
-				return exit(cluster.CodeError)
+				return exit(api.CodeError)
 			}
 			return nil
 		},

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cmd/haven/drill"
 	"haven/control"
 )
@@ -99,7 +99,7 @@ func (c *cli) drill(ctx context.Context, client *control.Client, f *drillFlags, 
 	}
 	c.printOutages(d, result)
 	if result.ExceedsLimit() {
-		return exit(cluster.CodeError)
+		return exit(api.CodeError)
 	}
 	return nil
 }

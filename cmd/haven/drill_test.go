@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cmd/haven/drill"
 	"haven/config"
 	"haven/control"
@@ -56,13 +56,13 @@ func drillable(t *testing.T) *fixture {
 
 // moved fakes a cluster that carries out a temporary move. Group web goes through steps;
 // each step lasts until a client has read the status.
-func (x *fixture) moved(t *testing.T, l service, steps ...func(*cluster.GroupStatus)) *[]cluster.Order {
-	var orders []cluster.Order
+func (x *fixture) moved(t *testing.T, l service, steps ...func(*api.GroupStatus)) *[]api.Order {
+	var orders []api.Order
 	at := l.Addr().String()
-	x.daemon.OrderFunc = func(_ context.Context, o cluster.Order) (cluster.OrderResult, error) {
+	x.daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
 		orders = append(orders, o)
-		if o.Verb != cluster.OrderMove {
-			return cluster.OrderResult{Text: "done", Bare: true}, nil
+		if o.Verb != api.OrderMove {
+			return api.OrderResult{Text: "done", Bare: true}, nil
 		}
 		go func() {
 			for i, step := range steps {
@@ -88,14 +88,14 @@ func (x *fixture) moved(t *testing.T, l service, steps ...func(*cluster.GroupSta
 				}
 			}
 		}()
-		return cluster.OrderResult{Text: "web moves to n1", Node: "n1", Index: 299}, nil
+		return api.OrderResult{Text: "web moves to n1", Node: "n1", Index: 299}, nil
 	}
 	return &orders
 }
 
 // is returns a step that puts the group in a state on a node.
-func is(state, node string) func(*cluster.GroupStatus) {
-	return func(g *cluster.GroupStatus) { put(g, state, node) }
+func is(state, node string) func(*api.GroupStatus) {
+	return func(g *api.GroupStatus) { put(g, state, node) }
 }
 
 // TestDrill: the drill measures an outage while the port is closed. The cluster itself
@@ -109,11 +109,11 @@ func TestDrill(t *testing.T) {
 	text = regexp.MustCompile(`\d+(\.\d+)?m?s: \d+ of \d+`).ReplaceAllString(strings.ReplaceAll(text, at, "10.0.0.100:80"), "310ms: 3 of 20")
 	text = regexp.MustCompile(`\+\d+\.\ds *`).ReplaceAllString(text, "+0.0s   ")
 	golden(t, "drill", "$ haven drill web --at 10.0.0.100:80\n"+text)
-	verbs := []cluster.Verb{}
+	verbs := []api.Verb{}
 	for _, o := range *orders {
 		verbs = append(verbs, o.Verb)
 	}
-	if code != 0 || !slices.Equal(verbs, []cluster.Verb{cluster.OrderMove, cluster.OrderClear}) || (*orders)[0].For != time.Second {
+	if code != 0 || !slices.Equal(verbs, []api.Verb{api.OrderMove, api.OrderClear}) || (*orders)[0].For != time.Second {
 		t.Errorf("exit code %d after %+v", code, *orders)
 	}
 }
@@ -161,12 +161,12 @@ func TestDrillProbes(t *testing.T) {
 func TestDrillFindsWhatIsMissing(t *testing.T) {
 	l := served(t, "127.0.0.1:0")
 	x := drillable(t)
-	x.moved(t, l, is("starting", "n1"), func(g *cluster.GroupStatus) {
+	x.moved(t, l, is("starting", "n1"), func(g *api.GroupStatus) {
 		put(g, "running", "n2")
-		g.Failures = []cluster.Failure{{Resource: "nginx", Node: "n1", Action: cluster.Start, Reason: "not installed"}}
+		g.Failures = []api.Failure{{Resource: "nginx", Node: "n1", Action: api.Start, Reason: "not installed"}}
 	})
 	text, code := x.haven(t, "drill", "web", "--at", l.Addr().String(), "--stay", "1s")
-	if code != int(cluster.CodeUnsatisfied) ||
+	if code != int(api.CodeUnsatisfied) ||
 		!strings.Contains(text, "web could not run elsewhere, and is back on n2: start of nginx failed on n1: not installed; it was away for") {
 		t.Errorf("exit code %d:\n%s", code, text)
 	}
@@ -178,35 +178,35 @@ func TestDrillIsRefused(t *testing.T) {
 	at := served(t, "127.0.0.1:0").Addr().String()
 	for _, c := range []struct {
 		name, how string
-		change    func(*cluster.Status)
+		change    func(*api.Status)
 		code      int
 		want      string
 	}{
-		{"all is well", "move", func(*cluster.Status) {}, 0, "nothing has been done: --dry-run"},
-		{"a node is missing", "move", func(s *cluster.Status) { s.Nodes[2].State = "offline" }, 107, "the cluster is not healthy"},
-		{"a ban", "move", func(s *cluster.Status) { group(s, "web").Bans = []cluster.Ban{{Node: "n1"}} },
+		{"all is well", "move", func(*api.Status) {}, 0, "nothing has been done: --dry-run"},
+		{"a node is missing", "move", func(s *api.Status) { s.Nodes[2].State = "offline" }, 107, "the cluster is not healthy"},
+		{"a ban", "move", func(s *api.Status) { group(s, "web").Bans = []api.Ban{{Node: "n1"}} },
 			107, "group web is banned from n1 (undo: haven resource clear web n1)"},
-		{"a move", "move", func(s *cluster.Status) { group(s, "web").Moved = "n2" }, 107, "group web was moved to n2 (undo: haven resource clear web)"},
-		{"a move of another group", "move", func(s *cluster.Status) { group(s, "db").Moved = "n1" }, 0, "nothing has been done: --dry-run"},
-		{"another drill", "move", func(s *cluster.Status) { group(s, "db").Moved, group(s, "db").Home = "n2", "n1" }, 107, "db has been moved temporarily"},
-		{"the only whole copy", "move", func(s *cluster.Status) { group(s, "web").Pinned = "n1 is being brought up to date" }, 107, "must stay on n2"},
-		{"no other node can run it", "move", func(s *cluster.Status) { group(s, "web").Why[1].Code = "lacks" }, 107, "no other node"},
-		{"a service elsewhere", "service", func(*cluster.Status) {}, 107, "it runs on n2: run this command there"},
-		{"a service here", "service", func(s *cluster.Status) { s.Node = "n2" }, 0, "nginx of web is stopped on n2"},
-		{"a service that is not monitored", "service", func(s *cluster.Status) { s.Node, group(s, "web").Resources[1].Unmonitored = "n2", true },
+		{"a move", "move", func(s *api.Status) { group(s, "web").Moved = "n2" }, 107, "group web was moved to n2 (undo: haven resource clear web)"},
+		{"a move of another group", "move", func(s *api.Status) { group(s, "db").Moved = "n1" }, 0, "nothing has been done: --dry-run"},
+		{"another drill", "move", func(s *api.Status) { group(s, "db").Moved, group(s, "db").Home = "n2", "n1" }, 107, "db has been moved temporarily"},
+		{"the only whole copy", "move", func(s *api.Status) { group(s, "web").Pinned = "n1 is being brought up to date" }, 107, "must stay on n2"},
+		{"no other node can run it", "move", func(s *api.Status) { group(s, "web").Why[1].Code = "lacks" }, 107, "no other node"},
+		{"a service elsewhere", "service", func(*api.Status) {}, 107, "it runs on n2: run this command there"},
+		{"a service here", "service", func(s *api.Status) { s.Node = "n2" }, 0, "nginx of web is stopped on n2"},
+		{"a service that is not monitored", "service", func(s *api.Status) { s.Node, group(s, "web").Resources[1].Unmonitored = "n2", true },
 			107, "it has no monitored service"},
-		{"no fence device", "power", func(*cluster.Status) {}, 107, "no fence device"},
-		{"an unknown way", "flood", func(*cluster.Status) {}, 64, "move, service or power"},
+		{"no fence device", "power", func(*api.Status) {}, 107, "no fence device"},
+		{"an unknown way", "flood", func(*api.Status) {}, 64, "move, service or power"},
 	} {
 		x := drillable(t)
 		s := office()
 		c.change(&s)
 		x.daemon.Set(s)
-		x.daemon.OrderFunc = func(_ context.Context, o cluster.Order) (cluster.OrderResult, error) {
-			if o.Verb != cluster.OrderWhatIf {
+		x.daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
+			if o.Verb != api.OrderWhatIf {
 				t.Errorf("%s: unexpected order %+v", c.name, o)
 			}
-			return cluster.OrderResult{}, nil
+			return api.OrderResult{}, nil
 		}
 		flags := []string{"--dry-run"}
 		if c.code != 0 {
@@ -224,9 +224,9 @@ func TestDrillIsRefused(t *testing.T) {
 // group back.
 func TestDrillTimesOut(t *testing.T) {
 	x := drillable(t)
-	x.daemon.OrderFunc = func(context.Context, cluster.Order) (cluster.OrderResult, error) { return cluster.OrderResult{}, nil }
+	x.daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) { return api.OrderResult{}, nil }
 	text, code := x.haven(t, "drill", "web", "--at", served(t, "127.0.0.1:0").Addr().String(), "--stay", "1s", "--timeout", "1100ms")
-	if code != int(cluster.CodeTimeout) || !strings.Contains(text, "not done after 1.1s, before it runs again; the cluster takes web back to n2 by itself") {
+	if code != int(api.CodeTimeout) || !strings.Contains(text, "not done after 1.1s, before it runs again; the cluster takes web back to n2 by itself") {
 		t.Errorf("exit code %d:\n%s", code, text)
 	}
 }
@@ -236,17 +236,17 @@ func TestDrillRestores(t *testing.T) {
 	x, s := drillable(t), office()
 	s.Node = "n2"
 	x.daemon.Set(s)
-	orders := make(chan cluster.Order, 10)
-	x.daemon.OrderFunc = func(_ context.Context, o cluster.Order) (cluster.OrderResult, error) {
+	orders := make(chan api.Order, 10)
+	x.daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
 		orders <- o
-		return cluster.OrderResult{}, nil
+		return api.OrderResult{}, nil
 	}
 	x.daemon.TestAgentFunc = func(context.Context, string, control.AgentCall) (control.AgentRun, error) {
-		return control.AgentRun{Outcome: cluster.Stopped}, nil
+		return control.AgentRun{Outcome: api.Stopped}, nil
 	}
 	at := served(t, "127.0.0.1:0").Addr().String()
 	text, code := x.haven(t, "drill", "web", "--how", "service", "--force", "--at", at, "--stay", "1s", "--timeout", "3s")
-	if code != int(cluster.CodeTimeout) || len(orders) != 2 || (<-orders).Resource != "nginx" || (<-orders).Verb != cluster.OrderRestart {
+	if code != int(api.CodeTimeout) || len(orders) != 2 || (<-orders).Resource != "nginx" || (<-orders).Verb != api.OrderRestart {
 		t.Errorf("exit code %d:\n%s", code, text)
 	}
 }
@@ -264,11 +264,11 @@ func TestDrillPower(t *testing.T) {
 		return c, err
 	}
 	s := office()
-	s.Devices = []cluster.DeviceStatus{{Name: "ipmi2", State: "ok"}}
+	s.Devices = []api.DeviceStatus{{Name: "ipmi2", State: "ok"}}
 	x.daemon.Set(s)
-	var fate []cluster.Transition
-	x.daemon.OrderFunc = func(context.Context, cluster.Order) (cluster.OrderResult, error) {
-		return cluster.OrderResult{Changes: fate}, nil
+	var fate []api.Transition
+	x.daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) {
+		return api.OrderResult{Changes: fate}, nil
 	}
 	dry := func(code int, want string) {
 		t.Helper()
@@ -277,12 +277,12 @@ func TestDrillPower(t *testing.T) {
 		}
 	}
 	dry(0, "n2 is switched off and on again")
-	if text, code := x.haven(t, "drill", "web", "--how", "power", "--at", at); code != int(cluster.CodeUnsafe) || !strings.Contains(text, "--force") {
+	if text, code := x.haven(t, "drill", "web", "--how", "power", "--at", at); code != int(api.CodeUnsafe) || !strings.Contains(text, "--force") {
 		t.Errorf("without confirmation: exit code %d:\n%s", code, text)
 	}
 	action = "off"
 	dry(107, "n2 would stay off")
 	action = config.FenceReboot
-	fate = []cluster.Transition{{Group: "db", What: "stop", From: "n2", Text: "db would run nowhere: banned"}}
+	fate = []api.Transition{{Group: "db", What: "stop", From: "n2", Text: "db would run nowhere: banned"}}
 	dry(107, "db would run nowhere")
 }

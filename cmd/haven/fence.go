@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
@@ -17,8 +17,8 @@ import (
 
 // irreversibleOrder returns the command for a node order that cannot be undone. It explains the
 // consequences and has the operator type the node's name.
-func (c *cli) irreversibleOrder(verb cluster.Verb, use, short, long string, meaning func(context.Context,
-	*control.Client, control.Report, cluster.NodeStatus) (string, error), aliases ...string) *cobra.Command {
+func (c *cli) irreversibleOrder(verb api.Verb, use, short, long string, meaning func(context.Context,
+	*control.Client, control.Report, api.NodeStatus) (string, error), aliases ...string) *cobra.Command {
 	var w waitFlags
 	var f confirmFlags
 	return f.flags(w.flags(&cobra.Command{
@@ -35,7 +35,7 @@ func (c *cli) irreversibleOrder(verb cluster.Verb, use, short, long string, mean
 			if err := findNode(report.Status, names[0]); err != nil {
 				return err
 			}
-			var node cluster.NodeStatus
+			var node api.NodeStatus
 			for _, n := range report.Nodes {
 				if n.Name == names[0] {
 					node = n
@@ -45,7 +45,7 @@ func (c *cli) irreversibleOrder(verb cluster.Verb, use, short, long string, mean
 			if err != nil {
 				return err
 			}
-			o := cluster.Order{Verb: verb, Node: node.Name}
+			o := api.Order{Verb: verb, Node: node.Name}
 			if err := c.confirm(cmd.Context(), &f, node.Name, strandedBy(report.Status, o)+text); err != nil {
 				return err
 			}
@@ -55,18 +55,18 @@ func (c *cli) irreversibleOrder(verb cluster.Verb, use, short, long string, mean
 }
 
 func (c *cli) fenceCommand() *cobra.Command {
-	return c.irreversibleOrder(cluster.OrderFence, "fence NODE", "Power a node off with its fence devices",
+	return c.irreversibleOrder(api.OrderFence, "fence NODE", "Power a node off with its fence devices",
 		`Powers the node off at once and without warning, and verifies that it is off. A device with
 action "reboot" then powers it on again. The node's groups fail over.
 With --wait the command returns when the node is off.`,
-		func(ctx context.Context, client *control.Client, r control.Report, n cluster.NodeStatus) (string, error) {
+		func(ctx context.Context, client *control.Client, r control.Report, n api.NodeStatus) (string, error) {
 			configuration, err := client.Configuration(ctx)
 			if err != nil {
 				return "", err
 			}
 			devices := configuration.InForce.Devices(n.Name)
 			if len(devices) == 0 {
-				return "", fail(cluster.CodeUnsatisfied,
+				return "", fail(api.CodeUnsatisfied,
 					"there is no fence device for %s: no [fencing.NAME] has it among its targets; switch it off yourself, then: haven node confirm-fenced %s",
 					n.Name, n.Name)
 			}
@@ -95,7 +95,7 @@ func describeDevices(devices []config.FenceDevice) string {
 	return strings.Join(levels, ", or if that fails ")
 }
 
-func thisNode(r control.Report, n cluster.NodeStatus) string {
+func thisNode(r control.Report, n api.NodeStatus) string {
 	if n.Name == r.Node {
 		return ", and the node you are on"
 	}
@@ -103,7 +103,7 @@ func thisNode(r control.Report, n cluster.NodeStatus) string {
 }
 
 // runsThere returns a sentence about a node's groups, or "".
-func runsThere(r control.Report, n cluster.NodeStatus) string {
+func runsThere(r control.Report, n api.NodeStatus) string {
 	names := groupsOf(r.Status, n.Name)
 	if len(names) == 0 {
 		return ""
@@ -115,10 +115,10 @@ func runsThere(r control.Report, n cluster.NodeStatus) string {
 }
 
 // groupsOf are the groups a node runs, or ran when it was last heard.
-func groupsOf(s cluster.Status, node string) []string {
+func groupsOf(s api.Status, node string) []string {
 	var names []string
 	for _, g := range s.Groups {
-		if g.Owner == node && g.State != cluster.GroupStopped && g.State != cluster.GroupWaiting {
+		if g.Owner == node && g.State != api.GroupStopped && g.State != api.GroupWaiting {
 			names = append(names, g.Name)
 		}
 	}
@@ -126,13 +126,13 @@ func groupsOf(s cluster.Status, node string) []string {
 }
 
 func (c *cli) forgetCommand() *cobra.Command {
-	return c.irreversibleOrder(cluster.OrderForget, "forget NODE", "Give up a lost node: it loses its vote and its stored state",
+	return c.irreversibleOrder(api.OrderForget, "forget NODE", "Give up a lost node: it loses its vote and its stored state",
 		`Use this if a node's disk or machine is lost. The node counts as off and loses its vote, and
 its stored state no longer counts. If it returns, it joins as a new node. To remove it for good,
 delete it from the file and run haven configure apply. A new machine replaces it with haven join.`,
-		func(_ context.Context, _ *control.Client, r control.Report, n cluster.NodeStatus) (string, error) {
+		func(_ context.Context, _ *control.Client, r control.Report, n api.NodeStatus) (string, error) {
 			if health.Present(n) {
-				return "", fail(cluster.CodeUnsafe,
+				return "", fail(api.CodeUnsafe,
 					"node %s is in contact (%s): it is not lost; to take it out: systemctl stop havend there first", n.Name, n.State)
 			}
 			return fmt.Sprintf(`node %s %s.
@@ -146,13 +146,13 @@ If it is only off for a while, use this instead: haven node confirm-fenced %s`,
 }
 
 // lastHeard completes the sentence "node NAME ..." for a node that is not in contact.
-func lastHeard(n cluster.NodeStatus) string {
+func lastHeard(n api.NodeStatus) string {
 	switch {
 	case n.Forgotten:
 		return "was declared lost"
 	case n.Fenced:
 		return "has been fenced: it is known to be off"
-	case n.State == cluster.NodeLeft:
+	case n.State == api.NodeLeft:
 		return "has shut down (said goodbye): it runs nothing"
 	case n.Silent > 0:
 		return "was last heard " + phrase.Duration(time.Duration(n.Silent)*time.Millisecond) + " ago"

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 )
@@ -26,9 +26,9 @@ func (x *fixture) devices() {
 }
 
 // away returns the office cluster with n2 silent and the state of its group unknown.
-func away() cluster.Status {
+func away() api.Status {
 	s := office()
-	s.Nodes[1] = cluster.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000}
+	s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000}
 	put(group(&s, "web"), "unknown", "n2")
 	return s
 }
@@ -59,9 +59,9 @@ func TestConfirmation(t *testing.T) {
 		x := newFixture(t, away())
 		x.devices()
 		orders := 0
-		x.daemon.OrderFunc = func(context.Context, cluster.Order) (cluster.OrderResult, error) {
+		x.daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) {
 			orders++
-			return cluster.OrderResult{Text: "done", Bare: true}, nil
+			return api.OrderResult{Text: "done", Bare: true}, nil
 		}
 		x.typed = c.typed
 		if c.typed != "" {

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"haven/agents/drbd"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
 	"haven/control"
@@ -35,7 +35,7 @@ type fixture struct {
 	machine func(context.Context, bool) (control.Diagnosis, error)
 }
 
-func newFixture(t *testing.T, s cluster.Status) *fixture {
+func newFixture(t *testing.T, s api.Status) *fixture {
 	t.Helper()
 	away := 0
 	for _, n := range s.Nodes {
@@ -120,31 +120,31 @@ const (
 )
 
 // office is a cluster in which everything is fine. Each call makes a new one.
-func office() cluster.Status {
-	resource := func(name, agent, node string) cluster.ResourceStatus {
-		return cluster.ResourceStatus{Name: name, Agent: agent, Node: node, State: "running"}
+func office() api.Status {
+	resource := func(name, agent, node string) api.ResourceStatus {
+		return api.ResourceStatus{Name: name, Agent: agent, Node: node, State: "running"}
 	}
-	return cluster.Status{
+	return api.Status{
 		Cluster: "office", Node: "n1", Coordinator: "n1", Term: 3, Index: 214, Quorum: true, LogID: "8a41c0de", Digest: "1af8c87507d39a49",
-		Nodes: []cluster.NodeStatus{
+		Nodes: []api.NodeStatus{
 			{Name: "n1", State: "online", Voter: true},
 			{Name: "n2", State: "online", Voter: true},
 			{Name: "w1", State: "online", Voter: true, Witness: true},
 		},
-		Groups: []cluster.GroupStatus{
+		Groups: []api.GroupStatus{
 			{Name: "web", Line: "n2 10.0.0.100/24 nginx", State: "running", Owner: "n2", Grant: 180, Wanted: true, Requires: "nothing",
-				Resources: []cluster.ResourceStatus{resource("10.0.0.100", "IPaddr2", "n2"), resource("nginx", "nginx", "n2")},
-				Why: []cluster.Reason{
+				Resources: []api.ResourceStatus{resource("10.0.0.100", "IPaddr2", "n2"), resource("nginx", "nginx", "n2")},
+				Why: []api.Reason{
 					{Node: "n2", Code: "owner", Text: "it runs here and has no reason to move"},
 					{Node: "n1", Code: "ready", Text: "n1 could run it"},
 				}},
 			{Name: "db", Line: "n1 10.0.0.101/24/eth0 Filesystem::/dev/vg0/db::/var/lib/mysql::xfs mysql",
 				State: "running", Owner: "n1", Grant: 97, Wanted: true, Requires: "quorum",
-				Resources: []cluster.ResourceStatus{
+				Resources: []api.ResourceStatus{
 					resource("10.0.0.101", "IPaddr2", "n1"), resource("Filesystem", "Filesystem", "n1"),
 					resource("mysql", "mysql", "n1"),
 				},
-				Why: []cluster.Reason{
+				Why: []api.Reason{
 					{Node: "n1", Code: "owner", Text: "it runs here and has no reason to move"},
 					{Node: "n2", Code: "ready", Text: "n2 could run it"},
 				}},
@@ -153,12 +153,12 @@ func office() cluster.Status {
 }
 
 // needing makes the office's groups depend on checks, all of which pass.
-func needing(s *cluster.Status) {
+func needing(s *api.Status) {
 	group(s, "web").Needs = []config.Need{{Check: "haproxy"}}
 	group(s, "db").Needs = []config.Need{{Check: "replica", Weight: 5}}
 	for _, x := range []struct{ name, words string }{{"haproxy", "200 OK"}, {"replica", "0 s behind"}} {
 		for _, n := range []string{"n1", "n2"} {
-			s.Checks = append(s.Checks, cluster.CheckStatus{Name: x.name, Node: n, State: "ok", Reason: x.words, Since: now3am - 200*minute})
+			s.Checks = append(s.Checks, api.CheckStatus{Name: x.name, Node: n, State: "ok", Reason: x.words, Since: now3am - 200*minute})
 		}
 	}
 }
@@ -166,10 +166,10 @@ func needing(s *cluster.Status) {
 const refused = "127.0.0.1:80: connection refused"
 
 // checked sets the state of a check on a node.
-func checked(s *cluster.Status, name, node, state, words string) {
+func checked(s *api.Status, name, node, state, words string) {
 	for i, x := range s.Checks {
 		if x.Name == name && x.Node == node {
-			s.Checks[i] = cluster.CheckStatus{Name: name, Node: node, State: cluster.CheckState(state), Reason: words, Since: now3am - 5*minute}
+			s.Checks[i] = api.CheckStatus{Name: name, Node: node, State: api.CheckState(state), Reason: words, Since: now3am - 5*minute}
 			if state == "unknown" {
 				s.Checks[i].Since = 0
 			}
@@ -191,7 +191,7 @@ func links() []health.Link {
 	}
 }
 
-func group(s *cluster.Status, name string) *cluster.GroupStatus {
+func group(s *api.Status, name string) *api.GroupStatus {
 	for i := range s.Groups {
 		if s.Groups[i].Name == name {
 			return &s.Groups[i]
@@ -201,15 +201,15 @@ func group(s *cluster.Status, name string) *cluster.GroupStatus {
 }
 
 // put sets the state and node of a group and all its resources.
-func put(g *cluster.GroupStatus, state, node string) {
-	g.State, g.Owner = cluster.GroupState(state), node
+func put(g *api.GroupStatus, state, node string) {
+	g.State, g.Owner = api.GroupState(state), node
 	for i := range g.Resources {
-		g.Resources[i].State, g.Resources[i].Node = cluster.ResourceState(state), node
+		g.Resources[i].State, g.Resources[i].Node = api.ResourceState(state), node
 	}
 }
 
 // nowhere marks a group as waiting because no node can run it.
-func nowhere(g *cluster.GroupStatus, why ...cluster.Reason) {
+func nowhere(g *api.GroupStatus, why ...api.Reason) {
 	put(g, "stopped", "")
 	g.State, g.Why = "waiting", why
 }
@@ -233,16 +233,16 @@ web = "n2 10.0.0.100/24 nginx"
 const storedHere = "; stored on this node only, because the other one is away"
 
 // reasonOn, until and asItWas make reasons as the core does.
-func reasonOn(node string, code placement.ReasonCode, what, cause string) cluster.Reason {
-	return cluster.Reason{Node: node, Code: code, What: what, Cause: cause, Text: what + " on " + node + ": " + cause}
+func reasonOn(node string, code placement.ReasonCode, what, cause string) api.Reason {
+	return api.Reason{Node: node, Code: code, What: what, Cause: cause, Text: what + " on " + node + ": " + cause}
 }
 
-func until(r cluster.Reason, command string) cluster.Reason {
+func until(r api.Reason, command string) api.Reason {
 	r.Command, r.Text = command, r.Text+" (`"+command+"`)"
 	return r
 }
 
-func asItWas(cause string) cluster.Reason {
+func asItWas(cause string) api.Reason {
 	text := "it keeps its old definition, because no node can run the new one: " + cause
-	return cluster.Reason{Code: placement.ReasonOldDefinition, Cause: cause, Text: text}
+	return api.Reason{Code: placement.ReasonOldDefinition, Cause: cause, Text: text}
 }

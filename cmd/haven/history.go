@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 )
 
@@ -87,9 +87,9 @@ func (c *cli) printRecord(r control.Record) {
 	c.printf("%s  %s%s\n", c.precise(r.Timestamp), levelWord(r.Level), r.Describe())
 }
 
-func levelWord(level cluster.NoticeLevel) string {
+func levelWord(level api.NoticeLevel) string {
 	switch level {
-	case cluster.LevelWarn, cluster.LevelError:
+	case api.LevelWarn, api.LevelError:
 		return strings.ToUpper(string(level)) + " "
 	}
 	return ""

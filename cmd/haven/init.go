@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/config/key"
 	"haven/control"
@@ -44,12 +44,12 @@ what it would make it, it succeeds without a change, and makes no token. If it i
 				addresses, err = usualAddress(strings.Join(args, ""))
 			}
 			if err != nil {
-				return fail(cluster.CodeError, "%v", err)
+				return fail(api.CodeError, "%v", err)
 			}
 			text := config.WithTiming(config.FirstFile(name, host, addresses, strings.Join(args, "")), profile, deadtime)
 			first, err := config.Parse(c.instance.Config(), []byte(text))
 			if err != nil {
-				return fail(cluster.CodeUsage, "the resulting configuration is invalid:\n%v", err)
+				return fail(api.CodeUsage, "the resulting configuration is invalid:\n%v", err)
 			}
 			if p != nil {
 				return c.printMember(p, p.differsFromInit(&first.Cluster, cmd.Flags().Changed("profile") || cmd.Flags().Changed("deadtime")))
@@ -97,7 +97,7 @@ func (c *cli) warnIfDown(ctx context.Context) {
 	client := c.client()
 	defer client.Close()
 	for r, err := range client.Watch(ctx) {
-		if err != nil || len(r.Groups) == 0 || r.Groups[0].State == cluster.GroupRunning {
+		if err != nil || len(r.Groups) == 0 || r.Groups[0].State == api.GroupRunning {
 			return
 		}
 		for _, x := range r.Groups[0].Resources {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cmd/haven/supervisor"
 	"haven/config"
 	"haven/control"
@@ -96,7 +96,7 @@ func (c *cli) placeGuest(g *invitation.Guest, port uint16) error {
 		if c.instance.Name != "" {
 			return usage("an instance of havend@.service has no privileges, so it can only be a witness: add --witness")
 		}
-		return fail(cluster.CodeNoPermission, "only root can make this machine a node: run this as root, or add --witness")
+		return fail(api.CodeNoPermission, "only root can make this machine a node: run this as root, or add --witness")
 	}
 	if c.instance.Usual() && os.Geteuid() != 0 {
 		own, err := instance.OfUser()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control/health"
 	"haven/director/status"
 	"haven/internal/phrase"
@@ -22,9 +22,9 @@ func (c *cli) ipvsCommand() *cobra.Command {
 	},
 		c.ipvsStatusCommand(),
 		c.realserverSetupCommand(),
-		c.serverOrder(cluster.OrderDrain, "drain SERVER…", "Send no new connections to a real server; existing ones continue"),
-		c.serverOrder(cluster.OrderDisable, "disable SERVER…", "Take a real server out of the table at once"),
-		c.serverOrder(cluster.OrderEnable, "enable SERVER…", "Undo drain or disable"),
+		c.serverOrder(api.OrderDrain, "drain SERVER…", "Send no new connections to a real server; existing ones continue"),
+		c.serverOrder(api.OrderDisable, "disable SERVER…", "Take a real server out of the table at once"),
+		c.serverOrder(api.OrderEnable, "enable SERVER…", "Undo drain or disable"),
 	)
 }
 
@@ -82,12 +82,12 @@ func noDirector(node string, all []status.Director, name string) error {
 		names = append(names, d.Name)
 	}
 	if len(names) == 0 {
-		return fail(cluster.CodeNoSuch, "there is no director %s: %s has none", name, node)
+		return fail(api.CodeNoSuch, "there is no director %s: %s has none", name, node)
 	}
-	return fail(cluster.CodeNoSuch, "there is no director %s: choose from %s", name, strings.Join(names, ", "))
+	return fail(api.CodeNoSuch, "there is no director %s: choose from %s", name, strings.Join(names, ", "))
 }
 
-func (c *cli) printDirector(d *status.Director, s cluster.Status) {
+func (c *cli) printDirector(d *status.Director, s api.Status) {
 	head := fmt.Sprintf("director %s: ", d.Name)
 	switch d.Role {
 	case status.RoleActive:
@@ -96,7 +96,7 @@ func (c *cli) printDirector(d *status.Director, s cluster.Status) {
 		head += fmt.Sprintf("on every node, including %s", s.Node)
 	default:
 		head += "standby on " + s.Node
-		if i := slices.IndexFunc(s.Groups, func(g cluster.GroupStatus) bool { return g.Name == d.Group }); i >= 0 {
+		if i := slices.IndexFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == d.Group }); i >= 0 {
 			if owner := s.Groups[i].Owner; owner != "" {
 				head += ", active on " + owner
 			} else {
@@ -197,7 +197,7 @@ func weight(role status.Role, r status.Server) string {
 func (c *cli) serverNotes(r status.Server) string {
 	var notes []string
 	if r.Ordered != "" {
-		text := health.PastParticiple(cluster.Verb(r.Ordered))
+		text := health.PastParticiple(api.Verb(r.Ordered))
 		if r.OrderedBy != "" {
 			text += fmt.Sprintf(" by %s at %s", r.OrderedBy, c.clock(r.OrderedAt))
 		}

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 	"haven/director/status"
@@ -44,7 +44,7 @@ func pool() status.Director {
 }
 
 // balanced is the office with a director in it.
-func balanced() cluster.Status {
+func balanced() api.Status {
 	s := office()
 	web := group(&s, "web")
 	web.Line = "n1 10.0.0.100/24 ipvs::www"
@@ -53,7 +53,7 @@ func balanced() cluster.Status {
 	return s
 }
 
-func directorFixture(t *testing.T, s cluster.Status, list ...status.Director) *fixture {
+func directorFixture(t *testing.T, s api.Status, list ...status.Director) *fixture {
 	x := newFixture(t, s)
 	x.daemon.DirectorsFunc = func() []status.Director { return list }
 	return x
@@ -118,13 +118,13 @@ func TestStatusOfServers(t *testing.T) {
 		code int
 		node string
 		list []status.Director
-		hand cluster.ServerOrders
+		hand api.ServerOrders
 	}{
 		{"servers-up", 0, "n1", []status.Director{without(pool(), 0)}, nil},
-		{"servers-ordered", 0, "n1", []status.Director{without(pool(), 0, 2, 3)}, cluster.ServerOrders{
-			{Director: "www", Server: "10.0.0.23:80", Want: cluster.OrderDrain, By: "alice", Timestamp: now3am - 10*minute},
-			{Server: "10.0.0.24", Want: cluster.OrderDisable, By: "bob as root", Timestamp: now3am - 20*minute},
-			{Server: "10.0.0.24:443", Want: cluster.OrderEnable, By: "bob as root", Timestamp: now3am - 19*minute}}},
+		{"servers-ordered", 0, "n1", []status.Director{without(pool(), 0, 2, 3)}, api.ServerOrders{
+			{Director: "www", Server: "10.0.0.23:80", Want: api.OrderDrain, By: "alice", Timestamp: now3am - 10*minute},
+			{Server: "10.0.0.24", Want: api.OrderDisable, By: "bob as root", Timestamp: now3am - 20*minute},
+			{Server: "10.0.0.24:443", Want: api.OrderEnable, By: "bob as root", Timestamp: now3am - 19*minute}}},
 		{"servers-down", 1, "n1", []status.Director{without(pool(), 0, 1)}, nil},
 		{"servers-fallback", 1, "n1", []status.Director{fallback}, nil},
 		{"servers-none", 2, "n1", []status.Director{nobody}, nil},
@@ -204,8 +204,8 @@ func TestIPVSOrders(t *testing.T) {
 	} {
 		x := newFixture(t, balanced())
 		x.acting(c.states...)
-		x.daemon.OrderFunc = func(_ context.Context, o cluster.Order) (cluster.OrderResult, error) {
-			return cluster.OrderResult{
+		x.daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
+			return api.OrderResult{
 				Text:  fmt.Sprintf("%s %s%s: it is stored", o.Verb, o.Server, strings.TrimSuffix(" in "+o.Director, " in ")),
 				Index: 300,
 			}, nil

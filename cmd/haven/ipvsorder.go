@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
 	"haven/director/status"
@@ -18,17 +18,17 @@ import (
 )
 
 // serverTexts are the help texts of the orders for real servers.
-var serverTexts = map[cluster.Verb]string{
-	cluster.OrderDrain: `Gives a real server weight zero: it gets no new connections, and existing ones continue.
+var serverTexts = map[api.Verb]string{
+	api.OrderDrain: `Gives a real server weight zero: it gets no new connections, and existing ones continue.
 --wait shows how many are left, and returns when there are none.
 
   haven ipvs drain 10.0.0.21:80 --wait     before work on it; undo: haven ipvs enable 10.0.0.21:80
   haven ipvs drain 10.0.0.21               every port of it, in every director
   haven ipvs drain 10.0.0.21 --director www` + orderPersistsText,
-	cluster.OrderDisable: `Takes a real server out of the kernel's table at once, and drops its connections.
+	api.OrderDisable: `Takes a real server out of the kernel's table at once, and drops its connections.
 
   haven ipvs disable 10.0.0.21:80          undo: haven ipvs enable 10.0.0.21:80` + orderPersistsText,
-	cluster.OrderEnable: `Ends drain and disable: the server gets traffic while its checks pass.
+	api.OrderEnable: `Ends drain and disable: the server gets traffic while its checks pass.
 
   haven ipvs enable 10.0.0.21:80 --wait
 
@@ -42,7 +42,7 @@ The order applies wherever the director runs, and survives a reboot of all nodes
 is undone or the server is taken out of the configuration.`
 
 // serverOrder returns the command for an order about real servers.
-func (c *cli) serverOrder(verb cluster.Verb, use, short string) *cobra.Command {
+func (c *cli) serverOrder(verb api.Verb, use, short string) *cobra.Command {
 	var w waitFlags
 	var name string
 	cmd := w.flags(&cobra.Command{
@@ -50,13 +50,13 @@ func (c *cli) serverOrder(verb cluster.Verb, use, short string) *cobra.Command {
 		Args:              atLeast(1, "which server?"),
 		ValidArgsFunction: c.completeServers,
 		RunE: func(cmd *cobra.Command, words []string) error {
-			var orders []cluster.Order
+			var orders []api.Order
 			for _, word := range words {
-				server, err := cluster.ParseServer(word)
+				server, err := api.ParseServer(word)
 				if err != nil {
 					return usage("%s: %v", cmd.CommandPath(), err)
 				}
-				orders = append(orders, cluster.Order{Verb: verb, Server: server, Director: name})
+				orders = append(orders, api.Order{Verb: verb, Server: server, Director: name})
 			}
 			client := c.client()
 			defer client.Close()
@@ -74,7 +74,7 @@ func (c *cli) serverOrder(verb cluster.Verb, use, short string) *cobra.Command {
 
 // sendServerOrders sends orders for real servers. Only the node with the IPVS table sees the
 // connections, so on other nodes --wait is refused before any order is sent.
-func (c *cli) sendServerOrders(ctx context.Context, client *control.Client, w *waitFlags, orders []cluster.Order) error {
+func (c *cli) sendServerOrders(ctx context.Context, client *control.Client, w *waitFlags, orders []api.Order) error {
 	if w.timeout <= 0 {
 		return usage("--timeout %v: expected a duration above 0, such as 30s", w.timeout)
 	}
@@ -93,13 +93,13 @@ func (c *cli) sendServerOrders(ctx context.Context, client *control.Client, w *w
 	if err != nil {
 		return err
 	}
-	code := cluster.CodeOK
+	code := api.CodeOK
 	for i, o := range orders {
 		r := results[i]
-		if r.Code == cluster.CodeOK {
+		if r.Code == api.CodeOK {
 			r.Text += scopeRemark(o, before)
 		}
-		if r.Code == cluster.CodeOK && w.wait {
+		if r.Code == api.CodeOK && w.wait {
 			r, err = c.waitForServer(ctx, client, w, o, r)
 			if err != nil {
 				return err
@@ -108,7 +108,7 @@ func (c *cli) sendServerOrders(ctx context.Context, client *control.Client, w *w
 		code = cmp.Or(code, r.Code)
 		c.printResult(o, r)
 	}
-	if code != cluster.CodeOK {
+	if code != api.CodeOK {
 		return exit(code)
 	}
 	return nil
@@ -123,8 +123,8 @@ type serverInService struct {
 func (p serverInService) String() string { return serverName(p.server) + " in " + p.director.Name }
 
 // matchingServers returns the real servers on this node that an order affects.
-func matchingServers(o cluster.Order, r control.DirectorReport) []serverInService {
-	about := cluster.ServerOrders{{Director: o.Director, Server: o.Server, Want: cluster.OrderDrain}}
+func matchingServers(o api.Order, r control.DirectorReport) []serverInService {
+	about := api.ServerOrders{{Director: o.Director, Server: o.Server, Want: api.OrderDrain}}
 	var found []serverInService
 	for i := range r.Directors {
 		d := &r.Directors[i]
@@ -140,7 +140,7 @@ func matchingServers(o cluster.Order, r control.DirectorReport) []serverInServic
 }
 
 // scopeRemark returns a remark if an order affects several servers, or none.
-func scopeRemark(o cluster.Order, r control.DirectorReport) string {
+func scopeRemark(o api.Order, r control.DirectorReport) string {
 	var names []string
 	for _, p := range matchingServers(o, r) {
 		if name := p.String(); !slices.Contains(names, name) {
@@ -157,14 +157,14 @@ func scopeRemark(o cluster.Order, r control.DirectorReport) string {
 }
 
 // canWait returns an error if this node cannot observe the order's effect.
-func canWait(o cluster.Order, r control.DirectorReport) error {
+func canWait(o api.Order, r control.DirectorReport) error {
 	found := matchingServers(o, r)
 	switch {
 	case len(found) == 0:
-		return fail(cluster.CodeNoSuch,
+		return fail(api.CodeNoSuch,
 			"--wait: no director on %s has a server %s: nothing has been ordered; without --wait the cluster is asked", r.Node, o.Server)
-	case o.Verb != cluster.OrderEnable && !slices.ContainsFunc(found, func(p serverInService) bool { return p.director.Role.InTable() }):
-		return fail(cluster.CodeError, "--wait: the connections of %s are not in the table of %s, where the director is on standby: "+
+	case o.Verb != api.OrderEnable && !slices.ContainsFunc(found, func(p serverInService) bool { return p.director.Role.InTable() }):
+		return fail(api.CodeError, "--wait: the connections of %s are not in the table of %s, where the director is on standby: "+
 			"nothing has been ordered; give the order where it runs (haven ipvs status), or without --wait", o.Server, r.Node)
 	}
 	return nil
@@ -175,7 +175,7 @@ const serversEvery = time.Second
 
 // waitForServer polls this node's table until the order has taken effect, and prints the progress.
 func (c *cli) waitForServer(ctx context.Context, client *control.Client, w *waitFlags,
-	o cluster.Order, accepted cluster.OrderResult) (cluster.OrderResult, error) {
+	o api.Order, accepted api.OrderResult) (api.OrderResult, error) {
 	again := time.NewTicker(cmp.Or(c.every, serversEvery))
 	defer again.Stop()
 	in, last := false, ""
@@ -191,9 +191,9 @@ func (c *cli) waitForServer(ctx context.Context, client *control.Client, w *wait
 			text, finished := orderProgress(o, r.Node, found)
 			switch {
 			case finished:
-				return accepted.Then(cluster.CodeOK, text), nil
-			case in && !ordered && o.Verb != cluster.OrderEnable:
-				return accepted.Then(cluster.CodeError,
+				return accepted.Then(api.CodeOK, text), nil
+			case in && !ordered && o.Verb != api.OrderEnable:
+				return accepted.Then(api.CodeError,
 					fmt.Sprintf("%s is no longer %s: another order has come, or the configuration has changed (haven history)",
 						o.Server, health.PastParticiple(o.Verb))), nil
 			}
@@ -207,32 +207,32 @@ func (c *cli) waitForServer(ctx context.Context, client *control.Client, w *wait
 		case <-again.C:
 		case <-ctx.Done():
 			if ctx.Err() == context.Canceled {
-				return accepted, fail(cluster.CodeError, "interrupted; the order stands: %s", accepted.Text)
+				return accepted, fail(api.CodeError, "interrupted; the order stands: %s", accepted.Text)
 			}
 			text := fmt.Sprintf("not done after %v: %s; the order stands", w.timeout, cmp.Or(last, "no status received yet"))
-			if o.Verb == cluster.OrderDrain {
+			if o.Verb == api.OrderDrain {
 				text += "; to drop the remaining connections: haven ipvs disable " + o.Server
 			}
-			return accepted.Then(cluster.CodeTimeout, text), nil
+			return accepted.Then(api.CodeTimeout, text), nil
 		}
 	}
 }
 
 // pending reports whether an order has yet to take effect on the server.
-func (p serverInService) pending(verb cluster.Verb) bool {
+func (p serverInService) pending(verb api.Verb) bool {
 	s := p.server
 	switch verb {
-	case cluster.OrderDrain:
+	case api.OrderDrain:
 		return s.Ordered == "" || s.Active > 0 || s.InTable && s.Weight > 0
-	case cluster.OrderDisable:
-		return s.Ordered != string(cluster.OrderDisable) || s.InTable
+	case api.OrderDisable:
+		return s.Ordered != string(api.OrderDisable) || s.InTable
 	}
 	serves := s.InTable && (s.Weight > 0 || s.Configured == 0)
 	return s.Ordered != "" || p.director.Role.InTable() && s.State == status.ServerUp && !serves || s.State == status.ServerUnproven
 }
 
 // orderProgress describes the progress of an order, and reports whether it has taken effect.
-func orderProgress(o cluster.Order, node string, found []serverInService) (text string, finished bool) {
+func orderProgress(o api.Order, node string, found []serverInService) (text string, finished bool) {
 	if len(found) == 0 {
 		return fmt.Sprintf("%s is in no director on %s any longer", o.Server, node), true
 	}
@@ -247,19 +247,19 @@ func orderProgress(o cluster.Order, node string, found []serverInService) (text 
 		}
 	}
 	switch {
-	case len(still) > 0 && o.Verb == cluster.OrderDrain:
+	case len(still) > 0 && o.Verb == api.OrderDrain:
 		return fmt.Sprintf("%s: %s left", strings.Join(still, ", "), phrase.Count(active, "active connection")), false
-	case len(still) > 0 && o.Verb == cluster.OrderDisable:
+	case len(still) > 0 && o.Verb == api.OrderDisable:
 		return fmt.Sprintf("%s: still in the table, with %s", strings.Join(still, ", "), phrase.Count(active, "active connection")), false
 	case len(still) > 0:
 		return fmt.Sprintf("%s: not in service yet", strings.Join(still, ", ")), false
-	case o.Verb == cluster.OrderDrain:
+	case o.Verb == api.OrderDrain:
 		text := o.Server + " is drained: no active connection is left"
 		if inactive > 0 {
 			text += fmt.Sprintf(" (%d closed ones are still tracked)", inactive)
 		}
 		return text, true
-	case o.Verb == cluster.OrderDisable:
+	case o.Verb == api.OrderDisable:
 		return o.Server + " is disabled: it is in no table of " + node, true
 	}
 	for _, p := range found {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 	"haven/internal/version"
@@ -72,7 +72,7 @@ func (c *cli) join(ctx context.Context, g *invitation.Guest, address string) (er
 	}
 	g.Name, err = os.Hostname()
 	if err != nil {
-		return fail(cluster.CodeError, "%v", err)
+		return fail(api.CodeError, "%v", err)
 	}
 	g.Progress = func(format string, a ...any) {
 		if !c.json {
@@ -86,13 +86,13 @@ func (c *cli) join(ctx context.Context, g *invitation.Guest, address string) (er
 	token, err := bufio.NewReader(c.in).ReadString('\n')
 	if strings.TrimSpace(token) == "" {
 		if err != nil && !errors.Is(err, io.EOF) {
-			return fail(cluster.CodeError, "the token cannot be read: %v", err)
+			return fail(api.CodeError, "the token cannot be read: %v", err)
 		}
 		return usage("no token was given: haven invite makes one on a node")
 	}
 	granted, err := g.Ask(ctx, address, token)
 	if err != nil {
-		return fail(cluster.CodeError, "%v\nnothing has been changed", err)
+		return fail(api.CodeError, "%v\nnothing has been changed", err)
 	}
 	defer granted.Close()
 	writeKey := func() error { return granted.Keys.Write(c.instance.Key()) }
@@ -138,18 +138,18 @@ func (c *cli) printJoined(r joinResult, file string) {
 // checkNotANode returns an error if this machine has cluster files or a daemon that init or join would replace.
 func (c *cli) checkNotANode(ctx context.Context) error {
 	if os.Geteuid() != 0 && c.instance.Unit() != "" {
-		return fail(cluster.CodeNoPermission, "only root can make this machine a node: run this as root")
+		return fail(api.CodeNoPermission, "only root can make this machine a node: run this as root")
 	}
 	client := c.client()
 	defer client.Close()
 	if r, err := client.Status(ctx); err == nil {
-		return fail(cluster.CodeError, "this machine is a node of %s already: run haven leave first", r.Cluster)
+		return fail(api.CodeError, "this machine is a node of %s already: run haven leave first", r.Cluster)
 	}
 	if c.removed() != "" {
-		return fail(cluster.CodeError, "this machine has been removed from a cluster, and still has its files: run haven leave first")
+		return fail(api.CodeError, "this machine has been removed from a cluster, and still has its files: run haven leave first")
 	}
 	if c.instance.HasStore() {
-		return fail(cluster.CodeError, "this machine has the log of a cluster, but havend does not answer: nothing has been changed; "+
+		return fail(api.CodeError, "this machine has the log of a cluster, but havend does not answer: nothing has been changed; "+
 			"%s, or move %s away if it is not needed", c.startCommand(), c.instance.State())
 	}
 	paths := []string{c.instance.Config(), c.instance.Key()}
@@ -158,9 +158,9 @@ func (c *cli) checkNotANode(ctx context.Context) error {
 	}
 	for _, path := range paths {
 		if _, err := os.Lstat(path); err == nil {
-			return fail(cluster.CodeError, "%s exists, from another cluster: nothing has been changed; move it away if it is not needed", path)
+			return fail(api.CodeError, "%s exists, from another cluster: nothing has been changed; move it away if it is not needed", path)
 		} else if !errors.Is(err, os.ErrNotExist) {
-			return fail(cluster.CodeError, "%v", err)
+			return fail(api.CodeError, "%v", err)
 		}
 	}
 	return nil
@@ -174,18 +174,18 @@ func (c *cli) becomeNode(ctx context.Context, text string, writeKey, joined func
 	}
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // finish even if the terminal goes away
 	if err := c.instance.MakeDir(); err != nil {
-		return fail(cluster.CodeError, "%v", err)
+		return fail(api.CodeError, "%v", err)
 	}
 	mark, err := c.lockUnfinished(os.O_CREATE | os.O_EXCL) // fails if another init or join is running
 	if err != nil {
-		return fail(cluster.CodeError, "%v", err)
+		return fail(api.CodeError, "%v", err)
 	}
 	defer mark.Close()
 	if err = mark.Sync(); err == nil {
 		err = writeKey()
 	}
 	if err != nil {
-		return fail(cluster.CodeError, "%v", errors.Join(err, os.Remove(mark.Name())))
+		return fail(api.CodeError, "%v", errors.Join(err, os.Remove(mark.Name())))
 	}
 	defer func() {
 		if err != nil {
@@ -193,9 +193,9 @@ func (c *cli) becomeNode(ctx context.Context, text string, writeKey, joined func
 			defer cancel()
 			stopped := c.disableDaemon(undo)
 			if left := errors.Join(stopped, c.removeNode()); left != nil {
-				err = fail(cluster.CodeError, "%v\nthe cleanup failed, finish it by hand: %v", err, left)
+				err = fail(api.CodeError, "%v\nthe cleanup failed, finish it by hand: %v", err, left)
 			} else {
-				err = fail(cluster.CodeError, "%v\nnothing has been left behind", err)
+				err = fail(api.CodeError, "%v\nnothing has been left behind", err)
 			}
 		}
 	}()

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 	"haven/control/controltest"
@@ -18,7 +18,7 @@ func (inviting) Invite(context.Context, string, bool) (control.Invitation, error
 	return control.Invitation{Token: "K7", Address: "10.0.0.11", Until: now3am + 60*minute}, nil
 }
 
-func (inviting) Leave(context.Context, string) (cluster.OrderResult, error) {
+func (inviting) Leave(context.Context, string) (api.OrderResult, error) {
 	panic("leave was not confirmed")
 }
 
@@ -37,7 +37,7 @@ func TestInvite(t *testing.T) {
 		}
 	}
 	// Leaving needs a confirmation.
-	if text, code := x.haven(t, "leave"); code != int(cluster.CodeUnsafe) || !strings.Contains(text, "n1 leaves the cluster office for good") {
+	if text, code := x.haven(t, "leave"); code != int(api.CodeUnsafe) || !strings.Contains(text, "n1 leaves the cluster office for good") {
 		t.Errorf("leave without a terminal: exit code %d, %s", code, text)
 	}
 }
@@ -81,13 +81,13 @@ func TestIsNode(t *testing.T) {
 	}
 	for _, x := range []struct {
 		name   string
-		change func(*cluster.Status)
+		change func(*api.Status)
 		want   bool
 	}{
-		{"joined", func(*cluster.Status) {}, true},
-		{"removed again, daemon still running", func(s *cluster.Status) { s.Digest = "before" }, false},
-		{"not in force yet", func(s *cluster.Status) { s.Pending = given.Digest }, false},
-		{"a cluster of its own", func(s *cluster.Status) { s.Alone = true }, false},
+		{"joined", func(*api.Status) {}, true},
+		{"removed again, daemon still running", func(s *api.Status) { s.Digest = "before" }, false},
+		{"not in force yet", func(s *api.Status) { s.Pending = given.Digest }, false},
+		{"a cluster of its own", func(s *api.Status) { s.Alone = true }, false},
 	} {
 		s := office()
 		s.Digest = given.Digest
@@ -134,7 +134,7 @@ func TestInitTellsOfATakenAddress(t *testing.T) {
 	for _, taken := range []bool{false, true} {
 		s := office()
 		if g := &s.Groups[0]; taken {
-			g.State, g.Resources[0].Reason = cluster.GroupStopped, reason
+			g.State, g.Resources[0].Reason = api.GroupStopped, reason
 		}
 		var out strings.Builder
 		c := &cli{out: &out, socket: newFixture(t, s).socket}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/controltest"
 )
@@ -37,16 +37,16 @@ func TestJSON(t *testing.T) {
 	}
 	x := drillable(t)
 	night(x.journal)
-	x.obey(func(_ *cluster.Status, o cluster.Order) cluster.OrderResult {
-		done := o.Verb == cluster.OrderMaintenance || o.Verb == cluster.OrderReady // renew waits for them
-		return cluster.OrderResult{Text: string(o.Verb) + ": ordered", Index: 215, Unchanged: done}
+	x.obey(func(_ *api.Status, o api.Order) api.OrderResult {
+		done := o.Verb == api.OrderMaintenance || o.Verb == api.OrderReady // renew waits for them
+		return api.OrderResult{Text: string(o.Verb) + ": ordered", Index: 215, Unchanged: done}
 	})
 	x.restart = func(context.Context) error { return nil }
-	x.daemon.RestoreFunc = func(_ context.Context, node string) (cluster.OrderResult, error) {
-		return cluster.OrderResult{Text: "the file on " + node + " is the configuration in force"}, nil
+	x.daemon.RestoreFunc = func(_ context.Context, node string) (api.OrderResult, error) {
+		return api.OrderResult{Text: "the file on " + node + " is the configuration in force"}, nil
 	}
 	x.daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
-		return control.Reloaded{OrderResult: cluster.OrderResult{Text: "nothing has changed", Unchanged: true}}, nil
+		return control.Reloaded{OrderResult: api.OrderResult{Text: "nothing has changed", Unchanged: true}}, nil
 	}
 	x.daemon.TestAlertsFunc = func(context.Context, string, string) ([]control.AlertTested, error) {
 		return []control.AlertTested{{Alert: "ops", Via: "mail", To: "ops@example.org"}}, nil

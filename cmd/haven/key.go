@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config/key"
 	"haven/control"
 )
@@ -75,7 +75,7 @@ func (c *cli) keyGenerateCommand() *cobra.Command {
 				path = args[0]
 			}
 			if err := key.Generate(path); err != nil {
-				return fail(cluster.CodeError, "%v", err)
+				return fail(api.CodeError, "%v", err)
 			}
 			c.printKeyFile(path, "copy it to every node; anyone who has it can act as a node")
 			return nil
@@ -98,7 +98,7 @@ FILE is replaced only if it is a witness's key file already. With - the key goes
 		RunE: func(_ *cobra.Command, args []string) error {
 			keys, err := key.Read(cmp.Or(from, c.instance.Key()))
 			if err != nil {
-				return fail(cluster.CodeError, "%v", err)
+				return fail(api.CodeError, "%v", err)
 			}
 			path := args[0]
 			write := keys.Witness().Write
@@ -110,7 +110,7 @@ FILE is replaced only if it is a witness's key file already. With - the key goes
 				write = keys.Witness().Replace
 			}
 			if err := write(path); err != nil {
-				return fail(cluster.CodeError, "%v", err)
+				return fail(api.CodeError, "%v", err)
 			}
 			c.printKeyFile(path, "copy it to the witness as "+defaultKey)
 			return nil

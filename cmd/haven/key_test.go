@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config/key"
 	"haven/control"
 	"haven/control/controltest"
@@ -18,7 +18,7 @@ type rotating struct{ control.Daemon }
 
 func (rotating) RotateKey(_ context.Context, _ string, force bool, progress func(string)) (control.Rotated, error) {
 	if !force {
-		return control.Rotated{}, control.Errorf(cluster.CodeUnsafe, "away: n2")
+		return control.Rotated{}, control.Errorf(api.CodeUnsafe, "away: n2")
 	}
 	progress("3/3 the old key is dropped on n1, w1")
 	return control.Rotated{Key: "0123456789ab", Machines: []string{"n1", "w1"}, LeftOut: []string{"n2"}}, nil

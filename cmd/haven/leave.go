@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 )
@@ -50,7 +50,7 @@ func (c *cli) leave(ctx context.Context, f *confirmFlags, w *waitFlags) error {
 	if len(report.Nodes) == 1 {
 		text = fmt.Sprintf("%s is the only node of %s: its groups stop, and the cluster is deleted.", report.Node, report.Cluster)
 	}
-	standby := cluster.Order{Verb: cluster.OrderStandby, Node: report.Node}
+	standby := api.Order{Verb: api.OrderStandby, Node: report.Node}
 	if err := c.confirm(ctx, f, "yes", strandedBy(report.Status, standby)+text); err != nil {
 		return err
 	}
@@ -67,8 +67,8 @@ func (c *cli) leave(ctx context.Context, f *confirmFlags, w *waitFlags) error {
 		switch {
 		case c.removed() != "": // the daemon may have ended before its answer
 		case err != nil:
-			return fail(cluster.CodeAgain, "%v\nthe cluster may still need the vote of %s: keep havend running, and repeat haven leave", err, report.Node)
-		case r.Code != cluster.CodeOK:
+			return fail(api.CodeAgain, "%v\nthe cluster may still need the vote of %s: keep havend running, and repeat haven leave", err, report.Node)
+		case r.Code != api.CodeOK:
 			return fail(r.Code, "%s\n%s is still a node, in standby: haven node online", r.Text, report.Node)
 		}
 	}
@@ -78,14 +78,14 @@ func (c *cli) leave(ctx context.Context, f *confirmFlags, w *waitFlags) error {
 // cleanUp stops the daemon of a node that is out of its cluster, and removes its files.
 func (c *cli) cleanUp(ctx context.Context, name, node string) error {
 	if err := c.disableDaemon(ctx); err != nil {
-		return fail(cluster.CodeError, "%v; the cluster goes on without this node: stop the daemon, then remove %s", err, c.instance.Key())
+		return fail(api.CodeError, "%v; the cluster goes on without this node: stop the daemon, then remove %s", err, c.instance.Key())
 	}
 	kept := os.Rename(c.instance.Config(), c.instance.Config()+".left")
 	if errors.Is(kept, os.ErrNotExist) {
 		kept = nil
 	}
 	if err := errors.Join(kept, c.removeNode()); err != nil {
-		return fail(cluster.CodeError, "the cluster goes on without this node, but the local cleanup failed: %v", err)
+		return fail(api.CodeError, "the cluster goes on without this node, but the local cleanup failed: %v", err)
 	}
 	c.printLeft(name, node)
 	return nil
@@ -93,9 +93,9 @@ func (c *cli) cleanUp(ctx context.Context, name, node string) error {
 
 // leaveAsWitness only cleans up, and only if the witness has no cluster: its nodes may be gone for good,
 // or may have taken it out while it was away. To a cluster that still counts on it, that is a lost disk.
-func (c *cli) leaveAsWitness(ctx context.Context, f *confirmFlags, s *cluster.Status) error {
+func (c *cli) leaveAsWitness(ctx context.Context, f *confirmFlags, s *api.Status) error {
 	if s.Quorum {
-		return fail(cluster.CodeNoPermission, "a witness cannot change the configuration: on a node, take %s out of [nodes] and run haven configure apply; "+
+		return fail(api.CodeNoPermission, "a witness cannot change the configuration: on a node, take %s out of [nodes] and run haven configure apply; "+
 			"then haven leave cleans up here", s.Node)
 	}
 	text := fmt.Sprintf("%s has no contact with the cluster %s, and cannot tell it. This deletes the witness's key and log.\n"+
@@ -107,7 +107,7 @@ func (c *cli) leaveAsWitness(ctx context.Context, f *confirmFlags, s *cluster.St
 }
 
 // mayLeave fails before any group moves. The other nodes repeat its checks.
-func (c *cli) mayLeave(s *cluster.Status) error {
+func (c *cli) mayLeave(s *api.Status) error {
 	text, err := config.ReadLimited(c.instance.Config())
 	var file *config.Loaded
 	if err == nil {
@@ -117,7 +117,7 @@ func (c *cli) mayLeave(s *cluster.Status) error {
 		_, err = config.DropNode(string(text), s.Node)
 	}
 	if err != nil {
-		return fail(cluster.CodeBadConfig,
+		return fail(api.CodeBadConfig,
 			"%s without %s could not be used: nothing has been changed; fix this first with haven configure apply:\n%v", c.instance.Config(), s.Node, err)
 	}
 	return control.CheckLeave(s, file.Cluster.Voters(), s.Node)

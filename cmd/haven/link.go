@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control/health"
 )
 
@@ -52,8 +52,8 @@ func (c *cli) linkCommand() *cobra.Command {
 }
 
 // upWord returns a link's state. The peer may be silent for deadtime before the link counts as down.
-func upWord(s cluster.Status, l health.Link) string {
-	silent := slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.Name == l.Peer && n.State == cluster.NodeOffline && s.Quorum })
+func upWord(s api.Status, l health.Link) string {
+	silent := slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Name == l.Peer && n.State == api.NodeOffline && s.Quorum })
 	switch {
 	case !l.Up:
 		return "DOWN"

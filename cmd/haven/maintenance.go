@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 const maintenanceText = `In maintenance nothing is started, stopped or monitored, and addresses stay even when the
@@ -27,12 +27,12 @@ func (c *cli) groupMaintenanceCommand() *cobra.Command {
 			return c.completeGroup(cmd, args, word)
 		},
 		RunE: func(cmd *cobra.Command, words []string) error {
-			verb := cluster.OrderMaintenance
+			verb := api.OrderMaintenance
 			if len(words) == 2 {
 				switch words[1] {
 				case "on", "true", "yes":
 				case "off", "false", "no":
-					verb = cluster.OrderReady
+					verb = api.OrderReady
 				default:
 					return usage("%s: %q is neither on nor off (%s)", cmd.CommandPath(), words[1], cmd.UseLine())
 				}
@@ -43,16 +43,16 @@ func (c *cli) groupMaintenanceCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			g, err := wholeGroup(report.Status, cluster.OrderMaintenance, words[0])
+			g, err := wholeGroup(report.Status, api.OrderMaintenance, words[0])
 			if err != nil {
 				return err
 			}
-			return c.sendOrders(cmd.Context(), client, &w, report.Status, cluster.Order{Verb: verb, Group: g.Name})
+			return c.sendOrders(cmd.Context(), client, &w, report.Status, api.Order{Verb: verb, Group: g.Name})
 		},
 	})
 }
 
-func (c *cli) nodeMaintenanceCommand(verb cluster.Verb, use, short string) *cobra.Command {
+func (c *cli) nodeMaintenanceCommand(verb api.Verb, use, short string) *cobra.Command {
 	var w waitFlags
 	var all bool
 	cmd := w.flags(&cobra.Command{
@@ -69,7 +69,7 @@ func (c *cli) nodeMaintenanceCommand(verb cluster.Verb, use, short string) *cobr
 				return err
 			}
 			if all {
-				return c.sendOrders(cmd.Context(), client, &w, report.Status, cluster.Order{Verb: verb})
+				return c.sendOrders(cmd.Context(), client, &w, report.Status, api.Order{Verb: verb})
 			}
 			orders, err := nodeOrders(report, verb, names)
 			if err != nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
 	"haven/internal/phrase"
@@ -19,10 +19,10 @@ func (c *cli) nodeCommand() *cobra.Command {
 		Use:   "node",
 		Short: "List and manage nodes: standby, maintenance, fencing",
 	},
-		c.nodeOrder(cluster.OrderStandby, "standby [NODE…]", "Move all groups off a node (default: this one) and keep them off"),
-		c.nodeOrder(cluster.OrderOnline, "online [NODE…]", "Let a node (default: this one) run groups again"),
-		c.nodeMaintenanceCommand(cluster.OrderMaintenance, "maintenance [NODE…|--all]", "Put a node (default: this one) or the whole cluster in maintenance"),
-		c.nodeMaintenanceCommand(cluster.OrderReady, "ready [NODE…|--all]", "End maintenance"),
+		c.nodeOrder(api.OrderStandby, "standby [NODE…]", "Move all groups off a node (default: this one) and keep them off"),
+		c.nodeOrder(api.OrderOnline, "online [NODE…]", "Let a node (default: this one) run groups again"),
+		c.nodeMaintenanceCommand(api.OrderMaintenance, "maintenance [NODE…|--all]", "Put a node (default: this one) or the whole cluster in maintenance"),
+		c.nodeMaintenanceCommand(api.OrderReady, "ready [NODE…|--all]", "End maintenance"),
 		c.renewCommand(),
 		c.renameCommand(),
 		c.fenceCommand(),
@@ -32,7 +32,7 @@ func (c *cli) nodeCommand() *cobra.Command {
 	)
 }
 
-func (c *cli) nodeOrder(verb cluster.Verb, use, short string) *cobra.Command {
+func (c *cli) nodeOrder(verb api.Verb, use, short string) *cobra.Command {
 	var w waitFlags
 	var force forceFlags
 	return force.flags(verb, w.flags(&cobra.Command{
@@ -61,16 +61,16 @@ func (c *cli) nodeOrder(verb cluster.Verb, use, short string) *cobra.Command {
 }
 
 // nodeOrders returns an order for each named node, or for this node if none is named.
-func nodeOrders(report control.Report, verb cluster.Verb, names []string) ([]cluster.Order, error) {
+func nodeOrders(report control.Report, verb api.Verb, names []string) ([]api.Order, error) {
 	if len(names) == 0 {
 		names = []string{report.Node}
 	}
-	var orders []cluster.Order
+	var orders []api.Order
 	for _, name := range names {
 		if err := findNode(report.Status, name); err != nil {
 			return nil, err
 		}
-		orders = append(orders, cluster.Order{Verb: verb, Node: name})
+		orders = append(orders, api.Order{Verb: verb, Node: name})
 	}
 	return orders, nil
 }
@@ -91,7 +91,7 @@ func (c *cli) nodeListCommand() *cobra.Command {
 					return err
 				}
 			}
-			nodes := slices.DeleteFunc(slices.Clone(report.Nodes), func(n cluster.NodeStatus) bool {
+			nodes := slices.DeleteFunc(slices.Clone(report.Nodes), func(n api.NodeStatus) bool {
 				return len(names) > 0 && !slices.Contains(names, n.Name)
 			})
 			if c.json {
@@ -108,7 +108,7 @@ func (c *cli) nodeListCommand() *cobra.Command {
 	}
 }
 
-func nodeRemarks(s cluster.Status, n cluster.NodeStatus) []string {
+func nodeRemarks(s api.Status, n api.NodeStatus) []string {
 	var remarks []string
 	if n.Name == s.Coordinator {
 		remarks = append(remarks, "coordinator")
@@ -119,19 +119,19 @@ func nodeRemarks(s cluster.Status, n cluster.NodeStatus) []string {
 	switch {
 	case n.Learner:
 		remarks = append(remarks, "catching up")
-	case !n.Voter && n.State != cluster.NodeLeft:
+	case !n.Voter && n.State != api.NodeLeft:
 		remarks = append(remarks, "no vote")
 	}
 	if n.Fencing != nil {
 		remarks = append(remarks, health.FencingSummary(n.Fencing))
 	}
-	if n.Fenced && n.State != cluster.NodeFenced && !health.Present(n) {
+	if n.Fenced && n.State != api.NodeFenced && !health.Present(n) {
 		remarks = append(remarks, "off")
 	}
-	if n.Maintenance && n.State != cluster.NodeMaintenance {
+	if n.Maintenance && n.State != api.NodeMaintenance {
 		remarks = append(remarks, "maintenance")
 	}
-	if n.Standby && n.State != cluster.NodeStandby {
+	if n.Standby && n.State != api.NodeStandby {
 		remarks = append(remarks, "standby by order")
 	}
 	if n.NoPing {
@@ -140,7 +140,7 @@ func nodeRemarks(s cluster.Status, n cluster.NodeStatus) []string {
 	if n.Watchdog > 0 {
 		remarks = append(remarks, "watchdog "+phrase.Duration(time.Duration(n.Watchdog)*time.Millisecond))
 	}
-	if n.Silent > 0 && n.State == cluster.NodeOffline {
+	if n.Silent > 0 && n.State == api.NodeOffline {
 		remarks = append(remarks, "silent for "+phrase.Duration(time.Duration(n.Silent)*time.Millisecond))
 	}
 	if n.Late > 0 {

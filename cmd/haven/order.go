@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
 )
@@ -32,9 +32,9 @@ func (w *waitFlags) flags(cmd *cobra.Command) *cobra.Command {
 // they leave a group without a node. They are two, so that an answer to that question puts no data at risk.
 type forceFlags struct{ force, yes bool }
 
-func (f *forceFlags) flags(verb cluster.Verb, cmd *cobra.Command) *cobra.Command {
+func (f *forceFlags) flags(verb api.Verb, cmd *cobra.Command) *cobra.Command {
 	also := "even if the owner has the only complete copy of the data"
-	if verb == cluster.OrderMove {
+	if verb == api.OrderMove {
 		also += ", or a check that the group needs fails on the target"
 	} else if verb.Forceable() {
 		also += "; includes --yes"
@@ -49,7 +49,7 @@ func (f *forceFlags) flags(verb cluster.Verb, cmd *cobra.Command) *cobra.Command
 // sendOrders sends all orders, then waits for each if asked to, and prints the results. The first
 // failure sets the exit code. It uses before, the earlier status, to warn of groups that will
 // stop.
-func (c *cli) sendOrders(ctx context.Context, client *control.Client, w *waitFlags, before cluster.Status, orders ...cluster.Order) error {
+func (c *cli) sendOrders(ctx context.Context, client *control.Client, w *waitFlags, before api.Status, orders ...api.Order) error {
 	if w.timeout <= 0 {
 		return usage("--timeout %v: expected a duration above 0, such as 30s", w.timeout)
 	}
@@ -59,39 +59,39 @@ func (c *cli) sendOrders(ctx context.Context, client *control.Client, w *waitFla
 	if err != nil {
 		return err
 	}
-	code := cluster.CodeOK
+	code := api.CodeOK
 	for i, o := range orders {
 		r := results[i]
-		if w.wait && r.Code == cluster.CodeOK && !r.Unchanged {
+		if w.wait && r.Code == api.CodeOK && !r.Unchanged {
 			var err error
 			r, err = client.Wait(ctx, o, r)
 			if err != nil {
 				return err
 			}
-			if r.Code == cluster.CodeTimeout {
+			if r.Code == api.CodeTimeout {
 				r.Text = fmt.Sprintf("not done after %v: %s; the order stands", w.timeout, r.Text)
 			}
 		}
-		if r.Code == cluster.CodeOK {
+		if r.Code == api.CodeOK {
 			r = withConsequences(r, before, orders, i, w.wait)
 		}
 		code = cmp.Or(code, r.Code)
 		c.printResult(o, r)
 	}
-	if code != cluster.CodeOK {
+	if code != api.CodeOK {
 		return exit(code)
 	}
 	return nil
 }
 
 // orderAll sends the orders and returns the cluster's answers.
-func (c *cli) orderAll(ctx context.Context, client *control.Client, w *waitFlags, orders []cluster.Order) ([]cluster.OrderResult, error) {
-	results := make([]cluster.OrderResult, len(orders))
+func (c *cli) orderAll(ctx context.Context, client *control.Client, w *waitFlags, orders []api.Order) ([]api.OrderResult, error) {
+	results := make([]api.OrderResult, len(orders))
 	for i, o := range orders {
 		r, err := client.Order(ctx, o)
-		if err != nil && asError(err).Code == cluster.CodeTimeout && ctx.Err() != nil {
-			return nil, fail(cluster.CodeTimeout, "%s was not answered within %v: it may still be carried out; see haven history",
-				describeOrder(o, cluster.OrderResult{}), w.timeout)
+		if err != nil && asError(err).Code == api.CodeTimeout && ctx.Err() != nil {
+			return nil, fail(api.CodeTimeout, "%s was not answered within %v: it may still be carried out; see haven history",
+				describeOrder(o, api.OrderResult{}), w.timeout)
 		}
 		if err != nil {
 			return nil, err
@@ -101,12 +101,12 @@ func (c *cli) orderAll(ctx context.Context, client *control.Client, w *waitFlags
 	return results, nil
 }
 
-func (c *cli) printResult(o cluster.Order, r cluster.OrderResult) {
+func (c *cli) printResult(o api.Order, r api.OrderResult) {
 	if c.json {
 		c.printJSON(r)
 		return
 	}
-	if r.Code != cluster.CodeOK {
+	if r.Code != api.CodeOK {
 		fmt.Fprintf(c.err, "haven: %s\n", r.Text)
 		return
 	}
@@ -118,7 +118,7 @@ func (c *cli) printResult(o cluster.Order, r cluster.OrderResult) {
 
 // resultText formats a result. A bare "done" would mislead: the order is stored, but may not have
 // taken effect yet.
-func resultText(o cluster.Order, r cluster.OrderResult) string {
+func resultText(o api.Order, r api.OrderResult) string {
 	if r.Bare {
 		return describeOrder(o, r) + ": ordered" + r.Caveat
 	}
@@ -126,13 +126,13 @@ func resultText(o cluster.Order, r cluster.OrderResult) string {
 }
 
 // describeOrder describes an order, including the node that the cluster chose.
-func describeOrder(o cluster.Order, r cluster.OrderResult) string {
+func describeOrder(o api.Order, r api.OrderResult) string {
 	what := o.Group + o.Server + " " + cmp.Or(o.Node, r.Node)
 	if what == " " {
 		what = "of the whole cluster"
 	}
 	verb := string(o.Verb)
-	if o.Verb == cluster.OrderConfirm {
+	if o.Verb == api.OrderConfirm {
 		verb = "confirm-fenced"
 	}
 	return strings.Join(strings.Fields(verb+" "+what), " ")
@@ -140,11 +140,11 @@ func describeOrder(o cluster.Order, r cluster.OrderResult) string {
 
 // findGroup resolves GROUP or GROUP/RESOURCE. Groups from a haresources file are named after
 // addresses, so their names may contain slashes.
-func findGroup(s cluster.Status, word string) (group cluster.GroupStatus, resource string, err error) {
-	byName := func(name string) (cluster.GroupStatus, bool) {
-		i := slices.IndexFunc(s.Groups, func(g cluster.GroupStatus) bool { return g.Name == name })
+func findGroup(s api.Status, word string) (group api.GroupStatus, resource string, err error) {
+	byName := func(name string) (api.GroupStatus, bool) {
+		i := slices.IndexFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == name })
 		if i < 0 {
-			return cluster.GroupStatus{}, false
+			return api.GroupStatus{}, false
 		}
 		return s.Groups[i], true
 	}
@@ -168,7 +168,7 @@ func findGroup(s cluster.Status, word string) (group cluster.GroupStatus, resour
 	return group, "", noGroup(s, word)
 }
 
-func noGroup(s cluster.Status, word string) error {
+func noGroup(s api.Status, word string) error {
 	var names, holders []string
 	for _, g := range s.Groups {
 		names = append(names, g.Name)
@@ -182,23 +182,23 @@ func noGroup(s cluster.Status, word string) error {
 			for i, r := range g.Resources {
 				members[i] = r.Name
 			}
-			return fail(cluster.CodeNoSuch, "group %s has no resource %s: it has %s", g.Name, word[len(g.Name)+1:], strings.Join(members, ", "))
+			return fail(api.CodeNoSuch, "group %s has no resource %s: it has %s", g.Name, word[len(g.Name)+1:], strings.Join(members, ", "))
 		}
 	}
-	isNode := slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.Name == word })
+	isNode := slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Name == word })
 	switch {
 	case isNode:
-		return fail(cluster.CodeNoSuch, "there is no group %s: it is a node (haven node list %[1]s)", word)
+		return fail(api.CodeNoSuch, "there is no group %s: it is a node (haven node list %[1]s)", word)
 	case len(holders) > 0:
-		return fail(cluster.CodeNoSuch, "there is no group %s: it is a resource, %s", word, strings.Join(holders, " and "))
+		return fail(api.CodeNoSuch, "there is no group %s: it is a resource, %s", word, strings.Join(holders, " and "))
 	case len(names) == 0:
-		return fail(cluster.CodeNoSuch, "there is no group %s: the cluster has none", word)
+		return fail(api.CodeNoSuch, "there is no group %s: the cluster has none", word)
 	}
-	return fail(cluster.CodeNoSuch, "there is no group %s: choose from %s", word, strings.Join(names, ", "))
+	return fail(api.CodeNoSuch, "there is no group %s: choose from %s", word, strings.Join(names, ", "))
 }
 
 // findNode checks a node's name.
-func findNode(s cluster.Status, name string) error {
+func findNode(s api.Status, name string) error {
 	var names []string
 	for _, n := range s.Nodes {
 		if n.Name == name {
@@ -206,11 +206,11 @@ func findNode(s cluster.Status, name string) error {
 		}
 		names = append(names, n.Name)
 	}
-	return fail(cluster.CodeNoSuch, "there is no node %s: choose from %s", name, strings.Join(names, ", "))
+	return fail(api.CodeNoSuch, "there is no node %s: choose from %s", name, strings.Join(names, ", "))
 }
 
 // wholeGroup is like findGroup, but rejects GROUP/RESOURCE.
-func wholeGroup(s cluster.Status, verb cluster.Verb, word string) (cluster.GroupStatus, error) {
+func wholeGroup(s api.Status, verb api.Verb, word string) (api.GroupStatus, error) {
 	g, resource, err := findGroup(s, word)
 	if err == nil && resource != "" {
 		err = usage("this order applies only to a whole group: haven resource %s %s", verb, g.Name)
@@ -224,18 +224,18 @@ func asError(err error) *control.Error {
 	if errors.As(err, &e) {
 		return e
 	}
-	return &control.Error{Code: cluster.CodeError, Text: err.Error()}
+	return &control.Error{Code: api.CodeError, Text: err.Error()}
 }
 
 // stoppedPinned returns the index of the pinned group that the order stops, or -1.
-func stoppedPinned(s cluster.Status, o cluster.Order) int {
-	return slices.IndexFunc(s.Groups, func(g cluster.GroupStatus) bool {
-		return o.Verb == cluster.OrderStop && g.Name == o.Group && g.Pinned != ""
+func stoppedPinned(s api.Status, o api.Order) int {
+	return slices.IndexFunc(s.Groups, func(g api.GroupStatus) bool {
+		return o.Verb == api.OrderStop && g.Name == o.Group && g.Pinned != ""
 	})
 }
 
 // withConsequences adds to r, the result of orders[which], what else the order does. After a wait, r tells most of that already.
-func withConsequences(r cluster.OrderResult, before cluster.Status, orders []cluster.Order, which int, waited bool) cluster.OrderResult {
+func withConsequences(r api.OrderResult, before api.Status, orders []api.Order, which int, waited bool) api.OrderResult {
 	o := orders[which]
 	add := func(text string) {
 		r.Text = resultText(o, r) + text

@@ -9,14 +9,14 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 )
 
 // obey lets the daemon carry out orders as a cluster would.
-func (x *fixture) obey(effect func(s *cluster.Status, o cluster.Order) cluster.OrderResult, later ...func(s *cluster.Status)) *[]cluster.Order {
-	var got []cluster.Order
-	x.daemon.OrderFunc = func(_ context.Context, o cluster.Order) (cluster.OrderResult, error) {
+func (x *fixture) obey(effect func(s *api.Status, o api.Order) api.OrderResult, later ...func(s *api.Status)) *[]api.Order {
+	var got []api.Order
+	x.daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
 		got = append(got, o)
 		s := office()
 		s.Index = 300
@@ -43,54 +43,54 @@ func (x *fixture) obey(effect func(s *cluster.Status, o cluster.Order) cluster.O
 func TestOrders(t *testing.T) {
 	for _, c := range []struct {
 		args string
-		want []cluster.Order
+		want []api.Order
 	}{
-		{"resource start web", []cluster.Order{{Verb: cluster.OrderStart, Group: "web"}}},
-		{"resource stop web db", []cluster.Order{{Verb: cluster.OrderStop, Group: "web"}, {Verb: cluster.OrderStop, Group: "db"}}},
-		{"resource restart db", []cluster.Order{{Verb: cluster.OrderRestart, Group: "db"}}},
-		{"resource move web", []cluster.Order{{Verb: cluster.OrderMove, Group: "web"}}},
-		{"resource move web n1", []cluster.Order{{Verb: cluster.OrderMove, Group: "web", Node: "n1"}}},
-		{"resource migrate web n1", []cluster.Order{{Verb: cluster.OrderMove, Group: "web", Node: "n1"}}},
-		{"resource ban web", []cluster.Order{{Verb: cluster.OrderBan, Group: "web"}}},
-		{"resource ban web n2", []cluster.Order{{Verb: cluster.OrderBan, Group: "web", Node: "n2"}}},
-		{"resource clear web", []cluster.Order{{Verb: cluster.OrderClear, Group: "web"}}},
-		{"resource unmove web n2", []cluster.Order{{Verb: cluster.OrderClear, Group: "web", Node: "n2"}}},
-		{"resource unmigrate web", []cluster.Order{{Verb: cluster.OrderClear, Group: "web"}}},
-		{"resource unban web", []cluster.Order{{Verb: cluster.OrderClear, Group: "web"}}},
-		{"resource cleanup db", []cluster.Order{{Verb: cluster.OrderCleanup, Group: "db"}}},
-		{"resource cleanup db/mysql", []cluster.Order{{Verb: cluster.OrderCleanup, Group: "db", Resource: "mysql"}}},
-		{"node standby", []cluster.Order{{Verb: cluster.OrderStandby, Node: "n1"}}},
-		{"node standby n2", []cluster.Order{{Verb: cluster.OrderStandby, Node: "n2"}}},
-		{"node online n1 n2", []cluster.Order{{Verb: cluster.OrderOnline, Node: "n1"}, {Verb: cluster.OrderOnline, Node: "n2"}}},
-		{"resource maintenance web", []cluster.Order{{Verb: cluster.OrderMaintenance, Group: "web"}}},
-		{"resource maintenance web on", []cluster.Order{{Verb: cluster.OrderMaintenance, Group: "web"}}},
-		{"resource maintenance web off", []cluster.Order{{Verb: cluster.OrderReady, Group: "web"}}},
-		{"resource unmanage web db", []cluster.Order{{Verb: cluster.OrderUnmanage, Group: "web"}, {Verb: cluster.OrderUnmanage, Group: "db"}}},
-		{"resource manage web", []cluster.Order{{Verb: cluster.OrderManage, Group: "web"}}},
-		{"node maintenance", []cluster.Order{{Verb: cluster.OrderMaintenance, Node: "n1"}}},
-		{"node maintenance n2 w1", []cluster.Order{{Verb: cluster.OrderMaintenance, Node: "n2"}, {Verb: cluster.OrderMaintenance, Node: "w1"}}},
-		{"node maintenance --all", []cluster.Order{{Verb: cluster.OrderMaintenance}}},
-		{"node ready n2", []cluster.Order{{Verb: cluster.OrderReady, Node: "n2"}}},
-		{"node ready --all", []cluster.Order{{Verb: cluster.OrderReady}}},
-		{"node fence n2 --force", []cluster.Order{{Verb: cluster.OrderFence, Node: "n2"}}},
-		{"node confirm-fenced w1 --force", []cluster.Order{{Verb: cluster.OrderConfirm, Node: "w1"}}},
-		{"node clearstate w1 -F", []cluster.Order{{Verb: cluster.OrderConfirm, Node: "w1"}}},
-		{"node forget w1 --force", []cluster.Order{{Verb: cluster.OrderForget, Node: "w1"}}},
-		{"node delete w1 --force", []cluster.Order{{Verb: cluster.OrderForget, Node: "w1"}}},
-		{"ipvs drain 10.0.0.21", []cluster.Order{{Verb: cluster.OrderDrain, Server: "10.0.0.21"}}},
+		{"resource start web", []api.Order{{Verb: api.OrderStart, Group: "web"}}},
+		{"resource stop web db", []api.Order{{Verb: api.OrderStop, Group: "web"}, {Verb: api.OrderStop, Group: "db"}}},
+		{"resource restart db", []api.Order{{Verb: api.OrderRestart, Group: "db"}}},
+		{"resource move web", []api.Order{{Verb: api.OrderMove, Group: "web"}}},
+		{"resource move web n1", []api.Order{{Verb: api.OrderMove, Group: "web", Node: "n1"}}},
+		{"resource migrate web n1", []api.Order{{Verb: api.OrderMove, Group: "web", Node: "n1"}}},
+		{"resource ban web", []api.Order{{Verb: api.OrderBan, Group: "web"}}},
+		{"resource ban web n2", []api.Order{{Verb: api.OrderBan, Group: "web", Node: "n2"}}},
+		{"resource clear web", []api.Order{{Verb: api.OrderClear, Group: "web"}}},
+		{"resource unmove web n2", []api.Order{{Verb: api.OrderClear, Group: "web", Node: "n2"}}},
+		{"resource unmigrate web", []api.Order{{Verb: api.OrderClear, Group: "web"}}},
+		{"resource unban web", []api.Order{{Verb: api.OrderClear, Group: "web"}}},
+		{"resource cleanup db", []api.Order{{Verb: api.OrderCleanup, Group: "db"}}},
+		{"resource cleanup db/mysql", []api.Order{{Verb: api.OrderCleanup, Group: "db", Resource: "mysql"}}},
+		{"node standby", []api.Order{{Verb: api.OrderStandby, Node: "n1"}}},
+		{"node standby n2", []api.Order{{Verb: api.OrderStandby, Node: "n2"}}},
+		{"node online n1 n2", []api.Order{{Verb: api.OrderOnline, Node: "n1"}, {Verb: api.OrderOnline, Node: "n2"}}},
+		{"resource maintenance web", []api.Order{{Verb: api.OrderMaintenance, Group: "web"}}},
+		{"resource maintenance web on", []api.Order{{Verb: api.OrderMaintenance, Group: "web"}}},
+		{"resource maintenance web off", []api.Order{{Verb: api.OrderReady, Group: "web"}}},
+		{"resource unmanage web db", []api.Order{{Verb: api.OrderUnmanage, Group: "web"}, {Verb: api.OrderUnmanage, Group: "db"}}},
+		{"resource manage web", []api.Order{{Verb: api.OrderManage, Group: "web"}}},
+		{"node maintenance", []api.Order{{Verb: api.OrderMaintenance, Node: "n1"}}},
+		{"node maintenance n2 w1", []api.Order{{Verb: api.OrderMaintenance, Node: "n2"}, {Verb: api.OrderMaintenance, Node: "w1"}}},
+		{"node maintenance --all", []api.Order{{Verb: api.OrderMaintenance}}},
+		{"node ready n2", []api.Order{{Verb: api.OrderReady, Node: "n2"}}},
+		{"node ready --all", []api.Order{{Verb: api.OrderReady}}},
+		{"node fence n2 --force", []api.Order{{Verb: api.OrderFence, Node: "n2"}}},
+		{"node confirm-fenced w1 --force", []api.Order{{Verb: api.OrderConfirm, Node: "w1"}}},
+		{"node clearstate w1 -F", []api.Order{{Verb: api.OrderConfirm, Node: "w1"}}},
+		{"node forget w1 --force", []api.Order{{Verb: api.OrderForget, Node: "w1"}}},
+		{"node delete w1 --force", []api.Order{{Verb: api.OrderForget, Node: "w1"}}},
+		{"ipvs drain 10.0.0.21", []api.Order{{Verb: api.OrderDrain, Server: "10.0.0.21"}}},
 		{"ipvs disable [fd00:0::21]:80 10.0.0.22:80 --director www",
-			[]cluster.Order{{Verb: cluster.OrderDisable, Server: "[fd00::21]:80", Director: "www"},
-				{Verb: cluster.OrderDisable, Server: "10.0.0.22:80", Director: "www"}}},
-		{"ipvs enable 10.0.0.21:80", []cluster.Order{{Verb: cluster.OrderEnable, Server: "10.0.0.21:80"}}},
+			[]api.Order{{Verb: api.OrderDisable, Server: "[fd00::21]:80", Director: "www"},
+				{Verb: api.OrderDisable, Server: "10.0.0.22:80", Director: "www"}}},
+		{"ipvs enable 10.0.0.21:80", []api.Order{{Verb: api.OrderEnable, Server: "10.0.0.21:80"}}},
 	} {
 		t.Run(c.args, func(t *testing.T) {
 			s := office()
 			s.Nodes[2].State = "offline"
-			group(&s, "web").Moved, group(&s, "web").Bans = "n2", []cluster.Ban{{Node: "n2"}}
+			group(&s, "web").Moved, group(&s, "web").Bans = "n2", []api.Ban{{Node: "n2"}}
 			x := newFixture(t, s)
 			x.devices()
-			got := x.obey(func(_ *cluster.Status, o cluster.Order) cluster.OrderResult {
-				return cluster.OrderResult{Text: fmt.Sprintf("%s it is", o.Verb)}
+			got := x.obey(func(_ *api.Status, o api.Order) api.OrderResult {
+				return api.OrderResult{Text: fmt.Sprintf("%s it is", o.Verb)}
 			})
 			text, code := x.haven(t, strings.Fields(c.args)...)
 			if want := strings.Repeat(fmt.Sprintf("%s it is\n", c.want[0].Verb), len(c.want)); code != 0 || text != want {
@@ -115,8 +115,8 @@ func TestExitCodes(t *testing.T) {
 	for _, code := range []int{1, 64, 105, 106, 113, 114, 124} {
 		for _, wait := range []string{"", " --wait"} {
 			x := newFixture(t, office())
-			x.obey(func(*cluster.Status, cluster.Order) cluster.OrderResult {
-				return cluster.OrderResult{Code: cluster.Code(code), Text: "it is refused"}
+			x.obey(func(*api.Status, api.Order) api.OrderResult {
+				return api.OrderResult{Code: api.Code(code), Text: "it is refused"}
 			})
 			var out, err bytes.Buffer
 			got := x.run(t, &out, &err, strings.Fields("resource stop web"+wait)...)
@@ -133,8 +133,8 @@ func TestExitCodes(t *testing.T) {
 
 func TestTheFirstFailureIsTheExitCode(t *testing.T) {
 	x := newFixture(t, office())
-	x.obey(func(_ *cluster.Status, o cluster.Order) cluster.OrderResult {
-		return map[string]cluster.OrderResult{"web": {Code: 106, Text: "no quorum"}, "db": {Code: 114, Text: "no coordinator"}}[o.Group]
+	x.obey(func(_ *api.Status, o api.Order) api.OrderResult {
+		return map[string]api.OrderResult{"web": {Code: 106, Text: "no quorum"}, "db": {Code: 114, Text: "no coordinator"}}[o.Group]
 	})
 	if text, code := x.haven(t, "resource", "stop", "web", "db"); code != 106 || text != "haven: no quorum\nhaven: no coordinator\n" {
 		t.Errorf("%d %q", code, text)
@@ -175,14 +175,14 @@ func TestUsage(t *testing.T) {
 // A command with a missing or wrong noun either works or suggests the right command.
 func TestNaturalGuesses(t *testing.T) {
 	x := newFixture(t, office())
-	got := x.obey(func(*cluster.Status, cluster.Order) cluster.OrderResult {
-		return cluster.OrderResult{Text: "done", Bare: true, Index: 300}
+	got := x.obey(func(*api.Status, api.Order) api.OrderResult {
+		return api.OrderResult{Text: "done", Bare: true, Index: 300}
 	})
-	for command, want := range map[string]cluster.Order{
-		"move web n1": {Verb: cluster.OrderMove, Group: "web", Node: "n1"},
-		"migrate web": {Verb: cluster.OrderMove, Group: "web"},
-		"stop web":    {Verb: cluster.OrderStop, Group: "web"},
-		"standby n2":  {Verb: cluster.OrderStandby, Node: "n2"},
+	for command, want := range map[string]api.Order{
+		"move web n1": {Verb: api.OrderMove, Group: "web", Node: "n1"},
+		"migrate web": {Verb: api.OrderMove, Group: "web"},
+		"stop web":    {Verb: api.OrderStop, Group: "web"},
+		"standby n2":  {Verb: api.OrderStandby, Node: "n2"},
 	} {
 		text, code := x.haven(t, strings.Fields(command)...)
 		if n := len(*got); code != 0 || n == 0 || (*got)[n-1].Verb != want.Verb || (*got)[n-1].Group != want.Group || (*got)[n-1].Node != want.Node {
@@ -212,16 +212,16 @@ func TestHelp(t *testing.T) {
 }
 
 func TestWait(t *testing.T) {
-	move := func(s *cluster.Status, o cluster.Order) cluster.OrderResult {
+	move := func(s *api.Status, o api.Order) api.OrderResult {
 		put(group(s, "web"), "stopping", "n2")
 		group(s, "web").Moved = "n1"
-		return cluster.OrderResult{Text: "group web is to run on n1", Index: 300, Node: "n1"}
+		return api.OrderResult{Text: "group web is to run on n1", Index: 300, Node: "n1"}
 	}
-	starting := func(s *cluster.Status) { put(group(s, "web"), "starting", "n1"); group(s, "web").Moved = "n1" }
-	running := func(s *cluster.Status) { put(group(s, "web"), "running", "n1"); group(s, "web").Moved = "n1" }
-	broken := func(s *cluster.Status) {
+	starting := func(s *api.Status) { put(group(s, "web"), "starting", "n1"); group(s, "web").Moved = "n1" }
+	running := func(s *api.Status) { put(group(s, "web"), "running", "n1"); group(s, "web").Moved = "n1" }
+	broken := func(s *api.Status) {
 		starting(s)
-		group(s, "web").Why = []cluster.Reason{reasonOn("n1", "failed", "start of nginx failed", "exit code 1")}
+		group(s, "web").Why = []api.Reason{reasonOn("n1", "failed", "start of nginx failed", "exit code 1")}
 	}
 	var b strings.Builder
 	show := func(x *fixture, command string) { b.WriteString(x.show(t, command)) }
@@ -243,14 +243,14 @@ func TestWait(t *testing.T) {
 	show(x, "--json resource move web n1 --wait")
 
 	x = newFixture(t, office())
-	x.obey(func(*cluster.Status, cluster.Order) cluster.OrderResult {
-		return cluster.OrderResult{Text: "done" + storedHere, Bare: true, Caveat: storedHere, Index: 300, Alone: true}
+	x.obey(func(*api.Status, api.Order) api.OrderResult {
+		return api.OrderResult{Text: "done" + storedHere, Bare: true, Caveat: storedHere, Index: 300, Alone: true}
 	})
 	show(x, "resource stop web")
 
 	x = newFixture(t, office())
-	x.obey(func(_ *cluster.Status, o cluster.Order) cluster.OrderResult {
-		return cluster.OrderResult{Text: "done", Bare: true, Index: 300, Node: o.Node + map[bool]string{true: "n2"}[o.Verb == cluster.OrderBan]}
+	x.obey(func(_ *api.Status, o api.Order) api.OrderResult {
+		return api.OrderResult{Text: "done", Bare: true, Index: 300, Node: o.Node + map[bool]string{true: "n2"}[o.Verb == api.OrderBan]}
 	})
 	for _, command := range []string{"resource ban web", "resource clear web n2", "node standby", "resource restart db", "node maintenance --all"} {
 		show(x, command)
@@ -259,10 +259,10 @@ func TestWait(t *testing.T) {
 	// An order that takes a service down prints a warning.
 	s := office()
 	s.Nodes[1].State = "offline"
-	group(&s, "db").Why[1] = cluster.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"}
+	group(&s, "db").Why[1] = api.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"}
 	x = newFixture(t, s)
-	x.daemon.OrderFunc = func(_ context.Context, o cluster.Order) (cluster.OrderResult, error) {
-		return cluster.OrderResult{Text: "done", Bare: true, Index: 214, Node: map[cluster.Verb]string{cluster.OrderBan: "n1"}[o.Verb]}, nil
+	x.daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
+		return api.OrderResult{Text: "done", Bare: true, Index: 214, Node: map[api.Verb]string{api.OrderBan: "n1"}[o.Verb]}, nil
 	}
 	for _, command := range []string{
 		"node standby n1", "node standby n1 --yes", "resource ban db", "--json resource ban db --force", "resource ban db n2", "resource clear web",
@@ -271,7 +271,7 @@ func TestWait(t *testing.T) {
 	}
 
 	// So does an order that leaves the group only nodes where a check fails.
-	group(&s, "db").Why[1] = cluster.Reason{Node: "n2", Code: "needs", Text: "check mysqld fails on n2"}
+	group(&s, "db").Why[1] = api.Reason{Node: "n2", Code: "needs", Text: "check mysqld fails on n2"}
 	x.daemon.Set(s)
 	show(x, "node standby n1")
 
@@ -284,10 +284,10 @@ func TestWaitIsPrompt(t *testing.T) {
 	fastest := time.Hour
 	for range 5 {
 		x := newFixture(t, office())
-		x.obey(func(s *cluster.Status, _ cluster.Order) cluster.OrderResult {
+		x.obey(func(s *api.Status, _ api.Order) api.OrderResult {
 			put(group(s, "web"), "stopping", "n2")
-			return cluster.OrderResult{Index: 300, Node: "n1"}
-		}, func(s *cluster.Status) { put(group(s, "web"), "running", "n1") })
+			return api.OrderResult{Index: 300, Node: "n1"}
+		}, func(s *api.Status) { put(group(s, "web"), "running", "n1") })
 		began := time.Now()
 		if text, code := x.haven(t, "resource", "move", "web", "n1", "--wait"); code != 0 {
 			t.Fatal(code, text)
@@ -302,12 +302,12 @@ func TestWaitIsPrompt(t *testing.T) {
 
 // --wait succeeds only if the service stays up for a moment after its start.
 func TestWaitUntilItHolds(t *testing.T) {
-	order := func(s *cluster.Status, _ cluster.Order) cluster.OrderResult {
+	order := func(s *api.Status, _ api.Order) api.OrderResult {
 		put(group(s, "web"), "stopping", "n2")
 		group(s, "web").Moved = "n1"
-		return cluster.OrderResult{Index: 300, Node: "n1"}
+		return api.OrderResult{Index: 300, Node: "n1"}
 	}
-	running := func(s *cluster.Status) {
+	running := func(s *api.Status) {
 		put(group(s, "web"), "running", "n1")
 		group(s, "web").Grant, group(s, "web").HasServices = 302, true
 	}
@@ -317,13 +317,13 @@ func TestWaitUntilItHolds(t *testing.T) {
 		t.Errorf("%d %s", code, text)
 	}
 	x = newFixture(t, office())
-	x.obey(order, running, func(s *cluster.Status) {
+	x.obey(order, running, func(s *api.Status) {
 		g := group(s, "web")
 		put(g, "running", "n2")
 		g.Moved, g.Grant = "", 306
-		g.Why = []cluster.Reason{
+		g.Why = []api.Reason{
 			{Node: "n2", Code: "owner", Text: "it runs here"},
-			until(cluster.Reason{Node: "n1", Code: "failed", Text: "nginx failed 3 times on n1, limit 3: its process has ended"}, "haven resource cleanup web"),
+			until(api.Reason{Node: "n1", Code: "failed", Text: "nginx failed 3 times on n1, limit 3: its process has ended"}, "haven resource cleanup web"),
 		}
 	})
 	if text, code := x.haven(t, "resource", "move", "web", "n1", "--wait"); code != 113 ||
@@ -334,15 +334,15 @@ func TestWaitUntilItHolds(t *testing.T) {
 
 func TestErrorsOfTheDaemon(t *testing.T) {
 	x := newFixture(t, office())
-	x.daemon.OrderFunc = func(context.Context, cluster.Order) (cluster.OrderResult, error) {
-		return cluster.OrderResult{}, errors.New("give the order: the daemon is leaving")
+	x.daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) {
+		return api.OrderResult{}, errors.New("give the order: the daemon is leaving")
 	}
 	if text, code := x.haven(t, "node", "standby"); code != 1 || text != "haven: give the order: the daemon is leaving\n" {
 		t.Errorf("%d %q", code, text)
 	}
-	x.daemon.OrderFunc = func(ctx context.Context, _ cluster.Order) (cluster.OrderResult, error) {
+	x.daemon.OrderFunc = func(ctx context.Context, _ api.Order) (api.OrderResult, error) {
 		<-ctx.Done()
-		return cluster.OrderResult{}, ctx.Err()
+		return api.OrderResult{}, ctx.Err()
 	}
 	if text, code := x.haven(t, "resource", "stop", "web", "--timeout", "50ms"); code != 124 ||
 		text != "haven: stop web was not answered within 50ms: it may still be carried out; see haven history\n" {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
 )
@@ -57,7 +57,7 @@ func (c *cli) plugin(ctx context.Context, client *control.Client, words []string
 // a finding, and critical: this node takes nothing over. Everything else says nothing about the cluster.
 func (c *cli) pluginFailed(e *control.Error) int {
 	level := pluginUnknown
-	if e.Code == cluster.CodeDisconnected || e.Code == cluster.CodeUnavailable {
+	if e.Code == api.CodeDisconnected || e.Code == api.CodeUnavailable {
 		level = health.Crit
 	}
 	c.printPlugin(health.Verdict{Level: level, Summary: e.Text}, "")
@@ -89,8 +89,8 @@ func performanceData(r control.Report) string {
 	checks := r.AllChecks()
 	add("problems", len(r.Health.Problems), 0)
 	add("nodes_present", countIf(r.Nodes, health.Present), len(r.Nodes))
-	add("groups_running", countIf(r.Groups, func(g cluster.GroupStatus) bool { return g.State == cluster.GroupRunning }), len(r.Groups))
-	add("checks_failed", countIf(checks, func(x cluster.CheckStatus) bool { return x.State == cluster.CheckFailed }), len(checks))
+	add("groups_running", countIf(r.Groups, func(g api.GroupStatus) bool { return g.State == api.GroupRunning }), len(r.Groups))
+	add("checks_failed", countIf(checks, func(x api.CheckStatus) bool { return x.State == api.CheckFailed }), len(checks))
 	add("links_up", countIf(r.Links, func(l health.Link) bool { return l.Up }), len(r.Links))
 	add("failure_tolerance", r.FailureTolerance, 0)
 	inSync, replicas, lag := replicaFigures(r)

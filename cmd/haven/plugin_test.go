@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
 )
@@ -41,7 +41,7 @@ func TestPluginSaysUnknown(t *testing.T) {
 	mute.Close()
 	x.plugin(t, "status -s", health.Crit)
 
-	for code, want := range map[cluster.Code]health.Level{cluster.CodeNoPermission: pluginUnknown, cluster.CodeUnavailable: health.Crit} {
+	for code, want := range map[api.Code]health.Level{api.CodeNoPermission: pluginUnknown, api.CodeUnavailable: health.Crit} {
 		x.socket = filepath.Join(filepath.Dir(x.socket), "refuses")
 		server, err := control.ServeError(x.socket, control.Error{Code: code, Text: "two\nlines"})
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 )
 
@@ -45,7 +45,7 @@ A profile has names of functions and figures, and no keys or passwords.`,
 				return err
 			}
 			if err := os.WriteFile(path, profile, 0o600); err != nil {
-				return fail(cluster.CodeError, "the profile could not be written: %v", err)
+				return fail(api.CodeError, "the profile could not be written: %v", err)
 			}
 			if c.json {
 				c.printJSON(struct {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cmd/haven/drill"
 	"haven/control"
 	"haven/control/health"
@@ -21,8 +21,8 @@ func TestPromisedJSON(t *testing.T) {
 		t.Fatal(err)
 	}
 	printed := map[string]any{"haven status": control.Report{}, "haven history, haven events": control.Record{},
-		"haven database": health.Database{}, "haven check": cluster.CheckStatus{}, "haven link": health.Link{}, "Errors": control.Error{},
-		"haven doctor": control.Diagnosis{}, "haven what-if": cluster.OrderResult{},
+		"haven database": health.Database{}, "haven check": api.CheckStatus{}, "haven link": health.Link{}, "Errors": control.Error{},
+		"haven doctor": control.Diagnosis{}, "haven what-if": api.OrderResult{},
 		"haven metrics": sample{}, "haven drill": drill.Result{}, "haven init, haven invite": control.Invitation{},
 		"haven join": joinResult{}, "haven leave": leaveResult{}}
 	for _, part := range strings.Split(string(text), "\n## ")[1:] {
@@ -52,7 +52,7 @@ func TestPromisedJSON(t *testing.T) {
 func TestNoInternalNames(t *testing.T) {
 	inner := regexp.MustCompile(`"\w*(wall|shot|hands|lineage)\w*":`)
 	for _, of := range []any{control.Report{}, control.Record{}, control.Diagnosis{}, control.DirectorReport{},
-		control.Applied{}, control.Configuration{}, cluster.OrderResult{}} {
+		control.Applied{}, control.Configuration{}, api.OrderResult{}} {
 		if word := inner.Find(everyField(t, of)); word != nil {
 			t.Errorf("%T has %s", of, word)
 		}

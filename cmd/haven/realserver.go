@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/director/realserver"
 )
 
@@ -84,25 +84,25 @@ func (c *cli) setupRealserver(host *realserver.Host, addrs []netip.Addr) error {
 	for _, a := range addrs {
 		places, err := realserver.Interfaces(a)
 		if err != nil {
-			return fail(cluster.CodeError, "realserver-setup: %v", err)
+			return fail(api.CodeError, "realserver-setup: %v", err)
 		}
 		if i := slices.IndexFunc(places, func(s string) bool { return s != "lo" }); i >= 0 {
-			return fail(cluster.CodeError, "realserver-setup: %s is on %s: this machine answers for it, as a director does; "+
+			return fail(api.CodeError, "realserver-setup: %s is on %s: this machine answers for it, as a director does; "+
 				"take it away there (ip address show dev %[2]s), or run this on a real server", a, places[i])
 		}
 	}
 	changed, err := host.Add(manualOwner, addrs...)
 	c.showChanged(changed, err)
 	if err != nil {
-		return fail(cluster.CodeError, "realserver-setup: %v", err)
+		return fail(api.CodeError, "realserver-setup: %v", err)
 	}
 	for _, a := range addrs {
 		there, err := realserver.OnLoopback(a)
 		switch {
 		case err != nil:
-			return fail(cluster.CodeError, "realserver-setup: %v", err)
+			return fail(api.CodeError, "realserver-setup: %v", err)
 		case !there:
-			return fail(cluster.CodeError, "realserver-setup: %s is not put on lo now: "+
+			return fail(api.CodeError, "realserver-setup: %s is not put on lo now: "+
 				"this node runs a group that has it as director; it comes back when the group has left (haven status)", a)
 		}
 	}
@@ -116,15 +116,15 @@ func (c *cli) removeRealserver(host *realserver.Host, addrs []netip.Addr) error 
 	changed, err := host.Release(manualOwner, addrs...)
 	c.showChanged(changed, err)
 	if err != nil {
-		return fail(cluster.CodeError, "realserver-setup: %v", err)
+		return fail(api.CodeError, "realserver-setup: %v", err)
 	}
 	for _, a := range addrs {
 		there, err := realserver.OnLoopback(a)
 		if err != nil {
-			return fail(cluster.CodeError, "realserver-setup: %v", err)
+			return fail(api.CodeError, "realserver-setup: %v", err)
 		}
 		if there {
-			return fail(cluster.CodeError,
+			return fail(api.CodeError,
 				"realserver-setup: %s stays on lo: it was there before, or a resource of the cluster wants it there; by hand: ip address del %[1]s/%d dev lo",
 				a, a.BitLen())
 		}

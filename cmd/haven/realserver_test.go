@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // TestRealserverSetup covers the cases that do not change the machine.
@@ -14,15 +14,15 @@ func TestRealserverSetup(t *testing.T) {
 	x := &fixture{}
 	for _, c := range []struct {
 		args string
-		code cluster.Code
+		code api.Code
 		text string
 	}{
-		{"", cluster.CodeUsage, "which addresses?"},
-		{"10.0.0.100/24", cluster.CodeUsage, "write 10.0.0.100"},
-		{"web", cluster.CodeUsage, `"web" is not an IP address`},
-		{"10.0.0.100 --print netplan", cluster.CodeUsage, "known are systemd, networkd, ifupdown, sysctl"},
-		{"10.0.0.100 --print systemd --remove", cluster.CodeUsage, "do not go together"},
-		{"2001:db8::100 --print sysctl", cluster.CodeUsage, "IPv6 needs no settings"},
+		{"", api.CodeUsage, "which addresses?"},
+		{"10.0.0.100/24", api.CodeUsage, "write 10.0.0.100"},
+		{"web", api.CodeUsage, `"web" is not an IP address`},
+		{"10.0.0.100 --print netplan", api.CodeUsage, "known are systemd, networkd, ifupdown, sysctl"},
+		{"10.0.0.100 --print systemd --remove", api.CodeUsage, "do not go together"},
+		{"2001:db8::100 --print sysctl", api.CodeUsage, "IPv6 needs no settings"},
 		{"10.0.0.100 10.0.0.100 2001:db8::100 --print systemd", 0, "ExecStart=/sbin/ip address replace 10.0.0.100/32 dev lo scope host\n" +
 			"ExecStart=/sbin/ip address replace 2001:db8::100/128 dev lo nodad preferred_lft 0\n"},
 		{"10.0.0.100 --print networkd", 0, "[Address]\nAddress=10.0.0.100/32\nScope=host\n"},
@@ -48,7 +48,7 @@ func TestRealserverSetupNeedsRoot(t *testing.T) {
 		t.Skip("this test runs as root, and would change the machine")
 	}
 	text, code := (&fixture{}).haven(t, "ipvs", "realserver-setup", "10.0.0.100", "--run-dir", t.TempDir())
-	if code != int(cluster.CodeError) || !strings.Contains(text, "CAP_NET_ADMIN") {
+	if code != int(api.CodeError) || !strings.Contains(text, "CAP_NET_ADMIN") {
 		t.Errorf("exit code %d:\n%s", code, text)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
 )
@@ -46,25 +46,25 @@ func (c *cli) renew(ctx context.Context, w *waitFlags) error {
 		case n.Name == report.Node:
 			resting = n.Maintenance || n.Witness
 		case n.Voter && !health.Present(n):
-			return fail(cluster.CodeAgain, "%s is %s: the daemon is not restarted before it is back; then: haven node renew", n.Name, n.State)
+			return fail(api.CodeAgain, "%s is %s: the daemon is not restarted before it is back; then: haven node renew", n.Name, n.State)
 		}
 	}
 	if err := c.wouldStart(ctx); err != nil {
-		return fail(cluster.CodeError, "the daemon is not restarted, and keeps running: %v; then: haven node renew", err)
+		return fail(api.CodeError, "the daemon is not restarted, and keeps running: %v; then: haven node renew", err)
 	}
 	if !resting {
-		if err := c.sendOrders(ctx, client, w, report.Status, cluster.Order{Verb: cluster.OrderMaintenance, Node: report.Node}); err != nil {
+		if err := c.sendOrders(ctx, client, w, report.Status, api.Order{Verb: api.OrderMaintenance, Node: report.Node}); err != nil {
 			return err
 		}
 	}
 	if err := c.restart(ctx); err != nil {
-		return fail(cluster.CodeError, "the daemon did not start again: %v; "+
+		return fail(api.CodeError, "the daemon did not start again: %v; "+
 			"services keep running, and nothing takes over from this node: %s; when it runs: haven node ready", err, c.logCommand())
 	}
 	if resting {
 		return nil
 	}
-	return c.sendOrders(ctx, client, w, report.Status, cluster.Order{Verb: cluster.OrderReady, Node: report.Node})
+	return c.sendOrders(ctx, client, w, report.Status, api.Order{Verb: api.OrderReady, Node: report.Node})
 }
 
 // checkStart has the program that would start next check itself, with its flags.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // renew restarts the daemon in maintenance. It then ends the maintenance, unless the node
@@ -14,8 +14,8 @@ import (
 func TestRenew(t *testing.T) {
 	for _, c := range []struct {
 		name    string
-		before  func(s *cluster.Status)
-		refuses cluster.Verb
+		before  func(s *api.Status)
+		refuses api.Verb
 		fails   error
 		next    error
 		done    string // orders and the restart, in their order
@@ -23,10 +23,10 @@ func TestRenew(t *testing.T) {
 		says    string
 	}{
 		{name: "all is well", done: "maintenance restart ready"},
-		{name: "in maintenance already", before: func(s *cluster.Status) { s.Nodes[0].Maintenance = true }, done: "restart"},
-		{name: "a voter is away", before: func(s *cluster.Status) { s.Nodes[2].State = "offline" }, code: 75, says: "w1 is offline"},
+		{name: "in maintenance already", before: func(s *api.Status) { s.Nodes[0].Maintenance = true }, done: "restart"},
+		{name: "a voter is away", before: func(s *api.Status) { s.Nodes[2].State = "offline" }, code: 75, says: "w1 is offline"},
 		{name: "the next daemon would not start", next: errors.New("newer format"), code: 1, says: "newer format"},
-		{name: "no quorum", refuses: cluster.OrderMaintenance, done: "maintenance", code: 106, says: "refused"},
+		{name: "no quorum", refuses: api.OrderMaintenance, done: "maintenance", code: 106, says: "refused"},
 		{name: "the new version does not start", fails: errors.New("exit status 1"), done: "maintenance restart", code: 1, says: "services keep running"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -37,15 +37,15 @@ func TestRenew(t *testing.T) {
 			x := newFixture(t, s)
 			x.next = c.next
 			var done []string
-			x.daemon.OrderFunc = func(_ context.Context, o cluster.Order) (cluster.OrderResult, error) {
+			x.daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
 				done = append(done, string(o.Verb))
 				if o.Node != "n1" || o.Group != "" {
 					t.Errorf("order %+v is not about this node", o)
 				}
 				if o.Verb == c.refuses {
-					return cluster.OrderResult{Code: 106, Text: "refused"}, nil
+					return api.OrderResult{Code: 106, Text: "refused"}, nil
 				}
-				return cluster.OrderResult{Text: "done", Unchanged: true}, nil
+				return api.OrderResult{Text: "done", Unchanged: true}, nil
 			}
 			x.restart = func(context.Context) error {
 				done = append(done, "restart")

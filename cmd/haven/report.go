@@ -18,7 +18,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/internal/version"
 )
@@ -83,7 +83,7 @@ Exit codes: 0 written, 1 failed.`,
 				c.table(rows...)
 			}
 			if err := archive(path, name, parts, at); err != nil {
-				return fail(cluster.CodeError, "the report could not be written: %v", err)
+				return fail(api.CodeError, "the report could not be written: %v", err)
 			}
 			if c.json {
 				c.printJSON(struct {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/internal/phrase"
 )
 
@@ -20,43 +20,43 @@ func (c *cli) resourceCommand() *cobra.Command {
 		Use:   "resource",
 		Short: "Start, stop and move groups of resources",
 	},
-		c.groupsOrder(cluster.OrderStart, "start GROUP…", "Let a group run: undoes stop"),
-		c.groupsOrder(cluster.OrderStop, "stop GROUP…", "Stop a group, and keep it stopped until start"),
-		c.groupsOrder(cluster.OrderRestart, "restart GROUP…", "Stop a group and start it again on the same node"),
-		c.placeOrder(cluster.OrderMove, "move GROUP [NODE]", "Run a group on another node until clear, or until its preferred node joins", "migrate"),
-		c.placeOrder(cluster.OrderBan, "ban GROUP [NODE]", "Keep a group off a node (default: its owner) until clear"),
-		c.placeOrder(cluster.OrderClear, "clear GROUP [NODE]", "Remove a group's moves and bans", "unmove", "unmigrate", "unban"),
+		c.groupsOrder(api.OrderStart, "start GROUP…", "Let a group run: undoes stop"),
+		c.groupsOrder(api.OrderStop, "stop GROUP…", "Stop a group, and keep it stopped until start"),
+		c.groupsOrder(api.OrderRestart, "restart GROUP…", "Stop a group and start it again on the same node"),
+		c.placeOrder(api.OrderMove, "move GROUP [NODE]", "Run a group on another node until clear, or until its preferred node joins", "migrate"),
+		c.placeOrder(api.OrderBan, "ban GROUP [NODE]", "Keep a group off a node (default: its owner) until clear"),
+		c.placeOrder(api.OrderClear, "clear GROUP [NODE]", "Remove a group's moves and bans", "unmove", "unmigrate", "unban"),
 		c.cleanupCommand(),
 		c.groupMaintenanceCommand(),
-		c.groupsOrder(cluster.OrderUnmanage, "unmanage GROUP…", "Keep monitoring a group, but do not start or stop it"),
-		c.groupsOrder(cluster.OrderManage, "manage GROUP…", "Undo unmanage"),
+		c.groupsOrder(api.OrderUnmanage, "unmanage GROUP…", "Keep monitoring a group, but do not start or stop it"),
+		c.groupsOrder(api.OrderManage, "manage GROUP…", "Undo unmanage"),
 		c.locateCommand(),
 		status,
 	)
 }
 
-var examples = map[cluster.Verb]string{
-	cluster.OrderStart:   "  haven resource start web --wait",
-	cluster.OrderStop:    "  haven resource stop web --wait     it stays stopped: haven resource start web",
-	cluster.OrderRestart: "  haven resource restart web --wait",
-	cluster.OrderMove: "  haven resource move web n2 --wait  it stays there: haven resource clear web\n" +
+var examples = map[api.Verb]string{
+	api.OrderStart:   "  haven resource start web --wait",
+	api.OrderStop:    "  haven resource stop web --wait     it stays stopped: haven resource start web",
+	api.OrderRestart: "  haven resource restart web --wait",
+	api.OrderMove: "  haven resource move web n2 --wait  it stays there: haven resource clear web\n" +
 		"  haven resource move web           to the best other node",
-	cluster.OrderBan:         "  haven resource ban web n2         undo: haven resource clear web n2",
-	cluster.OrderClear:       "  haven resource clear web",
-	cluster.OrderUnmanage:    "  haven resource unmanage web       undo: haven resource manage web",
-	cluster.OrderManage:      "  haven resource manage web",
-	cluster.OrderStandby:     "  haven node standby --wait         before work on this node; undo: haven node online",
-	cluster.OrderOnline:      "  haven node online n2",
-	cluster.OrderCleanup:     "  haven resource cleanup web",
-	cluster.OrderMaintenance: "  haven node maintenance --wait     before work on Haven itself; undo: haven node ready",
-	cluster.OrderReady:       "  haven node ready --wait",
-	cluster.OrderFence:       "  haven node fence n2 --wait",
-	cluster.OrderConfirm:     "  haven node confirm-fenced n2\n  haven node confirm-fenced n1 w1",
-	cluster.OrderForget:      "  haven node forget n2",
+	api.OrderBan:         "  haven resource ban web n2         undo: haven resource clear web n2",
+	api.OrderClear:       "  haven resource clear web",
+	api.OrderUnmanage:    "  haven resource unmanage web       undo: haven resource manage web",
+	api.OrderManage:      "  haven resource manage web",
+	api.OrderStandby:     "  haven node standby --wait         before work on this node; undo: haven node online",
+	api.OrderOnline:      "  haven node online n2",
+	api.OrderCleanup:     "  haven resource cleanup web",
+	api.OrderMaintenance: "  haven node maintenance --wait     before work on Haven itself; undo: haven node ready",
+	api.OrderReady:       "  haven node ready --wait",
+	api.OrderFence:       "  haven node fence n2 --wait",
+	api.OrderConfirm:     "  haven node confirm-fenced n2\n  haven node confirm-fenced n1 w1",
+	api.OrderForget:      "  haven node forget n2",
 }
 
 // groupsOrder returns the command for an order about whole groups.
-func (c *cli) groupsOrder(verb cluster.Verb, use, short string) *cobra.Command {
+func (c *cli) groupsOrder(verb api.Verb, use, short string) *cobra.Command {
 	var w waitFlags
 	return w.flags(&cobra.Command{
 		Use: use, Short: short, Example: examples[verb],
@@ -69,13 +69,13 @@ func (c *cli) groupsOrder(verb cluster.Verb, use, short string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var orders []cluster.Order
+			var orders []api.Order
 			for _, word := range words {
 				g, err := wholeGroup(report.Status, verb, word)
 				if err != nil {
 					return err
 				}
-				orders = append(orders, cluster.Order{Verb: verb, Group: g.Name})
+				orders = append(orders, api.Order{Verb: verb, Group: g.Name})
 			}
 			return c.sendOrders(cmd.Context(), client, &w, report.Status, orders...)
 		},
@@ -83,7 +83,7 @@ func (c *cli) groupsOrder(verb cluster.Verb, use, short string) *cobra.Command {
 }
 
 // placeOrder returns the command for an order about a group and an optional node.
-func (c *cli) placeOrder(verb cluster.Verb, use, short string, aliases ...string) *cobra.Command {
+func (c *cli) placeOrder(verb api.Verb, use, short string, aliases ...string) *cobra.Command {
 	var w waitFlags
 	var force forceFlags
 	var duration time.Duration
@@ -105,15 +105,15 @@ func (c *cli) placeOrder(verb cluster.Verb, use, short string, aliases ...string
 			if duration < 0 || duration == 0 && cmd.Flags().Changed("for") {
 				return usage("--for %v: expected a duration above 0, such as 10m", duration)
 			}
-			o := cluster.Order{Verb: verb, Group: g.Name, Force: force.force, For: duration}
+			o := api.Order{Verb: verb, Group: g.Name, Force: force.force, For: duration}
 			if len(words) == 2 {
 				if err := findNode(report.Status, words[1]); err != nil {
 					return err
 				}
 				o.Node = words[1]
 			}
-			if verb == cluster.OrderClear && report.Quorum && nothingToClear(g, o.Node) {
-				c.printResult(o, cluster.OrderResult{
+			if verb == api.OrderClear && report.Quorum && nothingToClear(g, o.Node) {
+				c.printResult(o, api.OrderResult{
 					Text:      fmt.Sprintf("nothing to clear: group %s has neither been moved nor banned%s", g.Name, phrase.On(o.Node)),
 					Unchanged: true,
 				})
@@ -125,7 +125,7 @@ func (c *cli) placeOrder(verb cluster.Verb, use, short string, aliases ...string
 			return c.sendOrders(cmd.Context(), client, &w, report.Status, o)
 		},
 	}))
-	if verb == cluster.OrderMove {
+	if verb == api.OrderMove {
 		cmd.Flags().DurationVar(&duration, "for", 0, "move the group back automatically after this time")
 	}
 	return cmd
@@ -133,11 +133,11 @@ func (c *cli) placeOrder(verb cluster.Verb, use, short string, aliases ...string
 
 // nothingToClear reports whether a group has no move or ban for the node. An empty node
 // matches all.
-func nothingToClear(g cluster.GroupStatus, node string) bool {
+func nothingToClear(g api.GroupStatus, node string) bool {
 	if g.Moved != "" && (node == "" || g.Moved == node) {
 		return false
 	}
-	return !slices.ContainsFunc(g.Bans, func(b cluster.Ban) bool { return node == "" || b.Node == node })
+	return !slices.ContainsFunc(g.Bans, func(b api.Ban) bool { return node == "" || b.Node == node })
 }
 
 func (c *cli) cleanupCommand() *cobra.Command {
@@ -145,7 +145,7 @@ func (c *cli) cleanupCommand() *cobra.Command {
 	return w.flags(&cobra.Command{
 		Use:               "cleanup GROUP[/RESOURCE]…",
 		Short:             "Clear failures, probe the resources again, and unblock the group",
-		Example:           examples[cluster.OrderCleanup],
+		Example:           examples[api.OrderCleanup],
 		Args:              atLeast(1, "which group?"),
 		ValidArgsFunction: c.completeGroups(true),
 		RunE: func(cmd *cobra.Command, words []string) error {
@@ -155,13 +155,13 @@ func (c *cli) cleanupCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var orders []cluster.Order
+			var orders []api.Order
 			for _, word := range words {
 				g, resource, err := findGroup(report.Status, word)
 				if err != nil {
 					return err
 				}
-				orders = append(orders, cluster.Order{Verb: cluster.OrderCleanup, Group: g.Name, Resource: resource})
+				orders = append(orders, api.Order{Verb: api.OrderCleanup, Group: g.Name, Resource: resource})
 			}
 			return c.sendOrders(cmd.Context(), client, &w, report.Status, orders...)
 		},
@@ -190,7 +190,7 @@ func (c *cli) locateCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			code := cluster.CodeOK
+			code := api.CodeOK
 			for _, word := range words {
 				g, resource, err := findGroup(report.Status, word)
 				if err != nil {
@@ -199,11 +199,11 @@ func (c *cli) locateCommand() *cobra.Command {
 				l := locate(g, resource)
 				text := fmt.Sprintf("%s is running on: %s", word, l.Node)
 				switch {
-				case l.State == string(cluster.GroupUnknown):
-					code = cmp.Or(code, cluster.CodeNoQuorum)
+				case l.State == string(api.GroupUnknown):
+					code = cmp.Or(code, api.CodeNoQuorum)
 					text = fmt.Sprintf("whether %s is running is not known on %s: %s", word, report.Node, whyUnknown(report.Status))
 				case l.Node == "":
-					code = cmp.Or(code, cluster.CodeNotRunning)
+					code = cmp.Or(code, api.CodeNotRunning)
 					text = fmt.Sprintf("%s is not running (%s)", word, l.State)
 				}
 				if c.json {
@@ -212,7 +212,7 @@ func (c *cli) locateCommand() *cobra.Command {
 					c.printf("%s\n", text)
 				}
 			}
-			if code != cluster.CodeOK {
+			if code != api.CodeOK {
 				return exit(code)
 			}
 			return nil
@@ -221,25 +221,25 @@ func (c *cli) locateCommand() *cobra.Command {
 }
 
 // whyUnknown explains why this node does not know a group's state.
-func whyUnknown(s cluster.Status) string {
+func whyUnknown(s api.Status) string {
 	if s.Quorum {
 		return "no node has reported it yet; haven status --why"
 	}
 	return "it is without quorum; ask on another node"
 }
 
-func locate(g cluster.GroupStatus, resource string) location {
+func locate(g api.GroupStatus, resource string) location {
 	l := location{Group: g.Name, Resource: resource, State: string(g.State)}
 	if resource == "" {
-		if g.State == cluster.GroupRunning {
+		if g.State == api.GroupRunning {
 			l.Node = g.Owner
 		}
 		return l
 	}
 	for _, r := range g.Resources {
-		if r.Name == resource && g.State != cluster.GroupUnknown { // otherwise it may run on another node
+		if r.Name == resource && g.State != api.GroupUnknown { // otherwise it may run on another node
 			l.State = string(r.State)
-			if r.State == cluster.ResourceRunning {
+			if r.State == api.ResourceRunning {
 				l.Node = r.Node
 			}
 		}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cmd/haven/supervisor"
 	"haven/internal/instance"
 )
@@ -34,7 +34,7 @@ neither. Without arguments it waits for haven init or haven join.`,
 			}
 			code, err := supervisor.Run(c.instance, join, c.err)
 			if err != nil {
-				return fail(cluster.CodeError, "%v", err)
+				return fail(api.CodeError, "%v", err)
 			}
 			return exit(code)
 		},

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
 )
@@ -15,27 +15,27 @@ import (
 // situations are cluster states, each with a golden file in testdata/status.
 var situations = []struct {
 	name   string
-	change func(s *cluster.Status)
+	change func(s *api.Status)
 	links  func(l []health.Link)
 	code   int // of status -s
 }{
 	{"healthy", nil, nil, 0},
-	{"node-dead", func(s *cluster.Status) {
-		s.Nodes[1] = cluster.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000}
+	{"node-dead", func(s *api.Status) {
+		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000}
 		put(group(s, "web"), "running", "n1")
-		group(s, "web").Why = []cluster.Reason{
+		group(s, "web").Why = []api.Reason{
 			{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"},
 			{Node: "n1", Code: "first", Text: "first of its nodes that can run it"},
 		}
 	}, func(l []health.Link) { l[0].Up, l[1].Up = false, false }, 1},
-	{"wrong-clock", func(s *cluster.Status) { s.Nodes[1].ClockAhead = -3_600_123 }, nil, 1},
-	{"wrong-key", func(s *cluster.Status) {
-		s.Nodes[1] = cluster.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000}
+	{"wrong-clock", func(s *api.Status) { s.Nodes[1].ClockAhead = -3_600_123 }, nil, 1},
+	{"wrong-key", func(s *api.Status) {
+		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000}
 		put(group(s, "web"), "running", "n1")
 	}, func(l []health.Link) {
 		l[0].Up, l[1].Up, l[0].DownReason, l[1].DownReason = false, false, "key", "silence"
 	}, 1},
-	{"port-closed", func(s *cluster.Status) {
+	{"port-closed", func(s *api.Status) {
 		s.Coordinator, s.Quorum, s.Waiting = "", false, "not heard: n2, w1"
 		s.Unheard = []string{"n2", "w1"}
 		s.Nodes[1].State, s.Nodes[2].State = "offline", "offline"
@@ -47,18 +47,18 @@ var situations = []struct {
 			l[i].Up, l[i].DownReason = false, []string{"udp", "silence", "refused", "refused"}[i]
 		}
 	}, 2},
-	{"restarting", func(s *cluster.Status) {
+	{"restarting", func(s *api.Status) {
 		s.Nodes[1].State, s.Nodes[1].Starts, s.Nodes[1].Ended = "restarting", 41, "write the cluster's log: no space left on device"
 	}, nil, 1},
-	{"taking-over", func(s *cluster.Status) {
-		s.Nodes[1] = cluster.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 2_140}
-		nowhere(group(s, "web"), cluster.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"},
-			cluster.Reason{Code: "waiting-lapse", Text: "waits until n2 has surely let go, at most 3.1 s more"})
+	{"taking-over", func(s *api.Status) {
+		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 2_140}
+		nowhere(group(s, "web"), api.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"},
+			api.Reason{Code: "waiting-lapse", Text: "waits until n2 has surely let go, at most 3.1 s more"})
 		group(s, "db").State = "starting"
 		group(s, "db").Resources[1].State = "starting"
 		group(s, "db").Resources[2].State = "stopped"
 	}, nil, 2},
-	{"no-quorum", func(s *cluster.Status) {
+	{"no-quorum", func(s *api.Status) {
 		s.Coordinator, s.Quorum, s.Waiting = "", false, "not heard: n2, w1"
 		s.Unheard = []string{"n2", "w1"}
 		for i := range s.Nodes[1:] {
@@ -66,14 +66,14 @@ var situations = []struct {
 		}
 		for i := range s.Groups {
 			put(&s.Groups[i], "unknown", "")
-			s.Groups[i].Why = []cluster.Reason{{Code: "no-coordinator", Text: "no coordinator is in contact with this node: not heard: n2, w1"}}
+			s.Groups[i].Why = []api.Reason{{Code: "no-coordinator", Text: "no coordinator is in contact with this node: not heard: n2, w1"}}
 		}
 	}, func(l []health.Link) {
 		for i := range l {
 			l[i].Up = false
 		}
 	}, 2},
-	{"cut-off", func(s *cluster.Status) { // n1 has stopped db, and cannot stop web
+	{"cut-off", func(s *api.Status) { // n1 has stopped db, and cannot stop web
 		s.Coordinator, s.Quorum, s.Waiting = "", false, "not heard: n2, w1"
 		s.Unheard = []string{"n2", "w1"}
 		s.Nodes[1].State, s.Nodes[2].State = "offline", "offline"
@@ -81,113 +81,113 @@ var situations = []struct {
 		put(group(s, "db"), "stopped", "n1")
 		group(s, "db").State = "unknown"
 	}, nil, 2},
-	{"no-cluster-yet", func(s *cluster.Status) {
+	{"no-cluster-yet", func(s *api.Status) {
 		s.Coordinator, s.Quorum, s.Waiting, s.Index, s.Term = "", false, "a new cluster is formed when every voter is up; not heard: w1", 0, 0
 		s.Unheard = []string{"w1"}
 		s.Nodes[0].State, s.Nodes[1].State, s.Nodes[2].State = "pending", "pending", "offline"
 		for i := range s.Groups {
 			g := &s.Groups[i]
 			g.State, g.Owner, g.Grant, g.Resources = "waiting", "", 0, nil
-			g.Why = []cluster.Reason{{Code: "no-cluster", Text: s.Waiting}}
+			g.Why = []api.Reason{{Code: "no-cluster", Text: s.Waiting}}
 		}
 	}, nil, 2},
-	{"program-missing", func(s *cluster.Status) {
-		lacks := func(node string) cluster.Reason {
+	{"program-missing", func(s *api.Status) {
+		lacks := func(node string) api.Reason {
 			return reasonOn(node, "lacks", "it cannot run", "ngnix: agent \"ngnix\": no such agent; did you mean nginx?")
 		}
 		nowhere(group(s, "web"), lacks("n2"), lacks("n1"))
 		group(s, "db").Why = append(group(s, "db").Why, asItWas("n1: mysql: its program is missing"))
 	}, nil, 2},
-	{"alone", func(s *cluster.Status) {
+	{"alone", func(s *api.Status) {
 		s.Nodes = s.Nodes[:2]
-		s.Nodes[1] = cluster.NodeStatus{Name: "n2", State: "left"}
+		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "left"}
 		s.Alone = true
 		put(group(s, "web"), "running", "n1")
 	}, nil, 1},
-	{"leaving", func(s *cluster.Status) {
+	{"leaving", func(s *api.Status) {
 		s.Nodes[1].State = "leaving"
 		put(group(s, "web"), "stopping", "n2")
 	}, nil, 1},
-	{"failed-everywhere", func(s *cluster.Status) {
+	{"failed-everywhere", func(s *api.Status) {
 		failedEverywhere(group(s, "web"))
 	}, nil, 2},
-	{"tried-again", func(s *cluster.Status) {
+	{"tried-again", func(s *api.Status) {
 		g := group(s, "web")
 		failedEverywhere(g)
 		g.NextTry = now3am + 4_000
 	}, nil, 2},
-	{"failed-there", func(s *cluster.Status) {
+	{"failed-there", func(s *api.Status) {
 		g := group(s, "web")
 		put(g, "running", "n1")
-		g.Why = []cluster.Reason{
-			until(cluster.Reason{Node: "n2", Code: "failed", Text: "nginx failed 3 times on n2, limit 3: its process has ended"}, "haven resource cleanup web"),
+		g.Why = []api.Reason{
+			until(api.Reason{Node: "n2", Code: "failed", Text: "nginx failed 3 times on n2, limit 3: its process has ended"}, "haven resource cleanup web"),
 			{Node: "n1", Code: "owner", Text: "it runs here and has no reason to move"},
 		}
-		g.Failures = []cluster.Failure{
-			{Resource: "nginx", Node: "n2", Count: 3, Limit: 3, Action: cluster.Monitor,
+		g.Failures = []api.Failure{
+			{Resource: "nginx", Node: "n2", Count: 3, Limit: 3, Action: api.Monitor,
 				Reason: "its process has ended", Timestamp: now3am - 4*minute, Until: now3am + 6*minute},
 		}
 	}, nil, 1},
-	{"lacks", func(s *cluster.Status) {
+	{"lacks", func(s *api.Status) {
 		group(s, "db").Why[1] = reasonOn("n2", "lacks", "it cannot run", "mysql: its program /usr/sbin/mysqld is missing")
 		nowhere(group(s, "web"), reasonOn("n2", "lacks", "it cannot run", "10.0.0.100: interface eth0 is down"),
 			reasonOn("n1", "lacks", "it cannot run", "10.0.0.100: interface eth0 is down"))
 	}, nil, 2},
-	{"old-definition", func(s *cluster.Status) {
+	{"old-definition", func(s *api.Status) {
 		g := group(s, "web")
 		g.Line = "n2 10.0.0.100/24 ngnix"
-		g.Why = []cluster.Reason{{Node: "n2", Code: "owner", Text: "it runs here and has no reason to move"},
+		g.Why = []api.Reason{{Node: "n2", Code: "owner", Text: "it runs here and has no reason to move"},
 			reasonOn("n1", "lacks", "it cannot run", "ngnix: no such agent"),
 			asItWas("n1: ngnix: no such agent; n2: ngnix: no such agent")}
 	}, nil, 1},
-	{"not-fenced", func(s *cluster.Status) {
+	{"not-fenced", func(s *api.Status) {
 		g := group(s, "db")
 		g.State, g.Requires = "blocked", "fencing"
 		g.Resources[1].State, g.Resources[1].Reason = "stop-failed", "/var/lib/mysql is busy: mysqld (pid 4711)"
 		g.Why = append(g.Why, reasonOn("n1", "blocked", "Filesystem could not be stopped",
 			"/var/lib/mysql is busy: mysqld (pid 4711) (check that node, then `haven resource cleanup db`)"),
-			cluster.Reason{Node: "n1", Code: "not-fenced", Text: "there would be no quorum without n1, so it is not fenced"})
+			api.Reason{Node: "n1", Code: "not-fenced", Text: "there would be no quorum without n1, so it is not fenced"})
 	}, nil, 2},
-	{"blocked", func(s *cluster.Status) {
+	{"blocked", func(s *api.Status) {
 		g := group(s, "db")
 		g.State = "blocked"
 		g.Resources[0].State = "stopped"
-		g.Resources[1] = cluster.ResourceStatus{
+		g.Resources[1] = api.ResourceStatus{
 			Name: "Filesystem", Agent: "Filesystem", Node: "n1", State: "stop-failed",
 			Reason: "/var/lib/mysql is busy: mysqld (pid 4711)",
 		}
 		g.Resources[2].State = "stopped"
-		g.Failures = []cluster.Failure{
-			{Resource: "Filesystem", Node: "n1", Count: 1, Limit: 3, Action: cluster.Stop,
+		g.Failures = []api.Failure{
+			{Resource: "Filesystem", Node: "n1", Count: 1, Limit: 3, Action: api.Stop,
 				Reason: "/var/lib/mysql is busy: mysqld (pid 4711)", Timestamp: now3am - 9*minute},
 		}
 	}, nil, 2},
-	{"failed-once", func(s *cluster.Status) {
-		group(s, "web").Failures = []cluster.Failure{
-			{Resource: "nginx", Node: "n2", Count: 2, Limit: 3, Action: cluster.Monitor, Reason: "its process has ended", Timestamp: now3am - 30*minute},
+	{"failed-once", func(s *api.Status) {
+		group(s, "web").Failures = []api.Failure{
+			{Resource: "nginx", Node: "n2", Count: 2, Limit: 3, Action: api.Monitor, Reason: "its process has ended", Timestamp: now3am - 30*minute},
 		}
 	}, nil, 1},
-	{"by-hand", func(s *cluster.Status) {
+	{"by-hand", func(s *api.Status) {
 		s.Nodes[1].State = "standby"
 		g := group(s, "web")
 		put(g, "running", "n1")
 		g.Moved = "n1"
-		g.Bans = []cluster.Ban{{Node: "n2", By: "alice", Timestamp: now3am - 200*minute}}
+		g.Bans = []api.Ban{{Node: "n2", By: "alice", Timestamp: now3am - 200*minute}}
 		d := group(s, "db")
 		put(d, "stopped", "")
-		d.Wanted, d.Why = false, []cluster.Reason{until(cluster.Reason{Code: "stopped", Text: "it is stopped by order"}, "haven resource start db")}
+		d.Wanted, d.Why = false, []api.Reason{until(api.Reason{Code: "stopped", Text: "it is stopped by order"}, "haven resource start db")}
 	}, nil, 0},
-	{"banned-from-all", func(s *cluster.Status) {
+	{"banned-from-all", func(s *api.Status) {
 		s.Nodes[0].State = "standby"
-		nowhere(group(s, "db"), until(cluster.Reason{Node: "n1", Code: "standby", Text: "n1 is in standby"}, "haven node online n1"),
-			until(cluster.Reason{Node: "n2", Code: "banned", Text: "banned from n2 by hand"}, "haven resource clear db n2"))
-		group(s, "db").Bans = []cluster.Ban{{Node: "n2", By: "root (pid 811)", Timestamp: now3am - minute}}
+		nowhere(group(s, "db"), until(api.Reason{Node: "n1", Code: "standby", Text: "n1 is in standby"}, "haven node online n1"),
+			until(api.Reason{Node: "n2", Code: "banned", Text: "banned from n2 by hand"}, "haven resource clear db n2"))
+		group(s, "db").Bans = []api.Ban{{Node: "n2", By: "root (pid 811)", Timestamp: now3am - minute}}
 	}, nil, 2},
-	{"disk-full", func(s *cluster.Status) {
+	{"disk-full", func(s *api.Status) {
 		s.Nodes[0].DiskFault = "/var/lib/haven: no space left on device"
 		s.Nodes[1].DiskLow = "3 % of the file system of /var/lib/haven"
 	}, nil, 1},
-	{"disks-full", func(s *cluster.Status) {
+	{"disks-full", func(s *api.Status) {
 		for i := range s.Nodes {
 			s.Nodes[i].DiskFault = "/var/lib/haven: read-only file system"
 		}
@@ -195,141 +195,141 @@ var situations = []struct {
 	}, nil, 2},
 	{"link-mtu", nil, func(l []health.Link) { l[0].MTU, l[1].MTU = 9000, 9000; l[1].Up = false; l[1].DownReason = "silence" }, 1},
 	{"link-down", nil, func(l []health.Link) { l[1].Up, l[1].RTT, l[1].LastHeard = false, 0, now3am-12*minute }, 1},
-	{"no-carrier", func(s *cluster.Status) {
+	{"no-carrier", func(s *api.Status) {
 		group(s, "web").Resources[0].Reason = "eth0 has no carrier"
 	}, nil, 1},
-	{"copy-behind", func(s *cluster.Status) {
-		group(s, "db").Resources[1] = cluster.ResourceStatus{Name: "drbddisk", Agent: "drbddisk", Node: "n1", State: "running",
+	{"copy-behind", func(s *api.Status) {
+		group(s, "db").Resources[1] = api.ResourceStatus{Name: "drbddisk", Agent: "drbddisk", Node: "n1", State: "running",
 			Reason: "r0: n2 is being brought up to date, more than 40 % done; until then its copy cannot take over",
 			Detail: "r0: Primary, UpToDate; n2: Secondary, Inconsistent, it is brought up to date: 41.0 %, 96 MiB/s, 1m32s left"}
 	}, nil, 1},
-	{"check-fails", func(s *cluster.Status) {
+	{"check-fails", func(s *api.Status) {
 		needing(s)
 		checked(s, "haproxy", "n1", "failed", refused)
 		checked(s, "replica", "n2", "failed", "84 s behind n1, most allowed 10 s")
 		group(s, "web").Why[1] = reasonOn("n1", "needs", "check haproxy fails", refused)
 	}, nil, 1},
-	{"check-fails-everywhere", func(s *cluster.Status) {
+	{"check-fails-everywhere", func(s *api.Status) {
 		needing(s)
 		for _, n := range []string{"n1", "n2"} {
 			checked(s, "haproxy", n, "failed", refused)
 		}
 		group(s, "web").Why[1] = reasonOn("n1", "needs", "check haproxy fails", refused)
 	}, nil, 2},
-	{"check-fails-of-nobody", func(s *cluster.Status) { // n1 is in standby: no group is affected
+	{"check-fails-of-nobody", func(s *api.Status) { // n1 is in standby: no group is affected
 		needing(s)
 		checked(s, "haproxy", "n1", "failed", refused)
 		s.Nodes[0].State, s.Nodes[0].Standby = "standby", true
-		group(s, "web").Why[1] = until(cluster.Reason{Node: "n1", Code: "standby", Text: "n1 is in standby"}, "haven node online n1")
+		group(s, "web").Why[1] = until(api.Reason{Node: "n1", Code: "standby", Text: "n1 is in standby"}, "haven node online n1")
 		put(group(s, "db"), "running", "n2")
 	}, nil, 0},
-	{"check-fails-in-maintenance", func(s *cluster.Status) {
+	{"check-fails-in-maintenance", func(s *api.Status) {
 		needing(s)
 		checked(s, "haproxy", "n2", "failed", refused)
 		group(s, "web").Maintenance = true
 	}, nil, 1},
-	{"check-fails-by-force", func(s *cluster.Status) {
+	{"check-fails-by-force", func(s *api.Status) {
 		needing(s)
 		checked(s, "haproxy", "n1", "failed", refused)
 		put(group(s, "web"), "running", "n1")
 		group(s, "web").Moved = "n1"
-		group(s, "web").Why = []cluster.Reason{
+		group(s, "web").Why = []api.Reason{
 			{Node: "n2", Code: "ready", Text: "n2 could run it"},
 			{Node: "n1", Code: "moved", Text: "moved to n1 by hand (`haven resource clear web`)"},
 		}
 	}, nil, 1},
-	{"check-undecided", func(s *cluster.Status) {
+	{"check-undecided", func(s *api.Status) {
 		needing(s)
 		for _, n := range []string{"n1", "n2"} {
 			checked(s, "haproxy", n, "unknown", "")
 		}
-		nowhere(group(s, "web"), cluster.Reason{Node: "n2", Code: "check-pending", Text: "check haproxy has no result on n2 yet"},
-			cluster.Reason{Node: "n1", Code: "ready", Text: "n1 could run it"}, cluster.Reason{Node: "n2", Code: "awaited", Text: "waiting for n2 to answer"})
+		nowhere(group(s, "web"), api.Reason{Node: "n2", Code: "check-pending", Text: "check haproxy has no result on n2 yet"},
+			api.Reason{Node: "n1", Code: "ready", Text: "n1 could run it"}, api.Reason{Node: "n2", Code: "awaited", Text: "waiting for n2 to answer"})
 	}, nil, 2},
-	{"file-differs", func(s *cluster.Status) { s.Nodes[0].File.State = cluster.FileEdited }, nil, 1},
-	{"fencing", func(s *cluster.Status) {
-		s.Nodes[1] = cluster.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 4_000,
-			Fencing: &cluster.FencingStatus{State: "in-progress", Executor: "n1", Why: "db requires fencing"}}
-		s.Devices = []cluster.DeviceStatus{
+	{"file-differs", func(s *api.Status) { s.Nodes[0].File.State = api.FileEdited }, nil, 1},
+	{"fencing", func(s *api.Status) {
+		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 4_000,
+			Fencing: &api.FencingStatus{State: "in-progress", Executor: "n1", Why: "db requires fencing"}}
+		s.Devices = []api.DeviceStatus{
 			{Name: "ipmi1", Agent: "fence_ipmilan", Targets: []string{"n1"}, State: "unknown"},
 			{Name: "ipmi2", Agent: "fence_ipmilan", Targets: []string{"n2"}, State: "ok"},
 		}
-		nowhere(group(s, "web"), cluster.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"})
+		nowhere(group(s, "web"), api.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"})
 		group(s, "web").Owner = "n2"
 	}, nil, 2},
-	{"cannot-be-fenced", func(s *cluster.Status) {
-		s.Nodes[1] = cluster.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000,
-			Fencing: &cluster.FencingStatus{State: "failed", Why: "web requires fencing", Tries: 3, Reason: "ipmi2 from n1: timed out after 1m0s"}}
-		s.Devices = []cluster.DeviceStatus{
+	{"cannot-be-fenced", func(s *api.Status) {
+		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000,
+			Fencing: &api.FencingStatus{State: "failed", Why: "web requires fencing", Tries: 3, Reason: "ipmi2 from n1: timed out after 1m0s"}}
+		s.Devices = []api.DeviceStatus{
 			{Name: "ipmi2", Agent: "fence_ipmilan", Targets: []string{"n2"}, State: "failed", Reason: "monitor: exit code 1: Unable to connect"},
 		}
 		put(group(s, "web"), "unknown", "n2")
-		group(s, "web").Why = append(group(s, "web").Why[:0], cluster.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"},
-			cluster.Reason{Node: "n1", Code: "first", Text: "first of its nodes that can run it"},
-			cluster.Reason{
+		group(s, "web").Why = append(group(s, "web").Why[:0], api.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"},
+			api.Reason{Node: "n1", Code: "first", Text: "first of its nodes that can run it"},
+			api.Reason{
 				Node: "n2", Code: "waiting-fencing",
 				Text: "n2 has to be fenced first (failed): ipmi2 from n1: timed out after 1m0s; " +
 					"if you have made sure that it is off: `haven node confirm-fenced n2`",
 			})
 		group(s, "web").Requires = "fencing"
 	}, nil, 2},
-	{"fenced", func(s *cluster.Status) {
-		s.Nodes[1] = cluster.NodeStatus{Name: "n2", State: "fenced", Voter: true, Fenced: true}
+	{"fenced", func(s *api.Status) {
+		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "fenced", Voter: true, Fenced: true}
 		put(group(s, "web"), "running", "n1")
 	}, nil, 1},
-	{"fence-device-fails", func(s *cluster.Status) {
-		s.Devices = []cluster.DeviceStatus{{Name: "ipmi1", Agent: "fence_ipmilan", Targets: []string{"n1"}, State: "unknown"},
+	{"fence-device-fails", func(s *api.Status) {
+		s.Devices = []api.DeviceStatus{{Name: "ipmi1", Agent: "fence_ipmilan", Targets: []string{"n1"}, State: "unknown"},
 			{Name: "ipmi2", Agent: "fence_ipmilan", Targets: []string{"n2"}, State: "failed", Reason: "monitor: timed out after 1m0s"}}
 	}, nil, 1},
-	{"watchdog", func(s *cluster.Status) {
+	{"watchdog", func(s *api.Status) {
 		s.Nodes[0].Watchdog, s.Nodes[1].Watchdog = 10_000, 15_000
 		s.Nodes[1].NoPing = true
 	}, nil, 1},
-	{"maintenance", func(s *cluster.Status) {
+	{"maintenance", func(s *api.Status) {
 		s.Maintenance = true
 		group(s, "db").State = "stopped"
 		group(s, "db").Resources[2].State = "stopped"
 	}, nil, 1},
-	{"maintenance-quiet", func(s *cluster.Status) { s.Maintenance = true }, nil, 0},
-	{"maintenance-node", func(s *cluster.Status) {
+	{"maintenance-quiet", func(s *api.Status) { s.Maintenance = true }, nil, 0},
+	{"maintenance-node", func(s *api.Status) {
 		s.Nodes[0].Maintenance, s.Nodes[0].State = true, "maintenance"
 		group(s, "web").Unmanaged = true
 	}, nil, 0},
-	{"maintenance-group", func(s *cluster.Status) {
-		s.Nodes[1] = cluster.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000}
+	{"maintenance-group", func(s *api.Status) {
+		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000}
 		group(s, "web").Maintenance, group(s, "web").Permanent = true, true
 		put(group(s, "web"), "unknown", "n2")
 		group(s, "db").Maintenance = true
 	}, nil, 1},
-	{"elsewhere", func(s *cluster.Status) {
+	{"elsewhere", func(s *api.Status) {
 		group(s, "db").Unmanaged = true
 		for _, r := range group(s, "db").Resources[:2] {
 			r.Node = map[string]string{"n1": "n2", "n2": "n1"}[r.Node]
 			group(s, "db").Elsewhere = append(group(s, "db").Elsewhere, r)
 		}
 	}, nil, 2},
-	{"elsewhere-stopping", func(s *cluster.Status) {
+	{"elsewhere-stopping", func(s *api.Status) {
 		r := group(s, "web").Resources[0]
 		r.Node, r.State = map[string]string{"n1": "n2", "n2": "n1"}[r.Node], "stopping"
 		group(s, "web").Elsewhere = append(group(s, "web").Elsewhere, r)
 	}, nil, 1},
-	{"pending", func(s *cluster.Status) {
+	{"pending", func(s *api.Status) {
 		s.Pending = "55aa0c1d22e3f401"
 		s.Nodes[2].State = "offline"
 	}, nil, 1},
-	{"learner", func(s *cluster.Status) {
+	{"learner", func(s *api.Status) {
 		s.Nodes[1].Voter, s.Nodes[1].Learner, s.Nodes[1].Late = false, true, 4
 		s.Groups = nil
 	}, nil, 0},
 }
 
-func failedEverywhere(g *cluster.GroupStatus) {
+func failedEverywhere(g *api.GroupStatus) {
 	nowhere(g,
 		until(reasonOn("n2", "failed", "start of nginx failed", "exit code 1: bind() to 10.0.0.100:80 failed"), "haven resource cleanup web"),
 		until(reasonOn("n1", "failed", "start of nginx failed", "exit code 1: bind() to 10.0.0.100:80 failed"), "haven resource cleanup web"))
 	g.State = "failed"
 	for _, node := range []string{"n2", "n1"} {
-		g.Failures = append(g.Failures, cluster.Failure{Resource: "nginx", Node: node, Count: 1, Limit: 3, Fatal: true, Action: cluster.Start,
+		g.Failures = append(g.Failures, api.Failure{Resource: "nginx", Node: node, Count: 1, Limit: 3, Fatal: true, Action: api.Start,
 			Reason: "exit code 1: bind() to 10.0.0.100:80 failed", Timestamp: now3am - 4*minute, Until: now3am + 6*minute})
 	}
 }
@@ -362,8 +362,8 @@ func TestStatusSituations(t *testing.T) {
 
 func TestStatusWhy(t *testing.T) {
 	s := office()
-	nowhere(group(&s, "db"), until(cluster.Reason{Node: "n1", Code: "standby", Text: "n1 is in standby"}, "haven node online n1"),
-		cluster.Reason{Code: "waiting-stop", Text: "waits for n1 to say that it has stopped"})
+	nowhere(group(&s, "db"), until(api.Reason{Node: "n1", Code: "standby", Text: "n1 is in standby"}, "haven node online n1"),
+		api.Reason{Code: "waiting-stop", Text: "waits for n1 to say that it has stopped"})
 	golden(t, "status/why", newFixture(t, s).show(t, "status --why"))
 
 	s = office()

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
 	"haven/internal/phrase"
@@ -45,7 +45,7 @@ func (t *statusText) render(r control.Report) string {
 }
 
 // knowsGroups reports whether an empty list of groups means that there are none.
-func knowsGroups(s *cluster.Status) bool { return len(s.Groups) > 0 || s.Quorum || !s.OnWitness() }
+func knowsGroups(s *api.Status) bool { return len(s.Groups) > 0 || s.Quorum || !s.OnWitness() }
 
 // verdict prints the level and the problems, worst first.
 func (t *statusText) verdict(h health.Verdict) {
@@ -153,7 +153,7 @@ func (t *statusText) groupCounts(r control.Report) {
 		if !g.ShouldRun() {
 			stopped++
 		}
-		if g.State == cluster.GroupBlocked {
+		if g.State == api.GroupBlocked {
 			blocked++
 		}
 	}
@@ -173,13 +173,13 @@ func (t *statusText) groupCounts(r control.Report) {
 	t.line("  * %s", text)
 }
 
-func (t *statusText) nodes(s cluster.Status) {
+func (t *statusText) nodes(s api.Status) {
 	t.line("")
 	t.line("Node List:")
 	list := func(title string, witness bool) {
 		var names []string
 		for _, n := range s.Nodes {
-			if n.State == cluster.NodeOnline && n.Witness == witness && health.NodeState(n) == "" {
+			if n.State == api.NodeOnline && n.Witness == witness && health.NodeState(n) == "" {
 				names = append(names, n.Name)
 			}
 		}
@@ -206,7 +206,7 @@ func (t *statusText) nodes(s cluster.Status) {
 }
 
 // devices prints the results of this node's checks of the fence devices.
-func (t *statusText) devices(s cluster.Status) {
+func (t *statusText) devices(s api.Status) {
 	if len(s.Devices) == 0 {
 		return
 	}
@@ -215,9 +215,9 @@ func (t *statusText) devices(s cluster.Status) {
 	for _, d := range s.Devices {
 		state := string(d.State)
 		switch d.State {
-		case cluster.CheckFailed:
+		case api.CheckFailed:
 			state = "FAILED"
-		case cluster.CheckUnknown:
+		case api.CheckUnknown:
 			state = "not checked yet"
 			if len(d.Targets) == 1 && d.Targets[0] == s.Node {
 				state = "checked by the other nodes"
@@ -230,14 +230,14 @@ func (t *statusText) devices(s cluster.Status) {
 	}
 }
 
-func witnessWord(n cluster.NodeStatus) string {
+func witnessWord(n api.NodeStatus) string {
 	if n.Witness {
 		return " (witness)"
 	}
 	return ""
 }
 
-func (t *statusText) groups(s cluster.Status) {
+func (t *statusText) groups(s api.Status) {
 	t.line("")
 	if !t.groupsOnly {
 		t.line("Full List of Groups:")
@@ -272,16 +272,16 @@ func (t *statusText) groups(s cluster.Status) {
 }
 
 // groupFlags formats the state of a group that its resource lines do not show.
-func groupFlags(g cluster.GroupStatus) string {
+func groupFlags(g api.GroupStatus) string {
 	var flags []string
 	switch {
-	case g.State == cluster.GroupBlocked:
+	case g.State == api.GroupBlocked:
 		flags = append(flags, "BLOCKED")
-	case g.State == cluster.GroupFailed:
+	case g.State == api.GroupFailed:
 		flags = append(flags, "FAILED")
 	case stoppedHere(g):
 		flags = append(flags, "(stopped here, not known elsewhere)")
-	case g.State == cluster.GroupWaiting || g.State == cluster.GroupUnknown:
+	case g.State == api.GroupWaiting || g.State == api.GroupUnknown:
 		flags = append(flags, strings.ToUpper(string(g.State)))
 	}
 	if !g.Wanted {
@@ -302,44 +302,44 @@ func groupFlags(g cluster.GroupStatus) string {
 }
 
 // stoppedHere reports whether the group is stopped on this node and unknown on the others.
-func stoppedHere(g cluster.GroupStatus) bool {
-	return g.State == cluster.GroupUnknown && len(g.Resources) > 0 &&
-		!slices.ContainsFunc(g.Resources, func(r cluster.ResourceStatus) bool { return r.Node == "" || r.State != cluster.ResourceStopped })
+func stoppedHere(g api.GroupStatus) bool {
+	return g.State == api.GroupUnknown && len(g.Resources) > 0 &&
+		!slices.ContainsFunc(g.Resources, func(r api.ResourceStatus) bool { return r.Node == "" || r.State != api.ResourceStopped })
 }
 
 // kindOf names the agent of a resource. That of a database is called "primary", and so is its resource.
-func kindOf(g cluster.GroupStatus, r cluster.ResourceStatus) string {
+func kindOf(g api.GroupStatus, r api.ResourceStatus) string {
 	if g.Database != nil && g.Database.Resource == r.Name {
 		return "database"
 	}
 	return r.Agent
 }
 
-func resourceState(g cluster.GroupStatus, r cluster.ResourceStatus) string {
+func resourceState(g api.GroupStatus, r api.ResourceStatus) string {
 	var text string
 	switch r.State {
-	case cluster.ResourceRunning:
+	case api.ResourceRunning:
 		text = "Started"
-	case cluster.ResourceStopped:
+	case api.ResourceStopped:
 		text = "Stopped"
 		if !g.Wanted {
 			text += " (stopped by order)"
 		}
-	case cluster.ResourceStarting:
+	case api.ResourceStarting:
 		text = "Starting"
-	case cluster.ResourceStopping:
+	case api.ResourceStopping:
 		text = "Stopping"
-	case cluster.ResourceFailed, cluster.ResourceBlocked:
+	case api.ResourceFailed, api.ResourceBlocked:
 		text = "FAILED"
-	case cluster.ResourceStopFailed:
+	case api.ResourceStopFailed:
 		text = "FAILED to stop"
 	default:
 		text = "Unknown"
 	}
-	if r.Node != "" && (r.State != cluster.ResourceStopped || g.State == cluster.GroupUnknown) {
+	if r.Node != "" && (r.State != api.ResourceStopped || g.State == api.GroupUnknown) {
 		text += " " + r.Node
 	}
-	if g.State == cluster.GroupBlocked && r.State != cluster.ResourceStopped {
+	if g.State == api.GroupBlocked && r.State != api.ResourceStopped {
 		text += " (blocked)"
 	}
 	if r.Reason != "" {
@@ -348,7 +348,7 @@ func resourceState(g cluster.GroupStatus, r cluster.ResourceStatus) string {
 	return text
 }
 
-func (t *statusText) reasons(g cluster.GroupStatus) {
+func (t *statusText) reasons(g api.GroupStatus) {
 	t.line("    why: %s", requires(g.Requires))
 	if g.Database != nil {
 		t.line("      but only to a replica that is in sync")
@@ -378,7 +378,7 @@ func requires(word string) string {
 	return "requires " + word
 }
 
-func (t *statusText) failures(s cluster.Status) {
+func (t *statusText) failures(s api.Status) {
 	title := "Failures:"
 	for _, g := range s.Groups {
 		for _, f := range g.Failures {
@@ -399,7 +399,7 @@ func (t *statusText) failures(s cluster.Status) {
 }
 
 // failureExpiry describes when a failure expires.
-func (t *statusText) failureExpiry(f cluster.Failure) string {
+func (t *statusText) failureExpiry(f api.Failure) string {
 	if f.Until == 0 {
 		return "a cleanup"
 	}
@@ -407,7 +407,7 @@ func (t *statusText) failureExpiry(f cluster.Failure) string {
 }
 
 // activeOrders prints the operators' orders still in force, each with its undo command.
-func (t *statusText) activeOrders(s cluster.Status) {
+func (t *statusText) activeOrders(s api.Status) {
 	for i, h := range health.ActiveOrders(s) {
 		if i == 0 {
 			t.line("")

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control/health"
 )
 
@@ -13,7 +13,7 @@ import (
 
 // strandedBy returns the warning about the groups that the orders would leave without a node, with a
 // newline; "" if there are none.
-func strandedBy(s cluster.Status, orders ...cluster.Order) string {
+func strandedBy(s api.Status, orders ...api.Order) string {
 	var groups []string
 	for i := range orders {
 		groups = append(groups, health.WouldStop(s, orders, i)...)
@@ -22,11 +22,11 @@ func strandedBy(s cluster.Status, orders ...cluster.Order) string {
 		return ""
 	}
 	slices.Sort(groups)
-	return cluster.StrandedText(slices.Compact(groups)) + "\n"
+	return api.StrandedText(slices.Compact(groups)) + "\n"
 }
 
 // confirmStranding asks for confirmation if the orders would leave a group without a node.
-func (c *cli) confirmStranding(ctx context.Context, f forceFlags, s cluster.Status, orders ...cluster.Order) error {
+func (c *cli) confirmStranding(ctx context.Context, f forceFlags, s api.Status, orders ...api.Order) error {
 	if text := strandedBy(s, orders...); text != "" {
 		return c.confirmUnless(ctx, f.yes || f.force, "--yes", "yes", strings.TrimSpace(text))
 	}

@@ -6,25 +6,25 @@ import (
 	"fmt"
 	"slices"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
 )
 
 // changesTiming reports whether a dry run has found another keepalive or deadtime.
 func changesTiming(a control.Applied) bool {
-	return slices.ContainsFunc(a.Changes, func(x cluster.Transition) bool { return x.What == cluster.TransitionTiming })
+	return slices.ContainsFunc(a.Changes, func(x api.Transition) bool { return x.What == api.TransitionTiming })
 }
 
 // untilRetimed waits until the timing of a configuration in force counts on all nodes, and prints
 // what it is waiting for. r is the result so far.
-func (c *cli) untilRetimed(ctx context.Context, client *control.Client, r cluster.OrderResult) cluster.OrderResult {
+func (c *cli) untilRetimed(ctx context.Context, client *control.Client, r api.OrderResult) api.OrderResult {
 	waits := "its timing is not known to be"
 	printed := ""
 	for report, err := range client.Watch(ctx) {
 		switch {
 		case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
-			return r.Then(cluster.CodeTimeout, fmt.Sprintf("%s, but %s; the change goes on by itself: see haven status", r.Text, waits))
+			return r.Then(api.CodeTimeout, fmt.Sprintf("%s, but %s; the change goes on by itself: see haven status", r.Text, waits))
 		case err != nil:
 			return r.Then(asError(err).Code, fmt.Sprintf("%s: %s, but %s; the change goes on by itself: see haven status", asError(err).Text, r.Text, waits))
 		case !report.Quorum || report.Version == 0:
@@ -39,5 +39,5 @@ func (c *cli) untilRetimed(ctx context.Context, client *control.Client, r cluste
 			c.printf("pending: %s\n", waits)
 		}
 	}
-	return r.Then(cluster.CodeDisconnected, "the daemon's stream ended; "+r.Text)
+	return r.Then(api.CodeDisconnected, "the daemon's stream ended; "+r.Text)
 }

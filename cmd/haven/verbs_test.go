@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/config/key"
 	"haven/control"
@@ -56,7 +56,7 @@ func TestLink(t *testing.T) {
 
 // night fills a journal with a move, a resource failure and a failover.
 func night(j *control.Journal) {
-	for _, n := range []cluster.Notice{
+	for _, n := range []api.Notice{
 		{Timestamp: now3am - 200*minute, Level: "info", Kind: "order", Index: 170, Group: "web", By: "alice", Text: "group web is to run on n2"},
 		{Timestamp: now3am - 200*minute + 4, Level: "info", Kind: "grant", Index: 171, Group: "web", Node: "n2", Text: "group web goes to n2: moved by hand"},
 		{Timestamp: now3am - 30*minute, Level: "warn", Kind: "failure", Index: 176, Group: "web",
@@ -81,11 +81,11 @@ func TestHistory(t *testing.T) {
 		json.Unmarshal([]byte(text), &records) != nil || len(records) != 4 || records[0].By != "alice" {
 		t.Errorf("--json: %d %s", code, text)
 	}
-	x.journal.Append(cluster.Notice{Timestamp: now3am - minute, Level: "warn", Kind: "check", Node: "n1", Text: "check haproxy fails on n1: " + refused})
+	x.journal.Append(api.Notice{Timestamp: now3am - minute, Level: "warn", Kind: "check", Node: "n1", Text: "check haproxy fails on n1: " + refused})
 	if text, _ := x.haven(t, "history", "-n", "1"); text != "2026-03-14 02:59:00.000  WARN check haproxy fails on n1: "+refused+"\n" {
 		t.Errorf("a check in the history: %q", text)
 	}
-	x.journal.Append(cluster.Notice{Timestamp: now3am - 20*minute, Level: "info", Kind: "in", Text: "n2 has joined"})
+	x.journal.Append(api.Notice{Timestamp: now3am - 20*minute, Level: "info", Kind: "in", Text: "n2 has joined"})
 	if text, _ := x.haven(t, "history"); strings.Index(text, "n2 has joined") > strings.Index(text, "n2 has been silent") ||
 		!strings.Contains(text, "n2 has joined") {
 		t.Errorf("a late record is not sorted by its time:\n%s", text)
@@ -95,7 +95,7 @@ func TestHistory(t *testing.T) {
 // The history shows the user who gave an order, and the node of an event.
 func TestHistoryNamesWhoAndWhere(t *testing.T) {
 	x := newFixture(t, office())
-	for i, n := range []cluster.Notice{
+	for i, n := range []api.Notice{
 		{Level: "info", Kind: "order", Node: "n2", By: "alice as root", Text: "n2 is to be fenced by order"},
 		{Level: "warn", Kind: "fencing", Node: "n2", Text: "n2 has been fenced: ipmi2"},
 		{Level: "warn", Kind: "order", Node: "n2", By: "bob", Text: "n2 is off: confirmed by an operator"},
@@ -128,7 +128,7 @@ func TestEventsFollow(t *testing.T) {
 	var errs bytes.Buffer
 	go func() {
 		<-out.seen
-		x.journal.Append(cluster.Notice{Kind: "test", Level: "info", Text: "something new"})
+		x.journal.Append(api.Notice{Kind: "test", Level: "info", Text: "something new"})
 	}()
 	go func() {
 		<-later.seen
@@ -190,15 +190,15 @@ func TestAgent(t *testing.T) {
 	x.daemon.TestAgentFunc = func(_ context.Context, name string, call control.AgentCall) (control.AgentRun, error) {
 		asked = append(asked, fmt.Sprintln(name, call.Action, call.Args, call.Params))
 		switch call.Action {
-		case cluster.Start:
+		case api.Start:
 			return control.AgentRun{
-				Outcome: cluster.Failed, Reason: "exit code 1", Output: "bind() to 10.0.0.100:80 failed\n",
+				Outcome: api.Failed, Reason: "exit code 1", Output: "bind() to 10.0.0.100:80 failed\n",
 				Took: 120 * time.Millisecond,
 			}, nil
-		case cluster.Monitor:
-			return control.AgentRun{Outcome: cluster.Running, Took: 3 * time.Millisecond}, nil
+		case api.Monitor:
+			return control.AgentRun{Outcome: api.Running, Took: 3 * time.Millisecond}, nil
 		}
-		return control.AgentRun{Outcome: cluster.Stopped, Took: 1_500 * time.Millisecond}, nil
+		return control.AgentRun{Outcome: api.Stopped, Took: 1_500 * time.Millisecond}, nil
 	}
 	x.daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) {
 		in := officeConfig()
@@ -256,19 +256,19 @@ web = "n2 10.0.0.100/24"
 func TestConfigureReload(t *testing.T) {
 	x := newFixture(t, office())
 	x.daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
-		return control.Reloaded{OrderResult: cluster.OrderResult{Text: "nothing has changed"}}, nil
+		return control.Reloaded{OrderResult: api.OrderResult{Text: "nothing has changed"}}, nil
 	}
 	if text, code := x.haven(t, "configure", "reload"); code != 0 || text != "nothing has changed\n" {
 		t.Errorf("%d %q", code, text)
 	}
 	x.daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
-		return control.Reloaded{OrderResult: cluster.OrderResult{Code: 78, Text: "the configuration cannot be used"}}, nil
+		return control.Reloaded{OrderResult: api.OrderResult{Code: 78, Text: "the configuration cannot be used"}}, nil
 	}
 	if text, code := x.haven(t, "configure", "reload"); code != 78 || text != "haven: the configuration cannot be used\n" {
 		t.Errorf("a refused reload: %d %q", code, text)
 	}
 	x.daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
-		return control.Reloaded{OrderResult: cluster.OrderResult{Text: "done"}, Warnings: config.Problems{{What: "one link"}}}, nil
+		return control.Reloaded{OrderResult: api.OrderResult{Text: "done"}, Warnings: config.Problems{{What: "one link"}}}, nil
 	}
 	if text, code := x.haven(t, "configure", "reload"); code != 0 || text != "warning: one link\ndone\n" {
 		t.Errorf("a reload with a warning: %d %q", code, text)

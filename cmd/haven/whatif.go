@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control/health"
 )
 
@@ -32,10 +32,10 @@ Exit code 113: a group that runs would run nowhere, or wait for an operator.`,
 			switch {
 			case err != nil:
 				return err
-			case r.Code != cluster.CodeOK && !c.json:
+			case r.Code != api.CodeOK && !c.json:
 				return fail(r.Code, "%s", r.Text)
-			case r.Code == cluster.CodeOK && slices.ContainsFunc(r.Changes, health.CausesOutage):
-				r.Code = cluster.CodeUnsatisfied
+			case r.Code == api.CodeOK && slices.ContainsFunc(r.Changes, health.CausesOutage):
+				r.Code = api.CodeUnsatisfied
 			}
 			if c.json {
 				c.printJSON(r)
@@ -45,7 +45,7 @@ Exit code 113: a group that runs would run nowhere, or wait for an operator.`,
 					c.printf("%s\n", x.Text)
 				}
 			}
-			if r.Code != cluster.CodeOK {
+			if r.Code != api.CodeOK {
 				return exit(r.Code)
 			}
 			return nil

@@ -4,28 +4,28 @@ import (
 	"context"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 )
 
 func TestWhatIf(t *testing.T) {
 	x := newFixture(t, office())
-	x.daemon.OrderFunc = func(_ context.Context, o cluster.Order) (cluster.OrderResult, error) {
+	x.daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
 		after := config.Wait{Least: 1500e6, Most: 2200e6}
-		r := cluster.OrderResult{Text: "nothing has been done: this is what would happen", Node: o.Node}
+		r := api.OrderResult{Text: "nothing has been done: this is what would happen", Node: o.Node}
 		switch {
-		case o.Verb != cluster.OrderWhatIf:
+		case o.Verb != api.OrderWhatIf:
 			t.Errorf("unexpected order %+v", o)
 		case o.Node == "n1":
-			r.Changes = []cluster.Transition{
+			r.Changes = []api.Transition{
 				{Group: "web", What: "stay", From: "n2", To: "n2", Text: "web would stay on n2"},
 				{Group: "db", What: "stop", From: "n1", Text: "db would run nowhere: banned from n2 by hand (`haven resource clear db n2`)"}}
 		case o.Node == "n2":
-			r.Changes = []cluster.Transition{
+			r.Changes = []api.Transition{
 				{Group: "web", What: "move", From: "n2", To: "n1", After: &after, Within: 7200e6, Text: "web would start on n1 after 1.5s to 2.2s"},
 				{Group: "db", What: "stay", From: "n1", To: "n1", Text: "db would stay on n1"}}
 		default:
-			return cluster.OrderResult{Code: 105, Text: `there is no node "n9"`}, nil
+			return api.OrderResult{Code: 105, Text: `there is no node "n9"`}, nil
 		}
 		return r, nil
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/alerts"
 	"haven/director"
@@ -31,14 +31,14 @@ func (d *daemon) keepAlerts(context.Context) (func(), error) {
 }
 
 // alertNotice sends the alerts for a local notice. Those for log entries follow in alertStatus.
-func (d *daemon) alertNotice(n cluster.Notice) {
+func (d *daemon) alertNotice(n api.Notice) {
 	for _, e := range d.notices.FromNotice(n) {
 		d.alerts.Send(e)
 	}
 }
 
 // alertStatus sends the alerts for log entries, if this node is responsible for them.
-func (d *daemon) alertStatus(s *cluster.Status) {
+func (d *daemon) alertStatus(s *api.Status) {
 	for _, e := range d.notices.FromStatus(s) {
 		d.alerts.Send(e)
 	}
@@ -70,7 +70,7 @@ func (d *daemon) moved(group, from, to string) {
 
 func (d *daemon) testAlerts(ctx context.Context, name, by string) ([]control.AlertTested, error) {
 	if d.source.witness {
-		return nil, control.Errorf(cluster.CodeNoPermission, "a witness sends no alerts: run this on a node")
+		return nil, control.Errorf(api.CodeNoPermission, "a witness sends no alerts: run this on a node")
 	}
 	results, err := d.alerts.Test(ctx, name, by)
 	if errors.Is(err, alerts.ErrNoAlert) {

@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
@@ -64,7 +65,7 @@ func (d *daemon) configure() {
 }
 
 // setTiming gives the parts the times in use. None of these calls waits.
-func (d *daemon) setTiming(t cluster.Timing) {
+func (d *daemon) setTiming(t protocol.Timing) {
 	d.deadtimeInUse.Store(int64(t.Deadtime))
 	d.members.SetKeepalive(t.Keepalive)
 	d.manager.SetGrace(t.Grace)
@@ -90,13 +91,13 @@ func (d *daemon) backfillJournal(index uint64) {
 
 // frozenGroups returns a test for groups that must not be touched on a node: unmanaged groups, and
 // those under group, node or cluster maintenance.
-func frozenGroups(st *cluster.Status, node string) func(group string) bool {
+func frozenGroups(st *api.Status, node string) func(group string) bool {
 	if st == nil {
 		return func(string) bool { return false }
 	}
-	all := st.Maintenance || slices.ContainsFunc(st.Nodes, func(n cluster.NodeStatus) bool { return n.Name == node && n.Maintenance })
+	all := st.Maintenance || slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.Name == node && n.Maintenance })
 	return func(group string) bool {
-		return all || slices.ContainsFunc(st.Groups, func(g cluster.GroupStatus) bool { return g.Name == group && (g.Maintenance || g.Unmanaged) })
+		return all || slices.ContainsFunc(st.Groups, func(g api.GroupStatus) bool { return g.Name == group && (g.Maintenance || g.Unmanaged) })
 	}
 }
 
@@ -121,7 +122,7 @@ func (d *daemon) announceChange() {
 	d.changed = make(chan struct{})
 }
 
-func (d *daemon) Status() cluster.Status {
+func (d *daemon) Status() api.Status {
 	s := *d.status.Load()
 	s.Unit = d.unit
 	// The loop runs at least once per keepalive.
@@ -159,16 +160,16 @@ func (d *daemon) newID() string {
 	return fmt.Sprintf("%s-%s-%d", d.source.Node, d.start, orders.Add(1))
 }
 
-func (d *daemon) Order(ctx context.Context, o cluster.Order) (cluster.OrderResult, error) {
+func (d *daemon) Order(ctx context.Context, o api.Order) (api.OrderResult, error) {
 	if o.ID == "" {
 		o.ID = d.newID()
 	}
-	return d.submit(ctx, o.ID, cluster.Ordered{Order: o})
+	return d.submit(ctx, o.ID, protocol.Ordered{Order: o})
 }
 
 // submit gives the core an event that is answered with a Reply.
-func (d *daemon) submit(ctx context.Context, id string, ev cluster.Event) (cluster.OrderResult, error) {
-	ch := make(chan cluster.OrderResult, 1)
+func (d *daemon) submit(ctx context.Context, id string, ev protocol.Event) (api.OrderResult, error) {
+	ch := make(chan api.OrderResult, 1)
 	d.mu.Lock()
 	d.replies[id] = ch
 	d.mu.Unlock()
@@ -182,11 +183,11 @@ func (d *daemon) submit(ctx context.Context, id string, ev cluster.Event) (clust
 	case r := <-ch:
 		return r, nil
 	case <-ctx.Done():
-		return cluster.OrderResult{}, ctx.Err()
+		return api.OrderResult{}, ctx.Err()
 	}
 }
 
-func (d *daemon) reply(id string, r cluster.OrderResult) {
+func (d *daemon) reply(id string, r api.OrderResult) {
 	d.mu.Lock()
 	ch := d.replies[id]
 	d.mu.Unlock()
@@ -200,7 +201,7 @@ func (d *daemon) Links() []health.Link {
 	var out []health.Link
 	nodes := d.status.Load().Nodes
 	for _, l := range d.members.Links() {
-		if !slices.ContainsFunc(nodes, func(n cluster.NodeStatus) bool { return n.Name == l.Peer }) {
+		if !slices.ContainsFunc(nodes, func(n api.NodeStatus) bool { return n.Name == l.Peer }) {
 			continue // a removed node that is being told so
 		}
 		link := health.Link{
@@ -298,12 +299,12 @@ func (d *daemon) TestAgent(ctx context.Context, name string, call control.AgentC
 	}
 	began := time.Now()
 	out, output, err := resources.TestAgent(ctx, d.source.Registry, group, r, call.Action)
-	if runs := out == cluster.Running || out == cluster.Unmonitored; runs && r.Check != nil && call.Action != cluster.Probe {
+	if runs := out == api.Running || out == api.Unmonitored; runs && r.Check != nil && call.Action != api.Probe {
 		g, _ := d.inForce.Load().config.Group(group)
 		i := slices.IndexFunc(g.Resources, func(x config.Resource) bool { return x.Name == r.Name })
-		op := cluster.Operation{Action: call.Action, Group: group, Resource: r, Earlier: g.Resources[:max(i, 0)]}
+		op := protocol.Operation{Action: call.Action, Group: group, Resource: r, Earlier: g.Resources[:max(i, 0)]}
 		if err = d.manager.TestCheck(ctx, op); err != nil {
-			out = cluster.Failed
+			out = api.Failed
 		}
 	}
 	run := control.AgentRun{Outcome: out, Output: output, Took: time.Since(began)}
@@ -314,7 +315,7 @@ func (d *daemon) TestAgent(ctx context.Context, name string, call control.AgentC
 }
 
 // awaitStatus waits until the status fulfils a condition. If ctx ends first, it returns the cause.
-func (d *daemon) awaitStatus(ctx context.Context, done func(*cluster.Status) bool) error {
+func (d *daemon) awaitStatus(ctx context.Context, done func(*api.Status) bool) error {
 	for changed := d.Changed(); !done(d.status.Load()); changed = d.Changed() {
 		select {
 		case <-changed:

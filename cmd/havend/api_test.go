@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
@@ -34,16 +34,16 @@ func TestResourceToTest(t *testing.T) {
 func TestFrozenGroups(t *testing.T) {
 	for _, c := range []struct {
 		name     string
-		status   *cluster.Status
+		status   *api.Status
 		web, sql bool
 	}{
 		{"no status yet", nil, false, false},
-		{"nothing", &cluster.Status{}, false, false},
-		{"the cluster", &cluster.Status{Maintenance: true}, true, true},
-		{"this node", &cluster.Status{Nodes: []cluster.NodeStatus{{Name: "n1", Maintenance: true}}}, true, true},
-		{"another node", &cluster.Status{Nodes: []cluster.NodeStatus{{Name: "n2", Maintenance: true}}}, false, false},
-		{"the group", &cluster.Status{Groups: []cluster.GroupStatus{{Name: "web", Maintenance: true}, {Name: "sql"}}}, true, false},
-		{"not managed", &cluster.Status{Groups: []cluster.GroupStatus{{Name: "web", Unmanaged: true}, {Name: "sql"}}}, true, false},
+		{"nothing", &api.Status{}, false, false},
+		{"the cluster", &api.Status{Maintenance: true}, true, true},
+		{"this node", &api.Status{Nodes: []api.NodeStatus{{Name: "n1", Maintenance: true}}}, true, true},
+		{"another node", &api.Status{Nodes: []api.NodeStatus{{Name: "n2", Maintenance: true}}}, false, false},
+		{"the group", &api.Status{Groups: []api.GroupStatus{{Name: "web", Maintenance: true}, {Name: "sql"}}}, true, false},
+		{"not managed", &api.Status{Groups: []api.GroupStatus{{Name: "web", Unmanaged: true}, {Name: "sql"}}}, true, false},
 	} {
 		frozen := frozenGroups(c.status, "n1")
 		if frozen("web") != c.web || frozen("sql") != c.sql {
@@ -56,7 +56,7 @@ func TestFrozenGroups(t *testing.T) {
 func TestStuckLoop(t *testing.T) {
 	d := new(daemon)
 	d.deadtimeInUse.Store(int64(10 * time.Second))
-	d.status.Store(&cluster.Status{Node: "n1", Quorum: true})
+	d.status.Store(&api.Status{Node: "n1", Quorum: true})
 	for idle, want := range map[time.Duration]health.Level{0: health.OK, 11 * time.Second: health.Crit} {
 		d.stepped.Store(int64(max(membership.Now().Boot-idle, 1)))
 		if v := health.Assess(d.Status(), nil); v.Level != want {

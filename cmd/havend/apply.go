@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"haven/agents/standard"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
@@ -26,28 +27,28 @@ const askTime = 3 * time.Second
 func (d *daemon) Apply(ctx context.Context, by string, a control.ApplyRequest) (control.Applied, error) {
 	switch {
 	case d.source.witness:
-		r, err := d.Order(ctx, cluster.Order{Verb: cluster.OrderConfig}) // the core refuses it, and says where to go
+		r, err := d.Order(ctx, api.Order{Verb: api.OrderConfig}) // the core refuses it, and says where to go
 		return control.Applied{OrderResult: r}, err
 	case d.settings.heartbeat != "":
-		return control.Applied{}, &control.Error{Code: cluster.CodeError, Text: fmt.Sprintf(
+		return control.Applied{}, &control.Error{Code: api.CodeError, Text: fmt.Sprintf(
 			"this cluster runs from heartbeat's files in %s: change them there on every node and reload, "+
 				"or start havend with the haven.toml that haven configure show prints", d.settings.heartbeat)}
 	case strings.TrimSpace(a.Text) == "":
-		return refusal(cluster.CodeBadConfig, "%s is empty", a.File), nil
+		return refusal(api.CodeBadConfig, "%s is empty", a.File), nil
 	case len(a.Text) > config.MaxFile:
-		return refusal(cluster.CodeBadConfig, "%s has %d bytes; a configuration file has at most %d", a.File, len(a.Text), config.MaxFile), nil
+		return refusal(api.CodeBadConfig, "%s has %d bytes; a configuration file has at most %d", a.File, len(a.Text), config.MaxFile), nil
 	}
 	// The operator has seen what the file changes, so it may be an earlier one.
-	o := cluster.Order{By: by, Base: cmp.Or(a.Base, d.inForce.Load().digest), Force: true, DryRun: a.DryRun, Rename: a.Rename}
+	o := api.Order{By: by, Base: cmp.Or(a.Base, d.inForce.Load().digest), Force: true, DryRun: a.DryRun, Rename: a.Rename}
 	out, err := d.propose(ctx, standard.Source{File: a.File, Text: a.Text}, o)
 	if out.Unchanged && !a.DryRun {
-		d.askEach(ctx, methodRestore, func(cluster.NodeStatus) (string, bool) { return onlyStale, true }, d.handleRestore)
+		d.askEach(ctx, methodRestore, func(api.NodeStatus) (string, bool) { return onlyStale, true }, d.handleRestore)
 	}
 	return out, err
 }
 
-func refusal(code cluster.Code, format string, args ...any) control.Applied {
-	return control.Applied{OrderResult: cluster.OrderResult{Code: code, Text: fmt.Sprintf(format, args...)}}
+func refusal(code api.Code, format string, args ...any) control.Applied {
+	return control.Applied{OrderResult: api.OrderResult{Code: code, Text: fmt.Sprintf(format, args...)}}
 }
 
 // Reload offers this node's own file to the cluster. Its base is the configuration that the file
@@ -63,7 +64,7 @@ func (d *daemon) Reload(ctx context.Context, by string, force bool) (control.Rel
 }
 
 func (d *daemon) reloadConfig(ctx context.Context, by string, force bool) (control.Reloaded, error) {
-	o := cluster.Order{By: by, Base: d.inForce.Load().digest, Force: force}
+	o := api.Order{By: by, Base: d.inForce.Load().digest, Force: force}
 	base, err := d.file.base(ctx)
 	if err != nil {
 		return control.Reloaded{}, err
@@ -87,7 +88,7 @@ func (d *daemon) reloadConfig(ctx context.Context, by string, force bool) (contr
 			r.Text += "\nthe file also lacks what has changed since it was edited, such as a node that has joined: haven configure restore, and edit it again"
 		}
 		d.file.refused(ctx, firstMistake(out.Mistakes))
-	case r.Code != cluster.CodeOK:
+	case r.Code != api.CodeOK:
 		d.file.refused(ctx, r.Text)
 	default:
 		d.file.accepted(ctx, out.Digest)
@@ -97,7 +98,7 @@ func (d *daemon) reloadConfig(ctx context.Context, by string, force bool) (contr
 }
 
 // describeReload says what a successful reload has done, and what it could not do.
-func (d *daemon) describeReload(r cluster.OrderResult, digest string) cluster.OrderResult {
+func (d *daemon) describeReload(r api.OrderResult, digest string) api.OrderResult {
 	switch {
 	case r.InForce:
 		r = r.Then(r.Code, "configuration "+digest+" is in force"+r.Caveat)
@@ -115,7 +116,7 @@ func (d *daemon) describeReload(r cluster.OrderResult, digest string) cluster.Or
 // propose is the one way by which a configuration gets to the cluster. It reads and checks the files,
 // so that an invalid one never leaves this node, and completes o with them. Files without a Text
 // are this node's own.
-func (d *daemon) propose(ctx context.Context, files standard.Source, o cluster.Order) (control.Applied, error) {
+func (d *daemon) propose(ctx context.Context, files standard.Source, o api.Order) (control.Applied, error) {
 	in := d.inForce.Load()
 	out := control.Applied{DryRun: o.DryRun, Base: o.Base}
 	if o.Rename != nil && o.Rename.Old == d.source.Node {
@@ -127,30 +128,30 @@ func (d *daemon) propose(ctx context.Context, files standard.Source, o cluster.O
 	}
 	switch {
 	case errors.As(err, &out.Mistakes):
-		out.Code, out.Text = cluster.CodeBadConfig, cmp.Or(files.Heartbeat, files.File)+" has mistakes: nothing has been changed"
+		out.Code, out.Text = api.CodeBadConfig, cmp.Or(files.Heartbeat, files.File)+" has mistakes: nothing has been changed"
 		return out, nil
 	case err != nil:
 		return out, err
 	case r.Node == "":
-		return refusal(cluster.CodeError, "this node, %s, is not among the nodes in %s: to remove a node, apply the file on a node that stays; "+
+		return refusal(api.CodeError, "this node, %s, is not among the nodes in %s: to remove a node, apply the file on a node that stays; "+
 			"to rename it: haven node rename %[1]s NAME",
 			d.source.Node, r.Loaded.Source.Files[0]), nil
 	}
 	for _, p := range r.Lacks {
-		out.Lacks = append(out.Lacks, cluster.Lack{Group: p.Group, Node: r.Node, Text: p.Resource + ": " + p.Text})
+		out.Lacks = append(out.Lacks, api.Lack{Group: p.Group, Node: r.Node, Text: p.Resource + ": " + p.Text})
 	}
 	out.Digest = ownDigest(r.Loaded, r.Node)
 	if out.Digest != in.digest {
 		out.Diff = config.Diff(&in.config, &r.Loaded.Cluster)
 	}
 	o.ID = d.newID()
-	o.Verb = cluster.OrderConfig
+	o.Verb = api.OrderConfig
 	o.Config = &r.Loaded.Cluster
 	o.Digest = r.Loaded.Digest
 	o.Source = r.Loaded.Source.Text
 	missing, lacks := d.inspect(ctx, &in.config, o.Config, out.Diff, o.DryRun)
 	if missing != "" {
-		out.Code = cluster.CodeBadConfig
+		out.Code = api.CodeBadConfig
 		out.Text = missing + ", and would be cut off at its next start: nothing has been changed; " +
 			"correct [nodes], or give the machine its new address first"
 		return out, nil
@@ -170,12 +171,12 @@ func (d *daemon) propose(ctx context.Context, files standard.Source, o cluster.O
 				Fix: "choose another address, or remove it from that machine first"})
 		}
 	}
-	var ev cluster.Event = cluster.Ordered{Order: o}
+	var ev protocol.Event = protocol.Ordered{Order: o}
 	if files.Text == "" {
-		ev = cluster.Reload{Order: o}
+		ev = protocol.Reload{Order: o}
 	}
 	out.OrderResult, err = d.submit(ctx, o.ID, ev)
-	out.Changed = err == nil && out.Code == cluster.CodeOK && !out.Unchanged
+	out.Changed = err == nil && out.Code == api.CodeOK && !out.Unchanged
 	if out.InForce {
 		d.file.await(ctx) // a script may read the file next
 	}
@@ -192,7 +193,7 @@ func (d *daemon) read(ctx context.Context, files standard.Source) (*standard.Rea
 
 // askEach calls a method on the machines that are present, and for which question has an argument: a witness
 // must get nothing secret. local is the handler here. It returns the replies that have come within askTime, by node.
-func (d *daemon) askEach(ctx context.Context, method string, question func(cluster.NodeStatus) (arg string, ask bool), local rpc.Handler) map[string]rpc.Reply {
+func (d *daemon) askEach(ctx context.Context, method string, question func(api.NodeStatus) (arg string, ask bool), local rpc.Handler) map[string]rpc.Reply {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	replies := map[string]rpc.Reply{}
@@ -227,7 +228,7 @@ func (d *daemon) askEach(ctx context.Context, method string, question func(clust
 const onlyStale = "stale"
 
 // Restore puts the configuration in force back into a node's file.
-func (d *daemon) Restore(ctx context.Context, node string) (cluster.OrderResult, error) {
+func (d *daemon) Restore(ctx context.Context, node string) (api.OrderResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, replyTime)
 	defer cancel()
 	var r rpc.Reply
@@ -239,7 +240,7 @@ func (d *daemon) Restore(ctx context.Context, node string) (cluster.OrderResult,
 	} else {
 		err = control.NotFound("there is no node %q", node)
 	}
-	return cluster.OrderResult{Code: cluster.Code(r.Code), Text: r.Text}, err
+	return api.OrderResult{Code: api.Code(r.Code), Text: r.Text}, err
 }
 
 // handleRestore handles methodRestore.
@@ -250,7 +251,7 @@ func (d *daemon) handleRestore(ctx context.Context, r rpc.Request) rpc.Reply {
 	}
 	old, err := d.file.restore(ctx)
 	if err != nil {
-		return rpc.Reply{Code: int(cluster.CodeError), Text: fmt.Sprintf("the file on %s is not restored: %v", d.source.Node, err)}
+		return rpc.Reply{Code: int(api.CodeError), Text: fmt.Sprintf("the file on %s is not restored: %v", d.source.Node, err)}
 	}
 	text := "the file on " + d.source.Node + " is the configuration in force"
 	if old != "" {

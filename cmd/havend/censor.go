@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/director/status"
 	"haven/internal/process"
@@ -67,27 +67,27 @@ func (d *daemon) followSecrets(ctx context.Context) {
 }
 
 // event cleans the events that quote a program or a server.
-func (c *censor) event(ev cluster.Event) cluster.Event {
+func (c *censor) event(ev protocol.Event) protocol.Event {
 	switch e := ev.(type) {
-	case cluster.Result:
+	case protocol.Result:
 		e.Reason = c.clean(e.Reason)
 		return e
-	case cluster.HookEnded:
+	case protocol.HookEnded:
 		e.Failure = c.clean(e.Failure)
 		return e
-	case cluster.Checked:
+	case protocol.Checked:
 		e.Reason = c.clean(e.Reason)
 		return e
-	case cluster.Inspected:
+	case protocol.Inspected:
 		e.Lacks = c.clean(e.Lacks)
 		return e
-	case cluster.DatabaseReported:
+	case protocol.DatabaseReported:
 		e.Report.Trouble, e.Report.Progress = c.clean(e.Report.Trouble), c.clean(e.Report.Progress)
 		return e
-	case cluster.FenceResult:
+	case protocol.FenceResult:
 		e.Reason = c.clean(e.Reason)
 		return e
-	case cluster.FenceHealth:
+	case protocol.FenceHealth:
 		e.Reason = c.clean(e.Reason)
 		return e
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/director/status"
 )
@@ -21,8 +21,8 @@ func TestCensor(t *testing.T) {
 	var log bytes.Buffer
 	slog.New(censoredLog{slog.NewTextHandler(&log, nil), c}).With("unit", "a").Warn("x -pCANARY", "error", errors.New(words))
 	for _, shown := range []any{
-		c.event(cluster.Result{Reason: words}), c.event(cluster.Checked{Reason: words}), c.event(cluster.Inspected{Lacks: words}),
-		c.event(cluster.FenceResult{Reason: words}), c.event(cluster.FenceHealth{Reason: words}),
+		c.event(protocol.Result{Reason: words}), c.event(protocol.Checked{Reason: words}), c.event(protocol.Inspected{Lacks: words}),
+		c.event(protocol.FenceResult{Reason: words}), c.event(protocol.FenceHealth{Reason: words}),
 		c.directors([]status.Director{{Services: []status.Service{{Servers: []status.Server{{Reason: words}}}}}}),
 		strings.TrimSpace(log.String()),
 	} {

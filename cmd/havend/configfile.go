@@ -14,7 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/convert/heartbeat"
 	"haven/internal/atomicfile"
@@ -31,10 +32,10 @@ type configFile struct {
 	settings *settings
 	node     string
 	log      *slog.Logger
-	report   func(cluster.FileStatus) // called after each change of status; must not block
+	report   func(api.FileStatus) // called after each change of status; must not block
 
-	configured atomic.Pointer[cluster.Configured]
-	found      atomic.Pointer[cluster.FileStatus]
+	configured atomic.Pointer[protocol.Configured]
+	found      atomic.Pointer[api.FileStatus]
 	wake       chan struct{}
 	calls      chan func()
 
@@ -50,15 +51,15 @@ type configFile struct {
 	refusal         string // why a reload of that content was refused
 }
 
-func newConfigFile(s *settings, node string, log *slog.Logger, report func(cluster.FileStatus)) *configFile {
+func newConfigFile(s *settings, node string, log *slog.Logger, report func(api.FileStatus)) *configFile {
 	f := &configFile{settings: s, node: node, log: log, report: report, wake: make(chan struct{}, 1), calls: make(chan func())}
-	f.configured.Store(new(cluster.Configured))
-	f.found.Store(new(cluster.FileStatus))
+	f.configured.Store(new(protocol.Configured))
+	f.found.Store(new(api.FileStatus))
 	return f
 }
 
 // follow sets the configuration in force. It does not block.
-func (f *configFile) follow(c cluster.Configured) {
+func (f *configFile) follow(c protocol.Configured) {
 	f.configured.Store(&c)
 	select {
 	case f.wake <- struct{}{}:
@@ -67,10 +68,10 @@ func (f *configFile) follow(c cluster.Configured) {
 }
 
 // inForce returns the configuration in force. It is zero while there is no cluster.
-func (f *configFile) inForce() cluster.Configured { return *f.configured.Load() }
+func (f *configFile) inForce() protocol.Configured { return *f.configured.Load() }
 
 // status returns the result of the last check.
-func (f *configFile) status() cluster.FileStatus { return *f.found.Load() }
+func (f *configFile) status() api.FileStatus { return *f.found.Load() }
 
 // run checks the file until ctx ends.
 func (f *configFile) run(ctx context.Context) {
@@ -163,11 +164,11 @@ func (f *configFile) check() {
 	s := f.compare(in)
 	// An operator's work is never overwritten: not an edit, and not an earlier file that has just been
 	// put back in order to be reloaded.
-	stale := s.State == cluster.FileEarlier && (f.due || f.digest == f.origin) || s.State == cluster.FileMissing && f.due
+	stale := s.State == api.FileEarlier && (f.due || f.digest == f.origin) || s.State == api.FileMissing && f.due
 	f.due = (stale || f.discard && s.State != "") && !f.byHand(in)
 	if f.due {
 		if _, err := f.write(in); err != nil {
-			s = cluster.FileStatus{State: cluster.FileUnwritten, Reason: rootCause(err).Error()}
+			s = api.FileStatus{State: api.FileUnwritten, Reason: rootCause(err).Error()}
 		} else {
 			s = f.compare(in)
 			f.due = false
@@ -179,7 +180,7 @@ func (f *configFile) check() {
 	if s == f.status() {
 		return
 	}
-	if s.State == cluster.FileUnwritten {
+	if s.State == api.FileUnwritten {
 		f.log.Error("the configuration in force cannot be written to this node's file; trying again every second", "file", s.Path, "error", s.Reason)
 	}
 	f.found.Store(&s)
@@ -187,22 +188,22 @@ func (f *configFile) check() {
 }
 
 // compare reads the file, and returns its State and Reason.
-func (f *configFile) compare(in cluster.Configured) cluster.FileStatus {
+func (f *configFile) compare(in protocol.Configured) api.FileStatus {
 	err := f.read()
 	if err == nil && (f.digest == in.Digest || f.origin == "") {
 		f.setOrigin(f.digest)
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && f.settings.heartbeat == "":
-		return cluster.FileStatus{State: cluster.FileMissing}
+		return api.FileStatus{State: api.FileMissing}
 	case err != nil:
-		return cluster.FileStatus{State: cluster.FileBroken, Reason: firstMistake(err)}
+		return api.FileStatus{State: api.FileBroken, Reason: firstMistake(err)}
 	case f.digest == in.Digest, f.digest == in.Pending, in.Digest == "" && f.digest == f.origin:
-		return cluster.FileStatus{}
+		return api.FileStatus{}
 	case slices.Contains(in.Earlier, f.digest), in.Public && f.digest == f.origin:
-		return cluster.FileStatus{State: cluster.FileEarlier}
+		return api.FileStatus{State: api.FileEarlier}
 	}
-	return cluster.FileStatus{State: cluster.FileEdited}
+	return api.FileStatus{State: api.FileEdited}
 }
 
 // read sets content and digest. It reads and parses a valid file only once.
@@ -269,7 +270,7 @@ func (f *configFile) privateOnWitness() (found []config.Problem) {
 	return found
 }
 
-func (f *configFile) write(in cluster.Configured) (old string, err error) {
+func (f *configFile) write(in protocol.Configured) (old string, err error) {
 	old, err = replaceConfig(f.settings.config, in.Text)
 	if err == nil {
 		f.setOrigin(in.Digest)
@@ -290,7 +291,7 @@ func (f *configFile) originFile() string { return filepath.Join(f.settings.state
 
 func (f *configFile) path() string { return cmp.Or(f.settings.heartbeat, f.settings.config) }
 
-func (f *configFile) byHand(in cluster.Configured) bool {
+func (f *configFile) byHand(in protocol.Configured) bool {
 	return f.settings.heartbeat != "" || in.Text == ""
 }
 

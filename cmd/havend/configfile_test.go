@@ -8,7 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -47,7 +48,7 @@ func (k *keptFile) start(texts ...string) {
 	if k.stop != nil {
 		k.stop()
 	}
-	k.configFile = newConfigFile(k.settings, "n1", slog.New(slog.DiscardHandler), func(cluster.FileStatus) {})
+	k.configFile = newConfigFile(k.settings, "n1", slog.New(slog.DiscardHandler), func(api.FileStatus) {})
 	ctx, cancel := context.WithCancel(k.t.Context())
 	wait, _ := background(k.run)(ctx)
 	k.stop = func() { cancel(); wait() }
@@ -64,7 +65,7 @@ func (k *keptFile) digestOf(text string) string {
 }
 
 func (k *keptFile) apply(texts ...string) {
-	c := cluster.Configured{Digest: k.digestOf(texts[0]), Text: texts[0]}
+	c := protocol.Configured{Digest: k.digestOf(texts[0]), Text: texts[0]}
 	for _, text := range texts[1:] {
 		c.Earlier = append(c.Earlier, k.digestOf(text))
 	}
@@ -85,7 +86,7 @@ func (k *keptFile) put(text string) {
 	}
 }
 
-func (k *keptFile) want(text string, state cluster.FileState) {
+func (k *keptFile) want(text string, state api.FileState) {
 	k.t.Helper()
 	k.await(k.t.Context())
 	if b, _ := os.ReadFile(k.settings.config); string(b) != text || k.status().State != state {
@@ -97,14 +98,14 @@ func (k *keptFile) want(text string, state cluster.FileState) {
 func TestFileFollowsTheConfiguration(t *testing.T) {
 	for _, c := range []struct {
 		name, there   string
-		before, after cluster.FileState
+		before, after api.FileState
 	}{
 		{"as it was", fileOne, "", ""},
 		{"comment added", "# mine\n" + fileOne, "", ""},
-		{"already up to date", fileTwo, cluster.FileEdited, ""},
-		{"missing", "", cluster.FileMissing, ""},
-		{"another group", fileOther, cluster.FileEdited, cluster.FileEdited},
-		{"half written", fileOne + "[groups", cluster.FileBroken, cluster.FileBroken},
+		{"already up to date", fileTwo, api.FileEdited, ""},
+		{"missing", "", api.FileMissing, ""},
+		{"another group", fileOther, api.FileEdited, api.FileEdited},
+		{"half written", fileOne + "[groups", api.FileBroken, api.FileBroken},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			k := newKeptFile(t)
@@ -129,9 +130,9 @@ func TestEarlierFileThatWasPutBack(t *testing.T) {
 	k := newKeptFile(t)
 	k.apply(fileTwo, fileOne)
 	k.put(fileOne)
-	k.want(fileOne, cluster.FileEarlier)
+	k.want(fileOne, api.FileEarlier)
 	k.start(fileTwo, fileOne)
-	k.want(fileOne, cluster.FileEarlier)
+	k.want(fileOne, api.FileEarlier)
 	k.repair(t.Context())
 	k.want(fileTwo, "")
 }
@@ -150,7 +151,7 @@ func TestBaseOfAnEdit(t *testing.T) {
 		t.Errorf("a refusal is not shown: %+v", k.status())
 	}
 	k.put(fileTwo)
-	if base, err := k.base(t.Context()); err != nil || base != k.digestOf(fileTwo) || k.status() != (cluster.FileStatus{}) {
+	if base, err := k.base(t.Context()); err != nil || base != k.digestOf(fileTwo) || k.status() != (api.FileStatus{}) {
 		t.Errorf("the base is %q, %v, and the file %+v", base, err, k.status())
 	}
 }
@@ -161,7 +162,7 @@ func TestFileThatCannotBeWrittenIsRetried(t *testing.T) {
 		t.Fatal(err)
 	}
 	k.apply(fileTwo, fileOne)
-	k.want(fileOne, cluster.FileUnwritten)
+	k.want(fileOne, api.FileUnwritten)
 	first := k.status()
 	k.start(fileTwo, fileOne)
 	if k.status() != first {

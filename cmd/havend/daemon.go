@@ -16,6 +16,8 @@ import (
 	"haven/agents/database"
 	"haven/agents/systemd"
 	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/control"
 	"haven/control/alerts"
@@ -23,6 +25,7 @@ import (
 	"haven/control/metrics"
 	"haven/fencing"
 	"haven/fencing/watchdog"
+	"haven/internal/clock"
 	"haven/internal/process"
 	"haven/internal/version"
 	"haven/membership"
@@ -63,8 +66,8 @@ type daemon struct {
 	databases   *database.Agent
 	host        *invitation.Host // admits machines that present a token
 	keeper      *rotation.Keeper
-	keyStatus   cluster.KeyStatus // what the core was told; guarded by the keeper
-	rotating    sync.Mutex        // held by RotateKey
+	keyStatus   api.KeyStatus // what the core was told; guarded by the keeper
+	rotating    sync.Mutex    // held by RotateKey
 	journal     *control.Journal
 	loopHistory loopHistory
 
@@ -77,34 +80,34 @@ type daemon struct {
 	page    *control.Port
 
 	boot, start string
-	inbox       *queue[cluster.Event]
+	inbox       *queue[protocol.Event]
 	outbox      *outbox // only the loop uses this field and the next seven
 	answers     []answer
-	notes       []cluster.Notice // not logged yet
-	noted       time.Duration    // when the last were, on CLOCK_BOOTTIME
-	journaled   uint64           // log index up to which the journal is complete
-	unpublished bool             // the status has changed since publish
-	published   time.Duration    // when that was, on CLOCK_BOOTTIME
-	due         time.Duration    // when the core wants its next step, on CLOCK_BOOTTIME
-	rpc         *rpc.Endpoint    // calls between daemons, which bypass the core
-	stores      *queue[cluster.Store]
-	hooks       *queue[cluster.Effect]
+	notes       []api.Notice  // not logged yet
+	noted       time.Duration // when the last were, on CLOCK_BOOTTIME
+	journaled   uint64        // log index up to which the journal is complete
+	unpublished bool          // the status has changed since publish
+	published   time.Duration // when that was, on CLOCK_BOOTTIME
+	due         time.Duration // when the core wants its next step, on CLOCK_BOOTTIME
+	rpc         *rpc.Endpoint // calls between daemons, which bypass the core
+	stores      *queue[protocol.Store]
+	hooks       *queue[protocol.Effect]
 	longPackets chan membership.Message
 	// witnessGarbled is set once a message of a witness could not be decoded.
 	witnessGarbled atomic.Bool
-	leases         chan cluster.Instant
+	leases         chan clock.Instant
 	failed         chan error    // fatal errors of the parts
 	hurry          chan struct{} // ends the rest
 
 	deadtimeInUse atomic.Int64 // see deadtime
 	stepped       atomic.Int64 // when the loop last stepped the core, on CLOCK_BOOTTIME
-	status        atomic.Pointer[cluster.Status]
+	status        atomic.Pointer[api.Status]
 	inForce       atomic.Pointer[inForce]
 	newAddresses  atomic.Pointer[map[string][]config.Resource] // by group; set before inForce
 	left          atomic.Pointer[context.CancelCauseFunc]      // ends the wait of Leave
 	mu            sync.Mutex
 	changed       chan struct{}
-	replies       map[string]chan cluster.OrderResult
+	replies       map[string]chan api.OrderResult
 	ended         map[string]string // exit reasons reported by other nodes' daemons
 }
 
@@ -112,10 +115,10 @@ type daemon struct {
 func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 	d = &daemon{
 		settings: s, log: log, unit: s.instance.OwnUnit(),
-		journal: control.NewJournal(5000), hooks: newQueue[cluster.Effect](),
-		inbox: newQueue[cluster.Event](), stores: newQueue[cluster.Store](), leases: make(chan cluster.Instant, 1),
+		journal: control.NewJournal(5000), hooks: newQueue[protocol.Effect](),
+		inbox: newQueue[protocol.Event](), stores: newQueue[protocol.Store](), leases: make(chan clock.Instant, 1),
 		failed: make(chan error, 4), longPackets: make(chan membership.Message, 8), hurry: make(chan struct{}, 1),
-		changed: make(chan struct{}), replies: map[string]chan cluster.OrderResult{}, ended: map[string]string{},
+		changed: make(chan struct{}), replies: map[string]chan api.OrderResult{}, ended: map[string]string{},
 	}
 	log = slog.New(censoredLog{log.Handler(), &d.censor})
 	d.log = log
@@ -137,7 +140,7 @@ func newDaemon(s *settings, log *slog.Logger) (d *daemon, err error) {
 		return nil, err
 	}
 	src := d.source
-	d.file = newConfigFile(s, src.Node, log, func(f cluster.FileStatus) { d.deliver(cluster.FileChecked{File: f}) })
+	d.file = newConfigFile(s, src.Node, log, func(f api.FileStatus) { d.deliver(protocol.FileChecked{File: f}) })
 	defer func() {
 		if err != nil {
 			_ = d.store.Close()

@@ -8,7 +8,8 @@ import (
 
 	"haven/agents/database"
 	"haven/agents/standard"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/cluster/replication"
 	"haven/control"
 	"haven/membership"
@@ -31,13 +32,13 @@ func (d *daemon) attachDatabases() {
 			return slices.ContainsFunc(d.members.Links(), func(l membership.LinkStatus) bool { return l.Up && l.Remote == address })
 		},
 		Report: func(group string, r replication.Report) {
-			d.deliver(cluster.DatabaseReported{Group: group, Report: r})
+			d.deliver(protocol.DatabaseReported{Group: group, Report: r})
 		},
 	})
 }
 
 // replicate hands a task to the agent. It does not wait.
-func (d *daemon) replicate(e cluster.Replicate) {
+func (d *daemon) replicate(e protocol.Replicate) {
 	if e.Gone {
 		d.databases.Dismiss(e.Group)
 		return
@@ -54,17 +55,17 @@ func (d *daemon) Database(ctx context.Context, r control.DatabaseRequest) (contr
 		return control.DatabaseAnswer{Primary: duty == replication.Lead, Unmanaged: duty == replication.Watch}, nil
 	case control.DatabaseCopy:
 		if err := d.databases.Copy(ctx, r.Group); err != nil {
-			return control.DatabaseAnswer{}, control.Errorf(cluster.CodeError, "%v; nothing has been copied", err)
+			return control.DatabaseAnswer{}, control.Errorf(api.CodeError, "%v; nothing has been copied", err)
 		}
 	case control.DatabaseProgress:
 	default:
-		return control.DatabaseAnswer{}, control.Errorf(cluster.CodeUsage, "a database has no action %q", r.Action)
+		return control.DatabaseAnswer{}, control.Errorf(api.CodeUsage, "a database has no action %q", r.Action)
 	}
 	now, failure, err := d.databases.Progress(r.Group)
 	if err != nil {
 		return control.DatabaseAnswer{}, control.NotFound("%v", err)
 	}
-	return control.DatabaseAnswer{Failure: failure, Server: cluster.DatabaseServer{
+	return control.DatabaseAnswer{Failure: failure, Server: api.DatabaseServer{
 		Node: d.source.Node, Role: now.Role, Trouble: now.Trouble, Remedy: now.Remedy, Progress: now.Progress, KeptAside: now.KeptAside,
 	}}, nil
 }

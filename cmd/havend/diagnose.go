@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"haven/agents/standard"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 	"haven/control/doctor"
@@ -46,7 +46,7 @@ func (d *daemon) noteLate(late time.Duration) {
 
 // Diagnose runs the doctor's checks on all nodes. This node's result comes first. A witness may ask nobody.
 func (d *daemon) Diagnose(ctx context.Context, files bool) []control.Diagnosis {
-	others := slices.DeleteFunc(d.Status().Nodes, func(n cluster.NodeStatus) bool { return n.Name == d.source.Node || d.source.witness })
+	others := slices.DeleteFunc(d.Status().Nodes, func(n api.NodeStatus) bool { return n.Name == d.source.Node || d.source.witness })
 	all := make([]control.Diagnosis, 1+len(others))
 	came := make([]int64, len(all))
 	var wg sync.WaitGroup
@@ -63,11 +63,11 @@ func (d *daemon) Diagnose(ctx context.Context, files bool) []control.Diagnosis {
 	return all
 }
 
-func (d *daemon) callDiagnose(ctx context.Context, n cluster.NodeStatus, files bool) control.Diagnosis {
+func (d *daemon) callDiagnose(ctx context.Context, n api.NodeStatus, files bool) control.Diagnosis {
 	unknown := func(format string, a ...any) control.Diagnosis {
 		return control.Diagnosis{Node: n.Name, Unknown: fmt.Sprintf(format, a...)}
 	}
-	if n.State == cluster.NodeLeft {
+	if n.State == api.NodeLeft {
 		return unknown("its daemon has been stopped")
 	}
 	if !health.Present(n) {
@@ -84,7 +84,7 @@ func (d *daemon) callDiagnose(ctx context.Context, n cluster.NodeStatus, files b
 	switch {
 	case err != nil:
 		return unknown("it has not answered within %v", replyTime)
-	case got.Code != int(cluster.CodeOK):
+	case got.Code != int(api.CodeOK):
 		return unknown("%s", got.Text)
 	}
 	if err := json.Unmarshal([]byte(got.Text), &e); err != nil {
@@ -100,9 +100,9 @@ func (d *daemon) callDiagnose(ctx context.Context, n cluster.NodeStatus, files b
 func (d *daemon) handleDiagnose(ctx context.Context, r rpc.Request) rpc.Reply {
 	b, err := json.Marshal(d.diagnose(ctx, r.Arg == "files"))
 	if err != nil {
-		return rpc.Reply{Code: int(cluster.CodeError), Text: err.Error()}
+		return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
 	}
-	return rpc.Reply{Code: int(cluster.CodeOK), Text: string(b)}
+	return rpc.Reply{Code: int(api.CodeOK), Text: string(b)}
 }
 
 // diagnose runs the doctor's checks on this machine.
@@ -152,7 +152,7 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 
 // isAwayOnPurpose reports whether a node is away on purpose.
 func (d *daemon) isAwayOnPurpose(node string) bool {
-	return slices.ContainsFunc(d.Status().Nodes, func(n cluster.NodeStatus) bool {
-		return n.Name == node && (n.State == cluster.NodeLeft || n.State == cluster.NodeFenced)
+	return slices.ContainsFunc(d.Status().Nodes, func(n api.NodeStatus) bool {
+		return n.Name == node && (n.State == api.NodeLeft || n.State == api.NodeFenced)
 	})
 }

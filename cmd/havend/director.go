@@ -10,7 +10,7 @@ import (
 	ipvsagent "haven/agents/ipvs"
 	ldirectordagent "haven/agents/ldirectord"
 	"haven/checks"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/config/ldirectord"
 	"haven/director"
@@ -155,7 +155,7 @@ func (d *daemon) ldirectordFile(group string, r config.Resource) string {
 // to the history.
 func (d *daemon) onDirectorEvent(e director.Event) {
 	e.Text = d.censor.clean(e.Text)
-	n := cluster.Notice{Timestamp: time.Now().UnixMilli(), Level: cluster.NoticeLevel(e.Level), Kind: cluster.NoticeKind(e.Kind),
+	n := api.Notice{Timestamp: time.Now().UnixMilli(), Level: api.NoticeLevel(e.Level), Kind: api.NoticeKind(e.Kind),
 		Node: d.source.Node, Group: e.Group, Resource: e.Resource, Text: e.Text}
 	d.alertDirector(e)
 	if !e.Active {

@@ -9,7 +9,8 @@ import (
 	"syscall"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
 	"haven/internal/process"
 	"haven/membership/store"
 )
@@ -25,7 +26,7 @@ const (
 
 // openStore opens the store. delay is the duration of a commit, measured only if the store belongs
 // to no cluster yet.
-func (d *daemon) openStore() (stored cluster.Stored, delay time.Duration, err error) {
+func (d *daemon) openStore() (stored protocol.Stored, delay time.Duration, err error) {
 	copied := filepath.Join(d.settings.runDir, "store")
 	d.store, _, err = store.Open(d.settings.stateDir)
 	if errors.Is(err, store.ErrInUse) || errors.Is(err, store.ErrNewerFormat) {
@@ -60,18 +61,18 @@ func (d *daemon) openStore() (stored cluster.Stored, delay time.Duration, err er
 // logDisk executes Store effects and reports the state of the disk to the core.
 type logDisk struct {
 	store interface {
-		Save(cluster.Store) error
+		Save(protocol.Store) error
 		CheckDisk() (store.DiskSpace, error)
 	}
 	dir      string
-	deliver  func(cluster.Event)
-	reported cluster.DiskState
+	deliver  func(protocol.Event)
+	reported protocol.DiskState
 	waiting  []uint64 // Stores that are not on the disk yet
 }
 
 // write executes Store effects in order until ctx ends. It retries a failing disk indefinitely,
 // while the core copes without it. It returns only errors that a retry cannot fix.
-func (l *logDisk) write(ctx context.Context, stores *queue[cluster.Store]) error {
+func (l *logDisk) write(ctx context.Context, stores *queue[protocol.Store]) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -100,7 +101,7 @@ func (l *logDisk) write(ctx context.Context, stores *queue[cluster.Store]) error
 
 // report delivers the disk's state and the completed Stores to the core.
 func (l *logDisk) report(err error, room store.DiskSpace) {
-	now := cluster.DiskState{Low: l.reported.Low}
+	now := protocol.DiskState{Low: l.reported.Low}
 	if err != nil {
 		now.Fault = shortError(l.dir, err)
 	}
@@ -115,7 +116,7 @@ func (l *logDisk) report(err error, room store.DiskSpace) {
 		return
 	}
 	for _, seq := range l.waiting {
-		l.deliver(cluster.Saved{Seq: seq})
+		l.deliver(protocol.Saved{Seq: seq})
 	}
 	l.waiting = l.waiting[:0]
 }
@@ -150,7 +151,7 @@ func (d *daemon) startStoring(ctx context.Context) (func(), error) {
 }
 
 // setNodeLease passes a new lease to the resource manager and to writeLeases, replacing an unwritten one.
-func (d *daemon) setNodeLease(until cluster.Instant) {
+func (d *daemon) setNodeLease(until clock.Instant) {
 	d.manager.SetNodeLease(until)
 	select {
 	case <-d.leases:

@@ -13,9 +13,11 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/control"
 	"haven/fencing/watchdog"
+	"haven/internal/clock"
 	"haven/membership/store"
 )
 
@@ -25,22 +27,23 @@ type failing struct {
 	room   store.DiskSpace
 }
 
-func (f *failing) Save(cluster.Store) error            { return f.broken }
+func (f *failing) Save(protocol.Store) error { return f.broken }
+
 func (f *failing) CheckDisk() (store.DiskSpace, error) { return f.room, f.broken }
 
 // TestUnwritableDisk: the core gets the fault once, and no write is confirmed. When the
 // disk works again, all writes are confirmed in order.
 func TestUnwritableDisk(t *testing.T) {
 	disk := &failing{broken: fmt.Errorf("write store: %w", syscall.ENOSPC), room: store.DiskSpace{Size: 1 << 40, Free: 1 << 39}}
-	events := make(chan cluster.Event, 20)
-	stores := newQueue[cluster.Store]()
-	l := &logDisk{store: disk, dir: "/var/lib/haven", deliver: func(ev cluster.Event) { events <- ev }}
+	events := make(chan protocol.Event, 20)
+	stores := newQueue[protocol.Store]()
+	l := &logDisk{store: disk, dir: "/var/lib/haven", deliver: func(ev protocol.Event) { events <- ev }}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() { ended <- l.write(ctx, stores) }()
-	expect := func(want ...cluster.Event) {
+	expect := func(want ...protocol.Event) {
 		t.Helper()
-		var got []cluster.Event
+		var got []protocol.Event
 		for range want {
 			got = append(got, <-events)
 		}
@@ -48,9 +51,9 @@ func TestUnwritableDisk(t *testing.T) {
 			t.Fatalf("got  %+v\nwant %+v", got, want)
 		}
 	}
-	expect(cluster.DiskState{Fault: "/var/lib/haven: no space left on device"})
-	stores.put(cluster.Store{Seq: 1})
-	stores.put(cluster.Store{Seq: 2})
+	expect(protocol.DiskState{Fault: "/var/lib/haven: no space left on device"})
+	stores.put(protocol.Store{Seq: 1})
+	stores.put(protocol.Store{Seq: 2})
 	cancel()
 	if err := <-ended; err != nil || len(events) > 0 {
 		t.Fatalf("%v, %d more events", err, len(events))
@@ -59,13 +62,13 @@ func TestUnwritableDisk(t *testing.T) {
 	ctx, cancel = context.WithCancel(t.Context())
 	defer cancel()
 	go func() { ended <- l.write(ctx, stores) }()
-	stores.put(cluster.Store{Seq: 3})
+	stores.put(protocol.Store{Seq: 3})
 	var saved []uint64
 	for low := false; !low || len(saved) < 3; { // the disk check and the writes start in any order
 		switch ev := (<-events).(type) {
-		case cluster.Saved:
+		case protocol.Saved:
 			saved = append(saved, ev.Seq)
-		case cluster.DiskState:
+		case protocol.DiskState:
 			if low = ev.Low != ""; ev.Fault != "" {
 				t.Fatal(ev)
 			}
@@ -77,7 +80,7 @@ func TestUnwritableDisk(t *testing.T) {
 		t.Errorf("got  %v\nwant %v", saved, want)
 	}
 	disk.broken = store.ErrNotContiguous
-	stores.put(cluster.Store{Seq: 4})
+	stores.put(protocol.Store{Seq: 4})
 	if err := <-ended; !errors.Is(err, store.ErrNotContiguous) {
 		t.Errorf("got %v, want ErrNotContiguous, which a retry cannot fix", err)
 	}
@@ -109,13 +112,13 @@ func TestStoreThatCannotBeOpened(t *testing.T) {
 		t.Fatal(err)
 	}
 	opened := make(chan error)
-	go func() { opened <- d.await(func() error { return d.begin(cluster.Instant{}) }) }()
+	go func() { opened <- d.await(func() error { return d.begin(clock.Instant{}) }) }()
 	client := control.Dial(d.settings.socket)
 	defer client.Close()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		_, err := client.Status(t.Context())
 		var e *control.Error
-		if errors.As(err, &e) && e.Code == cluster.CodeUnavailable {
+		if errors.As(err, &e) && e.Code == api.CodeUnavailable {
 			if !strings.Contains(e.Text, "havend waits for its disk") || !strings.Contains(e.Text, "is not a directory") {
 				t.Errorf("unexpected error text: %s", e.Text)
 			}

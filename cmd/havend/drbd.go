@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"haven/agents/drbd"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/membership/rpc"
 	"haven/resources"
@@ -20,12 +20,12 @@ func (d *daemon) Outdate(ctx context.Context, o control.OutdateRequest) (control
 	case !ok || n.Witness: // DRBD would take a witness's word for it
 		return control.Outdated{}, control.NotFound("there is no node %s", o.Node)
 	case o.Node == d.source.Node:
-		return control.Outdated{}, &control.Error{Code: cluster.CodeUsage, Text: "a node cannot outdate its own copy through the cluster"}
+		return control.Outdated{}, &control.Error{Code: api.CodeUsage, Text: "a node cannot outdate its own copy through the cluster"}
 	}
 	got, err := d.rpc.Call(ctx, o.Node, methodOutdate, o.Resource)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return control.Outdated{}, &control.Error{
-			Code: cluster.CodeTimeout,
+			Code: api.CodeTimeout,
 			Text: fmt.Sprintf("node %s has not answered: its daemon is not running, or cannot be reached on any link", o.Node),
 		}
 	}

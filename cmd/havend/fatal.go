@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control/health"
 	"haven/membership/rpc"
 )
@@ -37,8 +37,8 @@ func (d *daemon) handleEnded(_ context.Context, r rpc.Request) rpc.Reply {
 	if !news || r.Untrusted { // a witness could fill the history
 		return rpc.Reply{}
 	}
-	d.journal.Append(cluster.Notice{
-		Timestamp: time.Now().UnixMilli(), Level: cluster.LevelError, Kind: cluster.NoticeEnded, Node: node,
+	d.journal.Append(api.Notice{
+		Timestamp: time.Now().UnixMilli(), Level: api.LevelError, Kind: api.NoticeEnded, Node: node,
 		Text: "the daemon of " + node + " has ended: " + why,
 	})
 	d.announceChange()
@@ -46,7 +46,7 @@ func (d *daemon) handleEnded(_ context.Context, r rpc.Request) rpc.Reply {
 }
 
 // forgetExits drops the fatal errors of daemons that are in contact again.
-func (d *daemon) forgetExits(s *cluster.Status) {
+func (d *daemon) forgetExits(s *api.Status) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, n := range s.Nodes {

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/membership/rpc"
 )
@@ -12,8 +12,8 @@ import (
 // until that node is online again.
 func TestFatalErrorIsAnnounced(t *testing.T) {
 	d := &daemon{source: &source{Node: "n3"}, journal: control.NewJournal(9), changed: make(chan struct{}), ended: map[string]string{}}
-	status := func(state string) *cluster.Status {
-		s := &cluster.Status{Nodes: []cluster.NodeStatus{{Name: "n1", State: "online"}, {Name: "n2", State: cluster.NodeState(state)}}}
+	status := func(state string) *api.Status {
+		s := &api.Status{Nodes: []api.NodeStatus{{Name: "n1", State: "online"}, {Name: "n2", State: api.NodeState(state)}}}
 		d.status.Store(s)
 		return s
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/fencing"
 	"haven/internal/process"
@@ -20,7 +20,7 @@ func (d *daemon) startFencing(ctx context.Context) (func(), error) {
 		Deliver: d.deliver, Now: membership.Now, Log: d.log,
 		Notify: func(node, text string) {
 			text = d.censor.clean(text)
-			d.note(cluster.Notice{Timestamp: time.Now().UnixMilli(), Level: cluster.LevelError, Kind: cluster.NoticeFencing, Node: node, Text: text})
+			d.note(api.Notice{Timestamp: time.Now().UnixMilli(), Level: api.LevelError, Kind: api.NoticeFencing, Node: node, Text: text})
 		},
 	})
 	d.fencer.Configure(d.startConfig)

@@ -6,21 +6,21 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control/health"
 	"haven/internal/process"
 )
 
 // record adds what the status has shown to the history and the alerts. The log has the causes already.
-func (d *daemon) record(notices []cluster.Notice) {
-	for _, n := range cluster.Summarize(notices) {
+func (d *daemon) record(notices []api.Notice) {
+	for _, n := range api.Summarize(notices) {
 		d.journal.Append(n)
-		if n.Kind != cluster.NoticeResolved {
+		if n.Kind != api.NoticeResolved {
 			d.alertNotice(n)
 		}
 	}
 	for _, n := range notices {
-		if n.Kind == cluster.NoticeResolved { // they may end problems that were reported apart
+		if n.Kind == api.NoticeResolved { // they may end problems that were reported apart
 			d.alertNotice(n)
 		}
 	}
@@ -31,7 +31,7 @@ func (d *daemon) record(notices []cluster.Notice) {
 func (d *daemon) watchProblems(ctx context.Context) {
 	var lasting health.Lasting
 	var databases health.DatabaseEvents
-	var rated *cluster.Status
+	var rated *api.Status
 	var own []health.Problem
 	for process.Tick(ctx, time.Second) == nil {
 		changed := d.Changed()

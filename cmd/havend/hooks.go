@@ -5,7 +5,7 @@ import (
 	"math"
 	"sync"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 )
 
 // runHooks carries out the effects RunHook and KeepRole in their order, until ctx ends.
@@ -20,20 +20,20 @@ func (d *daemon) runHooks(ctx context.Context) {
 		}
 		for _, e := range d.hooks.take(nil, math.MaxInt) {
 			switch e := e.(type) {
-			case cluster.KeepRole:
+			case protocol.KeepRole:
 				if err := d.manager.KeepRole(e.Role); err != nil {
 					d.log.Warn("cannot save which hooks have run: if havend restarts, it may run one again", "group", e.Role.Group, "error", err)
 				}
-			case cluster.RunHook:
+			case protocol.RunHook:
 				running.Go(func() { d.runGroupHook(ctx, e) })
 			}
 		}
 	}
 }
 
-func (d *daemon) runGroupHook(ctx context.Context, h cluster.RunHook) {
+func (d *daemon) runGroupHook(ctx context.Context, h protocol.RunHook) {
 	_ = d.orphans(h.Group) // the previous daemon's hook must not overlap this one; startOperations logs the error
-	ended := cluster.HookEnded{Group: h.Group}
+	ended := protocol.HookEnded{Group: h.Group}
 	if err := d.manager.RunHook(ctx, h); err != nil {
 		ended.Failure = err.Error()
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 )
 
 // queue is an unbounded queue to or from the loop. put never blocks.
@@ -43,9 +43,9 @@ func (q *queue[T]) take(to []T, most int) []T {
 }
 
 // withoutMessages drops received messages, which are stale after a pause.
-func withoutMessages(events []cluster.Event) []cluster.Event {
-	return slices.DeleteFunc(events, func(ev cluster.Event) bool {
-		_, old := ev.(cluster.Received)
+func withoutMessages(events []protocol.Event) []protocol.Event {
+	return slices.DeleteFunc(events, func(ev protocol.Event) bool {
+		_, old := ev.(protocol.Received)
 		return old
 	})
 }

@@ -9,7 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/process"
 	"haven/membership/rpc"
@@ -23,8 +24,8 @@ type inspection struct {
 
 // findings is a node's answer to an inspection.
 type findings struct {
-	NoAddress string         `json:"no_address,omitempty"`
-	Lacks     []cluster.Lack `json:"lacks,omitempty"`
+	NoAddress string     `json:"no_address,omitempty"`
+	Lacks     []api.Lack `json:"lacks,omitempty"`
 }
 
 // inspectLimit bounds the groups of an inspection, in bytes of JSON: a request is repeated until it is
@@ -34,7 +35,7 @@ const inspectLimit = 64 << 10
 // inspect asks the nodes about a new configuration. missing says which of them do not have a new address
 // of theirs. lacks is for a dry run, and covers the other nodes. A node that does not answer is no reason
 // to refuse a change: watchAddresses reports it later.
-func (d *daemon) inspect(ctx context.Context, old, next *config.Cluster, diff []config.Change, dryRun bool) (missing string, lacks []cluster.Lack) {
+func (d *daemon) inspect(ctx context.Context, old, next *config.Cluster, diff []config.Change, dryRun bool) (missing string, lacks []api.Lack) {
 	ask := inspection{Addresses: map[string][]string{}}
 	for _, n := range next.Nodes {
 		was, member := old.Node(n.Name)
@@ -70,7 +71,7 @@ func (d *daemon) inspect(ctx context.Context, old, next *config.Cluster, diff []
 }
 
 // of returns the question for one machine. A witness is asked only about its own addresses: groups have passwords.
-func (ask inspection) of(n cluster.NodeStatus) (arg string, asked bool) {
+func (ask inspection) of(n api.NodeStatus) (arg string, asked bool) {
 	if !n.Witness {
 		return asJSON(ask), true
 	}
@@ -88,7 +89,7 @@ func (ask inspection) fromWitness(name string, f findings) findings {
 func (d *daemon) handleInspect(ctx context.Context, r rpc.Request) rpc.Reply {
 	var ask inspection
 	if err := json.Unmarshal([]byte(r.Arg), &ask); err != nil {
-		return rpc.Reply{Code: int(cluster.CodeUsage), Text: err.Error()}
+		return rpc.Reply{Code: int(api.CodeUsage), Text: err.Error()}
 	}
 	node := d.source.Node
 	var f findings
@@ -100,7 +101,7 @@ func (d *daemon) handleInspect(ctx context.Context, r rpc.Request) rpc.Reply {
 			continue
 		}
 		if text := d.manager.Lacks(ctx, g); text != "" {
-			f.Lacks = append(f.Lacks, cluster.Lack{Group: g.Name, Node: node, Text: text})
+			f.Lacks = append(f.Lacks, api.Lack{Group: g.Name, Node: node, Text: text})
 		}
 	}
 	return rpc.Reply{Text: asJSON(f)}
@@ -127,7 +128,7 @@ func (d *daemon) watchAddresses(ctx context.Context) {
 		}
 		if missing := missingAddresses(needed); missing != reported {
 			reported = missing
-			d.inbox.put(cluster.AddressState{Missing: missing})
+			d.inbox.put(protocol.AddressState{Missing: missing})
 		}
 	}
 }

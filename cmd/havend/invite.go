@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
@@ -36,7 +36,7 @@ func (d *daemon) newHost() *invitation.Host {
 // Invite creates a token that lets one machine join.
 func (d *daemon) Invite(_ context.Context, by string, witness bool) (control.Invitation, error) {
 	if d.source.witness {
-		return control.Invitation{}, control.Errorf(cluster.CodeNoPermission, "a witness cannot invite: run haven invite on a node")
+		return control.Invitation{}, control.Errorf(api.CodeNoPermission, "a witness cannot invite: run haven invite on a node")
 	}
 	if _, _, err := d.configText(); err != nil {
 		return control.Invitation{}, err
@@ -68,7 +68,7 @@ func (d *daemon) configText() (text, digest string, err error) {
 	st := d.status.Load()
 	if !st.Quorum || st.Pending != "" || st.LogUnwritable != "" {
 		return "", "", &control.Error{
-			Code: cluster.CodeNoQuorum,
+			Code: api.CodeNoQuorum,
 			Text: "nodes can join or leave only while the cluster can decide and no other configuration is pending: haven status; " +
 				"if one of two nodes is dead, first: haven node confirm-fenced NODE",
 		}
@@ -89,7 +89,7 @@ func (d *daemon) change(ctx context.Context, by, text, base string) (control.App
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer cancel()
 	a, err := d.Apply(ctx, by, control.ApplyRequest{File: d.settings.config, Text: text, Base: base})
-	if err == nil && a.Code != cluster.CodeOK {
+	if err == nil && a.Code != api.CodeOK {
 		err = &control.Error{Code: a.Code, Text: a.Text}
 		if len(a.Mistakes) > 0 {
 			err = fmt.Errorf("%w: %w", err, a.Mistakes)
@@ -127,7 +127,7 @@ func (d *daemon) add(ctx context.Context, n config.Node, by string, hand func(fi
 		return err
 	}
 	if err = hand(with); err == nil {
-		err = d.awaitGuest(ctx, func(st *cluster.Status) bool { return st.Digest == applied.Digest && st.Pending == "" })
+		err = d.awaitGuest(ctx, func(st *api.Status) bool { return st.Digest == applied.Digest && st.Pending == "" })
 	}
 	if err == nil {
 		return nil
@@ -163,7 +163,7 @@ func publicOnly(hand func(file string) error) func(file string) error {
 }
 
 // awaitGuest waits until the status shows that a guest is a node.
-func (d *daemon) awaitGuest(ctx context.Context, joined func(*cluster.Status) bool) error {
+func (d *daemon) awaitGuest(ctx context.Context, joined func(*api.Status) bool) error {
 	if err := d.awaitStatus(ctx, joined); err != nil {
 		return fmt.Errorf("it has not become a node: %w", err)
 	}
@@ -172,7 +172,7 @@ func (d *daemon) awaitGuest(ctx context.Context, joined func(*cluster.Status) bo
 
 // Leave asks another node to remove this one from the configuration. It succeeds only when this node has
 // been told of its removal. Until then it may have a vote, without which the other nodes lose their quorum.
-func (d *daemon) Leave(ctx context.Context, by string) (cluster.OrderResult, error) {
+func (d *daemon) Leave(ctx context.Context, by string) (api.OrderResult, error) {
 	d.log.Info("asking another node to remove this node from the configuration", "by", by)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -182,19 +182,19 @@ func (d *daemon) Leave(ctx context.Context, by string) (cluster.OrderResult, err
 			continue
 		}
 		a, err := d.rpc.Call(ctx, n.Name, methodLeave, by)
-		if err == nil && cluster.Code(a.Code) == cluster.CodeOK {
+		if err == nil && api.Code(a.Code) == api.CodeOK {
 			<-ctx.Done()
 			err = context.Cause(ctx)
 		}
 		if errors.Is(err, errLeft) {
-			return cluster.OrderResult{Text: errLeft.Error()}, nil
+			return api.OrderResult{Text: errLeft.Error()}, nil
 		}
 		if err != nil {
-			return cluster.OrderResult{}, err
+			return api.OrderResult{}, err
 		}
-		return cluster.OrderResult{Code: cluster.Code(a.Code), Text: n.Name + " says: " + a.Text}, nil
+		return api.OrderResult{Code: api.Code(a.Code), Text: n.Name + " says: " + a.Text}, nil
 	}
-	return cluster.OrderResult{Code: cluster.CodeAgain, Text: "no other node is in contact to remove this one"}, nil
+	return api.OrderResult{Code: api.CodeAgain, Text: "no other node is in contact to remove this one"}, nil
 }
 
 var errLeft = errors.New("this node is out of the configuration")
@@ -223,9 +223,9 @@ func (d *daemon) handleLeave(ctx context.Context, r rpc.Request) rpc.Reply {
 	var e *control.Error
 	switch {
 	case err == nil:
-		return rpc.Reply{Code: int(cluster.CodeOK), Text: node + " is out of the configuration"}
+		return rpc.Reply{Code: int(api.CodeOK), Text: node + " is out of the configuration"}
 	case errors.As(err, &e):
 		return rpc.Reply{Code: int(e.Code), Text: err.Error()}
 	}
-	return rpc.Reply{Code: int(cluster.CodeError), Text: err.Error()}
+	return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
 }

@@ -9,7 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/membership/rpc"
 )
@@ -27,11 +28,11 @@ func TestGuestGivesUpEarly(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := &daemon{settings: &settings{config: file, node: "n1", runDir: t.TempDir()}, source: &source{Node: "n1"},
-		inbox: newQueue[cluster.Event](), changed: make(chan struct{}), replies: map[string]chan cluster.OrderResult{}}
-	d.status.Store(&cluster.Status{Quorum: true, Digest: loaded.Digest})
+		inbox: newQueue[protocol.Event](), changed: make(chan struct{}), replies: map[string]chan api.OrderResult{}}
+	d.status.Store(&api.Status{Quorum: true, Digest: loaded.Digest})
 	d.inForce.Store(&inForce{loaded.Cluster, loaded.Digest})
 	d.file = new(configFile)
-	d.file.configured.Store(&cluster.Configured{Digest: loaded.Digest})
+	d.file.configured.Store(&protocol.Configured{Digest: loaded.Digest})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	for _, late := range []bool{false, true} { // late: n2 is already a member
@@ -58,7 +59,7 @@ func TestGuestGivesUpEarly(t *testing.T) {
 func TestLeaveWithoutAnswer(t *testing.T) {
 	for _, left := range []bool{true, false} {
 		d := &daemon{source: &source{Node: "n2"}, log: slog.New(slog.DiscardHandler)}
-		d.status.Store(&cluster.Status{Nodes: []cluster.NodeStatus{{Name: "n1", State: "online"}}})
+		d.status.Store(&api.Status{Nodes: []api.NodeStatus{{Name: "n1", State: "online"}}})
 		ctx, giveUp := context.WithCancel(t.Context())
 		d.rpc = rpc.New(rpc.Options{Node: "n2", Send: func(string, []byte) {
 			if left {
@@ -75,7 +76,7 @@ func TestLeaveWithoutAnswer(t *testing.T) {
 // A node whose request to leave was granted still has its vote. It must go on until it has been removed.
 func TestLeaveWaitsForTheRemoval(t *testing.T) {
 	d := &daemon{source: &source{Node: "n2"}, log: slog.New(slog.DiscardHandler)}
-	d.status.Store(&cluster.Status{Nodes: []cluster.NodeStatus{{Name: "n1", State: "online"}}})
+	d.status.Store(&api.Status{Nodes: []api.NodeStatus{{Name: "n1", State: "online"}}})
 	other := rpc.New(rpc.Options{
 		Node:     "n1",
 		Send:     func(_ string, packet []byte) { d.rpc.Receive("n1", true, packet) },
@@ -96,13 +97,13 @@ func ordered(d *daemon, end <-chan error) (nodes []int, err error) {
 		select {
 		case <-d.inbox.ready:
 			for _, ev := range d.inbox.take(nil, 1) {
-				o := ev.(cluster.Ordered).Order
+				o := ev.(protocol.Ordered).Order
 				if o.Base != d.inForce.Load().digest { // as the core does
-					d.reply(o.ID, cluster.OrderResult{Code: cluster.CodeAgain})
+					d.reply(o.ID, api.OrderResult{Code: api.CodeAgain})
 					continue
 				}
 				nodes = append(nodes, len(o.Config.Nodes))
-				d.reply(o.ID, cluster.OrderResult{})
+				d.reply(o.ID, api.OrderResult{})
 			}
 		case err := <-end:
 			return nodes, err

@@ -9,7 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/config/key"
 	"haven/control/health"
@@ -49,22 +50,22 @@ func (d *daemon) keysChanged(before key.Keys) {
 // inspectKeys compares the key file with the keys in use, tells the core, and returns the file's problem, if any.
 func (d *daemon) inspectKeys() (found []health.Problem) {
 	d.keeper.Inspect(func(file, inUse key.Keys, err error) {
-		status := cluster.KeyStatus{Changing: len(inUse) > 1 && d.settings.heartbeat == ""} // authkeys often keeps spare keys
+		status := api.KeyStatus{Changing: len(inUse) > 1 && d.settings.heartbeat == ""} // authkeys often keeps spare keys
 		if err == nil && file.IsWitness() && !d.source.witness {
 			err = d.settings.onlyWitnessKey()
 		}
 		switch {
 		case err != nil:
-			status.File = cluster.KeyFileUnusable
+			status.File = api.KeyFileUnusable
 		case slices.Equal(file, inUse):
 		case key.Understood(file.IDs(), inUse.IDs()):
-			status.File = cluster.KeyFileChanged
+			status.File = api.KeyFileChanged
 		default:
-			status.File = cluster.KeyFileOther
+			status.File = api.KeyFileOther
 		}
 		if status != d.keyStatus {
 			d.keyStatus = status
-			d.inbox.put(cluster.KeyChecked{Key: status})
+			d.inbox.put(protocol.KeyChecked{Key: status})
 		}
 		if status.File != "" {
 			found = append(found, d.keyFileProblem(status.File, err))
@@ -74,18 +75,18 @@ func (d *daemon) inspectKeys() (found []health.Problem) {
 }
 
 // keyFileProblem adds what only this node knows.
-func (d *daemon) keyFileProblem(state cluster.KeyFileState, err error) health.Problem {
+func (d *daemon) keyFileProblem(state api.KeyFileState, err error) health.Problem {
 	p := health.KeyFileProblem(d.source.Node, state)
 	path := d.settings.keyFile()
-	if state == cluster.KeyFileOther && d.isLockedOut() { // somebody has copied the cluster's key here
-		return health.KeyFileProblem(d.source.Node, cluster.KeyFileChanged)
+	if state == api.KeyFileOther && d.isLockedOut() { // somebody has copied the cluster's key here
+		return health.KeyFileProblem(d.source.Node, api.KeyFileChanged)
 	}
 	if err != nil {
 		p.Text += ": " + strings.Join(strings.Fields(err.Error()), " ")
 	}
 	if info, statErr := os.Stat(path); err != nil && statErr == nil && info.Mode().Perm()&0o077 != 0 {
 		p.Fix = "chmod 600 " + path
-	} else if d.settings.heartbeat != "" && state != cluster.KeyFileChanged {
+	} else if d.settings.heartbeat != "" && state != api.KeyFileChanged {
 		p.Fix = fmt.Sprintf("copy %s from another node (scp -p)", path)
 	}
 	return p
@@ -133,7 +134,7 @@ func (d *daemon) mayUseKeys(ctx context.Context, file, inUse []key.ID) error {
 	if onlyAdded || d.isLockedOut() {
 		return nil
 	}
-	replies := d.askEach(ctx, methodKeyIDs, func(cluster.NodeStatus) (string, bool) { return "", true }, d.handleKeyIDs)
+	replies := d.askEach(ctx, methodKeyIDs, func(api.NodeStatus) (string, bool) { return "", true }, d.handleKeyIDs)
 	for _, n := range d.status.Load().Nodes {
 		var theirs []key.ID
 		switch err := json.Unmarshal([]byte(replies[n.Name].Text), &theirs); {

@@ -12,20 +12,21 @@ import (
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/membership"
 	"haven/membership/rpc"
 )
 
 // received appends the queued messages to events.
-func (d *daemon) received(events []cluster.Event) []cluster.Event {
+func (d *daemon) received(events []protocol.Event) []protocol.Event {
 	for range len(d.members.Messages()) {
 		events = d.unpack(<-d.members.Messages(), events)
 	}
 	return events
 }
 
-func (d *daemon) unpack(packet membership.Message, events []cluster.Event) []cluster.Event {
+func (d *daemon) unpack(packet membership.Message, events []protocol.Event) []protocol.Event {
 	if rpc.IsPacket(packet.Payload) {
 		if d.inForce.Load() != nil { // before that the daemon is not up, and the sender retries
 			d.rpc.Receive(packet.From, packet.Trusted, packet.Payload)
@@ -60,10 +61,10 @@ func (d *daemon) decodeLongPackets(ctx context.Context) {
 }
 
 // decode appends the messages of a packet to events.
-func (d *daemon) decode(packet membership.Message, events []cluster.Event) []cluster.Event {
-	decode := cluster.DecodePacket
+func (d *daemon) decode(packet membership.Message, events []protocol.Event) []protocol.Event {
+	decode := protocol.DecodePacket
 	if !packet.Trusted {
-		decode = cluster.DecodeWitnessPacket
+		decode = protocol.DecodeWitnessPacket
 	}
 	messages, err := decode(packet.Payload)
 	if err != nil && (packet.Trusted || !d.witnessGarbled.Swap(true)) { // a witness could fill the journal
@@ -72,7 +73,7 @@ func (d *daemon) decode(packet membership.Message, events []cluster.Event) []clu
 	for _, m := range messages {
 		// The core believes a message's From, so a witness may speak only for itself.
 		if packet.Trusted || m.From == packet.From {
-			events = append(events, cluster.Received{Message: m})
+			events = append(events, protocol.Received{Message: m})
 		}
 	}
 	return events
@@ -88,7 +89,7 @@ func (d *daemon) loop(ctx context.Context, signals <-chan os.Signal) error {
 	alive.limit, _ = sd.SdWatchdogEnabled(false)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var events []cluster.Event
+	var events []protocol.Event
 	for {
 		clear(events) // a message may be large
 		events = events[:0]
@@ -100,13 +101,13 @@ func (d *daemon) loop(ctx context.Context, signals <-chan os.Signal) error {
 		case sig := <-signals:
 			d.signal(sig)
 		case <-timer.C:
-			events = append(events, cluster.Tick{})
+			events = append(events, protocol.Tick{})
 		case <-d.inbox.ready:
 		case packet := <-d.members.Messages():
 			events = d.unpack(packet, events)
 		}
 		began := time.Now()
-		events = cluster.Combine(d.inbox.take(d.received(events), roundEvents))
+		events = protocol.Combine(d.inbox.take(d.received(events), roundEvents))
 		var after time.Duration
 		for i := 0; i < len(events); i++ {
 			o := d.step(events[i])
@@ -141,7 +142,7 @@ func (d *daemon) loop(ctx context.Context, signals <-chan os.Signal) error {
 
 // answer is a Reply that waits until the status shows the effect of its order.
 type answer struct {
-	cluster.Reply
+	protocol.Reply
 	latest time.Duration // on CLOCK_BOOTTIME
 }
 
@@ -189,11 +190,11 @@ func (d *daemon) flushNotes(now, pause time.Duration, last bool) (again time.Dur
 	if len(d.notes) == 0 {
 		return time.Hour
 	}
-	urgent := func(n cluster.Notice) bool { return n.Group == "" || n.Index > 0 }
+	urgent := func(n api.Notice) bool { return n.Group == "" || n.Index > 0 }
 	if wait := d.noted + pause - now; wait > 4*time.Millisecond && !last && !slices.ContainsFunc(d.notes, urgent) {
 		return wait
 	}
-	for _, n := range cluster.Summarize(d.notes) {
+	for _, n := range api.Summarize(d.notes) {
 		d.note(n)
 	}
 	d.notes = nil
@@ -215,69 +216,69 @@ type outcome struct {
 // step gives one event to the core and carries out its effects.
 //
 //nolint:gocyclo // one case for each effect
-func (d *daemon) step(ev cluster.Event) (o outcome) {
+func (d *daemon) step(ev protocol.Event) (o outcome) {
 	now := membership.Now()
 	d.stepped.Store(int64(now.Boot))
 	if late := now.Boot - d.due; d.due > 0 && late >= 0 {
 		d.metrics.Late(late)
 		d.noteLate(late)
 	}
-	if _, ok := ev.(cluster.Received); ok {
+	if _, ok := ev.(protocol.Received); ok {
 		d.loopHistory.heard.CompareAndSwap(0, int64(now.Boot))
 	}
 	for _, e := range d.core.Step(ev, now) {
 		switch e := e.(type) {
-		case cluster.Send:
+		case protocol.Send:
 			d.outbox.put(e.To, e.Message)
-		case cluster.Store:
+		case protocol.Store:
 			d.stores.put(e)
-		case cluster.Operate:
+		case protocol.Operate:
 			d.metrics.Began(e.Operation)
 			d.manager.Run(e.Operation)
-		case cluster.Cancel:
+		case protocol.Cancel:
 			d.manager.Cancel(e.ID)
-		case cluster.RunHook, cluster.KeepRole:
+		case protocol.RunHook, protocol.KeepRole:
 			d.hooks.put(e)
-		case cluster.Replicate:
+		case protocol.Replicate:
 			d.replicate(e)
-		case cluster.Fence:
+		case protocol.Fence:
 			d.fencer.Fence(e)
-		case cluster.NodeLease:
+		case protocol.NodeLease:
 			d.setNodeLease(e.Until)
-		case cluster.SetLifetime:
+		case protocol.SetLifetime:
 			d.manager.SetLifetime(e.Group, e.Kind)
-		case cluster.Arm:
+		case protocol.Arm:
 			d.guard.Arm(e.Watchdog)
-		case cluster.Feed:
+		case protocol.Feed:
 			d.guard.Feed(e.Until)
-		case cluster.Disarm:
+		case protocol.Disarm:
 			d.guard.Disarm()
-		case cluster.Members:
+		case protocol.Members:
 			d.members.SetFormerAddresses(e.Former)
 			if err := d.members.SetNodes(e.Nodes); err != nil {
 				d.log.Error("cannot use the new list of nodes; keeping the previous one. Check [nodes]", "error", err)
 			}
-		case cluster.Timing:
+		case protocol.Timing:
 			d.setTiming(e)
-		case cluster.Configured:
+		case protocol.Configured:
 			d.file.follow(e)
 			d.endRest() // the new configuration may start programs, which inherit the timer slack
-		case cluster.SampleCopies:
+		case protocol.SampleCopies:
 			d.manager.SampleCopies(e.Number)
-		case cluster.Announce:
+		case protocol.Announce:
 			d.manager.Announce(e.Group)
-		case cluster.Reply:
+		case protocol.Reply:
 			d.answers = append(d.answers, answer{e, now.Boot + showTimeout})
-		case cluster.Note:
+		case protocol.Note:
 			d.notes = append(d.notes, e.Note)
-		case cluster.Changed:
+		case protocol.Changed:
 			d.unpublished = true
-		case cluster.Wake:
+		case protocol.Wake:
 			o.wake = e.After
 			d.due = now.Boot + e.After
-		case cluster.DropInput:
+		case protocol.DropInput:
 			o.drop = true
-		case cluster.Exit:
+		case protocol.Exit:
 			o.exit = true
 			o.failed = e.Failed
 			o.removed = e.Removed
@@ -319,7 +320,7 @@ func (d *daemon) signal(sig os.Signal) {
 			switch {
 			case err != nil:
 				d.log.Error("reload: nothing has been changed", "error", err)
-			case r.Code != cluster.CodeOK:
+			case r.Code != api.CodeOK:
 				d.log.Error("reload: nothing has been changed", "reason", r.Text)
 			default:
 				d.log.Info("reload: " + r.Text)
@@ -328,18 +329,18 @@ func (d *daemon) signal(sig os.Signal) {
 		}()
 	default:
 		d.log.Info("asked to leave", "signal", sig.String())
-		d.inbox.put(cluster.Leave{})
+		d.inbox.put(protocol.Leave{})
 	}
 }
 
-func (d *daemon) note(n cluster.Notice) {
+func (d *daemon) note(n api.Notice) {
 	d.journal.Append(n)
 	d.alertNotice(n)
 	level := slog.LevelInfo
 	switch n.Level {
-	case cluster.LevelWarn:
+	case api.LevelWarn:
 		level = slog.LevelWarn
-	case cluster.LevelError:
+	case api.LevelError:
 		level = slog.LevelError
 	}
 	var attrs []any

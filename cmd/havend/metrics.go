@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"haven/checks"
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/control"
 	"haven/control/health"
 	"haven/control/metrics"
@@ -39,8 +39,8 @@ func (d *daemon) pageNames() (names []string) {
 }
 
 // deliver passes an event to the loop, without secrets, and counts finished operations.
-func (d *daemon) deliver(ev cluster.Event) {
-	if r, ok := ev.(cluster.Result); ok {
+func (d *daemon) deliver(ev protocol.Event) {
+	if r, ok := ev.(protocol.Result); ok {
 		d.metrics.Ended(r)
 	}
 	d.inbox.put(d.censor.event(ev))

@@ -7,7 +7,7 @@ import (
 	"haven/agents/systemd"
 	"haven/checks"
 	"haven/checks/needs"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/resources"
 )
@@ -27,7 +27,7 @@ func (d *daemon) runNeeds(ctx context.Context) {
 // Attended reports whether an operator may be working on this node (needs.View).
 func (d *daemon) Attended() bool {
 	s := d.status.Load()
-	return s.Maintenance || slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool {
+	return s.Maintenance || slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool {
 		return n.Name == d.source.Node && (n.Maintenance || n.Standby)
 	})
 }
@@ -41,6 +41,6 @@ func nodeChecks() map[config.CheckType]checks.Constructor {
 func (d *daemon) InMaintenance(group string) bool {
 	s := d.status.Load()
 	return s.Maintenance ||
-		slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.Name == d.source.Node && n.Maintenance }) ||
-		slices.ContainsFunc(s.Groups, func(g cluster.GroupStatus) bool { return g.Name == group && g.Maintenance })
+		slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Name == d.source.Node && n.Maintenance }) ||
+		slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == group && g.Maintenance })
 }

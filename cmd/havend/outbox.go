@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"slices"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 )
 
 // packetSize is the payload limit for batching, in bytes; with headers it fits IPv6's minimum MTU.
@@ -19,18 +19,18 @@ const longView = 200
 type outbox struct {
 	send     func(to, topic string, packet []byte) // safe for concurrent use; it does not keep the packet
 	log      *slog.Logger
-	messages map[string][]cluster.Message // by node; the slices are used again
-	packet   []byte                       // likewise
+	messages map[string][]protocol.Message // by node; the slices are used again
+	packet   []byte                        // likewise
 }
 
 func newOutbox(send func(to, topic string, packet []byte), log *slog.Logger) *outbox {
-	return &outbox{send: send, log: log, messages: map[string][]cluster.Message{}}
+	return &outbox{send: send, log: log, messages: map[string][]protocol.Message{}}
 }
 
 // put queues a message for a node, in order. It drops earlier messages that the new one
 // supersedes: with many groups they are long and frequent.
-func (o *outbox) put(to string, m cluster.Message) {
-	o.messages[to] = append(slices.DeleteFunc(o.messages[to], func(old cluster.Message) bool { return m.Replaces(&old) }), m)
+func (o *outbox) put(to string, m protocol.Message) {
+	o.messages[to] = append(slices.DeleteFunc(o.messages[to], func(old protocol.Message) bool { return m.Replaces(&old) }), m)
 }
 
 // flush sends the queued messages.
@@ -69,14 +69,14 @@ func (o *outbox) flush() {
 	}
 }
 
-func (o *outbox) sendAlone(to string, m cluster.Message) {
+func (o *outbox) sendAlone(to string, m protocol.Message) {
 	if b := o.encode(to, &m); b != nil {
 		o.send(to, m.Topic(), b)
 	}
 }
 
 // encode returns nil after an error.
-func (o *outbox) encode(to string, m *cluster.Message) []byte {
+func (o *outbox) encode(to string, m *protocol.Message) []byte {
 	b, err := m.Encode()
 	if err != nil {
 		o.log.Error("dropping a message that cannot be encoded", "to", to, "error", err)

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 )
 
 func TestOutbox(t *testing.T) {
 	sent := map[string][]string{}
 	o := newOutbox(func(to, _ string, packet []byte) {
-		messages, err := cluster.DecodePacket(packet)
+		messages, err := protocol.DecodePacket(packet)
 		if err != nil {
 			t.Error(err)
 		}
@@ -22,18 +22,18 @@ func TestOutbox(t *testing.T) {
 		}
 		sent[to] = append(sent[to], strings.Join(froms, " "))
 	}, slog.Default())
-	say := func(to, name string, m cluster.Message) {
+	say := func(to, name string, m protocol.Message) {
 		m.From, m.Boot, m.Start = name, "boot", "start"
 		o.put(to, m)
 	}
-	say("n2", "one", cluster.Message{})
-	say("n2", "old-answer", cluster.Message{Answer: &cluster.Answer{}})
-	say("n2", "old-view", cluster.Message{View: &cluster.View{}})
-	say("n2", "two", cluster.Message{})
-	say("n2", "long", cluster.Message{Raft: make([]byte, packetSize)})
-	say("n2", "answer", cluster.Message{Answer: &cluster.Answer{}})
-	say("n2", "view", cluster.Message{View: &cluster.View{}})
-	say("n3", "one", cluster.Message{})
+	say("n2", "one", protocol.Message{})
+	say("n2", "old-answer", protocol.Message{Answer: &protocol.Answer{}})
+	say("n2", "old-view", protocol.Message{View: &protocol.View{}})
+	say("n2", "two", protocol.Message{})
+	say("n2", "long", protocol.Message{Raft: make([]byte, packetSize)})
+	say("n2", "answer", protocol.Message{Answer: &protocol.Answer{}})
+	say("n2", "view", protocol.Message{View: &protocol.View{}})
+	say("n3", "one", protocol.Message{})
 	o.flush()
 	o.flush() // nothing is sent twice
 	if want := []string{"one two", "long", "answer view"}; !slices.Equal(sent["n2"], want) {

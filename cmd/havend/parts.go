@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/control"
 	"haven/control/page"
@@ -127,11 +127,11 @@ func (d *daemon) startGuard(context.Context) (func(), error) {
 // startIdentifying tells the core which machine this is. Heartbeats do not wait for that.
 func (d *daemon) startIdentifying(ctx context.Context) (func(), error) {
 	own, _ := (&config.Cluster{Nodes: d.core.Members()}).Node(d.source.Node)
-	return backgroundWithin(0, func(context.Context) { d.inbox.put(cluster.Identified{Hardware: membership.Hardware(own)}) })(ctx)
+	return backgroundWithin(0, func(context.Context) { d.inbox.put(protocol.Identified{Hardware: membership.Hardware(own)}) })(ctx)
 }
 
 func (d *daemon) startPings(context.Context) (func(), error) {
-	d.pinger = ping.Start(ping.Options{Deliver: func(p cluster.Pinged) { d.inbox.put(p) }, Log: d.log})
+	d.pinger = ping.Start(ping.Options{Deliver: func(p protocol.Pinged) { d.inbox.put(p) }, Log: d.log})
 	return d.pinger.Close, nil
 }
 
@@ -140,7 +140,7 @@ func (d *daemon) startMembership(context.Context) (end func(), err error) {
 		Node: d.source.Node, Nodes: d.core.Members(), Port: d.startConfig.Port, Cluster: d.startConfig.Name, Keys: d.source.keys,
 		Boot: d.boot, Start: d.start, Keepalive: d.core.Timing().Keepalive, Logger: d.log,
 		Listen:     d.settings.listen,
-		OnStranger: func(node string) { d.inbox.put(cluster.Stranger{Node: node}) },
+		OnStranger: func(node string) { d.inbox.put(protocol.Stranger{Node: node}) },
 		OnLink:     func(membership.LinkStatus) { d.announceChange() },
 	})
 	if err != nil {

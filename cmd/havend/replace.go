@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control/health"
 )
@@ -39,8 +39,8 @@ func (d *daemon) replace(ctx context.Context, r replacement, hand func(file stri
 			return err
 		}
 	}
-	result, err := d.Order(ctx, cluster.Order{Verb: cluster.OrderReplace, Node: name, By: r.by})
-	if err == nil && result.Code != cluster.CodeOK {
+	result, err := d.Order(ctx, api.Order{Verb: api.OrderReplace, Node: name, By: r.by})
+	if err == nil && result.Code != api.CodeOK {
 		err = errors.New(result.Text)
 	}
 	if err == nil && moves {
@@ -52,7 +52,7 @@ func (d *daemon) replace(ctx context.Context, r replacement, hand func(file stri
 	if err != nil {
 		return err
 	}
-	return d.awaitGuest(ctx, func(st *cluster.Status) bool {
-		return st.Index > result.Index && slices.ContainsFunc(st.Nodes, func(n cluster.NodeStatus) bool { return n.Name == name && health.Present(n) })
+	return d.awaitGuest(ctx, func(st *api.Status) bool {
+		return st.Index > result.Index && slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.Name == name && health.Present(n) })
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/membership"
 )
@@ -17,7 +18,7 @@ func TestHeartbeatCodeIsKept(t *testing.T) {
 		t.Skip(err) // a position-independent build keeps all its code
 	}
 	kept := pagesOf(text, heartbeatCode)
-	for _, f := range []any{(*cluster.Core).Step, cluster.DecodePacket, (*membership.Membership).SendLatest, runtime.GC} {
+	for _, f := range []any{(*cluster.Core).Step, protocol.DecodePacket, (*membership.Membership).SendLatest, runtime.GC} {
 		pc := reflect.ValueOf(f).Pointer()
 		if !slices.ContainsFunc(kept, func(p pages) bool { return p.from <= pc && pc < p.to }) {
 			t.Errorf("%s is not kept in memory", runtime.FuncForPC(pc).Name())

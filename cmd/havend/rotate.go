@@ -9,7 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/control"
 	"haven/control/health"
 	"haven/internal/process"
@@ -23,7 +24,7 @@ const drainTime = time.Second
 // RotateKey replaces the cluster's key; see package rotation.
 func (d *daemon) RotateKey(ctx context.Context, by string, force bool, progress func(string)) (control.Rotated, error) {
 	if !d.rotating.TryLock() {
-		return control.Rotated{}, control.Errorf(cluster.CodeAgain, "this node is replacing the key already: haven status")
+		return control.Rotated{}, control.Errorf(api.CodeAgain, "this node is replacing the key already: haven status")
 	}
 	defer d.rotating.Unlock()
 	r, out, err := d.planRotation(force)
@@ -56,13 +57,13 @@ func (d *daemon) RotateKey(ctx context.Context, by string, force bool, progress 
 	id, err := r.Run(ctx)
 	if err != nil {
 		d.log.Warn(state, "error", err)
-		return out, control.Errorf(cluster.CodeAgain, "%v\n%s; when that is mended, run haven key rotate again", err, state)
+		return out, control.Errorf(api.CodeAgain, "%v\n%s; when that is mended, run haven key rotate again", err, state)
 	}
 	// A script may read the status next. The key is replaced even if that lags.
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	_ = d.awaitStatus(ctx, func(s *cluster.Status) bool {
-		return !slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.Key != cluster.KeyStatus{} })
+	_ = d.awaitStatus(ctx, func(s *api.Status) bool {
+		return !slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Key != api.KeyStatus{} })
 	})
 	out.Key = string(id)
 	return out, nil
@@ -74,12 +75,12 @@ func (d *daemon) planRotation(force bool) (r rotation.Rotation, out control.Rota
 		return r, out, errHeartbeatKeys
 	}
 	if d.source.witness {
-		return r, out, control.Errorf(cluster.CodeNoPermission, "a witness cannot replace the key: run this on a node")
+		return r, out, control.Errorf(api.CodeNoPermission, "a witness cannot replace the key: run this on a node")
 	}
 	s := d.status.Load()
 	r.Members = memberNames(s)
 	if err := d.readyToRotate(r.Members); err != nil {
-		return r, out, control.Errorf(cluster.CodeNoQuorum, "%v\nthe key has not been changed", err)
+		return r, out, control.Errorf(api.CodeNoQuorum, "%v\nthe key has not been changed", err)
 	}
 	for _, n := range s.Nodes {
 		if n.Name == d.source.Node || health.Present(n) {
@@ -89,14 +90,14 @@ func (d *daemon) planRotation(force bool) (r rotation.Rotation, out control.Rota
 		}
 	}
 	if len(out.LeftOut) > 0 && !force {
-		return r, out, control.Errorf(cluster.CodeUnsafe, "away: %s. A machine that misses the new key is locked out, so the key has not been changed\n"+
+		return r, out, control.Errorf(api.CodeUnsafe, "away: %s. A machine that misses the new key is locked out, so the key has not been changed\n"+
 			"bring it back first; or go on without it, and copy the key to it before its daemon starts: haven key rotate --force",
 			strings.Join(out.LeftOut, ", "))
 	}
 	return r, out, nil
 }
 
-func memberNames(s *cluster.Status) (names []string) {
+func memberNames(s *api.Status) (names []string) {
 	for _, n := range s.Nodes {
 		names = append(names, n.Name)
 	}
@@ -119,9 +120,9 @@ func (d *daemon) readyToRotate(members []string) error {
 }
 
 // resealed reports whether no witness needs the old key any more.
-func (d *daemon) resealed(st *cluster.Status) bool {
-	mark := cluster.KeyMark(d.source.keys)
-	return !slices.ContainsFunc(st.Nodes, func(n cluster.NodeStatus) bool { return n.SealedWith != "" && n.SealedWith != mark })
+func (d *daemon) resealed(st *api.Status) bool {
+	mark := protocol.KeyMark(d.source.keys)
+	return !slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.SealedWith != "" && n.SealedWith != mark })
 }
 
 // callKeeper is rotation.Rotation.Call.
@@ -132,7 +133,7 @@ func (d *daemon) callKeeper(ctx context.Context, machine string, r rotation.Requ
 	switch {
 	case err != nil:
 		return answer, fmt.Errorf("no answer within %s", replyTime)
-	case reply.Code != int(cluster.CodeOK):
+	case reply.Code != int(api.CodeOK):
 		return answer, errors.New(reply.Text)
 	}
 	return answer, json.Unmarshal([]byte(reply.Text), &answer)
@@ -148,7 +149,7 @@ func (d *daemon) handleRotate(_ context.Context, r rpc.Request) rpc.Reply {
 		d.inspectKeys()
 	}
 	if err != nil {
-		return rpc.Reply{Code: int(cluster.CodeError), Text: err.Error()}
+		return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
 	}
 	return rpc.Reply{Text: asJSON(answer)}
 }

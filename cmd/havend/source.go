@@ -7,7 +7,7 @@ import (
 
 	"haven/agents"
 	"haven/agents/standard"
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/config/key"
 	"haven/resources"
@@ -65,7 +65,7 @@ func (d *daemon) readFile(digest string) {
 		d.log.Warn("this node runs with the configuration in its store, and its file has another one: haven configure diff",
 			"store", digest, "file", r.Loaded.Digest)
 	}
-	d.inbox.put(cluster.FileRead{Config: r.Loaded.Cluster, Digest: r.Loaded.Digest})
+	d.inbox.put(protocol.FileRead{Config: r.Loaded.Cluster, Digest: r.Loaded.Digest})
 }
 
 // atStart lists the settings that are read only at startup and now differ from began.

@@ -10,9 +10,12 @@ import (
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
 	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/config/key"
 	"haven/control"
+	"haven/internal/clock"
 	"haven/membership"
 	"haven/membership/store"
 	"haven/resources"
@@ -41,7 +44,7 @@ func (d *daemon) await(try func() error) error {
 			}
 			return err
 		}
-		why := control.Error{Code: cluster.CodeUnavailable, Text: "havend " + err.Error()}
+		why := control.Error{Code: api.CodeUnavailable, Text: "havend " + err.Error()}
 		if why.Text != logged {
 			logged = why.Text
 			d.log.Error(logged)
@@ -58,7 +61,7 @@ func (d *daemon) await(try func() error) error {
 }
 
 // begin opens the store and makes the core. After an error the store is closed.
-func (d *daemon) begin(lease cluster.Instant) error {
+func (d *daemon) begin(lease clock.Instant) error {
 	s := d.settings
 	var file *reading
 	var err error
@@ -78,7 +81,7 @@ func (d *daemon) begin(lease cluster.Instant) error {
 	}
 	d.loopHistory.started = membership.Now().Boot
 	d.start = startID(d.loopHistory.started)
-	b, err := s.resume(file, cluster.Options{
+	b, err := s.resume(file, protocol.Options{
 		Boot: d.boot, Start: d.start, Stored: stored, NodeLease: lease, WatchdogOpen: d.guard.Inherited(), StoreDelay: int64(delay),
 		AwaitHardware: true, LastAlive: d.lastAlive(), Roles: resources.KeptRoles(s.runDir, d.boot),
 	})
@@ -112,7 +115,7 @@ func (b startState) isWitness() bool {
 }
 
 // resume makes the core from the store in o or, if that has no cluster, from the file. file may be nil.
-func (s *settings) resume(file *reading, o cluster.Options) (startState, error) {
+func (s *settings) resume(file *reading, o protocol.Options) (startState, error) {
 	o.Random = func(n int) []byte {
 		b := make([]byte, n)
 		_, _ = rand.Read(b) // never fails
@@ -202,7 +205,7 @@ func (s *settings) wouldStart() error {
 	if err != nil {
 		return err
 	}
-	b, err := s.resume(nil, cluster.Options{Boot: boot, Stored: stored})
+	b, err := s.resume(nil, protocol.Options{Boot: boot, Stored: stored})
 	if err != nil {
 		return fmt.Errorf("a new daemon would not start: %w", err)
 	}

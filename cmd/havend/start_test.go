@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config/key"
 	"haven/membership"
 	"haven/membership/store"
@@ -28,7 +28,7 @@ func formed(t *testing.T, address string) settings {
 	if err := errors.Join(key.Generate(s.key), os.WriteFile(s.config, []byte(text), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	b, err := s.resume(nil, cluster.Options{Boot: "earlier", Start: "1"})
+	b, err := s.resume(nil, protocol.Options{Boot: "earlier", Start: "1"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,13 +40,13 @@ func formed(t *testing.T, address string) settings {
 	now := membership.Now()
 	for range 10 {
 		now = now.Add(10 * time.Millisecond)
-		for events := []cluster.Event{cluster.Tick{}}; len(events) > 0; events = events[1:] {
+		for events := []protocol.Event{protocol.Tick{}}; len(events) > 0; events = events[1:] {
 			for _, e := range b.core.Step(events[0], now) {
-				if w, ok := e.(cluster.Store); ok {
+				if w, ok := e.(protocol.Store); ok {
 					if err := disk.Save(w); err != nil {
 						t.Fatal(err)
 					}
-					events = append(events, cluster.Saved{Seq: w.Seq})
+					events = append(events, protocol.Saved{Seq: w.Seq})
 				}
 			}
 		}
@@ -95,7 +95,7 @@ func TestStartsFromTheStore(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			b, err := s.resume(nil, cluster.Options{Boot: "this", Stored: stored})
+			b, err := s.resume(nil, protocol.Options{Boot: "this", Stored: stored})
 			got := "starts"
 			switch {
 			case errors.As(err, new(waitError)):
@@ -117,8 +117,8 @@ func TestStartsBetweenLogsUnderAFormerHostName(t *testing.T) {
 	for address, starts := range map[string]bool{"127.0.0.1": true, "192.0.2.1": false} {
 		s := formed(t, address)
 		s.node = ""
-		stored := cluster.Stored{Identity: cluster.Identity{Format: cluster.StoreFormat, Node: "first"}}
-		if b, err := s.resume(nil, cluster.Options{Boot: "this", Stored: stored}); (b.node == "first") != starts {
+		stored := protocol.Stored{Identity: protocol.Identity{Format: protocol.StoreFormat, Node: "first"}}
+		if b, err := s.resume(nil, protocol.Options{Boot: "this", Stored: stored}); (b.node == "first") != starts {
 			t.Errorf("at %s: node %q, %v", address, b.node, err)
 		}
 	}
@@ -136,8 +136,8 @@ func TestDoesNotBecomeAnotherNodeBetweenLogs(t *testing.T) {
 		if err := os.WriteFile(s.config, fmt.Appendf(nil, "cluster = \"stored\"\n[nodes]\n%q = [%q]\n", host, address), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		stored := cluster.Stored{Identity: cluster.Identity{Format: cluster.StoreFormat, Node: "first"}}
-		if b, err := s.resume(nil, cluster.Options{Boot: "this", Stored: stored}); (err == nil) != starts {
+		stored := protocol.Stored{Identity: protocol.Identity{Format: protocol.StoreFormat, Node: "first"}}
+		if b, err := s.resume(nil, protocol.Options{Boot: "this", Stored: stored}); (err == nil) != starts {
 			t.Errorf("at %s: node %q, %v", address, b.node, err)
 		}
 	}

@@ -5,7 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/control"
 	"haven/membership"
@@ -14,7 +15,7 @@ import (
 func TestWitnessSpeaksOnlyForItself(t *testing.T) {
 	d := &daemon{log: slog.New(slog.DiscardHandler)}
 	for from, want := range map[string]int{"w1": 1, "n2": 0} {
-		payload, err := (&cluster.Message{From: from, Boot: "b", Start: "s", Hello: &cluster.Hello{}}).Encode()
+		payload, err := (&protocol.Message{From: from, Boot: "b", Start: "s", Hello: &protocol.Hello{}}).Encode()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -29,13 +30,13 @@ func TestWitnessIsAskedOnlyAboutItsAddresses(t *testing.T) {
 		Addresses: map[string][]string{"n1": {"10.0.0.1"}, "w1": {"10.0.0.3"}},
 		Groups:    []config.Group{{Name: "db", Resources: []config.Resource{{Args: []string{"secret"}}}}},
 	}
-	if arg, asked := ask.of(cluster.NodeStatus{Name: "w1", Witness: true}); !asked || arg != `{"addresses":{"w1":["10.0.0.3"]}}` {
+	if arg, asked := ask.of(api.NodeStatus{Name: "w1", Witness: true}); !asked || arg != `{"addresses":{"w1":["10.0.0.3"]}}` {
 		t.Errorf("asked %t: %s", asked, arg)
 	}
-	if _, asked := ask.of(cluster.NodeStatus{Name: "w2", Witness: true}); asked {
+	if _, asked := ask.of(api.NodeStatus{Name: "w2", Witness: true}); asked {
 		t.Error("a witness without a new address is asked")
 	}
-	lie := findings{NoAddress: "10.0.0.1, 10.0.0.3, run this", Lacks: []cluster.Lack{{Group: "db", Node: "n1"}}}
+	lie := findings{NoAddress: "10.0.0.1, 10.0.0.3, run this", Lacks: []api.Lack{{Group: "db", Node: "n1"}}}
 	if f := ask.fromWitness("w1", lie); f.NoAddress != "10.0.0.3" || len(f.Lacks) != 0 {
 		t.Errorf("%+v", f)
 	}

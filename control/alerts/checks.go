@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 )
 
@@ -16,7 +16,7 @@ const recoveryDebounce = time.Minute
 
 // checkEvents returns events for this node's own checks: a failure, a higher
 // severity, or a recovery.
-func (s *Notices) checkEvents(st *cluster.Status) []Event {
+func (s *Notices) checkEvents(st *api.Status) []Event {
 	var events []Event
 	tell := func(check, what string, level config.AlertLevel, text string) {
 		events = append(events, Event{Kind: config.AlertCheck, What: what, Level: level, Node: s.node, Text: fmt.Sprintf("check %s %s", check, text),
@@ -24,11 +24,11 @@ func (s *Notices) checkEvents(st *cluster.Status) []Event {
 	}
 	over := maps.Clone(s.failing)
 	for _, c := range st.Checks {
-		if c.Node != s.node || c.State == cluster.CheckOK {
+		if c.Node != s.node || c.State == api.CheckOK {
 			continue
 		}
 		delete(over, c.Name)
-		if c.State != cluster.CheckFailed {
+		if c.State != api.CheckFailed {
 			continue
 		}
 		level, stuck := severity(st, c)
@@ -51,8 +51,8 @@ func (s *Notices) checkEvents(st *cluster.Status) []Event {
 
 // severity returns the level for a failing check, and a group that needs the
 // check but cannot move away.
-func severity(st *cluster.Status, c cluster.CheckStatus) (level config.AlertLevel, stuck string) {
-	if slices.ContainsFunc(st.Nodes, func(n cluster.NodeStatus) bool { return n.Name == c.Node && n.State != cluster.NodeOnline }) {
+func severity(st *api.Status, c api.CheckStatus) (level config.AlertLevel, stuck string) {
+	if slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.Name == c.Node && n.State != api.NodeOnline }) {
 		return config.AlertInfo, "" // an operator is working on the node
 	}
 	for _, g := range st.Groups {

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
 )
@@ -21,11 +21,11 @@ func TestChecks(t *testing.T) {
 		n2, other := "online", "ready"
 		state := func(of1, of2 string, lasts time.Duration) {
 			st := status("n1")
-			st.Nodes[1].State = cluster.NodeState(n2)
-			st.Groups = []cluster.GroupStatus{{Name: "web", Owner: "n2", Wanted: true, Needs: []config.Need{{Check: "haproxy"}},
-				Why: []cluster.Reason{{Node: "n2", Code: "owner"}, {Node: "n1", Code: placement.ReasonCode(other)}}}}
+			st.Nodes[1].State = api.NodeState(n2)
+			st.Groups = []api.GroupStatus{{Name: "web", Owner: "n2", Wanted: true, Needs: []config.Need{{Check: "haproxy"}},
+				Why: []api.Reason{{Node: "n2", Code: "owner"}, {Node: "n1", Code: placement.ReasonCode(other)}}}}
 			for node, state := range map[string]string{"n1": of1, "n2": of2} {
-				st.Checks = append(st.Checks, cluster.CheckStatus{Name: "haproxy", Node: node, State: cluster.CheckState(state), Reason: "refused"})
+				st.Checks = append(st.Checks, api.CheckStatus{Name: "haproxy", Node: node, State: api.CheckState(state), Reason: "refused"})
 			}
 			for _, e := range s.FromStatus(st) {
 				x.Send(e)

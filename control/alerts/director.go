@@ -1,7 +1,7 @@
 package alerts
 
 import (
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/director"
 )
@@ -48,7 +48,7 @@ func DirectorsOf(group string) string { return "director\n" + group + "\n" }
 
 // ofDirector reports whether a notice has come from a director, which sends a
 // more detailed event itself.
-func ofDirector(kind cluster.NoticeKind) bool {
+func ofDirector(kind api.NoticeKind) bool {
 	switch director.EventKind(kind) {
 	case director.EventServerUp, director.EventServerDown, director.EventQuorumUp,
 		director.EventQuorumDown, director.EventFallbackIn, director.EventFallbackOut,

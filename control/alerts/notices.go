@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 )
 
@@ -49,17 +49,17 @@ func NewNotices(node string, moved func(group, from, to string)) *Notices {
 // FromStatus takes the newest status. It returns the events of this node's checks
 // and, once the coordinator is known, the log events that this node must
 // send.
-func (s *Notices) FromStatus(st *cluster.Status) []Event {
+func (s *Notices) FromStatus(st *api.Status) []Event {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, n := range st.Nodes {
 		// A node that has never been heard is not lost: the cluster is still forming.
 		switch n.State {
-		case cluster.NodeOffline, cluster.NodeFenced:
+		case api.NodeOffline, api.NodeFenced:
 			if n.Boot != "" && st.Quorum {
 				s.lost[n.Name] = true
 			}
-		case cluster.NodeOnline, cluster.NodeStandby, cluster.NodeMaintenance:
+		case api.NodeOnline, api.NodeStandby, api.NodeMaintenance:
 			delete(s.lost, n.Name) // its return was already reported
 		}
 	}
@@ -90,10 +90,10 @@ func (s *Notices) flushPending(coordinator string) []Event {
 // FromNotice returns the events for a notice about this node's own observations.
 // A NoticeResolved must not be a summary.
 // Notices from the log are queued for FromStatus, which is called after every change.
-func (s *Notices) FromNotice(n cluster.Notice) []Event {
+func (s *Notices) FromNotice(n api.Notice) []Event {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if n.Kind == cluster.NoticeResolved {
+	if n.Kind == api.NoticeResolved {
 		if events, ok := s.resolveShared(n); ok {
 			return events
 		}
@@ -115,7 +115,7 @@ func (s *Notices) FromNotice(n cluster.Notice) []Event {
 // event converts a notice. ok is false if another source reports it better.
 //
 //nolint:gocyclo // one case for each kind of notice
-func (s *Notices) event(n cluster.Notice) (e Event, ok bool) {
+func (s *Notices) event(n api.Notice) (e Event, ok bool) {
 	e = Event{Kind: config.AlertNode, What: string(n.Kind), Level: config.AlertLevel(n.Level), Group: n.Group, Resource: n.Resource, Node: n.Node, By: n.By,
 		Text: n.Text, At: time.UnixMilli(n.Timestamp), Fields: map[string]string{"notice": string(n.Kind)}}
 	if n.Others != "" {
@@ -132,34 +132,34 @@ func (s *Notices) event(n cluster.Notice) (e Event, ok bool) {
 		return e, false
 	}
 	switch n.Kind {
-	case cluster.NoticeUp, cluster.NoticeDown, cluster.NoticeDeserted, cluster.NoticeProblem, cluster.NoticeResolved:
+	case api.NoticeUp, api.NoticeDown, api.NoticeDeserted, api.NoticeProblem, api.NoticeResolved:
 		return s.fromHealth(n, e)
-	case cluster.NoticePromoted, cluster.NoticePrimaryAlone, cluster.NoticeInSync, cluster.NoticeKeptAside:
+	case api.NoticePromoted, api.NoticePrimaryAlone, api.NoticeInSync, api.NoticeKeptAside:
 		return e, s.coordinator == s.node || s.coordinator == "" // every node concludes the same
-	case cluster.NoticeStartFailed, cluster.NoticeStopFailed, cluster.NoticeFailed:
+	case api.NoticeStartFailed, api.NoticeStopFailed, api.NoticeFailed:
 		// Reported from the log, which has the count and the consequence.
 		return e, false
-	case cluster.NoticeCheck:
+	case api.NoticeCheck:
 		// Reported from the status, which shows whether it lasts.
 		return e, false
-	case cluster.NoticeSilent:
+	case api.NoticeSilent:
 		e.What = "lost"
 		e.Node = n.Peer
 		s.lost[e.Node] = true
-	case cluster.NoticeReturned:
+	case api.NoticeReturned:
 		e.Node = n.Peer
 		s.raiseReturn(&e)
-	case cluster.NoticeTwin, cluster.NoticeShortage, cluster.NoticeBehind, cluster.NoticeCaughtUp:
+	case api.NoticeTwin, api.NoticeShortage, api.NoticeBehind, api.NoticeCaughtUp:
 		e.Node = n.Peer
-	case cluster.NoticeLate:
+	case api.NoticeLate:
 		// Either it is harmless, or a "lost" event follows.
 		e.Level = config.AlertInfo
 		e.Node = n.Peer
-	case cluster.NoticeLapse:
+	case api.NoticeLapse:
 		e.Kind = config.AlertQuorum
 		e.What = "lost"
 		s.quorumLost = true
-	case cluster.NoticeContact:
+	case api.NoticeContact:
 		e.Kind = config.AlertQuorum
 		if s.quorumLost {
 			// A recovery gets the level of the problem.
@@ -167,21 +167,21 @@ func (s *Notices) event(n cluster.Notice) (e Event, ok bool) {
 			e.What = "regained"
 			e.Level = config.AlertWarn
 		}
-	case cluster.NoticeCoordinator:
+	case api.NoticeCoordinator:
 		// The loss or departure of the previous coordinator has its own event.
 		e.Kind = config.AlertQuorum
 		e.Level = config.AlertInfo
-	case cluster.NoticeForked:
+	case api.NoticeForked:
 		e.Kind = config.AlertQuorum
-		e.What = string(cluster.NoticeAlone)
-	case cluster.NoticeAlone, cluster.NoticeWaiting, cluster.NoticeHeal, cluster.NoticeRejoin, cluster.NoticeStalled:
+		e.What = string(api.NoticeAlone)
+	case api.NoticeAlone, api.NoticeWaiting, api.NoticeHeal, api.NoticeRejoin, api.NoticeStalled:
 		e.Kind = config.AlertQuorum
-	case cluster.NoticeFencing:
+	case api.NoticeFencing:
 		e.Kind = config.AlertFencing
-		if n.Level == cluster.LevelError {
+		if n.Level == api.LevelError {
 			e.What = "failed"
 		}
-	case cluster.NoticeConfiguration:
+	case api.NoticeConfiguration:
 		e.Kind = config.AlertConfiguration
 	}
 	return e, true
@@ -189,21 +189,21 @@ func (s *Notices) event(n cluster.Notice) (e Event, ok bool) {
 
 // fromHealth converts what the daemon has concluded from its status. Of the nodes that conclude the
 // same, the coordinator reports it.
-func (s *Notices) fromHealth(n cluster.Notice, e Event) (Event, bool) {
+func (s *Notices) fromHealth(n api.Notice, e Event) (Event, bool) {
 	mine := s.coordinator == s.node || s.coordinator == ""
 	switch n.Kind {
-	case cluster.NoticeUp, cluster.NoticeDown:
-		if n.Level != cluster.LevelInfo {
+	case api.NoticeUp, api.NoticeDown:
+		if n.Level != api.LevelInfo {
 			e.What = "outage"
 		}
 		return e, s.coordinator == s.node
-	case cluster.NoticeDeserted:
+	case api.NoticeDeserted:
 		e.Kind = config.AlertGroup
 		return e, mine
 	}
 	e.Node = cmp.Or(n.Peer, n.Node)
 	e.Condition = problemOf(n)
-	e.Resolved = n.Kind == cluster.NoticeResolved
+	e.Resolved = n.Kind == api.NoticeResolved
 	if n.Others != "" && mine {
 		e.Condition += "\nand others"
 		if s.shared[e.Condition] == nil {
@@ -224,11 +224,11 @@ func (s *Notices) fromHealth(n cluster.Notice, e Event) (Event, bool) {
 	return e, mine
 }
 
-func problemOf(n cluster.Notice) string { return "problem\n" + n.Group + "\n" + n.Peer }
+func problemOf(n api.Notice) string { return "problem\n" + n.Group + "\n" + n.Peer }
 
 // resolveShared handles the end of a group's problems if they were reported in a summary, and reports
 // whether they were. A summary is over with the last of its groups.
-func (s *Notices) resolveShared(n cluster.Notice) (events []Event, ok bool) {
+func (s *Notices) resolveShared(n api.Notice) (events []Event, ok bool) {
 	for _, condition := range slices.Sorted(maps.Keys(s.shared)) {
 		groups := s.shared[condition]
 		ok = ok || groups[n.Group]
@@ -249,12 +249,12 @@ func (s *Notices) resolveShared(n cluster.Notice) (events []Event, ok bool) {
 // fromLogEntry converts a notice about a log entry.
 //
 //nolint:gocyclo // one case for each kind
-func (s *Notices) fromLogEntry(n cluster.Notice, e Event) (Event, bool) {
+func (s *Notices) fromLogEntry(n api.Notice, e Event) (Event, bool) {
 	if n.Group != "" {
 		e.Kind = config.AlertGroup
 	}
 	switch n.Kind {
-	case cluster.NoticeGrant:
+	case api.NoticeGrant:
 		e.What = "starts"
 		for group := range n.Groups() {
 			from := s.owner[group]
@@ -268,46 +268,46 @@ func (s *Notices) fromLogEntry(n cluster.Notice, e Event) (Event, bool) {
 				}
 			}
 		}
-	case cluster.NoticeRelease:
+	case api.NoticeRelease:
 		e.What = "released"
 		for group := range n.Groups() {
 			if !n.Replayed {
 				s.moved(group, n.Node, "")
 			}
 		}
-	case cluster.NoticeFailure:
+	case api.NoticeFailure:
 		e.What = "failed"
-	case cluster.NoticeForget:
+	case api.NoticeForget:
 		e.What = "removed"
 		for group := range n.Groups() {
 			delete(s.owner, group)
 		}
-	case cluster.NoticeIn:
+	case api.NoticeIn:
 		s.raiseReturn(&e)
 		if e.What != "back" {
 			e.What = "joined"
 		}
-	case cluster.NoticeOut:
+	case api.NoticeOut:
 		e.What = "left"
-	case cluster.NoticeRemove:
+	case api.NoticeRemove:
 		e.What = "removed"
-	case cluster.NoticeFencing:
+	case api.NoticeFencing:
 		e.Kind = config.AlertFencing
 		switch n.Fence {
-		case cluster.FenceFailed:
+		case api.FenceFailed:
 			e.What = "failed"
-		case cluster.FenceDecided:
+		case api.FenceDecided:
 			// The node that does the fencing reports it.
 			e.What = "decided"
 			e.Level = config.AlertInfo
-		case cluster.FenceSucceeded:
+		case api.FenceSucceeded:
 			e.What = "fenced"
 		}
-	case cluster.NoticeOutage:
+	case api.NoticeOutage:
 		e.Kind = config.AlertGroup
-	case cluster.NoticeActivate:
+	case api.NoticeActivate:
 		e.Kind = config.AlertConfiguration
-	case cluster.NoticeOrder, cluster.NoticeDropped:
+	case api.NoticeOrder, api.NoticeDropped:
 		e.Kind = config.AlertOrder
 	}
 	return e, true

@@ -8,42 +8,42 @@ import (
 	"testing/synctest"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/director"
 )
 
 // log returns a notice from the cluster's log; local returns one from this node.
-func log(kind cluster.NoticeKind, group, node, text string) cluster.Notice {
-	return cluster.Notice{Level: "info", Kind: kind, Index: 7, Group: group, Node: node, Text: text, Timestamp: 1000}
+func log(kind api.NoticeKind, group, node, text string) api.Notice {
+	return api.Notice{Level: "info", Kind: kind, Index: 7, Group: group, Node: node, Text: text, Timestamp: 1000}
 }
 
-func local(level cluster.NoticeLevel, kind cluster.NoticeKind, group, text string) cluster.Notice {
-	return cluster.Notice{Level: level, Kind: kind, Group: group, Node: "n2", Text: text, Timestamp: 1000}
+func local(level api.NoticeLevel, kind api.NoticeKind, group, text string) api.Notice {
+	return api.Notice{Level: level, Kind: kind, Group: group, Node: "n2", Text: text, Timestamp: 1000}
 }
 
 // ofPeer returns what this node has observed of another.
-func ofPeer(level cluster.NoticeLevel, kind cluster.NoticeKind, peer string) cluster.Notice {
+func ofPeer(level api.NoticeLevel, kind api.NoticeKind, peer string) api.Notice {
 	n := local(level, kind, "", "any words")
 	n.Peer = peer
 	return n
 }
 
 // fence returns a notice from the log about the fencing of n1.
-func fence(stage cluster.FenceStage) cluster.Notice {
-	n := log(cluster.NoticeFencing, "", "n1", "any words")
+func fence(stage api.FenceStage) api.Notice {
+	n := log(api.NoticeFencing, "", "n1", "any words")
 	n.Fence = stage
 	return n
 }
 
-func status(coordinator string, lost ...string) *cluster.Status {
-	s := &cluster.Status{Node: "n2", Coordinator: coordinator, Quorum: coordinator != ""}
+func status(coordinator string, lost ...string) *api.Status {
+	s := &api.Status{Node: "n2", Coordinator: coordinator, Quorum: coordinator != ""}
 	for _, n := range []string{"n1", "n2", "n3"} {
 		state := "online"
 		if slices.Contains(lost, n) {
 			state = "offline"
 		}
-		s.Nodes = append(s.Nodes, cluster.NodeStatus{Name: n, State: cluster.NodeState(state), Boot: "b-" + n, Voter: true})
+		s.Nodes = append(s.Nodes, api.NodeStatus{Name: n, State: api.NodeState(state), Boot: "b-" + n, Voter: true})
 	}
 	return s
 }
@@ -58,38 +58,38 @@ func short(events []Event) string {
 }
 
 func TestNotices(t *testing.T) {
-	error := func(n cluster.Notice) cluster.Notice { n.Level = "error"; return n }
-	warn := func(n cluster.Notice) cluster.Notice { n.Level = "warn"; return n }
+	error := func(n api.Notice) api.Notice { n.Level = "error"; return n }
+	warn := func(n api.Notice) api.Notice { n.Level = "warn"; return n }
 	for _, x := range []struct {
 		name   string
-		before []cluster.Notice
-		notice cluster.Notice
+		before []api.Notice
+		notice api.Notice
 		want   string // empty: no event
 	}{
 		{"a group starts for the first time", nil, log("grant", "web", "n1", "web starts on n1"), "group/starts/info n1"},
-		{"a group starts again where it was", []cluster.Notice{log("grant", "web", "n1", "")},
+		{"a group starts again where it was", []api.Notice{log("grant", "web", "n1", "")},
 			log("grant", "web", "n1", "web starts on n1"), "group/starts/info n1"},
-		{"a group moves", []cluster.Notice{log("grant", "web", "n1", ""), log("release", "web", "n1", "")},
+		{"a group moves", []api.Notice{log("grant", "web", "n1", ""), log("release", "web", "n1", "")},
 			log("grant", "web", "n2", "web starts on n2"), "group/moved/warn n2"},
 		{"a resource fails", nil, error(log("failure", "web", "n1", "web/site: monitor failed")), "group/failed/error n1"},
 		{"the local notice of a failure is ignored", nil, local("error", "failed", "web", "web/site: dead"), ""},
 		{"a stop fails", nil, error(log("blocked", "web", "n1", "web/site cannot be stopped")), "group/blocked/error n1"},
 		{"a soft complaint", nil, local("warn", "soft", "web", "web/db: slow"), "group/soft/warn n2"},
 		{"a node is lost", nil, ofPeer("error", "silent", "n1"), "node/lost/error n1"},
-		{"a lost node answers", []cluster.Notice{ofPeer("error", "silent", "n1")}, ofPeer("info", "returned", "n1"), "node/back/warn n1"},
-		{"a lost node reboots", []cluster.Notice{ofPeer("error", "silent", "n1")}, log("in", "", "n1", "n1 has joined"), "node/back/warn n1"},
-		{"a return is reported once", []cluster.Notice{ofPeer("error", "silent", "n1"), ofPeer("info", "returned", "n1")},
+		{"a lost node answers", []api.Notice{ofPeer("error", "silent", "n1")}, ofPeer("info", "returned", "n1"), "node/back/warn n1"},
+		{"a lost node reboots", []api.Notice{ofPeer("error", "silent", "n1")}, log("in", "", "n1", "n1 has joined"), "node/back/warn n1"},
+		{"a return is reported once", []api.Notice{ofPeer("error", "silent", "n1"), ofPeer("info", "returned", "n1")},
 			log("in", "", "n1", "n1 has joined"), "node/joined/info n1"},
 		{"a node says goodbye", nil, log("out", "", "n1", "n1 said goodbye"), "node/left/info n1"},
 		{"a late beat", nil, ofPeer("warn", "late", "n3"), "node/late/info n3"},
 		{"this node is alone", nil, local("error", "lapse", "", "no contact"), "quorum/lost/error n2"},
-		{"contact is regained", []cluster.Notice{local("error", "lapse", "", "no contact")},
+		{"contact is regained", []api.Notice{local("error", "lapse", "", "no contact")},
 			local("info", "contact", "", "in contact"), "quorum/regained/warn n2"},
 		{"a daemon finds its cluster", nil, local("info", "contact", "", "in contact"), "quorum/contact/info n2"},
-		{"fencing is decided", nil, warn(fence(cluster.FenceDecided)), "fencing/decided/info n1"},
+		{"fencing is decided", nil, warn(fence(api.FenceDecided)), "fencing/decided/info n1"},
 		{"fencing starts", nil, local("warn", "fencing", "", "fencing n1: silent"), "fencing/fencing/warn n2"},
-		{"fencing succeeds", nil, warn(fence(cluster.FenceSucceeded)), "fencing/fenced/warn n1"},
-		{"fencing fails", nil, error(fence(cluster.FenceFailed)), "fencing/failed/error n1"},
+		{"fencing succeeds", nil, warn(fence(api.FenceSucceeded)), "fencing/fenced/warn n1"},
+		{"fencing fails", nil, error(fence(api.FenceFailed)), "fencing/failed/error n1"},
 		{"a device does not work", nil, local("error", "fencing", "", "fence device pdu does not work from here"), "fencing/failed/error n2"},
 		{"an order", nil, log("order", "web", "n2", "move web to n2"), "order/order/info n2"},
 		{"a configuration", nil, log("activate", "", "", "configuration abc is in force"), "configuration/activate/info "},
@@ -133,8 +133,8 @@ func TestOnlyTheCoordinatorReports(t *testing.T) {
 			moved++
 		}
 	})
-	grant := func(node string) cluster.Notice { return log("grant", "web", node, "web goes to "+node) }
-	told := func(status *cluster.Status) string { return short(s.FromStatus(status)) }
+	grant := func(node string) api.Notice { return log("grant", "web", node, "web goes to "+node) }
+	told := func(status *api.Status) string { return short(s.FromStatus(status)) }
 	s.FromNotice(grant("n1"))
 	if got := told(status("n1")); got != "" {
 		t.Errorf("reported by a node that is not the coordinator: %v", got)
@@ -182,7 +182,7 @@ func TestReplayedNoticesAreNotReported(t *testing.T) {
 func TestNewCoordinatorUsesTheStatus(t *testing.T) {
 	s := NewNotices("n2", func(string, string, string) {})
 	st := status("n1", "n3")
-	st.Groups = []cluster.GroupStatus{{Name: "web", Owner: "n1"}}
+	st.Groups = []api.GroupStatus{{Name: "web", Owner: "n1"}}
 	s.FromStatus(st)
 	s.FromNotice(log("in", "", "n3", "n3 has joined"))
 	if got := short(s.FromStatus(status("n2"))); got != "node/back/warn n3" {
@@ -286,17 +286,17 @@ func TestBothCopiesWritten(t *testing.T) {
 // The coordinator reports a problem that all nodes see. Any other problem is reported by the node that has it.
 func TestOneNodeReportsAProblem(t *testing.T) {
 	s := NewNotices("n2", func(string, string, string) {})
-	sent := func(coordinator string, kind cluster.NoticeKind, peer string) bool {
-		s.FromStatus(&cluster.Status{Coordinator: coordinator})
-		return len(s.FromNotice(cluster.Notice{Kind: kind, Level: cluster.LevelWarn, Node: "n2", Peer: peer})) == 1
+	sent := func(coordinator string, kind api.NoticeKind, peer string) bool {
+		s.FromStatus(&api.Status{Coordinator: coordinator})
+		return len(s.FromNotice(api.Notice{Kind: kind, Level: api.LevelWarn, Node: "n2", Peer: peer})) == 1
 	}
-	if sent("n1", cluster.NoticeProblem, "w1") || sent("n1", cluster.NoticeResolved, "w1") {
+	if sent("n1", api.NoticeProblem, "w1") || sent("n1", api.NoticeResolved, "w1") {
 		t.Error("a follower reports what the coordinator sees too")
 	}
-	if !sent("n1", cluster.NoticeProblem, "") {
+	if !sent("n1", api.NoticeProblem, "") {
 		t.Error("a follower does not report a problem of its own")
 	}
-	if !sent("n2", cluster.NoticeProblem, "w1") || !sent("n1", cluster.NoticeResolved, "w1") {
+	if !sent("n2", api.NoticeProblem, "w1") || !sent("n1", api.NoticeResolved, "w1") {
 		t.Error("the coordinator does not report a problem and, after an election, its end")
 	}
 }
@@ -304,12 +304,12 @@ func TestOneNodeReportsAProblem(t *testing.T) {
 // The problem of many groups is one alert, which ends with the last of them.
 func TestProblemOfManyGroups(t *testing.T) {
 	s := NewNotices("n1", nil)
-	begun := s.FromNotice(cluster.Notice{Kind: cluster.NoticeProblem, Group: "a", Others: "b c", Text: "a is down"})
+	begun := s.FromNotice(api.Notice{Kind: api.NoticeProblem, Group: "a", Others: "b c", Text: "a is down"})
 	if len(begun) != 1 || begun[0].Fields["count"] != "3" {
 		t.Fatalf("got %+v", begun)
 	}
 	for _, group := range []string{"a", "c", "b"} {
-		got := s.FromNotice(cluster.Notice{Kind: cluster.NoticeResolved, Group: group})
+		got := s.FromNotice(api.Notice{Kind: api.NoticeResolved, Group: group})
 		if last := group == "b"; last != (len(got) == 1) || last && (!got[0].Resolved || got[0].Condition != begun[0].Condition) {
 			t.Errorf("after %s: %+v", group, got)
 		}
@@ -320,8 +320,8 @@ func TestProblemOfManyGroups(t *testing.T) {
 func TestDatabaseEventsAreSentOnce(t *testing.T) {
 	for node, want := range map[string]int{"n1": 1, "n2": 0} {
 		s := NewNotices(node, nil)
-		s.FromStatus(&cluster.Status{Coordinator: "n1", Quorum: true})
-		got := s.FromNotice(cluster.Notice{Kind: cluster.NoticePrimaryAlone, Level: cluster.LevelWarn, Group: "db", Node: "n2"})
+		s.FromStatus(&api.Status{Coordinator: "n1", Quorum: true})
+		got := s.FromNotice(api.Notice{Kind: api.NoticePrimaryAlone, Level: api.LevelWarn, Group: "db", Node: "n2"})
 		if len(got) != want || want == 1 && (got[0].Kind != config.AlertGroup || got[0].What != "primary-alone") {
 			t.Errorf("%s sends %+v", node, got)
 		}

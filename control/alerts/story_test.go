@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"haven/cluster"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
 	"haven/test/simulation"
 )
 
@@ -15,14 +17,14 @@ type alerting struct {
 	sent    *[]string
 }
 
-func (a alerting) Step(ev cluster.Event, now cluster.Instant) []cluster.Effect {
+func (a alerting) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 	effects := a.Core.Step(ev, now)
 	for _, effect := range effects {
 		var events []Event
 		switch effect := effect.(type) {
-		case cluster.Note:
+		case protocol.Note:
 			events = a.notices.FromNotice(effect.Note)
-		case cluster.Changed:
+		case protocol.Changed:
 			events = a.notices.FromStatus(a.Status())
 		}
 		for _, e := range events {
@@ -36,7 +38,7 @@ func (a alerting) Step(ev cluster.Event, now cluster.Instant) []cluster.Effect {
 // in the core must not lose an alert, or send it for the wrong node.
 func TestFailoverOfRealCores(t *testing.T) {
 	var sent []string
-	start := func(o cluster.Options, now cluster.Instant) (simulation.Core, error) {
+	start := func(o protocol.Options, now clock.Instant) (simulation.Core, error) {
 		core, err := cluster.New(o, now)
 		return alerting{core, NewNotices(o.Node, func(string, string, string) {}), &sent}, err
 	}

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
 	"haven/director/status"
@@ -21,9 +21,9 @@ import (
 
 // Daemon is a control.Daemon made of functions. If a function is nil, its method returns nothing or an error.
 type Daemon struct {
-	OrderFunc         func(ctx context.Context, o cluster.Order) (cluster.OrderResult, error)
+	OrderFunc         func(ctx context.Context, o api.Order) (api.OrderResult, error)
 	ReloadFunc        func(ctx context.Context, by string, force bool) (control.Reloaded, error)
-	RestoreFunc       func(ctx context.Context, node string) (cluster.OrderResult, error)
+	RestoreFunc       func(ctx context.Context, node string) (api.OrderResult, error)
 	ApplyFunc         func(ctx context.Context, by string, a control.ApplyRequest) (control.Applied, error)
 	LinksFunc         func() []health.Link
 	DirectorsFunc     func() []status.Director
@@ -38,19 +38,19 @@ type Daemon struct {
 	Problems       []health.Problem // of the daemon itself
 
 	mu      sync.Mutex
-	status  cluster.Status
+	status  api.Status
 	changed chan struct{}
 	asked   chan struct{} // one token for each Changed
 	read    chan struct{} // one token for each Status
 }
 
 // New makes a daemon with this status.
-func New(s cluster.Status) *Daemon {
+func New(s api.Status) *Daemon {
 	return &Daemon{status: s, changed: make(chan struct{}), asked: make(chan struct{}, 1024), read: make(chan struct{}, 1024)}
 }
 
 // Set gives the daemon another status.
-func (d *Daemon) Set(s cluster.Status) {
+func (d *Daemon) Set(s api.Status) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.status = s
@@ -65,7 +65,7 @@ func (d *Daemon) Asked() <-chan struct{} { return d.asked }
 func (d *Daemon) Read() <-chan struct{} { return d.read }
 
 // Status returns the status given to New or Set.
-func (d *Daemon) Status() cluster.Status {
+func (d *Daemon) Status() api.Status {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	select {
@@ -87,9 +87,9 @@ func (d *Daemon) Changed() <-chan struct{} {
 }
 
 // Order calls OrderFunc.
-func (d *Daemon) Order(ctx context.Context, o cluster.Order) (cluster.OrderResult, error) {
+func (d *Daemon) Order(ctx context.Context, o api.Order) (api.OrderResult, error) {
 	if d.OrderFunc == nil {
-		return cluster.OrderResult{}, missing("Order")
+		return api.OrderResult{}, missing("Order")
 	}
 	return d.OrderFunc(ctx, o)
 }
@@ -103,9 +103,9 @@ func (d *Daemon) Reload(ctx context.Context, by string, force bool) (control.Rel
 }
 
 // Restore calls RestoreFunc.
-func (d *Daemon) Restore(ctx context.Context, node string) (cluster.OrderResult, error) {
+func (d *Daemon) Restore(ctx context.Context, node string) (api.OrderResult, error) {
 	if d.RestoreFunc == nil {
-		return cluster.OrderResult{}, missing("Restore")
+		return api.OrderResult{}, missing("Restore")
 	}
 	return d.RestoreFunc(ctx, node)
 }

@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"slices"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 )
 
 // unadopted reports a group that another manager has started, and that waits for its adoption. It returns whether g is one.
-func (a *assessment) unadopted(g cluster.GroupStatus) bool {
-	if !slices.ContainsFunc(g.Why, func(w cluster.Reason) bool { return w.Code == placement.ReasonFound }) {
+func (a *assessment) unadopted(g api.GroupStatus) bool {
+	if !slices.ContainsFunc(g.Why, func(w api.Reason) bool { return w.Code == placement.ReasonFound }) {
 		return false
 	}
 	level, fix := Warn, ""
@@ -23,12 +23,12 @@ func (a *assessment) unadopted(g cluster.GroupStatus) bool {
 			}
 		}
 	}
-	a.add(level, fmt.Sprintf("group %s is not adopted yet, and would not fail over%s", g.Name, whyNotAsWanted(cluster.GroupStatus{Why: g.Why})), fix)
+	a.add(level, fmt.Sprintf("group %s is not adopted yet, and would not fail over%s", g.Name, whyNotAsWanted(api.GroupStatus{Why: g.Why})), fix)
 	return true
 }
 
 // interference reports another manager that works against Haven.
-func (a *assessment) interference(g cluster.GroupStatus) {
+func (a *assessment) interference(g api.GroupStatus) {
 	for _, x := range g.Interference {
 		fix := fmt.Sprintf("stop and disable what else manages it on %s, such as keepalived, Heartbeat or Pacemaker; this clears a minute later", x.Node)
 		if x.Removes {

@@ -5,15 +5,15 @@ import (
 	"slices"
 	"strings"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
 )
 
 // check rates a failing check by its effect on the groups that need it. A check without effect is
 // not reported.
-func (a *assessment) check(c cluster.CheckStatus) {
-	if c.State != cluster.CheckFailed || !a.status.Quorum {
+func (a *assessment) check(c api.CheckStatus) {
+	if c.State != api.CheckFailed || !a.status.Quorum {
 		return
 	}
 	level := OK
@@ -54,7 +54,7 @@ func (a *assessment) check(c cluster.CheckStatus) {
 func (a *assessment) passesOnlyWith(check string) string {
 	var passes []string
 	for _, c := range a.status.Checks {
-		if c.Name == check && c.State == cluster.CheckOK {
+		if c.Name == check && c.State == api.CheckOK {
 			passes = append(passes, c.Node)
 		}
 	}
@@ -68,12 +68,12 @@ func (a *assessment) passesOnlyWith(check string) string {
 
 // checkEffect returns the level and the format of the message for a check that a group needs and
 // that fails on node. The level is OK if the group would not run there anyway.
-func (a *assessment) checkEffect(g cluster.GroupStatus, need config.Need, node string) (Level, string) {
-	var here cluster.Reason
-	if i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool { return w.Node == node }); i >= 0 {
+func (a *assessment) checkEffect(g api.GroupStatus, need config.Need, node string) (Level, string) {
+	var here api.Reason
+	if i := slices.IndexFunc(g.Why, func(w api.Reason) bool { return w.Node == node }); i >= 0 {
 		here = g.Why[i]
 	}
-	runs := g.Owner == node && (g.State == cluster.GroupRunning || g.State == cluster.GroupStarting)
+	runs := g.Owner == node && (g.State == api.GroupRunning || g.State == api.GroupStarting)
 	untouched, _ := a.whyUnmanaged(g)
 	switch {
 	case need.Weight > 0 && here.Node != "" && !here.Excludes():

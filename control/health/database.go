@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/cluster/replication"
 	"haven/config"
@@ -26,9 +26,9 @@ type serverFault struct {
 
 // database reports what keeps a running database from having a primary with all replicas in sync.
 // That the primary is alone is told with its first cause, so that one fault makes one problem.
-func (a *assessment) database(g cluster.GroupStatus) {
+func (a *assessment) database(g api.GroupStatus) {
 	d := g.Database
-	if d == nil || g.State != cluster.GroupRunning || !a.status.Quorum {
+	if d == nil || g.State != api.GroupRunning || !a.status.Quorum {
 		return
 	}
 	if a.changedByHand(g) {
@@ -51,7 +51,7 @@ func (a *assessment) database(g cluster.GroupStatus) {
 }
 
 // changedByHand reports servers whose roles are not those of the log, while Haven must not mend that. What else is wrong follows from it.
-func (a *assessment) changedByHand(g cluster.GroupStatus) (found bool) {
+func (a *assessment) changedByHand(g api.GroupStatus) (found bool) {
 	for _, x := range g.Database.Servers {
 		on := g
 		on.Owner = x.Node
@@ -77,18 +77,18 @@ func (a *assessment) changedByHand(g cluster.GroupStatus) (found bool) {
 
 // faultyServer reports whether a problem tells already what is wrong with a node's replica of a group's database.
 func (a *assessment) faultyServer(group, node string) bool {
-	return slices.ContainsFunc(a.status.Groups, func(g cluster.GroupStatus) bool {
-		return g.Name == group && g.Database != nil && g.State == cluster.GroupRunning && node != g.Owner &&
-			slices.ContainsFunc(g.Database.Servers, func(x cluster.DatabaseServer) bool { return x.Node == node && replicaFault(g, x).text != "" })
+	return slices.ContainsFunc(a.status.Groups, func(g api.GroupStatus) bool {
+		return g.Name == group && g.Database != nil && g.State == api.GroupRunning && node != g.Owner &&
+			slices.ContainsFunc(g.Database.Servers, func(x api.DatabaseServer) bool { return x.Node == node && replicaFault(g, x).text != "" })
 	})
 }
 
 // exposed rates the Exposure of a running database.
-func exposed(g cluster.GroupStatus) (Level, string) {
+func exposed(g api.GroupStatus) (Level, string) {
 	switch d := g.Database; {
-	case d.Exposure == cluster.ExposureWaiting:
+	case d.Exposure == api.ExposureWaiting:
 		return Crit, fmt.Sprintf("commits on %s wait for a replica", g.Owner)
-	case d.Exposure == cluster.ExposureAlone && len(d.Servers) > 1:
+	case d.Exposure == api.ExposureAlone && len(d.Servers) > 1:
 		return Warn, fmt.Sprintf("the primary on %s is alone, so there is no failover", g.Owner)
 	case d.Exposure == "":
 		return Warn, fmt.Sprintf("it is not known yet whether the primary on %s has a replica", g.Owner)
@@ -98,7 +98,7 @@ func exposed(g cluster.GroupStatus) (Level, string) {
 
 // serverFaults returns the faults of a running database: the primary's first, since the replicas' may
 // follow from it, and those of absent nodes last.
-func serverFaults(s cluster.Status, g cluster.GroupStatus) []serverFault {
+func serverFaults(s api.Status, g api.GroupStatus) []serverFault {
 	var primary, replicas, away []serverFault
 	for _, x := range g.Database.Servers {
 		n, _ := node(s, x.Node)
@@ -121,7 +121,7 @@ func serverFaults(s cluster.Status, g cluster.GroupStatus) []serverFault {
 }
 
 // replicaFault returns what is wrong with the replica of a node that is present. The text is empty if nothing is.
-func replicaFault(g cluster.GroupStatus, x cluster.DatabaseServer) serverFault {
+func replicaFault(g api.GroupStatus, x api.DatabaseServer) serverFault {
 	is := "the replica on " + x.Node + " "
 	lag := lagOf(x)
 	switch {
@@ -132,10 +132,10 @@ func replicaFault(g cluster.GroupStatus, x cluster.DatabaseServer) serverFault {
 	case x.Trouble != "":
 		f := troubleOf(g, x, "replica")
 		// A replica that cannot follow a primary with unfit settings waits for the primary's remedy.
-		needsOperator := slices.ContainsFunc(g.Database.Servers, func(y cluster.DatabaseServer) bool {
+		needsOperator := slices.ContainsFunc(g.Database.Servers, func(y api.DatabaseServer) bool {
 			return y.Remedy != "" && (y.Node == x.Node || y.Node == g.Owner)
 		})
-		f.passing = !needsOperator && (x.InSync || g.Database.Exposure == cluster.ExposureAlone)
+		f.passing = !needsOperator && (x.InSync || g.Database.Exposure == api.ExposureAlone)
 		return f
 	case !x.Connected, x.Role == replication.RoleStopped, x.Role == replication.RoleStarting, x.Role == replication.RoleDetached: // it knows before the primary
 		return serverFault{text: is + unconnected(x.Role), fix: "if this persists, " + serverLog(g, x), passing: true}
@@ -148,7 +148,7 @@ func replicaFault(g cluster.GroupStatus, x cluster.DatabaseServer) serverFault {
 	return serverFault{}
 }
 
-func troubleOf(g cluster.GroupStatus, x cluster.DatabaseServer, role string) serverFault {
+func troubleOf(g api.GroupStatus, x api.DatabaseServer, role string) serverFault {
 	f := serverFault{text: fmt.Sprintf("the %s on %s has a problem: %s", role, x.Node, x.Trouble), fix: "if this persists, " + serverLog(g, x)}
 	if x.Remedy != "" {
 		f.fix = "on " + x.Node + ": " + x.Remedy
@@ -157,7 +157,7 @@ func troubleOf(g cluster.GroupStatus, x cluster.DatabaseServer, role string) ser
 }
 
 // leftAlone adds to a replica's fault that Haven does not mend it during maintenance.
-func leftAlone(s cluster.Status, g cluster.GroupStatus, n cluster.NodeStatus, x cluster.DatabaseServer, f serverFault) serverFault {
+func leftAlone(s api.Status, g api.GroupStatus, n api.NodeStatus, x api.DatabaseServer, f serverFault) serverFault {
 	g.Owner = n.Name
 	if why, undo := (&assessment{status: s}).whyUnmanaged(g); why != "" && !x.Connected && x.Remedy == "" && x.Progress == "" {
 		f.text = f.text + ", and Haven leaves it alone: " + why
@@ -168,7 +168,7 @@ func leftAlone(s cluster.Status, g cluster.GroupStatus, n cluster.NodeStatus, x 
 }
 
 // serverLog is where to look when a server has a fault without a known remedy.
-func serverLog(g cluster.GroupStatus, x cluster.DatabaseServer) string {
+func serverLog(g api.GroupStatus, x api.DatabaseServer) string {
 	return fmt.Sprintf("on %s: haven doctor; then read the log of %s there", x.Node, cmp.Or(g.Database.Engine, "the server"))
 }
 
@@ -191,20 +191,20 @@ func detail(text string) string {
 }
 
 // aboutData reports whether a reason is against a node because of its copy of the data.
-func aboutData(w cluster.Reason) bool {
+func aboutData(w api.Reason) bool {
 	return w.Code == placement.ReasonOlder || w.Code == placement.ReasonUnfit
 }
 
 // passedOver reports whether a node could not take over whatever its data, as in standby. Commits then
 // wait for another replica, and this one is not in sync by design.
-func passedOver(g cluster.GroupStatus, node string) bool {
-	return slices.ContainsFunc(g.Why, func(w cluster.Reason) bool { return w.Node == node && w.Excludes() && !aboutData(w) }) ||
-		slices.ContainsFunc(g.Failures, func(f cluster.Failure) bool { return f.Node == node && f.Excludes() })
+func passedOver(g api.GroupStatus, node string) bool {
+	return slices.ContainsFunc(g.Why, func(w api.Reason) bool { return w.Node == node && w.Excludes() && !aboutData(w) }) ||
+		slices.ContainsFunc(g.Failures, func(f api.Failure) bool { return f.Node == node && f.Excludes() })
 }
 
 // electionFix is the remedy for a database that has no primary, or "" if its servers do not tell one.
 // A remedy that keeps all writes comes before the one that gives some up.
-func electionFix(s cluster.Status, g cluster.GroupStatus) string {
+func electionFix(s api.Status, g api.GroupStatus) string {
 	if g.Database == nil || len(g.Database.Servers) == 0 || !slices.ContainsFunc(g.Why, aboutData) {
 		return ""
 	}
@@ -212,7 +212,7 @@ func electionFix(s cluster.Status, g cluster.GroupStatus) string {
 }
 
 // candidateFix is the remedy that makes the last primary, or a replica that is in sync, fit for a promotion.
-func candidateFix(s cluster.Status, g cluster.GroupStatus) string {
+func candidateFix(s api.Status, g api.GroupStatus) string {
 	primary := cmp.Or(g.Database.Primary, g.Database.Servers[0].Node) // the first node of the line has the first one
 	var away []string
 	var fix string
@@ -239,8 +239,8 @@ func candidateFix(s cluster.Status, g cluster.GroupStatus) string {
 }
 
 // lastResort returns the refused replica that is likely to lack least, or "": one that is in sync, and better a sound one.
-func lastResort(g cluster.GroupStatus) string {
-	var best cluster.DatabaseServer
+func lastResort(g api.GroupStatus) string {
+	var best api.DatabaseServer
 	for _, x := range g.Database.Servers {
 		better := best.Node == "" || x.InSync && (!best.InSync || x.Trouble == "")
 		if better && x.Node != g.Database.Primary && refusedForData(g, x.Node) {
@@ -252,7 +252,7 @@ func lastResort(g cluster.GroupStatus) string {
 
 // doubtFix is the remedy if the last primary's server is sound and yet refused, while all others are away. As after a
 // lost majority, they may have gone on without it. Otherwise it returns "".
-func doubtFix(s cluster.Status, g cluster.GroupStatus) string {
+func doubtFix(s api.Status, g api.GroupStatus) string {
 	if !refusedForData(g, g.Database.Primary) {
 		return ""
 	}
@@ -273,17 +273,17 @@ func doubtFix(s cluster.Status, g cluster.GroupStatus) string {
 }
 
 // orLoseWrites is the last resort after a remedy: to accept the data of node.
-func orLoseWrites(g cluster.GroupStatus, node string) string {
+func orLoseWrites(g api.GroupStatus, node string) string {
 	return fmt.Sprintf("; only if the newest writes are lost for good: haven resource move %s %s --force", g.Name, node)
 }
 
-func refusedForData(g cluster.GroupStatus, node string) bool {
-	return slices.ContainsFunc(g.Why, func(w cluster.Reason) bool { return w.Node == node && aboutData(w) })
+func refusedForData(g api.GroupStatus, node string) bool {
+	return slices.ContainsFunc(g.Why, func(w api.Reason) bool { return w.Node == node && aboutData(w) })
 }
 
 // afterPromotion holds back v, the progress of a group that has just started, until its database takes
 // writes and the replicas that follow by themselves are in sync. The next move would be refused before that.
-func afterPromotion(s cluster.Status, g cluster.GroupStatus, v Progress) Progress {
+func afterPromotion(s api.Status, g api.GroupStatus, v Progress) Progress {
 	if g.Database == nil {
 		return v
 	}
@@ -296,7 +296,7 @@ func afterPromotion(s cluster.Status, g cluster.GroupStatus, v Progress) Progres
 	case len(faults) == 0:
 		return pending("group %s: %s", g.Name, text)
 	case level == Crit:
-		return failed(cluster.CodeUnsatisfied, "group %s: %s: %s", g.Name, text, faults[0].text)
+		return failed(api.CodeUnsatisfied, "group %s: %s: %s", g.Name, text, faults[0].text)
 	default:
 		v.Text += "; " + text + ": " + faults[0].text
 	}
@@ -304,9 +304,9 @@ func afterPromotion(s cluster.Status, g cluster.GroupStatus, v Progress) Progres
 }
 
 // mayLose names the running databases whose failover can lose writes although nothing is wrong.
-func mayLose(s cluster.Status) (names []string) {
+func mayLose(s api.Status) (names []string) {
 	for _, g := range s.Groups {
-		if g.Database != nil && g.Database.Exposure == cluster.ExposureLag {
+		if g.Database != nil && g.Database.Exposure == api.ExposureLag {
 			names = append(names, g.Name)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/cluster/replication"
 	"haven/config"
@@ -14,19 +14,19 @@ import (
 
 // trio is a healthy database on three nodes, with shortcuts to its parts.
 type trio struct {
-	cluster.Status
-	g          *cluster.GroupStatus
-	n1, n2, n3 *cluster.DatabaseServer
+	api.Status
+	g          *api.GroupStatus
+	n1, n2, n3 *api.DatabaseServer
 }
 
 func newTrio(changes ...func(*trio)) *trio {
-	d := &cluster.DatabaseStatus{Engine: "PostgreSQL 15", Replication: config.Synchronous, Primary: "n1", Exposure: cluster.ExposureNone,
-		Servers: []cluster.DatabaseServer{{Node: "n1", Role: replication.RolePrimary},
+	d := &api.DatabaseStatus{Engine: "PostgreSQL 15", Replication: config.Synchronous, Primary: "n1", Exposure: api.ExposureNone,
+		Servers: []api.DatabaseServer{{Node: "n1", Role: replication.RolePrimary},
 			{Node: "n2", Role: replication.RoleReplica, InSync: true, Connected: true},
 			{Node: "n3", Role: replication.RoleReplica, InSync: true, Connected: true}}}
-	x := &trio{n1: &d.Servers[0], n2: &d.Servers[1], n3: &d.Servers[2], Status: cluster.Status{Node: "n1", Coordinator: "n1", Quorum: true, Index: 60,
-		Nodes:  []cluster.NodeStatus{{Name: "n1", State: "online"}, {Name: "n2", State: "online"}, {Name: "n3", State: "online"}},
-		Groups: []cluster.GroupStatus{{Name: "db", State: cluster.GroupRunning, Owner: "n1", Moved: "n1", Grant: 55, Wanted: true, Database: d}}}}
+	x := &trio{n1: &d.Servers[0], n2: &d.Servers[1], n3: &d.Servers[2], Status: api.Status{Node: "n1", Coordinator: "n1", Quorum: true, Index: 60,
+		Nodes:  []api.NodeStatus{{Name: "n1", State: "online"}, {Name: "n2", State: "online"}, {Name: "n3", State: "online"}},
+		Groups: []api.GroupStatus{{Name: "db", State: api.GroupRunning, Owner: "n1", Moved: "n1", Grant: 55, Wanted: true, Database: d}}}}
 	x.g = &x.Groups[0]
 	for _, change := range changes {
 		change(x)
@@ -35,10 +35,10 @@ func newTrio(changes ...func(*trio)) *trio {
 }
 
 func (x *trio) against(node string, code placement.ReasonCode) {
-	x.g.Why = append(x.g.Why, cluster.Reason{Node: node, Code: code, Text: node + " is " + string(code)})
+	x.g.Why = append(x.g.Why, api.Reason{Node: node, Code: code, Text: node + " is " + string(code)})
 }
 
-func (x *trio) drop(s *cluster.DatabaseServer) {
+func (x *trio) drop(s *api.DatabaseServer) {
 	s.InSync, s.Connected = false, false
 	x.against(s.Node, placement.ReasonOlder)
 }
@@ -46,13 +46,13 @@ func (x *trio) drop(s *cluster.DatabaseServer) {
 func withoutReplicas(x *trio) {
 	x.drop(x.n2)
 	x.drop(x.n3)
-	x.Nodes[1].State, x.g.Database.Exposure, x.g.Stranded, x.g.Pinned = cluster.NodeLeft, cluster.ExposureAlone, "stranded", "pinned"
+	x.Nodes[1].State, x.g.Database.Exposure, x.g.Stranded, x.g.Pinned = api.NodeLeft, api.ExposureAlone, "stranded", "pinned"
 }
 
 func divergedN3(x *trio) { x.n3.Trouble, x.n3.Remedy = "it has diverged", "haven database copy db" }
 
 func withoutPrimary(x *trio) {
-	x.g.State, x.g.Owner, x.g.Database.Exposure = cluster.GroupWaiting, "", ""
+	x.g.State, x.g.Owner, x.g.Database.Exposure = api.GroupWaiting, "", ""
 	x.drop(x.n2)
 	x.drop(x.n3)
 }
@@ -67,9 +67,9 @@ func TestDatabase(t *testing.T) {
 		"whole":      {newTrio(), "", "done"},
 		"kept aside": {newTrio(func(x *trio) { x.n2.KeptAside = []string{"/var/lib/old"} }), "", "done"},
 		"in standby": {newTrio(func(x *trio) { x.n3.InSync = false; x.against("n3", placement.ReasonStandby) }), "", "done"},
-		"node away":  {newTrio(func(x *trio) { x.drop(x.n3); x.Nodes[2].State = cluster.NodeLeft }), "", "done"},
+		"node away":  {newTrio(func(x *trio) { x.drop(x.n3); x.Nodes[2].State = api.NodeLeft }), "", "done"},
 		"within max_lag": {newTrio(func(x *trio) {
-			x.n2.Lag, x.g.Database.Replication, x.g.Database.Exposure = 20_000, config.Asynchronous, cluster.ExposureLag
+			x.n2.Lag, x.g.Database.Replication, x.g.Database.Exposure = 20_000, config.Asynchronous, api.ExposureLag
 		}), "", "done"},
 		"after a move": {newTrio(func(x *trio) { x.n2.Connected, x.n2.Role = false, replication.RoleStopped }),
 			"WARN the replica on n2 is stopped | if this persists, on n2: " + log, "pending"},
@@ -91,7 +91,7 @@ func TestDatabase(t *testing.T) {
 		"alone": {newTrio(withoutReplicas, divergedN3),
 			"WARN the primary on n1 is alone, so there is no failover: " +
 				"the replica on n3 has a problem: it has diverged | on n3: haven database copy db", "done"},
-		"waiting": {newTrio(withoutReplicas, divergedN3, func(x *trio) { x.g.Database.Exposure = cluster.ExposureWaiting }),
+		"waiting": {newTrio(withoutReplicas, divergedN3, func(x *trio) { x.g.Database.Exposure = api.ExposureWaiting }),
 			"CRIT commits on n1 wait for a replica: the replica on n3 has a problem: it has diverged | on n3: haven database copy db", "failed"},
 		"unfit settings": {newTrio(func(x *trio) { x.n1.Trouble, x.n1.Remedy = "wal_log_hints is off", "haven database prepare db" }),
 			"WARN the primary on n1 has a problem: wal_log_hints is off | on n1: haven database prepare db", "done"},
@@ -99,7 +99,7 @@ func TestDatabase(t *testing.T) {
 			x.n1.Trouble, x.n1.Remedy, x.n3.Trouble = "it listens on loopback", "haven database prepare db", "it cannot follow n1"
 		}), "WARN the primary on n1 is alone, so there is no failover: the primary on n1 has a problem: it listens on loopback | " +
 			"on n1: haven database prepare db\nWARN the replica on n3 has a problem: it cannot follow n1 | if this persists, on n3: " + log, "done"},
-		"newest data away": {newTrio(withoutPrimary, divergedN3, func(x *trio) { x.Nodes[0].State = cluster.NodeLeft }),
+		"newest data away": {newTrio(withoutPrimary, divergedN3, func(x *trio) { x.Nodes[0].State = api.NodeLeft }),
 			"CRIT group db does not run: n2 is older; n3 is older | bring n1 back; " +
 				"only if the newest writes are lost for good: haven resource move db n2 --force", "failed"},
 		"no position": {newTrio(withoutPrimary, func(x *trio) { x.against("n1", placement.ReasonOlder) }),
@@ -111,7 +111,7 @@ func TestDatabase(t *testing.T) {
 		}), "CRIT group db does not run: n2 is older; n3 is older; n1 is older | on n1: " + log +
 			"; only if the newest writes are lost for good: haven resource move db n2 --force", "failed"},
 		"majority lost": {newTrio(withoutPrimary, func(x *trio) {
-			x.g.Why, x.n1.Role, x.Nodes[1].State, x.Nodes[2].State = nil, replication.RoleDetached, cluster.NodeLeft, cluster.NodeLeft
+			x.g.Why, x.n1.Role, x.Nodes[1].State, x.Nodes[2].State = nil, replication.RoleDetached, api.NodeLeft, api.NodeLeft
 			x.against("n1", placement.ReasonOlder)
 		}), "CRIT group db does not run: n1 is older | bring n2 and n3 back; " +
 			"only if the newest writes are lost for good: haven resource move db n1 --force", "failed"},
@@ -129,8 +129,8 @@ func TestDatabase(t *testing.T) {
 		if got := strings.Join(got, "\n"); got != c.want {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, c.want)
 		}
-		v := NewGoal(cluster.Order{Verb: cluster.OrderMove, Group: "db", Node: "n1"}, cluster.OrderResult{Index: 50}).Evaluate(c.status.Status)
-		if (c.wait == "pending") == v.Final || (c.wait == "failed") == (v.Code == cluster.CodeOK) {
+		v := NewGoal(api.Order{Verb: api.OrderMove, Group: "db", Node: "n1"}, api.OrderResult{Index: 50}).Evaluate(c.status.Status)
+		if (c.wait == "pending") == v.Final || (c.wait == "failed") == (v.Code == api.CodeOK) {
 			t.Errorf("%s: --wait is not %s: %+v", name, c.wait, v)
 		}
 	}
@@ -140,9 +140,9 @@ func TestDatabase(t *testing.T) {
 func TestLagIsToldOnce(t *testing.T) {
 	for _, lag := range []int64{3000, 30_000} {
 		x := newTrio(func(x *trio) { x.n2.Lag = lag })
-		x.Checks = []cluster.CheckStatus{{Name: "db-replica", Node: "n2", State: cluster.CheckFailed, Group: "db"}}
-		x.Groups = append(x.Groups, cluster.GroupStatus{Name: "readers", State: cluster.GroupRunning, Owner: "n3", Wanted: true,
-			Needs: []config.Need{{Check: "db-replica"}}, Why: []cluster.Reason{{Node: "n2", Code: placement.ReasonNeeds}}})
+		x.Checks = []api.CheckStatus{{Name: "db-replica", Node: "n2", State: api.CheckFailed, Group: "db"}}
+		x.Groups = append(x.Groups, api.GroupStatus{Name: "readers", State: api.GroupRunning, Owner: "n3", Wanted: true,
+			Needs: []config.Need{{Check: "db-replica"}}, Why: []api.Reason{{Node: "n2", Code: placement.ReasonNeeds}}})
 		if v := Assess(x.Status, nil); len(v.Problems) != 1 {
 			t.Errorf("%d ms: %+v", lag, v.Problems)
 		}
@@ -150,7 +150,7 @@ func TestLagIsToldOnce(t *testing.T) {
 }
 
 func TestOKSaysWhatCanBeLost(t *testing.T) {
-	v := Assess(newTrio(func(x *trio) { x.g.Database.Exposure = cluster.ExposureLag }).Status, nil)
+	v := Assess(newTrio(func(x *trio) { x.g.Database.Exposure = api.ExposureLag }).Status, nil)
 	if v.Level != OK || !strings.HasSuffix(v.Summary, "; a failover of db can lose the newest writes") {
 		t.Errorf("got %+v", v)
 	}
@@ -165,7 +165,7 @@ func TestAnAcceptedSplitBrainIsARisk(t *testing.T) {
 
 func TestABusyPrimaryIsNotToBeMoved(t *testing.T) {
 	x := newTrio(func(x *trio) {
-		x.g.Resources = []cluster.ResourceStatus{{Name: x.g.Database.Resource, Node: "n1", State: cluster.ResourceRunning, Reason: "no free connection"}}
+		x.g.Resources = []api.ResourceStatus{{Name: x.g.Database.Resource, Node: "n1", State: api.ResourceRunning, Reason: "no free connection"}}
 	})
 	if v := Assess(x.Status, nil); v.Level != Warn || strings.Contains(fmt.Sprint(v), "resource move") {
 		t.Errorf("got %+v", v)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // DatabaseEvents follows the status and tells what happens to databases: a promotion, a primary that
@@ -23,7 +23,7 @@ type databaseSeen struct {
 }
 
 // Observe takes the newest status, and returns the notices that are due. Every node with quorum makes the same ones.
-func (e *DatabaseEvents) Observe(s cluster.Status, now time.Time) (notices []cluster.Notice) {
+func (e *DatabaseEvents) Observe(s api.Status, now time.Time) (notices []api.Notice) {
 	if !s.Quorum {
 		for _, x := range e.groups {
 			x.alone = time.Time{}
@@ -41,8 +41,8 @@ func (e *DatabaseEvents) Observe(s cluster.Status, now time.Time) (notices []clu
 			x = &databaseSeen{primary: g.Database.Primary, aside: map[string]bool{}}
 		}
 		e.groups[g.Name] = x
-		x.observe(s, g, now, func(level cluster.NoticeLevel, kind cluster.NoticeKind, node, format string, a ...any) {
-			notices = append(notices, cluster.Notice{Timestamp: now.UnixMilli(), Level: level, Kind: kind, Group: g.Name, Node: node,
+		x.observe(s, g, now, func(level api.NoticeLevel, kind api.NoticeKind, node, format string, a ...any) {
+			notices = append(notices, api.Notice{Timestamp: now.UnixMilli(), Level: level, Kind: kind, Group: g.Name, Node: node,
 				Text: fmt.Sprintf(format, a...)})
 		})
 	}
@@ -59,14 +59,14 @@ func (e *DatabaseEvents) Waits() bool {
 	return false
 }
 
-func (x *databaseSeen) observe(s cluster.Status, g cluster.GroupStatus, now time.Time,
-	tell func(level cluster.NoticeLevel, kind cluster.NoticeKind, node, format string, a ...any)) {
+func (x *databaseSeen) observe(s api.Status, g api.GroupStatus, now time.Time,
+	tell func(level api.NoticeLevel, kind api.NoticeKind, node, format string, a ...any)) {
 	d := g.Database
-	if g.State == cluster.GroupRunning && d.Primary != x.primary {
+	if g.State == api.GroupRunning && d.Primary != x.primary {
 		x.primary = d.Primary
-		tell(cluster.LevelInfo, cluster.NoticePromoted, d.Primary, "the server on %s is the primary of %s now", d.Primary, g.Name)
+		tell(api.LevelInfo, api.NoticePromoted, d.Primary, "the server on %s is the primary of %s now", d.Primary, g.Name)
 	}
-	switch alone := d.Exposure == cluster.ExposureAlone && len(d.Servers) > 1; {
+	switch alone := d.Exposure == api.ExposureAlone && len(d.Servers) > 1; {
 	case !alone:
 		x.alone = time.Time{}
 	case x.alone.IsZero():
@@ -77,17 +77,17 @@ func (x *databaseSeen) observe(s cluster.Status, g cluster.GroupStatus, now time
 		if faults := serverFaults(s, g); len(faults) > 0 {
 			cause = ": " + faults[0].text
 		}
-		tell(cluster.LevelWarn, cluster.NoticePrimaryAlone, d.Primary, "the primary of %s on %s is alone, so there is no failover%s", g.Name, d.Primary, cause)
+		tell(api.LevelWarn, api.NoticePrimaryAlone, d.Primary, "the primary of %s on %s is alone, so there is no failover%s", g.Name, d.Primary, cause)
 	}
-	if x.told && (d.Exposure == cluster.ExposureNone || d.Exposure == cluster.ExposureLag) {
+	if x.told && (d.Exposure == api.ExposureNone || d.Exposure == api.ExposureLag) {
 		x.told = false
-		tell(cluster.LevelWarn, cluster.NoticeInSync, d.Primary, "%s has a replica in sync again, and can fail over", g.Name)
+		tell(api.LevelWarn, api.NoticeInSync, d.Primary, "%s has a replica in sync again, and can fail over", g.Name)
 	}
 	for _, server := range d.Servers {
 		for _, path := range server.KeptAside {
 			if key := server.Node + " " + path; !x.aside[key] {
 				x.aside[key] = true
-				tell(cluster.LevelWarn, cluster.NoticeKeptAside, server.Node,
+				tell(api.LevelWarn, api.NoticeKeptAside, server.Node,
 					"%s keeps data of %s aside that the primary may lack, in %s; remove it when you no longer need it", server.Node, g.Name, path)
 			}
 		}

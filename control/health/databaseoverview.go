@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/replication"
 	"haven/config"
 	"haven/internal/phrase"
@@ -15,13 +15,13 @@ import (
 // share. docs/reference/json.md describes its JSON.
 type Database struct {
 	Group string `json:"group"`
-	cluster.DatabaseStatus
+	api.DatabaseStatus
 	Servers []Server `json:"servers"`
 }
 
 // Server is one server of a Database.
 type Server struct {
-	cluster.DatabaseServer
+	api.DatabaseServer
 	// CanTakeOver means that it is a replica that could be promoted now. Otherwise WhyNot is set, except for the owner's server.
 	CanTakeOver bool   `json:"can_take_over"`
 	WhyNot      string `json:"why_not,omitempty"`
@@ -30,7 +30,7 @@ type Server struct {
 }
 
 // Databases returns the databases of a status, in the order of their groups.
-func Databases(s cluster.Status) []Database {
+func Databases(s api.Status) []Database {
 	var all []Database
 	for _, g := range s.Groups {
 		if g.Database != nil {
@@ -41,7 +41,7 @@ func Databases(s cluster.Status) []Database {
 }
 
 // DatabaseOf returns the database of a group of s that has one.
-func DatabaseOf(s cluster.Status, g cluster.GroupStatus) Database {
+func DatabaseOf(s api.Status, g api.GroupStatus) Database {
 	d := Database{Group: g.Name, DatabaseStatus: *g.Database}
 	for _, x := range g.Database.Servers {
 		row := Server{DatabaseServer: x}
@@ -69,16 +69,16 @@ func (d Database) Kind() string {
 // Risk says in one sentence what the loss of the primary would cost now.
 func (d Database) Risk() string {
 	switch d.Exposure {
-	case cluster.ExposureNone:
+	case api.ExposureNone:
 		if d.SplitBrain {
 			return `a dead node loses no acknowledged write; a cut network can, because of split_brain = "accepted"`
 		}
 		return "a failover loses no acknowledged write"
-	case cluster.ExposureLag:
+	case api.ExposureLag:
 		return "a failover loses the writes that the replica has not received yet"
-	case cluster.ExposureAlone:
+	case api.ExposureAlone:
 		return "ALONE, only " + d.Primary + " has the newest writes"
-	case cluster.ExposureWaiting:
+	case api.ExposureWaiting:
 		return "COMMITS WAIT until a replica is back"
 	}
 	if d.Primary == "" {
@@ -87,7 +87,7 @@ func (d Database) Risk() string {
 	return "no primary is known; the last one was on " + d.Primary
 }
 
-func (d Database) sync(x cluster.DatabaseServer) string {
+func (d Database) sync(x api.DatabaseServer) string {
 	text := "not in sync"
 	switch {
 	case x.Progress != "":
@@ -103,7 +103,7 @@ func (d Database) sync(x cluster.DatabaseServer) string {
 	return text
 }
 
-func lagOf(x cluster.DatabaseServer) time.Duration { return time.Duration(x.Lag) * time.Millisecond }
+func lagOf(x api.DatabaseServer) time.Duration { return time.Duration(x.Lag) * time.Millisecond }
 
 // RoleText returns the server's role in a word.
 func (x Server) RoleText() string { return string(cmp.Or(x.Role, "unknown")) }
@@ -119,8 +119,8 @@ func (x Server) Takeover() string {
 }
 
 // whyNoTakeover returns why a server could not become the primary now, or "" if it could.
-func whyNoTakeover(s cluster.Status, g cluster.GroupStatus, x cluster.DatabaseServer) string {
-	i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool { return w.Node == x.Node && w.Excludes() })
+func whyNoTakeover(s api.Status, g api.GroupStatus, x api.DatabaseServer) string {
+	i := slices.IndexFunc(g.Why, func(w api.Reason) bool { return w.Node == x.Node && w.Excludes() })
 	switch primary := g.Database.Primary; {
 	case !s.Quorum:
 		return s.Node + " is without quorum"

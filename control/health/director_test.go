@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/director/status"
 )
@@ -66,7 +66,7 @@ func TestAssessDirectors(t *testing.T) {
 		{"trouble", status.Director{Name: "www", Role: status.RoleActive, Trouble: "no IPVS", Sync: &status.Sync{Trouble: "no eth0"}}, Warn,
 			"director www on n1: no IPVS | director www on n1: connections are not synchronised: no eth0"},
 	} {
-		h := Assess(cluster.Status{Node: "n1", Coordinator: "n1", Index: 40, Quorum: true}, nil, c.d)
+		h := Assess(api.Status{Node: "n1", Coordinator: "n1", Index: 40, Quorum: true}, nil, c.d)
 		var texts []string
 		for _, p := range h.Problems {
 			texts = append(texts, p.Text)

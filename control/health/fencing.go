@@ -5,17 +5,17 @@ import (
 	"slices"
 	"strings"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 )
 
-func (a *assessment) fencingOf(name string) *cluster.FencingStatus {
+func (a *assessment) fencingOf(name string) *api.FencingStatus {
 	n, _ := node(a.status, name)
 	return n.Fencing
 }
 
-func (a *assessment) device(d cluster.DeviceStatus) {
-	if d.State != cluster.CheckFailed {
+func (a *assessment) device(d api.DeviceStatus) {
+	if d.State != api.CheckFailed {
 		return
 	}
 	text := fmt.Sprintf("fence device %s (%s) fails", d.Name, d.Agent)
@@ -27,7 +27,7 @@ func (a *assessment) device(d cluster.DeviceStatus) {
 }
 
 // fencing reports a node that has to be fenced.
-func (a *assessment) fencing(n cluster.NodeStatus) {
+func (a *assessment) fencing(n api.NodeStatus) {
 	if n.Fencing == nil {
 		return
 	}
@@ -38,7 +38,7 @@ func (a *assessment) fencing(n cluster.NodeStatus) {
 	if waiting := a.waitingFor(n.Name); len(waiting) > 0 {
 		text += "; these groups cannot start until it is off: " + strings.Join(waiting, ", ")
 	}
-	if n.Fencing.Tries == 0 && n.Fencing.State != cluster.FencingFailed {
+	if n.Fencing.Tries == 0 && n.Fencing.State != api.FencingFailed {
 		a.add(Warn, text, "")
 		return
 	}
@@ -49,7 +49,7 @@ func (a *assessment) fencing(n cluster.NodeStatus) {
 func (a *assessment) waitingFor(name string) []string {
 	var names []string
 	for _, g := range a.status.Groups {
-		if g.ShouldRun() && g.State != cluster.GroupRunning && (g.Owner == name || slices.ContainsFunc(g.Why, func(w cluster.Reason) bool {
+		if g.ShouldRun() && g.State != api.GroupRunning && (g.Owner == name || slices.ContainsFunc(g.Why, func(w api.Reason) bool {
 			return w.Node == name && w.Code == placement.ReasonWaitingFencing
 		})) {
 			names = append(names, g.Name)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/cluster/replication"
 	"haven/internal/phrase"
@@ -13,36 +13,36 @@ import (
 
 // Goal tracks the state that an order should reach. It is not safe for concurrent use.
 type Goal struct {
-	order    cluster.Order
-	accepted cluster.OrderResult
+	order    api.Order
+	accepted api.OrderResult
 	inForce  bool // a move has been seen in force
 	fencing  bool // fencing has been seen in progress
 	boot     string
 }
 
 // NewGoal returns the goal of an order that the cluster has accepted with that result.
-func NewGoal(o cluster.Order, accepted cluster.OrderResult) *Goal {
+func NewGoal(o api.Order, accepted api.OrderResult) *Goal {
 	return &Goal{order: o, accepted: accepted}
 }
 
 // Progress is the result of comparing one status with a Goal.
 type Progress struct {
-	Final bool         // the goal is reached, or cannot be
-	Fresh bool         // reached by a service that has just started, and may still exit
-	Code  cluster.Code // if Final: cluster.CodeOK, or why the goal cannot be reached
-	Text  string       // the new state, the failure, or what is pending
+	Final bool     // the goal is reached, or cannot be
+	Fresh bool     // reached by a service that has just started, and may still exit
+	Code  api.Code // if Final: cluster.CodeOK, or why the goal cannot be reached
+	Text  string   // the new state, the failure, or what is pending
 }
 
 func done(format string, a ...any) Progress {
-	return Progress{Final: true, Code: cluster.CodeOK, Text: fmt.Sprintf(format, a...)}
+	return Progress{Final: true, Code: api.CodeOK, Text: fmt.Sprintf(format, a...)}
 }
 
-func failed(code cluster.Code, format string, a ...any) Progress {
+func failed(code api.Code, format string, a ...any) Progress {
 	return Progress{Final: true, Code: code, Text: fmt.Sprintf(format, a...)}
 }
 
 // runs is the progress of a running group. The grant shows whether it started after the order.
-func (g *Goal) runs(x cluster.GroupStatus) Progress {
+func (g *Goal) runs(x api.GroupStatus) Progress {
 	v := afterHooks(x, done("group %s runs%s", x.Name, phrase.On(x.Owner)))
 	v.Fresh = x.HasServices && x.Grant > g.accepted.Index
 	return v
@@ -53,93 +53,93 @@ func pending(format string, a ...any) Progress {
 }
 
 // Evaluate compares a status with the goal. It must be given the statuses in their order.
-func (g *Goal) Evaluate(s cluster.Status) Progress {
+func (g *Goal) Evaluate(s api.Status) Progress {
 	if s.Index < g.accepted.Index {
 		return pending("%s has not applied the order yet", s.Node)
 	}
 	switch g.order.Verb {
-	case cluster.OrderStandby, cluster.OrderOnline:
+	case api.OrderStandby, api.OrderOnline:
 		return g.node(s)
-	case cluster.OrderFence, cluster.OrderConfirm:
+	case api.OrderFence, api.OrderConfirm:
 		return g.off(s)
-	case cluster.OrderForget:
+	case api.OrderForget:
 		return g.forgotten(s)
-	case cluster.OrderDrain, cluster.OrderDisable, cluster.OrderEnable:
+	case api.OrderDrain, api.OrderDisable, api.OrderEnable:
 		// The cluster does not track connections; Client.Directors shows them.
 		return done("%s", g.accepted.Text)
-	case cluster.OrderMaintenance, cluster.OrderReady:
+	case api.OrderMaintenance, api.OrderReady:
 		if g.order.Group == "" {
 			return g.maintenance(s)
 		}
 	}
-	i := slices.IndexFunc(s.Groups, func(x cluster.GroupStatus) bool { return x.Name == g.order.Group })
+	i := slices.IndexFunc(s.Groups, func(x api.GroupStatus) bool { return x.Name == g.order.Group })
 	if i < 0 {
-		return failed(cluster.CodeNoSuch, "there is no group %s any longer", g.order.Group)
+		return failed(api.CodeNoSuch, "there is no group %s any longer", g.order.Group)
 	}
 	group := s.Groups[i]
 	switch g.order.Verb {
-	case cluster.OrderMaintenance, cluster.OrderReady, cluster.OrderUnmanage, cluster.OrderManage:
+	case api.OrderMaintenance, api.OrderReady, api.OrderUnmanage, api.OrderManage:
 		return g.managed(group)
 	}
-	if group.State == cluster.GroupBlocked && g.order.Verb != cluster.OrderCleanup && !beingFenced(group) {
-		return failed(cluster.CodeError, "group %s is blocked%s%s: fix the cause, then: haven resource cleanup %s",
+	if group.State == api.GroupBlocked && g.order.Verb != api.OrderCleanup && !beingFenced(group) {
+		return failed(api.CodeError, "group %s is blocked%s%s: fix the cause, then: haven resource cleanup %s",
 			group.Name, phrase.On(blockedOn(group)), whyNotAsWanted(group), group.Name)
 	}
 	return g.inOrder(s, group, g.promoted(s, group, g.placed(group)))
 }
 
 // promoted is v, unless that is reached by a new primary that is not ready yet.
-func (g *Goal) promoted(s cluster.Status, x cluster.GroupStatus, v Progress) Progress {
-	if v.Final && v.Code == cluster.CodeOK && x.State == cluster.GroupRunning && x.Grant > g.accepted.Index {
+func (g *Goal) promoted(s api.Status, x api.GroupStatus, v Progress) Progress {
+	if v.Final && v.Code == api.CodeOK && x.State == api.GroupRunning && x.Grant > g.accepted.Index {
 		return afterPromotion(s, x, v)
 	}
 	return v
 }
 
 // placed is the goal of the orders that start, stop or move a group.
-func (g *Goal) placed(group cluster.GroupStatus) Progress {
+func (g *Goal) placed(group api.GroupStatus) Progress {
 	switch g.order.Verb {
-	case cluster.OrderStop:
+	case api.OrderStop:
 		return g.stopped(group)
-	case cluster.OrderMove:
+	case api.OrderMove:
 		return g.moved(group)
-	case cluster.OrderBan:
+	case api.OrderBan:
 		return g.banned(group)
-	case cluster.OrderClear:
+	case api.OrderClear:
 		return g.cleared(group)
-	case cluster.OrderCleanup:
+	case api.OrderCleanup:
 		return g.cleaned(group)
 	}
 	return g.running(group)
 }
 
 // running is the goal of start and restart. Only a newer grant proves a restart.
-func (g *Goal) running(x cluster.GroupStatus) Progress {
+func (g *Goal) running(x api.GroupStatus) Progress {
 	switch {
 	case !x.Wanted:
 		return pending("group %s is not ordered to run yet", x.Name)
-	case x.State == cluster.GroupRunning && x.Owner != "" && (g.order.Verb == cluster.OrderStart || x.Grant > g.accepted.Index):
+	case x.State == api.GroupRunning && x.Owner != "" && (g.order.Verb == api.OrderStart || x.Grant > g.accepted.Index):
 		return g.runs(x)
 	}
 	return g.notRunning(x)
 }
 
 // notRunning is the progress of a group that does not run yet. It is final if no node is eligible.
-func (g *Goal) notRunning(x cluster.GroupStatus) Progress {
+func (g *Goal) notRunning(x api.GroupStatus) Progress {
 	if excludedEverywhere(x) {
-		return failed(cluster.CodeUnsatisfied, "group %s does not run: no node can run it%s", x.Name, whyNotAsWanted(x))
+		return failed(api.CodeUnsatisfied, "group %s does not run: no node can run it%s", x.Name, whyNotAsWanted(x))
 	}
 	return pending("group %s is %s%s%s", x.Name, x.State, phrase.On(x.Owner), whyNotAsWanted(x))
 }
 
-func (g *Goal) stopped(x cluster.GroupStatus) Progress {
-	if !x.Wanted && x.State == cluster.GroupStopped {
+func (g *Goal) stopped(x api.GroupStatus) Progress {
+	if !x.Wanted && x.State == api.GroupStopped {
 		return afterHooks(x, done("group %s is stopped", x.Name))
 	}
 	return pending("group %s is %s%s%s", x.Name, x.State, phrase.On(x.Owner), whyNotAsWanted(x))
 }
 
-func (g *Goal) moved(x cluster.GroupStatus) Progress {
+func (g *Goal) moved(x api.GroupStatus) Progress {
 	to := g.accepted.Node
 	if to == "" {
 		to = g.order.Node
@@ -149,36 +149,36 @@ func (g *Goal) moved(x cluster.GroupStatus) Progress {
 	}
 	before := g.inForce
 	g.inForce = x.Moved == to
-	if x.State == cluster.GroupRunning && x.Owner == to {
+	if x.State == api.GroupRunning && x.Owner == to {
 		return g.runs(x)
 	}
 	if elsewhere := x.Owner != "" && x.Owner != to && x.Grant > g.accepted.Index; before && !g.inForce || elsewhere {
-		return failed(cluster.CodeUnsatisfied, "group %s could not move to %s%s", x.Name, to, whyNotAsWanted(x))
+		return failed(api.CodeUnsatisfied, "group %s could not move to %s%s", x.Name, to, whyNotAsWanted(x))
 	}
 	if !g.inForce {
 		return pending("the move of group %s to %s is not in force yet", x.Name, to)
 	}
 	for _, w := range x.Why {
 		if w.Node == to && w.Excludes() {
-			return failed(cluster.CodeUnsatisfied, "group %s cannot run on %s: %s", x.Name, to, w.Text)
+			return failed(api.CodeUnsatisfied, "group %s cannot run on %s: %s", x.Name, to, w.Text)
 		}
 	}
 	return g.notRunning(x)
 }
 
-func (g *Goal) banned(x cluster.GroupStatus) Progress {
+func (g *Goal) banned(x api.GroupStatus) Progress {
 	from := g.accepted.Node
 	if from == "" {
 		from = g.order.Node
 	}
 	switch {
-	case !slices.ContainsFunc(x.Bans, func(b cluster.Ban) bool { return from == "" || b.Node == from }):
+	case !slices.ContainsFunc(x.Bans, func(b api.Ban) bool { return from == "" || b.Node == from }):
 		return pending("the ban of group %s is not in force yet", x.Name)
-	case from != "" && x.Owner == from && x.State != cluster.GroupStopped:
+	case from != "" && x.Owner == from && x.State != api.GroupStopped:
 		return pending("group %s is %s%s", x.Name, x.State, phrase.On(x.Owner))
-	case !x.ShouldRun() && x.State == cluster.GroupStopped:
+	case !x.ShouldRun() && x.State == api.GroupStopped:
 		return done("group %s is banned%s, and stopped by order", x.Name, phrase.On(from))
-	case x.State == cluster.GroupRunning:
+	case x.State == api.GroupRunning:
 		return g.runs(x)
 	}
 	if excludedEverywhere(x) {
@@ -188,7 +188,7 @@ func (g *Goal) banned(x cluster.GroupStatus) Progress {
 	return g.notRunning(x)
 }
 
-func (g *Goal) cleared(x cluster.GroupStatus) Progress {
+func (g *Goal) cleared(x api.GroupStatus) Progress {
 	node := g.order.Node
 	if x.Moved != "" && (node == "" || x.Moved == node) {
 		return pending("the move of group %s to %s is still in force", x.Name, x.Moved)
@@ -201,7 +201,7 @@ func (g *Goal) cleared(x cluster.GroupStatus) Progress {
 	return g.settled(x)
 }
 
-func (g *Goal) cleaned(x cluster.GroupStatus) Progress {
+func (g *Goal) cleaned(x api.GroupStatus) Progress {
 	again := ""
 	for _, f := range x.Failures {
 		switch {
@@ -212,65 +212,65 @@ func (g *Goal) cleaned(x cluster.GroupStatus) Progress {
 			again += fmt.Sprintf("; %s of %s failed again on %s: %s", f.Action, f.Resource, f.Node, f.Reason)
 		}
 	}
-	if again != "" && x.State == cluster.GroupFailed {
-		return failed(cluster.CodeError, "group %s does not run%s", x.Name, again)
+	if again != "" && x.State == api.GroupFailed {
+		return failed(api.CodeError, "group %s does not run%s", x.Name, again)
 	}
-	if again != "" && x.State == cluster.GroupRunning {
+	if again != "" && x.State == api.GroupRunning {
 		v := g.runs(x)
 		v.Text += again
 		return v
 	}
-	if x.State == cluster.GroupBlocked || x.State == cluster.GroupFailed || x.State == cluster.GroupUnknown {
+	if x.State == api.GroupBlocked || x.State == api.GroupFailed || x.State == api.GroupUnknown {
 		return pending("group %s is %s%s%s", x.Name, x.State, phrase.On(x.Owner), whyNotAsWanted(x))
 	}
 	return g.settled(x)
 }
 
 // settled is the goal of clear and cleanup: the group has reached a stable state.
-func (g *Goal) settled(x cluster.GroupStatus) Progress {
+func (g *Goal) settled(x api.GroupStatus) Progress {
 	switch {
-	case x.State == cluster.GroupRunning:
+	case x.State == api.GroupRunning:
 		return g.runs(x)
-	case !x.ShouldRun() && x.State == cluster.GroupStopped:
+	case !x.ShouldRun() && x.State == api.GroupStopped:
 		return done("group %s is stopped by order", x.Name)
 	}
 	return g.notRunning(x)
 }
 
 // node is the goal of standby and online.
-func (g *Goal) node(s cluster.Status) Progress {
+func (g *Goal) node(s api.Status) Progress {
 	n, ok := node(s, g.order.Node)
 	if !ok {
-		return failed(cluster.CodeNoSuch, "there is no node %s any longer", g.order.Node)
+		return failed(api.CodeNoSuch, "there is no node %s any longer", g.order.Node)
 	}
-	if g.order.Verb == cluster.OrderOnline {
+	if g.order.Verb == api.OrderOnline {
 		switch n.State {
-		case cluster.NodeOnline:
+		case api.NodeOnline:
 			return done("node %s is online", n.Name)
-		case cluster.NodeOffline, cluster.NodeLeft, cluster.NodeLeaving, cluster.NodeFenced, cluster.NodeMaintenance:
+		case api.NodeOffline, api.NodeLeft, api.NodeLeaving, api.NodeFenced, api.NodeMaintenance:
 			return done("node %s may run groups again; it is %s", n.Name, n.State)
 		}
 		return pending("node %s is %s", n.Name, n.State)
 	}
-	if n.State == cluster.NodeOnline || n.State == cluster.NodePending {
+	if n.State == api.NodeOnline || n.State == api.NodePending {
 		return pending("node %s is %s", n.Name, n.State)
 	}
 	return g.vacated(s, n)
 }
 
 // activeOn reports whether a node may still run a part of the group.
-func activeOn(x cluster.GroupStatus, node string) bool {
-	return x.Owner == node && x.State != cluster.GroupStopped && x.State != cluster.GroupWaiting ||
-		slices.ContainsFunc(x.Resources, func(r cluster.ResourceStatus) bool { return r.Node == node && r.State != cluster.ResourceStopped })
+func activeOn(x api.GroupStatus, node string) bool {
+	return x.Owner == node && x.State != api.GroupStopped && x.State != api.GroupWaiting ||
+		slices.ContainsFunc(x.Resources, func(r api.ResourceStatus) bool { return r.Node == node && r.State != api.ResourceStopped })
 }
 
 // vacated waits until every group has left a standby node and, if it can, runs elsewhere.
-func (g *Goal) vacated(s cluster.Status, n cluster.NodeStatus) Progress {
+func (g *Goal) vacated(s api.Status, n api.NodeStatus) Progress {
 	var stopping []string
 	for _, x := range s.Groups {
 		switch here := activeOn(x, n.Name); {
-		case here && x.State == cluster.GroupBlocked && !beingFenced(x):
-			return failed(cluster.CodeError, "group %s is blocked on %s%s: fix the cause, then: haven resource cleanup %s",
+		case here && x.State == api.GroupBlocked && !beingFenced(x):
+			return failed(api.CodeError, "group %s is blocked on %s%s: fix the cause, then: haven resource cleanup %s",
 				x.Name, n.Name, whyNotAsWanted(x), x.Name)
 		case here && heldUp(x) != nil:
 			return failedHeldUp(x)
@@ -278,9 +278,9 @@ func (g *Goal) vacated(s cluster.Status, n cluster.NodeStatus) Progress {
 			return pending("group %s is %s on %s%s", x.Name, x.State, n.Name, whyNotAsWanted(x))
 		case x.AwaitHooks:
 			return pending("group %s still runs its hooks", x.Name)
-		case excludedEverywhere(x), x.ShouldRun() && x.State != cluster.GroupRunning && deadPrerequisite(s, x) != nil:
+		case excludedEverywhere(x), x.ShouldRun() && x.State != api.GroupRunning && deadPrerequisite(s, x) != nil:
 			stopping = append(stopping, x.Name)
-		case x.ShouldRun() && x.State != cluster.GroupRunning && x.State != cluster.GroupFailed && x.State != cluster.GroupBlocked:
+		case x.ShouldRun() && x.State != api.GroupRunning && x.State != api.GroupFailed && x.State != api.GroupBlocked:
 			return pending("group %s is %s%s%s", x.Name, x.State, phrase.On(x.Owner), whyNotAsWanted(x))
 		}
 		if v := g.promoted(s, x, Progress{Final: true}); !v.Final {
@@ -298,10 +298,10 @@ func (g *Goal) vacated(s cluster.Status, n cluster.NodeStatus) Progress {
 }
 
 // off is the goal of fence and confirm-fenced.
-func (g *Goal) off(s cluster.Status) Progress {
+func (g *Goal) off(s api.Status) Progress {
 	n, ok := node(s, g.order.Node)
 	if !ok {
-		return failed(cluster.CodeNoSuch, "there is no node %s any longer", g.order.Node)
+		return failed(api.CodeNoSuch, "there is no node %s any longer", g.order.Node)
 	}
 	if g.boot == "" {
 		g.boot = n.Boot
@@ -311,14 +311,14 @@ func (g *Goal) off(s cluster.Status) Progress {
 		return done("node %s is off", n.Name)
 	case x == nil && n.Boot != g.boot:
 		return done("node %s was off; it has been started again", n.Name)
-	case x == nil && g.order.Verb == cluster.OrderConfirm && !Present(n):
+	case x == nil && g.order.Verb == api.OrderConfirm && !Present(n):
 		return done("node %s counts as off", n.Name)
 	case x == nil && g.fencing && Present(n):
-		return failed(cluster.CodeError, "node %s was not fenced: it is %s, and no fencing is in progress", n.Name, n.State)
+		return failed(api.CodeError, "node %s was not fenced: it is %s, and no fencing is in progress", n.Name, n.State)
 	case x == nil:
 		return pending("node %s is not being fenced yet", n.Name)
 	case x.Tries >= fencingTries:
-		return failed(cluster.CodeError,
+		return failed(api.CodeError,
 			"node %s could not be fenced in %d tries: %s; Haven keeps retrying; if you have made sure that it is off: haven node confirm-fenced %s",
 			n.Name, x.Tries, x.Reason, n.Name)
 	default:
@@ -331,7 +331,7 @@ func (g *Goal) off(s cluster.Status) Progress {
 // made by a different node.
 const fencingTries = 2
 
-func (g *Goal) forgotten(s cluster.Status) Progress {
+func (g *Goal) forgotten(s api.Status) Progress {
 	n, ok := node(s, g.order.Node)
 	if ok && n.Voter {
 		return pending("node %s has not given up its vote yet", n.Name)
@@ -340,14 +340,14 @@ func (g *Goal) forgotten(s cluster.Status) Progress {
 }
 
 // maintenance is the goal for a node or the whole cluster.
-func (g *Goal) maintenance(s cluster.Status) Progress {
+func (g *Goal) maintenance(s api.Status) Progress {
 	what := "the whole cluster"
 	is := s.Maintenance
-	on := g.order.Verb == cluster.OrderMaintenance
+	on := g.order.Verb == api.OrderMaintenance
 	if g.order.Node != "" {
 		n, ok := node(s, g.order.Node)
 		if !ok {
-			return failed(cluster.CodeNoSuch, "there is no node %s any longer", g.order.Node)
+			return failed(api.CodeNoSuch, "there is no node %s any longer", g.order.Node)
 		}
 		what = "node " + n.Name
 		is = n.Maintenance
@@ -359,7 +359,7 @@ func (g *Goal) maintenance(s cluster.Status) Progress {
 		switch concerned := x.Owner != "" && (g.order.Node == "" || x.Owner == g.order.Node); {
 		case concerned && on && !x.Permanent:
 			return pending("group %s: its addresses do not yet outlive the daemon of %s", x.Name, x.Owner)
-		case concerned && !on && x.State == cluster.GroupUnknown:
+		case concerned && !on && x.State == api.GroupUnknown:
 			return pending("group %s is being probed", x.Name)
 		}
 	}
@@ -370,39 +370,39 @@ func (g *Goal) maintenance(s cluster.Status) Progress {
 }
 
 // managed is the goal of maintenance, ready, unmanage and manage for one group.
-func (g *Goal) managed(x cluster.GroupStatus) Progress {
+func (g *Goal) managed(x api.GroupStatus) Progress {
 	word := "in maintenance"
 	is := x.Maintenance
-	if g.order.Verb == cluster.OrderUnmanage || g.order.Verb == cluster.OrderManage {
+	if g.order.Verb == api.OrderUnmanage || g.order.Verb == api.OrderManage {
 		word, is = "unmanaged", x.Unmanaged
 	}
-	switch on := g.order.Verb == cluster.OrderMaintenance || g.order.Verb == cluster.OrderUnmanage; {
+	switch on := g.order.Verb == api.OrderMaintenance || g.order.Verb == api.OrderUnmanage; {
 	case is != on:
 		return pending("group %s: the order is not in force yet", x.Name)
 	case on && x.Owner != "" && !x.Permanent:
 		return pending("group %s: its addresses do not yet outlive the daemon of %s", x.Name, x.Owner)
 	case on:
 		return done("group %s is %s; undo: %s", x.Name, word, Undo(g.order, g.accepted))
-	case x.State == cluster.GroupUnknown:
+	case x.State == api.GroupUnknown:
 		return pending("group %s is being probed", x.Name)
 	}
-	return done("group %s is no longer %s; it is %s%s", x.Name, word, x.State, map[bool]string{true: phrase.On(x.Owner)}[x.State == cluster.GroupRunning])
+	return done("group %s is no longer %s; it is %s%s", x.Name, word, x.State, map[bool]string{true: phrase.On(x.Owner)}[x.State == api.GroupRunning])
 }
 
-func node(s cluster.Status, name string) (cluster.NodeStatus, bool) {
-	i := slices.IndexFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.Name == name })
+func node(s api.Status, name string) (api.NodeStatus, bool) {
+	i := slices.IndexFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Name == name })
 	if i < 0 {
-		return cluster.NodeStatus{}, false
+		return api.NodeStatus{}, false
 	}
 	return s.Nodes[i], true
 }
 
 // excludedEverywhere reports whether a wanted group is excluded from every node, and so needs an operator.
-func excludedEverywhere(x cluster.GroupStatus) bool {
-	if !x.Wanted || x.State == cluster.GroupRunning || x.State == cluster.GroupStarting || x.State == cluster.GroupStopping {
+func excludedEverywhere(x api.GroupStatus) bool {
+	if !x.Wanted || x.State == api.GroupRunning || x.State == api.GroupStarting || x.State == api.GroupStopping {
 		return false
 	}
-	starts := func(s cluster.DatabaseServer) bool { return s.Role == replication.RoleStarting && s.Trouble == "" }
+	starts := func(s api.DatabaseServer) bool { return s.Role == replication.RoleStarting && s.Trouble == "" }
 	if x.Database != nil && slices.ContainsFunc(x.Database.Servers, starts) {
 		return false // it has yet to tell its position
 	}
@@ -420,9 +420,9 @@ func excludedEverywhere(x cluster.GroupStatus) bool {
 }
 
 // blockedOn returns the node on which a blocked group could not be stopped. It need not be the owner.
-func blockedOn(x cluster.GroupStatus) string {
+func blockedOn(x api.GroupStatus) string {
 	for _, code := range []placement.ReasonCode{placement.ReasonBlocked, placement.ReasonFencing} {
-		if i := slices.IndexFunc(x.Why, func(r cluster.Reason) bool { return r.Code == code }); i >= 0 {
+		if i := slices.IndexFunc(x.Why, func(r api.Reason) bool { return r.Code == code }); i >= 0 {
 			return x.Why[i].Node
 		}
 	}
@@ -430,6 +430,6 @@ func blockedOn(x cluster.GroupStatus) string {
 }
 
 // beingFenced reports whether a blocked group's node is being fenced, which will unblock it.
-func beingFenced(x cluster.GroupStatus) bool {
-	return slices.ContainsFunc(x.Why, func(r cluster.Reason) bool { return r.Code == placement.ReasonFencing })
+func beingFenced(x api.GroupStatus) bool {
+	return slices.ContainsFunc(x.Why, func(r api.Reason) bool { return r.Code == placement.ReasonFencing })
 }

@@ -4,20 +4,20 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 )
 
 // Each case gives an order at log index 50, followed by a series of statuses. The goal must
 // be judged reached or unreachable at the last status, and not before.
 func TestGoal(t *testing.T) {
-	type G = cluster.GroupStatus
-	status := func(index uint64, node2 string, groups ...G) cluster.Status {
-		return cluster.Status{Node: "n1", Coordinator: "n1", Quorum: true, Index: index, Groups: groups,
-			Nodes: []cluster.NodeStatus{{Name: "n1", State: "online"}, {Name: "n2", State: cluster.NodeState(node2)}}}
+	type G = api.GroupStatus
+	status := func(index uint64, node2 string, groups ...G) api.Status {
+		return api.Status{Node: "n1", Coordinator: "n1", Quorum: true, Index: index, Groups: groups,
+			Nodes: []api.NodeStatus{{Name: "n1", State: "online"}, {Name: "n2", State: api.NodeState(node2)}}}
 	}
 	web := func(state, owner string, change ...func(*G)) G {
-		g := G{Name: "web", State: cluster.GroupState(state), Owner: owner, Wanted: true, Grant: 12}
+		g := G{Name: "web", State: api.GroupState(state), Owner: owner, Wanted: true, Grant: 12}
 		for _, f := range change {
 			f(&g)
 		}
@@ -25,21 +25,21 @@ func TestGoal(t *testing.T) {
 	}
 	unwanted := func(g *G) { g.Wanted = false }
 	moved := func(g *G) { g.Moved = "n2" }
-	banned := func(g *G) { g.Bans = []cluster.Ban{{Node: "n1"}} }
+	banned := func(g *G) { g.Bans = []api.Ban{{Node: "n1"}} }
 	granted := func(g *G) { g.Grant = 51 }
 	failing := func(g *G) {
-		g.Failures = []cluster.Failure{{Resource: "db", Node: "n1", Action: cluster.Start, Reason: "broken"}}
+		g.Failures = []api.Failure{{Resource: "db", Node: "n1", Action: api.Start, Reason: "broken"}}
 	}
 	again := func(g *G) { g.Failures[0].Index = 51 }
 	why := func(reasons ...string) func(*G) {
 		return func(g *G) {
 			for i := 0; i < len(reasons); i += 2 {
-				g.Why = append(g.Why, cluster.Reason{Node: reasons[i], Code: placement.ReasonCode(reasons[i+1]), Text: reasons[i+1] + " it is"})
+				g.Why = append(g.Why, api.Reason{Node: reasons[i], Code: placement.ReasonCode(reasons[i+1]), Text: reasons[i+1] + " it is"})
 			}
 		}
 	}
 	// n2 returns a status with node n2 modified: off, being fenced, without a vote, etc.
-	n2 := func(state string, change func(*cluster.NodeStatus), groups ...G) cluster.Status {
+	n2 := func(state string, change func(*api.NodeStatus), groups ...G) api.Status {
 		s := status(50, state, groups...)
 		s.Nodes[1].Boot, s.Nodes[1].Voter = "b1", true
 		if change != nil {
@@ -47,12 +47,12 @@ func TestGoal(t *testing.T) {
 		}
 		return s
 	}
-	fencing := func(state string, tries int) func(*cluster.NodeStatus) {
-		return func(n *cluster.NodeStatus) {
-			n.Fencing = &cluster.FencingStatus{State: cluster.FencingState(state), Tries: tries, Executor: "n1", Reason: "it timed out"}
+	fencing := func(state string, tries int) func(*api.NodeStatus) {
+		return func(n *api.NodeStatus) {
+			n.Fencing = &api.FencingStatus{State: api.FencingState(state), Tries: tries, Executor: "n1", Reason: "it timed out"}
 		}
 	}
-	all := func(groups ...G) cluster.Status {
+	all := func(groups ...G) api.Status {
 		s := status(50, "online", groups...)
 		s.Maintenance = true
 		return s
@@ -61,143 +61,143 @@ func TestGoal(t *testing.T) {
 	hooking := func(g *G) { g.AwaitHooks = true }
 	left := func(g *G) { g.Maintenance = true }
 	unmanaged := func(g *G) { g.Unmanaged = true }
-	on := func(groups ...G) cluster.Status { return status(50, "online", groups...) }
+	on := func(groups ...G) api.Status { return status(50, "online", groups...) }
 
 	for _, c := range []struct {
 		name     string
-		order    cluster.Order
+		order    api.Order
 		node     string // resolved by the cluster
-		statuses []cluster.Status
-		code     cluster.Code
+		statuses []api.Status
+		code     api.Code
 		text     string
 	}{
-		{"start", cluster.Order{Verb: cluster.OrderStart, Group: "web"}, "",
-			[]cluster.Status{on(web("stopped", "", unwanted)), on(web("stopped", "")), on(web("starting", "n1")), on(web("running", "n1"))},
+		{"start", api.Order{Verb: api.OrderStart, Group: "web"}, "",
+			[]api.Status{on(web("stopped", "", unwanted)), on(web("stopped", "")), on(web("starting", "n1")), on(web("running", "n1"))},
 			0, "group web runs on n1"},
-		{"start waits for the hooks, and names one that has failed", cluster.Order{Verb: cluster.OrderStart, Group: "web"}, "",
-			[]cluster.Status{on(web("running", "n1", hooking)), on(web("running", "n1", func(g *G) {
-				g.HookFailures = []cluster.HookFailure{{Hook: "start", Node: "n1", Reason: "exit code 1"}}
+		{"start waits for the hooks, and names one that has failed", api.Order{Verb: api.OrderStart, Group: "web"}, "",
+			[]api.Status{on(web("running", "n1", hooking)), on(web("running", "n1", func(g *G) {
+				g.HookFailures = []api.HookFailure{{Hook: "start", Node: "n1", Reason: "exit code 1"}}
 			}))}, 0, "group web runs on n1; its hook start has failed on n1: exit code 1"},
-		{"stop waits for the hooks", cluster.Order{Verb: cluster.OrderStop, Group: "web"}, "",
-			[]cluster.Status{on(web("stopped", "", unwanted, hooking)), on(web("stopped", "", unwanted))}, 0, "group web is stopped"},
-		{"start ignores an older status", cluster.Order{Verb: cluster.OrderStart, Group: "web"}, "",
-			[]cluster.Status{status(49, "online", web("running", "n2")), on(web("running", "n1"))}, 0, "group web runs on n1"},
-		{"start with no node for it", cluster.Order{Verb: cluster.OrderStart, Group: "web"}, "",
-			[]cluster.Status{on(web("waiting", "", why("n1", "awaited", "n2", "standby"))), on(web("waiting", "", why("n1", "failed", "n2", "standby")))},
+		{"stop waits for the hooks", api.Order{Verb: api.OrderStop, Group: "web"}, "",
+			[]api.Status{on(web("stopped", "", unwanted, hooking)), on(web("stopped", "", unwanted))}, 0, "group web is stopped"},
+		{"start ignores an older status", api.Order{Verb: api.OrderStart, Group: "web"}, "",
+			[]api.Status{status(49, "online", web("running", "n2")), on(web("running", "n1"))}, 0, "group web runs on n1"},
+		{"start with no node for it", api.Order{Verb: api.OrderStart, Group: "web"}, "",
+			[]api.Status{on(web("waiting", "", why("n1", "awaited", "n2", "standby"))), on(web("waiting", "", why("n1", "failed", "n2", "standby")))},
 			113, "group web does not run: no node can run it: n1: failed it is; n2: standby it is"},
-		{"start waits for a database server that is slow to start", cluster.Order{Verb: cluster.OrderStart, Group: "web"}, "",
-			[]cluster.Status{on(web("waiting", "", why("n1", "older", "n2", "older"), func(g *G) {
-				g.Database = &cluster.DatabaseStatus{Servers: []cluster.DatabaseServer{{Node: "n1", Role: "starting"}}}
+		{"start waits for a database server that is slow to start", api.Order{Verb: api.OrderStart, Group: "web"}, "",
+			[]api.Status{on(web("waiting", "", why("n1", "older", "n2", "older"), func(g *G) {
+				g.Database = &api.DatabaseStatus{Servers: []api.DatabaseServer{{Node: "n1", Role: "starting"}}}
 			})), on(web("running", "n1"))}, 0, "group web runs on n1"},
-		{"start where every copy is old", cluster.Order{Verb: cluster.OrderStart, Group: "web"}, "",
-			[]cluster.Status{
+		{"start where every copy is old", api.Order{Verb: api.OrderStart, Group: "web"}, "",
+			[]api.Status{
 				on(web("waiting", "", why("n1", "awaited", "n2", "unfit"))),
 				on(web("waiting", "", why("n1", "check-pending", "n2", "needs"))),
 				on(web("waiting", "", why("n1", "older", "n2", "unfit"))),
 			},
 			113, "group web does not run: no node can run it: n1: older it is; n2: unfit it is"},
-		{"restart", cluster.Order{Verb: cluster.OrderRestart, Group: "web"}, "",
-			[]cluster.Status{on(web("running", "n1")), on(web("stopping", "n1")),
+		{"restart", api.Order{Verb: api.OrderRestart, Group: "web"}, "",
+			[]api.Status{on(web("running", "n1")), on(web("stopping", "n1")),
 				on(web("starting", "n1", granted)), on(web("running", "n1", granted))}, 0, "group web runs on n1"},
-		{"stop", cluster.Order{Verb: cluster.OrderStop, Group: "web"}, "",
-			[]cluster.Status{on(web("running", "n1")), on(web("stopping", "n1", unwanted)), on(web("stopped", "", unwanted))}, 0, "group web is stopped"},
-		{"stop that fails", cluster.Order{Verb: cluster.OrderStop, Group: "web"}, "",
-			[]cluster.Status{on(web("stopping", "n1", unwanted)), on(web("blocked", "n1", unwanted, func(g *G) {
-				g.Resources = []cluster.ResourceStatus{{Name: "db", State: "stop-failed", Reason: "it does not end"}}
+		{"stop", api.Order{Verb: api.OrderStop, Group: "web"}, "",
+			[]api.Status{on(web("running", "n1")), on(web("stopping", "n1", unwanted)), on(web("stopped", "", unwanted))}, 0, "group web is stopped"},
+		{"stop that fails", api.Order{Verb: api.OrderStop, Group: "web"}, "",
+			[]api.Status{on(web("stopping", "n1", unwanted)), on(web("blocked", "n1", unwanted, func(g *G) {
+				g.Resources = []api.ResourceStatus{{Name: "db", State: "stop-failed", Reason: "it does not end"}}
 			}))}, 1, "group web is blocked on n1: db: it does not end: fix the cause, then: haven resource cleanup web"},
-		{"stop that fails on a former owner", cluster.Order{Verb: cluster.OrderStop, Group: "web"}, "",
-			[]cluster.Status{on(web("blocked", "n1", unwanted, func(g *G) {
-				g.Resources = []cluster.ResourceStatus{{Name: "db", State: "stop-failed", Reason: "it does not end"}}
-				g.Why = []cluster.Reason{{Node: "n2", Code: placement.ReasonBlocked}}
+		{"stop that fails on a former owner", api.Order{Verb: api.OrderStop, Group: "web"}, "",
+			[]api.Status{on(web("blocked", "n1", unwanted, func(g *G) {
+				g.Resources = []api.ResourceStatus{{Name: "db", State: "stop-failed", Reason: "it does not end"}}
+				g.Why = []api.Reason{{Node: "n2", Code: placement.ReasonBlocked}}
 			}))}, 1, "group web is blocked on n2: db: it does not end: fix the cause, then: haven resource cleanup web"},
-		{"move", cluster.Order{Verb: cluster.OrderMove, Group: "web"}, "n2",
-			[]cluster.Status{on(web("running", "n1", moved)), on(web("stopping", "n1", moved)),
+		{"move", api.Order{Verb: api.OrderMove, Group: "web"}, "n2",
+			[]api.Status{on(web("running", "n1", moved)), on(web("stopping", "n1", moved)),
 				on(web("starting", "n2", moved)), on(web("running", "n2", moved))}, 0, "group web runs on n2"},
-		{"move to where it cannot run", cluster.Order{Verb: cluster.OrderMove, Group: "web", Node: "n2"}, "n2",
-			[]cluster.Status{on(web("stopping", "n1", moved)), on(web("starting", "n1", moved, why("n2", "failed")))},
+		{"move to where it cannot run", api.Order{Verb: api.OrderMove, Group: "web", Node: "n2"}, "n2",
+			[]api.Status{on(web("stopping", "n1", moved)), on(web("starting", "n1", moved, why("n2", "failed")))},
 			113, "group web cannot run on n2: failed it is"},
-		{"move to where a check fails", cluster.Order{Verb: cluster.OrderMove, Group: "web", Node: "n2"}, "n2",
-			[]cluster.Status{on(web("running", "n1", moved, why("n2", "needs")))}, 113, "group web cannot run on n2: needs it is"},
-		{"move that is undone", cluster.Order{Verb: cluster.OrderMove, Group: "web", Node: "n2"}, "n2",
-			[]cluster.Status{on(web("running", "n1")), on(web("stopping", "n1", moved)), on(web("running", "n1"))}, 113, "group web could not move to n2"},
-		{"ban", cluster.Order{Verb: cluster.OrderBan, Group: "web"}, "n1",
-			[]cluster.Status{on(web("running", "n1")), on(web("running", "n1", banned)),
+		{"move to where a check fails", api.Order{Verb: api.OrderMove, Group: "web", Node: "n2"}, "n2",
+			[]api.Status{on(web("running", "n1", moved, why("n2", "needs")))}, 113, "group web cannot run on n2: needs it is"},
+		{"move that is undone", api.Order{Verb: api.OrderMove, Group: "web", Node: "n2"}, "n2",
+			[]api.Status{on(web("running", "n1")), on(web("stopping", "n1", moved)), on(web("running", "n1"))}, 113, "group web could not move to n2"},
+		{"ban", api.Order{Verb: api.OrderBan, Group: "web"}, "n1",
+			[]api.Status{on(web("running", "n1")), on(web("running", "n1", banned)),
 				on(web("starting", "n2", banned)), on(web("running", "n2", banned))}, 0, "group web runs on n2"},
-		{"ban from the last node", cluster.Order{Verb: cluster.OrderBan, Group: "web"}, "n1",
-			[]cluster.Status{on(web("stopping", "n1", banned)), on(web("waiting", "", banned, why("n1", "banned", "n2", "silent")))},
+		{"ban from the last node", api.Order{Verb: api.OrderBan, Group: "web"}, "n1",
+			[]api.Status{on(web("stopping", "n1", banned)), on(web("waiting", "", banned, why("n1", "banned", "n2", "silent")))},
 			0, "group web is banned on n1 and does not run: no other node can run it: n1: banned it is; n2: silent it is; undo: haven resource clear web n1"},
-		{"clear", cluster.Order{Verb: cluster.OrderClear, Group: "web"}, "",
-			[]cluster.Status{on(web("running", "n2", moved)), on(web("running", "n2", banned)),
+		{"clear", api.Order{Verb: api.OrderClear, Group: "web"}, "",
+			[]api.Status{on(web("running", "n2", moved)), on(web("running", "n2", banned)),
 				on(web("stopping", "n2")), on(web("running", "n1"))}, 0, "group web runs on n1"},
-		{"cleanup", cluster.Order{Verb: cluster.OrderCleanup, Group: "web"}, "",
-			[]cluster.Status{on(web("blocked", "n1", failing)), on(web("blocked", "n1")), on(web("unknown", "n1")), on(web("running", "n1"))},
+		{"cleanup", api.Order{Verb: api.OrderCleanup, Group: "web"}, "",
+			[]api.Status{on(web("blocked", "n1", failing)), on(web("blocked", "n1")), on(web("unknown", "n1")), on(web("running", "n1"))},
 			0, "group web runs on n1"},
-		{"cleanup that fails again", cluster.Order{Verb: cluster.OrderCleanup, Group: "web"}, "",
-			[]cluster.Status{
+		{"cleanup that fails again", api.Order{Verb: api.OrderCleanup, Group: "web"}, "",
+			[]api.Status{
 				on(web("failed", "", failing)), on(web("starting", "n1")), on(web("stopping", "n1", failing, again)),
 				on(web("failed", "", failing, again)),
 			},
 			1, "group web does not run; start of db failed again on n1: broken"},
-		{"cleanup that fails again there", cluster.Order{Verb: cluster.OrderCleanup, Group: "web"}, "",
-			[]cluster.Status{on(web("failed", "", failing)), on(web("starting", "n2", failing, again)), on(web("running", "n2", failing, again))},
+		{"cleanup that fails again there", api.Order{Verb: api.OrderCleanup, Group: "web"}, "",
+			[]api.Status{on(web("failed", "", failing)), on(web("starting", "n2", failing, again)), on(web("running", "n2", failing, again))},
 			0, "group web runs on n2; start of db failed again on n1: broken"},
-		{"cleanup of a stopped group", cluster.Order{Verb: cluster.OrderCleanup, Group: "web", Resource: "db"}, "",
-			[]cluster.Status{on(web("blocked", "n1", unwanted, failing)), on(web("stopped", "", unwanted))}, 0, "group web is stopped by order"},
-		{"standby", cluster.Order{Verb: cluster.OrderStandby, Node: "n2"}, "",
-			[]cluster.Status{on(web("running", "n2")), status(50, "standby", web("running", "n2")), status(50, "standby", web("stopping", "n2")),
+		{"cleanup of a stopped group", api.Order{Verb: api.OrderCleanup, Group: "web", Resource: "db"}, "",
+			[]api.Status{on(web("blocked", "n1", unwanted, failing)), on(web("stopped", "", unwanted))}, 0, "group web is stopped by order"},
+		{"standby", api.Order{Verb: api.OrderStandby, Node: "n2"}, "",
+			[]api.Status{on(web("running", "n2")), status(50, "standby", web("running", "n2")), status(50, "standby", web("stopping", "n2")),
 				status(50, "standby", web("starting", "n1")), status(50, "standby", web("running", "n1"))}, 0, "node n2 runs nothing"},
-		{"standby of the last node", cluster.Order{Verb: cluster.OrderStandby, Node: "n2"}, "",
-			[]cluster.Status{
+		{"standby of the last node", api.Order{Verb: api.OrderStandby, Node: "n2"}, "",
+			[]api.Status{
 				status(50, "standby", web("stopping", "n2", why("n1", "failed", "n2", "standby"))),
 				status(50, "standby", web("waiting", "", why("n1", "failed", "n2", "standby"))),
 			},
 			0, "node n2 runs nothing; no other node can run web"},
-		{"online", cluster.Order{Verb: cluster.OrderOnline, Node: "n2"}, "",
-			[]cluster.Status{status(50, "standby"), status(50, "pending"), status(50, "online")}, 0, "node n2 is online"},
-		{"fence", cluster.Order{Verb: cluster.OrderFence, Node: "n2"}, "",
-			[]cluster.Status{n2("online", nil), n2("online", fencing("wanted", 0)),
+		{"online", api.Order{Verb: api.OrderOnline, Node: "n2"}, "",
+			[]api.Status{status(50, "standby"), status(50, "pending"), status(50, "online")}, 0, "node n2 is online"},
+		{"fence", api.Order{Verb: api.OrderFence, Node: "n2"}, "",
+			[]api.Status{n2("online", nil), n2("online", fencing("wanted", 0)),
 				n2("offline", fencing("in-progress", 0)), n2("offline", fencing("failed", 1)),
-				n2("fenced", func(n *cluster.NodeStatus) { n.Fenced = true })}, 0, "node n2 is off"},
-		{"fence of a node that comes back", cluster.Order{Verb: cluster.OrderFence, Node: "n2"}, "",
-			[]cluster.Status{n2("online", fencing("in-progress", 0)), n2("online", func(n *cluster.NodeStatus) { n.Boot = "b2" })},
+				n2("fenced", func(n *api.NodeStatus) { n.Fenced = true })}, 0, "node n2 is off"},
+		{"fence of a node that comes back", api.Order{Verb: api.OrderFence, Node: "n2"}, "",
+			[]api.Status{n2("online", fencing("in-progress", 0)), n2("online", func(n *api.NodeStatus) { n.Boot = "b2" })},
 			0, "node n2 was off; it has been started again"},
-		{"fence that fails", cluster.Order{Verb: cluster.OrderFence, Node: "n2"}, "",
-			[]cluster.Status{n2("online", fencing("in-progress", 1)), n2("online", fencing("failed", 2))},
+		{"fence that fails", api.Order{Verb: api.OrderFence, Node: "n2"}, "",
+			[]api.Status{n2("online", fencing("in-progress", 1)), n2("online", fencing("failed", 2))},
 			1, "node n2 could not be fenced in 2 tries: it timed out"},
-		{"fence that is given up", cluster.Order{Verb: cluster.OrderFence, Node: "n2"}, "",
-			[]cluster.Status{n2("online", fencing("in-progress", 0)), n2("online", nil)}, 1, "node n2 was not fenced"},
-		{"confirm", cluster.Order{Verb: cluster.OrderConfirm, Node: "n2"}, "",
-			[]cluster.Status{n2("offline", fencing("failed", 1)), n2("fenced", func(n *cluster.NodeStatus) { n.Fenced = true })}, 0, "node n2 is off"},
-		{"forget", cluster.Order{Verb: cluster.OrderForget, Node: "n2"}, "",
-			[]cluster.Status{n2("offline", nil), n2("offline", func(n *cluster.NodeStatus) { n.Voter = false })}, 0, "node n2 is forgotten"},
-		{"maintenance of a group", cluster.Order{Verb: cluster.OrderMaintenance, Group: "web"}, "",
-			[]cluster.Status{on(web("running", "n1")), on(web("running", "n1", left)), on(web("running", "n1", left, kept))},
+		{"fence that is given up", api.Order{Verb: api.OrderFence, Node: "n2"}, "",
+			[]api.Status{n2("online", fencing("in-progress", 0)), n2("online", nil)}, 1, "node n2 was not fenced"},
+		{"confirm", api.Order{Verb: api.OrderConfirm, Node: "n2"}, "",
+			[]api.Status{n2("offline", fencing("failed", 1)), n2("fenced", func(n *api.NodeStatus) { n.Fenced = true })}, 0, "node n2 is off"},
+		{"forget", api.Order{Verb: api.OrderForget, Node: "n2"}, "",
+			[]api.Status{n2("offline", nil), n2("offline", func(n *api.NodeStatus) { n.Voter = false })}, 0, "node n2 is forgotten"},
+		{"maintenance of a group", api.Order{Verb: api.OrderMaintenance, Group: "web"}, "",
+			[]api.Status{on(web("running", "n1")), on(web("running", "n1", left)), on(web("running", "n1", left, kept))},
 			0, "group web is in maintenance; undo: haven resource maintenance web off"},
-		{"maintenance of a group that runs nowhere", cluster.Order{Verb: cluster.OrderMaintenance, Group: "web"}, "",
-			[]cluster.Status{on(web("waiting", "", left))}, 0, "group web is in maintenance"},
-		{"ready for a group", cluster.Order{Verb: cluster.OrderReady, Group: "web"}, "",
-			[]cluster.Status{on(web("running", "n1", left)), on(web("unknown", "n1")), on(web("running", "n1"))},
+		{"maintenance of a group that runs nowhere", api.Order{Verb: api.OrderMaintenance, Group: "web"}, "",
+			[]api.Status{on(web("waiting", "", left))}, 0, "group web is in maintenance"},
+		{"ready for a group", api.Order{Verb: api.OrderReady, Group: "web"}, "",
+			[]api.Status{on(web("running", "n1", left)), on(web("unknown", "n1")), on(web("running", "n1"))},
 			0, "group web is no longer in maintenance; it is running on n1"},
-		{"unmanage", cluster.Order{Verb: cluster.OrderUnmanage, Group: "web"}, "",
-			[]cluster.Status{on(web("running", "n1", left, kept)), on(web("running", "n1", unmanaged)), on(web("running", "n1", unmanaged, kept))},
+		{"unmanage", api.Order{Verb: api.OrderUnmanage, Group: "web"}, "",
+			[]api.Status{on(web("running", "n1", left, kept)), on(web("running", "n1", unmanaged)), on(web("running", "n1", unmanaged, kept))},
 			0, "group web is unmanaged; undo: haven resource manage web"},
-		{"manage a group that is blocked", cluster.Order{Verb: cluster.OrderManage, Group: "web"}, "",
-			[]cluster.Status{on(web("blocked", "n1", unmanaged)), on(web("blocked", "n1"))}, 0, "group web is no longer unmanaged; it is blocked"},
-		{"maintenance of a node", cluster.Order{Verb: cluster.OrderMaintenance, Node: "n2"}, "",
-			[]cluster.Status{n2("online", nil, web("running", "n2")),
-				n2("maintenance", func(n *cluster.NodeStatus) { n.Maintenance = true }, web("running", "n2")),
-				n2("maintenance", func(n *cluster.NodeStatus) { n.Maintenance = true }, web("running", "n2", kept))},
+		{"manage a group that is blocked", api.Order{Verb: api.OrderManage, Group: "web"}, "",
+			[]api.Status{on(web("blocked", "n1", unmanaged)), on(web("blocked", "n1"))}, 0, "group web is no longer unmanaged; it is blocked"},
+		{"maintenance of a node", api.Order{Verb: api.OrderMaintenance, Node: "n2"}, "",
+			[]api.Status{n2("online", nil, web("running", "n2")),
+				n2("maintenance", func(n *api.NodeStatus) { n.Maintenance = true }, web("running", "n2")),
+				n2("maintenance", func(n *api.NodeStatus) { n.Maintenance = true }, web("running", "n2", kept))},
 			0, "node n2 is in maintenance; undo: haven node ready n2"},
-		{"maintenance of everything", cluster.Order{Verb: cluster.OrderMaintenance}, "",
-			[]cluster.Status{on(web("running", "n1")), all(web("running", "n1")), all(web("running", "n1", kept))},
+		{"maintenance of everything", api.Order{Verb: api.OrderMaintenance}, "",
+			[]api.Status{on(web("running", "n1")), all(web("running", "n1")), all(web("running", "n1", kept))},
 			0, "the whole cluster is in maintenance; undo: haven node ready --all"},
-		{"ready for everything", cluster.Order{Verb: cluster.OrderReady}, "",
-			[]cluster.Status{all(web("running", "n1")), on(web("unknown", "n1")), on(web("running", "n1"))}, 0, "the whole cluster is out of maintenance"},
-		{"group that is taken away", cluster.Order{Verb: cluster.OrderStart, Group: "web"}, "",
-			[]cluster.Status{on(web("starting", "n1")), on()}, 105, "there is no group web any longer"},
+		{"ready for everything", api.Order{Verb: api.OrderReady}, "",
+			[]api.Status{all(web("running", "n1")), on(web("unknown", "n1")), on(web("running", "n1"))}, 0, "the whole cluster is out of maintenance"},
+		{"group that is taken away", api.Order{Verb: api.OrderStart, Group: "web"}, "",
+			[]api.Status{on(web("starting", "n1")), on()}, 105, "there is no group web any longer"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			g := Goal{order: c.order, accepted: cluster.OrderResult{Index: 50, Node: c.node}}
+			g := Goal{order: c.order, accepted: api.OrderResult{Index: 50, Node: c.node}}
 			last := len(c.statuses) - 1
 			for i, s := range c.statuses[:last] {
 				if v := g.Evaluate(s); v.Final || v.Text == "" {

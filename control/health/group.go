@@ -7,12 +7,12 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/internal/phrase"
 )
 
-func (a *assessment) group(g cluster.GroupStatus) {
+func (a *assessment) group(g api.GroupStatus) {
 	a.diverged(g)
 	a.interference(g)
 	untouched, undo := a.whyUnmanaged(g)
@@ -27,9 +27,9 @@ func (a *assessment) group(g cluster.GroupStatus) {
 	}
 	a.heldUp(g)
 	switch {
-	case g.State == cluster.GroupBlocked && a.fencingOf(blockedOn(g)) != nil:
+	case g.State == api.GroupBlocked && a.fencingOf(blockedOn(g)) != nil:
 		// Reported with the node: fencing it ends the block.
-	case g.State == cluster.GroupBlocked:
+	case g.State == api.GroupBlocked:
 		text := fmt.Sprintf("group %s is blocked%s%s", g.Name, phrase.On(blockedOn(g)), whyNotAsWanted(g))
 		for _, w := range g.Why {
 			if w.Code == placement.ReasonNotFenced {
@@ -37,7 +37,7 @@ func (a *assessment) group(g cluster.GroupStatus) {
 			}
 		}
 		a.add(Crit, text, fmt.Sprintf("fix the cause, make sure that all its resources have stopped, then: haven resource cleanup %s", g.Name))
-	case g.State == cluster.GroupFailed:
+	case g.State == api.GroupFailed:
 		fix := "fix the cause, then: haven resource cleanup " + g.Name
 		if g.NextTry > 0 {
 			fix = "fix the cause; Haven retries automatically, or at once after: haven resource cleanup " + g.Name
@@ -45,11 +45,11 @@ func (a *assessment) group(g cluster.GroupStatus) {
 		a.add(Crit, fmt.Sprintf("group %s has failed%s%s", g.Name, phrase.On(g.Owner), whyNotAsWanted(g)), fix)
 		a.problems[len(a.problems)-1].Retry = g.NextTry
 	case !g.ShouldRun():
-	case g.State == cluster.GroupRunning:
+	case g.State == api.GroupRunning:
 		a.lacking(g)
 		a.stranded(g)
 		a.degraded(g)
-	case g.State == cluster.GroupStarting || g.State == cluster.GroupStopping:
+	case g.State == api.GroupStarting || g.State == api.GroupStopping:
 		a.add(Warn, fmt.Sprintf("group %s is %s%s", g.Name, g.State, phrase.On(g.Owner)), "")
 	case NotFormed(a.status), !a.status.Quorum:
 		// The missing quorum is reported already.
@@ -59,9 +59,9 @@ func (a *assessment) group(g cluster.GroupStatus) {
 }
 
 // degraded reports the faulty resources of a running group.
-func (a *assessment) degraded(g cluster.GroupStatus) {
+func (a *assessment) degraded(g api.GroupStatus) {
 	for _, r := range g.Resources {
-		if r.State == cluster.ResourceFailed || r.Reason != "" {
+		if r.State == api.ResourceFailed || r.Reason != "" {
 			fix := "fix the cause" + phrase.On(r.Node)
 			busy := g.Database != nil && g.Database.Resource == r.Name                          // a move would only move its load
 			if n, _ := node(a.status, r.Node); !busy && !r.Unchecked && n.Shortage.Text == "" { // otherwise a move would end half way
@@ -76,21 +76,21 @@ func (a *assessment) degraded(g cluster.GroupStatus) {
 }
 
 // notRunning reports a wanted group that waits for a node.
-func (a *assessment) notRunning(g cluster.GroupStatus) {
+func (a *assessment) notRunning(g api.GroupStatus) {
 	fix := cmp.Or(electionFix(a.status, g), eligibilityFix(g))
-	g.Why = slices.DeleteFunc(slices.Clone(g.Why), func(w cluster.Reason) bool { return w.Code == placement.ReasonWaitingFencing }) // reported with the node
+	g.Why = slices.DeleteFunc(slices.Clone(g.Why), func(w api.Reason) bool { return w.Code == placement.ReasonWaitingFencing }) // reported with the node
 	if a.fencingOf(g.Owner) != nil {
 		fix = fmt.Sprintf("it starts elsewhere as soon as %s is off", g.Owner)
 	}
 	text := fmt.Sprintf("group %s does not run%s", g.Name, whyNotAsWanted(g))
-	if owner, ok := node(a.status, g.Owner); ok && g.State == cluster.GroupUnknown && !Present(owner) {
+	if owner, ok := node(a.status, g.Owner); ok && g.State == api.GroupUnknown && !Present(owner) {
 		text = fmt.Sprintf("group %s may still run on %s, and runs nowhere else%s", g.Name, g.Owner, whyNotAsWanted(g))
 	}
 	a.add(Crit, text, fix)
 }
 
 // diverged reports copies of the data with writes that the surviving copy does not have.
-func (a *assessment) diverged(g cluster.GroupStatus) {
+func (a *assessment) diverged(g api.GroupStatus) {
 	for _, p := range g.Diverged {
 		span := func(ms int64) time.Duration {
 			return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond)
@@ -102,14 +102,14 @@ func (a *assessment) diverged(g cluster.GroupStatus) {
 }
 
 // lacking reports nodes that lack something that a running group needs.
-func (a *assessment) lacking(g cluster.GroupStatus) {
+func (a *assessment) lacking(g api.GroupStatus) {
 	say := func(text, fix string) { a.add(Warn, "group "+g.Name+" "+text, fix) }
-	if i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool { return w.Code == placement.ReasonOldDefinition }); i >= 0 {
+	if i := slices.IndexFunc(g.Why, func(w api.Reason) bool { return w.Code == placement.ReasonOldDefinition }); i >= 0 {
 		say("keeps its old definition, because no node can run the new one: "+g.Why[i].Cause,
 			"correct the file, then: haven configure apply FILE; or fix the cause on one of the nodes: Haven notices that automatically")
 		return
 	}
-	if slices.ContainsFunc(g.Why, func(w cluster.Reason) bool { return w.Code == placement.ReasonOldLine }) {
+	if slices.ContainsFunc(g.Why, func(w api.Reason) bool { return w.Code == placement.ReasonOldLine }) {
 		say("still runs with its old line"+phrase.On(g.Owner), "if that lasts, haven status --why names the node that it waits for")
 	}
 	for _, p := range mergeReasons(g.Why, placement.ReasonLacks) {
@@ -124,8 +124,8 @@ func (a *assessment) lacking(g cluster.GroupStatus) {
 
 // stranded reports a running group that would not fail over because of a fault that is no problem
 // of its own. If an order or the configuration is the cause, only the summary says it.
-func (a *assessment) stranded(g cluster.GroupStatus) {
-	i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool {
+func (a *assessment) stranded(g api.GroupStatus) {
+	i := slices.IndexFunc(g.Why, func(w api.Reason) bool {
 		return w.Code == placement.ReasonNoWatchdog || aboutData(w)
 	})
 	switch {
@@ -142,7 +142,7 @@ func (a *assessment) stranded(g cluster.GroupStatus) {
 }
 
 // Stranded names the running groups that would not survive the loss of some node, or returns "".
-func Stranded(s cluster.Status) string {
+func Stranded(s api.Status) string {
 	var names []string
 	for _, g := range s.Groups {
 		if g.Stranded != "" {
@@ -157,8 +157,8 @@ func Stranded(s cluster.Status) string {
 
 // elsewhere reports resources found on nodes other than the owner. Those nodes stop them
 // automatically, unless an order forbids it.
-func (a *assessment) elsewhere(g cluster.GroupStatus, untouched, undo string) {
-	if len(g.Elsewhere) == 0 || g.State == cluster.GroupBlocked { // a blocked group reports its failed stop
+func (a *assessment) elsewhere(g api.GroupStatus, untouched, undo string) {
+	if len(g.Elsewhere) == 0 || g.State == api.GroupBlocked { // a blocked group reports its failed stop
 		return
 	}
 	var parts []string
@@ -178,7 +178,7 @@ func (a *assessment) elsewhere(g cluster.GroupStatus, untouched, undo string) {
 }
 
 // whyUnmanaged returns why Haven leaves a group alone and the command that ends this, or empty strings.
-func (a *assessment) whyUnmanaged(g cluster.GroupStatus) (why, undo string) {
+func (a *assessment) whyUnmanaged(g api.GroupStatus) (why, undo string) {
 	owner, _ := node(a.status, g.Owner)
 	switch {
 	case a.status.Maintenance:
@@ -200,12 +200,12 @@ func (a *assessment) addUntouched(l Level, text, undo string) {
 }
 
 // unmanagedFailures reports failures that Haven does not recover from because of maintenance or unmanage.
-func (a *assessment) unmanagedFailures(g cluster.GroupStatus, why, undo string) {
+func (a *assessment) unmanagedFailures(g api.GroupStatus, why, undo string) {
 	if owner, ok := node(a.status, g.Owner); ok && !Present(owner) && a.status.Quorum {
 		a.addUntouched(Warn, fmt.Sprintf("group %s is not taken over from %s, which is %s: %s", g.Name, g.Owner, owner.State, why), undo)
 		return
 	}
-	if g.State == cluster.GroupRunning || g.State == cluster.GroupUnknown || !g.ShouldRun() {
+	if g.State == api.GroupRunning || g.State == api.GroupUnknown || !g.ShouldRun() {
 		return
 	}
 	a.addUntouched(Warn,
@@ -213,8 +213,8 @@ func (a *assessment) unmanagedFailures(g cluster.GroupStatus, why, undo string) 
 }
 
 // failures reports past failures, unless the group itself is reported as down.
-func (a *assessment) failures(g cluster.GroupStatus) {
-	if g.State != cluster.GroupRunning && g.ShouldRun() || g.State == cluster.GroupBlocked || g.State == cluster.GroupFailed {
+func (a *assessment) failures(g api.GroupStatus) {
+	if g.State != api.GroupRunning && g.ShouldRun() || g.State == api.GroupBlocked || g.State == api.GroupFailed {
 		return
 	}
 	for _, f := range g.Failures {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/director/status"
 	"haven/internal/phrase"
 )
@@ -56,7 +56,7 @@ type Problem struct {
 // Assess rates a node's view of the cluster, of its links and of its directors.
 // Operators' orders (a stopped group, a node in standby, a ban) are
 // not problems. The worst problems come first.
-func Assess(s cluster.Status, links []Link, directors ...status.Director) Verdict {
+func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	a := &assessment{status: s, links: links}
 	a.twins()
 	a.stuck()
@@ -123,7 +123,7 @@ func Assess(s cluster.Status, links []Link, directors ...status.Director) Verdic
 }
 
 // With returns h, a verdict on s, with more problems added.
-func (h Verdict) With(s cluster.Status, more []Problem) Verdict {
+func (h Verdict) With(s api.Status, more []Problem) Verdict {
 	h.Problems = slices.Concat(h.Problems, more)
 	slices.SortStableFunc(h.Problems, func(x, y Problem) int { return int(y.Level) - int(x.Level) })
 	if len(h.Problems) > 0 {
@@ -135,14 +135,14 @@ func (h Verdict) With(s cluster.Status, more []Problem) Verdict {
 
 // About restricts the verdict on s to some groups. Of the other problems it keeps only critical ones
 // that belong to no group.
-func (h Verdict) About(s cluster.Status, groups []string) Verdict {
+func (h Verdict) About(s api.Status, groups []string) Verdict {
 	return Verdict{}.With(s, slices.DeleteFunc(slices.Clone(h.Problems), func(p Problem) bool {
 		return !slices.Contains(groups, p.Group) && (p.Group != "" || p.Level != Crit)
 	}))
 }
 
 type assessment struct {
-	status   cluster.Status
+	status   api.Status
 	links    []Link
 	about    subject // what is being judged
 	problems []Problem

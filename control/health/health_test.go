@@ -4,18 +4,18 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 func TestDescribeReason(t *testing.T) {
 	for _, c := range []struct {
-		reason cluster.Reason
+		reason api.Reason
 		want   string
 	}{
-		{cluster.Reason{Node: "n1", Text: "n1 is in standby (`haven node online n1`)", Command: "haven node online n1"}, "n1 is in standby"},
-		{cluster.Reason{Node: "n1", Text: "it runs here"}, "n1: it runs here"},
-		{cluster.Reason{Text: "it waits"}, "it waits"},
-		{cluster.Reason{Node: "n1", Text: "exit code 1 (no such file)"}, "n1: exit code 1 (no such file)"},
+		{api.Reason{Node: "n1", Text: "n1 is in standby (`haven node online n1`)", Command: "haven node online n1"}, "n1 is in standby"},
+		{api.Reason{Node: "n1", Text: "it runs here"}, "n1: it runs here"},
+		{api.Reason{Text: "it waits"}, "it waits"},
+		{api.Reason{Node: "n1", Text: "exit code 1 (no such file)"}, "n1: exit code 1 (no such file)"},
 	} {
 		if got := DescribeReason(c.reason); got != c.want {
 			t.Errorf("DescribeReason(%+v) = %q, want %q", c.reason, got, c.want)
@@ -26,9 +26,9 @@ func TestDescribeReason(t *testing.T) {
 // TestNoMoveWithoutAStop: a move is not advised if the resource cannot be stopped.
 func TestNoMoveWithoutAStop(t *testing.T) {
 	for _, unchecked := range []bool{false, true} {
-		h := Assess(cluster.Status{Node: "n1", Quorum: true, Index: 1, Groups: []cluster.GroupStatus{{
+		h := Assess(api.Status{Node: "n1", Quorum: true, Index: 1, Groups: []api.GroupStatus{{
 			Name: "web", State: "running", Owner: "n1", Wanted: true,
-			Resources: []cluster.ResourceStatus{{Name: "svc", Node: "n1", State: cluster.ResourceRunning, Reason: "trouble", Unchecked: unchecked}},
+			Resources: []api.ResourceStatus{{Name: "svc", Node: "n1", State: api.ResourceRunning, Reason: "trouble", Unchecked: unchecked}},
 		}}}, nil)
 		if len(h.Problems) != 1 || strings.Contains(h.Problems[0].Fix, "move") == unchecked {
 			t.Errorf("unchecked %v: got %+v", unchecked, h)
@@ -39,8 +39,8 @@ func TestNoMoveWithoutAStop(t *testing.T) {
 // TestDiverged: the warning about diverged copies names the node, and how long each copy
 // served.
 func TestDiverged(t *testing.T) {
-	h := Assess(cluster.Status{Node: "n1", Quorum: true, Index: 1, Groups: []cluster.GroupStatus{{
-		Name: "nfs", State: "running", Owner: "n2", Wanted: true, Diverged: []cluster.DivergedCopy{{Node: "n1", Served: 1040, Kept: 14000}},
+	h := Assess(api.Status{Node: "n1", Quorum: true, Index: 1, Groups: []api.GroupStatus{{
+		Name: "nfs", State: "running", Owner: "n2", Wanted: true, Diverged: []api.DivergedCopy{{Node: "n1", Served: 1040, Kept: 14000}},
 	}}}, nil)
 	want := "group nfs: the writes of n1 during the split are only in its own copy; it served clients for 1s, and the kept copy for 14s"
 	if h.Level != Warn || len(h.Problems) != 1 || h.Problems[0].Text != want {
@@ -50,8 +50,8 @@ func TestDiverged(t *testing.T) {
 
 func TestWitnessMayHaveAnotherUnit(t *testing.T) {
 	for _, witness := range []bool{false, true} {
-		gone := cluster.NodeStatus{Name: "x", State: cluster.NodeLeft, Witness: witness}
-		h := Assess(cluster.Status{Node: "n1", Coordinator: "n1", Quorum: true, Index: 1, Nodes: []cluster.NodeStatus{gone}}, nil)
+		gone := api.NodeStatus{Name: "x", State: api.NodeLeft, Witness: witness}
+		h := Assess(api.Status{Node: "n1", Coordinator: "n1", Quorum: true, Index: 1, Nodes: []api.NodeStatus{gone}}, nil)
 		if len(h.Problems) != 1 || strings.Contains(h.Problems[0].Fix, "havend@") != witness {
 			t.Errorf("witness %v: got %+v", witness, h)
 		}

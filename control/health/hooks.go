@@ -3,11 +3,11 @@ package health
 import (
 	"fmt"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // hooks reports the hooks of a group whose last run has failed.
-func (a *assessment) hooks(g cluster.GroupStatus) {
+func (a *assessment) hooks(g api.GroupStatus) {
 	for _, f := range g.HookFailures {
 		a.add(Warn, fmt.Sprintf("hook %s of group %s has failed on %s: %s", f.Hook, g.Name, f.Node, f.Reason),
 			fmt.Sprintf("on %s: fix the hook, and do by hand what it has left undone; then: haven resource cleanup %s", f.Node, g.Name))
@@ -16,7 +16,7 @@ func (a *assessment) hooks(g cluster.GroupStatus) {
 }
 
 // afterHooks delays a goal that is reached until the group's hooks have ended, and names those that have failed.
-func afterHooks(g cluster.GroupStatus, reached Progress) Progress {
+func afterHooks(g api.GroupStatus, reached Progress) Progress {
 	if g.AwaitHooks {
 		return pending("%s, but its hooks have not ended", reached.Text)
 	}

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"strings"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // keys reports an unfinished rotation, and the key files of other nodes. A daemon knows more of its own, and adds that itself.
-func (a *assessment) keys(s cluster.Status) {
+func (a *assessment) keys(s api.Status) {
 	var changing []string
 	for _, n := range s.Nodes {
 		a.about = (subject{node: n.Name})
@@ -27,7 +27,7 @@ func (a *assessment) keys(s cluster.Status) {
 }
 
 // onANode says where a command can be typed that a witness refuses.
-func onANode(s cluster.Status, command string) string {
+func onANode(s api.Status, command string) string {
 	for _, n := range s.Nodes {
 		if !n.Witness && Present(n) {
 			return fmt.Sprintf("on %s: %s", n.Name, command)
@@ -37,13 +37,13 @@ func onANode(s cluster.Status, command string) string {
 }
 
 // KeyFileProblem describes a key file that differs from the keys in use.
-func KeyFileProblem(node string, state cluster.KeyFileState) Problem {
+func KeyFileProblem(node string, state api.KeyFileState) Problem {
 	const rewrite = "put the previous file back; or write new ones everywhere, on a node: haven key rotate"
 	switch state {
-	case cluster.KeyFileChanged:
+	case api.KeyFileChanged:
 		return Problem{Level: Warn, Text: fmt.Sprintf("the key file on %s has changed, and its daemon still uses the previous keys", node),
 			Fix: fmt.Sprintf("on %s: haven configure reload", node)}
-	case cluster.KeyFileOther:
+	case api.KeyFileOther:
 		return Problem{Level: Warn, Fix: rewrite,
 			Text: fmt.Sprintf("the key file on %s has another key than its daemon uses: after a restart the others would not hear it", node)}
 	}

@@ -3,20 +3,20 @@ package health
 import (
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 func TestLag(t *testing.T) {
 	for _, x := range []struct {
-		lag  cluster.Lag
+		lag  api.Lag
 		want Level
 	}{
-		{cluster.Lag{}, OK},
-		{cluster.Lag{Behind: []string{"n2"}}, Warn},
-		{cluster.Lag{Stalled: true}, Crit},
-		{cluster.Lag{Stalled: true, Behind: []string{"n2"}}, Crit},
+		{api.Lag{}, OK},
+		{api.Lag{Behind: []string{"n2"}}, Warn},
+		{api.Lag{Stalled: true}, Crit},
+		{api.Lag{Stalled: true, Behind: []string{"n2"}}, Crit},
 	} {
-		v := Assess(cluster.Status{Quorum: true, Coordinator: "n1", Lag: x.lag}, nil)
+		v := Assess(api.Status{Quorum: true, Coordinator: "n1", Lag: x.lag}, nil)
 		if v.Level != x.want {
 			t.Errorf("%+v: %v, want %v", x.lag, v.Level, x.want)
 		}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // How long a problem has to last before it is told. An ordinary failover is over within CritAfter,
@@ -39,22 +39,22 @@ type slot struct {
 
 // Observe takes the newest status with its verdict, and returns the notices that are due. A notice
 // names a Group or a Peer only if every node with quorum makes the same one.
-func (l *Lasting) Observe(s cluster.Status, v Verdict, now time.Time) []cluster.Notice {
+func (l *Lasting) Observe(s api.Status, v Verdict, now time.Time) []api.Notice {
 	if l.told == nil {
 		l.told = map[subject]bool{}
 	}
 	about, due := l.age(s, v, now)
-	var notices []cluster.Notice
-	tell := func(x subject, kind cluster.NoticeKind, level cluster.NoticeLevel, text string) {
-		notices = append(notices, cluster.Notice{Timestamp: now.UnixMilli(), Level: level, Kind: kind, Node: s.Node, Group: x.group, Peer: x.node, Text: text})
+	var notices []api.Notice
+	tell := func(x subject, kind api.NoticeKind, level api.NoticeLevel, text string) {
+		notices = append(notices, api.Notice{Timestamp: now.UnixMilli(), Level: level, Kind: kind, Node: s.Node, Group: x.group, Peer: x.node, Text: text})
 	}
 	for _, x := range due {
 		l.told[x] = true
-		level := cluster.LevelWarn
+		level := api.LevelWarn
 		if about[x][0].Level == Crit {
-			level = cluster.LevelError
+			level = api.LevelError
 		}
-		tell(x, cluster.NoticeProblem, level, describe(about[x]))
+		tell(x, api.NoticeProblem, level, describe(about[x]))
 	}
 	byName := func(a, b subject) int { return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.node, b.node)) }
 	for _, x := range slices.SortedFunc(maps.Keys(l.told), byName) {
@@ -71,7 +71,7 @@ func (l *Lasting) Observe(s cluster.Status, v Verdict, now time.Time) []cluster.
 		case v.Level == OK:
 			text = "the status of " + s.Node + " is OK again"
 		}
-		tell(x, cluster.NoticeResolved, cluster.LevelWarn, text)
+		tell(x, api.NoticeResolved, api.LevelWarn, text)
 	}
 	return notices
 }
@@ -88,7 +88,7 @@ func (l *Lasting) Waits() bool {
 }
 
 // age returns the problems by subject, worst first, and the subjects with one that has just lasted long enough.
-func (l *Lasting) age(s cluster.Status, v Verdict, now time.Time) (about map[subject][]Problem, due []subject) {
+func (l *Lasting) age(s api.Status, v Verdict, now time.Time) (about map[subject][]Problem, due []subject) {
 	about = map[subject][]Problem{}
 	seen := map[slot]time.Time{}
 	for _, p := range v.Problems {

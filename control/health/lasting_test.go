@@ -7,45 +7,45 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 )
 
 // pair is a healthy cluster in which web runs on n1, after the changes.
-func pair(changes ...func(*cluster.Status)) cluster.Status {
-	s := cluster.Status{Node: "n1", Coordinator: "n1", Quorum: true, Index: 9, FailureTolerance: 1,
-		Nodes:  []cluster.NodeStatus{{Name: "n1", State: cluster.NodeOnline, Voter: true}, {Name: "n2", State: cluster.NodeOnline, Voter: true}},
-		Groups: []cluster.GroupStatus{{Name: "web", Wanted: true}}}
-	for _, change := range append([]func(*cluster.Status){webIs("running", "n1")}, changes...) {
+func pair(changes ...func(*api.Status)) api.Status {
+	s := api.Status{Node: "n1", Coordinator: "n1", Quorum: true, Index: 9, FailureTolerance: 1,
+		Nodes:  []api.NodeStatus{{Name: "n1", State: api.NodeOnline, Voter: true}, {Name: "n2", State: api.NodeOnline, Voter: true}},
+		Groups: []api.GroupStatus{{Name: "web", Wanted: true}}}
+	for _, change := range append([]func(*api.Status){webIs("running", "n1")}, changes...) {
 		change(&s)
 	}
 	return s
 }
 
-func webIs(state, node string) func(*cluster.Status) {
-	return func(s *cluster.Status) {
+func webIs(state, node string) func(*api.Status) {
+	return func(s *api.Status) {
 		g := &s.Groups[0]
-		g.State, g.Owner = cluster.GroupState(state), node
-		g.Resources = []cluster.ResourceStatus{{Name: "nginx", Node: node, State: cluster.ResourceState(state)}}
+		g.State, g.Owner = api.GroupState(state), node
+		g.Resources = []api.ResourceStatus{{Name: "nginx", Node: node, State: api.ResourceState(state)}}
 	}
 }
 
-func nodeIs(i int, state cluster.NodeState) func(*cluster.Status) {
-	return func(s *cluster.Status) { s.Nodes[i].State = state }
+func nodeIs(i int, state api.NodeState) func(*api.Status) {
+	return func(s *api.Status) { s.Nodes[i].State = state }
 }
 
-func noQuorum(s *cluster.Status) { s.Quorum, s.Coordinator = false, "" }
+func noQuorum(s *api.Status) { s.Quorum, s.Coordinator = false, "" }
 
 // phase is a status that lasts for some seconds.
 type phase struct {
 	seconds int
-	status  cluster.Status
+	status  api.Status
 }
 
 var dawn = time.Unix(1_700_000_000, 0)
 
 // play gives each second's status to observe, and returns the notices as "SECOND LEVEL KIND SUBJECT".
-func play(phases []phase, observe func(cluster.Status, time.Time) []cluster.Notice) (got []string) {
+func play(phases []phase, observe func(api.Status, time.Time) []api.Notice) (got []string) {
 	now := dawn
 	for _, p := range phases {
 		for range p.seconds {
@@ -59,13 +59,13 @@ func play(phases []phase, observe func(cluster.Status, time.Time) []cluster.Noti
 }
 
 func TestLasting(t *testing.T) {
-	left := nodeIs(1, cluster.NodeLeft)
+	left := nodeIs(1, api.NodeLeft)
 	for name, c := range map[string]struct {
 		phases []phase
 		want   []string
 	}{
-		"a quick reboot": {[]phase{{45, pair(left)}, {5, pair(nodeIs(1, cluster.NodePending))}, {100, pair()}}, nil},
-		"a node stays away": {[]phase{{5, pair(nodeIs(1, cluster.NodeLeaving))}, {200, pair(left)}, {5, pair()}},
+		"a quick reboot": {[]phase{{45, pair(left)}, {5, pair(nodeIs(1, api.NodePending))}, {100, pair()}}, nil},
+		"a node stays away": {[]phase{{5, pair(nodeIs(1, api.NodeLeaving))}, {200, pair(left)}, {5, pair()}},
 			[]string{"60 warn problem n2", "205 warn resolved n2"}},
 		"a failover": {[]phase{{3, pair(webIs("stopped", ""))}, {9, pair(webIs("starting", "n2"))}, {100, pair(webIs("running", "n2"))}}, nil},
 		"a group is down": {[]phase{{100, pair(webIs("stopped", ""))}, {1, pair()}},
@@ -75,7 +75,7 @@ func TestLasting(t *testing.T) {
 		"lost quorum resolves nothing": {[]phase{{70, pair(left)}, {5, pair(left, noQuorum)}}, []string{"60 warn problem n2"}},
 	} {
 		var l Lasting
-		got := play(c.phases, func(s cluster.Status, now time.Time) []cluster.Notice { return l.Observe(s, Assess(s, nil), now) })
+		got := play(c.phases, func(s api.Status, now time.Time) []api.Notice { return l.Observe(s, Assess(s, nil), now) })
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
@@ -85,7 +85,7 @@ func TestLasting(t *testing.T) {
 // A problem needs no code of its own to be told, and its text may change while it lasts.
 func TestAnyProblemIsTold(t *testing.T) {
 	var l Lasting
-	got := play([]phase{{200, pair()}}, func(s cluster.Status, now time.Time) []cluster.Notice {
+	got := play([]phase{{200, pair()}}, func(s api.Status, now time.Time) []api.Notice {
 		more := []Problem{{Level: Warn, Text: now.String()}}
 		if now.Sub(dawn) >= 100*time.Second {
 			more = append(more, Problem{Level: Warn, Text: "another"})
@@ -99,12 +99,12 @@ func TestAnyProblemIsTold(t *testing.T) {
 
 func TestOutages(t *testing.T) {
 	unknown, down := webIs("unknown", "n1"), webIs("stopped", "")
-	silent := func(s *cluster.Status) {
-		s.Node, s.Nodes[0].State, s.Nodes[0].SilentSince = "n2", cluster.NodeOffline, dawn.UnixMilli()+3000
+	silent := func(s *api.Status) {
+		s.Node, s.Nodes[0].State, s.Nodes[0].SilentSince = "n2", api.NodeOffline, dawn.UnixMilli()+3000
 	}
-	unwanted := func(s *cluster.Status) { s.Groups[0].Wanted = false }
-	grant := func(index uint64) func(*cluster.Status) {
-		return func(s *cluster.Status) { s.Groups[0].Grant = index }
+	unwanted := func(s *api.Status) { s.Groups[0].Wanted = false }
+	grant := func(index uint64) func(*api.Status) {
+		return func(s *api.Status) { s.Groups[0].Grant = index }
 	}
 	for name, c := range map[string]struct {
 		phases []phase
@@ -126,13 +126,13 @@ func TestOutages(t *testing.T) {
 		"it was cut off, and nobody took the group": {[]phase{{9, pair(down, noQuorum, grant(4))}, {1, pair(down, grant(4))}, {1, pair(grant(4))}},
 			[]string{"5 info down web", "15 warn up web"}},
 		"it is back, and hears that it was silent": {
-			[]phase{{1, pair(down, silent, func(s *cluster.Status) { s.Node = "n1" })}, {1, pair()}}, []string{"3 info down web", "6 info up web"}},
+			[]phase{{1, pair(down, silent, func(s *api.Status) { s.Node = "n1" })}, {1, pair()}}, []string{"3 info down web", "6 info up web"}},
 		"the majority was lost, and nobody knows since when": {[]phase{{9, pair(unknown, noQuorum)}, {9, pair(down)}, {1, pair(webIs("running", "n2"))}},
 			[]string{"14 info down web", "23 info up web"}},
-		"the last node shuts down": {[]phase{{2, pair(nodeIs(0, cluster.NodeLeaving), nodeIs(1, cluster.NodeLeft))}}, []string{"5 error deserted"}},
+		"the last node shuts down": {[]phase{{2, pair(nodeIs(0, api.NodeLeaving), nodeIs(1, api.NodeLeft))}}, []string{"5 error deserted"}},
 	} {
 		var o Outages
-		got := play(append([]phase{{5, pair()}}, c.phases...), func(s cluster.Status, now time.Time) []cluster.Notice {
+		got := play(append([]phase{{5, pair()}}, c.phases...), func(s api.Status, now time.Time) []api.Notice {
 			return o.Observe(&s, now, 2*time.Second)
 		})
 		if want := append([]string{"0 info up web"}, c.want...); !slices.Equal(got, want) {
@@ -145,7 +145,7 @@ func TestOutages(t *testing.T) {
 func TestStranded(t *testing.T) {
 	for code, want := range map[placement.ReasonCode]Level{placement.ReasonBanned: OK, placement.ReasonNoWatchdog: Warn, placement.ReasonOlder: Warn} {
 		s := pair()
-		s.Groups[0].Stranded, s.Groups[0].Why = "without n1, web would run nowhere", []cluster.Reason{{Node: "n2", Code: code}}
+		s.Groups[0].Stranded, s.Groups[0].Why = "without n1, web would run nowhere", []api.Reason{{Node: "n2", Code: code}}
 		if v := Assess(s, nil); v.Level != want || !strings.Contains(v.Summary, "web") {
 			t.Errorf("%s: %+v", code, v)
 		}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // Link is one path to one other node.
@@ -97,11 +97,11 @@ func explain(links []Link, node string) (what, fix string) {
 
 // DownLinks returns the links that are down, except those to absent nodes, which are reported as a
 // problem of the node.
-func DownLinks(s cluster.Status, links []Link) []Link {
+func DownLinks(s api.Status, links []Link) []Link {
 	var down []Link
 	for _, l := range links {
-		away := slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool {
-			return n.Name == l.Peer && (n.State == cluster.NodeOffline || n.State == cluster.NodeLeft || n.State == cluster.NodeFenced)
+		away := slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool {
+			return n.Name == l.Peer && (n.State == api.NodeOffline || n.State == api.NodeLeft || n.State == api.NodeFenced)
 		})
 		if !l.Up && !away {
 			down = append(down, l)

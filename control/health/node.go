@@ -6,12 +6,12 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/internal/phrase"
 )
 
 // NodeState describes a node for display. It returns "" for a node that is simply online.
-func NodeState(n cluster.NodeStatus) string {
+func NodeState(n api.NodeStatus) string {
 	var words []string
 	add := func(format string, a ...any) { words = append(words, fmt.Sprintf(format, a...)) }
 	if word := stateWord(n); word != "" {
@@ -25,10 +25,10 @@ func NodeState(n cluster.NodeStatus) string {
 	} else if n.Fenced && !Present(n) {
 		add("OFF (fenced)")
 	}
-	if n.Silent > 0 && n.State == cluster.NodeOffline {
+	if n.Silent > 0 && n.State == api.NodeOffline {
 		add("silent for %s", phrase.Duration(time.Duration(n.Silent)*time.Millisecond))
 	}
-	if n.Standby && n.State != cluster.NodeStandby {
+	if n.Standby && n.State != api.NodeStandby {
 		add("standby by order")
 	}
 	if n.Maintenance {
@@ -40,7 +40,7 @@ func NodeState(n cluster.NodeStatus) string {
 	if n.DiskFault != "" {
 		add("cannot write its disk")
 	}
-	if len(words) > 0 && (n.State == cluster.NodeOnline || n.State == cluster.NodeMaintenance) {
+	if len(words) > 0 && (n.State == api.NodeOnline || n.State == api.NodeMaintenance) {
 		words = slices.Insert(words, 0, "online")
 		if n.Maintenance && len(words) == 2 {
 			words = words[1:]
@@ -50,20 +50,20 @@ func NodeState(n cluster.NodeStatus) string {
 }
 
 // stateWord names a node's state, or returns "" if the rest of NodeState implies it.
-func stateWord(n cluster.NodeStatus) string {
+func stateWord(n api.NodeStatus) string {
 	switch n.State {
-	case cluster.NodeOnline, cluster.NodeMaintenance, cluster.NodeFenced:
-	case cluster.NodeRestarting:
+	case api.NodeOnline, api.NodeMaintenance, api.NodeFenced:
+	case api.NodeRestarting:
 		return "RESTARTING repeatedly"
-	case cluster.NodePending:
+	case api.NodePending:
 		return "pending (heard, not in the cluster yet)"
-	case cluster.NodeLeft:
+	case api.NodeLeft:
 		if !n.Fenced && !n.Forgotten {
 			return "shut down (said goodbye)"
 		}
-	case cluster.NodeLeaving:
+	case api.NodeLeaving:
 		return "shutting down"
-	case cluster.NodeOffline:
+	case api.NodeOffline:
 		switch {
 		case n.Fencing != nil:
 			return "UNCLEAN (offline)"
@@ -77,17 +77,17 @@ func stateWord(n cluster.NodeStatus) string {
 }
 
 // FencingSummary describes the progress of fencing in a few words. Verdict has the details.
-func FencingSummary(x *cluster.FencingStatus) string {
+func FencingSummary(x *api.FencingStatus) string {
 	text := "to be fenced"
 	switch x.State {
-	case cluster.FencingDelayed:
+	case api.FencingDelayed:
 		text = "to be fenced after the delay"
-	case cluster.FencingRunning:
+	case api.FencingRunning:
 		text = "being fenced"
 		if x.Executor != "" {
 			text += " by " + x.Executor
 		}
-	case cluster.FencingFailed:
+	case api.FencingFailed:
 		text = "fencing FAILED"
 	}
 	if x.Tries > 0 {
@@ -97,13 +97,13 @@ func FencingSummary(x *cluster.FencingStatus) string {
 }
 
 // fencingText describes the progress of fencing a node.
-func fencingText(n cluster.NodeStatus) string {
+func fencingText(n api.NodeStatus) string {
 	x := n.Fencing
 	text := fmt.Sprintf("node %s has to be fenced", n.Name)
 	switch x.State {
-	case cluster.FencingDelayed:
+	case api.FencingDelayed:
 		text += ", after the delay that lets one of two nodes win"
-	case cluster.FencingRunning:
+	case api.FencingRunning:
 		text = fmt.Sprintf("node %s is being fenced", n.Name)
 		if x.Executor != "" {
 			text += " by " + x.Executor
@@ -120,7 +120,7 @@ func fencingText(n cluster.NodeStatus) string {
 
 // Missing returns the voters that are not in contact, each with its state. A pending configuration
 // waits for them.
-func Missing(s cluster.Status) []string {
+func Missing(s api.Status) []string {
 	var names []string
 	for _, n := range s.Nodes {
 		if n.Voter && !Present(n) {
@@ -131,23 +131,23 @@ func Missing(s cluster.Status) []string {
 }
 
 // Present reports whether a node is in contact.
-func Present(n cluster.NodeStatus) bool {
+func Present(n api.NodeStatus) bool {
 	switch n.State {
-	case cluster.NodeOnline, cluster.NodeStandby, cluster.NodeMaintenance, cluster.NodeLeaving:
+	case api.NodeOnline, api.NodeStandby, api.NodeMaintenance, api.NodeLeaving:
 		return true
 	}
 	return false
 }
 
 // leftovers reports resources that no group stands for any more, so that nothing keeps them from a second start.
-func (a *assessment) leftovers(n cluster.NodeStatus) {
+func (a *assessment) leftovers(n api.NodeStatus) {
 	if len(n.Leftovers) > 0 {
 		a.add(Crit, fmt.Sprintf("%s could not be stopped on %s, and the configuration in force has no such group: do not start it elsewhere",
 			phrase.And(n.Leftovers), n.Name), fmt.Sprintf("on %s: stop it by hand, then: haven node renew", n.Name))
 	}
 }
 
-func (a *assessment) node(n cluster.NodeStatus) {
+func (a *assessment) node(n api.NodeStatus) {
 	if n.NoPing {
 		a.add(Warn, fmt.Sprintf("node %s reaches none of the ping hosts: it takes no group over", n.Name),
 			"check its network: the switch, the gateway, ping in the configuration")
@@ -171,19 +171,19 @@ func (a *assessment) node(n cluster.NodeStatus) {
 		return // unknown without quorum, which is reported already
 	}
 	switch n.State {
-	case cluster.NodeRestarting:
+	case api.NodeRestarting:
 		text := fmt.Sprintf("the daemon of node %s keeps restarting, %s within a minute", n.Name, phrase.Times(n.Starts))
 		if n.Ended != "" {
 			text += ": " + n.Ended
 		}
 		a.addAbsent(n, text, "on that node: journalctl -u havend -n 50; its groups keep running")
-	case cluster.NodeOffline:
+	case api.NodeOffline:
 		a.offline(n)
-	case cluster.NodeLeft:
+	case api.NodeLeft:
 		a.addAbsent(n, fmt.Sprintf("node %s has shut down", n.Name), "power it on; if only its daemon was stopped, run on it: systemctl start havend")
-	case cluster.NodeLeaving:
+	case api.NodeLeaving:
 		a.add(Warn, fmt.Sprintf("node %s is shutting down", n.Name), "")
-	case cluster.NodePending:
+	case api.NodePending:
 		if NotFormed(a.status) {
 			return // every node is pending then
 		}
@@ -192,7 +192,7 @@ func (a *assessment) node(n cluster.NodeStatus) {
 }
 
 // clock reports a node whose clock differs from the coordinator's.
-func (a *assessment) clock(n cluster.NodeStatus) {
+func (a *assessment) clock(n api.NodeStatus) {
 	if n.ClockAhead != 0 && Present(n) {
 		way := "ahead of"
 		if n.ClockAhead < 0 {
@@ -207,8 +207,8 @@ func (a *assessment) clock(n cluster.NodeStatus) {
 
 // keptOut reports a node that counts as off, but whose daemon runs again and is not understood: it may have
 // missed a change of the key.
-func (a *assessment) keptOut(n cluster.NodeStatus) bool {
-	off := n.State == cluster.NodeLeft || (n.Fenced || n.Forgotten) && !Present(n)
+func (a *assessment) keptOut(n api.NodeStatus) bool {
+	off := n.State == api.NodeLeft || (n.Fenced || n.Forgotten) && !Present(n)
 	if !off || !a.status.Quorum || !slices.ContainsFunc(a.links, func(l Link) bool { return l.Peer == n.Name && l.rejects() }) {
 		return false
 	}
@@ -218,7 +218,7 @@ func (a *assessment) keptOut(n cluster.NodeStatus) bool {
 }
 
 // offline reports a silent node, with the cause if it is known.
-func (a *assessment) offline(n cluster.NodeStatus) {
+func (a *assessment) offline(n api.NodeStatus) {
 	text := fmt.Sprintf("node %s is offline", n.Name)
 	if n.Silent > 0 {
 		text += ", silent for " + phrase.Duration(time.Duration(n.Silent)*time.Millisecond)
@@ -236,7 +236,7 @@ func (a *assessment) offline(n cluster.NodeStatus) {
 
 // addAbsent warns of a node whose daemon takes no part. The remedies name havend.service, and
 // nobody else knows whether a witness has that unit.
-func (a *assessment) addAbsent(n cluster.NodeStatus, text, fix string) {
+func (a *assessment) addAbsent(n api.NodeStatus, text, fix string) {
 	if n.Witness {
 		fix += "; a witness may run as havend@NAME or without systemd instead, and haven status there says which"
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/internal/phrase"
 )
 
@@ -36,8 +36,8 @@ type service struct {
 
 // Observe takes the newest status and returns what has changed. An outage that has lasted longer
 // than tolerated is a warning.
-func (o *Outages) Observe(s *cluster.Status, now time.Time, tolerated time.Duration) []cluster.Notice {
-	var notices []cluster.Notice
+func (o *Outages) Observe(s *api.Status, now time.Time, tolerated time.Duration) []api.Notice {
+	var notices []api.Notice
 	if o.groups == nil {
 		o.groups = map[string]*service{}
 	}
@@ -63,13 +63,13 @@ func (o *Outages) Observe(s *cluster.Status, now time.Time, tolerated time.Durat
 	was := o.deserted
 	o.deserted = deserted(s)
 	if o.deserted && !was {
-		notices = append(notices, cluster.Notice{Timestamp: now.UnixMilli(), Level: cluster.LevelError, Kind: cluster.NoticeDeserted,
+		notices = append(notices, api.Notice{Timestamp: now.UnixMilli(), Level: api.LevelError, Kind: api.NoticeDeserted,
 			Text: "no node is left to run the groups: each one is shutting down or away"})
 	}
 	return notices
 }
 
-func (x *service) observe(s *cluster.Status, g *cluster.GroupStatus, now int64, tolerated time.Duration) (notices []cluster.Notice) {
+func (x *service) observe(s *api.Status, g *api.GroupStatus, now int64, tolerated time.Duration) (notices []api.Notice) {
 	where, known := runsOn(g)
 	if n, _ := node(*s, x.node); n.SilentSince > 0 && x.since == 0 {
 		x.since = min(n.SilentSince, now) // counts only if the group turns out to have stopped
@@ -82,7 +82,7 @@ func (x *service) observe(s *cluster.Status, g *cluster.GroupStatus, now int64, 
 		if !s.Quorum {
 			x.cutOff = g.Grant
 		}
-		notices = append(notices, cluster.Notice{Timestamp: x.since, Level: cluster.LevelInfo, Kind: cluster.NoticeDown,
+		notices = append(notices, api.Notice{Timestamp: x.since, Level: api.LevelInfo, Kind: api.NoticeDown,
 			Group: g.Name, Node: x.node, Text: fmt.Sprintf("%s no longer runs on %s", g.Name, x.node)})
 	}
 	x.blind = x.blind || x.mayHaveRunElsewhere(g)
@@ -103,18 +103,18 @@ func (x *service) observe(s *cluster.Status, g *cluster.GroupStatus, now int64, 
 }
 
 // mayHaveRunElsewhere reports whether the others have granted the group anew while this node was cut off.
-func (x *service) mayHaveRunElsewhere(g *cluster.GroupStatus) bool {
+func (x *service) mayHaveRunElsewhere(g *api.GroupStatus) bool {
 	return x.cutOff != 0 && x.cutOff != g.Grant
 }
 
 // up returns the notice that a group runs, with the length of its outage if that is known.
-func (x *service) up(group, where string, now int64, tolerated time.Duration) cluster.Notice {
-	n := cluster.Notice{Timestamp: now, Level: cluster.LevelInfo, Kind: cluster.NoticeUp, Group: group, Node: where,
+func (x *service) up(group, where string, now int64, tolerated time.Duration) api.Notice {
+	n := api.Notice{Timestamp: now, Level: api.LevelInfo, Kind: api.NoticeUp, Group: group, Node: where,
 		Text: fmt.Sprintf("%s runs on %s", group, where)}
 	if lasted := time.Duration(now-x.since) * time.Millisecond; x.watched && !x.blind && x.since > 0 && lasted > 0 {
 		n.Since, n.Text = x.since, n.Text+", after an outage of "+phrase.Duration(lasted)
 		if lasted > tolerated {
-			n.Level = cluster.LevelWarn
+			n.Level = api.LevelWarn
 		}
 	}
 	return n
@@ -122,17 +122,17 @@ func (x *service) up(group, where string, now int64, tolerated time.Duration) cl
 
 // runsOn returns the node where all resources of a group run, or "". known is false while the
 // status cannot tell, such as after a restart of the owner's daemon.
-func runsOn(g *cluster.GroupStatus) (node string, known bool) {
+func runsOn(g *api.GroupStatus) (node string, known bool) {
 	all := true
 	for _, r := range g.Resources {
 		if r.Changing {
 			continue
 		}
-		if r.State == cluster.ResourceUnknown {
+		if r.State == api.ResourceUnknown {
 			return "", false
 		}
 		node = r.Node
-		all = all && r.State == cluster.ResourceRunning
+		all = all && r.State == api.ResourceRunning
 	}
 	if !all {
 		return "", true
@@ -142,10 +142,10 @@ func runsOn(g *cluster.GroupStatus) (node string, known bool) {
 
 // deserted reports whether groups should run and all nodes that run groups are going or gone. It is
 // told at once, because soon no daemon may be left to tell it.
-func deserted(s *cluster.Status) bool {
-	return !s.Maintenance && slices.ContainsFunc(s.Groups, func(g cluster.GroupStatus) bool { return g.ShouldRun() && !g.Maintenance && !g.Unmanaged }) &&
-		!slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool {
-			gone := []cluster.NodeState{cluster.NodeLeaving, cluster.NodeLeft, cluster.NodeOffline, cluster.NodeFenced}
+func deserted(s *api.Status) bool {
+	return !s.Maintenance && slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool { return g.ShouldRun() && !g.Maintenance && !g.Unmanaged }) &&
+		!slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool {
+			gone := []api.NodeState{api.NodeLeaving, api.NodeLeft, api.NodeOffline, api.NodeFenced}
 			return !n.Witness && (n.Maintenance || !slices.Contains(gone, n.State))
 		})
 }

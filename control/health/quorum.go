@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strings"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/internal/phrase"
 )
 
 // NotFormed reports whether there has never been a cluster, as far as the node
 // knows.
-func NotFormed(s cluster.Status) bool { return s.Waiting != "" && s.Index == 0 }
+func NotFormed(s api.Status) bool { return s.Waiting != "" && s.Index == 0 }
 
 func (a *assessment) quorum() {
 	switch s := a.status; {
@@ -33,21 +33,21 @@ func (a *assessment) quorum() {
 
 // runsHere describes the groups that a node without quorum still runs.
 func (a *assessment) runsHere() string {
-	has := func(state func(cluster.ResourceState) bool) []string {
+	has := func(state func(api.ResourceState) bool) []string {
 		var names []string
 		for _, g := range a.status.Groups {
-			if slices.ContainsFunc(g.Resources, func(r cluster.ResourceStatus) bool { return r.Node == a.status.Node && state(r.State) }) {
+			if slices.ContainsFunc(g.Resources, func(r api.ResourceStatus) bool { return r.Node == a.status.Node && state(r.State) }) {
 				names = append(names, g.Name)
 			}
 		}
 		return names
 	}
-	if runs := has(func(s cluster.ResourceState) bool {
-		return s != cluster.ResourceStopped && s != cluster.ResourceUnknown
+	if runs := has(func(s api.ResourceState) bool {
+		return s != api.ResourceStopped && s != api.ResourceUnknown
 	}); len(runs) > 0 {
 		return ", still has " + phrase.And(runs)
 	}
-	if len(has(func(s cluster.ResourceState) bool { return s == cluster.ResourceStopped })) > 0 {
+	if len(has(func(s api.ResourceState) bool { return s == api.ResourceStopped })) > 0 {
 		return ", runs nothing"
 	}
 	return ""

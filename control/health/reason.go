@@ -5,16 +5,16 @@ import (
 	"slices"
 	"strings"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/internal/phrase"
 )
 
 // whyNotAsWanted explains why a group is not in its wanted state: by a resource's error, or else by the
 // reasons against the nodes.
-func whyNotAsWanted(g cluster.GroupStatus) string {
+func whyNotAsWanted(g api.GroupStatus) string {
 	for _, r := range g.Resources {
-		if r.Reason != "" && r.State != cluster.ResourceRunning {
+		if r.Reason != "" && r.State != api.ResourceRunning {
 			return fmt.Sprintf(": %s: %s", r.Name, r.Reason)
 		}
 	}
@@ -43,7 +43,7 @@ func (p clause) String() string {
 
 // mergeReasons returns the reasons against nodes, restricted to codes if any are given. It merges
 // reasons that are equal on several nodes.
-func mergeReasons(why []cluster.Reason, codes ...placement.ReasonCode) []clause {
+func mergeReasons(why []api.Reason, codes ...placement.ReasonCode) []clause {
 	var clauses []clause
 	for _, w := range why {
 		switch w.Code {
@@ -72,7 +72,7 @@ func mergeReasons(why []cluster.Reason, codes ...placement.ReasonCode) []clause 
 
 // DescribeReason formats a reason as a phrase that names its node once. It
 // omits the command in brackets.
-func DescribeReason(w cluster.Reason) string {
+func DescribeReason(w api.Reason) string {
 	text := w.Brief()
 	if w.Node == "" || strings.Contains(text, w.Node) {
 		return text
@@ -81,8 +81,8 @@ func DescribeReason(w cluster.Reason) string {
 }
 
 // eligibilityFix returns how to make a node eligible again for a group that does not run.
-func eligibilityFix(g cluster.GroupStatus) string {
-	if i := slices.IndexFunc(g.Why, func(w cluster.Reason) bool { return w.Code == placement.ReasonOlder }); i >= 0 {
+func eligibilityFix(g api.GroupStatus) string {
+	if i := slices.IndexFunc(g.Why, func(w api.Reason) bool { return w.Code == placement.ReasonOlder }); i >= 0 {
 		return fmt.Sprintf("bring the node with the newest data back; "+
 			"only if it is lost for good and you accept losing the latest writes: haven resource move %s %s --force", g.Name, g.Why[i].Node)
 	}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/internal/phrase"
 )
 
@@ -17,10 +17,10 @@ func (a *assessment) shortages() {
 		}
 		var waiting []string
 		for _, g := range a.status.Groups {
-			here := g.Owner == n.Name || slices.ContainsFunc(g.Resources, func(r cluster.ResourceStatus) bool {
-				return r.Node == n.Name && r.State != cluster.ResourceStopped
+			here := g.Owner == n.Name || slices.ContainsFunc(g.Resources, func(r api.ResourceStatus) bool {
+				return r.Node == n.Name && r.State != api.ResourceStopped
 			})
-			if here && g.ShouldRun() && g.State != cluster.GroupRunning {
+			if here && g.ShouldRun() && g.State != api.GroupRunning {
 				waiting = append(waiting, g.Name)
 			}
 		}

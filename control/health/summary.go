@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"strings"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/internal/phrase"
 )
 
-func summary(s cluster.Status, problems []Problem) string {
+func summary(s api.Status, problems []Problem) string {
 	if len(problems) > 0 {
 		text := problems[0].Text
 		if more := len(problems) - 1; more > 0 {
@@ -33,9 +33,9 @@ func summary(s cluster.Status, problems []Problem) string {
 		switch {
 		case n.Witness:
 			witnesses++
-		case n.State == cluster.NodeOnline, n.State == cluster.NodeMaintenance:
+		case n.State == api.NodeOnline, n.State == api.NodeMaintenance:
 			online++
-		case n.State == cluster.NodeStandby:
+		case n.State == api.NodeStandby:
 			standby++
 		}
 	}
@@ -62,7 +62,7 @@ func summary(s cluster.Status, problems []Problem) string {
 }
 
 // limits summarises the failovers that would not happen, or would lose writes, by order or by configuration.
-func limits(s cluster.Status) (text string) {
+func limits(s api.Status) (text string) {
 	if names := Stranded(s); names != "" {
 		text = "; no failover for " + names
 	}
@@ -73,7 +73,7 @@ func limits(s cluster.Status) (text string) {
 }
 
 // allUnmanaged summarises maintenance and unmanaged groups.
-func allUnmanaged(s cluster.Status, nodes int) string {
+func allUnmanaged(s api.Status, nodes int) string {
 	if s.Maintenance {
 		return "; MAINTENANCE of the whole cluster: nothing is started, stopped or monitored"
 	}

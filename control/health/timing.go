@@ -6,16 +6,16 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 )
 
 // TimingChange describes the change of keepalive and deadtime that is under way in s; s.Timing must
 // not be nil. away lists the nodes that it waits for and that are not in contact.
-func TimingChange(s cluster.Status) (text string, away []string) {
+func TimingChange(s api.Status) (text string, away []string) {
 	t := s.Timing
 	for _, n := range s.Nodes {
-		if slices.Contains(t.WaitsFor, n.Name) && n.State == cluster.NodeOffline {
+		if slices.Contains(t.WaitsFor, n.Name) && n.State == api.NodeOffline {
 			away = append(away, n.Name)
 		}
 	}
@@ -29,7 +29,7 @@ func TimingChange(s cluster.Status) (text string, away []string) {
 }
 
 // timing warns of a change of timing that does not end by itself.
-func (a *assessment) timing(s cluster.Status) {
+func (a *assessment) timing(s api.Status) {
 	if s.Timing == nil {
 		return
 	}

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
 )
@@ -12,41 +12,41 @@ import (
 // WouldStop returns the groups that orders[which] would stop because no other node can run them,
 // such as by a ban, standby or fencing of the last node. It assumes that all the orders are given together,
 // and uses only the status.
-func WouldStop(s cluster.Status, orders []cluster.Order, which int) []string {
+func WouldStop(s api.Status, orders []api.Order, which int) []string {
 	// A node with a failing check is still used as a last resort.
-	return stranded(s, orders, which, func(w cluster.Reason) bool { return w.Code == placement.ReasonNeeds || !w.Excludes() })
+	return stranded(s, orders, which, func(w api.Reason) bool { return w.Code == placement.ReasonNeeds || !w.Excludes() })
 }
 
 // WouldFailCheck returns the groups for which orders[which] leaves only nodes where a needed check fails.
-func WouldFailCheck(s cluster.Status, orders []cluster.Order, which int) []string {
+func WouldFailCheck(s api.Status, orders []api.Order, which int) []string {
 	stopping := WouldStop(s, orders, which)
-	return slices.DeleteFunc(stranded(s, orders, which, func(w cluster.Reason) bool { return !w.Excludes() }),
+	return slices.DeleteFunc(stranded(s, orders, which, func(w api.Reason) bool { return !w.Excludes() }),
 		func(group string) bool { return slices.Contains(stopping, group) })
 }
 
 // emptying lists the orders that take all groups from a node.
-var emptying = []cluster.Verb{cluster.OrderStandby, cluster.OrderFence, cluster.OrderConfirm, cluster.OrderForget}
+var emptying = []api.Verb{api.OrderStandby, api.OrderFence, api.OrderConfirm, api.OrderForget}
 
 // stranded returns the groups that have a node before orders[which], and none after it. It plans them as
 // the cluster would, so it also finds a group that has to make room for another one.
-func stranded(s cluster.Status, orders []cluster.Order, which int, usable func(cluster.Reason) bool) []string {
+func stranded(s api.Status, orders []api.Order, which int, usable func(api.Reason) bool) []string {
 	o := orders[which]
-	hits := func(o cluster.Order, g cluster.GroupStatus, node string) bool {
-		return cmp.Or(o.Node, g.Owner) == node && (slices.Contains(emptying, o.Verb) || o.Verb == cluster.OrderBan && o.Group == g.Name)
+	hits := func(o api.Order, g api.GroupStatus, node string) bool {
+		return cmp.Or(o.Node, g.Owner) == node && (slices.Contains(emptying, o.Verb) || o.Verb == api.OrderBan && o.Group == g.Name)
 	}
 	groups := make([]placement.Group, len(s.Groups))
 	concerned := map[string]bool{}
 	for i, g := range s.Groups {
-		groups[i] = planned(g, func(w cluster.Reason) bool {
+		groups[i] = planned(g, func(w api.Reason) bool {
 			return (w.Node == g.Owner || w.Code == placement.ReasonApart || usable(w)) &&
-				!slices.ContainsFunc(orders, func(x cluster.Order) bool { return hits(x, g, w.Node) })
+				!slices.ContainsFunc(orders, func(x api.Order) bool { return hits(x, g, w.Node) })
 		})
 		concerned[g.Name] = hits(o, g, g.Owner)
 	}
 	var names []string
 	for i, d := range placement.Plan(groups) {
 		g := s.Groups[i]
-		known := slices.ContainsFunc(g.Why, func(w cluster.Reason) bool { return w.Node != "" })
+		known := slices.ContainsFunc(g.Why, func(w api.Reason) bool { return w.Node != "" })
 		if g.ShouldRun() && g.Owner != "" && !groups[i].Fixed && known && d.Node == "" && (concerned[g.Name] || d.YieldsTo != "" && evicts(o)) {
 			names = append(names, g.Name)
 		}
@@ -54,14 +54,14 @@ func stranded(s cluster.Status, orders []cluster.Order, which int, usable func(c
 	return names
 }
 
-func evicts(o cluster.Order) bool {
-	return o.Verb == cluster.OrderBan || slices.Contains(emptying, o.Verb)
+func evicts(o api.Order) bool {
+	return o.Verb == api.OrderBan || slices.Contains(emptying, o.Verb)
 }
 
 // planned describes a group for placement, with the usable nodes of its status as its candidates.
-func planned(g cluster.GroupStatus, usable func(cluster.Reason) bool) placement.Group {
+func planned(g api.GroupStatus, usable func(api.Reason) bool) placement.Group {
 	out := placement.Group{Name: g.Name, Owner: g.Owner, Moved: g.Moved, Running: true,
-		Fixed: g.Maintenance || g.Unmanaged || g.State == cluster.GroupBlocked, Occupies: []string{g.Owner}}
+		Fixed: g.Maintenance || g.Unmanaged || g.State == api.GroupBlocked, Occupies: []string{g.Owner}}
 	for _, other := range g.Apart {
 		out.Apart = append(out.Apart, config.Apart{Group: other})
 	}
@@ -75,12 +75,12 @@ func planned(g cluster.GroupStatus, usable func(cluster.Reason) bool) placement.
 }
 
 // Undo returns the command that takes back an order with that result, or "" if there is none.
-func Undo(o cluster.Order, r cluster.OrderResult) string {
+func Undo(o api.Order, r api.OrderResult) string {
 	o.Node = cmp.Or(r.Node, o.Node)
 	return o.Undo()
 }
 
 // CausesOutage reports whether a running group would stop, or wait for an operator.
-func CausesOutage(x cluster.Transition) bool {
-	return x.From != "" && (x.What == cluster.TransitionStop || x.What == cluster.TransitionWait)
+func CausesOutage(x api.Transition) bool {
+	return x.From != "" && (x.What == api.TransitionStop || x.What == api.TransitionWait)
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control/health"
 	"haven/director/status"
 )
@@ -233,13 +233,13 @@ func (c *collector) cluster(put emitter, links []health.Link, directors []status
 		}
 	}
 	for _, d := range s.Devices {
-		if d.State == cluster.CheckOK || d.State == cluster.CheckFailed {
-			put(deviceUp, boolValue(d.State == cluster.CheckOK), d.Name, d.Agent)
+		if d.State == api.CheckOK || d.State == api.CheckFailed {
+			put(deviceUp, boolValue(d.State == api.CheckOK), d.Name, d.Agent)
 		}
 	}
 	for _, x := range s.AllChecks() {
-		if x.State == cluster.CheckOK || x.State == cluster.CheckFailed {
-			put(checkOK, boolValue(x.State == cluster.CheckOK), x.Name, x.Node)
+		if x.State == api.CheckOK || x.State == api.CheckFailed {
+			put(checkOK, boolValue(x.State == api.CheckOK), x.Name, x.Node)
 		}
 	}
 	for _, g := range s.Groups {

@@ -12,7 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"haven/checks"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/control/alerts"
 	"haven/control/health"
 	"haven/director/status"
@@ -22,7 +23,7 @@ import (
 // concurrently and must not block. Nil functions are skipped.
 type Source struct {
 	Version   string
-	Status    func() cluster.Status
+	Status    func() api.Status
 	Links     func() []health.Link
 	Directors func() []status.Director
 	Checks    func() checks.Stats
@@ -74,7 +75,7 @@ func New(s Source) *Metrics {
 func (m *Metrics) Late(by time.Duration) { m.late.Observe(by.Seconds()) }
 
 // Began notes that an operation has been given to its agent.
-func (m *Metrics) Began(o cluster.Operation) {
+func (m *Metrics) Began(o protocol.Operation) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.begun) < maxBegun {
@@ -83,7 +84,7 @@ func (m *Metrics) Began(o cluster.Operation) {
 }
 
 // Ended notes the result of an operation.
-func (m *Metrics) Ended(r cluster.Result) {
+func (m *Metrics) Ended(r protocol.Result) {
 	m.mu.Lock()
 	b, ok := m.begun[r.ID]
 	delete(m.begun, r.ID)

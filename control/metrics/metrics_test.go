@@ -13,7 +13,8 @@ import (
 	"time"
 
 	"haven/checks"
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/control/alerts"
 	"haven/control/controltest"
@@ -35,21 +36,21 @@ func full() Source {
 		Servers: []status.Server{{Address: netip.MustParseAddrPort("10.0.0.22:0"), State: status.ServerUp, Ordered: "drain"}}}
 	return Source{
 		Version: "1.2",
-		Status: func() cluster.Status {
-			return cluster.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 4, Index: 99, Quorum: true, Pending: "abc",
-				Nodes: []cluster.NodeStatus{
-					{Name: "n1", State: "online", Voter: true, Boot: "b", File: cluster.FileStatus{State: cluster.FileEdited}},
-					{Name: "n2", State: "offline", Voter: true, Late: 3, Fencing: &cluster.FencingStatus{}},
+		Status: func() api.Status {
+			return api.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 4, Index: 99, Quorum: true, Pending: "abc",
+				Nodes: []api.NodeStatus{
+					{Name: "n1", State: "online", Voter: true, Boot: "b", File: api.FileStatus{State: api.FileEdited}},
+					{Name: "n2", State: "offline", Voter: true, Late: 3, Fencing: &api.FencingStatus{}},
 				},
-				Groups: []cluster.GroupStatus{{Name: "web", State: "running", Owner: "n1",
-					Wanted: true, Resources: []cluster.ResourceStatus{{Name: "site", State: "running"}},
-					Failures: []cluster.Failure{{Resource: "site", Node: "n2", Count: 2}}}, {Name: "db", State: "stopped"},
+				Groups: []api.GroupStatus{{Name: "web", State: "running", Owner: "n1",
+					Wanted: true, Resources: []api.ResourceStatus{{Name: "site", State: "running"}},
+					Failures: []api.Failure{{Resource: "site", Node: "n2", Count: 2}}}, {Name: "db", State: "stopped"},
 					controltest.Database()},
-				Checks: []cluster.CheckStatus{
+				Checks: []api.CheckStatus{
 					{Name: "haproxy", Node: "n1", State: "ok"}, {Name: "haproxy", Node: "n2", State: "failed"},
 					{Name: "new", Node: "n1", State: "unknown"},
 				},
-				Devices: []cluster.DeviceStatus{{Name: "pdu", Agent: "fence_apc", State: "failed"}, {Name: "new", State: "unknown"}},
+				Devices: []api.DeviceStatus{{Name: "pdu", Agent: "fence_apc", State: "failed"}, {Name: "new", State: "unknown"}},
 			}
 		},
 		Links: func() []health.Link {
@@ -86,8 +87,8 @@ func filled() *Metrics {
 	m.Late(3 * time.Millisecond)
 	m.Moved("web")
 	m.Repaired("www")
-	m.Began(cluster.Operation{ID: 1, Resource: config.Resource{Agent: "IPaddr2"}})
-	m.Ended(cluster.Result{ID: 1, Action: cluster.Start, Outcome: cluster.Running})
+	m.Began(protocol.Operation{ID: 1, Resource: config.Resource{Agent: "IPaddr2"}})
+	m.Ended(protocol.Result{ID: 1, Action: api.Start, Outcome: api.Running})
 	return m
 }
 
@@ -166,14 +167,14 @@ func TestNotMovedYet(t *testing.T) {
 func TestOperationsAreTimed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := New(Source{})
-		m.Began(cluster.Operation{ID: 7, Resource: config.Resource{Agent: "db"}})
+		m.Began(protocol.Operation{ID: 7, Resource: config.Resource{Agent: "db"}})
 		time.Sleep(3 * time.Second)
-		r := cluster.Result{ID: 7, Action: cluster.Stop, Outcome: cluster.Failed}
+		r := protocol.Result{ID: 7, Action: api.Stop, Outcome: api.Failed}
 		m.Ended(r)
 		m.Ended(r)                            // counted only once
-		m.Ended(cluster.Result{ID: 8})        // never begun
+		m.Ended(protocol.Result{ID: 8})       // never begun
 		for i := range uint64(maxBegun + 5) { // never ended
-			m.Began(cluster.Operation{ID: 100 + i})
+			m.Began(protocol.Operation{ID: 100 + i})
 		}
 		if len(m.begun) != maxBegun {
 			t.Errorf("%d operations are pending", len(m.begun))

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/internal/phrase"
 )
@@ -65,7 +65,7 @@ type bar struct {
 
 // drawTimelines makes the axis, and the lanes of the rows that are shown.
 func (v *view) drawTimelines(records []control.Record) {
-	var groups []*cluster.GroupStatus
+	var groups []*api.GroupStatus
 	for _, r := range v.Rows.Shown[:min(len(v.Rows.Shown), maxLanes)] {
 		groups = append(groups, r.GroupStatus)
 	}
@@ -80,7 +80,7 @@ func (v *view) drawTimelines(records []control.Record) {
 	v.Axis.Ticks = append(v.Axis.Ticks, tick{label{100, "now", "end"}, now})
 	var gaps []gap
 	for _, r := range records {
-		if r.Kind == cluster.NoticeOutage && r.Timestamp > v.Axis.Ticks[0].at {
+		if r.Kind == api.NoticeOutage && r.Timestamp > v.Axis.Ticks[0].at {
 			gaps = append(gaps, v.Axis.gap(cmp.Or(r.Since, r.Timestamp), r.Timestamp))
 		}
 	}

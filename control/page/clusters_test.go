@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
 	"haven/control"
@@ -16,7 +16,7 @@ import (
 
 // story makes the status and the journal of a cluster, with the records that real daemons write.
 type story struct {
-	cluster.Status
+	api.Status
 	journal   *control.Journal
 	directors []status.Director
 }
@@ -24,9 +24,9 @@ type story struct {
 func ago(d time.Duration) int64 { return controltest.Now.Add(-d).UnixMilli() }
 
 func newStory() *story {
-	return &story{journal: control.NewJournal(5000), Status: cluster.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 4, Index: 190, Quorum: true,
-		OrderedBy: map[string]cluster.OrderOrigin{},
-		Nodes: []cluster.NodeStatus{{Name: "n1", State: "online", Voter: true}, {Name: "n2", State: "online", Voter: true},
+	return &story{journal: control.NewJournal(5000), Status: api.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 4, Index: 190, Quorum: true,
+		OrderedBy: map[string]api.OrderOrigin{},
+		Nodes: []api.NodeStatus{{Name: "n1", State: "online", Voter: true}, {Name: "n2", State: "online", Voter: true},
 			{Name: "w1", State: "online", Voter: true, Witness: true}}}}
 }
 
@@ -40,14 +40,14 @@ func (s *story) daemon() *controltest.Daemon {
 	return d
 }
 
-func (s *story) tell(n cluster.Notice, format string, a ...any) {
+func (s *story) tell(n api.Notice, format string, a ...any) {
 	if n.Text = fmt.Sprintf(format, a...); n.Level == "" {
-		n.Level = cluster.LevelInfo
+		n.Level = api.LevelInfo
 	}
 	s.journal.Append(n)
 }
 
-func (s *story) group(name string) *cluster.GroupStatus {
+func (s *story) group(name string) *api.GroupStatus {
 	for i := range s.Groups {
 		if s.Groups[i].Name == name {
 			return &s.Groups[i]
@@ -59,10 +59,10 @@ func (s *story) group(name string) *cluster.GroupStatus {
 // place puts a group on a node, or nowhere.
 func (s *story) place(name, node string) {
 	g := s.group(name)
-	g.Owner, g.State, g.Why = node, cluster.GroupRunning, nil
-	state := cluster.ResourceRunning
+	g.Owner, g.State, g.Why = node, api.GroupRunning, nil
+	state := api.ResourceRunning
 	if node == "" {
-		g.State, state = cluster.GroupWaiting, cluster.ResourceStopped
+		g.State, state = api.GroupWaiting, api.ResourceStopped
 	}
 	for i := range g.Resources {
 		g.Resources[i].Node, g.Resources[i].State = node, state
@@ -70,27 +70,27 @@ func (s *story) place(name, node string) {
 	for _, n := range s.Nodes[:2] {
 		switch {
 		case n.SilentSince > 0:
-			g.Why = append(g.Why, cluster.Reason{Node: n.Name, Code: placement.ReasonSilent, Text: n.Name + " has been silent for deadtime"})
+			g.Why = append(g.Why, api.Reason{Node: n.Name, Code: placement.ReasonSilent, Text: n.Name + " has been silent for deadtime"})
 		case n.Name != node && node != "":
-			g.Why = append(g.Why, cluster.Reason{Node: n.Name, Code: placement.ReasonReady, Text: n.Name + " could run it"})
+			g.Why = append(g.Why, api.Reason{Node: n.Name, Code: placement.ReasonReady, Text: n.Name + " could run it"})
 		}
 	}
 }
 
 // add starts a group 40 hours ago.
 func (s *story) add(name, node string, resources ...string) {
-	g := cluster.GroupStatus{Name: name, Wanted: true}
+	g := api.GroupStatus{Name: name, Wanted: true}
 	for _, r := range resources {
-		g.Resources = append(g.Resources, cluster.ResourceStatus{Name: r})
+		g.Resources = append(g.Resources, api.ResourceStatus{Name: r})
 	}
 	s.Groups = append(s.Groups, g)
 	s.place(name, node)
-	s.tell(cluster.Notice{Timestamp: ago(40 * time.Hour), Kind: "grant", Group: name, Node: node},
+	s.tell(api.Notice{Timestamp: ago(40 * time.Hour), Kind: "grant", Group: name, Node: node},
 		"%s starts on %s: first of its nodes that can run it", name, node)
-	s.tell(cluster.Notice{Timestamp: ago(40*time.Hour) + 90, Kind: "up", Group: name, Node: node}, "%s runs on %s", name, node)
+	s.tell(api.Notice{Timestamp: ago(40*time.Hour) + 90, Kind: "up", Group: name, Node: node}, "%s runs on %s", name, node)
 }
 
-func (s *story) addDatabase(name, engine, address string) *cluster.DatabaseStatus {
+func (s *story) addDatabase(name, engine, address string) *api.DatabaseStatus {
 	s.add(name, "n1", "primary", address)
 	d := controltest.Database().Database
 	d.Engine, s.group(name).Database = engine, d
@@ -99,58 +99,58 @@ func (s *story) addDatabase(name, engine, address string) *cluster.DatabaseStatu
 
 func (s *story) down(at int64, name string) {
 	node := s.group(name).Owner
-	s.tell(cluster.Notice{Timestamp: at, Kind: "down", Group: name, Node: node}, "%s no longer runs on %s", name, node)
+	s.tell(api.Notice{Timestamp: at, Kind: "down", Group: name, Node: node}, "%s no longer runs on %s", name, node)
 }
 
 func (s *story) up(since, at int64, name, node string) {
-	s.tell(cluster.Notice{Timestamp: at, Kind: "up", Group: name, Node: node, Since: since},
+	s.tell(api.Notice{Timestamp: at, Kind: "up", Group: name, Node: node, Since: since},
 		"%s runs on %s, after an outage of %s", name, node, lengthText(at-since))
 	s.place(name, node)
 }
 
 func (s *story) move(at, outage int64, name, to string) {
 	from := s.group(name).Owner
-	s.tell(cluster.Notice{Timestamp: at - 12, Kind: "order", Group: name, Node: to, By: "alice"}, "move %s to %s", name, to)
+	s.tell(api.Notice{Timestamp: at - 12, Kind: "order", Group: name, Node: to, By: "alice"}, "move %s to %s", name, to)
 	why := fmt.Sprintf("moved to %s by hand (`haven resource clear %s`)", to, name)
-	s.tell(cluster.Notice{Timestamp: at - 10, Kind: "release", Group: name, Node: from}, "%s goes from %s to %s: %s", name, from, to, why)
+	s.tell(api.Notice{Timestamp: at - 10, Kind: "release", Group: name, Node: from}, "%s goes from %s to %s: %s", name, from, to, why)
 	s.down(at, name)
-	s.tell(cluster.Notice{Timestamp: at + 3, Kind: "grant", Group: name, Node: to}, "%s starts on %s: %s", name, to, why)
+	s.tell(api.Notice{Timestamp: at + 3, Kind: "grant", Group: name, Node: to}, "%s starts on %s: %s", name, to, why)
 	s.up(at, at+outage, name, to)
 }
 
 func (s *story) stop(at int64, name string) {
 	g := s.group(name)
-	s.tell(cluster.Notice{Timestamp: at, Kind: "order", Group: name, By: "alice"}, "stop %s", name)
-	s.tell(cluster.Notice{Timestamp: at + 4, Kind: "release", Group: name, Node: g.Owner}, "%s stops on %s", name, g.Owner)
+	s.tell(api.Notice{Timestamp: at, Kind: "order", Group: name, By: "alice"}, "stop %s", name)
+	s.tell(api.Notice{Timestamp: at + 4, Kind: "release", Group: name, Node: g.Owner}, "%s stops on %s", name, g.Owner)
 	s.down(at+10, name)
 	s.place(name, "")
-	g.State, g.Wanted, g.Why, s.OrderedBy["stop "+name] = cluster.GroupStopped, false, nil, cluster.OrderOrigin{By: "alice", Timestamp: at}
+	g.State, g.Wanted, g.Why, s.OrderedBy["stop "+name] = api.GroupStopped, false, nil, api.OrderOrigin{By: "alice", Timestamp: at}
 }
 
 // cutAll cuts the power of all machines for 12 seconds.
 func (s *story) cutAll(at int64) {
 	for _, n := range s.Nodes {
-		s.tell(cluster.Notice{Timestamp: at + 11_980, Kind: "in", Node: n.Name}, "%s has joined", n.Name)
+		s.tell(api.Notice{Timestamp: at + 11_980, Kind: "in", Node: n.Name}, "%s has joined", n.Name)
 	}
-	s.tell(cluster.Notice{Timestamp: at + 11_985, Kind: "contact", Node: "n1"}, "in contact with a coordinator")
-	s.tell(cluster.Notice{Timestamp: at + 11_990, Level: "error", Kind: "outage", Since: at},
+	s.tell(api.Notice{Timestamp: at + 11_985, Kind: "contact", Node: "n1"}, "in contact with a coordinator")
+	s.tell(api.Notice{Timestamp: at + 11_990, Level: "error", Kind: "outage", Since: at},
 		"the whole cluster was down for up to 12s: havend has started again on n1, n2 and w1, and found no group running")
 	for _, g := range s.Groups {
 		if g.Owner != "" {
-			s.tell(cluster.Notice{Timestamp: at + 12_000, Kind: "up", Group: g.Name, Node: g.Owner}, "%s runs on %s", g.Name, g.Owner)
+			s.tell(api.Notice{Timestamp: at + 12_000, Kind: "up", Group: g.Name, Node: g.Owner}, "%s runs on %s", g.Name, g.Owner)
 		}
 	}
 }
 
 // cutN2 cuts the power of n2 for good. n1 takes its groups over, but one fails to start.
 func (s *story) cutN2(at int64, fails, resource, cause string) {
-	s.Nodes[1] = cluster.NodeStatus{Name: "n2", State: "offline", Voter: true, Boot: "b", SilentSince: at, Silent: ago(0) - at}
-	s.tell(cluster.Notice{Timestamp: at + 2000, Kind: "coordinator", Node: "n1"}, "coordinator of term 4")
-	s.tell(cluster.Notice{Timestamp: at + 2000, Level: "error", Kind: "silent", Node: "n1", Peer: "n2"}, "n2 is silent: no heartbeat for 2s on any link")
+	s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Boot: "b", SilentSince: at, Silent: ago(0) - at}
+	s.tell(api.Notice{Timestamp: at + 2000, Kind: "coordinator", Node: "n1"}, "coordinator of term 4")
+	s.tell(api.Notice{Timestamp: at + 2000, Level: "error", Kind: "silent", Node: "n1", Peer: "n2"}, "n2 is silent: no heartbeat for 2s on any link")
 	for _, g := range s.Groups {
 		if g.Owner == "n2" {
 			s.down(at, g.Name)
-			s.tell(cluster.Notice{Timestamp: at + 2001, Kind: "grant", Group: g.Name, Node: "n1"},
+			s.tell(api.Notice{Timestamp: at + 2001, Kind: "grant", Group: g.Name, Node: "n1"},
 				"%s is taken over from n2 by n1: n2 has been silent for 2s", g.Name)
 			if g.Name != fails {
 				s.up(at, at+2100, g.Name, "n1")
@@ -159,13 +159,13 @@ func (s *story) cutN2(at int64, fails, resource, cause string) {
 			s.place(g.Name, g.Owner)
 		}
 	}
-	s.tell(cluster.Notice{Timestamp: at + 6000, Index: 182, Level: "error", Kind: "failure", Group: fails, Resource: resource, Node: "n1", Cause: cause},
+	s.tell(api.Notice{Timestamp: at + 6000, Index: 182, Level: "error", Kind: "failure", Group: fails, Resource: resource, Node: "n1", Cause: cause},
 		"%s/%s: start failed on n1 (failure 1): %s", fails, resource, cause)
-	s.tell(cluster.Notice{Timestamp: at + 6001, Kind: "release", Group: fails, Node: "n1"}, "%s stops on n1", fails)
+	s.tell(api.Notice{Timestamp: at + 6001, Kind: "release", Group: fails, Node: "n1"}, "%s stops on n1", fails)
 	s.place(fails, "")
 	g := s.group(fails)
 	g.Why = append(g.Why, placement.ReasonOn("n1", placement.ReasonFailed, resource+" failed to start", cause))
-	g.Failures = []cluster.Failure{{Resource: resource, Node: "n1", Count: 1, Fatal: true, Reason: cause}}
+	g.Failures = []api.Failure{{Resource: resource, Node: "n1", Count: 1, Fatal: true, Reason: cause}}
 }
 
 func office() *story {
@@ -195,7 +195,7 @@ func badNight() *story {
 	s.move(ago(2*time.Hour), 130, "web", "n2")
 	s.cutN2(ago(13*time.Minute), "db", "mariadb", "no space left on device")
 	d := s.group("shop").Database
-	d.Exposure, d.Servers[1] = cluster.ExposureAlone, cluster.DatabaseServer{Node: "n2"}
+	d.Exposure, d.Servers[1] = api.ExposureAlone, api.DatabaseServer{Node: "n2"}
 	return s
 }
 
@@ -214,7 +214,7 @@ func databases() *story {
 	s := newStory()
 	s.addDatabase("shop", "PostgreSQL 15", "10.0.0.110")
 	d := s.addDatabase("sessions", "Redis 7.0", "10.0.0.111")
-	d.Replication, d.Exposure, d.Servers[1].Lag = config.Asynchronous, cluster.ExposureLag, 3000
+	d.Replication, d.Exposure, d.Servers[1].Lag = config.Asynchronous, api.ExposureLag, 3000
 	lone := controltest.LoneDatabase().Database
 	d = s.addDatabase("billing", "MariaDB 10.11", "10.0.0.112")
 	d.Exposure, d.Servers = lone.Exposure, lone.Servers
@@ -237,7 +237,7 @@ func databases() *story {
 func longNames() *story {
 	s := newStory()
 	for _, n := range []string{"frankfurt-application-03", "frankfurt-application-04", "amsterdam-application-05"} {
-		s.Nodes = append(s.Nodes, cluster.NodeStatus{Name: n, State: "online", Voter: true})
+		s.Nodes = append(s.Nodes, api.NodeStatus{Name: n, State: "online", Voter: true})
 	}
 	s.add("customer-portal-production", "frankfurt-application-03", "2001:db8:4f8:c17:5054:ff:fe12:3456", "customer-portal-backend.service")
 	s.move(ago(time.Hour), 800, "customer-portal-production", "amsterdam-application-05")
@@ -248,12 +248,12 @@ func longNames() *story {
 func cutOff() *story {
 	s := office()
 	s.Quorum, s.Coordinator, s.Unheard = false, "", []string{"n2", "w1"}
-	s.tell(cluster.Notice{Timestamp: ago(time.Minute), Level: "error", Kind: "lapse", Node: "n1"}, "no contact with a coordinator for 1.5s")
+	s.tell(api.Notice{Timestamp: ago(time.Minute), Level: "error", Kind: "lapse", Node: "n1"}, "no contact with a coordinator for 1.5s")
 	for i := range s.Groups {
 		g := &s.Groups[i]
-		g.State, g.Why = cluster.GroupUnknown, []cluster.Reason{{Code: placement.ReasonNoCoordinator, Text: "no coordinator is in contact with this node"}}
+		g.State, g.Why = api.GroupUnknown, []api.Reason{{Code: placement.ReasonNoCoordinator, Text: "no coordinator is in contact with this node"}}
 		for i := range g.Resources {
-			g.Resources[i].State = cluster.ResourceUnknown
+			g.Resources[i].State = api.ResourceUnknown
 		}
 	}
 	return s

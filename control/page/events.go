@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"slices"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 )
 
@@ -15,19 +15,19 @@ const (
 
 // event is a record in an operator's words. haven history has all records as they are.
 type event struct {
-	cluster.Notice
+	api.Notice
 	Outage string // the length of the outage that the event has ended, if any
 }
 
 // mechanics are the kinds of records that tell how Haven works inside, or repeat what another record says.
-var mechanics = []cluster.NoticeKind{
-	cluster.NoticeContact, cluster.NoticeCoordinator, cluster.NoticeWaiting, cluster.NoticeHeal, cluster.NoticeAlone, cluster.NoticeThawed,
-	cluster.NoticeStarted, cluster.NoticeStopped, cluster.NoticeDown, cluster.NoticeLeft, cluster.NoticeLate, cluster.NoticeDetach,
-	cluster.NoticeSynchronous, cluster.NoticeArmed, cluster.NoticeTrim, control.KindMissed,
+var mechanics = []api.NoticeKind{
+	api.NoticeContact, api.NoticeCoordinator, api.NoticeWaiting, api.NoticeHeal, api.NoticeAlone, api.NoticeThawed,
+	api.NoticeStarted, api.NoticeStopped, api.NoticeDown, api.NoticeLeft, api.NoticeLate, api.NoticeDetach,
+	api.NoticeSynchronous, api.NoticeArmed, api.NoticeTrim, control.KindMissed,
 }
 
 // routine are the kinds that matter only as a warning.
-var routine = []cluster.NoticeKind{cluster.NoticeHook, cluster.NoticeWatchdog, cluster.NoticeNewest, cluster.NoticeLeaving, cluster.NoticeFound}
+var routine = []api.NoticeKind{api.NoticeHook, api.NoticeWatchdog, api.NoticeNewest, api.NoticeLeaving, api.NoticeFound}
 
 // advice matches a command in brackets. It is of no use once the event is past.
 var advice = regexp.MustCompile(" \\(`[^`]*`\\)")
@@ -48,10 +48,10 @@ func eventsOf(records []control.Record) []event {
 		i := lastAbout(events, r.Group)
 		switch {
 		case i < 0 || events[i].Others != r.Others:
-		case r.Kind == cluster.NoticeUp && events[i].Kind == cluster.NoticeGrant && events[i].Node == r.Node && events[i].Timestamp > r.Since-clockSkew:
+		case r.Kind == api.NoticeUp && events[i].Kind == api.NoticeGrant && events[i].Node == r.Node && events[i].Timestamp > r.Since-clockSkew:
 			events[i].Outage = lengthText(r.Timestamp - r.Since)
 			continue
-		case r.Kind == cluster.NoticeGrant && events[i].Kind == cluster.NoticeRelease && r.Timestamp-events[i].Timestamp < sameMove:
+		case r.Kind == api.NoticeGrant && events[i].Kind == api.NoticeRelease && r.Timestamp-events[i].Timestamp < sameMove:
 			events = slices.Delete(events, i, i+1)
 		}
 		events = append(events, e)
@@ -60,9 +60,9 @@ func eventsOf(records []control.Record) []event {
 	return events[:min(len(events), maxEvents)]
 }
 
-func matters(n cluster.Notice) bool {
-	return !slices.Contains(mechanics, n.Kind) && (n.Level != cluster.LevelInfo || !slices.Contains(routine, n.Kind)) &&
-		(n.Kind != cluster.NoticeUp || n.Since > 0)
+func matters(n api.Notice) bool {
+	return !slices.Contains(mechanics, n.Kind) && (n.Level != api.LevelInfo || !slices.Contains(routine, n.Kind)) &&
+		(n.Kind != api.NoticeUp || n.Since > 0)
 }
 
 // lastAbout returns the index of the last event about a group, or -1.
@@ -78,11 +78,11 @@ func lastAbout(events []event, group string) int {
 // wording is the record's own text, unless that explains how Haven works inside.
 func wording(r control.Record) string {
 	switch r.Kind {
-	case cluster.NoticeLapse:
+	case api.NoticeLapse:
 		return r.Node + " has lost contact with the majority"
-	case cluster.NoticeOut:
+	case api.NoticeOut:
 		return r.Node + " has shut down"
-	case cluster.NoticeRejoin:
+	case api.NoticeRejoin:
 		return r.Node + " sets its own state aside, and joins the cluster anew"
 	}
 	return advice.ReplaceAllString(r.Describe(), "")

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/cluster/replication"
 	"haven/control"
@@ -20,7 +20,7 @@ type column struct {
 
 // row is a group, with a cell for each column.
 type row struct {
-	*cluster.GroupStatus
+	*api.GroupStatus
 	Words   string
 	Tone    tone
 	Kind    string        // of its database
@@ -69,7 +69,7 @@ func (v *view) fillMatrix(records []control.Record) {
 		}
 		c := column{member: m}
 		for _, r := range rows[len(v.Rows.Shown):] {
-			if r.Owner == m.Name && r.State == cluster.GroupRunning {
+			if r.Owner == m.Name && r.State == api.GroupRunning {
 				c.More++
 			}
 		}
@@ -83,7 +83,7 @@ func (v *view) fillMatrix(records []control.Record) {
 // noteChanges records when each group was last released, or came back from an outage.
 func noteChanges(rows map[string]*row, records []control.Record) {
 	for _, n := range records {
-		if n.Kind != cluster.NoticeRelease && (n.Kind != cluster.NoticeUp || n.Since == 0) {
+		if n.Kind != api.NoticeRelease && (n.Kind != api.NoticeUp || n.Since == 0) {
 			continue
 		}
 		for name := range n.Groups() {
@@ -96,20 +96,20 @@ func noteChanges(rows map[string]*row, records []control.Record) {
 
 // qualified returns a group without the claims that this node cannot make. Without quorum it knows only what it runs
 // itself. And in the maintenance of its owner or of the cluster, a group is not monitored either.
-func (v *view) qualified(g cluster.GroupStatus) *cluster.GroupStatus {
-	if !v.Quorum && (g.State == cluster.GroupWaiting || g.State == cluster.GroupStopped && g.ShouldRun()) {
-		g.State = cluster.GroupUnknown
+func (v *view) qualified(g api.GroupStatus) *api.GroupStatus {
+	if !v.Quorum && (g.State == api.GroupWaiting || g.State == api.GroupStopped && g.ShouldRun()) {
+		g.State = api.GroupUnknown
 		g.Resources = nil
 	}
 	g.Maintenance = g.Maintenance || v.Maintenance ||
-		slices.ContainsFunc(v.Nodes, func(n cluster.NodeStatus) bool { return n.Name == g.Owner && n.Maintenance })
+		slices.ContainsFunc(v.Nodes, func(n api.NodeStatus) bool { return n.Name == g.Owner && n.Maintenance })
 	return &g
 }
 
 func (v *view) fillRow(r *row) {
 	r.GroupStatus = v.qualified(*r.GroupStatus)
 	r.Words, r.Tone = groupWords(r.GroupStatus), v.Tone(r.level)
-	if r.Tone == good && (r.State != cluster.GroupRunning || r.Maintenance || r.Unmanaged || !v.Quorum) {
+	if r.Tone == good && (r.State != api.GroupRunning || r.Maintenance || r.Unmanaged || !v.Quorum) {
 		r.Tone = neutral
 	}
 	var db health.Database
@@ -166,12 +166,12 @@ func (v *view) worstOf(items []item) excerpt[item] {
 	return excerptOf(items, maxResources, v.Choice)
 }
 
-func groupWords(g *cluster.GroupStatus) string {
+func groupWords(g *api.GroupStatus) string {
 	words := string(g.State) + phrase.On(g.Owner)
 	switch {
-	case g.State == cluster.GroupStopped && !g.ShouldRun():
+	case g.State == api.GroupStopped && !g.ShouldRun():
 		words = "stopped by order"
-	case g.State == cluster.GroupWaiting:
+	case g.State == api.GroupWaiting:
 		words = "runs nowhere"
 	}
 	if g.Maintenance {
@@ -183,20 +183,20 @@ func groupWords(g *cluster.GroupStatus) string {
 	return words
 }
 
-func resourceItem(r cluster.ResourceStatus, owner string) item {
+func resourceItem(r api.ResourceStatus, owner string) item {
 	switch r.State {
-	case cluster.ResourceRunning:
+	case api.ResourceRunning:
 		if r.Node != owner && owner != "" {
 			return item{r.Name, "runs here too", doubt}
 		} else if r.Reason != "" {
 			return item{r.Name, "has a fault", doubt}
 		}
 		return item{r.Name, "", good}
-	case cluster.ResourceStopped:
+	case api.ResourceStopped:
 		return item{r.Name, "stopped", neutral}
-	case cluster.ResourceFailed, cluster.ResourceBlocked:
+	case api.ResourceFailed, api.ResourceBlocked:
 		return item{r.Name, "failed", bad}
-	case cluster.ResourceStopFailed:
+	case api.ResourceStopFailed:
 		return item{r.Name, "failed to stop", bad}
 	}
 	return item{r.Name, string(r.State), doubt}
@@ -220,7 +220,7 @@ func serverItem(s health.Server) item {
 }
 
 func serverNotes(db health.Database, s health.Server) (notes []string) {
-	if s.Role == replication.RolePrimary && (db.Exposure != cluster.ExposureNone || db.SplitBrain) {
+	if s.Role == replication.RolePrimary && (db.Exposure != api.ExposureNone || db.SplitBrain) {
 		notes = append(notes, db.Risk())
 	}
 	if s.WhyNot != "" && s.InSync {
@@ -242,7 +242,7 @@ var obstacles = map[placement.ReasonCode]string{
 }
 
 // standing says whether a node that runs nothing of a group could run it.
-func standing(g *cluster.GroupStatus, node string) string {
+func standing(g *api.GroupStatus, node string) string {
 	for _, w := range g.Why {
 		switch {
 		case w.Node != node:

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/controltest"
 )
@@ -129,7 +129,7 @@ func TestLaterOutageIsAnEventOfItsOwn(t *testing.T) {
 func TestManyGroups(t *testing.T) {
 	s := crowd(1000)
 	for i := range 5 {
-		s.Groups[2*i].Failures = []cluster.Failure{{Resource: "haproxy", Node: "n1", Count: 1, Reason: "it has ended"}}
+		s.Groups[2*i].Failures = []api.Failure{{Resource: "haproxy", Node: "n1", Count: 1, Reason: "it has ended"}}
 		s.place(s.Groups[900+2*i].Name, "")
 	}
 	var names []string
@@ -156,7 +156,7 @@ func TestManyGroups(t *testing.T) {
 func TestManyResources(t *testing.T) {
 	s := newStory()
 	s.add("web", "n1", strings.Fields(strings.Repeat("10.0.0.1 ", 299)+"nginx")...)
-	s.Groups[0].Resources[299].State = cluster.ResourceFailed
+	s.Groups[0].Resources[299].State = api.ResourceFailed
 	if text := s.text(t, ""); !strings.Contains(text, "nginx failed 10.0.0.1") || !strings.Contains(text, "and 294 more") {
 		t.Error(text)
 	}

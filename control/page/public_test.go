@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 )
 
@@ -14,9 +14,9 @@ func TestPublicPageQuotesNobody(t *testing.T) {
 	s := badNight()
 	s.directors = databases().directors
 	j := s.journal
-	j.Append(cluster.Notice{Timestamp: ago(0), Kind: cluster.NoticeFailed, Group: "db", Resource: "mariadb", Cause: "CANARY", Text: "db/mariadb: CANARY"})
-	j.Append(cluster.Notice{Timestamp: ago(0), Kind: cluster.NoticeCheck, Text: "check sql fails: CANARY"})
-	j.Append(cluster.Notice{Timestamp: ago(0), Kind: cluster.NoticeOrder, Node: "n2", Text: "n2: standby: CANARY"})
+	j.Append(api.Notice{Timestamp: ago(0), Kind: api.NoticeFailed, Group: "db", Resource: "mariadb", Cause: "CANARY", Text: "db/mariadb: CANARY"})
+	j.Append(api.Notice{Timestamp: ago(0), Kind: api.NoticeCheck, Text: "check sql fails: CANARY"})
+	j.Append(api.Notice{Timestamp: ago(0), Kind: api.NoticeOrder, Node: "n2", Text: "n2: standby: CANARY"})
 	shown := get(t, Public(s.source(), http.NotFoundHandler(), func() []string { return nil }), "?all")
 	for text, want := range map[string]bool{
 		"CANARY": false, "no space left": false, "connection refused": false,

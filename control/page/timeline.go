@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 )
@@ -44,13 +44,13 @@ const clockSkew = 3000
 
 // mayStop reports whether an order can have been one to stop its group. The journal does not have the verb, but
 // the status has the time of the last stop, unless it is a witness's without quorum.
-func mayStop(s *cluster.Status, n *cluster.Notice) bool {
-	return n.Kind == cluster.NoticeOrder && n.Node == "" &&
-		(!s.Quorum || n.Timestamp <= s.OrderedBy[cluster.OrderKey(cluster.OrderStop, n.Group, "")].Timestamp)
+func mayStop(s *api.Status, n *api.Notice) bool {
+	return n.Kind == api.NoticeOrder && n.Node == "" &&
+		(!s.Quorum || n.Timestamp <= s.OrderedBy[api.OrderKey(api.OrderStop, n.Group, "")].Timestamp)
 }
 
 // prerequisitesOf returns for each group those that it runs after, directly or through others.
-func prerequisitesOf(s *cluster.Status, groups []*cluster.GroupStatus) map[string][]string {
+func prerequisitesOf(s *api.Status, groups []*api.GroupStatus) map[string][]string {
 	after := map[string][]string{}
 	all := map[string][]string{}
 	for i := range s.Groups {
@@ -65,31 +65,31 @@ func prerequisitesOf(s *cluster.Status, groups []*cluster.GroupStatus) map[strin
 }
 
 // timelinesOf returns the timelines of groups, up to now.
-func timelinesOf(s *cluster.Status, groups []*cluster.GroupStatus, records []control.Record, now int64) []timeline {
-	told := map[string][]*cluster.Notice{}
-	stops := map[string][]*cluster.Notice{} // by group
+func timelinesOf(s *api.Status, groups []*api.GroupStatus, records []control.Record, now int64) []timeline {
+	told := map[string][]*api.Notice{}
+	stops := map[string][]*api.Notice{} // by group
 	for _, g := range groups {
 		told[g.Name] = nil
 	}
-	var common []*cluster.Notice  // what concerns all groups
+	var common []*api.Notice      // what concerns all groups
 	begin, known := now, int64(0) // the first record, and the last news of the majority
 	for i := range records {
 		n := &records[i].Notice
 		begin = min(begin, n.Timestamp)
-		if n.Index > 0 || n.Kind == cluster.NoticeLapse {
+		if n.Index > 0 || n.Kind == api.NoticeLapse {
 			known = max(known, n.Timestamp)
 		}
 		if mayStop(s, n) {
 			stops[n.Group] = append(stops[n.Group], n)
 		}
 		switch n.Kind {
-		case cluster.NoticeOutage: // it is recorded when it is over
-			common = append(common, &cluster.Notice{Kind: cluster.NoticeDown, Timestamp: cmp.Or(n.Since, n.Timestamp)}, n)
-		case cluster.NoticeIn:
+		case api.NoticeOutage: // it is recorded when it is over
+			common = append(common, &api.Notice{Kind: api.NoticeDown, Timestamp: cmp.Or(n.Since, n.Timestamp)}, n)
+		case api.NoticeIn:
 			if n.Node == s.Node {
 				common = append(common, n)
 			}
-		case cluster.NoticeGrant, cluster.NoticeRelease, cluster.NoticeUp, cluster.NoticeDown, cluster.NoticeOrder, cluster.NoticeForget:
+		case api.NoticeGrant, api.NoticeRelease, api.NoticeUp, api.NoticeDown, api.NoticeOrder, api.NoticeForget:
 			for name := range n.Groups() {
 				if list, ok := told[name]; ok {
 					told[name] = append(list, n)
@@ -104,7 +104,7 @@ func timelinesOf(s *cluster.Status, groups []*cluster.GroupStatus, records []con
 		for _, first := range prerequisites[g.Name] { // it stops with them
 			notices = append(notices, stops[first]...)
 		}
-		slices.SortStableFunc(notices, func(a, b *cluster.Notice) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
+		slices.SortStableFunc(notices, func(a, b *api.Notice) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
 		all[i].begin(g, told[g.Name], begin)
 		for _, n := range notices {
 			all[i].follow(s, n)
@@ -115,11 +115,11 @@ func timelinesOf(s *cluster.Status, groups []*cluster.GroupStatus, records []con
 }
 
 // begin finds where a group ran when the journal began: its first grant may have left the journal.
-func (t *timeline) begin(g *cluster.GroupStatus, notices []*cluster.Notice, at int64) {
+func (t *timeline) begin(g *api.GroupStatus, notices []*api.Notice, at int64) {
 	t.owner = g.Owner
-	if i := slices.IndexFunc(notices, func(n *cluster.Notice) bool { return n.Kind != cluster.NoticeOrder }); i >= 0 {
+	if i := slices.IndexFunc(notices, func(n *api.Notice) bool { return n.Kind != api.NoticeOrder }); i >= 0 {
 		t.owner = notices[i].Node
-		if notices[i].Kind == cluster.NoticeGrant {
+		if notices[i].Kind == api.NoticeGrant {
 			t.owner = ""
 		}
 	}
@@ -157,20 +157,20 @@ func (t *timeline) interrupt(p phase, at int64) {
 }
 
 // follow continues the timeline with the next notice.
-func (t *timeline) follow(s *cluster.Status, n *cluster.Notice) {
+func (t *timeline) follow(s *api.Status, n *api.Notice) {
 	switch last := t.last(); n.Kind {
-	case cluster.NoticeRelease:
+	case api.NoticeRelease:
 		if n.Node == last.node { // else the next owner was seen first, by a clock that is behind
 			t.interrupt(stopped, n.Timestamp)
 		}
 		t.owner = ""
-	case cluster.NoticeDown:
+	case api.NoticeDown:
 		if n.Node == "" {
 			t.interrupt(clusterDown, n.Timestamp)
 		} else if n.Node == last.node {
 			t.interrupt(outage, n.Timestamp)
 		}
-	case cluster.NoticeGrant:
+	case api.NoticeGrant:
 		if last.node != n.Node {
 			t.interrupt(outage, n.Timestamp)
 		}
@@ -178,17 +178,17 @@ func (t *timeline) follow(s *cluster.Status, n *cluster.Notice) {
 		t.owner = n.Node
 		t.ordered = false
 		t.enter(running, n.Node, n.Timestamp)
-	case cluster.NoticeUp:
+	case api.NoticeUp:
 		t.unwanted(n.Timestamp)
 		t.up(n)
-	case cluster.NoticeOutage:
+	case api.NoticeOutage:
 		t.resume(n)
-	case cluster.NoticeOrder:
+	case api.NoticeOrder:
 		t.order(n.Timestamp, mayStop(s, n))
-	case cluster.NoticeForget:
+	case api.NoticeForget:
 		t.ordered = true
 		t.order(n.Timestamp, true)
-	case cluster.NoticeIn:
+	case api.NoticeIn:
 		t.lost = 0
 	}
 }
@@ -217,7 +217,7 @@ func (t *timeline) order(at int64, stops bool) {
 }
 
 // up trusts the outage that the node has measured more than the decisions.
-func (t *timeline) up(n *cluster.Notice) {
+func (t *timeline) up(n *api.Notice) {
 	switch last := len(t.periods) - 1; {
 	case t.lost > 0 && t.last().phase == clusterDown:
 		return // this node has not joined again, so it saw that before the outage, whose beginning is an estimate
@@ -235,7 +235,7 @@ func (t *timeline) up(n *cluster.Notice) {
 }
 
 // resume ends an outage of the whole cluster. A group's owner then starts it again without a new grant.
-func (t *timeline) resume(n *cluster.Notice) {
+func (t *timeline) resume(n *api.Notice) {
 	since := cmp.Or(n.Since, n.Timestamp)
 	switch last := t.last(); {
 	case last.phase == running, last.phase == "", last.phase == stopped && t.ordered:
@@ -251,20 +251,20 @@ func (t *timeline) resume(n *cluster.Notice) {
 }
 
 // end makes the last period agree with the status. A node without quorum knows nothing after known.
-func (t *timeline) end(s *cluster.Status, g *cluster.GroupStatus, known, now int64) {
+func (t *timeline) end(s *api.Status, g *api.GroupStatus, known, now int64) {
 	last := t.last()
-	i := slices.IndexFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.Name == g.Owner && n.SilentSince > 0 })
+	i := slices.IndexFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Name == g.Owner && n.SilentSince > 0 })
 	switch {
 	case i >= 0:
 		t.enter(unknown, "", min(s.Nodes[i].SilentSince, now))
-	case g.State == cluster.GroupUnknown && s.Quorum:
+	case g.State == api.GroupUnknown && s.Quorum:
 		t.enter(unknown, "", now)
-	case g.State == cluster.GroupUnknown:
+	case g.State == api.GroupUnknown:
 		t.enter(unknown, "", cmp.Or(max(known, last.from), now))
-	case g.State == cluster.GroupRunning:
+	case g.State == api.GroupRunning:
 		t.enter(running, g.Owner, max(now, last.from))
 	case !g.ShouldRun():
-		t.enter(stopped, "", max(last.from, cmp.Or(s.OrderedBy[cluster.OrderKey(cluster.OrderStop, cmp.Or(g.StoppedWith, g.Name), "")].Timestamp, now)))
+		t.enter(stopped, "", max(last.from, cmp.Or(s.OrderedBy[api.OrderKey(api.OrderStop, cmp.Or(g.StoppedWith, g.Name), "")].Timestamp, now)))
 	case t.lost == 0 && last.phase != running:
 		t.enter(outage, "", cmp.Or(last.from, now))
 	default:

@@ -8,25 +8,25 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 )
 
 func TestTimeline(t *testing.T) {
-	type notices = []cluster.Notice
-	at := func(wall int64, kind cluster.NoticeKind, node string) cluster.Notice {
-		return cluster.Notice{Timestamp: wall, Kind: kind, Group: "web", Node: node}
+	type notices = []api.Notice
+	at := func(wall int64, kind api.NoticeKind, node string) api.Notice {
+		return api.Notice{Timestamp: wall, Kind: kind, Group: "web", Node: node}
 	}
-	after := func(since, wall int64, node string) cluster.Notice {
-		return cluster.Notice{Timestamp: wall, Kind: cluster.NoticeUp, Group: "web", Node: node, Since: since}
+	after := func(since, wall int64, node string) api.Notice {
+		return api.Notice{Timestamp: wall, Kind: api.NoticeUp, Group: "web", Node: node, Since: since}
 	}
-	all := cluster.Notice{Timestamp: 62, Since: 50, Kind: cluster.NoticeOutage}
-	many := cluster.Notice{Timestamp: 52, Since: 48, Kind: cluster.NoticeUp, Group: "db", Others: "mail web", Node: "n2"}
+	all := api.Notice{Timestamp: 62, Since: 50, Kind: api.NoticeOutage}
+	many := api.Notice{Timestamp: 52, Since: 48, Kind: api.NoticeUp, Group: "db", Others: "mail web", Node: "n2"}
 	stop, start := at(19, "order", ""), at(70, "order", "")
-	stopFirst := cluster.Notice{Timestamp: 19, Kind: cluster.NoticeOrder, Group: "disk"}
+	stopFirst := api.Notice{Timestamp: 19, Kind: api.NoticeOrder, Group: "disk"}
 	for name, c := range map[string]struct {
 		notices
-		state       cluster.GroupState
+		state       api.GroupState
 		owner, want string
 	}{
 		"a restarted daemon": {notices{at(50, "up", "n1")}, "running", "n1", ""},
@@ -65,12 +65,12 @@ func TestTimeline(t *testing.T) {
 			n.Timestamp, n.Since = 1000*n.Timestamp, 1000*n.Since // the table has seconds
 			records = append(records, control.Record{Notice: n})
 		}
-		s := cluster.Status{Node: "n1", Quorum: true, Nodes: []cluster.NodeStatus{{Name: "n3", SilentSince: 90_000}},
-			Groups:    []cluster.GroupStatus{{Name: "db", After: []string{"disk"}}, {Name: "disk"}},
-			OrderedBy: map[string]cluster.OrderOrigin{"stop web": {Timestamp: 19_000}, "stop disk": {Timestamp: 19_000}}}
-		g := cluster.GroupStatus{Name: "web", After: []string{"db"}, State: c.state, Owner: c.owner, Wanted: c.state != cluster.GroupStopped}
+		s := api.Status{Node: "n1", Quorum: true, Nodes: []api.NodeStatus{{Name: "n3", SilentSince: 90_000}},
+			Groups:    []api.GroupStatus{{Name: "db", After: []string{"disk"}}, {Name: "disk"}},
+			OrderedBy: map[string]api.OrderOrigin{"stop web": {Timestamp: 19_000}, "stop disk": {Timestamp: 19_000}}}
+		g := api.GroupStatus{Name: "web", After: []string{"db"}, State: c.state, Owner: c.owner, Wanted: c.state != api.GroupStopped}
 		got := ""
-		for _, p := range timelinesOf(&s, []*cluster.GroupStatus{&g}, records, 100_000)[0].periods {
+		for _, p := range timelinesOf(&s, []*api.GroupStatus{&g}, records, 100_000)[0].periods {
 			got += fmt.Sprintf("%d %s ", p.from/1000, strings.TrimPrefix(string(p.phase)+p.node, string(running)))
 		}
 		if want := strings.TrimSpace("10 n1 " + c.want); strings.TrimSpace(got) != want {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
 	"haven/director/status"
@@ -86,7 +86,7 @@ func (v *view) problems() excerpt[problem] {
 
 // member is a node, with this node's links to it.
 type member struct {
-	cluster.NodeStatus
+	api.NodeStatus
 	Words string
 	Tone  tone
 	Links []health.Link
@@ -105,7 +105,7 @@ const (
 // Tone returns the tone of a level.
 func (*view) Tone(l health.Level) tone { return [...]tone{good, doubt, bad}[l] }
 
-func (v *view) member(n cluster.NodeStatus) member {
+func (v *view) member(n api.NodeStatus) member {
 	n.Silent = 0 // its problem says for how long
 	m := member{NodeStatus: n, Words: cmp.Or(health.NodeState(n), "online"), Tone: doubt}
 	switch {
@@ -113,9 +113,9 @@ func (v *view) member(n cluster.NodeStatus) member {
 		m.Words = "last seen " + m.Words
 	case m.Words == "online":
 		m.Tone = good
-	case n.State == cluster.NodeOffline, n.State == cluster.NodeFenced:
+	case n.State == api.NodeOffline, n.State == api.NodeFenced:
 		m.Tone = bad
-	case n.State == cluster.NodeStandby, n.State == cluster.NodeMaintenance:
+	case n.State == api.NodeStandby, n.State == api.NodeMaintenance:
 		m.Tone = neutral
 	}
 	for _, l := range v.Links {

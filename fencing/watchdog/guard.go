@@ -7,17 +7,18 @@ import (
 	"sync"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 	"haven/internal/process"
 )
 
 // GuardOptions configures a Guard. All fields are required.
 type GuardOptions struct {
-	Mark    string              // path of the Mark file
-	Boot    string              // boot id
-	Deliver func(cluster.Event) // takes WatchdogArmed; it must not wait
-	Now     func() cluster.Instant
+	Mark    string               // path of the Mark file
+	Boot    string               // boot id
+	Deliver func(protocol.Event) // takes WatchdogArmed; it must not wait
+	Now     func() clock.Instant
 	Log     *slog.Logger
 }
 
@@ -34,8 +35,8 @@ type Guard struct {
 	armed *Mark // the armed watchdog, possibly inherited from the previous daemon
 
 	mu       sync.Mutex
-	until    cluster.Instant
-	recorded cluster.Instant // the deadline written to the mark, or queued for it
+	until    clock.Instant
+	recorded clock.Instant // the deadline written to the mark, or queued for it
 	watchdog *Watchdog
 }
 
@@ -87,7 +88,7 @@ func (g *Guard) Arm(c config.Watchdog) { g.arm(c, false) }
 func (g *Guard) arm(c config.Watchdog, again bool) {
 	g.work <- func() {
 		if w := g.open(); w != nil {
-			g.o.Deliver(cluster.WatchdogArmed{Timeout: w.Timeout()})
+			g.o.Deliver(protocol.WatchdogArmed{Timeout: w.Timeout()})
 			return
 		}
 		w, err := g.openDevice(c)
@@ -96,11 +97,11 @@ func (g *Guard) arm(c config.Watchdog, again bool) {
 		}
 		if err != nil {
 			if !again {
-				g.o.Deliver(cluster.WatchdogArmed{Reason: err.Error()})
+				g.o.Deliver(protocol.WatchdogArmed{Reason: err.Error()})
 			}
 			return
 		}
-		g.o.Deliver(cluster.WatchdogArmed{Timeout: w.Timeout()})
+		g.o.Deliver(protocol.WatchdogArmed{Timeout: w.Timeout()})
 	}
 }
 
@@ -151,7 +152,7 @@ func (g *Guard) openDevice(c config.Watchdog) (*Watchdog, error) {
 }
 
 // recordDeadline records the feeding deadline for the next daemon.
-func (g *Guard) recordDeadline(until cluster.Instant) {
+func (g *Guard) recordDeadline(until clock.Instant) {
 	if g.armed == nil {
 		return
 	}
@@ -170,7 +171,7 @@ func (g *Guard) deviceLost(err error) {
 			_ = w.Abandon()
 			g.forget()
 		}
-		g.o.Deliver(cluster.WatchdogArmed{Reason: err.Error()})
+		g.o.Deliver(protocol.WatchdogArmed{Reason: err.Error()})
 	}
 	select {
 	case g.work <- f:
@@ -191,7 +192,7 @@ const recordTime = 100 * time.Millisecond
 // Feed sets the deadline until which the watchdog may be fed. If that is earlier than before, it waits
 // up to recordTime until the mark has it: the other nodes are about to rely on it, and the next daemon
 // begins with the mark's deadline. Otherwise it never blocks.
-func (g *Guard) Feed(until cluster.Instant) {
+func (g *Guard) Feed(until clock.Instant) {
 	if recorded := g.setDeadline(until); recorded != nil {
 		select {
 		case <-recorded:
@@ -202,7 +203,7 @@ func (g *Guard) Feed(until cluster.Instant) {
 }
 
 // setDeadline does the work of Feed. For an earlier deadline it returns a channel that is closed after the write.
-func (g *Guard) setDeadline(until cluster.Instant) <-chan struct{} {
+func (g *Guard) setDeadline(until clock.Instant) <-chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.until = until

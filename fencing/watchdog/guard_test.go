@@ -12,7 +12,7 @@ func TestEarlierDeadlineIsRecordedAtOnce(t *testing.T) {
 	mark := t.TempDir() + "/mark"
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
-		now := clock(f.began)
+		now := fakeClock(f.began)
 		w, err := start(Options{Timeout: 8 * time.Second, Now: now}, f)
 		if err != nil {
 			t.Fatal(err)

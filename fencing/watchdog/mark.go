@@ -7,21 +7,21 @@ import (
 	"os"
 	"time"
 
-	"haven/cluster"
 	"haven/internal/atomicfile"
+	"haven/internal/clock"
 )
 
 // Mark is the file under /run/haven that tells a restarted daemon that the
 // previous daemon left a watchdog counting.
 type Mark struct {
-	Boot    string          `json:"boot_id"`
-	Device  string          `json:"device"`
-	Timeout time.Duration   `json:"timeout"` // as read back; zero: it was being opened
-	Until   cluster.Instant `json:"until"`   // the newest Feed, or one a little before; zero: none yet
+	Boot    string        `json:"boot_id"`
+	Device  string        `json:"device"`
+	Timeout time.Duration `json:"timeout"` // as read back; zero: it was being opened
+	Until   clock.Instant `json:"until"`   // the newest Feed, or one a little before; zero: none yet
 }
 
 // overdue returns how long ago the mark's deadline passed.
-func (m *Mark) overdue(now cluster.Instant) time.Duration {
+func (m *Mark) overdue(now clock.Instant) time.Duration {
 	if m.Until.IsZero() {
 		return 0
 	}

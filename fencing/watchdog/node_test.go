@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/membership"
 	"haven/test/lab"
@@ -218,12 +218,12 @@ func TestProgramBehindTheSocketEnds(t *testing.T) {
 // Closing a Guard without Disarm leaves the watchdog armed. The next Guard takes it over.
 func TestGuardTakesOver(t *testing.T) {
 	n := node(t)
-	armed := make(chan cluster.WatchdogArmed, 1)
+	armed := make(chan protocol.WatchdogArmed, 1)
 	mark := t.TempDir() + "/mark"
 	guard := func() *Guard {
 		return NewGuard(GuardOptions{
 			Mark: mark, Boot: "b1", Now: membership.Now, Log: slog.New(slog.DiscardHandler),
-			Deliver: func(e cluster.Event) { armed <- e.(cluster.WatchdogArmed) },
+			Deliver: func(e protocol.Event) { armed <- e.(protocol.WatchdogArmed) },
 		})
 	}
 	first := guard()

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/cluster"
+	"haven/internal/clock"
 )
 
 // device is an open watchdog. The feeder calls feed and setTimeout from one
@@ -40,7 +40,7 @@ type Options struct {
 	// passed. In that case the timeout is shortened to keep the original reset
 	// time, unless Feed is called first.
 	Inherited *Mark
-	Now       func() cluster.Instant
+	Now       func() clock.Instant
 	Log       *slog.Logger
 	// Lost is called, at most once and from the feeder, when the device has
 	// vanished: the machine is not guarded any more.
@@ -54,7 +54,7 @@ type Watchdog struct {
 	timeout time.Duration
 
 	mu    sync.Mutex
-	until cluster.Instant
+	until clock.Instant
 	wake  chan struct{}
 
 	stop  sync.Once
@@ -136,7 +136,7 @@ func (w *Watchdog) Timeout() time.Duration { return w.timeout }
 // Feed feeds at once, and from then on about every quarter of the timeout
 // until either clock reaches the deadline. Each call replaces the deadline,
 // even with an earlier one. It never waits for the device.
-func (w *Watchdog) Feed(until cluster.Instant) {
+func (w *Watchdog) Feed(until clock.Instant) {
 	w.mu.Lock()
 	w.until = until
 	w.mu.Unlock()
@@ -243,7 +243,7 @@ func (w *Watchdog) feedIfAllowed() bool {
 // correctLateFeed handles a pause between reading the clocks and feeding, which made
 // the feed too late. It keeps the reset at the time that it would have had without
 // that feed.
-func (w *Watchdog) correctLateFeed(until cluster.Instant) {
+func (w *Watchdog) correctLateFeed(until clock.Instant) {
 	late := w.o.Now().Longest(until)
 	if late < 0 {
 		return

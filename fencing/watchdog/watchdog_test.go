@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/cluster"
+	"haven/internal/clock"
 	"haven/test/machine"
 )
 
@@ -90,18 +90,18 @@ func (f *fake) times() []time.Duration {
 	return slices.Clone(f.feeds)
 }
 
-// clock returns a clock that follows time.Now, also in a synctest bubble.
-func clock(began time.Time) func() cluster.Instant {
-	return func() cluster.Instant {
+// fakeClock returns a clock that follows time.Now, also in a synctest bubble.
+func fakeClock(began time.Time) func() clock.Instant {
+	return func() clock.Instant {
 		d := time.Hour + time.Since(began)
-		return cluster.Instant{Boot: d, Raw: d}
+		return clock.Instant{Boot: d, Raw: d}
 	}
 }
 
 func TestFedUntilAndNoLonger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
-		now := clock(f.began)
+		now := fakeClock(f.began)
 		w, err := start(Options{Timeout: 8 * time.Second, Now: now}, f)
 		if err != nil {
 			t.Fatal(err)
@@ -140,17 +140,17 @@ func TestFedUntilAndNoLonger(t *testing.T) {
 
 // Feeding stops when either clock passes the deadline: a suspend advances only one clock.
 func TestEitherClockEnds(t *testing.T) {
-	for name, ahead := range map[string]cluster.Instant{"boot": {Boot: time.Minute}, "raw": {Raw: time.Minute}} {
+	for name, ahead := range map[string]clock.Instant{"boot": {Boot: time.Minute}, "raw": {Raw: time.Minute}} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFake()
-			now := clock(f.began)
+			now := fakeClock(f.began)
 			var mu sync.Mutex
-			var jump cluster.Instant
-			w, err := start(Options{Timeout: 8 * time.Second, Now: func() cluster.Instant {
+			var jump clock.Instant
+			w, err := start(Options{Timeout: 8 * time.Second, Now: func() clock.Instant {
 				mu.Lock()
 				defer mu.Unlock()
 				n := now()
-				return cluster.Instant{Boot: n.Boot + jump.Boot, Raw: n.Raw + jump.Raw}
+				return clock.Instant{Boot: n.Boot + jump.Boot, Raw: n.Raw + jump.Raw}
 			}}, f)
 			if err != nil {
 				t.Fatal(err)
@@ -175,7 +175,7 @@ func TestRounding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
 		f.round = func(time.Duration) time.Duration { return 4 * time.Second }
-		now := clock(f.began)
+		now := fakeClock(f.began)
 		w, err := start(Options{Timeout: 10 * time.Second, Now: now}, f)
 		if err != nil || w.Timeout() != 4*time.Second {
 			t.Fatalf("announces %s, %v; the driver has 4 s", w.Timeout(), err)
@@ -209,7 +209,7 @@ func TestInherited(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFake()
-			now := clock(f.began)
+			now := fakeClock(f.began)
 			m := Mark{Device: "fake", Timeout: w0}
 			if c.name != "no deadline" {
 				m.Until = now().Add(c.until)
@@ -229,7 +229,7 @@ func TestInherited(t *testing.T) {
 			_ = w.Abandon()
 		})
 	}
-	now := func() cluster.Instant { return cluster.Instant{Boot: time.Hour, Raw: time.Hour} }
+	now := func() clock.Instant { return clock.Instant{Boot: time.Hour, Raw: time.Hour} }
 	m := Mark{Device: "/dev/null", Timeout: w0, Until: now().Add(-59500 * time.Millisecond)}
 	if _, err := Open(Options{Inherited: &m, Now: now}); err == nil || !strings.Contains(err.Error(), "about to reset this machine") {
 		t.Errorf("opened half a second before the reset: %v", err)
@@ -241,7 +241,7 @@ func TestInherited(t *testing.T) {
 func TestPausedBetweenCheckAndFeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
-		now := clock(f.began)
+		now := fakeClock(f.began)
 		w, err := start(Options{Timeout: 20 * time.Second, Now: now}, f)
 		if err != nil {
 			t.Fatal(err)
@@ -270,7 +270,7 @@ func TestPausedBetweenCheckAndFeed(t *testing.T) {
 func TestVanishedDevice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
-		now := clock(f.began)
+		now := fakeClock(f.began)
 		var log bytes.Buffer
 		lost := make(chan error, 2)
 		w, err := start(Options{Timeout: 4 * time.Second, Now: now, Log: slog.New(slog.NewTextHandler(&log, nil)), Lost: func(err error) { lost <- err }}, f)
@@ -312,7 +312,7 @@ func TestVanishedDevice(t *testing.T) {
 func TestNothingIsAllocated(t *testing.T) {
 	f := newFake()
 	f.feeds = make([]time.Duration, 0, 10000)
-	w := &Watchdog{o: Options{Now: clock(f.began), Log: slog.New(slog.DiscardHandler)}, device: f, timeout: time.Second, wake: make(chan struct{}, 1)}
+	w := &Watchdog{o: Options{Now: fakeClock(f.began), Log: slog.New(slog.DiscardHandler)}, device: f, timeout: time.Second, wake: make(chan struct{}, 1)}
 	until := w.o.Now().Add(time.Hour)
 	if n := testing.AllocsPerRun(1000, func() { w.Feed(until); w.feedIfAllowed() }); n != 0 {
 		t.Errorf("%v allocations per feed", n)
@@ -343,7 +343,7 @@ func TestWrongPaths(t *testing.T) {
 		"/dev/null":   "/dev/null is not a watchdog",
 		dir:           "is neither a device nor a unix socket",
 	} {
-		if _, err := Open(Options{Device: path, Now: clock(time.Now())}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := Open(Options{Device: path, Now: fakeClock(time.Now())}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v; want %q", path, err, want)
 		}
 	}
@@ -354,7 +354,7 @@ func TestMark(t *testing.T) {
 	if got := readMark(path, "b1"); got != nil {
 		t.Error(got)
 	}
-	m := Mark{Boot: "b1", Device: "/dev/watchdog7", Timeout: 9 * time.Second, Until: cluster.Instant{Boot: 1, Raw: 2, Wall: 3}}
+	m := Mark{Boot: "b1", Device: "/dev/watchdog7", Timeout: 9 * time.Second, Until: clock.Instant{Boot: 1, Raw: 2, Wall: 3}}
 	if err := m.Write(path); err != nil {
 		t.Fatal(err)
 	}
@@ -389,7 +389,7 @@ func TestFeederIsAsUrgentAsTheProcess(t *testing.T) {
 	defer func() { _ = unix.SchedSetAttr(os.Getpid(), before, 0) }()
 	f := newFake()
 	seen := make(chan *unix.SchedAttr, 1)
-	w, err := start(Options{Now: clock(f.began)}, f)
+	w, err := start(Options{Now: fakeClock(f.began)}, f)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,15 +3,15 @@ package ping_test
 import (
 	"fmt"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/membership/ping"
 )
 
 // Track whether this machine reaches at least one of its routers. The output is not
 // checked, because a ping needs CAP_NET_RAW or a group in net.ipv4.ping_group_range.
 func Example() {
-	results := make(chan cluster.Pinged, 1)
-	prober := ping.Start(ping.Options{Deliver: func(p cluster.Pinged) {
+	results := make(chan protocol.Pinged, 1)
+	prober := ping.Start(ping.Options{Deliver: func(p protocol.Pinged) {
 		select {
 		case results <- p:
 		default: // Deliver must not block

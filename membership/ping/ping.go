@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/internal/echo"
 )
 
@@ -31,7 +31,7 @@ type Options struct {
 	// Deliver gets the first result within three seconds of a Configure with
 	// other hosts, and then each change that has lasted for five seconds. It is
 	// called from one goroutine and must not block.
-	Deliver func(cluster.Pinged)
+	Deliver func(protocol.Pinged)
 	Log     *slog.Logger
 
 	open func(v6 bool, heard func(answer)) (sender, error) // for tests; nil: a socket
@@ -66,8 +66,10 @@ func openSocket(v6 bool, heard func(answer)) (sender, error) {
 func (s socket) send(to netip.Addr, token, round uint64) error {
 	return s.Send(netip.Addr{}, to, token, round)
 }
+
 func (s socket) broken() bool { return s.Broken() }
-func (s socket) close()       { s.Close() }
+
+func (s socket) close() { s.Close() }
 
 // Prober pings a set of hosts. Its methods may be called from any goroutine.
 type Prober struct {
@@ -282,7 +284,7 @@ func (r *run) report(ok bool, now time.Time) {
 	r.reported = true
 	r.ok = ok
 	r.differsSince = time.Time{}
-	r.p.o.Deliver(cluster.Pinged{OK: ok, Reason: r.reason(ok, now)})
+	r.p.o.Deliver(protocol.Pinged{OK: ok, Reason: r.reason(ok, now)})
 }
 
 func (r *run) reason(ok bool, now time.Time) string {

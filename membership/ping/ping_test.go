@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/test/namespace"
 )
 
@@ -26,7 +26,7 @@ type fakeNetwork struct {
 	err      error
 	sent     int
 	dead     bool
-	reported []cluster.Pinged
+	reported []protocol.Pinged
 	at       []time.Duration
 	began    time.Time
 }
@@ -72,6 +72,7 @@ func (f *fakeSender) broken() bool {
 	f.w.dead = false
 	return dead
 }
+
 func (f *fakeSender) close() {}
 
 // in runs a test in a synctest bubble. All hosts start down.
@@ -79,7 +80,7 @@ func in(t *testing.T, f func(w *fakeNetwork, p *Prober)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &fakeNetwork{up: map[string]bool{}, delay: 10 * time.Millisecond, began: time.Now()}
 		p := Start(Options{
-			Deliver: func(e cluster.Pinged) {
+			Deliver: func(e protocol.Pinged) {
 				w.mu.Lock()
 				defer w.mu.Unlock()
 				w.reported, w.at = append(w.reported, e), append(w.at, time.Since(w.began))
@@ -229,8 +230,8 @@ func TestReal(t *testing.T) {
 	h := namespace.NewHost(t)
 	namespace.Connect(t, "v0", []string{"10.9.0.1/24", "fd09::1/64"}, h, "v1", []string{"10.9.0.2/24", "fd09::2/64"})
 	for _, hosts := range [][]string{{"10.9.0.2"}, {"fd09::2"}, {"10.9.0.77", "fd09::2", "10.9.0.2"}} {
-		reported := make(chan cluster.Pinged, 1)
-		p := Start(Options{Deliver: func(e cluster.Pinged) { reported <- e }})
+		reported := make(chan protocol.Pinged, 1)
+		p := Start(Options{Deliver: func(e protocol.Pinged) { reported <- e }})
 		p.Configure(hosts)
 		if e := next(t, reported); !e.OK {
 			t.Errorf("%v: %s", hosts, e.Reason)
@@ -238,8 +239,8 @@ func TestReal(t *testing.T) {
 		p.Close()
 	}
 	// One address is unused and the other has no route. Later the first one comes up.
-	reported := make(chan cluster.Pinged, 1)
-	p := Start(Options{Deliver: func(e cluster.Pinged) { reported <- e }})
+	reported := make(chan protocol.Pinged, 1)
+	p := Start(Options{Deliver: func(e protocol.Pinged) { reported <- e }})
 	defer p.Close()
 	p.Configure([]string{"10.9.0.77", "10.200.0.1"})
 	e := next(t, reported)
@@ -257,13 +258,13 @@ func TestReal(t *testing.T) {
 	}
 }
 
-func next(t *testing.T, reported <-chan cluster.Pinged) cluster.Pinged {
+func next(t *testing.T, reported <-chan protocol.Pinged) protocol.Pinged {
 	t.Helper()
 	select {
 	case e := <-reported:
 		return e
 	case <-time.After(20 * time.Second):
 		t.Fatal("nothing reported within 20 s")
-		return cluster.Pinged{}
+		return protocol.Pinged{}
 	}
 }

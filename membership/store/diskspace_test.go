@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/test/machine"
 )
 
@@ -68,8 +68,8 @@ func fill(t *testing.T, dir string) (free func()) {
 }
 
 // entry returns a typical argument for Save.
-func entry(i uint64) cluster.Store {
-	w := cluster.Store{HardState: fmt.Append(nil, "hard ", i), Entries: []cluster.Entry{{Index: i, Data: fmt.Append(nil, strings.Repeat("entry ", 100), i)}}}
+func entry(i uint64) protocol.Store {
+	w := protocol.Store{HardState: fmt.Append(nil, "hard ", i), Entries: []protocol.Entry{{Index: i, Data: fmt.Append(nil, strings.Repeat("entry ", 100), i)}}}
 	if i%100 == 0 {
 		w.Snapshot, w.Compact = fmt.Append(nil, strings.Repeat("snapshot ", 10000), i), i-50
 	}
@@ -117,8 +117,8 @@ func TestFullDiskWithoutReserve(t *testing.T) {
 	s, _ := mustOpen(t, state)
 	free := fill(t, dir)
 	var m model
-	failed, written := 0, cluster.Stored{}
-	save := func(w cluster.Store) {
+	failed, written := 0, protocol.Stored{}
+	save := func(w protocol.Store) {
 		err := s.Save(w)
 		m.save(w)
 		switch {
@@ -141,7 +141,7 @@ func TestFullDiskWithoutReserve(t *testing.T) {
 	if d := diff(written, stored); d != "" {
 		t.Errorf("a daemon that starts now does not find the last written state: %s", d)
 	}
-	save(cluster.Store{Aside: true, Reset: true, Identity: &cluster.Identity{Format: 1, Node: "n1", Lineage: "abc"}})
+	save(protocol.Store{Aside: true, Reset: true, Identity: &protocol.Identity{Format: 1, Node: "n1", Lineage: "abc"}})
 	save(entry(7))
 	if err := s.Flush(); !errors.Is(err, unix.ENOSPC) {
 		t.Errorf("flushed without disk space: %v", err)

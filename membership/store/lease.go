@@ -8,14 +8,14 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"haven/cluster"
+	"haven/internal/clock"
 )
 
 // lease is the content of the file under /run/haven that tells a restarted
 // daemon until when the previous daemon was allowed to run groups.
 type lease struct {
-	Boot  string          `json:"boot_id"`
-	Until cluster.Instant `json:"until"`
+	Boot  string        `json:"boot_id"`
+	Until clock.Instant `json:"until"`
 }
 
 // leaseSize is the size to which the content is padded with blanks. Every beat
@@ -36,7 +36,7 @@ func NewLeaseFile(path, bootID string) *LeaseFile { return &LeaseFile{path: path
 
 // Write replaces the file's content. It creates the directory and the file if
 // they are missing.
-func (l *LeaseFile) Write(until cluster.Instant) error {
+func (l *LeaseFile) Write(until clock.Instant) error {
 	b, err := json.Marshal(lease{Boot: l.boot, Until: until})
 	if err == nil && len(b) > leaseSize {
 		err = fmt.Errorf("%d bytes, room for %d", len(b), leaseSize)
@@ -89,14 +89,14 @@ func (l *LeaseFile) Close() error {
 
 // ReadLease returns the lease written during this boot. If the file is missing,
 // invalid or from another boot, it returns the zero Instant: no lease.
-func ReadLease(path, bootID string) cluster.Instant {
+func ReadLease(path, bootID string) clock.Instant {
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return cluster.Instant{}
+		return clock.Instant{}
 	}
 	var h lease
 	if json.Unmarshal(b[:min(len(b), leaseSize)], &h) != nil || h.Boot != bootID || bootID == "" || h.Until.Boot < 0 || h.Until.Raw < 0 {
-		return cluster.Instant{}
+		return clock.Instant{}
 	}
 	return h.Until
 }

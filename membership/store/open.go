@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/bbolt"
 	"golang.org/x/sys/unix"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 )
 
 // Open opens the store in a directory, or creates it, and reads all
@@ -22,11 +22,11 @@ import (
 //
 // Errors: ErrInUse (naming the process if /proc/locks shows it),
 // ErrNewerFormat, ErrDamaged, and file system errors.
-func Open(dir string) (*Store, cluster.Stored, error) {
+func Open(dir string) (*Store, protocol.Stored, error) {
 	s := &Store{dir: dir, path: filepath.Join(dir, FileName)}
 	if err := s.open(); err != nil {
 		s.Close()
-		return nil, cluster.Stored{}, fmt.Errorf("open store in %s: %w", dir, err)
+		return nil, protocol.Stored{}, fmt.Errorf("open store in %s: %w", dir, err)
 	}
 	stored := s.state
 	stored.Entries = slices.Clone(stored.Entries) // the store modifies its own slice
@@ -41,7 +41,7 @@ func Exists(dir string) bool {
 
 // Peek returns what Open would, while a daemon has the store open. It opens a copy, which it makes
 // below scratch and removes again. Its errors are those of Open, except for ErrInUse.
-func Peek(dir, scratch string) (stored cluster.Stored, err error) {
+func Peek(dir, scratch string) (stored protocol.Stored, err error) {
 	if !Exists(dir) {
 		return stored, nil
 	}
@@ -80,7 +80,7 @@ func (s *Store) open() (err error) {
 		return err
 	}
 	if _, err := os.Lstat(s.path); errors.Is(err, fs.ErrNotExist) {
-		if err := create(s.path, cluster.Stored{}, 0); err != nil {
+		if err := create(s.path, protocol.Stored{}, 0); err != nil {
 			return err
 		}
 	}
@@ -106,7 +106,7 @@ func (s *Store) open() (err error) {
 
 // create writes a complete file and renames it into place, so a power cut
 // leaves no partial store.
-func create(path string, content cluster.Stored, count uint64) error {
+func create(path string, content protocol.Stored, count uint64) error {
 	fresh := filepath.Join(filepath.Dir(path), FileName+".new")
 	if err := os.Remove(fresh); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -121,7 +121,7 @@ func create(path string, content cluster.Stored, count uint64) error {
 				return err
 			}
 		}
-		if err := putJSON(tx.Bucket(bucketAbout), keyAbout, about{Format: cluster.StoreFormat}); err != nil {
+		if err := putJSON(tx.Bucket(bucketAbout), keyAbout, about{Format: protocol.StoreFormat}); err != nil {
 			return err
 		}
 		return errors.Join(write(tx, fullWrite(&content), span{}), putCount(tx, count))

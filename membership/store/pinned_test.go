@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/test/pinned"
 )
 
@@ -20,7 +20,7 @@ import (
 // and NODE.lease is /run/haven/lease. The scenario stores-of-first-release starts daemons from them.
 func TestPinned(t *testing.T) {
 	var today []string
-	describe := func(path string, s cluster.Stored) {
+	describe := func(path string, s protocol.Stored) {
 		name := pinned.Name(path)
 		today = append(today, pinned.Flatten(t, name+" identity", s.Identity)...)
 		today = append(today, fmt.Sprintf("%s snapshot %08x, hard state %x", name, crc32.ChecksumIEEE(s.Snapshot), s.HardState))

@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 )
 
 // bootCopy is a copy of the store in /run, which survives a restart of the
@@ -21,9 +21,9 @@ type bootCopy struct {
 
 // transaction is a Store effect that has reached the disk.
 type transaction struct {
-	Boot  string        `json:"boot"`
-	Count uint64        `json:"count"`
-	Store cluster.Store `json:"store"`
+	Boot  string         `json:"boot"`
+	Count uint64         `json:"count"`
+	Store protocol.Store `json:"store"`
 }
 
 // RecoverRollback compares the store with the copy that a daemon of the same boot left
@@ -33,7 +33,7 @@ type transaction struct {
 // the old one away. From then on the copy is kept up to date.
 //
 // It returns the file system's error if the store cannot be written.
-func (s *Store) RecoverRollback(path, boot string) (stored cluster.Stored, returned bool, err error) {
+func (s *Store) RecoverRollback(path, boot string) (stored protocol.Stored, returned bool, err error) {
 	s.copy = bootCopy{path: path, boot: boot}
 	copied, count := s.copy.read()
 	foreign := copied.Identity.Lineage != "" && copied.Identity.Node != s.state.Identity.Node
@@ -52,7 +52,7 @@ func (s *Store) RecoverRollback(path, boot string) (stored cluster.Stored, retur
 		s.renewCopy()
 	}
 	stored = s.state
-	stored.Entries = append([]cluster.Entry(nil), s.state.Entries...)
+	stored.Entries = append([]protocol.Entry(nil), s.state.Entries...)
 	return stored, returned, err
 }
 
@@ -70,7 +70,7 @@ func FromCopy(dir, path, boot string) *Store {
 
 // read returns the content of the copy; count is 0 if there is none from this
 // boot. A transaction torn by a crash is skipped: it was never acknowledged.
-func (c *bootCopy) read() (held cluster.Stored, count uint64) {
+func (c *bootCopy) read() (held protocol.Stored, count uint64) {
 	f, err := os.Open(c.path)
 	if err != nil {
 		return held, 0
@@ -87,7 +87,7 @@ func (c *bootCopy) read() (held cluster.Stored, count uint64) {
 }
 
 // keepCopy appends a committed transaction. A snapshot starts a new copy.
-func (s *Store) keepCopy(w cluster.Store) {
+func (s *Store) keepCopy(w protocol.Store) {
 	if s.copy.file == nil || w.Snapshot != nil || w.Reset {
 		s.renewCopy()
 		return
@@ -117,7 +117,7 @@ func (s *Store) renewCopy() {
 // add writes one transaction. On an error it drops the copy, and the next
 // transaction retries. A leftover copy is harmless: its count is lower than
 // the store's.
-func (c *bootCopy) add(count uint64, w cluster.Store) {
+func (c *bootCopy) add(count uint64, w protocol.Store) {
 	b, err := json.Marshal(transaction{c.boot, count, w})
 	if err == nil {
 		_, err = c.file.Write(b)

@@ -6,11 +6,11 @@ import (
 	"path/filepath"
 	"testing"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 )
 
 // recovered opens the store as the daemon does.
-func recovered(t *testing.T, dir, copied, boot string) (*Store, cluster.Stored, bool) {
+func recovered(t *testing.T, dir, copied, boot string) (*Store, protocol.Stored, bool) {
 	t.Helper()
 	s, _ := mustOpen(t, dir)
 	stored, returned, err := s.RecoverRollback(copied, boot)
@@ -22,7 +22,7 @@ func recovered(t *testing.T, dir, copied, boot string) (*Store, cluster.Stored, 
 
 func saveEntry(t *testing.T, s *Store, index uint64) {
 	t.Helper()
-	w := cluster.Store{HardState: fmt.Appendf(nil, "term %d", index), Entries: []cluster.Entry{{Index: index, Data: fmt.Appendf(nil, "entry %d", index)}}}
+	w := protocol.Store{HardState: fmt.Appendf(nil, "term %d", index), Entries: []protocol.Entry{{Index: index, Data: fmt.Appendf(nil, "entry %d", index)}}}
 	if index%4 == 0 {
 		w.Snapshot, w.Compact = fmt.Appendf(nil, "as of %d", index), index-2
 	}
@@ -42,7 +42,7 @@ func TestBackupPutBack(t *testing.T) {
 	if returned {
 		t.Error("a new store was replaced by the copy")
 	}
-	if err := s.Save(cluster.Store{Identity: &cluster.Identity{Format: cluster.StoreFormat, Node: "n1", Lineage: "l1"}}); err != nil {
+	if err := s.Save(protocol.Store{Identity: &protocol.Identity{Format: protocol.StoreFormat, Node: "n1", Lineage: "l1"}}); err != nil {
 		t.Fatal(err)
 	}
 	for i := range uint64(5) {
@@ -56,12 +56,12 @@ func TestBackupPutBack(t *testing.T) {
 		saveEntry(t, s, i+6)
 	}
 	want := s.state
-	reopen := func(boot string) (cluster.Stored, bool) {
+	reopen := func(boot string) (protocol.Stored, bool) {
 		t.Helper()
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
-		var stored cluster.Stored
+		var stored protocol.Stored
 		s, stored, returned = recovered(t, dir, copied, boot)
 		return stored, returned
 	}
@@ -110,7 +110,7 @@ func TestBackupPutBack(t *testing.T) {
 func TestStoreMovedAway(t *testing.T) {
 	dir, copied := t.TempDir(), filepath.Join(t.TempDir(), "store")
 	s, _, _ := recovered(t, dir, copied, "b1")
-	if err := s.Save(cluster.Store{Identity: &cluster.Identity{Format: cluster.StoreFormat, Node: "n1", Lineage: "l1"}}); err != nil {
+	if err := s.Save(protocol.Store{Identity: &protocol.Identity{Format: protocol.StoreFormat, Node: "n1", Lineage: "l1"}}); err != nil {
 		t.Fatal(err)
 	}
 	s.Close()
@@ -126,7 +126,7 @@ func TestStoreOfAnotherNode(t *testing.T) {
 	copied, dirs := filepath.Join(t.TempDir(), "store"), map[string]string{"n1": t.TempDir(), "n2": t.TempDir()}
 	for node, path := range map[string]string{"n1": copied, "n2": copied + "-elsewhere"} {
 		s, _, _ := recovered(t, dirs[node], path, "b1")
-		if err := s.Save(cluster.Store{Identity: &cluster.Identity{Format: cluster.StoreFormat, Node: node, Lineage: "l1"}}); err != nil {
+		if err := s.Save(protocol.Store{Identity: &protocol.Identity{Format: protocol.StoreFormat, Node: node, Lineage: "l1"}}); err != nil {
 			t.Fatal(err)
 		}
 		if got, err := Peek(dirs[node], t.TempDir()); err != nil || got.Identity.Node != node {
@@ -148,7 +148,7 @@ func TestDamagedFileIsRewrittenFromTheCopy(t *testing.T) {
 	if FromCopy(dir, copied, "b1") != nil {
 		t.Error("a copy without a cluster was taken")
 	}
-	if err := s.Save(cluster.Store{Identity: &cluster.Identity{Format: cluster.StoreFormat, Node: "n1", Lineage: "l1"}}); err != nil {
+	if err := s.Save(protocol.Store{Identity: &protocol.Identity{Format: protocol.StoreFormat, Node: "n1", Lineage: "l1"}}); err != nil {
 		t.Fatal(err)
 	}
 	saveEntry(t, s, 1)

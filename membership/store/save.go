@@ -12,7 +12,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 )
 
 // Save writes one Store effect. When it returns nil, this and all earlier
@@ -21,7 +21,7 @@ import (
 // After an error the store keeps the data in memory, and Save or Flush write
 // it as soon as the disk allows. Until then the file holds some earlier
 // state. Only with ErrNotContiguous is the effect discarded.
-func (s *Store) Save(w cluster.Store) error {
+func (s *Store) Save(w protocol.Store) error {
 	if err := checkContiguous(w, spanOf(s.state.Entries)); err != nil {
 		return fmt.Errorf("save to store %s: %w", s.path, err)
 	}
@@ -94,7 +94,7 @@ func (s *Store) renew() (err error) {
 
 // checkContiguous returns ErrNotContiguous unless the entries of w are consecutive and continue
 // the log.
-func checkContiguous(w cluster.Store, log span) error {
+func checkContiguous(w protocol.Store, log span) error {
 	if len(w.Entries) == 0 {
 		return nil
 	}
@@ -111,7 +111,7 @@ func checkContiguous(w cluster.Store, log span) error {
 }
 
 // applyInMemory applies w in memory, as write does in the file.
-func applyInMemory(held *cluster.Stored, w cluster.Store) {
+func applyInMemory(held *protocol.Stored, w protocol.Store) {
 	if w.Reset {
 		held.Snapshot = nil
 		held.HardState = nil
@@ -144,9 +144,9 @@ func applyInMemory(held *cluster.Stored, w cluster.Store) {
 }
 
 // fullWrite returns the effect that fills an empty store with st.
-func fullWrite(st *cluster.Stored) cluster.Store {
-	w := cluster.Store{Snapshot: st.Snapshot, HardState: st.HardState, Entries: st.Entries, Intent: &st.Intent}
-	if st.Identity != (cluster.Identity{}) {
+func fullWrite(st *protocol.Stored) protocol.Store {
+	w := protocol.Store{Snapshot: st.Snapshot, HardState: st.HardState, Entries: st.Entries, Intent: &st.Intent}
+	if st.Identity != (protocol.Identity{}) {
 		w.Identity = &st.Identity
 	}
 	return w

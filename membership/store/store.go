@@ -18,7 +18,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 )
 
 // FileName is the name of the store's file in the state directory.
@@ -69,43 +69,43 @@ type Store struct {
 	lock *os.File
 	db   *bbolt.DB // nil: the file is behind held
 
-	state      cluster.Stored   // everything passed to Save, written or not
-	unarchived []cluster.Stored // old stores not yet written to their own files
-	count      uint64           // of transactions
+	state      protocol.Stored   // everything passed to Save, written or not
+	unarchived []protocol.Stored // old stores not yet written to their own files
+	count      uint64            // of transactions
 	copy       bootCopy
 }
 
 // read checks everything and returns copies.
-func (s *Store) read(tx *bbolt.Tx) (cluster.Stored, error) {
+func (s *Store) read(tx *bbolt.Tx) (protocol.Stored, error) {
 	if err := s.checkLayout(tx); err != nil {
-		return cluster.Stored{}, err
+		return protocol.Stored{}, err
 	}
-	var stored cluster.Stored
+	var stored protocol.Stored
 	state := tx.Bucket(bucketState)
 	if _, err := getJSON(state, keyIdentity, &stored.Identity); err != nil {
-		return cluster.Stored{}, s.damaged("identity", err)
+		return protocol.Stored{}, s.damaged("identity", err)
 	}
-	if stored.Identity.Format > cluster.StoreFormat {
-		return cluster.Stored{}, s.newer(stored.Identity.Format)
+	if stored.Identity.Format > protocol.StoreFormat {
+		return protocol.Stored{}, s.newer(stored.Identity.Format)
 	}
 	if _, err := getJSON(state, keyIntent, &stored.Intent); err != nil {
-		return cluster.Stored{}, s.damaged("intent", err)
+		return protocol.Stored{}, s.damaged("intent", err)
 	}
 	var err error
 	stored.Snapshot, _, err = get(state, keySnapshot)
 	if err != nil {
-		return cluster.Stored{}, s.damaged("snapshot", err)
+		return protocol.Stored{}, s.damaged("snapshot", err)
 	}
 	stored.HardState, _, err = get(state, keyHardState)
 	if err != nil {
-		return cluster.Stored{}, s.damaged("hard state", err)
+		return protocol.Stored{}, s.damaged("hard state", err)
 	}
 	stored.Entries, err = s.readLog(tx)
 	if err != nil {
-		return cluster.Stored{}, err
+		return protocol.Stored{}, err
 	}
 	if want, ok, err := get(tx.Bucket(bucketAbout), keyShape); err != nil || !ok || !bytes.Equal(want, shape(tx, spanOf(stored.Entries))) {
-		return cluster.Stored{}, s.damaged("list of records", errors.Join(err, errors.New("something is missing or was added")))
+		return protocol.Stored{}, s.damaged("list of records", errors.Join(err, errors.New("something is missing or was added")))
 	}
 	return stored, nil
 }
@@ -115,7 +115,7 @@ func (s *Store) read(tx *bbolt.Tx) (cluster.Stored, error) {
 func (s *Store) checkLayout(tx *bbolt.Tx) error {
 	if header := tx.Bucket(bucketAbout); header != nil {
 		var what about
-		if ok, err := getJSON(header, keyAbout, &what); what.Format > cluster.StoreFormat {
+		if ok, err := getJSON(header, keyAbout, &what); what.Format > protocol.StoreFormat {
 			return s.newer(what.Format)
 		} else if err != nil || !ok {
 			return s.damaged("file header", errors.Join(err, missing(ok)))
@@ -132,11 +132,11 @@ func (s *Store) checkLayout(tx *bbolt.Tx) error {
 func (s *Store) newer(format int) error {
 	return fmt.Errorf("%s: %w: its format is %d, this program knows up to %d; "+
 		"start the Haven that wrote it (or a newer one), or move the directory away to come back as a new node",
-		s.path, ErrNewerFormat, format, cluster.StoreFormat)
+		s.path, ErrNewerFormat, format, protocol.StoreFormat)
 }
 
 // readLog returns the entries of the log, and checks that there is no gap.
-func (s *Store) readLog(tx *bbolt.Tx) (entries []cluster.Entry, err error) {
+func (s *Store) readLog(tx *bbolt.Tx) (entries []protocol.Entry, err error) {
 	var last uint64
 	c := tx.Bucket(bucketLog).Cursor()
 	for k, v := c.First(); k != nil; k, v = c.Next() {
@@ -152,7 +152,7 @@ func (s *Store) readLog(tx *bbolt.Tx) (entries []cluster.Entry, err error) {
 			return nil, s.damaged("log", fmt.Errorf("entry %d is followed by %d", last, index))
 		}
 		last = index
-		entries = append(entries, cluster.Entry{Index: index, Data: data})
+		entries = append(entries, protocol.Entry{Index: index, Data: data})
 	}
 	return entries, nil
 }

@@ -14,13 +14,14 @@ import (
 	"go.etcd.io/bbolt"
 	"pgregory.net/rapid"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
 )
 
 // model is the store as documented, in memory.
-type model struct{ cluster.Stored }
+type model struct{ protocol.Stored }
 
-func (m *model) save(w cluster.Store) {
+func (m *model) save(w protocol.Store) {
 	if w.Reset {
 		m.Snapshot, m.HardState, m.Entries = nil, nil, nil
 	}
@@ -38,10 +39,10 @@ func (m *model) save(w cluster.Store) {
 	}
 	if len(w.Entries) > 0 {
 		first := w.Entries[0].Index
-		m.Entries = slices.DeleteFunc(slices.Clone(m.Entries), func(e cluster.Entry) bool { return e.Index >= first })
+		m.Entries = slices.DeleteFunc(slices.Clone(m.Entries), func(e protocol.Entry) bool { return e.Index >= first })
 		m.Entries = append(m.Entries, w.Entries...)
 	}
-	m.Entries = slices.DeleteFunc(slices.Clone(m.Entries), func(e cluster.Entry) bool { return e.Index <= w.Compact })
+	m.Entries = slices.DeleteFunc(slices.Clone(m.Entries), func(e protocol.Entry) bool { return e.Index <= w.Compact })
 }
 
 // next returns the range of indexes at which the next append may start.
@@ -53,20 +54,20 @@ func (m *model) next() (lowest, highest uint64) {
 }
 
 // draw generates a Store effect that the core could emit.
-func (m *model) draw(t *rapid.T) cluster.Store {
-	var w cluster.Store
+func (m *model) draw(t *rapid.T) protocol.Store {
+	var w protocol.Store
 	w.Aside = rapid.IntRange(0, 20).Draw(t, "aside") == 0
 	w.Reset = rapid.IntRange(0, 9).Draw(t, "reset") == 0
 	if rapid.IntRange(0, 4).Draw(t, "with identity") == 0 {
-		w.Identity = &cluster.Identity{
-			Format: cluster.StoreFormat, Node: "n1",
+		w.Identity = &protocol.Identity{
+			Format: protocol.StoreFormat, Node: "n1",
 			Lineage: rapid.StringMatching(`[0-9a-f]{32}`).Draw(t, "lineage"), RaftID: rapid.Uint64().Draw(t, "raft id"),
 		}
 	}
 	if rapid.IntRange(0, 4).Draw(t, "with intent") == 0 {
-		w.Intent = &cluster.Intent{} // clears the intent
+		w.Intent = &protocol.Intent{} // clears the intent
 		if rapid.Bool().Draw(t, "with target") {
-			w.Intent = &cluster.Intent{Target: "n2", TargetBoot: rapid.StringMatching(`[0-9a-f]{8}`).Draw(t, "boot"), Boot: "b1"}
+			w.Intent = &protocol.Intent{Target: "n2", TargetBoot: rapid.StringMatching(`[0-9a-f]{8}`).Draw(t, "boot"), Boot: "b1"}
 		}
 	}
 	blob := rapid.SliceOfN(rapid.Byte(), 1, 9000)
@@ -77,16 +78,16 @@ func (m *model) draw(t *rapid.T) cluster.Store {
 		w.HardState = rapid.SliceOfN(rapid.Byte(), 1, 30).Draw(t, "hard state")
 	}
 	after := model{m.Stored}
-	after.save(cluster.Store{Reset: w.Reset})
+	after.save(protocol.Store{Reset: w.Reset})
 	if n := rapid.IntRange(0, 40).Draw(t, "entries"); n > 0 {
 		lowest, highest := after.next()
 		first := rapid.Uint64Range(lowest, highest).Draw(t, "first")
 		for i := range n {
 			data := bytes.Repeat([]byte{byte(first + uint64(i))}, rapid.IntRange(1, 600).Draw(t, "size"))
-			w.Entries = append(w.Entries, cluster.Entry{Index: first + uint64(i), Data: data})
+			w.Entries = append(w.Entries, protocol.Entry{Index: first + uint64(i), Data: data})
 		}
 	}
-	after.save(cluster.Store{Entries: w.Entries})
+	after.save(protocol.Store{Entries: w.Entries})
 	if len(after.Entries) > 0 && rapid.IntRange(0, 3).Draw(t, "with compact") == 0 {
 		lowest, highest := after.next()
 		w.Compact = rapid.Uint64Range(lowest, highest-1).Draw(t, "compact")
@@ -97,7 +98,7 @@ func (m *model) draw(t *rapid.T) cluster.Store {
 func mustOpen(t interface {
 	Helper()
 	Fatal(...any)
-}, dir string) (*Store, cluster.Stored) {
+}, dir string) (*Store, protocol.Stored) {
 	t.Helper()
 	s, stored, err := Open(dir)
 	if err != nil {
@@ -107,7 +108,7 @@ func mustOpen(t interface {
 }
 
 // diff describes the first difference, or returns "". Empty and nil slices are equal.
-func diff(want, got cluster.Stored) string {
+func diff(want, got protocol.Stored) string {
 	switch {
 	case want.Identity != got.Identity:
 		return fmt.Sprintf("identity %+v, want %+v", got.Identity, want.Identity)
@@ -146,7 +147,7 @@ func TestAgainstModel(t *testing.T) {
 			m.save(w)
 			if rapid.Bool().Draw(t, "reopen") {
 				s.Close()
-				var stored cluster.Stored
+				var stored protocol.Stored
 				s, stored = mustOpen(t, dir)
 				if d := diff(m.Stored, stored); d != "" {
 					t.Fatalf("stored:\n%s", d)
@@ -154,7 +155,7 @@ func TestAgainstModel(t *testing.T) {
 			}
 		}
 		s.Close()
-		var stored cluster.Stored
+		var stored protocol.Stored
 		s, stored = mustOpen(t, dir)
 		if d := diff(m.Stored, stored); d != "" {
 			t.Fatalf("stored:\n%s", d)
@@ -167,7 +168,7 @@ func TestManySavesWithoutReopening(t *testing.T) {
 	s, _ := mustOpen(t, dir)
 	var m model
 	for i := uint64(1); i <= 300; i++ {
-		w := cluster.Store{HardState: fmt.Append(nil, "hard ", i), Entries: []cluster.Entry{{Index: i, Data: fmt.Append(nil, "entry ", i)}}}
+		w := protocol.Store{HardState: fmt.Append(nil, "hard ", i), Entries: []protocol.Entry{{Index: i, Data: fmt.Append(nil, "entry ", i)}}}
 		if i%100 == 0 {
 			w.Snapshot, w.Compact = fmt.Append(nil, "snapshot ", i), i-50
 		}
@@ -262,17 +263,17 @@ func readFile(t *rapid.T, path string) []byte {
 }
 
 // sample returns a directory with a closed, non-empty store, and the store's content.
-func sample(t testing.TB) (dir string, content cluster.Stored) {
+func sample(t testing.TB) (dir string, content protocol.Stored) {
 	t.Helper()
 	dir = t.TempDir()
 	s, _ := mustOpen(t, dir)
 	var m model
-	w := cluster.Store{
-		Identity: &cluster.Identity{Format: 1, Node: "n1", Lineage: "0123456789abcdef", RaftID: 7},
+	w := protocol.Store{
+		Identity: &protocol.Identity{Format: 1, Node: "n1", Lineage: "0123456789abcdef", RaftID: 7},
 		Snapshot: bytes.Repeat([]byte("snapshot "), 1000), HardState: []byte("hard state"),
 	}
 	for i := uint64(5); i < 100; i++ {
-		w.Entries = append(w.Entries, cluster.Entry{Index: i, Data: bytes.Repeat([]byte("entry "), int(i))})
+		w.Entries = append(w.Entries, protocol.Entry{Index: i, Data: bytes.Repeat([]byte("entry "), int(i))})
 	}
 	if err := s.Save(w); err != nil {
 		t.Fatal(err)
@@ -394,7 +395,7 @@ func TestRefusals(t *testing.T) {
 	t.Run("newer identity", func(t *testing.T) {
 		dir := t.TempDir()
 		s, _ := mustOpen(t, dir)
-		if err := s.Save(cluster.Store{Identity: &cluster.Identity{Format: cluster.StoreFormat + 1, Node: "n1"}}); err != nil {
+		if err := s.Save(protocol.Store{Identity: &protocol.Identity{Format: protocol.StoreFormat + 1, Node: "n1"}}); err != nil {
 			t.Fatal(err)
 		}
 		s.Close()
@@ -407,7 +408,7 @@ func TestRefusals(t *testing.T) {
 		dir := t.TempDir()
 		s, _ := mustOpen(t, dir)
 		err := s.db.Update(func(tx *bbolt.Tx) error {
-			return errors.Join(tx.DeleteBucket(bucketLog), putJSON(tx.Bucket(bucketAbout), keyAbout, about{Format: cluster.StoreFormat + 1}))
+			return errors.Join(tx.DeleteBucket(bucketLog), putJSON(tx.Bucket(bucketAbout), keyAbout, about{Format: protocol.StoreFormat + 1}))
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -421,17 +422,17 @@ func TestRefusals(t *testing.T) {
 		dir := t.TempDir()
 		s, _ := mustOpen(t, dir)
 		defer s.Close()
-		entry := func(i uint64) []cluster.Entry { return []cluster.Entry{{Index: i, Data: []byte("x")}} }
-		if err := s.Save(cluster.Store{Entries: entry(1)}); err != nil {
+		entry := func(i uint64) []protocol.Entry { return []protocol.Entry{{Index: i, Data: []byte("x")}} }
+		if err := s.Save(protocol.Store{Entries: entry(1)}); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.Save(cluster.Store{Entries: entry(3)}); err == nil {
+		if err := s.Save(protocol.Store{Entries: entry(3)}); err == nil {
 			t.Fatal("a hole in the log was stored")
 		}
-		if err := s.Save(cluster.Store{Entries: append(entry(2), entry(4)...)}); err == nil {
+		if err := s.Save(protocol.Store{Entries: append(entry(2), entry(4)...)}); err == nil {
 			t.Fatal("non-consecutive entries were stored")
 		}
-		if err := s.Save(cluster.Store{Entries: entry(2)}); err != nil {
+		if err := s.Save(protocol.Store{Entries: entry(2)}); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -440,12 +441,12 @@ func TestRefusals(t *testing.T) {
 func TestArchiveKeepsTheOldStore(t *testing.T) {
 	dir, content := sample(t)
 	s, _ := mustOpen(t, dir)
-	if err := s.Save(cluster.Store{Aside: true, Reset: true, Identity: &cluster.Identity{Format: 1, Node: "n1"}}); err != nil {
+	if err := s.Save(protocol.Store{Aside: true, Reset: true, Identity: &protocol.Identity{Format: 1, Node: "n1"}}); err != nil {
 		t.Fatal(err)
 	}
 	s.Close()
 	s, stored := mustOpen(t, dir)
-	if d := diff(cluster.Stored{Identity: cluster.Identity{Format: 1, Node: "n1"}}, stored); d != "" {
+	if d := diff(protocol.Stored{Identity: protocol.Identity{Format: 1, Node: "n1"}}, stored); d != "" {
 		t.Errorf("after a reset:\n%s", d)
 	}
 	copies, err := filepath.Glob(filepath.Join(dir, "aside-0123456789abcdef-*.db"))
@@ -465,7 +466,7 @@ func TestArchiveKeepsTheOldStore(t *testing.T) {
 		t.Errorf("the copy differs:\n%s", d)
 	}
 	for range maxArchives + 3 {
-		if err := s.Save(cluster.Store{Aside: true}); err != nil {
+		if err := s.Save(protocol.Store{Aside: true}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -479,7 +480,7 @@ func TestModesAndMeasure(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "state")
 	s, stored := mustOpen(t, dir)
 	defer s.Close()
-	if d := diff(cluster.Stored{}, stored); d != "" {
+	if d := diff(protocol.Stored{}, stored); d != "" {
 		t.Errorf("a new store holds:\n%s", d)
 	}
 	for path, want := range map[string]os.FileMode{dir: 0o700, filepath.Join(dir, FileName): 0o600} {
@@ -499,13 +500,13 @@ func TestModesAndMeasure(t *testing.T) {
 
 func TestLeaseFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "run", "lease")
-	want := cluster.Instant{Boot: 5, Raw: 6, Wall: 7}
+	want := clock.Instant{Boot: 5, Raw: 6, Wall: 7}
 	if got := ReadLease(path, "b1"); !got.IsZero() {
 		t.Errorf("without a file: %+v", got)
 	}
 	file := NewLeaseFile(path, "b1")
 	defer file.Close()
-	write := func(want cluster.Instant) {
+	write := func(want clock.Instant) {
 		t.Helper()
 		if err := file.Write(want); err != nil {
 			t.Fatal(err)
@@ -514,7 +515,7 @@ func TestLeaseFile(t *testing.T) {
 			t.Errorf("read %+v, want %+v", got, want)
 		}
 	}
-	write(cluster.Instant{Boot: math.MaxInt64, Raw: math.MaxInt64, Wall: math.MaxInt64})
+	write(clock.Instant{Boot: math.MaxInt64, Raw: math.MaxInt64, Wall: math.MaxInt64})
 	write(want)
 	if err := os.RemoveAll(filepath.Dir(path)); err != nil { // as a cleanup of /run would
 		t.Fatal(err)
@@ -549,7 +550,7 @@ func BenchmarkSave(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		i++
-		if err := s.Save(cluster.Store{HardState: data[:20], Entries: []cluster.Entry{{Index: i, Data: data}}}); err != nil {
+		if err := s.Save(protocol.Store{HardState: data[:20], Entries: []protocol.Entry{{Index: i, Data: data}}}); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -561,7 +562,7 @@ func BenchmarkWriteLease(b *testing.B) {
 	defer file.Close()
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := file.Write(cluster.Instant{Boot: 1, Raw: 2, Wall: 3}); err != nil {
+		if err := file.Write(clock.Instant{Boot: 1, Raw: 2, Wall: 3}); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 )
 
 // span is the first and the last index of the log; zero for an empty log.
@@ -17,7 +17,7 @@ type span struct{ first, last uint64 }
 
 func (l span) empty() bool { return l.first == 0 }
 
-func spanOf(entries []cluster.Entry) span {
+func spanOf(entries []protocol.Entry) span {
 	if len(entries) == 0 {
 		return span{}
 	}
@@ -25,7 +25,7 @@ func spanOf(entries []cluster.Entry) span {
 }
 
 // write applies w. stored is the current span of the log.
-func write(tx *bbolt.Tx, w cluster.Store, stored span) error {
+func write(tx *bbolt.Tx, w protocol.Store, stored span) error {
 	state := tx.Bucket(bucketState)
 	if w.Reset {
 		stored = span{}
@@ -48,7 +48,7 @@ func write(tx *bbolt.Tx, w cluster.Store, stored span) error {
 	}
 	switch {
 	case w.Intent == nil:
-	case *w.Intent == (cluster.Intent{}):
+	case *w.Intent == (protocol.Intent{}):
 		if err := state.Delete(keyIntent); err != nil {
 			return err
 		}
@@ -75,7 +75,7 @@ func write(tx *bbolt.Tx, w cluster.Store, stored span) error {
 }
 
 // writeLog replaces the log from the first new entry on, then compacts it.
-func writeLog(log *bbolt.Bucket, w cluster.Store, stored span) (span, error) {
+func writeLog(log *bbolt.Bucket, w protocol.Store, stored span) (span, error) {
 	if len(w.Entries) > 0 {
 		first := w.Entries[0].Index
 		last := w.Entries[len(w.Entries)-1].Index

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/internal/phrase"
 	"haven/test/lab"
 	"haven/test/lab/testcluster"
@@ -101,15 +101,15 @@ func alarms(logs string) (warnings int, alarm error) {
 	elections := 0
 	for _, n := range notices(logs) {
 		switch n.kind {
-		case cluster.NoticeLate, cluster.NoticePaused:
+		case api.NoticeLate, api.NoticePaused:
 			warnings++
-		case cluster.NoticeCoordinator:
+		case api.NoticeCoordinator:
 			elections++
 			if elections == 1 {
 				continue
 			}
 			fallthrough
-		case cluster.NoticeSilent, cluster.NoticeLapse, cluster.NoticeFailed, cluster.NoticeStartFailed:
+		case api.NoticeSilent, api.NoticeLapse, api.NoticeFailed, api.NoticeStartFailed:
 			return warnings, fmt.Errorf("a false alarm on %s: %s", n.node, n.line)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/test/lab"
 	"haven/test/lab/testcluster"
 )
@@ -91,7 +91,7 @@ func (r *harness) awaitHealthy() error {
 			return err
 		}
 		for _, g := range report.Groups {
-			if g.State == cluster.GroupRunning && g.Owner != "" {
+			if g.State == api.GroupRunning && g.Owner != "" {
 				r.owner = g.Owner
 			}
 		}

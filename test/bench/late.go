@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/test/lab"
 	"haven/test/lab/testcluster"
 )
@@ -141,7 +141,7 @@ func allRun(c *testcluster.Cluster, groups int) error {
 	}
 	running := 0
 	for _, g := range report.Groups {
-		if g.State == cluster.GroupRunning {
+		if g.State == api.GroupRunning {
 			running++
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/internal/phrase"
 	"haven/test/lab"
 	"haven/test/lab/testcluster"
@@ -131,7 +131,7 @@ func (to *takeovers) measure(s *site, n int) error {
 // decisions returns when the stages that only the logs show were reached after a power cut.
 func decisions(logs string, off time.Time) map[string]time.Time {
 	at := map[string]time.Time{}
-	first := map[cluster.NoticeKind]string{cluster.NoticeCoordinator: elected, cluster.NoticeSilent: noticed, cluster.NoticeGrant: firstGrant}
+	first := map[api.NoticeKind]string{api.NoticeCoordinator: elected, api.NoticeSilent: noticed, api.NoticeGrant: firstGrant}
 	for _, n := range notices(logs) {
 		if n.at.Before(off) {
 			continue
@@ -139,7 +139,7 @@ func decisions(logs string, off time.Time) map[string]time.Time {
 		if stage, ok := first[n.kind]; ok && (at[stage].IsZero() || n.at.Before(at[stage])) {
 			at[stage] = n.at
 		}
-		if n.kind == cluster.NoticeGrant && n.node == "n2" {
+		if n.kind == api.NoticeGrant && n.node == "n2" {
 			at[lastGrant] = n.at
 		}
 	}

@@ -5,14 +5,14 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // notice is a line of a daemon's log that has a kind.
 type notice struct {
 	node string
 	at   time.Time // to the millisecond
-	kind cluster.NoticeKind
+	kind api.NoticeKind
 	line string
 }
 
@@ -26,7 +26,7 @@ func notices(logs string) (all []notice) {
 			node = name
 		} else if m := noticeLine.FindStringSubmatch(line); m != nil {
 			at, _ := time.Parse(time.RFC3339, m[1])
-			all = append(all, notice{node, at, cluster.NoticeKind(m[2]), line})
+			all = append(all, notice{node, at, api.NoticeKind(m[2]), line})
 		}
 	}
 	return all

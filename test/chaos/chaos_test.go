@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/test/lab"
 	"haven/test/machine"
 )
@@ -219,31 +219,31 @@ func TestStopHangs(t *testing.T) {
 
 // An acknowledged order must show in the status. A refused order need not.
 func TestModel(t *testing.T) {
-	status := func(wanted, standby bool, banned ...string) cluster.Status {
-		s := cluster.Status{
-			Nodes:  []cluster.NodeStatus{{Name: "n1", Standby: standby}, {Name: "n2"}},
-			Groups: []cluster.GroupStatus{{Name: "web", Wanted: wanted}},
+	status := func(wanted, standby bool, banned ...string) api.Status {
+		s := api.Status{
+			Nodes:  []api.NodeStatus{{Name: "n1", Standby: standby}, {Name: "n2"}},
+			Groups: []api.GroupStatus{{Name: "web", Wanted: wanted}},
 		}
 		for _, n := range banned {
-			s.Groups[0].Bans = append(s.Groups[0].Bans, cluster.Ban{Node: n})
+			s.Groups[0].Bans = append(s.Groups[0].Bans, api.Ban{Node: n})
 		}
 		return s
 	}
 	nodes := []string{"n1", "n2"}
 	b := newModel()
-	done, alone, refused := cluster.OrderResult{}, cluster.OrderResult{Alone: true}, cluster.OrderResult{Code: 113}
-	b.record(cluster.Order{Verb: cluster.OrderStop, Group: "web"}, nodes, done, nil)
-	b.record(cluster.Order{Verb: cluster.OrderBan, Group: "web", Node: "n1"}, nodes, done, nil)
-	b.record(cluster.Order{Verb: cluster.OrderStart, Group: "web"}, nodes, refused, nil)
+	done, alone, refused := api.OrderResult{}, api.OrderResult{Alone: true}, api.OrderResult{Code: 113}
+	b.record(api.Order{Verb: api.OrderStop, Group: "web"}, nodes, done, nil)
+	b.record(api.Order{Verb: api.OrderBan, Group: "web", Node: "n1"}, nodes, done, nil)
+	b.record(api.Order{Verb: api.OrderStart, Group: "web"}, nodes, refused, nil)
 	expect(t, b.settle("n1", status(false, false, "n1")))
 	if may := b.eligibleNodes("web", nodes); may != nil {
 		t.Errorf("a stopped group may run on %v", may)
 	}
 	expect(t, b.settle("n2", status(true, false, "n1")), `order "stop web" was acknowledged`)
-	b.record(cluster.Order{Verb: cluster.OrderStandby, Node: "n1"}, nodes, alone, nil)
+	b.record(api.Order{Verb: api.OrderStandby, Node: "n1"}, nodes, alone, nil)
 	expect(t, b.settle("n1", status(true, true, "n1")))
 	expect(t, b.settle("n2", status(true, false, "n1")), `order "standby n1" was acknowledged`)
-	b.record(cluster.Order{Verb: cluster.OrderClear, Group: "web"}, nodes, done, nil)
+	b.record(api.Order{Verb: api.OrderClear, Group: "web"}, nodes, done, nil)
 	expect(t, b.settle("n1", status(true, false)))
 	if may := b.eligibleNodes("web", nodes); !reflect.DeepEqual(may, nodes) {
 		t.Errorf("it may run on %v", may)

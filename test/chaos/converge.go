@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control/health"
 	"haven/test/lab"
 )
@@ -32,12 +32,12 @@ func (r *harness) converged(wrong *[]string) error {
 		}
 		owner := r.ownerOf(g)
 		for name, status := range reports {
-			i := slices.IndexFunc(status.Groups, func(x cluster.GroupStatus) bool { return x.Name == g.name })
+			i := slices.IndexFunc(status.Groups, func(x api.GroupStatus) bool { return x.Name == g.name })
 			if i < 0 {
 				return fmt.Errorf("%s does not know group %s", name, g.name)
 			}
 			x := status.Groups[i]
-			if owner != "" && (x.State != cluster.GroupRunning || x.Owner != owner) || owner == "" && x.State == cluster.GroupRunning {
+			if owner != "" && (x.State != api.GroupRunning || x.Owner != owner) || owner == "" && x.State == api.GroupRunning {
 				return fmt.Errorf("%s says that %s is %s on %q; it runs on %q", name, g.name, x.State, x.Owner, owner)
 			}
 		}
@@ -50,7 +50,7 @@ func (r *harness) converged(wrong *[]string) error {
 
 // sameOrders returns nil if all nodes are at the same log entry and show the same orders. A
 // node shows the coordinator's view, which arrives a moment after an order is acknowledged.
-func sameOrders(reports map[string]cluster.Status) error {
+func sameOrders(reports map[string]api.Status) error {
 	first := ""
 	for name, s := range reports {
 		first = cmp.Or(first, name)
@@ -64,9 +64,9 @@ func sameOrders(reports map[string]cluster.Status) error {
 
 // agreedStatus returns every node's status, provided that all nodes are up, vote
 // and have the same configuration.
-func (r *harness) agreedStatus() (map[string]cluster.Status, error) {
+func (r *harness) agreedStatus() (map[string]api.Status, error) {
 	digest := ""
-	reports := map[string]cluster.Status{}
+	reports := map[string]api.Status{}
 	for _, name := range r.all() {
 		if err := r.daemonRuns(name); err != nil {
 			return nil, err
@@ -79,7 +79,7 @@ func (r *harness) agreedStatus() (map[string]cluster.Status, error) {
 			return nil, fmt.Errorf("%s has no coordinator: %s", name, report.Waiting)
 		}
 		for _, n := range report.Nodes {
-			if n.State != cluster.NodeOnline && n.State != cluster.NodeStandby || !n.Voter || n.Learner {
+			if n.State != api.NodeOnline && n.State != api.NodeStandby || !n.Voter || n.Learner {
 				return nil, fmt.Errorf("%s says that %s is %s, voter %v, learner %v", name, n.Name, n.State, n.Voter, n.Learner)
 			}
 			if n.DiskFault != "" { // it has no vote, and an order may still wait for it
@@ -208,15 +208,15 @@ func (r *harness) cleanup(logf logFunc) {
 		return
 	}
 	for _, g := range report.Groups {
-		if len(g.Failures) == 0 && g.State != cluster.GroupBlocked && g.State != cluster.GroupFailed {
+		if len(g.Failures) == 0 && g.State != api.GroupBlocked && g.State != api.GroupFailed {
 			continue
 		}
 		r.cleanups++
 		for _, f := range g.Failures {
 			logf("%s is %s: %s failed %d times on %s: %s", g.Name, g.State, f.Resource, f.Count, f.Node, f.Reason)
 		}
-		r.sendOrder(cluster.Order{Verb: cluster.OrderCleanup, Group: g.Name}, asked, logf)
-		if g.State == cluster.GroupBlocked {
+		r.sendOrder(api.Order{Verb: api.OrderCleanup, Group: g.Name}, asked, logf)
+		if g.State == api.GroupBlocked {
 			r.prolongHang(g.Name)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/test/lab"
 )
 
@@ -365,10 +365,10 @@ func (d generator) stopHangs() action {
 		if err := os.WriteFile(file, nil, 0o644); err != nil {
 			return err
 		}
-		r.sendOrder(cluster.Order{Verb: cluster.OrderMove, Group: g.name, Node: to}, to, logf)
+		r.sendOrder(api.Order{Verb: api.OrderMove, Group: g.name, Node: to}, to, logf)
 		time.Sleep(stopTime + time.Second)
 		r.afterRepair(func(logf logFunc) error { // the operator's cleanup
-			r.sendOrder(cluster.Order{Verb: cluster.OrderCleanup, Group: g.name}, to, logf)
+			r.sendOrder(api.Order{Verb: api.OrderCleanup, Group: g.name}, to, logf)
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			r.hung = append(r.hung, hang{g.name, owner, span{begin, time.Now()}})
@@ -382,8 +382,8 @@ func (d generator) stopHangs() action {
 // other faults.
 func (d generator) maintenance(hold time.Duration) action {
 	asked := d.any(d.c.nodes)
-	in := cluster.Order{Verb: cluster.OrderMaintenance}
-	out := cluster.Order{Verb: cluster.OrderReady}
+	in := api.Order{Verb: api.OrderMaintenance}
+	out := api.Order{Verb: api.OrderReady}
 	switch d.IntN(3) {
 	case 0:
 		in.Group = d.c.groups[d.IntN(len(d.c.groups))].name
@@ -391,7 +391,7 @@ func (d generator) maintenance(hold time.Duration) action {
 		in.Node = d.any(d.c.nodes)
 	}
 	if in.Group != "" && d.IntN(2) == 0 {
-		in.Verb, out.Verb = cluster.OrderUnmanage, cluster.OrderManage
+		in.Verb, out.Verb = api.OrderUnmanage, api.OrderManage
 	}
 	out.Group = in.Group
 	out.Node = in.Node
@@ -420,7 +420,7 @@ func (d generator) fenced() action {
 		if n == r.witness {
 			n = fallback
 		}
-		r.sendOrder(cluster.Order{Verb: cluster.OrderFence, Node: n}, asked, logf)
+		r.sendOrder(api.Order{Verb: api.OrderFence, Node: n}, asked, logf)
 		return nil
 	}}
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/test/lab"
 )
 
@@ -92,7 +92,7 @@ func (r *harness) auditInterfaces(logf logFunc) error {
 		r.cleanup(logf)
 		// The node may still be finding out that its interface is back.
 		if err := lab.Eventually(convergeTime, func() error {
-			r.sendOrder(cluster.Order{Verb: cluster.OrderMove, Group: g.name, Node: n}, n, logf)
+			r.sendOrder(api.Order{Verb: api.OrderMove, Group: g.name, Node: n}, n, logf)
 			return lab.Eventually(recovering, func() error { return r.inOnePlace(g, []string{n}) })
 		}); err != nil {
 			return fmt.Errorf("%s does not take %s after its interface has changed: %w", n, g.name, err)

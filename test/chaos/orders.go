@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 )
 
@@ -17,7 +17,7 @@ const orderTime = 15 * time.Second
 
 // subject is what an order is about: a group, a ban of a group, a node.
 type subject struct {
-	verb  cluster.Verb // stop, ban or standby
+	verb  api.Verb // stop, ban or standby
 	group string
 	node  string
 }
@@ -60,15 +60,15 @@ func (d generator) order() action {
 	g := d.c.groups[d.IntN(len(d.c.groups))]
 	node := d.any(d.c.nodes)
 	asked := d.any(d.c.nodes)
-	verbs := []cluster.Verb{
-		cluster.OrderMove, cluster.OrderMove, cluster.OrderBan, cluster.OrderClear, cluster.OrderClear, cluster.OrderStandby,
-		cluster.OrderOnline, cluster.OrderOnline, cluster.OrderStop, cluster.OrderStart, cluster.OrderStart, cluster.OrderRestart,
+	verbs := []api.Verb{
+		api.OrderMove, api.OrderMove, api.OrderBan, api.OrderClear, api.OrderClear, api.OrderStandby,
+		api.OrderOnline, api.OrderOnline, api.OrderStop, api.OrderStart, api.OrderStart, api.OrderRestart,
 	}
-	o := cluster.Order{Verb: verbs[d.IntN(len(verbs))]}
+	o := api.Order{Verb: verbs[d.IntN(len(verbs))]}
 	switch o.Verb {
-	case cluster.OrderStandby, cluster.OrderOnline:
+	case api.OrderStandby, api.OrderOnline:
 		o.Node = node
-	case cluster.OrderMove, cluster.OrderBan:
+	case api.OrderMove, api.OrderBan:
 		o.Group = g.name
 		o.Node = node
 	default:
@@ -103,7 +103,7 @@ func (r *harness) finish(logf logFunc) error {
 
 // sendOrder sends an order and records its expected effect. It reports whether the
 // cluster, not just one node, has stored it.
-func (r *harness) sendOrder(o cluster.Order, asked string, logf logFunc) (stored bool) {
+func (r *harness) sendOrder(o api.Order, asked string, logf logFunc) (stored bool) {
 	b := r.model
 	about := b.about(o.Group + "/" + o.Node)
 	if o.Group != "" {
@@ -133,15 +133,15 @@ func (r *harness) sendOrder(o cluster.Order, asked string, logf logFunc) (stored
 		logf("order %q to %s: code %d after %v: %s", text, asked, result.Code, took, result.Text)
 	}
 	b.record(o, r.nodes, result, err)
-	return err == nil && result.Code == cluster.CodeOK && !result.Alone
+	return err == nil && result.Code == api.CodeOK && !result.Alone
 }
 
 // record updates the model from an order's result.
-func (m *model) record(o cluster.Order, nodes []string, result cluster.OrderResult, err error) {
+func (m *model) record(o api.Order, nodes []string, result api.OrderResult, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	certain := err == nil && result.Code == cluster.CodeOK && !result.Alone
-	refused := err == nil && slices.Contains([]cluster.Code{cluster.CodeUsage, cluster.CodeNoSuch, cluster.CodeUnsafe, cluster.CodeUnsatisfied}, result.Code)
+	certain := err == nil && result.Code == api.CodeOK && !result.Alone
+	refused := err == nil && slices.Contains([]api.Code{api.CodeUsage, api.CodeNoSuch, api.CodeUnsafe, api.CodeUnsatisfied}, result.Code)
 	if refused {
 		return
 	}
@@ -161,26 +161,26 @@ func (m *model) record(o cluster.Order, nodes []string, result cluster.OrderResu
 		m.open++
 	}
 	switch o.Verb {
-	case cluster.OrderStop:
-		set(subject{cluster.OrderStop, o.Group, ""}, true)
-	case cluster.OrderStart:
-		set(subject{cluster.OrderStop, o.Group, ""}, false)
-	case cluster.OrderBan:
-		set(subject{cluster.OrderBan, o.Group, o.Node}, true)
-	case cluster.OrderClear:
+	case api.OrderStop:
+		set(subject{api.OrderStop, o.Group, ""}, true)
+	case api.OrderStart:
+		set(subject{api.OrderStop, o.Group, ""}, false)
+	case api.OrderBan:
+		set(subject{api.OrderBan, o.Group, o.Node}, true)
+	case api.OrderClear:
 		for _, n := range nodes {
-			set(subject{cluster.OrderBan, o.Group, n}, false)
+			set(subject{api.OrderBan, o.Group, n}, false)
 		}
-	case cluster.OrderStandby:
-		set(subject{cluster.OrderStandby, "", o.Node}, true)
-	case cluster.OrderOnline:
-		set(subject{cluster.OrderStandby, "", o.Node}, false)
+	case api.OrderStandby:
+		set(subject{api.OrderStandby, "", o.Node}, true)
+	case api.OrderOnline:
+		set(subject{api.OrderStandby, "", o.Node}, false)
 	}
 }
 
 // inForce returns a subject's value in a status; ok is false if it is missing.
-func inForce(s subject, status cluster.Status) (value, ok bool) {
-	if s.verb == cluster.OrderStandby {
+func inForce(s subject, status api.Status) (value, ok bool) {
+	if s.verb == api.OrderStandby {
 		for _, n := range status.Nodes {
 			if n.Name == s.node {
 				return n.Standby, true
@@ -192,17 +192,17 @@ func inForce(s subject, status cluster.Status) (value, ok bool) {
 		if g.Name != s.group {
 			continue
 		}
-		if s.verb == cluster.OrderStop {
+		if s.verb == api.OrderStop {
 			return !g.Wanted, true
 		}
-		return slices.ContainsFunc(g.Bans, func(b cluster.Ban) bool { return b.Node == s.node }), true
+		return slices.ContainsFunc(g.Bans, func(b api.Ban) bool { return b.Node == s.node }), true
 	}
 	return false, false
 }
 
 // settle compares a converged status with the model, and fills in the
 // unknown ones.
-func (m *model) settle(node string, status cluster.Status) (wrong []string) {
+func (m *model) settle(node string, status api.Status) (wrong []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for s, want := range m.values {
@@ -223,11 +223,11 @@ func (m *model) settle(node string, status cluster.Status) (wrong []string) {
 func (m *model) eligibleNodes(g string, nodes []string) (list []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.values[subject{cluster.OrderStop, g, ""}].value {
+	if m.values[subject{api.OrderStop, g, ""}].value {
 		return nil
 	}
 	for _, n := range nodes {
-		if !m.values[subject{cluster.OrderBan, g, n}].value && !m.values[subject{cluster.OrderStandby, "", n}].value {
+		if !m.values[subject{api.OrderBan, g, n}].value && !m.values[subject{api.OrderStandby, "", n}].value {
 			list = append(list, n)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/replication"
 	"haven/test/scenario"
 )
@@ -270,7 +270,7 @@ func (t *turn) waitForRole(node string, role replication.Role) {
 	t.waitFor(3*time.Second, func() bool {
 		r, err := t.manager.(*haven).report(t.ctx, node)
 		return err == nil && r.Groups[0].Database != nil &&
-			slices.ContainsFunc(r.Groups[0].Database.Servers, func(s cluster.DatabaseServer) bool { return s.Node == node && s.Role == role })
+			slices.ContainsFunc(r.Groups[0].Database.Servers, func(s api.DatabaseServer) bool { return s.Node == node && s.Role == role })
 	})
 }
 

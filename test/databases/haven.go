@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
@@ -115,7 +115,7 @@ func (h *haven) look(ctx context.Context) (p primary, err error) {
 		}
 		g := r.Groups[0]
 		seen := primary{g.Owner, g.Grant}
-		if g.State != cluster.GroupRunning || i > 0 && seen != p {
+		if g.State != api.GroupRunning || i > 0 && seen != p {
 			return p, fmt.Errorf("%s says OK, and that db is %s on %q", host, g.State, g.Owner)
 		}
 		p = seen

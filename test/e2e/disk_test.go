@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	core "haven/cluster"
+	"haven/cluster/api"
 	"haven/test/lab/testcluster"
 )
 
@@ -24,12 +24,12 @@ func (c *cluster) onDisk(node, command string) {
 }
 
 // shows checks what the asked node reports about a node, while the log can be written.
-func (c *cluster) shows(asked, node string, want func(core.NodeStatus) bool) error {
+func (c *cluster) shows(asked, node string, want func(api.NodeStatus) bool) error {
 	r, err := c.Status(asked)
 	if err != nil {
 		return err
 	}
-	if r.LogUnwritable != "" || !slices.ContainsFunc(r.Nodes, func(n core.NodeStatus) bool { return n.Name == node && want(n) }) {
+	if r.LogUnwritable != "" || !slices.ContainsFunc(r.Nodes, func(n api.NodeStatus) bool { return n.Name == node && want(n) }) {
 		return fmt.Errorf("%s reports %+v %s", asked, r.Nodes, r.LogUnwritable)
 	}
 	return nil
@@ -120,7 +120,7 @@ func TestFullDiskTakesOver(t *testing.T) {
 		c.Lab.Node("n1").PowerCut()
 		c.runsOn("n2", c.others("n1")...)
 		c.soon("the full disk is reported", func() error {
-			return c.shows("n2", "n2", func(n core.NodeStatus) bool { return n.DiskLow != "" && n.DiskFault == "" })
+			return c.shows("n2", "n2", func(n api.NodeStatus) bool { return n.DiskLow != "" && n.DiskFault == "" })
 		})
 	})
 }
@@ -135,7 +135,7 @@ func TestReadOnlyDisk(t *testing.T) {
 		c.onDisk("n1", "mount -o remount,ro store %s")
 		c.must(c.Start("n1"))
 		c.soon("the read-only disk is reported", func() error {
-			return c.shows("n2", "n1", func(n core.NodeStatus) bool { return strings.Contains(n.DiskFault, syscall.EROFS.Error()) })
+			return c.shows("n2", "n1", func(n api.NodeStatus) bool { return strings.Contains(n.DiskFault, syscall.EROFS.Error()) })
 		})
 		c.runsOn("n1", c.others("n1")...) // the new daemon may report its disk before its probes
 		c.stays("the group stays", func() error { return c.webIsOn("n1", c.others("n1")...) })

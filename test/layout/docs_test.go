@@ -162,11 +162,13 @@ func TestNamedCode(t *testing.T) {
 }
 
 // declared returns the source of the named function or type, or the whole file if name is
-// empty. A file without a directory is in package cluster.
+// empty. The path may leave out cluster/ or cluster/internal/.
 func declared(file, name string) (string, error) {
 	path := filepath.Join(root, file)
-	if !strings.Contains(file, "/") {
-		path = filepath.Join(root, "cluster", file)
+	for _, dir := range []string{"cluster", "cluster/internal"} {
+		if _, err := os.Stat(path); err != nil {
+			path = filepath.Join(root, dir, file)
+		}
 	}
 	source, err := os.ReadFile(path)
 	if err != nil || name == "" {

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/internal/process"
 	"haven/test/remedy"
@@ -106,7 +106,7 @@ func (l *life) adopt(v view, r *control.Report) error {
 		if v.reports[m] != nil {
 			l.members = append(l.members, m)
 		}
-		if slices.ContainsFunc(r.Nodes, func(n cluster.NodeStatus) bool { return n.Name == m.Name() && n.Witness }) {
+		if slices.ContainsFunc(r.Nodes, func(n api.NodeStatus) bool { return n.Name == m.Name() && n.Witness }) {
 			l.witness = m
 		}
 	}
@@ -157,7 +157,7 @@ func (l *life) pullPlug(victim *machine) error {
 	if !slices.ContainsFunc(l.members, func(m *machine) bool { return m != victim && m != l.witness }) || len(l.members) == 2 && l.witness != nil {
 		return nil // such a cluster is still being built, and promises nothing
 	}
-	var predicted cluster.OrderResult
+	var predicted api.OrderResult
 	if err := l.ordersFor(pick(l.dice(6), l.members)).ask(l.ctx, "what-if "+victim.Name()+" down", &predicted); err != nil ||
 		len(predicted.Changes) != len(l.groups) {
 		return errors.Join(fmt.Errorf("all nodes say OK, but what-if %s down says: %s", victim.Name(), predicted.Text), err)
@@ -181,8 +181,8 @@ func (l *life) pullPlug(victim *machine) error {
 }
 
 // comesTrue waits until a group serves where and when what-if has predicted.
-func (l *life) comesTrue(ch cluster.Transition, since func() time.Duration) error {
-	if ch.What != cluster.TransitionStay && ch.What != cluster.TransitionMove {
+func (l *life) comesTrue(ch api.Transition, since func() time.Duration) error {
+	if ch.What != api.TransitionStay && ch.What != api.TransitionMove {
 		return fmt.Errorf("what-if had said: %s", ch.Text)
 	}
 	limit := startTime

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
@@ -96,7 +96,7 @@ func (t *turn) applyTypo() error {
 		right = n.Addresses[0]
 		n.Addresses = []string{typo}
 	})
-	if refusal := new(exitError); right == "" || errors.As(err, refusal) && refusal.code == int(cluster.CodeBadConfig) {
+	if refusal := new(exitError); right == "" || errors.As(err, refusal) && refusal.code == int(api.CodeBadConfig) {
 		return nil
 	}
 	correct := fmt.Sprintf("haven configure show | grep -qF %s && haven configure show | sed s/%[1]s/%s/ | haven configure apply --force -", typo, right)
@@ -151,7 +151,7 @@ func (t *turn) lose(then func(other *machine) error) error {
 	_ = t.on.PowerCut()
 	for end := time.Now().Add(10 * time.Second); time.Now().Before(end) && other.isOn() && t.ctx.Err() == nil; t.pause(poll) {
 		var r control.Report
-		gone := func(n cluster.NodeStatus) bool { return n.Name == t.on.Name() && !health.Present(n) }
+		gone := func(n api.NodeStatus) bool { return n.Name == t.on.Name() && !health.Present(n) }
 		if other.ask(t.ctx, "status", &r) == nil && r.Quorum && slices.ContainsFunc(r.Nodes, gone) {
 			return then(other)
 		}

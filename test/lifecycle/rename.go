@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/internal/process"
 )
@@ -48,5 +48,5 @@ func (t *turn) rename() error {
 func (t *turn) hasOwnName(m *machine) bool {
 	var r control.Report
 	return t.on.ask(t.life.ctx, "status", &r) == nil && r.Quorum && r.Renaming == nil &&
-		slices.ContainsFunc(r.Nodes, func(n cluster.NodeStatus) bool { return n.Name == m.Name() })
+		slices.ContainsFunc(r.Nodes, func(n api.NodeStatus) bool { return n.Name == m.Name() })
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
 )
@@ -86,7 +86,7 @@ func groupsOf(r *control.Report) (groups []group) {
 
 // undoOrders returns the commands that end the orders in force. A step that is cut off leaves such
 // orders. The status lists them and says OK, and they take back a part of its promise.
-func undoOrders(s *cluster.Status) (commands []string) {
+func undoOrders(s *api.Status) (commands []string) {
 	if s.Maintenance {
 		commands = append(commands, "haven node ready --all")
 	}

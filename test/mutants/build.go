@@ -18,6 +18,9 @@ import (
 // selector is the environment variable that switches one mutant on, by its rule.
 const selector = "HAVEN_MUTANT"
 
+// switchSource is the file that each mutated package gets. It takes the package's name and selector.
+const switchSource = "package %s\n\nimport \"os\"\n\nvar activeMutant = os.Getenv(%q)\n"
+
 // build compiles the simulator once, with all the given mutants in it, and returns the
 // program's path in dir. A build for each mutant would take a hundred times as long.
 //
@@ -35,10 +38,11 @@ func build(dir string, mutants []mutant) (string, error) {
 		}
 	}
 	sources := map[string]string{}
-	for file, name := range map[string]string{"mutant.go": "cluster", "placement/mutant.go": "placement", "replication/mutant.go": "replication"} {
-		sources[file] = fmt.Sprintf("package %s\n\nimport \"os\"\n\nvar activeMutant = os.Getenv(%q)\n", name, selector)
-	}
 	for file, list := range branches {
+		folder := filepath.Dir(file)
+		name := filepath.Base(filepath.Join("cluster", folder))
+		sources[filepath.Join(folder, "mutant.go")] = fmt.Sprintf(switchSource, name, selector)
+
 		source, err := readCore(file)
 		if err != nil {
 			return "", err
@@ -149,7 +153,7 @@ func readCore(file string) (string, error) {
 }
 
 // writeOverlay writes sources into dir, and returns the file that tells the compiler to take
-// them for those of package cluster.
+// them for those of the core.
 func writeOverlay(dir string, sources map[string]string) (string, error) {
 	replace := map[string]string{}
 	for _, file := range slices.Sorted(maps.Keys(sources)) {

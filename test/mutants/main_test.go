@@ -35,7 +35,7 @@ func TestEditsThatDoNotFit(t *testing.T) {
 		"return":             "it must occur once",
 		"const writeTimeout": "outside a function's body",
 	} {
-		if _, err := branchesIn("disk.go", "rule", []edit{{old: old, new: "var x"}}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := branchesIn("internal/consensus/disk.go", "rule", []edit{{old: old, new: "var x"}}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("replacing %q: got error %v, want %q in it", old, err, want)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/internal/process"
 )
@@ -152,19 +152,19 @@ func (pb *playback) group(ctx context.Context, c groupClaim) error {
 		if !ok {
 			continue
 		}
-		i := slices.IndexFunc(report.Groups, func(s cluster.GroupStatus) bool { return s.Name == c.group })
+		i := slices.IndexFunc(report.Groups, func(s api.GroupStatus) bool { return s.Name == c.group })
 		if i < 0 {
 			return fmt.Errorf("%s knows no group %s", name, c.group)
 		}
 		group := report.Groups[i]
 		mismatch := fmt.Errorf("%s says: group %s is %s on %q", name, c.group, group.State, group.Owner)
-		here := group.Owner == name && slices.Contains([]cluster.GroupState{cluster.GroupRunning, cluster.GroupStarting, cluster.GroupStopping}, group.State)
+		here := group.Owner == name && slices.Contains([]api.GroupState{api.GroupRunning, api.GroupStarting, api.GroupStopping}, group.State)
 		switch {
 		case c.state != "" && report.Coordinator != name:
 			continue // others may be behind
-		case c.state != "" && group.State != cluster.GroupState(c.state):
+		case c.state != "" && group.State != api.GroupState(c.state):
 			return mismatch
-		case c.state == "" && slices.Contains(c.owners, name) && group.State == cluster.GroupRunning && here:
+		case c.state == "" && slices.Contains(c.owners, name) && group.State == api.GroupRunning && here:
 			owners = append(owners, name)
 		case c.state == "" && (here || slices.Equal(c.owners, []string{name})):
 			return mismatch
@@ -205,7 +205,7 @@ func (pb *playback) online(ctx context.Context, hosts []string) error {
 		}
 		var online []string
 		for _, n := range report.Nodes {
-			if n.State == cluster.NodeOnline && n.Voter && !n.Learner {
+			if n.State == api.NodeOnline && n.Voter && !n.Learner {
 				online = append(online, n.Name)
 			}
 		}

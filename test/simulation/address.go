@@ -3,8 +3,9 @@ package simulation
 import (
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 )
 
 // Addresses have a kernel lifetime. A running daemon re-arms it each keepalive
@@ -25,7 +26,7 @@ func (w *World) grace() time.Duration { return graceOf(w.timing.Timing) }
 
 // setTiming follows the core's timing as the driver does. Where the grace is too short for whole seconds,
 // 1 s is armed until the lapse.
-func (n *node) setTiming(t cluster.Timing) {
+func (n *node) setTiming(t protocol.Timing) {
 	n.timing = t
 	n.short = n.short || t.Grace < 2*lastArm
 	n.setAddressTimer()
@@ -46,7 +47,7 @@ func (w *World) lifetime(seconds int64) time.Duration {
 
 // setLifetime sets the kind of lifetime of a group's addresses, and confirms it
 // to the core once the kernel has it.
-func (n *node) setLifetime(e cluster.SetLifetime) {
+func (n *node) setLifetime(e protocol.SetLifetime) {
 	life := n.daemon.life
 	n.w.push(n.w.between(time.Millisecond, 10*time.Millisecond), event{kind: evOn, node: n, fn: func() {
 		d := n.daemon
@@ -55,11 +56,11 @@ func (n *node) setLifetime(e cluster.SetLifetime) {
 		}
 		d.lifetimes[e.Group] = e.Kind
 		n.setAddressTimer()
-		n.deliver(cluster.LifetimeSet{Group: e.Group, Lifetime: e.Kind})
+		n.deliver(protocol.LifetimeSet{Group: e.Group, Lifetime: e.Kind})
 	}})
 }
 
-func (n *node) setNodeLease(until cluster.Instant) {
+func (n *node) setNodeLease(until clock.Instant) {
 	if !n.leaseValid() {
 		n.lapsed = n.w.now
 	}
@@ -87,11 +88,11 @@ func (n *node) stopRearming() {
 	}
 	w := n.w
 	for _, r := range n.resources {
-		if !r.def.Address || r.state != truthRunning || r.expires > 0 || r.lifetime == cluster.LifetimeForever {
+		if !r.def.Address || r.state != truthRunning || r.expires > 0 || r.lifetime == protocol.LifetimeForever {
 			continue
 		}
 		ago := w.between(0, n.timing.Keepalive)
-		if r.lifetime == cluster.LifetimeDaemon {
+		if r.lifetime == protocol.LifetimeDaemon {
 			// Re-armed as if the node lease had just been renewed.
 			r.expires = max(w.now-ago+w.lifetime(max(int64(n.timing.Grace/lastArm), 1)), w.now+1)
 			continue
@@ -125,12 +126,12 @@ func (n *node) setAddressTimer() {
 			continue
 		}
 		kind := n.daemon.lifetimes[r.group]
-		r.unarmed = r.unarmed && (!r.knownRunning || kind == cluster.LifetimeNodeLease && left <= last)
+		r.unarmed = r.unarmed && (!r.knownRunning || kind == protocol.LifetimeNodeLease && left <= last)
 		if r.unarmed {
 			continue
 		}
 		r.lifetime = kind
-		if left > last || r.lifetime != cluster.LifetimeNodeLease {
+		if left > last || r.lifetime != protocol.LifetimeNodeLease {
 			r.expires = 0
 		} else if r.expires == 0 {
 			r.expires = n.w.now + n.w.lifetime(1)
@@ -153,7 +154,7 @@ func (n *node) timerAt() {
 		}
 		if r.expires > 0 {
 			sooner(r.expires)
-		} else if r.lifetime == cluster.LifetimeNodeLease {
+		} else if r.lifetime == protocol.LifetimeNodeLease {
 			sooner(n.w.now + max(n.leaseLeft()-n.armedLast(), 0) + time.Microsecond)
 		}
 	}

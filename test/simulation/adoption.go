@@ -6,8 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -46,7 +47,7 @@ func (c *command) foreign() error {
 			r.foreign = true
 			r.unarmed = true
 			r.set(truthRunning)
-			r.lifetime = cluster.LifetimeForever
+			r.lifetime = protocol.LifetimeForever
 		}
 	}
 	if g.left.on == nil && len(c.words) == 0 && n.hasPartOf(def.Name) && !n.lacksPartOf(&def) {
@@ -88,14 +89,14 @@ func (n *node) rivals(def *config.Group) bool {
 }
 
 // noted follows the entries about adoptions, as soon as any node has applied them.
-func (r *rules) noted(at *node, notice cluster.Notice) {
+func (r *rules) noted(at *node, notice api.Notice) {
 	g := r.groups[notice.Group]
 	n := r.w.byName[notice.Node]
 	if g == nil || notice.Index == 0 {
 		return
 	}
 	switch notice.Kind {
-	case cluster.NoticeFoundRunning:
+	case api.NoticeFoundRunning:
 		if g.left.found == nil {
 			g.left.found = map[*node]string{}
 		}
@@ -103,13 +104,13 @@ func (r *rules) noted(at *node, notice cluster.Notice) {
 			g.left.found[n] = at.disk.stored.Identity.Lineage
 			g.left.foundAt = r.w.now
 		}
-	case cluster.NoticeUnadopted:
+	case api.NoticeUnadopted:
 		for other := range g.left.found {
 			if other != n {
 				g.left.found[other] = ""
 			}
 		}
-	case cluster.NoticeGrant:
+	case api.NoticeGrant:
 		if !g.started && n != nil {
 			r.firstGrant(g, n)
 		}
@@ -245,7 +246,7 @@ func (d *draw) foreign(name string, at func(node string) time.Duration, probed t
 }
 
 // foundOnSilent reports whether a group waits for a node that has left it alone, and has fallen silent.
-func (r *rules) foundOnSilent(why cluster.Reason) bool {
+func (r *rules) foundOnSilent(why api.Reason) bool {
 	return why.Code == placement.ReasonFound && !r.w.byName[why.Node].awake()
 }
 

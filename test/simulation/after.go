@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 )
 
@@ -26,17 +26,17 @@ func prerequisites(c *config.Cluster, name string) (all []config.Group) {
 // checkAfter checks a start or stop when it is ordered.
 func (r *rules) checkAfter(o *operation) {
 	g := r.group(o.op.Group)
-	if o.op.Action != cluster.Start && o.op.Action != cluster.Stop {
+	if o.op.Action != api.Start && o.op.Action != api.Stop {
 		return
 	}
 	g.operatedAt = r.w.now
-	if o.op.Action == cluster.Start && (!o.op.Resource.Address || g.version == 1) { // a new line may add an address unnoticed
+	if o.op.Action == api.Start && (!o.op.Resource.Address || g.version == 1) { // a new line may add an address unnoticed
 		g.startedAt[o.n.name+" "+o.op.Resource.Name] = r.w.now
 	}
 	if !r.everAfter || !r.reportsAreTrue() {
 		return
 	}
-	if o.op.Action == cluster.Start {
+	if o.op.Action == api.Start {
 		r.checkPrerequisites(o)
 	} else {
 		r.checkDependents(o)
@@ -112,7 +112,7 @@ func (r *rules) onPurpose(o *operation) bool {
 }
 
 func (r *rules) checkDependents(o *operation) {
-	blocked := func(g cluster.GroupStatus) bool { return g.State == cluster.GroupBlocked }
+	blocked := func(g api.GroupStatus) bool { return g.State == api.GroupBlocked }
 	if !r.onPurpose(o) || o.n.daemon.leaving && (r.everFrozen || slices.ContainsFunc(o.n.daemon.status().Groups, blocked)) {
 		return // a shutdown does not wait for an operator
 	}
@@ -175,7 +175,7 @@ func (w *World) prerequisitesRun(def *config.Group) bool {
 }
 
 // checkStartOrder checks that a group at rest was started after its prerequisites.
-func (w *World) checkStartOrder(s *cluster.Status, gs *cluster.GroupStatus, def *config.Group) *Violation {
+func (w *World) checkStartOrder(s *api.Status, gs *api.GroupStatus, def *config.Group) *Violation {
 	g := w.rules.group(gs.Name)
 	began, started := g.startedAt[w.byName[gs.Owner].name+" "+def.Resources[0].Name]
 	if !started || g.version > 1 || w.rules.everFrozen {

@@ -5,7 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -29,8 +30,8 @@ type resource struct {
 	op    *operation
 	stuck *operation
 
-	expires  time.Duration    // of an address that is no longer re-armed; zero: never
-	lifetime cluster.Lifetime // kind of lifetime of an address
+	expires  time.Duration     // of an address that is no longer re-armed; zero: never
+	lifetime protocol.Lifetime // kind of lifetime of an address
 
 	// The current daemon's knowledge.
 	knownRunning   bool // known to run
@@ -49,7 +50,7 @@ type resource struct {
 	// distrust is the reason why a probe distrusts a "stopped" status, as package
 	// resources records it: Unmonitored, or Unfinished after a script's start or
 	// stop that did not succeed. Empty: no doubt.
-	distrust cluster.Outcome
+	distrust api.Outcome
 }
 
 // script reports whether the agent is a script, whose status may be unusable.
@@ -75,15 +76,15 @@ type resourceFaults struct {
 
 // reportShortage tells the daemon whether the node has a shortage.
 func (n *node) reportShortage() {
-	var s cluster.Shortage
+	var s api.Shortage
 	for _, t := range n.faults {
 		if t.short {
-			s = cluster.Shortage{Text: "has no free file descriptor", Fix: "raise the limit"}
+			s = api.Shortage{Text: "has no free file descriptor", Fix: "raise the limit"}
 		}
 	}
 	if n.daemon != nil && n.daemon.shortage != s {
 		n.daemon.shortage = s
-		n.deliver(cluster.ShortageChanged(s))
+		n.deliver(protocol.ShortageChanged(s))
 	}
 }
 
@@ -91,8 +92,8 @@ func (n *node) reportShortage() {
 // start may still complete.
 func (r *resource) present() bool {
 	return r.state == truthRunning ||
-		r.op != nil && r.op.op.Action == cluster.Start && r.op.outcome != cluster.Contested ||
-		r.stuck != nil && r.stuck.op.Action == cluster.Start
+		r.op != nil && r.op.op.Action == api.Start && r.op.outcome != api.Contested ||
+		r.stuck != nil && r.stuck.op.Action == api.Start
 }
 
 func (r *resource) set(t truth) {
@@ -104,7 +105,7 @@ func (r *resource) set(t truth) {
 	r.foreign = r.foreign && t == truthRunning
 	r.unarmed = r.unarmed && t == truthRunning
 	r.expires = 0
-	r.lifetime = cluster.LifetimeNodeLease
+	r.lifetime = protocol.LifetimeNodeLease
 	r.changed = r.n.w.now
 	if s := r.server(); s != nil {
 		s.follows(r)
@@ -136,7 +137,7 @@ func (n *node) faultsOf(key string) *resourceFaults {
 // operation is one call of an agent. It is a process group of its own: it
 // survives the daemon and pauses with the machine.
 type operation struct {
-	op        cluster.Operation
+	op        protocol.Operation
 	n         *node
 	boot      int
 	life      uint64 // of the daemon that gave it
@@ -146,12 +147,12 @@ type operation struct {
 	cancelled bool
 	at        time.Duration // when it began
 	due       time.Duration // when it ends, unless killed
-	outcome   cluster.Outcome
+	outcome   api.Outcome
 	effect    truth // the resource's state afterwards
 	reason    string
 }
 
-func (n *node) operate(op cluster.Operation) {
+func (n *node) operate(op protocol.Operation) {
 	o := &operation{op: op, n: n, boot: n.boots, life: n.daemon.life}
 	n.w.rules.ordered(o)
 	n.daemon.ops = append(n.daemon.ops, o)
@@ -169,7 +170,7 @@ func (o *operation) begin() {
 		return
 	}
 	if o.cancelled {
-		o.answer(cluster.Failed, "cancelled")
+		o.answer(api.Failed, "cancelled")
 		return
 	}
 	if n.daemon.paused {
@@ -179,20 +180,20 @@ func (o *operation) begin() {
 	}
 	now := n.clocks()
 	if !o.op.Before.IsZero() && now.Reached(o.op.Before) {
-		o.answer(cluster.Late, "the right to begin had ended")
+		o.answer(api.Late, "the right to begin had ended")
 		return
 	}
 	if n.faultsOf(o.op.Group + "/" + o.op.Resource.Name).short {
-		w.after(time.Second, func() { o.answer(cluster.NoResult, "too many open files") })
+		w.after(time.Second, func() { o.answer(api.NoResult, "too many open files") })
 		return
 	}
 	r := n.resource(o.op.Group, o.op.Resource)
 	o.r = r
 	o.begun = true
 	o.at = w.now
-	if o.op.Action == cluster.Start {
+	if o.op.Action == api.Start {
 		if n.faultsOf(r.key).late || o.op.Resource.Address && !n.short && n.leaseLeft() < lastArm {
-			o.answer(cluster.Late, "too little time is left to arm the address's lifetime")
+			o.answer(api.Late, "too little time is left to arm the address's lifetime")
 			return
 		}
 		r.def = o.op.Resource
@@ -206,7 +207,7 @@ func (o *operation) begin() {
 	}
 	if r.stuck != nil {
 		// An unkillable operation is still running.
-		o.outcome = cluster.Unfinished
+		o.outcome = api.Unfinished
 		o.effect = r.state
 		o.reason = "an earlier " + string(r.stuck.op.Action) + " is still alive"
 		o.ends(min(o.op.Timeout, 50*time.Millisecond))
@@ -214,9 +215,9 @@ func (o *operation) begin() {
 	}
 	t := n.faultsOf(r.key)
 	switch o.op.Action {
-	case cluster.Start:
+	case api.Start:
 		o.beginStart(r, t)
-	case cluster.Stop:
+	case api.Stop:
 		o.beginStop(r, t)
 	default:
 		o.beginCheck(r, t)
@@ -233,31 +234,31 @@ func (o *operation) beginStart(r *resource, t *resourceFaults) {
 	}
 	r.op = o
 	r.distrustStatus()
-	o.outcome = cluster.Running
+	o.outcome = api.Running
 	o.effect = truthRunning
 	if t.noStatus {
-		o.outcome = cluster.Unmonitored
+		o.outcome = api.Unmonitored
 	}
 	took := o.took(10*time.Millisecond, 800*time.Millisecond)
 	switch {
 	case t.unable:
-		o.outcome = cluster.Unable
+		o.outcome = api.Unable
 		o.effect = r.state
 		o.reason = "its program is missing"
 	case t.hangStart:
-		o.outcome = cluster.Failed
+		o.outcome = api.Failed
 		o.effect = truthStopped
 		o.reason = "the start hangs"
 		if t.unkillable {
-			o.outcome = cluster.Unfinished
+			o.outcome = api.Unfinished
 		}
 		took = o.op.Timeout
 	case n.contested(o):
-		o.outcome = cluster.Contested
+		o.outcome = api.Contested
 		o.effect = r.state
 		o.reason = "another machine answers for it"
 	case t.failStart:
-		o.outcome = cluster.Failed
+		o.outcome = api.Failed
 		o.effect = truthStopped
 		o.reason = "the start fails"
 	case r.state == truthRunning:
@@ -292,29 +293,29 @@ func (n *node) contested(o *operation) bool {
 func (o *operation) beginStop(r *resource, t *resourceFaults) {
 	r.op = o
 	r.distrustStatus()
-	o.outcome = cluster.Stopped
+	o.outcome = api.Stopped
 	o.effect = truthStopped
 	took := o.took(10*time.Millisecond, 600*time.Millisecond)
 	if t.unable {
-		o.outcome = cluster.Unable
+		o.outcome = api.Unable
 		o.effect = r.state
 		o.reason = "its program is missing"
 	} else if t.alwaysRunning {
-		o.outcome = cluster.Failed
+		o.outcome = api.Failed
 		o.effect = r.state
 		o.reason = "its status still says that it runs"
 	} else if r.state == truthStopped {
 		took = o.took(5*time.Millisecond, 50*time.Millisecond)
 	} else if t.hangStop {
-		o.outcome = cluster.Failed
+		o.outcome = api.Failed
 		o.effect = truthRunning
 		o.reason = "the stop hangs"
 		if t.unkillable {
-			o.outcome = cluster.Unfinished
+			o.outcome = api.Unfinished
 		}
 		took = o.op.Timeout
 	} else if t.failStop {
-		o.outcome = cluster.Failed
+		o.outcome = api.Failed
 		o.effect = truthRunning
 		o.reason = "the stop fails"
 	} else if t.slowStop > 0 {
@@ -360,9 +361,9 @@ func (o *operation) finish() {
 	}
 	r, w := o.r, o.n.w
 	switch o.op.Action {
-	case cluster.Start, cluster.Stop:
+	case api.Start, api.Stop:
 		if r.stuck == nil {
-			if o.outcome == cluster.Unfinished {
+			if o.outcome == api.Unfinished {
 				o.abandon()
 			} else {
 				o.applyEffect(o.effect)
@@ -386,19 +387,19 @@ func (o *operation) finishCheck() {
 	}
 	switch {
 	case o.op.NoStatus && o.op.Resource.Check != nil && r.state == truthStopped:
-		o.outcome = cluster.Failed
+		o.outcome = api.Failed
 		o.reason = "its check fails"
 	case o.op.NoStatus:
-		o.outcome = cluster.Unmonitored
+		o.outcome = api.Unmonitored
 	default:
 		found := r.find()
 		o.outcome = found.outcome
 		o.reason = found.reason
-		r.falselyRunning = r.falselyRunning || t.alwaysRunning && o.outcome == cluster.Running
+		r.falselyRunning = r.falselyRunning || t.alwaysRunning && o.outcome == api.Running
 	}
 	o.distrustProbe()
-	if o.op.Foreign && o.outcome == cluster.Stopped && t.noStatus {
-		o.outcome = cluster.Blind
+	if o.op.Foreign && o.outcome == api.Stopped && t.noStatus {
+		o.outcome = api.Blind
 	}
 }
 
@@ -406,35 +407,35 @@ func (o *operation) finishCheck() {
 func (r *resource) find() finding {
 	switch t := r.n.faultsOf(r.key); {
 	case r.stuck != nil:
-		return finding{cluster.Unfinished, "an earlier " + string(r.stuck.op.Action) + " is still alive"}
+		return finding{api.Unfinished, "an earlier " + string(r.stuck.op.Action) + " is still alive"}
 	case t.unable:
-		return finding{cluster.Unable, "its program is missing"}
+		return finding{api.Unable, "its program is missing"}
 	case t.alwaysRunning:
-		return finding{outcome: cluster.Running}
+		return finding{outcome: api.Running}
 	case t.hangMonitor:
-		return finding{cluster.Failed, "the monitor hangs"}
+		return finding{api.Failed, "the monitor hangs"}
 	case r.state == truthStopped && t.soft && r.def.Address:
-		return finding{cluster.Stopped, "its interface has no carrier"} // as it would say if it ran here
+		return finding{api.Stopped, "its interface has no carrier"} // as it would say if it ran here
 	case t.noStatus || r.state == truthStopped:
-		return finding{outcome: cluster.Stopped}
+		return finding{outcome: api.Stopped}
 	case t.failMonitor || r.server() != nil && r.server().hung:
-		return finding{cluster.Failed, "it runs badly"}
+		return finding{api.Failed, "it runs badly"}
 	case t.soft:
-		return finding{cluster.Soft, "its monitor warns"}
+		return finding{api.Soft, "its monitor warns"}
 	}
-	return finding{outcome: cluster.Running}
+	return finding{outcome: api.Running}
 }
 
 // distrustProbe corrects a probe that says "stopped" although the last start or stop leaves a doubt.
 func (o *operation) distrustProbe() {
-	if o.op.Action == cluster.Probe && o.outcome == cluster.Stopped && !o.op.Cleaned {
+	if o.op.Action == api.Probe && o.outcome == api.Stopped && !o.op.Cleaned {
 		switch o.r.distrust {
 		case "":
-		case cluster.Unmonitored:
-			o.outcome = cluster.Unmonitored
+		case api.Unmonitored:
+			o.outcome = api.Unmonitored
 			o.reason = "it was started here and has not been stopped since"
 		default:
-			o.outcome = cluster.Failed
+			o.outcome = api.Failed
 			o.reason = "its last start or stop did not end well"
 		}
 	}
@@ -446,14 +447,14 @@ func (o *operation) applyEffect(effect truth) {
 	if r.op == o {
 		r.op = nil
 	}
-	if o.op.Action == cluster.Stop && r.def.Address && r.state == truthStopped {
+	if o.op.Action == api.Stop && r.def.Address && r.state == truthStopped {
 		effect = truthStopped // it has expired meanwhile, and a stop that fails does not add it again
 	}
 	if r.state != effect {
 		switch {
 		case effect == truthRunning:
 			w.tracef("%s starts %s", o.n.name, r.key)
-		case o.op.Action == cluster.Stop:
+		case o.op.Action == api.Stop:
 			w.tracef("%s stops %s", o.n.name, r.key)
 		}
 	}
@@ -494,7 +495,7 @@ func (o *operation) abandon() {
 			return
 		}
 		r.stuck = nil
-		if o.op.Action == cluster.Start {
+		if o.op.Action == api.Start {
 			w.tracef("%s late start of %s completes", o.n.name, r.key)
 			r.set(truthRunning)
 		} else {
@@ -506,7 +507,7 @@ func (o *operation) abandon() {
 }
 
 // answer delivers the result to the daemon that started the operation.
-func (o *operation) answer(outcome cluster.Outcome, reason string) {
+func (o *operation) answer(outcome api.Outcome, reason string) {
 	if o.ended {
 		return
 	}
@@ -524,43 +525,43 @@ func (o *operation) answer(outcome cluster.Outcome, reason string) {
 		o.r.noteResult(o)
 		o.r.noteWatched(o)
 	}
-	o.n.deliver(cluster.Result{ID: o.op.ID, Action: o.op.Action, Outcome: outcome, Reason: reason})
+	o.n.deliver(protocol.Result{ID: o.op.ID, Action: o.op.Action, Outcome: outcome, Reason: reason})
 }
 
 // distrustStatus marks the result of a script's start or stop as unknown.
 func (r *resource) distrustStatus() {
 	if r.script() {
-		r.distrust = cluster.Unfinished
+		r.distrust = api.Unfinished
 	}
 }
 
 // noteResult records what the daemon now knows of the resource.
 func (r *resource) noteResult(o *operation) {
-	if (o.outcome == cluster.Stopped || o.outcome == cluster.Blind) && o.op.Action != cluster.Monitor {
+	if (o.outcome == api.Stopped || o.outcome == api.Blind) && o.op.Action != api.Monitor {
 		r.ran = false
 	}
 	switch {
-	case o.op.Action == cluster.Monitor:
-	case o.outcome == cluster.Unmonitored:
+	case o.op.Action == api.Monitor:
+	case o.outcome == api.Unmonitored:
 		r.distrust = o.outcome
-	case o.outcome == cluster.Running, o.outcome == cluster.Soft, o.outcome == cluster.Stopped, o.outcome == cluster.Contested:
+	case o.outcome == api.Running, o.outcome == api.Soft, o.outcome == api.Stopped, o.outcome == api.Contested:
 		r.distrust = ""
 	}
 	switch o.op.Action {
-	case cluster.Monitor:
-		if o.outcome == cluster.Failed {
+	case api.Monitor:
+		if o.outcome == api.Failed {
 			return // it may have been cut short
 		}
 		fallthrough
-	case cluster.Probe:
-		r.unchecked = o.outcome == cluster.Unable && !r.def.Address
+	case api.Probe:
+		r.unchecked = o.outcome == api.Unable && !r.def.Address
 	default:
 		r.unchecked = false
 	}
-	if o.op.Action != cluster.Monitor {
-		r.stopUnable = o.op.Action == cluster.Stop && o.outcome == cluster.Unable && !r.def.Address
+	if o.op.Action != api.Monitor {
+		r.stopUnable = o.op.Action == api.Stop && o.outcome == api.Unable && !r.def.Address
 	}
-	r.knownRunning = o.outcome == cluster.Running || o.outcome == cluster.Unmonitored || o.outcome == cluster.Soft
+	r.knownRunning = o.outcome == api.Running || o.outcome == api.Unmonitored || o.outcome == api.Soft
 }
 
 // cancel kills an operation.
@@ -588,26 +589,26 @@ func (o *operation) end(why string) {
 	switch {
 	case o.ended:
 	case !o.begun:
-		o.answer(cluster.Failed, why)
-	case o.op.Action != cluster.Start && o.op.Action != cluster.Stop:
-		o.answer(cluster.Failed, why)
-	case o.outcome == cluster.Unfinished && o.r.stuck == nil:
+		o.answer(api.Failed, why)
+	case o.op.Action != api.Start && o.op.Action != api.Stop:
+		o.answer(api.Failed, why)
+	case o.outcome == api.Unfinished && o.r.stuck == nil:
 		o.reason = why
 		o.abandon()
 		o.n.w.rules.ends(o)
-		o.answer(cluster.Unfinished, "it cannot be killed")
+		o.answer(api.Unfinished, "it cannot be killed")
 	case o.r.stuck != nil:
-		o.answer(cluster.Unfinished, "it cannot be killed")
+		o.answer(api.Unfinished, "it cannot be killed")
 	default:
 		effect := o.r.state
 		if o.n.w.opts.Noise && o.n.w.agentRandom.IntN(2) == 0 {
 			effect = o.effect
 		}
-		o.outcome = cluster.Failed
+		o.outcome = api.Failed
 		o.reason = why
 		o.applyEffect(effect)
 		o.n.w.rules.ends(o)
-		o.answer(cluster.Failed, why)
+		o.answer(api.Failed, why)
 	}
 }
 
@@ -620,7 +621,7 @@ func (n *node) endPredecessor() {
 		r.stopUnable = false
 		r.watched = finding{}
 		if o := r.op; o != nil && o.boot == n.boots {
-			if n.w.opts.Noise && n.w.agentRandom.IntN(3) == 0 && o.outcome != cluster.Unfinished {
+			if n.w.opts.Noise && n.w.agentRandom.IntN(3) == 0 && o.outcome != api.Unfinished {
 				o.finish()
 			} else {
 				o.end("ended by the next daemon")
@@ -652,7 +653,7 @@ func (n *node) suspect(r *resource) {
 	boot := n.boots
 	n.w.after(n.w.between(time.Millisecond, 20*time.Millisecond), func() {
 		if n.boots == boot && n.powered {
-			n.deliver(cluster.Suspect{Group: group, Resource: name})
+			n.deliver(protocol.Suspect{Group: group, Resource: name})
 		}
 	})
 }

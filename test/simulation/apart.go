@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
 )
@@ -84,7 +84,7 @@ func (r *rules) mayMakeRoom(inForce *config.Cluster, g *groupTruth) bool {
 }
 
 // checkApartAtRest checks that no two groups that must be apart have one owner.
-func (w *World) checkApartAtRest(s *cluster.Status) *Violation {
+func (w *World) checkApartAtRest(s *api.Status) *Violation {
 	file := w.inForceBy(s)
 	for i, a := range s.Groups {
 		for _, b := range s.Groups[:i] {
@@ -96,7 +96,7 @@ func (w *World) checkApartAtRest(s *cluster.Status) *Violation {
 	return nil
 }
 
-func (w *World) inForceBy(s *cluster.Status) *config.Cluster {
+func (w *World) inForceBy(s *api.Status) *config.Cluster {
 	if c, ok := w.ops.newest[s.Digest]; ok {
 		return &c
 	}
@@ -104,7 +104,7 @@ func (w *World) inForceBy(s *cluster.Status) *config.Cluster {
 }
 
 // crowdedOut reports whether a group has no room beside the earlier groups that have. It tries every arrangement.
-func (w *World) crowdedOut(s *cluster.Status, group string) bool {
+func (w *World) crowdedOut(s *api.Status, group string) bool {
 	file := w.inForceBy(s)
 	if !hasRival(file, group) {
 		return false
@@ -137,7 +137,7 @@ func (w *World) crowdedOut(s *cluster.Status, group string) bool {
 		def, _ := file.Group(gs.Name)
 		_, can := w.locate(s, &gs, def)
 		held := slices.DeleteFunc(slices.Clone(can), func(n string) bool { return n != gs.Moved })
-		down := !gs.Wanted || !w.prerequisitesRun(&def) || slices.ContainsFunc(gs.Why, func(r cluster.Reason) bool { return r.Code == placement.ReasonHalted })
+		down := !gs.Wanted || !w.prerequisitesRun(&def) || slices.ContainsFunc(gs.Why, func(r api.Reason) bool { return r.Code == placement.ReasonHalted })
 		runs := !down && (admits(gs.Name, held) || admits(gs.Name, can))
 		if gs.Name == group {
 			return !runs && !down
@@ -167,8 +167,8 @@ func (r *rules) watchStrict(def *config.Group, limit time.Duration) {
 	})
 	if wrong {
 		_, g := r.wanted(def)
-		wrong = g != nil && g.State == cluster.GroupRunning && r.quiet(limit+2*r.graceWithDrift()) &&
-			!slices.ContainsFunc(g.Why, func(why cluster.Reason) bool { return why.Code == placement.ReasonFrozen })
+		wrong = g != nil && g.State == api.GroupRunning && r.quiet(limit+2*r.graceWithDrift()) &&
+			!slices.ContainsFunc(g.Why, func(why api.Reason) bool { return why.Code == placement.ReasonFrozen })
 	}
 	if lasts := w.trueFor(&r.group(def.Name).strictUnmetSince, wrong); lasts > limit {
 		w.violate("I24", "%s has run for %s where a strict check fails", def.Name, lasts)

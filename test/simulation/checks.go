@@ -7,8 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -105,7 +106,7 @@ func (n *node) checkLater(check string, after time.Duration) {
 		if n.daemon != d {
 			return
 		}
-		ev := cluster.Checked{Check: check, OK: !n.failing[check]}
+		ev := protocol.Checked{Check: check, OK: !n.failing[check]}
 		if !ev.OK {
 			ev.Reason = "connection refused"
 		}
@@ -165,7 +166,7 @@ func (n *node) inspect() {
 			return
 		}
 		for _, g := range n.inForce().Groups {
-			ev := cluster.Inspected{Digest: digest, Group: g.Name, Lacks: n.lacks(&g)}
+			ev := protocol.Inspected{Digest: digest, Group: g.Name, Lacks: n.lacks(&g)}
 			if n.daemon == d {
 				n.deliver(ev)
 			}
@@ -219,7 +220,7 @@ func (r *rules) watchNeeds() {
 // hangsInStop reports whether a stop of one of the group's resources hangs on the node.
 func (n *node) hangsInStop(def *config.Group) bool {
 	return slices.ContainsFunc(n.resources, func(p *resource) bool {
-		return p.group == def.Name && p.op != nil && p.op.op.Action == cluster.Stop && n.faultsOf(p.key).hangStop
+		return p.group == def.Name && p.op != nil && p.op.op.Action == api.Stop && n.faultsOf(p.key).hangStop
 	})
 }
 
@@ -258,7 +259,7 @@ func (r *rules) better(def *config.Group) string {
 		return ""
 	}
 	for _, n := range slices.Backward(able) {
-		if !slices.ContainsFunc(g.Why, func(why cluster.Reason) bool {
+		if !slices.ContainsFunc(g.Why, func(why api.Reason) bool {
 			return (why.Node == n.name || why.Node == "") && slices.Contains(excludingReasons, why.Code)
 		}) {
 			return n.name
@@ -268,7 +269,7 @@ func (r *rules) better(def *config.Group) string {
 }
 
 // forbidsAnyStart reports whether a reason holds on every node, as when the group is not known to have stopped elsewhere.
-func (r *rules) forbidsAnyStart(why cluster.Reason) bool {
+func (r *rules) forbidsAnyStart(why api.Reason) bool {
 	return r.foundOnSilent(why) || slices.Contains([]placement.ReasonCode{placement.ReasonWaitingStop, placement.ReasonWaitingFencing,
 		placement.ReasonWaitingAfter, placement.ReasonFencing, placement.ReasonBlocked, placement.ReasonHalted, placement.ReasonFrozen}, why.Code)
 }
@@ -296,12 +297,12 @@ func (w *World) trueFor(since *time.Duration, so bool) time.Duration {
 
 // wanted returns the coordinator's status of a group that should run. It
 // returns nil if the group should not, or no decision is possible now.
-func (r *rules) wanted(def *config.Group) (*cluster.Status, *cluster.GroupStatus) {
+func (r *rules) wanted(def *config.Group) (*api.Status, *api.GroupStatus) {
 	s := r.w.quorateStatus()
 	if s == nil || s.LogUnwritable != "" || s.Maintenance {
 		return nil, nil
 	}
-	i := slices.IndexFunc(s.Groups, func(g cluster.GroupStatus) bool { return g.Name == def.Name })
+	i := slices.IndexFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == def.Name })
 	if i < 0 || !s.Groups[i].ShouldRun() || s.Groups[i].Maintenance || s.Groups[i].Unmanaged || s.Digest != r.w.digest() {
 		return nil, nil
 	}
@@ -309,7 +310,7 @@ func (r *rules) wanted(def *config.Group) (*cluster.Status, *cluster.GroupStatus
 }
 
 // quorateStatus returns the status of a coordinator with quorum, or nil.
-func (w *World) quorateStatus() *cluster.Status {
+func (w *World) quorateStatus() *api.Status {
 	for _, n := range slices.Backward(w.nodes) {
 		if n.awake() {
 			if s := n.daemon.status(); s.Coordinator == n.name && s.Quorum {

@@ -3,13 +3,13 @@ package simulation
 import (
 	"time"
 
-	"haven/cluster"
+	"haven/internal/clock"
 )
 
-// clock is the pair of clocks of one node: CLOCK_BOOTTIME and
+// nodeClock is the pair of clocks of one node: CLOCK_BOOTTIME and
 // CLOCK_MONOTONIC_RAW, each going at its own rate, and a wall clock that is off
 // by a constant.
-type clock struct {
+type nodeClock struct {
 	base      time.Duration // true time of the last change
 	boot      time.Duration // readings then
 	raw       time.Duration
@@ -25,12 +25,12 @@ type clock struct {
 const maxDrift = 4500
 
 // read gives the clocks at a true time.
-func (c *clock) read(now time.Duration) cluster.Instant {
+func (c *nodeClock) read(now time.Duration) clock.Instant {
 	boot, raw := c.readings(now)
-	return cluster.Instant{Boot: boot, Raw: raw, Wall: epoch + now.Milliseconds() + c.wall}
+	return clock.Instant{Boot: boot, Raw: raw, Wall: epoch + now.Milliseconds() + c.wall}
 }
 
-func (c *clock) readings(now time.Duration) (boot, raw time.Duration) {
+func (c *nodeClock) readings(now time.Duration) (boot, raw time.Duration) {
 	if c.hidden {
 		return c.boot, c.raw
 	}
@@ -44,13 +44,13 @@ func (c *clock) readings(now time.Duration) (boot, raw time.Duration) {
 }
 
 // change rebases the clocks, so that a rate or the sleep can be altered.
-func (c *clock) change(now time.Duration) {
+func (c *nodeClock) change(now time.Duration) {
 	c.boot, c.raw = c.readings(now)
 	c.base = now
 }
 
 // restart sets both clocks to a few seconds after a boot.
-func (c *clock) restart(now time.Duration) {
+func (c *nodeClock) restart(now time.Duration) {
 	c.base = now
 	c.boot = 10 * time.Second
 	c.raw = 10 * time.Second
@@ -60,7 +60,7 @@ func (c *clock) restart(now time.Duration) {
 
 // until returns the true time until either clock reaches the deadline; zero or
 // less if one has.
-func (c *clock) until(now time.Duration, deadline cluster.Instant) time.Duration {
+func (c *nodeClock) until(now time.Duration, deadline clock.Instant) time.Duration {
 	boot, raw := c.readings(now)
 	b := unscale(deadline.Boot-boot, c.bootRate)
 	if c.suspended {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // Do executes one command of a script. It returns an error if the command is
@@ -378,11 +378,11 @@ func (c *command) order() error {
 	if n.daemon == nil {
 		return fmt.Errorf("the daemon of %s does not run", n.name)
 	}
-	o := cluster.Order{Verb: cluster.Verb(c.next())}
+	o := api.Order{Verb: api.Verb(c.next())}
 	switch o.Verb {
-	case cluster.OrderStart, cluster.OrderStop, cluster.OrderRestart:
+	case api.OrderStart, api.OrderStop, api.OrderRestart:
 		o.Group = c.next()
-	case cluster.OrderMove, cluster.OrderBan, cluster.OrderClear:
+	case api.OrderMove, api.OrderBan, api.OrderClear:
 		o.Group, o.Resource, _ = strings.Cut(c.next(), "/") // a drill names a resource
 		if len(c.words) > 0 && c.words[0] != "force" && c.words[0] != "for" {
 			o.Node = c.next()
@@ -394,18 +394,18 @@ func (c *command) order() error {
 				return err
 			}
 		}
-	case cluster.OrderCleanup:
+	case api.OrderCleanup:
 		o.Group, o.Resource = c.next(), c.next()
-	case cluster.OrderNewest: // as the storage does, of its own node
+	case api.OrderNewest: // as the storage does, of its own node
 		o.Group, o.Resource, _ = strings.Cut(c.next(), "/")
 		o.Node = n.name
-	case cluster.OrderStandby, cluster.OrderOnline, cluster.OrderFence, cluster.OrderConfirm, cluster.OrderForget, cluster.OrderReplace, cluster.OrderWhatIf:
+	case api.OrderStandby, api.OrderOnline, api.OrderFence, api.OrderConfirm, api.OrderForget, api.OrderReplace, api.OrderWhatIf:
 		o.Node = c.next()
-	case cluster.OrderManage, cluster.OrderUnmanage:
+	case api.OrderManage, api.OrderUnmanage:
 		o.Group = c.next()
-	case cluster.OrderDrain, cluster.OrderDisable, cluster.OrderEnable:
+	case api.OrderDrain, api.OrderDisable, api.OrderEnable:
 		o.Server, o.Director = c.next(), c.next()
-	case cluster.OrderMaintenance, cluster.OrderReady:
+	case api.OrderMaintenance, api.OrderReady:
 		switch name := c.next(); {
 		case name == "":
 		case c.w.byName[name] != nil:
@@ -474,7 +474,7 @@ func (c *command) operator() error {
 		if at == nil || at.daemon == nil {
 			return fmt.Errorf("no daemon is running to take the order")
 		}
-		w.order(at, cluster.Order{Verb: cluster.OrderConfirm, Node: n.name})
+		w.order(at, api.Order{Verb: api.OrderConfirm, Node: n.name})
 	case "poweron":
 		w.powerOnAll()
 	default:

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 )
 
 // leave asks the daemon to leave the cluster, as SIGTERM does.
@@ -18,7 +18,7 @@ func (n *node) leave() error {
 	}
 	n.w.tracef("%s is asked to leave", n.name)
 	n.daemon.leaving = true
-	n.deliver(cluster.Leave{})
+	n.deliver(protocol.Leave{})
 	return nil
 }
 
@@ -291,7 +291,7 @@ func (n *node) repairResource(key string) {
 		if group, resource, _ := strings.Cut(k, "/"); unable {
 			back = true
 			if r := n.byKey[k]; r == nil || !r.def.Address {
-				n.deliver(cluster.Suspect{Group: group, Resource: resource})
+				n.deliver(protocol.Suspect{Group: group, Resource: resource})
 			}
 		}
 	}

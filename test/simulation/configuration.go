@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -16,19 +18,19 @@ func (w *World) apply(n *node, dry bool) *issuedOrder {
 	file := w.file
 	digest := file.Digest()
 	w.ops.newest[digest] = file
-	var lacks []cluster.Lack
+	var lacks []api.Lack
 	for _, g := range file.Groups {
 		for _, node := range g.Nodes {
 			if text := w.byName[node].lacks(&g); dry && text != "" {
-				lacks = append(lacks, cluster.Lack{Group: g.Name, Node: node, Text: text})
+				lacks = append(lacks, api.Lack{Group: g.Name, Node: node, Text: text})
 			}
 		}
 	}
 	if w.onlyRetimes(n.inForce()) {
 		defer func(at time.Duration) { w.rules.orderedAt = at }(w.rules.orderedAt) // it is no cause for a stop or a delay
 	}
-	return w.order(n, cluster.Order{
-		Verb: cluster.OrderConfig, Config: &file, Digest: digest, Source: sourceOf(digest), Base: n.daemon.configured, Force: true,
+	return w.order(n, api.Order{
+		Verb: api.OrderConfig, Config: &file, Digest: digest, Source: sourceOf(digest), Base: n.daemon.configured, Force: true,
 		DryRun: dry, Lacks: lacks,
 	})
 }
@@ -110,7 +112,7 @@ func (w *World) refused() error {
 }
 
 // followConfiguration replaces the file of a node if that is an earlier configuration, as the driver does.
-func (n *node) followConfiguration(e cluster.Configured) {
+func (n *node) followConfiguration(e protocol.Configured) {
 	w := n.w
 	if e.Public { // n.file stays whole, and equip takes its public part
 		if n.wanted() && e.Digest == w.file.Public().Digest() {
@@ -159,7 +161,7 @@ func (n *node) listed() bool {
 	if _, ok := n.file.Node(n.nodeName()); ok || n.disk.removed {
 		return !n.disk.removed
 	}
-	_, err := cluster.New(cluster.Options{Node: n.nodeName(), Stored: n.contents()}, n.clocks())
+	_, err := cluster.New(protocol.Options{Node: n.nodeName(), Stored: n.contents()}, n.clocks())
 	return err == nil
 }
 

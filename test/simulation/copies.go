@@ -6,12 +6,12 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 )
 
 // storageCopy is what replicated storage says of a node's copy when it is asked. Until a script sets it, the copy is good.
 type storageCopy struct {
-	cluster.CopyState
+	protocol.CopyState
 	mute bool // it does not answer
 }
 
@@ -57,7 +57,7 @@ func (c *command) copyState() error {
 func (n *node) reportCopy(key string) {
 	group, resource, _ := strings.Cut(key, "/")
 	if s := n.daemon.copies[key]; !s.mute {
-		n.deliver(cluster.CopyReported{Group: group, Resource: resource, CopyState: s.CopyState, Sample: n.daemon.sample})
+		n.deliver(protocol.CopyReported{Group: group, Resource: resource, CopyState: s.CopyState, Sample: n.daemon.sample})
 	}
 }
 

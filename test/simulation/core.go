@@ -1,8 +1,12 @@
 package simulation
 
-import "haven/cluster"
+import (
+	"haven/cluster"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
+)
 
 // realCore starts the core under test.
-func realCore(opts cluster.Options, now cluster.Instant) (Core, error) {
+func realCore(opts protocol.Options, now clock.Instant) (Core, error) {
 	return cluster.New(opts, now)
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 )
 
@@ -305,8 +305,8 @@ func (s *server) kill() {
 	primary := s.promotion > 0
 	s.end()
 	r := s.resource()
-	if r != nil && r.op != nil && r.op.outcome == cluster.Running {
-		r.op.outcome = cluster.Failed
+	if r != nil && r.op != nil && r.op.outcome == api.Running {
+		r.op.outcome = api.Failed
 		r.op.effect = truthStopped
 		r.op.reason = "the server has ended"
 	}

@@ -5,7 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/cluster/replication"
 	"haven/config"
 )
@@ -38,7 +39,7 @@ type job struct{ role replication.Role }
 // maxLag is the lag up to which an asynchronous replica keeps up.
 const maxLag = 10 * time.Second
 
-func (n *node) replicate(e cluster.Replicate) {
+func (n *node) replicate(e protocol.Replicate) {
 	s := n.w.database(e.Group).on(n)
 	a := &s.agent
 	if a.of != n.daemon {
@@ -87,7 +88,7 @@ func (s *server) tend() {
 			a.busy = false
 			if r := s.report(); due || !sameReport(r, a.reported) {
 				a.reported = r
-				s.n.deliver(cluster.DatabaseReported{Group: s.db.group, Report: r})
+				s.n.deliver(protocol.DatabaseReported{Group: s.db.group, Report: r})
 			}
 			if a.due {
 				s.tend()
@@ -292,7 +293,7 @@ func (s *server) noteStart() {
 func (s *server) beginPromotion(o *operation) (longer time.Duration) {
 	a := &s.agent
 	if s.promotion == 0 && (a.of != s.n.daemon || a.task.Duty != replication.Lead || !s.works()) {
-		o.outcome = cluster.Failed
+		o.outcome = api.Failed
 		o.effect = truthStopped
 		o.reason = "the server cannot be promoted now"
 		return 0

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 )
 
@@ -69,7 +69,7 @@ func (w *World) updateDirectors() {
 // serverFacts returns the facts that an order about real servers establishes,
 // one per server. An order older than the last change of the directors has
 // none: it may have been dropped with its server.
-func (w *World) serverFacts(o *cluster.Order, at time.Duration) map[string]string {
+func (w *World) serverFacts(o *api.Order, at time.Duration) map[string]string {
 	facts := map[string]string{}
 	if at < w.ops.directorsChangedAt {
 		return facts
@@ -85,11 +85,11 @@ func (w *World) serverFacts(o *cluster.Order, at time.Duration) map[string]strin
 }
 
 // shownServerFacts reads the same facts from a status.
-func (w *World) shownServerFacts(s *cluster.Status, facts map[string]string) {
+func (w *World) shownServerFacts(s *api.Status, facts map[string]string) {
 	for _, d := range w.file.Directors {
 		for _, server := range servers(d) {
 			key := "server " + d.Name + " " + server.String()
-			facts[key] = string(cluster.OrderEnable)
+			facts[key] = string(api.OrderEnable)
 			if o, ok := s.ServerOrders.Of(d.Name, server); ok {
 				facts[key] = string(o.Want)
 			}

@@ -8,15 +8,15 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 )
 
 // disk is the store of a node. Transactions are written one after the other;
 // each is atomic.
 type disk struct {
-	stored   cluster.Stored
-	aside    []cluster.Stored // set aside when the node joined another lineage
-	queue    []cluster.Store
+	stored   protocol.Stored
+	aside    []protocol.Stored // set aside when the node joined another lineage
+	queue    []protocol.Store
 	life     uint64        // of the queue: rises when it is emptied by a crash
 	slow     time.Duration // a transaction takes this much longer
 	full     bool          // writes fail
@@ -25,7 +25,7 @@ type disk struct {
 	reported string        // the fault last reported to the core
 	lost     time.Duration // when the last daemon on the replaced disk ended; zero: never replaced
 	removed  bool          // a daemon has ended because the node was removed, so none starts any more
-	backup   *cluster.Stored
+	backup   *protocol.Stored
 	alone    bool // the backup may be of a last voter, which decides alone at boot
 	restored bool // a backup has been put back
 	obsolete bool // a backup from another lineage was put back, which is worth no more than an empty disk
@@ -65,7 +65,7 @@ func (n *node) freeSpace() {
 
 // write queues a transaction. The core may use the memory again, so everything
 // is copied.
-func (n *node) write(s cluster.Store) {
+func (n *node) write(s protocol.Store) {
 	s.Snapshot = clip(s.Snapshot)
 	s.HardState = clip(s.HardState)
 	if s.Identity != nil {
@@ -76,9 +76,9 @@ func (n *node) write(s cluster.Store) {
 		it := *s.Intent
 		s.Intent = &it
 	}
-	entries := make([]cluster.Entry, len(s.Entries))
+	entries := make([]protocol.Entry, len(s.Entries))
 	for i, e := range s.Entries {
-		entries[i] = cluster.Entry{Index: e.Index, Data: clip(e.Data)}
+		entries[i] = protocol.Entry{Index: e.Index, Data: clip(e.Data)}
 	}
 	s.Entries = entries
 	n.disk.queue = append(n.disk.queue, s)
@@ -96,7 +96,7 @@ func (n *node) writeNext() {
 func (n *node) diskIs(fault string) {
 	if n.disk.reported != fault {
 		n.disk.reported = fault
-		n.deliver(cluster.DiskState{Fault: fault})
+		n.deliver(protocol.DiskState{Fault: fault})
 	}
 }
 
@@ -124,7 +124,7 @@ func (n *node) stored(e *event) {
 	} else {
 		n.diskIs("")
 	}
-	n.deliver(cluster.Saved{Seq: s.Seq})
+	n.deliver(protocol.Saved{Seq: s.Seq})
 }
 
 // interruptWrites ends the writing when the daemon or the node dies: some of what was
@@ -147,7 +147,7 @@ func (n *node) interruptWrites() {
 }
 
 // apply carries a transaction out, in the order cluster.Store promises.
-func (n *node) apply(s *cluster.Store) {
+func (n *node) apply(s *protocol.Store) {
 	st := &n.disk.stored
 	if s.Aside {
 		old := *st
@@ -189,19 +189,19 @@ func (n *node) apply(s *cluster.Store) {
 		for drop < len(st.Entries) && st.Entries[drop].Index <= s.Compact {
 			drop++
 		}
-		st.Entries = append([]cluster.Entry(nil), st.Entries[drop:]...)
+		st.Entries = append([]protocol.Entry(nil), st.Entries[drop:]...)
 	}
 	n.w.rules.applied(n, s)
 }
 
 // contents returns a copy of the store, as a starting daemon reads it.
-func (n *node) contents() cluster.Stored {
+func (n *node) contents() protocol.Stored {
 	st := n.disk.stored
 	st.Snapshot = clip(st.Snapshot)
 	st.HardState = clip(st.HardState)
-	entries := make([]cluster.Entry, len(st.Entries))
+	entries := make([]protocol.Entry, len(st.Entries))
 	for i, e := range st.Entries {
-		entries[i] = cluster.Entry{Index: e.Index, Data: clip(e.Data)}
+		entries[i] = protocol.Entry{Index: e.Index, Data: clip(e.Data)}
 	}
 	if len(entries) > 0 {
 		st.Entries = entries
@@ -274,13 +274,13 @@ func (n *node) knownToOthers() bool {
 }
 
 // olderLog reports whether a log ends before another one.
-func olderLog(a, b *cluster.Stored) bool {
+func olderLog(a, b *protocol.Stored) bool {
 	termA, indexA := endOf(a)
 	termB, indexB := endOf(b)
 	return termA < termB || termA == termB && indexA < indexB
 }
 
-func endOf(st *cluster.Stored) (term, index uint64) {
+func endOf(st *protocol.Stored) (term, index uint64) {
 	if len(st.Entries) > 0 {
 		var e raftpb.Entry
 		_ = proto.Unmarshal(st.Entries[len(st.Entries)-1].Data, &e)

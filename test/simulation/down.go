@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
 )
@@ -56,21 +56,21 @@ func (r *rules) idleCandidate(def *config.Group) string {
 	if g == nil {
 		return ""
 	}
-	if r.w.now-r.electedAt <= r.w.timing.Deadtime && slices.ContainsFunc(g.Why, func(why cluster.Reason) bool { return why.Code == placement.ReasonAwaited }) {
+	if r.w.now-r.electedAt <= r.w.timing.Deadtime && slices.ContainsFunc(g.Why, func(why api.Reason) bool { return why.Code == placement.ReasonAwaited }) {
 		return "" // a new coordinator gives every node deadtime to answer
 	}
-	if owner := r.w.byName[g.Owner]; g.State == cluster.GroupRunning || owner != nil && owner.hasFault(def) {
+	if owner := r.w.byName[g.Owner]; g.State == api.GroupRunning || owner != nil && owner.hasFault(def) {
 		return "" // its owner has not noticed yet that it has died; or the cause is still there
 	}
 	if g.NextTry > r.w.byName[s.Coordinator].clocks().Wall || slices.ContainsFunc(g.Why, r.keepsDown) {
 		return "" // a retry is pending, or it may not start
 	}
 	for _, n := range able {
-		rival := func(o cluster.GroupStatus) bool { return o.Owner == n.name && slices.Contains(g.Apart, o.Name) }
+		rival := func(o api.GroupStatus) bool { return o.Owner == n.name && slices.Contains(g.Apart, o.Name) }
 		if len(g.Failures) > 0 && slices.ContainsFunc(s.Groups, rival) {
 			continue // a retry leaves a group alone that must be apart
 		}
-		if !slices.ContainsFunc(g.Why, func(why cluster.Reason) bool {
+		if !slices.ContainsFunc(g.Why, func(why api.Reason) bool {
 			return why.Node == n.name && why.Excludes() &&
 				!slices.Contains([]placement.ReasonCode{placement.ReasonFailed, placement.ReasonLacks, placement.ReasonNeeds}, why.Code)
 		}) {
@@ -81,7 +81,7 @@ func (r *rules) idleCandidate(def *config.Group) string {
 }
 
 // keepsDown reports whether a reason means that the group should be down, or that another node must stop it first.
-func (r *rules) keepsDown(why cluster.Reason) bool {
+func (r *rules) keepsDown(why api.Reason) bool {
 	return strings.HasPrefix(string(why.Code), "waiting-") || r.foundOnSilent(why) ||
 		slices.Contains([]placement.ReasonCode{placement.ReasonFencing, placement.ReasonBlocked, placement.ReasonHalted, placement.ReasonFrozen}, why.Code)
 }
@@ -123,9 +123,9 @@ func (n *node) hasFault(def *config.Group) bool {
 }
 
 // failsOverAtOnce reports whether a group has only addresses, waits for no other group, and is neither blocked nor in maintenance.
-func failsOverAtOnce(def *config.Group, g *cluster.GroupStatus) bool {
-	return def.AddressesOnly() && len(def.After)+len(g.Apart) == 0 && g.State != cluster.GroupBlocked &&
-		!slices.ContainsFunc(g.Why, func(why cluster.Reason) bool { return why.Code == placement.ReasonFrozen })
+func failsOverAtOnce(def *config.Group, g *api.GroupStatus) bool {
+	return def.AddressesOnly() && len(def.After)+len(g.Apart) == 0 && g.State != api.GroupBlocked &&
+		!slices.ContainsFunc(g.Why, func(why api.Reason) bool { return why.Code == placement.ReasonFrozen })
 }
 
 // expectFailover is called before a node loses power. If there is no other
@@ -145,7 +145,7 @@ func (r *rules) expectFailover(dead *node) {
 			continue
 		}
 		if !slices.ContainsFunc(r.candidates(def, calm), func(n *node) bool {
-			return n != dead && !slices.ContainsFunc(g.Why, func(why cluster.Reason) bool { return why.Node == n.name && why.Excludes() })
+			return n != dead && !slices.ContainsFunc(g.Why, func(why api.Reason) bool { return why.Node == n.name && why.Excludes() })
 		}) {
 			continue
 		}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -46,7 +46,7 @@ type fenceOp struct {
 	by         *node
 	boot       int
 	life       uint64
-	effect     cluster.Fence
+	effect     protocol.Fence
 	target     *node
 	targetBoot int // boot of the target when fencing was ordered
 	ordered    time.Duration
@@ -61,7 +61,7 @@ type fenceOp struct {
 }
 
 // fence carries the effect out.
-func (n *node) fence(e cluster.Fence) {
+func (n *node) fence(e protocol.Fence) {
 	w := n.w
 	s := &fenceOp{w: w, by: n, boot: n.boots, life: n.daemon.life, effect: e, target: w.byName[e.Target], ordered: w.now}
 	w.tracef("%s fences %s", n.name, e.Target)
@@ -244,7 +244,7 @@ func (f *fenceOp) answer(off bool, reason string) {
 	} else {
 		w.tracef("%s could not fence %s: %s", f.by.name, f.target.name, reason)
 	}
-	f.by.deliver(cluster.FenceResult{ID: f.effect.ID, Off: off, Reason: reason})
+	f.by.deliver(protocol.FenceResult{ID: f.effect.ID, Off: off, Reason: reason})
 }
 
 // bootLater switches the machine on again, unless something else is done to
@@ -303,7 +303,7 @@ func (n *node) checkDevices() {
 			}
 			m := d.mode(n)
 			took := n.w.between(d.latency/2, d.latency)
-			h := cluster.FenceHealth{Device: def.Name, OK: true, Took: took}
+			h := protocol.FenceHealth{Device: def.Name, OK: true, Took: took}
 			if d.unpowered(n.w) || m.word == "dead" || m.word == "fails" || m.word == "times-out" {
 				h.OK = false
 				h.Reason = "it does not answer"

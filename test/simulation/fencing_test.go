@@ -5,20 +5,21 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 )
 
 // after calls do in the given step of n1's daemon. Steps are about 100 ms apart.
-func after(steps int, do func(f *fake) cluster.Effect) behaviour {
-	return func(f *fake, ev cluster.Event) []cluster.Effect {
+func after(steps int, do func(f *fake) protocol.Effect) behaviour {
+	return func(f *fake, ev protocol.Event) []protocol.Effect {
 		if f.opts.Node == "n1" && len(f.seen) == steps {
-			return []cluster.Effect{do(f)}
+			return []protocol.Effect{do(f)}
 		}
 		return nil
 	}
 }
 
-func heard[E cluster.Event](f *fake) (events []E) {
+func heard[E protocol.Event](f *fake) (events []E) {
 	for _, ev := range f.seen {
 		if e, ok := ev.(E); ok {
 			events = append(events, e)
@@ -53,7 +54,7 @@ func TestFenceDevices(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			fenceOrder := after(30, func(f *fake) cluster.Effect { return f.fenceOrder("n2", tt.action) })
+			fenceOrder := after(30, func(f *fake) protocol.Effect { return f.fenceOrder("n2", tt.action) })
 			w, cores := fakes(t, fenceOrder, "cluster nodes=n1,n2 fence_delay=1m", "fence pdu targets=n1,n2 power=n2", "boot all", "run 1s")
 			for _, line := range append(tt.lines, "run 30s") {
 				if err := w.Do(line); err != nil {
@@ -63,7 +64,7 @@ func TestFenceDevices(t *testing.T) {
 			if w.Violation() != nil {
 				t.Fatal(w.Violation())
 			}
-			results := heard[cluster.FenceResult](cores["n1"])
+			results := heard[protocol.FenceResult](cores["n1"])
 			if got := len(results) == 1; got != tt.answered || got && results[0].Off != tt.off {
 				t.Errorf("n1 got %+v; want a result %t, off %t", results, tt.answered, tt.off)
 			}
@@ -76,9 +77,9 @@ func TestFenceDevices(t *testing.T) {
 
 // A device with its own power supply confirms a target that has lost power. The target stays off.
 func TestFenceTargetThatIsOffAlready(t *testing.T) {
-	fenceOrder := after(30, func(f *fake) cluster.Effect { return f.fenceOrder("n2", "reboot") })
+	fenceOrder := after(30, func(f *fake) protocol.Effect { return f.fenceOrder("n2", "reboot") })
 	w, cores := fakes(t, fenceOrder, "cluster nodes=n1,n2", "fence pdu targets=n1,n2", "boot all", "run 1s", "crash n2", "run 30s")
-	if results := heard[cluster.FenceResult](cores["n1"]); len(results) != 1 || !results[0].Off {
+	if results := heard[protocol.FenceResult](cores["n1"]); len(results) != 1 || !results[0].Off {
 		t.Errorf("n1 got %+v; want one result, off", results)
 	}
 	if n := w.byName["n2"]; n.boots != 1 || n.powered {
@@ -88,7 +89,7 @@ func TestFenceTargetThatIsOffAlready(t *testing.T) {
 
 // A fence device that acts late cuts the power even if the target has rebooted since.
 func TestLateFencingHitsTheNextBoot(t *testing.T) {
-	fenceOrder := after(30, func(f *fake) cluster.Effect { return f.fenceOrder("n2", "reboot") })
+	fenceOrder := after(30, func(f *fake) protocol.Effect { return f.fenceOrder("n2", "reboot") })
 	w, _ := fakes(t, fenceOrder, "cluster nodes=n1,n2", "fence pdu targets=n1,n2",
 		"device pdu late=20s", "boot all", "run 5s", "crash n2", "boot n2", "run 10s")
 	if n := w.byName["n2"]; n.boots != 2 || !n.powered {
@@ -101,13 +102,13 @@ func TestLateFencingHitsTheNextBoot(t *testing.T) {
 }
 
 func TestWatchdogs(t *testing.T) {
-	feeding := func(f *fake, ev cluster.Event) []cluster.Effect {
+	feeding := func(f *fake, ev protocol.Event) []protocol.Effect {
 		switch {
 		case f.opts.Node != "n1":
 		case f.first:
-			return []cluster.Effect{cluster.Arm{Watchdog: f.opts.Config.Watchdog}}
-		case len(heard[cluster.WatchdogArmed](f)) > 0 && heard[cluster.WatchdogArmed](f)[0].Timeout > 0:
-			return []cluster.Effect{cluster.Feed{Until: f.now.Add(time.Second)}}
+			return []protocol.Effect{protocol.Arm{Watchdog: f.opts.Config.Watchdog}}
+		case len(heard[protocol.WatchdogArmed](f)) > 0 && heard[protocol.WatchdogArmed](f)[0].Timeout > 0:
+			return []protocol.Effect{protocol.Feed{Until: f.now.Add(time.Second)}}
 		}
 		return nil
 	}
@@ -142,7 +143,7 @@ func TestWatchdogs(t *testing.T) {
 			if w.Violation() != nil {
 				t.Fatal(w.Violation())
 			}
-			if got := heard[cluster.WatchdogArmed](first); len(got) != 1 || got[0].Timeout != tt.timeout {
+			if got := heard[protocol.WatchdogArmed](first); len(got) != 1 || got[0].Timeout != tt.timeout {
 				t.Errorf("armed: %+v, want %v", got, tt.timeout)
 			}
 			if got := w.byName["n1"].boots; got != tt.boots {
@@ -154,7 +155,7 @@ func TestWatchdogs(t *testing.T) {
 
 func TestPingHosts(t *testing.T) {
 	results := func(f *fake) (words string) {
-		for _, p := range heard[cluster.Pinged](f) {
+		for _, p := range heard[protocol.Pinged](f) {
 			words += map[bool]string{true: "+", false: "-"}[p.OK]
 		}
 		return words
@@ -163,7 +164,7 @@ func TestPingHosts(t *testing.T) {
 		"run 10s": "+", "ping n1 down": "-", "ping n2 down": "+",
 		"run 10s, ping n1 down, run 4s, ping n1 up": "+", "run 10s, ping n1 down, run 6s, ping n1 up": "+-+",
 	} {
-		w, cores := fakes(t, func(*fake, cluster.Event) []cluster.Effect { return nil }, "cluster nodes=n1,n2 ping=10.0.0.254", "boot all")
+		w, cores := fakes(t, func(*fake, protocol.Event) []protocol.Effect { return nil }, "cluster nodes=n1,n2 ping=10.0.0.254", "boot all")
 		for _, line := range append(words(script), "run 20s") {
 			if err := w.Do(line); err != nil {
 				t.Fatal(err)
@@ -177,24 +178,24 @@ func TestPingHosts(t *testing.T) {
 
 func TestLifetimes(t *testing.T) {
 	tests := []struct {
-		kind  cluster.Lifetime
+		kind  protocol.Lifetime
 		lines string
 		stays bool
 	}{
-		{cluster.LifetimeNodeLease, "run 5s", true},
-		{cluster.LifetimeNodeLease, "run 20s", false},
-		{cluster.LifetimeDaemon, "run 20s", true},
-		{cluster.LifetimeDaemon, "run 20s, kill n1, run 1s", true},
-		{cluster.LifetimeDaemon, "run 20s, kill n1, run 10s", false},
-		{cluster.LifetimeForever, "run 20s, kill n1, run 1h", true},
-		{cluster.LifetimeForever, "run 20s, pause n1, run 1h", true},
-		{cluster.LifetimeForever, "run 20s, crash n1, run 1s", false},
+		{protocol.LifetimeNodeLease, "run 5s", true},
+		{protocol.LifetimeNodeLease, "run 20s", false},
+		{protocol.LifetimeDaemon, "run 20s", true},
+		{protocol.LifetimeDaemon, "run 20s, kill n1, run 1s", true},
+		{protocol.LifetimeDaemon, "run 20s, kill n1, run 10s", false},
+		{protocol.LifetimeForever, "run 20s, kill n1, run 1h", true},
+		{protocol.LifetimeForever, "run 20s, pause n1, run 1h", true},
+		{protocol.LifetimeForever, "run 20s, crash n1, run 1s", false},
 	}
 	for _, tt := range tests {
-		on := func(f *fake, ev cluster.Event) []cluster.Effect {
+		on := func(f *fake, ev protocol.Event) []protocol.Effect {
 			f.owners["web"] = f.opts.Node
 			if f.first && f.opts.Node == "n1" {
-				return []cluster.Effect{f.renewLease(10 * time.Second), f.operate(cluster.Start, 0), cluster.SetLifetime{Group: "web", Kind: tt.kind}}
+				return []protocol.Effect{f.renewLease(10 * time.Second), f.operate(api.Start, 0), protocol.SetLifetime{Group: "web", Kind: tt.kind}}
 			}
 			return nil
 		}
@@ -208,7 +209,7 @@ func TestLifetimes(t *testing.T) {
 		if got := ran(w.byName["n1"], "web/10.0.0.1"); got != tt.stays {
 			t.Errorf("%q, %s: address present %t, want %t", tt.kind, tt.lines, got, tt.stays)
 		}
-		if set := heard[cluster.LifetimeSet](n1); len(set) != 1 || set[0].Lifetime != tt.kind {
+		if set := heard[protocol.LifetimeSet](n1); len(set) != 1 || set[0].Lifetime != tt.kind {
 			t.Errorf("%q: n1 got %+v", tt.kind, set)
 		}
 	}
@@ -216,9 +217,9 @@ func TestLifetimes(t *testing.T) {
 
 // Two nodes are in contact only if each lists the other as a member.
 func TestMembers(t *testing.T) {
-	on := func(f *fake, ev cluster.Event) []cluster.Effect {
+	on := func(f *fake, ev protocol.Event) []protocol.Effect {
 		if f.first && f.opts.Node == "n1" {
-			return []cluster.Effect{cluster.Members{Nodes: f.opts.Config.Nodes[:2]}}
+			return []protocol.Effect{protocol.Members{Nodes: f.opts.Config.Nodes[:2]}}
 		}
 		return chatter(f, ev)
 	}
@@ -229,7 +230,7 @@ func TestMembers(t *testing.T) {
 		}
 	}
 	for _, ev := range cores["n3"].seen {
-		if r, ok := ev.(cluster.Received); ok && r.Message.From == "n1" {
+		if r, ok := ev.(protocol.Received); ok && r.Message.From == "n1" {
 			t.Fatal("n3 hears n1, which no longer lists it as a member")
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // TestHealKeepsMoreWrites: two nodes part and both write, while clients reach one, the other
@@ -47,8 +48,8 @@ run 30s
 				expand := strings.NewReplacer("unplug A", "fail "+a+" data/10.0.0.100 soft", "unplug B", "fail "+b+" data/10.0.0.100 soft",
 					"A", a, "B", b, "; ", "\n").Replace
 				out, w := Play(fmt.Sprintf(head, seed+1, a)+expand(x.story+"; heal; run 30s; history newest"), Options{})
-				kept := func(n cluster.Notice) bool { // only the choice between two written copies is a warning
-					return n.Kind == cluster.NoticeNewest && n.Level == cluster.LevelWarn && n.Node == expand(x.kept)
+				kept := func(n api.Notice) bool { // only the choice between two written copies is a warning
+					return n.Kind == api.NoticeNewest && n.Level == api.LevelWarn && n.Node == expand(x.kept)
 				}
 				if w.Violation() != nil || !slices.ContainsFunc(w.nodes[0].daemon.core.(*cluster.Core).History(), kept) {
 					t.Fatalf("want the copy of %s kept, and no violation:\n%s", expand(x.kept), out)

@@ -6,7 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -21,10 +22,10 @@ func allHooks(takes string) (config.GroupHooks, error) {
 }
 
 // keptRoles returns what the previous daemon of this boot has kept.
-func (n *node) keptRoles() []cluster.Role { return slices.Collect(maps.Values(n.roles)) }
+func (n *node) keptRoles() []protocol.Role { return slices.Collect(maps.Values(n.roles)) }
 
 // runHook runs a hook, and checks that it is the only one of its group.
-func (n *node) runHook(d *daemon, h cluster.RunHook) {
+func (n *node) runHook(d *daemon, h protocol.RunHook) {
 	w := n.w
 	if d.hooks[h.Group] {
 		w.violate("contract", "%s: hook %s of %s begins while another one runs", n.name, h.Hook, h.Group)
@@ -32,7 +33,7 @@ func (n *node) runHook(d *daemon, h cluster.RunHook) {
 	d.hooks[h.Group] = true
 	w.tracef("%s runs hook %s of %s: %s", n.name, h.Hook, h.Group, h.Reason)
 	takes, _ := time.ParseDuration(h.Command[1]) // allHooks has checked it
-	ended := cluster.HookEnded{Group: h.Group}
+	ended := protocol.HookEnded{Group: h.Group}
 	if takes > h.Timeout {
 		takes = h.Timeout
 		ended.Failure = "timed out"
@@ -64,7 +65,7 @@ func (w *World) wrongRole() string {
 		s := n.daemon.status()
 		for _, g := range s.Groups {
 			def, _ := w.definition(s.Digest, g.Name) // the node's file may have an edit that is not in force
-			if !def.Hooks.Any() || g.State != cluster.GroupRunning || !slices.Contains(def.Nodes, n.nodeName()) {
+			if !def.Hooks.Any() || g.State != api.GroupRunning || !slices.Contains(def.Nodes, n.nodeName()) {
 				continue
 			}
 			role := n.roles[g.Name]

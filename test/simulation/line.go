@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 )
 
@@ -48,10 +48,10 @@ func (c *command) change() error {
 	w.Run(changeTime + 2*w.file.Keepalive)
 	touched := w.rules.touched
 	w.rules.touched = nil
-	if !dry.answered || !done.answered || dry.result.Code != cluster.CodeOK || done.result.Code != cluster.CodeOK {
+	if !dry.answered || !done.answered || dry.result.Code != api.CodeOK || done.result.Code != api.CodeOK {
 		return nil
 	}
-	predicted := map[string]cluster.Transition{}
+	predicted := map[string]api.Transition{}
 	for _, t := range dry.result.Changes {
 		predicted[t.Group] = t
 	}
@@ -67,7 +67,7 @@ func (c *command) change() error {
 		// A failback, the end of a timed move, or the result of a check, comes in its own time.
 		moves := func(g config.Group) bool { return movesByItself(g) || returns[g.Name] }
 		newNeed := slices.ContainsFunc(next.Needs, func(need config.Need) bool { return !slices.Contains(old.Needs, need) })
-		if !newNeed && !slices.ContainsFunc(append(prerequisites(&w.file, name), old, next), moves) && predicted[name].What != cluster.TransitionWait {
+		if !newNeed && !slices.ContainsFunc(append(prerequisites(&w.file, name), old, next), moves) && predicted[name].What != api.TransitionWait {
 			w.checkTouched(name, predicted[name], touched[name])
 			w.checkBeginning(old, next, predicted[name], touched[name])
 		}
@@ -77,7 +77,7 @@ func (c *command) change() error {
 
 // touches records a start or a stop for change, and checks that a stop has the definition of the start.
 func (r *rules) touches(o *operation) {
-	if r.touched == nil || o.op.Action != cluster.Start && o.op.Action != cluster.Stop {
+	if r.touched == nil || o.op.Action != api.Start && o.op.Action != api.Stop {
 		return
 	}
 	r.touched[o.op.Group] = append(r.touched[o.op.Group], o)
@@ -91,7 +91,7 @@ func sameWord(a, b config.Resource) bool {
 }
 
 // checkTouched compares a group's operations with the dry run. Addresses may go in any order.
-func (w *World) checkTouched(group string, t cluster.Transition, ops []*operation) {
+func (w *World) checkTouched(group string, t api.Transition, ops []*operation) {
 	var want, got []string
 	for _, name := range t.Stops {
 		want = append(want, "stop "+name+" on "+t.From)
@@ -112,15 +112,15 @@ func (w *World) checkTouched(group string, t cluster.Transition, ops []*operatio
 
 // checkBeginning checks that a group that stays on its node keeps what both lines begin with. Added
 // addresses do not count.
-func (w *World) checkBeginning(old, next config.Group, t cluster.Transition, ops []*operation) {
-	if t.What == cluster.TransitionMove || t.What == cluster.TransitionStop || t.What == cluster.TransitionRestart && len(next.After) > 0 {
+func (w *World) checkBeginning(old, next config.Group, t api.Transition, ops []*operation) {
+	if t.What == api.TransitionMove || t.What == api.TransitionStop || t.What == api.TransitionRestart && len(next.After) > 0 {
 		return
 	}
 	line := slices.DeleteFunc(slices.Clone(next.Resources), func(r config.Resource) bool {
 		return r.Address && !slices.ContainsFunc(old.Resources, func(x config.Resource) bool { return x.Name == r.Name })
 	})
 	for _, r := range keptOf(old.Resources, line) {
-		if slices.ContainsFunc(ops, func(o *operation) bool { return o.op.Action == cluster.Stop && o.op.Resource.Name == r.Name }) {
+		if slices.ContainsFunc(ops, func(o *operation) bool { return o.op.Action == api.Stop && o.op.Resource.Name == r.Name }) {
 			w.violate("I18", "%s/%s was stopped for a change further on in its line", old.Name, r.Name)
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 )
 
 // network holds the network's faults. Cuts are kept for each link and each
@@ -96,14 +96,14 @@ func (w *World) hops(from, to *node) int {
 }
 
 // send delivers a message, subject to the network's faults.
-func (w *World) send(from *node, to string, m *cluster.Message) {
+func (w *World) send(from *node, to string, m *protocol.Message) {
 	dest := w.byName[to].receiver()
 	if dest == nil || dest == from || !dest.powered || !from.knows(dest) {
 		return
 	}
 	if !dest.knows(from) {
 		if w.hops(from, dest) == 1 {
-			w.push(time.Millisecond, event{kind: evOn, node: dest, fn: func() { dest.deliver(cluster.Stranger{Node: from.nodeName()}) }})
+			w.push(time.Millisecond, event{kind: evOn, node: dest, fn: func() { dest.deliver(protocol.Stranger{Node: from.nodeName()}) }})
 		}
 		return
 	}
@@ -143,7 +143,7 @@ func (w *World) send(from *node, to string, m *cluster.Message) {
 	}
 }
 
-func (net *network) tooLong(to *node, m *cluster.Message) bool {
+func (net *network) tooLong(to *node, m *protocol.Message) bool {
 	if net.mtu == 0 || net.mtuTo != nil && net.mtuTo != to {
 		return false
 	}
@@ -168,11 +168,11 @@ func (w *World) transit(from, to *node, hops int) time.Duration {
 
 // copyMessage copies a message as the network would. Most go through a quick
 // copy; the codec is used often enough to find what it would lose.
-func (w *World) copyMessage(m *cluster.Message) *cluster.Message {
+func (w *World) copyMessage(m *protocol.Message) *protocol.Message {
 	w.clone++
 	if w.opts.Codec > 1 && w.clone%uint64(w.opts.Codec) != 0 {
 		c := *m
-		c.Format = cluster.MessageFormat
+		c.Format = protocol.MessageFormat
 		deepCopy(&c)
 		return &c
 	}
@@ -182,7 +182,7 @@ func (w *World) copyMessage(m *cluster.Message) *cluster.Message {
 		w.violate("codec", "encode a message of %s: %v", m.From, err)
 		return nil
 	}
-	d, err := cluster.DecodeMessage(b)
+	d, err := protocol.DecodeMessage(b)
 	if err != nil {
 		w.violate("codec", "decode a message of %s: %v: %s", m.From, err, b)
 		return nil
@@ -192,7 +192,7 @@ func (w *World) copyMessage(m *cluster.Message) *cluster.Message {
 
 // deepCopy copies everything a message points to, since nodes must not share
 // memory. The exception is a view, which is large and immutable.
-func deepCopy(m *cluster.Message) {
+func deepCopy(m *protocol.Message) {
 	m.Raft = clip(m.Raft)
 	if m.Beat != nil {
 		b := *m.Beat

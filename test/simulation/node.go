@@ -7,8 +7,10 @@ import (
 	"strconv"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 )
 
 // node is a machine: its power, clocks, disk, resources, and the daemon.
@@ -30,7 +32,7 @@ type node struct {
 	falselyOffAt time.Duration // when it was last falsely reported as off
 	recovered    int64         // the newest Status.Recovered that it has had
 	unmet        bool          // and it lost its power again before it could hear the others
-	clock        clock
+	clock        nodeClock
 	boots        int // boot id is made of it
 	starts       int
 	askedToLeave time.Duration // when a daemon last was
@@ -54,11 +56,11 @@ type node struct {
 	failingChanged time.Duration   // when that last changed
 	nonMembers     map[string]bool // names that its membership layer does not talk to
 
-	nodeLease cluster.Instant         // the last NodeLease of this boot
-	roles     map[string]cluster.Role // the last KeepRole of this boot, by group
-	timing    cluster.Timing          // the last such effect
-	short     bool                    // its lease is too short for whole seconds
-	wakeFor   time.Duration           // when the next evAddress is due; zero: none
+	nodeLease clock.Instant            // the last NodeLease of this boot
+	roles     map[string]protocol.Role // the last KeepRole of this boot, by group
+	timing    protocol.Timing          // the last such effect
+	short     bool                     // its lease is too short for whole seconds
+	wakeFor   time.Duration            // when the next evAddress is due; zero: none
 
 	resources []*resource // in the order they were first touched in this boot
 	byKey     map[string]*resource
@@ -76,27 +78,27 @@ type daemon struct {
 	firstLease bool // no earlier daemon of this boot has had a node lease
 
 	core    Core
-	cached  *cluster.Status // cached until the next step
+	cached  *api.Status // cached until the next step
 	life    uint64
 	start   string
 	begun   time.Duration
 	paused  bool // SIGSTOP, or starved of the processor
-	queue   []cluster.Event
+	queue   []protocol.Event
 	wakeDue bool // a Wake fell due while paused
 
 	wakeAt  time.Duration // when the core wants a Tick
 	wakeSet time.Duration // time of the queued evWake; zero: none
 
-	hasStarted   bool                        // it has started a resource, so the log has taken it in
-	feeds        bool                        // it has opened the watchdog
-	shortage     cluster.Shortage            // as last delivered
-	pinged       string                      // last reported state of the ping hosts: up or down
-	lifetimes    map[string]cluster.Lifetime // by group
-	configured   string                      // digest of the configuration in force, once there is a log
-	inspected    string                      // digest of the last inspected configuration
-	checking     map[string]bool             // checks that have begun
-	checkResults map[string]bool             // their last reported results
-	hooks        map[string]bool             // groups that have a hook running
+	hasStarted   bool                         // it has started a resource, so the log has taken it in
+	feeds        bool                         // it has opened the watchdog
+	shortage     api.Shortage                 // as last delivered
+	pinged       string                       // last reported state of the ping hosts: up or down
+	lifetimes    map[string]protocol.Lifetime // by group
+	configured   string                       // digest of the configuration in force, once there is a log
+	inspected    string                       // digest of the last inspected configuration
+	checking     map[string]bool              // checks that have begun
+	checkResults map[string]bool              // their last reported results
+	hooks        map[string]bool              // groups that have a hook running
 
 	copies map[string]storageCopy // by GROUP/RESOURCE
 	sample int64                  // of the newest SampleCopies
@@ -110,8 +112,8 @@ type daemon struct {
 	spinAt         time.Duration
 	coord          string
 
-	sent   cluster.Message // by a witness, last; see forge
-	answer cluster.Answer  // the same
+	sent   protocol.Message // by a witness, last; see forge
+	answer protocol.Answer  // the same
 }
 
 // bootID is a counter, to keep transcripts readable.
@@ -119,7 +121,7 @@ func (n *node) bootID() string { return cmp.Or(n.firstName, n.name) + "-b" + str
 
 // status returns the core's status. Only a step changes it. Callers share it
 // and must not change it.
-func (d *daemon) status() *cluster.Status {
+func (d *daemon) status() *api.Status {
 	if d.cached == nil {
 		d.cached = d.core.Status()
 	}
@@ -131,7 +133,7 @@ func (n *node) awake() bool {
 	return n.powered && !n.stopped && n.daemon != nil && !n.daemon.paused
 }
 
-func (n *node) clocks() cluster.Instant { return n.clock.read(n.w.now) }
+func (n *node) clocks() clock.Instant { return n.clock.read(n.w.now) }
 
 // powerOn boots the machine and starts its daemon.
 func (n *node) powerOn() error {
@@ -143,9 +145,9 @@ func (n *node) powerOn() error {
 	n.power++
 	n.boots++
 	n.clock.restart(n.w.now)
-	n.nodeLease = cluster.Instant{}
+	n.nodeLease = clock.Instant{}
 	n.wakeFor = 0
-	n.roles = map[string]cluster.Role{}
+	n.roles = map[string]protocol.Role{}
 	n.resources, n.byKey = nil, map[string]*resource{}
 	n.w.tracef("%s boots", n.name)
 	if n.w.ops.confirmedOff(n) || n.unmet || n.missesRecovery() {
@@ -194,7 +196,7 @@ func (n *node) powerOff() error {
 	n.clock.change(n.w.now)
 	n.clock.suspended = false
 	n.clock.hidden = false
-	n.nodeLease = cluster.Instant{}
+	n.nodeLease = clock.Instant{}
 	n.resources, n.byKey = nil, map[string]*resource{}
 	for _, r := range gone {
 		n.w.rules.recount(r.group)
@@ -219,7 +221,7 @@ func (n *node) startDaemon() error {
 	n.setMembers(n.file.Nodes)
 	n.starts++
 	w := n.w
-	opts := cluster.Options{
+	opts := protocol.Options{
 		Node:          n.nodeName(),
 		AwaitHardware: true,
 		Boot:          n.bootID(),
@@ -251,7 +253,7 @@ func (n *node) startDaemon() error {
 		n.takeName(renamed.Node())
 	}
 	n.daemon = &daemon{
-		core: core, life: w.seq, start: opts.Start, begun: w.now, firstLease: n.nodeLease.IsZero(), lifetimes: map[string]cluster.Lifetime{},
+		core: core, life: w.seq, start: opts.Start, begun: w.now, firstLease: n.nodeLease.IsZero(), lifetimes: map[string]protocol.Lifetime{},
 		inspected: n.file.Digest(), checking: map[string]bool{}, checkResults: map[string]bool{}, hooks: map[string]bool{},
 		copies: map[string]storageCopy{},
 	}
@@ -267,7 +269,7 @@ func (n *node) startDaemon() error {
 		n.pingLater(w.between(time.Second, 2*time.Second))
 	}
 	n.checkDevices()
-	n.deliver(cluster.Identified{Hardware: cluster.Hardware{UUID: n.hardware()}})
+	n.deliver(protocol.Identified{Hardware: api.Hardware{UUID: n.hardware()}})
 	n.startChecks()
 	n.reportShortage()
 	n.sampleCopies(0)
@@ -376,9 +378,9 @@ func (n *node) resumed() {
 	}
 	if d.wakeDue && (!n.w.opts.Noise || n.w.random.IntN(2) == 0) {
 		d.wakeDue = false
-		n.step(cluster.Tick{})
+		n.step(protocol.Tick{})
 	}
-	d.queue = cluster.Combine(d.queue)
+	d.queue = protocol.Combine(d.queue)
 	for n.daemon == d && len(d.queue) > 0 && n.w.violation == nil {
 		ev := d.queue[0]
 		d.queue = d.queue[1:]
@@ -386,7 +388,7 @@ func (n *node) resumed() {
 	}
 	if n.daemon == d && d.wakeDue {
 		d.wakeDue = false
-		n.step(cluster.Tick{})
+		n.step(protocol.Tick{})
 	}
 }
 
@@ -411,11 +413,11 @@ func (n *node) packet(e *event) {
 	if n.daemon.paused && len(n.daemon.queue) >= socketBuffer {
 		return
 	}
-	n.deliver(cluster.Received{Message: *e.msg})
+	n.deliver(protocol.Received{Message: *e.msg})
 }
 
 // deliver gives the daemon an event, or queues it.
-func (n *node) deliver(ev cluster.Event) {
+func (n *node) deliver(ev protocol.Event) {
 	d := n.daemon
 	if d == nil {
 		return
@@ -441,7 +443,7 @@ func (n *node) woken(e *event) {
 		d.wakeDue = true
 		return
 	}
-	n.step(cluster.Tick{})
+	n.step(protocol.Tick{})
 }
 
 // setWake ensures that an evWake is due at wakeAt or before.
@@ -455,7 +457,7 @@ func (n *node) setWake() {
 }
 
 // step runs the core and carries its effects out.
-func (n *node) step(ev cluster.Event) {
+func (n *node) step(ev protocol.Event) {
 	w, d := n.w, n.daemon
 	if d.spinAt != w.now {
 		d.spin = 0
@@ -471,7 +473,7 @@ func (n *node) step(ev cluster.Event) {
 	woke := false
 	d.cached = nil
 	for _, e := range d.core.Step(ev, n.clocks()) {
-		if _, ok := e.(cluster.Wake); ok {
+		if _, ok := e.(protocol.Wake); ok {
 			woke = true
 		}
 		n.carryOut(d, e)
@@ -497,67 +499,67 @@ func (n *node) step(ev cluster.Event) {
 // carryOut performs one effect of the core of daemon d.
 //
 //nolint:gocyclo // one case for each effect
-func (n *node) carryOut(d *daemon, e cluster.Effect) {
+func (n *node) carryOut(d *daemon, e protocol.Effect) {
 	w := n.w
 	switch e := e.(type) {
-	case cluster.Send:
+	case protocol.Send:
 		w.rules.sends(n, &e)
 		w.rules.keepsSecrets(n, &e)
 		w.send(n, e.To, &e.Message)
-	case cluster.Store:
+	case protocol.Store:
 		n.write(e)
-	case cluster.Operate:
+	case protocol.Operate:
 		n.operate(e.Operation)
-	case cluster.SampleCopies:
+	case protocol.SampleCopies:
 		n.sampleCopies(e.Number)
-	case cluster.Replicate:
+	case protocol.Replicate:
 		n.replicate(e)
-	case cluster.RunHook:
+	case protocol.RunHook:
 		n.runHook(d, e)
-	case cluster.KeepRole:
+	case protocol.KeepRole:
 		n.roles[e.Role.Group] = e.Role
-	case cluster.Cancel:
+	case protocol.Cancel:
 		n.cancel(e.ID)
-	case cluster.NodeLease:
+	case protocol.NodeLease:
 		n.setNodeLease(e.Until)
-	case cluster.SetLifetime:
+	case protocol.SetLifetime:
 		n.setLifetime(e)
-	case cluster.Fence:
+	case protocol.Fence:
 		n.fence(e)
-	case cluster.Arm:
+	case protocol.Arm:
 		n.arm(e.Watchdog)
-	case cluster.Feed:
+	case protocol.Feed:
 		n.feedWatchdog(e.Until)
-	case cluster.Disarm:
+	case protocol.Disarm:
 		n.disarm()
-	case cluster.Configured:
+	case protocol.Configured:
 		n.followConfiguration(e)
-	case cluster.Timing:
+	case protocol.Timing:
 		n.setTiming(e)
-	case cluster.Members:
+	case protocol.Members:
 		n.setMembers(e.Nodes)
-	case cluster.Announce:
+	case protocol.Announce:
 		w.tracef("%s announces %s", n.name, e.Group)
-	case cluster.Reply:
+	case protocol.Reply:
 		w.ops.reply(w, n, e.ID, e.Result)
-	case cluster.Note:
+	case protocol.Note:
 		w.rules.noted(n, e.Note)
 		n.note(e.Note)
-	case cluster.Wake:
+	case protocol.Wake:
 		d.wakeAt = w.now + max(unscale(e.After, n.clock.bootRate), 0) + w.between(0, time.Millisecond)
-	case cluster.DropInput:
-		d.queue = slices.DeleteFunc(d.queue, func(ev cluster.Event) bool {
-			_, message := ev.(cluster.Received)
+	case protocol.DropInput:
+		d.queue = slices.DeleteFunc(d.queue, func(ev protocol.Event) bool {
+			_, message := ev.(protocol.Received)
 			return message
 		})
-	case cluster.Exit:
+	case protocol.Exit:
 		d.exited = e.Reason
 		d.renamed = e.Renamed
 		n.disk.removed = e.Removed
 		if d.exited == "" {
 			d.exited = "no reason given"
 		}
-	case cluster.Changed:
+	case protocol.Changed:
 		n.changed()
 		n.watchRecovery()
 		n.startChecks()
@@ -567,7 +569,7 @@ func (n *node) carryOut(d *daemon, e cluster.Effect) {
 	}
 }
 
-func (n *node) note(note cluster.Notice) {
+func (n *node) note(note api.Notice) {
 	if field := missingIn(note); field != "" {
 		n.w.violate("contract", "%s: a notice of kind %s has no %s", n.name, note.Kind, field)
 	}
@@ -583,17 +585,17 @@ func (n *node) note(note cluster.Notice) {
 }
 
 // missingIn names a field that alerts or the history need in a notice of its kind, if it is empty.
-func missingIn(n cluster.Notice) string {
+func missingIn(n api.Notice) string {
 	switch n.Kind {
-	case cluster.NoticeLate, cluster.NoticeSilent, cluster.NoticeReturned, cluster.NoticeCrashLoop, cluster.NoticeTwin:
+	case api.NoticeLate, api.NoticeSilent, api.NoticeReturned, api.NoticeCrashLoop, api.NoticeTwin:
 		if n.Peer == "" {
 			return "Peer"
 		}
-	case cluster.NoticeFencing:
+	case api.NoticeFencing:
 		if n.Index > 0 && n.Fence == "" {
 			return "Fence"
 		}
-	case cluster.NoticeFailed, cluster.NoticeFailure, cluster.NoticeBlocked:
+	case api.NoticeFailed, api.NoticeFailure, api.NoticeBlocked:
 		if n.Cause == "" {
 			return "Cause"
 		}

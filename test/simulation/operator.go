@@ -7,7 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -28,12 +29,12 @@ type operators struct {
 
 // issuedOrder is an order on its way, or answered.
 type issuedOrder struct {
-	order    cluster.Order
+	order    api.Order
 	reload   bool
 	node     string
 	at       time.Duration
 	answered bool
-	result   cluster.OrderResult
+	result   api.OrderResult
 	took     time.Duration
 	failed   map[*node]*failedStop // the failed stops that a cleanup clears
 
@@ -47,7 +48,7 @@ type issuedOrder struct {
 // done reports whether the order is durable: stored by a majority, or by a lone
 // node that has made sure that the other is off.
 func (o *issuedOrder) done(w *World) bool {
-	return o.answered && o.result.Code == cluster.CodeOK && !o.forgotten && !o.order.DryRun && o.recovered >= w.ops.recovered &&
+	return o.answered && o.result.Code == api.CodeOK && !o.forgotten && !o.order.DryRun && o.recovered >= w.ops.recovered &&
 		(!o.result.Alone || w.surelyAlone())
 }
 
@@ -63,7 +64,7 @@ func (ops *operators) init() {
 }
 
 // order gives an order at a node.
-func (w *World) order(n *node, o cluster.Order) *issuedOrder {
+func (w *World) order(n *node, o api.Order) *issuedOrder {
 	w.ops.count++
 	o.ID = fmt.Sprintf("order-%d", w.ops.count)
 	o.By = "operator"
@@ -71,24 +72,24 @@ func (w *World) order(n *node, o cluster.Order) *issuedOrder {
 	w.ops.orders = append(w.ops.orders, g)
 	w.ops.byID[o.ID] = g
 	w.rules.orderedAt = w.now
-	if o.Verb == cluster.OrderCleanup {
+	if o.Verb == api.OrderCleanup {
 		g.failed = w.rules.cleaned(o.Group, n)
 	}
 	switch o.Verb {
-	case cluster.OrderFence:
+	case api.OrderFence:
 		if t := w.byName[o.Node]; t != nil {
 			w.rules.fencing.ordered[t] = true
 		}
-	case cluster.OrderConfirm:
+	case api.OrderConfirm:
 		w.ops.confirmed = true
 		g.lineage = n.disk.stored.Identity.Lineage
 		_, g.last = endOf(&n.disk.stored)
-	case cluster.OrderReady, cluster.OrderManage:
+	case api.OrderReady, api.OrderManage:
 		w.rules.thawedBy(&o)
-	case cluster.OrderMaintenance, cluster.OrderUnmanage:
+	case api.OrderMaintenance, api.OrderUnmanage:
 		w.rules.everFrozen = true
 	}
-	n.deliver(cluster.Ordered{Order: o})
+	n.deliver(protocol.Ordered{Order: o})
 	return g
 }
 
@@ -97,7 +98,7 @@ func (w *World) reload(n *node, force bool) *issuedOrder {
 	w.ops.count++
 	id := fmt.Sprintf("reload-%d", w.ops.count)
 	file, digest := n.file, n.file.Digest()
-	o := cluster.Order{ID: id, By: "operator", Verb: cluster.OrderConfig, Config: &file, Digest: digest, Source: sourceOf(digest), Base: n.fileBase}
+	o := api.Order{ID: id, By: "operator", Verb: api.OrderConfig, Config: &file, Digest: digest, Source: sourceOf(digest), Base: n.fileBase}
 	if force {
 		o.Base = n.daemon.configured
 		o.Force = true
@@ -107,11 +108,11 @@ func (w *World) reload(n *node, force bool) *issuedOrder {
 	w.ops.orders = append(w.ops.orders, g)
 	w.ops.byID[id] = g
 	w.rules.orderedAt = w.now
-	n.deliver(cluster.Reload{Order: o})
+	n.deliver(protocol.Reload{Order: o})
 	return g
 }
 
-func (ops *operators) reply(w *World, n *node, id string, result cluster.OrderResult) {
+func (ops *operators) reply(w *World, n *node, id string, result api.OrderResult) {
 	g := ops.byID[id]
 	if g == nil || g.node != n.name {
 		w.violate("contract", "%s answers order %q, which it never received", n.name, id)
@@ -139,13 +140,13 @@ func (ops *operators) reply(w *World, n *node, id string, result cluster.OrderRe
 			}
 		}
 	}
-	if g.order.Verb == cluster.OrderConfig && !g.order.DryRun && result.Code == cluster.CodeOK && result.Index > 0 {
+	if g.order.Verb == api.OrderConfig && !g.order.DryRun && result.Code == api.CodeOK && result.Index > 0 {
 		w.rules.offered[g.order.Digest] = result.Index
 	}
 	if g.done(w) && result.Index > 0 {
 		lineage := n.disk.stored.Identity.Lineage
 		w.rules.acked[lineage] = max(w.rules.acked[lineage], result.Index)
-		if g.order.Verb == cluster.OrderMaintenance || g.order.Verb == cluster.OrderUnmanage {
+		if g.order.Verb == api.OrderMaintenance || g.order.Verb == api.OrderUnmanage {
 			w.rules.froze(n, g)
 		}
 	}
@@ -153,10 +154,10 @@ func (ops *operators) reply(w *World, n *node, id string, result cluster.OrderRe
 
 // answered takes back what the rules have expected before an order got this answer.
 func (r *rules) answered(n *node, g *issuedOrder) {
-	switch ok := g.result.Code == cluster.CodeOK; {
-	case g.order.Verb == cluster.OrderCleanup && !ok && !r.w.stored(g.order.ID):
+	switch ok := g.result.Code == api.CodeOK; {
+	case g.order.Verb == api.OrderCleanup && !ok && !r.w.stored(g.order.ID):
 		r.uncleaned(g.order.Group, g.failed)
-	case g.order.Verb == cluster.OrderConfirm && ok && g.result.Alone && n.disk.restored:
+	case g.order.Verb == api.OrderConfirm && ok && g.result.Alone && n.disk.restored:
 		r.forget(g.lineage, g.last) // the operator has told it not to wait for the only node that knows more
 	}
 }
@@ -168,8 +169,8 @@ func (ops *operators) confirmedOff(n *node) bool {
 	return slices.ContainsFunc(ops.orders, func(g *issuedOrder) bool {
 		by := n.w.byName[g.node]
 		// 0: the cluster is formed without it
-		return g.order.Verb == cluster.OrderConfirm && g.order.Node == n.name && g.at >= n.ended &&
-			g.answered && g.result.Code == cluster.CodeOK && (g.result.Alone || g.result.Index == 0) &&
+		return g.order.Verb == api.OrderConfirm && g.order.Node == n.name && g.at >= n.ended &&
+			g.answered && g.result.Code == api.CodeOK && (g.result.Alone || g.result.Index == 0) &&
 			(n.w.hops(n, by) == 0 || n.w.hops(by, n) == 0 || n.w.net.mtu > 0 || by.powered && !by.awake())
 	})
 }
@@ -192,15 +193,15 @@ func (o *issuedOrder) words() string {
 func (o *issuedOrder) effects(w *World) map[string]string {
 	order := &o.order
 	switch order.Verb {
-	case cluster.OrderStart, cluster.OrderRestart, cluster.OrderMove:
+	case api.OrderStart, api.OrderRestart, api.OrderMove:
 		return map[string]string{"wanted " + order.Group: "true"}
-	case cluster.OrderStop:
+	case api.OrderStop:
 		return map[string]string{"wanted " + order.Group: "false"}
-	case cluster.OrderStandby:
+	case api.OrderStandby:
 		return map[string]string{"standby " + order.Node: "true"}
-	case cluster.OrderOnline:
+	case api.OrderOnline:
 		return map[string]string{"standby " + order.Node: "false"}
-	case cluster.OrderBan:
+	case api.OrderBan:
 		node := order.Node
 		if node == "" {
 			node = o.result.Node
@@ -217,7 +218,7 @@ func (o *issuedOrder) effects(w *World) map[string]string {
 			node = n.name // it may have been renamed since
 		}
 		return map[string]string{"banned " + order.Group + " " + node: "true"}
-	case cluster.OrderClear:
+	case api.OrderClear:
 		facts := map[string]string{}
 		for _, n := range w.nodes {
 			if order.Node == "" || w.byName[order.Node] == n {
@@ -225,13 +226,13 @@ func (o *issuedOrder) effects(w *World) map[string]string {
 			}
 		}
 		return facts
-	case cluster.OrderMaintenance, cluster.OrderReady:
-		return map[string]string{fmt.Sprintf("maintenance %s%s", order.Group, order.Node): fmt.Sprint(order.Verb == cluster.OrderMaintenance)}
-	case cluster.OrderUnmanage, cluster.OrderManage:
-		return map[string]string{"unmanaged " + order.Group: fmt.Sprint(order.Verb == cluster.OrderUnmanage)}
-	case cluster.OrderDrain, cluster.OrderDisable, cluster.OrderEnable:
+	case api.OrderMaintenance, api.OrderReady:
+		return map[string]string{fmt.Sprintf("maintenance %s%s", order.Group, order.Node): fmt.Sprint(order.Verb == api.OrderMaintenance)}
+	case api.OrderUnmanage, api.OrderManage:
+		return map[string]string{"unmanaged " + order.Group: fmt.Sprint(order.Verb == api.OrderUnmanage)}
+	case api.OrderDrain, api.OrderDisable, api.OrderEnable:
 		return w.serverFacts(order, o.at+o.took)
-	case cluster.OrderConfig:
+	case api.OrderConfig:
 		if order.DryRun {
 			return nil
 		}
@@ -244,7 +245,7 @@ func (o *issuedOrder) effects(w *World) map[string]string {
 // newest acknowledged order holds, or one given later or at the same time, or whose fate is not known.
 //
 // boot_alone = "takeover" or "fence" is the operator's explicit choice that can lose orders.
-func (w *World) lost(s *cluster.Status) string {
+func (w *World) lost(s *api.Status) string {
 	if w.file.BootAlone != config.BootWait {
 		return ""
 	}
@@ -289,19 +290,19 @@ func (w *World) lost(s *cluster.Status) string {
 }
 
 // shownBy reads the same facts from a status.
-func shownBy(s *cluster.Status, w *World) map[string]string {
+func shownBy(s *api.Status, w *World) map[string]string {
 	facts := map[string]string{"config": s.Digest, "maintenance ": fmt.Sprint(s.Maintenance)}
 	for _, g := range s.Groups {
 		facts["wanted "+g.Name] = fmt.Sprint(g.Wanted)
 		facts["maintenance "+g.Name] = fmt.Sprint(g.Maintenance)
 		facts["unmanaged "+g.Name] = fmt.Sprint(g.Unmanaged)
 		for _, n := range w.nodes {
-			banned := slices.ContainsFunc(g.Bans, func(b cluster.Ban) bool { return b.Node == n.name })
+			banned := slices.ContainsFunc(g.Bans, func(b api.Ban) bool { return b.Node == n.name })
 			facts["banned "+g.Name+" "+n.name] = fmt.Sprint(banned)
 		}
 	}
 	for _, n := range s.Nodes {
-		if n.State == cluster.NodeOnline || n.State == cluster.NodeStandby {
+		if n.State == api.NodeOnline || n.State == api.NodeStandby {
 			facts["standby "+n.Name] = fmt.Sprint(n.Standby)
 			facts["maintenance "+n.Name] = fmt.Sprint(n.Maintenance)
 		}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // watchRecovery notes that a node has a lineage that has gone on after a lost majority. Machines that
@@ -104,12 +104,12 @@ func (w *World) confirmEmptyMajority() {
 			continue
 		}
 		s := at.daemon.status()
-		votes := slices.ContainsFunc(s.Nodes, func(ns cluster.NodeStatus) bool { return ns.Name == s.Node && ns.Voter })
+		votes := slices.ContainsFunc(s.Nodes, func(ns api.NodeStatus) bool { return ns.Name == s.Node && ns.Voter })
 		if s.LogID == "" || len(voters) == 2 && votes { // one of two goes on by itself, unless it has yet to get its vote back
 			continue
 		}
 		for _, n := range empty {
-			w.order(at, cluster.Order{Verb: cluster.OrderConfirm, Node: n.name})
+			w.order(at, api.Order{Verb: api.OrderConfirm, Node: n.name})
 		}
 		_ = w.awaitRest(w.settleTime())
 	}

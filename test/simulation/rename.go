@@ -6,13 +6,13 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 )
 
 // issuedRename is a rename, and the file that it makes.
 type issuedRename struct {
-	cluster.Rename
+	api.Rename
 	file config.Cluster
 }
 
@@ -23,7 +23,7 @@ func (c *command) rename() error {
 	if err != nil {
 		return err
 	}
-	rn := &issuedRename{Rename: cluster.Rename{Old: n.name, New: c.next()}}
+	rn := &issuedRename{Rename: api.Rename{Old: n.name, New: c.next()}}
 	at, err := c.node()
 	if err != nil {
 		return err
@@ -51,13 +51,13 @@ func (c *command) rename() error {
 	return nil
 }
 
-func (w *World) offerRename(at *node, file config.Cluster, rn *cluster.Rename) {
+func (w *World) offerRename(at *node, file config.Cluster, rn *api.Rename) {
 	digest := file.Digest()
-	w.order(at, cluster.Order{Verb: cluster.OrderConfig, Config: &file, Digest: digest, Source: sourceOf(digest),
+	w.order(at, api.Order{Verb: api.OrderConfig, Config: &file, Digest: digest, Source: sourceOf(digest),
 		Base: at.daemon.configured, Force: true, Rename: rn})
 }
 
-func renamed(file config.Cluster, rn cluster.Rename) config.Cluster {
+func renamed(file config.Cluster, rn api.Rename) config.Cluster {
 	all := func(names []string) []string {
 		names = slices.Clone(names)
 		if i := slices.Index(names, rn.Old); i >= 0 {
@@ -87,7 +87,7 @@ func (n *node) takeName(name string) {
 		return
 	}
 	w.tracef("%s is called %s", n.name, name)
-	w.file = renamed(w.file, cluster.Rename{Old: n.name, New: name})
+	w.file = renamed(w.file, api.Rename{Old: n.name, New: name})
 	for _, m := range w.file.Nodes {
 		if m.Witness {
 			w.byName[m.Name].file = w.file // see followConfiguration

@@ -3,7 +3,7 @@ package simulation
 import (
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 )
 
 // replays simulates a replay attack. The membership layer accepts a packet
@@ -25,7 +25,7 @@ type lastHeard struct {
 
 type recordedPacket struct {
 	from, to *node
-	msg      *cluster.Message
+	msg      *protocol.Message
 	taken    uint64 // the life of the receiver's daemon that has it already; 0: none
 }
 
@@ -35,7 +35,7 @@ const (
 )
 
 // recordPacket saves a packet and may replay an old one.
-func (w *World) recordPacket(from, to *node, m *cluster.Message, arrives bool) {
+func (w *World) recordPacket(from, to *node, m *protocol.Message, arrives bool) {
 	r := &w.net.replays
 	if r.probability == 0 {
 		return

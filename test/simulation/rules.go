@@ -4,7 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -190,7 +191,7 @@ func (r *rules) regranted(o *operation) {
 		return
 	}
 	since, known := r.offered[st.Digest]
-	i := slices.IndexFunc(st.Groups, func(s cluster.GroupStatus) bool { return s.Name == g.name })
+	i := slices.IndexFunc(st.Groups, func(s api.GroupStatus) bool { return s.Name == g.name })
 	if !known || i < 0 || st.Groups[i].Grant <= since {
 		// The grant's value is unknown: assume the weaker one.
 		g.strict = g.strict && def.Requires != config.RequiresNothing
@@ -237,8 +238,8 @@ func (r *rules) ordered(o *operation) {
 		if other.op.Group != op.Group {
 			continue
 		}
-		one := other.op.Action != cluster.Monitor
-		two := op.Action != cluster.Monitor
+		one := other.op.Action != api.Monitor
+		two := op.Action != api.Monitor
 		same := other.op.Resource.Name == op.Resource.Name
 		addresses := op.Resource.Address && other.op.Resource.Address && op.Action == other.op.Action
 		if one && two && !addresses || same && (one || two) {
@@ -246,14 +247,14 @@ func (r *rules) ordered(o *operation) {
 				op.Action, op.Group, op.Resource.Name, other.op.Action, other.op.Resource.Name)
 		}
 	}
-	if op.Action == cluster.Start {
+	if op.Action == api.Start {
 		r.checkApart(o)
 		r.checkStrictStart(o)
 		if owner, grant := o.n.ownerOf(op.Group); owner != o.n.nodeName() {
 			r.w.violate("I2", "%s orders the start of %s/%s, but its newest grant (entry %d) belongs to %q", o.n.name, op.Group, op.Resource.Name, grant, owner)
 		}
 	}
-	if g := r.group(op.Group); !g.ran[o.n] && (op.Action == cluster.Start || op.Action == cluster.Monitor && !op.Idle && o.n.leaseValid()) {
+	if g := r.group(op.Group); !g.ran[o.n] && (op.Action == api.Start || op.Action == api.Monitor && !op.Idle && o.n.leaseValid()) {
 		owner, _ := o.n.ownerOf(op.Group)
 		g.ran[o.n] = owner == o.n.nodeName()
 	}
@@ -291,14 +292,14 @@ func (r *rules) inOrder(o *operation) {
 	known := func(def config.Resource) *resource { return n.byKey[g.name+"/"+def.Name] }
 	from, to := g.neighbours(at)
 	switch o.op.Action {
-	case cluster.Start:
+	case api.Start:
 		for _, before := range g.def.Resources[:from] {
 			if p := known(before); p == nil || !p.knownRunning && !p.unchecked && !p.batchPending() {
 				w.violate("I3", "%s starts %s while %s is not known to run", n.name, name, before.Name)
 				return
 			}
 		}
-	case cluster.Stop:
+	case api.Stop:
 		// At a lapse addresses go first, and a cleanup lets what it has begun go on.
 		lapsed := n.lapsedWithin(g.def.StopBudget() + 2*time.Second)
 		for _, after := range g.def.Resources[to:] {
@@ -316,14 +317,14 @@ func (r *rules) inOrder(o *operation) {
 // batchPending reports whether the core may have yet to look at an address's monitor. It takes those of a group together.
 func (r *resource) batchPending() bool {
 	return r.def.Address && r.ran && slices.ContainsFunc(r.n.daemon.ops, func(o *operation) bool {
-		return o.op.Group == r.group && o.op.Action == cluster.Monitor && o.op.Resource.Address
+		return o.op.Group == r.group && o.op.Action == api.Monitor && o.op.Resource.Address
 	})
 }
 
 func (r *rules) begins(o *operation) {
 	r.touches(o)
 	switch o.op.Action {
-	case cluster.Start:
+	case api.Start:
 		if g := r.group(o.op.Group); g.place(o.op.Resource.Name) == 0 {
 			r.measure(g)
 			clear(g.written)
@@ -334,7 +335,7 @@ func (r *rules) begins(o *operation) {
 		r.checkBesideForeign(o)
 		r.guardedBy(o.n, r.group(o.op.Group))
 		r.checkFrozen(o)
-	case cluster.Stop:
+	case api.Stop:
 		r.checkInheritedStop(o)
 		r.checkStopCause(o)
 		r.checkKeptCopy(o)
@@ -456,7 +457,7 @@ func (r *rules) stopExpected(n *node, g *groupTruth) bool {
 		return true // the previous daemon has said that it leaves
 	case w.now-r.orderedAt < lookback && r.orderedAt > 0:
 		return true
-	case slices.ContainsFunc(n.daemon.status().Groups, func(s cluster.GroupStatus) bool { return s.Name == g.name && s.Home != "" }):
+	case slices.ContainsFunc(n.daemon.status().Groups, func(s api.GroupStatus) bool { return s.Name == g.name && s.Home != "" }):
 		return true // a temporary move ends by itself
 	case g.overlap || g.overlapped > 0 && w.now-g.overlapped < lookback:
 		return true // one of two has to give way
@@ -492,7 +493,7 @@ func (r *rules) unhealthy(n *node, g *groupTruth) bool {
 		if def.Address && p.carrierBack > 0 && w.now-p.carrierBack < time.Second {
 			return true // the move may have been decided just before
 		}
-		if t := *n.faultsOf(p.key); t != (resourceFaults{noStatus: t.noStatus}) || t.noStatus && p.distrust != cluster.Unmonitored {
+		if t := *n.faultsOf(p.key); t != (resourceFaults{noStatus: t.noStatus}) || t.noStatus && p.distrust != api.Unmonitored {
 			return true // its status may have been usable at the last check
 		}
 	}
@@ -532,23 +533,23 @@ func (r *rules) coordinatorLost(n *node, d time.Duration) bool {
 
 // ends is called when an operation has ended, before its Result is delivered.
 func (r *rules) ends(o *operation) {
-	if g := r.group(o.op.Group); o.op.Action == cluster.Start && o.outcome != cluster.Contested && g.place(o.op.Resource.Name) == 0 {
+	if g := r.group(o.op.Group); o.op.Action == api.Start && o.outcome != api.Contested && g.place(o.op.Resource.Name) == 0 {
 		r.count(g)
 	}
 	// Its start is on record, and without its program the daemon cannot know that
 	// it has died. Nor, after maintenance or a restart, that a start of the group never got that far.
 	mayHaveRun := o.r.ran || (r.everFrozen || o.n.adopts) && o.n.hasPartOf(o.op.Group)
-	if o.outcome == cluster.Unable && o.op.Action == cluster.Stop && mayHaveRun && !o.r.def.Address {
+	if o.outcome == api.Unable && o.op.Action == api.Stop && mayHaveRun && !o.r.def.Address {
 		r.justifyFencing(r.group(o.op.Group), o.n, true)
 	}
-	if o.op.Action == cluster.Monitor && o.outcome == cluster.Stopped {
+	if o.op.Action == api.Monitor && o.outcome == api.Stopped {
 		r.foundStopped(o.r)
 	}
 	if o.failed() {
 		g := r.group(o.op.Group)
 		g.failedAt[o.n.name] = r.w.now
-		r.justifyFencing(g, o.n, o.op.Action == cluster.Stop || o.outcome == cluster.Unfinished)
-		if (o.op.Action == cluster.Stop && !o.cancelled || o.outcome == cluster.Unfinished) && o.alive() {
+		r.justifyFencing(g, o.n, o.op.Action == api.Stop || o.outcome == api.Unfinished)
+		if (o.op.Action == api.Stop && !o.cancelled || o.outcome == api.Unfinished) && o.alive() {
 			f := &failedStop{at: r.w.now}
 			g.stuck[o.n] = f
 			r.watch(g, o.n, f)
@@ -572,10 +573,10 @@ func (r *rules) foundStopped(p *resource) {
 // program cannot be stopped. If it has died, that still holds up the stops before it. One that
 // was stopped earlier is no obstacle: the log records that.
 func (o *operation) failed() bool {
-	if o.outcome == cluster.Unable && o.op.Action == cluster.Stop {
+	if o.outcome == api.Unable && o.op.Action == api.Stop {
 		return o.r.present() || o.r.ran && !o.r.def.Address && o.n.hasPartOf(o.op.Group)
 	}
-	return o.outcome == cluster.Failed || o.outcome == cluster.Unfinished
+	return o.outcome == api.Failed || o.outcome == api.Unfinished
 }
 
 // watch makes a failed stop count for I9 once it has had five quiet seconds to
@@ -646,11 +647,12 @@ func (r *rules) names() []string {
 }
 
 func (r *rules) daemonStarted(n *node) { n.recountAll() }
-func (r *rules) daemonEnded(n *node)   { n.recountAll() }
+
+func (r *rules) daemonEnded(n *node) { n.recountAll() }
 
 // before is called for each event before a core gets it.
-func (r *rules) before(n *node, ev cluster.Event) {
-	if _, ok := ev.(cluster.Leave); ok {
+func (r *rules) before(n *node, ev protocol.Event) {
+	if _, ok := ev.(protocol.Leave); ok {
 		n.daemon.leaving = true
 		n.askedToLeave = r.w.now
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
 )
@@ -89,7 +89,7 @@ func (db *database) planned() bool {
 func (db *database) mayLose(s *server) bool {
 	w := db.w
 	forced := slices.ContainsFunc(w.ops.orders, func(o *issuedOrder) bool {
-		return o.order.Verb == cluster.OrderMove && o.order.Force && o.order.Group == db.group && w.byName[o.order.Node] == s.n
+		return o.order.Verb == api.OrderMove && o.order.Force && o.order.Group == db.group && w.byName[o.order.Node] == s.n
 	})
 	return forced || db.unprotected()
 }
@@ -124,7 +124,7 @@ func (db *database) adopted(s *server) bool {
 }
 
 // electable reports whether the log and the servers that are present prove that a node has every acknowledged write.
-func (w *World) electable(gs *cluster.GroupStatus, n *node) bool {
+func (w *World) electable(gs *api.GroupStatus, n *node) bool {
 	db := w.databases[gs.Name]
 	st := gs.Database
 	if db == nil || st == nil || gs.Owner == n.name && db.on(n).promotion > 0 {
@@ -135,11 +135,11 @@ func (w *World) electable(gs *cluster.GroupStatus, n *node) bool {
 	switch {
 	case !s.tellsPosition() || st.Primary != "" && s.identity != db.writes.identity && db.writes.identity != "":
 		return false
-	case w.logMayBeLost() && slices.ContainsFunc(gs.Why, func(r cluster.Reason) bool { return r.Node == n.name && r.Code == placement.ReasonOlder }):
+	case w.logMayBeLost() && slices.ContainsFunc(gs.Why, func(r api.Reason) bool { return r.Node == n.name && r.Code == placement.ReasonOlder }):
 		return false
 	case primary == n:
 		return st.Primary != "" || !db.hasNewerCopy(s)
-	case st.Primary == "" || !slices.ContainsFunc(st.Servers, func(o cluster.DatabaseServer) bool { return o.InSync && o.Node == n.name }):
+	case st.Primary == "" || !slices.ContainsFunc(st.Servers, func(o api.DatabaseServer) bool { return o.InSync && o.Node == n.name }):
 		return false
 	case primary != nil && s.hasAllOf(db.on(primary)):
 		return true
@@ -161,11 +161,11 @@ func (w *World) logMayBeLost() bool {
 }
 
 // replicasDecide reports whether a server is behind none of the replicas that the log counts on, and that is enough.
-func (db *database) replicasDecide(st *cluster.DatabaseStatus, s *server) bool {
+func (db *database) replicasDecide(st *api.DatabaseStatus, s *server) bool {
 	if primary := db.w.byName[st.Primary]; primary != nil && db.on(primary).tellsPosition() && st.Replication == config.Asynchronous {
 		return false
 	}
-	return !slices.ContainsFunc(st.Servers, func(o cluster.DatabaseServer) bool { return o.InSync && !s.hasAllOf(db.on(db.w.byName[o.Node])) })
+	return !slices.ContainsFunc(st.Servers, func(o api.DatabaseServer) bool { return o.InSync && !s.hasAllOf(db.on(db.w.byName[o.Node])) })
 }
 
 func (s *server) tellsPosition() bool {
@@ -177,7 +177,7 @@ func (s *server) hasAllOf(o *server) bool {
 }
 
 // checkWhole checks a database that runs at rest: it acknowledges writes, and each other server is a replica, or names a remedy.
-func (w *World) checkWhole(first *cluster.Status, gs *cluster.GroupStatus) *Violation {
+func (w *World) checkWhole(first *api.Status, gs *api.GroupStatus) *Violation {
 	db := w.databases[gs.Name]
 	if db == nil || gs.Database == nil {
 		return nil

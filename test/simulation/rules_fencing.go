@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 )
 
@@ -67,7 +67,7 @@ func (r *rules) neverRan(op *fenceOp) bool {
 	name := op.effect.Group
 	g, n := r.groups[name], op.target
 	return g != nil && g.stuck[n] != nil && !g.ran[n] && !n.hasPartOf(name) &&
-		slices.ContainsFunc(op.by.daemon.status().Nodes, func(ns cluster.NodeStatus) bool { return ns.Boot == n.bootID() })
+		slices.ContainsFunc(op.by.daemon.status().Nodes, func(ns api.NodeStatus) bool { return ns.Boot == n.bootID() })
 }
 
 // checkFenceQuorum checks that a minority does not fence, and marks fence races.
@@ -224,8 +224,8 @@ func (n *node) frozenByItself() bool {
 		return false
 	}
 	s := n.daemon.status()
-	return s.Maintenance || slices.ContainsFunc(s.Nodes, func(s cluster.NodeStatus) bool { return s.Maintenance }) ||
-		slices.ContainsFunc(s.Groups, func(g cluster.GroupStatus) bool { return g.Maintenance || g.Unmanaged })
+	return s.Maintenance || slices.ContainsFunc(s.Nodes, func(s api.NodeStatus) bool { return s.Maintenance }) ||
+		slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool { return g.Maintenance || g.Unmanaged })
 }
 
 // owns reports whether the group is the node's by the newest entry it knows.
@@ -240,8 +240,8 @@ func (r *rules) froze(n *node, g *issuedOrder) {
 	f := &freeze{group: o.Group, node: o.Node, at: r.w.now, index: g.result.Index, lineage: n.disk.stored.Identity.Lineage,
 		unsure: g.result.NotPermanent}
 	for _, other := range r.w.ops.orders {
-		if ends := other.order.Verb == cluster.OrderReady || other.order.Verb == cluster.OrderManage; ends &&
-			(!other.answered || other.at+other.took >= g.at || other.result.Code != cluster.CodeOK && other.at+time.Minute > g.at) {
+		if ends := other.order.Verb == api.OrderReady || other.order.Verb == api.OrderManage; ends &&
+			(!other.answered || other.at+other.took >= g.at || other.result.Code != api.CodeOK && other.at+time.Minute > g.at) {
 			return // the order of the two is unknown
 		}
 	}
@@ -253,7 +253,7 @@ func (r *rules) froze(n *node, g *issuedOrder) {
 }
 
 // thawedBy is called when an order that ends maintenance is given.
-func (r *rules) thawedBy(o *cluster.Order) {
+func (r *rules) thawedBy(o *api.Order) {
 	r.frozen = slices.DeleteFunc(r.frozen, func(f *freeze) bool { return f.group == o.Group && f.node == o.Node })
 }
 
@@ -262,7 +262,7 @@ func (r *rules) thawedBy(o *cluster.Order) {
 // when it resumes, and it does not violate the order.
 func (f *freeze) leftover(o *operation, g *groupTruth) bool {
 	owner := f.owners[g.name]
-	return o.op.Action == cluster.Stop && f.node == "" && owner != "" && owner != o.n.name && o.n.lapsedWithin(g.def.StopBudget()+2*time.Second)
+	return o.op.Action == api.Stop && f.node == "" && owner != "" && owner != o.n.name && o.n.lapsedWithin(g.def.StopBudget()+2*time.Second)
 }
 
 // frozenAt returns the maintenance order that covers the group on the node, if
@@ -288,7 +288,7 @@ func (r *rules) checkFrozen(o *operation) {
 		w.violate("I11", "%s begins %s of %s/%s, which has been in maintenance for %s", n.name, o.op.Action, g.name, o.op.Resource.Name, w.now-f.at)
 		return
 	}
-	if o.op.Action != cluster.Start {
+	if o.op.Action != api.Start {
 		return
 	}
 	for _, other := range w.nodes {

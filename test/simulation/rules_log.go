@@ -7,13 +7,13 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 )
 
 // I4 to I6: the log and its coordinator.
 
 // applied compares what is committed on a disk with what is committed elsewhere.
-func (r *rules) applied(n *node, s *cluster.Store) {
+func (r *rules) applied(n *node, s *protocol.Store) {
 	st := &n.disk.stored
 	c := r.checked[n]
 	if c == nil || c.lineage != st.Identity.Lineage || s.Reset {
@@ -85,7 +85,7 @@ func sameEntry(a, b []byte) bool {
 		x.GetTerm() == y.GetTerm() && x.GetType() == y.GetType() && bytes.Equal(x.GetData(), y.GetData())
 }
 
-func (r *rules) sends(n *node, e *cluster.Send) {
+func (r *rules) sends(n *node, e *protocol.Send) {
 	m := &e.Message
 	if m.From != n.nodeName() || m.Boot != n.bootID() || m.Start != n.daemon.start {
 		r.w.violate("contract", "%s sends a message as %s, boot %s, start %s", n.name, m.From, m.Boot, m.Start)

@@ -5,14 +5,15 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 )
 
-type behaviour = func(f *fake, ev cluster.Event) []cluster.Effect
+type behaviour = func(f *fake, ev protocol.Event) []protocol.Effect
 
 // at calls do in the first step of a node's daemon.
-func at(node string, do func(f *fake) []cluster.Effect) behaviour {
-	return func(f *fake, ev cluster.Event) []cluster.Effect {
+func at(node string, do func(f *fake) []protocol.Effect) behaviour {
+	return func(f *fake, ev protocol.Event) []protocol.Effect {
 		if f.first && f.opts.Node == node {
 			return do(f)
 		}
@@ -32,10 +33,10 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 	}{
 		{
 			name: "two owners under quorum", rule: "I1", text: "requires quorum", group: `"n1 10.0.0.1" requires=quorum`,
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				mine(f)
 				if f.first {
-					return []cluster.Effect{f.renewLease(time.Hour), f.operate(cluster.Start, 0)}
+					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 				}
 				return nil
 			},
@@ -43,23 +44,23 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 		{
 			name: "two owners for ever under nothing", rule: "I1", text: "has been on", group: `"n1 10.0.0.1"`,
 			more: []string{"cluster nodes=n1,n2,n3", "cut n1 n2"},
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				mine(f)
 				if f.first && f.opts.Node != "n3" {
-					return []cluster.Effect{f.renewLease(time.Hour), f.operate(cluster.Start, 0)}
+					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 				}
 				return nil
 			},
 		},
 		{
 			name: "taken over though no node was silent", rule: "I1", text: "no node had been silent", group: `"n1 httpd"`,
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				mine(f)
 				if f.first {
-					return []cluster.Effect{f.renewLease(time.Hour)}
+					return []protocol.Effect{f.renewLease(time.Hour)}
 				}
-				if _, tick := ev.(cluster.Tick); tick && len(f.seen) == map[string]int{"n1": 10, "n2": 600}[f.opts.Node] {
-					return []cluster.Effect{f.operate(cluster.Start, 0)}
+				if _, tick := ev.(protocol.Tick); tick && len(f.seen) == map[string]int{"n1": 10, "n2": 600}[f.opts.Node] {
+					return []protocol.Effect{f.operate(api.Start, 0)}
 				}
 				return nil
 			},
@@ -67,10 +68,10 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 		{
 			name: "two owners under fencing, one of them suspended", rule: "I1", text: "requires fencing", group: `"n1 10.0.0.1" requires=fencing`,
 			more: []string{"run 1s", "suspend n1"},
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				mine(f)
 				if f.first && f.opts.Node == "n1" || f.opts.Node == "n2" && len(f.seen) == 300 {
-					return []cluster.Effect{f.renewLease(time.Hour), f.operate(cluster.Start, 0)}
+					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 				}
 				return nil
 			},
@@ -78,10 +79,10 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 		{
 			name: "two owners under two_node=fence", rule: "I1", text: "n1 and n2", group: `"n1 httpd" requires=nothing`,
 			more: []string{"cluster nodes=n1,n2 two_node=fence", "cut n1 n2"},
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				mine(f)
 				if f.first {
-					return []cluster.Effect{f.renewLease(time.Hour), f.operate(cluster.Start, 0)}
+					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 				}
 				return nil
 			},
@@ -89,14 +90,14 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 		{
 			name: "a stop because the peer has died, where it may go on", rule: "I8", text: "has lapsed", group: `"n1 httpd" requires=fencing`,
 			more: []string{"cluster nodes=n1,n2 two_node=fence no_quorum=freeze", "run 2m", "crash n2"},
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				mine(f)
 				switch {
 				case f.opts.Node != "n1":
 				case f.first:
-					return []cluster.Effect{f.renewLease(2 * time.Minute), f.operate(cluster.Start, 0)}
+					return []protocol.Effect{f.renewLease(2 * time.Minute), f.operate(api.Start, 0)}
 				case len(f.seen) == 1250:
-					return []cluster.Effect{f.operate(cluster.Stop, 0)}
+					return []protocol.Effect{f.operate(api.Stop, 0)}
 				}
 				return nil
 			},
@@ -104,13 +105,13 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 		{
 			name: "the copy with more writes is given up", rule: "I17", text: "n2 stops web and loses", group: `"n1 drbddisk::r0" requires=nothing copies`,
 			more: []string{"cluster nodes=n1,n2 two_node=takeover", "cut n1 n2", "run 1s", "migrate n1 20s"},
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				mine(f)
 				switch {
 				case f.first:
-					return []cluster.Effect{f.renewLease(time.Hour), f.operate(cluster.Start, 0)}
+					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 				case f.opts.Node == "n2" && len(f.seen) == 220:
-					return []cluster.Effect{f.operate(cluster.Stop, 0)}
+					return []protocol.Effect{f.operate(api.Stop, 0)}
 				}
 				return nil
 			},
@@ -118,14 +119,14 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 		{
 			name: "started in maintenance", rule: "I11", text: "has been in maintenance",
 			group: `"n1 httpd"`, more: []string{"run 1s", "order n1 maintenance web", "run 20s"},
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				mine(f)
 				f.index = 7
-				if o, ok := ev.(cluster.Ordered); ok {
-					return []cluster.Effect{cluster.Reply{ID: o.Order.ID, Result: cluster.OrderResult{Index: 7}}}
+				if o, ok := ev.(protocol.Ordered); ok {
+					return []protocol.Effect{protocol.Reply{ID: o.Order.ID, Result: api.OrderResult{Index: 7}}}
 				}
 				if f.opts.Node == "n1" && len(f.seen) == 100 {
-					return []cluster.Effect{f.renewLease(time.Hour), f.operate(cluster.Start, 0)}
+					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 				}
 				return nil
 			},
@@ -133,18 +134,18 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 		{
 			name: "taken over from maintenance", rule: "I11", text: "which runs on n1", group: `"n1 httpd"`,
 			more: []string{"run 1s", "order n1 maintenance n1", "run 5s", "kill n1"},
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				f.index = 7
-				if o, ok := ev.(cluster.Ordered); ok {
-					return []cluster.Effect{cluster.Reply{ID: o.Order.ID, Result: cluster.OrderResult{Index: 7}}}
+				if o, ok := ev.(protocol.Ordered); ok {
+					return []protocol.Effect{protocol.Reply{ID: o.Order.ID, Result: api.OrderResult{Index: 7}}}
 				}
 				f.owners["web"] = "n1"
 				if f.opts.Node == "n1" && f.first {
-					return []cluster.Effect{f.renewLease(time.Hour), f.operate(cluster.Start, 0)}
+					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 				}
 				if f.opts.Node == "n2" && len(f.seen) == 200 {
 					mine(f)
-					return []cluster.Effect{f.renewLease(time.Hour), f.operate(cluster.Start, 0)}
+					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 				}
 				return nil
 			},
@@ -152,36 +153,36 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 		{
 			name: "an address expires in maintenance", rule: "I11", text: "the kernel of n1 removes",
 			group: `"n1 10.0.0.1"`, more: []string{"run 1s", "order n1 maintenance web", "run 5s", "kill n1"},
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				f.index = 7
-				if o, ok := ev.(cluster.Ordered); ok { // the bug: no SetLifetime
-					return []cluster.Effect{cluster.Reply{ID: o.Order.ID, Result: cluster.OrderResult{Index: 7}}}
+				if o, ok := ev.(protocol.Ordered); ok { // the bug: no SetLifetime
+					return []protocol.Effect{protocol.Reply{ID: o.Order.ID, Result: api.OrderResult{Index: 7}}}
 				}
 				mine(f)
 				if f.opts.Node == "n1" && f.first {
-					return []cluster.Effect{f.renewLease(20 * time.Second), f.operate(cluster.Start, 0)}
+					return []protocol.Effect{f.renewLease(20 * time.Second), f.operate(api.Start, 0)}
 				}
 				return nil
 			},
 		},
 		{
 			name: "fencing a node that answers", rule: "I12", text: "which answers", group: `"n1 httpd"`,
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				if f.opts.Node == "n1" && len(f.seen) == 300 {
-					return []cluster.Effect{f.fenceOrder("n2", "reboot")}
+					return []protocol.Effect{f.fenceOrder("n2", "reboot")}
 				}
 				return nil
 			},
 		},
 		{
 			name: "a node fences itself", rule: "I12", text: "itself", group: `"n1 httpd"`,
-			on: at("n1", func(f *fake) []cluster.Effect { return []cluster.Effect{f.fenceOrder("n1", "reboot")} }),
+			on: at("n1", func(f *fake) []protocol.Effect { return []protocol.Effect{f.fenceOrder("n1", "reboot")} }),
 		},
 		{
 			name: "a minority fences", rule: "I12", text: "only 1 of 3 voters", group: `"n1 httpd"`, more: []string{"cluster nodes=n1,n2,n3", "cut n1"},
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				if f.opts.Node == "n1" && len(f.seen) == 300 {
-					return []cluster.Effect{f.fenceOrder("n2", "reboot")}
+					return []protocol.Effect{f.fenceOrder("n2", "reboot")}
 				}
 				return nil
 			},
@@ -189,9 +190,9 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 		{
 			name: "both nodes lose a fence race", rule: "I13", text: "have fenced each other", group: `"n1 httpd"`,
 			more: []string{"cluster nodes=n1,n2 two_node=fence fence_delay=12s", "cut n1"},
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				if len(f.seen) == 40 {
-					return []cluster.Effect{f.fenceOrder(map[string]string{"n1": "n2", "n2": "n1"}[f.opts.Node], "off")}
+					return []protocol.Effect{f.fenceOrder(map[string]string{"n1": "n2", "n2": "n1"}[f.opts.Node], "off")}
 				}
 				return nil
 			},
@@ -199,114 +200,114 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 		{
 			name: "storage without a watchdog", rule: "I14", text: "without a watchdog",
 			group: `"n1 Filesystem::/dev/drbd0::/srv" requires=fencing`, more: []string{"cluster nodes=n1,n2 watchdog=required"},
-			on: at("n1", func(f *fake) []cluster.Effect {
+			on: at("n1", func(f *fake) []protocol.Effect {
 				mine(f)
-				return []cluster.Effect{f.renewLease(time.Hour), f.operate(cluster.Start, 0)}
+				return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 			}),
 		},
 		{
 			name: "a watchdog that is no longer fed", rule: "I14", text: "no resource had to stop", group: `"n1 httpd"`,
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				switch {
 				case f.opts.Node != "n1":
 				case f.first:
-					return []cluster.Effect{cluster.Arm{}}
+					return []protocol.Effect{protocol.Arm{}}
 				case len(f.seen) > 5 && len(f.seen) < 400:
-					return []cluster.Effect{cluster.Feed{Until: f.now.Add(time.Second)}}
+					return []protocol.Effect{protocol.Feed{Until: f.now.Add(time.Second)}}
 				}
 				return nil
 			},
 		},
 		{
 			name: "a file that was never offered", rule: "contract", text: "which was never offered", group: `"n1 httpd"`,
-			on: at("n1", func(f *fake) []cluster.Effect { return []cluster.Effect{cluster.Configured{Text: "x", Digest: "y"}} }),
+			on: at("n1", func(f *fake) []protocol.Effect { return []protocol.Effect{protocol.Configured{Text: "x", Digest: "y"}} }),
 		},
 		{
 			name: "start without a node lease", rule: "I2", text: "without a valid node lease", group: `"n1 httpd"`,
-			on: at("n1", func(f *fake) []cluster.Effect { mine(f); return []cluster.Effect{f.operate(cluster.Start, 0)} }),
+			on: at("n1", func(f *fake) []protocol.Effect { mine(f); return []protocol.Effect{f.operate(api.Start, 0)} }),
 		},
 		{
 			name: "start of another node's group", rule: "I2", text: "belongs to", group: `"n1 10.0.0.1"`,
-			on: at("n1", func(f *fake) []cluster.Effect {
+			on: at("n1", func(f *fake) []protocol.Effect {
 				f.owners["web"] = "n2"
-				return []cluster.Effect{f.renewLease(time.Hour), f.operate(cluster.Start, 0)}
+				return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 			}),
 		},
 		{
 			name: "wrong order of starts", rule: "I3", text: "is not known to run", group: `"n1 10.0.0.1 httpd"`,
-			on: at("n1", func(f *fake) []cluster.Effect {
+			on: at("n1", func(f *fake) []protocol.Effect {
 				mine(f)
-				return []cluster.Effect{f.renewLease(time.Hour), f.operate(cluster.Start, 1)}
+				return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 1)}
 			}),
 		},
 		{
 			name: "wrong order of stops", rule: "I3", text: "still runs", group: `"n1 httpd ftpd"`,
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				mine(f)
 				if f.opts.Node != "n1" {
 					return nil
 				}
 				if f.first {
-					return []cluster.Effect{f.renewLease(time.Hour), f.operate(cluster.Start, 0)}
+					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 				}
-				if r, ok := ev.(cluster.Result); ok && r.ID == 1 {
-					return []cluster.Effect{f.operate(cluster.Start, 1)}
+				if r, ok := ev.(protocol.Result); ok && r.ID == 1 {
+					return []protocol.Effect{f.operate(api.Start, 1)}
 				} else if ok && r.ID == 2 {
-					return []cluster.Effect{f.operate(cluster.Stop, 0)}
+					return []protocol.Effect{f.operate(api.Stop, 0)}
 				}
 				return nil
 			},
 		},
 		{
 			name: "two lineages", rule: "I4", group: `"n1 10.0.0.1"`,
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				if f.first {
-					return []cluster.Effect{entry("as " + f.opts.Node + " has it")}
+					return []protocol.Effect{entry("as " + f.opts.Node + " has it")}
 				}
 				return nil
 			},
 		},
 		{
 			name: "a deposed coordinator echoes", rule: "I5", text: "though term 3", group: `"n1 10.0.0.1"`,
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				if f.opts.Node == "n1" && len(f.seen) == 3 {
-					return []cluster.Effect{f.send("n2", cluster.Message{Echo: &cluster.Echo{Term: 3}})}
+					return []protocol.Effect{f.send("n2", protocol.Message{Echo: &protocol.Echo{Term: 3}})}
 				}
 				if f.opts.Node == "n2" && len(f.seen) == 9 {
-					return []cluster.Effect{f.send("n1", cluster.Message{Echo: &cluster.Echo{Term: 2}})}
+					return []protocol.Effect{f.send("n1", protocol.Message{Echo: &protocol.Echo{Term: 2}})}
 				}
 				return nil
 			},
 		},
 		{
 			name: "an order is lost", rule: "I6", group: `"n1 10.0.0.1"`, more: []string{"run 1s", "order n1 stop web", "run 1s"},
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				if f.first {
-					return []cluster.Effect{entry("order")}
+					return []protocol.Effect{entry("order")}
 				}
-				if o, ok := ev.(cluster.Ordered); ok {
-					return []cluster.Effect{cluster.Reply{ID: o.Order.ID, Result: cluster.OrderResult{Index: 7}}}
+				if o, ok := ev.(protocol.Ordered); ok {
+					return []protocol.Effect{protocol.Reply{ID: o.Order.ID, Result: api.OrderResult{Index: 7}}}
 				}
 				if f.opts.Node == "n2" && len(f.seen) == 40 {
-					return []cluster.Effect{f.send("n1", cluster.Message{Echo: &cluster.Echo{Term: 3}})}
+					return []protocol.Effect{f.send("n1", protocol.Message{Echo: &protocol.Echo{Term: 3}})}
 				}
 				return nil
 			},
 		},
 		{
 			name: "no coordinator is ever elected", rule: "I7", group: `"n1 10.0.0.1"`, more: []string{"settle"},
-			on: at("n1", func(*fake) []cluster.Effect { return nil }),
+			on: at("n1", func(*fake) []protocol.Effect { return nil }),
 		},
 		{
 			name: "a needless stop", rule: "I8", text: "the group is healthy", group: `"n1 10.0.0.1"`,
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				mine(f)
 				switch {
 				case f.opts.Node != "n1":
 				case f.first:
-					return []cluster.Effect{f.renewLease(time.Hour), f.operate(cluster.Start, 0)}
+					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 				case len(f.seen) == 900:
-					return []cluster.Effect{f.operate(cluster.Stop, 0)}
+					return []protocol.Effect{f.operate(api.Stop, 0)}
 				}
 				return nil
 			},
@@ -314,42 +315,42 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 		{
 			name: "a stop because its disk is full, though the coordinator is up", rule: "I8",
 			text: "has lapsed", group: `"n1 httpd"`, more: []string{"run 1s", "full n1"},
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				mine(f)
 				switch {
 				case f.opts.Node != "n1":
 				case f.first:
-					return []cluster.Effect{f.renewLease(time.Minute), f.operate(cluster.Start, 0)}
+					return []protocol.Effect{f.renewLease(time.Minute), f.operate(api.Start, 0)}
 				case len(f.seen) == 900:
-					return []cluster.Effect{f.operate(cluster.Stop, 0)}
+					return []protocol.Effect{f.operate(api.Stop, 0)}
 				}
 				return nil
 			},
 		},
 		{
 			name: "a failed stop treated as successful", rule: "I9", group: `"n1 httpd" requires=quorum`, more: []string{"fail n1 web/httpd stop"},
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				mine(f)
 				f.leader = "n1"
 				switch {
 				case f.first && f.opts.Node == "n1":
-					return []cluster.Effect{f.renewLease(time.Hour), f.operate(cluster.Start, 0)}
+					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 				case f.first:
-					return []cluster.Effect{f.renewLease(time.Hour)}
+					return []protocol.Effect{f.renewLease(time.Hour)}
 				case f.opts.Node == "n1" && len(f.seen) == 20:
-					return []cluster.Effect{f.operate(cluster.Stop, 0)}
+					return []protocol.Effect{f.operate(api.Stop, 0)}
 				case f.opts.Node == "n2" && len(f.seen) == 300:
-					return []cluster.Effect{f.operate(cluster.Start, 0)}
+					return []protocol.Effect{f.operate(api.Start, 0)}
 				}
 				return nil
 			},
 		},
 		{
 			name: "started over and over", rule: "I10", group: `"n1 httpd"`, more: []string{"fail n1 web/httpd start"},
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				mine(f)
-				if _, ended := ev.(cluster.Result); f.opts.Node == "n1" && (f.first || ended) {
-					return []cluster.Effect{f.renewLease(time.Hour), f.operate(cluster.Start, 0)}
+				if _, ended := ev.(protocol.Result); f.opts.Node == "n1" && (f.first || ended) {
+					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 				}
 				return nil
 			},
@@ -357,16 +358,16 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 		{
 			name: "a service fails where its group is", rule: "I15", text: "could be on n2",
 			group: `"n1 httpd" needs=proxy`, more: []string{"run 30s", "service n1 proxy fails"},
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				f.owners["web"], f.leader = "n1", "n1"
-				return at("n1", func(f *fake) []cluster.Effect {
-					return []cluster.Effect{f.renewLease(time.Hour), f.operate(cluster.Start, 0)}
+				return at("n1", func(f *fake) []protocol.Effect {
+					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 				})(f, ev)
 			},
 		},
 		{
 			name: "a group is never started", rule: "I16", text: "could run on n1", group: `"n1 httpd"`,
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				f.owners["web"], f.leader = "", "n1"
 				return nil
 			},
@@ -374,40 +375,40 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 		{
 			name: "no failover of a dead node's address", rule: "I16", text: "is still down 3s after n1 lost power", group: `"n1 10.0.0.100"`,
 			more: []string{"cluster nodes=n1,n2,n3 profile=normal", "run 30s", "crash n1"},
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				f.owners["web"], f.leader = "n1", "n3"
-				return at("n1", func(f *fake) []cluster.Effect {
-					return []cluster.Effect{f.renewLease(time.Hour), f.operate(cluster.Start, 0)}
+				return at("n1", func(f *fake) []protocol.Effect {
+					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 				})(f, ev)
 			},
 		},
 		{
 			name: "two operations of a group at once", rule: "contract", group: `"n1 httpd ftpd"`,
-			on: at("n1", func(f *fake) []cluster.Effect {
-				return []cluster.Effect{f.operate(cluster.Probe, 0), f.operate(cluster.Probe, 1)}
+			on: at("n1", func(f *fake) []protocol.Effect {
+				return []protocol.Effect{f.operate(api.Probe, 0), f.operate(api.Probe, 1)}
 			}),
 		},
 		{
 			name: "exit with something running", rule: "contract", text: "exits while", group: `"n1 httpd"`, more: []string{"run 5s", "leave n1"},
-			on: func(f *fake, ev cluster.Event) []cluster.Effect {
+			on: func(f *fake, ev protocol.Event) []protocol.Effect {
 				mine(f)
-				if _, leave := ev.(cluster.Leave); leave {
-					return []cluster.Effect{cluster.Exit{Reason: "goodbye"}}
+				if _, leave := ev.(protocol.Leave); leave {
+					return []protocol.Effect{protocol.Exit{Reason: "goodbye"}}
 				}
-				return at("n1", func(*fake) []cluster.Effect {
-					return []cluster.Effect{f.renewLease(time.Hour), f.operate(cluster.Start, 0)}
+				return at("n1", func(*fake) []protocol.Effect {
+					return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 				})(f, ev)
 			},
 		},
 		{
 			name: "entries with a gap", rule: "store", group: `"n1 httpd"`,
-			on: at("n1", func(*fake) []cluster.Effect {
-				return []cluster.Effect{cluster.Store{Seq: 1, Entries: []cluster.Entry{{Index: 1}, {Index: 3}}}}
+			on: at("n1", func(*fake) []protocol.Effect {
+				return []protocol.Effect{protocol.Store{Seq: 1, Entries: []protocol.Entry{{Index: 1}, {Index: 3}}}}
 			}),
 		},
 		{
 			name: "a core that panics", rule: "panic", group: `"n1 httpd"`,
-			on: at("n1", func(*fake) []cluster.Effect { panic("broken") }),
+			on: at("n1", func(*fake) []protocol.Effect { panic("broken") }),
 		},
 	}
 	for _, tt := range tests {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
 )
@@ -188,9 +188,9 @@ func (w *World) confirm(n *node) {
 			if !at.awake() || at.witness || w.violation != nil {
 				continue
 			}
-			answer := w.order(at, cluster.Order{Verb: cluster.OrderConfirm, Node: n.name})
+			answer := w.order(at, api.Order{Verb: api.OrderConfirm, Node: n.name})
 			w.Run(10 * time.Second)
-			if answer.answered && answer.result.Code == cluster.CodeOK {
+			if answer.answered && answer.result.Code == api.CodeOK {
 				return
 			}
 		}
@@ -221,26 +221,26 @@ func (w *World) endMaintenance() {
 		return
 	}
 	s := n.daemon.status()
-	give := func(o cluster.Order) {
+	give := func(o api.Order) {
 		if n := w.member(); n != nil && w.violation == nil {
 			w.order(n, o)
 			w.Run(2*w.timing.Deadtime + 2*time.Second)
 		}
 	}
 	if s.Maintenance {
-		give(cluster.Order{Verb: cluster.OrderReady})
+		give(api.Order{Verb: api.OrderReady})
 	}
 	for _, ns := range s.Nodes {
 		if ns.Maintenance {
-			give(cluster.Order{Verb: cluster.OrderReady, Node: ns.Name})
+			give(api.Order{Verb: api.OrderReady, Node: ns.Name})
 		}
 	}
 	for _, g := range s.Groups {
 		if g.Maintenance {
-			give(cluster.Order{Verb: cluster.OrderReady, Group: g.Name})
+			give(api.Order{Verb: api.OrderReady, Group: g.Name})
 		}
 		if g.Unmanaged {
-			give(cluster.Order{Verb: cluster.OrderManage, Group: g.Name})
+			give(api.Order{Verb: api.OrderManage, Group: g.Name})
 		}
 	}
 }
@@ -256,8 +256,8 @@ func (w *World) retire() {
 		_ = n.crash()
 		retired = true
 		w.Run(2*w.timing.Deadtime + 2*time.Second)
-		if at := w.anyNode(); at != nil && slices.ContainsFunc(at.daemon.status().Nodes, func(s cluster.NodeStatus) bool { return s.Name == n.name }) {
-			w.order(at, cluster.Order{Verb: cluster.OrderConfirm, Node: n.name})
+		if at := w.anyNode(); at != nil && slices.ContainsFunc(at.daemon.status().Nodes, func(s api.NodeStatus) bool { return s.Name == n.name }) {
+			w.order(at, api.Order{Verb: api.OrderConfirm, Node: n.name})
 			w.Run(2*w.timing.Deadtime + 2*time.Second)
 		}
 	}
@@ -355,12 +355,12 @@ func (w *World) cleanup(group string) {
 		if n == nil || w.violation != nil {
 			return
 		}
-		answer = w.order(n, cluster.Order{Verb: cluster.OrderCleanup, Group: group})
+		answer = w.order(n, api.Order{Verb: api.OrderCleanup, Group: group})
 		for end := w.now + 5*w.timing.Deadtime + 2*time.Second; w.now < end && !answer.answered && w.violation == nil; {
 			w.Run(w.timing.Keepalive)
 		}
-		if w.violation != nil || answer.done(w) || w.away != nil && answer.answered && answer.result.Code == cluster.CodeOK ||
-			answer.result.Code == cluster.CodeNoSuch {
+		if w.violation != nil || answer.done(w) || w.away != nil && answer.answered && answer.result.Code == api.CodeOK ||
+			answer.result.Code == api.CodeNoSuch {
 			return // 105: it is no longer configured
 		}
 		w.Run(w.timing.Deadtime)
@@ -412,7 +412,7 @@ func (w *World) checkRest() *Violation {
 		if n := w.byName[ns.Name]; away(n) {
 			continue
 		}
-		if ns.State != cluster.NodeOnline && ns.State != cluster.NodeStandby {
+		if ns.State != api.NodeOnline && ns.State != api.NodeStandby {
 			return w.notAtRest("%s shows %s as %s", first.Node, ns.Name, ns.State)
 		}
 	}
@@ -433,7 +433,7 @@ func (w *World) checkRest() *Violation {
 	for _, n := range w.nodes {
 		for _, r := range n.resources {
 			if r.present() && !r.foreign && w.rules.group(r.group).failedAt[n.name] == 0 &&
-				!slices.ContainsFunc(first.Groups, func(g cluster.GroupStatus) bool { return g.Name == r.group }) {
+				!slices.ContainsFunc(first.Groups, func(g api.GroupStatus) bool { return g.Name == r.group }) {
 				return w.notAtRest("%s runs on %s, but its group has been removed", r.key, n.name)
 			}
 		}
@@ -447,8 +447,8 @@ func (w *World) notAtRest(format string, args ...any) *Violation {
 
 // agreedStatus returns one node's status if all nodes agree on the coordinator
 // and the configuration, and none has lost an order.
-func (w *World) agreedStatus() (*cluster.Status, *Violation) {
-	var first *cluster.Status
+func (w *World) agreedStatus() (*api.Status, *Violation) {
+	var first *api.Status
 	for _, n := range w.nodes {
 		if n.daemon == nil || !n.wanted() {
 			continue
@@ -483,7 +483,7 @@ func (w *World) agreedStatus() (*cluster.Status, *Violation) {
 	return first, nil
 }
 
-func (w *World) checkGroup(first *cluster.Status, gs *cluster.GroupStatus) *Violation {
+func (w *World) checkGroup(first *api.Status, gs *api.GroupStatus) *Violation {
 	def, ok := w.definition(first.Digest, gs.Name)
 	if !ok {
 		return w.notAtRest("%s shows a group %s that is not in the configuration in force", first.Node, gs.Name)
@@ -500,14 +500,14 @@ func (w *World) checkGroup(first *cluster.Status, gs *cluster.GroupStatus) *Viol
 	whole := fmt.Sprintf("(%d of %d)", len(def.Resources), len(def.Resources))
 	switch {
 	case !gs.Wanted || len(can) == 0 || !w.prerequisitesRun(&def) || w.crowdedOut(first, gs.Name) ||
-		slices.ContainsFunc(gs.Why, func(r cluster.Reason) bool { return r.Code == placement.ReasonHalted }):
+		slices.ContainsFunc(gs.Why, func(r api.Reason) bool { return r.Code == placement.ReasonHalted }):
 		if len(on) > 0 {
 			return w.notAtRest("%s should not run (wanted %t, possible on %v) but is on %s", gs.Name, gs.Wanted, can, strings.Join(on, ", "))
 		}
 	case len(on) != 1 || !strings.HasSuffix(on[0], whole):
 		return w.notAtRest("%s should run on exactly one of %v, but is on [%s]: %s shows it as %s on %q: %s",
 			gs.Name, can, strings.Join(on, ", "), first.Node, gs.State, gs.Owner, reasons)
-	case !strings.HasPrefix(on[0], gs.Owner+" ") || gs.State != cluster.GroupRunning:
+	case !strings.HasPrefix(on[0], gs.Owner+" ") || gs.State != api.GroupRunning:
 		return w.notAtRest("%s runs on %s, but %s shows it as %s on %q", gs.Name, on[0], first.Node, gs.State, gs.Owner)
 	case len(gs.Elsewhere) > 0:
 		return w.notAtRest("%s shows %s of %s on %s too", first.Node, gs.Elsewhere[0].Name, gs.Name, gs.Elsewhere[0].Node)
@@ -521,7 +521,7 @@ func (w *World) checkGroup(first *cluster.Status, gs *cluster.GroupStatus) *Viol
 
 // locate returns where the group runs, as "n1 (2 of 3)", and the nodes that may
 // run it.
-func (w *World) locate(first *cluster.Status, gs *cluster.GroupStatus, def config.Group) (on, can []string) {
+func (w *World) locate(first *api.Status, gs *api.GroupStatus, def config.Group) (on, can []string) {
 	for _, n := range w.nodes {
 		running := 0
 		for _, r := range n.resources {
@@ -532,8 +532,8 @@ func (w *World) locate(first *cluster.Status, gs *cluster.GroupStatus, def confi
 		if running > 0 {
 			on = append(on, fmt.Sprintf("%s (%d of %d)", n.name, running, len(def.Resources)))
 		}
-		banned := slices.ContainsFunc(gs.Bans, func(b cluster.Ban) bool { return b.Node == n.name })
-		standby := slices.ContainsFunc(first.Nodes, func(s cluster.NodeStatus) bool { return s.Name == n.name && s.Standby })
+		banned := slices.ContainsFunc(gs.Bans, func(b api.Ban) bool { return b.Node == n.name })
+		standby := slices.ContainsFunc(first.Nodes, func(s api.NodeStatus) bool { return s.Name == n.name && s.Standby })
 		// A group keeps running if it started before a watchdog was required.
 		stays := w.rules.fencing.altered && n.name == gs.Owner && running == len(def.Resources)
 		if slices.Contains(def.Nodes, n.name) && !banned && !standby && !slices.Contains(w.away, n) && (stays || !w.unguarded(n, &def)) &&

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -37,7 +37,7 @@ func (w *World) watchTiming() {
 	if !w.retimed {
 		return
 	}
-	settled := cluster.Timing{Keepalive: w.file.Keepalive, Deadtime: w.file.Deadtime, Grace: w.file.Timing().Grace(max(config.Slack, 4*slowestStore))}
+	settled := protocol.Timing{Keepalive: w.file.Keepalive, Deadtime: w.file.Deadtime, Grace: w.file.Timing().Grace(max(config.Slack, 4*slowestStore))}
 	for _, n := range w.nodes {
 		if n.daemon == nil {
 			continue

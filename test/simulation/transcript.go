@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // Play runs a transcript and returns it with the current output.
@@ -116,7 +116,7 @@ func (p *player) command(line string) {
 }
 
 // state asks a node's core.
-func (p *player) state(words []string) (*cluster.Status, error) {
+func (p *player) state(words []string) (*api.Status, error) {
 	if len(words) > 0 {
 		n, err := p.w.find(words[0])
 		if err != nil {
@@ -198,7 +198,7 @@ func (p *player) status(words []string) error {
 }
 
 // nodes prints the nodes of a status.
-func (p *player) nodes(s *cluster.Status) {
+func (p *player) nodes(s *api.Status) {
 	var nodes []string
 	for _, n := range s.Nodes {
 		word := n.Name + " " + string(n.State)
@@ -306,7 +306,7 @@ func (p *player) history(words []string) error {
 		if !n.awake() {
 			continue
 		}
-		h, ok := n.daemon.core.(interface{ History() []cluster.Notice })
+		h, ok := n.daemon.core.(interface{ History() []api.Notice })
 		if !ok {
 			return fmt.Errorf("this core keeps no history")
 		}
@@ -338,7 +338,7 @@ func (p *player) outage(words []string) error {
 }
 
 // database prints what a status says of a database, which may be nil.
-func (p *player) database(db *cluster.DatabaseStatus) {
+func (p *player) database(db *api.DatabaseStatus) {
 	if db == nil {
 		return
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // clone copies a node's machine with its disk. The copy is called NODE-twin in scripts, and is off.
@@ -77,7 +77,7 @@ func (w *World) machines() []*node {
 // mayBeReplaced reports whether an operator has given the machine's name to another one.
 func (n *node) mayBeReplaced() bool {
 	return slices.ContainsFunc(n.w.ops.orders, func(o *issuedOrder) bool {
-		return o.order.Verb == cluster.OrderReplace && o.order.Node == n.nodeName() && o.at > n.disk.lost
+		return o.order.Verb == api.OrderReplace && o.order.Node == n.nodeName() && o.at > n.disk.lost
 	})
 }
 

@@ -4,7 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -13,14 +14,14 @@ import (
 
 // finding is how a monitor ends.
 type finding struct {
-	outcome cluster.Outcome
+	outcome api.Outcome
 	reason  string
 }
 
 // noteWatched is called when an operation has ended.
 func (r *resource) noteWatched(o *operation) {
 	r.watched = finding{}
-	if r.def.Address && o.op.Action == cluster.Monitor {
+	if r.def.Address && o.op.Action == api.Monitor {
 		r.watched = finding{o.outcome, o.reason}
 	}
 }
@@ -44,7 +45,7 @@ func (n *node) networkChanged() {
 			}
 		}
 		for _, group := range groups {
-			n.deliver(cluster.Suspect{Group: group})
+			n.deliver(protocol.Suspect{Group: group})
 		}
 	})
 }

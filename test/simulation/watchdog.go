@@ -5,8 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 )
 
 // watchdog resets its machine when it is not fed. It counts in hardware, at the
@@ -18,9 +19,9 @@ type watchdog struct {
 
 	open    bool
 	timeout time.Duration
-	fed     time.Duration   // true time
-	until   cluster.Instant // the newest Feed of the daemon that feeds it
-	turn    uint64          // rises when it is opened or closed
+	fed     time.Duration // true time
+	until   clock.Instant // the newest Feed of the daemon that feeds it
+	turn    uint64        // rises when it is opened or closed
 }
 
 // defaultWatchdogTimeout is the driver's default.
@@ -30,7 +31,7 @@ const defaultWatchdogTimeout = 15 * time.Second
 func (n *node) arm(c config.Watchdog) {
 	g, d := &n.watchdog, n.daemon
 	if g.none {
-		n.deliverSoon(cluster.WatchdogArmed{Reason: "there is no " + c.Device})
+		n.deliverSoon(protocol.WatchdogArmed{Reason: "there is no " + c.Device})
 		return
 	}
 	d.feeds = true
@@ -53,12 +54,12 @@ func (n *node) arm(c config.Watchdog) {
 	g.open = true
 	g.timeout = timeout
 	g.turn++
-	n.deliverSoon(cluster.WatchdogArmed{Timeout: timeout})
+	n.deliverSoon(protocol.WatchdogArmed{Timeout: timeout})
 	n.watchdogLater(min(timeout/4, max(g.fed+unscale(timeout, n.clock.rawRate)-n.w.now, 0)))
 }
 
 // feedWatchdog handles a Feed: the daemon may feed from now until the deadline.
-func (n *node) feedWatchdog(until cluster.Instant) {
+func (n *node) feedWatchdog(until clock.Instant) {
 	g := &n.watchdog
 	if !g.open || !n.daemon.feeds {
 		n.w.violate("contract", "%s feeds a watchdog it has not opened", n.name)
@@ -114,7 +115,7 @@ func (n *node) resumeWatchdog(pause time.Duration) {
 }
 
 // deliverSoon gives the daemon an event a moment later, unless it has restarted.
-func (n *node) deliverSoon(ev cluster.Event) {
+func (n *node) deliverSoon(ev protocol.Event) {
 	life := n.daemon.life
 	n.w.push(n.w.between(time.Millisecond, 10*time.Millisecond), event{kind: evOn, node: n, fn: func() {
 		if n.daemon != nil && n.daemon.life == life {
@@ -182,7 +183,7 @@ func (n *node) pingLater(after time.Duration) {
 			return
 		}
 		n.daemon.pinged = word
-		ev := cluster.Pinged{OK: !was}
+		ev := protocol.Pinged{OK: !was}
 		if was {
 			ev.Reason = "none of the ping hosts answers"
 		}

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 var whatIfSeeds = flag.Uint64("what-if", 40, "how many clusters TestWhatIfHolds tries")
@@ -54,9 +54,9 @@ func predictAndCut(w *World, lost *node) string {
 	if w.violation != nil || s == nil || !lost.awake() {
 		return ""
 	}
-	asked := w.order(w.byName[s.Coordinator], cluster.Order{Verb: cluster.OrderWhatIf, Node: lost.name})
+	asked := w.order(w.byName[s.Coordinator], api.Order{Verb: api.OrderWhatIf, Node: lost.name})
 	w.Run(time.Millisecond)
-	changes := slices.DeleteFunc(asked.result.Changes, func(x cluster.Transition) bool {
+	changes := slices.DeleteFunc(asked.result.Changes, func(x api.Transition) bool {
 		def, _ := w.file.Group(x.Group)
 		return x.From == "" || !w.byName[x.From].runs(&def)
 	})
@@ -64,8 +64,8 @@ func predictAndCut(w *World, lost *node) string {
 	cut, horizon := w.now, 4*w.file.Deadtime+30*time.Second
 	for _, x := range changes {
 		horizon = max(horizon, x.Within)
-		if g := s.Groups[slices.IndexFunc(s.Groups, func(g cluster.GroupStatus) bool { return g.Name == x.Group })]; g.Stranded == "" &&
-			g.State == cluster.GroupRunning && (x.What == cluster.TransitionStop || x.What == cluster.TransitionWait) {
+		if g := s.Groups[slices.IndexFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == x.Group })]; g.Stranded == "" &&
+			g.State == api.GroupRunning && (x.What == api.TransitionStop || x.What == api.TransitionWait) {
 			return "the status does not say that " + x.Text
 		}
 	}
@@ -86,7 +86,7 @@ func predictAndCut(w *World, lost *node) string {
 }
 
 // follows compares a group with its prediction, some time after the power cut.
-func follows(w *World, x cluster.Transition, after time.Duration, last bool) (done bool, wrong string) {
+func follows(w *World, x api.Transition, after time.Duration, last bool) (done bool, wrong string) {
 	def, _ := w.file.Group(x.Group)
 	runs, begun := "", false
 	for _, n := range w.nodes {
@@ -97,14 +97,14 @@ func follows(w *World, x cluster.Transition, after time.Duration, last bool) (do
 			n.byKey[def.Name+"/"+def.Resources[0].Name].present())
 	}
 	switch {
-	case x.What == cluster.TransitionStay && runs != x.From,
-		(x.What == cluster.TransitionStop || x.What == cluster.TransitionWait) && last && runs != "",
-		x.What == cluster.TransitionMove && x.After != nil && runs != "" && (runs != x.To || after < x.After.Least):
+	case x.What == api.TransitionStay && runs != x.From,
+		(x.What == api.TransitionStop || x.What == api.TransitionWait) && last && runs != "",
+		x.What == api.TransitionMove && x.After != nil && runs != "" && (runs != x.To || after < x.After.Least):
 		return true, fmt.Sprintf("it runs on %q", runs)
 	case x.After == nil || x.After.Operator:
 		return false, ""
 	case after > x.Within && runs != x.To, after > x.After.Most+x.After.Fencing+20*time.Millisecond && !begun:
 		return true, "it does not run there"
 	}
-	return x.What == cluster.TransitionMove && runs == x.To, ""
+	return x.What == api.TransitionMove && runs == x.To, ""
 }

@@ -10,7 +10,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config/key"
 )
 
@@ -19,7 +20,7 @@ import (
 func nodeKey(number byte) key.Key { return key.FromSecret([key.Size]byte{number}) }
 
 // equip gives a starting daemon what its role allows.
-func (n *node) equip(opts *cluster.Options) {
+func (n *node) equip(opts *protocol.Options) {
 	opts.Sealer = n.w.keys
 	if n.witness {
 		public := n.file.Public()
@@ -38,7 +39,7 @@ func (c *command) rotate() error {
 var private = []string{`"args"`, `"params"`, `"source"`, `"targets"`, `"verb"`, `::`, `the start fails`, `the stop fails`, `is missing`}
 
 // keepsSecrets checks I19 for a message.
-func (r *rules) keepsSecrets(from *node, e *cluster.Send) {
+func (r *rules) keepsSecrets(from *node, e *protocol.Send) {
 	m := &e.Message
 	if from.witness {
 		from.daemon.sent = *m
@@ -81,7 +82,7 @@ func (c *command) forge() error {
 		return fmt.Errorf("%s is not a running witness", thief.name)
 	}
 	sent := thief.daemon.sent
-	m := cluster.Message{From: sent.From, Boot: sent.Boot, Start: sent.Start, Count: sent.Count + 1, Lineage: sent.Lineage, Parent: sent.Parent}
+	m := protocol.Message{From: sent.From, Boot: sent.Boot, Start: sent.Start, Count: sent.Count + 1, Lineage: sent.Lineage, Parent: sent.Parent}
 	if err := thief.forge(&m, victim, c.next(), c.next()); err != nil {
 		return err
 	}
@@ -89,10 +90,10 @@ func (c *command) forge() error {
 	return nil
 }
 
-func (n *node) forge(m *cluster.Message, victim *node, kind, group string) error {
+func (n *node) forge(m *protocol.Message, victim *node, kind, group string) error {
 	marshal := func(m proto.Message) []byte { b, _ := proto.Marshal(m); return b }
 	term, last := endOf(&victim.disk.stored)
-	order := &cluster.Order{ID: "forged", Verb: cluster.OrderStop, Group: group, By: "thief"}
+	order := &api.Order{ID: "forged", Verb: api.OrderStop, Group: group, By: "thief"}
 	record, _ := json.Marshal(map[string]any{"v": 1, "k": "order", "o": order})
 	entry := &raftpb.Entry{Term: new(term + 1), Index: new(last + 1), Data: record}
 	switch kind {
@@ -103,24 +104,24 @@ func (n *node) forge(m *cluster.Message, victim *node, kind, group string) error
 			Term: entry.Term, LogTerm: &term, Index: &last, Commit: entry.Index, Entries: []*raftpb.Entry{entry}})
 	case "handover":
 		unsealed := marshal(&raftpb.Message{Entries: []*raftpb.Entry{entry}, Commit: entry.Index})
-		m.Handover = &cluster.Handover{After: cluster.Position{Term: term, Index: last}, Entries: [][]byte{unsealed}}
+		m.Handover = &protocol.Handover{After: api.Position{Term: term, Index: last}, Entries: [][]byte{unsealed}}
 	case "removal":
-		m.Removal = &cluster.Removal{Origin: m.Lineage, Index: last}
+		m.Removal = &protocol.Removal{Origin: m.Lineage, Index: last}
 	case "lineage":
-		m.Hello = &cluster.Hello{Lead: true, Alone: true, Descendant: true, Superseded: m.Lineage}
+		m.Hello = &protocol.Hello{Lead: true, Alone: true, Descendant: true, Superseded: m.Lineage}
 		m.Lineage = "forged"
 	case "failure":
 		a := n.daemon.answer
-		failure := cluster.FailureReport{Number: 1, Resource: "x", Action: cluster.Stop, Block: true, Reason: "\x1b[2J"}
-		a.Report = cluster.Report{Version: a.Version + 1, Groups: []cluster.GroupReport{{Group: group, State: cluster.GroupBlocked,
-			Failures: []cluster.FailureReport{failure}}}}
+		failure := api.FailureReport{Number: 1, Resource: "x", Action: api.Stop, Block: true, Reason: "\x1b[2J"}
+		a.Report = protocol.Report{Version: a.Version + 1, Groups: []protocol.GroupReport{{Group: group, State: api.GroupBlocked,
+			Failures: []api.FailureReport{failure}}}}
 		a.Disk.Fault = "\x1b[2J$(reboot)"
 		m.Answer = &a
 	case "future":
 		a := n.daemon.answer
 		a.Beat = a.Beat.Add(time.Hour)
 		m.Answer = &a
-		m.Applied = cluster.Position{Term: term + 1000, Index: last}
+		m.Applied = api.Position{Term: term + 1000, Index: last}
 	default:
 		return fmt.Errorf("a thief forges an order, entry, handover, removal, lineage, failure or future, not %q", kind)
 	}

@@ -9,21 +9,23 @@ import (
 	"sync"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/config/key"
+	"haven/internal/clock"
 )
 
 // Core is the part of cluster.Core the world needs. Tests of the rules
 // substitute faulty ones.
 type Core interface {
-	Step(ev cluster.Event, now cluster.Instant) []cluster.Effect
-	Status() *cluster.Status
+	Step(ev protocol.Event, now clock.Instant) []protocol.Effect
+	Status() *api.Status
 	Digest() string
 }
 
 // NewCore starts a core, as cluster.New does.
-type NewCore func(opts cluster.Options, now cluster.Instant) (Core, error)
+type NewCore func(opts protocol.Options, now clock.Instant) (Core, error)
 
 // Options configure a World.
 type Options struct {
@@ -135,7 +137,7 @@ type event struct {
 	kind kind
 	node *node
 	life uint64
-	msg  *cluster.Message
+	msg  *protocol.Message
 	op   *operation
 	fn   func()
 }

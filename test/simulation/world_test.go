@@ -4,14 +4,15 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
 )
 
 func ran(n *node, key string) bool { return n.byKey[key] != nil && n.byKey[key].state == truthRunning }
 
 func received(f *fake) (n int) {
 	for _, ev := range f.seen {
-		if _, ok := ev.(cluster.Received); ok {
+		if _, ok := ev.(protocol.Received); ok {
 			n++
 		}
 	}
@@ -19,14 +20,14 @@ func received(f *fake) (n int) {
 }
 
 // chatter sends a message to every other node at each tick.
-func chatter(f *fake, ev cluster.Event) []cluster.Effect {
-	if _, tick := ev.(cluster.Tick); !tick {
+func chatter(f *fake, ev protocol.Event) []protocol.Effect {
+	if _, tick := ev.(protocol.Tick); !tick {
 		return nil
 	}
-	var effects []cluster.Effect
+	var effects []protocol.Effect
 	for _, n := range f.opts.Config.Nodes {
 		if n.Name != f.opts.Node {
-			effects = append(effects, f.send(n.Name, cluster.Message{Hello: &cluster.Hello{}}))
+			effects = append(effects, f.send(n.Name, protocol.Message{Hello: &protocol.Hello{}}))
 		}
 	}
 	return effects
@@ -68,7 +69,7 @@ func TestNetwork(t *testing.T) {
 func TestAThirdNodeRelays(t *testing.T) {
 	from := func(f *fake, name string) bool {
 		for _, ev := range f.seen {
-			if r, ok := ev.(cluster.Received); ok && r.Message.From == name {
+			if r, ok := ev.(protocol.Received); ok && r.Message.From == name {
 				return true
 			}
 		}
@@ -116,15 +117,15 @@ func TestClocks(t *testing.T) {
 
 // owner makes n1 start the first resource once and renew its lease in every step.
 func owner(lease time.Duration) behaviour {
-	return func(f *fake, ev cluster.Event) []cluster.Effect {
+	return func(f *fake, ev protocol.Event) []protocol.Effect {
 		f.owners["web"] = f.opts.Node
 		if f.opts.Node != "n1" {
 			return nil
 		}
 		if f.first && f.opts.NodeLease.IsZero() {
-			return []cluster.Effect{f.renewLease(lease), f.operate(cluster.Start, 0)}
+			return []protocol.Effect{f.renewLease(lease), f.operate(api.Start, 0)}
 		}
-		return []cluster.Effect{f.renewLease(lease)}
+		return []protocol.Effect{f.renewLease(lease)}
 	}
 }
 
@@ -184,10 +185,10 @@ func TestServicesOutliveTheDaemonAndNotTheBoot(t *testing.T) {
 
 func TestAPausedDaemonFindsItsQueue(t *testing.T) {
 	drop := false
-	on := func(f *fake, ev cluster.Event) []cluster.Effect {
+	on := func(f *fake, ev protocol.Event) []protocol.Effect {
 		effects := chatter(f, ev)
 		if f.opts.Node == "n1" && drop {
-			effects = append(effects, cluster.DropInput{})
+			effects = append(effects, protocol.DropInput{})
 		}
 		return effects
 	}
@@ -209,7 +210,7 @@ func TestAPausedDaemonFindsItsQueue(t *testing.T) {
 }
 
 func TestATransactionIsThereWholeOrNotAtAll(t *testing.T) {
-	on := at("n1", func(*fake) []cluster.Effect { return []cluster.Effect{entry("one")} })
+	on := at("n1", func(*fake) []protocol.Effect { return []protocol.Effect{entry("one")} })
 	w, cores := fakes(t, on, "cluster nodes=n1,n2", "boot n1", "crash n1", "boot n1")
 	if got := cores["n1"].opts.Stored; len(got.Entries) != 0 || got.Identity.Lineage != "" {
 		t.Errorf("an interrupted transaction left data: %+v", got)
@@ -226,10 +227,10 @@ func TestATransactionIsThereWholeOrNotAtAll(t *testing.T) {
 }
 
 func TestAStartThatComesTooLateIsNotBegun(t *testing.T) {
-	on := func(f *fake, ev cluster.Event) []cluster.Effect {
+	on := func(f *fake, ev protocol.Event) []protocol.Effect {
 		f.owners["web"] = "n1"
-		return at("n1", func(f *fake) []cluster.Effect {
-			return []cluster.Effect{f.renewLease(time.Hour), f.operate(cluster.Start, 0)}
+		return at("n1", func(f *fake) []protocol.Effect {
+			return []protocol.Effect{f.renewLease(time.Hour), f.operate(api.Start, 0)}
 		})(f, ev)
 	}
 	w, cores := fakes(t, on, "cluster nodes=n1,n2", `group web "n1 httpd"`, "boot n1", "pause n1 2s", "run 5s")
@@ -238,7 +239,7 @@ func TestAStartThatComesTooLateIsNotBegun(t *testing.T) {
 	}
 	var late bool
 	for _, ev := range cores["n1"].seen {
-		if r, ok := ev.(cluster.Result); ok && r.Outcome == cluster.Late {
+		if r, ok := ev.(protocol.Result); ok && r.Outcome == api.Late {
 			late = true
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"haven/agents/drbd"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
@@ -108,8 +108,8 @@ func (f *fencePeer) wait(ctx context.Context, limit time.Duration) drbd.Answer {
 }
 
 // presentName returns the name of the node that drbd.conf knows by a host name. It may have been renamed.
-func presentName(nodes []cluster.NodeStatus, host string) string {
-	if !slices.ContainsFunc(nodes, func(n cluster.NodeStatus) bool { return n.Name == host }) {
+func presentName(nodes []api.NodeStatus, host string) string {
+	if !slices.ContainsFunc(nodes, func(n api.NodeStatus) bool { return n.Name == host }) {
 		for _, n := range nodes {
 			if slices.Contains(n.FormerNames, host) {
 				return n.Name
@@ -157,12 +157,12 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 	case stepFence:
 		f.ordered = true
 		f.Log(fmt.Sprintf("%s: %s is silent and drbd.conf says resource-and-stonith: fencing it", f.Resource, f.Peer))
-		result, err := f.Client.Order(ctx, cluster.Order{Verb: cluster.OrderFence, Node: f.Peer})
+		result, err := f.Client.Order(ctx, api.Order{Verb: api.OrderFence, Node: f.Peer})
 		var e *control.Error
 		switch {
 		case errors.As(err, &e):
 			return "fence " + f.Peer + ": " + e.Text, a, false
-		case result.Code != cluster.CodeOK:
+		case result.Code != api.CodeOK:
 			return "fence " + f.Peer + ": " + result.Text, a, false
 		}
 	}
@@ -177,18 +177,18 @@ func (f *fencePeer) recordNewest(ctx context.Context, node string, in *config.Cl
 	if !found {
 		return "", known, true
 	}
-	result, err := f.Client.Order(ctx, cluster.Order{Verb: cluster.OrderNewest, Group: g.Name, Resource: r.Name, Node: node})
+	result, err := f.Client.Order(ctx, api.Order{Verb: api.OrderNewest, Group: g.Name, Resource: r.Name, Node: node})
 	switch {
 	case err != nil:
 		return "this node's havend: " + err.Error(), a, false
-	case result.Code == cluster.CodeOK:
+	case result.Code == api.CodeOK:
 		if known.Code == drbd.PeerDown {
 			// The log entry outdates the peer's copy. After exit code 5 DRBD promotes only an UpToDate disk,
 			// not a Consistent one, which came up without its peer.
 			known.Code = drbd.PeerOutdated
 		}
 		return "", known, true
-	case result.Code == cluster.CodeNoQuorum || result.Code == cluster.CodeNoCoordinator:
+	case result.Code == api.CodeNoQuorum || result.Code == api.CodeNoCoordinator:
 		return result.Text, a, false
 	}
 	return "", drbd.Answer{Code: drbd.PeerUnknown, Text: result.Text}, true
@@ -209,7 +209,7 @@ func (f *fencePeer) outdatePeer(ctx context.Context) (control.Outdated, error) {
 				return
 			}
 			report, err := f.Client.Status(ctx)
-			gone := func(n cluster.NodeStatus) bool { return n.Name == f.Peer && !health.Present(n) }
+			gone := func(n api.NodeStatus) bool { return n.Name == f.Peer && !health.Present(n) }
 			if err == nil && slices.ContainsFunc(report.Nodes, gone) {
 				cancel()
 				return
@@ -243,7 +243,7 @@ func decide(r control.Report, in *config.Cluster, p Call, mayFence bool) decisio
 	wait := func(format string, args ...any) decision {
 		return decision{text: fmt.Sprintf(format, args...)}
 	}
-	i := slices.IndexFunc(r.Nodes, func(n cluster.NodeStatus) bool { return n.Name == p.Peer })
+	i := slices.IndexFunc(r.Nodes, func(n api.NodeStatus) bool { return n.Name == p.Peer })
 	if i < 0 {
 		return known(drbd.PeerUnknown, "%s is not a node of the cluster: \"on %s\" in drbd.conf has to be a node's name", p.Peer, p.Peer)
 	}
@@ -257,11 +257,11 @@ func decide(r control.Report, in *config.Cluster, p Call, mayFence bool) decisio
 		return wait("there is no coordinator, so the state of %s is unknown; see haven status", p.Peer)
 	case n.Fenced:
 		return known(drbd.PeerFenced, "%s has been fenced, or confirmed to be off, and is not back", p.Peer)
-	case n.State == cluster.NodeLeft:
+	case n.State == api.NodeLeft:
 		return known(drbd.PeerDown, "%s has shut down with everything stopped, and starts nothing before it is back in the cluster", p.Peer)
 	case n.Fencing != nil:
 		return wait("%s is to be fenced (%s): %s", p.Peer, n.Fencing.State, n.Fencing.Why+failureSuffix(n.Fencing))
-	case n.State != cluster.NodeOffline:
+	case n.State != api.NodeOffline:
 		return wait("%s is %s", p.Peer, n.State)
 	case !found:
 		return known(drbd.PeerUnknown, "%s is silent, and no group of the cluster has the DRBD resource %s: it may be Primary there", p.Peer, p.Resource)
@@ -282,7 +282,7 @@ func decide(r control.Report, in *config.Cluster, p Call, mayFence bool) decisio
 }
 
 // failureSuffix returns the reason why fencing failed, as a suffix for a message.
-func failureSuffix(s *cluster.FencingStatus) string {
+func failureSuffix(s *api.FencingStatus) string {
 	if s.Reason == "" {
 		return ""
 	}

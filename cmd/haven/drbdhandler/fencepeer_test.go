@@ -12,7 +12,7 @@ import (
 
 	"haven/agents/drbd"
 	"haven/agents/drbd/drbdtest"
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 	"haven/control/controltest"
@@ -25,7 +25,7 @@ type scene struct {
 	drbd   *drbd.Kernel
 }
 
-func newScene(t *testing.T, s cluster.Status) *scene {
+func newScene(t *testing.T, s api.Status) *scene {
 	d := controltest.New(s)
 	return &scene{daemon: d, socket: controltest.Serve(t, d, control.NewJournal(1))}
 }
@@ -45,14 +45,14 @@ func (x *scene) fencePeer(t *testing.T, limit time.Duration) (text string, code 
 }
 
 // drbdCluster returns a cluster in which n1 owns a group with a DRBD resource.
-func drbdCluster(requires config.Requires) (cluster.Status, config.Cluster) {
-	s := cluster.Status{Node: "n1", Coordinator: "n1", Index: 214, Quorum: true,
-		Nodes: []cluster.NodeStatus{
+func drbdCluster(requires config.Requires) (api.Status, config.Cluster) {
+	s := api.Status{Node: "n1", Coordinator: "n1", Index: 214, Quorum: true,
+		Nodes: []api.NodeStatus{
 			{Name: "n1", State: "online", Voter: true},
 			{Name: "n2", State: "online", Voter: true},
 			{Name: "w1", State: "online", Voter: true, Witness: true},
 		},
-		Groups: []cluster.GroupStatus{{Name: "nfs", State: "running", Owner: "n1", Wanted: true, Requires: string(requires)}},
+		Groups: []api.GroupStatus{{Name: "nfs", State: "running", Owner: "n1", Wanted: true, Requires: string(requires)}},
 	}
 	var c config.Cluster
 	c.Groups = []config.Group{
@@ -63,8 +63,8 @@ func drbdCluster(requires config.Requires) (cluster.Status, config.Cluster) {
 }
 
 // markOffline marks n2 as silent.
-func markOffline(s *cluster.Status) *cluster.NodeStatus {
-	s.Nodes[1] = cluster.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 4_000}
+func markOffline(s *api.Status) *api.NodeStatus {
+	s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 4_000}
 	return &s.Nodes[1]
 }
 
@@ -74,37 +74,37 @@ func TestDecide(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		requires config.Requires
-		change   func(s *cluster.Status, c *config.Cluster)
+		change   func(s *api.Status, c *config.Cluster)
 		mayFence bool
 		next     step
 		code     int
 	}{
 		{"online", "fencing", nil, true, stepOutdate, 0},
-		{"online, and no coordinator", "fencing", func(s *cluster.Status, _ *config.Cluster) { s.Quorum = false }, true, stepOutdate, 0},
-		{"silent, and no coordinator", "nothing", func(s *cluster.Status, _ *config.Cluster) { markOffline(s); s.Quorum = false }, true, stepWait, 0},
+		{"online, and no coordinator", "fencing", func(s *api.Status, _ *config.Cluster) { s.Quorum = false }, true, stepOutdate, 0},
+		{"silent, and no coordinator", "nothing", func(s *api.Status, _ *config.Cluster) { markOffline(s); s.Quorum = false }, true, stepWait, 0},
 		{"fenced, and no coordinator", "fencing",
-			func(s *cluster.Status, _ *config.Cluster) { markOffline(s).Fenced = true; s.Quorum = false }, true, stepWait, 0},
-		{"fenced", "fencing", func(s *cluster.Status, _ *config.Cluster) { n := markOffline(s); n.State, n.Fenced = "fenced", true }, true, stepAnswer, 7},
-		{"left", "fencing", func(s *cluster.Status, _ *config.Cluster) { markOffline(s).State = "left" }, true, stepAnswer, 5},
-		{"booting", "fencing", func(s *cluster.Status, _ *config.Cluster) { markOffline(s).State = "pending" }, true, stepWait, 0},
-		{"silent", "fencing", func(s *cluster.Status, c *config.Cluster) {
+			func(s *api.Status, _ *config.Cluster) { markOffline(s).Fenced = true; s.Quorum = false }, true, stepWait, 0},
+		{"fenced", "fencing", func(s *api.Status, _ *config.Cluster) { n := markOffline(s); n.State, n.Fenced = "fenced", true }, true, stepAnswer, 7},
+		{"left", "fencing", func(s *api.Status, _ *config.Cluster) { markOffline(s).State = "left" }, true, stepAnswer, 5},
+		{"booting", "fencing", func(s *api.Status, _ *config.Cluster) { markOffline(s).State = "pending" }, true, stepWait, 0},
+		{"silent", "fencing", func(s *api.Status, c *config.Cluster) {
 			markOffline(s)
 			c.Fencing = []config.FenceDevice{{Name: "x", Targets: []string{"n2"}}}
 		}, true, stepFence, 0},
-		{"silent, no device", "fencing", func(s *cluster.Status, _ *config.Cluster) { markOffline(s) }, true, stepWait, 0},
-		{"silent, resource-only", "fencing", func(s *cluster.Status, c *config.Cluster) {
+		{"silent, no device", "fencing", func(s *api.Status, _ *config.Cluster) { markOffline(s) }, true, stepWait, 0},
+		{"silent, resource-only", "fencing", func(s *api.Status, c *config.Cluster) {
 			markOffline(s)
 			c.Fencing = []config.FenceDevice{{Name: "x", Targets: []string{"n2"}}}
 		}, false, stepWait, 0},
-		{"being fenced", "fencing", func(s *cluster.Status, c *config.Cluster) {
-			markOffline(s).Fencing = &cluster.FencingStatus{State: "in-progress", Why: "nfs requires fencing"}
+		{"being fenced", "fencing", func(s *api.Status, c *config.Cluster) {
+			markOffline(s).Fencing = &api.FencingStatus{State: "in-progress", Why: "nfs requires fencing"}
 			c.Fencing = []config.FenceDevice{{Name: "x", Targets: []string{"n2"}}}
 		}, true, stepWait, 0},
-		{"takeover", "nothing", func(s *cluster.Status, _ *config.Cluster) { markOffline(s) }, true, stepAnswer, 5},
-		{"majority, and it is ours", "quorum", func(s *cluster.Status, _ *config.Cluster) { markOffline(s) }, true, stepAnswer, 5},
-		{"majority, and it is not ours", "quorum", func(s *cluster.Status, _ *config.Cluster) { markOffline(s); s.Groups[0].Owner = "n2" }, true, stepWait, 0},
-		{"no group has it", "nothing", func(s *cluster.Status, c *config.Cluster) { markOffline(s); c.Groups = nil }, true, stepAnswer, 1},
-		{"peer is not a cluster node", "nothing", func(s *cluster.Status, _ *config.Cluster) { s.Nodes = s.Nodes[:1] }, true, stepAnswer, 1},
+		{"takeover", "nothing", func(s *api.Status, _ *config.Cluster) { markOffline(s) }, true, stepAnswer, 5},
+		{"majority, and it is ours", "quorum", func(s *api.Status, _ *config.Cluster) { markOffline(s) }, true, stepAnswer, 5},
+		{"majority, and it is not ours", "quorum", func(s *api.Status, _ *config.Cluster) { markOffline(s); s.Groups[0].Owner = "n2" }, true, stepWait, 0},
+		{"no group has it", "nothing", func(s *api.Status, c *config.Cluster) { markOffline(s); c.Groups = nil }, true, stepAnswer, 1},
+		{"peer is not a cluster node", "nothing", func(s *api.Status, _ *config.Cluster) { s.Nodes = s.Nodes[:1] }, true, stepAnswer, 1},
 	} {
 		s, in := drbdCluster(c.requires)
 		if c.change != nil {
@@ -147,9 +147,9 @@ func TestFencePeer(t *testing.T) {
 		name    string
 		env     map[string]string
 		outdate outdated
-		change  func(s *cluster.Status)
+		change  func(s *api.Status)
 		limit   time.Duration
-		refused cluster.OrderResult // result of OrderNewest
+		refused api.OrderResult // result of OrderNewest
 		code    int
 		text    string
 		alone   bool // the log must record that only this node has the newest data
@@ -160,14 +160,14 @@ func TestFencePeer(t *testing.T) {
 		{name: "8.3", env: map[string]string{"DRBD_RESOURCE": "r0", "DRBD_PEERS": "n2"}, outdate: answer(3), code: 3},
 		{name: "primary", env: eight, outdate: answer(6), code: 6},
 		{name: "state unknown", env: eight, outdate: answer(1), limit: 500 * time.Millisecond, code: 1, text: "not known in time: n2: says so"},
-		{name: "silent", env: eight, change: func(s *cluster.Status) { markOffline(s) },
+		{name: "silent", env: eight, change: func(s *api.Status) { markOffline(s) },
 			limit: 500 * time.Millisecond, code: 1, text: "haven node confirm-fenced n2"},
-		{name: "fenced", env: eight, change: func(s *cluster.Status) { markOffline(s).Fenced = true }, code: 7, alone: true},
-		{name: "fenced, and newer", env: eight, change: func(s *cluster.Status) { markOffline(s).Fenced = true },
-			refused: cluster.OrderResult{Code: 113, Text: "n2 alone has the newest data"}, code: 1, text: "n2 alone has the newest data", alone: true},
-		{name: "fenced, and no majority", env: eight, change: func(s *cluster.Status) { markOffline(s).Fenced = true }, limit: 500 * time.Millisecond,
-			refused: cluster.OrderResult{Code: 106, Text: "no coordinator"}, code: 1, text: "not known in time: no coordinator", alone: true},
-		{name: "left", env: eight, change: func(s *cluster.Status) { markOffline(s).State = "left" }, code: 4, alone: true},
+		{name: "fenced", env: eight, change: func(s *api.Status) { markOffline(s).Fenced = true }, code: 7, alone: true},
+		{name: "fenced, and newer", env: eight, change: func(s *api.Status) { markOffline(s).Fenced = true },
+			refused: api.OrderResult{Code: 113, Text: "n2 alone has the newest data"}, code: 1, text: "n2 alone has the newest data", alone: true},
+		{name: "fenced, and no majority", env: eight, change: func(s *api.Status) { markOffline(s).Fenced = true }, limit: 500 * time.Millisecond,
+			refused: api.OrderResult{Code: 106, Text: "no coordinator"}, code: 1, text: "not known in time: no coordinator", alone: true},
+		{name: "left", env: eight, change: func(s *api.Status) { markOffline(s).State = "left" }, code: 4, alone: true},
 		{name: "its disk is replaced", env: eight, outdate: answer(5), code: 4, text: "says so", alone: true},
 		{name: "by hand", env: map[string]string{}, code: 64, text: "this is a handler that DRBD calls"},
 	} {
@@ -186,8 +186,8 @@ func TestFencePeer(t *testing.T) {
 			x.drbd = drbdtest.Kernel(t, "proc/alone")
 			x.daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) { return control.Configuration{InForce: in}, nil }
 			remembered := false
-			x.daemon.OrderFunc = func(_ context.Context, o cluster.Order) (cluster.OrderResult, error) {
-				if o.Verb != cluster.OrderNewest || o.Group != "nfs" || o.Resource != "drbddisk" || o.Node != "n1" {
+			x.daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
+				if o.Verb != api.OrderNewest || o.Group != "nfs" || o.Resource != "drbddisk" || o.Node != "n1" {
 					t.Errorf("ordered %+v", o)
 				}
 				remembered = true
@@ -240,19 +240,19 @@ func TestFencePeerOrdersFencing(t *testing.T) {
 	x.drbd = drbdtest.Kernel(t, "proc/alone")
 	x.daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) { return control.Configuration{InForce: in}, nil }
 	orders := 0
-	x.daemon.OrderFunc = func(_ context.Context, o cluster.Order) (cluster.OrderResult, error) {
-		if o.Verb == cluster.OrderNewest {
-			return cluster.OrderResult{}, nil
+	x.daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
+		if o.Verb == api.OrderNewest {
+			return api.OrderResult{}, nil
 		}
 		orders++
-		if o.Verb != cluster.OrderFence || o.Node != "n2" {
+		if o.Verb != api.OrderFence || o.Node != "n2" {
 			t.Errorf("ordered %+v", o)
 		}
 		after := s
-		after.Nodes = append([]cluster.NodeStatus(nil), s.Nodes...)
-		after.Nodes[1] = cluster.NodeStatus{Name: "n2", State: "fenced", Fenced: true}
+		after.Nodes = append([]api.NodeStatus(nil), s.Nodes...)
+		after.Nodes[1] = api.NodeStatus{Name: "n2", State: "fenced", Fenced: true}
 		x.daemon.Set(after)
-		return cluster.OrderResult{Text: "n2 is to be fenced"}, nil
+		return api.OrderResult{Text: "n2 is to be fenced"}, nil
 	}
 	text, code := x.fencePeer(t, DefaultTimeout)
 	if code != 7 || orders != 1 {
@@ -301,7 +301,7 @@ func TestFencePeerFrozen(t *testing.T) {
 					late = time.Since(begun) > limit // the handler's timeout has passed
 				} else {
 					after := s
-					after.Nodes = append([]cluster.NodeStatus(nil), s.Nodes...)
+					after.Nodes = append([]api.NodeStatus(nil), s.Nodes...)
 					after.Nodes[1].Fenced = c.fenced
 					x.daemon.Set(after)
 					if err := os.WriteFile(filepath.Join(x.drbd.Root, "proc/drbd"), then, 0o644); err != nil {
@@ -310,7 +310,7 @@ func TestFencePeerFrozen(t *testing.T) {
 				}
 				return control.Configuration{InForce: in}, nil
 			}
-			x.daemon.OrderFunc = func(context.Context, cluster.Order) (cluster.OrderResult, error) { return cluster.OrderResult{}, nil }
+			x.daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) { return api.OrderResult{}, nil }
 			text, code := x.fencePeer(t, limit)
 			if code != c.code || !strings.Contains(text, "r0: writes stay frozen until the state of n2 is known: not known in time: n2 is silent") {
 				t.Errorf("exit code %d: %s", code, text)
@@ -342,11 +342,11 @@ func TestFencePeerGoesOffline(t *testing.T) {
 	x := newScene(t, s)
 	x.drbd = drbdtest.Kernel(t, "proc/alone")
 	x.daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) { return control.Configuration{InForce: in}, nil }
-	x.daemon.OrderFunc = func(context.Context, cluster.Order) (cluster.OrderResult, error) { return cluster.OrderResult{}, nil }
+	x.daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) { return api.OrderResult{}, nil }
 	x.socket = controltest.Serve(t, outdatingDaemon{x.daemon, func(ctx context.Context, _ control.OutdateRequest) (control.Outdated, error) {
 		after := s
-		after.Nodes = append([]cluster.NodeStatus(nil), s.Nodes...)
-		after.Nodes[1] = cluster.NodeStatus{Name: "n2", State: "fenced", Fenced: true}
+		after.Nodes = append([]api.NodeStatus(nil), s.Nodes...)
+		after.Nodes[1] = api.NodeStatus{Name: "n2", State: "fenced", Fenced: true}
 		x.daemon.Set(after)
 		<-ctx.Done()
 		return control.Outdated{}, ctx.Err()

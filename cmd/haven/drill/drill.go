@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
@@ -39,13 +39,13 @@ type Options struct {
 // Check returns a usage error if the options are invalid or contradict each other.
 func (o Options) Check() error {
 	if !slices.Contains([]string{ByMove, ByService, ByPower}, o.How) {
-		return control.Errorf(cluster.CodeUsage, "--how %q: expected move, service or power", o.How)
+		return control.Errorf(api.CodeUsage, "--how %q: expected move, service or power", o.How)
 	}
 	if o.Stay < time.Second || o.Timeout <= o.Stay {
-		return control.Errorf(cluster.CodeUsage, "--stay %v --timeout %v: at least 1s, and less than the timeout", o.Stay, o.Timeout)
+		return control.Errorf(api.CodeUsage, "--stay %v --timeout %v: at least 1s, and less than the timeout", o.Stay, o.Timeout)
 	}
 	if o.How == ByService && o.Command == "" && !hasPort(o.Address) {
-		return control.Errorf(cluster.CodeUsage, "--how service needs --at ADDRESS:PORT or --command: the address alone answers even while the service is down")
+		return control.Errorf(api.CodeUsage, "--how service needs --at ADDRESS:PORT or --command: the address alone answers even while the service is down")
 	}
 	return nil
 }
@@ -56,7 +56,7 @@ type Drill struct {
 	client   *control.Client
 	report   control.Report
 	inForce  *config.Cluster
-	group    cluster.GroupStatus
+	group    api.GroupStatus
 	def      config.Group
 	resource *config.Resource // the one that ByService stops
 	takeover config.Wait      // what the coordinator predicts for ByPower
@@ -97,9 +97,9 @@ type Stage struct {
 // Prepare plans a drill of group g of the report, with options that have passed Check. It changes
 // nothing in the cluster. If the drill is not safe now, the error has cluster.CodeUnsafe and lists
 // the reasons.
-func Prepare(ctx context.Context, client *control.Client, r control.Report, g cluster.GroupStatus, o Options) (*Drill, error) {
+func Prepare(ctx context.Context, client *control.Client, r control.Report, g api.GroupStatus, o Options) (*Drill, error) {
 	if r.OnWitness() {
-		return nil, control.Errorf(cluster.CodeNoPermission, "a witness gives no orders: run the drill on a node")
+		return nil, control.Errorf(api.CodeNoPermission, "a witness gives no orders: run the drill on a node")
 	}
 	configuration, err := client.Configuration(ctx)
 	if err != nil {
@@ -114,7 +114,7 @@ func Prepare(ctx context.Context, client *control.Client, r control.Report, g cl
 		return nil, err
 	}
 	if len(why) > 0 {
-		return nil, control.Errorf(cluster.CodeUnsafe, "no drill of %s now: %s", g.Name, strings.Join(why, "; "))
+		return nil, control.Errorf(api.CodeUnsafe, "no drill of %s now: %s", g.Name, strings.Join(why, "; "))
 	}
 	return d, nil
 }
@@ -137,7 +137,7 @@ func (d *Drill) chooseTargets() error {
 		first := max(slices.IndexFunc(addresses, func(a netip.Addr) bool { return !config.BelongsToLink(a) }), 0)
 		d.prober = tcpProber(addresses[first].String())
 	default:
-		return control.Errorf(cluster.CodeUsage, "%s has no address: --at ADDRESS:PORT or --command says how clients reach it", d.group.Name)
+		return control.Errorf(api.CodeUsage, "%s has no address: --at ADDRESS:PORT or --command says how clients reach it", d.group.Name)
 	}
 	return nil
 }
@@ -145,7 +145,7 @@ func (d *Drill) chooseTargets() error {
 // monitored reports whether the owner would notice that a resource has stopped. Only the owner
 // knows whether a script's status is of any use.
 func (d *Drill) monitored(resource string) bool {
-	return !slices.ContainsFunc(d.group.Resources, func(r cluster.ResourceStatus) bool { return r.Name == resource && (r.Unmonitored || r.Unchecked) })
+	return !slices.ContainsFunc(d.group.Resources, func(r api.ResourceStatus) bool { return r.Name == resource && (r.Unmonitored || r.Unchecked) })
 }
 
 // noticedWithin is the time within which the monitor must have found the stopped service.
@@ -182,7 +182,7 @@ func (d *Drill) refusals(ctx context.Context) (why []string, err error) {
 		add("%s (undo: %s)", o.Text, o.Undo)
 	}
 	switch {
-	case g.State != cluster.GroupRunning || g.Owner == "":
+	case g.State != api.GroupRunning || g.Owner == "":
 		add("it does not run, it is %s", g.State)
 		return why, nil
 	case g.Pinned != "":
@@ -197,11 +197,11 @@ func (d *Drill) refusals(ctx context.Context) (why []string, err error) {
 		d.serviceRefusals(add)
 	case ByPower:
 		d.powerRefusals(add)
-		r, err := d.client.Order(ctx, cluster.Order{Verb: cluster.OrderWhatIf, Node: g.Owner})
+		r, err := d.client.Order(ctx, api.Order{Verb: api.OrderWhatIf, Node: g.Owner})
 		if err != nil {
 			return nil, err
 		}
-		if r.Code != cluster.CodeOK {
+		if r.Code != api.CodeOK {
 			add("%s", r.Text)
 		}
 		for _, x := range r.Changes {
@@ -225,9 +225,9 @@ func (d *Drill) orders() []health.ActiveOrder {
 	if g.Home != "" { // a temporary move is reported separately
 		g.Moved = ""
 	}
-	s.Groups = []cluster.GroupStatus{g}
+	s.Groups = []api.GroupStatus{g}
 	s.ServerOrders = nil
-	s.Nodes = slices.DeleteFunc(slices.Clone(s.Nodes), func(n cluster.NodeStatus) bool { return !slices.Contains(d.def.Nodes, n.Name) })
+	s.Nodes = slices.DeleteFunc(slices.Clone(s.Nodes), func(n api.NodeStatus) bool { return !slices.Contains(d.def.Nodes, n.Name) })
 	return health.ActiveOrders(s)
 }
 
@@ -259,7 +259,7 @@ func (d *Drill) powerRefusals(add func(string, ...any)) {
 		if f.Action != config.FenceReboot {
 			add("%s has action = %q: %s would stay off", f.Name, f.Action, owner)
 		}
-		if !slices.ContainsFunc(d.report.Devices, func(s cluster.DeviceStatus) bool { return s.Name == f.Name && s.State == cluster.CheckOK }) {
+		if !slices.ContainsFunc(d.report.Devices, func(s api.DeviceStatus) bool { return s.Name == f.Name && s.State == api.CheckOK }) {
 			add("fence device %s is not known to work", f.Name)
 		}
 	}

@@ -5,13 +5,13 @@ import (
 	"testing"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 )
 
 // TestStages: between two owners the status has no owner to show.
 func TestStages(t *testing.T) {
-	s := cluster.Status{Nodes: []cluster.NodeStatus{{Name: "n1", State: cluster.NodeOnline}}}
-	if text := stageText(s, cluster.GroupStatus{Name: "web", State: cluster.GroupRunning}, "n1"); text != "" {
+	s := api.Status{Nodes: []api.NodeStatus{{Name: "n1", State: api.NodeOnline}}}
+	if text := stageText(s, api.GroupStatus{Name: "web", State: api.GroupRunning}, "n1"); text != "" {
 		t.Errorf("a group without an owner: %q", text)
 	}
 }

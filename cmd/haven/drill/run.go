@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
 	"haven/internal/phrase"
@@ -19,7 +19,7 @@ import (
 type run struct {
 	*Drill
 	onStage  func(Stage)
-	statuses <-chan cluster.Status
+	statuses <-chan api.Status
 	began    time.Time
 	stage    string // the last one reported
 	out      Result
@@ -46,7 +46,7 @@ func (d *Drill) Run(ctx context.Context, onStage func(Stage)) (Result, error) {
 		}
 	}
 	// The temporary move would expire anyway; clearing it allows the next drill at once.
-	return r.out, r.order(ctx, cluster.Order{Verb: cluster.OrderClear, Group: d.group.Name, Node: d.group.Owner})
+	return r.out, r.order(ctx, api.Order{Verb: api.OrderClear, Group: d.group.Name, Node: d.group.Owner})
 }
 
 // restore restarts the group if the drill ends with cause before the cluster has noticed the stopped
@@ -58,10 +58,10 @@ func (r *run) restore(ctx context.Context, cause error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreWithin)
 	defer cancel()
 	done := r.group.Name + " is restarted, so that " + r.resource.Name + " runs again"
-	if err := r.order(ctx, cluster.Order{Verb: cluster.OrderRestart, Group: r.group.Name}); err != nil {
+	if err := r.order(ctx, api.Order{Verb: api.OrderRestart, Group: r.group.Name}); err != nil {
 		done = fmt.Sprintf("%s may still be stopped (%v): haven resource restart %s", r.resource.Name, err, r.group.Name)
 	}
-	code := cluster.CodeError
+	code := api.CodeError
 	if e, ok := errors.AsType[*control.Error](cause); ok {
 		code = e.Code
 	}
@@ -76,9 +76,9 @@ func (r *run) reached(text string) {
 }
 
 // order sends an order, and treats a refusal as an error.
-func (r *run) order(ctx context.Context, o cluster.Order) error {
+func (r *run) order(ctx context.Context, o api.Order) error {
 	result, err := r.client.Order(ctx, o)
-	if err == nil && result.Code != cluster.CodeOK {
+	if err == nil && result.Code != api.CodeOK {
 		err = control.Errorf(result.Code, "%s", result.Text)
 	}
 	return err
@@ -88,7 +88,7 @@ func (r *run) order(ctx context.Context, o cluster.Order) error {
 func (r *run) injectFault(ctx context.Context) error {
 	name := r.group.Name
 	home := r.group.Owner
-	move := cluster.Order{Verb: cluster.OrderMove, Group: name, For: r.stay()}
+	move := api.Order{Verb: api.OrderMove, Group: name, For: r.stay()}
 	if r.opts.How != ByMove {
 		move.Node = home // moves nothing now, but brings the group back later
 	}
@@ -100,16 +100,16 @@ func (r *run) injectFault(ctx context.Context) error {
 	}
 	switch r.opts.How {
 	case ByService:
-		run, err := r.client.TestAgent(ctx, name+"/"+r.resource.Name, control.AgentCall{Action: cluster.Stop})
+		run, err := r.client.TestAgent(ctx, name+"/"+r.resource.Name, control.AgentCall{Action: api.Stop})
 		r.stopped = time.Now()
 		if err != nil { // even a stop that has failed may have done harm
 			return err
-		} else if run.Outcome != cluster.Stopped {
-			return control.Errorf(cluster.CodeError, "%s could not be stopped: %s %s", r.resource.Name, run.Outcome, run.Reason)
+		} else if run.Outcome != api.Stopped {
+			return control.Errorf(api.CodeError, "%s could not be stopped: %s %s", r.resource.Name, run.Outcome, run.Reason)
 		}
 		r.reached(r.resource.Name + " is stopped, and the cluster has to notice")
 	case ByPower:
-		return r.order(ctx, cluster.Order{Verb: cluster.OrderFence, Node: home})
+		return r.order(ctx, api.Order{Verb: api.OrderFence, Node: home})
 	}
 	return nil
 }
@@ -118,14 +118,14 @@ func (r *run) injectFault(ctx context.Context) error {
 func (r *run) awaitRecovery(ctx context.Context) error {
 	name := r.group.Name
 	home := r.group.Owner
-	var last cluster.GroupStatus
-	again := func(g cluster.GroupStatus) bool {
+	var last api.GroupStatus
+	again := func(g api.GroupStatus) bool {
 		last = g
-		noticed := r.opts.How != ByService || slices.ContainsFunc(g.Failures, func(f cluster.Failure) bool { return f.Resource == r.resource.Name })
+		noticed := r.opts.How != ByService || slices.ContainsFunc(g.Failures, func(f api.Failure) bool { return f.Resource == r.resource.Name })
 		if noticed {
 			r.stopped = time.Time{}
 		}
-		if !noticed || g.State != cluster.GroupRunning {
+		if !noticed || g.State != api.GroupRunning {
 			return false
 		}
 		if g.Owner != home || r.opts.How == ByService {
@@ -138,12 +138,12 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 	}
 	r.out.Failover = r.prober.since(r.began)
 	if r.opts.How == ByService { // the recorded failure could prevent the failback
-		if err := r.order(ctx, cluster.Order{Verb: cluster.OrderCleanup, Group: name, Resource: r.resource.Name}); err != nil {
+		if err := r.order(ctx, api.Order{Verb: api.OrderCleanup, Group: name, Resource: r.resource.Name}); err != nil {
 			return err
 		}
 	}
 	if r.out.To == "" {
-		return control.Errorf(cluster.CodeUnsatisfied, "%s could not run elsewhere, and is back on %s: %s; it was %s",
+		return control.Errorf(api.CodeUnsatisfied, "%s could not run elsewhere, and is back on %s: %s; it was %s",
 			name, home, failures(last, home), r.out.Failover)
 	}
 	return nil
@@ -155,7 +155,7 @@ func (r *run) awaitFailback(ctx context.Context) error {
 	if r.out.To == home {
 		return nil
 	}
-	if err := r.until(ctx, "it is back on "+home, func(g cluster.GroupStatus) bool { return g.State == cluster.GroupRunning && g.Owner == home }); err != nil {
+	if err := r.until(ctx, "it is back on "+home, func(g api.GroupStatus) bool { return g.State == api.GroupRunning && g.Owner == home }); err != nil {
 		return err
 	}
 	back := r.prober.since(left)
@@ -164,7 +164,7 @@ func (r *run) awaitFailback(ctx context.Context) error {
 }
 
 // until records the stages until done is true and the service answers again.
-func (r *run) until(ctx context.Context, what string, done func(cluster.GroupStatus) bool) error {
+func (r *run) until(ctx context.Context, what string, done func(api.GroupStatus) bool) error {
 	name := r.group.Name
 	home := r.group.Owner
 	tick := time.NewTicker(Interval)
@@ -179,9 +179,9 @@ func (r *run) until(ctx context.Context, what string, done func(cluster.GroupSta
 			if !ok {
 				return r.abortError(ctx, what)
 			}
-			i := slices.IndexFunc(s.Groups, func(g cluster.GroupStatus) bool { return g.Name == name })
+			i := slices.IndexFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == name })
 			if i < 0 {
-				return control.Errorf(cluster.CodeNoSuch, "there is no group %s any longer", name)
+				return control.Errorf(api.CodeNoSuch, "there is no group %s any longer", name)
 			}
 			if is := done(s.Groups[i]); !is {
 				since = time.Time{}
@@ -197,7 +197,7 @@ func (r *run) until(ctx context.Context, what string, done func(cluster.GroupSta
 			r.onStage(Stage{After: time.Since(r.began), Text: "waiting until " + what + ", and " + r.prober.target + " answers"})
 		case <-tick.C:
 			if !r.stopped.IsZero() && time.Since(r.stopped) > r.noticedWithin()+noticeMargin {
-				return control.Errorf(cluster.CodeError, "the monitor of %s has not noticed the stop within %v, and would not notice a real failure either",
+				return control.Errorf(api.CodeError, "the monitor of %s has not noticed the stop within %v, and would not notice a real failure either",
 					r.resource.Name, r.noticedWithin())
 			}
 		}
@@ -209,21 +209,21 @@ func (r *run) until(ctx context.Context, what string, done func(cluster.GroupSta
 
 // abortError returns the error for a drill that was interrupted, timed out or lost its daemon.
 func (r *run) abortError(ctx context.Context, what string) error {
-	code := cluster.CodeError
+	code := api.CodeError
 	why := "interrupted"
 	switch {
 	case ctx.Err() == nil:
-		code = cluster.CodeDisconnected
+		code = api.CodeDisconnected
 		why = "the daemon has ended"
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		code = cluster.CodeTimeout
+		code = api.CodeTimeout
 		why = fmt.Sprintf("not done after %v", r.opts.Timeout)
 	}
 	return control.Errorf(code, "%s, before %s; the cluster takes %s back to %s by itself: haven status", why, what, r.group.Name, r.group.Owner)
 }
 
 // failures explains why a group did not run on the other nodes.
-func failures(g cluster.GroupStatus, home string) string {
+func failures(g api.GroupStatus, home string) string {
 	var all []string
 	for _, f := range g.Failures {
 		if f.Node != home {
@@ -234,8 +234,8 @@ func failures(g cluster.GroupStatus, home string) string {
 }
 
 // watch sends the status after each change. The channel is closed when the stream ends.
-func (d *Drill) watch(ctx context.Context) <-chan cluster.Status {
-	all := make(chan cluster.Status)
+func (d *Drill) watch(ctx context.Context) <-chan api.Status {
+	all := make(chan api.Status)
 	go func() {
 		defer close(all)
 		for report, err := range d.client.Watch(ctx) {
@@ -253,11 +253,11 @@ func (d *Drill) watch(ctx context.Context) <-chan cluster.Status {
 }
 
 // stageText describes the current stage of a drill, or returns "" between stages.
-func stageText(s cluster.Status, g cluster.GroupStatus, home string) string {
+func stageText(s api.Status, g api.GroupStatus, home string) string {
 	var parts []string
 	switch g.State {
-	case cluster.GroupStopping, cluster.GroupStarting, cluster.GroupRunning, cluster.GroupFailed, cluster.GroupBlocked:
-		if g.State != cluster.GroupRunning || g.Owner != "" { // else it is released, and about to stop
+	case api.GroupStopping, api.GroupStarting, api.GroupRunning, api.GroupFailed, api.GroupBlocked:
+		if g.State != api.GroupRunning || g.Owner != "" { // else it is released, and about to stop
 			parts = append(parts, g.Name+" is "+string(g.State)+phrase.On(g.Owner))
 		}
 	}

@@ -20,7 +20,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/internal/instance"
 )
 
@@ -196,7 +196,7 @@ func (s *supervisor) daemonEnded(code int) {
 	switch {
 	case !s.wanted:
 		s.code = cmp.Or(s.code, code)
-	case code == int(cluster.CodeUsage) || code == int(cluster.CodeBadConfig): // no restart cures these
+	case code == int(api.CodeUsage) || code == int(api.CodeBadConfig): // no restart cures these
 		s.code = code
 		s.rest()
 	default:

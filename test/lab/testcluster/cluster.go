@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"haven/cluster"
+	"haven/cluster/api"
 	"haven/config"
 	"haven/config/key"
 	"haven/control"
@@ -262,7 +262,7 @@ func (c *Cluster) Runs(asked, group, owner string) error {
 		if g.Name != group {
 			continue
 		}
-		if g.State == cluster.GroupRunning && g.Owner == owner {
+		if g.State == api.GroupRunning && g.Owner == owner {
 			return nil
 		}
 		return fmt.Errorf("%s says: group %s is %s on %q, not running on %q", asked, group, g.State, g.Owner, owner)
@@ -282,7 +282,7 @@ func (c *Cluster) Online(asked string, nodes ...string) error {
 	}
 	online := map[string]bool{}
 	for _, n := range report.Nodes {
-		if n.State == cluster.NodeOnline && n.Voter && !n.Learner {
+		if n.State == api.NodeOnline && n.Voter && !n.Learner {
 			online[n.Name] = true
 		}
 	}

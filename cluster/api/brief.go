@@ -1,0 +1,98 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// askANode replaces a text that may quote an agent, a command or a device, and so a password.
+const askANode = "the details are on the nodes"
+
+func Hidden(text string) string {
+	if text == "" {
+		return ""
+	}
+	return askANode
+}
+
+// Public returns what a witness may know of a decision.
+func (n Notice) Public() Notice {
+	p := Notice{Timestamp: n.Timestamp, Level: n.Level, Kind: n.Kind, Index: n.Index, Node: n.Node, Group: n.Group, Resource: n.Resource,
+		Others: n.Others, Fence: n.Fence, Cause: Hidden(n.Cause), By: n.By, Digest: n.Digest, Since: n.Since}
+	switch n.Kind {
+	case NoticeOrder, NoticeIn, NoticeOut, NoticeArmed, NoticeActivate, NoticeRemove, NoticeForget, NoticeDemoted, NoticeOutage, NoticeTiming,
+		NoticeSynchronous, NoticeDetach:
+		p.Text = n.Text // made of names
+	case NoticeGrant:
+		p.Text = n.Group + " starts on " + n.Node
+	case NoticeRelease:
+		p.Text = n.Group + " stops on " + n.Node
+	case NoticeFailure:
+		p.Text = n.subject() + " has failed on " + n.Node + "; " + askANode
+	case NoticeTrim:
+		p.Text = n.Node + " stops a part of " + n.Group + " for its new line"
+	case NoticeAmend:
+		p.Text = n.Group + " has its new line on " + n.Node
+	default:
+		p.Text = fmt.Sprintf("%s: %s; %s", n.Kind, strings.Join(strings.Fields(n.Group+" "+n.Resource+" "+n.Node+" "+string(n.Fence)), " "), askANode)
+	}
+	return p
+}
+
+func (n NodeStatus) Public() NodeStatus {
+	p := NodeStatus{Name: n.Name, State: n.State, Witness: n.Witness, Voter: n.Voter, Learner: n.Learner, Standby: n.Standby, Boot: n.Boot,
+		SilentSince: n.SilentSince, Starts: n.Starts, ClockAhead: n.ClockAhead, Late: n.Late, Maintenance: n.Maintenance, Fenced: n.Fenced,
+		Watchdog: n.Watchdog, NoPing: n.NoPing, Leftovers: n.Leftovers, Forgotten: n.Forgotten, DiskFault: n.DiskFault, DiskLow: n.DiskLow,
+		Shortage: n.Shortage, NoAddress: n.NoAddress, Key: n.Key, FormerNames: n.FormerNames,
+		File: FileStatus{State: n.File.State, Path: n.File.Path, Reason: Hidden(n.File.Reason), Refused: Hidden(n.File.Refused), ByHand: n.File.ByHand}}
+	if f := n.Fencing; f != nil {
+		p.Fencing = &FencingStatus{State: f.State, Why: Hidden(f.Why), Executor: f.Executor, Tries: f.Tries, Reason: Hidden(f.Reason), By: f.By}
+	}
+	return p
+}
+
+func (g GroupStatus) Public() GroupStatus {
+	resource := func(r ResourceStatus) ResourceStatus {
+		return ResourceStatus{Name: r.Name, Agent: r.Agent, Node: r.Node, State: r.State, Reason: Hidden(r.Reason),
+			Unmonitored: r.Unmonitored, Unchecked: r.Unchecked, Check: r.Check, Changing: r.Changing}
+	}
+	return GroupStatus{
+		Name: g.Name, State: g.State, Owner: g.Owner, Grant: g.Grant, Wanted: g.Wanted, Requires: g.Requires, HasServices: g.HasServices, Needs: g.Needs,
+		After: g.After, StoppedWith: g.StoppedWith,
+		Moved: g.Moved, Home: g.Home, Maintenance: g.Maintenance, Unmanaged: g.Unmanaged, Pinned: Hidden(g.Pinned), Stranded: Hidden(g.Stranded),
+		Apart: g.Apart, Diverged: g.Diverged, Permanent: g.Permanent, Bans: g.Bans, NextTry: g.NextTry, Uninspected: g.Uninspected,
+		Interference: g.Interference, AwaitHooks: g.AwaitHooks, Database: g.Database.public(),
+		Resources: Each(g.Resources, resource), Elsewhere: Each(g.Elsewhere, resource),
+		Failures: Each(g.Failures, func(f Failure) Failure {
+			return Failure{Resource: f.Resource, Node: f.Node, Count: f.Count, Limit: f.Limit, Fatal: f.Fatal, Action: f.Action,
+				Reason: Hidden(f.Reason), Timestamp: f.Timestamp, Index: f.Index, Until: f.Until}
+		}),
+		HookFailures: Each(g.HookFailures, func(f HookFailure) HookFailure {
+			return HookFailure{Hook: f.Hook, Node: f.Node, Reason: Hidden(f.Reason), Timestamp: f.Timestamp}
+		}),
+		Why: Each(g.Why, func(r Reason) Reason {
+			return Reason{Node: r.Node, Code: r.Code, Text: strings.TrimSpace(r.Node+" "+string(r.Code)) + "; " + askANode}
+		}),
+	}
+}
+
+// public returns what a witness may see of a database. d may be nil.
+func (d *DatabaseStatus) public() *DatabaseStatus {
+	if d == nil {
+		return nil
+	}
+	return &DatabaseStatus{Resource: d.Resource, Replication: d.Replication, Primary: d.Primary, Exposure: d.Exposure, SplitBrain: d.SplitBrain,
+		Servers: Each(d.Servers, func(s DatabaseServer) DatabaseServer {
+			return DatabaseServer{Node: s.Node, Role: s.Role, InSync: s.InSync, Connected: s.Connected, Lag: s.Lag,
+				Trouble: Hidden(s.Trouble), Remedy: Hidden(s.Remedy), Progress: Hidden(s.Progress), KeptAside: Each(s.KeptAside, Hidden)}
+		})}
+}
+
+func Each[T any](all []T, f func(T) T) []T {
+	all = slices.Clone(all)
+	for i := range all {
+		all[i] = f(all[i])
+	}
+	return all
+}

@@ -1,0 +1,48 @@
+package api
+
+import (
+	"haven/cluster/replication"
+	"haven/config"
+)
+
+// DatabaseStatus is the replicated database of a group.
+type DatabaseStatus struct {
+	Resource    string             `json:"resource"`
+	Engine      string             `json:"engine,omitempty"` // for people: "PostgreSQL 15"
+	Replication config.Replication `json:"replication"`
+	// Primary is the node that has the primary, or had it last; empty before the first promotion.
+	Primary string `json:"primary,omitempty"`
+	// Exposure says what the loss of the primary's node would cost now.
+	Exposure Exposure `json:"exposure,omitempty"`
+	// SplitBrain means that the configuration accepts two primaries while the network is cut. One side's writes are then lost.
+	SplitBrain bool `json:"split_brain,omitempty"`
+	// Servers has one entry for each of the group's nodes, in their order.
+	Servers []DatabaseServer `json:"servers"`
+}
+
+// Exposure is what the loss of a primary's node would cost. It is empty while there is no primary.
+type Exposure string
+
+const (
+	ExposureNone    Exposure = "none"    // a replica takes over, with every acknowledged write
+	ExposureLag     Exposure = "lag"     // a replica takes over, without the writes that it has not received
+	ExposureAlone   Exposure = "alone"   // only the primary has the newest writes, so no replica takes over
+	ExposureWaiting Exposure = "waiting" // nothing, but no commit is acknowledged until a replica is back
+)
+
+// DatabaseServer is the server of a database on one node.
+type DatabaseServer struct {
+	Node string           `json:"node"`
+	Role replication.Role `json:"role,omitempty"` // empty: unknown
+	// InSync means that the log counts on this replica, so that it can be promoted.
+	InSync bool `json:"in_sync,omitempty"`
+	// Connected means that the primary sees it as its replica. Lag is then the age of the oldest write
+	// that it has not applied, in milliseconds, rounded down to seconds.
+	Connected bool  `json:"connected,omitempty"`
+	Lag       int64 `json:"lag_ms,omitempty"`
+	// These are as in replication.Report.
+	Trouble   string   `json:"trouble,omitempty"`
+	Remedy    string   `json:"remedy,omitempty"`
+	Progress  string   `json:"progress,omitempty"`
+	KeptAside []string `json:"kept_aside,omitempty"`
+}

@@ -1,0 +1,141 @@
+package api
+
+// Notice is one event for the log and the history. Text is for people; programs go by the other fields.
+type Notice struct {
+	Timestamp int64       `json:"timestamp"` // Unix milliseconds
+	Level     NoticeLevel `json:"level"`
+	Kind      NoticeKind  `json:"kind"`
+	Index     uint64      `json:"index,omitempty"` // of its log entry; 0 for a local event
+	Node      string      `json:"node,omitempty"`
+	Peer      string      `json:"peer,omitempty"` // the node that Node has found late, silent, back or in a crash loop
+	Group     string      `json:"group,omitempty"`
+	Resource  string      `json:"resource,omitempty"`
+	Others    string      `json:"others,omitempty"` // further subjects of a summary, as GROUP or GROUP/RESOURCE with spaces between (Summarize)
+	Fence     FenceStage  `json:"fence,omitempty"`  // of a NoticeFencing from the log
+	Cause     string      `json:"cause,omitempty"`  // why Resource has failed, as its agent says
+	By        string      `json:"by,omitempty"`     // who ordered it
+	Digest    string      `json:"digest,omitempty"` // of the configuration that was ordered
+	Since     int64       `json:"since,omitempty"`  // start of the outage that has ended, in Unix milliseconds
+	Text      string      `json:"text"`             // a sentence
+	// Replayed means that the entry was already in the store when the daemon started.
+	Replayed bool `json:"-"`
+}
+
+// NoticeLevel is the severity of a Notice.
+type NoticeLevel string
+
+// The levels, from the lowest.
+const (
+	LevelInfo  NoticeLevel = "info"
+	LevelWarn  NoticeLevel = "warn"
+	LevelError NoticeLevel = "error"
+)
+
+// NoticeKind is what a Notice is about. A daemon adds kinds of its own, such as those of a director.
+type NoticeKind string
+
+// Entries of the cluster's log. Most have the kind of their record.
+const (
+	NoticeOrder        NoticeKind = "order"
+	NoticeGrant        NoticeKind = "grant"         // Node owns Group
+	NoticeRelease      NoticeKind = "release"       // Node no longer owns Group
+	NoticeFoundRunning NoticeKind = "found-running" // Node leaves alone what it has found of Group
+	NoticeUnadopted    NoticeKind = "unadopted"     // Group was found running, and is stopped on all nodes but Node
+	NoticeTrim         NoticeKind = "trim"          // Node stops a part of Group for its new line
+	NoticeAmend        NoticeKind = "amend"         // Node has the new line of Group
+	NoticeIn           NoticeKind = "in"            // Node has joined
+	NoticeOut          NoticeKind = "out"           // Node has left
+	NoticeFailure      NoticeKind = "failure"       // a failure of Resource is counted
+	NoticeExpire       NoticeKind = "expire"        // failures are forgotten
+	NoticeForget       NoticeKind = "forget"        // Group is no longer configured, and has stopped
+	NoticeNewest       NoticeKind = "newest"        // which node has the newest data of Resource
+	NoticeSynchronous  NoticeKind = "synchronous"   // the primary of Group on Node is alone, or has replicas in sync
+	NoticeDetach       NoticeKind = "detach"        // the database of Group is taken from a node that is away, for an election
+	NoticeArmed        NoticeKind = "armed"         // Node has a watchdog
+	NoticeThawed       NoticeKind = "thawed"        // Node knows that its maintenance has ended
+	NoticeActivate     NoticeKind = "activate"      // a configuration is in force
+	NoticeTiming       NoticeKind = "timing"        // a new keepalive and deadtime are in force
+	NoticeRemove       NoticeKind = "remove"        // Node is no longer part of the cluster
+	NoticeDemoted      NoticeKind = "demoted"       // Node has no vote until it is back
+	NoticeOutage       NoticeKind = "outage"        // the whole cluster was down
+	NoticeBlocked      NoticeKind = "blocked"       // Resource cannot be stopped on Node
+	NoticeDropped      NoticeKind = "dropped"       // an order was lost when a partition healed
+	NoticeForked       NoticeKind = "forked"        // Node has gone on alone
+)
+
+// What a node observes of its resources.
+const (
+	NoticeStarted     NoticeKind = "started"
+	NoticeStopped     NoticeKind = "stopped" // from the log: all of Group has stopped
+	NoticeProbeFailed NoticeKind = "probe"
+	NoticeStartFailed NoticeKind = "start"
+	NoticeStopFailed  NoticeKind = "stop"
+	NoticeFailed      NoticeKind = "failed"    // found by a monitor
+	NoticeSoft        NoticeKind = "soft"      // a failure that causes no restart
+	NoticeFound       NoticeKind = "found"     // it runs, and this daemon has not started it
+	NoticeContested   NoticeKind = "contested" // another machine answers for the address
+	NoticeLacks       NoticeKind = "lacks"     // a program, interface or device is missing, or back
+	NoticePinned      NoticeKind = "pinned"    // it has the only complete copy of the data, or no longer
+	NoticeUnfit       NoticeKind = "unfit"     // its copy of the data is unusable, or no longer
+	NoticeHook        NoticeKind = "hook"      // a hook of Group has run, or too many wait
+	NoticeHookFailed  NoticeKind = "hook-failed"
+)
+
+// What a node observes of a Peer.
+const (
+	NoticeLate      NoticeKind = "late"       // silent for warntime
+	NoticeSilent    NoticeKind = "silent"     // silent for deadtime
+	NoticeReturned  NoticeKind = "returned"   // it answers again
+	NoticeShortage  NoticeKind = "shortage"   // it has a Shortage, or no longer
+	NoticeCrashLoop NoticeKind = "crash-loop" // its daemon keeps restarting
+	NoticeTwin      NoticeKind = "twin"       // two machines have its name; it may be this node
+	NoticeBehind    NoticeKind = "behind"     // it answers, but does not keep up with the log
+	NoticeCaughtUp  NoticeKind = "caught-up"  // it does again
+)
+
+// What a node observes of itself and the cluster.
+const (
+	NoticeContact       NoticeKind = "contact"     // it has contact with a coordinator
+	NoticeLapse         NoticeKind = "lapse"       // it has had none for too long
+	NoticeCoordinator   NoticeKind = "coordinator" // it becomes the coordinator, or stops being it
+	NoticeWaiting       NoticeKind = "waiting"     // something keeps it from having a cluster
+	NoticeAlone         NoticeKind = "alone"       // it goes on without the other node
+	NoticeHeal          NoticeKind = "heal"        // it gives up its log after a partition, or returns to it
+	NoticeRejoin        NoticeKind = "rejoin"      // it gives up its store
+	NoticeFencing       NoticeKind = "fencing"     // also from the log, with Fence
+	NoticeWatchdog      NoticeKind = "watchdog"
+	NoticeCheck         NoticeKind = "check"
+	NoticeConfiguration NoticeKind = "configuration"
+	NoticeDisk          NoticeKind = "disk"    // the disk of the cluster's log
+	NoticeStalled       NoticeKind = "stalled" // an entry is not committed, or the log moves again
+	NoticePaused        NoticeKind = "paused"  // the daemon was not scheduled
+	NoticeLeaving       NoticeKind = "leaving"
+	NoticeLeft          NoticeKind = "left"
+	NoticeFatal         NoticeKind = "fatal" // the core cannot go on
+	NoticeEnded         NoticeKind = "ended" // the daemon has ended with an error
+)
+
+// What a daemon concludes from its status (control/health).
+const (
+	NoticeUp       NoticeKind = "up"       // all of Group runs on Node
+	NoticeDown     NoticeKind = "down"     // it no longer does
+	NoticeDeserted NoticeKind = "deserted" // no node is left to run groups
+	NoticeProblem  NoticeKind = "problem"  // a problem lasts: of Group, of Peer, or else in the status of Node
+	NoticeResolved NoticeKind = "resolved" // its problems are over
+
+	NoticePromoted     NoticeKind = "promoted"      // Node has the primary of Group's database now
+	NoticePrimaryAlone NoticeKind = "primary-alone" // that primary has been without a replica in sync for a while
+	NoticeInSync       NoticeKind = "in-sync"       // it has one again
+	NoticeKeptAside    NoticeKind = "kept-aside"    // Node keeps data that the primary may lack
+)
+
+// FenceStage is how far the fencing of a node has come.
+type FenceStage string
+
+// The stages of an attempt to fence.
+const (
+	FenceDecided   FenceStage = "decided"
+	FenceSucceeded FenceStage = "fenced"
+	FenceFailed    FenceStage = "failed"
+	FenceCancelled FenceStage = "cancelled" // it is no longer needed
+)

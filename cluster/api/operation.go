@@ -1,0 +1,49 @@
+package api
+
+// Action is what an operation does to a resource.
+type Action string
+
+const (
+	// Probe asks whether the resource runs here. Neither answer is a failure.
+	Probe Action = "probe"
+	// Start starts it, and succeeds if it is already running.
+	Start Action = "start"
+	// Stop stops it, and succeeds if it is already stopped.
+	Stop Action = "stop"
+	// Monitor asks whether it is still healthy.
+	Monitor Action = "monitor"
+)
+
+// Outcome is what an operation found or left behind.
+type Outcome string
+
+// The outcomes of an operation.
+const (
+	Running Outcome = "running" // running and healthy, after a start, probe or monitor
+	Stopped Outcome = "stopped" // not running, after a stop, probe or monitor
+	Failed  Outcome = "failed"  // the call failed, or the resource is unhealthy; Reason says why
+	// Unfinished is a call that could not be ended: something it started is
+	// still alive, or a mount may still complete. It is never "stopped".
+	Unfinished Outcome = "unfinished"
+	// Soft is a problem that causes no restart and counts as no failure, such as an interface
+	// without carrier. The status shows it.
+	Soft Outcome = "soft"
+	// Contested is a start that found its address in use by another machine. It is retried
+	// until the previous owner must have released it.
+	Contested Outcome = "contested"
+	// Late is a start that could not begin in time for Before, or that a Shortage has cut short. It
+	// is not a failure: the resource is stopped, and retried with a new permission.
+	Late Outcome = "late"
+	// NoResult is an operation that a Shortage has kept from running; a start has done nothing. It
+	// has neither failed nor succeeded. The core repeats it at once, so the driver pauses before it answers.
+	NoResult Outcome = "no-result"
+	// Unable means that this node lacks a program, interface or device that the resource
+	// needs. Nothing was done. The check is repeated until it passes.
+	Unable Outcome = "unable"
+	// Blind is Stopped for a Foreign probe that cannot see what another manager has started. Such a
+	// resource does not keep its group from being adopted.
+	Blind Outcome = "blind"
+	// Unmonitored is a successful start of a resource without a usable status. The resource
+	// counts as running, and only its check can find a failure.
+	Unmonitored Outcome = "unmonitored"
+)

@@ -1,0 +1,196 @@
+package api
+
+import (
+	"strings"
+	"time"
+
+	"haven/config"
+)
+
+// Verb is what an operator orders.
+type Verb string
+
+// The verbs, each with its arguments.
+const (
+	OrderStart   Verb = "start"   // GROUP: run it
+	OrderStop    Verb = "stop"    // GROUP: keep it stopped
+	OrderRestart Verb = "restart" // GROUP: stop it, then start it on the same node
+	OrderMove    Verb = "move"    // GROUP [NODE]: run it there until clear or until the preferred node joins
+	OrderBan     Verb = "ban"     // GROUP [NODE]: never run it there until clear; no node: where it runs now
+	OrderClear   Verb = "clear"   // GROUP [NODE]: forget moves and bans
+	OrderCleanup Verb = "cleanup" // GROUP [RESOURCE]: forget failures, probe again, unblock
+	OrderStandby Verb = "standby" // NODE: runs nothing
+	OrderOnline  Verb = "online"  // NODE: may run groups again
+	OrderConfig  Verb = "config"  // a new configuration
+
+	OrderMaintenance Verb = "maintenance" // GROUP, NODE or the whole cluster: no starts, stops or monitors
+	OrderReady       Verb = "ready"       // GROUP, NODE or everything: out of maintenance, after a probe
+	OrderUnmanage    Verb = "unmanage"    // GROUP: no starts or stops, but keep monitoring
+	OrderManage      Verb = "manage"      // GROUP: undo unmanage
+	OrderFence       Verb = "fence"       // NODE: make sure that it is off
+	OrderConfirm     Verb = "confirm"     // NODE: the operator has made sure that it is off
+	OrderForget      Verb = "forget"      // NODE: it is lost for good, and loses its vote
+	OrderReplace     Verb = "replace"     // NODE, from haven join: a new machine takes its name
+	OrderNewest      Verb = "newest"      // GROUP RESOURCE NODE, from DRBD's handler: from now on only this node's copy is written
+
+	OrderWhatIf Verb = "what-if" // NODE: predict the effect of a power cut there
+
+	OrderDrain   Verb = "drain"   // SERVER [DIRECTOR]: no new connections; existing ones continue
+	OrderDisable Verb = "disable" // SERVER [DIRECTOR]: out of the table at once
+	OrderEnable  Verb = "enable"  // SERVER [DIRECTOR]: undo drain and disable
+)
+
+// Order is an operator's order. Orders with the same ID are applied once.
+type Order struct {
+	ID       string `json:"id"`
+	Verb     Verb   `json:"verb"`
+	Group    string `json:"group,omitempty"`
+	Resource string `json:"resource,omitempty"`
+	Node     string `json:"node,omitempty"`
+	// Director is the name of an [ipvs.NAME], or FILE/VIRTUAL of an ldirectord.cf; empty:
+	// every director that has the Server. Server is ADDRESS[:PORT] of a real
+	// server; without a port every port there.
+	Director string          `json:"director,omitempty"`
+	Server   string          `json:"server,omitempty"`
+	By       string          `json:"by"` // who asked, for the history
+	Config   *config.Cluster `json:"config,omitempty"`
+	Digest   string          `json:"digest,omitempty"` // of Config's source file
+	Source   string          `json:"source,omitempty"` // the file itself, for every node; empty for heartbeat's files
+	// Base is the digest of the configuration that Config replaces. If another one is in force when
+	// the entry is applied, the order is refused.
+	Base string `json:"base,omitempty"`
+	// Rename means that Config has this node under its new name.
+	Rename *Rename `json:"rename,omitempty"`
+	// Force lets a group leave the only complete copy of its data. A move then also ignores
+	// failing checks and an older copy. A configuration may then be an earlier one, or cancel a pending one.
+	Force bool `json:"force,omitempty"`
+	// Loses is what a forced move of a database loses. Only a coordinator sets it.
+	Loses string `json:"loses,omitempty"`
+	// For is how long a move lasts: then the group goes back to where it ran. 0: until clear.
+	// With a Resource the move is for a drill, which stops that resource: see undoDrill.
+	For time.Duration `json:"for,omitempty"`
+	// Ends is the entry of the timed move that this order ends. Only a coordinator sets it.
+	Ends uint64 `json:"ends,omitempty"`
+	// DryRun asks only what a new configuration would change.
+	DryRun bool `json:"dry_run,omitempty"`
+	// Lacks is, for a dry run, what the nodes have found missing for the groups of Config.
+	Lacks []Lack `json:"lacks,omitempty"`
+}
+
+// Lack is something that a group needs and a node does not have.
+type Lack struct {
+	Group string `json:"group"`
+	Node  string `json:"node"`
+	Text  string `json:"text"` // what is missing, and the remedy
+}
+
+// Code is the result of an order or a request, and the exit code of the command line.
+type Code int
+
+// The numbers are Pacemaker's (crm_error(8), sysexits(3)).
+const (
+	CodeOK            Code = 0
+	CodeError         Code = 1
+	CodeNotRunning    Code = 7 // as in OCF
+	CodeUsage         Code = 64
+	CodeNoInput       Code = 66
+	CodeUnavailable   Code = 69
+	CodeAgain         Code = 75 // retry, later or on another node
+	CodeNoPermission  Code = 77
+	CodeBadConfig     Code = 78
+	CodeDisconnected  Code = 102 // the daemon does not answer
+	CodeNoSuch        Code = 105 // no such group, node, resource, director or server
+	CodeNoQuorum      Code = 106
+	CodeUnsafe        Code = 107
+	CodeUnsatisfied   Code = 113 // not possible now; for a group: no node can run it
+	CodeNoCoordinator Code = 114 // there is no coordinator
+	CodeTimeout       Code = 124
+)
+
+// OrderResult is the answer to an order.
+type OrderResult struct {
+	Code  Code   `json:"code"`            // CodeOK: a majority has stored the order
+	Text  string `json:"text"`            // a sentence for people
+	Index uint64 `json:"index,omitempty"` // the log entry that holds the order
+	Node  string `json:"node,omitempty"`  // the node chosen for a move or ban
+	// Bare means that Text, apart from Caveat, says only that the order is stored.
+	Bare bool `json:"bare,omitempty"`
+	// Caveat is the part of Text that warns of Alone and NotPermanent; empty if Text does not.
+	Caveat string `json:"caveat,omitempty"`
+	// NotPermanent means that maintenance has begun, but addresses may still expire if their
+	// node's daemon stops.
+	NotPermanent bool `json:"not_permanent,omitempty"`
+	// Alone means that the order is stored on this node only (a two-node cluster whose peer
+	// is away).
+	Alone bool `json:"alone,omitempty"`
+	// Unchanged means that the order had nothing to change.
+	Unchanged bool `json:"unchanged,omitempty"`
+	// InForce means that a new configuration has come into force at once, and was not pending.
+	InForce bool `json:"in_force,omitempty"`
+	// Missing lists the lost voters that have yet to be confirmed, and Recovered means that the cluster
+	// goes on now, although its majority is lost.
+	Missing   []string `json:"missing,omitempty"`
+	Recovered bool     `json:"recovered,omitempty"`
+	// Changes lists the effects of a new configuration, or of the loss of a node.
+	Changes []Transition `json:"changes,omitempty"`
+}
+
+// Then returns the result with what has become of the order since.
+func (r OrderResult) Then(code Code, text string) OrderResult {
+	if text != r.Text {
+		r.Text, r.Bare, r.Caveat = text, false, ""
+	}
+	r.Code = code
+	return r
+}
+
+// Transition is a predicted change of a group or node.
+type Transition struct {
+	Group string         `json:"group"`
+	What  TransitionKind `json:"what"`
+	From  string         `json:"from,omitempty"`
+	To    string         `json:"to,omitempty"`
+	Text  string         `json:"text"` // a sentence for people
+	// After is the wait between the loss of From and the start on To.
+	After *config.Wait `json:"after,omitempty"`
+	// Within is the longest time until the group runs again, by the timeouts: After, the fencing and
+	// the start; or the stop and the start, if a new configuration moves or restarts the group.
+	Within time.Duration `json:"within,omitempty"`
+	// The resources that a new configuration stops on From, starts on To, and keeps running. Stops and
+	// starts are in the order in which they happen.
+	Stops  []string `json:"stops,omitempty"`
+	Starts []string `json:"starts,omitempty"`
+	Keeps  []string `json:"keeps,omitempty"`
+}
+
+// Steps returns a line for people for each of Stops, Starts and Keeps that is not empty.
+func (t *Transition) Steps() (lines []string) {
+	add := func(verb string, names []string) {
+		if len(names) > 0 {
+			lines = append(lines, verb+": "+strings.Join(names, ", "))
+		}
+	}
+	add("stops", t.Stops)
+	add("starts", t.Starts)
+	add("keeps running", t.Keeps)
+	return lines
+}
+
+// TransitionKind is what happens in a Transition.
+type TransitionKind string
+
+// The kinds of transitions. Join and leave are about a node, timing is about the cluster, the others about a group.
+const (
+	TransitionStart   TransitionKind = "start"
+	TransitionStop    TransitionKind = "stop"
+	TransitionRestart TransitionKind = "restart"
+	TransitionChange  TransitionKind = "change" // it stays on its node, where a part of it keeps running
+	TransitionMove    TransitionKind = "move"
+	TransitionWait    TransitionKind = "wait"
+	TransitionStay    TransitionKind = "stay"
+	TransitionNowhere TransitionKind = "nowhere"
+	TransitionRemove  TransitionKind = "remove"
+	TransitionJoin    TransitionKind = "join"
+	TransitionTiming  TransitionKind = "timing"
+	TransitionLeave   TransitionKind = "leave"
+)

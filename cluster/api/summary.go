@@ -1,0 +1,69 @@
+package api
+
+import (
+	"fmt"
+	"iter"
+	"strings"
+)
+
+// summaryFrom is how many notices must say the same before they become one.
+const summaryFrom = 17
+
+// Summarize replaces many notices that say the same of different groups or resources by one, in
+// the place of the first. That one names the rest in Others. Otherwise a thousand groups that move
+// would push the cause out of the log, the history and the queues of the alerts.
+func Summarize(notices []Notice) []Notice {
+	if len(notices) < summaryFrom {
+		return notices
+	}
+	gists, alike := make([]Notice, len(notices)), map[Notice][]string{}
+	for i, n := range notices {
+		if n.Group != "" && n.Others == "" {
+			gists[i] = n.gist()
+			alike[gists[i]] = append(alike[gists[i]], n.subject())
+		}
+	}
+	var out []Notice
+	for i, n := range notices {
+		subjects, counted := alike[gists[i]]
+		if len(subjects) >= summaryFrom {
+			others := subjects[1:]
+			n.Others = strings.Join(others, " ")
+			n.Text += fmt.Sprintf(" (the same for %d more: %s … %s)", len(others), strings.Join(others[:3], ", "), others[len(others)-1])
+			alike[gists[i]] = nil
+		} else if counted && subjects == nil {
+			continue
+		}
+		out = append(out, n)
+	}
+	return out
+}
+
+// subject is GROUP or GROUP/RESOURCE.
+func (n Notice) subject() string {
+	if n.Resource == "" {
+		return n.Group
+	}
+	return n.Group + "/" + n.Resource
+}
+
+// gist is what a notice says, without when and of what.
+func (n Notice) gist() Notice {
+	n.Text = strings.ReplaceAll(strings.Replace(n.Text, n.subject(), "", 1), " "+n.Group, " ")
+	n.Timestamp, n.Group, n.Resource = 0, "", ""
+	return n
+}
+
+// Groups returns the groups that a notice is about: Group, if any, and those in Others.
+func (n Notice) Groups() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		if n.Group == "" || !yield(n.Group) {
+			return
+		}
+		for subject := range strings.FieldsSeq(n.Others) {
+			if group, _, _ := strings.Cut(subject, "/"); !yield(group) {
+				return
+			}
+		}
+	}
+}

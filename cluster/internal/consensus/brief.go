@@ -1,0 +1,67 @@
+package consensus
+
+import (
+	"bytes"
+
+	"haven/cluster/protocol"
+)
+
+// OfWitness reports whether the entries of this log are sealed. l may be nil.
+func (l *Log) OfWitness() bool { return l != nil && l.State.Witness != nil }
+
+// Known is the newest entry whose effect this node knows.
+func (l *Log) Known() uint64 {
+	if l.OfWitness() {
+		return min(l.Applied, l.State.Witness.Briefed)
+	}
+	return l.Applied
+}
+
+// Kept returns Answer.Kept.
+func (l *Log) Kept() protocol.Kept {
+	if !l.OfWitness() {
+		return protocol.Kept{}
+	}
+	return protocol.Kept{Briefed: l.State.Witness.Briefed, Snapshot: l.snapshotIndex, Key: l.State.Witness.Key}
+}
+
+// Briefed takes a brief from the coordinator as the state of this witness.
+func (r *Member) Briefed(m *protocol.Message, late bool) {
+	l := r.Log
+	if !l.OfWitness() || l.restoring() || m.From != r.Follow.From {
+		return
+	}
+	old := l.State
+	s, err := ReadBrief(m.Brief)
+	if err != nil { // its vote still helps, so it goes on
+		r.WaitReason.explain(r.Context, "this witness cannot read the state that %s sends: install the nodes' version of Haven here", m.From)
+		return
+	}
+	if late && s.Witness.Briefed < old.Witness.Briefed {
+		return
+	}
+	w, news, compact := s.Witness, s.History, uint64(0)
+	if w.Snapshot != nil && l.snapshotIndex <= w.Briefed && w.Briefed <= l.Applied {
+		l.snapshotIndex, compact = w.Briefed, w.Briefed
+		_ = l.mem.Compact(compact) // fails if only the key is new
+	} else {
+		w.Snapshot, w.Key = old.Witness.Snapshot, old.Witness.Key
+	}
+	s.History = old.History
+	for _, n := range news {
+		if n.Index > old.Witness.Briefed {
+			s.Remember(n)
+			r.Emit(protocol.Note{n})
+		}
+	}
+	l.State = s
+	// The history alone is not worth a write, which may be long.
+	if compact > 0 || !bytes.Equal(old.Public(^uint64(0)).Marshal(), s.Public(^uint64(0)).Marshal()) {
+		r.storeBrief(compact)
+	}
+	if s.Nodes[r.Self].IsIn(r.Options.Boot, r.Options.Start) {
+		r.Heal.Joined()
+	}
+	r.Invalidate()
+	r.Observer.Applied()
+}

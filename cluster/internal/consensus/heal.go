@@ -1,0 +1,300 @@
+package consensus
+
+import (
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/internal/step"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
+)
+
+// healer decides which of two lineages wins when they meet. If this node's loses, the healer
+// gives it up.
+type healer struct {
+	replica   *Member
+	abandoned *abandonedLog   // a log that was given up, until the winner's snapshot is stored
+	rejoins   []clock.Instant // when this daemon has set its store aside lately
+	healing
+}
+
+// verdict is what a node does about a Hello from another lineage.
+type verdict int
+
+const (
+	meetIgnore         verdict = iota
+	meetAnswer                 // keep this lineage, and send a Hello so that the other node can judge
+	meetYield                  // give this lineage up
+	meetAnswerAndYield         // answer first, because the winner needs this side's figures; then yield
+	meetStayApart              // leave it to an operator
+)
+
+// meet handles a Hello from another lineage. Both sides apply the same table to the same
+// figures, so they agree on the winner. The first matching row applies:
+//
+//	the other node                    this node                          verdict
+//	has a lineage that was given up   any                                answer
+//	is no coordinator                 is coordinator                     answer
+//	is no coordinator, is a descendant has lost its coordinator           yield
+//	is no coordinator                 any                                ignore
+//	has not met this daemon yet       any                                answer
+//	is a sibling, and alone           is one of many                     answer
+//	is no descendant                  is one of many, with no decisions  answer, yield
+//	is no descendant                  is one of many                     stay apart
+//	any                               follows a coordinator              ignore
+//	any                               is no coordinator                  yield
+//	any                               is coordinator                     see losesTo
+//
+// A descendant's lineage was forked from this node's; a sibling's has the same origin. "One of
+// many" means that three or more voters are configured and at least two still vote.
+//
+// The loser sets its log aside and joins as a learner. No group is stopped before the
+// winner commits the record that takes the loser in (see keptGroups).
+func (hl *healer) meet(m *protocol.Message) {
+	r := hl.replica
+	v := meetIgnore
+	switch h := m.Hello; {
+	case r.Log.superseded(m.Lineage) != "", !h.Lead && r.Active():
+		v = meetAnswer
+	case r.Log == nil:
+	case h.Lead:
+		if !r.Active() && r.Log.SoleVoter() {
+			hl.SetRivalSeen(true)
+		}
+		v = hl.meetCoordinator(m)
+	case h.Descendant && !hl.staysWithCoordinator(m):
+		v = meetYield // this store predates the fork, so neither node can use the other's vote
+	}
+	switch v {
+	case meetAnswer:
+		r.Discovery.sendHello(m.From)
+	case meetYield:
+		hl.abandon(m.From)
+	case meetAnswerAndYield:
+		r.Discovery.sendHello(m.From)
+		hl.abandon(m.From)
+	case meetStayApart:
+		r.WaitReason.explain(r.Context, "%s has another cluster's log, and the two are kept apart: "+
+			"empty the state directory of the node whose log is not wanted, to let it join the other", m.From)
+	}
+}
+
+// meetCoordinator is the part of meet's table in which the other node is a coordinator.
+func (hl *healer) meetCoordinator(m *protocol.Message) verdict {
+	r := hl.replica
+	h := m.Hello
+	ofMany := len(r.Config().Voters()) > 2 && len(r.Log.State.Voters) > 1 && !h.Descendant
+	switch {
+	case h.Meet != r.ID.Lineage || h.MeetStart != r.Options.Start:
+		return meetAnswer
+	case ofMany && h.Alone && hl.sibling(m):
+		return meetAnswer // it forked when there were two voters, and will yield
+	case ofMany && hl.undecided():
+		return meetAnswerAndYield
+	case ofMany:
+		return meetStayApart // three voters never fork, so that is another cluster
+	case !r.Active() && r.Follow.From != "" && hl.staysWithCoordinator(m):
+		return meetIgnore // the two coordinators will meet
+	case !r.Active():
+		return meetYield
+	case hl.losesTo(m):
+		return meetAnswerAndYield
+	}
+	return meetAnswer
+}
+
+// losesTo reports whether this coordinator yields to that of another lineage. The first
+// difference decides. The winner is:
+//
+//  1. a sibling with several voters, over a sole voter: it has taken in other nodes since
+//     the fork, and has a majority;
+//  2. the node that went on alone: the other cannot commit anything without it;
+//  3. the lineage with more forks: between two forks, two nodes confirmed its decisions;
+//  4. the node that had been coordinator for longer when they first met;
+//  5. the node that comes first in [nodes].
+func (hl *healer) losesTo(m *protocol.Message) bool {
+	r := hl.replica
+	h, alone := m.Hello, r.Log.SoleVoter()
+	if alone && h.Voters > 1 && hl.sibling(m) {
+		return true
+	}
+	if alone != h.Alone {
+		return !alone
+	}
+	mine, theirs := r.Lead.ledAtMeeting(m.Lineage, r.Now), h.LedFor
+	if forks := r.Log.State.Forks; forks > 0 && h.Forks > 0 && forks != h.Forks {
+		mine, theirs = int64(forks), int64(h.Forks)
+	}
+	return theirs > mine || theirs == mine && h.Rank < r.Config().Rank(r.Self)
+}
+
+// staysWithCoordinator reports whether this node stays with its coordinator after meeting another
+// lineage. A fork of its own lineage exists because that coordinator was silent, so this
+// node follows the fork as soon as it would be free to vote.
+func (hl *healer) staysWithCoordinator(m *protocol.Message) bool {
+	r := hl.replica
+	h := m.Hello
+	if h.Descendant && m.From == r.Follow.From {
+		return false // its own coordinator has begun that lineage
+	}
+	return r.InContact() && !(h.Descendant && r.SurelyElapsed(r.Elect.heard, r.promise()))
+}
+
+// SetRivalSeen stores whether another lineage has a coordinator. A daemon that restarts before
+// it has joined that lineage must not decide from its own log either.
+func (hl *healer) SetRivalSeen(seen bool) {
+	r := hl.replica
+	if r.ID.RivalSeen != seen {
+		r.ID.RivalSeen = seen
+		id := r.ID
+		r.Disk.store(protocol.Store{Identity: &id})
+	}
+}
+
+// ledAtMeeting returns how long this node had been coordinator of its lineage when it first
+// met the other, in nanoseconds.
+func (l *Leadership) ledAtMeeting(lineage string, now clock.Instant) int64 {
+	led, ok := l.met[lineage]
+	if !ok {
+		led = int64(now.Shortest(l.ElectedAt) / time.Millisecond * time.Millisecond)
+		l.met[lineage] = led
+	}
+	return led
+}
+
+// raftIDRevoked rejoins after this node has lost its raft id, because it was seen with an empty
+// store or came back with an old disk. Promises made under that id no longer count.
+func (hl *healer) raftIDRevoked(by string) {
+	r := hl.replica
+	if !hl.mayRejoin(by) {
+		return
+	}
+	r.Note(api.LevelWarn, api.NoticeRejoin, "", "", "the store of this node is no longer part of the cluster: it is kept as a backup, and this node rejoins")
+	r.restartEmpty(by)
+}
+
+// A node sets its store aside at most mostRejoins times within rejoinWindow. More would not help, and
+// would push the backups that matter out of the state directory.
+const (
+	mostRejoins  = 3
+	rejoinWindow = 10 * time.Minute
+)
+
+// mayRejoin counts a new start with an empty store, unless there have been too many.
+func (hl *healer) mayRejoin(by string) bool {
+	r := hl.replica
+	hl.rejoins = slices.DeleteFunc(hl.rejoins, func(at clock.Instant) bool { return r.Now.Longest(at) > rejoinWindow })
+	if len(hl.rejoins) >= mostRejoins {
+		r.WaitReason.explain(r.Context, "%s keeps rejecting the store of this node, which now waits before it rejoins again: compare [nodes] on both", by)
+		return false
+	}
+	hl.rejoins = append(hl.rejoins, r.Now)
+	return true
+}
+
+// logDiverged rejoins after the majority has lost entries that are committed here, and has
+// replaced them. after is the last common entry.
+func (hl *healer) logDiverged(by string, after uint64) {
+	r := hl.replica
+	if r.Disk.Busy() || r.Log.Ready != nil || !hl.mayRejoin(by) {
+		return // the leader will repeat the message
+	}
+	r.Note(api.LevelError, api.NoticeRejoin, "", "",
+		"the other nodes have lost decisions that are stored here, and %s decides without them: this node keeps its log as a backup and rejoins", by)
+	if s, err := r.Log.StateAtEnd(func(*state.State) bool { return true }); err == nil {
+		hl.begin(r.Context, s, func(n api.Notice) bool { return n.Index > after })
+	}
+	r.restartEmpty(by)
+}
+
+// healing is the state of a node that has given up its lineage and is not yet taken into
+// the winner's.
+type healing struct {
+	Pending       bool            // the winner has not decided yet about the groups that run here
+	Overruled     bool            // it has gone on after a lost majority, and takes none of them
+	Dropped       []api.Notice    // orders that were lost with the lineage
+	OwnedAlone    map[string]bool // the groups that it owned there, if it was alone
+	Lineage       string          // its lineage
+	abandonedAt   time.Duration   // when it was given up, on step.awake
+	abandonedWall int64           // the same, in Unix milliseconds
+}
+
+// begin records that the lineage of s is given up, and keeps its lost orders for the winner.
+func (h *healing) begin(at *step.Context, s *state.State, lost func(api.Notice) bool) {
+	h.Pending, h.abandonedAt, h.abandonedWall = true, at.Awake, at.Now.Wall
+	for _, n := range s.History {
+		if n.Kind == api.NoticeOrder && lost(n) {
+			h.Dropped = append(h.Dropped, n)
+		}
+	}
+}
+
+// Joined is called when the log has taken this daemon in.
+func (hl *healer) Joined() { hl.healing = healing{} }
+
+// abandon gives up this node's lineage for that of another node. Its groups keep running.
+func (hl *healer) abandon(to string) {
+	r := hl.replica
+	if r.Disk.Busy() || r.Log.Ready != nil {
+		return // the two will meet again in a moment
+	}
+	r.Note(api.LevelWarn, api.NoticeHeal, "", "", "%s decides for the cluster: this node keeps its own log as a backup and follows", to)
+	if r.Log.State.IsVoter(r.Log.ID) { // a lineage can continue without a learner
+		hl.Lineage = r.ID.Lineage
+	}
+	forked := r.Log.State.ForkWall()
+	hl.begin(r.Context, r.Log.State, func(n api.Notice) bool { return n.Timestamp >= forked })
+	hl.OwnedAlone = map[string]bool{}
+	for name, g := range r.Log.State.Groups {
+		hl.OwnedAlone[name] = g.Owner == r.Self && r.Log.Alone()
+	}
+	// The store keeps the old log until the winner's snapshot arrives, so nothing is lost if
+	// the winner dies first.
+	hl.abandoned = &abandonedLog{log: r.Log, id: r.ID, to: to, at: r.Now, heard: r.HeardInLineage, led: r.Active()}
+	r.dropLineage()
+	r.Discovery.sendHello(to)
+}
+
+// overruledBy gives up this node's lineage for one that has gone on after a lost majority.
+func (hl *healer) overruledBy(survivor string) {
+	hl.abandon(survivor)
+	hl.Overruled = hl.replica.Log == nil
+}
+
+// abandonedLog is a lineage that this node has given up but still has stored.
+type abandonedLog struct {
+	log   *Log
+	id    protocol.Identity
+	to    string // the winner
+	at    clock.Instant
+	heard map[string]clock.Instant // replica.HeardInLineage
+	led   bool                     // this node was its coordinator
+}
+
+// replaced is called when the store has the winner's log. From then on resumeAbandoned is impossible.
+func (hl *healer) replaced() { hl.abandoned = nil }
+
+// resumeAbandoned returns to the lineage that was abandoned, if the winner falls silent before this
+// node has joined.
+func (hl *healer) resumeAbandoned() {
+	r := hl.replica
+	l := hl.abandoned
+	if l == nil || r.Disk.Busy() || r.Log != nil && r.Log.Ready != nil {
+		return
+	}
+	heard := l.at
+	if h := r.Heard[l.to]; h.Boot > heard.Boot {
+		heard = h
+	}
+	if !r.SurelyElapsed(heard, r.Deadtime()) {
+		return
+	}
+	r.Note(api.LevelWarn, api.NoticeHeal, "", "", "%s fell silent before this node had joined: this node goes back to its own log", l.to)
+	r.Log, r.ID, r.HeardInLineage, hl.abandoned, hl.healing = l.log, l.id, l.heard, nil, healing{}
+	r.unfollow()
+	r.Elect.logResumed()
+	r.Invalidate()
+	r.Observer.Opened()
+}

@@ -1,0 +1,58 @@
+package consensus
+
+import (
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
+)
+
+// Leadership is the replica's state while this node leads. The coordinator shares it.
+type Leadership struct {
+	Term      uint64
+	ElectedAt clock.Instant    // time of the election; not shifted by pauses
+	Active    bool             // the first entry of its term is applied
+	Deaf      bool             // no majority was heard at the newest beat
+	SaidBye   bool             // it leaves or hands over, and echoes no more
+	met       map[string]int64 // other lineages: how long this node had led at the first meeting
+	// Unstored has, for each node whose disk has failed, the newest entry that it has applied
+	// in memory. raft does not know that: the node acknowledges nothing.
+	Unstored map[string]uint64
+}
+
+// Active reports whether this node leads and has applied the first entry of its term. Only
+// then does it decide, echo and count answers.
+func (r *Member) Active() bool { return r.Lead != nil && r.Lead.Active }
+
+// Deposed ends this node's lead.
+func (r *Member) Deposed() {
+	if r.Lead.Active {
+		r.Note(api.LevelWarn, api.NoticeCoordinator, "", "", "no longer the coordinator")
+	}
+	// A winner that is unseated before its first commit retries at once: the rival may lack
+	// that entry, and then cannot win.
+	if r.Lead.Active || r.Log.Term() == r.Lead.Term {
+		r.Elect.restart()
+	}
+	r.endLead()
+	r.View = nil
+	r.unfollow()
+	r.Invalidate()
+}
+
+func (r *Member) endLead() {
+	r.Lead = nil
+	r.Observer.Lost()
+}
+
+// SayBye tells the other nodes that this one has stopped echoing, so they can elect a
+// successor without waiting for deadtime.
+func (r *Member) SayBye() {
+	term := uint64(0)
+	if r.Lead != nil {
+		term = r.Lead.Term
+		r.Lead.SaidBye, r.Lead.Deaf = true, false
+	}
+	for _, n := range r.Roster.Others() {
+		r.Send(n, protocol.Message{Bye: &protocol.Bye{Term: term}})
+	}
+}

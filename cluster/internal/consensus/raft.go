@@ -1,0 +1,282 @@
+package consensus
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+	"google.golang.org/protobuf/proto"
+
+	"haven/cluster/internal/state"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
+)
+
+// maxAppend is how many bytes of entries go into one message.
+const maxAppend = 1 << 20
+
+// maxInflight is how many appends a follower may leave unanswered. Short messages are not paced, so
+// a burst of them would delay the beats on a slow link. Further entries wait, and go as one long message.
+const maxInflight = 16
+
+// nobody is a raft id that no node has.
+const nobody = 1 << 62
+
+// Log is this node's copy of the cluster's log: raft's RawNode, its stored entries, and
+// the state after the applied ones.
+//
+// At most one Ready is being written at a time. Its committed entries wait for Saved, and so
+// do its messages unless this node leads (ProcessReady).
+type Log struct {
+	raw     *raft.RawNode
+	mem     *raft.MemoryStorage
+	ID      uint64
+	Applied uint64
+	State   *state.State
+	routes  map[uint64]string // senders by raft id, for a learner that has no state yet
+
+	Ready         *raft.Ready // being stored
+	seq           uint64      // the Store that carries it
+	snapshotIndex uint64      // index of the stored snapshot
+	sinceSnapshot uint64      // entries, and records in batches, applied since then
+	commit        uint64      // newest commit index that is stored
+	withheldAck   *pb.Message // the newest acknowledgement that waits for a disk that is behind
+
+	Failures map[uint64]clock.Instant // when each failure entry was applied here, so a new coordinator can expire it on time
+}
+
+// openRaftLog rebuilds the log from what is stored.
+func openRaftLog(st *protocol.Stored) (*Log, error) {
+	l := &Log{
+		mem: raft.NewMemoryStorage(), ID: st.Identity.RaftID, routes: map[uint64]string{},
+		Failures: map[uint64]clock.Instant{}, State: &state.State{Nodes: map[string]*state.Node{}, Groups: map[string]*state.Group{}},
+	}
+	if len(st.Snapshot) > 0 {
+		snap := new(pb.Snapshot)
+		if err := proto.Unmarshal(st.Snapshot, snap); err != nil {
+			return nil, fmt.Errorf("read stored snapshot: %w", err)
+		}
+		if err := l.mem.ApplySnapshot(&pb.Snapshot{Metadata: snap.GetMetadata()}); err != nil { // see raftStorage
+			return nil, fmt.Errorf("read stored snapshot: %w", err)
+		}
+		if err := l.restore(snap); err != nil {
+			return nil, err
+		}
+		l.snapshotIndex = l.Applied
+	}
+	if len(st.HardState) > 0 {
+		hs := new(pb.HardState)
+		if err := proto.Unmarshal(st.HardState, hs); err != nil {
+			return nil, fmt.Errorf("read stored hard state: %w", err)
+		}
+		if err := l.mem.SetHardState(hs); err != nil {
+			return nil, fmt.Errorf("read stored hard state: %w", err)
+		}
+		if hs.GetCommit() < l.Applied {
+			hs.Commit = proto.Uint64(l.Applied)
+		}
+		l.commit = hs.GetCommit()
+	}
+	var entries []*pb.Entry
+	for _, e := range st.Entries {
+		if e.Index <= l.Applied {
+			continue
+		}
+		pe := new(pb.Entry)
+		if err := proto.Unmarshal(e.Data, pe); err != nil {
+			return nil, fmt.Errorf("read stored entry %d: %w", e.Index, err)
+		}
+		entries = append(entries, pe)
+	}
+	if err := l.mem.Append(entries); err != nil {
+		return nil, fmt.Errorf("read stored entries: %w", err)
+	}
+	return l, l.open()
+}
+
+// StateAtEnd returns the state as it would be if every stored entry were committed. It
+// returns nil if fits rejects the state after any record.
+func (l *Log) StateAtEnd(fits func(*state.State) bool) (*state.State, error) {
+	s, err := state.Unmarshal(l.State.Marshal())
+	if err != nil {
+		panic("cluster: the state is always readable: " + err.Error())
+	}
+	s.Voters, s.Learners = slices.Clone(l.State.Voters), slices.Clone(l.State.Learners)
+	at := l.Applied
+	if snap, _ := l.mem.Snapshot(); snap.GetMetadata().GetIndex() > at {
+		// A snapshot is on its way to the disk, and has replaced the entries before it.
+		if s, err = snapshotState(snap); err != nil || !fits(s) {
+			return nil, err
+		}
+		at = snap.GetMetadata().GetIndex()
+	}
+	if at == l.Last() {
+		return s, nil
+	}
+	entries, err := l.mem.Entries(at+1, l.Last()+1, ^uint64(0))
+	if err != nil {
+		panic("cluster: log in memory has its end: " + err.Error())
+	}
+	for _, e := range entries {
+		switch {
+		case e.GetType() == pb.EntryConfChange:
+			cc := new(pb.ConfChange)
+			if proto.Unmarshal(e.GetData(), cc) == nil {
+				changeVoters(s, e.GetIndex(), cc, confStateAfter(s, cc))
+			}
+		case len(e.GetData()) > 0:
+			rec, err := ReadRecord(e)
+			if err != nil {
+				return nil, err
+			}
+			if s.ApplyEntry(e.GetIndex(), rec, func(*state.Record, bool) {}); !fits(s) {
+				return nil, nil
+			}
+		}
+	}
+	return s, nil
+}
+
+// open creates the RawNode. Only the leader's is ticked, once per keepalive, so raft never
+// starts an election by itself (see elections.go). raft's election timeout cannot be changed
+// later, so it never ends, and CheckQuorum does its work.
+func (l *Log) open() error {
+	raw, err := raft.NewRawNode(&raft.Config{
+		ID: l.ID, ElectionTick: math.MaxInt / 2, HeartbeatTick: 1,
+		Storage: raftStorage{l.mem, l}, Applied: l.Applied,
+		MaxSizePerMsg: maxAppend, MaxInflightMsgs: maxInflight,
+		CheckQuorum: true, PreVote: true, DisableProposalForwarding: true,
+		Logger: discardLogger{},
+	})
+	if err != nil {
+		return fmt.Errorf("open the cluster's log: %w", err)
+	}
+	l.raw = raw
+	return nil
+}
+
+// HasState reports whether there is a log and it has applied anything. l may be nil.
+func (l *Log) HasState() bool { return l != nil && l.Applied > 0 }
+
+func (l *Log) Last() uint64 {
+	i, err := l.mem.LastIndex()
+	if err != nil {
+		panic("cluster: log in memory has a last index: " + err.Error())
+	}
+	return i
+}
+
+// FirstOwnApplied reports whether an entry of the term has been applied here. The term's
+// leader then knows all earlier decisions.
+func (l *Log) FirstOwnApplied(term uint64) bool {
+	t, err := l.mem.Term(l.Applied)
+	return err == nil && t == term
+}
+
+func (l *Log) IsLeader() bool { return l.raw.BasicStatus().RaftState == raft.StateLeader }
+
+func (l *Log) isFollower() bool { return l.raw.BasicStatus().RaftState == raft.StateFollower }
+
+func (l *Log) isCandidate() bool { return l.raw.BasicStatus().RaftState == raft.StateCandidate }
+
+// Term returns the newest term that this node has heard of.
+func (l *Log) Term() uint64 { return l.raw.BasicStatus().HardState.GetTerm() }
+
+// follows reports whether raft knows a leader.
+func (l *Log) follows() bool { return l.raw.BasicStatus().Lead != raft.None }
+
+// Leader is the node that raft believes to lead, if it is known.
+func (l *Log) Leader() string {
+	if !l.follows() {
+		return ""
+	}
+	return l.State.NodeByID(l.raw.BasicStatus().Lead)
+}
+
+// Committed is the newest entry that raft knows to be stored by a majority.
+func (l *Log) Committed() uint64 { return l.raw.BasicStatus().HardState.GetCommit() }
+
+// Propose offers an entry. It is lost together with the leadership.
+func (l *Log) Propose(data []byte) bool { return l.raw.Propose(data) == nil }
+
+// Tick makes a leader send its heartbeats.
+func (l *Log) Tick() { l.raw.Tick() }
+
+// CheckQuorum makes a leader step down if it has heard no majority since the last call. raft takes
+// such a message only from a local sender.
+func (l *Log) CheckQuorum() {
+	_ = l.raw.Step(&pb.Message{Type: pb.MsgCheckQuorum.Enum(), From: new(raft.LocalApplyThread)})
+}
+
+// campaign asks for votes. It has no effect while a change of voters waits to be
+// applied.
+func (l *Log) campaign() { _ = l.raw.Campaign() }
+
+// forgetLeader lets this node vote before raft's leader lease has expired.
+func (l *Log) forgetLeader() { _ = l.raw.ForgetLeader() }
+
+// AnsweredBy passes a voter's answer to a beat on to raft, as a heartbeat response.
+func (l *Log) AnsweredBy(id, term uint64) {
+	_ = l.raw.Step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: new(id), To: new(l.ID), Term: new(term)})
+}
+
+// Match is how far a follower is known to have stored the log.
+func (l *Log) Match(id uint64) (index uint64) {
+	l.raw.WithProgress(func(x uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if x == id {
+			index = pr.Match
+		}
+	})
+	return index
+}
+
+// SoleVoter reports whether this node alone makes decisions.
+func (l *Log) SoleVoter() bool { return len(l.State.Voters) == 1 && l.State.Voters[0] == l.ID }
+
+// HardState returns raft's term, vote and commit index for a Store, and counts that index as stored.
+func (l *Log) HardState() []byte {
+	hs, _, err := l.mem.InitialState()
+	if err != nil {
+		panic("cluster: log in memory has a hard state: " + err.Error())
+	}
+	l.commit = hs.GetCommit()
+	return MustMarshal(hs)
+}
+
+func MustMarshal(m proto.Message) []byte {
+	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
+	if err != nil {
+		panic("cluster: raft's own data is always marshallable: " + err.Error())
+	}
+	return b
+}
+
+// discardLogger drops raft's log lines. Notices cover the important events.
+type discardLogger struct{}
+
+func (discardLogger) Debug(...any) {}
+
+func (discardLogger) Debugf(string, ...any) {}
+
+func (discardLogger) Error(...any) {}
+
+func (discardLogger) Errorf(string, ...any) {}
+
+func (discardLogger) Info(...any) {}
+
+func (discardLogger) Infof(string, ...any) {}
+
+func (discardLogger) Warning(...any) {}
+
+func (discardLogger) Warningf(string, ...any) {}
+
+func (discardLogger) Fatal(v ...any) { panic(fmt.Sprint(v...)) }
+
+func (discardLogger) Fatalf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }
+
+func (discardLogger) Panic(v ...any) { panic(fmt.Sprint(v...)) }
+
+func (discardLogger) Panicf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }

@@ -1,0 +1,136 @@
+package consensus
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+)
+
+// What happens to another node's message before raft sees it.
+
+// raftKind classifies raft messages for elections.
+type raftKind int
+
+const (
+	raftOther          raftKind = iota
+	raftVote                    // it asks for this node's vote, or makes it vote for itself
+	raftFromLeader              // a leader's heartbeat
+	raftAppendResponse          // a follower has stored something
+)
+
+// incoming is a raft message from another node.
+type incoming struct {
+	*pb.Message
+	kind raftKind
+}
+
+// read decodes a raft message. ok is false if it is invalid, or uses an outdated id of the
+// sender or the receiver.
+func (l *Log) read(m *protocol.Message) (in incoming, ok bool) {
+	in.Message = new(pb.Message)
+	if err := proto.Unmarshal(m.Raft, in.Message); err != nil || in.GetTo() != l.ID || in.GetFrom() == 0 {
+		return in, false
+	}
+	if known := l.State.NodeByID(in.GetFrom()); known != "" && known != m.From || in.GetFrom() == nobody {
+		return in, false
+	}
+	if l.routes[in.GetFrom()] != m.From { // one for each sender, however many ids it makes up
+		maps.DeleteFunc(l.routes, func(_ uint64, node string) bool { return node == m.From })
+		l.routes[in.GetFrom()] = m.From
+	}
+	switch in.GetType() {
+	case pb.MsgAppResp:
+		in.kind = raftAppendResponse
+	case pb.MsgVote, pb.MsgPreVote, pb.MsgPreVoteResp:
+		in.kind = raftVote
+	case pb.MsgApp, pb.MsgHeartbeat, pb.MsgSnap:
+		in.kind = raftFromLeader
+	case pb.MsgHup, pb.MsgBeat, pb.MsgProp, pb.MsgTransferLeader, pb.MsgTimeoutNow, pb.MsgForgetLeader,
+		pb.MsgCheckQuorum, pb.MsgUnreachable, pb.MsgSnapStatus, pb.MsgReadIndex, pb.MsgReadIndexResp,
+		pb.MsgStorageAppend, pb.MsgStorageAppendResp, pb.MsgStorageApply, pb.MsgStorageApplyResp:
+		return in, false // local to a node, or never used
+	}
+	return in, true
+}
+
+// handOver marks a vote request as a leadership transfer, so that raft grants it despite the
+// leader's lease. That lease ended with the Bye, and with two voters the peer needs this
+// vote.
+func (in incoming) handOver() { in.Context = []byte("CampaignTransfer") }
+
+// skipCommitted removes committed entries from an append. Otherwise raft would ignore the
+// rest and only acknowledge; that acknowledgement is withheld, so the leader would send
+// nothing newer.
+func (l *Log) skipCommitted(in incoming) {
+	first, last := in.GetIndex(), in.GetIndex()+uint64(len(in.GetEntries()))
+	if c := l.Committed(); in.GetType() == pb.MsgApp && first < c && c <= last {
+		known := in.Entries[:c-first]
+		in.Index, in.LogTerm, in.Entries = new(c), new(known[len(known)-1].GetTerm()), in.Entries[c-first:]
+	}
+}
+
+// candidate returns the end of the candidate's log: the sender's for a request, this node's
+// for a response.
+func (in incoming) candidate(l *Log) api.Position {
+	if in.GetType() == pb.MsgPreVoteResp {
+		return l.end()
+	}
+	return api.Position{in.GetLogTerm(), in.GetIndex()}
+}
+
+// askForLost turns a heartbeat that commits entries this node has lost into an append,
+// because raft would panic. The rejection shows the leader where this log ends.
+func (l *Log) askForLost(in incoming) {
+	if in.GetType() == pb.MsgHeartbeat && in.GetCommit() > l.Last() {
+		in.Type, in.Index, in.LogTerm = pb.MsgApp.Enum(), new(in.GetCommit()), new(in.GetTerm())
+	}
+}
+
+// lostBy reports whether a follower has lost entries that it acknowledged.
+func (l *Log) lostBy(in incoming) bool {
+	return in.GetReject() && in.GetRejectHint() < l.Match(in.GetFrom())
+}
+
+// resetProgress makes the leader probe a follower's log again. Raft has no call for that, so
+// the follower is removed from the leader's local configuration and added back. A dummy
+// voter keeps the quorum from shrinking meanwhile.
+func (l *Log) resetProgress(id uint64) {
+	back := ToVoter
+	if !l.State.IsVoter(id) {
+		back = ToLearner
+	}
+	for _, c := range []struct {
+		to RoleChange
+		id uint64
+	}{{ToVoter, nobody}, {ToRemoved, id}, {back, id}, {ToRemoved, nobody}} {
+		l.raw.ApplyConfChange(&pb.ConfChange{Type: c.to.Enum(), NodeId: new(c.id)})
+	}
+}
+
+// contradicts reports whether the leader sends an entry that differs from one committed
+// here, which raft would not notice. Messages of earlier terms do not count.
+func (l *Log) contradicts(in incoming) bool {
+	return in.GetType() == pb.MsgApp && in.GetTerm() >= l.Term() && slices.ContainsFunc(in.GetEntries(), func(e *pb.Entry) bool {
+		term, err := l.mem.Term(e.GetIndex())
+		return e.GetIndex() <= l.Committed() && err == nil && term != e.GetTerm()
+	})
+}
+
+// step passes a message to raft. If raft panics because this log has lost entries, it
+// returns that as an error.
+func (l *Log) step(in incoming) (err error) {
+	defer func() {
+		if lost := recover(); lost != nil {
+			err = fmt.Errorf("the log stored here has lost entries it once had (%v): this node must not vote with it; "+
+				"move the state directory aside and start again, the node then rejoins", lost)
+		}
+	}()
+	_ = l.raw.Step(in.Message) // an error is a message that came too late
+	return nil
+}

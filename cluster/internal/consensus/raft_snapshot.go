@@ -1,0 +1,137 @@
+package consensus
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"haven/cluster/internal/state"
+	"haven/cluster/protocol"
+)
+
+// Snapshots: of the first state, for a follower, and to keep the stored log short.
+
+// snapshotEvery is the default of Options.SnapshotEvery.
+const snapshotEvery = 500
+
+// raftStorage is raft's view of the log. It makes snapshots on demand, so they have the current
+// voters. An old snapshot would bring back a removed voter. So the memory keeps no data of its own snapshots.
+type raftStorage struct {
+	*raft.MemoryStorage
+	l *Log
+}
+
+func (s raftStorage) Snapshot() (*pb.Snapshot, error) {
+	l := s.l
+	term, err := l.mem.Term(l.Applied)
+	if err != nil || l.Applied == 0 { // a received one is on its way to the disk, or there is none
+		return s.MemoryStorage.Snapshot()
+	}
+	return MakeSnapshot(l.Applied, term, l.State), nil
+}
+
+func MakeSnapshot(index, term uint64, s *state.State) *pb.Snapshot {
+	return &pb.Snapshot{
+		Data: s.Marshal(),
+		Metadata: &pb.SnapshotMetadata{
+			Index: proto.Uint64(index), Term: proto.Uint64(term),
+			ConfState: &pb.ConfState{Voters: slices.Clone(s.Voters), Learners: slices.Clone(s.Learners)},
+		},
+	}
+}
+
+// firstStored returns the store's content at the start of a lineage: a snapshot of a first or
+// forked state, at index and term.
+func firstStored(id protocol.Identity, s *state.State, index, term uint64) protocol.Stored {
+	vote := uint64(0)
+	if len(s.Voters) == 1 {
+		vote = id.RaftID
+	}
+	return protocol.Stored{Identity: id, Snapshot: MustMarshal(MakeSnapshot(index, term, s)),
+		HardState: MustMarshal(&pb.HardState{Term: proto.Uint64(term), Commit: proto.Uint64(index), Vote: proto.Uint64(vote)})}
+}
+
+// readFirst decodes the first state of a lineage from a Form.
+func readFirst(data []byte) (*state.State, error) {
+	snap := new(pb.Snapshot)
+	if err := proto.Unmarshal(data, snap); err != nil {
+		return nil, fmt.Errorf("read the first state: %w", err)
+	}
+	if snap.GetMetadata().GetIndex() != 1 {
+		return nil, errors.New("read the first state: something has been decided since")
+	}
+	return snapshotState(snap)
+}
+
+func snapshotState(snap *pb.Snapshot) (*state.State, error) {
+	s, err := state.Unmarshal(snap.GetData())
+	if err != nil {
+		return nil, err
+	}
+	conf := snap.GetMetadata().GetConfState()
+	s.Voters, s.Learners = slices.Clone(conf.GetVoters()), slices.Clone(conf.GetLearners())
+	return s, nil
+}
+
+// newestSnapshot returns the current state as a marshalled snapshot, or nil.
+func (l *Log) newestSnapshot() []byte {
+	snap, err := raftStorage{l.mem, l}.Snapshot()
+	if err != nil {
+		return nil
+	}
+	return MustMarshal(snap)
+}
+
+func (l *Log) restore(snap *pb.Snapshot) error {
+	s, err := snapshotState(snap)
+	if err != nil {
+		return err
+	}
+	l.State, l.Applied, l.sinceSnapshot = s, snap.GetMetadata().GetIndex(), 0
+	return nil
+}
+
+// snapshot keeps the stored log short.
+func (r *Member) snapshot() {
+	l := r.Log
+	every := r.SnapshotEvery()
+	if l.OfWitness() {
+		return // it gets its snapshots in briefs
+	}
+	// A snapshot costs as much as a few records for each group, and must not follow every takeover.
+	if l.Applied-l.snapshotIndex < every && l.sinceSnapshot < max(every, 8*uint64(len(l.State.Groups))) {
+		return
+	}
+	term, err := l.mem.Term(l.Applied)
+	if err != nil {
+		return
+	}
+	snap := MakeSnapshot(l.Applied, term, l.State)
+	if _, err := l.mem.CreateSnapshot(l.Applied, snap.GetMetadata().GetConfState(), nil); err != nil {
+		return
+	}
+	// A follower that is a little behind still gets entries instead of a snapshot.
+	keep := l.Applied - min(every, l.Applied-l.snapshotIndex)/2
+	l.snapshotIndex, l.sinceSnapshot = l.Applied, 0
+	if l.mem.Compact(keep) == nil {
+		r.Disk.store(protocol.Store{Snapshot: MustMarshal(snap), HardState: l.HardState(), Compact: l.Applied})
+	}
+}
+
+func (r *Member) SnapshotEvery() uint64 { return cmp.Or(r.Options.SnapshotEvery, snapshotEvery) }
+
+// storeBrief stores the state of a witness as its snapshot, and drops the entries up to compact.
+func (r *Member) storeBrief(compact uint64) {
+	l := r.Log
+	at := l.position(l.snapshotIndex)
+	st := protocol.Store{Snapshot: MustMarshal(MakeSnapshot(at.Index, at.Term, l.State)), HardState: l.HardState(), Compact: compact}
+	r.Disk.After(st, func() { r.Observer.ContactNow(true) })
+}
+
+// restoring reports whether a snapshot is on its way to the disk.
+func (l *Log) restoring() bool { return l.Ready != nil && !raft.IsEmptySnap(l.Ready.Snapshot) }

@@ -1,0 +1,239 @@
+package consensus
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
+)
+
+// When a majority is lost for good, no node can decide, and none can tell that from being cut off.
+// Only an operator knows. Once every lost voter is confirmed, the best survivor makes itself the only
+// voter of a new lineage. That lineage overrules all that come from before, whatever majority they have.
+
+// recovery collects an operator's confirmations while there is no coordinator.
+type recovery struct {
+	replica   *Member
+	hellos    map[string]LastHello // by node; unlike in discovery, the messages of an election do not drop them
+	confirmed map[string]confirmation
+}
+
+// confirmation is an operator's word that a node is off, or that the store it had is gone.
+type confirmation struct {
+	at    clock.Instant
+	empty bool // the node was heard, with an empty store
+}
+
+// confirmationLasts is how long a confirmation waits for the others. The machine may be switched on
+// where this node cannot hear it.
+const confirmationLasts = 10 * time.Minute
+
+// unseenIDs is more raft ids than a lost majority can have given out. None may be given twice (replacement.go).
+const unseenIDs = 10000
+
+func (rc *recovery) noteHello(node string, h LastHello) { rc.hellos[node] = h }
+
+// lonely returns the Hello of a node that has no coordinator either.
+func (rc *recovery) lonely(node string) (LastHello, bool) {
+	h, ok := rc.hellos[node]
+	return h, ok && !h.Hello.Lead && rc.replica.Now.Longest(h.at) <= rc.replica.Deadtime()
+}
+
+// IsEmpty reports whether a node is up, and has no store.
+func (rc *recovery) IsEmpty(node string) bool {
+	h, ok := rc.lonely(node)
+	return ok && h.Hello.Empty
+}
+
+// survives reports whether a node is up, and has a store.
+func (rc *recovery) survives(node string) bool { return rc.replica.Hears(node) && !rc.IsEmpty(node) }
+
+// LostVoters returns the voters that are not heard or have an empty store, if the others are no
+// majority. That includes those whose vote was taken: they may have got it back since.
+func (rc *recovery) LostVoters() (lost []string) {
+	r := rc.replica
+	if !r.Log.HasState() {
+		return nil
+	}
+	s, left := r.Log.State, 0
+	for _, n := range r.Roster.Nodes() {
+		votes := s.Nodes[n.Name] != nil && s.IsVoter(s.Nodes[n.Name].RaftID)
+		switch survives := rc.survives(n.Name); {
+		case survives && votes:
+			left++
+		case !survives && (votes || n.Votes > 0):
+			lost = append(lost, n.Name)
+		}
+	}
+	if left > len(s.Voters)/2 {
+		return nil
+	}
+	return lost
+}
+
+// Awaited is LostVoters, unless this is one of two nodes and the other is silent: that is the case of alone.go.
+func (rc *recovery) Awaited() []string {
+	r := rc.replica
+	if two := r.QuorumConfig().Voters(); len(two) == 2 && slices.Contains(two, r.Self) && !slices.ContainsFunc(two, rc.IsEmpty) {
+		return nil
+	}
+	return rc.LostVoters()
+}
+
+// isDue reports whether only an operator can help: the majority is lost, this daemon has listened
+// long enough to know, and no node that it hears has a coordinator.
+func (rc *recovery) isDue() bool {
+	r := rc.replica
+	return r.SurelyElapsed(r.Started, r.Deadtime()) && len(rc.LostVoters()) > 0 && !r.Twins.mayBeDisplaced() &&
+		!slices.ContainsFunc(r.Roster.Others(), func(n string) bool { _, ok := rc.lonely(n); return r.Hears(n) && !ok })
+}
+
+// best returns the survivor that goes on: the one with the newest log, then a voter, then by rank. All
+// survivors choose the same one. A witness is never chosen, so the result may be "".
+func (rc *recovery) best() (best string) {
+	r := rc.replica
+	cfg := r.Config()
+	var end api.Position
+	votes := -1
+	for _, n := range cfg.Nodes {
+		own := r.Log.end()
+		if n.Name != r.Self {
+			h, ok := rc.lonely(n.Name)
+			if own = h.Hello.End(); !ok || h.Lineage != r.ID.Lineage || own.Index == 0 {
+				continue
+			}
+		}
+		if !n.Witness && (end.Before(own) || end == own && n.Votes > votes) {
+			best, end, votes = n.Name, own, n.Votes
+		}
+	}
+	return best
+}
+
+// confirm takes the operator's word for a node, and returns the lost voters for which it is missing.
+func (rc *recovery) confirm(node string) (missing []string) {
+	rc.confirmed[node] = confirmation{at: rc.replica.Now, empty: rc.IsEmpty(node)}
+	return slices.DeleteFunc(rc.LostVoters(), rc.isConfirmed)
+}
+
+// isConfirmed reports whether the word for a node still holds. It ends when a node that was off is heard.
+func (rc *recovery) isConfirmed(node string) bool {
+	r := rc.replica
+	c, ok := rc.confirmed[node]
+	heard, ever := r.Heard[node]
+	return ok && r.Now.Longest(c.at) < confirmationLasts && c.empty == rc.IsEmpty(node) && (c.empty || !ever || heard.Boot < c.at.Boot)
+}
+
+// goOn makes this node the only voter of a new lineage, in one transaction, and then calls done. Like
+// fork, it takes its whole log as committed.
+func (rc *recovery) goOn(by string, done func(api.OrderResult)) error {
+	r := rc.replica
+	l := r.Log
+	s, err := l.StateAtEnd(func(*state.State) bool { return true })
+	if err != nil {
+		return err
+	}
+	index, lost := l.Last()+1, strings.Join(rc.LostVoters(), ", ")
+	for _, g := range s.Groups {
+		rc.doubtGroup(s, g, index)
+	}
+	for name, ns := range s.Nodes {
+		if ns.RaftID = 0; name == r.Self {
+			continue
+		}
+		// The lost majority may have taken any node in. Each joins again, and reports what it runs.
+		ns.In, ns.Start = ns.In || ns.EverJoined, ""
+		if rc.isConfirmed(name) && !rc.IsEmpty(name) {
+			s.MarkOff(name, ns)
+		}
+	}
+	s.NextID += unseenIDs
+	s.Recovered = max(r.Now.Wall, s.Recovered+1)
+	text := fmt.Sprintf("%s goes on without %s, which %s has confirmed to be lost; what was decided without %[1]s is dropped", r.Self, lost, by)
+	r.noteFork(s, text)
+	clear(rc.confirmed)
+	r.beginAlone(s, "", func() {
+		done(api.OrderResult{Recovered: true, Text: fmt.Sprintf(
+			"confirmed: %s goes on without %s; start a lost machine again only where it can hear %[1]s, or with an empty disk", r.Self, lost)})
+	})
+	return nil
+}
+
+// doubtGroup allows for the decisions about a group that no survivor has seen: it may have been given
+// to any node, and a node that is gone may have written its data.
+func (rc *recovery) doubtGroup(s *state.State, g *state.Group, index uint64) {
+	r := rc.replica
+	g.Unproven = g.Owner != ""
+	if g.Owner != "" && rc.survives(g.Owner) {
+		boot := r.LastMessage[g.Owner].boot
+		if g.Owner == r.Self {
+			boot = r.Options.Boot
+		}
+		if boot == s.Node(g.Owner).Boot && (s.Frozen(g) || g.SurvivesLapse(s.QuorumConfig(), g.Owner)) {
+			return // it has kept running there
+		}
+		g.Last, g.Owner, g.Index = g.Owner, "", index
+	}
+	gone := slices.DeleteFunc(slices.Clone(g.Spec.Nodes), rc.survives)
+	if len(gone) == 0 {
+		return
+	}
+	for _, n := range gone {
+		g.DoubtDatabase(n)
+	}
+	for _, res := range g.Spec.Resources {
+		if known := g.NewestOf(res.Name); state.ReportsCopies(res) && (known == nil || rc.survives(known.Node)) {
+			g.SetNewest(index, res.Name, cmp.Or(g.Owner, gone[0]))
+			g.NewestOf(res.Name).Presumed = true
+		}
+	}
+}
+
+// settles handles a Hello of another lineage if only one of the two comes from the newest recovery, and
+// reports whether it does. Neither votes nor the length of a log count then.
+func (rc *recovery) settles(m *protocol.Message) bool {
+	r := rc.replica
+	if !r.Log.HasState() || m.Lineage == "" {
+		return false
+	}
+	order := r.Log.State.RecoveredAfter(m.Hello.Origin, m.Hello.Recovered)
+	if order > 0 { // never by a witness's word: FromWitness drops both fields
+		r.Heal.overruledBy(m.From)
+	} else if order < 0 {
+		r.Discovery.sendHello(m.From)
+	}
+	return order != 0
+}
+
+// ConfirmLost handles confirm-fenced when the majority is lost. It returns the survivor that has to get the
+// order instead, or "". reply is not called while the order has to wait.
+func (rc *recovery) ConfirmLost(o *api.Order, reply func(api.OrderResult)) (passTo string) {
+	r := rc.replica
+	if r.Disk.Busy() || r.Log == nil || r.Log.Ready != nil || !rc.isDue() {
+		return ""
+	}
+	switch best := rc.best(); {
+	case rc.survives(o.Node):
+		reply(*state.Refuse(api.CodeUnsafe, "%s answers: it is not off", o.Node))
+	case best == "":
+		reply(*state.Refuse(api.CodeUnsatisfied, "only a witness has the cluster's log, and it cannot go on: "+
+			"stop it, empty its state directory, and start all nodes; they form the cluster from their files"))
+	case best != r.Self:
+		return best
+	default:
+		if missing := rc.confirm(o.Node); len(missing) > 0 {
+			reply(api.OrderResult{Code: api.CodeAgain, Missing: missing, Text: fmt.Sprintf(
+				"%s counts as lost, but that is not enough to go on; within ten minutes, if it is true: haven node confirm-fenced %s",
+				o.Node, strings.Join(missing, " "))})
+		} else if err := rc.goOn(o.By, reply); err != nil {
+			reply(*state.Refuse(api.CodeError, "%s cannot go on: %v", r.Self, err))
+		}
+	}
+	return ""
+}

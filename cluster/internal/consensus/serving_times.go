@@ -1,0 +1,116 @@
+package consensus
+
+import (
+	"math"
+	"time"
+
+	"haven/cluster/protocol"
+)
+
+// This file measures how long a copy of a group's data has served clients since two nodes
+// were split. That is not how long the group has run: a pulled cable cuts a node off from both its
+// peer and its clients, and its idle copy must not win (split_brain.go).
+
+// ServingTime is how long a copy has served, in milliseconds.
+type ServingTime struct {
+	Total    int64
+	Unpinged int64 // the part of total in which the node reached no ping host
+}
+
+// Against returns the time to compare with the other copy's. A node that reached no ping host
+// probably had no clients. But the ping hosts may have been down themselves, so no more is
+// deducted than the time in which the other node served and reached them.
+func (s ServingTime) Against(other ServingTime) int64 {
+	if s.Total == 0 {
+		return 0
+	}
+	return max(s.Total-min(s.Unpinged, other.Total-other.Unpinged), 1)
+}
+
+// servingTimes records when each group has served on this node. All its times are on step.awake.
+type servingTimes struct {
+	replica      *Member
+	spans        map[string][]span        // by group, oldest first
+	LastTogether map[string]time.Duration // when each node was last in the same lineage
+	splitAt      time.Duration            // replaces LastTogether for nodes that were split before this daemon started
+}
+
+func newServingTimes(r *Member) servingTimes {
+	st := servingTimes{replica: r, spans: map[string][]span{}, LastTogether: map[string]time.Duration{}, splitAt: r.Awake}
+	if r.Log.Alone() {
+		st.splitAt -= time.Duration(max(r.Now.Wall-r.Log.State.ForkWall(), 0)) * time.Millisecond
+	}
+	return st
+}
+
+// span is a time in which a group served on this node, on step.awake.
+type span struct {
+	from, to time.Duration
+	unpinged bool
+}
+
+const (
+	ongoing   = time.Duration(math.MaxInt64)
+	spansKept = 1000
+)
+
+// Record records whether a group serves on this node from now on.
+func (st *servingTimes) Record(group string, serves, unpinged bool) {
+	r := st.replica
+	spans := st.spans[group]
+	if n := len(spans); n > 0 && spans[n-1].to == ongoing {
+		if serves && unpinged == spans[n-1].unpinged {
+			return
+		}
+		spans[n-1].to = r.Awake
+	}
+	if serves {
+		st.spans[group] = append(spans[max(len(spans)-spansKept, 0):], span{r.Awake, ongoing, unpinged})
+	}
+}
+
+// NoteTogether records until when this node and another one were in the same lineage.
+func (st *servingTimes) NoteTogether(m *protocol.Message) {
+	r := st.replica
+	nodes := r.Log.State.Nodes
+	if !r.Heal.Pending && nodes[r.Self].IsIn(r.Options.Boot, r.Options.Start) && nodes[m.From].IsIn(m.Boot, m.Start) {
+		st.LastTogether[m.From] = r.Awake
+	}
+}
+
+// SinceSplit returns how long a group has served on a node since this node was split from the other
+// one. It counts until now, or until this node gave up its lineage. Pauses do not count. For
+// time that this daemon did not observe, on another node or before a restart, the whole run
+// time counts. A group that has stopped since counts only between two nodes.
+func (st *servingTimes) SinceSplit(on, other string, report protocol.GroupReport) (s ServingTime) {
+	r := st.replica
+	met, known := st.LastTogether[other]
+	if !known { // they were split before this daemon started
+		met = st.splitAt
+	}
+	until, wall := r.Awake, r.Now.Wall
+	if r.Heal.Pending {
+		until, wall = r.Heal.abandonedAt, r.Heal.abandonedWall
+	}
+	// Only two nodes know when they were split: followers do not talk to each other.
+	runs, two := report.Since != 0, r.Log.Alone() && (r.Log.State.AbsentPeer == r.Self || r.Log.State.AbsentPeer == other)
+	if until-met < time.Millisecond || !runs && (!two || on != r.Self) {
+		return s
+	}
+	if on != r.Self {
+		return ServingTime{Total: max(min((until-met).Milliseconds(), wall-report.Since), 0)}
+	}
+	if report.Since == BeforeThisDaemon {
+		s.Total = max(r.Started.Boot-met, 0).Milliseconds()
+	}
+	for _, x := range st.spans[report.Group] {
+		ms := max(min(x.to, until)-max(x.from, met), 0).Milliseconds()
+		if s.Total += ms; x.unpinged {
+			s.Unpinged += ms
+		}
+	}
+	if runs {
+		s.Total = max(s.Total, 1) // even without clients the copy has changed
+	}
+	return s
+}

@@ -1,0 +1,278 @@
+package coordinator
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/placement"
+	"haven/config"
+)
+
+// notYet is the result of a verb's check that cannot decide yet. The sender repeats the order.
+var notYet = new(api.OrderResult)
+
+// orderChecks has the checks that the coordinator runs before it proposes an order. A check may fill in
+// the order. It returns nil to put the order into the log, or else the answer.
+var orderChecks = map[api.Verb]func(*Coordinator, *api.Order) *api.OrderResult{
+	api.OrderStart:   (*Coordinator).checkUnblocked,
+	api.OrderRestart: (*Coordinator).checkRestart,
+	api.OrderMove:    (*Coordinator).checkMove,
+	api.OrderBan:     (*Coordinator).checkBan,
+	api.OrderCleanup: (*Coordinator).checkCleanup,
+	api.OrderNewest:  (*Coordinator).checkNewest,
+	api.OrderFence:   (*Coordinator).checkFence,
+	api.OrderConfirm: (*Coordinator).checkConfirm,
+	api.OrderForget:  (*Coordinator).checkConfirm,
+	api.OrderReplace: (*Coordinator).checkReplace,
+	api.OrderWhatIf:  (*Coordinator).whatIf,
+	api.OrderConfig:  (*Coordinator).checkConfig,
+	api.OrderDrain:   (*Coordinator).checkServer,
+	api.OrderDisable: (*Coordinator).checkServer,
+	api.OrderEnable:  (*Coordinator).checkServer,
+}
+
+// Accept checks an order and proposes it. It returns nil if the answer comes later.
+func (c *Coordinator) Accept(o api.Order) *api.OrderResult {
+	if c.SaidBye {
+		return nil
+	}
+	if slices.Contains(c.Log.State.OrderIDs, o.ID) {
+		res := c.Log.OrderResult(&o)
+		res.Index = 0 // the index of a repeated order is not kept
+		return res
+	}
+	if !o.Verb.Known() {
+		return state.Refuse(api.CodeUsage, "unknown order %q", o.Verb)
+	}
+	if res := c.checkNames(o.Verb.Rules(), &o); res != nil {
+		return res
+	}
+	if why := c.mustStay(&o); why != "" && !o.Force {
+		return state.Refuse(api.CodeUnsatisfied, "%s (use --force to do it anyway)", why)
+	}
+	if check := orderChecks[o.Verb]; check != nil {
+		if res := check(c, &o); res == notYet {
+			return nil
+		} else if res != nil {
+			return res
+		}
+	}
+	if why := c.LogUnwritable(); why != "" {
+		what := "nothing can be decided until they can; groups keep running"
+		if c.pending("order " + o.ID) {
+			what = "the order waits, and is carried out when they can"
+		}
+		return state.Refuse(api.CodeNoQuorum, "%s: %s", why, what)
+	}
+	c.proposeOnce("order "+o.ID, state.Record{Kind: state.RecordOrder, Order: &o})
+	return nil
+}
+
+// checkNames refuses an order whose node or group does not exist or does not fit the verb.
+func (c *Coordinator) checkNames(v api.VerbRules, o *api.Order) *api.OrderResult {
+	n, configured := c.consensus.Config().Node(o.Node)
+	g := c.Log.State.Groups[o.Group]
+	switch {
+	case o.Node == "" && v.Scope == api.ScopeNode:
+		return state.Refuse(api.CodeUsage, "%s needs a node", o.Verb)
+	case o.Node != "" && !configured && !(v.Retired && c.consensus.Roster.Has(o.Node)):
+		return state.Refuse(api.CodeNoSuch, "there is no node %q", o.Node)
+	case n.Witness && !v.Witness:
+		return state.Refuse(api.CodeUnsatisfied, "%s is a witness and runs nothing", o.Node)
+	case v.NeedsGroup(o) && (g == nil || g.Removed && !v.Removed):
+		return state.Refuse(api.CodeNoSuch, "there is no group %q", o.Group)
+	case o.Node != "" && g != nil && !slices.Contains(g.Spec.Nodes, o.Node):
+		return state.Refuse(api.CodeUnsatisfied, "%s is not one of the nodes of %s (%v)", o.Node, o.Group, g.Spec.Nodes)
+	}
+	return nil
+}
+
+// checkConfig refuses a configuration that cannot be applied now. It also answers a dry run.
+func (c *Coordinator) checkConfig(o *api.Order) *api.OrderResult {
+	s := c.Log.State
+	if o.Config == nil {
+		return state.Refuse(api.CodeUsage, "a configuration is missing")
+	}
+	if why := unchangeable(&s.Config, o.Config); why != "" {
+		return state.Refuse(api.CodeBadConfig, "%s", why)
+	}
+	if n := c.consensus.ChangesRole(o.Config); n != "" {
+		return state.Refuse(api.CodeBadConfig, "%s cannot change between node and witness, because they hold different keys: remove it, and let it join again", n)
+	}
+	if res := s.AnswerInstead(o); res != nil {
+		return res
+	}
+	if res := c.checkNodeNames(o); res != nil {
+		return res
+	}
+	if peer := c.Log.MayBeAloneToo(c.Self); peer != "" && !slices.Equal(s.Config.Voters(), o.Config.Voters()) {
+		return state.Refuse(api.CodeUnsatisfied, "%s is away and may have gone on alone too; the voters cannot change until the two have met: "+
+			"wait for it, or switch it off and confirm that (`haven node confirm-fenced %s`), then apply again", peer, peer)
+	}
+	if c.Admission.demoting != "" {
+		return notYet // a voter is being demoted, which may leave only two
+	}
+	if why := c.Admission.invalidForPair(o.Config); why != "" {
+		return state.Refuse(api.CodeUnsatisfied, "only %s still vote, and this configuration is not valid for two nodes (%s): apply it when another node is back",
+			strings.Join(s.RemainingVoters(), " and "), why)
+	}
+	if o.DryRun {
+		return &api.OrderResult{Text: "this is what would change", Changes: c.preview(o)}
+	}
+	return c.checkStranding(o)
+}
+
+// checkStranding refuses a configuration that would leave a running group without a node, unless the
+// operator has seen a preview, or forces it.
+func (c *Coordinator) checkStranding(o *api.Order) *api.OrderResult {
+	if o.Force || c.pending("order "+o.ID) {
+		return nil
+	}
+	var groups []string
+	for _, x := range c.preview(o) {
+		if x.What == api.TransitionStop && slices.ContainsFunc(o.Config.Groups, func(g config.Group) bool { return g.Name == x.Group }) {
+			groups = append(groups, x.Group)
+		}
+	}
+	if len(groups) == 0 {
+		return nil
+	}
+	return state.Refuse(api.CodeUnsafe, "%s Nothing has been changed; to do it all the same: haven configure reload --force", api.StrandedText(groups))
+}
+
+func (c *Coordinator) checkUnblocked(o *api.Order) *api.OrderResult {
+	if g := c.Log.State.Groups[o.Group]; len(g.Blocks) > 0 {
+		return state.Refuse(api.CodeUnsatisfied, "%s is blocked: %s; check that node, then `haven resource cleanup %s`", o.Group, g.DescribeBlock(g.Blocks[0]), o.Group)
+	}
+	return nil
+}
+
+func (c *Coordinator) checkRestart(o *api.Order) *api.OrderResult {
+	if !c.Log.State.Groups[o.Group].Wanted {
+		return state.Refuse(api.CodeUnsatisfied, "%s is stopped by order: `haven resource start %s`", o.Group, o.Group)
+	}
+	return c.checkUnblocked(o)
+}
+
+// checkBan fills in the owner if the order names no node.
+func (c *Coordinator) checkBan(o *api.Order) *api.OrderResult {
+	if o.Node = cmp.Or(o.Node, c.Log.State.Groups[o.Group].Owner); o.Node == "" {
+		return state.Refuse(api.CodeUnsatisfied, "%s runs nowhere: name the node to ban it from", o.Group)
+	}
+	return nil
+}
+
+func (c *Coordinator) checkCleanup(o *api.Order) *api.OrderResult {
+	if _, ok := c.Log.State.Groups[o.Group].Resource(o.Resource); !ok && o.Resource != "" {
+		return state.Refuse(api.CodeNoSuch, "%s has no resource %q", o.Group, o.Resource)
+	}
+	return nil
+}
+
+// evicts reports whether the order takes the group from its owner.
+func evicts(o *api.Order, g *state.Group) bool {
+	switch o.Verb {
+	case api.OrderMove:
+		return o.Group == g.Spec.Name && o.Node != g.Owner
+	case api.OrderBan:
+		return o.Group == g.Spec.Name && (o.Node == "" || o.Node == g.Owner)
+	case api.OrderStandby:
+		return o.Node == g.Owner
+	}
+	return false
+}
+
+// mustStay returns a refusal if the order would take a group from the only node with a
+// complete copy of its data, or "".
+func (c *Coordinator) mustStay(o *api.Order) string {
+	if !o.Verb.Forceable() {
+		return ""
+	}
+	for _, g := range c.Log.State.OrderedGroups() {
+		name := g.Spec.Name
+		if why := cmp.Or(c.Placer.copyState(name, g.Owner).Sole, c.pinnedDatabase(g)); evicts(o, g) && g.Owner != "" && why != "" {
+			if loss := c.lossOfMove(g, cmp.Or(o.Node, g.FirstOther())); o.Verb == api.OrderMove && loss != "" {
+				why = "a move would lose " + loss
+			}
+			return fmt.Sprintf("%s must stay on %s for now: %s", name, g.Owner, why)
+		}
+	}
+	return ""
+}
+
+// checkMove chooses the target of a move, and refuses a move that placement would not
+// follow.
+func (c *Coordinator) checkMove(o *api.Order) *api.OrderResult {
+	if res := c.checkUnblocked(o); res != nil {
+		return res
+	}
+	g := c.Log.State.Groups[o.Group]
+	if !g.Wanted {
+		return state.Refuse(api.CodeUnsatisfied, "%s is stopped by order: `haven resource start %s` first", o.Group, o.Group)
+	}
+	if why := c.Placer.downWithPrerequisite(g); why.Code != "" {
+		return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: %s", o.Group, why.Text)
+	}
+	try := *g
+	try.Wanted, try.Halted, try.Moved, try.AcceptOldData, try.IgnoreChecks = true, "", "", o.Force, o.Force
+	var reasons []api.Reason
+	for _, node := range g.Spec.Nodes {
+		if o.Node != "" && node != o.Node || o.Node == "" && node == g.Owner {
+			continue
+		}
+		try.Moved = node
+		if p := c.Placer.place(&try); p.Node != node {
+			reasons = append(reasons, p.On(node))
+			if loss := c.lossOfMove(g, node); loss != "" && p.On(node).Code == placement.ReasonOlder {
+				reasons = append(reasons, api.Reason{Text: "--force would lose " + loss})
+			}
+		} else if harm := c.harmOfMove(&try, o); harm != "" {
+			reasons = append(reasons, api.Reason{Text: harm + " (use --force to do it anyway)"})
+		} else {
+			o.Node = node
+			return c.checkForcedPromotion(g, o)
+		}
+	}
+	return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: %s", o.Group, placement.Summary(reasons))
+}
+
+// checkFence stops an order to fence a node that is off already, is in maintenance, or has no
+// fence device or executor.
+func (c *Coordinator) checkFence(o *api.Order) *api.OrderResult {
+	s := c.Log.State
+	ns := s.Nodes[o.Node]
+	switch {
+	case len(c.Log.State.DevicesOf(o.Node)) == 0:
+		return state.Refuse(api.CodeUnsatisfied, "there is no fence device for %s: see [fencing] in the configuration", o.Node)
+	case c.isOut(o.Node):
+		return &api.OrderResult{Text: o.Node + " has already shut down or been fenced: it runs nothing", Unchanged: true}
+	case ns == nil || !ns.MayBeRunning(ns.Boot):
+		return state.Refuse(api.CodeUnsatisfied,
+			"%s counts as off, but has been heard since: switch it off by hand, and confirm that (`haven node confirm-fenced %s`)", o.Node, o.Node)
+	case s.Maintenance || ns.Maintenance:
+		return state.Refuse(api.CodeUnsatisfied, "%s is in maintenance: nothing is fenced (`haven node ready` ends it)", o.Node)
+	case c.Fencer.chooseExecutor(o.Node, 0) == "":
+		return state.Refuse(api.CodeUnsatisfied, "no other node is online to fence %s", o.Node)
+	}
+	return nil
+}
+
+// checkConfirm refuses to count a node as off while it answers.
+func (c *Coordinator) checkConfirm(o *api.Order) *api.OrderResult {
+	if o.Node == c.Self {
+		return state.Refuse(api.CodeUnsafe, "%s is not off: it is the coordinator", o.Node)
+	}
+	p, out := c.Peers[o.Node], c.isOut(o.Node)
+	if !out && p != nil && !p.Contact.IsZero() && !c.IsSilent(o.Node) ||
+		p != nil && !p.out && !p.Contact.IsZero() && c.Now.Longest(p.Contact) < c.consensus.LongestDeadtime() {
+		return state.Refuse(api.CodeUnsafe, "%s answers: it is not off", o.Node)
+	}
+	if out && o.Verb == api.OrderConfirm {
+		return &api.OrderResult{Text: o.Node + " has already shut down or been fenced: it runs nothing", Unchanged: true}
+	}
+	return nil
+}

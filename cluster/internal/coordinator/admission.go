@@ -1,0 +1,294 @@
+package coordinator
+
+import (
+	"fmt"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/consensus"
+	"haven/cluster/internal/state"
+	"haven/cluster/internal/step"
+	"haven/cluster/protocol"
+	"haven/config"
+	"haven/internal/clock"
+)
+
+// admission decides which nodes are in, and which of them vote.
+type admission struct {
+	coordinator *Coordinator
+	welcomed    map[string]welcome // raft ids given to nodes with empty stores in this term
+	resigned    uint64             // entry that took this node's vote
+	away        step.Stopwatches   // by node: this voter is silent or out
+	demoting    string             // the node that is losing its vote for being away
+
+	fresh         []string // nodes taken in during this term with nothing running (outage.go)
+	outageDecided bool
+}
+
+// welcome is a raft id given to one start of a node's daemon.
+type welcome struct {
+	id    uint64
+	start string
+	sent  clock.Instant
+}
+
+// decideNode takes a node in, lets it go, or changes its vote.
+func (ad *admission) decideNode(n config.Node) {
+	c := ad.coordinator
+	s := c.Log.State
+	ns := s.Node(n.Name)
+	p := c.Peers[n.Name]
+	if n.Name == c.Self {
+		before := p.Condition
+		p.Condition, p.Contact = c.local.Condition(), c.Now
+		if p.OtherThan(&before) {
+			c.Changes.ToAll()
+		}
+		c.noteShortage(c.Self, p)
+	}
+	if p == nil || p.Contact.IsZero() || n.Name != c.Self && c.IsSilent(n.Name) {
+		return
+	}
+	ad.decideInOrOut(n.Name, ns, p)
+	if voter, configured := c.consensus.Config().Node(n.Name); configured && voter.Votes > 0 && !p.Leaving &&
+		ns.RaftID != 0 && !s.IsVoter(ns.RaftID) && ns.IsIn(p.boot, p.start) && ad.mayPromote(n.Name) {
+		ad.promote(n.Name, ns.RaftID)
+	}
+}
+
+// decideInOrOut brings the log up to date with the answers of a node.
+func (ad *admission) decideInOrOut(node string, ns *state.Node, p *peer) {
+	switch {
+	case p.Leaving && !ad.coordinator.isReplaced(node):
+		ad.decideGoodbye(node, ns, p)
+	case p.out && !p.survivedFencing && ns.FencedBoot == p.boot:
+		// Its newest answer is from before it was fenced.
+	case ns.FencedBoot != "" && ns.FencedBoot == p.boot && !ad.allStoppedOn(p):
+		// It counts as fenced but is still up. It is taken in once it has stopped everything.
+	case ns.IsIn(p.boot, p.start) && !p.Rejoining && ad.decideThaw(node, ns, p):
+	case p.Probed && ns.IsIn(p.boot, p.start) && !p.Rejoining && p.Watchdog != ns.Watchdog:
+		why := ""
+		if p.Watchdog > 0 {
+			why = fmt.Sprintf("%s has armed its watchdog (%v)", node, p.Watchdog)
+		}
+		ad.coordinator.proposeOnce(aboutNode(node), state.Record{Kind: state.RecordArmed, Node: node, Boot: p.boot, Watchdog: p.Watchdog, Why: why})
+	case p.Probed && (!ns.IsIn(p.boot, p.start) || p.Rejoining):
+		ad.proposeIn(node, ns, p)
+	}
+}
+
+// proposeIn proposes the record that takes a node in, with its groups if it comes from
+// another lineage.
+func (ad *admission) proposeIn(node string, ns *state.Node, p *peer) {
+	c := ad.coordinator
+	r := state.Record{Kind: state.RecordIn, Node: node, Boot: p.boot, Start: p.start, Why: node + " has joined", Dropped: p.Dropped, AbandonedLineage: p.AbandonedLineage}
+	r.Hardware, r.Blocks = p.Hardware, c.replacedBlocks(node, ns)
+	switch {
+	case p.Rejoining:
+		r.Why = node + " has rejoined after a partition"
+		r.Kept, r.Blocks = c.keptGroups(node, p), append(r.Blocks, blocksOf(node, p)...)
+		r.Contested = c.contestedGroups(node, p)
+	case ns.In && ns.Boot == p.boot:
+		r.Why = node + ": its daemon was restarted"
+	}
+	if !c.pending(aboutNode(node)) {
+		r.Former = c.formerDatabases(node, p, r.Kept)
+		c.proposeOnce(aboutNode(node), r)
+		ad.joinsAfresh(node, ns, p)
+		if p.Rejoining {
+			c.proposeDiverged(node, p, r.Kept)
+		}
+		for _, a := range r.Kept {
+			if c.pending(aboutNode(node)) {
+				c.proposed.Set(aboutGroup(a.Group), c.Now)
+			}
+		}
+	}
+}
+
+// allStoppedOn reports whether a node says that it runs nothing.
+func (ad *admission) allStoppedOn(p *peer) bool {
+	for _, r := range p.Report {
+		if r.State != api.GroupStopped {
+			return false
+		}
+	}
+	return p.Probed
+}
+
+// promote makes a learner a voter, once it has stored the whole log and no proposal is
+// pending.
+func (ad *admission) promote(node string, id uint64) {
+	c := ad.coordinator
+	if ad.changing() || len(c.proposed) > 0 {
+		return
+	}
+	if c.Log.Match(id) == c.Log.Last() {
+		ad.proposeVoters(consensus.ToVoter, id, node, "it has the whole log")
+	}
+}
+
+// decideGoodbye marks a leaving node as out once it runs nothing. The goodbye is a log
+// entry, so two nodes cannot each leave the groups to the other. One of two voters gives up
+// its vote first, so that the other keeps quorum, unless that is a witness.
+func (ad *admission) decideGoodbye(node string, ns *state.Node, p *peer) {
+	c := ad.coordinator
+	s := c.Log.State
+	if !ad.runsNothing(node) || ad.changing() {
+		return
+	}
+	if ad.VoteNeeded(node) {
+		return
+	}
+	if s.IsVoter(ns.RaftID) && len(s.Voters) == 2 && c.consensus.HasOtherNodeVoter(node) {
+		ad.proposeVoters(consensus.ToLearner, ns.RaftID, node, "goodbye")
+		return
+	}
+	if ns.In {
+		c.proposeOnce(aboutNode(node), state.Record{Kind: state.RecordOut, Node: node, Boot: ns.Boot, Start: ns.Start, Why: node + " said goodbye"})
+	}
+}
+
+// VoteNeeded reports whether a leaving voter must stay for another node that is leaving too, has a
+// watchdog, and is still stopping its groups. Without quorum that node would lose its lease, and a
+// shutdown of the whole cluster would end a slow stop with a reset. The stop timeouts limit the wait.
+// It also stays for one that has yet to be told when to stop a prerequisite.
+func (ad *admission) VoteNeeded(node string) bool {
+	c := ad.coordinator
+	s := c.Log.State
+	if len(s.Voters) <= 2 || !s.IsVoter(s.Node(node).RaftID) {
+		return false // one of two gives up its vote
+	}
+	needed, staying := false, 0
+	for _, n := range c.consensus.Roster.Members() {
+		stops := n != node && c.leavingNode(n) && (s.Node(n).Watchdog > 0 || s.OwnsPrerequisite(n)) && c.Peers[n].hasActiveGroup()
+		needed = needed || stops
+		if s.IsVoter(s.Node(n).RaftID) && (stops || c.PresenceOf(n) == Present) {
+			staying++
+		}
+	}
+	return needed && staying <= len(s.Voters)/2
+}
+
+// hasActiveGroup reports whether the node starts, runs or stops a group.
+func (p *peer) hasActiveGroup() bool {
+	for _, r := range p.Report {
+		if r.State == api.GroupStarting || r.State == api.GroupRunning || r.State == api.GroupStopping {
+			return true
+		}
+	}
+	return false
+}
+
+// successorKnows reports whether a coordinator that gives up its vote may append entries. A
+// remaining voter must have applied that change first. Otherwise that voter still needs this
+// node's vote, which raft refuses to a shorter log.
+func (ad *admission) successorKnows() bool {
+	c := ad.coordinator
+	if ad.resigned == 0 {
+		return !c.Leaving || !c.pending(aboutVoters) || len(c.Log.State.Voters) != 2
+	}
+	for _, id := range c.Log.State.Voters {
+		if p := c.Peers[c.Log.State.NodeByID(id)]; p != nil && p.applied >= ad.resigned {
+			return true
+		}
+	}
+	return false
+}
+
+// assignRaftID gives a node with an empty store a new raft id, as a learner. Its old id
+// cannot be reused, because the promises made under it are lost.
+func (ad *admission) assignRaftID(node string) {
+	c := ad.coordinator
+	f, known := c.consensus.Discovery.Recent(node)
+	if !c.Active || c.SaidBye || !known || f.Lineage != "" || ad.changing() {
+		return
+	}
+	s := c.Log.State
+	ns := s.Node(node)
+	if ns.Retired != nil {
+		return // it is being removed
+	}
+	// The id is usable only if nothing has been acknowledged under it.
+	if w := ad.welcomed[node]; ns.RaftID != 0 && w.id == ns.RaftID && w.start == f.Start && c.Log.Match(ns.RaftID) == 0 {
+		ad.sendWelcome(node, w, f)
+		return
+	}
+	if s.IsVoter(ns.RaftID) && len(s.Voters) == 1 {
+		return // the last voter cannot be removed
+	}
+	if ns.RaftID != 0 {
+		ad.proposeVoters(consensus.ToRemoved, ns.RaftID, node, "its store is empty")
+	} else {
+		ad.welcomed[node] = welcome{id: s.NextID, start: f.Start}
+		ad.proposeVoters(consensus.ToLearner, s.NextID, node, "joins with an empty store")
+	}
+}
+
+// sendWelcome sends a node its new raft id, at most twice per keepalive.
+func (ad *admission) sendWelcome(node string, w welcome, from consensus.LastHello) {
+	c := ad.coordinator
+	// Groups wait for this node's answer: those of a silent node to start, and those that run on both sides of a partition to stop.
+	if w.sent.IsZero() && (c.consensus.Elect.Forked && c.PresenceOf(node) == Awaited || from.Hello.Led) {
+		c.LeaderLease.BeatNow()
+		c.WakeIn(0)
+	}
+	if w.sent.IsZero() || c.SurelyElapsed(w.sent, c.consensus.Keepalive()/2) {
+		w.sent = c.Now
+		ad.welcomed[node] = w
+		c.consensus.Send(node, protocol.Message{Welcome: &protocol.Welcome{RaftID: w.id, Boot: from.Boot, Start: w.start}})
+	}
+}
+
+// GoodbyeKnown reports whether other nodes are in contact, and all of them have applied the
+// entry. They will then not mistake this node's exit for a failure.
+func (ad *admission) GoodbyeKnown(index uint64) bool {
+	c := ad.coordinator
+	known := false
+	for _, n := range c.consensus.Roster.Others() {
+		p := c.Peers[n]
+		if p == nil || p.Contact.IsZero() || c.IsSilent(n) {
+			continue
+		}
+		if p.applied < index {
+			c.WakeIn(c.consensus.Keepalive() / 4)
+			return false
+		}
+		known = true
+	}
+	return known
+}
+
+const aboutVoters = "voters"
+
+// changing reports whether a change of voters is pending. It times out, because raft
+// silently drops a change that comes too early in its term.
+func (ad *admission) changing() bool {
+	c := ad.coordinator
+	since, ok := c.proposed[aboutVoters]
+	if ok && c.SurelyElapsed(since, 2*c.consensus.Keepalive()) {
+		delete(c.proposed, aboutVoters)
+		return false
+	}
+	return ok
+}
+
+// proposeVoters proposes a new role for a raft id, and reports whether raft took the proposal.
+func (ad *admission) proposeVoters(to consensus.RoleChange, id uint64, node, why string) bool {
+	c := ad.coordinator
+	ok := !c.awaitsRename() && c.consensus.ProposeChange(to, id, node, why)
+	if ok {
+		c.proposed.Set(aboutVoters, c.Now)
+	}
+	return ok
+}
+
+// VotersChanged is called for each committed change of voters.
+func (ad *admission) VotersChanged() {
+	c := ad.coordinator
+	delete(c.proposed, aboutVoters)
+	ad.resigned = 0
+	if !c.Log.State.IsVoter(c.Log.ID) {
+		ad.resigned = c.Log.Applied
+		c.LeaderLease.BeatNow() // the answers to a beat show which nodes have applied it
+	}
+}

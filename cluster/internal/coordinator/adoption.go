@@ -1,0 +1,189 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/placement"
+	"haven/cluster/protocol"
+)
+
+// stillLeavesAlone reports whether a node has yet to put a group under its lease, though the adoption is over.
+func (c *Coordinator) stillLeavesAlone(node string, p *peer) bool {
+	for name, r := range p.Report {
+		if g := c.Log.State.Groups[name]; r.Foreign && g != nil && !g.Adoption.OpenTo(node) {
+			return true
+		}
+	}
+	return false
+}
+
+// noteFound proposes a record of a node that leaves the group alone.
+func (c *Coordinator) noteFound(name string, g *state.Group) {
+	if !g.Adoption.Open {
+		return
+	}
+	for _, n := range c.MightRun(name, g) {
+		if c.leavesAlone(n, g) && !g.Adoption.FoundOn(n) {
+			c.proposeOnce(aboutGroup(name), state.Record{Kind: state.RecordFound, Group: name, Node: n,
+				Why: fmt.Sprintf("%s is found on %s, and left as it is until all its nodes have reported", name, n)})
+		}
+	}
+}
+
+// leavesAlone reports whether a node has said that it runs a part of the group for another manager.
+func (c *Coordinator) leavesAlone(node string, g *state.Group) bool {
+	p := c.Peers[node]
+	if p == nil || !g.Adoption.OpenTo(node) {
+		return false
+	}
+	r := p.Report[g.Spec.Name]
+	return r.Foreign && r.State != api.GroupStopped && !c.isOut(node)
+}
+
+// decideAdoption adopts a group, or has it stopped where it was found. It reports whether it was found at all.
+func (c *Coordinator) decideAdoption(name string, g *state.Group) bool {
+	finders := slices.DeleteFunc(slices.Clone(g.Adoption.Found), func(n string) bool { return !c.leavesAlone(n, g) })
+	if len(finders) == 0 {
+		return false
+	}
+	if len(c.unreported(name, g)) > 0 {
+		return true
+	}
+	slices.Sort(finders)
+	unadopted := state.Record{Kind: state.RecordUnadopted, Group: name}
+	node, why := c.adopter(g, finders)
+	switch {
+	case why != "" && node != "" && c.stopsDependents(g, placement.Decision{}): // it runs whole, so this stop is on purpose
+	case why != "":
+		unadopted.Why = fmt.Sprintf("%s is not adopted, and is stopped where it was found: %s", name, why)
+		unadopted.Database = c.otherPrimaries(g, finders)
+		c.proposeOnce(aboutGroup(name), unadopted)
+	case len(finders) > 1:
+		others := slices.DeleteFunc(finders, func(n string) bool { return n == node })
+		unadopted.Node, unadopted.Why = node, fmt.Sprintf("%s runs whole on %s: its parts on %s are stopped", name, node, strings.Join(others, " and "))
+		c.proposeOnce(aboutGroup(name), unadopted)
+	case len(g.Blocks) == 0:
+		c.tryGrant(name, g, placement.Decision{Node: node})
+	}
+	return true
+}
+
+// unreported returns the nodes whose probes an adoption waits for. It does not wait for a silent node that
+// has found nothing: the grant judges that one, like any other.
+func (c *Coordinator) unreported(name string, g *state.Group) (nodes []string) {
+	for _, n := range c.MightRun(name, g) {
+		switch presence := c.PresenceOf(n); {
+		case presence == Present:
+			if r, known := c.Peers[n].Report[name]; known && r.State != api.GroupUnknown && r.Index >= g.Index {
+				continue
+			}
+		case presence != Awaited && (!g.Adoption.FoundOn(n) || c.isOut(n)):
+			continue
+		}
+		nodes = append(nodes, n)
+	}
+	return nodes
+}
+
+// adopter returns the node that may keep the group, or why there is none. Services may run on the other nodes
+// too, as they often do beside an address that moves.
+func (c *Coordinator) adopter(g *state.Group, finders []string) (node, whyNot string) {
+	report := func(n string) protocol.GroupReport { return c.Peers[n].Report[g.Spec.Name] }
+	i := slices.IndexFunc(finders, func(n string) bool { return report(n).State == api.GroupRunning })
+	if i < 0 {
+		return "", "it runs only in part on " + finders[0] + missingPart(report(finders[0]))
+	}
+	node = finders[i]
+	for _, other := range finders {
+		r := report(other)
+		twice := slices.ContainsFunc(r.Resources, func(res api.ResourceStatus) bool {
+			def, _ := g.Resource(res.Name)
+			return res.State == api.ResourceRunning && (def.Address || def.Exclusive)
+		})
+		if other != node && (twice || r.State == api.GroupRunning) {
+			return "", fmt.Sprintf("it runs on both %s and %s", node, other)
+		}
+	}
+	return node, c.whyNotOn(g, node)
+}
+
+// missingPart names the first resource of a report that does not run.
+func missingPart(r protocol.GroupReport) string {
+	for _, res := range r.Resources {
+		if res.State != api.ResourceRunning {
+			return strings.TrimSuffix(fmt.Sprintf(" (%s is %s: %s", res.Name, res.State, res.Reason), ": ") + ")"
+		}
+	}
+	return " (its line has changed)"
+}
+
+// whyNotOn returns why a node could not keep the group if it were the owner, or "". A better node is no
+// reason: the group goes there later, by the ordinary rules.
+func (c *Coordinator) whyNotOn(g *state.Group, node string) string {
+	p := c.placeAsOwner(g, node)
+	switch older := g.Older(node); {
+	case g.Down().Code != "":
+		return g.Down().Text
+	case !slices.Contains(g.Spec.Nodes, node):
+		return node + " is not one of its nodes"
+	case p.On(node).Excludes():
+		return p.On(node).Text
+	case older != nil && !older.Presumed:
+		return g.WhyOld(node)
+	}
+	if other := c.foundBeside(g, node); other != "" && c.givesWay(g, c.Log.State.Groups[other], node) {
+		return "it must be apart from " + other + ", which is on " + node + " too"
+	}
+	return c.Placer.missingWatchdog(g, node).Text // placement lets an owner keep a running group without one
+}
+
+// placeAsOwner returns the placement that a group would have if the node owned it.
+func (c *Coordinator) placeAsOwner(g *state.Group, node string) placement.Decision {
+	owned := *g
+	owned.Owner = node
+	return c.Placer.place(&owned)
+}
+
+// givesWay reports whether g is to leave a node on which it is found beside a group that it must be apart from. Neither is
+// granted beside the other, so one has to go: one that belongs elsewhere; a dependent, since the other one's stop may wait
+// for it; or else the one that is listed later.
+func (c *Coordinator) givesWay(g, other *state.Group, node string) bool {
+	stays := func(g *state.Group) bool { return c.placeAsOwner(g, node).Node == node && len(g.Spec.After) == 0 }
+	position := c.Log.State.Listed().Position
+	return !stays(g) || stays(other) && position[other.Spec.Name] < position[g.Spec.Name]
+}
+
+// foundBeside returns a group that must be apart from g, and is found whole on the node; or "". A mere part is stopped anyway.
+func (c *Coordinator) foundBeside(g *state.Group, node string) string {
+	for _, other := range c.Log.State.ApartFrom(g.Spec.Name) {
+		if o := c.Log.State.Groups[other]; o != nil && c.leavesAlone(node, o) && c.Peers[node].Report[other].State == api.GroupRunning {
+			return other
+		}
+	}
+	return ""
+}
+
+// explainAdoption returns the reasons of a group that waits for its adoption, or nil.
+func (c *Coordinator) explainAdoption(name string, g *state.Group) (why []api.Reason) {
+	for _, n := range g.Adoption.Found {
+		if ok, _ := c.notElsewhere(name, g, n, ""); !ok {
+			why = append(why, api.Reason{Node: n, Code: placement.ReasonFound, Text: "it was found on " + n + ", and is left as it is"})
+		}
+	}
+	if why == nil {
+		return nil
+	}
+	unreported := c.unreported(name, g)
+	for _, n := range c.MightRun(name, g) {
+		if slices.Contains(unreported, n) {
+			why = append(why, api.Reason{Node: n, Code: placement.ReasonAwaited, Text: "waiting for " + n + " to report"})
+		} else if ok, _ := c.notElsewhere(name, g, n, c.Required(g)); !ok && !g.Adoption.FoundOn(n) {
+			why = append(why, api.Reason{Node: n, Code: placement.ReasonWaitingStop, Text: n + " is not known to have stopped it"})
+		}
+	}
+	return why
+}

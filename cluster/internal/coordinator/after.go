@@ -1,0 +1,241 @@
+package coordinator
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/placement"
+	"haven/cluster/protocol"
+	"haven/config"
+	"haven/internal/clock"
+)
+
+// downWithPrerequisite returns why a group needs no node, or a zero Reason. So it displaces no other group in vain. An
+// owner that answers keeps it until it is interrupted. Failures do not count, because they are retried every few seconds.
+func (pl *placer) downWithPrerequisite(g *state.Group) api.Reason {
+	c := pl.coordinator
+	if len(g.Spec.After) == 0 || g.Owner != "" && !c.IsSilent(g.Owner) && !c.isOut(g.Owner) {
+		return api.Reason{}
+	}
+	if first := c.Log.State.StoppedWith(g); first != "" {
+		why := api.Reason{Code: placement.ReasonAfterStopped, Text: "it runs after " + first + ", which is stopped by order"}
+		return why.Until("haven resource start %s", first)
+	}
+	for _, first := range config.Reachable(c.Log.State.Prerequisites, g) {
+		usable := func(node string) bool {
+			r := pl.excluded(first, node)
+			return !r.Excludes() || r.Code == placement.ReasonFailed
+		}
+		if c.knownDown(first) != "" && (first.Halted != "" || !slices.ContainsFunc(first.Spec.Nodes, usable)) {
+			return api.Reason{Code: placement.ReasonWaitingAfter, Text: "it runs after " + first.Spec.Name + ", which can run nowhere"}
+		}
+	}
+	return api.Reason{}
+}
+
+func aboutDependents(group string) string { return "dependents " + group }
+
+// proposeInterrupt proposes to interrupt the dependents of a group, if any is left.
+func (c *Coordinator) proposeInterrupt(g *state.Group, cause string) {
+	if s := c.Log.State; slices.ContainsFunc(s.Dependents(g), s.Interruptible) {
+		c.proposeOnce(aboutDependents(g.Spec.Name), state.Record{Kind: state.RecordInterrupt, Group: g.Spec.Name, Why: cause})
+	}
+}
+
+// decideDependents interrupts the dependents of a group that is down.
+func (c *Coordinator) decideDependents(g *state.Group) {
+	if len(c.Log.State.Dependents(g)) == 0 {
+		return
+	}
+	if cause := c.knownDown(g); cause != "" {
+		c.proposeInterrupt(g, cause)
+	}
+}
+
+// ownersReport returns what the owner has reported under the group's newest entry. It is zero if there is no such report.
+func (c *Coordinator) ownersReport(g *state.Group) protocol.GroupReport {
+	if g.Owner == "" || c.PresenceOf(g.Owner) != Present && !c.leavingNode(g.Owner) {
+		return protocol.GroupReport{}
+	}
+	if r := c.Peers[g.Owner].Report[g.Spec.Name]; r.Index >= g.Index {
+		return r
+	}
+	return protocol.GroupReport{}
+}
+
+// knownDown returns why a group is known not to serve, or "" if it does or may.
+func (c *Coordinator) knownDown(g *state.Group) string {
+	s, name := c.Log.State, g.Spec.Name
+	switch {
+	case g.Adoption.Open && c.mayBeAdopted(g):
+		return ""
+	case g.Owner == "":
+		return name + " does not run"
+	case c.isOut(g.Owner), c.IsSilent(g.Owner) && !s.Frozen(g) && s.Node(g.Owner).ThawIndex == 0: // silence never counts during maintenance
+		return fmt.Sprintf("%s is lost with %s", name, g.Owner)
+	}
+	for _, r := range c.ownersReport(g).Resources {
+		if r.State != api.ResourceRunning && r.State != api.ResourceUnknown && !r.Changing {
+			return fmt.Sprintf("%s/%s does not run on %s", name, r.Name, g.Owner)
+		}
+	}
+	return ""
+}
+
+// mayBeAdopted reports whether a group that has never had an owner is found on a node, or a node has yet to look.
+func (c *Coordinator) mayBeAdopted(g *state.Group) bool {
+	name := g.Spec.Name
+	return len(c.unreported(name, g)) > 0 || slices.ContainsFunc(c.MightRun(name, g), func(n string) bool { return c.leavesAlone(n, g) })
+}
+
+// reportedRunning reports whether the owner has said that it runs all of the group, and no newer entry is pending.
+func (c *Coordinator) reportedRunning(g *state.Group) bool {
+	return c.ownersReport(g).State == api.GroupRunning && !c.pending(aboutGroup(g.Spec.Name))
+}
+
+// prerequisitesRun reports whether the owner of a group may start a resource of it.
+func (c *Coordinator) prerequisitesRun(g *state.Group) bool {
+	return !slices.ContainsFunc(c.Log.State.Prerequisites(g), func(first *state.Group) bool { return !c.reportedRunning(first) })
+}
+
+// awaitedBy returns the prerequisite that a grant of g has to wait for, or nil. Running is not enough if the
+// grant would be interrupted at once, or before the hook start has ended: people promote a database in it.
+func (c *Coordinator) awaitedBy(g *state.Group) *state.Group {
+	for _, first := range c.Log.State.Prerequisites(g) {
+		r := c.ownersReport(first)
+		if !c.reportedRunning(first) || r.AwaitHooks || len(r.Failures) > 0 || c.pending(aboutDependents(first.Spec.Name)) || c.aboutToStop(first) {
+			return first
+		}
+	}
+	return nil
+}
+
+// stoppingAt is a moment at which a group was about to stop.
+type stoppingAt struct {
+	now    clock.Instant
+	change uint64
+}
+
+// aboutToStop reports whether a group is stopped as soon as its dependents are. Each of those asks, and the answer
+// depends on all of them, so it is remembered for the moment.
+func (c *Coordinator) aboutToStop(g *state.Group) bool {
+	name := g.Spec.Name
+	at := stoppingAt{c.Now, c.Changes.Topic(name).Changed()}
+	if c.stopping[name] != at {
+		if p := c.Placer.place(g); c.whyStopped(g, p) == "" || c.heldUp(g, c.pendingStops(g, p)) {
+			return false
+		}
+		c.stopping[name] = at
+	}
+	c.PendingTimers++
+	return true
+}
+
+// whyStopped returns why the owner is about to stop the group, or a part of it that its dependents come after; or "".
+func (c *Coordinator) whyStopped(g *state.Group, p placement.Decision) string {
+	name := g.Spec.Name
+	if g.Owner == "" || c.Log.State.Frozen(g) {
+		return ""
+	}
+	if why := c.whyReleased(name, g, p); why != "" {
+		return why
+	}
+	if p.Node == g.Owner && len(g.Blocks) == 0 && c.changesInPlace(g) && g.Change().Disturbs() && c.Placer.keepsOldDefinition(name, g) == "" {
+		return name + " gets a new line"
+	}
+	return ""
+}
+
+// stopsDependents reports whether a group must not be stopped yet, because a dependent may still run, and has those stopped.
+func (c *Coordinator) stopsDependents(g *state.Group, p placement.Decision) bool {
+	pendingStops := c.pendingStops(g, p)
+	if len(pendingStops) == 0 {
+		return false
+	}
+	c.PendingTimers++
+	for _, l := range pendingStops {
+		if l.silent && c.needsFencing(l.node, c.Required(l.group)) && !l.frozen {
+			c.Fencer.markForFencing(l.node, l.group.Spec.Name)
+		}
+	}
+	if !c.heldUp(g, pendingStops) {
+		c.proposeInterrupt(g, cmp.Or(c.whyStopped(g, p), g.Spec.Name+" is about to stop"))
+	}
+	return true
+}
+
+// heldUp reports whether a stop of the group may have to wait for long. Its other dependents then keep running:
+// stopping them would gain nothing. A shutdown has a deadline of its own.
+func (c *Coordinator) heldUp(g *state.Group, pendingStops []pendingStop) bool {
+	return slices.ContainsFunc(pendingStops, pendingStop.stuck) && !c.leavingNode(g.Owner)
+}
+
+// pendingStop is the stop of a dependent on a node that is not known to be done.
+type pendingStop struct {
+	group          *state.Group
+	node           string
+	frozen, silent bool
+}
+
+// stuck reports whether a release would not stop it.
+func (l pendingStop) stuck() bool { return l.frozen || l.silent || len(l.group.Blocks) > 0 }
+
+// pendingStops returns what a stop of the group has to wait for. p is its placement. The recovery from a failure waits for
+// nothing, and a shutdown not for an operator.
+func (c *Coordinator) pendingStops(g *state.Group, p placement.Decision) (all []pendingStop) {
+	s := c.Log.State
+	if len(s.Dependents(g)) == 0 || c.recovers(g, p) {
+		return nil
+	}
+	for _, d := range config.Reachable(s.Dependents, g) {
+		if c.leavingNode(g.Owner) && (s.Frozen(d) || len(d.Blocks) > 0) {
+			continue
+		}
+		if node, active := c.activeOn(d); active {
+			all = append(all, pendingStop{group: d, node: node, frozen: s.Frozen(d), silent: node != "" && c.IsSilent(node)})
+		}
+	}
+	return all
+}
+
+// activeOn reports whether a group may run or is about to, and on which node, if it has one. A node that has neither
+// had a grant nor reported the group does not count.
+func (c *Coordinator) activeOn(g *state.Group) (node string, active bool) {
+	name := g.Spec.Name
+	for _, n := range c.MightRun(name, g) {
+		var state api.GroupState
+		if p := c.Peers[n]; p != nil {
+			state = p.Report[name].State
+		}
+		if !g.MayRunOn(n) && !g.Adoption.FoundOn(n) && (state == "" || state == api.GroupStopped || state == api.GroupUnknown) {
+			continue
+		}
+		if ok, _ := c.notElsewhere(name, g, n, c.Required(g)); !ok {
+			return n, true
+		}
+	}
+	node = c.runsHooksFor(g)
+	return node, node != "" || c.pending(aboutGroup(name))
+}
+
+// recovers reports whether a group has failed, or leaves its owner because something has failed there.
+func (c *Coordinator) recovers(g *state.Group, p placement.Decision) bool {
+	if c.knownDown(g) != "" || g.Halted != "" {
+		return true
+	}
+	switch p.On(g.Owner).Code {
+	case placement.ReasonFailed, placement.ReasonNeeds, placement.ReasonStrict, placement.ReasonResetting:
+		return true
+	}
+	switch p.On(p.Node).Code {
+	case placement.ReasonLink:
+		return true
+	case placement.ReasonFailback:
+		failing := func(node string) int { return c.Placer.fitness(g, node).Weight - g.Spec.BaseWeight(node) }
+		return failing(p.Node) < failing(g.Owner)
+	}
+	return false
+}

@@ -1,0 +1,128 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/placement"
+	"haven/cluster/protocol"
+	"haven/config"
+	"haven/internal/clock"
+)
+
+// inTheWay returns a group that must be apart from this one and is not known to have stopped on a node, or "".
+// Its hooks count, because they may stop services.
+func (c *Coordinator) inTheWay(name, node string) string {
+	for _, other := range c.Log.State.ApartFrom(name) {
+		if o := c.Log.State.Groups[other]; o != nil && slices.Contains(c.MightRun(other, o), node) {
+			if stopped, sure := c.notElsewhere(other, o, node, config.RequiresFencing); !stopped || !sure || c.runsHooksFor(o) == node {
+				return other
+			}
+		}
+	}
+	return ""
+}
+
+// plan is the decisions for a set of groups that apart connects.
+type plan struct {
+	groups    []string
+	decisions []placement.Decision
+	change    uint64        // changes.newest when it was made
+	at        clock.Instant // and the time
+}
+
+func (p *plan) of(name string) placement.Decision { return p.decisions[slices.Index(p.groups, name)] }
+
+// planWith plans a set of groups together. g is one of them, and may be a changed copy. The other
+// groups of the set are asked about next, so the newest plan is kept, unless it has a timer running.
+func (pl *placer) planWith(g *state.Group, set []string) *plan {
+	c := pl.coordinator
+	actual := g == c.Log.State.Groups[g.Spec.Name] && !c.Changes.None
+	if p := pl.planned; actual && p != nil && p.groups[0] == set[0] && p.change == c.Changes.Newest && p.at == c.Now {
+		return p
+	}
+	open, groups := c.PendingTimers, make([]placement.Group, len(set))
+	for i, name := range set {
+		if name == g.Spec.Name {
+			pl.describe(g, &groups[i], true)
+		} else {
+			pl.describe(c.Log.State.Groups[name], &groups[i], true)
+		}
+	}
+	p := &plan{groups: set, decisions: placement.Plan(groups), change: c.Changes.Newest, at: c.Now}
+	if actual && c.PendingTimers == open {
+		pl.planned = p
+	}
+	return p
+}
+
+// describeApart adds what placement needs to know of a group that is planned with others.
+func (pl *placer) describeApart(g *state.Group, out *placement.Group) {
+	c, name := pl.coordinator, g.Spec.Name
+	def, _ := c.Log.State.Configured(name)
+	out.Apart, out.WithOthers = def.Apart, true
+	out.Follows = c.consensus.Config().ReadBy(&def) // a lagging replica sends the readers to the primary, which must stay
+	out.Fixed = c.Log.State.Frozen(g) || len(g.Blocks) > 0
+	out.Running = pl.mayBeRunning(g, g.Owner)
+	if i := slices.IndexFunc(g.Adoption.Found, func(n string) bool { return c.leavesAlone(n, g) }); i >= 0 && g.Owner == "" {
+		out.Owner = g.Adoption.Found[i] // it is about to be adopted there
+	}
+	for _, node := range c.MightRun(name, g) {
+		r, reported := protocol.GroupReport{}, false
+		if p := c.Peers[node]; p != nil {
+			r, reported = p.Report[name]
+		}
+		if out.Fixed && (node == g.Owner || reported && r.State != api.GroupStopped) {
+			out.Occupies = append(out.Occupies, node)
+		}
+	}
+	prerequisites := config.Reachable(c.Log.State.Prerequisites, g)
+	out.Fixed = out.Fixed || out.Owner == "" && slices.ContainsFunc(prerequisites, pl.staysDown)
+	if c.actual == nil && out.Down.Code == "" { // a prediction looks past this wait
+		// Not whether its prerequisites run: they stop when one of them makes room for it.
+		out.Held = c.mayRunOnSilentNode(g) || slices.ContainsFunc(prerequisites, func(first *state.Group) bool {
+			return c.knownDown(first) != "" && c.mayRunOnSilentNode(first)
+		})
+	}
+}
+
+// mayRunOnSilentNode reports whether a grant of the group would have to wait for a silent node.
+func (c *Coordinator) mayRunOnSilentNode(g *state.Group) bool {
+	return slices.ContainsFunc(c.MightRun(g.Spec.Name, g), func(node string) bool {
+		stopped, _ := c.notElsewhere(g.Spec.Name, g, node, c.Required(g))
+		return !stopped && c.IsSilent(node)
+	})
+}
+
+// staysDown reports whether a group is down, and would get no node even if no other group were in its way.
+func (pl *placer) staysDown(g *state.Group) bool {
+	if pl.coordinator.knownDown(g) == "" {
+		return false
+	}
+	d := pl.placeAlone(g)
+	return d.Node == "" && d.Wait == "" || len(g.Blocks) > 0 || pl.coordinator.Log.State.Frozen(g)
+}
+
+// harmOfMove returns what a move would do to another group that the operator may not expect, or "": it would
+// stop, or it would move although it is listed first. try is the group after the order.
+func (c *Coordinator) harmOfMove(try *state.Group, o *api.Order) string {
+	set := c.Log.State.Listed().Planned[o.Group]
+	if set == nil || o.Force {
+		return ""
+	}
+	w := c.without("")
+	before, after := w.Placer.planWith(c.Log.State.Groups[o.Group], set), w.Placer.planWith(try, set)
+	for i, name := range set {
+		owner, d := c.Log.State.Groups[name].Owner, after.decisions[i]
+		switch {
+		case d.YieldsTo == "" || before.decisions[i].Node != owner:
+		case d.Node == "":
+			return fmt.Sprintf("%s would stop on %s, because it must be apart from %s and has no other node", name, owner, d.YieldsTo)
+		case i < slices.Index(set, o.Group) && o.Ends == 0: // the end of a timed move puts both back
+			return fmt.Sprintf("%s, which is listed first, would go from %s to %s, because it must be apart from %s", name, owner, d.Node, d.YieldsTo)
+		}
+	}
+	return ""
+}

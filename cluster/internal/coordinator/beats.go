@@ -1,0 +1,249 @@
+package coordinator
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"haven/cluster/internal/state"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
+)
+
+// leaderLease sends the coordinator's beats, and echoes the answers for as long as no other
+// coordinator can have been elected.
+type leaderLease struct {
+	coordinator *Coordinator
+	next        clock.Instant  // when the next beat is due
+	Sent        clock.Instant  // newest beat
+	unchecked   time.Duration  // the intervals of the beats since raft has checked its quorum
+	announce    map[string]int // by group: beats that still ask the owner to announce it
+}
+
+// BeatNow makes the next beat due.
+func (ls *leaderLease) BeatNow() { ls.next = ls.coordinator.Now }
+
+// announceAgain has the next three beats ask a group's owner to announce its addresses.
+func (ls *leaderLease) announceAgain(group string) { ls.announce[group] = 3 }
+
+// Beat sends the heartbeat, once per keepalive.
+func (ls *leaderLease) Beat() {
+	c := ls.coordinator
+	if c.SaidBye && c.Leaving {
+		return // the other nodes elect a successor
+	}
+	if !c.Now.Reached(ls.next) {
+		c.WakeIn(max(ls.next.Boot-c.Now.Boot, 0))
+		return
+	}
+	if c.consensus.Disk.Lags(c.consensus.Keepalive() / 2) { // raft sends no heartbeats while a write is pending
+		ls.markVotersActive()
+	}
+	if ls.unchecked += c.consensus.BeatInterval(); ls.unchecked >= c.consensus.Deadtime() {
+		ls.unchecked = 0
+		c.Log.CheckQuorum()
+	}
+	if !c.Log.IsLeader() {
+		c.consensus.Deposed()
+		return
+	}
+	c.Log.Tick()
+	// Count from now on both clocks. If each kept its own schedule they would drift apart, and beats come early and late in turn.
+	wait := c.consensus.BeatInterval()
+	if late := c.Now.Boot - ls.next.Boot; late > 0 && late < wait { // if later still: no burst to catch up
+		wait -= late
+	}
+	ls.next = c.Now.Add(wait)
+	c.WakeIn(max(ls.next.Boot-c.Now.Boot, time.Millisecond))
+	if c.SaidBye {
+		// It waits for a successor; raft steps down if there is none in time. The first Bye may be lost,
+		// and without any message the successor would take this node for silent.
+		c.consensus.SayBye()
+		return
+	}
+	c.watchCommit()
+	ls.SendBeats()
+	if c.testIndex > 0 {
+		c.consensus.ResendEntries(c.writes) // the hand-over in HandOverIfDiskFails waits for them
+	}
+	c.consensus.KeepCommit()
+}
+
+// SendBeats asks every node for an answer now.
+func (ls *leaderLease) SendBeats() {
+	c := ls.coordinator
+	ls.Sent = c.Now
+	if deaf := ls.isDeaf(); deaf != c.Deaf {
+		c.Deaf = deaf
+		c.Invalidate()
+	}
+	announced, lag := ls.announced(), c.Lag()
+	for _, node := range c.consensus.Roster.Others() {
+		b := &protocol.Beat{Term: c.Term, Sent: c.Now, Applied: c.Log.Applied, View: c.consensus.ViewSeq, Deaf: c.Deaf, Lag: lag, Sample: c.Placer.sample}
+		if ns := c.Log.State.Nodes[node]; ns != nil {
+			b.RaftID = ns.RaftID
+		}
+		for _, g := range announced {
+			if g.Owner == node {
+				b.Announce = append(b.Announce, g.Spec.Name)
+			}
+		}
+		c.consensus.Send(node, protocol.Message{Beat: b})
+	}
+	for _, g := range announced {
+		if g.Owner == c.Self {
+			c.Emit(protocol.Announce{Group: g.Spec.Name})
+		}
+	}
+	// The coordinator answers its own beat like any other node.
+	ls.selfAnswer()
+}
+
+// announced returns the groups that their owners must announce with this beat.
+func (ls *leaderLease) announced() (groups []*state.Group) {
+	if len(ls.announce) == 0 {
+		return nil
+	}
+	for _, g := range ls.coordinator.Log.State.OrderedGroups() {
+		if left := ls.announce[g.Spec.Name]; left > 0 {
+			groups = append(groups, g)
+			ls.announce[g.Spec.Name]--
+		}
+	}
+	if len(groups) == 0 {
+		clear(ls.announce)
+	}
+	return groups
+}
+
+// heardMajority returns the send time of the newest beat that a majority has answered in
+// this term, or zero.
+func (ls *leaderLease) heardMajority() clock.Instant {
+	c := ls.coordinator
+	times := make([]clock.Instant, 0, 8) // stays on the stack; this runs in every Step
+	for _, id := range c.Log.State.Voters {
+		node := c.Log.State.NodeByID(id)
+		if node == c.Self {
+			times = append(times, ls.Sent)
+		} else if p := c.Peers[node]; p != nil && p.boot != "" {
+			times = append(times, p.answered)
+		} else {
+			times = append(times, clock.Instant{})
+		}
+	}
+	if len(times) == 0 {
+		return clock.Instant{}
+	}
+	slices.SortFunc(times, func(a, b clock.Instant) int { return cmp.Compare(b.Boot, a.Boot) })
+	return times[len(times)/2]
+}
+
+// isDeaf reports whether no majority has answered for two keepalives. A coordinator that
+// sends but cannot receive renews no node leases, so its beats must not delay an election. Until
+// it hears a majority again, its beats only ask for answers, and raft sends nothing.
+func (ls *leaderLease) isDeaf() bool {
+	c := ls.coordinator
+	hearing := 0
+	for _, id := range c.Log.State.Voters {
+		if node := c.Log.State.NodeByID(id); node == c.Self || ls.hears(node) {
+			hearing++
+		}
+	}
+	return hearing <= len(c.Log.State.Voters)/2
+}
+
+// hears reports whether a node has answered within two keepalives, or this coordinator was
+// elected that recently.
+func (ls *leaderLease) hears(node string) bool {
+	c := ls.coordinator
+	last := c.ElectedAt
+	if p := c.Peers[node]; p != nil && p.Contact.Boot > last.Boot {
+		last = p.Contact
+	}
+	return c.Now.Longest(last) <= 2*c.consensus.Keepalive()+c.consensus.Keepalive()/8
+}
+
+// hearsAgain ends deafness. Raft sent no heartbeats meanwhile and would step down at its
+// next quorum check, so it is given the answers to the beats. Otherwise a standby that was
+// away for less than deadtime would make the coordinator's groups restart. A beat goes out
+// at once, because only its answers renew node leases.
+func (ls *leaderLease) hearsAgain() {
+	c := ls.coordinator
+	c.Deaf = false
+	ls.markVotersActive()
+	ls.SendBeats()
+	c.Invalidate()
+}
+
+// markVotersActive marks the voters that answer beats as active in raft.
+func (ls *leaderLease) markVotersActive() {
+	c := ls.coordinator
+	for _, id := range c.Log.State.Voters {
+		if node := c.Log.State.NodeByID(id); node != c.Self && ls.hears(node) {
+			c.Log.AnsweredBy(id, c.Term)
+		}
+	}
+}
+
+// Expired reports whether another coordinator may have been elected. A voter refuses to
+// vote for its promise after the newest beat it answered, so no election can succeed while a
+// majority's answers are younger than that. One percent covers clock drift. Every echo
+// checks this.
+func (ls *leaderLease) Expired() bool {
+	c := ls.coordinator
+	heard := ls.heardMajority()
+	if heard.IsZero() {
+		return true
+	}
+	limit := c.consensus.Timing().Of(state.UseBeats).Promise
+	return c.Now.Longest(heard) > limit-limit/100
+}
+
+// echo returns a node's send time to it, which renews its lease. It also confirms the
+// permissions that the node asks for.
+func (ls *leaderLease) echo(node string, p *peer, a *protocol.Answer) {
+	c := ls.coordinator
+	if ls.Expired() || c.SaidBye {
+		return
+	}
+	e := &protocol.Echo{Term: c.Term, Boot: p.boot, Start: p.start, Sent: a.Sent, Version: p.Version, Stay: p.Leaving && c.Admission.VoteNeeded(node)}
+	for _, g := range a.Ask {
+		if i, ok := ls.confirm(g); ok {
+			e.Grants = append(e.Grants, protocol.GrantIndex{g, i})
+		}
+	}
+	c.consensus.Send(node, protocol.Message{Echo: e})
+}
+
+// confirm returns the index of the entry that permits a start or a fencing. It confirms
+// nothing while a newer entry is pending: a node must not start a group that is being
+// granted to another, or while it is being recorded as fenced.
+func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
+	c := ls.coordinator
+	if p.Fence != "" {
+		return c.Fencer.confirmFencing(p.Fence)
+	}
+	group := p.Start
+	g := c.Log.State.Groups[group]
+	if g == nil || c.pending(aboutGroup(group)) || c.pending(aboutNode(g.Owner)) || c.Log.State.Frozen(g) || !c.prerequisitesRun(g) {
+		return 0, false
+	}
+	if g.Unproven {
+		for _, n := range c.MightRun(group, g) {
+			if ok, _ := c.notElsewhere(group, g, n, c.Required(g)); n != g.Owner && !ok {
+				return 0, false
+			}
+		}
+	}
+	return g.Index, true
+}
+
+// selfAnswer is the echo for the coordinator's own node. Its lease and its permissions to
+// start count from the newest beat that a majority has answered.
+func (ls *leaderLease) selfAnswer() {
+	c := ls.coordinator
+	if !c.Active || ls.Expired() || c.SaidBye {
+		return
+	}
+	c.local.Contacted(ls.heardMajority(), ls.confirm)
+}

@@ -1,0 +1,29 @@
+package coordinator
+
+import (
+	"haven/cluster/internal/consensus"
+	"haven/cluster/protocol"
+)
+
+// BriefWitnesses tells the witnesses of a new state at once.
+func (c *Coordinator) BriefWitnesses() {
+	for _, n := range c.consensus.Roster.Nodes() {
+		if p := c.Peers[n.Name]; n.Witness && p != nil && p.briefed != c.Log.Applied && !c.IsSilent(n.Name) {
+			c.brief(n.Name, p)
+		}
+	}
+}
+
+// brief sends a witness the public part of the state, unless it has that. A witness cannot make a snapshot,
+// so it gets one when its log is long, or sealed with a former key. That must replace all its entries.
+func (c *Coordinator) brief(node string, p *peer) {
+	l, r := c.Log, c.consensus
+	if !c.Active || p.kept.Briefed == 0 {
+		return // it gets its first state from raft
+	}
+	idle := l.Applied == l.Last() && p.applied == l.Applied
+	whole := idle && p.kept.Key != protocol.KeyMark(r.Options.Sealer) || l.Applied >= p.kept.Snapshot+r.SnapshotEvery() && l.Match(l.State.Node(node).RaftID) >= l.Applied
+	if p.briefed = l.Applied; whole || p.kept.Briefed != l.Applied {
+		r.Send(node, protocol.Message{Brief: consensus.MustMarshal(r.WitnessSnapshot(whole, p.kept.Briefed))})
+	}
+}

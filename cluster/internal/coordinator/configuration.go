@@ -1,0 +1,114 @@
+package coordinator
+
+import (
+	"maps"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/consensus"
+	"haven/cluster/internal/state"
+)
+
+const aboutConfig = "configuration"
+
+// decideConfiguration activates a pending configuration and removes the nodes that it no
+// longer names: one voter at a time, and only once they run nothing.
+func (ad *admission) decideConfiguration() {
+	c := ad.coordinator
+	s := c.Log.State
+	ad.decideRename()
+	if p := s.Pending; p != nil && !s.Renames() && !c.pending(aboutConfig) && c.Log.MayBeAloneToo(c.Self) == "" {
+		ad.decideActivation(p)
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Nodes)) {
+		ad.decideRemoval(name)
+	}
+	ad.decideBorrowedVote()
+	// A coordinator that is no longer configured hands over; its successor moves its groups
+	// and removes it. No proposal may be pending, because its messages would count as
+	// heartbeats after the Bye.
+	if s.GivesWay(c.Self) && c.consensus.HasOtherNodeVoter(c.Self) &&
+		!c.SaidBye && s.Pending == nil && len(c.proposed) == 0 && ad.GoodbyeKnown(s.ConfigIndex) {
+		c.consensus.SayBye()
+	}
+}
+
+// decideActivation puts a pending configuration in force once all its new voters and a
+// majority of all its voters have stored it.
+func (ad *admission) decideActivation(p *state.PendingConfig) {
+	c := ad.coordinator
+	s := c.Log.State
+	stored, missing := 0, 0
+	voters := p.Config.Voters()
+	for _, v := range voters {
+		if ns := s.Nodes[v]; v == c.Self || ns != nil && ns.RaftID != 0 && c.Log.Match(ns.RaftID) >= p.Index {
+			stored++
+		} else if !slices.Contains(s.Config.Voters(), v) {
+			// An absent new voter would only make the quorum harder to reach.
+			missing++
+		}
+	}
+	if stored > len(voters)/2 && missing == 0 {
+		c.proposeOnce(aboutConfig, state.Record{Kind: state.RecordActivate, Prev: p.Index, Why: "configuration " + p.Digest + " is in force"})
+	}
+}
+
+// decideRemoval takes the raft id from a node that is no longer configured or was given up,
+// and then removes an unconfigured node from the state.
+func (ad *admission) decideRemoval(name string) {
+	c := ad.coordinator
+	s := c.Log.State
+	ns := s.Nodes[name]
+	if (ns.Retired == nil && !ns.Forgotten) || ad.changing() || c.pending(aboutNode(name)) || name == c.Self {
+		return
+	}
+	// Without a raft id a node gets no more entries, so its reports cannot catch up. The log decides then.
+	mayRun := func(g *state.Group) bool { return g.MayRunOn(name) }
+	if ns.In && !ad.runsNothing(name) && (ns.RaftID != 0 || slices.ContainsFunc(s.OrderedGroups(), mayRun)) {
+		return
+	}
+	switch {
+	case ns.RaftID != 0:
+		if !s.IsVoter(ns.RaftID) || len(s.Voters) > 1 && ad.leavesTwoInContact(ns.RaftID) {
+			why := "it is no longer configured"
+			if ns.Forgotten {
+				why = "an operator has told the cluster to forget it"
+			}
+			ad.proposeVoters(consensus.ToRemoved, ns.RaftID, name, why)
+		}
+	case ns.Retired != nil:
+		c.proposeOnce(aboutNode(name), state.Record{Kind: state.RecordRemove, Node: name, Why: name + " is no longer part of the cluster"})
+	}
+}
+
+// leavesTwoInContact reports whether a voter can be removed safely. If two remain, either
+// may later go on alone (alone.go), so both must be present to learn that they are two.
+func (ad *admission) leavesTwoInContact(leaver uint64) bool {
+	c := ad.coordinator
+	s := c.Log.State
+	if len(s.Voters) != 3 {
+		return true
+	}
+	for _, id := range s.Voters {
+		if node := s.NodeByID(id); id != leaver && node != c.Self && c.PresenceOf(node) != Present {
+			return false
+		}
+	}
+	return true
+}
+
+// runsNothing reports whether a node owns no group and has reported all of them stopped, as
+// of their newest entries.
+func (ad *admission) runsNothing(node string) bool {
+	c := ad.coordinator
+	p := c.Peers[node]
+	if p == nil || p.Contact.IsZero() || !p.Probed {
+		return false
+	}
+	for name, g := range c.Log.State.Groups {
+		if r, ok := p.Report[name]; ok && (r.State != api.GroupStopped || r.Index < g.Index || r.AwaitHooks) || g.Owner == node {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,88 @@
+package coordinator
+
+import (
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/placement"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
+)
+
+// copyState is what a node has reported of its copies of a group's data.
+func (pl *placer) copyState(group, node string) protocol.CopyState {
+	if p := pl.coordinator.Peers[node]; p != nil {
+		return p.Report[group].CopyState
+	}
+	return protocol.CopyState{}
+}
+
+// Nodes report their copies every few seconds, so a rank may be from before the owner's last writes. Before a grant
+// that has a choice, the coordinator therefore has all nodes look again, once the group is known to run nowhere.
+
+// sampleTime is how long a grant waits for that. It then goes by the answers that it has.
+const sampleTime = 2 * time.Second
+
+// sampling is the coordinator's request for new ranks, for one group.
+type sampling struct {
+	index  uint64 // of the group then
+	number int64  // see SampleCopies
+	since  clock.Instant
+}
+
+// rankedCopy is copyState for placement: a copy is the worst if its node has not reported it, or not in time when asked.
+func (pl *placer) rankedCopy(g *state.Group, node string) protocol.CopyState {
+	c, copyState := pl.coordinator, pl.copyState(g.Spec.Name, node)
+	if !slices.ContainsFunc(g.Spec.Resources, state.ReportsCopies) {
+		return copyState
+	}
+	s, asked := pl.samplings[g.Spec.Name]
+	overdue := asked && s.index == g.Index && !pl.hasSampled(g, node) && c.SurelyElapsed(s.since, sampleTime)
+	if p := c.Peers[node]; p == nil || p.Report[g.Spec.Name].Sampled == 0 || overdue {
+		copyState.Rank = placement.RankUnknown
+	}
+	return copyState
+}
+
+// hasSampled reports whether a node has looked at its copies since it was asked for the sake of a group.
+func (pl *placer) hasSampled(g *state.Group, node string) bool {
+	p := pl.coordinator.Peers[node]
+	if p == nil {
+		return false
+	}
+	number := p.Report[g.Spec.Name].Sampled
+	return number >= pl.samplings[g.Spec.Name].number && number <= pl.sample // a higher one is another coordinator's
+}
+
+// awaitsRanks reports whether the grant of a group that runs nowhere waits for new ranks, and asks for them.
+func (pl *placer) awaitsRanks(g *state.Group, p placement.Decision) bool {
+	c, name := pl.coordinator, g.Spec.Name
+	if !slices.ContainsFunc(g.Spec.Resources, state.ReportsCopies) || p.Node == g.Moved {
+		return false
+	}
+	candidates := slices.DeleteFunc(slices.Clone(p.Reasons), func(r api.Reason) bool { return r.Node == "" || r.Excludes() })
+	if len(candidates) < 2 {
+		return false
+	}
+	if s, asked := pl.samplings[name]; !asked || s.index != g.Index {
+		pl.askForRanks(g)
+	}
+	best := func(node string) bool { return pl.rankedCopy(g, node).Rank == 0 }
+	settled := pl.hasSampled(g, p.Node) && best(p.Node) // then a node that was passed over with the best rank cannot do better
+	matters := func(r api.Reason) bool { return !pl.hasSampled(g, r.Node) && !(settled && best(r.Node)) }
+	return slices.ContainsFunc(candidates, matters) && !c.SurelyElapsed(pl.samplings[name].since, sampleTime)
+}
+
+// askForRanks asks with the next beat, which is due at once. One request serves all groups of a step.
+func (pl *placer) askForRanks(g *state.Group) {
+	c := pl.coordinator
+	if pl.sampledAt != c.Now {
+		pl.sample, pl.sampledAt = max(pl.sample+1, c.Now.Wall), c.Now
+		c.Emit(protocol.SampleCopies{Number: pl.sample})
+		c.LeaderLease.BeatNow()
+		c.WakeIn(0)
+	}
+	pl.samplings[g.Spec.Name] = sampling{index: g.Index, number: pl.sample, since: c.Now}
+}

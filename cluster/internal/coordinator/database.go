@@ -1,0 +1,169 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/protocol"
+	"haven/cluster/replication"
+	"haven/config"
+	"haven/internal/clock"
+	"haven/internal/phrase"
+)
+
+// otherPrimaries returns, as Doubted, the nodes on which a database is found as a primary although its record names
+// another. A person has promoted them while it was in no group, and the record's primary would undo their writes.
+func (c *Coordinator) otherPrimaries(g *state.Group, finders []string) *state.Database {
+	res, ok := g.Spec.Database()
+	if !ok || g.Database.Primary == "" {
+		return nil
+	}
+	return &state.Database{Doubted: slices.DeleteFunc(slices.Clone(finders), func(n string) bool {
+		runs := func(x api.ResourceStatus) bool { return x.Name == res.Name && x.State == api.ResourceRunning }
+		return n == g.Database.Primary || !slices.ContainsFunc(c.Peers[n].Report[g.Spec.Name].Resources, runs)
+	})}
+}
+
+// mayKeepDatabase reports whether a joining node may go on with the group: it has had the primary in its own
+// lineage, and that still runs, or this lineage has no newer one.
+func mayKeepDatabase(g *state.Group, node string, r *protocol.GroupReport) bool {
+	if !g.HasDatabase() {
+		return true
+	}
+	former := r.Database.FormerState()
+	return former != nil && former.Primary == node && (r.State == api.GroupRunning || former.Changes >= g.Database.Changes)
+}
+
+// formerDatabases returns the records that a joining node brings along, by group. If both sides have
+// written a database, the same copy counts as the newer one as for storage (split_brain.go).
+func (c *Coordinator) formerDatabases(node string, p *peer, kept []state.KeptGroup) map[string]*state.Database {
+	all := map[string]*state.Database{}
+	for _, g := range c.Log.State.OrderedGroups() {
+		known := p.Report[g.Spec.Name].Database.FormerState()
+		if known == nil {
+			continue
+		}
+		former := *known
+		former.Diverged, all[g.Spec.Name] = nil, &former
+		if winner, diverged := c.keptCopy(g, node, p, kept); winner == node && former.Primary == node {
+			former.Diverged, former.Changes = &diverged, g.Database.Changes+1
+		} else if winner != "" && winner != node {
+			former.Diverged, former.Changes = &diverged, 0
+		}
+	}
+	return all
+}
+
+func aboutDatabase(group string) string { return "database " + group }
+
+// databaseReport returns what a node has reported of its server, if it answers.
+func (c *Coordinator) databaseReport(g *state.Group, node string) protocol.DatabaseReport {
+	if p := c.Peers[node]; p != nil && (c.PresenceOf(node) == Present || c.leavingNode(node)) {
+		if r := p.Report[g.Spec.Name].Database; r != nil {
+			return *r
+		}
+	}
+	return protocol.DatabaseReport{}
+}
+
+// primaryReport returns what the owner has reported of its server, if that is a working primary. A server
+// that ends loses its replicas, and must not count as alone for that.
+func (c *Coordinator) primaryReport(g *state.Group) replication.Report {
+	if r := c.databaseReport(g, g.Owner); g.Owner == g.Database.Primary && r.Role == replication.RolePrimary && !r.Spent {
+		return r.Report
+	}
+	return replication.Report{}
+}
+
+// inSyncNow reports whether the log counts on a replica, and the primary sees that it keeps up.
+func (c *Coordinator) inSyncNow(g *state.Group, node string) bool {
+	return g.Database.Current(node) && slices.ContainsFunc(c.primaryReport(g).Replicas, func(x replication.Replica) bool { return x.Node == node && x.KeepsUp })
+}
+
+// decideSynchronous lets the record follow the replicas that the primary sees. It does so in maintenance too,
+// or a lost replica would stop all writes.
+func (c *Coordinator) decideSynchronous(name string, g *state.Group) {
+	res, ok := g.Spec.Database()
+	d, asked := &g.Database, c.goingAlone[name]
+	delete(c.goingAlone, name)
+	if !ok || d.Primary == "" || g.Removed {
+		return
+	}
+	r := c.primaryReport(g)
+	if res.Replication == config.Synchronous && len(r.Replicas) == 0 && c.replicasBoot(g) {
+		c.awaitBoot(g, res)
+		return
+	}
+	if r.Index != d.Index {
+		return
+	}
+	replicas := slices.DeleteFunc(slices.Clone(r.Replicas), func(x replication.Replica) bool { return !slices.Contains(g.Spec.Nodes, x.Node) })
+	able := func(node string) bool { return !c.Placer.excluded(g, node).Excludes() }
+	next := state.Database{Index: d.Index, Identity: d.Identity, Set: d.Next(replicas, able, res.Replication == config.Strict)}
+	if r.Identity != "" && r.Identity != d.Identity {
+		next.Identity, next.InSync = r.Identity, nil
+	}
+	if next.Alone() && !d.Alone() && !c.ownerHears(g, asked) {
+		return
+	}
+	if !next.Equal(d.Set) || next.Identity != d.Identity {
+		c.proposeOnce(aboutDatabase(name), state.Record{Kind: state.RecordSynchronous, Group: name, Resource: res.Name, Node: g.Owner, Database: &next,
+			Why: describeSet(name, g.Owner, d.Set, next.Set)})
+	}
+}
+
+// ownerHears reports whether the owner has answered a beat since asked; if that is zero, it asks now. A primary that can send and not
+// receive loses its replicas too. It would never learn that it is alone, and no replica could take over.
+func (c *Coordinator) ownerHears(g *state.Group, asked clock.Instant) bool {
+	if asked.IsZero() {
+		asked = c.Now
+		c.LeaderLease.SendBeats()
+	}
+	c.goingAlone.Set(g.Spec.Name, asked)
+	c.PendingTimers++
+	if g.Owner == c.Self { // the others store its entries before it notices that it is deaf
+		return c.LeaderLease.heardMajority().Boot >= asked.Boot
+	}
+	return c.Peers[g.Owner].answered.Boot >= asked.Boot
+}
+
+// How long after a promotion commits wait for replicas that are still starting, as PostgreSQL's former primary is after a move.
+const (
+	bootWait = 400 * time.Millisecond
+	// bootWaitBeforeRunning applies until the whole group runs. If a later resource fails, the group can go back only to a replica in sync.
+	bootWaitBeforeRunning = 5 * time.Second
+)
+
+// replicasBoot reports whether the record is that of the promotion, and all replicas that it counts on are starting.
+func (c *Coordinator) replicasBoot(g *state.Group) bool {
+	d := &g.Database
+	return g.Owner == d.Primary && d.Index == g.Index && !d.Alone() &&
+		!slices.ContainsFunc(d.InSync, func(n string) bool { return c.databaseReport(g, n).Role != replication.RoleStarting })
+}
+
+// awaitBoot lets a new primary go on alone if its replicas take too long to start. That needs no report on them: an empty set promises nothing.
+func (c *Coordinator) awaitBoot(g *state.Group, res config.Resource) {
+	d, name, wait := &g.Database, g.Spec.Name, bootWaitBeforeRunning
+	if c.ownersReport(g).State == api.GroupRunning {
+		wait = bootWait
+	}
+	if c.SurelyElapsed(c.Placer.elections.Start(name, c.Now), wait) && c.primaryReport(g).Role == replication.RolePrimary {
+		c.proposeOnce(aboutDatabase(name), state.Record{Kind: state.RecordSynchronous, Group: name, Resource: res.Name, Node: g.Owner,
+			Database: &state.Database{Index: d.Index, Identity: d.Identity},
+			Why:      fmt.Sprintf("%s takes writes for %s while the server on %s starts", g.Owner, name, phrase.And(d.InSync))})
+	}
+}
+
+// describeSet returns the text for the history about a new set, or "" for a step between two others.
+func describeSet(name, primary string, old, next replication.Set) string {
+	switch {
+	case next.Alone() && !old.Alone():
+		return fmt.Sprintf("%s goes on alone with %s: no replica keeps up, so none can take over", primary, name)
+	case !next.Alone() && slices.Equal(next.InSync, next.WaitFor):
+		return fmt.Sprintf("%s is in sync on %s", name, phrase.And(slices.Sorted(slices.Values(append([]string{primary}, next.InSync...)))))
+	}
+	return ""
+}

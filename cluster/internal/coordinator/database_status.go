@@ -1,0 +1,53 @@
+package coordinator
+
+import (
+	"cmp"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/protocol"
+	"haven/cluster/replication"
+	"haven/config"
+)
+
+// DatabaseStatus returns GroupStatus.Database. reports has those of the nodes that answer.
+func DatabaseStatus(g *state.Group, reports map[string]protocol.GroupReport) *api.DatabaseStatus {
+	res, ok := g.Spec.Database()
+	if !ok {
+		return nil
+	}
+	d := &g.Database
+	reportOf := func(node string) (r replication.Report) {
+		if db := reports[node].Database; db != nil {
+			r = db.Report
+		}
+		return r
+	}
+	primary := reportOf(d.Primary)
+	leads := g.Owner == d.Primary && primary.Role == replication.RolePrimary
+	out := &api.DatabaseStatus{Resource: res.Name, Engine: primary.Engine, Replication: res.Replication, Primary: d.Primary, SplitBrain: g.Spec.SplitBrain}
+	waits := res.Replication == config.Strict && len(d.WaitFor) > 0
+	for _, n := range g.Spec.Nodes {
+		r := reportOf(n)
+		server := api.DatabaseServer{Node: n, Role: r.Role, InSync: d.Current(n) || !leads && slices.Contains(d.InSync, n),
+			Trouble: r.Trouble, Remedy: r.Remedy, Progress: r.Progress, KeptAside: r.KeptAside}
+		if i := slices.IndexFunc(primary.Replicas, func(x replication.Replica) bool { return x.Node == n }); leads && i >= 0 {
+			server.Connected, server.Lag = true, primary.Replicas[i].Lag.Milliseconds()
+			waits = waits && !slices.Contains(d.WaitFor, n)
+		}
+		out.Engine, out.Servers = cmp.Or(out.Engine, r.Engine), append(out.Servers, server)
+	}
+	switch {
+	case !leads:
+	case waits:
+		out.Exposure = api.ExposureWaiting
+	case d.Alone():
+		out.Exposure = api.ExposureAlone
+	case res.Replication == config.Asynchronous:
+		out.Exposure = api.ExposureLag
+	default:
+		out.Exposure = api.ExposureNone
+	}
+	return out
+}

@@ -1,0 +1,205 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/internal/step"
+	"haven/cluster/placement"
+	"haven/config"
+)
+
+// Decide compares the log with the nodes' reports and proposes the next entries. It can be
+// called any number of times, because proposeOnce drops duplicates.
+func (c *Coordinator) Decide() {
+	// An entry proposed without quorum might commit when it is no longer true. After a Bye, a
+	// new entry would count as a heartbeat.
+	if !c.Active || c.consensus.Disk.Busy() || c.LogUnwritable() != "" || c.LeaderLease.isDeaf() || c.SaidBye {
+		return
+	}
+	c.Fencer.unmark()
+	for _, n := range c.consensus.Roster.Nodes() {
+		c.Admission.decideNode(n)
+	}
+	for _, n := range c.consensus.Roster.Others() {
+		c.Admission.assignRaftID(n)
+	}
+	c.together(func() {
+		agenda, groups := c.agenda(), c.Groups()
+		c.unsettled = agenda[:0]
+		for _, i := range agenda {
+			if m := &groups[i]; !m.settled() && !c.decideAbout(m) {
+				c.unsettled = append(c.unsettled, i)
+			}
+		}
+	})
+	c.Placer.ageNewGroups()
+	for _, n := range c.consensus.Roster.Members() {
+		c.Fencer.decideFencing(n)
+	}
+	c.Admission.decideConfiguration()
+	c.Admission.decideDemotion()
+	c.decideTiming()
+	c.Admission.decideOutage()
+}
+
+// agenda returns the positions of the groups that may need a decision, in order: those that were
+// not settled, and those that have changed since.
+func (c *Coordinator) agenda() []int {
+	since, agenda := c.decided, c.unsettled
+	if c.decided = c.Changes.Newest; c.Changes.AllSince(since) {
+		agenda = agenda[:0]
+		for i := range c.Log.State.OrderedGroups() {
+			agenda = append(agenda, i)
+		}
+		return agenda
+	}
+	for name := range c.Changes.GroupsSince(since) {
+		if i, ok := c.Log.State.Listed().Position[name]; ok {
+			agenda = append(agenda, i)
+		}
+	}
+	slices.Sort(agenda)
+	return slices.Compact(agenda)
+}
+
+// cachedGroup is what a coordinator has concluded about a group.
+type cachedGroup struct {
+	*state.Group
+	Topic     *step.Topic
+	settledAt uint64 // the change at which nothing was left to decide or wait for; 0: not settled
+}
+
+// settled reports whether the group needed no decision, and has not changed since.
+func (g *cachedGroup) settled() bool { return g.settledAt == g.Topic.Changed() }
+
+// Groups returns the cached groups, in the order of state.groups.
+func (c *Coordinator) Groups() []cachedGroup {
+	if c.listed != c.Changes.Common { // a change to all groups empties the cache
+		c.listed = c.Changes.Common
+		c.cache = c.cache[:0]
+		for _, g := range c.Log.State.OrderedGroups() {
+			c.cache = append(c.cache, cachedGroup{Group: g, Topic: c.Changes.Topic(g.Spec.Name)})
+		}
+	}
+	return c.cache
+}
+
+// decideAbout runs all rules for one group, and reports whether only a change calls for that again.
+func (c *Coordinator) decideAbout(cached *cachedGroup) bool {
+	name, g := cached.Spec.Name, cached.Group
+	changed, open := cached.Topic.Changed(), c.PendingTimers
+	c.Fencer.expireFencedNode(name, g)
+	c.decideFailures(name, g)
+	c.decideNewest(name, g)
+	c.decideSynchronous(name, g)
+	c.decideReturn(name, g)
+	c.decideDependents(g)
+	c.decideGroup(name, g)
+	cached.settledAt = c.SettledAt(g, changed, open)
+	return cached.settledAt != 0
+}
+
+// SettledAt returns changed if the conclusion just reached may be cached, or 0 if time alone
+// can alter it. open is step.open from before the conclusion.
+func (c *Coordinator) SettledAt(g *state.Group, changed uint64, open int) uint64 {
+	if c.PendingTimers > open || g.Removed || len(g.Blocks) > 0 || c.Placer.retries[g.Spec.Name] != nil {
+		return 0
+	}
+	return changed
+}
+
+// decideGroup moves one group one step: release it, or grant it.
+func (c *Coordinator) decideGroup(name string, g *state.Group) {
+	c.noteFound(name, g)
+	if c.pending(aboutGroup(name)) || c.Log.State.Frozen(g) {
+		return
+	}
+	if g.HasDatabase() && c.pending(aboutDatabase(name)) || c.decideAdoption(name, g) {
+		return
+	}
+	p := c.Placer.place(g)
+	if p.Wait != "" && !c.consensus.Roster.Has(p.Wait) {
+		c.PendingTimers++ // UpdatePresence does not watch a removed node, so do not cache
+	}
+	c.Placer.noteNewGroup(name, g)
+	c.Placer.decideRetry(name, g, p)
+	if p.Node != "" {
+		c.Fencer.fenceSilentBlockers(name, g)
+	}
+	if g.Owner == "" {
+		switch {
+		case g.Removed && len(g.Blocks) == 0 && c.stoppedEverywhere(g):
+			c.proposeOnce(aboutGroup(name), state.Record{
+				Kind: state.RecordForget, Group: name, Prev: g.Index,
+				Why: name + " is no longer configured and stopped everywhere",
+			})
+		case p.Node != "" && len(g.Blocks) == 0:
+			c.tryGrant(name, g, p)
+		}
+		c.decideStopped(name, g)
+		return
+	}
+	c.decideOwned(name, g, p)
+}
+
+// decideOwned takes a group from its owner if it should not stay there.
+func (c *Coordinator) decideOwned(name string, g *state.Group, p placement.Decision) {
+	if why := c.whyReleased(name, g, p); why != "" {
+		if c.stopsDependents(g, p) {
+			return
+		}
+		delete(c.released, name)
+		if p := c.Peers[g.Owner]; p != nil && p.Report[name].State == api.GroupRunning {
+			c.released.Set(name, c.Now)
+		}
+		c.proposeOnce(aboutGroup(name), state.Record{Kind: state.RecordRelease, Group: name, Prev: g.Index, Why: why})
+	} else if p.Node != "" && p.Node != g.Owner && len(g.Blocks) == 0 {
+		c.tryGrant(name, g, p) // the owner is away: fail over as soon as that is safe
+	} else if p.Node == g.Owner && len(g.Blocks) == 0 {
+		c.decideLine(name, g, p)
+		c.decideRegained(name, g)
+	}
+}
+
+// whyReleased returns why the owner is to stop a group, or "". It changes nothing, so a dry run asks it too.
+func (c *Coordinator) whyReleased(name string, g *state.Group, p placement.Decision) string {
+	switch {
+	case !g.Wanted || g.Halted != "":
+		return fmt.Sprintf("%s stops on %s", name, g.Owner)
+	case c.leavingNode(g.Owner):
+		return fmt.Sprintf("%s is shutting down, and stops %s", g.Owner, name)
+	case (g.Restart || g.Changed && !c.changesInPlace(g)) && c.Placer.keepsOldDefinition(name, g) == "":
+		return fmt.Sprintf("%s is being restarted", name)
+	case len(g.Blocks) > 0:
+	case c.PresenceOf(g.Owner) == silent || c.PresenceOf(g.Owner) == Absent:
+		// The owner cannot be asked to stop.
+	case g.Interrupted != "":
+		return fmt.Sprintf("%s stops on %s: %s", name, g.Owner, g.Interrupted)
+	case g.HasDatabase() && (c.ownersReport(g).Database.NeedsElection() || g.Owner != g.Database.Primary && !g.Changed):
+		return fmt.Sprintf("%s stops on %s: its primary does not run there; the servers compare their positions before one is promoted", name, g.Owner)
+	case p.Node == g.Owner || p.Wait != "":
+	case p.Node == "":
+		return fmt.Sprintf("%s can run nowhere: %s", name, placement.Summary(p.Reasons))
+	default:
+		return fmt.Sprintf("%s goes from %s to %s: %s", name, g.Owner, p.Node, p.Why(g.Owner))
+	}
+	return ""
+}
+
+// decideStopped records which nodes have stopped a group that gets no new owner. Otherwise a
+// later daemon that cannot probe the group would treat it as running, and fail to stop it.
+func (c *Coordinator) decideStopped(name string, g *state.Group) {
+	if c.pending(aboutGroup(name)) {
+		return
+	}
+	for _, n := range g.Ran {
+		if ok, sure := c.notElsewhere(name, g, n, config.RequiresFencing); ok && sure {
+			c.proposeOnce(aboutStopped(name, n), state.Record{Kind: state.RecordStopped, Group: name, Node: n, Prev: g.Index})
+		}
+	}
+}
+
+func aboutStopped(group, node string) string { return "stopped " + group + " " + node }

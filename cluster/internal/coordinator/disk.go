@@ -1,0 +1,83 @@
+package coordinator
+
+import (
+	"strings"
+
+	"haven/cluster/api"
+)
+
+// HandOverIfDiskFails hands over when this coordinator cannot write, but only if others can take over:
+// a majority without it has stored a test entry and is not leaving. Otherwise, for example
+// when all disks are full, it stays. Beats and echoes need no disk, so all groups keep
+// running.
+func (c *Coordinator) HandOverIfDiskFails() {
+	if c.consensus.Disk.Fault == "" {
+		c.testIndex = 0
+		return
+	}
+	if !c.Active || c.SaidBye {
+		return
+	}
+	if c.testIndex == 0 {
+		if c.Log.Ready == nil {
+			c.Log.Propose(nil)
+			c.consensus.ProcessReady()
+		}
+		c.testIndex = c.Log.Last()
+	}
+	can := 0
+	for _, id := range c.Log.State.Voters {
+		node := c.Log.State.NodeByID(id)
+		stays := c.Leaving || !c.leavingNode(node) // a leaving node counts if this one is leaving too
+		if node != c.Self && stays && c.writes(node) && c.Log.Match(id) >= c.testIndex {
+			can++
+		}
+	}
+	if can > len(c.Log.State.Voters)/2 && c.consensus.HasOtherNodeVoter(c.Self) {
+		c.Note(api.LevelWarn, api.NoticeCoordinator, "", "", "handing over to another coordinator: this node cannot write the cluster's log")
+		c.consensus.SayBye()
+	}
+}
+
+// diskFault returns why a node cannot write, as last reported, or "".
+func (c *Coordinator) diskFault(node string) string {
+	if node == c.Self {
+		return c.consensus.Disk.Fault
+	}
+	if p := c.Peers[node]; p != nil {
+		return p.Disk.Fault
+	}
+	return ""
+}
+
+// writes reports whether a voter answers and can write.
+func (c *Coordinator) writes(node string) bool {
+	p := c.Peers[node]
+	return c.diskFault(node) == "" && (node == c.Self || p != nil && !p.Contact.IsZero() && c.LeaderLease.hears(node))
+}
+
+// LogUnwritable returns an explanation if failed disks leave no majority that can store
+// entries, or "".
+func (c *Coordinator) LogUnwritable() string {
+	can := 0
+	var faults []string
+	nodes := map[string][]string{} // by fault
+	for _, id := range c.Log.State.Voters {
+		node := c.Log.State.NodeByID(id)
+		if c.writes(node) {
+			can++
+		} else if fault := c.diskFault(node); fault != "" {
+			if nodes[fault] == nil {
+				faults = append(faults, fault)
+			}
+			nodes[fault] = append(nodes[fault], node)
+		}
+	}
+	if can > len(c.Log.State.Voters)/2 || len(faults) == 0 {
+		return ""
+	}
+	for i, fault := range faults {
+		faults[i] = strings.Join(nodes[fault], ", ") + ": " + fault
+	}
+	return "too many nodes cannot write the cluster's log (" + strings.Join(faults, "; ") + ")"
+}

@@ -1,0 +1,106 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/cluster/internal/consensus"
+	"haven/cluster/internal/state"
+	"haven/config"
+)
+
+// demoteAfter is how long a node has to be away before it may lose its vote.
+const demoteAfter = time.Minute
+
+// decideDemotion demotes a voter that has been away for demoteAfter, if one more loss would cost
+// the quorum. Like any learner, it is promoted when it has caught up.
+func (ad *admission) decideDemotion() {
+	c := ad.coordinator
+	s := c.Log.State
+	if node := ad.demoting; node != "" && !ad.changing() {
+		ad.demoting = ""
+		if left := s.RemainingVoters(); !slices.Contains(left, node) {
+			// Committing one more entry proves that both remaining voters know of the change
+			// (state.PairIndex).
+			why := fmt.Sprintf("%s has been away for %v and has no vote until it is back", node, demoteAfter)
+			if len(left) == 2 {
+				why += fmt.Sprintf("; %s continue as a two-node cluster", strings.Join(left, " and "))
+			}
+			c.proposeOnce(aboutNode(node), state.Record{Kind: state.RecordDemoted, Node: node, Why: why})
+		}
+	}
+	here, lost := ad.countVoters()
+	if lost == "" || here != len(s.Voters)/2+1 || len(c.proposed) > 0 || s.Pending != nil {
+		return
+	}
+	others := slices.DeleteFunc(s.RemainingVoters(), func(n string) bool { return n == lost })
+	if len(s.Voters) < 3 || len(s.Voters) == 3 && (len(others) != 2 || s.Pair(others).Why != "") {
+		return
+	}
+	if ad.proposeVoters(consensus.ToLearner, s.Node(lost).RaftID, lost, "it has been away for "+demoteAfter.String()) {
+		ad.demoting = lost
+	}
+}
+
+// countVoters returns how many voters are present, and the first that has been away for demoteAfter.
+func (ad *admission) countVoters() (here int, lost string) {
+	c := ad.coordinator
+	s := c.Log.State
+	for _, id := range s.Voters {
+		node := s.NodeByID(id)
+		switch p := c.PresenceOf(node); {
+		case p == Present:
+			here++
+			delete(ad.away, node)
+		case p == Awaited:
+			delete(ad.away, node)
+		case ad.away[node].IsZero():
+			ad.away.Set(node, c.Now)
+		}
+		if since := ad.away[node]; !since.IsZero() && c.SurelyElapsed(since, demoteAfter) && lost == "" && s.Node(node).Retired == nil {
+			lost = node
+		}
+	}
+	return here, lost
+}
+
+// invalidForPair returns why the last two voters of a larger cluster could not go on alone under
+// the next configuration, or "". The survivor would then never regain quorum.
+func (ad *admission) invalidForPair(next *config.Cluster) string {
+	s := ad.coordinator.Log.State
+	if len(next.Voters()) < 3 || s.QuorumConfig() == &s.Config {
+		return ""
+	}
+	two := state.State{Config: *next}
+	return two.Pair(s.RemainingVoters()).Why
+}
+
+// mayPromote reports whether a learner may be promoted. While this node is alone and its peer
+// may be too, a third node gets a vote only if all other voters are here. Otherwise both
+// sides could have a majority.
+func (ad *admission) mayPromote(node string) bool {
+	c := ad.coordinator
+	peer := c.Log.MayBeAloneToo(c.Self)
+	return peer == "" || peer == node || !slices.ContainsFunc(c.consensus.Config().Voters(), func(n string) bool { return n != peer && c.PresenceOf(n) != Present })
+}
+
+// FailureTolerance returns how many voters can fail at once without stopping decisions.
+func (ad *admission) FailureTolerance() int { return max(ad.spareVoters(), 0) }
+
+// spareVoters returns how many more dependable voters there are than decisions need. It is negative
+// if there are too few.
+func (ad *admission) spareVoters() int {
+	c := ad.coordinator
+	s, here := c.Log.State, 0
+	for _, id := range s.Voters {
+		if c.dependable(s.NodeByID(id)) {
+			here++
+		}
+	}
+	if two := c.consensus.QuorumConfig(); len(two.Voters()) == 2 && two.TwoNode != config.StopAlone && len(s.Voters) <= 2 {
+		return here - 1
+	}
+	return here - len(s.Voters)/2 - 1
+}

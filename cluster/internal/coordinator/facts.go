@@ -1,0 +1,187 @@
+package coordinator
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/local"
+	"haven/cluster/internal/state"
+	"haven/cluster/internal/step"
+	"haven/cluster/placement"
+	"haven/cluster/protocol"
+	"haven/config"
+	"haven/internal/clock"
+)
+
+// placer collects the inputs of placement that are not in the log, and times its delays.
+type placer struct {
+	coordinator *Coordinator
+	failovers   map[string][]clock.Instant // by group: its grants in the last hour
+	retries     map[string]*retryState     // groups that were down only because of failures
+	planned     *plan                      // see planWith
+	planner     placement.Planner
+	described   placement.Group // the memory of placeAlone
+
+	samplings map[string]sampling // by group; see awaitsRanks
+	sample    int64               // the number of the newest one,
+	sampledAt clock.Instant       // and its time
+
+	Ready     step.Stopwatches // by node: it is in, for failback_delay
+	noResult  step.Stopwatches // by node and check: there is no result yet
+	recovered step.Stopwatches // by node and check: it passes again
+	flipped   step.Stopwatches // by check: its result on some node is new or has changed
+	soft      step.Stopwatches // by group and node: the node reports a soft failure
+	firstSeen step.Stopwatches // by group: it was first seen and has never run; zero: it should run by now
+	young     []string         // the keys of firstSeen that ageNewGroups has yet to look at, oldest first
+	elections step.Stopwatches // by group: its servers were asked for their positions; after the grant, its replicas were seen starting
+	redefined step.Stopwatches // by group, configuration and daemon: the new definition awaits inspection
+}
+
+// granted counts a grant for failbackReady.
+func (pl *placer) granted(group string) {
+	pl.failovers[group] = append(pl.failovers[group], pl.coordinator.Now)
+}
+
+// fellSilent restarts a node's failback_delay. It may have written since ranks were last asked for.
+func (pl *placer) fellSilent(node string) {
+	delete(pl.Ready, node)
+	clear(pl.samplings)
+}
+
+// copyFor returns a placer for a prediction. The delays that it starts do not affect this one.
+func (pl *placer) copyFor(c *Coordinator) placer {
+	p := *pl
+	p.coordinator, p.failovers = c, maps.Clone(p.failovers)
+	p.Ready, p.soft, p.noResult = maps.Clone(p.Ready), maps.Clone(p.soft), maps.Clone(p.noResult)
+	p.redefined, p.elections, p.planned = maps.Clone(p.redefined), maps.Clone(p.elections), nil
+	return p
+}
+
+// unfit returns why a present node must not take a group: it is about to be reset, lacks a program
+// or device, has no watchdog although the group needs one, is behind, or reaches no ping host. An owner
+// keeps a running group, but cannot restart it without a watchdog that a new configuration requires.
+func (pl *placer) unfit(g *state.Group, node string) api.Reason {
+	c := pl.coordinator
+	p := c.Peers[node]
+	if p == nil {
+		return api.Reason{}
+	}
+	if p.boot != "" && c.Log.State.Node(node).ResetBoot == p.boot {
+		return api.Reason{Node: node, Code: placement.ReasonResetting, Text: node + " cannot stop storage, and its watchdog is about to reset it"}
+	}
+	state := p.Report[g.Spec.Name].State // lags one step behind a probe
+	lacks := pl.missingOn(g, node, p)
+	if lacks != "" && (node != g.Owner || state != api.GroupRunning) {
+		return placement.ReasonOn(node, placement.ReasonLacks, "it cannot run", lacks)
+	}
+	runs := node == g.Owner && (!p.Probed || state == api.GroupRunning || state == api.GroupUnknown || state == "")
+	if why := pl.missingWatchdog(g, node); why.Code != "" && !runs {
+		return why
+	}
+	if node == g.Owner || (g.Restart || g.Changed || g.Interrupted != "") && node == g.Last {
+		return api.Reason{} // it owns the group, or is restarting it
+	}
+	return pl.takesNoGroup(node, p)
+}
+
+// missingWatchdog returns a Reason if a present node has no watchdog, and the group requires one there.
+func (pl *placer) missingWatchdog(g *state.Group, node string) api.Reason {
+	c := pl.coordinator
+	if cfg := c.consensus.Config(); local.NeedsWatchdog(&g.Spec, node, cfg) && c.Peers[node].Watchdog == 0 && cfg.Watchdog.Mode == config.WatchdogRequired {
+		return api.Reason{Node: node, Code: placement.ReasonNoWatchdog, Text: node + " has no armed watchdog (see its log)"}
+	}
+	return api.Reason{}
+}
+
+// takesNoGroup returns why a node gets no further group, though it keeps those that it owns.
+func (pl *placer) takesNoGroup(node string, p *peer) api.Reason {
+	if p.logLag.late {
+		return api.Reason{Node: node, Code: placement.ReasonBehind, Text: node + " does not keep up with the cluster's log, and would not learn of the group"}
+	}
+	if len(pl.coordinator.consensus.Config().Ping) > 0 && p.NoPing && !pl.pingHostsDown() {
+		return api.Reason{Node: node, Code: placement.ReasonNoPing, Text: node + " reaches none of the ping hosts"}
+	}
+	return api.Reason{}
+}
+
+// missingOn returns what a node lacks to run a group, or "".
+func (pl *placer) missingOn(g *state.Group, node string, p *peer) string {
+	lacks := p.Report[g.Spec.Name].Lacks
+	if inspection := pl.inspectionOf(g.Spec.Name, node); inspection != "" && inspection != protocol.InspectionOK && (node != g.Owner || !g.Redefined()) {
+		lacks = inspection
+	}
+	return lacks
+}
+
+// pingHostsDown reports whether the ping hosts themselves seem to be down: three or more
+// nodes vote, and no node reaches one.
+func (pl *placer) pingHostsDown() bool {
+	c := pl.coordinator
+	return len(c.Log.State.Voters) >= 3 && !slices.ContainsFunc(c.consensus.Config().Nodes, func(n config.Node) bool {
+		p := c.Peers[n.Name]
+		return p != nil && !n.Witness && !p.NoPing && c.PresenceOf(n.Name) == Present
+	})
+}
+
+// softDelay is how long an owner keeps a group whose link is down, or after another node's link has come
+// back. The nodes may be about to report the same, as when a switch restarts, and then a move gains nothing.
+// Their kernel may take a second to tell (net/core/link_watch.c), and their driver another one.
+const softDelay = 3 * time.Second
+
+// forgetSoftFailures ends the delays of the links that are back, and with them the owner's.
+func (pl *placer) forgetSoftFailures(g *state.Group) {
+	name := g.Spec.Name
+	for _, n := range g.Spec.Nodes {
+		if _, was := pl.soft[name+" "+n]; was && !pl.reportsSoft(name, n) {
+			delete(pl.soft, name+" "+n)
+			delete(pl.soft, name+" "+g.Owner)
+		}
+	}
+}
+
+func (pl *placer) reportsSoft(group, node string) bool {
+	p := pl.coordinator.Peers[node]
+	return p != nil && p.Report[group].Soft
+}
+
+// softFails reports whether a node has a soft failure of a group. On the owner it counts
+// only after softDelay.
+func (pl *placer) softFails(g *state.Group, node string) bool {
+	c, name := pl.coordinator, g.Spec.Name
+	if !pl.reportsSoft(name, node) {
+		return false
+	}
+	since := pl.soft.Start(name+" "+node, c.Now)
+	return g.Owner != node || c.SurelyElapsed(since, softDelay)
+}
+
+// Without a failback_delay, a group that was started more than flappingStarts times in an
+// hour uses flappingDelay.
+const (
+	flappingStarts = 3 // the first start, a failover and a failback
+	flappingDelay  = 5 * time.Second
+)
+
+// failbackReady reports whether a preferred node has been in, and has passed the group's
+// checks, for failback_delay. The delay doubles with each failover of the group in the last
+// hour, so that a flapping node does not cause two outages per flap.
+func (pl *placer) failbackReady(g *state.Group, node string) bool {
+	c := pl.coordinator
+	since := pl.Ready.Start(node, c.Now)
+	if at := pl.recoveredAt(g, node); at.Boot > since.Boot {
+		since = at
+	}
+	group := g.Spec.Name
+	recent := pl.failovers[group]
+	for len(recent) > 0 && c.Now.Shortest(recent[0]) > time.Hour {
+		recent = recent[1:]
+	}
+	pl.failovers[group] = recent
+	delay := c.consensus.Config().FailbackDelay
+	if delay == 0 && len(recent) > flappingStarts {
+		delay = flappingDelay
+	}
+	return (delay == 0 || c.SurelyElapsed(since, delay<<min(max(len(recent)-1, 0), 6))) && pl.weightsSteady(g) && pl.servesReaders(g, node)
+}

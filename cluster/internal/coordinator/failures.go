@@ -1,0 +1,63 @@
+package coordinator
+
+import (
+	"fmt"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+)
+
+func aboutFailure(r *state.Record) string {
+	if r.Kind == state.RecordExpire {
+		return "expire " + r.Group + " " + r.Failure.Resource + " " + r.Node
+	}
+	return fmt.Sprintf("failure %s %s %s %d", r.Group, r.Node, r.Start, r.Number)
+}
+
+// decideFailures puts reported failures into the log, and forgets old ones
+// after failure_timeout.
+func (c *Coordinator) decideFailures(name string, g *state.Group) {
+	for _, n := range c.consensus.Roster.Nodes() {
+		p := c.Peers[n.Name]
+		if p == nil {
+			continue
+		}
+		for i := range p.Report[name].Failures {
+			f := &p.Report[name].Failures[i]
+			if g.Reported[n.Name+" "+p.start] >= f.Number {
+				continue
+			}
+			r := state.Record{Kind: state.RecordFailure, Group: name, Node: n.Name, Boot: p.boot, Start: p.start, Failure: f, Number: f.Number, Why: f.Reason}
+			r.Reset = c.resetsForStop(g, n.Name, p, f)
+			c.proposeOnce(aboutFailure(&r), r)
+		}
+	}
+	for _, f := range g.Failures {
+		res, ok := g.Resource(f.Resource)
+		since, known := c.Log.Failures[f.Index]
+		if !known { // it came with a snapshot
+			since = c.Now
+			c.Log.Failures[f.Index] = since
+			c.InvalidateGroup(name)
+		}
+		if !ok || res.FailureTimeout > 0 && c.SurelyElapsed(since, res.FailureTimeout) {
+			why := fmt.Sprintf("after %v", res.FailureTimeout)
+			if !ok {
+				why = "with the resource"
+			}
+			r := state.Record{Kind: state.RecordExpire, Group: name, Node: f.Node, Failure: &api.FailureReport{Resource: f.Resource},
+				Why: fmt.Sprintf("%s/%s: failures on %s are forgotten %s", name, f.Resource, f.Node, why)}
+			c.proposeOnce(aboutFailure(&r), r)
+		}
+	}
+}
+
+// failureExpiry returns when a failure expires, in Unix milliseconds; 0 if never, or not
+// known yet.
+func (c *Coordinator) failureExpiry(g *state.Group, f api.Failure) int64 {
+	res, _ := g.Resource(f.Resource)
+	if since, known := c.Log.Failures[f.Index]; known && res.FailureTimeout > 0 {
+		return since.Add(res.FailureTimeout).Wall
+	}
+	return 0
+}

@@ -1,0 +1,276 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/local"
+	"haven/cluster/internal/state"
+	"haven/cluster/internal/step"
+	"haven/cluster/protocol"
+	"haven/config"
+)
+
+// fencer decides which nodes are fenced, and by which node.
+type fencer struct {
+	coordinator *Coordinator
+	toFence     map[string]string // silent nodes that keep a group from starting, with the reason
+	failed      step.Stopwatches  // by node and attempt: fencing failed
+	fenced      step.Stopwatches  // by group: a node was fenced for its failure
+}
+
+// fencePause is the pause after a failed attempt.
+const fencePause = 10 * time.Second
+
+// fencedNodeExpiry is how long fencing one node for a failure protects the others from being
+// fenced for failures. After that the cause is assumed to be gone.
+const fencedNodeExpiry = time.Hour
+
+// expireFencedNode clears FencedNode once the group has been unblocked for fencedNodeExpiry.
+func (f *fencer) expireFencedNode(name string, g *state.Group) {
+	c := f.coordinator
+	if g.FencedNode == "" {
+		delete(f.fenced, name)
+		return
+	}
+	if len(g.Blocks) > 0 {
+		f.fenced.Set(name, c.Now)
+	}
+	since := f.fenced.Start(name, c.Now)
+	if !c.SurelyElapsed(since, fencedNodeExpiry) {
+		return
+	}
+	r := state.Record{Kind: state.RecordExpire, Group: name, Node: g.FencedNode, Failure: &api.FailureReport{},
+		Why: fmt.Sprintf("%s has run for %v since %s was fenced for it: the cause is assumed to be gone", name, fencedNodeExpiry, g.FencedNode)}
+	c.proposeOnce(aboutFailure(&r), r)
+}
+
+// fenceSilentBlockers marks the nodes that block a group for fencing, if all of them are
+// silent and every block calls for fencing. They may not have been fenced while they answered.
+func (f *fencer) fenceSilentBlockers(name string, g *state.Group) {
+	if slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return !b.Fence || !f.coordinator.IsSilent(b.Node) }) {
+		return
+	}
+	for _, b := range g.Blocks {
+		f.markForFencing(b.Node, name)
+	}
+}
+
+// unmark clears the marks of markForFencing. Each round of decisions sets them again.
+func (f *fencer) unmark() { f.toFence = map[string]string{} }
+
+// markForFencing records that a group cannot start because a silent node has not been
+// fenced.
+func (f *fencer) markForFencing(node, group string) {
+	if _, ok := f.toFence[node]; !ok && !f.coordinator.Log.State.OnlyFinds(node) {
+		f.toFence[node] = fmt.Sprintf("it is silent, and %s cannot start elsewhere before it is off", group)
+	}
+}
+
+// fenceable reports whether a node may be running something, has a fence device, and is not
+// in maintenance.
+func (f *fencer) fenceable(node string) bool {
+	c := f.coordinator
+	s := c.Log.State
+	ns := s.Nodes[node]
+	return ns != nil && ns.MayBeRunning(ns.Boot) && !s.Maintenance && !ns.Maintenance && len(c.Log.State.DevicesOf(node)) > 0
+}
+
+// decideFencing proposes to fence a node, and records the results. A silent node is fenced
+// only if a group waits for it. A node that answers is fenced only for a failure that
+// requires it, or by order.
+func (f *fencer) decideFencing(node string) {
+	c := f.coordinator
+	s := c.Log.State
+	ns := s.Nodes[node]
+	if ns == nil || !ns.MayBeRunning(ns.Boot) || c.pending(aboutNode(node)) || c.consensus.Race.Op != 0 {
+		return
+	}
+	if f.resetByWatchdog(node, ns) {
+		group, _ := s.MustFence(node)
+		c.proposeOnce(aboutNode(node),
+			state.Record{Kind: state.RecordFenced, Node: node, Boot: ns.Boot, Prev: local.FenceIndex(ns), Off: true, EvenIfOnline: group != "", Group: group,
+				Why: "its watchdog must have reset it"})
+		return
+	}
+	job := ns.Fencing
+	if job == nil {
+		why, evenIfOnline := f.fenceReason(node)
+		if why == "" || !f.fenceable(node) {
+			return
+		}
+		if evenIfOnline && slices.ContainsFunc(c.consensus.Roster.Members(), func(n string) bool { return c.pending(aboutNode(n)) }) {
+			return // the pending entry may fence another node for the same cause
+		}
+		job = &state.FenceJob{Why: why, EvenIfOnline: evenIfOnline}
+	} else if !job.EvenIfOnline && node != c.Self && !c.IsSilent(node) && !f.begun(job) {
+		// A running attempt is not cancelled; its result counts.
+		c.proposeOnce(aboutNode(node), state.Record{Kind: state.RecordCancelFence, Node: node, Prev: job.Index, Why: node + " answers again: it is not fenced"})
+		return
+	}
+	f.nextAttempt(node, ns, job)
+}
+
+// nextAttempt proposes an attempt to fence a node, if one is still needed and none is running.
+func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
+	c := f.coordinator
+	if job.Executor != "" && f.followAttempt(node, job) {
+		return
+	}
+	// The loss of an executor may leave a majority that needs the target.
+	reconsider := job.Executor == "" || job.EvenIfOnline && !c.IsSilent(node)
+	if reconsider && job.Index > 0 && job.By == "" && !f.stillWanted(node, job) {
+		c.proposeOnce(aboutNode(node), state.Record{Kind: state.RecordCancelFence, Node: node, Prev: job.Index, Why: node + " is not fenced: fencing is no longer needed"})
+		return
+	}
+	if job.Executor == "" && !f.fenceable(node) {
+		return // it has entered maintenance since
+	}
+	if job.Tries > 0 && !c.SurelyElapsed(f.failed.Start(fmt.Sprintf("%s %d %d", node, job.Index, job.Tries), c.Now), fencePause) {
+		return
+	}
+	executor := f.chooseExecutor(node, job.Tries)
+	if !slices.ContainsFunc(c.Log.State.DevicesOf(node), local.Callable) {
+		executor = ""
+	}
+	if executor == "" && (ns.Fencing != nil || !f.resetsItself(node, job)) {
+		return
+	}
+	c.proposeOnce(aboutNode(node), state.Record{
+		Kind: state.RecordFence, Node: node, Boot: ns.Boot, Prev: job.Index, Executor: executor, Why: job.Why,
+		EvenIfOnline: job.EvenIfOnline, Group: f.askedBy(node, job),
+	})
+}
+
+// followAttempt proposes the executor's result once there is one. It returns false if the
+// executor was lost without a result.
+func (f *fencer) followAttempt(node string, job *state.FenceJob) bool {
+	c := f.coordinator
+	if p := c.Peers[job.Executor]; p != nil {
+		for _, res := range p.Fencings {
+			if res.Index == job.Index && !res.Begun {
+				c.proposeOnce(aboutNode(node), state.Record{
+					Kind: state.RecordFenced, Node: node, Boot: job.Boot, Executor: job.Executor, Prev: job.Index,
+					Off: res.Off, Why: res.Reason,
+				})
+				return true
+			}
+		}
+	}
+	at := c.Log.State.Nodes[job.Executor]
+	return at != nil && at.In && at.Start == job.Start && c.PresenceOf(job.Executor) <= Present
+}
+
+// resetsItself reports whether a node will stop feeding its watchdog when it applies the
+// entry. That needs no executor and cannot be cancelled.
+func (f *fencer) resetsItself(node string, job *state.FenceJob) bool {
+	return job.EvenIfOnline && f.coordinator.Log.State.Node(node).Watchdog > 0 && state.WatchdogFenced(f.coordinator.consensus.Config(), node)
+}
+
+// askedBy returns the group whose failure causes the fencing, or "".
+func (f *fencer) askedBy(node string, job *state.FenceJob) string {
+	if !job.EvenIfOnline || job.By != "" {
+		return ""
+	}
+	group, _ := f.coordinator.Log.State.MustFence(node)
+	return group
+}
+
+// fenceReason returns why a node must be fenced, or "". live means that it must be fenced even
+// if it answers.
+func (f *fencer) fenceReason(node string) (why string, evenIfOnline bool) {
+	c := f.coordinator
+	if name, b := c.Log.State.MustFence(node); b != nil && f.KeepsQuorumWithout(node) {
+		return fmt.Sprintf("%s/%s: %s", name, b.Resource, b.Reason), true
+	}
+	if node != c.Self && c.IsSilent(node) {
+		return f.toFence[node], false
+	}
+	return "", false
+}
+
+// KeepsQuorumWithout reports whether the cluster keeps quorum without a node. Either of two nodes that
+// may go on alone can be spared.
+func (f *fencer) KeepsQuorumWithout(node string) bool {
+	c := f.coordinator
+	s := c.Log.State
+	if ns := s.Nodes[node]; ns == nil || !s.IsVoter(ns.RaftID) || len(s.Voters) <= 2 && c.consensus.Config().TwoNode != config.StopAlone {
+		return true
+	}
+	left := 0
+	for _, id := range s.Voters {
+		if name := s.NodeByID(id); name != node && c.dependable(name) {
+			left++
+		}
+	}
+	return left > len(s.Voters)/2
+}
+
+// begun reports whether the executor has reported that it started the attempt.
+func (f *fencer) begun(job *state.FenceJob) bool {
+	p := f.coordinator.Peers[job.Executor]
+	return p != nil && slices.ContainsFunc(p.Fencings, func(r protocol.FenceReport) bool { return r.Index == job.Index })
+}
+
+// stillWanted reports whether fencing should be retried: the node still has a resource that
+// cannot be stopped, or may run a group that requires fencing.
+func (f *fencer) stillWanted(node string, job *state.FenceJob) bool {
+	c := f.coordinator
+	if job.EvenIfOnline {
+		why, evenIfOnline := f.fenceReason(node)
+		return why != "" && evenIfOnline || f.resetsItself(node, job)
+	}
+	if f.toFence[node] != "" {
+		return true
+	}
+	for name, g := range c.Log.State.Groups {
+		if !c.Log.State.Frozen(g) && g.Wanted && c.Required(g) == config.RequiresFencing && slices.Contains(c.MightRun(name, g), node) {
+			return true
+		}
+	}
+	return false
+}
+
+// chooseExecutor chooses the node that fences the target: first the coordinator, then the next
+// present node after each failure. It returns "" if there is none.
+func (f *fencer) chooseExecutor(target string, tries int) string {
+	c := f.coordinator
+	var able []string
+	for _, n := range append([]string{c.Self}, c.consensus.Roster.Others()...) {
+		if n != target && !c.consensus.IsWitness(n) && c.PresenceOf(n) == Present && c.Log.State.Node(n).Fencing == nil {
+			able = append(able, n)
+		}
+	}
+	if len(able) == 0 {
+		return ""
+	}
+	return able[tries%len(able)]
+}
+
+// confirmFencing answers a request for permission to fence a node.
+func (f *fencer) confirmFencing(target string) (uint64, bool) {
+	c := f.coordinator
+	ns := c.Log.State.Nodes[target]
+	if ns == nil || ns.Fencing == nil || c.pending(aboutNode(target)) || c.Log.State.Maintenance ||
+		ns.Maintenance || !ns.Fencing.EvenIfOnline && (target == c.Self || !c.IsSilent(target)) {
+		return 0, false
+	}
+	return ns.Fencing.Index, true
+}
+
+// resetByWatchdog reports whether a silent node's watchdog must have reset it (surelyReset).
+// The node must know that its watchdog is its fence device. It must also have no group in
+// maintenance or unmanaged, because it keeps feeding the watchdog for those.
+func (f *fencer) resetByWatchdog(node string, ns *state.Node) bool {
+	c := f.coordinator
+	if node == c.Self || ns.Watchdog == 0 || !state.WatchdogFenced(c.consensus.Config(), node) || ns.SelfFenceIndex > 0 || !c.IsSilent(node) ||
+		c.Log.State.Maintenance || ns.Maintenance || ns.ThawIndex > 0 || c.Log.State.MayRunFrozen(node) {
+		return false
+	}
+	if why, _ := f.fenceReason(node); why == "" && ns.Fencing == nil {
+		return false
+	}
+	return c.surelyReset(node)
+}

@@ -1,0 +1,216 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/placement"
+	"haven/config"
+	"haven/internal/clock"
+)
+
+// tryGrant grants the group to the chosen node once it is known not to run anywhere else.
+// Together with notElsewhere, this is the rule that prevents two owners.
+func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision) {
+	// The target must itself be stopped as of the newest entry, or a restart could turn back
+	// halfway through its stop.
+	r, known := c.Peers[p.Node].Report[name]
+	adopted := r.State == api.GroupRunning && r.Foreign && g.Adoption.FoundOn(p.Node)
+	if !known || r.State != api.GroupStopped && !adopted || r.Index < g.Index {
+		return
+	}
+	if q := c.Peers[p.Node]; q.appliedInMemory < c.Log.State.ConfigIndex && p.Node != c.Self {
+		c.PendingTimers++
+		return // it does not know the configuration in force
+	}
+	clear, uncontested := c.nowhereElse(name, g, p.Node, c.Required(g))
+	if !clear || c.inTheWay(name, p.Node) != "" {
+		return
+	}
+	if c.runsHooksFor(g) != "" {
+		return
+	}
+	if !adopted && c.awaitedBy(g) != nil { // only now, so that a silent node is fenced meanwhile; an adoption starts nothing
+		return
+	}
+	if c.Placer.awaitsRanks(g, p) {
+		return
+	}
+	why := fmt.Sprintf("%s starts on %s: %s", name, p.Node, p.Why(g.Last))
+	if g.Owner != "" {
+		why = fmt.Sprintf("%s is taken over from %s by %s: %s", name, g.Owner, p.Node, c.takeoverReason(g.Owner))
+	} else if adopted {
+		why = fmt.Sprintf("%s is adopted on %s: it runs there already, and nowhere else", name, p.Node)
+	}
+	grant := state.Record{Kind: state.RecordGrant, Group: name, Node: p.Node, Prev: g.Index, Adopted: adopted,
+		Requires: g.Spec.Requires, Uncontested: uncontested, HandedOver: uncontested && c.releasedRecently(name, g), Why: why}
+	if !g.HasDatabase() || c.elect(g, p, &grant) {
+		c.proposeOnce(aboutGroup(name), grant)
+	}
+}
+
+// nowhereElse applies notElsewhere to every node but the target, and to other groups that
+// used to contain one of the resources. uncontested means that no answer rests on silence.
+// Silent nodes that stand in the way are marked for fencing.
+func (c *Coordinator) nowhereElse(name string, g *state.Group, target string, requires config.Requires) (clear, uncontested bool) {
+	clear, uncontested = true, true
+	ask := func(of string, o *state.Group, node string, requires config.Requires) {
+		ok, sure := c.notElsewhere(of, o, node, requires)
+		if !ok && (!sure || of != name) {
+			c.PendingTimers++ // it waits for more than a report about this group
+		}
+		if !ok && c.needsFencing(node, requires) {
+			c.Fencer.markForFencing(node, name)
+		}
+		clear, uncontested = clear && ok, uncontested && sure
+	}
+	for _, n := range c.MightRun(name, g) {
+		if n != target {
+			ask(name, g, n, requires)
+		}
+	}
+	c.eachFormerHolder(name, g, ask)
+	return clear, uncontested
+}
+
+// eachFormerHolder calls ask for each node on which another group may still run a resource that g has now.
+func (c *Coordinator) eachFormerHolder(name string, g *state.Group, ask func(other string, o *state.Group, node string, requires config.Requires)) {
+	for _, o := range c.Log.State.FormerHolders() {
+		other := o.Spec.Name
+		if other == name || !o.UsedToContain(g.Spec.Resources) {
+			continue
+		}
+		before := c.Required(o)
+		if c.Required(g) == config.RequiresFencing {
+			before = config.RequiresFencing
+		}
+		for _, n := range c.MightRun(other, o) {
+			if n != o.Owner || o.Removed || o.Changed && !c.hasTrimmed(o) { // else the owner has stopped them
+				ask(other, o, n, before)
+			}
+		}
+	}
+}
+
+// needsFencing reports whether a node that may run a group is fenced for it.
+func (c *Coordinator) needsFencing(node string, requires config.Requires) bool {
+	return (requires == config.RequiresFencing || c.Log.State.Node(node).ThawIndex > 0) && node != c.Self && c.IsSilent(node)
+}
+
+// handover is how long after a release an address is assumed to be unused.
+const handover = 10 * time.Second
+
+// releasedRecently reports whether the cluster ran the group until a moment ago, with the same resources.
+// If not, a machine outside the cluster may have one of its addresses.
+func (c *Coordinator) releasedRecently(name string, g *state.Group) bool {
+	at := c.released[name]
+	return g.Owner == "" && !at.IsZero() && c.Now.Longest(at) < handover && state.SameResources(g.Granted, g.Spec.Resources)
+}
+
+// Required returns the condition for starting a group elsewhere. Under two_node = "fence" it
+// is always fencing, because those nodes keep all groups when their lease ends.
+func (c *Coordinator) Required(g *state.Group) config.Requires {
+	if c.consensus.QuorumConfig().TwoFence() {
+		return config.RequiresFencing
+	}
+	return g.EffectiveRequires()
+}
+
+// takeoverReason explains why a group is taken over from a node.
+func (c *Coordinator) takeoverReason(node string) string {
+	if ns := c.Log.State.Nodes[node]; c.PresenceOf(node) != silent || ns != nil && ns.FencedBoot != "" && !ns.In {
+		return node + " " + ns.WhyAbsent()
+	}
+	return fmt.Sprintf("%s has been silent for %v", node, c.consensus.LongestDeadtime())
+}
+
+// MightRun returns the nodes that could be running a group: those in its definition,
+// previous owners that have not reported a stop, and any that report it.
+func (c *Coordinator) MightRun(name string, g *state.Group) []string {
+	nodes := slices.Clone(g.Spec.Nodes)
+	for _, n := range g.Ran {
+		if !slices.Contains(nodes, n) {
+			nodes = append(nodes, n)
+		}
+	}
+	for _, n := range c.consensus.Roster.Nodes() {
+		if p := c.Peers[n.Name]; p != nil && !slices.Contains(nodes, n.Name) {
+			if _, ok := p.Report[name]; ok {
+				nodes = append(nodes, n.Name)
+			}
+		}
+	}
+	return nodes
+}
+
+// notElsewhere reports whether a group is known not to run on a node, and
+// whether the node itself has said so (sure). One of these must hold:
+//
+//	(a) it has answered "stopped" in its present boot and daemon start, knowing
+//	    the group's newest entry: it will begin nothing under an older one;
+//	(b) it is out: it said goodbye with everything stopped, or has been fenced in
+//	    its last known boot;
+//	(c) requires = "quorum": it has surely lapsed and had time to stop;
+//	(d) requires = "nothing": it has been silent for deadtime.
+func (c *Coordinator) notElsewhere(name string, g *state.Group, node string, requires config.Requires) (ok, sure bool) {
+	if c.isOut(node) {
+		return true, true
+	}
+	p := c.Peers[node]
+	if p != nil && (node == c.Self || !c.IsSilent(node)) {
+		if r, known := p.Report[name]; known && !p.Contact.IsZero() && !c.isReplaced(node) {
+			// The owner's "stopped" does not count: it may be about to start.
+			return p.Probed && r.State == api.GroupStopped && r.Index >= g.Index && node != g.Owner, true
+		}
+	}
+	if ns := c.Log.State.Nodes[node]; !c.IsSilent(node) || c.Log.State.Frozen(g) || ns != nil && (ns.Maintenance || ns.ThawIndex > 0) {
+		return false, false // silence never counts during maintenance
+	}
+	if g.Adoption.FoundOn(node) {
+		return false, false // nor for what the node leaves alone
+	}
+	switch requires {
+	case config.RequiresNothing:
+		return true, false
+	case config.RequiresQuorum:
+		return c.surelyLapsed(node, g), false
+	}
+	return false, false
+}
+
+// surelyLapsed is rule (c): since lastRenewal the lease has ended, and then the time in which the
+// resources go even if the daemon cannot stop them. The kernel removes addresses; for anything else
+// the watchdog resets the node. So stop timeouts do not count. Without a watchdog, only addresses
+// surely lapse.
+func (c *Coordinator) surelyLapsed(node string, g *state.Group) bool {
+	if all := g.PossibleOn(node); all.AddressesOnly() {
+		return c.SurelyElapsed(c.lastRenewal(node), c.consensus.LongestGrace()+config.AddressExpiry)
+	}
+	return c.surelyReset(node)
+}
+
+// stoppedEverywhere reports whether every node that could run a removed group
+// has said it is stopped, or said goodbye.
+func (c *Coordinator) stoppedEverywhere(g *state.Group) bool {
+	for _, n := range c.MightRun(g.Spec.Name, g) {
+		// Silence is never enough: keeping the group's record costs nothing.
+		if ok, _ := c.notElsewhere(g.Spec.Name, g, n, ""); !ok {
+			return false
+		}
+	}
+	return true
+}
+
+// lastRenewal returns the latest time at which a node's lease can have been renewed: its
+// newest answer in this term, or else this election, until which an earlier coordinator may
+// have done so.
+func (c *Coordinator) lastRenewal(node string) clock.Instant {
+	since := c.ElectedAt
+	if p := c.Peers[node]; p != nil && p.Contact.Boot > since.Boot {
+		since = p.Contact
+	}
+	return since
+}

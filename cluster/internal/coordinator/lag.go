@@ -1,0 +1,100 @@
+package coordinator
+
+import (
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
+)
+
+// Heartbeats are short, and need no disk. So a node can answer every beat while the log does
+// not reach it, and the cluster would look healthy until it has to decide something.
+
+// lagLimit is how long an entry or a view may take, unless four keepalives are longer.
+const lagLimit = 5 * time.Second
+
+// lag measures how long a follower takes to reach a number that keeps rising. It times one
+// goal at a time, so a follower that keeps up with a burst is never late.
+type lag struct {
+	goal     uint64
+	waited   time.Duration
+	observed clock.Instant
+	late     bool // until it has caught up, or has reached a goal in time
+}
+
+// observe takes the follower's number and the newest one, and reports whether late has changed.
+// At most one keepalive counts since the last call: a node that was away or paused has had no
+// chance to catch up.
+func (l *lag) observe(has, newest uint64, now clock.Instant, keepalive time.Duration) (changed bool) {
+	was := l.late
+	l.waited += min(now.Shortest(l.observed), keepalive)
+	l.observed = now
+	overdue := l.waited >= max(lagLimit, 4*keepalive)
+	if has < l.goal {
+		l.late = l.late || overdue
+	} else {
+		l.goal, l.waited, l.late = newest, 0, l.late && overdue && has < newest
+	}
+	return l.late != was
+}
+
+// behind reports whether a node answers beats, but does not get the log or the view in time.
+func (p *peer) behind() bool { return p.logLag.late || p.viewLag.late }
+
+// watchLag compares what a node has, as of its answer, with what it should have.
+func (c *Coordinator) watchLag(node string, p *peer, a *protocol.Answer) {
+	has, last := c.Log.Last(), c.Log.Last()
+	if ns := c.Log.State.Nodes[node]; ns != nil && ns.RaftID != 0 && a.Disk.Fault == "" { // a failed disk is reported as that
+		has = c.Log.Match(ns.RaftID)
+	}
+	was, k := p.behind(), c.consensus.Keepalive()
+	if p.logLag.observe(has, last, c.Now, k) {
+		c.Invalidate()
+	}
+	p.viewLag.observe(a.View, c.consensus.ViewSeq, c.Now, k)
+	if p.behind() == was {
+		return
+	}
+	c.Invalidate()
+	if was {
+		c.NotePeer(api.LevelWarn, api.NoticeCaughtUp, node, "%s has caught up with the cluster's log", node)
+	} else {
+		c.NotePeer(api.LevelError, api.NoticeBehind, node,
+			"%s answers heartbeats, but does not keep up with the cluster's log: no failover counts on it; check its links (haven link) and its disk", node)
+	}
+}
+
+// watchCommit notices an entry that no majority stores. It is called with each beat. Lost
+// voters and failed disks are reported as that.
+func (c *Coordinator) watchCommit() {
+	committed := c.Log.Committed()
+	if c.Deaf || c.LogUnwritable() != "" {
+		c.commitLag.observed = c.Now
+	}
+	if !c.commitLag.observe(committed, c.Log.Last(), c.Now, c.consensus.Keepalive()) {
+		return
+	}
+	c.Invalidate()
+	if c.commitLag.late {
+		c.Note(api.LevelError, api.NoticeStalled, "", "", "nothing can be decided: no majority has stored entry %d of the cluster's log; see haven status", committed+1)
+	} else {
+		c.Note(api.LevelWarn, api.NoticeStalled, "", "", "the cluster's log moves again")
+	}
+}
+
+// isBehind reports whether a node is behind. Of a silent one that is not known.
+func (c *Coordinator) isBehind(node string) bool {
+	p := c.Peers[node]
+	return p != nil && p.behind() && !c.IsSilent(node)
+}
+
+func (c *Coordinator) Lag() api.Lag {
+	l := api.Lag{Stalled: c.commitLag.late}
+	for _, node := range c.consensus.Roster.Others() {
+		if c.isBehind(node) {
+			l.Behind = append(l.Behind, node)
+		}
+	}
+	return l
+}

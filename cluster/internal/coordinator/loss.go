@@ -1,0 +1,301 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/placement"
+	"haven/config"
+)
+
+// Loss predicts what follows when one node loses power. Whether, where and after which wait a group
+// starts is asked of the rules that decide it. Only the time until they run again is worked out
+// here, because that is up to the other nodes. The simulator checks the result (TestWhatIfHolds).
+type Loss struct {
+	prediction
+	noQuorum string      // why the others could not decide; empty: they could
+	elects   bool        // they need a new coordinator
+	resumes  config.Wait // from the loss until a coordinator treats the node as silent
+
+	cause     *string                         // caches fencedFor
+	predicted map[*state.Group]api.Transition // caches predict for groups that run after others
+}
+
+// lossOf begins the prediction for a node that is present.
+func (c *Coordinator) lossOf(node string) *Loss {
+	s, cfg := c.Log.State, c.consensus.QuorumConfig()
+	l := &Loss{prediction: c.without(node), predicted: map[*state.Group]api.Transition{}}
+	voter, left := s.IsVoter(s.Node(node).RaftID), slices.DeleteFunc(s.RemainingVoters(), func(n string) bool { return n == node })
+	pair := voter && len(cfg.Voters()) == 2
+	l.elects = node == c.Self || pair
+	// Silence counts from the last answer. A node that takes over allows 2% for the clocks.
+	d := c.consensus.LongestDeadtime() + c.consensus.LongestDeadtime()/50
+	l.resumes = config.Wait{Least: c.consensus.LongestDeadtime() - c.consensus.Keepalive(), Most: d + c.consensus.Slack()}
+	if l.elects {
+		l.ElectedAt = c.Now
+		if slices.ContainsFunc(c.consensus.Roster.Members(), func(n string) bool { return c.PresenceOf(n) == silent }) {
+			l.resumes.Most += d // a new coordinator waits for every node
+		}
+	}
+	switch {
+	case voter && l.Admission.spareVoters() < 0 || !slices.ContainsFunc(left, func(n string) bool { return !cfg.IsWitness(n) }):
+		l.noQuorum = "there is no majority"
+	case pair && cfg.TwoFence():
+		if !l.Fencer.fenceable(node) {
+			l.noQuorum = "it cannot be fenced"
+		}
+		delay := s.RaceDelay(left[0], s.Node(left[0]).Boot, node)
+		l.resumes.Least, l.resumes.Most = l.resumes.Least+delay, l.resumes.Most+delay+delay/50
+		l.resumes.Fencing = config.FencingTime(s.DevicesOf(node))
+		l.resumes.Operator, l.lostOff = l.resumes.Fencing == 0, true
+	case l.elects && !pair:
+		// The voter that campaigns last may be the only one with the newest entry.
+		l.resumes.Most += time.Duration(cfg.Rank(left[len(left)-1])) * c.consensus.Pace() / 4
+	}
+	return l
+}
+
+// predict predicts what happens to a group.
+func (l *Loss) predict(g *state.Group) api.Transition {
+	x, known := l.predicted[g]
+	if known {
+		return x
+	}
+	if g.Owner == "" || g.Owner == l.lost {
+		x = l.orphaned(g)
+	} else {
+		x = l.bystander(g)
+	}
+	x = l.withDatabase(g, l.afterPrerequisites(g, x))
+	x.Group, x.From, x.Text = g.Spec.Name, g.Owner, g.Spec.Name+" "+x.Text
+	if x.After != nil && !x.After.Operator {
+		x.Within = x.After.Most + x.After.Fencing + g.Spec.StartBudget()
+	}
+	if len(g.Spec.After) > 0 {
+		l.predicted[g] = x
+	}
+	return x
+}
+
+// place is placement without the lost node. If only failures keep the group down, it makes the
+// retries that would follow, and returns their pauses.
+func (l *Loss) place(g *state.Group) (p placement.Decision, pause time.Duration) {
+	try, tries := g, 0
+	if !l.elects {
+		tries = l.Placer.retries[g.Spec.Name].count()
+	}
+	for ; ; tries++ {
+		p = l.Placer.place(try)
+		node := try.NextRetry(p, tries)
+		if node == "" {
+			return l.unexplained(p), pause
+		}
+		next := *try
+		try, next.Failures = &next, slices.Clone(next.Failures)
+		try.ClearFailures("", node)
+		pause += retryPause(tries) + retryPause(tries)/50 + l.consensus.Slack()
+	}
+}
+
+// unexplained takes the reason about the lost node out of a decision: the loss needs no explanation.
+func (l *Loss) unexplained(p placement.Decision) placement.Decision {
+	p.Reasons = slices.DeleteFunc(slices.Clone(p.Reasons), func(r api.Reason) bool { return r.Node == l.lost })
+	return p
+}
+
+// yields predicts what happens to a group that has to leave its owner to one that must be apart from it.
+func (l *Loss) yields(g *state.Group, p placement.Decision) api.Transition {
+	taker := l.Log.State.Groups[p.YieldsTo]
+	switch {
+	case taker.Owner == l.lost && l.orphaned(taker).What == api.TransitionWait:
+		return would(api.TransitionStay, g.Owner, "would stay on %s until %s, which must be apart from it, can start there", g.Owner, p.YieldsTo)
+	case p.Node == "":
+		return would(api.TransitionStop, "", "would stop on %s: %s", g.Owner, placement.Summary(l.unexplained(p).Reasons))
+	}
+	return would(api.TransitionMove, p.Node, "would start on %s: %s", p.Node, p.On(g.Owner).Text)
+}
+
+// afterApart adds the stops of the groups that have to leave a node before a group starts there.
+func (l *Loss) afterApart(g *state.Group, x api.Transition) api.Transition {
+	for _, name := range l.Log.State.ApartFrom(g.Spec.Name) {
+		if other := l.Log.State.Groups[name]; x.What == api.TransitionMove && other.Owner == x.To {
+			x.After.Most += other.Spec.StopBudget() + l.consensus.Slack()
+			x.Text += fmt.Sprintf(", and after %s has stopped there", name)
+		}
+	}
+	return x
+}
+
+// bystander predicts what happens to a group whose owner stays up.
+func (l *Loss) bystander(g *state.Group) api.Transition {
+	owner, grace := g.Owner, config.Span(l.consensus.LongestGrace().Round(100*time.Millisecond))
+	lapses := !l.Log.State.Frozen(g) && !g.SurvivesLapse(l.consensus.QuorumConfig(), owner)
+	var p placement.Decision
+	if l.noQuorum == "" && !l.Log.State.Frozen(g) && len(g.Blocks) == 0 {
+		p = l.Placer.place(g)
+	}
+	switch {
+	case p.YieldsTo != "":
+		return l.yields(g, p)
+	case l.noQuorum != "" && lapses:
+		return would(api.TransitionStop, "", "would stop on %s after %s: without %s %s", owner, grace, l.lost, l.noQuorum)
+	case l.lostOff && lapses && l.resumes.Operator:
+		return l.startsOn(owner, l.resumes, "")
+	case l.lostOff && lapses:
+		x := would(api.TransitionRestart, owner, "would stop on %s after %s, unless %s is fenced by then, and start again after %s",
+			owner, grace, l.lost, l.resumes)
+		x.After = &config.Wait{Least: l.resumes.Least, Most: l.resumes.Most + g.Spec.StopBudget(), Fencing: l.resumes.Fencing}
+		return x
+	case p.Node != "" && p.Node != owner:
+		return would(api.TransitionMove, p.Node, "would start on %s: %s", p.Node, p.Why(owner))
+	}
+	return would(api.TransitionStay, owner, "would stay on %s", owner)
+}
+
+// orphaned predicts what happens to a group that would have no owner that answers.
+//
+//nolint:gocyclo // a list of cases in their order
+func (l *Loss) orphaned(g *state.Group) api.Transition {
+	s := l.Log.State
+	p, pause := l.place(g)
+	switch {
+	case g.Owner == "" && (p.Node == "" || l.noQuorum != "" || s.Frozen(g) || len(g.Blocks) > 0):
+		return would(api.TransitionStay, "", "does not run, and would stay stopped")
+	case s.Frozen(g):
+		return would(api.TransitionStop, "", "would run nowhere until %s is back: %s", l.lost, s.FrozenBy(g))
+	case l.noQuorum != "":
+		return would(api.TransitionStop, "", "would run nowhere until %s is back: without it %s", l.lost, l.noQuorum)
+	case slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node != l.lost || !b.Fence && !l.lostOff }):
+		return would(api.TransitionStop, "", "would run nowhere: %s (check that node, then `haven resource cleanup %s`)", g.DescribeBlock(g.Blocks[0]), g.Spec.Name)
+	case p.Node == "" && p.Wait == "" && len(p.Reasons) == 0:
+		return would(api.TransitionStop, "", "would run nowhere: it has no other node")
+	case p.Node == "" && p.Wait == "":
+		return would(api.TransitionStop, "", "would run nowhere: %s", placement.Summary(p.Reasons))
+	case p.Node == "":
+		return would(api.TransitionWait, "", "would wait for %s: %s", p.Wait, placement.Summary(p.Reasons))
+	}
+	x := l.failover(g, p.Node)
+	if g.Owner == "" && x.What == api.TransitionMove {
+		x.After.Least = 0 // it may not have to wait for the lost node
+		x.Text = fmt.Sprintf("would start on %s after %s", p.Node, x.After)
+	}
+	if pause > 0 && x.What == api.TransitionMove {
+		x.After.Most += pause
+		x.Text = fmt.Sprintf("would be retried on %s after %s; it has failed there before", p.Node, x.After)
+	}
+	x = l.afterApart(g, x)
+	if why := l.linkProblem(g, p.Node); why != "" && x.What == api.TransitionMove {
+		x.Text += ", but would not work there: " + why
+	}
+	return x
+}
+
+// failover predicts when a group would be granted to target.
+func (l *Loss) failover(g *state.Group, target string) api.Transition {
+	name := g.Spec.Name
+	stoppedOn := func(node string) (config.Wait, bool) {
+		d, ok := l.until(func() bool { ok, _ := l.notElsewhere(name, g, node, l.Required(g)); return ok })
+		return l.after(d), ok
+	}
+	others := l.resumes
+	for _, n := range l.MightRun(name, g) {
+		if n == target || n == l.lost {
+			continue
+		}
+		w, ok := stoppedOn(n)
+		if !ok && l.needsFencing(n, l.Required(g)) { // it has been silent for a while, and was in no group's way
+			w = l.fenced(n, name)
+			ok = !w.Operator
+		}
+		if !ok {
+			return would(api.TransitionWait, target, "would wait, and then start on %s: %s is not known to have stopped it", target, n)
+		}
+		others.Most, others.Fencing = max(others.Most, w.Most), max(others.Fencing, w.Fencing)
+	}
+	starts := func(w config.Wait, note string) api.Transition {
+		w.Most, w.Fencing = max(w.Most, others.Most), max(w.Fencing, others.Fencing)
+		return l.startsOn(target, w, note)
+	}
+	w, ok := stoppedOn(l.lost)
+	if ok && w == l.resumes {
+		return starts(w, "")
+	}
+	group := l.fencedFor()
+	switch off := l.fenced(l.lost, group); {
+	case group == name:
+		return starts(off, "")
+	case group != "" && !ok:
+		return starts(off, fmt.Sprintf(", when %s has been fenced for %s", l.lost, group))
+	case group != "" && !off.Operator && off.Least < w.Least:
+		w.Least = off.Least
+		return starts(w, fmt.Sprintf(", as soon as %s has been fenced for %s or must have stopped it", l.lost, group))
+	case ok:
+		return starts(w, "")
+	case l.Required(g) == config.RequiresQuorum && l.Log.State.Node(l.lost).Watchdog == 0:
+		return starts(config.Wait{Operator: true}, " (it has no armed watchdog)")
+	}
+	return starts(config.Wait{Operator: true}, "")
+}
+
+// startsOn is the start of a group on a node after a wait.
+func (l *Loss) startsOn(node string, w config.Wait, note string) api.Transition {
+	x := would(api.TransitionMove, node, "would start on %s after %s%s", node, w, note)
+	if w.Operator {
+		x = would(api.TransitionWait, node, "would wait, and start on %s when you have made sure that %s is off%s: haven node confirm-fenced %[2]s",
+			node, l.lost, note)
+	}
+	x.After = &w
+	return x
+}
+
+// after returns the time from the loss until a rule holds that waits for d after the lost node's last
+// answer, or after the election.
+func (l *Loss) after(d time.Duration) config.Wait {
+	w := l.resumes
+	if d > 0 && l.elects {
+		w.Least, w.Most = w.Least+d-d/50, w.Most+d
+	} else if d > 0 {
+		w.Least, w.Most = max(w.Least, d-d/50-l.consensus.Keepalive()), max(w.Most, d+l.consensus.Slack())
+	}
+	return w
+}
+
+// fencedFor returns the first group that would have the lost node fenced, or "". That frees the
+// other groups too.
+func (l *Loss) fencedFor() string {
+	s := l.Log.State
+	if l.cause == nil {
+		l.cause = new(string)
+		for _, g := range s.OrderedGroups() {
+			if g.Owner != "" && g.Owner != l.lost || s.Frozen(g) || !l.needsFencing(l.lost, l.Required(g)) {
+				continue
+			}
+			if p, _ := l.place(g); p.Node != "" && slices.Contains(l.MightRun(g.Spec.Name, g), l.lost) {
+				*l.cause = g.Spec.Name
+				break
+			}
+		}
+	}
+	return *l.cause
+}
+
+// fenced returns when a silent node would count as fenced, if a group waits for that.
+func (l *Loss) fenced(node, group string) config.Wait {
+	s, w := l.Log.State, l.resumes
+	l.Fencer.markForFencing(node, group)
+	if l.Fencer.fenceable(node) {
+		w.Fencing = config.FencingTime(s.DevicesOf(node))
+	}
+	w.Operator = w.Fencing == 0
+	if d, ok := l.until(func() bool { return l.Fencer.resetByWatchdog(node, s.Node(node)) }); ok {
+		reset := l.after(d)
+		if !w.Operator {
+			reset.Least = w.Least // whichever finishes first
+		}
+		return reset
+	}
+	return w
+}

@@ -1,0 +1,129 @@
+package coordinator
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/placement"
+	"haven/cluster/protocol"
+	"haven/cluster/replication"
+	"haven/config"
+	"haven/internal/clock"
+)
+
+// firstResultWithin is the time within which a check has its first result, unless it hangs.
+const firstResultWithin = time.Second
+
+// fitness evaluates the node's newest report. A check without a result after its interval
+// and timeout counts as failed.
+func (pl *placer) fitness(g *state.Group, node string) (f placement.Fitness) {
+	c := pl.coordinator
+	if f.Weight = g.Spec.BaseWeight(node); f.Weight > 0 {
+		f.Lower = "preferred node"
+	}
+	for _, need := range g.Spec.Needs {
+		if g.IgnoreChecks && g.Moved == node && !need.Strict {
+			continue // moved there with --force
+		}
+		check, _ := c.consensus.Config().ServiceCheck(need.Check)
+		if !check.AppliesTo(node) {
+			continue
+		}
+		key := node + " " + need.Check
+		var r protocol.CheckReport
+		reported := false
+		if p := c.Peers[node]; p != nil {
+			r, reported = p.Checks[need.Check]
+		}
+		if reported || c.PresenceOf(node) != Present { // the time for a first result begins when the node is back
+			delete(pl.noResult, key)
+			if r.OK || !reported {
+				continue
+			}
+		} else {
+			since := pl.noResult.Start(key, c.Now)
+			if !c.SurelyElapsed(since, check.Interval+check.Timeout+time.Second) {
+				f.Pending, f.Soon = need.Check, !c.SurelyElapsed(since, firstResultWithin)
+				if need.Strict && f.Strict.Code == "" {
+					f.Strict = placement.ReasonPending(node, need.Check)
+				}
+				continue
+			}
+			r.Reason = "it has no result"
+		}
+		addFailure(&f, need, placement.ReasonOn(node, placement.ReasonNeeds, "check "+need.Check+" fails", r.Reason))
+	}
+	return f
+}
+
+// addFailure counts a need whose check fails.
+func addFailure(f *placement.Fitness, need config.Need, why api.Reason) {
+	switch {
+	case need.Strict:
+		f.Strict, f.Strict.Code = why, placement.ReasonStrict
+	case need.Weight > 0:
+		f.Weight += need.Weight
+		f.Lower, f.Failing = why.Text, true
+	case f.Fails.Code == "":
+		f.Fails = why
+	}
+}
+
+// recoveredAt returns when one of the group's checks last recovered on a node in this term,
+// or zero.
+func (pl *placer) recoveredAt(g *state.Group, node string) (since clock.Instant) {
+	for _, need := range g.Spec.Needs {
+		if at := pl.recovered[node+" "+need.Check]; at.Boot > since.Boot {
+			since = at
+		}
+	}
+	return since
+}
+
+// weightsSteady reports whether the nodes can be compared for move_by_weight. When a router fails or
+// returns, they notice one after the other, and for that long one of them only seems better.
+func (pl *placer) weightsSteady(g *state.Group) bool {
+	c := pl.coordinator
+	return !g.Spec.MoveByWeight || !slices.ContainsFunc(g.Spec.Needs, func(need config.Need) bool {
+		check, _ := c.consensus.Config().ServiceCheck(need.Check)
+		at, flipped := pl.flipped[need.Check]
+		return need.Weight > 0 && flipped && !c.SurelyElapsed(at, check.Interval+check.Timeout+time.Second)
+	})
+}
+
+// servesReaders reports whether a group for the readers of a database may go to a node for its weight. When the
+// primary moves, its old node weighs less at once, but its server is a replica only after a restart.
+func (pl *placer) servesReaders(g *state.Group, node string) bool {
+	c := pl.coordinator
+	return !slices.ContainsFunc(c.consensus.Config().ReadBy(&g.Spec), func(name string) bool {
+		db := c.Log.State.Groups[name]
+		if db == nil || node == db.Owner {
+			return !pl.fitness(g, cmp.Or(g.Owner, g.Last)).Failing
+		}
+		return !slices.ContainsFunc(c.databaseReport(db, db.Owner).Replicas, func(r replication.Replica) bool { return r.Node == node })
+	})
+}
+
+// takeChecks replaces what is known of a node's checks.
+func (pl *placer) takeChecks(node string, p *peer, reports []protocol.CheckReport) {
+	c := pl.coordinator
+	old := p.Checks
+	p.Checks = map[string]protocol.CheckReport{}
+	for _, r := range reports {
+		p.Checks[r.Check] = r
+		was, known := old[r.Check]
+		if known && !was.OK && r.OK {
+			pl.recovered.Set(node+" "+r.Check, c.Now)
+		}
+		if !known || was.OK != r.OK {
+			pl.flipped.Set(r.Check, c.Now)
+		}
+	}
+	if !maps.Equal(old, p.Checks) {
+		c.Changes.ToAll()
+	}
+}

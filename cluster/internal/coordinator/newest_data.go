@@ -1,0 +1,53 @@
+package coordinator
+
+import (
+	"cmp"
+	"fmt"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+)
+
+// checkNewest checks the order of a node that is about to go on with its copy alone.
+func (c *Coordinator) checkNewest(o *api.Order) *api.OrderResult {
+	g := c.Log.State.Groups[o.Group]
+	if r, ok := g.Resource(o.Resource); !ok {
+		return state.Refuse(api.CodeNoSuch, "%s has no resource %q", o.Group, o.Resource)
+	} else if r.Replication != "" {
+		return state.Refuse(api.CodeUnsatisfied, "%s/%s is a database: only the coordinator says where its newest data is", o.Group, o.Resource)
+	}
+	if cmp.Or(g.Owner, g.Last) != o.Node { // the previous owner may still write while it stops
+		return state.Refuse(api.CodeUnsatisfied, "%s does not have %s", o.Node, o.Group)
+	}
+	if n := g.NewestOf(o.Resource); n != nil && n.Node != o.Node {
+		return state.Refuse(api.CodeUnsatisfied, "%s alone has the newest data of %s/%s", n.Node, o.Group, o.Resource)
+	}
+	return nil
+}
+
+func aboutNewest(group, resource string) string { return "newest " + group + "/" + resource }
+
+// decideNewest records in the log when a copy becomes the only complete one, and when a second
+// one is complete again.
+func (c *Coordinator) decideNewest(name string, g *state.Group) {
+	for _, n := range c.consensus.Roster.Members() {
+		p := c.Peers[n]
+		if p == nil || n != c.Self && c.IsSilent(n) {
+			continue
+		}
+		for _, r := range p.Report[name].Copies {
+			at := state.Record{Kind: state.RecordNewest, Group: name, Resource: r.Resource}
+			switch known := g.NewestOf(r.Resource); {
+			case known == nil && r.Sole && g.Owner == n:
+				at.Node = n
+				at.Why = fmt.Sprintf("%s alone has the newest data of %s/%s from now on", n, name, r.Resource)
+			case known != nil && known.Node == n && r.PeerUpToDateAt >= known.Index:
+				at.Prev = known.Index
+				at.Why = fmt.Sprintf("%s/%s has a second complete copy again", name, r.Resource)
+			default:
+				continue
+			}
+			c.proposeOnce(aboutNewest(name, r.Resource), at)
+		}
+	}
+}

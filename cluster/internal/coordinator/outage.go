@@ -1,0 +1,64 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/internal/phrase"
+)
+
+// While the whole cluster is down, no node can record that. Owners keep their grants over a
+// reboot, so the log would show no break either. The first coordinator afterwards adds it.
+
+// joinsAfresh notes a node that is taken in with a new daemon, and has no group left running.
+func (ad *admission) joinsAfresh(node string, ns *state.Node, p *peer) {
+	runs := false
+	for _, r := range p.Report {
+		runs = runs || r.State == api.GroupRunning
+	}
+	if !runs && !p.Rejoining && (ns.EverJoined || node != ad.coordinator.Self) { // a new cluster has not been down
+		ad.fresh = append(ad.fresh, node)
+	}
+}
+
+// decideOutage records an outage of the whole cluster if every node that answers this coordinator
+// has joined afresh. It decides once in a term, and waits deadtime for nodes that have not answered.
+func (ad *admission) decideOutage() {
+	c := ad.coordinator
+	if ad.outageDecided {
+		return
+	}
+	var here []string
+	waits := false
+	for _, n := range c.consensus.Roster.Members() {
+		switch p := c.PresenceOf(n); {
+		case p == Present && !slices.Contains(ad.fresh, n):
+			ad.outageDecided = true
+			return
+		case p == Present:
+			here = append(here, n)
+		case p == Awaited:
+			waits = true
+		}
+	}
+	if !slices.Contains(here, c.Self) || waits && !c.SurelyElapsed(c.ElectedAt, c.consensus.Deadtime()) {
+		return
+	}
+	ad.outageDecided = true
+	since := c.Options.LastAlive
+	for _, n := range c.Log.State.History {
+		if n.Timestamp < c.Started.Wall {
+			since = max(since, n.Timestamp)
+		}
+	}
+	r := state.Record{Kind: state.RecordOutage, Why: "the whole cluster was down"}
+	if since > 0 && since < c.ElectedAt.Wall { // a clock may be wrong after a boot
+		r.Number = since
+		r.Why += " for up to " + phrase.Duration(time.Duration(c.ElectedAt.Wall-since)*time.Millisecond)
+	}
+	r.Why += fmt.Sprintf(": havend has started again on %s, and found no group running", phrase.And(here))
+	c.consensus.Propose(r)
+}

@@ -1,0 +1,182 @@
+package coordinator
+
+import (
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/consensus"
+	"haven/cluster/internal/local"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
+)
+
+// peer is a node as the coordinator sees it in its own term.
+type peer struct {
+	protocol.Condition
+	boot, start     string
+	count           uint64
+	Contact         clock.Instant // receipt of the newest answer
+	answered        clock.Instant // send time of the newest own beat it answered
+	silentSince     clock.Instant // start of its silence: answered, shifted by pauses of this node
+	applied         uint64        // newest entry that it has applied and stored
+	appliedInMemory uint64        // newest entry that it acts on
+	joinIndex       uint64        // entry by which it was taken in
+	view            uint64        // newest View that it has confirmed
+	viewSent        clock.Instant
+	Version         uint64 // of report
+	Report          map[string]protocol.GroupReport
+	Checks          map[string]protocol.CheckReport // by name
+	out             bool                            // the log has the goodbye or the fencing of this daemon
+	survivedFencing bool                            // it has answered after it was fenced
+	late            int
+	isLate          bool
+	wasSilent       bool
+	Starts          []clock.Instant // restarts of its daemon in the last minute, in this boot
+	CrashLooping    bool            // its daemon keeps restarting
+	notedShortage   api.Shortage    // as last logged
+	clockAhead      int64           // offset of its wall clock, in milliseconds
+
+	logLag, viewLag lag
+
+	kept    protocol.Kept // by a witness
+	briefed uint64        // index of the newest brief that was sent to it
+}
+
+// Answered handles an answer to a beat of this term, and echoes it at once.
+func (c *Coordinator) Answered(m *protocol.Message) {
+	a := m.Answer
+	if !c.Active || a.Term != c.Term {
+		return
+	}
+	p := c.sender(m)
+	if p == nil || m.Count <= p.count {
+		return // a newer answer has arrived already
+	}
+	p.count = m.Count
+	c.heardFrom(p, m)
+	p.applied, p.appliedInMemory = a.Applied, max(a.Applied, a.AppliedInMemory)
+	c.Stale = c.Stale || c.Admission.resigned > 0 || c.Log.State.Renaming != nil // see successorKnows and decideRename
+	if p.OtherThan(&a.Condition) || len(a.Fencings) > 0 || p.kept.Key != a.Kept.Key {
+		c.Invalidate()
+	}
+	p.Condition = a.Condition
+	delete(c.Unstored, m.From)
+	if a.Disk.Fault != "" {
+		c.Unstored[m.From] = p.appliedInMemory
+	}
+	p.Rejoining = p.Rejoining && p.appliedInMemory >= p.joinIndex // otherwise it is taken in and does not know it yet
+	c.TakeReport(m.From, p, a.Report)
+	if ns := c.Log.State.Nodes[m.From]; a.Busy && ns != nil && c.Log.State.IsVoter(ns.RaftID) {
+		c.Log.AnsweredBy(ns.RaftID, c.Term)
+	}
+	c.watchLag(m.From, p, a)
+	c.LeaderLease.echo(m.From, p, a)
+	c.LeaderLease.selfAnswer()
+	c.viewConfirmed(m.From, p, a)
+	if p.kept = a.Kept; c.consensus.IsWitness(m.From) {
+		c.brief(m.From, p)
+	}
+}
+
+// sender returns the peer that sent m; each start of a daemon is a new peer. It returns nil
+// for a late message of a previous daemon.
+func (c *Coordinator) sender(m *protocol.Message) *peer {
+	p := c.Peers[m.From]
+	if p == nil || p.boot != m.Boot || p.start != m.Start {
+		if p != nil && p.boot == m.Boot && consensus.StartedBefore(m.Start, p.start) {
+			return nil
+		}
+		fresh := &peer{boot: m.Boot, start: m.Start, Report: map[string]protocol.GroupReport{}}
+		if p != nil {
+			fresh.silentSince = p.silentSince // the first beat that a new daemon answers may be a recorded one
+		}
+		if p != nil && p.boot == m.Boot {
+			past := func(t clock.Instant) bool { return c.Now.Longest(t) > time.Minute }
+			fresh.Starts, fresh.CrashLooping = append(slices.DeleteFunc(p.Starts, past), c.Now), p.CrashLooping
+		}
+		p = fresh
+		c.Peers[m.From] = p
+		c.Invalidate()
+	}
+	return p
+}
+
+// heardFrom records an answer as a heartbeat of its sender.
+func (c *Coordinator) heardFrom(p *peer, m *protocol.Message) {
+	a := m.Answer
+	p.Contact = c.Now
+	p.isLate = false
+	c.compareClocks(p, a)
+	if c.Deaf && !c.SaidBye && !c.LeaderLease.isDeaf() {
+		c.LeaderLease.hearsAgain()
+	}
+	if ns := c.Log.State.Nodes[m.From]; p.out && !p.survivedFencing && ns != nil && !ns.In && ns.FencedBoot == m.Boot {
+		p.survivedFencing = true
+		c.Note(api.LevelError, api.NoticeFencing, "", "", "%s counts as fenced and still answers: check its fence devices", m.From)
+		c.Invalidate()
+	}
+	if a.Beat.Boot > p.answered.Boot {
+		p.answered = a.Beat
+		c.Stale = c.Stale || len(c.goingAlone) > 0 // see ownerHears
+	}
+	for _, heard := range []clock.Instant{a.Beat, a.Deaf} {
+		if heard.Boot > p.silentSince.Boot {
+			p.silentSince = heard
+		}
+	}
+	if p.wasSilent && !c.IsSilent(m.From) {
+		p.wasSilent = false
+		c.NotePeer(api.LevelInfo, api.NoticeReturned, m.From, "%s answers again", m.From)
+		c.Invalidate()
+	}
+}
+
+// clockTolerance is by how much two nodes' clocks may differ before that is shown.
+const clockTolerance = 5 * time.Second
+
+// compareClocks records the offset of a node's wall clock, for the status only. It ignores
+// slow answers.
+func (c *Coordinator) compareClocks(p *peer, a *protocol.Answer) {
+	ahead := a.Sent.Wall - c.Now.Wall
+	if max(ahead, -ahead) <= clockTolerance.Milliseconds() {
+		ahead = 0
+	}
+	if c.Now.Longest(a.Beat) < time.Second && max(ahead-p.clockAhead, p.clockAhead-ahead) > clockTolerance.Milliseconds()/2 {
+		p.clockAhead = ahead
+		c.Invalidate()
+	}
+}
+
+// TakeReport updates a node's report. When a group stops on a node that does not own it, the
+// owner announces its addresses again: ARP caches may still point to the other node.
+func (c *Coordinator) TakeReport(node string, p *peer, rep protocol.Report) {
+	// Changes count only on top of a report that this coordinator has. Otherwise a group that has
+	// started in between would count as stopped. The echo tells the node where to begin.
+	if rep.Version <= p.Version || rep.Base > p.Version {
+		return
+	}
+	c.Placer.takeChecks(node, p, rep.Checks)
+	p.Version = rep.Version
+	for i := range rep.Groups {
+		r := &rep.Groups[i]
+		was, known := p.Report[r.Group]
+		if known && local.SameReport(&was, r) {
+			continue
+		}
+		p.Report[r.Group] = *r
+		g := c.Log.State.Groups[r.Group]
+		if g != nil && g.Owner != "" && g.Owner != node && r.State == api.GroupStopped && known && was.State != api.GroupStopped {
+			c.LeaderLease.announceAgain(r.Group)
+		}
+		c.InvalidateGroup(r.Group)
+	}
+	if rep.Base == 0 && len(rep.Groups) < len(p.Report) {
+		clear(p.Report)
+		for _, r := range rep.Groups {
+			p.Report[r.Group] = r
+		}
+		c.Invalidate()
+	}
+	c.Changed, c.Stale = true, true
+}

@@ -1,0 +1,180 @@
+package coordinator
+
+import (
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
+)
+
+// presence is the coordinator's current view of a node.
+type presence int
+
+const (
+	Awaited presence = iota // not heard in this term, but not silent long enough either
+	Present                 // in contact, probed and in
+	silent                  // unheard on every link, directly and through others, for deadtime
+	Absent                  // out: it said goodbye, or was never here
+)
+
+// PresenceOf is the presence of a node for placement.
+func (c *Coordinator) PresenceOf(node string) presence {
+	s := c.Log.State
+	ns := s.Nodes[node]
+	if c.lost != "" && node == c.lost {
+		return silent
+	}
+	if node == c.Self {
+		switch {
+		case c.Leaving, c.local.SurvivedFencing():
+			return Absent
+		case ns.IsIn(c.Options.Boot, c.Options.Start):
+			return Present
+		}
+		return Awaited
+	}
+	p := c.Peers[node]
+	switch {
+	case p != nil && p.Leaving:
+		return Absent
+	case c.isOut(node):
+		return Absent
+	case c.IsSilent(node):
+		return silent
+	case p != nil && ns != nil && ns.FencedBoot != "" && p.boot == ns.FencedBoot:
+		return Absent // it counts as fenced and answers: nothing waits for it
+	case p != nil && !p.Contact.IsZero() && ns.IsIn(p.boot, p.start):
+		return Present
+	}
+	return Awaited
+}
+
+// silentSince is the start of a node's silence: the send time of the newest beat it has
+// answered in this term. A node that can send but not receive counts as silent, because its
+// lease cannot be renewed. The leader whose silence caused the election is counted from its
+// last heartbeat; every other node is given a full deadtime to answer the new coordinator.
+func (c *Coordinator) silentSince(node string) clock.Instant {
+	p := c.Peers[node]
+	switch {
+	case p != nil && p.silentSince.Boot > c.since.Boot:
+		return p.silentSince
+	case node == c.Previous && !c.previousHeard.IsZero() && (p == nil || p.answered.IsZero()):
+		return c.previousHeard
+	}
+	return c.since
+}
+
+// IsSilent reports whether a node has not answered for deadtime, on any link or relayed by
+// another node. A node that this daemon has never heard gets initdead.
+func (c *Coordinator) IsSilent(node string) bool {
+	defer func(open int) { c.PendingTimers = open }(c.PendingTimers) // no need to disable caching: UpdatePresence reports the change
+	if c.actual != nil {
+		return node == c.lost || c.actual.IsSilent(node)
+	}
+	if node == c.Self || !c.SurelyElapsed(c.silentSince(node), c.consensus.LongestDeadtime()) {
+		return false
+	}
+	if _, ever := c.consensus.Heard[node]; !ever {
+		return c.SurelyElapsed(c.Started, c.consensus.Initdead())
+	}
+	// A node of another lineage, or of none, is about to join. It is up, and may still have a
+	// node lease from that lineage.
+	if hello, ok := c.consensus.Discovery.Recent(node); ok && node == c.Previous && hello.Lineage == c.consensus.ID.Lineage &&
+		c.Log.State.Nodes[node].IsIn(hello.Boot, hello.Start) {
+		return c.SurelyElapsed(c.since, c.consensus.LongestDeadtime()) // it is up, so it gets the same time to answer as all others
+	} else if ok {
+		return c.SurelyElapsed(c.since, c.consensus.LongestGrace()+c.consensus.LongestDeadtime())
+	}
+	return true
+}
+
+// isOut reports whether a node is known to run nothing. Either it said goodbye or was
+// fenced, and no later daemon of it is heard; or it has no vote, has never joined, and is
+// silent. A voter that has never joined may have gone on alone and run everything.
+func (c *Coordinator) isOut(node string) bool {
+	ns, p := c.Log.State.Nodes[node], c.Peers[node]
+	if ns == nil || ns.In {
+		return c.lostOff && node == c.lost
+	}
+	if !ns.EverJoined {
+		n, configured := c.consensus.Config().Node(node)
+		return configured && n.Votes == 0 && ns.RaftID == 0 && c.IsSilent(node)
+	}
+	if p == nil || p.Contact.IsZero() || p.out && !p.survivedFencing {
+		return true
+	}
+	// A later daemon that fell silent before it was taken in has started nothing. Only a node
+	// that survived its fencing may still run something.
+	return p.boot != ns.FencedBoot && c.IsSilent(node)
+}
+
+// A daemon is in a crash loop after crashLoopStarts restarts within a minute, until it has run for
+// stableAfter.
+const (
+	crashLoopStarts = 5
+	stableAfter     = 5 * time.Second
+)
+
+// UpdatePresence detects and logs nodes that become late, silent or crash-looping.
+func (c *Coordinator) UpdatePresence() {
+	if !c.Active {
+		return
+	}
+	for _, node := range c.consensus.Roster.Others() {
+		if now := c.PresenceOf(node); now != c.seen[node] {
+			c.seen[node] = now
+			c.Changes.ToAll()
+		}
+		p := c.Peers[node]
+		if p == nil {
+			p = &peer{Report: map[string]protocol.GroupReport{}}
+			c.Peers[node] = p
+		}
+		ns := c.Log.State.Nodes[node]
+		c.noteShortage(node, p)
+		if crashLooping := len(p.Starts) >= crashLoopStarts && !c.SurelyElapsed(p.Starts[len(p.Starts)-1], stableAfter); crashLooping != p.CrashLooping {
+			p.CrashLooping = crashLooping
+			c.Invalidate()
+			if crashLooping {
+				c.NotePeer(api.LevelError, api.NoticeCrashLoop, node, "the daemon of %s keeps restarting: %d times within a minute", node, len(p.Starts))
+			}
+		}
+		if ns != nil && ns.In && !p.Contact.IsZero() && !p.isLate && c.MaybeElapsed(p.Contact, c.consensus.Warntime()) {
+			p.isLate = true
+			p.late++
+			c.NotePeer(api.LevelWarn, api.NoticeLate, node, "%s has been silent for %v (warntime)", node, c.consensus.Warntime())
+		}
+		if c.IsSilent(node) && !p.wasSilent {
+			p.wasSilent = true
+			c.Invalidate()
+			c.Placer.fellSilent(node)
+			if ns != nil && ns.In {
+				c.NotePeer(api.LevelError, api.NoticeSilent, node, "%s is silent: no heartbeat for %v on any link", node, c.consensus.LongestDeadtime())
+			}
+		}
+	}
+}
+
+// markOut marks a peer as out after the log has recorded that its boot is off.
+func (c *Coordinator) markOut(node string) {
+	ns := c.Log.State.Nodes[node]
+	if p := c.Peers[node]; p != nil && ns != nil && !ns.In && (p.boot == ns.Boot || p.Contact.IsZero()) {
+		p.out, p.survivedFencing = true, node == c.Self // a coordinator that applies its own fencing has survived it
+	}
+}
+
+// leavingNode reports whether a node is shutting down in order, and still answers.
+func (c *Coordinator) leavingNode(node string) bool {
+	if node == c.Self {
+		return c.Leaving
+	}
+	p := c.Peers[node]
+	return p != nil && p.Leaving && !c.IsSilent(node)
+}
+
+// dependable reports whether a majority can count on a voter: it is present, can write, keeps
+// up with the log, and is not about to be fenced.
+func (c *Coordinator) dependable(node string) bool {
+	return c.PresenceOf(node) == Present && c.diskFault(node) == "" && !c.isBehind(node) && c.Log.State.Node(node).Fencing == nil
+}

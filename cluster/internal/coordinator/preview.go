@@ -1,0 +1,183 @@
+package coordinator
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/placement"
+	"haven/cluster/protocol"
+	"haven/config"
+)
+
+// preview returns what a configuration would do to groups and nodes, if it were in force now. It
+// leaves out what is about to happen anyway.
+func (c *Coordinator) preview(o *api.Order) []api.Transition {
+	next := o.Config
+	s, err := state.Unmarshal(c.Log.State.Marshal())
+	if err != nil {
+		return nil
+	}
+	// The digest stays, and with it the nodes' inspections of unchanged groups.
+	s.Offer(c.Log.Applied+1, &api.Order{Config: next, Digest: s.Digest})
+	if s.Pending != nil {
+		s.Activate(c.Log.Applied + 1)
+	}
+	before, after := c.without(""), c.in(s, o.Lacks)
+	changes, known := c.previewTiming(next), map[*state.Group]api.Transition{}
+	for _, g := range s.OrderedGroups() {
+		ch := after.nextInOrder(g, known)
+		if old := c.Log.State.Groups[g.Spec.Name]; old != nil {
+			if was := before.nextInOrder(old, known); was.What == ch.What && was.To == ch.To && state.SameResources(old.Spec.Resources, g.Spec.Resources) {
+				continue
+			}
+		}
+		if ch.What == "" {
+			continue
+		}
+		if itemize(&ch, c.Log.State.Groups[g.Spec.Name], g); ch.What == api.TransitionChange && len(ch.Stops) == 0 {
+			ch.Text += ", and nothing is stopped"
+		}
+		if ch.Group, ch.From = g.Spec.Name, g.Owner; s.Frozen(g) {
+			ch.Text += "; but not while " + s.FrozenBy(g)
+		}
+		changes = append(changes, ch)
+	}
+	for _, n := range next.Nodes {
+		if _, known := c.Log.State.Config.Node(n.Name); !known {
+			changes = append(changes, api.Transition{
+				What: api.TransitionJoin, To: n.Name,
+				Text: fmt.Sprintf("%s joins the cluster as soon as its daemon runs with this file and the key", n.Name),
+			})
+		}
+	}
+	for _, n := range c.Log.State.Config.Nodes {
+		if _, stays := next.Node(n.Name); !stays {
+			changes = append(changes, api.Transition{
+				What: api.TransitionLeave, From: n.Name,
+				Text: fmt.Sprintf("%s leaves the cluster once it has stopped everything, said goodbye or been fenced", n.Name),
+			})
+		}
+	}
+	return changes
+}
+
+// in returns a prediction in which the state is s, and the nodes have inspected the groups that are
+// new to them. They have found what is in lacks.
+func (c *Coordinator) in(s *state.State, lacks []api.Lack) prediction {
+	w := c.without("")
+	l, r := *c.Log, *c.consensus
+	l.State, r.Log = s, &l
+	w.Log, w.consensus, w.Peers = &l, &r, map[string]*peer{}
+	for node, p := range c.Peers {
+		q := *p
+		q.Report = map[string]protocol.GroupReport{}
+		maps.Copy(q.Report, p.Report)
+		for name, g := range s.Groups {
+			if old := c.Log.State.Groups[name]; old != nil && slices.Contains(old.Spec.Nodes, node) && state.SameResources(old.Spec.Resources, g.Spec.Resources) {
+				continue
+			}
+			rep := q.Report[name]
+			rep.Lacks, rep.Inspection, rep.InspectedDigest, rep.Taken = "", protocol.InspectionOK, s.Digest, false
+			if i := slices.IndexFunc(lacks, func(x api.Lack) bool { return x.Group == name && x.Node == node }); i >= 0 {
+				rep.Inspection = lacks[i].Text
+			}
+			q.Report[name] = rep
+		}
+		w.Peers[node] = &q
+	}
+	return w
+}
+
+// next returns what the coordinator would do with a group. What is empty if that is nothing.
+func (c prediction) next(g *state.Group) api.Transition {
+	name, from := g.Spec.Name, g.Owner
+	p := c.Placer.place(g)
+	if from == "" {
+		return c.nextStart(g, p)
+	}
+	released := c.whyReleased(name, g, p) != ""
+	if released && (g.Restart || g.Changed) { // it is placed anew when it has stopped
+		stopped := *g
+		stopped.Last, stopped.Owner = from, ""
+		p = c.Placer.place(&stopped)
+	}
+	to := cmp.Or(p.Node, p.Wait)
+	switch old, check := c.Placer.keepsOldDefinition(name, g), c.Placer.fitness(g, from).Pending; {
+	case g.Removed:
+		return would(api.TransitionStop, "", "%s is stopped on %s and removed", name, from)
+	case released && to == "":
+		return would(api.TransitionStop, "", "%s stops on %s: %s", name, from, placement.Summary(p.Reasons))
+	case released && to != from:
+		return would(api.TransitionMove, to, "%s goes from %s to %s: %s", name, from, to, cmp.Or(p.Why(from), placement.Summary(p.Reasons)))
+	case released:
+		return would(api.TransitionRestart, to, "%s is stopped on %s and started again: its resources change", name, from)
+	case p.Node != "" && p.Node != from && len(g.Blocks) == 0:
+		return would(api.TransitionMove, to, "%s is taken over from %s by %s as soon as that is safe", name, from, to)
+	case old != "":
+		return would(api.TransitionStay, from, "%s keeps its old definition on %s, because no node can run the new one: %s", name, from, old)
+	case g.Redefined() && len(g.Blocks) > 0:
+		return would(api.TransitionWait, from, "%s gets its new line after `haven resource cleanup %[1]s`: %s", name, g.DescribeBlock(g.Blocks[0]))
+	case g.Redefined():
+		return would(api.TransitionChange, from, "%s gets its new line on %s", name, from)
+	case check != "":
+		return would(api.TransitionWait, from, "%s stays on %s if check %s passes there; otherwise it may move", name, from, check)
+	}
+	return api.Transition{}
+}
+
+// nextStart is next for a group without an owner.
+func (c prediction) nextStart(g *state.Group, p placement.Decision) api.Transition {
+	switch name := g.Spec.Name; {
+	case g.Removed:
+		return would(api.TransitionRemove, "", "%s is removed; it does not run", name)
+	case len(g.Blocks) > 0:
+		return would(api.TransitionNowhere, "", "%s starts nowhere: %s", name, g.DescribeBlock(g.Blocks[0]))
+	case p.Node != "" && g.Adoption.Open: // a dry run probes nothing
+		return would(api.TransitionStart, p.Node, "%s starts on %s, or is adopted where it runs already", name, p.Node)
+	case p.Node != "":
+		return would(api.TransitionStart, p.Node, "%s starts on %s", name, p.Node)
+	case p.Wait != "":
+		return would(api.TransitionWait, p.Wait, "%s waits for %s before it starts: %s", name, p.Wait, placement.Summary(p.Reasons))
+	case g.NextRetry(p, c.Placer.retries[name].count()) != "":
+		return would(api.TransitionNowhere, "", "%s has failed, and starts at its next retry, or at once after `haven resource cleanup %[1]s`", name)
+	default:
+		return would(api.TransitionNowhere, "", "%s starts nowhere: %s", name, placement.Summary(p.Reasons))
+	}
+}
+
+// would makes a predicted transition. The caller adds the group.
+func would(what api.TransitionKind, to, format string, a ...any) api.Transition {
+	return api.Transition{What: what, To: to, Text: fmt.Sprintf(format, a...)}
+}
+
+// itemize adds what happens to each resource, and how long that can take by the timeouts. old and g are the
+// group before and after the new configuration; old may be nil.
+func itemize(t *api.Transition, old, g *state.Group) {
+	var ch state.LineChange
+	if old != nil && old.Owner != "" {
+		ch.Stops = old.Definition(old.Owner).Resources
+		if !g.Changed {
+			ch.Stops = g.Spec.Resources // the same ones, with their new timeouts
+		}
+	}
+	switch t.What {
+	case api.TransitionChange:
+		ch = g.Change()
+	case api.TransitionStart, api.TransitionRestart, api.TransitionMove:
+		ch.Starts = g.Spec.Resources
+	case api.TransitionStay:
+		ch = state.LineChange{Keeps: ch.Stops}
+	case api.TransitionStop:
+	default:
+		return
+	}
+	t.Stops, t.Starts, t.Keeps = api.NamesOf(ch.Stops), api.NamesOf(ch.Starts), api.NamesOf(ch.Keeps)
+	slices.Reverse(t.Stops)
+	if len(ch.Stops) > 0 && len(ch.Starts) > 0 {
+		t.Within = (&config.Group{Resources: ch.Stops}).StopBudget() + (&config.Group{Resources: ch.Starts}).StartBudget()
+	}
+}

@@ -1,0 +1,293 @@
+package coordinator
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/placement"
+	"haven/cluster/replication"
+	"haven/config"
+	"haven/internal/phrase"
+)
+
+// Each promotion follows an election. When a group with a database could be granted, the log gets a detach
+// entry instead. The servers then stop replicating, and tell their positions. From then on the former
+// primary cannot acknowledge a write, even if it still runs, and the positions stand still. The grant
+// goes to a server that has every acknowledged write (replication.Election).
+
+// answerWait is how long an election waits for a node that is present. Safety does not depend on it.
+const answerWait = 5 * time.Second
+
+// ballot is what is known of the servers of one database.
+type ballot struct {
+	replication.Election
+	// counted means that the answers are in. Until then it holds what is to be expected: that each node which is
+	// present will answer with the same position.
+	counted bool
+	entry   uint64 // that the answers follow from; 0 until then
+}
+
+// ballot collects the answers to an election, or predicts them.
+func (pl *placer) ballot(g *state.Group) *ballot {
+	c, d := pl.coordinator, &g.Database
+	b := &ballot{Election: replication.Election{Primary: d.Primary, Identity: d.Identity, InSync: d.InSync, Answers: map[string]replication.Report{}}}
+	res, _ := g.Spec.Database()
+	b.Asynchronous = res.Replication == config.Asynchronous
+	b.Lossless = g.NeedsPrimary()
+	if b.counted = d.Electing && pl.awaitedAnswer(g) == ""; b.counted {
+		b.entry = d.Index
+	}
+	for _, n := range g.Spec.Nodes {
+		switch r, presence := c.databaseReport(g, n).Report, c.PresenceOf(n); {
+		case b.counted && r.Index == d.Index:
+			b.Answers[n] = r
+		case !b.counted && (presence == Present || presence == Awaited):
+			b.Answers[n] = replication.Report{Identity: cmp.Or(d.Identity, r.Identity), Position: replication.Position{Known: true}}
+		}
+	}
+	if d.Primary == "" && len(g.Spec.Nodes) > 0 {
+		// The first node of the line has the data. Only a copy of the same database can have more.
+		b.Primary = g.Spec.Nodes[0]
+		b.Identity = b.Answers[b.Primary].Identity
+		for _, n := range g.Spec.Nodes[1:] {
+			if own, first := b.Position(n), b.Position(b.Primary); b.Identity != "" && own.Known && first.Known && own.Offset >= first.Offset {
+				b.InSync = append(b.InSync, n)
+			}
+		}
+	}
+	return b
+}
+
+// awaitedAnswer returns a node whose answer the election still waits for, or "".
+func (pl *placer) awaitedAnswer(g *state.Group) string {
+	c, d := pl.coordinator, &g.Database
+	answered := func(n string) bool {
+		r := c.databaseReport(g, n)
+		return r.Index == d.Index && (n != d.Primary || !g.NeedsPrimary() || r.Role != replication.RoleStarting)
+	}
+	for _, n := range g.Spec.Nodes {
+		switch presence := c.PresenceOf(n); {
+		case answered(n), presence != Present && presence != Awaited, c.Log.State.Node(n).Maintenance:
+		case d.Primary != "" && n != d.Primary && !slices.Contains(d.InSync, n) && !g.ForcedTo(n):
+		case n == d.Primary && g.AvoidsPrimary() && pl.replicasSuffice(g):
+		case !c.SurelyElapsed(pl.elections.Start(g.Spec.Name, c.Now), answerWait):
+			return n
+		}
+	}
+	return ""
+}
+
+// ownerChanged restarts the wait for answers.
+func (pl *placer) ownerChanged(group string) { delete(pl.elections, group) }
+
+// replicasSuffice reports whether the replicas can decide an election among themselves. A failed primary may take long to answer.
+func (pl *placer) replicasSuffice(g *state.Group) bool {
+	d := &g.Database
+	return !slices.ContainsFunc(d.InSync, func(n string) bool {
+		r := pl.coordinator.databaseReport(g, n)
+		return r.Index != d.Index || !r.Position.Known || pl.excluded(g, n).Code != ""
+	})
+}
+
+// objection returns why a node's server must not be promoted, or "". It is the rule that loses no acknowledged write.
+func (pl *placer) objection(g *state.Group, b *ballot, node string) string {
+	d := &g.Database
+	why, other := b.Objection(node)
+	switch {
+	case g.ForcedTo(node) && b.Answers[node].Index == b.entry:
+		return ""
+	case len(d.Doubted) > 0:
+		return fmt.Sprintf("%s may have written to it without this cluster's knowledge", phrase.And(d.Doubted))
+	case why == replication.NotInSync && d.Primary == "":
+		return fmt.Sprintf("the first primary is on %s, the first node of the line", other)
+	case why == replication.NotInSync && d.Alone():
+		return d.WhyAlone()
+	case why == replication.NotInSync, g.Owner != "" && pl.coordinator.PresenceOf(g.Owner) == Present && node != g.Owner && !pl.coordinator.inSyncNow(g, node):
+		return "it is not in sync"
+	case why == replication.Foreign:
+		return "it has another database than the last primary"
+	case why == replication.NoPosition:
+		return "its position is not known"
+	case why == replication.Behind:
+		return fmt.Sprintf("it is %s behind %s", state.Distance(b.Position(node), b.Position(other)), other)
+	case why == replication.Uncompared:
+		return other + " may have newer writes, and its position is not known"
+	}
+	return ""
+}
+
+// describeDatabase excludes the candidates that must not be promoted, and ranks the others.
+func (pl *placer) describeDatabase(g *state.Group, out *placement.Group) {
+	b, replicas := pl.ballot(g), pl.coordinator.databaseReport(g, g.Owner).Replicas
+	for i := range out.Candidates {
+		o := &out.Candidates[i]
+		// An objection hides a failure, because a retry on this node would gain nothing.
+		if why := pl.objection(g, b, o.Node); why != "" && o.Node != g.Owner && (o.Excluded.Code == "" || o.Excluded.Code == placement.ReasonFailed) {
+			o.Excluded = pl.unpromotable(g, b, o.Node, why)
+		}
+		if g.Owner == "" {
+			o.Standing = promotionRank(g, b, o.Node)
+		} else if o.Node == g.Owner {
+			o.Copy.Sole = cmp.Or(o.Copy.Sole, pl.coordinator.pinnedDatabase(g))
+		} else if slices.ContainsFunc(replicas, func(r replication.Replica) bool { return r.Node == o.Node && r.Lag > 0 }) {
+			o.Copy.Rank = max(o.Copy.Rank, 1) // it would lose the election, and a failback would stop the primary for nothing
+		}
+	}
+}
+
+// promotionRank ranks a server for a promotion. A move may pass over writes that were never acknowledged.
+func promotionRank(g *state.Group, b *ballot, node string) placement.Standing {
+	res, _ := g.Spec.Database()
+	failed := g.Database.Failed && node == g.Database.Primary
+	switch {
+	case g.ForcedTo(node), node == g.Moved && !failed && res.Replication != config.Asynchronous:
+		return placement.Standing{Class: 1}
+	case failed && g.AvoidsPrimary():
+		return placement.Standing{Class: -1, Failed: true}
+	}
+	return placement.Standing{Position: b.Position(node).Offset, Failed: failed}
+}
+
+// unpromotable makes a reason of an objection, with the ways out of it.
+func (pl *placer) unpromotable(g *state.Group, b *ballot, node, why string) api.Reason {
+	c, name := pl.coordinator, g.Spec.Name
+	r := c.databaseReport(g, node)
+	if r.Trouble != "" {
+		why += "; " + r.Trouble
+	}
+	reason := placement.ReasonOn(node, placement.ReasonOlder, "it cannot be promoted", why)
+	if r.Remedy != "" {
+		reason.Text += fmt.Sprintf(" (on %s: `%s`)", node, r.Remedy)
+	}
+	if g.Owner == "" || c.PresenceOf(g.Owner) != Present {
+		if _, other := b.Objection(node); other != "" && c.PresenceOf(other) == Present && pl.objection(g, b, other) == "" {
+			reason.Text += fmt.Sprintf("; it catches up when %s runs on %s", name, other)
+		}
+		reason.Text += fmt.Sprintf(" (`haven resource move %s %s --force`, only if the newer data is lost for good)", name, node)
+	}
+	return reason
+}
+
+// elect is the last condition of tryGrant for a group with a database. It begins the election, and
+// completes the grant r when that is over. It reports whether r may be proposed.
+func (c *Coordinator) elect(g *state.Group, p placement.Decision, r *state.Record) bool {
+	d, name := &g.Database, g.Spec.Name
+	res, _ := g.Spec.Database()
+	if !d.Electing && !r.Adopted {
+		detach := state.Record{Kind: state.RecordDetach, Group: name, Resource: res.Name, Node: g.Owner, Prev: g.Index}
+		if g.Owner != "" {
+			detach.Why = fmt.Sprintf("%s is taken from %s, and its replicas compare their positions: %s", name, g.Owner, c.takeoverReason(g.Owner))
+		}
+		c.proposeOnce(aboutGroup(name), detach)
+		return false
+	}
+	own := c.databaseReport(g, r.Node)
+	r.Database = &state.Database{Index: d.Index, Identity: own.Identity, Position: own.Position}
+	if !r.Adopted {
+		b := c.Placer.ballot(g)
+		if !b.counted || own.Index != d.Index || c.Placer.objection(g, b, r.Node) != "" {
+			return false
+		}
+		if d.Primary != "" && len(d.Doubted) == 0 {
+			r.Database.Set = b.After(r.Node)
+		}
+		if code := p.On(g.Last).Code; p.On(r.Node).Code == placement.ReasonFirst && (code == placement.ReasonOlder || code == placement.ReasonStanding) {
+			r.Why = fmt.Sprintf("%s starts on %s: %s", name, r.Node, d.WhyNotAgain(g.Last)) // that reason tells how to force it
+		}
+		r.Why += describePromotion(g, b, r.Node)
+	}
+	if res.Replication == config.Strict && len(r.Database.WaitFor) == 0 {
+		r.Database.WaitFor = slices.DeleteFunc(slices.Sorted(slices.Values(g.Spec.Nodes)), func(n string) bool { return n == r.Node })
+	}
+	return true
+}
+
+// describePromotion ends the text of a grant.
+func describePromotion(g *state.Group, b *ballot, node string) string {
+	own, old := b.Answers[node].Position, b.Position(b.Primary)
+	if !own.Known {
+		return "; it is promoted by force, at an unknown position"
+	}
+	text := fmt.Sprintf("; it is promoted at position %d", own.Offset)
+	if b.Position(node).Known && old.Known && old.Offset > own.Offset {
+		text += fmt.Sprintf(", %s behind %s", state.Distance(own, old), b.Primary)
+	}
+	res, _ := g.Spec.Database()
+	if why, _ := b.Objection(node); why != 0 || len(g.Database.Doubted) > 0 {
+		text += ", by force"
+	} else if old.Offset > own.Offset && res.Replication != config.Asynchronous {
+		text += ", with every acknowledged write"
+	}
+	return text
+}
+
+// pinnedDatabase returns why no replica could take over from the owner now, or "".
+func (c *Coordinator) pinnedDatabase(g *state.Group) string {
+	res, ok := g.Spec.Database()
+	d := &g.Database
+	if ok && !d.Alone() && c.primaryReport(g).Index == d.Index && !slices.ContainsFunc(d.InSync, func(n string) bool { return c.inSyncNow(g, n) }) {
+		return res.Name + ": no replica keeps up"
+	}
+	return g.AloneWithDatabase()
+}
+
+// withDatabase adds to a prediction what the loss of a node means for the group's database.
+func (l *Loss) withDatabase(g *state.Group, x api.Transition) api.Transition {
+	res, ok := g.Spec.Database()
+	last := slices.Equal(g.Database.InSync, []string{l.lost})
+	switch {
+	case !ok || g.Owner == "":
+	case x.What == api.TransitionMove && g.Owner == l.lost && res.Replication == config.Asynchronous:
+		x.Text += ", without the writes that it has not received"
+	case x.What == api.TransitionStay && last && res.Replication == config.Strict:
+		x.Text += ", but no commit would be acknowledged until a replica is back"
+	case x.What == api.TransitionStay && last:
+		x.Text += ", alone"
+	}
+	return x
+}
+
+// lossOfMove returns what a forced move to a node would lose, or "" if that is nothing.
+func (c *Coordinator) lossOfMove(g *state.Group, node string) string {
+	if !g.HasDatabase() || node == "" || node == g.Owner {
+		return ""
+	}
+	plain := *g
+	plain.AcceptOldData = false
+	d, b, r := &g.Database, c.Placer.ballot(g), c.databaseReport(g, node)
+	why := c.Placer.objection(&plain, b, node)
+	own, old := b.Position(node), b.Position(b.Primary)
+	switch {
+	case why == "":
+		return ""
+	case r.Identity != "" && b.Identity != "" && r.Identity != b.Identity:
+		return fmt.Sprintf("all data of %s, because %s has another database", b.Primary, node)
+	case b.counted && own.Known && old.Known && old.Offset > own.Offset:
+		return fmt.Sprintf("the last %s that %s has written", state.Distance(own, old), b.Primary)
+	}
+	for _, x := range c.databaseReport(g, d.Primary).Replicas {
+		if x.Node == node && x.Lag > 0 {
+			return fmt.Sprintf("what %s has not received: it lags by %v, and %s", node, x.Lag, why)
+		}
+	}
+	return fmt.Sprintf("what %s has not received: %s", node, why)
+}
+
+// checkForcedPromotion refuses a forced move that could only stop the primary, and notes in the order what it loses.
+func (c *Coordinator) checkForcedPromotion(g *state.Group, o *api.Order) *api.OrderResult {
+	if o.Loses = ""; !o.Force || !g.HasDatabase() || o.Node == g.Owner {
+		return nil
+	}
+	role := c.databaseReport(g, o.Node).Role
+	runs := c.ownersReport(g).State == api.GroupRunning
+	if role == replication.RoleCopying || role == replication.RoleRewind || runs && role != replication.RoleReplica && role != replication.RoleDetached {
+		return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: the server on %s cannot be promoted now, for it is %s (`haven database status %[1]s`)",
+			o.Group, o.Node, cmp.Or(string(role), "not answering"))
+	}
+	o.Loses = c.lossOfMove(g, o.Node)
+	return nil
+}

@@ -1,0 +1,14 @@
+package coordinator
+
+import "haven/cluster/internal/consensus"
+
+// decideBorrowedVote takes the vote from a survivor that is configured without one, once all voters are back.
+func (ad *admission) decideBorrowedVote() {
+	c := ad.coordinator
+	s := c.Log.State
+	for _, id := range s.Voters {
+		if node := s.NodeByID(id); node != c.Self && s.HasBorrowedVote(node) && len(c.proposed) == 0 && ad.leavesTwoInContact(id) {
+			ad.proposeVoters(consensus.ToLearner, id, node, "it is configured without a vote")
+		}
+	}
+}

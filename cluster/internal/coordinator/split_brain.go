@@ -1,0 +1,158 @@
+package coordinator
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/consensus"
+	"haven/cluster/internal/state"
+	"haven/cluster/internal/step"
+	"haven/cluster/protocol"
+)
+
+// compareServingTimes returns how many milliseconds a group has served on a joining node and on its
+// owner since they were split. For a group without an owner, this node takes the owner's place.
+func (c *Coordinator) compareServingTimes(g *state.Group, node string, p *peer) (there, here int64) {
+	r := p.Report[g.Spec.Name]
+	joiner, owner := consensus.ServingTime{r.Served, r.Unpinged}, consensus.ServingTime{}
+	if ours := cmp.Or(g.Owner, c.Self); c.Peers[ours] != nil && ours != node {
+		owner = c.consensus.ServingTimes.SinceSplit(ours, node, c.Peers[ours].Report[g.Spec.Name])
+	}
+	return joiner.Against(owner), owner.Against(joiner)
+}
+
+func keeps(kept []state.KeptGroup, group string) bool {
+	return slices.ContainsFunc(kept, func(a state.KeptGroup) bool { return a.Group == group })
+}
+
+// keptCopy returns whose copy is kept if both the owner and a joining node have written a group's data, and
+// otherwise "". That is the node that keeps the group, or else the one that has served longer.
+func (c *Coordinator) keptCopy(g *state.Group, node string, p *peer, kept []state.KeptGroup) (winner string, diverged api.DivergedCopy) {
+	there, here := c.compareServingTimes(g, node, p)
+	ours, idle := cmp.Or(g.Owner, c.Self), g.Owner == "" || !g.Wanted
+	switch {
+	case there == 0 || here == 0:
+		return "", diverged
+	case keeps(kept, g.Spec.Name) || idle && there > here && !p.Overruled:
+		return node, api.DivergedCopy{Node: ours, Served: here, Kept: there}
+	}
+	return ours, api.DivergedCopy{Node: node, Served: there, Kept: here}
+}
+
+// proposeDiverged records which copy of replicated storage is kept. No other node gets the group until the copies are in sync.
+func (c *Coordinator) proposeDiverged(node string, p *peer, kept []state.KeptGroup) {
+	for _, g := range c.Log.State.OrderedGroups() {
+		name := g.Spec.Name
+		there, here := c.compareServingTimes(g, node, p)
+		moves := keeps(kept, name)
+		idle := !moves && (g.Owner == "" || !g.Wanted)
+		if idle && there > 0 && here == 0 {
+			c.proposeSoleWriter(g, node)
+		}
+		winner, diverged := c.keptCopy(g, node, p, kept)
+		if winner == "" {
+			continue
+		}
+		for _, r := range g.Spec.Resources {
+			if !state.ReportsCopies(r) {
+				continue
+			}
+			known := uint64(0)
+			if n := g.NewestOf(r.Name); n != nil && !moves { // GroupState.keepOn clears the record
+				known = n.Index
+			}
+			c.proposeOnce(aboutNewest(name, r.Name), state.Record{Kind: state.RecordNewest, Group: name, Resource: r.Name, Node: winner, Prev: known, Diverged: &diverged,
+				Why: fmt.Sprintf("%s and %s have both written %s/%s: the copy of %s is kept, which has served for %s since they parted; "+
+					"%s has served for %s, and all its writes since then are only in its own copy",
+					node, cmp.Or(g.Owner, c.Self), name, r.Name, winner, state.FormatMillis(diverged.Kept), diverged.Node, state.FormatMillis(diverged.Served))})
+		}
+	}
+}
+
+// proposeSoleWriter records that only a joining node has written the data of a group. The log
+// that said so was given up. An existing record stays: this side may have written before a reboot.
+func (c *Coordinator) proposeSoleWriter(g *state.Group, node string) {
+	for _, r := range g.Spec.Resources {
+		if name := g.Spec.Name; state.ReportsCopies(r) && g.NewestOf(r.Name) == nil {
+			c.proposeOnce(aboutNewest(name, r.Name), state.Record{Kind: state.RecordNewest, Group: name, Resource: r.Name, Node: node,
+				Why: fmt.Sprintf("%s has written %s/%s while the nodes were apart, and alone has its newest data", node, name, r.Name)})
+		}
+	}
+}
+
+// keptGroups returns the groups that a node keeps when it joins after a partition in which
+// both sides went on. Neither side stops anything before this record. If both run a group,
+// prefers chooses.
+func (c *Coordinator) keptGroups(node string, p *peer) []state.KeptGroup {
+	if p.Overruled {
+		return nil
+	}
+	var out []state.KeptGroup
+	s := c.Log.State
+	for _, g := range s.OrderedGroups() {
+		name := g.Spec.Name
+		r, here := p.Report[name]
+		if !here || r.State == api.GroupStopped || r.Foreign || g.Owner == node || !g.Wanted || g.Removed || c.pending(aboutGroup(name)) ||
+			s.Node(node).Standby || g.Banned(node) || !mayKeepDatabase(g, node, &r) {
+			continue
+		}
+		if g.Owner != "" {
+			if other := c.Peers[g.Owner]; other != nil {
+				o, ok := other.Report[name]
+				if r.Served, o.Served = c.compareServingTimes(g, node, p); ok && o.State != api.GroupStopped && !prefers(g, node, r, g.Owner, o) {
+					continue
+				}
+			}
+		}
+		out = append(out, state.KeptGroup{Group: name, Node: node, Prev: g.Index})
+	}
+	return out
+}
+
+// blocksOf returns the resources that a joining node cannot stop. They were recorded only in
+// the log it gave up.
+func blocksOf(node string, p *peer) []state.BlockOf {
+	var out []state.BlockOf
+	for _, name := range step.SortedKeys(p.Report) {
+		for _, res := range p.Report[name].Resources {
+			if res.State == api.ResourceStopFailed || res.State == api.ResourceBlocked {
+				out = append(out, state.BlockOf{Group: name, Block: api.BlockingFailure{Node: node, Resource: res.Name, Reason: res.Reason}})
+			}
+		}
+	}
+	return out
+}
+
+// prefers reports whether a group that runs on both a and b stays on a. A group without data
+// stays on b if it was moved there. Otherwise the first difference decides: cannot be
+// stopped, has served its data longer, runs completely, is not stopping, is the preferred
+// node, has run longer.
+func prefers(g *state.Group, a string, ra protocol.GroupReport, b string, rb protocol.GroupReport) bool {
+	if b == g.Moved && !g.HasData() {
+		return false // an operator has put it there
+	}
+	if x, y := ra.Unstoppable(), rb.Unstoppable(); x != y {
+		return x
+	}
+	if g.HasData() && ra.Served != rb.Served && ra.State != api.GroupFailed && rb.State != api.GroupFailed {
+		return ra.Served > rb.Served
+	}
+	if (ra.State == api.GroupRunning) != (rb.State == api.GroupRunning) {
+		return ra.State == api.GroupRunning
+	}
+	if (ra.State == api.GroupStopping) != (rb.State == api.GroupStopping) {
+		return rb.State == api.GroupStopping // that node would have to restart it
+	}
+	rank := func(n string) int {
+		if i := slices.Index(g.Preferred(), n); i >= 0 {
+			return i
+		}
+		return len(g.Preferred())
+	}
+	if x, y := rank(a), rank(b); x != y {
+		return x < y
+	}
+	return ra.Since < rb.Since
+}

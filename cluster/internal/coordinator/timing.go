@@ -1,0 +1,59 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/internal/step"
+	"haven/config"
+)
+
+const aboutTiming = "timing"
+
+// decideTiming proposes the next step of a change once all nodes have confirmed the last.
+func (c *Coordinator) decideTiming() {
+	if s := c.Log.State; s.Retiming() && len(c.timingWaitsFor()) == 0 && !c.pending(aboutTiming) {
+		c.proposeOnce(aboutTiming, state.Record{Kind: state.RecordTiming, Prev: s.Timing.Index})
+	}
+}
+
+// timingWaitsFor returns the nodes that are in, and have not confirmed the newest step. Silence is no
+// excuse: such a node may be running groups, or deciding alone, by the timing that it knows.
+func (c *Coordinator) timingWaitsFor() []string {
+	s := c.Log.State
+	return slices.DeleteFunc(step.SortedKeys(s.Nodes), func(node string) bool {
+		ns, p := s.Nodes[node], c.Peers[node]
+		return !ns.In || p != nil && ns.IsIn(p.boot, p.start) && p.Timing == s.Timing.Index
+	})
+}
+
+// TimingChange returns the change that is under way, or nil.
+func (c *Coordinator) TimingChange() *api.TimingChange {
+	s := c.Log.State
+	if !s.Retiming() {
+		return nil
+	}
+	return &api.TimingChange{Keepalive: s.Config.Keepalive.Milliseconds(), Deadtime: s.Config.Deadtime.Milliseconds(),
+		DeadtimeInUse: c.consensus.LongestDeadtime().Milliseconds(), WaitsFor: c.timingWaitsFor()}
+}
+
+// previewTiming says when the timing of the next configuration would count, if it is another one.
+func (c *Coordinator) previewTiming(next *config.Cluster) []api.Transition {
+	s, goal := c.Log.State, next.Timing()
+	if s.Config.Timing() == goal {
+		return nil
+	}
+	text := fmt.Sprintf("%s replace %s, and no group is touched; they count as soon as every node has confirmed them", goal, s.Config.Timing())
+	if left := c.consensus.LongestGrace() - goal.Grace(c.consensus.Slack()); left >= time.Second {
+		text += fmt.Sprintf(", in about %s: the present leases must run out first", config.Span(left.Round(time.Second)))
+	}
+	away := slices.DeleteFunc(step.SortedKeys(s.Nodes), func(node string) bool { return !s.Nodes[node].In || !c.IsSilent(node) })
+	if len(away) > 0 {
+		text += fmt.Sprintf("; but not before %s is back, or confirmed to be off", strings.Join(away, " and "))
+	}
+	return []api.Transition{{What: api.TransitionTiming, Text: text}}
+}

@@ -1,0 +1,169 @@
+package coordinator
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/placement"
+	"haven/cluster/protocol"
+	"haven/config"
+)
+
+// MergeReports fills in the state and the resources from the nodes' reports. It prefers the
+// report of a node where the group is blocked, then the owner's.
+func MergeReports(g *api.GroupStatus, reports map[string]protocol.GroupReport) {
+	nodes := slices.Sorted(maps.Keys(reports))
+	seen := g.Owner
+	for _, node := range nodes {
+		if r := reports[node]; r.State != api.GroupStopped && (seen == "" || seen != g.Owner || reports[seen].State == "" || r.State == api.GroupBlocked) {
+			seen = node
+		}
+	}
+	g.State = api.GroupUnknown
+	if r, ok := reports[seen]; ok {
+		g.State = r.State
+		g.Resources = r.Resources // a report never changes
+	}
+	for _, node := range nodes {
+		g.Interference = append(g.Interference, reports[node].Interference...)
+		if node == seen {
+			continue
+		}
+		for _, r := range reports[node].Resources {
+			if r.State != api.ResourceStopped && r.State != api.ResourceUnknown {
+				g.Elsewhere = append(g.Elsewhere, r)
+			}
+		}
+	}
+	g.Permanent, g.Pinned = reports[g.Owner].Permanent, reports[g.Owner].CopyState.Sole
+}
+
+// ExplainPlacement adds what only the coordinator knows: where the group should run, and
+// what it waits for.
+//
+//nolint:gocyclo // a list of reasons in their order
+func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
+	name := out.Name
+	p := c.Placer.place(g)
+	out.Why, out.Pinned = c.withLinkProblems(g, p.Reasons), cmp.Or(out.Pinned, c.pinnedDatabase(g))
+	if why := c.Placer.keepsOldDefinition(name, g); why != "" {
+		out.Why = append(out.Why, api.Reason{Code: placement.ReasonOldDefinition, Cause: why,
+			Text: "it keeps its old definition, because no node can run the new one: " + why})
+	} else if g.Redefined() {
+		out.Why = append(out.Why, api.Reason{Code: placement.ReasonOldLine, Text: g.Owner + " does not have its new line yet"})
+	}
+	for _, n := range g.Spec.Nodes {
+		if c.PresenceOf(n) == Present && c.Placer.inspectionOf(name, n) == "" {
+			out.Uninspected = append(out.Uninspected, n)
+		}
+	}
+	if a := c.Placer.retries[name]; a != nil {
+		out.NextTry = a.due
+	}
+	for i, f := range out.Failures {
+		out.Failures[i].Until = c.failureExpiry(g, f)
+	}
+	switch {
+	case p.Wait != "" && c.PresenceOf(p.Wait) != Awaited: // waiting for a check, as the reasons already show
+	case p.Wait != "":
+		out.Why = append(out.Why, api.Reason{Node: p.Wait, Code: placement.ReasonAwaited, Text: "waiting for " + p.Wait + " to answer"})
+	case p.Node != "" && (p.Node != g.Owner || c.hasTrimmed(g)):
+		requires := c.Required(g)
+		if p.Node == g.Owner {
+			requires = c.requiredInPlace(g)
+		}
+		for _, n := range c.MightRun(name, g) {
+			if n == p.Node {
+				continue
+			}
+			if ok, _ := c.notElsewhere(name, g, n, requires); !ok {
+				out.Why = append(out.Why, api.Reason{Node: n, Code: placement.ReasonWaitingStop, Text: fmt.Sprintf("%s is not known to have stopped it", n)})
+			}
+		}
+		out.Why = append(out.Why, c.explainFormerHolders(g)...)
+	}
+	if g.Database.Electing {
+		if n := c.Placer.awaitedAnswer(g); n != "" {
+			out.Why = append(out.Why, api.Reason{Node: n, Code: placement.ReasonAwaited, Text: "waiting for the position of the server on " + n})
+		}
+	}
+	if n := c.runsHooksFor(g); n != "" && p.Node != "" {
+		out.Why = append(out.Why, api.Reason{Node: n, Code: placement.ReasonWaitingStop, Text: n + " has stopped it, and still runs its hooks"})
+	}
+	out.Why = append(out.Why, c.explainAfter(g, p)...)
+	if other := c.inTheWay(name, p.Node); other != "" && p.Node != g.Owner {
+		out.Why = append(out.Why, api.Reason{Node: p.Node, Code: placement.ReasonWaitingApart,
+			Text: fmt.Sprintf("%s must be apart from it, and has yet to stop on %s", other, p.Node)})
+	}
+	if why := c.explainAdoption(name, g); why != nil {
+		out.State, out.Why = api.GroupWaiting, why
+	} else if g.Owner == "" && out.State == api.GroupStopped && out.ShouldRun() {
+		out.State = c.ownerlessState(name, g, p)
+	}
+}
+
+// explainFormerHolders returns the nodes where another group may still run a resource that g has.
+func (c *Coordinator) explainFormerHolders(g *state.Group) (why []api.Reason) {
+	c.eachFormerHolder(g.Spec.Name, g, func(other string, o *state.Group, node string, requires config.Requires) {
+		c.PendingTimers++ // a change of that group does not touch this one
+		if ok, _ := c.notElsewhere(other, o, node, requires); ok {
+			return
+		}
+		text := fmt.Sprintf("%s is not known to have stopped the old line of %s, which has a resource of this group", node, other)
+		if o.Removed {
+			text = fmt.Sprintf("%s is not known to have stopped %s, which is removed and has a resource of this group", node, other)
+		}
+		why = append(why, api.Reason{Node: node, Code: placement.ReasonWaitingStop, Text: text})
+	})
+	return why
+}
+
+// withLinkProblems returns a copy of placement's reasons in which no node with a linkProblem counts as ready.
+func (c *Coordinator) withLinkProblems(g *state.Group, reasons []api.Reason) []api.Reason {
+	reasons = slices.Clone(reasons)
+	for i, r := range reasons {
+		if why := c.linkProblem(g, r.Node); why != "" && r.Code == placement.ReasonReady {
+			reasons[i] = placement.ReasonOn(r.Node, placement.ReasonNoLink, "it would not work", why)
+		}
+	}
+	return reasons
+}
+
+// linkProblem returns why an address of the group would not work if a node started it, such as no carrier; or "".
+func (c *Coordinator) linkProblem(g *state.Group, node string) string {
+	p := c.Peers[node]
+	if p == nil || node == g.Owner || !p.Report[g.Spec.Name].Soft {
+		return ""
+	}
+	for _, r := range p.Report[g.Spec.Name].Resources {
+		if def, _ := g.Resource(r.Name); def.Address && r.State == api.ResourceStopped && r.Reason != "" {
+			return r.Name + ": " + r.Reason
+		}
+	}
+	return ""
+}
+
+// ownerlessState is the state of a stopped group that should run and has no owner.
+func (c *Coordinator) ownerlessState(name string, g *state.Group, p placement.Decision) api.GroupState {
+	switch {
+	case c.Placer.isNew(name, g, p):
+		return api.GroupStarting
+	case p.Node != "" || p.Wait != "":
+		return api.GroupWaiting
+	case g.Halted != "", slices.ContainsFunc(g.Spec.Nodes, func(n string) bool { return g.FailedOn(n) != nil }):
+		return api.GroupFailed
+	}
+	return api.GroupWaiting
+}
+
+func FencingReason(node string, job *api.FencingStatus) api.Reason {
+	text := fmt.Sprintf("%s has to be fenced first (%s)", node, job.State)
+	if job.Reason != "" {
+		text += fmt.Sprintf(": %s; if you have made sure that it is off: `haven node confirm-fenced %s`", job.Reason, node)
+	}
+	return api.Reason{Node: node, Code: placement.ReasonWaitingFencing, Text: text}
+}

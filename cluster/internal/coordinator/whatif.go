@@ -1,0 +1,100 @@
+package coordinator
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/config"
+)
+
+// prediction is a copy of the coordinator on which the real rules run without effect. It has its
+// own clock, placer and fencer. It shares the log, so it must not propose anything.
+type prediction struct{ *Coordinator }
+
+// assumption is what a prediction takes for granted. It is zero in a real coordinator.
+type assumption struct {
+	lost    string       // the node that counts as silent
+	lostOff bool         // it has been fenced since
+	actual  *Coordinator // says which other nodes are silent, wherever the prediction's clock stands
+}
+
+// without returns a prediction in which node, unless empty, has lost its power just now.
+func (c *Coordinator) without(node string) prediction {
+	w, own, lead := *c, *c.Context, *c.Leadership
+	w.Context, w.Leadership, w.assumption = &own, &lead, assumption{lost: node, actual: c}
+	w.Placer = c.Placer.copyFor(&w)
+	w.Admission, w.Fencer = admission{coordinator: &w}, fencer{coordinator: &w, toFence: map[string]string{}}
+	if p := c.Peers[node]; p != nil {
+		last := *p
+		last.Contact = c.Now
+		w.Peers = maps.Clone(c.Peers)
+		w.Peers[node] = &last
+	}
+	if node == c.Self {
+		own.Self = "" // another node decides
+	}
+	return prediction{&w}
+}
+
+// until lets the prediction's clock run until a rule holds, and returns how long that took. It
+// returns false if time alone does not make it hold.
+func (c prediction) until(rule func() bool) (time.Duration, bool) {
+	start := c.Now
+	defer func() { c.Now = start }()
+	for range 2 * len(c.Log.State.Nodes) { // a rule waits for each node at most once
+		c.Wake = math.MaxInt64
+		if rule() {
+			return c.Now.Boot - start.Boot, true
+		} else if c.Wake == math.MaxInt64 {
+			break
+		}
+		c.Now = c.Now.Add(c.Wake)
+	}
+	return 0, false
+}
+
+// whatIf predicts what happens to each group if a node loses power now. It changes nothing.
+func (c *Coordinator) whatIf(o *api.Order) *api.OrderResult {
+	if c.PresenceOf(o.Node) != Present {
+		return state.Refuse(api.CodeUnsatisfied, "%s is not online: haven status --why shows where the groups run without it", o.Node)
+	}
+	res := &api.OrderResult{Text: "nothing has been done: this is what would happen", Node: o.Node}
+	l := c.lossOf(o.Node)
+	for _, g := range c.Log.State.OrderedGroups() {
+		res.Changes = append(res.Changes, l.predict(g))
+	}
+	return res
+}
+
+// Stranded returns why a group that runs would not survive the loss of one node, or "". losses
+// keeps the predictions for the next group.
+func (c *Coordinator) Stranded(g *state.Group, losses map[string]*Loss) string {
+	nodes := []string{g.Owner}
+	for _, first := range config.Reachable(c.Log.State.Prerequisites, g) {
+		if first.Owner != "" && !slices.Contains(nodes, first.Owner) {
+			nodes = append(nodes, first.Owner)
+		}
+	}
+	if c.Admission.FailureTolerance() == 0 {
+		nodes = append(nodes, c.consensus.Config().Voters()...)
+	}
+	for _, other := range c.Log.State.Listed().Planned[g.Spec.Name] {
+		nodes = append(nodes, c.Log.State.Groups[other].Owner) // it may need this group's node
+	}
+	for _, n := range nodes {
+		if n == "" || c.PresenceOf(n) != Present {
+			continue
+		}
+		if losses[n] == nil {
+			losses[n] = c.lossOf(n)
+		}
+		if x := losses[n].predict(g); x.What == api.TransitionStop || x.What == api.TransitionWait {
+			return "without " + n + ", " + x.Text
+		}
+	}
+	return ""
+}

@@ -1,0 +1,110 @@
+package local
+
+import (
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/config"
+)
+
+// Addresses that are neighbours in a line do not depend on each other. So they are probed, started and
+// stopped together, and one that fails leaves the others alone. Such neighbours are a stage; any other
+// resource is a stage by itself. The stages of a group start from left to right, and stop in reverse.
+
+// stage returns the bounds of the stage that has the i-th resource: from is its first, to is past its last.
+func (lg *localGroup) stage(i int) (from, to int) {
+	from, to = i, i+1
+	if lg.resources[i].def.PlainAddress() {
+		for from > 0 && lg.resources[from-1].def.PlainAddress() {
+			from--
+		}
+		for to < len(lg.resources) && lg.resources[to].def.PlainAddress() {
+			to++
+		}
+	}
+	return from, to
+}
+
+// where returns the indexes of the matching resources among those from from up to to.
+func (lg *localGroup) where(from, to int, matches func(*localResource) bool) (found []int) {
+	for i := from; i < to; i++ {
+		if matches(lg.resources[i]) {
+			found = append(found, i)
+		}
+	}
+	return found
+}
+
+// inState returns a test for where.
+func inState(states ...api.ResourceState) func(*localResource) bool {
+	return func(lr *localResource) bool { return slices.Contains(states, lr.state) }
+}
+
+// batch is operations with one action that begin together. Their results count when the last has come.
+// So a group advances and is reported once for each stage, and not once for each address.
+type batch struct {
+	group     *localGroup
+	action    api.Action
+	first     uint64 // the ID of the first operation; the others follow
+	members   []*localResource
+	results   []protocol.Result
+	left      int // results still to come
+	cancelled bool
+}
+
+// begin emits an operation for each of the members, and returns the ID of the first. prepare completes an operation.
+func (ln *Node) begin(lg *localGroup, a api.Action, members []int, prepare func(*localResource, *protocol.Operation)) uint64 {
+	b := &batch{group: lg, action: a, first: ln.OpSeq + 1, results: make([]protocol.Result, len(members)), left: len(members)}
+	for _, i := range members {
+		lr := lg.resources[i]
+		b.members = append(b.members, lr)
+		ln.OpSeq++
+		ln.batches[ln.OpSeq] = b
+		op := protocol.Operation{ID: ln.OpSeq, Action: a, Group: lg.name, Resource: lr.def, Earlier: lg.def.Resources[:i:i], Timeout: timeoutOf(&lr.def, a)}
+		prepare(lr, &op)
+		ln.Emit(protocol.Operate{op})
+	}
+	return b.first
+}
+
+func timeoutOf(r *config.Resource, a api.Action) time.Duration {
+	switch a {
+	case api.Start:
+		return r.StartTimeout
+	case api.Stop:
+		return r.StopTimeout
+	}
+	return r.MonitorTimeout
+}
+
+// cancel cancels what is still under way of the batch that has this operation.
+func (ln *Node) cancel(id uint64) {
+	b := ln.batches[id]
+	if b.cancelled {
+		return
+	}
+	b.cancelled = true
+	for k, result := range b.results {
+		if result.ID == 0 {
+			ln.Emit(protocol.Cancel{ID: b.first + uint64(k)})
+		}
+	}
+}
+
+// collect records a result. It returns its batch if that is now complete, or else nil.
+func (ln *Node) collect(ev protocol.Result) *batch {
+	b := ln.batches[ev.ID]
+	if b == nil || b.results[ev.ID-b.first].ID != 0 {
+		return nil
+	}
+	b.results[ev.ID-b.first] = ev
+	if b.left--; b.left > 0 {
+		return nil
+	}
+	for _, result := range b.results {
+		delete(ln.batches, result.ID)
+	}
+	return b
+}

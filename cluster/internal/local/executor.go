@@ -1,0 +1,207 @@
+package local
+
+import (
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/internal/step"
+	"haven/cluster/protocol"
+	"haven/config"
+	"haven/internal/clock"
+)
+
+// executor carries out the fencing that the log assigns to this node.
+type executor struct {
+	local        *Node
+	Calls        map[string]*fenceCall // by target
+	permits      map[string]permit     // by target
+	devices      map[string]api.DeviceStatus
+	warnedSlow   bool // has logged that fence_delay is too short for a device
+	warnedFenced bool // has logged that this node survived fencing
+}
+
+// fenceCall is a fencing attempt that this node executes. It waits for permission, calls the
+// devices, and keeps the result until the log has it.
+type fenceCall struct {
+	index   uint64
+	askedAt clock.Instant
+	Op      uint64 // Fence under way; 0: not begun
+	Done    bool
+	Result  protocol.FenceReport
+}
+
+// permit is the newest fencing entry that a coordinator has confirmed, and the send time of
+// the request.
+type permit struct {
+	index uint64
+	sent  clock.Instant
+}
+
+// ExecuteFencing runs the attempts that the log assigns to this node. Like a start, each
+// needs an echo that names its entry and answers a request sent after the decision. So a
+// node that was paused, or follows a deposed coordinator, does not fence.
+func (x *executor) ExecuteFencing() {
+	ln := x.local
+	if !ln.consensus.Log.HasState() {
+		return
+	}
+	s := ln.consensus.Log.State
+	x.dropOldAttempts(s)
+	for _, target := range ln.consensus.Roster.Members() {
+		ns := s.Nodes[target]
+		if ns == nil || ns.Fencing == nil || ns.Fencing.Executor != ln.Self {
+			continue
+		}
+		call := x.Calls[target]
+		if call == nil {
+			call = &fenceCall{index: ns.Fencing.Index, askedAt: ln.Now}
+			x.Calls[target] = call
+			ln.consensus.Observer.ContactNow(true)
+		}
+		if call.Op != 0 || call.Done || ln.consensus.Race.Op != 0 || ln.Lapsed || ln.Leaving || !ln.isIn() {
+			continue
+		}
+		if p := x.permits[target]; p.index != call.index || p.sent.Boot < call.askedAt.Boot {
+			ln.consensus.Observer.ContactNow(false)
+			continue
+		}
+		if cfg := ln.consensus.QuorumConfig(); cfg.TwoFence() && slices.Contains(cfg.Voters(), target) && ln.consensus.Race.Intent.Target != target {
+			// With two nodes, a restarted daemon could not ask any other node for the result.
+			it := protocol.Intent{Target: target, TargetBoot: ns.Fencing.Boot, Boot: ln.Options.Boot}
+			ln.consensus.Race.StoreIntent(it, func() {})
+			return
+		}
+		ln.OpSeq++
+		call.Op = ln.OpSeq
+		ln.Emit(protocol.Fence{
+			ID: call.Op, Target: target,
+			Devices: slices.DeleteFunc(ln.consensus.Log.State.DevicesOf(target), func(d config.FenceDevice) bool { return !Callable(d) }),
+			Before:  ln.nodeLease, Why: ns.Fencing.Why, Group: ns.Fencing.Group,
+		})
+		ln.Note(api.LevelWarn, api.NoticeFencing, "", "", "fencing %s: %s", target, ns.Fencing.Why)
+	}
+}
+
+// dropOldAttempts forgets the attempts that the log no longer asks for, unless they are running.
+func (x *executor) dropOldAttempts(s *state.State) {
+	for target, call := range x.Calls {
+		if ns := s.Nodes[target]; call.Op == 0 && (ns == nil || ns.Fencing == nil || ns.Fencing.Index != call.index) ||
+			call.Done && (ns == nil || FenceIndex(ns) != call.index) {
+			delete(x.Calls, target)
+			x.local.Invalidate()
+		}
+	}
+}
+
+// permitted records the permissions to fence that came with an echo; see Node.contacted.
+func (x *executor) permitted(sent clock.Instant, index func(protocol.Permission) (uint64, bool)) {
+	for target, call := range x.Calls {
+		if call.Op != 0 || call.Done {
+			continue
+		}
+		if i, ok := index(protocol.Permission{Fence: target}); ok && sent.Boot >= x.permits[target].sent.Boot {
+			x.permits[target] = permit{i, sent}
+			x.local.Stale = true
+		}
+	}
+}
+
+// FenceEnded records the result of a Fence effect.
+func (x *executor) FenceEnded(ev protocol.FenceResult) {
+	ln := x.local
+	for _, call := range x.Calls {
+		if call.Op == ev.ID {
+			call.Op, call.Done = 0, true
+			call.Result = protocol.FenceReport{Index: call.index, Off: ev.Off, Reason: ev.Reason}
+			if ln.consensus.Lead == nil {
+				ln.consensus.Observer.ContactNow(true) // report it at once
+			}
+			ln.Invalidate()
+			return
+		}
+	}
+}
+
+// fenceReports returns this node's running and finished attempts, for the coordinator.
+func (x *executor) fenceReports() []protocol.FenceReport {
+	var out []protocol.FenceReport
+	for _, target := range step.SortedKeys(x.Calls) {
+		switch call := x.Calls[target]; {
+		case call.Op != 0:
+			out = append(out, protocol.FenceReport{Index: call.index, Begun: true})
+		case call.Done:
+			out = append(out, call.Result)
+		}
+	}
+	return out
+}
+
+// SurvivedFencing reports whether the log counts this node as fenced in its current boot.
+// Other nodes may then be running its groups.
+func (ln *Node) SurvivedFencing() bool {
+	if ln.consensus.Log == nil {
+		return false
+	}
+	ns := ln.consensus.Log.State.Nodes[ln.Self]
+	return ns != nil && ns.FencedBoot != "" && ns.FencedBoot == ln.Options.Boot
+}
+
+// StopIfFenced stops all groups on a node that counts as fenced but is still running.
+func (x *executor) StopIfFenced() {
+	ln := x.local
+	if !ln.SurvivedFencing() {
+		x.warnedFenced = false
+		return
+	}
+	if !x.warnedFenced {
+		x.warnedFenced = true
+		ln.Note(api.LevelError, api.NoticeFencing, "", "", "this node counts as fenced and still runs: it stops all its groups; check the fence devices of %s", ln.Self)
+		ln.Invalidate()
+	}
+	for lg := range ln.Index.Active.All() {
+		if !lg.lapsed {
+			lg.lapsed = true
+			ln.Invalidate()
+		}
+	}
+}
+
+// FenceChecked records the health of a fence device.
+func (x *executor) FenceChecked(ev protocol.FenceHealth) {
+	ln := x.local
+	old, known := x.devices[ev.Device]
+	d := api.DeviceStatus{Name: ev.Device, State: api.CheckOK}
+	if !ev.OK {
+		d.State, d.Reason = api.CheckFailed, ev.Reason
+	} else if cfg := ln.consensus.QuorumConfig(); cfg.TwoFence() && cfg.Deadtime+ev.Took > cfg.FenceDelay && !x.warnedSlow {
+		x.warnedSlow = true
+		ln.Note(api.LevelWarn, api.NoticeFencing, "", "",
+			"fence device %s takes %v: with fence_delay %v both nodes may be fenced; it should be at least deadtime plus the device's time",
+			ev.Device, ev.Took.Round(time.Millisecond), ln.consensus.Known().RaceUnit())
+	}
+	x.devices[ev.Device] = d
+	if !known || old.State != d.State {
+		ln.Invalidate()
+		if !ev.OK {
+			ln.Note(api.LevelError, api.NoticeFencing, "", "", "fence device %s does not work from here: %s", ev.Device, ev.Reason)
+		} else if known {
+			ln.Note(api.LevelInfo, api.NoticeFencing, "", "", "fence device %s works again", ev.Device)
+		}
+	}
+}
+
+// DeviceStatus returns the health of each configured fence device, as seen from this node.
+func (x *executor) DeviceStatus() []api.DeviceStatus {
+	var out []api.DeviceStatus
+	for _, d := range x.local.consensus.Config().Fencing {
+		st := api.DeviceStatus{State: api.CheckUnknown}
+		if known, ok := x.devices[d.Name]; ok {
+			st = known
+		}
+		st.Name, st.Agent, st.Targets = d.Name, d.Agent, d.Targets
+		out = append(out, st)
+	}
+	return out
+}

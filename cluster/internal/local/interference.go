@@ -1,0 +1,60 @@
+package local
+
+import (
+	"time"
+
+	"haven/cluster/api"
+	"haven/internal/clock"
+)
+
+// Another manager that still runs undoes what Haven does, and Haven undoes that in turn. Each round is over
+// at once, so no state shows it. This node therefore counts the rounds.
+
+const (
+	interferenceRounds = 3           // fewer may be an operator's, or the last of a manager that ends
+	interferenceLasts  = time.Minute // after the last round
+)
+
+// rounds counts how often a change of one resource was undone.
+type rounds struct {
+	count   int
+	last    clock.Instant
+	removes bool
+}
+
+// undone counts a round. Whoever brings back a part of the group may bring back the rest, so all of it is watched.
+func (ln *Node) undone(lg *localGroup, lr *localResource, removes bool) {
+	r := &lr.rounds
+	if r.removes != removes {
+		*r = rounds{removes: removes}
+	}
+	r.count, r.last = r.count+1, ln.Now
+	if !removes {
+		lg.watchUntil = ln.Now.Add(interferenceLasts)
+	}
+	ln.InvalidateGroup(lg.name)
+}
+
+// forgetRounds forgets the rounds when no more come.
+func (ln *Node) forgetRounds(lg *localGroup) {
+	for _, lr := range lg.resources {
+		if lr.rounds.count > 0 && ln.timeFor(lr.rounds.last.Add(interferenceLasts)) {
+			lr.rounds = rounds{}
+		}
+	}
+}
+
+// watchesStopped reports whether a stopped resource is monitored, because another manager has run its group here lately.
+func (ln *Node) watchesStopped(lg *localGroup, lr *localResource) bool {
+	return !lg.watchUntil.IsZero() && !ln.Now.Reached(lg.watchUntil) && lr.def.MonitorInterval > 0 && !ln.mayKeep(lg)
+}
+
+// interferenceOf returns GroupReport.Interference.
+func (ln *Node) interferenceOf(lg *localGroup) (all []api.Interference) {
+	for _, lr := range lg.resources {
+		if lr.rounds.count >= interferenceRounds {
+			all = append(all, api.Interference{Node: ln.Self, Resource: lr.def.Name, Removes: lr.rounds.removes})
+		}
+	}
+	return all
+}

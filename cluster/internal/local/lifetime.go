@@ -1,0 +1,113 @@
+package local
+
+import (
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
+)
+
+// frozen reports whether this node must not start or stop a group, because it is in
+// maintenance, unmanaged, or not adopted yet. InMaintenance means that it must not monitor the group either.
+func (ln *Node) frozen(lg *localGroup) (frozen, inMaintenance bool) {
+	if !ln.consensus.Log.HasState() {
+		// Between two lineages, the last known policy applies.
+		return lg.policy.Frozen || lg.Foreign, lg.policy.InMaintenance
+	}
+	s := ln.consensus.Log.State
+	g := s.Groups[lg.name]
+	if g == nil {
+		return s.Maintenance, s.Maintenance
+	}
+	ns := s.Nodes[ln.Self]
+	inMaintenance = s.Maintenance || g.Maintenance || ns != nil && ns.Maintenance
+	return inMaintenance || g.Unmanaged || lg.Foreign, inMaintenance
+}
+
+// thaw has a group probed again when its maintenance ends.
+func (ln *Node) thaw(lg *localGroup, inMaintenance bool) {
+	if lg.inMaintenance && !inMaintenance {
+		for _, lr := range lg.resources {
+			if lr.state != api.ResourceStopFailed {
+				lr.state, lr.reason, lr.next = api.ResourceUnknown, "", clock.Instant{}
+			}
+		}
+		ln.InvalidateGroup(lg.name)
+	}
+	lg.inMaintenance = inMaintenance
+}
+
+// recheckFailed monitors at once the resources that failed while unmanaged, and reports
+// whether there are any. Until the result they count as running and nothing is started; then
+// on_failure applies as usual.
+func (ln *Node) recheckFailed(lg *localGroup) bool {
+	waits := false
+	for _, lr := range lg.resources {
+		if lr.failedUnmanaged && lr.state == api.ResourceRunning {
+			lr.suspect, waits = lr.suspect || lr.monitor == 0, true
+		}
+	}
+	return waits
+}
+
+// rememberPolicy updates the group's KeepPolicy from the log.
+func (ln *Node) rememberPolicy(lg *localGroup) {
+	if !ln.consensus.Log.HasState() || ln.consensus.Heal.Pending {
+		return
+	}
+	lg.policy.Frozen, lg.policy.InMaintenance = ln.frozen(lg)
+	lg.policy.SurvivesLapse = ln.survivesLapse(lg)
+	// A group left by the previous daemon may stay if it survives the lapse. So may one that
+	// is unmanaged or in maintenance.
+	if lg.policy.Frozen || lg.policy.SurvivesLapse && !lg.operated && !ln.Options.NodeLease.IsZero() {
+		lg.lapsed = false
+	}
+}
+
+// survivesLapse reports whether a group keeps running when the node lease ends, because no other node
+// may take it over without fencing or an operator's order.
+func (ln *Node) survivesLapse(lg *localGroup) bool {
+	if frozen, _ := ln.frozen(lg); frozen {
+		return true
+	}
+	if ln.SurvivedFencing() {
+		return false
+	}
+	if !ln.consensus.Log.HasState() || ln.consensus.Heal.Pending {
+		return lg.policy.SurvivesLapse // until the winner has taken this node in
+	}
+	g := ln.consensus.Log.State.Groups[lg.name]
+	if g == nil || g.Owner != ln.Self {
+		return false
+	}
+	return g.SurvivesLapse(ln.consensus.QuorumConfig(), ln.Self)
+}
+
+// Lifetimes sets the kernel lifetime of each group's addresses in advance; at the lapse it
+// would be too late.
+func (ln *Node) Lifetimes() {
+	if !ln.consensus.Log.HasState() {
+		return
+	}
+	for _, lg := range ln.advanced {
+		want := protocol.LifetimeNodeLease
+		if frozen, _ := ln.frozen(lg); frozen {
+			want = protocol.LifetimeForever
+		} else if ln.survivesLapse(lg) {
+			want = protocol.LifetimeDaemon
+		}
+		if want != lg.lifetime {
+			lg.lifetime, lg.lifetimeSet = want, false
+			ln.Index.permanent.set(lg, want == protocol.LifetimeForever)
+			ln.Emit(protocol.SetLifetime{Group: lg.name, Kind: want})
+			ln.InvalidateGroup(lg.name)
+		}
+		lg.unbound = lg.unbound && !lg.lifetimeSet
+	}
+}
+
+func (ln *Node) LifetimeIsSet(ev protocol.LifetimeSet) {
+	if lg := ln.Groups[ev.Group]; lg != nil && lg.lifetime == ev.Lifetime && !lg.lifetimeSet {
+		lg.lifetimeSet = true
+		ln.InvalidateGroup(lg.name)
+	}
+}

@@ -1,0 +1,174 @@
+package local
+
+import (
+	"container/heap"
+	"container/list"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/cluster/api"
+)
+
+// groupIndex finds the groups of this node that a step concerns, without a walk over the others.
+type groupIndex struct {
+	operated, synced uint64        // the newest changes that operate and SyncGroups have handled
+	queue            []*localGroup // for the next operate, whether or not they change
+	timers           timers
+
+	asking    groupSet // await permission to start, in the order of askedAt
+	unprobed  groupSet // have a resource of unknown state
+	Active    groupSet // are not known to be stopped
+	services  groupSet // the active ones that are more than addresses
+	permanent groupSet // their addresses are not to expire
+	Hooking   groupSet // have a hook that runs
+	reported  groupSet // have a report, in the order of its version
+	diskBusy  bool     // as at the last operate
+}
+
+// reindex must follow each change of the states of a group's resources.
+func (ln *Node) reindex(lg *localGroup) {
+	x, active := &ln.Index, lg.Op != 0 || !lg.allStopped()
+	x.asking.set(lg, lg.awaitsPermit)
+	x.unprobed.set(lg, lg.any(api.ResourceUnknown))
+	x.Active.set(lg, active)
+	x.services.set(lg, active && !lg.def.AddressesOnly())
+}
+
+// forget drops a group that is stopped and no longer configured.
+func (ln *Node) forget(lg *localGroup) {
+	lg.awaitsPermit = false
+	ln.dropDatabase(lg)
+	ln.reindex(lg)
+	ln.Index.permanent.set(lg, false)
+	ln.Index.reported.set(lg, false)
+	ln.Index.timers.set(lg, 0)
+	delete(ln.Groups, lg.name)
+	ln.order = nil
+	ln.ReportAnew()
+}
+
+// isForgotten reports whether forget has dropped the group.
+func (ln *Node) isForgotten(lg *localGroup) bool { return ln.Groups[lg.name] != lg }
+
+// enqueue has the next operate advance a group.
+func (ln *Node) enqueue(lg *localGroup) {
+	if !lg.queued {
+		lg.queued, ln.Index.queue = true, append(ln.Index.queue, lg)
+	}
+}
+
+// changedSince yields the groups that a change after *seen may affect, and updates *seen.
+func (ln *Node) changedSince(seen *uint64, yield func(*localGroup)) {
+	all, since := ln.Changes.AllSince(*seen), *seen
+	*seen = ln.Changes.Newest
+	if all {
+		for _, lg := range ln.sorted() {
+			yield(lg)
+		}
+		return
+	}
+	for name := range ln.Changes.GroupsSince(since) {
+		if lg := ln.Groups[name]; lg != nil {
+			yield(lg)
+		}
+	}
+}
+
+// takeDue appends the groups that are queued, have changed or whose time has come, by name.
+func (ln *Node) takeDue(due []*localGroup) []*localGroup {
+	x := &ln.Index
+	ln.changedSince(&x.operated, ln.enqueue)
+	for len(x.timers) > 0 && x.timers[0].due <= ln.Now.Boot {
+		ln.enqueue(x.timers[0])
+		x.timers.set(x.timers[0], 0)
+	}
+	if busy := ln.consensus.Disk.Busy(); busy != x.diskBusy { // see GroupReport.Permanent
+		x.diskBusy = busy
+		for lg := range x.permanent.All() {
+			ln.enqueue(lg)
+		}
+	}
+	for _, lg := range x.queue {
+		if lg.queued = false; !ln.isForgotten(lg) {
+			due = append(due, lg)
+		}
+	}
+	x.queue = x.queue[:0]
+	slices.SortFunc(due, func(a, b *localGroup) int { return strings.Compare(a.name, b.name) })
+	return due
+}
+
+// groupSet is a set of groups in the order of their insertion. The zero value is empty.
+type groupSet struct {
+	order  list.List
+	places map[*localGroup]*list.Element
+}
+
+func (s *groupSet) set(lg *localGroup, member bool) {
+	switch place := s.places[lg]; {
+	case place != nil && !member:
+		s.order.Remove(place)
+		delete(s.places, lg)
+	case place == nil && member:
+		if s.places == nil {
+			s.places = map[*localGroup]*list.Element{}
+		}
+		s.places[lg] = s.order.PushBack(lg)
+	}
+}
+
+// All yields the members. The caller must not change the set meanwhile.
+func (s *groupSet) All() iter.Seq[*localGroup] {
+	return func(yield func(*localGroup) bool) {
+		for e := s.order.Front(); e != nil && yield(e.Value.(*localGroup)); e = e.Next() {
+		}
+	}
+}
+
+// backward is all in reverse.
+func (s *groupSet) backward() iter.Seq[*localGroup] {
+	return func(yield func(*localGroup) bool) {
+		for e := s.order.Back(); e != nil && yield(e.Value.(*localGroup)); e = e.Prev() {
+		}
+	}
+}
+
+func (s *groupSet) Empty() bool { return len(s.places) == 0 }
+
+// timers is a heap of the groups that wait for a time, the earliest first.
+type timers []*localGroup
+
+// set sets the time, on CLOCK_BOOTTIME, at which a group is due; 0: never.
+func (t *timers) set(lg *localGroup, due time.Duration) {
+	if lg.due == due {
+		return
+	}
+	if lg.due != 0 {
+		heap.Remove(t, lg.timer)
+	}
+	if lg.due = due; due != 0 {
+		heap.Push(t, lg)
+	}
+}
+
+func (t timers) Len() int { return len(t) }
+
+func (t timers) Less(i, j int) bool { return t[i].due < t[j].due }
+
+func (t timers) Swap(i, j int) {
+	t[i], t[j] = t[j], t[i]
+	t[i].timer, t[j].timer = i, j
+}
+
+func (t *timers) Push(x any) {
+	lg := x.(*localGroup)
+	lg.timer, *t = len(*t), append(*t, lg)
+}
+
+func (t *timers) Pop() any {
+	last := (*t)[len(*t)-1]
+	*t = (*t)[:len(*t)-1]
+	return last
+}

@@ -1,0 +1,171 @@
+package local
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/protocol"
+)
+
+// RenewReport updates this node's report, and returns whether it has changed.
+func (ln *Node) RenewReport() bool {
+	renewed := ln.report < ln.wholeSince
+	for _, lg := range ln.advanced {
+		ln.consensus.ServingTimes.Record(lg.name, lg.serves(), ln.NoPing && len(ln.consensus.Config().Ping) > 0)
+		if rep := ln.reportOf(lg); !SameReport(&rep, &lg.Reported) {
+			lg.Reported, lg.version, renewed = rep, ln.report+1, true
+			ln.Index.reported.set(lg, false)
+			ln.Index.reported.set(lg, true)
+		}
+	}
+	checks := ln.checkReports()
+	if !renewed && slices.Equal(checks, ln.ReportedChecks) {
+		return false
+	}
+	ln.ReportedChecks = checks
+	ln.report++
+	ln.Changed, ln.Stale = true, true
+	return true
+}
+
+// ReportAnew makes the next version of the report a whole one. Only that can tell that a group is gone.
+func (ln *Node) ReportAnew() { ln.wholeSince, ln.Stale = ln.report+1, true }
+
+// ReportSince returns the report for a coordinator that has version base.
+func (ln *Node) ReportSince(base uint64) protocol.Report {
+	if base < ln.wholeSince {
+		base = 0
+	}
+	r := protocol.Report{Version: ln.report, Base: base}
+	if base == ln.report {
+		return r
+	}
+	r.Checks = ln.ReportedChecks
+	var changed []*localGroup // a GroupReport is too large to be copied while a slice grows
+	for lg := range ln.Index.reported.backward() {
+		if lg.version <= base {
+			break
+		}
+		changed = append(changed, lg)
+	}
+	r.Groups = slices.Grow(r.Groups, len(changed))
+	for _, lg := range slices.Backward(changed) {
+		r.Groups = append(r.Groups, lg.Reported)
+	}
+	return r
+}
+
+func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
+	s := ln.consensus.Log.State
+	rep := protocol.GroupReport{Group: lg.name, State: ln.stateOf(lg), Since: lg.since, Failures: slices.Clone(lg.failures), Foreign: lg.Foreign || lg.unbound,
+		Permanent: lg.lifetime == protocol.LifetimeForever && lg.lifetimeSet && !ln.consensus.Disk.Busy()}
+	if g := s.Groups[lg.name]; g != nil {
+		rep.Index, rep.Trimmed = g.Index, lg.trimDone(g, ln.Self)
+	}
+	if ln.consensus.Heal.Pending {
+		served := ln.consensus.ServingTimes.SinceSplit(ln.Self, ln.consensus.Follow.From, rep)
+		rep.Served, rep.Unpinged, rep.OwnedAlone = served.Total, served.Unpinged, ln.consensus.Heal.OwnedAlone[lg.name]
+	}
+	if inspection, ok := ln.inspections[lg.name]; ok && inspection.Digest == s.Digest {
+		rep.Inspection, rep.InspectedDigest, rep.Taken = cmp.Or(inspection.Lacks, protocol.InspectionOK), inspection.Digest, inspection.Taken
+	}
+	ln.reportHooks(lg, &rep)
+	rep.Database, rep.Sampled = ln.reportDatabase(lg), lg.sampled()
+	rep.Interference = ln.interferenceOf(lg)
+	rep.Resources = make([]api.ResourceStatus, 0, len(lg.resources))
+	for _, lr := range lg.resources {
+		why := lr.reason
+		if lr.lacks != "" {
+			why, rep.Lacks = lr.lacks, cmp.Or(rep.Lacks, lr.def.Name+": "+lr.lacks)
+		}
+		if lr.soft != "" {
+			why, rep.Soft = lr.soft, rep.Soft || lr.def.Address
+		}
+		rep.MergeCopyState(lr.def.Name, lr.copyState)
+		if y, ok := lr.copyOf(); ok {
+			rep.Copies = append(rep.Copies, y)
+		}
+		rep.Resources = append(rep.Resources, api.ResourceStatus{Name: lr.def.Name, Agent: lr.def.Agent, Node: ln.Self, State: lr.state, Reason: why,
+			Unchecked: lr.soft != "" && lr.unchecked, Detail: lr.copyState.Detail, Check: lr.checkState(lg.inMaintenance),
+			Unmonitored: lr.noStatus && lr.def.Check == nil && lr.state == api.ResourceRunning,
+			Changing:    lr.state != api.ResourceRunning && (lr.arriving() || lr.trimmed && lr.def.Address)})
+	}
+	return rep
+}
+
+// checkState returns ResourceStatus.Check.
+func (lr *localResource) checkState(inMaintenance bool) api.CheckState {
+	switch {
+	case lr.def.Check == nil:
+		return ""
+	case inMaintenance:
+	case lr.failing:
+		return api.CheckFailed
+	case lr.state == api.ResourceRunning && lr.soft == "":
+		return api.CheckOK
+	}
+	return api.CheckUnknown
+}
+
+// stateOf returns the state to report. A stopped group with an old definition is unknown,
+// because its new resources are not probed yet.
+func (ln *Node) stateOf(lg *localGroup) api.GroupState {
+	result, g := lg.state(!lg.Foreign && ln.mayKeep(lg)), ln.consensus.Log.State.Groups[lg.name]
+	switch {
+	case g == nil && lg.Foreign:
+		return api.GroupUnknown // between two logs: whether it is whole depends on the line in the next one
+	case g == nil:
+	case result == api.GroupStopped && !state.SameResources(lg.def.Resources, g.Spec.Resources):
+		return api.GroupUnknown
+	case lg.Foreign && lg.whole() && state.SameResources(lg.def.Resources, g.Spec.Resources):
+		return api.GroupRunning
+	}
+	return result
+}
+
+// state returns the group's state for the report. The coordinator relies on "stopped": every
+// resource is known to be stopped, and no start, stop or probe is running.
+func (lg *localGroup) state(keeps bool) api.GroupState {
+	switch {
+	case lg.any(api.ResourceStopFailed), lg.any(api.ResourceBlocked):
+		return api.GroupBlocked
+	case lg.any(api.ResourceUnknown):
+		return api.GroupUnknown
+	case lg.Op == 0 && lg.allStopped() && !keeps:
+		return api.GroupStopped
+	case lg.all(api.ResourceRunning):
+		if keeps {
+			return api.GroupRunning
+		}
+		return api.GroupStopping
+	case lg.any(api.ResourceFailed) && lg.Op == 0:
+		return api.GroupFailed
+	case lg.allStopped() && lg.Op == 0:
+		return api.GroupStopped
+	case keeps:
+		return api.GroupStarting
+	}
+	return api.GroupStopping
+}
+
+// Inspected records what this node lacks for a group.
+func (ln *Node) Inspected(ev protocol.Inspected) {
+	if ln.inspections[ev.Group] != ev {
+		ln.inspections[ev.Group] = ev
+		ln.InvalidateGroup(ev.Group)
+	}
+}
+
+//nolint:gocyclo // one comparison for each field
+func SameReport(x, y *protocol.GroupReport) bool {
+	return x.Group == y.Group && x.State == y.State && x.Index == y.Index && x.Since == y.Since && x.Served == y.Served &&
+		x.Unpinged == y.Unpinged && x.Soft == y.Soft && x.Lacks == y.Lacks && x.Inspection == y.Inspection &&
+		x.InspectedDigest == y.InspectedDigest && x.CopyState == y.CopyState && x.Permanent == y.Permanent && x.Trimmed == y.Trimmed &&
+		x.AwaitHooks == y.AwaitHooks && x.Foreign == y.Foreign && slices.Equal(x.HookFailures, y.HookFailures) &&
+		slices.Equal(x.Interference, y.Interference) && x.OwnedAlone == y.OwnedAlone && x.Taken == y.Taken && x.Sampled == y.Sampled &&
+		slices.Equal(x.Resources, y.Resources) && slices.Equal(x.Copies, y.Copies) && slices.Equal(x.Failures, y.Failures) &&
+		(x.Database == y.Database || reflect.DeepEqual(x.Database, y.Database))
+}

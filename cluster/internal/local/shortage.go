@@ -1,0 +1,28 @@
+package local
+
+import (
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+)
+
+// A node that is short of descriptors, processes, memory or room in /run cannot run its agents. That is
+// no failure of a resource: the node keeps what runs, repeats what it could not do, and gets nothing new
+// while another node can take it.
+
+// repeat handles a probe, start or stop without a result. The next advance begins it again, if it is
+// still wanted.
+func (ln *Node) repeat(lr *localResource, ev protocol.Result) {
+	lr.reason = ev.Reason
+	switch ev.Action {
+	case api.Start:
+		lr.state = api.ResourceStopped
+	case api.Stop:
+		lr.state = api.ResourceFailed // it may still run, or be half stopped
+	}
+}
+
+// cannotWait reports whether an operation without a result counts as failed: it is the stop of storage
+// that another node has taken over. A failed stop gets this node fenced or reset.
+func (ln *Node) cannotWait(lg *localGroup, a api.Action) bool {
+	return a == api.Stop && HasStorage(lg.def) && ln.ownedElsewhere(lg)
+}

@@ -1,0 +1,172 @@
+package local
+
+import (
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/protocol"
+	"haven/config"
+	"haven/internal/clock"
+)
+
+// watchdog is the state of this node's watchdog, which resets the machine unless it is fed
+// within its timeout.
+type watchdog struct {
+	local *Node
+
+	asked          bool
+	timeout        time.Duration // 0 if not armed
+	reason         string        // why it is not armed
+	fed            clock.Instant // as in the last Feed effect
+	feedingStopped bool          // feeding has stopped, to force a reset
+}
+
+// guarded reports whether other nodes may rely on an armed watchdog to end the group, even if
+// the watchdog is no longer configured. A group of addresses alone is never guarded. Any other
+// is if it has storage, requires quorum or fencing, or if the watchdog is the node's fence
+// device: a fenced node must run nothing.
+func guarded(g *config.Group, inForce config.Requires, fencesNode bool) bool {
+	strict := g.Requires == config.RequiresQuorum || g.Requires == config.RequiresFencing ||
+		inForce == config.RequiresQuorum || inForce == config.RequiresFencing
+	return !g.AddressesOnly() && (HasStorage(*g) || strict || fencesNode)
+}
+
+// NeedsWatchdog reports whether a group needs the configured watchdog on a node: it has
+// storage, or requires fencing by the watchdog. Other groups may run without one, but then
+// never surely lapse.
+func NeedsWatchdog(g *config.Group, node string, cfg *config.Cluster) bool {
+	return cfg.Watchdog.On() && (HasStorage(*g) || g.Requires == config.RequiresFencing && state.WatchdogFenced(cfg, node))
+}
+
+// Update arms the watchdog before any exclusive resource can start, and then extends the time
+// for which the driver may feed it.
+func (w *watchdog) Update() {
+	ln := w.local
+	cfg := ln.consensus.Config()
+	if w.timeout == 0 {
+		n, _ := cfg.Node(ln.Self)
+		// A watchdog that the previous daemon armed is still running, so take it over at once.
+		if !w.asked && (ln.Options.WatchdogOpen || cfg.Watchdog.On() && !n.Witness && ln.consensus.Log.HasState()) {
+			w.asked = true
+			ln.Emit(protocol.Arm{Watchdog: cfg.Watchdog})
+		}
+		return
+	}
+	until := w.feedUntil(cfg)
+	if w.feedingStopped = w.feedingStopped || w.mustSelfFence(cfg); w.feedingStopped {
+		until = ln.Now
+	}
+	// A later deadline can wait. An earlier one cannot: the other nodes are about to rely on it.
+	if until.Boot > w.fed.Boot+ln.consensus.Keepalive()/4 || until.Boot < w.fed.Boot {
+		w.fed = until
+		ln.Emit(protocol.Feed{Until: until})
+	}
+}
+
+// feedUntil returns the end of the node lease plus the stop time while a guarded group runs.
+// Otherwise the watchdog is fed for as long as the daemon's loop runs.
+func (w *watchdog) feedUntil(cfg *config.Cluster) clock.Instant {
+	ln := w.local
+	alive := ln.Now.Add(3*ln.consensus.Keepalive() + time.Second)
+	fencesNode := state.WatchdogFenced(cfg, ln.Self)
+	if ln.nodeLease.IsZero() {
+		return alive // no node lease in this boot, so no node relies on a reset
+	}
+	if !ln.hadLog && len(ln.Groups) == 0 && !ln.Options.NodeLease.IsZero() {
+		return ln.nodeLease // the store is gone, so the previous daemon's groups are unknown
+	}
+	for lg := range ln.Index.services.All() {
+		inForce := lg.def.Requires
+		if ln.consensus.Log != nil && ln.consensus.Log.State.Groups[lg.name] != nil {
+			inForce = ln.consensus.Log.State.Groups[lg.name].Requires
+		}
+		if guarded(&lg.def, inForce, fencesNode) && (!lg.allStopped() || lg.Op != 0) && !ln.survivesLapse(lg) {
+			return ln.nodeLease.Add(w.stopTime())
+		}
+	}
+	return alive
+}
+
+// stopTime is stop_time on this node. A daemon that the log has not taken in uses the shortest: its store or
+// its file may have a longer one for which no coordinator waits any more.
+func (w *watchdog) stopTime() time.Duration {
+	if !w.local.isIn() {
+		return config.MinStopTime
+	}
+	return w.local.consensus.Log.State.Config.Watchdog.TimeToStop()
+}
+
+// mustSelfFence reports whether the log wants this boot of the node fenced by its own
+// watchdog.
+func (w *watchdog) mustSelfFence(cfg *config.Cluster) bool {
+	ln := w.local
+	if ln.consensus.Log == nil {
+		return false
+	}
+	ns := ln.consensus.Log.State.Nodes[ln.Self]
+	if ns != nil && ns.ResetBoot == ln.Options.Boot {
+		return true
+	}
+	if ns == nil || ns.Boot != ln.Options.Boot || !state.WatchdogFenced(cfg, ln.Self) {
+		return false
+	}
+	// Fencing for silence does not count: a node that receives the entry is not silent. Nor
+	// does a failure alone: only the coordinator knows whether the node can be spared.
+	return ns.Fencing != nil && ns.Fencing.EvenIfOnline
+}
+
+// HasStorage reports whether a group has a resource that two nodes must never use at once.
+func HasStorage(g config.Group) bool {
+	return slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive })
+}
+
+// Disarm closes the watchdog: the daemon ends, and nothing here depends on it.
+func (w *watchdog) Disarm() {
+	if w.timeout > 0 {
+		w.timeout = 0
+		w.local.Emit(protocol.Disarm{})
+	}
+}
+
+// Armed records the result of an Arm effect, and reports it to the coordinator at once.
+func (w *watchdog) Armed(ev protocol.WatchdogArmed) {
+	ln := w.local
+	w.timeout, w.reason = ev.Timeout, ev.Reason
+	if ev.Timeout == 0 {
+		if ln.consensus.Config().Watchdog.Mode == config.WatchdogRequired {
+			ln.Note(api.LevelError, api.NoticeWatchdog, "", "", "the watchdog cannot be armed: %s; groups with storage do not start here", ev.Reason)
+		} else if ln.consensus.Config().Watchdog.On() {
+			ln.Note(api.LevelWarn, api.NoticeWatchdog, "", "", "there is no watchdog: %s", ev.Reason)
+		}
+		w.asked = true // the next daemon tries again
+	} else {
+		ln.Note(api.LevelInfo, api.NoticeWatchdog, "", "", "the watchdog is armed: it resets this machine %v after this daemon stops feeding it", ev.Timeout)
+	}
+	ln.consensus.Observer.ContactNow(true)
+	ln.Invalidate()
+}
+
+// pending reports whether this node does not know yet whether it has a watchdog.
+func (w *watchdog) pending() bool {
+	ln := w.local
+	cfg := ln.consensus.Config()
+	n, _ := cfg.Node(ln.Self)
+	return cfg.Watchdog.On() && !n.Witness && w.timeout == 0 && w.reason == ""
+}
+
+// lacking reports whether a group must not start here for lack of a watchdog. Other nodes rely
+// on the timeout in the log, so the start also waits for that entry.
+func (w *watchdog) lacking(g *state.Group) bool {
+	ln := w.local
+	cfg := ln.consensus.Config()
+	if !NeedsWatchdog(&g.Spec, ln.Self, cfg) {
+		return false
+	}
+	ns := ln.consensus.Log.State.Nodes[ln.Self]
+	if w.timeout > 0 {
+		return ns == nil || ns.Watchdog != w.timeout
+	}
+	return cfg.Watchdog.Mode == config.WatchdogRequired || w.asked && w.reason == ""
+}

@@ -1,0 +1,78 @@
+package state
+
+import "slices"
+
+// A group that has never had an owner may run already, because another manager has started it. If it runs
+// whole on exactly one node, that node gets the grant, and nothing is stopped: the group is adopted.
+//
+// Until the log has decided that, a node leaves alone what it finds, as if the group were unmanaged. No lease,
+// lifetime or watchdog would end it there. So the silence of such a node proves nothing, as in maintenance.
+
+// adoption is the state of a group that may still be adopted.
+type adoption struct {
+	Open  bool     `json:"open,omitempty"`  // it has never had an owner, and its adoption was not refused
+	Found []string `json:"found,omitempty"` // the nodes that have reported a part of it, and leave that alone
+	Only  string   `json:"only,omitempty"`  // if set, the other nodes stop their parts
+}
+
+// OpenTo reports whether the node is to leave alone what it finds.
+func (a *adoption) OpenTo(node string) bool { return a.Open && (a.Only == "" || a.Only == node) }
+
+func (a *adoption) FoundOn(node string) bool { return slices.Contains(a.Found, node) }
+
+// forget is for a node that has been off.
+func (a *adoption) forget(node string) {
+	a.Found = slices.DeleteFunc(a.Found, func(n string) bool { return n == node })
+}
+
+// closeAdoption puts the group under the ordinary rules on all nodes but only, which may be "". The silence of a
+// node that has left it alone counts again when that node knows of this entry.
+func (s *State) closeAdoption(index uint64, g *Group, only string) {
+	was := g.Adoption
+	g.Adoption = adoption{Open: only != "", Only: only}
+	for _, node := range was.Found {
+		if node == only {
+			g.Adoption.Found = []string{node}
+		} else if ns := s.Nodes[node]; ns != nil {
+			ns.ThawIndex = index
+		}
+	}
+}
+
+// closeForFormerHolders keeps a new group from adopting what Haven itself has run as a part of another one.
+func (s *State) closeForFormerHolders(index uint64) {
+	for _, o := range s.FormerHolders() {
+		for _, g := range s.OrderedGroups() {
+			if g.Adoption.Open && g != o && !o.Adoption.Open && o.UsedToContain(g.Spec.Resources) {
+				s.closeAdoption(index, g, "")
+			}
+		}
+	}
+}
+
+// applyAdoption applies a RecordFound or a RecordUnadopted.
+func (s *State) applyAdoption(index uint64, g *Group, r *Record) bool {
+	switch {
+	case g == nil || !g.Adoption.Open:
+		return false
+	case r.Kind == RecordUnadopted:
+		if r.Database != nil {
+			for _, node := range r.Database.Doubted {
+				g.DoubtDatabase(node)
+			}
+		}
+		s.closeAdoption(index, g, r.Node)
+	case g.Adoption.OpenTo(r.Node) && !g.Adoption.FoundOn(r.Node):
+		g.Adoption.Found = append(g.Adoption.Found, r.Node)
+	default:
+		return false
+	}
+	return true
+}
+
+// OnlyFinds reports whether a node owns nothing, and leaves a group alone. It is not fenced for its silence:
+// its daemon may have been stopped, with the other manager still in charge.
+func (s *State) OnlyFinds(node string) bool {
+	return slices.ContainsFunc(s.OrderedGroups(), func(g *Group) bool { return g.Adoption.FoundOn(node) }) &&
+		!slices.ContainsFunc(s.OrderedGroups(), func(g *Group) bool { return g.MayRunOn(node) })
+}

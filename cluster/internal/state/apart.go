@@ -1,0 +1,37 @@
+package state
+
+import (
+	"slices"
+
+	"haven/config"
+)
+
+// Two groups that are apart without a weight never run on one node, not even while one of them stops.
+// Placement only prefers such an arrangement: its plan may change at any moment, and a released group
+// runs on for a while. Three rules give the guarantee:
+//
+//   - The coordinator proposes a grant only when the other group is known to have stopped there (inTheWay).
+//   - A grant is void if the other group has got the node meanwhile (ownsApart).
+//   - A node starts nothing of a group while it has anything of the other (besideApart). A heal or a new
+//     configuration can make one node the owner of both, without a grant.
+
+// hardApart returns, for each group, the groups that must not share its node, whichever of the two says so.
+func hardApart(groups []config.Group) map[string][]string {
+	all := map[string][]string{}
+	for i := range groups {
+		for _, a := range groups[i].Apart {
+			if name := groups[i].Name; a.Weight == 0 && !slices.Contains(all[name], a.Group) {
+				all[name], all[a.Group] = append(all[name], a.Group), append(all[a.Group], name)
+			}
+		}
+	}
+	return all
+}
+
+// ApartFrom returns the names of the groups that must not share a node with this one.
+func (s *State) ApartFrom(name string) []string { return s.Listed().hardApart[name] }
+
+// ownsApart reports whether a node owns a group that must be apart from this one.
+func (s *State) ownsApart(name, node string) bool {
+	return slices.ContainsFunc(s.ApartFrom(name), func(other string) bool { return s.Groups[other] != nil && s.Groups[other].Owner == node })
+}

@@ -1,0 +1,199 @@
+package state
+
+import (
+	"slices"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+// PendingConfig is a configuration that a majority of the present voters has stored.
+// It comes into force when a majority of its own voters has stored it too.
+type PendingConfig struct {
+	Index  uint64         `json:"index"`
+	Config config.Cluster `json:"config"`
+	Digest string         `json:"digest"`
+	Source string         `json:"source,omitempty"`
+}
+
+// digestsKept is how many earlier configurations are recognised in a node's file.
+const digestsKept = 256
+
+// AnswerInstead returns the answer to a configuration that is not to be put in force, or nil.
+// The coordinator asks when it gets the order. Every node asks again when it applies the entry,
+// because another configuration may have got into the log in between.
+func (s *State) AnswerInstead(o *api.Order) *api.OrderResult {
+	const ways = "; haven configure diff shows what it would change. " +
+		"To put it in force all the same: haven configure reload --force; to discard it: haven configure restore"
+	switch {
+	case o.Digest == s.Digest && (s.Pending == nil || !o.Force):
+		// Whatever its base: all nodes may be given the same file, and reloaded at once.
+		return &api.OrderResult{Text: "nothing has changed: configuration " + s.Digest + " is in force already", Unchanged: true}
+	case o.Rename != nil && (s.Renaming != nil || s.Pending != nil):
+		return Refuse(api.CodeAgain, "another change of the nodes is not over yet: see haven status, and try again")
+	case o.Force && o.Base != s.Digest:
+		return Refuse(api.CodeAgain, "another configuration has come into force meanwhile (%s, not %s): review again what the file would change", s.Digest, o.Base)
+	case o.Force, s.Pending != nil && s.Pending.Digest == o.Digest:
+		return nil
+	case slices.Contains(s.Digests, o.Digest):
+		return Refuse(api.CodeUnsafe, "the file is an earlier configuration (%s), and would undo what was changed since"+ways, o.Digest)
+	case o.Base != s.Digest:
+		return Refuse(api.CodeAgain, "the file is not an edit of the configuration in force (%s), and may undo a newer change"+ways, s.Digest)
+	case s.Pending != nil:
+		return Refuse(api.CodeAgain, "the file would cancel configuration %s, which is pending"+ways, s.Pending.Digest)
+	}
+	return nil
+}
+
+// Offer makes a configuration pending. If the voters stay the same it is in force at once,
+// because a majority of them has stored this entry.
+func (s *State) Offer(index uint64, o *api.Order) {
+	s.cancelPending(index, o.Config)
+	s.Pending = &PendingConfig{Index: index, Config: *o.Config, Digest: o.Digest, Source: o.Source}
+	if o.Rename != nil {
+		s.Renaming = &renaming{*o.Rename, index}
+	} else if slices.Equal(s.Config.Voters(), o.Config.Voters()) {
+		s.Activate(index)
+	}
+}
+
+// cancelPending counts the nodes as removed that only the pending configuration has, if next lacks
+// them too. Their daemons may run already, and would otherwise wait for ever without an answer.
+func (s *State) cancelPending(index uint64, next *config.Cluster) {
+	if s.Pending == nil {
+		return
+	}
+	if s.Renames() {
+		s.Renaming.Index = index
+		return
+	}
+	for _, n := range s.Pending.Config.Nodes {
+		_, member := s.Config.Node(n.Name)
+		if _, wanted := next.Node(n.Name); !member && !wanted {
+			s.rememberRemoval(n, index)
+		}
+	}
+}
+
+// Activate puts the pending configuration in force.
+func (s *State) Activate(index uint64) {
+	if s.Renames() {
+		s.rename(index)
+	}
+	p := s.Pending
+	s.Pending = nil
+	if s.Digest != p.Digest {
+		s.Digests = slices.DeleteFunc(s.Digests, func(d string) bool { return d == p.Digest })
+		s.supersedeConfig(s.Digest)
+	}
+	s.Source = p.Source
+	for name, ns := range s.Nodes {
+		if old := s.Config.Watchdog.TimeToStop(); ns.In && p.Config.Watchdog.TimeToStop() < old {
+			ns.OldStopTime = oldStopTime{Length: max(old, ns.OldStopTime.Length), Index: index}
+		}
+		if ns.In && WatchdogFenced(&p.Config, name) && !WatchdogFenced(&s.Config, name) {
+			ns.SelfFenceIndex = index // until the node applies this, it may keep its groups and feed its watchdog
+		}
+	}
+	for _, old := range s.Config.Nodes {
+		if _, stays := p.Config.Node(old.Name); !stays {
+			s.Node(old.Name).Retired, s.Node(old.Name).Devices = &old, s.Config.Devices(old.Name)
+		}
+	}
+	for _, n := range p.Config.Nodes {
+		s.Node(n.Name).Retired, s.Node(n.Name).Devices = nil, nil
+	}
+	s.configure(index, &p.Config, p.Digest)
+}
+
+// supersedeConfig marks a configuration as outdated, so files that contain it may be replaced.
+func (s *State) supersedeConfig(digest string) {
+	s.Digests = append(s.Digests, digest)
+	s.Digests = s.Digests[max(0, len(s.Digests)-digestsKept):]
+}
+
+// configure puts a configuration in force. An owner keeps the old line of its group
+// until it is granted the new one (line.go). A removed group is stopped and then
+// forgotten. Orders about removed real servers are dropped at once.
+func (s *State) configure(index uint64, c *config.Cluster, digest string) {
+	copies, databases := s.copies(), s.carryDatabases(index, c)
+	s.keepTiming(index, c)
+	s.Config, s.ConfigIndex, s.Digest = *c, index, digest
+	s.forgetServers()
+	s.list = nil
+	for _, g := range s.Groups {
+		if _, ok := s.Configured(g.Spec.Name); !ok {
+			g.Removed, g.Wanted = true, false
+		}
+	}
+	for _, def := range c.Groups {
+		g := s.Groups[def.Name]
+		if g == nil {
+			g = newGroupState(def)
+			g.inherit(copies)
+			s.Groups[def.Name] = g
+			continue
+		}
+		if g.Removed {
+			g.Removed, g.Wanted = false, true
+		}
+		if !SameResources(g.Spec.Resources, def.Resources) {
+			g.keepOldResources(def.Resources)
+			g.keepNewest(def.Resources)
+			g.FencedNode = ""
+			if g.Owner != "" {
+				// Reverting a change before it took effect restarts nothing.
+				g.Changed, g.TrimmedForLine = len(g.Trimmed) > 0 || !SameResources(g.Granted, def.Resources), false
+			} else {
+				g.Index = index // invalidates the reports about the old resources
+			}
+		}
+		if g.Owner != "" && !slices.Equal(g.Spec.After, def.After) {
+			g.Interrupted = "" // if the cause still counts, it is found again
+		}
+		before := g.Spec.Resources
+		g.Spec = def
+		g.inherit(copies)
+		g.deferWithAddress(before)
+	}
+	for name, d := range databases {
+		s.Groups[name].Database = d
+	}
+	s.list, s.QuorumCache, s.pairs = nil, nil, nil
+	s.closeForFormerHolders(index)
+}
+
+// deferWithAddress keeps a resource from gaining WithAddress (harmless without the group's
+// addresses) until the next uncontested grant. A node without the new configuration may
+// still run it the old way: with a firewall mark, or for an address that stays.
+func (g *Group) deferWithAddress(before []config.Resource) {
+	if !slices.ContainsFunc(g.Spec.Resources, func(r config.Resource) bool { return r.WithAddress }) {
+		return
+	}
+	g.Spec.Resources = slices.Clone(g.Spec.Resources)
+	for i := range g.Spec.Resources {
+		r := &g.Spec.Resources[i]
+		r.WithAddress = r.WithAddress && !slices.ContainsFunc(before, func(old config.Resource) bool {
+			return !old.WithAddress && SameResource(old, *r)
+		})
+	}
+}
+
+// keepOldResources adds to Old the resources that the next definition drops.
+func (g *Group) keepOldResources(next []config.Resource) {
+	in := func(r config.Resource, list []config.Resource) bool {
+		return slices.ContainsFunc(list, func(x config.Resource) bool { return SameResource(x, r) })
+	}
+	for _, r := range g.Spec.Resources {
+		if !in(r, g.Old) {
+			g.Old = append(g.Old, r)
+		}
+	}
+	g.Old = slices.DeleteFunc(g.Old, func(r config.Resource) bool { return in(r, next) })
+}
+
+// GivesWay reports whether a node is to lose its vote, and so leaves the lead to the others.
+func (s *State) GivesWay(node string) bool {
+	ns := s.Nodes[node]
+	return ns != nil && (ns.Retired != nil || s.HasBorrowedVote(node))
+}

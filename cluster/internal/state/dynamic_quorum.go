@@ -1,0 +1,57 @@
+package state
+
+import (
+	"slices"
+	"strings"
+
+	"haven/config"
+)
+
+// Lost nodes lose their votes. A cluster of three or more can shrink to two voters, and the
+// rules for two nodes then apply to them (alone.go, fence_race.go).
+
+// QuorumConfig returns the configuration that decides about quorum: the one in force or, if only
+// two voters remain, a copy in which only they vote.
+func (s *State) QuorumConfig() *config.Cluster {
+	if s.QuorumCache == nil {
+		s.QuorumCache = &s.Config
+		if left := s.RemainingVoters(); len(left) == 2 && len(s.Voters) <= 2 && len(s.Config.Voters()) > 2 {
+			if p := s.Pair(left); p.Why == "" {
+				s.QuorumCache = p.as
+			}
+		}
+	}
+	return s.QuorumCache
+}
+
+// RemainingVoters returns the configured voters that still vote, plus the peer of a sole
+// voter.
+func (s *State) RemainingVoters() []string {
+	return slices.DeleteFunc(s.Config.Voters(), func(n string) bool {
+		return !s.IsVoter(s.Node(n).RaftID) && (len(s.Voters) != 1 || n != s.AbsentPeer)
+	})
+}
+
+// pair is the configuration reduced to two voters.
+type pair struct {
+	as  *config.Cluster
+	Why string // why neither may go on alone; empty if both may
+}
+
+// Pair checks whether two nodes of a larger cluster may act as a two-node cluster. That
+// configuration must be valid, so groups that require quorum or fencing stay safe.
+func (s *State) Pair(nodes []string) pair {
+	key := strings.Join(nodes, " ")
+	p, known := s.pairs[key]
+	if !known {
+		p.as, p.Why = s.Config.Pair(nodes[0], nodes[1])
+		if s.Config.TwoNode == config.StopAlone {
+			p.Why = `two_node = "stop"`
+		}
+		if s.pairs == nil {
+			s.pairs = map[string]pair{}
+		}
+		s.pairs[key] = p
+	}
+	return p
+}

@@ -1,0 +1,130 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"haven/cluster/api"
+	"haven/cluster/placement"
+	"haven/config"
+)
+
+// DescribeBlock returns what failed, where and how.
+func (g *Group) DescribeBlock(b api.BlockingFailure) string {
+	return g.BlockReason(b, placement.ReasonBlocked, "").Text
+}
+
+// BlockReason is describe as a Reason, with more text at its end.
+func (g *Group) BlockReason(b api.BlockingFailure, code placement.ReasonCode, more string) api.Reason {
+	if b.Replaced {
+		return api.Reason{Node: b.Node, Code: code, Text: b.Node + " is another machine now, and the previous one may still run the group" + more}
+	}
+	counted := func(f api.Failure) bool { return f.Resource == b.Resource && f.Node == b.Node && f.Reason == b.Reason }
+	if slices.ContainsFunc(g.Failures, counted) { // a failed stop is not in Failures
+		res, _ := g.Resource(b.Resource)
+		text := fmt.Sprintf("%s failed on %s, and on_failure = %q: %s", b.Resource, b.Node, res.OnFailure, b.Reason)
+		return api.Reason{Node: b.Node, Code: code, Text: text + more}
+	}
+	return placement.ReasonOn(b.Node, code, b.Resource+" could not be stopped", b.Reason+more)
+}
+
+// applyFailure counts a reported failure once, and applies the resource's on_failure. A failed
+// stop blocks the group.
+func (s *State) applyFailure(n api.Notice, r *Record) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	key := r.Node + " " + r.Start
+	if g == nil || r.Failure == nil || g.Reported[key] >= r.Number {
+		return n, false
+	}
+	if g.Reported == nil {
+		g.Reported = map[string]int64{}
+	}
+	// Only the node's current daemon can still report.
+	maps.DeleteFunc(g.Reported, func(k string, _ int64) bool { return strings.HasPrefix(k, r.Node+" ") })
+	g.Reported[key] = r.Number
+	f := r.Failure
+	if g.TimedMove != nil && g.TimedMove.Stopped == f.Resource {
+		g.noticed()
+	}
+	if r.Node == g.Owner { // it may run again before a coordinator gets to decide
+		s.interruptDependents(g, fmt.Sprintf("%s/%s has failed on %s", r.Group, f.Resource, r.Node))
+	}
+	n.Resource, n.Level, n.Cause = f.Resource, api.LevelError, f.Reason
+	if r.Reset {
+		return s.applyReset(n, g, r), true
+	}
+	if f.Block {
+		return s.applyBlock(n, g, r), true
+	}
+	res, _ := g.Resource(f.Resource)
+	g.Database.Failed = g.Database.Failed || res.Replication != "" && r.Node == g.Database.Primary
+	i := slices.IndexFunc(g.Failures, func(x api.Failure) bool { return x.Resource == f.Resource && x.Node == r.Node })
+	if i < 0 {
+		g.Failures = append(g.Failures, api.Failure{Resource: f.Resource, Node: r.Node})
+		i = len(g.Failures) - 1
+	}
+	x := &g.Failures[i]
+	x.Count++
+	x.Limit = res.FailureLimit
+	if res.OnFailure == config.FailMove {
+		x.Limit = 1
+	}
+	x.Fatal = x.Fatal || f.Fatal
+	x.Action, x.Reason, x.Timestamp, x.Index = f.Action, f.Reason, r.Timestamp, n.Index
+	n.Text = fmt.Sprintf("%s/%s: %s failed on %s (failure %d): %s", r.Group, f.Resource, f.Action, r.Node, x.Count, f.Reason)
+	if !f.Fatal {
+		switch res.OnFailure {
+		case config.FailStop:
+			g.Halted = fmt.Sprintf("%s failed on %s (%s) and on_failure is \"stop\"", f.Resource, r.Node, f.Reason)
+			n.Text += fmt.Sprintf("; on_failure = \"stop\": it stays stopped until `haven resource start %s`", r.Group)
+		case config.FailBlock:
+			g.Blocks = append(g.Blocks, api.BlockingFailure{Node: r.Node, Resource: f.Resource, Reason: f.Reason})
+			n.Text += fmt.Sprintf("; on_failure = \"block\": nothing is touched until `haven resource cleanup %s`", r.Group)
+		case config.FailFence:
+			g.Blocks = append(g.Blocks, api.BlockingFailure{Node: r.Node, Resource: f.Resource, Reason: f.Reason, Fence: true})
+			n.Text += fmt.Sprintf("; on_failure = \"fence\" calls for fencing %s", r.Node)
+		}
+	}
+	slices.SortFunc(g.Failures, func(a, b api.Failure) int {
+		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Node, b.Node))
+	})
+	return n, true
+}
+
+// applyBlock blocks a group for a failed stop.
+func (s *State) applyBlock(n api.Notice, g *Group, r *Record) api.Notice {
+	f := r.Failure
+	fence := g.EffectiveRequires() == config.RequiresFencing && len(s.DevicesOf(r.Node)) > 0
+	g.Blocks = append(g.Blocks, api.BlockingFailure{Node: r.Node, Resource: f.Resource, Reason: f.Reason, Fence: fence, NeverRan: f.NeverRan, Boot: r.Boot})
+	n.Kind = api.NoticeBlocked
+	if fence && s.WhyNotFenced(g, r.Node) == "" {
+		n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; this calls for fencing %s", r.Group, f.Resource, r.Node, f.Reason, r.Node)
+		return n
+	}
+	n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; the group starts nowhere until `haven resource cleanup %s`",
+		r.Group, f.Resource, r.Node, f.Reason, r.Group)
+	return n
+}
+
+// FailedOn returns the failure that keeps the group off the node, or nil.
+func (g *Group) FailedOn(node string) *api.Failure {
+	for i := range g.Failures {
+		if f := &g.Failures[i]; f.Node == node && f.Excludes() {
+			return f
+		}
+	}
+	return nil
+}
+
+// ClearFailures clears the failures of a resource on a node, and reports whether there were any. An
+// empty name matches all.
+func (g *Group) ClearFailures(resource, node string) bool {
+	before := len(g.Failures)
+	g.Failures = slices.DeleteFunc(g.Failures, func(f api.Failure) bool {
+		return (resource == "" || f.Resource == resource) && (node == "" || f.Node == node)
+	})
+	return len(g.Failures) != before
+}

@@ -1,0 +1,223 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+// FenceJob is the log's record of a node that must be fenced. Each attempt has its own
+// entry. The executor asks permission for that index, and the result counts only for that
+// index and Boot.
+type FenceJob struct {
+	Index    uint64 `json:"index"`
+	Boot     string `json:"boot"`               // the target's boot id
+	Executor string `json:"executor,omitempty"` // the node that is trying now, if any
+	Start    string `json:"start,omitempty"`    // of the executor's daemon; a restarted one does not know the attempt
+	Why      string `json:"why"`
+	Group    string `json:"group,omitempty"` // whose failure is the reason, if any
+	By       string `json:"by,omitempty"`
+	// EvenIfOnline means that the node is fenced although it answers: by order, or because a resource
+	// cannot be stopped.
+	EvenIfOnline bool   `json:"even_if_online,omitempty"`
+	Tries        int    `json:"tries,omitempty"`  // failed attempts
+	Reason       string `json:"reason,omitempty"` // of the newest failure
+}
+
+// applyFence records a new attempt to fence a node. It is void if the node has rebooted or is
+// off, or if another attempt came first.
+func (s *State) applyFence(n api.Notice, index uint64, r *Record) (api.Notice, bool) {
+	ns := s.Nodes[r.Node]
+	executor := cmp.Or(s.Nodes[r.Executor], &Node{}) // none if the node resets itself
+	if !ns.MayBeRunning(r.Boot) || executor.Fencing != nil {
+		return n, false // a target must not be an executor, or two nodes could fence each other
+	}
+	next := FenceJob{Boot: r.Boot, Why: r.Why, Group: r.Group, EvenIfOnline: r.EvenIfOnline}
+	switch {
+	case ns.Fencing == nil && r.Prev != 0, ns.Fencing != nil && ns.Fencing.Index != r.Prev:
+		return n, false
+	case ns.Fencing != nil:
+		next = *ns.Fencing
+		if next.Executor != "" {
+			next.Tries, next.Reason = next.Tries+1, next.Executor+" was lost before it reported the result"
+		}
+	}
+	s.fencedFor(r)
+	next.Index, next.Executor, next.Start = index, r.Executor, executor.Start
+	ns.Fencing = &next
+	n.Level, n.Kind, n.Fence = api.LevelWarn, api.NoticeFencing, api.FenceDecided
+	n.Text = fmt.Sprintf("%s is to be fenced by %s: %s", r.Node, cmp.Or(r.Executor, "its watchdog"), next.Why)
+	if next.Tries > 0 {
+		n.Text += fmt.Sprintf(" (try %d)", next.Tries+1)
+	}
+	return n, true
+}
+
+// applyFenced applies the result of an attempt. It counts only for the targeted boot: a late
+// success proves nothing about the next one.
+func (s *State) applyFenced(n api.Notice, r *Record) (api.Notice, bool) {
+	ns := s.Nodes[r.Node]
+	if !ns.MayBeRunning(r.Boot) || r.Prev != 0 && (ns.Fencing == nil || ns.Fencing.Index != r.Prev) {
+		return n, false
+	}
+	n.Kind = api.NoticeFencing
+	if !r.Off {
+		ns.Fencing.Tries++
+		ns.Fencing.Executor, ns.Fencing.Reason = "", r.Why
+		n.Level, n.Fence = api.LevelError, api.FenceFailed
+		n.Text = fmt.Sprintf("fencing of %s by %s failed: %s; "+
+			"groups that require fencing are not moved (if you have made sure that %s is off: `haven node confirm-fenced %s`)",
+			r.Node, r.Executor, r.Why, r.Node, r.Node)
+		return n, true
+	}
+	s.fencedFor(r)
+	s.MarkOff(r.Node, ns)
+	n.Level, n.Fence = api.LevelWarn, api.FenceSucceeded
+	n.Text = fmt.Sprintf("%s has been fenced: %s", r.Node, r.Why)
+	return n, true
+}
+
+// applyCancelFence cancels fencing that is no longer needed, unless an operator ordered it.
+func (s *State) applyCancelFence(n api.Notice, r *Record) (api.Notice, bool) {
+	ns := s.Nodes[r.Node]
+	if ns == nil || ns.Fencing == nil || ns.Fencing.Index != r.Prev || ns.Fencing.By != "" {
+		return n, false
+	}
+	ns.Fencing = nil
+	n.Kind, n.Fence = api.NoticeFencing, api.FenceCancelled
+	return n, true
+}
+
+// fencedFor remembers the group for which a node that answers is fenced.
+func (s *State) fencedFor(r *Record) {
+	if g := s.Groups[r.Group]; g != nil && r.EvenIfOnline {
+		g.FencedNode = r.Node
+	}
+}
+
+// MustFence names a group that asks for a node to be fenced although it answers: it
+// cannot be stopped there, or failed under on_failure = "fence".
+func (s *State) MustFence(node string) (group string, block *api.BlockingFailure) {
+	for _, g := range s.OrderedGroups() {
+		for i := range g.Blocks {
+			if b := &g.Blocks[i]; b.Node == node && b.Fence && !s.Frozen(g) && s.WhyNotFenced(g, node) == "" {
+				return g.Spec.Name, b
+			}
+		}
+	}
+	return "", nil
+}
+
+// WhyNotFenced returns why a node is not fenced for a group that cannot be stopped there, or "". A
+// group that never ran there is no reason to fence, and a fault common to all nodes must not
+// get them fenced one by one.
+func (s *State) WhyNotFenced(g *Group, node string) string {
+	// An owner keeps its grant over a reboot, so the log alone cannot tell.
+	neverRan := slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == node && b.NeverRan })
+	if !g.MayRunOn(node) || neverRan {
+		return fmt.Sprintf("no start of %s on %s is on record, so no node is fenced for it", g.Spec.Name, node)
+	}
+	if group, before := s.fencedAlready(node); before != "" {
+		return fmt.Sprintf("%s has been fenced for %s, and the cause may be the same: no other node is fenced until `haven resource cleanup %s`",
+			before, group, group)
+	}
+	return ""
+}
+
+// fencedAlready returns another node that was fenced for a failure whose cause may persist.
+func (s *State) fencedAlready(but string) (group, node string) {
+	for _, g := range s.OrderedGroups() {
+		if g.FencedNode != "" && g.FencedNode != but {
+			return g.Spec.Name, g.FencedNode
+		}
+	}
+	return "", ""
+}
+
+// MayBeRunning reports whether the node may be running something in that boot: it is in, or is
+// configured and has never joined.
+func (n *Node) MayBeRunning(boot string) bool {
+	return n != nil && n.Boot == boot && (n.In || !n.EverJoined)
+}
+
+// MarkOff records that a node is off, and runs nothing from its last known boot.
+func (s *State) MarkOff(node string, ns *Node) {
+	ns.FencedBoot = ns.Boot
+	ns.In, ns.EverJoined, ns.Fencing, ns.Watchdog, ns.ThawIndex, ns.SelfFenceIndex, ns.OldStopTime = false, true, nil, 0, 0, 0, oldStopTime{}
+	s.unblock(node)
+}
+
+// unblock clears the failed stops of a node that has been off since.
+func (s *State) unblock(node string) {
+	for _, g := range s.Groups {
+		g.Blocks = slices.DeleteFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == node })
+		g.endedOn(node)
+	}
+}
+
+// rebooted clears the state that belonged to a node's previous boot.
+func (s *State) rebooted(node, boot string, ns *Node) {
+	for _, g := range s.Groups {
+		// The reboot had the same effect as fencing, but not on a machine that this one has replaced.
+		g.Blocks = slices.DeleteFunc(g.Blocks, func(b api.BlockingFailure) bool {
+			return b.Node == node && b.Boot != boot && !b.Replaced && (b.Fence || ns.Fencing != nil)
+		})
+		if ns.Boot != "" || !g.Adoption.FoundOn(node) { // a node reports its finds before it first joins
+			g.endedOn(node)
+		}
+	}
+	ns.Fencing, ns.Watchdog, ns.ThawIndex, ns.SelfFenceIndex, ns.OldStopTime = nil, 0, 0, 0, oldStopTime{}
+}
+
+func (s *State) fenceNode(o *appliedOrder) {
+	o.notice.Text = o.Node + " is to be fenced by order"
+	switch ns := s.Nodes[o.Node]; {
+	case ns == nil:
+		o.void = true
+	case !s.executorLeft(o.Node):
+		o.notice.Text = o.Node + " is not fenced: every other node is to be fenced itself"
+	case ns.MayBeRunning(ns.Boot):
+		ns.Fencing = &FenceJob{Index: o.index, Boot: ns.Boot, Why: "ordered by " + o.By, By: o.By, EvenIfOnline: true}
+	}
+}
+
+func (s *State) confirmOff(o *appliedOrder) {
+	ns := s.Nodes[o.Node]
+	if o.void = ns == nil; o.void {
+		return
+	}
+	o.notice.Level, o.notice.Text = api.LevelWarn, o.Node+" is off: confirmed by an operator"
+	if ns.MayBeRunning(ns.Boot) {
+		s.MarkOff(o.Node, ns)
+	}
+	s.unblock(o.Node)
+}
+
+func (s *State) forgetNode(o *appliedOrder) {
+	s.confirmOff(o)
+	if ns := s.Nodes[o.Node]; ns != nil {
+		ns.Forgotten, ns.Start = true, ""
+		o.notice.Text = o.Node + " is forgotten: it loses its vote and rejoins if it comes back"
+	}
+}
+
+// executorLeft reports whether another node is in and is not to be fenced itself.
+func (s *State) executorLeft(target string) bool {
+	for name, n := range s.Nodes {
+		if name != target && n.In && n.Fencing == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// DevicesOf returns a node's fence devices, even if the node is no longer configured.
+func (s *State) DevicesOf(node string) []config.FenceDevice {
+	if ns := s.Nodes[node]; ns != nil && ns.Retired != nil {
+		return slices.Clone(ns.Devices)
+	}
+	return s.Config.Devices(node)
+}

@@ -1,0 +1,264 @@
+package state
+
+import (
+	"cmp"
+	"maps"
+	"reflect"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+// Group is the replicated state of one group.
+type Group struct {
+	// Index is the newest entry about who owns the group: a grant, a release, a
+	// heal, or a step towards a new line. It is the id of the grant.
+	Index uint64 `json:"index"`
+	Owner string `json:"owner,omitempty"`
+	Last  string `json:"last,omitempty"` // the previous owner, which placement prefers
+	// Ran lists the nodes that may still run the group: the owner, and previous owners that
+	// have not reported a stop.
+	Ran []string `json:"ran,omitempty"`
+	// Requires is the value stored with the newest grant. It stays in force if the
+	// configuration changes.
+	Requires config.Requires `json:"requires"`
+	// HandedOver means that the previous owner stopped the group just before this grant, so no
+	// other machine can have its addresses.
+	HandedOver bool `json:"handed_over,omitempty"`
+	// Unproven means that the owner got the group without proof that it is stopped elsewhere.
+	// The owner keeps running resources, but starts none until that is proven (LeaderLease.confirm).
+	Unproven bool `json:"unproven,omitempty"`
+	// Contested means that a heal has found the group on two nodes, and the owner has yet to run its hook start
+	// again. Regained is the newest entry that has told it to (hooks_heal.go).
+	Contested bool   `json:"contested,omitempty"`
+	Regained  uint64 `json:"regained,omitempty"`
+	// Adoption is zero from the first grant on.
+	Adoption adoption `json:"adoption,omitzero"`
+
+	Wanted  bool   `json:"wanted"`
+	Halted  string `json:"halted,omitempty"`  // the failure that stopped it (on_failure = "stop")
+	Restart bool   `json:"restart,omitempty"` // all of it is to be stopped and started again
+	Changed bool   `json:"changed,omitempty"` // its line has changed since the grant
+	// Interrupted says which prerequisite has stopped since the grant, or is about to (after.go). The group is to be stopped too.
+	Interrupted string `json:"interrupted,omitempty"`
+	// Granted lists the resources as of the grant. The owner runs these until the release.
+	Granted []config.Resource `json:"granted,omitempty"`
+	Removed bool              `json:"removed,omitempty"` // no longer configured; forgotten once stopped
+	// GrantedAsDefined stands for Granted in a snapshot; see abridged.
+	GrantedAsDefined bool `json:"granted_as_defined,omitempty"`
+
+	// Trimmed names the resources of Granted that the owner has to stop for a new line (line.go).
+	// TrimmedForLine means that the line has not changed again since.
+	Trimmed        []string `json:"trimmed,omitempty"`
+	TrimmedForLine bool     `json:"trimmed_for_line,omitempty"`
+	// Added names the addresses that the owner has got while the group ran.
+	Added []string `json:"added,omitempty"`
+
+	Maintenance bool `json:"maintenance,omitempty"`
+	Unmanaged   bool `json:"unmanaged,omitempty"`
+
+	Moved     string                `json:"moved,omitempty"`
+	TimedMove *timedMove            `json:"timed_move,omitempty"` // the move ends by itself
+	Bans      []api.Ban             `json:"bans,omitempty"`
+	Failures  []api.Failure         `json:"failures,omitempty"`
+	Blocks    []api.BlockingFailure `json:"blocks,omitempty"`
+	// FencedNode was fenced because the group could not be stopped there. No other node is
+	// fenced for a failure until this is cleared (MustFence).
+	FencedNode string           `json:"fenced_node,omitempty"`
+	Reported   map[string]int64 `json:"reported,omitempty"` // newest failure number applied, by node and daemon start
+	Cleaned    uint64           `json:"cleaned,omitempty"`  // entry of the newest cleanup
+
+	// Newest lists the resources whose newest data is on one node only (newest_data.go).
+	Newest []newestCopy `json:"newest,omitempty"`
+	// Database is the record of the group's replicated database, if it has one (database.go).
+	Database Database `json:"database,omitzero"`
+	// AcceptOldData means that an operator accepts an older copy on the node of Moved.
+	AcceptOldData bool `json:"accept_old_data,omitempty"`
+	// IgnoreChecks means that an operator wants the group on Moved even if its checks fail
+	// there.
+	IgnoreChecks bool `json:"ignore_checks,omitempty"`
+
+	Spec config.Group `json:"group,omitzero"` // the definition in force
+	// Old lists the resources of earlier definitions that may still run somewhere, so that a
+	// restarted daemon can stop them too.
+	Old []config.Resource `json:"old,omitempty"`
+}
+
+// abridged returns a copy for a snapshot, without what it has in common with its definition in the
+// configuration. Unmarshal restores that, so the memory too has each definition once.
+func (g *Group) abridged(configured *config.Group) *Group {
+	short := *g
+	if g.Granted != nil && reflect.DeepEqual(g.Granted, g.Spec.Resources) {
+		short.Granted, short.GrantedAsDefined = nil, true
+	}
+	if reflect.DeepEqual(&g.Spec, configured) {
+		short.Spec = config.Group{}
+	}
+	return &short
+}
+
+// newGroupState returns the state of a group that has just been configured.
+func newGroupState(def config.Group) *Group {
+	return &Group{Wanted: true, Requires: def.Requires, Spec: def, Adoption: adoption{Open: true}}
+}
+
+// grant makes a node the owner. uncontested means that every other node is known to have
+// stopped the group.
+func (g *Group) grant(index uint64, node string, requires config.Requires, uncontested bool) {
+	if before := cmp.Or(g.Owner, g.Last); uncontested && before != "" && before != g.FencedNode {
+		g.FencedNode = "" // the group has stopped cleanly since
+	}
+	g.grantLine(index, node, requires, uncontested)
+	if g.ForcedTo(node) {
+		g.Newest = nil // this node's copy counts from now on
+	}
+	g.AcceptOldData, g.Interrupted, g.Contested = false, "", false
+	if g.Moved != node {
+		g.Moved = "" // the target could not keep the group; leave no hidden constraint
+	}
+}
+
+// release takes the group from its owner.
+func (g *Group) release(index uint64) {
+	g.Last, g.Owner, g.Index, g.TrimmedForLine = g.Owner, "", index, false
+}
+
+// grantLine lets a node run the line in force.
+func (g *Group) grantLine(index uint64, node string, requires config.Requires, uncontested bool) {
+	g.Index, g.Owner, g.Requires, g.Restart, g.Unproven = index, node, requires, false, false
+	g.Granted, g.Changed, g.Trimmed, g.TrimmedForLine, g.Added = g.Spec.Resources, false, nil, false, nil
+	if uncontested {
+		g.Ran, g.Old = nil, nil
+	}
+	g.ran(node)
+}
+
+// keepOn makes a node the owner of a group that it has run in another lineage. The log does not know under which line.
+// The node stops the group unless that is the one in force, or the one of the last grant while a change is due.
+func (g *Group) keepOn(index uint64, node string) {
+	g.Index, g.Owner, g.Requires, g.HandedOver, g.Unproven = index, node, g.Spec.Requires, false, true
+	g.TrimmedForLine, g.Added, g.Interrupted = false, nil, ""
+	if g.Changed {
+		g.Restart = true
+	} else {
+		g.Granted = g.Spec.Resources
+	}
+	g.ran(node)
+}
+
+// EffectiveRequires returns the value stored with the newest grant. A change from "nothing" to
+// "fencing" applies at once, because it works even if the owner has not heard of it.
+func (g *Group) EffectiveRequires() config.Requires {
+	if g.Index == 0 || g.Requires == config.RequiresNothing && g.Spec.Requires == config.RequiresFencing {
+		return g.Spec.Requires
+	}
+	return g.Requires
+}
+
+// Redefined reports whether the owner has a grant for another line than the one in force.
+func (g *Group) Redefined() bool {
+	return g.Changed && g.Owner != "" && g.Granted != nil
+}
+
+// GrantedTo reports whether the node owns the group by a grant for the resources that
+// definition returns.
+func (g *Group) GrantedTo(node string) bool {
+	return g.Owner == node && (!g.Restart || g.Redefined()) && !g.Unproven
+}
+
+// Definition returns the definition that a node acts on. An owner keeps the granted
+// resources until it is granted the new ones.
+func (g *Group) Definition(node string) config.Group {
+	def := g.Spec
+	if g.Owner == node && g.Redefined() {
+		def.Resources = g.Granted
+	}
+	return def
+}
+
+func (g *Group) ran(node string) {
+	if !slices.Contains(g.Ran, node) {
+		g.Ran = append(g.Ran, node)
+	}
+}
+
+// endedOn records that a previous owner no longer runs the group.
+func (g *Group) endedOn(node string) {
+	g.Ran = slices.DeleteFunc(g.Ran, func(n string) bool { return n == node && n != g.Owner })
+	g.Adoption.forget(node)
+}
+
+// FirstOther returns the first of its nodes that is not the owner, or "".
+func (g *Group) FirstOther() string {
+	if i := slices.IndexFunc(g.Spec.Nodes, func(n string) bool { return n != g.Owner }); i >= 0 {
+		return g.Spec.Nodes[i]
+	}
+	return ""
+}
+
+func (g *Group) Preferred() []string {
+	return g.Spec.Nodes[:min(g.Spec.Preferred, len(g.Spec.Nodes))]
+}
+
+func (g *Group) Resource(name string) (config.Resource, bool) {
+	i := slices.IndexFunc(g.Spec.Resources, func(r config.Resource) bool { return r.Name == name })
+	if i < 0 {
+		return config.Resource{}, false
+	}
+	return g.Spec.Resources[i], true
+}
+
+func (g *Group) Banned(node string) bool {
+	return slices.ContainsFunc(g.Bans, func(b api.Ban) bool { return b.Node == node })
+}
+
+// UsedToContain reports whether one of the resources belonged to this group in an earlier
+// configuration, and may still be running as part of it.
+func (g *Group) UsedToContain(resources []config.Resource) bool {
+	left := g.Old
+	if g.Removed {
+		left = append(slices.Clone(left), g.Spec.Resources...)
+	}
+	return slices.ContainsFunc(left, func(r config.Resource) bool { return containsResource(r, resources) })
+}
+
+// containsResource reports whether a list has the resource, ignoring its name and options.
+func containsResource(r config.Resource, list []config.Resource) bool {
+	return slices.ContainsFunc(list, func(x config.Resource) bool {
+		return x.Agent == r.Agent && slices.Equal(x.Args, r.Args) && maps.Equal(x.Params, r.Params) ||
+			slices.ContainsFunc(x.Claims, func(claim string) bool { return slices.Contains(r.Claims, claim) })
+	})
+}
+
+// SameResources reports whether two lines are the same. Timeouts and policies may differ.
+func SameResources(a, b []config.Resource) bool { return slices.EqualFunc(a, b, SameResource) }
+
+func SameResource(x, y config.Resource) bool {
+	return x.Name == y.Name && x.Agent == y.Agent && slices.Equal(x.Args, y.Args) && maps.Equal(x.Params, y.Params)
+}
+
+// MayRunOn reports whether the node is the owner, or a previous owner that has not reported a
+// stop.
+func (g *Group) MayRunOn(node string) bool {
+	return g.Owner == node || slices.Contains(g.Ran, node)
+}
+
+// PossibleOn returns all that a node may run of the group. An owner starts nothing of a line that it
+// has not been granted.
+func (g *Group) PossibleOn(node string) config.Group {
+	all := g.WithOldResources()
+	if node == g.Owner && g.Redefined() && !g.Unproven {
+		all.Resources = slices.DeleteFunc(all.Resources, func(r config.Resource) bool {
+			return !slices.ContainsFunc(g.Granted, func(x config.Resource) bool { return SameResource(x, r) }) && !containsResource(r, g.Old)
+		})
+	}
+	return all
+}
+
+// WithOldResources returns the group's definition plus the resources in Old.
+func (g *Group) WithOldResources() config.Group {
+	all := g.Spec
+	all.Resources = append(slices.Clone(all.Resources), g.Old...)
+	return all
+}

@@ -1,0 +1,133 @@
+package state
+
+import (
+	"net/netip"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+// A running group gets a changed line without leaving its owner. That takes the three steps of a
+// move, but only for the resources that the change touches. The log gets a trim, which takes them
+// from the owner. The owner stops them under their old definition, and reports that. Then the log
+// gets an amendment, which grants the new line. The owner may start nothing of that line before.
+
+// Unchanged returns the names of the resources that keep running when the line old becomes next:
+// all that come before the first change. An address that is added is no change, nor is another order
+// of neighbouring addresses. One that is removed is a change for the later resources, which may be
+// bound to it, but not for its neighbours.
+func Unchanged(old, next []config.Resource) map[string]bool {
+	keep := map[string]bool{}
+	for i, j := 0, 0; ; i, j = i+1, j+1 {
+		addresses := map[string]config.Resource{}
+		for ; j < len(next) && next[j].Address; j++ {
+			addresses[next[j].Name] = next[j]
+		}
+		complete := true
+		for ; i < len(old) && old[i].Address; i++ {
+			if SameResource(old[i], addresses[old[i].Name]) {
+				keep[old[i].Name] = true
+			} else {
+				complete = false
+			}
+		}
+		if !complete || i == len(old) || j == len(next) || !SameResource(old[i], next[j]) || !sameRoute(old[:i+1], next[:j+1]) {
+			return keep
+		}
+		keep[old[i].Name] = true
+	}
+}
+
+// sameRoute reports whether the last resource of both lines is no route, or the same one. A route
+// takes its source from the addresses before it.
+func sameRoute(a, b []config.Resource) bool {
+	last := &a[len(a)-1]
+	if !last.IsRoute() {
+		return true
+	}
+	x, _ := last.Route(a[:len(a)-1])
+	y, _ := last.Route(b[:len(b)-1])
+	return x == y
+}
+
+// LineChange is what a new line does to the resources on the owner.
+type LineChange struct {
+	Stops  []config.Resource // in the order of the old line
+	Starts []config.Resource
+	Keeps  []config.Resource
+}
+
+// Change compares the granted line with the one in force. The log's entries and the dry run both come
+// from it. What an earlier trim has taken is not kept, even if the line has it again.
+func (g *Group) Change() (ch LineChange) {
+	keep := Unchanged(g.Granted, g.Spec.Resources)
+	for _, name := range g.Trimmed {
+		delete(keep, name)
+	}
+	for _, r := range g.Granted {
+		if !keep[r.Name] {
+			ch.Stops = append(ch.Stops, r)
+		}
+	}
+	for _, r := range g.Spec.Resources {
+		if keep[r.Name] {
+			ch.Keeps = append(ch.Keeps, r)
+		} else {
+			ch.Starts = append(ch.Starts, r)
+		}
+	}
+	return ch
+}
+
+// Disturbs reports whether the change restarts what comes after the end of the line, as the group's dependents do.
+func (ch LineChange) Disturbs() bool {
+	return len(ch.Stops) > 0 || slices.ContainsFunc(ch.Starts, func(r config.Resource) bool { return !r.Address })
+}
+
+// GrantedAddresses returns the addresses that some node may have.
+func (s *State) GrantedAddresses() map[netip.Addr]bool {
+	granted := map[netip.Addr]bool{}
+	for _, g := range s.Groups {
+		for _, r := range slices.Concat(g.Granted, g.Old) {
+			if a, ok := r.ServiceAddress(); ok {
+				granted[a] = true
+			}
+		}
+	}
+	return granted
+}
+
+// Stricter returns the condition that makes other nodes wait longer.
+func Stricter(a, b config.Requires) config.Requires {
+	if a == config.RequiresFencing || b == config.RequiresNothing {
+		return a
+	}
+	return b
+}
+
+// trim applies RecordTrim. It is void for another line than the one that the nodes have inspected.
+func (s *State) trim(index uint64, g *Group, r *Record) bool {
+	if g == nil || g.Index != r.Prev || s.ConfigIndex != r.Config || g.Restart {
+		return false
+	}
+	g.Index, g.Trimmed, g.TrimmedForLine, g.HandedOver = index, api.NamesOf(g.Change().Stops), true, false
+	return true
+}
+
+// amend applies RecordAmend. The group runs on, and its owner may be cut off before it learns of this entry.
+// So the entry makes no takeover easier: requires is not lowered, and deferWithAddress stays in force.
+func (s *State) amend(index uint64, g *Group, r *Record) bool {
+	if g == nil || g.Index != r.Prev || !g.TrimmedForLine || g.Restart || len(g.Blocks) > 0 {
+		return false
+	}
+	ch := g.Change()
+	added := slices.DeleteFunc(ch.Starts, func(r config.Resource) bool { return !r.Address })
+	earlier := slices.DeleteFunc(ch.Keeps, func(r config.Resource) bool { return !slices.Contains(g.Added, r.Name) })
+	g.grantLine(index, r.Node, Stricter(g.Requires, g.Spec.Requires), r.Uncontested)
+	g.Added = api.NamesOf(append(earlier, added...))
+	if r.Uncontested {
+		s.endFormerHolders(g)
+	}
+	return true
+}

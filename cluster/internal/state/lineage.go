@@ -1,0 +1,44 @@
+package state
+
+import (
+	"slices"
+
+	"haven/cluster/api"
+)
+
+// Origin returns the first ancestor of this lineage. All its forks share it.
+func (s *State) Origin() string {
+	if len(s.Ancestors) > 0 {
+		return s.Ancestors[0]
+	}
+	return s.Lineage
+}
+
+// ancestorsKept is how many ancestors a state remembers.
+const ancestorsKept = 20
+
+// ForkLineage begins a new lineage.
+func (s *State) ForkLineage(lineage string) {
+	s.Ancestors = append(slices.Clone(s.Ancestors), s.Lineage)
+	if len(s.Ancestors) > ancestorsKept {
+		s.Ancestors = slices.Delete(s.Ancestors, 1, 2)
+	}
+	s.Parent, s.Lineage, s.Forks = s.Lineage, lineage, s.Forks+1
+}
+
+// ForkWall returns when this lineage was forked, in Unix milliseconds, or 0.
+func (s *State) ForkWall() int64 {
+	for _, n := range slices.Backward(s.History) {
+		if n.Kind == api.NoticeForked {
+			return n.Timestamp
+		}
+	}
+	return 0
+}
+
+// supersedeLineage records that a lineage was given up, so a store that still has it is outdated.
+func (s *State) supersedeLineage(lineage string) {
+	if lineage != "" && !slices.Contains(s.Superseded, lineage) {
+		s.Superseded = append(s.Superseded[max(0, len(s.Superseded)-lineagesKept+1):len(s.Superseded):len(s.Superseded)], lineage)
+	}
+}

@@ -1,0 +1,108 @@
+package state
+
+import (
+	"fmt"
+
+	"haven/cluster/api"
+)
+
+// Frozen reports whether a group must not be touched: it, the node it runs on, or the whole
+// cluster is in maintenance, or it is unmanaged. Such a group counts as stopped only by its
+// node's own report or by fencing, never by silence or a lapse.
+func (s *State) Frozen(g *Group) bool {
+	if s.Maintenance || g.Maintenance || g.Unmanaged {
+		return true
+	}
+	ns := s.Nodes[g.Owner]
+	return ns != nil && ns.Maintenance
+}
+
+// MayRunFrozen reports whether a node may run a group that is in maintenance, unmanaged, or not adopted yet.
+func (s *State) MayRunFrozen(node string) bool {
+	for _, g := range s.Groups {
+		if (g.Maintenance || g.Unmanaged) && g.MayRunOn(node) || g.Adoption.FoundOn(node) {
+			return true
+		}
+	}
+	return false
+}
+
+// thaw marks the nodes that may not know yet that a maintenance has ended. Their silence
+// proves nothing until they have applied the entry.
+func (s *State) thaw(index uint64, o *api.Order) {
+	for name, ns := range s.Nodes {
+		g := s.Groups[o.Group]
+		if ns.In && (o.Node == "" || o.Node == name) && (g == nil || g.MayRunOn(name)) {
+			ns.ThawIndex = index
+		}
+	}
+}
+
+// AwaitsThaw reports whether some node has a ThawIndex.
+func (s *State) AwaitsThaw() bool {
+	for _, ns := range s.Nodes {
+		if ns.ThawIndex > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// AwaitedIndex returns the newest entry that the node must apply before its silence counts as the
+// log says, or 0.
+func (ns *Node) AwaitedIndex() uint64 {
+	return max(ns.ThawIndex, ns.SelfFenceIndex, ns.OldStopTime.Index)
+}
+
+// hasApplied ends the wait for the entries up to index, and reports whether there was one.
+func (ns *Node) hasApplied(index uint64) bool {
+	awaited := ns.AwaitedIndex() > 0
+	if ns.ThawIndex <= index {
+		ns.ThawIndex = 0
+	}
+	if ns.SelfFenceIndex <= index {
+		ns.SelfFenceIndex = 0
+	}
+	if ns.OldStopTime.Index <= index {
+		ns.OldStopTime = oldStopTime{}
+	}
+	return awaited
+}
+
+// FrozenBy returns why a group is frozen, with the command that ends that.
+func (s *State) FrozenBy(g *Group) string {
+	switch {
+	case s.Maintenance:
+		return "the whole cluster is in maintenance (`haven node ready --all`)"
+	case g.Maintenance:
+		return fmt.Sprintf("it is in maintenance (`haven resource maintenance %s off`)", g.Spec.Name)
+	case g.Unmanaged:
+		return fmt.Sprintf("it is unmanaged (`haven resource manage %s`)", g.Spec.Name)
+	}
+	return fmt.Sprintf("%s is in maintenance (`haven node ready %s`)", g.Owner, g.Owner)
+}
+
+// setMaintenance applies OrderMaintenance and OrderReady.
+func (s *State) setMaintenance(o *appliedOrder) {
+	on := o.Verb == api.OrderMaintenance
+	if !on {
+		s.thaw(o.index, o.Order)
+	}
+	switch {
+	case o.Group != "":
+		o.group.Maintenance = on
+	case o.Node != "":
+		s.Node(o.Node).Maintenance = on
+		o.notice.Text = o.Node + ": " + string(o.Verb)
+	default:
+		s.Maintenance = on
+		o.notice.Text = "the whole cluster: " + string(o.Verb)
+	}
+}
+
+func (s *State) unmanageGroup(o *appliedOrder) { o.group.Unmanaged = true }
+
+func (s *State) manageGroup(o *appliedOrder) {
+	s.thaw(o.index, o.Order)
+	o.group.Unmanaged = false
+}

@@ -1,0 +1,138 @@
+package state
+
+import (
+	"slices"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+// With replicated storage (DRBD), both copies are written until one node is lost. That node
+// cannot know how old its copy is. If it came back alone and started the group, all later
+// writes would be silently lost. So the log records which node has the newest data. No other
+// node gets the group until that node reports a second complete copy, or an operator forces
+// a move.
+//
+// There are two sources: the owner's report (CopyReport), and DRBD's handler, which asks
+// before it allows writes without the peer (OrderNewest).
+
+// newestCopy says which node alone has the newest data of a resource.
+type newestCopy struct {
+	Resource string `json:"resource"`
+	Node     string `json:"node"`
+	Index    uint64 `json:"index"` // the entry that says so
+	// Presumed means that this is an assumption, not a report (PresumeNewest).
+	Presumed bool `json:"presumed,omitempty"`
+	// Diverged is another copy that was also written during a partition.
+	Diverged *api.DivergedCopy `json:"diverged,omitempty"`
+}
+
+func (g *Group) NewestOf(resource string) *newestCopy {
+	i := slices.IndexFunc(g.Newest, func(n newestCopy) bool { return n.Resource == resource })
+	if i < 0 {
+		return nil
+	}
+	return &g.Newest[i]
+}
+
+// Older returns the record that makes a node's copy outdated, or nil.
+func (g *Group) Older(node string) *newestCopy {
+	i := slices.IndexFunc(g.Newest, func(n newestCopy) bool { return n.Node != node })
+	if i < 0 || g.ForcedTo(node) {
+		return nil
+	}
+	return &g.Newest[i]
+}
+
+// SetNewest records the only node with the newest data; "" means that several have it.
+func (g *Group) SetNewest(index uint64, resource, node string) {
+	g.Newest = slices.DeleteFunc(slices.Clone(g.Newest), func(n newestCopy) bool { return n.Resource == resource })
+	if node != "" {
+		g.Newest = append(g.Newest, newestCopy{Resource: resource, Node: node, Index: index})
+	}
+}
+
+// keepNewest carries Newest over to a new definition: editing a resource does not bring an
+// old copy up to date.
+func (g *Group) keepNewest(next []config.Resource) {
+	known := g.Newest
+	g.Newest = nil
+	for _, n := range known {
+		old, _ := g.Resource(n.Resource)
+		i := slices.IndexFunc(next, func(r config.Resource) bool { return r.Name == n.Resource && r.Agent == old.Agent })
+		if i < 0 {
+			i = slices.IndexFunc(next, func(r config.Resource) bool { return r.Agent == old.Agent })
+		}
+		if i >= 0 {
+			n.Resource = next[i].Name
+			g.Newest = append(g.Newest, n)
+		}
+	}
+}
+
+// ReportsCopies reports whether a resource is storage that tells by itself which copy is newer. A database does not (database.go).
+func ReportsCopies(r config.Resource) bool { return r.Replicated && r.Replication == "" }
+
+// storedCopy is a newestCopy with the definition of its resource.
+type storedCopy struct {
+	of config.Resource
+	newestCopy
+}
+
+// copies returns the records of all groups, in the same order on every node.
+func (s *State) copies() []storedCopy {
+	var all []storedCopy
+	for _, g := range s.OrderedGroups() {
+		for _, n := range g.Newest {
+			if r, ok := g.Resource(n.Resource); ok {
+				all = append(all, storedCopy{r, n})
+			}
+		}
+	}
+	return all
+}
+
+// inherit takes over the records of storage that was renamed or came from another group.
+func (g *Group) inherit(known []storedCopy) {
+	for _, r := range g.Spec.Resources {
+		for _, k := range known {
+			if g.NewestOf(r.Name) == nil && containsResource(r, []config.Resource{k.of}) {
+				k.Resource = r.Name
+				g.Newest = append(g.Newest, k.newestCopy)
+			}
+		}
+	}
+}
+
+// PresumeNewest assumes that the peer has the newest data. A node does so if it goes on
+// alone after being off, without having met the peer. The peer may have written meanwhile,
+// even if this node had the newest copy, because an operator may have forced it. Only the
+// storage can tell, once it reconnects.
+func (s *State) PresumeNewest(index uint64, peer string) {
+	for _, g := range s.Groups {
+		g.DoubtDatabase(peer)
+		for _, r := range g.Spec.Resources {
+			if ReportsCopies(r) && slices.Contains(g.Spec.Nodes, peer) {
+				g.SetNewest(index, r.Name, peer)
+				g.NewestOf(r.Name).Presumed = true
+			}
+		}
+	}
+}
+
+// applyNewest applies a RecordNewest. It is void if another entry has made the report
+// obsolete.
+func (g *Group) applyNewest(index uint64, r *Record) bool {
+	var known uint64
+	if n := g.NewestOf(r.Resource); n != nil {
+		known = n.Index
+	}
+	if known != r.Prev {
+		return false
+	}
+	g.SetNewest(index, r.Resource, r.Node)
+	if n := g.NewestOf(r.Resource); n != nil {
+		n.Diverged = r.Diverged
+	}
+	return true
+}

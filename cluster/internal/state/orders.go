@@ -1,0 +1,12 @@
+package state
+
+import (
+	"slices"
+
+	"haven/cluster/api"
+)
+
+// OrderedAfter reports whether an order has been carried out since the entry index.
+func (s *State) OrderedAfter(index uint64) bool {
+	return s.ConfigIndex > index || slices.ContainsFunc(s.History, func(n api.Notice) bool { return n.Kind == api.NoticeOrder && n.Index > index })
+}

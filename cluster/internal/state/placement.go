@@ -1,0 +1,33 @@
+package state
+
+import (
+	"fmt"
+
+	"haven/cluster/api"
+	"haven/cluster/placement"
+)
+
+// Down returns why a group is to run nowhere, or a zero Reason.
+func (g *Group) Down() api.Reason {
+	switch {
+	case g.Removed:
+		return api.Reason{Code: placement.ReasonRemoved, Text: "it is no longer in the configuration"}
+	case !g.Wanted:
+		return api.Reason{Code: placement.ReasonStopped, Text: "it is stopped by order"}.Until("haven resource start %s", g.Spec.Name)
+	case g.Halted != "":
+		return api.Reason{Code: placement.ReasonHalted, Text: g.Halted}.Until("haven resource start %s", g.Spec.Name)
+	}
+	return api.Reason{}
+}
+
+// WhyOld returns why another node may have newer data of the group than this one, or "".
+func (g *Group) WhyOld(node string) string {
+	switch n := g.Older(node); {
+	case n == nil:
+		return ""
+	case n.Presumed:
+		return fmt.Sprintf("%s may have written %s while %s was off", n.Node, n.Resource, node)
+	default:
+		return fmt.Sprintf("%s alone has the newest data of %s", n.Node, n.Resource)
+	}
+}

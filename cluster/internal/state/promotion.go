@@ -1,0 +1,100 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/cluster/replication"
+	"haven/config"
+)
+
+// ForcedTo reports whether an operator accepts the data of a node, whatever it lacks.
+func (g *Group) ForcedTo(node string) bool { return g.AcceptOldData && g.Moved == node }
+
+// NeedsPrimary reports whether the primary may have acknowledged more than any replica has, and no failure justifies the loss of that.
+func (g *Group) NeedsPrimary() bool {
+	res, _ := g.Spec.Database()
+	return res.Replication == config.Asynchronous && !g.Database.Failed
+}
+
+// AvoidsPrimary reports whether the primary has failed, and a replica has all that it has acknowledged.
+func (g *Group) AvoidsPrimary() bool {
+	res, _ := g.Spec.Database()
+	return g.Database.Failed && !g.Database.Alone() && res.Replication != config.Asynchronous
+}
+
+// WhyAlone says since when only the primary has the newest writes.
+func (d *Database) WhyAlone() string {
+	text := d.Primary + " alone has the newest writes"
+	if d.AloneSince > 0 {
+		text += " since " + time.UnixMilli(d.AloneSince).UTC().Format(time.DateTime) + " UTC"
+	}
+	return text
+}
+
+func Distance(from, to replication.Position) string {
+	if to.Offset-from.Offset == 1 {
+		return "1 " + strings.TrimSuffix(string(to.Unit), "s")
+	}
+	return fmt.Sprintf("%d %s", to.Offset-from.Offset, to.Unit)
+}
+
+// WhyNotAgain says why the previous owner has lost an election.
+func (d *Database) WhyNotAgain(node string) string {
+	if d.Failed {
+		return "the primary has failed on " + node
+	}
+	return "the server on " + node + " is not known to have as much"
+}
+
+// applyDetach applies a RecordDetach. It also releases an owner that is away.
+func (g *Group) applyDetach(index uint64, r *Record) bool {
+	if g.Index != r.Prev || !g.HasDatabase() || g.Removed {
+		return false
+	}
+	if g.Owner != "" {
+		g.release(index)
+	}
+	g.Database.Index, g.Database.Electing = index, true
+	return true
+}
+
+// mayPromote reports whether a grant still fits the record of the group's database.
+func (g *Group) mayPromote(r *Record) bool {
+	d := &g.Database
+	switch {
+	case !g.HasDatabase():
+		return true
+	case r.Database == nil || r.Database.Index != d.Index || g.Removed:
+		return false
+	}
+	candidate := d.Primary == "" || d.Primary == r.Node || slices.Contains(d.InSync, r.Node)
+	return r.Adopted || d.Electing && (g.ForcedTo(r.Node) || len(d.Doubted) == 0 && candidate)
+}
+
+// promote is the part of a grant for the group's database.
+func (g *Group) promote(index uint64, r *Record) {
+	if !g.HasDatabase() {
+		return
+	}
+	old := g.Database
+	g.Database = Database{Index: index, Changes: old.Changes + 1, Primary: r.Node, Identity: r.Database.Identity, Set: r.Database.Set,
+		Position: r.Database.Position, AloneSince: r.Timestamp, Uncontested: r.Uncontested}
+	if len(old.Doubted) > 0 {
+		// An operator has given up what those nodes have, however many changes that is.
+		g.Database.Changes = max(g.Database.Changes, uint64(max(r.Timestamp, 0)))
+	}
+	if old.Primary == r.Node && old.Alone() {
+		g.Database.AloneSince, g.Database.Diverged = old.AloneSince, old.Diverged
+	}
+}
+
+// AloneWithDatabase says that only the owner has the newest writes, or returns "".
+func (g *Group) AloneWithDatabase() string {
+	if res, ok := g.Spec.Database(); ok && g.Owner != "" && g.Owner == g.Database.Primary && g.Database.Alone() {
+		return res.Name + ": " + g.Database.WhyAlone()
+	}
+	return ""
+}

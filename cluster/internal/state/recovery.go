@@ -1,0 +1,18 @@
+package state
+
+import "cmp"
+
+// RecoveredAfter compares a lineage of the same cluster with that of s. The result is positive if that
+// one has the later recovery, and negative if s has. s may be nil.
+func (s *State) RecoveredAfter(origin string, recovered int64) int {
+	if s == nil || origin == "" || origin != s.Origin() {
+		return 0
+	}
+	return cmp.Compare(recovered, s.Recovered)
+}
+
+// HasBorrowedVote reports whether a node votes besides all that are configured to.
+func (s *State) HasBorrowedVote(node string) bool {
+	n, configured := s.Config.Node(node)
+	return configured && n.Votes == 0 && s.IsVoter(s.Node(node).RaftID) && len(s.RemainingVoters()) == len(s.Config.Voters())
+}

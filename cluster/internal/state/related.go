@@ -1,0 +1,50 @@
+package state
+
+import "haven/config"
+
+// Groups that apart or after connect, directly or through others, are related: a change of one may
+// change what is right for the others. Other groups cost each other nothing.
+
+// connected returns, for each group that has a link, all groups that it reaches over links in either
+// direction, itself included, in the order of the configuration.
+func connected(groups []config.Group, links func(*config.Group) []string) map[string][]string {
+	neighbours := map[string][]string{}
+	for i := range groups {
+		for _, other := range links(&groups[i]) {
+			name := groups[i].Name
+			neighbours[name], neighbours[other] = append(neighbours[name], other), append(neighbours[other], name)
+		}
+	}
+	if len(neighbours) == 0 {
+		return nil
+	}
+	first, sets := map[string]string{}, map[string][]string{}
+	var reach func(name, from string)
+	reach = func(name, from string) {
+		if first[name] == "" {
+			first[name] = from
+			for _, other := range neighbours[name] {
+				reach(other, from)
+			}
+		}
+	}
+	for i := range groups {
+		if name := groups[i].Name; neighbours[name] != nil {
+			reach(name, name)
+			sets[first[name]] = append(sets[first[name]], name)
+		}
+	}
+	for name, from := range first {
+		sets[name] = sets[from]
+	}
+	return sets
+}
+
+func apartNames(g *config.Group) (names []string) {
+	for _, a := range g.Apart {
+		names = append(names, a.Group)
+	}
+	return names
+}
+
+func relatedNames(g *config.Group) []string { return append(apartNames(g), g.After...) }

@@ -1,0 +1,85 @@
+package state
+
+import "slices"
+
+// A new machine can take the name of a dead one (OrderReplace). It keeps what the configuration and
+// the orders say about that name. It gets nothing that the old machine had: no vote, no grant, and
+// no claim to the newest data.
+//
+// Raft ids are never given twice, so they tell the two machines apart: whoever has an id from before
+// the order is the old one, whatever its boot, hardware and address. It is told that it was removed.
+
+// predecessor describes the machines that had a node's name before.
+type predecessor struct {
+	Below     uint64   `json:"below"`     // their raft ids are less than this
+	Addresses []string `json:"addresses"` // at which they may come back, oldest first
+}
+
+// formerAddressesKept is how many addresses of its predecessors a node remembers.
+const formerAddressesKept = 12
+
+func (s *State) replaceNode(o *appliedOrder) {
+	n, configured := s.Config.Node(o.Node)
+	if o.void = !configured; o.void {
+		return
+	}
+	for _, g := range s.Groups {
+		g.startAfresh(o.index, o.Node)
+	}
+	for _, d := range s.Databases() {
+		d.lose(o.index, o.Node)
+	}
+	s.forgetNode(o)
+	ns := s.Node(o.Node)
+	all := slices.Concat(slices.DeleteFunc(slices.Clone(ns.Predecessor.Addresses), func(a string) bool { return slices.Contains(n.Addresses, a) }), n.Addresses)
+	ns.Predecessor = predecessor{Below: s.NextID, Addresses: all[max(0, len(all)-formerAddressesKept):]}
+	o.notice.Text = o.Node + " is replaced by a new machine: the old one is no longer part of the cluster"
+}
+
+// startAfresh drops what a group knows of the machine that had a node's name.
+func (g *Group) startAfresh(index uint64, node string) {
+	if g.Owner == node { // an owner is not asked how old its data is
+		g.Owner, g.Index = "", index
+	}
+	if g.Last == node {
+		g.Last = ""
+	}
+	if g.Moved == node {
+		g.AcceptOldData = false // the operator has accepted another disk
+	}
+	g.ClearFailures("", node)
+	g.outdateCopiesOf(index, node)
+}
+
+// outdateCopiesOf records that a node has an empty disk. If the old one alone had the newest data, no
+// node has it now. Otherwise another node has it, until that one reports a second complete copy.
+func (g *Group) outdateCopiesOf(index uint64, node string) {
+	others := slices.DeleteFunc(append([]string{g.Owner, g.Last}, g.Spec.Nodes...), func(n string) bool { return n == "" || n == node })
+	for _, r := range g.Spec.Resources {
+		switch known := g.NewestOf(r.Name); {
+		case known != nil && known.Node == node:
+			g.SetNewest(index, r.Name, "the old "+node) // no node has such a name
+		case known != nil:
+			known.Index = index // the second copy that it has seen may be the one that is gone
+		case ReportsCopies(r) && slices.Contains(g.Spec.Nodes, node) && len(others) > 0:
+			g.SetNewest(index, r.Name, others[0])
+		}
+	}
+}
+
+// FormerAddresses returns the addresses of the predecessors of each node that has any. s may be nil.
+func (s *State) FormerAddresses() (all map[string][]string) {
+	if s == nil {
+		return nil
+	}
+	for name, ns := range s.Nodes {
+		if ns.Predecessor.Below == 0 {
+			continue
+		}
+		if all == nil {
+			all = map[string][]string{}
+		}
+		all[name] = ns.Predecessor.Addresses
+	}
+	return all
+}

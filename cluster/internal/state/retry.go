@@ -1,0 +1,34 @@
+package state
+
+import (
+	"slices"
+
+	"haven/cluster/placement"
+)
+
+// displacingRetries is how often a later group that must be apart gives way to a retry. A group that is
+// broken for good must not stop a healthy one every minute.
+const displacingRetries = 3
+
+// NextRetry returns the node with the oldest failure among those that placement excludes for failures, and
+// that no group apart from this one has. It returns "" unless only failures keep the group down.
+func (g *Group) NextRetry(p placement.Decision, tries int) string {
+	if p.Node != "" || p.Wait != "" || len(g.Blocks) > 0 {
+		return ""
+	}
+	node := g.oldestFailure(p, func(node string) bool { return !slices.Contains(p.Taken, node) })
+	if node == "" && tries < displacingRetries {
+		node = g.oldestFailure(p, func(node string) bool { return slices.Contains(p.Outranked, node) })
+	}
+	return node
+}
+
+func (g *Group) oldestFailure(p placement.Decision, among func(node string) bool) (node string) {
+	var last int64
+	for _, r := range p.Reasons {
+		if f := g.FailedOn(r.Node); r.Code == placement.ReasonFailed && f != nil && among(r.Node) && (node == "" || f.Timestamp < last) {
+			node, last = r.Node, f.Timestamp
+		}
+	}
+	return node
+}

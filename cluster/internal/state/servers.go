@@ -1,0 +1,128 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+// orderServer carries out drain, disable and enable.
+func (s *State) orderServer(o *appliedOrder) {
+	want := api.ServerOrder{Director: o.Director, Server: o.Server, Want: o.Verb, By: o.By, Timestamp: o.notice.Timestamp}
+	if s.UnknownServer(&s.Config, want) != "" {
+		o.void = true // a new configuration has removed the server
+		return
+	}
+	if !s.ServerOrders.Changes(want) {
+		s.Unchanged = o.ID
+		return // nothing for the history
+	}
+	s.ServerOrders = s.ServerOrders.With(want)
+	o.notice.Text = fmt.Sprintf("%s %s%s", o.Verb, o.Server, InDirector(o.Director))
+}
+
+// forgetServers drops the orders about servers that are no longer configured.
+func (s *State) forgetServers() {
+	s.ServerOrders = slices.DeleteFunc(slices.Clone(s.ServerOrders), func(o api.ServerOrder) bool {
+		return s.UnknownServer(&s.Config, o) != ""
+	}).Tidy()
+}
+
+// fileDirectors reports whether a group runs an ldirectord.cf. Its directors are named
+// FILE/VIRTUAL. They are defined in a file on each node, so the core does not know them.
+func fileDirectors(c *config.Cluster) bool {
+	return slices.ContainsFunc(c.Groups, func(g config.Group) bool {
+		return slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent == "ldirectord" })
+	})
+}
+
+// UnknownServer returns a refusal if the order names no configured server, or "" if the
+// server may exist.
+func (s *State) UnknownServer(c *config.Cluster, o api.ServerOrder) string {
+	files := fileDirectors(c)
+	d, known := c.Director(o.Director)
+	switch {
+	case known:
+		if has := serversOf(d); !slices.ContainsFunc(has, o.IsAbout) {
+			return fmt.Sprintf("director %s has no server %s: %s", o.Director, o.Server, suggestNames(has, o.Server))
+		}
+		return ""
+	case o.Director != "" && files && strings.Contains(o.Director, "/"):
+		return ""
+	case o.Director != "":
+		var names []string
+		for _, d := range c.Directors {
+			names = append(names, d.Name)
+		}
+		why := fmt.Sprintf("there is no director %q: %s", o.Director, suggestNames(names, o.Director))
+		if files {
+			why += "; those of an ldirectord.cf are named FILE/VIRTUAL (haven ipvs status)"
+		}
+		return why
+	case files:
+		return ""
+	}
+	var all []string
+	for _, d := range c.Directors {
+		has := serversOf(d)
+		if slices.ContainsFunc(has, o.IsAbout) {
+			return ""
+		}
+		all = append(all, has...)
+	}
+	slices.Sort(all)
+	return fmt.Sprintf("no director has a server %s: %s", o.Server, suggestNames(slices.Compact(all), o.Server))
+}
+
+// serversOf returns a director's servers as orders name them. A server without a port gets
+// that of each virtual service.
+func serversOf(d config.Director) []string {
+	var names []string
+	for _, r := range d.Servers {
+		if r.Address.Port() != 0 || len(d.Virtual) == 0 {
+			names = append(names, api.ServerName(r.Address))
+			continue
+		}
+		for _, v := range d.Virtual {
+			names = append(names, api.ServerName(netip.AddrPortFrom(r.Address.Addr(), v.Address.Port())))
+		}
+	}
+	return names
+}
+
+// namesShown is how many names a refusal suggests.
+const namesShown = 8
+
+// suggestNames formats the existing names, the most similar to wanted first.
+func suggestNames(names []string, wanted string) string {
+	if len(names) == 0 {
+		return "there is none"
+	}
+	alike := func(name string) int {
+		n := 0
+		for n < len(name) && n < len(wanted) && name[n] == wanted[n] {
+			n++
+		}
+		return n
+	}
+	names = slices.Clone(names)
+	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(alike(b), alike(a)) })
+	more := ""
+	if len(names) > namesShown {
+		more = fmt.Sprintf(" and %d more", len(names)-namesShown)
+		names = names[:namesShown]
+	}
+	return "there is " + strings.Join(names, ", ") + more
+}
+
+func InDirector(director string) string {
+	if director == "" {
+		return ""
+	}
+	return " in " + director
+}

@@ -1,0 +1,108 @@
+package state
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+// Each case applies a sequence of orders and checks the resulting state of each server.
+func TestServerOrders(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		orders string // comma-separated VERB SERVER [DIRECTOR]; a leading "!" marks a no-op
+		holds  string // DIRECTOR SERVER VERB for each drained or disabled server
+		kept   int    // number of stored orders
+	}{
+		{"nothing", "!enable 10.0.0.1,!enable 10.0.0.1:80 www", "", 0},
+		{"a port", "drain 10.0.0.1:80,!drain 10.0.0.1:80 www", "www 10.0.0.1:80 drain, tls 10.0.0.1:80 drain", 1},
+		{"every port", "drain 10.0.0.1 www,!drain 10.0.0.1:80 www", "www 10.0.0.1:80 drain, www 10.0.0.1:443 drain", 1},
+		{"the newest counts", "drain 10.0.0.1:80 www,disable 10.0.0.1:80 www", "www 10.0.0.1:80 disable", 1},
+		{"undone", "disable 10.0.0.1:80 www,enable 10.0.0.1:80 www", "", 0},
+		{"undone by a broader order", "drain 10.0.0.1:80 www,disable 10.0.0.1:443 tls,enable 10.0.0.1", "", 0},
+		{"not undone by others", "drain 10.0.0.1:80 www,!enable 10.0.0.1:80 tls,!enable 10.0.0.1:443 www,!enable 10.0.0.10", "www 10.0.0.1:80 drain", 1},
+		{"an exception", "drain 10.0.0.1,enable 10.0.0.1:80 www,!enable 10.0.0.1:80 www",
+			"www 10.0.0.1:443 drain, tls 10.0.0.1:80 drain, tls 10.0.0.1:443 drain", 2},
+		{"an exception undone", "drain 10.0.0.1,enable 10.0.0.1:80 www,drain 10.0.0.1:80 www",
+			"www 10.0.0.1:80 drain, www 10.0.0.1:443 drain, tls 10.0.0.1:80 drain, tls 10.0.0.1:443 drain", 2},
+		{"an exception is removed with its rule", "drain 10.0.0.1,enable 10.0.0.1:80 www,enable 10.0.0.1", "", 0},
+		{"an exception of an exception", "disable 10.0.0.1,enable 10.0.0.1 www,drain 10.0.0.1:80 www",
+			"www 10.0.0.1:80 drain, tls 10.0.0.1:80 disable, tls 10.0.0.1:443 disable", 3},
+		{"a broad order replaces narrow ones", "drain 10.0.0.1:80 www,disable 10.0.0.1:443,drain 10.0.0.1",
+			"www 10.0.0.1:80 drain, www 10.0.0.1:443 drain, tls 10.0.0.1:80 drain, tls 10.0.0.1:443 drain", 1},
+		{"overlapping orders", "drain 10.0.0.1 www,disable 10.0.0.1:80", "www 10.0.0.1:80 disable, www 10.0.0.1:443 drain, tls 10.0.0.1:80 disable", 2},
+		{"one overlapping order undone", "drain 10.0.0.1 www,disable 10.0.0.1:80,enable 10.0.0.1 www", "tls 10.0.0.1:80 disable", 2},
+		{"both overlapping orders undone", "drain 10.0.0.1 www,disable 10.0.0.1:80,enable 10.0.0.1 www,enable 10.0.0.1:80", "", 0},
+		{"a fwmark server", "drain fd00::1 mark,!drain fd00::1 mark", "mark fd00::1 drain", 1},
+		{"an order with a port skips a fwmark server", "drain [fd00::1]:80", "", 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			var l api.ServerOrders
+			for text := range strings.SplitSeq(c.orders, ",") {
+				text, idle := strings.CutPrefix(text, "!")
+				words := append(strings.Fields(text), "")
+				o := api.ServerOrder{Want: api.Verb(words[0]), Server: words[1], Director: words[2]}
+				if l.Changes(o) == idle {
+					t.Errorf("%q: treated as a no-op: %v", text, !idle)
+				}
+				if idle {
+					continue
+				}
+				before := slices.Clone(l)
+				next := l.With(o)
+				if !slices.Equal(before, l) {
+					t.Errorf("%q modified the shared slice: %v was %v", text, l, before)
+				}
+				l = next
+			}
+			var holds []string
+			for _, director := range []string{"www", "tls", "mark"} {
+				for _, server := range []string{"10.0.0.1:80", "10.0.0.1:443", "10.0.0.10:80", "[fd00::1]:0"} {
+					if o, ok := l.Of(director, netip.MustParseAddrPort(server)); ok && (director == "mark") == strings.HasSuffix(server, ":0") {
+						holds = append(holds, director+" "+strings.TrimSuffix(strings.NewReplacer("[", "", "]:0", "").Replace(server), ":0")+" "+string(o.Want))
+					}
+				}
+			}
+			if got := strings.Join(holds, ", "); got != c.holds {
+				t.Errorf("orders in effect: %q, want %q: %+v", got, c.holds, l)
+			}
+			if len(l) != c.kept {
+				t.Errorf("%d orders are kept, want %d: %+v", len(l), c.kept, l)
+			}
+		})
+	}
+}
+
+// An order about a server is stored with the state, and applied once.
+func TestServerOrdersAreStored(t *testing.T) {
+	s := New(config.Cluster{Directors: []config.Director{{Name: "www", Servers: []config.RealServer{{Address: netip.MustParseAddrPort("10.0.0.1:80")}}}}},
+		"d", "l")
+	order := func(id string, v api.Verb) (text string, ok bool) {
+		var n api.Notice
+		entry := &Record{Kind: RecordOrder, Timestamp: 9, Order: &api.Order{ID: id, By: "alice", Verb: v, Director: "www", Server: "10.0.0.1:80"}}
+		for _, n = range s.ApplyEntry(7, entry, func(_ *Record, done bool) { ok = done }) {
+		}
+		return n.Text, ok
+	}
+	if text, ok := order("1", api.OrderDrain); text != "drain 10.0.0.1:80 in www" || !ok {
+		t.Errorf("drain is noted as %q, %v", text, ok)
+	}
+	want := api.ServerOrders{{Director: "www", Server: "10.0.0.1:80", Want: api.OrderDrain, By: "alice", Timestamp: 9}}
+	if again, err := Unmarshal(s.Marshal()); err != nil || !slices.Equal(again.ServerOrders, want) {
+		t.Errorf("read back %+v, want %+v (%v)", again.ServerOrders, want, err)
+	}
+	// An equal order with a new ID adds no history entry. A repeated ID is ignored.
+	if text, ok := order("2", api.OrderDrain); text != "" || !ok || s.Unchanged != "2" || len(s.History) != 1 {
+		t.Errorf("repeated drain: %q, %v, unchanged is %q, history %v", text, ok, s.Unchanged, s.History)
+	}
+	if _, ok := order("3", api.OrderEnable); !ok || len(s.ServerOrders) > 0 {
+		t.Errorf("enabled: %+v", s.ServerOrders)
+	}
+	if _, ok := order("1", api.OrderDrain); ok || len(s.ServerOrders) > 0 {
+		t.Errorf("a duplicate order was applied again: %+v", s.ServerOrders)
+	}
+}

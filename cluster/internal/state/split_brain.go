@@ -1,0 +1,17 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	"haven/config"
+)
+
+// HasData reports whether a group holds storage.
+func (g *Group) HasData() bool {
+	return slices.ContainsFunc(g.Spec.Resources, func(r config.Resource) bool { return r.Exclusive || r.Replicated })
+}
+
+func FormatMillis(ms int64) string {
+	return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond).String()
+}

@@ -1,0 +1,284 @@
+package state
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+// State is what the cluster has decided: the result of applying the log. Every
+// node that has applied the same entries has the same state; nothing in it is
+// read from a clock or a socket.
+type State struct {
+	Format      int               `json:"format"`
+	Lineage     string            `json:"lineage"`
+	Parent      string            `json:"parent,omitempty"`
+	Superseded  []string          `json:"superseded,omitempty"` // lineages that were given up for this one, oldest first
+	Config      config.Cluster    `json:"config"`
+	ConfigIndex uint64            `json:"config_index"`
+	Digest      string            `json:"digest"` // of the file the configuration came from
+	StoreDelay  time.Duration     `json:"store_delay"`
+	Nodes       map[string]*Node  `json:"nodes"`
+	Groups      map[string]*Group `json:"groups"`
+	NextID      uint64            `json:"next_id"`   // next raft id to give away
+	OrderIDs    []string          `json:"order_ids"` // ids of the newest orders, oldest first
+	History     []api.Notice      `json:"history"`   // oldest first
+	Voters      []uint64          `json:"voters"`
+	Learners    []uint64          `json:"learners"`
+	// PairIndex is the entry that reduced the voters to two. Both have stored any entry committed
+	// after it.
+	PairIndex uint64 `json:"pair_index,omitempty"`
+	// AbsentPeer is the node that a sole voter goes on without. It is cleared when there is a
+	// second voter.
+	AbsentPeer string `json:"absent_peer,omitempty"`
+	// Ancestors lists this lineage's ancestors: the first, then the most recent ones.
+	Ancestors []string `json:"ancestors,omitempty"`
+	Forks     int      `json:"forks,omitempty"` // number of ancestors
+	// Recovered is when this lineage or an ancestor last went on after a lost majority (recovery.go), in
+	// Unix milliseconds, or 0. It only rises.
+	Recovered int64 `json:"recovered,omitempty"`
+
+	Timing      Timing        `json:"timing,omitzero"`         // see timing.go
+	OldRaceUnit time.Duration `json:"old_race_unit,omitempty"` // see RaceUnit
+
+	Maintenance  bool                       `json:"maintenance,omitempty"`   // of the whole cluster
+	OrderedBy    map[string]api.OrderOrigin `json:"ordered_by,omitempty"`    // see Status.OrderedBy
+	Source       string                     `json:"source,omitempty"`        // the text of the file that Config came from
+	Digests      []string                   `json:"digests,omitempty"`       // of the configurations before, oldest first
+	Pending      *PendingConfig             `json:"pending,omitempty"`       // a configuration that is not in force yet
+	ServerOrders api.ServerOrders           `json:"server_orders,omitempty"` // orders about real servers
+
+	// Refused has the answers to those of OrderIDs that were not carried out. A node that repeats
+	// such an order must not be told that it is done.
+	Refused []api.Refusal `json:"refused,omitempty"`
+
+	Removed []RemovedNode `json:"removed,omitempty"` // oldest first
+
+	Shelved []shelvedDatabase `json:"shelved,omitempty"`
+
+	Renaming *renaming `json:"renaming,omitempty"`
+
+	Witness *WitnessState `json:"witness,omitempty"` // set if this is only the public part (brief.go)
+
+	// Unchanged is the id of the newest order that had nothing to change.
+	Unchanged   string
+	list        *groupList      // see listed
+	QuorumCache *config.Cluster // see QuorumConfig
+	pairs       map[string]pair // see pair
+}
+
+// Node is the replicated state of one node.
+type Node struct {
+	RaftID     uint64       `json:"raft_id,omitempty"`
+	In         bool         `json:"in"` // false: out, it said goodbye with everything stopped, or was never here
+	Boot       string       `json:"boot,omitempty"`
+	Start      string       `json:"start,omitempty"`
+	EverJoined bool         `json:"ever_joined,omitempty"` // was in at least once
+	Standby    bool         `json:"standby,omitempty"`
+	Hardware   api.Hardware `json:"hardware,omitzero"` // of Boot
+
+	Maintenance    bool          `json:"maintenance,omitempty"`
+	OldStopTime    oldStopTime   `json:"old_stop_time,omitzero"`     // the node may still feed its watchdog for this long
+	ThawIndex      uint64        `json:"thaw_index,omitempty"`       // entry that ended a maintenance or an adoption, until the node has applied it
+	SelfFenceIndex uint64        `json:"self_fence_index,omitempty"` // entry that made its watchdog its fence device, until the node has applied it
+	FencedBoot     string        `json:"fenced_boot,omitempty"`      // the boot in which it was fenced, or confirmed to be off
+	ResetBoot      string        `json:"reset_boot,omitempty"`       // the boot that its watchdog is to end (resetsForStop)
+	Fencing        *FenceJob     `json:"fencing,omitempty"`          // it is to be fenced
+	Watchdog       time.Duration `json:"watchdog,omitempty"`         // armed in Boot, with this timeout
+	// Retired is the last definition of a node that is no longer configured. It stays a member
+	// until it has stopped everything, said goodbye or been fenced.
+	Retired *config.Node `json:"retired,omitempty"`
+	// Devices lists the fence devices of a node that is Retired.
+	Devices []config.FenceDevice `json:"devices,omitempty"`
+	// FormerNames lists the names that the node has had, oldest first. Its host name may still be one.
+	FormerNames []string `json:"former_names,omitempty"`
+	// Forgotten means that an operator has declared the node lost. It loses its vote, and its
+	// store no longer counts.
+	Forgotten bool `json:"forgotten,omitempty"`
+	// Predecessor is zero unless the node's machine has been replaced (replacement.go).
+	Predecessor predecessor `json:"predecessor,omitzero"`
+}
+
+const (
+	historyKept  = 300
+	othersKept   = 256 << 10 // bytes of Notice.Others in the history
+	lineagesKept = 50
+	ordersKept   = 256
+)
+
+// StateFormat is the format of the snapshots that this program writes. It refuses newer ones.
+const StateFormat = 1
+
+func New(c config.Cluster, digest, lineage string) *State {
+	s := &State{Lineage: lineage, Config: c, Digest: digest,
+		Nodes: map[string]*Node{}, Groups: map[string]*Group{}, NextID: 1}
+	for _, n := range c.Nodes {
+		s.Nodes[n.Name] = new(Node)
+		if n.Votes > 0 { // nodes without a vote get their ids when they join
+			s.Nodes[n.Name].RaftID = s.NextID
+			s.Voters = append(s.Voters, s.NextID)
+			s.NextID++
+		}
+	}
+	for _, g := range c.Groups {
+		s.Groups[g.Name] = newGroupState(g)
+	}
+	return s
+}
+
+func (s *State) Marshal() []byte {
+	s.Format = StateFormat
+	stored := *s
+	stored.Groups = make(map[string]*Group, len(s.Groups))
+	var def config.Group // outside the loop, because it is on the heap
+	for name, g := range s.Groups {
+		def, _ = s.Configured(name)
+		stored.Groups[name] = g.abridged(&def)
+	}
+	b, err := json.Marshal(&stored)
+	if err != nil {
+		panic("cluster: state is always marshallable: " + err.Error())
+	}
+	return b
+}
+
+func Unmarshal(b []byte) (*State, error) {
+	s := new(State)
+	err := json.Unmarshal(b, s)
+	if s.Format > StateFormat { // before err: a newer format may change a field's type
+		return nil, fmt.Errorf("read stored state: format %d is newer than this program knows (%d): install the newer version again", s.Format, StateFormat)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read stored state: %w", err)
+	}
+	if s.Nodes == nil || s.Groups == nil {
+		return nil, errors.New("read stored state: incomplete")
+	}
+	for _, def := range s.Config.Groups {
+		if g := s.Groups[def.Name]; g != nil && g.Spec.Name == "" {
+			g.Spec = def
+		}
+	}
+	for _, g := range s.Groups {
+		if g.GrantedAsDefined {
+			g.Granted, g.GrantedAsDefined = g.Spec.Resources, false
+		}
+	}
+	return s, nil
+}
+
+// Node returns a node's state, and creates it if necessary.
+func (s *State) Node(name string) *Node {
+	n := s.Nodes[name]
+	if n == nil {
+		n = new(Node)
+		s.Nodes[name] = n
+	}
+	return n
+}
+
+// NodeByID is the node that has the raft id now.
+func (s *State) NodeByID(id uint64) string {
+	for name, n := range s.Nodes {
+		if n.RaftID == id && id != 0 {
+			return name
+		}
+	}
+	return ""
+}
+
+func (s *State) IsVoter(id uint64) bool { return id != 0 && slices.Contains(s.Voters, id) }
+
+// groupList finds groups without a search. It is dropped when a group is added, redefined or removed.
+type groupList struct {
+	order    []*Group
+	former   []*Group
+	Position map[string]int // in Config.Groups
+
+	dependents map[string][]*Group // see state.dependents
+	Related    map[string][]string // see connected
+	Planned    map[string][]string // the same for apart alone
+	hardApart  map[string][]string
+}
+
+func (s *State) Listed() *groupList {
+	if s.list != nil {
+		return s.list
+	}
+	l := &groupList{Position: make(map[string]int, len(s.Config.Groups)), dependents: map[string][]*Group{}}
+	l.Related, l.Planned, l.hardApart = connected(s.Config.Groups, relatedNames), connected(s.Config.Groups, apartNames), hardApart(s.Config.Groups)
+	for i, def := range s.Config.Groups {
+		if l.Position[def.Name] = i; s.Groups[def.Name] != nil {
+			l.order = append(l.order, s.Groups[def.Name])
+		}
+	}
+	configured := len(l.order)
+	for _, g := range s.Groups {
+		if g.Removed {
+			l.order = append(l.order, g)
+		}
+	}
+	slices.SortFunc(l.order[configured:], func(a, b *Group) int { return strings.Compare(a.Spec.Name, b.Spec.Name) })
+	for _, g := range l.order {
+		if g.Removed || len(g.Old) > 0 {
+			l.former = append(l.former, g)
+		}
+		for _, first := range g.Spec.After {
+			l.dependents[first] = append(l.dependents[first], g)
+		}
+	}
+	s.list = l
+	return l
+}
+
+// OrderedGroups returns the groups in configuration order, removed ones last. Callers must not
+// modify the slice.
+func (s *State) OrderedGroups() []*Group { return s.Listed().order }
+
+// FormerHolders includes all groups for which UsedToContain can be true. Usually there are none.
+func (s *State) FormerHolders() []*Group { return s.Listed().former }
+
+// Configured returns the definition of a group in the configuration in force.
+func (s *State) Configured(name string) (config.Group, bool) {
+	if i, ok := s.Listed().Position[name]; ok {
+		return s.Config.Groups[i], true
+	}
+	return config.Group{}, false
+}
+
+// IsIn reports whether the log has taken in this boot and daemon start of the node.
+func (n *Node) IsIn(boot, start string) bool {
+	return n != nil && n.In && n.Boot == boot && n.Start == start
+}
+
+// WhyAbsent completes the sentence "NODE …" for a node that is out, or about to be. n may be nil.
+func (n *Node) WhyAbsent() string {
+	switch {
+	case n == nil || !n.EverJoined:
+		return "has not joined yet"
+	case n.In:
+		return "is shutting down"
+	case n.Forgotten:
+		return "was declared lost"
+	case n.FencedBoot != "":
+		return "has been fenced"
+	}
+	return "has shut down"
+}
+
+func (s *State) Remember(n api.Notice) {
+	s.History = append(s.History, n)
+	first := max(len(s.History)-historyKept, 0)
+	for i, names := len(s.History)-1, 0; i > first && n.Others != ""; i-- {
+		if names += len(s.History[i].Others); names > othersKept {
+			first = i
+		}
+	}
+	s.History = s.History[first:]
+}

@@ -1,0 +1,115 @@
+package state
+
+import (
+	"time"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+// keepalive and deadtime have four uses, and each relies on the one before it being no longer:
+//
+//	UseBeats    how often the coordinator beats, and how long its leader lease lasts
+//	UseSilence  when a node misses its coordinator, and how long it promises not to vote
+//	UseLease    how long a node lease lasts; it must outlast an election
+//	UseWait     how long a coordinator waits for a silent node; it must outlast that node's lease
+//
+// So a new timing comes into force one use at a time: a longer one from the last use to the first,
+// a shorter one from the first to the last. Each step is an entry, and waits until every node that is
+// in has confirmed the step before. Two nodes are then at most one step apart, also when they have lost
+// each other, and the order holds between them. No lease or deadline is ever taken back.
+
+// use is one of the four uses of a timing.
+type use int
+
+const (
+	UseBeats use = iota
+	UseSilence
+	UseLease
+	UseWait
+	uses
+)
+
+// times is what one use needs.
+type times struct {
+	config.Timing
+	// Promise is deadtime less a keepalive. It is kept by itself, because a longer keepalive makes it shorter.
+	Promise time.Duration `json:"p"`
+}
+
+func TimesOf(c *config.Cluster) times { return times{c.Timing(), c.Deadtime - c.Keepalive} }
+
+// longest returns the longer of each time.
+func (t times) longest(o times) times {
+	return times{config.Timing{Keepalive: max(t.Keepalive, o.Keepalive), Deadtime: max(t.Deadtime, o.Deadtime)}, max(t.Promise, o.Promise)}
+}
+
+// Timing is the timing in use. The configuration has the one that is wanted.
+type Timing struct {
+	Index uint64 `json:"i,omitempty"` // of the newest step or new goal; 0: it has never changed
+	Short times  `json:"s"`
+	// During a change the last LongUses uses have Long.
+	Long     times `json:"l,omitzero"`
+	LongUses use   `json:"n,omitempty"`
+}
+
+// Of returns the times of a use.
+func (t Timing) Of(u use) times {
+	if u >= uses-t.LongUses {
+		return t.Long
+	}
+	return t.Short
+}
+
+// toward returns the timing after the next step, without its index. If some times get longer and
+// others shorter, the longer ones come first.
+func (t Timing) toward(goal times) Timing {
+	shorter := t.Short.longest(goal) == t.Short
+	switch {
+	case t.LongUses == 0 && shorter:
+		return Timing{Short: goal, Long: t.Short, LongUses: uses - 1}
+	case t.LongUses == 0:
+		return Timing{Short: t.Short, Long: t.Short.longest(goal), LongUses: 1}
+	case shorter && t.LongUses == 1:
+		return Timing{Short: t.Short}
+	case shorter:
+		return Timing{Short: t.Short, Long: t.Long, LongUses: t.LongUses - 1}
+	case t.LongUses == uses-1:
+		return Timing{Short: t.Long}
+	}
+	return Timing{Short: t.Short, Long: t.Long, LongUses: t.LongUses + 1}
+}
+
+// Is reports whether all uses have the timing of a configuration.
+func (t Timing) Is(c *config.Cluster) bool { return t.LongUses == 0 && t.Short == TimesOf(c) }
+
+// EffectiveTiming returns the timing in use.
+func (s *State) EffectiveTiming() Timing {
+	if s.Timing.Index == 0 {
+		return Timing{Short: TimesOf(&s.Config)}
+	}
+	return s.Timing
+}
+
+// Retiming reports whether a change of timing is under way.
+func (s *State) Retiming() bool { return !s.EffectiveTiming().Is(&s.Config) }
+
+// keepTiming is called before a configuration comes into force. The timing in use stays as it is.
+func (s *State) keepTiming(index uint64, next *config.Cluster) {
+	if t := s.EffectiveTiming(); !t.Is(next) {
+		t.Index = index
+		s.Timing, s.OldRaceUnit = t, s.RaceUnit()
+	}
+}
+
+// applyTiming takes the next step, unless the record is about an earlier one.
+func (s *State) applyTiming(n api.Notice, index uint64, r *Record) (api.Notice, bool) {
+	if !s.Retiming() || s.Timing.Index != r.Prev {
+		return n, false
+	}
+	s.Timing = s.Timing.toward(TimesOf(&s.Config))
+	if s.Timing.Index = index; !s.Retiming() {
+		n.Text = s.Config.Timing().String() + " are in force"
+	}
+	return n, true
+}

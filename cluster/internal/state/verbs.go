@@ -1,0 +1,161 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+
+	"haven/cluster/api"
+)
+
+// OrderAppliers has the function that each verb runs on every node when its order is committed.
+var OrderAppliers = map[api.Verb]func(*State, *appliedOrder){
+	api.OrderStart:       (*State).startGroup,
+	api.OrderStop:        (*State).stopGroup,
+	api.OrderRestart:     (*State).restartGroup,
+	api.OrderMove:        (*State).moveGroup,
+	api.OrderBan:         (*State).banGroup,
+	api.OrderClear:       (*State).clearGroup,
+	api.OrderCleanup:     (*State).cleanUpGroup,
+	api.OrderUnmanage:    (*State).unmanageGroup,
+	api.OrderManage:      (*State).manageGroup,
+	api.OrderNewest:      (*State).claimNewest,
+	api.OrderStandby:     (*State).standbyNode,
+	api.OrderOnline:      (*State).onlineNode,
+	api.OrderFence:       (*State).fenceNode,
+	api.OrderConfirm:     (*State).confirmOff,
+	api.OrderForget:      (*State).forgetNode,
+	api.OrderReplace:     (*State).replaceNode,
+	api.OrderMaintenance: (*State).setMaintenance,
+	api.OrderReady:       (*State).setMaintenance,
+	api.OrderConfig:      (*State).offerConfig,
+	api.OrderDrain:       (*State).orderServer,
+	api.OrderDisable:     (*State).orderServer,
+	api.OrderEnable:      (*State).orderServer,
+}
+
+// appliedOrder is an order while it is applied.
+type appliedOrder struct {
+	*api.Order
+	index  uint64     // of its log entry
+	group  *Group     // nil if it names none
+	notice api.Notice // for the history; without a text it is left out
+	void   bool       // its subject is gone: nothing has changed
+}
+
+// applyOrder carries out an operator's order. An order seen before is void.
+func (s *State) applyOrder(index uint64, r *Record) (api.Notice, bool) {
+	o := &appliedOrder{Order: r.Order, index: index, group: s.Groups[r.Order.Group]}
+	o.notice = api.Notice{Timestamp: r.Timestamp, Level: api.LevelInfo, Kind: api.NoticeOrder, Index: index, By: o.By, Group: o.Group, Resource: o.Resource, Node: o.Node}
+	if slices.Contains(s.OrderIDs, o.ID) {
+		return o.notice, false
+	}
+	s.OrderIDs = append(s.OrderIDs, o.ID)
+	if len(s.OrderIDs) > ordersKept {
+		s.OrderIDs = slices.Clone(s.OrderIDs[len(s.OrderIDs)-ordersKept:])
+	}
+	if o.Ends > 0 && !o.group.hasTimedMove(o.Ends) {
+		return o.notice, false // a newer order has replaced the move that this one ends
+	}
+	v := o.Verb.Rules()
+	if v.ShowsOrigin {
+		if s.OrderedBy == nil {
+			s.OrderedBy = map[string]api.OrderOrigin{}
+		}
+		s.OrderedBy[api.OrderKey(o.Verb, o.Group, o.Node)] = api.OrderOrigin{By: o.By, Timestamp: r.Timestamp}
+	}
+	apply := OrderAppliers[o.Verb]
+	if apply == nil || v.NeedsGroup(o.Order) && o.group == nil {
+		return o.notice, false
+	}
+	if v.NeedsGroup(o.Order) {
+		o.notice.Text = string(o.Verb) + " " + o.Group
+	}
+	apply(s, o)
+	return o.notice, !o.void
+}
+
+func (s *State) startGroup(o *appliedOrder) { o.group.Wanted, o.group.Halted = true, "" }
+
+func (s *State) stopGroup(o *appliedOrder) { o.group.Wanted, o.group.TimedMove = false, nil }
+
+func (s *State) restartGroup(o *appliedOrder) {
+	s.startGroup(o)
+	o.group.Restart = o.group.Owner != ""
+	o.group.noticed()
+}
+
+func (s *State) moveGroup(o *appliedOrder) {
+	s.startGroup(o)
+	g, before := o.group, o.group.TimedMove
+	g.TimedMove, g.Moved, g.AcceptOldData, g.IgnoreChecks = nil, o.Node, o.Force, o.Force
+	o.notice.Text += " to " + o.Node + g.setTimedMove(o.index, o.Order, before)
+	if g.HasDatabase() && o.Loses == "" && len(g.Newest) == 0 {
+		g.AcceptOldData = false // the operator was told of no loss, so the election is an ordinary one
+	}
+	if o.Loses != "" {
+		o.notice.Level, o.notice.Text = api.LevelWarn, o.notice.Text+", which loses "+o.Loses
+	}
+}
+
+func (s *State) banGroup(o *appliedOrder) {
+	g := o.group
+	g.TimedMove = nil
+	if !g.Banned(o.Node) {
+		g.Bans = append(g.Bans, api.Ban{Node: o.Node, By: o.By, Timestamp: o.notice.Timestamp})
+	}
+	if g.Moved == o.Node {
+		g.Moved = ""
+	}
+	o.notice.Text += " from " + o.Node
+}
+
+func (s *State) clearGroup(o *appliedOrder) {
+	g := o.group
+	g.TimedMove = nil
+	if o.Node == "" || g.Moved == o.Node {
+		g.Moved = ""
+	}
+	g.Bans = slices.DeleteFunc(g.Bans, func(b api.Ban) bool { return o.Node == "" || b.Node == o.Node })
+}
+
+func (s *State) cleanUpGroup(o *appliedOrder) {
+	g := o.group
+	g.ClearFailures(o.Resource, o.Node)
+	g.Halted = ""
+	if g.Owner == "" {
+		g.Last = "" // the node where it failed last has no claim to it
+	}
+	g.Blocks = slices.DeleteFunc(g.Blocks, func(b api.BlockingFailure) bool {
+		g.Unproven = g.Unproven || b.Node != g.Owner
+		return (o.Resource == "" || b.Resource == o.Resource) && (o.Node == "" || b.Node == o.Node)
+	})
+	g.Cleaned, g.FencedNode = o.index, ""
+}
+
+func (s *State) claimNewest(o *appliedOrder) {
+	o.group.SetNewest(o.index, o.Resource, o.Node)
+	o.notice.Text = fmt.Sprintf("%s goes on alone with the data of %s/%s", o.Node, o.Group, o.Resource)
+}
+
+func (s *State) standbyNode(o *appliedOrder) {
+	s.Node(o.Node).Standby = true
+	o.notice.Text = o.Node + ": standby"
+}
+
+func (s *State) onlineNode(o *appliedOrder) {
+	s.Node(o.Node).Standby = false
+	o.notice.Text = o.Node + ": online" + s.endMoves(o.Node)
+}
+
+func (s *State) offerConfig(o *appliedOrder) {
+	if res := s.AnswerInstead(o.Order); res != nil {
+		s.Refused = slices.DeleteFunc(s.Refused, func(r api.Refusal) bool { return !slices.Contains(s.OrderIDs, r.ID) })
+		s.Refused, o.void = append(s.Refused, api.Refusal{ID: o.ID, Result: *res}), true
+		return
+	}
+	s.Offer(o.index, o.Order)
+	o.notice.Text, o.notice.Digest = "new configuration "+o.Digest, o.Digest
+	if s.Pending != nil {
+		o.notice.Text += ", in force as soon as a majority of its voters has stored it"
+	}
+}

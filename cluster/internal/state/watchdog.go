@@ -1,0 +1,40 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+// WatchdogFenced reports whether a node is fenced by its own watchdog.
+func WatchdogFenced(cfg *config.Cluster, node string) bool {
+	return slices.ContainsFunc(cfg.Fencing, func(d config.FenceDevice) bool {
+		return d.Agent == config.FenceWatchdog && slices.Contains(d.Targets, node)
+	})
+}
+
+// oldStopTime is a stop time that a new configuration has shortened. It counts for a node until that
+// has applied the entry (decideThaw).
+type oldStopTime struct {
+	Length time.Duration `json:"length"`
+	Index  uint64        `json:"index"` // the newest entry that has shortened it
+}
+
+// applyReset records that a node resets itself. The group needs no block: it is not granted while
+// that node reports it, nor before the node's silence proves the reset (notElsewhere). An owner that
+// has it already must wait for the same proof, before it starts a resource again.
+func (s *State) applyReset(n api.Notice, g *Group, r *Record) api.Notice {
+	s.Node(r.Node).ResetBoot = r.Boot
+	if g.Owner == "" {
+		g.FencedNode = r.Node
+	} else {
+		g.Unproven = true
+	}
+	n.Kind, n.Fence = api.NoticeFencing, api.FenceDecided
+	n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; %s no longer owns the group, so its watchdog resets it",
+		r.Group, r.Failure.Resource, r.Node, r.Failure.Reason, r.Node)
+	return n
+}

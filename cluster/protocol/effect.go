@@ -1,0 +1,247 @@
+package protocol
+
+import (
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/replication"
+	"haven/config"
+	"haven/internal/clock"
+)
+
+// Effect is something the driver has to do. Effects of one Step are carried
+// out in order; none of them may block the loop.
+type Effect interface{ effect() }
+
+type (
+	// Send sends a message to a node, best effort.
+	Send struct {
+		To      string
+		Message Message
+	}
+
+	// Store writes to stable storage in one transaction and answers Saved{Seq}.
+	// The core sends nothing that depends on it before the answer. Stores are
+	// carried out in order. In this order within one transaction: Aside copies
+	// the whole store under the old lineage's name; Reset empties log, snapshot
+	// and hard state; then the other fields are written.
+	Store struct {
+		Seq       uint64
+		Aside     bool
+		Reset     bool
+		Identity  *Identity
+		Intent    *Intent // stored if not nil; the zero value deletes it
+		Snapshot  []byte  // marshalled raftpb.Snapshot, or nil
+		HardState []byte  // marshalled raftpb.HardState, or nil
+		Entries   []Entry // consecutive; stored entries at and after the first one's index are dropped first
+		Compact   uint64  // entries up to and including this index are no longer needed; 0: none
+	}
+
+	// Operate runs an operation and answers Result.
+	Operate struct{ Operation Operation }
+
+	// Cancel kills everything an operation started. Its Result still comes.
+	Cancel struct{ ID uint64 }
+
+	// NodeLease sets the time until which this node may run its groups. The kernel lifetime of
+	// addresses follows it, and the driver keeps it for a restarted daemon in the same boot.
+	NodeLease struct{ Until clock.Instant }
+
+	// SetLifetime sets how long the kernel keeps a group's addresses. LifetimeSet answers it.
+	SetLifetime struct {
+		Group string
+		Kind  Lifetime
+	}
+
+	// Fence makes sure that a node is off, with the devices given (by level; all
+	// devices of a level must succeed, else the next level is tried). FenceResult
+	// answers it. A Fence is never cancelled; one that has not begun when Before is
+	// reached fails without calling an agent.
+	Fence struct {
+		ID      uint64
+		Target  string
+		Devices []config.FenceDevice
+		Before  clock.Instant
+		Why     string
+		Group   string // whose failure on Target is the reason, if any
+	}
+
+	// Arm opens this node's watchdog and begins to feed it. WatchdogArmed answers.
+	// It may come again while the watchdog is open already.
+	Arm struct{ Watchdog config.Watchdog }
+
+	// Feed sets the time until which the driver may feed the watchdog. Nothing else may feed
+	// it.
+	Feed struct{ Until clock.Instant }
+
+	// Disarm closes the watchdog cleanly, once no group depends on it.
+	Disarm struct{}
+
+	// Configured names the configuration in force, so that the driver can keep this node's file
+	// up to date. It comes when the node has a log, and after each change.
+	Configured struct {
+		Digest  string
+		Text    string   // the file that it came from; empty if it came from heartbeat's files
+		Pending string   // the digest of a configuration that is not in force yet, if any
+		Earlier []string // the digests of configurations that were replaced or dropped
+		// Public means that this is a witness: all of this is about the public part of the configuration, and
+		// Earlier is not known.
+		Public bool
+	}
+
+	// Members sets the nodes to talk to: those of the configuration in force, of a pending
+	// one, and removed ones that have to be told.
+	Members struct {
+		Nodes []config.Node
+		// Former has, by node, the addresses of the machines that it has replaced. One that comes back
+		// must get what is sent to its name, or it could not be told to end.
+		Former map[string][]string
+	}
+
+	// Timing sets the times for the driver's own timers. They differ from those of the configuration
+	// while a change is under way. It comes in the first Step, and after each change.
+	Timing struct{ Keepalive, Deadtime, Grace time.Duration }
+
+	// Announce announces a group's addresses again, to update the neighbours' ARP and NDP caches.
+	Announce struct{ Group string }
+
+	// SampleCopies asks for a CopyReported of each replicated resource, now. Each request has another Number, above 1.
+	SampleCopies struct{ Number int64 }
+
+	// Reply answers an order or a reload given on this node.
+	Reply struct {
+		ID     string
+		Result api.OrderResult
+	}
+
+	// Note is a line for the log, the history and `haven events`.
+	Note struct{ Note api.Notice }
+
+	// Changed means that Status would now show something else.
+	Changed struct{}
+
+	// Wake asks for a Tick after this time at the latest. Each Step gives one.
+	Wake struct{ After time.Duration }
+
+	// DropInput asks the driver to drop queued messages, which are stale after a pause.
+	// Results and orders are kept.
+	DropInput struct{}
+
+	// Exit ends the daemon, after its goodbye or after giving up on one. Failed means a fatal
+	// error, of which the other nodes were not informed.
+	Exit struct {
+		Reason string
+		Failed bool
+		// Removed means that this node is no longer part of the cluster, and has stopped
+		// everything. No daemon may start with its store again.
+		Removed bool
+		// Renamed means that this node has a new name. Nothing has been stopped, and the next daemon
+		// must start at once.
+		Renamed bool
+	}
+)
+
+func (Send) effect() {}
+
+func (Store) effect() {}
+
+func (Operate) effect() {}
+
+func (Cancel) effect() {}
+
+func (NodeLease) effect() {}
+
+func (SetLifetime) effect() {}
+
+func (Fence) effect() {}
+
+func (Arm) effect() {}
+
+func (Feed) effect() {}
+
+func (Disarm) effect() {}
+
+func (Configured) effect() {}
+
+func (Timing) effect() {}
+
+func (Members) effect() {}
+
+func (Announce) effect() {}
+
+func (SampleCopies) effect() {}
+
+func (Reply) effect() {}
+
+func (Note) effect() {}
+
+func (Changed) effect() {}
+
+func (Wake) effect() {}
+
+func (DropInput) effect() {}
+
+func (Exit) effect() {}
+
+// Identity says which lineage a node's store belongs to.
+type Identity struct {
+	Format  int    `json:"format"`  // of everything in the store
+	Node    string `json:"node"`    // whose store it is
+	Lineage string `json:"lineage"` // 128 random bits in hex; empty: belongs to none yet
+	Parent  string `json:"parent"`  // the lineage this one was forked from
+	RaftID  uint64 `json:"raft_id"` // this node's voter or learner id in the lineage
+	// RivalSeen means that this sole voter heard the coordinator of another lineage while it
+	// was not coordinator itself.
+	RivalSeen bool `json:"rival_seen,omitempty"`
+}
+
+// Replicate gives this node's server of a group's database a new task. It comes before the Operation
+// that depends on it. A group with a database gets one as soon as the core knows it.
+type Replicate struct {
+	Group    string
+	Resource config.Resource
+	Task     replication.Task
+	// Gone means that this node no longer has that database in its configuration. Its server is left as it is.
+	Gone bool
+}
+
+func (Replicate) effect() {}
+
+// Lifetime is how long the kernel keeps a group's addresses.
+type Lifetime string
+
+const (
+	// LifetimeNodeLease ends with the newest NodeLease: the default.
+	LifetimeNodeLease Lifetime = ""
+	// LifetimeDaemon is renewed as long as the daemon lives, NodeLease or not.
+	LifetimeDaemon Lifetime = "daemon"
+	// LifetimeForever never ends: the addresses stay when the daemon dies.
+	LifetimeForever Lifetime = "forever"
+)
+
+// Intent records that one of two nodes is about to fence the other. It is stored first, so
+// that a daemon restarted in the same boot repeats the fencing.
+type Intent struct {
+	Target     string `json:"target,omitempty"`
+	TargetBoot string `json:"target_boot,omitempty"` // the target's boot id
+	Boot       string `json:"boot,omitempty"`        // this node's boot id
+}
+
+// StoreFormat is the newest format of stored data this program writes and reads.
+const StoreFormat = 1
+
+// Entry is one stored log entry: a marshalled raftpb.Entry and its index.
+type Entry struct {
+	Index uint64
+	Data  []byte
+}
+
+// Stored is what a store holds when the daemon starts. An empty store is the
+// zero value.
+type Stored struct {
+	Identity  Identity
+	Intent    Intent
+	Snapshot  []byte
+	HardState []byte
+	Entries   []Entry
+}

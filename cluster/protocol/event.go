@@ -1,0 +1,236 @@
+package protocol
+
+import (
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/replication"
+	"haven/config"
+)
+
+// Event is something that happened; Core.Step takes one at a time.
+type Event interface{ event() }
+
+type (
+	// Tick answers Wake: time has passed.
+	Tick struct{}
+
+	// Received is a message from another node. Messages may be lost, duplicated, delayed or
+	// reordered.
+	Received struct{ Message Message }
+
+	// FileRead reports this node's file to a Core that was started without it. Only boot_alone
+	// is taken from it, and addresses to try while there is no contact.
+	FileRead struct {
+		Config config.Cluster
+		Digest string
+	}
+
+	// Stranger reports a packet with the cluster's key from a node that is not among the Members. It
+	// may be a recording.
+	Stranger struct{ Node string }
+
+	// Saved answers Store: everything in it is on stable storage.
+	Saved struct{ Seq uint64 }
+
+	// DiskState is the health of the store's disk. The driver sends it on each change; until
+	// then the disk counts as healthy. It is also part of a node's Condition.
+	DiskState struct {
+		Fault string `json:"f,omitempty"` // why writes fail; empty if they work
+		Low   string `json:"l,omitempty"` // a warning about low disk space, or empty
+	}
+
+	// ShortageChanged reports this node's shortage. The zero value ends it.
+	ShortageChanged api.Shortage
+
+	// Result is the end of an operation. A Cancelled operation gives one too.
+	Result struct {
+		ID      uint64
+		Action  api.Action
+		Outcome api.Outcome
+		Reason  string // what failed and why
+	}
+
+	// CopyReported reports the state of this node's copy of a resource's data, whether or not the
+	// resource runs here. Until then the copy counts as the worst.
+	CopyReported struct {
+		Group, Resource string
+		CopyState       CopyState
+		Sample          int64 // the Number of the newest SampleCopies before the storage was asked; 0 if none
+	}
+
+	// Checked reports the result of a check on this node: the first one, and each change of
+	// OK or Reason.
+	Checked struct {
+		Check  string
+		OK     bool
+		Reason string // what failed, or the last output of a passing check
+	}
+
+	// Inspected reports whether this node has the agents, scripts and programs that a group
+	// needs in the configuration Digest. It comes for every group that may run here, after
+	// each new configuration and when the result changes.
+	Inspected struct {
+		Digest string
+		Group  string
+		Lacks  string // what is missing, and what to do; empty: nothing
+		Taken  bool   // Lacks is one of Core.NewAddresses that another machine has, so every node lacks it
+	}
+
+	// Suspect means that a resource should be monitored now: its process ended, its address
+	// vanished. Without a Resource it means all addresses of the group. An address may have no
+	// monitor interval, so the driver must send it when the last Monitor would now end differently.
+	Suspect struct {
+		Group, Resource string
+		Restored        bool // another program had removed the address, and the driver has put it back
+	}
+
+	// Ordered is an order an operator gave on this node.
+	Ordered struct{ Order api.Order }
+
+	// Reload is like Ordered with an OrderConfig, for this node's own file. While there is no
+	// cluster, the node takes the file as the one to form it with.
+	Reload struct{ Order api.Order }
+
+	// AddressState reports which of its addresses in [nodes] this machine does not have, with
+	// commas between them. It comes when that has changed.
+	AddressState struct{ Missing string }
+
+	// KeyChecked reports a change of this node's KeyStatus.
+	KeyChecked struct{ Key api.KeyStatus }
+
+	// FileChecked reports a change of how this node's file relates to the configuration in force.
+	FileChecked struct{ File api.FileStatus }
+
+	// FenceResult is the end of a Fence. Off means that the target has been seen off since the
+	// Fence, or that its device guarantees it. A timeout is not Off.
+	FenceResult struct {
+		ID     uint64
+		Off    bool
+		Reason string // by what device, or what failed
+	}
+
+	// FenceHealth is the result of this node's newest check of a fence device.
+	FenceHealth struct {
+		Device string
+		OK     bool
+		Reason string        // what failed
+		Took   time.Duration // by the agent's call
+	}
+
+	// WatchdogArmed answers Arm. Timeout is read back from the device. If it is zero there is
+	// no watchdog, and Reason says why.
+	WatchdogArmed struct {
+		Timeout time.Duration
+		Reason  string
+	}
+
+	// Identified tells which machine this node runs on, as far as that is known. It comes once.
+	Identified struct{ Hardware api.Hardware }
+
+	// Pinged says whether this node reaches any of the ping hosts. It comes when
+	// that has changed and stayed so for a while, and once after the start.
+	Pinged struct {
+		OK     bool
+		Reason string
+	}
+
+	// LifetimeSet answers SetLifetime: the kernel has the new lifetime.
+	LifetimeSet struct {
+		Group    string
+		Lifetime Lifetime
+	}
+
+	// Several is events of resources that have arrived together; see Combine.
+	Several []Event
+
+	// Leave asks the node to stop its groups, hand them over and say goodbye. Exit follows.
+	Leave struct{}
+)
+
+func (Tick) event() {}
+
+func (Received) event() {}
+
+func (FileRead) event() {}
+
+func (Stranger) event() {}
+
+func (Saved) event() {}
+
+func (DiskState) event() {}
+
+func (ShortageChanged) event() {}
+
+func (Result) event() {}
+
+func (Suspect) event() {}
+
+func (Checked) event() {}
+
+func (Inspected) event() {}
+
+func (Ordered) event() {}
+
+func (Reload) event() {}
+
+func (FileChecked) event() {}
+
+func (KeyChecked) event() {}
+
+func (AddressState) event() {}
+
+func (CopyReported) event() {}
+
+// DatabaseReported is the state of this node's server of a group's database. It is sent when that has changed,
+// and after each Replicate.
+type DatabaseReported struct {
+	Group  string
+	Report replication.Report
+}
+
+func (DatabaseReported) event() {}
+
+func (FenceResult) event() {}
+
+func (FenceHealth) event() {}
+
+func (WatchdogArmed) event() {}
+
+func (Identified) event() {}
+
+func (Pinged) event() {}
+
+func (LifetimeSet) event() {}
+
+func (Several) event() {}
+
+func (Leave) event() {}
+
+// Combine joins the events of resources that follow one another into Several, in place. The core then
+// decides and reports once for all of them, so a busy loop does less work for each.
+func Combine(events []Event) []Event {
+	out := events[:0]
+	for len(events) > 0 {
+		n := 0
+		for n < len(events) && ofResource(events[n]) {
+			n++
+		}
+		if n > 1 {
+			out = append(out, Several(slices.Clone(events[:n])))
+		} else {
+			out = append(out, events[0])
+		}
+		events = events[max(n, 1):]
+	}
+	return out
+}
+
+func ofResource(ev Event) bool {
+	switch ev.(type) {
+	case Result, HookEnded, Inspected, Suspect, LifetimeSet:
+		return true
+	}
+	return false
+}

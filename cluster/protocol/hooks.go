@@ -1,0 +1,45 @@
+package protocol
+
+import (
+	"time"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+type (
+	// RunHook runs a hook of a group, and answers HookEnded.
+	RunHook struct {
+		Group   string
+		Hook    config.Hook
+		Reason  string // a sentence for people
+		Command []string
+		User    string // empty: root
+		Timeout time.Duration
+	}
+
+	// HookEnded answers RunHook.
+	HookEnded struct {
+		Group   string
+		Failure string // empty if the hook has succeeded
+	}
+
+	// KeepRole keeps a Role for the next daemon of this boot (Options.Roles), before any later RunHook begins.
+	KeepRole struct{ Role Role }
+)
+
+func (RunHook) effect() {}
+
+func (KeepRole) effect() {}
+
+func (HookEnded) event() {}
+
+// Role is what the hooks of a group have done on this node.
+type Role struct {
+	Group string `json:"group"`
+	// Told is the last hook that has ended. It is empty while one runs, so that the next daemon tells the role again.
+	Told     config.Hook       `json:"told,omitempty"`
+	Started  bool              `json:"started,omitempty"` // start has begun, and stop has not ended since
+	Failures []api.HookFailure `json:"failures,omitempty"`
+	Regained uint64            `json:"regained,omitempty"` // GroupState.Regained at the last start
+}

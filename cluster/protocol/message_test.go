@@ -1,0 +1,41 @@
+package protocol
+
+import (
+	"errors"
+	"strings"
+	"testing"
+)
+
+func TestMessageOfANewerFormatIsRefused(t *testing.T) {
+	m := Message{From: "n2", Boot: "b", Start: "s", Bye: &Bye{}}
+	b, err := m.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	newer := strings.Replace(string(b), `"f":1`, `"f":2`, 1)
+	// A newer format may also change the type of a field.
+	for _, text := range []string{newer, strings.Replace(newer, `"bye":{}`, `"bye":"now"`, 1)} {
+		if _, err := DecodeMessage([]byte(text)); !errors.Is(err, ErrNewerFormat) {
+			t.Errorf("%s: got %v, want ErrNewerFormat", text, err)
+		}
+	}
+	if _, err := DecodeMessage(b); err != nil {
+		t.Errorf("the current format: %v", err)
+	}
+}
+
+func TestPacketOfSeveralMessages(t *testing.T) {
+	var packet []byte
+	for i, from := range []string{"n2", "n3"} {
+		m := Message{From: from, Boot: "b", Start: "line\nbreak", Count: uint64(i), Bye: &Bye{}}
+		b, err := m.Encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		packet = append(append(packet, b...), "\n{}\n"...)
+	}
+	got, err := DecodePacket(packet[:len(packet)-1])
+	if err == nil || len(got) != 2 || got[0].From != "n2" || got[1].From != "n3" || got[1].Start != "line\nbreak" {
+		t.Errorf("got %+v, %v; want the two messages and an error about the others", got, err)
+	}
+}

@@ -1,0 +1,48 @@
+package protocol
+
+import (
+	"time"
+
+	"haven/cluster/api"
+	"haven/config"
+	"haven/internal/clock"
+)
+
+// Operation is one call of an agent. The core has at most one Start, Stop or
+// Probe of a group under way at a time, except that addresses go together; a Monitor never overlaps a Start or a
+// Stop of the same resource.
+type Operation struct {
+	ID       uint64          `json:"id"` // unique within this start of the daemon
+	Action   api.Action      `json:"action"`
+	Group    string          `json:"group"`
+	Resource config.Resource `json:"resource"` // the definition to act on, which may be older than the current one
+	// Earlier lists the resources that come before it in the group. A start or a stop may find
+	// them running; the later ones are stopped. Addresses next to an address may be in any state.
+	// The slice is shared, and must not be changed.
+	Earlier []config.Resource `json:"earlier,omitempty"`
+	Timeout time.Duration     `json:"timeout"` // after it, all processes of the operation are killed
+
+	// Before is the end of the node lease. A Start that has not begun by then fails without calling
+	// the agent. It is zero for other actions.
+	Before clock.Instant `json:"before"`
+	// Uncontested means that the previous owner has just confirmed its stop, so an address
+	// need not be probed for a duplicate. For a database it means that no former primary can still run.
+	Uncontested bool `json:"uncontested,omitempty"`
+	// Restart means that an address is expected to start on this node again after this Stop, so it
+	// keeps its connections.
+	Restart bool `json:"restart,omitempty"`
+	// Idle means that the resource is believed to be stopped. A Monitor then also checks
+	// whether it could run.
+	Idle bool `json:"idle,omitempty"`
+	// NoStatus means that the resource has no usable status. A Monitor then asks only its check.
+	NoStatus bool `json:"no_status,omitempty"`
+	// Foreign means that the group may be adopted. A Probe then also looks where only another manager
+	// would have put the resource.
+	Foreign bool `json:"foreign,omitempty"`
+	// Adopt means that the probe was Blind, and the rest of the group has been adopted. So the resource
+	// may run already, and so do the later ones.
+	Adopt bool `json:"adopt,omitempty"`
+	// Cleaned means that an operator has cleaned up after a failed start or stop, so a probe
+	// may trust the resource's status again.
+	Cleaned bool `json:"cleaned,omitempty"`
+}

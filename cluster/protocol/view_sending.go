@@ -1,0 +1,22 @@
+package protocol
+
+import "haven/cluster/api"
+
+// Onto returns the groups of a view that builds on last. ok is false if the two do not fit.
+func (v *View) Onto(last *api.Status) (groups []api.GroupStatus, ok bool) {
+	if last == nil || len(v.At) != len(v.Groups) || v.Total < 0 || v.Total > len(last.Groups)+len(v.Groups) {
+		return nil, false
+	}
+	if len(v.At) == 0 && v.Total == len(last.Groups) {
+		return last.Groups, true
+	}
+	groups = make([]api.GroupStatus, v.Total)
+	copy(groups, last.Groups)
+	for i, at := range v.At {
+		if at < 0 || at >= len(groups) {
+			return nil, false
+		}
+		groups[at] = v.Groups[i]
+	}
+	return groups, true
+}
