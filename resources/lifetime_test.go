@@ -42,32 +42,32 @@ func TestLifetimeRule(t *testing.T) {
 // right, and never ends while the right is renewed often enough.
 func TestLeaseIsNeverOverrun(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		elapsed := clock.Instant{Boot: time.Hour, Raw: time.Hour}
-		k := newRenewer(Options{Now: func() clock.Instant { return elapsed }, Grace: 3600 * time.Millisecond})
+		instant := clock.Instant{Boot: time.Hour, Raw: time.Hour}
+		k := newRenewer(Options{Now: func() clock.Instant { return instant }, Grace: 3600 * time.Millisecond})
 		right := time.Duration(rapid.IntRange(2400, 40000).Draw(t, "right ms")) * time.Millisecond
 		var gone time.Duration // the latest moment at which the kernel removes it
 		var sure time.Duration // the earliest
-		k.setLease(elapsed.Add(right))
-		lapse := elapsed.Boot + right
+		k.setLease(instant.Add(right))
+		lapse := instant.Boot + right
 		renewals := rapid.IntRange(0, 10).Draw(t, "renewals")
-		for elapsed.Boot < lapse {
+		for instant.Boot < lapse {
 			life, err := k.lifetime()
 			if err == nil {
-				gone, sure = elapsed.Boot+life*6/5, elapsed.Boot+life
+				gone, sure = instant.Boot+life*6/5, instant.Boot+life
 				if gone > lapse {
-					t.Fatalf("armed %s with %s left", life, lapse-elapsed.Boot)
+					t.Fatalf("armed %s with %s left", life, lapse-instant.Boot)
 				}
 			}
 			late := time.Duration(rapid.IntRange(0, 90).Draw(t, "late ms")) * time.Millisecond
-			next := elapsed.Boot + pause(lapse-elapsed.Boot, k.short) + late
-			if sure < min(next, lapse-minExpiry/3) && lapse-elapsed.Boot > minExpiry {
-				t.Fatalf("may be gone at %s before the next arming, %s before the lapse", sure-elapsed.Boot, lapse-sure)
+			next := instant.Boot + pause(lapse-instant.Boot, k.short) + late
+			if sure < min(next, lapse-minExpiry/3) && lapse-instant.Boot > minExpiry {
+				t.Fatalf("may be gone at %s before the next arming, %s before the lapse", sure-instant.Boot, lapse-sure)
 			}
-			elapsed = clock.Instant{Boot: next, Raw: next}
-			if renewals > 0 && elapsed.Boot < lapse && rapid.Bool().Draw(t, "renew") {
+			instant = clock.Instant{Boot: next, Raw: next}
+			if renewals > 0 && instant.Boot < lapse && rapid.Bool().Draw(t, "renew") {
 				renewals--
-				k.setLease(elapsed.Add(right))
-				lapse = elapsed.Boot + right
+				k.setLease(instant.Add(right))
+				lapse = instant.Boot + right
 			}
 		}
 		if lapse-gone > 150*time.Millisecond {
@@ -77,17 +77,17 @@ func TestLeaseIsNeverOverrun(t *testing.T) {
 }
 
 func TestLeaseUsesTheFasterClock(t *testing.T) {
-	elapsed := clock.Instant{Boot: time.Hour, Raw: 2 * time.Hour}
-	k := newRenewer(Options{Now: func() clock.Instant { return elapsed }, Grace: 3600 * time.Millisecond})
+	instant := clock.Instant{Boot: time.Hour, Raw: 2 * time.Hour}
+	k := newRenewer(Options{Now: func() clock.Instant { return instant }, Grace: 3600 * time.Millisecond})
 	if _, err := k.lifetime(); err == nil {
 		t.Error("a lease before the first SetNodeLease")
 	}
-	k.setLease(elapsed.Add(12 * time.Second))
-	elapsed.Boot += 6 * time.Second // a suspend: the other elapsed stood still
+	k.setLease(instant.Add(12 * time.Second))
+	instant.Boot += 6 * time.Second // a suspend: the other instant stood still
 	if got, err := k.lifetime(); got != 5*time.Second || err != nil {
 		t.Errorf("got %s, %v, want 5 s", got, err)
 	}
-	elapsed.Raw += 9 * time.Second
+	instant.Raw += 9 * time.Second
 	if got, err := k.lifetime(); got != 2*time.Second || err != nil {
 		t.Errorf("got %s, %v, want 2 s", got, err)
 	}
@@ -99,7 +99,7 @@ func TestLeaseUsesTheFasterClock(t *testing.T) {
 
 // TestShortLeases checks when a second may be armed although less is left.
 func TestShortLeases(t *testing.T) {
-	elapsed := clock.Instant{Boot: time.Hour, Raw: time.Hour}
+	instant := clock.Instant{Boot: time.Hour, Raw: time.Hour}
 	for _, c := range []struct {
 		grace, right time.Duration
 		short        bool
@@ -110,8 +110,8 @@ func TestShortLeases(t *testing.T) {
 		{0, 400 * time.Millisecond, true},
 		{0, 4 * time.Second, false},
 	} {
-		k := newRenewer(Options{Now: func() clock.Instant { return elapsed }, Grace: c.grace})
-		k.setLease(elapsed.Add(c.right))
+		k := newRenewer(Options{Now: func() clock.Instant { return instant }, Grace: c.grace})
+		k.setLease(instant.Add(c.right))
 		if k.short != c.short {
 			t.Errorf("grace %s, right %s: short is %t", c.grace, c.right, k.short)
 		}
@@ -119,7 +119,7 @@ func TestShortLeases(t *testing.T) {
 		if k.setGrace(4 * time.Second); k.short != c.short {
 			t.Errorf("grace %s, right %s: a longer grace counts before its first lease", c.grace, c.right)
 		}
-		if k.setLease(elapsed.Add(5 * time.Second)); k.short {
+		if k.setLease(instant.Add(5 * time.Second)); k.short {
 			t.Errorf("grace %s, right %s: still short with a long lease", c.grace, c.right)
 		}
 		if k.setGrace(time.Second); !k.short {
@@ -157,15 +157,15 @@ func (*fakeExpiring) Announce(context.Context, ...config.Resource) error { retur
 func TestRenewalsFollowTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		elapsed := func() clock.Instant { d := time.Hour + time.Since(began); return clock.Instant{Boot: d, Raw: d} }
-		k := newRenewer(Options{Now: elapsed, Grace: 400 * time.Millisecond, Log: slog.New(slog.DiscardHandler)})
+		instant := func() clock.Instant { d := time.Hour + time.Since(began); return clock.Instant{Boot: d, Raw: d} }
+		k := newRenewer(Options{Now: instant, Grace: 400 * time.Millisecond, Log: slog.New(slog.DiscardHandler)})
 		first, later := &fakeExpiring{}, &fakeExpiring{}
-		k.setLease(elapsed().Add(400 * time.Millisecond))
+		k.setLease(instant().Add(400 * time.Millisecond))
 		k.add("web+ip", "web", config.Resource{Name: "ip"}, first, true)
 		go k.run(t.Context())
 		for i := range 30 {
 			time.Sleep(30 * time.Millisecond)
-			k.setLease(elapsed().Add(400 * time.Millisecond))
+			k.setLease(instant().Add(400 * time.Millisecond))
 			k.add(string(rune('a'+i)), "more", config.Resource{}, later, true)
 		}
 		synctest.Wait()
@@ -186,11 +186,11 @@ func TestPausedWhileArming(t *testing.T) {
 		{2 * time.Second, []time.Duration{5 * time.Second, 3 * time.Second}},
 		{time.Minute, []time.Duration{5 * time.Second, time.Second}},
 	} {
-		elapsed := clock.Instant{Boot: time.Hour, Raw: time.Hour}
-		k := newRenewer(Options{Now: func() clock.Instant { return elapsed }, Grace: 3600 * time.Millisecond, Log: slog.New(slog.DiscardHandler)})
-		k.setLease(elapsed.Add(6 * time.Second))
+		instant := clock.Instant{Boot: time.Hour, Raw: time.Hour}
+		k := newRenewer(Options{Now: func() clock.Instant { return instant }, Grace: 3600 * time.Millisecond, Log: slog.New(slog.DiscardHandler)})
+		k.setLease(instant.Add(6 * time.Second))
 		h := &fakeExpiring{}
-		h.before = func() { elapsed = elapsed.Add(c.pause); h.before = nil }
+		h.before = func() { instant = instant.Add(c.pause); h.before = nil }
 		k.add("web+ip", "web", config.Resource{Name: "ip"}, h, true)
 		k.runDue(t.Context())
 		if !slices.Equal(h.armed, c.want) {
