@@ -177,7 +177,7 @@ Exit codes: 0 done, 66 file not found, 78 it has mistakes.`,
 			case err != nil:
 				return unreadable(err)
 			default:
-				made := f.Convert()
+				made := ldirectord.Convert(f)
 				v.Text = config.FormatFragment(&config.Cluster{Directors: made.Directors,
 					Alerts: made.Alerts})
 				v.Words = made.Words

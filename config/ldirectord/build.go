@@ -1,6 +1,7 @@
 package ldirectord
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math/bits"
 	"net/netip"
@@ -40,6 +41,7 @@ func (r *reader) build() *File {
 			f.Mails[v.Text()] = m
 		}
 	}
+
 	if l := g.at["checkcount"]; l != nil && g.checkCount > 1 && !r.pings {
 		r.warnOnce(l.place, noCount, useFailures)
 	}
@@ -47,9 +49,10 @@ func (r *reader) build() *File {
 		r.warnOnce(g.at["callback"].place,
 			"without autoreload = yes callback runs when havend reloads; ldirectord ran it whenever the file had changed", "autoreload = yes")
 	}
-	if l := g.at["maintenancedir"]; l != nil && slices.ContainsFunc(f.Directors, func(d config.Director) bool {
+	hasUnnamedServer := func(d config.Director) bool {
 		return slices.ContainsFunc(d.Servers, func(s config.RealServer) bool { return len(r.names[s.Address.Addr()]) == 0 })
-	}) {
+	}
+	if l := g.at["maintenancedir"]; l != nil && slices.ContainsFunc(f.Directors, hasUnnamedServer) {
 		r.warnOnce(l.place, "maintenancedir: a file named after a host matches only a server that has that name in this file; "+
 			"ldirectord also asked the DNS for the names of addresses", "files named ADDRESS or ADDRESS:PORT")
 	}
@@ -88,6 +91,7 @@ func (r *reader) director(b *block, v config.Virtual) (config.Director, bool) {
 	c := r.checker(b, v)
 	d.Check = c.pool
 	r.servers(b, v, c, &d)
+
 	key := "fallback"
 	own := b.fallback
 	general := r.global.fallback
@@ -113,6 +117,7 @@ func (r *reader) director(b *block, v config.Virtual) (config.Director, bool) {
 			r.warnOnce(general.place, fmt.Sprintf("the global %s= also applies to firewall marks; in ldirectord that entry did not work", key), "")
 		}
 	}
+
 	if len(d.Servers) > 0 || len(b.reals) > 0 {
 		return d, true
 	}
@@ -217,7 +222,7 @@ func (r *reader) flags(b *block, d *config.Director) {
 		}
 		name := schedulerFlags[f]
 		if d.Scheduler == "sh" || d.Scheduler == "mh" {
-			switch name { // the kernel's bits under their names
+			switch name { // these schedulers have names for the kernel's generic flags
 			case "flag-1":
 				name = "fallback"
 			case "flag-2":
@@ -255,8 +260,7 @@ func (r *reader) netmask(b *block, d *config.Director) {
 		r.fail(at, fmt.Sprintf("netmask = %s is not a netmask", b.netmask), "netmask = 255.255.255.0")
 		return
 	}
-	x := a.As4()
-	mask := uint32(x[0])<<24 | uint32(x[1])<<16 | uint32(x[2])<<8 | uint32(x[3])
+	mask := binary.BigEndian.Uint32(a.AsSlice())
 	ones := bits.LeadingZeros32(^mask)
 	if ones == 0 || bits.OnesCount32(mask) != ones {
 		r.fail(at, fmt.Sprintf("netmask = %s is not a netmask: its ones have to come first", b.netmask), "netmask = 255.255.255.0")

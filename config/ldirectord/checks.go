@@ -62,7 +62,7 @@ func byPort(port uint16) string {
 	return "none"
 }
 
-// checker makes the checks of one virtual service.
+// checker builds the health checks of one virtual service.
 type checker struct {
 	*reader
 	b       *block
@@ -73,7 +73,7 @@ type checker struct {
 	portless bool
 }
 
-// checker finds out how the servers of a virtual service are checked.
+// checker derives the pool's health check from the directives of a virtual service.
 func (r *reader) checker(b *block, v config.Virtual) *checker {
 	c := &checker{reader: r, b: b, v: v}
 	c.pool = config.HealthCheck{Interval: r.interval(b), Fall: max(cmp.Or(b.failureCount, r.global.failureCount), 1), Rise: 1, Port: b.checkPort}
@@ -362,7 +362,8 @@ func (c *checker) page(k *config.HealthCheck, l *line, request string) {
 		return
 	}
 	u, err := url.Parse(request)
-	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
+	isWebURL := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isWebURL || u.Hostname() == "" {
 		c.fail(l.place, fmt.Sprintf("request: %q is not the URL of a page", request), `request = "http://www.example.com/alive", or a path: request = "alive"`)
 		return
 	}
@@ -379,6 +380,7 @@ func (c *checker) page(k *config.HealthCheck, l *line, request string) {
 		}
 		return // the proxy finds the host
 	}
+
 	k.Type = config.CheckType(u.Scheme)
 	a, err := netip.ParseAddr(u.Hostname())
 	if err != nil {
@@ -410,7 +412,8 @@ func (c *checker) page(k *config.HealthCheck, l *line, request string) {
 
 // receive sets the expected reply.
 func (c *checker) receive(k *config.HealthCheck, l *line, receive string) {
-	if fetches := k.Type == config.CheckFTP || k.Type == config.CheckLDAP || k.Type == config.CheckLDAPS; fetches && k.Send == "" && receive != "" {
+	needsRequest := k.Type == config.CheckFTP || k.Type == config.CheckLDAP || k.Type == config.CheckLDAPS
+	if needsRequest && k.Send == "" && receive != "" {
 		c.warnOnce(l.place, fmt.Sprintf("receive has no effect on an %s check without request; ldirectord always marked such a server down", c.service),
 			"add a request")
 		receive = ""
@@ -433,7 +436,8 @@ func (c *checker) record(k *config.HealthCheck, l *line, receive string) {
 		k.Expect = a.String()
 		k.Match = "" // compared as an address
 	} else if isHostName(receive) {
-		k.Expect, k.Match = "", "^"+regexp.QuoteMeta(strings.TrimSuffix(receive, "."))+`\.?$`
+		k.Expect = ""
+		k.Match = "^" + regexp.QuoteMeta(strings.TrimSuffix(receive, ".")) + `\.?$`
 	} else {
 		c.warnOnce(l.place, "receive of a dns check is treated as a regular expression; "+
 			"ldirectord compared it with the whole record as it is written, and always marked such a server down",
@@ -479,13 +483,14 @@ func (c *checker) server(s *real, server config.RealServer) *config.HealthCheck 
 		}
 	}
 	// Probe the configured port, even if the kernel sends clients to another.
-	probed := k.Type != config.CheckPing && k.Type != config.CheckExec && k.Type != config.CheckOn && k.Type != config.CheckOff
-	if probed && k.Port == 0 {
+	portless := []config.CheckType{config.CheckPing, config.CheckExec, config.CheckOn, config.CheckOff}
+	if k.Port == 0 && !slices.Contains(portless, k.Type) {
 		k.Port = c.probePort(s, server)
 		own = own || k.Port != 0
 	}
 	if c.service == "http_proxy" {
-		k.Proxy = netip.AddrPortFrom(server.Address.Addr(), uint16(cmp.Or(k.Port, int(s.port), int(c.v.Address.Port()), 3128))).String()
+		port := cmp.Or(k.Port, int(s.port), int(c.v.Address.Port()), 3128)
+		k.Proxy = netip.AddrPortFrom(server.Address.Addr(), uint16(port)).String()
 		own = true
 		if k.Host == "" {
 			k.Host = k.Proxy

@@ -9,7 +9,7 @@ import (
 	"haven/config"
 )
 
-// Converted is a file as tables of a haven.toml.
+// Converted is the haven.toml equivalent of an ldirectord.cf.
 type Converted struct {
 	// Directors have names that are valid in haven.toml.
 	Directors []config.Director
@@ -22,12 +22,13 @@ type Converted struct {
 }
 
 // Convert returns the haven.toml equivalent of the file.
-func (f *File) Convert() Converted {
+func Convert(f *File) Converted {
 	var c Converted
 	used := map[string]bool{}
 	for _, d := range f.Directors {
 		v := d.Virtual[0]
-		d.Name = unique(used, plain(d.Name))
+		d.Name = config.UniqueName(plain(d.Name), func(name string) bool { return used[name] })
+		used[d.Name] = true
 		c.Directors = append(c.Directors, d)
 		if a := v.Address.Addr().String(); v.Mark == 0 && !slices.Contains(c.Words, a) {
 			c.Words = append(c.Words, a)
@@ -36,6 +37,7 @@ func (f *File) Convert() Converted {
 	for _, d := range c.Directors {
 		c.Words = append(c.Words, "ipvs::"+d.Name)
 	}
+
 	for _, d := range f.Directors {
 		m, ok := f.Mails[d.Name]
 		if !ok {
@@ -49,7 +51,8 @@ func (f *File) Convert() Converted {
 			a.From = c.mailbox(a.From)
 		}
 		same := func(b config.Alert) bool {
-			return slices.Equal(a.Email, b.Email) && a.From == b.From && a.SMTP == b.SMTP && a.Repeat == b.Repeat
+			sameAddresses := slices.Equal(a.Email, b.Email) && a.From == b.From
+			return sameAddresses && a.SMTP == b.SMTP && a.Repeat == b.Repeat
 		}
 		if slices.ContainsFunc(c.Alerts, same) {
 			continue
@@ -60,6 +63,7 @@ func (f *File) Convert() Converted {
 		}
 		c.Alerts = append(c.Alerts, a)
 	}
+
 	if f.Autoreload {
 		c.Lost = append(c.Lost, "autoreload: a changed haven.toml is brought into force by haven configure apply")
 	}
@@ -84,8 +88,8 @@ func (c *Converted) mailbox(address string) string {
 	if strings.Contains(address, "@") {
 		return address
 	}
-	if lost := fmt.Sprintf("the mail address %s: it is %[1]s@localhost, which another machine's mail server does not know",
-		address); !slices.Contains(c.Lost, lost) {
+	lost := fmt.Sprintf("the mail address %s: it is %[1]s@localhost, which another machine's mail server does not know", address)
+	if !slices.Contains(c.Lost, lost) {
 		c.Lost = append(c.Lost, lost)
 	}
 	return address + "@localhost"
@@ -101,7 +105,8 @@ func (f *File) Alerts(prefix string) []config.Alert {
 			continue
 		}
 		a := m.alert()
-		a.Name, a.Director = prefix+d.Name, prefix+d.Name
+		a.Name = prefix + d.Name
+		a.Director = a.Name
 		all = append(all, a)
 	}
 	return all
@@ -119,21 +124,6 @@ func (m Mail) alert() config.Alert {
 
 // plain makes a name valid for haven.toml, such as 10.0.0.100-80.
 func plain(name string) string {
-	return strings.TrimLeft(strings.Map(func(c rune) rune {
-		if c == '[' || c == ']' {
-			return -1
-		}
-		if c == ':' || c == '/' {
-			return '-'
-		}
-		return c
-	}, name), "-")
-}
-
-func unique(used map[string]bool, name string) string {
-	for base, n := name, 2; used[name]; n++ {
-		name = base + "-" + strconv.Itoa(n)
-	}
-	used[name] = true
-	return name
+	name = strings.NewReplacer("[", "", "]", "", ":", "-", "/", "-").Replace(name)
+	return strings.TrimLeft(name, "-")
 }

@@ -13,7 +13,7 @@ import (
 	"haven/config"
 )
 
-// where is the scope in which a directive is allowed.
+// where says in which part of the file a directive is allowed.
 type where int
 
 const (
@@ -189,6 +189,7 @@ func (r *reader) set(o *options, l *line, to *block) {
 		r.fail(l.place, d.note, d.fix)
 		return
 	}
+
 	if l.cut && to == nil {
 		r.warnOnce(l.place, "the comment after the value is cut off; ldirectord did not in lines for the whole file", "")
 	}
@@ -280,7 +281,7 @@ func unquote(s string) (string, bool) {
 
 var leadingDigits = regexp.MustCompile(`[0-9]+`)
 
-// number reads a number from 1 to most. ldirectord used the first digits anywhere in the value.
+// number parses a number from 1 to limit. ldirectord used the first digits anywhere in the value.
 func (v *value) number(most int, what string) (int, bool) {
 	n, err := strconv.Atoi(v.text)
 	plain := err == nil && !strings.ContainsAny(v.text, "+-")
@@ -349,6 +350,7 @@ func boolean(field func(*options) **bool) func(*value) {
 	}
 }
 
+// check returns a setter that validates the value and discards it.
 func check(f func(v *value) (bool, bool)) func(*value) {
 	return func(v *value) { f(v) }
 }
@@ -363,7 +365,7 @@ func setSupervised(v *value) {
 // search is the command that finds a program in PATH.
 const search = "/usr/bin/env"
 
-// program reads a program with its arguments.
+// program returns a setter for a program and its arguments.
 func program(name string, field func(*options) *[]string) func(*value) {
 	return func(v *value) {
 		words := strings.Fields(v.text)

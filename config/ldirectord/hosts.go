@@ -1,7 +1,6 @@
 package ldirectord
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -31,7 +30,7 @@ var (
 	dotted   = regexp.MustCompile(`^[0-9.]+$`)
 )
 
-// isHostName tests the length by itself: as a count in the pattern it takes 250 KiB of every daemon.
+// isHostName checks the length separately: a repeat count in the pattern would cost 250 KiB of memory.
 func isHostName(text string) bool { return len(text) <= 253 && hostName.MatchString(text) }
 
 func family(six bool) string {
@@ -58,9 +57,13 @@ func (r *reader) host(l *line, text string, six bool) (netip.Addr, bool) {
 		}
 		return a, false
 	}
+
 	if dotted.MatchString(text) || !isHostName(text) {
-		r.fail(l.place, fmt.Sprintf("%s: %q is neither an %s address nor a host name", l.key, text, family(six)),
-			cmp.Or(map[bool]string{true: "[2001:db8::21]:80"}[six], "10.0.0.21:80, or a name of /etc/hosts"))
+		example := "10.0.0.21:80, or a name of /etc/hosts"
+		if six {
+			example = "[2001:db8::21]:80"
+		}
+		r.fail(l.place, fmt.Sprintf("%s: %q is neither an %s address nor a host name", l.key, text, family(six)), example)
 		return netip.Addr{}, false
 	}
 	got := r.lookup(text)
@@ -149,7 +152,8 @@ func (r *reader) port(l *line, text string) (uint16, bool) {
 func (r *reader) split(l *line, text string) (host, port string, ok bool) {
 	if rest, bracket := strings.CutPrefix(text, "["); bracket {
 		host, port, ok = strings.Cut(rest, "]")
-		if !ok || port != "" && !strings.HasPrefix(port, ":") || port == ":" || host == "" {
+		validSuffix := port == "" || (strings.HasPrefix(port, ":") && port != ":")
+		if !ok || host == "" || !validSuffix {
 			r.fail(l.place, fmt.Sprintf("%s: %q is not [ADDRESS]:PORT", l.key, text), l.key+"=[2001:db8::21]:80")
 			return "", "", false
 		}
@@ -165,7 +169,8 @@ func (r *reader) split(l *line, text string) (host, port string, ok bool) {
 		return "", "", false
 	}
 	host, port, found := strings.Cut(text, ":")
-	if host == "" || found && port == "" || strings.Contains(port, ":") {
+	emptyPort := found && port == ""
+	if host == "" || emptyPort || strings.Contains(port, ":") {
 		r.fail(l.place, fmt.Sprintf("%s: %q is not HOST:PORT", l.key, text),
 			strings.TrimSuffix(l.key, "6")+"=10.0.0.21:80, or "+strings.TrimSuffix(l.key, "6")+"6=[2001:db8::21]:80")
 		return "", "", false

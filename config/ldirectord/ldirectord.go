@@ -40,7 +40,7 @@ const (
 	resolveTime = 5 * time.Second // for all names together
 )
 
-// Resolver looks up a host name in /etc/hosts or the DNS. heartbeat.Machine implements it.
+// Resolver looks up a host name in /etc/hosts or the DNS.
 type Resolver interface {
 	Resolve(ctx context.Context, name string) ([]netip.Addr, error)
 }
@@ -128,7 +128,14 @@ func Parse(file string, text []byte, resolve Resolver) (*File, error) {
 	if resolve == nil {
 		resolve = machine{}
 	}
-	r := &reader{file: file, ctx: ctx, resolver: resolve, hosts: map[string]answer{}, notes: map[string]*note{}, names: map[netip.Addr][]string{}}
+	r := &reader{
+		file:     file,
+		ctx:      ctx,
+		resolver: resolve,
+		hosts:    map[string]answer{},
+		notes:    map[string]*note{},
+		names:    map[netip.Addr][]string{},
+	}
 	if len(text) > config.MaxFile {
 		r.fail(config.Place{File: file}, fmt.Sprintf("the file has %d bytes; a configuration file has at most %d", len(text), config.MaxFile), "")
 		return nil, r.mistakes

@@ -43,7 +43,7 @@ func (r *reader) read(text string) {
 	lost := r.lost(lines)
 	var current *block
 	var ended *line // the line that ended the block before an indented line
-	blank := false  // since the block's newest line
+	blank := false  // a blank line has followed the block's latest line
 	for i := range lines {
 		l := &lines[i]
 		if len(r.mistakes) > maxProblems {
@@ -183,10 +183,17 @@ func unprintable(s string) string {
 	return fmt.Sprintf("the control character %U", c)
 }
 
-// virtualOnly reports whether a directive can only belong to a virtual service,
-// wholeFileOnly whether it never can.
-func virtualOnly(key string) bool   { d, ok := directives[key]; return ok && d.where == inVirtual }
-func wholeFileOnly(key string) bool { d, ok := directives[key]; return ok && d.where == inFile }
+// virtualOnly reports whether a directive is valid only in a virtual service.
+func virtualOnly(key string) bool {
+	d, ok := directives[key]
+	return ok && d.where == inVirtual
+}
+
+// wholeFileOnly reports whether a directive is valid only outside virtual services.
+func wholeFileOnly(key string) bool {
+	d, ok := directives[key]
+	return ok && d.where == inFile
+}
 
 // span is the part of a file that has lost its indentation: lines[from] is the
 // virtual=, lines[from+1:to] belong to it.
@@ -210,23 +217,35 @@ func spans(lines []line) []span {
 		if to == from {
 			continue
 		}
-		for ; to < len(lines); to++ {
-			l := &lines[to]
-			_, known := directives[l.key]
-			if l.skip || l.indent > 0 || l.opens() || l.blank() || !l.comment && (!known || wholeFileOnly(l.key)) || l.comment && !disabled(l) {
-				break
-			}
+		for to < len(lines) && continuesSpan(&lines[to]) {
+			to++
 		}
 		all = append(all, span{from, to})
 	}
 	return all
 }
 
+// continuesSpan reports whether an unindented line may belong to the virtual service above it.
+func continuesSpan(l *line) bool {
+	if l.skip || l.indent > 0 {
+		return false
+	}
+	if l.opens() || l.blank() {
+		return false
+	}
+	if l.comment {
+		return disabled(l)
+	}
+	_, known := directives[l.key]
+	return known && !wholeFileOnly(l.key)
+}
+
 // disabled reports whether a comment is a commented-out directive.
 func disabled(l *line) bool {
 	key, _, ok := strings.Cut(strings.TrimLeft(l.raw, " \t#"), "=")
-	_, known := directives[strings.TrimSpace(key)]
-	return ok && known && strings.TrimSpace(key) != "virtual" && strings.TrimSpace(key) != "virtual6"
+	key = strings.TrimSpace(key)
+	_, known := directives[key]
+	return ok && known && key != "virtual" && key != "virtual6"
 }
 
 // lost returns the lines that have lost their indentation, and reports each affected service with
@@ -255,7 +274,7 @@ func (r *reader) lost(lines []line) map[int]bool {
 		r.fail(f.place,
 			fmt.Sprintf("%s= is in the first column, so it belongs to no virtual service: the lines of %s=%s have lost their indentation (web pages do that)",
 				f.key, v.key, v.value), "")
-		if before < maxProblems { // the one text that may be long
+		if before < maxProblems { // set directly, because fail would truncate it
 			r.mistakes[before].Fix = fmt.Sprintf("indent the lines that belong to %s=%s (%d to %d) by four spaces or a tab, like this:\n%s",
 				v.key, v.value, s.from+2, s.to, strings.Join(text, "\n"))
 		}

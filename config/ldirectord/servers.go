@@ -38,6 +38,7 @@ func (r *reader) virtual(b *block) (config.Virtual, bool) {
 		}
 		return bad(what, fmt.Sprintf("virtual6=[%s]:80", a))
 	}
+
 	host, service, ok := r.split(&b.line, text)
 	if !ok {
 		return config.Virtual{}, false
@@ -260,6 +261,7 @@ func (r *reader) target(s *real, text string, six bool) bool {
 		r.named(last, host)
 		return true
 	}
+
 	s.first, ok = r.host(l, begin, six)
 	if !ok {
 		return false
@@ -303,7 +305,8 @@ func (r *reader) named(a netip.Addr, host string) {
 func (r *reader) fallback(l *line, v config.Virtual) *config.RealServer {
 	six := v.Is6()
 	f := strings.Fields(strings.ReplaceAll(l.value, `"`, " "))
-	if len(f) == 0 || len(f) > 2 || len(f) == 2 && forwards[f[1]] == "" {
+	valid := len(f) == 1 || (len(f) == 2 && forwards[f[1]] != "")
+	if !valid {
 		r.fail(l.place, fmt.Sprintf("%s=%s is not a server with gate, masq or ipip after it", l.key, l.value), l.key+"=127.0.0.1:80 gate")
 		return nil
 	}

@@ -71,7 +71,7 @@ virtual=10.0.0.102:5060
 		if err != nil {
 			return err.Error(), nil
 		}
-		c := f.Convert()
+		c := Convert(f)
 		return config.FormatFragment(&config.Cluster{Directors: c.Directors, Alerts: c.Alerts}) + strings.Join(append(c.Words, c.Lost...), "\n"), f.Warnings
 	},
 		"/alive:,",    // the comma is optional
@@ -86,7 +86,7 @@ func TestLocalUser(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := f.Convert()
+	c := Convert(f)
 	if got := strings.Join(c.Alerts[0].Email, " "); got != "root@localhost ops@example.org" || !strings.Contains(strings.Join(c.Lost, "\n"), "root@localhost") {
 		t.Errorf("%s %q", got, c.Lost)
 	}

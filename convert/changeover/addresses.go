@@ -16,13 +16,13 @@ import (
 	"haven/internal/process"
 )
 
-// Address is an address of a group.
+// Address is a virtual IP of a group.
 type Address struct {
 	IP   netip.Addr // without a zone
-	Bits int        // of its network; 0: not written
+	Bits int        // prefix length; 0 if not configured
 }
 
-// Addresses returns the addresses of a group.
+// Addresses returns the virtual IPs of a group.
 func Addresses(g *config.Group) []Address {
 	var all []Address
 	for _, r := range g.Resources {
@@ -50,12 +50,14 @@ func Addresses(g *config.Group) []Address {
 // resolveTimeout limits all look-ups of names together.
 const resolveTimeout = 3 * time.Second
 
-// findAddresses gives each node an address on each link. The first of these that knows one counts: the
-// operator, the files, for the first link this machine's interfaces and the resolver. The rest are examples.
+// findAddresses gives each node an address on each link. The sources are, in order of precedence: the
+// operator, the files, and (for the first link) this machine's interfaces and the resolver. Addresses
+// that remain unknown are filled with examples.
 func (c *Conversion) findAddresses(ctx context.Context, site Site) {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
-	nodes, links := c.Cluster.Nodes, 1
+	nodes := c.Cluster.Nodes
+	links := 1
 	for _, n := range nodes {
 		links = max(links, len(n.Addresses), len(site.Addresses[n.Name]))
 	}
@@ -66,7 +68,8 @@ func (c *Conversion) findAddresses(ctx context.Context, site Site) {
 		}
 		copy(n.Addresses, site.Addresses[n.Name])
 	}
-	// This machine comes last: of its interfaces, the one that leads to the others is meant.
+
+	// The local node comes last, so that it can pick the interface in the other nodes' network.
 	for _, local := range []bool{false, true} {
 		for i, n := range nodes {
 			if n.Addresses[0] == "" && local == (n.Name == site.Node) {
@@ -74,6 +77,7 @@ func (c *Conversion) findAddresses(ctx context.Context, site Site) {
 			}
 		}
 	}
+
 	var unknown, hints []string
 	for i, n := range nodes {
 		if !slices.Contains(n.Addresses, "") {
@@ -112,14 +116,17 @@ func (s Site) candidates(ctx context.Context, node string) []netip.Addr {
 	for _, p := range s.Own {
 		own = append(own, p.Addr())
 	}
-	return append(slices.DeleteFunc(all, func(a netip.Addr) bool { return !slices.Contains(own, a) }), own...)
+	resolvedOwn := slices.DeleteFunc(all, func(a netip.Addr) bool { return !slices.Contains(own, a) })
+	return append(resolvedOwn, own...)
 }
 
-// choose returns the best candidate for the first link, or "". It prefers the network of the other nodes, then that of a group.
+// choose returns the best candidate for the first link, or "". It prefers the network of the
+// other nodes, then that of a virtual IP.
 func (c *Conversion) choose(candidates []netip.Addr, networks []netip.Prefix) string {
 	others := c.link(0)
 	candidates = slices.DeleteFunc(candidates, func(a netip.Addr) bool {
-		return !a.IsGlobalUnicast() || c.uses(a) || len(others) > 0 && a.Is4() != others[0].Is4()
+		wrongFamily := len(others) > 0 && a.Is4() != others[0].Is4()
+		return !a.IsGlobalUnicast() || c.uses(a) || wrongFamily
 	})
 	for _, near := range append(others, c.services()...) {
 		for _, a := range candidates {

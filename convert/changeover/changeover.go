@@ -1,8 +1,8 @@
 // Package changeover has what all converters share: their result, the addresses of the nodes, and
-// the plan for the day on which a running cluster changes over to Haven.
+// the plan that migrates a running cluster to Haven.
 //
-// A converter starts from [Defaults] and returns a [Conversion] whose plan has the hand-over from its
-// own program, and the way back. [Conversion.Complete] adds the rest.
+// A converter starts from [Defaults] and returns a [Conversion] whose plan covers the handover from
+// the old cluster manager, and the rollback. [Conversion.Complete] adds the rest.
 package changeover
 
 import (
@@ -18,18 +18,18 @@ import (
 
 // Conversion is the result of a converter.
 type Conversion struct {
-	// Cluster is meant for Text. Until Complete, a node may lack addresses, and an empty
-	// address stands for one that the files do not tell.
+	// Cluster is the configuration that Text formats. Until Complete is called, a node's addresses may
+	// be missing, or empty where the files do not specify them.
 	Cluster config.Cluster
 	// Warnings lists differences from the old program, and between its files.
 	Warnings config.Problems
-	// Lost are the settings that have no equivalent, with what to do instead.
+	// Lost lists the settings that have no equivalent, with what to do instead.
 	Lost []string
-	// Plan begins where every node has the key and a verified haven.toml, and havend does not run yet.
-	// Complete puts the steps that lead there in front.
+	// Plan assumes that every node has the key and a verified haven.toml, and that havend is not
+	// running yet. Complete prepends the steps that establish this.
 	Plan Plan
 
-	examples []string       // addresses of nodes that are made up
+	examples []string       // placeholder addresses of nodes
 	existing *config.Loaded // the haven.toml that Text is appended to; nil: Text is a whole file
 }
 
@@ -52,15 +52,17 @@ func Defaults(name string, nodes ...string) config.Cluster {
 	return c
 }
 
-// SetDeadtime sets the time after which a silent node counts as lost, and the times that follow from it.
+// SetDeadtime sets the failure detection timeout, and the intervals derived from it.
 func SetDeadtime(c *config.Cluster, d time.Duration) {
 	c.Deadtime = max(d, 4*config.MinKeepalive)
-	c.Keepalive, c.Warntime, c.Initdead = min(c.Keepalive, c.Deadtime/4), c.Deadtime/2, config.DefaultInitdead(c.Deadtime)
+	c.Keepalive = min(c.Keepalive, c.Deadtime/4)
+	c.Warntime = c.Deadtime / 2
+	c.Initdead = config.DefaultInitdead(c.Deadtime)
 }
 
-// Site is what the machine that converts knows, beside the old program's files. The zero value knows nothing.
+// Site describes the machine on which the conversion runs. All fields are optional.
 type Site struct {
-	// Addresses are those that the operator has given, by node, one for each link. They win over the files'.
+	// Addresses are given by the operator, per node and link. They override those in the files.
 	Addresses map[string][]string
 	// Node is this machine's name in the cluster; empty: it is none of the nodes.
 	Node string
@@ -92,6 +94,8 @@ func (c *Conversion) Text() string {
 		return config.FormatAddition(&c.Cluster, c.existing)
 	}
 	text := config.Format(&c.Cluster)
+
+	// Omit the top-level settings if they all have their default values.
 	usual := Defaults(c.Cluster.Name, Nodes(&c.Cluster)...)
 	usual.FailbackDelay = c.Cluster.FailbackDelay // no default depends on it
 	if top, _, _ := strings.Cut(config.Format(&usual), "\n\n"); strings.HasPrefix(text, top+"\n\n") {
@@ -101,6 +105,7 @@ func (c *Conversion) Text() string {
 		}
 		text = short + text[len(top):]
 	}
+
 	lines := strings.Split(text, "\n")
 	for i := slices.Index(lines, "[nodes]") + 1; lines[i] != ""; i++ {
 		for _, a := range c.examples {
@@ -112,7 +117,7 @@ func (c *Conversion) Text() string {
 	return strings.Join(lines, "\n")
 }
 
-// join fits the conversion to the existing file, whose settings stay.
+// join adapts the conversion to the existing file, whose settings are kept.
 func (c *Conversion) join() {
 	settings := func(c config.Cluster) []string {
 		top, _, _ := strings.Cut(config.Format(&c), "\n[nodes]")
@@ -123,12 +128,15 @@ func (c *Conversion) join() {
 	if text := strings.Join(left, ", "); text != "" {
 		c.Lost = append(c.Lost, strings.Replace(text, "], ", "] ", 1)+": the file has its own name, nodes and settings, so only tables are appended")
 	}
+
 	var more []Step
 	known = Nodes(&c.Cluster)
-	if others := slices.DeleteFunc(Nodes(&c.existing.Cluster), func(n string) bool { return slices.Contains(known, n) }); len(others) > 0 {
+	others := slices.DeleteFunc(Nodes(&c.existing.Cluster), func(n string) bool { return slices.Contains(known, n) })
+	if len(others) > 0 {
 		more = append(more, Step{Why: "Start Haven on the file's other nodes.", Nodes: others, Commands: []string{startHaven}})
 	}
-	if len(c.existing.Cluster.Groups) > 0 && len(c.Plan.Back) > 0 { // the cluster may be running, and then it goes by its store
+	// A cluster that is already running uses its stored configuration, not the file.
+	if len(c.existing.Cluster.Groups) > 0 && len(c.Plan.Back) > 0 {
 		more = append(more, Step{Why: "If Haven was running already, give it the new groups.",
 			Nodes: First(&c.Cluster), Commands: []string{"haven configure reload"}})
 		c.Plan.Back[0].Cost = "This way back ends the whole cluster: nothing watches the groups that the file had before, either."
@@ -143,7 +151,8 @@ func (c *Conversion) join() {
 func (c *Conversion) AcceptSplitBrain(verified *config.Cluster) (changed bool) {
 	for i := range c.Cluster.Groups {
 		g, _ := verified.Group(c.Cluster.Groups[i].Name)
-		guarded := g.Requires == config.RequiresFencing || g.Requires == config.RequiresQuorum && verified.Watchdog.Mode == config.WatchdogRequired
+		selfFences := g.Requires == config.RequiresQuorum && verified.Watchdog.Mode == config.WatchdogRequired
+		guarded := g.Requires == config.RequiresFencing || selfFences
 		if config.TwoPrimaries(verified, &g) != "" {
 			c.Cluster.Groups[i].SplitBrain = true
 			changed = true

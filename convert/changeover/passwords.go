@@ -2,8 +2,8 @@ package changeover
 
 import "haven/config"
 
-// GuardPasswords warns if the output has passwords, and takes them out of the messages, which people pass on.
-// Call it last.
+// GuardPasswords removes passwords from the messages, which tend to be shared, and warns if the
+// output contains any. Call it last.
 func (c *Conversion) GuardPasswords() {
 	censor := c.Cluster.Censor()
 	for i := range c.Warnings {

@@ -20,15 +20,15 @@ type Plan struct {
 type Step struct {
 	Why   string   `json:"why"`             // one or two short sentences, with full stops
 	Nodes []string `json:"nodes,omitempty"` // none: the machine that has converted the files
-	// Commands are lines for root's sh. Each succeeds if all is well, and none depends on the shell of
-	// another. A step without commands is work by hand, which Why describes.
+	// Commands are shell lines to run as root. Each exits with 0 on success, and none depends on the
+	// shell state of another. A step without commands is manual work, as its description explains.
 	Commands []string `json:"commands,omitempty"`
 	Cost     string   `json:"cost,omitempty"` // what clients notice, or what is at risk meanwhile; empty: nothing
 
 	awaitsAdoption bool
 }
 
-// String returns the plan for people. Only commands are indented by six spaces.
+// String formats the plan for the operator. Only commands are indented by six spaces.
 func (p Plan) String() string {
 	var b strings.Builder
 	list := func(title string, steps []Step) {

@@ -44,6 +44,7 @@ func (c *Conversion) preparations(site Site) []Step {
 		steps = append(steps,
 			Step{Why: "Stop here if the cluster has other nodes: they would take the groups over beside Haven. Convert again, with all nodes."})
 	}
+
 	first := site.Node
 	put := fmt.Sprintf("install -D -m 600 %s %s", file, ConfigFile)
 	if first == "" {
@@ -53,6 +54,7 @@ func (c *Conversion) preparations(site Site) []Step {
 	if site.Node == "" || site.File != ConfigFile {
 		steps = append(steps, Step{Why: saved + "Read the new file and the warnings. Then install it on " + first + ".", Nodes: here, Commands: []string{put}})
 	}
+
 	var names []string
 	for _, n := range cluster.Nodes {
 		names = append(names, regexp.QuoteMeta(n.Name))
@@ -108,7 +110,7 @@ func Await(condition string) string {
 const startHaven = "systemctl enable --now havend"
 
 // Adopt returns the steps that start Haven and show that it has adopted the groups. Before them, the
-// old program must have let go of the groups without stopping them.
+// old cluster manager must have released the groups without stopping them.
 func Adopt(c *config.Cluster) []Step {
 	start := Step{Why: "Start Haven. When all nodes are up, it adopts each group where it runs.", Nodes: Nodes(c), Commands: []string{startHaven}}
 	if len(c.Voters()) == 2 && c.BootAlone != config.BootWait {
@@ -135,7 +137,7 @@ func Adopt(c *config.Cluster) []Step {
 	}}
 }
 
-// Groups names the groups that pass a test, for a sentence. It returns "" if none does.
+// Groups lists the groups that satisfy test, as in "a, b and c". It returns "" if none does.
 func Groups(c *config.Cluster, test func(*config.Group) bool) string {
 	var names []string
 	for i := range c.Groups {
@@ -153,7 +155,7 @@ func Uses(c *config.Cluster, agent string) bool {
 	})
 }
 
-// StopHaven returns the first steps of the way back. After them havend is stopped, disabled and without
+// StopHaven returns the first steps of the rollback. After them havend is stopped, disabled and without
 // a store on all nodes, and the groups still run, with addresses that do not expire.
 func StopHaven(c *config.Cluster) []Step {
 	return []Step{
@@ -168,7 +170,8 @@ func StopHaven(c *config.Cluster) []Step {
 // an address only with its mask, and would leave the /32 that Haven adds behind at the next failover.
 func LetGo(c *config.Cluster) []Step { return letGo(c, false) }
 
-// LetGoAsAliases is LetGo for the agent IPaddr. It uses ifconfig, which shows a further IPv4 address only if it has a label.
+// LetGoAsAliases is ReleaseSteps for the agent IPaddr. That agent uses ifconfig, which shows a
+// secondary IPv4 address only if it has a label.
 func LetGoAsAliases(c *config.Cluster) []Step { return letGo(c, true) }
 
 func letGo(c *config.Cluster, aliases bool) []Step {
@@ -179,8 +182,9 @@ func letGo(c *config.Cluster, aliases bool) []Step {
 			if a.Bits == a.IP.BitLen() {
 				continue
 			}
-			find, bits := "", fmt.Sprint(a.Bits)
-			if a.Bits == 0 { // that of the interface's network, if it has one
+			find := ""
+			bits := fmt.Sprint(a.Bits)
+			if a.Bits == 0 { // use the prefix length of the interface's network, if it has one
 				find = fmt.Sprintf(`net=$(ip%s route show match $a dev $dev proto kernel | awk '{ print $1; exit }'); [ -z "$net" ] || `, Family(a.IP))
 				bits = "${net#*/}"
 			}
@@ -199,8 +203,8 @@ func letGo(c *config.Cluster, aliases bool) []Step {
 	return slices.DeleteFunc(append(StopHaven(c), masks), func(s Step) bool { return len(s.Commands) == 0 })
 }
 
-// ForAddress returns a command that does something for each interface that has the address, except lo,
-// where a real server has it. There $dev is the interface, and $a the address with its mask.
+// ForAddress returns a command that runs the shell code do for each interface that has the address, except
+// lo, where a real server has it. In that code $dev is the interface, and $a the address with its mask.
 func ForAddress(ip, do string) string {
 	return fmt.Sprintf("ip -o address show to %s | grep -v ': lo ' | while read -r _ dev _ a _; do %s; done", ip, do)
 }

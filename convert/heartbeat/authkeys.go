@@ -58,6 +58,7 @@ func parseAuthkeys(file, text string) *authkeys {
 			wanted, wantedLine = n, line
 			continue
 		}
+
 		s := secret{number: keyNumber(words[0]), line: line}
 		if s.number < 0 {
 			ak.fail(p, "the line is neither auth nor a key with a number from 0 to 15", form)
@@ -83,6 +84,7 @@ func parseAuthkeys(file, text string) *authkeys {
 			chosen = wanted
 		}
 	}
+
 	whole := config.Place{File: file}
 	switch {
 	case len(ak.mistakes) > 0:
@@ -101,7 +103,7 @@ func parseAuthkeys(file, text string) *authkeys {
 	return ak
 }
 
-// keyNumber reads 0 to 15; -1 for anything else.
+// keyNumber parses a key number from 0 to 15. It returns -1 for anything else.
 func keyNumber(s string) int {
 	n, err := strconv.Atoi(s)
 	if err != nil || n < 0 || n > 15 {
@@ -110,7 +112,7 @@ func keyNumber(s string) int {
 	return n
 }
 
-// method checks a key line.
+// method validates the method and the secret of a key line.
 func (ak *authkeys) method(s *secret, p config.Place) bool {
 	switch s.method {
 	case "crc":

@@ -10,6 +10,7 @@ import (
 	"haven/config"
 )
 
+// setter applies the arguments of a directive to cf.
 type setter func(cf *haCF, args []string, p config.Place) error
 
 // directive is one row of the table below.
@@ -38,7 +39,10 @@ const (
 	pacemaker = "it is for Pacemaker only"
 )
 
-func off(s string) bool { v, err := parseBool(s); return err == nil && !v }
+func off(s string) bool {
+	on, err := parseBool(s)
+	return err == nil && !on
+}
 
 // ignored makes a row for a directive without effect.
 func ignored(note string, check setter) directive {
@@ -52,11 +56,15 @@ var withPacemaker = directive{advice: config.Refused, off: off, note: "Pacemaker
 var directives = map[string]directive{
 	"node": {advice: config.Supported, fix: "node n1 n2, the names as in uname -n", set: addNode},
 	"keepalive": {advice: config.Supported, fix: "keepalive 2, or keepalive 500ms",
-		set: duration(func(cf *haCF) *time.Duration { return &cf.keepalive }, false)},
-	"deadtime": {advice: config.Supported, fix: "deadtime 30", set: duration(func(cf *haCF) *time.Duration { return &cf.deadtime }, false)},
-	"warntime": {advice: config.Supported, fix: "warntime 10, longer than zero", set: duration(func(cf *haCF) *time.Duration { return &cf.warntime }, false)},
-	"initdead": {advice: config.Supported, fix: "initdead 120", set: duration(func(cf *haCF) *time.Duration { return &cf.initdead }, false)},
-	"deadping": {advice: config.Supported, fix: "deadping 30", set: duration(func(cf *haCF) *time.Duration { return &cf.deadping }, false)},
+		set: duration(func(cf *haCF) *time.Duration { return &cf.keepalive })},
+	"deadtime": {advice: config.Supported, fix: "deadtime 30",
+		set: duration(func(cf *haCF) *time.Duration { return &cf.deadtime })},
+	"warntime": {advice: config.Supported, fix: "warntime 10, longer than zero",
+		set: duration(func(cf *haCF) *time.Duration { return &cf.warntime })},
+	"initdead": {advice: config.Supported, fix: "initdead 120",
+		set: duration(func(cf *haCF) *time.Duration { return &cf.initdead })},
+	"deadping": {advice: config.Supported, fix: "deadping 30",
+		set: duration(func(cf *haCF) *time.Duration { return &cf.deadping })},
 
 	"auto_failback": {advice: config.Supported, fix: "auto_failback on, off or legacy", set: setFailback},
 	"nice_failback": {advice: config.Mapped, fix: "auto_failback on or off", set: setNiceFailback},
@@ -112,8 +120,7 @@ var directives = map[string]directive{
 	"uuidfrom":       ignored("nodes are known by their names", nil),
 	"autojoin": {advice: config.Refused, note: "nodes that are not listed cannot join in haresources mode",
 		fix: "autojoin none, and every node in a node line", off: func(s string) bool { return s == "none" }},
-	"cluster": {advice: config.Supported, fix: "cluster office",
-		set: func(cf *haCF, args []string, _ config.Place) error { cf.name = args[0]; return nil }},
+	"cluster":                 {advice: config.Supported, fix: "cluster office", set: setClusterName},
 	"quorum_server":           ignored("a witness node has the third vote", nil),
 	"msgfmt":                  ignored("Haven has its own messages", nil),
 	"compression":             ignored("Haven has its own messages", nil),
@@ -130,6 +137,11 @@ var directives = map[string]directive{
 	"record_config_changes": ignored(pacemaker, nil),
 	"record_pengine_inputs": ignored(pacemaker, nil),
 	"enable_config_writes":  ignored(pacemaker, nil),
+}
+
+func setClusterName(cf *haCF, args []string, _ config.Place) error {
+	cf.name = args[0]
+	return nil
 }
 
 func setFailback(cf *haCF, args []string, p config.Place) error {
@@ -155,7 +167,10 @@ func setNiceFailback(cf *haCF, args []string, p config.Place) error {
 	}
 	cf.failback = !v
 	cf.legacy = !v
-	word := map[bool]string{true: "on", false: "off"}[!v]
+	word := "off"
+	if cf.failback {
+		word = "on"
+	}
 	cf.warn(p, "nice_failback is the obsolete inverse of auto_failback; it is treated as auto_failback "+word, "auto_failback "+word)
 	return nil
 }
@@ -180,7 +195,7 @@ func setEnv(cf *haCF, args []string, p config.Place) error {
 	return nil
 }
 
-// helpers are Heartbeat's own programs that have nothing to do in Haven, and why.
+// helpers maps Heartbeat's own daemons to the reason why Haven does not need them.
 var helpers = map[string]string{
 	"pingd": pacemaker, "mgmtd": pacemaker, "cibmon": pacemaker, "lrmd": pacemaker, "stonithd": pacemaker, "attrd": pacemaker,
 	"ccm":     "the daemon tracks membership itself",
@@ -188,20 +203,25 @@ var helpers = map[string]string{
 	"ha_logd": logs,
 }
 
+// DRBDHandlers names, for messages, the handlers in drbd.conf that replace Heartbeat's dopd.
+const DRBDHandlers = `the handlers "haven drbd fence-peer" and "haven drbd unfence-peer" (/usr/share/doc/haven/how-to/drbd.md)`
+
 // setRespawn handles Heartbeat's own programs. Other commands become systemd units in a conversion.
 // Otherwise they are refused, because nothing would start them.
 func setRespawn(cf *haCF, args []string, p config.Place) error {
 	if len(args) < 2 || !strings.HasPrefix(args[1], "/") {
 		return fmt.Errorf("it needs a user and an absolute command")
 	}
-	switch name, r := path.Base(args[1]), (respawn{args[0], args[1:]}); {
+	name := path.Base(args[1])
+	r := Respawn{User: args[0], Command: args[1:]}
+	switch {
 	case name == "ipfail":
 		cf.runsIpfail = true
 		cf.places[name] = p
 	case name == "dopd":
 		cf.runsDopd = true
 		cf.warn(p, "dopd ends with Heartbeat; Haven itself records which copy of DRBD is outdated",
-			"in drbd.conf, "+drbdHandlers+" instead of drbd-peer-outdater")
+			"in drbd.conf, "+DRBDHandlers+" instead of drbd-peer-outdater")
 	case helpers[name] != "":
 		cf.idle(p, "respawn of "+name, helpers[name])
 	case cf.convert:
@@ -209,7 +229,7 @@ func setRespawn(cf *haCF, args []string, p config.Place) error {
 		cf.warn(p, "respawn: systemd keeps "+args[1]+" running from now on; the plan makes its unit", "")
 	default:
 		cf.fail(p, fmt.Sprintf("respawn: this version of Haven does not supervise commands for Heartbeat: %s would not be started", args[1]),
-			fmt.Sprintf("on every node /etc/systemd/system/%s.service, and systemctl enable --now %[1]s:\n%s", name, strings.Join(r.unit(), "\n")))
+			fmt.Sprintf("on every node /etc/systemd/system/%s.service, and systemctl enable --now %[1]s:\n%s", name, strings.Join(r.Unit(), "\n")))
 	}
 	return nil
 }

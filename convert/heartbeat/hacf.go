@@ -41,10 +41,10 @@ type haCF struct {
 	legacy     bool // auto_failback is neither on nor off; ipfail then refuses to run
 	runsIpfail bool
 	runsDopd   bool
-	respawns   []respawn       // other commands, in a conversion
+	respawns   []Respawn       // commands other than Heartbeat's own; only for LoadPartial
 	pacemaker  bool            // Pacemaker manages the resources
-	idlers     []string        // see idle
-	lost       config.Problems // see unsupported
+	idlers     []string        // see Partial.Ignored
+	lost       config.Problems // see Partial.Unsupported
 }
 
 // link is one network path between the nodes.
@@ -95,6 +95,7 @@ func parseHaCF(file, text string, convert bool) *haCF {
 
 func blank(r rune) bool { return r == ' ' || r == '\t' || r == '\f' || r == '\v' }
 
+// directive applies one line of the file.
 func (cf *haCF) directive(name string, args []string, p config.Place) {
 	d, ok := directives[name]
 	if !ok {
@@ -117,13 +118,14 @@ func (cf *haCF) directive(name string, args []string, p config.Place) {
 		p.Excerpt = ""
 		p.Column = 0 // it may hold a password
 	}
+
 	switch d.advice {
 	case config.Refused:
 		cf.refuse(name, d, args, p)
 		return
 	case config.Ignored:
 		cf.idle(p, name, d.note)
-		if cf.convert { // a value that means nothing is no reason to convert nothing
+		if cf.convert { // an invalid value of an ignored directive must not fail the conversion
 			return
 		}
 	}
@@ -131,6 +133,7 @@ func (cf *haCF) directive(name string, args []string, p config.Place) {
 		cf.fail(p, name+" has no value", d.fix)
 		return
 	}
+
 	cf.places[name] = p
 	if d.set == nil {
 		return
@@ -160,7 +163,7 @@ func (cf *haCF) refuse(name string, d directive, args []string, p config.Place) 
 	}
 }
 
-// finish makes the checks that need the whole file.
+// finish runs the validations that need the whole file.
 func (cf *haCF) finish() {
 	whole := config.Place{File: cf.file}
 	cf.timing()
@@ -171,6 +174,7 @@ func (cf *haCF) finish() {
 	if len(cf.nodes) == 0 {
 		cf.fail(whole, "no nodes are defined", "node n1 n2, the names as in uname -n")
 	}
+
 	if len(cf.links) == 0 && cf.seen["bcast"]+cf.seen["udp"]+cf.seen["ucast"]+cf.seen["ucast6"]+cf.seen["mcast"]+cf.seen["mcast6"] == 0 {
 		switch {
 		case cf.seen["serial"] == 0:
@@ -187,7 +191,9 @@ func (cf *haCF) finish() {
 			fmt.Sprintf("this is link %d; there can be at most %d", config.MaxLinks+1, config.MaxLinks), "keep the three best links")
 	}
 	for _, l := range cf.links {
-		if cf.port != config.DefaultPort && (l.media == "bcast" || strings.HasPrefix(l.media, "ucast")) && l.place.Line < cf.places["udpport"].Line {
+		usesUDPPort := l.media == "bcast" || strings.HasPrefix(l.media, "ucast")
+		precedesUDPPort := l.place.Line < cf.places["udpport"].Line
+		if cf.port != config.DefaultPort && usesUDPPort && precedesUDPPort {
 			cf.warn(cf.places["udpport"],
 				fmt.Sprintf("udpport comes after a link; Heartbeat used the default port for that one, and in Haven all links use %d", cf.port), "")
 			break
@@ -195,7 +201,7 @@ func (cf *haCF) finish() {
 	}
 }
 
-// timing fills in the default times and checks the times against each other.
+// timing fills in the default timeouts and validates the timeouts against each other.
 func (cf *haCF) timing() {
 	if cf.warntime == 0 {
 		cf.warntime = cf.deadtime / 2
@@ -211,6 +217,7 @@ func (cf *haCF) timing() {
 		cf.warn(cf.places["initdead"],
 			fmt.Sprintf("initdead %s is less than 10s: a node that boots may find the network not ready", config.Span(cf.initdead)), "")
 	}
+
 	if cf.keepalive < config.MinKeepalive {
 		cf.fail(cf.places["keepalive"],
 			fmt.Sprintf("keepalive %s is shorter than %s", config.Span(cf.keepalive), config.Span(config.MinKeepalive)), "keepalive 10ms or more")
@@ -236,6 +243,7 @@ func (cf *haCF) timing() {
 				config.Span(k), config.Span(cf.keepalive)), "")
 		cf.keepalive = k
 	}
+
 	if cf.deadping > 0 && cf.deadping <= 2*cf.keepalive {
 		cf.fail(cf.places["deadping"], fmt.Sprintf("deadping %s is not more than two times keepalive %s",
 			config.Span(cf.deadping), config.Span(cf.keepalive)), "deadping of at least three times keepalive")
@@ -375,14 +383,14 @@ func addMulticast(media string) setter {
 	}
 }
 
-// duration sets a time.
-func duration(field func(*haCF) *time.Duration, zero bool) setter {
+// duration returns a setter for a positive duration.
+func duration(field func(*haCF) *time.Duration) setter {
 	return func(cf *haCF, args []string, p config.Place) error {
 		d, err := parseTime(args[0])
 		if err != nil {
 			return err
 		}
-		if d == 0 && !zero {
+		if d == 0 {
 			return fmt.Errorf("%q is not longer than zero", args[0])
 		}
 		*field(cf) = d
@@ -390,19 +398,16 @@ func duration(field func(*haCF) *time.Duration, zero bool) setter {
 	}
 }
 
-// parseTime reads seconds with decimals, or a number with ms… or us…; rounded
-// to milliseconds. s, sec, min, m and h are refused, as Heartbeat does.
+// parseTime parses decimal seconds, or a number whose unit begins with ms or us, and rounds to
+// milliseconds. Like Heartbeat, it rejects the units s, sec, min, m and h.
 func parseTime(s string) (time.Duration, error) {
-	i := 0
-	for i < len(s) && (s[i] >= '0' && s[i] <= '9' || s[i] == '.') {
-		i++
-	}
-	n, err := strconv.ParseFloat(s[:i], 64)
+	suffix := strings.TrimLeft(s, "0123456789.")
+	n, err := strconv.ParseFloat(strings.TrimSuffix(s, suffix), 64)
 	if err != nil || math.IsInf(n, 0) {
 		return 0, fmt.Errorf("%q is not a time: seconds, as in 2 or 0.5, or milliseconds, as in 500ms", s)
 	}
 	unit := time.Second
-	switch suffix := s[i:]; {
+	switch {
 	case suffix == "":
 	case strings.HasPrefix(suffix, "ms"):
 		unit = time.Millisecond
@@ -440,7 +445,7 @@ func boolean(field func(*haCF) *bool) setter {
 	}
 }
 
-// number checks a whole number, and stores it unless field is nil.
+// number returns a setter that validates an integer, and stores it unless field is nil.
 func number(low, high int, field func(*haCF) *int) setter {
 	return func(cf *haCF, args []string, _ config.Place) error {
 		n, err := strconv.Atoi(args[0])

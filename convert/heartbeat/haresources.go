@@ -44,6 +44,7 @@ func parseHaresources(file, text string, nodes []config.Node) *haresources {
 	return rs
 }
 
+// lines strips comments and joins continued lines.
 func (rs *haresources) lines(text string) []logical {
 	var lines []logical
 	var l logical
@@ -94,6 +95,7 @@ func (rs *haresources) join(together []*logical, l *logical) []*logical {
 		return together
 	}
 	rs.places[first] = l.places[0]
+
 	i := slices.IndexFunc(together, func(g *logical) bool { return g.words[0] == node })
 	if i < 0 {
 		i = len(together)
@@ -145,6 +147,7 @@ func announces(word string, earlier []string) bool {
 	})
 }
 
+// group adds the group for the merged lines of one node.
 func (rs *haresources) group(l *logical, nodes []config.Node) {
 	name := l.words[1]
 	rs.places[name] = l.places[0]

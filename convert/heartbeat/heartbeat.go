@@ -30,8 +30,7 @@ type Options struct {
 	// Timeout limits all name lookups together; 0: five seconds.
 	Timeout time.Duration
 
-	// convert is set if the files are converted to a haven.toml rather than run. Then authkeys is not
-	// read, and unsupported features are left out instead of being mistakes.
+	// convert is set by LoadPartial.
 	convert bool
 }
 
@@ -43,7 +42,7 @@ func Load(dir string, o Options) (*config.Loaded, error) {
 	return loaded, err
 }
 
-// read is Load, and also returns what a conversion needs of ha.cf.
+// read implements Load and LoadPartial.
 func read(dir string, o Options) (*config.Loaded, *haCF, error) {
 	if o.Network == nil {
 		o.Network = Machine{}
@@ -62,7 +61,8 @@ func read(dir string, o Options) (*config.Loaded, *haCF, error) {
 	cf := parseHaCF(paths[0], texts[0], o.convert)
 	if err != nil && cf.pacemaker { // such a cluster need not have the other files
 		return nil, nil, cf.mistakes
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, nil, err
 	}
 	c, rs := cf.withGroups(paths[1], texts[1], node, o)
@@ -76,7 +76,8 @@ func read(dir string, o Options) (*config.Loaded, *haCF, error) {
 	mistakes := slices.Concat(cf.mistakes, rs.mistakes, ak.mistakes)
 	warnings := slices.Concat(cf.warnings, rs.warnings, ak.warnings)
 	checked := c
-	if len(mistakes) > 0 || slices.ContainsFunc(c.Nodes, func(n config.Node) bool { return len(n.Addresses) == 0 || slices.Contains(n.Addresses, "") }) {
+	missesAddress := func(n config.Node) bool { return len(n.Addresses) == 0 || slices.Contains(n.Addresses, "") }
+	if len(mistakes) > 0 || slices.ContainsFunc(c.Nodes, missesAddress) {
 		checked.Nodes = placeholders(c.Nodes)
 	}
 	if len(checked.Nodes) == 0 {
@@ -107,10 +108,12 @@ func (cf *haCF) withGroups(file, text, node string, o Options) (config.Cluster, 
 	c := cf.cluster()
 	cf.fence(&c)
 	cf.watch(&c)
-	if elsewhere := o.convert && o.Node == ""; len(cf.nodes) > 0 && !slices.Contains(cf.nodes, node) && !elsewhere {
+	mustBeMember := !o.convert || o.Node != "" // a conversion may run on any machine
+	if mustBeMember && len(cf.nodes) > 0 && !slices.Contains(cf.nodes, node) {
 		cf.fail(cf.places["nodes"], fmt.Sprintf("current node %q is not in the configuration: the nodes are %s", node, strings.Join(cf.nodes, ", ")),
 			"node "+node+", or run havend --node NAME with this machine's name in the file")
 	}
+
 	rs := parseHaresources(file, text, c.Nodes)
 	c.Groups = rs.groups
 	for i := range c.Groups {
@@ -121,10 +124,11 @@ func (cf *haCF) withGroups(file, text, node string, o Options) (config.Cluster, 
 			c.Groups[i].RequiresWritten = true
 		}
 	}
+
 	if len(cf.mistakes) == 0 {
-		wrong, doubtful := resolveLinks(&c, cf, node, o)
-		cf.mistakes = wrong
-		cf.warnings = append(cf.warnings, doubtful...)
+		errs, warnings := resolveLinks(&c, cf, node, o)
+		cf.mistakes = errs
+		cf.warnings = append(cf.warnings, warnings...)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), o.Timeout)
 	defer cancel()
@@ -132,7 +136,8 @@ func (cf *haCF) withGroups(file, text, node string, o Options) (config.Cluster, 
 	return c, rs
 }
 
-// Keys reads only authkeys in dir, and returns the cluster's keys, of 32 bytes each. The first is used for sending; all are accepted.
+// Keys reads only authkeys in dir, and returns the cluster's keys, of 32 bytes each. The first is
+// used for sending; all are accepted.
 func Keys(dir string) ([][]byte, error) {
 	path := filepath.Join(dir, "authkeys")
 	text, err := config.ReadLimited(path)
@@ -144,7 +149,8 @@ func Keys(dir string) ([][]byte, error) {
 	return ak.keys, ak.mistakes.Err()
 }
 
-// readFiles reads ha.cf, haresources and, unless converting, authkeys. With an error it returns those before.
+// readFiles reads ha.cf, haresources and, unless converting, authkeys. On error it also returns the
+// files read so far.
 func readFiles(dir string, convert bool) (paths, texts []string, err error) {
 	names := []string{"ha.cf", "haresources", "authkeys"}
 	if convert {
@@ -201,16 +207,10 @@ func locate(cf *haCF, rs *haresources, path []string) config.Place {
 			}
 		}
 	}
-	names := []string{path[0]}
 	if path[0] == "quorum" || path[0] == "fencing" {
-		names = []string{"stonith_host"}
+		return cf.first("stonith_host")
 	}
-	for _, name := range names {
-		if p, ok := cf.places[name]; ok {
-			return p
-		}
-	}
-	return config.Place{File: cf.file}
+	return cf.first(path[0])
 }
 
 // LocalName is this node's name, lower-cased: given, or else the host's. The first

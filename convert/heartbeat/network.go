@@ -59,7 +59,7 @@ type resolver struct {
 	network Network
 	local   string
 	nodes   []config.Node
-	service map[netip.Addr]bool // addresses of the groups: never a node's own
+	service map[netip.Addr]bool // never used as a node's own address
 	names   map[string][]netip.Addr
 }
 
@@ -94,7 +94,7 @@ func resolveLinks(c *config.Cluster, cf *haCF, local string, o Options) (mistake
 			r.unknown(l, unknown)
 		}
 	}
-	if o.convert { // unknown has already warned
+	if o.convert { // missing addresses have been reported as warnings
 		return nil, r.warnings
 	}
 	return r.mistakes, r.warnings
@@ -161,14 +161,17 @@ func (r *resolver) peers(l *link, prefixes []netip.Prefix) map[string]netip.Addr
 			found[r.local] = addr // a line for this node: all nodes may share one file
 			continue
 		}
-		if i := slices.IndexFunc(r.nodes, func(n config.Node) bool {
+		i := slices.IndexFunc(r.nodes, func(n config.Node) bool {
 			return n.Name != r.local && slices.Contains(r.resolve(n.Name, l), addr)
-		}); i >= 0 {
+		})
+		if i >= 0 {
 			found[r.nodes[i].Name] = addr
 			continue
 		}
 		unowned = append(unowned, unknown{addr, p})
 	}
+
+	// A single unassigned address must belong to the only node that still has none.
 	for _, u := range unowned {
 		var left []string
 		for _, n := range r.nodes {
@@ -186,11 +189,15 @@ func (r *resolver) peers(l *link, prefixes []netip.Prefix) map[string]netip.Addr
 	return found
 }
 
-// unknown says where to find the addresses that neither the files nor the converting machine tell.
+// unknown warns about nodes whose address on the link could not be determined for a conversion.
 func (r *resolver) unknown(l *link, nodes []string) {
 	hosts := ""
 	for i, p := range l.peers {
-		hosts += map[bool]string{true: "; the file has ", false: ", "}[i == 0] + p.host
+		if i == 0 {
+			hosts = "; the file has " + p.host
+		} else {
+			hosts += ", " + p.host
+		}
 	}
 	r.warn(l.place, fmt.Sprintf("%s %s: the files do not tell the address of %s on this link%s", l.media, l.iface, strings.Join(nodes, " or "), hosts),
 		fmt.Sprintf("see that [nodes] has the one that `ip -brief address show dev %s` prints on that node", l.iface))
@@ -223,7 +230,7 @@ func (r *resolver) own(name string, l *link, prefixes []netip.Prefix, found map[
 			return a, true
 		}
 	}
-	// The name is missing in /etc/hosts, or stands for 127.0.1.1 as on Debian. A service's address may
+	// The name is missing in /etc/hosts, or resolves to 127.0.1.1 as on Debian. A virtual IP may
 	// be on the interface at the moment; skip it.
 	prefixes = slices.DeleteFunc(slices.Clone(prefixes), func(p netip.Prefix) bool { return r.service[p.Addr()] })
 	for _, p := range prefixes {

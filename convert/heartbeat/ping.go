@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/convert/changeover"
 )
 
 // pingNode is what ipfail counts as one: a host of ping or ping6, or a whole ping_group.
@@ -59,8 +58,11 @@ func (cf *haCF) ipfail(ctx context.Context, c *config.Cluster, network Network) 
 		if len(addresses) == 0 {
 			continue
 		}
-		name := changeover.Name("ping-" + strings.ToLower(strings.ReplaceAll(n.name, ".", "-"))) // TOML would need quotes for a dot
-		name = changeover.Unique(name, func(name string) bool { _, taken := c.ServiceCheck(name); return taken })
+		name := config.SanitizeName("ping-" + strings.ToLower(strings.ReplaceAll(n.name, ".", "-"))) // TOML would need quotes for a dot
+		name = config.UniqueName(name, func(name string) bool {
+			_, taken := c.ServiceCheck(name)
+			return taken
+		})
 		check := config.ServiceCheck{Name: name, HealthCheck: cf.pingCheck(), Line: n.place.Line}
 		if len(addresses) == 1 {
 			check.Address = addresses[0]
@@ -77,19 +79,27 @@ func (cf *haCF) ipfail(ctx context.Context, c *config.Cluster, network Network) 
 	}
 }
 
-// pingCheck returns a check that fails after deadping without an answer. It probes once in a keepalive,
-// but not faster than a distant host can answer.
+// pingCheck returns a check that fails after deadping without a reply. It probes once per keepalive,
+// but not faster than a distant host can reply.
 func (cf *haCF) pingCheck() config.HealthCheck {
-	dead := cmp.Or(cf.deadping, cf.deadtime)
-	interval := max(min(max(cf.keepalive, time.Second), dead/2), dead/1000, 100*time.Millisecond).Round(time.Millisecond)
+	const maxFall = 1000
+	deadping := cmp.Or(cf.deadping, cf.deadtime)
+
+	interval := max(cf.keepalive, time.Second)
+	interval = min(interval, deadping/2)
+	interval = max(interval, deadping/maxFall, 100*time.Millisecond).Round(time.Millisecond)
+	probes := int((deadping + interval - 1) / interval) // rounded up
 	return config.HealthCheck{
-		Type: config.CheckPing, Interval: interval, Timeout: min(interval*4/5, 5*time.Second).Round(time.Millisecond),
-		Fall: min(int((dead+interval-1)/interval), 1000), Rise: 1,
+		Type:     config.CheckPing,
+		Interval: interval,
+		Timeout:  min(interval*4/5, 5*time.Second).Round(time.Millisecond),
+		Fall:     min(probes, maxFall),
+		Rise:     1,
 	}
 }
 
 // pingAddresses resolves the hosts of a ping node. It leaves out those of the cluster itself, which say
-// nothing about a node's way to the clients.
+// nothing about a node's connectivity to the clients.
 func (cf *haCF) pingAddresses(ctx context.Context, c *config.Cluster, n pingNode, network Network) (all []netip.Addr) {
 	for _, host := range n.hosts {
 		place := n.place.On(host)
@@ -131,8 +141,10 @@ func owner(c *config.Cluster, host string, addr netip.Addr) string {
 		}
 	}
 	for _, g := range c.Groups {
-		if slices.ContainsFunc(g.Resources, func(r config.Resource) bool { a, ok := r.ServiceAddress(); return ok && a == addr }) {
-			return "the group " + g.Name
+		for _, r := range g.Resources {
+			if a, ok := r.ServiceAddress(); ok && a == addr {
+				return "the group " + g.Name
+			}
 		}
 	}
 	return ""

@@ -11,17 +11,17 @@ import (
 	"haven/internal/process"
 )
 
-// Heartbeat reads haresources anew for each start and stop. With an empty file it therefore ends in
-// order and releases nothing: it closes its watchdog and says goodbye, so the peer fences nobody.
-// SIGKILL would leave both to be feared.
+// Heartbeat rereads haresources for each start and stop. With an empty file it therefore shuts down
+// cleanly and releases nothing: it closes its watchdog and notifies the peer, which then does not
+// fence it. SIGKILL would risk both a watchdog reset and fencing.
 const (
 	resourcesFile    = "/etc/ha.d/haresources"
 	hideResources    = "mv -n " + resourcesFile + " " + resourcesFile + ".hidden && touch " + resourcesFile
 	restoreResources = "[ ! -e " + resourcesFile + ".hidden ] || mv " + resourcesFile + ".hidden " + resourcesFile
 )
 
-// plan returns the steps from a running Heartbeat to Haven, and back.
-func (cf *haCF) plan(c *config.Cluster) changeover.Plan {
+// buildPlan returns the steps from a running Heartbeat to Haven, and the rollback.
+func buildPlan(source *Partial, c *config.Cluster) changeover.Plan {
 	all := changeover.Nodes(c)
 	stop := changeover.Step{Why: "Stop Heartbeat. The resources go on running. Then put its file back.", Nodes: all,
 		Commands: []string{"systemctl stop heartbeat", restoreResources}}
@@ -37,23 +37,25 @@ func (cf *haCF) plan(c *config.Cluster) changeover.Plan {
 			Commands: []string{`for f in /run/ldirectord.*.pid; do [ ! -e "$f" ] || { kill -KILL "$(cat "$f")"; rm "$f"; }; done`},
 			Cost:     "Nobody checks the real servers until Haven runs."})
 	}
-	start, end := cf.units(all)
-	steps = slices.Concat(steps, start, cf.adopt(c))
-	if cf.runsDopd && changeover.Uses(c, "drbddisk") {
+	start, end := respawnSteps(source.Respawns, all)
+	steps = slices.Concat(steps, start, adoptionSteps(c, source.AutoFailback))
+	if source.RunsDopd && changeover.Uses(c, "drbddisk") {
 		steps = append(steps, changeover.Step{Nodes: all,
-			Why:      "dopd has ended with Heartbeat. Replace drbd-peer-outdater in drbd.conf with " + drbdHandlers + ". This fails while it is there.",
+			Why:      "dopd has ended with Heartbeat. Replace drbd-peer-outdater in drbd.conf with " + DRBDHandlers + ". This fails while it is there.",
 			Commands: []string{"! drbdadm dump all | grep peer-outdater", "drbdadm adjust all"}})
 	}
 	return changeover.Plan{Steps: steps, Back: back(c, end)}
 }
 
-// adopt returns the steps that start Haven. After hb_standby, Heartbeat left a group on the other node in spite of
-// auto_failback, until the preferred node joined anew. A move does the same, but can only be ordered after the adoption.
-func (cf *haCF) adopt(c *config.Cluster) []changeover.Step {
-	if !cf.failback || len(c.Groups) == 0 {
+// adoptionSteps returns the steps that start Haven. After hb_standby, Heartbeat left a group on the other node despite
+// auto_failback, until the preferred node rejoined. A move does the same, but is only possible after the adoption.
+func adoptionSteps(c *config.Cluster, autoFailback bool) []changeover.Step {
+	if !autoFailback || len(c.Groups) == 0 {
 		return changeover.Adopt(c)
 	}
-	const file, whole = changeover.ConfigFile, changeover.ConfigFile + ".failback"
+
+	const file = changeover.ConfigFile
+	const whole = file + ".failback"
 	meanwhile := *c
 	all := changeover.Nodes(c)
 	meanwhile.Groups = slices.Clone(c.Groups)
@@ -68,15 +70,21 @@ func (cf *haCF) adopt(c *config.Cluster) []changeover.Step {
 		}
 	}
 	keep.Commands = append(keep.Commands, "haven configure apply --force "+whole)
-	return slices.Concat([]changeover.Step{{Why: "Turn auto_failback off for the moment, so that no group moves when Haven starts.", Nodes: all,
-		Commands: []string{"cp -pn " + file + " " + whole, "sed -i 's/auto_failback = true/auto_failback = false/' " + file}}},
-		changeover.Adopt(&meanwhile), []changeover.Step{keep, {Why: "Remove the copy.", Nodes: all, Commands: []string{"rm " + whole}}})
+
+	disableFailback := changeover.Step{
+		Why:      "Turn auto_failback off for the moment, so that no group moves when Haven starts.",
+		Nodes:    all,
+		Commands: []string{"cp -pn " + file + " " + whole, "sed -i 's/auto_failback = true/auto_failback = false/' " + file},
+	}
+	removeBackup := changeover.Step{Why: "Remove the copy.", Nodes: all, Commands: []string{"rm " + whole}}
+
+	steps := []changeover.Step{disableFailback}
+	steps = append(steps, changeover.Adopt(&meanwhile)...)
+	return append(steps, keep, removeBackup)
 }
 
-const drbdHandlers = `the handlers "haven drbd fence-peer" and "haven drbd unfence-peer" (/usr/share/doc/haven/how-to/drbd.md)`
-
-// back returns the way back. When all its nodes start together, Heartbeat starts each group on its preferred
-// node without a look at the others, so the group must be there already.
+// back returns the steps from Haven back to Heartbeat. When all its nodes start together, Heartbeat starts
+// each group on its preferred node without probing the others, so the group must be there already.
 func back(c *config.Cluster, endUnits []changeover.Step) []changeover.Step {
 	home := changeover.Step{Why: "Bring each group to its preferred node, or Heartbeat starts it a second time. " +
 		"If Haven does not run, skip the commands; if Heartbeat has ended too, stop a group that is elsewhere by hand.",
@@ -109,14 +117,14 @@ func isIPaddr(word string) bool {
 	return r.Agent == "IPaddr" || r.Agent == "IPaddr2" && !strings.HasPrefix(word, "IPaddr2")
 }
 
-// units returns the steps that start and end a systemd unit for each respawn line.
-func (cf *haCF) units(nodes []string) (start, end []changeover.Step) {
-	for i, r := range cf.respawns {
-		name := fmt.Sprintf("respawn-%d-%s.service", i+1, changeover.Name(path.Base(r.command[0])))
-		start = append(start, changeover.Step{Why: "Let systemd keep " + r.command[0] + " running, as Heartbeat did.", Nodes: nodes,
-			Commands: []string{`printf '%s\n' ` + process.Quote(r.unit()...) + " >/etc/systemd/system/" + name, "systemctl enable --now " + name},
+// respawnSteps returns the steps that start and stop a systemd unit for each respawn line.
+func respawnSteps(respawns []Respawn, nodes []string) (start, end []changeover.Step) {
+	for i, r := range respawns {
+		name := fmt.Sprintf("respawn-%d-%s.service", i+1, config.SanitizeName(path.Base(r.Command[0])))
+		start = append(start, changeover.Step{Why: "Let systemd keep " + r.Command[0] + " running, as Heartbeat did.", Nodes: nodes,
+			Commands: []string{`printf '%s\n' ` + process.Quote(r.Unit()...) + " >/etc/systemd/system/" + name, "systemctl enable --now " + name},
 			Cost:     "It has ended with Heartbeat, and starts anew."})
-		end = append(end, changeover.Step{Why: "Leave " + r.command[0] + " to Heartbeat again.", Nodes: nodes,
+		end = append(end, changeover.Step{Why: "Leave " + r.Command[0] + " to Heartbeat again.", Nodes: nodes,
 			Commands: []string{"systemctl disable --now " + name}})
 	}
 	return start, end

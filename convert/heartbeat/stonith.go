@@ -122,6 +122,7 @@ func addStonith(cf *haCF, args []string, p config.Place) error {
 		cf.unfenced = p
 		return nil
 	}
+
 	given := map[string]string{}
 	least, most := 0, len(plug.params)
 	for i, param := range plug.params {
@@ -146,6 +147,7 @@ func addStonith(cf *haCF, args []string, p config.Place) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
+
 	d.Level = 1
 	d.Action = "reboot"
 	d.Timeout = config.DefaultFenceTimeout
@@ -159,6 +161,7 @@ func addStonith(cf *haCF, args []string, p config.Place) error {
 	if name != "meatware" {
 		d.Name += "-" + d.Targets[0]
 	}
+
 	for _, other := range cf.fencing {
 		if d.Agent == other.Agent && slices.Equal(d.Targets, other.Targets) && maps.Equal(d.Params, other.Params) {
 			return nil // the same device, for another fencing node
@@ -221,7 +224,8 @@ func (cf *haCF) readPlugins() {
 
 // fence configures fencing as in Heartbeat: no failover until fencing has succeeded.
 func (cf *haCF) fence(c *config.Cluster) {
-	if len(cf.fencing) == 0 && (!cf.convert || cf.unfenced == config.Place{}) {
+	omittedDevice := cf.convert && cf.unfenced != config.Place{}
+	if len(cf.fencing) == 0 && !omittedDevice {
 		return
 	}
 	var without []string
@@ -247,7 +251,8 @@ func (cf *haCF) fence(c *config.Cluster) {
 	c.Fencing = cf.fencing
 	c.TwoNode = config.TwoNodeFence
 	c.BootAlone = config.BootFence
-	c.NoQuorum, c.FenceDelay = config.DefaultNoQuorum(c, nil), config.DefaultFenceDelay(c)
+	c.NoQuorum = config.DefaultNoQuorum(c, nil)
+	c.FenceDelay = config.DefaultFenceDelay(c)
 }
 
 // setWatchdog is the setter of watchdog. Heartbeat continued if it could not open the device. Its

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/convert/changeover"
 )
 
 // router is a vrrp_instance with its counterparts on the other nodes.
@@ -56,7 +55,7 @@ func (r *reader) groups(nodes []*node) []*group {
 		if first.sync != "" {
 			g.name = first.sync
 		}
-		g.name = changeover.Unique(g.name, func(name string) bool {
+		g.name = config.UniqueName(g.name, func(name string) bool {
 			return slices.ContainsFunc(groups, func(other *group) bool { return other.name == name })
 		})
 		groups = append(groups, g)

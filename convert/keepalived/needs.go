@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"haven/config"
-	"haven/convert/changeover"
 )
 
 // tracks returns what the group's instances track on a node, each test once.
@@ -74,7 +73,7 @@ func (r *reader) shared(s config.ServiceCheck) string {
 	if at := slices.IndexFunc(r.checks, func(other config.ServiceCheck) bool { return definition(other) == definition(s) }); at >= 0 {
 		return r.checks[at].Name
 	}
-	s.Name = changeover.Unique(changeover.Name(strings.Join(append([]string{s.Name}, s.Nodes...), "-")), func(name string) bool {
+	s.Name = config.UniqueName(config.SanitizeName(strings.Join(append([]string{s.Name}, s.Nodes...), "-")), func(name string) bool {
 		return slices.ContainsFunc(r.checks, func(other config.ServiceCheck) bool { return strings.EqualFold(other.Name, name) })
 	})
 	r.checks = append(r.checks, s)

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/convert/changeover"
 )
 
 // director is a virtual_server in the file of one node.
@@ -50,7 +49,7 @@ func (r *reader) directors(top *statement) []director {
 				r.fail(s.place, fmt.Sprintf("there are two virtual_server for %s", v), "each once")
 			}
 		}
-		d.Name = changeover.Unique(d.Name, func(name string) bool {
+		d.Name = config.UniqueName(d.Name, func(name string) bool {
 			return slices.ContainsFunc(all, func(other director) bool { return other.Name == name })
 		})
 		all = append(all, d)
@@ -351,7 +350,7 @@ func (r *reader) joinDirectors(nodes []*node, groups []*group) []config.Director
 				on[name] = append(on[name], n.name)
 				continue
 			}
-			d.Name = changeover.Unique(d.Name, func(name string) bool { return on[name] != nil })
+			d.Name = config.UniqueName(d.Name, func(name string) bool { return on[name] != nil })
 			on[d.Name] = []string{n.name}
 			all = append(all, d)
 		}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/convert/changeover"
 )
 
 // sensorAttribute is how a sensor sets its node attribute: to multiplier for each subject that is well.
@@ -107,7 +106,7 @@ const pingSome = `left=$1 tries=$2 wait=$3; shift 3; for host; do ping -nq -c1 -
 
 // sensorCheck adds the check that passes if enough of these subjects of a sensor are well, and returns its name.
 func (c *converter) sensorCheck(p *primitive, suffix string, subjects []string, enough int) string {
-	s := config.ServiceCheck{Name: changeover.Name(p.id + suffix), HealthCheck: c.probing(p)}
+	s := config.ServiceCheck{Name: config.SanitizeName(p.id + suffix), HealthCheck: c.probing(p)}
 	if p.name() == "ethmonitor" {
 		s.Type = config.CheckInterface
 		s.Subject = subjects[0]

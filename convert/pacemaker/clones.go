@@ -9,7 +9,6 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/convert/changeover"
 )
 
 const oneWriter = "Haven gives storage to one node at a time: put it into a group, and export it by NFS"
@@ -96,7 +95,7 @@ func (c *converter) instances() (lines []*line) {
 // needClone converts a relation of a line to a clone.
 func (c *converter) needClone(t relation) {
 	p, l := t.base, t.top.line
-	s := config.ServiceCheck{Name: changeover.Name(p.id), HealthCheck: c.probing(p)}
+	s := config.ServiceCheck{Name: config.SanitizeName(p.id), HealthCheck: c.probing(p)}
 	if p.isOCF() {
 		s.Type, s.Convention, s.User, s.Command = config.CheckExec, config.ConventionPlain, "root", p.monitorCommand()
 		s.Timeout = min(max(c.timeout(c.operation(p, "monitor")), agents.ScriptTiming.Monitor), config.MaxCheckTimeout)

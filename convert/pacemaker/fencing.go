@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/convert/changeover"
 	"haven/convert/heartbeat"
 	"haven/internal/phrase"
 )
@@ -196,7 +195,7 @@ func (c *converter) isFor(e *element, node string) bool {
 // addDevice lets a device fence a node. In Haven a device has one level, so a copy of it may be needed.
 func (c *converter) addDevice(d config.FenceDevice, node string, level int) {
 	all := &c.Cluster.Fencing
-	d.Name = changeover.Name(d.Name)
+	d.Name = config.SanitizeName(d.Name)
 	if slices.ContainsFunc(*all, func(o config.FenceDevice) bool { return o.Name == d.Name && o.Level != level }) {
 		d.Name += "-" + strconv.Itoa(level)
 	}

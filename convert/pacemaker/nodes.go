@@ -19,7 +19,7 @@ var hostName = regexp.MustCompile(`^\w[\w.-]*$`)
 // nodes begins the cluster with its name, nodes and timing.
 func (c *converter) nodes() error {
 	totem := c.corosync.first("totem").pairs()
-	c.Cluster = changeover.Defaults(changeover.Name(cmp.Or(c.options.get("cluster-name"), totem.get("cluster_name"), "pacemaker")))
+	c.Cluster = changeover.Defaults(config.SanitizeName(cmp.Or(c.options.get("cluster-name"), totem.get("cluster_name"), "pacemaker")))
 	totem.find("cluster_name")
 	members := c.corosync.first("nodelist").peek("node")
 	for _, e := range c.cib.first("nodes").all("node") {
